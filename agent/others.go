@@ -48,7 +48,7 @@ func (o *others) Sample() []workers.Candidate {
 		if n.ID == o.own {
 			continue
 		}
-		list = append(list, workers.Candidate{Heard: heard, Node: scheduler.Node{
+		list = append(list, workers.Candidate{ReportedAt: heard, Node: scheduler.Node{
 			ID: n.ID, Capacity: n.Capacity, Available: n.Available, Labels: n.Labels, Cordoned: n.Cordoned,
 		}})
 	}
@@ -110,7 +110,7 @@ func (o *others) Link(node yr.Node) peers.Link {
 // link gives pkg/peer's link the methods that the router uses.
 type link struct{ *peer.Link }
 
-func (l link) WaitRoom() { _ = l.Link.WaitRoom(context.Background()) } // an error: the link is closed, and takes everything
+func (l link) WaitWritable() { _ = l.Link.WaitRoom(context.Background()) } // an error: the link is closed, and takes everything
 
 // Met and Frames take what links bring.
 func (a *Agent) Met(l *peer.Link, fresh bool) { a.router.Met(l.Node(), l.Incarnation(), fresh) }

@@ -43,7 +43,7 @@ func (h ActorHost) Run(ctx context.Context, where Where) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	go h.keepPort(holding, where, held)
+	go h.reopenPort(holding, where, held)
 
 	program := exec.CommandContext(ctx, h.Command[0], h.Command[1:]...)
 	program.Stdin, program.Stdout, program.Stderr = os.Stdin, os.Stdout, os.Stderr
@@ -77,8 +77,8 @@ func (h ActorHost) openPort(ctx context.Context, where Where) (int, io.ReadClose
 	return c.SpawnPort(ctx, h.ProxyPort, h.Port)
 }
 
-// keepPort requests the same port again after each restart of the daemon.
-func (h ActorHost) keepPort(ctx context.Context, where Where, held io.ReadCloser) {
+// reopenPort requests the same port again after each restart of the daemon.
+func (h ActorHost) reopenPort(ctx context.Context, where Where, held io.ReadCloser) {
 	for ctx.Err() == nil {
 		if held != nil {
 			_, _ = io.Copy(io.Discard, held)

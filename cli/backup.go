@@ -89,7 +89,7 @@ func describeBackup(c backup.Contents) string {
 
 // Restore verifies a backup and unpacks it into an unused data directory, where the next `yr start --master` begins a
 // new cluster from it.
-func Restore(ctx context.Context, path string, place DataPlace, out *Output) error {
+func Restore(ctx context.Context, path string, place DataDirOptions, out *Output) error {
 	from, err := openBackup(path)
 	if err != nil {
 		return err

@@ -64,8 +64,8 @@ func (code Code) pack() (none packages.Packed, _ error) {
 	return packages.Filter(zip, code.Exclude...)
 }
 
-// inside returns the path of a file relative to a folder, if the folder contains the file.
-func inside(folder, file string) (string, bool) {
+// relativePath returns the path of a file relative to a folder, if the folder contains the file.
+func relativePath(folder, file string) (string, bool) {
 	top, _ := filepath.Abs(folder)
 	full, _ := filepath.Abs(file)
 	name, err := filepath.Rel(top, full)

@@ -9,9 +9,9 @@ import (
 	"yr/pkg/session"
 )
 
-// placeData returns the data directory of a node without values.data_dir, given --log-dir-prefix and --state-dir. If the directory is
+// resolveDataDir returns the data directory of a node without values.data_dir, given --log-dir-prefix and --state-dir. If the directory is
 // outside the prefix, data under the prefix is moved into it.
-func placeData(prefix, stateDir string, out *Output) (string, error) {
+func resolveDataDir(prefix, stateDir string, out *Output) (string, error) {
 	chosen := prefix != ""
 	if !chosen {
 		prefix = discovery.ClaimPrefix()

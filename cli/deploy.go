@@ -133,9 +133,9 @@ func Rollback(ctx context.Context, c *client.Client, u yr.URN, out *Output) erro
 }
 
 // isRuntime reports whether the runtime in use matches the requested runtime, as far as both are known.
-func isRuntime(used, asked string) bool {
-	asked = strings.Replace(asked, "java1.8", "java8", 1)
-	return used == "" || asked == "" || strings.HasPrefix(used+".", asked+".")
+func isRuntime(used, requested string) bool {
+	requested = strings.Replace(requested, "java1.8", "java8", 1)
+	return used == "" || requested == "" || strings.HasPrefix(used+".", requested+".")
 }
 
 func warn(d client.Description, out *Output) {
@@ -188,7 +188,7 @@ func readEntry(text, given string) (entry, error) {
 		return entry{}, yr.E("deploy", yr.ParamInvalid, "%v; build it first", err)
 	}
 	folder := cmp.Or(given, filepath.Dir(file))
-	name, ok := inside(folder, file)
+	name, ok := relativePath(folder, file)
 	if !ok {
 		return entry{}, yr.E("deploy", yr.ParamInvalid, "%q must lie in %q, which is uploaded", file, folder)
 	}
@@ -224,7 +224,7 @@ func locate(file, given string) (folder, module string, err error) {
 			folder = filepath.Dir(folder)
 		}
 	}
-	name, ok := inside(folder, file)
+	name, ok := relativePath(folder, file)
 	if name = strings.TrimSuffix(name, ".py"); !ok || strings.Contains(name, ".") {
 		return "", "", yr.E("deploy", yr.ParamInvalid, "Python cannot import %q from %q; it must lie in there, with no further dot in its path", file, folder)
 	}
@@ -232,7 +232,7 @@ func locate(file, given string) (folder, module string, err error) {
 }
 
 func isPackageBelow(folder string) bool {
-	name, below := inside(".", folder)
+	name, below := relativePath(".", folder)
 	_, err := os.Stat(filepath.Join(folder, "__init__.py"))
 	return below && name != "." && err == nil
 }
@@ -265,8 +265,8 @@ func (opt *DeployOptions) describe(e entry, uri string, pip []string) client.Des
 
 // frontendURL returns the base URL of functions: at the given cluster address, or else at the local node.
 func frontendURL(ctx context.Context, w Where, c *client.Client) (string, error) {
-	if asked := c.URL(); asked != "" {
-		return asked, nil
+	if requested := c.URL(); requested != "" {
+		return requested, nil
 	}
 	f, err := w.Find()
 	if err != nil {

@@ -73,7 +73,7 @@ func (w Where) Ask() (*client.Client, error) {
 		token = s.Token
 	}
 	if https {
-		return client.TLS(address, token, webTLS(w.ownFiles())), nil
+		return client.TLS(address, token, webTLS(w.localTLSFiles())), nil
 	}
 	if !s.TLS.Enabled {
 		return client.TCP(address, token), nil

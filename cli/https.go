@@ -18,9 +18,9 @@ import (
 	"yr/pkg/yr"
 )
 
-// ownFiles returns this machine's certificate files for the cluster: the local node's files, or the configured files if an address was
+// localTLSFiles returns this machine's certificate files for the cluster: the local node's files, or the configured files if an address was
 // given. The files may not exist.
-func (w Where) ownFiles() config.TLS {
+func (w Where) localTLSFiles() config.TLS {
 	var s config.Settings
 	if w.Address != "" && w.Config != nil {
 		s, _ = w.Config.Settings() // Ask reports invalid settings
@@ -65,10 +65,10 @@ var systemBundles = []string{"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls
 
 func multinodeBundle(login string) string { return filepath.Join(filepath.Dir(login), "ca.crt") }
 
-// keepAuthorities writes a CA bundle beside multinode's login file. The bundle has the system's CAs as well as the cluster's, because the
+// writeCABundle writes a CA bundle beside multinode's login file. The bundle has the system's CAs as well as the cluster's, because the
 // client only accepts SSL_CERT_FILE, which replaces the CAs of the whole program.
-func keepAuthorities(w Where, login string, out *Output) error {
-	all, _ := textfile.Read(w.ownFiles().CAFile) // a certificate from a public CA needs no CA file
+func writeCABundle(w Where, login string, out *Output) error {
+	all, _ := textfile.Read(w.localTLSFiles().CAFile) // a certificate from a public CA needs no CA file
 	for _, path := range append([]string{os.Getenv("SSL_CERT_FILE")}, systemBundles...) {
 		if more, err := textfile.Read(path); err == nil && !bytes.Contains(all, more) {
 			all = append(append(all, '\n'), more...)
@@ -81,8 +81,8 @@ func keepAuthorities(w Where, login string, out *Output) error {
 	return nil
 }
 
-// engineAt returns DOCKER_HOST for multinode's URL. For HTTPS, it makes both clients trust the bundle from writeCABundle.
-func engineAt(u *url.URL) (string, error) {
+// dockerHost returns DOCKER_HOST for multinode's URL. For HTTPS, it makes both clients trust the bundle from writeCABundle.
+func dockerHost(u *url.URL) (string, error) {
 	scheme, port := "tcp://", ":80"
 	login, err := multinodeFile()
 	if u.Scheme == "https" {

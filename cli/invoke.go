@@ -44,7 +44,7 @@ func Invoke(ctx context.Context, c *client.Client, u yr.URN, opt InvokeOptions, 
 	resp, err := c.Invoke(ctx, u, []byte(opt.Event), header)
 	if err == nil {
 		defer resp.Body.Close()
-		err = showAnswer(resp, out)
+		err = showResponse(resp, out)
 	}
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return yr.E(op, yr.GetTimeout, "it has not answered within %v, and may still run; give it a longer --timeout, or call it with --async", opt.Timeout)
@@ -75,7 +75,7 @@ func (opt InvokeOptions) header() (http.Header, error) {
 
 const eventStream = "text/event-stream"
 
-func showAnswer(resp *http.Response, out *Output) error {
+func showResponse(resp *http.Response, out *Output) error {
 	if strings.HasPrefix(resp.Header.Get("Content-Type"), eventStream) {
 		return out.Relay(func(w io.Writer) error { return copyEvents(w, resp.Body) })
 	}
@@ -97,7 +97,7 @@ func copyEvents(to io.Writer, from io.Reader) error {
 		case !isData:
 			failed = line == "event: error\n"
 		case failed:
-			return refusalIn([]byte(data), data)
+			return responseError([]byte(data), data)
 		case data == "[DONE]\n":
 			return nil
 		default:
@@ -108,9 +108,9 @@ func copyEvents(to io.Writer, from io.Reader) error {
 	}
 }
 
-// refusalIn returns the error in a response body, or else an error with the given text.
-func refusalIn(body []byte, otherwise string) error {
-	r := &client.ServiceError{Code: int(yr.Communication), Message: otherwise}
+// responseError returns the error in a response body, or else an error with the given text.
+func responseError(body []byte, fallback string) error {
+	r := &client.ServiceError{Code: int(yr.Communication), Message: fallback}
 	_ = json.Unmarshal(body, r)
 	return r
 }
@@ -126,8 +126,8 @@ func showJSON(body []byte, out *Output) error {
 	})
 }
 
-// askAgain is the interval at which an asynchronous call is polled.
-const askAgain = 200 * time.Millisecond
+// pollInterval is the interval at which an asynchronous call is polled.
+const pollInterval = 200 * time.Millisecond
 
 // Result waits for an asynchronous call and shows its response. Without wait, it shows the call's current state.
 func Result(ctx context.Context, c *client.Client, id string, wait bool, out *Output) error {
@@ -148,11 +148,11 @@ func Result(ctx context.Context, c *client.Client, id string, wait bool, out *Ou
 		case r.State == results.Completed:
 			return showJSON(r.Body, out)
 		case r.State == results.Failed:
-			return refusalIn(r.Body, r.Error)
+			return responseError(r.Body, r.Error)
 		}
 		select {
 		case <-ctx.Done(): // the next request returns the error
-		case <-time.After(askAgain):
+		case <-time.After(pollInterval):
 		}
 	}
 }

@@ -50,7 +50,7 @@ func SubmitJob(ctx context.Context, c *client.Client, opt SubmitOptions, out *Ou
 	if err != nil {
 		return 0, err
 	}
-	return exitStatusOf(v), out.Value(v, func() { fmt.Fprintln(out.Err, jobSentence(v)) })
+	return exitStatusOf(v), out.Value(v, func() { fmt.Fprintln(out.Err, jobSummary(v)) })
 }
 
 func exitStatusOf(v yr.SubmissionView) int {
@@ -75,9 +75,9 @@ func JobStatus(ctx context.Context, c *client.Client, name client.JobName, out *
 		return err
 	}
 	return out.Value(v, func() {
-		out.Printf("%s\n  command    %s\n  submitted  %s ago, at node %s\n", jobSentence(v), Plain(v.Command), age(v.Submitted), v.Home)
+		out.Printf("%s\n  command    %s\n  submitted  %s ago, at node %s\n", jobSummary(v), Plain(v.Command), age(v.Submitted), v.Home)
 		if v.Instance != "" {
-			out.Printf("  driver     instance %s on node %s, for %s\n", v.Instance, v.Node, ran(v))
+			out.Printf("  driver     instance %s on node %s, for %s\n", v.Instance, v.Node, runningTime(v))
 		}
 	})
 }
@@ -91,7 +91,7 @@ func StopJob(ctx context.Context, c *client.Client, name client.JobName, out *Ou
 	if !v.State.Ended() {
 		return yr.E("stop job "+v.ID, yr.GetTimeout, "it is told to stop and has not ended yet; `yr job status %s` shows when it has", v.ID)
 	}
-	return out.Value(v, func() { out.Printf("%s\n", jobSentence(v)) })
+	return out.Value(v, func() { out.Printf("%s\n", jobSummary(v)) })
 }
 
 // DeleteJob deletes a job that has ended.
@@ -103,7 +103,7 @@ func DeleteJob(ctx context.Context, c *client.Client, name client.JobName, out *
 	return out.Value(v, func() { out.Printf("job %s is deleted\n", v.ID) })
 }
 
-func jobSentence(v yr.SubmissionView) string {
+func jobSummary(v yr.SubmissionView) string {
 	if v.Reason == "" {
 		return fmt.Sprintf("job %s %s", v.ID, v.State)
 	}
@@ -113,12 +113,12 @@ func jobSentence(v yr.SubmissionView) string {
 func listJobs(ctx context.Context, c *client.Client, f client.Filter, out *Output) error {
 	page, err := c.Jobs(ctx, f)
 	return show(out, page, err, func(v yr.SubmissionView) []any {
-		return []any{v.ID, v.Tenant, string(v.State), v.Node, age(v.Submitted), ran(v), brief(v.Command, 40), brief(v.Reason, 90)}
+		return []any{v.ID, v.Tenant, string(v.State), v.Node, age(v.Submitted), runningTime(v), brief(v.Command, 40), brief(v.Reason, 90)}
 	}, "ID", "TENANT", "STATE", "NODE", "AGE", "RAN", "COMMAND", "REASON")
 }
 
-// ran formats the running time of a job's command.
-func ran(v yr.SubmissionView) string {
+// runningTime formats the running time of a job's command.
+func runningTime(v yr.SubmissionView) string {
 	if v.Started.IsZero() || v.Ended.IsZero() {
 		return age(v.Started)
 	}

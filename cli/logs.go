@@ -37,7 +37,7 @@ func copyLogs(ctx context.Context, w Where, id string, tenant yr.Tenant, opt cli
 	defer c.Close()
 	err = c.Logs(ctx, id, opt, out.Out)
 	if code := yr.CodeOf(err); code == yr.ObjectNotFound || code == yr.InstanceNotFound {
-		if u := deployed(ctx, c, id, tenant); u.Name != "" {
+		if u := findDeployed(ctx, c, id, tenant); u.Name != "" {
 			return serviceLogs(ctx, c, u, opt, out)
 		}
 	}

@@ -59,7 +59,7 @@ func MultinodeLogin(ctx context.Context, w Where, out *Output) error {
 	}
 	out.Printf("multinode uses %s from now on; the cluster's token is in %s\n", login.URL, path)
 	if strings.HasPrefix(base, "https://") {
-		return keepAuthorities(w, path, out)
+		return writeCABundle(w, path, out)
 	}
 	return nil
 }
@@ -99,7 +99,7 @@ func RunMultinode(ctx context.Context, w Where, named bool, argv []string, out *
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || !strings.HasSuffix(u.Path, multinode.Path) {
 		return yr.E("multinode", yr.ParamInvalid, "it is logged in to %.100q, which is no node of yr; `yr multinode login` changes that", login.URL)
 	}
-	engine, err := engineAt(u)
+	engine, err := dockerHost(u)
 	noProxy := strings.TrimPrefix(cmp.Or(os.Getenv("no_proxy"), os.Getenv("NO_PROXY"))+","+u.Hostname(), ",")
 	for name, value := range map[string]string{
 		"DOCKER_HOST":       engine,

@@ -13,17 +13,17 @@ import (
 	"yr/pkg/durable"
 )
 
-// DataPlace finds a data directory as `yr start` does.
-type DataPlace struct {
+// DataDirOptions finds a data directory as `yr start` does.
+type DataDirOptions struct {
 	Prefix, StateDir string
 	Config           *config.Config
 }
 
 // lock fails if a node runs on the data directory.
-func (p DataPlace) lock(out *Output) (dir string, lock *os.File, err error) {
+func (p DataDirOptions) lock(out *Output) (dir string, lock *os.File, err error) {
 	settings, err := p.Config.Settings()
 	if dir = settings.DataDir; err == nil && dir == "" {
-		dir, err = placeData(p.Prefix, p.StateDir, out)
+		dir, err = resolveDataDir(p.Prefix, p.StateDir, out)
 	}
 	if err != nil {
 		return "", nil, err
@@ -33,8 +33,8 @@ func (p DataPlace) lock(out *Output) (dir string, lock *os.File, err error) {
 }
 
 // Recover makes a stopped master the only master of a new cluster, and prints which data may be missing.
-func Recover(place DataPlace, out *Output) error {
-	dir, lock, err := place.lock(out)
+func Recover(opt DataDirOptions, out *Output) error {
+	dir, lock, err := opt.lock(out)
 	if err != nil {
 		return err
 	}
@@ -69,8 +69,8 @@ func Recover(place DataPlace, out *Output) error {
 }
 
 // ResetNode resets the data directory of a stopped node, so that it starts as a new node.
-func ResetNode(place DataPlace, out *Output) error {
-	dir, lock, err := place.lock(out)
+func ResetNode(opt DataDirOptions, out *Output) error {
+	dir, lock, err := opt.lock(out)
 	if err != nil {
 		return err
 	}

@@ -20,8 +20,8 @@ import (
 // newInstancesEvery is the interval at which a followed function's instances are listed.
 const newInstancesEvery = time.Second
 
-// deployed resolves a name to a function, or else to a service. The result's Name is empty if neither exists.
-func deployed(ctx context.Context, c *client.Client, name string, tenant yr.Tenant) (none yr.URN) {
+// findDeployed resolves a name to a function, or else to a service. The result's Name is empty if neither exists.
+func findDeployed(ctx context.Context, c *client.Client, name string, tenant yr.Tenant) (none yr.URN) {
 	function, err := FunctionName(name, tenant)
 	if err != nil {
 		return none
@@ -51,7 +51,7 @@ func serviceLogs(ctx context.Context, c *client.Client, u yr.URN, opt client.Log
 	defer cancel()
 	var mu sync.Mutex // guards out
 	show := func(worker string, opt client.LogOptions) {
-		lines := &labelled{to: out.Out, mu: &mu, label: worker + " | "}
+		lines := &prefixWriter{to: out.Out, mu: &mu, label: worker + " | "}
 		err := c.Logs(ctx, worker, opt, lines)
 		if lines.finish(); err != nil && ctx.Err() == nil {
 			mu.Lock()
@@ -94,8 +94,8 @@ func serviceLogs(ctx context.Context, c *client.Client, u yr.URN, opt client.Log
 	}
 }
 
-// labelled writes complete lines, each prefixed with a label.
-type labelled struct {
+// prefixWriter writes complete lines, each prefixed with a label.
+type prefixWriter struct {
 	to    io.Writer
 	mu    *sync.Mutex
 	label string
@@ -103,7 +103,7 @@ type labelled struct {
 }
 
 // Write implements io.Writer.
-func (l *labelled) Write(p []byte) (int, error) {
+func (l *prefixWriter) Write(p []byte) (int, error) {
 	l.begun = append(l.begun, p...)
 	if bytes.IndexByte(p, '\n') < 0 {
 		return len(p), nil
@@ -120,7 +120,7 @@ func (l *labelled) Write(p []byte) (int, error) {
 	return len(p), err
 }
 
-func (l *labelled) finish() {
+func (l *prefixWriter) finish() {
 	if len(l.begun) > 0 {
 		_, _ = l.Write([]byte("\n"))
 	}

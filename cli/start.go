@@ -174,7 +174,7 @@ func prepare(opt *StartOptions, settings *config.Settings, out *Output) (dir ses
 		return dir, nil, nil, err
 	}
 	if settings.DataDir == "" && !opt.Temporary {
-		if settings.DataDir, err = placeData(chosen, opt.StateDir, out); err != nil {
+		if settings.DataDir, err = resolveDataDir(chosen, opt.StateDir, out); err != nil {
 			return dir, nil, nil, err
 		}
 	}

@@ -48,10 +48,10 @@ func (o *Output) terminal() bool {
 }
 
 // brief shortens a text to one line for a table cell.
-func brief(text string, most int) string {
+func brief(text string, maxLength int) string {
 	letters := []rune(strings.Join(strings.Fields(text), " "))
-	if len(letters) > most {
-		return string(letters[:most-3]) + "..."
+	if len(letters) > maxLength {
+		return string(letters[:maxLength-3]) + "..."
 	}
 	return string(letters)
 }

@@ -34,18 +34,18 @@ func (a *app) actors() *cobra.Command {
 	}
 	c.AddCommand(
 		actorsRun(), a.actorsList(), a.actorsCall(), a.actorsHistory(), a.actorsRestore(), a.actorsSchema(), a.actorsDeadLetters(),
-		a.takeDead("retry", "Have dead letters delivered again", "stored again", (*client.Client).RetryDeadLetters),
-		a.takeDead("discard", "Remove dead letters", "discarded", (*client.Client).DiscardDeadLetters),
-		a.aboutActors("types", "List registered types and their hosts", 0, 0, func(ctx context.Context, at *client.Client, _ []string) error {
+		a.deadLetterCommand("retry", "Have dead letters delivered again", "stored again", (*client.Client).RetryDeadLetters),
+		a.deadLetterCommand("discard", "Remove dead letters", "discarded", (*client.Client).DiscardDeadLetters),
+		a.actorsCommand("types", "List registered types and their hosts", 0, 0, func(ctx context.Context, at *client.Client, _ []string) error {
 			return cli.ActorTypes(ctx, at, a.out)
 		}),
-		a.aboutActor("delete [SYSTEM/]NAME", "Remove an actor with its history, timers and stored messages", 1, 1, func(ctx context.Context, at *client.Client, id yr.Actor, _ []string) error {
+		a.actorCommand("delete [SYSTEM/]NAME", "Remove an actor with its history, timers and stored messages", 1, 1, func(ctx context.Context, at *client.Client, id yr.Actor, _ []string) error {
 			if err := at.DeleteActor(ctx, id); err != nil {
 				return err
 			}
 			return a.out.Value(id, func() { a.out.Printf("actor %s is deleted\n", id) })
 		}),
-		a.aboutActors("unregister SYSTEM", "Forget the types of a system and end its timers; states stay", 1, 1, func(ctx context.Context, at *client.Client, args []string) error {
+		a.actorsCommand("unregister SYSTEM", "Forget the types of a system and end its timers; states stay", 1, 1, func(ctx context.Context, at *client.Client, args []string) error {
 			if err := at.UnregisterActors(ctx, args[0]); err != nil {
 				return err
 			}
@@ -55,13 +55,13 @@ func (a *app) actors() *cobra.Command {
 	return c
 }
 
-// aboutActors builds a subcommand of `yr actors` that takes between minArgs and maxArgs arguments.
-func (a *app) aboutActors(use, short string, least, most int, do func(context.Context, *client.Client, []string) error) *cobra.Command {
+// actorsCommand builds a subcommand of `yr actors` that takes between minArgs and maxArgs arguments.
+func (a *app) actorsCommand(use, short string, minArgs, maxArgs int, do func(context.Context, *client.Client, []string) error) *cobra.Command {
 	var t target
 	return a.formatFlag(t.longFlags(&cobra.Command{
 		Use: use, Short: short,
 		RunE: func(c *cobra.Command, args []string) error {
-			if len(args) < least || len(args) > most {
+			if len(args) < minArgs || len(args) > maxArgs {
 				return usagef("write `yr actors %s`", use)
 			}
 			return a.ask(&t, func(at *client.Client) error { return do(c.Context(), at, args) })
@@ -69,9 +69,9 @@ func (a *app) aboutActors(use, short string, least, most int, do func(context.Co
 	}))
 }
 
-// aboutActor builds a subcommand whose first argument is an actor.
-func (a *app) aboutActor(use, short string, least, most int, do func(context.Context, *client.Client, yr.Actor, []string) error) *cobra.Command {
-	return a.aboutActors(use, short, least, most, func(ctx context.Context, at *client.Client, args []string) error {
+// actorCommand builds a subcommand whose first argument is an actor.
+func (a *app) actorCommand(use, short string, minArgs, maxArgs int, do func(context.Context, *client.Client, yr.Actor, []string) error) *cobra.Command {
+	return a.actorsCommand(use, short, minArgs, maxArgs, func(ctx context.Context, at *client.Client, args []string) error {
 		id, err := cli.FindActor(ctx, at, args[0])
 		if err != nil {
 			return err
@@ -102,7 +102,7 @@ func actorsRun() *cobra.Command {
 func (a *app) actorsList() *cobra.Command {
 	var after string
 	var limit int
-	c := a.aboutActors("list [SYSTEM]", "List actors, and where they are active", 0, 1, func(ctx context.Context, at *client.Client, args []string) error {
+	c := a.actorsCommand("list [SYSTEM]", "List actors, and where they are active", 0, 1, func(ctx context.Context, at *client.Client, args []string) error {
 		return cli.ListActors(ctx, at, args, after, limit, a.out)
 	})
 	c.Flags().StringVar(&after, "after", "", "begin after this `name`")
@@ -114,7 +114,7 @@ func (a *app) actorsCall() *cobra.Command {
 	var parent, key string
 	var async, stored bool
 	var delay time.Duration
-	c := a.aboutActor("call [SYSTEM/]NAME ACTION [JSON]", "Call an actor and show the result", 2, 3, func(ctx context.Context, at *client.Client, id yr.Actor, args []string) error {
+	c := a.actorCommand("call [SYSTEM/]NAME ACTION [JSON]", "Call an actor and show the result", 2, 3, func(ctx context.Context, at *client.Client, id yr.Actor, args []string) error {
 		q := url.Values{"parent": {parent}, "async": {fmt.Sprint(async)}, "stored": {fmt.Sprint(stored)}, "key": {key}}
 		if delay != 0 {
 			q.Set("delay", fmt.Sprint(delay.Seconds()))
@@ -133,8 +133,8 @@ func (a *app) actorsCall() *cobra.Command {
 	return c
 }
 
-// deadOf reads the optional SYSTEM or SYSTEM/NAME of the commands for dead letters.
-func deadOf(args []string) (of yr.Actor) {
+// deadLetterFilter reads the optional SYSTEM or SYSTEM/NAME of the commands for dead letters.
+func deadLetterFilter(args []string) (of yr.Actor) {
 	of.System, of.Name, _ = strings.Cut(strings.Join(args, ""), "/")
 	return of
 }
@@ -142,19 +142,19 @@ func deadOf(args []string) (of yr.Actor) {
 func (a *app) actorsDeadLetters() *cobra.Command {
 	var after string
 	var limit int
-	c := a.aboutActors("dead-letters [SYSTEM[/NAME]]", "List stored messages that have used up their attempts", 0, 1, func(ctx context.Context, at *client.Client, args []string) error {
-		return cli.DeadLetters(ctx, at, deadOf(args), after, limit, a.out)
+	c := a.actorsCommand("dead-letters [SYSTEM[/NAME]]", "List stored messages that have used up their attempts", 0, 1, func(ctx context.Context, at *client.Client, args []string) error {
+		return cli.DeadLetters(ctx, at, deadLetterFilter(args), after, limit, a.out)
 	})
 	c.Flags().StringVar(&after, "after", "", "begin at the `place` that the last page named")
 	c.Flags().IntVar(&limit, "limit", 100, "at most so many")
 	return c
 }
 
-func (a *app) takeDead(verb, short, done string, take func(*client.Client, context.Context, yr.Actor, string) (yr.DeadLetterCount, error)) *cobra.Command {
+func (a *app) deadLetterCommand(verb, short, done string, take func(*client.Client, context.Context, yr.Actor, string) (yr.DeadLetterCount, error)) *cobra.Command {
 	var id string
 	var all bool
-	c := a.aboutActors(verb+" [SYSTEM[/NAME]] (--id ID | --all)", short, 0, 1, func(ctx context.Context, at *client.Client, args []string) error {
-		n, err := take(at, ctx, deadOf(args), id)
+	c := a.actorsCommand(verb+" [SYSTEM[/NAME]] (--id ID | --all)", short, 0, 1, func(ctx context.Context, at *client.Client, args []string) error {
+		n, err := take(at, ctx, deadLetterFilter(args), id)
 		if err != nil {
 			return err
 		}
@@ -174,7 +174,7 @@ func (a *app) takeDead(verb, short, done string, take func(*client.Client, conte
 func (a *app) actorsHistory() *cobra.Command {
 	var before uint64
 	var limit int
-	c := a.aboutActor("history [SYSTEM/]NAME", "Show the revisions of an actor's state", 1, 1, func(ctx context.Context, at *client.Client, id yr.Actor, _ []string) error {
+	c := a.actorCommand("history [SYSTEM/]NAME", "Show the revisions of an actor's state", 1, 1, func(ctx context.Context, at *client.Client, id yr.Actor, _ []string) error {
 		return cli.ActorHistory(ctx, at, id, before, limit, a.out)
 	})
 	c.Flags().Uint64Var(&before, "before", 0, "begin before this `revision`")
@@ -186,7 +186,7 @@ func (a *app) actorsRestore() *cobra.Command {
 	var revision uint64
 	var text string
 	var when time.Time
-	c := a.aboutActor("restore [SYSTEM/]NAME (--revision N | --at TIME)", "Go back to an earlier state, as a new revision", 1, 1, func(ctx context.Context, at *client.Client, id yr.Actor, _ []string) error {
+	c := a.actorCommand("restore [SYSTEM/]NAME (--revision N | --at TIME)", "Go back to an earlier state, as a new revision", 1, 1, func(ctx context.Context, at *client.Client, id yr.Actor, _ []string) error {
 		r, err := at.RestoreActor(ctx, id, revision, when)
 		if err != nil {
 			return err
@@ -222,7 +222,7 @@ func pastTime(text string) (time.Time, error) {
 }
 
 func (a *app) actorsSchema() *cobra.Command {
-	return a.aboutActors("schema FILE", "Make protobuf types known for JSON, from `protoc --include_imports -o FILE`", 1, 1, func(ctx context.Context, at *client.Client, args []string) error {
+	return a.actorsCommand("schema FILE", "Make protobuf types known for JSON, from `protoc --include_imports -o FILE`", 1, 1, func(ctx context.Context, at *client.Client, args []string) error {
 		set, err := os.ReadFile(args[0])
 		if err != nil {
 			return yr.Wrap("read the schema", yr.ParamInvalid, err)

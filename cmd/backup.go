@@ -50,7 +50,7 @@ the token that the cluster had when the backup was made.`,
 		Example: `  yr restore /backup/yr-2026-11-21
   yr start --master --token-file token`,
 		Args: oneArg("the file that yr backup wrote"),
-	}, func(c *cobra.Command, place cli.DataPlace) error {
+	}, func(c *cobra.Command, place cli.DataDirOptions) error {
 		return cli.Restore(c.Context(), c.Flags().Arg(0), place, a.out)
 	})
 }
@@ -70,7 +70,7 @@ when a majority runs again.`,
   yr recover
   yr start --master`,
 		Args: noArgs,
-	}, func(_ *cobra.Command, place cli.DataPlace) error { return cli.Recover(place, a.out) })
+	}, func(_ *cobra.Command, place cli.DataDirOptions) error { return cli.Recover(place, a.out) })
 }
 
 func (a *app) resetNode() *cobra.Command {
@@ -84,12 +84,12 @@ of services stay.`,
 		Example: `  yr reset-node
   yr start --join 10.0.0.1`,
 		Args: noArgs,
-	}, func(_ *cobra.Command, place cli.DataPlace) error { return cli.ResetNode(place, a.out) })
+	}, func(_ *cobra.Command, place cli.DataDirOptions) error { return cli.ResetNode(place, a.out) })
 }
 
 // onDataDir gives a command the options of `yr start` that choose the data directory.
-func (a *app) onDataDir(c *cobra.Command, run func(*cobra.Command, cli.DataPlace) error) *cobra.Command {
-	var place cli.DataPlace
+func (a *app) onDataDir(c *cobra.Command, run func(*cobra.Command, cli.DataDirOptions) error) *cobra.Command {
+	var place cli.DataDirOptions
 	var set []string
 	c.Flags().StringVar(&place.Prefix, "log-dir-prefix", "", "`directory` of sessions, logs and data, as it is given to yr start")
 	c.Flags().StringVar(&place.StateDir, "state-dir", "", "`directory` of the data, as it is given to yr start")

@@ -26,20 +26,20 @@ func (a *app) job() *cobra.Command {
 	list := a.listOne("jobs")
 	list.Use, list.Aliases = "list", nil
 	var follow bool
-	logs := a.aboutJob("logs [-f] ID", "Show what a job printed", func(ctx context.Context, at *client.Client, name client.JobName, out *cli.Output) error {
+	logs := a.jobSubcommand("logs [-f] ID", "Show what a job printed", func(ctx context.Context, at *client.Client, name client.JobName, out *cli.Output) error {
 		return cli.JobLog(ctx, at, name, follow, out)
 	})
 	logs.Flags().BoolVarP(&follow, "follow", "f", false, "go on until the job has ended")
 	c.AddCommand(
 		a.jobSubmit(), list, logs,
-		a.formatFlag(a.aboutJob("status ID", "Show how far a job is, or why it ended", cli.JobStatus)),
-		a.formatFlag(a.aboutJob("stop ID", "End a job, and all that it started", cli.StopJob)),
-		a.formatFlag(a.aboutJob("delete ID", "Forget a job that has ended, and its log", cli.DeleteJob)),
+		a.formatFlag(a.jobSubcommand("status ID", "Show how far a job is, or why it ended", cli.JobStatus)),
+		a.formatFlag(a.jobSubcommand("stop ID", "End a job, and all that it started", cli.StopJob)),
+		a.formatFlag(a.jobSubcommand("delete ID", "Forget a job that has ended, and its log", cli.DeleteJob)),
 	)
 	return c
 }
 
-func (a *app) aboutJob(use, short string, do func(context.Context, *client.Client, client.JobName, *cli.Output) error) *cobra.Command {
+func (a *app) jobSubcommand(use, short string, do func(context.Context, *client.Client, client.JobName, *cli.Output) error) *cobra.Command {
 	var t target
 	var name client.JobName
 	c := &cobra.Command{

@@ -16,8 +16,8 @@ import (
 
 // The commands about a function that is deployed.
 
-// aboutFunction completes a command whose first argument names a function, and which takes the given number of further arguments.
-func (a *app) aboutFunction(c *cobra.Command, more int, do func(ctx context.Context, at *client.Client, u yr.URN, args []string) error) *cobra.Command {
+// functionCommand completes a command whose first argument names a function, and which takes the given number of further arguments.
+func (a *app) functionCommand(c *cobra.Command, more int, do func(ctx context.Context, at *client.Client, u yr.URN, args []string) error) *cobra.Command {
 	var t target
 	tenant := c.Flags().String("tenant", "", "the `tenant` whose function it is")
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -50,7 +50,7 @@ func (a *app) invoke() *cobra.Command {
 	c.Flags().BoolVar(&opt.Stream, "stream", false, "print what the function writes to its stream, as it comes")
 	c.Flags().BoolVar(&opt.Async, "async", false, "print an ID for yr result and return")
 	c.Flags().StringVar(&opt.Webhook, "webhook", "", "like --async, and the result is posted to this `URL`")
-	return a.aboutFunction(c, 1, func(ctx context.Context, at *client.Client, u yr.URN, args []string) error {
+	return a.functionCommand(c, 1, func(ctx context.Context, at *client.Client, u yr.URN, args []string) error {
 		if len(args) > 0 {
 			opt.Event = args[0]
 		}
@@ -89,7 +89,7 @@ func (a *app) publish() *cobra.Command {
 		Example: "  yr publish demo/hello v1",
 	}
 	note := c.Flags().String("description", "", "a `text` to keep with the version")
-	return a.aboutFunction(a.formatFlag(c), 1, func(ctx context.Context, at *client.Client, u yr.URN, args []string) error {
+	return a.functionCommand(a.formatFlag(c), 1, func(ctx context.Context, at *client.Client, u yr.URN, args []string) error {
 		if len(args) > 0 {
 			u.Version = args[0]
 		}
@@ -104,7 +104,7 @@ func (a *app) rollback() *cobra.Command {
 		Long: `Brings back the code, packages and options that the last deploy has replaced.
 A second rollback undoes the first. Published versions and aliases do not change.`,
 	}
-	return a.aboutFunction(a.formatFlag(c), 0, func(ctx context.Context, at *client.Client, u yr.URN, _ []string) error {
+	return a.functionCommand(a.formatFlag(c), 0, func(ctx context.Context, at *client.Client, u yr.URN, _ []string) error {
 		return cli.Rollback(ctx, at, u, a.out)
 	})
 }
@@ -124,7 +124,7 @@ func (a *app) alias() *cobra.Command {
 	c.Flags().StringVar(&alias.Rules.Gray, "then", "", "the `version` for requests of which the rules hold")
 	anyRule := c.Flags().Bool("any", false, "one rule that holds is enough")
 	remove := c.Flags().Bool("delete", false, "remove the alias")
-	return a.aboutFunction(a.formatFlag(c), math.MaxInt, func(ctx context.Context, at *client.Client, u yr.URN, args []string) error {
+	return a.functionCommand(a.formatFlag(c), math.MaxInt, func(ctx context.Context, at *client.Client, u yr.URN, args []string) error {
 		if u.Version != "" { // NAME:ALIAS, as it is invoked
 			args, u.Version = append([]string{u.Version}, args...), ""
 		}
@@ -148,7 +148,7 @@ func (a *app) alias() *cobra.Command {
 
 func (a *app) undeploy() *cobra.Command {
 	c := &cobra.Command{Use: "undeploy NAME[:VERSION]", Short: "Delete a function with all its versions, or one version"}
-	return a.aboutFunction(c, 0, func(ctx context.Context, at *client.Client, u yr.URN, _ []string) error {
+	return a.functionCommand(c, 0, func(ctx context.Context, at *client.Client, u yr.URN, _ []string) error {
 		return cli.Undeploy(ctx, at, u, a.out)
 	})
 }

@@ -25,12 +25,12 @@ func (a *app) stream() *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	c.SuggestionsMinimumDistance = 2
-	show := a.oneStream("show NAME", "Show a stream: its subscriptions, how far behind they are, and what it keeps", cli.ShowStream)
-	c.AddCommand(a.formatFlag(show), a.oneStream("delete NAME", "Delete a stream that has no open producers and consumers", cli.DeleteStream))
+	show := a.streamCommand("show NAME", "Show a stream: its subscriptions, how far behind they are, and what it keeps", cli.ShowStream)
+	c.AddCommand(a.formatFlag(show), a.streamCommand("delete NAME", "Delete a stream that has no open producers and consumers", cli.DeleteStream))
 	return c
 }
 
-func (a *app) oneStream(use, short string, do func(context.Context, *client.Client, yr.Tenant, string, *cli.Output) error) *cobra.Command {
+func (a *app) streamCommand(use, short string, do func(context.Context, *client.Client, yr.Tenant, string, *cli.Output) error) *cobra.Command {
 	var t target
 	var tenant string
 	c := &cobra.Command{

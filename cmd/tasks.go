@@ -36,9 +36,9 @@ func (a *app) tasks() *cobra.Command {
 		a.tasksList(), a.tasksLogs(), a.tasksProjects(), a.tasksRetain(), a.tasksRetry(), a.tasksSend(), a.tasksMove(),
 		a.tasksPause("pause", "Keep a task, or all of a function, from workers", true),
 		a.tasksPause("resume", "Let a paused task or function continue", false),
-		a.aboutTask("show ID", "Show a task with its arguments, result, warnings, pending events and steps", (*client.Client).Task),
-		a.aboutTask("cancel ID", "End a task, and those that it has started", (*client.Client).CancelTask),
-		a.aboutProject("undeploy PROJECT", "Cancel the tasks of a project, and delete it with its results", (*client.Client).DeleteProject),
+		a.taskCommand("show ID", "Show a task with its arguments, result, warnings, pending events and steps", (*client.Client).Task),
+		a.taskCommand("cancel ID", "End a task, and those that it has started", (*client.Client).CancelTask),
+		a.projectCommand("undeploy PROJECT", "Cancel the tasks of a project, and delete it with its results", (*client.Client).DeleteProject),
 	)
 	return c
 }
@@ -50,7 +50,7 @@ func (a *app) tasksCommand(use, short string, args cobra.PositionalArgs, do func
 	}})
 }
 
-func (a *app) aboutTask(use, short string, do func(*client.Client, context.Context, string) (tasks.View, error)) *cobra.Command {
+func (a *app) taskCommand(use, short string, do func(*client.Client, context.Context, string) (tasks.View, error)) *cobra.Command {
 	return a.formatFlag(a.tasksCommand(use, short, taskArg, func(ctx context.Context, at *client.Client, args []string) error {
 		v, err := do(at, ctx, args[0])
 		if err != nil {
@@ -62,7 +62,7 @@ func (a *app) aboutTask(use, short string, do func(*client.Client, context.Conte
 
 func (a *app) tasksRetry() *cobra.Command {
 	var from string
-	c := a.aboutTask("retry ID", "Begin again a task that has ended badly", func(at *client.Client, ctx context.Context, id string) (tasks.View, error) {
+	c := a.taskCommand("retry ID", "Begin again a task that has ended badly", func(at *client.Client, ctx context.Context, id string) (tasks.View, error) {
 		return at.RetryTask(ctx, id, from)
 	})
 	c.Flags().StringVar(&from, "from", "", "run this `step` and all later ones again, although they succeeded")
@@ -145,7 +145,7 @@ func taskArg(c *cobra.Command, args []string) error {
 	return oneArg("the ID of a task")(c, args)
 }
 
-func (a *app) aboutProject(use, short string, do func(*client.Client, context.Context, string) (tasks.Project, error)) *cobra.Command {
+func (a *app) projectCommand(use, short string, do func(*client.Client, context.Context, string) (tasks.Project, error)) *cobra.Command {
 	return a.formatFlag(a.tasksCommand(use, short, oneArg("the name of a project"), func(ctx context.Context, at *client.Client, args []string) error {
 		p, err := do(at, ctx, args[0])
 		if err != nil {
@@ -192,7 +192,7 @@ func (a *app) tasksProjects() *cobra.Command {
 
 func (a *app) tasksRetain() *cobra.Command {
 	var kept time.Duration
-	c := a.aboutProject("retain PROJECT --for TIME", "Say how long a project keeps tasks that have ended", func(at *client.Client, ctx context.Context, name string) (tasks.Project, error) {
+	c := a.projectCommand("retain PROJECT --for TIME", "Say how long a project keeps tasks that have ended", func(at *client.Client, ctx context.Context, name string) (tasks.Project, error) {
 		if kept == 0 {
 			return tasks.Project{}, usagef("yr tasks retain wants a time, as in --for 720h")
 		}

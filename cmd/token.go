@@ -30,17 +30,17 @@ developer only to people whom you trust with the cluster's machines.`,
 	}
 	onlyCommands(c)
 	var tenant yr.Tenant
-	list := a.asking(&cobra.Command{Use: "list", Short: "List the valid tokens", Args: noArgs},
+	list := a.queryCommand(&cobra.Command{Use: "list", Short: "List the valid tokens", Args: noArgs},
 		func(ctx context.Context, at *client.Client, _ []string) error {
 			return cli.Tokens(ctx, at, tenant, a.out)
 		})
 	list.Flags().StringVar((*string)(&tenant), "tenant", "", "only those of this `tenant`")
 	c.AddCommand(a.createToken(), list,
-		a.asking(&cobra.Command{Use: "revoke ID", Short: "Revoke a token, and end the requests and sessions that use it", Args: oneArg("the ID of a token, or the token")},
+		a.queryCommand(&cobra.Command{Use: "revoke ID", Short: "Revoke a token, and end the requests and sessions that use it", Args: oneArg("the ID of a token, or the token")},
 			func(ctx context.Context, at *client.Client, args []string) error {
 				return cli.RevokeToken(ctx, at, args[0], a.out)
 			}),
-		a.asking(&cobra.Command{Use: "whoami", Short: "Show the tenant and role that commands have", Args: noArgs},
+		a.queryCommand(&cobra.Command{Use: "whoami", Short: "Show the tenant and role that commands have", Args: noArgs},
 			func(ctx context.Context, at *client.Client, _ []string) error { return cli.WhoAmI(ctx, at, "", a.out) }),
 	)
 	return c
@@ -48,7 +48,7 @@ developer only to people whom you trust with the cluster's machines.`,
 
 func (a *app) createToken() *cobra.Command {
 	wanted, ttl := tokens.Request{}, lifetime(tokens.DefaultTTL/time.Second)
-	c := a.asking(&cobra.Command{Use: "create --tenant TENANT --role ROLE", Short: "Create a token and print it", Args: noArgs},
+	c := a.queryCommand(&cobra.Command{Use: "create --tenant TENANT --role ROLE", Short: "Create a token and print it", Args: noArgs},
 		func(ctx context.Context, at *client.Client, _ []string) error {
 			if wanted.Tenant == "" || wanted.Role == "" {
 				return usagef("yr token create needs --tenant, and --role viewer, user or developer")
@@ -66,7 +66,7 @@ func (a *app) createToken() *cobra.Command {
 func (a *app) audit() *cobra.Command {
 	var tenant, from string
 	var limit int
-	c := a.asking(&cobra.Command{Use: "audit", Short: "Show who changed what, the newest change first", Args: noArgs},
+	c := a.queryCommand(&cobra.Command{Use: "audit", Short: "Show who changed what, the newest change first", Args: noArgs},
 		func(ctx context.Context, at *client.Client, _ []string) error {
 			return cli.Audit(ctx, at, yr.Tenant(tenant), from, limit, a.out)
 		})
@@ -76,8 +76,8 @@ func (a *app) audit() *cobra.Command {
 	return c
 }
 
-// asking completes a command that queries a node and can print JSON.
-func (a *app) asking(c *cobra.Command, do func(ctx context.Context, at *client.Client, args []string) error) *cobra.Command {
+// queryCommand completes a command that queries a node and can print JSON.
+func (a *app) queryCommand(c *cobra.Command, do func(ctx context.Context, at *client.Client, args []string) error) *cobra.Command {
 	var t target
 	c.DisableFlagsInUseLine = true
 	c.RunE = func(c *cobra.Command, args []string) error {

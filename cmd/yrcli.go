@@ -88,8 +88,8 @@ func (y *yrcliApp) command() *cobra.Command {
 		y.deployCode(), y.deployRuntime(), y.publishVersion(), y.query(), y.listPage(), y.delete(),
 		y.call("invoke", "Call a function", false), y.call("async-invoke", "Call a function, and print the request's ID at once", true), y.asyncResult(),
 		y.sandbox(), y.exec(), y.cp(),
-		y.about("clear PACKAGE", "Remove a package of code", aPackage, yrcli.User.Clear),
-		y.about("download PACKAGE", "Fetch a package of code into the current directory", aPackage, yrcli.User.Download),
+		y.oneArgCommand("clear PACKAGE", "Remove a package of code", aPackage, yrcli.User.Clear),
+		y.oneArgCommand("download PACKAGE", "Fetch a package of code into the current directory", aPackage, yrcli.User.Download),
 	)
 	root.AddCommand(y.tokenCommands()...)
 	root.AddCommand(&cobra.Command{Use: "run-spark", Hidden: true, DisableFlagParsing: true, RunE: func(*cobra.Command, []string) error {
@@ -137,8 +137,8 @@ func (y *yrcliApp) withFunction(c *cobra.Command, do func(context.Context, yrcli
 	})
 }
 
-// about builds a command with one argument.
-func (y *yrcliApp) about(use, short, argument string, do func(yrcli.User, context.Context, string) error) *cobra.Command {
+// oneArgCommand builds a command with one argument.
+func (y *yrcliApp) oneArgCommand(use, short, argument string, do func(yrcli.User, context.Context, string) error) *cobra.Command {
 	c := &cobra.Command{Use: use, Short: short, Args: oneArg(argument)}
 	return y.connected(c, func(ctx context.Context, u yrcli.User) error { return do(u, ctx, c.Flags().Arg(0)) })
 }

@@ -20,8 +20,8 @@ func (y *yrcliApp) sandbox() *cobra.Command {
 	c.AddCommand(
 		y.createSandbox(),
 		y.connected(list, func(ctx context.Context, u yrcli.User) error { return u.ListSandboxes(ctx, *namespace) }),
-		y.about("query ID", "Show a sandbox as JSON", one, yrcli.User.QuerySandbox),
-		y.about("delete ID", "End a sandbox, and all that runs in it", one, yrcli.User.DeleteSandbox),
+		y.oneArgCommand("query ID", "Show a sandbox as JSON", one, yrcli.User.QuerySandbox),
+		y.oneArgCommand("delete ID", "End a sandbox, and all that runs in it", one, yrcli.User.DeleteSandbox),
 	)
 	return c
 }

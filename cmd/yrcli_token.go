@@ -31,8 +31,8 @@ func (y *yrcliApp) requireToken() *cobra.Command {
 	})
 }
 
-// aboutToken builds a command that acts on the value of --token.
-func (y *yrcliApp) aboutToken(use, short string, do func(context.Context, yrcli.User, string) error) *cobra.Command {
+// tokenSubcommand builds a command that acts on the value of --token.
+func (y *yrcliApp) tokenSubcommand(use, short string, do func(context.Context, yrcli.User, string) error) *cobra.Command {
 	c := &cobra.Command{Use: use, Short: short}
 	token, address := c.Flags().String("token", "", "a tenant's `token`"), c.Flags().String("iam-address", "", "`HOST:PORT` of any node")
 	c.PreRun = func(*cobra.Command, []string) {
@@ -49,10 +49,10 @@ func (y *yrcliApp) aboutToken(use, short string, do func(context.Context, yrcli.
 func (y *yrcliApp) tokenCommands() []*cobra.Command {
 	return []*cobra.Command{
 		y.requireToken(),
-		y.aboutToken("token-auth", "Check a token", func(ctx context.Context, u yrcli.User, token string) error {
+		y.tokenSubcommand("token-auth", "Check a token", func(ctx context.Context, u yrcli.User, token string) error {
 			return cli.WhoAmI(ctx, u.At, token, u.Out)
 		}),
-		y.aboutToken("token-abandon", "Revoke a token", func(ctx context.Context, u yrcli.User, token string) error {
+		y.tokenSubcommand("token-abandon", "Revoke a token", func(ctx context.Context, u yrcli.User, token string) error {
 			return cli.RevokeToken(ctx, u.At, token, u.Out)
 		}),
 	}

@@ -179,8 +179,8 @@ type member struct{ d *Daemon }
 func (m member) Open(ctx context.Context) error {
 	d := m.d
 	d.waiting.waitingFor.Store(new(func() string {
-		states, anyAnswers := d.client.MasterStates()
-		if anyAnswers {
+		states, anyReachable := d.client.MasterStates()
+		if anyReachable {
 			return "a majority of the masters (" + states + "); " + yr.RecoveryAdvice
 		}
 		return "a master (" + states + ")"

@@ -151,7 +151,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	if err := d.loadMembership(ctx); err != nil {
 		return err
 	}
-	defer d.waiting.sendNotices()()
+	defer d.waiting.reportProgress()()
 
 	// Sockets first: whoever connects while the rest opens waits in the backlog.
 	d.holdDirectories()

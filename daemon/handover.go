@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	handoverPoll = 20 * time.Millisecond // how often a stopping node checks what it still holds
-	handoverAsk  = time.Second           // bounds one request to the leader
+	handoverPoll           = 20 * time.Millisecond // how often a stopping node checks what it still holds
+	handoverRequestTimeout = time.Second           // bounds one request to the leader
 
 	servicesHandover = 4 * time.Second // bounds handOverServices
 )
@@ -98,7 +98,7 @@ func (d *Daemon) drainKeys(ctx context.Context) error {
 			return err
 		}
 		// Reachable masters may be electing a leader, so wait for a tenth of the timeout.
-		if _, anyAnswers := d.client.MasterStates(); !d.client.Joined() && (!anyAnswers || time.Since(answered) >= s.Handover/10) {
+		if _, anyReachable := d.client.MasterStates(); !d.client.Joined() && (!anyReachable || time.Since(answered) >= s.Handover/10) {
 			return errors.New("no leader answers")
 		}
 	}
@@ -109,7 +109,7 @@ func (d *Daemon) drainKeys(ctx context.Context) error {
 // The slot map cannot tell: a new leader keeps the old one for some seconds, so it may lack a master that has just restarted.
 func (d *Daemon) confirmDrain(ctx context.Context, begun bool) error {
 	s := &d.plan.Settings
-	ctx, cancel := context.WithTimeout(ctx, handoverAsk)
+	ctx, cancel := context.WithTimeout(ctx, handoverRequestTimeout)
 	defer cancel()
 	nodes, err := d.client.Nodes(ctx)
 	if err != nil {

@@ -15,9 +15,9 @@ import (
 // clusterFinding returns the problem with this node's cluster membership, or nil.
 func (d *Daemon) clusterFinding() *yr.Finding {
 	f := &yr.Finding{Check: "cluster", Problem: true}
-	states, anyAnswers := d.client.MasterStates()
+	states, anyReachable := d.client.MasterStates()
 	switch joined := d.client.Joined(); {
-	case !joined && anyAnswers:
+	case !joined && anyReachable:
 		f.Found = "no master leads: a majority of the masters is down, or cannot be reached from here (" + states + ")"
 		f.Advice = "start the missing masters or repair the network; if they are lost for good, see docs/disaster-recovery.md"
 	case !joined:

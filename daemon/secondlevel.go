@@ -17,8 +17,8 @@ func (d *Daemon) openSecondLevel(ctx context.Context) (secondlevel.Level, error)
 	id := sha256.Sum256([]byte("second level " + s.SecondLevel.Cluster + " " + s.Token))
 	d.second, err = secondlevel.New(secondlevel.Options{
 		Config: s.SecondLevel, Records: d.records, Cluster: d.peers.Cluster(),
-		ID:      hex.EncodeToString(id[:4]), // too short to give the token away
-		Veteran: !strings.HasPrefix(d.identity, datadir.IdentityPrefix), Tidies: d.plan.Master, Resumed: d.child.Restarts() > 0,
+		ID:            hex.EncodeToString(id[:4]), // too short to give the token away
+		PredatesAreas: !strings.HasPrefix(d.identity, datadir.IdentityPrefix), CollectsOrphans: d.plan.Master, Resumed: d.child.Restarts() > 0,
 		Warn: func(format string, args ...any) {
 			if d.child.Restarts() > 0 { // the daemon may have restarted in the background, with no start command to read an error
 				logf(format, args...)

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	firstNotice = 5 * time.Second
-	noticeEvery = time.Minute // shorter than the start command's timeout for a line
+	firstProgressDelay = 5 * time.Second
+	progressInterval   = time.Minute // shorter than the start command's timeout for a line
 )
 
 // startWait records what a starting node waits for.
@@ -32,13 +32,13 @@ func (w *startWait) waitFor(format string, args ...any) {
 	w.waitingFor.Store(new(func() string { return fmt.Sprintf(format, args...) }))
 }
 
-// sendNotices reports what the start waits for, until stop is called.
-func (w *startWait) sendNotices() (stop func()) {
+// reportProgress reports what the start waits for, until stop is called.
+func (w *startWait) reportProgress() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		for retry.Sleep(ctx, firstNotice); ctx.Err() == nil; retry.Sleep(ctx, noticeEvery) {
+		for retry.Sleep(ctx, firstProgressDelay); ctx.Err() == nil; retry.Sleep(ctx, progressInterval) {
 			if describe := w.waitingFor.Load(); describe != nil {
 				what := (*describe)()
 				logf("waiting for %s", what)

@@ -12,8 +12,8 @@ const (
 	queueWindow = 100 * time.Millisecond
 	// firstStep is how many instances of a small pool may be starting at once; a larger one may double.
 	firstStep = 16
-	// crowdedPause is left between starts in a full cluster, by a pool that can do without them.
-	crowdedPause = time.Second
+	// noCapacityBackoff is left between starts in a full cluster, by a pool that can do without them.
+	noCapacityBackoff = time.Second
 
 	firstBackoff, lastBackoff = time.Second, 5 * time.Minute
 )
@@ -28,9 +28,9 @@ func Scale(now time.Time, d *yr.Demand) yr.Scaling {
 	}
 	step := max(firstStep, d.Ready)
 	switch starving := d.Ready == 0 && d.Wanted > 0; {
-	case !starving && now.Sub(d.Crowded) < crowdedPause:
+	case !starving && now.Sub(d.NoCapacityAt) < noCapacityBackoff:
 		step = 0
-	case d.Failures > 0 || !d.Crowded.IsZero():
+	case d.Failures > 0 || !d.NoCapacityAt.IsZero():
 		step = 1 // finds out for all
 	}
 	more := min(max(lacking(now, d), d.Min-d.Ready), d.Max-d.Ready, step)

@@ -39,8 +39,8 @@ func TestScale(t *testing.T) {
 		"after a failure":              {yr.Demand{Wanted: 1, Failures: 3, Failed: ago(15)}, yr.Scaling{Refuse: true}},
 		"with somebody left to serve":  {yr.Demand{Ready: 1, Wanted: 1, Failures: 3, Failed: ago(15)}, yr.Scaling{}},
 		"one tries again":              {yr.Demand{Wanted: 99, Failures: 99, Failed: ago(300)}, yr.Scaling{Start: 1}},
-		"a full cluster is left alone": {yr.Demand{Ready: 1, Wanted: 99, Crowded: now}, yr.Scaling{}},
-		"but not by who has nothing":   {yr.Demand{Wanted: 99, Crowded: now}, yr.Scaling{Start: 1}},
+		"a full cluster is left alone": {yr.Demand{Ready: 1, Wanted: 99, NoCapacityAt: now}, yr.Scaling{}},
+		"but not by who has nothing":   {yr.Demand{Wanted: 99, NoCapacityAt: now}, yr.Scaling{Start: 1}},
 	} {
 		row.Concurrency, row.IdleTime, row.Max = 10, time.Minute, cmp.Or(row.Max, 100)
 		require.Equal(t, row.want, Scale(now, &row.Demand), name)

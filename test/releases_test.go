@@ -35,7 +35,7 @@ def handler(event, context):
 func TestSitesAndTheirReleases(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, "-s", "values.frontend.public_port=0")
-	own, public := c.Frontend(), doorAt(c, endpointsOf(t, c).PublicURL, nil)
+	own, public := c.Frontend(), gatewayAt(c, endpointsOf(t, c).PublicURL, nil)
 	code := harness.Folder(t, map[string]string{"notes.py": notebook})
 	yr, deploy := commandLine(t, c.Yr), "deploy "+code+"/notes.py:"
 	says := func(want, request string, headers ...string) {

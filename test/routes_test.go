@@ -74,7 +74,7 @@ func (d described) Ask(request string, body any, headers ...string) harness.Answ
 	return a
 }
 
-// What roles may do is written here a second time, so that a slip in the table of routes shows.
+// What roles may do is written here a second time, so that a mistake in the table of routes shows.
 var (
 	openRoutes  = regexp.MustCompile(`^GET /health$|^GET .*(healthy|componentshealth|/health/|/yr/v1/endpoint|/openapi.json|/masterinfo|/capabilities)`)
 	adminRoutes = regexp.MustCompile(`/yr/v1/(tokens|nodes/|masters|backup|leave|remainders|memory|health|counters|load|config|debug|written|whose|overview|owners|logfiles|actors/(port|schema)|tasks/(news|pulse))|` +
@@ -113,7 +113,7 @@ func TestEveryRouteWithEveryRole(t *testing.T) {
 	inFront := regexp.MustCompile(`/invocations|async-results|^GET /yr/v1/session$`)
 	endless := []string{"POST /yr/v1/leave", "POST /yr/v1/actors/port", "POST /yr/v1/output/{job}"} // for an administrator
 	headers := map[tokens.Role]string{"": "X-Nothing: 1", tokens.Admin: d.Token()}
-	wildcard, stranger := regexp.MustCompile(`\{\w+\}`), harness.As(c.Issue("bank", tokens.Developer, 0))
+	wildcard, otherTenant := regexp.MustCompile(`\{\w+\}`), harness.As(c.Issue("bank", tokens.Developer, 0))
 	for _, route := range slices.Sorted(maps.Keys(d.operations)) {
 		assert.True(t, slices.Contains(registered, route) || inFront.MatchString(route), "%s has a rule, and is not registered", route)
 		request := wildcard.ReplaceAllString(strings.NewReplacer("{urn}", "sn:cn:yrk:shop:function:0@a@b:latest", "{tenant}", "shop").Replace(route), "x")
@@ -139,7 +139,7 @@ func TestEveryRouteWithEveryRole(t *testing.T) {
 				assert.NotContains(t, []int{http.StatusUnauthorized, http.StatusForbidden}, a.Status, "%s as %s: %s", route, role, a.Body)
 			}
 			if allowed && role == tokens.Developer && !openRoutes.MatchString(route) {
-				assert.Equal(t, http.StatusForbidden, d.Ask(request, nil, stranger, "X-Tenant-Id: shop").Status, "%s for another tenant", route)
+				assert.Equal(t, http.StatusForbidden, d.Ask(request, nil, otherTenant, "X-Tenant-Id: shop").Status, "%s for another tenant", route)
 			}
 			if strings.HasSuffix(route, "/abandon") && role != "" && role != tokens.Admin {
 				delete(headers, role)

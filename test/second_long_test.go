@@ -15,7 +15,7 @@ import (
 
 func TestLongALargeCheckpointComesBackFromABackup(t *testing.T) {
 	t.Parallel()
-	c, heir, backup := harness.Start(t), harness.New(t), filepath.Join(t.TempDir(), "backup")
+	c, successor, backup := harness.Start(t), harness.New(t), filepath.Join(t.TempDir(), "backup")
 	c.Run(withKeys(c) + `
 yr.init()
 @yr.instance
@@ -28,16 +28,16 @@ kv.set("id", Model.invoke().snapshot(), THROUGH)
 `)
 	c.MustYr("backup", backup)
 	c.Stop()
-	heir.MustYr("restore", backup)
-	heir.MustStart("--token-file", filepath.Join(c.Prefix, "data", "token"))
-	heir.Run(withKeys(heir) + `
+	successor.MustYr("restore", backup)
+	successor.MustStart("--token-file", filepath.Join(c.Prefix, "data", "token"))
+	successor.Run(withKeys(successor) + `
 kv.set("first", "while the former master still counts as the home of all keys", THROUGH)
 yr.init()
 id = kv.get(["id"], True)[0]
 assert yr.get(yr.restore_from_checkpoint(id).whole.invoke())
 yr.delete_checkpoint(id)
 `)
-	mustShrink(t, blobsOf(heir), 1)
+	mustShrink(t, blobsOf(successor), 1)
 }
 
 func TestLongASaveGoesOnAfterACrashOfTheDaemon(t *testing.T) {

@@ -53,8 +53,8 @@ func issued(t *testing.T) (dir string, browser, holder *tls.Config) {
 	return dir, &tls.Config{RootCAs: holder.RootCAs, MinVersion: tls.VersionTLS12, MaxVersion: tls.VersionTLS12}, holder //nolint:gosec // the oldest version that must work
 }
 
-// doorAt asks an address or URL, over TLS unless that is nil.
-func doorAt(c *harness.Cluster, address string, secure *tls.Config) *harness.Frontend {
+// gatewayAt asks an address or URL, over TLS unless that is nil.
+func gatewayAt(c *harness.Cluster, address string, secure *tls.Config) *harness.Frontend {
 	f := c.Frontend()
 	f.Address = address[strings.LastIndex(address, "/")+1:]
 	if secure != nil {
@@ -73,12 +73,12 @@ func TestHTTPS(t *testing.T) {
 	t.Run("only the frontend, for clients with certificates", func(t *testing.T) {
 		c := harness.Start(t, append(setAll(base, `values.frontend.client_auth_type="RequireAndVerifyClientCert"`), "--frontend_ssl_enable", "true")...)
 		at := endpointsOf(t, c)
-		f := doorAt(c, at.Frontend, holder)
+		f := gatewayAt(c, at.Frontend, holder)
 		require.Contains(t, c.MustYr("deploy", f.Code+"/handlers.py:run", "--name", "demo/f"), "https://"+at.Frontend+"/invocations/default/demo/f/")
 		f.Run("f", "6*7").Is("42")
-		require.Zero(t, doorAt(c, at.Frontend, browser).Ask(list, nil).Status)
-		require.Contains(t, doorAt(c, at.Frontend, nil).Ask(list, nil).Body, "use https")
-		doorAt(c, at.MetaService, nil).Ask(list, nil).OK()
+		require.Zero(t, gatewayAt(c, at.Frontend, browser).Ask(list, nil).Status)
+		require.Contains(t, gatewayAt(c, at.Frontend, nil).Ask(list, nil).Body, "use https")
+		gatewayAt(c, at.MetaService, nil).Ask(list, nil).OK()
 
 		token := f.Token()[strings.LastIndex(f.Token(), " ")+1:]
 		file := harness.Folder(t, map[string]string{"c.toml": base}) + "/c.toml"
@@ -96,7 +96,7 @@ assert yr.get(yr.put(1)) == 1
 
 	t.Run("only the meta service, with no authority", func(t *testing.T) {
 		c := harness.Start(t, setAll(`values.meta_service={ssl_enable=true, cert_file="`+dir+`/module.crt", key_file="`+dir+`/module.key"}`)...)
-		doorAt(c, endpointsOf(t, c).MetaService, browser).Ask(list, nil).OK()
+		gatewayAt(c, endpointsOf(t, c).MetaService, browser).Ask(list, nil).OK()
 		c.Frontend().Ask(list, nil).OK()
 	})
 
@@ -106,8 +106,8 @@ assert yr.get(yr.put(1)) == 1
 			`values.frontend={public_port=0, client_auth_type="NoClientCert", cert_file="`+site+`/module.crt", key_file="`+site+`/module.key"}`)...)
 		at := endpointsOf(t, c)
 		require.Contains(t, c.MustYr("status"), "public: https://")
-		doorAt(c, at.MetaService, browser).Register("f", harness.JSON{"public": true})
-		doorAt(c, at.PublicURL, visitor).Run("f", "6*7").Is("42")
+		gatewayAt(c, at.MetaService, browser).Register("f", harness.JSON{"public": true})
+		gatewayAt(c, at.PublicURL, visitor).Run("f", "6*7").Is("42")
 		for _, address := range []string{at.Frontend, at.MasterAddress} {
 			data, err := datasystem.Dial(t.Context(), datasystem.Options{Address: address})
 			require.NoError(t, err)
@@ -132,7 +132,7 @@ yr.kv_write("k", b"v", write_mode=yr.WriteMode.WRITE_THROUGH_L2_CACHE)
 	})
 }
 
-// gatewayPaths are all paths that the source of the front doors names, so that a new route is walked too.
+// gatewayPaths are all paths that the source of the HTTP handlers names, so that a new route is walked too.
 func gatewayPaths(t *testing.T) map[string]bool {
 	literal, wildcard := regexp.MustCompile(`"(?:[A-Z]+ )?(/[\w/{}.$-]*)"`), regexp.MustCompile(`\{.*?\}`)
 	paths := map[string]bool{}
@@ -155,7 +155,7 @@ func gatewayPaths(t *testing.T) map[string]bool {
 func TestThePublicPort(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, "--insecure", "-s", "values.frontend.public_port=0")
-	own, public := c.Frontend(), doorAt(c, endpointsOf(t, c).PublicURL, nil)
+	own, public := c.Frontend(), gatewayAt(c, endpointsOf(t, c).PublicURL, nil)
 	own.Register("open", harness.JSON{"public": true})
 	own.Register("closed", nil)
 	own.Register("site", harness.JSON{"public": true, "handler": "webapps:fast"})

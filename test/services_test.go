@@ -162,14 +162,14 @@ func TestServicesAnswer(t *testing.T) {
 	part("who needs the token", func(_ *testing.T, _ *harness.Cluster, f *harness.Frontend) {
 		f.Register("closed", nil)
 		f.Register("open", object{"public": true})
-		for _, stranger := range []string{"X-Forwarded-For: 192.0.2.1", "Origin: http://page.test", "Sec-Fetch-Site: cross-site", "Host: rebound.test"} {
-			f.Run("closed", "1", stranger).Fails(401, 200401, "token")
-			f.Run("unknown", "1", stranger).Fails(401, 200401, "token")
-			f.Run("closed", "1", stranger, f.Token()).Is("1")
-			f.Run("open", "1", stranger).Is("1")
-			f.Run("open", "1", stranger, "X-Invoke-Type: async").Fails(401, 200401, "X-Invoke-Type")
-			f.Ask("POST "+functionsAt, f.Describe("mine", nil), stranger).Fails(401, 1014, "token")
-			f.Ask("GET /apps/../yr/v1/config", nil, stranger).Fails(401, 200401, "token")
+		for _, untrusted := range []string{"X-Forwarded-For: 192.0.2.1", "Origin: http://page.test", "Sec-Fetch-Site: cross-site", "Host: rebound.test"} {
+			f.Run("closed", "1", untrusted).Fails(401, 200401, "token")
+			f.Run("unknown", "1", untrusted).Fails(401, 200401, "token")
+			f.Run("closed", "1", untrusted, f.Token()).Is("1")
+			f.Run("open", "1", untrusted).Is("1")
+			f.Run("open", "1", untrusted, "X-Invoke-Type: async").Fails(401, 200401, "X-Invoke-Type")
+			f.Ask("POST "+functionsAt, f.Describe("mine", nil), untrusted).Fails(401, 1014, "token")
+			f.Ask("GET /apps/../yr/v1/config", nil, untrusted).Fails(401, 200401, "token")
 		}
 		f.Run("closed", "1", "Sec-Fetch-Site: same-origin").Is("1")
 		f.Ask("GET "+functionsAt, nil, "Sec-Fetch-Site: same-origin").Fails(401, 1014, "token")

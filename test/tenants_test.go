@@ -254,7 +254,7 @@ func TestTenants(t *testing.T) {
 		user, call := harness.As(shop.user), "POST /invocations/shop/demo/f/"
 		d.Ask("POST "+harness.FunctionsPath, d.Describe("site", harness.JSON{"handler": "webapps:fast", "hosts": []string{"shop.example"}}), as).OK()
 		d.Ask("POST "+harness.FunctionsPath, d.Describe("open", harness.JSON{"public": true}), harness.As(bank.developer)).OK()
-		for _, f := range []*harness.Frontend{d.Frontend, doorAt(c, endpointsOf(t, c).PublicURL, nil)} {
+		for _, f := range []*harness.Frontend{d.Frontend, gatewayAt(c, endpointsOf(t, c).PublicURL, nil)} {
 			seen := f.Ask(call+"?token="+shop.user.Text, harness.JSON{"run": "repr(vars(c))"}, user, "X-Auth: "+shop.user.Text, "Cookie: iam_token="+shop.user.Text).OK()
 			require.NotContains(t, seen, shop.user.Text)
 			f.Ask("GET /apps/demo/site/docs", nil, "Cookie: iam_token="+shop.user.Text).OK()
@@ -268,7 +268,7 @@ func TestTenants(t *testing.T) {
 			require.Equal(t, shop.user.Text, answer.Header.Get("Sec-WebSocket-Protocol"))
 			require.NoError(t, socket.Close())
 		}
-		public := doorAt(c, endpointsOf(t, c).PublicURL, nil)
+		public := gatewayAt(c, endpointsOf(t, c).PublicURL, nil)
 		public.Ask("GET /docs", nil, "Host: shop.example", "Cookie: iam_token="+shop.user.Text).OK()
 		require.Equal(t, http.StatusUnauthorized, public.Ask("GET /docs", nil, "Host: shop.example").Status)
 		require.Contains(t, public.Ask("GET /yr/v1/jobs", nil, as).Body, "only calls")

@@ -82,7 +82,7 @@ func New(lp *loop.Loop, p *peers.Table, opt Options) *Ledger {
 			l.node.Devices = append(l.node.Devices, scheduler.Device{Type: kind, Model: strings.TrimSuffix(rest, "/count"), ID: id, Free: yr.Amount(1)})
 		}
 	}
-	l.groups = groups.New(groups.Options{Host: opt.Groups, Node: lp.Node, NodeIP: opt.NodeIP, Tag: lp.Tag, Room: &l.node, Alone: p.Standalone()})
+	l.groups = groups.New(groups.Options{Host: opt.Groups, Node: lp.Node, NodeIP: opt.NodeIP, Tag: lp.Tag, Capacity: &l.node, Alone: p.Standalone()})
 	return l
 }
 

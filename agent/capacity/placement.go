@@ -61,7 +61,7 @@ func (l *Ledger) needsLeader(c *Claim) bool {
 // LeaderMayPlace reports whether the leader could find another node for a claim. The home of a resource group knows
 // its bundles better than the leader.
 func (l *Ledger) LeaderMayPlace(c *Claim) bool {
-	return !l.peers.Standalone() && c.Options.GetPlacement() == "" && (c.Options.GetResourceGroup() == "" || !l.groups.AtHome(c.Group()))
+	return !l.peers.Standalone() && c.Options.GetPlacement() == "" && (c.Options.GetResourceGroup() == "" || !l.groups.Owns(c.Group()))
 }
 
 // RequestNode asks the leader for a node, unless *inFlight shows an open request. done runs under the lock.

@@ -137,7 +137,7 @@ func (d *System[W]) awaitSaves(ctx context.Context) {
 // GaveUp implements keys.SecondLevel.
 func (b secondLevel[W]) GaveUp(key []byte, cause error) {
 	if counting, ok := b.level.(*secondlevel.Configured); ok {
-		counting.GaveUp()
+		counting.CountUnsaved()
 	}
 	b.d.opt.Log.Error().Err(cause).Bytes("key", key).Msg("a value that was written back could not be saved, and is in memory only")
 }

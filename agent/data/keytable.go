@@ -37,12 +37,12 @@ func (t *evictingTable[W]) Put(slot yr.Slot, key []byte, r *binding.Record) erro
 	t.full = t.full || err != nil
 	if (t.full || t.written >= checkBytes) && !t.scheduled {
 		t.scheduled = true
-		t.d.after(0, t.makeRoom) // eviction must not run inside a write
+		t.d.after(0, t.evictForSpace) // eviction must not run inside a write
 	}
 	return err
 }
 
-func (t *evictingTable[W]) makeRoom() {
+func (t *evictingTable[W]) evictForSpace() {
 	full, d := t.full, t.d
 	if t.written > 0 {
 		t.roundsLeft = evictRounds
@@ -52,11 +52,11 @@ func (t *evictingTable[W]) makeRoom() {
 		d.keyState.Evict(live - limit)
 		if t.roundsLeft > 0 {
 			t.roundsLeft, t.scheduled = t.roundsLeft-1, true
-			d.after(values.EvictInterval, t.makeRoom)
+			d.after(values.EvictInterval, t.evictForSpace)
 		}
 	}
 	if full {
 		d.lockRouter()
-		d.opt.Router.MakeRoom(checkBytes)
+		d.opt.Router.FreeMemory(checkBytes)
 	}
 }

@@ -43,7 +43,7 @@ func (d *System[W]) peer(node yr.Node) *peer[W] {
 	p := d.peers[node]
 	if p == nil {
 		d.lockRouter()
-		d.opt.Router.Meet(node)
+		d.opt.Router.OpenLink(node)
 		p = &peer[W]{d: d, requests: map[uint64]func(wire.Header, []byte, error){}}
 		p.streams = d.streams.NewPeer(node, d.opt.Tag.NewID(), p)
 		d.peers[node] = p

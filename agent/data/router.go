@@ -23,16 +23,16 @@ type Router interface {
 
 	// These methods need the router's lock:
 
-	// Meet opens a link to a node. From then on, the router reports the link's state to the System.
-	Meet(node yr.Node)
+	// OpenLink opens a link to a node. From then on, the router reports the link's state to the System.
+	OpenLink(node yr.Node)
 	// Reach finds the node with a tag. then runs with the router's lock, now or later.
 	Reach(tag yr.Tag, then func(node yr.Node, err error))
 	// Home returns the node that created an object, or "" if it is unknown.
 	Home(object yr.ID) yr.Node
 	// Freed tells a session that it may use a place in its slab again.
 	Freed(lessee yr.ID, p yr.Place)
-	// MakeRoom frees shared memory by eviction, if possible.
-	MakeRoom(size uint64)
+	// FreeMemory frees shared memory by eviction, if possible.
+	FreeMemory(size uint64)
 	// Spills reports whether objects spill to disk when memory is full.
 	Spills() bool
 

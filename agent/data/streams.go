@@ -80,7 +80,7 @@ func (h streamHost[W]) Page(size uint64) (stream.Page, error) {
 	reservation, err := h.d.opt.Store.Reserve(size)
 	if err != nil {
 		h.d.lockRouter()
-		h.d.opt.Router.MakeRoom(size)
+		h.d.opt.Router.FreeMemory(size)
 		return stream.Page{}, err
 	}
 	p := stream.Page{Place: reservation.Place, Bytes: reservation.Bytes()}

@@ -22,7 +22,7 @@ func (c *call) Rank() int   { return c.depth }
 func TestALoadIsWhatHasNoAnswer(t *testing.T) {
 	for seed := range uint64(50) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		l := Load[*call]{Room: 1, Last: seed}
+		l := Load[*call]{Concurrency: 1, Last: seed}
 		type sent struct {
 			Task[*call]
 			estimate time.Duration
@@ -139,14 +139,14 @@ func (w *worker) Load() *Load[*call] { return &w.load }
 func TestPick(t *testing.T) {
 	now := time.Unix(1000, 0)
 	with := func(name string, backlog ...time.Duration) *worker {
-		w := &worker{name: name, load: Load[*call]{Room: 1}}
+		w := &worker{name: name, load: Load[*call]{Concurrency: 1}}
 		for _, estimate := range backlog {
 			w.load.Send(&call{}, estimate, now)
 		}
 		return w
 	}
 	long := with("long", time.Microsecond)
-	long.load.Begins(now.Add(-Patience))
+	long.load.Begins(now.Add(-MaxQueueDelay))
 	closed := with("closed")
 	closed.closed = true
 	const short, slow = 10 * time.Microsecond, 10 * time.Millisecond
@@ -200,7 +200,7 @@ func BenchmarkCall(b *testing.B) {
 	now := time.Unix(1000, 0)
 	workers := make([]*worker, 8)
 	for i := range workers {
-		workers[i] = &worker{load: Load[*call]{Room: 1}}
+		workers[i] = &worker{load: Load[*call]{Concurrency: 1}}
 	}
 	var q Queue[*call]
 	var last *worker

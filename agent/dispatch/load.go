@@ -12,8 +12,8 @@ const (
 	// Window is how much estimated work a worker is sent ahead of the task that it runs: enough to
 	// hide two socket wakes, too little to keep work from others.
 	Window = 2 * time.Millisecond
-	// Patience is how long a task may keep others waiting behind it in a worker.
-	Patience = 20 * time.Millisecond
+	// MaxQueueDelay is how long a task may keep others waiting behind it in a worker.
+	MaxQueueDelay = 20 * time.Millisecond
 
 	// maxAhead bounds the tasks at one worker whatever they take.
 	maxAhead = 1024
@@ -23,8 +23,8 @@ const (
 
 // Load is the tasks at one worker, by the number of their delivery.
 type Load[C any] struct {
-	Room int    // the worker's concurrency
-	Last uint64 // number of the last delivery
+	Concurrency int    // the worker's concurrency
+	Last        uint64 // number of the last delivery
 
 	first   uint64 // number of tasks[0]
 	tasks   []task[C]
@@ -144,17 +144,19 @@ func (l *Load[C]) Answered(tasks int, now time.Time) (each time.Duration) {
 //
 // hot: once per call.
 func (l *Load[C]) Takes(estimate time.Duration, others bool, now time.Time) bool {
-	if l.n < l.Room {
+	if l.n < l.Concurrency {
 		return true
 	}
-	if others && now.Sub(l.since) > Patience/2 {
+	if others && now.Sub(l.since) > MaxQueueDelay/2 {
 		return false
 	}
-	return estimate > 0 && l.n < maxAhead && l.backlog+estimate <= Window*time.Duration(l.Room)
+	return estimate > 0 && l.n < maxAhead && l.backlog+estimate <= Window*time.Duration(l.Concurrency)
 }
 
 // Stuck reports whether tasks have waited for too long behind the one that runs.
-func (l *Load[C]) Stuck(now time.Time) bool { return l.n > l.Room && now.Sub(l.since) > Patience }
+func (l *Load[C]) Stuck(now time.Time) bool {
+	return l.n > l.Concurrency && now.Sub(l.since) > MaxQueueDelay
+}
 
 // Average is a moving average of how long a call takes; it trusts its first sample.
 func Average(old, sample time.Duration) time.Duration {

@@ -36,9 +36,9 @@ func Pick[C any, W Worker[C]](workers []W, last W, estimate time.Duration, now t
 const maxStarting = 100
 
 // Wanted returns how many workers should be starting for the queued calls. For short calls, the pool grows by one worker at a time.
-func Wanted(queued, room int, estimate time.Duration) int {
+func Wanted(queued, capacity int, estimate time.Duration) int {
 	if estimate > 0 && estimate < Window {
 		return 1
 	}
-	return min((queued+room-1)/room, maxStarting)
+	return min((queued+capacity-1)/capacity, maxStarting)
 }

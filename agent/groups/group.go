@@ -189,15 +189,15 @@ func (t *Table) place(g *group) {
 	if len(missing) == 0 {
 		return // they are being reserved
 	}
-	question := t.placementRequest(g, missing)
+	query := t.placementRequest(g, missing)
 	g.placing = true
-	t.host.Plan(question, func(plan scheduler.GroupPlan, err error) {
+	t.host.Plan(query, func(plan scheduler.GroupPlan, err error) {
 		g.placing = false
 		if err != nil {
 			plan = scheduler.GroupPlan{Verdict: scheduler.Wait, Reason: "the leader could not be asked for room: " + yr.Reason(err)}
 		}
 		if t.groups[g.key] == g && g.state == pending {
-			t.applyPlan(g, missing, question, plan)
+			t.applyPlan(g, missing, query, plan)
 		}
 	})
 }
@@ -234,7 +234,7 @@ func (t *Table) placementRequest(g *group, missing []int) scheduler.Group {
 }
 
 // applyPlan asks every node of a plan to reserve its part.
-func (t *Table) applyPlan(g *group, missing []int, question scheduler.Group, plan scheduler.GroupPlan) {
+func (t *Table) applyPlan(g *group, missing []int, query scheduler.Group, plan scheduler.GroupPlan) {
 	switch plan.Verdict {
 	case scheduler.Never:
 		t.fail(g, yr.E("create resource group "+g.label(), plan.Code, "%s", plan.Reason))
@@ -255,7 +255,7 @@ func (t *Table) applyPlan(g *group, missing []int, question scheduler.Group, pla
 		if t.groups[g.key] != g || g.bundles[i].node == "" {
 			return // a node refused at once, and all bundles were released
 		}
-		t.reserveAt(g, i, question.Bundles[k].ID)
+		t.reserveAt(g, i, query.Bundles[k].ID)
 	}
 }
 

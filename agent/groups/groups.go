@@ -79,7 +79,7 @@ type Host interface {
 	EndGroup(k Key, why string)
 	Names
 	Peers
-	Room
+	LocalWorkers
 }
 
 // Names is the registry of group names. Requests take effect in order, and callbacks run under the lock.
@@ -111,8 +111,8 @@ type Peers interface {
 	Ask(node yr.Node, m *wirepb.GroupAsk, then func(*wirepb.GroupAnswer, error))
 }
 
-// Room gives access to this node's workers and resources.
-type Room interface {
+// LocalWorkers gives access to this node's workers and resources.
+type LocalWorkers interface {
 	// Occupied reports whether a worker of this node runs in a bundle.
 	Occupied(b Bundle) bool
 	// Vacate ends what runs in a bundle.
@@ -127,12 +127,12 @@ type Room interface {
 
 // Options configure a Table.
 type Options struct {
-	Host   Host
-	Node   yr.Node
-	NodeIP string
-	Tag    yr.Tag
-	Room   *scheduler.Node // what this node has; bundles are taken out of it
-	Alone  bool            // there are no other nodes, and never will be
+	Host     Host
+	Node     yr.Node
+	NodeIP   string
+	Tag      yr.Tag
+	Capacity *scheduler.Node // what this node has; bundles are taken out of it
+	Alone    bool            // there are no other nodes, and never will be
 }
 
 // Table holds the groups that a node owns, the bundles reserved on the node, and a cache of other nodes' groups.

@@ -74,8 +74,8 @@ func TestABundleOfALostNodeMovesOn(t *testing.T) {
 	require.NotEqual(t, first, now.Bundles[0].Node)
 }
 
-// TestNoRoomIsLost makes and removes groups at random while work comes and goes and nodes
-// die. In the end every node has all of its room again.
+// TestNoRoomIsLost makes and removes groups at random while work comes and goes and nodes die. In the end every node has all of its
+// capacity again.
 func TestNoRoomIsLost(t *testing.T) {
 	for seed := range uint64(300) {
 		random := rand.New(rand.NewPCG(seed, 1))
@@ -144,7 +144,7 @@ func TestAGroupEndsWhenOthersHadItsName(t *testing.T) {
 		}
 		a.groups.Reincarnated()
 		l.settle()
-		require.Equal(t, !taken, a.groups.AtHome(groups.Key{Tenant: "t", Name: "g"}))
+		require.Equal(t, !taken, a.groups.Owns(groups.Key{Tenant: "t", Name: "g"}))
 		require.Equal(t, taken, a.ended["g"], "what runs in it")
 		room := l.nodes["a"].free() + l.nodes["b"].free()
 		require.InDelta(t, map[bool]float64{false: 3, true: 4}[taken], room, 0)

@@ -47,7 +47,7 @@ func newLab(cores ...float64) *lab {
 func (l *lab) join(name yr.Node, cores float64) {
 	has := yr.Resources{yr.CPU: yr.Amount(cores * 1000)}
 	n := &node{lab: l, name: name, room: scheduler.Node{ID: name, Capacity: has, Available: has.Clone()}, inside: map[groups.Bundle]bool{}, ended: map[string]bool{}}
-	n.groups = groups.New(groups.Options{Host: n, Node: name, Tag: yr.Tag{name[0]}, Room: &n.room})
+	n.groups = groups.New(groups.Options{Host: n, Node: name, Tag: yr.Tag{name[0]}, Capacity: &n.room})
 	l.nodes[name] = n
 }
 

@@ -13,11 +13,11 @@ import (
 
 // cachedGroup caches the registry entry of a group that another node owns.
 type cachedGroup struct {
-	id      yr.ID // zero: not known yet
-	bundles int
-	missing bool // there is none of this name
-	asking  bool
-	heard   time.Time
+	id       yr.ID // zero: not known yet
+	bundles  int
+	missing  bool // there is none of this name
+	querying bool
+	received time.Time
 }
 
 const (
@@ -27,8 +27,8 @@ const (
 	forgetAfter = time.Minute
 )
 
-// AtHome reports whether this node owns the group, and so has newer state than the leader.
-func (t *Table) AtHome(k Key) bool { return t.groups[k] != nil }
+// Owns reports whether this node owns the group, and so has newer state than the leader.
+func (t *Table) Owns(k Key) bool { return t.groups[k] != nil }
 
 // Find returns the bundle of a group that work is to run in; index may be
 // [scheduler.AnyBundle]. An error with code ResourceNotEnough means that it may be there
@@ -66,15 +66,15 @@ func (t *Table) cached(k Key) (*cachedGroup, error) {
 	now, s := t.host.Now(), t.sights[k]
 	if s == nil {
 		for k, old := range t.sights {
-			if now.Sub(old.heard) > forgetAfter && !old.asking {
+			if now.Sub(old.received) > forgetAfter && !old.querying {
 				delete(t.sights, k)
 			}
 		}
 		s = &cachedGroup{}
 		t.sights[k] = s
 	}
-	fresh := now.Sub(s.heard) <= cacheTTL
-	if !fresh && !s.asking {
+	fresh := now.Sub(s.received) <= cacheTTL
+	if !fresh && !s.querying {
 		t.lookUp(k, s)
 	}
 	switch {
@@ -88,14 +88,14 @@ func (t *Table) cached(k Key) (*cachedGroup, error) {
 
 // lookUp asks the registry for a group.
 func (t *Table) lookUp(k Key, s *cachedGroup) {
-	s.asking = true
+	s.querying = true
 	t.host.Find(k, func(at Registration, err error) {
-		s.asking = false
+		s.querying = false
 		t.host.Changed()
 		if err != nil {
 			return // the lookup is retried
 		}
-		s.heard = t.host.Now()
+		s.received = t.host.Now()
 		s.missing = at.Node == "" || at.Node == t.opt.Node // this node would know it
 		s.id, s.bundles = at.Group, at.Bundles
 		if s.missing {
@@ -144,7 +144,7 @@ func covers(have, need yr.Resources) bool {
 func (t *Table) Full(b Bundle) {
 	for _, s := range t.sights {
 		if s.id == b.Group {
-			s.heard = time.Time{}
+			s.received = time.Time{}
 		}
 	}
 	for _, g := range t.groups {

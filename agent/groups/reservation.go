@@ -32,7 +32,7 @@ func (t *Table) reserve(v *reservation, need yr.Resources) error {
 		old.from, old.job = v.from, v.job // the owner has restarted and repeats its request
 		return nil
 	}
-	plan := scheduler.Place(&scheduler.State{Nodes: []scheduler.Node{*t.opt.Room}}, scheduler.Request{Need: need})
+	plan := scheduler.Place(&scheduler.State{Nodes: []scheduler.Node{*t.opt.Capacity}}, scheduler.Request{Need: need})
 	switch {
 	case plan.Verdict == scheduler.Placed:
 	case t.host.Recovering(): // the bundle was reserved before the restart
@@ -43,7 +43,7 @@ func (t *Table) reserve(v *reservation, need yr.Resources) error {
 		return yr.E("reserve", yr.ResourceNotEnough, "%s", plan.Reason)
 	}
 	v.plan = plan
-	t.opt.Room.Reserve(plan, v.key.Group.String(), v.key.Index)
+	t.opt.Capacity.Reserve(plan, v.key.Group.String(), v.key.Index)
 	t.reserved[v.key] = v
 	t.host.Freed()
 	return nil
@@ -97,7 +97,7 @@ func (t *Table) Vacated(b Bundle) {
 		return
 	}
 	delete(t.reserved, b)
-	t.opt.Room.Release(v.plan, b.Group.String(), b.Index)
+	t.opt.Capacity.Release(v.plan, b.Group.String(), b.Index)
 	t.host.Changed()
 	t.host.Freed()
 }

@@ -81,7 +81,7 @@ func (o owner) WorkerAnswered(_ *workers.Worker, each time.Duration) {
 
 // WorkerTick lets blocked generators run on if other calls wait behind them, because their consumer may wait for one of those.
 func (o owner) WorkerTick(w *workers.Worker) {
-	if load := w.Load(); w.Blocked() && (o.in.queue.pending > 0 || load.Len() > load.Room) {
+	if load := w.Load(); w.Blocked() && (o.in.queue.pending > 0 || load.Len() > load.Concurrency) {
 		for _, task := range load.Tasks() {
 			if task.Call != nil {
 				task.Call.LiftBackpressure()

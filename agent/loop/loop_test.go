@@ -35,8 +35,8 @@ type slowLink struct {
 	readable chan struct{}
 }
 
-func (*slowLink) Flush()      {}
-func (s *slowLink) WaitRoom() { <-s.readable }
+func (*slowLink) Flush()          {}
+func (s *slowLink) WaitWritable() { <-s.readable }
 func (s *slowLink) Append(frames []byte) int {
 	s.queued += len(frames)
 	return s.queued

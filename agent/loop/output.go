@@ -15,7 +15,7 @@ const maxScratch = 256 << 10
 
 type conn interface {
 	Flush()
-	WaitRoom()
+	WaitWritable()
 }
 
 // Link is a connection that takes encoded frames, such as the one to another node.
@@ -144,7 +144,7 @@ func (o *Output) WhenWritable(send func()) {
 }
 
 func (o *Output) awaitSpace() {
-	o.conn.WaitRoom()
+	o.conn.WaitWritable()
 	o.loop.Do(func() {
 		deferred := o.deferred
 		o.full, o.deferred = false, nil

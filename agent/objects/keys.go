@@ -26,7 +26,7 @@ type valuesHost struct{ t *Table }
 
 func (h valuesHost) Free(p yr.Place)                    { h.t.freePlace(p) }
 func (h valuesHost) Value(o *Object) wire.Value         { return h.t.Value(o, nil) }
-func (h valuesHost) MakeRoom(size uint64)               { h.t.FreeMemory(size) }
+func (h valuesHost) FreeMemory(size uint64)             { h.t.FreeMemory(size) }
 func (h valuesHost) Oldest(limit int) iter.Seq[*Object] { return h.t.spill.Oldest(limit) }
 func (h valuesHost) Spare(o *Object, d time.Duration)   { h.t.spill.Spare(o, d) }
 func (h valuesHost) Borrow(id yr.ID) *Object            { return h.t.Borrow(id) }

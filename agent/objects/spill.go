@@ -40,7 +40,7 @@ func (t *Table) ReclaimSlabs() {
 
 // Tick does the periodic work, and returns the time until the next tick.
 func (t *Table) Tick() time.Duration {
-	t.values.Tidy()
+	t.values.Compact()
 	if t.spill.Tick() {
 		return loop.TickBusy
 	}

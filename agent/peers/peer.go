@@ -147,7 +147,7 @@ func (p *Peer) stateAt(index int) any {
 type Link interface {
 	Queue(add func(dst []byte) []byte) (queued int)
 	Flush()
-	WaitRoom()
+	WaitWritable()
 	// Begin marks what is queued from now on as meant for the node's new daemon.
 	Begin()
 	// Heard is the time of the node's last frame or heartbeat.
@@ -156,7 +156,7 @@ type Link interface {
 
 // bufferedLink holds frames back until the link is established.
 type bufferedLink struct {
-	link        atomic.Pointer[Link] // also read without the lock, by Flush and WaitRoom
+	link        atomic.Pointer[Link] // also read without the lock, by Flush and WaitWritable
 	established bool
 	buffered    []byte
 }
@@ -164,7 +164,7 @@ type bufferedLink struct {
 func (b *bufferedLink) use(link Link) { b.link.Store(&link) }
 func (b *bufferedLink) current() Link { return *b.link.Load() }
 func (b *bufferedLink) Flush()        { b.current().Flush() }
-func (b *bufferedLink) WaitRoom()     { b.current().WaitRoom() }
+func (b *bufferedLink) WaitWritable() { b.current().WaitWritable() }
 
 func (b *bufferedLink) Append(frames []byte) (queued int) {
 	if b.established {

@@ -19,9 +19,9 @@ func (t *Table[P]) Inherited(object yr.ID) bool {
 }
 
 // AddSuccessor records that another node has taken over objects of an owner.
-func (t *Table[P]) AddSuccessor(home, heir yr.Tag) {
-	if !slices.Contains(t.heirs[home], heir) {
-		t.heirs[home] = append(t.heirs[home], heir)
+func (t *Table[P]) AddSuccessor(home, successor yr.Tag) {
+	if !slices.Contains(t.heirs[home], successor) {
+		t.heirs[home] = append(t.heirs[home], successor)
 	}
 }
 
@@ -30,13 +30,13 @@ func (t *Table[P]) HasSuccessors(home yr.Tag) bool { return len(t.heirs[home]) >
 
 // trySuccessor requests an object from the next successor. It returns false if none is left.
 func (t *Table[P]) trySuccessor(object yr.ID, b *borrow[P]) bool {
-	heirs := t.heirs[object.Tag()]
-	next := slices.IndexFunc(heirs, func(heir yr.Tag) bool { return !slices.Contains(b.tried, heir) })
+	successors := t.heirs[object.Tag()]
+	next := slices.IndexFunc(successors, func(successor yr.Tag) bool { return !slices.Contains(b.tried, successor) })
 	if next < 0 || b.dropped || t.Inherited(object) {
 		return false
 	}
 	var nobody P
-	b.from, b.heir, b.tried = nobody, heirs[next], append(b.tried, heirs[next])
+	b.from, b.heir, b.tried = nobody, successors[next], append(b.tried, successors[next])
 	if b.granted {
 		b.granted = false
 		t.ask(b)

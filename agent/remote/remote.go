@@ -77,9 +77,9 @@ func (s *Workers[W]) All() iter.Seq2[uint32, W] {
 // Refused records that the node refused a worker, and the free resources that it reported.
 func (s *Workers[W]) Refused(left yr.Resources, now time.Time) { s.left, s.leftAt = left, now }
 
-// Room adjusts the node's last reported free resources for later leases and refusals. It returns false if the node is full.
-func (s *Workers[W]) Room(available yr.Resources, heard, now time.Time) (yr.Resources, bool) {
-	if s.leftAt.After(heard) {
+// Available adjusts the node's last reported free resources for later leases and refusals. It returns false if the node is full.
+func (s *Workers[W]) Available(available yr.Resources, reportedAt, now time.Time) (yr.Resources, bool) {
+	if s.leftAt.After(reportedAt) {
 		switch {
 		case now.Sub(s.leftAt) > refusalTTL:
 			return available, true
@@ -90,7 +90,7 @@ func (s *Workers[W]) Room(available yr.Resources, heard, now time.Time) (yr.Reso
 	}
 	available = available.Clone()
 	for _, l := range s.list {
-		if l.since.After(heard) && !l.since.Before(s.leftAt) {
+		if l.since.After(reportedAt) && !l.since.Before(s.leftAt) {
 			available.Sub(l.need)
 		}
 	}

@@ -16,13 +16,13 @@ import (
 func cpus(n float64) yr.Resources { return yr.Resources{yr.CPU: yr.Amount(n)} }
 
 func TestRoomIsWhatWasHeardLessWhatWasAskedForSince(t *testing.T) {
-	heard := time.Unix(1000, 0)
-	after := func(ms int) time.Time { return heard.Add(time.Duration(ms) * time.Millisecond) }
+	reportedAt := time.Unix(1000, 0)
+	after := func(ms int) time.Time { return reportedAt.Add(time.Duration(ms) * time.Millisecond) }
 	for _, c := range []struct {
-		name  string
-		since func(w *remote.Workers[string])
-		now   int
-		room  yr.Resources // nil: none
+		name      string
+		since     func(w *remote.Workers[string])
+		now       int
+		available yr.Resources // nil: none
 	}{
 		{"nothing happened", func(*remote.Workers[string]) {}, 10, cpus(4)},
 		{"workers were asked for", func(w *remote.Workers[string]) {
@@ -44,10 +44,10 @@ func TestRoomIsWhatWasHeardLessWhatWasAskedForSince(t *testing.T) {
 			var w remote.Workers[string]
 			c.since(&w)
 			said := cpus(4)
-			room, ok := w.Room(said, heard, after(c.now))
-			require.Equal(t, c.room != nil, ok)
+			available, ok := w.Available(said, reportedAt, after(c.now))
+			require.Equal(t, c.available != nil, ok)
 			if ok {
-				require.Equal(t, c.room, room)
+				require.Equal(t, c.available, available)
 			}
 			require.Equal(t, cpus(4), said, "what was heard is not changed")
 		})
@@ -108,10 +108,10 @@ func TestRequestsWaitInOrderForAMoment(t *testing.T) {
 	require.Equal(t, 1, q.Withdraw(func(r string) bool { return r == "b" }))
 
 	var tried, refused []string
-	serve := func(ms int, room string) {
+	serve := func(ms int, available string) {
 		tried, refused = nil, nil
 		q.Serve(now.Add(time.Duration(ms)*time.Millisecond),
-			func(r string) bool { tried = append(tried, r); return r != room },
+			func(r string) bool { tried = append(tried, r); return r != available },
 			func(r string) { refused = append(refused, r) })
 	}
 	serve(100, "")

@@ -38,9 +38,8 @@ type dataHost struct {
 	peers *peers.Table
 }
 
-func (h dataHost) Meet(node yr.Node)               { h.peers.Connect(node) }
+func (h dataHost) OpenLink(node yr.Node)           { h.peers.Connect(node) }
 func (h dataHost) Freed(lessee yr.ID, p yr.Place)  { h.SendFreed(lessee, p) }
-func (h dataHost) MakeRoom(size uint64)            { h.FreeMemory(size) }
 func (h dataHost) InOrder(f func(context.Context)) { h.Serial(f) }
 
 func (h dataHost) Reach(tag yr.Tag, done func(yr.Node, error)) {

@@ -277,8 +277,8 @@ func (l *line) Queue(add func(dst []byte) []byte) int {
 	return len(l.out)
 }
 
-func (l *line) Flush()    { l.more.Signal() }
-func (l *line) WaitRoom() {}
+func (l *line) Flush()        { l.more.Signal() }
+func (l *line) WaitWritable() {}
 
 // Begin drops what was queued for the node's former life.
 func (l *line) Begin() {

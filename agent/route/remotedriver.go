@@ -34,7 +34,7 @@ func (s *Session) move(h wire.Header, body []byte) error {
 	err = s.writePiece(p, data)
 	s.sock.Queue(func(dst []byte) []byte { return wire.AppendMessage(dst, wire.Done, h.Corr, wire.StatusOf(err)) })
 	s.sock.Flush()
-	s.sock.WaitRoom()
+	s.sock.WaitWritable()
 	return nil
 }
 

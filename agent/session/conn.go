@@ -339,8 +339,8 @@ func (c *Conn) full() bool {
 	return len(c.out)+c.rest > HighWater
 }
 
-// WaitRoom waits until the queue is below HighWater or the connection has ended.
-func (c *Conn) WaitRoom() {
+// WaitWritable waits until the queue is below HighWater or the connection has ended.
+func (c *Conn) WaitWritable() {
 	c.mu.Lock()
 	for len(c.out)+c.rest > HighWater && !c.closed {
 		c.drained.Wait()

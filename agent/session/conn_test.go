@@ -180,7 +180,7 @@ func TestASlowReaderHoldsUpNobody(t *testing.T) {
 	}
 	room := make(chan struct{})
 	c.Go(func() {
-		c.WaitRoom()
+		c.WaitWritable()
 		close(room)
 	})
 	select {
@@ -198,7 +198,7 @@ func TestWaitingForRoomEndsWithTheConnection(t *testing.T) {
 	c.Flush()
 	room := make(chan struct{})
 	c.Go(func() {
-		c.WaitRoom()
+		c.WaitWritable()
 		close(room)
 	})
 	c.Close()

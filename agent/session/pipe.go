@@ -81,15 +81,15 @@ func (l *pipeBuffer) write(b []byte, wait bool) (n int, err error) {
 		if l.closed {
 			return n, io.ErrClosedPipe
 		}
-		room := HighWater - len(l.bytes)
-		if room <= 0 {
+		space := HighWater - len(l.bytes)
+		if space <= 0 {
 			if !wait {
 				return n, nil
 			}
 			l.changed.Wait()
 			continue
 		}
-		part := b[:min(room, len(b))]
+		part := b[:min(space, len(b))]
 		l.bytes = append(l.bytes, part...)
 		n, b = n+len(part), b[len(part):]
 		l.changed.Broadcast()

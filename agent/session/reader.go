@@ -63,7 +63,7 @@ func (c *Conn) Serve(h Handler) error {
 		r.read()
 		r.handle()
 		if c.throttled && r.err == nil {
-			c.WaitRoom()
+			c.WaitWritable()
 		}
 	}
 	if errors.Is(r.err, io.EOF) && r.start == r.end {

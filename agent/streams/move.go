@@ -78,7 +78,7 @@ func (n *Node) MoveTo(targets []Target) {
 	}
 }
 
-// Remainders are the streams that live here.
+// Remainders returns the streams on this node, which block a drain.
 func (n *Node) Remainders() (list []yr.Remainder) {
 	for _, k := range n.Keys() {
 		left := yr.Remainder{What: fmt.Sprintf("stream %.80q", k.Name)}

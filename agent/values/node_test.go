@@ -50,7 +50,7 @@ type node struct {
 // large has the methods of the objects.
 type large struct{ *values.Objects[waiter] }
 
-// table is one that may have no room for more.
+// table is a key table that can be full.
 type table struct {
 	*keys.Memory
 	full bool
@@ -204,7 +204,7 @@ func (n *node) Copy(id yr.ID, done func(yr.Place, error)) {
 	})
 }
 func (n *node) Free(p yr.Place)                 { delete(n.memory, p) }
-func (n *node) MakeRoom(uint64)                 { n.Evict(size) }
+func (n *node) FreeMemory(uint64)               { n.Evict(size) }
 func (n *node) Later(_ time.Duration, f func()) { n.later = append(n.later, f) }
 
 // pass lets time pass until a condition holds.

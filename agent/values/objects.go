@@ -52,8 +52,8 @@ type Memory[W any] interface {
 	Find(object yr.ID, noted yr.Place) (store.Value, bool)
 	// Value returns the wire form of an object, and keeps the object in memory for the reader.
 	Value(n *store.Name[W]) wire.Value
-	// MakeRoom frees shared memory by eviction, if possible.
-	MakeRoom(size uint64)
+	// FreeMemory frees shared memory by eviction, if possible.
+	FreeMemory(size uint64)
 	// Oldest examines up to limit objects, least recently used first, and yields those that exist only in this memory.
 	Oldest(limit int) iter.Seq[*store.Name[W]]
 	// Spare excludes an object from Oldest for some time.
@@ -98,8 +98,8 @@ func NewObjects[W any](o ObjectOptions[W]) *Objects[W] {
 // Kept returns the number of large values on this node.
 func (o *Objects[W]) Kept() int { return o.holder.Owned() }
 
-// Tidy compacts the location table, and releases unused remote references.
-func (o *Objects[W]) Tidy() {
+// Compact compacts the location table, and releases unused remote references.
+func (o *Objects[W]) Compact() {
 	o.compact(compactAfter)
 	o.returnCopies()
 }

@@ -54,7 +54,7 @@ func (w *writeRetry[W]) wait() {
 	for i := range w.set.Writes {
 		size += uint64(len(w.set.Writes[i].Value))
 	}
-	w.n.Objects().host.MakeRoom(max(size, 1<<20)) // a table grows by segments
+	w.n.Objects().host.FreeMemory(max(size, 1<<20)) // a table grows by segments
 	w.n.host.Later(writeRetryDelay, w.attempt)
 }
 

@@ -82,12 +82,12 @@ func TestACopyStaysAndItsReferenceGoesBack(t *testing.T) {
 	n.TrackCopy(name)
 	for _, still := range []func(){func() {}, func() { n.borrowed[id] = true }, func() { n.borrowed[id] = false; reader.End() }} {
 		still()
-		n.Tidy()
+		n.Compact()
 		require.Contains(t, n.borrowed, id, "it is read, or the reference is not granted yet")
 		require.True(t, n.Copied(id))
 	}
 	n.borrowed[id] = true
-	n.Tidy()
+	n.Compact()
 	require.NotContains(t, n.borrowed, id)
 	require.False(t, n.Copied(id))
 	require.Equal(t, 7, n.value(id), "the copy stays for who reads it next")

@@ -38,7 +38,9 @@ func (w *Worker) Open() bool {
 func (w *Worker) Tasks() int { return w.frames.tasks() }
 
 // Current implements calls.Worker.
-func (w *Worker) Current() (c *calls.Call, serial bool) { return w.frames.current(), w.load.Room == 1 }
+func (w *Worker) Current() (c *calls.Call, serial bool) {
+	return w.frames.current(), w.load.Concurrency == 1
+}
 
 // Adopt implements calls.Worker.
 func (w *Worker) Adopt(c *calls.Call) { w.adopted = append(w.adopted, c) }
@@ -193,7 +195,7 @@ func (f ownFrames) Yielded(after uint64, reason uint8) {
 
 // recall asks a pool worker to return the calls that it has not started.
 func (w *Worker) recall() {
-	if w.recalledAt.IsZero() && w.load.Room == 1 && w.Connected() {
+	if w.recalledAt.IsZero() && w.load.Concurrency == 1 && w.Connected() {
 		w.recalledAt = w.table.loop.Now()
 		w.sendEmpty(wire.Recall)
 	}
@@ -252,7 +254,7 @@ func (w *Worker) failLost(c *calls.Call, e Exit) {
 
 // Abort implements calls.Worker. It kills a worker that runs nothing but this call; the calls behind it run elsewhere.
 func (w *Worker) Abort(c *calls.Call, cause error) {
-	if w.load.Room > 1 || !w.Instance.IsZero() {
+	if w.load.Concurrency > 1 || !w.Instance.IsZero() {
 		c.StopGenerator()
 		return
 	}

@@ -39,7 +39,7 @@ type Demand struct {
 	ticket    capacity.Ticket
 	nestedIn  *calls.Caller // the worker whose call waits, as of the ticket
 	inFlight  bool          // a request to the leader
-	askAt     time.Time     // the earliest next one
+	queryAt   time.Time     // the earliest next one
 
 	failures   int // in a row
 	failure    error
@@ -118,7 +118,7 @@ func (d *Demand) TryStart() {
 	case err == nil:
 		d.placed(w)
 	case t.opt.Capacity.LeaderMayPlace(&w.Claim) && (code == yr.ResourceNotEnough || code == yr.ResourceConfigError):
-		if !d.inFlight && !t.loop.Now().Before(d.askAt) && !d.askLeader() {
+		if !d.inFlight && !t.loop.Now().Before(d.queryAt) && !d.queryLeader() {
 			d.ticket.SetReason(err.Error())
 		}
 	case code == yr.ResourceNotEnough:
@@ -134,20 +134,20 @@ func (d *Demand) placed(w *Worker) {
 	d.requeue()
 }
 
-func (d *Demand) askLeader() bool {
+func (d *Demand) queryLeader() bool {
 	t, w := d.table, d.newWorker()
 	return t.opt.Capacity.RequestNode(&d.inFlight, &w.Claim, func(plan scheduler.Plan, err error) {
-		d.askAt = t.loop.Now().Add(leaderInterval)
+		d.queryAt = t.loop.Now().Add(leaderInterval)
 		switch wanted, caller := d.requester.WantsWorkers(); {
 		case wanted == 0:
-			d.askAt = time.Time{}
+			d.queryAt = time.Time{}
 			if plan.Verdict == scheduler.Placed && plan.Node == t.loop.Node {
 				t.opt.Capacity.Confirm(w.ID)
 			}
 		case err != nil:
 			d.ticket.SetReason(capacity.WaitsFor(w.Need) + "; the leader could not be asked for a node: " + yr.Reason(err))
 		case plan.Verdict == scheduler.Never && len(w.Avoid) > 0:
-			d.avoid, d.exhausted, d.askAt = nil, true, time.Time{}
+			d.avoid, d.exhausted, d.queryAt = nil, true, time.Time{}
 			d.requeue()
 		case plan.Verdict == scheduler.Never:
 			d.Cancel()
@@ -162,7 +162,7 @@ func (d *Demand) askLeader() bool {
 				return
 			}
 			if w.Instance.IsZero() {
-				d.askAt = time.Time{} // the next worker may fit too
+				d.queryAt = time.Time{} // the next worker may fit too
 			}
 			d.placed(w)
 		}
@@ -170,7 +170,7 @@ func (d *Demand) askLeader() bool {
 }
 
 // refused delays the next request to the leader, which would name the same node again.
-func (d *Demand) refused() { d.askAt = d.table.loop.Now().Add(loop.TickBusy) }
+func (d *Demand) refused() { d.queryAt = d.table.loop.Now().Add(loop.TickBusy) }
 
 // Failed records a worker that did not connect, and reports whether the work should fail.
 func (d *Demand) Failed(w *Worker, cause error) (giveUp bool) {
@@ -185,7 +185,7 @@ func (d *Demand) Failed(w *Worker, cause error) (giveUp bool) {
 	d.failures, d.failure, d.failedAt = d.failures+1, cause, t.loop.Now()
 	if !d.exhausted && d.failures < maxAvoided && len(t.opt.Peers.Staying()) > 0 && !w.InGroup() && w.Options.GetPlacement() == "" {
 		t.loop.Log.Warn().Err(cause).Str("node", string(node)).Str("job", string(w.Job.ID)).Msg("a worker could not be started; other nodes are tried")
-		d.avoid, d.askAt = append(d.avoid, node), time.Time{}
+		d.avoid, d.queryAt = append(d.avoid, node), time.Time{}
 		return false
 	}
 	d.avoid, d.backingOff = nil, true

@@ -142,7 +142,7 @@ func (t *Table) candidates(yield func(scheduler.Node) bool) {
 	for _, c := range t.opt.Cluster.Sample() {
 		usable := true
 		if p := t.opt.Peers.Get(c.ID); p != nil {
-			c.Available, usable = t.shared.Of(p).remote.Room(c.Available, c.Heard, t.loop.Now())
+			c.Available, usable = t.shared.Of(p).remote.Available(c.Available, c.ReportedAt, t.loop.Now())
 			usable = usable && !p.Silent()
 		}
 		if usable && !yield(c.Node) {

@@ -44,7 +44,7 @@ type Cluster interface {
 // Candidate is a node that may have free resources.
 type Candidate struct {
 	scheduler.Node
-	Heard time.Time // the time of its report
+	ReportedAt time.Time // the time of its report
 }
 
 // Measures takes the metrics that user code reports.

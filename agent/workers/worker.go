@@ -144,7 +144,7 @@ type Worker struct {
 // NewWorker returns a worker that is not started.
 func (t *Table) NewWorker(owner Owner, j *jobs.Job, claim capacity.Claim) *Worker {
 	w := &Worker{Claim: claim, Job: j, table: t, owner: owner}
-	w.Holder, w.load.Room = w, max(1, int(w.Options.GetConcurrency()))
+	w.Holder, w.load.Concurrency = w, max(1, int(w.Options.GetConcurrency()))
 	w.process, w.frames = &localProcess{w: w}, ownFrames{w}
 	return w
 }
@@ -376,7 +376,7 @@ func (w *Worker) tick() time.Duration {
 	switch {
 	case !w.Blocked() && w.Tasks() == 0:
 		return loop.TickIdle
-	case !w.Blocked() && w.Tasks() <= w.load.Room:
+	case !w.Blocked() && w.Tasks() <= w.load.Concurrency:
 		return tickRunning
 	case !w.Blocked():
 	case t.loop.Since(w.blockedAt) >= lendAfter:

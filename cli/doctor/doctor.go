@@ -11,8 +11,8 @@ import (
 	"yr/pkg/config"
 )
 
-// patience bounds each request to the node.
-const patience = 10 * time.Second
+// requestTimeout bounds each request to the node.
+const requestTimeout = 10 * time.Second
 
 // Options say what to check.
 type Options struct {

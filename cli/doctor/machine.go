@@ -19,9 +19,9 @@ import (
 
 // A large node needs at least these limits.
 const (
-	leastFiles     = 8192
-	leastProcesses = 4096
-	leastDisk      = 1 << 30
+	minFiles     = 8192
+	minProcesses = 4096
+	minDisk      = 1 << 30
 )
 
 // kernel tries the system calls instead of trusting the version: vendors add them to old kernels, and sandboxes forbid them.
@@ -60,12 +60,12 @@ func openFiles(c check, pid int) {
 	switch used := uint64(len(open)); {
 	case used+descriptors.ForWorker >= files.Max:
 		c.add(problem, found, raise)
-	case files.Max < leastFiles || used > files.Max/5*4:
+	case files.Max < minFiles || used > files.Max/5*4:
 		c.add(warning, found+", and each worker takes about three", raise)
 	default:
 		c.ok("%s", found)
 	}
-	if processes.Cur < leastProcesses {
+	if processes.Cur < minProcesses {
 		c.add(warning, fmt.Sprintf("only %d processes and threads are allowed", processes.Cur), "raise ulimit -u, or LimitNPROC in the node's unit")
 	}
 }
@@ -100,7 +100,7 @@ func data(c check, dir string, running bool) {
 		c.add(warning, dir+" cannot be written by this user", "give it to this user, or choose another with "+datadir.Option)
 	case risk != "":
 		c.add(warning, dir+" may not last: "+risk, move)
-	case free < leastDisk:
+	case free < minDisk:
 		c.add(warning, fmt.Sprintf("%s has only %d MiB free", dir, free>>20), "free some space, or "+move)
 	default:
 		c.ok("%s, %d GiB free", dir, free>>30)

@@ -79,7 +79,7 @@ func linked(c check, link, dir string) string {
 }
 
 func running(ctx context.Context, c check, f *session.File, version string) (n node) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	api := client.Unix(f.APISocket)
 	defer api.Close()

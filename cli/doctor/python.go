@@ -36,9 +36,9 @@ func ask(ctx context.Context, program, modules string) (i interpreter, err error
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program, "-B", "-c", probe)
-	cmd.Dir, cmd.Env, cmd.WaitDelay = "/", append(os.Environ(), "PYTHONPATH="+modules), patience
-	said, err := cmd.CombinedOutput()
-	last := strings.TrimSpace(string(said))
+	cmd.Dir, cmd.Env, cmd.WaitDelay = "/", append(os.Environ(), "PYTHONPATH="+modules), requestTimeout
+	output, err := cmd.CombinedOutput()
+	last := strings.TrimSpace(string(output))
 	last = last[strings.LastIndexByte(last, '\n')+1:]
 	if err == nil {
 		err = json.Unmarshal([]byte(last), &i)

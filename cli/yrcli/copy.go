@@ -28,7 +28,7 @@ mv -- "$new/$1" "$0"`
 
 // Copy copies a file or a directory into or out of a sandbox. Either from or to is SANDBOX:PATH.
 func (u User) Copy(ctx context.Context, from, to string) error {
-	source, target := placeOf(from), placeOf(to)
+	source, target := parseLocation(from), parseLocation(to)
 	if (source.sandbox == "") == (target.sandbox == "") {
 		return yr.E("cp", yr.ParamInvalid, "one of %.80q and %.80q must be SANDBOX:PATH, and the other a path of this machine; write ./a:b for a name with a colon", from, to)
 	}
@@ -52,28 +52,28 @@ func (u User) Copy(ctx context.Context, from, to string) error {
 }
 
 // location is a path in a sandbox, or on this machine if sandbox is empty.
-type place struct{ sandbox, path string }
+type location struct{ sandbox, path string }
 
-func placeOf(text string) place {
+func parseLocation(text string) location {
 	if sandbox, name, ok := strings.Cut(text, ":"); ok && !strings.Contains(sandbox, "/") {
-		return place{sandbox, cmp.Or(name, ".")}
+		return location{sandbox, cmp.Or(name, ".")}
 	}
-	return place{path: text}
+	return location{path: text}
 }
 
-func (u User) script(ctx context.Context, at place, script, name string, in io.Reader, out io.Writer) error {
-	var said strings.Builder
+func (u User) script(ctx context.Context, at location, script, name string, in io.Reader, out io.Writer) error {
+	var output strings.Builder
 	argv := []string{"/bin/sh", "-c", script, at.path, name}
 	if at.sandbox != "" {
-		if status, err := u.Exec(ctx, ExecOptions{Sandbox: at.sandbox, Argv: argv, In: in, Out: out, Err: &said}); err != nil || status == 0 {
+		if status, err := u.Exec(ctx, ExecOptions{Sandbox: at.sandbox, Argv: argv, In: in, Out: out, Err: &output}); err != nil || status == 0 {
 			return err
 		}
 	} else {
 		cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
-		cmd.Stdin, cmd.Stdout, cmd.Stderr = in, out, &said
+		cmd.Stdin, cmd.Stdout, cmd.Stderr = in, out, &output
 		if cmd.Run() == nil {
 			return nil
 		}
 	}
-	return yr.E("cp", yr.DiskFailed, "%q could not be copied: %s", strings.TrimPrefix(at.sandbox+":"+at.path, ":"), cmp.Or(strings.TrimSpace(said.String()), "it was interrupted"))
+	return yr.E("cp", yr.DiskFailed, "%q could not be copied: %s", strings.TrimPrefix(at.sandbox+":"+at.path, ":"), cmp.Or(strings.TrimSpace(output.String()), "it was interrupted"))
 }

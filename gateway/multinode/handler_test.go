@@ -40,9 +40,9 @@ func version(specs ...string) string {
 func open(t *testing.T) *stage {
 	t.Parallel()
 	s := &stage{Fixture: controllertest.New(t), t: t, auth: "bearer secret"}
-	seat := s.Master("a")
-	s.handler = New(Options{Forwarder: tasksapi.NewForwarder(seat, nil), Token: "secret"})
-	require.NoError(t, seat.Prepare(t.Context(), tasks.Environment{Source: "built"}))
+	node := s.Master("a")
+	s.handler = New(Options{Forwarder: tasksapi.NewForwarder(node, nil), Token: "secret"})
+	require.NoError(t, node.Prepare(t.Context(), tasks.Environment{Source: "built"}))
 	s.must("PUT /projects/p", "")
 	s.must("POST /projects/p/versions", version()) // in the same second
 	s.must("POST /projects/p/versions", version(spec("plain", 100, 0), spec("single", 1, 0), spec("again", 100, 5),
@@ -77,9 +77,9 @@ func (s *stage) refuses(request, body string, status int, detail string) {
 func TestProjectsOfDifferentHomesAreListedAndMayBeParents(t *testing.T) {
 	t.Parallel()
 	s := &stage{Fixture: controllertest.New(t), t: t, auth: "bearer secret"}
-	seat := s.Sharded()
-	s.handler = New(Options{Forwarder: tasksapi.NewForwarder(seat, nil), Token: "secret"})
-	require.NoError(t, seat.Prepare(t.Context(), tasks.Environment{Source: "built"}))
+	node := s.Sharded()
+	s.handler = New(Options{Forwarder: tasksapi.NewForwarder(node, nil), Token: "secret"})
+	require.NoError(t, node.Prepare(t.Context(), tasks.Environment{Source: "built"}))
 	require.NotEqual(t, controller.ShardOf("p"), controller.ShardOf("q"))
 	for _, name := range []string{"p", "q"} {
 		s.Advance(time.Second)

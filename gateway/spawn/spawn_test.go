@@ -44,7 +44,7 @@ func recorded(t testing.TB) map[string][]byte {
 type proxy struct {
 	*testing.T
 	url      string
-	stranger atomic.Bool
+	outsider atomic.Bool
 }
 
 func newProxy(t *testing.T, act func(http.ResponseWriter, *pb.Turn)) *proxy {
@@ -69,7 +69,7 @@ func newProxy(t *testing.T, act func(http.ResponseWriter, *pb.Turn)) *proxy {
 	})
 	require.NoError(t, a.Open(t.Context()))
 	p := &proxy{T: t, url: "http://" + l.Addr().String()}
-	handler := New(t.Context(), Options{Actors: a, Bound: func(l net.Listener) net.Listener { return l }, Admit: func(net.Conn) bool { return !p.stranger.Load() }})
+	handler := New(t.Context(), Options{Actors: a, Bound: func(l net.Listener) net.Listener { return l }, Admit: func(net.Conn) bool { return !p.outsider.Load() }})
 	var serving sync.WaitGroup
 	serving.Go(func() { handler.Serve(t.Context(), Port{l, host.Listener.Addr().(*net.TCPAddr).Port}) })
 	t.Cleanup(func() {
@@ -178,7 +178,7 @@ func TestBadHostsAndBadRequests(t *testing.T) {
 	p.post(413, invokePath, make([]byte, 2*maxBody))
 	p.post(415, invokePath, do, "Content-Type", "text/plain")
 	p.post(403, invokePath, do, "Origin", "http://page.example")
-	p.stranger.Store(true)
+	p.outsider.Store(true)
 	p.post(403, invokePath, do)
 }
 

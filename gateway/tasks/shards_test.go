@@ -75,8 +75,8 @@ func TestListsOfAllHomesAreOneAndTenantsStayApart(t *testing.T) {
 
 func TestAStartThatArrivesAfterItsHomeHasEndedStartsNothing(t *testing.T) {
 	s, atHome, far := controllertest.New(t), http.NewServeMux(), http.NewServeMux()
-	seat := s.Sharded()
-	Register(atHome, NewForwarder(seat, nil))
+	node := s.Sharded()
+	Register(atHome, NewForwarder(node, nil))
 	var last []byte // request that the network has carried
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		last, _ = httputil.DumpRequest(r, true)
@@ -93,7 +93,7 @@ func TestAStartThatArrivesAfterItsHomeHasEndedStartsNothing(t *testing.T) {
 	late, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(last)))
 	require.NoError(t, err)
 
-	require.NoError(t, seat.Close(t.Context()))
+	require.NoError(t, node.Close(t.Context()))
 	back, handler := s.Elector("a", 2), http.NewServeMux()
 	s.WaitBalanced(back)
 	Register(handler, NewForwarder(back, nil))

@@ -18,13 +18,13 @@ func (c *Client) BeginOwnDrain(ctx context.Context, timeout time.Duration) error
 
 // MasterStates describes the last contact with each master, and reports whether any of them answered.
 // It makes no request. The result is current only while the node looks for a leader.
-func (c *Client) MasterStates() (description string, anyAnswers bool) {
+func (c *Client) MasterStates() (description string, anyReachable bool) {
 	l := c.leaders
 	description = l.state()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for address, conn := range l.conns {
-		anyAnswers = anyAnswers || conn.mute == 0 && l.failures[address] == nil && address != l.current
+		anyReachable = anyReachable || conn.mute == 0 && l.failures[address] == nil && address != l.current
 	}
-	return description, anyAnswers
+	return description, anyReachable
 }

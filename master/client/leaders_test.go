@@ -45,8 +45,8 @@ func TestANewLeaderIsFoundWithinASecondWhileTheOldOneIsSilent(t *testing.T) {
 			l := newLeaders([]string{"old:1", "next:1"}, func(ctx context.Context, address string) (net.Conn, error) {
 				return masters[address].DialContext(ctx)
 			}, zerolog.Nop())
-			life, end := context.WithCancel(t.Context())
-			l.open(life)
+			ctx, end := context.WithCancel(t.Context())
+			l.open(ctx)
 			defer l.close()
 			defer end()
 			l.search()

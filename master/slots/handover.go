@@ -14,7 +14,7 @@ func HasSuccessor(m *yr.SlotMap, node yr.Node) bool {
 // Replicated reports whether every slot whose primary is the node has a replica in sync.
 func Replicated(m *yr.SlotMap, node yr.Node) bool {
 	for slot, place := range m.Home {
-		if home := m.At(place); home != nil && home.ID == node && m.Sync[slot] != yr.SlotInSync {
+		if primary := m.At(place); primary != nil && primary.ID == node && m.Sync[slot] != yr.SlotInSync {
 			return false
 		}
 	}

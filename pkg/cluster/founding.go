@@ -62,7 +62,7 @@ func (m *Member) endFounding() error {
 
 // awaitElection waits until a single voter leads. It returns false if the voter can never be elected.
 func (e *engine) awaitElection() bool {
-	for patience := time.After(soleElectionTimeout); ; {
+	for timeout := time.After(soleElectionTimeout); ; {
 		select {
 		case <-e.etcd.Server.ReadyNotify():
 			return true
@@ -73,7 +73,7 @@ func (e *engine) awaitElection() bool {
 			return false
 		case <-time.After(time.Millisecond):
 			e.campaign()
-		case <-patience:
+		case <-timeout:
 			state, err := wal.Verify(nil, datadir.ToWALDir(e.member.options.Dir), &walpb.Snapshot{})
 			if !e.plan.fresh && err == nil && state.GetCommit() == 0 {
 				e.member.fail(errNoMember)

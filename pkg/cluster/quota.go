@@ -17,7 +17,7 @@ const quotaCheckInterval = 2 * time.Second
 // clearQuotaAlarm clears the alarm with which etcd refuses writes after reaching its quota. It compacts old revisions,
 // and succeeds if the remaining data fits.
 func (e *engine) clearQuotaAlarm() {
-	server, room := e.etcd.Server, e.member.options.QuotaBytes/10*9
+	server, threshold := e.etcd.Server, e.member.options.QuotaBytes/10*9
 	alarm := &clientv3.AlarmMember{MemberID: uint64(server.MemberID()), Alarm: etcdserverpb.AlarmType_NOSPACE}
 	if !slices.ContainsFunc(server.Alarms(), func(a *etcdserverpb.AlarmMember) bool {
 		return a.GetAlarm() == alarm.Alarm && a.GetMemberID() == alarm.MemberID
@@ -27,7 +27,7 @@ func (e *engine) clearQuotaAlarm() {
 	ctx, cancel := context.WithTimeout(e.life, requestTimeout)
 	defer cancel()
 	var err error
-	if server.Backend().Size() > room {
+	if server.Backend().Size() > threshold {
 		_, err = e.client.Compact(ctx, server.KV().Rev(), clientv3.WithCompactPhysical())
 		compacted := errors.Is(err, rpctypes.ErrCompacted) // by another master or an earlier attempt
 		if compacted && e.shrunkAt == server.KV().Rev() {
@@ -37,7 +37,7 @@ func (e *engine) clearQuotaAlarm() {
 			e.shrunkAt, err = server.KV().Rev(), server.Defragment()
 		}
 	}
-	if err == nil && server.Backend().Size() <= room {
+	if err == nil && server.Backend().Size() <= threshold {
 		_, err = e.client.AlarmDisarm(ctx, alarm)
 	}
 	if err != nil && e.life.Err() == nil {

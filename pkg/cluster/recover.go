@@ -105,8 +105,8 @@ func readLog(dir string, applied uint64) ([]*raftpb.Entry, error) {
 	return entries, err
 }
 
-// skippedEpochs is how far a new cluster's epoch is ahead of its source's. Versions of keys derive from the epoch, and a
-// directory or bucket may have versions that the source wrote after its backup. Those versions have room for 2^20 epochs.
+// skippedEpochs is how far a new cluster's epoch is ahead of its source's. Versions of keys derive from the epoch, and a directory or
+// bucket may have versions that the source wrote after its backup. Those versions can encode 2^20 epochs.
 const skippedEpochs = 256
 
 // BeginAnew turns a restored or recovered registry into a new cluster's registry. It declares all nodes dead and forgets the

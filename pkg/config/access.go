@@ -5,8 +5,8 @@ import "yr/pkg/yr"
 // accessKeys reads the key pairs with which data clients authenticate. system_secret_key without
 // system_access_key is not a pair: it is only the secret that a cluster's workers share.
 func (r *reader) accessKeys() (keys []yr.AccessKey) {
-	for _, whose := range []string{"system", "tenant"} {
-		key := yr.AccessKey{Name: r.text("ds_worker", "args", whose+"_access_key"), Secret: r.text("ds_worker", "args", whose+"_secret_key")}
+	for _, owner := range []string{"system", "tenant"} {
+		key := yr.AccessKey{Name: r.text("ds_worker", "args", owner+"_access_key"), Secret: r.text("ds_worker", "args", owner+"_secret_key")}
 		if key.Name != "" && key.Secret != "" {
 			keys = append(keys, key)
 		}

@@ -109,8 +109,8 @@ func (r *reader) warnOfAccess(s *Settings) {
 			r.noEffect("values."+table+".ip", "the port is open at "+s.HostIP+"; values.host_ip sets that")
 		}
 	}
-	for _, whose := range []string{"system", "tenant"} {
-		name, secret := whose+"_access_key", whose+"_secret_key"
+	for _, owner := range []string{"system", "tenant"} {
+		name, secret := owner+"_access_key", owner+"_secret_key"
 		switch {
 		case r.text("ds_worker", "args", secret) == "":
 			r.unused("it is not checked without its secret; set "+secret+" too", dataArgs, name)
@@ -118,7 +118,7 @@ func (r *reader) warnOfAccess(s *Settings) {
 			if len(s.AccessKeys) == 0 {
 				r.noEffect(dataArgs+name, "skip_authenticate admits clients without keys; leave that out")
 			}
-		case whose == "tenant" || !r.c.dscli:
+		case owner == "tenant" || !r.c.dscli:
 			r.noEffect(dataArgs+secret, "it is not checked without its access key; set "+name+" too")
 		}
 	}

@@ -66,7 +66,7 @@ func runningInfo() string {
 		return own
 	}
 	shared := filepath.Join(SharedPrefix, MasterInfo)
-	if whose := owner(shared); whose == me || whose == 0 || me == 0 && whose > 0 {
+	if uid := owner(shared); uid == me || uid == 0 || me == 0 && uid > 0 {
 		return shared
 	}
 	if service := filepath.Join(ServicePrefix, MasterInfo); owner(service) >= 0 {

@@ -105,7 +105,7 @@ func (s *Store) Apply(ctx context.Context, t durable.Txn) (durable.Result, error
 			break
 		}
 		if len(t.If)+len(t.Do) == durable.MaxTxn {
-			break // there is no room for the condition below
+			break // the transaction cannot hold the condition below
 		}
 		// The write must fail if a key exists by now, because encryptPlain could miss the new plaintext record.
 		result, err := s.Store.Apply(ctx, durable.Txn{If: append(slices.Clip(t.If), durable.Condition{Key: keyRecord}), Do: t.Do})

@@ -123,9 +123,9 @@ type Demand struct {
 	Duration    time.Duration // of recent requests; 0: none has ended yet
 	Needed      []time.Time   // Needed[i] is when i+1 instances were last needed
 
-	Failures int       // consecutive starts that failed because of the function's code
-	Failed   time.Time // the time of the last such failure
-	Crowded  time.Time // when the last start failed for lack of capacity, or zero
+	Failures     int       // consecutive starts that failed because of the function's code
+	Failed       time.Time // the time of the last such failure
+	NoCapacityAt time.Time // when the last start failed for lack of capacity, or zero
 }
 
 // Need records the number of instances that are needed now.

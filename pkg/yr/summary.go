@@ -39,7 +39,7 @@ func (s *Summary) AddWaiting(issue Issue) {
 	s.Waiting = s.Waiting[:min(len(s.Waiting), MaxIssues)]
 }
 
-// AddFailed keeps the issue if there is room.
+// AddFailed keeps the issue unless the list is full.
 func (s *Summary) AddFailed(issue Issue) {
 	if len(s.Failed) < MaxIssues {
 		s.Failed = append(s.Failed, issue)

@@ -22,12 +22,12 @@ const (
 	firstArea = "datasystem"
 	ownerFile = "owner"
 
-	// lookEvery is how often a node reads the owner file. The read shows that the storage works, and finds challenges.
-	lookEvery = 2 * time.Second
-	// challengeLooks is the number of checks after which an owner that has not responded counts as stopped.
-	challengeLooks = 3
-	// lookPatience bounds one request for the owner file.
-	lookPatience = 5 * time.Second
+	// checkInterval is how often a node reads the owner file. The read shows that the storage works, and finds challenges.
+	checkInterval = 2 * time.Second
+	// challengeChecks is the number of checks after which an owner that has not responded counts as stopped.
+	challengeChecks = 3
+	// checkTimeout bounds one request for the owner file.
+	checkTimeout = 5 * time.Second
 )
 
 // storage is a directory or bucket as a whole.
@@ -51,34 +51,34 @@ type owner struct {
 	Copying bool `json:"copying,omitempty"`
 }
 
-// tenancy claims and keeps one cluster's area in a storage.
-type tenancy struct {
+// areaClaim claims and keeps one cluster's area in a storage.
+type areaClaim struct {
 	storage
-	self    owner
-	areas   []string // the candidates in order: firstArea, the area that the cluster would create, any others
-	veteran bool     // the cluster may have stored values before areas existed
-	period  time.Duration
-	warn    func(format string, args ...any)
+	self          owner
+	areas         []string // the candidates in order: firstArea, the area that the cluster would create, any others
+	predatesAreas bool     // the cluster may have stored values before areas existed
+	period        time.Duration
+	warn          func(format string, args ...any)
 }
 
 // owner reads the owner of an area. The ID is empty if the area has no owner.
-func (t *tenancy) owner(ctx context.Context, area string) (o owner, err error) {
-	ctx, stop := context.WithTimeout(ctx, lookPatience)
+func (t *areaClaim) owner(ctx context.Context, area string) (o owner, err error) {
+	ctx, stop := context.WithTimeout(ctx, checkTimeout)
 	defer stop()
 	text, err := t.readOwner(ctx, area)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return o, nil
 	case errors.Is(err, context.DeadlineExceeded):
-		return o, yr.E(t.String(), yr.Communication, "no answer within %v; check ds_worker.args.obs_endpoint, and that the store runs", lookPatience)
+		return o, yr.E(t.String(), yr.Communication, "no answer within %v; check ds_worker.args.obs_endpoint, and that the store runs", checkTimeout)
 	case err == nil && json.Unmarshal(text, &o) != nil:
 		return o, yr.E(t.String(), yr.DiskFailed, "%s/%s is damaged; remove it, and start the cluster whose keys lie there before any other", area, ownerFile)
 	}
 	return o, err
 }
 
-func (t *tenancy) setOwner(ctx context.Context, area string, o owner, first bool) error {
-	ctx, stop := context.WithTimeout(ctx, lookPatience)
+func (t *areaClaim) setOwner(ctx context.Context, area string, o owner, first bool) error {
+	ctx, stop := context.WithTimeout(ctx, checkTimeout)
 	defer stop()
 	text, err := json.Marshal(o)
 	if err != nil {
@@ -88,7 +88,7 @@ func (t *tenancy) setOwner(ctx context.Context, area string, o owner, first bool
 }
 
 // claim finds the cluster's area, or takes one.
-func (t *tenancy) claim(ctx context.Context) (string, error) {
+func (t *areaClaim) claim(ctx context.Context) (string, error) {
 	for ctx.Err() == nil {
 		owners := make([]owner, len(t.areas))
 		for i, area := range t.areas {
@@ -97,7 +97,7 @@ func (t *tenancy) claim(ctx context.Context) (string, error) {
 				return "", err
 			}
 			if o.ID == t.self.ID {
-				return area, t.settle(ctx, area, o)
+				return area, t.finishMigration(ctx, area, o)
 			}
 			owners[i] = o
 		}
@@ -113,17 +113,17 @@ func (t *tenancy) claim(ctx context.Context) (string, error) {
 }
 
 // take claims an area whose owner is missing or stopped.
-func (t *tenancy) take(ctx context.Context, area string, o owner) (err error) {
+func (t *areaClaim) take(ctx context.Context, area string, o owner) (err error) {
 	next := t.self
 	if o.ID == "" {
-		next.Copying = t.veteran && area != firstArea
+		next.Copying = t.predatesAreas && area != firstArea
 		return t.setOwner(ctx, area, next, true)
 	}
 	o.Challenger = t.self.ID
 	if err := t.setOwner(ctx, area, o, false); err != nil {
 		return err
 	}
-	for range challengeLooks {
+	for range challengeChecks {
 		if !retry.Sleep(ctx, t.period) {
 			return ctx.Err()
 		}
@@ -141,8 +141,8 @@ func (t *tenancy) take(ctx context.Context, area string, o owner) (err error) {
 
 const rename = "give this one another ds_worker.args.cluster_name, or another directory or bucket"
 
-// settle finishes the migration of values into an area.
-func (t *tenancy) settle(ctx context.Context, area string, o owner) error {
+// finishMigration finishes the migration of values into an area.
+func (t *areaClaim) finishMigration(ctx context.Context, area string, o owner) error {
 	if o == t.self {
 		return nil
 	}
@@ -154,8 +154,8 @@ func (t *tenancy) settle(ctx context.Context, area string, o owner) error {
 	return t.setOwner(ctx, area, t.self, false)
 }
 
-// defend clears a challenge. It fails if the storage fails, or the area is no longer this cluster's.
-func (t *tenancy) defend(ctx context.Context, area string) error {
+// confirmOwner clears a challenge. It fails if the storage fails, or the area is no longer this cluster's.
+func (t *areaClaim) confirmOwner(ctx context.Context, area string) error {
 	o, err := t.owner(ctx, area)
 	switch {
 	case err != nil:

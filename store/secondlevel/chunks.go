@@ -31,9 +31,9 @@ const (
 	// dropAtOnce chunks are removed in one transaction, during which the masters apply no other.
 	dropAtOnce = 8
 
-	chunkPatience = 30 * time.Second // for one request to the masters
-	activeFor     = 2 * time.Minute  // after the last chunk was written
-	tidyEvery     = 3 * time.Minute
+	chunkTimeout    = 30 * time.Second // for one request to the masters
+	activeFor       = 2 * time.Minute  // after the last chunk was written
+	collectInterval = 3 * time.Minute
 )
 
 var errAbandoned = errors.New("the write stood still for so long that its parts were removed; write it again")
@@ -60,14 +60,14 @@ func chunkKey(id string, offset uint64) string {
 
 // transact applies a transaction, with a timeout.
 func (r *records) transact(ctx context.Context, t durable.Txn) (durable.Result, error) {
-	ctx, stop := context.WithTimeout(ctx, chunkPatience)
+	ctx, stop := context.WithTimeout(ctx, chunkTimeout)
 	defer stop()
 	return r.store.Apply(ctx, t)
 }
 
 // fetch reads a record, with a timeout. A missing record has revision 0.
 func (r *records) fetch(ctx context.Context, key string) (durable.Record, error) {
-	ctx, stop := context.WithTimeout(ctx, chunkPatience)
+	ctx, stop := context.WithTimeout(ctx, chunkTimeout)
 	defer stop()
 	record, _, err := r.store.Get(ctx, key)
 	return record, err
@@ -141,8 +141,8 @@ func (u *upload) Commit(ctx context.Context, m Meta) error {
 func (u *upload) Discard() { u.r.dropUpload(u.id) }
 
 // readChunks reads the value of a head. The error is fs.ErrNotExist if a chunk is gone.
-func (r *records) readChunks(ctx context.Context, h *head, id string, room func(uint64) ([]byte, error)) error {
-	b, err := room(h.Size)
+func (r *records) readChunks(ctx context.Context, h *head, id string, buffer func(uint64) ([]byte, error)) error {
+	b, err := buffer(h.Size)
 	if err != nil {
 		return err
 	}
@@ -169,8 +169,8 @@ func (r *records) dropUpload(id string) {
 
 // collect removes an upload unless its key's head names it.
 func (r *records) collect(ctx context.Context, id string) error {
-	m, doomed, err := r.doom(ctx, id)
-	if !doomed {
+	m, fenced, err := r.fenceUpload(ctx, id)
+	if !fenced {
 		return err
 	}
 	for from := uint64(0); from < m.Size; {
@@ -186,8 +186,8 @@ func (r *records) collect(ctx context.Context, id string) error {
 	return err
 }
 
-// doom gives the manifest of an unreferenced upload a new revision, so that the upload can no longer be committed or extended.
-func (r *records) doom(ctx context.Context, id string) (m manifest, doomed bool, err error) {
+// fenceUpload gives the manifest of an unreferenced upload a new revision, so that the upload can no longer be committed or extended.
+func (r *records) fenceUpload(ctx context.Context, id string) (m manifest, fenced bool, err error) {
 	about, err := r.fetch(ctx, uploadsPrefix+id)
 	if err != nil || about.Revision == 0 {
 		return m, false, err
@@ -210,8 +210,8 @@ func (r *records) doom(ctx context.Context, id string) (m manifest, doomed bool,
 	}
 }
 
-// tidy collects the uploads that were left behind: by a crash, or by a node of a version without chunks.
-func (r *records) tidy(ctx context.Context) error {
+// collectOrphans collects the uploads that were left behind: by a crash, or by a node of a version without chunks.
+func (r *records) collectOrphans(ctx context.Context) error {
 	for about, err := range durable.All(ctx, r.store, uploadsPrefix) {
 		if err != nil {
 			return err

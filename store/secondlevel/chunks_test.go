@@ -56,12 +56,12 @@ func TestAnAbandonedUploadIsRemovedAndCannotBeCommitted(t *testing.T) {
 	r := newRecords(memoryStore(t), nil)
 	put(t, r, key("k"), 1, twoChunks)
 	staged := stage(t, r, twoChunks+"!")
-	require.NoError(t, r.tidy(t.Context()))
+	require.NoError(t, r.collectOrphans(t.Context()))
 	require.Len(t, stored(t, r, chunksPrefix), 4, "its writer may be at work")
 	for _, expired := range stored(t, r, activePrefix) {
 		require.NoError(t, durable.Delete(t.Context(), r.store, expired))
 	}
-	require.NoError(t, r.tidy(t.Context()))
+	require.NoError(t, r.collectOrphans(t.Context()))
 	require.Len(t, stored(t, r, chunksPrefix), 2)
 	require.ErrorIs(t, staged.Commit(t.Context(), Meta{Version: 2, Size: chunkBytes + 2}), errAbandoned)
 	reads(t, r, key("k"), 0, twoChunks)
@@ -70,17 +70,17 @@ func TestAnAbandonedUploadIsRemovedAndCannotBeCommitted(t *testing.T) {
 func TestAValueThatIsReplacedWhileItIsRead(t *testing.T) {
 	r := newRecords(memoryStore(t), nil)
 	put(t, r, key("k"), 1, twoChunks)
-	var room []byte
+	var buffer []byte
 	_, err := r.Get(t.Context(), key("k"), 1, func(size uint64) ([]byte, error) {
-		if room == nil {
+		if buffer == nil {
 			put(t, r, key("k"), 2, "new")
 			r.collecting.Wait()
 		}
-		room = make([]byte, size)
-		return room, nil
+		buffer = make([]byte, size)
+		return buffer, nil
 	})
 	require.NoError(t, err)
-	require.Equal(t, "new", string(room))
+	require.Equal(t, "new", string(buffer))
 }
 
 func TestAMissingChunkIsDamage(t *testing.T) {

@@ -23,9 +23,9 @@ type Options struct {
 	Config  config.SecondLevel
 	Records durable.Store // nil: the cluster has none, and a directory or bucket takes small values too
 
-	ID      string // of a cluster without Records
-	Veteran bool   // the node has run with a version that had no areas
-	Tidies  bool   // this node removes orphaned uploads from the records; at least one node must
+	ID              string // of a cluster without Records
+	PredatesAreas   bool   // the node has run with a version that had no areas
+	CollectsOrphans bool   // this node removes orphaned uploads from the records; at least one node must
 	// Cluster is the ID of the node's cluster. A restored cluster gets the area of its original only while that is stopped.
 	Cluster yr.ClusterID
 	// Resumed says that programs already depend on the node, so Open does not wait for the storage.
@@ -36,34 +36,34 @@ type Options struct {
 // Configured is the Level of a node. It also tracks the health of the storage.
 type Configured struct {
 	Level
-	opt     Options
-	records *records // nil: every value is in the directory or bucket
-	tenancy tenancy  // without a storage, every value is in the records
-	area    string   // empty until claimed; owned by Open, then by the monitoring goroutine
-	gate    gate
+	opt       Options
+	records   *records  // nil: every value is in the directory or bucket
+	areaClaim areaClaim // without a storage, every value is in the records
+	area      string    // empty until claimed; owned by Open, then by the monitoring goroutine
+	gate      gate
 
 	stop    context.CancelFunc
 	running sync.WaitGroup
 
-	mu                  sync.Mutex
-	lastLook, lastWrite error
-	unsaved             int
+	mu                   sync.Mutex
+	lastCheck, lastWrite error
+	unsaved              int
 }
 
 // New returns the configured Level, not yet opened, or nil if none is configured.
 func New(o Options) (c *Configured, err error) {
-	c = &Configured{opt: o, tenancy: tenancy{veteran: o.Veteran, period: lookEvery, warn: o.Warn}, stop: func() {}}
+	c = &Configured{opt: o, areaClaim: areaClaim{predatesAreas: o.PredatesAreas, period: checkInterval, warn: o.Warn}, stop: func() {}}
 	switch {
 	case o.Config.Off, o.Config.Dir == "" && o.Config.Bucket.Endpoint == "" && o.Records == nil:
 		return nil, nil //nolint:nilnil // no level is no error
 	case o.Config.Dir != "":
-		c.tenancy.storage = share(o.Config.Dir)
+		c.areaClaim.storage = share(o.Config.Dir)
 	case o.Config.Bucket.Endpoint != "":
-		if c.tenancy.storage, err = newBucket(o.Config.Bucket); err != nil {
+		if c.areaClaim.storage, err = newBucket(o.Config.Bucket); err != nil {
 			return nil, err
 		}
 	}
-	if c.tenancy.storage != nil {
+	if c.areaClaim.storage != nil {
 		c.Level = newVersions(&c.gate)
 	}
 	if o.Records != nil && !o.Config.All {
@@ -75,16 +75,16 @@ func New(o Options) (c *Configured, err error) {
 
 // Open claims the cluster's area of a directory or bucket, and fails if that cannot be used.
 func (c *Configured) Open(ctx context.Context) error {
-	life, stop := context.WithCancel(context.Background())
+	background, stop := context.WithCancel(context.Background())
 	c.stop = stop
-	if c.records != nil && c.opt.Tidies {
+	if c.records != nil && c.opt.CollectsOrphans {
 		c.running.Go(func() {
-			for again := true; again; again = retry.Sleep(life, tidyEvery) {
-				_ = c.records.tidy(life) // the next round retries
+			for again := true; again; again = retry.Sleep(background, collectInterval) {
+				_ = c.records.collectOrphans(background) // the next round retries
 			}
 		})
 	}
-	if c.tenancy.storage == nil {
+	if c.areaClaim.storage == nil {
 		return nil
 	}
 	if c.opt.Resumed {
@@ -92,15 +92,15 @@ func (c *Configured) Open(ctx context.Context) error {
 		ctx, cancel = context.WithTimeout(ctx, time.Second)
 		defer cancel()
 	}
-	if err := c.look(ctx); err != nil && !c.opt.Resumed {
+	if err := c.checkArea(ctx); err != nil && !c.opt.Resumed {
 		return err
 	}
-	if _, isBucket := c.tenancy.storage.(*bucket); isBucket && (c.opt.Tidies || c.opt.Records == nil) {
-		c.running.Go(func() { c.sweepUploads(life) })
+	if _, isBucket := c.areaClaim.storage.(*bucket); isBucket && (c.opt.CollectsOrphans || c.opt.Records == nil) {
+		c.running.Go(func() { c.sweepUploads(background) })
 	}
 	c.running.Go(func() {
-		for retry.Sleep(life, c.tenancy.period) {
-			_ = c.look(life) // View reports the error
+		for retry.Sleep(background, c.areaClaim.period) {
+			_ = c.checkArea(background) // View reports the error
 		}
 	})
 	return nil
@@ -111,34 +111,34 @@ func (c *Configured) Close(ctx context.Context) error {
 	c.stop()
 	c.running.Wait()
 	err := c.Level.Close(ctx)
-	if b, ok := c.tenancy.storage.(*bucket); ok {
+	if b, ok := c.areaClaim.storage.(*bucket); ok {
 		b.transport.CloseIdleConnections()
 	}
 	return err
 }
 
-// look claims the area, or confirms that this cluster still owns it.
-func (c *Configured) look(ctx context.Context) (err error) {
+// checkArea claims the area, or confirms that this cluster still owns it.
+func (c *Configured) checkArea(ctx context.Context) (err error) {
 	if c.area == "" {
 		err = c.claim(ctx)
 	} else {
-		err = c.tenancy.defend(ctx, c.area)
+		err = c.areaClaim.confirmOwner(ctx, c.area)
 	}
 	err = failed(ctx, "the second level of keys", err)
 	switch _, closed := c.gate.pass(); {
 	case c.area == "", errors.Is(err, yr.KeyExists):
 		c.gate.set(nil, yr.E("storage", yr.DiskFailed, "%v", err))
 	case err == nil && closed != nil:
-		c.gate.set(c.tenancy.shelf(c.area), nil)
+		c.gate.set(c.areaClaim.shelf(c.area), nil)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.lastLook = err
+	c.lastCheck = err
 	return err
 }
 
 func (c *Configured) claim(ctx context.Context) error {
-	t := &c.tenancy
+	t := &c.areaClaim
 	id, err := c.identify(ctx)
 	if err != nil {
 		return err
@@ -165,14 +165,14 @@ func (c *Configured) identify(ctx context.Context) (string, error) {
 	if store == nil {
 		return c.opt.ID, nil
 	}
-	ctx, stop := context.WithTimeout(ctx, chunkPatience)
+	ctx, stop := context.WithTimeout(ctx, chunkTimeout)
 	defer stop()
 	if c.records != nil { // the records are authoritative, because this node may be new or restored
 		heads, err := store.Range(ctx, headsPrefix, durable.PrefixEnd(headsPrefix), 1)
 		if err != nil {
 			return "", err
 		}
-		c.tenancy.veteran = len(heads.Records) > 0
+		c.areaClaim.predatesAreas = len(heads.Records) > 0
 	}
 	for {
 		if id, ok, err := store.Get(ctx, clusterKey); ok || err != nil {
@@ -186,23 +186,23 @@ func (c *Configured) identify(ctx context.Context) (string, error) {
 
 // Put implements Level.
 func (c *Configured) Put(ctx context.Context, k Key, m Meta, value io.ReaderAt) error {
-	return c.wrote(ctx, c.Level.Put(ctx, k, m, value))
+	return c.recordWrite(ctx, c.Level.Put(ctx, k, m, value))
 }
 
 // Stage implements Level. Storage that is known to fail is not tried, so that the key keeps its value.
 func (c *Configured) Stage(ctx context.Context, k Key, size uint64, value io.ReaderAt) (Staged, error) {
 	c.mu.Lock()
-	err := c.lastLook
+	err := c.lastCheck
 	c.mu.Unlock()
 	if err != nil {
 		return nil, yr.E("keep "+k.String(), yr.DiskFailed, "%v", err)
 	}
 	staged, err := c.Level.Stage(ctx, k, size, value)
-	return staged, c.wrote(ctx, err)
+	return staged, c.recordWrite(ctx, err)
 }
 
-// wrote records the outcome of a write, unless the write was canceled.
-func (c *Configured) wrote(ctx context.Context, err error) error {
+// recordWrite records the outcome of a write, unless the write was canceled.
+func (c *Configured) recordWrite(ctx context.Context, err error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if ctx.Err() == nil {
@@ -211,8 +211,8 @@ func (c *Configured) wrote(ctx context.Context, err error) error {
 	return err
 }
 
-// GaveUp counts a value that was acknowledged and could not be saved.
-func (c *Configured) GaveUp() {
+// CountUnsaved counts a value that was acknowledged and could not be saved.
+func (c *Configured) CountUnsaved() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.unsaved++
@@ -224,7 +224,7 @@ func (c *Configured) View() yr.SecondLevelView {
 		return yr.SecondLevelView{Kind: "none"}
 	}
 	v := yr.SecondLevelView{Kind: "records"}
-	switch s := c.tenancy.storage.(type) {
+	switch s := c.areaClaim.storage.(type) {
 	case share:
 		v.Kind, v.Place = "directory", string(s)
 	case *bucket:
@@ -233,7 +233,7 @@ func (c *Configured) View() yr.SecondLevelView {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	v.Unsaved = c.unsaved
-	if err := cmp.Or(c.lastLook, c.lastWrite); err != nil {
+	if err := cmp.Or(c.lastCheck, c.lastWrite); err != nil {
 		v.Error = err.Error()
 	}
 	return v

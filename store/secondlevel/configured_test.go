@@ -26,7 +26,7 @@ func tryOpen(t *testing.T, o Options, period time.Duration) (*Configured, error)
 	o.Warn = t.Logf
 	c, err := New(o)
 	require.NoError(t, err)
-	c.tenancy.period = period
+	c.areaClaim.period = period
 	t.Cleanup(func() { require.NoError(t, c.Close(context.Background())) })
 	return c, c.Open(t.Context())
 }
@@ -116,13 +116,13 @@ func TestANamesakeSucceedsOnlyAClusterThatHasStopped(t *testing.T) {
 	onStorage(t, func(t *testing.T, cluster func(name, id string) Options) {
 		first := mustOpen(t, cluster("", "1"))
 		put(t, first, key("k"), 1, "value")
-		_, err := tryOpen(t, cluster("", "2"), lookEvery)
+		_, err := tryOpen(t, cluster("", "2"), checkInterval)
 		require.ErrorContains(t, err, "cluster_name")
 
 		first.stop() // the first cluster stalls
 		first.running.Wait()
 		reads(t, mustOpen(t, cluster("", "2")), key("k"), 0, "value")
-		require.ErrorContains(t, first.look(t.Context()), "taken over")
+		require.ErrorContains(t, first.checkArea(t.Context()), "taken over")
 		require.ErrorContains(t, first.Delete(t.Context(), key("k"), 1), "taken over")
 	})
 }
@@ -133,11 +133,11 @@ func TestWhatClustersSharedBeforeThereWereAreasOpensForEach(t *testing.T) {
 		h, err := seal(old, Meta{Version: 1, Size: 5}, value)
 		require.NoError(t, err)
 		h.owned = false
-		require.NoError(t, a.tenancy.shelf(firstArea).write(t.Context(), old.Slot, old.Name, 1, h.before(value)))
+		require.NoError(t, a.areaClaim.shelf(firstArea).write(t.Context(), old.Slot, old.Name, 1, h.before(value)))
 		put(t, a, key("new"), 1, "a's")
 
 		upgraded := cluster("b", "2")
-		upgraded.Veteran = true
+		upgraded.PredatesAreas = true
 		b := mustOpen(t, upgraded)
 		reads(t, b, old, 0, "value")
 		lacks(t, b, key("new"), 0)

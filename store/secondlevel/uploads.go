@@ -44,12 +44,12 @@ func (b *bucket) countParts(ctx context.Context, upload minio.ObjectMultipartInf
 }
 
 // sweepUploads runs until ctx ends.
-func (c *Configured) sweepUploads(life context.Context) {
+func (c *Configured) sweepUploads(ctx context.Context) {
 	var parts map[string]int
-	for again := true; again; again = retry.Sleep(life, sweepUploadsEvery) {
+	for again := true; again; again = retry.Sleep(ctx, sweepUploadsEvery) {
 		s, _ := c.gate.pass()
 		if b, claimed := s.(*bucket); claimed {
-			ctx, cancel := context.WithTimeout(life, sweepUploadsEvery)
+			ctx, cancel := context.WithTimeout(ctx, sweepUploadsEvery)
 			parts, _ = b.abortStalledUploads(ctx, parts) // the credentials may not allow it
 			cancel()
 		}

@@ -18,7 +18,7 @@ import (
 func TestLongBackupAndRestore(t *testing.T) {
 	t.Parallel()
 	c := harness.NewComputer(t, 3)
-	a, b, heir := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+	a, b, successor := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	c.StartMasters(1)
 	b.Join()
 	c.WholeFor(a, b)
@@ -29,12 +29,12 @@ func TestLongBackupAndRestore(t *testing.T) {
 	a.PowerOff()
 	b.PowerOff()
 
-	heir.MustYr("restore", backup)
-	heir.StartMaster()
-	b.JoinVia(heir)
-	harness.Eventually(t, "b, cordoned as it was", func() (bool, string) { return cordoned(heir, b), "" })
-	heir.MustYr("uncordon", "b")
-	run(heir, `
+	successor.MustYr("restore", backup)
+	successor.StartMaster()
+	b.JoinVia(successor)
+	harness.Eventually(t, "b, cordoned as it was", func() (bool, string) { return cordoned(successor, b), "" })
+	successor.MustYr("uncordon", "b")
+	run(successor, `
 yr.init()
 where.options(on("b"))
 assert yr.get(where.invoke()) == "b"

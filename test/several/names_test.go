@@ -42,7 +42,7 @@ say("finds", *yr.get(yr.get_instance("seat").who.invoke()))
 	old.receive(t, 0, 5)
 
 	paused.Host.Pause()
-	heir := driver(a, `
+	successor := driver(a, `
 yr.init()
 while True:  # until the other node is given up
     try:
@@ -55,7 +55,7 @@ say("has it now", *who)
 sys.stdin.readline()
 assert yr.get(yr.get_instance("seat").who.invoke()) == who
 `)
-	now := strings.TrimPrefix(heir.Says("has it now"), "has it now ")
+	now := strings.TrimPrefix(successor.Says("has it now"), "has it now ")
 	next := openStream(t, a, "clicks", datasystem.StreamOptions{})
 	next.send(t, 100, 110)
 	paused.Host.Resume()
@@ -64,8 +64,8 @@ assert yr.get(yr.get_instance("seat").who.invoke()) == who
 	was.Tell("it goes on")
 	require.Equal(t, now, strings.TrimPrefix(was.Says("finds"), "finds "))
 	was.MustEnd()
-	heir.Tell("all are back")
-	heir.MustEnd()
+	successor.Tell("all are back")
+	successor.MustEnd()
 	harness.Eventually(t, "the end of the former stream", func() (bool, string) {
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		defer cancel()

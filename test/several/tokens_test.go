@@ -57,19 +57,19 @@ func TestTokensAndQuotasHoldOnEveryNode(t *testing.T) {
 	p := driver(a, withinQuota)
 	p.Says("made")
 
-	viewer, stranger := a.Issue("shop", tokens.Viewer, 0), a.Issue("bank", tokens.Developer, 0)
+	viewer, outsider := a.Issue("shop", tokens.Viewer, 0), a.Issue("bank", tokens.Developer, 0)
 	there := b.Frontend()
 	first := there.Ask("GET /yr/v1/why/first", nil, harness.As(viewer)).Field("id")
 	second := there.Ask("GET /yr/v1/why/second", nil, harness.As(viewer)).Field("id")
 	require.Equal(t, "1", there.Ask("GET /yr/v1/calls", nil, harness.As(viewer)).Field("total"))
-	require.Equal(t, "0", there.Ask("GET /yr/v1/calls", nil, harness.As(stranger)).Field("total"))
+	require.Equal(t, "0", there.Ask("GET /yr/v1/calls", nil, harness.As(outsider)).Field("total"))
 	for _, id := range []string{first, second} {
-		there.Ask("POST /frontend/v1/instance/kill", harness.JSON{"instanceID": id}, harness.As(stranger)).Fails(http.StatusForbidden, int(yr.Unauthorized), "not its own")
+		there.Ask("POST /frontend/v1/instance/kill", harness.JSON{"instanceID": id}, harness.As(outsider)).Fails(http.StatusForbidden, int(yr.Unauthorized), "not its own")
 	}
 	require.Equal(t, 2, strings.Count(a.MustYr("audit", "--tenant", "bank"), "/instance/kill"))
 
 	task := harness.JSON{"function": harness.JSON{"project": "p", "name": "f", "policy": harness.JSON{"concurrency": 1}}, "code": "eA=="}
-	there.Ask("POST /yr/v1/tasks/functions", task, harness.As(stranger)).OK()
+	there.Ask("POST /yr/v1/tasks/functions", task, harness.As(outsider)).OK()
 	there.Ask("GET /yr/v1/tasks/functions?project=p&name=f", nil, harness.As(viewer)).Fails(http.StatusForbidden, int(yr.Unauthorized), "not its own")
 
 	log, err := there.Open(t.Context(), "GET /yr/v1/logs/second?follow=1", nil, harness.As(viewer))
@@ -88,7 +88,7 @@ func TestTokensAndQuotasHoldOnEveryNode(t *testing.T) {
 	require.Contains(t, a.MustYr("list", "instances"), first)
 	for _, n := range c.Nodes {
 		n.Frontend().Ask("GET /yr/v1/whoami", nil, harness.As(viewer)).Fails(http.StatusUnauthorized, int(yr.Unauthorized), "was revoked")
-		n.Frontend().Ask("GET /yr/v1/whoami", nil, harness.As(stranger)).OK()
+		n.Frontend().Ask("GET /yr/v1/whoami", nil, harness.As(outsider)).OK()
 	}
 	p.Tell("")
 	p.MustEnd()

@@ -115,8 +115,8 @@ func TestACheckpointThatFails(t *testing.T) {
 
 func TestAStopLosesNoStateAndNoMessage(t *testing.T) {
 	l := newCluster(t)
-	news := func(t *Type) { t.Topics = map[string][]string{"news": {"add"}} }
-	a := l.node("a").hosts(news)
+	updates := func(t *Type) { t.Topics = map[string][]string{"news": {"add"}} }
+	a := l.node("a").hosts(updates)
 	a.call("x", "add", "0")
 	a.gone.Store(true)
 	a.send(message("x", "add", "1"))
@@ -130,7 +130,7 @@ func TestAStopLosesNoStateAndNoMessage(t *testing.T) {
 	b.send(Message{To: id("y"), Action: "add", Payload: text("soon"), Due: time.Now().Add(time.Millisecond)})
 	b.stop()
 
-	c := l.node("c").hosts(news)
+	c := l.node("c").hosts(updates)
 	c.waitForState("x", "0123")
 	c.waitForState("y", "soon")
 	require.Len(t, c.stored(messagesPrefix), 1)
@@ -138,8 +138,8 @@ func TestAStopLosesNoStateAndNoMessage(t *testing.T) {
 
 func TestEverySubscriberHasEachMessageOnceAndInOrder(t *testing.T) {
 	l := newCluster(t)
-	news := func(t *Type) { t.Attempts, t.Topics = 1, map[string][]string{"news": {"add", "fail"}} }
-	a, b := l.node("a").hosts(news), l.node("b").hosts(news)
+	updates := func(t *Type) { t.Attempts, t.Topics = 1, map[string][]string{"news": {"add", "fail"}} }
+	a, b := l.node("a").hosts(updates), l.node("b").hosts(updates)
 	const subscribers = 250 // more than one transaction takes
 	for i := range subscribers {
 		a.call(strconv.Itoa(i), "get", "")
@@ -147,7 +147,7 @@ func TestEverySubscriberHasEachMessageOnceAndInOrder(t *testing.T) {
 	for i := range 3 {
 		b.send(Message{Topic: "news", Payload: text(strconv.Itoa(i))})
 	}
-	l.node("c").hosts(news) // reassigns delivery queues during the fan-out
+	l.node("c").hosts(updates) // reassigns delivery queues during the fan-out
 	l.until("no letter is left", func() bool { return len(a.stored(messagesPrefix)) == 0 })
 	for i := range subscribers {
 		require.Equal(t, "012", a.call(strconv.Itoa(i), "get", ""))
@@ -229,8 +229,8 @@ func TestRestore(t *testing.T) {
 
 func TestEncryption(t *testing.T) {
 	l := newCluster(t)
-	keyed := func(letter string) func(*Options) {
-		cipher, err := NewCipher(strings.Repeat(letter, 42) + "A=")
+	keyed := func(stored string) func(*Options) {
+		cipher, err := NewCipher(strings.Repeat(stored, 42) + "A=")
 		require.NoError(t, err)
 		return func(o *Options) { o.Cipher = cipher }
 	}

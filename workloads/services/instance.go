@@ -64,7 +64,7 @@ func (in *instance) Start(ctx context.Context) (pool.Process, error) {
 // Started implements pool.Host.
 func (in *instance) Started(err error) {
 	q, d, s, now := in.queue, &in.queue.demand, in.revision.s, time.Now()
-	d.Crowded = time.Time{}
+	d.NoCapacityAt = time.Time{}
 	if in.revision == q.v.revision {
 		q.v.hasTrial = false
 	}
@@ -79,7 +79,7 @@ func (in *instance) Started(err error) {
 		s.startsOf(q.v.urn).add(now.Sub(in.Created))
 		q.dispatch(now)
 	case errors.Is(err, yr.ResourceNotEnough):
-		d.Crowded = now
+		d.NoCapacityAt = now
 	default:
 		if !in.Created.Before(d.Failed) { // concurrent starts count as one failure
 			d.Failures, d.Failed = d.Failures+1, now

@@ -50,8 +50,8 @@ func (c *Conn) Queue(add func([]byte) []byte) int {
 // Flush implements peers.Link.
 func (*Conn) Flush() {}
 
-// WaitRoom implements peers.Link.
-func (*Conn) WaitRoom() {}
+// WaitWritable implements peers.Link.
+func (*Conn) WaitWritable() {}
 
 // Begin implements peers.Link.
 func (c *Conn) Begin() { c.sent = nil }

@@ -70,7 +70,7 @@ func Over(s *session.Session) *Client { return &Client{session: s} }
 
 // Get reads a record.
 func (c *Client) Get(ctx context.Context, key string) (Record, error) {
-	a, err := c.ask(ctx, "get record "+key, &wirepb.RecordAsk{Ask: &wirepb.RecordAsk_Get{Get: []byte(key)}})
+	a, err := c.request(ctx, "get record "+key, &wirepb.RecordAsk{Ask: &wirepb.RecordAsk_Get{Get: []byte(key)}})
 	if err != nil {
 		return Record{}, err
 	}
@@ -91,7 +91,7 @@ type Page struct {
 // and about 4 MiB of values.
 func (c *Client) Range(ctx context.Context, from, to string, limit int) (Page, error) {
 	q := &wirepb.RecordRange{From: []byte(from), To: []byte(to), Limit: uint32(max(0, limit))} //nolint:gosec // the daemon has a limit of its own
-	a, err := c.ask(ctx, "read records", &wirepb.RecordAsk{Ask: &wirepb.RecordAsk_Range{Range: q}})
+	a, err := c.request(ctx, "read records", &wirepb.RecordAsk{Ask: &wirepb.RecordAsk_Range{Range: q}})
 	if err != nil {
 		return Page{}, err
 	}
@@ -105,7 +105,7 @@ func (c *Client) Range(ctx context.Context, from, to string, limit int) (Page, e
 // List iterates over the records whose keys begin with a prefix, in order. Records that are written meanwhile may be missing.
 func (c *Client) List(ctx context.Context, prefix string) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
-		for from, end := prefix, after(prefix); ; {
+		for from, end := prefix, prefixEnd(prefix); ; {
 			p, err := c.Range(ctx, from, end, 0)
 			if err != nil {
 				yield(Record{}, err)
@@ -124,8 +124,8 @@ func (c *Client) List(ctx context.Context, prefix string) iter.Seq2[Record, erro
 	}
 }
 
-// after returns the first key after all keys with a prefix, or "" if there is none.
-func after(prefix string) string {
+// prefixEnd returns the first key after all keys with a prefix, or "" if there is none.
+func prefixEnd(prefix string) string {
 	for i := len(prefix) - 1; i >= 0; i-- {
 		if prefix[i] < 0xff {
 			return prefix[:i] + string([]byte{prefix[i] + 1})
@@ -136,24 +136,24 @@ func after(prefix string) string {
 
 // Grant makes a lease that ends when it is not renewed for ttl.
 func (c *Client) Grant(ctx context.Context, ttl time.Duration) (Lease, error) {
-	a, err := c.ask(ctx, "grant a lease", &wirepb.RecordAsk{Ask: &wirepb.RecordAsk_Grant{Grant: ttl.Milliseconds()}})
+	a, err := c.request(ctx, "grant a lease", &wirepb.RecordAsk{Ask: &wirepb.RecordAsk_Grant{Grant: ttl.Milliseconds()}})
 	return Lease(a.GetLease()), err
 }
 
 // Renew restarts the TTL of a lease. It returns [ErrLeaseGone] if the lease has ended.
 func (c *Client) Renew(ctx context.Context, lease Lease) error {
-	_, err := c.ask(ctx, "renew a lease", &wirepb.RecordAsk{Ask: &wirepb.RecordAsk_Renew{Renew: uint64(lease)}})
-	return because(err, yr.ObjectNotFound, ErrLeaseGone)
+	_, err := c.request(ctx, "renew a lease", &wirepb.RecordAsk{Ask: &wirepb.RecordAsk_Renew{Renew: uint64(lease)}})
+	return withCause(err, yr.ObjectNotFound, ErrLeaseGone)
 }
 
 // Revoke ends a lease now, and deletes its records.
 func (c *Client) Revoke(ctx context.Context, lease Lease) error {
-	_, err := c.ask(ctx, "revoke a lease", &wirepb.RecordAsk{Ask: &wirepb.RecordAsk_Revoke{Revoke: uint64(lease)}})
+	_, err := c.request(ctx, "revoke a lease", &wirepb.RecordAsk{Ask: &wirepb.RecordAsk_Revoke{Revoke: uint64(lease)}})
 	return err
 }
 
-// ask sends an idempotent request.
-func (c *Client) ask(ctx context.Context, op string, m *wirepb.RecordAsk) (*wirepb.RecordAnswer, error) {
+// request sends an idempotent request.
+func (c *Client) request(ctx context.Context, op string, m *wirepb.RecordAsk) (*wirepb.RecordAnswer, error) {
 	for {
 		a, err := c.once(ctx, op, m)
 		if !errors.Is(err, session.ErrBroken) {
@@ -162,11 +162,11 @@ func (c *Client) ask(ctx context.Context, op string, m *wirepb.RecordAsk) (*wire
 	}
 }
 
-// patience bounds a request whose context has no deadline.
-const patience = time.Minute
+// defaultTimeout bounds a request whose context has no deadline.
+const defaultTimeout = time.Minute
 
 func (c *Client) once(ctx context.Context, op string, m *wirepb.RecordAsk) (*wirepb.RecordAnswer, error) {
-	left := patience
+	left := defaultTimeout
 	if at, ok := ctx.Deadline(); ok {
 		left = time.Until(at)
 	}
@@ -178,18 +178,18 @@ func (c *Client) once(ctx context.Context, op string, m *wirepb.RecordAsk) (*wir
 	if err != nil {
 		return nil, yr.Wrap(op, yr.Communication, err)
 	}
-	answer := &wirepb.RecordAnswer{}
-	if err := wire.DecodeMessage(wire.RecordAnswer, a.Body, answer); err != nil {
+	response := &wirepb.RecordAnswer{}
+	if err := wire.DecodeMessage(wire.RecordAnswer, a.Body, response); err != nil {
 		return nil, err
 	}
-	if st := answer.GetStatus(); st.GetCode() != 0 {
+	if st := response.GetStatus(); st.GetCode() != 0 {
 		return nil, &yr.Error{Op: op, Code: yr.Code(st.GetCode()), Msg: st.GetMessage()}
 	}
-	return answer, nil
+	return response, nil
 }
 
-// because attaches cause to err if err has the given code.
-func because(err error, code yr.Code, cause error) error {
+// withCause attaches cause to err if err has the given code.
+func withCause(err error, code yr.Code, cause error) error {
 	if known := (*yr.Error)(nil); errors.As(err, &known) && known.Code == code && known.Err == nil {
 		known.Msg, known.Err = "", cause
 	}

@@ -26,9 +26,9 @@ func (c *Client) Watch(ctx context.Context, prefix string, after Revision) iter.
 		})
 		for {
 			q := &wirepb.RecordWatch{Number: number, Prefix: []byte(prefix), After: uint64(after)}
-			a, err := c.ask(ctx, "watch records", &wirepb.RecordAsk{Ask: &wirepb.RecordAsk_Watch{Watch: q}})
+			a, err := c.request(ctx, "watch records", &wirepb.RecordAsk{Ask: &wirepb.RecordAsk_Watch{Watch: q}})
 			if err != nil {
-				yield(Change{}, because(err, yr.OutOfRange, ErrCompacted))
+				yield(Change{}, withCause(err, yr.OutOfRange, ErrCompacted))
 				return
 			}
 			for _, m := range a.GetRecords() {

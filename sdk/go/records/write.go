@@ -66,7 +66,7 @@ func (c *Client) apply(ctx context.Context, op string, t Txn) (Result, error) {
 	case ctx.Err() != nil, yr.CodeOf(err) == yr.Communication:
 		return Result{}, &yr.Error{Op: op, Code: yr.CodeOf(err), Err: errors.Join(ErrUnknown, err)}
 	default:
-		return Result{}, because(err, yr.ObjectNotFound, ErrLeaseGone)
+		return Result{}, withCause(err, yr.ObjectNotFound, ErrLeaseGone)
 	}
 	r := Result{Held: a.GetHeld(), Revision: Revision(a.GetRevision())}
 	if !r.Held {

@@ -18,8 +18,8 @@ import (
 const (
 	// coldWrite is the minimum size at which untouched pages are written by a system call, which is much cheaper than page faults.
 	coldWrite = 16 << 10
-	// fillShare is the minimum number of bytes for each goroutine.
-	fillShare = 1 << 20
+	// bytesPerFiller is the minimum number of bytes for each goroutine.
+	bytesPerFiller = 1 << 20
 	// maxFillers goroutines saturate the memory bandwidth.
 	maxFillers = 4
 )
@@ -43,7 +43,7 @@ func FillAll(rooms []Room, values [][]byte) error {
 		}
 		return nil
 	}
-	for k := 1; k < min(size/fillShare, len(rooms), maxFillers) && k < runtime.GOMAXPROCS(0); k++ {
+	for k := 1; k < min(size/bytesPerFiller, len(rooms), maxFillers) && k < runtime.GOMAXPROCS(0); k++ {
 		others.Go(func() { failed[k] = fill() })
 	}
 	failed[0] = fill()

@@ -94,7 +94,7 @@ type target struct {
 // start is the way of every call. items is where those of a generator go.
 //
 // hot: once per call.
-func (c *Client) start(ctx context.Context, t target, method string, args []any, items *given) *object {
+func (c *Client) start(ctx context.Context, t target, method string, args []any, items *itemQueue) *object {
 	o := &object{name: t.name, ready: make(chan struct{}), refs: 1, asked: true, items: items}
 	if err := c.send(ctx, o, t, method, args); err != nil {
 		return failed(o.name, core.Wrap(o.name, core.CodeOf(err), err))

@@ -65,7 +65,7 @@ func (c *Client) CreateResourceGroup(ctx context.Context, g ResourceGroup) error
 		m.Bundles = append(m.Bundles, &wirepb.Bundle{Resources: need})
 	}
 	op := "create resource group " + g.Name
-	made, err := c.groups.ask(ctx, op, &wirepb.GroupAsk{Ask: &wirepb.GroupAsk_Create{Create: m}})
+	made, err := c.groups.request(ctx, op, &wirepb.GroupAsk{Ask: &wirepb.GroupAsk_Create{Create: m}})
 	if err != nil {
 		if ctx.Err() != nil {
 			go c.groups.abandon(m) //nolint:gosec // ctx has ended
@@ -85,30 +85,30 @@ func (c *Client) RemoveResourceGroup(ctx context.Context, name string) error {
 	c.groups.mu.Lock()
 	delete(c.groups.all, name)
 	c.groups.mu.Unlock()
-	_, err := c.groups.ask(ctx, "remove resource group "+name, &wirepb.GroupAsk{Ask: &wirepb.GroupAsk_Remove{Remove: name}})
+	_, err := c.groups.request(ctx, "remove resource group "+name, &wirepb.GroupAsk{Ask: &wirepb.GroupAsk_Remove{Remove: name}})
 	return err
 }
 
-func (gs *groups) ask(ctx context.Context, op string, m *wirepb.GroupAsk) (*wirepb.GroupAnswer, error) {
+func (gs *groups) request(ctx context.Context, op string, m *wirepb.GroupAsk) (*wirepb.GroupAnswer, error) {
 	a, err := gs.c.session.AskAgain(ctx, func(dst []byte, corr uint64) []byte { return wire.AppendMessage(dst, wire.GroupAsk, corr, m) }, nil)
 	if err != nil {
 		return nil, core.Wrap(op, core.CodeOf(err), err)
 	}
-	answer := &wirepb.GroupAnswer{}
-	if err := wire.DecodeMessage(wire.GroupAnswer, a.Body, answer); err != nil {
+	response := &wirepb.GroupAnswer{}
+	if err := wire.DecodeMessage(wire.GroupAnswer, a.Body, response); err != nil {
 		return nil, err
 	}
-	if st := answer.GetStatus(); st.GetCode() != 0 {
+	if st := response.GetStatus(); st.GetCode() != 0 {
 		return nil, core.Wrap(op, core.Code(st.GetCode()), errors.New(st.GetMessage()))
 	}
-	return answer, nil
+	return response, nil
 }
 
 // abandon removes a group whose creation was canceled. It leaves another client's group of the same name alone.
 func (gs *groups) abandon(m *wirepb.ResourceGroup) {
 	ctx, cancel := context.WithTimeout(context.Background(), farewell)
 	defer cancel()
-	is, err := gs.ask(ctx, "find resource group "+m.GetName(), &wirepb.GroupAsk{Ask: &wirepb.GroupAsk_List{List: m.GetName()}})
+	is, err := gs.request(ctx, "find resource group "+m.GetName(), &wirepb.GroupAsk{Ask: &wirepb.GroupAsk_List{List: m.GetName()}})
 	if err == nil && len(is.GetGroups()) == 1 && string(is.GetGroups()[0].GetId()) == string(m.GetId()) {
 		_ = gs.c.RemoveResourceGroup(ctx, m.GetName()) // on failure, the group ends with the client
 	}

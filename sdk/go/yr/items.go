@@ -31,18 +31,18 @@ func (f *Function) Items(ctx context.Context, args ...any) *Items {
 	if err != nil {
 		return newItems(f.c, failed(f.name, err))
 	}
-	return newItems(f.c, f.c.start(ctx, t, "", args, new(given)))
+	return newItems(f.c, f.c.start(ctx, t, "", args, new(itemQueue)))
 }
 
 // Items calls a method that is a generator. See [Instance.Call].
 func (i *Instance) Items(ctx context.Context, method string, args ...any) *Items {
 	defer runtime.KeepAlive(i)
-	return newItems(i.c, i.c.start(ctx, i.target(method), method, args, new(given)))
+	return newItems(i.c, i.c.start(ctx, i.target(method), method, args, new(itemQueue)))
 }
 
 func newItems(c *Client, o *object) *Items {
 	if o.items == nil {
-		o.items = new(given) // the call failed before it was sent
+		o.items = new(itemQueue) // the call failed before it was sent
 	}
 	it := &Items{c: c, o: o}
 	it.cleanup = runtime.AddCleanup(it, c.objects.abandon, o)
@@ -78,7 +78,7 @@ func (it *Items) Next(ctx context.Context) (*Ref, error) {
 	for {
 		os.mu.Lock()
 		over := isClosed(it.o.ready) // read before the queue, because all items arrive before the result
-		o, told := os.take(it.o)
+		o, acked := os.take(it.o)
 		var more chan struct{}
 		if o == nil && !over {
 			more = it.o.items.awaited()
@@ -86,8 +86,8 @@ func (it *Items) Next(ctx context.Context) (*Ref, error) {
 		os.mu.Unlock()
 		switch {
 		case o != nil:
-			if told > 0 {
-				it.c.session.Send(0, func(dst []byte) []byte { return wire.AppendTaken(dst, it.o.id, told) })
+			if acked > 0 {
+				it.c.session.Send(0, func(dst []byte) []byte { return wire.AppendTaken(dst, it.o.id, acked) })
 			}
 			return newRef(it.c, o), nil
 		case over:
@@ -111,18 +111,18 @@ func (it *Items) Close() {
 	it.c.objects.abandon(it.o)
 }
 
-// given holds the items received from a generator. objects.mu guards it.
-type given struct {
+// itemQueue holds the items received from a generator. objects.mu guards it.
+type itemQueue struct {
 	queue    []*object // not taken yet, each with a reference of this program
 	received uint64
 	taken    uint64
-	told     uint64        // how many consumed items were acknowledged to the producer
+	acked    uint64        // how many consumed items were acknowledged to the producer
 	bytes    int           // size of the consumed items that are not acknowledged yet
 	more     chan struct{} // closed and removed when an item comes; nil: nobody waits
 	closed   bool
 }
 
-func (g *given) awaited() chan struct{} {
+func (g *itemQueue) awaited() chan struct{} {
 	if g.more == nil {
 		g.more = make(chan struct{})
 	}
@@ -130,7 +130,7 @@ func (g *given) awaited() chan struct{} {
 }
 
 // take removes the next item of a call. If acked is not 0, the caller must send it to the producer. mu is held.
-func (os *objects) take(call *object) (o *object, told uint64) {
+func (os *objects) take(call *object) (o *object, acked uint64) {
 	g := call.items
 	if len(g.queue) == 0 {
 		return nil, 0
@@ -139,8 +139,8 @@ func (os *objects) take(call *object) (o *object, told uint64) {
 	g.queue = g.queue[1:]
 	g.taken++
 	g.bytes += len(o.value.Data) + int(o.value.Place.Length) //nolint:gosec // far below 2^63
-	if call.call != nil && (g.taken-g.told >= window/2 || g.bytes >= windowBytes/2) {
-		g.told, g.bytes = g.taken, 0
+	if call.call != nil && (g.taken-g.acked >= window/2 || g.bytes >= windowBytes/2) {
+		g.acked, g.bytes = g.taken, 0
 		return o, g.taken
 	}
 	return o, 0
@@ -200,39 +200,39 @@ func (os *objects) abandon(call *object) {
 	os.unref(call)
 }
 
-// rooms allocates the ID numbers of generator calls. The number of items is not known in advance, so each call reserves a range for the
+// idRanges allocates the ID numbers of generator calls. The number of items is not known in advance, so each call reserves a range for the
 // maximum, and a later call reuses the rest of that range.
-type rooms struct {
-	next uint64   // the next unused range
-	left []uint64 // the first free number of each released range
+type idRanges struct {
+	next     uint64   // the next unused range
+	released []uint64 // the first free number of each released range
 }
 
 const (
-	firstRoom = 3 << 42 // the last quarter of all numbers
-	roomSize  = 1 << 27 // there are more ranges than unfinished calls
-	// roomGap numbers are skipped after a call whose items may still be in flight.
-	roomGap = 1 << 16
+	firstRange = 3 << 42 // the last quarter of all numbers
+	rangeSize  = 1 << 27 // there are more ranges than unfinished calls
+	// rangeGap numbers are skipped after a call whose items may still be in flight.
+	rangeGap = 1 << 16
 )
 
-// enter returns the number of a call. The numbers after it are reserved for the call's items.
-func (r *rooms) enter() uint64 {
-	if n := len(r.left); n > 0 {
-		first := r.left[n-1]
-		r.left = r.left[:n-1]
+// acquire returns the number of a call. The numbers after it are reserved for the call's items.
+func (r *idRanges) acquire() uint64 {
+	if n := len(r.released); n > 0 {
+		first := r.released[n-1]
+		r.released = r.released[:n-1]
 		return first
 	}
 	r.next++
-	return firstRoom + (r.next-1)*roomSize
+	return firstRange + (r.next-1)*rangeSize
 }
 
-// leave releases the numbers that a call has not used.
-func (r *rooms) leave(call core.ID, g *given) {
-	end := (call.Seq()/roomSize + 1) * roomSize
+// release releases the numbers that a call has not used.
+func (r *idRanges) release(call core.ID, g *itemQueue) {
+	end := (call.Seq()/rangeSize + 1) * rangeSize
 	first := call.Seq() + g.received + 1
 	if g.closed {
-		first += roomGap
+		first += rangeGap
 	}
 	if first+wire.MaxItems < end {
-		r.left = append(r.left, first)
+		r.released = append(r.released, first)
 	}
 }

@@ -29,8 +29,8 @@ type object struct {
 	call  []byte    // the CALL frame, until its result is here
 	deps  []*object // that the call needs: a restarted daemon learns of them from us
 	stop  func() bool
-	cause error  // the context of the call has ended
-	items *given // of a generator
+	cause error      // the context of the call has ended
+	items *itemQueue // of a generator
 
 	instance *made // that is called; nil: a function
 
@@ -46,7 +46,7 @@ type objects struct {
 	held    map[core.ID]*object
 	prefix  core.Prefix
 	seq     uint64
-	rooms   rooms
+	rooms   idRanges
 	credit  int           // unfinished calls that the daemon allows
 	calls   int           // unfinished ones
 	room    chan struct{} // closed and replaced when a call may be made again; nil: nobody waits
@@ -76,7 +76,7 @@ func (os *objects) fresh() *object {
 // callID names a call, and its result; mu is held.
 func (os *objects) callID(o *object) core.ID {
 	if o.items != nil {
-		return os.prefix.ID(os.rooms.enter())
+		return os.prefix.ID(os.rooms.acquire())
 	}
 	os.seq++
 	return os.prefix.ID(os.seq)
@@ -131,7 +131,7 @@ func (os *objects) ended(o *object) (stop func() bool) {
 		os.unref(d)
 	}
 	if o.items != nil {
-		os.rooms.leave(o.id, o.items)
+		os.rooms.release(o.id, o.items)
 	}
 	os.over(o)
 	o.deps, o.stop = nil, nil
@@ -374,7 +374,7 @@ func (os *objects) lose(cause error) {
 			close(o.ready)
 		}
 	}
-	os.calls, os.inline, os.rooms = 0, 0, rooms{}
+	os.calls, os.inline, os.rooms = 0, 0, idRanges{}
 	os.epoch++
 	os.wake()
 }
