@@ -17,7 +17,7 @@ SANITIZE = os.environ.get("YR_CPP_SANITIZE", "")  # what to pass to -fsanitize=
 OUT = ROOT / "build" / SANITIZE.partition(",")[0]
 SDK = OUT / "cpp" / "sdk"
 BUILD = OUT / "cpp-tests"
-PATIENCE = 180
+TIMEOUT = 180
 
 
 def urn(name: str) -> str:
@@ -25,14 +25,14 @@ def urn(name: str) -> str:
 
 
 def until(condition):
-    deadline = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + TIMEOUT
     while not (value := condition()):
         assert time.monotonic() < deadline, "it did not happen"
         time.sleep(0.02)
     return value
 
 
-def run(*argv, timeout: float | None = PATIENCE, **how) -> str:
+def run(*argv, timeout: float | None = TIMEOUT, **how) -> str:
     done = subprocess.run(argv, capture_output=True, text=True, errors="replace", timeout=timeout, **how)
     assert done.returncode == 0, f"status {done.returncode}\n{done.stdout}{done.stderr}"
     return done.stdout
@@ -100,7 +100,7 @@ class Node:
 
 def passes(test: subprocess.Popen) -> str:
     try:
-        output = test.communicate(timeout=PATIENCE)[0]
+        output = test.communicate(timeout=TIMEOUT)[0]
     finally:
         test.kill()
     assert test.returncode == 0 and "[  PASSED  ] 1 test" in output, f"status {test.returncode}\n{output}"

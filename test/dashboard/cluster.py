@@ -15,7 +15,7 @@ from urllib.parse import urlsplit
 
 import pytest
 import yr
-from node import PATIENCE, ROOT, Node, until
+from node import TIMEOUT, ROOT, Node, until
 from yr import actors
 
 pytest.importorskip("playwright", reason="Playwright is not installed; type `scripts/setup.sh browser`")
@@ -58,7 +58,7 @@ class Cluster(Node):
 
     def ask(self, method: str, path: str, at: str = "", body: str | None = None) -> tuple[int, str]:
         """Ask the dashboard's port, or another, with the cluster's token."""
-        with contextlib.closing(http.client.HTTPConnection(at or urlsplit(self.url).netloc, timeout=PATIENCE)) as to:
+        with contextlib.closing(http.client.HTTPConnection(at or urlsplit(self.url).netloc, timeout=TIMEOUT)) as to:
             to.request(method, path, body, {"Authorization": f"Bearer {self.token}"})
             answer = to.getresponse()
             return answer.status, answer.read().decode(errors="replace")

@@ -14,7 +14,7 @@ import pytest
 HERE = Path(__file__).resolve().parent
 sys.path += [str(HERE.parent / "tasks"), str(HERE.parents[1] / "build" / "tools" / "playwright")]
 
-from node import PATIENCE  # noqa: E402
+from node import TIMEOUT  # noqa: E402
 
 if TYPE_CHECKING:  # Playwright may be missing; importing `cluster` then skips the test file
     from cluster import Shop
@@ -40,7 +40,7 @@ def browser() -> Iterator[Browser]:
         "--no-proxy-server",
         "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.*",
     ]
-    expect.set_options(timeout=PATIENCE * 1000)
+    expect.set_options(timeout=TIMEOUT * 1000)
     with sync_playwright() as playwright:
         yield playwright.chromium.launch(executable_path=path, args=flags)
 
@@ -49,7 +49,7 @@ def browser() -> Iterator[Browser]:
 def tab(browser: Browser) -> Iterator[Page]:
     """A tab that is not logged in. A script error or a violation of the security policy fails the test."""
     context = browser.new_context(viewport={"width": 1360, "height": 860}, locale="en-GB", timezone_id="UTC")
-    context.set_default_timeout(PATIENCE * 1000)
+    context.set_default_timeout(TIMEOUT * 1000)
     tab, errors = context.new_page(), []
     tab.on("pageerror", lambda error: errors.append(str(error)))
     tab.on("console", lambda line: errors.append(line.text) if line.type == "error" else None)

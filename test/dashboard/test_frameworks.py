@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 from cluster import Cluster
-from node import PATIENCE, ROOT, until
+from node import TIMEOUT, ROOT, until
 from playwright.sync_api import Browser, Page, expect
 
 PYTHON = ROOT / "build" / "tools" / "frameworks" / "bin" / "python"
@@ -96,7 +96,7 @@ def deploy(node: Cluster, tmp_path: Path) -> Iterator:
 def visitors(browser: Browser) -> Iterator[list[Page]]:
     contexts = [browser.new_context() for _ in range(2)]
     for context in contexts:
-        context.set_default_timeout(PATIENCE * 1000)
+        context.set_default_timeout(TIMEOUT * 1000)
     yield [context.new_page() for context in contexts]
     for context in contexts:
         context.close()
@@ -130,5 +130,5 @@ def test_streamlit_gets_the_upload_of_each_visitor(deploy, visitors: list[Page])
 
 def test_each_session_of_mcp_stays_at_its_instance(deploy) -> None:
     url = deploy(MCP_SERVER, "app:app") + "mcp"
-    sessions = json.loads(subprocess.check_output([PYTHON, "-c", MCP_CLIENTS, url], timeout=PATIENCE))
+    sessions = json.loads(subprocess.check_output([PYTHON, "-c", MCP_CLIENTS, url], timeout=TIMEOUT))
     assert [len(set(processes)) for processes in sessions] == [1] * 8

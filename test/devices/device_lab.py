@@ -17,13 +17,13 @@ YR = os.environ.get("YR_BIN") or str(ROOT / "build" / "yr")
 HARDWARE = os.environ.get("YR_TEST_DEVICE", "")  # cuda or ascend: the real driver instead of the strict ones
 STRICT = ROOT / "build" / "strict-driver"
 TOKEN = "0123456789abcdef0123456789abcdef"
-PATIENCE = 60
+TIMEOUT = 60
 MB = 1 << 20
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("YR_", "DATASYSTEM_"))}
 
 
 def until(condition):
-    deadline = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + TIMEOUT
     while not (value := condition()):
         assert time.monotonic() < deadline, "it did not happen"
         time.sleep(0.02)
@@ -89,7 +89,7 @@ class Process:
         self._connection.send((code, variables))
 
     def result(self):
-        assert self._connection.poll(PATIENCE), "the process does not answer"
+        assert self._connection.poll(TIMEOUT), "the process does not answer"
         value, error = self._connection.recv()
         if error is not None:
             raise error

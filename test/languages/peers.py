@@ -14,7 +14,7 @@ BUILT = ROOT / "build" / "languages"
 CPP_SDK = ROOT / "build" / "cpp" / "sdk"
 CLASS_PATH = ROOT / "build" / "java" / "yr-runtime-1.0.0.jar"
 YR = os.environ.get("YR_BIN") or ROOT / "build" / "yr"
-PATIENCE = 300  # seconds
+TIMEOUT = 300  # seconds
 
 
 def urn(language):
@@ -22,7 +22,7 @@ def urn(language):
 
 
 def until(condition):
-    deadline = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + TIMEOUT
     while not condition():
         assert time.monotonic() < deadline, "it did not happen"
         time.sleep(0.02)
@@ -75,7 +75,7 @@ class Node:
 
     def run(self, *argv, fails=False, cwd=None):
         done = subprocess.run(
-            argv, env=self.env, cwd=cwd or self.prefix, capture_output=True, text=True, timeout=PATIENCE
+            argv, env=self.env, cwd=cwd or self.prefix, capture_output=True, text=True, timeout=TIMEOUT
         )
         assert (done.returncode != 0) == fails, done.stdout + done.stderr
         return done.stderr if fails else done.stdout
@@ -87,7 +87,7 @@ class Node:
         url = f"http://{self.frontend}/serverless/v1/functions/sn:cn:yrk:default:function:0@greeters@{name}:latest/{route}"
         request = urllib.request.Request(url, json.dumps(event).encode(), {"X-Trace-Id": "t1", **dict(headers)})
         try:
-            return self.http.open(request, timeout=PATIENCE)
+            return self.http.open(request, timeout=TIMEOUT)
         except urllib.error.HTTPError as failure:
             return failure
 

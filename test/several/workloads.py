@@ -20,7 +20,7 @@ from yr import actors
 from yr._tasks import client
 
 folder, name, frontend, function, mood = sys.argv[1:]
-PATIENCE = 120
+TIMEOUT = 120
 
 
 @dataclass
@@ -59,7 +59,7 @@ def same(number):
 
 def http(path, body=None, **headers):
     request = urllib.request.Request(f"http://{frontend}{path}", body and json.dumps(body).encode(), headers)
-    with urllib.request.urlopen(request, timeout=PATIENCE) as answer:
+    with urllib.request.urlopen(request, timeout=TIMEOUT) as answer:
         return json.load(answer)
 
 
@@ -83,7 +83,7 @@ def key(number):
 
 def call(number):
     options = yr.InvokeOptions(cpu=300, memory=128)
-    assert yr.get(same.options(options).invoke(number), PATIENCE) == number
+    assert yr.get(same.options(options).invoke(number), TIMEOUT) == number
 
 
 def ledger(number):
@@ -123,7 +123,7 @@ def words(ending):
 
 
 def result(request_id):
-    end = time.monotonic() + PATIENCE
+    end = time.monotonic() + TIMEOUT
     while (found := http(f"/serverless/v1/functions/async-results/{request_id}"))["status"] == "running":
         assert time.monotonic() < end, found
         time.sleep(0.1)
@@ -131,7 +131,7 @@ def result(request_id):
 
 
 def audit():
-    results = dict(zip(acknowledged["task"], yr.tasks.results(acknowledged["task"].values(), timeout=PATIENCE)))
+    results = dict(zip(acknowledged["task"], yr.tasks.results(acknowledged["task"].values(), timeout=TIMEOUT)))
     with open(f"{folder}/{name}.attempts") as file:
         attempts = [line.split() for line in file]
     counts = collections.Counter((number, attempt) for number, attempt, _ in attempts)
@@ -155,7 +155,7 @@ def audit():
             assert yr.kv_read(f"{name}-{number % 8}") == value(number)
 
 
-faulthandler.dump_traceback_later(PATIENCE)  # where it stands, should it never begin
+faulthandler.dump_traceback_later(TIMEOUT)  # where it stands, should it never begin
 steps = [("", time.monotonic())]
 yr.init()
 doubles = list(of_each_home().values())

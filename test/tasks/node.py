@@ -10,11 +10,11 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 YR = os.environ.get("YR_BIN") or str(ROOT / "build" / "yr")
-PATIENCE = 90
+TIMEOUT = 90
 
 
 def until(condition):
-    deadline = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + TIMEOUT
     while not (value := condition()):
         assert time.monotonic() < deadline, "it did not happen"
         time.sleep(0.02)
@@ -36,7 +36,7 @@ class Node:
         self.token = (self.prefix / "data" / "token").read_text().strip()
 
     def run(self, *argv, status: int = 0, stdin: str = "") -> str:
-        done = subprocess.run(argv, env=self.env, input=stdin, capture_output=True, text=True, timeout=2 * PATIENCE)
+        done = subprocess.run(argv, env=self.env, input=stdin, capture_output=True, text=True, timeout=2 * TIMEOUT)
         assert done.returncode == status, done.stdout + done.stderr
         return done.stdout + (done.stderr if status else "")
 

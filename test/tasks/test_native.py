@@ -12,7 +12,7 @@ import time
 
 import pytest
 import yr
-from node import PATIENCE, YR, until
+from node import TIMEOUT, YR, until
 from yr import tasks
 
 pytestmark = pytest.mark.usefixtures("node")
@@ -24,7 +24,7 @@ def echo(value=None):
 
 
 def ask(node, method, path, body=None, token=True):
-    connection = http.client.HTTPConnection(node.address, timeout=PATIENCE)
+    connection = http.client.HTTPConnection(node.address, timeout=TIMEOUT)
     connection.request(method, path, body and json.dumps(body), {"X-Auth": node.token} if token else {})
     with connection.getresponse() as response:
         return response.status, response.read().decode()
@@ -119,7 +119,7 @@ def test_quick_tasks_do_not_wait_behind_a_slow_one():
     nap = yr.task(name="nap")(lambda seconds: time.sleep(seconds))
     runs = nap.map([0] * 400 + [3600] + [0] * 100)
     slow = runs.pop(400)
-    tasks.results(runs, PATIENCE)
+    tasks.results(runs, TIMEOUT)
     assert {status.attempts for status in tasks.search(name="nap", state="succeeded")} == {1}
     assert slow.cancel()
 
@@ -192,14 +192,14 @@ def test_tasks_wait_for_more_tasks_and_calls_than_there_is_room_for():
     def depth(n):
         return 1 + depth.start(n - 1).result() if n else yr.get(one.invoke())
 
-    assert depth.start(6).result(PATIENCE) == 7
+    assert depth.start(6).result(TIMEOUT) == 7
 
 
 def test_a_backlog_does_not_keep_other_functions_out(node):
     hog = yr.task(name="hog", project="hogs")(lambda _: time.sleep(0.1))
     hog.map(range(6000))
     until(lambda: len(list(tasks.search(name="hog", state="running"))) == 4)
-    assert echo.start(1).result(PATIENCE) == 1
+    assert echo.start(1).result(TIMEOUT) == 1
     node.yr("tasks", "undeploy", "hogs")
     until(lambda: "hogs" not in node.yr("tasks", "projects"))
     assert hog.start(0).result() is None, "it declares itself again"
@@ -299,4 +299,4 @@ def test_the_tasks_of_a_job_have_its_code_and_variables(node, tmp_path):
     )
     submit = ["job", "submit", "--log-dir-prefix", node.prefix, "--working-dir", tmp_path, "-e", "WORD=hi"]
     said = node.run(YR, *submit, "python main.py")
-    assert tasks.Run(said[said.index("inv-") :][:36]).result(PATIENCE) == (True, "hi")
+    assert tasks.Run(said[said.index("inv-") :][:36]).result(TIMEOUT) == (True, "hi")

@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import yr
-from node import PATIENCE, until
+from node import TIMEOUT, until
 from yr import actors, tasks
 
 pytestmark = pytest.mark.usefixtures("node")
@@ -43,14 +43,14 @@ def test_a_warning_is_in_the_status_the_log_and_the_command_and_strict_makes_it_
     for one in (run, strict):
         one.send("left over", {"n": 1})
         one.send("go", "on its way")
-    assert run.result(PATIENCE) == "on its way"
+    assert run.result(TIMEOUT) == "on its way"
     (warning,) = run.status().warnings
     shown = node.yr("tasks", "show", run.id)
     assert warning.startswith("UnrecordedValue: body calls urandom()")
     assert run.logs().count(warning) == shown.count(warning) == 1
     assert all(text in shown for text in ("<function", "'on its way'", 'event "left over"', "{'n': 1}", "TOOK"))
     with pytest.raises(tasks.Failed, match="UnrecordedValue"):
-        strict.result(PATIENCE)
+        strict.result(TIMEOUT)
 
 
 def test_undo_steps_run_after_a_failure_and_a_cancellation_and_a_retry_repeats_the_steps(tmp_path):
@@ -66,9 +66,9 @@ def test_undo_steps_run_after_a_failure_and_a_cancellation_and_a_retry_repeats_t
     cancelled.cancel()
     for run, name, error in ((failed, "f", "ZeroDivisionError"), (cancelled, "c", "cancelled")):
         with pytest.raises(tasks.TaskError, match=error):
-            run.result(PATIENCE)
+            run.result(TIMEOUT)
         assert (tmp_path / name).read_text().split() == ["a", "b", "unb", "una"]
-    assert cancelled.retry().result(PATIENCE) == "retried"
+    assert cancelled.retry().result(TIMEOUT) == "retried"
     assert (tmp_path / "c").read_text().split()[4:] == ["a", "b"]
 
 
@@ -84,13 +84,13 @@ def test_a_restart_keeps_the_pending_events_and_a_key_drops_a_second_event(node)
         run.send("item", item, key=item)
     node.yr("tasks", "send", run.id, "item", '"b"', "--key", "b")
     run.send("item")
-    assert (run.result(PATIENCE), run.logs(), run.status().attempts) == (["a", "b"], "0\n1\n2\n", 1)
+    assert (run.result(TIMEOUT), run.logs(), run.status().attempts) == (["a", "b"], "0\n1\n2\n", 1)
     assert len(json.loads(node.yr("tasks", "show", run.id, "-o", "json"))["steps"]) == 1
 
 
 def test_a_step_is_interrupted_at_its_timeout():
     with pytest.raises(tasks.Failed, match="StepTimedOut"):
-        host.start(yr.step(timeout=0.05)(lambda: tasks.sleep(600))).result(PATIENCE)
+        host.start(yr.step(timeout=0.05)(lambda: tasks.sleep(600))).result(TIMEOUT)
 
 
 def test_a_paused_task_or_function_gets_no_worker(node):
@@ -103,7 +103,7 @@ def test_a_paused_task_or_function_gets_no_worker(node):
     run.resume()
     until(lambda: "function is paused" in run.status().reason)
     echo.resume()
-    assert run.result(PATIENCE) == 1
+    assert run.result(TIMEOUT) == 1
 
 
 def test_tasks_move_to_corrected_code_only_if_their_journals_replay(node, tmp_path):
@@ -129,7 +129,7 @@ def test_tasks_move_to_corrected_code_only_if_their_journals_replay(node, tmp_pa
     assert waiting.status().version == old
     assert node.yr("tasks", "move", "--version", old).count("has moved") == 2
     waiting.send("go", 3)
-    assert tasks.results([waiting, failed.retry()], PATIENCE) == [2, 2]
+    assert tasks.results([waiting, failed.retry()], TIMEOUT) == [2, 2]
     assert [(tmp_path / name).read_text().split() for name in "wf"] == [["charge", "2"]] * 2
     assert waiting.status().version != old
     with pytest.raises(tasks.TaskError, match="only a task that waits"):
@@ -142,7 +142,7 @@ def test_a_task_gets_the_variables_that_it_names_and_a_read_of_another_is_report
     run = yr.task(name="settings", env=["SHOP_DATABASE"])(
         lambda: [os.getenv(f"SHOP_{n}") for n in ("DATABASE", "REGION")]
     ).start()
-    assert run.result(PATIENCE) == ["production", None]
+    assert run.result(TIMEOUT) == ["production", None]
     assert "MissingVariable: the task's code reads SHOP_REGION" in run.status().warnings[0]
     with pytest.raises(ValueError, match="needs the variable SHOP_UNSET"):
         yr.task(env=["SHOP_UNSET"])(print).start()
@@ -205,7 +205,7 @@ def test_a_retried_task_does_not_repeat_a_call_that_changed_only_another_actor()
     till = actors.ref("Till", "front")
     yr.task(name="forward", retries=1, backoff=0)(
         lambda: till.forward(5) or 1 / (tasks.current().number - 1)
-    ).start().result(PATIENCE)
+    ).start().result(TIMEOUT)
     assert Till.named("forwarded").add(0) == 5
 
 

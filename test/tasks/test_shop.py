@@ -12,7 +12,7 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from node import PATIENCE, ROOT, until
+from node import TIMEOUT, ROOT, until
 from yr import actors, tasks
 
 ORDERS = 10_000 if os.environ.get("YR_LONG") else 160
@@ -34,7 +34,7 @@ def ask(node, method, path):
     """Ask until there is an answer, as a visitor's browser would."""
 
     def once():
-        connection = http.client.HTTPConnection(node.address, timeout=PATIENCE)
+        connection = http.client.HTTPConnection(node.address, timeout=TIMEOUT)
         with contextlib.closing(connection), contextlib.suppress(OSError, http.client.HTTPException):
             connection.request(method, "/apps/shop" + path, headers={"X-Auth": node.token})
             answer = connection.getresponse()
@@ -88,7 +88,7 @@ def test_money_and_stock_add_up(node, tmp_path):
 
     workers = len(list((node.prefix / "latest" / "logs").glob("runtime-*.out")))
     assert workers < 40 + ORDERS // 3, "the node is full, and its workloads must not keep taking each other's room"
-    ends = tasks.results([tasks.Run(run) for run, *_ in orders], PATIENCE)
+    ends = tasks.results([tasks.Run(run) for run, *_ in orders], TIMEOUT)
     shipped = collections.Counter()
     for (_, item, pieces, approved), end in zip(orders, ends):
         assert end != ("refunded" if approved else "shipped")

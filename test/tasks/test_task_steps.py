@@ -16,7 +16,7 @@ from pathlib import Path
 
 import pytest
 import yr
-from node import PATIENCE, until
+from node import TIMEOUT, until
 from yr import actors, tasks
 
 pytestmark = pytest.mark.usefixtures("node")
@@ -53,7 +53,7 @@ def host(body, *args):
 
 
 def result(body, *args):
-    return host.start(body, *args).result(PATIENCE)
+    return host.start(body, *args).result(TIMEOUT)
 
 
 @yr.step
@@ -214,7 +214,7 @@ def test_children_start_once_and_one_that_failed_is_retried(book, node):
         return n
 
     run = host.start(lambda: tasks.results([*child.map(range(3)), child.start(3)]))
-    assert run.result(PATIENCE) == [0, 1, 2, 3]
+    assert run.result(TIMEOUT) == [0, 1, 2, 3]
     assert sorted(lines(book)) == list("01123")
     assert len(list(tasks.search(parent=run.id))) == 4
     assert "child.start(3)" in node.yr("tasks", "show", run.id)
@@ -248,7 +248,7 @@ def test_a_call_of_an_actor_changes_it_once_and_a_read_may_be_made_again(book):
     run = host.start(body)
     until(lambda: run.status().state == "failed")
     assert purse.add(1, str(book)) == 11
-    assert run.retry().result(PATIENCE) == [5, 10]
+    assert run.retry().result(TIMEOUT) == [5, 10]
     assert (purse.cents(), actors.ref("Purse", "grace").cents()) == (11, 1)
 
 
@@ -313,7 +313,7 @@ def test_a_cancelled_task_only_tidies_up(book, body, sleep):
     until(lambda: sleep is time.sleep or "sleeps" in run.status().reason)
     run.cancel()
     with pytest.raises(tasks.Cancelled):
-        run.result(PATIENCE)
+        run.result(TIMEOUT)
     assert lines(book) == ([] if body is swallows else ["refund"])
 
 
@@ -335,4 +335,4 @@ def test_nothing_of_a_timed_out_attempt_runs_beside_its_retry(book):
         threading.Thread(target=time.sleep, args=(60,)).start()
         return time.sleep(60)
 
-    assert slow.start().result(PATIENCE) == []
+    assert slow.start().result(TIMEOUT) == []

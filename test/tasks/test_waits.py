@@ -10,7 +10,7 @@ import time
 
 import pytest
 import yr
-from node import PATIENCE, ROOT, until
+from node import TIMEOUT, ROOT, until
 from yr import tasks
 
 pytestmark = pytest.mark.usefixtures("node")
@@ -41,7 +41,7 @@ def test_sleeps_are_one_attempt_with_one_log():
         return now() - begun
 
     run = host.start(body)
-    assert run.result(PATIENCE) >= 0.75
+    assert run.result(TIMEOUT) >= 0.75
     assert (run.status().attempts, run.logs()) == (1, "round 0\nround 1\nround 2\n")
 
 
@@ -60,7 +60,7 @@ def test_events_come_before_and_after_the_wait_in_their_order(node):
     assert "no JSON" in node.yr("tasks", "send", run.id, "b", "yes", status=1)
     node.yr("tasks", "send", run.id, "b", '{"by": "ada"}')
     node.yr("tasks", "send", run.id, "a")
-    assert run.result(PATIENCE) == [{1}, {"by": "ada"}, 2, None]
+    assert run.result(TIMEOUT) == [{1}, {"by": "ada"}, 2, None]
     with pytest.raises(tasks.TaskError, match="has ended"):
         run.send("a")
     with pytest.raises(ValueError, match="at most 1048576 fit"):
@@ -79,7 +79,7 @@ def test_a_timeout_stays_one_when_the_event_comes_later():
     until(lambda: '"end"' in run.status().reason)
     run.send("late", 1)
     run.send("end", 2)
-    assert run.result(PATIENCE) == ("nothing", 2, 1)
+    assert run.result(TIMEOUT) == ("nothing", 2, 1)
 
 
 def test_a_parent_waits_for_its_children_without_a_worker():
@@ -87,7 +87,7 @@ def test_a_parent_waits_for_its_children_without_a_worker():
     assert "20 of the tasks" in asleep(run)
     for child in tasks.search(parent=run.id):
         tasks.Run(child.id).send("go", 1)
-    assert run.result(PATIENCE) == 210
+    assert run.result(TIMEOUT) == 210
 
 
 def test_a_coroutine_sleeps_only_when_all_its_branches_do():
@@ -104,7 +104,7 @@ def test_a_coroutine_sleeps_only_when_all_its_branches_do():
     (child,) = tasks.search(parent=run.id)
     run.send("a", "said")
     tasks.Run(child.id).send("go", 1)
-    assert run.result(PATIENCE) == ["said", [2], None]
+    assert run.result(TIMEOUT) == ["said", [2], None]
 
 
 def test_a_timeout_of_asyncio_is_not_slept_through():
@@ -114,7 +114,7 @@ def test_a_timeout_of_asyncio_is_not_slept_through():
         except asyncio.TimeoutError:
             return "late"
 
-    assert host.start(body).result(PATIENCE) == "late"
+    assert host.start(body).result(TIMEOUT) == "late"
 
 
 def test_a_wait_that_is_not_awaited_is_an_error():
@@ -122,7 +122,7 @@ def test_a_wait_that_is_not_awaited_is_an_error():
         tasks.sleep(5)
 
     with pytest.raises(tasks.Failed, match=r"must be awaited.*sleep\(5\)"):
-        host.start(body).result(PATIENCE)
+        host.start(body).result(TIMEOUT)
     with pytest.raises(ValueError, match="only a task"):
         tasks.wait_for("a")
     with pytest.raises(ValueError, match="ten years"):
@@ -138,7 +138,7 @@ def test_a_task_that_catches_everything_in_a_loop_does_not_hang():
 
     run = stubborn.start()
     with pytest.raises(tasks.Failed):
-        run.result(PATIENCE)
+        run.result(TIMEOUT)
     assert "catches BaseException" in run.logs()
 
 
@@ -147,18 +147,18 @@ def test_a_group_has_one_at_a_time_and_others_go_on():
     other = leaf.options(group="grace").start(9)
     for run in (two, three, other):
         run.send("go", 0)
-    assert other.result(PATIENCE) == 9
+    assert other.result(TIMEOUT) == 9
     asleep(one)
     assert 'turn in group "ada"' in three.status().reason
     assert two.cancel()
     one.send("go", 0)
-    assert tasks.results([one, three], PATIENCE) == [0, 2]
+    assert tasks.results([one, three], TIMEOUT) == [0, 2]
 
 
 def test_a_rate_spaces_the_beginnings_of_a_group(node):
     paced = yr.task(name="paced", group_rate=20, group_concurrency=9)(lambda _: time.time())
     begun = time.time()
-    assert max(tasks.results(paced.options(group="api").map(range(8)), PATIENCE)) - begun >= 7 / 20
+    assert max(tasks.results(paced.options(group="api").map(range(8)), TIMEOUT)) - begun >= 7 / 20
 
 
 SHOP = """
@@ -197,8 +197,8 @@ def test_a_waiting_task_keeps_its_code_and_new_starts_get_the_new(node, tmp_path
     new = bill.start()
     for run, cents in ((new, 2), (old, 1)):
         run.send("go")
-        assert run.result(PATIENCE) == (cents, cents)
-    assert tasks.find("rate").start().result(PATIENCE) == 2
+        assert run.result(TIMEOUT) == (cents, cents)
+    assert tasks.find("rate").start().result(TIMEOUT) == 2
 
 
 def test_functions_of_one_name_in_two_modules_share_no_key_or_schedule(node, tmp_path):
@@ -207,7 +207,7 @@ def test_functions_of_one_name_in_two_modules_share_no_key_or_schedule(node, tmp
     for order in ("billing, shipping", "shipping, billing"):
         program(node, tmp_path, f"import yr, {order}\nyr.init()\nfor m in {order}: m.process.deploy()")
     runs = [tasks.find(f"{name}.process").options(key="7").start() for name in ("billing", "shipping")]
-    assert tasks.results(runs, PATIENCE) == ["billing", "shipping"]
+    assert tasks.results(runs, TIMEOUT) == ["billing", "shipping"]
     assert node.yr("tasks", "projects").count("process: @yearly") == 2
 
 

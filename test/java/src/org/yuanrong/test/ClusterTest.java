@@ -25,7 +25,7 @@ import org.yuanrong.runtime.config.RuntimeContext;
  */
 public abstract class ClusterTest {
   /** Seconds; far more than anything takes. */
-  protected static final int PATIENCE = 120;
+  protected static final int TIMEOUT = 120;
 
   /** A registered function that has these classes, and not JUnit. */
   protected static final String URN = urn("java");
@@ -55,7 +55,7 @@ public abstract class ClusterTest {
   }
 
   protected static Object get(ObjectRef ref) throws YRException {
-    return YR.get(ref, PATIENCE);
+    return YR.get(ref, TIMEOUT);
   }
 
   protected static YRException assertFails(int code, String text, ThrowingRunnable action) {
@@ -70,7 +70,7 @@ public abstract class ClusterTest {
   }
 
   protected static void eventually(String what, Callable<Boolean> condition) throws Exception {
-    long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(PATIENCE);
+    long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(TIMEOUT);
     while (!condition.call()) {
       assertTrue("never: " + what, System.nanoTime() < deadline);
       Thread.sleep(10);

@@ -171,8 +171,8 @@ public class DataSystemTest extends ClusterTest {
     Producer producer = client.createProducer("frames");
     Consumer consumer = client.subscribe("frames", "reader", SubscriptionType.STREAM);
     producer.send(bytes(5));
-    producer.send(bytes(1 << 20), PATIENCE * 1000);
-    List<Element> elements = consumer.receive(2, PATIENCE * 1000);
+    producer.send(bytes(1 << 20), TIMEOUT * 1000);
+    List<Element> elements = consumer.receive(2, TIMEOUT * 1000);
     ByteBuffer large = elements.get(1).getBuffer();
     assertTrue(large.isDirect());
     assertEquals(bytes(1 << 20), large);

@@ -162,7 +162,7 @@ public class FaultsTest extends ClusterTest {
             Arrays.asList(
                 instance.function(FaultsTest::leaveThreads).invoke(),
                 YR.function(FaultsTest::leaveThreads).invoke()),
-            PATIENCE);
+            TIMEOUT);
     leave();
     for (Object pid : pids) {
       awaitEnd(pid);

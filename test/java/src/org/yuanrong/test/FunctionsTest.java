@@ -118,7 +118,7 @@ public class FunctionsTest extends ClusterTest {
     assertEquals(
         Arrays.asList("int", "double", "String"),
         YR.get(
-            Arrays.asList(kind.invoke(1), kind.invoke(1.0), kind.invoke(YR.put("1"))), PATIENCE));
+            Arrays.asList(kind.invoke(1), kind.invoke(1.0), kind.invoke(YR.put("1"))), TIMEOUT));
     assertEquals("int", get(YR.function((YRFunc1<Integer, String>) Tally::kind).invoke(1)));
     assertEquals("String", get(YR.function((YRFunc1<String, String>) Tally::kind).invoke("1")));
   }
@@ -211,7 +211,7 @@ public class FunctionsTest extends ClusterTest {
         Arrays.asList(
             runtime.invokeByName(
                 meta, Arrays.asList(new InvokeArg(Serializer.serialize(21))), new InvokeOptions()));
-    assertEquals(ids, runtime.wait(ids, 1, PATIENCE).getReadyIds());
+    assertEquals(ids, runtime.wait(ids, 1, TIMEOUT).getReadyIds());
     assertEquals(42L, get(new ObjectRef(ids.get(0), long.class)));
     runtime.decreaseReference(ids);
     assertEquals(2, get(runtime.invokeJavaByName(meta, new InvokeOptions(), 1)));

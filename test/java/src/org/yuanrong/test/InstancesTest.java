@@ -194,7 +194,7 @@ public class InstancesTest extends ClusterTest {
       end.apply(tally);
       awaitEnd(pid);
       assertEquals(
-          "way " + ways.indexOf(end), 77, YR.kv().read((String) birth, PATIENCE, int.class));
+          "way " + ways.indexOf(end), 77, YR.kv().read((String) birth, TIMEOUT, int.class));
     }
   }
 
@@ -208,7 +208,7 @@ public class InstancesTest extends ClusterTest {
     long start = System.nanoTime();
     YR.instance(factory).invoke().terminate();
     boolean gaveUp = System.nanoTime() - start > TimeUnit.SECONDS.toNanos(2); // on a loaded machine
-    assertTrue(gaveUp || (boolean) YR.kv().read("constructed", PATIENCE, boolean.class));
+    assertTrue(gaveUp || (boolean) YR.kv().read("constructed", TIMEOUT, boolean.class));
   }
 
   @Test

@@ -41,7 +41,7 @@ public class KvTest extends ClusterTest {
     YR.kv().set("from-java", YR.kv().get("from-python"), ExistenceOpt.NONE);
     int count = (Integer) YR.kv().read("how-many", 0, Integer.class);
     Producer producer = YR.createProducer("to-python");
-    for (Element element : YR.subscribe("to-java", READER).receive(count, PATIENCE * 1000)) {
+    for (Element element : YR.subscribe("to-java", READER).receive(count, TIMEOUT * 1000)) {
       producer.send(element);
     }
   }
@@ -127,7 +127,7 @@ public class KvTest extends ClusterTest {
   public void aStreamComesFromAWorkerInOrder() throws Exception {
     Consumer consumer = YR.subscribe("numbers", READER, true);
     assertEquals(1000, get(YR.function(KvTest::sendNumbers).invoke(1000)));
-    List<Element> elements = consumer.receive(1000, PATIENCE * 1000);
+    List<Element> elements = consumer.receive(1000, TIMEOUT * 1000);
     assertFails(4299, "numbers", () -> YR.deleteStream("numbers"));
     consumer.close();
     YR.deleteStream("numbers");

@@ -62,7 +62,7 @@ public class LoadingTest extends ClusterTest {
   public void versionsRunSideBySide() throws Exception {
     assertEquals(
         "[[one], [two]]",
-        YR.get(Arrays.asList(call("one", "version"), call("two", "version")), PATIENCE).toString());
+        YR.get(Arrays.asList(call("one", "version"), call("two", "version")), TIMEOUT).toString());
   }
 
   @Test

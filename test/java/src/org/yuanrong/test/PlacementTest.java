@@ -91,7 +91,7 @@ public class PlacementTest extends ClusterTest {
 
   @Test
   public void aGroupStartsAndEndsTogether() throws Exception {
-    Group group = new Group("pair", new GroupOptions(PATIENCE));
+    Group group = new Group("pair", new GroupOptions(TIMEOUT));
     assertFails(1001, "group not exist", group::invoke);
     assertFails(1001, "group not exist", group::Wait);
     List<ObjectRef> pids = new ArrayList<>();
@@ -106,7 +106,7 @@ public class PlacementTest extends ClusterTest {
     group.invoke();
     group.invoke();
     group.Wait();
-    List<Object> members = YR.get(pids, PATIENCE);
+    List<Object> members = YR.get(pids, TIMEOUT);
     group.terminate();
     for (Object pid : members) {
       awaitEnd(pid);
@@ -123,7 +123,7 @@ public class PlacementTest extends ClusterTest {
     assertThrows(YRException.class, group::Wait);
     assertNotEquals(
         4005,
-        assertThrows(YRException.class, () -> YR.get(results, PATIENCE, true))
+        assertThrows(YRException.class, () -> YR.get(results, TIMEOUT, true))
             .getErrorCode()
             .getValue());
     group.terminate();

@@ -171,7 +171,7 @@ public class ValuesTest extends ClusterTest {
     }
     ObjectRef ref = YR.put(12);
     ref.setType(String.class);
-    assertEquals("12", ref.get(PATIENCE));
+    assertEquals("12", ref.get(TIMEOUT));
   }
 
   @Test
