@@ -3,7 +3,6 @@ package scheduler
 // What a request asks for, read once for all nodes.
 
 import (
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -144,28 +143,8 @@ func sortedNames[V any](m map[string]V) []string {
 	return names
 }
 
-// The most that one worker may ask for, openYuanrong's, and what a small one takes.
+// The resources of a small worker.
 const (
-	MaxCPU      yr.Milli = 16000 * 1000      // millicores
-	MaxMemory   yr.Milli = 1073741824 * 1000 // MiB
 	SmallCPU    yr.Milli = 300 * 1000
 	SmallMemory yr.Milli = 128 * 1000
 )
-
-// Validate checks a request before any node is looked at: amounts out of range
-// have code ResourceConfigError, what makes no sense ParamInvalid.
-func Validate(r yr.Resources) error {
-	if cpu := r[yr.CPU]; cpu < 0 || cpu > MaxCPU {
-		return outOfRange("cpu", cpu, MaxCPU, "millicores")
-	}
-	if memory := r[yr.Memory]; memory < 0 || memory > MaxMemory {
-		return outOfRange("memory", memory, MaxMemory, "MiB")
-	}
-	_, err := parseNeed(r)
-	return err
-}
-
-func outOfRange(name string, v, high yr.Milli, unit string) error {
-	return yr.E("resources", yr.ResourceConfigError, "%s",
-		fmt.Sprintf("invalid resource parameter: %s=%s is out of range, it must be 0 to %s %s", name, v, high, unit))
-}

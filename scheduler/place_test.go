@@ -264,7 +264,7 @@ func TestRelaxedStopsAtTheFirstWithRoom(t *testing.T) {
 	require.Equal(t, yr.Node("b"), Place(s, Request{Need: need, Relaxed: 1}).Node)
 }
 
-func TestValidate(t *testing.T) {
+func TestParseNeed(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		need amounts
@@ -276,16 +276,13 @@ func TestValidate(t *testing.T) {
 		{"the most", amounts{yr.CPU: 16000, yr.Memory: 1073741824}, yr.OK, ""},
 		{"nothing", amounts{yr.CPU: 0, yr.Memory: 0}, yr.OK, ""},
 		{"custom", amounts{"ssd": 0.5, "NPU/.+/count": 2}, yr.OK, ""},
-		{"too much cpu", amounts{yr.CPU: 16001}, yr.ResourceConfigError, "cpu=16001 is out of range, it must be 0 to 16000 millicores"},
-		{"negative memory", amounts{yr.Memory: -1}, yr.ResourceConfigError, "memory=-1 is out of range, it must be 0 to 1073741824 MiB"},
-		{"negative", amounts{yr.CPU: -500}, yr.ResourceConfigError, "out of range"},
 		{"negative custom", amounts{"ssd": -1}, yr.ParamInvalid, "negative"},
 		{"no name", amounts{"": 1}, yr.ParamInvalid, "without a name"},
 		{"bad expression", amounts{"NPU/[/count": 1}, yr.ParamInvalid, "missing closing ]"},
 		{"no expression", amounts{"NPU//count": 1}, yr.ParamInvalid, "1 to 256 characters"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			err := Validate(res(c.need))
+			_, err := parseNeed(res(c.need))
 			require.Equal(t, c.code, yr.CodeOf(err), "%v", err)
 			if err != nil {
 				require.ErrorContains(t, err, c.text)
@@ -306,7 +303,7 @@ func TestVisibleDevices(t *testing.T) {
 	require.Empty(t, VisibleDevices(nil, nil))
 }
 
-func FuzzValidate(f *testing.F) {
+func FuzzParseNeed(f *testing.F) {
 	for _, key := range []string{"NPU/.+/count", "GPU/a)|(b/count", "GPU/^/HBM", "ssd", "GPU//", "/", "NPU/a/b/count", "GPU/(?i)x/count"} {
 		f.Add(key, int64(1000))
 	}
@@ -314,8 +311,8 @@ func FuzzValidate(f *testing.F) {
 		need := yr.Resources{key: yr.Milli(amount)}
 		s := &State{Nodes: []Node{node("a", amounts{yr.CPU: 1000}, nil, cards("GPU", "cuda", 2)...)}, Local: "a"}
 		p := Place(s, Request{Need: need})
-		if err := Validate(need); yr.CodeOf(err) == yr.ParamInvalid && p.Code != yr.ParamInvalid {
-			t.Fatalf("%q=%d: Validate says %v, Place says %+v", key, amount, err, p)
+		if _, err := parseNeed(need); yr.CodeOf(err) == yr.ParamInvalid && p.Code != yr.ParamInvalid {
+			t.Fatalf("%q=%d: parseNeed says %v, Place says %+v", key, amount, err, p)
 		}
 		if p.Verdict == Placed {
 			s.Nodes[0].Take(p)

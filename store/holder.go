@@ -19,12 +19,8 @@ type Holder[W any] struct {
 	ended    bool
 }
 
-// Owned is the number of live names that this holder bound and still refers to;
-// Borrowed the number of names of others that it refers to.
+// Owned is the number of live names that this holder bound and still refers to.
 func (h *Holder[W]) Owned() int { return h.owned }
-
-// Borrowed is documented at Owned.
-func (h *Holder[W]) Borrowed() int { return len(h.borrowed) }
 
 // Inline is the number of bytes of inline values that this holder bound and that
 // are still alive, whoever refers to them: what its inline budget is spent on.

@@ -121,7 +121,6 @@ func (s *Store) takeDoomed() *segment {
 // buried counts what destroying g gave back.
 func (s *Store) buried(g *segment) {
 	s.charged -= g.charge
-	signal(s.room)
 }
 
 // destroy gives back all pages, also those that a client still has mapped, and
@@ -179,7 +178,6 @@ func (s *Store) punched(g *segment, charge uint64) {
 	s.charged -= g.charge - charge
 	g.charge = charge
 	s.settle(g)
-	signal(s.room)
 }
 
 // measure samples, on the janitor's time, how much memory is left.

@@ -292,7 +292,6 @@ func (s *Store) settle(g *segment) {
 		if s.warm > s.opt.WarmHigh {
 			signal(s.kick)
 		}
-		signal(s.room)
 	}
 }
 

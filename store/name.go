@@ -241,9 +241,6 @@ func (t *Names[W]) Join(id yr.ID, job yr.Job) *Holder[W] {
 	return h
 }
 
-// Holder returns the holder with this id, or nil.
-func (t *Names[W]) Holder(id yr.ID) *Holder[W] { return t.holders[id] }
-
 // BeginRecovery is for a restarted agent, whose sessions come back one by one
 // and name objects before the objects' owners have announced them: until
 // EndRecovery, Retain and Set make a pending name, without an owner, of every

@@ -94,7 +94,6 @@ type Store struct {
 
 	kick  chan struct{}
 	short chan struct{}
-	room  chan struct{}
 	stop  context.CancelFunc
 	done  sync.WaitGroup
 }
@@ -125,7 +124,6 @@ func New(opt Options) *Store {
 		epoch:    1 + rand.Uint32()>>1, //nolint:gosec // not a secret; above 0, with room to count up
 		kick:     make(chan struct{}, 1),
 		short:    make(chan struct{}, 1),
-		room:     make(chan struct{}, 1),
 	}
 }
 
@@ -166,9 +164,6 @@ func (s *Store) Close(context.Context) error {
 // Short receives when memory was short: the agent asks lessees to return slabs
 // that hold nothing.
 func (s *Store) Short() <-chan struct{} { return s.short }
-
-// Room receives when memory came back after Short: waiting leases may succeed.
-func (s *Store) Room() <-chan struct{} { return s.room }
 
 // Publish makes a blob live: p lies in a segment leased to session id, aligned, and
 // touches no live blob.

@@ -164,21 +164,13 @@ func nodeView(m *masterpb.NodeState) (yr.NodeView, error) {
 	v := yr.NodeView{
 		ID: yr.Node(machine.GetId()), Tag: machine.GetTag(), Address: machine.GetAddress(), Version: machine.GetVersion(),
 		Master: machine.GetMaster(), Leader: m.GetLeader(), State: m.GetState(), Reason: m.GetReason(),
-		Capacity: floats(capacity), Available: floats(available), Labels: make(map[string]string),
+		Capacity: capacity.Floats(), Available: available.Floats(), Labels: make(map[string]string),
 		Workers: int(load.GetWorkers()), Store: codec.StoreView(load.GetStore()), Started: codec.Time(machine.GetStartedUnixMs()),
 	}
 	for _, l := range machine.GetLabels() {
 		v.Labels[l.GetKey()] = strings.Join(l.GetValues(), ",")
 	}
 	return v, nil
-}
-
-func floats(r yr.Resources) map[string]float64 {
-	f := make(map[string]float64, len(r))
-	for name, milli := range r {
-		f[name] = milli.Float()
-	}
-	return f
 }
 
 // Leave ends the reports and tells the leader that this node goes, so that nobody

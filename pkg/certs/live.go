@@ -93,15 +93,6 @@ func (l *Live) Client() (*tls.Config, error) {
 	return cfg, nil
 }
 
-// Config is a server's configuration that need not be asked for again: it looks
-// at the files with every handshake. For http.Server and the like.
-func (l *Live) Config() *tls.Config {
-	return &tls.Config{
-		MinVersion:         tls.VersionTLS12,
-		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return l.Server() },
-	}
-}
-
 // refresh returns what is in use, after a look at the files.
 func (l *Live) refresh() *loaded {
 	l.mu.Lock()

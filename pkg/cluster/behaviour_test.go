@@ -3,7 +3,6 @@ package cluster_test
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -110,36 +109,6 @@ func TestNamesOfTheDefaultTenant(t *testing.T) {
 	})
 }
 
-func TestNamesListInPages(t *testing.T) {
-	onEvery(t, func(t *testing.T, kv cluster.KV) {
-		ctx := t.Context()
-		names := openCluster(t, kv, "n1").Names()
-		want := map[string]string{}
-		for i := range 25 {
-			b := cluster.Binding{Namespace: fmt.Sprint("n/", i%3), Name: fmt.Sprint("ä ", i), Record: []byte{byte(i)}}
-			_, _, err := names.Claim(ctx, "acme", b.Namespace, b.Name, b.Record)
-			require.NoError(t, err)
-			want[b.Namespace+"|"+b.Name] = string(b.Record)
-		}
-		_, _, err := names.Claim(ctx, "acme2", "n", "x", nil)
-		require.NoError(t, err)
-
-		got := map[string]string{}
-		var after *cluster.Binding
-		for more := true; more; {
-			var page []cluster.Binding
-			page, more, err = names.List(ctx, "acme", after, 10)
-			require.NoError(t, err)
-			require.LessOrEqual(t, len(page), 10)
-			for _, b := range page {
-				got[b.Namespace+"|"+b.Name] = string(b.Record)
-				after = &b
-			}
-		}
-		require.Equal(t, want, got)
-	})
-}
-
 func TestLimits(t *testing.T) {
 	onEvery(t, func(t *testing.T, kv cluster.KV) {
 		ctx := t.Context()
@@ -157,9 +126,6 @@ func TestLimits(t *testing.T) {
 				_, _, err := c.Names().Claim(ctx, "t", "ns", "n", make([]byte, cluster.MaxRecord+1))
 				return err
 			},
-			"large setting": func() error { return c.Config().Set(ctx, "s", strings.Repeat("x", cluster.MaxRecord)) },
-			"no setting":    func() error { return c.Config().Set(ctx, "", 1) },
-			"odd setting":   func() error { return c.Config().Set(ctx, "s", make(chan int)) },
 		} {
 			require.Equal(t, yr.ParamInvalid, yr.CodeOf(claim()), name)
 		}
@@ -183,8 +149,6 @@ func TestAStaleLeaderCannotWrite(t *testing.T) {
 		_, _, err = old.Names().Claim(ctx, "t", "", "m", []byte("old"))
 		require.ErrorIs(t, err, cluster.ErrStale)
 		require.ErrorIs(t, old.Names().Drop(ctx, "t", "", "n", []byte("old")), cluster.ErrStale)
-		require.ErrorIs(t, old.Config().Set(ctx, "s", 1), cluster.ErrStale)
-		require.ErrorIs(t, old.Config().Unset(ctx, "s"), cluster.ErrStale)
 
 		record, ok, err := old.Names().Find(ctx, "t", "", "n")
 		require.NoError(t, err)
@@ -218,32 +182,6 @@ func TestManyTakeOversCount(t *testing.T) {
 			unique[epoch] = true
 		}
 		require.Len(t, unique, 40)
-	})
-}
-
-func TestConfig(t *testing.T) {
-	onEvery(t, func(t *testing.T, kv cluster.KV) {
-		ctx := t.Context()
-		config := openCluster(t, kv, "n1").Config()
-		var n int
-		ok, err := config.Get(ctx, "store/slots", &n)
-		require.NoError(t, err)
-		require.False(t, ok)
-		require.NoError(t, config.Set(ctx, "store/slots", 4096))
-		ok, err = config.Get(ctx, "store/slots", &n)
-		require.NoError(t, err)
-		require.True(t, ok)
-		require.Equal(t, 4096, n)
-		require.NoError(t, config.Set(ctx, "other", map[string]bool{"x": true}))
-		all, err := config.All(ctx)
-		require.NoError(t, err)
-		require.Len(t, all, 2)
-		require.JSONEq(t, "4096", string(all["store/slots"]))
-		require.NoError(t, config.Unset(ctx, "other"))
-		require.NoError(t, config.Unset(ctx, "other"))
-		all, err = config.All(ctx)
-		require.NoError(t, err)
-		require.Len(t, all, 1)
 	})
 }
 
@@ -307,12 +245,12 @@ func TestANewerFormatIsRefused(t *testing.T) {
 		_, _, err = names.Find(ctx, "t", "", "empty")
 		require.Error(t, err)
 
-		config := openCluster(t, kv, "n1").Config()
-		_, err = kv.Commit(ctx, nil, []cluster.Write{{Key: "/yr/!/config/s", Value: []byte(`{"v":2}`)}, {Key: "/yr/!/config/t", Value: []byte(`x`)}})
+		nodes := openCluster(t, kv, "n1").Nodes()
+		_, err = kv.Commit(ctx, nil, []cluster.Write{{Key: "/yr/!/nodes/s", Value: []byte(`{"v":2}`)}, {Key: "/yr/!/nodes/t", Value: []byte(`x`)}})
 		require.NoError(t, err)
-		_, err = config.Get(ctx, "s", nil)
+		_, _, err = nodes.Get(ctx, "s")
 		require.Equal(t, yr.VersionMismatch, yr.CodeOf(err))
-		_, err = config.Get(ctx, "t", nil)
+		_, _, err = nodes.Get(ctx, "t")
 		require.Error(t, err)
 	})
 }

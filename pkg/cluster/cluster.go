@@ -52,7 +52,6 @@ type Cluster struct {
 	member  *Member // nil with Options.KV
 	leader  *Leader
 	names   *Names
-	config  *Config
 	nodes   *Nodes
 	facts   *Facts
 	slots   *Slots
@@ -88,7 +87,6 @@ func (c *Cluster) Open(ctx context.Context) (err error) {
 	keys := keyspace{prefix: o.TablePrefix}
 	c.leader = &Leader{kv: kv, keys: keys, node: o.Node}
 	c.names = &Names{kv: kv, keys: keys, leader: c.leader}
-	c.config = &Config{kv: kv, keys: keys, leader: c.leader}
 	c.nodes = &Nodes{kv: kv, keys: keys, leader: c.leader, now: o.Now, random: o.Random}
 	c.facts = &Facts{kv: kv, keys: keys, leader: c.leader}
 	c.slots = &Slots{kv: kv, keys: keys, leader: c.leader}
@@ -115,9 +113,6 @@ func (c *Cluster) Leader() *Leader { return c.leader }
 // Names are the named instances.
 func (c *Cluster) Names() *Names { return c.names }
 
-// Config is the configuration of the whole cluster.
-func (c *Cluster) Config() *Config { return c.config }
-
 // Nodes are the machines that belong to the cluster.
 func (c *Cluster) Nodes() *Nodes { return c.nodes }
 
@@ -134,34 +129,12 @@ func (c *Cluster) KV() KV { return c.leader.kv }
 // It is nil with Options.KV.
 func (c *Cluster) Member() *Member { return c.member }
 
-// Ready is closed when a majority of the masters has been found. Until then
-// requests wait, each for its own time.
-func (c *Cluster) Ready() <-chan struct{} {
-	if c.member == nil {
-		return closedChannel
-	}
-	return c.member.Ready()
-}
-
-var closedChannel = func() chan struct{} {
-	c := make(chan struct{})
-	close(c)
-	return c
-}()
-
 // WaitReady waits for Ready. Its error names the masters that are missing.
 func (c *Cluster) WaitReady(ctx context.Context) error {
 	if c.member == nil {
 		return nil
 	}
 	return c.member.WaitReady(ctx)
-}
-
-// Watch reports what changes in the registry after a revision: a leader's signal
-// that another took over, or that an operator changed the configuration.
-// See KV.Watch.
-func (c *Cluster) Watch(ctx context.Context, what Part, after int64) <-chan Batch {
-	return c.leader.kv.Watch(ctx, c.leader.keys.part(what), after)
 }
 
 // Failed is closed when the embedded registry can go on no longer (disk full,

@@ -1,5 +1,5 @@
 // Package cluster is the registry that every master shares: which nodes belong to
-// the cluster, who leads, which names are taken, what is configured.
+// the cluster, who leads, which names are taken.
 //
 // It is etcd, embedded in the masters' daemons, holding what is small and rarely
 // written; never per-call state, never who answered a second ago. DESIGN.md tells

@@ -3,7 +3,6 @@ package cluster
 import (
 	"encoding/json"
 	"net/url"
-	"strings"
 
 	"yr/pkg/yr"
 )
@@ -28,21 +27,9 @@ const formatVersion = 1
 
 type keyspace struct{ prefix string }
 
-// Part is a kind of the cluster's own keys, for Cluster.Watch.
-type Part string
-
-// The parts that the registry is made of, besides tenants' names.
-const (
-	PartLeader  Part = "leader"
-	PartNodes   Part = "nodes/"
-	PartConfig  Part = "config/"
-	PartMasters Part = "masters"
-	PartSlots   Part = "slots"
-)
-
-func (k keyspace) part(p Part) string    { return k.prefix + "/yr/" + clusterScope + "/" + string(p) }
-func (k keyspace) leader() string        { return k.part(PartLeader) }
-func (k keyspace) nodes() string         { return k.part(PartNodes) }
+func (k keyspace) part(p string) string  { return k.prefix + "/yr/" + clusterScope + "/" + p }
+func (k keyspace) leader() string        { return k.part("leader") }
+func (k keyspace) nodes() string         { return k.part("nodes/") }
 func (k keyspace) node(n yr.Node) string { return k.nodes() + url.PathEscape(string(n)) }
 func (k keyspace) incarnation(n yr.Node) string {
 	return k.part("incarnations/") + url.PathEscape(string(n))
@@ -50,12 +37,10 @@ func (k keyspace) incarnation(n yr.Node) string {
 func (k keyspace) identity(identity string) string {
 	return k.part("identities/") + url.PathEscape(identity)
 }
-func (k keyspace) tag(tag yr.Tag) string     { return k.part("tags/") + tag.String() }
-func (k keyspace) configs() string           { return k.part(PartConfig) }
-func (k keyspace) config(name string) string { return k.configs() + url.PathEscape(name) }
-func (k keyspace) masters() string           { return k.part(PartMasters) }
-func (k keyspace) slots() string             { return k.part(PartSlots) }
-func (k keyspace) clusterID() string         { return k.part("id") }
+func (k keyspace) tag(tag yr.Tag) string { return k.part("tags/") + tag.String() }
+func (k keyspace) masters() string       { return k.part("masters") }
+func (k keyspace) slots() string         { return k.part("slots") }
+func (k keyspace) clusterID() string     { return k.part("id") }
 
 func (k keyspace) name(t yr.Tenant, namespace, name string) string {
 	return k.names(t) + url.PathEscape(namespace) + "/" + url.PathEscape(name)
@@ -66,20 +51,6 @@ func (k keyspace) names(t yr.Tenant) string {
 		t = yr.DefaultTenant
 	}
 	return k.prefix + "/yr/" + url.PathEscape(string(t)) + "/names/"
-}
-
-// splitName is the inverse of name for a key below names(t).
-func splitName(rest string) (namespace, name string, ok bool) {
-	left, right, found := strings.Cut(rest, "/")
-	if !found {
-		return "", "", false
-	}
-	namespace, err := url.PathUnescape(left)
-	if err != nil {
-		return "", "", false
-	}
-	name, err = url.PathUnescape(right)
-	return namespace, name, err == nil
 }
 
 // seal puts the format version before an opaque record.

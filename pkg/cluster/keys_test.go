@@ -10,8 +10,8 @@ import (
 	"yr/pkg/yr"
 )
 
-// Whatever people call things, two different names have two different keys, no
-// tenant reaches another's or the cluster's own, and a key gives its name back.
+// Whatever people call things, two different names have two different keys, and no
+// tenant reaches another's or the cluster's own.
 func TestKeys(t *testing.T) {
 	odd := rapid.OneOf(rapid.String(), rapid.SampledFrom([]string{"", "!", ".", "..", "/", "a/b", "names", "%2F", "leader"}))
 	rapid.Check(t, func(t *rapid.T) {
@@ -30,19 +30,15 @@ func TestKeys(t *testing.T) {
 		require.Equal(t, same, key(a) == key(b), "%+v %+v", a, b)
 		require.Equal(t, tenant(a) == tenant(b), strings.HasPrefix(key(a), k.names(yr.Tenant(b.tenant))))
 		require.False(t, strings.HasPrefix(key(a), k.prefix+"/yr/"+clusterScope+"/"))
-		namespace, name, ok := splitName(strings.TrimPrefix(key(a), k.names(yr.Tenant(a.tenant))))
-		require.True(t, ok)
-		require.Equal(t, [2]string{a.namespace, a.name}, [2]string{namespace, name})
 	})
 }
 
 // What an operator may have written with etcdctl is refused, never a panic.
 func FuzzValues(f *testing.F) {
-	f.Add("names/x", []byte("\x01record"))
-	f.Add("a%zz/b", []byte(`{"v":1,"epoch":3}`))
-	f.Add("", []byte{})
-	f.Fuzz(func(t *testing.T, rest string, value []byte) {
-		_, _, _ = splitName(rest)
+	f.Add([]byte("\x01record"))
+	f.Add([]byte(`{"v":1,"epoch":3}`))
+	f.Add([]byte{})
+	f.Fuzz(func(t *testing.T, value []byte) {
 		if record, err := unseal("k", value); err == nil {
 			require.Equal(t, value, seal(record))
 		}
@@ -57,8 +53,8 @@ func FuzzValues(f *testing.F) {
 
 // What answers at a peer address need not be a master.
 func FuzzAnswer(f *testing.F) {
-	f.Add("7ff49946ee455ece", []byte(`[{"id":1,"peerURLs":["https://a:1"],"name":"etcd0","clientURLs":["unix://yr"]}]`))
-	f.Add("x", []byte(`{}`))
+	f.Add([]byte(`[{"id":1,"peerURLs":["https://a:1"],"name":"etcd0","clientURLs":["unix://yr"]}]`))
+	f.Add([]byte(`{}`))
 	f.Fuzz(func(t *testing.T, cluster string, raw []byte) {
 		a, err := parseAnswer(cluster, raw)
 		if err == nil {

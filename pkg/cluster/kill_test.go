@@ -46,10 +46,7 @@ func TestKilledAtAnyMoment(t *testing.T) {
 		require.NotZero(t, acknowledged)
 
 		c := open(t, dir)
-		var kept int
-		ok, err := c.Config().Get(t.Context(), "n", &kept)
-		require.NoError(t, err)
-		require.True(t, ok)
+		kept := readCounter(t, c)
 		require.GreaterOrEqual(t, kept, acknowledged, "what was acknowledged is kept")
 		require.LessOrEqual(t, kept, acknowledged+1)
 		require.NoError(t, c.Close(context.Background()))
@@ -63,7 +60,7 @@ func TestStartsWithALogToReplay(t *testing.T) {
 	for range 10 {
 		c := open(t, dir)
 		for n := range 150 {
-			require.NoError(t, c.Config().Set(t.Context(), "n", n))
+			writeCounter(t, c, n)
 		}
 		require.NoError(t, c.Close(context.Background()))
 	}
@@ -71,14 +68,25 @@ func TestStartsWithALogToReplay(t *testing.T) {
 
 func writeUntilKilled(t *testing.T) {
 	c := open(t, os.Getenv(killDir))
-	var n int
-	_, err := c.Config().Get(t.Context(), "n", &n)
-	require.NoError(t, err)
+	n := readCounter(t, c)
 	for {
 		n++
-		require.NoError(t, c.Config().Set(t.Context(), "n", n))
+		writeCounter(t, c, n)
 		fmt.Println(n)
 	}
+}
+
+func writeCounter(t *testing.T, c *cluster.Cluster, n int) {
+	_, err := c.Leader().Commit(t.Context(), nil, []cluster.Write{{Key: "n", Value: []byte(strconv.Itoa(n))}})
+	require.NoError(t, err)
+}
+
+// readCounter returns 0 if the counter was never written.
+func readCounter(t *testing.T, c *cluster.Cluster) int {
+	entry, _, err := c.Member().Get(t.Context(), "n")
+	require.NoError(t, err)
+	n, _ := strconv.Atoi(string(entry.Value))
+	return n
 }
 
 func open(t *testing.T, dir string) *cluster.Cluster {

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"yr/pkg/yr"
 )
@@ -118,9 +117,6 @@ func (m *Member) checkOptions() error {
 
 var errNotOpen = yr.E("registry", yr.Communication, "etcd is not running")
 
-// Ready is closed when this member has first found a majority.
-func (m *Member) Ready() <-chan struct{} { return m.ready }
-
 // WaitReady waits for Ready. Its error names the masters that are missing.
 func (m *Member) WaitReady(ctx context.Context) error {
 	defer m.surveyLater()()
@@ -210,23 +206,4 @@ func (m *Member) Err() error {
 func (m *Member) Several() bool {
 	e := m.engine.Load()
 	return e != nil && e.plan.several
-}
-
-// Status shows how large the registry is.
-type Status struct {
-	DatabaseBytes int64 `json:"database_bytes"`
-	Revision      int64 `json:"revision"`
-}
-
-// Status reads the state of this member.
-func (m *Member) Status(ctx context.Context) (Status, error) {
-	r, err := m.read(ctx, "read the registry", "\x00", clientv3.WithCountOnly())
-	if err != nil {
-		return Status{}, err
-	}
-	e, err := m.usable(ctx)
-	if err != nil {
-		return Status{}, err
-	}
-	return Status{DatabaseBytes: e.etcd.Server.Backend().Size(), Revision: r.Header.GetRevision()}, nil
 }

@@ -81,10 +81,7 @@ func TestAnOrdinaryRunLogsNothing(t *testing.T) {
 	var logged bytes.Buffer
 	m := cluster.NewMember(cluster.MemberOptions{Dir: filepath.Join(t.TempDir(), "etcd"), Log: zerolog.New(&logged)})
 	require.NoError(t, m.Open(t.Context()))
-	status, err := m.Status(t.Context())
-	require.NoError(t, err)
-	require.Positive(t, status.DatabaseBytes)
-	_, err = m.Commit(t.Context(), nil, []cluster.Write{{Key: "k", Value: []byte("v")}})
+	_, err := m.Commit(t.Context(), nil, []cluster.Write{{Key: "k", Value: []byte("v")}})
 	require.NoError(t, err)
 	require.NoError(t, m.Close(t.Context()))
 	require.Empty(t, logged.String(), "nothing happened that a person must know")

@@ -141,20 +141,6 @@ func (m *Member) Voters(ctx context.Context) (count int, self bool, err error) {
 	return count, self, nil
 }
 
-// PromoteMember makes a learner, named by its id, name or address, a voter. A
-// learner does that by itself when it is of use; this is for two masters, of which
-// losing either stops both.
-func (m *Member) PromoteMember(ctx context.Context, who string) error {
-	e, member, err := m.known(ctx, who)
-	if err != nil {
-		return err
-	}
-	return m.memberError("promote a master", m.insist(ctx, func(ctx context.Context) error {
-		_, err := e.client.MemberPromote(ctx, uint64(member.ID))
-		return err
-	}))
-}
-
 // RemoveMember takes a master, named by its id, name or address, out of the
 // cluster. If it still runs its etcd ends, and Failed says ErrRemoved there.
 func (m *Member) RemoveMember(ctx context.Context, who string) error {

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"strings"
 
 	"yr/pkg/yr"
 )
@@ -13,13 +12,6 @@ type Names struct {
 	kv     KV
 	keys   keyspace
 	leader *Leader
-}
-
-// Binding is a name and what it stands for.
-type Binding struct {
-	Namespace string
-	Name      string
-	Record    []byte
 }
 
 // Claim binds a name if it is free. Otherwise it returns what the name is bound
@@ -76,40 +68,6 @@ func (n *Names) Drop(ctx context.Context, tenant yr.Tenant, namespace, name stri
 	key := n.keys.name(tenant, namespace, name)
 	_, err := n.leader.Commit(ctx, []Condition{{Key: key, Value: seal(record)}}, []Write{{Key: key, Delete: true}})
 	return err
-}
-
-// List returns up to limit (at most MaxPage) bindings of a tenant, in
-// the order of their keys, after the binding `after` (nil starts at the first).
-func (n *Names) List(ctx context.Context, tenant yr.Tenant, after *Binding, limit int) (bindings []Binding, more bool, err error) {
-	prefix := n.keys.names(tenant)
-	from := ""
-	if after != nil {
-		from = n.keys.name(tenant, after.Namespace, after.Name)
-	}
-	entries, more, err := n.kv.List(ctx, prefix, from, clampPage(limit))
-	if err != nil {
-		return nil, false, err
-	}
-	bindings = make([]Binding, 0, len(entries))
-	for _, e := range entries {
-		namespace, name, ok := splitName(strings.TrimPrefix(e.Key, prefix))
-		if !ok {
-			return nil, false, yr.E("registry", yr.Internal, "key %q is not a name; remove it", e.Key)
-		}
-		record, err := unseal(e.Key, e.Value)
-		if err != nil {
-			return nil, false, err
-		}
-		bindings = append(bindings, Binding{Namespace: namespace, Name: name, Record: record})
-	}
-	return bindings, more, nil
-}
-
-func clampPage(limit int) int {
-	if limit <= 0 || limit > MaxPage {
-		return MaxPage
-	}
-	return limit
 }
 
 func checkName(namespace, name string) error {

@@ -171,40 +171,11 @@ func (n *Nodes) Leave(ctx context.Context, id yr.Node, incarnation uint64) (Node
 	})
 }
 
-// Update changes what a live incarnation tells of itself: Address, Version,
-// Capacity, Labels. Nothing else that edit changes is kept.
-func (n *Nodes) Update(ctx context.Context, id yr.Node, incarnation uint64, edit func(*NodeRecord)) (NodeRecord, error) {
-	return n.change(ctx, "update", id, func(r *NodeRecord) (bool, error) {
-		if r.Incarnation != incarnation || r.State != NodeAlive {
-			return false, over("update", r)
-		}
-		told := *r
-		edit(&told)
-		r.Address, r.Version, r.Capacity, r.Labels = told.Address, told.Version, told.Capacity, told.Labels
-		return true, nil
-	})
-}
-
 // Restrain sets what keeps work away from a live incarnation.
 func (n *Nodes) Restrain(ctx context.Context, id yr.Node, incarnation uint64, to Restraint) (NodeRecord, error) {
 	return n.change(ctx, "restrain", id, func(r *NodeRecord) (bool, error) {
 		if r.Incarnation != incarnation || r.State != NodeAlive {
 			return false, over("restrain", r)
-		}
-		changed := r.Restraint != to
-		r.Restraint = to
-		return changed, nil
-	})
-}
-
-// SetCordoned keeps new work away from a node, whichever incarnation lives, or
-// lifts every restraint.
-func (n *Nodes) SetCordoned(ctx context.Context, id yr.Node, on bool) (NodeRecord, error) {
-	return n.change(ctx, "cordon", id, func(r *NodeRecord) (bool, error) {
-		to := Restraint{}
-		if on {
-			to = r.Restraint
-			to.Cordoned = true
 		}
 		changed := r.Restraint != to
 		r.Restraint = to

@@ -91,10 +91,10 @@ func TestNodesRestraintOutlivesRestartsAndDeath(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, drained, a.Restraint)
 
-		a, err = nodes.SetCordoned(ctx, "a", false)
+		a, err = nodes.Restrain(ctx, "a", a.Incarnation, cluster.Restraint{})
 		require.NoError(t, err)
 		require.Zero(t, a.Restraint)
-		a, err = nodes.SetCordoned(ctx, "a", true)
+		a, err = nodes.Restrain(ctx, "a", a.Incarnation, cluster.Restraint{Cordoned: true})
 		require.NoError(t, err)
 		require.True(t, a.Restraint.Cordoned)
 
@@ -104,29 +104,21 @@ func TestNodesRestraintOutlivesRestartsAndDeath(t *testing.T) {
 		require.Zero(t, left.Restraint, "who leaves is free")
 		_, err = nodes.Fence(ctx, "a", a.Incarnation)
 		require.ErrorIs(t, err, cluster.ErrFenced, "who has left does not die")
-		_, err = nodes.SetCordoned(ctx, "nobody", true)
+		_, err = nodes.Restrain(ctx, "nobody", 1, cluster.Restraint{Cordoned: true})
 		require.Equal(t, yr.ParamInvalid, yr.CodeOf(err))
 	})
 }
 
-func TestNodesAreUpdatedAndForgotten(t *testing.T) {
+func TestNodesAreForgotten(t *testing.T) {
 	onEvery(t, func(t *testing.T, kv cluster.KV) {
 		ctx := t.Context()
 		nodes := openCluster(t, kv, "m").Nodes()
 		a, err := nodes.Register(ctx, node("a", "ia"))
 		require.NoError(t, err)
-		updated, err := nodes.Update(ctx, "a", 1, func(r *cluster.NodeRecord) {
-			r.Address, r.Identity, r.Incarnation, r.Tag = "elsewhere:1", "forged", 99, cluster.NodeTag{}
-		})
-		require.NoError(t, err)
-		require.Equal(t, "elsewhere:1", updated.Address)
-		require.Equal(t, []any{a.Identity, a.Incarnation, a.Tag}, []any{updated.Identity, updated.Incarnation, updated.Tag})
 
 		require.ErrorIs(t, nodes.Forget(ctx, "a", 1), cluster.ErrFenced, "it lives")
 		_, err = nodes.Leave(ctx, "a", 1)
 		require.NoError(t, err)
-		_, err = nodes.Update(ctx, "a", 1, func(*cluster.NodeRecord) {})
-		require.ErrorIs(t, err, cluster.ErrFenced)
 		require.NoError(t, nodes.Forget(ctx, "a", 1))
 		require.NoError(t, nodes.Forget(ctx, "a", 1))
 		_, ok, err := nodes.Get(ctx, "a")
@@ -263,7 +255,10 @@ func TestAStaleLeaderCannotTouchNodesOrFacts(t *testing.T) {
 			"return":   func() error { _, err := old.Nodes().Register(ctx, node("a", "ia")); return err },
 			"fence":    func() error { _, err := old.Nodes().Fence(ctx, "a", a.Incarnation); return err },
 			"leave":    func() error { _, err := old.Nodes().Leave(ctx, "a", a.Incarnation); return err },
-			"cordon":   func() error { _, err := old.Nodes().SetCordoned(ctx, "a", true); return err },
+			"cordon": func() error {
+				_, err := old.Nodes().Restrain(ctx, "a", 1, cluster.Restraint{Cordoned: true})
+				return err
+			},
 			"restrain": func() error {
 				_, err := old.Nodes().Restrain(ctx, "a", 1, cluster.Restraint{Evicted: true})
 				return err

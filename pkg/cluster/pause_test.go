@@ -88,9 +88,8 @@ func writeAsLeader(t *testing.T) {
 			fmt.Println("wrote", i)
 		case errors.Is(err, cluster.ErrStale):
 			for name, write := range map[string]func() error{
-				"config": func() error { return c.Config().Set(t.Context(), "s", 1) },
-				"node":   func() error { _, err := c.Nodes().Register(t.Context(), node("a", "ia")); return err },
-				"fact":   func() error { return c.Facts().PutMaster(t.Context(), cluster.Master{Node: "n", Address: "a:1"}) },
+				"node": func() error { _, err := c.Nodes().Register(t.Context(), node("a", "ia")); return err },
+				"fact": func() error { return c.Facts().PutMaster(t.Context(), cluster.Master{Node: "n", Address: "a:1"}) },
 			} {
 				if err := write(); !errors.Is(err, cluster.ErrStale) {
 					fmt.Println("WRONG", name, err)

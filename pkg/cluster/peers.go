@@ -20,9 +20,6 @@ import (
 	"yr/pkg/yr"
 )
 
-// DefaultPeerPort is values.etcd.address's peer_port.
-const DefaultPeerPort = 32380
-
 // A peer answers within probeTimeout or counts as missing; what was found out is
 // believed for probeAge.
 const (

@@ -78,28 +78,25 @@ func TestClusterOfSeveral(t *testing.T) {
 		defer func() { require.NoError(t, c.Close(context.Background())) }()
 		clusters = append(clusters, c)
 		if i == 0 {
-			select {
-			case <-c.Ready():
-				require.Fail(t, "one of three cannot be ready")
-			default:
-			}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+			require.Error(t, c.WaitReady(ctx), "one of three cannot be ready")
+			cancel()
 		}
 	}
 	for _, c := range clusters {
 		require.NoError(t, c.WaitReady(t.Context()))
-		<-c.Ready()
 		require.Zero(t, c.Leader().Epoch(), "nobody leads because it has opened")
 		_, _, err := c.Names().Claim(t.Context(), "", "", "n", nil)
 		require.ErrorIs(t, err, cluster.ErrStale)
 	}
 	_, err := clusters[1].Leader().TakeOver(t.Context())
 	require.NoError(t, err)
-	w := clusters[0].Watch(t.Context(), cluster.PartLeader, 0)
+	w := clusters[0].Member().Watch(t.Context(), "/yr/!/leader", 0)
 	<-w
 	_, err = clusters[2].Leader().TakeOver(t.Context())
 	require.NoError(t, err)
 	require.Len(t, (<-w).Events, 1, "the others see who leads now")
-	require.ErrorIs(t, clusters[1].Config().Set(t.Context(), "s", 1), cluster.ErrStale)
-	require.NoError(t, clusters[2].Config().Set(t.Context(), "s", 1))
+	require.ErrorIs(t, clusters[1].Facts().PutMaster(t.Context(), cluster.Master{Node: "n", Address: "a:1"}), cluster.ErrStale)
+	require.NoError(t, clusters[2].Facts().PutMaster(t.Context(), cluster.Master{Node: "n", Address: "a:1"}))
 	require.NotNil(t, clusters[0].Member())
 }

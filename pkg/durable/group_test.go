@@ -72,7 +72,8 @@ func TestVotersComeAndGo(t *testing.T) {
 	dead := c.followers()[0]
 	dead.kill()
 	fresh := c.add("n4", false)
-	require.NoError(t, c.leader().ReplaceVoter(ctx, yr.Node(dead.name), "n4", fresh.address))
+	require.NoError(t, c.leader().RemoveVoter(ctx, yr.Node(dead.name)))
+	require.NoError(t, c.leader().AddVoter(ctx, "n4", fresh.address))
 	c.eventually("the replacement has everything", func() bool { return fresh.fsm.m.revision.Load() == 1 })
 
 	leaving := c.leader()

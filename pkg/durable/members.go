@@ -89,18 +89,6 @@ func (g *Group) RemoveVoter(ctx context.Context, node yr.Node) error {
 	return g.changeMembers(ctx, func() raft.IndexFuture { return g.raft.RemoveServer(raft.ServerID(node), 0, 0) })
 }
 
-// ReplaceVoter puts a new node in the place of one that will not come back. The
-// dead one goes first, so that the group never needs its vote.
-func (g *Group) ReplaceVoter(ctx context.Context, dead, node yr.Node, address string) error {
-	if dead == node {
-		return &yr.Error{Op: "replace voter", Code: yr.ParamInvalid, Msg: fmt.Sprintf("%s cannot replace itself; a voter whose disk is lost needs another name", node)}
-	}
-	if err := g.RemoveVoter(ctx, dead); err != nil {
-		return err
-	}
-	return g.AddVoter(ctx, node, address)
-}
-
 // TransferLeadership hands over to the voter that is furthest, or to a named one.
 func (g *Group) TransferLeadership(ctx context.Context, to yr.Node) error {
 	if err := g.leads(ctx); err != nil {

@@ -91,9 +91,6 @@ func (c *Child) watch() {
 	}
 }
 
-// Supervised reports whether this process has a parent that would restart it.
-func (c *Child) Supervised() bool { return c.conn != nil }
-
 // Restarts says how often the daemon has crashed and been started again.
 func (c *Child) Restarts() int { return c.restarts }
 

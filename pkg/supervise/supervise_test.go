@@ -307,7 +307,6 @@ func TestUnsupervised(t *testing.T) {
 	defer goleak.VerifyNone(t)
 	c, err := Inherit()
 	require.NoError(t, err)
-	require.False(t, c.Supervised())
 	require.NoError(t, c.Keep("x", os.Stdin))
 	require.NoError(t, c.Drop("x"))
 	require.Empty(t, c.Names())

@@ -10,8 +10,6 @@ import (
 	"strings"
 
 	"go.opentelemetry.io/otel/trace"
-
-	"yr/pkg/yr"
 )
 
 // Span identifies a span and its trace. The zero Span means no trace. A Span with only a TraceID is the parent of
@@ -51,17 +49,8 @@ func (s Span) Named(name string) Span {
 	return s
 }
 
-// Parse reads a traceparent header. As the standard asks, it accepts later
-// versions by their first four fields, and refuses zero identifiers, upper-case
-// digits and version ff.
-func Parse(header string) (Span, error) {
-	s, ok := parse(header)
-	if !ok || s.IsZero() || !s.SpanID.IsValid() {
-		return Span{}, yr.E("trace context", yr.ParamInvalid, "%.80q is not a W3C traceparent (00-<32 hex digits>-<16 hex digits>-<2 hex digits>)", header)
-	}
-	return s, nil
-}
-
+// parse reads a traceparent header. As the standard asks, it accepts later versions by their first four fields,
+// and refuses upper-case digits and version ff.
 func parse(h string) (s Span, ok bool) {
 	var version, flags [1]byte
 	shaped := len(h) >= headerLen && h[2] == '-' && h[35] == '-' && h[52] == '-'

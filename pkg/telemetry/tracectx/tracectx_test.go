@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/telemetry/tracectx"
-	"yr/pkg/yr"
 )
 
 func TestTraceparent(t *testing.T) {
@@ -30,13 +29,9 @@ func TestTraceparent(t *testing.T) {
 		{"empty", "", false},
 	} {
 		t.Run(row.name, func(t *testing.T) {
-			trace, err := tracectx.Parse(row.text)
-			if !row.ok {
-				require.Equal(t, yr.ParamInvalid, yr.CodeOf(err))
-				return
-			}
-			require.NoError(t, err)
-			if strings.HasPrefix(row.text, "00") {
+			trace := tracectx.OfCaller(row.text, "")
+			require.Equal(t, row.ok, !trace.IsZero())
+			if row.ok && strings.HasPrefix(row.text, "00") {
 				require.Equal(t, row.text, trace.String())
 			}
 		})
@@ -52,12 +47,11 @@ func FuzzParseTrace(f *testing.F) {
 	f.Add("00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01")
 	f.Add("cc-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-ff-x")
 	f.Fuzz(func(t *testing.T, s string) {
-		trace, err := tracectx.Parse(s)
-		if err != nil {
+		trace := tracectx.OfCaller(s, "")
+		if trace.IsZero() {
 			return
 		}
-		again, err := tracectx.Parse(trace.String())
-		require.NoError(t, err)
+		again := tracectx.OfCaller(trace.String(), "")
 		require.Equal(t, trace, again)
 		require.Equal(t, trace, tracectx.Decode(trace.Append(nil)))
 		require.Equal(t, trace, tracectx.From(trace.Into(t.Context())))

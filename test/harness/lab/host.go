@@ -156,11 +156,6 @@ func (h *Host) signal(s syscall.Signal) {
 // Traffic is what went over a host's cable, in bytes with all headers.
 type Traffic struct{ Sent, Received uint64 }
 
-// Minus is the traffic since an earlier one.
-func (t Traffic) Minus(earlier Traffic) Traffic {
-	return Traffic{Sent: t.Sent - earlier.Sent, Received: t.Received - earlier.Received}
-}
-
 // Traffic reads the counters of the host's cable.
 func (h *Host) Traffic() (t Traffic, err error) {
 	err = h.Do(func() error {

@@ -22,11 +22,6 @@ def new_prefix() -> bytes:
     return bytes(_ALPHABET[b % len(_ALPHABET)] for b in os.urandom(PREFIX_LEN))
 
 
-def new_id() -> bytes:
-    """Return an identifier with a prefix of its own, for things not made in sequence."""
-    return new_prefix() + b"0" * (ID_LEN - PREFIX_LEN)
-
-
 class Sequence:
     """The sequence numbers of one session; safe to use from every thread.
 
@@ -81,10 +76,3 @@ class Sequence:
         if first >= self.END:
             raise OverflowError("this process has more generators than it can have unfinished calls; drop some")
         return b"%b%011x" % (self.prefix, first)
-
-
-def is_id(value: bytes) -> bool:
-    """Say whether ``value`` has the form of an identifier."""
-    if len(value) != ID_LEN:
-        return False
-    return all(c in b"0123456789abcdef" for c in value[PREFIX_LEN:])
