@@ -5,7 +5,9 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"io"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -159,10 +161,7 @@ func (s *Lines) ended(l *Line, last *carrier) {
 func (s *Lines) Close(context.Context) error {
 	s.mu.Lock()
 	s.closed = true
-	all := make([]*Line, 0, len(s.lines))
-	for _, l := range s.lines {
-		all = append(all, l)
-	}
+	all := slices.Collect(maps.Values(s.lines))
 	s.mu.Unlock()
 	for _, l := range all {
 		_ = l.Close()

@@ -5,8 +5,10 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/tls"
+	"maps"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -164,10 +166,7 @@ func (p *Peers) Close(ctx context.Context) error {
 	p.closed = true
 	links := p.allLinks()
 	splits := p.splits
-	streams := make([]*listener, 0, len(p.streams))
-	for _, s := range p.streams {
-		streams = append(streams, s)
-	}
+	streams := slices.Collect(maps.Values(p.streams))
 	p.mu.Unlock()
 	p.cancel()
 	for _, l := range links {
@@ -287,11 +286,7 @@ func (p *Peers) Links() []LinkView {
 
 // allLinks copies the table; mu is held.
 func (p *Peers) allLinks() []*Link {
-	links := make([]*Link, 0, len(p.links))
-	for _, l := range p.links {
-		links = append(links, l)
-	}
-	return links
+	return slices.Collect(maps.Values(p.links))
 }
 
 // own is who this node is at the moment; generation is that of a link.

@@ -2,9 +2,10 @@ package supervise
 
 import (
 	"fmt"
+	"maps"
 	"net"
 	"os"
-	"sort"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -104,12 +105,7 @@ func (c *Child) EndDescendants(timeout time.Duration) { EndDescendants(timeout) 
 func (c *Child) Names() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	names := make([]string, 0, len(c.inherited))
-	for name := range c.inherited {
-		names = append(names, name)
-	}
-	sort.Strings(names)
-	return names
+	return slices.Sorted(maps.Keys(c.inherited))
 }
 
 // File hands over the inherited file of that name; the caller owns it. The

@@ -3,11 +3,12 @@ package supervise
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"os"
 	"os/signal"
 	"runtime/debug"
-	"sort"
+	"slices"
 	"syscall"
 	"time"
 
@@ -167,11 +168,7 @@ func (p *Parent) spawn() error {
 // hand gives the new child everything that is kept. A child that is already
 // dead again is noticed by its exit, not here.
 func (p *Parent) hand() {
-	names := make([]string, 0, len(p.Kept))
-	for name := range p.Kept {
-		names = append(names, name)
-	}
-	sort.Strings(names)
+	names := slices.Sorted(maps.Keys(p.Kept))
 	_ = p.conn.SetWriteDeadline(time.Now().Add(killTimeout))
 	for _, name := range names {
 		if err := send(p.conn, packet{"have", name, p.Kept[name]}); err != nil {

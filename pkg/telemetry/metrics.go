@@ -1,8 +1,9 @@
 package telemetry
 
 import (
+	"maps"
 	"regexp"
-	"sort"
+	"slices"
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -172,10 +173,6 @@ func (c nodeCollector) counters(out chan<- prometheus.Metric) {
 
 // firstNames are the keys of m in order, at most n of them.
 func firstNames[V any](m map[string]V, n int) []string {
-	names := make([]string, 0, len(m))
-	for name := range m {
-		names = append(names, name)
-	}
-	sort.Strings(names)
+	names := slices.Sorted(maps.Keys(m))
 	return names[:min(n, len(names))]
 }
