@@ -49,7 +49,7 @@ class Stage:
         output = self.model(torch.tensor([tokens]), past_key_values=cache, use_cache=True, logits_to_keep=1)
         return int(output.logits[0, -1].argmax()), output.past_key_values
 
-    def room(self, tokens: int) -> list[Any]:
+    def allocate(self, tokens: int) -> list[Any]:
         return [one.new_empty((*one.shape[:2], tokens, one.shape[3])) for one in self.like]
 
     def keys(self, stem: str) -> list[str]:
@@ -61,7 +61,7 @@ class Stage:
     def prefill(self, request: str, text: str, question: str) -> tuple[int, int, bool]:
         """Returns the first token, the length of the prompt, and whether its first part was in the node's memory."""
         prefix, rest = self.tokenizer.encode(text), self.tokenizer.encode(question)
-        keys, stored = self.prefix_keys(prefix), self.room(len(prefix))
+        keys, stored = self.prefix_keys(prefix), self.allocate(len(prefix))
         cached = all(self.client.exist(keys)) and not self.client.mget_h2d(keys, stored)
         if cached:
             cache = cache_of(stored)
@@ -74,7 +74,7 @@ class Stage:
         return token, len(prefix) + len(rest), cached
 
     def receive(self, request: str, length: int) -> None:
-        tensors = self.room(length)
+        tensors = self.allocate(length)
         for future in self.client.dev_recv(self.keys(request), tensors):
             future.get()
         self.cache = cache_of(tensors)

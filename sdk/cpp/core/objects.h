@@ -55,7 +55,7 @@ public:
 
     explicit Objects(Session &session);
 
-    // Values of keys. The node counts a reference for each place in an answer. The handler notes it with Lend, before
+    // Values of keys. The node counts a reference for each place in a response. The handler notes it with Lend, before
     // an EVICT can be read; the reference is released by Unlend, or with the view from ViewLent (also if that throws).
     void Lend(const Id &id, const Place &place);
     void Unlend(const Id &id);

@@ -3,8 +3,8 @@
  * The options of yr_define and yr_create. What is to run:
  *   language            the session's
  *   module, symbol      Python: a module and a name in it; Java: a class and a method; C++: the class of an instance
- *                       and the registered name. For an instance the symbol is what makes it
- *   title               what lists and errors call it; module.symbol
+ *                       and the registered name. For an instance the symbol is its factory
+ *   title               the name in lists and errors; module.symbol
  *   function            URN of the registered function that has the code
  *   handler, runtime    see Options in pkg/wire/control.proto
  * Where and how:
@@ -28,7 +28,7 @@
  * Of instances; functions ignore them:
  *   name, namespace, get_if_exists, detached, recover_retry_times
  *   ordered             whether a caller's calls run in order; true if concurrency is 1. With more the creation fails
- *   descriptor          text that yr_lookup hands to whoever finds the instance
+ *   descriptor          text that yr_lookup returns with the instance
  *   group               the instance and its calls are held back until yr_group_start
  */
 #ifndef YR_CORE_CALLS_H
@@ -111,7 +111,7 @@ YR_C_API yr_code yr_kill(yr_session *session, const yr_id *instance, int wait, i
 /* Makes all the instances that were created with this `group`, or none. Does not wait. YR_INVALID if there are none,
  * or the group was started and not ended. Names of groups belong to the session.
  *
- *   timeout_ms          to find room; -1 (default): no limit
+ *   timeout_ms          to wait for capacity; -1 (default): no limit
  *   strategy            "PACK", "SPREAD", "STRICT_PACK", "STRICT_SPREAD"; "" or "None"
  *   same_lifecycle      all end when one does; true
  *   min, max, step      a range: the group's only instance is a pattern, and is not made itself. Of it `max` are made,

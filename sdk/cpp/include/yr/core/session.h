@@ -14,14 +14,14 @@
  * copies.
  *
  *   role               "driver" (default): begins a job; "worker": see worker.h; "data": keys and streams only
- *   language           required: "cpp", "java"; that of functions which name none
+ *   language           required: "cpp", "java"; the default for functions
  *   language_version
  *   socket             the node's Unix socket; of a worker: $YR_AGENT_SOCKET
  *   address            host:port. "grpc://" may precede it; "http://" sets `remote`, "https://" also `tls`
  *   remote             use TCP even if the node is on this machine
  *   temporary          "false": fail rather than start a cluster
  *   connect_timeout_ms for each step of connecting; 10000
- *   memory_timeout_ms  how long a write may wait for room in shared memory; 60000
+ *   memory_timeout_ms  how long a write may wait for free shared memory; 60000
  *   token              the cluster's: $YR_JWT_TOKEN; a worker's: $YR_WORKER_TOKEN
  *   access_key, secret_key
  *                      for a node that has access keys: $DATASYSTEM_ACCESS_KEY, $DATASYSTEM_SECRET_KEY
@@ -30,7 +30,7 @@
  *                      a switch, three PEM files, the key's password, the name in the node's certificate
  *   job                "job-" and 8 random hexadecimal digits
  *   tenant, namespace  whose names the session sees; the namespace of instances that give none
- *   command            what lists call this program; the name of the process
+ *   command            the program's name in lists; the name of the process
  * For the workers of a driver's job:
  *   code_path *        where they look for code
  *   env.NAME           a variable of their environment
@@ -38,8 +38,8 @@
  *   interpreter        the program that runs the language
  *   runtime_env        JSON
  *   working_dir        the current directory
- *   recycle_ms         idle time after which a stateless one ends; 2000
- *   max_workers        stateless ones; no limit
+ *   recycle_ms         idle time after which a stateless worker ends; 2000
+ *   max_workers        stateless workers; no limit
  */
 YR_C_API yr_code yr_open(const yr_setting *settings, size_t count, yr_session **session);
 

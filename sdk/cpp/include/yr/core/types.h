@@ -6,9 +6,9 @@
  * Errors      A function that can fail returns a yr_code: 0, or a code of docs/errors.md. yr_error() has the text.
  *             Output parameters are written on success only. Nothing throws, and no signal handler is installed.
  * Threads     Every function may be called from any thread, also at the same time.
- * Ownership   Arguments are borrowed until the function returns. What a function hands out says how long it lives.
+ * Ownership   Arguments are borrowed until the function returns. Each function documents the lifetime of its results.
  * Text        UTF-8, terminated by NUL. NULL means the same as "".
- * Time        Timeouts are milliseconds. 0 looks once; YR_FOREVER, like any negative number, has no limit.
+ * Time        Timeouts are milliseconds. 0 does not block; YR_FOREVER, like any negative number, has no limit.
  * Structures  Zero them first: zero is every field's default.
  */
 #ifndef YR_CORE_TYPES_H

@@ -1,15 +1,15 @@
 /* The side of a worker: a process that the node started, and that opened a session with the role "worker".
  *
- * The threads are the SDK's, and the core never calls into it. As many as yr_info "concurrency" says each do
+ * The SDK owns the threads, and the core never calls into the SDK. yr_info "concurrency" threads each run
  *
  *     const yr_task *task;
  *     while (yr_task_next(session, &task) == YR_OK)
  *         run(task);  // ends with yr_task_return or yr_task_fail
  *
- * and one more calls yr_worker_wait, runs the instance's shutdown hook, calls yr_close and ends the process.
+ * and one more thread calls yr_worker_wait, runs the instance's shutdown hook, calls yr_close and ends the process.
  *
- * Tasks use the session as a driver does. While all of them wait in it, the node has the worker's CPU share and the
- * tasks queued behind them for others. A cancelled task needs nothing of the SDK: the node ends the process. */
+ * Tasks use the session as a driver does. While all of them wait in it, the node gives the worker's CPU share and the
+ * tasks queued behind them to others. To cancel a task, the node ends the process without involving the SDK. */
 #ifndef YR_CORE_WORKER_H
 #define YR_CORE_WORKER_H
 
