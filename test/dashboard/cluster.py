@@ -15,7 +15,7 @@ from urllib.parse import urlsplit
 
 import pytest
 import yr
-from node import TIMEOUT, ROOT, Node, until
+from node import ROOT, TIMEOUT, Node, until
 from yr import actors
 
 pytest.importorskip("playwright", reason="Playwright is not installed; type `scripts/setup.sh browser`")

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 from cluster import Cluster
-from node import TIMEOUT, ROOT, until
+from node import ROOT, TIMEOUT, until
 from playwright.sync_api import Browser, Page, expect
 
 PYTHON = ROOT / "build" / "tools" / "frameworks" / "bin" / "python"

@@ -12,7 +12,7 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from node import TIMEOUT, ROOT, until
+from node import ROOT, TIMEOUT, until
 from yr import actors, tasks
 
 ORDERS = 10_000 if os.environ.get("YR_LONG") else 160

@@ -10,7 +10,7 @@ import time
 
 import pytest
 import yr
-from node import TIMEOUT, ROOT, until
+from node import ROOT, TIMEOUT, until
 from yr import tasks
 
 pytestmark = pytest.mark.usefixtures("node")

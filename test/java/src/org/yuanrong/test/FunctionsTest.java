@@ -117,8 +117,7 @@ public class FunctionsTest extends ClusterTest {
     JavaFunctionHandler<Object> kind = YR.function(JavaFunction.of(TALLY, "kind")).setUrn(URN);
     assertEquals(
         Arrays.asList("int", "double", "String"),
-        YR.get(
-            Arrays.asList(kind.invoke(1), kind.invoke(1.0), kind.invoke(YR.put("1"))), TIMEOUT));
+        YR.get(Arrays.asList(kind.invoke(1), kind.invoke(1.0), kind.invoke(YR.put("1"))), TIMEOUT));
     assertEquals("int", get(YR.function((YRFunc1<Integer, String>) Tally::kind).invoke(1)));
     assertEquals("String", get(YR.function((YRFunc1<String, String>) Tally::kind).invoke("1")));
   }
