@@ -53,8 +53,8 @@ func FuzzValues(f *testing.F) {
 
 // What answers at a peer address need not be a master.
 func FuzzAnswer(f *testing.F) {
-	f.Add([]byte(`[{"id":1,"peerURLs":["https://a:1"],"name":"etcd0","clientURLs":["unix://yr"]}]`))
-	f.Add([]byte(`{}`))
+	f.Add("7ff49946ee455ece", []byte(`[{"id":1,"peerURLs":["https://a:1"],"name":"etcd0","clientURLs":["unix://yr"]}]`))
+	f.Add("x", []byte(`{}`))
 	f.Fuzz(func(t *testing.T, cluster string, raw []byte) {
 		a, err := parseAnswer(cluster, raw)
 		if err == nil {
