@@ -110,7 +110,7 @@ func (o *others) Link(node yr.Node) peers.Link {
 // link gives pkg/peer's link the methods that the router uses.
 type link struct{ *peer.Link }
 
-func (l link) WaitWritable() { _ = l.Link.WaitRoom(context.Background()) } // an error: the link is closed, and takes everything
+func (l link) WaitWritable() { _ = l.WaitRoom(context.Background()) } // an error: the link is closed, and takes everything
 
 // Met and Frames take what links bring.
 func (a *Agent) Met(l *peer.Link, fresh bool) { a.router.Met(l.Node(), l.Incarnation(), fresh) }
