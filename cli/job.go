@@ -51,7 +51,7 @@ func SubmitJob(ctx context.Context, c *client.Client, opt SubmitOptions, out *Ou
 	if err != nil {
 		return 0, err
 	}
-	return exitStatusOf(v), out.Value(v, func() { fmt.Fprintln(out.Err, jobSentence(v)) })
+	return exitStatusOf(v), out.Value(v, func() { fmt.Fprintln(out.Err, jobSummary(v)) })
 }
 
 func exitStatusOf(v yr.SubmissionView) int {
@@ -69,16 +69,16 @@ func JobLog(ctx context.Context, c *client.Client, name client.JobName, follow b
 	return out.Relay(func(w io.Writer) error { return c.JobLog(ctx, name, follow, w) })
 }
 
-// JobStatus shows how far a job is.
+// JobStatus shows the state of a job.
 func JobStatus(ctx context.Context, c *client.Client, name client.JobName, out *Output) error {
 	v, err := c.Job(ctx, name)
 	if err != nil {
 		return err
 	}
 	return out.Value(v, func() {
-		out.Printf("%s\n  command    %s\n  submitted  %s ago, at node %s\n", jobSentence(v), Plain(v.Command), age(v.Submitted), v.Home)
+		out.Printf("%s\n  command    %s\n  submitted  %s ago, at node %s\n", jobSummary(v), Plain(v.Command), age(v.Submitted), v.Home)
 		if v.Instance != "" {
-			out.Printf("  driver     instance %s on node %s, for %s\n", v.Instance, v.Node, ran(v))
+			out.Printf("  driver     instance %s on node %s, for %s\n", v.Instance, v.Node, runningTime(v))
 		}
 	})
 }
@@ -92,10 +92,10 @@ func StopJob(ctx context.Context, c *client.Client, name client.JobName, out *Ou
 	if !v.State.Ended() {
 		return yr.E("stop job "+v.ID, yr.GetTimeout, "it is told to stop and has not ended yet; `yr job status %s` shows when it has", v.ID)
 	}
-	return out.Value(v, func() { out.Printf("%s\n", jobSentence(v)) })
+	return out.Value(v, func() { out.Printf("%s\n", jobSummary(v)) })
 }
 
-// DeleteJob forgets a job that has ended.
+// DeleteJob deletes a job that has ended.
 func DeleteJob(ctx context.Context, c *client.Client, name client.JobName, out *Output) error {
 	v, err := c.DeleteJob(ctx, name)
 	if err != nil {
@@ -104,7 +104,7 @@ func DeleteJob(ctx context.Context, c *client.Client, name client.JobName, out *
 	return out.Value(v, func() { out.Printf("job %s is deleted\n", v.ID) })
 }
 
-func jobSentence(v yr.SubmissionView) string {
+func jobSummary(v yr.SubmissionView) string {
 	if v.Reason == "" {
 		return fmt.Sprintf("job %s %s", v.ID, v.State)
 	}
@@ -114,12 +114,12 @@ func jobSentence(v yr.SubmissionView) string {
 func listJobs(ctx context.Context, c *client.Client, f client.Filter, out *Output) error {
 	page, err := c.Jobs(ctx, f)
 	return show(out, page, err, func(v yr.SubmissionView) []any {
-		return []any{v.ID, v.Tenant, string(v.State), v.Node, age(v.Submitted), ran(v), brief(v.Command, 40), brief(v.Reason, 90)}
+		return []any{v.ID, v.Tenant, string(v.State), v.Node, age(v.Submitted), runningTime(v), brief(v.Command, 40), brief(v.Reason, 90)}
 	}, "ID", "TENANT", "STATE", "NODE", "AGE", "RAN", "COMMAND", "REASON")
 }
 
-// ran is for how long the command of a job has run.
-func ran(v yr.SubmissionView) string {
+// runningTime formats the running time of a job's command.
+func runningTime(v yr.SubmissionView) string {
 	if v.Started.IsZero() || v.Ended.IsZero() {
 		return age(v.Started)
 	}

@@ -30,7 +30,7 @@ func multinodeFile() (string, error) {
 	return filepath.Join(home, ".multinode", "config.json"), err
 }
 
-// MultinodeLogin makes a cluster that of this user's multinode commands and programs.
+// MultinodeLogin points this user's multinode commands and programs at a cluster.
 func MultinodeLogin(ctx context.Context, w Where, out *Output) error {
 	c, err := w.Ask()
 	if err != nil {
@@ -59,7 +59,7 @@ func MultinodeLogin(ctx context.Context, w Where, out *Output) error {
 	}
 	out.Printf("multinode uses %s from now on; the cluster's token is in %s\n", login.URL, path)
 	if strings.HasPrefix(base, "https://") {
-		return keepAuthorities(w, path, out)
+		return writeCABundle(w, path, out)
 	}
 	return nil
 }
@@ -79,8 +79,8 @@ func readMultinodeLogin() (login multinodeLogin, err error) {
 	return login, nil
 }
 
-// RunMultinode becomes a command whose Docker engine is the cluster that multinode is logged in to.
-// It logs in first if there is no such cluster, or if one was named.
+// RunMultinode replaces this process with a command whose Docker engine is the cluster that multinode is logged in to. It logs in first if
+// there is no such cluster, or if one was named.
 func RunMultinode(ctx context.Context, w Where, named bool, argv []string, out *Output) error {
 	program, err := exec.LookPath(argv[0])
 	if err != nil {
@@ -99,7 +99,7 @@ func RunMultinode(ctx context.Context, w Where, named bool, argv []string, out *
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || !strings.HasSuffix(u.Path, multinode.Path) {
 		return yr.E("multinode", yr.ParamInvalid, "it is logged in to %.100q, which is no node of yr; `yr multinode login` changes that", login.URL)
 	}
-	engine, err := engineAt(u)
+	engine, err := dockerHost(u)
 	noProxy := strings.TrimPrefix(cmp.Or(os.Getenv("no_proxy"), os.Getenv("NO_PROXY"))+","+u.Hostname(), ",")
 	for name, value := range map[string]string{
 		"DOCKER_HOST":       engine,

@@ -13,17 +13,17 @@ import (
 	"yr/pkg/durable"
 )
 
-// DataPlace finds a data directory as `yr start` does.
-type DataPlace struct {
+// DataDirOptions finds a data directory as `yr start` does.
+type DataDirOptions struct {
 	Prefix, StateDir string
 	Config           *config.Config
 }
 
 // lock fails if a node runs on the data directory.
-func (p DataPlace) lock(out *Output) (dir string, lock *os.File, err error) {
+func (p DataDirOptions) lock(out *Output) (dir string, lock *os.File, err error) {
 	settings, err := p.Config.Settings()
 	if dir = settings.DataDir; err == nil && dir == "" {
-		dir, err = placeData(p.Prefix, p.StateDir, out)
+		dir, err = resolveDataDir(p.Prefix, p.StateDir, out)
 	}
 	if err != nil {
 		return "", nil, err
@@ -32,9 +32,9 @@ func (p DataPlace) lock(out *Output) (dir string, lock *os.File, err error) {
 	return dir, lock, err
 }
 
-// Recover makes a stopped master the only master of a new cluster, and says what may be missing there.
-func Recover(place DataPlace, out *Output) error {
-	dir, lock, err := place.lock(out)
+// Recover makes a stopped master the only master of a new cluster, and prints which data may be missing.
+func Recover(opt DataDirOptions, out *Output) error {
+	dir, lock, err := opt.lock(out)
 	if err != nil {
 		return err
 	}
@@ -68,9 +68,9 @@ func Recover(place DataPlace, out *Output) error {
 	return nil
 }
 
-// ResetNode makes the data directory of a stopped node that of a new node.
-func ResetNode(place DataPlace, out *Output) error {
-	dir, lock, err := place.lock(out)
+// ResetNode resets the data directory of a stopped node, so that it starts as a new node.
+func ResetNode(opt DataDirOptions, out *Output) error {
+	dir, lock, err := opt.lock(out)
 	if err != nil {
 		return err
 	}

@@ -15,13 +15,13 @@ import (
 	"yr/pkg/yr"
 )
 
-// What all instances of a deployed function print, as one log.
+// Merges the output of all instances of a deployed function into one log.
 
-// newInstancesEvery is how often a followed function is asked for its instances.
+// newInstancesEvery is the interval at which a followed function's instances are listed.
 const newInstancesEvery = time.Second
 
-// deployed finds the function that a name means, or else the service. Its Name is empty if there is neither.
-func deployed(ctx context.Context, c *client.Client, name string, tenant yr.Tenant) (none yr.URN) {
+// findDeployed resolves a name to a function, or else to a service. The result's Name is empty if neither exists.
+func findDeployed(ctx context.Context, c *client.Client, name string, tenant yr.Tenant) (none yr.URN) {
 	function, err := FunctionName(name, tenant)
 	if err != nil {
 		return none
@@ -43,15 +43,15 @@ func deployed(ctx context.Context, c *client.Client, name string, tenant yr.Tena
 	}
 }
 
-// serviceLogs prints the logs of instances, the one that printed last at the end, each line behind its worker's ID.
+// serviceLogs prints the logs of instances, the most recently written log last. Each line starts with its worker's ID.
 func serviceLogs(ctx context.Context, c *client.Client, u yr.URN, opt client.LogOptions, out *Output) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var following sync.WaitGroup
 	defer following.Wait()
 	defer cancel()
-	var mu sync.Mutex // of out
+	var mu sync.Mutex // guards out
 	show := func(worker string, opt client.LogOptions) {
-		lines := &labelled{to: out.Out, mu: &mu, label: worker + " | "}
+		lines := &prefixWriter{to: out.Out, mu: &mu, label: worker + " | "}
 		err := c.Logs(ctx, worker, opt, lines)
 		if lines.finish(); err != nil && ctx.Err() == nil {
 			mu.Lock()
@@ -87,15 +87,15 @@ func serviceLogs(ctx context.Context, c *client.Client, u yr.URN, opt client.Log
 			}
 			return nil
 		}
-		opt.Tail = -1 // all that later instances print is new
+		opt.Tail = -1 // all output of later instances is new
 		if !retry.Sleep(ctx, newInstancesEvery) {
 			return nil
 		}
 	}
 }
 
-// labelled writes whole lines, each behind a label.
-type labelled struct {
+// prefixWriter writes complete lines, each prefixed with a label.
+type prefixWriter struct {
 	to    io.Writer
 	mu    *sync.Mutex
 	label string
@@ -103,7 +103,7 @@ type labelled struct {
 }
 
 // Write implements io.Writer.
-func (l *labelled) Write(p []byte) (int, error) {
+func (l *prefixWriter) Write(p []byte) (int, error) {
 	l.begun = append(l.begun, p...)
 	if bytes.IndexByte(p, '\n') < 0 {
 		return len(p), nil
@@ -120,7 +120,7 @@ func (l *labelled) Write(p []byte) (int, error) {
 	return len(p), err
 }
 
-func (l *labelled) finish() {
+func (l *prefixWriter) finish() {
 	if len(l.begun) > 0 {
 		_, _ = l.Write([]byte("\n"))
 	}

@@ -20,8 +20,8 @@ func (y *yrcliApp) sandbox() *cobra.Command {
 	c.AddCommand(
 		y.createSandbox(),
 		y.connected(list, func(ctx context.Context, u yrcli.User) error { return u.ListSandboxes(ctx, *namespace) }),
-		y.about("query ID", "Show a sandbox as JSON", one, yrcli.User.QuerySandbox),
-		y.about("delete ID", "End a sandbox, and all that runs in it", one, yrcli.User.DeleteSandbox),
+		y.oneArgCommand("query ID", "Show a sandbox as JSON", one, yrcli.User.QuerySandbox),
+		y.oneArgCommand("delete ID", "End a sandbox, and all that runs in it", one, yrcli.User.DeleteSandbox),
 	)
 	return c
 }
@@ -52,7 +52,7 @@ func (y *yrcliApp) exec() *cobra.Command {
 		Example: `  yrcli exec box 'ls | wc -l'
   yrcli exec -it box bash`,
 	}
-	c.Flags().SetInterspersed(false) // options behind the sandbox are the command's
+	c.Flags().SetInterspersed(false) // options after the sandbox belong to the command
 	input := c.Flags().BoolP("stdin", "i", false, "pass standard input on")
 	c.Flags().BoolVarP(&opt.Terminal, "tty", "t", false, "give it a terminal")
 	return y.connected(c, func(ctx context.Context, u yrcli.User) error {

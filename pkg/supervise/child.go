@@ -2,9 +2,10 @@ package supervise
 
 import (
 	"fmt"
+	"maps"
 	"net"
 	"os"
-	"sort"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -91,9 +92,6 @@ func (c *Child) watch() {
 	}
 }
 
-// Supervised reports whether this process has a parent that would restart it.
-func (c *Child) Supervised() bool { return c.conn != nil }
-
 // Restarts says how often the daemon has crashed and been started again.
 func (c *Child) Restarts() int { return c.restarts }
 
@@ -107,12 +105,7 @@ func (c *Child) EndDescendants(timeout time.Duration) { EndDescendants(timeout) 
 func (c *Child) Names() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	names := make([]string, 0, len(c.inherited))
-	for name := range c.inherited {
-		names = append(names, name)
-	}
-	sort.Strings(names)
-	return names
+	return slices.Sorted(maps.Keys(c.inherited))
 }
 
 // File hands over the inherited file of that name; the caller owns it. The

@@ -1,5 +1,6 @@
-/* Sessions. A process may have several. One outlives a crash of the node's daemon and a broken network connection:
- * callers notice a pause. In the child of a fork the parent's sessions are closed; the child may open its own. */
+/* Sessions. A process may have several. A session survives a crash of the node's daemon and a broken network
+ * connection: callers notice a pause. In the child of a fork the parent's sessions are closed; the child may open
+ * its own. */
 #ifndef YR_CORE_SESSION_H
 #define YR_CORE_SESSION_H
 
@@ -13,14 +14,14 @@
  * copies.
  *
  *   role               "driver" (default): begins a job; "worker": see worker.h; "data": keys and streams only
- *   language           required: "cpp", "java"; that of functions which name none
+ *   language           required: "cpp", "java"; the default for functions
  *   language_version
  *   socket             the node's Unix socket; of a worker: $YR_AGENT_SOCKET
  *   address            host:port. "grpc://" may precede it; "http://" sets `remote`, "https://" also `tls`
  *   remote             use TCP even if the node is on this machine
  *   temporary          "false": fail rather than start a cluster
  *   connect_timeout_ms for each step of connecting; 10000
- *   memory_timeout_ms  how long a write may wait for room in shared memory; 60000
+ *   memory_timeout_ms  how long a write may wait for free shared memory; 60000
  *   token              the cluster's: $YR_JWT_TOKEN; a worker's: $YR_WORKER_TOKEN
  *   access_key, secret_key
  *                      for a node that has access keys: $DATASYSTEM_ACCESS_KEY, $DATASYSTEM_SECRET_KEY
@@ -29,7 +30,7 @@
  *                      a switch, three PEM files, the key's password, the name in the node's certificate
  *   job                "job-" and 8 random hexadecimal digits
  *   tenant, namespace  whose names the session sees; the namespace of instances that give none
- *   command            what lists call this program; the name of the process
+ *   command            the program's name in lists; the name of the process
  * For the workers of a driver's job:
  *   code_path *        where they look for code
  *   env.NAME           a variable of their environment
@@ -37,13 +38,13 @@
  *   interpreter        the program that runs the language
  *   runtime_env        JSON
  *   working_dir        the current directory
- *   recycle_ms         idle time after which a stateless one ends; 2000
- *   max_workers        stateless ones; no limit
+ *   recycle_ms         idle time after which a stateless worker ends; 2000
+ *   max_workers        stateless workers; no limit
  */
 YR_C_API yr_code yr_open(const yr_setting *settings, size_t count, yr_session **session);
 
-/* Sends what is queued and ends the session; a driver's job ends with it, except for detached instances. Whoever waits
- * gets YR_CLOSED, as does every later call. May be called again. About 10 KiB remain until yr_free. */
+/* Sends what is queued and ends the session; a driver's job ends with it, except for detached instances. Waiting
+ * threads get YR_CLOSED, as does every later call. May be called again. About 10 KiB remain until yr_free. */
 YR_C_API void yr_close(yr_session *session);
 
 /* Closes the session and frees it. No thread may use it any more; views and buffers may still be released. */
@@ -77,7 +78,7 @@ YR_C_API yr_code yr_flush(yr_session *session);
 /* Makes a request to the node's HTTP API (docs/http.md); `headers` are lines that end in "\r\n", `json` is the body.
  * An error of the API is returned as its code and text. */
 YR_C_API yr_code yr_http(yr_session *session, const char *method, const char *path, const char *headers,
-                         const char *json, int64_t timeout_ms, yr_view *answer);
+                         const char *json, int64_t timeout_ms, yr_view *response);
 
 /* The nodes of the cluster, as JSON: [{"id": "n1", "alive": true, "capacity": {"CPU": 2000, "Memory": 4096},
  * "available": {...}, "labels": {"zone": ["a"]}}]. */

@@ -1,23 +1,15 @@
 package org.yuanrong.api;
 
-import com.google.gson.Gson;
-import java.util.ArrayList;
-import java.util.Arrays;
-import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import org.yuanrong.Config;
 import org.yuanrong.CreateParam;
 import org.yuanrong.YRCall;
-import org.yuanrong.errorcode.ErrorCode;
 import org.yuanrong.exception.YRException;
-import org.yuanrong.jni.Core;
-import org.yuanrong.jni.Tasks;
 import org.yuanrong.jobexecutor.YRJobInfo;
 import org.yuanrong.jobexecutor.YRJobParam;
 import org.yuanrong.jobexecutor.YRJobStatus;
 import org.yuanrong.runtime.ClusterModeRuntime;
-import org.yuanrong.runtime.Errors;
 import org.yuanrong.runtime.Runtime;
 import org.yuanrong.runtime.Session;
 import org.yuanrong.runtime.Warnings;
@@ -76,13 +68,7 @@ public class YR extends YRCall {
    * @throws YRException 9000 if there is none
    */
   public static void Finalize() throws YRException {
-    Session session = Session.find();
-    if (session == null) {
-      throw Errors.of(
-          ErrorCode.ERR_FINALIZED, "there is nothing to finalize, please init YR first");
-    }
-    session.close();
-    RuntimeContext.RUNTIME_CONTEXT.remove();
+    Session.closeCurrent();
   }
 
   /** Ends the job of a context. */
@@ -110,16 +96,7 @@ public class YR extends YRCall {
    * @throws YRException 4006 outside the cluster
    */
   public static void exit() throws YRException {
-    Session session = Session.current();
-    if (!session.config().isInCluster()) {
-      throw Errors.of(ErrorCode.ERR_INCORRECT_FUNCTION_USAGE, "Not support exit out of cluster");
-    }
-    String instance = session.info("instance");
-    if (!instance.isEmpty()) {
-      session.instances().terminate(instance, false);
-    } else if (session.isWorker()) {
-      Tasks.retire(session.handle());
-    }
+    Session.current().exit();
   }
 
   /**
@@ -137,9 +114,9 @@ public class YR extends YRCall {
   }
 
   /**
-   * Makes an object. Of a heap buffer it takes all bytes, of a direct one those before its limit.
+   * Creates an object. A heap buffer is stored entirely, and a direct buffer up to its limit.
    *
-   * @throws YRException 1001 for null, and for what cannot be serialized
+   * @throws YRException 1001 for null, and for a value that cannot be serialized
    */
   public static <T> ObjectRef put(T value) throws YRException {
     return Session.current().objects().put(value);
@@ -180,9 +157,9 @@ public class YR extends YRCall {
   }
 
   /**
-   * Waits until {@code waitNum} objects are ready or the time is over.
+   * Waits until {@code waitNum} objects are ready or the timeout expires.
    *
-   * @throws YRException the error of one that has failed
+   * @throws YRException the error of a failed object
    */
   public static WaitResult wait(List<ObjectRef> refs, int waitNum, int timeoutSec)
       throws YRException {
@@ -190,12 +167,11 @@ public class YR extends YRCall {
   }
 
   /**
-   * Cancels a call and the calls that it made; its result is error 3003. A function that runs ends
-   * with its worker, a method runs on.
+   * Cancels a call and the calls that it made; its result is error 3003. The worker of a running
+   * function is stopped. A running method continues.
    */
   public static void cancel(ObjectRef result) throws YRException {
-    Session session = Session.current();
-    Core.cancel(session.handle(), ObjectRef.idsOf(Collections.singletonList(result), session));
+    Session.current().objects().cancel(result);
   }
 
   public static void saveState() throws YRException {
@@ -220,8 +196,8 @@ public class YR extends YRCall {
   }
 
   /**
-   * Starts a program on some node, and returns its ID once it has room. It ends with this session
-   * at the latest.
+   * Starts a program on some node, and returns its ID once it is scheduled. It ends with this
+   * session at the latest.
    */
   public static String submitJob(YRJobParam job) throws YRException {
     return JobExecutorCaller.submitJob(job);
@@ -256,11 +232,7 @@ public class YR extends YRCall {
 
   /** Returns the nodes of the cluster. */
   public static List<Node> nodes() throws YRException {
-    Session session = Session.current();
-    return new ArrayList<>(
-        Arrays.asList(
-            new Gson()
-                .fromJson(Core.nodes(session.handle(), session.requestTimeout()), Node[].class)));
+    return Session.current().nodes();
   }
 
   /** Returns the cluster's keys. */
@@ -288,7 +260,8 @@ public class YR extends YRCall {
   }
 
   /**
-   * Opens a consumer. With {@code autoAck} each receive acknowledges what the one before returned.
+   * Opens a consumer. With {@code autoAck} each receive acknowledges the elements of the previous
+   * receive.
    */
   public static Consumer subscribe(String streamName, SubscriptionConfig config, boolean autoAck)
       throws YRException {

@@ -1,5 +1,9 @@
 package org.yuanrong.runtime;
 
+import com.google.gson.Gson;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
 import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
@@ -8,13 +12,15 @@ import lombok.Getter;
 import lombok.experimental.Accessors;
 import org.yuanrong.Config;
 import org.yuanrong.ConfigManager;
+import org.yuanrong.api.Node;
 import org.yuanrong.errorcode.ErrorCode;
 import org.yuanrong.exception.YRException;
 import org.yuanrong.jni.Core;
+import org.yuanrong.jni.Tasks;
 import org.yuanrong.runtime.config.RuntimeContext;
 import org.yuanrong.runtime.util.Constants;
 
-/** A session of the core, and the table of those that this process has. Not for programs. */
+/** A session of the core, and the table of this process's sessions. Not for programs. */
 @Accessors(fluent = true)
 public final class Session {
   /** By context. Sessions are added with the lock of the class held. */
@@ -22,7 +28,7 @@ public final class Session {
 
   private static boolean flushesAtExit;
 
-  /** Stays valid for ever: a closed session answers 9000 to threads that still have it. */
+  /** Stays valid forever. Calls on a closed session fail with 9000. */
   @Getter private final long handle;
 
   @Getter private final boolean isWorker;
@@ -70,7 +76,7 @@ public final class Session {
     return session;
   }
 
-  /** Opens a driver's session and makes it this thread's. A worker goes on with its own. */
+  /** Opens a driver's session and makes it this thread's. A worker keeps its session. */
   public static synchronized Session open(Config config) throws YRException {
     String context = contextFor(config);
     Session session = OPEN.get(context);
@@ -105,11 +111,41 @@ public final class Session {
     return session;
   }
 
-  /** Ends a driver's session and its job. That of a worker ends with the worker. */
+  /** Ends a driver's session and its job. A worker's session ends with the worker. */
   public void close() {
     if (!isWorker && OPEN.values().remove(this)) {
       Core.close(handle);
     }
+  }
+
+  /** Closes this thread's session, or throws 9000 if there is none. */
+  public static void closeCurrent() throws YRException {
+    Session session = find();
+    if (session == null) {
+      throw Errors.of(
+          ErrorCode.ERR_FINALIZED, "there is nothing to finalize, please init YR first");
+    }
+    session.close();
+    RuntimeContext.RUNTIME_CONTEXT.remove();
+  }
+
+  /** Asks the node to stop this worker. Does nothing in a driver. */
+  public void exit() throws YRException {
+    if (!config.isInCluster()) {
+      throw Errors.of(ErrorCode.ERR_INCORRECT_FUNCTION_USAGE, "Not support exit out of cluster");
+    }
+    String instance = info("instance");
+    if (!instance.isEmpty()) {
+      instances.terminate(instance, false);
+    } else if (isWorker) {
+      Tasks.retire(handle);
+    }
+  }
+
+  /** Returns the nodes of the cluster. */
+  public List<Node> nodes() throws YRException {
+    String json = Core.nodes(handle, requestTimeout());
+    return new ArrayList<>(Arrays.asList(new Gson().fromJson(json, Node[].class)));
   }
 
   /** Returns a fact that {@code yr_info} knows, or the empty text. */
@@ -117,7 +153,7 @@ public final class Session {
     return Core.info(handle, name);
   }
 
-  /** Returns the milliseconds that a question to the node may take. */
+  /** Returns the milliseconds that a request to the node may take. */
   public long requestTimeout() {
     return config.getRpcTimeout() == 0 ? Constants.NO_TIMEOUT : config.getRpcTimeout() * 1000L;
   }
