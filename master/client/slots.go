@@ -173,6 +173,13 @@ func (c *Client) tellSlots(ctx context.Context) {
 		if len(request.GetSlots()) > 0 {
 			try, cancel := context.WithTimeout(ctx, master.LostAfter)
 			err := c.leaders.ask(try, func(ctx context.Context, leader masterpb.MasterClient) error {
+				// A node that receives nothing takes all replicas for unreachable, and is declared dead soon. Its keys
+				// would be lost if the leader had given the replicas up, so an empty report must be answered first.
+				if slices.Contains(request.GetInSync(), false) {
+					if _, err := leader.ReportSlots(ctx, &masterpb.ReportSlotsRequest{Epoch: request.GetEpoch()}); err != nil {
+						return err
+					}
+				}
 				_, err := leader.ReportSlots(ctx, request)
 				return err
 			})

@@ -1,0 +1,72 @@
+package sim
+
+// Keys whose home fails in a way that lets it go on for a moment.
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"yr/pkg/yr"
+	sdk "yr/sdk/go/yr"
+)
+
+const failoverKeys = 40 // enough that some are at home on each node
+
+// eachKey calls f for all keys at the same time.
+func eachKey(f func(key string)) (wait func()) {
+	var calls sync.WaitGroup
+	for i := range failoverKeys {
+		calls.Go(func() { f(fmt.Sprint("key-", i)) })
+	}
+	return calls.Wait
+}
+
+// A home that receives nothing takes its replicas for unreachable. It must not make the leader give them up.
+func TestAHomeThatReceivesNothingKeepsItsReplicas(t *testing.T) {
+	scenario(t, 1, 2, func(t *testing.T, l *load) {
+		home := l.all()[2]
+		set := func(key string) error { return setKey(t.Context(), home, key, 8, yr.MemoryOnly) }
+		for round := range 10 { // at different points between two heartbeats
+			time.Sleep(3*time.Second + time.Duration(round)*100*time.Millisecond)
+			eachKey(func(key string) { check(set(key)) })()
+			heal := partition(false, true)(l, home, nil)
+			wait := eachKey(func(key string) { _ = set(key) })
+			time.Sleep(10 * time.Second)
+			eachKey(func(key string) { check(getKey(t.Context(), l.founder, key)) })()
+			heal()
+			wait()
+			l.awaitHealthy()
+		}
+	})
+}
+
+// A home applies writes that never reach its replicas, is declared dead, and is the home again when the writer retries.
+func TestARetriedWriteIsAppliedByAHomeThatHasLostIt(t *testing.T) {
+	scenario(t, 1, 3, func(t *testing.T, l *load) {
+		writer, home := l.all()[1], l.all()[2]
+		time.Sleep(3 * time.Second)
+		eachKey(func(key string) { check(setKey(t.Context(), writer, key, 1, yr.MemoryOnly)) })()
+		healHome := partition(true, false)(l, home, nil)
+		wait := eachKey(func(key string) {
+			if setKey(t.Context(), writer, key, 2, yr.MemoryOnly) != nil {
+				return
+			}
+			check(writer.inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) error {
+				if value, _ := c.Data().Get(ctx, key); len(value) == 1 {
+					l.violationf("key %s has its old value after an acknowledged write", key)
+				}
+				return nil
+			}))
+		})
+		time.Sleep(100 * time.Millisecond)
+		healWriter := partition(true, true)(l, writer, nil)
+		time.Sleep(6 * time.Second)
+		healHome()
+		time.Sleep(6 * time.Second)
+		healWriter()
+		wait()
+	})
+}
