@@ -1,6 +1,8 @@
 package keys
 
 import (
+	"slices"
+
 	"yr/pkg/wire"
 	"yr/pkg/yr"
 )
@@ -48,6 +50,13 @@ func (o once) note(tag yr.Tag, what effect) {
 		}
 	}
 	e.done, e.limit = left, 2*len(left)+64
+}
+
+// forget drops the effects on a slot whose records another node's copy replaces. The copy may lack some of them.
+func (o once) forget(at yr.Slot) {
+	for _, e := range o {
+		e.done = slices.DeleteFunc(e.done, func(d effect) bool { return d.slot == at })
+	}
 }
 
 // did reports whether a key of a question was done.

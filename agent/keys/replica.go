@@ -552,6 +552,7 @@ func (rp *replicator) learnItem(s *slot, at yr.Slot, i *wire.KeyItem) error {
 			delete(s.latches, string(i.Key))
 		}
 	case copyBegin:
+		rp.once.forget(at)
 		rp.records.clear(at)
 	case copyEnd:
 		rp.records.dropUnconfirmed(at)
