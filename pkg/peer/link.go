@@ -270,7 +270,11 @@ func (l *Link) judge(own, peer identity) (fresh bool, err error) {
 	case own.incarnation == 0 || peer.incarnation == 0:
 		return false, refuse(refusedEarly, "a link needs two members of the cluster; node %q has incarnation %d, node %q %d", own.node, own.incarnation, l.node, peer.incarnation)
 	}
-	switch then := l.peer; {
+	then := l.peer
+	if own.incarnation != l.own.incarnation {
+		then.generation = 0 // a peer that has fenced our last incarnation has a new link, which counts from 0
+	}
+	switch {
 	case peer.incarnation < then.incarnation, peer.incarnation == then.incarnation && peer.generation < then.generation:
 		return false, refuse(refusedFenced, "incarnation %d of node %q was replaced by %d", peer.incarnation, l.node, then.incarnation)
 	case peer.incarnation == then.incarnation && peer.boot != then.boot:

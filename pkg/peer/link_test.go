@@ -235,6 +235,18 @@ func TestAFencedPeerIsRefused(t *testing.T) {
 	b.expect("a", "welcome back", "still there")
 }
 
+func TestAFencedPeerRejoinsAfterAResetOfItsLink(t *testing.T) {
+	a, b := start(t, "a"), start(t, "b")
+	ab, _ := join(a, b)
+	ab.reset(errors.New("nonsense"))
+	a.met("b", 2)
+	b.met("a", 2)
+	a.Fence("b", 1)
+	b.Renew(2)
+	say(a.met("b", 3), "welcome back")
+	b.expect("a", "welcome back")
+}
+
 func TestAnEarlierIncarnationIsRefused(t *testing.T) {
 	a := start(t, "a")
 	b := start(t, "b", incarnation(5))
