@@ -3,11 +3,16 @@ package harness
 import (
 	"bytes"
 	"fmt"
+	"io"
+	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+
+	"yr/gateway/nodeclient"
 )
 
 // A Process is one that a test's cluster has started, directly or not.
@@ -96,8 +101,26 @@ func (c *Cluster) Settled() Footprint {
 func (c *Cluster) MustReturnTo(before Footprint) {
 	c.t.Helper()
 	if more, ok := c.returned(before, nil); !ok {
-		c.t.Fatalf("not everything was given back within %v; now: %s", Patience, more)
+		c.t.Fatalf("not everything was given back within %v; now: %s\n%s", Patience, more, c.describeDaemon())
 	}
+}
+
+// describeDaemon lists the cluster's processes, and the daemon's descriptors and goroutines.
+func (c *Cluster) describeDaemon() string {
+	var text strings.Builder
+	fmt.Fprintln(&text, c.Processes())
+	descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", c.Child()))
+	for _, path := range descriptors {
+		target, _ := os.Readlink(path)
+		fmt.Fprintln(&text, target)
+	}
+	api := nodeclient.Unix(c.Session.APISocket)
+	defer api.Close()
+	if answer, err := api.Stream(c.t.Context(), http.MethodGet, "/debug/pprof/goroutine", url.Values{"debug": {"1"}}); err == nil {
+		defer answer.Body.Close()
+		_, _ = io.Copy(&text, answer.Body)
+	}
+	return text.String()
 }
 
 // returned waits until the daemon holds no more than it did before, and says what it still does.

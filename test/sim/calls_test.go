@@ -27,7 +27,11 @@ func (l callLoad) operate(ctx context.Context, number int) error {
 		if err != nil {
 			return err
 		}
-		defer instance.Terminate(ctx)
+		defer func() { // also after the operation has timed out
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), operationTimeout)
+			defer cancel()
+			_ = instance.Terminate(ctx)
+		}()
 		var counts []*sdk.Ref
 		for i := range 8 {
 			counts = append(counts, instance.Call(ctx, "increment", number, i+1))
