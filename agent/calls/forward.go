@@ -33,7 +33,9 @@ func (c *Call) ForwardedTo() *peers.Peer { return c.peer }
 func (c *Call) Forward(home *peers.Peer, number uint32) {
 	c.state, c.missing, c.peer, c.Number = Running, 0, home, number
 	c.table.forwarded.Of(home).calls[c.ID] = c
-	c.sendToPeer(c.flags & wire.Resent)
+	if !home.Suspended() { // otherwise Resync sends it, and the peer would get it twice
+		c.sendToPeer(c.flags & wire.Resent)
+	}
 }
 
 func (c *Call) sendToPeer(flags uint8) {

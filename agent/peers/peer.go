@@ -56,6 +56,9 @@ func (p *Peer) Tag() yr.Tag { return p.tag }
 // Active reports whether the peer's frames count. Otherwise they are from an incarnation that has ended.
 func (p *Peer) Active() bool { return p.link.established || p.suspended }
 
+// Suspended reports whether the peer's daemon was restarted, and the peer is about to be resynced or lost.
+func (p *Peer) Suspended() bool { return p.suspended }
+
 // Greeted reports whether the peer's present daemon has sent its handshake.
 func (p *Peer) Greeted() bool { return p.handshake != nil }
 

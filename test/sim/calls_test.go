@@ -106,3 +106,39 @@ func TestCallsKeepTheirOrderThroughCrashesOfTheDaemon(t *testing.T) {
 		}))
 	})
 }
+
+// Some of the calls are made between the connection to the restarted daemon and its handshake.
+func TestCallsToAnotherNodesInstanceRunOnceThroughCrashesOfItsDaemon(t *testing.T) {
+	scenario(t, 1, 1, func(t *testing.T, l *load) {
+		home := l.all()[1]
+		var created *sdk.Instance
+		check(home.inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) (err error) {
+			created, err = c.Class("work", "Counter").Create(ctx)
+			return err
+		}))
+		defer created.Terminate(t.Context())
+		check(l.founder.inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) error {
+			instance, err := c.InstanceWithID(sdk.Python, created.ID())
+			check(err)
+			var counts []*sdk.Ref
+			call := func() { counts = append(counts, instance.Call(ctx, "increment", 0, len(counts))) }
+			call()
+			for range 4 {
+				check(counts[len(counts)-1].Wait(ctx))
+				crashed := home.current().run
+				home.crashDaemon()
+				for home.current().run == crashed {
+					time.Sleep(time.Millisecond)
+				}
+				for range 200 {
+					call()
+					time.Sleep(100 * time.Microsecond)
+				}
+			}
+			for i, count := range counts {
+				check(callLoad{l.simulation}.expect(ctx, count, i+1))
+			}
+			return nil
+		}))
+	})
+}
