@@ -11,7 +11,7 @@ func (n *Node) Describe() string {
 	}
 	s := fmt.Sprint(" ", c, " parts ", len(n.asking.parts), " parked ", len(n.asking.parked), " queue ", len(n.home.queue))
 	for _, p := range n.seats.peers {
-		s += fmt.Sprint(" | ", p.node, " sent ", p.sent, " acked ", p.acked, " waits ", len(p.waits), " stuck ", len(p.stuck), " handed ", p.handed, " anew ", p.anew, " deaf ", p.deaf, " strange ", len(p.strange), " whole ", len(p.whole), " gone ", p.gone, " stalled ", p.stalled, " early ", len(p.early), " kept ", p.kept)
+		s += fmt.Sprint(" | ", p.node, " sent ", p.sent, " acked ", p.acked, " waits ", len(p.waits), " stuck ", len(p.stuck), " handed ", p.handed, " anew ", p.anew, " deaf ", p.deaf, " strange ", len(p.strange), " whole ", len(p.whole), " gone ", p.gone, " stalled ", p.stalled, " early ", len(p.early))
 	}
 	return s
 }

@@ -48,18 +48,16 @@ const (
 
 // slot is what this node is to one part of the keys.
 type slot struct {
-	home        *peer // whom to ask; nil: nobody at present
-	role        role
-	open        bool   // roleHome: it decides
-	born        uint64 // map in which the slot began that all the records here belong to; 0: they are not whole
-	gather      uint64 // the same while keepers are heard, before it opens
-	gatherUntil int64  // ms
-	loading     bool   // what the second level has of it
-	hurried     uint64 // the gather for which it was loaded out of turn
-	heard       uint64 // the last that this node has told the home what it keeps for
-	since       uint64 // map in which home or replica changed last
-	stopped     uint64 // map with which the former home has stopped
-	first       uint64 // lower versions of its keys were given out before this daemon opened it
+	home    *peer // whom to ask; nil: nobody at present
+	role    role
+	open    bool   // roleHome: it decides
+	born    uint64 // map in which the slot began that all the records here belong to; 0: they are not whole
+	gather  uint64 // the same while the second level is read, before it opens
+	loading bool   // what the second level has of it
+	hurried uint64 // the gather for which it was loaded out of turn
+	since   uint64 // map in which home or replica changed last
+	stopped uint64 // map with which the former home has stopped
+	first   uint64 // lower versions of its keys were given out before this daemon opened it
 
 	replication             // to the map's replica
 	standby     replication // to the previous replica until the new one is in sync: copyWaiting or copyNone
@@ -105,7 +103,6 @@ type peer struct {
 	watched *deadline
 	handed  bool // this node has stopped deciding about a slot of which it may not know all yet
 
-	kept    uint64   // map of which it has told what it keeps
 	pressed bool     // see press
 	early   []parcel // frames with a map that this node does not have yet
 
@@ -195,9 +192,7 @@ func (n *Node) Map(m *yr.SlotMap, incarnation uint64) {
 		if p.life != node.Incarnation {
 			p.dead = false
 		}
-		if p.gone = p.life != 0 && p.life != node.Incarnation; p.gone {
-			p.kept = 0
-		}
+		p.gone = p.life != 0 && p.life != node.Incarnation
 		p.tag, p.life = node.Tag, node.Incarnation
 		t.tags[p.tag] = p
 		members[i] = p
@@ -208,7 +203,6 @@ func (n *Node) Map(m *yr.SlotMap, incarnation uint64) {
 			n.asking.askAgain(p)
 		}
 	}
-	n.records.tellKept()
 	if !member {
 		n.leaveAll(members)
 	} else {
@@ -263,7 +257,6 @@ func (n *Node) takeSeats(members []*peer) {
 		s.since = m.Since[i]
 	}
 	n.then(n.openGathered)
-	n.late.add(n.now+gatherTime, n.openGathered)
 	n.replicas.flushCopies() // they come before the news that this node has stopped
 	for _, p := range n.seats.known {
 		if items := stopped[p]; items != nil {
@@ -293,7 +286,7 @@ func (n *Node) takeHome(s *slot, at yr.Slot, replica *peer) {
 	if s.born != m.Born[at] {
 		n.stop(at)
 		n.records.clear(at)
-		s.gather, s.gatherUntil = m.Born[at], n.now+gatherTime
+		s.gather = m.Born[at]
 		if n.secondLevel != nil {
 			n.load(at)
 		}
@@ -312,6 +305,25 @@ func (n *Node) takeHome(s *slot, at yr.Slot, replica *peer) {
 		return
 	}
 	n.accompany(s, at, replica)
+}
+
+// openGathered opens the slots that begin anew and need nothing more from the second level.
+func (n *Node) openGathered() {
+	for i := range n.slots {
+		n.openBorn(yr.Slot(i))
+	}
+}
+
+func (n *Node) openBorn(at yr.Slot) {
+	s := &n.slots[at]
+	if s.gather == 0 || s.role != roleHome || s.open || s.loading {
+		return
+	}
+	_ = n.records.mark(at, s.gather) // without it the slot begins anew after a crash
+	n.open(at)
+	if n.cluster != nil {
+		n.accompany(s, at, seated(n.seats.members, n.seats.slots.Replica[at]))
+	}
 }
 
 // takeOver is for a former home that never said that it has stopped: it has by now.
@@ -579,7 +591,6 @@ func (n *Node) handle(p *peer, h wire.Header, version uint64, body, items []byte
 		n.leases.recalledBy(h.Corr)
 	case wire.KeyDrop:
 		n.letGo(items)
-	case wire.KeyKept:
-		n.keptBy(p, h.Flags, version, items)
+	case wire.KeyKept: // only version 0.1 sends it
 	}
 }

@@ -307,7 +307,7 @@ func (n *Node) load(at yr.Slot) {
 			})
 		default:
 			s.loading = false
-			n.openBorn(at, n.heardKeepers())
+			n.openBorn(at)
 		}
 		n.settle()
 	})

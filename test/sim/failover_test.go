@@ -51,15 +51,9 @@ func TestARetriedWriteIsAppliedByAHomeThatHasLostIt(t *testing.T) {
 		eachKey(func(key string) { check(setKey(t.Context(), writer, key, 1, yr.MemoryOnly)) })()
 		healHome := partition(true, false)(l, home, nil)
 		wait := eachKey(func(key string) {
-			if setKey(t.Context(), writer, key, 2, yr.MemoryOnly) != nil {
-				return
+			if setKey(t.Context(), writer, key, 2, yr.MemoryOnly) == nil && valueSize(t.Context(), writer, key) == 1 {
+				l.violationf("key %s has its old value after an acknowledged write", key)
 			}
-			check(writer.inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) error {
-				if value, _ := c.Data().Get(ctx, key); len(value) == 1 {
-					l.violationf("key %s has its old value after an acknowledged write", key)
-				}
-				return nil
-			}))
 		})
 		time.Sleep(100 * time.Millisecond)
 		healWriter := partition(true, true)(l, writer, nil)
@@ -69,4 +63,40 @@ func TestARetriedWriteIsAppliedByAHomeThatHasLostIt(t *testing.T) {
 		healWriter()
 		wait()
 	})
+}
+
+// The node with the old values does not hear that they were replaced, and then it is the only one left.
+func TestAnOverwrittenValueDoesNotReturnAfterTwoNodesAreLost(t *testing.T) {
+	scenario(t, 1, 2, func(t *testing.T, l *load) {
+		const oldSize = 8 << 10
+		holder, others := l.founder, l.others(l.founder)
+		time.Sleep(3 * time.Second)
+		eachKey(func(key string) { check(setKey(t.Context(), holder, key, oldSize, yr.MemoryOnly)) })()
+		check(getKey(t.Context(), others[0], "key-0"))
+		heal := partition(true, true)(l, holder, nil)
+		brief, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		var replaced sync.Map
+		eachKey(func(key string) { replaced.Store(key, setKey(brief, others[0], key, 8, yr.MemoryOnly) == nil) })()
+		for _, n := range others {
+			n.powerOff()
+		}
+		time.Sleep(10 * time.Second)
+		heal()
+		eachKey(func(key string) {
+			if acknowledged, _ := replaced.Load(key); acknowledged.(bool) && valueSize(t.Context(), holder, key) == oldSize {
+				l.violationf("key %s has its old value again", key)
+			}
+		})()
+	})
+}
+
+// valueSize returns 0 for a key that cannot be read.
+func valueSize(ctx context.Context, n *node, key string) (size int) {
+	_ = n.inProgram(ctx, func(ctx context.Context, c *sdk.Client) error {
+		value, err := c.Data().Get(ctx, key)
+		size = len(value)
+		return err
+	})
+	return size
 }
