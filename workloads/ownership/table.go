@@ -40,8 +40,9 @@ type Table[K comparable] struct {
 
 	noSuccessor atomic.Bool // no other node accepts this node's keys
 
-	mu    sync.Mutex
-	cache map[K]*entry
+	mu           sync.Mutex
+	cache        map[K]*entry
+	lastHandover time.Time
 }
 
 type entry struct {
@@ -143,6 +144,9 @@ func (t *Table[K]) handOver(ctx context.Context, k K, term durable.Revision) (Ow
 	for _, n := range nodes[:min(len(nodes), maxHandoverAttempts)] {
 		if s, err := t.peers.Call(ctx, n.Address, &handoverRequest[K]{k, term}); err == nil {
 			s.Owner.Lease, s.Owner.Term = s.Lease, s.Term
+			t.mu.Lock()
+			t.lastHandover = time.Now()
+			t.mu.Unlock()
 			return s.Owner, true
 		}
 	}
@@ -230,22 +234,21 @@ func (t *Table[K]) releaseKeys(ctx context.Context) {
 	}
 }
 
-// HandOverAll transfers this node's keys before the node stops. If any key moved, it then waits for the other nodes to learn of the new
-// owner, because a request forwarded here during shutdown would fail.
+// HandOverAll transfers this node's keys before the node stops. It then waits for the other nodes to learn of the new owners,
+// also of those from a drain just before, because a request forwarded here during shutdown would fail.
 func (t *Table[K]) HandOverAll(ctx context.Context) {
-	moved := false
 	for k, e := range t.owned() {
 		if ctx.Err() != nil || t.opt.Pinned(k) {
 			continue
 		}
 		if owner, ok := t.handOver(ctx, k, e.Term); ok {
 			t.remember(k, owner)
-			moved = true
 		}
 	}
-	if moved {
-		retry.Sleep(ctx, t.m.LeaseTTL/5*3/2) // longer than one tick of Run
-	}
+	t.mu.Lock()
+	known := t.lastHandover.Add(t.m.LeaseTTL / 5 * 3 / 2) // longer than one tick of Run
+	t.mu.Unlock()
+	retry.Sleep(ctx, time.Until(known))
 }
 
 func (t *Table[K]) evict(k K, term durable.Revision) {

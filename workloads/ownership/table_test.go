@@ -19,6 +19,11 @@ import (
 )
 
 func TestAfterAHandoverNoNodeNamesTheOldOwner(t *testing.T) {
+	t.Run("without a drain", func(t *testing.T) { testHandoverAtStop(t, false) })
+	t.Run("right after a drain", func(t *testing.T) { testHandoverAtStop(t, true) })
+}
+
+func testHandoverAtStop(t *testing.T, drained bool) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		records := durable.NewMemory()
@@ -50,6 +55,11 @@ func TestAfterAHandoverNoNodeNamesTheOldOwner(t *testing.T) {
 			require.EqualValues(t, "old", tables[name].Lookup("pinned", time.Now()).Node)
 		}
 
+		if drained {
+			synctest.Wait()
+			tables["old"].m.SetDraining(true)
+			synctest.Wait()
+		}
 		tables["old"].HandOverAll(ctx)
 		for name, table := range tables {
 			require.EqualValues(t, "new", table.Lookup("queue", time.Now()).Node, name)
