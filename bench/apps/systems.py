@@ -42,7 +42,7 @@ def on_yr(store_mib: int, folder: str) -> Iterator[Any]:
     from yr._bench.target import LOOPBACK
 
     settings = [LOOPBACK, f'values.data_dir="{folder}/data"', f"values.cpu_num={CORES * 1000}"]
-    settings += [f"values.shared_memory_num={store_mib}", "values.ds_worker.spill=true"]
+    settings += [f"values.shared_memory_num={store_mib}"]
     command = [os.environ["YR_BINARY"], "start", "--master", "--block", "true", "-o", "json"]
     command += ["--log-dir-prefix", folder, *(f"-s={setting}" for setting in settings)]
     with subprocess.Popen(command, stdout=subprocess.PIPE, env=dict(os.environ, YR_PYTHON=sys.executable)) as node:
