@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -145,6 +146,7 @@ const every = 31
 // served reports whether somebody decides about each slot, and fails if two do.
 func (hs homes) served(t *testing.T) bool {
 	t.Helper()
+	synctest.Wait() // no node gets another map while the nodes are compared
 	all := true
 	for slot := 0; slot < yr.Slots; slot += every {
 		var who yr.Node

@@ -71,8 +71,11 @@ func (c *Cluster) reporting(t testing.TB) *Cluster {
 // MustStart runs `yr start --master` and waits until it returns.
 func (c *Cluster) MustStart(args ...string) {
 	c.t.Helper()
+	all := append([]string{"start", "--master", "-s", "values.cpu_num=4000", "-s", "values.memory_num=4096"}, args...)
 	// Spawn's ports are fixed, so they would go to whichever daemon of the parallel tests starts while they are free.
-	all := append([]string{"start", "--master", "-s", "values.cpu_num=4000", "-s", "values.memory_num=4096", "-s", `values.actors.ports=""`}, args...)
+	if !strings.Contains(strings.Join(args, " "), "values.actors.ports") {
+		all = append(all, "-s", `values.actors.ports=""`)
+	}
 	if r := c.Yr(all...); r.Code != 0 {
 		c.t.Fatalf("yr start: %s", r)
 	}
