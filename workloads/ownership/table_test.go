@@ -34,7 +34,7 @@ func testHandoverAtStop(t *testing.T, drained bool) {
 		defer cancel()
 
 		listeners := map[string]*inprocess.Listener{"old": inprocess.Listen(), "new": inprocess.Listen(), "caller": inprocess.Listen()}
-		tables := map[string]*ownership.Table[string]{}
+		tables, members := map[string]*ownership.Table[string]{}, map[string]*ownership.Member{}
 		for name, listener := range listeners {
 			m := ownership.New(ownership.Options{Node: yr.Node(name), Address: name, Records: records, Nodes: func(context.Context) ([]yr.NodeView, error) {
 				return []yr.NodeView{{ID: "new", Address: "new", State: "ready"}}, nil
@@ -47,7 +47,7 @@ func testHandoverAtStop(t *testing.T, drained bool) {
 					return listeners[strings.Split(address, ":")[0]].Dial(ctx)
 				}},
 			})
-			tables[name] = table
+			tables[name], members[name] = table, m
 			running.Go(func() { table.Run(ctx) })
 		}
 		for _, name := range []string{"old", "caller"} {
@@ -57,7 +57,7 @@ func testHandoverAtStop(t *testing.T, drained bool) {
 
 		if drained {
 			synctest.Wait()
-			tables["old"].m.SetDraining(true)
+			members["old"].SetDraining(true)
 			synctest.Wait()
 		}
 		tables["old"].HandOverAll(ctx)
