@@ -8,4 +8,4 @@ program=build/bench-cpp/keys
 scripts/cpp.sh build datasystem
 mkdir -p "${program%/*}"
 c++ -std=c++17 -O2 -pthread -I"$sdk/include" bench/cpp/keys.cpp -L"$sdk/lib" -Wl,-rpath,"$sdk/lib" -ldatasystem -lhiredis -o "$program"
-bench/beside_redis.sh "$program"
+bench/offline.sh bench/beside_redis.sh "$program"

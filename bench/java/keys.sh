@@ -12,4 +12,4 @@ for artifact in redis.clients:jedis:7.5.3 org.apache.commons:commons-pool2:2.12.
     mvn -B -q org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy -Dartifact="$artifact" -DoutputDirectory="$out"
 done
 javac -cp "$path" -d "$out" bench/java/{Timing,Keys}.java
-bench/beside_redis.sh java -cp "$path" Keys
+bench/offline.sh bench/beside_redis.sh java -cp "$path" Keys
