@@ -137,6 +137,41 @@ func TestOneFailureDuringRebalancingLosesNothing(t *testing.T) {
 	})
 }
 
+// Nodes join and leave while links are slow, so that copies arrive after their slots have moved.
+func TestRebalancingFailsNoRequest(t *testing.T) {
+	storm(t, func(t *testing.T, seed uint64) int {
+		w := quiet(t, seed, 2+int(seed%3))
+		h := &history{w: w, t: t, model: register}
+		stop := false
+		names := make([]string, 200)
+		for i := range names {
+			names[i] = fmt.Sprint(seed, "-", i)
+		}
+		for range 8 {
+			h.clients(&stop, names...)
+		}
+		for i := range 2 {
+			from := w.rand.IntN(2)
+			w.nodes[from].link(w.nodes[1-from]).slow = w.now.Add(time.Second)
+			joined := w.add(fmt.Sprint("j", i))
+			w.run(time.Duration(w.rand.IntN(400)) * time.Millisecond)
+			if w.rand.IntN(3) == 0 {
+				joined.leave()
+			}
+		}
+		if !w.until(60*time.Second, w.settled) {
+			t.Fatal("not settled ", w.describe())
+		}
+		stop = true
+		w.until(2*patience, func() bool { return h.open == 0 })
+		if h.unknown > 0 {
+			t.Errorf("%d of %d requests failed", h.unknown, len(h.operations))
+		}
+		h.check()
+		return 100 // a seed costs about as much as 100 faults of the other tests
+	})
+}
+
 // TestNobodyIsLeftWithoutAnAnswer lets many things happen at once. Values may be lost
 // then, but none that is gone comes back. Answers may not be lost, and afterwards
 // everything works.

@@ -306,8 +306,8 @@ func (rp *replicator) goAlone(p *peer) {
 	}
 }
 
-// copied takes an acknowledgement. A node that refuses decides about some of the slots
-// itself, or knows who does; what it was told about the others it has.
+// copied takes an acknowledgement. A node that refuses has taken over some of the slots,
+// or knows that they began anew; what it was told about the others it has.
 func (rp *replicator) copied(p *peer, number uint64, refused bool) {
 	if refused {
 		rp.disappoint(p)
@@ -482,7 +482,7 @@ func (rp *replicator) introduceLinks(s *slot, at yr.Slot) {
 //
 // What it acknowledges it has without a gap: after a frame that is missing, or could not
 // be kept, nothing counts until the sender begins afresh.
-func (rp *replicator) learn(from *peer, number uint64, items []byte) {
+func (rp *replicator) learn(from *peer, number, version uint64, items []byte) {
 	if from.deaf = from.deaf || number != from.heard+1; from.deaf {
 		return // its homes go on alone when they have heard nothing for a while
 	}
@@ -498,7 +498,8 @@ func (rp *replicator) learn(from *peer, number uint64, items []byte) {
 		s := &rp.slots[at]
 		switch decides := from == s.home || s.role == roleHome && !s.open && from == s.replica; {
 		case !decides:
-			refused = true
+			// If a third node has taken the slot over, the sender also waits for that node, which accepts or refuses.
+			refused = refused || s.lastHome >= version || rp.seats.slots.Born[at] > version
 		case s.role == roleNone:
 		default:
 			failed = rp.learnItem(s, at, &i) != nil || failed

@@ -59,6 +59,8 @@ type slot struct {
 	stopped uint64 // map with which the former home has stopped
 	first   uint64 // lower versions of its keys were given out before this daemon opened it
 
+	lastHome uint64 // last map in which this node was the home
+
 	replication             // to the map's replica
 	standby     replication // to the previous replica until the new one is in sync: copyWaiting or copyNone
 	cursor      uint64      // of copySending
@@ -271,6 +273,7 @@ func (n *Node) takeSeats(members []*peer) {
 func (n *Node) takeHome(s *slot, at yr.Slot, replica *peer) {
 	m := n.seats.slots
 	changed := s.since != m.Since[at]
+	s.lastHome = m.Version
 	if s.role != roleHome {
 		s.role, s.open = roleHome, false
 	}
@@ -580,7 +583,7 @@ func (n *Node) handle(p *peer, h wire.Header, version uint64, body, items []byte
 		if h.Flags&1 != 0 {
 			p.deaf, p.heard = false, h.Corr-1
 		}
-		n.replicas.learn(p, h.Corr, items)
+		n.replicas.learn(p, h.Corr, version, items)
 	case wire.KeyCopied:
 		n.replicas.copied(p, h.Corr, h.Flags&1 != 0)
 	case wire.KeyStopped:
