@@ -83,6 +83,24 @@ func TestANameMeansTheZipThatWasPutLast(t *testing.T) {
 	require.Equal(t, yr.UserCodeLoad, yr.CodeOf(err))
 }
 
+func TestAWorkerCannotNameThePackageOfAnotherTenant(t *testing.T) {
+	const shared, private = "ds://shared.zip", "ds://app.zip"
+	s := newStore(t)
+	put(t, s, shared, folderOf(t, "admin"))
+	for _, tenant := range []yr.Tenant{"first", "second"} {
+		p, err := s.PutFor(t.Context(), tenant, private, bytes.NewReader(zipOf(t, folderOf(t, string(tenant)))))
+		require.NoError(t, err)
+		for uri, file := range map[string]string{private: string(tenant), p.URI: string(tenant), shared: "admin"} {
+			folder, err := s.DirFor(t.Context(), tenant, uri, "")
+			require.NoError(t, err)
+			require.FileExists(t, filepath.Join(folder, file))
+		}
+		_, err = s.DirFor(t.Context(), "third", p.URI, "")
+		require.ErrorContains(t, err, "tenant third has not uploaded it")
+		require.Equal(t, yr.UserCodeLoad, yr.CodeOf(err))
+	}
+}
+
 func TestBadNamesAreRefused(t *testing.T) {
 	s := newStore(t)
 	for _, uri := range []string{"ds://", "ds://../x", "ds://a/b", "s3://x", "file:///x.zip", "ds://" + strings.Repeat("a", 201), URIOf(nil)} {

@@ -24,8 +24,8 @@ const (
 	claimTTL      = 365 * 24 * time.Hour
 )
 
-// claim says whether a tenant has uploaded a package, and whether it is the only uploader.
-type claim struct{ uploaded, alone bool }
+// claim says whether a tenant has uploaded a package, whether it is the only uploader, and whether another tenant has created it.
+type claim struct{ uploaded, alone, foreign bool }
 
 func uploadKey(uri string, tenant yr.Tenant) string {
 	return uploadsPrefix + uri + " " + string(tenant)
@@ -49,20 +49,38 @@ func (s *Store) Resolve(ctx context.Context, tenant yr.Tenant, uri string) (stri
 	return p.URI, err
 }
 
-// DirFor is Dir for a tenant's worker.
-func (s *Store) DirFor(ctx context.Context, tenant yr.Tenant, uri, job string) (_ string, err error) {
-	if !rayURI.MatchString(uri) { // its job has the stored URI
-		if uri, err = s.Resolve(ctx, tenant, uri); err != nil {
-			return "", err
-		}
+// DirFor is Dir for a tenant's worker, which may use the packages of its tenant and of administrators.
+// It may also use any package whose digest it knows, so that such a worker starts without the records.
+func (s *Store) DirFor(ctx context.Context, tenant yr.Tenant, uri, job string) (string, error) {
+	if !IsStored(uri) || digestURI.MatchString(uri) || rayURI.MatchString(uri) {
+		return s.Dir(ctx, uri, job)
 	}
-	return s.Dir(ctx, uri, job)
+	stored, err := s.Resolve(ctx, tenant, uri)
+	if err != nil {
+		return "", err
+	}
+	p, err := s.head(ctx, stored)
+	if err != nil {
+		return "", asLoadError(err)
+	}
+	c, err := s.claimOf(ctx, tenant, p)
+	if err != nil {
+		return "", err
+	}
+	if c.foreign && !c.uploaded {
+		return "", asLoadError(notUploaded(tenant, uri))
+	}
+	return s.Dir(ctx, stored, job)
+}
+
+func notUploaded(tenant yr.Tenant, uri string) error {
+	return yr.E("package "+uri, yr.ObjectNotFound, "tenant %s has not uploaded it; upload it", tenant)
 }
 
 // claimOf returns a tenant's claim on an existing package.
 func (s *Store) claimOf(ctx context.Context, tenant yr.Tenant, p Package) (c claim, _ error) {
 	if tenant == "" {
-		return claim{true, true}, nil
+		return claim{uploaded: true, alone: true}, nil
 	}
 	others := false
 	for r, err := range durable.All(ctx, s.opt.Records, uploadKey(p.URI, "")) {
@@ -72,9 +90,9 @@ func (s *Store) claimOf(ctx context.Context, tenant yr.Tenant, p Package) (c cla
 		switch sum, wasFirst := strings.CutSuffix(string(r.Value), firstSuffix); {
 		case sum != p.SHA256: // a record of an earlier package with this name
 		case r.Key == uploadKey(p.URI, tenant):
-			c = claim{true, wasFirst}
+			c.uploaded, c.alone = true, wasFirst
 		default:
-			others = true
+			others, c.foreign = true, c.foreign || wasFirst
 		}
 	}
 	c.alone = c.alone && !others
@@ -97,7 +115,7 @@ func (s *Store) findClaim(ctx context.Context, tenant yr.Tenant, uri string) (p 
 		c, err = s.claimOf(ctx, tenant, p)
 	}
 	if err == nil && !c.uploaded {
-		err = yr.E("package "+uri, yr.ObjectNotFound, "tenant %s has not uploaded it; upload it", tenant)
+		err = notUploaded(tenant, uri)
 	}
 	return p, c, err
 }
