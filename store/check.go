@@ -51,8 +51,8 @@ func (s *Store) Check() error {
 func (s *Store) checkSegment(g *segment) error {
 	free := slices.Contains(s.free, g)
 	switch {
-	case g.lessee != nil && (g.lessee != g.writer || g.adopted || g.charge != g.size):
-		return fmt.Errorf("leased, with another writer, unclaimed or punched (charge %d)", g.charge)
+	case g.lessee != nil && (g.lessee != g.writer || g.adopted):
+		return errors.New("leased, and unclaimed or with another writer")
 	case g.writer != nil && g.writer != s.own && s.holders[g.writer.id] != g.writer:
 		return fmt.Errorf("its writer %s is gone", g.writer.id)
 	case free != (g.lessee == nil && !g.adopted && !g.punching && g.live == 0):

@@ -163,12 +163,40 @@ func (s *Store) unlet(g *segment) {
 func (s *Store) Return(id yr.ID, number, generation uint32) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	g, err := s.leasedTo("return", id, number, generation)
+	if err == nil {
+		s.unlet(g)
+	}
+	return err
+}
+
+// Fragmented reports whether over a quarter of the memory is charged but holds no blob, so that sessions should shrink their slabs.
+// A private store does not ask, because it cannot keep a session from using the pages again.
+func (s *Store) Fragmented() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !s.opt.Private && less(s.used(), s.live+s.tables) > s.limit()/4
+}
+
+// Shrink charges a slab for only kept bytes. Its lessee has freed the other pages, and allocates nothing more in it.
+func (s *Store) Shrink(id yr.ID, number, generation uint32, kept uint64) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	g, err := s.leasedTo("shrink", id, number, generation)
+	if err == nil && !s.opt.Private {
+		freed := less(g.charge, max(kept, resident(g.file)))
+		g.charge -= freed
+		s.charged -= freed
+	}
+	return err
+}
+
+func (s *Store) leasedTo(op string, id yr.ID, number, generation uint32) (*segment, error) {
 	g := s.segments[number]
 	if g == nil || g.generation != generation || g.lessee == nil || g.lessee.id != id {
-		return leaseError("return", number, generation, yr.ParamInvalid, "it is not leased to session "+id.String())
+		return nil, leaseError(op, number, generation, yr.ParamInvalid, "it is not leased to session "+id.String())
 	}
-	s.unlet(g)
-	return nil
+	return g, nil
 }
 
 // Relet is for a session that resumes after a restart of the daemon and still

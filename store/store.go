@@ -305,7 +305,7 @@ func (s *Store) Stats() yr.StoreView {
 	defer s.mu.Unlock()
 	return yr.StoreView{
 		Capacity: min(s.opt.Capacity, s.ceiling),
-		Leased:   s.leased,
+		Leased:   min(s.leased, s.used()), // shrunk slabs cost less than their size
 		Live:     s.live,
 		Warm:     s.warm,
 		Segments: len(s.segments),

@@ -31,9 +31,10 @@ func (t *Table) ReclaimSlabs() {
 	t.reclaimedAt = t.loop.Now()
 	t.keys.Trim()
 	t.reportUsers()
+	frame := wire.AppendReclaim(nil, t.opt.Store.Fragmented())
 	for _, c := range t.clients {
 		if !c.Full() {
-			c.SendEmpty(wire.Reclaim, 0)
+			c.SendEncoded(frame)
 		}
 	}
 }

@@ -132,7 +132,7 @@ func (s *Session) handle(f *frame) error {
 	case wire.Evicted:
 		client.HandleEvicted(f.Corr, ids)
 	case wire.Return:
-		return s.returnSlab(f.body)
+		return s.returnSlab(f.body, f.Corr)
 	case wire.Ping:
 		client.SendEmpty(wire.Pong, f.Corr)
 	case wire.Pong:
@@ -235,12 +235,18 @@ func (s *Session) count(t wire.Type, ids wire.IDs) error {
 	return nil
 }
 
-func (s *Session) returnSlab(body []byte) error {
+// returnSlab gives back a slab, except for kept bytes.
+func (s *Session) returnSlab(body []byte, kept uint64) error {
 	segment, generation, err := wire.DecodeReturn(body)
 	if err != nil {
 		return err
 	}
-	if err := s.r.opt.Store.Return(s.ID(), segment, generation); err != nil { // the lease was an earlier daemon's
+	if kept > 0 {
+		err = s.r.opt.Store.Shrink(s.ID(), segment, generation, kept)
+	} else {
+		err = s.r.opt.Store.Return(s.ID(), segment, generation)
+	}
+	if err != nil { // the lease was an earlier daemon's
 		s.r.opt.Log.Debug().Err(err).Stringer("session", s.ID()).Msg("a slab was returned that is not leased")
 	}
 	return nil

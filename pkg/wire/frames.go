@@ -341,6 +341,16 @@ func AppendAgain(dst, frame []byte, flags uint8) []byte {
 
 const flagsAt = 5
 
+// AppendReclaim appends a RECLAIM frame. With shrink it also asks for the unused pages of slabs that hold blobs.
+func AppendReclaim(dst []byte, shrink bool) []byte {
+	flags := uint8(0)
+	if shrink {
+		flags = 1
+	}
+	dst, at := begin(dst, Reclaim, flags, 0)
+	return finish(dst, at)
+}
+
 // AppendReturn appends a RETURN frame.
 func AppendReturn(dst []byte, segment, generation uint32) []byte {
 	dst, at := begin(dst, Return, 0, 0)

@@ -11,7 +11,8 @@ size_t Arena::SizeClass(size_t size) {
 
 size_t Arena::NextSlabSize(size_t size) const {
     constexpr size_t kDoublings = 6;  // up to 64 MiB
-    return size >= kLarge ? SizeClass(size) : kLarge << std::min(shared_.size(), kDoublings);
+    size_t usable = std::count_if(shared_.begin(), shared_.end(), [](const Slab *slab) { return !slab->shrunk; });
+    return size >= kLarge ? SizeClass(size) : kLarge << std::min(usable, kDoublings);
 }
 
 void Arena::Add(const Place &whole, std::shared_ptr<Mapping> mapping, size_t size) {
@@ -34,6 +35,7 @@ Arena::Block Arena::Take(size_t size) {
         return TakeFrom(*spare_.extract(fit).mapped(), size);
     }
     for (Slab *slab : shared_) {
+        if (slab->shrunk) continue;
         if (Block block = TakeFrom(*slab, size); block.slab) return block;
     }
     return {};
@@ -88,6 +90,29 @@ std::vector<Place> Arena::RemoveEmpty(Time since) {
     for (auto it = spare_.begin(); it != spare_.end();) it = goes(it->second) ? spare_.erase(it) : std::next(it);
     for (const Place &place : removed) slabs_.erase(SegmentOf(place));
     return removed;
+}
+
+std::vector<std::vector<Place>> Arena::Shrink(size_t page) {
+    std::vector<std::vector<Place>> shrunk;
+    for (Slab *slab : shared_) {
+        if (slab->live.empty()) continue;
+        std::vector<std::pair<size_t, size_t>> blobs{{slab->place.length, 0}};
+        for (const auto &[offset, taken] : slab->live) blobs.emplace_back(offset, taken.space);
+        std::sort(blobs.begin(), blobs.end());
+        std::vector<Place> gaps;
+        size_t start = 0, unused = 0;
+        for (auto [offset, space] : blobs) {
+            if (size_t end = offset / page * page; end > start) {
+                gaps.push_back({slab->place.segment, slab->place.generation, start, end - start});
+                unused += end - start;
+            }
+            start = (offset + space + page - 1) / page * page;
+        }
+        if (2 * unused < slab->place.length) continue;
+        slab->shrunk = true;
+        shrunk.push_back(std::move(gaps));
+    }
+    return shrunk;
 }
 
 const Arena::Slab *Arena::Find(const Place &place) const {

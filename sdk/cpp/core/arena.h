@@ -29,6 +29,7 @@ public:
         Place place;  // the whole slab
         std::shared_ptr<Mapping> mapping;
         bool single = false;
+        bool shrunk = false;                                     // nothing more is allocated in it
         size_t top = 0;                                          // where unused space begins
         size_t touched = 0;                                      // the highest top so far
         std::unordered_map<uint64_t, Taken> live;                // by offset
@@ -56,6 +57,8 @@ public:
 
     // Removes the slabs that have been empty since then or longer.
     std::vector<Place> RemoveEmpty(Time since);
+    // Stops allocating in the slabs that are at least half empty, and returns the unused pages of each.
+    std::vector<std::vector<Place>> Shrink(size_t page);
     const Slab *Find(const Place &place) const;
     const std::map<SegmentKey, Slab> &slabs() const { return slabs_; }
 

@@ -82,7 +82,9 @@ void Pause(Session &session, Lock &lock) {
     session.Wait(lock, Clock::now() + kRetryPause, [] { return false; });
 }
 
-void WriteReturn(Writer &out, const Place &slab) { out.Begin(kReturn).U32(slab.segment).U32(slab.generation).End(); }
+void WriteReturn(Writer &out, const Place &slab, uint64_t kept = 0) {
+    out.Begin(kReturn, 0, kept).U32(slab.segment).U32(slab.generation).End();
+}
 
 Place SlabOf(const ProtoReader &lease) {
     return {static_cast<uint32_t>(lease.Int(pb::Lease::kSegment)),
@@ -152,7 +154,11 @@ Memory::Memory(Session &session) : session_(session), remote_(session.node().rem
             Drop(place, Arena::kNode);
         }
     });
-    session.On(kReclaim, [this](const Frame &) { Shortage(); });
+    session.On(kReclaim, [this](const Frame &frame) {
+        constexpr uint8_t kShrink = 1;
+        shrink_ = (frame.flags & kShrink) && !remote_;
+        Shortage();
+    });
     session.On(kLeased, [this](const Frame &frame) {
         ProtoReader lease(frame.body);
         if (session_.HandleResponse(frame)) {
@@ -302,6 +308,18 @@ void Memory::ReturnEmpty(Time idle_since) {
     for (const Place &slab : arena_.RemoveEmpty(idle_since)) WriteReturn(session_.out(), slab);
 }
 
+void Memory::Shrink() {
+    for (const std::vector<Place> &gaps : arena_.Shrink(getpagesize())) {
+        const Arena::Slab &slab = *arena_.Find(gaps.front());
+        uint64_t kept = slab.place.length;
+        for (const Place &gap : gaps) {
+            madvise(slab.mapping->data() + gap.offset, gap.length, MADV_REMOVE);  // the node checks what is left
+            kept -= gap.length;
+        }
+        WriteReturn(session_.out(), slab.place, kept);
+    }
+}
+
 void Memory::DescribeLeases(ProtoWriter &hello) const {
     for (const auto &[key, slab] : arena_.slabs()) {
         ProtoWriter lease;
@@ -312,6 +330,7 @@ void Memory::DescribeLeases(ProtoWriter &hello) const {
 
 Time Memory::Tick(Time now) {
     if (now < short_until_) ReturnEmpty(kNever);
+    if (std::exchange(shrink_, false) && !session_.broken()) Shrink();
     if (now >= next_trim_) {
         next_trim_ = now + kSpareFor / 2;
         ReturnEmpty(now - kSpareFor);

@@ -75,12 +75,14 @@ private:
     bool Lease(Lock &lock, size_t size, bool may_wait);
     void Drop(const Place &place, Arena::Holder holder);
     void ReturnEmpty(Time idle_since);
+    void Shrink();
     void Upload(Lock &lock, const Place &place, const char *data);
     Mapped Download(Lock &lock, const Place &place);
 
     Session &session_;
     const bool remote_;
     Arena arena_;
+    bool shrink_ = false;       // the node wants the unused pages of sparse slabs
     bool leasing_ = false;      // one thread at a time
     uint64_t lease_epoch_ = 0;  // the session's epoch when that thread got its response
     std::map<SegmentKey, Segment> segments_;

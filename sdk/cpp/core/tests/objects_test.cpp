@@ -66,6 +66,21 @@ TEST(Objects, GoToDiskAndBackUnlessThereIsAView) {
         EXPECT_EQ(yr_buffer_create(driver, YR_KIND_BYTES, size, &buffer), YR_NO_MEMORY);
 }
 
+TEST(Objects, AFewViewsDoNotHoldTheirWholeSlabs) {
+    Driver driver;
+    constexpr size_t kSmall = 120 << 10, kLarge = 32 << 20, kEvery = 16;
+    std::vector<Id> ids;
+    std::vector<yr_view> views(20);
+    while (ids.size() < views.size() * kEvery) ids.push_back(driver.Put(Pattern(kSmall, ids.size())));
+    for (size_t i = 0; i < views.size(); i++) EXPECT_OK(yr_get(driver, &ids[i * kEvery], YR_FOREVER, &views[i]));
+    EXPECT_TRUE(driver.Get(driver.Put(Pattern(kLarge, 0))) == Pattern(kLarge, 0));
+    for (size_t i = 0; i < views.size(); i++) {
+        EXPECT_TRUE(Body(views[i]) == Pattern(kSmall, i * kEvery)) << i;
+        yr_view_release(&views[i]);
+    }
+    for (size_t i = 0; i < ids.size(); i++) EXPECT_TRUE(driver.Get(ids[i]) == Pattern(kSmall, i)) << i;
+}
+
 TEST(Objects, WaitingForSomeAndWithoutAThread) {
     Driver driver;
     const std::string file = Cluster::Shared().directory + "/go" + Hex(RandomBytes(4));

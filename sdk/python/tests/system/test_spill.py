@@ -214,6 +214,22 @@ def test_a_daemon_that_is_killed_finds_them_again(node):
     check(more, 1000)
 
 
+@pytest.mark.parametrize("restart", [False, True])
+def test_a_few_objects_in_use_do_not_hold_their_whole_slabs(node, restart):
+    started = node()
+    views = {}
+    for k, ref in enumerate([yr.put(np.full(ITEMS // 8, k)) for k in range(5 * MEMORY)]):
+        if k % 16 == 0:
+            views[k] = yr.get(ref, TIMEOUT)
+    large = yr.put(np.full(MEMORY // 2 * ITEMS, 7))
+    if restart:
+        kill_daemon(started["pid"])
+    assert yr.get(total.invoke(large), TIMEOUT) == 7 * MEMORY // 2 * ITEMS
+    more = [yr.put(np.full(ITEMS // 8, -k)) for k in range(5 * MEMORY)]
+    assert all((view == k).all() for k, view in views.items())
+    assert all((yr.get(ref, TIMEOUT) == -k).all() for k, ref in enumerate(more))
+
+
 def test_a_shuffle_of_ten_times_the_store_needs_no_setting(node, tmp_path):
     if subprocess.check_output(["stat", "-f", "-c", "%T", tmp_path], text=True).strip() == "tmpfs":
         pytest.skip("a node does not spill to memory by default")

@@ -41,6 +41,7 @@ HUGE_FROM = 4 << 20  # a copy of this size is worth the kernel's large pages
 
 _MAP_FIXED = 0x10
 _MAP_NORESERVE = 0x4000
+_MADV_REMOVE = 9
 _MADV_HUGEPAGE = 14
 _MADV_POPULATE_WRITE = 23  # Linux 5.14; failure means only that pages are mapped on first use
 
@@ -167,6 +168,7 @@ class Slab:
         "own",
         "reopen",
         "segment",
+        "shrunk",
         "size",
         "view",
     )
@@ -180,6 +182,7 @@ class Slab:
         self.own = own  # holds one large blob at a time, at offset 0
         self._open(descriptor)
         self.gone = False
+        self.shrunk = False  # its unused pages were freed, so nothing more is allocated in it
         self.bump = 0
         self.high = 0  # bytes from the start that have been written before
         self.live: dict = {}  # offset -> space taken
@@ -203,7 +206,18 @@ class Slab:
 
     def populate(self, offset: int, length: int) -> None:
         """Map the pages of a range, so that writing there again is a plain copy."""
-        self.mapping.populate(offset, length)
+        if not self.shrunk:
+            self.mapping.populate(offset, length)
+
+    def unused_pages(self) -> list[tuple[int, int]]:
+        """Return the offsets and lengths of the whole pages between the live blobs."""
+        gaps, start = [], 0
+        for offset, space in sorted({**self.live, self.size: 0}.items()):
+            end = offset & -mmap.PAGESIZE
+            if end > start:
+                gaps.append((start, end - start))
+            start = (offset + space + mmap.PAGESIZE - 1) & -mmap.PAGESIZE
+        return gaps
 
     def room(self, offset: int, size: int, cold: bool) -> Mapping:
         """Return the memory where a program fills space itself."""
@@ -460,6 +474,8 @@ class Arena:
                     room[1] = True
                 elif space and p.offset in live:
                     del live[p.offset]
+                    if slab.shrunk:
+                        continue
                     if not live:
                         slab.bump = 0
                         slab.epoch += 1
@@ -480,7 +496,7 @@ class Arena:
                 spare += slab.size
                 recent = now - slab.idle_since < SPARE_SECONDS
                 keep = spare <= SLAB_FIRST or (recent and spare <= SPARE_BYTES)
-                if keep and not everything:
+                if keep and not everything and not slab.shrunk:
                     continue
                 del self.slabs[slab.segment, slab.generation]
                 if self._current is slab:
@@ -492,6 +508,25 @@ class Arena:
         for slab in gone:
             slab.close()
             self._give_back(slab.segment, slab.generation)
+
+    def shrink(self) -> list[tuple[Slab, int]]:
+        """Free the unused pages of slabs that are at least half empty; return these slabs, with the bytes they keep."""
+        shrunk = []
+        with self.lock:
+            for slab in list(self.slabs.values()):
+                if slab.own or not slab.live or slab.mapping is None:
+                    continue
+                if 2 * sum(length for _, length in slab.unused_pages()) < slab.size:
+                    continue
+                # At once: nothing more is allocated in it.
+                slab.shrunk, slab.bump, slab.epoch = True, slab.size, slab.epoch + 1
+
+                gaps = slab.unused_pages()  # a destructor may have allocated meanwhile
+                for offset, length in gaps:
+                    _libc.madvise(slab.mapping.address + offset, length, _MADV_REMOVE)
+                shrunk.append((slab, max(1, slab.size - sum(length for _, length in gaps))))
+                self._wish = SLAB_FIRST
+        return shrunk
 
     def populate_some(self) -> bool:
         """Map the pages of one range that was written with ``pwrite``; false when there is none."""

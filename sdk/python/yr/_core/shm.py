@@ -61,6 +61,7 @@ class Memory:
         self._views = Views(self._descriptor)
         self._trimmed = 0.0
         self._reclaim = False  # the background thread is to return what is empty
+        self._shrink = False  # and the unused pages of sparse slabs
         self._leased: dict = {}  # (segment, generation) of leases without a slab, as far as we looked -> since when
         self._short = 0.0  # monotonic: until then memory is short
         self._eased = 0.0  # monotonic: when something was freed last
@@ -159,6 +160,10 @@ class Memory:
             self._trimmed = now
             self._reclaim = False
             self._arena.trim(everything=short)
+            if self._shrink:
+                self._shrink = False
+                for slab, kept in self._arena.shrink():
+                    self._session.out.append(wire.return_frame(slab.segment, slab.generation, kept))
             self._readers.trim()
             self._views.trim()
             if self._leased:
@@ -176,6 +181,7 @@ class Memory:
 
     def on_reclaim(self, buf: bytes, pos: int, end: int, flags: int, corr: int) -> None:
         """Handler of RECLAIM."""
+        self._shrink = bool(flags & wire.FLAG_SHRINK)
         self._short = time.monotonic() + SHORT_SECONDS
         self._give_up_empty()
 

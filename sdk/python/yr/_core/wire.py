@@ -48,6 +48,7 @@ NAMES = {
 
 FLAG_ARGS_BLOB = 1  # CALL, TASK
 FLAG_RESENT = 2  # CALL
+FLAG_SHRINK = 1  # RECLAIM
 FLAG_CONSTRUCT = 2  # TASK
 FLAG_ANNOUNCE = 1  # PUT
 FLAG_ITEMS = 4  # CALL, TASK: the call gives items one after the other
@@ -274,9 +275,9 @@ def yield_frame(after: int, reason: int) -> bytes:
     return frame(YIELD, YIELD_FIELDS.pack(after, reason))
 
 
-def return_frame(segment: int, generation: int) -> bytes:
-    """Return a RETURN frame."""
-    return frame(RETURN, RETURN_FIELDS.pack(segment, generation))
+def return_frame(segment: int, generation: int, kept: int = 0) -> bytes:
+    """Return a RETURN frame, for all of a slab except ``kept`` bytes."""
+    return frame(RETURN, RETURN_FIELDS.pack(segment, generation), kept)
 
 
 # ---- decoding
