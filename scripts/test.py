@@ -103,8 +103,7 @@ def mentions(package: str, pattern: str, in_tests: bool) -> bool:
 def long_steps(packages: Sequence[str]) -> list[Step]:
     """Returns the steps of `make test-long`, the longest first."""
     concurrent = [package for package in packages if mentions(package, STARTS_GOROUTINES, in_tests=False)]
-    # Under the detector, their clusters of several etcds miss their own timeouts. The tests of daemon run one etcd.
-    concurrent = [package for package in concurrent if package not in ("yr/pkg/cluster", "yr/cmd")]
+    concurrent = [package for package in concurrent if package != "yr/cmd"]  # its only goroutine calls os.Exit
     virtual = [package for package in concurrent if mentions(package, r"\bsynctest\.", in_tests=True)]
     # Its Raft clusters run in real time, and do not keep up on one thread.
     virtual = [package for package in virtual if package != "yr/pkg/durable"]

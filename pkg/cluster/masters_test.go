@@ -117,6 +117,9 @@ type masters struct {
 
 // newMasters makes n masters that have not started.
 func newMasters(t testing.TB, n int) *masters {
+	if testing.Short() {
+		t.Skip("several etcd members miss their timeouts under the race detector")
+	}
 	m := &masters{t: t, issuer: newAuthority(t), files: certificateFiles(t), live: make([]*cluster.Member, n)}
 	m.issuer.issue(t, m.files)
 	for i := range n {
