@@ -10,7 +10,7 @@ import (
 
 const (
 	faultsPerSeed = 25
-	defaultFaults = 100
+	defaultFaults = 200
 	defaultSeed   = 1
 )
 
