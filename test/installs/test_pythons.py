@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import sys
 from pathlib import Path
 
 import pytest
@@ -29,6 +30,26 @@ def test_the_first_program_of_the_readme(machine: Machine, python_wheel: Path, n
     program = re.findall(r"```python\n(.*?)```", (ROOT / "README.md").read_text(), re.DOTALL)[0]
     (machine.home / "first.py").write_text(program)
     assert machine.run(python, "-W", "error", "first.py") == "[0, 1, 4, 9, 16]\n"
+
+
+def test_the_first_commands_of_the_readme(machine: Machine, python_wheel: Path) -> None:
+    folder = machine.install(sys.executable, python_wheel)
+    readme = (ROOT / "README.md").read_text()
+    commands, program = (re.findall(f"```{kind}\n(.*?)```", readme, re.DOTALL)[0] for kind in ("sh", "python"))
+    (machine.home / "first.py").write_text(program)
+    # The function keeps this cluster apart from others on the machine.
+    script = f"""yr() {{
+    case $1 in
+    new) command yr "$@" ;;
+    start) command yr "$@" --log-dir-prefix "$PWD/node" -s values.frontend.port=0 ;;
+    *) command yr --log-dir-prefix "$PWD/node" "$@" ;;
+    esac
+}}
+trap 'yr stop || true' EXIT
+{commands}"""
+    output = machine.run("sh", "-ec", script, PATH=f"{folder}:{machine.env['PATH']}")
+    for text in ("[0, 1, 4, 9, 16]", '"hello Ada"', "order 7 shipped", " stopped"):
+        assert text in output
 
 
 @pytest.mark.parametrize("name", CONDA)
