@@ -36,6 +36,7 @@ func (r running) waitGone(timeout time.Duration) bool {
 // find lists the processes of this machine that are the service at an address.
 func (s *Service) find(address string) []running {
 	files, _ := filepath.Glob("/proc/[0-9]*/cmdline")
+	network, _ := os.Readlink("/proc/self/ns/net")
 	var found []running
 	for _, file := range files {
 		text, err := os.ReadFile(file)
@@ -54,6 +55,9 @@ func (s *Service) find(address string) []running {
 		}
 		if r.flags[s.Address] != address {
 			continue
+		}
+		if theirs, err := os.Readlink(filepath.Join(filepath.Dir(file), "ns/net")); err == nil && theirs != network {
+			continue // in another network namespace, such as a container's, the address means another socket
 		}
 		r.pid, _ = strconv.Atoi(filepath.Base(filepath.Dir(file)))
 		if r.started = session.Started(r.pid); r.started != 0 {
