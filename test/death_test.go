@@ -93,6 +93,16 @@ assert yr.get(kept[-1]) == calls - 1
 	c.MustReturnTo(before)
 }
 
+func TestARefusedNodeLeavesNothingButALogLine(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t)
+	address, before := c.Address(), c.Settled()
+	r := harness.New(t).Yr("start", "--join", address, "--token", "the-token-of-another-cluster")
+	require.NotZero(t, r.Code, r)
+	harness.Eventually(t, "the log line", func() (bool, string) { return strings.Contains(c.Logs(), "refused a connection"), r.String() })
+	c.MustReturnTo(before)
+}
+
 func TestDriverKilledGivesEverythingBack(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t)

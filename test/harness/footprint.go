@@ -71,8 +71,26 @@ func (c *Cluster) Footprint() (Footprint, error) {
 	if err != nil {
 		return nil, err
 	}
-	f["fds"] -= min(f["segments"], f["fds"])
+	// The first line of a log opens its file and starts the goroutine that rotates it. Both stay.
+	var logs uint64
+	for _, target := range c.descriptors() {
+		if strings.HasPrefix(filepath.Base(target), string(c.Session.Node)+"-") && filepath.Ext(target) == ".log" {
+			logs++
+		}
+	}
+	f["goroutines"] -= logs
+	f["fds"] -= min(f["segments"]+logs, f["fds"])
 	return f, nil
+}
+
+// descriptors lists what the daemon has open.
+func (c *Cluster) descriptors() (targets []string) {
+	paths, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", c.Child()))
+	for _, path := range paths {
+		target, _ := os.Readlink(path)
+		targets = append(targets, target)
+	}
+	return targets
 }
 
 // Settled waits until no program and no worker is left and the counters stand
@@ -109,11 +127,7 @@ func (c *Cluster) MustReturnTo(before Footprint) {
 func (c *Cluster) describeDaemon() string {
 	var text strings.Builder
 	fmt.Fprintln(&text, c.Processes())
-	descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", c.Child()))
-	for _, path := range descriptors {
-		target, _ := os.Readlink(path)
-		fmt.Fprintln(&text, target)
-	}
+	fmt.Fprintln(&text, strings.Join(c.descriptors(), "\n"))
 	api := nodeclient.Unix(c.Session.APISocket)
 	defer api.Close()
 	if answer, err := api.Stream(c.t.Context(), http.MethodGet, "/debug/pprof/goroutine", url.Values{"debug": {"1"}}); err == nil {
