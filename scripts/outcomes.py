@@ -62,6 +62,12 @@ def before_logs(said: str) -> str:
     return re.split(r"(?m)^ *cluster\.go:\d+: --- ", said, maxsplit=1)[0]
 
 
+def excerpt(said: str) -> list[str]:
+    """Returns the first lines of a failed Go test, which name it and often the cause, and its last lines."""
+    lines = before_logs(said).splitlines()
+    return lines if len(lines) <= SHOWN else [*lines[: SHOWN // 4], "...", *lines[-SHOWN * 3 // 4 :]]
+
+
 def skip_reason(said: str) -> str:
     """Returns the last message of a skipped Go test, which is the argument of t.Skip."""
     messages = re.findall(r"(?m)^ +\S+\.go:\d+: (.*)", said)
@@ -88,7 +94,7 @@ def read_go(output: str) -> Outcome:
         if event["Action"] in ("pass", "fail", "skip") and event.get("Test"):
             results[test] = event["Action"]
         if event["Action"] in ("fail", "build-fail"):
-            outcome.failure += before_logs("".join(said[test])).splitlines()[-SHOWN:]
+            outcome.failure += excerpt("".join(said[test]))
     if hung:
         dump = "".join(said[hung]).partition("panic: test timed out")[2].splitlines()
         outcome.failure += [*dump[:8], *[line for line in dump if str(ROOT) in line or "\tyr/" in line][:SHOWN]]

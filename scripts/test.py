@@ -18,6 +18,7 @@ import sys
 import tempfile
 import threading
 import time
+import uuid
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from dataclasses import dataclass
@@ -32,6 +33,7 @@ LOGS = ROOT / "build" / "test"
 STEP_SECONDS = 3000
 GO_PACKAGE_SECONDS = 2400  # less than a step's, so that Go names the test that hangs and prints its stacks
 CLEANUP_SECONDS = 30  # between SIGINT, on which pytest stops its nodes, and SIGKILL
+STEP_VARIABLE = "TEST_STEP_ID"  # marks the processes of a step; it has no YR_, because tests remove such variables
 STARTS_GOROUTINES = r"(?m)^\s*go [\w.]+\(|\.Go\(|\bAfterFunc\("
 
 
@@ -129,17 +131,46 @@ def end_group(process: subprocess.Popen[bytes]) -> None:
     process.wait()
 
 
+def processes_of(step_id: str) -> list[int]:
+    """Returns the live processes that a step has started, directly or not."""
+    found = []
+    for process in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            if f"{STEP_VARIABLE}={step_id}".encode() in (process / "environ").read_bytes().split(b"\0"):
+                found.append(int(process.name))
+    return found
+
+
+def end_daemons(step_id: str) -> None:
+    """Ends the processes of a step that have left its group. An interrupted Go test does not stop its nodes."""
+    for number in (signal.SIGTERM, signal.SIGKILL):
+        for pid in processes_of(step_id):
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, number)
+        deadline = time.monotonic() + CLEANUP_SECONDS
+        while processes_of(step_id) and time.monotonic() < deadline:
+            time.sleep(0.1)
+
+
 def run(step: Step, interrupted: threading.Event, ci: bool) -> Outcome:
     """Runs a step until it ends, times out or is interrupted."""
-    began, problem = time.monotonic(), ""
+    began, problem, step_id = time.monotonic(), "", uuid.uuid4().hex
     with tempfile.TemporaryFile() as output:  # a daemon that outlives the step would keep a pipe open
         process = subprocess.Popen(
-            step.command, cwd=ROOT, stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True
+            step.command,
+            cwd=ROOT,
+            env={**os.environ, STEP_VARIABLE: step_id},
+            stdin=subprocess.DEVNULL,
+            stdout=output,
+            stderr=output,
+            start_new_session=True,
         )
         while process.poll() is None:
             if interrupted.wait(0.1) or time.monotonic() - began > step.seconds:
                 problem = f"the step was stopped after {time.monotonic() - began:.0f} s"
                 end_group(process)
+        if problem or process.returncode != 0:
+            end_daemons(step_id)
         output.seek(0)
         outcome = step.read(output.read().decode(errors="replace"))
     outcome.seconds = time.monotonic() - began

@@ -25,7 +25,10 @@ GO_TESTS = """package sample
 import "testing"
 
 func TestPasses(t *testing.T) {}
-func TestFails(t *testing.T)  { t.Fatal("the sum is wrong") }
+func TestFails(t *testing.T)  {
+	t.Error("the sum is wrong")
+	for i := 0; i < 500; i++ { t.Log("a stack frame") }
+}
 func TestRows(t *testing.T) {
 	t.Run("a/b", func(t *testing.T) { t.Log("starting"); t.Skip("needs root") })
 	t.Run("c", func(t *testing.T) { t.Skip("needs root") })
@@ -100,9 +103,10 @@ def test_when_a_step_fails(script, ci, failed):
     assert run(shell("step", script), ci).failed == failed
 
 
-def test_a_stopped_step_takes_its_whole_process_group_along(tmp_path):
+@pytest.mark.parametrize("prefix", ["", "setsid"], ids=["in its group", "daemon"])
+def test_a_stopped_step_leaves_no_process(tmp_path, prefix):
     os.mkfifo(tmp_path / "pipe")
-    step = shell("hangs", f"(trap '' INT; exec sleep 900 > {tmp_path}/pipe) & wait")
+    step = shell("hangs", f"(trap '' INT; exec {prefix} sh -c 'exec sleep 900 > {tmp_path}/pipe') & wait")
     interrupted = threading.Event()
     running = threading.Thread(target=runner.run, args=(step, interrupted, False))
     running.start()
