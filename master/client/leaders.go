@@ -39,6 +39,9 @@ const (
 	searchFirst   = 100 * time.Millisecond
 	searchLast    = 600 * time.Millisecond
 	searchTimeout = time.Second
+	// searchAtStart replaces searchFirst until a leader was seen. A single master leads a few milliseconds after
+	// its own client first asks.
+	searchAtStart = 2 * time.Millisecond
 	// retryAfter is the pause before a question is asked again of a leader that
 	// refused to answer it, or did not.
 	retryAfter = 100 * time.Millisecond
@@ -320,6 +323,9 @@ func (l *leaders) search() {
 // find asks all masters again and again until one says that it leads.
 func (l *leaders) find() {
 	backoff := retry.Backoff{Min: searchFirst, Max: searchLast}
+	if l.seen() == 0 {
+		backoff.Min = searchAtStart
+	}
 	for {
 		next := time.Now().Add(backoff.Next()) // waiting for a silent master counts as the pause
 		found := l.round()

@@ -6,6 +6,7 @@ import (
 	"context"
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -50,6 +51,17 @@ func TestRefusals(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAStartingNodeFindsTheFirstLeaderWithoutDelay(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		w.election.set("")
+		synctest.Wait()
+		time.AfterFunc(3*time.Millisecond, func() { w.election.set("m0") })
+		began := time.Now()
+		w.join("a")
+		require.WithinRange(t, time.Now(), began.Add(3*time.Millisecond), began.Add(20*time.Millisecond))
+	})
 }
 
 func TestANodeWaitsForALeaderUntilItsJoinTimeout(t *testing.T) {
