@@ -6,6 +6,7 @@
 package idmap
 
 import (
+	"encoding/binary"
 	"iter"
 
 	"yr/pkg/yr"
@@ -15,12 +16,12 @@ const pageLen = 16
 
 // Map is ready to use when zero. It is not safe for concurrent use, not even for reads.
 type Map[V any] struct {
-	pages   map[yr.ID]*page[V]
+	pages   map[pageKey]*page[V]
 	len     int
-	emptied yr.ID // the most recently emptied page, which is kept because the next ID probably needs it
+	emptied pageKey // the most recently emptied page, which is kept because the next ID probably needs it
 
 	last    *page[V] // always pages[lastKey], even if that is nil. It saves most lookups the hash
-	lastKey yr.ID
+	lastKey pageKey
 }
 
 type page[V any] struct {
@@ -28,8 +29,14 @@ type page[V any] struct {
 	len    int
 }
 
+// pageKey holds an ID as integers, which Go passes and compares in registers. An array would go through memory.
+type pageKey struct {
+	middle, end uint64
+	start       uint32
+}
+
 // locate splits an ID, which need not be well-formed, into the key of its page and its index in the page.
-func locate(id yr.ID) (key yr.ID, at byte) {
+func locate(id *yr.ID) (key pageKey, at byte) {
 	const gap = 'a' - ('9' + 1)
 	last := id[yr.IDLen-1]
 	switch { // a to f change places with the six characters after 9
@@ -38,11 +45,13 @@ func locate(id yr.ID) (key yr.ID, at byte) {
 	case 'a'-gap <= last && last <= 'f'-gap:
 		last += gap
 	}
-	id[yr.IDLen-1] = last / pageLen
-	return id, last % pageLen
+	return pageKey{
+		start: binary.BigEndian.Uint32(id[:4]), middle: binary.BigEndian.Uint64(id[4:12]),
+		end: binary.BigEndian.Uint64(id[12:])&^0xff | uint64(last/pageLen),
+	}, last % pageLen
 }
 
-func (m *Map[V]) find(key yr.ID) *page[V] {
+func (m *Map[V]) find(key pageKey) *page[V] {
 	if m.lastKey != key {
 		m.last, m.lastKey = m.pages[key], key
 	}
@@ -54,7 +63,7 @@ func (m *Map[V]) Len() int { return m.len }
 
 // Get returns nil if there is no such entry.
 func (m *Map[V]) Get(id yr.ID) *V {
-	key, at := locate(id)
+	key, at := locate(&id)
 	if p := m.find(key); p != nil {
 		return p.values[at]
 	}
@@ -63,11 +72,11 @@ func (m *Map[V]) Get(id yr.ID) *V {
 
 // Set adds or replaces an entry; v is not nil.
 func (m *Map[V]) Set(id yr.ID, v *V) {
-	key, at := locate(id)
+	key, at := locate(&id)
 	p := m.find(key)
 	if p == nil {
 		if m.pages == nil {
-			m.pages = make(map[yr.ID]*page[V])
+			m.pages = make(map[pageKey]*page[V])
 		}
 		p = new(page[V])
 		m.pages[key], m.last = p, p
@@ -81,7 +90,7 @@ func (m *Map[V]) Set(id yr.ID, v *V) {
 
 // Delete removes an entry, if there is one.
 func (m *Map[V]) Delete(id yr.ID) {
-	key, at := locate(id)
+	key, at := locate(&id)
 	p := m.find(key)
 	if p == nil || p.values[at] == nil {
 		return
