@@ -113,11 +113,26 @@ func (s *Server) keepSlots(r *reign, last *yr.SlotMap) {
 		if !s.storeSlots(r, next) {
 			return
 		}
+		s.warnOfLostSlots(last, next)
 		last = next
 		close(r.board.Swap(newBoard(next)).newer)
 		pace := time.Duration(len(living)) * betweenMaps
 		wait(r.life, nil, pace/10)
 		wait(r.life, r.urgent, pace-pace/10)
+	}
+}
+
+// warnOfLostSlots says nothing if no slot survives, as after every restart of the whole cluster.
+func (s *Server) warnOfLostSlots(last, next *yr.SlotMap) {
+	lost := 0
+	for slot, born := range &next.Born {
+		if last != nil && born != last.Born[slot] {
+			lost++
+		}
+	}
+	if 0 < lost && lost < yr.Slots {
+		s.options.Log.Warn().Int("slots", lost).Int("of", yr.Slots).
+			Msg("no live node has a complete copy of some key slots; their keys are lost unless they are on disk")
 	}
 }
 

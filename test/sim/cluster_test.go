@@ -40,6 +40,7 @@ type simulation struct {
 	idle      chan struct{} // admits one caller of synctest.Wait
 	calm      atomic.Bool   // no request may fail or be slow
 	quickWork atomic.Bool   // no user code takes long
+	slowWork  atomic.Bool   // all user code does
 
 	mu      sync.Mutex // may be taken under the network's lock
 	nodes   []*node
@@ -171,6 +172,9 @@ func (s *simulation) leader() (*node, error) {
 
 // health is nil if the cluster would survive the next fault: all nodes are ready, all masters vote, and all keys have a replica.
 func (s *simulation) health() error {
+	if s.net.retransmitting() {
+		return errors.New("the last network fault still delays bytes")
+	}
 	nodes := s.all()
 	for _, n := range nodes {
 		run := n.current().run

@@ -140,6 +140,9 @@ func (c *conn) pathChanged() {
 		resent := time.Now().Add(c.net.random.between(0, min(time.Since(c.cutSince)/2, maxRetransmitWait)))
 		if len(c.inbox) > 0 && c.inbox[0].due.Before(resent) {
 			c.inbox[0].due = resent
+			if resent.After(c.net.lastResend) {
+				c.net.lastResend = resent
+			}
 		}
 		c.cutSince = time.Time{}
 	}
@@ -164,6 +167,8 @@ func (c *conn) Write(b []byte) (int, error) {
 	}
 	switch {
 	case len(b) == 0:
+	case c.net.slowLinks.Load() && !c.peer.closed && bytes.Contains(b, []byte("link")):
+		c.send(segment{data: bytes.Clone(b), due: time.Now().Add(650 * time.Millisecond)})
 	case !c.peer.closed:
 		c.send(segment{data: bytes.Clone(b)})
 	case c.wakesNow() && len(c.inbox) > 0 && c.inbox[0].err != nil:

@@ -5,6 +5,9 @@ package sim
 import (
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -99,4 +102,26 @@ func valueSize(ctx context.Context, n *node, key string) (size int) {
 		return err
 	})
 	return size
+}
+
+func TestTheLeaderWarnsWhenAHomeDiesThatHasGivenUpItsReplica(t *testing.T) {
+	scenario(t, 1, 2, func(t *testing.T, l *load) {
+		replica, home := l.all()[1], l.all()[2]
+		warned := func() bool {
+			log, err := os.ReadFile(filepath.Join(l.logDir(), string(l.founder.name)+"-function_master.log"))
+			check(err)
+			return strings.Contains(string(log), "their keys are lost")
+		}
+		time.Sleep(3 * time.Second)
+		l.net.drop([][2]*machine{{home.machine, replica.machine}})
+		brief, cancel := context.WithTimeout(t.Context(), 1600*time.Millisecond)
+		defer cancel()
+		eachKey(func(key string) { _ = setKey(brief, l.founder, key, 8, yr.MemoryOnly) })()
+		early := warned()
+		home.powerOff()
+		time.Sleep(10 * time.Second)
+		if early || !warned() {
+			l.violationf("the warning came before the death (%v), or not at all", early)
+		}
+	})
 }

@@ -9,19 +9,22 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
 
 // network connects machines. Its lock guards all machines, processes, listening sockets and connections.
 type network struct {
-	random *random
+	random    *random
+	slowLinks atomic.Bool // the handshake of a link between nodes is late, as after the loss of a packet
 
-	mu       sync.Mutex
-	machines map[netip.Addr]*machine
-	cut      map[[2]*machine]int // how many faults drop the packets from one machine to another
-	conns    map[*conn]struct{}  // the open ones
-	changed  chan struct{}       // closed and replaced by change
+	mu         sync.Mutex
+	machines   map[netip.Addr]*machine
+	cut        map[[2]*machine]int // how many faults drop the packets from one machine to another
+	conns      map[*conn]struct{}  // the open ones
+	changed    chan struct{}       // closed and replaced by change
+	lastResend time.Time           // when the last bytes that a fault has held back arrive
 }
 
 type machine struct {
@@ -94,6 +97,13 @@ func (n *network) drop(paths [][2]*machine) (heal func()) {
 	}
 	add(1)
 	return func() { add(-1) }
+}
+
+// retransmitting reports whether a fault that has ended can still make a home give up its replica, or just has.
+func (n *network) retransmitting() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return time.Since(n.lastResend) < 200*time.Millisecond
 }
 
 func (m *machine) reaches(to *machine) bool {
