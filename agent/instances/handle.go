@@ -119,11 +119,13 @@ func (in *Instance) sendState(s *calls.Caller) {
 // HandleKill terminates an instance, wherever its home is.
 func (t *Table) HandleKill(s *calls.Caller, corr uint64, m *wirepb.Kill) {
 	id, err := yr.ParseID(string(m.GetInstanceId()))
-	_, ended := t.opt.Calls.History().Find(id.String())
+	end, ended := t.opt.Calls.History().Find(id.String())
 	in, proxy, foreign := t.visible(s, id), t.proxies[id], s.Peer == nil && t.opt.Peers.IsRemote(id)
 	switch home := proxy.home(); {
 	case err != nil:
 		s.Done(corr, yr.Wrap("kill", yr.ParamInvalid, err))
+	case t.loop.Recovering() && (in == nil || in.worker == nil): // its worker may still come back
+		t.loop.AfterRecovery(func() { t.HandleKill(s, corr, m) })
 	case in != nil && in.move.home != "", in == nil && proxy != nil && proxy.state == yr.StateSuspend && home == nil:
 		t.loop.After(killRetry, func() { t.HandleKill(s, corr, m) })
 	case in != nil:
@@ -134,7 +136,14 @@ func (t *Table) HandleKill(s *calls.Caller, corr uint64, m *wirepb.Kill) {
 		}
 		in.terminate(yr.InstanceExited, "it was terminated")
 	case foreign && !ended, !foreign && home != nil && home != s.Peer:
-		t.forwardKill(s, id, corr, m)
+		t.forwardKill(id, m, func(err error) { s.Done(corr, err) })
+	case foreign && end.State == yr.StateFatal.String(): // perhaps only its proxy has failed, in a partition
+		t.forwardKill(id, m, func(err error) {
+			if yr.CodeOf(err) == yr.InstanceNotFound {
+				err = nil
+			}
+			s.Done(corr, err)
+		})
 	case ended:
 		s.Done(corr, nil)
 	default:
@@ -142,11 +151,11 @@ func (t *Table) HandleKill(s *calls.Caller, corr uint64, m *wirepb.Kill) {
 	}
 }
 
-func (t *Table) forwardKill(s *calls.Caller, id yr.ID, corr uint64, m *wirepb.Kill) {
+func (t *Table) forwardKill(id yr.ID, m *wirepb.Kill, done func(error)) {
 	t.opt.Peers.Resolve(id.Tag(), func(home *peers.Peer, err error) {
 		home = cmp.Or(t.proxies[id].home(), home) // it may have moved
 		if home == nil {
-			s.Done(corr, yr.E("kill", yr.InstanceNotFound, "there is no instance %s: %s", id, yr.Reason(err)))
+			done(yr.E("kill", yr.InstanceNotFound, "there is no instance %s: %s", id, yr.Reason(err)))
 			return
 		}
 		status := &wirepb.Status{}
@@ -154,7 +163,7 @@ func (t *Table) forwardKill(s *calls.Caller, id yr.ID, corr uint64, m *wirepb.Ki
 			if err == nil && status.GetCode() != 0 {
 				err = yr.E("kill", yr.Code(status.GetCode()), "%s", status.GetMessage())
 			}
-			s.Done(corr, err)
+			done(err)
 		})
 	})
 }

@@ -110,10 +110,7 @@ func crashDaemon(_ *load, n *node, _ *random) func() {
 }
 
 func crashWorkers(_ *load, n *node, _ *random) func() {
-	p := n.current().parent
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, w := range p.workers {
+	for _, w := range n.current().parent.liveWorkers() {
 		w.cancel()
 	}
 	return nil

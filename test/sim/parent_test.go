@@ -28,6 +28,12 @@ type parent struct {
 	workers  map[yr.ID]*worker
 }
 
+func (p *parent) liveWorkers() []*worker {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.DeleteFunc(slices.Collect(maps.Values(p.workers)), (*worker).ended)
+}
+
 // child is one daemon's side of its parent. It implements daemon.Parent.
 type child struct {
 	parent   *parent

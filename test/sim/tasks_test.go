@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"testing"
 	"time"
 
 	"yr/gateway/httpapi"
@@ -179,4 +180,24 @@ func (h *taskHost) rejoin(work []controller.Work, term durable.Revision) []contr
 		}
 	}
 	return news
+}
+
+// A worker outlives its daemon. The new supervisor, which does not know it, may answer before the nodes' link is back.
+func TestAnAttemptEndsBeforeItIsRepeatedAfterACrashOfItsDaemon(t *testing.T) {
+	scenario(t, 1, 1, func(t *testing.T, l *load) {
+		l.operate(func() *node { return l.founder }, http.MethodPost, "/yr/v1/nodes/"+string(l.founder.name)+"/cordon")
+		work, host := newTaskLoad(l.simulation), l.all()[1]
+		l.slowWork.Store(true)
+		l.net.slowLinks.Store(true)
+		for round := range 6 {
+			for i := range 8 {
+				check(work.operate(t.Context(), 8*round+i))
+			}
+			time.Sleep(3 * time.Second)
+			host.crashDaemon()
+			host.awaitOpen()
+		}
+		l.slowWork.Store(false)
+		work.verify()
+	})
 }

@@ -231,7 +231,7 @@ func (w *worker) construct(module string, args arguments) object {
 // work takes a short time, and now and then a long one.
 func (w *worker) work() {
 	longest := 5 * time.Millisecond
-	if !w.node.cluster.quickWork.Load() && w.net.random.intN(10) == 0 {
+	if s := w.node.cluster; s.slowWork.Load() || !s.quickWork.Load() && w.net.random.intN(10) == 0 {
 		longest = longestWork
 	}
 	sleep(w.ctx, w.net.random.between(0, longest))

@@ -266,7 +266,10 @@ func (ws *Workers) Terminate(ctx context.Context, tenant core.Tenant, id string)
 	ctx, cancel := context.WithTimeout(ctx, ownership.LeaseTTL+time.Second) // an unreachable node has stopped its workers by then
 	defer cancel()
 	if client, err := yr.Open(ctx, yr.Options{Node: ws.opt.Agent, Tenant: string(tenant)}); err == nil {
-		_ = client.Terminate(ctx, id) // the instance has usually ended with its session
+		// The request fails when the link learns of the restart. Other errors mean that the instance has ended with its session.
+		for errors.Is(client.Terminate(ctx, id), core.Communication) && ctx.Err() == nil {
+			retry.Sleep(ctx, checkInterval)
+		}
 		_ = client.Close()
 	}
 }
