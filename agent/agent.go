@@ -72,6 +72,9 @@ type Launcher interface {
 
 // Options configure an Agent.
 type Options struct {
+	// FinishedCalls is calls.FinishedSize bytes that survive a crash of the daemon. It may be nil.
+	FinishedCalls []byte
+
 	Node      yr.Node
 	NodeIP    string
 	Address   string // host:port where others reach this node
@@ -184,7 +187,7 @@ func New(opt Options) *Agent {
 		WorkerLog: workerLog{&a.sessions, opt.Log},
 		Remember:  func(node yr.Node) { a.sessions.remember(node) },
 		Log:       opt.Log, Grace: opt.Grace, StreamDir: opt.StreamDir, MaxPriority: opt.MaxPriority, Preemption: opt.Preemption,
-		HandOverKeys: opt.HandOverKeys,
+		HandOverKeys: opt.HandOverKeys, FinishedCalls: opt.FinishedCalls,
 	})
 	return a
 }

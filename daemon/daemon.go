@@ -236,6 +236,10 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	finished, err := d.mapFinishedCalls()
+	if err != nil {
+		return yr.Wrap("map the memory for finished calls", yr.Internal, err)
+	}
 	d.step("store")
 
 	// The agent: sessions, calls, workers.
@@ -249,7 +253,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		limiter, _ = launcher.(agent.Limiter)
 	}
 	d.agent = agent.New(agent.Options{
-		Limiter: limiter, IsolateTenants: s.Containers.IsolateTenants,
+		Limiter: limiter, FinishedCalls: finished, IsolateTenants: s.Containers.IsolateTenants,
 		Node: s.NodeID, NodeIP: s.LocalIP, Address: address(s.HostIP, s.Ports.Bus), Version: p.Version, Token: s.Token, Master: p.Master,
 		LogDir: p.Dir.Logs(), RunDir: p.Dir.Run(), Listener: sockets.sessions,
 		StreamDir: filepath.Join(s.DataDir, datadir.StreamsDir),

@@ -92,7 +92,7 @@ func (s *Store) segment(h *holder, size uint64) (*segment, error) {
 func (s *Store) create(size uint64, purpose string) (*segment, error) {
 	number, generation := s.nextName()
 	g := &segment{number: number, generation: generation, size: size, charge: size, purpose: purpose}
-	f, err := newMemfd(g.name(), size)
+	f, err := NewMemfd(g.name(), size)
 	if err != nil {
 		if errors.Is(err, unix.EMFILE) || errors.Is(err, unix.ENFILE) {
 			return nil, &yr.Error{

@@ -17,9 +17,9 @@ import (
 // in everyone who reads; and nobody can add or lift a seal.
 const seals = unix.F_SEAL_SHRINK | unix.F_SEAL_GROW | unix.F_SEAL_SEAL
 
-// newMemfd makes a sealed segment of size bytes without pages. It takes about
+// NewMemfd makes a sealed segment of size bytes without pages. It takes about
 // 15 us and is independent of /dev/shm and its limit.
-func newMemfd(name string, size uint64) (*os.File, error) {
+func NewMemfd(name string, size uint64) (*os.File, error) {
 	fd, err := unix.MemfdCreate(name, unix.MFD_CLOEXEC|unix.MFD_ALLOW_SEALING|unix.MFD_NOEXEC_SEAL)
 	if errors.Is(err, unix.EINVAL) { // before Linux 6.3
 		fd, err = unix.MemfdCreate(name, unix.MFD_CLOEXEC|unix.MFD_ALLOW_SEALING)
@@ -48,7 +48,7 @@ func seal(f *os.File, size uint64) error {
 	return os.NewSyscallError("fcntl F_ADD_SEALS", err)
 }
 
-// verifySealed checks that f is what newMemfd made.
+// verifySealed checks that f is what NewMemfd made.
 func verifySealed(f *os.File, size uint64) error {
 	got, err := unix.FcntlInt(f.Fd(), unix.F_GET_SEALS, 0)
 	if err != nil {

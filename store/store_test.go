@@ -422,7 +422,7 @@ func TestSegmentsSurviveARestart(t *testing.T) {
 
 func TestAdoptRefuses(t *testing.T) {
 	x := open(t, Options{Capacity: 64 * mib})
-	good, err := newMemfd("good", mib)
+	good, err := NewMemfd("good", mib)
 	require.NoError(t, err)
 	require.NoError(t, x.Adopt("seg-7-1-1048576", good))
 	for _, c := range []struct {
@@ -436,7 +436,7 @@ func TestAdoptRefuses(t *testing.T) {
 		{"a sloppy name", "seg-08-1-1048576", mib, "is not seg-"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			f, err := newMemfd("x", c.size)
+			f, err := NewMemfd("x", c.size)
 			require.NoError(t, err)
 			require.ErrorContains(t, x.Adopt(c.as, f), c.text)
 		})
@@ -445,7 +445,7 @@ func TestAdoptRefuses(t *testing.T) {
 	require.NoError(t, err)
 	require.Error(t, x.Adopt("seg-9-1-1048576", unsealed))
 	x.EndRecovery()
-	late, err := newMemfd("late", mib)
+	late, err := NewMemfd("late", mib)
 	require.NoError(t, err)
 	require.ErrorContains(t, x.Adopt("seg-10-1-1048576", late), "recovery is over")
 }

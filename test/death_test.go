@@ -2,6 +2,8 @@ package test
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -277,6 +279,62 @@ say("survived")
 		}
 		return f["sessions"]+f["objects"]+f["calls"]+f["workers"] == 0, "leftovers"
 	})
+}
+
+// A worker keeps 1 MiB of results. The others wait in the daemon or in the worker's socket when the daemon is killed.
+func TestCallsWithUnreadResultsDoNotRunAgainAfterACrash(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t)
+	for _, stopped := range []string{"driver", "daemon", "parent"} {
+		was, dir := c.Child(), t.TempDir()
+		p := c.Python(`
+@yr.instance(invoke_options=yr.InvokeOptions(concurrency=100))
+class Runner:
+    def run(self, directory):
+        note = lambda name: open(f"{directory}/{name}", "ab", 0).write(b".")
+        note("started")
+        while not os.path.exists(f"{directory}/go"):
+            time.sleep(0.05)
+        note("finished")
+        return bytes(60_000)
+
+yr.init()
+runner = Runner.invoke()
+for result in [runner.run.invoke(sys.argv[1]) for _ in range(100)]:
+    try:
+        assert len(yr.get(result)) == 60_000
+    except RuntimeError as error:
+        assert "before the result was read" in str(error), error
+assert os.path.getsize(f"{sys.argv[1]}/started") == 100
+`, dir)
+		await := func(name string) {
+			harness.Eventually(t, "all calls have "+name, func() (bool, string) {
+				notes, _ := os.ReadFile(filepath.Join(dir, name))
+				return len(notes) == 100, string(notes)
+			})
+		}
+		await("started")
+		switch stopped {
+		case "driver":
+			p.Signal(syscall.SIGSTOP)
+		case "daemon":
+			require.NoError(t, syscall.Kill(was, syscall.SIGSTOP))
+		default: // the calls finish while the worker waits for the next daemon
+			require.NoError(t, syscall.Kill(c.Parent(), syscall.SIGSTOP))
+			require.NoError(t, syscall.Kill(was, syscall.SIGKILL))
+		}
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "go"), nil, 0o600))
+		await("finished")
+		if stopped != "parent" {
+			require.NoError(t, syscall.Kill(was, syscall.SIGKILL))
+		}
+		require.NoError(t, syscall.Kill(c.Parent(), syscall.SIGCONT))
+		if stopped == "driver" {
+			p.Signal(syscall.SIGCONT)
+		}
+		p.MustEnd()
+		c.Restarted(was)
+	}
 }
 
 func TestParentKilledUnderADriver(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// The daemon logs no calls. After its restart, callers resend their unfinished calls, and workers report what they run
+// After a restart of the daemon, callers resend their unfinished calls, and workers report what they run
 // and repeat their last results. They come back in any order, so a report waits here for its call.
 
 // report is what is known about a call that was not resent yet.
@@ -25,6 +25,31 @@ type outcome struct {
 }
 
 func (c *Call) resent() bool { return c.flags&wire.Resent != 0 }
+
+// BeginRecovery reads which calls the previous daemon has finished.
+func (t *Table) BeginRecovery() { t.finished.load() }
+
+// ReportFinished takes a call that a worker has finished, and whose result it may no longer have.
+func (t *Table) ReportFinished(id yr.ID) { t.finished.add(&id) }
+
+// FailLostResults decides about the resent calls that have finished, and whose result nobody has repeated. It runs just
+// before recovery ends, because afterwards the failure of one call would let an instance start the next.
+func (t *Table) FailLostResults() {
+	for c := range t.calls.Values() {
+		if c.state < Running && c.resent() && t.finished.has(c.ID) {
+			c.resultLost()
+		}
+	}
+}
+
+// resultLost fails a resent call that has finished before, unless it has a retry left.
+func (c *Call) resultLost() {
+	if !c.spendRetry() {
+		option, _ := c.Job.RetryOptionNames()
+		c.Failf(yr.Communication,
+			"it has finished, but a daemon was restarted before the result was read, and no copy is left; set %s if it may run twice", option)
+	}
+}
 
 func (t *Table) reportOf(id yr.ID) *report {
 	if t.reports[id] == nil {
@@ -88,11 +113,8 @@ func (t *Table) EndRecovery(lost map[yr.Job]yr.ID) {
 		case c.state == Running:
 		case c.hasYielded():
 			c.Failf(yr.WorkerLost, "its worker was lost after it had given %d items; a second run would repeat them", c.items.given)
-		case !unknown || !c.resent() || !c.stateless:
-		case c.retries > 0:
-			c.retries--
-			c.attempt++
-		default:
+		case !c.resent() || t.finished.has(c.ID):
+		case unknown && c.stateless && !c.spendRetry():
 			option, _ := c.Job.RetryOptionNames()
 			c.Failf(yr.Communication,
 				"it may or may not have run: the node's daemon was restarted, and worker %s was lost meanwhile; set %s if it may run twice", worker, option)

@@ -64,6 +64,9 @@ func (c *Call) Complete(values []wire.Value, maker *objects.Client) {
 	if c.origin != nil {
 		c.origin.Ended()
 	}
+	if s := c.caller; s != nil && (!s.gone || s.Peer != nil) { // the programs of a lost peer may come back
+		t.finished.add(&c.ID)
+	}
 	if s := c.Caller(); s != nil {
 		t.sendResult(s, c, values)
 	}

@@ -38,15 +38,16 @@ type Table struct {
 	lineage    *lineage.Calls[Call]
 	forwarded  peers.State[forwarded]
 	reports    map[yr.ID]*report // during recovery
+	finished   *finishedSet
 	history    History
 
 	accepted, retries, failures uint64
 }
 
-// New returns an empty table. tracer may be nil.
-func New(l *loop.Loop, p *peers.Table, o *objects.Table, tracer *telemetry.Tracer) *Table {
+// New returns an empty table. finished is memory that survives a crash of the daemon. It and tracer may be nil.
+func New(l *loop.Loop, p *peers.Table, o *objects.Table, tracer *telemetry.Tracer, finished []byte) *Table {
 	return &Table{
-		loop: l, peers: p, objects: o, tracer: tracer,
+		loop: l, peers: p, objects: o, tracer: tracer, finished: newFinishedSet(finished),
 		generators: make(map[yr.ID]*Call), reports: make(map[yr.ID]*report), backlogs: make(map[*jobs.Job]backlog),
 		deadlines: deadlines{buckets: make(map[int64]*Call)},
 		lineage:   lineage.New[Call](lineageObjects{o}),
@@ -98,7 +99,10 @@ func (t *Table) Accept(s *Caller, c *Call) error {
 	s.unfinished++
 	t.accepted++
 	t.add(c)
-	if !c.resent() || !t.recover(c) {
+	if c.resent() && !t.recover(c) && !t.loop.Recovering() && t.finished.has(c.ID) {
+		c.resultLost()
+	}
+	if c.state < Running {
 		c.Submit()
 	}
 	return nil
@@ -188,19 +192,29 @@ func (c *Call) Requeue() {
 
 // Retry requeues a running call if it has retries left.
 func (c *Call) Retry() bool {
+	if !c.spendRetry() {
+		return false
+	}
+	c.Requeue()
+	return true
+}
+
+func (c *Call) spendRetry() bool {
 	if c.retries == 0 || c.hasYielded() {
 		return false
 	}
 	c.retries--
 	c.attempt++
 	c.table.retries++
-	c.Requeue()
 	return true
 }
 
 // CallerGone leaves the calls of an ended session without a caller, and stops its generators.
 func (t *Table) CallerGone(s *Caller) {
 	s.gone = true
+	if s.Peer == nil {
+		t.finished.drop(s.ID.Prefix())
+	}
 	if s.unfinished == 0 {
 		return
 	}

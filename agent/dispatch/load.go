@@ -15,8 +15,8 @@ const (
 	// MaxQueueDelay is how long a task may keep others waiting behind it in a worker.
 	MaxQueueDelay = 20 * time.Millisecond
 
-	// maxAhead bounds the tasks at one worker whatever they take.
-	maxAhead = 1024
+	// MaxAhead bounds the tasks at one worker whatever they take.
+	MaxAhead = 1024
 	// packing is the backlog below which waking a second worker is not worth it.
 	packing = 300 * time.Microsecond
 )
@@ -159,7 +159,7 @@ func (l *Load[C]) Takes(estimate time.Duration, others bool, now time.Time) bool
 	if others && now.Sub(l.since) > MaxQueueDelay/2 {
 		return false
 	}
-	return estimate > 0 && l.n < maxAhead && l.backlog+estimate <= Window*time.Duration(l.Concurrency)
+	return estimate > 0 && l.n < MaxAhead && l.backlog+estimate <= Window*time.Duration(l.Concurrency)
 }
 
 // Stuck reports whether tasks have waited for too long behind the one that runs.

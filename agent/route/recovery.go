@@ -31,6 +31,7 @@ func (r *Router) Recover(survivors []launch.Survivor, sessions []yr.ID, nodes []
 	r.loop.BeginRecovery()
 	r.peers.Await(nodes)
 	r.objects.BeginRecovery()
+	r.calls.BeginRecovery()
 	r.workers.BeginRecovery(survivors)
 }
 
@@ -50,6 +51,7 @@ func (r *Router) tickRecovery() {
 	}
 	r.peers.SendOwedResyncs()
 	if late || len(r.peers.Awaited()) == 0 {
+		r.calls.FailLostResults()
 		r.loop.EndRecovery(r.reconcile)
 	}
 }

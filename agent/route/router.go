@@ -47,6 +47,9 @@ type Cluster interface {
 
 // Options configure a Router.
 type Options struct {
+	// FinishedCalls is calls.FinishedSize bytes that survive a crash of the daemon. It may be nil.
+	FinishedCalls []byte
+
 	Prefixes Prefixes // nil unless the node isolates tenants
 
 	Node       yr.Node
@@ -138,7 +141,7 @@ func New(opt Options) *Router {
 		Quotas: opt.Quotas, Groups: groupHost{&r.owners}, MaxPriority: opt.MaxPriority, Preemption: opt.Preemption,
 	})
 	r.jobs = jobs.New(r.loop, r.peers, r.objects, opt.Functions)
-	r.calls = calls.New(r.loop, r.peers, r.objects, opt.Tracer)
+	r.calls = calls.New(r.loop, r.peers, r.objects, opt.Tracer, opt.FinishedCalls)
 	r.workers = workers.New(r.loop, workers.Options{
 		Peers: r.peers, Objects: r.objects, Capacity: r.capacity, Jobs: r.jobs, Calls: r.calls,
 		Launcher: opt.Launcher, Cluster: opt.Cluster, Measures: opt.Measures, Log: opt.WorkerLog,

@@ -200,6 +200,9 @@ func (t *Table) recoverOwned(w *Worker, create *wirepb.Create, state *wirepb.Wor
 		w.owner = instances.Recover(w, create, Unconstructed)
 	}
 	delete(t.unreported, w.ID)
+	for _, id := range parseIDs(state.GetFinished()) {
+		t.opt.Calls.ReportFinished(id)
+	}
 	for _, id := range running {
 		t.opt.Calls.ReportRunning(id, w)
 	}
@@ -213,6 +216,7 @@ func (t *Table) recoverRelayed(w *Worker, a *wirepb.WorkerAssignment, state *wir
 	w.Job.AssumeHome(peer)
 	p := w.relayFor(peer, w.request(a.GetHire()))
 	p.relay = remote.ResumeRelay(relayHost{w}, parseIDs(state.GetRunning()), state.GetLastDelivery())
+	p.finished = parseIDs(state.GetFinished())
 	p.constructed, p.wanted = state.GetInstanceState() == uint32(yr.StateRunning), wanted
 	t.add(w)
 	t.shared.Of(peer).relayed[p.number] = p
@@ -278,7 +282,9 @@ func (t *Table) HandleKept(host *peers.Peer, m *wirepb.KeptWorker, instances Ins
 	p := &remoteProcess{w: w, host: host, number: request.GetNumber(), up: m.GetJoined()}
 	w.process, w.joined, w.pid = p, p.up, int(m.GetPid())
 	t.shared.Of(host).remote.Resume(p.number, p, w.Need, t.loop.Now())
-	t.recoverOwned(w, create, &wirepb.WorkerState{Running: m.GetRunning(), LastDelivery: m.GetLast(), InstanceState: m.GetInstanceState()}, instances)
+	t.recoverOwned(w, create, &wirepb.WorkerState{
+		Running: m.GetRunning(), Finished: m.GetFinished(), LastDelivery: m.GetLast(), InstanceState: m.GetInstanceState(),
+	}, instances)
 	return nil
 }
 
@@ -316,6 +322,9 @@ func (p *relayedProcess) reportKept() {
 	m := &wirepb.KeptWorker{Hire: p.request, Joined: p.claimed, Pid: int64(p.w.pid), Last: p.relay.Last(), Running: p.running(), InstanceState: uint32(yr.StateRunning)}
 	if !p.w.Instance.IsZero() && !p.constructed {
 		m.InstanceState = uint32(yr.StateCreating)
+	}
+	for _, id := range p.finished {
+		m.Finished = append(m.Finished, id[:])
 	}
 	p.peer.Send(wire.Kept, 0, m)
 	for _, frame := range p.sent.All {

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"yr/agent/calls"
+	"yr/agent/dispatch"
 	"yr/agent/jobs"
 	"yr/agent/objects"
 	"yr/agent/peers"
@@ -22,11 +23,12 @@ import (
 // passes events on to that peer. This node only fetches arguments, holds results and accounts for the resources.
 type relayedProcess struct {
 	localProcess
-	relay   *remote.Relay[*objects.Object]
-	peer    *peers.Peer // nil once it is lost
-	number  uint32
-	request *wirepb.Hire // kept for the peer's next daemon, like sent
-	sent    calls.Replay
+	relay    *remote.Relay[*objects.Object]
+	peer     *peers.Peer // nil once it is lost
+	number   uint32
+	request  *wirepb.Hire // kept for the peer's next daemon, like sent
+	sent     calls.Replay
+	finished []yr.ID // the last calls, of which sent may have dropped the results
 
 	claimed     bool // the peer knows that the worker is connected
 	answering   bool
@@ -240,6 +242,7 @@ func (p *relayedProcess) Result(delivery uint64, id yr.ID, values []wire.Value, 
 	for k := range values {
 		t.opt.Objects.KeepFor(p.peer, maker, id.Return(k), &values[k])
 	}
+	p.finished = append(p.finished[max(0, len(p.finished)-dispatch.MaxAhead):], id)
 	frame := wire.AppendResult(nil, delivery, id, values)
 	p.sent.Add(id, frame)
 	p.forward(frame)

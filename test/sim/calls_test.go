@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"yr/pkg/yr"
 	sdk "yr/sdk/go/yr"
 )
 
@@ -77,9 +78,13 @@ type counter struct {
 	count int
 }
 
-func (c *counter) call(_ string, args arguments) any {
-	c.count++
+func (c *counter) call(method string, args arguments) any {
 	c.node.cluster.ledger.once(c.worker, "increment %d of counter %d", argument[int](args, 1), argument[int](args, 0))
+	if method == "large" {
+		sleep(c.ctx, 50*time.Millisecond)
+		return make([]byte, 60<<10)
+	}
+	c.count++
 	c.work()
 	return c.count
 }
@@ -141,4 +146,92 @@ func TestCallsToAnotherNodesInstanceRunOnceThroughCrashesOfItsDaemon(t *testing.
 			return nil
 		}))
 	})
+}
+
+// While the caller's daemon is down, an instance on another node returns more than that node keeps.
+func TestACallWhoseResultIsLostWithTheCallersDaemonDoesNotRunAgain(t *testing.T) {
+	for name, row := range map[string]struct {
+		creator int
+		outage  time.Duration
+	}{"own": {1, 0}, "foreign": {0, 0}, "foreign_after_a_long_outage": {0, 8 * time.Second}} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, 1, 1, func(t *testing.T, l *load) {
+				caller := l.all()[1]
+				options := sdk.InvokeOptions{Concurrency: 100, Affinities: []sdk.Affinity{{
+					Required: true, Tests: []sdk.LabelTest{{Key: "NODE_ID", Values: []string{string(l.founder.name)}}},
+				}}}
+				var created *sdk.Instance
+				check(l.all()[row.creator].inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) (err error) {
+					created, err = c.Class("work", "Counter").With(options).Create(ctx)
+					return err
+				}))
+				defer created.Terminate(t.Context())
+				check(caller.inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) error {
+					instance, err := c.InstanceWithID(sdk.Python, created.ID())
+					check(err)
+					results := make([]*sdk.Ref, 50)
+					for i := range results {
+						results[i] = instance.Call(ctx, "large", 0, i)
+					}
+					time.Sleep(20 * time.Millisecond)
+					caller.crashDaemon()
+					time.AfterFunc(row.outage, partition(true, true)(l, caller, nil))
+					lost := 0
+					for _, result := range results {
+						if err := result.Wait(ctx); errors.Is(err, yr.Communication) {
+							lost++
+						} else {
+							check(err)
+						}
+					}
+					if lost == 0 || lost == len(results) && row.outage == 0 {
+						l.violationf("%d results are lost; the node keeps the last MiB", lost)
+					}
+					return instance.Call(ctx, "large", 1, 0).Wait(ctx)
+				}))
+			})
+		})
+	}
+}
+
+// Terminate must not return while the instance lives, because tasks rely on it before they repeat an attempt.
+func TestTerminateEndsAnInstanceThatSeemedLost(t *testing.T) {
+	for name, fault := range map[string]func(l *load, caller, home *node){
+		"after_a_partition": func(l *load, caller, _ *node) {
+			heal := partition(true, true)(l, caller, nil)
+			time.Sleep(8 * time.Second)
+			heal()
+			l.awaitHealthy()
+		},
+		"before_its_worker_resumes": func(_ *load, _, home *node) {
+			for _, w := range home.current().parent.liveWorkers() {
+				w.setPaused(true)
+				time.AfterFunc(3*time.Second, func() { w.setPaused(false) })
+			}
+			home.crashDaemon()
+			time.Sleep(2 * time.Second)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, 1, 2, func(t *testing.T, l *load) {
+				caller, home := l.all()[1], l.all()[2]
+				var created *sdk.Instance
+				check(home.inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) (err error) {
+					created, err = c.Class("work", "Counter").Create(ctx)
+					return err
+				}))
+				check(caller.inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) error {
+					instance, err := c.InstanceWithID(sdk.Python, created.ID())
+					check(err)
+					check(instance.Call(ctx, "increment", 0, 0).Wait(ctx))
+					fault(l, caller, home)
+					return c.Terminate(ctx, created.ID())
+				}))
+				time.Sleep(5 * time.Second)
+				if created.Err() == nil || len(home.current().parent.liveWorkers()) > 0 {
+					l.violationf("the instance has survived its termination")
+				}
+			})
+		})
+	}
 }

@@ -120,7 +120,7 @@ func New(t *testing.T) *Node {
 	n.Objects.KeyValues(nil)
 	n.Capacity = capacity.New(n.Loop, n.Peers, capacity.Options{Resources: yr.Resources{}})
 	n.Jobs = jobs.New(n.Loop, n.Peers, n.Objects, nil)
-	n.Calls = calls.New(n.Loop, n.Peers, n.Objects, nil)
+	n.Calls = calls.New(n.Loop, n.Peers, n.Objects, nil, nil)
 	n.Objects.Attach(n.Calls, nil)
 	n.Launcher, n.MaxWorkers = launcher{n}, 100
 	n.Workers = workers.New(n.Loop, n.Options)

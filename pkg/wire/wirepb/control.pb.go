@@ -353,6 +353,7 @@ type WorkerState struct {
 	Running       [][]byte               `protobuf:"bytes,2,rep,name=running,proto3" json:"running,omitempty"`       // tasks started and not ended
 	LastDelivery  uint64                 `protobuf:"varint,3,opt,name=last_delivery,json=lastDelivery,proto3" json:"last_delivery,omitempty"`
 	InstanceState uint32                 `protobuf:"varint,4,opt,name=instance_state,json=instanceState,proto3" json:"instance_state,omitempty"` // yr.InstanceState, instances only
+	Finished      [][]byte               `protobuf:"bytes,5,rep,name=finished,proto3" json:"finished,omitempty"`                                 // those of the last 1024 tasks whose results it may no longer have
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -413,6 +414,13 @@ func (x *WorkerState) GetInstanceState() uint32 {
 		return x.InstanceState
 	}
 	return 0
+}
+
+func (x *WorkerState) GetFinished() [][]byte {
+	if x != nil {
+		return x.Finished
+	}
+	return nil
 }
 
 type Welcome struct {
@@ -5364,6 +5372,7 @@ type KeptWorker struct {
 	Running       [][]byte               `protobuf:"bytes,4,rep,name=running,proto3" json:"running,omitempty"`                                   // tasks that it has and did not answer
 	Last          uint64                 `protobuf:"varint,5,opt,name=last,proto3" json:"last,omitempty"`                                        // the last delivery that it was given
 	InstanceState uint32                 `protobuf:"varint,6,opt,name=instance_state,json=instanceState,proto3" json:"instance_state,omitempty"` // yr.InstanceState, instances only
+	Finished      [][]byte               `protobuf:"bytes,7,rep,name=finished,proto3" json:"finished,omitempty"`                                 // as in WorkerState
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5438,6 +5447,13 @@ func (x *KeptWorker) GetInstanceState() uint32 {
 		return x.InstanceState
 	}
 	return 0
+}
+
+func (x *KeptWorker) GetFinished() [][]byte {
+	if x != nil {
+		return x.Finished
+	}
+	return nil
 }
 
 // WantedWorker is a worker that the other node runs, or ran, for this one.
@@ -5671,14 +5687,15 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"secret_key\x18\x1c \x01(\fR\tsecretKey\x1a:\n" +
 	"\fEnvVarsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x93\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xaf\x01\n" +
 	"\vWorkerState\x12\x1e\n" +
 	"\n" +
 	"assignment\x18\x01 \x01(\fR\n" +
 	"assignment\x12\x18\n" +
 	"\arunning\x18\x02 \x03(\fR\arunning\x12#\n" +
 	"\rlast_delivery\x18\x03 \x01(\x04R\flastDelivery\x12%\n" +
-	"\x0einstance_state\x18\x04 \x01(\rR\rinstanceState\"\x9e\x05\n" +
+	"\x0einstance_state\x18\x04 \x01(\rR\rinstanceState\x12\x1a\n" +
+	"\bfinished\x18\x05 \x03(\fR\bfinished\"\x9e\x05\n" +
 	"\aWelcome\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x12\n" +
@@ -6179,7 +6196,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\"2\n" +
 	"\x06JobEnd\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xae\x01\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xca\x01\n" +
 	"\n" +
 	"KeptWorker\x12!\n" +
 	"\x04hire\x18\x01 \x01(\v2\r.yr.wire.HireR\x04hire\x12\x16\n" +
@@ -6187,7 +6204,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x03pid\x18\x03 \x01(\x03R\x03pid\x12\x18\n" +
 	"\arunning\x18\x04 \x03(\fR\arunning\x12\x12\n" +
 	"\x04last\x18\x05 \x01(\x04R\x04last\x12%\n" +
-	"\x0einstance_state\x18\x06 \x01(\rR\rinstanceState\"C\n" +
+	"\x0einstance_state\x18\x06 \x01(\rR\rinstanceState\x12\x1a\n" +
+	"\bfinished\x18\a \x03(\fR\bfinished\"C\n" +
 	"\fWantedWorker\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x1b\n" +
 	"\tworker_id\x18\x02 \x01(\fR\bworkerId\"[\n" +

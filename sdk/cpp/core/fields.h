@@ -4,7 +4,7 @@
 namespace yr::core::pb {
 
 // clang-format off
-namespace WorkerState { enum { kAssignment = 1, kRunning = 2, kLastDelivery = 3, kInstanceState = 4 }; }
+namespace WorkerState { enum { kAssignment = 1, kRunning = 2, kLastDelivery = 3, kInstanceState = 4, kFinished = 5 }; }
 namespace Status { enum { kCode = 1, kMessage = 2, kDetail = 3 }; }
 namespace Lease { enum { kStatus = 1, kSegment = 2, kGeneration = 3, kSize = 4, kSpilling = 110 }; }
 namespace Hello { enum { kRole = 1, kPrefix = 2, kLanguage = 3, kLanguageVersion = 4, kSdkVersion = 5, kPid = 6,

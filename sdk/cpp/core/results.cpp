@@ -12,13 +12,20 @@ void RecentResults::Keep(Bytes frame, const Value *values, size_t count) {
         return;
     }
     newer_.Append(frame);
-    if (++count_ < kEnough && newer_.size() < kEnoughBytes) return;
+    if ((++count_ < kEnough && newer_.size() < kEnoughBytes) || resuming_) return;
     std::swap(older_, newer_);
     newer_.Clear();
     count_ = 0;
 }
 
-void RecentResults::WriteTo(Writer &out) const {
+void RecentResults::AddFinished(const Id &call) {
+    constexpr size_t kMaxAhead = 1024;  // unanswered tasks that the daemon lets a worker have
+    if (finished_.size() == kMaxAhead) finished_.pop_front();
+    finished_.push_back(call);
+}
+
+void RecentResults::WriteTo(Writer &out) {
+    resuming_ = false;
     std::multimap<uint64_t, Frame> frames;  // the items of a call in their order, and before its end
     auto add = [&](Bytes bytes) {
         for (Frame frame; NextFrame(bytes, frame);) {

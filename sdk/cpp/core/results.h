@@ -1,6 +1,7 @@
 // A worker's recent results, which are resent if the daemon dies before it has forwarded them.
 #pragma once
 
+#include <deque>
 #include <map>
 
 #include "core/wire.h"
@@ -13,9 +14,16 @@ public:
     void Keep(Bytes frame, const Value *values, size_t count);
     // Drops the result at this place, because the memory may be reused.
     void Forget(const Place &place) { placed_.erase(place); }
-    void WriteTo(Writer &out) const;
+    // Nothing is dropped until WriteTo, because the daemon awaits the results of the tasks that run now.
+    void BeginResume() { resuming_ = true; }
+    void WriteTo(Writer &out);
+    // Remembers a call for longer than its result, so that a restarted daemon does not run it again.
+    void AddFinished(const Id &call);
+    const std::deque<Id> &finished() const { return finished_; }
 
 private:
+    std::deque<Id> finished_;
+    bool resuming_ = false;
     Writer older_, newer_;  // older_ is dropped when newer_ is full
     size_t count_ = 0;      // frames in newer_
     std::map<Place, std::string> placed_;

@@ -194,6 +194,7 @@ void Worker::Encode(Task &task, const yr_value *values, size_t count, size_t inl
 }
 
 void Worker::Finish(Lock &lock, Task &task, const Value *values, size_t count) {
+    kept_.AddFinished(task.frame.id);
     kept_.Keep(WriteResult(session_.out(), task.delivery, task.frame.id, values, count), values, count);
     if (task.flags & kFlagConstruct) {
         constructing_ = false;
@@ -294,9 +295,11 @@ void Worker::ReportBlocked() {
 
 std::string Worker::Rejoin() {
     namespace F = pb::WorkerState;
+    kept_.BeginResume();
     ProtoWriter state;
     state.Text(F::kAssignment, assignment_).Int(F::kLastDelivery, DropQueued());
     for (const Task &task : running_) state.Item(F::kRunning, Of(task.frame.id));
+    for (const Id &id : kept_.finished()) state.Item(F::kFinished, Of(id));
     return state.Int(F::kInstanceState, constructed_ ? kStateRunning : 0).bytes();
 }
 

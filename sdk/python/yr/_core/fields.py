@@ -7,7 +7,7 @@ from typing import Any
 
 # fmt: off
 WORKER_STATE: dict[int, Any] = {1: ("assignment", "y"), 2: ("running", ["y"]), 3: ("last_delivery", "u"),
-    4: ("instance_state", "u")}
+    4: ("instance_state", "u"), 5: ("finished", ["y"])}
 STATUS: dict[int, Any] = {1: ("code", "i"), 2: ("message", "s"), 3: ("detail", "u")}
 LEASE: dict[int, Any] = {1: ("status", STATUS), 2: ("segment", "u"), 3: ("generation", "u"), 4: ("size", "u"),
     110: ("spilling", "b")}

@@ -29,6 +29,7 @@ from .state import State
 USER_CODE_LOAD, USER_EXCEPTION, INTERNAL, DESERIALIZATION = 2001, 2002, 3003, 4003
 KEPT_SMALL = 256  # bytes: KEPT_BYTES holds 4096 of these
 KEPT_BYTES = 1 << 20
+MAX_AHEAD = 1024  # unanswered tasks that the agent lets a worker have
 
 _PACK_RESULT = wire.RESULT_HEAD.pack
 _NONE_TAIL = serialization.NONE
@@ -58,6 +59,8 @@ class Tasks:
         self._kept_large: deque = deque()
         self._kept_bytes = 0  # of the large ones; changed under _keep_lock
         self._keep_lock = RLock()
+        self.resuming = False  # no result is dropped meanwhile: the agent awaits those of the running tasks
+        self.dropped: deque[bytes] = deque(maxlen=MAX_AHEAD)  # IDs of the last calls whose large results are not kept
         self._kept_placed: dict = {}  # place -> frame, as long as the place is in use
         self._freed = runtime.session.handlers[wire.FREED]
         runtime.session.handlers[wire.FREED] = self._on_freed
@@ -365,8 +368,11 @@ class Tasks:
         with self._keep_lock:
             self._kept_large.append(frame)
             self._kept_bytes += len(frame)
-            while self._kept_bytes > KEPT_BYTES:
-                self._kept_bytes -= len(self._kept_large.popleft())
+            while self._kept_bytes > KEPT_BYTES and not self.resuming:
+                oldest = self._kept_large.popleft()
+                self._kept_bytes -= len(oldest)
+                if not oldest[5] & wire.FLAG_ITEM:
+                    self.dropped.append(bytes(oldest[16:36]))  # the ID follows the header
 
     @property
     def idle(self) -> bool:
@@ -392,6 +398,7 @@ class Tasks:
     def say_again(self, out: list) -> None:
         """Resuming: the agent may have missed the last results."""
         frames = [*self._kept, *self._kept_large, *self._kept_placed.values()]
+        self.resuming = False
         items = [frame for frame in frames if frame[5] & wire.FLAG_ITEM]
         out.extend(sorted(items, key=wire.item_index))  # a call's items in their order, and before its end
         out.extend(frame for frame in frames if not frame[5] & wire.FLAG_ITEM)
