@@ -367,6 +367,12 @@ func (l *Line) SetWriteDeadline(t time.Time) error {
 	return nil
 }
 
+func (l *Line) isClosed() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.closed
+}
+
 // Close ends the line for good. What was written is on its way, unless the line is broken.
 func (l *Line) Close() error {
 	l.mu.Lock()

@@ -96,7 +96,7 @@ func (s *Lines) Carry(conn net.Conn) (fresh *Line, err error) {
 			return nil, err
 		}
 		l = fresh
-	case l == nil:
+	case l == nil || l.isClosed(): // Close removes it a moment later
 		_, err = conn.Write(make([]byte, idLen+8)) // it was given up, or belongs to the daemon before
 		_ = conn.Close()
 		return nil, err
