@@ -238,11 +238,15 @@ func (n *node) Start(s launch.Spec) {
 			return
 		}
 		n.current().WorkerStarted(s.Worker, 1, nil)
+		nc, err := n.connect()
+		if err != nil { // the test ended while the worker started
+			return
+		}
 		prefix := n.tag.NewPrefix()
-		w := &worker{peer: dial(n, wire.AppendHello(nil, 1, 1, &wirepb.Hello{
+		w := &worker{peer: &peer{nc: nc, prefix: prefix}, node: n, id: s.Worker, released: make(chan string, 16)}
+		w.send(wire.AppendHello(nil, 1, 1, &wirepb.Hello{
 			Role: uint32(yr.RoleWorker), Prefix: prefix.String(), WorkerId: s.Worker[:], Token: s.Token, Language: "test",
-		})), node: n, id: s.Worker, released: make(chan string, 16)}
-		w.prefix = prefix
+		}))
 		n.mu.Lock()
 		if n.exited[s.Worker] { // killed while it connected; the router waits for the connection to end
 			n.mu.Unlock()
