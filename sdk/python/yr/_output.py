@@ -129,6 +129,7 @@ class Output:
             self._repeats.close()
 
     def _serve(self) -> None:
+        last = False  # the job may end between two requests, so one more follows its end
         while True:
             try:
                 self._response = self._response or self._ask()
@@ -137,8 +138,9 @@ class Output:
             except (OSError, http.client.HTTPException, ValueError):
                 pass  # the daemon is being restarted
             self._response = None
-            if self._finishing.wait(_RETRY):
+            if last:
                 return
+            last = self._finishing.wait(_RETRY)
 
     def _ask(self) -> Any:
         connection = Connection(self._where, None)
@@ -159,6 +161,8 @@ class Output:
         if any(len(text) < piece["size"] for text, piece in zip(texts, pieces)):
             raise http.client.IncompleteRead(b"")
         self._cursors[sweep["node"]] = sweep["cursor"]
+        for node in sweep.get("nodes") or []:  # the daemon forgets them when the job is over
+            self._cursors.setdefault(node, None)
         for piece, text in zip(pieces, texts):
             self._print(sweep["node"], piece, text.decode("utf-8", "replace"))
         return True

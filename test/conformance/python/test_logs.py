@@ -10,6 +10,7 @@ import time
 from pathlib import Path
 
 import yr
+from yr import _output
 
 
 @yr.instance
@@ -102,6 +103,26 @@ def test_a_restarted_daemon_costs_no_line_and_doubles_none(config, cluster, caps
     assert len(said) == len(set(said)), "doubled"
     assert len(whole) >= 4
     assert all(f"{run} says {k}" in said for run in whole for k in range(100)), "lost"
+
+
+def test_a_driver_that_ends_before_it_has_reconnected_prints_the_rest(config, capsys, monkeypatch):
+    show = _output.Output._print
+
+    def show_and_disconnect(self, node, piece, text):
+        show(self, node, piece, text)
+        if "before" in text:
+            raise ConnectionResetError
+
+    monkeypatch.setattr(_output.Output, "_print", show_and_disconnect)
+    monkeypatch.setattr(_output, "_RETRY", 600)
+    config.log_to_driver = True
+    yr.init(config)
+    speaker = Speaker.invoke()
+    yr.get(speaker.say.invoke("before"))
+    heard(capsys, "before\n")
+    yr.get(speaker.say.invoke("after"))
+    yr.finalize()
+    assert "after\n" in capsys.readouterr().out
 
 
 def test_a_driver_prints_nothing_unless_asked_to(driver, capsys):
