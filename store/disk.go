@@ -178,7 +178,8 @@ func (d *Disk) Close(context.Context) error {
 	for _, file := range d.idle {
 		_ = file.f.Close()
 	}
-	return d.lock.Close()
+	// Closing alone would leave it locked while a child process is between fork and exec.
+	return errors.Join(unix.Flock(int(d.lock.Fd()), unix.LOCK_UN), d.lock.Close())
 }
 
 // Put writes a blob. inside are the objects that its value refers to: what a

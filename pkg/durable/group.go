@@ -348,7 +348,8 @@ func (g *Group) close() error {
 		errs = append(errs, g.log.Close())
 	}
 	if g.lock != nil {
-		errs = append(errs, g.lock.Close())
+		// Closing alone would leave it locked while a child process is between fork and exec.
+		errs = append(errs, syscall.Flock(int(g.lock.Fd()), syscall.LOCK_UN), g.lock.Close())
 	}
 	select {
 	case <-g.failed:
