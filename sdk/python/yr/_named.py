@@ -54,7 +54,7 @@ def find(name: str, namespace: str, timeout: float, handle_of: Callable[[dict[st
         raise YRRuntimeError.from_error_info(ErrorInfo(ErrorCode.ERR_PARAM_INVALID, ModuleCode.RUNTIME, text), prefix)
     began = time.monotonic()
     deadline = began + timeout
-    backoff, silent = Backoff(_FIRST_PAUSE, _LONGEST_PAUSE), True
+    backoff, silent = Backoff(_FIRST_PAUSE, _LONGEST_PAUSE), timeout > _SILENCE
     while True:
         try:
             found = runtime.lookup(name, namespace)
@@ -63,14 +63,14 @@ def find(name: str, namespace: str, timeout: float, handle_of: Callable[[dict[st
         if found is not None and found["state"] == _RUNNING:
             return handle_of({**found, "key": key(name, namespace)})
         left = deadline - time.monotonic()
+        if silent and time.monotonic() - began > _SILENCE:
+            silent = False
+            text = _missing(found, name, namespace, True)
+            get_logger().warning("yr.get_instance(%r) waits for another %.3g s: %s", name, max(left, 0), text)
         if left <= 0:
             text = f"not within {timeout:g} s: {_missing(found, name, namespace, timeout > 0)}"
             info = ErrorInfo(ErrorCode.ERR_INSTANCE_NOT_FOUND, ModuleCode.RUNTIME, text)
             raise YRTimeoutError.from_error_info(info, prefix)
-        if silent and time.monotonic() - began > _SILENCE:
-            silent = False
-            text = _missing(found, name, namespace, True)
-            get_logger().warning("yr.get_instance(%r) waits for another %.3g s: %s", name, left, text)
         time.sleep(min(backoff.next(), left))
 
 
