@@ -169,9 +169,17 @@ const (
 	lastPause  = 250 * time.Millisecond
 )
 
+// effect says whether a request can change the records. Only such a request can have an unknown outcome.
+type effect bool
+
+const (
+	readOnly effect = false
+	mayWrite effect = true
+)
+
 // ask tries until an answer counts. size is how many bytes may travel. If it fails
 // with ErrUnavailable nothing was done; with ErrUnknown it cannot tell.
-func (c *Client) ask(ctx context.Context, size int, try attempt) error {
+func (c *Client) ask(ctx context.Context, e effect, size int, try attempt) error {
 	if ctx.Err() != nil {
 		return refused(ctx)
 	}
@@ -179,6 +187,7 @@ func (c *Client) ask(ctx context.Context, size int, try attempt) error {
 	backoff := retry.Backoff{Min: firstPause, Max: lastPause}
 	for {
 		err := c.askOnce(ctx, size, try, &sent)
+		sent = sent && e == mayWrite
 		switch {
 		case err == nil:
 			return nil
@@ -258,32 +267,24 @@ func (c *Client) askOnce(ctx context.Context, size int, try attempt, sent *bool)
 
 // Get implements Store.
 func (c *Client) Get(ctx context.Context, key string) (r Record, ok bool, err error) {
-	err = c.ask(ctx, MaxInline, func(ctx context.Context, records pb.RecordsClient) (*pb.Failure, error) {
+	err = c.ask(ctx, readOnly, MaxInline, func(ctx context.Context, records pb.RecordsClient) (*pb.Failure, error) {
 		a, err := records.Get(ctx, &pb.GetRequest{Group: c.options.Group, Key: []byte(key)})
 		if ok = a.GetRecord() != nil; ok {
 			r = decodeRecord(a.Record)
 		}
 		return a.GetFailure(), err
 	})
-	return r, ok && err == nil, reading(err)
+	return r, ok && err == nil, err
 }
 
 // Range implements Store.
 func (c *Client) Range(ctx context.Context, from, to string, limit int) (p Page, err error) {
-	err = c.ask(ctx, pageBytes, func(ctx context.Context, records pb.RecordsClient) (*pb.Failure, error) {
+	err = c.ask(ctx, readOnly, pageBytes, func(ctx context.Context, records pb.RecordsClient) (*pb.Failure, error) {
 		a, err := records.Range(ctx, &pb.RangeRequest{Group: c.options.Group, From: []byte(from), To: []byte(to), Limit: int64(limit)})
 		p = Page{Records: decodeRecords(a.GetRecords()), More: a.GetMore(), Revision: Revision(a.GetRevision())}
 		return a.GetFailure(), err
 	})
-	return p, reading(err)
-}
-
-// reading: what a read was told too late has changed nothing.
-func reading(err error) error {
-	if errors.Is(err, ErrUnknown) {
-		return detail(ErrUnavailable, "%v", err)
-	}
-	return err
+	return p, err
 }
 
 // Apply implements Store.
@@ -293,29 +294,29 @@ func (c *Client) Apply(ctx context.Context, t Txn) (Result, error) {
 	}
 	if !c.learned.Load() {
 		// Requests are numbered against what the group had answered before.
-		if _, err := c.send(ctx, Txn{}, nil); err != nil {
-			return Result{}, reading(err)
+		if _, err := c.send(ctx, readOnly, Txn{}, nil); err != nil {
+			return Result{}, err
 		}
 		c.learned.Store(true)
 	}
 	for {
 		// The group remembers that it has refused a transaction, but not what the conditions saw. Nothing was
 		// written, so a repeated request that gets such an answer is sent as a new one.
-		result, err := c.send(ctx, t, c.name[:])
+		result, err := c.send(ctx, mayWrite, t, c.name[:])
 		if err != nil || result.OK || len(result.Current) == len(t.If) {
 			return result, err
 		}
 	}
 }
 
-func (c *Client) send(ctx context.Context, t Txn, name []byte) (result Result, err error) {
+func (c *Client) send(ctx context.Context, e effect, t Txn, name []byte) (result Result, err error) {
 	r := encodeTxn(t)
 	r.Group, r.Client, r.Sequence, r.Seen = c.options.Group, name, c.sequence.Add(1), c.seen.Load()
 	size := 0
 	for _, w := range t.Do {
 		size += len(w.Value)
 	}
-	err = c.ask(ctx, size, func(ctx context.Context, records pb.RecordsClient) (*pb.Failure, error) {
+	err = c.ask(ctx, e, size, func(ctx context.Context, records pb.RecordsClient) (*pb.Failure, error) {
 		a, err := c.deliver(ctx, records, r)
 		if err != nil {
 			return nil, err
@@ -361,7 +362,7 @@ func (c *Client) saw(answered uint64) {
 
 // Grant implements Store. A retry may leave a second lease behind, which ends by itself.
 func (c *Client) Grant(ctx context.Context, ttl time.Duration) (lease Lease, err error) {
-	err = c.ask(ctx, 0, func(ctx context.Context, records pb.RecordsClient) (*pb.Failure, error) {
+	err = c.ask(ctx, mayWrite, 0, func(ctx context.Context, records pb.RecordsClient) (*pb.Failure, error) {
 		a, err := records.Grant(ctx, &pb.GrantRequest{Group: c.options.Group, TtlNanos: int64(ttl)})
 		lease = Lease(a.GetLease())
 		return a.GetFailure(), err
@@ -371,7 +372,7 @@ func (c *Client) Grant(ctx context.Context, ttl time.Duration) (lease Lease, err
 
 // Renew implements Store.
 func (c *Client) Renew(ctx context.Context, lease Lease) error {
-	return c.ask(ctx, 0, func(ctx context.Context, records pb.RecordsClient) (*pb.Failure, error) {
+	return c.ask(ctx, mayWrite, 0, func(ctx context.Context, records pb.RecordsClient) (*pb.Failure, error) {
 		a, err := records.Renew(ctx, &pb.LeaseRequest{Group: c.options.Group, Lease: uint64(lease)})
 		return a.GetFailure(), err
 	})
@@ -379,7 +380,7 @@ func (c *Client) Renew(ctx context.Context, lease Lease) error {
 
 // Revoke implements Store.
 func (c *Client) Revoke(ctx context.Context, lease Lease) error {
-	return c.ask(ctx, 0, func(ctx context.Context, records pb.RecordsClient) (*pb.Failure, error) {
+	return c.ask(ctx, mayWrite, 0, func(ctx context.Context, records pb.RecordsClient) (*pb.Failure, error) {
 		a, err := records.Revoke(ctx, &pb.LeaseRequest{Group: c.options.Group, Lease: uint64(lease)})
 		return a.GetFailure(), err
 	})
@@ -414,7 +415,7 @@ func (c *Client) watch(ctx context.Context, prefix string, after Revision, out c
 	for {
 		var stream grpc.ServerStreamingClient[pb.WatchAnswer]
 		life, cancel := ctx, func() {}
-		err := c.ask(ctx, 0, func(begin context.Context, records pb.RecordsClient) (f *pb.Failure, err error) {
+		err := c.ask(ctx, readOnly, 0, func(begin context.Context, records pb.RecordsClient) (f *pb.Failure, err error) {
 			cancel()
 			life, cancel = context.WithCancel(ctx)
 			// The stream outlives the question; the question must not hang.

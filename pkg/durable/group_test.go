@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	pb "yr/pkg/durable/durablepb"
 	"yr/pkg/yr"
 )
 
@@ -184,6 +186,20 @@ func TestNoMajority(t *testing.T) {
 	require.ErrorIs(t, err, ErrUnavailable, "nobody took it, so it is refused and not unknown")
 	require.NotErrorIs(t, err, ErrUnknown)
 	require.ErrorIs(t, err, context.DeadlineExceeded)
+}
+
+func TestAnUnansweredRequestKeepsTheErrorOfItsContext(t *testing.T) {
+	t.Parallel()
+	client := openCluster(t, 1, nil).client("client")
+	for e, want := range map[effect]error{readOnly: ErrUnavailable, mayWrite: ErrUnknown} {
+		ctx, cancel := context.WithCancel(t.Context())
+		err := client.ask(ctx, e, 0, func(context.Context, pb.RecordsClient) (*pb.Failure, error) {
+			cancel()
+			return nil, io.ErrUnexpectedEOF
+		})
+		require.ErrorIs(t, err, want)
+		require.ErrorIs(t, err, context.Canceled)
+	}
 }
 
 func TestFarBehindVoterGetsASnapshot(t *testing.T) {
