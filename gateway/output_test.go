@@ -3,7 +3,9 @@ package gateway_test
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"os"
@@ -16,6 +18,7 @@ import (
 	"yr/gateway"
 	"yr/gateway/api"
 	"yr/gateway/logs"
+	"yr/gateway/nodeclient"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )
@@ -111,4 +114,29 @@ func TestTheOutputOfAJobComesFromAllNodes(t *testing.T) {
 		rest += text
 	}
 	require.Equal(t, "five\n", rest, "and not before everything was sent")
+}
+
+// lateMembers fails its first requests, as a daemon does that has restarted and not yet found the leader.
+type lateMembers struct {
+	*members
+	requests atomic.Int32
+}
+
+func (m *lateMembers) Nodes(ctx context.Context) ([]yr.NodeView, error) {
+	if m.requests.Add(1) <= 2 {
+		return nil, errors.New("no leader")
+	}
+	return m.members.Nodes(ctx)
+}
+
+func TestTheLastOutputOfAJobWaitsForTheListOfNodes(t *testing.T) {
+	nodes, _ := severalWith(t, func(_ int, o *gateway.Options) { o.Cluster = &lateMembers{members: o.Cluster.(*members)} })
+	require.NoError(t, session.AddToRoll(nodes[1].logs, "j", session.RollEntry{Worker: "w"}))
+	require.NoError(t, os.WriteFile(filepath.Join(nodes[1].logs, "runtime-w.out"), []byte("last line\n"), 0o600))
+	resp, err := nodeclient.NewPool(nil, token).At(nodes[0].host).Send(t.Context(), http.MethodPost, "/yr/v1/output/j", nil, []byte(`{"n2":null}`))
+	require.NoError(t, err)
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	require.NoError(t, err)
+	require.Contains(t, string(text), "last line\n")
 }

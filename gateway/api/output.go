@@ -10,6 +10,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"sync"
 	"time"
 
@@ -194,7 +195,11 @@ func (p *part) follow(ctx, following context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, lastSweeps)
 	defer cancel()
-	return p.sweep(ctx, false)
+	for {
+		if err := p.sweep(ctx, false); err == nil || !retry.Sleep(ctx, sweepEvery) {
+			return err
+		}
+	}
 }
 
 // sweep sends on the sweeps of the node, or of this one.
@@ -205,8 +210,12 @@ func (p *part) sweep(ctx context.Context, follow bool) error {
 			return errors.Join(err, p.send(s, header, text))
 		})
 	}
-	n, ok := p.api.options.Fan.Node(ctx, p.node)
-	if !ok || n.State == "lost" {
+	live, missed := p.api.options.Fan.Others(ctx)
+	i := slices.IndexFunc(live, func(n yr.NodeView) bool { return n.ID == p.node })
+	if i < 0 && len(missed) > 0 {
+		return yr.E("output", yr.Communication, "the address of node %s is unknown: %s", p.node, missed[0].Reason)
+	}
+	if i < 0 {
 		return nil
 	}
 	body, err := json.Marshal(map[yr.Node]*logs.Cursor{p.node: p.at})
@@ -217,7 +226,7 @@ func (p *part) sweep(ctx context.Context, follow bool) error {
 	if !follow {
 		query.Set("follow", "0")
 	}
-	resp, err := p.api.options.Fan.At(n).Send(ctx, http.MethodPost, "/yr/v1/output/"+url.PathEscape(string(p.job)), query, body)
+	resp, err := p.api.options.Fan.At(live[i]).Send(ctx, http.MethodPost, "/yr/v1/output/"+url.PathEscape(string(p.job)), query, body)
 	if err != nil {
 		return err
 	}

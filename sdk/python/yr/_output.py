@@ -115,6 +115,7 @@ class Output:
         self._repeats = Repeats(write) if dedup else None
         self._cursors: dict[str, Any] = {}  # of each node
         self._finishing = threading.Event()
+        self._complete = False  # the latest answer was read to its end
         self._response: Any = self._ask()  # at once: from now on nothing is missed, however short the program is
         self._thread = threading.Thread(target=self._serve, name="yr-output", daemon=True)
         self._thread.start()
@@ -123,7 +124,7 @@ class Output:
         """Print what is left. Called when the job is over: the node sends the rest and ends its answer."""
         self._finishing.set()
         self._thread.join(FINISH_TIMEOUT)
-        if self._thread.is_alive():
+        if self._thread.is_alive() or not self._complete:
             get_logger().warning("not all that workers printed is here; `yr logs` shows the rest")
         if self._repeats is not None:
             self._repeats.close()
@@ -133,8 +134,10 @@ class Output:
         while True:
             try:
                 self._response = self._response or self._ask()
+                self._complete = False
                 while self._take_sweep():
                     pass
+                self._complete = True
             except (OSError, http.client.HTTPException, ValueError):
                 pass  # the daemon is being restarted
             self._response = None
@@ -152,10 +155,10 @@ class Output:
 
     def _take_sweep(self) -> bool:
         """Print one part of the answer; false at its end. A part that breaks off is sent again as a whole."""
-        line = self._response.readline()
-        if not line:
+        first = self._response.read(1)  # unlike readline, it raises if the answer breaks off
+        if not first:
             return False
-        sweep = json.loads(line)
+        sweep = json.loads(first + self._response.readline())
         pieces = sweep.get("pieces") or []
         texts = [self._response.read(piece["size"]) for piece in pieces]
         if any(len(text) < piece["size"] for text, piece in zip(texts, pieces)):

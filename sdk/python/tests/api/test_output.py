@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import http.client
 import random
 import re
+import socket
 from collections import Counter
+from types import SimpleNamespace
 
+import pytest
 from yr import _output
 from yr._output import Repeats
 
@@ -73,3 +77,21 @@ def test_nothing_is_lost_whatever_is_printed(monkeypatch):
             merged = re.fullmatch(r"\[repeated (\d+)x across cluster\] (.*)", line)
             shown[merged[2] if merged else line] += int(merged[1]) if merged else 1
         assert shown == said
+
+
+@pytest.mark.parametrize(("body", "warnings"), [(b"0\r\n\r\n", 0), (b"", 1)], ids=["complete", "broken off"])
+def test_a_driver_warns_if_the_last_answer_breaks_off(monkeypatch, body, warnings):
+    def answer(self):
+        node, driver = socket.socketpair()
+        with node, driver:
+            node.sendall(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n" + body)
+            response = http.client.HTTPResponse(driver)
+        response.begin()
+        return response
+
+    warned = []
+    monkeypatch.setattr(_output.Output, "_ask", answer)
+    monkeypatch.setattr(_output.get_logger(), "warning", warned.append)
+    runtime = SimpleNamespace(session=SimpleNamespace(path=""), job="j", node="n")
+    _output.Output(runtime, False, print).finish()
+    assert len(warned) == warnings
