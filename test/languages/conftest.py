@@ -5,6 +5,7 @@ import subprocess
 import sys
 
 import pytest
+import yr
 from peers import CPP_SDK, HERE, ROOT, Node
 
 sys.path.insert(0, str(HERE / "python"))
@@ -28,8 +29,6 @@ def node(core, java_sdk, tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def driver(node):
-    import yr
-
     yr.init(yr.Config(server_address=node.address, load_paths=[str(HERE / "python")], recycle_time=10))
     yield
     yr.finalize()

@@ -8,6 +8,8 @@ import urllib.error
 import urllib.request
 from pathlib import Path
 
+import yr
+
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 BUILT = ROOT / "build" / "languages"
@@ -94,3 +96,24 @@ class Node:
     def call(self, *request):
         with self.request(*request) as answer:
             return json.load(answer)
+
+
+class Callee:
+    def __init__(self, language):
+        self.language = language
+        self.cpp = language == "cpp"
+        self.urn = urn(language)
+
+    def start(self, name, *args):
+        function = yr.cpp_function(name, self.urn) if self.cpp else yr.java_function("peers.Peer", name, self.urn)
+        return function.invoke(*args)
+
+    def __call__(self, name, *args):
+        return yr.get(self.start(name, *args))
+
+    def counter(self, count, **options):
+        if self.cpp:
+            declared = yr.cpp_instance_class("Counter", "Counter::create", self.urn)
+        else:
+            declared = yr.java_instance_class("peers.Counter", self.urn)
+        return declared.options(yr.InvokeOptions(**options)).invoke(count)

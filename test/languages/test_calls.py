@@ -4,30 +4,9 @@ import numpy as np
 import peer
 import pytest
 import yr
-from peers import BUILT, CLASS_PATH, HERE, urn
+from peers import BUILT, CLASS_PATH, HERE, Callee, urn
 
 pytestmark = pytest.mark.usefixtures("driver")
-
-
-class Callee:
-    def __init__(self, language):
-        self.language = language
-        self.cpp = language == "cpp"
-        self.urn = urn(language)
-
-    def start(self, name, *args):
-        function = yr.cpp_function(name, self.urn) if self.cpp else yr.java_function("peers.Peer", name, self.urn)
-        return function.invoke(*args)
-
-    def __call__(self, name, *args):
-        return yr.get(self.start(name, *args))
-
-    def counter(self, count, **options):
-        if self.cpp:
-            declared = yr.cpp_instance_class("Counter", "Counter::create", self.urn)
-        else:
-            declared = yr.java_instance_class("peers.Counter", self.urn)
-        return declared.options(yr.InvokeOptions(**options)).invoke(count)
 
 
 @pytest.fixture(params=["cpp", "java"])

@@ -1,5 +1,6 @@
 // What the other languages call in C++, and C++ as their caller.
 #include <fstream>
+#include <thread>
 
 #include "yr/yr.h"
 
@@ -20,6 +21,15 @@ struct Point {
 struct Counter {
     static Counter *create(int count) { return new Counter{count}; }
     int add(int n) { return count += n; }
+    // See test_crash.py.
+    std::string hold(std::string directory) {
+        std::ofstream(directory + "/started", std::ios::app) << '.';
+        while (!std::ifstream(directory + "/go")) {
+            std::this_thread::sleep_for(std::chrono::milliseconds(50));
+        }
+        std::ofstream(directory + "/finished", std::ios::app) << '.';
+        return std::string(60000, 'x');
+    }
 
     int count = 0;
     YR_STATE(count);
@@ -173,7 +183,7 @@ void check(std::string language, std::string topic) {
 }
 
 YR_INVOKE(add, half, greet, reverse, lengths, flip, shift, total, boxed, fail, block, where, bump_python, bump_java,
-          check, Counter::create, &Counter::add);
+          check, Counter::create, &Counter::add, &Counter::hold);
 
 }  // namespace
 
