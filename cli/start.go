@@ -204,7 +204,7 @@ func prepare(opt *StartOptions, settings *config.Settings, out *Output) (dir ses
 	removeDeploy := func() {
 		dir.Clean(nil)
 		if deployIsNew {
-			_ = os.RemoveAll(dir.Path)
+			dir.Remove()
 		}
 	}
 	undo = func() {
