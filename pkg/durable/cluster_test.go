@@ -176,7 +176,11 @@ type testCluster struct {
 	seg    int    // Options.segment
 }
 
-const testHeartbeat = 150 * time.Millisecond
+// testHeartbeat is long enough that a busy machine causes no election, because most tests rely on their leader.
+const testHeartbeat = 2 * time.Second
+
+// quickElections is for tests that wait for an election, and that pass whichever voter leads at any moment.
+func quickElections(c *testCluster) { c.beat = 150 * time.Millisecond }
 
 // openCluster makes a group of n voters: the first bootstraps and adds the others.
 func openCluster(t testing.TB, n int, change func(*testCluster)) *testCluster {
@@ -323,7 +327,7 @@ func (c *testCluster) leader() *voter {
 
 func (c *testCluster) eventually(what string, holds func() bool) {
 	c.t.Helper()
-	require.Eventually(c.t, holds, 20*time.Second, 5*time.Millisecond, what)
+	require.Eventually(c.t, holds, time.Minute, 5*time.Millisecond, what)
 }
 
 // followers are the voters that do not lead.

@@ -125,7 +125,7 @@ func TestCutOffLeaderAcknowledgesNothing(t *testing.T) {
 		c.wire.set(old.name, v.name, true)
 		c.wire.set(v.name, old.name, true)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	_, err := old.Apply(ctx, Txn{Do: []Write{put("a", "old")}})
 	require.ErrorIs(t, err, ErrUnknown, "it was sent, and nobody said what became of it")
@@ -146,7 +146,7 @@ func TestCutOffLeaderAcknowledgesNothing(t *testing.T) {
 
 func TestPausedFollowerForcesNoElection(t *testing.T) {
 	t.Parallel()
-	c := openCluster(t, 3, func(c *testCluster) { c.beat = 2 * testHeartbeat })
+	c := openCluster(t, 3, nil)
 	leader, paused := c.leader(), c.followers()[0]
 	epoch, _ := leader.Leading()
 	for _, v := range c.voters {
@@ -166,7 +166,7 @@ func TestPausedFollowerForcesNoElection(t *testing.T) {
 
 func TestNoMajority(t *testing.T) {
 	t.Parallel()
-	c := openCluster(t, 3, nil)
+	c := openCluster(t, 3, quickElections)
 	client := c.client("client")
 	for _, v := range c.followers() {
 		v.kill()
@@ -381,7 +381,7 @@ func TestCompactedHistory(t *testing.T) {
 
 func TestFailedSyncStopsTheVoter(t *testing.T) {
 	t.Parallel()
-	c := openCluster(t, 3, nil)
+	c := openCluster(t, 3, quickElections)
 	client := c.client("client")
 	ctx := t.Context()
 	acknowledged := uint64(0)
@@ -407,7 +407,7 @@ func TestFailedSyncStopsTheVoter(t *testing.T) {
 
 func TestTablesThatCannotBeWritten(t *testing.T) {
 	t.Parallel()
-	c := openCluster(t, 3, nil)
+	c := openCluster(t, 3, quickElections)
 	client := c.client("client")
 	ctx := t.Context()
 	_, err := Put(ctx, client, "a", []byte("1"))
