@@ -105,6 +105,7 @@ func equal(a, b map[string]uint64) bool {
 // kills it.
 func (m *machine) seize(p *os.Process) {
 	require.NoError(m.t, p.Signal(syscall.SIGSTOP))
+	require.NoError(m.t, unix.Waitid(unix.P_PID, p.Pid, &unix.Siginfo{}, unix.WSTOPPED, nil))
 	for _, f := range m.kept {
 		_ = f.Close()
 	}
@@ -121,6 +122,12 @@ func (m *machine) seize(p *os.Process) {
 		require.NoError(m.t, os.Chmod(dir+e.Name(), 0o600)) // a segment cannot be opened for writing
 		fd, err := unix.Open(dir+e.Name(), unix.O_RDWR, 0)
 		require.NoError(m.t, err)
+		seals, err := unix.FcntlInt(uintptr(fd), unix.F_GET_SEALS, 0)
+		require.NoError(m.t, err)
+		if seals&unix.F_SEAL_SHRINK == 0 { // a daemon's parent receives a segment only after it is sealed
+			require.NoError(m.t, unix.Close(fd))
+			continue
+		}
 		m.kept[name] = os.NewFile(uintptr(fd), name)
 	}
 	require.NoError(m.t, p.Kill())
