@@ -38,6 +38,7 @@ func TestBackupAndRestore(t *testing.T) {
 
 	m.kill(0)
 	m.kill(1)
+	m.awaitNoQuorum(2)
 	short, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	require.ErrorIs(t, m.live[2].Backup(short, io.Discard), cluster.ErrNoQuorum)

@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"math/big"
 	"net"
@@ -231,11 +232,22 @@ func requireValue(t *testing.T, kv cluster.KV, key, value string) {
 	}
 }
 
+// awaitNoQuorum waits until the probes of a master have found that the majority is missing.
+func (m *masters) awaitNoQuorum(i int) {
+	require.Eventually(m.t, func() bool {
+		ctx, cancel := context.WithTimeout(m.t.Context(), 500*time.Millisecond) // probes start after 250 ms
+		defer cancel()
+		_, _, err := m.live[i].Get(ctx, "k")
+		return errors.Is(err, cluster.ErrNoQuorum)
+	}, time.Minute, time.Millisecond)
+}
+
 func TestThreeMastersThatStartOneByOne(t *testing.T) {
 	t.Parallel()
 	m := newMasters(t, 3)
 	first := m.open(0, m.options(0))
-	ctx, cancel := context.WithTimeout(t.Context(), 700*time.Millisecond)
+	m.awaitNoQuorum(0)
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	err := first.WaitReady(ctx)
 	require.ErrorIs(t, err, cluster.ErrNoQuorum)
@@ -286,6 +298,7 @@ func TestMastersDieAndReturn(t *testing.T) {
 	survivor := 0
 	m.kill(1)
 	m.kill(2)
+	m.awaitNoQuorum(survivor)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 	defer cancel()
 	_, err := m.live[survivor].Commit(ctx, nil, []cluster.Write{{Key: "alone", Value: []byte("x")}})
