@@ -1,6 +1,7 @@
 package pool
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"os/exec"
@@ -83,7 +84,23 @@ type localWorker struct {
 	offered   bool
 	recordKey string // empty until published
 	cancel    context.CancelFunc
+	stopping  bool
 	exited    chan struct{}
+}
+
+// beginStop terminates the worker, and prevents its adoption. The caller holds the supervisor's mu.
+func (w *localWorker) beginStop() {
+	w.stopping = true
+	w.cancel()
+}
+
+func (w *localWorker) awaitExit(ctx context.Context) error {
+	select {
+	case <-w.exited:
+		return nil
+	case <-ctx.Done():
+		return core.Wrap("stop a worker", core.Communication, ctx.Err())
+	}
 }
 
 // job is a client session with this node. Everything that its workers create in the cluster ends with the session.
@@ -97,7 +114,7 @@ func (sv *supervisor) handle(ctx context.Context, req *request) (resp response, 
 	case req.Start != nil:
 		resp.ID, err = sv.start(ctx, req.Holder, req.Start)
 	case req.Take != nil:
-		err = sv.adopt(req.Holder, req.Take)
+		err = sv.adopt(ctx, req.Holder, req.Take)
 	case req.Publish != nil:
 		resp.Lease, err = sv.publish(ctx, req.Publish)
 	case req.Sync != nil:
@@ -233,7 +250,7 @@ func (sv *supervisor) syncOffer(w *localWorker) {
 
 func (sv *supervisor) stopIfDue(w *localWorker) {
 	if m := sv.opt.Member; w.mustStop(time.Now(), m.ValidLease(fenceGrace), m.Draining()) {
-		w.cancel()
+		w.beginStop()
 	}
 }
 
@@ -259,12 +276,21 @@ func (sv *supervisor) run() {
 var (
 	errHeld    = core.E("worker", core.InstanceDuplicated, "it has a holder")
 	errUnknown = core.E("worker", core.InstanceNotFound, "it has ended, or the daemon of its node has")
+	errStopped = core.E("worker", core.InstanceExited, "it was stopped")
 )
 
-func (sv *supervisor) adopt(holder string, t *adoptRequest) error {
+func (sv *supervisor) adopt(ctx context.Context, holder string, t *adoptRequest) error {
 	sv.mu.Lock()
-	defer sv.mu.Unlock()
 	w := sv.workers[t.ID]
+	if w != nil && w.stopping {
+		fenced := w.fence != 0
+		sv.mu.Unlock()
+		if fenced { // the caller reassigns its work
+			return cmp.Or[error](w.awaitExit(ctx), errStopped)
+		}
+		return errStopped
+	}
+	defer sv.mu.Unlock()
 	if w == nil {
 		return errUnknown
 	}
@@ -355,6 +381,9 @@ func (sv *supervisor) stop(ctx context.Context, holder, id string) error {
 	sv.mu.Lock()
 	w := sv.workers[id]
 	others := w != nil && w.holder != holder && w.holder != ""
+	if w != nil && !others {
+		w.beginStop()
+	}
 	sv.mu.Unlock()
 	switch {
 	case w == nil:
@@ -362,11 +391,5 @@ func (sv *supervisor) stop(ctx context.Context, holder, id string) error {
 	case others:
 		return nil
 	}
-	w.cancel()
-	select {
-	case <-w.exited:
-		return nil
-	case <-ctx.Done():
-		return core.Wrap("stop a worker", core.Communication, ctx.Err())
-	}
+	return w.awaitExit(ctx)
 }
