@@ -7,16 +7,12 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"yr/pkg/yr"
 )
 
 const (
 	// inlineMost is the largest answer that is written together with its header.
 	inlineMost = 32 << 10
-	// sendMost is how much is sent between two looks at the clock.
-	sendMost = 4 << 20
 	// copySize is how much is read and encrypted at a time.
 	copySize = 256 << 10
 )
@@ -92,9 +88,6 @@ func (p *Peers) serveRequest(sock *socket, request []byte, from uint64) error {
 		_, err := sock.Write(h)
 		return err
 	}
-	if sock.spill == nil && sock.raw != nil {
-		return p.sendFile(sock, h, f, at, rest)
-	}
 	if _, err := sock.Write(h); err != nil {
 		return err
 	}
@@ -133,84 +126,8 @@ func readAt(f *os.File, b []byte, at int64) error {
 	return nil
 }
 
-// sendFile lets the kernel send from the file's pages. The offset is given with
-// each call: the file's own is shared with everybody who has it open.
-func (p *Peers) sendFile(sock *socket, header []byte, f *os.File, at, n int64) error {
-	file, err := f.SyscallConn()
-	if err != nil {
-		return err
-	}
-	if err := sendMore(sock, header); err != nil {
-		return err
-	}
-	for n > 0 {
-		_ = sock.SetWriteDeadline(time.Now().Add(p.pace.stall))
-		sent, err := sendPart(sock, file, at, min(n, sendMost))
-		if err != nil {
-			return err
-		}
-		at += sent
-		n -= sent
-	}
-	return nil
-}
-
-// sendMore writes a header that the kernel holds back until bytes follow.
-func sendMore(sock *socket, header []byte) error {
-	var err error
-	werr := sock.raw.Write(func(fd uintptr) bool {
-		for len(header) > 0 {
-			var n int
-			n, err = unix.SendmsgN(int(fd), header, nil, nil, unix.MSG_MORE|unix.MSG_NOSIGNAL|unix.MSG_DONTWAIT)
-			switch {
-			case errors.Is(err, unix.EINTR):
-			case errors.Is(err, unix.EAGAIN):
-				return false
-			case err != nil:
-				return true
-			default:
-				header = header[n:]
-			}
-		}
-		return true
-	})
-	return errors.Join(werr, err)
-}
-
-// sendPart sends up to n bytes and says how many it were, at least one.
-func sendPart(sock *socket, file syscallFile, at, n int64) (sent int64, err error) {
-	ferr := file.Control(func(from uintptr) {
-		werr := sock.raw.Write(func(to uintptr) bool {
-			for sent < n {
-				place := at + sent
-				var k int
-				k, err = unix.Sendfile(int(to), int(from), &place, int(n-sent))
-				switch {
-				case errors.Is(err, unix.EINTR):
-				case errors.Is(err, unix.EAGAIN):
-					err = nil
-					return false
-				case err != nil:
-					return true
-				case k == 0:
-					err = yr.E("peer: send", yr.DiskFailed, "the file ends %d bytes before what was promised", n-sent)
-					return true
-				default:
-					sent += int64(k)
-				}
-			}
-			return true
-		})
-		err = errors.Join(err, werr)
-	})
-	return sent, errors.Join(err, ferr)
-}
-
-type syscallFile interface {
-	Control(func(fd uintptr)) error
-}
-
-// copyFile sends through TLS or a MemoryConn.
+// copyFile sends a copy of the bytes, so their memory may be reused when it returns. After sendfile, the socket would
+// refer to the file's pages until the reader has received them.
 func (p *Peers) copyFile(sock *socket, f *os.File, at, n int64) error {
 	buf := copyBuffers.Get().(*[]byte)
 	defer copyBuffers.Put(buf)
