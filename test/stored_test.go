@@ -45,6 +45,10 @@ func TestStoredByReleasedVersions(t *testing.T) {
 					require.Contains(t, unpack(t, "cat", dir+"/data/identity"), "v2-")
 					require.NoError(t, os.Remove(dir+"/data/token")) // with a new token, only secrets.key opens encrypted records
 				}
+				if since020(version) {
+					mustHoldFiles(t, dir, "data/membership", "data/etcd/checksums")
+					require.Equal(t, "{", unpack(t, "head", "-c1", dir+"/data/records/log/wal-meta.db"), "version 2 is JSON")
+				}
 				c := readStored(t, version, dir, "records", "later")
 				if spreadsTasks {
 					c.Command(harness.Python(t), filepath.Join(stored, "workloads.py"), "read_file").MustEnd()
@@ -69,6 +73,12 @@ func TestStoredByReleasedVersions(t *testing.T) {
 			}
 		})
 	}
+}
+
+// since020 reports whether a version is 0.2.0 or later. test/containers reads the sandboxes of those.
+func since020(version string) bool {
+	_, err := os.Stat(filepath.Join(version, "sandboxes.gz"))
+	return err == nil
 }
 
 // storedEnv tells the stored code that today's version runs it, and has the key of the actors' states.
@@ -103,6 +113,10 @@ func readStored(t *testing.T, version, dir string, parts ...string) *harness.Clu
 		c.For(t).Command(python, workloads, "read_prices").MustEnd()
 	})
 	resume(t, c, version, python, workloads, "resume")
+	if repairs := filepath.Join(stored, "repairs.py"); since020(version) {
+		c.Command(python, repairs, "read").MustEnd()
+		resume(t, c, version, python, repairs, "resume")
+	}
 	return c
 }
 
@@ -199,9 +213,14 @@ func finishInterrupted(t *testing.T, version string) {
 		yr start --master $at --state-dir /srv/node/state >&2
 		yr ds get moved $at || true
 		yr stop $at >&2`
-	for name, row := range map[string]struct{ marker, value string }{
+	type start struct{ marker, value string }
+	starts := map[string]start{
 		"copying": {"state/COPYING", "whole"}, "copied": {"state/COPIED", "whole"}, "founding": {"state/etcd/founding", ""},
-	} {
+	}
+	if since020(version) {
+		starts["restored"] = start{"state/records/unpacked", "whole"}
+	}
+	for name, row := range starts {
 		node := filepath.Join(dir, name)
 		mustHoldFiles(t, node, row.marker)
 		require.Equal(t, row.value, harness.New(t).Command(append(unshare, "sh", "-ec", script, node)...).MustEnd(), name)

@@ -87,6 +87,7 @@ func Risk(dir string) string {
 }
 
 // Lock takes the data directory for one daemon, and makes it if needed. The lock belongs to the open file.
+// It fails if the directory belongs to a newer release.
 func Lock(dir string) (*os.File, error) {
 	if exists(filepath.Join(dir, copyingFile)) {
 		return nil, yr.E(op, yr.DiskFailed, "%s is an unfinished copy; the start that began to move the data there finishes it when it is repeated", dir)
@@ -117,6 +118,10 @@ func lock(dir string) (*os.File, error) {
 		holder, _ := os.ReadFile(path)
 		return nil, yr.E("start", yr.AlreadyRunning,
 			"data directory %s belongs to a running daemon (%s); stop it with `yr stop`, or choose another %s", dir, strings.TrimSpace(string(holder)), Option)
+	}
+	if err := CheckVersion(dir); err != nil {
+		_ = f.Close()
+		return nil, err
 	}
 	return f, nil
 }

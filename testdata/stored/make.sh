@@ -4,11 +4,12 @@
 # A version that has tasks and actors also gets COMMIT/python, the version of Python that pickled their code.
 # A version that spreads tasks over its masters also gets COMMIT/running.gz, a backup of three masters at work,
 # and COMMIT/interrupted.tar.gz, the directories of starts that did not finish.
+# A version that has sandboxes also gets COMMIT/sandboxes.gz, a backup with a paused sandbox and a snapshot.
 set -euo pipefail
 cd "$(dirname "$0")"
 here=$PWD
 root=$(git rev-parse --show-toplevel)
-commit=$(git rev-parse --short=7 "$1^{commit}")
+commit=$(git rev-parse --short="${#1}" "$1^{commit}")
 
 # A network, and file names, that say nothing of this machine.
 if [ -z "${YR_STORED:-}" ]; then
@@ -18,6 +19,7 @@ if [ -z "${YR_STORED:-}" ]; then
   git -C "$root" archive --prefix=source/ "$commit" | tar -xC "$YR_STORED"
   (cd "$YR_STORED/source" && CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -X main.version=$(cat VERSION)" -o "$YR_STORED/bin/yr" .)
   "$root/scripts/setup.sh" multinode
+  "$root/scripts/setup.sh" containers
   unshare -n -u -m -p --kill-child --mount-proc "$here/make.sh" "$commit"
   exit
 fi
@@ -31,7 +33,8 @@ cp -r "$YR_STORED/source/sdk/python" /srv/sdk
 /usr/bin/python3 -m venv --without-pip /srv/python
 cp -rn "$root"/build/tools/multinode/{bin,lib} /srv/python
 python=/srv/python/bin/python
-spreads=$(find "$YR_STORED/source/workloads" -path '*/tasks/home/shares.go' 2>/dev/null || true)
+spreads=$(find "$YR_STORED/source/workloads" -path '*/tasks/home/shares.go' -o -path '*/tasks/controller/shards.go' 2>/dev/null || true)
+sandboxes=$(find "$YR_STORED/source/workloads" -name sandboxes 2>/dev/null || true)
 export -n $(compgen -e) # jobs and tasks store the variables of their program
 export PATH=/srv/bin:/usr/sbin:/usr/bin:/sbin:/bin PYTHONPATH=/srv/sdk:/srv/shop YR_MASTER_INFO_PATH=/srv/sessions/yr_current_master_info
 export HOME=/srv/home YR_PYTHON=$python PIP_NO_INDEX=1
@@ -54,6 +57,7 @@ if [ -d /srv/sdk/yr/actors ]; then
   "$python" -c 'import sys; print(*sys.version_info[:2], sep=".")' >"$here/$commit/python"
   start /srv/first
   "$python" shop/workloads.py write
+  [ -z "$sandboxes" ] || "$python" shop/repairs.py write
   stop
   SPAWN_STATESTORE_KEY=$(head -c 32 /dev/zero | base64)
   export SPAWN_STATESTORE_KEY
@@ -99,10 +103,24 @@ interrupt() {
 }
 yr start --master --log-dir-prefix /srv/small -s 'values.host_ip="127.0.0.1"' >&2
 yr ds set moved whole --mode WRITE_THROUGH_L2_CACHE --log-dir-prefix /srv/small
+yr backup /srv/small.backup --log-dir-prefix /srv/small >&2
 yr stop --log-dir-prefix /srv/small >&2
 rm -r small/data/sdk
 mkdir -p node/sessions && cp -a small/data node/sessions && interrupt copying mkdirat:signal=KILL /srv/node/state/records
 mkdir -p node/sessions && cp -a small/data node/sessions && interrupt copied renameat:signal=KILL /srv/node/sessions/data.moved
 mkdir -p node/sessions && interrupt founding unlinkat:error=EIO /srv/node/state/etcd/founding
 rm founding/sessions/data # the link to node/state
-pack interrupted.tar.gz copying copied founding
+[ -z "$sandboxes" ] || {
+  yr restore /srv/small.backup --log-dir-prefix /srv/node/sessions -s 'values.data_dir="/srv/node/state"' >&2
+  cp small/data/token node/state/ && mv node restored
+}
+pack interrupted.tar.gz copying copied founding ${sandboxes:+restored}
+[ -n "$sandboxes" ] || exit 0
+
+start /srv/boxes --token the-token-of-the-test-cluster
+token=$(yr token create --tenant default --role developer --log-dir-prefix /srv/sessions)
+YR_SERVER_ADDRESS=127.0.0.1:8888 YR_TLS=0 YR_TOKEN=$token PYTHONPATH=$root/test/containers:$root/build/sandbox-client \
+  "$root/.venv/bin/python" shop/sandboxes.py write
+yr backup /srv/sandboxes --log-dir-prefix /srv/sessions >&2
+stop
+gzip -9nc /srv/sandboxes >"$here/$commit/sandboxes.gz"

@@ -1,0 +1,68 @@
+package datadir
+
+// The version of a data directory as a whole. It is checked before anything else is opened, because opening the
+// registry or the records already changes their files.
+
+import (
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"yr/pkg/disk"
+	"yr/pkg/session"
+	"yr/pkg/yr"
+)
+
+// VersionFile is absent in the directories of releases before 0.3.0.
+const VersionFile = "version"
+
+type version struct {
+	Format int    `json:"format"`
+	Since  string `json:"since"` // the first release that reads this format
+}
+
+// current gets the next number with each release that stores something which the release before it would misread.
+var current = version{Format: 1, Since: "0.3.0"}
+
+// readVersion fails with the code VersionMismatch if dir belongs to a newer release. It changes nothing.
+func readVersion(dir string) (v version, err error) {
+	path := filepath.Join(dir, VersionFile)
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return v, nil
+	}
+	if err != nil {
+		return v, yr.Wrap(op, yr.DiskFailed, err)
+	}
+	if text, err = disk.VerifyChecksum(path, text); err == nil {
+		err = json.Unmarshal(text, &v)
+	}
+	switch {
+	case err != nil:
+		return v, yr.E(op, yr.DiskFailed, "%v; remove the file, and start the newest release that has run on this directory", err)
+	case v.Format > current.Format:
+		return v, yr.E(op, yr.VersionMismatch, "%s has data of format %d, and this release reads formats up to %d. Nothing was "+
+			"changed. Run yr %s or later, or restore an earlier backup into an empty directory", dir, v.Format, current.Format, v.Since)
+	}
+	return v, nil
+}
+
+// CheckVersion fails if this release cannot open dir. It changes nothing.
+func CheckVersion(dir string) error {
+	_, err := readVersion(dir)
+	return err
+}
+
+// MarkVersion records in a locked directory that this release is about to write to it.
+func MarkVersion(dir string) error {
+	if v, err := readVersion(dir); err != nil || v.Format == current.Format {
+		return err
+	}
+	text, err := json.Marshal(current)
+	if err == nil {
+		err = session.WriteAtomic(filepath.Join(dir, VersionFile), disk.WithChecksum(text), 0o600)
+	}
+	return yr.Wrap(op, yr.DiskFailed, err)
+}

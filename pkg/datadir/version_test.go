@@ -1,0 +1,46 @@
+package datadir
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"yr/pkg/disk"
+	"yr/pkg/yr"
+)
+
+func TestADirectoryWithoutAVersionGetsOne(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, MarkVersion(dir))
+	v, err := readVersion(dir)
+	require.NoError(t, err)
+	require.Equal(t, current, v)
+}
+
+func TestAnUnknownVersionIsRefusedAndNothingChanges(t *testing.T) {
+	for says, row := range map[string]struct {
+		text []byte
+		code yr.Code
+	}{
+		"Run yr 7.0.0 or later": {disk.WithChecksum([]byte(`{"format":99,"since":"7.0.0","more":1}`)), yr.VersionMismatch},
+		"version is damaged":    {[]byte(`{"format":1}`), yr.DiskFailed},
+	} {
+		dir := t.TempDir()
+		path := filepath.Join(dir, VersionFile)
+		require.NoError(t, os.WriteFile(path, row.text, 0o600))
+		_, locking := Lock(dir)
+		_, moving := Migrate(dir, t.TempDir(), func() {})
+		for _, err := range []error{locking, moving, MarkVersion(dir)} {
+			require.ErrorIs(t, err, row.code)
+			require.ErrorContains(t, err, says)
+		}
+		names, err := contents(dir)
+		require.NoError(t, err)
+		require.Equal(t, []string{VersionFile}, names)
+		text, err := os.ReadFile(path)
+		require.NoError(t, err)
+		require.Equal(t, row.text, text)
+	}
+}

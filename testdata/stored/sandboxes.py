@@ -1,0 +1,52 @@
+"""Stores a paused sandbox and a snapshot with a released version, and starts both with today's.
+
+python sandboxes.py write|read    in a private network namespace, with the variables of openyuanrong-sandbox
+
+Data of a released version stays as it is, so nothing here may change; more may follow.
+"""
+
+from __future__ import annotations
+
+import io
+import os
+import sys
+import tarfile
+
+import httpx
+from container_lab import Registry
+from yr_sandbox import Sandbox
+
+TEN_YEARS = 10 * 365 * 86400
+PAUSED = "sb-desk-3005111cefd86f1d"
+PORT = 5000  # a snapshot names its image by address and digest, so both are the same on every machine
+
+
+def layer() -> bytes:
+    content = io.BytesIO()
+    with tarfile.open(fileobj=content, mode="w", format=tarfile.USTAR_FORMAT) as tar:
+        for name in "kept", "removed":
+            tar.addfile(tarfile.TarInfo(name))
+    return content.getvalue()
+
+
+def write(image: str) -> None:
+    box = Sandbox(image, runtime="runc", name="desk", cpu=300, memory=128, detached=True)
+    box.files.remove("/removed")
+    box.files.write("/notes", "before the snapshot")
+    box.create_snapshot(name="prepared")
+    box.files.write("/notes", "before the pause")
+    box.pause(ttl_seconds=TEN_YEARS)
+    assert box.id == PAUSED, box.id
+
+
+def read(_: str) -> None:
+    url = f"http://{os.environ['YR_SERVER_ADDRESS']}/api/sandbox/v1/sandboxes/{PAUSED}/resume"
+    httpx.post(url, headers={"Authorization": f"Bearer {os.environ['YR_TOKEN']}"}, timeout=60).raise_for_status()
+    (snapshot,), _ = Sandbox.list_snapshots(name="prepared")
+    with Sandbox.create(snapshot, runtime="runc") as clone:
+        for box, notes in (Sandbox.from_id(PAUSED), "before the pause"), (clone, "before the snapshot"):
+            assert box.files.read("/notes") == notes
+            assert [box.files.exists(path) for path in ("/kept", "/removed")] == [True, False]
+
+
+{"write": write, "read": read}[sys.argv[1]](Registry(PORT).push("stored", layer()))
