@@ -80,6 +80,9 @@ type Function struct {
 	Service Service  `json:"service,omitzero"`
 	Hosts   []string `json:"hosts,omitempty"` // under which the draft, a web application, is at / of the public port
 
+	// Application is the application whose releases define this function. Nothing else may change or delete the draft.
+	Application string `json:"application,omitempty"`
+
 	History `json:"history,omitzero"`
 }
 

@@ -1,5 +1,7 @@
 package yr
 
+import "time"
+
 // Health is what a running node knows about its own state. The node asks no other node for it.
 type Health struct {
 	// Ready is false while the node should get no requests, and while a master could not stand in for another one.
@@ -10,8 +12,15 @@ type Health struct {
 
 // Finding is something that an operator should act on.
 type Finding struct {
-	Check   string `json:"check"`   // "cluster" or "certificates"
+	Check   string `json:"check"`   // such as "cluster", "keys" or "certificates"
 	Problem bool   `json:"problem"` // something does not work; false: it is at risk
 	Found   string `json:"found"`
 	Advice  string `json:"advice"`
+}
+
+// KeyLosses are the losses of the cluster's data system that a daemon has learned of since it started.
+type KeyLosses struct {
+	Slots  uint64    // of which no complete copy was left
+	Values uint64    // large values whose bytes no member had
+	Last   time.Time // zero without a loss
 }

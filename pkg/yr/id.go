@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 )
@@ -219,6 +220,11 @@ func (t Tenant) Hidden() Tenant {
 	}
 	return t + "\x00"
 }
+
+var tenantName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.@-]{0,127}$`)
+
+// IsValid reports whether a token can be issued for t.
+func (t Tenant) IsValid() bool { return tenantName.MatchString(string(t)) }
 
 // IsHidden reports whether t was made by Hidden.
 func (t Tenant) IsHidden() bool { return strings.HasSuffix(string(t), "\x00") }

@@ -2,6 +2,9 @@ package yr
 
 import (
 	"cmp"
+	"net"
+	"net/url"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -11,6 +14,7 @@ type Service struct {
 	Interface   string `json:"interface,omitempty"` // detected when the code is checked
 	Runtime     string `json:"runtime,omitempty"`   // also detected; empty if the host does not report it
 	Sticky      bool   `json:"sticky,omitempty"`    // also detected: the application keeps state for each client
+	Port        int    `json:"port,omitempty"`      // assigned when the code is checked: the draft, a web application, is at / of this port
 	Initializer string `json:"initializer,omitempty"`
 	PreStop     string `json:"pre_stop,omitempty"`
 
@@ -202,6 +206,31 @@ func (f *Function) Path() string {
 		return "/apps/" + string(u.Tenant) + "@" + service + "/" + name + "/"
 	}
 	return "/apps/" + service + "/" + name + "/"
+}
+
+// URL is where a node serves the function, given the base URLs of its frontend's port and its public port, which may be
+// empty. The result is empty if the function takes no requests there.
+func (f *Function) URL(frontend, public string) string {
+	u, _ := ParseURN(f.URN)
+	isDraft, isSite := u == u.Draft(), len(f.Hosts) > 0
+	base := frontend
+	if f.Service.Public || isSite {
+		base = cmp.Or(public, frontend)
+	}
+	at, err := url.Parse(base)
+	switch {
+	case err != nil || base == "" || f.Path() == "":
+		return ""
+	case isDraft && isSite && public != "":
+		if f.Hosts[0] != AnyHost {
+			at.Host = net.JoinHostPort(f.Hosts[0], at.Port())
+		}
+	case isDraft && !isSite && f.Service.Port != 0:
+		at.Host = net.JoinHostPort(at.Hostname(), strconv.Itoa(f.Service.Port))
+	default:
+		return base + f.Path()
+	}
+	return at.String() + "/"
 }
 
 // AtRest is the view of a service that has neither instances nor requests.

@@ -67,6 +67,14 @@ type SlotMap struct {
 // the previous one still gets every write, and becomes the home if the home dies.
 func (m *SlotMap) Standby(slot int) uint16 { return m.standby[slot] - 1 }
 
+// SecondCopy returns the index of the node besides the home that has every acknowledged write of a slot, or NoNode.
+func (m *SlotMap) SecondCopy(slot int) uint16 {
+	if m.Sync[slot] == SlotCopying {
+		return m.Standby(slot)
+	}
+	return m.Replica[slot]
+}
+
 // SetStandby is for those who make or decode a map.
 func (m *SlotMap) SetStandby(slot int, node uint16) { m.standby[slot] = node + 1 }
 

@@ -2,11 +2,16 @@ package yr
 
 import (
 	"slices"
+	"strings"
 	"time"
+	"unicode"
 )
 
 // MaxIssues bounds each list of a Summary.
 const MaxIssues = 8
+
+// FailureWindow is how long a failure stays in a Summary.
+const FailureWindow = time.Hour
 
 // Summary counts the work of a node or a cluster, and names a few things that wait or have failed.
 // Its size does not depend on how much work there is.
@@ -14,7 +19,7 @@ type Summary struct {
 	Instances map[string]int `json:"instances"` // by state; ended ones while `yr why` remembers them
 	Calls     int            `json:"calls"`     // that have not ended
 	Waiting   []Issue        `json:"waiting"`   // the oldest first
-	Failed    []Issue        `json:"failed"`    // each node's latest first
+	Failed    []Issue        `json:"failed"`    // one for each cause, the latest first
 }
 
 // Issue is something that waits or has failed, with the reason that `yr why` gives.
@@ -25,6 +30,9 @@ type Issue struct {
 	State  string    `json:"state"`
 	Reason string    `json:"reason"`
 	Since  time.Time `json:"since,omitzero"`
+	Count  int       `json:"count,omitempty"` // of failures with the same cause; the other fields describe the latest
+
+	Cause string `json:"-"` // caches CauseOf(Reason); may be empty
 }
 
 // Admits reports whether an issue that has waited since the given time would be kept in Waiting.
@@ -39,9 +47,36 @@ func (s *Summary) AddWaiting(issue Issue) {
 	s.Waiting = s.Waiting[:min(len(s.Waiting), MaxIssues)]
 }
 
-// AddFailed keeps the issue unless the list is full.
+// AddFailed merges a failure with the others of its cause, and keeps the latest causes. A failure without a time, which
+// a node of an earlier version reports, counts as the oldest.
 func (s *Summary) AddFailed(issue Issue) {
-	if len(s.Failed) < MaxIssues {
-		s.Failed = append(s.Failed, issue)
+	issue.Count = max(1, issue.Count)
+	if issue.Cause == "" {
+		issue.Cause = CauseOf(issue.Reason)
 	}
+	at := slices.IndexFunc(s.Failed, func(other Issue) bool { return other.Kind == issue.Kind && other.Cause == issue.Cause })
+	switch {
+	case at < 0:
+		s.Failed = append(s.Failed, issue)
+	case issue.Since.After(s.Failed[at].Since):
+		issue.Count += s.Failed[at].Count
+		s.Failed[at] = issue
+	default:
+		s.Failed[at].Count += issue.Count
+		return
+	}
+	slices.SortStableFunc(s.Failed, func(a, b Issue) int { return b.Since.Compare(a.Since) })
+	s.Failed = s.Failed[:min(len(s.Failed), MaxIssues)]
+}
+
+// CauseOf returns the words of a failure's reason without its traceback, numbers and IDs. The dashboard's causes.ts has
+// the same rule.
+func CauseOf(reason string) string {
+	const shortestID = 8
+	reason, _, _ = strings.Cut(reason, "\nTraceback")
+	words := strings.FieldsFunc(reason, func(c rune) bool { return !unicode.IsLetter(c) && !unicode.IsDigit(c) })
+	return strings.Join(slices.DeleteFunc(words, func(word string) bool {
+		digit := strings.IndexAny(word, "0123456789")
+		return digit == 0 || digit > 0 && len(word) >= shortestID
+	}), " ")
 }

@@ -76,7 +76,7 @@ func (x StreamMove_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StreamMove_Step.Descriptor instead.
 func (StreamMove_Step) EnumDescriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{48, 0}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{51, 0}
 }
 
 type Hello struct {
@@ -653,7 +653,10 @@ type WorkerAssignment struct {
 	Restarts      uint32                 `protobuf:"varint,14,opt,name=restarts,proto3" json:"restarts,omitempty"` // of an instance: how many processes it had before this one
 	Group         []byte                 `protobuf:"bytes,15,opt,name=group,proto3" json:"group,omitempty"`        // as in Hire
 	Bundle        uint32                 `protobuf:"varint,16,opt,name=bundle,proto3" json:"bundle,omitempty"`
-	Signature     string                 `protobuf:"bytes,120,opt,name=signature,proto3" json:"signature,omitempty"` // for a contained worker: of the bytes before this field, which is the last
+	Devices       []*DeviceShare         `protobuf:"bytes,17,rep,name=devices,proto3" json:"devices,omitempty"`                                  // the accelerators that the worker holds
+	BundleDevices []*DeviceShare         `protobuf:"bytes,18,rep,name=bundle_devices,json=bundleDevices,proto3" json:"bundle_devices,omitempty"` // all accelerators of its bundle
+	Priority      int64                  `protobuf:"varint,19,opt,name=priority,proto3" json:"priority,omitempty"`                               // of its job
+	Signature     string                 `protobuf:"bytes,120,opt,name=signature,proto3" json:"signature,omitempty"`                             // for a contained worker: of the bytes before this field, which is the last
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -796,6 +799,27 @@ func (x *WorkerAssignment) GetGroup() []byte {
 func (x *WorkerAssignment) GetBundle() uint32 {
 	if x != nil {
 		return x.Bundle
+	}
+	return 0
+}
+
+func (x *WorkerAssignment) GetDevices() []*DeviceShare {
+	if x != nil {
+		return x.Devices
+	}
+	return nil
+}
+
+func (x *WorkerAssignment) GetBundleDevices() []*DeviceShare {
+	if x != nil {
+		return x.BundleDevices
+	}
+	return nil
+}
+
+func (x *WorkerAssignment) GetPriority() int64 {
+	if x != nil {
+		return x.Priority
 	}
 	return 0
 }
@@ -4211,6 +4235,75 @@ func (x *Greet) GetDemands() bool {
 	return false
 }
 
+// DeviceShare is an accelerator, or a fraction of one.
+type DeviceShare struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Type          string                 `protobuf:"bytes,1,opt,name=type,proto3" json:"type,omitempty"` // "GPU" or "NPU"
+	Model         string                 `protobuf:"bytes,2,opt,name=model,proto3" json:"model,omitempty"`
+	Id            int64                  `protobuf:"varint,3,opt,name=id,proto3" json:"id,omitempty"`
+	Thousandths   int64                  `protobuf:"varint,4,opt,name=thousandths,proto3" json:"thousandths,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeviceShare) Reset() {
+	*x = DeviceShare{}
+	mi := &file_pkg_wire_control_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeviceShare) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeviceShare) ProtoMessage() {}
+
+func (x *DeviceShare) ProtoReflect() protoreflect.Message {
+	mi := &file_pkg_wire_control_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeviceShare.ProtoReflect.Descriptor instead.
+func (*DeviceShare) Descriptor() ([]byte, []int) {
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *DeviceShare) GetType() string {
+	if x != nil {
+		return x.Type
+	}
+	return ""
+}
+
+func (x *DeviceShare) GetModel() string {
+	if x != nil {
+		return x.Model
+	}
+	return ""
+}
+
+func (x *DeviceShare) GetId() int64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *DeviceShare) GetThousandths() int64 {
+	if x != nil {
+		return x.Thousandths
+	}
+	return 0
+}
+
 // Demand asks a full node to hand workers over to work that is under its share. The response repeats the request.
 type Demand struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4222,13 +4315,15 @@ type Demand struct {
 	Response      bool                   `protobuf:"varint,6,opt,name=response,proto3" json:"response,omitempty"`
 	Granted       bool                   `protobuf:"varint,7,opt,name=granted,proto3" json:"granted,omitempty"` // the node holds the resources for a second
 	Holders       string                 `protobuf:"bytes,8,opt,name=holders,proto3" json:"holders,omitempty"`  // who has the node's resources, for people
+	Planned       bool                   `protobuf:"varint,9,opt,name=planned,proto3" json:"planned,omitempty"` // workers will give way, provided that the demand is repeated every second
+	Group         *GroupDemand           `protobuf:"bytes,10,opt,name=group,proto3" json:"group,omitempty"`     // set if the demand is for bundles instead of a worker
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Demand) Reset() {
 	*x = Demand{}
-	mi := &file_pkg_wire_control_proto_msgTypes[44]
+	mi := &file_pkg_wire_control_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4240,7 +4335,7 @@ func (x *Demand) String() string {
 func (*Demand) ProtoMessage() {}
 
 func (x *Demand) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[44]
+	mi := &file_pkg_wire_control_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4253,7 +4348,7 @@ func (x *Demand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Demand.ProtoReflect.Descriptor instead.
 func (*Demand) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{44}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Demand) GetTenant() string {
@@ -4312,6 +4407,141 @@ func (x *Demand) GetHolders() string {
 	return ""
 }
 
+func (x *Demand) GetPlanned() bool {
+	if x != nil {
+		return x.Planned
+	}
+	return false
+}
+
+func (x *Demand) GetGroup() *GroupDemand {
+	if x != nil {
+		return x.Group
+	}
+	return nil
+}
+
+// GroupDemand asks what a node could hand over to a resource group, and has it collect the resources of some bundles.
+type GroupDemand struct {
+	state         protoimpl.MessageState  `protogen:"open.v1"`
+	Id            []byte                  `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Bundles       map[uint32]*ResourceSet `protobuf:"bytes,2,rep,name=bundles,proto3" json:"bundles,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // to collect, by index; none cancels an earlier demand
+	Idle          *ResourceSet            `protobuf:"bytes,3,opt,name=idle,proto3" json:"idle,omitempty"`                                                                                  // in the response: free, idle, or collected for this group
+	Obtainable    *ResourceSet            `protobuf:"bytes,4,opt,name=obtainable,proto3" json:"obtainable,omitempty"`                                                                      // in the response: the same, and what busy workers would give up
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupDemand) Reset() {
+	*x = GroupDemand{}
+	mi := &file_pkg_wire_control_proto_msgTypes[46]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupDemand) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupDemand) ProtoMessage() {}
+
+func (x *GroupDemand) ProtoReflect() protoreflect.Message {
+	mi := &file_pkg_wire_control_proto_msgTypes[46]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupDemand.ProtoReflect.Descriptor instead.
+func (*GroupDemand) Descriptor() ([]byte, []int) {
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{46}
+}
+
+func (x *GroupDemand) GetId() []byte {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
+func (x *GroupDemand) GetBundles() map[uint32]*ResourceSet {
+	if x != nil {
+		return x.Bundles
+	}
+	return nil
+}
+
+func (x *GroupDemand) GetIdle() *ResourceSet {
+	if x != nil {
+		return x.Idle
+	}
+	return nil
+}
+
+func (x *GroupDemand) GetObtainable() *ResourceSet {
+	if x != nil {
+		return x.Obtainable
+	}
+	return nil
+}
+
+type ResourceSet struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Thousandths   map[string]int64       `protobuf:"bytes,1,rep,name=thousandths,proto3" json:"thousandths,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Devices       []*DeviceShare         `protobuf:"bytes,2,rep,name=devices,proto3" json:"devices,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResourceSet) Reset() {
+	*x = ResourceSet{}
+	mi := &file_pkg_wire_control_proto_msgTypes[47]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResourceSet) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResourceSet) ProtoMessage() {}
+
+func (x *ResourceSet) ProtoReflect() protoreflect.Message {
+	mi := &file_pkg_wire_control_proto_msgTypes[47]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResourceSet.ProtoReflect.Descriptor instead.
+func (*ResourceSet) Descriptor() ([]byte, []int) {
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{47}
+}
+
+func (x *ResourceSet) GetThousandths() map[string]int64 {
+	if x != nil {
+		return x.Thousandths
+	}
+	return nil
+}
+
+func (x *ResourceSet) GetDevices() []*DeviceShare {
+	if x != nil {
+		return x.Devices
+	}
+	return nil
+}
+
 // HandOver is what a node that is being drained asks of another one, again and again.
 type HandOver struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4324,7 +4554,7 @@ type HandOver struct {
 
 func (x *HandOver) Reset() {
 	*x = HandOver{}
-	mi := &file_pkg_wire_control_proto_msgTypes[45]
+	mi := &file_pkg_wire_control_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4336,7 +4566,7 @@ func (x *HandOver) String() string {
 func (*HandOver) ProtoMessage() {}
 
 func (x *HandOver) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[45]
+	mi := &file_pkg_wire_control_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4349,7 +4579,7 @@ func (x *HandOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandOver.ProtoReflect.Descriptor instead.
 func (*HandOver) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{45}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *HandOver) GetObjects() []byte {
@@ -4384,7 +4614,7 @@ type HandedOver struct {
 
 func (x *HandedOver) Reset() {
 	*x = HandedOver{}
-	mi := &file_pkg_wire_control_proto_msgTypes[46]
+	mi := &file_pkg_wire_control_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4396,7 +4626,7 @@ func (x *HandedOver) String() string {
 func (*HandedOver) ProtoMessage() {}
 
 func (x *HandedOver) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[46]
+	mi := &file_pkg_wire_control_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4409,7 +4639,7 @@ func (x *HandedOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandedOver.ProtoReflect.Descriptor instead.
 func (*HandedOver) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{46}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *HandedOver) GetObjects() []byte {
@@ -4443,7 +4673,7 @@ type Heirs struct {
 
 func (x *Heirs) Reset() {
 	*x = Heirs{}
-	mi := &file_pkg_wire_control_proto_msgTypes[47]
+	mi := &file_pkg_wire_control_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4455,7 +4685,7 @@ func (x *Heirs) String() string {
 func (*Heirs) ProtoMessage() {}
 
 func (x *Heirs) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[47]
+	mi := &file_pkg_wire_control_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4468,7 +4698,7 @@ func (x *Heirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heirs.ProtoReflect.Descriptor instead.
 func (*Heirs) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{47}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Heirs) GetHeirs() []string {
@@ -4495,7 +4725,7 @@ type StreamMove struct {
 
 func (x *StreamMove) Reset() {
 	*x = StreamMove{}
-	mi := &file_pkg_wire_control_proto_msgTypes[48]
+	mi := &file_pkg_wire_control_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4507,7 +4737,7 @@ func (x *StreamMove) String() string {
 func (*StreamMove) ProtoMessage() {}
 
 func (x *StreamMove) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[48]
+	mi := &file_pkg_wire_control_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4520,7 +4750,7 @@ func (x *StreamMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamMove.ProtoReflect.Descriptor instead.
 func (*StreamMove) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{48}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *StreamMove) GetStep() StreamMove_Step {
@@ -4602,7 +4832,7 @@ type JobInfo struct {
 
 func (x *JobInfo) Reset() {
 	*x = JobInfo{}
-	mi := &file_pkg_wire_control_proto_msgTypes[49]
+	mi := &file_pkg_wire_control_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4614,7 +4844,7 @@ func (x *JobInfo) String() string {
 func (*JobInfo) ProtoMessage() {}
 
 func (x *JobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[49]
+	mi := &file_pkg_wire_control_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4627,7 +4857,7 @@ func (x *JobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobInfo.ProtoReflect.Descriptor instead.
 func (*JobInfo) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{49}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *JobInfo) GetJob() string {
@@ -4749,7 +4979,7 @@ type Hire struct {
 
 func (x *Hire) Reset() {
 	*x = Hire{}
-	mi := &file_pkg_wire_control_proto_msgTypes[50]
+	mi := &file_pkg_wire_control_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4761,7 +4991,7 @@ func (x *Hire) String() string {
 func (*Hire) ProtoMessage() {}
 
 func (x *Hire) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[50]
+	mi := &file_pkg_wire_control_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4774,7 +5004,7 @@ func (x *Hire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hire.ProtoReflect.Descriptor instead.
 func (*Hire) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{50}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Hire) GetNumber() uint32 {
@@ -4874,7 +5104,7 @@ type Hired struct {
 
 func (x *Hired) Reset() {
 	*x = Hired{}
-	mi := &file_pkg_wire_control_proto_msgTypes[51]
+	mi := &file_pkg_wire_control_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4886,7 +5116,7 @@ func (x *Hired) String() string {
 func (*Hired) ProtoMessage() {}
 
 func (x *Hired) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[51]
+	mi := &file_pkg_wire_control_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4899,7 +5129,7 @@ func (x *Hired) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hired.ProtoReflect.Descriptor instead.
 func (*Hired) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{51}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Hired) GetNumber() uint32 {
@@ -4948,7 +5178,7 @@ type Dismiss struct {
 
 func (x *Dismiss) Reset() {
 	*x = Dismiss{}
-	mi := &file_pkg_wire_control_proto_msgTypes[52]
+	mi := &file_pkg_wire_control_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4960,7 +5190,7 @@ func (x *Dismiss) String() string {
 func (*Dismiss) ProtoMessage() {}
 
 func (x *Dismiss) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[52]
+	mi := &file_pkg_wire_control_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4973,7 +5203,7 @@ func (x *Dismiss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dismiss.ProtoReflect.Descriptor instead.
 func (*Dismiss) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{52}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Dismiss) GetNumber() uint32 {
@@ -5014,7 +5244,7 @@ type Gone struct {
 
 func (x *Gone) Reset() {
 	*x = Gone{}
-	mi := &file_pkg_wire_control_proto_msgTypes[53]
+	mi := &file_pkg_wire_control_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5026,7 +5256,7 @@ func (x *Gone) String() string {
 func (*Gone) ProtoMessage() {}
 
 func (x *Gone) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[53]
+	mi := &file_pkg_wire_control_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5039,7 +5269,7 @@ func (x *Gone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gone.ProtoReflect.Descriptor instead.
 func (*Gone) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{53}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Gone) GetNumber() uint32 {
@@ -5113,7 +5343,7 @@ type Reserve struct {
 
 func (x *Reserve) Reset() {
 	*x = Reserve{}
-	mi := &file_pkg_wire_control_proto_msgTypes[54]
+	mi := &file_pkg_wire_control_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5125,7 +5355,7 @@ func (x *Reserve) String() string {
 func (*Reserve) ProtoMessage() {}
 
 func (x *Reserve) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[54]
+	mi := &file_pkg_wire_control_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5138,7 +5368,7 @@ func (x *Reserve) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reserve.ProtoReflect.Descriptor instead.
 func (*Reserve) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{54}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Reserve) GetGroup() []byte {
@@ -5195,7 +5425,7 @@ type Reserved struct {
 
 func (x *Reserved) Reset() {
 	*x = Reserved{}
-	mi := &file_pkg_wire_control_proto_msgTypes[55]
+	mi := &file_pkg_wire_control_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5207,7 +5437,7 @@ func (x *Reserved) String() string {
 func (*Reserved) ProtoMessage() {}
 
 func (x *Reserved) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[55]
+	mi := &file_pkg_wire_control_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5220,7 +5450,7 @@ func (x *Reserved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reserved.ProtoReflect.Descriptor instead.
 func (*Reserved) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{55}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Reserved) GetGroup() []byte {
@@ -5262,7 +5492,7 @@ type Unreserve struct {
 
 func (x *Unreserve) Reset() {
 	*x = Unreserve{}
-	mi := &file_pkg_wire_control_proto_msgTypes[56]
+	mi := &file_pkg_wire_control_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5274,7 +5504,7 @@ func (x *Unreserve) String() string {
 func (*Unreserve) ProtoMessage() {}
 
 func (x *Unreserve) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[56]
+	mi := &file_pkg_wire_control_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5287,7 +5517,7 @@ func (x *Unreserve) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unreserve.ProtoReflect.Descriptor instead.
 func (*Unreserve) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{56}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Unreserve) GetGroup() []byte {
@@ -5321,7 +5551,7 @@ type JobEnd struct {
 
 func (x *JobEnd) Reset() {
 	*x = JobEnd{}
-	mi := &file_pkg_wire_control_proto_msgTypes[57]
+	mi := &file_pkg_wire_control_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5333,7 +5563,7 @@ func (x *JobEnd) String() string {
 func (*JobEnd) ProtoMessage() {}
 
 func (x *JobEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[57]
+	mi := &file_pkg_wire_control_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5346,7 +5576,7 @@ func (x *JobEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobEnd.ProtoReflect.Descriptor instead.
 func (*JobEnd) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{57}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *JobEnd) GetJob() string {
@@ -5379,7 +5609,7 @@ type KeptWorker struct {
 
 func (x *KeptWorker) Reset() {
 	*x = KeptWorker{}
-	mi := &file_pkg_wire_control_proto_msgTypes[58]
+	mi := &file_pkg_wire_control_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5391,7 +5621,7 @@ func (x *KeptWorker) String() string {
 func (*KeptWorker) ProtoMessage() {}
 
 func (x *KeptWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[58]
+	mi := &file_pkg_wire_control_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5404,7 +5634,7 @@ func (x *KeptWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptWorker.ProtoReflect.Descriptor instead.
 func (*KeptWorker) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{58}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *KeptWorker) GetHire() *Hire {
@@ -5467,7 +5697,7 @@ type WantedWorker struct {
 
 func (x *WantedWorker) Reset() {
 	*x = WantedWorker{}
-	mi := &file_pkg_wire_control_proto_msgTypes[59]
+	mi := &file_pkg_wire_control_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5479,7 +5709,7 @@ func (x *WantedWorker) String() string {
 func (*WantedWorker) ProtoMessage() {}
 
 func (x *WantedWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[59]
+	mi := &file_pkg_wire_control_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5492,7 +5722,7 @@ func (x *WantedWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WantedWorker.ProtoReflect.Descriptor instead.
 func (*WantedWorker) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{59}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *WantedWorker) GetNumber() uint32 {
@@ -5522,7 +5752,7 @@ type ResumedWorker struct {
 
 func (x *ResumedWorker) Reset() {
 	*x = ResumedWorker{}
-	mi := &file_pkg_wire_control_proto_msgTypes[60]
+	mi := &file_pkg_wire_control_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5534,7 +5764,7 @@ func (x *ResumedWorker) String() string {
 func (*ResumedWorker) ProtoMessage() {}
 
 func (x *ResumedWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[60]
+	mi := &file_pkg_wire_control_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5547,7 +5777,7 @@ func (x *ResumedWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumedWorker.ProtoReflect.Descriptor instead.
 func (*ResumedWorker) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{60}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ResumedWorker) GetNumber() uint32 {
@@ -5574,18 +5804,20 @@ func (x *ResumedWorker) GetStarted() uint64 {
 // KeptInstance is what the records hold of a detached instance that is to be
 // recovered, for when the node where it is at home is lost.
 type KeptInstance struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`     // its home
-	Create        *Create                `protobuf:"bytes,2,opt,name=create,proto3" json:"create,omitempty"` // as it was asked for, arguments and code included
-	Job           *JobInfo               `protobuf:"bytes,3,opt,name=job,proto3" json:"job,omitempty"`
-	Restarts      uint32                 `protobuf:"varint,4,opt,name=restarts,proto3" json:"restarts,omitempty"` // that it has had
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Node     string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`     // its home
+	Create   *Create                `protobuf:"bytes,2,opt,name=create,proto3" json:"create,omitempty"` // as it was asked for, arguments and code included
+	Job      *JobInfo               `protobuf:"bytes,3,opt,name=job,proto3" json:"job,omitempty"`
+	Restarts uint32                 `protobuf:"varint,4,opt,name=restarts,proto3" json:"restarts,omitempty"` // that it has had
+	// The incarnation in which a node last wrote the record. It is by node, because releases up to 0.2.0 pass it on.
+	Incarnations  map[string]uint64 `protobuf:"bytes,5,rep,name=incarnations,proto3" json:"incarnations,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *KeptInstance) Reset() {
 	*x = KeptInstance{}
-	mi := &file_pkg_wire_control_proto_msgTypes[61]
+	mi := &file_pkg_wire_control_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5597,7 +5829,7 @@ func (x *KeptInstance) String() string {
 func (*KeptInstance) ProtoMessage() {}
 
 func (x *KeptInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[61]
+	mi := &file_pkg_wire_control_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5610,7 +5842,7 @@ func (x *KeptInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptInstance.ProtoReflect.Descriptor instead.
 func (*KeptInstance) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{61}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *KeptInstance) GetNode() string {
@@ -5639,6 +5871,13 @@ func (x *KeptInstance) GetRestarts() uint32 {
 		return x.Restarts
 	}
 	return 0
+}
+
+func (x *KeptInstance) GetIncarnations() map[string]uint64 {
+	if x != nil {
+		return x.Incarnations
+	}
+	return nil
 }
 
 var File_pkg_wire_control_proto protoreflect.FileDescriptor
@@ -5723,7 +5962,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x06traces\x18\x13 \x01(\bR\x06traces\x12!\n" +
 	"\fsample_ratio\x18\x14 \x01(\x01R\vsampleRatio\x12\x16\n" +
 	"\x06limits\x18x \x01(\bR\x06limits\x12!\n" +
-	"\fknows_images\x18y \x01(\bR\vknowsImages\"\xd7\x03\n" +
+	"\fknows_images\x18y \x01(\bR\vknowsImages\"\xe0\x04\n" +
 	"\x10WorkerAssignment\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x1f\n" +
@@ -5743,7 +5982,10 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\thirer_tag\x18\r \x01(\tR\bhirerTag\x12\x1a\n" +
 	"\brestarts\x18\x0e \x01(\rR\brestarts\x12\x14\n" +
 	"\x05group\x18\x0f \x01(\fR\x05group\x12\x16\n" +
-	"\x06bundle\x18\x10 \x01(\rR\x06bundle\x12\x1c\n" +
+	"\x06bundle\x18\x10 \x01(\rR\x06bundle\x12.\n" +
+	"\adevices\x18\x11 \x03(\v2\x14.yr.wire.DeviceShareR\adevices\x12;\n" +
+	"\x0ebundle_devices\x18\x12 \x03(\v2\x14.yr.wire.DeviceShareR\rbundleDevices\x12\x1a\n" +
+	"\bpriority\x18\x13 \x01(\x03R\bpriority\x12\x1c\n" +
 	"\tsignature\x18x \x01(\tR\tsignature\"\x83\r\n" +
 	"\aOptions\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
@@ -6069,7 +6311,12 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"recovering\x12\x16\n" +
 	"\x06drains\x18\x04 \x01(\bR\x06drains\x12\x14\n" +
 	"\x05heirs\x18\x05 \x03(\tR\x05heirs\x12\x18\n" +
-	"\ademands\x18n \x01(\bR\ademands\"\xe8\x01\n" +
+	"\ademands\x18n \x01(\bR\ademands\"i\n" +
+	"\vDeviceShare\x12\x12\n" +
+	"\x04type\x18\x01 \x01(\tR\x04type\x12\x14\n" +
+	"\x05model\x18\x02 \x01(\tR\x05model\x12\x0e\n" +
+	"\x02id\x18\x03 \x01(\x03R\x02id\x12 \n" +
+	"\vthousandths\x18\x04 \x01(\x03R\vthousandths\"\xae\x02\n" +
 	"\x06Demand\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x12\x1a\n" +
@@ -6078,7 +6325,26 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\aoptions\x18\x05 \x01(\v2\x10.yr.wire.OptionsR\aoptions\x12\x1a\n" +
 	"\bresponse\x18\x06 \x01(\bR\bresponse\x12\x18\n" +
 	"\agranted\x18\a \x01(\bR\agranted\x12\x18\n" +
-	"\aholders\x18\b \x01(\tR\aholders\"q\n" +
+	"\aholders\x18\b \x01(\tR\aholders\x12\x18\n" +
+	"\aplanned\x18\t \x01(\bR\aplanned\x12*\n" +
+	"\x05group\x18\n" +
+	" \x01(\v2\x14.yr.wire.GroupDemandR\x05group\"\x8c\x02\n" +
+	"\vGroupDemand\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\fR\x02id\x12;\n" +
+	"\abundles\x18\x02 \x03(\v2!.yr.wire.GroupDemand.BundlesEntryR\abundles\x12(\n" +
+	"\x04idle\x18\x03 \x01(\v2\x14.yr.wire.ResourceSetR\x04idle\x124\n" +
+	"\n" +
+	"obtainable\x18\x04 \x01(\v2\x14.yr.wire.ResourceSetR\n" +
+	"obtainable\x1aP\n" +
+	"\fBundlesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\rR\x03key\x12*\n" +
+	"\x05value\x18\x02 \x01(\v2\x14.yr.wire.ResourceSetR\x05value:\x028\x01\"\xc6\x01\n" +
+	"\vResourceSet\x12G\n" +
+	"\vthousandths\x18\x01 \x03(\v2%.yr.wire.ResourceSet.ThousandthsEntryR\vthousandths\x12.\n" +
+	"\adevices\x18\x02 \x03(\v2\x14.yr.wire.DeviceShareR\adevices\x1a>\n" +
+	"\x10ThousandthsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"q\n" +
 	"\bHandOver\x12\x18\n" +
 	"\aobjects\x18\x01 \x01(\fR\aobjects\x12\x18\n" +
 	"\aworkers\x18\x02 \x01(\bR\aworkers\x121\n" +
@@ -6212,12 +6478,16 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\rResumedWorker\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x18\n" +
 	"\arunning\x18\x02 \x03(\fR\arunning\x12\x18\n" +
-	"\astarted\x18\x03 \x01(\x04R\astarted\"\x8b\x01\n" +
+	"\astarted\x18\x03 \x01(\x04R\astarted\"\x99\x02\n" +
 	"\fKeptInstance\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12'\n" +
 	"\x06create\x18\x02 \x01(\v2\x0f.yr.wire.CreateR\x06create\x12\"\n" +
 	"\x03job\x18\x03 \x01(\v2\x10.yr.wire.JobInfoR\x03job\x12\x1a\n" +
-	"\brestarts\x18\x04 \x01(\rR\brestartsB\x14Z\x12yr/pkg/wire/wirepbb\x06proto3"
+	"\brestarts\x18\x04 \x01(\rR\brestarts\x12K\n" +
+	"\fincarnations\x18\x05 \x03(\v2'.yr.wire.KeptInstance.IncarnationsEntryR\fincarnations\x1a?\n" +
+	"\x11IncarnationsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01B\x14Z\x12yr/pkg/wire/wirepbb\x06proto3"
 
 var (
 	file_pkg_wire_control_proto_rawDescOnce sync.Once
@@ -6232,7 +6502,7 @@ func file_pkg_wire_control_proto_rawDescGZIP() []byte {
 }
 
 var file_pkg_wire_control_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pkg_wire_control_proto_msgTypes = make([]protoimpl.MessageInfo, 73)
+var file_pkg_wire_control_proto_msgTypes = make([]protoimpl.MessageInfo, 79)
 var file_pkg_wire_control_proto_goTypes = []any{
 	(StreamMove_Step)(0),     // 0: yr.wire.StreamMove.Step
 	(*Hello)(nil),            // 1: yr.wire.Hello
@@ -6279,95 +6549,111 @@ var file_pkg_wire_control_proto_goTypes = []any{
 	(*KeyAnswer)(nil),        // 42: yr.wire.KeyAnswer
 	(*KeyStat)(nil),          // 43: yr.wire.KeyStat
 	(*Greet)(nil),            // 44: yr.wire.Greet
-	(*Demand)(nil),           // 45: yr.wire.Demand
-	(*HandOver)(nil),         // 46: yr.wire.HandOver
-	(*HandedOver)(nil),       // 47: yr.wire.HandedOver
-	(*Heirs)(nil),            // 48: yr.wire.Heirs
-	(*StreamMove)(nil),       // 49: yr.wire.StreamMove
-	(*JobInfo)(nil),          // 50: yr.wire.JobInfo
-	(*Hire)(nil),             // 51: yr.wire.Hire
-	(*Hired)(nil),            // 52: yr.wire.Hired
-	(*Dismiss)(nil),          // 53: yr.wire.Dismiss
-	(*Gone)(nil),             // 54: yr.wire.Gone
-	(*Reserve)(nil),          // 55: yr.wire.Reserve
-	(*Reserved)(nil),         // 56: yr.wire.Reserved
-	(*Unreserve)(nil),        // 57: yr.wire.Unreserve
-	(*JobEnd)(nil),           // 58: yr.wire.JobEnd
-	(*KeptWorker)(nil),       // 59: yr.wire.KeptWorker
-	(*WantedWorker)(nil),     // 60: yr.wire.WantedWorker
-	(*ResumedWorker)(nil),    // 61: yr.wire.ResumedWorker
-	(*KeptInstance)(nil),     // 62: yr.wire.KeptInstance
-	nil,                      // 63: yr.wire.Hello.EnvVarsEntry
-	nil,                      // 64: yr.wire.Options.CustomResourcesEntry
-	nil,                      // 65: yr.wire.Options.EnvVarsEntry
-	nil,                      // 66: yr.wire.Options.CustomExtensionsEntry
-	nil,                      // 67: yr.wire.Bundle.ResourcesEntry
-	nil,                      // 68: yr.wire.Measure.LabelsEntry
-	nil,                      // 69: yr.wire.HandedOver.WorkersEntry
-	nil,                      // 70: yr.wire.JobInfo.EnvVarsEntry
-	nil,                      // 71: yr.wire.Hire.NeedEntry
-	nil,                      // 72: yr.wire.Hired.AvailableEntry
-	nil,                      // 73: yr.wire.Reserve.NeedEntry
+	(*DeviceShare)(nil),      // 45: yr.wire.DeviceShare
+	(*Demand)(nil),           // 46: yr.wire.Demand
+	(*GroupDemand)(nil),      // 47: yr.wire.GroupDemand
+	(*ResourceSet)(nil),      // 48: yr.wire.ResourceSet
+	(*HandOver)(nil),         // 49: yr.wire.HandOver
+	(*HandedOver)(nil),       // 50: yr.wire.HandedOver
+	(*Heirs)(nil),            // 51: yr.wire.Heirs
+	(*StreamMove)(nil),       // 52: yr.wire.StreamMove
+	(*JobInfo)(nil),          // 53: yr.wire.JobInfo
+	(*Hire)(nil),             // 54: yr.wire.Hire
+	(*Hired)(nil),            // 55: yr.wire.Hired
+	(*Dismiss)(nil),          // 56: yr.wire.Dismiss
+	(*Gone)(nil),             // 57: yr.wire.Gone
+	(*Reserve)(nil),          // 58: yr.wire.Reserve
+	(*Reserved)(nil),         // 59: yr.wire.Reserved
+	(*Unreserve)(nil),        // 60: yr.wire.Unreserve
+	(*JobEnd)(nil),           // 61: yr.wire.JobEnd
+	(*KeptWorker)(nil),       // 62: yr.wire.KeptWorker
+	(*WantedWorker)(nil),     // 63: yr.wire.WantedWorker
+	(*ResumedWorker)(nil),    // 64: yr.wire.ResumedWorker
+	(*KeptInstance)(nil),     // 65: yr.wire.KeptInstance
+	nil,                      // 66: yr.wire.Hello.EnvVarsEntry
+	nil,                      // 67: yr.wire.Options.CustomResourcesEntry
+	nil,                      // 68: yr.wire.Options.EnvVarsEntry
+	nil,                      // 69: yr.wire.Options.CustomExtensionsEntry
+	nil,                      // 70: yr.wire.Bundle.ResourcesEntry
+	nil,                      // 71: yr.wire.Measure.LabelsEntry
+	nil,                      // 72: yr.wire.GroupDemand.BundlesEntry
+	nil,                      // 73: yr.wire.ResourceSet.ThousandthsEntry
+	nil,                      // 74: yr.wire.HandedOver.WorkersEntry
+	nil,                      // 75: yr.wire.JobInfo.EnvVarsEntry
+	nil,                      // 76: yr.wire.Hire.NeedEntry
+	nil,                      // 77: yr.wire.Hired.AvailableEntry
+	nil,                      // 78: yr.wire.Reserve.NeedEntry
+	nil,                      // 79: yr.wire.KeptInstance.IncarnationsEntry
 }
 var file_pkg_wire_control_proto_depIdxs = []int32{
 	2,  // 0: yr.wire.Hello.worker:type_name -> yr.wire.WorkerState
-	63, // 1: yr.wire.Hello.env_vars:type_name -> yr.wire.Hello.EnvVarsEntry
+	66, // 1: yr.wire.Hello.env_vars:type_name -> yr.wire.Hello.EnvVarsEntry
 	28, // 2: yr.wire.Hello.leases:type_name -> yr.wire.Lease
 	5,  // 3: yr.wire.WorkerAssignment.options:type_name -> yr.wire.Options
-	64, // 4: yr.wire.Options.custom_resources:type_name -> yr.wire.Options.CustomResourcesEntry
-	65, // 5: yr.wire.Options.env_vars:type_name -> yr.wire.Options.EnvVarsEntry
-	66, // 6: yr.wire.Options.custom_extensions:type_name -> yr.wire.Options.CustomExtensionsEntry
-	6,  // 7: yr.wire.Options.affinities:type_name -> yr.wire.Affinity
-	8,  // 8: yr.wire.Options.ports:type_name -> yr.wire.Port
-	7,  // 9: yr.wire.Affinity.tests:type_name -> yr.wire.LabelTest
-	11, // 10: yr.wire.GroupAsk.create:type_name -> yr.wire.ResourceGroup
-	24, // 11: yr.wire.GroupAnswer.status:type_name -> yr.wire.Status
-	11, // 12: yr.wire.GroupAnswer.groups:type_name -> yr.wire.ResourceGroup
-	12, // 13: yr.wire.ResourceGroup.bundles:type_name -> yr.wire.Bundle
-	24, // 14: yr.wire.ResourceGroup.status:type_name -> yr.wire.Status
-	67, // 15: yr.wire.Bundle.resources:type_name -> yr.wire.Bundle.ResourcesEntry
-	14, // 16: yr.wire.Measures.measures:type_name -> yr.wire.Measure
-	68, // 17: yr.wire.Measure.labels:type_name -> yr.wire.Measure.LabelsEntry
-	15, // 18: yr.wire.Function.code_value:type_name -> yr.wire.Value
-	5,  // 19: yr.wire.Function.options:type_name -> yr.wire.Options
-	16, // 20: yr.wire.Function.symbol:type_name -> yr.wire.Symbol
-	5,  // 21: yr.wire.Create.options:type_name -> yr.wire.Options
-	16, // 22: yr.wire.Create.symbol:type_name -> yr.wire.Symbol
-	24, // 23: yr.wire.InstanceEvent.status:type_name -> yr.wire.Status
-	24, // 24: yr.wire.Lease.status:type_name -> yr.wire.Status
-	31, // 25: yr.wire.RecordAsk.range:type_name -> yr.wire.RecordRange
-	32, // 26: yr.wire.RecordAsk.apply:type_name -> yr.wire.RecordTxn
-	35, // 27: yr.wire.RecordAsk.watch:type_name -> yr.wire.RecordWatch
-	33, // 28: yr.wire.RecordTxn.conditions:type_name -> yr.wire.RecordCondition
-	34, // 29: yr.wire.RecordTxn.writes:type_name -> yr.wire.RecordWrite
-	24, // 30: yr.wire.RecordAnswer.status:type_name -> yr.wire.Status
-	37, // 31: yr.wire.RecordAnswer.records:type_name -> yr.wire.Record
-	39, // 32: yr.wire.KeyAsk.latch:type_name -> yr.wire.KeyLatch
-	40, // 33: yr.wire.KeyAsk.list:type_name -> yr.wire.KeyList
-	41, // 34: yr.wire.KeyAsk.stat:type_name -> yr.wire.KeyStats
-	24, // 35: yr.wire.KeyAnswer.status:type_name -> yr.wire.Status
-	43, // 36: yr.wire.KeyAnswer.keys:type_name -> yr.wire.KeyStat
-	5,  // 37: yr.wire.Demand.options:type_name -> yr.wire.Options
-	62, // 38: yr.wire.HandOver.instance:type_name -> yr.wire.KeptInstance
-	69, // 39: yr.wire.HandedOver.workers:type_name -> yr.wire.HandedOver.WorkersEntry
-	0,  // 40: yr.wire.StreamMove.step:type_name -> yr.wire.StreamMove.Step
-	70, // 41: yr.wire.JobInfo.env_vars:type_name -> yr.wire.JobInfo.EnvVarsEntry
-	50, // 42: yr.wire.Hire.job:type_name -> yr.wire.JobInfo
-	5,  // 43: yr.wire.Hire.options:type_name -> yr.wire.Options
-	71, // 44: yr.wire.Hire.need:type_name -> yr.wire.Hire.NeedEntry
-	24, // 45: yr.wire.Hired.status:type_name -> yr.wire.Status
-	72, // 46: yr.wire.Hired.available:type_name -> yr.wire.Hired.AvailableEntry
-	73, // 47: yr.wire.Reserve.need:type_name -> yr.wire.Reserve.NeedEntry
-	50, // 48: yr.wire.Reserve.job:type_name -> yr.wire.JobInfo
-	24, // 49: yr.wire.Reserved.status:type_name -> yr.wire.Status
-	51, // 50: yr.wire.KeptWorker.hire:type_name -> yr.wire.Hire
-	18, // 51: yr.wire.KeptInstance.create:type_name -> yr.wire.Create
-	50, // 52: yr.wire.KeptInstance.job:type_name -> yr.wire.JobInfo
-	53, // [53:53] is the sub-list for method output_type
-	53, // [53:53] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	45, // 4: yr.wire.WorkerAssignment.devices:type_name -> yr.wire.DeviceShare
+	45, // 5: yr.wire.WorkerAssignment.bundle_devices:type_name -> yr.wire.DeviceShare
+	67, // 6: yr.wire.Options.custom_resources:type_name -> yr.wire.Options.CustomResourcesEntry
+	68, // 7: yr.wire.Options.env_vars:type_name -> yr.wire.Options.EnvVarsEntry
+	69, // 8: yr.wire.Options.custom_extensions:type_name -> yr.wire.Options.CustomExtensionsEntry
+	6,  // 9: yr.wire.Options.affinities:type_name -> yr.wire.Affinity
+	8,  // 10: yr.wire.Options.ports:type_name -> yr.wire.Port
+	7,  // 11: yr.wire.Affinity.tests:type_name -> yr.wire.LabelTest
+	11, // 12: yr.wire.GroupAsk.create:type_name -> yr.wire.ResourceGroup
+	24, // 13: yr.wire.GroupAnswer.status:type_name -> yr.wire.Status
+	11, // 14: yr.wire.GroupAnswer.groups:type_name -> yr.wire.ResourceGroup
+	12, // 15: yr.wire.ResourceGroup.bundles:type_name -> yr.wire.Bundle
+	24, // 16: yr.wire.ResourceGroup.status:type_name -> yr.wire.Status
+	70, // 17: yr.wire.Bundle.resources:type_name -> yr.wire.Bundle.ResourcesEntry
+	14, // 18: yr.wire.Measures.measures:type_name -> yr.wire.Measure
+	71, // 19: yr.wire.Measure.labels:type_name -> yr.wire.Measure.LabelsEntry
+	15, // 20: yr.wire.Function.code_value:type_name -> yr.wire.Value
+	5,  // 21: yr.wire.Function.options:type_name -> yr.wire.Options
+	16, // 22: yr.wire.Function.symbol:type_name -> yr.wire.Symbol
+	5,  // 23: yr.wire.Create.options:type_name -> yr.wire.Options
+	16, // 24: yr.wire.Create.symbol:type_name -> yr.wire.Symbol
+	24, // 25: yr.wire.InstanceEvent.status:type_name -> yr.wire.Status
+	24, // 26: yr.wire.Lease.status:type_name -> yr.wire.Status
+	31, // 27: yr.wire.RecordAsk.range:type_name -> yr.wire.RecordRange
+	32, // 28: yr.wire.RecordAsk.apply:type_name -> yr.wire.RecordTxn
+	35, // 29: yr.wire.RecordAsk.watch:type_name -> yr.wire.RecordWatch
+	33, // 30: yr.wire.RecordTxn.conditions:type_name -> yr.wire.RecordCondition
+	34, // 31: yr.wire.RecordTxn.writes:type_name -> yr.wire.RecordWrite
+	24, // 32: yr.wire.RecordAnswer.status:type_name -> yr.wire.Status
+	37, // 33: yr.wire.RecordAnswer.records:type_name -> yr.wire.Record
+	39, // 34: yr.wire.KeyAsk.latch:type_name -> yr.wire.KeyLatch
+	40, // 35: yr.wire.KeyAsk.list:type_name -> yr.wire.KeyList
+	41, // 36: yr.wire.KeyAsk.stat:type_name -> yr.wire.KeyStats
+	24, // 37: yr.wire.KeyAnswer.status:type_name -> yr.wire.Status
+	43, // 38: yr.wire.KeyAnswer.keys:type_name -> yr.wire.KeyStat
+	5,  // 39: yr.wire.Demand.options:type_name -> yr.wire.Options
+	47, // 40: yr.wire.Demand.group:type_name -> yr.wire.GroupDemand
+	72, // 41: yr.wire.GroupDemand.bundles:type_name -> yr.wire.GroupDemand.BundlesEntry
+	48, // 42: yr.wire.GroupDemand.idle:type_name -> yr.wire.ResourceSet
+	48, // 43: yr.wire.GroupDemand.obtainable:type_name -> yr.wire.ResourceSet
+	73, // 44: yr.wire.ResourceSet.thousandths:type_name -> yr.wire.ResourceSet.ThousandthsEntry
+	45, // 45: yr.wire.ResourceSet.devices:type_name -> yr.wire.DeviceShare
+	65, // 46: yr.wire.HandOver.instance:type_name -> yr.wire.KeptInstance
+	74, // 47: yr.wire.HandedOver.workers:type_name -> yr.wire.HandedOver.WorkersEntry
+	0,  // 48: yr.wire.StreamMove.step:type_name -> yr.wire.StreamMove.Step
+	75, // 49: yr.wire.JobInfo.env_vars:type_name -> yr.wire.JobInfo.EnvVarsEntry
+	53, // 50: yr.wire.Hire.job:type_name -> yr.wire.JobInfo
+	5,  // 51: yr.wire.Hire.options:type_name -> yr.wire.Options
+	76, // 52: yr.wire.Hire.need:type_name -> yr.wire.Hire.NeedEntry
+	24, // 53: yr.wire.Hired.status:type_name -> yr.wire.Status
+	77, // 54: yr.wire.Hired.available:type_name -> yr.wire.Hired.AvailableEntry
+	78, // 55: yr.wire.Reserve.need:type_name -> yr.wire.Reserve.NeedEntry
+	53, // 56: yr.wire.Reserve.job:type_name -> yr.wire.JobInfo
+	24, // 57: yr.wire.Reserved.status:type_name -> yr.wire.Status
+	54, // 58: yr.wire.KeptWorker.hire:type_name -> yr.wire.Hire
+	18, // 59: yr.wire.KeptInstance.create:type_name -> yr.wire.Create
+	53, // 60: yr.wire.KeptInstance.job:type_name -> yr.wire.JobInfo
+	79, // 61: yr.wire.KeptInstance.incarnations:type_name -> yr.wire.KeptInstance.IncarnationsEntry
+	48, // 62: yr.wire.GroupDemand.BundlesEntry.value:type_name -> yr.wire.ResourceSet
+	63, // [63:63] is the sub-list for method output_type
+	63, // [63:63] is the sub-list for method input_type
+	63, // [63:63] is the sub-list for extension type_name
+	63, // [63:63] is the sub-list for extension extendee
+	0,  // [0:63] is the sub-list for field type_name
 }
 
 func init() { file_pkg_wire_control_proto_init() }
@@ -6402,7 +6688,7 @@ func file_pkg_wire_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pkg_wire_control_proto_rawDesc), len(file_pkg_wire_control_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   73,
+			NumMessages:   79,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -133,6 +133,7 @@ type DeviceMessage struct {
 	Places        []uint64 `protobuf:"fixed64,13,rep,packed,name=places,proto3" json:"places,omitempty"`
 	Handles       [][]byte `protobuf:"bytes,14,rep,name=handles,proto3" json:"handles,omitempty"`
 	Flag          bool     `protobuf:"varint,15,opt,name=flag,proto3" json:"flag,omitempty"`
+	Checksums     bool     `protobuf:"varint,16,opt,name=checksums,proto3" json:"checksums,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -268,6 +269,13 @@ func (x *DeviceMessage) GetHandles() [][]byte {
 func (x *DeviceMessage) GetFlag() bool {
 	if x != nil {
 		return x.Flag
+	}
+	return false
+}
+
+func (x *DeviceMessage) GetChecksums() bool {
+	if x != nil {
+		return x.Checksums
 	}
 	return false
 }
@@ -432,7 +440,7 @@ var File_pkg_wire_devices_proto protoreflect.FileDescriptor
 
 const file_pkg_wire_devices_proto_rawDesc = "" +
 	"\n" +
-	"\x16pkg/wire/devices.proto\x12\ayr.wire\"\xd3\x04\n" +
+	"\x16pkg/wire/devices.proto\x12\ayr.wire\"\xf1\x04\n" +
 	"\rDeviceMessage\x12/\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1b.yr.wire.DeviceMessage.KindR\x04kind\x12\x18\n" +
 	"\arequest\x18\x02 \x01(\x04R\arequest\x12)\n" +
@@ -449,7 +457,8 @@ const file_pkg_wire_devices_proto_rawDesc = "" +
 	"\x04size\x18\f \x01(\x04R\x04size\x12\x16\n" +
 	"\x06places\x18\r \x03(\x06R\x06places\x12\x18\n" +
 	"\ahandles\x18\x0e \x03(\fR\ahandles\x12\x12\n" +
-	"\x04flag\x18\x0f \x01(\bR\x04flag\"\xc3\x01\n" +
+	"\x04flag\x18\x0f \x01(\bR\x04flag\x12\x1c\n" +
+	"\tchecksums\x18\x10 \x01(\bR\tchecksums\"\xc3\x01\n" +
 	"\x04Kind\x12\b\n" +
 	"\x04NONE\x10\x00\x12\b\n" +
 	"\x04JOIN\x10\x01\x12\t\n" +
