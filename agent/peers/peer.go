@@ -62,6 +62,9 @@ func (p *Peer) Suspended() bool { return p.suspended }
 // Greeted reports whether the peer's present daemon has sent its handshake.
 func (p *Peer) Greeted() bool { return p.handshake != nil }
 
+// WasRecovering reports whether the peer's daemon was recovering from a restart when it sent its handshake.
+func (p *Peer) WasRecovering() bool { return p.handshake.GetRecovering() }
+
 // HandsOver reports whether the peer is known to understand the frames of a drain.
 func (p *Peer) HandsOver() bool { return p.handshake.GetDrains() }
 

@@ -15,7 +15,8 @@ type Process[V comparable] interface {
 	// times (0 or 1) f.Arrived will be called for it.
 	Fetch(source wire.Source, f *Frame[V]) (held V, waits int)
 	// Value is what the process is given for an object: an error if it could not be brought here.
-	Value(held V) wire.Value
+	// call is the task that reads it, or zero for code.
+	Value(held V, call yr.ID) wire.Value
 	LetGo(held V)
 	// Send calls add synchronously with the process's output buffer.
 	Send(add func(dst []byte) []byte)
@@ -135,9 +136,9 @@ func (f *Frame[V]) need(source wire.Source) V {
 	return held
 }
 
-// Arrived is called when a fetch for the frame ends. again is the number of further calls, if the object must be fetched again.
-func (f *Frame[V]) Arrived(again int) {
-	f.waits += again - 1
+// Arrived is called when a fetch for the frame ends.
+func (f *Frame[V]) Arrived() {
+	f.waits--
 	f.relay.advance()
 }
 
@@ -148,7 +149,7 @@ func (r *Relay[V]) advance() {
 		r.queue = r.queue[1:]
 		switch {
 		case f.function != nil:
-			f.function.CodeValue = messageOf(r.process.Value(f.held[0]))
+			f.function.CodeValue = messageOf(r.process.Value(f.held[0], yr.ID{}))
 			r.process.Send(func(dst []byte) []byte { return wire.AppendMessage(dst, wire.Define, 0, f.function) })
 			r.kept = append(r.kept, f.held[0])
 		case len(f.held) > 0:
@@ -191,7 +192,7 @@ func (r *Relay[V]) deliverWithValues(f *Frame[V]) {
 		dst, at := wire.AppendTask(dst, f.header.Flags, f.header.Corr, &f.task)
 		for i, v := range f.values {
 			if f.held[i] != none {
-				v = r.process.Value(f.held[i])
+				v = r.process.Value(f.held[i], f.task.ID)
 			}
 			dst = wire.AppendValue(dst, &v, true)
 		}

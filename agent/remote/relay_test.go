@@ -40,7 +40,7 @@ func (p *process) Fetch(source wire.Source, f *remote.Frame[*object]) (*object, 
 	return o, 1
 }
 
-func (p *process) Value(o *object) wire.Value {
+func (p *process) Value(o *object, _ yr.ID) wire.Value {
 	require.True(p.t, o.here, "a task came before its values")
 	require.Positive(p.t, o.held, "a value was let go before its task came")
 	return wire.Value{Kind: wire.Inline, Data: []byte("here")}
@@ -68,7 +68,7 @@ func (o *object) arrive() {
 	waiting := o.waiting
 	o.waiting = nil
 	for _, f := range waiting {
-		f.Arrived(0)
+		f.Arrived()
 	}
 }
 

@@ -253,7 +253,8 @@ func (p *Peers) serve(g *accepted, t *transcript, protocol string) (err error) {
 // quiet are ends of connections that are nobody's fault, or were logged.
 func (p *Peers) quiet(err error) bool {
 	return p.ctx.Err() != nil || errors.Is(err, errLink) || errors.Is(err, io.EOF) ||
-		errors.Is(err, net.ErrClosed) || errors.Is(err, ErrNotReady)
+		errors.Is(err, net.ErrClosed) || errors.Is(err, ErrNotReady) ||
+		errors.Is(err, ErrProtocol) // the leader probes a node that is starting
 }
 
 // check looks at who wants to come in.
@@ -329,6 +330,8 @@ type stranger struct{ tcp transport }
 
 // strangers is all of them, the oldest first; no more than MaxStrangers.
 type strangers struct {
+	most uint64 // less than MaxStrangers if descriptors are few
+
 	mu     sync.Mutex
 	closed bool
 	order  list.List
@@ -342,7 +345,7 @@ func (s *strangers) add(tcp transport) *stranger {
 	if s.closed {
 		return nil
 	}
-	if s.order.Len() >= MaxStrangers {
+	if uint64(len(s.index)) >= s.most {
 		oldest := s.order.Front().Value.(*stranger)
 		_ = oldest.tcp.Close()
 		s.drop(oldest)

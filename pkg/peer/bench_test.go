@@ -183,10 +183,12 @@ type memory struct{ f *os.File }
 
 func newMemory(t testing.TB, content []byte) *memory {
 	t.Helper()
-	fd, err := unix.MemfdCreate("bulk", unix.MFD_CLOEXEC)
+	fd, err := unix.MemfdCreate("bulk", unix.MFD_CLOEXEC|unix.MFD_ALLOW_SEALING)
 	require.NoError(t, err)
 	f := os.NewFile(uintptr(fd), "bulk")
 	_, err = f.Write(content)
+	require.NoError(t, err)
+	_, err = unix.FcntlInt(f.Fd(), unix.F_ADD_SEALS, unix.F_SEAL_SHRINK)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = f.Close() })
 	return &memory{f}

@@ -25,7 +25,7 @@ func (p *Peers) dial(ctx context.Context, address, protocol string, expect yr.No
 	defer cancel()
 	stop := context.AfterFunc(p.ctx, cancel)
 	defer stop()
-	conn, err := p.opt.Dial(ctx, "tcp", address)
+	conn, err := p.connect(ctx, address)
 	if err != nil {
 		return nil, nil, yr.Wrap("peer: connect", yr.Communication, err)
 	}
@@ -55,6 +55,9 @@ func (p *Peers) introduce(ctx context.Context, tcp transport, address, protocol 
 			err = errors.Join(err, cause)
 		}
 		return nil, nil, err
+	}
+	if welcome.checksums {
+		sock.addChecksums(protocol)
 	}
 	return sock, welcome, nil
 }

@@ -18,8 +18,7 @@ import (
 //	answer    u8 status | u8 0 | u16 text length | u32 code | u64 length | text or bytes
 //
 // `length` is that of the whole, the bytes begin at `from`: after a broken
-// connection the rest is asked for. There is no checksum of ours: inside TLS there
-// is one, and without it the sender never touches the bytes (DESIGN.md).
+// connection the rest is asked for. Without TLS the bytes carry checksums (chunks.go).
 
 const (
 	requestHeader = 10
@@ -45,6 +44,9 @@ const readWorth = 1 << 20
 // fetchAttempts is how many connections in a row may bring nothing.
 const fetchAttempts = 4
 
+// maxRepetitions is how many different answers to one request a node without checksums may send.
+const maxRepetitions = 8
+
 // Fetch asks node, at address, for the bytes that request means to its Source, and
 // reads them into the slice that room returns for their length. They arrive whole
 // or Fetch fails: with the Source's own *yr.Error, with a typed refusal, or with
@@ -66,7 +68,15 @@ func (p *Peers) Fetch(ctx context.Context, node yr.Node, address string, request
 	for failures := 0; failures < fetchAttempts; {
 		before := t.done
 		var again bool
-		if again, err = po.once(ctx, t); err == nil || t.final {
+		again, err = po.once(ctx, t)
+		if err == nil && t.unverified && !t.confirmedByRepetition() {
+			if len(t.earlier) < maxRepetitions {
+				continue
+			}
+			err = errors.New("the node sends different bytes each time; upgrade it")
+			break
+		}
+		if err == nil || t.final {
 			return t.done, err
 		}
 		if ctx.Err() != nil || p.ctx.Err() != nil || refused(err) {
@@ -116,6 +126,9 @@ type transfer struct {
 	buf    []byte
 	done   int64
 	final  bool // its error is the answer, no fault of the connection
+
+	unverified bool     // some bytes came from a node up to 0.2.0, by sendfile and without a checksum
+	earlier    []uint64 // the hashes of such answers
 }
 
 // run asks for the rest on a connection. clean says that the connection can be used
@@ -146,18 +159,34 @@ func (t *transfer) run(ctx context.Context, sock *socket) (clean bool, err error
 		t.final = true
 		return false, err
 	}
-	for t.done < t.length {
-		if err := sock.wakeAt(min(t.length-t.done, readWorth)); err != nil {
-			return false, err
-		}
-		n, err := sock.Read(t.buf[t.done:t.length])
+	if sock.chunked {
+		err = t.receiveChunks(sock)
+	} else {
+		var n int
+		n, err = t.receive(sock, t.buf[t.done:t.length])
 		t.done += int64(n)
-		if err != nil && t.done < t.length {
-			return false, err
-		}
-		_ = sock.SetReadDeadline(time.Now().Add(stall))
+		t.unverified = t.p.checksums && t.length > inlineMost
+	}
+	if err != nil {
+		return false, err
 	}
 	return true, sock.wakeAt(1)
+}
+
+// receive fills b.
+func (t *transfer) receive(sock *socket, b []byte) (n int, err error) {
+	for n < len(b) {
+		if err := sock.wakeAt(int64(min(len(b)-n, readWorth))); err != nil {
+			return n, err
+		}
+		k, err := sock.Read(b[n:])
+		n += k
+		if err != nil && n < len(b) {
+			return n, err
+		}
+		_ = sock.SetReadDeadline(time.Now().Add(t.p.pace.stall))
+	}
+	return n, nil
 }
 
 // prepare gets the room for the bytes, or finds that they are the same as before.

@@ -87,7 +87,7 @@ func fetch(n *node, from *node, request string) ([]byte, error) {
 
 func TestFetchBringsTheBytes(t *testing.T) {
 	items := map[string][]byte{}
-	for i, n := range []int{0, 1, inlineMost - 1, inlineMost, inlineMost + 1, 1 << 20, sendMost, 9<<20 + 7} {
+	for i, n := range []int{0, 1, inlineMost - 1, inlineMost, inlineMost + 1, copySize, copySize + 1, chunkSize, chunkSize + 1, 9<<20 + 7} {
 		items[fmt.Sprint(n)] = noise(byte(i), n)
 	}
 	for _, row := range []struct {

@@ -41,8 +41,9 @@ func deriveSecret(token string) (secret, error) {
 
 // transcript is what both ends have said.
 type transcript struct {
-	key  secret
-	said []byte
+	key       secret
+	said      []byte
+	checksums bool // the accepting side agrees to checksums
 }
 
 func (t *transcript) add(b []byte) { t.said = append(t.said, b...) }
@@ -87,6 +88,7 @@ type identity struct {
 	node        yr.Node
 	cluster     yr.ClusterID
 	isolates    bool
+	noChecksums bool // of the dialing side, which then does not ask for checksums
 	address     string
 	software    string
 	incarnation uint64
@@ -125,6 +127,7 @@ func (p *Peers) greet(conn net.Conn, own identity, protocol string, expect yr.No
 	own.cluster = p.Cluster()
 	ours := p.versions(own.cluster)
 	hello := message{kind: kindHello, oldest: ours.oldest, newest: ours.newest, protocol: protocol, expect: expect, isolates: p.opt.IsolateTenants}
+	hello.checksums = p.checksums && !own.noChecksums
 	own.fill(&hello)
 	_, _ = rand.Read(hello.nonce[:]) // never fails on Linux
 	t := transcript{key: p.secret, said: bound}
@@ -249,13 +252,14 @@ func (p *Peers) examine(conn net.Conn) (*message, *transcript, error) {
 		return nil, nil, err
 	}
 	t.add(raw)
+	t.checksums = p.checksums && hello.checksums
 	return hello, t, nil
 }
 
 // answer completes the handshake, with a welcome or a refusal that proves where it
 // comes from.
 func (p *Peers) answer(conn net.Conn, t *transcript, own identity, received uint64, refused error) error {
-	m := message{kind: kindWelcome, received: received, isolates: p.opt.IsolateTenants}
+	m := message{kind: kindWelcome, received: received, isolates: p.opt.IsolateTenants, checksums: t.checksums}
 	own.cluster = p.Cluster()
 	own.fill(&m)
 	if refused != nil {

@@ -48,7 +48,9 @@ func TestAPeerThatConfirmsWhatWasNeverSent(t *testing.T) {
 	_, be := join(evil, b)
 	eventually(t, "connected", func() bool { return be.View().Sending })
 	eb := evil.met("b", 1)
-	eventually(t, "it is heard", func() bool { return eb.View().Receiving })
+	say(be, "the handshake is over") // The socket changes until then.
+	evil.expect("b", "the handshake is over")
+	eventually(t, "acknowledged", func() bool { return be.View().Unacknowledged == 0 })
 	eb.mu.Lock()
 	in := eb.in
 	eb.mu.Unlock()

@@ -56,11 +56,16 @@ func (p *Peers) acceptLink(g *accepted, t *transcript) error {
 	in := &inbound{sock: sock, now: make(chan struct{}, 1), done: make(chan struct{})}
 	in.l = p.Link(peer.node, "")
 	received, own, err := in.l.accept(in, peer)
+	if err == nil { // also if the answer fails, because the Handler now knows the link and may send on it
+		in.l.setAddress(peer.address)
+	}
 	if aerr := p.answer(sock, t, own, received, err); err != nil || aerr != nil {
 		in.l.retire(in)
 		return errors.Join(err, aerr)
 	}
-	in.l.setAddress(peer.address)
+	if t.checksums {
+		sock.addChecksums(protocolLink)
+	}
 	in.l.retry() // it lives: no need to wait for the next attempt to reach it
 	err = in.serve()
 	in.l.retire(in)

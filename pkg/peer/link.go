@@ -52,7 +52,7 @@ type Link struct {
 }
 
 func newLink(p *Peers, node yr.Node) *Link {
-	l := &Link{p: p, node: node, kick: make(chan struct{}, 1)}
+	l := &Link{p: p, node: node, generation: p.firstGeneration, kick: make(chan struct{}, 1)}
 	l.ctx, l.cancel = context.WithCancel(p.ctx)
 	return l
 }

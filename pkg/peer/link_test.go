@@ -247,6 +247,29 @@ func TestAFencedPeerRejoinsAfterAResetOfItsLink(t *testing.T) {
 	b.expect("a", "welcome back")
 }
 
+func TestAFencedPeerRejoinsAfterALateHandshakeOfTheFencedLink(t *testing.T) {
+	a, b := start(t, "a"), start(t, "b", incarnation(2))
+	fenced := a.Link("b", "")
+	fenced.reset(errors.New("nonsense"))
+	a.Fence("b", 1)
+	// The new link's connection may replace this one before its handshake is answered.
+	if late, _, err := a.dial(t.Context(), b.address, protocolLink, "b", fenced.ownIdentity()); err == nil {
+		late.drop()
+	}
+	say(a.met("b", 1), "welcome back")
+	b.expect("a", "welcome back")
+}
+
+func TestALinkThatWasOpenedToADeadNodeConnectsWhenItReturns(t *testing.T) {
+	a, b := start(t, "a"), start(t, "b", incarnation(2))
+	a.Fence("b", 1)
+	a.Link("b", "")
+	a.SetAddresses([]yr.SlotNode{{}, {ID: "b", Address: b.address}, {ID: "c", Address: b.address}})
+	say(a.met("b", 1), "welcome back")
+	b.expect("a", "welcome back")
+	require.Len(t, a.Links(), 1, "no link is opened to other members")
+}
+
 func TestAnEarlierIncarnationIsRefused(t *testing.T) {
 	a := start(t, "a")
 	b := start(t, "b", incarnation(5))

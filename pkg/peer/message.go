@@ -57,6 +57,7 @@ const (
 	tagReceived    tag = 15
 	tagCluster     tag = 16
 	tagIsolates    tag = 17
+	tagChecksums   tag = 18
 )
 
 // message is any of the four; each kind uses some of the fields.
@@ -68,6 +69,7 @@ type message struct {
 	node           yr.Node
 	cluster        yr.ClusterID
 	isolates       bool
+	checksums      bool   // in a hello, asks for checksums after the handshake; in a welcome, agrees to them
 	address        string // where others reach the node
 	incarnation    uint64
 	generation     uint64 // of the link, within the incarnation
@@ -110,6 +112,9 @@ func (m *message) encode() []byte {
 	text(tagCluster, string(m.cluster))
 	if m.isolates {
 		octets(tagIsolates, nil)
+	}
+	if m.checksums {
+		octets(tagChecksums, nil)
 	}
 	text(tagAddress, m.address)
 	number(tagIncarnation, m.incarnation)
@@ -192,6 +197,8 @@ func (m *message) set(t tag, v []byte) error {
 		return nil
 	case tagIsolates:
 		m.isolates = true
+	case tagChecksums:
+		m.checksums = true
 	case tagBoot:
 		return fixed(m.boot[:], t, v)
 	case tagNonce:

@@ -222,7 +222,7 @@ func (l *Link) writeNow() {
 			l.lose(out)
 			continue
 		}
-		if n < len(batch) {
+		if n < len(batch) || out.sock.buffered() {
 			l.p.wg.Go(func() { l.drain(out) })
 			l.mu.Unlock()
 			return
@@ -233,7 +233,14 @@ func (l *Link) writeNow() {
 
 // drain goes on writing where the connection was full. It owns writing.
 func (l *Link) drain(out *outbound) {
+	var err error
+	if out.sock.buffered() { // this may be the end of the last frame, which no write follows
+		err = out.sock.spill.flush()
+	}
 	l.mu.Lock()
+	if err != nil {
+		l.lose(out)
+	}
 	for l.out == out && l.backlog.unsent() > 0 {
 		from, batch := l.backlog.sent, l.backlog.next()
 		l.mu.Unlock()

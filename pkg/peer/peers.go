@@ -14,6 +14,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"yr/pkg/descriptors"
 	"yr/pkg/yr"
 )
 
@@ -95,8 +96,13 @@ type Peers struct {
 	secret secret
 	boot   [bootLen]byte // tells this process from any other with the same node id
 	speaks speaks
-	pace   pace
-	began  time.Time // moments are kept as nanoseconds since then: a clock that is set does not change them
+
+	checksums bool // this node asks for checksums and agrees to them; TLS has its own
+	pace      pace
+	began     time.Time // moments are kept as nanoseconds since then: a clock that is set does not change them
+
+	mappings mappings
+	loopback string // where this node connects to itself; empty: at its address
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -115,6 +121,9 @@ type Peers struct {
 	accepted    map[yr.Node]map[*accepted]struct{} // connections that peers made, authenticated
 	strangers   strangers
 	pools       map[poolKey]*pool
+	// firstGeneration is that of new links, and at least that of every fenced link. A late handshake of a fenced link
+	// can reach the peer's next incarnation, which from then on refuses smaller generations.
+	firstGeneration uint64
 }
 
 // New makes Peers. It does nothing until Open, Split or Dial.
@@ -123,7 +132,9 @@ func New(opt Options) *Peers {
 		opt.Dial = new(net.Dialer).DialContext
 	}
 	p := &Peers{
-		opt: opt, speaks: speaks{OldestVersion, Version}, pace: defaultPace, began: time.Now(),
+		opt: opt, speaks: speaks{OldestVersion, Version},
+		checksums: opt.TLS == nil,
+		mappings:  mappings{byInode: make(map[uint64]*mapping)}, pace: defaultPace, began: time.Now(),
 		incarnation: opt.Incarnation,
 		renewed:     make(chan struct{}),
 		links:       make(map[yr.Node]*Link),
@@ -134,6 +145,7 @@ func New(opt Options) *Peers {
 	p.opt.Version = printable(opt.Version, maxSoftware)
 	p.noisy = opt.Log.Sample(&zerolog.BurstSampler{Burst: 5, Period: time.Second})
 	p.fenced.incarnation = make(map[yr.Node]uint64)
+	p.strangers.most = min(MaxStrangers, descriptors.Limit()/4)
 	p.strangers.index = make(map[*stranger]*list.Element)
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	_, _ = rand.Read(p.boot[:])           // never fails on Linux
@@ -188,6 +200,7 @@ func (p *Peers) Close(ctx context.Context) error {
 	go func() { p.wg.Wait(); close(done) }()
 	select {
 	case <-done:
+		p.mappings.expire(0)
 		return nil
 	case <-ctx.Done():
 		return yr.Wrap("peer: close", yr.Internal, ctx.Err())
@@ -212,6 +225,19 @@ func (p *Peers) Link(node yr.Node, address string) *Link {
 	p.mu.Unlock()
 	l.setAddress(address)
 	return l
+}
+
+// SetAddresses gives the existing links the addresses of the cluster's members. A link that was opened while its node
+// was dead has no address, and would otherwise stay unconnected until that node connects here.
+func (p *Peers) SetAddresses(members []yr.SlotNode) {
+	for i := range members {
+		p.mu.Lock()
+		l := p.links[members[i].ID]
+		p.mu.Unlock()
+		if l != nil {
+			l.setAddress(members[i].Address)
+		}
+	}
 }
 
 // Renew says that this node has a new incarnation, larger than all before: its
@@ -268,7 +294,9 @@ func (p *Peers) Fence(node yr.Node, incarnation uint64) {
 
 // forget takes a closed link out of the table.
 func (p *Peers) forget(l *Link) {
+	generation := l.ownIdentity().generation
 	p.mu.Lock()
+	p.firstGeneration = max(p.firstGeneration, generation)
 	if p.links[l.node] == l {
 		delete(p.links, l.node)
 	}

@@ -125,6 +125,7 @@ func (po *pool) put(sock *socket) {
 
 // agePools closes connections that were idle for long.
 func (p *Peers) agePools(now time.Time) {
+	p.mappings.expire(p.pace.stall)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, po := range p.pools {

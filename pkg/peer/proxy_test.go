@@ -25,6 +25,7 @@ type proxy struct {
 	made    int
 	record  []byte // what the dialing side sent, if recording
 	recs    bool
+	damage  func(b []byte) // may change the bytes of each read
 }
 
 func newProxy(t testing.TB, target string) *proxy {
@@ -104,6 +105,9 @@ func (x *proxy) pass(b []byte, dialer bool) (int, bool) {
 	}
 	if dialer && x.recs {
 		x.record = append(x.record, b...)
+	}
+	if x.damage != nil {
+		x.damage(b)
 	}
 	if x.budget > 0 {
 		if len(b) >= x.budget {

@@ -13,11 +13,11 @@ import (
 const (
 	// inlineMost is the largest answer that is written together with its header.
 	inlineMost = 32 << 10
-	// copySize is how much is read and encrypted at a time.
+	// copySize is how much is read and sent at a time. The protocol of chunks.go depends on it.
 	copySize = 256 << 10
 )
 
-var copyBuffers = sync.Pool{New: func() any { b := make([]byte, copySize); return &b }}
+var copyBuffers = sync.Pool{New: func() any { b := make([]byte, answerHeader+copySize+sumLen); return &b }}
 
 // acceptBulk serves a connection on which a peer asks for bytes.
 func (p *Peers) acceptBulk(g *accepted, t *transcript) error {
@@ -31,6 +31,9 @@ func (p *Peers) acceptBulk(g *accepted, t *transcript) error {
 	}
 	if aerr := p.answer(g.sock, t, own, 0, err); err != nil || aerr != nil {
 		return errors.Join(err, aerr)
+	}
+	if t.checksums {
+		g.sock.addChecksums(protocolBulk)
 	}
 	for {
 		// The asking side closes idle connections first.
@@ -77,11 +80,14 @@ func (p *Peers) serveRequest(sock *socket, request []byte, from uint64) error {
 		_, err = sock.Write(errorAnswer(err))
 		return err
 	}
-	h := make([]byte, answerHeader, answerHeader+inlineMost)
+	h := make([]byte, answerHeader)
 	le.PutUint64(h[8:], uint64(length))                //nolint:gosec // not negative
 	at, rest := offset+int64(from), length-int64(from) //nolint:gosec // within length
+	if sock.chunked {
+		return p.sendChunks(sock, h, newChunkHash(request, length-rest, length), f, at, rest)
+	}
 	if rest <= inlineMost {
-		h = h[:answerHeader+rest]
+		h = append(h, make([]byte, rest)...) //nolint:makezero // h is the header
 		if err := readAt(f, h[answerHeader:], at); err != nil {
 			return err
 		}

@@ -8,6 +8,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"yr/pkg/checksum"
 )
 
 // A transport carries one connection: it is a *net.TCPConn or a MemoryConn.
@@ -36,7 +38,8 @@ type socket struct {
 	raw      syscall.RawConn           // nil for a MemoryConn
 	low      int64                     // bytes that must have come before a read is woken; of the reading goroutine
 	send     func([]byte) (int, error) // of the goroutine that may call try; TLS sends through the spill
-	spill    *spill                    // nil without TLS
+	spill    *spill                    // nil unless Conn writes TLS records, or the checksummed blocks of a link
+	chunked  bool                      // bulk answers carry checksums (chunks.go)
 }
 
 // plainSocket is a connection without TLS.
@@ -60,6 +63,29 @@ func tlsSocket(tcp transport, begin func(net.Conn) *tls.Conn) (*socket, error) {
 	s.spill = &spill{transport: tcp, send: s.send}
 	s.Conn = begin(s.spill)
 	return s, nil
+}
+
+// addChecksums protects the bytes that follow the handshake of a connection without TLS.
+func (s *socket) addChecksums(protocol string) {
+	switch protocol {
+	case protocolBulk: // blocks would cost a copy at each end
+		s.chunked = true
+	case protocolLink: // try must write whole blocks without waiting
+		s.spill = &spill{transport: s.tcp, send: s.send}
+		s.Conn = checksum.NewConn(s.spill)
+	default:
+		s.Conn = checksum.NewConn(s.tcp)
+	}
+}
+
+// buffered reports whether try has accepted bytes that the kernel has not taken yet.
+func (s *socket) buffered() bool {
+	if s.spill == nil {
+		return false
+	}
+	s.spill.mu.Lock()
+	defer s.spill.mu.Unlock()
+	return len(s.spill.held) > 0
 }
 
 // tlsChunk is what is encrypted before the kernel is asked whether it takes it.

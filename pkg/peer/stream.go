@@ -19,7 +19,18 @@ const streamQueue = 64
 // The refusals of this package are typed: errors.Is(err, ErrToken) and so on.
 // The connection's RemoteAddr is an Addr.
 func (p *Peers) Dial(ctx context.Context, address, protocol string) (net.Conn, error) {
-	sock, welcome, err := p.dial(ctx, address, protocol, "", p.own(0))
+	return p.dialStream(ctx, address, protocol, p.own(0))
+}
+
+// DialPlain is Dial without checksums, for a socket that Plain passes to a process with checksums of its own.
+func (p *Peers) DialPlain(ctx context.Context, address, protocol string) (net.Conn, error) {
+	own := p.own(0)
+	own.noChecksums = true
+	return p.dialStream(ctx, address, protocol, own)
+}
+
+func (p *Peers) dialStream(ctx context.Context, address, protocol string, own identity) (net.Conn, error) {
+	sock, welcome, err := p.dial(ctx, address, protocol, "", own)
 	if err != nil {
 		return nil, err
 	}
@@ -145,6 +156,9 @@ func (p *Peers) acceptStream(g *accepted, t *transcript, protocol string) error 
 		p.dismiss(g)
 		return errors.Join(err, aerr)
 	}
+	if t.checksums {
+		g.sock.addChecksums(protocol)
+	}
 	c := &streamConn{Conn: g.sock.Conn, who: addrOf(g.who), release: func() { p.dismiss(g) }}
 	if !l.offer(c) {
 		return c.Close()
@@ -159,7 +173,7 @@ type streamConn struct {
 	release func()
 }
 
-// Plain returns the socket of a stream that is not inside TLS. Nothing has been read ahead.
+// Plain returns the socket of a stream that has neither TLS nor checksums. Nothing has been read ahead.
 func Plain(stream net.Conn) (*net.TCPConn, bool) {
 	c, ok := stream.(*streamConn)
 	if !ok {

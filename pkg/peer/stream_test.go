@@ -163,7 +163,7 @@ func TestNodesAreAnsweredAfterHTTPHasStopped(t *testing.T) {
 }
 
 func TestCloseEndsEverythingAndLeaksNothing(t *testing.T) {
-	before := descriptors(t)
+	before := openFiles(t)
 	live := certificates(t)
 	for range 3 {
 		a := start(t, "a", withTLS(live), source(newMemory(t, noise(1, 1<<20))))
@@ -194,10 +194,10 @@ func TestCloseEndsEverythingAndLeaksNothing(t *testing.T) {
 		_, err = fetch(a, b, "x")
 		require.Error(t, err)
 	}
-	eventually(t, "all descriptors are closed", func() bool { return descriptors(t) <= before+3 }) // the memory of the three rounds
+	eventually(t, "all descriptors are closed", func() bool { return openFiles(t) <= before+3 }) // the memory of the three rounds
 }
 
-func descriptors(t testing.TB) int {
+func openFiles(t testing.TB) int {
 	t.Helper()
 	all, err := os.ReadDir("/proc/self/fd")
 	require.NoError(t, err)
