@@ -19,6 +19,7 @@ type Settings struct {
 	HostIPChosen  bool   // by configuration, not found out
 	LocalIP       string // processes on this machine do
 	DataDir       string
+	DiskReserve   int64  // bytes that stay free on its disk; 0: the default
 	Token         string // empty: the one in DataDir
 	Insecure      bool   // no token over TCP
 	TokenAlways   bool   // services and jobs ask this machine's own user for it too
@@ -52,6 +53,7 @@ type Settings struct {
 	TLS     TLS // between nodes, and for HTTP over TCP
 	EtcdTLS TLS // between the masters' etcd members; not enabled: made from the token
 
+	AppPorts             PortRange // for web applications
 	TrustedProxies       []netip.Prefix
 	FrontendTLS, MetaTLS HTTPS // the public port speaks as the frontend does
 
@@ -177,6 +179,7 @@ func (c *Config) Settings() (Settings, error) {
 	s.StartTimeout = time.Duration(min(r.atLeast(1, "values", "start_timeout_seconds"), maxStartSeconds) * float64(time.Second))
 	s.Backups, s.CodeStore = r.backups(), r.bucket("values", "code")
 	s.WorkerLogs = r.workerLogs()
+	s.DiskReserve = int64(min(r.atLeast(0, "values", "disk_reserve_mb"), 1<<30)) << 20
 	s.WatchMemory = r.truth("values", "watch_memory")
 	s.WorkerEnv = r.workerEnv()
 	s.Services = r.services()
@@ -191,7 +194,7 @@ func (c *Config) Settings() (Settings, error) {
 	s.EtcdTLS = r.tls(strings.EqualFold(r.text("values", "etcd", "auth_type"), "TLS"), "values", "etcd", "auth")
 	s.Labels = r.labels()
 	s.Label()
-	s.TrustedProxies = r.trustedProxies()
+	s.TrustedProxies, s.AppPorts = r.trustedProxies(), r.appPorts()
 	s.FrontendTLS, s.MetaTLS = r.https("frontend", s.TLS), r.https("meta_service", s.TLS)
 	s.Dashboard, s.Tracing, s.Tenants = r.dashboard(s.TLS), r.tracing(), r.tenants()
 	r.warnOfKeys("", c.chosen)

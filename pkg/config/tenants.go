@@ -3,6 +3,8 @@ package config
 import (
 	"errors"
 	"io/fs"
+	"maps"
+	"slices"
 
 	"yr/pkg/quota"
 	"yr/pkg/textfile"
@@ -29,6 +31,12 @@ func (r *reader) tenants() (t Tenants) {
 	}
 	if err != nil {
 		r.fail(yr.E("read the quotas", yr.ParamInvalid, "%s (--quota_config_file): %v; docs/security.md shows the format", path, err))
+	}
+	for _, tenant := range slices.Sorted(maps.Keys(t.Quotas)) {
+		if !tenant.IsValid() { // no error, because earlier releases started with such a file
+			r.warn("%s (--quota_config_file): %.140q is not a tenant's name, so its quota limits no token; "+
+				"use up to 128 letters, digits and _.@-, and list each tenant, as there are no wildcards", path, tenant)
+		}
 	}
 	return t
 }

@@ -16,6 +16,8 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"golang.org/x/sys/unix"
+
+	"yr/pkg/space"
 )
 
 const (
@@ -29,7 +31,8 @@ type Options struct {
 	Dir           string
 	MaxBytes      int64 // above this total, unused images are evicted
 	MaxImageBytes int64
-	FirstID       int // the node's ID for an image's user and group 0; 0: all files belong to this process
+	Space         *space.Disk // the disk of Dir; may be nil
+	FirstID       int         // the node's ID for an image's user and group 0; 0: all files belong to this process
 }
 
 // Image is an unpacked image. The cache's lock guards References, users and lastUsed.

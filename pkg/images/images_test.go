@@ -27,6 +27,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"yr/pkg/space"
 )
 
 type fixture struct {
@@ -193,5 +195,13 @@ func TestFullDisk(t *testing.T) {
 	}
 	defer unix.Unmount(f.cache.opt.Dir, unix.MNT_DETACH)
 	f.fails(f.push("large", tar.Header{Name: "a", Size: 512 << 10}), "disk is full")
+	f.get(f.push("small", tar.Header{Name: "a"}))
+}
+
+func TestAnImageLeavesTheReserveAlone(t *testing.T) {
+	f := newFixture(t)
+	f.cache.opt.Space = space.New(space.Options{Reserve: 512 << 10, Measure: func() (int64, int64) { return 1 << 20, 1 << 30 }})
+	f.cache.opt.Space.Measure()
+	f.fails(f.push("large", tar.Header{Name: "a", Size: 512 << 10}), "only for records")
 	f.get(f.push("small", tar.Header{Name: "a"}))
 }

@@ -10,7 +10,6 @@ import (
 	"os"
 	"runtime"
 	"strings"
-	"syscall"
 
 	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/name"
@@ -21,6 +20,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 	"github.com/moby/go-archive"
 
+	"yr/pkg/space"
 	"yr/pkg/yr"
 )
 
@@ -101,8 +101,10 @@ func explain(reference string, err error) error {
 	response, _ := errors.AsType[*transport.Error](err)
 	_, unreachable := errors.AsType[*net.OpError](err)
 	switch {
-	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
-		return yr.E(op, yr.DiskFailed, "the node's disk is full; free some space, or lower values.containers.cache_mb")
+	case errors.Is(err, yr.DiskFull):
+		return yr.Wrap(op, yr.DiskFull, err)
+	case space.IsExhausted(err):
+		return yr.E(op, yr.DiskFull, "the node's disk is full; free some space, or lower values.containers.cache_mb")
 	case response != nil && response.StatusCode == http.StatusNotFound:
 		return yr.E(op, yr.UserCodeLoad, "the registry has no such image; check its name and tag")
 	case response != nil && (response.StatusCode == http.StatusUnauthorized || response.StatusCode == http.StatusForbidden):

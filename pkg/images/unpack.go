@@ -84,6 +84,9 @@ func (u *unpacker) filter(to io.Writer, layer io.Reader) error {
 		if header.Size > u.opt.MaxImageBytes-u.size-entryBytes {
 			return fmt.Errorf("the image is larger than %d MB; use a smaller one, or raise values.containers.max_image_mb", u.opt.MaxImageBytes>>20)
 		}
+		if err := u.opt.Space.AdmitFiles(max(header.Size, 0) + entryBytes); err != nil {
+			return err
+		}
 		u.size += max(header.Size, 0) + entryBytes
 		switch header.Typeflag {
 		case tar.TypeBlock, tar.TypeChar:

@@ -42,11 +42,11 @@ func Parse(text []byte) (map[yr.Tenant]Limits, error) {
 }
 
 func readLimits(d *json.Decoder) (Limits, error) {
-	l := Limits{-1, -1, -1}
+	l := unlimited
 	err := readObject(d, func(name string) error {
 		i := slices.Index(names[:], name)
 		if i < 0 {
-			return fmt.Errorf("%.60q is not a quota; use max_instances, max_cpu or max_memory_mb", name)
+			return fmt.Errorf("%.60q is not a quota; use max_instances, max_cpu, max_memory_mb or max_stored_mb", name)
 		}
 		value, err := d.Token()
 		n, ok := value.(float64)

@@ -47,6 +47,7 @@ type Options struct {
 type Ledger struct {
 	opt      Options
 	snapshot atomic.Pointer[snapshot]
+	stored   atomic.Pointer[map[yr.Tenant]int64] // see StoredLimits
 	changed  chan struct{}
 	stop     context.CancelFunc
 	running  sync.WaitGroup
@@ -115,6 +116,20 @@ func (l *Ledger) Admit(tenant yr.Tenant, need Use, localUse func() Use) *Refusal
 	return a.limits.Admit(tenant, used, need, time.Until(a.cooling))
 }
 
+// StoredLimits returns the bytes that tenants may store. The caller must not modify the map.
+func (l *Ledger) StoredLimits() map[yr.Tenant]int64 { return *l.stored.Load() }
+
+func (p snapshot) storedLimits() map[yr.Tenant]int64 {
+	const maxMB = 1 << 32 // keeps sums and percentages from overflowing
+	limits := map[yr.Tenant]int64{}
+	for tenant, a := range p {
+		if mb := a.limits[Stored]; mb >= 0 {
+			limits[tenant] = int64(min(mb, maxMB)) << 20
+		}
+	}
+	return limits
+}
+
 func (l *Ledger) key() string { return prefix + string(l.opt.Self) }
 
 // update applies a change under the lock, and rebuilds the snapshot.
@@ -145,6 +160,7 @@ func (l *Ledger) update(change func()) {
 		}
 	}
 	l.snapshot.Store(&p)
+	l.stored.Store(new(p.storedLimits()))
 	select {
 	case l.changed <- struct{}{}:
 	default:

@@ -1,9 +1,10 @@
-// Package quota bounds the worker processes that a tenant runs in the whole cluster.
+// Package quota bounds the worker processes that a tenant runs in the whole cluster, and shares its limit of stored bytes.
 // This file has the decisions, without I/O. ledger.go shares the usage between nodes.
 package quota
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
@@ -19,10 +20,11 @@ const (
 	Instances = iota // worker processes of any kind
 	CPU              // millicores
 	Memory           // MB
+	Stored           // MB of records; no worker uses any, and the masters enforce it
 )
 
 // names are the keys of the quota file.
-var names = [...]string{"max_instances", "max_cpu", "max_memory_mb"}
+var names = [...]string{"max_instances", "max_cpu", "max_memory_mb", "max_stored_mb"}
 
 // Use is the sum of the resources that workers have requested.
 type Use [len(names)]float64
@@ -30,7 +32,18 @@ type Use [len(names)]float64
 // Limits is the quota of one tenant. A negative amount is no limit.
 type Limits [len(names)]float64
 
-// Worker is a running process.
+var unlimited = Limits{-1, -1, -1, -1}
+
+// UnmarshalJSON leaves the amounts unlimited that a node of an older release does not report.
+func (l *Limits) UnmarshalJSON(text []byte) error {
+	var amounts []float64
+	err := json.Unmarshal(text, &amounts)
+	*l = unlimited
+	copy(l[:], amounts)
+	return err
+}
+
+// Worker is a running process, or a bundle of a resource group.
 type Worker struct {
 	ID     yr.ID     `json:"id"`
 	Tenant yr.Tenant `json:"tenant"`
@@ -56,6 +69,16 @@ func (l Limits) exceeded(u Use) int {
 	return -1
 }
 
+// applyingTo returns the limits on the amounts that a worker uses. Evicting it does not help with the others.
+func (l Limits) applyingTo(u Use) Limits {
+	for i := range l {
+		if u[i] == 0 {
+			l[i] = -1
+		}
+	}
+	return l
+}
+
 // stricter returns the lower of each limit.
 func (l Limits) stricter(other Limits) Limits {
 	for i := range l {
@@ -75,7 +98,12 @@ type Refusal struct {
 // Admit returns nil if a tenant with the given usage may start a worker. cooling is the tenant's remaining cool-down.
 func (l Limits) Admit(tenant yr.Tenant, used, need Use, cooling time.Duration) *Refusal {
 	if i := l.exceeded(need); i >= 0 {
-		return &Refusal{fmt.Sprintf("tenant %s has the quota %s=%.0f, and this worker alone needs %.0f; ask for less, or for a higher quota", tenant, names[i], l[i], need[i]), true}
+		subject := "worker"
+		if need[Instances] == 0 {
+			subject = "resource group"
+		}
+		const format = "tenant %s has the quota %s=%.0f, and this %s alone needs %.0f; ask for less, or for a higher quota"
+		return &Refusal{fmt.Sprintf(format, tenant, names[i], l[i], subject, need[i]), true}
 	}
 	if i := l.exceeded(used.Plus(need)); i >= 0 {
 		return &Refusal{Reason: fmt.Sprintf("tenant %s has the quota %s=%.0f, uses %.0f and needs %.0f more; end other work, or ask for a higher quota", tenant, names[i], l[i], used[i], need[i])}
@@ -96,9 +124,9 @@ func (l Limits) Evict(workers []Worker) map[yr.ID]string {
 	victims := map[yr.ID]string{}
 	newest := func(a, b Worker) int { return cmp.Or(b.Born.Compare(a.Born), slices.Compare(b.ID[:], a.ID[:])) }
 	for _, w := range slices.SortedFunc(slices.Values(workers), newest) {
-		i := l.exceeded(used)
+		i := l.applyingTo(w.Use).exceeded(used)
 		if i < 0 {
-			break
+			continue
 		}
 		victims[w.ID] = fmt.Sprintf("evicted: tenant %s has the quota %s=%.0f and used %.0f", w.Tenant, names[i], l[i], used[i])
 		for i := range used {

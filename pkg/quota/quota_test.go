@@ -15,9 +15,9 @@ import (
 )
 
 func TestParse(t *testing.T) {
-	all, err := Parse([]byte(`{"quotas": {"a": {"max_instances": 100, "max_cpu": 1000, "max_memory_mb": 102400}, "b": {"max_cpu": 0, "max_instances": -1}}}`))
+	all, err := Parse([]byte(`{"quotas": {"a": {"max_instances": 100, "max_cpu": 1000, "max_memory_mb": 102400, "max_stored_mb": 5}, "b": {"max_cpu": 0, "max_instances": -1}}}`))
 	require.NoError(t, err)
-	require.Equal(t, map[yr.Tenant]Limits{"a": {100, 1000, 102400}, "b": {-1, 0, -1}}, all)
+	require.Equal(t, map[yr.Tenant]Limits{"a": {100, 1000, 102400, 5}, "b": {-1, 0, -1, -1}}, all)
 
 	const head = "{\"quotas\": {\n\"a\": {\n"
 	for text, want := range map[string]string{
@@ -128,4 +128,19 @@ func memory(t testing.TB) *durable.Memory {
 	require.NoError(t, records.Open(t.Context()))
 	t.Cleanup(func() { require.NoError(t, records.Close(context.Background())) })
 	return records
+}
+
+func TestEvictionSparesWhatDoesNotUseTheExceededAmount(t *testing.T) {
+	bundle := Worker{ID: yr.NewID(), Born: time.Unix(1, 0), Use: Use{CPU: 2000}}
+	inOtherBundle := Worker{ID: yr.NewID(), Born: time.Unix(2, 0), Use: Use{Instances: 1}}
+	victims := Limits{5, 1000, -1}.Evict([]Worker{bundle, inOtherBundle})
+	require.Len(t, victims, 1)
+	require.Contains(t, victims, bundle.ID)
+}
+
+func TestAReportOfAnOlderNodeSetsNoLimitOfStoredBytes(t *testing.T) {
+	l := New(Options{Self: "m", Limits: map[yr.Tenant]Limits{"a": {-1, -1, -1, 5}}})
+	old := durable.Record{Key: prefix + "old", Value: []byte(`{"limits": {"a": [1, 2, 3], "b": [1, 2, 3]}}`)}
+	l.applyEvents(t.Context(), []durable.Event{{Record: old}}, false)
+	require.Equal(t, map[yr.Tenant]int64{"a": 5 << 20}, l.StoredLimits())
 }

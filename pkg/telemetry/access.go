@@ -15,7 +15,7 @@ const (
 
 // Access returns the logger of {node}-access.log, which has a line for each request and is not sampled.
 func (l *Logs) Access() zerolog.Logger {
-	return zerolog.New(&l.access).Hook(zerolog.HookFunc(stamp))
+	return zerolog.New(&l.access).Hook(zerolog.HookFunc(l.dropIfLow), zerolog.HookFunc(stamp))
 }
 
 // batch buffers lines, and writes each line within batchTime.

@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 	"gopkg.in/natefinch/lumberjack.v2"
 
+	"yr/pkg/space"
 	"yr/pkg/yr"
 )
 
@@ -34,6 +35,8 @@ type LogOptions struct {
 	MaxAgeDays int     // 0: DefaultMaxAgeDays
 	Compress   bool    // gzip rolled files
 	Stderr     bool    // write to standard error too (values.fs.log.also_log_to_stderr)
+
+	Space *space.Disk // the disk of Dir; while it is low, only warnings and errors are logged. It may be nil
 }
 
 // Logs owns the log files of one daemon: one for each component, named as users
@@ -41,9 +44,15 @@ type LogOptions struct {
 type Logs struct {
 	options LogOptions
 	access  batch
+	stderr  NonBlocking
 
 	mu    sync.Mutex // protects files
-	files map[string]*lumberjack.Logger
+	files map[string]*logFile
+}
+
+type logFile struct {
+	NonBlocking
+	io.Closer
 }
 
 // NewLogs makes closed Logs.
@@ -57,8 +66,8 @@ func NewLogs(o LogOptions) *Logs {
 	if o.MaxAgeDays == 0 {
 		o.MaxAgeDays = DefaultMaxAgeDays
 	}
-	l := &Logs{options: o, files: make(map[string]*lumberjack.Logger)}
-	l.access.to = l.file("access")
+	l := &Logs{options: o, files: make(map[string]*logFile)}
+	l.access.to, l.stderr.To = l.file("access"), os.Stderr
 	return l
 }
 
@@ -82,9 +91,13 @@ func (l *Logs) Close(context.Context) error {
 	l.access.flush()
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second) // a stalled file stays open
+	defer cancel()
 	var errs []error
 	for _, f := range l.files {
-		errs = append(errs, f.Close())
+		if f.flush(ctx.Done()) {
+			errs = append(errs, f.Close())
+		}
 	}
 	return errors.Join(errs...)
 }
@@ -94,9 +107,15 @@ func (l *Logs) Close(context.Context) error {
 func (l *Logs) For(component string) zerolog.Logger {
 	var out io.Writer = l.file(component)
 	if l.options.Stderr {
-		out = zerolog.MultiLevelWriter(out, zerolog.ConsoleWriter{Out: os.Stderr, TimeFormat: time.TimeOnly, NoColor: true})
+		out = zerolog.MultiLevelWriter(out, zerolog.ConsoleWriter{Out: &l.stderr, TimeFormat: time.TimeOnly, NoColor: true})
 	}
-	return zerolog.New(out).Hook(NewThin(time.Now), zerolog.HookFunc(stamp))
+	return zerolog.New(out).Hook(zerolog.HookFunc(l.dropIfLow), NewThin(time.Now), zerolog.HookFunc(stamp))
+}
+
+func (l *Logs) dropIfLow(event *zerolog.Event, level zerolog.Level, _ string) {
+	if routine := level < zerolog.WarnLevel || level == zerolog.NoLevel; routine && l.options.Space.Low() {
+		event.Discard()
+	}
 }
 
 // timeLayout has milliseconds: a node starts in fewer than two hundred of them.
@@ -106,15 +125,16 @@ func stamp(event *zerolog.Event, _ zerolog.Level, _ string) {
 	event.Str(zerolog.TimestampFieldName, time.Now().UTC().Format(timeLayout))
 }
 
-func (l *Logs) file(component string) *lumberjack.Logger {
+func (l *Logs) file(component string) *logFile {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	f, ok := l.files[component]
 	if !ok {
-		f = &lumberjack.Logger{
+		rolling := &lumberjack.Logger{
 			Filename: l.path(component), MaxSize: l.options.MaxSizeMiB,
 			MaxBackups: l.options.MaxFiles, MaxAge: l.options.MaxAgeDays, Compress: l.options.Compress,
 		}
+		f = &logFile{NonBlocking{To: rolling}, rolling}
 		l.files[component] = f
 	}
 	return f
