@@ -34,6 +34,8 @@ type DiskOptions struct {
 	Capacity uint64
 	// KeepFree leaves that twentieth free with a Capacity too.
 	KeepFree bool
+	// Reserve is a number of bytes that stay free on the file system in any case.
+	Reserve uint64
 	// FileSize is where a file of small blobs ends. 0: DefaultFileSize.
 	FileSize uint64
 
@@ -86,6 +88,7 @@ type Disk struct {
 	stats   DiskStats
 	punches bool                // the file system gives back parts of files
 	found   map[yr.ID]foundBlob // of an earlier daemon, until EndRecovery
+	pinned  map[Spot]*openBlob
 	waste   []waste
 	closed  bool
 
@@ -129,6 +132,7 @@ func NewDisk(opt DiskOptions) *Disk {
 		opt:     opt,
 		files:   make(map[uint32]*spillFile),
 		found:   make(map[yr.ID]foundBlob),
+		pinned:  make(map[Spot]*openBlob),
 		punches: true,
 		kick:    make(chan struct{}, 1),
 	}
@@ -256,9 +260,10 @@ func (d *Disk) freeSpace(last bool) (free, keep uint64, err error) {
 	block := uint64(fs.Bsize) //nolint:gosec // positive
 	if d.opt.Capacity == 0 || d.opt.KeepFree {
 		keep = fs.Blocks * block / 20
-		if !last {
-			keep += keep / spareShare
-		}
+	}
+	keep = max(keep, d.opt.Reserve)
+	if !last {
+		keep += keep / spareShare
 	}
 	return min(fs.Bavail, fs.Bfree) * block, keep, nil
 }
@@ -370,7 +375,7 @@ func (d *Disk) finish(file *spillFile, start uint64, r *record, err error) {
 // Get reads a blob into dst, which has its length. What is not exactly what was put
 // is an error: code DiskFailed, with ErrCorrupt inside if the bytes differ.
 func (d *Disk) Get(ctx context.Context, spot Spot, dst []byte) error {
-	op := fmt.Sprintf("read spilled blob of %d bytes at %d in %s", spot.Length, spot.Offset, d.path(spot.File))
+	op := d.readOp(spot)
 	if uint64(len(dst)) != spot.Length {
 		return yr.E(op, yr.ParamInvalid, "there is room for %d bytes", len(dst))
 	}
@@ -379,22 +384,28 @@ func (d *Disk) Get(ctx context.Context, spot Spot, dst []byte) error {
 		return yr.Wrap(op, yr.DiskFailed, err)
 	}
 	defer f.Close()
-	var sum uint32
-	at := int64(spot.Offset)
-	for rest := dst; len(rest) > 0; {
+	return d.read(ctx, f, spot, func(at, length uint64) []byte { return dst[at : at+length] })
+}
+
+func (d *Disk) readOp(spot Spot) string {
+	return fmt.Sprintf("read spilled blob of %d bytes at %d in %s", spot.Length, spot.Offset, d.path(spot.File))
+}
+
+// read verifies a blob while it reads each piece into the buffer that into returns.
+func (d *Disk) read(ctx context.Context, f *os.File, spot Spot, into func(at, length uint64) []byte) error {
+	op, sum := d.readOp(spot), uint32(0)
+	for at := uint64(0); at < spot.Length; at += diskPiece {
 		if err := ctx.Err(); err != nil {
 			return diskError(op, err)
 		}
-		piece := rest[:min(len(rest), diskPiece)]
-		if _, err := f.ReadAt(piece, at); err != nil {
+		piece := into(at, min(spot.Length-at, diskPiece))
+		if _, err := f.ReadAt(piece, int64(spot.Offset)+int64(at)); err != nil {
 			if errors.Is(err, io.EOF) {
 				err = fmt.Errorf("the file is too short: %w", ErrCorrupt)
 			}
 			return yr.Wrap(op, yr.DiskFailed, err)
 		}
 		sum = crc32.Update(sum, castagnoli, piece)
-		at += int64(len(piece))
-		rest = rest[len(piece):]
 	}
 	if sum != spot.Sum {
 		return yr.Wrap(op, yr.DiskFailed, fmt.Errorf("sum %08x, want %08x: %w", sum, spot.Sum, ErrCorrupt))
@@ -415,6 +426,10 @@ func (d *Disk) Delete(spot Spot) {
 	}
 	place, ok := file.records[spot.Offset]
 	if !ok || place.length != spot.Length {
+		return
+	}
+	if blob := d.pinned[spot]; blob != nil {
+		blob.deleted = true
 		return
 	}
 	delete(file.records, spot.Offset)

@@ -30,6 +30,14 @@ func (d *Disk) Find(id yr.ID) (spot Spot, inside []yr.ID, ok bool) {
 	return b.spot, b.inside, ok
 }
 
+// Found reports whether Find would return the object.
+func (d *Disk) Found(id yr.ID) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	_, ok := d.found[id]
+	return ok
+}
+
 // EndRecovery deletes what nobody claimed.
 func (d *Disk) EndRecovery() {
 	d.mu.Lock()

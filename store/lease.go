@@ -40,6 +40,9 @@ func (s *Store) Lease(id yr.ID, size, wish uint64) (Lease, error) {
 		return Lease{}, s.full("lease "+bytes(size)+" of shared memory", size)
 	}
 	h := s.holder(id)
+	if s.opt.Private {
+		wish = min(cmp.Or(wish, defaultWish(h)), s.limit()/privateSlabShare)
+	}
 	for _, want := range wants(h, size, wish) {
 		g, err := s.segment(h, want)
 		if err != nil {
@@ -58,10 +61,13 @@ func (s *Store) Lease(id yr.ID, size, wish uint64) (Lease, error) {
 	return Lease{}, s.full("lease "+bytes(size)+" of shared memory", size)
 }
 
+// defaultWish is 1, 2, 4, 8 ... MiB, because segments of few sizes are reused often.
+func defaultWish(h *holder) uint64 { return 1 << (bits.Len64(h.leased+MinSlab) - 1) }
+
 // wants are the sizes to try, from welcome to just enough.
 func wants(h *holder, size, wish uint64) []uint64 {
 	if wish == 0 {
-		wish = 1 << (bits.Len64(h.leased+MinSlab) - 1) // 1, 2, 4, 8 ... MiB: few sizes, used again often
+		wish = defaultWish(h)
 	}
 	least := class(size)
 	var sizes []uint64

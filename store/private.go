@@ -8,6 +8,9 @@ import (
 // With Options.Private, only a session that was sent a blob's location can map its segment. The number and the generation of a segment are
 // then 64 random bits. A segment is never reused, and holds either the blobs of one session or a single blob that the daemon wrote.
 
+// privateSlabShare limits a slab for small blobs to that fraction of a private store, whose slabs cannot shrink.
+const privateSlabShare = 32
+
 // MakePrivate turns Options.Private on. Segments that are in use keep their contents, so the store needs
 // Options.RandomNames from its start.
 func (s *Store) MakePrivate() {

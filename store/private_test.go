@@ -39,3 +39,16 @@ func TestPrivateSegmentsAreNeitherSharedNorPredictable(t *testing.T) {
 	}
 	require.NoError(t, s.Check())
 }
+
+func TestSmallBlobsOfManySessionsFitAPrivateStore(t *testing.T) {
+	s := New(Options{Capacity: 64 * mib, Private: true})
+	require.NoError(t, s.Open(t.Context()))
+	defer s.Close(t.Context())
+	for range 16 {
+		_, err := s.Lease(yr.NewID(), 100*kib, MaxSlab)
+		require.NoError(t, err)
+	}
+	large, err := s.Lease(yr.NewID(), 32*mib, 0)
+	require.NoError(t, err)
+	require.EqualValues(t, 32*mib, large.Size)
+}

@@ -65,7 +65,8 @@ const (
 
 // Store is the shared memory of one node. Safe for concurrent use.
 type Store struct {
-	opt Options
+	opt     Options
+	poisons bool // see PoisonVariable
 
 	// mu protects everything down to the channels. It is held for microseconds,
 	// never while pages are punched (with one exception, see makeRoom).
@@ -119,6 +120,7 @@ func New(opt Options) *Store {
 	}
 	return &Store{
 		opt:      opt,
+		poisons:  poisonWanted(),
 		segments: make(map[uint32]*segment),
 		holders:  make(map[yr.ID]*holder),
 		own:      &holder{id: yr.NewID(), segments: make(map[*segment]struct{})},
@@ -222,6 +224,9 @@ func (s *Store) Free(p yr.Place) (lessee yr.ID, ok bool) {
 	g := s.segments[p.Segment]
 	if g == nil || g.generation != p.Generation || !g.remove(p) {
 		return yr.ID{}, false
+	}
+	if s.poisons {
+		s.poison(g, p)
 	}
 	s.live -= p.Length
 	s.objects--

@@ -74,10 +74,10 @@ func (t *Names[W]) Move(n *Name[W], v Value) error {
 	return nil
 }
 
-// Unset takes the value of a Ready name away whose bytes are lost: it is Pending again,
-// and can be Set once more.
+// Unset takes the value of a Ready name away whose bytes are lost, or the error of a Failed one:
+// it is Pending again, and can be Set once more.
 func (t *Names[W]) Unset(n *Name[W]) error {
-	if n.State != Ready || n.Value.Kind != Away {
+	if n.State != Failed && n.Value.Kind != Away {
 		return yr.E("unset object "+n.ID.String(), yr.ParamInvalid, "it is %s and %s; only a value that is away can be lost", n.State, n.Value.Kind)
 	}
 	t.unbecome(n)

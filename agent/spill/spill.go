@@ -60,7 +60,7 @@ type Host[W any] interface {
 
 	// Call is the call that waits for an object; nil: somebody else does.
 	Call(w W) Call
-	// Undelivered counts, by object, how often calls hold it that were not delivered yet.
+	// Undelivered counts, by object, how often calls hold it that were not delivered to a worker of this node.
 	Undelivered() map[yr.ID]int
 }
 

@@ -108,7 +108,7 @@ func (b *batcher) take() (batch []*change) {
 // changed one of the keys.
 func (r *records) apply(ctx context.Context, batch []*change) {
 	for {
-		var txn durable.Txn
+		txn := durable.Txn{UseReserve: r.useReserve.Load()}
 		var sent []*change
 		for _, c := range batch {
 			writes := c.next(c.was.version)
@@ -134,7 +134,7 @@ func (r *records) apply(ctx context.Context, batch []*change) {
 		}
 		result, err := r.store.Apply(ctx, txn)
 		switch {
-		case yr.CodeOf(err) == yr.ParamInvalid && len(sent) > 1: // one of them is wrong, not all
+		case (yr.CodeOf(err) == yr.ParamInvalid || durable.IsRefusal(err)) && len(sent) > 1: // it may not concern them all
 			for _, c := range sent {
 				r.apply(ctx, []*change{c})
 			}

@@ -2,7 +2,6 @@ package secondlevel
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -62,6 +61,7 @@ func chunkKey(id string, offset uint64) string {
 func (r *records) transact(ctx context.Context, t durable.Txn) (durable.Result, error) {
 	ctx, stop := context.WithTimeout(ctx, chunkTimeout)
 	defer stop()
+	t.UseReserve = r.useReserve.Load()
 	return r.store.Apply(ctx, t)
 }
 
@@ -75,7 +75,7 @@ func (r *records) fetch(ctx context.Context, key string) (durable.Record, error)
 
 // writeChunks makes an upload of a value.
 func (r *records) writeChunks(ctx context.Context, k Key, size uint64, value io.ReaderAt) (Staged, error) {
-	u := &upload{r: r, key: k, id: rand.Text()}
+	u := &upload{r: r, key: k, id: newUploadID(k)}
 	if err := u.write(ctx, size, io.NewSectionReader(value, 0, whole)); err != nil {
 		u.Discard()
 		return nil, failed(ctx, "keep "+k.String(), err)

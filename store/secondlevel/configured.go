@@ -201,11 +201,22 @@ func (c *Configured) Stage(ctx context.Context, k Key, size uint64, value io.Rea
 	return staged, c.recordWrite(ctx, err)
 }
 
+// UseReserve lets all further writes pass a full disk or quota of the records. A stopping node calls it, because it
+// would lose the acknowledged values that wait for space.
+func (c *Configured) UseReserve() {
+	if c.records != nil {
+		c.records.useReserve.Store(true)
+	}
+}
+
 // recordWrite records the outcome of a write, unless the write was canceled.
 func (c *Configured) recordWrite(ctx context.Context, err error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if ctx.Err() == nil {
+	// A refusal at the reserve or a quota is no failure of the storage, and the masters report it.
+	refused := durable.IsRefusal(err) && !errors.Is(err, durable.ErrUnavailable)
+	reportedByMasters := refused && c.records != nil && c.records.large == nil
+	if ctx.Err() == nil && !reportedByMasters {
 		c.lastWrite = err
 	}
 	return err

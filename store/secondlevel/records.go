@@ -10,6 +10,7 @@ import (
 	"io"
 	"io/fs"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/semaphore"
@@ -34,7 +35,8 @@ type records struct {
 	store durable.Store
 	large Level // nil: there is none
 
-	batcher batcher
+	batcher    batcher
+	useReserve atomic.Bool // see Configured.UseReserve
 
 	sweep errgroup.Group // removes large values that no head tells of any more
 
@@ -292,6 +294,8 @@ func (r *records) Expire(ctx context.Context, k Key, version uint64, expires int
 		result, err := r.store.Apply(ctx, durable.Txn{
 			If: []durable.Condition{{Key: path, Revision: revision}},
 			Do: []durable.Write{{Key: path, Value: append(h.append(nil), rest...)}},
+			// The record keeps its size, and nobody retries.
+			UseReserve: true,
 		})
 		if err != nil || result.OK {
 			return failed(ctx, op, err)
