@@ -19,6 +19,7 @@ import (
 	"yr/agent/streams"
 	"yr/agent/values"
 	"yr/pkg/retry"
+	"yr/pkg/space"
 	"yr/pkg/yr"
 	"yr/store"
 	"yr/store/secondlevel"
@@ -38,6 +39,7 @@ type Options[W any] struct {
 	Leader    Leader            // nil on a standalone node
 	Registry  streams.Registry  // nil on a standalone node
 	StreamDir string            // the directory of durable streams; empty disables them
+	Space     *space.Disk       // the disk of StreamDir; may be nil
 	Log       zerolog.Logger
 	Now       func() time.Time
 

@@ -87,12 +87,20 @@ func (d *System[W]) Counters() map[string]uint64 {
 		"keys": uint64(max(0, k.AtHome(k.table.Len))), "keys_table_bytes": k.table.Stats().Segments,
 		"keys_written_total": c.written, "keys_deleted_total": c.deleted, "keys_hits_total": c.hits, "keys_misses_total": c.misses,
 		"keys_evicted_total": k.Stats().Evicted, "keys_second_level_reads_total": k.Stats().Reloaded,
+		"key_slots_lost_total": k.Losses().Slots, "key_values_lost_total": k.Losses().Values,
 
 		"streams":                         uint64(d.streams.Len()), //nolint:gosec // not negative
 		"streams_elements_received_total": f.In.N, "streams_received_bytes_total": f.In.Bytes,
 		"streams_elements_delivered_total": f.Out.N, "streams_delivered_bytes_total": f.Out.Bytes,
 		"streams_elements_dropped_total": f.Dropped.N, "streams_dropped_bytes_total": f.Dropped.Bytes,
 	}
+}
+
+// KeyLosses returns the losses that this daemon has learned of.
+func (d *System[W]) KeyLosses() yr.KeyLosses {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.keyState.Losses()
 }
 
 // KeyLatencies says how long questions about keys took, by kind.

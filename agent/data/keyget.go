@@ -150,7 +150,7 @@ func (a *keyResponse[W]) value(i int, from *values.Value[W]) (id yr.ID, v wire.V
 	if err := a.s.holder.Retain(from.Object.ID); err != nil {
 		return id, wire.Value{Kind: wire.Failed, Code: yr.CodeOf(err), Data: []byte(err.Error())}
 	}
-	a.s.d.objects().TrackCopy(from.Object)
+	a.s.d.objects().TrackCopy(from.Object, a.Tenant, a.Keys[i])
 	return from.Object.ID, v
 }
 

@@ -20,17 +20,19 @@ import (
 
 // secondLevel implements keys.SecondLevel.
 type secondLevel[W any] struct {
-	d     *System[W]
-	level secondlevel.Level
-	busy  chan struct{} // a semaphore for requests to the second level
-	bulk  chan struct{} // a separate semaphore for saving large values, so that they do not block other requests
+	d        *System[W]
+	level    secondlevel.Level
+	busy     chan struct{} // a semaphore for requests to the second level
+	bulk     chan struct{} // a separate semaphore for saving large values, so that they do not block other requests
+	deleting chan struct{} // likewise for deletions, which come by the thousand
 
 	staged map[yr.ID]secondlevel.Staged // by object, until its key is bound; guarded by System.mu
 }
 
 const (
-	levelThreads = 32
-	largeThreads = 8
+	levelThreads  = 32
+	largeThreads  = 8
+	deleteThreads = 128
 	// flushTimeout is how long a stopping node keeps saving values.
 	flushTimeout    = 25 * time.Second
 	levelRetryDelay = time.Second // after a failure
@@ -39,7 +41,7 @@ const (
 func newSecondLevel[W any](d *System[W], level secondlevel.Level) secondLevel[W] {
 	return secondLevel[W]{
 		d: d, level: level, busy: make(chan struct{}, levelThreads), bulk: make(chan struct{}, largeThreads),
-		staged: map[yr.ID]secondlevel.Staged{},
+		deleting: make(chan struct{}, deleteThreads), staged: map[yr.ID]secondlevel.Staged{},
 	}
 }
 
@@ -125,6 +127,9 @@ func (d *System[W]) awaitSaves(ctx context.Context) {
 		if left == 0 {
 			return
 		}
+		if level, ok := d.keyState.second.level.(*secondlevel.Configured); ok {
+			level.UseReserve()
+		}
 		select {
 		case <-ctx.Done():
 			d.opt.Log.Error().Int("values", left).Msg("the node stops, and the second level has not taken all that was written back")
@@ -155,7 +160,7 @@ func (b secondLevel[W]) Expire(key []byte, version uint64, expires int64) {
 // Delete implements keys.SecondLevel.
 func (b secondLevel[W]) Delete(key []byte, upTo uint64, done func()) {
 	k := secondKey(key)
-	b.work(func(ctx context.Context) {
+	b.workIn(b.deleting, func(ctx context.Context) {
 		if b.retryUntilDone(ctx, func() error { return b.level.Delete(ctx, k, upTo) }) {
 			b.d.withLock(done)
 		}

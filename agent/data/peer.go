@@ -17,6 +17,7 @@ import (
 type Leader interface {
 	Authority() time.Time
 	SlotsInSync(version uint64, slots []yr.Slot)
+	SlotsStalled(version uint64, slots []yr.Slot)
 	SlotsAlone(version uint64, slots []yr.Slot)
 }
 

@@ -17,7 +17,7 @@ func (d *System[W]) openStreams() error {
 	if d.opt.StreamDir == "" {
 		return nil
 	}
-	j := journal.New(journal.Options{Dir: d.opt.StreamDir, Synced: func(k stream.Key, last uint64, err error) {
+	j := journal.New(journal.Options{Dir: d.opt.StreamDir, Space: d.opt.Space, Synced: func(k stream.Key, last uint64, err error) {
 		if err != nil {
 			d.opt.Log.Warn().Err(err).Str("stream", k.Name).Msg("a durable stream cannot be written; its producers are told so")
 		}
@@ -30,6 +30,7 @@ func (d *System[W]) openStreams() error {
 			return k, ok && d.streams.Restore(state, j) == nil
 		}, d.streams.Replay)
 		d.streams.Keep(j)
+		d.streams.CheckDeletions()
 	})
 	if err != nil {
 		return yr.Wrap("load durable streams from "+d.opt.StreamDir, yr.DiskFailed, err)

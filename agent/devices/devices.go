@@ -172,7 +172,11 @@ func (s *Service) dialPeer(node yr.SlotNode, first *message) (net.Conn, error) {
 	op := "reach node " + string(node.ID)
 	ctx, cancel := context.WithTimeout(s.ctx, handshakeTimeout)
 	defer cancel()
-	conn, err := s.opt.Peers.Dial(ctx, node.Address, protocol)
+	dial := s.opt.Peers.Dial
+	if first.GetKind() == wirepb.DeviceMessage_DIAL { // two processes take over the socket
+		dial = s.opt.Peers.DialPlain
+	}
+	conn, err := dial(ctx, node.Address, protocol)
 	if err != nil {
 		return nil, yr.E(op, yr.Communication, "%v", err)
 	}

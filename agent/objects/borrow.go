@@ -1,6 +1,8 @@
 package objects
 
 import (
+	"errors"
+
 	"yr/agent/peers"
 	"yr/pkg/wire"
 	"yr/pkg/yr"
@@ -122,6 +124,9 @@ func (c *Client) HandleBorrow(ids wire.IDs) {
 	}
 	c.Queue(func(dst []byte) []byte { return wire.AppendLent(dst, granted, refused) })
 	for _, id := range granted {
+		if o := t.Get(id); o != nil && t.values.IsValue(o) { // the peer may read its copy, and fetch nothing
+			t.spill.Used(o)
+		}
 		c.HandleGet(id)
 	}
 }
@@ -156,6 +161,9 @@ func (c *Client) HandleLent(granted, refused wire.IDs) {
 // HandleObject takes the value, or the new location, of an object that is borrowed from the peer.
 func (c *Client) HandleObject(id yr.ID, values []wire.Value) error {
 	t := c.table
+	if t.loop.Recovering() {
+		t.releaseDuplicate(c.Peer, id)
+	}
 	if from, _ := t.references.From(id); from != c.Peer {
 		if t.loop.Recovering() && !t.references.Has(id) {
 			return t.recoverBorrowed(c.Peer, id, &values[0])
@@ -164,14 +172,23 @@ func (c *Client) HandleObject(id yr.ID, values []wire.Value) error {
 	}
 	t.Admit(values, func(values []wire.Value) {
 		o := t.Get(id)
-		if o == nil || o.State == store.Failed || o.State == store.Ready && o.Value.Kind != store.Away {
+		if o == nil {
+			return
+		}
+		// A location does not replace bytes on this node's disk, which may be the only ones. The waiters of a transfer
+		// are notified when it ends.
+		relocates := onlyAtPeer(o) && !t.transfers.Has(id)
+		if o.State != store.Pending && !relocates {
+			return
+		}
+		if v := &values[0]; relocates && v.Kind == wire.Failed && t.calls.Reconstruct(o, errors.New(string(v.Data))) {
 			return
 		}
 		t.Hold(o)
 		v := t.locate(c.Peer, &values[0])
 		if o.State == store.Pending {
 			t.logError(t.names.Set(o, v, values[0].Contains.List()), id, "a borrowed object could not be given its value")
-		} else if !t.transfers.Has(id) {
+		} else {
 			t.logError(t.names.Move(o, v), id, "a borrowed object could not be given its location")
 		}
 		t.notify(o)
@@ -229,16 +246,21 @@ func (t *Table) KeepFor(p *peers.Peer, maker *Client, id yr.ID, v *wire.Value) {
 		return
 	}
 	o := t.Expect(id)
-	first := o.State == store.Pending // otherwise the call has run here before, or a reader has announced the object
-	if first {
-		t.Hold(o)
-		defer t.Unhold(o)
+	t.Hold(o)
+	defer t.Unhold(o)
+	// If the call reconstructs a lost object, this node may know the object as an argument of other calls.
+	if onlyAtPeer(o) || o.State == store.Failed && v.Kind != wire.Failed {
+		t.logError(t.names.Unset(o), id, "a lost object could not be replaced")
+	} else if sourceNode(o) != "" {
+		t.logError(t.promoteCopy(o), id, "a copy could not be kept for another node")
+	}
+	if o.State == store.Pending {
 		t.SetResult(maker, o, v)
 	} else if v.Kind == wire.Placed && v.Place != o.Value.Place {
 		t.Discard(maker, id, *v)
 	}
-	if first || t.loop.Recovering() {
-		t.logError(t.PeerClient(p).retainOnce(id), id, "a value could not be kept for another node")
+	if client := t.PeerClient(p); !client.refersTo(o) {
+		t.logError(client.holder.Retain(id, 1), id, "a value could not be kept for another node")
 	}
 	*v = t.FullValue(o, p)
 }
@@ -264,7 +286,7 @@ func (t *Table) lose(id yr.ID, cause error) {
 		err = t.names.Set(o, storedError(cause), nil)
 	case o.Value.Kind == store.Away:
 		err = t.names.Move(o, storedError(cause))
-	case sourceNode(o) != "":
+	case sourceNode(o) != "" && !t.values.Rescue(o):
 		err = t.promoteCopy(o)
 	}
 	t.logError(err, id, "a lost object could not be marked")
@@ -289,6 +311,9 @@ func sourceNode(o *Object) yr.Node {
 	return o.Value.Source.Node
 }
 
+// onlyAtPeer reports whether an object's bytes are on another node, and neither in this node's memory nor on its disk.
+func onlyAtPeer(o *Object) bool { return o.Value.Kind == store.Away && sourceNode(o) != "" }
+
 func (t *Table) filter(match func(*Object) bool) (ids []yr.ID) {
 	for o := range t.names.Each {
 		if match(o) {
@@ -312,4 +337,5 @@ func (t *Table) PeerLost(loss *peers.Loss) {
 		lose(id)
 		t.uncache(id)
 	}
+	t.uncacheArguments(loss.Peer)
 }

@@ -36,6 +36,11 @@ type Client struct {
 	table    *Table
 	holder   *store.Holder[Waiter]
 	handover handover
+
+	// freedWhileResuming are places that the client must not reuse yet, because it may repeat a write from them.
+	freedWhileResuming []yr.Place
+	// arguments has the held arguments of the calls that a worker has run since before the daemon's restart.
+	arguments map[yr.ID][]*Object
 }
 
 // NewClient adds a process.
@@ -61,9 +66,20 @@ func (c *Client) End() {
 		return
 	}
 	delete(t.clients, c.ID.Prefix())
+	for call := range c.arguments {
+		c.ReleaseArguments(call)
+	}
 	t.spill.SessionEnded(c.ID)
 	c.holder.End()
 	t.opt.Store.EndHolder(c.ID)
+}
+
+// Resumed is called when the client has announced and repeated everything from before the daemon's restart.
+func (c *Client) Resumed() {
+	for _, p := range c.freedWhileResuming {
+		c.SendFreed(p)
+	}
+	c.Resuming, c.freedWhileResuming = false, nil
 }
 
 // Claim makes the client the owner of an object that a call will produce.

@@ -3,6 +3,7 @@ package objects
 import (
 	"context"
 	"iter"
+	"slices"
 	"time"
 
 	"yr/agent/keys"
@@ -33,6 +34,9 @@ func (h valuesHost) Borrow(id yr.ID) *Object            { return h.t.Borrow(id) 
 func (h valuesHost) GiveBack(id yr.ID)                  { h.t.references.GiveBack(id) }
 
 func (h valuesHost) Placed(o *Object) {
+	if !h.t.places.has(o.ID, o.Value.Place) {
+		h.t.places.remove(o.Value.Place) // a value may take over a copy's memory, which a restart would free with the copy
+	}
 	h.t.spill.Placed(o)
 	if h.t.opt.KeysInMemory {
 		h.t.spill.KeepInMemory(o)
@@ -93,7 +97,8 @@ func (c *Client) Publish(place yr.Place) (yr.Place, error) {
 	case c.Resuming && err != nil:
 		return c.duplicate(place)
 	case c.Resuming: // an earlier write of the same key, also repeated, may just have freed the place
-		c.CancelFreed(place)
+		c.freedWhileResuming = slices.DeleteFunc(c.freedWhileResuming, func(freed yr.Place) bool { return freed == place })
+		c.table.places.remove(place) // it now belongs to a new object
 	}
 	return place, err
 }

@@ -91,6 +91,7 @@ type spillDisk struct {
 }
 
 func (d spillDisk) Write(id yr.ID, place yr.Place, nested []yr.ID, swap bool, done func(store.Spot, error)) {
+	d.t.places.add(id, place) // see Table.leftForDisk
 	d.t.loop.Go(func(ctx context.Context) {
 		spot, err := d.write(ctx, id, place, nested, swap)
 		d.t.loop.Do(func() {

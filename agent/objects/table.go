@@ -45,7 +45,7 @@ type Calls interface {
 	ObjectFreed(id yr.ID)
 	// Reconstruct runs the call of a lost object again, and reports whether it can.
 	Reconstruct(o *Object, cause error) bool
-	// Undelivered counts, for each object, the calls that hold it and are not yet at a worker.
+	// Undelivered counts, for each object, the calls that hold it and are not at a worker of this node.
 	Undelivered() map[yr.ID]int
 }
 
@@ -70,6 +70,7 @@ type Options struct {
 	Disk         *store.Disk // nil: objects are not spilled
 	KeysInMemory bool        // the values of keys are not spilled
 	Cluster      Cluster     // nil on a standalone node
+	Places       []byte      // PlacesSize bytes that survive a crash of the daemon; it may be nil
 }
 
 // Table is the objects of a node.
@@ -86,12 +87,20 @@ type Table struct {
 	spill      *spill.Memory[Waiter]
 	values     *values.Objects[Waiter]
 	cache      *store.Holder[Waiter] // holds the copies of other nodes' objects
+	cachedFor  map[yr.ID]*peers.Peer // the peer that has sent each cached argument
+	kept       *store.Holder[Waiter] // see Keep
 	recovered  *store.Holder[Waiter] // during recovery, holds what peers have reported until its users are back
+
+	places *placeTable
+	// inherited has the places that the previous daemon had handed out, by object. Recovery holds these objects.
+	// Afterwards only the places remain that did not become their object's value, and they are freed with the object.
+	inherited map[yr.ID][]yr.Place
 
 	clients     map[yr.Prefix]*Client
 	peerClients peers.State[Client]
 	successors  []string // as in wirepb.Heirs: the successors that this node is, or has borrowed from
 	reclaimedAt time.Time
+	shortAt     time.Time // when Reserve last found no space
 	reportedAt  time.Time
 
 	puts, fetchedBytes uint64
@@ -99,13 +108,14 @@ type Table struct {
 
 // New returns an empty table. KeyValues and Attach complete it.
 func New(l *loop.Loop, p *peers.Table, opt Options) *Table {
-	t := &Table{loop: l, peers: p, opt: opt, clients: make(map[yr.Prefix]*Client)}
+	t := &Table{loop: l, peers: p, opt: opt, clients: make(map[yr.Prefix]*Client), places: openPlaces(opt.Places)}
 	t.peerClients = peers.NewState(p, t.newPeerClient)
 	t.references = references.New(referencesHost{t})
 	t.references.OnHeir = t.announceSuccessor
 	t.names = store.NewNames(t.freed)
 	t.names.OnLast = t.breakCycle
-	t.cache = t.names.Join(yr.NewID(), "")
+	t.kept = t.names.Join(yr.NewID(), "")
+	t.cache, t.cachedFor = t.names.Join(yr.NewID(), ""), make(map[yr.ID]*peers.Peer)
 	var disk spill.Disk
 	if opt.Disk != nil {
 		disk = spillDisk{opt.Disk, t}
@@ -128,7 +138,20 @@ func (t *Table) Expect(id yr.ID) *Object { return t.names.Expect(id) }
 func (t *Table) Hold(o *Object) { t.names.Hold(o) }
 
 // Unhold undoes one Hold.
-func (t *Table) Unhold(o *Object) { t.names.Unhold(o) }
+func (t *Table) Unhold(o *Object) {
+	if o.Value.Kind == store.Shared && o.Holds() == 1 {
+		t.places.clearReaders(o.Value.Place)
+	}
+	t.names.Unhold(o)
+}
+
+// Keep keeps an object alive until Drop. Unlike a held object, it may be spilled or evicted meanwhile.
+func (t *Table) Keep(o *Object) {
+	t.logError(t.kept.Retain(o.ID, 1), o.ID, "an object could not be kept")
+}
+
+// Drop undoes one Keep.
+func (t *Table) Drop(id yr.ID) { t.logError(t.kept.Release(id, 1), id, "an object was not kept") }
 
 // HoldAll holds those of the objects that exist, and returns them.
 func (t *Table) HoldAll(ids wire.IDs) (held wire.IDs) {
@@ -202,6 +225,9 @@ func (t *Table) notify(o *Object) {
 // object's bytes.
 func (t *Table) Value(o *Object, to *peers.Peer) wire.Value {
 	v := &o.Value
+	if v.Kind == store.Shared {
+		t.places.add(o.ID, v.Place)
+	}
 	if to != nil && (v.Kind == store.Shared || v.Kind == store.Away) {
 		t.references.Copied(to, o.ID)
 		return wire.AwayValue(t.sourceOf(o))
@@ -216,6 +242,16 @@ func (t *Table) Value(o *Object, to *peers.Peer) wire.Value {
 		return wire.Value{Kind: wire.Failed, Code: v.Code, Detail: v.Detail, Serialized: v.Serialized, Data: v.Bytes}
 	}
 	return wire.Value{Kind: wire.Inline, Data: v.Bytes}
+}
+
+// Argument is Value for a held object that a call takes by value. Its bytes stay in place while the call runs, even if
+// the daemon crashes.
+func (t *Table) Argument(o *Object, call yr.ID, to *peers.Peer) wire.Value {
+	v := t.Value(o, to)
+	if v.Kind == wire.Placed {
+		t.places.addReader(v.Place, call)
+	}
+	return v
 }
 
 // FullValue is Value with the list of nested references.
@@ -233,7 +269,9 @@ func (t *Table) Discard(maker *Client, id yr.ID, values ...wire.Value) {
 	for k := range values {
 		switch v := &values[k]; {
 		case maker.Peer == nil && v.Kind == wire.Placed:
-			maker.SendFreed(v.Place)
+			if !t.places.has(id.Return(k), v.Place) { // otherwise it is repeated after a restart, and may have readers
+				maker.SendFreed(v.Place)
+			}
 		case maker.Peer != nil && StaysAtSender(v):
 			// A result that is repeated after a restart is held there only once, and is in use.
 			if from, _ := t.references.From(id.Return(k)); from != maker.Peer {
@@ -250,9 +288,13 @@ func (t *Table) freed(o *Object) {
 	if o.Value.Kind == store.Shared && o.State == store.Ready {
 		t.freePlace(o.Value.Place)
 	}
+	if len(t.inherited) > 0 {
+		t.freeInherited(o.ID)
+	}
 }
 
 func (t *Table) freePlace(p yr.Place) {
+	t.places.remove(p)
 	if lessee, ok := t.opt.Store.Free(p); ok {
 		t.SendFreed(lessee, p)
 	}
@@ -260,7 +302,11 @@ func (t *Table) freePlace(p yr.Place) {
 
 // SendFreed lets the lessee of a slab reuse a place in it.
 func (t *Table) SendFreed(lessee yr.ID, p yr.Place) {
-	if c := t.clients[lessee.Prefix()]; c != nil {
+	switch c := t.clients[lessee.Prefix()]; {
+	case c == nil:
+	case c.Resuming:
+		c.freedWhileResuming = append(c.freedWhileResuming, p)
+	default:
 		c.SendFreed(p)
 	}
 }

@@ -81,3 +81,26 @@ func TestADrainOffersObjectsUntilTheyAreTaken(t *testing.T) {
 	peer.HandleBorrow(small[:])
 	require.Len(t, n.Objects.DrainBlockers(), 1, "a peer that borrows again has no copy any more")
 }
+
+func TestAResumingClientDoesNotReuseAPlaceFromWhichItRepeatsAWrite(t *testing.T) {
+	n := ownertest.New(t)
+	p, slab := n.Process(), &wirepb.Lease{}
+	p.HandleLease(1, &wirepb.LeaseRequest{Size: 4096})
+	require.NoError(t, proto.Unmarshal(p.Conn.Take(wire.Leased)[0].Body, slab))
+	repeated := yr.Place{Segment: slab.GetSegment(), Generation: slab.GetGeneration(), Length: 64}
+	unused := repeated
+	unused.Offset = 1024
+
+	p.Resuming = true
+	n.Do(func() { // an earlier repeated write replaces the key's value
+		n.Objects.SendFreed(p.ID, repeated)
+		n.Objects.SendFreed(p.ID, unused)
+	})
+	require.Empty(t, p.Conn.Take(wire.Freed))
+	_, err := p.Publish(repeated)
+	require.NoError(t, err)
+	n.Do(p.Resumed)
+	frames := p.Conn.Take(wire.Freed)
+	require.Len(t, frames, 1)
+	require.Equal(t, wire.AppendFreed(nil, []yr.Place{unused})[wire.HeaderLen:], frames[0].Body)
+}

@@ -14,11 +14,23 @@ import (
 
 // Transfers of bytes between nodes, and the cache of copies. Package fetch decides; this file does the copying.
 
-// reserveTimeout is how long a transfer waits for free shared memory.
-const reserveTimeout = 10 * time.Second
+// A transfer waits for free shared memory until nothing was spilled for reserveTimeout, and at most for reserveLimit.
+const reserveTimeout, reserveLimit = 10 * time.Second, time.Minute
 
 // Fetch brings an object into this node's memory. It returns 1 if w will be notified, and 0 if there is nothing to wait for.
-func (t *Table) Fetch(o *Object, w Waiter) int { return t.transfers.Want(o, w) }
+func (t *Table) Fetch(o *Object, w Waiter) int {
+	t.Use(o)
+	return t.transfers.Want(o, w)
+}
+
+// Use keeps a held object in memory, and reports whether it can be read without Fetch.
+func (t *Table) Use(o *Object) (present bool) {
+	if t.loop.Recovering() {
+		t.recoverCopy(o, t.inheritedPlace(o.ID))
+	}
+	t.spill.Used(o) // cancels an eviction that began before the caller held the object
+	return o.State != store.Pending && o.Value.Kind != store.Away
+}
 
 type fetchHost struct{ t *Table }
 
@@ -46,7 +58,9 @@ func (h fetchHost) Lost(id yr.ID, node yr.Node, cause error) {
 }
 
 func (h fetchHost) Arrived(o *Object) {
-	h.t.fetchedBytes += o.Value.Place.Length
+	if sourceNode(o) != "" {
+		h.t.fetchedBytes += o.Value.Place.Length
+	}
 	h.t.values.Moved(o)
 	h.t.spill.Placed(o)
 }
@@ -88,28 +102,44 @@ func publish(space *store.Reservation, err error) (yr.Place, error) {
 
 // Reserve waits for space in shared memory, without the lock.
 func (t *Table) Reserve(ctx context.Context, size uint64) (*store.Reservation, error) {
-	ctx, cancel := context.WithTimeout(ctx, reserveTimeout)
+	ctx, cancel := context.WithTimeout(ctx, reserveLimit)
 	defer cancel()
-	for {
+	spilled, spilledAt := uint64(0), time.Now()
+	for pause := (retry.Backoff{Min: 200 * time.Microsecond, Max: 20 * time.Millisecond}); ; {
 		space, err := t.opt.Store.Reserve(size)
 		if yr.CodeOf(err) != yr.StoreFull {
 			return space, err
 		}
-		t.loop.Do(func() { t.FreeMemory(size) })
-		if !retry.Sleep(ctx, 20*time.Millisecond) {
+		t.loop.Do(func() {
+			t.FreeMemory(size)
+			t.shortAt = t.loop.Now()
+			if now := t.spill.Stats().Spilled; now != spilled {
+				spilled, spilledAt = now, time.Now()
+			}
+		})
+		if time.Since(spilledAt) >= reserveTimeout || !pause.Sleep(ctx) {
 			return nil, err
 		}
 	}
 }
 
-// Cached returns the local entry for an argument of a peer's call. A new entry stays in the cache until its home
-// frees the object.
-func (t *Table) Cached(source wire.Source) *Object {
-	if o := t.Get(source.ID); o != nil {
+// ShortOfMemory reports whether Reserve has had to wait within the last second.
+func (t *Table) ShortOfMemory() bool { return t.loop.Since(t.shortAt) < time.Second }
+
+// Cached returns the local entry for an argument of a peer's call. A new entry stays in the cache until that peer
+// frees the object, is restarted or is lost.
+func (t *Table) Cached(sender *peers.Peer, source wire.Source) *Object {
+	o := t.Get(source.ID)
+	switch {
+	case o == nil:
+		o = t.Expect(source.ID)
+		t.logError(t.cache.Retain(source.ID, 1), source.ID, "a copy could not be kept")
+		t.cachedFor[source.ID] = sender
+	case o.State == store.Failed && t.peers.IsRemote(o.ID): // It was lost, and its home has reconstructed it.
+		t.logError(t.names.Unset(o), source.ID, "a lost copy could not be replaced")
+	default:
 		return o
 	}
-	o := t.Expect(source.ID)
-	t.logError(t.cache.Retain(source.ID, 1), source.ID, "a copy could not be kept")
 	t.Hold(o)
 	t.peers.Resolve(source.Tag, func(p *peers.Peer, err error) {
 		var v store.Value
@@ -132,7 +162,19 @@ func (t *Table) HandleForget(ids wire.IDs) {
 	}
 }
 
-func (t *Table) uncache(id yr.ID) { _ = t.cache.Release(id, 1) } // it need not be cached
+func (t *Table) uncache(id yr.ID) {
+	delete(t.cachedFor, id)
+	_ = t.cache.Release(id, 1) // it need not be cached
+}
+
+// uncacheArguments drops the entries for which a peer will no longer send FORGET, wherever their bytes came from.
+func (t *Table) uncacheArguments(p *peers.Peer) {
+	for id, sender := range t.cachedFor {
+		if sender == p {
+			t.uncache(id)
+		}
+	}
+}
 
 // Bytes opens an object for a transfer, without the lock. The caller calls release when the transfer is over.
 func (t *Table) Bytes(ctx context.Context, id yr.ID) (f *os.File, offset, length int64, release func(), err error) {
@@ -141,7 +183,29 @@ func (t *Table) Bytes(ctx context.Context, id yr.ID) (f *os.File, offset, length
 	if err := t.loop.Wait(ctx, recovered); err != nil {
 		return nil, 0, 0, nil, err
 	}
+	if f, spot, release := t.openSpilled(ctx, id); f != nil {
+		return f, int64(spot.Offset), int64(spot.Length), release, nil //nolint:gosec // below 2^46
+	}
 	return t.open(ctx, id, t.Get)
+}
+
+// openSpilled opens an object that is only on this node's disk, so that sending it needs no shared memory. It returns
+// no file for any other object, or if the bytes are damaged, which restoring them then reports.
+func (t *Table) openSpilled(ctx context.Context, id yr.ID) (f *os.File, spot store.Spot, release func()) {
+	t.loop.Do(func() {
+		if o := t.Get(id); o != nil && o.State == store.Ready && o.Value.Kind == store.Away && sourceNode(o) == "" {
+			spot = o.Value.Source.Spot
+			release = t.opt.Disk.Pin(spot)
+		}
+	})
+	if release == nil {
+		return nil, spot, nil
+	}
+	f, err := t.opt.Disk.Section(ctx, spot)
+	if err != nil {
+		release()
+	}
+	return f, spot, release
 }
 
 // BytesOfCopy is Bytes for an object that is in memory or being fetched. It starts no transfer.
@@ -200,3 +264,6 @@ func (t *Table) awaitPlace(ctx context.Context, o *Object) (place yr.Place, err 
 	})
 	return place, err
 }
+
+// OnlyAtPeer reports whether a reader on this node needs a transfer from another node.
+func OnlyAtPeer(o *Object) bool { return onlyAtPeer(o) }

@@ -77,3 +77,10 @@ func (t *Table) Counters() map[string]uint64 {
 
 // Check verifies the table's invariants.
 func (t *Table) Check() error { return errors.Join(t.names.Check(), t.spill.Check()) }
+
+// MarkPrefixes adds the prefix of each object to a set.
+func (t *Table) MarkPrefixes(used map[yr.Prefix]bool) {
+	for o := range t.names.Each {
+		used[o.ID.Prefix()] = true
+	}
+}
