@@ -155,6 +155,7 @@ func (n *Node) read(slot yr.Slot, key []byte, f *Found) {
 		f.Value, f.Size, f.Version, f.expires = r.Value, uint64(len(r.Value)), r.Version, r.Expires
 	default:
 		f.Binding, f.expires = bindingOf(&r), r.Expires
+		n.home.reads.note(key, r.Size)
 	}
 }
 

@@ -18,6 +18,7 @@ func (l *lone) Send(_ yr.Node, add func([]byte) []byte) { add(nil) }
 func (l *lone) Met(yr.Node) bool                        { return true }
 func (l *lone) Authority() time.Time                    { return l.now.Add(time.Hour) }
 func (l *lone) SlotsInSync(uint64, []yr.Slot)           {}
+func (l *lone) SlotsStalled(uint64, []yr.Slot)          {}
 func (l *lone) SlotsAlone(uint64, []yr.Slot)            {}
 
 // FuzzFrame has another node say anything: it may be refused, and harms nobody.

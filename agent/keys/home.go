@@ -16,6 +16,7 @@ type homeState struct {
 	again  *deadline // looks whether it has authority
 	wake   bool      // look whether they can be answered
 	items  []byte
+	reads  recentReads
 
 	rollbacks map[string]*rollback
 	deletions map[string]*deletion
@@ -255,7 +256,7 @@ func (n *Node) do(a *asked, t *terms, slot yr.Slot, i, said *wire.KeyItem) yr.Co
 	case askRestore:
 		return n.restore(slot, i)
 	case askMove:
-		return n.move(slot, i)
+		return n.move(slot, i, said)
 	case askSaved:
 		return n.markSaved(slot, i)
 	case askStat:
@@ -271,6 +272,8 @@ func (n *Node) do(a *asked, t *terms, slot yr.Slot, i, said *wire.KeyItem) yr.Co
 		said.Number = max(bindingOf(&r).Size, 1) // an empty value exists too
 	case what == Expire:
 		return n.rearm(slot, i.Key, &r, a.TTL)
+	case what == Evict && a.from != n.self && n.home.reads.take(i.Key):
+		return yr.ResourceNotEnough
 	case what == Evict:
 		return n.evict(slot, i.Key, &r)
 	case i.Number != 0 && i.Number != r.Version:

@@ -115,6 +115,7 @@ type Options struct {
 	Table       Table       // nil: a map that dies with the process
 	SecondLevel SecondLevel // nil: there is no second level
 	Cluster     Cluster     // nil: this node is alone, and home of all keys
+	Values      Values      // nil: there are no copies of large values
 	Node        yr.Node     // who this is; for a Cluster
 	Tag         yr.Tag
 }
@@ -133,6 +134,11 @@ type Node struct {
 
 	home     homeState
 	settling bool
+
+	values      Values
+	searches    searchState
+	losses      yr.KeyLosses
+	countsSlots bool // see countLostSlots
 }
 
 // env is what all parts of a Node share: its surroundings, the time, the slots, and deferred work.
@@ -167,6 +173,7 @@ func New(opt Options) *Node {
 		env: &n.env, records: &n.records, hot: &n.hot, admit: n.admit, settle: n.settle,
 		open: map[uint64]bool{}, parts: map[uint64]*part{}, sessions: map[yr.ID]*session{},
 	}
+	n.values, n.searches.requests = opt.Values, map[uint64]*searchRequest{}
 	n.home.init()
 	n.seats.init(n.self)
 	n.turn()
@@ -175,7 +182,7 @@ func New(opt Options) *Node {
 	for i := range n.slots {
 		at, s := yr.Slot(i), &n.slots[i]
 		if r, ok := opt.Table.Get(at, markKey); ok {
-			s.born = r.Version
+			s.born, n.countsSlots = r.Version, true
 		}
 		if n.cluster != nil {
 			continue

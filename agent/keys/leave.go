@@ -2,7 +2,6 @@ package keys
 
 import (
 	"bytes"
-	"time"
 
 	"yr/pkg/wire"
 	"yr/pkg/yr"
@@ -21,46 +20,64 @@ type Stray struct {
 }
 
 // Strays finds the values of a slot that is at home here whose bytes lie on certain nodes.
-func (n *Node) Strays(slot yr.Slot, on func(yr.Tag) bool) (list []Stray) {
+// seen is the number of keys that it has looked at.
+func (n *Node) Strays(slot yr.Slot, on func(yr.Tag) bool) (list []Stray, seen int) {
 	n.turn()
 	if !n.here(slot) {
-		return nil
+		return nil, 0
 	}
 	n.records.each(slot, func(key []byte, r *Record) {
+		seen++
 		if !inMemory(r.Object) || !on(r.Object.Tag()) || r.Expires != 0 && r.Expires <= n.now {
 			return
 		}
 		list = append(list, Stray{Key: bytes.Clone(key), Object: r.Object, Size: r.Size, Version: r.Version, Saved: r.Flags&saved != 0})
 	})
-	return list
+	return list, seen
 }
 
 // Move binds a key to a copy of its value, which counts as a new version of it. If the
 // key has changed meanwhile, the copy is dropped. done is called once.
 func (n *Node) Move(s *Stray, copied yr.ID, done func()) {
 	n.turn()
-	q := n.asking.ask(askMove, yr.ID{}, 1, time.Time{}, func(*question) { done() })
+	q := n.asking.ask(askMove, yr.ID{}, 1, n.clock.Add(forever), func(*question) { done() })
 	q.add(&wire.KeyItem{Key: s.Key, Number: s.Version, Object: copied, Size: s.Size})
 	n.asking.pose(q)
 	n.settle()
 }
 
-func (n *Node) move(at yr.Slot, i *wire.KeyItem) yr.Code {
+func (n *Node) move(at yr.Slot, i, said *wire.KeyItem) yr.Code {
 	old, ok := n.lookup(at, i.Key)
+	n.leases.look(at, i.Key)
+	if ok && old.Object == i.Object { // the request is repeated because its response was lost
+		fill(said, &old)
+		return yr.OK
+	}
 	if !ok || old.Version != i.Number || !inMemory(old.Object) {
 		return yr.ObjectNotFound
 	}
 	// Whoever finds the old bytes gone says so of the old version, and ends nothing.
 	r := ownRecord(&old)
 	r.Object, r.Version = i.Object, n.records.nextVersion()
-	r.Flags &^= saved
+	r.Flags &^= saved | missing
 	if err := n.rebind(at, i.Key, &r); err != nil {
 		return yr.CodeOf(err)
 	}
 	n.records.version = r.Version
 	n.replicas.releaseReplaced(at, old.Object, i.Key)
-	if i.Object.Tag() == n.self.tag {
-		n.SaveAgain(i.Key)
-	}
+	fill(said, &r)
 	return yr.OK
+}
+
+// saveMoved saves a value that has moved to this node, if its mode asks for that. said is its new record.
+func (as *asking) saveMoved(key []byte, said *wire.KeyItem) {
+	r := recordOf(said)
+	if !said.Record || r.Flags&saved != 0 || !as.durable(r.Mode) {
+		return
+	}
+	if at := yr.SlotOf("", key); as.slots[at].role == roleNone {
+		_ = as.records.put(at, key, &r) // without it the write-back is not resumed after a crash
+	}
+	as.saving++
+	as.saveBack(key, &r, saveTries)
 }

@@ -136,6 +136,7 @@ type Stat struct {
 	Sealed      bool
 	Expires     time.Time // zero: never
 	References  uint64
+	NeedsCopy   bool // the value is an object, and would be lost with its bytes
 }
 
 // stat fills in what a home says to askStat.
@@ -168,7 +169,7 @@ func (n *Node) Stat(tenant yr.Tenant, name []byte, done func(*Stat, error)) {
 		at := yr.SlotOf("", q.name)
 		s := &Stat{
 			Slot: at, Binding: bindingOf(&r), Mode: yr.WriteMode(r.Mode), Consistency: yr.Consistency(r.Consistency),
-			Disk: r.Flags&onDisk != 0, Sealed: r.Flags&sealed != 0, References: i.Order,
+			Disk: r.Flags&onDisk != 0, Sealed: r.Flags&sealed != 0, References: i.Order, NeedsCopy: n.needsCopy(&r),
 		}
 		if n.slots[at].home != nil {
 			s.Home = n.slots[at].home.node

@@ -58,6 +58,7 @@ type question struct {
 	lost     bool            // a home of it did not answer
 	posed    uint64          // map with which it was asked first
 	unsaved  map[uint32]bool // keys that are bound, and wait for the second level
+	noSpace  error           // why the second level has refused a key for lack of space
 	done     func(*question)
 	until    int64 // ms: when the home is to answer with what there is
 	limit    *deadline
@@ -84,13 +85,17 @@ type asking struct {
 	admit   func(*asked) // delivers a request whose home is this node
 	settle  func()       // runs the deferred work at the end of a call
 
-	order    uint64          // of the last question; above those of all lives before
-	number   uint64          // of the last part
-	open     map[uint64]bool // orders of the questions that are not over and change something
-	settled  uint64
-	parts    map[uint64]*part
-	parked   []*part
-	saving   int  // values that wait to be saved
+	order   uint64          // of the last question; above those of all lives before
+	number  uint64          // of the last part
+	open    map[uint64]bool // orders of the questions that are not over and change something
+	settled uint64
+	parts   map[uint64]*part
+	parked  []*part
+	saving  int // values that wait to be saved
+
+	// refusals has, by the tenant in the keys' names, the write-backs that wait for space.
+	refusals map[string]*refusal
+
 	wake     bool // look whether parked parts can go
 	sessions map[yr.ID]*session
 
@@ -328,6 +333,8 @@ func (as *asking) hear(p *part, i, said *wire.KeyItem, told bool) {
 		as.drop(i.Object)
 	case p.What == askSet:
 		as.records.keep(i, said.Number, &q.HomeAsk)
+	case p.What == askMove:
+		as.saveMoved(i.Key, said)
 	}
 	if p.What == askSet && code == yr.OK && said.Number != 0 && as.durable(p.Mode) {
 		as.save(q, *i, said.Number)

@@ -270,41 +270,8 @@ type wait struct {
 	*verdict
 }
 
-// stalled is how long a replica may leave copies unacknowledged, until its homes ask the
-// leader to let them go on alone.
-const stalled = 1500
-
 // pressing is how long, in ms, a new replica may take to acknowledge the next copy.
 const pressing = 10_000
-
-// watch looks after a while whether a replica still answers.
-func (rp *replicator) watch(p *peer) {
-	rp.late.remove(p.watched)
-	p.watched = rp.late.add(rp.now+stalled, func() {
-		switch {
-		case len(p.waits)+len(p.stuck) == 0:
-		case len(p.stuck) == 0 && p.waits[0].since+stalled > rp.now:
-			rp.watch(p)
-		default:
-			rp.goAlone(p)
-			rp.watch(p)
-		}
-	})
-}
-
-// goAlone asks the leader to let this node decide without a replica.
-func (rp *replicator) goAlone(p *peer) {
-	p.stalled = true
-	var alone []yr.Slot
-	for i := range rp.slots {
-		if rp.slots[i].awaiting(p) != nil {
-			alone = append(alone, yr.Slot(i))
-		}
-	}
-	if len(alone) > 0 {
-		rp.cluster.SlotsAlone(rp.seats.version(), alone)
-	}
-}
 
 // copied takes an acknowledgement. A node that refuses has taken over some of the slots,
 // or knows that they began anew; what it was told about the others it has.
@@ -312,7 +279,9 @@ func (rp *replicator) copied(p *peer, number uint64, refused bool) {
 	if refused {
 		rp.disappoint(p)
 	}
-	p.acked = max(p.acked, number)
+	if number > p.acked {
+		p.acked, p.stalls, p.failed = number, 0, false
+	}
 	for len(p.waits) > 0 && p.waits[0].number <= number {
 		w := p.waits[0]
 		p.waits = p.waits[1:]
@@ -342,7 +311,7 @@ func (rp *replicator) disappoint(p *peer) { rp.tellWaiting(p, false) }
 // relieve ends the waits for a node that no slot depends on any more.
 func (rp *replicator) relieve(p *peer) {
 	rp.tellWaiting(p, true)
-	p.stalled, p.handed = false, false
+	p.stalled, p.handed, p.stalls = false, false, 0
 	rp.introduceAgain(p)
 }
 
@@ -457,7 +426,11 @@ func (rp *replicator) press(p *peer) {
 		if p.pressed = false; len(p.strange)+len(p.whole) == 0 || p.gone {
 			return
 		}
-		if rp.press(p); p.acked == acked {
+		rp.press(p)
+		if p.acked != acked {
+			return
+		}
+		if p.stalled || !rp.replace(p) { // beginning anew gives up the slots that it has, so they are copied first
 			rp.introduceAgain(p)
 		}
 	})
@@ -483,8 +456,12 @@ func (rp *replicator) introduceLinks(s *slot, at yr.Slot) {
 // What it acknowledges it has without a gap: after a frame that is missing, or could not
 // be kept, nothing counts until the sender begins afresh.
 func (rp *replicator) learn(from *peer, number, version uint64, items []byte) {
-	if from.deaf = from.deaf || number != from.heard+1; from.deaf {
-		return // its homes go on alone when they have heard nothing for a while
+	if from.deaf {
+		return
+	}
+	if number != from.heard+1 {
+		rp.rejectCopies(from)
+		return
 	}
 	from.heard = number
 	refused, failed := false, false
@@ -505,7 +482,8 @@ func (rp *replicator) learn(from *peer, number, version uint64, items []byte) {
 			failed = rp.learnItem(s, at, &i) != nil || failed
 		}
 	}
-	if from.deaf = failed; failed {
+	if failed {
+		rp.rejectCopies(from)
 		return
 	}
 	flags := uint8(0)

@@ -38,7 +38,11 @@ func (n *Node) Set(s *Set, done func(failed []Outcome, err error)) {
 	if !n.canSet(s) {
 		asked := len(s.Writes)
 		q := n.asking.ask(askSet, s.Session, asked, s.Deadline, func(q *question) {
-			done(q.outcomes, nothing("set", asked, q.outcomes, q.name))
+			err := nothing("set", asked, q.outcomes, q.name)
+			if q.noSpace != nil && yr.CodeOf(err) == yr.DiskFull {
+				err = &yr.Error{Op: "set", Code: yr.DiskFull, Msg: "the second level is full", Err: q.noSpace}
+			}
+			done(q.outcomes, err)
 		})
 		q.Mode, q.Consistency, q.Existence = t.mode, t.consistency, uint8(s.Existence)
 		q.Flags, q.TTL = t.flags, t.ttl
@@ -100,6 +104,7 @@ func (n *Node) canSet(s *Set) bool {
 
 // askWrites puts the writes into a question.
 func (as *asking) askWrites(q *question, s *Set) {
+	noSpace := as.writeBackRefusal(s)
 	for i := range s.Writes {
 		w := &s.Writes[i]
 		item := wire.KeyItem{Index: uint32(i), Value: w.Value, Object: w.Object, Size: w.Size}
@@ -116,6 +121,8 @@ func (as *asking) askWrites(q *question, s *Set) {
 			code = yr.ParamInvalid
 		case s.Mode != yr.WriteThrough && as.saving >= maxSaving && as.durable(uint8(s.Mode)):
 			code = yr.WriteBackFull
+		case noSpace != nil:
+			code, q.noSpace = yr.DiskFull, noSpace
 		}
 		if code != yr.OK {
 			as.drop(w.Object)
@@ -141,6 +148,7 @@ func (n *Node) Get(g *Get, done func([]Found)) {
 	n.asking.found = nil // a callback may come back here
 	waits := !g.Deadline.IsZero() && g.Deadline.After(n.clock)
 	found = append(found, make([]Found, len(g.Keys))...)
+	written := n.records.written
 	for i, k := range g.Keys {
 		f := &found[i]
 		if yr.CheckKey(k) != nil {
@@ -148,7 +156,10 @@ func (n *Node) Get(g *Get, done func([]Found)) {
 			continue
 		}
 		key, slot := n.key(g.Tenant, k)
-		if !n.readHere(slot, key, f) || waits && f.Code == yr.ObjectNotFound {
+		known := n.readHere(slot, key, f)
+		// The tombstone of an expired key can make a full table free the memory of the values found so far.
+		tableChanged := n.records.written != written
+		if !known || tableChanged || waits && f.Code == yr.ObjectNotFound {
 			n.asking.found = found
 			n.replicas.promise.forget()
 			n.asking.askReads(g, waits, done)

@@ -29,6 +29,9 @@ func (n *Node) bytesLost(at yr.Slot, key []byte, r *Record) yr.Code {
 		return n.evict(at, key, r)
 	case n.isWriteThrough(r.Mode):
 		return n.withdraw(at, key, r)
+	case n.needsCopy(r):
+		n.searchForReader(key, r)
+		return yr.OK
 	}
 	n.remove(at, key, r)
 	return yr.OK

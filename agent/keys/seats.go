@@ -30,6 +30,8 @@ type Cluster interface {
 	// Both are repeated until a map shows that they were heard.
 	SlotsInSync(version uint64, slots []yr.Slot)
 	SlotsAlone(version uint64, slots []yr.Slot)
+	// SlotsStalled asks for other replicas, without giving up the present ones before those have everything.
+	SlotsStalled(version uint64, slots []yr.Slot)
 }
 
 // silence is how long an older map can keep a node's authority alive (master.Silence).
@@ -59,7 +61,9 @@ type slot struct {
 	stopped uint64 // map with which the former home has stopped
 	first   uint64 // lower versions of its keys were given out before this daemon opened it
 
-	lastHome uint64 // last map in which this node was the home
+	lastHome    uint64 // last map in which this node was the home
+	audited     uint64 // map with which its large values were checked last
+	countedLost bool   // it was lost, and has not been replicated since
 
 	replication             // to the map's replica
 	standby     replication // to the previous replica until the new one is in sync: copyWaiting or copyNone
@@ -85,11 +89,12 @@ type slot struct {
 
 // peer is a node as the others see it.
 type peer struct {
-	node  yr.Node
-	tag   yr.Tag
-	life  uint64 // its incarnation in the map
-	epoch uint64 // counts how often it was lost: what was asked before is not answered
-	dead  bool   // the life in the map is over: it is asked nothing
+	node   yr.Node
+	tag    yr.Tag
+	life   uint64 // its incarnation in the map
+	joined uint64 // map in which this node first saw that incarnation
+	epoch  uint64 // counts how often it was lost: what was asked before is not answered
+	dead   bool   // the life in the map is over: it is asked nothing
 
 	// As a replica of slots that are at home here.
 	copies      []byte // items that it is to be told
@@ -102,6 +107,8 @@ type peer struct {
 
 	gone    bool // it has no life, or another one, in the present map
 	stalled bool // it has not answered for a while, and the leader was told
+	stalls  int  // periods in a row in which it has acknowledged nothing
+	failed  bool // it has missed a copy, or had no memory for it
 	watched *deadline
 	handed  bool // this node has stopped deciding about a slot of which it may not know all yet
 
@@ -174,6 +181,8 @@ func (n *Node) Map(m *yr.SlotMap, incarnation uint64) {
 	} else if m.Version <= t.version() {
 		return
 	}
+	n.countLostSlots(m)
+	before := t.members
 	t.slots = m
 	members := make([]*peer, len(m.Nodes))
 	member := false
@@ -192,7 +201,7 @@ func (n *Node) Map(m *yr.SlotMap, incarnation uint64) {
 		}
 		member = member || p == n.self
 		if p.life != node.Incarnation {
-			p.dead = false
+			p.dead, p.joined, n.searches.changed = false, m.Version, m.Version
 		}
 		p.gone = p.life != 0 && p.life != node.Incarnation
 		p.tag, p.life = node.Tag, node.Incarnation
@@ -203,8 +212,13 @@ func (n *Node) Map(m *yr.SlotMap, incarnation uint64) {
 		if p.gone && p.life != 0 && !p.dead && !slices.Contains(members, p) {
 			p.dead = true // the news of its death may take longer
 			n.asking.askAgain(p)
+			n.retrySearches(p)
 		}
 	}
+	if !slices.Equal(before, members) {
+		n.searches.changed = m.Version
+	}
+	n.startAudit(0)
 	if !member {
 		n.leaveAll(members)
 	} else {
@@ -369,6 +383,13 @@ func (n *Node) accompany(s *slot, at yr.Slot, replica *peer) {
 		s.replication, s.standby = *before, replication{}
 		return
 	}
+	if replica != nil && m.Sync[at] != yr.SlotCopying {
+		// The leader relies on a copy that may differ from this node's, so answers wait for another replica or map.
+		s.replication, s.standby = replication{replica, copyWaiting, never}, replication{}
+		replica.stalled = true
+		n.cluster.SlotsStalled(m.Version, []yr.Slot{at})
+		return
+	}
 	switch standby := seated(n.seats.members, m.Standby(int(at))); {
 	case standby == nil:
 		s.standby = replication{}
@@ -405,6 +426,7 @@ func (n *Node) open(at yr.Slot) {
 		}
 	})
 	s.first = n.records.nextVersion()
+	n.startAudit(0)
 	if n.cluster != nil {
 		n.releaseOf(at, func(tag yr.Tag) bool { return tag != n.self.tag && n.seats.tags[tag] == nil })
 	}
@@ -504,6 +526,7 @@ func (n *Node) NodeLost(node yr.Node, dead bool) {
 	if p.dead = dead; dead && p.tag != (yr.Tag{}) {
 		n.releaseAll(p.tag)
 	}
+	n.retrySearches(p)
 	n.settle()
 }
 
@@ -585,14 +608,23 @@ func (n *Node) handle(p *peer, h wire.Header, version uint64, body, items []byte
 		}
 		n.replicas.learn(p, h.Corr, version, items)
 	case wire.KeyCopied:
+		p.failed = p.failed || h.Flags&copiedFailed != 0
 		n.replicas.copied(p, h.Corr, h.Flags&1 != 0)
 	case wire.KeyStopped:
 		n.stoppedBy(p, version, items)
 	case wire.KeyStale:
-		n.hot.forgetLent(p, h.Corr, items)
+		if h.Flags&staleSearch != 0 && n.values != nil {
+			n.handleSearch(p, h.Corr, items)
+		} else {
+			n.hot.forgetLent(p, h.Corr, items)
+		}
 	case wire.KeyForgotten:
 		n.leases.recalledBy(h.Corr)
+		n.endSearch(h.Corr, items)
 	case wire.KeyDrop:
+		if h.Flags&dropLost != 0 {
+			n.countLoss(&n.losses.Values, h.Corr)
+		}
 		n.letGo(items)
 	case wire.KeyKept: // only version 0.1 sends it
 	}

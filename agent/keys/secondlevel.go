@@ -130,6 +130,9 @@ func (as *asking) saveThrough(q *question, i wire.KeyItem, r *Record) {
 			as.settle()
 			return
 		}
+		if yr.CodeOf(err) == yr.DiskFull {
+			q.noSpace = err
+		}
 		undo := as.ask(uint8(Lost), q.Session, 1, as.clock.Add(forever), func(*question) { end(yr.CodeOf(err)) })
 		undo.add(&wire.KeyItem{Key: i.Key, Number: r.Version})
 		as.pose(undo)
@@ -143,6 +146,10 @@ func (as *asking) saveBack(key []byte, r *Record, tries int) {
 		as.turn()
 		if err != nil && tries == saveTries && !as.isWriteThrough(r.Mode) { // this may last, and the value that it replaces must not come back
 			as.secondLevel.Delete(key, r.Version-1, func() {})
+		}
+		as.noteRefusal(key, r, err)
+		if yr.CodeOf(err) == yr.DiskFull {
+			tries = saveTries // the value waits for space without a limit
 		}
 		if err != nil && tries > 1 {
 			as.late.add(as.now+saveAgain, func() { as.saveBack(key, r, tries-1) })

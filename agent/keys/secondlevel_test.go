@@ -16,6 +16,7 @@ type shelf struct {
 	kept    map[string]keys.Record // with the bytes, or the object
 	work    []func()
 	full    bool
+	broken  bool
 	slow    time.Duration // that a save takes in a simulated cluster
 	givenUp []string
 }
@@ -24,6 +25,10 @@ func newShelf() *shelf { return &shelf{kept: map[string]keys.Record{}} }
 
 func (s *shelf) Save(key []byte, r *keys.Record, done func(error)) {
 	s.work = append(s.work, func() {
+		if s.broken {
+			done(yr.E("save", yr.DiskFailed, "it is broken"))
+			return
+		}
 		if s.full {
 			done(yr.E("save", yr.DiskFull, "it is full"))
 			return
@@ -130,7 +135,7 @@ func TestAWriteBackThatFailsTakesTheOldValueAway(t *testing.T) {
 	n := onShelf(t, s)
 	n.begin("k", "old", yr.WriteBack)
 	s.do()
-	s.full = true
+	s.broken = true
 	n.begin("k", "new", yr.WriteBack)
 	s.do()
 	want(t, "kept", len(s.kept), 0)
@@ -194,6 +199,23 @@ func TestWriteBackIsAnsweredAtOnceAndSavedSoon(t *testing.T) {
 	n.after(time.Second)
 	s.do()
 	want(t, "saved a second later", string(s.kept["k"].Value), "v")
+}
+
+func TestAWriteBackWaitsForSpaceAndFurtherOnesAreRefused(t *testing.T) {
+	s := newShelf()
+	n := onShelf(t, s)
+	s.full = true
+	n.begin("k", "v", yr.WriteBack)
+	for range 200 {
+		n.after(time.Second)
+		s.do()
+	}
+	want(t, "another", fmt.Sprint(*n.begin("other", "v", yr.WriteBack)), fmt.Sprint([]yr.Code{yr.DiskFull}))
+	s.full = false
+	n.after(time.Second)
+	s.do()
+	want(t, "saved", string(s.kept["k"].Value), "v")
+	want(t, "another, afterwards", fmt.Sprint(*n.begin("other", "v", yr.WriteBack)), "[OK]")
 }
 
 func TestTheQueueOfWriteBackIsBounded(t *testing.T) {

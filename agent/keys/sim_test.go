@@ -91,7 +91,7 @@ type parcel struct {
 
 func newWorld(seed uint64, size int) *world {
 	w := &world{rand: rand.New(rand.NewPCG(seed, 1)), now: time.Unix(1_800_000_000, 0), log: func(string, ...any) {}}
-	w.leader = leader{w: w, heard: map[*member]time.Time{}, planner: &slots.Planner{}}
+	w.leader = leader{w: w, heard: map[*member]time.Time{}, planner: &slots.Planner{Confirmed: map[yr.Node]uint64{}}}
 	for i := range size {
 		w.add(fmt.Sprintf("n%d", i))
 	}
@@ -321,14 +321,24 @@ func maxTime(a, b time.Time) time.Time {
 	return b
 }
 
-func (m *member) SlotsInSync(version uint64, list []yr.Slot) { m.tellLeader(version, list, true) }
-func (m *member) SlotsAlone(version uint64, list []yr.Slot)  { m.tellLeader(version, list, false) }
+func (m *member) SlotsInSync(version uint64, list []yr.Slot) {
+	m.tellLeader(list, slots.Report{Version: version, InSync: true})
+}
 
-func (m *member) tellLeader(version uint64, list []yr.Slot, inSync bool) {
+func (m *member) SlotsStalled(version uint64, list []yr.Slot) {
+	m.tellLeader(list, slots.Report{Version: version, Stalled: true})
+}
+
+func (m *member) SlotsAlone(version uint64, list []yr.Slot) {
+	m.tellLeader(list, slots.Report{Version: version})
+}
+
+func (m *member) tellLeader(list []yr.Slot, r slots.Report) {
 	incarnation := m.joined
 	m.w.after(max(m.mute.Sub(m.w.now), 0)+m.w.delay(), func() {
 		for _, slot := range list {
-			m.w.leader.reports = append(m.w.leader.reports, slots.Report{Node: m.id, Incarnation: incarnation, Slot: slot, Version: version, InSync: inSync})
+			r.Node, r.Incarnation, r.Slot = m.id, incarnation, slot
+			m.w.leader.reports = append(m.w.leader.reports, r)
 		}
 		m.w.leader.think()
 	})
@@ -393,7 +403,7 @@ func (m *member) give(s *yr.SlotMap) {
 	}
 	m.w.after(m.w.delay(), func() {
 		m.act(life, func() {
-			if m.slots != nil && m.slots.Version >= s.Version || m.joined == 0 {
+			if m.slots != nil && m.slots.Version >= s.Version || m.joined == 0 || !m.confirm(s) {
 				return
 			}
 			m.Map(s, m.joined)
@@ -401,6 +411,22 @@ func (m *member) give(s *yr.SlotMap) {
 			m.extend()
 		})
 	})
+}
+
+// confirm reports whether the leader lets the node act on a map.
+func (m *member) confirm(s *yr.SlotMap) bool {
+	have := uint64(0)
+	if m.slots != nil {
+		have = m.slots.Version
+	}
+	if self := slots.MustConfirm(s, have, m.id); self == nil || self.Incarnation < m.joined {
+		return true
+	}
+	_, alive := m.w.leader.heard[m]
+	if alive {
+		m.w.leader.planner.Confirmed[m.id] = s.Version
+	}
+	return alive
 }
 
 // leader is the master: it knows who lives, and makes the slot maps.

@@ -164,3 +164,24 @@ func TestWhatMayHaveHappenedIsNotDoneAgain(t *testing.T) {
 	want(t, "the writer is told", told[0].Code, yr.Communication)
 	want(t, "value", w.read(writer, "k"), "")
 }
+
+// A new home takes a slot over although it cannot reach the former one, accepts a write, and dies.
+func TestAFormerHomeThatMissedWritesIsNotPromoted(t *testing.T) {
+	w := quiet(t, 1, 3)
+	former, slot := w.homeOf("k"), yr.SlotOf("", []byte("k"))
+	first := w.write(former, "k", "old", yr.Causal)
+	w.until(time.Second, func() bool { return !first.IsZero() })
+	former.leaving = true
+	w.leader.think()
+	for w.leader.slots.Sync[slot] != yr.SlotHandingOver {
+		w.run(10 * time.Microsecond)
+	}
+	home := w.homeOf("k")
+	home.link(former).cut, former.link(home).cut = w.now.Add(time.Hour), w.now.Add(time.Hour)
+	w.run(6 * time.Second)
+	last := w.write(home, "k", "new", yr.Causal)
+	want(t, "the write is answered", w.until(3*time.Second, func() bool { return !last.IsZero() }), true)
+	home.kill()
+	w.run(10 * time.Second)
+	want(t, "value at the next home", w.read(w.homeOf("k"), "k"), "new")
+}

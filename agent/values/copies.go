@@ -1,6 +1,8 @@
 package values
 
 import (
+	"maps"
+
 	"yr/pkg/yr"
 	"yr/store"
 )
@@ -11,14 +13,22 @@ import (
 // TrackCopy records that a session was given a value's location, in case the value is a copy.
 //
 // hot: every large value that is read.
-func (o *Objects[W]) TrackCopy(name *store.Name[W]) {
-	if name.ID.Tag() == o.tag || o.copies[name.ID] {
+func (o *Objects[W]) TrackCopy(name *store.Name[W], tenant yr.Tenant, key []byte) {
+	if name.ID.Tag() == o.tag {
 		return
 	}
 	if o.cache.References(name) == 0 && o.cache.Retain(name.ID, 1) != nil {
 		return
 	}
 	o.copies[name.ID] = true
+	if o.copyKeys[name.ID] != nil {
+		return
+	}
+	if len(o.copyKeys) >= o.pruneAt {
+		maps.DeleteFunc(o.copyKeys, func(id yr.ID, _ []byte) bool { return o.names.Get(id) == nil })
+		o.pruneAt = 2*len(o.copyKeys) + 1024
+	}
+	o.copyKeys[name.ID] = FullName(nil, tenant, key)
 }
 
 // Copied reports whether an object is another node's value that was read here.

@@ -13,6 +13,8 @@ import (
 const (
 	// maxConcurrentMoves is how many values a primary moves at a time.
 	maxConcurrentMoves = 4
+	// drainScanKeys is after how many keys and slots a scan releases the lock.
+	drainScanKeys = 512
 	// drainScanInterval separates the scans for values while a node is draining.
 	drainScanInterval = 200 * time.Millisecond
 )
@@ -68,7 +70,7 @@ func (n *Node[W]) BlocksDrain() bool {
 // shouldTakeOver reports whether other nodes are draining and this node is not.
 func (n *Node[W]) shouldTakeOver() bool { return len(n.drain.tags) > 0 && !n.drain.tags[n.tag] }
 
-// takeOver continues moving values off draining nodes. It scans one slot per critical section, because there may be many keys.
+// takeOver continues moving values off draining nodes. It scans a few slots per critical section, because there may be many keys.
 func (n *Node[W]) takeOver() {
 	l := &n.drain
 	for l.moving < maxConcurrentMoves && len(l.strays) > 0 {
@@ -79,23 +81,26 @@ func (n *Node[W]) takeOver() {
 	switch {
 	case l.scanning || l.moving == maxConcurrentMoves:
 	case l.next < yr.Slots:
-		n.scanNextSlot(0)
+		n.scanNextSlots(0)
 	case l.moving > 0:
 	case n.shouldTakeOver():
 		l.next = 0
-		n.scanNextSlot(drainScanInterval)
+		n.scanNextSlots(drainScanInterval)
 	default:
 		l.active = false
 	}
 }
 
-// scanNextSlot collects the values to move in the next slot, after a delay.
-func (n *Node[W]) scanNextSlot(delay time.Duration) {
+// scanNextSlots collects the values to move in the next slots, after a delay.
+func (n *Node[W]) scanNextSlots(delay time.Duration) {
 	n.drain.scanning = true
 	n.host.Later(delay, func() {
 		l := &n.drain
-		l.strays = append(l.strays, n.Strays(l.next, func(t yr.Tag) bool { return l.tags[t] })...)
-		l.next++
+		for scanned := 0; l.next < yr.Slots && scanned < drainScanKeys; l.next++ {
+			strays, seen := n.Strays(l.next, func(t yr.Tag) bool { return l.tags[t] })
+			l.strays = append(l.strays, strays...)
+			scanned += 1 + seen
+		}
 		l.scanning = false
 		n.takeOver()
 	})
@@ -109,16 +114,29 @@ func (n *Node[W]) move(s *keys.Stray) {
 	}
 	n.drain.moving++
 	n.Objects().host.Copy(s.Object, func(place yr.Place, err error) {
-		var copied yr.ID
 		if err == nil {
-			copied, err = n.Objects().Create("", s.Key, place, nil)
+			err = n.moveTo(s, place, nil, func() {})
 		}
-		if err == nil {
-			n.Move(s, copied, func() {})
-		} else {
+		if err != nil {
 			n.log.Warn().Err(err).Msg("a value could not be moved from a node that leaves; it is tried again")
 		}
 		n.drain.moving--
 		n.takeOver()
 	})
+}
+
+// moveTo rebinds a key to a copy of its value in this node's memory, unless the key has changed. It takes over the
+// place, and calls done unless it fails.
+func (n *Node[W]) moveTo(s *keys.Stray, place yr.Place, contains []yr.ID, done func()) error {
+	object, err := n.Objects().Create("", s.Key, place, contains)
+	if err != nil {
+		return err
+	}
+	n.objects.Staging(object, true)
+	n.Move(s, object, func() {
+		n.Objects().Staging(object, false)
+		n.orphans.suspects = append(n.orphans.suspects, orphan{object, s.Key}) // a check may have skipped it
+		done()
+	})
+	return nil
 }

@@ -78,6 +78,7 @@ func (cluster) Send(yr.Node, func([]byte) []byte) {}
 func (cluster) Met(yr.Node) bool                  { return true }
 func (cluster) Authority() time.Time              { return time.Unix(2e9, 0) }
 func (cluster) SlotsInSync(uint64, []yr.Slot)     {}
+func (cluster) SlotsStalled(uint64, []yr.Slot)    {}
 func (cluster) SlotsAlone(uint64, []yr.Slot)      {}
 
 func TestValuesOfANodeThatLeavesAreTakenOver(t *testing.T) {

@@ -1,6 +1,7 @@
 package values_test
 
 import (
+	"bytes"
 	"iter"
 	"maps"
 	"testing"
@@ -54,6 +55,23 @@ type large struct{ *values.Objects[waiter] }
 type table struct {
 	*keys.Memory
 	full bool
+	lent [][]byte // values that Get has returned
+}
+
+func (t *table) Get(slot yr.Slot, key []byte) (keys.Record, bool) {
+	r, ok := t.Memory.Get(slot, key)
+	r.Value = bytes.Clone(r.Value)
+	t.lent = append(t.lent, r.Value)
+	return r, ok
+}
+
+// Step overwrites what was read from the table, as a compaction may.
+func (t *table) Step(int) bool {
+	for _, value := range t.lent {
+		clear(value)
+	}
+	t.lent = nil
+	return false
 }
 
 func (t *table) Put(slot yr.Slot, key []byte, r *keys.Record) error {

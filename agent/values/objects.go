@@ -2,6 +2,7 @@ package values
 
 import (
 	"iter"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -31,6 +32,12 @@ type Objects[W any] struct {
 
 	copies map[yr.ID]bool // remote values for which this node holds a reference
 	cache  *store.Holder[W]
+
+	copyKeys    map[yr.ID][]byte // the full key of each copy
+	pruneAt     int              // the size of copyKeys at which freed copies are removed from it
+	rescues     map[yr.ID]*rescue[W]
+	rescueQueue []*rescue[W]
+	rescuing    atomic.Bool // there are rescues; read without the router's lock
 
 	id     yr.ID       // scratch
 	record keys.Record // scratch
@@ -92,6 +99,7 @@ func NewObjects[W any](o ObjectOptions[W]) *Objects[W] {
 	return &Objects[W]{
 		host: o.Host, names: o.Names, log: o.Log, tag: o.Tag, holder: o.Names.Join(id, ""), prefix: id.Prefix(),
 		places: o.Places, staging: make(map[yr.ID]bool), copies: make(map[yr.ID]bool), cache: o.Copies,
+		copyKeys: make(map[yr.ID][]byte), rescues: make(map[yr.ID]*rescue[W]),
 	}
 }
 
@@ -160,9 +168,12 @@ func (o *Objects[W]) drop(object yr.ID) {
 	}
 }
 
+// IsValue reports whether an object is a large value of this node.
+func (o *Objects[W]) IsValue(name *store.Name[W]) bool { return name.Owner() == o.holder.ID }
+
 // keyOf returns the full name of an object's key, if the object is a key's value.
 func (o *Objects[W]) keyOf(name *store.Name[W]) ([]byte, bool) {
-	if name.Owner() != o.holder.ID {
+	if !o.IsValue(name) {
 		return nil, false
 	}
 	o.id = name.ID

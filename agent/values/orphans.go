@@ -80,7 +80,7 @@ func (n *Node[W]) checkOrphans() (more bool) {
 	return c.slotsLeft > 0 || len(c.suspects) > 0
 }
 
-// Staging sets whether a value is being written to the second level before its key is bound.
+// Staging sets whether a value is exempt from the check, because its key is yet to be bound to it.
 func (o *Objects[W]) Staging(object yr.ID, staging bool) {
 	if staging {
 		o.staging[object] = true

@@ -198,6 +198,8 @@ func (n *Node[W]) gathered(r *Read[W]) {
 		case v.fetchable():
 			n.gather(r)
 			return
+		case o.Value.Kind == store.Away && r.cause == nil: // it has left memory again, or an earlier fetch failed
+			lost = append(lost, i)
 		case o.Value.Kind == store.Away:
 			v.Code = yr.CodeOf(r.cause)
 		}
@@ -219,8 +221,8 @@ func (n *Node[W]) gathered(r *Read[W]) {
 	}
 }
 
-// reread looks up the keys whose objects were unavailable. Usually they were rebound during the fetch. If instead the only copy was lost
-// with its node, the key is deleted or rolled back.
+// reread looks up the keys whose objects were unavailable. Usually they were rebound during the fetch. If instead the value was lost
+// with its node, the primary has the key rebound to a copy, rolls it back, or deletes it.
 func (n *Node[W]) reread(r *Read[W], lost []int) {
 	var gone keys.Names
 	list, reloaded := make([][]byte, len(lost)), true
@@ -235,9 +237,16 @@ func (n *Node[W]) reread(r *Read[W], lost []int) {
 			v.Object = nil
 		}
 	}
+	began := n.host.Now()
 	read := func() {
 		n.Get(&keys.Get{Tenant: r.Tenant, Session: r.Session, Keys: list}, func(found []keys.Found) {
+			// If the key is unchanged after so long, a node that may have a copy does not respond to the primary.
+			timedOut := n.host.Now().Sub(began) >= keys.SearchTimeout-time.Millisecond
 			for j, i := range lost {
+				if v := &r.values[i]; timedOut && v.Code == yr.ObjectNotFound && v.id == found[j].Object {
+					*v = Value[W]{Code: yr.DeadlineExceeded}
+					continue
+				}
 				n.fill(&r.values[i], &found[j])
 				n.hold(&r.values[i])
 			}

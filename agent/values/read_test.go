@@ -2,6 +2,7 @@ package values_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -127,4 +128,20 @@ func TestWhatOnlyTheSecondLevelHasComesBack(t *testing.T) {
 	require.Equal(t, uint64(1), n.Stats().Reloaded)
 	require.False(t, n.object("acme", "k").IsZero(), "it is in memory for everybody")
 	require.NoError(t, n.Check())
+}
+
+func TestAKeyThatExpiresDuringAReadLeavesTheOtherValuesIntact(t *testing.T) {
+	n := newNode(t)
+	n.second = &second{n, map[string]int{}}
+	n.start()
+	n.pass("the second level is read", func() bool { return len(n.later) == 0 })
+	list, succeeds := [][]byte{[]byte("small"), []byte("unsaved")}, func(_ []keys.Outcome, err error) { require.NoError(t, err) }
+	n.Set(&keys.Set{Writes: []keys.Write{{Key: list[0], Binding: keys.Binding{Value: []byte("value")}}}}, succeeds)
+	n.bindAs("", "unsaved", 5, yr.WriteBack)
+	n.Names(&keys.Names{What: keys.Expire, Keys: list[1:], TTL: time.Second}, succeeds)
+	n.now, n.bound.full = n.now.Add(time.Second), true
+	got := ""
+	n.Get(&keys.Get{Keys: list}, func(found []keys.Found) { got = string(found[0].Value) })
+	n.pass("an answer", func() bool { return got != "" })
+	require.Equal(t, "value", got)
 }

@@ -48,7 +48,7 @@ type Options[W any] struct {
 	Host    Host
 	Objects *Objects[W]
 	Bound   Table        // the bindings of keys, including those of the previous daemon
-	Keys    keys.Options // New sets Host and Table
+	Keys    keys.Options // New sets Host, Values and Table
 	Log     zerolog.Logger
 }
 
@@ -67,6 +67,8 @@ type Node[W any] struct {
 	stats     Stats
 	reloads   map[reloadKey][]func(error) // callbacks of pending loads
 
+	activeRescues []*rescue[W]
+
 	values []Value[W] // scratch
 }
 
@@ -74,7 +76,7 @@ type Node[W any] struct {
 func New[W any](o Options[W]) *Node[W] {
 	n := &Node[W]{host: o.Host, objects: o.Objects, log: o.Log, tag: o.Keys.Tag, bound: o.Bound, reloads: make(map[reloadKey][]func(error))}
 	revived := n.recover()
-	o.Keys.Host, o.Keys.Table = n, o.Bound
+	o.Keys.Host, o.Keys.Values, o.Keys.Table = n, n, o.Bound
 	n.Node = keys.New(o.Keys)
 	for _, key := range revived {
 		n.SaveAgain(key)
@@ -99,8 +101,8 @@ func (n *Node[W]) Stats() Stats { return n.stats }
 
 // Tick runs due timers, and returns the delay until the next tick, or 0 if none is needed.
 func (n *Node[W]) Tick() time.Duration {
-	more, next := n.checkOrphans(), n.Node.Tick()
-	if more && (next == 0 || next > orphanInterval) {
+	rescuing, checking, next := n.advanceRescues(), n.checkOrphans(), n.Node.Tick()
+	if (rescuing || checking) && (next == 0 || next > orphanInterval) {
 		return orphanInterval
 	}
 	return next

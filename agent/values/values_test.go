@@ -79,7 +79,7 @@ func TestACopyStaysAndItsReferenceGoesBack(t *testing.T) {
 	n.borrowed[id] = false
 	reader := n.names.Join(yr.NewID(), "")
 	require.NoError(t, reader.Retain(id, 1))
-	n.TrackCopy(name)
+	n.TrackCopy(name, "", []byte("key"))
 	for _, still := range []func(){func() {}, func() { n.borrowed[id] = true }, func() { n.borrowed[id] = false; reader.End() }} {
 		still()
 		n.Compact()

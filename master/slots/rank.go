@@ -41,6 +41,17 @@ func (p *Planner) rank(nodes []yr.SlotNode) {
 	}
 }
 
+// substitute returns the node with the highest draw apart from a slot's home and replica, or yr.NoNode.
+func (p *Planner) substitute(slot int, home, replica uint16) uint16 {
+	best, highest := uint16(yr.NoNode), uint64(0)
+	for _, c := range p.ranked {
+		if d := draw(c.seed, slot); c.index != home && c.index != replica && d >= highest {
+			best, highest = c.index, d
+		}
+	}
+	return best
+}
+
 func contenders(nodes []yr.SlotNode, yielding bool) []contender {
 	field := make([]contender, 0, len(nodes))
 	for i, n := range nodes {

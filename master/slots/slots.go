@@ -38,13 +38,21 @@ type Report struct {
 	Slot        yr.Slot
 	Version     uint64 // of the map that the node had when it said so
 	InSync      bool
+	Stalled     bool // without InSync: the home keeps waiting for the replica until another one has a copy
 }
 
-// Planner makes maps. The zero value is ready to use; what it remembers only saves
-// the work of ranking the same nodes again.
+// Planner makes maps. The zero value is ready to use. Each call of Next must be given the
+// latest map that the planner has made.
 type Planner struct {
 	// NoStandby is set while the cluster has a node of version 0.1, which would not keep a standby up to date.
 	NoStandby bool
+	// Blank has the nodes whose present incarnation began with empty memory.
+	Blank map[yr.Node]bool
+	// Confirmed has the version of the newest map that each node has confirmed (see MustConfirm). It is nil while the
+	// cluster has a node before version 0.3, which acts on maps without confirming them.
+	Confirmed map[yr.Node]uint64
+
+	fallbacks [yr.Slots]fallback
 
 	ranked  []contender
 	home    [yr.Slots]uint16 // index in the map's Nodes, or yr.NoNode
@@ -57,17 +65,28 @@ type Planner struct {
 func (p *Planner) Next(m *yr.SlotMap, version uint64, living []yr.SlotNode, reports []Report) (next *yr.SlotMap, changed bool) {
 	s := &step{SlotMap: begin(m), noStandby: p.NoStandby}
 	s.Version = version
-	for _, r := range reports {
+	for _, r := range s.current(reports) {
 		s.hear(r)
 	}
 	s.seat(living)
+	for i, n := range s.Nodes {
+		if s.fates[i] == reborn && p.Blank[n.ID] {
+			s.fates[i] = gone
+		}
+	}
 	for slot := range s.Home {
 		s.mourn(slot)
+		p.fallBack(m, s, slot)
 	}
 	p.rank(s.Nodes)
 	s.left = max(Moving, MovingEach*len(living)) - s.unsettled()
 	for slot := range s.Home {
-		s.move(slot, p.home[slot], p.replica[slot])
+		if s.stalled[slot] && s.Sync[slot] == yr.SlotInSync {
+			s.replaceReplica(slot, p.substitute(slot, s.Home[slot], s.Replica[slot]))
+		} else {
+			s.move(slot, p.home[slot], p.replica[slot])
+		}
+		p.updateFallback(m, s.SlotMap, slot)
 	}
 	return s.SlotMap, s.changed
 }
@@ -93,6 +112,7 @@ type step struct {
 	changed bool
 
 	noStandby bool
+	stalled   [yr.Slots]bool // the home asks for another replica
 }
 
 // fate is what became of a node since the map before.
@@ -104,22 +124,41 @@ const (
 	same
 )
 
-// hear takes in what a home says about its replica, unless the slot has changed since. Of
-// what it has said for one map, the last holds.
+// current returns the last report about each slot, of those that its home has made since the slot last changed.
+func (s *step) current(reports []Report) map[yr.Slot]Report {
+	last := make(map[yr.Slot]Report)
+	for _, r := range reports {
+		if r.Slot >= yr.Slots || s.Since[r.Slot] > r.Version || s.Replica[r.Slot] == yr.NoNode {
+			continue
+		}
+		if home := s.At(s.Home[r.Slot]); home != nil && home.ID == r.Node && home.Incarnation == r.Incarnation {
+			last[r.Slot] = r
+		}
+	}
+	return last
+}
+
+// hear takes in what a home says about its replica.
 func (s *step) hear(r Report) {
 	slot := int(r.Slot)
-	if slot >= yr.Slots {
-		return
-	}
-	home := s.At(s.Home[slot])
-	stale := s.Since[slot] > r.Version && s.Since[slot] != s.Version // s.Version: by a report before this one
-	if home == nil || home.ID != r.Node || home.Incarnation != r.Incarnation || stale || s.Replica[slot] == yr.NoNode {
-		return
-	}
-	if r.InSync {
+	switch {
+	case r.InSync:
 		s.line(slot, s.Home[slot], s.Replica[slot], yr.SlotInSync)
-	} else {
+	case !r.Stalled || s.noStandby || s.SecondCopy(slot) == yr.NoNode:
 		s.line(slot, s.Home[slot], s.Replica[slot], yr.SlotCopying)
+	case s.Sync[slot] == yr.SlotCopying:
+		s.cancelCopy(slot)
+	default:
+		s.line(slot, s.Home[slot], s.Replica[slot], yr.SlotInSync)
+		s.stalled[slot] = true
+	}
+}
+
+// replaceReplica begins a copy to a substitute, if there is one. The replica is the standby meanwhile.
+func (s *step) replaceReplica(slot int, substitute uint16) {
+	if previous := s.Replica[slot]; substitute != yr.NoNode {
+		s.line(slot, s.Home[slot], substitute, yr.SlotCopying)
+		s.SetStandby(slot, previous)
 	}
 }
 
@@ -253,6 +292,7 @@ func (s *step) move(slot int, home, replica uint16) {
 			s.line(slot, next, now, yr.SlotHandingOver)
 		}
 	case next == to:
+	case to != yr.NoNode && s.Standby(slot) == to && !s.barred(next): // the right replica has stalled
 	case s.Standby(slot) != yr.NoNode:
 		s.cancelCopy(slot) // the next map begins the right one
 	case sync == yr.SlotInSync:

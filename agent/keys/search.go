@@ -1,0 +1,288 @@
+package keys
+
+// Large values whose node has failed. Before a home gives such a value up, it asks every member for a copy. A node that
+// has one rebinds the key to it before it responds. The request is a STALE frame with a flag, to which nodes before
+// version 0.3 respond at once.
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+	"time"
+
+	"yr/pkg/wire"
+	"yr/pkg/yr"
+)
+
+// Values are the large values and the copies on this node.
+type Values interface {
+	// Has reports whether an object that was made here still exists.
+	Has(object yr.ID) bool
+	// Adopt rebinds keys to this node's copies of the objects, if it has any. done is called now or later.
+	Adopt(objects []yr.ID, done func())
+}
+
+const (
+	staleSearch = 1 << 0 // flag of a STALE frame: the items are objects to look for
+
+	// missing is a flag of a Record: no member had its bytes, and the loss was counted. The key remains until it is
+	// read, because a node that was only paused or cut off returns with the bytes.
+	missing = 1 << 3
+
+	// SearchTimeout is how long a home waits for a member. By then a silent one has been declared dead.
+	SearchTimeout = silence*time.Millisecond + time.Second
+	// A step of an audit ends with the slot in which it has found auditValues values or has seen auditRecords records.
+	auditValues  = 256
+	auditRecords = 16 << 10
+	// auditRetry is the time, in ms, between attempts to audit while this node has no authority.
+	auditRetry = 100
+)
+
+// searchState belongs to a home.
+type searchState struct {
+	requests map[uint64]*searchRequest // by the number of their frame
+	reported []Stray                   // values that readers did not find, for the next search
+	readers  *recall                   // the responses to those readers
+
+	changed  uint64 // the last map in which a member has appeared or disappeared
+	auditing bool
+}
+
+// searchRequest is a request to one node.
+type searchRequest struct {
+	to      *peer
+	items   []byte
+	timeout *deadline
+	done    func(absent []byte, timedOut bool) // absent: the objects that were made on that node and are gone
+}
+
+// searchResult sums up the responses of all nodes.
+type searchResult struct {
+	absent   map[yr.ID]bool // objects that their own nodes no longer have
+	timedOut bool           // a live member did not respond, so nothing may be given up
+}
+
+// needsCopy reports whether the value of a record is lost with its bytes. An unsaved write-through is rolled back instead.
+func (n *Node) needsCopy(r *Record) bool {
+	return inMemory(r.Object) && r.Flags&saved == 0 && !n.isWriteThrough(r.Mode)
+}
+
+// searchForReader deletes a key whose bytes a reader did not find, unless a member has a copy. The current response waits.
+func (n *Node) searchForReader(key []byte, r *Record) {
+	s := &n.searches
+	if s.readers == nil {
+		s.readers = &recall{}
+		n.then(func() {
+			list, readers := s.reported, s.readers
+			s.reported, s.readers = nil, nil
+			n.searchCopies(list, n.remove, func() { n.leases.settled(readers) })
+		})
+	}
+	s.reported = append(s.reported, Stray{Key: bytes.Clone(key), Object: r.Object})
+	n.replicas.promise.recalls = append(n.replicas.promise.recalls, s.readers)
+}
+
+// searchCopies asks all members for copies. It counts the values of which there is none, and calls giveUp for each.
+func (n *Node) searchCopies(list []Stray, giveUp func(at yr.Slot, key []byte, r *Record), done func()) {
+	requests := map[*peer][]Stray{}
+	for _, p := range n.seats.tags {
+		requests[p] = list
+	}
+	life := n.seats.life
+	n.search(requests, func(result *searchResult) {
+		lost, conclusive := uint64(0), !result.timedOut && n.authority() && n.seats.life == life
+		for _, v := range list {
+			at := yr.SlotOf("", v.Key)
+			if !conclusive || !n.slots[at].open {
+				n.slots[at].audited = 0
+			} else if r, ok := n.lookup(at, v.Key); ok && r.Object == v.Object && n.needsCopy(&r) {
+				if r.Flags&missing == 0 {
+					lost++
+				}
+				giveUp(at, v.Key, &r)
+			}
+		}
+		n.replicas.promise.forget()
+		n.announceLostValues(lost)
+		done()
+	})
+}
+
+// search sends each node its list.
+func (n *Node) search(lists map[*peer][]Stray, done func(*searchResult)) {
+	result, pending := &searchResult{absent: map[yr.ID]bool{}}, 1
+	responded := func(items []byte, timedOut bool) {
+		result.timedOut = result.timedOut || timedOut
+		for len(items) > 0 {
+			var i wire.KeyItem
+			items = next(items, &i)
+			result.absent[i.Object] = true
+		}
+		pending--
+		if pending == 0 {
+			n.then(func() { done(result) })
+		}
+	}
+	for _, p := range n.seats.known {
+		if len(lists[p]) > 0 && !p.dead && n.values != nil {
+			pending++
+			n.beginSearch(p, lists[p], responded)
+		}
+	}
+	responded(nil, false)
+}
+
+func (n *Node) beginSearch(to *peer, list []Stray, done func(absent []byte, timedOut bool)) {
+	var items []byte
+	for _, v := range list {
+		items = wire.AppendKeyItem(items, &wire.KeyItem{Object: v.Object})
+	}
+	n.leases.recalled++
+	number := n.leases.recalled
+	timeout := n.late.add(n.now+SearchTimeout.Milliseconds(), func() {
+		delete(n.searches.requests, number)
+		done(nil, true)
+	})
+	n.searches.requests[number] = &searchRequest{to, items, timeout, done}
+	n.sendSearch(to, number, items)
+}
+
+func (n *Node) sendSearch(to *peer, number uint64, items []byte) {
+	if to == n.self {
+		n.handleSearch(to, number, items)
+		return
+	}
+	n.cluster.Send(to.node, func(dst []byte) []byte {
+		return wire.AppendHomeNote(dst, wire.KeyStale, staleSearch, number, n.seats.version(), items)
+	})
+}
+
+// handleSearch adopts this node's copies of the objects, and responds with its own objects that are gone.
+func (n *Node) handleSearch(from *peer, number uint64, items []byte) {
+	var foreign []yr.ID
+	var absent []byte
+	for len(items) > 0 {
+		var i wire.KeyItem
+		items = next(items, &i)
+		if i.Object.Tag() != n.self.tag {
+			foreign = append(foreign, i.Object)
+		} else if !n.values.Has(i.Object) {
+			absent = wire.AppendKeyItem(absent, &i)
+		}
+	}
+	epoch := from.epoch
+	n.values.Adopt(foreign, func() {
+		if from == n.self {
+			n.endSearch(number, absent)
+			n.settle()
+		} else if from.epoch == epoch {
+			n.cluster.Send(from.node, func(dst []byte) []byte {
+				return wire.AppendHomeNote(dst, wire.KeyForgotten, 0, number, n.seats.version(), absent)
+			})
+		}
+	})
+}
+
+func (n *Node) endSearch(number uint64, absent []byte) {
+	if r := n.searches.requests[number]; r != nil {
+		delete(n.searches.requests, number)
+		n.late.remove(r.timeout)
+		r.done(absent, false)
+	}
+}
+
+// retrySearches repeats the requests to a node whose link was reset, or ends them if the node is dead.
+func (n *Node) retrySearches(p *peer) {
+	for _, number := range slices.Sorted(maps.Keys(n.searches.requests)) {
+		switch r := n.searches.requests[number]; {
+		case r.to != p:
+		case p.dead:
+			n.endSearch(number, nil)
+		default:
+			n.sendSearch(p, number, r.items)
+		}
+	}
+}
+
+// startAudit checks that the large values of this home's keys have survived the changes of the membership, so that a
+// loss is reported before a reader meets it.
+func (n *Node) startAudit(delay int64) {
+	if n.values != nil && n.cluster != nil && !n.searches.auditing {
+		n.searches.auditing = true
+		n.late.add(n.now+delay, func() { n.then(n.auditStep) })
+	}
+}
+
+func (n *Node) auditStep() {
+	continueAfter := func(delay int64) {
+		n.searches.auditing = false
+		n.startAudit(delay)
+	}
+	if !n.authority() {
+		continueAfter(auditRetry)
+		return
+	}
+	suspects, progressed := n.nextSuspects()
+	if !progressed {
+		n.searches.auditing = false
+		return
+	}
+	byOwner := map[*peer][]Stray{}
+	for _, v := range suspects {
+		owner := n.seats.tags[v.Object.Tag()]
+		byOwner[owner] = append(byOwner[owner], v)
+	}
+	n.search(byOwner, func(result *searchResult) {
+		var gone []Stray
+		for _, v := range suspects {
+			switch owner := n.seats.tags[v.Object.Tag()]; {
+			case result.absent[v.Object] || owner == nil || owner.dead:
+				gone = append(gone, v)
+			case result.timedOut:
+				n.slots[yr.SlotOf("", v.Key)].audited = 0
+			default:
+				n.setMissing(v.Key, false)
+			}
+		}
+		mark := func(_ yr.Slot, key []byte, _ *Record) { n.setMissing(key, true) }
+		n.searchCopies(gone, mark, func() { continueAfter(1) })
+	})
+}
+
+// nextSuspects scans some slots for values whose node has left or restarted since the slot's last audit.
+func (n *Node) nextSuspects() (suspects []Stray, progressed bool) {
+	seen := 0
+	for i := 0; i < len(n.slots) && len(suspects) < auditValues && seen < auditRecords; i++ {
+		s := &n.slots[i]
+		if !s.open || s.audited >= n.searches.changed {
+			continue
+		}
+		n.records.each(yr.Slot(i), func(key []byte, r *Record) {
+			seen++
+			if !n.needsCopy(r) {
+				return
+			}
+			owner := n.seats.tags[r.Object.Tag()]
+			left, restarted := owner == nil && r.Flags&missing == 0, owner != nil && owner.joined > s.audited
+			if left || restarted {
+				suspects = append(suspects, Stray{Key: bytes.Clone(key), Object: r.Object})
+			}
+		})
+		s.audited, progressed = n.seats.version(), true
+	}
+	return suspects, progressed
+}
+
+func (n *Node) setMissing(key []byte, is bool) {
+	at := yr.SlotOf("", key)
+	old, ok := n.records.table.Get(at, key)
+	if was := old.Flags&missing != 0; !ok || !n.slots[at].open || was == is {
+		return
+	}
+	r := ownRecord(&old)
+	r.Flags ^= missing
+	if n.records.put(at, key, &r) == nil { // otherwise the value may be counted twice
+		n.replicas.tell(at, copyPut, key, &r)
+		n.replicas.promise.forget()
+	}
+}
