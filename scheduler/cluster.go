@@ -1,8 +1,6 @@
 package scheduler
 
 import (
-	"encoding/binary"
-
 	"yr/pkg/yr"
 )
 
@@ -105,6 +103,9 @@ func (s *State) start(id yr.ID) int {
 	if s.index == nil || len(s.Nodes) == 0 {
 		return 0
 	}
-	h := binary.LittleEndian.Uint64(id[len(id)-8:]) * 0x9E3779B97F4A7C15 // IDs are counted up
+	var h uint64
+	for _, b := range id { // the IDs of workers differ in their prefix, and those of calls at their end
+		h = (h ^ uint64(b)) * 0x9E3779B97F4A7C15
+	}
 	return int(h>>33) % len(s.Nodes)
 }

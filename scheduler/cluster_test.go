@@ -168,3 +168,16 @@ func TestClusterAgreesWithAState(t *testing.T) {
 		})
 	})
 }
+
+func TestContendNamesEveryOtherNode(t *testing.T) {
+	c, core := NewCluster(), yr.Resources{yr.CPU: 1000}
+	for i := range 8 {
+		c.Add(Node{ID: yr.Node(fmt.Sprint(i)), Capacity: core, Available: yr.Resources{}})
+	}
+	named := map[yr.Node]bool{}
+	for i := range 100 {
+		id := yr.ID([]byte(fmt.Sprintf("tag%09d00000000", i))) // like a worker's, which always has the same end
+		named[c.Contend("0", Request{ID: id, Need: core})] = true
+	}
+	require.Len(t, named, 7)
+}

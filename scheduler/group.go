@@ -41,6 +41,9 @@ type GroupPlan struct {
 	Bundles []Plan // if placed, in the order of Group.Bundles; of a range the first so many
 	Code    yr.Code
 	Reason  string
+
+	// Candidates are nodes that may hand workers over to a group that must wait.
+	Candidates []yr.Node
 }
 
 // PlaceGroup decides where the bundles of a group go. The state is as before when it
@@ -68,7 +71,34 @@ func PlaceGroup(s *State, g Group) GroupPlan {
 	if placed != nil {
 		return GroupPlan{Bundles: placed}
 	}
-	return last.refuse() // the smallest: it was tried last
+	refusal := last.refuse() // the smallest: it was tried last
+	if refusal.Verdict == Wait {
+		refusal.Candidates = last.candidates()
+	}
+	return refusal
+}
+
+// spareCandidates is how many nodes are named for the largest bundle. Each other bundle adds one.
+const spareCandidates = 16
+
+// candidates returns nodes on which bundles would fit if those nodes were empty. The choice varies with the requests' IDs.
+func (a *attempt) candidates() (nodes []yr.Node) {
+	unnamed := slices.Clone(a.all)
+	for rank, b := range a.order {
+		request := &a.group.Bundles[b]
+		allowed := a.s.allowed(request)
+		allowed.and(unnamed)
+		for i := range allowed.from(a.s.start(request.ID)) {
+			if len(nodes) == spareCandidates+rank {
+				break
+			}
+			if _, fits := holds(&a.s.Nodes[i], &a.needs[b], true); fits && !a.s.Nodes[i].Cordoned {
+				unnamed.remove(i)
+				nodes = append(nodes, a.s.Nodes[i].ID)
+			}
+		}
+	}
+	return nodes
 }
 
 // sizes are the numbers of members that would do, the largest first.
@@ -119,13 +149,15 @@ func newAttempt(s *State, g Group) *attempt {
 	for b := range g.Bundles {
 		n, _ := parse(&g.Bundles[b]) // checked before
 		a.needs, a.order, a.at[b] = append(a.needs, n), append(a.order, b), -1
+		rare := 0.0 // added last, so that the order of the map has no effect
 		for name, amount := range g.Bundles[b].Need {
 			if most := largest[name]; most > 0 {
 				sizes[b] = max(sizes[b], float64(amount)/float64(most))
 			} else {
-				sizes[b]++ // cards, and what is rare
+				rare++ // cards, and what is rare
 			}
 		}
+		sizes[b] += rare
 	}
 	slices.SortStableFunc(a.order, func(b, c int) int { return cmp.Compare(sizes[c], sizes[b]) })
 	return a

@@ -44,12 +44,18 @@ type Claim struct {
 	Distinct any       // if not nil, it waits in line only with claims that have the same value
 	Avoid    []yr.Node // nodes on which the worker has failed to start
 
-	plan      scheduler.Plan
-	lent      bool // the worker is blocked, and others may use its CPU
-	ending    bool
-	marked    bool // it may have to give way after its present call
-	yieldsTo  *class
-	yieldedAt time.Time // when its workload was asked to stop it
+	parts []scheduler.Request // if not empty, the claim is for these bundles, and Need is their sum
+
+	reservation         // in the table while the worker runs on this node
+	marked      bool    // it may have to give way after its present call
+	answering   bool    // Yield is deciding about it, so it counts as busy even if it has no further call
+	answered    bool    // it has finished a call, so the cost of its start is known
+	grantedBy   yr.Node // the peer that has handed the resources over, if any
+	yieldsTo    *class
+	yieldedAt   time.Time // when its workload was asked to stop it
+
+	offeredUpTo   int       // see queue.arrivals
+	longIdleSince time.Time // the start of the last idle period that offerLongIdle has seen
 }
 
 // NewClaim returns a claim that can be copied for each worker with these options.
@@ -160,27 +166,6 @@ func withoutAffinity(q scheduler.Request) scheduler.Request {
 	return q
 }
 
-// inBundle returns resources under the names that they have in a bundle, such as CPU@group/0.
-func inBundle(r yr.Resources, b groups.Bundle) yr.Resources {
-	if b.Group.IsZero() {
-		return r
-	}
-	return scheduler.Reserved(r, b.Group.String(), b.Index)
-}
-
-// cpu returns the CPU that the claim holds.
-func (c *Claim) cpu() yr.Resources {
-	cpu := c.plan.Take.Clone()
-	maps.DeleteFunc(cpu, func(name string, _ yr.Milli) bool { return baseName(name) != yr.CPU })
-	return cpu
-}
-
-// baseName is a resource's name without its bundle.
-func baseName(name string) string {
-	name, _, _ = strings.Cut(name, "@")
-	return name
-}
-
 // explain replaces the group's ID in a reason of the scheduler by its name.
 func (c *Claim) explain(reason string) string {
 	if !c.InGroup() {
@@ -215,28 +200,36 @@ func (l *Ledger) Acquire(c *Claim) error {
 	return nil
 }
 
-func (l *Ledger) fits(node scheduler.Node, q scheduler.Request) bool {
-	return scheduler.Place(l.state(node), q).Verdict == scheduler.Placed
+// fit returns the trial placement of the claim on this node.
+func (c *Claim) fit() scheduler.Fit {
+	if c.forBundles() {
+		return scheduler.NewFit(c.parts...)
+	}
+	return scheduler.NewFit(c.localRequest())
 }
+
+func (c *Claim) forBundles() bool { return len(c.parts) > 0 }
 
 func (l *Ledger) state(node scheduler.Node) *scheduler.State {
 	return &scheduler.State{Nodes: []scheduler.Node{node}, Local: node.ID}
 }
 
 func (l *Ledger) take(c *Claim, plan scheduler.Plan) {
-	c.plan, l.claims[c.ID] = plan, c
-	l.node.Take(plan)
-	l.usage.Add(c.Owner, plan.Take)
-	clear(l.holderText)
+	c.reservation = reservation{
+		id: c.ID, purpose: forWorker, owner: c.Owner, plan: plan, bundle: c.Bundle, created: l.loop.Now(), worker: c,
+	}
+	l.insert(&c.reservation)
 }
 
 // Overcommit takes CPU and memory that are not free, for work that everything else waits for. Accelerators and custom
 // resources may be real, so they are never taken twice.
 func (l *Ledger) Overcommit(c *Claim) bool {
-	for name, amount := range c.Need {
-		if name != yr.CPU && name != yr.Memory && (l.Free()[name] < amount || c.InGroup()) {
-			return false
-		}
+	exclusive := c.Need.Clone()
+	delete(exclusive, yr.CPU)
+	delete(exclusive, yr.Memory)
+	plan := l.placeDespiteCordon(exclusive)
+	if plan.Verdict != scheduler.Placed || c.InGroup() && len(exclusive) > 0 {
+		return false
 	}
 	if c.InGroup() {
 		if c.Bundle.Index == scheduler.AnyBundle {
@@ -246,61 +239,46 @@ func (l *Ledger) Overcommit(c *Claim) bool {
 			return false
 		}
 	}
-	l.take(c, scheduler.Plan{Node: l.node.ID, Take: inBundle(c.Need, c.Bundle)})
+	l.take(c, scheduler.Assign(l.node.ID, c.Request(), plan.DeviceShares()))
 	return true
 }
 
-// Restore takes the resources of a worker that has survived a restart of the daemon. The IDs of its accelerators are
-// no longer known, so they count as free until it exits.
-func (l *Ledger) Restore(c *Claim) {
-	l.take(c, scheduler.Plan{Node: l.node.ID, Take: inBundle(c.Need, c.Bundle), Labels: c.Request().Labels, Bundle: c.Bundle.Index})
+// placeDespiteCordon finds free resources for work that belongs on this node already.
+func (l *Ledger) placeDespiteCordon(need yr.Resources) scheduler.Plan {
+	node := l.node
+	node.Cordoned = false
+	return scheduler.Place(l.state(node), scheduler.Request{Need: need})
 }
 
 // LendCPU lets others use the CPU of a blocked worker.
 func (l *Ledger) LendCPU(c *Claim) {
 	if !c.lent {
-		c.lent, l.queue.changed = true, true
-		l.node.Available.Add(c.cpu())
+		l.setLent(&c.reservation, true)
+		l.Changed()
 	}
 }
 
 // ReclaimCPU undoes LendCPU. The free CPU is negative while others still use it.
-func (l *Ledger) ReclaimCPU(c *Claim) {
-	if c.lent {
-		c.lent = false
-		l.node.Available.Sub(c.cpu())
-	}
-}
+func (l *Ledger) ReclaimCPU(c *Claim) { l.setLent(&c.reservation, false) }
 
 // MarkEnding records that a worker is being stopped. It no longer counts towards its owner's share and quota.
-func (l *Ledger) MarkEnding(c *Claim) {
-	if !c.ending {
-		c.ending = true
-		l.usage.Remove(c.Owner, c.plan.Take)
-		clear(l.holderText)
-	}
-}
+func (l *Ledger) MarkEnding(c *Claim) { l.setEnding(&c.reservation) }
 
 // Release frees the resources of a worker that has exited.
 func (l *Ledger) Release(c *Claim) {
 	l.MarkEnding(c)
-	l.ReclaimCPU(c)
-	l.node.Give(c.plan)
-	delete(l.claims, c.ID)
-	if k := c.yieldsTo; k != nil && k.planned {
+	l.remove(&c.reservation)
+	if k := c.yieldsTo; k != nil && k.planned && !k.collected {
 		l.hold(k, c.plan)
 	}
-	c.plan, l.queue.changed = scheduler.Plan{}, true
+	c.plan = scheduler.Plan{}
+	l.Changed()
 	l.ReportSoon()
+	l.collectFreed()
 	l.groups.Vacated(c.Bundle)
 }
 
 // FitsEmptyNode reports whether the claim would fit if nothing ran here.
 func (l *Ledger) FitsEmptyNode(c *Claim) bool {
-	for name, amount := range inBundle(c.Need, c.Bundle) {
-		if l.node.Capacity[name] < amount {
-			return false
-		}
-	}
-	return true
+	return scheduler.Place(l.state(l.node), withoutAffinity(c.Request())).Verdict != scheduler.Never
 }

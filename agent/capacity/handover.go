@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"yr/agent/groups"
 	"yr/pkg/yr"
 	"yr/scheduler"
 	"yr/scheduler/fair"
@@ -31,49 +32,84 @@ const (
 // handover is the state of a class that takes busy workers.
 type handover struct {
 	planned       bool // it is in Ledger.handovers
-	held          []scheduler.Plan
+	held          []*reservation
 	expectedUntil time.Time
 	grant         func() // informs the peer whose demand this is
+
+	bundles   []groups.Bundle // those of the claim's parts, if the class is for a resource group
+	collected bool            // held has exactly one reservation for each bundle that is not reserved yet
 }
 
 // victims returns the busy workers that may give way to a class. enough is false if even all of them would not help.
 func (l *Ledger) victims(k *class) (victims []*Claim, enough bool) {
-	c, node := k.claim, l.snapshot()
-	if c.Options.GetResourceGroup() != "" || slices.Contains(c.Avoid, node.ID) || l.quotaRefusal(c, nil) != nil {
+	if k.collected {
+		return nil, true
+	}
+	l.remove(k.held...) // the class competes with the share that it had before the handover
+	defer l.insert(k.held...)
+	c := k.claim
+	if c.Options.GetResourceGroup() != "" || slices.Contains(c.Avoid, l.node.ID) || l.quotaRefusal(c, nil) != nil {
 		return nil, false
 	}
-	for _, plan := range k.held {
-		node.Give(plan)
+	node, busy := l.survey(c, k)
+	fit := c.fit()
+	if fit(node) != nil {
+		return nil, true
 	}
-	var busy []*Claim
-	for _, other := range l.claims {
-		switch {
-		case other.yieldsTo == k && (other.ending || l.loop.Since(other.yieldedAt) < yieldTimeout), l.leavesSoon(other), l.mayReclaim(c, other):
-			node.Give(other.plan)
-		case other.Owner != c.Owner && l.mayYield(other, c):
-			busy = append(busy, other)
-		}
+	need := resolve(node, fit, busy)
+	if need == nil {
+		return nil, false
 	}
-	q := c.localRequest()
-	if len(busy) == 0 || l.fits(node, q) {
-		return nil, l.fits(node, q)
-	}
-	need := l.resolve(node, q, busy)
-	slices.SortFunc(busy, func(a, b *Claim) int { return cmp.Or(l.usage.Compare(b.Owner, a.Owner), a.Born.Compare(b.Born)) })
+	inSlice := l.poolsInSlice()
 	for turn := fair.Running; turn < fair.Overdue || turn == fair.Overdue && l.overdue(k); turn++ {
 		allowed := func(other *Claim) bool {
 			if turn == fair.Over && !other.Holder.SliceOver() {
 				return l.usage.MayTake(c.Owner, need, other.Owner, other.plan.Take, fair.Running)
 			}
+			if turn == fair.Over && !inSlice[other.Owner] && l.usage.MayAlternate(c.Owner, need, other.Owner, other.plan.Take) {
+				return true
+			}
 			return l.usage.MayTake(c.Owner, need, other.Owner, other.plan.Take, turn)
 		}
-		if chosen := l.choose(node, q, l.allowedInSequence(busy, allowed)); len(chosen) > 0 {
+		if chosen := choose(node, fit, l.allowedInSequence(busy, allowed)); len(chosen) > 0 {
 			return slices.DeleteFunc(busy, func(other *Claim) bool { // a worker of the same size does as well
 				return !allowed(other) || !slices.ContainsFunc(chosen, func(c *Claim) bool { return maps.Equal(c.plan.Take, other.plan.Take) })
 			}), true
 		}
 	}
 	return nil, false
+}
+
+// survey returns the node as a claim could have it without any busy worker giving way, and the busy workers that could
+// be stopped for it, from the largest share down. k is the claim's class, or nil.
+func (l *Ledger) survey(c *Claim, k *class) (node scheduler.Node, busy []*Claim) {
+	node = l.snapshot()
+	for other := range l.workers {
+		switch {
+		case l.givesWayTo(other, k), l.leavesSoon(other), l.mayReclaim(c, other):
+			node.Give(other.plan)
+		case other.Owner != c.Owner && l.mayYield(other, c):
+			busy = append(busy, other)
+		}
+	}
+	slices.SortFunc(busy, func(a, b *Claim) int { return cmp.Or(l.usage.Compare(b.Owner, a.Owner), a.Born.Compare(b.Born)) })
+	return node, busy
+}
+
+// givesWayTo reports whether a worker is exiting for a class, or its workload was recently asked to stop it for that class.
+func (l *Ledger) givesWayTo(c *Claim, k *class) bool {
+	return k != nil && c.yieldsTo == k && (c.ending || l.loop.Since(c.yieldedAt) < yieldTimeout)
+}
+
+// poolsInSlice returns the owners whose newest worker has not run for long enough to be worth its start.
+func (l *Ledger) poolsInSlice() map[fair.Owner]bool {
+	owners := make(map[fair.Owner]bool)
+	for c := range l.workers {
+		if !c.answered || !c.Holder.SliceOver() {
+			owners[c.Owner] = true
+		}
+	}
+	return owners
 }
 
 func (l *Ledger) overdue(k *class) bool {
@@ -92,13 +128,26 @@ func (l *Ledger) mayYield(c, to *Claim) bool {
 	return l.yielders[c.Instance] != nil && l.loop.Since(c.yieldedAt) >= 2*yieldTimeout && (to.Options.GetAccount() == "" || to.Tenant != c.Tenant)
 }
 
-// resolve returns a request's resources under their names on this node, which differ for accelerators.
-func (l *Ledger) resolve(node scheduler.Node, q scheduler.Request, busy []*Claim) yr.Resources {
-	for _, c := range busy {
-		node.Give(c.plan)
-		defer node.Take(c.plan)
+// resolve returns the requested resources under their names on this node, which differ for accelerators.
+// It returns nil if they do not fit even without the busy workers.
+func resolve(node scheduler.Node, fit scheduler.Fit, busy []*Claim) yr.Resources {
+	plans := fit(withoutWorkers(node, busy))
+	if plans == nil {
+		return nil
 	}
-	return scheduler.Place(l.state(node), q).Take
+	need := yr.Resources{}
+	for i := range plans {
+		need.Add(plans[i].Take)
+	}
+	return need
+}
+
+func withoutWorkers(node scheduler.Node, workers []*Claim) scheduler.Node {
+	node = copyOf(node)
+	for _, c := range workers {
+		node.Give(c.plan)
+	}
+	return node
 }
 
 // allowedInSequence returns the workers that may all give way together.
@@ -117,8 +166,7 @@ func (l *Ledger) allowedInSequence(busy []*Claim, allowed func(*Claim) bool) (li
 func (l *Ledger) planHandover(k *class) {
 	victims, enough := l.victims(k)
 	if !enough || !k.planned && (len(victims) == 0 || !l.admitHandover(k)) {
-		l.cancelHandover(k)
-		l.dropIfUnused(k)
+		l.endHandover(k)
 		return
 	}
 	for _, c := range victims {
@@ -145,27 +193,36 @@ func (l *Ledger) admitHandover(k *class) bool {
 	return k.planned
 }
 
+// endHandover also removes the class, unless work on this node waits in it.
+func (l *Ledger) endHandover(k *class) {
+	l.cancelHandover(k)
+	l.dropIfUnused(k)
+}
+
 func (l *Ledger) cancelHandover(k *class) {
-	for _, plan := range k.held {
-		l.node.Give(plan)
+	if len(k.held) > 0 {
+		l.remove(k.held...)
+		l.ReportSoon()
 		l.Changed()
 	}
-	k.planned, k.held, l.handovers = false, nil, without(l.handovers, k)
+	k.planned, k.collected, k.held, l.handovers = false, false, nil, without(l.handovers, k)
 }
 
 // Yield reports whether a pool worker that has just finished a call must take no further one, and exit.
 //
 // hot: once per batch of results.
 func (l *Ledger) Yield(c *Claim) bool {
+	c.answered = true
 	if !c.marked {
 		return false
 	}
-	c.marked = false
+	c.marked, c.answering = false, true
+	defer func() { c.answering = false }()
 	slices.SortStableFunc(l.handovers, func(a, b *class) int {
 		if l.overdue(a) || l.overdue(b) {
 			return a.since.Compare(b.since)
 		}
-		return l.compare(a, b)
+		return cmp.Or(cmp.Compare(len(b.held), len(a.held)), l.compare(a, b)) // a handover that has begun is finished first
 	})
 	for _, k := range l.handovers {
 		if k.wanted() == 0 && !l.loop.Now().Before(k.expectedUntil) {
@@ -187,8 +244,10 @@ func (l *Ledger) Yield(c *Claim) bool {
 // hold keeps the resources of an exited worker for the class to which it has given way.
 func (l *Ledger) hold(k *class, plan scheduler.Plan) {
 	plan.Labels = nil
-	l.node.Take(plan)
-	k.held = append(k.held, plan)
+	k.held = append(k.held, l.reserve(reservation{purpose: forHandover, owner: k.claim.Owner, plan: plan}))
+	if k.claim.forBundles() {
+		return
+	}
 	if k.tickets.Len() == 0 {
 		k.expectedUntil = l.loop.Now().Add(demandTTL)
 	}
@@ -203,13 +262,9 @@ func (l *Ledger) withHeld(c *Claim, acquire func() bool) {
 		acquire()
 		return
 	}
-	for _, plan := range k.held {
-		l.node.Give(plan)
-	}
+	l.remove(k.held...)
 	if !acquire() {
-		for _, plan := range k.held {
-			l.node.Take(plan)
-		}
+		l.insert(k.held...)
 		return
 	}
 	if len(k.held) > 0 {
@@ -256,5 +311,5 @@ func (l *Ledger) Explain(t *Ticket) string {
 		return ""
 	}
 	c := t.class.claim
-	return strings.TrimRight(t.Reason(), ".\n") + l.describeHolders(c.Tenant) + l.responses[c.demandKey()].holders
+	return strings.TrimRight(t.Reason(), ".\n") + l.describeHolders(c.Tenant) + l.demands[c.demandKey()].holders
 }

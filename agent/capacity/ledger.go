@@ -6,10 +6,6 @@ package capacity
 
 import (
 	"context"
-	"fmt"
-	"maps"
-	"slices"
-	"strings"
 
 	"yr/agent/groups"
 	"yr/agent/loop"
@@ -53,36 +49,30 @@ type Ledger struct {
 	peers *peers.Table
 	opt   Options
 
-	node     scheduler.Node
+	table
 	groups   *groups.Table
-	claims   map[yr.ID]*Claim         // of the workers on this node
-	usage    *fair.Usage              // of the claims that are not ending
-	offers   map[yr.ID]*offer         // by instance
-	yielders map[yr.ID]func()         // by instance
-	promised map[yr.ID]scheduler.Plan // by placement
-	taken    []yr.ID                  // placements of the leader that the next report confirms
+	offers   map[yr.ID]*offer                     // by instance
+	yielders map[yr.ID]func()                     // by instance
+	taken    []yr.ID                              // placements of the leader that the next report confirms
+	restored map[groups.Bundle][]scheduler.Device // during recovery: the devices of bundles, as their workers report them
 
 	queue      queue
 	handovers  []*class
-	responses  map[classKey]response
-	holderText map[yr.Tenant]string // a cache of describeHolders
+	demands    map[classKey]demand
+	contenders map[yr.ID]*contender        // by group
+	turns      map[fair.Owner][]*contender // the same; only the first maxContenders of an account send demands
 }
 
 // New returns the ledger of an empty node.
 func New(lp *loop.Loop, p *peers.Table, opt Options) *Ledger {
 	l := &Ledger{
-		loop: lp, peers: p, opt: opt, usage: fair.NewUsage(opt.Resources.Clone()), queue: queue{classes: make(map[classKey]*class)},
-		yielders: make(map[yr.ID]func()), responses: make(map[classKey]response), holderText: make(map[yr.Tenant]string),
-		node:   scheduler.Node{ID: lp.Node, Capacity: opt.Resources, Available: opt.Resources.Clone(), Labels: opt.Labels},
-		claims: make(map[yr.ID]*Claim), offers: make(map[yr.ID]*offer), promised: make(map[yr.ID]scheduler.Plan),
+		loop: lp, peers: p, opt: opt, table: newTable(lp.Node, &opt), queue: queue{classes: make(map[classKey]*class)},
+		offers: make(map[yr.ID]*offer), yielders: make(map[yr.ID]func()), restored: make(map[groups.Bundle][]scheduler.Device),
+		demands: make(map[classKey]demand), contenders: make(map[yr.ID]*contender), turns: make(map[fair.Owner][]*contender),
 	}
-	for _, name := range slices.Sorted(maps.Keys(opt.Devices)) {
-		kind, rest, _ := strings.Cut(name, "/")
-		for _, id := range opt.Devices[name] {
-			l.node.Devices = append(l.node.Devices, scheduler.Device{Type: kind, Model: strings.TrimSuffix(rest, "/count"), ID: id, Free: yr.Amount(1)})
-		}
-	}
-	l.groups = groups.New(groups.Options{Host: opt.Groups, Node: lp.Node, NodeIP: opt.NodeIP, Tag: lp.Tag, Capacity: &l.node, Alone: p.Standalone()})
+	l.groups = groups.New(groups.Options{
+		Host: opt.Groups, Node: lp.Node, NodeIP: opt.NodeIP, Tag: lp.Tag, Capacity: l, Alone: p.Standalone(),
+	})
 	return l
 }
 
@@ -101,7 +91,10 @@ func (l *Ledger) priority(o *wirepb.Options) int {
 func (l *Ledger) Free() yr.Resources { return l.node.Available }
 
 // SetCordoned keeps new workers off this node, or admits them again.
-func (l *Ledger) SetCordoned(cordoned bool) { l.node.Cordoned, l.queue.changed = cordoned, true }
+func (l *Ledger) SetCordoned(cordoned bool) {
+	l.node.Cordoned = cordoned
+	l.Changed()
+}
 
 // Cordoned returns the value of SetCordoned.
 func (l *Ledger) Cordoned() bool { return l.node.Cordoned }
@@ -139,39 +132,4 @@ func (l *Ledger) Report() Report {
 	}
 	l.taken = nil
 	return r
-}
-
-// snapshot returns a copy of the node that a trial placement may change.
-func (l *Ledger) snapshot() scheduler.Node {
-	node := l.node
-	node.Available, node.Running, node.Devices = node.Available.Clone(), maps.Clone(node.Running), slices.Clone(node.Devices)
-	return node
-}
-
-// Check verifies that the free and the used resources add up to the node's total.
-func (l *Ledger) Check() error {
-	used := yr.Resources{}
-	for _, c := range l.claims {
-		used.Add(c.plan.Take)
-		if c.lent {
-			used.Sub(c.cpu())
-		}
-	}
-	for _, plan := range l.promised {
-		used.Add(plan.Take)
-	}
-	for _, k := range l.handovers {
-		for _, plan := range k.held {
-			used.Add(plan.Take)
-		}
-	}
-	for _, reserved := range l.groups.Here() {
-		used.Add(reserved)
-	}
-	for name, total := range l.node.Capacity {
-		if free := l.Free()[name]; free+used[name] != total {
-			return fmt.Errorf("resource %s: %s free and %s used do not make %s", name, free, used[name], total)
-		}
-	}
-	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"yr/agent/capacity"
 	"yr/agent/loop"
@@ -17,6 +18,8 @@ import (
 	"yr/pkg/yr"
 	"yr/scheduler/fair"
 )
+
+const gpus, anyGPU = "GPU/A100/count", "GPU/.+/count"
 
 // node is a ledger with simulated pools. In each step, every busy worker finishes one call.
 type node struct {
@@ -56,14 +59,26 @@ func newNode(t *testing.T, cores float64, quotas *quota.Ledger) *node {
 	n.loop = loop.New(loop.Options{Node: "own", Clock: func() time.Time { return n.now }, BeforeUnlock: func() { n.Schedule(func() {}) }})
 	t.Cleanup(n.loop.Close)
 	n.Ledger = capacity.New(n.loop, peers.New(n.loop, peers.Options{}), capacity.Options{
-		Resources: yr.Resources{yr.CPU: yr.Amount(cores), yr.Memory: yr.Amount(cores)}, Quotas: quotas,
+		Resources: yr.Resources{yr.CPU: yr.Amount(cores), yr.Memory: yr.Amount(cores), "license": yr.Amount(1), gpus: yr.Amount(4)},
+		Devices:   map[string][]int{gpus: {0, 1, 2, 3}}, Quotas: quotas,
 	})
 	return n
 }
 
 func (n *node) pool(owner fair.Owner, cpu, memory float64, calls int) *pool {
+	return n.poolWith(owner, &wirepb.Options{Cpu: cpu, Memory: memory}, calls)
+}
+
+// instance returns the worker of an instance, which holds nothing yet.
+func (n *node) instance(owner fair.Owner, options *wirepb.Options) *worker {
+	w := &worker{Claim: capacity.NewClaim(owner, options), pool: &pool{n: n, calls: 1}}
+	w.ID, w.Instance, w.Holder = yr.NewID(), yr.NewID(), w
+	return w
+}
+
+func (n *node) poolWith(owner fair.Owner, options *wirepb.Options, calls int) *pool {
 	owner.Queue = yr.NewID().String()
-	p := &pool{n: n, claim: capacity.NewClaim(owner, &wirepb.Options{Cpu: cpu, Memory: memory}), calls: calls}
+	p := &pool{n: n, claim: capacity.NewClaim(owner, options), calls: calls}
 	p.requeue()
 	return p
 }
@@ -160,8 +175,7 @@ func TestIdleWorkersAreStoppedOnlyIfThatHelps(t *testing.T) {
 	n := newNode(t, 4, nil)
 	idle := n.pool(fair.Owner{}, 1, 1, 2)
 	n.run(1)
-	instance := &worker{Claim: capacity.NewClaim(fair.Owner{}, &wirepb.Options{Cpu: 2}), pool: &pool{calls: 1}}
-	instance.ID, instance.Instance, instance.Holder = yr.NewID(), yr.NewID(), instance
+	instance := n.instance(fair.Owner{}, &wirepb.Options{Cpu: 2})
 	require.NoError(t, n.Acquire(&instance.Claim))
 	n.pool(fair.Owner{}, 3, 1, 1)
 	n.run(5)
@@ -179,4 +193,39 @@ func TestIdleWorkersYieldToTheirTenantsQuota(t *testing.T) {
 	next := n.pool(fair.Owner{Tenant: "t"}, 1, 1, 1)
 	n.run(3)
 	require.Equal(t, []int{1, 2, 1}, []int{idle.size, others.size, next.finished})
+}
+
+func TestAWorkerThatIsIdleBetweenCallsRetriesNoWaitingWork(t *testing.T) {
+	nearAnInstance := []*wirepb.Affinity{{Kind: 20, Type: 3, Tests: []*wirepb.LabelTest{{Key: "absent", Op: 3}}}}
+	for name, options := range map[string]*wirepb.Options{
+		"CPU":             {Cpu: 8},
+		"custom resource": {CustomResources: map[string]float64{"license": 1}},
+		"GPU":             {CustomResources: map[string]float64{anyGPU: 1}},
+		"affinity":        {Affinities: nearAnInstance},
+		"resource group":  {Cpu: 8, ResourceGroup: "g"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newNode(t, 8, nil)
+			scarce := &wirepb.Options{Cpu: 1, CustomResources: map[string]float64{"license": 1, anyGPU: 4}}
+			require.NoError(t, n.Acquire(&n.instance(fair.Owner{}, scarce).Claim))
+			caller := n.pool(fair.Owner{Account: "caller"}, 1, 1, 1)
+			n.run(1)
+			for size := range 200 {
+				options.Memory = float64(1+size) / 100
+				n.poolWith(fair.Owner{Account: "waiter"}, proto.CloneOf(options), 1)
+			}
+			idle := func() { n.OfferIdle(&n.workers[0].Claim) }
+			n.loop.Do(idle)
+			n.attempts = 0
+			for range 100 {
+				n.loop.Do(func() { n.Wait(&caller.ticket, caller, &caller.claim) }) // as in a burst of calls
+				n.loop.Do(idle)
+			}
+			require.Zero(t, n.attempts)
+
+			large := n.pool(fair.Owner{Account: "caller"}, 7, 1, 1)
+			n.run(3)
+			require.Equal(t, 1, large.finished, "work that can use the idle worker's resources gets them")
+		})
+	}
 }

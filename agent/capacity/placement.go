@@ -90,18 +90,6 @@ func (l *Ledger) RequestNode(inFlight *bool, c *Claim, done func(scheduler.Plan,
 	return true
 }
 
-// PlaceGroup finds nodes for the bundles of a resource group. done runs under the lock, now or later.
-func (l *Ledger) PlaceGroup(g scheduler.Group, done func(scheduler.GroupPlan, error)) {
-	if l.peers.Standalone() {
-		done(scheduler.PlaceGroup(l.state(l.node), g), nil)
-		return
-	}
-	l.loop.Go(func(ctx context.Context) {
-		plan, err := l.opt.Cluster.ScheduleGroup(ctx, g)
-		l.loop.Do(func() { done(plan, err) })
-	})
-}
-
 // Place chooses the node on which a workload will create an instance, and prefers this node. The resources are held
 // for a moment for the instance that names the placement. Place is called without the lock.
 func (l *Ledger) Place(ctx context.Context, tenant yr.Tenant, o *wirepb.Options) (p yr.Placement, err error) {
@@ -116,8 +104,7 @@ func (l *Ledger) Place(ctx context.Context, tenant yr.Tenant, o *wirepb.Options)
 		} else if l.needsLeader(c) {
 			plan.Verdict = scheduler.Wait
 		} else if plan.Verdict == scheduler.Placed {
-			l.node.Take(plan)
-			l.promised[id] = plan
+			l.insert(&reservation{id: id, purpose: forPromise, owner: c.Owner, plan: plan, created: l.loop.Now()})
 			time.AfterFunc(promiseTimeout, func() { l.loop.Do(func() { l.ReleasePromise(id) }) })
 		}
 	})
@@ -150,9 +137,8 @@ func (l *Ledger) Place(ctx context.Context, tenant yr.Tenant, o *wirepb.Options)
 
 // ReleasePromise frees the resources that Place has held.
 func (l *Ledger) ReleasePromise(placement yr.ID) {
-	if plan, ok := l.promised[placement]; ok {
-		delete(l.promised, placement)
-		l.node.Give(plan)
+	if r := l.rows[placement]; r != nil && r.purpose == forPromise {
+		l.remove(r)
 		l.Changed()
 	}
 }

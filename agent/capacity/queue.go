@@ -5,10 +5,12 @@ import (
 	"container/list"
 	"slices"
 	"sort"
+	"strings"
 	"time"
 
 	"yr/agent/loop"
 	"yr/pkg/yr"
+	"yr/scheduler"
 	"yr/scheduler/fair"
 )
 
@@ -22,6 +24,8 @@ const (
 	maxFailures = 32
 	// maxPasses bounds the passes in one critical section.
 	maxPasses = 4
+	// maxArrivals bounds queue.arrivals.
+	maxArrivals = 1024
 )
 
 // Waiter is a pool or an instance that needs workers.
@@ -55,6 +59,7 @@ type class struct {
 	reason  string
 	since   time.Time // when it last got a worker on this node, or began to wait
 	fresh   bool      // it must be tried, whatever is free on this node
+	listed  bool      // it is in its account's todo
 	handover
 }
 
@@ -63,18 +68,24 @@ type account struct {
 	owner    fair.Owner
 	classes  []*class
 	cursor   int      // of the timer's retries
-	todo     []*class // in the present pass
+	todo     []*class // for the present or the next pass
 	failures int      // in the present pass
 }
 
 type queue struct {
 	classes    map[classKey]*class
 	accounts   []*account // the one that was served last is at the end
-	waiting    int
-	changed    bool
-	scheduling bool
-	cursor     int
-	retryAt    time.Time
+	waiting    int        // tickets in all classes
+	due        bool       // a pass runs at the end of the critical section
+	rescan     bool       // that pass considers every class, and not only those in the accounts' todo
+	scheduling bool       // a pass is running
+	cursor     int        // the account of the timer's last retry
+	retryAt    time.Time  // of the timer's next retries
+
+	// arrivals is the classes that have got a new first waiter since resources last changed. They are numbered from
+	// firstArrival, and each worker remembers up to which number it has been offered.
+	arrivals     []*class
+	firstArrival int
 }
 
 // Wait queues a waiter for workers like c. It is tried at the end of the critical section, and then whenever it may fit.
@@ -126,8 +137,44 @@ func (t *Ticket) Reason() string {
 // Waiting is the number of pools and instances in the queue.
 func (l *Ledger) Waiting() int { return l.queue.waiting }
 
-// Changed has the queue served at the end of the critical section.
-func (l *Ledger) Changed() { l.queue.changed = true }
+// Changed has all waiting work reconsidered at the end of the critical section.
+func (l *Ledger) Changed() {
+	q := &l.queue
+	q.due, q.rescan = true, true
+	q.firstArrival += len(q.arrivals) + 1
+	q.arrivals = nil
+}
+
+// RequestPass has Schedule run a pass that retries no waiting work by itself.
+func (l *Ledger) RequestPass() { l.queue.due = true }
+
+// OfferIdle lets waiting work take the resources of a worker that has become idle. A program's worker is idle after
+// each of its calls, so a class that could not use it is not asked again until resources change, or it stays idle.
+//
+// hot: once per call of a program that makes one call at a time.
+func (l *Ledger) OfferIdle(c *Claim) {
+	q := &l.queue
+	seen := c.offeredUpTo - q.firstArrival
+	c.offeredUpTo = q.firstArrival + len(q.arrivals)
+	if seen < 0 {
+		q.due, q.rescan = true, true
+		return
+	}
+	for _, k := range q.arrivals[seen:] {
+		l.list(k)
+	}
+}
+
+// offerLongIdle repeats the offer of workers that have stayed idle. Several of them may be enough together.
+func (l *Ledger) offerLongIdle() {
+	for c := range l.workers {
+		since, idle := l.idleSince(c)
+		if idle && l.loop.Since(since) >= reportIdleAfter && !c.longIdleSince.Equal(since) {
+			c.longIdleSince = since
+			l.queue.due, l.queue.rescan = true, true
+		}
+	}
+}
 
 func (l *Ledger) classOf(c *Claim) *class {
 	q, key := &l.queue, c.key()
@@ -180,50 +227,75 @@ func without[T comparable](list []T, item T) []T {
 	return list
 }
 
+// retry has a class tried, whatever is free on this node.
 func (l *Ledger) retry(k *class) {
-	k.fresh = true
-	if !l.queue.scheduling {
+	if len(l.queue.arrivals) == maxArrivals {
 		l.Changed()
+	}
+	k.fresh, l.queue.arrivals = true, append(l.queue.arrivals, k)
+	l.list(k)
+}
+
+// list adds a class to the present or the next pass.
+func (l *Ledger) list(k *class) {
+	if k.listed || k.tickets.Len() == 0 {
 		return
 	}
 	a := k.account
 	at := sort.Search(len(a.todo), func(i int) bool { return l.rank(a.todo[i]) > l.rank(k) })
-	a.todo = slices.Insert(a.todo, at, k)
+	k.listed, a.todo = true, slices.Insert(a.todo, at, k)
+	if !l.queue.scheduling {
+		l.RequestPass()
+	}
 }
 
 // Schedule serves the queue if anything has changed. first runs ahead of each pass.
 //
 // hot: once per critical section.
 func (l *Ledger) Schedule(first func()) {
-	for pass := 0; l.queue.changed && !l.loop.Recovering(); pass++ {
+	for pass := 0; l.queue.due && !l.loop.Recovering(); pass++ {
 		if pass == maxPasses {
 			l.loop.Wake()
 			return
 		}
-		l.queue.changed = false
-		l.groups.Place()
+		rescan := l.queue.rescan
+		l.queue.due, l.queue.rescan = false, false
+		if rescan {
+			l.groups.Place()
+		}
+		l.advanceContenders()
 		first()
-		if l.queue.waiting > 0 {
-			l.serve()
+		if rescan && l.queue.waiting > 0 {
+			l.listAll()
+		}
+		l.serve()
+	}
+}
+
+// listAll adds every class to the pass that is worth trying.
+func (l *Ledger) listAll() {
+	obtainable := l.obtainable()
+	for _, a := range l.queue.accounts {
+		a.todo = a.todo[:0]
+		for _, k := range a.classes {
+			k.listed = k.worthTrying(obtainable)
+			if k.listed {
+				a.todo = append(a.todo, k)
+			}
 		}
 	}
 }
 
 // serve gives one worker at a time to the account with the smallest share. Work that does not fit lets other work pass.
 func (l *Ledger) serve() {
-	q, obtainable := &l.queue, l.obtainable()
+	q := &l.queue
 	for _, a := range q.accounts {
-		a.todo, a.failures = nil, 0
-		for _, k := range a.classes {
-			if k.fresh || k.planned || k.key.distinct != nil || mayFit(k.claim, obtainable) {
-				a.todo = append(a.todo, k)
-			}
-		}
+		a.failures = 0
 	}
 	q.scheduling = true
 	for a := l.nextAccount(); a != nil; a = l.nextAccount() {
 		k := a.todo[0]
-		a.todo = a.todo[1:]
+		k.listed, a.todo = false, a.todo[1:]
 		if (k.fresh || k.planned || a.failures < maxFailures) && !l.try(k) {
 			a.failures++
 		}
@@ -277,27 +349,49 @@ func (k *class) wanted() int {
 	return k.tickets.Len()
 }
 
-// obtainable returns the resources that are free or idle.
+// obtainable returns the resources outside bundles that are free or idle. Accelerators are also summed up by their
+// type, because requests name them by patterns.
 func (l *Ledger) obtainable() yr.Resources {
-	r := l.Free().Clone()
-	for _, c := range l.claims {
+	r, devices := l.Free().Clone(), yr.Resources{}
+	for c := range l.workers {
 		if _, idle := l.idleSince(c); idle {
 			r.Add(c.plan.Take)
 		}
 	}
+	for name, amount := range r {
+		if kind := scheduler.DeviceType(name); kind != "" && !strings.Contains(name, "@") {
+			devices[kind] += amount
+		}
+	}
+	r.Add(devices)
 	return r
 }
 
-// mayFit is a quick test that rules out most claims on a full node.
-func mayFit(c *Claim, obtainable yr.Resources) bool {
-	return c.Options.GetResourceGroup() != "" ||
-		c.Need[yr.CPU] <= max(0, obtainable[yr.CPU]) && c.Need[yr.Memory] <= max(0, obtainable[yr.Memory])
+// worthTrying is a quick test that rules out most classes that cannot get a worker.
+func (k *class) worthTrying(obtainable yr.Resources) bool {
+	switch {
+	case k.fresh, k.planned: // it has not been tried, or resources are held for it
+		return true
+	case k.claim.Options.GetResourceGroup() != "": // its bundles may be on other nodes
+		return true
+	}
+	mayOvercommit := k.key.distinct != nil // as nested calls may
+	for name, amount := range k.claim.Need {
+		if mayOvercommit && (name == yr.CPU || name == yr.Memory) {
+			continue
+		}
+		if amount > obtainable[cmp.Or(scheduler.DeviceType(name), name)] {
+			return false
+		}
+	}
+	return true
 }
 
 // Tick retries a few classes, and returns the time until the next tick.
 func (l *Ledger) Tick() time.Duration {
 	q := &l.queue
 	l.groups.Place()
+	l.advanceContenders()
 	if len(q.accounts) == 0 || l.loop.Recovering() {
 		return loop.TickIdle
 	}
@@ -305,6 +399,7 @@ func (l *Ledger) Tick() time.Duration {
 		return wait
 	}
 	q.retryAt = l.loop.Now().Add(retryInterval)
+	l.offerLongIdle()
 	for _, k := range slices.Clone(l.handovers) {
 		l.dropIfUnused(k)
 		if len(k.held) > 0 {

@@ -25,10 +25,10 @@ func (l *Ledger) quotaRefusal(c *Claim, exited []*Claim) *quota.Refusal {
 	if l.opt.Quotas == nil {
 		return nil
 	}
-	return l.opt.Quotas.Admit(c.Tenant, useOf(c.Need), func() (used quota.Use) {
-		for _, other := range l.claims {
-			if other.Tenant == c.Tenant && !other.ending && !slices.Contains(exited, other) {
-				used = used.Plus(useOf(other.plan.Take))
+	return l.opt.Quotas.Admit(c.Tenant, c.quotaNeed(), func() (used quota.Use) {
+		for _, r := range l.rows {
+			if r.owner.Tenant == c.Tenant && !slices.Contains(exited, r.worker) {
+				used = used.Plus(r.quotaUse())
 			}
 		}
 		return used
@@ -38,7 +38,7 @@ func (l *Ledger) quotaRefusal(c *Claim, exited []*Claim) *quota.Refusal {
 // reclaimQuota stops the tenant's idle workers until a claim will be within the quota, if there are enough of them.
 func (l *Ledger) reclaimQuota(c *Claim) bool {
 	var leaving, idle []*Claim
-	for _, other := range l.claims {
+	for other := range l.workers {
 		if l.leavesSoon(other) {
 			leaving = append(leaving, other)
 		} else if other.Tenant == c.Tenant && l.mayReclaim(c, other) {
@@ -57,32 +57,51 @@ func (l *Ledger) reclaimQuota(c *Claim) bool {
 	return false
 }
 
-func useOf(resources yr.Resources) quota.Use {
-	use := quota.Use{quota.Instances: 1}
-	for name, amount := range resources {
-		switch baseName(name) {
-		case yr.CPU:
-			use[quota.CPU] += amount.Float()
-		case yr.Memory:
-			use[quota.Memory] += amount.Float()
-		}
-	}
-	return use
+func useOf(processes float64, resources yr.Resources) quota.Use {
+	return quota.Use{quota.Instances: processes, quota.CPU: resources[yr.CPU].Float(), quota.Memory: resources[yr.Memory].Float()}
 }
 
-// QuotaUse lists the workers that count against quotas on this node.
+// quotaNeed is what the claim would add to its tenant's use.
+func (c *Claim) quotaNeed() quota.Use {
+	switch {
+	case c.forBundles():
+		return useOf(0, c.Need)
+	case c.InGroup():
+		return useOf(1, nil)
+	}
+	return useOf(1, c.Need)
+}
+
+// quotaUse is what the reservation adds to its tenant's use. Promises and handovers are checked when they become workers
+// or bundles. A handover may hold more than its work needs, which must not get running work evicted.
+func (r *reservation) quotaUse() quota.Use {
+	switch {
+	case r.ending:
+	case r.purpose == forWorker:
+		return r.worker.quotaNeed()
+	case r.purpose == forBundle:
+		return useOf(0, r.plan.Take)
+	}
+	return quota.Use{}
+}
+
+// QuotaUse lists the workers and bundles that count against quotas on this node.
 func (l *Ledger) QuotaUse() (list []quota.Worker) {
-	for _, c := range l.claims {
-		if !c.ending {
-			list = append(list, quota.Worker{ID: c.ID, Tenant: c.Tenant, Born: c.Born, Use: useOf(c.plan.Take)})
+	for _, r := range l.rows {
+		if use := r.quotaUse(); use != (quota.Use{}) {
+			list = append(list, quota.Worker{ID: r.id, Tenant: r.owner.Tenant, Born: r.created, Use: use})
 		}
 	}
 	return list
 }
 
-// Evict stops a worker of QuotaUse.
-func (l *Ledger) Evict(worker yr.ID, reason string) {
-	if c := l.claims[worker]; c != nil && !c.ending {
-		c.Holder.Evict(yr.InstanceEvicted, reason)
+// Evict ends a worker or a bundle of QuotaUse.
+func (l *Ledger) Evict(id yr.ID, reason string) {
+	switch r := l.rows[id]; {
+	case r == nil || r.ending:
+	case r.purpose == forWorker:
+		r.worker.Holder.Evict(yr.InstanceEvicted, reason)
+	case r.purpose == forBundle:
+		l.groups.Evict(r.bundle, reason)
 	}
 }

@@ -36,16 +36,27 @@ func (o *offer) accept() {
 // Offer declares an instance idle, or withdraws that if wanted is nil. wanted is called once, under the lock, if waiting
 // work needs the resources. The workload then stops the instance or withdraws the offer.
 func (l *Ledger) Offer(instance yr.ID, wanted func()) {
-	delete(l.offers, instance)
-	if wanted != nil {
-		l.offers[instance] = &offer{l.loop.Now(), wanted}
+	if old := l.offers[instance]; old != nil && old.wanted == nil { // waiting work has counted on its resources
+		l.Changed()
 	}
-	l.Changed()
+	delete(l.offers, instance)
 	l.ReportSoon()
+	if wanted == nil {
+		return
+	}
+	l.offers[instance] = &offer{l.loop.Now(), wanted}
+	if l.queue.waiting == 0 {
+		return
+	}
+	for c := range l.workers {
+		if c.Instance == instance {
+			l.OfferIdle(c)
+		}
+	}
 }
 
 func (l *Ledger) withoutIdle() (node scheduler.Node) {
-	for _, c := range l.claims {
+	for c := range l.workers {
 		since, idle := c.Holder.IdleSince()
 		if !c.InGroup() && (idle && l.loop.Since(since) >= reportIdleAfter || l.offers[c.Instance] != nil) {
 			if node.ID == "" {
@@ -79,7 +90,7 @@ func (l *Ledger) leavesSoon(c *Claim) bool {
 // mayReclaim reports whether c may have the resources of an idle worker.
 func (l *Ledger) mayReclaim(c, other *Claim) bool {
 	switch since, idle := l.idleSince(other); {
-	case !idle || other.Bundle.Group != c.Bundle.Group:
+	case !idle || other.answering || other.Bundle.Group != c.Bundle.Group:
 		return false
 	case other.Instance.IsZero():
 		return c.First || c.Queue == "" || l.loop.Since(since) >= reportIdleAfter || l.usage.MayTake(c.Owner, c.Need, other.Owner, other.plan.Take, fair.Over)
@@ -92,10 +103,10 @@ func (l *Ledger) mayReclaim(c, other *Claim) bool {
 // reclaim stops as few idle workers as a claim and its waiting equals need, the oldest first, and none if that would not
 // help. It reports whether the claim will fit.
 func (l *Ledger) reclaim(c *Claim, acceptOffers bool) bool {
-	node, k, q := l.snapshot(), l.queue.classes[c.key()], withoutAffinity(c.Request())
+	node, k, fit := l.snapshot(), l.queue.classes[c.key()], c.fit()
 	var idle []*Claim
-	for _, other := range l.claims {
-		if l.leavesSoon(other) || other.ending && k != nil && other.yieldsTo == k {
+	for other := range l.workers {
+		if l.leavesSoon(other) || l.givesWayTo(other, k) && (other.ending || c.forBundles()) {
 			node.Give(other.plan)
 		} else if (acceptOffers || other.Instance.IsZero()) && l.mayReclaim(c, other) {
 			idle = append(idle, other)
@@ -107,16 +118,21 @@ func (l *Ledger) reclaim(c *Claim, acceptOffers bool) bool {
 		wanted = min(max(1, k.wanted()), maxReclaimed)
 	}
 	for i := range wanted {
-		for _, victim := range l.choose(node, q, idle) {
+		for _, victim := range choose(node, fit, idle) {
 			node.Give(victim.plan)
 			idle = without(idle, victim)
+			if c.forBundles() { // a group has no ticket with which it could compete for the freed resources
+				victim.yieldsTo, victim.yieldedAt = k, l.loop.Now()
+			}
 			l.stop(victim)
 		}
-		plan := scheduler.Place(l.state(node), q)
-		if plan.Verdict != scheduler.Placed {
+		plans := fit(node)
+		if plans == nil {
 			return i > 0
 		}
-		node.Take(plan)
+		for _, plan := range plans {
+			node.Take(plan)
+		}
 	}
 	return true
 }
@@ -129,15 +145,22 @@ func (l *Ledger) sortByIdleTime(idle []*Claim) {
 	})
 }
 
-// choose returns as few of the candidates as a request needs, and prefers the first. It returns none if all would not do.
-func (l *Ledger) choose(node scheduler.Node, q scheduler.Request, candidates []*Claim) (chosen []*Claim) {
-	running := make([]scheduler.Running, len(candidates))
-	for i, c := range candidates {
-		running[i] = scheduler.Running{Node: node.ID, Tenant: q.Tenant, Priority: i, Plan: c.plan}
+// choose returns as few of the candidates as must exit for a fit, and prefers the first. It returns none if all would not do.
+func choose(node scheduler.Node, fit scheduler.Fit, candidates []*Claim) (chosen []*Claim) {
+	node = copyOf(node)
+	exited := 0
+	for ; fit(node) == nil; exited++ {
+		if exited == len(candidates) {
+			return nil
+		}
+		node.Give(candidates[exited].plan)
 	}
-	q.Priority = len(running)
-	for _, victim := range scheduler.Preempt(l.state(node), q, running) {
-		chosen = append(chosen, candidates[victim.Priority])
+	for _, c := range slices.Backward(candidates[:exited]) {
+		node.Take(c.plan)
+		if fit(node) == nil {
+			node.Give(c.plan)
+			chosen = append(chosen, c)
+		}
 	}
 	return chosen
 }
@@ -148,42 +171,6 @@ func (l *Ledger) stop(idle *Claim) {
 	} else {
 		idle.Holder.Evict(yr.OK, "others needed its room")
 	}
-}
-
-// stopIdle stops the pool worker that has been idle longest, outside resource groups.
-func (l *Ledger) stopIdle() (stopped bool) {
-	var victim *Claim
-	var oldest time.Time
-	for _, c := range l.claims {
-		if since, idle := c.Holder.IdleSince(); idle && !c.InGroup() && (victim == nil || since.Before(oldest)) {
-			victim, oldest = c, since
-		}
-	}
-	if victim != nil {
-		l.stop(victim)
-	}
-	return victim != nil
-}
-
-// ReclaimAny frees some resources for a resource group that does not fit, and reports whether it has stopped a pool
-// worker. Otherwise it accepts the oldest offer, unless an accepted one is still pending.
-func (l *Ledger) ReclaimAny() bool {
-	if l.stopIdle() {
-		return true
-	}
-	var oldest *offer
-	for _, o := range l.offers {
-		if o.wanted == nil {
-			return false
-		}
-		if oldest == nil || o.since.Before(oldest.since) {
-			oldest = o
-		}
-	}
-	if oldest != nil {
-		oldest.accept()
-	}
-	return false
 }
 
 // AcceptOffers stops offered instances for a claim, and reports whether the claim will fit.
@@ -204,7 +191,7 @@ func (l *Ledger) Preempt(c *Claim) {
 	}
 	node := l.snapshot()
 	var running []scheduler.Running
-	for _, other := range l.claims {
+	for other := range l.workers {
 		if other.ending {
 			node.Give(other.plan)
 		} else if other.Options.GetPreemptible() {
@@ -212,10 +199,10 @@ func (l *Ledger) Preempt(c *Claim) {
 		}
 	}
 	q := withoutAffinity(c.Request())
-	if l.fits(node, q) {
+	if scheduler.NewFit(q)(node) != nil {
 		return
 	}
 	for _, victim := range scheduler.Preempt(l.state(node), q, running) {
-		l.claims[victim.ID].Holder.Evict(yr.InstanceEvicted, "work with a higher priority needed its room")
+		l.rows[victim.ID].worker.Holder.Evict(yr.InstanceEvicted, "work with a higher priority needed its room")
 	}
 }

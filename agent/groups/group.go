@@ -167,6 +167,11 @@ func (t *Table) Place() {
 	if len(t.groups) == 0 || t.host.Recovering() {
 		return
 	}
+	now := t.host.Now()
+	if now.Sub(t.retriesSince) >= retryInterval {
+		t.retries, t.retriesSince = 0, now
+	}
+	var due []*group
 	for _, g := range t.groups {
 		if g.state != pending {
 			continue
@@ -176,22 +181,50 @@ func (t *Table) Place() {
 				"its bundles could not all be reserved within %s: %s", g.expires.Sub(g.since).Round(time.Millisecond), g.reason))
 			continue
 		}
+		if t.retries < maxRetries && t.mayPlace(g) {
+			due = append(due, g)
+		}
+	}
+	slices.SortFunc(due, func(a, b *group) int { return a.retryAt.Compare(b.retryAt) })
+	for _, g := range due {
+		if t.retries >= maxRetries {
+			return
+		}
+		t.retries++
 		t.place(g)
 	}
 }
 
+// Unplaced reports whether a group of this node has bundles that wait for a node.
+func (t *Table) Unplaced(k Key, id yr.ID) bool {
+	g := t.groups[k]
+	return g != nil && g.id == id && g.state == pending && len(g.missing()) > 0
+}
+
+// Retry places an unplaced group without delay.
+func (t *Table) Retry(k Key) {
+	g := t.groups[k]
+	g.retryAt = time.Time{}
+	t.place(g)
+}
+
+func (t *Table) mayPlace(g *group) bool {
+	return g.record != nil && !g.placing && !t.host.Recovering() && !t.host.Now().Before(g.retryAt) && t.Unplaced(g.key, g.id)
+}
+
 // place requests a placement for the bundles that have no node.
 func (t *Table) place(g *group) {
-	if g.record == nil || g.placing || t.host.Recovering() || t.host.Now().Before(g.retryAt) || g.state != pending {
+	if !t.mayPlace(g) {
 		return
 	}
 	missing := g.missing()
-	if len(missing) == 0 {
-		return // they are being reserved
-	}
 	query := t.placementRequest(g, missing)
 	g.placing = true
-	t.host.Plan(query, func(plan scheduler.GroupPlan, err error) {
+	request := Request{Group: query, Key: g.key, ID: g.id, Owner: g.job.Account()}
+	for _, i := range missing {
+		request.Indexes = append(request.Indexes, uint32(i)) //nolint:gosec // below maxBundles
+	}
+	t.opt.Capacity.PlaceGroup(request, func(plan scheduler.GroupPlan, err error) {
 		g.placing = false
 		if err != nil {
 			plan = scheduler.GroupPlan{Verdict: scheduler.Wait, Reason: "the leader could not be asked for room: " + yr.Reason(err)}
@@ -241,12 +274,10 @@ func (t *Table) applyPlan(g *group, missing []int, query scheduler.Group, plan s
 		return
 	case scheduler.Wait:
 		g.reason, g.retryAt = plan.Reason, t.host.Now().Add(retryInterval)
-		if t.host.EndIdle() { // the worker's resources are freed when its process exits
-			g.retryAt = time.Time{}
-		}
 		return
 	case scheduler.Placed:
 	}
+	t.retries = max(0, t.retries-1) // the next group may fit too
 	g.reason = "its bundles are being reserved"
 	for k, i := range missing {
 		g.bundles[i].node = plan.Bundles[k].Node
@@ -265,7 +296,7 @@ func (t *Table) reserveAt(g *group, i int, request yr.ID) {
 	node := b.node
 	if node == t.opt.Node {
 		err := t.reserve(&reservation{key: Bundle{g.id, i}, name: g.key.Name, job: g.job}, b.need)
-		t.host.Took(request)
+		t.opt.Capacity.Confirm(request)
 		t.onReserved(g, i, node, t.opt.NodeIP, err)
 		return
 	}

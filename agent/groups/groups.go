@@ -14,6 +14,7 @@ import (
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
 	"yr/scheduler"
+	"yr/scheduler/fair"
 )
 
 // Namespace separates the names of resource groups from the names of instances in the registry.
@@ -24,6 +25,8 @@ const (
 	maxBundles = 1024
 	// retryInterval is the delay before a failed placement is retried.
 	retryInterval = 250 * time.Millisecond
+	// maxRetries bounds the retries in one retryInterval, however many groups wait.
+	maxRetries = 16
 )
 
 // Key is the name of a group, unique in a cluster.
@@ -63,6 +66,8 @@ type Job interface {
 	ID() yr.Job
 	Tenant() yr.Tenant
 	Ended() bool
+	// Account is whose share and quota the bundles count against.
+	Account() fair.Owner
 }
 
 // Host is what a Table needs from its node.
@@ -71,8 +76,6 @@ type Host interface {
 	// Recovering reports whether sessions are still reconnecting after a restart. Recovered runs f once recovery is over.
 	Recovering() bool
 	Recovered(f func())
-	// Plan places bundles in the cluster. The callback runs under the lock, possibly before Plan returns.
-	Plan(q scheduler.Group, then func(plan scheduler.GroupPlan, err error))
 	// Changed triggers scheduling of the work that waits for resources.
 	Changed()
 	// EndGroup ends the running and queued work of a group.
@@ -111,18 +114,34 @@ type Peers interface {
 	Ask(node yr.Node, m *wirepb.GroupAsk, then func(*wirepb.GroupAnswer, error))
 }
 
-// LocalWorkers gives access to this node's workers and resources.
+// LocalWorkers gives access to this node's workers.
 type LocalWorkers interface {
 	// Occupied reports whether a worker of this node runs in a bundle.
 	Occupied(b Bundle) bool
 	// Vacate ends what runs in a bundle.
 	Vacate(b Bundle, why string)
-	// EndIdle stops an idle worker. Its resources are freed when it exits.
-	EndIdle() bool
-	// Took records that the leader's placement is now counted in this node's usage.
-	Took(request yr.ID)
-	// Freed schedules an early report of this node's free resources.
-	Freed()
+}
+
+// Request asks for nodes for the bundles of a group that have none.
+type Request struct {
+	scheduler.Group
+	Key     Key
+	ID      yr.ID // of the group
+	Owner   fair.Owner
+	Indexes []uint32 // the index in the group of each of Bundles
+}
+
+// Capacity is the owner of this node's resources.
+type Capacity interface {
+	// PlaceGroup finds nodes for all bundles, or for none. done runs under the lock, possibly before PlaceGroup returns.
+	PlaceGroup(g Request, done func(scheduler.GroupPlan, error))
+	// ReserveBundle takes resources on this node and charges them to an owner.
+	ReserveBundle(b Bundle, owner fair.Owner, need yr.Resources) error
+	// EndBundle stops charging for a bundle whose workers are being stopped. ReleaseBundle then frees its resources.
+	EndBundle(b Bundle)
+	ReleaseBundle(b Bundle)
+	// Confirm records that the leader's placement is now counted in this node's usage.
+	Confirm(placement yr.ID)
 }
 
 // Options configure a Table.
@@ -131,8 +150,8 @@ type Options struct {
 	Node     yr.Node
 	NodeIP   string
 	Tag      yr.Tag
-	Capacity *scheduler.Node // what this node has; bundles are taken out of it
-	Alone    bool            // there are no other nodes, and never will be
+	Capacity Capacity
+	Alone    bool // there are no other nodes, and never will be
 }
 
 // Table holds the groups that a node owns, the bundles reserved on the node, and a cache of other nodes' groups.
@@ -142,6 +161,9 @@ type Table struct {
 	groups   map[Key]*group
 	reserved map[Bundle]*reservation
 	sights   map[Key]*cachedGroup
+
+	retries      int // since retriesSince
+	retriesSince time.Time
 }
 
 // New returns a table without groups.

@@ -150,3 +150,19 @@ func TestAGroupEndsWhenOthersHadItsName(t *testing.T) {
 		require.InDelta(t, map[bool]float64{false: 3, true: 4}[taken], room, 0)
 	}
 }
+
+// A creation that is repeated after a crash of the owner's daemon may choose another node.
+func TestABundleFromBeforeARestartIsReleasedIfItsGroupIsElsewhere(t *testing.T) {
+	l := newLab(1, 2, 1)
+	answer := l.nodes["a"].create("g", "", 2)
+	l.settle()
+	stale := &wirepb.Reserve{Group: answer.GetGroups()[0].GetId(), Need: yr.Resources{yr.CPU: yr.Amount(1000)}.Thousandths()}
+	_, err := l.nodes["c"].groups.Reserve("a", job("j"), stale, nil)
+	require.NoError(t, err)
+	require.Zero(t, l.nodes["c"].free())
+	l.nodes["b"].groups.Rejoin("a")
+	l.nodes["c"].groups.Rejoin("a")
+	l.settle()
+	require.Zero(t, l.nodes["b"].free())
+	require.InDelta(t, 1, l.nodes["c"].free(), 0)
+}

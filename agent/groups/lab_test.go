@@ -10,6 +10,7 @@ import (
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
 	"yr/scheduler"
+	"yr/scheduler/fair"
 )
 
 // lab is a cluster of nodes that do nothing but keep groups. What is sent is in flight
@@ -26,15 +27,17 @@ type node struct {
 	name   yr.Node
 	room   scheduler.Node
 	groups *groups.Table
+	plans  map[groups.Bundle]scheduler.Plan
 	inside map[groups.Bundle]bool // something runs there, until it is ended
 	ended  map[string]bool        // groups in which work was ended
 }
 
 type job string
 
-func (j job) ID() yr.Job      { return yr.Job(j) }
-func (job) Tenant() yr.Tenant { return "t" }
-func (job) Ended() bool       { return false }
+func (j job) ID() yr.Job        { return yr.Job(j) }
+func (job) Tenant() yr.Tenant   { return "t" }
+func (job) Ended() bool         { return false }
+func (job) Account() fair.Owner { return fair.Owner{Tenant: "t"} }
 
 func newLab(cores ...float64) *lab {
 	l := &lab{now: time.Unix(1, 0), nodes: map[yr.Node]*node{}, names: map[groups.Key]groups.Registration{}}
@@ -47,7 +50,8 @@ func newLab(cores ...float64) *lab {
 func (l *lab) join(name yr.Node, cores float64) {
 	has := yr.Resources{yr.CPU: yr.Amount(cores * 1000)}
 	n := &node{lab: l, name: name, room: scheduler.Node{ID: name, Capacity: has, Available: has.Clone()}, inside: map[groups.Bundle]bool{}, ended: map[string]bool{}}
-	n.groups = groups.New(groups.Options{Host: n, Node: name, Tag: yr.Tag{name[0]}, Capacity: &n.room})
+	n.plans = map[groups.Bundle]scheduler.Plan{}
+	n.groups = groups.New(groups.Options{Host: n, Node: name, Tag: yr.Tag{name[0]}, Capacity: n})
 	l.nodes[name] = n
 }
 
@@ -102,9 +106,7 @@ func (n *node) Now() time.Time                { return n.now }
 func (*node) Recovering() bool                { return false }
 func (*node) Recovered(f func())              { f() }
 func (*node) Changed()                        {}
-func (*node) Freed()                          {}
-func (*node) Took(yr.ID)                      {}
-func (*node) EndIdle() bool                   { return false }
+func (*node) Confirm(yr.ID)                   {}
 func (n *node) Occupied(b groups.Bundle) bool { return n.inside[b] }
 func (n *node) Settled(f func())              { n.later(f) }
 func (n *node) EndGroup(k groups.Key, _ string) {
@@ -117,13 +119,26 @@ func (n *node) Vacate(b groups.Bundle, _ string) {
 	}
 }
 
-func (n *node) Plan(q scheduler.Group, then func(scheduler.GroupPlan, error)) {
+func (n *node) ReserveBundle(b groups.Bundle, _ fair.Owner, need yr.Resources) error {
+	plans := scheduler.NewFit(scheduler.Request{Need: need})(n.room)
+	if plans == nil {
+		return yr.E("reserve", yr.ResourceNotEnough, "the node is full")
+	}
+	n.plans[b] = plans[0]
+	n.room.Take(plans[0])
+	return nil
+}
+
+func (*node) EndBundle(groups.Bundle)         {}
+func (n *node) ReleaseBundle(b groups.Bundle) { n.room.Give(n.plans[b]) }
+
+func (n *node) PlaceGroup(q groups.Request, then func(scheduler.GroupPlan, error)) {
 	n.later(func() {
 		state := scheduler.State{Local: n.name}
 		for _, other := range n.nodes {
 			state.Nodes = append(state.Nodes, other.room)
 		}
-		then(scheduler.PlaceGroup(&state, q), nil)
+		then(scheduler.PlaceGroup(&state, q.Group), nil)
 	})
 }
 

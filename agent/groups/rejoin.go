@@ -20,7 +20,7 @@ func (t *Table) HandleReserved(from yr.Node, m *wirepb.Reserved) error {
 	}
 	t.host.Recovered(func() { // the group's creator may still reconnect
 		for _, g := range t.groups {
-			if g.id == b.Group {
+			if g.id == b.Group && b.Index < len(g.bundles) && g.bundles[b.Index].node == from {
 				return
 			}
 		}

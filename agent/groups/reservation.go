@@ -7,19 +7,18 @@ import (
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
-	"yr/scheduler"
 )
 
 // Bundles on this node. Reserved resources are offered under the bundle's name (scheduler.Node.Reserve), so the group's workers are
 // placed and counted like all others.
 
-// reservation holds this node's resources for one bundle.
+// reservation is a bundle on this node. Capacity holds its resources.
 type reservation struct {
 	key    Bundle
 	name   string  // of the group, for people and for RG_NAME
 	job    Job     // the reservation ends with this job
 	from   yr.Node // the group's owner; empty for this node
-	plan   scheduler.Plan
+	need   yr.Resources
 	ending string // if set, the reason to release the bundle once it has no workers
 }
 
@@ -32,20 +31,10 @@ func (t *Table) reserve(v *reservation, need yr.Resources) error {
 		old.from, old.job = v.from, v.job // the owner has restarted and repeats its request
 		return nil
 	}
-	plan := scheduler.Place(&scheduler.State{Nodes: []scheduler.Node{*t.opt.Capacity}}, scheduler.Request{Need: need})
-	switch {
-	case plan.Verdict == scheduler.Placed:
-	case t.host.Recovering(): // the bundle was reserved before the restart
-		plan = scheduler.Plan{Node: t.opt.Node, Take: need}
-	default:
-		for t.host.EndIdle() { // the owner retries shortly
-		}
-		return yr.E("reserve", yr.ResourceNotEnough, "%s", plan.Reason)
+	if err := t.opt.Capacity.ReserveBundle(v.key, v.job.Account(), need); err != nil {
+		return err
 	}
-	v.plan = plan
-	t.opt.Capacity.Reserve(plan, v.key.Group.String(), v.key.Index)
-	t.reserved[v.key] = v
-	t.host.Freed()
+	v.need, t.reserved[v.key] = need, v
 	return nil
 }
 
@@ -63,7 +52,7 @@ func (t *Table) Reserve(from yr.Node, j Job, m *wirepb.Reserve, refused error) (
 		err = t.reserve(&reservation{key: key, name: m.GetName(), job: j, from: from}, yr.Thousandths(m.GetNeed()))
 	}
 	if id, perr := yr.ParseID(string(m.GetRequest())); err == nil && perr == nil {
-		t.host.Took(id)
+		t.opt.Capacity.Confirm(id)
 	}
 	return &wirepb.Reserved{Group: m.GetGroup(), Bundle: m.GetBundle(), Status: wire.StatusOf(err), NodeIp: t.opt.NodeIP}, nil
 }
@@ -86,6 +75,7 @@ func (t *Table) end(v *reservation, why string) {
 		return
 	}
 	v.ending = why
+	t.opt.Capacity.EndBundle(v.key)
 	t.host.Vacate(v.key, `its resource group "`+v.name+`" gave its room back: `+why)
 	t.Vacated(v.key)
 }
@@ -97,27 +87,32 @@ func (t *Table) Vacated(b Bundle) {
 		return
 	}
 	delete(t.reserved, b)
-	t.opt.Capacity.Release(v.plan, b.Group.String(), b.Index)
-	t.host.Changed()
-	t.host.Freed()
+	t.opt.Capacity.ReleaseBundle(b)
 }
 
 // Empty releases the idle bundles of a draining node, or all bundles. Their owners place them elsewhere.
 func (t *Table) Empty(all bool) {
-	why := "node " + string(t.opt.Node) + " is being drained"
-	for _, v := range t.reserved {
-		if !all && t.host.Occupied(v.key) {
-			continue
+	for b := range t.reserved {
+		if all || !t.host.Occupied(b) {
+			t.Evict(b, "node "+string(t.opt.Node)+" is being drained")
 		}
-		t.end(v, why)
-		if v.from == "" {
-			t.gone(v.key, t.opt.Node, why)
-			continue
-		}
-		m := &wirepb.Reserved{Status: wire.StatusOf(yr.E("reserve", yr.InstanceEvicted, "%s", why))}
-		m.Group, m.Bundle = v.key.Wire()
-		t.host.Tell(v.from, wire.Reserved, m)
 	}
+}
+
+// Evict ends a bundle on this node and the work in it. The group's owner places the bundle again.
+func (t *Table) Evict(b Bundle, why string) {
+	v := t.reserved[b]
+	if v == nil {
+		return
+	}
+	t.end(v, why)
+	if v.from == "" {
+		t.gone(b, t.opt.Node, why)
+		return
+	}
+	m := &wirepb.Reserved{Status: wire.StatusOf(yr.E("reserve", yr.InstanceEvicted, "%s", why))}
+	m.Group, m.Bundle = b.Wire()
+	t.host.Tell(v.from, wire.Reserved, m)
 }
 
 // ReleaseJob releases a job's bundles on this node.
@@ -158,7 +153,7 @@ func (t *Table) NameOf(b Bundle) string {
 func (t *Table) Here() iter.Seq2[Bundle, yr.Resources] {
 	return func(yield func(Bundle, yr.Resources) bool) {
 		for b, v := range t.reserved {
-			if !yield(b, v.plan.Take) {
+			if !yield(b, v.need) {
 				return
 			}
 		}

@@ -69,6 +69,9 @@ func (u *Usage) Add(o Owner, r yr.Resources) { u.update(o, r, yr.Resources.Add) 
 // Remove undoes Add.
 func (u *Usage) Remove(o Owner, r yr.Resources) { u.update(o, r, yr.Resources.Sub) }
 
+// Equal reports whether every owner holds the same in both.
+func (u *Usage) Equal(other *Usage) bool { return maps.EqualFunc(u.held, other.held, maps.Equal) }
+
 func (u *Usage) update(o Owner, r yr.Resources, apply func(held, r yr.Resources)) {
 	for l := tenants; l < queues || l == queues && o.Queue != ""; l++ {
 		held := u.held[o.at(l)]
@@ -130,6 +133,21 @@ func (u *Usage) MayTake(taker Owner, need yr.Resources, holder Owner, held yr.Re
 	}
 	// An instance would never give the resources back.
 	return takerHas < holderHas || turn == Overdue && taker.Queue != "" && u.share(taker, accounts, nil, nil) == 0
+}
+
+// evenEnough is the ratio of two shares above which they do not take turns with a worker.
+const evenEnough = 45.0 / 55
+
+// MayAlternate reports whether two pools should take turns with a worker, because the node cannot be divided evenly
+// between their accounts. Otherwise the account that came first would keep the odd worker of every node.
+func (u *Usage) MayAlternate(taker Owner, need yr.Resources, holder Owner, held yr.Resources) bool {
+	l := competeAt(taker, holder)
+	if l == queues || taker.Queue == "" || holder.Queue == "" {
+		return false
+	}
+	takerHas, holderHas := u.share(taker, l, nil, nil), u.share(holder, l, nil, nil)
+	swapsShares := u.share(taker, l, need, nil) == holderHas && u.share(holder, l, nil, held) == takerHas
+	return swapsShares && takerHas < evenEnough*holderHas
 }
 
 // Holders lists the accounts, the largest share first.
