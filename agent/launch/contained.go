@@ -143,6 +143,9 @@ func (l *Launcher) prepareContainer(ctx context.Context, w *worker, want *Runtim
 	if name := lang.Name(); c.Container.Runtime == container.GVisor && (name == "cpp" || name == "java") { // they share a page with the daemon
 		return nil, refuseContainer("workers in %s are not offered under runsc; use runc", name)
 	}
+	if err := l.opt.Space.For(l.opt.Containers.Dir).AdmitFiles(maxGrowth); err != nil {
+		return nil, yr.Wrap("start container", yr.DiskFull, err)
+	}
 	image, err := l.opt.Containers.Images.Get(ctx, c.Image, func(line string) { l.tellWaiting(w, line) })
 	if err != nil {
 		return nil, err
@@ -212,7 +215,7 @@ func (l *Launcher) mountCode(ctx context.Context, w *worker, want *RuntimeEnv, s
 	if want.WorkingDir != "" {
 		mount(want.WorkingDir, codeDir)
 		s.WorkDir, w.spec.CodePaths = cmp.Or(s.WorkDir, codeDir), append([]string{codeDir}, w.spec.CodePaths...)
-		w.order.Paths, w.order.Env["ENV_DELEGATE_DOWNLOAD"] = append([]string{codeDir}, w.order.Paths...), codeDir
+		w.order.Paths, w.order.Env["ENV_DELEGATE_DOWNLOAD"] = append(importPaths(w.order.Env, codeDir), w.order.Paths...), codeDir
 	}
 	return err
 }

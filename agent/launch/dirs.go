@@ -238,11 +238,15 @@ func (l *Launcher) tidyPackages() {
 func (l *Launcher) lookAfterDirs() {
 	l.dirs.expire()
 	for id, why := range l.dirs.full() {
-		l.mu.Lock()
-		if w := l.workers[id]; w != nil {
-			w.why = why
-		}
-		l.mu.Unlock()
-		l.Kill(id)
+		l.killBecause(id, why)
 	}
+}
+
+func (l *Launcher) killBecause(id yr.ID, why string) {
+	l.mu.Lock()
+	if w := l.workers[id]; w != nil {
+		w.why = why
+	}
+	l.mu.Unlock()
+	l.Kill(id)
 }

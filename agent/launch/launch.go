@@ -25,6 +25,7 @@ import (
 	"yr/agent/launch/memory"
 	"yr/pkg/config"
 	"yr/pkg/descriptors"
+	"yr/pkg/space"
 	"yr/pkg/yr"
 )
 
@@ -62,6 +63,9 @@ type Options struct {
 	// Unpack returns the directory with the files of a package, which may take its time; nil: there are no packages.
 	// Workers with the same copyFor share one.
 	Unpack func(ctx context.Context, tenant yr.Tenant, uri, copyFor string) (string, error)
+	// Space is the disk whose reserve containers and logs must leave alone. It may be nil.
+	Space *space.Disk
+
 	// Memory says how much real memory the node has left; nil: no worker is ended for lack of it.
 	Memory func() memory.Node
 
@@ -117,6 +121,8 @@ type Launcher struct {
 	spares    []*spare             // the oldest first
 
 	refilling sync.Mutex // held from counting spares until a new one is among them; before mu
+
+	containerWatch sync.Once // starts watchContainerDisks with the first container
 
 	warnedOfShortage time.Time // owned by watchMemory
 }

@@ -39,12 +39,9 @@ func (l *Launcher) enterGroup(w *worker) {
 	if l.opt.Cgroups == nil || w.confinement != nil {
 		return
 	}
-	group := l.opt.Cgroups.Group(w.spec.Worker.String())
-	err := group.Create(w.limits)
-	if err == nil {
-		err = group.Add(w.pid)
-	}
-	switch {
+	limits := w.limits
+	limits.Unweighted = w.spec.DeferWeight && !w.isLimited()
+	switch err := l.applyLimits(w, limits); {
 	case err == nil:
 	case w.isLimited():
 		l.mu.Lock()
@@ -54,6 +51,35 @@ func (l *Launcher) enterGroup(w *worker) {
 	default:
 		l.opt.Log.Warn().Err(err).Stringer("worker", w.spec.Worker).Msg("a worker runs without a cgroup")
 	}
+}
+
+func (l *Launcher) applyLimits(w *worker, limits cgroup.Limits) error {
+	w.groupMu.Lock()
+	defer w.groupMu.Unlock()
+	if w.groupRemoved {
+		return nil
+	}
+	group := l.opt.Cgroups.Group(w.spec.Worker.String())
+	group.Narrow(limits)
+	if err := group.Create(limits); err != nil {
+		return err
+	}
+	return group.Add(w.pid)
+}
+
+// ApplyWeight gives a worker that was started with DeferWeight the CPU weight of its reservation. It does not wait.
+func (l *Launcher) ApplyWeight(id yr.ID) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	w := l.workers[id]
+	if w == nil || w.pid == 0 || l.closed || l.opt.Cgroups == nil || w.confinement != nil || w.isLimited() {
+		return
+	}
+	l.running.Go(func() {
+		if err := l.applyLimits(w, w.limits); err != nil {
+			l.opt.Log.Warn().Err(err).Stringer("worker", id).Msg("a worker runs without its CPU weight")
+		}
+	})
 }
 
 // AwaitLimits returns when the CPU and memory limits of a starting worker apply. A worker without such limits gets its
@@ -103,6 +129,9 @@ func (l *Launcher) cleanUp(w *worker) {
 	if l.opt.Cgroups == nil {
 		return
 	}
+	w.groupMu.Lock()
+	w.groupRemoved = true
+	w.groupMu.Unlock()
 	group := l.opt.Cgroups.Group(w.spec.Worker.String())
 	for deadline := time.Now().Add(leftoverGrace); w.confinement == nil && len(group.Processes()) > 0 && time.Now().Before(deadline); {
 		if !retry.Sleep(l.ctx, leftoverPoll) {

@@ -51,6 +51,7 @@ func (l *Launcher) tendLogs() {
 		case <-l.ctx.Done():
 			return
 		case now := <-tick.C:
+			c.limits = l.logLimits()
 			c.rotate()
 			if every := c.limits.CleanEvery; every > 0 && now.Sub(cleaned) >= every {
 				c.expire(now)

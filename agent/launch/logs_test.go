@@ -10,6 +10,7 @@ import (
 
 	"yr/pkg/config"
 	"yr/pkg/session"
+	"yr/pkg/space"
 )
 
 func TestTheLogsOfEndedWorkersExpire(t *testing.T) {
@@ -69,4 +70,15 @@ func TestALogIsRotatedOnceMoreAfterItsWorkerHasEnded(t *testing.T) {
 	require.NoError(t, err)
 	require.LessOrEqual(t, info.Size(), c.limits.FileBytes)
 	require.FileExists(t, log+".1")
+}
+
+func TestLogsAreCutOnALowDisk(t *testing.T) {
+	dir := t.TempDir()
+	disk := space.New(space.Options{Dir: dir, Reserve: 1 << 20, Measure: func() (int64, int64) { return 1 << 20, 1 << 30 }})
+	disk.Measure()
+	l := &Launcher{opt: Options{LogDir: dir, Space: disk}}
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "runtime-a.out"), make([]byte, 3*lowLogBytes+1), 0o600))
+	c := &logCleaner{dir: dir, limits: l.logLimits()}
+	c.rotateWorker("a")
+	require.Less(t, space.SizeOf(t.Context(), dir), int64(lowLogBytes))
 }

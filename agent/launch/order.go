@@ -27,7 +27,7 @@ func (l *Launcher) order(spec *Spec) language.Order {
 		Worker: id, Token: spec.Token, Socket: l.opt.Socket,
 		Out: log + ".out", Err: log + ".err",
 		Title: strings.TrimSpace(fmt.Sprintf("yr-worker %s %s %s", id, spec.Job, spec.Note)),
-		Env:   env, Dir: spec.Dir, FallbackDir: l.opt.LogDir, Paths: searchPath(slices.Concat(spec.CodePaths, spec.JobPaths), env),
+		Env:   env, Dir: spec.Dir, FallbackDir: l.fallbackDir(spec.Tenant), Paths: searchPath(slices.Concat(spec.CodePaths, spec.JobPaths), env),
 	}
 }
 
@@ -40,7 +40,10 @@ func (l *Launcher) logPath(id fmt.Stringer) string {
 // variables name, then its code paths.
 func searchPath(codePaths []string, env map[string]string) []string {
 	paths := strings.Split(env["LAYER_LIB_PATH"], ",")
-	paths = append(paths, env["YR_FUNCTION_LIB_PATH"], env["ENV_DELEGATE_DOWNLOAD"])
+	paths = append(paths, env["YR_FUNCTION_LIB_PATH"])
+	if root := env["ENV_DELEGATE_DOWNLOAD"]; root != "" {
+		paths = append(paths, importPaths(env, root)...)
+	}
 	unique := make([]string, 0, len(paths)+len(codePaths))
 	for _, path := range append(paths, codePaths...) {
 		if path != "" && !slices.Contains(unique, path) {

@@ -63,6 +63,9 @@ func (l *Launcher) watchMemory() {
 // admit registers a running worker. l.mu is held.
 func (l *Launcher) admit(w *worker) {
 	l.byPID[w.pid] = w
+	if w.confinement != nil && !l.closed {
+		l.containerWatch.Do(func() { l.running.Go(l.watchContainerDisks) })
+	}
 	select {
 	case l.entered <- struct{}{}:
 	default:

@@ -46,11 +46,14 @@ type worker struct {
 	source   string    // the directory of it that pip installed from, if that is another
 	again    bool      // a template died with its order unread
 
-	limits      cgroup.Limits
-	grouped     chan struct{} // closed when it is in its cgroup, or will never be; nil if adopted
-	confinement *Confinement  // nil for a plain process
-	packages    *os.File      // Confinement.Packages, locked
-	stopServing func()        // closes its container's sockets
+	limits  cgroup.Limits
+	grouped chan struct{} // closed when it is in its cgroup, or will never be; nil if adopted
+
+	groupMu      sync.Mutex // orders changes of the cgroup before its removal
+	groupRemoved bool
+	confinement  *Confinement // nil for a plain process
+	packages     *os.File     // Confinement.Packages, locked
+	stopServing  func()       // closes its container's sockets
 }
 
 // open gets hold of the process: the descriptor stays true when the pid is used again.

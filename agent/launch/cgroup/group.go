@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -30,6 +31,8 @@ type Limits struct {
 	CPU       int64 `json:"cpu,omitempty"`    // millicores
 	MemoryMB  int64 `json:"memory_mb,omitempty"`
 	Processes int64 `json:"processes,omitempty"` // threads count too
+	// Unweighted leaves Weight out for now. CPU and MemoryMB are 0 then.
+	Unweighted bool `json:"-"`
 }
 
 // Group is the cgroup of one worker.
@@ -47,6 +50,19 @@ func (g *Group) RuntimePath() string {
 		return strings.TrimPrefix(g.dirs[0], mountPoint)
 	}
 	return g.name // relative to the runtime's own group in each hierarchy
+}
+
+// Narrow leaves out the v1 hierarchies that have nothing to enforce for a plain worker. Each costs time at its start
+// and end, and the kernel keeps a memory cgroup until the last page that the worker has touched is freed.
+func (g *Group) Narrow(l Limits) {
+	g.dirs = []string{g.dir("pids")}
+	if !l.Unweighted {
+		g.dirs = append(g.dirs, g.dir("cpu"))
+	}
+	if l.MemoryMB > 0 {
+		g.dirs = append(g.dirs, g.dir("memory"))
+	}
+	g.dirs = slices.Compact(g.dirs)
 }
 
 // Create makes the group.
@@ -69,6 +85,9 @@ func (g *Group) Create(l Limits) (err error) {
 	shares, quota := uint64(min(max(l.Weight, minMillicores)*1024/normalMillicores, maxShares)), max(l.CPU*period/1000, 1000) //nolint:gosec,nolintlint // positive
 	if l.Processes > 0 {
 		set("pids.max", l.Processes)
+	}
+	if l.Unweighted {
+		return err
 	}
 	if g.tree.v2 {
 		set("cpu.weight", min(shares*100/1024, 10_000))

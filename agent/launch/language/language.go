@@ -95,6 +95,9 @@ type Spec struct {
 	Node            yr.Node // this node
 	Version         string  // of the driver's language, such as "3.12.1"; may be empty
 	DriverElsewhere bool    // Interpreter is a path of another machine
+
+	// DeferWeight leaves a plain worker without limits an ordinary process for the CPU, until ApplyWeight.
+	DeferWeight bool
 }
 
 // ThreadsVariable is read by OpenMP, and by every BLAS for which no variable of its own is set.

@@ -1,7 +1,6 @@
 package pyenv
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,6 +11,7 @@ import (
 	"strings"
 
 	"yr/agent/launch/language"
+	"yr/pkg/packages"
 	"yr/pkg/yr"
 )
 
@@ -25,23 +25,29 @@ const (
 
 var mayNameFile = regexp.MustCompile(`^\s*[-.]|/|\.(whl|zip|gz)\b`)
 
+// dependsOnCode reports whether the same line may install something else with another working directory.
+func dependsOnCode(line string) bool {
+	return mayNameFile.MatchString(line) && !strings.HasPrefix(line, packages.Locked)
+}
+
 // installScript is makeVenv inside a container. It finds its input in the environment's directory.
 const installScript = `import sys
 del sys.path[0]  # the working directory has the user's modules
-import glob, importlib.util, json, pathlib, subprocess, venv
+import glob, importlib.util, json, pathlib, shutil, subprocess, venv
 if not importlib.util.find_spec("pip"):
     sys.exit("the image has no pip; add pip or the packages to the image")
 home = pathlib.Path(sys.argv[1])
-args, requirements, constraints = json.loads((home / "pip.json").read_bytes())
+installs, metadata = json.loads((home / "pip.json").read_bytes())
 venv.create(home, symlinks=True)
 with open(glob.glob(f"{home}/lib/*/site-packages")[0] + "/` + parentFile + `", "w") as file:
     subprocess.run([sys.executable, "-c", sys.argv[2]], stdout=file, check=True)
 command = [home / "bin/python", "-I", "-m", "pip", "install", "--disable-pip-version-check", "--no-input", "--no-cache-dir", "--progress-bar=off"]
-for option, lines in ("requirement", requirements), ("constraint", constraints):
-    if lines:
-        (home / option).write_text("\n".join(lines), "utf-8-sig")
-        command += ["--" + option, home / option]
-if subprocess.call(command + (args or [])) == 0:
+placeholder = pathlib.Path(file.name).with_name("` + placeholderDir + `")
+if metadata:
+    placeholder.mkdir()
+    (placeholder / "METADATA").write_text(metadata)
+if all(subprocess.call(command + args) == 0 for args in installs or []):
+    shutil.rmtree(placeholder, ignore_errors=True)
     (home / "` + doneFile + `").touch()`
 
 // ContainedDir returns the directory of an environment that a Builder has made.
@@ -49,15 +55,21 @@ func (e *Environment) ContainedDir() string {
 	return filepath.Join(filepath.Dir(e.Use.Name()), envDir, containedDir)
 }
 
-func makeContained(ctx context.Context, parent string, want Want, report func(string)) (a about, err error) {
+func (s *Store) makeContained(ctx context.Context, parent string, want Want, report func(string)) (a about, err error) {
 	a.What = "pip install " + hashes.ReplaceAllString(strings.Join(want.Pip, " "), "")
 	report(a.What)
 	dir := filepath.Join(parent, containedDir)
-	args, requirements, constraints := want.split()
-	input, err := json.Marshal([][]string{args, requirements, constraints})
-	file := filepath.Join(dir, "pip.json")
-	if err := cmp.Or(err, os.MkdirAll(dir, 0o700), os.WriteFile(file, input, 0o600), os.Chmod(file, 0o644)); err != nil { //nolint:gosec // for the container's user
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return a, yr.Wrap("make an environment", yr.DiskFailed, err)
+	}
+	version := s.placeholderVersion(want)
+	installs, err := want.installs(dir, language.PackagesDir, version)
+	if err != nil {
+		return a, err
+	}
+	input, _ := json.Marshal([]any{installs, placeholderMetadata(version)}) // only strings
+	if err := want.writeFile(filepath.Join(dir, "pip.json"), input); err != nil {
+		return a, err
 	}
 	read, write := io.Pipe()
 	tail := make(chan string)

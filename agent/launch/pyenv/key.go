@@ -35,7 +35,7 @@ func (w *Want) key() (string, error) {
 	case w.Builder != nil:
 		say("image", w.Builder.Key)
 		say(w.Pip...)
-		if slices.ContainsFunc(w.Pip, mayNameFile.MatchString) {
+		if slices.ContainsFunc(w.Pip, dependsOnCode) {
 			say(w.Builder.Code)
 		}
 	case w.Conda != nil:

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -43,14 +44,22 @@ func (s *Store) makeVenv(ctx context.Context, dir string, want Want, tell func(s
 			return a, err
 		}
 	}
-	args, err := want.arguments(dir)
+	version := s.placeholderVersion(want)
+	installs, err := want.installs(dir, dir, version)
 	if err != nil {
 		return a, err
 	}
+	placeholder, err := writePlaceholder(dir, version)
+	if err != nil {
+		return a, err
+	}
+	defer os.RemoveAll(placeholder)
 	install := []string{"-m", "pip", "install", "--disable-pip-version-check", "--no-input", "--no-warn-script-location", "--progress-bar", "off"}
 	install = append(install, "--no-user", "--target=") // a pip.conf may set either
-	if err := c.run(ctx, python, append(install, args...)...); err != nil {
-		return a, err
+	for _, args := range installs {
+		if err := c.run(ctx, python, slices.Concat(install, args)...); err != nil {
+			return a, err
+		}
 	}
 	return about{What: c.what, Interpreter: python, Vars: map[string]string{"VIRTUAL_ENV": dir, "PATH": filepath.Join(dir, "bin")}}, nil
 }
@@ -83,7 +92,7 @@ func (s *Store) makeConda(ctx context.Context, dir string, want Want, tell func(
 		return a, err
 	}
 	path := dir + ".yml"
-	if err := os.WriteFile(path, []byte(want.Conda.File), 0o600); err != nil {
+	if err := os.WriteFile(path, []byte(condaWithoutSDK(want.Conda.File)), 0o600); err != nil {
 		return a, yr.Wrap(op, yr.DiskFailed, err)
 	}
 	c := command{s: s, want: want, what: "conda env create", tell: tell}

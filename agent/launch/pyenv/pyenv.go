@@ -26,6 +26,7 @@ import (
 
 	"yr/agent/launch/language"
 	"yr/pkg/retry"
+	"yr/pkg/space"
 	"yr/pkg/yr"
 )
 
@@ -48,6 +49,9 @@ type Options struct {
 	MaxBytes int64         // unused environments go, the longest unused first, above this; 0: DefaultMaxBytes
 	MaxIdle  time.Duration // unused ones go after this; 0: DefaultMaxIdle
 	Env      []string      // for pip and conda, as in os.Environ
+	Space    *space.Disk   // the disk of Dir; may be nil
+
+	SDKVersion string // of the SDK that the node gives to its workers
 
 	// Run starts a command in a session of its own, waits for its end, and kills
 	// its process group when ctx ends.
@@ -236,7 +240,7 @@ func (s *Store) make(ctx context.Context, key string, want Want, tell func(strin
 		e.Close()
 		return nil
 	}
-	return s.create(ctx, key, want, tell)
+	return s.opt.Space.Guard(ctx, func(ctx context.Context) error { return s.create(ctx, key, want, tell) })
 }
 
 // link is what makes an environment exist: it points to the directory where it was made.
@@ -350,7 +354,7 @@ func (s *Store) fill(ctx context.Context, dir string, want Want, tell func(strin
 	var err error
 	switch {
 	case want.Builder != nil:
-		a, err = makeContained(ctx, env, want, tell)
+		a, err = s.makeContained(ctx, env, want, tell)
 	case want.Conda != nil:
 		a, err = s.makeConda(ctx, env, want, tell)
 	case want.UV != "":
