@@ -118,7 +118,9 @@ func (b *Broker) Close() {
 	clear(b.streams)
 	clear(b.short)
 	b.spares = nil
-	b.timers = nil
+	for len(b.timers) > 0 { // Producers and consumers may still stop their timers.
+		heap.Pop(&b.timers)
+	}
 }
 
 // Has reports whether the stream lives here.

@@ -526,3 +526,12 @@ func TestQuietStreamsTakeLittleMemoryAndEmptyOnesGiveItBack(t *testing.T) {
 	require.Empty(t, h.n.memory)
 	require.NoError(t, h.b.Check())
 }
+
+func TestAWaitingConsumerClosesAfterItsBroker(t *testing.T) {
+	h := newBench(t)
+	c := h.consume("a")
+	h.receive(c, 1, 1000)
+	h.b.Close()
+	c.Leave()
+	require.Error(t, h.p.done[h.corr])
+}

@@ -40,8 +40,8 @@ func (b *Broker) Consume(k Key, peer Peer, e *wire.Endpoint) (c *Consumer, posit
 		return nil, 0, yr.E(op, yr.ParamInvalid, "only subscriptions of type STREAM are supported, in which every subscription gets every element")
 	}
 	if s := b.streams[k]; s != nil {
-		if s.broken != nil {
-			return nil, 0, s.broken
+		if err := s.finishReplay(op); err != nil {
+			return nil, 0, err
 		}
 		if old := s.consumers[string(e.Name)]; old != nil && old.peer != nil {
 			return nil, 0, yr.E(op, yr.Internal, "the subscription has a consumer; a subscription has one at a time")

@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -45,6 +46,9 @@ type state struct {
 	Subscriptions map[string]uint64 `json:"subscriptions"` // what each has acknowledged
 }
 
+// IsDurable reports whether a stream lives here and is kept on disk.
+func (b *Broker) IsDurable(k Key) bool { return b.Has(k) && b.streams[k].journal != nil }
+
 // note has the state written soon.
 func (s *Stream) note() {
 	if s.journal == nil || s.noting {
@@ -83,8 +87,10 @@ func (b *Broker) Synced(k Key, last uint64, err error) {
 		return
 	}
 	if s.stuck = err; err != nil {
-		s.refuse(err)
-		return
+		defer s.refuse(err)
+		if last == 0 {
+			return
+		}
 	}
 	n := 0
 	for n < len(s.unsynced) && s.unsynced[n].last <= last {
@@ -153,12 +159,12 @@ func (b *Broker) Restore(encoded []byte, j Journal) error {
 	return nil
 }
 
-// Replay gives a restored stream its next elements. If memory has no room for them the
-// stream can be opened by nobody, and stays on disk as it is.
+// Replay gives a restored stream its next elements. Those for which shared memory has no room wait on the heap: after a
+// crash, the pages of the previous daemon are not free until its sessions are back.
 func (b *Broker) Replay(k Key, r Record) {
 	s := b.streams[k]
 	end := r.First + uint64(r.Count) - 1
-	if s == nil || s.broken != nil || end <= s.given {
+	if s == nil || end <= s.given {
 		return
 	}
 	if r.First > s.last+1 {
@@ -170,9 +176,23 @@ func (b *Broker) Replay(k Key, r Record) {
 		s.holes = append(s.holes, hole{r.First, end})
 		return
 	}
-	if !s.keep(r) {
-		s.broken = yr.E("open stream "+k.Name, yr.StoreFull, "shared memory had no room for its elements when the node started; start it with a larger one")
+	if len(s.unplaced) > 0 || !s.keep(r) {
+		r.Body = bytes.Clone(r.Body)
+		s.unplaced = append(s.unplaced, r)
 	}
+}
+
+const noRoomToReplay = "shared memory has had no room for its elements since the node started; free some, or start it with more"
+
+// finishReplay moves the remaining elements to shared memory. The stream cannot be used until that has succeeded.
+func (s *Stream) finishReplay(op string) error {
+	for ; len(s.unplaced) > 0; s.unplaced = s.unplaced[1:] {
+		if !s.keep(s.unplaced[0]) {
+			return yr.E(op, yr.StoreFull, noRoomToReplay)
+		}
+	}
+	s.unplaced = nil
+	return nil
 }
 
 // keep puts a block that has its ids behind the others; false if there is no memory.

@@ -103,6 +103,19 @@ func TestADiskThatRefusesHoldsProducersBackWithTheReason(t *testing.T) {
 	require.NoError(t, h.p.done[3], "it goes on by itself")
 }
 
+func TestALowDiskConfirmsWhatIsWrittenAndGrantsNoMore(t *testing.T) {
+	h, _ := newDurableBench(t)
+	p := h.produce(durable())
+	h.consume("c")
+	h.send(p, "x")
+	p.Wait(1, wire.Wait{What: wire.WaitTaken, Position: h.sent[p], Timeout: 1000})
+	h.b.Synced(jobs, 1, yr.E("write", yr.DiskFull, "low"))
+	require.Contains(t, h.p.done, uint64(1))
+	require.NoError(t, h.p.done[1])
+	p.Wait(2, wire.Wait{What: wire.WaitRoom, Position: h.p.limits[1] + 1})
+	require.Equal(t, yr.DiskFull, yr.CodeOf(h.p.done[2]))
+}
+
 func TestLostElementsAreToldOnceAndTheOthersAreThere(t *testing.T) {
 	h, paper := newDurableBench(t)
 	p := h.produce(durable())
@@ -133,4 +146,23 @@ func TestADeletedDurableStreamLeavesTheDisk(t *testing.T) {
 	require.True(t, paper.removed)
 	_, err := New(newNode()).Produce(jobs, h.p, durable())
 	require.Equal(t, yr.ParamInvalid, yr.CodeOf(err), "a node without a disk for streams")
+}
+
+func TestAStreamThatFoundMemoryFullOpensWhenThereIsRoom(t *testing.T) {
+	h, paper := newDurableBench(t)
+	p := h.produce(durable())
+	h.send(p, "x")
+	h.send(p, "y")
+	h.b.Synced(jobs, 2, nil)
+
+	h = newBench(t)
+	room := h.n.room
+	h.n.journal, h.n.room = paper, 0
+	require.NoError(t, h.b.Restore(paper.state, paper))
+	h.b.Replay(jobs, paper.records[0])
+	_, err := h.b.Settled(jobs)
+	require.Equal(t, yr.StoreFull, yr.CodeOf(err))
+	h.n.room = room
+	h.b.Replay(jobs, paper.records[1])
+	require.Equal(t, []string{"1:x", "2:y"}, h.receive(h.consume("c"), 2, 0))
 }

@@ -82,8 +82,8 @@ func (b *Broker) Settled(k Key) (bool, error) {
 	switch s := b.streams[k]; {
 	case s == nil:
 		return false, yr.E(op, yr.StreamClosed, "it has ended")
-	case s.broken != nil:
-		return false, s.broken
+	case s.finishReplay(op) != nil:
+		return false, yr.E(op, yr.StoreFull, noRoomToReplay)
 	case s.stuck != nil:
 		return false, s.stuck
 	case len(s.holes) > 0 && s.holes[len(s.holes)-1].last > s.given:

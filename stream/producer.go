@@ -80,8 +80,8 @@ func (b *Broker) Produce(k Key, peer Peer, e *wire.Endpoint) (*Producer, error) 
 	}
 	c := Config{Page: e.Page, Max: e.Max, Retain: e.Retain, Mode: e.Kind, CleanUp: e.CleanUp, Encrypt: e.Encrypt, Durable: e.Durable}
 	if s := b.streams[k]; s != nil {
-		if s.broken != nil {
-			return nil, s.broken
+		if err := s.finishReplay(op); err != nil {
+			return nil, err
 		}
 		if s.config != nil && *s.config != c {
 			return nil, yr.E(op, yr.ParamInvalid, "all producers of a stream have the same settings; the first one said %s, this one says %s", *s.config, c)

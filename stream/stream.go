@@ -54,7 +54,7 @@ type Stream struct {
 
 	journal  Journal    // nil: the stream is in memory only
 	unsynced []unsynced // blocks that are not on disk yet
-	broken   error      // why nobody can open it
+	unplaced []Record   // replayed, and not in shared memory yet
 	stuck    error      // why the disk takes nothing now
 	noting   bool       // the state will be written soon
 	holes    []hole     // elements that the disk lost

@@ -38,8 +38,8 @@ func (s *Stream) view() yr.StreamView {
 		v.MaxBytes, v.PageSize, v.Retain, v.CleanUp, v.Durable = s.most(), c.Page, c.Retain, c.CleanUp, c.Durable
 	}
 	switch {
-	case s.broken != nil:
-		v.State, v.Reason = "broken", s.broken.Error()
+	case len(s.unplaced) > 0:
+		v.State, v.Reason = "broken", noRoomToReplay
 	case s.stuck != nil:
 		v.State, v.Reason = "stuck", s.stuck.Error()
 	}

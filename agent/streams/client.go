@@ -2,6 +2,7 @@ package streams
 
 import (
 	"bytes"
+	"context"
 
 	"yr/pkg/wire"
 	"yr/pkg/yr"
@@ -148,13 +149,21 @@ func (c *Client) ask(corr uint64, body []byte) error {
 	if err != nil {
 		return err
 	}
+	if what == wire.AskDelete {
+		c.n.remove(key, c.Node(), maxClaims, func(err error) {
+			if !c.closed {
+				c.Done(corr, 0, err)
+			}
+		})
+		return nil
+	}
 	c.n.home(key, false, false, func(p *Peer, err error) {
 		switch {
 		case c.closed:
 		case err != nil:
 			c.Done(corr, 0, err)
 		case p == nil:
-			number, err := c.n.answer(what, key, c.Node())
+			number, err := c.n.answer(what, key)
 			c.Done(corr, uint64(number), err) //nolint:gosec // a count
 		default:
 			p.ask(what, key, func(number uint64, err error) { c.Done(corr, number, err) })
@@ -166,22 +175,37 @@ func (c *Client) ask(corr uint64, body []byte) error {
 // Remove deletes a stream that nobody has open, wherever it lives. then runs in a turn, now
 // or later.
 func (n *Node) Remove(key stream.Key, then func(err error)) {
+	n.remove(key, n.opt.Node, maxClaims, then)
+}
+
+// remove is Remove for a program on the node from.
+func (n *Node) remove(key stream.Key, from yr.Node, tries int, then func(err error)) {
 	n.home(key, false, false, func(p *Peer, err error) {
 		switch {
+		case yr.CodeOf(err) == yr.StreamWorkerLost:
+			n.host.Background(func(ctx context.Context) func() {
+				err := n.deleteAbandoned(ctx, key)
+				return func() { then(err) }
+			})
 		case err != nil:
 			then(err)
 		case p == nil:
-			then(n.Delete(key, n.opt.Node))
+			then(n.Delete(key, from))
 		default:
-			p.ask(wire.AskDelete, key, func(_ uint64, err error) { then(err) })
+			p.ask(wire.AskDelete, key, func(_ uint64, err error) {
+				if yr.CodeOf(err) == yr.Communication && tries > 1 { // the home was lost just now
+					delete(n.homes, key)
+					n.remove(key, from, tries-1, then)
+					return
+				}
+				then(err)
+			})
 		}
 	})
 }
 
-func (n *Node) answer(what uint8, key stream.Key, from yr.Node) (int, error) {
+func (n *Node) answer(what uint8, key stream.Key) (int, error) {
 	switch what {
-	case wire.AskDelete:
-		return 0, n.Delete(key, from)
 	case wire.AskProducers:
 		return n.Producers(key), nil
 	case wire.AskConsumers:

@@ -69,6 +69,16 @@ func (n *Node) home(k stream.Key, claim, durable bool, then func(p *Peer, err er
 		n.moves.active[k] = append(waiting, func() { n.home(k, claim, durable, then) })
 		return
 	}
+	if n.unchecked[k] {
+		n.check(k, func(err error) {
+			if err != nil {
+				then(nil, err)
+				return
+			}
+			n.home(k, claim, durable, then)
+		})
+		return
+	}
 	if n.opt.Registry == nil || n.Has(k) {
 		then(nil, nil)
 		return
@@ -127,7 +137,7 @@ func (n *Node) find(ctx context.Context, k stream.Key, claim, durable bool) (at 
 			case !gone:
 				return at, nil, nil
 			case at.Durable:
-				return at, nil, yr.E(op, yr.StreamWorkerLost, "it is kept on node %s, which is down; it will be there again with that node", at.Node)
+				return at, nil, errHomeDown(k, at.Node)
 			}
 		}
 		if err := registry.Drop(ctx, k.Tenant, namespace, name, old); err != nil {
@@ -161,11 +171,12 @@ const renewAgain = time.Second
 
 // Reborn is told that this node was given up and has another life. A stream in memory goes
 // on only if nobody has taken its name meanwhile, also if it is free again: what somebody
-// has deleted does not come back. Nobody takes the name of one that is on a disk.
+// has deleted does not come back. A durable stream goes on unless it was deleted.
 func (n *Node) Reborn() {
 	for k := range n.records {
 		n.renew(k)
 	}
+	n.CheckDeletions()
 }
 
 func (n *Node) renew(k stream.Key) {
@@ -206,6 +217,7 @@ func (n *Node) taken(k stream.Key, old, record []byte, err error) {
 func (n *Node) leave(k stream.Key) {
 	record, registry := n.records[k], n.opt.Registry
 	delete(n.records, k)
+	delete(n.unchecked, k)
 	if registry == nil {
 		return
 	}

@@ -67,7 +67,7 @@ func (n *Node) MoveTo(targets []Target) {
 			m.attempts[k] = &drain.Attempts{}
 		}
 		a := m.attempts[k]
-		if _, moves := m.active[k]; moves || !a.Due(n.host.Now()) {
+		if _, moves := m.active[k]; moves || n.unchecked[k] || !a.Due(n.host.Now()) {
 			continue
 		}
 		if d, reason := n.planMigration(k, a); reason != "" {

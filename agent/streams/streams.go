@@ -71,12 +71,16 @@ type Node struct {
 	moves   moves
 	ranges  []wire.Range // scratch of answers
 	frame   []byte       // scratch: the frame that is being sent
+
+	unchecked  map[stream.Key]bool // durable streams that may have been deleted while this node was down
+	checkRound int                 // counts the calls of CheckDeletions
 }
 
 // New returns a node without streams.
 func New(o Options) *Node {
 	n := &Node{opt: o, host: o.Host, homes: make(map[stream.Key]*Peer), records: make(map[stream.Key][]byte)}
 	n.moves.active = make(map[stream.Key][]func())
+	n.unchecked = make(map[stream.Key]bool)
 	n.Broker = stream.New(brokerHost{o.Host, n})
 	return n
 }

@@ -12,7 +12,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -22,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"yr/pkg/disk"
+	"yr/pkg/space"
 	"yr/pkg/yr"
 	"yr/stream"
 )
@@ -40,9 +40,10 @@ const (
 // Options configure a Journal.
 type Options struct {
 	Dir      string
-	FileSize int64 // 0: DefaultFileSize
+	FileSize int64       // 0: DefaultFileSize
+	Space    *space.Disk // the disk of Dir; may be nil
 	// Synced is told that everything up to an element is on disk, or why nothing is
-	// written now. Called by the journal's goroutine.
+	// written now. With both, the disk is low and producers must pause. Called by the journal's goroutine.
 	Synced func(k stream.Key, last uint64, err error)
 }
 
@@ -66,6 +67,9 @@ type Journal struct {
 // log is the log of one stream. Journal.mu guards what is above files, the journal's
 // goroutine has the rest.
 type log struct {
+	paused  bool        // the last Synced has said that the disk is low; owned by the journal's goroutine
+	recheck *time.Timer // queues a paused log again; owned likewise
+
 	key     stream.Key
 	dir     string
 	out     []byte // records to be written
@@ -245,10 +249,38 @@ func (j *Journal) commit(l *log, closing bool) {
 		l.spare = batch[:0]
 	}
 	j.mu.Unlock()
-	if last > l.upTo {
+	grown := last > l.upTo
+	if grown {
 		l.upTo = last
 		j.markLater(l, state)
-		j.opt.Synced(l.key, last, nil)
+	}
+	if grown || l.paused {
+		j.reportSynced(l, len(batch))
+	}
+}
+
+// reportSynced also pauses the producers while the disk is low. The journal goes on writing, because the consumers'
+// acknowledgments free its files.
+func (j *Journal) reportSynced(l *log, written int) {
+	err := j.opt.Space.AdmitFiles(int64(written))
+	l.paused = err != nil
+	if l.recheck != nil {
+		l.recheck.Stop()
+	}
+	if l.paused {
+		l.recheck = time.AfterFunc(retryAfter, func() { j.requeue(l) })
+	}
+	j.opt.Synced(l.key, l.upTo, yr.Wrap("write stream "+l.key.Name, yr.DiskFull, err))
+}
+
+// requeue has a log committed again, unless its stream was removed.
+func (j *Journal) requeue(l *log) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if !l.queued && !l.removed && !j.closed {
+		l.queued = true
+		j.dirty = append(j.dirty, l)
+		j.wake()
 	}
 }
 
@@ -324,7 +356,7 @@ func fileName(now time.Time) string { return now.UTC().Format("20060102T150405.0
 
 func diskError(k stream.Key, err error) error {
 	op := "write stream " + k.Name + " to disk"
-	if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
+	if space.IsExhausted(err) {
 		return yr.E(op, yr.DiskFull, "the disk is full; make room, and it goes on by itself (%v)", err)
 	}
 	return yr.E(op, yr.DiskFailed, "%v", err)

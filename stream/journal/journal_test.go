@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"yr/pkg/space"
 	"yr/pkg/yr"
 	"yr/stream"
 )
@@ -256,4 +258,19 @@ func BenchmarkAppend(b *testing.B) {
 		j.Append(jobs, stream.Record{First: uint64(i + 1), Count: 1, Body: body})
 	}
 	require.NoError(b, j.Close(b.Context()))
+}
+
+func TestALowDiskPausesProducersUntilSpaceReturns(t *testing.T) {
+	var free atomic.Int64
+	d := newDisk(t, t.TempDir())
+	d.j.opt.Space = space.New(space.Options{Reserve: 1 << 20, Measure: func() (int64, int64) { return free.Load(), 1 << 30 }})
+	d.j.opt.Space.Measure()
+	d.open()
+	d.append(1, "a")
+	require.Equal(t, yr.DiskFull, yr.CodeOf(d.await(1)))
+	free.Store(1 << 30)
+	require.Eventually(t, func() bool { return d.await(1) == nil }, time.Minute, time.Millisecond)
+	d.close()
+	_, found := load(t, d.dir)
+	require.Len(t, found, 1)
 }
