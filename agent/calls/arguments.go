@@ -99,12 +99,44 @@ func (c *Call) failDependency(o *objects.Object) {
 // hot: once per call.
 func (c *Call) Fetch() (present bool) {
 	for i := range int(c.nvals) {
-		if o := c.table.objects.Get(c.deps.At(i)); o != nil && o.State == store.Ready {
+		if o := c.table.objects.Get(c.deps.At(i)); o != nil {
 			c.fetch(o)
 		}
 	}
 	if c.code != nil && !c.code.Object.IsZero() {
 		if o := c.table.objects.Get(c.code.Object); o != nil {
+			c.fetch(o)
+		}
+	}
+	return c.missing == 0
+}
+
+// Input describes the objects that a call takes by value.
+type Input struct {
+	Bytes   uint64
+	AtPeers bool // some are only on other nodes
+	Pending bool // some have no value yet
+}
+
+// Input returns the present state of the call's arguments.
+func (c *Call) Input() (input Input) {
+	for i := range int(c.nvals) {
+		if o := c.table.objects.Get(c.deps.At(i)); o != nil {
+			input.Bytes += o.Size()
+			input.AtPeers = input.AtPeers || objects.OnlyAtPeer(o)
+			input.Pending = input.Pending || o.State == store.Pending
+		}
+	}
+	return input
+}
+
+// AwaitReconstructed is Fetch for a worker on another node. It only waits for the arguments that were lost after the
+// call became ready, and are being reconstructed.
+//
+// hot: once per call.
+func (c *Call) AwaitReconstructed() (present bool) {
+	for i := range int(c.nvals) {
+		if o := c.table.objects.Get(c.deps.At(i)); o != nil && o.State == store.Pending {
 			c.fetch(o)
 		}
 	}
@@ -151,9 +183,21 @@ func (c *Call) Waits() (undelivered, missing bool) { return c.state < Running, c
 func (t *Table) Undelivered() map[yr.ID]int {
 	holds := make(map[yr.ID]int)
 	for c := range t.calls.Values() {
-		for i := 0; c.state < Running && i < c.held.Len(); i++ {
+		if c.runsHere() {
+			continue
+		}
+		for i := range c.held.Len() {
 			holds[c.held.At(i)]++
 		}
 	}
 	return holds
+}
+
+// runsHere reports whether a worker of this node may be reading the call's arguments. Other nodes read their own copies.
+func (c *Call) runsHere() bool {
+	if c.state != Running || c.worker == nil {
+		return false
+	}
+	_, _, host := c.worker.Identify()
+	return host == nil
 }

@@ -129,6 +129,7 @@ type Call struct {
 	trace  string
 	span   *span
 	expiry expiry
+	inJob  jobLinks
 }
 
 // Dependencies returns the objects that the call waits for.
@@ -224,7 +225,7 @@ func (c *Call) AppendTask(dst []byte, flags uint8, delivery uint64, function uin
 	for i := range task.NVals {
 		var v wire.Value
 		if o := c.table.objects.Get(c.deps.At(i)); o != nil && o.State != store.Pending {
-			v = c.table.objects.Value(o, host)
+			v = c.table.objects.Argument(o, c.ID, host)
 		} else {
 			v = objects.ErrorValue(yr.E("argument "+c.deps.At(i).String(), yr.ObjectNotFound, "it was lost when the node's daemon was restarted"))
 		}

@@ -2,6 +2,7 @@ package calls
 
 import (
 	"slices"
+	"time"
 
 	"yr/pkg/wire"
 	"yr/pkg/yr"
@@ -21,6 +22,8 @@ type History struct {
 type exit struct {
 	yr.Explanation
 	hidden bool
+	at     time.Time
+	cause  string // set by the first summary
 }
 
 // Add records an end. A hidden one is left out of summaries.
@@ -32,7 +35,7 @@ func (h *History) Add(e yr.Explanation, hidden bool) {
 	if _, known := h.byID[e.ID]; !known {
 		h.order = append(h.order, e.ID)
 	}
-	h.byID[e.ID] = exit{e, hidden}
+	h.byID[e.ID] = exit{Explanation: e, hidden: hidden, at: time.Now()}
 	if len(h.order) > maxHistory {
 		delete(h.byID, h.order[0])
 		h.order = h.order[1:]
@@ -50,7 +53,7 @@ func (h *History) Find(id string) (yr.Explanation, bool) {
 	return e.Explanation, ok
 }
 
-// Summarize adds the ended instances and the failures to a summary, the latest first.
+// Summarize adds the ended instances and the recent failures to a summary, the latest first.
 func (h *History) Summarize(s *yr.Summary) {
 	for _, id := range slices.Backward(h.order) {
 		e := h.byID[id]
@@ -60,8 +63,14 @@ func (h *History) Summarize(s *yr.Summary) {
 		if e.Kind == "instance" {
 			s.Instances[e.State]++
 		}
-		if e.State != yr.StateExited.String() && e.State != yr.StateEvicted.String() {
-			s.AddFailed(yr.Issue{Kind: e.Kind, ID: e.ID, State: e.State, Reason: e.Reason})
+		failed := e.State != yr.StateExited.String() && e.State != yr.StateEvicted.String()
+		if !failed || time.Since(e.at) > yr.FailureWindow {
+			continue
 		}
+		if e.cause == "" {
+			e.cause = yr.CauseOf(e.Reason)
+			h.byID[id] = e
+		}
+		s.AddFailed(yr.Issue{Kind: e.Kind, ID: e.ID, State: e.State, Reason: e.Reason, Since: e.at, Cause: e.cause})
 	}
 }

@@ -13,7 +13,7 @@ import (
 type lineageObjects struct{ table *objects.Table }
 
 func (l lineageObjects) Exists(id yr.ID) bool { return l.table.Get(id) != nil }
-func (l lineageObjects) LetGo(id yr.ID)       { l.table.Unhold(l.table.Get(id)) }
+func (l lineageObjects) LetGo(id yr.ID)       { l.table.Drop(id) }
 
 func (l lineageObjects) Shared(id yr.ID) bool {
 	o := l.table.Get(id)
@@ -25,7 +25,7 @@ func (l lineageObjects) Hold(id yr.ID, limit uint64) (size uint64, ok bool) {
 	if o == nil || o.Size() > limit {
 		return 0, false
 	}
-	l.table.Hold(o)
+	l.table.Keep(o)
 	return o.Size(), true
 }
 

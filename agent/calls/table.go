@@ -32,6 +32,7 @@ type Table struct {
 	tracer  *telemetry.Tracer
 
 	calls      idmap.Map[Call]
+	byJob      jobLists
 	generators map[yr.ID]*Call
 	deadlines  deadlines
 	backlogs   map[*jobs.Job]backlog
@@ -47,7 +48,7 @@ type Table struct {
 // New returns an empty table. finished is memory that survives a crash of the daemon. It and tracer may be nil.
 func New(l *loop.Loop, p *peers.Table, o *objects.Table, tracer *telemetry.Tracer, finished []byte) *Table {
 	return &Table{
-		loop: l, peers: p, objects: o, tracer: tracer, finished: newFinishedSet(finished),
+		loop: l, peers: p, objects: o, tracer: tracer, finished: newFinishedSet(finished), byJob: make(jobLists),
 		generators: make(map[yr.ID]*Call), reports: make(map[yr.ID]*report), backlogs: make(map[*jobs.Job]backlog),
 		deadlines: deadlines{buckets: make(map[int64]*Call)},
 		lineage:   lineage.New[Call](lineageObjects{o}),
@@ -111,6 +112,7 @@ func (t *Table) Accept(s *Caller, c *Call) error {
 func (t *Table) add(c *Call) {
 	c.table, c.since = t, t.loop.Now()
 	t.calls.Set(c.ID, c)
+	t.byJob.add(c)
 	if c.items != nil {
 		t.generators[c.ID] = c
 	}
@@ -163,6 +165,7 @@ func (c *Call) Release() {
 func (c *Call) end() {
 	t, last := c.table, c.state
 	t.calls.Delete(c.ID)
+	t.byJob.remove(c)
 	if c.items != nil {
 		delete(t.generators, c.ID)
 	}
@@ -228,8 +231,8 @@ func (t *Table) CallerGone(s *Caller) {
 // EndJob fails the calls of a job. A running method ends with its instance.
 func (t *Table) EndJob(j *jobs.Job, reason string) {
 	cause := yr.E("job "+string(j.ID), yr.ScheduleCancelled, "%s", reason)
-	for c := range t.calls.Values() {
-		if c.Job != j || c.Target.Detached() || c.state == Running && !c.stateless {
+	for _, c := range t.byJob.of(j) {
+		if c.state == Ended || c.Target.Detached() || c.state == Running && !c.stateless {
 			continue
 		}
 		if c.state == Running {

@@ -100,3 +100,58 @@ func TestConsumersRunFirstAndHoldProducersBack(t *testing.T) {
 		require.Equal(t, []yr.ID{consumers[0].ID}, worker.Tasks())
 	})
 }
+
+func TestTheEndOfAJobFailsAllItsCallsAndNoOthers(t *testing.T) {
+	for endedBefore := range 8 { // each subset of three calls
+		n := ownertest.New(t)
+		p, target, other := n.Process(), function(n), &jobs.Job{}
+		for i, c := range []*calls.Call{
+			p.Submit(target, 0, &wire.Call{ID: p.NewID(), Returns: 1}),
+			p.Submit(target, 0, &wire.Call{ID: p.NewID(), Returns: 1}),
+			p.Submit(target, 0, &wire.Call{ID: p.NewID(), Returns: 1}),
+		} {
+			if endedBefore>>i&1 == 1 {
+				c.Failf(yr.Internal, "ended before")
+			}
+		}
+		unfinished := n.Calls.Len()
+		n.Calls.EndJob(other, "over")
+		require.Equal(t, unfinished, n.Calls.Len())
+		n.Calls.EndJob(n.Job, "over")
+		require.Zero(t, n.Calls.Len())
+		require.Len(t, p.Conn.Take(wire.ResultType), 3)
+	}
+}
+
+// The time must not depend on the number of other jobs' calls.
+func BenchmarkEndJobBeside30000Calls(b *testing.B) {
+	n := ownertest.New(b)
+	p, target, other := n.Process(), function(n), &jobs.Job{}
+	for range 30_000 {
+		p.Submit(target, 0, &wire.Call{ID: p.NewID(), Returns: 1})
+	}
+	for b.Loop() {
+		n.Calls.EndJob(other, "over")
+	}
+}
+
+func TestAQueuedCallWaitsForAnArgumentThatIsLostMeanwhile(t *testing.T) {
+	for name, hasArguments := range map[string]func(*calls.Call) bool{
+		"for a worker of this node":    (*calls.Call).Fetch,
+		"for a worker of another node": (*calls.Call).AwaitReconstructed,
+	} {
+		n := ownertest.New(t)
+		p, peer := n.Process(), n.Peer()
+		argument, err := p.Claim(p.NewID())
+		require.NoError(t, err)
+		atPeer := wire.AwayValue(wire.Source{ID: argument.ID, Tag: peer.Tag(), Size: 100_000})
+		require.NoError(t, n.Objects.Set(n.Objects.PeerClient(peer), argument, &atPeer))
+		c := p.Call(function(n), argument.ID)
+		require.Equal(t, calls.Queued, c.State())
+
+		require.True(t, n.Objects.Unset(argument))
+		require.False(t, hasArguments(c), name)
+		n.Do(func() { n.Objects.SetResult(p.Client, argument, &wire.Value{Data: []byte("again")}) })
+		require.True(t, hasArguments(c), name)
+	}
+}

@@ -145,3 +145,10 @@ func (t *Table) Check() error {
 	}
 	return nil
 }
+
+// MarkPrefixes adds the prefix of each unfinished call to a set.
+func (t *Table) MarkPrefixes(used map[yr.Prefix]bool) {
+	for c := range t.calls.Values() {
+		used[c.ID.Prefix()] = true
+	}
+}

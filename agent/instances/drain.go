@@ -120,7 +120,7 @@ func (t *Table) TakeOver(record *wirepb.KeptInstance, done func()) error {
 	t.opt.Peers.Resolve(driverTag, func(driver *peers.Peer, _ error) {
 		switch in := t.instances[id]; {
 		case in != nil:
-			in.writeRecord()
+			in.writeRecord(yr.Node(record.GetNode()))
 		case t.loop.Recovering() || t.loop.ShuttingDown(): // the peer will ask again
 		case driver != nil:
 			err = t.createFromRecord(id, record, t.opt.Jobs.Mirror(driver, record.GetJob()), 1)

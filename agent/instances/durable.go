@@ -26,7 +26,8 @@ const (
 
 // Records stores the records of instances. Its methods may block.
 type Records interface {
-	Keep(ctx context.Context, id yr.ID, record []byte) error
+	// Keep fails if the stored record names a home other than this node and previous, which may be empty.
+	Keep(ctx context.Context, id yr.ID, record []byte, previous yr.Node) error
 	Drop(ctx context.Context, id yr.ID) error
 	Find(ctx context.Context, id yr.ID) (record []byte, ok bool, err error)
 }
@@ -46,7 +47,8 @@ func (in *Instance) prepareRecord(m *wirepb.Create) {
 	}
 }
 
-func (in *Instance) writeRecord() {
+// writeRecord stores the record. previous is the home from which this node takes the instance, or "".
+func (in *Instance) writeRecord(previous yr.Node) {
 	if in.record == nil {
 		return
 	}
@@ -59,7 +61,7 @@ func (in *Instance) writeRecord() {
 		return
 	}
 	t.loop.Serial(func(ctx context.Context) {
-		if err := t.opt.Records.Keep(ctx, in.id, b); err != nil {
+		if err := t.opt.Records.Keep(ctx, in.id, b, previous); err != nil {
 			t.loop.Log.Warn().Err(err).Stringer("instance", in.id).Msg("a detached instance could not be kept; it is lost if its node is")
 		}
 	})
@@ -102,9 +104,10 @@ func (t *Table) createFromRecord(id yr.ID, record *wirepb.KeptInstance, j *jobs.
 	if err != nil {
 		return err
 	}
+	previous := yr.Node(record.GetNode())
 	record.Node = string(t.loop.Node)
 	in.record, in.restarts, in.moves = record, record.GetRestarts()+1, moves
-	in.writeRecord() // so that proxies find it
+	in.writeRecord(previous) // so that proxies find it
 	in.begin()
 	return nil
 }

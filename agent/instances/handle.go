@@ -2,6 +2,7 @@ package instances
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"time"
 
@@ -34,7 +35,8 @@ func (t *Table) Bind(s *calls.Caller, id yr.ID) *Instance {
 	if s.Peer != nil {
 		j = t.opt.Jobs.Placeholder()
 	}
-	_, ended := t.opt.Calls.History().Find(id.String())
+	end, ended := t.opt.Calls.History().Find(id.String())
+	ended = ended && !slices.Contains(end.Trail, mayContinue)
 	unknown := !ended && t.instances[id] == nil
 	mayHaveMoved := unknown && t.opt.Records != nil && !t.opt.Peers.Standalone() && !t.loop.Recovering()
 	in := t.visible(s, id)

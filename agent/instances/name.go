@@ -50,9 +50,13 @@ func (in *Instance) claimName() {
 			if in.state == yr.StateNew {
 				in.followHolder(holder)
 			}
-		case in.state != yr.StateNew: // it was killed meanwhile
+		case in.stopping():
 			in.name.record = record
 			in.releaseName()
+		case in.state != yr.StateNew: // its CREATE was resent after a restart, and its worker has come back meanwhile
+			if err == nil {
+				in.name.record = record
+			}
 		case err != nil:
 			in.fail(yr.StateFatal, yr.Wrap("create "+in.label(), yr.Internal, err))
 		default:

@@ -2,6 +2,7 @@ package instances
 
 import (
 	"context"
+	"maps"
 	"time"
 
 	"yr/agent/calls"
@@ -18,6 +19,8 @@ import (
 const (
 	relocateTimeout  = 15 * time.Second
 	relocateInterval = 200 * time.Millisecond
+	// sameHomeAfter is when it tries the previous home again, which may have restarted or may have been unreachable.
+	sameHomeAfter = time.Second
 )
 
 // proxy forwards calls to the home of an instance, which has the only mailbox.
@@ -26,6 +29,9 @@ type proxy struct {
 	number  uint32      // of the instance on the link
 	class   string
 	durable bool // the instance is recovered elsewhere if its home is lost
+	known   bool // a home has sent its state; before that, durable says nothing
+
+	relocateBy time.Time // when the search for its home fails; zero once a home has responded
 }
 
 // bindings is the proxies whose home is one peer.
@@ -124,7 +130,8 @@ func (t *Table) HandleEvent(home *peers.Peer, m *wirepb.InstanceEvent) error {
 			}
 		})
 	default:
-		in.proxy.durable, in.proxy.class = m.GetKept(), m.GetClass()
+		in.proxy.durable, in.proxy.class, in.proxy.known = m.GetKept(), m.GetClass(), true
+		in.proxy.relocateBy = time.Time{}
 		if status := m.GetStatus(); len(m.GetError()) > 0 {
 			in.failure = wire.Value{Kind: wire.Failed, Code: yr.Code(status.GetCode()), Serialized: true, Data: m.GetError()}
 		} else if status != nil {
@@ -158,10 +165,16 @@ func (in *Instance) failProxy(cause error) {
 
 // PeerLost fails the proxies for a lost peer's instances, except for those that will get a new home.
 func (t *Table) PeerLost(loss *peers.Loss) {
+	for _, in := range t.instances { // Unbind misses those whose number a restarted daemon of the peer has reused
+		maps.DeleteFunc(in.watchers, func(s *calls.Caller, _ bool) bool { return s.Peer == loss.Peer })
+	}
 	for _, in := range t.bound.Before(loss).proxies {
-		if in.proxy.durable {
+		switch {
+		case in.proxy.durable:
 			in.relocate(loss.Cause)
-		} else {
+		case !in.proxy.known && t.opt.Records != nil: // its ID names the lost node, which it may have left in a drain
+			in.relocate(yr.E("call", yr.Communication, "it may have run or not: %s", yr.Reason(loss.Cause)))
+		default:
 			in.failProxy(loss.Cause)
 		}
 	}
@@ -183,7 +196,13 @@ func (in *Instance) relocate(cause error) {
 		c.Park()
 	}
 	in.setState(yr.StateSuspend, "it is looked for: "+yr.Reason(cause))
+	if in.proxy.relocateBy.IsZero() {
+		in.proxy.relocateBy = t.loop.Now().Add(relocateTimeout)
+	}
+	timeout := in.proxy.relocateBy.Sub(t.loop.Now())
 	t.loop.Go(func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
 		node := t.awaitNewHome(ctx, in.id, previous)
 		t.loop.Do(func() {
 			switch local := t.instances[in.id]; {
@@ -199,19 +218,29 @@ func (in *Instance) relocate(cause error) {
 	})
 }
 
-// awaitNewHome returns "" if the instance has no record, or if that still names the previous home after the timeout.
+// awaitNewHome returns "" if the instance has no record, or if that names no usable home before ctx ends.
 func (t *Table) awaitNewHome(ctx context.Context, id yr.ID, previous yr.Node) yr.Node {
-	ctx, cancel := context.WithTimeout(ctx, relocateTimeout)
-	defer cancel()
-	for {
+	for waited := time.Duration(0); ctx.Err() == nil; waited += relocateInterval {
 		record, err := t.readRecord(ctx, id)
-		if node := yr.Node(record.GetNode()); err == nil && (record == nil || node != previous) {
+		if err == nil && record == nil {
+			break
+		}
+		node, usable := yr.Node(record.GetNode()), err == nil
+		t.loop.Do(func() {
+			switch node {
+			case t.loop.Node: // it is about to be revived, if it is not here
+				usable = usable && t.instances[id] != nil
+			case previous:
+				p := t.opt.Peers.Get(node)
+				usable = usable && waited >= sameHomeAfter && p != nil && p.Greeted()
+			}
+		})
+		if usable {
 			return node
 		}
-		if !retry.Sleep(ctx, relocateInterval) {
-			return ""
-		}
+		retry.Sleep(ctx, relocateInterval)
 	}
+	return ""
 }
 
 // becomeLocal makes a proxy an alias of its instance, whose new home is this node.

@@ -98,6 +98,8 @@ func (t *Table) EndRecovery() {
 			in.resumeConstruction()
 		}
 		if in.state == yr.StateSuspend {
+			// Only its ID is known. If it has a record, it lives elsewhere or will be revived, and needs its saved state.
+			in.yielded = t.opt.Records != nil
 			in.fail(yr.StateFatal, in.errorf(yr.InstanceExited, "it was lost when the node's daemon was restarted"))
 		}
 		in.dispatch()

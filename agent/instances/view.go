@@ -75,13 +75,29 @@ func (t *Table) Summarize(s *yr.Summary, before time.Time) {
 func (t *Table) Restarts() uint64 { return t.restarts }
 
 // recordEnd adds an ended instance to the history. A workload that finds no resources tries again, so that is no failure.
+// mayContinue is in the history of an instance that has ended only as far as this node knows.
+const mayContinue = "if it is detached and has restarts left, it may continue on another node"
+
 func (in *Instance) recordEnd() {
 	e := yr.Explanation{
 		ID: in.id.String(), Kind: "instance", State: in.state.String(), Reason: in.reason,
 		Trail: []string{"class " + in.class, "since " + in.since.Format(time.RFC3339)},
 	}
+	if in.yielded || in.proxy != nil && in.state == yr.StateFatal {
+		e.Trail = append(e.Trail, mayContinue)
+	}
 	if !in.lastWorker.IsZero() {
 		e.Worker = in.lastWorker.String()
 	}
 	in.table.opt.Calls.History().Add(e, in.state == yr.StateScheduleFailed && in.options.GetPlacement() != "")
+}
+
+// MarkPrefixes adds the prefix of each instance and proxy to a set.
+func (t *Table) MarkPrefixes(used map[yr.Prefix]bool) {
+	for id := range t.instances {
+		used[id.Prefix()] = true
+	}
+	for id := range t.proxies {
+		used[id.Prefix()] = true
+	}
 }

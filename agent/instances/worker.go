@@ -63,7 +63,7 @@ func (o owner) Constructed(w *workers.Worker, values []wire.Value) bool {
 	in.recoverBy = time.Time{}
 	in.endMove()
 	in.setState(yr.StateRunning, "")
-	in.writeRecord()
+	in.writeRecord("")
 	in.notifyWatchers()
 	if !in.restartable() {
 		in.releaseConstructor()

@@ -151,6 +151,9 @@ func (t *Table) Mirror(sender *peers.Peer, m *wirepb.JobInfo) *Job {
 		if j.Version == "" && m.GetLanguageVersion() != "" { // after a restart, only a worker has described the job
 			j.Config = ConfigOf(m)
 		}
+		if t.homeOf(m) == sender { // AssumeHome may have chosen a node that only made nested calls
+			j.home = sender
+		}
 	}
 	return j
 }
@@ -158,7 +161,9 @@ func (t *Table) Mirror(sender *peers.Peer, m *wirepb.JobInfo) *Job {
 // Recover returns a job for which a peer has worked since before this daemon's restart.
 func (t *Table) Recover(p *peers.Peer, m *wirepb.JobInfo) *Job {
 	j := t.Ensure(m)
-	j.home = cmp.Or(j.home, t.homeOf(m))
+	if j.parts[Driver] == 0 {
+		j.home = cmp.Or(j.home, t.homeOf(m))
+	}
 	j.Involve(p)
 	return j
 }
@@ -233,8 +238,22 @@ func (j *Job) AssumeHome(p *peers.Peer) {
 	}
 }
 
+// AddDriver makes this node the job's home, even if a worker that resumed earlier has suggested another.
+func (j *Job) AddDriver() {
+	j.home = nil
+	j.Add(Driver, 1)
+}
+
 // Involve records that a peer works for the job.
 func (j *Job) Involve(p *peers.Peer) { j.active[p], j.nodes[p.Node] = true, true }
+
+// MirroredBy records that a peer has this node as the job's home. That peer is therefore not the home itself.
+func (j *Job) MirroredBy(p *peers.Peer) {
+	if j.home == p {
+		j.home = nil
+	}
+	j.Involve(p)
+}
 
 // PeerDone records that a peer has nothing left of the job.
 func (j *Job) PeerDone(p *peers.Peer) { delete(j.active, p) }

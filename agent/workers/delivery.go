@@ -59,7 +59,12 @@ func (w *Worker) SendTaken(call yr.ID, count uint64) {
 
 // CanRead reports whether the worker can be given a call's arguments now, and otherwise has them fetched. The node of a
 // remote worker fetches them itself.
-func (w *Worker) CanRead(c *calls.Call) bool { return w.Host() != nil || c.Fetch() }
+func (w *Worker) CanRead(c *calls.Call) bool {
+	if w.Host() != nil {
+		return c.AwaitReconstructed()
+	}
+	return c.Fetch()
+}
 
 // Deliver sends a call to the worker. A call without an estimate fills the window, so that nothing queues behind it.
 //

@@ -21,6 +21,8 @@ const (
 	avoidFor, maxAvoided = 10 * time.Second, 8
 	// leaderInterval is the least time between two requests to the leader for the same worker.
 	leaderInterval = 250 * time.Millisecond
+	// gainingInterval replaces it while other nodes hand workers over, so that a program soon has its share of all nodes.
+	gainingInterval = 25 * time.Millisecond
 )
 
 // Requester is a pool or an instance that needs workers.
@@ -156,6 +158,9 @@ func (d *Demand) queryLeader() bool {
 			d.ticket.SetReason(plan.Reason)
 			t.opt.Capacity.Preempt(&w.Claim)
 			t.opt.Capacity.SendDemand(plan.Node, &w.Claim)
+			if t.opt.Capacity.Gaining(&w.Claim, wanted) {
+				d.queryAt = t.loop.Now().Add(gainingInterval)
+			}
 		default:
 			if err := t.StartAt(plan, w, caller); err != nil {
 				d.ticket.SetReason(err.Error())

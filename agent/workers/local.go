@@ -88,6 +88,7 @@ func (p *localProcess) launch() {
 		Env: w.environment(), Dir: j.Dir, Note: w.note(), Class: ShortName(w.Class), Need: capacity.NeedOf(o),
 		CodePaths: o.GetCodePaths(), JobPaths: j.CodePaths, RuntimeEnv: o.GetRuntimeEnv(),
 	}
+	_, spec.DeferWeight = w.owner.(*pool)
 	if len(o.GetPorts()) > 0 {
 		spec.NeedsHost = "port forwardings"
 	} else if len(w.Plan().Devices) > 0 {
@@ -231,8 +232,9 @@ func (w *Worker) Assignment() *wirepb.WorkerAssignment {
 	a := &wirepb.WorkerAssignment{
 		Job: string(w.Job.ID), Tenant: string(w.Job.Tenant), Namespace: w.Job.Namespace, CodePaths: w.Job.CodePaths,
 		Concurrency: max(1, w.Options.GetConcurrency()), Node: string(w.table.loop.Node), Options: w.Options,
-		Create: w.Create, Restarts: w.Restarts,
+		Create: w.Create, Restarts: w.Restarts, Priority: int64(w.Priority),
 	}
+	w.table.opt.Capacity.Record(&w.Claim, a)
 	a.Group, a.Bundle = w.Bundle.Wire()
 	if !w.Instance.IsZero() {
 		a.InstanceId = w.Instance[:]

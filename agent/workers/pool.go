@@ -59,7 +59,11 @@ func (f *function) Ready(c *calls.Call) {
 	}
 	f.pool = f.pool.activate()
 	c.MarkQueued()
-	f.pool.queue.Push(c)
+	if f.pool.fetching[c] { // it has waited in the queue already
+		f.pool.queue.PutBack(c)
+	} else {
+		f.pool.queue.Push(c)
+	}
 	f.pool.dispatch()
 }
 
@@ -77,6 +81,7 @@ func (f *function) Withdraw(c *calls.Call) {
 }
 
 func (f *function) Detach(c *calls.Call, last calls.State) {
+	delete(f.pool.fetching, c)
 	if last == calls.Queued {
 		f.pool.queue.Dropped(c)
 	}
@@ -137,10 +142,11 @@ type pool struct {
 	workers  []*Worker // connected, and not being stopped
 	last     *Worker   // got the last call
 	demand   *Demand
+	fetching map[*calls.Call]bool // undelivered calls whose arguments this node fetches, or has fetched, from peers
 }
 
 func (t *Table) newPool(j *jobs.Job, o *wirepb.Options) *pool {
-	p := &pool{table: t, key: keyOf(j, o)}
+	p := &pool{table: t, key: keyOf(j, o), fetching: make(map[*calls.Call]bool)}
 	p.claim, p.demand = capacity.NewClaim(j.Owner(o, p.key.options), o), t.NewDemand(p)
 	return p
 }
@@ -181,7 +187,7 @@ func (p *pool) dispatch() {
 			p.throttle()
 			return
 		}
-		w := dispatch.Pick(p.workers, p.last, f.estimate, p.table.loop.Now())
+		w := p.pick(c, f.estimate)
 		if w == nil {
 			p.demand.Raise()
 			return
@@ -189,7 +195,10 @@ func (p *pool) dispatch() {
 		p.last = w
 		p.queue.Pop(c)
 		if w.CanRead(c) {
+			delete(p.fetching, c)
 			w.Deliver(c, f.estimate)
+		} else if w.isLocal() && c.Input().AtPeers {
+			p.fetching[c] = true
 		}
 	}
 }
@@ -198,21 +207,25 @@ func (p *pool) dispatch() {
 func (p *pool) throttle() {
 	if !p.table.throttled[p] {
 		p.table.throttled[p] = true
-		p.table.offerIdle()
+		for _, w := range p.workers {
+			if w.idle() {
+				w.offerIdle()
+			}
+		}
 	}
 }
 
 // offerIdle does nothing if only the pool itself waits. A stream of short calls would leave and enter the queue in every gap.
-func (p *pool) offerIdle() {
+func (p *pool) offerIdle(w *Worker) {
 	if t := p.table; !p.demand.ticket.Queued() || t.opt.Capacity.Waiting()+t.requests.queue.Len() > 1 {
-		t.offerIdle()
+		w.offerIdle()
 	}
 }
 
 // wake has the pool dispatch at the end of the critical section.
 func (p *pool) wake() {
 	p.table.woken[p] = true
-	p.table.opt.Capacity.Changed()
+	p.table.opt.Capacity.RequestPass()
 }
 
 // limit returns how many more workers the pool may have, and the option that sets this limit.
@@ -304,6 +317,9 @@ func (p *pool) WorkerConnected(w *Worker) {
 	p.starting = without(p.starting, w)
 	p.demand.Succeeded()
 	p.WorkerResumed(w)
+	if w.Host() != nil && p.demand.Wanted() > 0 {
+		p.table.opt.Capacity.DemandNext(&w.Claim)
+	}
 }
 
 func (p *pool) WorkerResumed(w *Worker) {
@@ -318,18 +334,20 @@ func (p *pool) WorkerAnswered(w *Worker, each time.Duration) {
 		f.producer = w.lastLarge
 		f.estimate = dispatch.Average(f.estimate, each)
 	}
-	w.retiring = w.retiring || p.queue.Len()+w.Tasks() > 0 && p.table.opt.Capacity.Yield(&w.Claim)
+	w.countCall(each)
+	w.retiring = w.retiring || p.table.opt.Capacity.Yield(&w.Claim)
 	switch {
 	case w.retiring && w.idle():
 		w.Stop("it ran a function that raised, its node is being drained, or other work gets its share")
 	case p.queue.Len() > 0:
 		p.dispatch()
 	case w.idle():
-		p.offerIdle()
+		p.offerIdle(w)
 	}
 }
 
 func (p *pool) WorkerTick(w *Worker) {
+	w.weighIfComputing()
 	switch limit := max(w.idleTimeout, w.Job.Recycle); {
 	case w.Blocked():
 	case w.IdleFor() >= limit && w.Open() && len(p.workers) > int(p.claim.Options.GetMinInstances()):

@@ -158,6 +158,7 @@ func (t *Table) Resume(session yr.ID, h *wirepb.Hello, instances Instances) (*Wo
 	}
 	j := t.opt.Jobs.Ensure(&wirepb.JobInfo{
 		Job: a.GetJob(), Tenant: a.GetTenant(), Namespace: a.GetNamespace(), CodePaths: a.GetCodePaths(), Language: h.GetLanguage(), Interpreter: h.GetInterpreter(),
+		Priority: a.GetPriority(),
 	})
 	w, create, err := t.describedWorker(j, id[:], a, capacity.NeedOf(a.GetOptions()))
 	if err != nil {
@@ -168,7 +169,7 @@ func (t *Table) Resume(session yr.ID, h *wirepb.Hello, instances Instances) (*Wo
 	}
 	delete(t.survivors, id)
 	w.pid, w.joined = s.pid, true
-	t.opt.Capacity.Restore(&w.Claim)
+	t.opt.Capacity.Restore(&w.Claim, a)
 	if a.GetHirer() == "" {
 		t.recoverOwned(w, create, state, instances)
 	} else {

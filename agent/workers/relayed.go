@@ -31,7 +31,6 @@ type relayedProcess struct {
 	finished []yr.ID // the last calls, of which sent may have dropped the results
 
 	claimed     bool // the peer knows that the worker is connected
-	answering   bool
 	constructed bool
 	wanted      bool // after this daemon's restart, the peer has asked for the worker and has no response yet
 }
@@ -73,6 +72,7 @@ func (t *Table) HandleStart(peer *peers.Peer, m *wirepb.Hire) error {
 	waits, err := t.startFor(peer, m)
 	if waits != "" {
 		t.requests.queue.Wait(request{peer, m}, t.loop.Now())
+		t.opt.Capacity.Changed() // each worker that becomes idle is offered anew
 		peer.Send(wire.Hired, 0, &wirepb.Hired{Number: m.GetNumber(), Waits: waits})
 	}
 	return yr.Wrap("start worker", yr.ParamInvalid, err)
@@ -228,16 +228,15 @@ func (p *relayedProcess) Result(delivery uint64, id yr.ID, values []wire.Value, 
 		return
 	}
 	p.constructed = p.constructed || id == p.w.Instance
-	if p.w.recalledAt.IsZero() && p.w.Instance.IsZero() {
-		p.answering = true // it is not idle: its owner probably has the next call
-		if t.opt.Capacity.Yield(&p.w.Claim) {
-			p.revoke(p.relay.Last())
-		}
-		p.answering = false
+	if p.w.idleTimeout == 0 && p.w.Instance.IsZero() { // the length of its slice follows from it
+		p.w.idleTimeout = p.w.chooseIdleTimeout()
+	}
+	if p.w.recalledAt.IsZero() && p.w.Instance.IsZero() && t.opt.Capacity.Yield(&p.w.Claim) {
+		p.revoke(p.relay.Last())
 	}
 	if p.tasks() == 0 {
 		p.w.idleSince = t.loop.Now()
-		t.offerIdle()
+		p.w.offerIdle()
 	}
 	for k := range values {
 		t.opt.Objects.KeepFor(p.peer, maker, id.Return(k), &values[k])
@@ -330,22 +329,33 @@ func (h relayHost) Send(encode func(dst []byte) []byte) { h.w.send(0, encode) }
 
 func (h relayHost) Fetch(source wire.Source, frame *remote.Frame[*objects.Object]) (*objects.Object, int) {
 	table := h.w.table.opt.Objects
-	o := table.Cached(source)
+	o := table.Cached(h.w.relayed().peer, source)
 	table.Hold(o)
-	var arrived objects.Callback
-	arrived = func(err error) {
-		if err != nil {
-			frame.Arrived(0)
-		} else {
-			frame.Arrived(table.Fetch(o, arrived)) // the value comes first, and then the bytes
-		}
+	if table.Use(o) {
+		return o, 0
 	}
-	return o, table.Fetch(o, arrived)
+	table.Hold(o) // the frame may be dropped before its turn
+	h.w.table.fetches.add(frame, source.Size, func(done func()) {
+		var arrived objects.Callback
+		arrived = func(err error) {
+			if err != nil || table.Fetch(o, arrived) == 0 { // the value comes first, and then the bytes
+				if o.State == store.Failed && o.Value.Code == yr.Communication {
+					h.w.table.afterDeathOf(source.Tag, deathTimeout, frame.Arrived)
+				} else {
+					frame.Arrived()
+				}
+				done()
+			}
+		}
+		arrived(nil)
+		table.Unhold(o)
+	})
+	return o, 1
 }
 
-func (h relayHost) Value(o *objects.Object) wire.Value {
+func (h relayHost) Value(o *objects.Object, call yr.ID) wire.Value {
 	if o.State == store.Pending || o.Value.Kind == store.Away {
 		return objects.ErrorValue(yr.E("argument "+o.ID.String(), yr.ObjectNotFound, "its bytes could not be brought to the node that runs the call"))
 	}
-	return h.w.table.opt.Objects.Value(o, nil)
+	return h.w.table.opt.Objects.Argument(o, call, nil)
 }

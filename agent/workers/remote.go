@@ -21,6 +21,9 @@ type remoteProcess struct {
 	number uint32
 	up     bool
 	gone   *wirepb.Gone
+
+	admitting int          // results that wait until the references in them are borrowed
+	deferred  *wirepb.Gone // the exit, which must not overtake those results
 }
 
 func (p *remoteProcess) local() (*localProcess, *peers.Peer) { return nil, p.host }
@@ -91,6 +94,8 @@ func (p *remoteProcess) refused(cause error, available yr.Resources) {
 func (t *Table) HandleGone(host *peers.Peer, m *wirepb.Gone) {
 	switch p := t.shared.Of(host).remote.Get(m.GetNumber()); {
 	case p == nil:
+	case p.admitting > 0:
+		p.deferred = m
 	case !p.w.joined: // the host's daemon crashed during the start, which does not count as a failed start
 		p.refused(yr.E("start worker", yr.ResourceNotEnough, "%s", m.GetText()), nil)
 	default:
@@ -119,8 +124,10 @@ func (t *Table) Remote(host *peers.Peer, number uint32) *Worker {
 //
 // hot: once per result from another node.
 func (w *Worker) HandleRemoteResult(delivery uint64, id yr.ID, values []wire.Value) {
-	t := w.table
+	t, p := w.table, w.process.(*remoteProcess) //nolint:forcetypeassert // Remote has returned the worker
+	p.admitting++
 	t.opt.Objects.Admit(values, func(values []wire.Value) {
+		p.admitting--
 		maker := t.opt.Objects.PeerClient(w.Host())
 		if t.workers[w.ID] != w {
 			t.opt.Objects.Discard(maker, id, values...)
@@ -128,5 +135,8 @@ func (w *Worker) HandleRemoteResult(delivery uint64, id yr.ID, values []wire.Val
 		}
 		w.frames.Result(delivery, id, values, maker)
 		w.frames.EndOfResults(1)
+		if p.deferred != nil {
+			t.HandleGone(p.host, p.deferred)
+		}
 	})
 }

@@ -29,6 +29,7 @@ import (
 type Launcher interface {
 	Start(launch.Spec)
 	Kill(worker yr.ID)
+	ApplyWeight(worker yr.ID)
 	// Warm prepares for a first worker.
 	Warm(language, interpreter string, env map[string]string)
 	// Knows returns an error if the node cannot run workers in a language.
@@ -91,6 +92,7 @@ type Table struct {
 	sweptAt   time.Time
 	shared    peers.State[shared]
 	requests  requests
+	fetches   relayFetches
 	function  uint32 // the last number that a function got
 
 	survivors  map[yr.ID]*survivor // during recovery: the processes that have not reconnected
@@ -110,6 +112,7 @@ type shared struct {
 func New(l *loop.Loop, opt Options) *Table {
 	t := &Table{loop: l, opt: opt, workers: make(map[yr.ID]*Worker), pools: make(map[poolKey]*pool), woken: make(map[*pool]bool), throttled: make(map[*pool]bool)}
 	t.requests.table = t
+	t.fetches = relayFetches{loop: l, limit: t.fetchLimit}
 	t.shared = peers.NewState(opt.Peers, func(*peers.Peer) *shared { return &shared{relayed: make(map[uint32]*relayedProcess)} })
 	return t
 }
@@ -143,6 +146,7 @@ func (t *Table) Grace(o *wirepb.Options) time.Duration {
 
 // Tick does the periodic work, and returns the time until the next tick.
 func (t *Table) Tick() time.Duration {
+	t.fetches.tick(t.opt.Objects.ShortOfMemory())
 	next := loop.TickIdle
 	if len(t.throttled)+t.requests.queue.Len() > 0 {
 		next = loop.TickBusy

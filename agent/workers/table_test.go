@@ -105,3 +105,22 @@ func TestARelayedInstanceIsKilledWhenItsGracePeriodIsOver(t *testing.T) {
 	n.Workers.HandleStop(peer, &wirepb.Dismiss{Number: 1})
 	require.Equal(t, []yr.ID{id}, n.Killed)
 }
+
+func TestAWorkerGetsItsWeightOnlyForLongCalls(t *testing.T) {
+	for took, weighted := range map[time.Duration]int{time.Millisecond: 0, 5 * time.Millisecond: 1, time.Second: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			n := ownertest.New(t)
+			p, f := n.Process(), define(n, &wirepb.Options{})
+			c := p.Call(f)
+			w, process := n.Connect(nil)
+			for range time.Second / took {
+				time.Sleep(took)
+				n.Do(func() { n.Workers.Tick() })
+				process.Answer(w, c)
+				c = p.Call(f)
+			}
+			require.True(t, n.Started[0].DeferWeight)
+			require.Len(t, n.Weighted, weighted, "calls of %s", took)
+		})
+	}
+}

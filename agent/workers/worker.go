@@ -127,11 +127,13 @@ type Worker struct {
 	lastLarge   bool            // that result was in shared memory
 	idleSince   time.Time
 	idleTimeout time.Duration // of a pool worker; 0 before its first result
-	blockedAt   time.Time     // zero: not blocked
-	noYield     bool          // it takes calls although it is blocked
-	recalledAt  time.Time     // of an unanswered RECALL, or zero
-	fencedAt    time.Time     // since when its progress page keeps it from starting calls, or zero
-	aborted     []uint64      // deliveries for which it is killed if it turns out to run them
+	computed    time.Duration // of a pool worker: the time spent in long calls, until it is weighted
+	weighted    bool
+	blockedAt   time.Time // zero: not blocked
+	noYield     bool      // it takes calls although it is blocked
+	recalledAt  time.Time // of an unanswered RECALL, or zero
+	fencedAt    time.Time // since when its progress page keeps it from starting calls, or zero
+	aborted     []uint64  // deliveries for which it is killed if it turns out to run them
 	abortBy     time.Time
 	retiring    bool // it takes no more calls, and is stopped when it has answered all
 
@@ -257,9 +259,9 @@ func (t *Table) wakeIfContended() {
 }
 
 // offerIdle lets waiting work take the resources of a worker that has become idle.
-func (t *Table) offerIdle() {
-	if t.contended() {
-		t.opt.Capacity.Changed()
+func (w *Worker) offerIdle() {
+	if w.table.contended() {
+		w.table.opt.Capacity.OfferIdle(&w.Claim)
 	}
 }
 
@@ -272,7 +274,7 @@ func (w *Worker) IdleSince() (time.Time, bool) {
 	case *pool:
 		return w.idleSince, w.idle() && w.Open() && (owner.queue.Len() == 0 || w.table.throttled[owner])
 	case *relayedProcess:
-		return w.idleSince, w.idle() && owner.claimed && !owner.answering && w.Connected() && w.ending == ""
+		return w.idleSince, w.idle() && owner.claimed && w.Connected() && w.ending == ""
 	}
 	return w.idleSince, false
 }
