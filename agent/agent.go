@@ -38,6 +38,7 @@ import (
 	"yr/pkg/functions"
 	"yr/pkg/peer"
 	"yr/pkg/quota"
+	"yr/pkg/space"
 	"yr/pkg/telemetry"
 	"yr/pkg/tokens"
 	"yr/pkg/wire"
@@ -74,36 +75,39 @@ type Launcher interface {
 type Options struct {
 	// FinishedCalls is calls.FinishedSize bytes that survive a crash of the daemon. It may be nil.
 	FinishedCalls []byte
+	// Places is objects.PlacesSize bytes of the same kind.
+	Places []byte
 
-	Node      yr.Node
-	NodeIP    string
-	Address   string // host:port where others reach this node
-	Version   string
-	Token     string // of the cluster; signs session tokens
-	LogDir    string // logs of workers
-	RunDir    string // files about live sessions, for a restart
-	StreamDir string // durable streams; "": none are kept here
-	Guests    bool   // the socket's permissions say who may connect
-	Access    Access
-	TLS       bool // between nodes; sessions are told
-	Master    bool
-	Listener  Listener
-	Store     *store.Store
-	Registry  names.Registry
-	Functions *functions.Registry // opened; nil: no function is registered
-	Client    *client.Client      // of the leader; opened. nil, with Peers: there are no other nodes
-	Peers     *peer.Peers
-	Records   durable.Store     // for what outlives this node; nil: nothing does
-	Second    secondlevel.Level // of keys: where values outlive memory; nil: nowhere
-	Resources yr.Resources
-	Labels    map[string][]string
-	Devices   map[string][]int
-	Disk      *store.Disk       // opened; for objects that memory has no room for; nil: they stay
-	Restarted bool              // a daemon of this node crashed and this one takes over
-	Launcher  Launcher          // opened; its OnStarted and OnExit call WorkerStarted and WorkerExited
-	Measures  workers.Measures  // takes what user code measures; may be nil
-	Tracer    *telemetry.Tracer // nil: nothing is traced
-	Log       zerolog.Logger
+	Node        yr.Node
+	NodeIP      string
+	Address     string // host:port where others reach this node
+	Version     string
+	Token       string      // of the cluster; signs session tokens
+	LogDir      string      // logs of workers
+	RunDir      string      // files about live sessions, for a restart
+	StreamDir   string      // durable streams; "": none are kept here
+	StreamSpace *space.Disk // the disk of StreamDir; may be nil
+	Guests      bool        // the socket's permissions say who may connect
+	Access      Access
+	TLS         bool // between nodes; sessions are told
+	Master      bool
+	Listener    Listener
+	Store       *store.Store
+	Registry    names.Registry
+	Functions   *functions.Registry // opened; nil: no function is registered
+	Client      *client.Client      // of the leader; opened. nil, with Peers: there are no other nodes
+	Peers       *peer.Peers
+	Records     durable.Store     // for what outlives this node; nil: nothing does
+	Second      secondlevel.Level // of keys: where values outlive memory; nil: nowhere
+	Resources   yr.Resources
+	Labels      map[string][]string
+	Devices     map[string][]int
+	Disk        *store.Disk       // opened; for objects that memory has no room for; nil: they stay
+	Restarted   bool              // a daemon of this node crashed and this one takes over
+	Launcher    Launcher          // opened; its OnStarted and OnExit call WorkerStarted and WorkerExited
+	Measures    workers.Measures  // takes what user code measures; may be nil
+	Tracer      *telemetry.Tracer // nil: nothing is traced
+	Log         zerolog.Logger
 
 	DeviceObjects *devices.Service // opened; nil: there are none
 	Tokens        *tokens.Store    // of tenants; nil: there are none
@@ -124,6 +128,8 @@ type Options struct {
 
 // Agent serves sessions. New, Open, Close.
 type Agent struct {
+	reviveAgain chan struct{} // wakes reviveOwn
+
 	readers fetch.Readers // of this node's objects
 
 	opt      Options
@@ -152,7 +158,7 @@ func New(opt Options) *Agent {
 	if opt.MaxSessions == 0 {
 		opt.MaxSessions = DefaultMaxSessions
 	}
-	a := &Agent{opt: opt, conns: make(map[*session.Conn]struct{}), lines: line.New(line.Options{Log: opt.Log})}
+	a := &Agent{reviveAgain: make(chan struct{}, 1), opt: opt, conns: make(map[*session.Conn]struct{}), lines: line.New(line.Options{Log: opt.Log})}
 	a.launched = &tenantLauncher{Launcher: opt.Launcher}
 	var cluster route.Cluster
 	var tag yr.Tag
@@ -163,7 +169,7 @@ func New(opt Options) *Agent {
 	var kept instances.Records
 	var ofTenant func(yr.Tenant) route.Records
 	if opt.Records != nil {
-		kept = keeper{opt.Records}
+		kept = keeper{opt.Records, opt.Node, opt.stampRecord}
 		ofTenant = func(tenant yr.Tenant) route.Records { return records.New(opt.Records, tenant) }
 	}
 	var registered jobs.Functions
@@ -174,6 +180,7 @@ func New(opt Options) *Agent {
 	if opt.IsolateTenants {
 		a.prefixes = &prefixes{tag: tag, log: opt.Log}
 		a.prefixes.others, _ = cluster.(*others)
+		a.prefixes.inUse = func() map[yr.Prefix]bool { return a.router.PrefixesInUse() }
 		owners = a.prefixes
 	}
 	a.router = route.New(route.Options{
@@ -186,8 +193,9 @@ func New(opt Options) *Agent {
 		Store: opt.Store, Disk: opt.Disk, KeysInMemory: opt.KeysInMemory, Second: opt.Second, Launcher: a.launched, Registry: opt.Registry, Sign: a.sign,
 		WorkerLog: workerLog{&a.sessions, opt.Log},
 		Remember:  func(node yr.Node) { a.sessions.remember(node) },
-		Log:       opt.Log, Grace: opt.Grace, StreamDir: opt.StreamDir, MaxPriority: opt.MaxPriority, Preemption: opt.Preemption,
-		HandOverKeys: opt.HandOverKeys, FinishedCalls: opt.FinishedCalls,
+		Log:       opt.Log, Grace: opt.Grace, StreamDir: opt.StreamDir, StreamSpace: opt.StreamSpace,
+		MaxPriority: opt.MaxPriority, Preemption: opt.Preemption,
+		HandOverKeys: opt.HandOverKeys, FinishedCalls: opt.FinishedCalls, Places: opt.Places,
 	})
 	return a
 }
@@ -203,18 +211,19 @@ func (a *Agent) Open(ctx context.Context) error {
 	}
 	survivors := a.opt.Launcher.Survivors()
 	if a.opt.Restarted {
+		a.router.Recover(survivors, a.sessions.alive(), a.sessions.nodes()) // first, so that it misses no exit
 		for _, s := range survivors {
 			if err := a.opt.Launcher.Adopt(s.Worker, s.PID); err != nil {
 				a.opt.Log.Warn().Err(err).Stringer("worker", s.Worker).Msg("a worker of before the restart could not be adopted")
+				a.router.WorkerExited(launch.Exit{Worker: s.Worker}) // its HELLO may still wait in the socket
 			}
 		}
-		a.router.Recover(survivors, a.sessions.alive(), a.sessions.nodes())
 	}
 	if err := a.router.Open(ctx); err != nil {
 		return err
 	}
 	a.wg.Go(func() { a.accept(a.opt.Listener, func(c *session.Conn) { a.host(c, origin{}) }) })
-	if a.opt.Records != nil && !a.opt.Restarted {
+	if a.opt.Records != nil {
 		life, end := context.WithCancel(context.Background())
 		a.end = end
 		a.wg.Go(func() { a.reviveOwn(life) })

@@ -89,6 +89,9 @@ func (o *others) Authority() time.Time { return o.client.Authority() }
 // SlotsInSync is documented at Authority.
 func (o *others) SlotsInSync(version uint64, slots []yr.Slot) { o.client.SlotsInSync(version, slots) }
 
+// SlotsStalled is the client's.
+func (o *others) SlotsStalled(version uint64, slots []yr.Slot) { o.client.SlotsStalled(version, slots) }
+
 // SlotsAlone is documented at Authority.
 func (o *others) SlotsAlone(version uint64, slots []yr.Slot) { o.client.SlotsAlone(version, slots) }
 
@@ -134,10 +137,14 @@ func (a *Agent) Isolated() { a.router.Isolated() }
 func (a *Agent) Regained() { a.router.Regained() }
 
 // Reborn is documented at NodeDead.
-func (a *Agent) Reborn(incarnation uint64) { a.router.Reborn(incarnation) }
+func (a *Agent) Reborn(incarnation uint64) {
+	a.router.Reborn(incarnation)
+	a.reviveOwnLater()
+}
 
 // Slots takes a new slot map: by it this node decides about keys when Slots returns.
 func (a *Agent) Slots(m *yr.SlotMap) {
+	a.opt.Peers.SetAddresses(m.Nodes)
 	a.router.Slots(m, a.opt.Client.Incarnation())
 	if a.opt.DeviceObjects != nil {
 		a.opt.DeviceObjects.Slots(m)
@@ -167,6 +174,9 @@ func (a *Agent) SetYielder(instance yr.ID, yield func()) { a.router.SetYielder(i
 
 // KeysHeld counts the keys whose home is this node, and the large values in its memory.
 func (a *Agent) KeysHeld() (keys, values int) { return a.router.KeysHeld() }
+
+// KeyLosses returns the losses of keys and values that this daemon has learned of.
+func (a *Agent) KeyLosses() yr.KeyLosses { return a.router.KeyLosses() }
 
 // Drain does what the leader asks of a node that is to get no new work, or is being emptied.
 func (a *Agent) Drain(d master.Drain) { a.router.Drain(d.Cordoned, d.Draining, d.End) }

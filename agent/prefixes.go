@@ -19,40 +19,105 @@ import (
 // ID is that tenant's, and with an error if not.
 const askTenant = "t"
 
-// prefixes implements route.Prefixes. Objects and instances outlive their sessions and the daemon, so the tenants of all
-// the node's sessions stay in a file until the node stops.
+// recentPrefixes is how many of the latest prefixes stay known although nothing on this node has them. A program can
+// still name an instance that has ended, and should be told so instead of being refused.
+const recentPrefixes = 20_000
+
+// prefixes implements route.Prefixes. Objects and instances outlive their sessions and the daemon, so the tenants of
+// the node's sessions are also in a file.
 type prefixes struct {
 	others *others // nil on a standalone node
 	tag    yr.Tag
 	path   string
 	log    zerolog.Logger
+	inUse  func() map[yr.Prefix]bool // takes the router's lock; returns nil while the node recovers
 
 	tenants sync.Map // yr.Prefix -> yr.Tenant; also what other nodes have confirmed
+
+	mu    sync.Mutex  // guards changes of tenants and the file, and the fields below
+	order []yr.Prefix // the keys of tenants, the oldest first
+	added int         // since the last Trim
 }
 
 func (p *prefixes) load(dir string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	p.path = filepath.Join(dir, "tenants")
 	text, _ := os.ReadFile(p.path)
 	for line := range strings.Lines(string(text)) {
 		var name, tenant string
 		_, malformed := fmt.Sscanf(line, "%s %q", &name, &tenant)
 		if prefix, err := yr.ParsePrefix(name); err == nil && malformed == nil {
-			p.tenants.Store(prefix, yr.Tenant(tenant))
+			p.add(prefix, yr.Tenant(tenant))
 		}
 	}
 }
 
+// add reports whether the prefix is new.
+func (p *prefixes) add(prefix yr.Prefix, tenant yr.Tenant) bool {
+	_, known := p.tenants.LoadOrStore(prefix, tenant)
+	if !known {
+		p.order = append(p.order, prefix)
+		p.added++
+	}
+	return !known
+}
+
 func (p *prefixes) Record(prefix yr.Prefix, tenant yr.Tenant) {
-	if _, known := p.tenants.LoadOrStore(prefix, tenant); known {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.add(prefix, tenant) {
 		return
 	}
 	file, err := os.OpenFile(p.path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
 	if err == nil {
 		defer file.Close()
-		_, err = fmt.Fprintf(file, "%s %q\n", prefix, tenant)
+		_, err = file.Write(p.lines(prefix))
 	}
 	if err != nil {
 		p.log.Warn().Err(err).Msg("a restarted daemon will not know the tenant of a session's objects")
+	}
+}
+
+func (p *prefixes) lines(list ...yr.Prefix) (text []byte) {
+	for _, prefix := range list {
+		tenant, _ := p.tenants.Load(prefix)
+		text = fmt.Appendf(text, "%s %q\n", prefix, tenant)
+	}
+	return text
+}
+
+func (p *prefixes) Trim() {
+	p.mu.Lock()
+	due := p.added >= recentPrefixes
+	p.mu.Unlock()
+	if !due {
+		return
+	}
+	if used := p.inUse(); used != nil {
+		p.forgetOld(used)
+	}
+}
+
+// forgetOld keeps the used and the recent prefixes.
+func (p *prefixes) forgetOld(used map[yr.Prefix]bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var kept []yr.Prefix
+	for i, prefix := range p.order {
+		if used[prefix] || i >= len(p.order)-recentPrefixes {
+			kept = append(kept, prefix)
+		} else {
+			p.tenants.Delete(prefix)
+		}
+	}
+	p.order, p.added = kept, 0
+	err := os.WriteFile(p.path+".new", p.lines(kept...), 0o600)
+	if err == nil {
+		err = os.Rename(p.path+".new", p.path)
+	}
+	if err != nil {
+		p.log.Warn().Err(err).Msg("the file of the sessions' tenants could not be shortened")
 	}
 }
 
@@ -62,10 +127,12 @@ func (p *prefixes) Check(id yr.ID, tenant yr.Tenant) error {
 		return nil
 	}
 	if !known && p.others != nil && id.Tag() != p.tag && p.homeConfirms(id, tenant) {
-		p.tenants.Store(id.Prefix(), tenant)
+		p.Record(id.Prefix(), tenant)
+		p.Trim()
 		return nil
 	}
-	return yr.E("session", yr.Unauthorized, "%s does not belong to tenant %s, or the node that made it is gone or does not isolate tenants", id, tenant)
+	return yr.E("session", yr.Unauthorized,
+		"%s does not belong to tenant %s, has ended long ago, or the node that made it is gone or does not isolate tenants", id, tenant)
 }
 
 func (p *prefixes) homeConfirms(id yr.ID, tenant yr.Tenant) bool {

@@ -162,6 +162,14 @@ func (l *Load[C]) Takes(estimate time.Duration, others bool, now time.Time) bool
 	return estimate > 0 && l.n < MaxAhead && l.backlog+estimate <= Window*time.Duration(l.Concurrency)
 }
 
+// Running returns for how long the oldest task has presumably run.
+func (l *Load[C]) Running(now time.Time) time.Duration {
+	if l.n == 0 {
+		return 0
+	}
+	return now.Sub(l.since)
+}
+
 // Stuck reports whether tasks have waited for too long behind the one that runs.
 func (l *Load[C]) Stuck(now time.Time) bool {
 	return l.n > l.Concurrency && now.Sub(l.since) > MaxQueueDelay

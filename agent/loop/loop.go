@@ -193,7 +193,7 @@ func (l *Loop) Wait(ctx context.Context, ready <-chan struct{}) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-l.ctx.Done():
-		return l.ctx.Err()
+		return yr.E("node "+string(l.Node), yr.Communication, "the node is shutting down")
 	}
 }
 

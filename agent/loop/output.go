@@ -1,8 +1,6 @@
 package loop
 
 import (
-	"slices"
-
 	"google.golang.org/protobuf/proto"
 
 	"yr/agent/session"
@@ -108,11 +106,6 @@ func (o *Output) SendFreed(p yr.Place) {
 		o.freed = append(o.freed, p)
 		o.MarkDirty()
 	}
-}
-
-// CancelFreed undoes a SendFreed of the same critical section.
-func (o *Output) CancelFreed(p yr.Place) {
-	o.freed = slices.DeleteFunc(o.freed, func(other yr.Place) bool { return other == p })
 }
 
 // MarkDirty has the connection flushed after the critical section.

@@ -26,6 +26,24 @@ type Prefixes interface {
 	Record(prefix yr.Prefix, tenant yr.Tenant)
 	// Check fails unless the ID is the tenant's. It may ask another node, so the caller must not hold the lock.
 	Check(id yr.ID, tenant yr.Tenant) error
+	// Trim forgets old prefixes that are not in use, if there are many. The caller must not hold the lock.
+	Trim()
+}
+
+// PrefixesInUse returns the prefixes of this node's sessions, objects, instances and calls, or nil during recovery.
+func (r *Router) PrefixesInUse() map[yr.Prefix]bool {
+	defer r.loop.View().Unlock()
+	if r.loop.Recovering() {
+		return nil
+	}
+	used := make(map[yr.Prefix]bool)
+	for prefix := range r.sessions {
+		used[prefix] = true
+	}
+	r.objects.MarkPrefixes(used)
+	r.instances.MarkPrefixes(used)
+	r.calls.MarkPrefixes(used)
+	return used
 }
 
 func errConfined(format string, args ...any) error {

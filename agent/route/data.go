@@ -20,10 +20,14 @@ func (r *Router) KeysHeld() (keys, values int) {
 	return keys, values
 }
 
+// KeyLosses returns the losses of keys and values that this daemon has learned of.
+func (r *Router) KeyLosses() yr.KeyLosses { return r.data.KeyLosses() }
+
 func (r *Router) newData() *data.System[objects.Waiter] {
 	o := data.Options[objects.Waiter]{
 		Node: r.opt.Node, Tag: r.opt.Tag, Router: dataHost{r.loop, r.objects, r.peers}, Store: r.opt.Store, Second: r.opt.Second,
-		StreamDir: r.opt.StreamDir, Log: r.opt.Log, Now: r.loop.Clock, Objects: r.objects.KeyValues, Leader: r.opt.Cluster,
+		StreamDir: r.opt.StreamDir, Space: r.opt.StreamSpace,
+		Log: r.opt.Log, Now: r.loop.Clock, Objects: r.objects.KeyValues, Leader: r.opt.Cluster,
 	}
 	if !r.peers.Standalone() {
 		o.Registry = streamRegistry{r.opt.Registry, r.names}
@@ -68,6 +72,7 @@ type streamRegistry struct {
 	client *names.Client
 }
 
-func (g streamRegistry) Gone(ctx context.Context, node yr.Node, tag yr.Tag) bool {
-	return g.client.Gone(ctx, node, tag)
+// Gone goes by the tag alone, because this node may have the name of a node whose disk was lost.
+func (g streamRegistry) Gone(ctx context.Context, _ yr.Node, tag yr.Tag) bool {
+	return g.client.Gone(ctx, "", tag)
 }

@@ -14,7 +14,7 @@ import (
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
-	"yr/scheduler"
+	"yr/scheduler/fair"
 )
 
 // Package groups decides about resource groups. This file carries its decisions to the owners.
@@ -40,8 +40,9 @@ func (r *Router) reserveBundle(p *peers.Peer, corr uint64, m *wirepb.Reserve) er
 // groupJob implements groups.Job.
 type groupJob struct{ *jobs.Job }
 
-func (j groupJob) ID() yr.Job        { return j.Job.ID }
-func (j groupJob) Tenant() yr.Tenant { return j.Job.Tenant }
+func (j groupJob) ID() yr.Job          { return j.Job.ID }
+func (j groupJob) Tenant() yr.Tenant   { return j.Job.Tenant }
+func (j groupJob) Account() fair.Owner { return j.Owner(nil, "") }
 
 type groupClient struct{ out *loop.Output }
 
@@ -57,15 +58,8 @@ func (h groupHost) Recovering() bool                   { return h.loop.Recoverin
 func (h groupHost) Recovered(f func())                 { h.loop.AfterRecovery(f) }
 func (h groupHost) Settled(f func())                   { h.loop.Serial(func(context.Context) { h.loop.Do(f) }) }
 func (h groupHost) Changed()                           { h.capacity.Changed() }
-func (h groupHost) Freed()                             { h.capacity.ReportSoon() }
-func (h groupHost) Took(id yr.ID)                      { h.capacity.Confirm(id) }
-func (h groupHost) EndIdle() bool                      { return h.capacity.ReclaimAny() }
 func (h groupHost) Occupied(b groups.Bundle) bool      { return len(h.workers.InBundle(b)) > 0 }
 func (h groupHost) Drop(key groups.Key, record []byte) { h.names.Release(groupName(key), record) }
-
-func (h groupHost) Plan(g scheduler.Group, done func(scheduler.GroupPlan, error)) {
-	h.capacity.PlaceGroup(g, done)
-}
 
 func (h groupHost) EndGroup(key groups.Key, reason string) {
 	h.instances.EndGroup(key, reason)

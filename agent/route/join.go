@@ -49,6 +49,9 @@ func (r *Router) Join(p Peer, h *wirepb.Hello) (s *Session, err error) {
 			s, err = r.openSession(p, h, page)
 		}
 	})
+	if r.opt.Prefixes != nil {
+		r.opt.Prefixes.Trim()
+	}
 	if err == nil && s.role != yr.RoleWorker { // a worker is never made to wait: its results are what frees others
 		p.Conn.Throttle()
 	}
@@ -110,6 +113,7 @@ func (r *Router) openSession(p Peer, h *wirepb.Hello, page *os.File) (s *Session
 	}
 	s.welcome(p, resumed)
 	if s.worker != nil {
+		client.HoldArguments(h.GetWorker().GetRunning())
 		s.worker.Connect(client, page)
 	}
 	return s, nil
@@ -126,7 +130,7 @@ func (s *Session) joinDriver(id yr.ID, h *wirepb.Hello) error {
 	delete(r.recovery.drivers, id)
 	j := r.jobs.Ensure(h)
 	j.Config = jobs.ConfigOf(h) // after a restart, its workers may have reported a part of this first
-	j.Add(jobs.Driver, 1)
+	j.AddDriver()
 	s.caller.Job = j
 	if s.role == yr.RoleDriver && s.confinement == nil {
 		r.opt.Launcher.Warm(j.Language, j.Interpreter, j.Env) // its first call need not wait for an interpreter
@@ -196,7 +200,10 @@ func (s *Session) leave() {
 	if s.records != nil {
 		s.records.Close()
 	}
-	s.caller.End()
+	// A program outlives its node, and may go on reading the objects that it has mapped.
+	if outlivesNode := r.loop.ShuttingDown() && s.worker == nil; !outlivesNode {
+		s.caller.End()
+	}
 	if j := s.caller.Job; s.worker == nil {
 		j.Add(jobs.Driver, -1)
 		r.endJob(j, "its driver is gone")

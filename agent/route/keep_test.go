@@ -19,7 +19,7 @@ import (
 // records keeps instances in memory, as a instances.Records.
 type records struct{ kept sync.Map }
 
-func (r *records) Keep(_ context.Context, id yr.ID, record []byte) error {
+func (r *records) Keep(_ context.Context, id yr.ID, record []byte, _ yr.Node) error {
 	r.kept.Store(id, record)
 	return nil
 }

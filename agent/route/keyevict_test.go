@@ -116,3 +116,28 @@ func TestSmallValuesThatMustStayAreRefusedInTheEnd(t *testing.T) {
 		require.Contains(t, full.GetMessage(), "keys with small values: ")
 	})
 }
+
+func TestReadsOfACopyKeepAValueFromEviction(t *testing.T) {
+	for size, count := range map[int]int{8 << 10: 400, mib: 128} {
+		t.Run(fmt.Sprint(size>>10, " KiB"), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l, nodes := newLab(t, cores(1))
+				full := newNodeOf(t, "b", cores(1), nodes[0].registry, l, withDisk(1))
+				l.withKeys()
+				writer, reader := full.keyClient(), nodes[0].keyClient()
+				hot := []string{"a", "b", "c", "d", "e", "f"} // some are at home on each node
+				for _, key := range hot {
+					writer.setLarge(wire.KeySet{Mode: yr.MemoryEvict}, key, size)
+				}
+				for i := range count {
+					writer.setLarge(wire.KeySet{Mode: yr.MemoryEvict}, fmt.Sprint("cold", i), size)
+					for _, key := range hot {
+						reader.readsLarge(key, writer.contents[key], size)
+					}
+					time.Sleep(2 * time.Second) // the reader's node returns its references
+				}
+				require.Positive(t, full.router.Counters()["keys_evicted_total"])
+			})
+		})
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,6 +20,8 @@ import (
 // and as slow or dead as a test wants. The leader is a function of what the
 // routers say.
 type lab struct {
+	latency atomic.Int64 // of links, in nanoseconds
+
 	t  testing.TB
 	mu sync.Mutex
 
@@ -198,7 +201,11 @@ func (p *place) Gone(_ context.Context, node yr.Node) bool {
 func (p *place) Schedule(_ context.Context, request scheduler.Request) (scheduler.Plan, error) {
 	plan := scheduler.Place(p.state(), request)
 	if plan.Verdict == scheduler.Wait {
-		plan.Node = scheduler.Contend(p.state(), request)
+		indexed := scheduler.NewCluster()
+		for _, n := range p.state().Nodes {
+			indexed.Add(n)
+		}
+		plan.Node = indexed.Contend(p.own.name, request)
 	}
 	return plan, nil
 }
@@ -226,7 +233,7 @@ func (p *place) state() *scheduler.State {
 
 func (p *place) Fetch(ctx context.Context, at yr.Node, id yr.ID, room func(int64) ([]byte, error)) error {
 	p.lab.mu.Lock()
-	n, dead := p.lab.nodes[at], p.lab.dead[at]
+	n, dead := p.lab.nodes[at], p.lab.dead[at] || p.lab.down[at]
 	p.lab.mu.Unlock()
 	if n == nil || dead {
 		return yr.E("fetch", yr.Communication, "node %s does not answer", at)
@@ -303,6 +310,9 @@ func (l *line) run() {
 		for len(l.out) == 0 && !l.closed {
 			l.more.Wait()
 		}
+		l.mu.Unlock()
+		time.Sleep(time.Duration(l.lab.latency.Load()))
+		l.mu.Lock()
 		batch := l.out
 		l.out = nil
 		closed, lives := l.closed, l.lives

@@ -79,3 +79,18 @@ func TestWhatMayNotRunTwiceIsLostAndNamesTheNode(t *testing.T) {
 		require.Contains(t, got.text, "retry_times")
 	})
 }
+
+func TestARemoteCallKeepsItsRetriesUntilItsArgumentsNodeIsDeclaredDead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, nodes := newLab(t, cores(1), yr.Resources{yr.CPU: yr.Amount(1000), yr.Memory: yr.Amount(9000)}, cores(4), cores(4))
+		d := nodes[0].driver(&wirepb.Hello{Evicts: true})
+		argument := d.call(d.define(&wirepb.Options{Cpu: 4000, RetryTimes: 1}), "large 300000")
+		d.result(argument)
+		dead := busy(nodes)
+		l.silence(dead)
+		call := d.call(d.define(&wirepb.Options{Cpu: 1000, Memory: 9000, RetryTimes: 1}), "size", argument)
+		time.Sleep(5 * time.Second)
+		l.kill(dead)
+		require.Equal(t, "300000", d.result(call).text)
+	})
+}

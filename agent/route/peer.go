@@ -141,7 +141,7 @@ func (s *Session) handlePeerMessage(f *frame) error {
 		r.handleJobEnd(p, f.Type, m)
 	case *wirepb.JobInfo:
 		if r.loop.Recovering() {
-			r.jobs.Ensure(m).Involve(p)
+			r.jobs.Ensure(m).MirroredBy(p)
 		}
 	case *wirepb.Reserve:
 		return r.reserveBundle(p, f.Corr, m)
@@ -172,6 +172,8 @@ func (r *Router) handleJobEnd(p *peers.Peer, t wire.Type, m *wirepb.JobEnd) {
 		}
 	case j == nil || j.Home() == nil:
 		confirm()
+	case p != j.Home() && m.GetReason() == shutdownReason:
+		confirm() // A node up to 0.2.0 sends this at its own stop. If the home has stopped, its loss ends the job.
 	default:
 		j.WhenOver(confirm)
 		r.endJob(j, m.GetReason())

@@ -20,6 +20,7 @@ import (
 	"yr/agent/names"
 	"yr/agent/route"
 	"yr/agent/session"
+	"yr/pkg/quota"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
@@ -33,6 +34,8 @@ import (
 // connect to a Unix socket. A task's arguments are a command to the worker
 // (see worker.run), so that each test says what its functions do.
 type node struct {
+	places [1 << 16]byte // survives a crash
+
 	keeper instances.Records // from the next router on; nil: none
 	t      testing.TB
 	router *route.Router
@@ -53,6 +56,8 @@ type node struct {
 	names     *daemonsNames     // the same, for the present daemon
 	second    secondlevel.Level // of keys, from the next daemon on
 	resources yr.Resources
+	devices   map[string][]int
+	quotas    *quota.Ledger
 	serving   sync.WaitGroup
 	workerLog workerLog
 
@@ -139,9 +144,10 @@ func (n *node) listen() net.Listener {
 func (n *node) newRouter() *route.Router {
 	n.names = &daemonsNames{Registry: n.registry}
 	return route.New(route.Options{
-		Node: n.name, Tag: n.tag, Cluster: n.cluster, NodeIP: "127.0.0.1", Version: "test", LogDir: "logs", Resources: n.resources,
+		Places: n.places[:],
+		Node:   n.name, Tag: n.tag, Cluster: n.cluster, NodeIP: "127.0.0.1", Version: "test", LogDir: "logs", Resources: n.resources,
 		Store: n.store, Disk: n.disk, Second: n.second, Launcher: n, Registry: n.names, Log: zerolog.Nop(), Grace: time.Second,
-		MaxPriority: 10, Preemption: true, Keeper: n.keeper, WorkerLog: &n.workerLog,
+		MaxPriority: 10, Preemption: true, Keeper: n.keeper, WorkerLog: &n.workerLog, Devices: n.devices, Quotas: n.quotas,
 		Sign: func(string) string { return "signed" },
 	})
 }
@@ -537,3 +543,5 @@ func (d *driver) request(frame func(corr uint64) []byte) *wirepb.Status {
 	d.until("DONE", func() bool { return d.done[corr] != nil })
 	return d.done[corr]
 }
+
+func (*node) ApplyWeight(yr.ID) {}

@@ -37,7 +37,7 @@ func (r *Router) Recover(survivors []launch.Survivor, sessions []yr.ID, nodes []
 
 // announced is called when a resumed session has sent all that it holds.
 func (s *Session) announced() {
-	s.caller.Resuming = false
+	s.caller.Resumed()
 	s.r.loop.Wake()
 	if s.worker != nil {
 		s.worker.Announced()
@@ -72,13 +72,18 @@ func (r *Router) reconcile() {
 	}
 	r.opt.Log.Info().Int("lost_workers", r.workers.Awaited()).Int("lost_drivers", len(r.recovery.drivers)).Msg("recovered from a restart")
 	r.calls.EndRecovery(r.workers.EndRecovery()) // first, because the next steps can deliver calls
+	r.capacity.EndRecovery()
 	r.objects.EndRecovery()
 	r.instances.EndRecovery()
 	for j := range r.jobs.All() {
-		if j.Count(jobs.Driver) == 0 && j.Home() == nil {
+		if j.Ended() { // some of its workers and peers may have come back only after its end
+			const reason = "its job has ended"
+			r.workers.EndJob(j, reason)
+			j.EndOnPeers(reason)
+			r.instances.EndJob(j, reason)
+			j.TryFinish()
+		} else if j.Count(jobs.Driver) == 0 && j.Home() == nil {
 			r.endJob(j, "its driver did not come back after a restart of the node's daemon")
 		}
 	}
-	r.capacity.ReportSoon()
-	r.capacity.Changed()
 }

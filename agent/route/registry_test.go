@@ -6,6 +6,7 @@ import (
 	"errors"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"yr/agent/names"
 	"yr/pkg/yr"
@@ -21,7 +22,13 @@ type memoryNames struct {
 // it has crashed is never heard.
 type daemonsNames struct {
 	names.Registry
-	crashed atomic.Bool
+	crashed    atomic.Bool
+	claimDelay atomic.Int64 // a time.Duration
+}
+
+func (n *daemonsNames) Claim(ctx context.Context, tenant yr.Tenant, namespace, name string, record []byte) ([]byte, bool, error) {
+	time.Sleep(time.Duration(n.claimDelay.Load()))
+	return n.Registry.Claim(ctx, tenant, namespace, name, record)
 }
 
 func (n *daemonsNames) Drop(ctx context.Context, tenant yr.Tenant, namespace, name string, record []byte) error {

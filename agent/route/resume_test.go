@@ -349,3 +349,43 @@ func TestANameIsFoundWhileItsInstanceComesBack(t *testing.T) {
 		require.True(t, d.found[d.corr].GetFound())
 	})
 }
+
+func TestAnInstanceThatComesBackAfterTheEndOfItsJobIsTerminated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, cores(2))
+		d := n.driver(&wirepb.Hello{})
+		_, id := d.create("", half, "echo")
+		d.event(id, yr.StateRunning)
+		n.resumeDelay.Store(int64(time.Second))
+		n.crash(d)
+		// An unfinished detached instance keeps the ended job in the table until the worker is back.
+		d.resume(nil, nil)
+		d.create("", &wirepb.Options{Cpu: 500, Detached: true}, "echo")
+		synctest.Wait()
+		require.NoError(t, d.nc.Close())
+		time.Sleep(2 * route.RecoveryTimeout)
+		require.False(t, n.current().HasInstance(id[:]))
+	})
+}
+
+func TestAnInstanceThatComesBackWhileItsNameIsClaimedAgainKeepsIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, cores(2))
+		d := n.driver(&wirepb.Hello{})
+		c, id := d.create("counter", &wirepb.Options{Cpu: 500}, "echo")
+		require.Equal(t, "1", d.result(d.call(c, "count")).text)
+		n.resumeDelay.Store(int64(time.Second / 2))
+		n.crash(d)
+		n.names.claimDelay.Store(int64(time.Second))
+		d.resume(nil, wire.AppendMessage(nil, wire.Create, 0, &wirepb.Create{
+			Number: c, InstanceId: id[:], CodeId: []byte("class"), Name: "m.C", Code: []byte("C"),
+			Options: &wirepb.Options{Cpu: 500, Name: "counter"}, Args: []byte("echo"),
+		}))
+		time.Sleep(route.RecoveryTimeout)
+		d.corr++
+		d.send(wire.AppendMessage(nil, wire.Lookup, d.corr, &wirepb.Lookup{Name: "counter"}))
+		d.until("FOUND", func() bool { return d.found[d.corr] != nil })
+		require.True(t, d.found[d.corr].GetFound())
+		require.Equal(t, "2", d.result(d.call(c, "count")).text)
+	})
+}

@@ -25,6 +25,7 @@ import (
 	"yr/agent/peers"
 	"yr/agent/workers"
 	"yr/pkg/quota"
+	"yr/pkg/space"
 	"yr/pkg/telemetry"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
@@ -49,31 +50,36 @@ type Cluster interface {
 type Options struct {
 	// FinishedCalls is calls.FinishedSize bytes that survive a crash of the daemon. It may be nil.
 	FinishedCalls []byte
+	// Places is objects.PlacesSize bytes of the same kind.
+	Places []byte
 
 	Prefixes Prefixes // nil unless the node isolates tenants
 
-	Node       yr.Node
-	Tag        yr.Tag // of this node, in the IDs that are made here
-	NodeIP     string
-	Version    string
-	LogDir     string
-	Resources  yr.Resources // what this node offers
-	Labels     map[string][]string
-	Devices    map[string][]int // accelerators by resource name, "GPU/<model>/count" -> card ids
-	Store      *store.Store
-	Disk       *store.Disk       // for spilled objects; nil: none
-	Second     secondlevel.Level // of keys: where values outlive memory; nil: nowhere
-	Launcher   workers.Launcher
-	Registry   names.Registry
-	Functions  jobs.Functions      // registered ones; nil: there are none
-	Keeper     instances.Records   // nil: no instance outlives its home
-	Cluster    Cluster             // nil: there are no other nodes, and never will be
-	Sign       func(string) string // proves that this node said it, across restarts
-	Measures   workers.Measures    // nil: what user code measures is forgotten
-	Tracer     *telemetry.Tracer   // nil: nothing is traced
-	Quotas     *quota.Ledger       // nil: tenants have none
-	Log        zerolog.Logger
-	StreamDir  string        // where durable streams are kept; "": nowhere
+	Node      yr.Node
+	Tag       yr.Tag // of this node, in the IDs that are made here
+	NodeIP    string
+	Version   string
+	LogDir    string
+	Resources yr.Resources // what this node offers
+	Labels    map[string][]string
+	Devices   map[string][]int // accelerators by resource name, "GPU/<model>/count" -> card ids
+	Store     *store.Store
+	Disk      *store.Disk       // for spilled objects; nil: none
+	Second    secondlevel.Level // of keys: where values outlive memory; nil: nowhere
+	Launcher  workers.Launcher
+	Registry  names.Registry
+	Functions jobs.Functions      // registered ones; nil: there are none
+	Keeper    instances.Records   // nil: no instance outlives its home
+	Cluster   Cluster             // nil: there are no other nodes, and never will be
+	Sign      func(string) string // proves that this node said it, across restarts
+	Measures  workers.Measures    // nil: what user code measures is forgotten
+	Tracer    *telemetry.Tracer   // nil: nothing is traced
+	Quotas    *quota.Ledger       // nil: tenants have none
+	Log       zerolog.Logger
+	StreamDir string // where durable streams are kept; "": nowhere
+
+	StreamSpace *space.Disk // the disk of StreamDir; may be nil
+
 	WorkerLog  workers.Log   // may be nil
 	Remember   func(yr.Node) // records a peer for the next daemon; must not block, may be nil
 	Grace      time.Duration // for shutdown hooks that name no time of their own
@@ -134,7 +140,7 @@ func New(opt Options) *Router {
 	})
 	r.peerSessions = peers.NewState(r.peers, r.newPeerSession)
 	r.names = names.New(r.loop, opt.Registry, opt.Cluster)
-	r.objects = objects.New(r.loop, r.peers, objects.Options{Store: opt.Store, Disk: opt.Disk, KeysInMemory: opt.KeysInMemory, Cluster: opt.Cluster})
+	r.objects = objects.New(r.loop, r.peers, objects.Options{Places: opt.Places, Store: opt.Store, Disk: opt.Disk, KeysInMemory: opt.KeysInMemory, Cluster: opt.Cluster})
 	r.data = r.newData()
 	r.capacity = capacity.New(r.loop, r.peers, capacity.Options{
 		NodeIP: opt.NodeIP, Resources: opt.Resources, Labels: opt.Labels, Devices: opt.Devices, Cluster: opt.Cluster,
@@ -175,9 +181,12 @@ func (r *Router) Open(context.Context) error {
 	return nil
 }
 
+// shutdownReason also travels in JOB_END, where handleJobEnd recognizes it.
+const shutdownReason = "the node is shutting down"
+
 // Close ends every job, and waits until the workers have run their shutdown hooks or ctx ends. The launcher kills what is left.
 func (r *Router) Close(ctx context.Context) error {
-	const reason = "the node is shutting down"
+	const reason = shutdownReason
 	r.loop.Do(func() {
 		r.loop.BeginShutdown()
 		r.workers.StopRelayed(reason)
@@ -251,7 +260,9 @@ func (r *Router) endJob(j *jobs.Job, why string) {
 		r.calls.EndJob(j, why)
 		r.capacity.Groups().EndGroupsOf(groupJob{j}, reason)
 		r.workers.EndJob(j, reason)
-		j.EndOnPeers(why)
+		if continuesElsewhere := r.loop.ShuttingDown() && j.Home() != nil; !continuesElsewhere {
+			j.EndOnPeers(why)
+		}
 		r.instances.EndJob(j, reason)
 		r.capacity.Groups().ReleaseJob(groupJob{j}, reason)
 	}
@@ -299,6 +310,19 @@ func (r *Router) Revive(encoded []byte) error {
 		r.loop.Do(func() { err = r.instances.Revive(record) })
 	}
 	return yr.Wrap("revive instance", yr.Internal, err)
+}
+
+// AwaitRecovery returns when this daemon has rebuilt the state of the previous one, if any.
+func (r *Router) AwaitRecovery(ctx context.Context) error {
+	recovered := make(chan struct{})
+	r.loop.Do(func() { r.loop.AfterRecovery(func() { close(recovered) }) })
+	return r.loop.Wait(ctx, recovered)
+}
+
+// HasInstance reports whether an instance of this node has a worker.
+func (r *Router) HasInstance(id []byte) (has bool) {
+	r.loop.Do(func() { has = len(id) == yr.IDLen && r.instances.HasWorker(yr.ID(id)) })
+	return has
 }
 
 // Bytes is objects.Table.Bytes.

@@ -154,16 +154,26 @@ func (p *place) Authority() time.Time {
 	return time.Now().Add(4 * time.Second)
 }
 
-func (p *place) SlotsInSync(version uint64, list []yr.Slot) { p.report(version, list, true) }
-func (p *place) SlotsAlone(version uint64, list []yr.Slot)  { p.report(version, list, false) }
+func (p *place) SlotsInSync(version uint64, list []yr.Slot) {
+	p.report(list, slots.Report{Version: version, InSync: true})
+}
 
-func (p *place) report(version uint64, list []yr.Slot, inSync bool) {
+func (p *place) SlotsStalled(version uint64, list []yr.Slot) {
+	p.report(list, slots.Report{Version: version, Stalled: true})
+}
+
+func (p *place) SlotsAlone(version uint64, list []yr.Slot) {
+	p.report(list, slots.Report{Version: version})
+}
+
+func (p *place) report(list []yr.Slot, r slots.Report) {
 	p.lab.mu.Lock()
 	incarnation, s := 1+p.lab.life[p.own.name], p.lab.seats
 	p.lab.mu.Unlock()
 	s.mu.Lock()
 	for _, slot := range list {
-		s.reports = append(s.reports, slots.Report{Node: p.own.name, Incarnation: incarnation, Slot: slot, Version: version, InSync: inSync})
+		r.Node, r.Incarnation, r.Slot = p.own.name, incarnation, slot
+		s.reports = append(s.reports, r)
 	}
 	s.mu.Unlock()
 	s.again()

@@ -82,10 +82,11 @@ func (s *Session) handleBatch(frames []byte) (rest []byte, err error) {
 	s.r.loop.Do(func() {
 		results := 0
 		for i := 0; i < len(b.frames) && err == nil && !s.caller.Closed(); i++ {
+			err = s.handle(&b.frames[i])
 			if b.frames[i].isResult() {
 				results++
+				s.caller.ReleaseArguments(b.frames[i].id)
 			}
-			err = s.handle(&b.frames[i])
 		}
 		err = cmp.Or(err, b.err)
 		if err != nil || s.caller.Closed() {

@@ -423,3 +423,43 @@ func TestAnInstanceWaitsForWhatTheLeaderSays(t *testing.T) {
 		require.Equal(t, "1", d.result(d.call(in, "count")).text)
 	})
 }
+
+// The reference in the result must be borrowed first, and the worker's exit arrives during that round trip.
+func TestAResultWithAReferenceOutlivesItsRemoteWorker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, nodes := newLab(t, cores(1), cores(2))
+		d := nodes[0].driver(&wirepb.Hello{})
+		f := d.define(&wirepb.Options{Cpu: 2000})
+		require.Equal(t, "warm", d.result(d.call(f, "echo warm")).text)
+		l.latency.Store(int64(100 * time.Millisecond))
+		id := d.call(f, "wrap inner")
+		time.Sleep(150 * time.Millisecond)
+		nodes[1].current().Drain(true, true, false) // stops the worker, which is idle again
+		require.Equal(t, "a reference", d.result(id).text)
+	})
+}
+
+// A worker on the second node has made a call that ran on the third.
+func TestAStoppingNodeDoesNotEndOtherNodesJobs(t *testing.T) {
+	for _, released := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			_, nodes := newLab(t, cores(0), yr.Resources{yr.CPU: yr.Amount(2000), yr.Memory: yr.Amount(18000)}, cores(2))
+			d := nodes[0].driver(&wirepb.Hello{Job: "job-1"})
+			onSecond := d.define(&wirepb.Options{Cpu: 1000, Memory: 9000})
+			d.call(onSecond, "sleep 2s") // a node whose workers all wait would run the nested call itself
+			require.Equal(t, "bottom", d.result(d.call(onSecond, "nest 1")).text)
+			require.Equal(t, []int{2, 1}, []int{nodes[1].started(), nodes[2].started()})
+			counter, _ := d.create("", &wirepb.Options{Cpu: 2000}, "")
+			require.Equal(t, "1", d.result(d.call(counter, "count")).text)
+
+			if released {
+				end := &wirepb.JobEnd{Job: "job-1", Reason: "the node is shutting down"}
+				require.NoError(t, nodes[2].current().FromNode(nodes[1].name, wire.AppendMessage(nil, wire.JobEnd, 0, end)))
+			} else {
+				require.NoError(t, nodes[1].current().Close(t.Context()))
+			}
+			time.Sleep(3 * time.Second)
+			require.Equal(t, "2", d.result(d.call(counter, "count")).text)
+		})
+	}
+}

@@ -3,6 +3,7 @@ package route_test
 import (
 	"fmt"
 	"io"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,12 +16,18 @@ import (
 
 const callTime = 200 * time.Millisecond
 
+// fixedRecycleMs is not the default, with which a worker's slice would depend on the CPU time of a real process.
+const fixedRecycleMs = 3000
+
 // batch starts a program with minutes of work, and lets it take what it can get.
-func (n *node) batch(h *wirepb.Hello) *driver {
+func (n *node) batch(h *wirepb.Hello) *driver { return n.batchOf(h, callTime) }
+
+func (n *node) batchOf(h *wirepb.Hello, each time.Duration) *driver {
+	h.RecycleMs = fixedRecycleMs
 	d := n.driver(h)
 	f := d.define(half)
 	for range 2000 {
-		d.call(f, "sleep "+callTime.String())
+		d.call(f, "sleep "+each.String())
 	}
 	go func() { _, _ = io.Copy(io.Discard, d.nc) }()
 	_ = d.nc.SetReadDeadline(time.Time{})
@@ -30,7 +37,7 @@ func (n *node) batch(h *wirepb.Hello) *driver {
 
 // sharingLab also waits, at the end, for workers that were killed in their sleep.
 func sharingLab(t *testing.T, resources ...yr.Resources) (*lab, []*node) {
-	t.Cleanup(func() { time.Sleep(time.Second) })
+	t.Cleanup(func() { time.Sleep(time.Minute) })
 	return newLab(t, resources...)
 }
 
@@ -147,4 +154,56 @@ func TestANodeOnWhichWorkersDoNotStartIsAvoided(t *testing.T) {
 			}
 		})
 	}
+}
+
+// meanShare returns an account's share of all nodes over the next half minute.
+func meanShare(nodes []*node, account string) (mean float64) {
+	const samples = 60
+	for range samples {
+		time.Sleep(503 * time.Millisecond)
+		for _, n := range nodes {
+			mean += shares(n)[account] / float64(samples*len(nodes))
+		}
+	}
+	return mean
+}
+
+func TestASecondProgramGetsItsShareOfEveryNode(t *testing.T) {
+	for name, row := range map[string]struct {
+		nodes, driver int
+		cores, want   float64
+		priority      int64
+	}{
+		"3 nodes":                    {nodes: 3, cores: 2, want: 0.5},
+		"8 nodes":                    {nodes: 8, cores: 1, want: 0.5},
+		"drivers on different nodes": {nodes: 4, driver: 1, cores: 2, want: 0.5},
+		"three workers on a node":    {nodes: 3, cores: 1.5, want: 0.5},
+		"a higher priority":          {nodes: 3, cores: 3, priority: 1, want: 2.0 / 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				_, nodes := sharingLab(t, slices.Repeat([]yr.Resources{cores(row.cores)}, row.nodes)...)
+				nodes[0].batchOf(&wirepb.Hello{Job: "first"}, time.Second)
+				nodes[row.driver].batchOf(&wirepb.Hello{Job: "second", Priority: row.priority}, time.Second)
+				time.Sleep(15 * time.Second)
+				require.InDelta(t, row.want, meanShare(nodes, "second"), 0.05)
+			})
+		})
+	}
+}
+
+func TestALargeRequestCollectsRemoteWorkersWhoseCallsAreLong(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, nodes := sharingLab(t, append(slices.Repeat([]yr.Resources{cores(2)}, 7), cores(0))...)
+		batch := nodes[0].driver(&wirepb.Hello{RecycleMs: fixedRecycleMs})
+		f := batch.define(half)
+		for i := range 200 {
+			batch.call(f, fmt.Sprintf("sleep %ds", 8+i*5%13))
+		}
+		time.Sleep(3 * time.Second)
+		d := nodes[7].driver(&wirepb.Hello{})
+		d.create("", &wirepb.Options{Cpu: 2000, ScheduleTimeoutMs: 60_000}, "")
+		time.Sleep(18 * time.Second) // every worker finishes one call
+		require.Equal(t, yr.StateRunning.String(), nodes[7].current().Instances()[0].State)
+	})
 }

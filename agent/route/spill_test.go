@@ -503,6 +503,31 @@ func TestSpilledObjectsSurviveARestart(t *testing.T) {
 	})
 }
 
+func TestAWriterThatHasMissedFreedReadsItsObjectFromDisk(t *testing.T) {
+	t.Setenv(store.PoisonVariable, "1")
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, cores(1))
+		d := n.reader()
+		id := d.put(4 * mib)
+		place := d.places[id]
+		slab := d.slabs[place]
+		delete(d.slabs, place) // The writer ignores FREED for this place.
+		for range 30 {
+			d.put(4 * mib)
+		}
+		_, err := n.store.Read(place)
+		require.Error(t, err, "the place is free")
+
+		require.NoError(t, n.disk.Close(context.Background()))
+		n.crash(d.driver)
+		d.slabs = map[yr.Place]*wirepb.Lease{place: slab}
+		announcement := wire.AppendObject(nil, wire.PutType, wire.Announce, id, &wire.Value{Kind: wire.Placed, Place: place})
+		d.resume([]*wirepb.Lease{slab}, announcement)
+		d.reads(id, 4*mib)
+		d.wait("FREED", func() bool { return len(d.slabs) == 0 })
+	})
+}
+
 func TestEvictedThatNobodyAskedFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t, cores(1))

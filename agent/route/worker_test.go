@@ -184,6 +184,10 @@ func (w *worker) work() {
 		case "first":
 			w.finish(string(t.values[0].Data))
 		case "size":
+			if t.values[0].Kind == wire.Failed {
+				w.fail(string(t.values[0].Data))
+				continue
+			}
 			w.finish(strconv.FormatUint(t.values[0].Place.Length, 10))
 		case "large":
 			n, _ := strconv.Atoi(arg)

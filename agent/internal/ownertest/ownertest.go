@@ -85,17 +85,24 @@ func (*Cluster) Locate(context.Context, yr.Tag) (yr.Node, error) {
 	return "", yr.E("locate", yr.ObjectNotFound, "no such node")
 }
 
+// Fetch implements objects.Cluster. The bytes never arrive.
+func (*Cluster) Fetch(ctx context.Context, _ yr.Node, _ yr.ID, _ func(int64) ([]byte, error)) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
 // Node is the owners up to the workers.
 type Node struct {
 	*loop.Loop
 	workers.Options
-	Workers *workers.Table
-	Job     *jobs.Job
-	Link    *Cluster
-	Started []launch.Spec
-	Killed  []yr.ID
+	Workers  *workers.Table
+	Job      *jobs.Job
+	Link     *Cluster
+	Started  []launch.Spec
+	Killed   []yr.ID
+	Weighted []yr.ID
 
-	t *testing.T
+	t testing.TB
 }
 
 type launcher struct{ n *Node }
@@ -103,10 +110,11 @@ type launcher struct{ n *Node }
 func (l launcher) Start(spec launch.Spec)               { l.n.Started = append(l.n.Started, spec) }
 func (l launcher) Kill(id yr.ID)                        { l.n.Killed = append(l.n.Killed, id) }
 func (launcher) Warm(string, string, map[string]string) {}
+func (l launcher) ApplyWeight(id yr.ID)                 { l.n.Weighted = append(l.n.Weighted, id) }
 func (launcher) Knows(string) error                     { return nil }
 
 // New returns a node with one job, whose workers need no resources.
-func New(t *testing.T) *Node {
+func New(t testing.TB) *Node {
 	n := &Node{t: t, Link: &Cluster{}}
 	memory := store.New(store.Options{Capacity: 4 << 20, Log: zerolog.Nop()})
 	require.NoError(t, memory.Open(t.Context()))
@@ -116,7 +124,7 @@ func New(t *testing.T) *Node {
 		n.Calls.PeerLost(loss)
 		n.Objects.PeerLost(loss)
 	}})
-	n.Objects = objects.New(n.Loop, n.Peers, objects.Options{Store: memory})
+	n.Objects = objects.New(n.Loop, n.Peers, objects.Options{Store: memory, Cluster: n.Link})
 	n.Objects.KeyValues(nil)
 	n.Capacity = capacity.New(n.Loop, n.Peers, capacity.Options{Resources: yr.Resources{}})
 	n.Jobs = jobs.New(n.Loop, n.Peers, n.Objects, nil)
