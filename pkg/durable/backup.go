@@ -8,15 +8,16 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"yr/pkg/disk"
+	"yr/pkg/space"
 )
 
 // Backup writes the whole group, as of one revision, with its large values. Any
@@ -38,7 +39,19 @@ func (g *Group) Backup(ctx context.Context, begin func(size int64) (io.Writer, e
 	if err := g.checkpointForBackup(checkpoint); err != nil {
 		return err
 	}
-	m, values, err := g.export(ctx, checkpoint, tables)
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	exported := &tableWriter{dir: tables, path: filepath.Join(dir, "next"+tableSuffix), keys: g.fsm.m.keys}
+	exported.transient = !g.options.Space.Fits(space.SizeOf(ctx, checkpoint))
+	var m meta
+	var values []sum
+	var err error
+	exported.from, err = openTables(checkpoint, tableOptions{fs: vfs.Default, memTable: memTableBytes, readOnly: true, broken: fail})
+	if err == nil {
+		defer func() { _ = exported.from.Close() }()
+		m, values, err = g.export(ctx, exported)
+	}
+	err = cmp.Or(context.Cause(ctx), err) // the cause names the damaged file
 	if damage := (*disk.DamageError)(nil); errors.As(err, &damage) {
 		damage.Path = strings.Replace(damage.Path, checkpoint, g.fsm.tables(), 1) // the checkpoint has links to these files
 		g.fail(damage)
@@ -50,6 +63,7 @@ func (g *Group) Backup(ctx context.Context, begin func(size int64) (io.Writer, e
 	if err := h.add(tablesPart, tables, anyFile); err != nil {
 		return diskError("back up", err)
 	}
+	h.Files = append(h.Files, exported.dropped...)
 	for _, of := range values {
 		if !g.blobs.intact(of) {
 			if _, err := g.large(ctx, of); err != nil { // fetches it from another voter
@@ -129,27 +143,17 @@ const exportBytes = 32 << 20
 // export copies a checkpoint into new tables, in one pass that verifies each block. It leaves the past out: a restore
 // has no use for it, and what was replaced or deleted may be secret. It returns where the tables are, and the large
 // values of their records.
-func (g *Group) export(ctx context.Context, checkpoint, dir string) (m meta, values []sum, err error) {
-	ctx, fail := context.WithCancelCause(ctx)
-	defer fail(nil)
-	defer func() { err = cmp.Or(context.Cause(ctx), err) }() // the cause names the damaged file
-	from, err := openTables(checkpoint, tableOptions{fs: vfs.Default, memTable: memTableBytes, readOnly: true, broken: fail})
+func (g *Group) export(ctx context.Context, w *tableWriter) (m meta, values []sum, err error) {
+	w.db, err = openTables(w.dir, tableOptions{fs: unsyncedFS{vfs.Default}, memTable: memTableBytes, writeOnly: true})
 	if err != nil {
 		return m, nil, err
 	}
-	defer func() { err = errors.Join(err, from.Close()) }()
-	to, err := openTables(dir, tableOptions{fs: unsyncedFS{vfs.Default}, memTable: memTableBytes})
-	if err != nil {
-		return m, nil, err
-	}
-	defer func() { err = errors.Join(err, to.Close()) }()
+	defer func() { err = errors.Join(err, w.db.Close()) }()
 
-	w := tableWriter{db: to, path: filepath.Join(filepath.Dir(dir), "next"+tableSuffix)}
-	add := func(key, value []byte) (bool, error) { return true, cmp.Or(ctx.Err(), w.add(ctx, key, value)) }
-	lower, upper := g.fsm.m.keys.bounds(tableHistory)
-	if err = scan(from, nil, lower, add); err == nil {
-		err = scan(from, upper, nil, add)
-	}
+	from := w.from
+	err = scanExported(from, w.keys, nil, func(key, value []byte) (bool, error) {
+		return true, cmp.Or(ctx.Err(), w.add(ctx, key, value))
+	})
 	if err := errors.Join(err, w.finish(ctx)); err != nil {
 		return m, nil, err
 	}
@@ -165,9 +169,18 @@ func (g *Group) export(ctx context.Context, checkpoint, dir string) (m meta, val
 
 // tableWriter adds keys in ascending order to an empty database, as whole files.
 type tableWriter struct {
+	from *pebble.DB // the checkpoint
+	keys keyspace
 	db   *pebble.DB
-	path string
-	file *sstable.Writer // nil between two files
+	dir  string // of db
+
+	path  string          // of file
+	file  *sstable.Writer // nil between two files
+	first []byte          // the first key in file
+	count int             // of the keys in file
+
+	transient bool         // the disk has no space for the files; see backupspace.go
+	dropped   []streamFile // the files that were deleted for that reason
 }
 
 func (w *tableWriter) add(ctx context.Context, key, value []byte) error {
@@ -176,9 +189,15 @@ func (w *tableWriter) add(ctx context.Context, key, value []byte) error {
 		if err != nil {
 			return err
 		}
-		w.file = sstable.NewWriter(objstorageprovider.NewFileWritable(f), sstable.WriterOptions{TableFormat: w.db.TableFormat(), FilterPolicy: bloom.FilterPolicy(10)})
+		w.file = sstable.NewWriter(objstorageprovider.NewFileWritable(f), exportOptions(w.db.TableFormat()))
+		w.first, w.count = slices.Clone(key), 0
 	}
-	if err := w.file.Set(key, value); err != nil || w.file.Raw().EstimatedSize() < exportBytes {
+	w.count++
+	limit := uint64(exportBytes)
+	if w.transient {
+		limit = transientTableBytes
+	}
+	if err := w.file.Set(key, value); err != nil || w.file.Raw().EstimatedSize() < limit {
 		return err
 	}
 	return w.finish(ctx)
@@ -192,7 +211,10 @@ func (w *tableWriter) finish(ctx context.Context) error {
 	if err := file.Close(); err != nil {
 		return err
 	}
-	return w.db.Ingest(ctx, []string{w.path})
+	if err := w.db.Ingest(ctx, []string{w.path}); err != nil || !w.transient {
+		return err
+	}
+	return w.dropTable()
 }
 
 // writerOf is a writer that ends with a context.

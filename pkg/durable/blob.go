@@ -14,9 +14,8 @@ import (
 	"strings"
 	"sync"
 
-	"golang.org/x/sys/unix"
-
 	"yr/pkg/disk"
+	"yr/pkg/space"
 	"yr/pkg/yr"
 )
 
@@ -30,6 +29,7 @@ import (
 type blobs struct {
 	dir   string
 	fault Fault
+	space *space.Disk // nil: there is no reserve
 
 	backlogs sync.Map // of a leader, by the address of a voter: a semaphore of backlogBytes
 
@@ -91,23 +91,7 @@ func (b *blobs) put(of sum, value []byte, p pin) error {
 	return nil
 }
 
-// diskReserve is what large values leave free, or a quarter of a small disk. A log that cannot be
-// written stops the voter, and then nothing could be deleted either.
-const diskReserve = 512 << 20
-
-func (b *blobs) roomFor(size int) error {
-	var st unix.Statfs_t
-	if err := unix.Statfs(b.dir, &st); err != nil || st.Blocks == 0 {
-		return nil //nolint:nilerr // the write will tell
-	}
-	block := uint64(st.Bsize) //nolint:gosec // never negative
-	free, reserve := st.Bavail*block, min(diskReserve, st.Blocks*block/4)
-	if free < reserve+uint64(size) { //nolint:gosec // a length
-		return fmt.Errorf("%w: %s has %d MiB free, and %d MiB are kept for the log; delete keys or checkpoints, or give the masters more disk",
-			unix.ENOSPC, b.dir, free>>20, reserve>>20)
-	}
-	return nil
-}
+func (b *blobs) roomFor(size int) error { return checkSpace(b.space, int64(size)) }
 
 // read loads a value and proves that it is the one. Errors: fs.ErrNotExist, ErrCorrupt.
 func (b *blobs) read(of sum) ([]byte, error) {
@@ -294,7 +278,11 @@ func notStored(last error) error {
 	if c := yr.CodeOf(last); c == yr.DiskFull || c == yr.DiskFailed {
 		code = c
 	}
-	return &yr.Error{Op: "records", Code: code, Msg: "a large value could not be stored on a majority", Err: errors.Join(ErrUnavailable, last)}
+	text := "a large value could not be stored on a majority"
+	if code == yr.DiskFull {
+		text += " (delete data, or give the masters more disk)"
+	}
+	return &yr.Error{Op: "records", Code: code, Msg: text, Err: errors.Join(ErrUnavailable, last)}
 }
 
 // majority calls put for every place and returns when most of them have succeeded,

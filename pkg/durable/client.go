@@ -193,6 +193,8 @@ func (c *Client) ask(ctx context.Context, e effect, size int, try attempt) error
 			return nil
 		case errors.Is(err, ErrUnavailable) && yr.CodeOf(err) == yr.DiskFull && !sent:
 			return err // a majority has no room for a large value, and waiting makes none
+		case IsRefusal(err) && sent:
+			return detail(ErrUnknown, "an earlier attempt got no answer, and the last one was refused (%v)", err)
 		case errors.Is(err, errForgotten) && !sent:
 			// New to the group, only numbered long ago: seen is fresh now.
 		case errors.Is(err, ErrUnknown) && !errors.Is(err, errForgotten),

@@ -159,6 +159,7 @@ type voter struct {
 	serving    sync.WaitGroup
 	faulty     atomic.Bool // every sync of a file with faultyPart in its path fails
 	faultyPart string
+	frozen     sync.RWMutex // locked while the disk is stalled
 	up         bool
 	opened     atomic.Pointer[Group] // for its clients, whose goroutines cannot read Group
 }
@@ -213,6 +214,8 @@ func (c *testCluster) add(name string, bootstrap bool) *voter {
 		Dir: c.t.TempDir(), Node: yr.Node(name), Address: v.address, Bootstrap: bootstrap, Heartbeat: c.beat, Clock: v.clock, trailing: c.keep, segment: c.seg,
 		Dial: func(ctx context.Context, address string) (net.Conn, error) { return c.dial(ctx, name, address, 'r') },
 		Fault: func(op, path string) error {
+			v.frozen.RLock()
+			defer v.frozen.RUnlock()
 			if op == "sync" && v.faulty.Load() && strings.Contains(path, v.faultyPart) {
 				return errors.New("injected: the disk does not sync")
 			}

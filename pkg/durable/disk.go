@@ -1,8 +1,10 @@
 package durable
 
 import (
+	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -30,9 +32,6 @@ func (f Fault) check(op, path string) error {
 }
 
 const (
-	// segmentBytes is the size of a log segment. It is allocated ahead, so that a
-	// sync writes no file size.
-	segmentBytes = 16 << 20
 	// Pebble takes what it needs, up to these: 1 MiB when idle. The memtables count
 	// against the cache, so a cache that is not several times as large caches nothing.
 	memTableBytes = 8 << 20
@@ -81,10 +80,14 @@ func (f logFile) Sync() error {
 
 // tableOptions say where the tables are and who is told that they broke.
 type tableOptions struct {
-	readOnly bool // the tables are read once, so they get a small cache
-	fs       vfs.FS
-	memTable uint64
-	broken   func(error)
+	writeOnly bool // Pebble must not read the table files
+	readOnly  bool // the tables are read once, so they get a small cache
+	fs        vfs.FS
+	memTable  uint64
+	broken    func(error)
+	scale     scale                        // 0: Pebble's default sizes
+	deleted   func(pebble.TableDeleteInfo) // may be nil
+	compacted func(pebble.CompactionInfo)  // may be nil
 }
 
 // openTables opens Pebble. Its own log is off: the Raft log is what tables are made from.
@@ -105,11 +108,20 @@ func openTables(dir string, o tableOptions) (*pebble.DB, error) {
 		MaxOpenFiles:               256,
 		CompactionConcurrencyRange: func() (int, int) { return 1, 1 },
 		EventListener: &pebble.EventListener{
-			BackgroundError: o.broken,
-			DataCorruption:  func(info pebble.DataCorruptionInfo) { o.broken(disk.Damaged(info.Path, "%v", info.Details)) },
+			CompactionEnd: o.compacted,
+			TableDeleted:  o.deleted,
+			BackgroundError: func(err error) {
+				if !errors.Is(err, errNoRoomToCompact) {
+					o.broken(err)
+				}
+			},
+			DataCorruption: func(info pebble.DataCorruptionInfo) { o.broken(disk.Damaged(info.Path, "%v", info.Details)) },
 		},
 	}
+	options.L0StopWritesThreshold = math.MaxInt32 // see awaitCompactions
+	options.LBaseMaxBytes, options.TargetFileSizes[0] = o.scale.of(baseLevelBytes), o.scale.of(tableFileBytes)
 	options.Levels[0].FilterPolicy = bloom.FilterPolicy(10)
+	options.DisableTableStats, options.DisableAutomaticCompactions = o.writeOnly, o.writeOnly
 	return pebble.Open(dir, options)
 }
 

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"syscall"
 
+	"yr/pkg/space"
 	"yr/pkg/yr"
 )
 
@@ -29,7 +29,7 @@ var (
 	ErrLeaseGone = yr.E("records", yr.ObjectNotFound, "the lease has ended")
 	// ErrCorrupt: stored bytes are not what was written, on every voter that could be asked.
 	ErrCorrupt = yr.E("records", yr.DiskFailed, "stored bytes are corrupt")
-	// ErrFailed: this voter's disk refused a write or ran full. It has stopped; the
+	// ErrFailed: this voter's disk refused a write. It has stopped; the
 	// others go on. Close it, repair the disk, Open it again.
 	ErrFailed = yr.E("records", yr.DiskFailed, "this voter has stopped")
 	// ErrClosed: the Store was closed.
@@ -37,6 +37,10 @@ var (
 	// ErrFormat: bytes in the log, a snapshot or a backup are of another version or none of ours.
 	ErrFormat = yr.E("records", yr.VersionMismatch, "unknown format")
 )
+
+// IsRefusal reports whether a transaction was refused because a disk is full or a tenant has reached its quota.
+// Nothing was done, and the same transaction succeeds once there is space.
+func IsRefusal(err error) bool { return yr.CodeOf(err) == yr.DiskFull && !errors.Is(err, ErrFailed) }
 
 // errForgotten: a request may be a retry of one whose answer is remembered no more.
 var errForgotten = &yr.Error{Op: "records", Code: yr.Communication, Msg: "too many requests were answered since", Err: ErrUnknown}
@@ -73,7 +77,7 @@ func refused(ctx context.Context) error {
 // diskError gives a failure of the disk its public code.
 func diskError(op string, err error) error {
 	code := yr.DiskFailed
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+	if space.IsExhausted(err) {
 		code = yr.DiskFull
 	}
 	return &yr.Error{Op: op, Code: code, Err: err}

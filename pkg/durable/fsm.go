@@ -29,6 +29,12 @@ type fsm struct {
 	m     *machine
 	blobs *blobs
 
+	retrier         *spaceRetrier
+	scale           scale
+	capacity        func() capacity
+	superseded      chan struct{} // the snapshot may have files that the tables no longer use
+	compactionsFail atomic.Bool   // the last compaction had no room
+
 	failed   func(error)
 	restored func() // the tables are others now
 	voters   func(raft.Configuration)
@@ -44,11 +50,8 @@ type fsm struct {
 	named   map[sum]bool  // of the entry that is being applied
 }
 
-const (
-	// A snapshot is due after this much log.
-	snapshotBytes   = 64 << 20
-	snapshotEntries = 32 << 10
-)
+// A snapshot is due after snapshotBytes of log, or after this many entries.
+const snapshotEntries = 32 << 10
 
 func (f *fsm) tables() string { return filepath.Join(f.dir, "tables") }
 
@@ -65,20 +68,15 @@ func (f *fsm) open(from *snapshots) error {
 		return err
 	}
 	f.m = newMachine(db, f.group)
-	if err := verifyTables(f.tables(), db); err != nil {
-		return err
-	}
+	f.m.generation = uint64(f.scale.of(generationBytes)) //nolint:gosec // positive
 	if err := f.m.load(); err != nil {
 		return err
 	}
 	from.mu.Lock()
 	newest, err := from.newest()
 	from.mu.Unlock()
-	if err != nil || newest == nil {
+	if err != nil || newest == nil || newest.State.Index <= f.m.meta.index {
 		return err
-	}
-	if newest.State.Index <= f.m.meta.index {
-		return from.verify(newest, linkedIn(f.tables()))
 	}
 	_, stream, err := from.Open(newest.Raft.ID)
 	if err != nil {
@@ -97,8 +95,11 @@ func (f *fsm) openDB() (*pebble.DB, error) {
 	opened := make(chan result)
 	go func() {
 		db, err := openTables(f.tables(), tableOptions{
-			fs: diskFS(f.fault), memTable: memTableBytes,
-			broken: func(err error) { _ = f.fail("use the tables", err) },
+			fs: compactionFS{retryingTables{diskFS(f.fault), f.retrier}, f.hasRoomToCompact}, scale: f.scale,
+			memTable:  uint64(f.scale.of(memTableBytes)), //nolint:gosec // positive
+			deleted:   func(pebble.TableDeleteInfo) { notify(f.superseded) },
+			compacted: func(c pebble.CompactionInfo) { f.compactionsFail.Store(c.Err != nil) },
+			broken:    func(err error) { _ = f.fail("use the tables", err) },
 		})
 		select {
 		case opened <- result{db, asDamage(f.tables(), err)}:
@@ -123,6 +124,14 @@ func (f *fsm) fail(op string, err error) error {
 		f.failed(err)
 	}
 	return *f.broken.Load()
+}
+
+// explain prefers the failure that Pebble has reported, which names a damaged file, to the error of a read.
+func (f *fsm) explain(err error) error {
+	if p := f.broken.Load(); p != nil {
+		return *p
+	}
+	return err
 }
 
 // view guards reading the tables. done must be called.
@@ -190,11 +199,19 @@ func (f *fsm) Apply(l *raft.Log) any {
 	if err != nil {
 		return f.fail("apply the log", err)
 	}
-	f.entries.Add(1)
-	if f.bytes.Add(int64(len(l.Data))) > snapshotBytes || f.entries.Load() > snapshotEntries {
+	f.count(int64(len(l.Data)))
+	return outcomes
+}
+
+// count notes an applied entry of the given size.
+func (f *fsm) count(size int64) {
+	entries, bytes := f.entries.Add(1), f.bytes.Add(size)
+	if bytes > f.scale.of(snapshotBytes) || entries > snapshotEntries {
 		notify(f.full)
 	}
-	return outcomes
+	if step := f.scale.of(memTableBytes); bytes/step != (bytes-size)/step {
+		f.awaitCompactions()
+	}
 }
 
 // held says whether a record has a large value.
@@ -223,6 +240,10 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	}
 	f.bytes.Store(0)
 	f.entries.Store(0)
+	select {
+	case <-f.full: // from the entries that this snapshot has
+	default:
+	}
 	return &checkpoint{dir: dir, state: headerOf(f.group, f.m.meta)}, nil
 }
 
@@ -269,6 +290,7 @@ func (f *fsm) Restore(stream io.ReadCloser) error {
 		return nil
 	}
 	f.restored()
+	notify(f.superseded)
 	return nil
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"yr/pkg/disk"
+	"yr/pkg/space"
 	"yr/pkg/yr"
 )
 
@@ -41,15 +42,22 @@ type Options struct {
 	// new voter waits for a leader's AddVoter.
 	Bootstrap bool
 
+	Space  *space.Disk // the disk of Dir; nil: a write that finds no space stops the voter
+	Budget Budget      // nil: every transaction is admitted
+
 	Heartbeat time.Duration // 0: DefaultHeartbeat
 	Clock     Clock         // nil: SystemClock
 	Fault     Fault         // for tests
 	LogFiles  types.VFS     // holds the segments of the log; nil: the kernel's file system
 	Log       zerolog.Logger
 
+	// OnSync receives the duration of each synced write of the log, and of each probe of an idle disk. It may be nil.
+	OnSync func(time.Duration)
+
 	// For tests.
-	trailing uint64 // log entries that stay after a snapshot; 0: minTrailing and more
-	segment  int    // bytes of a log segment; 0: segmentBytes
+	trailing uint64          // log entries that stay after a snapshot; 0: minTrailing and more
+	segment  int             // bytes of a log segment; 0: segmentBytes
+	capacity func() capacity // nil: that of Dir
 }
 
 // Group is a voter of a Raft group. It answers as a Store while it leads; else
@@ -69,6 +77,7 @@ type Group struct {
 	queue     *queue
 	reads     reads
 	fetch     *fetcher
+	retrier   *spaceRetrier
 
 	life   context.Context // ends when Close begins or the voter fails
 	end    context.CancelFunc
@@ -80,6 +89,12 @@ type Group struct {
 	leading atomic.Pointer[leadership]
 	alone   atomic.Bool // this is the only voter
 	change  atomic.Pointer[chan struct{}]
+
+	probes    syncTimer
+	stalled   atomic.Int64 // DiskState.Stalled
+	withdrawn atomic.Bool  // DiskState.Withdrawn
+
+	unverified bool // Open has left the tables to verifyWhileServing
 
 	failOnce sync.Once
 	failure  error
@@ -102,8 +117,8 @@ func New(o Options) *Group {
 	if o.LogFiles == nil {
 		o.LogFiles = logFiles{FS: fs.New(), fault: o.Fault}
 	}
-	if o.segment == 0 {
-		o.segment = segmentBytes
+	if o.capacity == nil {
+		o.capacity = func() capacity { return capacityOf(o.Dir) }
 	}
 	if o.Address == "" {
 		o.Address = string(o.Node)
@@ -143,6 +158,9 @@ func (g *Group) Open(ctx context.Context) (err error) {
 }
 
 func (g *Group) openError(err error) error {
+	if g.fsm != nil {
+		err = g.fsm.explain(err)
+	}
 	var known *yr.Error
 	if errors.As(err, &known) {
 		return err
@@ -156,11 +174,18 @@ func (g *Group) openError(err error) error {
 // openDisk opens all that is on disk and checks that it fits together.
 func (g *Group) openDisk() error {
 	o := &g.options
-	log, err := openLog(filepath.Join(o.Dir, "log"), o.LogFiles, o.segment, raftLog(o.Log))
+	scale := o.capacity().scale()
+	if o.segment == 0 {
+		o.segment = int(scale.of(segmentBytes))
+	}
+	g.retrier = g.newSpaceRetrier()
+	log, err := openLog(filepath.Join(o.Dir, "log"), retryingLog{o.LogFiles, g.retrier}, o.segment, raftLog(o.Log))
 	if err != nil {
 		return err
 	}
 	log.meta.fault, log.failed = o.Fault, g.fail
+	log.meta.retrier = g.retrier
+	log.syncs.observe, g.probes.observe = o.OnSync, o.OnSync
 	g.log = log
 	if g.blobs, err = openBlobs(filepath.Join(o.Dir, "blobs"), o.Fault); err != nil {
 		return err
@@ -168,11 +193,16 @@ func (g *Group) openDisk() error {
 	if g.snapshots, err = openSnapshots(filepath.Join(o.Dir, "snapshots"), o.Group, o.Fault, g.failIfDamaged); err != nil {
 		return err
 	}
+	g.blobs.space, g.snapshots.space = o.Space, o.Space
 	g.fsm = &fsm{
 		dir: o.Dir, group: o.Group, fault: o.Fault, blobs: g.blobs, full: make(chan struct{}, 1), down: make(chan struct{}),
-		failed: g.fail, restored: g.stateReplaced, voters: g.votersChanged,
+		failed: g.fail, restored: g.stateReplaced, voters: g.votersChanged, retrier: g.retrier,
+		scale: scale, capacity: o.capacity, superseded: make(chan struct{}, 1),
 	}
 	if err := g.fsm.open(g.snapshots); err != nil {
+		return err
+	}
+	if err := g.verifyUnlessSlow(); err != nil {
 		return err
 	}
 	if err := g.checkLogFollowsSnapshot(); err != nil {
@@ -200,6 +230,7 @@ func (g *Group) openDisk() error {
 	if err := g.blobs.adopt(term, g.fsm.held); err != nil {
 		return err
 	}
+	g.recount()
 	return g.fetch.wantMissing()
 }
 
@@ -255,7 +286,7 @@ func (g *Group) startRaft() error {
 	config.NoSnapshotRestoreOnStart = true // the tables are durable themselves
 	config.NoLegacyTelemetry = true
 
-	g.streams = newStreams(o, g.blobs, g.progress)
+	g.streams = newStreams(o, g.blobs, g.progress, g.diskWorks)
 	g.transport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: g.streams, MaxPool: 3, Timeout: max(2*time.Second, 4*o.Heartbeat), Logger: config.Logger,
 		// No pipelining: when Raft 1.8 gives a pipeline up while it is full, its sender
@@ -273,7 +304,10 @@ func (g *Group) startRaft() error {
 	}
 	g.log.running.Store(true)
 	g.queue = newQueue()
-	for _, run := range []func(){g.followLeadership, g.propose, g.complete, g.snapshot, g.fetch.run} {
+	for _, run := range []func(){
+		g.followLeadership, g.propose, g.complete, g.snapshot, g.fetch.run,
+		g.watchDisk, g.probeIdleDisk, g.reclaimSpace, g.verifyWhileServing,
+	} {
 		g.wg.Go(run)
 	}
 	return nil
@@ -314,7 +348,7 @@ func lastConfiguration(log *guardedLog, from *snapshots) (raft.Configuration, er
 		return found, err
 	}
 	for _, m := range metas {
-		found = m.Configuration
+		found, first = m.Configuration, max(first, m.Index+1)
 	}
 	for i := first; first > 0 && i <= last; i++ {
 		var entry raft.Log
@@ -336,6 +370,9 @@ func (g *Group) Close(context.Context) error {
 }
 
 func (g *Group) close() error {
+	if g.retrier.isWaiting() { // that write is about to fail
+		g.fail(diskError("close the records", syscall.ENOSPC))
+	}
 	g.stop()
 	var errs []error
 	if g.hub != nil {
@@ -407,6 +444,7 @@ func (g *Group) fail(cause error) {
 	g.failOnce.Do(func() {
 		g.failure = &yr.Error{Op: "records", Code: yr.CodeOf(cause), Msg: "this voter has stopped: " + cause.Error(), Err: ErrFailed}
 		g.options.Log.Error().Err(cause).Uint32("group", g.options.Group).Msg("records: this voter stops, its disk failed")
+		g.noteDamage(cause)
 		close(g.failed)
 		if g.opened.Load() {
 			go g.stop() // Close waits for it
@@ -444,6 +482,7 @@ func (g *Group) ended() error {
 // stateReplaced follows a restored snapshot.
 func (g *Group) stateReplaced() {
 	g.hub.reset(detail(ErrCompacted, "the state was replaced by a snapshot"))
+	g.recount()
 	if err := g.fetch.wantMissing(); err != nil {
 		g.fail(err)
 	}

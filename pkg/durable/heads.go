@@ -19,6 +19,7 @@ type head struct {
 	created  Revision
 	lease    Lease
 	expires  logTime
+	size     int64     // of the value
 	large    *largeRef // nil: the value is in the table
 }
 
@@ -28,7 +29,7 @@ type largeRef struct {
 }
 
 func (s *stored) head() head {
-	h := head{revision: s.revision, created: s.created, lease: s.lease, expires: s.expires}
+	h := head{revision: s.revision, created: s.created, lease: s.lease, expires: s.expires, size: s.size}
 	if s.large {
 		h.large = &largeRef{s.sum, s.size}
 	}

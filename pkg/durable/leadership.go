@@ -2,11 +2,8 @@ package durable
 
 import (
 	"context"
-	"time"
 
 	"github.com/hashicorp/raft"
-
-	"yr/pkg/retry"
 )
 
 // leadership is one term in which this voter leads.
@@ -35,7 +32,7 @@ func (g *Group) Leadership() <-chan struct{} { return *g.change.Load() }
 
 // LeaderAddress is where the leader is, as far as this voter knows; "" if it knows none.
 func (g *Group) LeaderAddress() string {
-	if g.raft == nil {
+	if g.raft == nil || g.withdrawn.Load() {
 		return ""
 	}
 	address, _ := g.raft.LeaderWithID()
@@ -89,8 +86,8 @@ func (g *Group) begin() {
 	g.leading.Store(l)
 	g.wg.Go(func() { g.expire(l) })
 	g.changed()
-	if g.life.Err() != nil {
-		g.stepDown() // Close may have looked before there was anything to end
+	if g.life.Err() != nil || g.withdrawn.Load() {
+		g.stepDown() // Close or watchDisk may have looked before there was anything to end
 	}
 }
 
@@ -182,51 +179,5 @@ func (g *Group) votersChanged(c raft.Configuration) {
 	g.alone.Store(self && voters == 1)
 }
 
-const (
-	// minTrailing log entries, or about trailingBytes of them, stay after a snapshot, so
-	// that a voter that was away for a moment needs no snapshot.
-	minTrailing   = 128
-	maxTrailing   = 16 << 10
-	trailingBytes = 16 << 20
-
-	// appendEntries is how many log entries are sent to a follower at once.
-	appendEntries = 64
-)
-
-// snapshot takes one whenever enough log has come together.
-func (g *Group) snapshot() {
-	for {
-		select {
-		case <-g.life.Done():
-			return
-		case <-g.fsm.full:
-		}
-		if err := g.takeSnapshot(); err != nil && g.life.Err() == nil {
-			g.options.Log.Warn().Err(err).Uint32("group", g.options.Group).Msg("records: no snapshot this time")
-			retry.Sleep(g.life, time.Second)
-		}
-	}
-}
-
-func (g *Group) takeSnapshot() error {
-	entries, bytes := g.fsm.entries.Load(), g.fsm.bytes.Load()
-	config := g.raft.ReloadableConfig()
-	config.TrailingLogs = minTrailing
-	if most := g.options.trailing; most != 0 {
-		config.TrailingLogs = most
-	} else if bytes > 0 && entries > 0 {
-		config.TrailingLogs = uint64(min(max(trailingBytes*entries/bytes, minTrailing), maxTrailing))
-	}
-	if err := g.raft.ReloadConfig(config); err != nil {
-		return err
-	}
-	taken := make(chan error, 1)
-	f := g.raft.Snapshot()
-	go func() { taken <- f.Error() }()
-	select {
-	case err := <-taken:
-		return err
-	case <-g.failed: // Raft may answer no more
-		return g.Err()
-	}
-}
+// appendEntries is how many log entries are sent to a follower at once.
+const appendEntries = 64

@@ -38,6 +38,7 @@ func openLog(dir string, files types.VFS, segmentSize int, log hclog.Logger) (*g
 		return nil, err
 	}
 	l := &guardedLog{WAL: w, dir: dir, meta: meta, stored: make(chan struct{}, 1), closing: make(chan struct{}), closed: make(chan struct{})}
+	l.writing = make(chan struct{}, 1)
 	l.synced.Store(meta.state.Synced)
 	go l.noteSynced()
 	return l, nil
@@ -55,6 +56,8 @@ type guardedLog struct {
 	running atomic.Bool
 	broken  atomic.Pointer[error]
 	failed  func(error)
+	syncs   syncTimer
+	writing chan struct{} // taken before raft-wal's mutex, because virtual time stands still during a wait for a mutex
 
 	synced          atomic.Uint64 // the next value of logState.Synced
 	stored          chan struct{} // synced has grown
@@ -130,7 +133,12 @@ func (l *guardedLog) StoreLogs(entries []*raft.Log) error {
 		c.Log = *entry
 		c.Extensions, stored[i] = binary.LittleEndian.AppendUint32(c.sum[:0], entryChecksum(entry)), &c.Log
 	}
-	if err := l.WAL.StoreLogs(stored); err != nil {
+	began := l.syncs.begin()
+	l.writing <- struct{}{}
+	err := l.WAL.StoreLogs(stored)
+	<-l.writing
+	l.syncs.end(began)
+	if err != nil {
 		return l.fail("write the log", err)
 	}
 	if len(entries) > 0 {
@@ -180,7 +188,9 @@ func (l *guardedLog) DeleteRange(from, to uint64) error {
 		err = l.writeSynced()
 	}
 	if err == nil {
+		l.writing <- struct{}{}
 		err = l.WAL.DeleteRange(from, to)
+		<-l.writing
 	}
 	if err != nil {
 		return l.fail("truncate the log", err)

@@ -36,11 +36,12 @@ type logState struct {
 
 // logStateStore implements types.MetaStore.
 type logStateStore struct {
-	path   string
-	fault  Fault
-	lock   chan struct{} // protects state and closed, and is held while the file is written
-	state  logState
-	closed bool
+	path    string
+	fault   Fault
+	retrier *spaceRetrier
+	lock    chan struct{} // protects state and closed, and is held while the file is written
+	state   logState
+	closed  bool
 }
 
 // openLogState reads the metadata of the log in dir. It writes nothing.
@@ -116,9 +117,11 @@ func (s *logStateStore) update(change func(*logState)) error {
 	if err != nil {
 		return err
 	}
-	err = writeDurably(s.path, s.fault, func(w io.Writer) error {
-		_, err := w.Write(disk.WithChecksum(line))
-		return err
+	err = s.retrier.do(func() error { // each attempt writes a new file
+		return writeDurably(s.path, s.fault, func(w io.Writer) error {
+			_, err := w.Write(disk.WithChecksum(line))
+			return err
+		})
 	})
 	if err == nil {
 		s.state = next

@@ -29,10 +29,12 @@ const (
 // Every entry is one Pebble batch that includes the entry's index, so the tables
 // are always those of a prefix of the log, whatever the disk kept.
 type machine struct {
-	db   *pebble.DB
-	keys keyspace
+	db     *pebble.DB
+	keys   keyspace
+	budget Budget // nil: nothing is counted
 
 	generation uint64 // bytes of a generation of history
+	garbage    garbage
 
 	meta     meta          // owned by the applying goroutine
 	heads    heads         // owned by it too

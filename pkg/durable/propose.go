@@ -237,6 +237,9 @@ func (g *Group) apply(ctx context.Context, t Txn, r request) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+	if err := g.admit(t, r); err != nil {
+		return Result{}, err
+	}
 	if !o.hasLarge() {
 		out, err := g.do(ctx, o)
 		return out.result, err

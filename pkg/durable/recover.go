@@ -3,6 +3,7 @@ package durable
 // Making a new group, with one voter, from a backup or from the disk of a voter whose group is lost.
 
 import (
+	"context"
 	"errors"
 	"io"
 	"os"
@@ -60,6 +61,7 @@ type Recovered struct {
 // log, because entries that this voter did not know to be committed may have been acknowledged. An interrupted
 // Recover can be repeated.
 func Recover(o Options) (r Recovered, err error) {
+	o.Budget = nil // only a running voter counts its records
 	g := New(o)
 	defer func() { err = errors.Join(err, g.close()) }()
 	if g.lock, err = lockDir(o.Dir); err != nil {
@@ -67,6 +69,11 @@ func Recover(o Options) (r Recovered, err error) {
 	}
 	if err := g.openDisk(); err != nil {
 		return r, g.openError(err)
+	}
+	if g.unverified {
+		if err := g.verifyFiles(context.Background()); err != nil {
+			return r, g.openError(err)
+		}
 	}
 	if err := g.recover(&r); err != nil {
 		return r, g.openError(err)

@@ -66,6 +66,9 @@ func (s *service) Apply(ctx context.Context, r *pb.ApplyRequest) (*pb.ApplyAnswe
 }
 
 func applyRequest(ctx context.Context, g *Group, r *pb.ApplyRequest) *pb.ApplyAnswer {
+	if err := g.stallError(); err != nil {
+		return &pb.ApplyAnswer{Failure: failure(err)}
+	}
 	named := request{sequence: r.Sequence, seen: r.Seen}
 	copy(named.client[:], r.Client)
 	result, err := g.apply(ctx, decodeTxn(r), named)
@@ -175,7 +178,7 @@ func decodeRecords(records []*pb.Record) []Record {
 }
 
 func decodeTxn(r *pb.ApplyRequest) Txn {
-	var t Txn
+	t := Txn{UseReserve: r.UseReserve}
 	for _, c := range r.Conditions {
 		t.If = append(t.If, Condition{Key: string(c.GetKey()), Revision: Revision(c.GetRevision()), Lease: Lease(c.GetLease())})
 	}
@@ -187,6 +190,7 @@ func decodeTxn(r *pb.ApplyRequest) Txn {
 
 func encodeTxn(t Txn) *pb.ApplyRequest {
 	r := &pb.ApplyRequest{Conditions: make([]*pb.Condition, len(t.If)), Writes: make([]*pb.Write, len(t.Do))}
+	r.UseReserve = t.UseReserve
 	for i, c := range t.If {
 		r.Conditions[i] = &pb.Condition{Key: []byte(c.Key), Revision: uint64(c.Revision), Lease: uint64(c.Lease)}
 	}

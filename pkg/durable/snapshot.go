@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"yr/pkg/disk"
+	"yr/pkg/space"
 )
 
 // snapshots is where Raft keeps them. A voter's own snapshot is a Pebble
@@ -24,6 +25,8 @@ import (
 //
 // The newest is kept, older ones until nobody reads them.
 type snapshots struct {
+	space *space.Disk // nil: there is no reserve
+
 	dir   string
 	group uint32
 	fault Fault
@@ -140,6 +143,12 @@ func (s *snapshots) hold(id string, by int) {
 	}
 }
 
+// release ends a reader's hold, and removes the snapshot if there is a newer one by now.
+func (s *snapshots) release(id string) {
+	s.hold(id, -1)
+	_ = s.reap() // the next snapshot tries again
+}
+
 // Open implements raft.SnapshotStore: the snapshot as a stream.
 func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	s.hold(id, 1)
@@ -203,7 +212,7 @@ type openSnapshot struct {
 
 func (o *openSnapshot) Close() error {
 	err := o.ReadCloser.Close()
-	o.once.Do(func() { o.of.hold(o.id, -1) })
+	o.once.Do(func() { o.of.release(o.id) })
 	return err
 }
 
@@ -211,16 +220,17 @@ func (o *openSnapshot) Close() error {
 func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration, configurationIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
 	s.mu.Lock()
 	s.serial++
-	id := fmt.Sprintf("%020d-%010d-%d-%d", index, term, os.Getpid(), s.serial)
+	id := fmt.Sprintf("%020d-%010d-%d-%010d", index, term, os.Getpid(), s.serial)
 	s.mu.Unlock()
 	dir := filepath.Join(s.dir, id)
 	if err := s.fault.check("create", dir); err != nil {
 		return nil, diskError("write a snapshot", err)
 	}
+	s.hold(id, 1)
 	if err := os.Mkdir(dir, 0o700); err != nil {
+		s.hold(id, -1)
 		return nil, diskError("write a snapshot", err)
 	}
-	s.hold(id, 1)
 	return &sink{of: s, dir: dir, record: snapshotRecord{Version: snapshotVersion, Raft: raft.SnapshotMeta{
 		Version: version, ID: id, Index: index, Term: term, Configuration: configuration, ConfigurationIndex: configurationIndex,
 	}}}, nil
@@ -247,6 +257,10 @@ func (s *sink) Write(p []byte) (int, error) {
 	}
 	if err := s.of.fault.check("write", s.file.Name()); err != nil {
 		return 0, diskError("write a snapshot", err)
+	}
+	// Unpacking takes as much space again, and must not fail. The leader repeats a snapshot that is refused.
+	if err := checkSpace(s.of.space, s.record.Raft.Size+2*int64(len(p))); err != nil {
+		return 0, diskError("receive a snapshot", err)
 	}
 	n, err := s.file.Write(p)
 	s.record.Raft.Size += int64(n)

@@ -83,6 +83,9 @@ type Page struct {
 type Txn struct {
 	If []Condition
 	Do []Write
+	// UseReserve exempts the transaction from the refusals of a full disk or quota. It is for bounded writes whose
+	// refusal would lose acknowledged data or block a cancellation.
+	UseReserve bool
 }
 
 // Condition is what must hold. With Lease 0, the record's revision must be

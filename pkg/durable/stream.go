@@ -46,6 +46,8 @@ type streamFile struct {
 	Name string `json:"name"`
 	Size int64  `json:"size"`
 	path string // where it lies, when sending
+	// generate writes the contents of a file that has no path.
+	generate func(io.Writer) error
 }
 
 func headerOf(group uint32, m meta) streamHeader {
@@ -110,6 +112,9 @@ func writeStream(w io.Writer, h *streamHeader) error {
 }
 
 func sendFile(w io.Writer, file streamFile) error {
+	if file.generate != nil {
+		return sendGenerated(w, file)
+	}
 	f, err := os.Open(file.path)
 	if err != nil {
 		return err

@@ -8,27 +8,94 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"yr/pkg/disk"
+	"yr/pkg/retry"
 )
 
-// Pebble verifies each block that it reads. Tables and snapshots are also verified as a whole when a voter opens, and
+// Pebble verifies each block that it reads. Tables and snapshots are also verified as a whole when a voter starts, and
 // before they are copied to another voter or into a backup. So damage is found while other voters have the data.
 
-const tableSuffix = ".sst"
+const (
+	tableSuffix = ".sst"
+
+	// verifyFirstBytes of tables are verified before a voter serves. Larger tables are verified while it serves.
+	verifyFirstBytes = 8 << 20
+	// damagedFile marks a voter that has found damage. The next Open verifies everything, and fails with that damage.
+	damagedFile = "damaged"
+)
+
+// verifyUnlessSlow verifies the tables now, or leaves them to verifyWhileServing.
+func (g *Group) verifyUnlessSlow() error {
+	mark := filepath.Join(g.options.Dir, damagedFile)
+	if _, err := os.Stat(mark); missing(err) && g.fsm.tableStats().bytes > g.fsm.scale.of(verifyFirstBytes) {
+		g.unverified = true
+		return nil
+	}
+	if err := g.verifyFiles(context.Background()); err != nil {
+		return err
+	}
+	return os.RemoveAll(mark)
+}
+
+func (g *Group) verifyWhileServing() {
+	const delay = time.Second // the rest of the daemon's start goes first
+	for g.unverified && retry.Sleep(g.life, delay) {
+		err := g.verifyFiles(g.life)
+		if err == nil || g.life.Err() != nil {
+			return
+		}
+		if !errors.Is(err, syscall.EMFILE) && !errors.Is(err, syscall.ENFILE) {
+			g.fail(diskError("verify the tables", err))
+			return
+		}
+	}
+}
+
+func (g *Group) noteDamage(cause error) {
+	if errors.Is(cause, disk.ErrDamaged) {
+		// Without the mark, the next run finds the damage while it serves.
+		_ = os.WriteFile(filepath.Join(g.options.Dir, damagedFile), nil, 0o600)
+	}
+}
+
+// verifyFiles verifies the tables and the newest snapshot, until ctx ends.
+func (g *Group) verifyFiles(ctx context.Context) error {
+	dir := g.fsm.tables()
+	if err := g.fsm.withTables(func(db *pebble.DB) error { return verifyTables(ctx, dir, db) }); err != nil {
+		return err
+	}
+	s := g.snapshots
+	s.mu.Lock()
+	newest, err := s.newest()
+	if newest != nil {
+		s.open[newest.Raft.ID]++
+	}
+	s.mu.Unlock()
+	if newest == nil {
+		return err
+	}
+	defer s.release(newest.Raft.ID)
+	verified := linkedIn(dir)
+	return s.verify(newest, func(path string) bool { return ctx.Err() != nil || verified(path) })
+}
 
 // verifyTables verifies the table files that an open database uses.
-func verifyTables(dir string, db *pebble.DB) error {
+func verifyTables(ctx context.Context, dir string, db *pebble.DB) error {
 	levels, err := db.SSTables()
 	if err != nil {
 		return err
 	}
 	for _, level := range levels {
 		for i := range level {
+			if ctx.Err() != nil {
+				return ctx.Err()
+			}
 			err := verifyTableFile(filepath.Join(dir, fmt.Sprint(level[i].BackingSSTNum, tableSuffix)))
 			if err != nil && !missing(err) { // a compaction may have replaced the file
 				return err

@@ -23,6 +23,7 @@ const (
 	forPush = 'p' // here is a value: sum(32) term(8) pin(8) size(8) bytes; answer: status(1)
 	forPull = 'g' // give me a value: sum(32); answer: status(1) size(8) bytes
 	forLag  = 'i' // how far are you? answer: the index of the last applied entry (8)
+	forDisk = 'd' // does your disk sync? answer: status(1)
 )
 
 const (
@@ -40,24 +41,27 @@ const (
 // streams gives Raft its connections out of the owner's listener and dialer, and
 // serves those that are about large values.
 type streams struct {
-	group    uint32
-	address  string
-	listener net.Listener // nil: a voter without others
-	dial     func(ctx context.Context, address string) (net.Conn, error)
-	blobs    *blobs
-	applied  func() uint64 // the last log entry that this voter's tables have
+	group     uint32
+	address   string
+	listener  net.Listener // nil: a voter without others
+	dial      func(ctx context.Context, address string) (net.Conn, error)
+	blobs     *blobs
+	applied   func() uint64 // the last log entry that this voter's tables have
+	diskWorks func() bool
 
 	life   context.Context
 	end    context.CancelFunc
 	raft   chan net.Conn
 	served sync.WaitGroup
 
-	mu    sync.Mutex // protects conns
-	conns map[net.Conn]struct{}
+	mu           sync.Mutex // protects what follows
+	conns        map[net.Conn]struct{}
+	disconnected bool // the voter has withdrawn
 }
 
-func newStreams(o *Options, b *blobs, applied func() uint64) *streams {
+func newStreams(o *Options, b *blobs, applied func() uint64, diskWorks func() bool) *streams {
 	s := &streams{group: o.Group, address: o.Address, listener: o.Listener, dial: o.Dial, blobs: b, applied: applied, raft: make(chan net.Conn), conns: make(map[net.Conn]struct{})}
+	s.diskWorks = diskWorks
 	s.life, s.end = context.WithCancel(context.Background())
 	if s.listener != nil {
 		s.served.Go(s.accept)
@@ -112,6 +116,12 @@ func (s *streams) serve(conn net.Conn) {
 		s.give(conn)
 	case forLag:
 		_, _ = conn.Write(be(nil, s.applied()))
+	case forDisk:
+		status := byte(statusFailed)
+		if s.diskWorks() {
+			status = statusOK
+		}
+		_, _ = conn.Write([]byte{status})
 	}
 }
 
@@ -170,7 +180,7 @@ func (c trackedConn) Close() error {
 func (s *streams) track(conn net.Conn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.life.Err() != nil {
+	if s.life.Err() != nil || s.disconnected {
 		_ = conn.Close()
 		return false
 	}

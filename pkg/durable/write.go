@@ -40,6 +40,7 @@ func (s *step) put(w *write) error {
 	}
 	if old.exists() {
 		r.created = old.created
+		s.garbage.overwritten.Add(old.tableBytes(w.Key))
 		if err := s.detach(w.Key, &old); err != nil {
 			return err
 		}
@@ -56,6 +57,7 @@ func (s *step) put(w *write) error {
 		return err
 	}
 	s.heads.set(w.Key, h)
+	s.count(w.Key, &old, &h)
 	return s.event(w.Key, &r)
 }
 
@@ -67,10 +69,13 @@ func (s *step) remove(key string) error {
 	if err := s.detach(key, &old); err != nil {
 		return err
 	}
-	if err := s.batch.Delete(s.keys.record(key), nil); err != nil {
+	size := old.tableBytes(key)                                                        // tells Pebble, also after a restart, what a compaction would free
+	if err := s.batch.DeleteSized(s.keys.record(key), uint32(size), nil); err != nil { //nolint:gosec // an inline value
 		return err
 	}
 	s.heads.set(key, head{})
+	s.count(key, &old, &head{})
+	s.garbage.deleted.Add(size)
 	return s.event(key, nil)
 }
 

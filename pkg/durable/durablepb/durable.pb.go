@@ -634,7 +634,8 @@ type ApplyRequest struct {
 	// Which request of which client this is. A retry carries the same three.
 	Client        []byte `protobuf:"bytes,4,opt,name=client,proto3" json:"client,omitempty"` // 16 bytes
 	Sequence      uint64 `protobuf:"varint,5,opt,name=sequence,proto3" json:"sequence,omitempty"`
-	Seen          uint64 `protobuf:"varint,6,opt,name=seen,proto3" json:"seen,omitempty"` // the last `answered` that the client knew when it sent this first
+	Seen          uint64 `protobuf:"varint,6,opt,name=seen,proto3" json:"seen,omitempty"`                               // the last `answered` that the client knew when it sent this first
+	UseReserve    bool   `protobuf:"varint,7,opt,name=use_reserve,json=useReserve,proto3" json:"use_reserve,omitempty"` // see Txn.UseReserve
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -709,6 +710,13 @@ func (x *ApplyRequest) GetSeen() uint64 {
 		return x.Seen
 	}
 	return 0
+}
+
+func (x *ApplyRequest) GetUseReserve() bool {
+	if x != nil {
+		return x.UseReserve
+	}
+	return false
 }
 
 type ApplyAnswer struct {
@@ -1221,7 +1229,7 @@ const file_pkg_durable_durable_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x14\n" +
 	"\x05lease\x18\x03 \x01(\x04R\x05lease\x12\x1b\n" +
 	"\tttl_nanos\x18\x04 \x01(\x03R\bttlNanos\x12\x16\n" +
-	"\x06delete\x18\x05 \x01(\bR\x06delete\"\xd4\x01\n" +
+	"\x06delete\x18\x05 \x01(\bR\x06delete\"\xf5\x01\n" +
 	"\fApplyRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\rR\x05group\x128\n" +
 	"\n" +
@@ -1230,7 +1238,9 @@ const file_pkg_durable_durable_proto_rawDesc = "" +
 	"\x06writes\x18\x03 \x03(\v2\x14.yr.durable.v1.WriteR\x06writes\x12\x16\n" +
 	"\x06client\x18\x04 \x01(\fR\x06client\x12\x1a\n" +
 	"\bsequence\x18\x05 \x01(\x04R\bsequence\x12\x12\n" +
-	"\x04seen\x18\x06 \x01(\x04R\x04seen\"\xb8\x01\n" +
+	"\x04seen\x18\x06 \x01(\x04R\x04seen\x12\x1f\n" +
+	"\vuse_reserve\x18\a \x01(\bR\n" +
+	"useReserve\"\xb8\x01\n" +
 	"\vApplyAnswer\x120\n" +
 	"\afailure\x18\x01 \x01(\v2\x16.yr.durable.v1.FailureR\afailure\x12\x0e\n" +
 	"\x02ok\x18\x02 \x01(\bR\x02ok\x12\x1a\n" +
