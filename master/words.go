@@ -26,6 +26,13 @@ const (
 	LostAfter   = 4 * time.Second
 )
 
+// ProbeTimeout bounds a master's attempt to connect to a node. It allows for a lost packet, and is shorter than
+// LostAfter, which bounds the registration of a node that returns.
+const ProbeTimeout = 2500 * time.Millisecond
+
+// UnreachableAdvice follows the message that a master cannot connect to a node.
+const UnreachableAdvice = "open that TCP port to all nodes, or set values.host_ip to an address that they can reach"
+
 // MaxSample is the most neighbours that the answer to a report names.
 const MaxSample = 32
 
@@ -54,6 +61,7 @@ type Machine struct {
 	Capacity yr.Resources // cards as "GPU/<model>/count"
 	Labels   map[string][]string
 	Started  time.Time // only shown
+	Blank    bool      // its shared memory has nothing of an earlier incarnation
 }
 
 // Load is what a node says about itself each second.
@@ -83,6 +91,9 @@ type Load struct {
 
 	// Empty says that the node has no drain blockers. The leader reads it only during a drain.
 	Empty bool
+
+	// DiskStalled says that a sync of the node's disk is overdue. The node gets no new work meanwhile.
+	DiskStalled bool
 }
 
 // Neighbour is a node as the leader last described it. Its maps are shared: read

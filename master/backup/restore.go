@@ -28,6 +28,9 @@ const (
 // verified. The directory gets a new identity. After an interruption no node starts there until Restore is repeated.
 func Restore(ctx context.Context, r io.Reader, dir string) error {
 	const op = "restore"
+	if err := datadir.MarkVersion(dir); err != nil {
+		return err
+	}
 	if err := (datadir.Membership{Unfinished: Restoring}).Write(dir); err != nil {
 		return err
 	}
@@ -61,6 +64,9 @@ func Recover(dir string, voter durable.Options) (r durable.Recovered, err error)
 	voter.Dir, voter.Node = filepath.Join(dir, datadir.RecordsDir), "recovering" // the next start sets the name
 	if !durable.Exists(voter.Dir) {
 		return r, yr.E(op, yr.ParamInvalid, "%s holds no records of a master; name a master's data directory with %s, or restore a backup", dir, datadir.Option)
+	}
+	if err := datadir.MarkVersion(dir); err != nil {
+		return r, err
 	}
 	if err := (datadir.Membership{Unfinished: Recovering}).Write(dir); err != nil {
 		return r, err

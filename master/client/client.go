@@ -79,7 +79,8 @@ type Client struct {
 	mu          sync.Mutex // protects what follows
 	tag         yr.Tag
 	incarnation uint64
-	joined      bool // not lost, as far as this node knows
+	joined      bool   // not lost, as far as this node knows
+	unreachable string // see Unreachable
 	drain       master.Drain
 	view        view
 	slots       slotView

@@ -4,9 +4,11 @@ package client
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"yr/master/masterpb"
+	"yr/pkg/peer"
 )
 
 // BeginOwnDrain asks the leader to move this node's slots and values to other nodes, and returns without waiting for that.
@@ -27,4 +29,18 @@ func (c *Client) MasterStates() (description string, anyReachable bool) {
 		anyReachable = anyReachable || conn.mute == 0 && l.failures[address] == nil && address != l.current
 	}
 	return description, anyReachable
+}
+
+// OtherClusterResponds reports whether a node with another cluster ID or token has the address of one of the masters.
+// It makes no request.
+func (c *Client) OtherClusterResponds() bool {
+	l := c.leaders
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, err := range l.failures {
+		if errors.Is(err, peer.ErrOtherCluster) || errors.Is(err, peer.ErrToken) {
+			return true
+		}
+	}
+	return false
 }

@@ -42,7 +42,7 @@ func (c *Client) join(ctx context.Context) error {
 			}
 		}
 	}()
-	_, err := c.register(try)
+	err := c.registerWhenReachable(try)
 	// A master with a new disk may be back before its former self is declared dead.
 	for until := time.Now().Add(master.Silence + 2*time.Second); c.options.Machine.Master && yr.CodeOf(err) == yr.AlreadyRunning && time.Now().Before(until) && retry.Sleep(try, searchLast); {
 		_, err = c.register(try)
@@ -69,6 +69,7 @@ func (c *Client) register(ctx context.Context) (asked time.Time, err error) {
 	err = c.leaders.ask(ctx, func(ctx context.Context, leader masterpb.MasterClient) (err error) {
 		machine := c.options.Machine
 		machine.Tag = c.Tag()
+		machine.Blank = machine.Blank && c.Incarnation() == 0
 		if c.options.OnSlots == nil {
 			machine.Labels = maps.Clone(machine.Labels)
 			if machine.Labels == nil {
@@ -84,6 +85,7 @@ func (c *Client) register(ctx context.Context) (asked time.Time, err error) {
 		return err
 	})
 	if err != nil {
+		c.noteRefusal(err)
 		return asked, err
 	}
 	if err := c.leaders.acknowledge(answer.GetFirst().GetEpoch()); err != nil {
@@ -142,6 +144,7 @@ func (c *Client) absorb(answer *masterpb.ReportResponse) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.unreachable = answer.GetUnreachable()
 	v := &c.view
 	dead := answer.GetDead()
 	if answer.GetAll() {
@@ -202,7 +205,7 @@ func (c *Client) run(ctx context.Context) {
 			return
 		}
 		c.mu.Lock()
-		c.joined = false
+		c.joined, c.unreachable = false, ""
 		c.mu.Unlock()
 		c.options.Log.Warn().Err(cause).Msg("this node has lost its place in the cluster")
 		if f := c.options.OnLost; f != nil {

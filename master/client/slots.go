@@ -11,6 +11,7 @@ import (
 	"yr/master"
 	"yr/master/internal/codec"
 	"yr/master/masterpb"
+	"yr/master/slots"
 	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
@@ -36,6 +37,7 @@ type slotView struct {
 type slotReport struct {
 	version uint64
 	inSync  bool
+	stalled bool
 }
 
 // Slots is the last slot map that was given to OnSlots, nil before the first.
@@ -59,16 +61,25 @@ func (c *Client) Authority() time.Time {
 // SlotsInSync says that the replica of these slots, which are at home here by the map
 // of that version, has everything, and that nothing will be answered that it does
 // not have. That holds until a map changes the slot (SlotMap.Since).
-func (c *Client) SlotsInSync(version uint64, slots []yr.Slot) { c.reportSlots(version, slots, true) }
+func (c *Client) SlotsInSync(version uint64, slots []yr.Slot) {
+	c.reportSlots(slots, slotReport{version: version, inSync: true})
+}
 
 // SlotsAlone says that the replica of these slots cannot be reached. The home may go
 // on without it when a map changes the slot and says SlotCopying, or names another.
-func (c *Client) SlotsAlone(version uint64, slots []yr.Slot) { c.reportSlots(version, slots, false) }
+func (c *Client) SlotsAlone(version uint64, slots []yr.Slot) {
+	c.reportSlots(slots, slotReport{version: version})
+}
 
-func (c *Client) reportSlots(version uint64, slots []yr.Slot, inSync bool) {
+// SlotsStalled asks for other replicas of these slots. The home waits for the present ones until a map releases them.
+func (c *Client) SlotsStalled(version uint64, slots []yr.Slot) {
+	c.reportSlots(slots, slotReport{version: version, stalled: true})
+}
+
+func (c *Client) reportSlots(slots []yr.Slot, report slotReport) {
 	c.mu.Lock()
 	for _, slot := range slots {
-		c.slots.reports[slot] = slotReport{version, inSync}
+		c.slots.reports[slot] = report
 	}
 	c.mu.Unlock()
 	select {
@@ -145,11 +156,35 @@ func (c *Client) followSlots(ctx context.Context) {
 			retry.Sleep(ctx, retry.Jitter(retryAfter))
 			continue
 		}
+		if err := c.confirmSlots(ctx, m, request.GetHave()); err != nil {
+			c.options.Log.Debug().Err(err).Msg("the slot map could not be confirmed, and is read again")
+			retry.Sleep(ctx, retry.Jitter(retryAfter))
+			continue
+		}
 		c.options.OnSlots(m)
 		c.mu.Lock()
 		c.slots.give(m, c.options.Machine.ID, c.incarnation)
 		c.mu.Unlock()
 	}
+}
+
+// confirmSlots tells the leader that this node is about to act on a map, if slots.MustConfirm requires that.
+func (c *Client) confirmSlots(ctx context.Context, m *yr.SlotMap, have uint64) error {
+	self := slots.MustConfirm(m, have, c.options.Machine.ID)
+	c.mu.Lock()
+	incarnation := c.incarnation
+	c.mu.Unlock()
+	if self == nil || self.Incarnation < incarnation {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, master.LostAfter)
+	defer cancel()
+	return c.leaders.ask(ctx, func(ctx context.Context, leader masterpb.MasterClient) error {
+		_, err := leader.ReportSlots(ctx, &masterpb.ReportSlotsRequest{
+			Epoch: c.leaders.seen(), Node: string(self.ID), Incarnation: self.Incarnation, Confirms: m.Version,
+		})
+		return err
+	})
 }
 
 // tellSlots tells the leader what was said about slots until a map shows that he knows.
@@ -168,6 +203,7 @@ func (c *Client) tellSlots(ctx context.Context) {
 		for slot, r := range c.slots.reports {
 			request.Slots = append(request.Slots, uint32(slot))
 			request.Versions, request.InSync = append(request.Versions, r.version), append(request.InSync, r.inSync)
+			request.Stalled = append(request.Stalled, r.stalled)
 		}
 		c.mu.Unlock()
 		if len(request.GetSlots()) > 0 {

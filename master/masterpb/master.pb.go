@@ -225,6 +225,7 @@ type Machine struct {
 	Labels        []*Label               `protobuf:"bytes,7,rep,name=labels,proto3" json:"labels,omitempty"`
 	StartedUnixMs int64                  `protobuf:"varint,8,opt,name=started_unix_ms,json=startedUnixMs,proto3" json:"started_unix_ms,omitempty"` // by the node's own clock, for people to read
 	Tag           string                 `protobuf:"bytes,9,opt,name=tag,proto3" json:"tag,omitempty"`                                             // the one it had before, empty for a new node
+	Blank         bool                   `protobuf:"varint,10,opt,name=blank,proto3" json:"blank,omitempty"`                                       // its shared memory has nothing of an earlier incarnation
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -322,6 +323,13 @@ func (x *Machine) GetTag() string {
 	return ""
 }
 
+func (x *Machine) GetBlank() bool {
+	if x != nil {
+		return x.Blank
+	}
+	return false
+}
+
 // Load is what a node says about itself each second.
 type Load struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -336,6 +344,7 @@ type Load struct {
 	Bundles       []*Amount              `protobuf:"bytes,9,rep,name=bundles,proto3" json:"bundles,omitempty"`                                   // what the bundles that are reserved here have in all
 	IdleAvailable []*Amount              `protobuf:"bytes,10,rep,name=idle_available,json=idleAvailable,proto3" json:"idle_available,omitempty"` // available, if the idle workers ended; empty: there is none
 	IdleDevices   []*Device              `protobuf:"bytes,11,rep,name=idle_devices,json=idleDevices,proto3" json:"idle_devices,omitempty"`
+	DiskStalled   bool                   `protobuf:"varint,12,opt,name=disk_stalled,json=diskStalled,proto3" json:"disk_stalled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -445,6 +454,13 @@ func (x *Load) GetIdleDevices() []*Device {
 		return x.IdleDevices
 	}
 	return nil
+}
+
+func (x *Load) GetDiskStalled() bool {
+	if x != nil {
+		return x.DiskStalled
+	}
+	return false
 }
 
 type Store struct {
@@ -864,9 +880,10 @@ type ReportResponse struct {
 	Sample        [][]byte               `protobuf:"bytes,8,rep,name=sample,proto3" json:"sample,omitempty"`    // each an encoded Neighbour: the leader encodes a node once, not once for each reader
 	Masters       []string               `protobuf:"bytes,9,rep,name=masters,proto3" json:"masters,omitempty"`
 	Draining      *Draining              `protobuf:"bytes,10,opt,name=draining,proto3" json:"draining,omitempty"`
-	Nodes         uint32                 `protobuf:"varint,11,opt,name=nodes,proto3" json:"nodes,omitempty"`       // how many live
-	Cordoned      bool                   `protobuf:"varint,12,opt,name=cordoned,proto3" json:"cordoned,omitempty"` // this node gets no new work, and is to start none by itself
-	Slots         uint64                 `protobuf:"varint,13,opt,name=slots,proto3" json:"slots,omitempty"`       // the slot map's version: with an older one this answer does not lengthen a home's authority
+	Nodes         uint32                 `protobuf:"varint,11,opt,name=nodes,proto3" json:"nodes,omitempty"`            // how many live
+	Cordoned      bool                   `protobuf:"varint,12,opt,name=cordoned,proto3" json:"cordoned,omitempty"`      // this node gets no new work, and is to start none by itself
+	Slots         uint64                 `protobuf:"varint,13,opt,name=slots,proto3" json:"slots,omitempty"`            // the slot map's version: with an older one this answer does not lengthen a home's authority
+	Unreachable   string                 `protobuf:"bytes,14,opt,name=unreachable,proto3" json:"unreachable,omitempty"` // why the leader cannot connect to this node; empty if it can
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -990,6 +1007,13 @@ func (x *ReportResponse) GetSlots() uint64 {
 		return x.Slots
 	}
 	return 0
+}
+
+func (x *ReportResponse) GetUnreachable() string {
+	if x != nil {
+		return x.Unreachable
+	}
+	return ""
 }
 
 type Incarnation struct {
@@ -1734,6 +1758,7 @@ type ScheduleGroupResponse struct {
 	Neighbours    [][]byte               `protobuf:"bytes,3,rep,name=neighbours,proto3" json:"neighbours,omitempty"` // each of their nodes once
 	Code          int32                  `protobuf:"varint,4,opt,name=code,proto3" json:"code,omitempty"`
 	Reason        string                 `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	Candidates    []string               `protobuf:"bytes,6,rep,name=candidates,proto3" json:"candidates,omitempty"` // if the group must wait: nodes that could hold a bundle if they were empty
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1801,6 +1826,13 @@ func (x *ScheduleGroupResponse) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *ScheduleGroupResponse) GetCandidates() []string {
+	if x != nil {
+		return x.Candidates
+	}
+	return nil
 }
 
 type Cards struct {
@@ -3024,6 +3056,8 @@ type ReportSlotsRequest struct {
 	Slots         []uint32               `protobuf:"varint,4,rep,packed,name=slots,proto3" json:"slots,omitempty"`
 	Versions      []uint64               `protobuf:"varint,5,rep,packed,name=versions,proto3" json:"versions,omitempty"` // of the map that the home had, for each slot
 	InSync        []bool                 `protobuf:"varint,6,rep,packed,name=in_sync,json=inSync,proto3" json:"in_sync,omitempty"`
+	Stalled       []bool                 `protobuf:"varint,7,rep,packed,name=stalled,proto3" json:"stalled,omitempty"` // slots.Report.Stalled; empty before version 0.3
+	Confirms      uint64                 `protobuf:"varint,8,opt,name=confirms,proto3" json:"confirms,omitempty"`      // the version of a map that the node will act on if this request succeeds; 0: none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3098,6 +3132,20 @@ func (x *ReportSlotsRequest) GetInSync() []bool {
 		return x.InSync
 	}
 	return nil
+}
+
+func (x *ReportSlotsRequest) GetStalled() []bool {
+	if x != nil {
+		return x.Stalled
+	}
+	return nil
+}
+
+func (x *ReportSlotsRequest) GetConfirms() uint64 {
+	if x != nil {
+		return x.Confirms
+	}
+	return 0
 }
 
 type ReportSlotsResponse struct {
@@ -3363,7 +3411,7 @@ const file_master_master_proto_rawDesc = "" +
 	"\x02id\x18\x03 \x01(\x05R\x02id\x12\x12\n" +
 	"\x04free\x18\x05 \x01(\x12R\x04free\x12\x16\n" +
 	"\x06bundle\x18\x06 \x01(\tR\x06bundle\x12\x16\n" +
-	"\x06others\x18\a \x01(\x12R\x06othersJ\x04\b\x04\x10\x05\"\x94\x02\n" +
+	"\x06others\x18\a \x01(\x12R\x06othersJ\x04\b\x04\x10\x05\"\xaa\x02\n" +
 	"\aMachine\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\bidentity\x18\x02 \x01(\tR\bidentity\x12\x18\n" +
@@ -3373,7 +3421,9 @@ const file_master_master_proto_rawDesc = "" +
 	"\bcapacity\x18\x06 \x03(\v2\x11.yr.master.AmountR\bcapacity\x12(\n" +
 	"\x06labels\x18\a \x03(\v2\x10.yr.master.LabelR\x06labels\x12&\n" +
 	"\x0fstarted_unix_ms\x18\b \x01(\x03R\rstartedUnixMs\x12\x10\n" +
-	"\x03tag\x18\t \x01(\tR\x03tag\"\xb5\x03\n" +
+	"\x03tag\x18\t \x01(\tR\x03tag\x12\x14\n" +
+	"\x05blank\x18\n" +
+	" \x01(\bR\x05blank\"\xd8\x03\n" +
 	"\x04Load\x12/\n" +
 	"\tavailable\x18\x01 \x03(\v2\x11.yr.master.AmountR\tavailable\x12+\n" +
 	"\adevices\x18\x02 \x03(\v2\x11.yr.master.DeviceR\adevices\x12\x18\n" +
@@ -3386,7 +3436,8 @@ const file_master_master_proto_rawDesc = "" +
 	"\abundles\x18\t \x03(\v2\x11.yr.master.AmountR\abundles\x128\n" +
 	"\x0eidle_available\x18\n" +
 	" \x03(\v2\x11.yr.master.AmountR\ridleAvailable\x124\n" +
-	"\fidle_devices\x18\v \x03(\v2\x11.yr.master.DeviceR\vidleDevices\"\xb1\x01\n" +
+	"\fidle_devices\x18\v \x03(\v2\x11.yr.master.DeviceR\vidleDevices\x12!\n" +
+	"\fdisk_stalled\x18\f \x01(\bR\vdiskStalled\"\xb1\x01\n" +
 	"\x05Store\x12\x1a\n" +
 	"\bcapacity\x18\x01 \x01(\x04R\bcapacity\x12\x16\n" +
 	"\x06leased\x18\x02 \x01(\x04R\x06leased\x12\x12\n" +
@@ -3419,7 +3470,7 @@ const file_master_master_proto_rawDesc = "" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12 \n" +
 	"\vincarnation\x18\x03 \x01(\x04R\vincarnation\x12\x16\n" +
 	"\x06deaths\x18\x04 \x01(\x03R\x06deaths\x12#\n" +
-	"\x04load\x18\x05 \x01(\v2\x0f.yr.master.LoadR\x04load\"\x85\x03\n" +
+	"\x04load\x18\x05 \x01(\v2\x0f.yr.master.LoadR\x04load\"\xa7\x03\n" +
 	"\x0eReportResponse\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x16\n" +
 	"\x06fenced\x18\x02 \x01(\bR\x06fenced\x12\x16\n" +
@@ -3434,7 +3485,8 @@ const file_master_master_proto_rawDesc = "" +
 	" \x01(\v2\x13.yr.master.DrainingR\bdraining\x12\x14\n" +
 	"\x05nodes\x18\v \x01(\rR\x05nodes\x12\x1a\n" +
 	"\bcordoned\x18\f \x01(\bR\bcordoned\x12\x14\n" +
-	"\x05slots\x18\r \x01(\x04R\x05slots\"C\n" +
+	"\x05slots\x18\r \x01(\x04R\x05slots\x12 \n" +
+	"\vunreachable\x18\x0e \x01(\tR\vunreachable\"C\n" +
 	"\vIncarnation\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\"5\n" +
@@ -3492,7 +3544,7 @@ const file_master_master_proto_rawDesc = "" +
 	"\abundles\x18\x02 \x03(\v2\x0f.yr.master.WorkR\abundles\x12\x1a\n" +
 	"\bstrategy\x18\x03 \x01(\tR\bstrategy\x12\x10\n" +
 	"\x03min\x18\x04 \x01(\x05R\x03min\x12\x12\n" +
-	"\x04step\x18\x05 \x01(\x05R\x04step\"\xb4\x01\n" +
+	"\x04step\x18\x05 \x01(\x05R\x04step\"\xd4\x01\n" +
 	"\x15ScheduleGroupResponse\x12\x18\n" +
 	"\averdict\x18\x01 \x01(\rR\averdict\x125\n" +
 	"\abundles\x18\x02 \x03(\v2\x1b.yr.master.ScheduleResponseR\abundles\x12\x1e\n" +
@@ -3500,7 +3552,10 @@ const file_master_master_proto_rawDesc = "" +
 	"neighbours\x18\x03 \x03(\fR\n" +
 	"neighbours\x12\x12\n" +
 	"\x04code\x18\x04 \x01(\x05R\x04code\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\tR\x06reason\"5\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x1e\n" +
+	"\n" +
+	"candidates\x18\x06 \x03(\tR\n" +
+	"candidates\"5\n" +
 	"\x05Cards\x12\x1a\n" +
 	"\bresource\x18\x01 \x01(\tR\bresource\x12\x10\n" +
 	"\x03ids\x18\x02 \x03(\x05R\x03ids\"5\n" +
@@ -3582,14 +3637,16 @@ const file_master_master_proto_rawDesc = "" +
 	"\vincarnation\x18\x05 \x01(\x04R\vincarnation\x12\x14\n" +
 	"\x05state\x18\x06 \x01(\tR\x05state\x12\x14\n" +
 	"\x05since\x18\a \x01(\x04R\x05since\x12\x17\n" +
-	"\ahost_id\x18\b \x01(\tR\x06hostId\"\xab\x01\n" +
+	"\ahost_id\x18\b \x01(\tR\x06hostId\"\xe1\x01\n" +
 	"\x12ReportSlotsRequest\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12 \n" +
 	"\vincarnation\x18\x03 \x01(\x04R\vincarnation\x12\x14\n" +
 	"\x05slots\x18\x04 \x03(\rR\x05slots\x12\x1a\n" +
 	"\bversions\x18\x05 \x03(\x04R\bversions\x12\x17\n" +
-	"\ain_sync\x18\x06 \x03(\bR\x06inSync\"\x15\n" +
+	"\ain_sync\x18\x06 \x03(\bR\x06inSync\x12\x18\n" +
+	"\astalled\x18\a \x03(\bR\astalled\x12\x1a\n" +
+	"\bconfirms\x18\b \x01(\x04R\bconfirms\"\x15\n" +
 	"\x13ReportSlotsResponse\"\x10\n" +
 	"\x0eMastersRequest\"w\n" +
 	"\x0fMastersResponse\x12\x1c\n" +

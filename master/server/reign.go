@@ -53,6 +53,8 @@ type reign struct {
 	// Protected by Server.mu:
 	doubted bool           // the table may lack what the registry has
 	reports []slots.Report // the next slot map considers them
+
+	confirmed map[yr.Node]uint64 // see slots.Planner.Confirmed
 }
 
 // run waits for leadership and leads.
@@ -102,6 +104,7 @@ func (s *Server) lead(life context.Context, term uint64) error {
 			s.mu.Lock()
 			overdue, old := s.table.Expire(now), s.table.Forgettable(now)
 			s.mu.Unlock()
+			s.startProbes(r, &wg)
 			if r.settling.CompareAndSwap(false, true) {
 				wg.Go(func() {
 					defer r.settling.Store(false)

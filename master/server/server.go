@@ -44,6 +44,9 @@ type Options struct {
 	// Runs reports whether a daemon of that name answers as the owner of that address. nil: no node is taken for a clone.
 	Runs func(ctx context.Context, node yr.Node, address string) bool
 
+	// Probe fails if this master cannot connect to the node at that address. nil: every node counts as reachable.
+	Probe func(ctx context.Context, node yr.Node, address string) error
+
 	// Overlap is how much longer than Leadership promises the former leader may go on
 	// after this one has begun. Nobody is declared dead and no slot is given away for
 	// that much longer.

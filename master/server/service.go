@@ -9,6 +9,7 @@ import (
 	"errors"
 	"time"
 
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"yr/master"
@@ -33,6 +34,9 @@ func decide[A any](ctx context.Context, s *Server, epoch uint64, work func(*reig
 	}
 	if !s.leads(ctx, r) {
 		return nil, codec.Status(s.redirect())
+	}
+	if errors.Is(err, cluster.ErrElection) { // The client repeats the request, as after a lost response.
+		return nil, status.Error(codes.Unavailable, err.Error())
 	}
 	if err != nil {
 		if _, made := status.FromError(err); made {
@@ -82,6 +86,9 @@ func (s *Server) Register(ctx context.Context, q *masterpb.RegisterRequest) (*ma
 			return nil, err
 		}
 		if err := s.refuseClone(ctx, machine); err != nil {
+			return nil, err
+		}
+		if err := s.refuseUnreachable(ctx, machine); err != nil {
 			return nil, err
 		}
 		record, err := s.write(ctx, r, func(ctx context.Context) (cluster.NodeRecord, error) {
@@ -134,7 +141,7 @@ func (s *Server) register(ctx context.Context, m master.Machine, had uint64) (re
 func recordOf(m master.Machine) cluster.NodeRecord {
 	return cluster.NodeRecord{
 		ID: m.ID, Identity: m.Identity, Tag: cluster.NodeTag(m.Tag), Address: m.Address, Version: m.Version, Master: m.Master,
-		Capacity: m.Capacity, Labels: m.Labels, Started: m.Started,
+		Capacity: m.Capacity, Labels: m.Labels, Started: m.Started, Blank: m.Blank,
 	}
 }
 
@@ -180,7 +187,7 @@ func (s *Server) encode(r *reign, a table.Answer) *masterpb.ReportResponse {
 	p := &masterpb.ReportResponse{
 		Epoch: r.epoch, Deaths: a.Deaths, All: a.All, Dead: incarnations(a.Dead), Live: incarnations(a.Live),
 		Sampled: a.Sampled, Sample: a.Sample, Nodes: uint32(a.Nodes), //nolint:gosec // a length
-		Slots: r.board.Load().version(),
+		Slots: r.board.Load().version(), Unreachable: a.Unreachable,
 	}
 	if a.Sampled {
 		p.Masters = s.masters()

@@ -6,6 +6,7 @@ package server
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -95,7 +96,7 @@ func (s *Server) keepSlots(r *reign, last *yr.SlotMap) {
 		s.mu.Lock()
 		living, reports := s.table.Members(), r.reports
 		r.reports = nil
-		planner.NoStandby = s.table.HasVersion("0.1")
+		s.informPlanner(&planner, r, living)
 		s.mu.Unlock()
 		version := r.epoch << slotEpoch
 		if last != nil {
@@ -120,6 +121,33 @@ func (s *Server) keepSlots(r *reign, last *yr.SlotMap) {
 		wait(r.life, nil, pace/10)
 		wait(r.life, r.urgent, pace-pace/10)
 	}
+}
+
+// informPlanner gives the planner the present facts about the members. s.mu is held.
+func (s *Server) informPlanner(p *slots.Planner, r *reign, members []yr.SlotNode) {
+	p.NoStandby = s.table.HasVersion("0.1")
+	p.Blank, p.Confirmed = make(map[yr.Node]bool), nil
+	for _, n := range members {
+		if record, _ := s.table.Record(n.ID); record.Blank {
+			p.Blank[n.ID] = true
+		}
+	}
+	if !p.NoStandby && !s.table.HasVersion("0.2") {
+		p.Confirmed = make(map[yr.Node]uint64, len(r.confirmed))
+		maps.Copy(p.Confirmed, r.confirmed)
+	}
+}
+
+// confirmSlots notes that a node will act on a map. s.mu is held.
+func (s *Server) confirmSlots(r *reign, node yr.Node, incarnation, version uint64) error {
+	if !s.table.Alive(node, incarnation) {
+		return yr.E("confirm the slot map", yr.Communication, "node %s was declared dead; it must register again", node)
+	}
+	if r.confirmed == nil {
+		r.confirmed = make(map[yr.Node]uint64)
+	}
+	r.confirmed[node] = max(r.confirmed[node], version)
+	return nil
 }
 
 // warnOfLostSlots says nothing if no slot survives, as after every restart of the whole cluster.
@@ -211,11 +239,15 @@ func (s *Server) ReportSlots(ctx context.Context, q *masterpb.ReportSlotsRequest
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
+		if version := q.GetConfirms(); version != 0 {
+			return &masterpb.ReportSlotsResponse{}, s.confirmSlots(r, yr.Node(q.GetNode()), q.GetIncarnation(), version)
+		}
 		for i, slot := range q.GetSlots() {
 			if len(r.reports) < maxSlotReports && slot < yr.Slots {
 				r.reports = append(r.reports, slots.Report{
 					Node: yr.Node(q.GetNode()), Incarnation: q.GetIncarnation(),
 					Slot: yr.Slot(slot), Version: q.GetVersions()[i], InSync: q.GetInSync()[i],
+					Stalled: i < len(q.GetStalled()) && q.GetStalled()[i],
 				})
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -251,14 +252,15 @@ func (s seat) Changes() <-chan struct{} {
 
 // world has masters m0, m1, ... at the addresses of the same names.
 type world struct {
-	t        *testing.T
-	net      *network
-	kv       *inprocess.KV
-	election *election
-	masters  map[string]*masterNode
-	names    []string
-	dead     []string // what OnDead was told
-	deadMu   sync.Mutex
+	t         *testing.T
+	net       *network
+	kv        *inprocess.KV
+	elections atomic.Int32 // see electingKV
+	election  *election
+	masters   map[string]*masterNode
+	names     []string
+	dead      []string // what OnDead was told
+	deadMu    sync.Mutex
 }
 
 type masterNode struct {
@@ -295,7 +297,7 @@ func inWorld(t *testing.T, masters int, test func(*testing.T, *world)) {
 
 func (w *world) start(name string) {
 	m := &masterNode{
-		cluster: cluster.New(cluster.Options{Node: yr.Node(name), KV: w.kv, Standby: true}),
+		cluster: cluster.New(cluster.Options{Node: yr.Node(name), KV: electingKV{w.kv, &w.elections}, Standby: true}),
 		grpc:    grpc.NewServer(), served: make(chan struct{}),
 	}
 	require.NoError(w.t, m.cluster.Open(w.t.Context()))
@@ -314,6 +316,7 @@ func (w *world) start(name string) {
 			defer w.deadMu.Unlock()
 			w.dead = append(w.dead, fmt.Sprintf("%s %d", dead.ID, dead.Incarnation))
 		},
+		Probe:  w.probe,
 		Random: rand.New(rand.NewPCG(1, 2)),
 	})
 	m.server.Attach(m.grpc)

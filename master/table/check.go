@@ -18,9 +18,9 @@ func (t *Table) Check() error {
 			return fmt.Errorf("node %s is at place %d of the living and says %d", n.ID, i, n.index)
 		case n.State != cluster.NodeAlive:
 			return fmt.Errorf("node %s lives and the registry knows better", n.ID)
-		case t.cluster.Node(i).Cordoned != n.Restraint.Cordoned:
+		case t.cluster.Node(i).Cordoned != n.unschedulable():
 			return fmt.Errorf("the scheduler has another opinion about the cordon of node %s", n.ID)
-		case (n.room >= 0) != (n.reported && !n.Restraint.Cordoned && hasRoom(t.cluster.Node(i))):
+		case (n.room >= 0) != (n.reported && !n.unschedulable() && hasRoom(t.cluster.Node(i))):
 			return fmt.Errorf("node %s is wrongly among those with room, or wrongly not", n.ID)
 		}
 	}

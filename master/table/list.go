@@ -22,7 +22,7 @@ const MaxPage = 500
 type Entry struct {
 	cluster.NodeRecord
 	Load   master.Load
-	Status string // "ready", "cordoned", "draining", "drained", "lost"
+	Status string // "ready", "cordoned", "draining", "drained", "unreachable", "stalled", "lost"
 	Reason string // of a status other than "ready"
 }
 
@@ -64,6 +64,10 @@ func (t *Table) entry(now time.Time, m *yr.SlotMap, n *node) Entry {
 		e.Status, e.Reason = "draining", fmt.Sprintf("what runs here has %s to end", left)
 	case n.Restraint.Drain > 0:
 		e.Status, e.Reason = "draining", "it gets no new work and becomes empty"
+	case n.unreachable():
+		e.Status, e.Reason = "unreachable", n.reach.reason
+	case n.load.DiskStalled:
+		e.Status, e.Reason = "stalled", "its disk does not respond; it gets no new work until the disk does"
 	case n.Restraint.Cordoned:
 		e.Status, e.Reason = "cordoned", "it gets no new work until it is uncordoned"
 	case !n.reported:
@@ -91,6 +95,8 @@ func (t *Table) Members() []yr.SlotNode {
 			m.State = slots.Keyless
 		case n.Restraint.Drain > 0:
 			m.State = slots.Draining
+		case n.unreachable(): // unlike in a drain, no node tries to fetch its large values
+			m.State = slots.Keyless
 		case !n.reported:
 			m.State = slots.Starting
 		}

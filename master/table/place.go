@@ -161,7 +161,7 @@ func (t *Table) neighbour(n *node) master.Neighbour {
 	}
 	return master.Neighbour{
 		ID: n.ID, Tag: yr.Tag(n.Tag), Address: n.Address, Incarnation: n.Incarnation,
-		Capacity: n.Capacity, Available: available, Labels: s.Labels, Cordoned: n.Restraint.Cordoned, Master: n.Master,
+		Capacity: n.Capacity, Available: available, Labels: s.Labels, Cordoned: n.unschedulable(), Master: n.Master,
 	}
 }
 

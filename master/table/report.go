@@ -126,6 +126,8 @@ type Answer struct {
 
 	Drain master.Drain
 	Nodes int // how many live
+
+	Unreachable string // why the leader cannot connect to the node; empty if it can
 }
 
 // Incarnation is one life of a node.
@@ -154,6 +156,7 @@ func (t *Table) Answer(now time.Time, id yr.Node, since int64) Answer {
 		n.sampled = now
 		a.Sampled, a.Sample = true, t.sample(n, master.MaxSample)
 	}
+	a.Unreachable = n.reach.reason
 	a.Drain.Cordoned = n.Restraint.Cordoned
 	if n.Restraint.Drain > 0 {
 		n.drain.told = true

@@ -75,6 +75,7 @@ type node struct {
 	held     []placement
 
 	drain   drain
+	reach   reach
 	encoded []byte // for the others; nil: has changed
 }
 
@@ -150,6 +151,7 @@ func (t *Table) Apply(now time.Time, r cluster.NodeRecord) {
 	if fresh {
 		t.retire(n)
 		n.reported, n.load, n.held, n.heard = false, master.Load{}, nil, now
+		n.reach = reach{due: now}
 		t.mourn(r, r.Incarnation-1)
 	}
 	if fresh || restrained {
@@ -209,7 +211,7 @@ func (t *Table) refresh(n *node) {
 	}
 	s := scheduler.Node{
 		ID: n.ID, Capacity: n.capacity(), Available: n.load.Available.Clone(), Labels: n.Labels,
-		Running: maps.Clone(n.load.Running), Cordoned: n.Restraint.Cordoned, Devices: slices.Clone(n.load.Devices),
+		Running: maps.Clone(n.load.Running), Cordoned: n.unschedulable(), Devices: slices.Clone(n.load.Devices),
 	}
 	for _, p := range n.held {
 		s.Take(p.plan)
@@ -221,7 +223,7 @@ func (t *Table) refresh(n *node) {
 // changed: a living node has other room than before.
 func (t *Table) changed(n *node) {
 	n.encoded = nil
-	if n.reported && !n.Restraint.Cordoned && hasRoom(t.cluster.Node(n.index)) {
+	if n.reported && !n.unschedulable() && hasRoom(t.cluster.Node(n.index)) {
 		t.admit(n)
 	} else {
 		t.bar(n)

@@ -14,7 +14,7 @@ type View struct {
 	Node    yr.Node
 	Address string
 	Leader  bool
-	State   string // "ready", "joining" or "lost"
+	State   string // "ready", "joining", "stalled", "unreachable" or "lost"
 	Reason  string // explains a state other than "ready"
 }
 
@@ -50,8 +50,8 @@ func Views(nodes []yr.NodeView, members []durable.Member) (views []View) {
 		switch {
 		case !isMember && (!n.Master || n.State == "lost"):
 			continue
-		case n.State == "lost":
-			v.State, v.Reason = "lost", n.Reason
+		case n.State == "lost", n.State == "stalled", n.State == "unreachable":
+			v.State, v.Reason = n.State, n.Reason
 		case isMember && !member.Voter && IsSpare(nodes, members, n.ID):
 			v.State, v.Reason = "joining", "it has a copy of the data, and votes when one more master joins"
 		case !member.Voter:

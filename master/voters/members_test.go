@@ -22,3 +22,12 @@ func TestRemovalMustLeaveARunningMajority(t *testing.T) {
 	require.ErrorContains(t, checkRemoval(views, members, "b"), "no majority")
 	require.ErrorContains(t, checkRemoval(views[:1], members[:1], "a"), "the only master")
 }
+
+func TestAStalledMasterDoesNotCountForARemoval(t *testing.T) {
+	members := []durable.Member{{Node: "a", Voter: true}, {Node: "b", Voter: true}, {Node: "c", Voter: true}}
+	nodes := []yr.NodeView{{ID: "a", State: "ready"}, {ID: "b", State: "ready"}, {ID: "c", State: "stalled"}}
+	views := Views(nodes, members)
+	require.Equal(t, "stalled", views[2].State)
+	require.Error(t, checkRemoval(views, members, "a"))
+	require.NoError(t, checkRemoval(views, members, "c"))
+}

@@ -16,6 +16,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"yr/pkg/disk"
 	"yr/pkg/textfile"
 	"yr/pkg/yr"
 )
@@ -51,7 +52,7 @@ func NewAuthority(dir string, now time.Time) (*Authority, error) {
 			return nil, yr.E("certs: new authority", yr.KeyExists, "%s exists; nodes may rely on it. Make the new authority in another directory", f)
 		}
 	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := disk.MakeDir(dir); err != nil {
 		return nil, yr.Wrap("certs: new authority", yr.DiskFailed, err)
 	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

@@ -26,6 +26,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"yr/pkg/disk"
 	"yr/pkg/textfile"
 	"yr/pkg/yr"
 )
@@ -250,6 +251,9 @@ func replace(file string, b []byte, mode os.FileMode) error {
 	}
 	if err = errors.Join(err, tmp.Close()); err == nil {
 		err = os.Rename(tmp.Name(), file)
+	}
+	if err == nil {
+		err = disk.SyncDir(filepath.Dir(file))
 	}
 	if err != nil {
 		return fail(err)

@@ -7,10 +7,10 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"math/big"
-	"os"
 	"path/filepath"
 	"time"
 
+	"yr/pkg/disk"
 	"yr/pkg/yr"
 )
 
@@ -61,7 +61,7 @@ func FromToken(token string, hosts []string) (*Identity, error) {
 // Write puts the identity into dir, which is made if needed, as ca.crt, node.crt
 // and node.key, for software that wants files.
 func (id *Identity) Write(dir string) (Files, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := disk.MakeDir(dir); err != nil {
 		return Files{}, yr.Wrap("certs: write", yr.DiskFailed, err)
 	}
 	f := Files{CA: filepath.Join(dir, AuthorityCert), Cert: filepath.Join(dir, "node.crt"), Key: filepath.Join(dir, "node.key")}

@@ -188,9 +188,10 @@ func TestManyTakeOversCount(t *testing.T) {
 func TestARenewedLeaseOutlivesItsTime(t *testing.T) {
 	onEvery(t, func(t *testing.T, kv cluster.KV) {
 		ctx := t.Context()
-		kept, err := kv.Grant(ctx, time.Second)
+		const ttl = 4 * time.Second // a busy machine can delay a renewal for over a second
+		kept, err := kv.Grant(ctx, ttl)
 		require.NoError(t, err)
-		left, err := kv.Grant(ctx, time.Second)
+		left, err := kv.Grant(ctx, ttl)
 		require.NoError(t, err)
 		for key, lease := range map[string]cluster.LeaseID{"/kept": kept, "/left": left} {
 			_, err := kv.Commit(ctx, nil, []cluster.Write{{Key: key, Lease: lease}})

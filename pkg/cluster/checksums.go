@@ -19,7 +19,7 @@ const checksumsFile = "checksums"
 // writeChecksums records the checksums of a stopped member's files.
 func writeChecksums(dir string) error {
 	sums := map[string]uint32{}
-	for _, pattern := range []string{"member/snap/db", "member/snap/*.snap", "member/wal/*.wal"} {
+	for _, pattern := range []string{databaseFile, "member/snap/*.snap", "member/wal/*.wal"} {
 		names, err := fs.Glob(os.DirFS(dir), pattern)
 		if err != nil {
 			return err
@@ -29,6 +29,9 @@ func writeChecksums(dir string) error {
 				return err
 			}
 		}
+	}
+	if err := writeLastStop(dir, sums); err != nil {
+		return err
 	}
 	line, err := json.Marshal(sums)
 	if err != nil {
@@ -63,7 +66,7 @@ func verifyChecksums(dir string) error {
 	if err == nil {
 		err = json.Unmarshal(text, &sums)
 	}
-	if err != nil {
+	if err != nil || hasRunSince(dir, sums) {
 		return err
 	}
 	for name, want := range sums {

@@ -72,6 +72,10 @@ func (s *etcdKV) failure(request context.Context, op string, err error) error {
 	if cause := context.Cause(request); errors.Is(cause, errStopping) || errors.Is(cause, ErrElection) {
 		err = cause
 	}
+	// A leader that hands over, as at its stop, drops proposals. That error reaches the client only as text.
+	if errors.Is(err, rpctypes.ErrLeaderChanged) || rpctypes.ErrorDesc(err) == "raft proposal dropped" {
+		err = ErrElection
+	}
 	return s.explain(op, err)
 }
 
@@ -84,9 +88,6 @@ func (s *etcdKV) read(ctx context.Context, op, key string, options ...clientv3.O
 		}
 		r, err := c.Get(request, key, options...)
 		if err != nil {
-			if errors.Is(err, rpctypes.ErrLeaderChanged) {
-				err = ErrElection
-			}
 			err = s.failure(request, op, err)
 		}
 		done()

@@ -315,6 +315,18 @@ func TestMastersDieAndReturn(t *testing.T) {
 	put(t, m.live[survivor], "after", "4")
 }
 
+func TestALeaderGivesUpItsLeadership(t *testing.T) {
+	t.Parallel()
+	m := newMasters(t, 3)
+	m.start(0, 1, 2)
+	former := m.leader(0)
+	require.Eventually(t, func() bool {
+		m.live[former].GiveUpLeadership(t.Context())
+		return m.leader(former) != former
+	}, time.Minute, 10*time.Millisecond)
+	put(t, m.live[former], "as a follower", "1")
+}
+
 func TestBadPeers(t *testing.T) {
 	t.Parallel()
 	files := makeCertificates(t)

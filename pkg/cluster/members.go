@@ -3,11 +3,13 @@ package cluster
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"net"
 	"slices"
 	"sort"
 	"strconv"
 	"strings"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
@@ -63,6 +65,26 @@ func (m *Member) Members(ctx context.Context) ([]MemberView, error) {
 		}
 	}
 	return views, nil
+}
+
+// GiveUpLeadership tries for a second to make another voter etcd's leader, if this member leads. It needs no disk.
+// If etcd already waits for the disk, it sends no heartbeats either, and the other members elect a leader.
+func (m *Member) GiveUpLeadership(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	e, err := m.usable(ctx)
+	if err != nil {
+		return
+	}
+	server := e.etcd.Server
+	self, members := server.MemberID(), e.members()
+	// The choice is random, so that the next attempt gets past a voter that is down.
+	for _, i := range rand.Perm(len(members)) { //nolint:gosec // no secret
+		if other := members[i]; other.ID != self && !other.IsLearner && server.Leader() == self {
+			_ = server.MoveLeader(ctx, uint64(self), uint64(other.ID))
+			return
+		}
+	}
 }
 
 // AddMember admits a master at address (host:peer_port) to the cluster, as a

@@ -40,6 +40,7 @@ type NodeRecord struct {
 	Capacity yr.Resources        `json:"capacity"` // in thousandths
 	Labels   map[string][]string `json:"labels,omitempty"`
 	Started  time.Time           `json:"started"`
+	Blank    bool                `json:"blank,omitempty"` // the incarnation began with empty shared memory
 
 	State     NodeState `json:"state"`
 	Since     time.Time `json:"since"` // of State, by the leader's clock

@@ -179,7 +179,7 @@ func id(raw []byte) (yr.ID, error) {
 func Machine(m master.Machine) *masterpb.Machine {
 	p := &masterpb.Machine{
 		Id: string(m.ID), Identity: m.Identity, Address: m.Address, Version: m.Version, Master: m.Master,
-		Capacity: Amounts(m.Capacity), Labels: Labels(m.Labels), StartedUnixMs: UnixMilli(m.Started),
+		Capacity: Amounts(m.Capacity), Labels: Labels(m.Labels), StartedUnixMs: UnixMilli(m.Started), Blank: m.Blank,
 	}
 	if m.Tag != (yr.Tag{}) {
 		p.Tag = m.Tag.String()
@@ -191,7 +191,7 @@ func Machine(m master.Machine) *masterpb.Machine {
 func MachineOf(p *masterpb.Machine) (m master.Machine, err error) {
 	m = master.Machine{
 		ID: yr.Node(p.GetId()), Identity: p.GetIdentity(), Address: p.GetAddress(), Version: p.GetVersion(),
-		Master: p.GetMaster(), Started: Time(p.GetStartedUnixMs()),
+		Master: p.GetMaster(), Started: Time(p.GetStartedUnixMs()), Blank: p.GetBlank(),
 	}
 	for _, word := range []struct {
 		what, s string
@@ -221,7 +221,8 @@ func Load(l master.Load) *masterpb.Load {
 	p := &masterpb.Load{
 		Available: Amounts(l.Available), Devices: Devices(l.Devices),
 		Workers: count32(l.Workers), Pending: count32(l.Pending), Empty: l.Empty, Store: Store(l.Store),
-		Running: running(l.Running), Bundles: Amounts(l.Bundles),
+		DiskStalled: l.DiskStalled,
+		Running:     running(l.Running), Bundles: Amounts(l.Bundles),
 		IdleAvailable: Amounts(l.IdleAvailable), IdleDevices: Devices(l.IdleDevices),
 	}
 	for _, id := range l.Taken {
@@ -234,6 +235,7 @@ func Load(l master.Load) *masterpb.Load {
 func LoadOf(p *masterpb.Load) (l master.Load, err error) {
 	l = master.Load{
 		Workers: int(p.GetWorkers()), Pending: int(p.GetPending()), Empty: p.GetEmpty(), Store: StoreView(p.GetStore()),
+		DiskStalled: p.GetDiskStalled(),
 	}
 	if l.Available, err = resources(p.GetAvailable(), MaxOffers); err != nil {
 		return l, err

@@ -32,7 +32,7 @@ func load() master.Load {
 	return master.Load{
 		Available: yr.Resources{yr.CPU: -500}, Devices: []scheduler.Device{{Type: "GPU", Model: "a100", ID: 3, Free: 250, Others: 500, Bundle: "g/0"}},
 		Running: map[scheduler.Label]int{{Key: "web"}: 2, {Key: "web", Value: "1"}: 1}, Bundles: yr.Resources{"CPU@g/0": 1000},
-		Workers: 3, Pending: 1_000_000, Empty: true, Taken: []yr.ID{yr.NewID()},
+		Workers: 3, Pending: 1_000_000, Empty: true, DiskStalled: true, Taken: []yr.ID{yr.NewID()},
 		Store: yr.StoreView{Capacity: 1, Leased: 2, Live: 3, Warm: 4, Segments: 5, Objects: 6, Inline: 7},
 	}
 }

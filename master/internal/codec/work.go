@@ -154,6 +154,9 @@ func GroupPlan(p scheduler.GroupPlan, neighbours [][]byte) *masterpb.ScheduleGro
 	m := &masterpb.ScheduleGroupResponse{
 		Verdict: uint32(p.Verdict), Neighbours: neighbours, Code: int32(p.Code), Reason: p.Reason, //nolint:gosec // three verdicts
 	}
+	for _, node := range p.Candidates {
+		m.Candidates = append(m.Candidates, string(node))
+	}
 	for _, b := range p.Bundles {
 		m.Bundles = append(m.Bundles, Plan(b, nil))
 	}
@@ -166,6 +169,9 @@ func SchedulerGroupPlan(m *masterpb.ScheduleGroupResponse) (p scheduler.GroupPla
 		return p, malformed("verdict %d is unknown", m.GetVerdict())
 	}
 	p = scheduler.GroupPlan{Verdict: scheduler.Verdict(m.GetVerdict()), Code: yr.Code(m.GetCode()), Reason: m.GetReason()}
+	for _, node := range m.GetCandidates() {
+		p.Candidates = append(p.Candidates, yr.Node(node))
+	}
 	for _, b := range m.GetBundles() {
 		plan, err := SchedulerPlan(b)
 		if err != nil {
