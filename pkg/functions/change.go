@@ -3,7 +3,6 @@ package functions
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"maps"
 	"slices"
@@ -32,7 +31,7 @@ func (r *Registry) readVersion(ctx context.Context, u yr.URN) (*yr.Function, dur
 		return nil, 0, notFound(u)
 	}
 	f := new(yr.Function)
-	return f, record.Revision, json.Unmarshal(record.Value, f)
+	return f, record.Revision, unmarshal(record.Value, f)
 }
 
 func notFound(u yr.URN) error {
@@ -43,7 +42,7 @@ func notFound(u yr.URN) error {
 }
 
 func writeOf(f *yr.Function) (durable.Write, error) {
-	value, err := json.Marshal(f)
+	value, err := marshal(*f)
 	if len(value) > durable.MaxInline {
 		err = Invalid.Errorf("all that is said of %s has %d bytes, at most %d are possible", f.URN, len(value), durable.MaxInline)
 	}
@@ -138,6 +137,9 @@ func (r *Registry) Update(ctx context.Context, f *yr.Function, revision string) 
 		if err := checkRevision(draft, revision); err != nil {
 			return nil, err
 		}
+		if err := CheckStandalone(draft); err != nil {
+			return nil, err
+		}
 		f.History, f.From = draft.History, draft.From
 		f.Previous = previous(draft, f)
 		if _, err := writeOf(f); err != nil { // the record is too large with the previous release
@@ -181,6 +183,10 @@ func (r *Registry) Publish(ctx context.Context, u yr.URN, revision, note string)
 // Delete removes a version, or the whole function if u has no version. The draft can be deleted only after all other versions.
 func (r *Registry) Delete(ctx context.Context, u yr.URN) error {
 	return r.change(ctx, u, func(ctx context.Context, draft *yr.Function) ([]durable.Write, error) {
+		deletesDraft := u.Version == "" || u == u.Draft()
+		if err := CheckStandalone(draft); deletesDraft && err != nil {
+			return nil, err
+		}
 		switch u.Version {
 		case "":
 			return deletionWrites(u, draft), nil

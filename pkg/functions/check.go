@@ -55,6 +55,9 @@ func check(u yr.URN, f *yr.Function) error {
 	if !ok {
 		return fmt.Errorf("kind is %.40q; faas and yrlib are possible", f.Kind)
 	}
+	if f.Application != "" {
+		form = nameInApplication
+	}
 	name := form.FindStringSubmatch(u.Name)
 	switch {
 	case name == nil:

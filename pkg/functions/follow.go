@@ -119,7 +119,7 @@ func (r *Registry) read(ctx context.Context) (all map[string]*yr.Function, at du
 
 func (r *Registry) decode(record *durable.Record) (f *yr.Function, ok bool) {
 	f = new(yr.Function)
-	if err := json.Unmarshal(record.Value, f); err != nil {
+	if err := unmarshal(record.Value, f); err != nil {
 		r.opt.Log.Error().Err(err).Str("record", record.Key).Msg("the record of a function cannot be read")
 		return f, false
 	}

@@ -22,13 +22,16 @@ func previous(draft, next *yr.Function) *yr.Function {
 
 // declaredSettings returns the settings without the fields that were detected by loading the code.
 func declaredSettings(s yr.Service) yr.Service {
-	s.Interface, s.Runtime = "", ""
+	s.Interface, s.Runtime, s.Port = "", "", 0
 	return s.WithDefaults()
 }
 
 // Previous returns a copy of the previous release, which can be passed to Update, and the current draft.
 func (r *Registry) Previous(ctx context.Context, u yr.URN) (release, draft *yr.Function, err error) {
 	if draft, err = r.Current(ctx, u.Draft()); err != nil {
+		return nil, nil, err
+	}
+	if err := CheckStandalone(draft); err != nil {
 		return nil, nil, err
 	}
 	if draft.Previous == nil {

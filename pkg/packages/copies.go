@@ -43,23 +43,28 @@ func (s *Store) Dir(ctx context.Context, uri, job string) (string, error) {
 			return "", yr.E("package", yr.UserCodeLoad, "there is no file %q on this node; copy it there, or upload it", path)
 		}
 		version = fmt.Sprint(info.Size(), info.ModTime().UnixNano())
-	} else if !digestURI.MatchString(uri) && !rayURI.MatchString(uri) {
+	} else if !contentAddressed(uri) {
 		var err error
 		if p, err = s.head(ctx, uri); err != nil {
 			return "", asLoadError(err)
 		}
 		version = p.SHA256
 	}
+	folder := s.copyFolder(uri, version, job)
+	if err := s.ensureCopy(ctx, folder, func() error { return s.unpack(ctx, uri, p, folder) }); err != nil {
+		return "", asLoadError(err)
+	}
+	return filepath.Join(folder, codeFolder), nil
+}
+
+// copyFolder returns the folder of a copy. version is empty for a content-addressed package.
+func (s *Store) copyFolder(uri, version, job string) string {
 	prefix := ""
 	if job != "" {
 		prefix, version = jobPrefix, version+"\x00"+job
 	}
 	key := sha256.Sum256([]byte(s.opt.Boot + "\x00" + uri + "\x00" + version))
-	folder := filepath.Join(s.opt.Dir, prefix+hex.EncodeToString(key[:12]))
-	if err := s.ensureCopy(ctx, folder, func() error { return s.unpack(ctx, uri, p, folder) }); err != nil {
-		return "", asLoadError(err)
-	}
-	return filepath.Join(folder, codeFolder), nil
+	return filepath.Join(s.opt.Dir, prefix+hex.EncodeToString(key[:12]))
 }
 
 // asLoadError gives a missing package the error code of a missing module.
@@ -142,7 +147,8 @@ func (s *Store) fill(ctx context.Context, folder, uri string, zip *os.File) erro
 		return err
 	}
 	defer os.RemoveAll(fresh)
-	if err := unzip(ctx, zip, filepath.Join(fresh, codeFolder)); err != nil {
+	err = s.opt.Space.Guard(ctx, func(ctx context.Context) error { return unzip(ctx, zip, filepath.Join(fresh, codeFolder)) })
+	if err != nil {
 		return err
 	}
 	if err := os.WriteFile(filepath.Join(fresh, uriFile), []byte(uri), 0o600); err != nil {

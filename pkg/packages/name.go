@@ -44,6 +44,9 @@ func IsStored(uri string) bool {
 	return len(name) <= 200 && storedURI.MatchString(uri)
 }
 
+// contentAddressed reports whether uri always names the same zip.
+func contentAddressed(uri string) bool { return digestURI.MatchString(uri) || rayURI.MatchString(uri) }
+
 // NamedIn returns the content-addressed URIs in a text, such as a stored runtime_env.
 func NamedIn(text string) []string { return digestInText.FindAllString(text, -1) }
 
@@ -70,3 +73,6 @@ func checkStored(uri string) error {
 	return yr.E("package", yr.ParamInvalid, "%.250q names none: an uploaded one is ds://NAME or gcs://NAME, with up to 200 letters, "+
 		"digits and ._+- in NAME; one that every node has is file:///path/code.zip", uri)
 }
+
+// NamedByDigest reports whether a URI has the form that URIOf gives. The store verifies the content of such a package.
+func NamedByDigest(uri string) bool { return digestURI.MatchString(uri) }

@@ -21,6 +21,13 @@ import (
 // Constraint prefixes a line from a constraints file. pip has no such option, so the node writes these lines to a file.
 const Constraint = "--constraint-line="
 
+// Locked prefixes the path of a requirements file in the working directory that was made from a lock file. The node
+// installs exactly its lines, before all other requirements. The file's name must change whenever its content does.
+const Locked = "--locked-file="
+
+// SDKName is the name of yr's Python distribution. On PyPI it belongs to another project, so nodes never install it.
+const SDKName = "openyuanrong"
+
 var (
 	lineEnd = regexp.MustCompile(`\r\n|[\n\r\v\f\x{85}\x{2028}\x{2029}]`)
 	comment = regexp.MustCompile(`(^|[\s\p{Zs}])#.*`)

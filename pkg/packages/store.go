@@ -18,6 +18,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"yr/pkg/durable"
+	"yr/pkg/space"
 	"yr/pkg/yr"
 )
 
@@ -37,13 +38,15 @@ type Package struct {
 	Size   int64  `json:"size"`
 	SHA256 string `json:"sha256"`
 
-	lease durable.Lease
+	lease  durable.Lease
+	claims claims // set by Find
 }
 
 // Options configure a Store.
 type Options struct {
 	Records durable.Store // if nil, only packages on this node's disk can be used
 	Dir     string        // holds this node's unpacked copies and nothing else
+	Space   *space.Disk   // the disk of Dir; may be nil
 	// Boot changes when the machine starts. Copies from earlier boots are ignored, so unpacking needs no fsync.
 	Boot string
 
@@ -80,9 +83,17 @@ func New(o Options) *Store {
 // Put stores a zip under a URI, which defaults to URIOf the zip, and replaces any earlier package with that URI.
 // It rejects a zip that nodes could not unpack.
 func (s *Store) Put(ctx context.Context, uri string, zip io.Reader) (Package, error) {
+	return s.put(ctx, "", uri, zip)
+}
+
+// put is Put with a claim for a tenant.
+func (s *Store) put(ctx context.Context, tenant yr.Tenant, uri string, zip io.Reader) (Package, error) {
 	const op = "upload a package"
 	if err := checkStored(uri); uri != "" && err != nil {
 		return Package{}, err
+	}
+	if err := s.opt.Space.AdmitFiles(0); err != nil {
+		return Package{}, yr.Wrap(op, yr.DiskFull, err)
 	}
 	file, err := s.tempFile()
 	if err != nil {
@@ -107,11 +118,11 @@ func (s *Store) Put(ctx context.Context, uri string, zip io.Reader) (Package, er
 	existing, err := s.Find(ctx, p.URI)
 	switch {
 	case err == nil && existing.SHA256 == p.SHA256:
-		return existing, nil
+		return existing, yr.Wrap(op, yr.Communication, s.addClaim(ctx, tenant, existing))
 	case err != nil && !errors.Is(err, yr.ObjectNotFound):
 		return Package{}, err
 	}
-	p, err = s.write(ctx, p, file)
+	p, err = s.write(ctx, tenant, p, file)
 	if err == nil && existing.lease != 0 {
 		_ = s.revoke(ctx, existing) // on failure, the lease expires
 	}
@@ -130,7 +141,7 @@ func (s *Store) tempFile() (*os.File, error) {
 	return f, err
 }
 
-func (s *Store) write(ctx context.Context, p Package, zip io.ReaderAt) (_ Package, err error) {
+func (s *Store) write(ctx context.Context, tenant yr.Tenant, p Package, zip io.ReaderAt) (_ Package, err error) {
 	granting, cancel := context.WithTimeout(ctx, recordsTimeout)
 	defer cancel()
 	if p.lease, err = s.opt.Records.Grant(granting, storedTTL); err != nil {
@@ -139,7 +150,7 @@ func (s *Store) write(ctx context.Context, p Package, zip io.ReaderAt) (_ Packag
 	for at := int64(0); at < p.Size; at += chunkBytes {
 		chunk := make([]byte, min(chunkBytes, p.Size-at))
 		if _, err = zip.ReadAt(chunk, at); err == nil {
-			err = s.set(ctx, p.chunkKey(at), chunk, p.lease)
+			err = s.apply(ctx, durable.Write{Key: p.chunkKey(at), Value: chunk, Lease: p.lease})
 		}
 		if err != nil {
 			_ = s.revoke(context.WithoutCancel(ctx), p) // on failure, the lease expires
@@ -150,7 +161,11 @@ func (s *Store) write(ctx context.Context, p Package, zip io.ReaderAt) (_ Packag
 	if err != nil {
 		return p, err
 	}
-	return p, s.set(ctx, headsPrefix+p.URI, head, p.lease)
+	writes := []durable.Write{{Key: headsPrefix + p.URI, Value: head, Lease: p.lease}}
+	if tenant != "" { // in the same transaction, because a package without claims is public
+		writes = append(writes, p.claim(tenant, firstSuffix))
+	}
+	return p, s.apply(ctx, writes...)
 }
 
 func (p Package) chunkKey(at int64) string { return fmt.Sprintf("%s%d/%d", chunksPrefix, p.lease, at) }
@@ -158,6 +173,9 @@ func (p Package) chunkKey(at int64) string { return fmt.Sprintf("%s%d/%d", chunk
 // Find describes a package and renews its lease. The error code is ObjectNotFound if the package does not exist.
 func (s *Store) Find(ctx context.Context, uri string) (Package, error) {
 	p, err := s.head(ctx, uri)
+	if err == nil {
+		p.claims, err = s.claimsOf(ctx, p)
+	}
 	if err != nil {
 		return p, err
 	}
@@ -200,10 +218,17 @@ func (s *Store) Delete(ctx context.Context, uri string) error {
 	if err != nil {
 		return err
 	}
+	if err := s.checkUnneeded(uri); err != nil {
+		return err
+	}
+	return yr.Wrap("delete package "+uri, yr.Communication, s.revoke(ctx, p))
+}
+
+func (s *Store) checkUnneeded(uri string) error {
 	if slices.Contains(s.opt.Needed(), uri) {
 		return yr.E("delete package "+uri, yr.KeyExists, "it is the code of a registered function; delete that first (`yr list functions`)")
 	}
-	return yr.Wrap("delete package "+uri, yr.Communication, s.revoke(ctx, p))
+	return nil
 }
 
 func (s *Store) get(ctx context.Context, uri, key string) (durable.Record, error) {
@@ -220,10 +245,10 @@ func (s *Store) get(ctx context.Context, uri, key string) (durable.Record, error
 	return r, yr.Wrap(op, yr.Communication, err)
 }
 
-func (s *Store) set(ctx context.Context, key string, value []byte, lease durable.Lease) error {
+func (s *Store) apply(ctx context.Context, writes ...durable.Write) error {
 	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
 	defer cancel()
-	_, err := s.opt.Records.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: key, Value: value, Lease: lease}}})
+	_, err := s.opt.Records.Apply(ctx, durable.Txn{Do: writes})
 	return err
 }
 

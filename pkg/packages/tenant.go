@@ -1,14 +1,14 @@
 package packages
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"strings"
-	"time"
 
 	"yr/pkg/durable"
 	"yr/pkg/yr"
@@ -17,19 +17,7 @@ import (
 // A tenant sees the packages that it has uploaded. Tenants share a content-addressed package. If another name is taken, the
 // tenant's package is stored under an alias. The empty tenant is an administrator, who uses stored URIs.
 
-const (
-	uploadsPrefix = "access/packages/" // key: URI, a space, TENANT; value: the zip's SHA-256, plus firstSuffix if the upload created the package
-	firstSuffix   = " first"
-	aliasPrefix   = "ds://_tenant-"
-	claimTTL      = 365 * 24 * time.Hour
-)
-
-// claim says whether a tenant has uploaded a package, whether it is the only uploader, and whether another tenant has created it.
-type claim struct{ uploaded, alone, foreign bool }
-
-func uploadKey(uri string, tenant yr.Tenant) string {
-	return uploadsPrefix + uri + " " + string(tenant)
-}
+const aliasPrefix = "ds://_tenant-"
 
 // aliasOf has a fixed length, because a name and a tenant together may be too long for a URI.
 func aliasOf(tenant yr.Tenant, uri string) string {
@@ -50,9 +38,15 @@ func (s *Store) Resolve(ctx context.Context, tenant yr.Tenant, uri string) (stri
 }
 
 // DirFor is Dir for a tenant's worker, which may use the packages of its tenant and of administrators.
-// It may also use any package whose digest it knows, so that such a worker starts without the records.
+//
+// The copy of a content-addressed package has a file for each tenant that has passed this check, so that the tenant's
+// further workers start without the records.
 func (s *Store) DirFor(ctx context.Context, tenant yr.Tenant, uri, job string) (string, error) {
-	if !IsStored(uri) || digestURI.MatchString(uri) || rayURI.MatchString(uri) {
+	if !IsStored(uri) || tenant == "" {
+		return s.Dir(ctx, uri, job)
+	}
+	permit := filepath.Join(s.copyFolder(uri, "", job), fmt.Sprintf("tenant-%x", sha256.Sum256([]byte(tenant))))
+	if _, err := os.Stat(permit); err == nil {
 		return s.Dir(ctx, uri, job)
 	}
 	stored, err := s.Resolve(ctx, tenant, uri)
@@ -60,103 +54,89 @@ func (s *Store) DirFor(ctx context.Context, tenant yr.Tenant, uri, job string) (
 		return "", err
 	}
 	p, err := s.head(ctx, stored)
+	if err == nil {
+		p.claims, err = s.claimsOf(ctx, p)
+	}
+	if err == nil && !p.claims[tenant] && !p.claims.public() {
+		err = notUploaded(tenant, uri)
+	}
 	if err != nil {
 		return "", asLoadError(err)
 	}
-	c, err := s.claimOf(ctx, tenant, p)
-	if err != nil {
-		return "", err
+	dir, err := s.Dir(ctx, stored, job)
+	if err == nil && contentAddressed(stored) {
+		_ = os.WriteFile(permit, nil, 0o600) // without it, the next worker is checked again
 	}
-	if c.foreign && !c.uploaded {
-		return "", asLoadError(notUploaded(tenant, uri))
-	}
-	return s.Dir(ctx, stored, job)
+	return dir, err
 }
 
 func notUploaded(tenant yr.Tenant, uri string) error {
 	return yr.E("package "+uri, yr.ObjectNotFound, "tenant %s has not uploaded it; upload it", tenant)
 }
 
-// claimOf returns a tenant's claim on an existing package.
-func (s *Store) claimOf(ctx context.Context, tenant yr.Tenant, p Package) (c claim, _ error) {
-	if tenant == "" {
-		return claim{uploaded: true, alone: true}, nil
-	}
-	others := false
-	for r, err := range durable.All(ctx, s.opt.Records, uploadKey(p.URI, "")) {
-		if err != nil {
-			return c, yr.Wrap("package "+p.URI, yr.Communication, err)
-		}
-		switch sum, wasFirst := strings.CutSuffix(string(r.Value), firstSuffix); {
-		case sum != p.SHA256: // a record of an earlier package with this name
-		case r.Key == uploadKey(p.URI, tenant):
-			c.uploaded, c.alone = true, wasFirst
-		default:
-			others, c.foreign = true, c.foreign || wasFirst
-		}
-	}
-	c.alone = c.alone && !others
-	return c, nil
-}
-
-// FindFor is Find among a tenant's packages. The result has the stored URI.
+// FindFor is Find among a tenant's packages. The result has the stored URI, also if the package is another tenant's.
 func (s *Store) FindFor(ctx context.Context, tenant yr.Tenant, uri string) (Package, error) {
-	p, _, err := s.findClaim(ctx, tenant, uri)
+	stored, err := s.Resolve(ctx, tenant, uri)
+	if err != nil {
+		return Package{}, err
+	}
+	p, err := s.Find(ctx, stored)
+	if err == nil && tenant != "" && !p.claims[tenant] {
+		err = notUploaded(tenant, uri)
+	}
 	return p, err
 }
 
-// findClaim returns another tenant's package together with ObjectNotFound.
-func (s *Store) findClaim(ctx context.Context, tenant yr.Tenant, uri string) (p Package, c claim, _ error) {
-	stored, err := s.Resolve(ctx, tenant, uri)
-	if err == nil {
-		p, err = s.Find(ctx, stored)
+// FindUploaded is FindFor for a client that skips its upload if the package is found. An administrator has to upload
+// content that only tenants have uploaded, or other tenants' workers could not use it.
+func (s *Store) FindUploaded(ctx context.Context, tenant yr.Tenant, uri string) (Package, error) {
+	p, err := s.FindFor(ctx, tenant, uri)
+	if err == nil && tenant == "" && contentAddressed(uri) && !p.claims.public() {
+		err = yr.E("package "+uri, yr.ObjectNotFound, "only tenants have uploaded it; upload it, or name the tenant")
 	}
-	if err == nil {
-		c, err = s.claimOf(ctx, tenant, p)
+	return p, err
+}
+
+// Uploader returns the tenant whose package an upload makes. caller is the tenant of the token, and named the tenant
+// for which an administrator uploads. Other names than digests stay the administrator's, who knows no aliases.
+func Uploader(caller, named yr.Tenant, uri string) yr.Tenant {
+	namedByDigest := uri == "" || digestURI.MatchString(uri)
+	if caller == "" && named != yr.DefaultTenant && namedByDigest {
+		return named
 	}
-	if err == nil && !c.uploaded {
-		err = notUploaded(tenant, uri)
-	}
-	return p, c, err
+	return caller
 }
 
 // PutFor is Put among a tenant's packages.
 func (s *Store) PutFor(ctx context.Context, tenant yr.Tenant, uri string, zip io.Reader) (Package, error) {
-	const op = "upload a package"
-	if tenant == "" {
-		return s.Put(ctx, uri, zip)
+	if tenant == "" || uri == "" || digestURI.MatchString(uri) { // put verifies a digest
+		return s.put(ctx, tenant, uri, zip)
 	}
 	if strings.HasPrefix(uri, aliasPrefix) {
-		return Package{}, yr.E(op, yr.ParamInvalid, "names that begin with %s are reserved; choose another", aliasPrefix)
+		return Package{}, yr.E("upload a package", yr.ParamInvalid, "names that begin with %s are reserved; choose another", aliasPrefix)
 	}
-	old, c, err := s.findClaim(ctx, tenant, uri)
-	if err != nil && !errors.Is(err, yr.ObjectNotFound) {
-		return old, err
-	}
-	mark := firstSuffix
+	old, err := s.FindFor(ctx, tenant, uri)
 	switch {
-	case old.URI == "" || c.alone:
-		uri = cmp.Or(old.URI, uri)
-	case digestURI.MatchString(uri): // Put verifies the content
-		mark = ""
-	default:
+	case err != nil && !errors.Is(err, yr.ObjectNotFound):
+		return old, err
+	case old.claims.only(tenant):
+		uri = old.URI
+	case old.URI != "":
 		uri = aliasOf(tenant, uri)
 	}
-	p, err := s.Put(ctx, uri, zip)
-	if err != nil {
-		return p, err
-	}
-	_, err = s.opt.Records.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: uploadKey(p.URI, tenant), Value: []byte(p.SHA256 + mark), TTL: claimTTL}}})
-	return p, yr.Wrap(op, yr.Communication, err)
+	return s.put(ctx, tenant, uri, zip)
 }
 
 // DeleteFor deletes a tenant's package, or only the tenant's claim if others have the package too.
 func (s *Store) DeleteFor(ctx context.Context, tenant yr.Tenant, uri string) error {
-	p, c, err := s.findClaim(ctx, tenant, uri)
-	if err == nil && c.alone {
-		err = s.Delete(ctx, p.URI)
+	p, err := s.FindFor(ctx, tenant, uri)
+	if err != nil {
+		return err
 	}
-	if err != nil || tenant == "" {
+	if tenant == "" || p.claims.only(tenant) {
+		return s.Delete(ctx, p.URI)
+	}
+	if err := s.checkUnneeded(p.URI); err != nil && !p.claims.public() { // the function may be this tenant's
 		return err
 	}
 	return yr.Wrap("delete package "+uri, yr.Communication, durable.Delete(ctx, s.opt.Records, uploadKey(p.URI, tenant)))

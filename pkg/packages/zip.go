@@ -4,7 +4,6 @@ import (
 	"archive/zip"
 	"bytes"
 	"cmp"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -15,8 +14,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"yr/pkg/yr"
 )
 
 // Packing turns a folder into a reproducible zip.
@@ -57,37 +54,13 @@ func (p Packed) Warning(limit int) string {
 // Pack omits version control, caches, Python environments, and the paths that exclude or a .yrignore match by the
 // rules of gitignore. A folder that is too large is refused before it is packed.
 func Pack(folder string, exclude ...string) (Packed, error) {
-	p := &packer{folder: folder}
-	err := p.scan(exclude)
-	if err == nil {
-		err = p.write()
-	}
-	if err != nil {
-		return Packed{}, yr.Wrap(fmt.Sprintf("pack %q", folder), yr.ParamInvalid, err)
-	}
-	return Packed{Zip: p.out.bytes.Bytes(), GitIgnored: p.rules.gitIgnored}, nil
+	return Tree{Folder: folder, Exclude: exclude}.Pack()
 }
 
 // Zip is like Pack, but returns only the bytes.
 func Zip(folder string, exclude ...string) ([]byte, error) {
 	p, err := Pack(folder, exclude...)
 	return p.Zip, err
-}
-
-// Fingerprint changes when a file changes that Pack would pack. It reads only names, sizes and times.
-func Fingerprint(folder string, exclude ...string) (string, error) {
-	p := &packer{folder: folder}
-	if err := p.scan(exclude); err != nil {
-		return "", err
-	}
-	sum := sha256.New()
-	for _, e := range p.entries {
-		fmt.Fprintln(sum, e.name, e.mode)
-		if info, err := os.Stat(filepath.Join(folder, e.name)); err == nil && !info.IsDir() {
-			fmt.Fprintln(sum, info.Size(), info.ModTime().UnixNano())
-		}
-	}
-	return string(sum.Sum(nil)), nil
 }
 
 type packer struct {
@@ -103,6 +76,9 @@ type entry struct {
 	name string
 	mode fs.FileMode
 	size int64
+
+	source  string // the path on this machine; empty for a generated file
+	content string // of a generated file
 }
 
 // scan finds the entries, and checks them against the limits.
@@ -147,9 +123,9 @@ func (p *packer) addFolder(folder string, above []fs.FileInfo) error {
 			continue
 		case err != nil:
 		case info.Mode().IsRegular():
-			err = p.add(entry{name, plainMode(info.Mode()), info.Size()})
+			err = p.add(entry{name: name, mode: plainMode(info.Mode()), size: info.Size(), source: full})
 		case info.IsDir() && !isEnvironment(full) && !slices.ContainsFunc(above, func(a fs.FileInfo) bool { return os.SameFile(a, info) }):
-			if err = p.add(entry{name + "/", fs.ModeDir | 0o755, 0}); err == nil {
+			if err = p.add(entry{name: name + "/", mode: fs.ModeDir | 0o755, source: full}); err == nil {
 				err = p.addFolder(name, append(above, info))
 			}
 		}
@@ -190,7 +166,11 @@ func (p *packer) writeEntry(out *zip.Writer, e entry) error {
 	if err != nil || e.mode.IsDir() {
 		return err
 	}
-	f, err := os.Open(filepath.Join(p.folder, e.name))
+	if e.source == "" {
+		_, err = io.WriteString(w, e.content)
+		return err
+	}
+	f, err := os.Open(e.source)
 	if err != nil {
 		return err
 	}

@@ -33,6 +33,7 @@ const checkpoints = "~00~24checkpoint~2f"
 
 var kinds = []kind{
 	{prefix: "functions/"},
+	{prefix: "applications/data/"},
 	{prefix: "jobs/states/"},
 	{prefix: "services/requests/"}, // headers may have credentials
 	{prefix: "tasks/versions/"},
@@ -108,7 +109,9 @@ func (s *Store) Apply(ctx context.Context, t durable.Txn) (durable.Result, error
 			break // the transaction cannot hold the condition below
 		}
 		// The write must fail if a key exists by now, because encryptPlain could miss the new plaintext record.
-		result, err := s.Store.Apply(ctx, durable.Txn{If: append(slices.Clip(t.If), durable.Condition{Key: keyRecord}), Do: t.Do})
+		guarded := t
+		guarded.If = append(slices.Clip(t.If), durable.Condition{Key: keyRecord})
+		result, err := s.Store.Apply(ctx, guarded)
 		if err != nil || result.OK {
 			return result, err
 		}

@@ -43,7 +43,7 @@ func (n *Names) Resolve(ctx context.Context, tenant yr.Tenant, name string) (str
 		return name, nil
 	}
 	qualified := Qualified(tenant, name)
-	if owner, err := n.owner(ctx, qualified); owner != tenant {
+	if owner, err := n.Owner(ctx, qualified); owner != tenant {
 		return name, err
 	}
 	return qualified, nil
@@ -66,7 +66,7 @@ func (n *Names) Claim(ctx context.Context, tenant yr.Tenant, name string, useOf 
 		if _, _, err := durable.CompareAndSet(ctx, n.records, n.key(stored), 0, []byte(tenant)); err != nil {
 			return "", yr.Wrap("claim the name of a "+n.kind, yr.Communication, err)
 		}
-		if owner, err := n.owner(ctx, stored); err != nil || owner == tenant || use == Own {
+		if owner, err := n.Owner(ctx, stored); err != nil || owner == tenant || use == Own {
 			return stored, err
 		}
 	}
@@ -80,8 +80,8 @@ func (n *Names) isCached(tenant yr.Tenant, stored string) bool {
 	return owner == tenant
 }
 
-// owner returns the tenant that has claimed a stored name, or "".
-func (n *Names) owner(ctx context.Context, stored string) (yr.Tenant, error) {
+// Owner returns the tenant that has claimed a stored name, or "".
+func (n *Names) Owner(ctx context.Context, stored string) (yr.Tenant, error) {
 	if owner, ok := n.owners.Load(stored); ok {
 		return owner.(yr.Tenant), nil
 	}
@@ -91,4 +91,17 @@ func (n *Names) owner(ctx context.Context, stored string) (yr.Tenant, error) {
 	}
 	n.owners.Store(stored, yr.Tenant(r.Value))
 	return yr.Tenant(r.Value), nil
+}
+
+// Claimed returns the stored names with a prefix that a tenant has claimed.
+func (n *Names) Claimed(ctx context.Context, tenant yr.Tenant, prefix string) (names []string, _ error) {
+	for r, err := range durable.All(ctx, n.records, n.key(prefix)) {
+		if err != nil {
+			return nil, yr.Wrap("list the names of a "+n.kind, yr.Communication, err)
+		}
+		if yr.Tenant(r.Value) == tenant {
+			names = append(names, r.Key[len(n.key("")):])
+		}
+	}
+	return names, nil
 }

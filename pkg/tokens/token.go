@@ -9,7 +9,6 @@ import (
 	"crypto/hkdf"
 	"crypto/sha256"
 	"encoding/base64"
-	"regexp"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -77,14 +76,12 @@ func (g *Grant) valid() bool {
 	return g.Life.Err() == nil && (g.Expires.IsZero() || time.Now().Before(g.Expires))
 }
 
-var tenantName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.@-]{0,127}$`)
-
 // token checks a request, and describes the token that it asks for.
 func (r Request) token(id string, now time.Time) (Token, error) {
 	const op = "create a token"
 	t := Token{ID: id, Name: r.Name, Tenant: r.Tenant, Role: r.Role, Created: now.UTC().Truncate(time.Second)}
 	switch {
-	case !tenantName.MatchString(string(r.Tenant)):
+	case !r.Tenant.IsValid():
 		return t, yr.E(op, yr.ParamInvalid, "%.140q is not a tenant's name; use up to 128 letters, digits and _.@-, starting with a letter or digit", r.Tenant)
 	case r.Role != Viewer && r.Role != User && r.Role != Developer:
 		return t, yr.E(op, yr.ParamInvalid, "%.40q is not a role; use viewer, user or developer", r.Role)
