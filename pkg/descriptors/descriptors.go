@@ -26,17 +26,34 @@ func CheckStart() error {
 	return nil
 }
 
-// Check fails if no more than reserve descriptors are free.
-// The kernel assigns the lowest free number, so all numbers below a new descriptor are in use.
-func Check(op string, reserve uint64) error {
+// Limit returns how many descriptors this process may have.
+func Limit() uint64 {
 	var limit unix.Rlimit
 	_ = unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) // fails for bad arguments only
-	if fd, err := unix.Eventfd(0, unix.EFD_CLOEXEC); err == nil {
-		_ = unix.Close(fd)
-		if uint64(fd)+reserve < limit.Cur { //nolint:gosec // a descriptor
-			return nil
-		}
+	return limit.Cur
+}
+
+// Check fails if no more than reserve descriptors are free, even after Reclaim.
+func Check(op string, reserve uint64) error {
+	if Reclaim(reserve) {
+		return nil
 	}
 	return yr.E(op, yr.ResourceNotEnough, "too many open files: the node has run out of its %d file descriptors; "+
-		"end some instances or programs, or start it with a higher limit (ulimit -n, LimitNOFILE)", limit.Cur)
+		"end some instances or programs, or start it with a higher limit (ulimit -n, LimitNOFILE)", Limit())
+}
+
+// Reclaim closes the idle HTTP connections unless more than reserve descriptors are free, and reports whether they
+// are free now.
+func Reclaim(reserve uint64) bool {
+	return hasFree(reserve) || closeAllIdle() && hasFree(reserve)
+}
+
+// hasFree relies on the kernel assigning the lowest free number, so that all numbers below a new descriptor are in use.
+func hasFree(reserve uint64) bool {
+	fd, err := unix.Eventfd(0, unix.EFD_CLOEXEC)
+	if err != nil {
+		return false
+	}
+	_ = unix.Close(fd)
+	return uint64(fd)+reserve < Limit() //nolint:gosec // a descriptor
 }

@@ -24,7 +24,10 @@ const (
 // New makes a client that uses the transport. It makes no request.
 func New(o config.Bucket, transport http.RoundTripper) (*minio.Client, error) {
 	host, _, _ := strings.Cut(strings.ToLower(o.Endpoint), ":")
-	options := &minio.Options{Creds: credentialsOf(o, transport), Secure: o.HTTPS, Transport: transport, MaxRetries: bucketTries, Region: o.Region}
+	options := &minio.Options{
+		Creds: credentialsOf(o, transport), Secure: o.HTTPS, Transport: explainUnsigned{transport},
+		MaxRetries: bucketTries, Region: o.Region,
+	}
 	switch {
 	case o.Addressing == "path":
 		options.BucketLookup = minio.BucketLookupPath
@@ -44,13 +47,25 @@ func New(o config.Bucket, transport http.RoundTripper) (*minio.Client, error) {
 
 // credentialsOf asks a metadata service only if the settings say so. Without any keys, requests are not signed.
 func credentialsOf(o config.Bucket, transport http.RoundTripper) *credentials.Credentials {
+	roles := &http.Client{Transport: transport, Timeout: roleTimeout}
 	switch {
 	case o.AccessKey != "":
 		return credentials.NewStaticV4(o.AccessKey, o.SecretKey, "")
 	case o.UseRole:
-		return credentials.New(&credentials.IAM{
-			Endpoint: o.RoleEndpoint, Region: o.Region, Client: &http.Client{Transport: transport, Timeout: roleTimeout},
-		})
+		return credentials.New(&credentials.IAM{Endpoint: o.RoleEndpoint, Region: o.Region, Client: roles})
 	}
-	return credentials.NewChainCredentials([]credentials.Provider{&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}})
+	return credentials.New(&environmentProvider{bucket: o, sts: roles})
+}
+
+// explainUnsigned adds the cause to the refusal of a request without a signature.
+type explainUnsigned struct{ http.RoundTripper }
+
+// RoundTrip implements http.RoundTripper. The library takes the message of its error from the header that is set here.
+func (t explainUnsigned) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := t.RoundTripper.RoundTrip(r)
+	if err == nil && response.StatusCode == http.StatusForbidden && r.Header.Get("Authorization") == "" {
+		response.Header.Set("X-Minio-Error-Desc", "Access Denied: the node has no credentials, so the request was not signed; "+
+			"set obs_access_key and obs_secret_key, obs_use_role, AWS_ACCESS_KEY_ID or AWS_PROFILE")
+	}
+	return response, err
 }
