@@ -26,6 +26,8 @@ const (
 	MaxUndoFailures = 10  // then the task ends with steps that were not undone
 	MaxMoves        = 100 // invocations of one request
 
+	MaxScheduleInput = 16 << 10 // a project's schedules are written together at each run
+
 	DefaultRetention Seconds = 7 * 86400
 )
 
@@ -57,7 +59,7 @@ func (f *Function) Check() error {
 	p := &f.Policy
 	for _, err := range []error{
 		CheckName("project", f.Project, MaxProjectName), CheckName("function", f.Name, MaxName),
-		CheckRange("concurrency", p.Concurrency, 1, MaxConcurrency),
+		CheckRange("concurrency", p.Concurrency, 1, MaxConcurrency), p.checkWorkerConcurrency(),
 		CheckRange("group_concurrency", p.GroupConcurrency, 0, MaxConcurrency), checkRate(p.GroupRate),
 		CheckRange("retries", p.Retries, 0, MaxRetries), CheckRange("crashes", p.Crashes, 0, MaxRetries),
 		CheckRange("backoff", p.Backoff, 0, MaxSeconds), CheckRange("max_backoff", p.MaxBackoff, 0, MaxSeconds),

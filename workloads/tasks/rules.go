@@ -177,6 +177,9 @@ func (a *Attempt) crashed(p *Policy) bool {
 
 func (v *Invocation) countFailures(p *Policy) (failed, lost int) {
 	for i := v.RetryBase; i < len(v.Attempts); i++ {
+		if v.Attempts[i].lostWithOthers() && i < MaxAttempts {
+			continue
+		}
 		if v.Attempts[i].crashed(p) {
 			lost++
 		} else {

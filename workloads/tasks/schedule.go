@@ -7,21 +7,58 @@ import (
 	"strings"
 	"time"
 	_ "time/tzdata" // minimal images have no zone files
+	"unicode/utf8"
 
 	"github.com/robfig/cron/v3"
 )
 
-// Schedule starts a function, without arguments, at the times of a cron expression.
+// Schedule starts a function at the times of a cron expression.
 type Schedule struct {
 	Cron  string `json:"cron"`
 	Queue Queue  `json:"queue"`
 	Next  Time   `json:"next"`
 	Last  ID     `json:"last,omitempty"` // the most recent invocation
+
+	Paused    bool   `json:"paused,omitempty"`
+	Input     []byte `json:"input,omitempty"`
+	Arguments string `json:"arguments,omitempty"` // Input in readable form
+}
+
+// ScheduleView describes a schedule for display.
+type ScheduleView struct {
+	Project   string `json:"project"`
+	Name      string `json:"name"`
+	Function  string `json:"function"`
+	Cron      string `json:"cron"`
+	Arguments string `json:"arguments,omitempty"`
+	Paused    bool   `json:"paused"`
+	Next      Time   `json:"next,omitempty"` // not set during a pause
+	Last      ID     `json:"last,omitempty"` // the most recent invocation
+}
+
+// View describes a schedule of the function f.
+func (s Schedule) View(name string, f *Function) ScheduleView {
+	if s.Paused {
+		s.Next = 0
+	}
+	return ScheduleView{f.Project, name, f.Name, s.Cron, Preview(s.Arguments), s.Paused, s.Next, s.Last}
+}
+
+// Replacing returns a newly deployed schedule with the state of its predecessor, which may be zero.
+func (s Schedule) Replacing(old Schedule) Schedule {
+	s.Last, s.Paused = old.Last, old.Paused
+	if s.Cron == old.Cron {
+		s.Next = old.Next
+	}
+	return s
 }
 
 // After returns the schedule with Next set to its first time after now. Several missed times therefore cause only one run.
 func (s Schedule) After(now Time) (Schedule, error) {
 	const advice = `write five fields as in "30 4 * * mon", or "@hourly", or "@every 90s"`
+	if len(s.Input) > MaxScheduleInput || len(s.Arguments) > MaxScheduleInput || !utf8.ValidString(s.Arguments) {
+		return s, Invalid("a schedule's arguments have at most %d bytes, and their readable form is UTF-8", MaxScheduleInput)
+	}
 	if strings.Contains(s.Cron, "TZ=") && !strings.Contains(s.Cron, " ") { // the parser panics
 		return s, Invalid("cron %.80q has only a time zone; %s", s.Cron, advice)
 	}

@@ -12,7 +12,7 @@ type Step struct {
 	Order   int    `json:"order"` // the position among all steps of the invocation, by start
 	Attempt int    `json:"attempt"`
 	Call    string `json:"call"`            // in readable form
-	Outcome State  `json:"outcome"`         // Succeeded, Failed, Cancelled or Waiting
+	Outcome State  `json:"outcome"`         // Succeeded, Failed, Cancelled, Waiting or Running
 	Result  string `json:"result"`          // the result or error in readable form
 	Again   bool   `json:"again,omitempty"` // the next attempt reruns the step instead of replaying it
 	Value   []byte `json:"value,omitempty"` // a small result, or the exception
@@ -23,6 +23,9 @@ type Step struct {
 	Finished Time   `json:"finished,omitempty"`
 	Round    int    `json:"round,omitempty"`
 	Event    *Event `json:"event,omitempty"` // the event that this wait consumed
+
+	// Returned is a result that is too large for Value. It is sent to a worker that asks for it, and is never stored.
+	Returned []byte `json:"returned,omitempty"`
 }
 
 // Size estimates the size of the step's record.

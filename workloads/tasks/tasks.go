@@ -34,7 +34,7 @@ type Project struct {
 	Created   Time                `json:"created"`
 	Deleted   Time                `json:"deleted,omitempty"`   // when deletion was requested
 	Retention Seconds             `json:"retention"`           // how long an invocation is kept after it ends
-	Schedules map[string]Schedule `json:"schedules,omitempty"` // by the function's name
+	Schedules map[string]Schedule `json:"schedules,omitempty"` // by name, which by default is the function's
 	Paused    []string            `json:"paused,omitempty"`    // names of paused functions
 	Home      yr.Node             `json:"home,omitempty"`      // the master that owns the project; set only in lists
 }
@@ -44,7 +44,7 @@ func NewestFirst(a, b *Project) int {
 	return cmp.Or(cmp.Compare(b.Created.Time().Unix(), a.Created.Time().Unix()), cmp.Compare(a.Name, b.Name))
 }
 
-// Version is one deployment of code. All fields except Order are immutable.
+// Version is one deployment of code. All fields except Order and Deployed are immutable.
 type Version struct {
 	Project   string      `json:"project"`
 	ID        string      `json:"id"`
@@ -52,6 +52,21 @@ type Version struct {
 	Created   Time        `json:"created"`
 	Declared  bool        `json:"declared,omitempty"` // declared by a program, which declares it again if it has been collected
 	Functions []*Function `json:"functions"`
+	Deployed  bool        `json:"deployed,omitempty"` // only another deployment replaces it as the latest
+
+	// Release is set in the version of an application's release. It grows with each release and rollback.
+	Release int64     `json:"release,omitempty"`
+	Tenant  yr.Tenant `json:"tenant,omitempty"` // of a release, which may have no functions
+}
+
+// Function returns the function with a name, or nil.
+func (v *Version) Function(name string) *Function {
+	for _, f := range v.Functions {
+		if f.Name == name {
+			return f
+		}
+	}
+	return nil
 }
 
 // Function is a task function within a version.
@@ -84,12 +99,15 @@ type Policy struct {
 	ReportsStart bool `json:"says_start,omitempty"`
 	Strict       bool `json:"strict,omitempty"`     // replay warnings fail the task
 	NoOverlap    bool `json:"no_overlap,omitempty"` // skip a scheduled run while the previous run is open
+	// WorkerConcurrency is how many attempts one worker runs at once; 0 means 1.
+	WorkerConcurrency int `json:"worker_concurrency,omitempty"`
 }
 
 // Environment describes the workers of a function.
 type Environment struct {
 	Runner      string             `json:"runner"`            // a module of yr/_tasks/runners
 	Source      string             `json:"source,omitempty"`  // the deployer's name for the code
+	Entry       string             `json:"entry,omitempty"`   // in a release, the "module:name" that workers import
 	Missing     string             `json:"missing,omitempty"` // if set without Image, the reason why no worker can start
 	Tenant      yr.Tenant          `json:"tenant,omitempty"`
 	CPU         float64            `json:"cpu"`    // millicores

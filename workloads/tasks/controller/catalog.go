@@ -60,8 +60,15 @@ func (cat *Catalog) Versions(project string) (all []*tasks.Version) {
 	return all
 }
 
-// Latest returns the latest version of a function. The name may be qualified with the module.
+// Latest returns the latest version of a function. The name may be qualified with the module. In an application's
+// project, only the current release counts.
 func (cat *Catalog) Latest(project, name string) (found *tasks.Function, _ error) {
+	if release := cat.CurrentRelease(project); release != nil {
+		if f := release.Function(name); f != nil {
+			return f, nil
+		}
+		return nil, tasks.About(project+"/"+name, tasks.ErrNotReleased)
+	}
 	cat.mu.RLock()
 	defer cat.mu.RUnlock()
 	var order uint32
@@ -114,6 +121,18 @@ func (cat *Catalog) uniqueName(f *tasks.Function) string {
 	return f.Name
 }
 
+// startMakesLatest reports whether a new version that a program only starts becomes the latest of its function.
+func (cat *Catalog) startMakesLatest(d *Declaration) bool {
+	f := &d.Function
+	latest, _ := cat.Latest(f.Project, f.Name)
+	if latest == nil {
+		return cat.CurrentRelease(f.Project) == nil
+	}
+	v := cat.versions[latest.Version]
+	_, scheduled := cat.projects[f.Project].Schedules[f.Name] // releases up to 0.2.0 did not set Deployed
+	return !d.ByTask && v.Release == 0 && !v.Deployed && !scheduled
+}
+
 func (cat *Catalog) isPaused(q *queue) bool {
 	return slices.Contains(cat.projects[q.function.Project].Paused, q.function.Name)
 }
@@ -141,6 +160,9 @@ func (cat *Catalog) readyToPurge(p *tasks.Project) bool {
 
 // superseded reports whether a declared version is old, and is neither the latest nor used by a schedule.
 func (cat *Catalog) superseded(v *tasks.Version, now tasks.Time) bool {
+	if v.Release != 0 {
+		return cat.isReplaced(v, now)
+	}
 	if !v.Declared || now.Since(v.Created) < unusedTTL {
 		return false
 	}
@@ -154,21 +176,8 @@ func (cat *Catalog) newProject(name string, now tasks.Time) *tasks.Project {
 }
 
 func (cat *Catalog) saveProject(p tasks.Project) *tasks.Project {
-	cat.store.put(projectPrefix+p.Name, encode(p))
+	cat.putProject(p, func(name string) bool { return cat.queues[p.Schedules[name].Queue].function.Name == name })
 	cat.store.commit()
 	cat.locked(func() { cat.projects[p.Name] = &p })
 	return &p
-}
-
-// setSchedule replaces a function's schedule. An empty Cron removes the schedule.
-func (cat *Catalog) setSchedule(f *tasks.Function, s tasks.Schedule) {
-	p := *cat.projects[f.Project]
-	all := map[string]tasks.Schedule{}
-	maps.Copy(all, p.Schedules)
-	all[f.Name] = s
-	if s.Cron == "" {
-		delete(all, f.Name)
-	}
-	p.Schedules = all
-	cat.saveProject(p)
 }

@@ -66,10 +66,7 @@ func (el *Elector) newController(ctx context.Context, shard Shard, term durable.
 		admittable: map[string]string{}, resent: map[string]tasks.Time{},
 	}
 	c.ctx, c.stop = context.WithCancelCause(ctx)
-	c.store = &store{
-		ctx: c.ctx, stop: c.stop, records: el.Records, fence: durable.Condition{Key: el.key(shard).Name, Revision: term},
-		batch: batch{at: map[string]int{}, dirtyStats: map[*queue]bool{}},
-	}
+	c.store = newStore(c.ctx, c.stop, el.Records, durable.Condition{Key: el.key(shard).Name, Revision: term})
 	c.Catalog = newCatalog(c.store)
 	c.locator = locator{shard: shard, catalog: c.Catalog, directory: el.directory, store: c.store}
 	c.workload = pool.Workload{Ctx: c.ctx, WG: &c.wg, Do: c.submit, Arbiter: el.Arbiter, YieldsLast: true, KeepWorkers: true}
@@ -79,8 +76,10 @@ func (el *Elector) newController(ctx context.Context, shard Shard, term durable.
 	return c
 }
 
-// run is the event loop. Each iteration commits all queued requests in one transaction.
+// run is the event loop. The requests that arrive during one commit share the next transaction.
 func (c *Controller) run() {
+	c.wg.Go(c.store.writeLoop)
+	defer close(c.store.toApply)
 	c.wg.Go(c.gcLoop)
 	if c.shard != Unsharded {
 		c.wg.Go(c.receiveSignals)
@@ -98,6 +97,9 @@ func (c *Controller) run() {
 				c.store.reserve()
 				(<-c.inbox)()
 			}
+		case <-c.store.applied:
+			c.now = tasks.TimeOf(c.opt.Now())
+			c.store.finish()
 		case <-tick.C:
 			c.now, wake = tasks.TimeOf(c.opt.Now()), time.Time{}
 			c.fireSchedules()
@@ -108,7 +110,7 @@ func (c *Controller) run() {
 		for q := range c.active {
 			c.dispatch(q)
 		}
-		c.store.commit()
+		c.store.beginCommit()
 		if delay := c.nextTick(); wake.IsZero() || delay < time.Until(wake) {
 			wake = time.Now().Add(delay)
 			tick.Reset(delay)

@@ -13,11 +13,14 @@ const batchTime = 10 * time.Millisecond
 // dispatch assigns ready invocations to idle workers, and resizes the queue's pool.
 func (c *Controller) dispatch(q *queue) {
 	target := pool.Target{IdleTimeout: idleTimeout, LastIdleTimeout: lastIdleTimeout}
-	if c.Catalog.isPaused(q) {
-		q.waitReason.Store("its function is paused until `yr tasks resume`")
-	} else if c.Catalog.projects[q.function.Project].Deleted == 0 {
+	if c.mayAssign(q) {
 		for _, w := range q.pool.Ready {
-			if w.Running() == 0 && c.busy.free(q) > 0 && q.fill() {
+			if w.Running() > 0 || c.busy.free(q) <= 0 || !q.fill() {
+				continue
+			}
+			if w.shared {
+				w.beginExchanges()
+			} else {
 				c.assign(w)
 			}
 		}
@@ -30,7 +33,21 @@ func (c *Controller) dispatch(q *queue) {
 	}
 }
 
-// slots counts the busy workers under each concurrency limit.
+// mayAssign reports whether a queue's invocations may get workers now. If not, it notes the reason.
+func (c *Controller) mayAssign(q *queue) bool {
+	if c.Catalog.isPaused(q) {
+		q.waitReason.Store("its function is paused until `yr tasks resume`")
+		return false
+	}
+	if err := c.checkSpace(q.function, 0); err != nil {
+		q.waitReason.Store(err.Error())
+		return false
+	}
+	project := c.Catalog.projects[q.function.Project]
+	return project != nil && project.Deleted == 0
+}
+
+// slots counts the attempts that run at once under each concurrency limit. A batch counts as one.
 type slots map[concurrencyKey]int
 
 func (s slots) free(q *queue) int { return q.function.Policy.Concurrency - s[q.limit] }
@@ -50,13 +67,17 @@ func (c *Controller) workersNeeded(q *queue) (start int, backlog bool) {
 	case c.busy.free(q) <= 0:
 		q.waitReason.Store("as many run as the function's concurrency allows")
 		return 0, false
+	case c.hasSharedRoom(q):
+		q.waitReason.Store("it waits for a worker")
+		return 0, false
 	case q.pool.Failure != nil:
 		q.waitReason.Store("no further worker can be started: " + q.pool.Failure.Error())
 	default:
 		q.waitReason.Store("a worker is being started")
 	}
 	// The pool at most doubles, so a function that fails to load wastes only one worker.
-	start = min(c.busy.free(q), (len(q.head)+q.batchSize-1)/q.batchSize, max(1, len(q.pool.Ready)))
+	perWorker := max(q.batchSize, q.function.Policy.WorkerConcurrency)
+	start = min(c.busy.free(q), (len(q.head)+perWorker-1)/perWorker, max(1, len(q.pool.Ready)))
 	for _, w := range q.pool.Starting {
 		if w.orphan == nil {
 			start--
@@ -81,6 +102,13 @@ func (c *Controller) assign(w *worker) {
 	}
 	c.busy[q.limit]++
 	w.Begin()
+	work := c.recordAssignment(w, next)
+	c.store.afterCommit(func() { w.call(len(work), func() ([]Update, error) { return w.host.Run(w.Ctx, work) }) })
+}
+
+// recordAssignment begins an attempt of each invocation, which the caller has added to w.assigned.
+func (c *Controller) recordAssignment(w *worker, next []*tasks.Invocation) []Work {
+	q := w.q
 	c.store.reserve()
 	c.store.put(workerPrefix+w.id, encode(w.assigned)) // written first, because the next controller finds the attempts through this record
 	work := make([]Work, len(next))
@@ -88,7 +116,7 @@ func (c *Controller) assign(w *worker) {
 		v = c.change(v, func(v *tasks.Invocation) { v.Assign(&q.function.Policy, w.id, c.now) })
 		work[i] = workOf(v, &q.function.Policy, c.term)
 	}
-	c.store.afterCommit(func() { w.call(len(work), func() ([]Update, error) { return w.host.Run(w.Ctx, work) }) })
+	return work
 }
 
 // adjustBatchSize derives the batch size from the duration of the last batch. The size stays 1 if the policy allows no crashes or times

@@ -47,6 +47,9 @@ type Options struct {
 	Now      func() time.Time
 	Tracer   *telemetry.Tracer // nil disables tracing
 	Log      zerolog.Logger
+
+	// Admit returns an error if a tenant may not store size more bytes. Only masters call it. It may be nil.
+	Admit func(tenant yr.Tenant, size int64) error
 }
 
 // Elector finds the owner of a task shard. On a master it also campaigns for shards, and runs a Controller for each shard that it wins.

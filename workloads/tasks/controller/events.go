@@ -21,11 +21,63 @@ type Message struct {
 	Preview string `json:"shown"`   // Value in readable form
 }
 
+func (m *Message) check() error {
+	return cmp.Or(tasks.CheckName("event", m.Name, tasks.MaxName), tasks.CheckRange("the size of an event", len(m.Value), 0, tasks.MaxInput))
+}
+
+// eventNumberKey holds the number of an event that has a key. The reply is stored under that number.
+func eventNumberKey(id tasks.ID, name, key string) string {
+	return extrasOf(id) + "number/" + digest(name, key)
+}
+
 // Send stores an event for an open invocation. Each wait for the event's name consumes one event, in order.
 func (c *Controller) Send(ctx context.Context, id tasks.ID, m Message) (*tasks.Invocation, error) {
-	if err := cmp.Or(tasks.CheckName("event", m.Name, tasks.MaxName), tasks.CheckRange("the size of an event", len(m.Value), 0, tasks.MaxInput)); err != nil {
+	if err := m.check(); err != nil {
 		return nil, err
 	}
+	return call(ctx, c, func() (*tasks.Invocation, error) { return c.sendEvent(id, m) })
+}
+
+// SendOrStart sends s.Event to the open invocation that has s.Key. If there is none, it starts one, which takes the key
+// over. The invocation has no parent, because many callers share it.
+func (c *Controller) SendOrStart(ctx context.Context, s Start) ([]tasks.ID, error) {
+	if err := cmp.Or(s.check(), s.Event.check(), tasks.CheckName("key", s.Key, tasks.MaxName)); err != nil {
+		return nil, err
+	}
+	s.Parent, s.Step = "", nil
+	m := *s.Event
+	return call(ctx, c, func() (ids []tasks.ID, err error) {
+		q := c.Catalog.queues[s.Queue]
+		if q == nil {
+			return nil, tasks.ErrNoVersion
+		}
+		// A repeated request finds its invocation even if the key has since passed to another one.
+		request := cmp.Or(m.Key, m.Request, s.Request)
+		dedup := idempotencyPrefix + digest(q.function.Project, q.function.Name, s.Key, m.Name, request)
+		if request != "" && c.store.get(dedup, &ids) {
+			return ids, nil
+		}
+		v := c.load(c.store.holderOfKey(q.function, s.Key))
+		if v != nil && (v.Ended == 0 || c.store.exists(eventNumberKey(v.ID, m.Name, m.Key))) {
+			ids = []tasks.ID{v.ID}
+		} else if ids, err = c.start(s, s.caller(ctx)); err != nil {
+			return nil, err
+		}
+		if _, err = c.sendEvent(ids[0], m); err == nil && request != "" {
+			c.store.write(durable.Write{Key: dedup, Value: encode(ids), TTL: requestTTL})
+		}
+		return ids, err
+	})
+}
+
+// holderOfKey returns the invocation that has an idempotency key, or "".
+func (s *store) holderOfKey(f *tasks.Function, key string) tasks.ID {
+	var ids []tasks.ID
+	s.get(idempotencyKey(f, key), &ids)
+	return cmp.Or(ids...)
+}
+
+func (c *Controller) sendEvent(id tasks.ID, m Message) (*tasks.Invocation, error) {
 	if m.Preview == "" && json.Valid(m.Value) {
 		m.Preview = string(m.Value)
 	}
@@ -35,31 +87,37 @@ func (c *Controller) Send(ctx context.Context, id tasks.ID, m Message) (*tasks.I
 	} else if m.Request != "" {
 		dedup.Key, dedup.TTL = idempotencyPrefix+digest(string(id), m.Request), requestTTL
 	}
-	return call(ctx, c, func() (*tasks.Invocation, error) {
-		v := c.load(id)
-		switch {
-		case v == nil:
-			return nil, tasks.About(id, tasks.ErrNoInvocation)
-		case dedup.Key != "" && c.store.get(dedup.Key, new(bool)):
-			return v, nil
-		case v.Ended != 0:
-			return nil, tasks.About(id, tasks.ErrEnded)
-		}
-		v = c.change(v, func(v *tasks.Invocation) {
-			v.Extras = true
-			if slices.Contains(v.Events, m.Name) {
-				v.Wake()
-			}
-		})
-		e := tasks.Event{Name: m.Name, Number: c.store.eventCount(id, m.Name)}
-		c.store.put(eventKey(id, e), m.Value)
-		c.store.put(pendingKey(id, e), encode(tasks.PendingEvent{Event: e, At: c.now, Preview: tasks.Preview(m.Preview)}))
-		c.store.put(sentKey(id, m.Name), encode(e.Number+1))
-		if dedup.Key != "" {
-			c.store.write(dedup)
-		}
+	v := c.load(id)
+	switch {
+	case v == nil:
+		return nil, tasks.About(id, tasks.ErrNoInvocation)
+	case dedup.Key != "" && c.store.get(dedup.Key, new(bool)):
 		return v, nil
+	case v.Ended != 0:
+		return nil, tasks.About(id, tasks.ErrEnded)
+	}
+	if q := c.Catalog.queues[v.Queue()]; q != nil {
+		if err := c.checkSpace(q.function, len(m.Value)+recordOverhead); err != nil {
+			return nil, err
+		}
+	}
+	v = c.change(v, func(v *tasks.Invocation) {
+		v.Extras = true
+		if slices.Contains(v.Events, m.Name) {
+			v.Wake()
+		}
 	})
+	e := tasks.Event{Name: m.Name, Number: c.store.eventCount(id, m.Name)}
+	c.store.put(eventKey(id, e), m.Value)
+	c.store.put(pendingKey(id, e), encode(tasks.PendingEvent{Event: e, At: c.now, Preview: tasks.Preview(m.Preview)}))
+	c.store.put(sentKey(id, m.Name), encode(e.Number+1))
+	if dedup.Key != "" {
+		c.store.write(dedup)
+	}
+	if m.Key != "" {
+		c.store.put(eventNumberKey(id, m.Name, m.Key), encode(e.Number))
+	}
+	return v, nil
 }
 
 func (s *store) eventCount(id tasks.ID, name string) (n int) {

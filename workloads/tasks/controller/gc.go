@@ -115,7 +115,7 @@ func (c *Controller) deleteInvocation(q *queue, v *tasks.Invocation) {
 	c.store.remove(stateKey(v))
 	c.store.replace(movedKey(v), "")
 	c.store.remove(taskKey(v.ID))
-	if v.Key != "" {
+	if v.Key != "" && c.store.holderOfKey(q.function, v.Key) == v.ID { // SendOrStart passes a key on
 		c.store.remove(idempotencyKey(q.function, v.Key))
 	}
 }

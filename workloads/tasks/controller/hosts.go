@@ -15,6 +15,8 @@ type Hosts interface {
 	Start(ctx context.Context, l Launch) (Host, error)
 	// Validate loads the code of an environment in a temporary worker.
 	Validate(ctx context.Context, e tasks.Environment) error
+	// Load is like Validate, for a function with stored code.
+	Load(ctx context.Context, f *tasks.Function, code []byte) error
 	// Find lists the hosts of all controllers, past and present.
 	Find(ctx context.Context) ([]Orphan, error)
 	// Adopt takes over a host. After an error, the host has either stopped or been adopted by a later controller.
@@ -30,13 +32,15 @@ type Launch struct {
 	Key        string // authenticates the host's reports
 	Term       durable.Revision
 	Overcommit yr.Node // the node to use if the cluster is full; if empty, the host waits for capacity
+	Shared     bool    // start a SharedHost, unless the node is too old for that
 }
 
 // Orphan is the record of a running host, from which a later controller can adopt the host.
 type Orphan struct {
 	pool.Record
-	Queue tasks.Queue
-	Key   string
+	Queue  tasks.Queue
+	Key    string
+	Shared bool // the host is a SharedHost
 }
 
 // Host is a worker process that runs the attempts of one function.
@@ -51,6 +55,23 @@ type Host interface {
 	// Rejoin returns the result of the Run that an earlier controller started. Attempts that the host never received come back as
 	// Unstarted. Afterwards the host rejects work from earlier terms.
 	Rejoin(ctx context.Context, work []Work, term durable.Revision) ([]Update, error)
+}
+
+// SharedHost is a host that runs many attempts at once. Exchange replaces its Run and Rejoin, and Controller.Report.
+type SharedHost interface {
+	Host
+	// Exchange returns the updates of all attempts. It waits a few milliseconds at most for the first update.
+	Exchange(ctx context.Context, e Exchange) ([]Update, error)
+}
+
+// Exchange is a request to a SharedHost.
+type Exchange struct {
+	Term   durable.Revision         `json:"term"`
+	Stored bool                     `json:"stored"` // the last response is on disk; otherwise the host repeats its updates
+	Work   []Work                   `json:"work,omitempty"`
+	Stops  map[tasks.ID]tasks.State `json:"stops,omitempty"` // the attempts that must stop, with the reasons
+	// Rejoin marks a new controller's first request. Work then lists the attempts that the host should already have.
+	Rejoin bool `json:"rejoin,omitempty"`
 }
 
 // Work describes one attempt to a host.
@@ -95,6 +116,7 @@ type Update struct {
 	Step         string         `json:"step"`
 	Returned     []byte         `json:"returned"` // the result of Step
 	Described    *tasks.Step    `json:"described"`
+	Item         *Item          `json:"item"`
 	Sleep        *tasks.Sleep   `json:"sleep"`   // the attempt gives up its worker
 	StillRunning bool           `json:"remains"` // some of the attempt's code may still be running, so the worker must be killed
 	Restart      *tasks.Restart `json:"restart"`

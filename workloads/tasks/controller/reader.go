@@ -34,3 +34,22 @@ func (rd Reader) Log(ctx context.Context, id tasks.ID, attempt int, from int64) 
 	}
 	return text, err
 }
+
+// AddResults copies results into the descriptions of succeeded steps, which saves a replay one request for each step.
+// It stops after about tasks.MaxOutput bytes.
+func (rd Reader) AddResults(ctx context.Context, id tasks.ID, steps []tasks.Step) error {
+	size := 0
+	for i := range steps {
+		s := &steps[i]
+		if len(s.Value) > 0 || s.Outcome != "succeeded" || s.Again || size > tasks.MaxOutput {
+			continue
+		}
+		result, err := rd.Step(ctx, id, s.Name)
+		if err != nil {
+			return err
+		}
+		s.Returned = result
+		size += len(result)
+	}
+	return nil
+}

@@ -18,6 +18,7 @@ func (c *Controller) restore() {
 			c.install(v)
 		}
 	}
+	c.Catalog.restoreSchedules()
 	for r := range c.store.all(statsPrefix) {
 		var t queueStats
 		if q := c.Catalog.queues[queueIn(r.Key)]; q != nil && c.store.check(decode(r, &t)) {
@@ -62,7 +63,7 @@ func (c *Controller) adoptWorker(f Orphan, ids []tasks.ID) {
 		return
 	}
 	w := c.newWorker(q, f.Key)
-	w.orphan, w.id = &f, f.ID
+	w.orphan, w.id, w.shared = &f, f.ID, f.Shared
 	for _, id := range ids {
 		if v := c.load(id); v != nil && v.State == tasks.Running && v.Last().Worker == w.id {
 			c.running[id], w.assigned = v, append(w.assigned, id)
@@ -70,7 +71,7 @@ func (c *Controller) adoptWorker(f Orphan, ids []tasks.ID) {
 	}
 	w.sent = w.assigned != nil
 	if w.sent {
-		c.busy[q.limit]++
+		c.busy[q.limit] += w.concurrent()
 		w.Begin()
 	}
 	c.active[q] = true
@@ -86,7 +87,9 @@ func (c *Controller) reapWorker(instance string, ids []tasks.ID) {
 		c.store.remove(workerPrefix + instance)
 		return
 	}
-	c.busy[q.limit]++
+	concurrent := max(1, min(len(ids), q.function.Policy.WorkerConcurrency))
+	reason := tasks.LossReason("its worker was stopped or lost with its node", concurrent)
+	c.busy[q.limit] += concurrent
 	c.wg.Go(func() {
 		c.opt.Hosts.Terminate(c.ctx, q.function, instance)
 		c.submit(func() {
@@ -96,13 +99,15 @@ func (c *Controller) reapWorker(instance string, ids []tasks.ID) {
 						if v.Last().Started == 0 {
 							v.Unassign()
 						} else {
-							v.End(&c.Catalog.queues[v.Queue()].function.Policy, tasks.Lost, "its worker was stopped or lost with its node", c.now)
+							v.End(&c.Catalog.queues[v.Queue()].function.Policy, tasks.Lost, reason, c.now)
 						}
 					})
 				}
 			}
 			c.store.remove(workerPrefix + instance)
-			c.busy.release(q)
+			for range concurrent {
+				c.busy.release(q)
+			}
 		})
 	})
 }

@@ -34,6 +34,7 @@ type Start struct {
 	Resent   bool          `json:"again"`
 	Preview  []string      `json:"shown"` // Inputs in readable form
 	Strict   bool          `json:"strict"`
+	Event    *Message      `json:"event,omitempty"` // see SendOrStart
 
 	Traceparent string `json:"traceparent"` // the caller's span; defaults to the span of the request
 }
@@ -100,7 +101,8 @@ func (c *Controller) start(s Start, caller tracectx.Span) (ids []tasks.ID, err e
 	} else if s.Request != "" {
 		dedup.Key, dedup.TTL = idempotencyPrefix+digest(s.Request), requestTTL
 	}
-	if (s.Key != "" || s.Resent || c.resent[s.Request] != 0) && dedup.Key != "" && c.store.get(dedup.Key, &ids) {
+	mayRepeat := s.Event == nil && (s.Key != "" || s.Resent || c.resent[s.Request] != 0) // SendOrStart has checked the key
+	if mayRepeat && dedup.Key != "" && c.store.get(dedup.Key, &ids) {
 		if parent := c.loadAny(s.Parent); parent != nil && s.Step != nil {
 			c.store.reserve()
 			if !c.locator.sendRemote(parent.ID, hasChildren) {
@@ -114,6 +116,9 @@ func (c *Controller) start(s Start, caller tracectx.Span) (ids []tasks.ID, err e
 		if latest, _ := c.Catalog.Latest(q.function.Project, q.function.Name); latest != q.function {
 			return nil, tasks.ErrNoVersion
 		}
+	}
+	if err := c.checkSpace(q.function, s.storedBytes()); err != nil {
+		return nil, err
 	}
 	template := tasks.Invocation{Key: s.Key, Group: s.Group, Priority: s.Priority, Parent: s.Parent, NotBefore: c.now.Add(s.Delay), Caller: caller, Strict: s.Strict}
 	if err := cmp.Or(q.useValues(s.Values, c.now), c.linkParent(&template)); err != nil {

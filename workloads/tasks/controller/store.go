@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"yr/pkg/durable"
+	"yr/pkg/retry"
 )
 
 var errDeposed = errors.New("another master owns the shard")
@@ -21,6 +22,11 @@ type store struct {
 	records durable.Store
 	fence   durable.Condition
 	batch   batch
+
+	// While writeLoop applies one transaction, the event loop fills the next batch.
+	inFlight batch                // has no writes if writeLoop is idle
+	toApply  chan []durable.Write // to writeLoop
+	applied  chan struct{}        // from writeLoop; the receiver must call finish
 }
 
 // batch collects the writes of the next transaction.
@@ -31,6 +37,15 @@ type batch struct {
 	dirtyStats map[*queue]bool // queues whose statistics have changed
 	after      []func()        // callbacks to run after the commit
 }
+
+func newStore(ctx context.Context, stop context.CancelCauseFunc, records durable.Store, fence durable.Condition) *store {
+	return &store{
+		ctx: ctx, stop: stop, records: records, fence: fence, batch: newBatch(), inFlight: newBatch(),
+		toApply: make(chan []durable.Write, 1), applied: make(chan struct{}, 1),
+	}
+}
+
+func newBatch() batch { return batch{at: map[string]int{}, dirtyStats: map[*queue]bool{}} }
 
 func (s *store) write(w durable.Write) {
 	b := &s.batch
@@ -58,19 +73,70 @@ func (s *store) reserveFor(invocations int) {
 	}
 }
 
+// commit returns when all writes so far are on disk.
 func (s *store) commit() {
-	b := &s.batch
-	for q := range b.dirtyStats {
+	s.awaitInFlight()
+	if writes := s.seal(); len(writes) > 0 {
+		s.apply(writes)
+	}
+	s.finish()
+}
+
+// beginCommit hands the batch to writeLoop, unless a transaction is in flight.
+func (s *store) beginCommit() {
+	if len(s.inFlight.writes) > 0 {
+		return
+	}
+	if writes := s.seal(); len(writes) > 0 && s.ctx.Err() == nil {
+		s.toApply <- writes
+	} else {
+		s.finish()
+	}
+}
+
+func (s *store) awaitInFlight() {
+	if len(s.inFlight.writes) > 0 {
+		<-s.applied
+		s.finish()
+	}
+}
+
+// seal makes the batch the transaction in flight, and returns a copy of its writes.
+func (s *store) seal() []durable.Write {
+	for q := range s.batch.dirtyStats {
 		s.put(statsPrefix+q.function.Queue.Prefix(), encode(q.stats))
 	}
-	if len(b.writes) > 0 && s.ctx.Err() == nil {
-		// The storage engine seeks each key, which is faster in sorted order.
-		slices.SortFunc(b.writes, func(x, y durable.Write) int { return strings.Compare(x.Key, y.Key) })
-		result, err := s.records.Apply(s.ctx, durable.Txn{If: []durable.Condition{s.fence}, Do: b.writes})
-		if s.check(err) && !result.OK {
-			s.stop(errDeposed)
-		}
+	s.batch, s.inFlight = s.inFlight, s.batch
+	return slices.Clone(s.inFlight.writes)
+}
+
+// writeLoop applies transactions until toApply is closed.
+func (s *store) writeLoop() {
+	for writes := range s.toApply {
+		s.apply(writes)
+		s.applied <- struct{}{}
 	}
+}
+
+func (s *store) apply(writes []durable.Write) {
+	if s.ctx.Err() != nil {
+		return
+	}
+	// The storage engine seeks each key, which is faster in sorted order.
+	slices.SortFunc(writes, func(x, y durable.Write) int { return strings.Compare(x.Key, y.Key) })
+	txn := durable.Txn{If: []durable.Condition{s.fence}, Do: writes}
+	result, err := s.records.Apply(s.ctx, txn)
+	for durable.IsRefusal(err) && retry.Sleep(s.ctx, idleTick) { // a large result does not fit into the reserve
+		result, err = s.records.Apply(s.ctx, txn)
+	}
+	if s.check(err) && !result.OK {
+		s.stop(errDeposed)
+	}
+}
+
+// finish ends the transaction in flight, and runs its callbacks if it was committed.
+func (s *store) finish() {
+	b := &s.inFlight
 	after := b.after
 	b.writes, b.bytes, b.after = nil, 0, nil
 	clear(b.at)
@@ -82,6 +148,16 @@ func (s *store) commit() {
 	}
 }
 
+// uncommitted returns the latest write of a key that may not be in the records yet.
+func (s *store) uncommitted(key string) (durable.Write, bool) {
+	for _, b := range []*batch{&s.batch, &s.inFlight} {
+		if i, ok := b.at[key]; ok {
+			return b.writes[i], true
+		}
+	}
+	return durable.Write{}, false
+}
+
 // check stops the controller on an error, and reports whether err is nil.
 func (s *store) check(err error) bool {
 	if err != nil {
@@ -90,10 +166,9 @@ func (s *store) check(err error) bool {
 	return err == nil
 }
 
-// get reads a record, taking the uncommitted batch into account.
+// get reads a record, taking uncommitted writes into account.
 func (s *store) get(key string, into any) bool {
-	if i, ok := s.batch.at[key]; ok {
-		w := s.batch.writes[i]
+	if w, ok := s.uncommitted(key); ok {
 		return !w.Delete && s.check(decode(durable.Record{Key: key, Value: w.Value}, into))
 	}
 	found, err := read(s.ctx, s.records, key, into)
@@ -102,8 +177,8 @@ func (s *store) get(key string, into any) bool {
 
 // exists is like get, but does not decode the value.
 func (s *store) exists(key string) bool {
-	if i, ok := s.batch.at[key]; ok {
-		return !s.batch.writes[i].Delete
+	if w, ok := s.uncommitted(key); ok {
+		return !w.Delete
 	}
 	_, found, err := s.records.Get(s.ctx, key)
 	return s.check(err) && found

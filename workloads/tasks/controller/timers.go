@@ -54,8 +54,8 @@ func (c *Controller) cancelChildren(parent *tasks.Invocation) {
 func (c *Controller) fireSchedules() {
 	c.correctSchedules()
 	for _, p := range c.Catalog.projects {
-		for _, s := range p.Schedules {
-			if s.Next > c.now {
+		for name, s := range p.Schedules {
+			if s.Paused || s.Next > c.now {
 				continue
 			}
 			q := c.Catalog.queues[s.Queue]
@@ -64,10 +64,10 @@ func (c *Controller) fireSchedules() {
 				c.opt.Log.Warn().Err(err).Str("function", q.function.Name).Msg("the next time of a schedule is not known; it is tried in a day")
 				next.Next = c.now.Add(86400)
 			}
-			if last := c.load(s.Last); !q.function.Policy.NoOverlap || last == nil || last.Ended != 0 {
-				next.Last = c.begin(q, tasks.Invocation{}).ID
+			if !c.wouldOverlap(s) {
+				next.Last = c.beginScheduled(s)
 			}
-			c.Catalog.setSchedule(q.function, next)
+			c.Catalog.setSchedule(p.Name, name, next)
 		}
 	}
 }
@@ -82,12 +82,12 @@ func (c *Controller) correctSchedules() {
 	}
 	c.corrected = c.now
 	for _, p := range c.Catalog.projects {
-		for _, s := range p.Schedules {
+		for name, s := range p.Schedules {
 			if next, changed := s.Corrected(c.now); changed {
 				f := c.Catalog.queues[s.Queue].function
 				c.opt.Log.Warn().Str("function", f.Name).Time("was", s.Next.Time()).Msg("a clock was ahead; the schedule goes on from now")
 				c.store.reserve()
-				c.Catalog.setSchedule(f, next)
+				c.Catalog.setSchedule(p.Name, name, next)
 			}
 		}
 	}

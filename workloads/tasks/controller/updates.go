@@ -33,6 +33,9 @@ func (c *Controller) Report(ctx context.Context, key string, updates []Update) (
 		if w == nil {
 			return nil, tasks.ErrNoWorker
 		}
+		if err := c.checkReport(w, updates); err != nil {
+			return nil, err
+		}
 		c.applyUpdates(w, updates)
 		directives := map[tasks.ID]Directive{}
 		for _, id := range w.assigned {
@@ -54,7 +57,7 @@ func (u *Update) check() error {
 	if u.Restart != nil && len(u.Restart.Input) > tasks.MaxInput {
 		return tasks.CheckRange("the size of the input", len(u.Restart.Input), 0, tasks.MaxInput)
 	}
-	return cmp.Or(checkStep(u.Described), tasks.CheckRange("the size of a result", max(len(u.Output), len(u.Returned), len(u.Log)), 0, tasks.MaxOutput))
+	return cmp.Or(checkStep(u.Described), u.Item.check(), tasks.CheckRange("the size of a result", max(len(u.Output), len(u.Returned), len(u.Log)), 0, tasks.MaxOutput))
 }
 
 func (c *Controller) applyUpdates(w *worker, updates []Update) {
@@ -78,9 +81,12 @@ func (c *Controller) applyUpdates(w *worker, updates []Update) {
 				}
 			})
 		}
-		if u.Step != "" || u.Described != nil {
+		if u.Step != "" || u.Described != nil || u.Item != nil {
 			v = c.withExtras(v)
 			c.store.putStep(v.ID, u.Step, u.Returned, u.Described)
+		}
+		if u.Item != nil {
+			c.putItem(v, u.Item)
 		}
 		switch {
 		case u.Unstarted:
@@ -96,7 +102,7 @@ func (c *Controller) applyUpdates(w *worker, updates []Update) {
 				}
 				ending := tasks.Ending{Outcome: u.Outcome, Reason: cmp.Or(u.Error, "its process has ended"), Final: u.Final, Halted: u.Halted}
 				if u.StillRunning {
-					w.ending = ending
+					w.endings[v.ID] = ending
 				} else if u.Outcome != "" {
 					v.Finish(&w.q.function.Policy, ending, c.now)
 				}

@@ -24,6 +24,9 @@ func (c *Controller) PutValue(ctx context.Context, number tasks.Queue, value []b
 		if q == nil {
 			return tasks.ErrNoVersion
 		}
+		if err := c.checkSpace(q.function, len(value)); err != nil {
+			return err
+		}
 		c.store.put(valuePrefix+name, value)
 		q.markUsed(name, c.now)
 		return nil

@@ -11,6 +11,9 @@ import (
 	"yr/workloads/tasks"
 )
 
+// maxVersionBytes bounds a version without its code. A release may be larger, since each function lists the packages.
+const maxVersionBytes = 2 << 20
+
 func qualified(f *tasks.Function) string { return f.Module + "." + f.Name }
 
 // Function returns a queue's function, or nil if it was deleted. For a queue of another shard, only the names and the tenant are set.
@@ -24,11 +27,17 @@ func (c *Controller) Function(ctx context.Context, number tasks.Queue) (*tasks.F
 // Deploy adds a version to a project.
 func (c *Controller) Deploy(ctx context.Context, project string, functions []*tasks.Function) (*tasks.Version, error) {
 	v := &tasks.Version{Project: project, ID: "ver-" + digest(rand.Text()), Functions: functions}
-	if err := checkVersion(v); err != nil {
+	if err := checkVersion(v, maxVersionBytes); err != nil {
 		return nil, err
 	}
 	return call(ctx, c, func() (*tasks.Version, error) {
 		err := c.Catalog.checkDeployable(project)
+		if c.Catalog.CurrentRelease(project) != nil {
+			err = tasks.About(project, tasks.ErrApplication)
+		}
+		if err == nil && len(functions) > 0 {
+			err = c.checkSpace(functions[0], recordOverhead)
+		}
 		if err == nil {
 			c.addVersion(v, nil, true)
 		}
@@ -43,6 +52,9 @@ type Declaration struct {
 	Deploy   bool           `json:"deploy"` // make the version the latest even if it exists, and set its schedule to Cron
 	Cron     string         `json:"cron"`
 	ByTask   bool           `json:"by_task"` // declared by a task, whose code may be outdated, so only Deploy makes it the latest
+
+	CronInput     []byte `json:"cron_input"`
+	CronArguments string `json:"cron_arguments"` // CronInput in readable form
 }
 
 // Declare creates the version and the project of a declaration, unless they exist.
@@ -51,8 +63,8 @@ func (c *Controller) Declare(ctx context.Context, d Declaration) (*tasks.Functio
 	v := &tasks.Version{
 		Project: d.Function.Project, ID: "ver-" + digest(string(described), string(d.Code)), Declared: true, Functions: []*tasks.Function{&d.Function},
 	}
-	s := tasks.Schedule{Cron: d.Cron}
-	err := cmp.Or(checkVersion(v), tasks.CheckRange("the size of the code", len(d.Code), 1, tasks.MaxValue))
+	s := tasks.Schedule{Cron: d.Cron, Input: d.CronInput, Arguments: d.CronArguments}
+	err := cmp.Or(checkVersion(v, maxVersionBytes), tasks.CheckRange("the size of the code", len(d.Code), 1, tasks.MaxValue))
 	if err == nil && s.Cron != "" {
 		s, err = s.After(tasks.TimeOf(c.opt.Now()))
 	}
@@ -60,39 +72,41 @@ func (c *Controller) Declare(ctx context.Context, d Declaration) (*tasks.Functio
 		return nil, err
 	}
 	return call(ctx, c, func() (*tasks.Function, error) {
+		if c.Catalog.versions[v.ID] == nil {
+			if err := c.checkSpace(&d.Function, len(d.Code)); err != nil {
+				return nil, err
+			}
+		}
 		if c.Catalog.projects[v.Project] == nil {
 			c.Catalog.newProject(v.Project, c.now)
 		}
 		if err := c.Catalog.checkDeployable(v.Project); err != nil {
 			return nil, err
 		}
+		if d.Deploy && c.Catalog.CurrentRelease(v.Project) != nil {
+			return nil, tasks.About(v.Project, tasks.ErrApplication)
+		}
 		if known := c.Catalog.versions[v.ID]; known == nil {
 			d.Function.Name = c.Catalog.uniqueName(&d.Function)
-			latest, _ := c.Catalog.Latest(v.Project, d.Function.Name)
-			c.addVersion(v, d.Code, d.Deploy || !d.ByTask || latest == nil)
+			v.Deployed = d.Deploy
+			c.addVersion(v, d.Code, d.Deploy || c.Catalog.startMakesLatest(&d))
 		} else {
 			*v = *known
 			if d.Deploy {
-				v.Order = c.store.allocateNumbers(1)
+				v.Order, v.Deployed = c.store.allocateNumbers(1), true
 				c.saveVersion(v)
 			}
 		}
 		f := v.Functions[0]
 		s.Queue = f.Queue
 		if d.Deploy {
-			old := c.Catalog.projects[f.Project].Schedules[f.Name]
-			s.Last = old.Last
-			if old.Cron == s.Cron {
-				s.Next = old.Next
-			}
-			c.Catalog.setSchedule(f, s)
+			c.Catalog.setSchedule(f.Project, f.Name, s.Replacing(c.Catalog.projects[f.Project].Schedules[f.Name]))
 		}
 		return f, nil
 	})
 }
 
-func checkVersion(v *tasks.Version) error {
-	const limit = 2 << 20
+func checkVersion(v *tasks.Version, limit int) error {
 	for _, f := range v.Functions {
 		f.Project, f.Version = v.Project, v.ID
 		if err := f.Check(); err != nil {
@@ -109,6 +123,15 @@ func checkVersion(v *tasks.Version) error {
 }
 
 func (c *Controller) addVersion(v *tasks.Version, code []byte, latest bool) {
+	c.numberVersion(v, latest)
+	if code != nil {
+		c.store.put(codePrefix+v.ID, code)
+	}
+	c.saveVersion(v)
+}
+
+// numberVersion gives a new version its queues and its order.
+func (c *Controller) numberVersion(v *tasks.Version, latest bool) {
 	v.Created = c.now
 	number := c.store.allocateNumbers(len(v.Functions) + 1)
 	for _, f := range v.Functions {
@@ -122,10 +145,6 @@ func (c *Controller) addVersion(v *tasks.Version, code []byte, latest bool) {
 	if latest {
 		v.Order = number
 	}
-	if code != nil {
-		c.store.put(codePrefix+v.ID, code)
-	}
-	c.saveVersion(v)
 }
 
 func (c *Controller) saveVersion(v *tasks.Version) {

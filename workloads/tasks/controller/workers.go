@@ -30,15 +30,18 @@ type worker struct {
 	orphan     *Orphan // set if the worker is adopted from an earlier controller
 	overcommit yr.Node // see Launch.Overcommit
 
-	host     Host         // nil while starting
-	id       string       // empty while starting, unless adopted
-	assigned []tasks.ID   // nil while idle
-	sent     bool         // the process may have received the assigned attempts
-	ending   tasks.Ending // applied once the process has exited; see Update.StillRunning
+	host     Host       // nil while starting
+	id       string     // empty while starting, unless adopted
+	assigned []tasks.ID // nil while idle
+	sent     bool       // the process may have received the assigned attempts
+	shared   bool       // host is a SharedHost
+	limit    int        // how many attempts a shared worker may run, given those that it has
+
+	endings map[tasks.ID]tasks.Ending // applied once the process has exited; see Update.StillRunning
 }
 
 func (c *Controller) newWorker(q *queue, key string) *worker {
-	w := &worker{c: c, q: q, key: key}
+	w := &worker{c: c, q: q, key: key, endings: map[tasks.ID]tasks.Ending{}}
 	c.locked(func() { c.workers[key] = w })
 	return w
 }
@@ -87,7 +90,10 @@ func (w *worker) Start(ctx context.Context) (_ pool.Process, err error) {
 	} else if code, _, readErr := c.opt.Records.Get(ctx, codePrefix+w.q.function.Version); readErr != nil {
 		err = readErr
 	} else {
-		host, err = c.opt.Hosts.Start(ctx, Launch{Function: w.q.function, Code: code.Value, Key: w.key, Term: c.term, Overcommit: w.overcommit})
+		host, err = c.opt.Hosts.Start(ctx, Launch{
+			Function: w.q.function, Code: code.Value, Key: w.key, Term: c.term, Overcommit: w.overcommit,
+			Shared: w.q.function.Policy.WorkerConcurrency > 1,
+		})
 	}
 	if err == nil {
 		c.submit(func() { w.host = host })
@@ -101,6 +107,7 @@ func (w *worker) Started(err error) {
 	switch {
 	case err == nil:
 		w.id = w.host.ID()
+		_, w.shared = w.host.(SharedHost)
 		if w.assigned != nil {
 			w.rejoin()
 		}
@@ -124,6 +131,7 @@ func (w *worker) Started(err error) {
 // may still join.
 var transientCodes = []yr.Code{
 	yr.ResourceConfigError, yr.Communication, yr.InitConnection, yr.Finalized, yr.ScheduleCancelled, yr.InstanceEvicted, yr.RateLimited, yr.StoreFull,
+	yr.DiskFull,
 }
 
 // Retired implements pool.Host.
@@ -150,37 +158,66 @@ func (w *worker) rejoin() {
 			work = append(work, Work{ID: id, Attempt: len(v.Attempts), Wakes: v.Last().Wakes})
 		}
 	}
+	if w.shared {
+		w.exchange(Exchange{Term: w.c.term, Work: work, Rejoin: true})
+		return
+	}
 	w.call(0, func() ([]Update, error) { return w.host.Rejoin(w.Ctx, work, w.c.term) })
 }
 
-// call runs a request to the worker outside the event loop, and applies the response. fresh is the number of newly assigned attempts.
+// call has the worker run a batch, and applies the response. fresh is the number of newly assigned attempts.
 func (w *worker) call(fresh int, run func() ([]Update, error)) {
-	c := w.c
+	var took time.Duration
+	timed := func() ([]Update, error) {
+		begun := time.Now()
+		updates, err := run()
+		took = time.Since(begun)
+		return updates, err
+	}
+	w.send(timed, func(updates []Update) {
+		if !w.apply(updates) {
+			return
+		}
+		w.endAttempts("its worker did not say how it came out")
+		if fresh > 0 {
+			w.q.adjustBatchSize(fresh, took)
+		}
+		w.End(time.Now(), took)
+	})
+}
+
+// send runs a request to the worker outside the event loop, and handles the response on the loop.
+func (w *worker) send(request func() ([]Update, error), handle func([]Update)) {
 	if w.Ctx.Err() != nil {
 		return
 	}
 	w.sent = true
-	c.wg.Go(func() {
-		begun := time.Now()
-		updates, err := run()
+	w.c.wg.Go(func() {
+		updates, err := request()
 		if err != nil {
 			w.Kill(err)
 			return
 		}
-		took := time.Since(begun)
-		c.submit(func() {
-			c.applyUpdates(w, updates)
-			if slices.ContainsFunc(updates, func(n Update) bool { return n.StillRunning }) {
-				w.Kill(errors.New("something of its attempt still ran"))
-				return
-			}
-			w.endAttempts("its worker did not say how it came out")
-			if fresh > 0 {
-				w.q.adjustBatchSize(fresh, took)
-			}
-			w.End(time.Now(), took)
-		})
+		w.c.submit(func() { handle(updates) })
 	})
+}
+
+// apply applies a response, and reports whether the worker can go on.
+func (w *worker) apply(updates []Update) bool {
+	w.c.applyUpdates(w, updates)
+	if slices.ContainsFunc(updates, func(u Update) bool { return u.StillRunning }) {
+		w.Kill(errors.New("something of its attempt still ran"))
+		return false
+	}
+	return true
+}
+
+// concurrent returns how many attempts a busy worker runs at once.
+func (w *worker) concurrent() int {
+	if w.shared {
+		return len(w.assigned)
+	}
+	return 1
 }
 
 // attempt returns an invocation if this worker runs it.
@@ -200,14 +237,16 @@ func (w *worker) endAttempts(cause string) {
 		if v := w.attempt(id); v != nil && (!w.sent || v.Last().Started == 0) {
 			w.c.change(v, (*tasks.Invocation).Unassign)
 		} else if v != nil {
-			ending := tasks.Ending{Outcome: tasks.Lost, Reason: cause}
+			ending := tasks.Ending{Outcome: tasks.Lost, Reason: tasks.LossReason(cause, w.concurrent())}
 			if v.Last().Finished != 0 {
-				ending.Final, ending.Halted = w.ending.Final, w.ending.Halted
+				ending.Final, ending.Halted = w.endings[id].Final, w.endings[id].Halted
 			}
 			w.c.change(v, func(v *tasks.Invocation) { v.Finish(&w.q.function.Policy, ending, w.c.now) })
 		}
 	}
-	w.c.busy.release(w.q)
+	for range w.concurrent() {
+		w.c.busy.release(w.q)
+	}
 	w.assigned, w.sent = nil, false
 }
 

@@ -172,3 +172,6 @@ func (h host) Run(ctx context.Context, work []controller.Work) ([]controller.Upd
 		}
 	}
 }
+
+// Load implements controller.Hosts.
+func (*Fixture) Load(context.Context, *tasks.Function, []byte) error { return nil }

@@ -20,32 +20,41 @@ import (
 const (
 	group = "tasks"
 
-	validateTimeout = time.Minute
-	startAttempts   = 3 // for a process that dies while starting, for example with its node
+	startAttempts = 3 // for a process that dies while starting, for example with its node
 )
 
 // Instances implements controller.Hosts.
 type Instances struct {
 	Workers *pool.Workers
-	Node    core.Node
 }
 
 type host struct{ *pool.Worker }
 
+type sharedHost struct{ host }
+
+func newHost(w *pool.Worker, shared bool) controller.Host {
+	if shared {
+		return sharedHost{host{w}}
+	}
+	return host{w}
+}
+
 // metadata is what the next controller needs to adopt a worker.
 type metadata struct {
-	Queue tasks.Queue `json:"queue"`
-	Key   string      `json:"key"`
+	Queue  tasks.Queue `json:"queue"`
+	Key    string      `json:"key"`
+	Shared bool        `json:"shared,omitempty"`
 }
 
 // Start implements controller.Hosts.
 func (in Instances) Start(ctx context.Context, l controller.Launch) (controller.Host, error) {
 	for attempt := 1; ; attempt++ {
-		w, err := in.create(ctx, l)
+		w, err := create(ctx, l, in.Workers.StartPickled)
 		if err == nil {
-			text, _ := json.Marshal(metadata{l.Function.Queue, l.Key})
+			shared := l.Shared && host{w}.share(ctx)
+			text, _ := json.Marshal(metadata{l.Function.Queue, l.Key, shared})
 			if err = w.Publish(ctx, group, text, true); err == nil {
-				return host{w}, nil
+				return newHost(w, shared), nil
 			}
 			w.Stop(ctx)
 			return nil, core.E("note the worker", core.Communication, "%s", core.Reason(err))
@@ -59,15 +68,16 @@ func (in Instances) Start(ctx context.Context, l controller.Launch) (controller.
 
 // Validate implements controller.Hosts.
 func (in Instances) Validate(ctx context.Context, e tasks.Environment) error {
-	for begun := time.Now(); ; {
-		w, err := in.create(ctx, controller.Launch{Function: &tasks.Function{Environment: e}, Overcommit: in.Node})
-		if err == nil {
-			w.Stop(ctx)
-		}
-		if !errors.Is(err, yr.ResourceNotEnough) || time.Since(begun) > validateTimeout || !retry.Sleep(ctx, time.Second/5) {
-			return err
-		}
+	return in.Load(ctx, &tasks.Function{Environment: e}, nil)
+}
+
+// Load implements controller.Hosts.
+func (in Instances) Load(ctx context.Context, f *tasks.Function, code []byte) error {
+	w, err := create(ctx, controller.Launch{Function: f, Code: code}, in.Workers.StartTrial)
+	if err == nil {
+		w.Stop(ctx)
 	}
+	return err
 }
 
 // Find implements controller.Hosts.
@@ -76,7 +86,7 @@ func (in Instances) Find(ctx context.Context) (found []controller.Orphan, _ erro
 	for _, r := range records {
 		var n metadata
 		_ = json.Unmarshal(r.Metadata, &n) // on failure, the worker has no queue and is stopped
-		found = append(found, controller.Orphan{Record: r, Queue: n.Queue, Key: n.Key})
+		found = append(found, controller.Orphan{Record: r, Queue: n.Queue, Key: n.Key, Shared: n.Shared})
 	}
 	return found, err
 }
@@ -87,7 +97,7 @@ func (in Instances) Adopt(ctx context.Context, f controller.Orphan, term durable
 	if err != nil {
 		return nil, err
 	}
-	return host{w}, nil
+	return newHost(w, f.Shared), nil
 }
 
 // Terminate implements controller.Hosts.
@@ -95,7 +105,9 @@ func (in Instances) Terminate(ctx context.Context, f *tasks.Function, id string)
 	in.Workers.Terminate(ctx, f.Environment.Tenant, id)
 }
 
-func (in Instances) create(ctx context.Context, l controller.Launch) (*pool.Worker, error) {
+type starter func(context.Context, pool.Spec) (*pool.Worker, error)
+
+func create(ctx context.Context, l controller.Launch, start starter) (*pool.Worker, error) {
 	e := &l.Function.Environment
 	if e.Missing != "" && e.Image == "" {
 		return nil, errors.New(e.Missing)
@@ -117,15 +129,12 @@ func (in Instances) create(ctx context.Context, l controller.Launch) (*pool.Work
 		o.RuntimeEnv["pip"] = e.Pip
 		delete(o.RuntimeEnv, "uv")
 	}
-	w, err := in.Workers.StartPickled(ctx, pool.Spec{
+	w, err := start(ctx, pool.Spec{
 		Tenant: e.Tenant, Python: e.Interpreter, CodePaths: e.CodePaths, Env: e.Variables,
 		Language: yr.Python, Module: "yr._tasks.host", Class: "Host", Args: []any{l.Function, l.Code, l.Key}, Options: o,
 		Term: l.Term, Overcommit: l.Overcommit,
 	})
-	if raised, ok := errors.AsType[*yr.Exception](err); ok {
-		err = core.E("load the code", core.UserCodeLoad, "%s: %s\n\n%s", raised.Class, raised.Message, raised.Traceback)
-	}
-	return w, err
+	return w, pool.AsLoadError(err)
 }
 
 // Node implements controller.Host.
@@ -144,6 +153,17 @@ func (h host) DryRun(ctx context.Context, work []controller.Work) ([]controller.
 // Rejoin implements controller.Host.
 func (h host) Rejoin(ctx context.Context, work []controller.Work, term durable.Revision) ([]controller.Update, error) {
 	return h.call(ctx, "rejoin", append([]controller.Work{}, work...), term)
+}
+
+// share asks the worker to run many attempts at once, and reports whether it will. A worker of 0.2.0 cannot.
+func (h host) share(ctx context.Context) bool {
+	_, err := h.call(ctx, "share")
+	return err == nil
+}
+
+// Exchange implements controller.SharedHost.
+func (h sharedHost) Exchange(ctx context.Context, e controller.Exchange) ([]controller.Update, error) {
+	return h.call(ctx, "exchange", e)
 }
 
 func (h host) call(ctx context.Context, method string, args ...any) ([]controller.Update, error) {

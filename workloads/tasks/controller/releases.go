@@ -1,0 +1,120 @@
+package controller
+
+// The tasks of an application. Each release is one version with all functions, and only the newest release is found
+// by name.
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"time"
+
+	"yr/pkg/yr"
+	"yr/workloads/tasks"
+)
+
+// Release replaces all functions and schedules of a project.
+type Release struct {
+	Project   string                     `json:"project"`
+	Tenant    yr.Tenant                  `json:"tenant"`
+	Sequence  int64                      `json:"sequence"` // see tasks.Version.Release
+	Functions []*tasks.Function          `json:"functions"`
+	Schedules map[string]ReleaseSchedule `json:"schedules"`
+}
+
+// ReleaseSchedule is a schedule whose function has no queue yet.
+type ReleaseSchedule struct {
+	Function string         `json:"function"`
+	Schedule tasks.Schedule `json:"schedule"`
+}
+
+func releaseID(project string, sequence int64) string {
+	return "ver-" + digest(project, strconv.FormatInt(sequence, 10))
+}
+
+func (r *Release) version() *tasks.Version {
+	id := releaseID(r.Project, r.Sequence)
+	return &tasks.Version{Project: r.Project, ID: id, Release: r.Sequence, Tenant: r.Tenant, Functions: r.Functions}
+}
+
+// Check reports why Activate would reject the release.
+func (r *Release) Check(now time.Time) error {
+	if slices.Contains(r.Functions, nil) {
+		return tasks.Invalid("a function of the release is null")
+	}
+	v := r.version()
+	errs := []error{tasks.CheckName("project", r.Project, tasks.MaxProjectName), checkVersion(v, tasks.MaxValue)}
+	for name, s := range r.Schedules {
+		_, err := s.Schedule.After(tasks.TimeOf(now))
+		if v.Function(s.Function) == nil {
+			err = tasks.About(s.Function, tasks.ErrNoFunction)
+		}
+		errs = append(errs, tasks.CheckName("schedule", name, tasks.MaxName), tasks.About("schedule "+name, err))
+	}
+	return errors.Join(errs...)
+}
+
+// Activate makes a release current in one transaction. It does nothing if that release or a later one is current.
+// It does not check for disk space, because the application has already switched.
+func (c *Controller) Activate(ctx context.Context, r Release) error {
+	if r.Sequence <= 0 {
+		return tasks.Invalid("the sequence of a release must be positive")
+	}
+	if err := r.Check(c.opt.Now()); err != nil {
+		return err
+	}
+	return c.do(ctx, func() error {
+		if c.Catalog.projects[r.Project] == nil {
+			c.Catalog.newProject(r.Project, c.now)
+		}
+		if err := c.Catalog.checkDeployable(r.Project); err != nil {
+			return err
+		}
+		if current := c.Catalog.CurrentRelease(r.Project); current != nil && current.Release >= r.Sequence {
+			return nil
+		}
+		v, p := r.version(), *c.Catalog.projects[r.Project]
+		c.numberVersion(v, true)
+		schedules := map[string]tasks.Schedule{}
+		for name, declared := range r.Schedules {
+			s, _ := declared.Schedule.After(c.now) // Check has parsed it
+			s.Queue = v.Function(declared.Function).Queue
+			schedules[name] = s.Replacing(p.Schedules[name])
+		}
+		p.Schedules = schedules
+		c.Catalog.putProject(p, func(name string) bool { return r.Schedules[name].Function == name })
+		c.saveVersion(v)
+		c.Catalog.locked(func() { c.Catalog.projects[p.Name] = &p })
+		return nil
+	})
+}
+
+// CurrentRelease returns the version of a project's newest release, or nil if the project is not an application's.
+func (cat *Catalog) CurrentRelease(project string) (current *tasks.Version) {
+	cat.mu.RLock()
+	defer cat.mu.RUnlock()
+	for _, v := range cat.versions {
+		if v.Project == project && v.Release != 0 && (current == nil || v.Release > current.Release) {
+			current = v
+		}
+	}
+	return current
+}
+
+// InRelease returns a function of a release. It returns nil if that release is not active yet, or has been deleted.
+func (cat *Catalog) InRelease(project, name string, sequence int64) *tasks.Function {
+	cat.mu.RLock()
+	defer cat.mu.RUnlock()
+	if v := cat.versions[releaseID(project, sequence)]; v != nil {
+		return v.Function(name)
+	}
+	return nil
+}
+
+// isReplaced reports whether a later release has existed for so long that no service of v's release still runs.
+func (cat *Catalog) isReplaced(v *tasks.Version, now tasks.Time) bool {
+	return slices.ContainsFunc(cat.Versions(v.Project), func(later *tasks.Version) bool {
+		return later.Release > v.Release && now.Since(later.Created) >= unusedTTL
+	})
+}
