@@ -5,18 +5,13 @@ package services
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"maps"
 	"time"
 
 	core "yr/pkg/yr"
 )
 
-const (
-	// TokenLength is the length of an instance's affinity token, in hexadecimal digits.
-	TokenLength = 16
-	// MaxAffinityKeys bounds the keys that one version of a function remembers. Further keys have no affinity.
-	MaxAffinityKeys = 100_000
-)
+// TokenLength is the length of an instance's affinity token, in hexadecimal digits.
+const TokenLength = 16
 
 // Affinity routes a request to a specific instance. If that instance has ended, any instance serves the request.
 type Affinity struct {
@@ -35,9 +30,12 @@ func tokenOf(h *host) string {
 func (q *requestQueue) boundTo(r *Request) *instance {
 	in := q.v.s.byToken[r.Affinity.Token]
 	if in == nil {
-		in = q.byKey[keyOf(r)]
+		in = q.keys.lookup(keyOf(r))
 	}
-	if in == nil || in.queue.v != q.v || in.queue.key != q.key || in.broken || in.Ctx.Err() != nil || in.Err() != nil {
+	if in == nil || in.queue.v != q.v || in.queue.key != q.key {
+		return nil
+	}
+	if in.broken || in.isUnready() || in.Ctx.Err() != nil || in.Err() != nil {
 		return nil
 	}
 	return in
@@ -66,14 +64,21 @@ func (q *requestQueue) pickFor(r *Request, now time.Time) *instance {
 		if in == nil || r.Affinity.Key == "" {
 			return in
 		}
-		if key := keyOf(r); len(q.byKey) < MaxAffinityKeys || q.byKey[key] != nil {
-			q.byKey[key] = in
-		}
+		in.countSession()
 	case in.used >= in.revision.f.Service.Concurrency:
 		return nil
 	}
+	if r.Affinity.Key != "" {
+		r.key = q.keys.begin(keyOf(r), in, now)
+	}
 	in.touchAffinity(now)
 	return in
+}
+
+// countSession makes the instance the last choice, among equally loaded instances, for the next session.
+func (in *instance) countSession() {
+	in.queue.sessions++
+	in.lastSession = in.queue.sessions
 }
 
 // touchAffinity pins an instance for its function's idle time.
@@ -86,8 +91,9 @@ func (in *instance) touchAffinity(now time.Time) {
 	in.affinityUsed = now
 }
 
-// expireAffinity unpins instances whose affinity sessions are idle, or whose node is draining.
+// expireAffinity drops unused keys, and unpins instances whose affinity sessions are idle, or whose node is draining.
 func (q *requestQueue) expireAffinity(now time.Time) {
+	q.keys.expire(now, max(affinityKeyTTL, seconds(q.v.f.Service.IdleTime)))
 	for _, in := range q.Ready {
 		idle := in.Running() == 0 && now.Sub(in.affinityUsed) >= seconds(q.v.f.Service.IdleTime)
 		if !in.affinityUsed.IsZero() && (idle || in.Draining()) {
@@ -102,13 +108,14 @@ func (in *instance) forgetAffinity() {
 	if s := in.revision.s; s.byToken[in.token] == in {
 		delete(s.byToken, in.token)
 	}
-	maps.DeleteFunc(in.queue.byKey, func(_ string, bound *instance) bool { return bound == in })
+	in.queue.keys.forget(in)
 }
 
 // BeginSession pins the instance. Call it when a response gives the client the instance's token.
 func (a *App) BeginSession() {
 	a.s.mu.Lock()
 	defer a.s.mu.Unlock()
+	a.in.countSession()
 	a.in.touchAffinity(time.Now())
 }
 

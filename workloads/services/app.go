@@ -97,17 +97,18 @@ func (a *App) Finish(request string, limit time.Duration) bool {
 // Discard replaces an unresponsive instance.
 func (a *App) Discard() { a.s.discard(a.in, nil) }
 
-func (a *App) local() bool { return a.in.Node == a.s.opt.Member.Node }
+// IsLocal reports whether the application runs on this node.
+func (a *App) IsLocal() bool { return a.in.Node == a.s.opt.Member.Node }
 
 // TakesFrames reports whether the application runs on this node and has a socket for parsed requests.
-func (a *App) TakesFrames() bool { return a.in.Frames != "" && a.local() }
+func (a *App) TakesFrames() bool { return a.in.Frames != "" && a.IsLocal() }
 
 // DialFrames connects to the socket for parsed requests.
 func (a *App) DialFrames(ctx context.Context) (net.Conn, error) { return a.s.dialApp(ctx, a.in.Frames) }
 
 // Dial connects to the application, on whichever node it runs.
 func (a *App) Dial(ctx context.Context) (net.Conn, error) {
-	if a.local() {
+	if a.IsLocal() {
 		return a.s.dialApp(ctx, a.Socket)
 	}
 	conn, err := a.s.opt.Dial(ctx, a.in.address)

@@ -212,7 +212,7 @@ func stream(ctx, caller context.Context, r *Request, args []any, reply *Reply) (
 		if err == nil {
 			err = reply.read(ctx, in, ref)
 		}
-		if err != nil || reply.Body[0] != eventTag {
+		if err != nil || len(reply.Body) == 0 || reply.Body[0] != eventTag {
 			return emitted, err
 		}
 		emitted = true
@@ -224,7 +224,7 @@ func stream(ctx, caller context.Context, r *Request, args []any, reply *Reply) (
 }
 
 func (s *Services) readReport(r *Request, reply *Reply) error {
-	if reply.Body[0] != reportTag {
+	if len(reply.Body) == 0 || reply.Body[0] != reportTag {
 		return nil
 	}
 	var rep report

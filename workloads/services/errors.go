@@ -1,6 +1,8 @@
 package services
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"time"
 )
@@ -60,3 +62,17 @@ var (
 	errStopping   = Stopping.Errorf("the node is shutting down; ask another one")
 	errCallerGone = CallerGone.Errorf("the caller has gone")
 )
+
+// ErrShutdown is the cause with which a stopping node cancels its requests. Their callers still wait for a response.
+var ErrShutdown = fmt.Errorf("the node is shutting down: %w", context.Canceled)
+
+// Canceled returns the failure of a request whose context has ended.
+func Canceled(ctx context.Context, mayHaveRun bool) error {
+	switch {
+	case !errors.Is(context.Cause(ctx), ErrShutdown):
+		return errCallerGone
+	case mayHaveRun:
+		return Lost.Errorf("the node is shutting down, and the request may have run. Ask another node if that does no harm")
+	}
+	return errStopping
+}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"yr/pkg/durable"
+	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
 	"yr/workloads/pool"
 )
@@ -26,12 +27,14 @@ type instance struct {
 	term     durable.Revision
 	spread   bool // prefer a node without other instances of the function
 
-	used     int         // slots held by requests and sessions
-	deadline *time.Timer // limits how long a retired instance keeps running
-	broken   bool        // dead or stuck
+	used      int         // slots held by requests and sessions
+	deadline  *time.Timer // limits how long a retired instance keeps running
+	broken    bool        // dead or stuck
+	readiness readiness
 
 	token        string    // of a web application, see Affinity
 	affinityUsed time.Time // the last request with an affinity; zero if no affinity pins the instance
+	lastSession  uint64    // the queue's count of sessions when the last one began here
 }
 
 func (q *requestQueue) newInstance() *instance {
@@ -74,6 +77,9 @@ func (in *instance) Started(err error) {
 		if in.Secret != "" {
 			in.token = tokenOf(in.host)
 			s.byToken[in.token] = in
+		}
+		if in.Interface == core.InterfaceHTTP && in.revision.f.Service.ReadyPath != "" {
+			s.wg.Go(in.watchReadiness)
 		}
 		d.Need(now, len(q.Ready))
 		s.startsOf(q.v.urn).add(now.Sub(in.Created))

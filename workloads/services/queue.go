@@ -1,6 +1,7 @@
 package services
 
 import (
+	"container/list"
 	"context"
 	"fmt"
 	"slices"
@@ -40,6 +41,7 @@ type Request struct {
 	admitted chan error // receives nil when the request has an instance, or the reason for its rejection
 	in       *instance
 	pin      *pin
+	key      *list.Element // in the queue's keyTable, while a request with an affinity key runs
 }
 
 // acquire waits for a slot on an instance. On success, the caller must call release.
@@ -63,7 +65,7 @@ func (s *Services) acquire(ctx context.Context, r *Request) error {
 	if <-r.admitted == nil {
 		s.release(r)
 	}
-	return errCallerGone
+	return Canceled(ctx, false)
 }
 
 // admit assigns a slot to a request, or enqueues the request and returns its queue.
@@ -147,6 +149,10 @@ func (s *Services) release(r *Request) {
 	if !in.affinityUsed.IsZero() {
 		in.affinityUsed = now
 	}
+	if r.key != nil {
+		q.keys.end(r.key, now)
+		r.key = nil
+	}
 	in.End(now, now.Sub(r.since))
 	if r.pin != nil {
 		r.pin.leave(now)
@@ -213,6 +219,9 @@ func (q *requestQueue) waitReason() string {
 	b, _ := q.v.bounds(q.key.Label)
 	text := fmt.Sprintf("%d instances with %d slots each are taken, %d are starting, maxInstance is %d",
 		len(q.Ready), q.demand.Concurrency, len(q.Starting), b.Max)
+	if unready := q.describeUnready(); unready != "" {
+		text += "; " + unready
+	}
 	if q.Failure != nil {
 		text += "; the last start failed: " + q.Failure.Error()
 	}

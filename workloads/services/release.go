@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"yr/pkg/images"
@@ -71,7 +72,7 @@ func (rev *revision) adopt(ctx context.Context, spec pool.Spec) *host {
 }
 
 // Check starts trial instances of a function, which need not be registered, and records the detected interface in f. It adds missing server
-// packages to a web application. The instances keep running for Serve.
+// packages to a web application, and assigns its port. The instances keep running for Serve.
 func (s *Services) Check(ctx context.Context, f *core.Function) (warning string, _ error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -87,6 +88,27 @@ func (s *Services) Check(ctx context.Context, f *core.Function) (warning string,
 		found, warning, err = s.startTrial(ctx, *f)
 	}
 	f.Service.Interface, f.Service.Runtime, f.Service.Sticky = found.Interface, found.Runtime, found.Sticky
+	if err != nil {
+		return warning, err
+	}
+	ofPort, err := s.assignPort(ctx, f)
+	return strings.Trim(warning+"; "+ofPort, "; "), err
+}
+
+// assignPort gives a port to a web application that has no host name.
+func (s *Services) assignPort(ctx context.Context, f *core.Function) (warning string, err error) {
+	u, _ := core.ParseURN(f.URN)
+	f.Service.Port = 0
+	if !core.IsWebApp(f.Service.Interface) || len(f.Hosts) > 0 {
+		return "", nil
+	}
+	if s.opt.Ports != nil {
+		ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
+		defer cancel()
+		f.Service.Port, warning, err = s.opt.Ports.Assign(ctx, u.Draft())
+	} else if current := s.opt.Registry.Get(u.Draft()); current != nil {
+		f.Service.Port = current.Service.Port // other nodes may serve it
+	}
 	return warning, err
 }
 

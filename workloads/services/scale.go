@@ -27,10 +27,12 @@ type requestQueue struct {
 
 	nextIndex      int // the round-robin position
 	waiting        []*Request
-	queuedSessions int                  // waiting requests that have a session or an affinity
-	lastProgress   time.Time            // when the queue last advanced, or could be expected to
-	finiteRequests int                  // running requests that are not LongLived
-	byKey          map[string]*instance // see Affinity.Key
+	queuedSessions int       // waiting requests that have a session or an affinity
+	lastProgress   time.Time // when the queue last advanced, or could be expected to
+	finiteRequests int       // running requests that are not LongLived
+	keys           keyTable  // see Affinity.Key
+	sessions       uint64    // how many affinity sessions have begun
+	needed         int       // how many of the ready instances the scheduler wants to keep
 	pins           map[string]*pin
 
 	demand core.Demand // Used and the history are always current; scale fills in the rest
@@ -59,6 +61,10 @@ func (q *requestQueue) scale(now time.Time) {
 	if todo.Refuse {
 		q.rejectAll(q.Failure)
 	}
+	q.needed = d.Ready - todo.Stop
+	for ; todo.Stop > 0 && q.firstUnready() != nil; todo.Stop-- {
+		q.firstUnready().Retire()
+	}
 	q.Reconcile(now, pool.Target{Start: todo.Start, Stop: todo.Stop, Min: d.Min, Backlog: len(q.waiting) > 0})
 }
 
@@ -71,23 +77,31 @@ func (q *requestQueue) reset(dispose func(*instance)) {
 }
 
 func (q *requestQueue) unused(now time.Time) bool {
-	return len(q.Ready)+len(q.Starting)+len(q.waiting)+len(q.pins)+len(q.byKey)+q.demand.Min == 0 &&
+	return len(q.Ready)+len(q.Starting)+len(q.waiting)+len(q.pins)+len(q.keys.entries)+q.demand.Min == 0 &&
 		(q.demand.Failures == 0 || now.Sub(q.demand.Failed) > failureTTL)
 }
 
-// pick returns an instance with enough free slots, or nil.
+// pick returns an instance with enough free slots, or nil. Equally loaded instances take new affinity sessions in turn.
+// Surplus instances get no turn, because sessions would keep them from being scaled in.
 func (q *requestQueue) pick(slots int) (best *instance) {
 	service := &q.v.f.Service
 	for i := range q.Ready {
 		in := q.Ready[(q.nextIndex+i)%len(q.Ready)]
-		if in.used+slots > service.Concurrency || best != nil && best.used <= in.used || in.Err() != nil {
+		if best != nil {
+			hasTurn := in.used == best.used && in.lastSession < best.lastSession && i < q.needed
+			if in.used >= best.used && !hasTurn {
+				continue
+			}
+		}
+		if in.used+slots > service.Concurrency || in.isUnready() || in.Err() != nil {
 			continue
 		}
 		best = in
 		if service.RoundRobin {
 			q.nextIndex += i + 1
+			break
 		}
-		if service.RoundRobin || in.used == 0 {
+		if in.used == 0 && in.lastSession == 0 {
 			break
 		}
 	}

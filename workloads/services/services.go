@@ -16,6 +16,7 @@ import (
 	core "yr/pkg/yr"
 	"yr/workloads/ownership"
 	"yr/workloads/pool"
+	"yr/workloads/services/ports"
 )
 
 const (
@@ -36,6 +37,7 @@ type Options struct {
 
 	Registry *functions.Registry
 	Records  durable.Store
+	Ports    *ports.Ports // nil: this node assigns no ports to web applications
 	Scale    func(now time.Time, d *core.Demand) core.Scaling
 
 	// Tunnels accepts the connections that other nodes open with Dial, to reach web applications on this node.

@@ -79,7 +79,7 @@ func (q *requestQueue) join(s Session) *pin {
 	if service.Sessions { // the host serializes these requests, and a request that waits there must let in the request that wakes it
 		limit++
 	}
-	if found.running >= limit {
+	if found.running >= limit || found.in.isUnready() {
 		return nil
 	}
 	found.running++

@@ -99,7 +99,7 @@ func (v *version) retireSpare(label string) bool {
 func (v *version) queueFor(key PoolKey) *requestQueue {
 	q := v.queues[key]
 	if q == nil {
-		q = &requestQueue{v: v, key: key, pins: map[string]*pin{}, byKey: map[string]*instance{}}
+		q = &requestQueue{v: v, key: key, pins: map[string]*pin{}}
 		q.Pool = pool.NewPool(&v.s.workload, q.newInstance)
 		q.demand.Concurrency = v.f.Service.Concurrency
 		v.queues[key] = q

@@ -28,6 +28,8 @@ func (s *Services) Views() (views []core.ServiceView) {
 			}
 			if q.Failure != nil {
 				view.Reason = q.Failure.Error()
+			} else if unready := q.describeUnready(); unready != "" {
+				view.Reason = unready
 			}
 		}
 		view.Failures = s.failuresOf(v.urn)
@@ -138,7 +140,7 @@ func (v *version) explain(e *core.Explanation) {
 	e.Kind, e.State, e.Reason = "service", "active", "this node has its queue"
 	e.Trail = append(e.Trail, fmt.Sprintf("%s: %d requests run, %d wait", v.urn, len(v.running), v.queued))
 	for _, q := range v.queues {
-		if len(q.waiting) > 0 || q.Failure != nil {
+		if len(q.waiting) > 0 || q.Failure != nil || q.firstUnready() != nil {
 			e.Trail = append(e.Trail, q.waitReason())
 		}
 		for _, in := range q.Ready {
