@@ -1,0 +1,225 @@
+package applications
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"regexp"
+	"slices"
+	"time"
+
+	"yr/pkg/durable"
+	"yr/pkg/yr"
+	"yr/workloads/parts"
+)
+
+// Makes a release current: load it, start its services, activate its other parts, and commit.
+
+// Request asks for a release.
+type Request struct {
+	Manifest
+	// Variables override those of the manifest and the stored secrets. They are treated like secrets.
+	Variables   map[string]string `json:"variables,omitempty"`
+	Description string            `json:"description,omitempty"`
+
+	By     string `json:"-"` // who asks
+	DryRun bool   `json:"-"` // load the release and compare it, and change nothing
+}
+
+// Outcome is the result of a release, a dry run or a rollback.
+type Outcome struct {
+	Application View         `json:"application"`
+	Changes     []Difference `json:"changes"`
+	Warnings    []string     `json:"warnings"`
+}
+
+// rollout is the replacement of one release by the next.
+type rollout struct {
+	*change
+	head                 head
+	old, next            *release
+	oldValues, newValues map[string]string // of the releases' snapshots
+	warnings             []string
+}
+
+// Deploy makes a new release. After an error the previous release runs, unless the error says that this is unknown.
+func (a *Applications) Deploy(ctx context.Context, id ID, req Request) (Outcome, error) {
+	if err := cmp.Or(req.check(), checkVariables(req.Variables)); err != nil {
+		return Outcome{}, id.errorf(yr.ParamInvalid, "%v", err)
+	}
+	if err := req.pinImages(ctx); err != nil {
+		return Outcome{}, err
+	}
+	return a.roll(ctx, id, func(ctx context.Context, r *rollout) error {
+		r.next = &release{ID: id, By: req.By, Description: req.Description, Manifest: req.Manifest}
+		r.next.Given = slices.Sorted(maps.Keys(req.Variables))
+		if err := r.prepare(ctx, req.Variables); err != nil {
+			return err
+		}
+		if err := r.load(ctx, req.DryRun); err != nil || req.DryRun {
+			return err
+		}
+		return r.switchOver(ctx)
+	})
+}
+
+// Rollback releases a copy of a kept release, with today's secrets. Number 0 is the release before the current one.
+func (a *Applications) Rollback(ctx context.Context, id ID, number int, by string) (Outcome, error) {
+	return a.roll(ctx, id, func(ctx context.Context, r *rollout) error {
+		if r.old.Number == 0 {
+			return id.notFound()
+		}
+		r.next = new(release)
+		at, err := r.store.get(ctx, id.releaseKey(cmp.Or(number, r.old.Number-1)), r.next)
+		if err != nil {
+			return err
+		} else if at == 0 {
+			return id.errorf(yr.ParamInvalid, "there is no such release to go back to; `yr apps history %s` lists those that are kept", id.Name)
+		}
+		r.next.RollbackOf, r.next.By = r.next.Number, by
+		values, err := r.store.snapshot(ctx, id.Tenant, r.next.Snapshot)
+		if err != nil {
+			return err
+		}
+		if err := r.prepare(ctx, values); err != nil {
+			return err
+		}
+		if !maps.Equal(values, r.newValues) { // otherwise exactly this has been loaded before
+			if err := r.load(ctx, false); err != nil {
+				return err
+			}
+		}
+		return r.switchOver(ctx)
+	})
+}
+
+// roll calls run under the application's lock, and removes secrets from the results.
+func (a *Applications) roll(ctx context.Context, id ID, run func(context.Context, *rollout) error) (Outcome, error) {
+	if err := a.checkNodes(ctx, id); err != nil {
+		return Outcome{}, err
+	}
+	r := new(rollout)
+	err := a.withLock(ctx, id, func(ctx context.Context, c *change) (err error) {
+		r.change = c
+		if r.head, r.old, err = a.store.current(ctx, id); err != nil {
+			return err
+		}
+		if r.oldValues, err = a.store.snapshot(ctx, id.Tenant, r.old.Snapshot); err != nil {
+			return err
+		}
+		return run(ctx, r)
+	})
+	if err != nil {
+		return Outcome{}, id.errorf(codeOf(err), "%s", redact(id.reason(err), r.newValues))
+	}
+	out := Outcome{Application: a.view(r.next, StateReady), Changes: r.differences(), Warnings: []string{}}
+	for _, warning := range append(r.next.warnings(), r.warnings...) {
+		out.Warnings = append(out.Warnings, redact(warning, r.newValues))
+	}
+	return out, nil
+}
+
+// versionWithoutApplications matches the versions whose nodes can neither run a release nor decrypt its records.
+var versionWithoutApplications = regexp.MustCompile(`^v?0\.[012]\.`)
+
+func (a *Applications) checkNodes(ctx context.Context, id ID) error {
+	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
+	defer cancel()
+	nodes, err := a.opt.Member.Nodes(ctx)
+	for _, n := range nodes {
+		if n.State != "lost" && versionWithoutApplications.MatchString(n.Version) {
+			return id.errorf(yr.VersionMismatch, "node %s runs yr %s, and applications need 0.3.0 on all nodes; upgrade it", n.ID, n.Version)
+		}
+	}
+	return yr.Wrap("list the nodes", yr.Communication, err)
+}
+
+// prepare numbers the next release, and makes its secrets available to workers. given has the values of next.Given.
+func (r *rollout) prepare(ctx context.Context, given map[string]string) (err error) {
+	r.next.Number, r.next.Created = r.old.Number+1, time.Now().UTC()
+	if r.newValues, err = r.store.resolveSecrets(ctx, r.next, given); err != nil {
+		return err
+	}
+	if maps.Equal(r.oldValues, r.newValues) {
+		r.next.Snapshot = r.old.Snapshot
+		return nil
+	}
+	r.next.Snapshot = r.id.newSnapshot()
+	temporary := put(snapshotKey(r.id.Tenant, r.next.Snapshot), r.newValues)
+	temporary.TTL = 2 * ChangeTimeout
+	return r.write(ctx, temporary)
+}
+
+// switchOver makes the next release current, or restores the old one.
+func (r *rollout) switchOver(ctx context.Context) error {
+	sequence := nextSequence(r.head.Sequence)
+	services := r.next.functions(sequence)
+	err := r.trySwitch(ctx, sequence, services)
+	if err == nil {
+		return nil
+	}
+	r.discard(services)
+	if r.recover() != nil {
+		return r.id.errorf(codeOf(err), "%s\nThe cluster is still restoring the previous release; see `yr apps show %s`", r.id.reason(err), r.id.Name)
+	}
+	if now, _, _ := r.store.current(r.term, r.id); now.Current == r.next.Number {
+		return nil // only the answer to the commit was lost
+	}
+	return err
+}
+
+func (r *rollout) trySwitch(ctx context.Context, sequence int64, services []*yr.Function) (err error) {
+	intentKey := r.id.key(intentsPrefix)
+	undo := intent{ID: r.id, Sequence: sequence, Files: r.old.Number > 0 && !r.old.readsSameFiles(r.next)}
+	if err := r.write(ctx, put(intentKey, undo)); err != nil {
+		return err
+	}
+	if r.old.Number == 0 {
+		if err := r.activateEarly(ctx, &undo); err != nil {
+			return err
+		}
+	}
+	if r.warnings, err = r.start(ctx, services); err != nil {
+		return err
+	}
+	undo.Parts = true
+	writes := []durable.Write{put(intentKey, undo)}
+	if r.next.Snapshot != r.old.Snapshot { // from now on, tasks may start that need it for any length of time
+		writes = append(writes, put(snapshotKey(r.id.Tenant, r.next.Snapshot), r.newValues))
+	}
+	if err := r.write(ctx, writes...); err != nil {
+		return err
+	}
+	if err := r.activate(r.next, sequence); err != nil {
+		return err
+	}
+	return r.commit(r.term, r.old.functions(checkSequence), services,
+		put(r.id.key(headsPrefix), head{ID: r.id, Current: r.next.Number, Sequence: sequence}),
+		put(r.id.releaseKey(r.next.Number), r.next),
+		deletion(r.id.releaseKey(r.next.Number-KeptReleases)),
+		deletion(intentKey))
+}
+
+// activateEarly lets the services of a first release use its tasks and actors while they start. Later releases use those of
+// their predecessor. It does nothing if the name has a project or data from before, which a failure must not delete.
+func (r *rollout) activateEarly(ctx context.Context, undo *intent) error {
+	if stored, err := r.count(ctx); err != nil || stored != (parts.Stored{}) {
+		return err
+	}
+	undo.Fresh = true
+	if err := r.write(ctx, put(r.id.key(intentsPrefix), undo)); err != nil {
+		return err
+	}
+	unscheduled := *r.next
+	unscheduled.Parts.Schedules = nil
+	return r.activate(&unscheduled, undo.Sequence-1)
+}
+
+// nextSequence follows the clock, so that the sequence also grows across the removal of an application.
+func nextSequence(last int64) int64 { return max(last+1, time.Now().UnixMicro()) }
+
+func (c *change) activate(r *release, sequence int64) error {
+	ctx, cancel := context.WithTimeout(c.term, partsTimeout)
+	defer cancel()
+	return c.opt.Parts.Activate(ctx, r.source(sequence), r.Parts)
+}

@@ -1,0 +1,83 @@
+package applications
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"time"
+
+	"yr/pkg/yr"
+	"yr/workloads/parts"
+	"yr/workloads/pool"
+)
+
+// release is a manifest with what loading it has found. Its record never changes, and has no value of a secret.
+type release struct {
+	ID
+	Number      int       `json:"number"` // 0 for the empty release that precedes the first
+	Created     time.Time `json:"created"`
+	By          string    `json:"by,omitempty"`
+	Description string    `json:"description,omitempty"`
+	RollbackOf  int       `json:"rollback_of,omitempty"`
+
+	Manifest Manifest          `json:"manifest"`
+	Parts    parts.Description `json:"parts"`
+	// ServerPackages are the requirements that web applications need in addition to Manifest.Pip, by service.
+	ServerPackages map[string][]string `json:"server_packages,omitempty"`
+
+	Snapshot string   `json:"snapshot,omitempty"` // identifies the values of Manifest.Secrets and of Given
+	Given    []string `json:"given,omitempty"`    // the variables that came with the request
+}
+
+// checkSequence is the sequence number of workers that only check a release. They run in a scratch directory.
+const checkSequence = 0
+
+func (r *release) source(sequence int64) parts.Source {
+	m := &r.Manifest
+	env := merged(m.Options.Env, map[string]string{"YR_RELEASE": strconv.Itoa(r.Number)})
+	if r.Snapshot != "" {
+		env[pool.SecretsVariable] = r.Snapshot
+	}
+	return parts.Source{
+		Tenant: r.Tenant, Application: r.Name, Sequence: sequence, Package: m.Package, ImportPaths: m.ImportPaths,
+		Runtime: m.Runtime, Pip: m.Pip, Image: m.Options.Image, Env: env, Entries: m.Entries, Schedules: m.Schedules,
+		Defaults: m.withDefaults(parts.Options{}),
+	}
+}
+
+func (id ID) urn(service string) yr.URN {
+	return yr.URN{Tenant: id.Tenant, Name: yr.ServiceName(id.Name, service)}.Draft()
+}
+
+// functions returns the services as the registry stores them, in the order of Manifest.Services.
+func (r *release) functions(sequence int64) (all []*yr.Function) {
+	m, source := &r.Manifest, r.source(sequence)
+	for _, s := range m.Services {
+		o := m.withDefaults(s.Options)
+		all = append(all, &yr.Function{
+			URN: r.urn(s.Name).String(), Kind: yr.KindService, Application: r.Name,
+			Runtime: cmp.Or(m.Runtime, "python3"), Handler: cmp.Or(s.Handler, "command"), Service: s.Settings, Hosts: s.Hosts,
+			CPU: o.CPU, Memory: o.Memory, Resources: o.Resources, Environment: merged(source.Variables(r.Parts), o.Env),
+			Package: m.Package, Pip: slices.Concat(m.Pip, r.ServerPackages[s.Name]), Image: cmp.Or(o.Image, m.Options.Image),
+		})
+	}
+	return all
+}
+
+// readsSameFiles reports whether r's workers find what they need in a working directory that has the files of other.
+func (r *release) readsSameFiles(other *release) bool {
+	own := &r.Manifest
+	hasCommand := slices.ContainsFunc(own.Services, func(s Service) bool { return s.Settings.Command != "" })
+	sameData := own.DataDigest != "" && own.DataDigest == other.Manifest.DataDigest
+	return own.Package == other.Manifest.Package || sameData && !hasCommand
+}
+
+func (r *release) warnings() []string {
+	all := slices.Clone(r.Parts.Warnings)
+	for _, o := range r.Manifest.allOptions() {
+		if warning := yr.CPUWarning(o.CPU); warning != "" {
+			all = append(all, warning)
+		}
+	}
+	return all
+}
