@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"yr/pkg/durable"
+	"yr/pkg/yr"
 )
 
 // activation is an actor in this node's memory. The cluster has at most one activation of an actor that is not pooled.
@@ -26,6 +27,7 @@ type activation struct {
 	initialized  bool // the init action has run
 	closed       bool
 	moving       bool      // deactivate as soon as the mailbox is empty
+	refused      bool      // the last save found no space, so no change is acknowledged before it is saved
 	restoredFrom uint64    // the revision that state was restored from, until it is saved
 	saveBy       time.Time // zero if the state is saved
 	idleBy       time.Time
@@ -64,7 +66,7 @@ func (act *activation) ensureOwner(deadline time.Time) error {
 		if _, err := act.a.awaitLease(deadline); err != nil {
 			return err
 		}
-		if err := act.save(); err != nil {
+		if err := act.saveAcknowledged(); err != nil {
 			return err
 		}
 	}
@@ -76,6 +78,18 @@ func (act *activation) ensureOwner(deadline time.Time) error {
 
 // save atomically writes the head, the state as a new revision if it has changed, and any additional writes.
 func (act *activation) save(more ...durable.Write) error {
+	return act.saveWith(act.a.store.setHead, more)
+}
+
+// saveAcknowledged saves a state that callers have seen and that would otherwise be lost, even on a full disk.
+func (act *activation) saveAcknowledged() error {
+	if err := act.save(); !durable.IsRefusal(err) {
+		return err
+	}
+	return act.saveWith(act.a.store.setHeadInReserve, nil)
+}
+
+func (act *activation) saveWith(setHead func(yr.Actor, head, ...durable.Write) (head, error), more []durable.Write) error {
 	a, h := act.a, act.head
 	if act.pooled() {
 		return a.store.write(more...)
@@ -90,7 +104,11 @@ func (act *activation) save(more ...durable.Write) error {
 			more = append(more, removal(stateKey(act.Actor, h.Dropped)))
 		}
 	}
-	h, err := a.store.setHead(act.Actor, h, more...)
+	h, err := setHead(act.Actor, h, more...)
+	act.refused = durable.IsRefusal(err)
+	if act.refused {
+		return err // nothing was written, so this node is still the owner
+	}
 	if err != nil {
 		act.lease.Store(0)
 		if errors.Is(err, errMoved) {
@@ -181,7 +199,7 @@ func (act *activation) flush() error {
 	act.mu.Lock()
 	defer act.mu.Unlock()
 	if !act.closed && act.dirty() {
-		if err := act.save(); err != nil {
+		if err := act.saveAcknowledged(); err != nil {
 			return err
 		}
 	}

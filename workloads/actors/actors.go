@@ -60,6 +60,8 @@ type Actors struct {
 	outbox *outbox
 	peers  *peers
 
+	deleting chan struct{} // a semaphore of maxDeletions
+
 	// Close cancels accepting, then running, then the store's context.
 	accepting, running                    context.Context
 	stopAccepting, stopRunning, stopStore context.CancelFunc
@@ -86,6 +88,7 @@ func New(opt Options) *Actors {
 	a := &Actors{
 		opt: opt, store: store{records: opt.Records, cipher: opt.Cipher}, enabled: make(chan struct{}),
 		active: map[activationKey]*activation{}, changing: map[yr.Actor]chan struct{}{}, ownerCache: map[yr.Actor]durable.Lease{},
+		deleting: make(chan struct{}, maxDeletions),
 	}
 	a.enable = sync.OnceFunc(func() { close(a.enabled) })
 	a.store.ctx, a.stopStore = context.WithCancel(context.Background())

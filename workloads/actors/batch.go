@@ -90,6 +90,9 @@ func (s *store) send(batch []*headSwap) error {
 			t.If, t.Do = append(t.If, durable.Condition{Key: swap.writes[0].Key, Revision: swap.at}), append(t.Do, swap.writes...)
 		}
 		result, err := s.apply(t)
+		if durable.IsRefusal(err) {
+			return s.sendSeparately(batch, err)
+		}
 		if err != nil || result.OK || len(batch) == 1 {
 			completeSwaps(batch, result, err)
 			return err
@@ -108,6 +111,21 @@ func (s *store) send(batch []*headSwap) error {
 			rest = rest[1:]
 		}
 		batch = rest
+	}
+	return nil
+}
+
+// sendSeparately completes a batch that was refused for lack of space. Deletions and other tenants' swaps may still pass.
+func (s *store) sendSeparately(batch []*headSwap, refusal error) error {
+	if len(batch) == 1 {
+		completeSwaps(batch, durable.Result{}, refusal)
+		return nil
+	}
+	for i := range batch {
+		if err := s.send(batch[i : i+1]); err != nil {
+			completeSwaps(batch[i+1:], durable.Result{}, err)
+			return err
+		}
 	}
 	return nil
 }

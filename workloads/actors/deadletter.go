@@ -44,7 +44,7 @@ func (msg *storedMessage) retryAt() time.Time {
 func isTransient(err error) bool {
 	switch yr.CodeOf(err) {
 	case yr.Communication, yr.InitConnection, yr.Finalized, yr.Interrupted, yr.GetTimeout, yr.RateLimited,
-		yr.ResourceNotEnough, yr.UserCodeLoad, yr.Deserialization, yr.VersionMismatch:
+		yr.ResourceNotEnough, yr.UserCodeLoad, yr.Deserialization, yr.VersionMismatch, yr.DiskFull:
 		return true
 	}
 	return false

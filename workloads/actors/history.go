@@ -100,12 +100,21 @@ func (act *activation) restore(revision uint64) (reply, error) {
 	return reply{Revision: act.head.Revision}, err
 }
 
+// maxDeletions run at a time on a node. Their writes fit into one batch, so the saves of other actors do not queue up.
+const maxDeletions = 64
+
 // Delete removes an actor with its revisions, timers, subscriptions, stored messages and receipts.
 func (a *Actors) Delete(ctx context.Context, id yr.Actor) error {
-	_, err := a.Describe(id)
-	if err == nil {
-		_, err = a.route(ctx, &request{Message: Message{To: id}, Verb: verbDelete})
+	if _, err := a.Describe(id); err != nil {
+		return err
 	}
+	select {
+	case a.deleting <- struct{}{}:
+		defer func() { <-a.deleting }()
+	case <-ctx.Done():
+		return yr.Wrap("wait for the deletions of other actors", yr.DeadlineExceeded, ctx.Err())
+	}
+	_, err := a.route(ctx, &request{Message: Message{To: id}, Verb: verbDelete})
 	return err
 }
 
@@ -128,6 +137,9 @@ func (act *activation) erase() error {
 			return err
 		}
 	}
-	_, err := s.swap(act.head.at, removal(key(headsPrefix, act.Actor)))
+	result, err := s.swapBatched(act.head.at, []durable.Write{removal(key(headsPrefix, act.Actor))})
+	if err == nil && !result.OK && !act.pooled() {
+		return errMoved
+	}
 	return err
 }

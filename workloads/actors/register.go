@@ -17,7 +17,7 @@ import (
 // Dialect and System set, and replaces any earlier program on that port.
 func (a *Actors) Register(types []*Type, p *Program) error {
 	for _, t := range types {
-		if err := t.check(); err != nil {
+		if err := t.Check(); err != nil {
 			return err
 		}
 	}
@@ -70,6 +70,31 @@ func (a *Actors) Unregister(system string) error {
 		_, err = a.refresh()
 	}
 	return err
+}
+
+// CheckCode loads the code of a type in a temporary process.
+func (a *Actors) CheckCode(ctx context.Context, t *Type) error {
+	if loader, ok := a.opt.Workers.(Loader); ok {
+		return loader.Load(ctx, t)
+	}
+	return nil
+}
+
+// DeleteMessages deletes the stored messages and dead letters of systems, and the subscriptions to topics.
+func (a *Actors) DeleteMessages(systems, topics []string) error {
+	var prefixes []string
+	for _, system := range systems {
+		prefixes = append(prefixes, messagesPrefix+system+sep, taskStartsPrefix+system+sep, deadPrefix+system+sep)
+	}
+	for _, topic := range topics {
+		prefixes = append(prefixes, subscribers(topic))
+	}
+	for _, prefix := range prefixes {
+		if err := a.store.purge(prefix, a.store.write); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Spawn creates an actor's head unless it exists. It neither activates the actor nor waits for it.

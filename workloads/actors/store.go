@@ -123,11 +123,14 @@ func (s *store) swap(at durable.Revision, writes ...durable.Write) (durable.Resu
 
 func (s *store) purge(prefix string, write func(...durable.Write) error) error {
 	for page, err := range s.pages(prefix, "") {
+		if err != nil || len(page.Records) == 0 {
+			return err
+		}
 		var writes []durable.Write
 		for _, r := range page.Records {
 			writes = append(writes, removal(r.Key))
 		}
-		if err := errors.Join(err, write(writes...)); err != nil {
+		if err := write(writes...); err != nil {
 			return err
 		}
 	}
@@ -135,7 +138,7 @@ func (s *store) purge(prefix string, write func(...durable.Write) error) error {
 }
 
 func storeError(err error) error {
-	if err == nil || errors.Is(err, durable.ErrLimit) {
+	if err == nil || errors.Is(err, durable.ErrLimit) || durable.IsRefusal(err) {
 		return err
 	}
 	return yr.E("actors", yr.Communication, "the masters cannot be used (%v); see `yr nodes`", err)
@@ -161,6 +164,19 @@ func (s *store) head(id yr.Actor) (head, error) {
 // setHead writes h and more atomically. It fails with errMoved if the head has changed since h was read.
 func (s *store) setHead(id yr.Actor, h head, more ...durable.Write) (head, error) {
 	result, err := s.swapBatched(h.at, append([]durable.Write{asJSON(key(headsPrefix, id), h)}, more...))
+	if err == nil && !result.OK {
+		err = errMoved
+	}
+	h.at = result.Revision
+	return h, err
+}
+
+// setHeadInReserve is like setHead, but also succeeds when the disk is full or the quota is reached.
+func (s *store) setHeadInReserve(id yr.Actor, h head, more ...durable.Write) (head, error) {
+	write := asJSON(key(headsPrefix, id), h)
+	result, err := s.apply(durable.Txn{
+		If: []durable.Condition{{Key: write.Key, Revision: h.at}}, Do: append(more, write), UseReserve: true,
+	})
 	if err == nil && !result.OK {
 		err = errMoved
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"yr/pkg/durable"
 	"yr/pkg/tenancy"
 	"yr/pkg/yr"
 )
@@ -16,6 +17,22 @@ import (
 // Tenant returns the tenant in a registered type's Code. Types without code belong to the default tenant.
 func (t *Type) Tenant() yr.Tenant { return cmp.Or(t.tenant, yr.DefaultTenant) }
 
+// systemNames is the kind under which the names of systems are claimed.
+const systemNames = "class"
+
+// Tenants returns the tenant that has claimed each system. An unclaimed system belongs to the default tenant.
+func Tenants(ctx context.Context, records durable.Store, systems []string) (map[string]yr.Tenant, error) {
+	names, tenants := tenancy.New(records, systemNames), map[string]yr.Tenant{}
+	for _, system := range systems {
+		owner, err := names.Owner(ctx, system)
+		if err != nil {
+			return nil, err
+		}
+		tenants[system] = cmp.Or(owner, yr.DefaultTenant)
+	}
+	return tenants, nil
+}
+
 // Namespace is the names of systems, or those of topics.
 type Namespace struct {
 	*tenancy.Names
@@ -23,7 +40,7 @@ type Namespace struct {
 }
 
 func (a *Actors) initNamespaces() {
-	a.Systems = Namespace{tenancy.New(a.opt.Records, "class"), func(name string) []yr.Tenant { return a.catalog.Load().systemTenants[name] }}
+	a.Systems = Namespace{tenancy.New(a.opt.Records, systemNames), func(name string) []yr.Tenant { return a.catalog.Load().systemTenants[name] }}
 	a.Topics = Namespace{tenancy.New(a.opt.Records, "topic"), func(name string) []yr.Tenant { return a.catalog.Load().topicTenants[name] }}
 }
 

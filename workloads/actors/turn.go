@@ -203,7 +203,8 @@ func (act *activation) commit(t *Type, out *Outcome, more ...durable.Write) erro
 			act.saveBy = now.Add(t.Snapshot)
 		}
 		act.state = out.State
-		if len(writes) > 0 || act.dirty() && (out.Checkpoint || t.Snapshot <= 0) {
+		saveNow := out.Checkpoint || t.Snapshot <= 0 || act.refused && !state.equal(out.State)
+		if len(writes) > 0 || act.dirty() && saveNow {
 			if err = act.save(writes...); err != nil {
 				act.state, act.saveBy = state, saveBy
 			}

@@ -102,7 +102,14 @@ func (t *Type) offers(action string) bool {
 	return t.runs(action) || slices.Contains(t.Getters, action)
 }
 
-func (t *Type) check() error {
+// ClassWithoutActions returns a type whose actors can only be deleted.
+func ClassWithoutActions(tenant yr.Tenant, system string) *Type {
+	code, _ := json.Marshal(map[string]yr.Tenant{"tenant": tenant}) // cannot fail
+	return &Type{System: system, Name: system, Kind: Class, Durable: true, Idle: time.Second, Code: code}
+}
+
+// Check validates the type's names and timers.
+func (t *Type) Check() error {
 	errs := []error{checkActor(t.id())}
 	for _, action := range t.Actions {
 		errs = append(errs, checkName("action", action))
@@ -181,6 +188,11 @@ type Outcome struct {
 type Host interface {
 	// Run returns by the turn's deadline. After every error but ErrBusy and ErrGone the action may have run.
 	Run(ctx context.Context, t *Turn) (Outcome, error)
+}
+
+// Loader is a Host that can check a type's code before the type is registered.
+type Loader interface {
+	Load(ctx context.Context, t *Type) error
 }
 
 // Errors with which a host rejects a turn without starting it.

@@ -56,7 +56,8 @@ func (js *Jobs) appendLog(ctx context.Context, item *workItem, text []byte, read
 		}
 		at += pageBytes
 	}
-	if result, err := js.opt.Records.Apply(ctx, durable.Txn{If: item.fence, Do: writes}); err != nil || !result.OK {
+	txn := durable.Txn{If: item.fence, Do: writes, UseReserve: item.stopping}
+	if result, err := js.opt.Records.Apply(ctx, txn); err != nil || !result.OK {
 		return cmp.Or(err, ownership.ErrLeaseLost)
 	}
 	*item = next

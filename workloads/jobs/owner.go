@@ -180,7 +180,10 @@ func (js *Jobs) follow(ctx, active context.Context, item workItem, driver *yr.In
 			text = append(fmt.Appendf(nil, "\n"+truncationNote, driver.ID()), text...)
 		}
 		if len(text) > 0 {
-			err := js.retryStep(ctx, func(ctx context.Context) error { return js.appendLog(ctx, &item, text, n.At+int64(len(n.Text))) })
+			err := js.retryStep(ctx, func(ctx context.Context) error {
+				item.stopping = active.Err() != nil
+				return js.appendLog(ctx, &item, text, n.At+int64(len(n.Text)))
+			})
 			if err != nil {
 				return nil, err
 			}

@@ -44,6 +44,8 @@ type workItem struct {
 
 	key   string
 	fence []durable.Condition // the condition of the owner's writes
+
+	stopping bool // the job is being stopped, so its log must not wait for space
 }
 
 func (j job) workItem() workItem { return workItem{Tenant: j.Tenant, ID: j.ID, Lease: j.lease} }

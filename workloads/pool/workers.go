@@ -51,6 +51,8 @@ type Options struct {
 	Agent   Agent
 	Locate  func(context.Context, core.Node) (address string, _ error)
 	Network ownership.Network
+	// Secrets returns the variables that a value of SecretsVariable stands for. It may be nil.
+	Secrets func(ctx context.Context, tenant core.Tenant, id string) (map[string]string, error)
 }
 
 // Spec describes a worker: an instance of a class, in a job.
@@ -146,6 +148,9 @@ func (ws *Workers) call(ctx context.Context, address string, req request) (respo
 func (ws *Workers) Launch(ctx context.Context, s Spec) (r Record, err error) {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
+	if err := ws.addSecrets(ctx, &s); err != nil {
+		return r, err
+	}
 	m, o := ws.opt.Member, &s.Options
 	o.ScheduleTimeout = cmp.Or(o.ScheduleTimeout, scheduleTimeout)
 	o.Further, _ = ctx.Value(optionalKey{}).(bool)

@@ -11,20 +11,23 @@ import (
 
 // Classes is the request of one call to yr.actors.register. The classes share their processes. Times are in seconds.
 type Classes struct {
-	Code    code `json:"code"`
-	Classes []struct {
-		Name     string              `json:"name"`
-		Actions  []string            `json:"actions"`
-		Timers   map[string]float64  `json:"timers"`
-		Topics   map[string][]string `json:"topics"`
-		Snapshot float64             `json:"snapshot"`
-		Idle     float64             `json:"idle"`
-		Attempts int                 `json:"attempts"`
-	} `json:"classes"`
+	Code    Code    `json:"code"`
+	Classes []Class `json:"classes"`
 }
 
-// code describes the processes that host the classes.
-type code struct {
+// Class describes a class of yr.actors.
+type Class struct {
+	Name     string              `json:"name"`
+	Actions  []string            `json:"actions"`
+	Timers   map[string]float64  `json:"timers"`
+	Topics   map[string][]string `json:"topics"`
+	Snapshot float64             `json:"snapshot"`
+	Idle     float64             `json:"idle"`
+	Attempts int                 `json:"attempts"`
+}
+
+// Code describes the processes that host the classes.
+type Code struct {
 	Pickle     []byte         `json:"pickle"`
 	Python     string         `json:"python"` // the registering program's interpreter; nodes that lack it use Runtime
 	Runtime    string         `json:"runtime"`
@@ -34,6 +37,10 @@ type code struct {
 	CPU        float64        `json:"cpu"`
 	Memory     float64        `json:"memory"`
 	Processes  int            `json:"processes"` // the maximum per node
+
+	Resources map[string]float64 `json:"resources,omitempty"`
+	Env       map[string]string  `json:"env,omitempty"`
+	Entries   map[string]string  `json:"entries,omitempty"` // in a release, instead of Pickle: "module:name" by system
 
 	class string // the first class that was called; it names the share of the processes
 }

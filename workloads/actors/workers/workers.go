@@ -43,7 +43,7 @@ type Hosts struct {
 type process struct {
 	pool.Member
 	workers *pool.Workers
-	code    *code
+	code    *Code
 
 	ready  chan struct{} // closed when worker or err is set
 	worker *pool.Worker
@@ -97,6 +97,17 @@ func (h *Hosts) Close(context.Context) error {
 	h.cancel()
 	h.wg.Wait()
 	return nil
+}
+
+// Load implements actors.Loader.
+func (h *Hosts) Load(ctx context.Context, t *actors.Type) error {
+	c := &Code{class: t.Name}
+	_ = json.Unmarshal(t.Code, c) // Classes.Types encoded it
+	w, err := h.workers.StartTrial(ctx, c.spec())
+	if err == nil {
+		w.Stop(ctx)
+	}
+	return err
 }
 
 // Run implements actors.Host.
@@ -193,7 +204,7 @@ func (h *Hosts) acquire(t *actors.Type) (least *process) {
 	defer h.mu.Unlock()
 	p := h.pools[t.CodeID]
 	if p == nil {
-		c := &code{class: t.Name}
+		c := &Code{class: t.Name}
 		_ = json.Unmarshal(t.Code, c) // Classes.Types encoded it
 		p = pool.NewPool(&h.workload, func() *process { return &process{workers: h.workers, code: c, ready: make(chan struct{})} })
 		h.pools[t.CodeID] = p
@@ -244,16 +255,24 @@ func (h *Hosts) reconcileLoop(id string, p *pool.Pool[*process]) {
 // Start implements pool.Host.
 func (p *process) Start(ctx context.Context) (pool.Process, error) {
 	defer close(p.ready)
-	c := p.code
-	p.worker, p.err = p.workers.StartPickled(ctx, pool.Spec{
-		Tenant: core.Tenant(c.Tenant), CodePaths: c.Paths, Python: c.Python, Language: yr.Python, Module: hostModule, Class: hostClass, Args: []any{c.Pickle},
+	p.worker, p.err = p.workers.StartPickled(ctx, p.code.spec())
+	return p.worker, p.err
+}
+
+func (c *Code) spec() pool.Spec {
+	args := []any{c.Pickle}
+	if c.Entries != nil {
+		args = append(args, c.Entries)
+	}
+	return pool.Spec{
+		Tenant: core.Tenant(c.Tenant), CodePaths: c.Paths, Python: c.Python, Env: c.Env,
+		Language: yr.Python, Module: hostModule, Class: hostClass, Args: args,
 		Options: yr.InvokeOptions{
-			CPU: c.CPU, Memory: c.Memory, Runtime: c.Runtime, RuntimeEnv: c.RuntimeEnv, Concurrency: maxTurns, Grace: time.Second,
-			Account: "actor " + c.class,
+			CPU: c.CPU, Memory: c.Memory, CustomResources: c.Resources, Runtime: c.Runtime, RuntimeEnv: c.RuntimeEnv,
+			Concurrency: maxTurns, Grace: time.Second, Account: "actor " + c.class,
 			EnvVars: map[string]string{"YR_LAZY_THREADS": "1"}, // starting all threads would delay an actor that moves here
 		},
-	})
-	return p.worker, p.err
+	}
 }
 
 // Started implements pool.Host.

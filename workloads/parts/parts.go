@@ -1,0 +1,116 @@
+// Package parts describes the tasks, schedules and actor classes of an application's release, and finds them by
+// importing the release's modules in a worker. Package gateway/parts makes them current.
+package parts
+
+import (
+	"encoding/json"
+	"maps"
+	"strconv"
+	"strings"
+
+	"yr/pkg/yr"
+	"yr/workloads/actors/workers"
+	"yr/workloads/tasks"
+)
+
+// Source is the code and the environment that all parts of a release share.
+type Source struct {
+	Tenant      yr.Tenant
+	Application string // has no "." or "@"; it names the task project, and prefixes actor classes and topics
+	// Sequence grows with every switch of the application, also with a rollback and across a removal. It is 0 while
+	// the release is only being checked.
+	Sequence int64
+
+	Package     string   // the URI of the upload
+	ImportPaths []string // relative to the upload's root, which is always searched
+	Runtime     string   // such as "python3.12"; empty for the node's default
+	Pip         []string
+	Image       string            // pinned
+	RuntimeEnv  map[string]any    // further keys of the workers' runtime_env
+	Env         map[string]string // the user's variables and secrets
+
+	Defaults  Options // for what neither a part's code nor its entry sets
+	Entries   []Entry
+	Schedules []Schedule // in addition to those of decorators
+}
+
+// Entry names tasks and actor classes. Its options, unless they are zero, replace those in the code.
+type Entry struct {
+	Name string `json:"name"` // "module" or "module:name"
+	Options
+}
+
+// Options are the requirements of a part's workers.
+type Options struct {
+	CPU       float64            `json:"cpu,omitempty"`      // millicores
+	Memory    float64            `json:"memory,omitempty"`   // MB
+	Resources map[string]float64 `json:"resources,omitzero"` // if empty and not nil, no default applies
+	Image     string             `json:"image,omitempty"`
+	Env       map[string]string  `json:"env,omitempty"`
+	Processes int                `json:"processes,omitempty"` // of an actor class, on each node
+}
+
+// Schedule starts a task at the times of a cron expression.
+type Schedule struct {
+	Name   string          `json:"name"`
+	Task   string          `json:"task"` // a task's name; in a Source also "module:name"
+	Cron   string          `json:"cron"`
+	Args   json.RawMessage `json:"args,omitempty"`   // a list
+	Kwargs json.RawMessage `json:"kwargs,omitempty"` // an object
+
+	// A Description has these instead of Args and Kwargs.
+	Input     []byte `json:"input,omitempty"`
+	Arguments string `json:"arguments,omitempty"` // Input in readable form
+}
+
+// Description is what a release's modules declare, sorted by name. Store it encrypted, because Options.Env has values.
+type Description struct {
+	Tasks     []Task     `json:"tasks,omitempty"`
+	Schedules []Schedule `json:"schedules,omitempty"`
+	Actors    []Actor    `json:"actors,omitempty"`
+	Warnings  []string   `json:"warnings,omitempty"`
+}
+
+// Task is a task function.
+type Task struct {
+	Name   string       `json:"name"`
+	Entry  string       `json:"entry"` // "module:name"
+	Policy tasks.Policy `json:"policy"`
+	Options
+}
+
+// Actor is an actor class.
+type Actor struct {
+	workers.Class
+	Entry string `json:"entry"` // "module:name"
+	Options
+}
+
+// Stored counts the data that is deleted with an application.
+type Stored struct {
+	Tasks     int `json:"tasks"`      // including those that have ended; counted up to MaxCount
+	OpenTasks int `json:"open_tasks"` // waiting or running
+	Actors    int `json:"actors"`     // counted up to MaxCount
+
+	HasProject bool `json:"-"` // a task project has the application's name
+}
+
+// MaxCount is the number at which counting stops.
+const MaxCount = 10_000
+
+// Variables returns the environment variables of every worker of a release, including its services.
+// agent/launch/workdir.go and sdk/python/yr/_release read those that are not the user's.
+func (s *Source) Variables(d Description) map[string]string {
+	var classes []string
+	for _, actor := range d.Actors {
+		classes = append(classes, actor.Name)
+	}
+	env := map[string]string{}
+	maps.Copy(env, s.Env)
+	env["YR_APPLICATION"] = s.Application
+	env["YR_RELEASE_SEQUENCE"] = strconv.FormatInt(s.Sequence, 10)
+	env["YR_RELEASE_PACKAGE"] = s.Package
+	env["YR_RELEASE_PATHS"] = strings.Join(s.ImportPaths, ":")
+	env["YR_RELEASE_ACTORS"] = strings.Join(classes, ",")
+	return env
+}
