@@ -85,6 +85,11 @@ def visit(page: Page, view: str) -> None:
     page.goto(f"{page.url.partition('#')[0]}#/{view}")
 
 
+def confirm(page: Page, label: str) -> None:
+    page.get_by_role("dialog").get_by_role("button", name=label, exact=True).click()
+    expect(page.get_by_role("dialog")).to_have_count(0)
+
+
 def shows(page: Page, text: str) -> None:
     """Refresh with the keyboard until the page has a text."""
 
@@ -149,7 +154,8 @@ def open_shop(cluster: Cluster) -> Iterator[Shop]:
 
     with cluster.program():
         cluster.env["PYTHONPATH"] += os.pathsep + str(example)
-        cluster.run(sys.executable, "-c", "import yr, shop; yr.init(); shop.deploy()")
+        parts = "from shop import *; yr.init(); actors.register(Stock, Account, Courier); order.deploy()"
+        cluster.run(sys.executable, "-c", parts)
         cluster.yr("deploy", f"{example / 'front.py'}:app", "--name", "shop")
         actors.ref("Account", "ada").add(100_000)
         actors.ref("Stock", "tea").add(100)

@@ -59,7 +59,7 @@ def test_first_view_and_three_viewers(tab: Page, tmp_path: Path) -> None:
 
     def first_view() -> float:
         tab.reload()
-        expect(tab.get_by_text("Nothing has failed.")).to_be_visible()  # once every query is answered
+        expect(tab.get_by_text("Nothing has failed in the last hour.")).to_be_visible()  # once every query is answered
         return float(tab.evaluate("Math.max(...performance.getEntriesByType('resource').map(r => r.responseEnd))"))
 
     try:

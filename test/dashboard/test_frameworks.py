@@ -41,15 +41,15 @@ server = MCPServer("processes")
 @server.tool()
 def pid() -> int:
     return os.getpid()
-
-app = server.streamable_http_app()
 """
 MCP_CLIENTS = """
 import asyncio, json, sys
 from mcp import Client
+from mcp.client.sse import sse_client
 
 async def session():
-    async with Client(sys.argv[1], mode="legacy") as client:
+    url = sys.argv[1]
+    async with Client(sse_client(url) if url.endswith("/sse") else url, mode="legacy") as client:
         return [(await client.call_tool("pid", {})).content[0].text for _ in range(5)]
 
 async def main():
@@ -128,7 +128,8 @@ def test_streamlit_gets_the_upload_of_each_visitor(deploy, visitors: list[Page])
     assert len(processes) == 2
 
 
-def test_each_session_of_mcp_stays_at_its_instance(deploy) -> None:
-    url = deploy(MCP_SERVER, "app:app") + "mcp"
+@pytest.mark.parametrize(("factory", "path"), [("streamable_http_app", "mcp"), ("sse_app", "sse")])
+def test_each_session_of_mcp_stays_at_its_instance(deploy, factory: str, path: str) -> None:
+    url = deploy(f"{MCP_SERVER}\napp = server.{factory}()", "app:app") + path
     sessions = json.loads(subprocess.check_output([PYTHON, "-c", MCP_CLIENTS, url], timeout=TIMEOUT))
     assert [len(set(processes)) for processes in sessions] == [1] * 8

@@ -7,15 +7,10 @@ import re
 from collections.abc import Iterator
 
 import yr
-from cluster import HOSTILE, Shop, shows, visit
+from cluster import HOSTILE, Shop, confirm, shows, visit
 from node import until
 from playwright.sync_api import Page, expect
 from yr import actors
-
-
-def confirm(page: Page, label: str) -> None:
-    page.get_by_role("dialog").get_by_role("button", name=label, exact=True).click()
-    expect(page.get_by_role("dialog")).to_have_count(0)
 
 
 def tour(page: Page, shop: Shop) -> Iterator[tuple[str, list[str]]]:
@@ -56,6 +51,8 @@ def tour(page: Page, shop: Shop) -> Iterator[tuple[str, list[str]]]:
     yield "instances", ["Printer", "7.9 CPU"]
     page.locator("tbody tr", has_text="7.9 CPU").get_by_role("link").first.click()
     yield "instance", ["Why", "scheduling", "7.9 CPU"]
+    visit(page, "storage")
+    yield "storage", ["Disks of the masters", "registry", "tasks"]
     visit(page, "memory")
     yield "memory", ["3 MiB", "Printer"]
     page.locator("tbody tr", has_text="3 MiB").get_by_role("link").first.click()
@@ -118,7 +115,11 @@ def test_a_task_shows_its_arguments_and_events_and_is_sent_one(page: Page, shop:
     visit(page, f"tasks/{run.id}")
     expect(page.locator(".facts")).to_contain_text("'ada'")
     expect(page.get_by_role("row").filter(has_text="unexpected")).to_contain_text("größe")
-    expect(page.locator(".track .bar")).to_have_count(3)
+    bars = page.locator(".lane .bar")
+    expect(bars).to_have_count(3)
+    for bar in bars.all():
+        bar.locator("..").scroll_into_view_if_needed()
+        expect(bar).to_be_in_viewport(ratio=0.5)  # a bar that its parent clips still counts as visible
     page.get_by_role("button", name="Send event").click()
     page.get_by_label("Name").fill("approval")
     page.get_by_label("Value").fill("false")

@@ -32,7 +32,7 @@ def test_a_viewer_sees_its_tenant_and_changes_nothing(tab: Page, shop: Shop) -> 
 
 def test_another_tenant_sees_nothing_of_the_shop_and_is_logged_out_by_a_revocation(tab: Page, shop: Shop) -> None:
     token = log_in(tab, shop, "bank", "developer")
-    shows(tab, "Nothing has failed.")
+    shows(tab, "Nothing has failed in the last hour.")
     for view in VIEWS:
         visit(tab, view)
         expect(tab.locator(".empty" if view != "nodes" else "tbody")).to_be_visible()

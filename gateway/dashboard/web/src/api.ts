@@ -28,14 +28,14 @@ let fastest = Number.POSITIVE_INFINITY;
 /** The daemon's time, which may differ from the browser's. */
 export const now = () => Date.now() + clockOffset;
 
-export async function send(url: string, init: RequestInit = {}): Promise<Response> {
+export async function send(url: string, init: RequestInit = {}, timeout = TIMEOUT): Promise<Response> {
   const token = localStorage.getItem(SESSION);
   let response: Response;
   try {
     response = await fetch(url, { ...init, credentials: "omit", headers: token ? { Authorization: `Bearer ${token}` } : {} });
   } catch (error) {
     const slow = error instanceof DOMException && error.name === "TimeoutError";
-    throw new Failure(0, slow ? `No answer within ${TIMEOUT / 1000} seconds.` : "The node that serves this page does not answer.");
+    throw new Failure(0, slow ? `No answer within ${timeout / 1000} seconds.` : "The node that serves this page does not answer.");
   }
   const offset = Date.parse(response.headers.get("Date") ?? "") - Date.now();
   clockOffset = Math.abs(offset) > 3000 ? offset : 0;
@@ -55,8 +55,12 @@ function exact(_key: string, value: unknown, context?: { source?: string }): unk
   return raw && context?.source && typeof value === "number" && Math.abs(value) > Number.MAX_SAFE_INTEGER ? raw(context.source) : value;
 }
 
-export async function request<T>(method: string, url: string, body?: unknown): Promise<T> {
-  const response = await send(url, { method, body: body ? JSON.stringify(body) : undefined, signal: AbortSignal.timeout(TIMEOUT) });
+export async function request<T>(method: string, url: string, body?: unknown, timeout = TIMEOUT): Promise<T> {
+  const response = await send(
+    url,
+    { method, body: body ? JSON.stringify(body) : undefined, signal: AbortSignal.timeout(timeout) },
+    timeout,
+  );
   const text = await response.text().catch(() => Promise.reject(new Failure(0, "The answer broke off.")));
   return JSON.parse(text, url.includes("/actors/") ? exact : undefined);
 }

@@ -7,13 +7,16 @@ import { Cluster } from "./context";
 import { applyTheme, Shortcuts, toggleTheme } from "./keys";
 import { Login } from "./login";
 import { ActorPage, Actors, DeadLetters, System } from "./pages/actors";
+import { ApplicationPage, Applications } from "./pages/applications";
 import { Calls, Explained, Instances } from "./pages/instances";
 import { JobPage, Jobs } from "./pages/jobs";
 import { LogPage, Logs } from "./pages/logs";
 import { Memory, Objects } from "./pages/memory";
 import { NodePage, Nodes } from "./pages/nodes";
 import { OverviewPage } from "./pages/overview";
+import { SchedulesPage } from "./pages/schedules";
 import { ServicePage, Services } from "./pages/services";
+import { StoragePage } from "./pages/storage";
 import { StreamPage, Streams } from "./pages/streams";
 import { TaskPage, Tasks } from "./pages/tasks";
 import { TracePage, Traces } from "./pages/traces";
@@ -23,13 +26,16 @@ import { Empty, Notice, Page } from "./ui";
 
 const PAGES = [
   { name: "Overview", key: "o", path: "" },
-  { name: "Services", key: "s", path: "services", group: "Workloads" },
+  { name: "Applications", key: "p", path: "applications", group: "Workloads" },
+  { name: "Services", key: "s", path: "services" },
   { name: "Tasks", key: "t", path: "tasks" },
+  { name: "Schedules", key: "c", path: "schedules" },
   { name: "Actors", key: "a", path: "actors", also: ["dead-letters"] },
   { name: "Jobs", key: "j", path: "jobs" },
   { name: "Nodes", key: "n", path: "nodes", group: "Cluster" },
   { name: "Instances", key: "i", path: "instances", also: ["calls", "why"] },
   { name: "Memory", key: "m", path: "memory" },
+  { name: "Storage", key: "d", path: "storage", adminOnly: true },
   { name: "Streams", key: "e", path: "streams" },
   { name: "Logs", key: "l", path: "logs", group: "Debugging" },
   { name: "Traces", key: "r", path: "traces" },
@@ -38,6 +44,8 @@ const PAGES = [
 function view([page = "", a, b]: string[]): ComponentChildren {
   const views: Record<string, ComponentChildren> = {
     "": <OverviewPage />,
+    applications: a && b ? <ApplicationPage tenant={a} name={b} /> : <Applications />,
+    schedules: <SchedulesPage />,
     services: a && b ? <ServicePage tenant={a} name={b} /> : <Services />,
     tasks: a ? <TaskPage id={a} /> : <Tasks />,
     actors: a && b ? <ActorPage system={a} name={b} /> : a ? <System system={a} /> : <Actors />,
@@ -48,6 +56,7 @@ function view([page = "", a, b]: string[]): ComponentChildren {
     calls: <Calls />,
     why: a && <Explained id={a} />,
     memory: a ? <Objects job={a} /> : <Memory />,
+    storage: <StoragePage />,
     streams: a && b ? <StreamPage tenant={a} name={b} /> : <Streams />,
     logs: a && b ? <LogPage node={a} name={b} /> : <Logs />,
     traces: a ? <TracePage id={a} /> : <Traces />,
@@ -88,6 +97,7 @@ function Frame({ me }: { me: Identity }) {
   const at = segments();
   const nodes = useQuery<List<Node>>("/yr/v1/nodes?limit=10000");
   const alive = useQuery("/yr/v1/endpoint"); // needs no leader
+  const pages = PAGES.filter((p) => !(p.adminOnly && me.tenant));
   return (
     <Cluster.Provider value={{ me, nodes }}>
       <aside>
@@ -95,7 +105,7 @@ function Frame({ me }: { me: Identity }) {
           <img src="icon.svg" alt="" width="24" height="24" /> Dashboard
         </a>
         <nav aria-label="Pages">
-          {PAGES.map((p) => [
+          {pages.map((p) => [
             p.group && <h2 key={p.group}>{p.group}</h2>,
             <a key={p.name} href={`#/${p.path}`} aria-current={[p.path, ...(p.also ?? [])].includes(at[0] ?? "") && "page"}>
               {p.name}
@@ -103,7 +113,7 @@ function Frame({ me }: { me: Identity }) {
           ])}
         </nav>
         <footer>
-          <Shortcuts pages={PAGES} />
+          <Shortcuts pages={pages} />
           <button type="button" onClick={toggleTheme}>
             Dark or light <kbd>d</kbd>
           </button>

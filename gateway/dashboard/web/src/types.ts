@@ -8,7 +8,7 @@ export type Cursor<T> = { items: T[] | null; more?: boolean; next?: string };
 
 export type Identity = { tenant: string; role: string };
 export type Explanation = { id: string; kind: string; node?: string; state: string; reason: string; trail?: string[] };
-export type Issue = { kind: string; id: string; name?: string; state: string; reason: string; since?: string };
+export type Issue = { kind: string; id: string; name?: string; state: string; reason: string; since?: string; count?: number };
 
 export type Overview = {
   instances: Amounts;
@@ -180,4 +180,39 @@ export type Span = {
   duration_ns: number;
   error?: string;
   attributes?: Record<string, string> | null;
+};
+
+export interface Storage {
+  disks: { node: string; total: number; free: number; reserve: number; parts?: { kind: string; bytes: number }[] }[];
+  records: { kind: string; tenant?: string; bytes: number; records: number }[];
+  quotas: { tenant: string; used: number; limit: number }[];
+  partial?: boolean;
+}
+
+export type Release = {
+  number: number;
+  created: string;
+  by: string;
+  description?: string;
+  rollback_of?: number;
+  image?: string;
+  variables: string[];
+  secrets: string[];
+  services: { name: string; public: boolean; url?: string }[];
+  tasks: string[];
+  schedules: { name: string }[];
+  actors: string[];
+};
+
+export type Application = { name: string; tenant: string; state: string; release: Release };
+
+export type Schedule = {
+  project: string;
+  name: string;
+  function: string;
+  cron: string;
+  arguments?: string;
+  paused: boolean;
+  next?: number;
+  last?: string;
 };

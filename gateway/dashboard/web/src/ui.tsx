@@ -52,8 +52,8 @@ export function Card(props: { title?: string; tools?: Children; children: Childr
 
 const TONES = {
   good: "ready running succeeded active ok",
-  busy: "waiting pending queued new scheduling creating starting cordoned draining drained lagging sub_health stuck",
-  bad: "failed fatal lost timed_out schedule_failed evicted broken dead failing",
+  busy: "waiting pending queued new scheduling creating starting cordoned draining drained lagging sub_health stuck switching removing paused",
+  bad: "failed fatal lost timed_out schedule_failed evicted broken dead failing unreachable stalled",
 };
 
 export const toneOf = (state: string) =>
@@ -301,13 +301,13 @@ export function Dialog(props: { title: string; onClose: () => void; children: Ch
 }
 
 /** A button that changes something after a confirmation; children say what will happen. Viewers do not get it. */
-export function Action(props: { label: string; method?: string; url: string; body?: () => unknown; children: Children }) {
+export function Action(props: { label: string; method?: string; url: string; body?: () => unknown; timeout?: number; children: Children }) {
   const [state, setState] = useState<{ busy?: boolean; error?: Failure }>();
   if (useContext(Cluster).me.role === "viewer") return null;
   const act = async () => {
     setState({ busy: true });
     try {
-      await request(props.method ?? "POST", props.url, props.body?.());
+      await request(props.method ?? "POST", props.url, props.body?.(), props.timeout);
       setState(undefined);
     } catch (error) {
       setState({ error: error as Failure });

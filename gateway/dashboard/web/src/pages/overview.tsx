@@ -1,5 +1,6 @@
 import { useContext } from "preact/hooks";
 import { type Query, useQuery } from "../api";
+import { byCause, isRecent } from "../causes";
 import { Cluster } from "../context";
 import { count, figure, megabytes, sum } from "../format";
 import { path } from "../route";
@@ -11,6 +12,8 @@ import { loadOf, serviceColumns, serviceLink } from "./services";
 
 /** How many tasks, jobs and dead letters are named. */
 const FEW = 4;
+/** How many failures of each kind are read to find their causes. */
+const GROUPED = 50;
 /** With more nodes than this, their histories are not added up. */
 const MAX_CHARTED = 32;
 
@@ -20,6 +23,18 @@ const rowOf = (i: Issue): Row => ({ ...i, href: i.kind === "stream" ? "#/streams
 
 function taskRow({ invocation: v, reason, function: name }: Task): Row {
   return { kind: "task", id: v.id, name, state: v.state, reason, since: v.ended ?? v.created, href: path`#/tasks/${v.id}` };
+}
+
+function letterRow(l: DeadLetter): Row {
+  return {
+    kind: "message to",
+    id: l.id,
+    name: `${l.system}/${l.name}`,
+    state: "dead",
+    reason: l.error,
+    since: l.time,
+    href: "#/dead-letters",
+  };
 }
 
 function Issues(props: { title: string; rows: Row[]; more: Record<string, string>; none: string; loading: boolean }) {
@@ -37,7 +52,14 @@ function Issues(props: { title: string; rows: Row[]; more: Record<string, string
         empty={<div class="loading">{props.loading ? "Loading…" : props.none}</div>}
         columns={[
           ["What", (r) => <a href={r.href}>{`${r.kind} ${r.name ?? r.id}`}</a>],
-          ["State", (r) => <State state={r.state} />],
+          [
+            "State",
+            (r) => (
+              <>
+                <State state={r.state} /> {r.count && r.count > 1 ? <span title="Failures with this cause">×{count(r.count)}</span> : null}
+              </>
+            ),
+          ],
           ["Why", (r) => r.reason.split("\nTraceback")[0], "text"],
           ["Since", (r) => <Ago time={r.since} />, "number"],
         ]}
@@ -94,11 +116,11 @@ export function OverviewPage() {
   const services = useQuery<List<Service>>("/yr/v1/services");
   const traffic = useQuery<List<Traffic>>("/yr/v1/services/traffic");
   const waitingTasks = useQuery<Cursor<Task>>(`/yr/v1/tasks?state=waiting&limit=${FEW}`, 10_000);
-  const failedTasks = useQuery<Cursor<Task>>(`/yr/v1/tasks?state=failed&limit=${FEW}`, 10_000);
-  const lateTasks = useQuery<Cursor<Task>>(`/yr/v1/tasks?state=timed_out&limit=${FEW}`, 30_000);
+  const failedTasks = useQuery<Cursor<Task>>(`/yr/v1/tasks?state=failed&limit=${GROUPED}`, 10_000);
+  const lateTasks = useQuery<Cursor<Task>>(`/yr/v1/tasks?state=timed_out&limit=${GROUPED}`, 30_000);
   const pendingJobs = useQuery<List<Job>>(`/yr/v1/jobs?state=pending&limit=${FEW}`, 30_000);
-  const failedJobs = useQuery<List<Job>>(`/yr/v1/jobs?state=failed&limit=${FEW}`, 30_000);
-  const letters = useQuery<Cursor<DeadLetter>>(`/yr/v1/actors/dead-letters?limit=${FEW}`, 30_000);
+  const failedJobs = useQuery<List<Job>>(`/yr/v1/jobs?state=failed&limit=${GROUPED}`, 30_000);
+  const letters = useQuery<Cursor<DeadLetter>>(`/yr/v1/actors/dead-letters?limit=${GROUPED}`, 30_000);
 
   const queries: Query<unknown>[] = [services, waitingTasks, failedTasks, lateTasks, pendingJobs, failedJobs, letters];
   queries.push(...(tenant ? [ownInstances, ownCalls] : [overview]));
@@ -131,22 +153,14 @@ export function OverviewPage() {
     ...items(waitingTasks).map(taskRow),
   ];
   const failed = [
-    ...(nodes ?? []).filter((n) => n.state === "lost").map(nodeRow),
+    ...(nodes ?? []).filter((n) => ["lost", "unreachable", "stalled"].includes(n.state)).map(nodeRow),
     ...serviceRows("failing", (s) => {
       const { errors, rate } = load(s);
       return (!s.queued && s.reason) || (errors > 0 && `${figure((100 * errors) / rate)} % of the last minute's requests failed`);
     }),
-    ...[...items(failedTasks), ...items(lateTasks)].map(taskRow),
-    ...items(failedJobs).map(jobRow),
-    ...items(letters).map((l) => ({
-      kind: "message to",
-      id: l.id,
-      name: `${l.system}/${l.name}`,
-      state: "dead",
-      reason: l.error,
-      since: l.time,
-      href: "#/dead-letters",
-    })),
+    ...byCause([...items(failedTasks), ...items(lateTasks)].map(taskRow).filter(isRecent), (row) => row.name).slice(0, FEW),
+    ...byCause(items(failedJobs).map(jobRow).filter(isRecent)).slice(0, FEW),
+    ...byCause(items(letters).map(letterRow)).slice(0, FEW), // these wait for a decision, however old they are
     ...(overview.data?.failed ?? []).map(rowOf),
   ];
   const busiest = items(services).toSorted((a, b) => load(b).rate - load(a).rate);
@@ -176,7 +190,7 @@ export function OverviewPage() {
         title="Failed"
         rows={failed}
         loading={loading}
-        none={error ? "Not known." : "Nothing has failed."}
+        none={error ? "Not known." : "Nothing has failed in the last hour."}
         more={{ Tasks: "#/tasks?state=failed", Jobs: "#/jobs?state=failed", "Dead letters": "#/dead-letters" }}
       />
       <Issues

@@ -35,7 +35,7 @@ def greet(name): ...
 greet.start("Ada")`;
 
 const took = (v: { created: number; ended?: number }) => duration(((v.ended ?? now() * 1000) - v.created) / 1e6);
-const TaskLink = ({ id }: { id: string }) => <Id href={path`#/tasks/${id}`}>{id}</Id>;
+export const TaskLink = ({ id }: { id: string }) => <Id href={path`#/tasks/${id}`}>{id}</Id>;
 
 const COLUMNS: Column<Task>[] = [
   ["Task", (t) => <TaskLink id={t.invocation.id} />],
@@ -88,7 +88,7 @@ function Bar({ step, task }: { step: Step; task: Task["invocation"] }) {
   const percent = (micros: number) => `${Math.min(100, Math.max(0, (100 * micros) / Math.max(1, end - task.created)))}%`;
   const style = { marginLeft: percent(step.began - task.created), width: percent((step.finished ?? end) - step.began) };
   return (
-    <div class="track" title={`began ${duration((step.began - task.created) / 1e6)} after the start`}>
+    <div class="lane" title={`began ${duration((step.began - task.created) / 1e6)} after the start`}>
       <div class="bar" style={style} />
     </div>
   );
