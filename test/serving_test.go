@@ -38,6 +38,31 @@ print("listening", flush=True)
 http.server.HTTPServer(("127.0.0.1", int(os.environ["PORT"])), Handler).serve_forever()
 `
 
+// fickleCommand is unready while a file has its pid as its name. It closes each connection when a second request arrives,
+// as a server does whose idle timeout passes at that moment.
+const fickleCommand = `
+import http.server, os, sys
+
+class Handler(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+
+    def handle(self):
+        self.handle_one_request()
+        self.rfile.read(1)
+
+    def do_GET(self):
+        self.rfile.read(int(self.headers["Content-Length"] or 0))
+        pid = str(os.getpid())
+        self.send_response(503 if os.path.exists(os.path.join(sys.argv[1], pid)) else 200)
+        self.send_header("Content-Length", len(pid))
+        self.end_headers()
+        self.wfile.write(pid.encode())
+
+    do_POST = do_GET
+
+http.server.ThreadingHTTPServer(("127.0.0.1", int(os.environ["PORT"])), Handler).serve_forever()
+`
+
 const slowCode = `
 import asyncio, os, time, yr
 
@@ -72,7 +97,7 @@ func exists(t *testing.T, path string) {
 func TestServing(t *testing.T) {
 	t.Parallel()
 	cluster, marks := harness.Start(t), t.TempDir()
-	code := harness.Folder(t, map[string]string{"server.py": servedCommand, "slow.py": slowCode})
+	code := harness.Folder(t, map[string]string{"server.py": servedCommand, "fickle.py": fickleCommand, "slow.py": slowCode})
 	run := func(name string, test func(t *testing.T, c *harness.Cluster, f *harness.Frontend)) {
 		t.Run(name, func(t *testing.T) { test(t, cluster.For(t), cluster.For(t).Frontend()) })
 	}
@@ -92,7 +117,7 @@ func TestServing(t *testing.T) {
 		deploy := func(command string, more ...string) harness.Result {
 			return c.Yr(append([]string{"deploy", "--name", "demo/command", "--working-dir", code, "--command", command}, more...)...)
 		}
-		require.Contains(t, deploy(command, "--ready-path", "/ready").Out, "/apps/demo/command/")
+		require.Regexp(t, `http://\S+:18\d{3}/\n`, deploy(command, "--ready-path", "/ready").Out)
 		first := f.Ask("GET /apps/demo/command/a?b=1", nil)
 		pid, rest, _ := strings.Cut(first.OK(), " ")
 		require.Equal(t, "/a?b=1 /apps/demo/command", rest)
@@ -110,6 +135,37 @@ func TestServing(t *testing.T) {
 		exists(t, stopped)
 		number, _ := strconv.Atoi(pid)
 		harness.Eventually(t, "the command ends", func() (bool, string) { return syscall.Kill(number, 0) != nil, pid })
+	})
+
+	run("a command opens its log by name, closes connections and stops being ready", func(t *testing.T, c *harness.Cluster, f *harness.Frontend) {
+		command := fmt.Sprintf("echo one >/dev/stderr; echo two >/dev/stderr; %s fickle.py %s", harness.Python(t), marks)
+		c.MustYr("deploy", "--name", "demo/fickle", "--working-dir", code, "--command", command, "--ready-path", "/ready", "--min", "2", "--max", "2")
+		harness.Eventually(t, "the log has both lines", func() (bool, string) {
+			logs := c.Yr("logs", "demo/fickle").String()
+			return strings.Contains(logs, "| one\n") && strings.Contains(logs, "| two\n"), logs
+		})
+		const path = " /apps/demo/fickle/"
+		servers := func(headers ...string) map[string]bool {
+			pids := map[string]bool{}
+			for range 5 {
+				pids[f.Ask("GET"+path, nil, headers...).OK()] = true
+				pids[f.Ask("POST"+path, "order", headers...).OK()] = true
+			}
+			return pids
+		}
+		f.Until("fickle", func(v yr.ServiceView) bool { return v.Instances == 2 })
+		require.Len(t, servers(), 2)
+
+		first := f.Ask("GET"+path, nil)
+		cookie, _, _ := strings.Cut(first.Header.Get("Set-Cookie"), ";")
+		mark := filepath.Join(marks, first.OK())
+		require.NoError(t, os.WriteFile(mark, nil, 0o600))
+		f.Until("fickle", func(v yr.ServiceView) bool { return strings.Contains(v.Reason, "/ready answers with status 503") })
+		require.NotContains(t, servers("Cookie: "+cookie), first.Body)
+		require.NoError(t, os.Remove(mark))
+		f.Until("fickle", func(v yr.ServiceView) bool { return v.Reason == "" })
+		require.Contains(t, servers(), first.Body)
+		c.MustYr("undeploy", "demo/fickle")
 	})
 
 	run("hosts of Spawn are kept running", func(t *testing.T, c *harness.Cluster, f *harness.Frontend) {

@@ -27,6 +27,15 @@ func numbered(instances *atomic.Int32) servicetest.Code {
 			if strings.HasSuffix(r.URL.Path, "/mcp") {
 				w.Header().Set("Mcp-Session-Id", "own")
 			}
+			if strings.HasSuffix(r.URL.Path, "/sse") {
+				w.Header().Set("Content-Type", "text/event-stream")
+				fmt.Fprintf(w, "event: endpoint\ndata: messages?session_id=%d\n\n", number)
+				_ = http.NewResponseController(w).Flush()
+				return
+			}
+			if strings.HasSuffix(r.URL.Path, "/messages") && r.URL.RawQuery != fmt.Sprint("session_id=", number) {
+				w.WriteHeader(http.StatusNotFound)
+			}
 			fmt.Fprintln(w, number, r.Header.Get("Mcp-Session-Id")) //nolint:gosec // no browser reads it
 			if strings.HasSuffix(r.URL.Path, "/stream") {
 				_ = http.NewResponseController(w).Flush()
@@ -98,6 +107,23 @@ func TestASessionOfMCPStaysAtItsInstanceByDefault(t *testing.T) {
 		require.Equal(t, strings.TrimSpace(first.ok())+" own\n", again.ok(), "the application gets the ID that it has made")
 		require.Equal(t, id, again.Header.Get("Mcp-Session-Id"))
 	}
+}
+
+func TestASessionOfMCPOverSSEStaysAtItsInstanceWithoutCookies(t *testing.T) {
+	a, b, _ := withTwoInstances(t, "")
+	endpoint := strings.Fields(b.get(counterPath + "sse").ok())[3]
+	for _, n := range []*node{a, a, b, b} {
+		n.post(counterPath+endpoint, "{}").ok()
+	}
+}
+
+func TestOverHTTPSTheCookieWorksInAFrameOfAnotherSite(t *testing.T) {
+	a, _, _ := withTwoInstances(t, yr.AffinityCookie)
+	require.Contains(t, a.get(counterPath).Header.Get("Set-Cookie"), "HttpOnly; SameSite=Lax")
+	set := a.get(counterPath, "X-Forwarded-Proto", "https", "Cookie", "yr-affinity=0123456789abcdef").Header["Set-Cookie"]
+	require.Len(t, set, 2)
+	require.Contains(t, set[0], "Max-Age=0")
+	require.Contains(t, set[1], "Secure; SameSite=None; Partitioned")
 }
 
 func TestAVisitorStaysAtTheOldReleaseWhileItsConnectionLasts(t *testing.T) {

@@ -48,6 +48,7 @@ func (h *Handler) serveApp(w http.ResponseWriter, r *http.Request) {
 	}
 	instance := ""
 	defer func() { h.observe(c, instance, err) }() // deferred, because an aborted response panics
+	declineUpgrade(r, &c.Function.Service)
 	body, small := readSmall(w, r)
 	err = h.Services.WithApp(r.Context(), &c.Request, func(app *services.App) (bool, error) {
 		instance = app.Instance
@@ -105,12 +106,29 @@ func dialApp(ctx context.Context, _ string) (net.Conn, error) {
 	return ctx.Value(appKey{}).(*services.App).Dial(ctx)
 }
 
-// rootOf is the path under which the client sees the application.
-func rootOf(r *http.Request, prefix string) string {
-	if _, site := r.Header[siteHeader]; site {
-		return ""
+// transportTo chooses the connections for a request. A command may close an idle connection just as a request is sent,
+// and only some requests can then be sent again. The others get a new connection, which is cheap on the same node.
+func (h *Handler) transportTo(app *services.App, r *http.Request) http.RoundTripper {
+	switch {
+	case !app.Command:
+		return h.apps.Transport
+	case app.IsLocal() && !repeatable(r):
+		return h.commandsOnce.Transport
 	}
-	return prefix
+	return h.commands.Transport
+}
+
+// declineUpgrade removes an offer to switch protocols that the application's server would mishandle, as RFC 9110, 7.8
+// allows. Java's HttpClient offers h2c with every request, and uvicorn with httptools then loses the body.
+func declineUpgrade(r *http.Request, s *yr.Service) {
+	offer := headerValue(r.Header, "Upgrade")
+	if offer == "" {
+		return
+	}
+	losesBody := s.Command == "" && r.ContentLength != 0
+	if losesBody || strings.EqualFold(offer, "h2c") || s.Interface == yr.InterfaceWSGI {
+		delete(r.Header, "Upgrade")
+	}
 }
 
 // proxyToApp proxies a request to an instance. The function's timeout limits only the start of the response. It returns when the
@@ -136,8 +154,8 @@ func (h *Handler) proxyToApp(r *http.Request, c *call, app *services.App, prefix
 		}
 	}()
 	err = proxy(ctx, upstream{
-		transport: h.apps.Transport, host: app.Socket,
-		rewrite: func(out *http.Request) { c.rewriteForApp(out, app, prefix, root) },
+		transport: h.transportTo(app, r), host: app.Socket,
+		rewrite: func(out *http.Request) { c.rewriteForApp(out, r, app, prefix) },
 		onResponse: func(resp *http.Response) error {
 			timeout.Stop()
 			if app.Command {
@@ -145,7 +163,8 @@ func (h *Handler) proxyToApp(r *http.Request, c *call, app *services.App, prefix
 			}
 			c.status, responding = resp.StatusCode, true
 			c.addIDHeaders(resp.Header)
-			c.addAffinity(resp.Header, r, app, root)
+			c.addAffinity(resp, r, app, root)
+			restorePrefix(resp.Header, r, prefix)
 			return nil
 		},
 	})
@@ -160,11 +179,11 @@ func (h *Handler) proxyToApp(r *http.Request, c *call, app *services.App, prefix
 	case app.Tracks && !app.Finish(c.ID, limit-time.Since(began)):
 		return true, timedOut()
 	}
-	return true, services.CallerGone.Errorf("the caller has gone")
+	return true, services.Canceled(r.Context(), true)
 }
 
 // rewriteForApp sets the path and headers that the application's server needs.
-func (c *call) rewriteForApp(out *http.Request, app *services.App, prefix, root string) {
+func (c *call) rewriteForApp(out, r *http.Request, app *services.App, prefix string) {
 	h := out.Header
 	client := headerValue(h, clientHeader)
 	if client == "" { // forwarded by a node of an earlier version
@@ -173,14 +192,18 @@ func (c *call) rewriteForApp(out *http.Request, app *services.App, prefix, root 
 	}
 	delete(h, clientHeader)
 	c.addIDHeaders(h)
-	stripAffinity(h)
-	if root == "" || app.Command {
+	stripAffinity(out)
+	delete(h, siteHeader)
+	mount := prefix
+	if r.Header[siteHeader] != nil || app.Command {
+		mount = ""
 		cutPrefix(out, prefix)
 	}
-	if !app.Command {
-		h[appHeader] = []string{app.Secret + " " + root + " " + client}
-	} else if root != "" {
+	if root := rootOf(r, prefix); root != mount {
 		h["X-Forwarded-Prefix"] = []string{root}
+	}
+	if !app.Command {
+		h[appHeader] = []string{app.Secret + " " + mount + " " + client}
 	}
 	if app.Tracks {
 		h[requestHeader] = []string{c.ID}

@@ -119,11 +119,11 @@ var trustedHeaders = [...]string{
 }
 
 // admit checks that the function exists and that the caller may call it. Its errors do not reveal to anonymous callers which
-// functions exist.
+// functions exist. It also marks a request whose prefix the application must not see.
 func (h *Handler) admit(r *http.Request, c *call) (err error) {
 	draft := h.Registry.Get(c.requested.Draft())
 	if denial, anonymous := r.Context().Value(anonymousKey{}).(error); anonymous {
-		if draft == nil || !draft.Service.Public {
+		if !isPublic(r, draft) {
 			return denial
 		}
 		for _, name := range trustedHeaders {
@@ -139,6 +139,9 @@ func (h *Handler) admit(r *http.Request, c *call) (err error) {
 	}
 	if draft.Kind != yr.KindService {
 		return services.BadRequest.Errorf("%s is of the kind %s, and only the kind faas takes requests", draft.URN, draft.Kind)
+	}
+	if c.app && r.Header[siteHeader] == nil && mustHidePrefix(r, draft) {
+		r.Header.Set(siteHeader, prefixHidden)
 	}
 	return nil
 }

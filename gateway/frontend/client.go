@@ -4,6 +4,7 @@ package frontend
 
 import (
 	"cmp"
+	"maps"
 	"net"
 	"net/http"
 	"net/netip"
@@ -20,9 +21,7 @@ func (h *Handler) setClientHeaders(r *http.Request) {
 	client = cmp.Or(client, "127.0.0.1")
 	header := r.Header
 	if len(h.TrustedProxies) > 0 && !h.trusts(client) {
-		for _, name := range [...]string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto"} {
-			delete(header, name)
-		}
+		maps.DeleteFunc(header, func(name string, _ []string) bool { return isProxyHeader(name) })
 	}
 	hops := strings.Join(append(header["X-Forwarded-For"], client), ", ")
 	if len(h.TrustedProxies) > 0 {
@@ -41,6 +40,12 @@ func (h *Handler) setClientHeaders(r *http.Request) {
 	if r.TLS != nil {
 		header.Set("X-Forwarded-Proto", "https")
 	}
+}
+
+// isProxyHeader reports whether only a trusted proxy may send a header. CGI and WSGI read an underscore as a hyphen.
+func isProxyHeader(name string) bool {
+	name = http.CanonicalHeaderKey(strings.ReplaceAll(name, "_", "-"))
+	return name == "Forwarded" || strings.HasPrefix(name, "X-Forwarded-")
 }
 
 func (h *Handler) trusts(text string) bool {

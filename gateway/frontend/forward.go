@@ -49,7 +49,7 @@ func (h *Handler) forward(w http.ResponseWriter, r *http.Request, c *call) (resp
 		case err == nil:
 			return true, nil
 		case r.Context().Err() != nil:
-			return false, services.CallerGone.Errorf("the caller has gone")
+			return false, services.Canceled(r.Context(), !isDialError(err))
 		case !isDialError(err):
 			return false, unreachable.Errorf("node %s was lost while it had the request, which may have run: %v. Call again if that does no harm", owner.Node, err)
 		case now.Sub(c.begun) > takeoverTimeout || !retry.Sleep(r.Context(), takeoverInterval):
@@ -72,5 +72,8 @@ func (h *Handler) proxyToOwner(w http.ResponseWriter, r *http.Request, owner own
 	}).Stop()
 	return h.proxy(ctx, w, r, upstream{transport: h.nodes.Transport, host: owner.Address, rewrite: func(out *http.Request) {
 		out.Header.Set(forwardedHeader, fmt.Sprint(hops, h.Registry.LastChange()))
+		if site := r.Header[siteHeader]; site != nil { // also if the client's Connection header names it
+			out.Header[siteHeader] = site
+		}
 	}})
 }

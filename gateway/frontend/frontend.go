@@ -49,9 +49,10 @@ type Handler struct {
 	metrics *metrics
 	results results.Store
 
-	nodes, apps, webhooks *http.Client
-	idle                  idleConns   // to applications of this node
-	errorLog              *log.Logger // for the reverse proxies
+	nodes, apps, webhooks  *http.Client
+	commands, commandsOnce *http.Client // see transportTo
+	idle                   idleConns    // to applications of this node
+	errorLog               *log.Logger  // for the reverse proxies
 
 	ctx        context.Context
 	asyncCalls *ownership.WorkItems // asynchronous calls; nil without Services
@@ -63,6 +64,7 @@ func New(ctx context.Context, o Options) *Handler {
 	h := &Handler{
 		Options: o, ctx: ctx, metrics: newMetrics(o.Registry),
 		nodes: newProxyClient(o.Dial), apps: newProxyClient(dialApp), webhooks: httpclient.New(httpclient.Options{}),
+		commands: newCommandClient(), commandsOnce: httpclient.New(httpclient.Options{Dial: dialApp, DialTimeout: dialTimeout}),
 		idle: idleConns{to: map[string][]*appConn{}}, errorLog: log.New(o.Log, "", 0),
 	}
 	if o.Services != nil {
@@ -79,6 +81,7 @@ func (h *Handler) Close(ctx context.Context) {
 		h.asyncCalls.Close(ctx)
 	}
 	h.nodes.CloseIdleConnections()
+	h.commands.CloseIdleConnections()
 	h.apps.CloseIdleConnections()
 }
 

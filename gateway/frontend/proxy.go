@@ -23,6 +23,22 @@ func newProxyClient(dial httpclient.Dial) *http.Client {
 	return httpclient.New(httpclient.Options{Dial: dial, DialTimeout: dialTimeout, MaxIdlePerHost: idleConnections})
 }
 
+// commandIdleTimeout is far below the time for which servers keep an idle connection: 2 s in gunicorn, 5 s in Node.js.
+const commandIdleTimeout = 200 * time.Millisecond
+
+func newCommandClient() *http.Client {
+	c := newProxyClient(dialApp)
+	c.Transport.(*http.Transport).IdleConnTimeout = commandIdleTimeout
+	return c
+}
+
+// keepUntyped stops net/http from guessing the type of a response that has none.
+func keepUntyped(w http.ResponseWriter, resp *http.Response) {
+	if resp.Header["Content-Type"] == nil {
+		w.Header()["Content-Type"] = nil
+	}
+}
+
 // isDialError reports whether a request failed before any of it was sent.
 func isDialError(err error) bool {
 	_, ok := errors.AsType[*httpclient.DialError](err)
@@ -44,6 +60,7 @@ func (h *Handler) proxy(ctx context.Context, w http.ResponseWriter, r *http.Requ
 	proxy := httputil.ReverseProxy{
 		Transport: to.transport, BufferPool: copyBuffers{}, ErrorLog: h.errorLog,
 		ModifyResponse: func(resp *http.Response) error {
+			keepUntyped(w, resp)
 			endWithCloseFrame(resp)
 			if to.onResponse == nil {
 				return nil

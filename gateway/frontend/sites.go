@@ -4,15 +4,23 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 
 	"yr/pkg/yr"
 )
 
-// Virtual hosts. A request for an application's host name is rewritten to the application's path, which every node can route.
+// A request for an application's host name or port is rewritten to the application's path, which every node can route.
 
-// siteHeader tells the owner of the queue that the path was rewritten.
+// siteHeader tells the owner of the queue that the application must not see the prefix of the path. Its value says how
+// the client has reached the application.
 const siteHeader = "X-Yr-Site"
+
+const (
+	atHost       = "1"
+	atPort       = "port"   // followed by the number
+	prefixHidden = "prefix" // see mustHidePrefix
+)
 
 type siteKey struct{}
 
@@ -31,14 +39,28 @@ func (h *Handler) WithSites(next http.Handler) http.Handler {
 				return
 			}
 		}
-		u, _ := yr.ParseURN(site.URN)
-		service, name := u.Service()
-		prefix, at := appsPath+string(u.Tenant)+"@"+service+"/"+name, *r.URL
-		at.Path, at.RawPath = prefix+r.URL.Path, prefix+r.URL.EscapedPath()
-		r = r.WithContext(context.WithValue(r.Context(), siteKey{}, true))
-		r.URL = &at
-		next.ServeHTTP(w, r)
+		next.ServeHTTP(w, routeToSite(r, site, atHost))
 	})
+}
+
+// AtOwnPort turns a request at an application's port into a call of that application.
+func AtOwnPort(r *http.Request, f *yr.Function) *http.Request {
+	return routeToSite(r, f, atPort+strconv.Itoa(f.Service.Port))
+}
+
+func routeToSite(r *http.Request, f *yr.Function, reached string) *http.Request {
+	u, _ := yr.ParseURN(f.URN)
+	service, name := u.Service()
+	prefix, at := appsPath+string(u.Tenant)+"@"+service+"/"+name, *r.URL
+	at.Path, at.RawPath = prefix+r.URL.Path, prefix+r.URL.EscapedPath()
+	r = r.WithContext(context.WithValue(r.Context(), siteKey{}, reached))
+	r.URL = &at
+	return r
+}
+
+// isPublic reports whether a request needs no token. An application with host names is public only at those hosts.
+func isPublic(r *http.Request, f *yr.Function) bool {
+	return f != nil && f.Service.Public && (len(f.Hosts) == 0 || r.Context().Value(siteKey{}) == atHost)
 }
 
 // namesFunction reports whether the path names a function that the caller may call. Private functions are not revealed to
@@ -52,7 +74,7 @@ func (h *Handler) namesFunction(r *http.Request) bool {
 	}
 	f := h.Registry.Get(u.Draft())
 	if r.Context().Value(anonymousKey{}) != nil {
-		return f != nil && f.Service.Public
+		return isPublic(r, f)
 	}
 	return f != nil || strings.HasPrefix(r.URL.Path, ResultsPath)
 }
@@ -60,13 +82,7 @@ func (h *Handler) namesFunction(r *http.Request) bool {
 // setSiteHeader sets siteHeader if the request was rewritten, and drops any value that the client sent.
 func setSiteHeader(r *http.Request) {
 	delete(r.Header, siteHeader)
-	if r.Context().Value(siteKey{}) != nil {
-		r.Header.Set(siteHeader, "1")
+	if reached, ok := r.Context().Value(siteKey{}).(string); ok {
+		r.Header[siteHeader] = []string{reached}
 	}
-}
-
-// cutPrefix removes the application's prefix from the path.
-func cutPrefix(out *http.Request, prefix string) {
-	delete(out.Header, siteHeader)
-	out.URL.Path, out.URL.RawPath = strings.TrimPrefix(out.URL.Path, prefix), strings.TrimPrefix(out.URL.RawPath, prefix)
 }

@@ -148,6 +148,7 @@ func relay(w http.ResponseWriter, resp *http.Response) error {
 		}
 		h[name] = values
 	}
+	keepUntyped(w, resp)
 	w.WriteHeader(resp.StatusCode)
 	streams := resp.Header["Content-Length"] == nil || strings.HasPrefix(headerValue(resp.Header, "Content-Type"), "text/event-stream")
 	buf := copyPool.Get().(*copyBuffer)
