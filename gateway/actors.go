@@ -28,6 +28,7 @@ func (g *Gateway) openActors(ctx context.Context, mux *http.ServeMux) {
 	handler := spawn.New(ctx, spawn.Options{
 		Actors: o.Actors, Version: o.Endpoint.Version, Metrics: mux,
 		Bound: func(l net.Listener) net.Listener { return bound(l, maxConnections) },
+		Idle:  setIdle,
 		Admit: func(c net.Conn) bool { return o.Insecure || c.(*countedConn).ofOwnUser() },
 	})
 	actorsapi.Register(mux, o.Actors, o.Records)

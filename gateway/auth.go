@@ -144,7 +144,7 @@ func fromLocalUser(r *http.Request) bool {
 	}
 	// Prevent DNS rebinding: the owner of a domain can point it at this machine.
 	host := (&url.URL{Host: r.Host}).Hostname()
-	if _, err := netip.ParseAddr(host); err != nil && host != "localhost" {
+	if _, err := netip.ParseAddr(host); err != nil && !isLocalhost(host) {
 		return false
 	}
 	origin, site := r.Header.Get("Origin"), r.Header.Get("Sec-Fetch-Site")
@@ -154,6 +154,11 @@ func fromLocalUser(r *http.Request) bool {
 	// The pages of an application may call what is deployed, and no page may deploy.
 	_, from, _ := strings.Cut(origin, "://")
 	return frontend.IsCall(r) && (site == "none" || site == "same-origin" || from == r.Host)
+}
+
+// isLocalhost reports whether a name is reserved for the loopback address (RFC 6761), so that nobody can own it.
+func isLocalhost(host string) bool {
+	return host == "localhost" || strings.HasSuffix(host, ".localhost")
 }
 
 func bearer(header string) string {

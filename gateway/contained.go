@@ -41,6 +41,7 @@ func (g *Gateway) ServeContainer(ctx context.Context, l net.Listener, from httpa
 	s := &http.Server{
 		Handler:        handler,
 		MaxHeaderBytes: maxHeaderBytes, ReadHeaderTimeout: readHeaderTimeout, ErrorLog: complaints(g.options.Log), ConnContext: rememberConn,
+		ConnState: noteState,
 	}
 	_ = s.Serve(bound(l, maxContainerConnections))
 	_ = s.Close()

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"yr/gateway/httpapi"
+	"yr/pkg/checksum"
 	"yr/pkg/peer"
 	"yr/pkg/tokens"
 	"yr/pkg/yr"
@@ -39,6 +40,10 @@ const (
 	askingProtocol  = "yr-http"
 	proofScheme     = "Yr-Proof"
 	nonceLen        = 32
+
+	// A client without TLS asks for the blocks of pkg/checksum with this header, and the node repeats it to agree.
+	checksumHeader = "Yr-Checksum"
+	checksumKind   = "crc32"
 )
 
 // The two sides of a proof: neither can be sent back as the other.
@@ -112,21 +117,30 @@ func (d *door) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	_ = hijacked.SetDeadline(time.Now().Add(readHeaderTimeout))
-	_, err = io.WriteString(hijacked, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: "+protocol+
-		"\r\n"+proofScheme+": "+hex.EncodeToString(ours)+"\r\n\r\n")
+	response := "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + protocol + "\r\n" +
+		proofScheme + ": " + hex.EncodeToString(ours) + "\r\n"
+	wantsChecksums := r.Header.Get(checksumHeader) == checksumKind
+	if wantsChecksums {
+		response += checksumHeader + ": " + checksumKind + "\r\n"
+	}
+	_, err = io.WriteString(hijacked, response+"\r\n")
 	if err != nil || buffer.Reader.Buffered() > 0 { // a client waits for the answer
 		_ = hijacked.Close()
 		return
 	}
+	upgraded := conn.detach()
+	if wantsChecksums {
+		upgraded = checksum.NewConn(upgraded)
+	}
 	switch {
 	case protocol == askingProtocol && grant != nil:
-		d.asking.hand(provedConn{Conn: conn.detach(), token: grant.Text})
+		d.asking.hand(provedConn{Conn: upgraded, token: grant.Text})
 	case protocol == askingProtocol:
-		d.asking.hand(provedConn{Conn: conn.detach(), who: "remote driver"})
+		d.asking.hand(provedConn{Conn: upgraded, who: "remote driver"})
 	case grant != nil:
-		d.acceptAs(conn.detach(), grant)
+		d.acceptAs(upgraded, grant)
 	default:
-		d.accept(conn.detach())
+		d.accept(upgraded)
 	}
 }
 

@@ -26,6 +26,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"yr/gateway/api"
+	applicationsapi "yr/gateway/applications"
 	"yr/gateway/fanout"
 	"yr/gateway/frontend"
 	"yr/gateway/httpapi"
@@ -46,8 +47,10 @@ import (
 	"yr/pkg/yr"
 	"yr/sdk/go/session"
 	"yr/workloads/actors"
+	"yr/workloads/applications"
 	"yr/workloads/jobs"
 	"yr/workloads/services"
+	"yr/workloads/services/ports"
 	"yr/workloads/tasks/controller"
 )
 
@@ -70,6 +73,7 @@ type Options struct {
 	Unix      net.Listener   // api.sock; nil: none
 	TCP       []net.Listener // each serves everything but /debug/pprof
 	Public    []net.Listener // each serves nothing but calls
+	AppPorts  *ports.Ports   // each serves one web application; nil: none
 	Multinode net.Listener   // serves nothing but that door; nil: none
 
 	Cluster Cluster // nil: this node is alone
@@ -124,12 +128,16 @@ type Options struct {
 	Actors     *actors.Actors      // nil: not offered
 	SpawnPorts []spawn.Port
 
+	Applications *applications.Applications // nil: not offered
+
 	Dashboard Dashboard
 	Tracer    *telemetry.Tracer // nil: nothing is traced
 
 	TrustedProxies []netip.Prefix                                 // see frontend.Options
 	CodeStore      config.Bucket                                  // see meta.Handler
 	HasPython      func(ctx context.Context, version string) bool // likewise
+
+	Storage func(context.Context) yr.Storage // nil: not offered
 
 	Health   func() yr.Health // nil: not offered
 	NotReady func() string    // why /health/ready fails, or ""; nil: it never does
@@ -172,8 +180,8 @@ func (g *Gateway) Open(context.Context) error {
 		g.closeListeners()
 		return yr.E("gateway", yr.ParamInvalid, "TCP needs the cluster's token; start with --insecure to do without")
 	}
-	life, stop := context.WithCancel(context.Background())
-	g.stop = stop
+	life, stop := context.WithCancelCause(context.Background())
+	g.stop = func() { stop(services.ErrShutdown) }
 	g.fan = fanout.New(fanout.Options{
 		Self: o.Source.Node().ID, Nodes: g.nodes(), Dial: o.Dial, Token: g.tokenForNodes(),
 	})
@@ -198,6 +206,10 @@ func (g *Gateway) Open(context.Context) error {
 	g.openDashboard(life, withWriteTimeout(g.withToken(false, routes))) // a browser runs as the local user, for any page
 	for _, l := range o.Public {
 		g.serveOnly(life, l, g.withTrace(g.publicRoutes()), false)
+	}
+	if o.AppPorts != nil {
+		o.AppPorts.Open()
+		g.serveOnly(life, o.AppPorts, g.appPortRoutes(), false)
 	}
 	if o.Multinode != nil {
 		g.serve(life, o.Multinode, http.NotFoundHandler(), false)
@@ -285,7 +297,7 @@ func (g *Gateway) apiOptions() api.Options {
 	}
 	return api.Options{
 		Source: o.Source, Functions: o.Functions, Services: served, Cluster: o.Cluster, Fan: g.fan, Jobs: o.Jobs, Endpoint: o.Endpoint, LogDir: o.LogDir, WorkerDir: o.WorkerDir, Config: o.Config, Log: o.Log,
-		Devices: o.Devices, MemoryUsed: o.MemoryUsed, FrontendURL: o.FrontendURL,
+		Devices: o.Devices, MemoryUsed: o.MemoryUsed, FrontendURL: o.FrontendURL, PublicURL: o.PublicURL,
 	}
 }
 
@@ -299,6 +311,9 @@ func (g *Gateway) routes() *http.ServeMux {
 	iam.Handler{Tokens: o.Tokens, Audit: o.Audit}.Register(mux)
 	packagesapi.Register(mux, o.Packages)
 	jobsapi.Register(mux, o.Submitted)
+	if o.Applications != nil {
+		applicationsapi.Handler{Applications: o.Applications, Packages: o.Packages}.Register(mux)
+	}
 	if o.Services != nil { // else the node runs nobody's code
 		sandboxes.Handler{Client: g.clients.ForTenant, Instances: own.AllInstances, Secret: o.Token}.Register(mux)
 	}
@@ -343,6 +358,7 @@ func (g *Gateway) serveOnly(life context.Context, l net.Listener, h http.Handler
 		ReadHeaderTimeout: readHeaderTimeout,
 		ReadTimeout:       readTimeout,
 		IdleTimeout:       idleTimeout,
+		ConnState:         noteState,
 		ErrorLog:          complaints(g.options.Log),
 		BaseContext:       func(net.Listener) context.Context { return life },
 	}

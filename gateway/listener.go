@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"yr/pkg/descriptors"
 )
 
 // boundedListener accepts at most so many connections at a time; further ones
@@ -24,17 +26,20 @@ func bound(l net.Listener, connections int) *boundedListener {
 
 // Accept implements net.Listener.
 func (l *boundedListener) Accept() (net.Conn, error) {
-	select {
-	case l.slots <- struct{}{}:
-	case <-l.closed:
+	if !l.takeSlot() {
 		return nil, net.ErrClosed
 	}
+	descriptors.Reclaim(descriptors.ForWorker)
 	c, err := l.Listener.Accept()
 	if err != nil {
 		<-l.slots
 		return nil, err
 	}
-	counted := &countedConn{Conn: c, release: sync.OnceFunc(func() { <-l.slots })}
+	counted := &countedConn{Conn: c, descriptor: l.register(c)}
+	counted.release = sync.OnceFunc(func() {
+		counted.descriptor.Remove()
+		<-l.slots
+	})
 	counted.uid, counted.hasUID = peerUID(c)
 	return counted, nil
 }
@@ -47,6 +52,8 @@ func (l *boundedListener) Close() error {
 
 type countedConn struct {
 	net.Conn
+	descriptor *descriptors.Client
+
 	release func()
 	uid     uint32 // of the peer's process
 	hasUID  bool   // false on TCP

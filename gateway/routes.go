@@ -42,7 +42,7 @@ type object = map[string]any
 var clusterWide scope
 
 func table() []rule {
-	return slices.Concat(accessRows(), clusterRows(), workRows(), serviceRows(), jobRows(), taskRows(), actorRows(), sandboxRows(), schedulerRows(), dashboardRows(), restRows())
+	return slices.Concat(accessRows(), clusterRows(), workRows(), serviceRows(), applicationRows(), jobRows(), taskRows(), actorRows(), sandboxRows(), schedulerRows(), dashboardRows(), restRows())
 }
 
 func accessRows() []rule {
@@ -91,6 +91,7 @@ func clusterRows() []rule {
 		row("GET /yr/v1/backup", admin, clusterWide, "The durable state of the cluster. A backup that fails breaks the connection.").audited().returns(rawBytes),
 		row("GET /yr/v1/backup/local", admin, clusterWide, "A backup of what this master has. It needs no majority, and may lack the last writes.").audited().returns(rawBytes),
 		row("GET /yr/v1/memory", admin, clusterWide, "The MB that each worker of this node uses, by its ID.").returns(map[string]float64{}),
+		row("GET /yr/v1/storage", admin, clusterWide, "The masters' disks, and the size of the records by kind and tenant.").returns(yr.Storage{}),
 		row("GET /yr/v1/health", admin, clusterWide, "Whether this node is ready, and what is wrong with its cluster or certificates.").returns(yr.Health{}),
 		row("GET /yr/v1/counters", admin, clusterWide, "This node's counters.").returns(counters{}),
 		lists[yr.LoadView](row("GET /yr/v1/load", admin, clusterWide, "The counters and shared memory of every node. Two answers give rates.").query("local")),
@@ -239,24 +240,37 @@ func taskRows() []rule {
 		row("GET "+one, anyRole, filtered, "Show a task with its attempts.").query("steps").returns(tasks.View{}),
 		row("POST "+one+"/cancel", call, filtered, "Cancel a task.").returns(tasks.View{}),
 		row("POST "+one+"/retry", develop, filtered, "Retry a task that did not succeed, from the step that ?from= names.").query("from").returns(tasks.View{}),
+		row("POST "+one+"/undo", develop, filtered, "Run the undo calls that an unsuccessful task has left.").returns(tasks.View{}),
 		row("POST "+one+"/events", call, filtered, "Send an event to a task.").unaudited().takes(controller.Message{}).returns(tasks.View{}),
 		row("GET "+one+"/events", view, filtered, "The value of an event in a list, which is empty if it was not sent.").query("name number").returns([][]byte{}),
 		row("GET "+one+"/next-event", view, filtered, "The first event of a name that no wait has taken.").query("name number").returns(controller.NextEvent{}),
+		row("GET "+one+"/items", call, filtered, "Wait for a page of a task's stream.").query("after seconds").returns(controller.StreamPage{}),
+		row("GET "+one+"/stream", call, filtered, "Follow a task's stream as server-sent events.").query("after").returns(openapi.Any),
+		row("GET "+one+"/reply", call, filtered, "Wait for the reply to an event that has a key.").query("name key seconds").returns(controller.Reply{}),
+		row("POST "+all+"/send-or-start", call, filtered, "Send an event to the open task of a key, or to a new one.").unaudited().takes(controller.Start{}).returns([]tasks.ID{}),
 		row("POST "+one+"/pause", develop, filtered, "Keep a task from workers.").returns(tasks.View{}),
 		row("POST "+one+"/resume", develop, filtered, "Let a paused task continue.").returns(tasks.View{}),
 		row("POST "+all+"/functions/pause", develop, filtered, "Keep all tasks of a function from workers.").takes(httpapi.TaskQueue{}).returns(tasks.Project{}),
 		row("POST "+all+"/functions/resume", develop, filtered, "Let the tasks of a paused function continue.").takes(httpapi.TaskQueue{}).returns(tasks.Project{}),
 		row("POST "+all+"/move", develop, filtered, "Move tasks to another version, after a dry run of their journals.").takes(tasks.Move{}).returns([]tasks.Moved{}),
-		row("GET "+one+"/steps", view, filtered, "The steps of a task.").returns([]tasks.Step{}),
+		row("GET "+one+"/steps", view, filtered, "The steps of a task.").query("results").returns([]tasks.Step{}),
 		row("GET "+one+"/step", view, filtered, "The stored result of one step.").query("name").returns(openapi.Any),
 		row("GET "+one+"/log", view, filtered, "A part of what the attempts printed.").query("attempt from").returns(httpapi.TaskLog{}),
-		row("GET "+all+"/functions", anyRole, filtered, "Find the queue of a function's latest version.").query("project name").returns(httpapi.TaskQueue{}),
+		row("GET "+all+"/functions", anyRole, filtered, "Find the queue of a function's latest version.").query("project name release").returns(httpapi.TaskQueue{}),
 		row("POST "+all+"/functions", develop, filtered, "Declare or deploy a function.").takes(controller.Declaration{}).returns(httpapi.TaskQueue{}),
 		row("GET "+all+"/values", develop, filtered, "Read a large input.").query("queue sha256").returns([]byte{}),
 		row("POST "+all+"/values", develop, filtered, "Store a large input.").unaudited().takes(httpapi.TaskValue{}).returns(openapi.Any),
 		row("GET "+all+"/projects", view, filtered, "Projects, with their schedules.").returns([]tasks.Project{}),
 		row("PATCH "+all+"/projects", develop, filtered, "Change a project's retention.").takes(tasks.Project{}).returns(tasks.Project{}),
 		row("DELETE "+all+"/projects", develop, filtered, "Delete a project and its tasks.").query("name").returns(tasks.Project{}),
+		row("POST "+all+"/functions/check", develop, filtered, "Load a function's code in a worker, and store nothing.").takes(controller.Declaration{}).returns(openapi.Any),
+		row("GET "+all+"/schedules", view, filtered, "Schedules, by project and name.").query("project").returns([]tasks.ScheduleView{}),
+		row("POST "+all+"/schedules/pause", develop, filtered, "Pause a schedule.").query("project name").returns(tasks.ScheduleView{}),
+		row("POST "+all+"/schedules/resume", develop, filtered, "Resume a schedule at its next time.").query("project name").returns(tasks.ScheduleView{}),
+		row("POST "+all+"/schedules/run", develop, filtered, "Start a schedule's task now.").query("project name").returns(tasks.ScheduleView{}),
+		row("DELETE "+all+"/schedules", develop, filtered, "Delete a schedule.").query("project name").returns(tasks.ScheduleView{}),
+		row("PUT "+all+"/releases", admin, clusterWide, "A node switches the tasks of an application.").takes(object{}).returns(openapi.Any),
+		row("DELETE "+all+"/releases", admin, clusterWide, "A node deletes the tasks of an application.").query("project").returns(tasks.Project{}),
 		row("POST "+all+"/news", admin, clusterWide, "A worker reports on its attempts.").unaudited().takes(object{}).returns(object{}),
 		row("GET "+all+"/pulse", admin, clusterWide, "The seconds that a worker may go on without an answer from its daemon.").returns(0.0),
 	}
@@ -266,7 +280,7 @@ func actorRows() []rule {
 	const one, dead, message = "/actors/{system}/{name}", "/yr/v1/actors/dead-letters", "delay wait key"
 	return []rule{
 		row("GET /actors", view, filtered, "Registered types of actors.").returns(yr.ActorPage[yr.ActorTypeView]{}),
-		row("PUT /actors", develop, filtered, "Register classes, as yr.actors does.").takes(workers.Classes{}).returns(openapi.Any),
+		row("PUT /actors", develop, filtered, "Register classes, as yr.actors does. With ?check=1, a worker loads them first.").query("check").takes(workers.Classes{}).returns(openapi.Any),
 		row("POST /actors", call, filtered, "Publish a message to a topic.").unaudited().query("topic action " + message).takes(openapi.Any).returns(openapi.Any),
 		row("GET /actors/{system}", view, filtered, "The actors of a system.").query("limit after").returns(yr.ActorPage[yr.ActorView]{}),
 		row("DELETE /actors/{system}", develop, filtered, "Unregister a system. Its states stay.").returns(openapi.Any),

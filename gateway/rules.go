@@ -163,6 +163,9 @@ func (g *Gateway) registerOwn(mux *http.ServeMux) {
 	described := sync.OnceValue(func() any { return document(g.options.Endpoint.Version) })
 	mux.HandleFunc("GET /yr/v1/openapi.json", func(w http.ResponseWriter, _ *http.Request) { httpapi.JSON(w, described()) })
 	mux.HandleFunc("GET /yr/v1/debug/routes", func(w http.ResponseWriter, _ *http.Request) { httpapi.JSON(w, patternsOf(mux)) })
+	if storage := g.options.Storage; storage != nil {
+		mux.HandleFunc("GET /yr/v1/storage", func(w http.ResponseWriter, r *http.Request) { httpapi.JSON(w, storage(r.Context())) })
+	}
 	if health := g.options.Health; health != nil {
 		mux.HandleFunc("GET /yr/v1/health", func(w http.ResponseWriter, _ *http.Request) { httpapi.JSON(w, health()) })
 	}

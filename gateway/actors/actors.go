@@ -111,6 +111,13 @@ func (h handler) register(r *http.Request, _ yr.Actor) (any, error) {
 	}
 	var names []string
 	types := classes.Types()
+	check, err := httpapi.Flag(r.URL.Query(), "check")
+	if check && len(types) > 0 {
+		err = h.actors.CheckCode(ctx, types[0]) // the classes share their code
+	}
+	if err != nil {
+		return nil, err
+	}
 	for _, t := range types {
 		if tenant := httpapi.NamedTenant(r); tenant != "" {
 			if err := h.owners.claim(ctx, tenant, t); err != nil {

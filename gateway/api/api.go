@@ -49,7 +49,7 @@ type Endpoint struct {
 
 // Options of the API.
 type Options struct {
-	FrontendURL string // where this node serves functions; may be empty
+	FrontendURL, PublicURL string // where this node serves functions; may be empty
 
 	Source    Source
 	Functions func() []yr.Function // registered ones; nil: there are none

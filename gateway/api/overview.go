@@ -89,20 +89,13 @@ func (o *Overview) add(other Overview) {
 	for _, issue := range other.Waiting {
 		o.AddWaiting(issue)
 	}
-	// Failures have no timestamp. Interleave the lists, so that a node with many failures does not hide the others.
-	mine := o.Failed
-	o.Failed = []yr.Issue{}
-	for i := range yr.MaxIssues {
-		for _, list := range [][]yr.Issue{mine, other.Failed} {
-			if i < len(list) {
-				o.AddFailed(list[i])
-			}
-		}
+	for _, issue := range other.Failed {
+		o.AddFailed(issue)
 	}
 }
 
 func (a Aggregates) ownOverview() Overview {
-	o := Overview{Summary: yr.Summary{Instances: map[string]int{}, Waiting: []yr.Issue{}}}
+	o := Overview{Summary: yr.Summary{Instances: map[string]int{}, Waiting: []yr.Issue{}, Failed: []yr.Issue{}}}
 	own := Overview{Summary: a.Summary()}
 	for _, g := range a.options.Source.Groups() {
 		if g.State == "pending" {

@@ -43,9 +43,7 @@ func (a *API) services(w http.ResponseWriter, r *http.Request) {
 			running[f.URN] = []yr.ServiceView{f.AtRest()}
 		}
 		for _, v := range running[f.URN] {
-			if path := f.Path(); path != "" && a.options.FrontendURL != "" {
-				v.URL = a.options.FrontendURL + path
-			}
+			v.URL = f.URL(a.options.FrontendURL, a.options.PublicURL)
 			views = append(views, v)
 		}
 	}

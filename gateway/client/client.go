@@ -37,6 +37,9 @@ func TLS(address, token string, secure *tls.Config) *Client {
 	return &Client{nodeclient.TCP(address, token, secure)}
 }
 
+// Connection returns the untyped client, for typed clients in other packages.
+func (c *Client) Connection() *nodeclient.Client { return c.at }
+
 // Close gives idle connections back.
 func (c *Client) Close() { c.at.Close() }
 
@@ -178,6 +181,11 @@ func (c *Client) AgentCount(ctx context.Context) (n int, err error) {
 // Resources is what the cluster and each node have to offer.
 func (c *Client) Resources(ctx context.Context) (r scheduler.Resources, err error) {
 	return r, c.at.Get(ctx, "/global-scheduler/resources", nil, &r)
+}
+
+// Storage asks what uses the masters' disks. Releases up to 0.2.0 lack the route.
+func (c *Client) Storage(ctx context.Context) (s yr.Storage, err error) {
+	return s, c.at.Get(ctx, "/yr/v1/storage", nil, &s)
 }
 
 // Healthy checks that the daemon serves.

@@ -24,14 +24,18 @@ func packagePath(uri string) string {
 }
 
 // Upload stores a zip in the cluster, unless it is already there, and returns its URI.
-func (c *Client) Upload(ctx context.Context, zip []byte) (string, error) {
-	uri := packages.URIOf(zip)
-	if err := c.at.Get(ctx, packagePath(uri), nil, nil); !errors.Is(err, yr.ObjectNotFound) {
+// tenant is whose workers will use it. It may be empty.
+func (c *Client) Upload(ctx context.Context, tenant yr.Tenant, zip []byte) (string, error) {
+	uri, query := packages.URIOf(zip), url.Values{}
+	if tenant != "" && tenant != yr.DefaultTenant {
+		query.Set("tenant", string(tenant))
+	}
+	if err := c.at.Get(ctx, packagePath(uri), query, nil); !errors.Is(err, yr.ObjectNotFound) {
 		return uri, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
-	resp, err := c.at.Send(ctx, http.MethodPut, packagePath(uri), nil, zip)
+	resp, err := c.at.Send(ctx, http.MethodPut, packagePath(uri), query, zip)
 	if err != nil {
 		return "", err
 	}

@@ -37,6 +37,12 @@ type ServiceError struct {
 
 func (r *ServiceError) Error() string { return fmt.Sprintf("%s (code %d)", r.Message, r.Code) }
 
+// IsNoSuchFunction reports whether the meta service has not found a function.
+func IsNoSuchFunction(err error) bool {
+	r, ok := errors.AsType[*ServiceError](err)
+	return ok && r.Code == noSuchFunction
+}
+
 func asServiceError(err error) error {
 	if e, ok := errors.AsType[*yr.Error](err); ok && e.Op == nodeclient.RemoteOp {
 		return &ServiceError{int(e.Code), e.Msg}
@@ -132,7 +138,7 @@ func (c *Client) Deploy(ctx context.Context, u yr.URN, d Description, update boo
 		old, err := c.Describe(ctx, u.Draft())
 		if err == nil {
 			method, path, d["revisionId"] = http.MethodPut, pathOf(u), old["revisionId"]
-		} else if r, ok := errors.AsType[*ServiceError](err); !ok || r.Code != noSuchFunction {
+		} else if !IsNoSuchFunction(err) {
 			return nil, err
 		}
 	}

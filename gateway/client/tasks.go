@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"time"
 
 	"yr/gateway/httpapi"
 	"yr/workloads/tasks"
@@ -56,6 +57,11 @@ func (c *Client) RetryTask(ctx context.Context, id, from string) (tasks.View, er
 	return taskRequest[tasks.View](ctx, c, http.MethodPost, "/"+url.PathEscape(id)+"/retry", url.Values{"from": {from}}, nil)
 }
 
+// UndoTask runs the undo calls that an unsuccessful task has left.
+func (c *Client) UndoTask(ctx context.Context, id string) (tasks.View, error) {
+	return taskRequest[tasks.View](ctx, c, http.MethodPost, "/"+url.PathEscape(id)+"/undo", nil, nil)
+}
+
 func pauseOrResume(paused bool) string {
 	if paused {
 		return "/pause"
@@ -70,11 +76,11 @@ func (c *Client) PauseTask(ctx context.Context, id string, paused bool) (tasks.V
 
 // PauseFunction pauses or resumes all tasks of a function.
 func (c *Client) PauseFunction(ctx context.Context, project, name string, paused bool) (tasks.Project, error) {
-	queue, err := taskRequest[httpapi.TaskQueue](ctx, c, http.MethodGet, "/functions", url.Values{"project": {project}, "name": {name}}, nil)
+	queue, err := c.TaskQueue(ctx, project, name)
 	if err != nil {
 		return tasks.Project{}, err
 	}
-	return taskRequest[tasks.Project](ctx, c, http.MethodPost, "/functions"+pauseOrResume(paused), nil, queue)
+	return taskRequest[tasks.Project](ctx, c, http.MethodPost, "/functions"+pauseOrResume(paused), nil, httpapi.TaskQueue{Queue: queue})
 }
 
 // MoveTasks moves up to tasks.MaxMoves tasks of one function to another version.
@@ -106,4 +112,63 @@ func (c *Client) SetRetention(ctx context.Context, project string, retention tas
 // DeleteProject cancels a project's tasks. The project is deleted once they have ended.
 func (c *Client) DeleteProject(ctx context.Context, project string) (tasks.Project, error) {
 	return taskRequest[tasks.Project](ctx, c, http.MethodDelete, "/projects", url.Values{"name": {project}}, nil)
+}
+
+// TaskQueue finds the queue of a function's latest version.
+func (c *Client) TaskQueue(ctx context.Context, project, name string) (tasks.Queue, error) {
+	q := url.Values{"project": {project}, "name": {name}}
+	found, err := taskRequest[httpapi.TaskQueue](ctx, c, http.MethodGet, "/functions", q, nil)
+	return found.Queue, err
+}
+
+// TaskOptions are the options of one start.
+type TaskOptions struct {
+	Key, Group string
+	Priority   int
+	Delay      time.Duration
+}
+
+// StartTask starts a task. input is the JSON [args, kwargs], and shown is its readable form.
+func (c *Client) StartTask(ctx context.Context, queue tasks.Queue, input []byte, shown string, o TaskOptions) (tasks.ID, error) {
+	ids, err := taskRequest[[1]tasks.ID](ctx, c, http.MethodPost, "", nil, map[string]any{
+		"queue": queue, "inputs": [][]byte{input}, "shown": []string{shown},
+		"key": o.Key, "group": o.Group, "priority": o.Priority, "delay": o.Delay.Seconds(),
+	})
+	return ids[0], err
+}
+
+// WaitForTask returns once a task has ended.
+func (c *Client) WaitForTask(ctx context.Context, id tasks.ID) (httpapi.TaskResult, error) {
+	wait := httpapi.TaskWait{IDs: []tasks.ID{id}, Seconds: 5}
+	for {
+		results, err := taskRequest[[1]httpapi.TaskResult](ctx, c, http.MethodPost, "/wait", nil, wait)
+		if err != nil || results[0].ID != "" {
+			return results[0], err
+		}
+	}
+}
+
+// Schedules lists the schedules of a project, or of all projects.
+func (c *Client) Schedules(ctx context.Context, project string) ([]tasks.ScheduleView, error) {
+	return taskRequest[[]tasks.ScheduleView](ctx, c, http.MethodGet, "/schedules", url.Values{"project": {project}}, nil)
+}
+
+// ScheduleAction is an operation on a schedule.
+type ScheduleAction string
+
+// The operations on a schedule.
+const (
+	PauseSchedule  ScheduleAction = "pause"
+	ResumeSchedule ScheduleAction = "resume"
+	RunSchedule    ScheduleAction = "run"
+	DeleteSchedule ScheduleAction = "delete"
+)
+
+// ChangeSchedule applies an action to a schedule.
+func (c *Client) ChangeSchedule(ctx context.Context, action ScheduleAction, project, name string) (tasks.ScheduleView, error) {
+	method, path := http.MethodPost, "/schedules/"+string(action)
+	if action == DeleteSchedule {
+		method, path = http.MethodDelete, "/schedules"
+	}
+	return taskRequest[tasks.ScheduleView](ctx, c, method, path, url.Values{"project": {project}, "name": {name}}, nil)
 }

@@ -29,6 +29,8 @@ type TaskQueue struct {
 	Queue   tasks.Queue `json:"queue"`
 	Version string      `json:"version"`
 	Runner  string      `json:"runner"`
+
+	InRelease bool `json:"in_release,omitempty"` // the version is that of ?release=, and need not be the latest
 }
 
 // TaskWait is a request to wait for the results of tasks.

@@ -163,9 +163,11 @@ func (b *description) policies(s *yr.Service) error {
 
 // locate sets the location of f's code. A folder to copy, or an object in S3, is stored as a package.
 func (h Handler) locate(r *http.Request, b *description, f *yr.Function) (err error) {
+	urn, _ := yr.ParseURN(f.URN)
+	owner := packages.Uploader(httpapi.CallerTenant(r.Context()), urn.Tenant, "")
 	switch storage := cmp.Or(b.StorageType, r.Header.Get("X-Storage-Type"), "local"); {
 	case storage == "s3":
-		uri, err := h.copyFromS3(r.Context(), b.S3CodePath, time.Duration(f.Service.WithDefaults().InitTimeout)*time.Second)
+		uri, err := h.copyFromS3(r.Context(), owner, b.S3CodePath, time.Duration(f.Service.WithDefaults().InitTimeout)*time.Second)
 		if err == nil {
 			f.CodePath, f.Package = "", uri
 		}
@@ -187,7 +189,7 @@ func (h Handler) locate(r *http.Request, b *description, f *yr.Function) (err er
 		var zip []byte
 		if zip, err = packages.Zip(b.CodePath); err == nil {
 			f.CodePath, f.Package = "", packages.URIOf(zip)
-			_, err = h.Packages.Put(r.Context(), f.Package, bytes.NewReader(zip))
+			_, err = h.Packages.PutFor(r.Context(), owner, f.Package, bytes.NewReader(zip))
 		}
 	default:
 		f.CodePath, f.Package = b.CodePath, ""
@@ -220,6 +222,7 @@ func show(f *yr.Function) fields {
 		"kind": f.Kind, "interface": s.Interface, "runtimeUsed": s.Runtime, "storageType": storage, "codePath": cmp.Or(f.Package, f.CodePath), "image": f.Image, "pip": append([]string{}, yr.WithoutImageGuard(f.Pip)...),
 		"hosts": append([]string{}, f.Hosts...), "idleTime": s.IdleTime, "public": s.Public, "idempotent": s.Idempotent, "enableAgentSession": s.Sessions, "enableSessionCtx": s.Contexts,
 		"queueTimeout": s.QueueTimeout, "queueLength": s.QueueLength, "affinity": s.Affinity, "command": s.Command, "readyPath": s.ReadyPath, "noPort": s.NoPort,
+		"port":            s.Port,
 		"extendedHandler": fields{"initializer": s.Initializer, "pre_stop": s.PreStop},
 		"extendedTimeout": fields{"initializer": s.InitTimeout, "pre_stop": s.PreStopTimeout},
 

@@ -43,6 +43,9 @@ func (h Handler) update(r *http.Request) (fields, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := functions.CheckStandalone(old); err != nil {
+		return nil, err
+	}
 	f := *old
 	if err := h.describe(r, &b, &f); err != nil {
 		return nil, err

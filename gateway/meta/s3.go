@@ -19,7 +19,7 @@ import (
 type s3Object struct{ BucketID, ObjectID string }
 
 // copyFromS3 returns the URI of the package.
-func (h Handler) copyFromS3(ctx context.Context, o s3Object, timeout time.Duration) (string, error) {
+func (h Handler) copyFromS3(ctx context.Context, owner yr.Tenant, o s3Object, timeout time.Duration) (string, error) {
 	store := h.CodeStore
 	invalid := func(format string, args ...any) error {
 		return functions.Invalid.Errorf("s3CodePath %.80q in bucket %.80q: "+format, append([]any{o.ObjectID, o.BucketID}, args...)...)
@@ -51,7 +51,7 @@ func (h Handler) copyFromS3(ctx context.Context, o s3Object, timeout time.Durati
 	if info.Size > packages.MaxBytes {
 		return "", invalid("it has %d MiB, and a package may have %d; leave data out of it", info.Size>>20, packages.MaxBytes>>20)
 	}
-	stored, err := h.Packages.Put(ctx, "", zip)
+	stored, err := h.Packages.PutFor(ctx, owner, "", zip)
 	if errors.Is(err, yr.ParamInvalid) {
 		return "", invalid("%s", yr.Reason(err))
 	}

@@ -9,6 +9,7 @@ import (
 
 	"yr/gateway/httpapi"
 	"yr/pkg/packages"
+	"yr/pkg/yr"
 )
 
 // uploadIdleTimeout is how long an upload may stall. There is no limit on its total time.
@@ -31,6 +32,10 @@ func Register(mux *http.ServeMux, store *packages.Store) {
 
 func uriOf(r *http.Request) string { return r.PathValue("protocol") + "://" + r.PathValue("name") }
 
+func uploaderOf(r *http.Request) yr.Tenant {
+	return packages.Uploader(httpapi.CallerTenant(r.Context()), yr.Tenant(r.URL.Query().Get("tenant")), uriOf(r))
+}
+
 // get describes a package: clients ask before they upload. With ?download=1 it sends the zip.
 func (h handler) get(w http.ResponseWriter, r *http.Request) {
 	download, err := httpapi.Flag(r.URL.Query(), "download")
@@ -38,7 +43,11 @@ func (h handler) get(w http.ResponseWriter, r *http.Request) {
 		httpapi.Fail(w, err)
 		return
 	}
-	p, err := h.store.FindFor(r.Context(), httpapi.CallerTenant(r.Context()), uriOf(r))
+	find, tenant := h.store.FindUploaded, uploaderOf(r)
+	if download {
+		find, tenant = h.store.FindFor, httpapi.CallerTenant(r.Context())
+	}
+	p, err := find(r.Context(), tenant, uriOf(r))
 	switch {
 	case err != nil:
 		httpapi.Fail(w, err)
@@ -52,7 +61,7 @@ func (h handler) get(w http.ResponseWriter, r *http.Request) {
 }
 
 func (h handler) put(w http.ResponseWriter, r *http.Request) {
-	p, err := h.store.PutFor(r.Context(), httpapi.CallerTenant(r.Context()), uriOf(r), upload{r.Body, http.NewResponseController(w)})
+	p, err := h.store.PutFor(r.Context(), uploaderOf(r), uriOf(r), upload{r.Body, http.NewResponseController(w)})
 	if err != nil {
 		httpapi.Fail(w, err)
 		return

@@ -40,6 +40,7 @@ type Options struct {
 	Metrics http.Handler
 	Bound   func(net.Listener) net.Listener // wraps each listener
 	Admit   func(net.Conn) bool             // authenticates a connection from a wrapped listener
+	Idle    func(c net.Conn, idle bool)     // is told whether such a connection waits for a request
 }
 
 // Handler serves Spawn ports. Calls stop waiting when its context ends.
@@ -84,6 +85,9 @@ func (h *Handler) Serve(ctx context.Context, p Port) {
 				status = http.StatusRequestEntityTooLarge
 			}
 			writeError(c, status, fmt.Sprintf("a request is HTTP/1.1 with a head of up to %d bytes and a payload of up to %d: %v", maxHead, actors.MaxValue, err))
+		},
+		ConnState: func(c net.Conn, state fasthttp.ConnState) {
+			h.Idle(c.(unclosed).Conn, state == fasthttp.StateNew || state == fasthttp.StateIdle)
 		},
 		MaxRequestBodySize: maxBody, ReadBufferSize: maxHead, ReadTimeout: 30 * time.Second, WriteTimeout: time.Minute,
 		IdleTimeout:           10 * time.Minute, // longer than SDKs keep a connection

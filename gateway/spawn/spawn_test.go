@@ -69,7 +69,10 @@ func newProxy(t *testing.T, act func(http.ResponseWriter, *pb.Turn)) *proxy {
 	})
 	require.NoError(t, a.Open(t.Context()))
 	p := &proxy{T: t, url: "http://" + l.Addr().String()}
-	handler := New(t.Context(), Options{Actors: a, Bound: func(l net.Listener) net.Listener { return l }, Admit: func(net.Conn) bool { return !p.outsider.Load() }})
+	handler := New(t.Context(), Options{
+		Actors: a, Bound: func(l net.Listener) net.Listener { return l },
+		Admit: func(net.Conn) bool { return !p.outsider.Load() }, Idle: func(net.Conn, bool) {},
+	})
 	var serving sync.WaitGroup
 	serving.Go(func() { handler.Serve(t.Context(), Port{l, host.Listener.Addr().(*net.TCPAddr).Port}) })
 	t.Cleanup(func() {

@@ -38,6 +38,8 @@ const (
 	dialTimeout        = 2 * time.Second
 	responseTimeout    = 2 * controller.RequestTimeout
 	leaseCheckInterval = time.Second
+	// ownerTTL is how long after its last response an owner is used without a look at the records. It may be gone by then.
+	ownerTTL = 5 * time.Second
 )
 
 var (
@@ -50,7 +52,12 @@ var (
 type Forwarder struct {
 	*controller.Elector
 	nodes  http.RoundTripper
-	owners [controller.Unsharded + 1]atomic.Pointer[ownership.Owner] // by shard, the last owner that responded
+	owners [controller.Unsharded + 1]atomic.Pointer[knownOwner] // by shard, the last owner that responded
+}
+
+type knownOwner struct {
+	owner     *ownership.Owner
+	responded time.Time
 }
 
 // NewForwarder returns a Forwarder. dial connects to the gateway of another node.
@@ -123,7 +130,7 @@ func (f *Forwarder) Serve(w http.ResponseWriter, r *http.Request, maxBody int64,
 			if owner := f.remoteOwner(ctx, shard); owner != nil {
 				err := f.forward(w, r, local.Body, shard, *owner)
 				if err == nil {
-					f.owners[shard].Store(owner)
+					f.owners[shard].Store(&knownOwner{owner, time.Now()})
 					return nil
 				}
 				f.owners[shard].Store(nil)
@@ -168,8 +175,8 @@ func (f *Forwarder) shardOf(r Request, route Route) (controller.Shard, error) {
 
 // remoteOwner returns the owner of a shard, or nil if that is this node or there is none.
 func (f *Forwarder) remoteOwner(ctx context.Context, shard controller.Shard) *ownership.Owner {
-	if known := f.owners[shard].Load(); known != nil {
-		return known
+	if known := f.owners[shard].Load(); known != nil && time.Since(known.responded) < ownerTTL {
+		return known.owner
 	}
 	owner, _ := f.ShardOwner(ctx, shard) // Serve retries until ctx ends
 	if owner.Node == "" && !f.IsSharded() {

@@ -3,6 +3,7 @@ package tasks
 import (
 	"cmp"
 	"encoding/json"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -80,6 +81,10 @@ func retryTask(r Request) (any, error) {
 	return viewed(r)(r.Controller.Retry(r.Context(), idOf(r), r.URL.Query().Get("from")))
 }
 
+func undoTask(r Request) (any, error) {
+	return viewed(r)(r.Controller.Change(r.Context(), idOf(r), (*tasks.Invocation).Undo))
+}
+
 func pause(paused bool) func(Request) (any, error) {
 	return func(r Request) (any, error) { return viewed(r)(r.Controller.Pause(r.Context(), idOf(r), paused)) }
 }
@@ -100,12 +105,16 @@ func move(r Request, m tasks.Move) (any, error) {
 	return r.Controller.Move(r.Context(), m)
 }
 
-func send(r Request, m controller.Message) (any, error) {
+func checkMessage(r Request, m controller.Message) error {
 	const pickled = 0x80
 	if len(m.Value) > 0 && m.Value[0] != pickled && !json.Valid(m.Value) {
-		return nil, tasks.Invalid("the value %.40q of an event is no JSON; write text in double quotes", m.Value)
+		return tasks.Invalid("the value %.40q of an event is no JSON; write text in double quotes", m.Value)
 	}
-	if err := checkPlain(r, false, m.Value); err != nil {
+	return checkPlain(r, false, m.Value)
+}
+
+func send(r Request, m controller.Message) (any, error) {
+	if err := checkMessage(r, m); err != nil {
 		return nil, err
 	}
 	return viewed(r)(r.Controller.Send(r.Context(), idOf(r), m))
@@ -132,6 +141,11 @@ func projects(r Request) (any, error) {
 	for _, p := range r.Controller.Catalog.Projects() {
 		if shown := *p; checkProject(r, p.Name) == nil {
 			shown.Home = r.Controller.Node()
+			shown.Schedules = maps.Clone(p.Schedules)
+			for name, s := range shown.Schedules {
+				s.Input = nil // views have only the readable form
+				shown.Schedules[name] = s
+			}
 			all = append(all, shown)
 		}
 	}
@@ -150,6 +164,9 @@ func deleteProject(r Request) (any, error) {
 	name := r.URL.Query().Get("name")
 	if err := checkProject(r, name); err != nil {
 		return nil, err
+	}
+	if r.Controller.Catalog.CurrentRelease(name) != nil {
+		return nil, tasks.About(name, tasks.ErrApplication)
 	}
 	return r.Controller.DeleteProject(r.Context(), name)
 }

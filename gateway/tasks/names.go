@@ -36,6 +36,14 @@ func (n projectNames) translations() map[string]translation {
 		"POST " + prefix + "/functions":  n.inDeclaration,
 		"PATCH " + prefix + "/projects":  n.inRetention,
 		"DELETE " + prefix + "/projects": n.inQuery("name"),
+
+		"PUT " + prefix + "/releases":          n.inRelease,
+		"DELETE " + prefix + "/releases":       n.inLookup,
+		"GET " + prefix + "/schedules":         n.inQuery("project"),
+		"DELETE " + prefix + "/schedules":      n.inLookup,
+		"POST " + prefix + "/schedules/pause":  n.inLookup,
+		"POST " + prefix + "/schedules/resume": n.inLookup,
+		"POST " + prefix + "/schedules/run":    n.inLookup,
 	}
 }
 
@@ -63,9 +71,18 @@ func (n projectNames) inLookup(r *Request, tenant yr.Tenant) error {
 }
 
 func (n projectNames) inDeclaration(r *Request, tenant yr.Tenant) error {
-	return rewriteProject(r, func(d *controller.Declaration) *string { return &d.Function.Project }, func(name string) (string, error) {
+	return rewriteProject(r, func(d *controller.Declaration) *string { return &d.Function.Project }, n.claimer(r, tenant))
+}
+
+func (n projectNames) inRelease(r *Request, tenant yr.Tenant) error {
+	return rewriteProject(r, func(release *controller.Release) *string { return &release.Project }, n.claimer(r, tenant))
+}
+
+// claimer returns a function that claims a project's name for a tenant, and returns the stored name.
+func (n projectNames) claimer(r *Request, tenant yr.Tenant) func(string) (string, error) {
+	return func(name string) (string, error) {
 		return n.Claim(r.Context(), tenant, name, func(stored string) (tenancy.Use, error) { return n.useOf(r.Context(), tenant, stored) })
-	})
+	}
 }
 
 func (n projectNames) inRetention(r *Request, tenant yr.Tenant) error {

@@ -14,14 +14,22 @@ import (
 
 const maxWaitSeconds, maxWaitIDs = 10, 1000
 
-func declare(r Request, d controller.Declaration) (any, error) {
-	f, tenant := &d.Function, tenantOf(r)
+// admitFunction completes a declared function, and checks that it runs as the request's tenant.
+func admitFunction(r Request, f *tasks.Function) error {
+	tenant := tenantOf(r)
 	f.Environment.Runner, f.Environment.Tenant = "native", cmp.Or(f.Environment.Tenant, tenant)
 	httpapi.SetAuditSubject(r.Context(), f.Project+"/"+f.Name)
 	if !owns(tenant, f) {
-		return nil, httpapi.WrongTenant(tenant, "the environment's tenant", string(f.Environment.Tenant))
+		return httpapi.WrongTenant(tenant, "the environment's tenant", string(f.Environment.Tenant))
 	}
-	if err := checkProject(r, f.Project); err != nil {
+	return nil
+}
+
+func declare(r Request, d controller.Declaration) (any, error) {
+	if err := admitFunction(r, &d.Function); err != nil {
+		return nil, err
+	}
+	if err := checkProject(r, d.Function.Project); err != nil {
 		return nil, err
 	}
 	return queueOf(r.Controller.Declare(r.Context(), d))
@@ -32,7 +40,16 @@ func projectOf(r Request) string {
 }
 
 func find(r Request) (any, error) {
-	f, err := r.Controller.Catalog.Latest(projectOf(r), r.URL.Query().Get("name"))
+	q := r.URL.Query()
+	release, err := httpapi.Number(q, "release", 0, 0, math.MaxInt)
+	if err != nil {
+		return nil, err
+	}
+	if f := r.Controller.Catalog.InRelease(projectOf(r), q.Get("name"), int64(release)); f != nil {
+		own := httpapi.TaskQueue{Queue: f.Queue, Version: f.Version, Runner: f.Environment.Runner, InRelease: true}
+		return own, checkQueue(r, f.Queue)
+	}
+	f, err := r.Controller.Catalog.Latest(projectOf(r), q.Get("name"))
 	if err == nil {
 		err = checkQueue(r, f.Queue)
 	}
@@ -51,6 +68,12 @@ func start(r Request, s controller.Start) (any, error) {
 	sdkOnly := len(s.Values) > 0 || s.Parent != "" || s.Step != nil || f != nil && f.Environment.Runner != "native" // multinode's JSON can name code
 	if err := cmp.Or(err, checkQueue(r, s.Queue), checkTasks(r, s.Parent), checkPlain(r, sdkOnly, s.Inputs...)); err != nil {
 		return nil, err
+	}
+	if s.Event != nil { // it comes to a path of its own, because a master of 0.2.0 would ignore the event
+		if err := checkMessage(r, *s.Event); err != nil {
+			return nil, err
+		}
+		return r.Controller.SendOrStart(r.Context(), s)
 	}
 	return r.Controller.Start(r.Context(), s)
 }
@@ -101,6 +124,9 @@ func step(r Request) (any, error) {
 
 func steps(r Request) (any, error) {
 	all, err := r.Controller.Reader.Steps(r.Context(), idOf(r))
+	if err == nil && r.URL.Query().Has("results") {
+		err = r.Controller.Reader.AddResults(r.Context(), idOf(r), all)
+	}
 	for i := range all {
 		s := &all[i]
 		s.Began, s.Finished, s.Round, s.Event = 0, 0, 0, nil // see tasks.Step

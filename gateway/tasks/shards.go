@@ -8,6 +8,7 @@ import (
 
 	"yr/gateway/httpapi"
 	"yr/workloads/tasks"
+	"yr/workloads/tasks/controller"
 )
 
 // Finds the shard key of each kind of request, and merges the lists of all shards. Validation is left to the owner.
@@ -59,6 +60,7 @@ var (
 	byQueueInBody = fromBody(func(b queueBody) ShardKey { return ShardKey{Queue: b.Queue} })
 	byDeclaration = fromBody(func(b functionBody) ShardKey { return ShardKey{Project: b.Function.Project} })
 	byProject     = fromBody(func(p tasks.Project) ShardKey { return ShardKey{Project: p.Name} })
+	byRelease     = fromBody(func(r controller.Release) ShardKey { return ShardKey{Project: r.Project} })
 	byFirstID     = fromBody(func(w httpapi.TaskWait) ShardKey { return byID(cmp.Or(w.IDs...)) })
 	// A worker names an attempt in every report.
 	byUpdates = fromBody(func(b updatesBody) (s ShardKey) {

@@ -11,6 +11,7 @@ import (
 	"yr/pkg/portable"
 	"yr/pkg/tenancy"
 	"yr/workloads/tasks"
+	"yr/workloads/tasks/controller"
 )
 
 const (
@@ -26,6 +27,12 @@ func Register(mux *http.ServeMux, to *Forwarder) {
 	mux.HandleFunc("GET "+prefix+"/pulse", func(w http.ResponseWriter, r *http.Request) {
 		_ = write(w, Request{Request: r}, to.HeartbeatTimeout().Seconds())
 	})
+	mux.HandleFunc("POST "+prefix+"/functions/check", func(w http.ResponseWriter, r *http.Request) {
+		if err := to.checkCode(w, r); err != nil {
+			httpapi.Fail(w, err)
+		}
+	})
+	mux.HandleFunc("GET "+prefix+"/{id}/stream", to.serveStream)
 	translations := projectNames{tenancy.New(to.Records, "project"), mux}.translations()
 	for pattern, one := range map[string]valueRoute{
 		"GET " + prefix:                        {list, byParameter("project"), mergePages},
@@ -34,9 +41,13 @@ func Register(mux *http.ServeMux, to *Forwarder) {
 		"GET " + prefix + "/{id}":              {show, byPath, nil},
 		"POST " + prefix + "/{id}/cancel":      {cancelTask, byPath, nil},
 		"POST " + prefix + "/{id}/retry":       {retryTask, byPath, nil},
+		"POST " + prefix + "/{id}/undo":        {undoTask, byPath, nil},
 		"POST " + prefix + "/{id}/events":      {withBody(send), byPath, nil},
 		"GET " + prefix + "/{id}/events":       {event, byPath, nil},
 		"GET " + prefix + "/{id}/next-event":   {nextEvent, byPath, nil},
+		"GET " + prefix + "/{id}/items":        {items, byPath, nil},
+		"GET " + prefix + "/{id}/reply":        {reply, byPath, nil},
+		"POST " + prefix + "/send-or-start":    {withBody(start), byQueueInBody, nil},
 		"POST " + prefix + "/{id}/pause":       {pause(true), byPath, nil},
 		"POST " + prefix + "/{id}/resume":      {pause(false), byPath, nil},
 		"POST " + prefix + "/functions/pause":  {pauseFunction(true), byQueueInBody, nil},
@@ -53,6 +64,13 @@ func Register(mux *http.ServeMux, to *Forwarder) {
 		"GET " + prefix + "/projects":          {projects, byParameter("project"), mergeProjects},
 		"PATCH " + prefix + "/projects":        {withBody(setRetention), byProject, nil},
 		"DELETE " + prefix + "/projects":       {deleteProject, byParameter("name"), nil},
+		"PUT " + prefix + "/releases":          {withBody(activate), byRelease, nil},
+		"DELETE " + prefix + "/releases":       {deleteReleases, byFunction, nil},
+		"GET " + prefix + "/schedules":         {schedules, byParameter("project"), mergeSchedules},
+		"DELETE " + prefix + "/schedules":      scheduleRoute((*controller.Controller).DeleteSchedule),
+		"POST " + prefix + "/schedules/pause":  scheduleRoute((*controller.Controller).PauseSchedule),
+		"POST " + prefix + "/schedules/resume": scheduleRoute((*controller.Controller).ResumeSchedule),
+		"POST " + prefix + "/schedules/run":    scheduleRoute((*controller.Controller).RunSchedule),
 	} {
 		route := one.route()
 		route.translate = translations[pattern]

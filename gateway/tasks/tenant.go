@@ -91,6 +91,9 @@ func checkProject(r Request, name string) error {
 	}
 	versions := r.Controller.Catalog.Versions(name)
 	foreign := slices.ContainsFunc(versions, func(v *tasks.Version) bool {
+		if v.Release != 0 {
+			return v.Tenant != tenant
+		}
 		return slices.ContainsFunc(v.Functions, func(f *tasks.Function) bool { return !owns(tenant, f) })
 	})
 	if foreign || len(versions) == 0 && name != string(tenant) && tenant != yr.DefaultTenant {

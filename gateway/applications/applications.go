@@ -1,0 +1,141 @@
+// Package applications serves the HTTP API of applications and their secrets. No response has the value of a variable.
+package applications
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"io"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"yr/gateway/httpapi"
+	"yr/pkg/packages"
+	"yr/pkg/yr"
+	"yr/workloads/applications"
+)
+
+// Path begins all routes.
+const Path = "/yr/v1/applications"
+
+// Rollback is the body of a rollback.
+type Rollback struct {
+	To int `json:"to,omitempty"` // the default is the release before the current one
+}
+
+// Handler serves the routes.
+type Handler struct {
+	Applications *applications.Applications
+	Packages     *packages.Store
+}
+
+// Register adds the routes to mux.
+func (h Handler) Register(mux *http.ServeMux) {
+	mux.Handle("GET "+Path, httpapi.JSONHandler(h.list))
+	for route, handle := range map[string]func(*http.Request, applications.ID) (any, error){
+		"GET ": h.get, "DELETE ": h.remove,
+		"GET /releases": h.history, "POST /releases": h.deploy, "POST /rollback": h.rollback,
+		"GET /secrets": h.secrets, "PATCH /secrets": h.changeSecrets,
+	} {
+		mux.Handle(strings.Replace(route, " ", " "+Path+"/{name}", 1), httpapi.JSONHandler(func(r *http.Request) (any, error) {
+			id := applications.ID{Tenant: cmp.Or(tenantOf(r), yr.DefaultTenant), Name: r.PathValue("name")}
+			if err := id.Check(); err != nil {
+				return nil, err
+			}
+			return handle(r, id)
+		}))
+	}
+}
+
+func (h Handler) list(r *http.Request) (any, error) {
+	all, err := h.Applications.List(r.Context(), tenantOf(r))
+	return page(r, all, err)
+}
+
+func (h Handler) get(r *http.Request, id applications.ID) (any, error) {
+	return h.Applications.Get(r.Context(), id)
+}
+
+func (h Handler) remove(r *http.Request, id applications.ID) (any, error) {
+	deleteData, err := httpapi.Flag(r.URL.Query(), "delete_data")
+	if err != nil {
+		return nil, err
+	}
+	return id, h.Applications.Remove(r.Context(), id, deleteData)
+}
+
+func (h Handler) history(r *http.Request, id applications.ID) (any, error) {
+	all, err := h.Applications.History(r.Context(), id)
+	return page(r, all, err)
+}
+
+func (h Handler) deploy(r *http.Request, id applications.ID) (_ any, err error) {
+	req := applications.Request{By: author(r)}
+	if req.DryRun, err = httpapi.Flag(r.URL.Query(), "dry_run"); err != nil {
+		return nil, err
+	}
+	if err := read(r, &req); err != nil {
+		return nil, err
+	}
+	if !packages.NamedByDigest(req.Package) { // the content behind any other URI can change
+		return nil, yr.E("release", yr.ParamInvalid, "package must be the URI of an upload that is named by its SHA-256; `yr deploy` makes one")
+	}
+	if _, err := h.Packages.FindFor(r.Context(), httpapi.CallerTenant(r.Context()), req.Package); err != nil {
+		return nil, err
+	}
+	return h.Applications.Deploy(r.Context(), id, req)
+}
+
+func (h Handler) rollback(r *http.Request, id applications.ID) (any, error) {
+	var body Rollback
+	if err := read(r, &body); err != nil {
+		return nil, err
+	}
+	return h.Applications.Rollback(r.Context(), id, body.To, author(r))
+}
+
+func (h Handler) secrets(r *http.Request, id applications.ID) (any, error) {
+	all, err := h.Applications.Secrets(r.Context(), id)
+	return page(r, all, err)
+}
+
+func (h Handler) changeSecrets(r *http.Request, id applications.ID) (any, error) {
+	var changes applications.SecretChanges
+	if err := read(r, &changes); err != nil {
+		return nil, err
+	}
+	if err := h.Applications.ChangeSecrets(r.Context(), id, changes); err != nil {
+		return nil, err
+	}
+	httpapi.SetAuditSubject(r.Context(), strings.Join(append(slices.Sorted(maps.Keys(changes.Set)), changes.Delete...), " "))
+	return h.secrets(r, id)
+}
+
+func tenantOf(r *http.Request) yr.Tenant {
+	return cmp.Or(httpapi.NamedTenant(r), yr.Tenant(r.URL.Query().Get("tenant")))
+}
+
+func author(r *http.Request) string {
+	token := httpapi.Caller(r.Context())
+	return cmp.Or(token.Name, token.ID, string(token.Role))
+}
+
+// read refuses unknown fields, so that a newer client's options are never silently dropped. The body may be empty.
+func read(r *http.Request, into any) error {
+	body, err := io.ReadAll(r.Body) // only after the end of the body does the server notice a client that leaves
+	if err == nil && len(body) > 0 {
+		decoder := json.NewDecoder(bytes.NewReader(body))
+		decoder.DisallowUnknownFields()
+		err = decoder.Decode(into)
+	}
+	return yr.Wrap("read the request", yr.ParamInvalid, err)
+}
+
+func page[T any](r *http.Request, all []T, err error) (any, error) {
+	if err != nil {
+		return nil, err
+	}
+	return httpapi.Cut(r.URL.Query(), all)
+}

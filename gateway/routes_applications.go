@@ -1,0 +1,25 @@
+package gateway
+
+import (
+	applicationsapi "yr/gateway/applications"
+	"yr/gateway/httpapi"
+	"yr/workloads/applications"
+)
+
+func applicationRows() []rule {
+	const one = applicationsapi.Path + "/{name}"
+	return []rule{
+		lists[applications.View](row("GET "+applicationsapi.Path, view, filtered, "Applications, with their current releases.")),
+		row("GET "+one, view, filtered, "Show an application.").returns(applications.View{}),
+		row("DELETE "+one, develop, filtered, "Remove an application. Without delete_data, the status is 409 if it has stored tasks or actors.").
+			query("delete_data").returns(applications.ID{}),
+		lists[applications.ReleaseView](row("GET "+one+"/releases", view, filtered, "The kept releases, the newest first.")),
+		row("POST "+one+"/releases", develop, filtered, "Make a release, and wait until it is current.").
+			query("dry_run").takes(applications.Request{}).returns(applications.Outcome{}),
+		row("POST "+one+"/rollback", develop, filtered, "Release a copy of an earlier release.").
+			takes(applicationsapi.Rollback{}).returns(applications.Outcome{}),
+		lists[applications.SecretView](row("GET "+one+"/secrets", view, filtered, "The names of an application's secrets.")),
+		row("PATCH "+one+"/secrets", develop, filtered, "Set and delete secrets for later releases.").
+			takes(applications.SecretChanges{}).returns(httpapi.Page[applications.SecretView]{}),
+	}
+}
