@@ -38,6 +38,10 @@ type failure struct {
 type admission struct {
 	Name    string `json:"name"`    // of the new etcd
 	Address string `json:"address"` // host:port of it
+
+	// The new master and its bus address. Releases before 0.3.0 send neither.
+	Node yr.Node `json:"node,omitempty"`
+	Bus  string  `json:"bus,omitempty"`
 }
 
 type admitted struct {
@@ -50,6 +54,8 @@ type masterStatus struct {
 	Founded  bool    `json:"founded"` // it has a registry
 	Leads    bool    `json:"leads"`
 	Backup   string  `json:"backup,omitempty"` // that was restored there
+
+	Disk *yr.Disk `json:"disk,omitempty"` // nil up to release 0.2.0
 }
 
 type emptyVoter struct {
@@ -149,12 +155,16 @@ func (d *Daemon) otherMasters() []string {
 // askAdmission implements cluster.Peers.Join.
 func (d *Daemon) askAdmission(ctx context.Context, name, address string) (string, error) {
 	var answer admitted
-	err := d.caller.askAnyMaster(ctx, d.otherMasters(), admitProtocol, admission{name, address}, &answer)
+	request := admission{Name: name, Address: address, Node: d.plan.Settings.NodeID, Bus: d.address()}
+	err := d.caller.askAnyMaster(ctx, d.otherMasters(), admitProtocol, request, &answer)
 	return answer.Cluster, err
 }
 
-func (m *masters) admit(ctx context.Context, a admission) (answer admitted, err error) {
-	answer.Cluster, err = m.cluster.Member().AddMember(ctx, a.Name, a.Address)
+func (d *Daemon) admit(ctx context.Context, a admission) (answer admitted, err error) {
+	if err := d.probeNewMaster(ctx, a); err != nil {
+		return answer, err
+	}
+	answer.Cluster, err = d.masters.cluster.Member().AddMember(ctx, a.Name, a.Address)
 	return answer, err
 }
 
@@ -167,7 +177,10 @@ func (d *Daemon) status(context.Context, struct{}) (masterStatus, error) {
 	s := &d.plan.Settings
 	founded := cluster.Exists(filepath.Join(s.DataDir, datadir.RegistryDir))
 	_, leads := leadership{d.masters}.Leading()
-	return masterStatus{Node: s.NodeID, Identity: d.identity, Founded: founded, Leads: leads, Backup: d.membership.get().Backup}, nil
+	return masterStatus{
+		Node: s.NodeID, Identity: d.identity, Founded: founded, Leads: leads, Backup: d.membership.get().Backup,
+		Disk: d.diskStatus(),
+	}, nil
 }
 
 // survey implements cluster.Peers.Survey. The token derives from the identities of all founders, so that masters with

@@ -89,7 +89,10 @@ func (b *scheduledBackups) findings() []yr.Finding {
 	if !ok || status.Failure == nil {
 		return nil
 	}
-	return []yr.Finding{{Check: "backups", Found: "the scheduled backup failed: " + status.Failure.Error(), Advice: "check the settings in [values.backup]; the master tries again every minute"}}
+	return []yr.Finding{{
+		Check: "backups", Problem: true, Found: "the scheduled backup failed: " + status.Failure.Error(),
+		Advice: "check the settings in [values.backup]; the master tries again every minute",
+	}}
 }
 
 // metrics exist only on the leader, so that a former leader reports no stale age.

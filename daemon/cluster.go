@@ -46,6 +46,7 @@ func (d *Daemon) openPeers(ctx context.Context, logs *telemetry.Logs) error {
 		o.AdoptCluster = d.adoptCluster
 	}
 	d.peers = peer.New(o)
+	d.listenForSelf()
 	d.caller = masterCaller{d.peers}
 	if d.elected == nil {
 		d.peers.SetCluster(d.membership.get().Cluster)
@@ -82,7 +83,7 @@ func (d *Daemon) join(ctx context.Context, logs *telemetry.Logs) error {
 		Dial: func(ctx context.Context, address string) (net.Conn, error) { return d.peers.Dial(ctx, address, "rpc") },
 		Machine: master.Machine{
 			ID: s.NodeID, Identity: d.identity, Address: address(s.HostIP, s.Ports.Bus), Version: p.Version, Master: p.Master,
-			Capacity: s.Resources, Labels: s.Labels, Started: d.born,
+			Capacity: s.Resources, Labels: s.Labels, Started: d.born, Blank: d.child.Restarts() == 0,
 		},
 		Load: d.load,
 		OnLost: func(cause error) {
@@ -179,6 +180,9 @@ type member struct{ d *Daemon }
 func (m member) Open(ctx context.Context) error {
 	d := m.d
 	d.waiting.waitingFor.Store(new(func() string {
+		if reason := d.client.Unreachable(); reason != "" {
+			return "a connection from the leader: " + reason
+		}
 		states, anyReachable := d.client.MasterStates()
 		if anyReachable {
 			return "a majority of the masters (" + states + "); " + yr.RecoveryAdvice
@@ -230,6 +234,7 @@ func (d *Daemon) load() master.Load {
 	case <-d.agentOpen:
 		l := d.agent.Load()
 		l.Empty = d.drained(l.Empty)
+		l.DiskStalled = d.stall.handingOver.Load()
 		return l
 	default:
 		return master.Load{Available: yr.Resources{}} // nothing can be started yet

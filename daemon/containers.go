@@ -32,7 +32,10 @@ func (d *Daemon) openContainment(o *launch.Options) error {
 	}
 	if err == nil {
 		o.Cgroups, d.hasCgroups = tree, true
-		c.Images = images.Open(images.Options{Dir: filepath.Join(s.DataDir, "images"), MaxBytes: c.CacheBytes, MaxImageBytes: c.MaxImageBytes, FirstID: container.FirstID})
+		dir := filepath.Join(s.DataDir, "images")
+		c.Images = images.Open(images.Options{
+			Dir: dir, MaxBytes: c.CacheBytes, MaxImageBytes: c.MaxImageBytes, FirstID: container.FirstID, Space: d.space.For(dir),
+		})
 		d.closers = append(d.closers, closer{"cgroups", func(context.Context) error {
 			c.Images.Close()
 			return tree.Close()

@@ -19,10 +19,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"yr/agent"
+	"yr/agent/calls"
 	deviceobjects "yr/agent/devices"
+	agentobjects "yr/agent/objects"
 	"yr/gateway"
 	"yr/gateway/api"
 	"yr/master/client"
+	"yr/master/storage"
 	"yr/pkg/datadir"
 	"yr/pkg/devices"
 	"yr/pkg/durable"
@@ -30,12 +33,14 @@ import (
 	"yr/pkg/packages"
 	"yr/pkg/peer"
 	"yr/pkg/session"
+	"yr/pkg/space"
 	"yr/pkg/telemetry"
 	"yr/pkg/yr"
 	sdksession "yr/sdk/go/session"
 	"yr/store"
 	"yr/store/secondlevel"
 	"yr/workloads/actors"
+	"yr/workloads/applications"
 	"yr/workloads/jobs"
 	"yr/workloads/ownership"
 	"yr/workloads/pool"
@@ -70,6 +75,9 @@ type Daemon struct {
 	timing   []session.Step
 	closers  []closer // of what is open, oldest first
 
+	space  *space.Disk
+	budget *storage.Budget // nil: this node is no master
+
 	tracer    *telemetry.Tracer // nil: nothing is traced
 	peers     *peer.Peers
 	caller    masterCaller
@@ -91,6 +99,7 @@ type Daemon struct {
 	services *services.Services // nil: the node has none
 	stopping atomic.Bool        // SIGTERM or `yr stop` has come
 	draining atomic.Bool        // the agent and the workloads have been told to drain
+	stall    stallState
 
 	failOnce sync.Once
 	failed   chan struct{} // closed when a part gave up for good
@@ -127,10 +136,13 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	p, s := d.plan, &d.plan.Settings
 	d.step("daemon process")
 
+	if err := d.openSpace(ctx); err != nil {
+		return err
+	}
 	logs := telemetry.NewLogs(telemetry.LogOptions{
 		Dir: p.Dir.Logs(), Node: s.NodeID, Level: s.LogLevel,
 		MaxSizeMiB: s.Log.MaxSizeMB, MaxFiles: s.Log.MaxFiles, MaxAgeDays: s.Log.MaxDays,
-		Compress: s.Log.Compress, Stderr: s.Log.Stderr,
+		Compress: s.Log.Compress, Stderr: s.Log.Stderr, Space: d.space.For(p.Dir.Logs()),
 	})
 	if err := d.open(ctx, "logs", logs); err != nil {
 		return err
@@ -212,6 +224,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	d.runBudget(tenants.quotas)
 	d.step("cluster")
 
 	// Shared memory; after a crash the parent still holds every segment.
@@ -236,9 +249,13 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	finished, err := d.mapFinishedCalls()
+	finished, err := d.mapKeptMemory("finished-calls", calls.FinishedSize)
 	if err != nil {
 		return yr.Wrap("map the memory for finished calls", yr.Internal, err)
+	}
+	places, err := d.mapKeptMemory("places", agentobjects.PlacesSize)
+	if err != nil {
+		return yr.Wrap("map the memory for the places of objects", yr.Internal, err)
 	}
 	d.step("store")
 
@@ -253,11 +270,11 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		limiter, _ = launcher.(agent.Limiter)
 	}
 	d.agent = agent.New(agent.Options{
-		Limiter: limiter, FinishedCalls: finished, IsolateTenants: s.Containers.IsolateTenants,
+		Limiter: limiter, FinishedCalls: finished, Places: places, IsolateTenants: s.Containers.IsolateTenants,
 		Node: s.NodeID, NodeIP: s.LocalIP, Address: address(s.HostIP, s.Ports.Bus), Version: p.Version, Token: s.Token, Master: p.Master,
 		LogDir: p.Dir.Logs(), RunDir: p.Dir.Run(), Listener: sockets.sessions,
-		StreamDir: filepath.Join(s.DataDir, datadir.StreamsDir),
-		Store:     objects, Disk: disk, KeysInMemory: !s.Spill.On, Second: beyond, Registry: d.client.Names(), Launcher: launcher, Functions: registered,
+		StreamDir: filepath.Join(s.DataDir, datadir.StreamsDir), StreamSpace: d.space.For(filepath.Join(s.DataDir, datadir.StreamsDir)),
+		Store: objects, Disk: disk, KeysInMemory: !s.Spill.On, Second: beyond, Registry: d.client.Names(), Launcher: launcher, Functions: registered,
 		Client: d.client, Peers: d.peers, Records: d.records, DeviceObjects: located, Tokens: tenants.tokens, Quotas: tenants.quotas,
 		Resources: s.Resources, Labels: s.Labels, Devices: cards, Measures: measures, Tracer: d.tracer,
 		Grace: s.Grace, MaxPriority: s.MaxPriority, Preemption: s.Preemption, Restarted: d.child.Restarts() > 0,
@@ -293,11 +310,15 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	}
 
 	// The front doors.
-	served := d.newServices(logs, registered, launcher)
+	appPorts := d.newAppPorts(logs, registered, sockets.frontend)
+	served := d.newServices(logs, registered, launcher, appPorts)
 	virtual, err := d.newActors(logs, seat)
 	if err != nil {
 		return err
 	}
+	released := d.newApplications(applications.Options{
+		Registry: registered, Services: served, Log: logs.For("frontend"), FrontendURL: sockets.frontend.url, PublicURL: sockets.public.url,
+	}, seat)
 	front := gateway.New(gateway.Options{
 		Source: gatewaySource{d.agent, d}, Node: d.agent, Functions: registered.List, Cluster: commands{d}, Unix: sockets.api, TCP: sockets.tcp(),
 		Token: s.Token, TokenFile: filepath.Join(s.DataDir, "token"), Insecure: s.Insecure, TokenAlways: s.TokenAlways,
@@ -314,7 +335,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		Tasks:     seat,
 		Packages:  d.packages,
 		Submitted: d.jobs,
-		Services:  served, Registry: registered, Records: d.records, Access: logs.Access(),
+		Services:  served, AppPorts: appPorts, Registry: registered, Records: d.records, Access: logs.Access(),
 		Peers: d.peers.Listen("http"),
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {
 			return d.peers.Dial(ctx, address, "http")
@@ -324,8 +345,8 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		Frontend:      sockets.frontend.address, FrontendURL: sockets.frontend.url, MetaService: sockets.meta.address,
 		Public: sockets.public.listeners, PublicURL: sockets.public.url, Multinode: sockets.multinode, ClusterTLS: s.TLS.Enabled,
 		Dashboard: d.dashboardOptions(sockets.dashboard), Tracer: d.tracer, TrustedProxies: s.TrustedProxies, CodeStore: s.CodeStore,
-		Metrics: prometheus.Gatherers{d.healthMetrics(), prometheus.GathererFunc(d.backups.metrics), telemetry.NewMetrics(d.agent, measures)}, Health: d.health, NotReady: d.notReady,
-		Log: logs.For("frontend"),
+		Metrics: prometheus.Gatherers{d.healthMetrics(), prometheus.GathererFunc(d.backups.metrics), prometheus.GathererFunc(d.spaceMetrics), telemetry.NewMetrics(d.agent, measures)}, Health: d.health, NotReady: d.notReady,
+		Storage: d.clusterStorage, Applications: released, Log: logs.For("frontend"),
 	})
 	if err := d.open(ctx, "gateway", front); err != nil {
 		return err
@@ -342,6 +363,9 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 			return err
 		}
 		d.services = served
+		if err := d.open(ctx, "applications", released); err != nil {
+			return err
+		}
 	}
 	if d.masters != nil {
 		if err := d.unlessFailed(ctx, d.awaitVote); err != nil {

@@ -14,6 +14,7 @@ import (
 	"yr/master/backup"
 	"yr/pkg/datadir"
 	"yr/pkg/durable"
+	"yr/pkg/space"
 	"yr/pkg/supervise"
 	"yr/pkg/yr"
 	"yr/test/harness/fault"
@@ -48,6 +49,7 @@ func tryOpen(t *testing.T, dir, token string) (*Daemon, error) {
 }
 
 func copyOf(t *testing.T, from, to string) string {
+	require.NoError(t, os.RemoveAll(filepath.Join(from, space.BallastFile))) // copying it would only take time
 	require.NoError(t, os.CopyFS(to, os.DirFS(from)))
 	require.NoError(t, filepath.WalkDir(to, func(path string, _ fs.DirEntry, _ error) error { return os.Chmod(path, 0o700) })) //nolint:gosec // directories too
 	return to
@@ -118,7 +120,7 @@ func TestAnOnlyMasterAndDamage(t *testing.T) {
 		require.NoError(t, err)
 		require.Contains(t, d.warnings[len(d.warnings)-1], "token is not that of the last start")
 	})
-	t.Run("a full disk", func(t *testing.T) {
+	t.Run("a full disk without ballast", func(t *testing.T) {
 		dir := t.TempDir()
 		disk, err := fault.Mount(dir, 200<<20)
 		if err != nil {

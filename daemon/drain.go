@@ -24,7 +24,7 @@ func (d *Daemon) applyDrain(drain master.Drain) {
 	d.whenReady(func(a *agent.Agent) {
 		a.Drain(drain)
 		if d.owner != nil {
-			d.owner.SetDraining(drain.Draining)
+			d.drainWorkloads(drain.Draining)
 		}
 		d.draining.Store(drain.Draining)
 	})

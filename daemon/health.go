@@ -4,22 +4,34 @@ package daemon
 // when no other node responds.
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"yr/master"
 	"yr/pkg/certs"
+	"yr/pkg/checksum"
 	"yr/pkg/yr"
 )
 
 // clusterFinding returns the problem with this node's cluster membership, or nil.
 func (d *Daemon) clusterFinding() *yr.Finding {
+	if stall := d.stallFinding(); stall != nil {
+		return stall
+	}
 	f := &yr.Finding{Check: "cluster", Problem: true}
 	states, anyReachable := d.client.MasterStates()
+	unreachable := d.client.Unreachable()
 	switch joined := d.client.Joined(); {
+	case unreachable != "":
+		f.Found, f.Advice = unreachable, master.UnreachableAdvice
 	case !joined && anyReachable:
 		f.Found = "no master leads: a majority of the masters is down, or cannot be reached from here (" + states + ")"
 		f.Advice = "start the missing masters or repair the network; if they are lost for good, see docs/disaster-recovery.md"
+	case !joined && d.client.OtherClusterResponds():
+		f.Found = "this node's cluster has been replaced: a master of another cluster responds in its place (" + states + ")"
+		f.Advice = "to join the new cluster, run `yr stop` and start this node with that cluster's token"
 	case !joined:
 		f.Found = "this node is cut off from its cluster: no master answers (" + states + ")"
 		f.Advice = "check that the masters run and that this machine reaches them; the node rejoins by itself"
@@ -59,9 +71,30 @@ func (d *Daemon) health() yr.Health {
 	if f := d.clusterFinding(); f != nil {
 		h.Findings = append(h.Findings, *f)
 	}
+	h.Findings = append(h.Findings, d.addressFindings()...)
+	h.Findings = append(h.Findings, keyFindings(d.agent.KeyLosses(), time.Now())...)
+	h.Findings = append(h.Findings, d.spaceFindings()...)
 	h.Findings = append(h.Findings, d.backups.findings()...)
 	h.Findings = append(h.Findings, certs.Check(d.plan.Settings.Certificates(), time.Now())...)
 	return h
+}
+
+// lossShownFor is how long a loss of keys is part of a node's health.
+const lossShownFor = 24 * time.Hour
+
+func keyFindings(l yr.KeyLosses, now time.Time) (findings []yr.Finding) {
+	add := func(count uint64, what string) {
+		if count > 0 && now.Sub(l.Last) < lossShownFor {
+			findings = append(findings, yr.Finding{
+				Check:  "keys",
+				Found:  fmt.Sprintf("%d %s (last loss: %s)", count, what, l.Last.Format(time.RFC3339)),
+				Advice: "write the keys again, with write-through if they must survive this; `yr nodes` shows which nodes failed",
+			})
+		}
+	}
+	add(l.Slots, fmt.Sprintf("of %d key slots were lost with all their nodes, and kept only the keys on disk", yr.Slots))
+	add(l.Values, "large values of keys were lost with their node, unless it has returned with its memory")
+	return findings
 }
 
 // healthMetrics exports the same facts for Prometheus.
@@ -78,9 +111,15 @@ func (d *Daemon) healthMetrics() prometheus.Gatherer {
 			return 0
 		})
 	}
+	r.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: "yr_network_checksum_mismatches_total", Help: "How often this daemon has received damaged bytes and rejected them.",
+	}, func() float64 { return float64(checksum.Mismatches()) }))
 	flag("yr_node_joined", "1 while the leader acknowledges this node's heartbeats.", d.client.Joined)
+	flag("yr_node_reachable", "0 while the leader cannot connect to this node.", func() bool { return d.client.Unreachable() == "" })
 	if d.masters != nil {
 		flag("yr_master_has_leader", "1 while this master leads, or hears from the leader.", func() bool { return leadership{d.masters}.hasLeader() })
+		flag("yr_disk_stalled", "1 while a sync of this master's disk is overdue.", func() bool { return d.diskState().Stalled > 0 })
+		r.MustRegister(d.stall.syncs)
 		flag("yr_master_votes", "1 if this master counts toward the majority.", func() bool { return d.masters.votes(d.plan.Settings.NodeID) })
 	}
 	seen := map[string]bool{} // a self-signed certificate may be its own authority

@@ -31,7 +31,9 @@ func TestHealthAndMetricsTellOfACertificateThatExpires(t *testing.T) {
 		values[f.GetName()] = f.GetMetric()[0].GetGauge().GetValue()
 	}
 	require.InDeltaMapValues(t, map[string]float64{
-		"yr_node_joined": 1, "yr_master_has_leader": 1, "yr_master_votes": 1,
+		"yr_node_joined": 1, "yr_node_reachable": 1, "yr_master_has_leader": 1, "yr_master_votes": 1,
+		"yr_disk_stalled": 0, "yr_records_sync_duration_seconds": 0,
+		"yr_network_checksum_mismatches_total":    0,
 		"yr_certificate_expiry_timestamp_seconds": float64(issued.Add(100 * 24 * time.Hour).Unix()),
 	}, values, 0.5)
 

@@ -23,6 +23,7 @@ type Host struct {
 	Registry  cluster.KV                                                           // replaces a master's embedded etcd
 	LogFiles  types.VFS                                                            // holds the segments of the Raft log
 	DiskFault durable.Fault                                                        // may delay or fail the other writes of the records
+	DiskSpace func() (free, total int64)                                           // measures the disk of the data directory
 	Launcher  func(launch.Options) Launcher                                        // makes the launcher of workers
 	WallClock func() time.Time                                                     // is the source of the times that tasks store
 }

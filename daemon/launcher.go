@@ -17,7 +17,7 @@ func (d *Daemon) openLauncher(ctx context.Context, logs *telemetry.Logs) (Launch
 	launcher, err := d.newLauncher(launch.Options{
 		Socket: p.Dir.Socket(), LogDir: p.Dir.Logs(), RunDir: p.Dir.Workers(),
 		Env: workerEnv(os.Environ(), s), Log: logs.For("function_agent"), Logs: s.WorkerLogs,
-		SharedDirs: filepath.Join(s.DataDir, "shared"),
+		SharedDirs: filepath.Join(s.DataDir, "shared"), Space: d.space,
 		Unpack: func(ctx context.Context, t yr.Tenant, uri, job string) (string, error) {
 			return d.packages.DirFor(ctx, t, uri, job)
 		},
@@ -51,6 +51,6 @@ func (d *Daemon) newLauncher(o launch.Options) (_ Launcher, err error) {
 			return nil, err
 		}
 	}
-	o.Languages = languages(s, sdk)
+	o.Languages = languages(s, sdk, d.plan.Version, d.space)
 	return launch.New(o), nil
 }

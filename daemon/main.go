@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
 	"runtime/debug"
@@ -15,6 +16,7 @@ import (
 	"yr/pkg/cluster"
 	"yr/pkg/session"
 	"yr/pkg/supervise"
+	"yr/pkg/telemetry"
 	"yr/pkg/yr"
 )
 
@@ -29,6 +31,7 @@ const closeTimeout = 30 * time.Second
 // close. It returns the exit status, which tells the parent what to do. A panic
 // ends the process with its stack in yr_daemon.log, and the parent restarts it.
 func Main(planPath string) int {
+	daemonLog = &telemetry.NonBlocking{To: os.Stderr}
 	debug.SetTraceback("all")
 	supervise.SetName("yr")
 	ctx, cancel := signal.NotifyContext(context.Background(), unix.SIGTERM, unix.SIGINT)
@@ -135,7 +138,10 @@ func (s *starter) tell(g session.Greeting) {
 	s.file = nil
 }
 
+// daemonLog is replaced by Main, before any goroutine runs.
+var daemonLog io.Writer = os.Stderr
+
 // logf writes to the daemon log, which is this process's standard error.
 func logf(format string, args ...any) {
-	_, _ = fmt.Fprintf(os.Stderr, "%s daemon[%d] %s\n", time.Now().Format("2006-01-02T15:04:05.000Z07:00"), os.Getpid(), fmt.Sprintf(format, args...))
+	_, _ = fmt.Fprintf(daemonLog, "%s daemon[%d] %s\n", time.Now().Format("2006-01-02T15:04:05.000Z07:00"), os.Getpid(), fmt.Sprintf(format, args...))
 }

@@ -75,7 +75,7 @@ func (d *Daemon) openMaster(ctx context.Context, logs *telemetry.Logs) error {
 	m.service = server.New(server.Options{
 		Node: s.NodeID, Address: d.address(), Version: d.plan.Version, Leadership: leadership{m},
 		Leader: m.cluster.Leader(), Nodes: m.cluster.Nodes(), Names: m.cluster.Names(), Slots: m.cluster.Slots(),
-		Masters: func() []string { return *m.list.Load() }, OnDead: d.recover, Runs: d.runs, Log: log,
+		Masters: func() []string { return *m.list.Load() }, OnDead: d.recover, Runs: d.runs, Probe: d.peers.Probe, Log: log,
 	})
 	m.rpc, m.store = grpc.NewServer(grpc.StaticStreamWindowSize(master.Window), grpc.StaticConnWindowSize(master.Window)), grpc.NewServer(grpc.MaxRecvMsgSize(durable.MaxMessage))
 	m.service.Attach(m.rpc)
@@ -83,7 +83,8 @@ func (d *Daemon) openMaster(ctx context.Context, logs *telemetry.Logs) error {
 	voter := durable.Options{
 		Dir: filepath.Join(s.DataDir, datadir.RecordsDir), Node: s.NodeID, Address: d.address(),
 		Dial:     func(ctx context.Context, address string) (net.Conn, error) { return d.peers.Dial(ctx, address, "raft") },
-		LogFiles: d.host.LogFiles, Fault: d.host.DiskFault, Log: log,
+		LogFiles: d.host.LogFiles, Fault: d.host.DiskFault, Space: d.space, Budget: d.budget, Log: log,
+		OnSync: d.stall.newSyncObserver(),
 	}
 	m.wasEmpty = !durable.Exists(voter.Dir)
 	m.isNew = m.isNew || m.wasEmpty
@@ -106,7 +107,8 @@ func (d *Daemon) openMaster(ctx context.Context, logs *telemetry.Logs) error {
 	}
 	d.running.Go(func() { d.reconcileMasters(life) })
 	d.running.Go(func() { d.watchMaster(life) })
-	serveMasters(life, d, admitProtocol, m.admit)
+	d.running.Go(func() { d.followStalls(life) })
+	serveMasters(life, d, admitProtocol, d.admit)
 	serveMasters(life, d, forgetProtocol, d.forgetVoter)
 	d.step("records")
 	return nil

@@ -26,6 +26,11 @@ const probeTimeout = time.Second
 // loadMembership reads what the data directory says of this node and its cluster.
 func (d *Daemon) loadMembership(ctx context.Context) (err error) {
 	dir := d.plan.Settings.DataDir
+	if !d.plan.Temporary {
+		if err := datadir.MarkVersion(dir); err != nil {
+			return err
+		}
+	}
 	if d.plan.Master {
 		if err := unpackLeftBackup(ctx, dir); err != nil {
 			return err

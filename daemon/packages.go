@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"path/filepath"
+	"slices"
 
 	"yr/pkg/datadir"
 	"yr/pkg/functions"
@@ -13,8 +14,8 @@ import (
 // openPackages opens the store of code packages. A package is kept while a registered function or a worker uses it.
 func (d *Daemon) openPackages(ctx context.Context, logs *telemetry.Logs, registered *functions.Registry, launcher Launcher) error {
 	d.packages = packages.New(packages.Options{
-		Records: d.records, Dir: filepath.Join(d.plan.Settings.DataDir, datadir.CodeDir), Boot: bootID(),
-		Needed:      func() []string { return append(registered.Packages(), d.actorPackages()...) },
+		Records: d.records, Dir: filepath.Join(d.plan.Settings.DataDir, datadir.CodeDir), Boot: bootID(), Space: d.space,
+		Needed:      func() []string { return slices.Concat(registered.Packages(), d.actorPackages(), d.releasePackages()) },
 		RenewNeeded: d.plan.Master, InUse: launcher.Unpacked, Log: logs.For("function_agent"),
 	})
 	return d.open(ctx, "packages", d.packages)

@@ -13,6 +13,7 @@ import (
 type httpPort struct {
 	listeners    []net.Listener
 	address, url string
+	secure       func(net.Listener) net.Listener // adds the port's TLS, if it has any, to another listener
 }
 
 // listenServices opens the ports of services. A busy port or a missing certificate does not stop the node, because other ports serve
@@ -56,7 +57,7 @@ func (b *binder) listenHTTP(p port, https config.HTTPS, needed bool) (httpPort, 
 		return httpPort{}, err
 	}
 	at := address(b.plan.Settings.HostIP, *p.want)
-	opened := httpPort{[]net.Listener{secure(ln)}, at, https.URL(at)}
+	opened := httpPort{[]net.Listener{secure(ln)}, at, https.URL(at), secure}
 	if local := b.listenLocal(p.name+"-local", p.want.Number); local != nil {
 		opened.listeners = append(opened.listeners, secure(local))
 	} else if host := b.plan.Settings.HostIP; needed && host != "127.0.0.1" && !net.ParseIP(host).IsUnspecified() {
@@ -66,10 +67,12 @@ func (b *binder) listenHTTP(p port, https config.HTTPS, needed bool) (httpPort, 
 }
 
 // listenMultinode gives multinode's workers a plain port of 127.0.0.1 in a cluster with TLS: their client checks host names, which a node's
-// certificate need not have. If the result is nil, the workers use the bus port.
+// certificate need not have. They also get it if the machine may lose the node's address.
+// If the result is nil, the workers use the bus port.
 func (b *binder) listenMultinode() (net.Listener, error) {
 	s := &b.plan.Settings
-	if !s.TLS.Enabled || s.Data != nil {
+	busWillDo := !s.TLS.Enabled && net.ParseIP(s.HostIP).IsLoopback()
+	if busWillDo || s.Data != nil {
 		return nil, nil
 	}
 	ln, err := b.child.Listen("multinode", "tcp", "127.0.0.1:0")

@@ -10,14 +10,17 @@ import (
 	"yr/store"
 )
 
+const spillDir = "datasystem_spill_data"
+
 // openSpill opens the disk for objects that shared memory has no room for; nil if
 // it is not wanted.
 func (d *Daemon) openSpill(ctx context.Context, logs *telemetry.Logs) (*store.Disk, error) {
 	s := &d.plan.Settings
 	options := store.DiskOptions{
-		Dir:      filepath.Join(cmp.Or(s.Spill.Dir, s.DataDir), "datasystem_spill_data", string(s.NodeID)), // nodes of one machine may share the directory
+		Dir:      filepath.Join(cmp.Or(s.Spill.Dir, s.DataDir), spillDir, string(s.NodeID)), // nodes of one machine may share the directory
 		Capacity: s.Spill.Limit, FileSize: s.Spill.FileSize, Log: logs.For("ds_worker"),
 	}
+	options.Reserve = uint64(d.space.For(options.Dir).FilesLimit()) //nolint:gosec // not negative
 	if s.Spill.On {
 		spill := store.NewDisk(options)
 		return spill, d.open(ctx, "spill directory", spill)

@@ -14,14 +14,15 @@ func (d *Daemon) openTasks(ctx context.Context, logs *telemetry.Logs) (*controll
 		return nil, nil
 	}
 	elector := controller.NewElector(controller.Options{
-		Member: d.owner, Packages: d.packages, Hosts: hosts.Instances{Workers: d.workers, Node: d.owner.Node}, Arbiter: &d.workers.Arbiter,
+		Member: d.owner, Packages: d.packages, Hosts: hosts.Instances{Workers: d.workers}, Arbiter: &d.workers.Arbiter,
 		Masters: func() int {
 			if d.masters == nil {
 				return 0
 			}
 			return len(*d.masters.list.Load())
 		},
-		Now: d.host.WallClock, Tracer: d.tracer, Log: logs.For("function_master"),
+		Admit: d.budget.AdmitTenant,
+		Now:   d.host.WallClock, Tracer: d.tracer, Log: logs.For("function_master"),
 	})
 	return elector, d.open(ctx, "tasks", elector)
 }

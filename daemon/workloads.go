@@ -5,6 +5,7 @@ import (
 	"net"
 
 	"yr/pkg/yr"
+	"yr/workloads/applications"
 	"yr/workloads/ownership"
 	"yr/workloads/pool"
 )
@@ -18,7 +19,7 @@ func (d *Daemon) openWorkloads(ctx context.Context) error {
 		return err
 	}
 	d.workers = pool.New(pool.Options{
-		Member: d.owner, Agent: d.agent, Network: d.network("workers"),
+		Member: d.owner, Agent: d.agent, Network: d.network("workers"), Secrets: (&applications.Snapshots{Records: d.records}).Values,
 		Locate: func(ctx context.Context, node yr.Node) (string, error) {
 			n, err := d.client.LocateNode(ctx, node)
 			return n.Address, err
