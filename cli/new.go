@@ -7,14 +7,16 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"yr/agent/launch/cpp"
 	"yr/agent/launch/java"
 	"yr/pkg/yr"
+	"yr/workloads/applications"
 )
 
-//go:embed projects
+//go:embed projects projects/app/src/app/__init__.py
 var projectFiles embed.FS
 
 // project is a folder of projectFiles.
@@ -29,6 +31,11 @@ var projects = map[string]project{
 	"cpp":  {cpp.InstalledSDK, "CMakeLists.txt", filepath.ToSlash, []string{"cmake -B build", "cmake --build build", "build/app"}},
 	"java": {java.InstalledSDK, "pom.xml", html.EscapeString, []string{"mvn -q install:install-file", "mvn -q package", "java -cp 'target/*' app.Main"}},
 
+	"app": {commands: []string{
+		"yr deploy .  # prints the URL; with --watch, it releases each change",
+		"yr tasks start order 30 --wait", "yr schedules list", "yr apps history",
+		"python -m pytest  # needs pytest, fastapi and httpx2, but no cluster",
+	}},
 	"service": {commands: []string{"yr deploy app.py:handler --name demo/hello", `yr invoke demo/hello '{"name": "Ada"}'`}},
 	"task":    {commands: []string{"python orders.py", "yr list tasks", "python -m pytest  # needs pytest, but no cluster"}},
 	"actor":   {commands: []string{"python counter.py", `yr actors call Counter/visits add '{"amount": 10}'`, "yr list actors"}},
@@ -39,7 +46,7 @@ func NewProject(kind, dir, version string, out *Output) error {
 	const op = "new project"
 	p, ok := projects[kind]
 	if !ok {
-		return yr.E(op, yr.ParamInvalid, "there is none for %q; service, task, actor, cpp and java are possible", kind)
+		return yr.E(op, yr.ParamInvalid, "there is none for %q; app, service, task, actor, cpp and java are possible", kind)
 	}
 	switch entries, err := os.ReadDir(dir); {
 	case len(entries) > 0:
@@ -53,7 +60,10 @@ func NewProject(kind, dir, version string, out *Output) error {
 	}
 	commands := strings.Join(p.commands, "\n  ")
 	if p.sdk == nil {
-		if err := os.CopyFS(dir, files); err != nil {
+		if err = os.CopyFS(dir, files); err == nil && kind == "app" {
+			err = nameAfterFolder(dir)
+		}
+		if err != nil {
 			return yr.Wrap(op, yr.ParamInvalid, err)
 		}
 		out.Printf("With a cluster from `yr start --master --host 127.0.0.1`, run this in %s:\n  %s\n", dir, commands)
@@ -80,4 +90,21 @@ func (p project) write(files fs.FS, dir, sdk, version string) error {
 	}
 	filled := strings.NewReplacer("@SDK@", p.escape(sdk), "@VERSION@", version).Replace(string(text))
 	return os.WriteFile(filepath.Join(dir, p.buildFile), []byte(filled), 0) // it exists, and keeps its mode
+}
+
+// nameAfterFolder gives a new application the words of its folder as its name, if they are a valid name.
+func nameAfterFolder(dir string) error {
+	path, err := filepath.Abs(filepath.Join(dir, "pyproject.toml"))
+	if err != nil {
+		return err
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	words := regexp.MustCompile(`[a-z0-9]+`).FindAllString(strings.ToLower(filepath.Base(filepath.Dir(path))), -1)
+	if id := (applications.ID{Tenant: yr.DefaultTenant, Name: strings.Join(words, "-")}); id.Check() == nil {
+		text = []byte(strings.Replace(string(text), "new-app", id.Name, 1))
+	}
+	return os.WriteFile(path, text, 0) //nolint:gosec // The user names the folder. The file exists, and keeps its mode.
 }

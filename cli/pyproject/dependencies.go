@@ -1,0 +1,140 @@
+package pyproject
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"yr/pkg/packages"
+)
+
+// Chooses where a release's packages come from: a requirements file, uv.lock, or the project's dependencies.
+
+// requirement matches the name, the extras and the version specifier of a requirement.
+var requirement = regexp.MustCompile(`^\s*([\w.-]*)\s*(?:\[([^\]]*)\])?([^;]*)`)
+
+func nameOf(line string) string { return normalize(requirement.FindStringSubmatch(line)[1]) }
+
+func (p *Project) addDependencies(doc *document, s settings) (err error) {
+	folder := p.Tree.Folder
+	if s.requirements != "" {
+		file := filepath.Join(folder, s.requirements)
+		p.Inputs = append(p.Inputs, file)
+		p.Manifest.Pip, err = packages.ReadRequirements(folder, file)
+		return err
+	}
+	if doc.Project == nil && doc.Tool.Poetry == nil {
+		return nil
+	}
+	root, rootDoc, err := workspaceOf(folder, doc)
+	if err != nil {
+		return err
+	}
+	l := &lockFile{path: filepath.Join(root, "uv.lock"), root: rootDoc}
+	p.Inputs = append(p.Inputs, l.path)
+	switch err := readTOML(l.path, l); {
+	case errors.Is(err, os.ErrNotExist):
+		return p.addUnlocked(doc, rootDoc, s.extras)
+	case err != nil:
+		return err
+	}
+	return p.addLocked(l, doc, s.extras)
+}
+
+// workspaceOf returns the root of the uv workspace that has the project as a member, or else the project itself.
+func workspaceOf(folder string, own *document) (string, *document, error) {
+	for dir := folder; dir != "/" && own.Tool.UV.Workspace == nil; {
+		dir = filepath.Dir(dir)
+		doc := new(document)
+		err := readTOML(filepath.Join(dir, fileName), doc)
+		if err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, os.ErrPermission) {
+			return "", nil, err
+		}
+		member, _ := filepath.Rel(dir, folder)
+		if w := doc.Tool.UV.Workspace; w != nil && matchesAny(w.Members, member) && !matchesAny(w.Exclude, member) {
+			return dir, doc, nil
+		}
+	}
+	return folder, own, nil
+}
+
+// matchesAny matches a path against globs, in which ** stands for any number of folders.
+func matchesAny(globs []string, name string) bool {
+	for _, glob := range globs {
+		for depth := range strings.Count(name, "/") + 2 {
+			expanded := strings.ReplaceAll(glob, "**", "."+strings.Repeat("/*", depth))
+			if ok, _ := filepath.Match(filepath.Clean(expanded), name); ok {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (p *Project) addUnlocked(doc, root *document, extras []string) error {
+	lines, err := packages.ReadRequirements(p.Tree.Folder, filepath.Join(p.Tree.Folder, fileName))
+	if err != nil {
+		return fmt.Errorf("%w; the key requirements of [tool.yr] names such a file", err)
+	}
+	optional, err := doc.optionalDependencies(extras)
+	if err != nil {
+		return err
+	}
+	p.Manifest.Pip = append(lines, optional...)
+	if len(p.Manifest.Pip) > 0 && len(doc.Tool.UV.Index)+len(root.Tool.UV.Index) > 0 {
+		return errors.New("[tool.uv.index] is followed only through uv.lock, and there is none; run `uv lock`")
+	}
+	for _, line := range p.Manifest.Pip {
+		// pip would take a stranger's package of the same name from PyPI.
+		if name := nameOf(line); name != packages.SDKName && (doc.hasSource(name) || root.hasSource(name)) {
+			return fmt.Errorf("%s is in [tool.uv.sources], which is followed only through uv.lock, and there is none; run `uv lock`", name)
+		}
+	}
+	return nil
+}
+
+func (doc *document) hasSource(name string) bool {
+	for other := range doc.Tool.UV.Sources {
+		if normalize(other) == name {
+			return true
+		}
+	}
+	return false
+}
+
+// optionalDependencies returns the requirements of extras, including the project's own extras that they name.
+func (doc *document) optionalDependencies(extras []string) (lines []string, _ error) {
+	groups := map[string][]string{}
+	if doc.Project != nil {
+		for name, group := range doc.Project.Extras {
+			groups[normalize(name)] = group
+		}
+	}
+	extras = slices.Clone(extras)
+	for i := 0; i < len(extras); i++ {
+		group, ok := groups[extras[i]]
+		if !ok {
+			return nil, fmt.Errorf("the extra %q is not in [project.optional-dependencies]", extras[i])
+		}
+		if slices.Contains(extras[:i], extras[i]) {
+			continue
+		}
+		for _, line := range group {
+			if nameOf(line) == normalize(doc.Project.Name) {
+				extras = append(extras, items(normalize(requirement.FindStringSubmatch(line)[2]))...)
+			} else {
+				lines = append(lines, line)
+			}
+		}
+	}
+	return lines, nil
+}
+
+// items returns the sorted items of a comma-separated list, without spaces.
+func items(list string) []string {
+	return slices.Sorted(strings.FieldsSeq(strings.NewReplacer(" ", "", ",", " ").Replace(list)))
+}
