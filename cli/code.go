@@ -15,6 +15,7 @@ import (
 type Code struct {
 	Source       string   // a folder or a zip, or the URI of a package; empty: none
 	Exclude      []string // patterns of files to leave out, as in .gitignore
+	Omitted      []string // paths of further files to leave out
 	Pip          []string // requirements
 	Requirements []string // paths of requirements files
 
@@ -22,7 +23,7 @@ type Code struct {
 }
 
 // Upload brings the code to the cluster, and returns working_dir and pip for its workers.
-func (code Code) Upload(ctx context.Context, c *client.Client, out *Output) (uri string, pip []string, err error) {
+func (code Code) Upload(ctx context.Context, c *client.Client, tenant yr.Tenant, out *Output) (uri string, pip []string, err error) {
 	pip, err = packages.ReadRequirements(code.Source, code.Requirements...)
 	if pip = slices.Concat(code.Pip, pip); err != nil || code.Source == "" || packages.IsURI(code.Source) {
 		return code.Source, pip, err
@@ -31,19 +32,25 @@ func (code Code) Upload(ctx context.Context, c *client.Client, out *Output) (uri
 	if err != nil {
 		return "", nil, err
 	}
-	zip, named := packed.Zip, packages.MostNamed
+	warnOfUpload(packed, out)
+	zip := packed.Zip
+	if code.packed != nil {
+		code.packed(zip)
+	}
+	out.Debugf("%s is %s, %s", code.Source, packages.URIOf(zip), size(uint64(len(zip))))
+	uri, err = c.Upload(ctx, tenant, zip)
+	return uri, pip, err
+}
+
+// warnOfUpload names the uploaded files that git ignores.
+func warnOfUpload(packed packages.Packed, out *Output) {
+	named := packages.MostNamed
 	if out.Verbose {
 		named = packages.MaxFiles
 	}
 	if warning := packed.Warning(named); warning != "" {
 		out.Warnf("%s", warning)
 	}
-	if code.packed != nil {
-		code.packed(zip)
-	}
-	out.Debugf("%s is %s, %s", code.Source, packages.URIOf(zip), size(uint64(len(zip))))
-	uri, err = c.Upload(ctx, zip)
-	return uri, pip, err
 }
 
 func (code Code) pack() (none packages.Packed, _ error) {
@@ -53,7 +60,7 @@ func (code Code) pack() (none packages.Packed, _ error) {
 	case err != nil:
 		return none, yr.E(op, yr.ParamInvalid, "%v; name a folder or a zip of this machine, or file:///path for one that every node has", err)
 	case info.IsDir():
-		return packages.Pack(code.Source, code.Exclude...)
+		return packages.Tree{Folder: code.Source, Exclude: code.Exclude, Omitted: code.Omitted}.Pack()
 	case !info.Mode().IsRegular() || info.Size() > packages.MaxBytes:
 		return none, yr.E(op, yr.ParamInvalid, "%q is no zip of up to %d MiB; leave data out of it", code.Source, packages.MaxBytes>>20)
 	}

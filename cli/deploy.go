@@ -6,10 +6,9 @@ import (
 	"debug/elf"
 	"fmt"
 	"maps"
-	"net"
-	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"yr/gateway/client"
@@ -27,9 +26,9 @@ type DeployOptions struct {
 	Code    Code // without a Source, the folder of the entry
 
 	yr.Service
-	CPU, Memory int
+	CPU, Memory float64
 	Resources   map[string]float64
-	Env         map[string]string
+	Variables   Variables
 	Description string
 	Hosts       []string
 }
@@ -40,25 +39,18 @@ func Deploy(ctx context.Context, w Where, opt DeployOptions, out *Output) error 
 	if err != nil {
 		return err
 	}
-	opt.Code.Source = e.folder
+	opt.Code.Source, opt.Code.Omitted = e.folder, slices.Concat(opt.Code.Omitted, opt.Variables.Files)
+	env, err := opt.Variables.Read()
+	if err != nil {
+		return err
+	}
 	c, err := w.Ask()
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	base, err := frontendURL(ctx, w, c)
-	if err != nil {
+	if err := checkPublicPort(ctx, c, opt.Hosts); err != nil {
 		return err
-	}
-	if opt.Public || len(opt.Hosts) > 0 { // the user will publish the printed address
-		info, err := c.MasterInfo(ctx)
-		if err != nil {
-			return err
-		}
-		if len(opt.Hosts) > 0 && info.PublicURL == "" {
-			return yr.E("deploy", yr.ParamInvalid, "--host puts an application on the public port, and this node has none; start it with -s values.frontend.public_port=8080")
-		}
-		base = cmp.Or(info.PublicURL, base)
 	}
 	opt.Code.packed = func(zip []byte) {
 		if names := packages.Databases(zip); len(names) > 0 {
@@ -68,14 +60,14 @@ func Deploy(ctx context.Context, w Where, opt DeployOptions, out *Output) error 
 			out.Warnf("each of the %d nodes has its own $YR_APP_DATA, unless their YR_APPS_DIR is a shared file system; instances that run on another node, or move there, do not find the files", len(nodes))
 		}
 	}
-	uri, pip, err := opt.Code.Upload(ctx, c, out)
+	uri, pip, err := opt.Code.Upload(ctx, c, u.Tenant, out)
 	if err != nil {
 		return err
 	}
 	if len(pip) > 0 {
 		fmt.Fprintln(out.Err, "installing packages, unless the node has them")
 	}
-	d, err := c.Deploy(ctx, u, opt.describe(e, uri, pip), true)
+	d, err := c.Deploy(ctx, u, opt.describe(e, uri, pip, env), true)
 	if err != nil {
 		return err
 	}
@@ -86,9 +78,8 @@ func Deploy(ctx context.Context, w Where, opt DeployOptions, out *Output) error 
 		warn(d, out)
 		return out.Value(d, func() { out.Printf("%s is deployed, and is kept running\n", shortName(u)) })
 	}
-	d["url"] = fmt.Sprintf("%s/invocations/%s/%s/", base, u.Tenant, shortName(u))
-	if yr.IsWebApp(d.Text("interface")) {
-		d["url"] = appURL(base, u, opt.Hosts)
+	if d["url"], err = serviceURL(ctx, w, c, u, out); err != nil {
+		return err
 	}
 	if used := d.Text("runtimeUsed"); !isRuntime(used, strings.ToLower(opt.Runtime)) {
 		out.Warnf("--runtime %s was asked for, but the code runs in %s; nodes need a command of that name on their PATH, and neither YR_PYTHON nor YR_JAVA set", opt.Runtime, used)
@@ -150,24 +141,6 @@ func callers(d client.Description) string {
 	}
 	return "callers on other machines need the cluster's token"
 }
-
-// appURL returns the URL of a web application, under its first host if it has hosts.
-func appURL(base string, u yr.URN, hosts []string) string {
-	at, err := url.Parse(base)
-	switch {
-	case err == nil && len(hosts) > 0:
-		if hosts[0] != yr.AnyHost {
-			at.Host = strings.TrimSuffix(net.JoinHostPort(hosts[0], at.Port()), ":")
-		}
-		return at.String() + "/"
-	case u.Tenant != yr.DefaultTenant:
-		return fmt.Sprintf("%s/apps/%s@%s/", base, u.Tenant, shortName(u))
-	}
-	return fmt.Sprintf("%s/apps/%s/", base, shortName(u))
-}
-
-const publishAdvice = "Let a proxy or tunnel lead only to values.frontend.public_port: the other ports also take jobs, and trust callers on the node\n" +
-	"unless values.frontend.enable_function_token_auth is true. See docs/security.md."
 
 // entry is code to deploy.
 type entry struct {
@@ -238,15 +211,14 @@ func isPackageBelow(folder string) bool {
 }
 
 // describe sets every field to a value other than null, because an update keeps the old value of an omitted field.
-func (opt *DeployOptions) describe(e entry, uri string, pip []string) client.Description {
+func (opt *DeployOptions) describe(e entry, uri string, pip []string, env map[string]string) client.Description {
 	named := func(function string) string {
 		if function == "" || strings.ContainsAny(function, ".:") {
 			return strings.NewReplacer(".py:", ".", "::", ".", ":", ".", "/", ".").Replace(function)
 		}
 		return e.module + "." + function
 	}
-	env, resources := map[string]string{}, map[string]float64{}
-	maps.Copy(env, opt.Env)
+	resources := map[string]float64{}
 	maps.Copy(resources, opt.Resources)
 	return client.Description{
 		"kind": yr.KindService, "runtime": cmp.Or(opt.Runtime, e.runtime), "handler": e.handler, "description": opt.Description,
@@ -261,21 +233,4 @@ func (opt *DeployOptions) describe(e entry, uri string, pip []string) client.Des
 		"extendedTimeout": map[string]int{"initializer": opt.InitTimeout, "pre_stop": opt.PreStopTimeout},
 		"public":          opt.Public, "idempotent": opt.Idempotent, "enableAgentSession": opt.Sessions, "enableSessionCtx": opt.Contexts,
 	}
-}
-
-// frontendURL returns the base URL of functions: at the given cluster address, or else at the local node.
-func frontendURL(ctx context.Context, w Where, c *client.Client) (string, error) {
-	if requested := c.URL(); requested != "" {
-		return requested, nil
-	}
-	f, err := w.Find()
-	if err != nil {
-		return "", err
-	}
-	scheme := "http://"
-	if f.TLS {
-		scheme = "https://"
-	}
-	info, err := c.MasterInfo(ctx)
-	return cmp.Or(info.FrontendURL, scheme+cmp.Or(info.Frontend, info.MasterAddress)), err
 }

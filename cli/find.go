@@ -31,6 +31,7 @@ type Where struct {
 	Address   string         // host:port of any node; wins over both
 	Token     string         // of the cluster, for Address; empty: of TokenFile, or of Config
 	TokenFile string         // holds it
+	CA        string         // a file with an authority to trust; an address without a scheme then uses TLS
 	Config    *config.Config // the token and the certificates of this machine
 
 	Own bool // the command ends the session, so it must be this user's
@@ -48,8 +49,9 @@ func (w Where) Ask() (*client.Client, error) {
 		}
 		return client.Unix(f.APISocket), nil
 	}
-	host, https := strings.CutPrefix(w.Address, "https://")
-	address, err := nodeAddress(host)
+	scheme, _ := discovery.SplitScheme(w.Address)
+	https := scheme == "https"
+	address, err := nodeAddress(w.Address)
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +62,7 @@ func (w Where) Ask() (*client.Client, error) {
 		}
 	}
 	if w.Config == nil && https {
-		return client.TLS(address, token, webTLS(config.TLS{})), nil
+		return client.TLS(address, token, webTLS(config.TLS{CAFile: w.CA})), nil
 	}
 	if w.Config == nil {
 		return client.TCP(address, token), nil
@@ -72,10 +74,10 @@ func (w Where) Ask() (*client.Client, error) {
 	if token == "" {
 		token = s.Token
 	}
-	if https {
+	if https || scheme == "" && w.CA != "" && !s.TLS.Enabled {
 		return client.TLS(address, token, webTLS(w.localTLSFiles())), nil
 	}
-	if !s.TLS.Enabled {
+	if !s.TLS.Enabled || scheme == "http" {
 		return client.TCP(address, token), nil
 	}
 	secure, err := clientTLS(s.TLS)
@@ -98,8 +100,9 @@ func (w Where) ClusterToken() string {
 	return readToken(f)
 }
 
-// nodeAddress reads --address, HOST[:PORT]. Every node answers on its bus port.
+// nodeAddress reads --address, [SCHEME://]HOST[:PORT]. Every node answers on its bus port.
 func nodeAddress(text string) (string, error) {
+	_, text = discovery.SplitScheme(text)
 	if _, port, err := net.SplitHostPort(text); err == nil {
 		if _, err := strconv.ParseUint(port, 10, 16); err == nil {
 			return text, nil

@@ -27,8 +27,8 @@ type componentHealth struct {
 }
 
 // Health shows whether the components run. They share a process, so they live or
-// die together, and they run when the daemon answers. Trouble with the second level, the cluster or
-// the certificates is shown beside them; it leaves the node healthy, since a restart would not help.
+// die together, and they run when the daemon answers. The daemon's findings and the state of the second level
+// are shown beside them; they leave the node healthy, since a restart would not help.
 func Health(ctx context.Context, f *session.File, out *Output) (healthy bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
@@ -44,11 +44,13 @@ func Health(ctx context.Context, f *session.File, out *Output) (healthy bool, er
 		c := f.Components[name]
 		v.Components = append(v.Components, componentHealth{name, state, c.PID, c.RestartCount})
 	}
-	if data, err := c.DataSystem(ctx); err == nil {
-		v.SecondLevel = data.SecondLevel
-	}
 	if health, err := c.Health(ctx); err == nil {
 		v.Findings = health.Findings
+	} else if healthy {
+		v.Findings = []yr.Finding{FindingsUnknown(err)}
+	}
+	if data, err := c.DataSystem(ctx); err == nil {
+		v.SecondLevel = data.SecondLevel
 	}
 	return healthy, out.Value(v, func() {
 		out.Printf("System Status: %s\nStart Time: %s\nSession ID: %s\nComponents:\n", v.Status, v.StartTime, v.SessionID)
@@ -71,4 +73,12 @@ func Health(ctx context.Context, f *session.File, out *Output) (healthy bool, er
 			out.Printf("  %d written-back values could not be saved; write them again (the log names their keys)\n", n)
 		}
 	})
+}
+
+// FindingsUnknown is shown in place of the findings of a daemon that runs and does not report them.
+func FindingsUnknown(cause error) yr.Finding {
+	return yr.Finding{
+		Check: "node", Found: "the daemon's findings cannot be read: " + cause.Error(),
+		Advice: "try again; a node of version 0.1.0 reports none",
+	}
 }

@@ -30,8 +30,9 @@ func (w Where) localTLSFiles() config.TLS {
 		}
 	}
 	if !s.TLS.Enabled && !s.TLS.Named {
-		return config.TLS{} // a stray ca.crt in the working directory is not trusted
+		s.TLS = config.TLS{} // a stray ca.crt in the working directory is not trusted
 	}
+	s.TLS.CAFile = cmp.Or(w.CA, s.TLS.CAFile)
 	return s.TLS
 }
 

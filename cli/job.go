@@ -23,7 +23,7 @@ const exitInterrupted = 130
 // SubmitJob uploads the code of a job and submits it. Unless told not to wait, it shows the job's
 // output and returns its exit status.
 func SubmitJob(ctx context.Context, c *client.Client, opt SubmitOptions, out *Output) (status int, err error) {
-	if opt.WorkingDir, opt.Pip, err = opt.Code.Upload(ctx, c, out); err != nil {
+	if opt.WorkingDir, opt.Pip, err = opt.Code.Upload(ctx, c, opt.Tenant, out); err != nil {
 		return 0, err
 	}
 	opt.Pip = yr.WithImageGuard(opt.Pip, opt.Image)

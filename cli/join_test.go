@@ -22,17 +22,23 @@ type alone struct {
 	streams []yr.StreamView
 }
 
-func (a *alone) Node() yr.NodeView                                   { return a.view }
-func (a *alone) Remainders() []yr.Remainder                          { return nil }
-func (a *alone) Streams() []yr.StreamView                            { return slices.Clone(a.streams) }
-func (*alone) Instances() []yr.InstanceView                          { return nil }
-func (*alone) Calls() []yr.CallView                                  { return nil }
-func (*alone) Objects() []yr.ObjectView                              { return nil }
-func (*alone) Groups() []yr.GroupView                                { return nil }
-func (*alone) DeleteStream(context.Context, yr.Tenant, string) error { return nil }
-func (*alone) Holders() []yr.Holding                                 { return nil }
-func (*alone) Counters() map[string]uint64                           { return nil }
-func (*alone) Why(string) (yr.Explanation, bool)                     { return yr.Explanation{}, false }
+func (a *alone) Node() yr.NodeView               { return a.view }
+func (a *alone) Remainders() []yr.Remainder      { return nil }
+func (a *alone) Streams() []yr.StreamView        { return slices.Clone(a.streams) }
+func (*alone) Instances() []yr.InstanceView      { return nil }
+func (*alone) Calls() []yr.CallView              { return nil }
+func (*alone) Objects() []yr.ObjectView          { return nil }
+func (*alone) Groups() []yr.GroupView            { return nil }
+func (*alone) Holders() []yr.Holding             { return nil }
+func (*alone) Counters() map[string]uint64       { return nil }
+func (*alone) Why(string) (yr.Explanation, bool) { return yr.Explanation{}, false }
+
+func (a *alone) DeleteStream(_ context.Context, _ yr.Tenant, name string) error {
+	if !slices.ContainsFunc(a.streams, func(v yr.StreamView) bool { return v.Name == name }) {
+		return yr.E("delete stream "+name, yr.ObjectNotFound, "there is no such stream")
+	}
+	return nil
+}
 
 // master serves a gateway as a master does, and returns its address.
 func master(t *testing.T, streams ...yr.StreamView) string {
@@ -185,7 +191,7 @@ func TestTokenFiles(t *testing.T) {
 
 func TestNodeAddress(t *testing.T) {
 	for text, want := range map[string]string{
-		"h:1": "h:1", "10.0.0.1": "10.0.0.1:22773", "fd00::1": "[fd00::1]:22773", "[fd00::1]:5": "[fd00::1]:5", "http://h/": "", "": "", "a:b:c": "",
+		"h:1": "h:1", "10.0.0.1": "10.0.0.1:22773", "fd00::1": "[fd00::1]:22773", "[fd00::1]:5": "[fd00::1]:5", "http://h/": "h:22773", "http://h/x": "", "": "", "a:b:c": "",
 	} {
 		got, err := nodeAddress(text)
 		require.Equal(t, want, got, text)

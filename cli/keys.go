@@ -17,7 +17,7 @@ import (
 // one of this machine. The caller closes it.
 func (w Where) Keys(ctx context.Context, tenant string) (*datasystem.Client, error) {
 	o := datasystem.Options{Tenant: tenant}
-	if token := os.Getenv("YR_TOKEN"); tokens.Is(token) {
+	if token := cmp.Or(w.Token, os.Getenv("YR_TOKEN")); tokens.Is(token) {
 		o.Token = token
 	}
 	if w.Address != "" {

@@ -201,20 +201,7 @@ func pairs(m map[string]float64) string {
 }
 
 // size is a number of bytes for people.
-func size(n uint64) string {
-	const units = "KMGT"
-	if n < 1024 {
-		return fmt.Sprintf("%dB", n)
-	}
-	v, u := float64(n)/1024, 0
-	for v >= 1024 && u < len(units)-1 {
-		v, u = v/1024, u+1
-	}
-	if v >= 100 { // %g would write 1000 with an exponent
-		return fmt.Sprintf("%.0f%ciB", v, units[u])
-	}
-	return fmt.Sprintf("%.3g%ciB", v, units[u])
-}
+func size(n uint64) string { return yr.FormatBytes(n) }
 
 func age(since time.Time) string {
 	if since.IsZero() {

@@ -23,6 +23,7 @@ import (
 	"yr/pkg/discovery"
 	"yr/pkg/retry"
 	"yr/pkg/session"
+	"yr/pkg/space"
 	"yr/pkg/yr"
 )
 
@@ -183,6 +184,9 @@ func prepare(opt *StartOptions, settings *config.Settings, out *Output) (dir ses
 		deploy = "" // its directory is removed with it
 	}
 	deployIsNew := deploy == "" || !exists(deploy)
+	if settings.DataDir != "" {
+		space.ReleaseForStart(settings.DataDir)
+	}
 	dir, err = session.Create(opt.Prefix, deploy, opt.Begun)
 	if err != nil {
 		return dir, nil, nil, err

@@ -11,6 +11,7 @@ import (
 
 	"yr/gateway/client"
 	"yr/gateway/scheduler"
+	"yr/pkg/yr"
 )
 
 // statusTimeout bounds what `yr status` and `yr health` wait for the daemon.
@@ -37,13 +38,15 @@ func Status(ctx context.Context, c *client.Client, out *Output) error {
 		Master: v.Master.MasterAddress, MetaStore: v.Master.MetaStoreAddress, Frontend: v.Master.Frontend, MetaService: v.Master.MetaService,
 		Public: v.Master.PublicURL, Multinode: multinode, Actors: v.Master.Actors, Dashboard: dashboard.URL,
 	}
-	return out.Value(v, func() { out.Printf("%s", v) })
+	v.Storage, _ = c.Storage(ctx) // only for administrators, and not on older daemons
+	return out.Value(v, func() { out.Printf("%s%s", v, formatStorage(v.Storage)) })
 }
 
 type statusView struct {
 	Master      scheduler.MasterInfo `json:"master"`
 	ReadyAgents int                  `json:"ready_agents"`
 	Endpoints   endpoints            `json:"endpoints"`
+	Storage     yr.Storage           `json:"storage,omitzero"`
 	scheduler.Resources
 }
 

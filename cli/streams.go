@@ -64,14 +64,20 @@ func retention(v yr.StreamView) string {
 
 // DeleteStream deletes a stream that nobody has open.
 func DeleteStream(ctx context.Context, c *client.Client, tenant yr.Tenant, name string, out *Output) error {
+	var unlisted error // the stream of a node that is down is in no list, and can still be deleted
 	if tenant == "" {
 		v, err := findStream(ctx, c, tenant, name)
-		if err != nil {
+		if yr.CodeOf(err) == yr.StreamNotFound {
+			unlisted = err
+		} else if err != nil {
 			return err
 		}
 		tenant = v.Tenant
 	}
 	if err := c.DeleteStream(ctx, tenant, name); err != nil {
+		if unlisted != nil && yr.CodeOf(err) == yr.ObjectNotFound {
+			return unlisted
+		}
 		return err
 	}
 	out.Printf("stream %s is deleted\n", name)

@@ -187,7 +187,11 @@ func ShowProjects(out *Output, projects ...tasks.Project) error {
 			}
 			for _, name := range sortedKeys(p.Schedules) {
 				s := p.Schedules[name]
-				schedules = append(schedules, fmt.Sprintf("%s: %s, next at %s", brief(name, 32), s.Cron, taskTime(s.Next)))
+				next := "next at " + taskTime(s.Next)
+				if s.Paused {
+					next = "paused"
+				}
+				schedules = append(schedules, fmt.Sprintf("%s: %s, %s", brief(name, 32), s.Cron, next))
 			}
 			rows = append(rows, []any{brief(p.Name, tasks.MaxProjectName), state, string(p.Home), time.Duration(p.Retention) * time.Second, strings.Join(schedules, "\n")})
 		}

@@ -88,6 +88,8 @@ func TestALifeOfACluster(t *testing.T) {
         capacity: CPU=3000 Memory=\d+ ssd=5
         allocatable: CPU=3000 Memory=\d+ ssd=5
         actualUse: CPU=0 Memory=0 ssd=0
+  Disks:
+    \S+: \S+ of \S+ free, reserve \S+, in .*
 $`, r.out)
 	})
 	t.Run("lists", func(t *testing.T) {

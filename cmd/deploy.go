@@ -1,6 +1,8 @@
 package cmd
 
 import (
+	"path/filepath"
+
 	"github.com/spf13/cobra"
 
 	"yr/cli"
@@ -9,12 +11,15 @@ import (
 
 func (a *app) deploy() *cobra.Command {
 	var t target
-	var watch bool
+	var watch, dryRun bool
 	opt := cli.DeployOptions{Service: yr.Service{}.WithDefaults()}
 	c := &cobra.Command{
-		Use:   "deploy FILE[:OBJECT] | --command COMMAND [--name SERVICE/NAME]",
-		Short: "Put a function, web application or command behind a URL",
-		Long: `Uploads the folder of the file, starts an instance, and registers the function.
+		Use:   "deploy FOLDER | FILE[:OBJECT] | --command COMMAND [--name SERVICE/NAME]",
+		Short: "Release an application, or put a function or command behind a URL",
+		Long: `With a FOLDER, makes one release of the services, tasks, schedules and actors that
+[tool.yr] in its pyproject.toml declares. See also yr apps and yr secrets.
+
+With a FILE, uploads the file's folder, starts an instance, and registers the function.
 In a Python file OBJECT is a handler(event, context), an ASGI or WSGI application,
 a factory of one, or a Gradio interface. In a jar it is CLASS::METHOD. A C++ program
 needs none. With --command, any program that listens on $PORT is served from the
@@ -22,7 +27,9 @@ current folder.
 
 Deploying a name again replaces its code and its options: an option that is
 left out has its default again. Published versions do not change.`,
-		Example: `  yr deploy app.py:handler --name demo/hello
+		Example: `  yr deploy .
+  yr deploy . --name shop-staging --env-file .env.staging --dry-run
+  yr deploy app.py:handler --name demo/hello
   yr deploy shop.web:app --name shop -r requirements.txt --min 1 --public
   yr deploy 'shop.py:create_app("live")' --public --host shop.example.com
   yr deploy target/app.jar:com.example.Greeter::serve
@@ -35,7 +42,7 @@ left out has its default again. Published versions do not change.`,
 			} else if opt.Command != "" {
 				return nil
 			}
-			return oneArg("such as app.py:handler")(c, args)
+			return oneArg("such as app.py:handler, or . for the project here")(c, args)
 		},
 		RunE: func(c *cobra.Command, args []string) error {
 			if len(args) > 0 {
@@ -45,6 +52,18 @@ left out has its default again. Published versions do not change.`,
 			if err != nil {
 				return err
 			}
+			if filepath.Base(opt.Entry) == "pyproject.toml" {
+				opt.Entry = filepath.Dir(opt.Entry) + "/"
+			}
+			if isProjectFolder(opt.Entry, opt.Code.Source) {
+				return a.release(c, where, opt, watch, dryRun)
+			}
+			if dryRun {
+				return usagef("--dry-run compares releases of an application; give the folder of its pyproject.toml")
+			}
+			if warning := yr.CPUWarning(opt.CPU); warning != "" {
+				a.out.Warnf("%s", warning)
+			}
 			if watch {
 				return cli.Watch(c.Context(), where, opt, a.out)
 			}
@@ -52,17 +71,15 @@ left out has its default again. Published versions do not change.`,
 		},
 	}
 	flags := c.Flags()
-	flags.StringVar(&opt.Name, "name", "", "`SERVICE/NAME`, or NAME in the service default (default: the module's name)")
+	flags.StringVar(&opt.Name, "name", "", "`SERVICE/NAME`, or NAME in the service default (default: the module's name); for a folder, the application's name")
 	flags.StringVar((*string)(&opt.Tenant), "tenant", "", "the `tenant` whose function it is")
 	flags.StringVar(&opt.Runtime, "runtime", "", "its `runtime`, such as python3.12 or java21 (default: python3 or java8)")
 	flags.StringVar(&opt.Description, "description", "", "a `text` to keep with it")
 	flags.StringVar(&opt.Code.Source, "working-dir", "", "the `folder` or zip to upload, or the URI of a package (default: the file's folder)")
 	codeFlags(flags, &opt.Code)
 	flags.StringVar(&opt.Image, "image", "", "run in a container of this `image`")
-	envFlag(c, &opt.Env, "a variable of its environment")
-	flags.IntVar(&opt.CPU, "cpu", 0, "`millicores` of an instance (default 300)")
-	flags.IntVar(&opt.Memory, "memory", 0, "`MB` of an instance (default 128)")
-	flags.Var(numberPairs(&opt.Resources), "resource", "another resource of an instance; may be repeated")
+	envFlags(c, &opt.Variables, "a variable of its environment")
+	resourceFlags(flags, &opt.CPU, &opt.Memory, &opt.Resources, "of an instance")
 	flags.IntVar(&opt.Instances.Min, "min", 0, "keep at least `N` instances")
 	flags.IntVar(&opt.Instances.Max, "max", opt.Instances.Max, "start at most `N` instances")
 	flags.IntVar(&opt.Concurrency, "concurrency", opt.Concurrency, "`N` requests at once in one instance")
@@ -74,6 +91,7 @@ left out has its default again. Published versions do not change.`,
 	flags.StringVar(&opt.Command, "command", "", "a shell `command` that listens on 127.0.0.1:$PORT, in place of a file")
 	flags.StringVar(&opt.ReadyPath, "ready-path", "", "the command is ready when this `path` answers with a success (default: when it listens)")
 	flags.BoolVar(&opt.NoPort, "no-port", false, "the command takes no requests; --min copies of it are kept running")
+	flags.BoolVar(&dryRun, "dry-run", false, "load a folder's release and print the differences, but change nothing")
 	flags.BoolVar(&watch, "watch", false, "deploy again whenever a file is saved, and show the logs")
 	flags.StringVar(&opt.Initializer, "initializer", "", "a `function` that each instance calls before its first request")
 	flags.Var((*wholeSeconds)(&opt.InitTimeout), "initializer-timeout", "how long the code may take to load and initialize, or a command to become ready")

@@ -57,6 +57,7 @@ func (a *app) jobSubmit() *cobra.Command {
 	var t target
 	var opt cli.SubmitOptions
 	var priority int
+	var variables cli.Variables
 	c := &cobra.Command{
 		Use:   "submit [flags] [--] COMMAND [ARG...]",
 		Short: "Run a command in the cluster, show its output and end with its exit status",
@@ -69,11 +70,14 @@ func (a *app) jobSubmit() *cobra.Command {
 			if priority < -fair.MaxPriority || priority > fair.MaxPriority {
 				return usagef("--priority %d is outside %d to %d", priority, -fair.MaxPriority, fair.MaxPriority)
 			}
-			if priority != 0 {
-				if err := c.Flags().Set("env", "YR_PRIORITY="+strconv.Itoa(priority)); err != nil {
-					return err
-				}
+			env, err := variables.Read()
+			if err != nil {
+				return err
 			}
+			if priority != 0 {
+				env["YR_PRIORITY"] = strconv.Itoa(priority)
+			}
+			opt.Env, opt.Code.Omitted = env, variables.Files
 			opt.Command = shellCommand(args)
 			return a.ask(&t, func(at *client.Client) error { return exitStatus(cli.SubmitJob(c.Context(), at, opt, a.out)) })
 		},
@@ -83,12 +87,10 @@ func (a *app) jobSubmit() *cobra.Command {
 	flags.StringVar(&opt.Code.Source, "working-dir", "", "a `folder` or zip to upload and run in, or the URI of a package")
 	codeFlags(flags, &opt.Code)
 	flags.StringVar(&opt.Image, "image", "", "run in a container of this `image`, which has python3")
-	envFlag(c, &opt.Env, "a variable of the job's environment")
+	envFlags(c, &variables, "a variable of the job's environment")
 	flags.StringVar(&opt.ID, "id", "", "the job's `ID` (default: app- and a UUID)")
 	flags.StringVar((*string)(&opt.Tenant), "tenant", "", "the `tenant` whose job it is")
-	flags.Float64Var(&opt.CPU, "cpu", 0, "`millicores` for the command itself (default 300)")
-	flags.Float64Var(&opt.Memory, "memory", 0, "`MB` for the command itself (default 128)")
-	flags.Var(numberPairs(&opt.Resources), "resource", "another resource for the command itself; may be repeated")
+	resourceFlags(flags, &opt.CPU, &opt.Memory, &opt.Resources, "for the command itself")
 	flags.StringArrayVar(&opt.Labels, "label", nil, "run on a node that has a label with this `key`; if repeated, with one of them")
 	flags.Var(textPairs(&opt.Metadata), "metadata", "a note to keep with the job; may be repeated")
 	flags.IntVar(&priority, "priority", 0, "a `number` from -10 to 10; each step doubles the job's share of a full cluster")

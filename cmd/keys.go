@@ -44,6 +44,11 @@ func (a *app) useKeys(c *cobra.Command, t *keyTarget, f func(*datasystem.Client)
 	if err := a.checkFormat(); err != nil {
 		return err
 	}
+	if t.Address == "" && !namesSession(c) {
+		if err := t.UseLogin(); err != nil {
+			return err
+		}
+	}
 	client, err := t.Keys(c.Context(), t.tenant)
 	if err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"yr/cli"
 	"yr/gateway/client"
 	"yr/pkg/yr"
+	"yr/workloads/tasks"
 )
 
 func (a *app) logs() *cobra.Command {
@@ -24,6 +25,9 @@ func (a *app) logs() *cobra.Command {
 			case "", "out", "err":
 			default:
 				return usagef("--stream %s is neither out nor err", opt.Stream)
+			}
+			if tasks.ID(args[0]).Valid() {
+				return usagef("%s is a task; `yr tasks logs %[1]s` shows what it printed", args[0])
 			}
 			where, err := a.resolve(&t)
 			if err != nil {

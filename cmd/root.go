@@ -118,13 +118,14 @@ It needs no database or broker. Programs are in Python, C++, Java or Go.`,
 	root.PersistentFlags().BoolVarP(&a.out.Verbose, "verbose", "v", false, "say more")
 	root.CompletionOptions.HiddenDefaultCmd = false
 	addGroup(root, "Get started", a.start(), a.stop(), a.newProject(), a.dashboard(), a.doctor())
-	addGroup(root, "Services", a.deploy(), a.invoke(), a.result(), a.rollback(), a.publish(), a.alias(), a.undeploy())
-	addGroup(root, "Jobs, tasks and actors", a.job(), a.tasks(), a.actors(), a.multinode())
+	addGroup(root, "Applications", a.deploy(), a.apps(), a.secrets())
+	addGroup(root, "Services", a.invoke(), a.result(), a.rollback(), a.publish(), a.alias(), a.undeploy())
+	addGroup(root, "Jobs, tasks and actors", a.job(), a.tasks(), a.schedules(), a.actors(), a.multinode())
 	addGroup(root, "Keys and streams", a.dataSystem(), a.stream())
 	addGroup(root, "Inspect", a.list(), a.why(), a.logs(), a.top(), a.status(), a.health(), a.bench())
 	addGroup(root, "Manage nodes", a.nodes(), a.cordon(), a.uncordon(), a.drain(), a.evict(), a.leave(), a.masters(), a.configCommand())
 	addGroup(root, "Backup and recovery", a.backup(), a.restore(), a.recover(), a.resetNode())
-	addGroup(root, "Security", a.token(), a.cert(), a.audit())
+	addGroup(root, "Security", a.login(), a.logout(), a.token(), a.cert(), a.audit())
 	root.AddCommand(a.versionCommand(), superviseCommand(), daemonCommand(), packCommand())
 	for _, c := range root.Commands() {
 		c.DisableFlagsInUseLine = true

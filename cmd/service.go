@@ -28,7 +28,10 @@ func (a *app) functionCommand(c *cobra.Command, more int, do func(ctx context.Co
 		if err != nil {
 			return usageError{err}
 		}
-		return a.ask(&t, func(at *client.Client) error { return do(c.Context(), at, u, args[1:]) })
+		return a.ask(&t, func(at *client.Client) error {
+			err := do(c.Context(), at, u, args[1:])
+			return cli.SuggestApplication(c.Context(), at, u.Tenant, args[0], err)
+		})
 	}
 	return t.longFlags(c)
 }

@@ -97,6 +97,9 @@ that over the file, and that over the built-in values, which
 		if err := cli.Announce(started, a.out); err != nil {
 			return err
 		}
+		if !f.temporary {
+			cli.WarnOfLogin(a.out)
+		}
 		if strings.EqualFold(f.block, "true") || f.block == "1" {
 			return exitStatus(cli.Block(started, signals, a.out))
 		}

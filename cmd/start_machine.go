@@ -3,13 +3,13 @@ package cmd
 import (
 	"encoding/json"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/pflag"
 
 	"yr/pkg/config"
+	"yr/pkg/yr"
 )
 
 // maxCores bounds --cpus, so that the millicores fit into 32 bits.
@@ -58,7 +58,7 @@ func (m *machineFlags) put(flags *pflag.FlagSet, given map[string]any) error {
 		if !flags.Changed(size.flag) {
 			continue
 		}
-		n, ok := mebibytes(size.value)
+		n, ok := yr.ParseMiB(size.value)
 		if !ok {
 			return usagef("--%s %s is not a size of at least 1 MiB; write 512M, 8G or a number of MiB", size.flag, size.value)
 		}
@@ -82,19 +82,6 @@ func (m *machineFlags) put(flags *pflag.FlagSet, given map[string]any) error {
 	}
 	set("function_agent.args.custom_resources", resources)
 	return nil
-}
-
-var sizePattern = regexp.MustCompile(`^(\d{1,9}(?:\.\d+)?)(?:([MGT])I?B?)?$`)
-
-// mebibytes reads a size such as 512, 512M, 1.5G or 8GiB. All units are powers of 1024.
-func mebibytes(text string) (n int64, ok bool) {
-	parts := sizePattern.FindStringSubmatch(strings.ToUpper(text))
-	if parts == nil {
-		return 0, false
-	}
-	number, err := strconv.ParseFloat(parts[1], 64)
-	n = int64(number * map[string]float64{"": 1, "M": 1, "G": 1 << 10, "T": 1 << 20}[parts[2]])
-	return n, err == nil && n > 0
 }
 
 // resourcesJSON turns NAME=AMOUNT pairs into the value of function_agent.args.custom_resources.

@@ -14,33 +14,59 @@ import (
 )
 
 func (a *app) tasks() *cobra.Command {
-	c := &cobra.Command{
-		Use:   "tasks",
-		Short: "Look after durable tasks",
-		Example: `  yr tasks list --state failed
+	c := commandGroup("tasks", "Start and manage durable tasks", `  yr tasks start invoice 7 currency=EUR --wait
+  yr tasks list --state failed
   yr tasks logs -f ID
   yr tasks retry ID --from charge
   yr tasks send ID approval true
   yr tasks move ID --dry-run
-  yr tasks retain shop --for 720h`,
-		Args: func(c *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return nil
-			}
-			return usagef("unknown command %q%s; `yr tasks --help` lists the commands", args[0], didYouMean(c.SuggestionsFor(args[0])))
-		},
-		RunE:                       func(c *cobra.Command, _ []string) error { return c.Help() },
-		SuggestionsMinimumDistance: 2,
-	}
+  yr tasks retain shop --for 720h`)
 	c.AddCommand(
+		a.tasksStart(),
 		a.tasksList(), a.tasksLogs(), a.tasksProjects(), a.tasksRetain(), a.tasksRetry(), a.tasksSend(), a.tasksMove(),
 		a.tasksPause("pause", "Keep a task, or all of a function, from workers", true),
 		a.tasksPause("resume", "Let a paused task or function continue", false),
 		a.taskCommand("show ID", "Show a task with its arguments, result, warnings, pending events and steps", (*client.Client).Task),
 		a.taskCommand("cancel ID", "End a task, and those that it has started", (*client.Client).CancelTask),
+		a.taskCommand("undo ID", "Run the undo calls that a failed or halted task has left", (*client.Client).UndoTask),
 		a.projectCommand("undeploy PROJECT", "Cancel the tasks of a project, and delete it with its results", (*client.Client).DeleteProject),
 	)
 	return c
+}
+
+// commandGroup returns a command that only has subcommands.
+func commandGroup(name, short, example string) *cobra.Command {
+	return &cobra.Command{
+		Use: name, Short: short, Example: example,
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return nil
+			}
+			return usagef("unknown command %q%s; `yr %s --help` lists the commands", args[0], didYouMean(c.SuggestionsFor(args[0])), name)
+		},
+		RunE:                       func(c *cobra.Command, _ []string) error { return c.Help() },
+		SuggestionsMinimumDistance: 2,
+	}
+}
+
+func (a *app) tasksStart() *cobra.Command {
+	var s cli.TaskStart
+	check := func(c *cobra.Command, args []string) error {
+		return oneArg("the name of a task")(c, args[:min(1, len(args))])
+	}
+	start := func(ctx context.Context, at *client.Client, args []string) error {
+		s.Name, s.Arguments = args[0], args[1:]
+		return cli.StartTask(ctx, at, s, a.out)
+	}
+	c := a.tasksCommand("start [PROJECT/]NAME [[KEYWORD=]VALUE...]", "Start a deployed task; a value is JSON or a text", check, start)
+	flags := c.Flags()
+	flags.StringVar(&s.Project, "project", "", "its `project` or application, if several have that name")
+	flags.StringVar(&s.Key, "key", "", "start nothing if a task of this function has this `key`")
+	flags.StringVar(&s.Group, "group", "", "the `group` whose limits it shares")
+	flags.IntVar(&s.Priority, "priority", 0, "a `number` from -100 to 100; higher ones run first")
+	durationVar(flags, &s.Delay, "delay", 0, "the `time` before it may run")
+	flags.BoolVar(&s.Wait, "wait", false, "wait for its end, and print its result as JSON")
+	return a.formatFlag(c)
 }
 
 func (a *app) tasksCommand(use, short string, args cobra.PositionalArgs, do func(context.Context, *client.Client, []string) error) *cobra.Command {

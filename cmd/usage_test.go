@@ -65,7 +65,7 @@ func TestWhatCannotBeMeantSaysWhatCouldBe(t *testing.T) {
 		{"a mistyped change of masters", []string{"masters", "ad"}, 2, []string{"did you mean add?"}},
 		{"a step that is none", []string{"cert", "rotate", "on"}, 2, []string{"begin, switch, finish"}},
 		{"a mistyped cert command", []string{"cert", "isue"}, 2, []string{"did you mean issue?"}},
-		{"an address that is none", []string{"nodes", "--address", "http://h:1/"}, 1, []string{"not HOST or HOST:PORT"}},
+		{"an address that is none", []string{"nodes", "--address", "ftp://127.0.0.1:1/"}, 1, []string{"not HOST or HOST:PORT"}},
 		{"an address where nobody is", []string{"nodes", "--address", "127.0.0.1:1"}, 1, []string{"127.0.0.1:1"}},
 		{"restoring what is not there", []string{"restore", "/absent"}, 1, []string{"/absent"}},
 		{"no session", []string{"stop", "--log-dir-prefix", "/absent"}, 1, []string{"no session under /absent", "yr start --master"}},

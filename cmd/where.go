@@ -42,6 +42,7 @@ func whereFlags(c *cobra.Command, w *cli.Where) *cobra.Command {
 type target struct {
 	cli.Where
 	token tokenFlags
+	local bool // an option names a session of this machine, so the environment and the saved login do not apply
 }
 
 // targetFlags adds the options that choose it.
@@ -57,10 +58,11 @@ func (t *target) longFlags(c *cobra.Command) *cobra.Command {
 }
 
 func (t *target) remoteFlags(c *cobra.Command) *cobra.Command {
-	c.Flags().StringVar(&t.Address, "address", "", "ask the node at `HOST:PORT`, with the cluster's token or a tenant's, instead of one here")
+	c.Flags().StringVar(&t.Address, "address", "", "ask the node at `HOST:PORT`, with a token, instead of one here (default $YR_SERVER_ADDRESS, or the saved login)")
 	t.token.add(c.Flags())
 	checkArgs := c.Args // the first thing that runs after the flags are read
 	c.Args = func(c *cobra.Command, args []string) error {
+		t.local = namesSession(c)
 		t.defaultTenant(c.Flags().Lookup("tenant"))
 		if checkArgs == nil {
 			return nil
@@ -75,22 +77,30 @@ func (t *target) defaultTenant(flag *pflag.Flag) {
 	if flag == nil || flag.Changed {
 		return
 	}
-	token, _ := t.token.read() // resolve reports the error
-	if tenant := tokens.TenantOf(cmp.Or(token, os.Getenv("YR_TOKEN"))); tenant != "" {
+	where, _ := t.withLogin() // resolve reports the error
+	if tenant := tokens.TenantOf(cmp.Or(where.Token, os.Getenv("YR_TOKEN"))); tenant != "" {
 		_ = flag.Value.Set(string(tenant))
 	}
 }
 
+func namesSession(c *cobra.Command) bool {
+	return c.Flags().Changed("log-dir-prefix") || c.Flags().Changed("file")
+}
+
+// withLogin returns the address and the token from the options, the environment or the saved login.
+func (t *target) withLogin() (where cli.Where, err error) {
+	where = t.Where
+	if where.Token, err = t.token.read(); err == nil && (where.Address != "" || !t.local) {
+		err = where.UseLogin()
+	}
+	return where, err
+}
+
 // resolve finds out what an address needs: the token and the certificates.
-func (a *app) resolve(t *target) (cli.Where, error) {
-	var err error
-	if t.Token, err = t.token.read(); err != nil {
-		return t.Where, err
+func (a *app) resolve(t *target) (_ cli.Where, err error) {
+	if t.Where, err = t.withLogin(); err == nil && t.Address != "" {
+		t.Config, err = a.loadConfig(nil, nil)
 	}
-	if t.Address == "" {
-		return t.Where, nil
-	}
-	t.Config, err = a.loadConfig(nil, nil)
 	return t.Where, err
 }
 

@@ -60,7 +60,10 @@ func Run(ctx context.Context, o Options, out *cli.Output) (healthy bool, err err
 	r := &report{}
 	kernel(r.on("kernel"))
 	n := findNode(ctx, r.on("node"), o)
-	cluster(r.on("cluster"), n.health)
+	if n.health != nil {
+		r.addAll(n.health.Findings)
+		r.on("cluster").okUnlessFound("the node reaches the leader")
+	}
 	python(ctx, r, n)
 	openFiles(r.on("limits"), n.pid)
 	if s := n.settings; s != nil {

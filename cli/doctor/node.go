@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"yr/cli"
 	"yr/gateway/client"
 	"yr/pkg/certs"
 	"yr/pkg/config"
@@ -63,6 +65,9 @@ func planned(c check, o Options) node {
 		}
 		s.DataDir = linked(c, datadir.In(o.Where.Prefix), s.DataDir)
 	}
+	if err := datadir.CheckVersion(s.DataDir); errors.Is(err, yr.VersionMismatch) {
+		c.add(problem, yr.Reason(err), "install that release, or choose another directory with "+datadir.Option)
+	}
 	return node{settings: &s}
 }
 
@@ -83,10 +88,13 @@ func running(ctx context.Context, c check, f *session.File, version string) (n n
 	defer cancel()
 	api := client.Unix(f.APISocket)
 	defer api.Close()
+	health, healthErr := api.Health(ctx) // first, because it waits for no other node
 	view, err := api.DataSystem(ctx)
 	n.second = view.SecondLevel
-	if health, err := api.Health(ctx); err == nil {
+	if healthErr == nil {
 		n.health = &health
+	} else if err == nil {
+		c.report.addAll([]yr.Finding{cli.FindingsUnknown(healthErr)})
 	}
 	var st unix.Stat_t
 	n.foreign = unix.Stat(f.Dir.File(), &st) != nil || int(st.Uid) != os.Getuid()
@@ -124,34 +132,33 @@ func (n node) getenv(name string) string {
 	return ""
 }
 
-// cluster reports a missing majority, a node that is cut off, and a master without a vote.
-func cluster(c check, h *yr.Health) {
-	if h != nil && !c.addAll(h.Findings) {
-		c.ok("the node reaches the leader")
-	}
-}
-
-// certificates reads the files itself, so it also works before a start.
+// certificates reads the files itself unless the daemon has findings about them, so it also works before a start.
 func certificates(c check, s *config.Settings) {
-	if uses := s.Certificates(); len(uses) > 0 && !c.addAll(certs.Check(uses, time.Now())) {
-		c.ok("all are valid, and none expires soon")
+	if uses := s.Certificates(); len(uses) > 0 && !c.hasFindings() {
+		c.report.addAll(certs.Check(uses, time.Now()))
+		c.okUnlessFound("all are valid, and none expires soon")
 	}
 }
 
-// addAll adds the findings of this check, and reports whether there were any.
-func (c check) addAll(findings []yr.Finding) (added bool) {
+// addAll adds findings of any kind, including kinds that only a newer daemon knows.
+func (r *report) addAll(findings []yr.Finding) {
 	for _, f := range findings {
-		if f.Check != c.name {
-			continue
-		}
 		s := warning
 		if f.Problem {
 			s = problem
 		}
-		c.add(s, f.Found, f.Advice)
-		added = true
+		r.on(f.Check).add(s, f.Found, f.Advice)
 	}
-	return added
+}
+
+func (c check) hasFindings() bool {
+	return slices.ContainsFunc(c.report.Findings, func(f finding) bool { return f.Check == c.name })
+}
+
+func (c check) okUnlessFound(text string) {
+	if !c.hasFindings() {
+		c.ok("%s", text)
+	}
 }
 
 func secondLevel(c check, v yr.SecondLevelView) {

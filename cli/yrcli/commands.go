@@ -31,7 +31,7 @@ func (u User) Deploy(ctx context.Context, code cli.Code, file string, update boo
 			return err
 		}
 	}
-	uri, pip, err := code.Upload(ctx, u.At, u.Out)
+	uri, pip, err := code.Upload(ctx, u.At, u.Tenant, u.Out)
 	if err != nil {
 		return err
 	}

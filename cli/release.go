@@ -1,0 +1,184 @@
+package cli
+
+// yr deploy FOLDER: makes a release of the application that a pyproject.toml describes.
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"yr/cli/pyproject"
+	"yr/gateway/client"
+	"yr/gateway/client/apps"
+	"yr/pkg/packages"
+	"yr/pkg/yr"
+	"yr/workloads/applications"
+	"yr/workloads/parts"
+)
+
+// slowRelease is the time after which the command says what it waits for.
+const slowRelease = 3 * time.Second
+
+// ReleaseOptions add to what a project's pyproject.toml says.
+type ReleaseOptions struct {
+	Folder      string
+	Name        string // empty: the project's
+	Tenant      yr.Tenant
+	Description string
+	Variables   Variables
+	Exclude     []string
+	Overrides   parts.Options // the resources and the image that replace those of [tool.yr], unless they are zero
+	Hosts       []string      // [SERVICE=]HOST; if there are any, they replace the hosts of all services
+	DryRun      bool
+
+	omitted []string // paths of files that are not uploaded
+}
+
+// Release uploads a project and waits until the cluster has released it.
+func Release(ctx context.Context, w Where, opt ReleaseOptions, out *Output) error {
+	p, id, err := opt.project()
+	if err != nil {
+		return err
+	}
+	req := applications.Request{Manifest: p.Manifest, Description: opt.Description, DryRun: opt.DryRun}
+	if req.Variables, err = opt.Variables.Read(); err != nil {
+		return err
+	}
+	packed, err := p.Tree.Pack()
+	if err != nil {
+		return err
+	}
+	warnOfUpload(packed, out)
+	opt.warnOfDotenv(p, out)
+	c, err := w.Ask()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	for _, s := range req.Services {
+		if err := checkPublicPort(ctx, c, s.Hosts); err != nil {
+			return err
+		}
+	}
+	req.DataDigest = packages.DataDigest(packed.Zip)
+	if req.Package, err = c.Upload(ctx, id.Tenant, packed.Zip); err != nil {
+		return err
+	}
+	notice := time.AfterFunc(slowRelease, func() { fmt.Fprintln(out.Err, "the cluster is installing packages and loading the code") })
+	outcome, err := apps.Of(c).Release(ctx, id, req)
+	notice.Stop()
+	if err != nil {
+		return err
+	}
+	return printOutcome(ctx, w, c, outcome, opt.DryRun, out)
+}
+
+// project reads the folder, and applies the options to it.
+func (opt *ReleaseOptions) project() (*pyproject.Project, applications.ID, error) {
+	p, err := pyproject.Read(opt.Folder)
+	if err != nil {
+		return nil, applications.ID{}, err
+	}
+	p.Tree.Exclude = slices.Concat(editorFiles, p.Tree.Exclude, opt.Exclude)
+	p.Tree.Omitted = slices.Concat(opt.Variables.Files, opt.omitted)
+	o, given := &p.Manifest.Options, opt.Overrides
+	o.CPU, o.Memory, o.Image = cmp.Or(given.CPU, o.CPU), cmp.Or(given.Memory, o.Memory), cmp.Or(given.Image, o.Image)
+	if given.Resources != nil {
+		o.Resources = given.Resources
+	}
+	id := applications.ID{Tenant: cmp.Or(opt.Tenant, yr.DefaultTenant), Name: cmp.Or(opt.Name, p.Name)}
+	if err := id.Check(); err != nil {
+		return nil, id, err
+	}
+	return p, id, opt.assignHosts(p.Manifest.Services)
+}
+
+// assignHosts lets a second copy of an application have other hosts than pyproject.toml names, or none.
+func (opt *ReleaseOptions) assignHosts(services []applications.Service) error {
+	if len(opt.Hosts) == 0 {
+		return nil
+	}
+	for i := range services {
+		services[i].Hosts = nil
+	}
+	for _, pair := range opt.Hosts {
+		name, host, named := strings.Cut(pair, "=")
+		if !named && len(services) == 1 {
+			name, host = services[0].Name, pair
+		}
+		at := slices.IndexFunc(services, func(s applications.Service) bool { return s.Name == name })
+		if at < 0 {
+			return yr.E("deploy", yr.ParamInvalid, "--host %s names no service of [tool.yr.services]; write --host SERVICE=HOST", pair)
+		}
+		if host != "" {
+			services[at].Hosts = append(services[at].Hosts, host)
+		}
+	}
+	return nil
+}
+
+func (opt *ReleaseOptions) warnOfDotenv(p *pyproject.Project, out *Output) {
+	file := filepath.Join(opt.Folder, ".env")
+	isHandled := len(opt.Variables.Files)+len(p.Manifest.Secrets) > 0 || slices.Contains(p.Tree.Exclude, "!.env")
+	if info, err := os.Stat(file); err == nil && !info.IsDir() && !isHandled {
+		out.Warnf("%s is not uploaded; give --env-file %s if the release needs its variables", file, file)
+	}
+}
+
+func printOutcome(ctx context.Context, w Where, c *client.Client, o applications.Outcome, dryRun bool, out *Output) error {
+	for _, warning := range o.Warnings {
+		out.Warnf("%s", Plain(warning))
+	}
+	name, r := o.Application.Name, o.Application.Release
+	if !dryRun {
+		localizeURLs(ctx, w, c, r.Services, out)
+	}
+	return out.Value(o, func() {
+		printDifferences(o.Changes, dryRun || out.Verbose, out)
+		switch {
+		case dryRun:
+			out.Printf("%s: release %d loads; this was a dry run, and nothing was changed\n", name, r.Number)
+			return
+		case r.RollbackOf != 0:
+			out.Printf("%s: release %d is running, a copy of release %d\n", name, r.Number, r.RollbackOf)
+		default:
+			out.Printf("%s: release %d is running\n", name, r.Number)
+		}
+		for _, s := range r.Services {
+			out.Printf("%s/%s %s\n", name, s.Name, cmp.Or(s.URL, "is kept running"))
+		}
+	})
+}
+
+// printDifferences counts the packages if there are many, unless all is set.
+func printDifferences(changes []applications.Difference, all bool, out *Output) {
+	const mostPackages = 6
+	if len(changes) == 0 {
+		out.Printf("no differences\n")
+	}
+	others := slices.DeleteFunc(slices.Clone(changes), func(d applications.Difference) bool { return d.Kind == "package" })
+	if n := len(changes) - len(others); n > mostPackages && !all {
+		out.Printf("~ %d packages\n", n)
+		changes = others
+	}
+	signs := map[string]string{"add": "+", "change": "~", "remove": "-"}
+	for _, d := range changes {
+		line := strings.TrimSpace(signs[d.Action] + " " + d.Kind + " " + d.Name)
+		out.Printf("%s\n", Plain(strings.TrimSuffix(line+": "+d.Detail, ": ")))
+	}
+}
+
+// localizeURLs replaces the node's URLs by those that this machine uses. After an error the node's URL stays.
+func localizeURLs(ctx context.Context, w Where, c *client.Client, services []applications.ServiceView, out *Output) {
+	for i, s := range services {
+		u, _ := yr.ParseURN(s.URN)
+		if url, err := serviceURL(ctx, w, c, u, out); err == nil {
+			services[i].URL = url
+		}
+	}
+}

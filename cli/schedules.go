@@ -1,0 +1,63 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"yr/gateway/client"
+	"yr/workloads/tasks"
+)
+
+// ListSchedules shows the schedules of a project, or of all projects.
+func ListSchedules(ctx context.Context, c *client.Client, project string, out *Output) error {
+	all, err := c.Schedules(ctx, project)
+	if err != nil {
+		return err
+	}
+	return out.Value(all, func() {
+		var rows [][]any
+		for _, s := range all {
+			next := taskTime(s.Next)
+			if s.Paused {
+				next = "paused"
+			}
+			rows = append(rows, []any{
+				brief(s.Project, tasks.MaxProjectName), brief(s.Name, 64), brief(s.Function+"("+s.Arguments+")", 60),
+				brief(s.Cron, 60), next, string(s.Last),
+			})
+		}
+		out.Table([]any{"PROJECT", "NAME", "TASK", "CRON", "NEXT", "LAST TASK"}, rows)
+	})
+}
+
+// ChangeSchedule applies an action to the one schedule that is called name, or PROJECT/NAME. project may be empty.
+func ChangeSchedule(ctx context.Context, c *client.Client, action client.ScheduleAction, project, name string, out *Output) error {
+	all, err := c.Schedules(ctx, project)
+	if err != nil {
+		return err
+	}
+	all = slices.DeleteFunc(all, func(s tasks.ScheduleView) bool { return s.Name != name && s.Project+"/"+s.Name != name })
+	if len(all) == 0 {
+		return tasks.About(name, tasks.ErrNoSchedule)
+	}
+	if len(all) > 1 {
+		return ambiguous(name, all[0].Project, all[1].Project)
+	}
+	s, err := c.ChangeSchedule(ctx, action, all[0].Project, all[0].Name)
+	if err != nil {
+		return err
+	}
+	return out.Value(s, func() {
+		out.Printf("schedule %s %s\n", Plain(s.Project+"/"+s.Name), map[client.ScheduleAction]string{
+			client.PauseSchedule:  "is paused",
+			client.ResumeSchedule: "runs next at " + taskTime(s.Next),
+			client.RunSchedule:    "has started task " + string(s.Last),
+			client.DeleteSchedule: "is deleted; it returns if code that declares it is deployed again",
+		}[action])
+	})
+}
+
+func ambiguous(name, project, other string) error {
+	return fmt.Errorf("the projects %q and %q both have %q; choose one with --project", project, other, name)
+}
