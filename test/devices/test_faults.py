@@ -3,7 +3,7 @@
 import signal
 
 import pytest
-from device_lab import HARDWARE, MB, YR, run, until
+from device_lab import HARDWARE, HERE, MB, YR, run, until
 
 strict = pytest.mark.skipif(bool(HARDWARE), reason="the fault is one of the strict driver")
 SOON = {"YR_DEVICE_WAIT_MS": "200"}
@@ -35,6 +35,19 @@ def test_a_sender_dies_in_a_transfer(nodes, start, key, other_source):
             receiver.result()
         assert receiver("content(k)[: 3 << 20] == pattern(1, 3 << 20), has(k, 1)") == (True, False)
         until(lambda: nodes[0].devices(key) == [])
+
+
+@pytest.mark.parametrize("driver", ["host", HARDWARE or "cuda"])
+def test_damaged_bytes_are_read_again_or_are_an_error(nodes, start, key, tmp_path, driver):
+    library = str(tmp_path / "damage.so")
+    run("c++", "-shared", "-fPIC", HERE / "damage.cpp", "-o", library)
+    offer(start(nodes[0], driver), key)
+    always, once = (start(nodes[1], driver, env={"LD_PRELOAD": library, "DAMAGED_READS": n}) for n in ("9999", "1"))
+    begin_get(always, key)
+    with pytest.raises(RuntimeError, match="do not match their checksum"):
+        always.result()
+    begin_get(once, key)
+    assert once.result() == ([], True)
 
 
 @pytest.mark.parametrize("node", [0, 1])

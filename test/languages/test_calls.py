@@ -4,7 +4,7 @@ import numpy as np
 import peer
 import pytest
 import yr
-from peers import BUILT, CLASS_PATH, HERE, Callee, urn
+from peers import BUILT, CLASS_PATH, HERE, YR, Callee, urn
 
 pytestmark = pytest.mark.usefixtures("driver")
 
@@ -109,6 +109,13 @@ def test_workers_call_other_languages(caller, callee, topic):
 
 def test_a_cpp_driver_calls_other_languages(node):
     node.run(BUILT / "peer", f"--codePath={BUILT / 'lib'}")
+
+
+def test_a_cpp_driver_uses_the_saved_login(node, tmp_path):
+    elsewhere = ["env", "-u", "YR_SERVER_ADDRESS", "-u", "YR_MASTER_INFO_PATH", f"XDG_CONFIG_HOME={tmp_path}"]
+    token = node.yr("token", "create", "--tenant", "default", "--role", "developer").strip()
+    node.run(*elsewhere, YR, "login", node.address, "--token", token)
+    node.run(*elsewhere, BUILT / "peer", f"--codePath={BUILT / 'lib'}")  # Only this node has its functions.
 
 
 def test_a_java_driver_calls_other_languages(node):

@@ -100,6 +100,7 @@ void Session::AwaitIdle(Lock &lock) {
 void Session::Reconnect(Lock &lock) {
     AwaitIdle(lock);
     while (!ended() && Read(lock, {}, nullptr)) continue;  // the last frames may give the reason
+    for (auto &part : parts_) part.second->Broken();
     const Time began = Clock::now();
     bool mendable = true;
     for (Backoff backoff(10ms, 250ms); !ended();) {

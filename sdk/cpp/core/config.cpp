@@ -5,6 +5,9 @@
 #include <climits>
 #include <clocale>
 #include <cmath>
+#include <fstream>
+
+#include "core/json.h"
 
 namespace yr::core {
 namespace {
@@ -28,6 +31,33 @@ bool IsUtf8(Bytes text) {
 
 void Default(std::string &field, Bytes value) {
     if (field.empty() && IsUtf8(value)) field = value;
+}
+
+// Returns the JSON that `yr login` has saved, or an empty object.
+std::string SavedLogin() {
+    std::string path = Env("XDG_CONFIG_HOME"), text;
+    Default(path, Env("HOME") + "/.config");
+    path += "/yr/login.json";
+    if (access(path.c_str(), F_OK) != 0) return "{}";
+    std::getline(std::ifstream(path), text, '\0');
+    if (JsonText(text, "address").empty()) {
+        throw Error(YR_INVALID, path + " is damaged or unreadable; run `yr login` again, or `yr logout`");
+    }
+    return text;
+}
+
+// Follows the rules of pkg/discovery/login.go.
+void UseLogin(Config &config) {
+    const bool names_node =
+        !(config.address + Env("YR_MASTER_INFO") + Env("YR_MASTER_INFO_PATH") + Env("YR_AGENT_SOCKET")).empty();
+    const std::string saved = names_node ? "{}" : SavedLogin();
+    Default(config.address, JsonText(saved, "address"));
+    if (config.address.empty()) return;
+    Default(config.token, Env("YR_TOKEN"));
+    Default(config.token, JsonText(saved, "token"));
+    if (config.address.rfind("https://", 0) != 0) return;
+    Default(config.tls.authorities, Env("YR_VERIFY_FILE"));
+    Default(config.tls.authorities, JsonText(saved, "ca"));
 }
 
 }  // namespace
@@ -159,6 +189,7 @@ void Config::FillDefaults() {
     }
     Default(address, Env("YR_SERVER_ADDRESS"));
     Default(token, Env("YR_JWT_TOKEN"));
+    if (socket.empty()) UseLogin(*this);
     Default(access_key, Env("DATASYSTEM_ACCESS_KEY"));
     Default(secret_key, Env("DATASYSTEM_SECRET_KEY"));
     if (const std::string text{Env("YR_PRIORITY")}; !text.empty()) {

@@ -116,7 +116,7 @@ private:
     void Split(Lock &lock, uint64_t last) {
         for (auto run = runs_.begin(); run != runs_.end() && run->first <= last; ++run) {  // first, since it can fail
             if (run->mapped.keep) continue;
-            run->mapped = session_->memory().Map(lock, run->place);
+            run->mapped = session_->memory().MapReadOnly(lock, run->place);
             run->blocks = BlockReader(run->mapped.bytes);
             Check();
         }
@@ -140,6 +140,14 @@ private:
         acked_ = id;
         while (!given_runs_.empty() && given_runs_.front().end() <= id + 1) given_runs_.pop_front();
         HoldBack(lock);
+    }
+
+    void DetachElements() override {
+        for (const auto *runs : {&given_runs_, &runs_}) {
+            for (const Run &run : *runs) {
+                if (run.mapped.keep) session_->memory().Detach(run.mapped.bytes);
+            }
+        }
     }
 
     void Pack(Writer &out) override { out.Begin(kStreamAck).U32(number_).U64(acked_).End(); }

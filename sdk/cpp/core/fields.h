@@ -27,9 +27,10 @@ namespace Options { enum { kName = 1, kNamespace = 2, kCpu = 3, kMemory = 4, kCu
     kBundle = 28, kGroup = 29, kPreemptible = 30, kPorts = 31, kFunction = 32, kCodePaths = 33,
     kRecoverTimeoutMs = 34, kLanguage = 35, kHandler = 36, kRuntime = 37, kPlacement = 100, kOvercommit = 101,
     kFurther = 102, kAccount = 110 }; }
+namespace DeviceShare { enum { kType = 1, kModel = 2, kId = 3, kThousandths = 4 }; }
 namespace WorkerAssignment { enum { kJob = 1, kTenant = 2, kInstanceId = 3, kConcurrency = 4, kNamespace = 5,
     kCreate = 6, kNode = 7, kCodePaths = 8, kPool = 9, kOptions = 10, kHirer = 11, kHire = 12, kHirerTag = 13,
-    kRestarts = 14, kGroup = 15, kBundle = 16, kSignature = 120 }; }
+    kRestarts = 14, kGroup = 15, kBundle = 16, kDevices = 17, kBundleDevices = 18, kPriority = 19, kSignature = 120 }; }
 namespace Value { enum { kInline = 1, kSegment = 2, kGeneration = 3, kOffset = 4, kLength = 5, kAway = 6 }; }
 namespace Symbol { enum { kModule = 1, kName = 2 }; }
 namespace Function { enum { kNumber = 1, kCodeId = 2, kName = 3, kLanguage = 4, kCode = 5, kCodeObject = 6,
@@ -65,7 +66,8 @@ namespace Measures { enum { kMeasures = 1 }; }
 namespace DeviceItem { enum { kKey = 1, kTicket = 2, kSizes = 3, kOffset = 4, kDevice = 5, kObject = 6, kOnce = 7,
     kCopy = 8, kAvoid = 9, kCode = 10, kText = 11, kNode = 12, kMember = 13, kSource = 14, kAddress = 15 }; }
 namespace DeviceMessage { enum { kKind = 1, kRequest = 2, kItems = 3, kAgain = 4, kMember = 5, kNode = 6, kCode = 7,
-    kText = 8, kTenant = 9, kPid = 10, kCommand = 11, kSize = 12, kPlaces = 13, kHandles = 14, kFlag = 15 }; }
+    kText = 8, kTenant = 9, kPid = 10, kCommand = 11, kSize = 12, kPlaces = 13, kHandles = 14, kFlag = 15,
+    kChecksums = 16 }; }
 // clang-format on
 
 }  // namespace yr::core::pb

@@ -227,6 +227,7 @@ void Session::Close() noexcept {
     } catch (const std::exception &) {
         // The node cleans up after a session that just disappears, too.
     }
+    if (!ended() && !worker_) objects_->DetachViews();
     End(YR_CLOSED, "already finalized");
     {
         Unlocked unlocked(lock);

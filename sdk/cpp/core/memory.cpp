@@ -240,8 +240,12 @@ bool Memory::Lease(Lock &lock, size_t size, bool may_wait) {
 }
 
 Mapped Memory::Map(Lock &lock, const Place &place) {
+    const Arena::Slab *own = remote_ ? nullptr : arena_.Find(place);
+    return own ? Mapped{own->mapping->At(place), own->mapping} : MapReadOnly(lock, place);
+}
+
+Mapped Memory::MapReadOnly(Lock &lock, const Place &place) {
     if (remote_) return Download(lock, place);
-    if (const Arena::Slab *own = arena_.Find(place)) return {own->mapping->At(place), own->mapping};
     auto known = segments_.find(SegmentOf(place));
     if (known == segments_.end()) {
         Fd fd = OpenSegment(lock, place, false);
@@ -340,6 +344,20 @@ Time Memory::Tick(Time now) {
         }
     }
     return arena_.slabs().empty() && segments_.empty() ? kNever : next_trim_;
+}
+
+void Memory::Detach(Bytes mapped) const noexcept {
+    if (remote_) return;
+    const size_t page = sysconf(_SC_PAGESIZE), lead = reinterpret_cast<uintptr_t>(mapped.data()) % page;
+    char *pages = const_cast<char *>(mapped.data()) - lead;
+    const size_t size = (lead + mapped.size() + page - 1) / page * page;
+    void *copy = mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_POPULATE, -1, 0);
+    if (copy != MAP_FAILED) {
+        std::memcpy(copy, pages, size);
+        if (mremap(copy, size, size, MREMAP_MAYMOVE | MREMAP_FIXED, pages) != MAP_FAILED) return;
+        munmap(copy, size);
+    }
+    mprotect(pages, size, PROT_NONE);  // a fault is better than another object's bytes
 }
 
 void Memory::End() {

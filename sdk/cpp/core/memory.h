@@ -48,8 +48,12 @@ public:
     Space Reserve(size_t size);
     // The bytes at a place, which the node must be keeping there for this session.
     Mapped Map(Lock &lock, const Place &place);
+    // The same, but never through the mapping of an own slab, so the session can go on after Detach.
+    Mapped MapReadOnly(Lock &lock, const Place &place);
     // The descriptor of the segment that has a place, unless the node is on another machine.
     Fd OpenSegment(Lock &lock, const Place &place, bool writable);
+    // Replaces the pages of mapped bytes by a private copy at the same address.
+    void Detach(Bytes mapped) const noexcept;
     bool remote() const { return remote_; }
 
     // Locked.
@@ -62,6 +66,7 @@ public:
     void DescribeLeases(ProtoWriter &hello) const;
 
     Time Tick(Time now) override;
+    void Broken() override { segments_.clear(); }  // consumers detach parts of these mappings
     void End() override;
 
 private:

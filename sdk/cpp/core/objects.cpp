@@ -28,16 +28,20 @@ void Explain(const Node &node, const Id &id) try {
 
 struct Objects::SharedView final : Hold {
     SharedView(Session &session, const Id &id, Mapped mapped, void (Objects::*end)(const Id &))
-        : session(session.shared_from_this()), id(id), keep(std::move(mapped.keep)), end(end) {}
+        : session(session.shared_from_this()), id(id), mapped(std::move(mapped)), end(end) {
+        session.objects().views_.insert(this);
+    }
 
     ~SharedView() override {
         Lock lock = session->EnterAnyway();
-        if (!session->ended()) (session->objects().*end)(id);
+        if (session->ended()) return;
+        session->objects().views_.erase(this);
+        (session->objects().*end)(id);
     }
 
     std::shared_ptr<Session> session;
     Id id;
-    std::shared_ptr<const void> keep;
+    Mapped mapped;
     void (Objects::*end)(const Id &);
 };
 
@@ -280,6 +284,10 @@ yr_view Objects::View(Lock &lock, const Id &id, Place place) {
         Unview(id);
         throw;
     }
+}
+
+void Objects::DetachViews() {
+    for (const SharedView *view : std::exchange(views_, {})) session_.memory().Detach(view->mapped.bytes);
 }
 
 void Objects::Unview(const Id &id) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <unordered_map>
+#include <unordered_set>
 
 #include "core/blob.h"
 #include "core/envelope.h"
@@ -90,6 +91,8 @@ public:
     bool Watch(const Id &id, Entry &entry, Watcher &watcher);
     // A view that counts as a reference, and keeps the object at its place.
     yr_view View(Lock &lock, const Id &id, Place place);
+    // Turns all views into copies, because the node reuses their memory. The session must end under the same lock.
+    void DetachViews();
 
     // GET and RELEASE are batched and written last, so a RELEASE never overtakes a frame that names its id.
     bool gathered() const { return !wanted_.empty() || !released_.empty(); }
@@ -122,7 +125,8 @@ private:
     Session &session_;
     std::unordered_map<Id, Entry, IdHash> table_;  // an entry stays at its address while it is counted
     std::unordered_map<Id, Loan, IdHash> lent_;
-    std::map<Place, Id> leaving_;  // evicted from our slabs, and not FREED yet
+    std::unordered_set<const SharedView *> views_;  // valid until the session ends
+    std::map<Place, Id> leaving_;                   // evicted from our slabs, and not FREED yet
     std::vector<Id> wanted_, released_;
     Writer scratch_;
     size_t inline_bytes_ = 0;

@@ -4,11 +4,24 @@
 
 namespace yr::core {
 
+void RecentResults::Forget(const Place &place) {
+    placed_.erase(place);
+    const auto entry = siblings_.extract(place);
+    if (!entry) return;
+    placed_.erase(entry.mapped()[0]);
+    for (const Place &sibling : entry.mapped()) siblings_.erase(sibling);
+}
+
 void RecentResults::Keep(Bytes frame, const Value *values, size_t count) {
     constexpr size_t kEnough = 4096, kEnoughBytes = 1 << 20;
+    std::vector<Place> places;
     for (size_t i = 0; i < count; i++) {
-        if (values[i].kind != Value::kPlace) continue;
-        placed_[values[i].place] = frame;
+        if (values[i].kind == Value::kPlace) places.push_back(values[i].place);
+    }
+    if (!places.empty()) {
+        placed_[places[0]] = frame;
+        if (places.size() == 1) return;
+        for (const Place &place : places) siblings_[place] = places;
         return;
     }
     newer_.Append(frame);

@@ -2,6 +2,7 @@
 
 #include <deque>
 
+#include "core/checksum.h"
 #include "core/http.h"
 #include "core/json.h"
 #include "core/tls.h"
@@ -151,6 +152,7 @@ std::unique_ptr<Connection> DialRemote(const Address &address, const Config &con
     request.upgrade = true;
     request.headers =
         "Connection: Upgrade\r\nUpgrade: " + std::string(protocol) + "\r\nYr-Nonce: " + Hex(nonces) + "\r\n";
+    if (!config.tls.enabled) request.headers += "Yr-Checksum: crc32\r\n";
     HttpResponse response = Exchange(*connection, host, request, deadline);
     if (response.status == 401 && !token.empty()) {
         nonces += NonceOf(response.headers["www-authenticate"]);
@@ -170,6 +172,7 @@ std::unique_ptr<Connection> DialRemote(const Address &address, const Config &con
                     "what answers at " + host +
                         " does not know this program's token: it is another cluster, or somebody in between");
     }
+    if (response.headers.count("yr-checksum")) return WithChecksums(std::move(connection));
     return connection;
 }
 

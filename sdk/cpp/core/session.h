@@ -37,6 +37,8 @@ constexpr int64_t kRequestTimeoutMs = 30'000;
 class Part {
 public:
     virtual ~Part() = default;
+    // The connection has broken. On the node's machine, that means that the daemon has died.
+    virtual void Broken() {}
     // The daemon has restarted and the queued frames were dropped: write the state that the daemon needs. Parts resume
     // in order of creation, and open requests follow.
     virtual void Resume(Writer &) {}

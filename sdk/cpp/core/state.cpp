@@ -7,6 +7,7 @@
 #include <optional>
 
 #include "core/blob.h"
+#include "core/checksum.h"
 #include "core/keys.h"
 #include "core/timeout.h"
 
@@ -24,21 +25,6 @@ constexpr uint8_t kInHead = 255;               // instead of a holder
 constexpr uint32_t kTtlSeconds = 30 * 86400;   // the node renews it while the instance lives
 constexpr uint32_t kUnfinishedSeconds = 3600;  // of pieces whose writer ended before it wrote the head
 constexpr int kReadAttempts = 5;               // of a state that is replaced meanwhile
-
-// The CRC-32 of zlib.
-uint32_t Checksum(Bytes bytes) {
-    static constexpr auto kTable = [] {
-        std::array<uint32_t, 256> table{};
-        for (uint32_t i = 0; i < 256; i++) {
-            table[i] = i;
-            for (int bit = 0; bit < 8; bit++) table[i] = table[i] >> 1 ^ (table[i] & 1 ? 0xedb88320 : 0);
-        }
-        return table;
-    }();
-    uint32_t crc = ~0u;
-    for (uint8_t byte : bytes) crc = kTable[(crc ^ byte) & 255] ^ crc >> 8;
-    return ~crc;
-}
 
 size_t PieceSize(size_t state) { return state <= kSmallState ? kPiece : kLargePiece; }
 

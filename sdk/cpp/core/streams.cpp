@@ -123,6 +123,10 @@ void Streams::Gather(Writer &out) {
     holding_.clear();
 }
 
+void Streams::Broken() {
+    for (auto &[number, endpoint] : endpoints_) endpoint->DetachElements();
+}
+
 void Streams::Resume(Writer &) {
     for (auto &[number, endpoint] : endpoints_) {
         endpoint->lost_.emplace(YR_STREAM_CLOSED,

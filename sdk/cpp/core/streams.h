@@ -26,6 +26,7 @@ public:
     void SettleOthers(Lock &lock);
 
     void Gather(Writer &out) override;
+    void Broken() override;
     void Resume(Writer &) override;
 
 private:
@@ -76,6 +77,8 @@ protected:
     virtual void Pack(Writer &out) = 0;
     // Locked: STREAM_GRANT has come.
     virtual void Granted(uint64_t /*limit*/) {}
+    // Locked: the next daemon will not know which elements the program still reads.
+    virtual void DetachElements() {}
     std::string Name() const { return std::string("the ") + kind_ + " of stream " + stream_; }
 
     const std::shared_ptr<Session> session_;

@@ -220,6 +220,14 @@ uint64_t Holdings::AwaitBytes(const Holding &holding, uint64_t have, Time deadli
     return holding.arrived;
 }
 
+void Holdings::WhileValid(const std::vector<const Holding *> &holdings, const std::function<void()> &read) {
+    Lock lock(mutex_);
+    for (const Holding *holding : holdings) {
+        if (holding->revoked) throw Error(YR_NO_KEY, "its holder gave it up during the transfer");
+    }
+    read();
+}
+
 bool Holdings::AwaitEnd(const Holding &holding, Time deadline) {
     Lock lock(mutex_);
     return changed_.wait_until(lock, deadline, [&] { return holding.whole || holding.revoked; });

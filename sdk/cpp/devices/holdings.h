@@ -1,6 +1,7 @@
 // The memory that a client offers to readers, and its current readers. No other memory is ever served.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <unordered_map>
 
@@ -86,6 +87,8 @@ public:
     void Leave(const std::vector<Held> &holdings);
     // Waits for more than `have` bytes, and returns how many there are. Throws if it is revoked.
     uint64_t AwaitBytes(const Holding &holding, uint64_t have, Time deadline);
+    // Runs `read` while the owner cannot revoke these holdings and free their memory. Throws if one is revoked.
+    void WhileValid(const std::vector<const Holding *> &holdings, const std::function<void()> &read);
     // False until it is whole or revoked.
     bool AwaitEnd(const Holding &holding, Time deadline);
     // Returns whether a finished read is valid. A published object is then removed.

@@ -47,7 +47,7 @@ std::string Encode(const Message &m) {
     out.Int(Field::kCode, m.code).Text(Field::kText, m.text).Int(Field::kPid, m.pid);
     out.Int(Field::kSize, m.size).Text(Field::kPlaces, Packed(m.places));
     for (const std::string &handle : m.handles) out.Item(Field::kHandles, handle);
-    return out.Int(Field::kFlag, m.flag).bytes();
+    return out.Int(Field::kFlag, m.flag).Int(Field::kChecksums, m.checksums).bytes();
 }
 
 Message Decode(Bytes bytes) {
@@ -77,6 +77,7 @@ Message Decode(Bytes bytes) {
     m.places = Unpacked(in.Text(Field::kPlaces));
     for (Bytes handle : in.Items(Field::kHandles)) m.handles.emplace_back(handle);
     m.flag = in.Int(Field::kFlag);
+    m.checksums = in.Int(Field::kChecksums);
     return m;
 }
 

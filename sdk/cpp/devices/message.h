@@ -59,6 +59,7 @@ struct Message {
     std::vector<uint64_t> places;
     std::vector<std::string> handles;
     bool flag = false;
+    bool checksums = false;  // kGreeting offers, and kRead asks, that a u32 checksum follows the bytes of each step
 
     Message &Add(const std::vector<uint64_t> &tickets);
     std::vector<uint64_t> Tickets() const;

@@ -1,7 +1,9 @@
 #include "devices/transfer.h"
 
 #include <algorithm>
+#include <optional>
 
+#include "core/checksum.h"
 #include "core/wire.h"
 
 namespace yr::devices {
@@ -70,6 +72,36 @@ private:
     Driver::Pin pin_;
 };
 
+// The checksum of a transfer covers what the reader has asked for, and all bytes that the socket has carried so far.
+class TransferSum {
+public:
+    explicit TransferSum(const Message &read) {
+        core::Writer request;
+        for (const Item &item : read.items) request.U64(item.ticket).U64(item.offset).U64(item.address);
+        sum_ = core::Checksum(request.bytes());
+    }
+
+    void Add(const std::vector<Range> &ranges) {
+        for (Range range : ranges) {
+            sum_ = core::Checksum({static_cast<const char *>(PointerTo(range.address)), range.size}, sum_);
+        }
+    }
+
+    void Send(Channel &channel) { channel.SendBytes({{AddressOf(&sum_), sizeof sum_}}, YR_FOREVER); }
+
+    void Verify(Channel &channel, int64_t timeout_ms) const {
+        uint32_t expected;
+        channel.ReceiveBytes({{AddressOf(&expected), sizeof expected}}, timeout_ms);
+        if (sum_ == expected) return;
+        throw Error(YR_LOST,
+                    "the bytes do not match their checksum; check the network, and that their holder does not write to "
+                    "them during a transfer");
+    }
+
+private:
+    uint32_t sum_;
+};
+
 // One kRead, at the holder.
 class Sending {
 public:
@@ -78,6 +110,7 @@ public:
     ~Sending() { holdings_.Leave(held_); }
 
     void Send(const Message &read) {
+        if (read.checksums) sum_.emplace(read);
         Message step(Message::kStep);
         for (const Item &item : read.items) Admit(item, step.items.emplace_back());
         do {
@@ -139,6 +172,7 @@ private:
     // Sends the available bytes of one device, up to the step size.
     void Step(Message &step, bool direct) {
         std::vector<Range> ranges;
+        std::vector<const Holding *> sources;  // of the ranges
         const int device = pieces_.empty() ? 0 : held_[pieces_.front().item]->device;
         for (uint64_t most = direct ? kDirectStep : kStreamStep;
              !pieces_.empty() && step.size < most && ranges.size() < kStepPieces;) {
@@ -160,6 +194,7 @@ private:
                     break;
                 }
             }
+            sources.push_back(&holding);
             const uint64_t whole = next.range.size;
             ranges.push_back(pieces_.Take(std::min(most - step.size, arrived - next.position)).range);
             step.size += ranges.back().size;
@@ -171,6 +206,10 @@ private:
         channel_.Send(step, YR_FOREVER);
         try {
             if (!direct) channel_.SendBytes(ranges, YR_FOREVER);
+            if (!direct && sum_ && step.size > 0) {  // after the send, which reports unreadable memory as an error
+                holdings_.WhileValid(sources, [&] { sum_->Add(ranges); });
+                sum_->Send(channel_);
+            }
         } catch (const Error &) {
             channel_.Shut();  // the reader would mistake a message for data
             throw;
@@ -182,6 +221,7 @@ private:
     Stage &stage_;
     std::vector<Held> held_;  // for each item; null if it was refused
     Pieces pieces_;
+    std::optional<TransferSum> sum_;  // if the reader has asked for checksums
 };
 
 void TakeCodes(const Message &message, std::vector<Pull> &pulls) {
@@ -203,6 +243,7 @@ void Serve(Channel &channel, Holdings &holdings, Member &member) {
         greeting.pid = own.pid;
         greeting.size = own.mark_address;
         greeting.member = own.mark;
+        greeting.checksums = true;
         channel.Send(greeting, YR_FOREVER);
         for (Stage stage;;) {
             const Message read = channel.Receive(YR_FOREVER);
@@ -232,6 +273,7 @@ void Source::Read(int device, std::vector<Pull> &pulls, Holdings &holdings, bool
     if (driver_.empty()) {
         const Message greeting = receive();
         driver_ = greeting.text;
+        checksums_ = greeting.checksums && !same_node_;
         process_ = {greeting.pid, greeting.size, greeting.member};
     }
     auto window = direct && same_node_ && driver_ == driver.name() ? driver.Open(device, process_) : nullptr;
@@ -246,7 +288,14 @@ void Source::Read(int device, std::vector<Pull> &pulls, Holdings &holdings, bool
         item.address = pull.address;
         for (Range blob : pull.blobs) item.sizes.push_back(blob.size);
     }
+    read.checksums = checksums_;
     channel_.Send(read, timeout_ms_);
+    auto receive_bytes = [this, sum = TransferSum(read)](const std::vector<Range> &ranges) mutable {
+        channel_.ReceiveBytes(ranges, timeout_ms_);
+        if (!checksums_ || ranges.empty()) return;
+        sum.Add(ranges);
+        sum.Verify(channel_, timeout_ms_);
+    };
 
     Message step = receive();
     TakeCodes(step, pulls);
@@ -272,10 +321,10 @@ void Source::Read(int device, std::vector<Pull> &pulls, Holdings &holdings, bool
                 copies.push_back({ranges[i].address, step.places[i], ranges[i].size});
             window->Read(copies, step.handles);
         } else if (driver.IsHost()) {
-            channel_.ReceiveBytes(ranges, timeout_ms_);
+            receive_bytes(ranges);
         } else if (step.size > 0) {
             if (step.size > kStreamStep) Malformed("a holder sent too large a step");
-            channel_.ReceiveBytes({stage.Writable(device, step.size)}, timeout_ms_);
+            receive_bytes({stage.Writable(device, step.size)});
             stage.Move(device, Driver::kToDevice, ranges);
         }
         for (const Piece &piece : taken) {

@@ -35,6 +35,7 @@ private:
     const int64_t timeout_ms_;
     std::string driver_;  // the holder's; empty before its greeting
     Process process_;
+    bool checksums_ = false;  // the holder is on another node, and of a version that sends checksums
 };
 
 }  // namespace yr::devices

@@ -79,7 +79,11 @@ func Dial(ctx context.Context, o Options) (*Client, error) {
 	hello := session.Hello(yr.RoleData, cmp.Or(o.Tenant, os.Getenv("DATASYSTEM_TENANT_ID")), o.Token)
 	hello.AccessKey = cmp.Or(o.AccessKey, os.Getenv(yr.AccessKeyVariable))
 	hello.SecretKey = []byte(cmp.Or(o.SecretKey, os.Getenv(yr.SecretKeyVariable)))
-	s := session.New(session.Options{Node: &session.Local{Address: o.Address, Socket: o.Socket}, Hello: hello})
+	local := &session.Local{Address: o.Address, Socket: o.Socket}
+	if err := local.UseLogin(hello); err != nil {
+		return nil, err
+	}
+	s := session.New(session.Options{Node: local, Hello: hello})
 	c := Over(s)
 	if err := s.Open(ctx); err != nil {
 		return nil, err

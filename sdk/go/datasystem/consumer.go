@@ -173,7 +173,7 @@ func (r *Consumer) ask(ctx context.Context, q wire.Receive) (session.Answer, err
 
 // open maps the memory of elements and finds them in it.
 func (r *Consumer) open(ctx context.Context, id uint64, place wire.Range) error {
-	g, err := r.c.session.Look(ctx, place.Place)
+	g, err := r.c.session.LookAtStream(ctx, place.Place)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -113,6 +114,17 @@ func dialUnix(ctx context.Context, path string) (*net.UnixConn, error) {
 		return nil, yr.E(op, yr.InitConnection, "no daemon listens at %s (%v); `yr status` shows whether one runs", path, err)
 	}
 	return conn.(*net.UnixConn), nil
+}
+
+// UseLogin takes the address from the environment or the saved login if none is set, and adds its token to hello.
+func (l *Local) UseLogin(hello *wirepb.Hello) error {
+	if l.Address != "" || l.Socket != "" || os.Getenv("YR_AGENT_SOCKET") != "" {
+		return nil
+	}
+	login, err := discovery.Resolve("")
+	_, l.Address = discovery.SplitScheme(login.Address)
+	hello.Token = cmp.Or(hello.GetToken(), login.Token)
+	return err
 }
 
 // socket finds the socket of the daemon, anew for every connection: a daemon that

@@ -200,6 +200,7 @@ func (s *Session) broke() {
 	s.mu.Unlock()
 	if end == nil {
 		end = ErrBroken
+		s.maps.detachElements()
 	}
 	for _, q := range waiting {
 		if q.more = nil; q.late == nil {

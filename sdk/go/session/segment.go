@@ -3,6 +3,7 @@ package session
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -27,6 +28,8 @@ type Segment struct {
 
 	uses  int // slab, rooms and views; segments.mu guards it
 	since time.Time
+
+	hasElements atomic.Bool // of a stream
 }
 
 // Look maps the segment in which a place lies. The caller releases it.
@@ -49,9 +52,10 @@ func (g *Segment) Release() { g.maps.release(g) }
 // segments are the mapped ones that others write. Views of what lies in slabs of
 // this session use the slab's mapping.
 type segments struct {
-	s      *Session
-	mu     sync.Mutex
-	mapped map[segmentID]*Segment
+	s         *Session
+	acquiring sync.Mutex // taken before mu, so that a segment is mapped once however many ask for it
+	mu        sync.Mutex
+	mapped    map[segmentID]*Segment
 }
 
 func newSegments(s *Session) *segments {
@@ -62,13 +66,17 @@ func newSegments(s *Session) *segments {
 // gets it calls release.
 func (m *segments) acquire(ctx context.Context, p yr.Place) (*Segment, error) {
 	id := segmentID{p.Segment, p.Generation}
+	m.acquiring.Lock()
+	defer m.acquiring.Unlock()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	g := m.mapped[id]
 	if g == nil {
-		// Under the lock, so that a segment is mapped once however many ask for it.
 		var err error
-		if g, err = m.s.mapSegment(ctx, id, false); err != nil {
+		m.mu.Unlock() // a restarted daemon answers only after the session has resumed, which needs the lock
+		g, err = m.s.mapSegment(ctx, id, false)
+		m.mu.Lock()
+		if err != nil {
 			return nil, err
 		}
 		m.mapped[id] = g

@@ -133,12 +133,18 @@ func (s *Session) Open(ctx context.Context) error {
 // Close ends the session and waits for its goroutines. Requests that wait return an
 // error; what is looked at of shared memory stays mapped until it is released.
 func (s *Session) Close() {
-	s.stop()
 	s.mu.Lock()
-	if s.end == nil {
+	open := s.end == nil
+	if open {
 		s.end = yr.Wrap(op, yr.Finalized, ErrClosed)
 		s.announce()
 	}
+	s.mu.Unlock()
+	if open {
+		s.detachViews()
+	}
+	s.stop()
+	s.mu.Lock()
 	if s.conn != nil {
 		_ = s.conn.Close()
 	}

@@ -24,7 +24,7 @@ func (s *Session) SendSoon(life uint64, add func(dst []byte) []byte) bool {
 func (s *Session) add(life uint64, add func(dst []byte) []byte, rouse bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.conn == nil || (life != 0 && life != s.life) {
+	if s.conn == nil || s.end != nil || (life != 0 && life != s.life) {
 		return false
 	}
 	s.out = add(s.out)

@@ -129,7 +129,11 @@ func Open(ctx context.Context, o Options) (*Client, error) {
 	}
 	node := o.Node
 	if node == nil {
-		node = &session.Local{Address: o.Address, Socket: o.Socket}
+		local := &session.Local{Address: o.Address, Socket: o.Socket}
+		if err := local.UseLogin(hello); err != nil {
+			return nil, err
+		}
+		node = local
 	}
 	s := session.New(session.Options{Node: node, Hello: hello})
 	c := &Client{session: s, data: datasystem.Over(s), records: records.Over(s)}

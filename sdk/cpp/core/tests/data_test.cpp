@@ -153,6 +153,11 @@ TEST(Data, OutlivesACrashOfTheDaemon) {
     Pipe before(driver, driver, "orders", true);
     EXPECT_OK(yr_producer_send(before.producer, Borrow("order 1"), 0));
     EXPECT_OK(yr_producer_flush(before.producer, kTimeoutMs));
+    Pipe unacknowledged(driver, driver, "events");
+    EXPECT_OK(yr_producer_send(unacknowledged.producer, Borrow(Pattern(9000)), 0));
+    yr_element element{};
+    auto take = [](void *to, const yr_element *elements, size_t) { *static_cast<yr_element *>(to) = *elements; };
+    EXPECT_OK(yr_consumer_receive(unacknowledged.consumer, 1, kTimeoutMs, take, &element));
 
     InThreads(5, [&](int thread) {
         if (thread == 4) {
@@ -173,6 +178,7 @@ TEST(Data, OutlivesACrashOfTheDaemon) {
     EXPECT_EQ(references, 1u);
     EXPECT_TRUE(Get(driver, "kept") == Pattern(100'000, 1));
     EXPECT_TRUE(Taken(view) == Pattern(100'000, 2));
+    EXPECT_TRUE(Of(yr_bytes{element.data, element.size}) == Pattern(9000));
     EXPECT_EQ(yr_producer_send(before.producer, Borrow("order 2"), 0), YR_STREAM_CLOSED);
     EXPECT_HAS(yr_error(), "restarted");
     EXPECT_OK(yr_consumer_close(before.consumer));

@@ -23,6 +23,20 @@ TEST(Objects, AreReadByOthersAndFreedWithTheLastReference) {
     EXPECT_OK(yr_check(reader));
 }
 
+TEST(Objects, AViewKeepsItsBytesAfterItsSessionHasClosed) {
+    for (size_t size : {100'001, 3 << 20}) {
+        Driver first, second;
+        const Id id = first.Put(Pattern(size));
+        yr_view view;
+        EXPECT_OK(yr_get(first, &id, kTimeoutMs, &view));
+        yr_close(first);
+        EXPECT_TRUE(Eventually([&] { return second.Http("/yr/v1/nodes").find("\"live\":0,") != std::string::npos; }));
+        second.Put(Pattern(size, 1));
+        EXPECT_TRUE(Body(view) == Pattern(size)) << size;
+        yr_view_release(&view);
+    }
+}
+
 TEST(Objects, AValueKeepsWhatItContains) {
     Driver driver;
     const Id outer = driver.Call(driver.Define("wrap"), "", Pattern(9000)), inner = ParseId(driver.Get(outer));

@@ -25,10 +25,10 @@ void Exercise(Driver &driver, int seed) {
     }
 }
 
-// Passes TCP on to a node, and cuts each connection after so many bytes.
+// Passes TCP on to a node, and cuts each connection after so many bytes, or damages the last of them.
 class FlakyRelay {
 public:
-    FlakyRelay(const Cluster &cluster, size_t bytes) {
+    FlakyRelay(const Cluster &cluster, size_t bytes, bool damages) : damages_(damages) {
         sockaddr_in at{AF_INET, 0, {htonl(INADDR_LOOPBACK)}, {}};
         socklen_t size = sizeof at;
         EXPECT_EQ(bind(listener_.get(), reinterpret_cast<sockaddr *>(&at), size), 0);
@@ -51,17 +51,22 @@ public:
     std::atomic<int> connections{0};
 
 private:
-    static void Pass(const Fd &client, Connection &node, size_t left) {
+    void Pass(const Fd &client, Connection &node, size_t left) {
         pollfd ends[] = {{client.get(), POLLIN, 0}, {node.fd(), POLLIN, 0}};
         for (char chunk[50'000]; left && poll(ends, 2, -1) > 0;) {
             const bool back = ends[1].revents;
             const ssize_t n = read(ends[back].fd, chunk, std::min(left, sizeof chunk));
+            if (damages_ && n > 0 && static_cast<size_t>(n) == left) {
+                chunk[n - 1] ^= 1;
+                left = SIZE_MAX;
+            }
             if (n <= 0 || (back && send(client.get(), chunk, n, MSG_NOSIGNAL) != n)) return;
             if (!back) node.SendAll({chunk, static_cast<size_t>(n)}, kNever);
             left -= n;
         }
     }
 
+    const bool damages_;
     Fd listener_{socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)};
     std::thread thread_;
 };
@@ -175,12 +180,14 @@ TEST(Sessions, KeepTimeoutsWhileTheDaemonHangsAndFailWhenItIsGone) {
     EXPECT_HAS(driver.Get(never), "3002");
 }
 
-TEST(Lines, LoseNothingWhenConnectionsBreak) {
-    FlakyRelay relay(Cluster::Shared(), 700'001);
-    Driver driver(Settings{{"address", relay.address.c_str()}});
-    InThreads(4, [&](int seed) { Exercise(driver, seed); });
-    EXPECT_TRUE(driver.Take(driver.Call(driver.Define("echo"), "", Pattern(5 << 20))) == Pattern(5 << 20));
-    EXPECT_GT(relay.connections, 10);
+TEST(Lines, LoseNothingWhenConnectionsBreakOrDamageBytes) {
+    for (bool damages : {false, true}) {
+        FlakyRelay relay(Cluster::Shared(), 700'001, damages);
+        Driver driver(Settings{{"address", relay.address.c_str()}});
+        InThreads(4, [&](int seed) { Exercise(driver, seed); });
+        EXPECT_TRUE(driver.Take(driver.Call(driver.Define("echo"), "", Pattern(5 << 20))) == Pattern(5 << 20));
+        EXPECT_GT(relay.connections, 10);
+    }
 }
 
 TEST(Lines, CheckTokenAndCertificate) {

@@ -5,6 +5,7 @@
 #include "core/arena.h"
 #include "core/config.h"
 #include "core/fields.h"
+#include "core/results.h"
 #include "core/tests/decode.h"
 #include "core/tests/lab.h"
 
@@ -71,6 +72,20 @@ void EachVector(std::vector<int> types, const std::function<void(const Frame &, 
         }
     }
     EXPECT_GT(count, 0);
+}
+
+TEST(RecentResults, AreNotRepeatedOnceAnyOfTheirPlacesIsFree) {
+    const Value values[] = {Value::At({1, 1, 0, 64}), Value::At({1, 1, 64, 64})};
+    for (const Value &freed : values) {
+        RecentResults results;
+        Writer frame, before, after;
+        results.Keep(WriteResult(frame, 1, Id{}, values, 2), values, 2);
+        results.WriteTo(before);
+        EXPECT_EQ(before.bytes(), frame.bytes());
+        results.Forget(freed.place);
+        results.WriteTo(after);
+        EXPECT_TRUE(after.empty());
+    }
 }
 
 TEST(Wire, CallsAndTasks) {

@@ -9,9 +9,9 @@
 /* Finds a node and opens a session with it.
  *
  * The node is the first of: `socket`; `address`; $YR_SERVER_ADDRESS; $YR_MASTER_INFO; $YR_AGENT_SOCKET; the file
- * $YR_MASTER_INFO_PATH or yr_current_master_info in /tmp/yr_sessions_UID or /tmp/yr_sessions; for a driver, a temporary
- * cluster that ends with the session. A node on another machine is reached over TCP, and views are then of private
- * copies.
+ * $YR_MASTER_INFO_PATH; that of `yr login`; yr_current_master_info in /tmp/yr_sessions_UID or /tmp/yr_sessions; for a
+ * driver, a temporary cluster that ends with the session. A node on another machine is reached over TCP, and views are
+ * then of private copies.
  *
  *   role               "driver" (default): begins a job; "worker": see worker.h; "data": keys and streams only
  *   language           required: "cpp", "java"; the default for functions
@@ -22,7 +22,7 @@
  *   temporary          "false": fail rather than start a cluster
  *   connect_timeout_ms for each step of connecting; 10000
  *   memory_timeout_ms  how long a write may wait for free shared memory; 60000
- *   token              the cluster's: $YR_JWT_TOKEN; a worker's: $YR_WORKER_TOKEN
+ *   token              the cluster's: $YR_JWT_TOKEN, or with an address $YR_TOKEN; a worker's: $YR_WORKER_TOKEN
  *   access_key, secret_key
  *                      for a node that has access keys: $DATASYSTEM_ACCESS_KEY, $DATASYSTEM_SECRET_KEY
  *   worker_id          $YR_WORKER_ID
