@@ -77,7 +77,8 @@ def look_at(definition: Any) -> None:
     file = getattr(module, "__file__", None)
     if type(file) is str and file.endswith(".py"):
         package = name.partition(".")[0]
-        if package != "yr" and not any(_finds(finder, package) for finder in sys.meta_path):  # every worker has yr
+        everywhere = package in ("yr", "cloudpickle")
+        if not everywhere and not any(_finds(finder, package) for finder in sys.meta_path):
             cloudpickle.register_pickle_by_value(module)
     _looked_at.add(name)  # not before: a signal handler may have raised in between
 

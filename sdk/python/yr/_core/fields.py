@@ -39,10 +39,12 @@ OPTIONS: dict[int, Any] = {1: ("name", "s"), 2: ("namespace", "s"), 3: ("cpu", "
     33: ("code_paths", ["s"]), 34: ("recover_timeout_ms", "i"), 35: ("language", "s"), 36: ("handler", "s"),
     37: ("runtime", "s"), 100: ("placement", "s"), 101: ("overcommit", "b"), 102: ("further", "b"),
     110: ("account", "s")}
+DEVICE_SHARE: dict[int, Any] = {1: ("type", "s"), 2: ("model", "s"), 3: ("id", "i"), 4: ("thousandths", "i")}
 WORKER_ASSIGNMENT: dict[int, Any] = {1: ("job", "s"), 2: ("tenant", "s"), 3: ("instance_id", "y"),
     4: ("concurrency", "u"), 5: ("namespace", "s"), 6: ("create", "y"), 7: ("node", "s"), 8: ("code_paths", ["s"]),
     9: ("pool", "u"), 10: ("options", OPTIONS), 11: ("hirer", "s"), 12: ("hire", "u"), 13: ("hirer_tag", "s"),
-    14: ("restarts", "u"), 15: ("group", "y"), 16: ("bundle", "u"), 120: ("signature", "s")}
+    14: ("restarts", "u"), 15: ("group", "y"), 16: ("bundle", "u"), 17: ("devices", [DEVICE_SHARE]),
+    18: ("bundle_devices", [DEVICE_SHARE]), 19: ("priority", "i"), 120: ("signature", "s")}
 VALUE: dict[int, Any] = {1: ("inline", "y"), 2: ("segment", "u"), 3: ("generation", "u"), 4: ("offset", "u"),
     5: ("length", "u"), 6: ("away", "y")}
 SYMBOL: dict[int, Any] = {1: ("module", "s"), 2: ("name", "s")}

@@ -102,9 +102,9 @@ class Inbox:
         self._session.calls.clear()
         self._session.pins.clear()
 
-    def _say_again(self) -> None:
-        """Resuming: queue everything that the agent may have forgotten. Nothing else is sent meanwhile."""
-        session, out = self._session, self._session.out
+    def _say_again(self, out: list) -> None:
+        """Resuming: add everything that the agent may have forgotten. Nothing else is sent meanwhile."""
+        session = self._session
         out.extend(frame for _, frame in list(self._defined.values()))
         self._instances.say_again(out)
         promised = {id for call in list(session.calls.values()) for id in _results_of(call)}

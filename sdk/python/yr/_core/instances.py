@@ -37,8 +37,8 @@ class Instances:
         with self._lock:
             self._numbers[id] = number
             self._creating[id] = frame
-        self._session.objects.values[self.key(id)] = None
-        self._session.out.append(frame)
+            self._session.objects.values[self.key(id)] = None
+            self._session.out.append(frame)
 
     def bind(self, id: bytes, next_number: Callable[[], int]) -> int:
         """Return the number of an instance, giving it one with BIND if it has none."""

@@ -12,6 +12,7 @@ from collections import deque
 from struct import Struct
 from typing import Any
 
+from .checksums import Checked
 from .connection import HungUp
 from .origin import ours
 from .remote import CONNECT_SECONDS, Plain, Remote, Secure
@@ -47,7 +48,7 @@ class Line:
         self.taken = 0  # bytes that came
         self._told = 0  # what the node knows of that
         self._id = NEW
-        self._carrier: Plain | Secure = remote.connect()
+        self._carrier: Plain | Secure | Checked = remote.connect()
         self._reads = self._writes = False  # somebody is in the midst of it
         self._queue: deque = deque()  # what is to be written
         self._kept: deque = deque()  # (where it begins in the stream, bytes) that the node may not have
@@ -59,7 +60,7 @@ class Line:
         if not self._begin(self._carrier):
             raise FrameError("the node gave no line")
 
-    def carry(self, carrier: Plain | Secure) -> bool:
+    def carry(self, carrier: Plain | Secure | Checked) -> bool:
         """Go on over another connection; false if the node does not know the line any more."""
         if not self._begin(carrier):
             return False
@@ -74,7 +75,7 @@ class Line:
             self._enqueue(data if at >= self._has else memoryview(data)[self._has - at :])
         return True
 
-    def _begin(self, carrier: Plain | Secure) -> bool:
+    def _begin(self, carrier: Plain | Secure | Checked) -> bool:
         sock = carrier.sock
         sock.settimeout(CONNECT_SECONDS)
         carrier.send(MAGIC + OPENING.pack(self._id, self.taken))
@@ -205,7 +206,7 @@ class Line:
 
         raise Torn
 
-    def _next(self, carrier: Plain | Secure, flags: int) -> None:
+    def _next(self, carrier: Plain | Secure | Checked, flags: int) -> None:
         """Read headers until one announces bytes."""
         while not self._left:
             part = carrier.recv(HEAD.size - len(self._cut), flags)

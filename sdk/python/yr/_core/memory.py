@@ -98,10 +98,10 @@ class Mapping:
         """From now on what is written here changes nothing but this mapping. It shows what it showed."""
         map_privately(fd, 0, self.size, self.address)
 
-    def populate(self, offset: int, length: int) -> None:
-        """Map the pages of a range for writing; releases the GIL."""
+    def populate(self, offset: int, length: int) -> bool:
+        """Map the pages of a range for writing, and return whether the kernel did; releases the GIL."""
         start = offset & -mmap.PAGESIZE
-        _libc.madvise(self.address + start, offset + length - start, _MADV_POPULATE_WRITE)
+        return not _libc.madvise(self.address + start, offset + length - start, _MADV_POPULATE_WRITE)
 
 
 class Copy(Mapping):

@@ -17,6 +17,7 @@ import ssl
 from dataclasses import dataclass
 from typing import Any
 
+from .checksums import Checked
 from .origin import ours
 from .switching import RLock
 
@@ -58,7 +59,7 @@ class Remote:
     def __str__(self) -> str:
         return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
 
-    def connect(self, protocol: str = PROTOCOL) -> Plain | Secure:
+    def connect(self, protocol: str = PROTOCOL) -> Plain | Secure | Checked:
         """Return a connection that the node has let in. Raises ``Refused``, or ``OSError``: try again."""
         sock = self._dial()
         try:
@@ -69,8 +70,8 @@ class Remote:
             for option, value in _KEEP_ALIVE:
                 sock.setsockopt(socket.IPPROTO_TCP, option, value)
             carrier = self._secure(sock) if self.tls else Plain(sock)
-            self._prove(carrier, protocol)
-            return carrier
+            headers = self._prove(carrier, protocol)
+            return Checked(sock) if not self.tls and "yr-checksum" in headers else carrier
         except BaseException:
             sock.close()
             raise
@@ -122,10 +123,12 @@ class Remote:
             files = ", ".join(f for f in (self.authorities, self.certificate, self.key) if f)
             raise Refused(INIT_CONNECTION, f"the certificate files cannot be used ({files}): {e}") from None
 
-    def _prove(self, carrier: Plain | Secure, protocol: str) -> None:
-        """Ask for the session; answer the node's challenge and check its own proof."""
+    def _prove(self, carrier: Plain | Secure, protocol: str) -> dict[str, str]:
+        """Ask for the session; answer the node's challenge and check its own proof. Return the response's headers."""
         ours, theirs = os.urandom(_NONCE_LEN), b""
         upgrade = f"Connection: Upgrade\r\nUpgrade: {protocol}\r\nYr-Nonce: {ours.hex()}\r\n"
+        if not self.tls:
+            upgrade += "Yr-Checksum: crc32\r\n"
         request = f"GET {PATH} HTTP/1.1\r\nHost: {self}\r\n{upgrade}"
         status, headers, body = _exchange(carrier, request + "\r\n")
         if status == 401 and self.token:
@@ -142,6 +145,7 @@ class Remote:
                     f"what answers at {self} does not know the token that this program has (Config.auth_token or "
                     "YR_JWT_TOKEN): it is another cluster, or somebody in between",
                 )
+        return dict(headers)
 
     def _proof(self, side: bytes, ours: bytes, theirs: bytes, certificate: bytes) -> bytes:
         secret = hmac.digest(bytes(32), self.token.encode(), "sha256")  # HKDF, one block

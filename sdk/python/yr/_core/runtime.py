@@ -168,6 +168,9 @@ class Runtime(Values):
         session = self.session
         if session.closed:
             return
+        if self.role != ROLE_WORKER:  # a worker runs no user code after this
+            self._memory.views.detach()
+        session.closing = True
         if not session.dead:
             try:
                 session.ask(wire.GOODBYE, b"", CLOSE_TIMEOUT)
@@ -336,10 +339,10 @@ class Runtime(Values):
         held: list = []
         try:
             self._objects.pin(deps, held)
-            for id in ids:
-                values[id] = None
+            results = dict.fromkeys(ids)
             # At once: the call is under way.
             begun = True
+            values |= results
             calls[call] = frame
             if held:
                 pins[call] = held
@@ -451,7 +454,7 @@ class Runtime(Values):
         if self._description is None:
             from yr._program.description import Description
 
-            self._description = Description(self.session, self._runtime_env(), self.uploads_code)
+            self._description = Description(self.session, self.tenant, self._runtime_env(), self.uploads_code)
         return self._description
 
     def _runtime_env(self) -> str:

@@ -83,7 +83,7 @@ class Session(Incoming):
         self.out: list = []  # frames to be written; append and slicing are atomic
         self.credit = 1
         self.on_lost: Callable[[str], None] = lambda text: None  # the session cannot be resumed
-        self.on_resumed: Callable[[], None] = lambda: None  # called by the background thread
+        self.on_resumed: Callable[[list], None] = lambda frames: None  # adds what a new daemon must be told
         self.gather: Callable[[], None] = lambda: None  # puts what others hold back into out
         self.housekeeping: Callable[[], bool] = lambda: False  # true: call again at once
         self.resume_limit = _FOREVER  # seconds; a client that can use another node gives up early
@@ -92,7 +92,9 @@ class Session(Incoming):
         self.busy: Callable[[], Any] = lambda: None  # workers: what runs now; the same twice is slow
         self.dead: str | None = None  # why the session ended
         self.closed = False
+        self.closing = False  # GOODBYE was sent, which cancels the calls of a driver
         self._down = False  # broken, being resumed
+        self._announcer = 0  # the thread that is in _announce
         self._turns = new_turns()  # READ and WRITE -> the thread that does it
         self._sleepers: dict = {}  # Waiter -> None; ordered, handed the turn first come first served
         self._line: list = []  # the bytes that are being written, if any
@@ -199,6 +201,7 @@ class Session(Incoming):
         inside = WRITE in turns and turns[WRITE] == me  # user code that came in between
         while self.out or self._line or self.dropped:
             if self._down or self.closed:
+                self._await_announcement()
                 return
             try:
                 if turns.setdefault(WRITE, me) != me:
@@ -581,14 +584,34 @@ class Session(Incoming):
             self.credit = welcome["credit"] or 1
             self._forget_read()
             self.yields_done = self.yields_asked
-            Session._forget_unsent(self)  # also where a line went on until now
-            self.on_resumed()
+            self._announcer = get_ident()
+            self._announce()
             self._down = False
         finally:
+            self._announcer = 0
             self._turns.clear()
         self.flush()
         self._wake_all()
         return None
+
+    def _announce(self) -> None:
+        """Replace the unsent frames by a description of all that the session holds and awaits.
+
+        A frame that another thread queues meanwhile may or may not be covered by it, so it is then made again.
+        """
+        while True:
+            Session._forget_unsent(self)  # also where a line went on until now
+            frames: list = []
+            self.on_resumed(frames)
+            if not self.out:
+                self.out[:0] = frames
+                return
+
+    def _await_announcement(self) -> None:
+        """Pause a thread that queues frames, so that _announce ends. It may hold a lock that _announce needs."""
+        end = time.monotonic() + TURN_SECONDS
+        while self._announcer not in (0, get_ident()) and time.monotonic() < end:
+            time.sleep(0.001)
 
     def resume_state(self) -> dict:
         """What a resuming HELLO says besides the first one; the runtime replaces this."""

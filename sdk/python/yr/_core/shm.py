@@ -197,8 +197,13 @@ class Memory:
         self._reclaim = True
         self._session.arm()
 
+    @property
+    def views(self) -> Views:
+        """The session's large views."""
+        return self._views
+
     def close(self) -> None:
-        """Let go of everything; views that users hold stay valid."""
+        """Let go of everything; views that users hold stay mapped."""
         self._arena.close()
         self._readers.close()
         self._views.close()
@@ -281,7 +286,9 @@ class Memory:
                 return self._ask_map(segment, generation, writable)
             except (FrameError, OSError) as e:
                 foreign = isinstance(e, OSError) and not ours(e)
-                if foreign or self._session.dead or time.monotonic() > end:
+                if self._session.dead and not foreign:
+                    raise StoreError(9000 if self._session.closed else 3002, self._session.dead) from None
+                if foreign or time.monotonic() > end:
                     raise
                 time.sleep(MAP_STEP)
 

@@ -189,12 +189,12 @@ class Streams:
         for endpoint in list(self._endpoints.values()):
             endpoint.disown()
 
-    def _on_resumed(self) -> None:
+    def _on_resumed(self, out: list) -> None:
         """The daemon was restarted: it knows nothing of our endpoints, and what was sent may be gone."""
         lost = StreamFailure(CLOSED, "the yr daemon was restarted; make a new producer or consumer")
         for endpoint in list(self._endpoints.values()):
             endpoint.lose(lost)
-        self._resumed()
+        self._resumed(out)
 
     def _on_done(self, buf: bytes, pos: int, end: int, flags: int, corr: int) -> None:
         self.session.requests.pop(corr, None)

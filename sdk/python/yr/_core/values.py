@@ -28,6 +28,7 @@ from .wait_list import MIN_LENGTH, WaitList
 from .wire import Failure, Place
 
 FINALIZED = "already finalized"
+_JOB_ENDED, _SESSION_FINALIZED = 1017, 9000  # error codes
 
 SILENCE = 5.0  # seconds of waiting after which a program is told what holds it up
 PAUSE = 60.0  # seconds until it may be told again
@@ -92,6 +93,10 @@ class Values:
     def place(self, value: Serialized) -> Place:
         """Write a value to shared memory; the caller publishes the place."""
         return self._memory.write(value, "failed to put object")
+
+    def discard(self, places: list[Place]) -> None:
+        """Free places from :meth:`place` that will not be published."""
+        self._memory.freed.append(places)
 
     def _publish(self, id: bytes, value: Serialized, contains: Any) -> ObjectRef:
         if len(contains) > wire.MAX_CONTAINS:
@@ -332,6 +337,8 @@ class Values:
 
     def failure(self, value: Failure) -> Exception:
         """Return the exception for an object that failed; a new one each time."""
+        if self.session.closing and value.code == _JOB_ENDED:  # it has arrived just before the session closed
+            value = Failure(_SESSION_FINALIZED, False, FINALIZED.encode())
         if value.serialized:
             self.session.objects.unread.read(value.payload)
         error: Exception = self._loaded(

@@ -20,6 +20,7 @@ import weakref
 from collections import OrderedDict
 from typing import Any, Callable, NamedTuple
 
+from .forks import Forks
 from .memory import KEPT_DESCRIPTORS, SPARE_SECONDS, Descriptor, Mapping, forget_pages, map_privately, size_class, unmap
 from .origin import ours
 from .wire import Place
@@ -50,6 +51,13 @@ class Private(Mapping):
         self.size = min(offset + length, os.fstat(fd).st_size)
         self._counted = _counted
 
+    def detach(self) -> None:
+        """Give every page a private copy, so that changes of the segment no longer show."""
+        first = self.start - self.address
+        if not self.populate(first, self.size - first):  # before Linux 5.14
+            pages = memoryview(self.array(first, self.size - first)).cast("B")[:: mmap.PAGESIZE]
+            pages[:] = pages.tobytes()
+
     def unwritten(self, pagemap: Descriptor) -> bool:
         """Return whether every page is still the segment's."""
         at, end = self.start // mmap.PAGESIZE * 8, -(-(self.start + self.length) // mmap.PAGESIZE) * 8
@@ -78,6 +86,8 @@ class Views:
         self._open = open_segment
         self._lent: OrderedDict[tuple[int, ...], _Lent] = OrderedDict()  # oldest first
         self._descriptors: OrderedDict[tuple[int, int], tuple[Descriptor, float]] = OrderedDict()  # and when used
+        self._arrays: dict[int, weakref.ref[Any]] = {}  # under all views, by the address of their mapping
+        self._forks = Forks()
 
     def array(self, place: Place, held: tuple[Any, ...]) -> Any:
         """hot: return a ctypes array over a blob, which keeps what is ``held``; ``None`` if a copy is better."""
@@ -98,9 +108,11 @@ class Views:
         else:
             descriptor = self.descriptor(place)
             mapping = Private(descriptor.fd, place.offset, space)
+            _open_sessions.add(self)
         array = mapping.array(place.offset, place.length)
         array.held = (mapping, *held)
-        _keep(self._lent, key, _Lent(mapping, weakref.ref(array), faults, cpu, time.monotonic()), KEPT_MAPPINGS)
+        reference = self._arrays[mapping.start] = weakref.ref(array)
+        _keep(self._lent, key, _Lent(mapping, reference, faults, cpu, time.monotonic()), KEPT_MAPPINGS)
         return array
 
     def descriptor(self, place: Place) -> Descriptor:
@@ -135,11 +147,38 @@ class Views:
                 entry = table.get(key)
                 if entry is not None and entry[-1] < limit:
                     table.pop(key, None)
+        for address, reference in list(self._arrays.items()):
+            # Another thread may have made a view at this address since the check.
+            if reference() is None and (newest := self._arrays.pop(address, reference)) is not reference:
+                self._arrays.setdefault(address, newest)
+        self._forks.release_ended()
+
+    def _live(self) -> list[Any]:
+        return [array for reference in list(self._arrays.values()) if (array := reference()) is not None]
+
+    def before_fork(self) -> None:
+        """Keep the objects of all views for as long as the child lives, which inherits the views."""
+        self._forks.hold([array.held for array in self._live()])
+
+    def detach(self) -> None:
+        """Turn all views into copies. The node reuses their memory when the session has ended."""
+        for array in self._live():
+            array.held[0].detach()
 
     def close(self) -> None:
         """Forget everything."""
+        _open_sessions.discard(self)
         self._lent.clear()
         self._descriptors.clear()
+
+
+def _before_fork() -> None:
+    for views in list(_open_sessions):
+        views.before_fork()
+
+
+_open_sessions: set[Views] = set()  # those that have made a view
+os.register_at_fork(before=_before_fork, after_in_child=_open_sessions.clear)
 
 
 def _open_pagemap(*key: int) -> Descriptor:

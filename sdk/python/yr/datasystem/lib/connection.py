@@ -13,7 +13,7 @@ import time
 import weakref
 from typing import TYPE_CHECKING, Any
 
-from yr import _discovery
+from yr import _discovery, _login
 from yr._core.ending import at_exit
 from yr._core.keys import Keys
 from yr._core.runtime import Runtime, current, finish_leaving
@@ -22,7 +22,7 @@ from yr._core.streams import Streams
 from yr._core.switching import RLock
 from yr._core.warn import USE_TLS, no_effect
 from yr._core.wire import Place
-from yr._settings import Address, _flag, _tenant_of, check_address
+from yr._settings import DS_PORT_IN_CLUSTER, Address, _flag, _split_scheme, _tenant_of, check_address
 from yr.exception import YRError, info_of
 
 from . import status
@@ -191,8 +191,8 @@ class Connection:
 
     def _locate(self, server: Address, timeout: float) -> str | Remote:
         """Return the Unix socket of a node on this machine, or the settings for a TCP connection."""
-        env = os.environ
-        token = self.options.token or env.get("YR_JWT_TOKEN") or env.get("YR_TOKEN", "")
+        env, login = os.environ, self._credentials(str(server))
+        token = self.options.token or login.token
         try:
             return _discovery.ask(server, timeout=timeout).socket
         except _discovery.AnotherMachine as e:
@@ -204,14 +204,19 @@ class Connection:
             server.host,
             server.port,
             token=token,
-            tls=_flag("YR_ENABLE_TLS") or _discovery.speaks_tls(server, timeout),
-            authorities=env.get("YR_VERIFY_FILE", ""),
+            tls=_flag("YR_ENABLE_TLS") or login.address.startswith("https:") or _discovery.speaks_tls(server, timeout),
+            authorities=login.ca,
             certificate=env.get("YR_CERT_FILE", ""),
             key=env.get("YR_PRIVATE_KEY_FILE", ""),
             server_name=env.get("YR_SERVER_NAME", ""),
             proxy=_discovery.proxy(),
             timeout=RESTART_SECONDS if self.options.failover else 0,
         )
+
+    def _credentials(self, address: str) -> _login.Login:
+        """Return the credentials for a node. The saved ones are only for a client that names no node itself."""
+        names_node = self.options.discovery is not None or (self.options.host and self.options.port)
+        return _login.resolve(address) if names_node or not (chosen := _login.resolve()).address else chosen
 
     def _own_node(self, timeout: float) -> str | Remote:
         deadline = time.monotonic() + timeout
@@ -223,6 +228,8 @@ class Connection:
             server = check_address(f"{host}:{port}")
         elif options.host and options.port:
             server = check_address(f"{options.host}:{options.port}")
+        elif not _discovery.inherited() and (address := _login.resolve().address):
+            server = check_address(_split_scheme(address)[1], DS_PORT_IN_CLUSTER)
         else:
             return self._neighbour().socket
         patience = min(deadline, time.monotonic() + RESTART_SECONDS)
@@ -263,7 +270,7 @@ def _program_tenant() -> str:
     """Return the tenant that this program has, or would get from ``yr.init()``: its workers have the same."""
     if isinstance(runtime := current(), Runtime):
         return runtime.tenant
-    return os.environ.get("YR_TENANT_ID") or _tenant_of(os.environ.get("YR_JWT_TOKEN", ""))
+    return os.environ.get("YR_TENANT_ID") or _tenant_of(os.environ.get("YR_JWT_TOKEN") or _login.resolve().token)
 
 
 def program() -> str:
