@@ -7,6 +7,7 @@ import functools
 import sys
 from typing import TYPE_CHECKING, Any
 
+from .databases import is_a
 from .journal import Record
 
 if TYPE_CHECKING:
@@ -14,6 +15,7 @@ if TYPE_CHECKING:
 
 # The values of Record.transaction; it is empty once the step's writes are known to stay.
 OPEN, ROLLED_BACK = "open", "rolled back"
+_HAS_WRITTEN = "select 1 where txid_current_if_assigned() is not null"  # PostgreSQL assigns an ID at the first write
 
 
 class Transactions:
@@ -27,8 +29,8 @@ class Transactions:
         """After a step returns, check its connections and Django's for open transactions."""
         django = sys.modules.get("django.db")
         for given in [*closable, *(django.connections.all() if django and _has_settings() else ())]:
-            connection = getattr(given, "connection", given) if _is_sqlite(given, "Cursor") else given
-            if _in_transaction(connection):
+            connection = _connection_of(given)
+            if _has_uncommitted_writes(connection):
                 record.transaction = OPEN
                 self._open.setdefault(id(connection), (connection, []))[1].append(record)
                 if _is_sqlite(connection):
@@ -41,7 +43,7 @@ class Transactions:
     def settle(self) -> None:
         """Forget transactions that have ended in the ordinary course of the task, which a replay repeats."""
         for key, (connection, _) in list(self._open.items()):
-            if not _in_transaction(connection):
+            if not _has_uncommitted_writes(connection):
                 self._mark(key, "")
 
     def conclude(self) -> None:
@@ -61,8 +63,49 @@ def _has_settings() -> bool:
     return bool(sys.modules["django.conf"].settings.configured)
 
 
-def _is_sqlite(value: Any, name: str = "Connection") -> bool:
-    return isinstance(value, getattr(sys.modules.get("sqlite3"), name, ()))
+def _is_sqlite(value: Any) -> bool:
+    return is_a(value, "sqlite3", "Connection")
+
+
+def _connection_of(given: Any) -> Any:
+    """Return the connection of a cursor, or the current session of a scoped session."""
+    with contextlib.suppress(Exception):  # it is closed, or has no scope here
+        if is_a(given, "sqlalchemy.orm", "scoped_session") or is_a(
+            given, "sqlalchemy.ext.asyncio", "async_scoped_session"
+        ):
+            return given() if given.registry.has() else None
+        if hasattr(type(given), "fetchone"):
+            return given.connection
+    return given
+
+
+def _has_uncommitted_writes(connection: Any) -> bool:
+    """Return whether a rollback may lose something. Drivers begin a transaction for a read too."""
+    if not _in_transaction(connection):
+        return False
+    with contextlib.suppress(Exception):  # the driver cannot tell
+        return _has_written(connection)
+    return True
+
+
+def _has_written(connection: Any) -> bool:
+    connection = getattr(connection, "sync_session", getattr(connection, "sync_connection", connection))
+    if is_a(connection, "sqlalchemy.orm", "Session"):
+        unflushed = connection.new or connection.dirty or connection.deleted
+        in_use = {entry[0] for entry in connection.get_transaction()._connections.values()}
+        return bool(unflushed) or any(map(_has_written, in_use))
+    if is_a(connection, "sqlalchemy", "Connection"):
+        return _has_written(connection.connection.driver_connection)
+    if _is_sqlite(connection):
+        return bool(connection.in_transaction)
+    if (status := connection.info.transaction_status) != 2:  # libpq: idle in a transaction
+        return bool(status)  # 0: idle without one
+    if is_a(connection, "psycopg", "AsyncConnection"):
+        result = connection.pgconn.exec_(_HAS_WRITTEN.encode())
+        return bool(result.ntuples or result.error_message)
+    with connection.cursor() as cursor:
+        cursor.execute(_HAS_WRITTEN)
+        return bool(cursor.rowcount)
 
 
 def _in_transaction(connection: Any) -> bool:

@@ -1,0 +1,151 @@
+"""Makes a Pydantic AI agent durable: in a task, its model requests and tool calls are steps.
+
+    agent = Agent("openai:gpt-5", name="support", capabilities=[Durability()])
+
+This module needs the package pydantic-ai-slim, 2.84 or later. See docs/agents.md.
+"""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterable, Awaitable, Callable, Mapping
+from typing import Any
+
+from yr import tasks
+from yr._tasks import branches, errors, stops
+from yr.exception import YRValueError
+
+try:
+    from pydantic_ai import DeferredToolRequests, DeferredToolResults, RunContext, ToolDenied, messages
+    from pydantic_ai.durable_exec import (
+        NON_RETRYABLE_ERRORS,
+        BaseDurabilityCapability,
+        DurabilityEngineSpec,
+        JournalCallableOperationBackend,
+        RoleBasedOperationConfig,
+        conversation_id_from_run_id,
+    )
+except ImportError as e:
+    raise ImportError("yr.pydantic_ai needs Python 3.11 and: pip install 'pydantic-ai-slim>=2.84'") from e
+
+__all__ = ["Durability"]
+
+_StepOptions = Mapping[str, Any]
+
+
+class Durability(BaseDurabilityCapability[Any]):
+    """The capability that makes an agent durable. Outside of a task the agent runs as it does without it.
+
+    Args:
+        stream: emit the model's text to the task's stream, as items ``{"type": "text", "text": ...}``.
+        approvals: ask for the approval of tool calls through the task's stream and events. With ``False`` they are left
+            to the agent's other capabilities, or to its output type.
+        model_step: ``retries``, ``backoff``, ``timeout`` and ``no_retry`` of model requests, as for ``yr.step``.
+        tool_step: the same for tool calls.
+        options: ``name``, ``models`` and ``event_stream_handler``, as for all durability capabilities of Pydantic AI.
+    """
+
+    engine_spec = DurabilityEngineSpec(
+        engine_name="yr",
+        durable_unit_noun="step",
+        durable_container_noun="task",
+        unsupported_runtime_toolset_kinds=frozenset({"function", "mcp", "dynamic"}),
+        cancellation_error_types=(tasks.Cancelled, tasks.TimedOut),
+        control_flow_error_types=(stops.Halt,),
+    )
+
+    def __init__(
+        self,
+        *,
+        stream: bool = False,
+        approvals: bool = True,
+        model_step: _StepOptions | None = None,
+        tool_step: _StepOptions | None = None,
+        **options: Any,
+    ) -> None:
+        if stream and options.setdefault("event_stream_handler", _emit_text) is not _emit_text:
+            text = "give stream=True, or an event_stream_handler that calls yr.tasks.emit, but not both"
+            raise YRValueError(errors.INVALID, message=text)
+        super().__init__(**options)
+        self._asks_for_approvals = approvals
+        self._step_options = RoleBasedOperationConfig(
+            model=_checked(model_step), tool=_checked(tool_step), event=_checked(None), capability=_checked(None)
+        )
+
+    @property
+    def in_durable_context(self) -> bool:
+        """Whether the calling code is that of a task, outside of its steps."""
+        return branches.outside_steps() is not None
+
+    def get_durable_operation_backend(self) -> _Backend:
+        """Return the object that runs the agent's operations as steps."""
+        return _Backend(agent_name=self.name, default_model_id=self.default_model_id, config=self._step_options)
+
+    def get_default_run_id(self) -> str | None:
+        """Return an ID that a replay gets again."""
+        return str(tasks.uuid()) if self.in_durable_context else None
+
+    def get_default_conversation_id(self, run_id: str) -> str | None:
+        """Return an ID that a replay gets again."""
+        return conversation_id_from_run_id(run_id) if self.in_durable_context else None
+
+    async def durable_sleep(self, seconds: float) -> None:
+        """Wait without a worker."""
+        await tasks.sleep(seconds)
+
+    async def handle_deferred_tool_calls(
+        self, ctx: RunContext[Any], *, requests: DeferredToolRequests
+    ) -> DeferredToolResults | None:
+        """Emit an item for each call that needs approval, and sleep until each has its event."""
+        if not (self._asks_for_approvals and requests.approvals and self.in_durable_context):
+            return None
+        # Models reuse the IDs of calls, and an approval that is sent twice must not approve a later call.
+        calls = {f"approval-{tasks.uuid().hex}": call for call in requests.approvals}
+        for event, call in calls.items():
+            tasks.emit({"type": "approval", "event": event, "tool": call.tool_name, "args": call.args_as_dict()})
+        results = DeferredToolResults()
+        for event, call in calls.items():
+            answer = await tasks.wait_for(event)
+            results.approvals[call.tool_call_id] = ToolDenied(answer) if isinstance(answer, str) else answer is True
+            tasks.emit({"type": "decision", "event": event, "approved": answer is True})
+        return results
+
+
+def _checked(given: _StepOptions | None) -> _StepOptions:
+    options: dict[str, Any] = {"no_retry": NON_RETRYABLE_ERRORS, **(given or {})}
+    if unknown := set(options) - {"retries", "backoff", "timeout", "no_retry"}:
+        text = f"an agent's steps take retries, backoff, timeout and no_retry, and not {', '.join(sorted(unknown))}"
+        raise YRValueError(errors.INVALID, message=text)
+    tasks.step(**options)  # checks the values
+    return options
+
+
+class _Backend(JournalCallableOperationBackend[_StepOptions]):
+    async def execute(
+        self,
+        *,
+        operation_id: object,
+        name: str,
+        body: Callable[[], Awaitable[object]],
+        cache_key: tuple[object, ...],
+        config: _StepOptions,
+    ) -> object:
+        # Messages hold fresh IDs and times, so an operation is known by its place in its run.
+        contexts = [part for part in cache_key if isinstance(part, RunContext)]
+        place = [(ctx.run_id, ctx.run_step, ctx.tool_call_id, ctx.prompt) for ctx in contexts]
+
+        async def operation() -> object:
+            return await body()
+
+        operation.__qualname__ = name
+        return await tasks.step(key=lambda: place, **config)(operation)()
+
+
+async def _emit_text(_: RunContext[Any], events: AsyncIterable[messages.AgentStreamEvent]) -> None:
+    async for event in events:
+        text = ""
+        if isinstance(event, messages.PartStartEvent) and isinstance(event.part, messages.TextPart):
+            text = event.part.content
+        elif isinstance(event, messages.PartDeltaEvent) and isinstance(event.delta, messages.TextPartDelta):
+            text = event.delta.content_delta
+        if text:
+            tasks.emit({"type": "text", "text": text})
