@@ -11,32 +11,43 @@ docs/tasks.md has the whole of it.
 """
 
 from yr._tasks.attempt import Attempt, current, progress
-from yr._tasks.errors import Cancelled, Failed, Fatal, NoEvent, NotFound, StepTimedOut, TaskError, TimedOut
+from yr._tasks.database_steps import transaction
+from yr._tasks.errors import Cancelled, Failed, Fatal, NoEvent, NoReply, NotFound, StepTimedOut, TaskError, TimedOut
+from yr._tasks.replies import Request, receive
 from yr._tasks.run import Run, Status, results, search
 from yr._tasks.steps import now, random, step, step_key, uuid
+from yr._tasks.streams import Item, Stream, emit
 from yr._tasks.task import Task, find, task
+from yr._tasks.undo import UNKNOWN, undone_step_key
 from yr._tasks.waits import first, join, restart, sleep, wait_for
 
 __all__ = [
+    "UNKNOWN",
     "Attempt",
     "Cancelled",
     "Failed",
     "Fatal",
+    "Item",
     "NoEvent",
+    "NoReply",
     "NotFound",
+    "Request",
     "Run",
     "Status",
     "StepTimedOut",
+    "Stream",
     "Task",
     "TaskError",
     "TimedOut",
     "current",
+    "emit",
     "find",
     "first",
     "join",
     "now",
     "progress",
     "random",
+    "receive",
     "restart",
     "results",
     "search",
@@ -44,6 +55,8 @@ __all__ = [
     "step",
     "step_key",
     "task",
+    "transaction",
+    "undone_step_key",
     "uuid",
     "wait_for",
 ]

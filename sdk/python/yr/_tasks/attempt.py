@@ -13,9 +13,10 @@ if TYPE_CHECKING:
 
     from .branches import Branch
     from .calls import Steps
-    from .host import Worker
     from .jobs import Withheld
     from .sequencer import Sequencer
+    from .streams import Writer
+    from .worker import Worker
 
 host: Worker | None = None  # in a worker of tasks, and under yr.testing
 
@@ -31,9 +32,12 @@ class Attempt:
     # Private state of the host and the runner.
     _root: Branch | None = None
     _steps: Steps | None = None
+    _stream: Writer | None = None
     _main: asyncio.Task[Any] | None = None  # the main asyncio task of a coroutine function
     _has_leftovers = False  # the attempt has ended, but its threads or processes have not
     _finished = False  # its function has returned or raised
+    _saving: asyncio.Future[None] | None = None  # the latest save that does not block the loop, until it is on disk
+    _callbacks = 0  # how many a shared loop has scheduled for its code outside of steps
     _children = False
     _progress = b""  # not yet sent to the owner
     _fault = ""  # why the attempt cannot go on
@@ -52,18 +56,19 @@ class Attempt:
         self._resumed = self._waking or self.number > 1  # it may have a journal
         self._stop_errors: list[BaseException] = []  # raised in the attempt to stop it
         self._threads: set[Branch] = set()  # the branches of running threads
+        self._tasks: dict[asyncio.Task[Any], None] = {}  # its asyncio tasks on a shared loop, oldest first
         self._withheld: list[Withheld] = []
         self._sequencers: dict[Any, Sequencer] = {}  # by event loop
 
     def _dumps(self, value: Any, what: str) -> bytes:
         given = self._work["input"]
         if given and not values.is_pickle(given):
-            return values.as_json(value, what, values.MAX_OUTPUT)
+            return values.as_json(value, what, values.MAX_OUTPUT, values.plain_data)
         return values.dumps(value, what, values.MAX_OUTPUT)
 
 
 def current() -> Attempt | None:
-    """The attempt that runs in this process; ``None`` outside of a task."""
+    """The attempt of the calling code; ``None`` outside of a task."""
     return host.attempt if host else None
 
 

@@ -25,6 +25,7 @@ class Branch:
         self.call: Call | None = None  # the step that created the branch
         self.stop_raised = False  # the stop exception was raised in this branch
         self.blocks_sleep = False  # its thread keeps the attempt from sleeping
+        self.in_default_executor = False  # the end of a coroutine function waits for such a job
         self._made: dict[str, int] = {}
 
     def fork(self, function: Any) -> Branch:
@@ -43,6 +44,10 @@ class Branch:
         name = kind + getattr(function, "__qualname__", type(function).__name__)
         self._made[name] = number = self._made.get(name, 0) + 1
         return f"{name} {number}"
+
+    def is_sequential(self) -> bool:
+        """Return whether the branch has started no other branch, timer or job."""
+        return not self._made
 
     def step(self) -> Call | None:
         """The running step that the calling code is part of."""
@@ -63,7 +68,11 @@ _hooks_disabled = threading.local()
 def current() -> Branch | None:
     """Return the branch of the calling code; ``None`` outside of a task."""
     attempt, branch = attempts.current(), _branch.get()
-    if branch and (branch.attempt is attempt or branch.attempt._has_leftovers):
+    if branch and branch.attempt is attempt:
+        return branch
+    if branch and running_step.get() and running_loop() in branch.attempt._sequencers:
+        return None  # background work that a step of an earlier attempt has left on the worker's loop
+    if branch and branch.attempt._has_leftovers:
         return branch
     if attempt and not attempt._root:
         attempt._root = Branch(attempt)
@@ -82,6 +91,16 @@ def attempt_of_context() -> Attempt | None:
     return branch.attempt if branch else None
 
 
+def of_context(context: contextvars.Context) -> Branch | None:
+    """Return the branch of the code that runs in a context."""
+    return context.get(_branch)
+
+
+def enter(branch: Branch) -> None:
+    """Put the current context in a branch for good."""
+    _branch.set(branch)
+
+
 @contextlib.contextmanager
 def within(branch: Branch) -> Iterator[None]:
     """Run a block in a branch."""
@@ -94,11 +113,8 @@ def within(branch: Branch) -> Iterator[None]:
 
 @functools.cache
 def install_hooks() -> None:
-    """Patch threading and asyncio to create branches. Neither threads nor asyncio tasks have stable names."""
+    """Patch threading to create branches, because threads have no stable names."""
     wrap(threading.Thread, "start", _start)
-    wrap(asyncio.BaseEventLoop, "create_task", _create_task)
-    for module in (asyncio, asyncio.tasks):
-        wrap(module, "as_completed", _as_completed)
 
 
 def wrap(cls: Any, name: str, wrapper: Callable[..., Any]) -> None:
@@ -114,6 +130,9 @@ def wrap(cls: Any, name: str, wrapper: Callable[..., Any]) -> None:
 
 
 def _start(parent: Branch, start: Any, thread: Any) -> None:
+    if type(thread).__module__.startswith("anyio."):  # a pool's thread, which runs each job in its caller's branch
+        start(thread)
+        return
     branch, run = parent.fork(getattr(thread, "_target", None) or thread), thread.run
     branch.blocks_sleep = not thread.daemon
 
@@ -139,18 +158,6 @@ def without_hooks(function: Callable[..., Any], *args: Any) -> Any:
         return function(*args)
     finally:
         _hooks_disabled.now = False
-
-
-def _create_task(parent: Branch, create: Any, loop: Any, /, *args: Any, **kwargs: Any) -> Any:
-    with within(parent.fork(args[0] if args else kwargs.get("coro"))):  # the task copies the context
-        return create(loop, *args, **kwargs)
-
-
-def _as_completed(_: Branch, as_completed: Any, awaitables: Any, **options: Any) -> Any:
-    """Make the tasks in the given order. asyncio uses that of a set, which would name branches at random."""
-    if running_loop() and not asyncio.isfuture(awaitables):
-        awaitables = [asyncio.ensure_future(one) for one in dict.fromkeys(awaitables)]
-    return as_completed(awaitables, **options)
 
 
 def has_threads(attempt: Attempt) -> bool:

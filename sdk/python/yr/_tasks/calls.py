@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import contextlib
-import hashlib
 import sys
 import threading
 import time
 from typing import TYPE_CHECKING, Any, Callable
+
+from yr import _idempotency
 
 from . import (
     attempt as attempts,
@@ -23,6 +24,7 @@ from . import (
 )
 from .attempt import Attempt
 from .branches import Branch
+from .histories import Histories
 from .journal import CANCELLED, FAILED, STEP, SUCCEEDED, VALUE, WAIT, WAITING, Journal, Record
 from .transactions import OPEN, ROLLED_BACK, Transactions
 
@@ -48,9 +50,13 @@ class Steps:
         stored = []
         if attempt._resumed:
             with contextlib.suppress(errors.NotFound):  # a master of early 0.1.0 stores results, but no records
-                stored = client.get(f"/{attempt.id}/steps")
+                stored = client.get(f"/{attempt.id}/steps", results=1)
         records = (one for one in map(Record.unpack, stored) if one.round == self.round)
         self.journal = Journal(records, attempt.number, attempt._work.get("wakes", 0))
+        self.results = {
+            one["name"]: one["returned"] for one in stored if one.get("returned")
+        }  # until they are replayed
+        self.histories = Histories(self.journal.stored, attempt._begun)
         self.transactions = Transactions(self)
         self.lock = threading.Lock()
         self.running = 0
@@ -93,7 +99,7 @@ class Steps:
 
     def before_effect(self) -> None:
         """Make sure that a replay reaches the step that is about to run."""
-        if self._unsaved:
+        if self._unsaved or self.attempt._saving:
             self.save()
 
     def end_attempt(self, update: dict[str, Any]) -> stops.Halt:
@@ -191,7 +197,7 @@ class Call:
         nondeterminism.stop_watching(attempt)
         self.steps = steps = steps_of(attempt)
         self.branch, branch.blocks_sleep = branch, True
-        digests = fingerprint.of(given, attempt._begun)
+        digests = steps.histories.fingerprint(given)
         self.record = Record(function, digests, branch.path, keyed, kind=kind, round=steps.round, call=shown)
         if not self.record.is_race():
             steps.enqueue_early_races()
@@ -199,7 +205,11 @@ class Call:
         self.may_change_branch = kind != VALUE  # the call may claim another branch's record
         self.find_own: Callable[[Record], Record | None] = steps.journal.find_in_branch
         self._handled = sys.exc_info()[1]
+        self.transactions_of_try: dict[bytes, int] = {}  # how many equal ones have begun; see database_steps.py
         self._entered: Any = None
+        self.scope: _idempotency.Scope | None = None  # of the requests that the step's code sends
+        self.interrupted = False  # a try of the step has timed out or crashed, and may have had its effect
+        self.undoes: Record | None = None  # for an undo call: its step
 
     def admit(self) -> None:
         """Raise if the attempt may make no further call."""
@@ -347,7 +357,7 @@ class Call:
             steps.handling.append((self._handled, record))
         try:
             if record.outcome == SUCCEEDED:
-                return values.loads(record.value or self._stored(record.name))
+                return values.loads(record.value or steps.results.pop(record.name, b"") or self._stored(record.name))
             error = self._recorded_error()
         finally:
             nondeterminism.watch(self.attempt)
@@ -384,10 +394,12 @@ class Call:
 
     def key(self) -> str:
         """Return the idempotency key, which is the same in all tries of the call."""
-        record, digests = self.record, self.record.fingerprint
-        parts = (self.attempt.id, record.function, digests.loose, record.number)
-        more = (record.round, digests.data) if record.round or digests.data else ()
-        return hashlib.sha256(ascii((*parts, *more)).encode()).hexdigest()[:32]
+        return self.record.key(self.attempt.id)
+
+    def begin_try(self) -> None:
+        """Give the actor calls, starts and events of the next try the same keys as those of earlier tries."""
+        self.scope = _idempotency.Scope(self.key())
+        self.transactions_of_try.clear()
 
     def succeed(self, value: Any, stored: bytes = b"", *before: dict[str, Any]) -> Any:
         """Store a result, after the updates in ``before``, and return the result once it is on disk."""
@@ -450,6 +462,18 @@ class Call:
         self.leave_step()
 
 
+def running_call() -> Call | None:
+    """Return the step or undo call that the caller runs in."""
+    branch = branches.current()
+    return branch.step() if branch else None
+
+
+def step_scope() -> _idempotency.Scope | None:
+    """Return the idempotency scope of the step or undo function that the caller runs in."""
+    call = running_call()
+    return call.scope if call else None
+
+
 def _mismatch(call: Record, earlier: Record) -> str:
     return (
         f"StepMismatch: attempt {earlier.attempt} called step {earlier.call}, which succeeded, and now {call.call} is"
@@ -459,14 +483,19 @@ def _mismatch(call: Record, earlier: Record) -> str:
     )
 
 
-def observed(name: str, given: tuple[Any, ...], compute: Callable[[], Any], read: bool = True) -> Any:
+def observed(
+    name: str, given: tuple[Any, ...], compute: Callable[[], Any], read: bool = True, optional: bool = False
+) -> Any:
     """Call ``compute``. In a task its result or exception is recorded, and a replay gets the same.
 
     With ``read`` a retry computes the value again, unless a later step depends on it.
+    ``optional`` says that earlier releases did not record the call, so a dry run accepts a journal without it.
     """
     if not (branch := branches.outside_steps()):
         return compute()
     call = Call(branch, name, given, fingerprint.show_call(name, given, {}), keyed=True, kind=VALUE)
+    if optional and call.steps.dry_run and not call.find_own(call.record):
+        return compute()
     call.decide()
     if call.replayed:
         return call.replay()

@@ -22,8 +22,10 @@ from .door import Away
 
 RETRY_TIMEOUT = 60.0  # seconds for which a request is retried: longer than it takes to replace a master
 _RESPONSE_TIMEOUT = 45.0
+_LOAD_TIMEOUT = 2000.0  # longer than a node lets a worker install packages
 _HEADERS = "Content-Type: application/msgpack\r\n"
 _RETRYABLE_CODES = (3002, 4002, 9000, 9008, 9010)  # the cluster may be back soon
+_NO_SPACE = 4204  # a master's disk is full, or the tenant has reached its quota
 _KINDS: dict[int, type[YRError]] = {
     errors.INVALID: YRValueError,
     errors.CONFLICT: errors.TaskError,
@@ -32,6 +34,7 @@ _KINDS: dict[int, type[YRError]] = {
 
 _idle: list[tuple[tuple[int, Any], KeptConnection]] = []  # by process ID and node
 local: Callable[[str, str, dict[str, Any]], Any] | None = None  # replaces the cluster under yr.testing
+waits_for_space: Callable[[], bool] | None = None  # set in a worker, whose task must not fail for lack of space
 
 
 def session() -> Any:
@@ -58,6 +61,8 @@ def tenant() -> str:
 
 def blocking() -> Any:
     """Return a context in which a waiting worker releases its CPU share."""
+    if local:
+        return contextlib.nullcontext()
     return (getattr(current(), "blocking", None) or contextlib.nullcontext)()
 
 
@@ -76,25 +81,34 @@ def post(path: str, body: dict[str, Any], timeout: float = RETRY_TIMEOUT) -> Any
     return local("POST", path, body) if local else _request("POST", path, body, timeout)
 
 
-def _request(method: str, path: str, body: dict[str, Any] | None, timeout: float) -> Any:
+def check_code(declaration: dict[str, Any]) -> None:
+    """Have a worker load a declaration's code. Raise if that fails."""
+    with blocking():
+        _request("POST", "/functions/check", declaration, RETRY_TIMEOUT, _LOAD_TIMEOUT)
+
+
+def _request(method: str, path: str, body: dict[str, Any] | None, timeout: float, response_timeout: float = 0) -> Any:
+    response_timeout = response_timeout or min(_RESPONSE_TIMEOUT, timeout)
     own, deadline = session(), time.monotonic() + timeout
     delay, backoff = 0.0, Backoff(0.01, 0.5)  # no delay at first: an idle connection may just have been closed
     while True:
         packed = None if body is None else msgpack.packb(body, unicode_errors="backslashreplace")
         try:
-            status, response = _exchange(own.node_path(), method, path, packed, min(_RESPONSE_TIMEOUT, timeout))
+            status, response = _exchange(own.node_path(), method, path, packed, response_timeout)
         except OSError as e:
             why = f"the node does not answer ({e}); see `yr status`"
         else:
             if status == 200:
                 return msgpack.unpackb(response)
-            if response[:1] != b"{":
+            if response[:1] != b"{" or (status == 404 and b"there is no route" in response):
                 raise errors.NotFound(
                     errors.NOT_FOUND, message=f"the master of tasks is too old for {path}; upgrade it"
                 )
             error = json.loads(response)
             code, why = error["code"], error["message"]
-            if code not in _RETRYABLE_CODES:
+            if code == _NO_SPACE and waits_for_space and waits_for_space():
+                deadline = time.monotonic() + timeout
+            elif code not in _RETRYABLE_CODES:
                 raise _KINDS.get(code, YRRuntimeError)(code, message=why)
         if time.monotonic() + delay > deadline:
             raise Away(3002, message=f"no answer about tasks within {timeout:.0f} s: {why}")

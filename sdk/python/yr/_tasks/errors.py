@@ -27,6 +27,10 @@ class NoEvent(TaskError, TimeoutError):
     """The event that a task waits for has not come in time."""
 
 
+class NoReply(TaskError):
+    """The task has ended without a reply to the event of ``Run.ask``."""
+
+
 class StepTimedOut(TaskError, TimeoutError):
     """A step took longer than its ``timeout``. Raised where the step was called."""
 

@@ -6,7 +6,7 @@ import contextlib
 import pickle
 from typing import Any
 
-from . import fingerprint, values
+from . import classes, fingerprint, values
 
 _MAX_CAUSES = 8
 _MAX_PART = values.MAX_OUTPUT // 4  # bytes of one attribute of an exception that is too large as a whole
@@ -24,7 +24,7 @@ def dumps(error: BaseException) -> tuple[bytes, str]:
 
 def loads(data: bytes) -> BaseException:
     """Unpickle an exception."""
-    error: BaseException = pickle.loads(data)
+    error: BaseException = classes.loads(data)
     return error
 
 

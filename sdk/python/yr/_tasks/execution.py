@@ -9,15 +9,18 @@ import types
 from collections.abc import AsyncGenerator, Coroutine, Generator
 from typing import Any, Callable
 
+from yr import _idempotency
 from yr.exception import describe_user_exception
 
 from . import (
+    blocked,
     branches,
     errors,
     faults,
     fingerprint,
     futures,
     jobs,
+    loops,
     nondeterminism,
     sequencer,
     stops,
@@ -26,7 +29,7 @@ from . import (
     waits,
 )
 from .attempt import Attempt, progress
-from .calls import DRY_RUN_PASSED, LONG_JOURNAL, steps_of
+from .calls import DRY_RUN_PASSED, LONG_JOURNAL, step_scope, steps_of
 from .run import Run
 
 _MAX_ERROR = 16_000  # characters
@@ -42,10 +45,13 @@ class WithOptions:
 def install_hooks() -> None:
     """Prepare this process for tasks."""
     branches.install_hooks()
+    loops.install_hooks()
+    blocked.install_hooks()
     sequencer.install_hooks()
     futures.install_hooks()
     jobs.install_hooks()
     Run._recorded_result = waits.result_of
+    _idempotency.step_scope = step_scope
 
 
 def call(attempt: Attempt, function: Callable[..., Any]) -> Any:
@@ -54,20 +60,35 @@ def call(attempt: Attempt, function: Callable[..., Any]) -> Any:
     if work.get("undo"):
         attempt._waking = False
         return undo.run(attempt)
+    try:
+        value = _begin(attempt, function)
+        if isinstance(value, types.CoroutineType):
+            return attempt._host.run_coroutine(_as_main(attempt, value))
+        return value
+    finally:
+        nondeterminism.stop_watching(attempt)
+
+
+async def call_async(attempt: Attempt, function: Callable[..., Any]) -> Any:
+    """hot: call the task's coroutine function on the running loop."""
+    try:
+        return await asyncio.create_task(_as_main(attempt, _begin(attempt, function)))
+    finally:
+        nondeterminism.stop_watching(attempt)
+
+
+def _begin(attempt: Attempt, function: Callable[..., Any]) -> Any:
+    """Return the function's result, or the coroutine that computes it."""
+    work = attempt._work
     faults.check(attempt)
     if attempt._waking:
         _prepare_replay(attempt)
     args, kwargs = values.loads(work["input"]) if work["input"] else ((), {})
     nondeterminism.watch(attempt)
-    try:
-        value = function(*args, **kwargs)
-        if isinstance(value, types.GeneratorType):
-            return _exhaust(value)
-        if isinstance(value, types.AsyncGeneratorType):
-            value = _exhaust_async(value)
-        return asyncio.run(_as_main(attempt, value)) if isinstance(value, types.CoroutineType) else value
-    finally:
-        nondeterminism.stop_watching(attempt)
+    value = function(*args, **kwargs)
+    if isinstance(value, types.GeneratorType):
+        return _exhaust(value)
+    return _exhaust_async(value) if isinstance(value, types.AsyncGeneratorType) else value
 
 
 def _prepare_replay(attempt: Attempt) -> None:
@@ -87,6 +108,9 @@ def _prepare_replay(attempt: Attempt) -> None:
 async def _as_main(attempt: Attempt, coroutine: Coroutine[Any, Any, Any]) -> Any:
     attempt._main = asyncio.current_task()
     sequencer.of(attempt)
+    if attempt._stop and not attempt._waking and (error := interrupt(attempt)):  # it came before the loop ran this
+        coroutine.close()
+        raise error
     return await coroutine
 
 
@@ -143,6 +167,8 @@ def _check_end(attempt: Attempt) -> None:
             )
     steps.check_path("returns", None)
     steps.check_cleanup()
+    if not attempt._fault:
+        undo.report_interrupted(attempt)
 
 
 def interrupt(attempt: Attempt) -> errors.TaskError | None:

@@ -16,8 +16,8 @@ import reprlib
 import tempfile
 import time
 import types
-from collections.abc import Mapping
-from typing import Any
+from collections.abc import Collection, Mapping
+from typing import Any, Callable
 
 from yr.object_ref import ObjectRef
 
@@ -69,6 +69,7 @@ class Fingerprint:
     # ``exact`` and ``loose`` omit objects that can be closed. The next two are digests of such objects, if any.
     data: bytes = b""  # of dataclasses and the like
     state: bytes = b""  # of the attributes of the user's other classes, which may be data or connections
+    quick: bytes = b""  # equal only if ``exact`` is, and cheaper for lists that grow; see histories.py
 
     def matches(self, earlier: Fingerprint) -> bool:
         """Return whether the arguments are equal, but for times that have moved as the clock has."""
@@ -94,10 +95,18 @@ def of_name(name: str) -> bytes:
     return of(name, 0).exact
 
 
-def examine(value: Any, begun: float) -> tuple[Fingerprint, list[Any]]:
-    """Return the fingerprint, and the objects among the arguments that can be closed."""
+def examine(
+    value: Any, begun: float, list_digest: Callable[[list[Any]], bytes] | None = None
+) -> tuple[Fingerprint, list[Any]]:
+    """Return the fingerprint, and the objects among the arguments that can be closed.
+
+    If ``list_digest`` returns a digest for a list, that is hashed in place of the list, and ``quick`` is set.
+    """
     hasher = _Hasher((begun, time.time()))
+    hasher.list_digest = list_digest
     digests = Fingerprint(*hasher.digests(value), hasher.times, hasher.span)
+    if hasher.replaced_a_list:
+        digests.quick = digests.exact
     if not (closable := list(hasher.closable.values())):
         return digests, closable
     if data := [_attributes(one) for one in closable if _is_data(one)]:
@@ -113,6 +122,12 @@ def _is_data(value: Any) -> bool:
     kind: Any = type(value)
     declared = dataclasses.is_dataclass(kind) or hasattr(kind, "__attrs_attrs__") or hasattr(kind, "model_fields")
     return declared or (kind.__eq__ is not object.__eq__ and modules.is_own_class(kind))
+
+
+def is_hashed_by_attributes(value: Any) -> bool:
+    """Return whether a value is a dataclass or the like, whose digest depends only on its ``__dict__``."""
+    special = isinstance(value, (Collection, os.PathLike, int, float, BaseException)) or _is_closable(value)
+    return not special and _is_data(value) and any(name[:1] != "_" for name in getattr(value, "__dict__", ()))
 
 
 def _attributes(value: Any) -> dict[str, Any]:
@@ -164,6 +179,9 @@ def _assigned(code: types.CodeType) -> set[str]:
 class _Hasher:
     """Hashes a value so that equal values have equal digests in every process."""
 
+    list_digest: Callable[[list[Any]], bytes] | None = None
+    replaced_a_list = False
+
     def __init__(self, span: tuple[float, float], data_by_value: bool = False) -> None:
         self.span, self._data_by_value = span, data_by_value
         self.closable: dict[int, Any] = {}  # the omitted objects, by id
@@ -201,6 +219,9 @@ class _Hasher:
             return b"dict", ()
         if kind is tuple and len(value) <= _LONG and id(value) not in self._within and len(self._within) <= _MAX_DEPTH:
             return b"tuple", value
+        if kind is list and self.list_digest and (digest := self.list_digest(value)):
+            self.replaced_a_list = True
+            return b"history " + digest, ()
         if isinstance(value, (datetime.date, datetime.time)):
             return value.isoformat().encode(), ()
         name = getattr(value if isinstance(value, _NAMED) else kind, "__name__", "").encode()

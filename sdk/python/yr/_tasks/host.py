@@ -1,96 +1,40 @@
 """The instance that runs attempts of one function. ``workloads/tasks/hosts`` creates and calls it.
 
 Attempts run in the main thread, where a signal can interrupt them. During a long attempt, a second thread sends updates
-to the owner, returns the attempts that have not started, and receives requests to stop.
+to the owner, returns the attempts that have not started, and receives requests to stop. After ``share``, a
+``SharedWorker`` runs the attempts instead.
 """
 
 from __future__ import annotations
 
+import asyncio
 import collections
 import contextlib
+import contextvars
 import importlib
 import math
 import os
 import signal
 import threading
 import time
-from typing import TYPE_CHECKING, Any, Callable, NoReturn
+from collections.abc import Coroutine
+from typing import Any, NoReturn
 
 from yr._core import tracing
 from yr._worker.ending import flush_stdio
 from yr.exception import YRError
 
-from . import attempt as attempts, client
+from . import attempt as attempts, client, loops
 from .attempt import Attempt
 from .door import Away
 from .output import Output
+from .shared import SharedWorker
+from .worker import Worker
 
-if TYPE_CHECKING:
-    from .sequencer import Sequencer
-
-_SHORT_WAIT = 0.1  # seconds; a shorter wait keeps its worker
-_MAX_POLL_INTERVAL = 0.25  # seconds between the polls of a wait that keeps its worker
 _FIRST_REPORT = 0.05  # seconds until the first report
 _REPORT_INTERVAL = 0.5  # seconds between the reports of a long attempt
 _HEARTBEAT_TIMEOUT = 6.0  # seconds, until the daemon has sent its own value
 _MAX_BATCH_BYTES = 1 << 20  # bytes of results and logs, after which the rest of the work is given back
-
-
-class Worker:
-    """The interface between an attempt and its process. ``yr.testing`` replaces the clock and the owner."""
-
-    function: dict[str, Any]
-    attempt: Attempt | None
-    runner: Any
-    lock: threading.Lock
-    replays_every_wait = False  # an attempt sleeps even if its wait is already over
-
-    def save_updates(self, updates: list[dict[str, Any]]) -> None:
-        """Store these updates, the queued ones and the output so far, and wait until they are on disk."""
-        raise NotImplementedError
-
-    def enqueue(self, update: dict[str, Any]) -> None:
-        """Queue an update for the next report."""
-        raise NotImplementedError
-
-    def abort(self, why: str) -> NoReturn:
-        """End an attempt whose code does not let it end."""
-        raise NotImplementedError
-
-    def awake(self, attempt: Attempt) -> None:
-        """End the replay of a woken attempt, and discard its output so far."""
-        attempt._waking = False
-
-    def defer_stop(self) -> contextlib.AbstractContextManager[Any]:
-        """Defer a request to stop until the end of a block."""
-        return contextlib.nullcontext()
-
-    def now(self) -> float:
-        """Seconds since 1970."""
-        return time.time()
-
-    def pause(self, seconds: float, until_update: bool = False) -> None:
-        """Block this thread. With ``until_update`` it may return early, when an event arrives or a task ends."""
-        time.sleep(seconds)
-
-    def next_poll(self, last: float) -> float:
-        """Return the next polling interval, in seconds, of a wait that keeps its worker."""
-        return min(2 * last, _MAX_POLL_INTERVAL)
-
-    def is_worth_sleeping(self, seconds: float) -> bool:
-        """Return whether an attempt gives its worker up for a wait."""
-        return seconds >= _SHORT_WAIT
-
-    def adopt(self, sequencer: Sequencer) -> None:
-        """Prepare an event loop of an attempt."""
-
-    def substitute(self, function: Callable[..., Any]) -> Callable[..., Any]:
-        """Return the function to run for a step. Tests may replace it."""
-        return function
-
-    def storable(self, function: Callable[..., Any]) -> Callable[..., Any]:
-        """Return the object to pickle for an undo function."""
-        return function
 
 
 class Host(Worker):
@@ -108,7 +52,10 @@ class Host(Worker):
         self._key = key
         self._term = 0  # of the owner that adopted this worker
         self._last: tuple[list[dict[str, Any]], list[dict[str, Any]]] = ([], [])  # work, and what run() returned
+        self._loop: asyncio.AbstractEventLoop | None = None  # of all attempts; created for the first coroutine
+        self._shared: SharedWorker | None = None
         attempts.host = self
+        client.waits_for_space = self._may_continue
         signal.signal(signal.SIGTERM, signal.SIG_DFL)  # the end of the worker is no exception of the task
         module = importlib.import_module(f"yr._tasks.runners.{function['environment']['runner']}")
         self.runner = module.Runner(function, bytes(code), key)
@@ -119,6 +66,8 @@ class Host(Worker):
         """hot: run attempts, and return the updates that have not been sent to the owner."""
         if work[0].get("term", 0) < self._term:  # sent by an owner that has since been replaced
             return []
+        if self._shared:  # an owner of 0.2.0 has adopted this worker, and must replace it
+            return [{"id": one["id"], "back": True, "remains": True} for one in work]
         size = 0
         with self.lock:
             self._begun = time.monotonic()
@@ -126,7 +75,7 @@ class Host(Worker):
             attempt = self._next()
         while attempt:
             with tracing.Scope(attempt._work.get("span", b""), True):
-                update = self.runner.run(attempt)
+                update = contextvars.copy_context().run(self.runner.run, attempt)
             flush_stdio()
             with self.lock:
                 self._add(attempt, update, True)
@@ -141,6 +90,8 @@ class Host(Worker):
 
     def rejoin(self, work: list[dict[str, Any]], term: int) -> list[dict[str, Any]]:
         """Return the outcomes of attempts to a new owner. This call is queued behind any running ``run``."""
+        if self._shared:  # as in run
+            return [{"id": "", "remains": True}]
         self._term = max(self._term, term)
         made, updates = self._last
         got = {(one["id"], one["attempt"], one.get("wakes")) for one in made}
@@ -148,12 +99,24 @@ class Host(Worker):
         never = [{"id": one["id"], "back": True} for one in work if one["id"] not in had]
         return [one for one in updates if one["id"] in had] + never
 
+    def share(self) -> list[dict[str, Any]]:
+        """Prepare for ``exchange``. There are no updates yet."""
+        self._output.close()
+        attempts.host = self._shared = SharedWorker(self.function, self.runner)
+        self._shared.start()
+        return []
+
+    def exchange(self, request: dict[str, Any]) -> list[dict[str, Any]]:
+        """See ``SharedWorker.exchange``."""
+        assert self._shared
+        return self._shared.exchange(request)
+
     def dry_run(self, work: list[dict[str, Any]]) -> list[dict[str, Any]]:
         """Replay the journals of tasks against this code. No step runs, and no update is sent."""
         outcomes = []
         for one in work:
             self.attempt = Attempt({**one, "dry_run": True, "wakes": 1, "strict": False}, self)
-            update = self.runner.run(self.attempt)
+            update = contextvars.copy_context().run(self.runner.run, self.attempt)
             outcomes.append({"id": one["id"], "outcome": update.get("outcome", ""), "error": update.get("error", "")})
         self.attempt, self._updates = None, []
         return outcomes
@@ -187,6 +150,17 @@ class Host(Worker):
                 attempt._waking = False
                 self._output.discard()
 
+    def run_coroutine(self, coroutine: Coroutine[Any, Any, Any]) -> Any:
+        """Run a coroutine on the worker's loop, to which the clients in the task's modules are bound."""
+        assert self.attempt
+        if not self._loop or self._loop.is_closed():
+            self._loop = asyncio.new_event_loop()
+        return loops.run(self._loop, self.attempt, coroutine)
+
+    def _may_continue(self) -> bool:
+        attempt = attempts.current()
+        return attempt is not None and not attempt._stop
+
     def _next(self) -> Attempt | None:
         self.attempt = Attempt(self._work.popleft(), self) if self._work else None
         return self.attempt
@@ -205,10 +179,12 @@ class Host(Worker):
 
     def _report_loop(self) -> None:
         last = 0.0
-        while True:
+        while not self._shared:
             time.sleep(_FIRST_REPORT)
             now = time.monotonic()
-            if now - self._begun >= _FIRST_REPORT and now - last >= min(_REPORT_INTERVAL, (now - self._begun) / 10):
+            is_streaming = any("item" in update for update in self._updates)  # a client waits for each item
+            interval = 0.0 if is_streaming else min(_REPORT_INTERVAL, (now - self._begun) / 10)
+            if now - self._begun >= _FIRST_REPORT and now - last >= interval:
                 last = now
                 self._report()
 
@@ -217,7 +193,7 @@ class Host(Worker):
         timeout = _HEARTBEAT_TIMEOUT
         while True:
             time.sleep(_REPORT_INTERVAL)
-            if self.attempt:
+            if self.attempt or (self._shared and self._shared.running):
                 try:
                     timeout = client.heartbeat(timeout or client.RETRY_TIMEOUT)
                 except Away:

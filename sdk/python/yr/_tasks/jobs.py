@@ -76,7 +76,9 @@ def _submit(parent: Branch, submit: Any, pool: Any, function: Any, /, *args: Any
         job = Withheld(pool, submit, run, steps_of(attempt), record)
         _withhold(attempt, job)
     else:
-        job = branches.without_hooks(submit, pool, run)
+        branch.in_default_executor = pool is getattr(branches.running_loop(), "_default_executor", None)
+        isolated = functools.partial(contextvars.Context().run, run)  # that pool's threads may serve other attempts
+        job = branches.without_hooks(submit, pool, isolated if branch.in_default_executor else run)
         if not in_step:
             job.add_done_callback(functools.partial(_record_cancellation, branch))
         if not in_step and _is_replaying(attempt):

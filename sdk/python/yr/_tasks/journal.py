@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import collections
 import dataclasses
+import hashlib
 import heapq
 from collections.abc import Hashable, Iterable, Iterator
 from typing import Any
@@ -13,6 +14,7 @@ import msgpack
 from .fingerprint import Fingerprint, of_name
 
 SUCCEEDED, FAILED, WAITING, CANCELLED = "succeeded", "failed", "waiting", "cancelled"
+RUNNING = "running"  # stored only for steps with an undo call, and for undo calls
 
 # Kinds of records.
 STEP = "step"  # may have an effect
@@ -55,6 +57,10 @@ class Record:
     transaction: str = ""  # see transactions.py
     cleanup: bool = False  # it ran because its attempt was failing
     undo: bool = False  # it has an undo step that has not run
+    unknown: bool = False  # its undo call is stored without a result
+    moved_to: int = 0  # the queue whose code stored its undo call; 0: the task had not been moved
+    undo_tries: int = 0  # how often its undo call has begun
+    undone: bool = False  # its undo call has succeeded, so its idempotency key is not used again
 
     name: str = ""
     order: int = 0
@@ -71,6 +77,7 @@ class Record:
         digests = rest.pop("fingerprint")
         step = {field: rest.pop(field) for field in _SHOWN}
         mark = {field: rest.pop(field) for field in _MARKED}
+        rest["quick"] = digests.quick
         span = [*digests.span, {field: value for field, value in rest.items() if value}, digests.data, digests.state]
         mark["likeness"] = {"exact": digests.exact, "loose": digests.loose, "times": digests.times, "span": span}
         step["mark"] = msgpack.packb(mark, unicode_errors="backslashreplace")
@@ -88,8 +95,18 @@ class Record:
         fields = {name: value for name, value in rest.items() if name in cls.__dataclass_fields__}
         fields.update({name: mark[name] for name in _MARKED}, **{name: step[name] for name in _SHOWN if name in step})
         return cls(
-            fingerprint=Fingerprint(digests["exact"], digests["loose"], digests["times"], span, data, state), **fields
+            fingerprint=Fingerprint(
+                digests["exact"], digests["loose"], digests["times"], span, data, state, rest.get("quick", b"")
+            ),
+            **fields,
         )
+
+    def key(self, task: str) -> str:
+        """Return the step's idempotency key in the task with this ID."""
+        digests = self.fingerprint
+        parts = (task, self.function, digests.loose, self.number)
+        more = (self.round, digests.data) if self.round or digests.data else ()
+        return hashlib.sha256(ascii((*parts, *more)).encode()).hexdigest()[:32]
 
     def has_effect(self) -> bool:
         """Return whether it is a step that has succeeded and may have changed something."""
@@ -147,6 +164,7 @@ class Journal:
         self._names: dict[str, _Numbers] = collections.defaultdict(lambda: _Numbers(1))
         self._numbers: dict[Hashable, _Numbers] = collections.defaultdict(_Numbers)
         self._unclaimed: dict[Hashable, dict[Record, None]] = collections.defaultdict(collections.OrderedDict)
+        self._interrupted: dict[str, Record] = {}  # by key: steps with an undo call that will run again
         for record in self.stored:
             self._index(record)
         expected = sorted((one for one in self.stored if not (one.again or one.aside)), key=Record.position)
@@ -155,9 +173,11 @@ class Journal:
 
     def _index(self, record: Record) -> None:
         self._clock = max(self._clock, record.order, record.ended)
-        if not record.again or record.outcome == SUCCEEDED or record.undo:
+        if not record.again or record.outcome == SUCCEEDED or record.undo or record.undone:
             self._names[record.function].taken.add(int(record.name.rpartition(" ")[2]))
-        if record.outcome == SUCCEEDED and record.kind == STEP:
+        if record.undo and record.again and record.outcome != SUCCEEDED:
+            self._interrupted[record.key("")] = record
+        if record.undone or (record.outcome == SUCCEEDED and record.kind == STEP):
             self._numbers[record.function, record.fingerprint.loose].taken.add(record.number)
         if record.outcome == SUCCEEDED and record.kind == WAIT and record.function == "wait_for":
             self._events[record.fingerprint.exact].add(record.number)
@@ -228,6 +248,14 @@ class Journal:
         self.assign_number(call)
         return call
 
+    def replace_interrupted(self, call: Record) -> bool:
+        """Give a new call the name of the interrupted step that it repeats. Return whether there is such a step."""
+        earlier = self._interrupted.pop(call.key(""), None)
+        if earlier:
+            self._names[call.function].free(int(call.name.rpartition(" ")[2]))
+            call.name, earlier.undo = earlier.name, False
+        return earlier is not None
+
     def assign_number(self, record: Record) -> None:
         """Give a step that is about to run the number in its idempotency key."""
         if record.kind == STEP:
@@ -244,9 +272,16 @@ class Journal:
 
     def stamp(self, record: Record) -> None:
         """Put a record at the end of the history that later replays get."""
+        self.restore(record)
         self._clock += 1
         record.ended = self.position = self._clock
-        record.aside, record.wakes = False, self.wakes
+        record.wakes = self.wakes
+
+    def restore(self, record: Record) -> None:
+        """Make an optional record that a retry has reached part of the history, after the retry's earlier calls."""
+        if record.aside:
+            self._clock += 1
+            record.order, record.aside = self._clock, False
 
     def was_replayed_before(self) -> bool:
         """Return whether an earlier waking of this attempt has replayed the code that leads to the next record."""
@@ -278,7 +313,10 @@ class Journal:
             if record.outcome == WAITING:
                 record.aside, changed[record] = True, None
             elif _is_tentative(record) and not any(self._followers(record, latest.values())):
-                _forget(record)
+                if record.kind == WAIT and record.outcome == SUCCEEDED:  # the awaited task may be deleted by then
+                    record.aside = True
+                else:
+                    _forget(record)
                 changed[record] = None
         return [record for record in changed if record.outcome]
 

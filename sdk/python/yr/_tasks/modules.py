@@ -47,11 +47,9 @@ def pack(elsewhere: str) -> bytes:
 
 def own_sources(elsewhere: str, max_entries: float = math.inf) -> dict[str, tuple[str, bytes]]:
     """Return the paths and texts for :func:`pack`, by module. Packages with more directory entries are left out."""
-    paths = sysconfig.get_paths()
-    foreign = (paths["stdlib"], paths["platstdlib"], site.getusersitepackages(), _SDK, elsewhere)
-    roots = tuple(os.path.join(os.path.abspath(root), "") for root in foreign if root)
+    roots = _installed_roots() + ((os.path.join(os.path.abspath(elsewhere), ""),) if elsewhere else ())
     sources: dict[str, tuple[str, bytes]] = {}
-    left = collections.deque(name.partition(".")[0] for name in list(sys.modules))
+    left = collections.deque(dict.fromkeys([name.partition(".")[0] for name in list(sys.modules)]))
     with contextlib.suppress(AttributeError, TypeError, OSError):
         left += _imported(_read(sys.modules["__main__"].__file__))
     seen = {"__main__", "__mp_main__", "yr"}
@@ -63,6 +61,13 @@ def own_sources(elsewhere: str, max_entries: float = math.inf) -> dict[str, tupl
                     sources[name] = path, _read(path)
                     left += _imported(sources[name][1])
     return sources
+
+
+@functools.cache
+def _installed_roots() -> tuple[str, ...]:
+    paths = sysconfig.get_paths()
+    roots = (paths["stdlib"], paths["platstdlib"], site.getusersitepackages(), _SDK)
+    return tuple(os.path.join(os.path.abspath(root), "") for root in roots if root)
 
 
 @functools.lru_cache(maxsize=1024)
@@ -101,6 +106,9 @@ def _files(top: str, foreign: tuple[str, ...], max_entries: float) -> Iterator[t
     try:
         module = sys.modules.get(top)
         spec = vars(module).get("__spec__") if module else importlib.machinery.PathFinder.find_spec(top)
+        origin = (spec and spec.origin) or ""
+        if origin.startswith(foreign) and "/../" not in origin:  # most modules; normalizing their paths is slow
+            return
         folders = list(spec.submodule_search_locations or ()) if spec else []
     except Exception:  # sys.modules may hold anything
         return

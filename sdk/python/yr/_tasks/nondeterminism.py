@@ -14,7 +14,7 @@ import time
 from types import FrameType
 from typing import Any
 
-from . import faults, modules
+from . import attempt as attempts, faults, modules
 from .attempt import Attempt
 
 _MAX_EVENTS = 2000  # between two steps: under a millisecond
@@ -44,7 +44,7 @@ class _Watcher:
 
     def _found(self, caller: FrameType, name: str, replacement: str) -> None:
         code = caller.f_code
-        if modules.is_own(code.co_filename):
+        if modules.is_own(code.co_filename) and attempts.current() is self._attempt:  # attempts may share a thread
             faults.report(
                 self._attempt,
                 f"UnrecordedValue: {code.co_name} calls {name}() outside of a step, at"

@@ -2,18 +2,24 @@
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
+import importlib
 import json
 import os
 import sys
 from typing import Any, Callable
 
+from yr import _code, _options, _release
 from yr._core.current import require
 from yr._options import check_containers
+from yr._reads import Reads
 from yr._runtime_env import is_package
 from yr.exception import YRValueError
 
-from . import attempt, client, errors, execution, modules, values, variables
+from . import attempt, client, errors, execution, modules, schedules, values, variables
+
+_DEFAULT_NEEDS = {"cpu": 500, "memory": 128, "resources": {}}
 
 
 @dataclasses.dataclass
@@ -29,10 +35,32 @@ class Origin:
     module: str = ""  # the defining module; empty if the task has an explicit name
     env: tuple[str, ...] = ()  # names of variables
     no_retry: Any = ()
+    env_values: dict[str, str] | None = None
+    cron_arguments: tuple[Any, Any] = ((), {})
     found: tuple[Any, dict[str, Any]] | None = None  # client.node(), and the cached response
+    reads: Reads | None = None  # what the function's globals were when it was declared
 
     def __getstate__(self) -> dict[str, Any]:
-        return {**self.__dict__, "found": None}
+        needs = {**_DEFAULT_NEEDS, **self.needs}  # a worker of 0.2.0 adds no defaults
+        return {**self.__dict__, "needs": needs, "found": None, "reads": None}
+
+    def follows_latest(self) -> bool:
+        """Return whether each start must get the version that is the latest then."""
+        return self.function is None or (self._is_released() and not self.find().get("in_release"))
+
+    def forget_outdated(self) -> None:
+        """If a global of the function has changed, have ``find`` declare it again in a notebook, or else warn once."""
+        if not (self.reads and self.reads.changed()):
+            return
+        self.reads = None
+        if _is_interactive():
+            self.found = None
+        else:
+            print(
+                f"OutdatedCode: a global that task {self.name} reads has changed, and new tasks still get its earlier"
+                " value. Pass the value as an argument, or call the task's deploy() to store a new version.",
+                file=sys.stderr,
+            )
 
     def find(self) -> dict[str, Any]:
         """Return ``queue`` and ``runner``."""
@@ -41,6 +69,9 @@ class Origin:
             return found[1]
         if self.function is None:
             response: dict[str, Any] = client.get("/functions", project=self._project(), name=self.name)
+        elif self._is_released():
+            project, release = _release.application(), _release.sequence()
+            response = client.get("/functions", project=project, name=self.name, release=release)
         elif host and self.function is getattr(host.runner, "function", None):  # the task starts itself
             response = {"queue": host.function["queue"], "runner": "native"}
         else:
@@ -52,28 +83,95 @@ class Origin:
         """Store the function as it is now."""
         if self.function is None:
             raise YRValueError(errors.INVALID, message=f"task {self.name} was found by its name; deploy its definition")
+        if self._is_released():
+            text = f"task {self.name} belongs to the application {_release.application()}; deploy it with `yr deploy`"
+            raise YRValueError(errors.INVALID, message=text)
+        schedule: dict[str, Any] = {"cron": self.cron}
+        if deploy and self.cron:
+            encoded = schedules.encode(self.name, self.function, *self.cron_arguments)
+            schedule["cron_input"], schedule["cron_arguments"] = encoded
         if client.local:
             self.found = client.node(), client.post("/functions", {"origin": self, "deploy": deploy})
             return self.found[1]
-        environment = {**_inherited(), **self.needs}
+        environment = {**_inherited(), **_DEFAULT_NEEDS, **self.needs}
         if environment.get("image"):
             check_containers({"image"})
         environment["variables"] = {**environment.get("variables", {}), **variables.named(self.name, self.env)}
+        environment["variables"].update(self.env_values or {})
         policy = {**self.policy, "strict": True} if variables.is_strict() else self.policy
-        stored = execution.WithOptions(self.function, self.no_retry) if self.no_retry else self.function
         names = {"project": self._project(), "name": self.name, "module": self.module}
         function, what = {**names, "policy": policy, "environment": environment}, f"the code of task {self.name}"
         uploaded = os.getcwd() if is_package(environment.get("working_dir", "")) else ""
         own = modules.installed if attempt.host else modules.pack(uploaded)
-        code = values.bounded(values.dumps(stored, what, values.MAX_VALUE) + own, what, values.MAX_VALUE)
-        body = {"function": function, "code": code, "deploy": deploy, "cron": self.cron, "by_task": bool(attempt.host)}
+        pickled, has_globals = self._pickle(what)
+        code = values.bounded(pickled + own, what, values.MAX_VALUE)
+        body = {"function": function, "code": code, "deploy": deploy, "by_task": bool(attempt.host), **schedule}
+        if deploy:
+            self._check_deployment(body)
         response: dict[str, Any] = client.post("/functions", body)
         self.found = client.node(), response
+        self.reads = _code.reads(self.function) if has_globals else None
         return response
+
+    def _pickle(self, what: str) -> tuple[bytes, bool]:
+        """Return the function's pickle, and whether that holds its globals. If it cannot, a worker imports them."""
+
+        def dumps(function: Any) -> bytes:
+            stored = execution.WithOptions(function, self.no_retry) if self.no_retry else function
+            return values.dumps(stored, what, values.MAX_VALUE)
+
+        try:
+            return dumps(self.function), True
+        except YRValueError:
+            raise
+        except Exception:
+            if not _is_importable(self.function):
+                raise
+        return dumps(_Imported(self.function)), False
+
+    def _check_deployment(self, declaration: dict[str, Any]) -> None:
+        with contextlib.suppress(errors.NotFound):  # a node of 0.2.0 cannot check code
+            client.check_code(declaration)
+        if declaration.get("cron_input"):
+            try:
+                client.get("/schedules", project=self._project())
+            except errors.NotFound:  # that master would ignore the arguments
+                text = f"the master of task {self.name} is too old for a schedule with arguments; upgrade it"
+                raise YRValueError(errors.INVALID, message=text) from None
+
+    def _is_released(self) -> bool:
+        return bool(_release.application()) and not client.local
 
     def _project(self) -> str:
         host = attempt.host
-        return self.project or (host.function["project"] if host else client.tenant())
+        return self.project or _release.application() or (host.function["project"] if host else client.tenant())
+
+
+class _Imported:
+    """Unpickles as the function of a task at the top of a module."""
+
+    def __init__(self, function: Any) -> None:
+        self._place = function.__module__, function.__qualname__
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return _import_function, self._place
+
+
+def _import_function(module: str, name: str) -> Any:
+    return getattr(importlib.import_module(module), name)._origin.function
+
+
+def _is_importable(function: Any) -> bool:
+    try:
+        is_script = function.__module__ in ("__main__", "__mp_main__")
+        return not is_script and _import_function(function.__module__, function.__qualname__) is function
+    except (AttributeError, ImportError):
+        return False
+
+
+def _is_interactive() -> bool:
+    """Only notebooks and shells follow redefinitions. In a server, each change of a global would store a version."""
+    return hasattr(sys, "ps1") or "ipykernel" in sys.modules
 
 
 def module_of(function: Any) -> str:
@@ -88,11 +186,12 @@ def module_of(function: Any) -> str:
 
 
 def _inherited() -> dict[str, Any]:
-    """Return the worker environment of the program, or of the task, that declares a task."""
+    """Return the worker environment of the program, service or task that declares a task."""
     if attempt.host:
         return dict(attempt.host.function["environment"])
     hello = client.session().hello
-    given = json.loads(hello["runtime_env"] or "{}")
+    given = json.loads(hello["runtime_env"] or "{}") or _options.inherited.get("runtime_env") or {}
+    of_service = json.loads(os.environ.get("RUNTIME_USERDATA") or "{}")
     if "conda" in given:
         raise YRValueError(errors.INVALID, message="tasks cannot have the conda of runtime_env; name packages with pip")
     if "container" in given:
@@ -108,5 +207,5 @@ def _inherited() -> dict[str, Any]:
         "pip": pip.get("packages", []) if isinstance(pip, dict) else pip,
         **({"image": given["image"]} if "image" in given else {}),
         "program_variables": variables.of_program(),
-        "variables": {**hello["env_vars"], **given.get("env_vars", {})},
+        "variables": {**of_service, **hello["env_vars"], **given.get("env_vars", {})},
     }

@@ -5,28 +5,30 @@ from __future__ import annotations
 import asyncio
 import dataclasses
 import datetime
-import hashlib
 import math
 import os
 import re
 import time
 from collections.abc import Awaitable, Generator, Iterable, Iterator
+from datetime import timedelta
 from typing import Any, Callable, ClassVar, Generic, TypeVar
 from urllib.parse import urlencode
 
-from yr import _idempotency
+from yr import _units
 from yr._core.backoff import Backoff
 from yr.exception import GetTimeoutError, YRValueError
 
-from . import attempt, branches, client, errors, fingerprint, values
+from . import attempt, branches, client, errors, messages, values
 from .calls import observed
 from .door import Away
 from .steps import once
+from .streams import Stream
 
 R = TypeVar("R")
 
 MAX_PER_REQUEST = 1000  # tasks per request
-_MAX_EVENT = 1 << 20  # bytes
+_MAX_RECORDED = 4 << 20  # bytes of other tasks' results in one record
+_PICKLE_OVERHEAD = 8  # bytes for each item of a list
 _LONG_POLL = 10.0  # seconds that one request waits
 _SLACK = 2.0  # seconds by which a response may exceed the caller's timeout
 _OPEN = ("waiting", "running")
@@ -83,7 +85,7 @@ class Run(Generic[R]):
     def __repr__(self) -> str:
         return f"Run({self.id!r})"
 
-    def result(self, timeout: float | None = None) -> R:
+    def result(self, timeout: float | timedelta | None = None) -> R:
         """Wait for the end, and return what the function has returned.
 
         Raises:
@@ -110,7 +112,7 @@ class Run(Generic[R]):
         with client.blocking():
             while not (ended := await asyncio.to_thread(client.post, "/wait", {"ids": [self.id], "seconds": 0.01})):
                 await asyncio.sleep(backoff.next())
-        return _values(ended)[0]
+        return values.loads(_outputs(ended)[0])
 
     def progress(self) -> Iterator[Any]:
         """Yield the task's progress values until it ends. Of values in quick succession, only the latest is seen."""
@@ -155,6 +157,16 @@ class Run(Generic[R]):
         """Retry an unsuccessful task, with a new budget of retries. Completed steps before ``from_step`` are kept."""
         return Run(client.post(f"/{self.id}/retry?{urlencode({'from': from_step})}", {})["invocation"]["id"])
 
+    def undo(self) -> None:
+        """Run the undo calls that an unsuccessful task has left: after ``UndoFailed``, or to give up a halted task.
+
+        The task is open until they have run, and then ends as before.
+
+        Raises:
+            TaskError: the task is open, has succeeded, or has nothing to undo.
+        """
+        client.post(f"/{self.id}/undo", {})
+
     def pause(self) -> None:
         """Keep the task from getting a worker until ``resume``. A running attempt continues until it sleeps or ends."""
         client.post(f"/{self.id}/pause", {})
@@ -180,16 +192,10 @@ class Run(Generic[R]):
 
         A further event of this name with the same ``key`` is dropped, as long as the task is kept.
         """
-        if key is not None and not (isinstance(key, str) and key):
-            raise YRValueError(errors.INVALID, message=f"the key of an event is text, and not empty: {key!r:.60}")
-        _idempotency.note_change()
-        key = key or _idempotency.next_key("send", self.id, event, value)
-        data, shown = values.dumps(value, f"event {event}", _MAX_EVENT), fingerprint.show(value)
-        key_digest = key and hashlib.sha256(ascii((event, key)).encode()).hexdigest()  # 0.1.0 ignores "key"
+        body = messages.encode(self.id, event, value, key)
 
         def post(step_key: str | None) -> tuple[None, bool]:
-            body = {"name": event, "value": data, "shown": shown, "key": key or ""}
-            client.post(f"/{self.id}/events", {**body, "request": key_digest or step_key or os.urandom(16).hex()})
+            client.post(f"/{self.id}/events", {**body, "request": body["request"] or step_key or os.urandom(16).hex()})
             return None, True
 
         once("send", (self.id, event, value), post)
@@ -198,14 +204,63 @@ class Run(Generic[R]):
         """``send`` for a coroutine."""
         await asyncio.to_thread(self.send, event, value, key=key)
 
+    def ask(
+        self, event: str, value: Any = None, *, key: str | None = None, timeout: float | timedelta | None = None
+    ) -> Any:
+        """Send an event that the task takes with ``receive``, and return the task's reply.
 
-def results(runs: Iterable[Run[R]], timeout: float | None = None) -> list[R]:
+        A further call with the same ``key`` sends nothing, and returns the same reply.
+
+        Raises:
+            NoReply: the task has ended without a reply.
+            yr.GetTimeoutError: there is no reply within ``timeout`` seconds. The event stays sent.
+        """
+        return messages.ask(self.id, event, value, key, math.inf if timeout is None else _units.seconds(timeout))
+
+    async def ask_async(
+        self, event: str, value: Any = None, *, key: str | None = None, timeout: float | timedelta | None = None
+    ) -> Any:
+        """``ask`` for a coroutine. It occupies a thread of the loop's executor while it waits."""
+        return await asyncio.to_thread(self.ask, event, value, key=key, timeout=timeout)
+
+    def stream(self, after: int = 0) -> Stream:
+        """Return the items that the task has emitted and will emit, behind the position ``after``."""
+        return Stream(self.id, after)
+
+
+def results(runs: Iterable[Run[R]], timeout: float | timedelta | None = None) -> list[R]:
     """Return the results of many runs, in order, with few requests."""
-    ids, ended = [run.id for run in runs], dict[str, Any]()
-    if timeout is not None:  # in a task, whether they ended in time is a decision
-        observed("result", (ids,), lambda: _collect(ids, ended, timeout))
-    _collect(ids, ended, math.inf)
-    return _values([ended[id] for id in ids])
+    ids = [run.id for run in runs]
+    if timeout is None:
+        found = observed("outcome", (ids,), lambda: Outputs(ids), read=False, optional=True)
+    else:
+        found = observed("result", (ids,), lambda: Outputs(ids, _units.seconds(timeout)), read=False)
+    return decode(ids, found)
+
+
+class Outputs:
+    """Waits for tasks, and holds their encoded results. The constructor raises if a task has not succeeded."""
+
+    def __init__(self, ids: list[str], timeout: float = math.inf) -> None:
+        ended: dict[str, Any] = {}
+        _collect(ids, ended, timeout)
+        self._outputs = _outputs([ended[id] for id in ids])
+
+    def __iter__(self) -> Iterator[bytes]:
+        return iter(self._outputs)
+
+    def __repr__(self) -> str:
+        return f"{len(self._outputs)} succeeded"
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        """A journal stores a plain list, which is empty if the results are too large."""
+        size = sum(len(output) + _PICKLE_OVERHEAD for output in self._outputs)
+        return list, (self._outputs if size <= _MAX_RECORDED else [],)
+
+
+def decode(ids: list[str], outputs: Iterable[bytes] | None) -> list[Any]:
+    """Decode the results of tasks. They are fetched again if the journal has recorded only their success."""
+    return list(map(values.loads, outputs or Outputs(ids)))
 
 
 def _collect(ids: list[str], ended: dict[str, Any], timeout: float) -> None:
@@ -224,6 +279,11 @@ def _collect(ids: list[str], ended: dict[str, Any], timeout: float) -> None:
 def _wait(ids: list[str], left: float) -> Any:
     if client.local:
         return client.post("/wait", {"ids": ids, "seconds": left})
+    if left and attempt.host and not attempt.host.may_block():
+        if ended := client.post("/wait", {"ids": ids, "seconds": 0}):
+            return ended
+        text = f"waiting for task {ids[0]} would block all tasks of this worker; use `await run` or yr.tasks.join"
+        raise YRValueError(errors.INVALID, message=text)
     try:
         return client.post(
             "/wait", {"ids": ids, "seconds": min(left, _LONG_POLL)}, min(left + _SLACK, client.RETRY_TIMEOUT)
@@ -234,18 +294,18 @@ def _wait(ids: list[str], left: float) -> Any:
         return []
 
 
-def _values(ended: list[dict[str, Any]]) -> list[Any]:
+def _outputs(ended: list[dict[str, Any]]) -> list[bytes]:
     try:
-        return list(map(_value, ended))
+        return list(map(_output, ended))
     except errors.TaskError as e:
         vars(e)["_yr_children"] = [one["id"] for one in ended if one["state"] != "succeeded"]  # for a parent's retry
         raise
 
 
-def _value(ended: dict[str, Any]) -> Any:
+def _output(ended: dict[str, Any]) -> bytes:
     state = ended["state"]
     if state == "succeeded":
-        return values.loads(ended["output"])
+        return ended["output"] or b""
     text = f"task {ended['id']} {state.replace('_', ' ')}"
     raise errors.of_state(state, f"{text}: {ended['error']}" if "error" in ended else text)
 

@@ -15,9 +15,10 @@ import functools
 import math
 import threading
 import time
+from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, Callable
 
-from . import branches, faults, nondeterminism
+from . import blocked, branches, faults, loops, nondeterminism
 from .attempt import Attempt
 from .branches import Branch
 from .calls import DRY_RUN_PASSED, POLL_INTERVAL, QUIET_PERIOD, Call, Steps, steps_of
@@ -35,8 +36,7 @@ _MAX_SPINS = 200  # iterations of a loop that is never idle, after which a decis
 # back, and otherwise.
 _STALL_HOLDING, _STALL = 5.0, 30.0
 _LONG_TIMER = 0.5  # seconds that a replay does not spend again
-_JOINS = ("_wait", "_wait_for_one", "__aexit__", "_aexit")  # where asyncio waits for its own tasks
-_TIMED = ("sleep", "wait_for")  # where asyncio waits for a timer
+_MIN_TIMERS = 16  # tracked timers, below which the finished ones are not dropped
 
 
 def of(attempt: Attempt) -> Sequencer:
@@ -67,10 +67,16 @@ def _sequencer_for(branch: Branch, loop: Any) -> Sequencer | None:
 def _call_at(
     branch: Branch, call_at: Any, loop: Any, when: float, callback: Any, *args: Any, context: Any = None
 ) -> Any:
-    if isinstance(getattr(callback, "__self__", None), Sequencer) or not (sequencer := _sequencer_for(branch, loop)):
+    if isinstance(getattr(callback, "__self__", None), Sequencer):
         return call_at(loop, when, callback, *args, context=context)
+    if branches.running_step.get() or not (sequencer := _sequencer_for(branch, loop)):
+        handle = call_at(loop, when, callback, *args, context=context)
+        if loop in branch.attempt._sequencers:
+            branch.attempt._sequencers[loop].track(handle)
+        return handle
     timer = _Timer(sequencer, branch, when - loop.time(), functools.partial(callback, *args), context)
     timer.handle = call_at(loop, when, timer)
+    sequencer.track(timer.handle)
     sequencer.add_timer(timer)
     return timer.handle
 
@@ -107,6 +113,21 @@ class _Timer:
             self._sequencer.loop.call_soon(self._callback, context=self._context)
 
 
+class _Saving:
+    """See ``Sequencer.saving``."""
+
+    def __init__(self, sequencer: Sequencer) -> None:
+        self._sequencer = sequencer
+
+    async def __aenter__(self) -> None:
+        self._sequencer.defers_saves = True
+
+    async def __aexit__(self, *_: object) -> None:
+        self._sequencer.defers_saves = False
+        if self._sequencer.attempt._saving:
+            await self._sequencer.saved()
+
+
 class Sequencer:
     """Orders the decisions of one attempt on one loop. Only the loop's thread uses it."""
 
@@ -125,6 +146,12 @@ class Sequencer:
         self._woken, self._unwinding, self._spins, self._poll_interval = False, False, 0, POLL_INTERVAL
         self._alarm: asyncio.TimerHandle | None = None
         self._stale_before = 0.0  # waits last polled before this time are polled again
+        self.defers_saves = False  # the running code is inside of ``saving``
+        self._savers = 0  # asyncio tasks that wait for the disk
+        self._skipped_tick = False  # the next decision waits for them
+        self._timers: list[Any] = []  # the handles of the attempt's timers, including some that have finished
+        self._max_timers = _MIN_TIMERS
+        self._callbacks_at_wake = 0
         self._own_context = contextvars.Context()
         if not loop.get_exception_handler():
             loop.set_exception_handler(_log_unless_halted)
@@ -191,11 +218,19 @@ class Sequencer:
     async def finish(self, call: Call) -> asyncio.CancelledError | None:
         """Wait until the end of a step may be delivered. Return the cancellation that has come meanwhile."""
         call.leave_step()
+        if self._is_only_decision(call):
+            return None
         return await self._park_uncancellable(self._finished, call)
+
+    def _is_only_decision(self, call: Call) -> bool:
+        """hot: return whether nothing can race with the end of a step, whose save then yields to the shared loop."""
+        attempt = self.attempt
+        is_alone = len(attempt._tasks) == 1 and attempt._main in attempt._tasks and not attempt._threads
+        return is_alone and call.branch.is_sequential() and not (attempt._resumed or self._parked)
 
     def cancel(self, call: Call, error: BaseException) -> None:
         """Record that the task has cancelled a call."""
-        if not self._is_ending() or call.record.undo:
+        if not self._is_ending() or (call.record.undo and not call.record.unknown):
             call.end(CANCELLED)
             call.steps.enqueue(call.record)
             self._link_to_timeout(call, error)
@@ -209,6 +244,55 @@ class Sequencer:
         """Return when the end of a wait is the next decision, or when the attempt must stop."""
         self._poll_interval = POLL_INTERVAL
         await self._park(self._waits, wait)
+
+    def saving(self) -> _Saving:
+        """Return an ``async with`` block whose saves do not block other attempts. The block itself must not await.
+
+        Its end waits for the disk. No other decision is delivered meanwhile, so a replay has the same order.
+        """
+        return _Saving(self)
+
+    @contextlib.contextmanager
+    def deferring_saves(self) -> Iterator[None]:
+        """Like ``saving``, for a caller that awaits ``saved`` itself."""
+        self.defers_saves = True
+        try:
+            yield
+        finally:
+            self.defers_saves = False
+
+    async def saved(self) -> None:
+        """Wait until the saves of ``saving`` are on disk."""
+        saved = self.attempt._saving
+        if not saved or saved.get_loop() is not self.loop:
+            return
+        self._savers += 1
+        try:
+            await saved
+        finally:
+            self._savers -= 1
+            if self.attempt._saving is saved:
+                self.attempt._saving = None
+            if self._skipped_tick:
+                self.wake()
+
+    def track(self, handle: asyncio.TimerHandle) -> None:
+        """Note a timer of this attempt. The loop also has those of others."""
+        if len(self._timers) >= self._max_timers:
+            self._max_timers = max(_MIN_TIMERS, 2 * len(self._scheduled_timers()))
+        self._timers.append(handle)
+
+    def _scheduled_timers(self) -> list[Any]:
+        self._timers = [timer for timer in self._timers if timer._scheduled and not timer.cancelled()]
+        return self._timers
+
+    def cancel_timers(self) -> None:
+        """Cancel the timers that an attempt which has ended set outside of steps."""
+        for timer in self._timers:
+            if isinstance(timer._callback, _Timer):
+                timer.cancel()
+        if self._alarm:
+            self._alarm.cancel()
 
     def add_timer(self, timer: _Timer) -> None:
         """If a timer has a record, schedule it for its position in the history."""
@@ -227,8 +311,8 @@ class Sequencer:
 
     def add_job(self, branch: Branch, running: asyncio.Future[Any]) -> asyncio.Future[Any]:
         """Return a future that ends as ``running`` does, but as a decision."""
-        delivered = self.loop.create_future()
-        new = _race(branch, "thread", branch.label(None, "job "), "thread()")
+        label = branch.label(None, "job ")
+        delivered, new = loops.Future(branch, label), _race(branch, "thread", label, "thread()")
         record = self._claim(new)
         release = functools.partial(_copy, running, delivered)
         self._running_jobs += 1
@@ -295,7 +379,7 @@ class Sequencer:
     def wake(self) -> None:
         """Schedule the next decision for when the loop has run its ready callbacks."""
         if not self._woken and not self.loop.is_closed():
-            self._woken = True
+            self._woken, self._callbacks_at_wake = True, self.attempt._callbacks
             self.loop.call_soon(self._tick, context=self._own_context)
 
     def poll(self) -> None:
@@ -310,6 +394,9 @@ class Sequencer:
     def _tick(self) -> None:
         self._woken = False
         if not (steps := self.attempt._steps) or self.attempt._finished:
+            return
+        self._skipped_tick = self._savers > 0
+        if self._skipped_tick:
             return
         if self._spins < _MAX_SPINS and self._is_busy():
             self._spins += 1
@@ -328,6 +415,8 @@ class Sequencer:
 
     def _is_busy(self) -> bool:
         """Return whether task code outside of steps is ready to run; true if that is unknown."""
+        if isinstance(self.loop, loops.SharedLoop):  # the callbacks from before ``wake`` have run
+            return self.attempt._callbacks != self._callbacks_at_wake
         ready = getattr(self.loop, "_ready", None)
         if ready is None:
             return self._spins < _MAX_SPINS // 10
@@ -341,7 +430,7 @@ class Sequencer:
         """Cancel all asyncio tasks if the attempt is to sleep, or has a fault. Return whether that is so."""
         if not (self.attempt._final_update or self.attempt._fault):
             return False
-        for task in self._parked if self._unwinding else asyncio.all_tasks(self.loop):
+        for task in self._parked if self._unwinding else loops.tasks_to_cancel(self.attempt, self.loop):
             task.cancel()
         self._unwinding = True
         while self._due:
@@ -468,33 +557,18 @@ class Sequencer:
             self._last_timer = record if record.function == "timer" else None
 
     def _has_timers(self) -> bool:
-        timers = getattr(self.loop, "_scheduled", None)
-        return timers is None or any(not timer.cancelled() for timer in timers)
+        return not isinstance(self.loop, asyncio.BaseEventLoop) or bool(self._scheduled_timers())
 
     def _is_idle(self, timers_count: bool) -> bool:
         """Return whether the loop is blocked until the next decision; false if that is unknown."""
         if self._running_jobs or branches.has_threads(self.attempt):
             return False
-        timers = getattr(self.loop, "_scheduled", None)
-        if timers is None or (timers_count and any(_is_pending(timer) for timer in timers)):
+        if not isinstance(self.loop, asyncio.BaseEventLoop):
             return False
-        return all(task in self._parked or self._joins(task) for task in asyncio.all_tasks(self.loop))
-
-    def _joins(self, task: Any) -> bool:
-        awaited = getattr(task, "_fut_waiter", None)
-        if awaited is None or awaited.done():
+        if timers_count and any(map(_is_pending, self._scheduled_timers())):
             return False
-        if isinstance(awaited, asyncio.Task):
-            return True
-        if (members := getattr(awaited, "_children", None)) is not None:  # gather
-            return not all(member.done() for member in members) and all(isinstance(m, asyncio.Task) for m in members)
-        inner = task.get_coro()
-        while hasattr(getattr(inner, "cr_await", None), "cr_code"):
-            inner = inner.cr_await
-        frame = getattr(inner, "cr_frame", None)
-        if not (frame and frame.f_globals["__name__"].startswith("asyncio.")):
-            return False
-        return frame.f_code.co_name in (*_JOINS, *_TIMED)
+        tasks = set(loops.tasks_of(self.attempt, self.loop))
+        return all(task in self._parked or blocked.waits_within(self.attempt, task, tasks) for task in tasks)
 
 
 def _log_unless_halted(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:

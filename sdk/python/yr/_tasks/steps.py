@@ -12,12 +12,12 @@ import uuid as uuids
 from random import SystemRandom
 from typing import Any, Callable, TypeVar, Union, overload
 
-from yr import trace
+from yr import _units, trace
 from yr._core import tracing
 from yr._core.backoff import exponential
 from yr.exception import YRTypeError, YRValueError
 
-from . import attempt as attempts, branches, errors, fingerprint, sequencer, timeouts, undo as undoing
+from . import attempt as attempts, branches, errors, fingerprint, sequencer, streams, timeouts, undo as undoing
 from .branches import Branch
 from .calls import Call, observed
 
@@ -88,6 +88,10 @@ def check_exceptions(given: Any) -> None:
         raise YRTypeError(errors.INVALID, message=f"no_retry is {given!r:.80}; give a class of exceptions, or a tuple")
 
 
+def _is_interruption(error: BaseException) -> bool:
+    return isinstance(error, errors.StepTimedOut) or not isinstance(error, Exception)
+
+
 class _Step:
     """A function with its options. Stored code holds instances of this class, so later options have defaults."""
 
@@ -102,7 +106,10 @@ class _Step:
     def _call(self, branch: Branch, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Call:
         given = self.key(*args, **kwargs) if self.key else (args, kwargs, fingerprint.captured(self.function))
         module = getattr(self.function, "__module__", None)
-        return Call(branch, self.name, (module, given), fingerprint.show_call(self.name, args, kwargs), bool(self.key))
+        call = Call(branch, self.name, (module, given), "", bool(self.key))
+        recorded = call.steps.histories.recorded_text(call.record)  # formatting a history is a large part of a replay
+        call.record.call = recorded or fingerprint.show_call(self.name, args, kwargs)
+        return call
 
     def _span(self, tries: int) -> contextlib.AbstractContextManager[Any]:
         """Return the span of one try, if the task is traced."""
@@ -143,10 +150,13 @@ class _Step:
     def _try(self, call: Call, function: Callable[[], Any]) -> Any:
         tries = 0
         while True:
+            call.begin_try()
+            streams.begin_try(call)
             try:
                 with self._span(tries):
                     return timeouts.call(function, self.name, self.timeout) if self.timeout else function()
             except BaseException as e:
+                call.interrupted |= _is_interruption(e)
                 if (delay := self._retry_delay(call, tries, e)) is None:
                     raise
             call.steps.host.pause(delay)
@@ -161,8 +171,10 @@ class _Step:
             call.use_legacy_result()
             if call.replayed:
                 return self._replay(call)
-            execution = _Execution(self, call, args, kwargs)
+            with order.deferring_saves():
+                execution = _Execution(self, call, args, kwargs)
             try:
+                await order.saved()
                 value = await self._try_async(call, execution.function)
             except asyncio.CancelledError as e:
                 await order.finish(call)
@@ -172,21 +184,26 @@ class _Step:
                 if cancelled := await order.finish(call):
                     order.cancel(call, cancelled)
                     raise cancelled from e
-                execution.fail(e)
+                async with order.saving():
+                    execution.fail(e)
                 raise
             if cancelled := await order.finish(call):
                 execution.keep_undo(value)
                 order.cancel(call, cancelled)
                 raise cancelled
-            return execution.succeed(value)
+            async with order.saving():
+                return execution.succeed(value)
 
     async def _try_async(self, call: Call, function: Callable[[], Any]) -> Any:
         tries = 0
         while True:
+            call.begin_try()
+            streams.begin_try(call)
             try:
                 with self._span(tries):
                     return await (timeouts.wait(function(), self.name, self.timeout) if self.timeout else function())
             except BaseException as e:
+                call.interrupted |= _is_interruption(e)
                 if (delay := self._retry_delay(call, tries, e)) is None:
                     raise
             await asyncio.sleep(delay)
@@ -199,9 +216,11 @@ class _Execution:
     def __init__(self, step: _Step, call: Call, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
         self._step, self._call = step, call
         self.function = functools.partial(call.steps.host.substitute(step.function), *args, **kwargs)
-        self._undo = undoing.prepare(call, step.undo, args, kwargs) if step.undo else None
+        self._undo = undoing.StoredUndo(call, step.undo, args, kwargs) if step.undo else None
         self._given = None if fingerprint.is_immutable(args, kwargs) else (args, kwargs)
-        self._before = fingerprint.of(self._given, call.attempt._begun) if self._given else None
+        self._before = call.steps.histories.examine(self._given)[0] if self._given else None
+        if self._undo:
+            self._undo.begin()
         call.begin()
 
     def _check_arguments(self) -> list[Any]:
@@ -209,7 +228,7 @@ class _Execution:
         if not self._before:
             return []
         record, before = self._call.record, self._before
-        after, closable = fingerprint.examine(self._given, self._call.attempt._begun)
+        after, closable = self._call.steps.histories.examine(self._given)
         if (before.exact, before.data) != (after.exact, after.data):
             record.hazard = (
                 f"ChangedArgument: step {record.name} has changed its argument, and a replay does not:"
@@ -221,17 +240,19 @@ class _Execution:
         self._check_arguments()
         if isinstance(error, self._step.no_retry):
             self._call.steps.fatal.append(error)
+        if self._undo:
+            self._undo.fail()
         self._call.fail(error)
 
     def succeed(self, value: Any) -> Any:
         call = self._call
         call.steps.transactions.track(call.record, self._check_arguments())
-        return call.succeed(value, b"", *([self._undo(value)] if self._undo else ()))
+        return call.succeed(value, b"", *([self._undo.update(value)] if self._undo else ()))
 
     def keep_undo(self, value: Any) -> None:
         """Store the undo call of a step that finished, but was cancelled before the task got the result."""
         if self._undo:
-            self._call.steps.host.enqueue({"id": self._call.attempt.id, **self._undo(value)})
+            self._call.steps.host.enqueue({"id": self._call.attempt.id, **self._undo.update(value)})
 
 
 @overload
@@ -240,9 +261,9 @@ def step(function: F) -> F: ...
 def step(
     *,
     retries: int = ...,
-    backoff: float = ...,
+    backoff: float | datetime.timedelta = ...,
     key: Callable[..., Any] | None = ...,
-    timeout: float | None = ...,
+    timeout: float | datetime.timedelta | None = ...,
     no_retry: Exceptions = ...,
     undo: Callable[..., Any] | None = ...,
 ) -> Callable[[F], F]: ...
@@ -250,15 +271,15 @@ def step(
     function: Any = None,
     *,
     retries: int = 0,
-    backoff: float = 1.0,
+    backoff: Any = 1.0,
     key: Callable[..., Any] | None = None,
-    timeout: float | None = None,
+    timeout: Any = None,
     no_retry: Exceptions = (),
     undo: Callable[..., Any] | None = None,
 ) -> Any:
     """Record the outcome of each call in a task. A later attempt gets that outcome, and does not repeat the call.
 
-    Outside of a task, and inside of a step, it is the plain function.
+    Outside of a task, and inside of a step, it is the plain function. Times are seconds or a ``timedelta``.
 
     Args:
         function: with ``@yr.step`` alone.
@@ -268,7 +289,9 @@ def step(
         timeout: seconds for each try; then ``StepTimedOut`` is raised.
         no_retry: exceptions after which neither the step nor, if they end it, the task is tried again.
         undo: called as ``undo(result, *args, **kwargs)`` if the task later fails for good or is cancelled.
+            If the step was interrupted, ``result`` is ``yr.tasks.UNKNOWN``.
     """
+    backoff, timeout = _units.seconds(backoff), _units.seconds(timeout)
     if not (isinstance(retries, int) and 0 <= retries <= _MAX_RETRIES and 0 <= backoff < float("inf")):
         text = f"retries is {retries!r} and backoff {backoff!r}; give 0 to {_MAX_RETRIES}, and seconds"
         raise YRValueError(errors.INVALID, message=text)

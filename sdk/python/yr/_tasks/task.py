@@ -4,16 +4,20 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import functools
+import inspect
 import os
+import sys
 import typing
 from collections.abc import Iterable, Mapping, Sequence
+from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Callable, Generic, TypeVar, overload
 
-from yr import _idempotency
+from yr import _code, _idempotency, _needs, _release, _units
 from yr._core import tracing
 from yr.exception import YRTypeError, YRValueError
 
-from . import attempt, branches, client, errors, fingerprint, values, variables
+from . import attempt, branches, client, errors, fingerprint, messages, values, variables
 from .calls import Call
 from .journal import SUCCEEDED
 from .origin import Origin, module_of
@@ -38,6 +42,7 @@ if TYPE_CHECKING:
 else:
     P = getattr(typing, "ParamSpec", TypeVar)("P")  # Python 3.9 has none
 
+_MAX_WORKER_CONCURRENCY = 1000
 _BATCH, _BATCH_BYTES, _BATCH_VALUES = 250, (256 << 10) - values.INLINE, 8
 
 
@@ -47,6 +52,14 @@ class Task(Generic[P, R]):
     def __init__(self, origin: Origin, options: dict[str, Any]) -> None:
         self._origin = origin
         self._options = options
+        if origin.function:
+            functools.update_wrapper(self, origin.function, ("__module__", "__name__", "__qualname__", "__doc__"), ())
+
+    def __reduce_ex__(self, protocol: Any) -> Any:
+        module, name = self.__module__, getattr(self, "__name__", "")
+        if _code.in_release() and getattr(getattr(sys.modules.get(module), name, 0), "_origin", 0) is self._origin:
+            return _import_task, (f"{module}:{name}", self._options)
+        return super().__reduce_ex__(protocol)
 
     def __repr__(self) -> str:
         return f"<task {self._origin.name}>"
@@ -62,7 +75,7 @@ class Task(Generic[P, R]):
         *,
         key: str | None = None,
         priority: int | None = None,
-        delay: float | None = None,
+        delay: float | timedelta | None = None,
         group: str | None = None,
     ) -> Task[P, R]:
         """Return the same task with options for its starts.
@@ -73,7 +86,10 @@ class Task(Generic[P, R]):
             delay: seconds before it may run.
             group: those with the same one, such as a customer's, keep to ``group_concurrency`` and ``group_rate``.
         """
-        given = {"key": key, "priority": priority, "delay": delay, "group": group}
+        for name, text in ("key", key), ("group", group):
+            if text is not None and not isinstance(text, (str, bytes)):
+                raise YRTypeError(errors.INVALID, message=f"{name} is {text!r:.60}; give a text, such as str({name})")
+        given = {"key": key, "priority": priority, "delay": _units.seconds(delay), "group": group}
         return Task(self._origin, {**self._options, **{k: v for k, v in given.items() if v is not None}})
 
     def start(self, *args: P.args, **kwargs: P.kwargs) -> Run[R]:
@@ -87,6 +103,26 @@ class Task(Generic[P, R]):
     async def start_async(self, *args: P.args, **kwargs: P.kwargs) -> Run[R]:
         """``start`` for a coroutine."""
         return await asyncio.to_thread(self.start, *args, **kwargs)
+
+    def send_or_start(
+        self,
+        event: str,
+        value: Any = None,
+        *,
+        args: Sequence[Any] = (),
+        kwargs: Mapping[str, Any] | None = None,
+        key: str | None = None,
+    ) -> Run[R]:
+        """Send an event to the run of ``options(key=...)``. If there is none, or it has ended, start one first.
+
+        Args:
+            event: the name of the event.
+            value: its value.
+            args: the positional arguments of a new run.
+            kwargs: its keyword arguments.
+            key: of the event, as in ``Run.send``. ``Run.ask`` with this key returns the reply.
+        """
+        return Run(messages.send_or_start(self, event, value, key, tuple(args), dict(kwargs or {})))
 
     def map(self, *iterables: Iterable[Any]) -> list[Run[R]]:
         """Start a task for each call that the built-in ``map`` would make. Up to 250 share one disk write."""
@@ -109,7 +145,7 @@ class Task(Generic[P, R]):
 
     def deploy(self) -> None:
         """Make this version the one that ``find`` returns. Its ``cron`` replaces the schedule, or removes it if
-        empty.
+        empty. A worker loads the code first; if that fails, this raises and nothing changes.
         """
         self._origin.declare(deploy=True)
 
@@ -122,6 +158,7 @@ class Task(Generic[P, R]):
         client.post("/functions/resume", {"queue": self._origin.find()["queue"]})
 
     def _inputs(self) -> values.Inputs:
+        self._origin.forget_outdated()
         return values.Inputs(plain=self._origin.find()["runner"] != "native")
 
     def _start(self, batch: list[bytes], inputs: values.Inputs, args: Any, kwargs: Any) -> list[Run[R]]:
@@ -152,8 +189,6 @@ class Task(Generic[P, R]):
         body["shown"], body["strict"] = inputs.shown, variables.is_strict()
         if traceparent := tracing.traceparent():
             body["traceparent"] = traceparent
-        if self._origin.function is None:
-            body["latest"] = True
         if parent := attempt.current():
             body["parent"] = parent.id
         try:
@@ -164,13 +199,19 @@ class Task(Generic[P, R]):
 
     def _post(self, body: dict[str, Any], inputs: values.Inputs) -> list[Run[R]]:
         body["queue"] = queue = self._origin.find()["queue"]
+        body["latest"] = self._origin.follows_latest()
+        path = "/send-or-start" if "event" in body else ""
         try:
-            ids = client.post("", body)
+            ids = client.post(path, body)
         except errors.NotFound:
             for value in inputs.values.values():
                 client.post("/values", {"queue": queue, "value": value})
-            ids = client.post("", body)
+            ids = client.post(path, body)
         return list(map(Run, ids))
+
+
+def _import_task(entry: str, options: dict[str, Any]) -> Task[..., Any]:
+    return Task(_release.load(entry)._origin, options)
 
 
 def _revive(start: Call) -> None:
@@ -184,7 +225,7 @@ def _revive(start: Call) -> None:
 
 
 def find(name: str, project: str = "") -> Task[..., Any]:
-    """The latest version of a task that some program has deployed or started. Raises ``NotFound``."""
+    """The deployed version of a task, or else the last that a program has started. Raises ``NotFound``."""
     origin = Origin(name, project)
     origin.find()
     return Task(origin, {})
@@ -202,23 +243,27 @@ def task(
     name: str = ...,
     project: str = ...,
     retries: int = ...,
-    backoff: float = ...,
-    max_backoff: float = ...,
+    backoff: float | timedelta = ...,
+    max_backoff: float | timedelta = ...,
     jitter: float = ...,
     crashes: int = ...,
-    timeout: float | None = ...,
-    grace: float = ...,
+    timeout: float | timedelta | None = ...,
+    grace: float | timedelta = ...,
     concurrency: int = ...,
+    worker_concurrency: int = ...,
     group_concurrency: int = ...,
     group_rate: float | None = ...,
     priority: int = ...,
     cron: str = ...,
-    cpu: float = ...,
-    memory: float = ...,
+    cron_args: Sequence[Any] = ...,
+    cron_kwargs: Mapping[str, Any] | None = ...,
+    cpu: float | None = ...,
+    memory: float | str | None = ...,
+    gpu: float | None = ...,
     resources: Mapping[str, float] | None = ...,
     pip: Sequence[str] | None = ...,
     image: str | None = ...,
-    env: Sequence[str] = ...,
+    env: Mapping[str, str] | Sequence[str] = ...,
     strict: bool = ...,
     no_retry: Exceptions = ...,
     overlap: bool = ...,
@@ -230,33 +275,37 @@ def task(
     name: str = "",
     project: str = "",
     retries: int = 0,
-    backoff: float = 1.0,
-    max_backoff: float = 600.0,
+    backoff: float | timedelta = 1.0,
+    max_backoff: float | timedelta = 600.0,
     jitter: float = 0.5,
     crashes: int = 10,
-    timeout: float | None = None,
-    grace: float = 30.0,
+    timeout: float | timedelta | None = None,
+    grace: float | timedelta = 30.0,
     concurrency: int = 1000,
+    worker_concurrency: int = 1,
     group_concurrency: int = 1,
     group_rate: float | None = None,
     priority: int = 0,
     cron: str = "",
-    cpu: float = 500,
-    memory: float = 128,
+    cron_args: Sequence[Any] = (),
+    cron_kwargs: Mapping[str, Any] | None = None,
+    cpu: float | None = None,
+    memory: float | str | None = None,
+    gpu: float | None = None,
     resources: Mapping[str, float] | None = None,
     pip: Sequence[str] | None = None,
     image: str | None = None,
-    env: Sequence[str] = (),
+    env: Mapping[str, str] | Sequence[str] = (),
     strict: bool = False,
     no_retry: Exceptions = (),
     overlap: bool = True,
 ) -> Any:
-    """Make a function, a coroutine function or a generator a durable task. Times are seconds.
+    """Make a function, a coroutine function or a generator a durable task. Times are seconds or a ``timedelta``.
 
     Args:
         function: with ``@yr.task`` alone.
         name: in lists, and for ``find``, keys and ``concurrency``; the function's own if none is given.
-        project: what is kept and deleted together; by default called like the tenant.
+        project: what is kept and deleted together; by default called like the tenant. A release ignores it.
         retries: further attempts after it has raised or timed out.
         backoff: the pause before the first retry, which doubles.
         max_backoff: the longest pause.
@@ -265,49 +314,65 @@ def task(
         timeout: of each attempt; then ``TimedOut`` is raised in it.
         grace: from ``Cancelled`` or ``TimedOut`` until the worker is killed.
         concurrency: how many run at once in the whole cluster.
+        worker_concurrency: how many run at once in one worker, on its event loop; above 1 only for ``async def``.
         group_concurrency: how many of one ``group`` may have begun and not ended; see ``Task.options``.
         group_rate: how many of one ``group`` begin in a second, evenly spaced.
         priority: see ``Task.options``.
-        cron: when it starts by itself, without arguments, after ``Task.deploy``; in UTC.
-        cpu: millicores of each worker.
-        memory: MB of each worker.
+        cron: when it starts by itself, after ``Task.deploy`` or ``yr deploy``; in UTC.
+        cron_args: the positional arguments of those starts.
+        cron_kwargs: their keyword arguments.
+        cpu: millicores of each worker; by default the application's, or 500.
+        memory: MB of each worker, or a size such as ``"2GiB"``; by default the application's, or 128.
+        gpu: GPUs of each worker.
         resources: others that each worker needs.
         pip: packages to install for it.
         image: the image of the container in which it runs.
-        env: names of this program's environment variables that its workers get. They are stored encrypted.
+        env: variables of its workers, as a dict or as names of this program's variables. They are stored encrypted.
         strict: it fails where it would otherwise warn that it may not replay correctly.
         no_retry: exceptions that end it without a retry, as ``yr.tasks.Fatal`` does.
         overlap: ``False`` skips a time of ``cron`` while the last scheduled run has not ended.
     """
     check_exceptions(no_retry)
-    names = (env,) if isinstance(env, str) else tuple(env)
-    if isinstance(env, Mapping) or not all(isinstance(one, str) for one in names):
-        raise YRTypeError(errors.INVALID, message="env takes the names of variables; their values are this program's")
+    env_values = _needs.variables(env) if isinstance(env, Mapping) else None
+    names = () if env_values else (env,) if isinstance(env, str) else tuple(env)
+    if not all(isinstance(one, str) for one in names):
+        raise YRTypeError(errors.INVALID, message="env takes a dict, or the names of this program's variables")
+    if not isinstance(cron_args, (list, tuple)) or ((cron_args or cron_kwargs) and not cron):
+        raise YRTypeError(errors.INVALID, message="cron_args is a list and cron_kwargs a dict, and both need a cron")
     policy = {
         "retries": retries,
-        "backoff": backoff,
-        "max_backoff": max_backoff,
+        "backoff": _units.seconds(backoff),
+        "max_backoff": _units.seconds(max_backoff),
         "jitter": jitter,
         "crashes": crashes,
-        "timeout": timeout or 0,
-        "grace": grace,
+        "timeout": _units.seconds(timeout) or 0,
+        "grace": _units.seconds(grace),
         "concurrency": concurrency,
         "group_concurrency": group_concurrency,
         "group_rate": group_rate or 0,
         "strict": bool(strict),
         "no_overlap": not overlap,
     }
-    needs: dict[str, Any] = {"cpu": cpu, "memory": memory, "resources": dict(resources or {})}
-    if image:
-        needs["image"] = image
+    if not (isinstance(worker_concurrency, int) and 1 <= worker_concurrency <= _MAX_WORKER_CONCURRENCY):
+        text = f"worker_concurrency is {worker_concurrency!r:.60}; give 1 to {_MAX_WORKER_CONCURRENCY}"
+        raise YRValueError(errors.INVALID, message=text)
+    if worker_concurrency > 1:
+        policy["worker_concurrency"] = worker_concurrency
+    needs = _needs.of(cpu, memory, gpu, image, resources)
     if pip is not None:
         needs["pip"] = [pip] if isinstance(pip, str) else list(pip)
 
     def declare(function: Any) -> Any:
         if not callable(function):
             raise YRTypeError(errors.INVALID, message=f"yr.task takes a function, or options by name: {function!r:.80}")
+        if worker_concurrency > 1 and not (
+            inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function)
+        ):
+            text = f"worker_concurrency shares an event loop, so declare {function!r:.80} with `async def`"
+            raise YRTypeError(errors.INVALID, message=text)
         module = "" if name else module_of(function)
         origin = Origin(name or function.__name__, project, function, policy, needs, cron, module, names, no_retry)
+        origin.env_values, origin.cron_arguments = env_values, (tuple(cron_args), dict(cron_kwargs or {}))
         return Task(origin, {"priority": priority})
 
     return declare if function is None else declare(function)

@@ -1,67 +1,168 @@
-"""Compensation. A step's undo call is stored with its result, so undoing needs no replay of the task's code."""
+"""Compensation. A step's undo call is stored before the step runs, so undoing needs no replay of the task's code."""
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
+import dataclasses
+import enum
 import inspect
 import pickle
+from collections.abc import Iterable
 from typing import Any, Callable
 
-from yr.exception import YRTypeError
+from yr.exception import YRTypeError, YRValueError
 
-from . import branches, client, errors, journal, values
+from . import branches, classes, client, errors, faults, fingerprint, journal, values
 from .attempt import Attempt
-from .calls import Call, steps_of
-from .journal import Record
+from .calls import Call, running_call, steps_of
+from .journal import RUNNING, SUCCEEDED, Record
+
+_TRIES_IN_ORDER = 2  # after this many tries an undo call runs behind the others, because it may crash or hang
+_CODE_IN_PICKLE = b"_make_function"  # how cloudpickle rebuilds a function that cannot be imported
+_MAX_NAMED = 20  # steps in one message
 
 
-def prepare(
-    call: Call, undo: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any]
-) -> Callable[[Any], dict[str, Any]]:
-    """Check that a step can be undone. Return a function from its result to the update that stores the undo call."""
-    record = call.record
-    try:
-        with contextlib.suppress(ValueError):  # it has no signature
-            inspect.signature(undo).bind(None, *args, **kwargs)
-        given = values.dumps((call.steps.host.storable(undo), args, kwargs), "it", values.MAX_OUTPUT // 2)
-    except Exception as e:
-        text = f"step {record.call} did not run, since undo(result, *args, **kwargs) cannot be stored or called: {e}"
-        raise YRTypeError(errors.INVALID, message=text) from None
+class UnknownOutcome(enum.Enum):
+    """The type of ``UNKNOWN``, which an undo function gets as the result of a step that was interrupted."""
 
-    def update(result: Any) -> dict[str, Any]:
-        stored = values.dumps((given, result), f"the undo call of step {record.name}", values.MAX_OUTPUT)
-        record.undo = True
+    UNKNOWN = "unknown"
+
+    def __bool__(self) -> bool:
+        # Either answer would let `if result: refund()` lose or create money silently.
+        raise TypeError("the step was interrupted and may have had its effect; test `result is yr.tasks.UNKNOWN` first")
+
+
+UNKNOWN = UnknownOutcome.UNKNOWN
+
+
+def undone_step_key() -> str:
+    """In an undo function, return the ``step_key()`` of the step that is being undone."""
+    call = running_call()
+    if not (call and call.undoes):
+        raise YRValueError(errors.INVALID, message="undone_step_key() is known only inside of an undo function")
+    return call.undoes.key(call.attempt.id)
+
+
+class StoredUndo:
+    """The undo call of a step that is about to run. The constructor checks that it can be stored and called."""
+
+    def __init__(self, call: Call, undo: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
+        self._call = call
+        try:
+            with contextlib.suppress(ValueError):  # it has no signature
+                inspect.signature(undo).bind(None, *args, **kwargs)
+            self._given = values.dumps((call.steps.host.storable(undo), args, kwargs), "it", values.MAX_OUTPUT // 2)
+        except Exception as e:
+            text = (
+                f"step {call.record.call} did not run, since undo(result, *args, **kwargs) cannot be stored or called"
+            )
+            raise YRTypeError(errors.INVALID, message=f"{text}: {e}") from None
+
+    def begin(self) -> None:
+        """Store the step as running, with an unknown outcome."""
+        call, steps = self._call, self._call.steps
+        with steps.lock:
+            repeats = call.is_new and steps.journal.replace_interrupted(call.record)
+        call.interrupted = repeats or call.record.undo
+        call.record.moved_to = _moved_to(call.attempt)
+        with steps.host.defer_stop():
+            steps.save(self.update(UNKNOWN), _running(call.record))
+
+    def update(self, result: Any) -> dict[str, Any]:
+        """Return the update that stores the undo call with this result."""
+        record = self._call.record
+        stored = values.dumps((self._given, result), f"the undo call of step {record.name}", values.MAX_OUTPUT)
+        record.undo, record.unknown = True, result is UNKNOWN
         return {"step": f"undo of {record.name}", "returned": stored, "undo": True}
 
-    return update
+    def fail(self) -> None:
+        """Drop the undo call of a step that has raised, unless one of its tries was interrupted."""
+        self._call.record.undo = self._call.record.unknown = self._call.interrupted
+
+
+def _moved_to(attempt: Attempt) -> int:
+    return attempt._host.function["queue"] if attempt._work.get("moved") else 0
+
+
+def _running(record: Record) -> dict[str, Any]:
+    """Return the update that lists a call as begun. Replays ignore it, and the call's outcome overwrites it."""
+    return {"described": dataclasses.replace(record, outcome=RUNNING, again=True, started=True).pack()}
+
+
+def _effects(records: Iterable[Record]) -> list[list[Record]]:
+    """Group the records that can be undone by idempotency key. The last of a group knows most about the outcome."""
+    groups: dict[str, list[Record]] = {}
+    for record in sorted((one for one in records if one.undo), key=lambda one: (not one.unknown, one.position())):
+        groups.setdefault(record.key(""), []).append(record)
+    return list(groups.values())
+
+
+def _names(records: list[Record]) -> str:
+    more = f" and {len(records) - _MAX_NAMED} more" if len(records) > _MAX_NAMED else ""
+    return ", ".join(record.name for record in records[:_MAX_NAMED]) + more
+
+
+def report_interrupted(attempt: Attempt) -> None:
+    """Warn of the interrupted steps of a task that returns or restarts, and so undoes nothing."""
+    known = steps_of(attempt).journal
+    groups = _effects([*known.stored, *known.records])
+    if left := [group[-1] for group in groups if all(one.outcome != SUCCEEDED for one in group)]:
+        faults.warn(
+            attempt,
+            f"NotUndone: the task went on after {_names(left)} was interrupted, which may have had its effect."
+            " Check that effect, or let the task fail so that the step is undone.",
+        )
 
 
 def run(attempt: Attempt) -> None:
-    """Run the undo calls in reverse order. After an exception, the next attempt continues with the same step."""
-    stored = steps_of(attempt).journal.stored
-    for record in sorted((one for one in stored if one.undo), key=lambda one: one.ended, reverse=True):
-        _undo(attempt, record, [one for one in stored if one.order > record.ended and not (one.again or one.aside)])
+    """Run the undo calls in reverse order. The next attempt repeats the calls that have raised."""
+    groups = _effects(steps_of(attempt).journal.stored)
+    groups.sort(key=lambda group: (group[-1].undo_tries // _TRIES_IN_ORDER, -group[-1].position()))
+    failures: list[Exception] = []
+    for group in groups:
+        try:
+            _undo(attempt, group)
+        except Exception as e:
+            failures.append(e)
+            if attempt._stop:
+                break
+    if failures:
+        left = _names([group[-1] for group in groups if group[-1].undo])
+        raise RuntimeError(f"not undone: {left}; the first error is {fingerprint.show(failures[0])}") from failures[0]
 
 
-def _undo(attempt: Attempt, record: Record, later: list[Record]) -> None:
-    branch = branches.current()
+def _undo(attempt: Attempt, group: list[Record]) -> None:
+    branch, record = branches.current(), group[-1]
     assert branch
     with contextlib.closing(Call(branch, f"undo {record.function}", record.name, f"undo {record.call}")) as call:
         call.name()
         call.record.again = True  # no replay asks for it
+        call.undoes = record
+        record.undo_tries += 1
+        call.steps.save({"described": record.pack()}, _running(call.record))
         call.begin()
+        call.begin_try()
         try:
-            given, result = pickle.loads(client.get(f"/{attempt.id}/step", name=f"undo of {record.name}"))
-            function, args, kwargs = pickle.loads(given)
+            stored = client.get(f"/{attempt.id}/step", name=f"undo of {record.name}")
+            given, result = classes.loads(stored, strict=False)
+            function, args, kwargs = classes.loads(given, strict=False)
+            if record.moved_to != _moved_to(attempt) and _CODE_IN_PICKLE in given:
+                faults.warn(
+                    attempt,
+                    f"OutdatedCode: the undo of {record.function} runs as it was stored before the task was moved."
+                    " Define it at the top of an importable module, so that it follows a move.",
+                )
             value = function(result, *args, **kwargs)
             if inspect.iscoroutine(value):
-                value = asyncio.run(value)
+                value = attempt._host.run_coroutine(value)
         except Exception as e:
             call.fail(e)
             raise
-        for follower in later:  # a retry may call them with the new result of the step
-            journal.set_aside(follower)
-            call.steps.enqueue(follower)
-        record.undo, record.again = False, True
-        call.succeed(value, pickle.dumps(None), {"described": record.pack()})
+        begun = min(one.position() for one in group)
+        for later in call.steps.journal.stored:  # a retry may call them with the new result of the step
+            if later.order > begun and not (later.again or later.aside):
+                journal.set_aside(later)
+                call.steps.enqueue(later)
+        for one in group:
+            one.undo, one.undone, one.again = False, True, True
+        call.succeed(value, pickle.dumps(None), *({"described": one.pack()} for one in group))

@@ -6,14 +6,14 @@ import functools
 import hashlib
 import json
 import pickle
-from typing import Any
+from typing import Any, Callable
 
 from yr import _code, apis
 from yr._core.serialization import SCALARS
 from yr.exception import YRValueError
 from yr.object_ref import ObjectRef
 
-from . import client, errors, fingerprint
+from . import classes, client, errors, fingerprint
 
 INLINE = 64 << 10  # bytes of arguments; larger ones are a stored value
 MAX_VALUE = 60 << 20
@@ -34,9 +34,19 @@ def dumps(value: Any, what: str, limit: int) -> bytes:
     return bounded(data, what, limit)
 
 
-def as_json(value: Any, what: str, limit: int) -> bytes:
+def as_json(value: Any, what: str, limit: int, convert: Callable[[Any], Any] | None = None) -> bytes:
     """Encode plain data for clients that cannot read pickles."""
-    return bounded(json.dumps(value).encode(), what, limit)
+    return bounded(json.dumps(value, default=convert).encode(), what, limit)
+
+
+def plain_data(value: Any) -> Any:
+    """Convert a dataclass, model, enum, time or the like as the JSON API of actors does."""
+    from yr.actors._dump import Dump
+
+    try:
+        return Dump().value(type(value), value)[0]
+    except (TypeError, ValueError) as e:
+        raise TypeError(f"the task was started with JSON, and its result is not JSON serializable: {e}") from None
 
 
 def bounded(data: bytes, what: str, limit: int) -> bytes:
@@ -49,7 +59,7 @@ def bounded(data: bytes, what: str, limit: int) -> bytes:
 
 def loads(data: bytes) -> Any:
     """Read a result."""
-    return pickle.loads(data) if is_pickle(data) else json.loads(data or b"null")
+    return classes.loads(data) if is_pickle(data) else json.loads(data or b"null")
 
 
 class Inputs:
@@ -100,7 +110,7 @@ class Stored:
 
 
 def _stored(digest: str) -> Any:
-    return pickle.loads(_fetch(digest))
+    return classes.loads(_fetch(digest))
 
 
 @functools.lru_cache(maxsize=2)

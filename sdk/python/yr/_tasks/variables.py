@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 from yr.exception import YRValueError
@@ -58,11 +58,36 @@ class _Watched(os._Environ):  # type: ignore[type-arg]
             return super().__getitem__(name)
         except KeyError:
             if name in _absent and _is_read_by_user():
-                _read[name] = None
-                if running := attempts.current():
-                    report_missing(running)
-                    faults.check(running)
+                _record_read(name)
             raise
+
+    def __iter__(self) -> Iterator[Any]:
+        if wanted := _names_of_settings():
+            for name in sorted(_absent):
+                if name.lower() in wanted or name.lower().partition("__")[0] in wanted:
+                    _record_read(name)
+        return super().__iter__()
+
+
+def _record_read(name: str) -> None:
+    _read[name] = None
+    if running := attempts.current():
+        report_missing(running)
+        faults.check(running)
+
+
+def _names_of_settings() -> set[str]:
+    """If pydantic-settings is copying all variables, return the names that it looks for, in lower case."""
+    frame: Any = sys._getframe(2) if "pydantic_settings" in sys.modules else None
+    while frame and frame.f_code.co_name != "_load_env_vars":
+        frame = frame.f_back
+    source = frame and frame.f_locals.get("self")
+    fields = getattr(getattr(source, "settings_cls", None), "model_fields", {})
+    names: set[str] = set()
+    for name, field in fields.items():
+        alias = field.validation_alias or getattr(source, "env_prefix", "") + name
+        names.update(str(choice).lower() for choice in getattr(alias, "choices", [alias]))
+    return names
 
 
 def _is_read_by_user() -> bool:

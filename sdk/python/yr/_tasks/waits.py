@@ -14,11 +14,11 @@ from typing import Any, NamedTuple, NoReturn
 
 from yr.exception import YRTypeError, YRValueError
 
-from . import attempt as attempts, branches, client, errors, fingerprint, modules, sequencer, stops, values
+from . import attempt as attempts, branches, client, errors, fingerprint, modules, sequencer, stops, undo, values
 from .branches import Branch
 from .calls import POLL_INTERVAL, Call
 from .journal import WAIT, WAITING, Record
-from .run import MAX_PER_REQUEST, Run, results
+from .run import MAX_PER_REQUEST, Outputs, Run, decode, results
 
 _MAX_SECONDS = 10 * 365 * 86400
 _MAX_NAME = 1024
@@ -140,7 +140,8 @@ class Wait:
                 stops.check(call.branch)
             else:
                 break
-        return self._result()
+        async with order.saving():
+            return self._result()
 
     def _reserve(self) -> bool:
         """Reserve the event that has arrived. Return ``False`` if another thread consumed it first."""
@@ -156,7 +157,9 @@ class Wait:
     def _note_waiting(self) -> None:
         record = self.call.record
         if not record.outcome or record.aside:
-            record.outcome, record.aside = WAITING, False
+            record.outcome = WAITING
+            with self.steps.lock:
+                self.steps.journal.restore(record)
             self.steps.enqueue(record)
 
     def _result(self) -> Any:
@@ -294,10 +297,10 @@ class _SourceWait(Wait):
         for source in self.sources:
             source.describe(sleep)
 
-    def _results(self, runs: list[Run[Any]]) -> list[Any]:
+    def _results(self, runs: list[Run[Any]]) -> Outputs:
         """Return the results. A failure is recorded, because the failed task may be retried later."""
         try:
-            return results(runs)
+            return Outputs([run.id for run in runs])
         except errors.TaskError as e:
             self.call.fail(e)
             raise
@@ -331,12 +334,10 @@ class _Join(_SourceWait):
         self._runs, self.sources = runs, [_TaskSource(runs)]
 
     def conclude(self, arrival: _Arrival | None) -> Any:
-        found = self._results(self._runs)
-        self.call.succeed(None)
-        return found
+        return self.call.succeed(self._results(self._runs))
 
     def finish(self, value: Any) -> Any:
-        return results(self._runs) if self.call.replayed else value
+        return decode([run.id for run in self._runs], value)
 
 
 class _First(_SourceWait):
@@ -350,7 +351,7 @@ class _First(_SourceWait):
         if not arrival:
             self._time_out(f"any of {fingerprint.show(self._things)}")
         winner = self._things[arrival.source]
-        value = self._take(arrival) if isinstance(winner, str) else self._results([winner])[0]
+        value = self._take(arrival) if isinstance(winner, str) else decode([winner.id], self._results([winner]))[0]
         return self.call.succeed((arrival.source, value))
 
     def finish(self, value: Any) -> Any:
@@ -458,6 +459,7 @@ def restart(*args: Any, **kwargs: Any) -> NoReturn:
     call.admit()
     steps.check_path("restarts", None)
     call.go_live()
+    undo.report_interrupted(attempt)
     for record in steps.journal.stored:  # a master or a worker of 0.1.0 has left these events pending
         if record.event:
             steps.enqueue(record)

@@ -15,6 +15,7 @@ import threading
 import time
 from typing import Any, Callable, NoReturn
 
+from yr import _code
 from yr._core import control, references, runtime as core, wire
 from yr._core.instances import RUNNING
 from yr._core.memfd import memfd
@@ -79,6 +80,10 @@ class Worker:
         for path in reversed(assignment["code_paths"]):
             if path and path not in sys.path:
                 sys.path.insert(0, path)
+        if _code.in_release():
+            from yr import _release
+
+            _release.prepare_worker(assignment["options"] or {})
         self.tasks = Tasks(self.runtime, assignment)
         if os.environ.get("YR_DEBUG"):  # InvokeOptions.debug
             from yr.debugger import under_debugger
@@ -215,6 +220,7 @@ class Worker:
         if self._late:
             self._late = False
             if self.executor.running():
+                self.tasks.interrupted = True
                 raise SystemExit(0)
 
     def _tell_user_code(self) -> None:

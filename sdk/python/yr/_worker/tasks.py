@@ -51,6 +51,7 @@ class Tasks:
         self.failed = False  # stateless: user code raised, this worker takes no more work
         self._retired = False
         self.fatal = False  # an instance's code asked the process to end (SystemExit and the like)
+        self.interrupted = False  # the worker is ending, and has raised SystemExit in the running task
         self._definitions: dict = {}
         self._loaded: dict = {}
         self._load_lock = RLock()
@@ -62,6 +63,7 @@ class Tasks:
         self.resuming = False  # no result is dropped meanwhile: the agent awaits those of the running tasks
         self.dropped: deque[bytes] = deque(maxlen=MAX_AHEAD)  # IDs of the last calls whose large results are not kept
         self._kept_placed: dict = {}  # place -> frame, as long as the place is in use
+        self._siblings: dict[Place, list[Place]] = {}  # all places of a kept frame with several, by each of them
         self._freed = runtime.session.handlers[wire.FREED]
         runtime.session.handlers[wire.FREED] = self._on_freed
         self._givers: dict = {}  # id of a task that gives items -> Giver
@@ -250,14 +252,17 @@ class Tasks:
                 encoded = [encode(v) for v in spread(value, returns)]
             if task[7] & wire.FLAG_DIRECT:
                 _check_direct(encoded)
-            results = [self.carry(data, self.runtime.result_max) for data in encoded]
+            results = self._carry_all(encoded)
         except BaseException as e:
             if inspect.iscoroutine(value):
                 self._run_coroutine(task, value)
             else:
                 self._unsent(task, e)
             return
-        self._queue(wire.result(id, results, delivery), next((v for v, _ in results if type(v) is Place), None))
+        places = _places_of(results)
+        if len(places) > 1:
+            self._siblings.update(dict.fromkeys(places, places))
+        self._queue(wire.result(id, results, delivery), places[0] if places else None)
 
     def _run_coroutine(self, task: tuple, coroutine: Any) -> None:
         """Finish a task whose function is asynchronous behind a decorator that is not."""
@@ -321,6 +326,17 @@ class Tasks:
             return data.to_bytes(), data.contains
         return self.runtime.place(data), data.contains
 
+    def _carry_all(self, encoded: list) -> list[tuple]:
+        """Like :meth:`carry` for all results of a task. If one fails, the places of the others are freed."""
+        results: list[tuple] = []
+        try:
+            for data in encoded:
+                results.append(self.carry(data, self.runtime.result_max))
+        except BaseException:
+            self.runtime.discard(_places_of(results))
+            raise
+        return results
+
     def _unsent(self, task: tuple, e: BaseException) -> None:
         """The task returned something that cannot be sent."""
         self.failed = True
@@ -333,6 +349,8 @@ class Tasks:
 
     def raised(self, task: tuple, e: BaseException) -> None:
         """Queue the RESULT of a task that raised. A stateless worker takes no more work after it."""
+        if self.interrupted:
+            return  # This is no error of user code. At the worker's exit, the daemon repeats the call or fails it.
         self.failed = True
         cancelled = getattr(sys.modules.get("asyncio"), "CancelledError", ())
         if not isinstance(e, Exception) and not self.stateless and not isinstance(e, cancelled):
@@ -405,8 +423,14 @@ class Tasks:
 
     def _on_freed(self, buf: bytes, pos: int, end: int, flags: int, corr: int) -> tuple:
         for place in wire.decode_freed(buf, pos, end):
-            self._kept_placed.pop(place, None)
+            for sibling in self._siblings.get(place, (place,)):
+                self._kept_placed.pop(sibling, None)
+                self._siblings.pop(sibling, None)
         return self._freed(buf, pos, end, flags, corr)
+
+
+def _places_of(results: list[tuple]) -> list[Place]:
+    return [value for value, _ in results if type(value) is Place]
 
 
 def _check_direct(encoded: list) -> None:

@@ -17,7 +17,7 @@ import msgpack
 
 from yr._core.backoff import exponential
 from yr._tasks import client
-from yr.actors import _host, _node
+from yr.actors import _classes, _host, _node
 from yr.actors._encoding import Encoded
 from yr.exception import YRError
 
@@ -66,6 +66,11 @@ class Actors:
         """As ``actors.register``."""
         self._host._classes.update({cls.__name__: _host._Class(cls) for cls in classes})
         self._types.update({one["name"]: one for one in described})
+
+    def discover(self, cls: type) -> None:
+        """Register a class at its first use, since the code of an application does not call ``actors.register``."""
+        if cls.__name__ not in self._types:
+            self.register((cls,), [_classes.describe(cls, [])])
 
     def actor_request(self, method: str, names: tuple[str, ...], body: bytes | None, query: dict[str, Any]) -> Any:
         """Answer a request to ``/actors/NAMES``."""

@@ -16,6 +16,7 @@ from yr._tasks.origin import Origin
 from yr.exception import YRValueError
 
 from ._scheduler import Scheduler
+from ._streams import Outputs
 
 if TYPE_CHECKING:
     from ._worker import Execution
@@ -48,6 +49,7 @@ class Invocation:
     events: dict[tuple[str, int], tuple[float, bytes]] = dataclasses.field(default_factory=dict)  # pending
     sent: collections.Counter[str] = dataclasses.field(default_factory=collections.Counter)
     requests: set[str] = dataclasses.field(default_factory=set)  # of the events that were sent
+    streamed: Outputs = dataclasses.field(default_factory=Outputs)
     sleep: dict[str, Any] | None = None
     start_token: object = None  # identifies the latest planned start; earlier ones are ignored
     execution: Execution | None = None
@@ -189,11 +191,29 @@ class Controller:
                 return {"number": number, "sent": True, "at": at * 1e6, "value": value}
         return {"number": max(query["number"], task.sent[query["name"]]), "sent": False}
 
+    def _get_task_items(self, task: Invocation, query: dict[str, Any]) -> Any:
+        return {"entries": task.streamed.entries[query["after"] :], "state": task.state if task.ended else ""}
+
+    def _get_task_reply(self, task: Invocation, query: dict[str, Any]) -> Any:
+        return {"value": task.streamed.reply(query["name"], query["key"]), "state": task.state if task.ended else ""}
+
+    def _post_send_or_start(self, body: dict[str, Any]) -> list[str]:
+        key = self._origins[body["queue"]].name, body["key"]
+        for task in self.tasks.values():
+            if (task.origin.name, task.key) == key and body["event"]["request"] in task.requests:
+                return [task.id]
+        if key in self._keys and self.tasks[self._keys[key][0]].ended:
+            del self._keys[key]
+        ids = self._post({**body, "parent": ""})
+        self._post_task_events(self.tasks[ids[0]], body["event"])
+        return ids
+
     def _post_task_events(self, task: Invocation, body: dict[str, Any]) -> None:
         if body["request"] not in task.requests:
             _check_open(task)
             task.requests.add(body["request"])
             task.events[body["name"], task.sent[body["name"]]] = self._scheduler.now, body["value"]
+            task.streamed.event_numbers[body["name"], body["key"]] = task.sent[body["name"]]
             task.sent[body["name"]] += 1
             self.changes += 1
             self._wake_if_ready(task)
@@ -226,6 +246,14 @@ class Controller:
         task.ended, task.cancelled, task.attempts_before_retry = 0.0, False, len(task.attempts)
         self._plan(task, 0)
         return self._get_task(task, {})
+
+    def _post_task_undo(self, task: Invocation, _: Any) -> None:
+        if not task.ended or task.state == "succeeded" or not task.can_undo:
+            text = "only a task that has ended without success, and has steps left to undo, can be undone"
+            raise errors.TaskError(errors.CONFLICT, message=text)
+        task.warnings = [one for one in task.warnings if not one.startswith("UndoFailed:")]
+        task.ended, task.attempts_before_retry = 0.0, len(task.attempts)
+        self._undo_or_end(task, task.state)
 
     # Attempts.
 
@@ -262,6 +290,8 @@ class Controller:
         if (warning := update.get("warning")) and warning not in task.warnings:
             task.warnings.append(warning)
         task.can_undo = task.can_undo or update.get("undo", False)
+        if item := update.get("item"):
+            task.streamed.add(item)
         if name := update.get("step"):
             task.results[name] = update["returned"]
         if step := update.get("described"):
@@ -296,7 +326,8 @@ class Controller:
             task.can_undo = task.can_undo and not last["undo"]
             self._end(task, task.undoing or "succeeded")
         elif last["undo"] and len(own) >= _MAX_UNDO_FAILURES:
-            task.warnings.append(f"UndoFailed: some steps were not undone in {len(own)} attempts: {last['error']}")
+            failure = last["error"].partition("\n")[0]
+            task.warnings.append(f"UndoFailed: {len(own)} attempts failed; `yr tasks undo ID` runs the rest. {failure}")
             self._end(task, task.undoing)
         elif not last["undo"] and spent and update.get("halted") and stop_reason != "cancelled":
             self._end(task, "failed")

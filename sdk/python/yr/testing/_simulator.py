@@ -8,11 +8,14 @@ import math
 import time
 from typing import Any, Callable
 
+from yr._core.current import current
 from yr._tasks import attempt as attempts, client, errors, execution
-from yr._tasks.journal import Record
+from yr._tasks.journal import RUNNING, Record
 from yr._tasks.run import Run
 from yr.actors import _node
+from yr.config import Config
 from yr.exception import YRTypeError, YRValueError
+from yr.runtime_holder import global_runtime
 
 from ._actors import Actors
 from ._controller import Controller
@@ -25,7 +28,7 @@ class Step:
     """A line of ``yr tasks show``: a step, a wait or a recorded value."""
 
     call: str  # as in charge('ada', 5)
-    outcome: str  # succeeded, failed, cancelled or waiting
+    outcome: str  # succeeded, failed, cancelled, waiting or running
     result: str  # or the exception, as text
 
 
@@ -52,12 +55,14 @@ class Simulator:
         self._worker = SimulatedWorker(self._scheduler, replay)
         self._controller = self._worker.controller = Controller(self._scheduler, self._worker.execute, strict)
         self._crashes: list[_Crash] = []
+        self._local_runtime: Any = None
 
     def __enter__(self) -> Simulator:
         if attempts.host:
             raise YRValueError(errors.INVALID, message="a Simulator cannot begin inside of another one, or of a task")
         execution.install_hooks()
         attempts.host, client.local, _node.local = self._worker, self._request, Actors(self._scheduler, self._worker)
+        global_runtime.begin_on_demand = self._begin_local_mode
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -66,6 +71,17 @@ class Simulator:
             self._scheduler.close()
         finally:
             attempts.host = client.local = _node.local = None
+            with global_runtime.lock:
+                global_runtime.begin_on_demand = lambda: None
+                if self._local_runtime and self._local_runtime is current():
+                    global_runtime.end()
+
+    def _begin_local_mode(self) -> Any:
+        """Run functions, instances and keys in this process, unless the test has called ``yr.init``."""
+        with global_runtime.lock:
+            if current() is None:
+                self._local_runtime = global_runtime.begin(Config(local_mode=True))
+            return current()
 
     @property
     def now(self) -> datetime.datetime:
@@ -103,7 +119,7 @@ class Simulator:
         return [Step(one["call"], one["outcome"], one["result"]) for one in client.get(f"/{run.id}/steps")]
 
     def _is_crash(self, _: Execution, record: Record, stored: bool) -> bool:
-        for crash in self._crashes:
+        for crash in () if record.outcome == RUNNING else self._crashes:
             if crash.left > 0 and crash.stored == stored and is_step(record, crash.function):
                 crash.left -= 1
                 return True
@@ -113,6 +129,8 @@ class Simulator:
         if path == "/wait":
             wanted = len(set(body["ids"]))
             self._worker.wait(lambda: len(self._controller.request(method, path, body)) >= wanted, body["seconds"])
+        elif path.endswith(("/items", "/reply")):
+            self._worker.wait(lambda: any(self._controller.request(method, path, body).values()), body["seconds"])
         elif not self._worker.current() and path not in ("/functions", "/values") and (path or method == "GET"):
             self._scheduler.settle()  # the test sees and changes tasks that have got as far as they can
         return self._controller.request(method, path, body)

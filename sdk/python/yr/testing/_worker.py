@@ -12,10 +12,11 @@ from typing import TYPE_CHECKING, Any, Callable, NoReturn
 
 from yr._tasks import attempt as attempts, branches, errors, execution, stops, values
 from yr._tasks.attempt import Attempt
+from yr._tasks.blocked import anyio_jobs
 from yr._tasks.branches import Branch
-from yr._tasks.host import Worker
 from yr._tasks.journal import STEP, Record
 from yr._tasks.sequencer import Sequencer
+from yr._tasks.worker import Worker
 
 from ._controller import Controller, Invocation
 from ._scheduler import Activity, Scheduler
@@ -243,7 +244,7 @@ class SimulatedWorker(Worker):
         attempt = running.attempt
         if (ready := select(0)) or timeout == 0:
             return ready
-        threads, blocked = len(attempt._threads), self._scheduler.blocked_threads(running)
+        threads, blocked = len(attempt._threads) + anyio_jobs(sequencer.loop), self._scheduler.blocked_threads(running)
         if threads > blocked or (sequencer.has_jobs() and not blocked) or _is_closing(attempt):
             return select(_THREAD_WAIT)
         if running.crashed:

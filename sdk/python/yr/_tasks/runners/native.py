@@ -12,8 +12,8 @@ import signal
 import threading
 from typing import Any
 
-from yr import _python_version
-from yr._tasks import branches, execution, legacy_steps, modules, values, variables
+from yr import _python_version, _release
+from yr._tasks import branches, classes, execution, legacy_steps, modules, values, variables
 from yr._tasks.attempt import Attempt
 from yr.sandbox import _guard
 
@@ -28,11 +28,18 @@ class Runner:
         _python_version.check()
         variables.watch(function["environment"].get("program_variables", ()))
         execution.install_hooks()
-        self._django = importlib.import_module("django.db") if modules.install(code) else None
+        entry = function["environment"].get("entry")
+        uses_django = _release.uses_django() if entry else modules.install(code)
+        self._django = importlib.import_module("django.db") if uses_django else None
         legacy_steps.install()
-        self.function, self._no_retry = pickle.loads(code), ()
+        if entry:
+            origin = _release.load(entry)._origin
+            self.function, self.no_retry = origin.function, origin.no_retry
+        else:
+            self.function, self.no_retry = pickle.loads(code), ()
+            classes.note_code()
         if isinstance(self.function, execution.WithOptions):
-            self.function, self._no_retry = self.function.function, self.function.no_retry
+            self.function, self.no_retry = self.function.function, self.function.no_retry
         self._interruptible: Attempt | None = None  # the attempt in which the stop signal may raise now
         self._thread = threading.main_thread().ident or 0
         signal.signal(_STOP, self._raise)
@@ -51,7 +58,7 @@ class Runner:
                 self._interruptible = None
         except BaseException as e:
             error = e
-        update = execution.conclude(attempt, value, error, self._no_retry)
+        update = execution.conclude(attempt, value, error, self.no_retry)
         if update.get("outcome") in ("failed", "stopped"):
             update["remains"] = attempt._has_leftovers = _end_leftovers(attempt)
         if self._django:  # as at the end of a request
