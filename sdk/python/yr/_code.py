@@ -48,7 +48,7 @@ def encode(target: Any, by_name: bool = False) -> Code:
         return known[1]
     captured: tuple[bytes, ...] = ()
     imports: set[str] = set()
-    if by_name:
+    if by_name or _is_importable(target):
         blob = import_of(target.__module__, target.__qualname__)
     else:
         try:
@@ -126,6 +126,8 @@ def _pickler() -> type:
 
 def encode_initializer(initializer: Any, function: Any) -> bytes:
     """An initializer as it travels: with its function, because they share the globals of their module."""
+    if _is_importable(function):
+        function = _ByName(function.__module__, function.__qualname__)
     return _dumps((initializer, function))[0]
 
 
@@ -167,9 +169,29 @@ def find(module: str, qualname: str) -> Any:
 
 
 def _import(module: str, qualname: str) -> Any:
+    if in_release():
+        from yr import _release
+
+        _release.load(module)  # sets Django up first
     found: Any = importlib.import_module(module)
     for part in qualname.split("."):
         found = getattr(found, part)
     for original in ("__original_func__", "__user_class__"):
         found = getattr(found, original, found)
     return found
+
+
+def in_release() -> bool:
+    """Return whether this process is a worker of an application's release."""
+    return "YR_RELEASE_SEQUENCE" in os.environ
+
+
+def _is_importable(target: Any) -> bool:
+    """Return whether the other workers of this release find a function or class under its name."""
+    module = getattr(target, "__module__", "__main__")
+    if not in_release() or module == "__main__":
+        return False
+    found: Any = sys.modules.get(module)
+    for part in getattr(target, "__qualname__", "").split("."):
+        found = getattr(found, part, None)
+    return any(getattr(found, original, found) is target for original in ("__original_func__", "__user_class__"))

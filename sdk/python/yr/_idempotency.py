@@ -1,13 +1,14 @@
-"""Idempotency keys for the requests of an actor's method, so that a retry of its message repeats no effect."""
+"""Idempotency keys for the requests of an actor's method or a task's step, so that a retry repeats no effect."""
 
 from __future__ import annotations
 
 import hashlib
 import time
 from contextvars import ContextVar
-from typing import Any
+from typing import Any, Callable
 
-_scope: ContextVar[Scope | None] = ContextVar("yr_message", default=None)
+_scope: ContextVar[Scope | None] = ContextVar("yr_message")
+step_scope: Callable[[], Scope | None] | None = None  # set in a process that runs tasks
 
 
 class Scope:
@@ -26,20 +27,24 @@ class Scope:
         _scope.reset(self._token)
 
 
+def _current() -> Scope | None:
+    return _scope.get(step_scope() if step_scope else None)
+
+
 def is_active() -> bool:
     """Return whether ``next_key`` returns keys."""
-    return _scope.get() is not None
+    return _current() is not None
 
 
 def note_change() -> None:
     """Have the method count as one that changed something, so that a call with its key does not run again."""
-    if scope := _scope.get():
+    if scope := _current():
         scope.changed = True
 
 
 def next_key(*request: Any) -> str | None:
     """hot: the key of a request, from its message, its arguments, and the number of equal requests before it."""
-    if (scope := _scope.get()) is None:
+    if (scope := _current()) is None:
         return None
     from yr._tasks import fingerprint
 

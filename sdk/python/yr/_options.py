@@ -12,7 +12,7 @@ import operator
 import re
 from typing import Any
 
-from yr import _placement, _runtime_env, port_forwarding
+from yr import _placement, _runtime_env, _units, port_forwarding
 from yr._core.current import current
 from yr._core.warn import no_effect
 from yr.config import InvokeOptions
@@ -40,7 +40,7 @@ inherited: Wire = {}
 
 
 # hot: the fields of options whose values may change without the options noticing
-contents = operator.attrgetter("env_vars", "custom_resources", "custom_extensions", "labels", "runtime_env")
+contents = operator.attrgetter("env_vars", "env", "custom_resources", "custom_extensions", "labels", "runtime_env")
 
 # The same for placement. Compared when a program hands the options over again, not at every call.
 placement = operator.attrgetter(
@@ -90,7 +90,7 @@ def for_instance(options: InvokeOptions, is_async: bool, default_namespace: str)
     if options.custom_extensions is None:
         options.custom_extensions = {}
     given_idle = options.custom_extensions.get("idle_timeout")
-    idle = options.idle_timeout
+    idle = _units.whole(options.idle_timeout)
     if idle is not None and idle >= 0:
         options.custom_extensions["idle_timeout"] = str(idle)
     if idle == NEVER_IDLE and given_idle not in (None, str(NEVER_IDLE)):
@@ -161,11 +161,11 @@ def _common(options: InvokeOptions, prefix: str) -> Wire:
     runtime_env = _runtime_env.over(runtime_env, _containment(options))
     return {
         **inherited,
-        "cpu": float(options.cpu),
+        "cpu": float(_units.millicores(options.cpu)),
         "memory": float(options.memory),
         "custom_resources": _resources(options, prefix),
         "custom_extensions": _strings(options.custom_extensions, "custom_extensions"),
-        "env_vars": {**_strings(options.env_vars, "env_vars"), **_debugging(options)},
+        "env_vars": {**_strings(options.env_vars, "env_vars"), **_strings(options.env, "env"), **_debugging(options)},
         "runtime_env": _runtime_env.over(runtime_env, inherited.get("runtime_env")),
         "labels": list(options.labels or ()),
         "priority": _natural(options, "instance_priority", prefix),
@@ -283,7 +283,7 @@ def _strings(given: Any, name: str) -> dict[str, str]:
         raise TypeError(f"invalid type for '{name}', actual: {type(given)}, expect: {dict}")
     for key, value in given.items():
         if not isinstance(key, str) or not isinstance(value, str):
-            shown = type(value) if name == "env_vars" else value  # it may be a secret
+            shown = type(value) if name in ("env_vars", "env") else value  # it may be a secret
             raise TypeError(f"invalid type for '{name}', actual: {{{key!r}: {shown!r}}}, expect: str to str")
     return dict(given)
 

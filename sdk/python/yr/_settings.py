@@ -16,7 +16,7 @@ import sys
 from dataclasses import dataclass
 from typing import Any
 
-from yr import _env_file
+from yr import _env_file, _login
 from yr._core.warn import USE_TLS, no_effect
 from yr._runtime_env import is_package
 from yr.config import Config
@@ -82,6 +82,8 @@ def fill(conf: Config) -> None:
     for name, variable in _TEXT_VARIABLES.items():
         if getattr(conf, name) == "":
             setattr(conf, name, os.environ.get(variable, ""))
+    if conf.is_driver and not conf.local_mode:
+        _use_login(conf)
     if conf.function_id == "":
         conf.function_id = "sn:cn:yrk:default:function:0-defaultservice-py{}{}:$latest".format(*sys.version_info)
     for urn in (conf.function_id, conf.cpp_function_id):
@@ -106,6 +108,13 @@ def fill(conf: Config) -> None:
         if getattr(conf, name):
             no_effect(f"Config.{name}", f"the key files are not read, and {USE_TLS}")
             break
+
+
+def _use_login(conf: Config) -> None:
+    login = _login.resolve(conf.server_address)
+    conf.server_address, conf.verify_file_path = login.address, conf.verify_file_path or login.ca
+    if login.token and not conf.auth_token:
+        _derive(conf, "auth_token", login.token)
 
 
 def without_data_system() -> bool:
@@ -230,10 +239,12 @@ def _settle_tls(conf: Config, scheme: str) -> None:
         if scheme == "https" or os.environ.get("YR_ENABLE_TLS", "").strip():
             conf.enable_tls = scheme == "https" or _flag("YR_ENABLE_TLS")
         else:
-            _derive(conf, "enable_tls", bool(conf.auth_token) and not conf.in_cluster and scheme != "http")
+            # With YR_TOKEN, an address without a scheme means what it means to the command.
+            secure = conf.auth_token if _is_meant(conf, "auth_token") else conf.verify_file_path
+            _derive(conf, "enable_tls", bool(secure) and not conf.in_cluster and scheme != "http")
 
 
-def _derive(conf: Config, name: str, value: bool) -> None:
+def _derive(conf: Config, name: str, value: bool | str) -> None:
     """Fill a field that neither the program nor the environment has settled, and remember that."""
     setattr(conf, name, value)
     conf.__dict__.setdefault("_derived", {})[name] = value

@@ -7,9 +7,9 @@ called from any thread, in drivers and in workers.
 from __future__ import annotations
 
 import operator
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from yr import _forked, _named, _options
+from yr import _forked, _named, _options, _units
 from yr._core import runtime as core
 from yr._core.ending import at_exit
 from yr._core.values import Values
@@ -34,6 +34,9 @@ from yr.object_ref import ObjectRef, ObjectRefDirect, limit
 from yr.resource_group import create_resource_group, remove_resource_group, resource_group_table
 from yr.resource_group_ref import RgObjectRef
 from yr.runtime_holder import global_runtime
+
+if TYPE_CHECKING:
+    from datetime import timedelta
 
 __all__ = [
     "cancel",
@@ -183,7 +186,7 @@ def put(obj: Any, create_param: CreateParam = _DEFAULT_CREATE_PARAM) -> ObjectRe
     return runtime.put(obj)
 
 
-def get(obj_refs: Any, timeout: float = DEFAULT_GET_TIMEOUT, allow_partial: bool = False) -> Any:
+def get(obj_refs: Any, timeout: float | timedelta = DEFAULT_GET_TIMEOUT, allow_partial: bool = False) -> Any:
     """Wait for values and return them.
 
     Args:
@@ -230,7 +233,7 @@ def get(obj_refs: Any, timeout: float = DEFAULT_GET_TIMEOUT, allow_partial: bool
 
 
 def wait(
-    obj_refs: Any, wait_num: int | None = None, timeout: int | None = None
+    obj_refs: Any, wait_num: int | None = None, timeout: int | timedelta | None = None
 ) -> tuple[list[ObjectRef], list[ObjectRef]]:
     """Wait until some of the references are ready; calls that failed are ready too.
 
@@ -261,8 +264,7 @@ def wait(
         raise YRTypeError(f"invalid wait_num type, actual: {type(wait_num)}, expect: {int}")
     if not 0 <= wait_num <= len(refs):
         raise YRValueError(f"invalid wait_num value, actual: {wait_num}, expect: [0, {len(refs)}]")
-    if timeout is None:
-        timeout = -1
+    timeout = -1 if timeout is None else _units.whole(timeout)
     if not isinstance(timeout, int):
         raise YRTypeError(f"invalid timeout type, actual: {type(timeout)}, expect: {int}")
     if not -1 <= timeout <= MAX_INT32:

@@ -11,6 +11,8 @@ from dataclasses import dataclass, field
 from enum import Enum
 from typing import Any
 
+from yr import _units
+
 MAX_INT32 = 0x7FFFFFFF
 
 
@@ -342,8 +344,8 @@ class InvokeOptions:
         opt.custom_resources = {"ssd": 1}
         counter = Counter.options(opt).invoke()
 
-    CPU is in millicores (1000 is one core), memory in MB; both decide placement and bound
-    nothing.
+    CPU is in millicores (1000 is one core), memory in MB or as a size such as ``"2GiB"``; both decide placement
+    and bound nothing. ``idle_timeout`` and ``schedule_timeout_ms`` also take a ``timedelta``.
 
     Attributes:
         cpu: 0 reserves none; what no node has is refused when the result is read.
@@ -398,12 +400,13 @@ class InvokeOptions:
         get_if_exists: with ``name``: return the existing instance if there is one.
         gpu: GPUs of any model; a fraction shares one. Short for ``custom_resources={"GPU/.+/count": gpu}``.
         image: run the worker in a container of this image. Short for ``runtime_env={"image": image}``.
+        env: the worker's variables, as every kind of work calls them; wins over ``env_vars``.
     """
 
     cpu: int = 500
     cpu_limit: int = 0
-    memory: int = 500
-    mem_limit: int = 0
+    memory: Any = 500
+    mem_limit: Any = 0
     concurrency: int | None = None
     custom_resources: dict[str, float] = field(default_factory=dict)
     custom_extensions: dict[str, str] = field(default_factory=dict)
@@ -430,9 +433,9 @@ class InvokeOptions:
     debug: DebugConfig = field(default_factory=DebugConfig)
     preempted_allowed: bool = False
     instance_priority: int = 0
-    schedule_timeout_ms: int = 30000
+    schedule_timeout_ms: Any = 30000
     group_name: str = ""
-    idle_timeout: int = 300
+    idle_timeout: Any = 300
     is_delete_remote_tensor: bool = False
     bypass_datasystem: bool = False
     skip_serialize: bool = False
@@ -440,6 +443,7 @@ class InvokeOptions:
     get_if_exists: bool = False
     gpu: float = 0
     image: str = ""
+    env: dict[str, str] | None = None
 
     # Not constructor arguments, because they have no annotation: assign them afterwards.
     preferred_priority = True
@@ -455,11 +459,16 @@ class InvokeOptions:
         fields["_edition"] = fields.get("_edition", 0) + 1
 
     def check_options_valid(self) -> None:
-        """Check types; every ``options()`` calls this.
+        """Check types, and convert sizes and durations to numbers; every ``options()`` calls this.
 
         Raises:
             TypeError: a field has another type than the interface says. None passes.
         """
+        fields = self.__dict__  # The meaning stays the same, so this is no new edition.
+        fields["memory"] = _units.megabytes(self.memory)
+        fields["mem_limit"] = _units.megabytes(self.mem_limit, "mem_limit")
+        fields["idle_timeout"] = _units.whole(self.idle_timeout)
+        fields["schedule_timeout_ms"] = _units.whole(self.schedule_timeout_ms, 1000)
         for names, expected in _CHECKED_TYPES:
             for name in names:
                 value = getattr(self, name)
@@ -485,7 +494,7 @@ class InvokeOptions:
 
 
 _CHECKED_TYPES: tuple[tuple[tuple[str, ...], type], ...] = (
-    (("env_vars", "custom_resources", "custom_extensions"), dict),
+    (("env_vars", "env", "custom_resources", "custom_extensions"), dict),
     (("name", "namespace", "trace_id"), str),
     (("preferred_anti_other_labels", "preferred_priority"), bool),
 )

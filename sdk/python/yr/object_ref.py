@@ -216,9 +216,11 @@ class ObjectRefDirect(ObjectRef):
             raise direct_timeout(e) from None
 
 
-def limit(timeout: float) -> float | None:
+def limit(timeout: Any) -> float | None:
     """Return the seconds that a program is ready to wait for values; ``None`` is for ever."""
     if isinstance(timeout, bool) or not isinstance(timeout, (int, float)):
+        if hasattr(timeout, "total_seconds"):
+            return limit(max(0, timeout.total_seconds()))
         raise TypeError(f"invalid type for 'timeout', actual: {type(timeout)}, expect: a number of seconds")
     if timeout != -1 and not timeout > 0:
         raise ValueError("Parameter 'timeout' should be greater than 0 or equal to -1 (no timeout)")

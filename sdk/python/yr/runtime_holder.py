@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 import os
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Callable
 
 from yr import _code, _options, log
 from yr._core import runtime as core
@@ -32,6 +32,7 @@ class RuntimeHolder:
         self.was_initialized = False
         self.code: Any = _code  # how functions and classes are handed to the runtime,
         self.options: Any = _options  # and what is asked for them
+        self.begin_on_demand: Callable[[], Runtime | None] = lambda: None  # yr.testing sets this
         self._temporary: TemporaryCluster | None = None
         self._output: Output | None = None
         self._log_file: logging.Handler | None = None
@@ -42,14 +43,14 @@ class RuntimeHolder:
         Raises:
             YRRuntimeError: ``yr.init`` has not been called, or ``yr.finalize`` has.
         """
-        runtime = core.current()
+        runtime = core.current() or self.begin_on_demand()
         if runtime is None:
             raise YRRuntimeError("system not initialized")
         return runtime
 
     def runtime_for_invoke(self) -> Runtime:
         """The runtime; without one the error is that of ``.invoke()``, a plain RuntimeError."""
-        runtime = core.current()
+        runtime = core.current() or self.begin_on_demand()
         if runtime is None:
             raise RuntimeError(
                 "runtime not enable" if self.was_initialized else "runtime not enable, please call yr.init() first"

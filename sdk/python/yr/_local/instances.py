@@ -16,6 +16,7 @@ from yr._core.execution import bound_method
 from yr._core.switching import Lock
 
 from .calls import ENDED, Call, Refused, Result, Value, here
+from .threads import start_thread
 
 GRACE = 30  # seconds that __yr_shutdown__ is told it has
 _log = logging.getLogger("yr")
@@ -42,7 +43,7 @@ class Instance:
         self._ready: queue.SimpleQueue = queue.SimpleQueue()  # of calls; None is the last entry
         self._running: set = set()  # keeps the tasks of the event loop alive
         serve = self._serve if self._loop is None else self._serve_loop
-        threading.Thread(target=serve, name=f"yr-{name}", daemon=True).start()
+        start_thread(serve, f"yr-{name}")
 
     def construct(self, make: Callable[..., Any], args: tuple, kwargs: dict, find: Callable[..., Any]) -> None:
         """Make the object, before anything else runs here."""

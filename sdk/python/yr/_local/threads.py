@@ -11,10 +11,17 @@ import threading
 from collections import deque
 from collections.abc import Iterator
 from contextlib import contextmanager
+from contextvars import Context
+from typing import Callable
 
 from yr._core.switching import Lock
 
 from .calls import Call, Refused, here
+
+
+def start_thread(target: Callable[[], None], name: str) -> None:
+    """Start a thread in an empty context, so that ``yr.testing`` does not take it for a thread of the calling task."""
+    Context().run(threading.Thread(target=target, name=name, daemon=True).start)
 
 
 class Threads:
@@ -74,7 +81,7 @@ class Threads:
             if self._free:
                 self._free -= 1
             else:
-                threading.Thread(target=self._serve, name="yr-task", daemon=True).start()
+                start_thread(self._serve, "yr-task")
             self._given.put(self._later.popleft())
 
     def _serve(self) -> None:

@@ -20,7 +20,7 @@ from yr._tasks import modules
 from yr.exception import YRValueError
 from yr.log import get_logger
 
-from . import imports
+from . import imports, uv
 
 _MAX_ENTRIES = 2000  # files and folders of one package; a larger one is data, or a library's checkout
 _NODES_TTL = 10.0  # seconds for which a cluster is assumed to still have one node
@@ -31,12 +31,13 @@ class Description:
 
     Args:
         session: of a driver or a worker.
+        tenant: whose workers may use the uploads.
         inherited: a worker's own ``runtime_env``, or the job's in a driver.
         automatic: whether to upload more than ``py_modules`` and ``uv``, because other machines may take part.
     """
 
-    def __init__(self, session: Session, inherited: str, automatic: bool) -> None:
-        self._session, self._automatic = session, automatic
+    def __init__(self, session: Session, tenant: str, inherited: str, automatic: bool) -> None:
+        self._session, self._tenant, self._automatic = session, tenant, automatic
         self._inherited = json.loads(inherited or "{}")
         self._uploads: dict[str, str] = self._inherited.get("uploads", {})  # URIs by path; "" after a failure
         self._program: dict[str, Any] = self._inherited.get("program", {})
@@ -68,7 +69,7 @@ class Description:
     def for_tasks(self) -> str:
         """Return what a durable task keeps of the job's ``runtime_env``. Its version holds the program's modules."""
         env = {key: self._inherited[key] for key in ("uv", "py_modules") if key in self._inherited}
-        if self._automatic and (project := _project_of_uv_run()):
+        if self._automatic and (project := uv.project_of_run()):
             env["program"] = {"interpreter": sys.executable, "uv": project}
         return self._with_uploads(env)
 
@@ -102,7 +103,7 @@ class Description:
                 "node": "" if self._session.hello["apart"] else self._session.welcome["node"],
                 "interpreter": sys.executable,
                 "modules": self._upload_sources(sources) if sources else "",
-                "uv": _project_of_uv_run(),
+                "uv": uv.project_of_run(),
                 "versions": imports.versions(),
             }
         self._sources, self._known_modules, self._reloads = sources, known, reloaded
@@ -112,7 +113,7 @@ class Description:
 
         bundle = msgpack.packb(dict(sorted(sources.items())), unicode_errors="surrogateescape")
         try:
-            return uploads.store(self._session.node_path(), uploads.zip_files({"sources": bundle}))
+            return uploads.store(self._session.node_path(), self._tenant, uploads.zip_files({"sources": bundle}))
         except (OSError, NotImplementedError) as e:  # a container may lack the HTTP API
             get_logger().warning("the program's modules were not uploaded, so other nodes need its folders: %s", e)
             return ""
@@ -125,7 +126,7 @@ class Description:
         from . import uploads
 
         try:
-            self._uploads[path] = uploads.store(self._session.node_path(), uploads.PACKERS[key](path))
+            self._uploads[path] = uploads.store(self._session.node_path(), self._tenant, uploads.PACKERS[key](path))
         except OSError as e:
             if not optional:
                 raise YRValueError(f"runtime_env['{key}']: {path} cannot be uploaded: {e}") from None
@@ -143,12 +144,3 @@ class Description:
                 self._several_nodes = True
             self._nodes_expire = time.monotonic() + _NODES_TTL
         return bool(self._several_nodes)
-
-
-def _project_of_uv_run() -> str:
-    """Return the pyproject.toml of the environment in which `uv run` has started this program, or ""."""
-    if "UV_RUN_RECURSION_DEPTH" not in os.environ:
-        return ""
-    folder = os.getcwd() if "UV_PROJECT_ENVIRONMENT" in os.environ else os.path.dirname(sys.prefix)
-    path = os.path.join(folder, "pyproject.toml")
-    return path if os.path.isfile(path) else ""

@@ -21,12 +21,17 @@ def attribute(module: str, name: str) -> Any:
 
 def versions() -> dict[str, str]:
     """Return the versions of Python and of the installed packages that are imported. An unknown version is ""."""
-    found = {"Python": sys.version.split()[0]}
-    for name in list(sys.modules):
-        if "." not in name and name[:1] != "_" and name != "yr":
-            path, version = str(attribute(name, "__file__")), attribute(name, "__version__")
-            if f"-packages/{name}" in path:  # this leaves out aliases and vendored copies
-                found[name] = version if isinstance(version, str) else ""
+    return {"Python": sys.version.split()[0], **_versions_of(list(sys.modules))}
+
+
+def _versions_of(modules: Iterable[str]) -> dict[str, str]:
+    found = {}
+    for name in modules:
+        if "." in name or name[:1] == "_" or name == "yr":
+            continue
+        if f"-packages/{name}" in str(attribute(name, "__file__")):  # this leaves out aliases and vendored copies
+            version = attribute(name, "__version__")
+            found[name] = version if isinstance(version, str) else ""
     return found
 
 
@@ -42,7 +47,7 @@ def required(modules: Iterable[str], sources: Sources) -> dict[str, str]:
             left.append(name.rpartition(".")[0])
             if name in sources and name in sys.modules:
                 left += _unconditional_imports(sources[name][1], attribute(name, "__package__"))
-    return {name: version for name, version in versions().items() if name in seen and name != "cloudpickle"}
+    return _versions_of(seen - {"cloudpickle"})
 
 
 @functools.lru_cache(maxsize=1024)

@@ -9,21 +9,25 @@ import subprocess
 import zipfile
 from pathlib import Path
 from typing import Any
+from urllib.parse import quote
 
 from yr._core.http import KeptConnection
 from yr._temporary import find_program
 from yr.log import get_logger
 
+from . import uv
+
 _TIMEOUT = 120.0  # seconds
 
 
-def store(where: Any, data: bytes) -> str:
-    """Upload a zip unless the cluster has it, and return its URI. Raises ``OSError``."""
+def store(where: Any, tenant: str, data: bytes) -> str:
+    """Upload a zip unless the tenant has it, and return its URI. Raises ``OSError``."""
     name = f"code-{hashlib.sha256(data).hexdigest()[:32]}.zip"
+    target = f"/api/packages/ds/{name}?tenant={quote(tenant)}"
     connection = KeptConnection(where)
     try:
         for method, body in ("GET", b""), ("PUT", data):
-            status, response = connection.exchange(method, f"/api/packages/ds/{name}", "", body, _TIMEOUT)
+            status, response = connection.exchange(method, target, "", body, _TIMEOUT)
             if status == 200:
                 return f"ds://{name}"
     finally:
@@ -64,7 +68,8 @@ def zip_module(path: str) -> bytes:
 def zip_project(pyproject: str) -> bytes:
     """Return the zip of the files from which uv builds an environment."""
     project = Path(pyproject)
-    others = filter(Path.exists, map(project.with_name, ("uv.lock", "uv.toml")))
+    root = Path(uv.lock_folder(str(project.parent)))
+    others = filter(Path.exists, (root / "uv.lock", root / "uv.toml"))
     return zip_files({file.name: file.read_bytes() for file in (project, *others)})
 
 

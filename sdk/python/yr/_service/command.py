@@ -12,7 +12,7 @@ import threading
 import time
 from contextlib import closing, suppress
 from pathlib import Path
-from typing import Any
+from typing import Any, BinaryIO
 
 from . import files
 from .failure import Failure, check_reachable
@@ -21,6 +21,7 @@ LOOPBACK = "127.0.0.1"
 PROBE_EVERY = 0.02
 PROBE_SECONDS = 5.0
 SETTLE_SECONDS = 1.0  # a command without a port counts as started once it has run this long
+DRAIN_SECONDS = 1.0  # the longest wait for the end of an output, which a child of the command may hold open
 LOG_TAIL = 1000  # bytes of the command's error output in a failure
 
 
@@ -31,6 +32,7 @@ class Host:
         self._command, self._ready_path, self._listens = command, ready_path, listens
         self._process: subprocess.Popen[bytes] | None = None
         self._stopping = False
+        self._copiers: list[threading.Thread] = []
         files.register_log()
         files.make_data_folder()
 
@@ -45,7 +47,9 @@ class Host:
         env = {**os.environ, "PORT": str(port), "HOST": LOOPBACK}
         env["PATH"] = os.pathsep.join(filter(None, (env.get("PATH"), os.path.dirname(sys.executable))))
         # It stays in the worker's process group, which the node kills when the worker ends.
-        process = self._process = subprocess.Popen(["/bin/sh", "-c", self._command], stdin=subprocess.DEVNULL, env=env)
+        with self._pipe_to(1) as out, self._pipe_to(2) as err:
+            line = ["/bin/sh", "-c", self._command]
+            process = self._process = subprocess.Popen(line, stdin=subprocess.DEVNULL, stdout=out, stderr=err, env=env)
         try:
             self._await_ready(process, port)
         except Failure as failure:
@@ -54,6 +58,19 @@ class Host:
         if self._listens:
             found.update(socket=f"port{port:05}{os.urandom(12).hex()}"[:32], secret=os.urandom(16).hex())
         return found
+
+    def _pipe_to(self, log: int) -> BinaryIO:
+        """Return a pipe that leads to a log. Given the file itself, `echo >/dev/stderr` would truncate it."""
+        reading, writing = os.pipe()
+        copier = threading.Thread(target=_copy, args=(reading, log), daemon=True)
+        copier.start()
+        self._copiers.append(copier)
+        return open(writing, "wb")
+
+    def _drain(self) -> None:
+        """Wait until the logs have the last output of a command that has ended."""
+        for copier in self._copiers:
+            copier.join(DRAIN_SECONDS)
 
     def _await_ready(self, process: subprocess.Popen[bytes], port: int) -> None:
         if self._listens:
@@ -74,6 +91,7 @@ class Host:
                     "initializer", f"the command was not ready within {limit} s: {problem}; {advice}{_tail()}"
                 )
             time.sleep(PROBE_EVERY)
+        self._drain()
         advice = "it must stay in the foreground" if status == 0 else "correct the command"
         raise Failure("load", f"the command {_ending(status)} before it was ready; {advice}{_tail()}")
 
@@ -96,6 +114,7 @@ class Host:
     def _end_with(self, process: subprocess.Popen[bytes]) -> None:
         status = process.wait()
         if not self._stopping:
+            self._drain()
             print(f"the command {_ending(status)}; its instance is replaced", file=sys.stderr, flush=True)
             os._exit(status if status > 0 else 1)
 
@@ -107,6 +126,15 @@ class Host:
                 os.kill(pid, signal.SIGTERM)
         while _others_in_group() and time.monotonic() < deadline:
             time.sleep(PROBE_EVERY)
+        self._drain()
+
+
+def _copy(pipe: int, log: int) -> None:
+    while data := os.read(pipe, 1 << 16):
+        with suppress(OSError):  # a full disk must not block the command
+            while data:
+                data = data[os.write(log, data) :]
+    os.close(pipe)
 
 
 def _free_port() -> int:

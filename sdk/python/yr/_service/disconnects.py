@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator
 from typing import Any, Callable
 
 App = Callable[..., Any]
 
 # Seconds that an ASGI application has to notice by itself. Frameworks do, and then still run background tasks.
 LINGER = 1.0
-_GONE = "yr.gone"  # key in an ASGI scope
 
 
 class ClientDisconnected(BrokenPipeError):
@@ -51,47 +49,5 @@ def wrap_asgi(app: App) -> App:
             await send(message)
 
         return app(scope, receive, send_or_raise if scope["type"] == "http" else send)
-
-    return serve
-
-
-def wrap_wsgi(app: App, adapt: Callable[[App], App]) -> App:
-    """After a disconnect, close the response at its next chunk and fail the upload. ``adapt`` wraps WSGI as ASGI."""
-
-    def respond(environ: dict[str, Any], start_response: Any) -> Iterator[bytes]:
-        gone = environ["asgi.scope"][_GONE]
-
-        def start(*args: Any, **kwargs: Any) -> Callable[[bytes], None]:
-            write = start_response(*args, **kwargs)
-
-            def write_or_raise(chunk: bytes) -> None:
-                if gone():
-                    raise ClientDisconnected
-                write(chunk)
-
-            return write_or_raise
-
-        environ["wsgi.input_terminated"] = True  # otherwise frameworks ignore a body without a length
-        body = app(environ, start)
-        try:
-            for chunk in body:
-                if gone():
-                    return
-                yield chunk
-        finally:
-            if hasattr(body, "close"):
-                body.close()
-
-    adapted = adapt(respond)
-
-    async def serve(scope: dict[str, Any], receive: Any, send: Any) -> None:
-        async def receive_or_raise() -> Any:
-            message = await receive()
-            if message["type"] == "http.disconnect":
-                raise ClientDisconnected
-            return message
-
-        scope[_GONE] = lambda: is_disconnected(send)
-        await adapted(scope, receive_or_raise, send)
 
     return serve

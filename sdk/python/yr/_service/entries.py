@@ -68,9 +68,21 @@ def find(name: str) -> Callable[..., Any]:
             where = os.environ.get("RUNTIME_CODE_ROOT") or "the function's code"
             advice = f"; on node {os.environ.get('NODE_ID')} it is neither in {where} nor among its pip packages"
         raise Failure("load", f"{name} cannot be loaded: {describe_with_location(e)}{advice}") from e
+    if kind := _kind_of_part(found):
+        advice = "list its module under `modules` in [tool.yr] of pyproject.toml, and run `yr deploy .`"
+        raise Failure("load", f"{name} is {kind}, which takes no requests; {advice}")
     if not callable(found):
         raise Failure("load", f"{name} is a {type(found).__name__}; name a function or a web application")
     return found
+
+
+def _kind_of_part(code: Any) -> str:
+    """Say whether code is a task or an actor class, without importing their modules."""
+    task = getattr(sys.modules.get("yr._tasks.task"), "Task", ())
+    actor = getattr(sys.modules.get("yr.actors"), "Actor", ())
+    if isinstance(code, task):
+        return "a task"
+    return "an actor class" if isinstance(code, type) and issubclass(code, actor) else ""
 
 
 def _resolve(path: str) -> Any:

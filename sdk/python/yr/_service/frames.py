@@ -41,7 +41,7 @@ class Connection(asyncio.Protocol):
         self.closing = False
         self.tasks: set[asyncio.Task[None]] = server.server_state.tasks
         self._connections = server.server_state.connections
-        self._state: dict[str, Any] = server.lifespan.state
+        self._state: dict[str, Any] = getattr(server.lifespan, "state", {})  # since uvicorn 0.21
         self._partial = b""
 
     def connection_made(self, transport: Any) -> None:

@@ -15,7 +15,7 @@ from typing import Any, Callable
 
 from yr._core import tracing
 
-from . import disconnects, djangostatic, frames
+from . import disconnects, djangostatic, frames, wsgi
 from .entries import WSGI
 from .failure import Failure, check_reachable, describe_with_location
 from .mainthread import MainThread
@@ -24,6 +24,7 @@ HEADER = b"x-yr-app"  # "SECRET PREFIX CLIENT"
 REQUEST_HEADER = b"x-yr-request"  # the ID by which the daemon asks whether a request is finished
 ARRIVAL = 0.01  # seconds in which the event loop begins a request that has already been sent
 KEEP_ALIVE = 300  # seconds; longer than the daemon keeps a connection, so that none is closed under a request
+OLDEST_UVICORN = (0, 20)
 BACKLOG = 2048
 STARTED_EVERY = 0.002
 CONTAINED_NAME = 9  # characters; innerNameLen in workloads/services/app.go
@@ -35,6 +36,14 @@ def missing(interface: str) -> list[str]:
     needed = ["uvicorn", "a2wsgi" if interface == WSGI else "websockets"]
     lacking = [name for name in needed if importlib.util.find_spec(name) is None]
     return [*lacking, "httptools", "uvloop"] if "uvicorn" in lacking else lacking
+
+
+def check_uvicorn(version: str) -> None:
+    """Refuse a version of uvicorn that is too old."""
+    if tuple(int(number) for number in version.split(".")[:2]) < OLDEST_UVICORN:
+        oldest = ".".join(map(str, OLDEST_UVICORN))
+        advice = "raise its version in the requirements, or start it yourself with --command"
+        raise Failure("load", f"a web application needs uvicorn {oldest} or later, and has {version}; {advice}")
 
 
 def _bind(name: str) -> socket.socket:
@@ -52,9 +61,10 @@ class Server:
         self._running: dict[bytes, asyncio.Event | None] = {}  # by request ID; the event exists once there is a waiter
         try:
             uvicorn = importlib.import_module("uvicorn")
+            check_uvicorn(uvicorn.__version__)
             if interface == WSGI:
                 adapt = partial(importlib.import_module("a2wsgi").WSGIMiddleware, workers=concurrency)
-                app = disconnects.wrap_wsgi(app, adapt)
+                app = wsgi.wrap(app, adapt)
             else:
                 app = disconnects.wrap_asgi(app)
         except ModuleNotFoundError as e:
@@ -78,8 +88,8 @@ class Server:
             date_header=False,  # the daemon adds it
             backlog=BACKLOG,
             timeout_keep_alive=KEEP_ALIVE,
-            timeout_graceful_shutdown=int(os.environ["PRE_STOP_TIMEOUT"]),
         )
+        config.timeout_graceful_shutdown = int(os.environ["PRE_STOP_TIMEOUT"])  # no argument before uvicorn 0.22
         self._server = uvicorn.Server(config)
         self._stopped, self._why = False, ""
         self._serving = main.start(self._server.serve([_bind(self.name)]))

@@ -21,7 +21,7 @@ An actor is there whenever it is called, also after the program that registered 
 from __future__ import annotations
 
 from ._calls import after, call, publish, ref, tell, tell_stored
-from ._classes import Actor, register, timer, topic
+from ._classes import Actor, options, register, timer, topic
 from ._dead import DeadLetter, dead_letters
 from ._history import Revision, delete, history, restore
 from ._node import ActorError
@@ -36,6 +36,7 @@ __all__ = [
     "dead_letters",
     "delete",
     "history",
+    "options",
     "publish",
     "ref",
     "register",

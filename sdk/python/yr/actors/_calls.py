@@ -9,9 +9,10 @@ import os
 import sys
 from contextvars import ContextVar, copy_context
 from dataclasses import dataclass, field, replace
+from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Callable, NamedTuple
 
-from yr import _idempotency
+from yr import _idempotency, _release, _units
 from yr._core import deferred
 
 from . import _encoding, _hints, _node
@@ -50,6 +51,8 @@ class Reference:
         function = getattr(self._cls, action, None)
         if self._cls is not None and not inspect.isfunction(function):
             raise AttributeError(f"{self._cls.__name__} has no method {action!r}; a reference has only methods")
+        if _node.local and self._cls is not None:
+            _node.local.discover(self._cls)
         return Method(self._address, action, function)
 
     def __repr__(self) -> str:
@@ -186,7 +189,7 @@ class Call:
 
 def _as_step(name: str, shown: tuple[str, _encoding.Encoded | None], key: str | None, send: Callable[..., Any]) -> Any:
     """Send a request. In a task it is a step, whose idempotency key prevents duplicates."""
-    if "yr._tasks.host" not in sys.modules:
+    if "yr._tasks.worker" not in sys.modules:
         return send(key)[0]
     from . import _tasks
 
@@ -195,13 +198,13 @@ def _as_step(name: str, shown: tuple[str, _encoding.Encoded | None], key: str | 
 
 def ref(system: str, name: str) -> Any:
     """A reference for a program that lacks the class: ``ref("Account", "ada").deposit(5)``. Results are plain data."""
-    return Reference(system, name)
+    return Reference(_release.system(system), name)
 
 
 def call(system: str, name: str, action: str, payload: Any = None, *, parent: str = "", key: str | None = None) -> Any:
     """Call any actor, also one of a Spawn SDK, with one value as its JSON. ``parent`` spawns an unknown one."""
     encoded = None if payload is None else _encoding.pack(*_encoding.dump(Any, payload, "the payload"))
-    return Call((system, name), action, encoded, parent).send(key).plain
+    return Call((_release.system(system), name), action, encoded, parent).send(key).plain
 
 
 def tell(method: Callable[P, Any], /, *args: P.args, **kwargs: P.kwargs) -> None:
@@ -217,11 +220,12 @@ def tell_stored(method: Callable[P, Any], /, *args: P.args, **kwargs: P.kwargs) 
     _send(method, args, kwargs, {"stored": 1})
 
 
-def after(seconds: float, method: Callable[P, Any], /, *args: P.args, **kwargs: P.kwargs) -> None:
+def after(seconds: float | timedelta, method: Callable[P, Any], /, *args: P.args, **kwargs: P.kwargs) -> None:
     """Call later: ``after(3600, account.remind)``. The message is stored, and outlives restarts."""
-    if not 0 <= seconds <= 1e9:
+    delay = _units.seconds(seconds)
+    if not 0 <= delay <= 1e9:
         raise ValueError(f"a delay is 0 to 1e9 seconds, not {seconds!r}")
-    _send(method, args, kwargs, {"delay": float(seconds)})
+    _send(method, args, kwargs, {"delay": float(delay)})
 
 
 def _send(method: Any, args: tuple[Any, ...], kwargs: dict[str, Any], how: dict[str, Any]) -> None:
@@ -239,7 +243,10 @@ def _send(method: Any, args: tuple[Any, ...], kwargs: dict[str, Any], how: dict[
                 "POST", (system, name, method.action), payload.body(), key=key or "", **how
             ), True
 
-        _as_step(f"tell {system}.{method.action}", (name, payload), method.key, send)
+        key = method.key
+        if not key and _idempotency.is_active():
+            key = _idempotency.next_key("tell", method.address, method.action, json.loads(payload.data))
+        _as_step(f"tell {system}.{method.action}", (name, payload), key, send)
     else:
         addressed = {"system": system, "name": name, "action": method.action, "key": method.key or ""}
         running.effects.append({**addressed, "payload": payload._asdict(), **how})
@@ -261,6 +268,7 @@ def _start(task: Any, args: tuple[Any, ...], kwargs: dict[str, Any], delay: floa
 
 def publish(topic: str, value: Any) -> None:
     """Send a value to every actor that subscribes to a topic. It is stored until each subscriber has handled it."""
+    topic = _node.qualified(topic)
     payload, running = _encoding.pack(*_encoding.dump(Any, value, "the value")), running_call.get()
     if running is None:
         send = functools.partial(_node.actor_request, "POST", (), payload.body(), topic=topic)

@@ -8,18 +8,23 @@ import inspect
 import json
 import sys
 import typing
+from collections.abc import Mapping
+from datetime import timedelta
 from typing import Any, Callable, ClassVar, Generic, TypeVar, cast
 
-from yr import _code, _job, _options, _runtime_env, _settings
+from yr import _code, _job, _needs, _options, _release, _runtime_env, _settings, _units
 from yr._core.code import Code
 from yr.config import Config
 
 from . import _encoding, _hints, _node
 from ._calls import Reference
 
+Seconds = typing.Union[float, timedelta]
 State = TypeVar("State")
 Self = TypeVar("Self", bound="Actor[Any]")
 Function = TypeVar("Function", bound=Callable[..., Any])
+
+_DEFAULTS = {"processes": 1, "cpu": 300, "memory": 128}
 
 
 class Actor(Generic[State]):
@@ -34,18 +39,19 @@ class Actor(Generic[State]):
         message_attempts: how often a stored message is tried before it is a dead letter; 0 leaves it to the node (10).
     """
 
-    snapshot_after: ClassVar[float] = 0.0
-    deactivate_after: ClassVar[float] = 60.0
+    snapshot_after: ClassVar[Seconds] = 0.0
+    deactivate_after: ClassVar[Seconds] = 60.0
     message_attempts: ClassVar[int] = 0
 
     state: State
     _address: tuple[str, str]
     _checkpoint = False
+    _yr_options: ClassVar[dict[str, Any]] = {}
 
     @classmethod
     def named(cls: type[Self], name: str) -> Self:
         """Return a reference to the actor of this name, without any request. It can be passed to functions."""
-        return cast(Self, Reference(cls.__name__, name, cls))
+        return cast(Self, Reference(_node.qualified(cls.__name__), name, cls))
 
     @classmethod
     def migrate(cls, stored: Any) -> Any:
@@ -62,11 +68,11 @@ class Actor(Generic[State]):
         self._checkpoint = True
 
 
-def timer(*, every: float) -> Callable[[Function], Function]:
+def timer(*, every: Seconds) -> Callable[[Function], Function]:
     """Have a method called every so many seconds, from an actor's first call until it is deleted."""
 
     def mark(function: Function) -> Function:
-        vars(function)["_yr_every"] = float(every)
+        vars(function)["_yr_every"] = float(_units.seconds(every))
         return function
 
     return mark
@@ -82,6 +88,41 @@ def topic(name: str) -> Callable[[Function], Function]:
         return function
 
     return mark
+
+
+def options(
+    *,
+    cpu: float | None = None,
+    memory: float | str | None = None,
+    gpu: float | None = None,
+    image: str | None = None,
+    env: Mapping[str, str] | None = None,
+    processes: int | None = None,
+) -> Callable[[type[Self]], type[Self]]:
+    """Give a class the options of ``register``. They also apply in an application, which registers nothing itself."""
+    given = _checked_options(_needs.of(cpu, memory, gpu, image), env, processes)
+
+    def mark(cls: type[Self]) -> type[Self]:
+        cls._yr_options = {**options_of(cls), **given}
+        return cls
+
+    return mark
+
+
+def options_of(cls: type[Actor[Any]]) -> dict[str, Any]:
+    """Return what ``options`` has given a class or its bases."""
+    return cls._yr_options
+
+
+def _checked_options(given: dict[str, Any], env: Mapping[str, str] | None, processes: int | None) -> dict[str, Any]:
+    if env is not None:
+        given["env"] = _needs.variables(env)
+    if processes is not None:
+        given["processes"] = processes
+    full = {**_DEFAULTS, **given}
+    if not (1 <= full["processes"] <= 256 and 300 <= full["cpu"] <= 16000 and full["memory"] >= 128):
+        raise ValueError("processes is 1 to 256, cpu 300 to 16000, and memory at least 128")
+    return given
 
 
 def state_of(cls: type) -> Any:
@@ -112,37 +153,49 @@ def methods(cls: type) -> dict[str, Any]:
 def register(
     *classes: type[Actor[Any]],
     runtime_env: dict[str, Any] | None = None,
-    processes: int = 1,
-    cpu: int = 300,
-    memory: int = 128,
+    processes: int | None = None,
+    cpu: float | None = None,
+    memory: float | str | None = None,
+    gpu: float | None = None,
     image: str | None = None,
+    env: Mapping[str, str] | None = None,
 ) -> None:
     """Register classes with the cluster, replacing classes of the same names. Existing states are kept.
+
+    A worker loads the classes first. In an application this does nothing, because the release has registered them.
 
     Args:
         classes: they share their processes.
         runtime_env: of these processes, as in ``yr.InvokeOptions``.
-        processes: on each node, at most. Each runs many actors, in threads.
-        cpu: millicores of each.
-        memory: MB of each.
+        processes: on each node, at most; by default 1. Each runs many actors, in threads.
+        cpu: millicores of each; by default 300.
+        memory: MB of each, or a size such as ``"2GiB"``; by default 128.
+        gpu: GPUs of each.
         image: the image of the containers in which they run.
+        env: their environment variables, which are stored encrypted.
 
     Raises:
         TypeError: a class cannot be one of actors.
         ValueError: a number is out of its range.
-        ActorError: the cluster has refused.
+        ActorError: the cluster has refused, or the classes cannot be loaded there.
     """
-    if not (1 <= processes <= 256 and 300 <= cpu <= 16000 and memory >= 128):
-        raise ValueError("processes is 1 to 256, cpu 300 to 16000, and memory at least 128")
+    given = _checked_options(_needs.of(cpu, memory, gpu, image), env, processes)
     records: list[type] = []
-    described = [_describe(cls, records) for cls in classes]
+    described = [describe(cls, records) for cls in classes]
     if _node.local:
         _node.local.register(classes, described)
         return
-    if image:
+    if _release.application() or not classes:
+        return
+    needs, *others = [{**_DEFAULTS, **options_of(cls), **given} for cls in classes]
+    if any(other != needs for other in others):
+        raise ValueError("classes with different options cannot share their processes; register each by itself")
+    if env := needs.pop("env", None):
+        runtime_env = {**(runtime_env or {}), "env_vars": {**(runtime_env or {}).get("env_vars", {}), **env}}
+    if image := needs.pop("image", None):
         runtime_env = {**(runtime_env or {}), "image": image}
     pickled = _pickle(classes, records)
-    options = _node.runtime().with_uploads(
+    uploaded = _node.runtime().with_uploads(
         pickled, {"runtime_env": _job.runtime_env(_runtime_env.on_wire(runtime_env))}
     )
     _options.check_containers(set(runtime_env or ()))
@@ -150,17 +203,15 @@ def register(
         "pickle": base64.b64encode(pickled.blob).decode(),
         "python": _job.interpreter(),
         "runtime": "python{}.{}".format(*sys.version_info),
-        "runtime_env": json.loads(options["runtime_env"] or "{}"),
+        "runtime_env": json.loads(uploaded["runtime_env"] or "{}"),
         "paths": _job.code_paths(_settings.code_paths(Config())),
         "tenant": _node.runtime().tenant,
-        "processes": processes,
-        "cpu": cpu,
-        "memory": memory,
+        **needs,
     }
-    _node.actor_request("PUT", (), _encoding.as_json({"code": code, "classes": described}))
+    _node.actor_request("PUT", (), _encoding.as_json({"code": code, "classes": described}), check=1)
 
 
-def _describe(cls: Any, records: list[type]) -> dict[str, Any]:
+def describe(cls: Any, records: list[type]) -> dict[str, Any]:
     """Describe a class for the node. The dataclasses and models in its annotations are added to ``records``."""
     if not (isinstance(cls, type) and issubclass(cls, Actor)):
         raise TypeError(f"{cls!r:.80} is no class that derives from actors.Actor")
@@ -183,8 +234,8 @@ def _describe(cls: Any, records: list[type]) -> dict[str, Any]:
         "actions": list(found),
         "timers": {name: f._yr_every for name, f in found.items() if hasattr(f, "_yr_every")},
         "topics": topics,
-        "snapshot": cls.snapshot_after,
-        "idle": cls.deactivate_after,
+        "snapshot": _units.seconds(cls.snapshot_after),
+        "idle": _units.seconds(cls.deactivate_after),
         "attempts": int(cls.message_attempts),
     }
 

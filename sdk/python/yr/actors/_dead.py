@@ -44,7 +44,9 @@ class DeadLetter:
 
 def dead_letters(of: object = None) -> list[DeadLetter]:
     """List the dead letters of an actor, a class or the cluster, ordered by actor and then by time of sending."""
-    system, name = ("", "") if of is None else (of.__name__, "") if isinstance(of, type) else address(of)
+    system, name = (
+        ("", "") if of is None else (_node.qualified(of.__name__), "") if isinstance(of, type) else address(of)
+    )
     return [
         DeadLetter(
             **{field: found.get(field, "") for field in ("system", "name", "id", "action", "task", "error")},

@@ -9,7 +9,7 @@ import traceback
 from collections.abc import Sequence
 from typing import Any
 
-from yr import _idempotency, _python_version
+from yr import _idempotency, _python_version, _release
 from yr._core import deferred
 
 from . import _calls, _encoding, _hints
@@ -82,8 +82,11 @@ class _Class:
 class Host:
     """The classes of one registration."""
 
-    def __init__(self, code: bytes) -> None:
+    def __init__(self, code: bytes, entries: dict[str, str] | None = None) -> None:
         _python_version.check()
+        if entries:
+            self._classes = {system: _Class(_release.load(entry)) for system, entry in entries.items()}
+            return
         self._code = pickle.loads(code)  # keeps the subclasses that came with the classes alive
         self._classes = {cls.__name__: _Class(cls) for cls in self._code()}
 

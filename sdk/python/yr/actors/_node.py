@@ -12,6 +12,7 @@ from datetime import datetime, timezone
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote, urlencode
 
+from yr import _release
 from yr._core import http, tracing
 from yr._core.runtime import Runtime
 from yr.exception import YRRuntimeError
@@ -65,6 +66,11 @@ def threads(pid: int) -> Executor:
     from concurrent.futures import ThreadPoolExecutor
 
     return ThreadPoolExecutor(_THREADS, "yr-actors")
+
+
+def qualified(name: str) -> str:
+    """Return the node's name for a class or a topic. The simulator has no applications."""
+    return name if local else _release.qualified(name)
 
 
 def time_of(text: str) -> datetime:

@@ -10,7 +10,7 @@ from typing import Any, Callable
 import msgpack
 
 from yr._core import tracing
-from yr._tasks import client, steps
+from yr._tasks import calls, client, steps
 from yr._tasks.task import Task
 
 from ._encoding import Encoded
@@ -52,12 +52,11 @@ def as_step(name: str, shown: tuple[str, Encoded | None], key: str | None, send:
             try:
                 return send(key or step_key)
             except ActorError as e:
-                if (
-                    e.code not in (COMMUNICATION, _HOST_DIED)
-                    or not step_key
-                    or key == ""
-                    or time.monotonic() > deadline
-                ):
+                if e.code not in (COMMUNICATION, _HOST_DIED) or not (step := calls.running_call()):
+                    raise
+                can_repeat = key != "" and (key or step_key)
+                if not can_repeat or time.monotonic() > deadline:
+                    step.interrupted = True  # the method may have run
                     raise
             time.sleep(_RETRY_DELAY)
 

@@ -32,6 +32,7 @@ from yr.runtime_holder import global_runtime
 MAX_RETURNS = 100
 _NOT_GIVEN: Any = object()  # None is taken: it stands for the default options
 _OPTION_NAMES = frozenset(field.name for field in fields(InvokeOptions))
+_COMMON_KEYWORDS = ("cpu", "memory", "gpu", "image", "env")
 
 
 @dataclass(frozen=True)
@@ -302,7 +303,7 @@ def invoke(
     invoke_options: InvokeOptions | None = None,
     return_nums: int | None = None,
     initializer: Callable[[], Any] | None = None,
-    **ignored: Any,
+    **keywords: Any,
 ) -> Callable[[Callable[..., Any]], FunctionProxy]: ...
 
 
@@ -312,11 +313,12 @@ def invoke(
     invoke_options: InvokeOptions | None = None,
     return_nums: int | None = None,
     initializer: Callable[[], Any] | None = None,
-    **ignored: Any,
+    **keywords: Any,
 ) -> Any:
     """Make a function one that runs in the cluster: ``@yr.invoke`` or ``@yr.invoke(...)``.
 
-    May be used before ``yr.init``. Other keywords are ignored, as openYuanrong ignores them.
+    May be used before ``yr.init``. The keywords ``cpu``, ``memory``, ``gpu``, ``image`` and ``env`` set those fields
+    of ``yr.InvokeOptions``. Other keywords are ignored, as openYuanrong ignores them.
 
     Args:
         function: a function, or what calls one: a cached or partial function, a method, an object with ``__call__``.
@@ -337,7 +339,8 @@ def invoke(
     """
 
     def decorate(target: Any) -> FunctionProxy:
-        return FunctionProxy(_function_of(target), invoke_options, return_nums, initializer)
+        options = with_common_keywords(invoke_options, keywords)
+        return FunctionProxy(_function_of(target), options, return_nums, initializer)
 
     return decorate if function is None else decorate(function)
 
@@ -403,6 +406,12 @@ def _changed_options(base: InvokeOptions, changes: dict[str, Any]) -> InvokeOpti
     options.check_options_valid()
     options.check_options_range()
     return options
+
+
+def with_common_keywords(options: InvokeOptions | None, keywords: dict[str, Any]) -> InvokeOptions:
+    """Apply the keywords that every kind of work takes to a copy of the options. Without any, nothing is copied."""
+    given = {name: keywords[name] for name in _COMMON_KEYWORDS if keywords.get(name) is not None}
+    return _changed_options(_checked_options(options), given) if given else _checked_options(options)
 
 
 def _checked_initializer(initializer: Any) -> Any:

@@ -33,7 +33,7 @@ from yr.config import InvokeOptions, function_group_enabled
 from yr.decorator._class_name import ClassName, accept_in_super, own_names
 from yr.decorator._descriptor import RETURN_NUMS, ClassDescriptor, Method
 from yr.decorator._snapshots import Snapshots
-from yr.decorator.function_proxy import _changed_options, _checked_options, check_return_nums
+from yr.decorator.function_proxy import _checked_options, check_return_nums, with_common_keywords
 from yr.err_type import ErrorCode
 from yr.exception import YRError, YRTimeoutError
 from yr.runtime_holder import global_runtime
@@ -385,7 +385,7 @@ class InstanceCreator(ClassName):
         runtime_env: dict[str, Any] | None = None,
         resources: dict[str, float] | None = None,
         gpu: float | None = None,
-        **ignored: Any,
+        **keywords: Any,
     ) -> _WithOptions:
         """Options for what is made through the result.
 
@@ -400,13 +400,14 @@ class InstanceCreator(ClassName):
             runtime_env: its ``env_vars`` are used.
             resources: custom resources.
             gpu: GPUs for what is made through the result; the class keeps its own number.
+            keywords: ``cpu``, ``memory``, ``image`` and ``env`` work like ``gpu``. Others are ignored.
 
         Raises:
             TypeError, ValueError: an option has the wrong type or value.
         """
 
         def result(options: InvokeOptions) -> _WithOptions:
-            return _WithOptions(self, options if gpu is None else _changed_options(options, {"gpu": gpu}))
+            return _WithOptions(self, with_common_keywords(options, {**keywords, "gpu": gpu}))
 
         if invoke_options is not None:
             return result(_checked_options(invoke_options))
@@ -542,13 +543,14 @@ def instance(user_class: type) -> Any: ...
 
 
 @overload
-def instance(*, invoke_options: InvokeOptions | None = None, **ignored: Any) -> Callable[[type], Any]: ...
+def instance(*, invoke_options: InvokeOptions | None = None, **keywords: Any) -> Callable[[type], Any]: ...
 
 
-def instance(user_class: Any = None, *, invoke_options: InvokeOptions | None = None, **ignored: Any) -> Any:
+def instance(user_class: Any = None, *, invoke_options: InvokeOptions | None = None, **keywords: Any) -> Any:
     """Make a class one whose objects live in the cluster: ``@yr.instance`` or ``@yr.instance(...)``.
 
-    May be used before ``yr.init``. Other keywords are ignored, as openYuanrong ignores them.
+    May be used before ``yr.init``. The keywords ``cpu``, ``memory``, ``gpu``, ``image`` and ``env`` set those fields
+    of ``yr.InvokeOptions``. Other keywords are ignored, as openYuanrong ignores them.
 
     Args:
         user_class: the class. A hook ``__yr_shutdown__(self, grace_period_second)`` runs
@@ -563,7 +565,7 @@ def instance(user_class: Any = None, *, invoke_options: InvokeOptions | None = N
         if not inspect.isclass(target):
             raise RuntimeError("@yr.instance decorator must be applied to a class")
         accept_in_super(target)
-        return InstanceCreator.create_from_user_class(target, invoke_options)
+        return InstanceCreator.create_from_user_class(target, with_common_keywords(invoke_options, keywords))
 
     return decorate if user_class is None else decorate(user_class)
 

@@ -9,7 +9,7 @@ from enum import Enum
 from pathlib import Path
 from typing import Any, Callable
 
-from yr import apis
+from yr import _units, apis
 from yr._core.warn import no_effect
 from yr._options import check_containers
 from yr.checkpoint import restore_from_checkpoint
@@ -44,7 +44,8 @@ class Sandbox:
         working_dir: a directory of the node; without it a new one, ``/tmp/yr_sandbox_...``, that goes with the sandbox.
         env: variables of all commands.
         idle_timeout: seconds without a call after which it ends; 300, the default, never ends one that is in use.
-        cpu, memory: millicores and MB.
+        cpu, memory: millicores, and MB or a size such as ``"2GiB"``.
+        gpu: GPUs of a sandbox without an image.
         ports: ``"8080"`` or ``"tcp:8080"``; see :meth:`get_internal_urls`.
         before_checkpoint_func, after_restore_func: called in the sandbox.
         graceful_shutdown_time: seconds that it has to end.
@@ -72,7 +73,8 @@ class Sandbox:
         idle_timeout: int = 300,
         working_dir: str | None = None,
         cpu: int | None = None,
-        memory: int | None = None,
+        memory: int | str | None = None,
+        gpu: float = 0,
         extra_config: Any = None,
         ports: list[str] | None = None,
         upstream: str | None = None,
@@ -90,8 +92,8 @@ class Sandbox:
             no_effect("sandbox_type", "commands are plain processes of the node's user; name an image")
         if contained and checkpoint_id:
             raise _missing("a container", "a new sandbox; a checkpoint brings its own options")
-        if contained and (ports or before_checkpoint_func or after_restore_func):
-            raise _missing("a port or a checkpoint function", "a sandbox without an image")
+        if contained and (gpu or ports or before_checkpoint_func or after_restore_func):
+            raise _missing("a GPU, a port or a checkpoint function", "a sandbox without an image")
         if upstream:
             raise _missing("upstream", "a gateway for its reverse tunnel")
         options = InvokeOptions(name=name or "", idle_timeout=idle_timeout, concurrency=_COMMANDS, skip_serialize=True)
@@ -99,13 +101,14 @@ class Sandbox:
         if cpu is not None:
             options.cpu = cpu
         if memory is not None:
-            options.memory = memory
+            options.memory = _units.megabytes(memory)
+        options.gpu = gpu
         if graceful_shutdown_time is not None:
             options.custom_extensions["GRACEFUL_SHUTDOWN_TIME"] = str(graceful_shutdown_time)
         if contained:
             check_containers({"image"})
             spec = {**_container(rootfs, host_dir, workdir), "image": image, "env": env}
-            spec.update(cpu=options.cpu, memory=options.memory)
+            spec.update(cpu=_units.millicores(options.cpu), memory=options.memory)
             options.cpu, options.memory = _PROXY_CPU, _PROXY_MEMORY
             directory = working_dir or workdir or spec["rootfs"].get("workdir")
             self._instance = ContainerProxy.options(options).invoke(spec, directory)
