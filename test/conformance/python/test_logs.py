@@ -79,7 +79,7 @@ def test_a_restarted_daemon_costs_no_line_and_doubles_none(config, cluster, caps
     config.log_to_driver = True
     yr.init(config)
 
-    @yr.invoke
+    @yr.invoke(invoke_options=yr.InvokeOptions(retry_times=1))  # A worker that is just starting is lost in the crash.
     def count():
         run = os.urandom(4).hex()  # a call may run again when all daemons die together
         for k in range(100):

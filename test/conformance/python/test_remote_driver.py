@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import dataclasses
 import os
@@ -161,6 +162,34 @@ def test_connections_that_break_lose_no_call_and_make_none_twice(far):
         assert yr.get(calls) == list(range(total + 1, total + 301))
         assert np.array_equal(yr.get(large), array * 2)
         total += 300
+    yr.finalize()
+    network.close()
+
+
+class DamagingNetwork(BadNetwork):
+    """Flips one bit in each direction of each connection, after 700 000 bytes."""
+
+    flipped = 0
+
+    def _forward(self, source: socket.socket, sink: socket.socket) -> None:
+        left = 700_000
+        with contextlib.suppress(OSError):
+            while data := bytearray(source.recv(65536)):
+                if 0 <= left < len(data):
+                    data[left] ^= 1
+                    self.flipped += 1
+                left -= len(data)
+                sink.sendall(data)
+        with contextlib.suppress(OSError):
+            sink.shutdown(socket.SHUT_RDWR)
+
+
+def test_bytes_that_the_network_damages_are_sent_again(far):
+    network = DamagingNetwork(far.server_address)
+    yr.init(dataclasses.replace(far, server_address=network.address))
+    array = np.arange(300_000)
+    assert np.array_equal(yr.get(double.invoke(array), 60), array * 2)
+    assert network.flipped >= 6
     yr.finalize()
     network.close()
 

@@ -110,11 +110,30 @@ def test_uv_builds_the_projects_environment(
     config.runtime_env = {"env_vars": {"UV_OFFLINE": "1", "UV_NO_CACHE": "1"}}
     if under_uv_run:
         subprocess.run(["uv", "lock", "--offline", "--no-cache", "--python", sys.executable], cwd=home, check=True)
+        for needed in ("cloudpickle", "msgpack"):  # The SDK imports them late, and their folder is hidden below.
+            importlib.import_module(needed)
         monkeypatch.setenv("UV_RUN_RECURSION_DEPTH", "1")
         monkeypatch.setattr(sys, "path", [path for path in sys.path if not path.startswith(sys.prefix)])
         monkeypatch.setattr(sys, "prefix", str(home / ".venv"))
         monkeypatch.setattr(sys, "executable", str(home / ".venv/bin/python"))
     else:
         config.runtime_env["uv"] = home
+    yr.init(config)
+    assert yr.get(elsewhere(lambda: __import__("tinyuv").SAYS).invoke()) == "locked"
+
+
+@pytest.mark.long
+def test_a_member_of_a_uv_workspace_gets_the_locked_packages(config, home, tmp_path):
+    if not shutil.which("uv"):
+        pytest.skip("uv is not installed")
+    wheel(tmp_path, "tinyuv", "locked")
+    # Only the root and its lock say where the package is.
+    root = f"[tool.uv]\nno-index = true\nfind-links = ['{tmp_path}']\nworkspace.members = ['api', 'base']\n"
+    api = "dependencies = ['base']\n[tool.uv.sources]\nbase = { workspace = true }\n"
+    write(home, {"pyproject.toml": root})
+    for name, rest in {"api": api, "base": "dependencies = ['tinyuv']\n"}.items():
+        write(home, {f"{name}/pyproject.toml": f"[project]\nname = '{name}'\nversion = '1'\n{rest}"})
+    subprocess.run(["uv", "lock", "--offline", "--no-cache", "--python", sys.executable], cwd=home, check=True)
+    config.runtime_env = {"uv": home / "api", "env_vars": {"UV_OFFLINE": "1", "UV_NO_CACHE": "1"}}
     yr.init(config)
     assert yr.get(elsewhere(lambda: __import__("tinyuv").SAYS).invoke()) == "locked"

@@ -107,6 +107,12 @@ def test_a_full_store_is_an_error_of_the_caller(runtime, agent, monkeypatch):
     assert len(runtime.get([runtime.put(b"x" * 100_000)], 1)[0]) == 100_000
 
 
+def test_a_session_that_ends_while_a_slab_is_mapped_is_not_a_full_store(runtime, agent, monkeypatch):
+    monkeypatch.setattr(agent, "_map", lambda sock, body: runtime.session.give_up("the node has stopped"))
+    with pytest.raises(YRRuntimeError, match=r"code: 3002.*the node has stopped"):
+        runtime.put(b"x" * 100_000)
+
+
 def test_memory_that_is_freed_is_used_again(runtime, peer, agent):
     arena = runtime._memory._arena
     for _ in range(20):

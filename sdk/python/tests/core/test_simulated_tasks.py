@@ -497,7 +497,7 @@ def test_a_cancelled_task_is_undone_through_an_outage_and_a_successful_one_is_no
     run = start(trip)
     run.send("paid", True)
     assert run.result() == "booked"
-    assert done == ["flight", "hotel", "undo HOTEL", "undo FLIGHT", "flight", "hotel"]
+    assert done == ["flight", "hotel", "undo FLIGHT", "undo HOTEL", "flight", "hotel"]  # the outage delays only one
 
 
 def test_an_undo_that_keeps_failing_ends_with_a_warning(sim):
@@ -665,3 +665,31 @@ def test_a_journal_without_times_and_without_awaited_runs_continues(sim):
         step["mark"] = msgpack.packb(mark)
     run.send("go", 1)
     assert (run.result(), done) == (1, ["child", "before"])
+
+
+def test_a_web_application_starts_a_task_that_uses_functions_and_actors():
+    import flask
+
+    class Tally(actors.Actor):
+        def add(self, n):
+            return n + 1
+
+    @yr.invoke
+    def count(text):
+        return len(text)
+
+    @yr.step(timeout=timedelta(hours=1))
+    def measure(text):
+        return yr.get(count.invoke(text))
+
+    @yr.task
+    async def ingest(text):
+        size = measure(text)
+        await asyncio.sleep(DAY)
+        return Tally.named("all").add(size)
+
+    app = flask.Flask(__name__)
+    app.post("/<text>")(lambda text: ingest.start(text).id)
+    with concurrent.futures.ThreadPoolExecutor() as threads:  # the test clients of ASGI use another thread
+        responses = list(threads.map(lambda path: app.test_client().post(path), ["/a", "/abc"]))
+    assert [tasks.Run(response.text).result() for response in responses] == [2, 4]

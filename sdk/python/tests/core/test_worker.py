@@ -407,13 +407,14 @@ def test_shutdown_runs_the_hook_and_exits_with_zero(drive):
 def test_shutdown_does_not_wait_for_a_method_that_stays(drive):
     worker = drive(**INSTANCE)
     instance_of(worker, Counter, 3)
-    frame, _ = worker.task(0, method=b"stay")
+    frame, delivery = worker.task(0, method=b"stay")
     worker.peer.send(frame)
     assert worker.process.stdout.readline() == b"stays\n"
     worker.peer.send(wire.frame(wire.SHUTDOWN, control.encode(control.SHUTDOWN, {"grace_ms": 7000, "reason": "job"})))
     out, _ = worker.process.communicate(timeout=60)
     assert worker.process.returncode == 0
     assert out.endswith(b"shut down with 3 and 7\n")
+    assert delivery not in worker.results(), "the daemon may repeat the interrupted call"
 
 
 def test_sigterm_is_an_orderly_end(drive):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import json
 import os
 import signal
@@ -250,3 +251,42 @@ def test_a_shuffle_of_ten_times_the_store_needs_no_setting(node, tmp_path):
     sums = [merge.invoke(*column) for column in zip(*rows)]
     del rows
     assert yr.get(sums, 2 * TIMEOUT) == [length * sum(range(parts)) * reducer for reducer in range(parts)]
+
+
+@yr.instance
+class Splitter:
+    @yr.method(return_nums=2)
+    def make(self, *sizes):
+        return [bytes(size << 20) for size in sizes]
+
+    def would_repeat(self, call):
+        """Whether this worker would send the call's results to a restarted daemon."""
+        (tasks,) = (o for o in gc.get_objects() if type(o).__name__ == "Tasks")
+        tasks.say_again(frames := [])
+        return any(call.encode() in frame for frame in frames)
+
+
+def test_a_result_that_does_not_fit_frees_the_other_results_of_its_call(node):
+    node()
+    splitter = Splitter.invoke()
+    with pytest.raises(YRRuntimeError, match="can never fit"):
+        yr.get(splitter.make.invoke(40, 2 * MEMORY), TIMEOUT)
+    assert len(yr.get(splitter.make.invoke(40, 1)[0], TIMEOUT)) == 40 << 20
+
+
+def test_results_are_not_repeated_once_the_memory_of_one_may_be_reused(node):
+    node()
+    splitter = Splitter.invoke()
+    first, second = splitter.make.invoke(1, 1)
+    assert yr.get(splitter.would_repeat.invoke(first.id), TIMEOUT)
+    del second
+    assert not all(yr.get(splitter.would_repeat.invoke(first.id), TIMEOUT) for _ in range(100))
+
+
+def test_views_keep_their_bytes_when_the_node_stops(node, binary, tmp_path):
+    node()
+    arrays = yr.get([*put(2), yr.invoke(lambda: np.full(ITEMS, 2)).invoke()], TIMEOUT)
+    subprocess.run([binary, "stop", "--log-dir-prefix", tmp_path], check=True, timeout=TIMEOUT, capture_output=True)
+    assert [np.unique(a).tolist() for a in arrays] == [[0], [1], [2]]
+    yr.finalize()
+    node()

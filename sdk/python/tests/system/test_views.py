@@ -142,3 +142,31 @@ def test_times_are_not_copied(dtype, order):
     assert got["whole"].ctypes.data % 64 == 0 and not got["whole"].flags.owndata
     got["whole"][:] = times[0, 0]
     assert (yr.get(ref)["whole"] == times).all()
+
+
+@pytest.mark.parametrize("kernel_populates", [True, False])
+def test_views_keep_their_bytes_after_finalize(monkeypatch, kernel_populates):
+    if not kernel_populates:
+        monkeypatch.setattr(views.Private, "populate", lambda *_: False)
+    arrays = [yr.get(ref) for size in SIZES for ref in (yr.put(ones(size)), yr.invoke(ones).invoke(size))]
+    yr.finalize()
+    yr.init()
+    yr.get([yr.put(np.zeros(size, "u1")) for size in SIZES * 3])
+    assert [(array == 1).all() for array in arrays] == [True] * len(arrays)
+
+
+def test_a_forked_child_keeps_the_bytes_of_a_view_that_its_parent_drops():
+    array, (read, write) = yr.get(yr.put(ones(3_000_000))), os.pipe()
+    if not (child := os.fork()):
+        os.read(read, 1)
+        os._exit(0 if (array == 1).all() else 1)
+    del array
+    for _ in range(3):
+        yr.get(yr.put(np.zeros(3_000_000, "u1")))
+    os.write(write, b"x")
+    assert os.waitpid(child, 0)[1] == 0
+    os.close(read)
+    os.close(write)
+    for session in views._open_sessions:
+        session.trim()
+        assert not session._forks._held
