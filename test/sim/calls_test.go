@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"testing"
 	"time"
 
@@ -63,13 +64,24 @@ func (callLoad) verify() {} // a call leaves nothing behind
 type functions struct{ *worker }
 
 func (f functions) call(name string, args arguments) any {
-	if name != "double" {
-		panic(fmt.Sprint("there is no function ", name))
+	if name == "checksum" {
+		return crc32.ChecksumIEEE(argument[[]byte](args, 0))
 	}
-	number := argument[int](args, 0)
-	f.node.cluster.ledger.once(f.worker, "call %d", number)
-	f.work()
-	return 2 * number
+	number, ledger := argument[int](args, 0), &f.node.cluster.ledger
+	defer f.work()
+	switch name {
+	case "double":
+		ledger.once(f.worker, "call %d", number)
+		return 2 * number
+	case "make":
+		ledger.once(f.worker, "object %d", number)
+		return objectBytes(number)
+	case "bundled":
+		bundle := argument[int](args, 1)
+		ledger.once(f.worker, "bundle %d of group-%d", bundle, number)
+		return number + bundle
+	}
+	panic(fmt.Sprint("there is no function ", name))
 }
 
 // counter is the class Counter. A call that runs twice or out of order returns a wrong count.

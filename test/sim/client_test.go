@@ -121,6 +121,11 @@ func (p *program) use(ctx context.Context, f func(context.Context, *sdk.Client) 
 
 // inProgram runs f in the node's long-lived program.
 func (n *node) inProgram(ctx context.Context, f func(context.Context, *sdk.Client) error) error {
+	return n.withProgram(func(p *program) error { return p.use(ctx, f) })
+}
+
+// withProgram gives f the node's long-lived program, which does not exit by itself meanwhile.
+func (n *node) withProgram(f func(*program) error) error {
 	if n == nil {
 		return errNoNode
 	}
@@ -132,7 +137,14 @@ func (n *node) inProgram(ctx context.Context, f func(context.Context, *sdk.Clien
 	p.users.Add(1)
 	n.mu.Unlock()
 	defer p.users.Done()
-	return p.use(ctx, f)
+	return f(p)
+}
+
+// ending reports whether a long-lived program has ended or is about to.
+func (p *program) ending() bool {
+	p.node.mu.Lock()
+	defer p.node.mu.Unlock()
+	return p.node.program != p || p.ended()
 }
 
 // endProgram lets the long-lived program finish its work and exit.

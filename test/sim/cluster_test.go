@@ -35,7 +35,7 @@ type simulation struct {
 	registry  *inprocess.KV
 	outside   *client // on a machine that no fault touches
 	ledger    ledger
-	losses    losses
+	deaths    deaths
 	trace     *os.File
 	idle      chan struct{} // admits one caller of synctest.Wait
 	calm      atomic.Bool   // no request may fail or be slow
@@ -131,6 +131,9 @@ func (s *simulation) joinAddresses(of *node) (addresses []string) {
 func (s *simulation) hasMajority(n *node) bool {
 	masters, reached := s.masters(), 0
 	for _, other := range masters {
+		if n.disk.stalled.Load() > 0 || other.disk.stalled.Load() > 0 {
+			continue
+		}
 		if run := other.current().run; run != nil && !run.ended() && !run.paused && n.talksTo(other.machine) {
 			reached++
 		}
@@ -172,9 +175,6 @@ func (s *simulation) leader() (*node, error) {
 
 // health is nil if the cluster would survive the next fault: all nodes are ready, all masters vote, and all keys have a replica.
 func (s *simulation) health() error {
-	if s.net.retransmitting() {
-		return errors.New("the last network fault still delays bytes")
-	}
 	nodes := s.all()
 	for _, n := range nodes {
 		run := n.current().run

@@ -140,9 +140,6 @@ func (c *conn) pathChanged() {
 		resent := time.Now().Add(c.net.random.between(0, min(time.Since(c.cutSince)/2, maxRetransmitWait)))
 		if len(c.inbox) > 0 && c.inbox[0].due.Before(resent) {
 			c.inbox[0].due = resent
-			if resent.After(c.net.lastResend) {
-				c.net.lastResend = resent
-			}
 		}
 		c.cutSince = time.Time{}
 	}

@@ -19,7 +19,19 @@ import (
 )
 
 type disk struct {
-	slow, full atomic.Int32 // how many faults make it so
+	slow, stalled, nearlyFull, full atomic.Int32 // how many faults make it so
+}
+
+// space is what the daemon measures.
+func (d *disk) space() (free, total int64) {
+	const size = 100 << 30
+	switch {
+	case d.full.Load() > 0:
+		return 0, size
+	case d.nearlyFull.Load() > 0:
+		return 300 << 20, size // less than the reserve
+	}
+	return size / 2, size
 }
 
 // access delays or fails an operation of a process. It is a durable.Fault.
@@ -29,8 +41,11 @@ func (d *disk) access(p *process, op, path string) error {
 		return fs.ErrClosed
 	}
 	// Pebble is exempt. It writes under a mutex, for which virtual time does not advance.
-	if strings.Contains(path, "/tables") || p.awaitRunning() != nil {
+	if strings.Contains(path, "/tables") || strings.Contains(path, "/checkpoint") || p.awaitRunning() != nil {
 		return nil //nolint:nilerr // what a dead daemon writes is undone before its successor starts
+	}
+	if p.net.await(p.ctx, func() bool { return d.stalled.Load() == 0 }) != nil {
+		return d.access(p, op, path) // the daemon has died meanwhile
 	}
 	switch {
 	case d.full.Load() > 0 && (op == "write" || op == "create"):

@@ -5,9 +5,6 @@ package sim
 import (
 	"context"
 	"fmt"
-	"os"
-	"path/filepath"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -104,24 +101,48 @@ func valueSize(ctx context.Context, n *node, key string) (size int) {
 	return size
 }
 
-func TestTheLeaderWarnsWhenAHomeDiesThatHasGivenUpItsReplica(t *testing.T) {
-	scenario(t, 1, 2, func(t *testing.T, l *load) {
-		replica, home := l.all()[1], l.all()[2]
-		warned := func() bool {
-			log, err := os.ReadFile(filepath.Join(l.logDir(), string(l.founder.name)+"-function_master.log"))
-			check(err)
-			return strings.Contains(string(log), "their keys are lost")
-		}
-		time.Sleep(3 * time.Second)
-		l.net.drop([][2]*machine{{home.machine, replica.machine}})
-		brief, cancel := context.WithTimeout(t.Context(), 1600*time.Millisecond)
-		defer cancel()
-		eachKey(func(key string) { _ = setKey(brief, l.founder, key, 8, yr.MemoryOnly) })()
-		early := warned()
-		home.powerOff()
-		time.Sleep(10 * time.Second)
-		if early || !warned() {
-			l.violationf("the warning came before the death (%v), or not at all", early)
-		}
-	})
+// One node is disturbed while keys are overwritten, and another loses power.
+func TestKeysSurviveADisturbanceAndADeath(t *testing.T) {
+	cut := func(l *load, n *node, _ *random) func() {
+		return l.net.drop([][2]*machine{{l.all()[2].machine, n.machine}})
+	}
+	for name, row := range map[string]struct {
+		disturb    func(*load, *node, *random) (repair func())
+		begin, end time.Duration // of the disturbance
+		death      time.Duration
+		restart    bool // the dead node is back before the leader misses it
+	}{
+		"short_pause":       {disturb: pause, end: 3 * time.Second, death: 3 * time.Second},
+		"long_pause":        {disturb: pause, end: 6 * time.Second, death: 3500 * time.Millisecond},
+		"cut_link":          {disturb: cut, end: 12 * time.Second, death: 12 * time.Second},
+		"crash":             {disturb: crashDaemon, begin: time.Second},
+		"crash_and_restart": {disturb: crashDaemon, begin: time.Second, restart: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, 1, 2, func(t *testing.T, l *load) {
+				disturbed, dead := l.all()[1], l.all()[2]
+				time.Sleep(3 * time.Second)
+				eachKey(func(key string) {
+					check(setKey(t.Context(), l.founder, key, 1, yr.MemoryOnly))
+					check(setKey(t.Context(), l.founder, "old-"+key, 1, yr.MemoryOnly))
+				})()
+				time.AfterFunc(row.death, dead.powerOff)
+				if row.restart {
+					time.AfterFunc(row.death+2*time.Second, dead.restart)
+				}
+				time.Sleep(row.begin)
+				if repair := row.disturb(l, disturbed, nil); repair != nil {
+					time.AfterFunc(row.end-row.begin, repair)
+				}
+				eachKey(func(key string) {
+					err := setKey(t.Context(), l.founder, key, 2, yr.MemoryOnly)
+					time.Sleep(row.death + 8*time.Second)
+					if size := valueSize(t.Context(), l.founder, key); size == 0 || err == nil && size != 2 {
+						l.violationf("key %s has %d bytes after a write of 2: %v", key, size, err)
+					}
+					check(getKey(t.Context(), l.founder, "old-"+key))
+				})()
+			})
+		})
+	}
 }

@@ -23,24 +23,25 @@ type fault struct {
 
 	onMaster bool // it needs a master
 	alone    bool // no other fault overlaps it
-	allows   []loss
 }
 
 var faults = []fault{
 	{name: "daemon crash", weight: 5, begin: crashDaemon},
 	{name: "worker crash", weight: 1, begin: crashWorkers},
-	{name: "power loss", weight: 4, begin: losePower, allows: []loss{largeValues}},
-	{name: "power loss of all nodes, last", weight: 1, begin: loseAllPower, alone: true, allows: []loss{largeValues, smallValues}},
-	{name: "pause", weight: 4, begin: pause, allows: []loss{largeValues}},
-	{name: "partition", weight: 3, begin: partition(true, true), allows: []loss{largeValues}},
-	{name: "loss of outgoing packets", weight: 2, begin: partition(true, false), allows: []loss{largeValues}},
-	{name: "loss of incoming packets", weight: 2, begin: partition(false, true), allows: []loss{largeValues}},
-	{name: "cut of one link", weight: 2, begin: cutLink, allows: []loss{largeValues}},
+	{name: "power loss", weight: 4, begin: losePower},
+	{name: "power loss of all nodes, last", weight: 1, begin: loseAllPower, alone: true},
+	{name: "pause", weight: 4, begin: pause},
+	{name: "partition", weight: 3, begin: partition(true, true)},
+	{name: "loss of outgoing packets", weight: 2, begin: partition(true, false)},
+	{name: "loss of incoming packets", weight: 2, begin: partition(false, true)},
+	{name: "cut of one link", weight: 2, begin: cutLink},
 	{name: "slow disk", weight: 2, begin: slowDisk, onMaster: true},
-	{name: "full disk", weight: 2, begin: fillDisk, onMaster: true, allows: []loss{largeValues}},
+	{name: "stalled disk", weight: 3, begin: stallDisk, onMaster: true},
+	{name: "nearly full disk", weight: 2, begin: nearlyFillDisk, onMaster: true},
+	{name: "full disk", weight: 2, begin: fillDisk, onMaster: true},
 	{name: "clock jump", weight: 2, begin: jumpClock},
-	{name: "drain and restart", weight: 2, begin: drainAndStop, alone: true, allows: []loss{valuePlaces}},
-	{name: "replacement", weight: 1, begin: replaceMaster, onMaster: true, alone: true, allows: []loss{largeValues, diskContent}},
+	{name: "drain and restart", weight: 2, begin: drainAndStop, alone: true},
+	{name: "replacement", weight: 1, begin: replaceMaster, onMaster: true, alone: true},
 }
 
 // inject draws and runs count faults. One in four overlaps with another; otherwise the cluster becomes healthy in between.
@@ -54,7 +55,6 @@ func (l *load) inject(seed uint64, count int) {
 		round := []fault{pick(r, weighted)}
 		if second := pick(r, weighted); r.intN(4) == 0 && count > 1 && !round[0].alone && !second.alone {
 			round = append(round, second)
-			l.losses.allow(smallValues)
 		}
 		var taken []*node
 		var running sync.WaitGroup
@@ -68,10 +68,7 @@ func (l *load) inject(seed uint64, count int) {
 		}
 		running.Wait()
 		l.awaitHealthy()
-		l.losses.end()
-		for _, n := range append(l.all(), taken...) {
-			n.losses.end()
-		}
+		l.keys.checkOldKeys()
 		time.Sleep(r.between(0, time.Second))
 		count -= len(round)
 	}
@@ -90,8 +87,6 @@ func (l *load) victim(f fault, r *random, taken []*node) *node {
 // run lets a fault last for a moment, or for about as long as the cluster takes to give a node up.
 func (l *load) run(f fault, n *node, r *random) {
 	lasts := pick(r, []time.Duration{r.between(0, 2*time.Second), r.between(2*time.Second, 6*time.Second), r.between(5*time.Second, 10*time.Second)})
-	l.losses.allow(f.allows...)
-	n.losses.allow(f.allows...)
 	l.burst()
 	l.printf("%s of %s", f.name, n.name)
 	repair := f.begin(l, n, r)
@@ -158,13 +153,24 @@ func partition(outgoing, incoming bool) func(*load, *node, *random) func() {
 func cutLink(l *load, n *node, r *random) func() {
 	other := pick(r, l.others(n))
 	l.printf("  to %s", other.name)
-	other.losses.allow(largeValues) // it is declared dead if n is the leader
 	return l.net.drop([][2]*machine{{n.machine, other.machine}, {other.machine, n.machine}})
 }
 
 func slowDisk(_ *load, n *node, _ *random) func() {
 	n.disk.slow.Add(1)
 	return func() { n.disk.slow.Add(-1) }
+}
+
+// stallDisk lets no write of the records finish. The master's etcd stops too.
+func stallDisk(l *load, n *node, _ *random) func() {
+	l.net.change(func() { n.disk.stalled.Add(1) })
+	return func() { l.net.change(func() { n.disk.stalled.Add(-1) }) }
+}
+
+// nearlyFillDisk leaves less than the reserve, so new data is refused although the disk takes writes.
+func nearlyFillDisk(_ *load, n *node, _ *random) func() {
+	n.disk.nearlyFull.Add(1)
+	return func() { n.disk.nearlyFull.Add(-1) }
 }
 
 func fillDisk(_ *load, n *node, _ *random) func() {
@@ -179,8 +185,8 @@ func jumpClock(l *load, n *node, r *random) func() {
 	return func() { n.skew.Add(-int64(by)) }
 }
 
-// drainAndStop does what an operator does to a machine that needs maintenance.
-func drainAndStop(l *load, n *node, _ *random) func() {
+// drain ends the node's program, and waits until the node is empty.
+func (l *load) drain(n *node) {
 	n.setDraining(true)
 	n.endProgram()
 	path := "/yr/v1/nodes/" + string(n.name)
@@ -193,18 +199,29 @@ func drainAndStop(l *load, n *node, _ *random) func() {
 		return err
 	})
 	l.printf("  %s is drained", n.name)
+	if l.keys != nil {
+		l.keys.followMoves(n)
+	}
+}
+
+// drainAndStop does what an operator does to a machine that needs maintenance.
+func drainAndStop(l *load, n *node, _ *random) func() {
+	l.drain(n)
 	n.stop()
 	return func() {
 		n.restart()
 		n.awaitOpen()
-		l.operate(l.anyNode, http.MethodDelete, path+"/cordon")
+		l.operate(l.anyNode, http.MethodDelete, "/yr/v1/nodes/"+string(n.name)+"/cordon")
 		n.setDraining(false)
 	}
 }
 
 // replaceMaster loses a master with its disk, removes it, and adds a new one at another address.
 func replaceMaster(l *load, n *node, _ *random) func() {
-	n.powerOff()
+	n.powerOffAndWait()
+	if l.streams != nil {
+		l.streams.loseDisk(n)
+	}
 	return func() {
 		l.eventually(string(n.name)+" is declared dead", recoveryTimeout, func() error {
 			for _, other := range l.others(n) {

@@ -4,10 +4,12 @@ package sim
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"testing"
@@ -18,9 +20,12 @@ import (
 	sdk "yr/sdk/go/yr"
 )
 
+const oldKeys = 200 // enough that every pair of nodes has some
+
 type keyLoad struct {
 	*simulation
 	keys []*key
+	old  map[string]time.Time // keys that are only rewritten after a loss, and when they last existed
 }
 
 type key struct {
@@ -30,23 +35,44 @@ type key struct {
 
 	mu           sync.Mutex
 	writing      bool
-	newest       version // that was tried
-	least        version // no read may return an older one
-	writers      []*node // of all versions that were tried
-	lastDeletion uint64  // the number of the newest one that was tried
+	newest       version   // that was tried
+	least        version   // no read may return an older one
+	holders      []holders // of all versions that were tried
+	lastDeletion uint64    // the number of the newest one that was tried
 }
 
 // version is a value of a key. An even number stands for a deletion.
 type version struct {
 	number  uint64
 	written time.Time // when the write began
-	index   int       // of its node in writers
+	index   int       // in holders
+}
+
+// holders are the nodes that have the bytes of one version of a large value.
+type holders struct {
+	version
+	keeper *node               // the writer, until a drain moves the value
+	copies map[*node]time.Time // when each reader last began to read it
+}
+
+// died reports whether the keeper and all copies are gone. A copy does not survive a crash of its daemon.
+func (h holders) died() bool {
+	for n, read := range h.copies {
+		if !n.diedSince(read) && !n.daemonEndedSince(read) {
+			return false
+		}
+	}
+	return h.keeper != nil && h.keeper.diedSince(h.written)
 }
 
 func (v version) deleted() bool { return v.number%2 == 0 }
 
 func newKeyLoad(s *simulation) *keyLoad {
-	l := &keyLoad{simulation: s}
+	l := &keyLoad{simulation: s, old: map[string]time.Time{}}
+	for i := range oldKeys {
+		l.old[fmt.Sprint("old-", i)] = time.Time{}
+	}
+	l.checkOldKeys()
 	for _, class := range []struct {
 		name        string
 		mode        yr.WriteMode
@@ -80,11 +106,11 @@ func (l *keyLoad) write(ctx context.Context, k *key) error {
 		k.mu.Unlock()
 		return nil
 	}
-	v, n := version{k.newest.number + 1, time.Now(), len(k.writers)}, l.anyNode()
+	v, n := version{k.newest.number + 1, time.Now(), len(k.holders)}, l.anyNode()
 	if v.deleted() && l.random.intN(6) > 0 {
 		v.number++
 	}
-	k.writing, k.newest, k.writers = true, v, append(k.writers, n)
+	k.writing, k.newest, k.holders = true, v, append(k.holders, holders{v, n, map[*node]time.Time{}})
 	k.mu.Unlock()
 
 	err := n.inProgram(ctx, func(ctx context.Context, c *sdk.Client) error {
@@ -110,7 +136,7 @@ func (l *keyLoad) read(ctx context.Context, k *key) error {
 	k.mu.Lock()
 	least := k.least
 	k.mu.Unlock()
-	n := l.anyNode()
+	n, began := l.anyNode(), time.Now()
 	return n.inProgram(ctx, func(ctx context.Context, c *sdk.Client) error {
 		value, err := c.Data().Get(ctx, k.name)
 		k.mu.Lock()
@@ -131,6 +157,8 @@ func (l *keyLoad) read(ctx context.Context, k *key) error {
 		if number < least.number || number > k.newest.number || !bytes.Equal(value, k.value(number)) {
 			l.violationf("key %s has version %d, or a damaged value, on %s; version %d was acknowledged", k.name, number, n.name, least.number)
 		}
+		l.tracef("key %s: version %d was read on %s", k.name, number, n.name)
+		k.holders[slices.IndexFunc(k.holders, func(h holders) bool { return h.number == number })].copies[n] = began
 		return nil
 	})
 }
@@ -139,14 +167,64 @@ func (l *keyLoad) mayBeLost(k *key, v version) bool {
 	switch {
 	case k.mode != yr.MemoryOnly:
 		return false
-	case l.losses.possibleSince(smallValues, v.written):
+	case l.slotDiedSince(k.name, v.written):
 		return true
 	case k.size <= 4<<10:
 		return false
-	case l.losses.possibleSince(valuePlaces, v.written):
-		return l.losses.possibleSince(largeValues, v.written)
 	}
-	return slices.ContainsFunc(k.writers[v.index:], func(n *node) bool { return n != nil && n.losses.possibleSince(largeValues, v.written) })
+	return slices.ContainsFunc(k.holders[v.index:], holders.died)
+}
+
+// followMoves finds the new keepers of the values that a drained node had. A move invalidates all copies.
+func (l *keyLoad) followMoves(drained *node) {
+	for _, k := range l.keys {
+		k.mu.Lock()
+		from, to := k.least.index, len(k.holders)
+		k.mu.Unlock()
+		var stats []datasystem.Stat
+		l.confirm("key "+k.name+" can be located", func(ctx context.Context) error {
+			return l.anyNode().inProgram(ctx, func(ctx context.Context, c *sdk.Client) (err error) {
+				stats, err = c.Data().Stat(ctx, k.name)
+				if errors.Is(err, datasystem.ErrNotFound) {
+					stats, err = make([]datasystem.Stat, 1), nil
+				}
+				return err
+			})
+		})
+		nodes := l.others(drained)
+		at := slices.IndexFunc(nodes, func(n *node) bool { return string(n.name) == cmp.Or(stats[0].Keeper, stats[0].Home) })
+		k.mu.Lock()
+		for i := from; i < to && at >= 0; i++ {
+			if h := &k.holders[i]; !h.died() && (h.keeper == drained || !h.copies[drained].IsZero()) {
+				h.keeper = nodes[at]
+				clear(h.copies)
+			}
+		}
+		k.mu.Unlock()
+	}
+}
+
+// checkOldKeys verifies the keys that the load leaves alone, and writes those that may be missing.
+func (l *keyLoad) checkOldKeys() {
+	names := slices.Collect(maps.Keys(l.old))
+	l.confirm("the old keys can be read", func(ctx context.Context) error {
+		return l.anyNode().inProgram(ctx, func(ctx context.Context, c *sdk.Client) error {
+			exist, err := c.Data().Exist(ctx, names...)
+			for i := 0; i < len(exist) && err == nil; i++ {
+				name, now := names[i], time.Now()
+				if written := l.old[name]; !exist[i] && !written.IsZero() && !l.slotDiedSince(name, written) {
+					l.violationf("key %s is missing although a node that had it has stayed alive", name)
+				}
+				if !exist[i] {
+					err = c.Data().Set(ctx, name, []byte(name))
+				}
+				if err == nil {
+					l.old[name] = now
+				}
+			}
+			return err
+		})
+	})
 }
 
 // race has all nodes create the same key. If two succeed, its slot has had two owners.
@@ -168,7 +246,7 @@ func (l *keyLoad) race(ctx context.Context, number int) error {
 	for winners := 0; len(nodes) > 0; nodes = nodes[1:] {
 		switch err := <-results; {
 		case err == nil:
-			if winners++; winners > 1 && !l.losses.possibleSince(smallValues, began) {
+			if winners++; winners > 1 && !l.slotDiedSince(name, began) {
 				l.violationf("two nodes have created key %s", name)
 			}
 		case !errors.Is(err, datasystem.ErrExists):

@@ -83,6 +83,7 @@ func (l *launcher) Adopt(id yr.ID, _ int) error {
 func (*launcher) Open(context.Context) error                           { return nil }
 func (*launcher) Close(context.Context) error                          { return nil }
 func (*launcher) Warm(string, string, map[string]string)               {}
+func (*launcher) ApplyWeight(yr.ID)                                    {}
 func (*launcher) Knows(string) error                                   { return nil }
 func (*launcher) Match(context.Context, string, string, string) string { return "" }
 func (*launcher) MemoryUsed() map[string]float64                       { return nil }

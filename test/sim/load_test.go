@@ -27,6 +27,8 @@ type workload interface {
 type load struct {
 	*simulation
 	kinds     []*kind
+	keys      *keyLoad    // nil in a scenario without load
+	streams   *streamLoad // likewise
 	numbers   atomic.Int64
 	interval  time.Duration // between two operations of a kind, on average
 	calmLimit time.Duration // for an operation while there is no fault
@@ -41,16 +43,24 @@ type kind struct {
 }
 
 func startLoad(s *simulation, interval time.Duration) *load {
-	l := &load{simulation: s, interval: interval}
+	l := &load{simulation: s, interval: interval, keys: newKeyLoad(s), streams: &streamLoad{simulation: s}}
 	l.kinds = []*kind{
 		{name: "records", workload: newRecordLoad(s)},
-		{name: "keys", workload: newKeyLoad(s)},
-		{name: "streams", workload: &streamLoad{simulation: s}},
+		{name: "keys", workload: l.keys},
+		{name: "streams", workload: l.streams},
 		{name: "calls", workload: callLoad{s}},
+		{name: "objects", workload: newObjectLoad(s)},
+		{name: "groups", workload: &groupLoad{simulation: s}},
+		{name: "instances", workload: newInstanceLoad(s)},
 		{name: "tasks", workload: newTaskLoad(s)},
 		{name: "actors", workload: newActorLoad(s)},
 		{name: "services", workload: newServiceLoad(s)},
 	}
+	l.running.Go(func() {
+		for ; !l.stopped.Load(); time.Sleep(observeEvery) {
+			s.observe(func(*deaths) {})
+		}
+	})
 	for _, k := range l.kinds {
 		l.running.Go(func() {
 			for !l.stopped.Load() {
@@ -133,49 +143,6 @@ func (s *simulation) confirm(what string, try func(ctx context.Context) error) {
 	})
 }
 
-// loss is something that docs/faults.md allows a fault to destroy.
-type loss int
-
-const (
-	largeValues loss = iota // of keys that are only in memory, with the node where they were written
-	smallValues             // of such keys, with two nodes
-	diskContent             // durable streams, with the disk of their node
-	valuePlaces             // a drain moves large values to other nodes
-	lossKinds
-)
-
-// losses remembers when each could last happen.
-type losses struct {
-	mu    sync.Mutex
-	open  [lossKinds]bool
-	until [lossKinds]time.Time
-}
-
-// allow permits losses until end is called.
-func (l *losses) allow(what ...loss) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, one := range what {
-		l.open[one] = true
-	}
-}
-
-func (l *losses) end() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for one, open := range l.open {
-		if open {
-			l.open[one], l.until[one] = false, time.Now()
-		}
-	}
-}
-
-func (l *losses) possibleSince(what loss, since time.Time) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.open[what] || !l.until[what].Before(since)
-}
-
 // ledger records what user code has run, on all nodes.
 type ledger struct {
 	mu      sync.Mutex
@@ -199,6 +166,13 @@ func (l *ledger) hasRun(format string, args ...any) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.runs[fmt.Sprintf(format, args...)] != nil
+}
+
+// nodeOf returns where something has run that may run only once.
+func (l *ledger) nodeOf(format string, args ...any) *node {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.runs[fmt.Sprintf(format, args...)].node
 }
 
 // exclusive notes that w has something that only one living worker may have at a time.

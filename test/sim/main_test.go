@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	disks "yr/pkg/disk"
+	"yr/store"
 )
 
 const (
@@ -41,7 +42,7 @@ func simulate(t *testing.T, again string, f func(t *testing.T)) {
 	require.NoError(t, err)
 	process := exec.Command(os.Args[0], "-test.run=^"+strings.ReplaceAll(t.Name(), "/", "$/^")+"$")
 	// With one thread, no time is lost in waking others, and runs of one seed differ less.
-	process.Env = append(os.Environ(), dirVariable+"="+dir, "GOMAXPROCS=1", "GOGC=400")
+	process.Env = append(os.Environ(), dirVariable+"="+dir, "GOMAXPROCS=1", "GOGC=400", store.PoisonVariable+"=1")
 	output, err := process.CombinedOutput()
 	defer os.RemoveAll(dir)
 	if err == nil {

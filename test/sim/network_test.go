@@ -19,12 +19,11 @@ type network struct {
 	random    *random
 	slowLinks atomic.Bool // the handshake of a link between nodes is late, as after the loss of a packet
 
-	mu         sync.Mutex
-	machines   map[netip.Addr]*machine
-	cut        map[[2]*machine]int // how many faults drop the packets from one machine to another
-	conns      map[*conn]struct{}  // the open ones
-	changed    chan struct{}       // closed and replaced by change
-	lastResend time.Time           // when the last bytes that a fault has held back arrive
+	mu       sync.Mutex
+	machines map[netip.Addr]*machine
+	cut      map[[2]*machine]int // how many faults drop the packets from one machine to another
+	conns    map[*conn]struct{}  // the open ones
+	changed  chan struct{}       // closed and replaced by change
 }
 
 type machine struct {
@@ -97,13 +96,6 @@ func (n *network) drop(paths [][2]*machine) (heal func()) {
 	}
 	add(1)
 	return func() { add(-1) }
-}
-
-// retransmitting reports whether a fault that has ended can still make a home give up its replica, or just has.
-func (n *network) retransmitting() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return time.Since(n.lastResend) < 200*time.Millisecond
 }
 
 func (m *machine) reaches(to *machine) bool {

@@ -27,7 +27,6 @@ const (
 
 type node struct {
 	*machine
-	losses  losses // that faults of this node allow
 	cluster *simulation
 	name    yr.Node
 	master  bool
@@ -60,7 +59,8 @@ func (n *node) address() string { return net.JoinHostPort(n.ip.String(), strconv
 // start does what `yr start` does. The node that founds the cluster has no masters to join.
 func (n *node) start(join []string) {
 	settings := []string{
-		"values.shared_memory_num=256", fmt.Sprintf("values.token=%q", token), fmt.Sprintf("values.node_id=%q", n.name),
+		"values.shared_memory_num=48", "values.ds_worker.spill=true",
+		fmt.Sprintf("values.token=%q", token), fmt.Sprintf("values.node_id=%q", n.name),
 		fmt.Sprintf("values.data_dir=%q", n.dataDir()), fmt.Sprint("values.function_proxy.grpc_listen_port=", busPort),
 	}
 	c, err := config.Load(config.Sources{
@@ -68,10 +68,11 @@ func (n *node) start(join []string) {
 		File: os.DevNull, Set: settings, Getenv: func(string) string { return "" },
 	})
 	check(err)
-	plan := &session.Plan{Master: n.master, Version: "0.2.0", Begun: time.Now()}
+	plan := &session.Plan{Master: n.master, Version: "0.3.0", Begun: time.Now()}
 	plan.Settings, err = c.Settings()
 	check(err)
 	plan.Settings.Join = join
+	plan.Settings.Resources["license"] = yr.Amount(licenses)
 	check(os.RemoveAll(filepath.Join(n.dir, "session")))
 	plan.Dir, err = session.Create(n.dir, filepath.Join(n.dir, "session"), time.Now())
 	check(err)
@@ -108,7 +109,7 @@ func (n *node) newDaemon(p *parent, restarts int) *daemonRun {
 	c := child{parent: p, daemon: run.process, restarts: restarts}
 	n.log.access = func(op, path string) error { return n.disk.access(run.process, op, path) }
 	run.Daemon = daemon.New(daemon.Options{Plan: plan, Host: daemon.Host{
-		Parent: c, Dial: run.dial, LogFiles: n.log, DiskFault: n.log.access,
+		Parent: c, Dial: run.dial, LogFiles: n.log, DiskFault: n.log.access, DiskSpace: n.disk.space,
 		Registry:  registry{KV: n.cluster.registry, daemon: run.process, hasMajority: func() bool { return n.cluster.hasMajority(n) }},
 		Launcher:  func(o launch.Options) daemon.Launcher { return &launcher{child: c, node: n, options: o} },
 		WallClock: func() time.Time { return time.Now().Add(time.Duration(n.skew.Load())) },
@@ -132,7 +133,7 @@ func (n *node) supervise(p *parent, run *daemonRun) {
 				err = run.Err()
 			case <-run.stop:
 				run.open.Store(false)
-				run.closeWithin(30 * time.Second)
+				n.cluster.tracef("the daemon of %s has stopped: %v", n.name, run.closeWithin(30*time.Second))
 				return
 			}
 		}
@@ -143,7 +144,7 @@ func (n *node) supervise(p *parent, run *daemonRun) {
 		}
 		n.kill(run, false)
 		again := time.Now().Add(pause)
-		run.closeWithin(50 * time.Millisecond)
+		_ = run.closeWithin(50 * time.Millisecond) // parts that are cut off complain
 		run.restore()
 		n.cluster.tracef("the daemon of %s is gone", n.name)
 		if !sleep(p.ctx, time.Until(again)) {
@@ -153,16 +154,21 @@ func (n *node) supervise(p *parent, run *daemonRun) {
 	}
 }
 
-func (run *daemonRun) closeWithin(timeout time.Duration) {
+func (run *daemonRun) closeWithin(timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	_ = run.Close(ctx) // parts that are cut off complain
+	return run.Close(ctx)
 }
 
 // kill ends a daemon as SIGKILL or a power loss does. Goroutines cannot be killed, so the daemon is cut off from
 // everything and then closed, and its files and shared memory are put back as they are now.
 func (n *node) kill(run *daemonRun, powerLost bool) {
 	n.cluster.whileIdle(func() {
+		n.cluster.observe(func(d *deaths) {
+			if h := d.of(n.name); powerLost {
+				h.die(h.incarnation)
+			}
+		})
 		run.killed.Do(func() {
 			p := n.current().parent
 			restoreMemory, err := p.saveMemory()
@@ -215,6 +221,7 @@ func (n *node) powerOff() { n.kill(n.current().run, true) }
 // stop does what `yr stop` does.
 func (n *node) stop() {
 	now := n.current()
+	n.cluster.observe(func(d *deaths) { d.of(n.name).stopped = true })
 	close(now.run.stop)
 	<-now.ended
 }

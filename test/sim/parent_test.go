@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -25,6 +26,7 @@ type parent struct {
 
 	mu       sync.Mutex
 	segments map[string]*os.File
+	slabs    []*os.File // the running daemon's own descriptors of slabs
 	workers  map[yr.ID]*worker
 }
 
@@ -67,6 +69,7 @@ func (c child) Keep(name string, f *os.File) error {
 	c.parent.mu.Lock()
 	defer c.parent.mu.Unlock()
 	c.parent.segments[name] = kept
+	c.parent.noteSlab(name, f)
 	return nil
 }
 
@@ -91,7 +94,34 @@ func (c child) File(name string) (*os.File, bool) {
 	c.parent.mu.Lock()
 	defer c.parent.mu.Unlock()
 	f, err := duplicate(c.parent.segments[name])
+	if err == nil {
+		c.parent.noteSlab(name, f)
+	}
 	return f, err == nil
+}
+
+// isSlab reports whether a segment has objects. The name of one with the daemon's tables has a further part.
+func isSlab(name string) bool { return strings.Count(name, "-") == 3 }
+
+func (p *parent) noteSlab(name string, f *os.File) {
+	if isSlab(name) {
+		p.slabs = append(p.slabs, f)
+	}
+}
+
+// detachSlabs points a killed daemon's descriptors of slabs to an empty file, so that it frees no pages while it closes.
+// Slabs cannot be saved and restored, because programs and workers go on writing to them.
+func (p *parent) detachSlabs() {
+	empty, err := unix.MemfdCreate("detached", unix.MFD_CLOEXEC)
+	check(err)
+	defer unix.Close(empty)
+	check(unix.Ftruncate(empty, 1<<30))
+	for _, f := range p.slabs {
+		if raw, err := f.SyscallConn(); err == nil {
+			_ = raw.Control(func(fd uintptr) { check(unix.Dup3(empty, int(fd), unix.O_CLOEXEC)) }) // fails for a closed file
+		}
+	}
+	p.slabs = nil
 }
 
 func duplicate(f *os.File) (*os.File, error) {
@@ -102,7 +132,7 @@ func duplicate(f *os.File) (*os.File, error) {
 	return os.NewFile(uintptr(fd), f.Name()), nil
 }
 
-// saveMemory copies the used pages of shared memory, and returns the function that writes them back.
+// saveMemory copies the used pages of the daemon's tables, and returns the function that writes them back.
 func (p *parent) saveMemory() (restore func() error, _ error) {
 	type extent struct {
 		file *os.File
@@ -111,7 +141,13 @@ func (p *parent) saveMemory() (restore func() error, _ error) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	files := slices.Collect(maps.Values(p.segments))
+	p.detachSlabs()
+	var files []*os.File
+	for name, f := range p.segments {
+		if !isSlab(name) {
+			files = append(files, f)
+		}
+	}
 	var extents []extent
 	for _, f := range files {
 		for end := int64(0); ; {

@@ -45,13 +45,10 @@ func (n *node) powerOffAndWait() {
 
 func TestAMasterWithAnEmptyDiskVotesAgain(t *testing.T) {
 	underLoad(t, 0, func(l *load) {
-		l.losses.allow(largeValues, diskContent)
-		for _, n := range l.all() {
-			n.losses.allow(largeValues)
-		}
 		for _, n := range l.masters()[1:] { // the founder's command line names no other master
 			l.burst()
 			n.powerOffAndWait()
+			l.streams.loseDisk(n)
 			check(os.RemoveAll(n.dataDir()))
 			n.log = &logFiles{files: map[string]*logFile{}}
 			n.restart()
@@ -70,7 +67,6 @@ func TestRecoveryFromOneOfThreeMasters(t *testing.T) {
 	underLoad(t, 1, func(l *load) {
 		survivor, err := l.leader()
 		check(err)
-		l.losses.allow(largeValues, smallValues, diskContent)
 		l.burst()
 		var lost []*node
 		for _, n := range l.others(survivor) {
@@ -90,6 +86,7 @@ func TestRecoveryFromOneOfThreeMasters(t *testing.T) {
 		_, err = backup.Recover(survivor.dataDir(), durable.Options{LogFiles: survivor.log})
 		check(err)
 		for _, n := range lost {
+			l.streams.loseDisk(n)
 			l.forget(n)
 		}
 		l.founder = survivor

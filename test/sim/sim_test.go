@@ -34,7 +34,7 @@ func TestFaults(t *testing.T) {
 				fmt.Println("seed", seed)
 				l := startLoad(startCluster(t, seed, 3, 2), time.Second)
 				l.inject(seed, faultsPerSeed)
-				l.beginCalm(operationTimeout, operationTimeout)
+				l.beginCalm(operationTimeout, time.Second)
 				time.Sleep(5 * time.Second)
 				l.printf("%d faults; %s", faultsPerSeed, l.finish())
 			})
@@ -56,5 +56,20 @@ func TestDrain(t *testing.T) {
 			l.awaitHealthy()
 		}
 		l.printf("%s", l.finish())
+	})
+}
+
+// A first call goes to the node that the instance's ID names, although the instance has left it.
+func TestAMovedInstanceIsFoundBeforeItsFirstHomeIsDeclaredDead(t *testing.T) {
+	simulate(t, "go test ./test/sim -run TestAMovedInstanceIsFound", func(t *testing.T) {
+		l := &load{simulation: startCluster(t, 1, 3, 2)}
+		instances := newInstanceLoad(l.simulation)
+		moved := instances.instances[0]
+		first := moved.creator.node
+		l.drain(first)
+		first.powerOffAndWait()
+		for i, from := range l.others(first) {
+			check(instances.visitByName(t.Context(), from, moved, i))
+		}
 	})
 }

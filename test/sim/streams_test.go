@@ -3,13 +3,18 @@ package sim
 // Durable streams: short-lived programs on random nodes produce and consume, and every stream is replaced after a while.
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"time"
 
+	"yr/pkg/datadir"
 	"yr/sdk/go/datasystem"
 	sdk "yr/sdk/go/yr"
 )
@@ -25,7 +30,7 @@ type streamLoad struct {
 
 type stream struct {
 	name      string
-	created   time.Time
+	lost      bool // with the disk that it was on
 	sent      int
 	consuming bool
 	pending   map[string]bool   // acknowledged and not received
@@ -35,9 +40,9 @@ type stream struct {
 
 func (l *streamLoad) operate(ctx context.Context, number int) error {
 	l.mu.Lock()
-	if n := len(l.streams); n == 0 || l.streams[n-1].sent >= elementsPerStream || l.mayBeLost(l.streams[n-1]) {
+	if n := len(l.streams); n == 0 || l.streams[n-1].sent >= elementsPerStream || l.streams[n-1].lost {
 		l.streams = append(l.streams, &stream{
-			name: fmt.Sprint("stream-", number), created: time.Now(),
+			name:    fmt.Sprintf("stream-%06d", number),
 			pending: map[string]bool{}, elements: map[uint64]string{}, ids: map[string]uint64{},
 		})
 	}
@@ -50,7 +55,21 @@ func (l *streamLoad) operate(ctx context.Context, number int) error {
 	return l.consume(ctx, s)
 }
 
-func (l *streamLoad) mayBeLost(s *stream) bool { return l.losses.possibleSince(diskContent, s.created) }
+// loseDisk gives up the streams whose journals are on the disk of a node without power.
+func (l *streamLoad) loseDisk(n *node) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	journals := os.DirFS(filepath.Join(n.dataDir(), datadir.StreamsDir))
+	files, err := fs.Glob(journals, "*/*")
+	check(err)
+	for _, file := range files {
+		content, err := fs.ReadFile(journals, file)
+		check(err)
+		for _, s := range l.streams {
+			s.lost = s.lost || bytes.Contains(content, []byte(s.name))
+		}
+	}
+}
 
 func (l *streamLoad) produce(ctx context.Context, s *stream, element string) error {
 	n := l.anyNode()
@@ -113,7 +132,7 @@ func (l *streamLoad) consume(ctx context.Context, s *stream) error {
 func (l *streamLoad) receive(s *stream, id uint64, element string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if other, known := s.elements[id]; known && other != element && !l.mayBeLost(s) {
+	if other, known := s.elements[id]; known && other != element && !s.lost {
 		l.violationf("element %d of %s was %q, and is now %q", id, s.name, other, element)
 	}
 	if other, known := s.ids[element]; known && other != id {
@@ -124,7 +143,7 @@ func (l *streamLoad) receive(s *stream, id uint64, element string) {
 }
 
 func (l *streamLoad) verify() {
-	for _, s := range slices.DeleteFunc(l.streams, l.mayBeLost) {
+	for _, s := range slices.DeleteFunc(l.streams, func(s *stream) bool { return s.lost }) {
 		l.confirm("all acknowledged elements of "+s.name+" are received", func(ctx context.Context) error {
 			if len(s.pending) == 0 {
 				return nil

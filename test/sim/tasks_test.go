@@ -201,3 +201,21 @@ func TestAnAttemptEndsBeforeItIsRepeatedAfterACrashOfItsDaemon(t *testing.T) {
 		work.verify()
 	})
 }
+
+func TestTasksDoNotWaitForAMasterThatIsLongGone(t *testing.T) {
+	scenario(t, 3, 1, func(t *testing.T, l *load) {
+		tasks := newTaskLoad(l.simulation)
+		for number := range 40 {
+			check(tasks.operate(t.Context(), number))
+		}
+		l.founder.powerOff()
+		time.Sleep(30 * time.Second)
+		for number := 40; number < 80; number++ {
+			began := time.Now()
+			check(tasks.operate(t.Context(), number))
+			if took := time.Since(began); took > time.Second {
+				l.violationf("the start of task %d took %v", number, took)
+			}
+		}
+	})
+}

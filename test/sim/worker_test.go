@@ -41,6 +41,7 @@ type worker struct {
 	spec   launch.Spec
 	pid    int
 	socket string
+	leased chan *wirepb.Lease // responses to LEASE
 
 	mu          sync.Mutex
 	conn        net.Conn // nil while there is no session
@@ -53,6 +54,7 @@ type worker struct {
 	running     [][]byte    // IDs
 	lastStarted uint64
 	yielding    bool
+	slabs       []*wirepb.Lease
 	results     [][]byte // the last frames, which are sent again on resuming
 }
 
@@ -60,11 +62,13 @@ type delivery struct {
 	wire.Header
 	wire.Task
 	symbol *wirepb.Symbol
+	values []wire.Value // of the arguments that are objects
 }
 
 func (w *worker) run() {
 	defer w.end()
 	w.symbols = map[uint32]*wirepb.Symbol{}
+	w.leased = make(chan *wirepb.Lease, 16)
 	sleep(w.ctx, w.net.random.between(time.Millisecond, maxStartTime))
 	for lost := time.Now(); time.Since(lost) < resumeTimeout; {
 		frames, err := w.join()
@@ -89,6 +93,7 @@ func (w *worker) join() (*bufio.Reader, error) {
 	w.conn, w.queue, w.yielding = nil, nil, false
 	if w.welcome != nil {
 		hello.Prefix, hello.ResumeToken, hello.Job = w.welcome.GetPrefix(), w.welcome.GetResumeToken(), w.welcome.GetJob()
+		hello.Leases = slices.Clone(w.slabs)
 		hello.Worker = &wirepb.WorkerState{Assignment: w.assignment, Running: slices.Clone(w.running), LastDelivery: w.lastStarted}
 		if w.instance != nil {
 			hello.Worker.InstanceState = uint32(yr.StateRunning)
@@ -154,12 +159,16 @@ func (w *worker) handle(h wire.Header, body []byte) {
 		check(wire.DecodeMessage(h.Type, body, &f))
 		w.symbols[f.GetNumber()] = f.GetSymbol()
 	case wire.TaskType:
-		task, _, _, err := wire.DecodeTask(body)
+		task, values, _, err := wire.DecodeTask(body)
 		check(err)
 		if !w.yielding {
-			w.queue = append(w.queue, &delivery{h, task, w.symbols[task.Target]})
+			w.queue = append(w.queue, &delivery{h, task, w.symbols[task.Target], values})
 			w.startNext()
 		}
+	case wire.Leased:
+		w.handleLeased(body)
+	case wire.Freed:
+		w.handleFreed(body)
 	case wire.Recall:
 		w.queue, w.yielding = nil, true
 		w.send(wire.AppendU64(nil, wire.Yield, w.lastStarted, wire.YieldRecalled))
@@ -189,20 +198,18 @@ func (w *worker) startNext() {
 
 func (w *worker) execute(d *delivery, instance object) {
 	var args arguments
-	if len(d.Args) > 0 {
+	if len(d.Args) > 0 && len(d.values) == 0 { // a call takes either plain arguments or objects
 		check(portable.DecodeSerialized(d.Args, (*[]any)(&args), nil))
 	}
 	var values []wire.Value
 	if d.Flags&wire.Construct != 0 {
 		instance = w.construct(d.symbol.GetModule(), args)
 	} else {
-		method, target := string(d.Method), instance
-		if target == nil {
-			method, target = d.symbol.GetName(), functions{w}
+		value, err := w.invoke(d, instance, args)
+		if err != nil {
+			value = wire.Value{Kind: wire.Failed, Code: yr.CodeOf(err), Data: []byte(err.Error())}
 		}
-		data, err := portable.AppendSerialized(nil, target.call(method, args), nil)
-		check(err)
-		values = []wire.Value{{Kind: wire.Inline, Data: data}}
+		values = []wire.Value{value}
 	}
 
 	w.mu.Lock()
@@ -215,6 +222,25 @@ func (w *worker) execute(d *delivery, instance object) {
 	w.startNext()
 }
 
+// invoke runs a method, or a function if target is nil.
+func (w *worker) invoke(d *delivery, target object, args arguments) (wire.Value, error) {
+	for i := range d.values {
+		serialized, err := w.read(&d.values[i])
+		if err != nil {
+			return wire.Value{}, err
+		}
+		content, _ := portable.Bytes(serialized) // the caller notices damage by the result
+		args = append(args, content)
+	}
+	method := string(d.Method)
+	if target == nil {
+		method, target = d.symbol.GetName(), functions{w}
+	}
+	data, err := portable.AppendSerialized(nil, target.call(method, args), nil)
+	check(err)
+	return w.write(data)
+}
+
 // construct makes the class of a Python module.
 func (w *worker) construct(module string, args arguments) object {
 	switch module {
@@ -222,6 +248,8 @@ func (w *worker) construct(module string, args arguments) object {
 		return newTaskHost(w, args)
 	case "yr.actors._host":
 		return actorHost{w}
+	case "recoverable":
+		return newVisitor(w, argument[int](args, 0))
 	case "yr._service.host":
 		return serviceHost{w}
 	}

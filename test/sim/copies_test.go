@@ -1,0 +1,181 @@
+package sim
+
+// Large values whose node fails, and how losses are reported.
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"yr/master/slots"
+	"yr/pkg/yr"
+	"yr/sdk/go/datasystem"
+	sdk "yr/sdk/go/yr"
+)
+
+func largeValueOf(key string) []byte { return bytes.Repeat([]byte(key), 14<<10) }
+
+func writeLargeValues(ctx context.Context, n *node) {
+	eachKey(func(key string) {
+		check(n.inProgram(ctx, func(ctx context.Context, c *sdk.Client) error {
+			return c.Data().Set(ctx, key, largeValueOf(key))
+		}))
+	})()
+}
+
+func readLargeValues(ctx context.Context, n *node) {
+	eachKey(func(key string) {
+		check(n.inProgram(ctx, func(ctx context.Context, c *sdk.Client) error {
+			if value, err := c.Data().Get(ctx, key); !bytes.Equal(value, largeValueOf(key)) {
+				n.cluster.violationf("key %s has %d wrong bytes on %s: %v", key, len(value), n.name, err)
+			}
+			return nil
+		}))
+	})()
+}
+
+func (n *node) counters(ctx context.Context) (all map[string]uint64, err error) {
+	err = n.cluster.outside.request(ctx, n, http.MethodGet, "/yr/v1/counters", nil, &all)
+	return all, err
+}
+
+// expectLosses checks a node's counter and health for "slots" or "values".
+func expectLosses(ctx context.Context, n *node, what string, want uint64) {
+	counters, err := n.counters(ctx)
+	check(err)
+	var health yr.Health
+	check(n.cluster.outside.request(ctx, n, http.MethodGet, "/yr/v1/health", nil, &health))
+	shown := slices.ContainsFunc(health.Findings, func(f yr.Finding) bool { return strings.Contains(f.Found, what) })
+	if got := counters["key_"+what+"_lost_total"]; got != want || shown != (want > 0) {
+		n.cluster.violationf("%s counts %d lost %s instead of %d; its health is %v", n.name, got, what, want, health)
+	}
+}
+
+func powerCycle(n *node) {
+	n.powerOff()
+	n.restart()
+}
+
+func TestACopyOutlivesTheWriter(t *testing.T) {
+	for name, fail := range map[string]func(l *load, writer, holder *node){
+		"power_loss":    func(_ *load, writer, _ *node) { writer.powerOff() },
+		"quick_restart": func(_ *load, writer, _ *node) { powerCycle(writer) },
+		"after_a_crash": func(_ *load, writer, _ *node) {
+			writer.crashDaemon()
+			time.Sleep(5 * time.Second)
+			writer.powerOff()
+		},
+		"holder_crashes_afterwards": func(_ *load, writer, holder *node) {
+			writer.powerOff()
+			time.Sleep(10 * time.Second)
+			holder.crashDaemon()
+			time.Sleep(10 * time.Second)
+		},
+		"paused_holder": func(l *load, writer, holder *node) {
+			writer.powerOff()
+			time.Sleep(3500 * time.Millisecond)
+			time.AfterFunc(3*time.Second, pause(l, holder, nil))
+		},
+		"unreachable_holder": func(l *load, writer, holder *node) {
+			heal := l.net.drop([][2]*machine{{holder.machine, l.all()[3].machine}})
+			writer.powerOff()
+			eachKey(func(key string) {
+				if errors.Is(getKey(l.t.Context(), l.founder, key), datasystem.ErrNotFound) {
+					l.violationf("key %s was given up", key)
+				}
+			})()
+			heal()
+			time.Sleep(maxRetransmitWait)
+		},
+		"two_holders_and_two_deaths": func(l *load, writer, holder *node) {
+			readLargeValues(l.t.Context(), l.all()[3])
+			writer.powerOff()
+			time.Sleep(10 * time.Second)
+			holder.powerOff()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, 1, 3, func(t *testing.T, l *load) {
+				writer, holder := l.all()[1], l.all()[2]
+				writeLargeValues(t.Context(), writer)
+				readLargeValues(t.Context(), holder)
+				var view *datasystem.View // one copy has a reader throughout
+				check(holder.inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) (err error) {
+					view, err = c.Data().View(ctx, "key-0")
+					return err
+				}))
+				defer view.Release()
+				time.Sleep(3 * time.Second)
+				fail(l, writer, holder)
+				readLargeValues(t.Context(), l.founder)
+				expectLosses(t.Context(), l.founder, "values", 0)
+				if holder.current().usable && !bytes.Equal(view.Bytes(), largeValueOf("key-0")) {
+					l.violationf("the bytes of a view have changed")
+				}
+			})
+		})
+	}
+}
+
+// The holder does not learn that its copies are outdated, and the new values die with the writer.
+func TestOutdatedCopiesAreNotServedAndTheLossIsReported(t *testing.T) {
+	for name, fail := range map[string]func(*node){"power_loss": (*node).powerOff, "quick_restart": powerCycle} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, 1, 2, func(t *testing.T, l *load) {
+				writer, holder := l.all()[1], l.all()[2]
+				writeLargeValues(t.Context(), writer)
+				for i := range failoverKeys {
+					check(holder.inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) error {
+						view, err := c.Data().View(ctx, fmt.Sprint("key-", i))
+						t.Cleanup(view.Release) // the view keeps the old value alive
+						return err
+					}))
+				}
+				eachKey(func(key string) { check(setKey(t.Context(), writer, key, 8<<10, yr.MemoryOnly)) })()
+				time.Sleep(3 * time.Second)
+				fail(writer)
+				time.Sleep(10 * time.Second)
+				expectLosses(t.Context(), l.founder, "values", failoverKeys)
+				eachKey(func(key string) {
+					if err := getKey(t.Context(), holder, key); !errors.Is(err, datasystem.ErrNotFound) {
+						l.violationf("reading the lost key %s: %v", key, err)
+					}
+				})()
+				expectLosses(t.Context(), holder, "values", failoverKeys)
+				expectLosses(t.Context(), holder, "slots", 0)
+			})
+		})
+	}
+}
+
+func TestValuesReturnWithANodeThatWasPaused(t *testing.T) {
+	scenario(t, 1, 1, func(t *testing.T, l *load) {
+		writeLargeValues(t.Context(), l.all()[1])
+		resume := pause(l, l.all()[1], nil)
+		time.Sleep(10 * time.Second)
+		resume()
+		l.awaitHealthy()
+		readLargeValues(t.Context(), l.founder)
+	})
+}
+
+func TestLostSlotsAreReported(t *testing.T) {
+	for name, fail := range map[string]func(*node){"power_loss": (*node).powerOff, "quick_restart": powerCycle} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, 1, 2, func(t *testing.T, l *load) {
+				time.Sleep(3 * time.Second)
+				kept := slots.Count(l.founder.current().run.Membership().Slots(), l.founder.name)
+				l.all()[1].powerOff()
+				fail(l.all()[2])
+				time.Sleep(10 * time.Second)
+				expectLosses(t.Context(), l.founder, "slots", uint64(yr.Slots-kept)) //nolint:gosec // positive
+			})
+		})
+	}
+}
