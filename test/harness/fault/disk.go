@@ -17,8 +17,8 @@ import (
 
 // A Disk is a file system of its own that a test can fill up.
 type Disk struct {
-	dir     string
-	ballast string
+	dir    string
+	filler string
 }
 
 // Mount makes a disk of so many bytes at dir, in memory.
@@ -29,12 +29,12 @@ func Mount(dir string, bytes int64) (*Disk, error) {
 	if err := unix.Mount("yr-test", dir, "tmpfs", 0, fmt.Sprintf("size=%d,mode=0700", bytes)); err != nil {
 		return nil, fmt.Errorf("mount %s: %w", dir, err)
 	}
-	return &Disk{dir: dir, ballast: filepath.Join(dir, "ballast")}, nil
+	return &Disk{dir: dir, filler: filepath.Join(dir, "filler")}, nil
 }
 
 // Fill leaves no byte free.
 func (d *Disk) Fill() error {
-	file, err := os.Create(d.ballast)
+	file, err := os.Create(d.filler)
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func (d *Disk) Fill() error {
 }
 
 // Free ends a Fill.
-func (d *Disk) Free() error { return os.Remove(d.ballast) }
+func (d *Disk) Free() error { return os.Remove(d.filler) }
 
 // Unmount takes the disk off, also from under those who still use it.
 func (d *Disk) Unmount() error { return unix.Unmount(d.dir, unix.MNT_DETACH) }

@@ -1,0 +1,165 @@
+// This file decides whether the faults explain what a program has reported. It does no I/O.
+
+package mixed
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// An instant is in seconds since 1970, as Python's time.time returns it.
+type instant float64
+
+func (i instant) String() string { return time.UnixMilli(int64(i * 1000)).Format("15:04:05.000") }
+
+// An effect is what a fault may cost, according to docs/faults.md.
+type effect int
+
+const (
+	delays   effect = iota // nothing may fail
+	outdated               // a node runs the last release, which has releasedDefects
+	refuses                // a master's disk is full
+	moves                  // a drain: nothing may fail, and the node's values go to other nodes
+	crashes                // the daemon restarts; memory and workers survive
+	stops                  // programs and workers end, and the node's values go to other nodes
+	dies                   // the cluster goes on without the node and its memory
+)
+
+// An event is a fault that has happened. It ends when all nodes see each other again.
+type event struct {
+	name, node   string
+	effect       effect
+	began, ended instant
+}
+
+// aftermath is how many seconds after its end a fault still explains errors.
+// A restarted daemon waits that long for its sessions and its peers.
+const aftermath = 5
+
+func (e event) overlaps(from, to instant) bool { return e.began <= to && from <= e.ended+aftermath }
+
+func (e event) String() string {
+	return fmt.Sprintf("%v %s: %s (%.1f s)", e.began, e.node, e.name, e.ended-e.began)
+}
+
+// A report is the outcome of a step, or of one operation in it.
+type report struct {
+	Kind         string
+	Outcome      string  // "ok", "error", "wrong", "lost" (the large value of a key) or "killed" (the program)
+	Code         int     // of an error; 0 if it is not a YRError
+	Text         string  // the traceback
+	Holder       string  // the node where a lost value was written
+	Began, Ended instant // a lost value begins with its write
+}
+
+// Codes of docs/errors.md. Timeouts of get (4005) and a full store (4202) are not among them: no fault explains those.
+var (
+	lostWork    = []int{1007, 3001, 3002, 4299, 4306}
+	lostStream  = []int{423000, 423005, 423009}
+	lostRequest = []int{3002, 9010}
+)
+
+// allowed has the errors that each kind of work may get when another node than its program's crashes, stops or dies.
+// Kinds with retries have none.
+var allowed = map[string][]int{
+	"calls":       nil,
+	"objects":     nil,
+	"shuffle":     nil,
+	"groups":      nil,
+	"tasks":       nil,
+	"recoverable": lostRequest, // of save_state
+	"views":       lostRequest,
+	"actors":      lostRequest,
+	"graph":       lostWork,
+	"generators":  lostWork,
+	"instances":   lostWork,
+	"containers":  lostWork,
+	"keys":        slices.Concat(lostWork, lostRequest),
+	"streams":     slices.Concat(lostWork, lostStream),
+	"services":    {1007, 3002, 9000},
+}
+
+// allowedAtHome has the further errors that all work may get when the program's own node crashes, stops or dies.
+var allowedAtHome = []int{1007, 1017, 3002, 4002, 4299, 4306, 9000}
+
+// releasedDefects are the errors that release 0.2.0 gives without a failure. It does not repeat a request that an
+// election in the registry interrupts.
+var releasedDefects = []int{3002}
+
+// allowedWhenFull has the errors of the kinds of work that add data to a full disk.
+var allowedWhenFull = map[string][]int{
+	"keys": {4204}, "streams": {4204}, "tasks": {4204}, "actors": {4204}, "recoverable": {4204}, "containers": {4204, 4306},
+}
+
+// explained reports whether a program on the node home may have this outcome.
+func explained(r report, home string, events []event) bool {
+	moved := false // whether a lost value may have left the node where it was written
+	for _, e := range events {
+		if !e.overlaps(r.Began, r.Ended) {
+			continue
+		}
+		switch r.Outcome {
+		case "error":
+			documented := slices.Contains(allowed[r.Kind], r.Code) || e.node == home && slices.Contains(allowedAtHome, r.Code)
+			known := e.effect == outdated && slices.Contains(releasedDefects, r.Code)
+			refused := e.effect == refuses && slices.Contains(allowedWhenFull[r.Kind], r.Code)
+			if documented && e.effect >= crashes || known || refused {
+				return true
+			}
+		case "killed":
+			if e.node == home && e.effect >= stops {
+				return true
+			}
+		case "lost":
+			if e.effect == dies && (e.node == r.Holder || moved) {
+				return true
+			}
+			moved = moved || e.node == r.Holder && (e.effect == moves || e.effect == stops)
+		}
+	}
+	return r.Outcome == "ok"
+}
+
+func TestOnlyAMatchingFaultExplainsAnOutcome(t *testing.T) {
+	on := func(node string, e effect) []event { return []event{{node: node, effect: e, began: 100, ended: 110}} }
+	failed := func(kind string, code int) report {
+		return report{Kind: kind, Outcome: "error", Code: code, Began: 90, Ended: 105}
+	}
+	between := func(began, ended instant) report {
+		return report{Kind: "graph", Outcome: "error", Code: 3002, Began: began, Ended: ended}
+	}
+	lost := report{Outcome: "lost", Holder: "b", Ended: 500}
+	for name, row := range map[string]struct {
+		report report
+		events []event
+		want   bool
+	}{
+		"an error at a death":                 {failed("graph", 3002), on("b", dies), true},
+		"an error without a fault":            {failed("graph", 3002), nil, false},
+		"an error at a short pause":           {failed("graph", 3002), on("b", delays), false},
+		"an error at a drain":                 {failed("graph", 3002), on("b", moves), false},
+		"a defect of the last release":        {failed("groups", 3002), on("b", outdated), true},
+		"another error beside that release":   {failed("graph", 4299), on("b", outdated), false},
+		"a write to a full disk":              {failed("keys", 4204), on("b", refuses), true},
+		"a call beside a full disk":           {failed("calls", 4204), on("b", refuses), false},
+		"an error before the fault":           {between(90, 99), on("b", dies), false},
+		"an error long after the fault":       {between(116, 120), on("b", dies), false},
+		"an error in spite of retries":        {failed("calls", 3002), on("b", dies), false},
+		"the same when its own daemon fails":  {failed("calls", 3002), on("a", crashes), true},
+		"a hang":                              {failed("graph", 4005), on("a", dies), false},
+		"an error without a code":             {failed("graph", 0), on("a", dies), false},
+		"wrong bytes":                         {report{Outcome: "wrong", Code: 3002, Ended: 105}, on("a", dies), false},
+		"a program killed with its node":      {report{Outcome: "killed", Ended: 105}, on("a", dies), true},
+		"a program killed on a healthy node":  {report{Outcome: "killed", Ended: 105}, on("b", dies), false},
+		"a value lost with its node":          {lost, on("b", dies), true},
+		"a value lost with another node":      {lost, on("c", dies), false},
+		"a value lost at a stop":              {lost, on("b", stops), false},
+		"a value lost where it may have gone": {lost, append(on("b", moves), on("c", dies)...), true},
+	} {
+		require.Equal(t, row.want, explained(row.report, "a", row.events), name)
+	}
+}

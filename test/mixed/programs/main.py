@@ -1,0 +1,69 @@
+"""One generated program: main.py deploy|work|clean PROGRAM, where PROGRAM is a step.Program as JSON."""
+
+from __future__ import annotations
+
+import faulthandler
+import json
+import os
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+
+import keys
+import remote
+import yr
+from kinds import KINDS, containers
+from step import Program, Step
+
+STEPS_AT_ONCE = 4
+STREAM_NOT_FOUND = 4299
+
+
+def _command(program: Program, *arguments: str) -> None:
+    command = ["yr", *arguments, "--address", program.frontend]
+    subprocess.run(command, env={**os.environ, "YR_TOKEN": program.token}, stdout=sys.stderr, check=True)
+
+
+def deploy(step: Step) -> None:
+    """Deploy the tenant's service and its class of actors."""
+    variable = f"DEPLOYED_BY={step.program.tenant}"
+    _command(step.program, "deploy", f"{remote.__file__}:handler", "--name", "mixed/derive", "--env", variable)
+    yr.actors.register(remote.Ledger)
+
+
+def work(step: Step) -> None:
+    """Run one step of every kind, in a random order and several at a time."""
+    program = step.program
+    kinds = [kind for kind in KINDS if program.image or kind is not containers]
+    step.random.shuffle(kinds)
+    print("steps:", *(kind.__name__ for kind in kinds), file=sys.stderr)
+    with ThreadPoolExecutor(STEPS_AT_ONCE) as pool:
+        list(pool.map(lambda kind: Step(program, kind.__name__).run(kind), kinds))
+
+
+def clean(step: Step) -> None:
+    """Check all keys once more, and delete everything that is meant to outlive programs."""
+    for name in keys.NAMES:
+        keys.Key(step, name).read()
+    yr.kv_del([*keys.NAMES, "view"])
+    for stream in step.folder.glob("streams-*"):
+        try:
+            yr.delete_stream(stream.name)
+        except yr.YRError as error:
+            if error.code != STREAM_NOT_FOUND:
+                raise
+    _command(step.program, "undeploy", "mixed/derive")
+
+
+def main() -> None:
+    """Run the program in one session."""
+    faulthandler.enable()  # The test aborts a program that hangs.
+    sys.stdout = sys.stderr  # The SDK logs there, and the real output is for reports.
+    mode, program = sys.argv[1], Program(**json.loads(sys.argv[2]))
+    if Step(program, "session").run(lambda _: yr.init(yr.Config(auth_token=program.token))):
+        Step(program, mode).run({"deploy": deploy, "work": work, "clean": clean}[mode])
+        Step(program, "session").run(lambda _: yr.finalize())
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,138 @@
+"""The code that runs in workers. It checks every value that it receives."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from typing import Any
+
+import yr
+from labels import check, identify, make
+from yr import actors
+
+TIMEOUT = 120  # seconds after which a wait counts as a hang
+ABSENT = "absent"  # in place of the label of a key that has no value
+
+
+def derive(label: str, inputs: list[str], *values: Any) -> bytes:
+    """Check the values against the labels in ``inputs``, and return the value of ``label``."""
+    for index, expected in enumerate(inputs):
+        check(expected, values[index])
+    return make(label)
+
+
+def derive_slowly(label: str, inputs: list[str], *values: Any) -> bytes:
+    """Like derive, but slow enough for faults to interrupt it."""
+    assert "TEST_WRONG_RESULTS" in os.environ
+    time.sleep(0.2)
+    return derive(label, inputs, *values)
+
+
+def derive_contained(label: str, inputs: list[str], *values: Any) -> bytes:
+    """Like derive, and fails outside of the test's image."""
+    assert os.environ["IMAGE"] == "mixed"
+    return derive(label, inputs, *values)
+
+
+def derive_nested(label: str, inputs: list[str], refs: list[Any]) -> list[Any]:
+    """Like derive, but the worker gets the inputs and puts the result itself."""
+    return [yr.put(derive(label, inputs, *[yr.get(ref, TIMEOUT) for ref in refs]))]
+
+
+def delegate(options: yr.InvokeOptions, label: str, inputs: list[str], refs: list[Any]) -> Any:
+    """Have another worker derive the value."""
+    return yr.get(yr.invoke(derive).options(options).invoke(label, inputs, *refs), TIMEOUT)
+
+
+def partition(labels: list[str]) -> tuple[bytes, ...]:
+    """Return one result for each label."""
+    return tuple(map(make, labels))
+
+
+def generate(labels: list[str]) -> Iterator[bytes]:
+    """Yield one item for each label."""
+    for label in labels:
+        time.sleep(0.05)
+        yield make(label)
+
+
+def read_key(key: str, candidates: list[str]) -> str:
+    """Return the label of a key's value, or ABSENT."""
+    try:
+        return identify(yr.kv_read(key, 0), candidates)
+    except yr.YRTimeoutError as error:
+        if "Get timeout 0ms" not in str(error):
+            raise
+        return ABSENT
+
+
+def produce(stream: str, config: yr.ProducerConfig, labels: list[str]) -> None:
+    """Send one element for each label."""
+    producer = yr.create_stream_producer(stream, config)
+    try:
+        for label in labels:
+            producer.send(make(label), TIMEOUT * 1000)
+            time.sleep(0.03)
+        producer.flush()
+    finally:
+        producer.close()
+
+
+def handler(event: dict[str, str], context: Any) -> str:
+    """Answer a request of the service, by way of the object store."""
+    value = derive_slowly(event["label"], [event["input"]], event["value"].encode())
+    return os.environ["DEPLOYED_BY"] + " " + bytes(yr.get(yr.put(value), TIMEOUT)).decode()
+
+
+def workflow(label: str, source: str, value: bytes) -> bytes:
+    """Run as a task that is replayed after a sleep, and so reads a step's result from its journal."""
+    result: bytes = yr.step(derive)(label, [source], value)
+    yr.tasks.sleep(0.5)
+    return result
+
+
+class Holder:
+    """An instance that holds the last value that it was given."""
+
+    def __init__(self, saves: bool) -> None:
+        self.saves = saves
+        self.history: list[str] = []
+        self.value = b""
+
+    def add(self, label: str, value: Any) -> list[str]:
+        """Replace the value, and return the labels of all calls so far."""
+        if self.history:
+            check(self.history[-1], self.value)
+        self.history.append(check(label, value))
+        self.value = bytes(value)
+        if self.saves:
+            yr.save_state()
+        return self.history
+
+    def derive(self, label: str, inputs: list[str], *values: Any) -> bytes:
+        """Like the function of this name."""
+        return derive(label, inputs, *values)
+
+
+@dataclass
+class Entries:
+    """The state of a Ledger."""
+
+    history: list[str] = field(default_factory=list)
+    value: bytes = b""
+
+
+class Ledger(actors.Actor[Entries]):
+    """The same as Holder, as a virtual actor."""
+
+    deactivate_after = 1
+
+    def add(self, label: str, value: bytes) -> list[str]:
+        """Replace the value, and return the labels of all calls so far."""
+        if self.state.history:
+            check(self.state.history[-1], self.state.value)
+        self.state.history.append(check(label, value))
+        self.state.value = value
+        return self.state.history

@@ -1,0 +1,108 @@
+"""One step of a program: its seeded choices, and the reports that the Go test judges."""
+
+from __future__ import annotations
+
+import itertools
+import json
+import random
+import sys
+import threading
+import time
+import traceback
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Callable, TypeVar
+
+import yr
+from labels import WRONG
+from remote import TIMEOUT
+
+T = TypeVar("T")
+KB, MB = 1 << 10, 1 << 20
+# Values take another path from 4 KB, 64 KB, 128 KB, 256 KB and 1 MB on. A label's size is within 100 bytes of these.
+SIZES = [200, KB, 4 * KB, 20 * KB, 64 * KB, 128 * KB, 256 * KB, 400 * KB, MB, 3 * MB]
+_output = threading.Lock()
+
+
+@dataclass
+class Program:
+    """What the Go test tells a program."""
+
+    seed: int
+    tenant: str
+    token: str
+    node: str  # where the program runs
+    frontend: str  # that node's HOST:PORT for services
+    image: str  # empty if the machine cannot run containers
+    old_nodes: bool  # whether some node runs the last release
+    folder: str  # for the files that a tenant's programs leave to each other
+
+
+class Step:
+    """One kind of work in one program. Its choices depend only on the program's seed and the kind."""
+
+    def __init__(self, program: Program, kind: str) -> None:
+        self.program, self.kind = program, kind
+        self.name = f"{kind}-{program.seed}"  # The other tenant uses the same names.
+        self.folder = Path(program.folder)
+        self.random = random.Random(f"{program.tenant}/{self.name}")
+        self._numbers = itertools.count()
+        self._began = time.time()
+
+    def label(self, most: int = SIZES[-1], least: int = 0) -> str:
+        """Return a new label with a size in about this range."""
+        size = self.random.choice([size for size in SIZES if least <= size <= most])
+        return self.label_of_size(size + self.random.randint(-100, 100))
+
+    def label_of_size(self, size: int) -> str:
+        """Return a new label with exactly this size."""
+        return f"{self.program.tenant}/{self.program.seed}/{self.kind}/{next(self._numbers)}:{size}"
+
+    def options(self, node: str = "", **more: Any) -> yr.InvokeOptions:
+        """Return options that prefer a node, by default a random one. The work runs elsewhere if that node is away."""
+        wanted = yr.LabelOperator(yr.OperatorType.LABEL_IN, "node", [node or self.random.choice("abcd")])
+        rule = yr.Affinity(yr.AffinityKind.RESOURCE, yr.AffinityType.PREFERRED, [wanted])
+        defaults = {"schedule_affinities": [rule], "max_instances": 1}
+        return yr.InvokeOptions(cpu=100, memory=128, schedule_timeout_ms=TIMEOUT * 1000, **{**defaults, **more})
+
+    def function(self, function: Callable[..., Any], node: str = "", **options: Any) -> Any:
+        """Return a remote function with such options."""
+        return yr.invoke(function).options(self.options(node, **options))
+
+    def idle(self, most: float = 2) -> None:
+        """Do nothing for up to so many seconds, so that faults and other steps meet what this step holds."""
+        time.sleep(self.random.uniform(0, most))
+
+    def run(self, work: Callable[[Step], None]) -> bool:
+        """Do the work and report its outcome. Return whether it succeeded."""
+        try:
+            work(self)
+        except Exception as error:
+            self._report_exception(error)
+            return False
+        self.report("ok")
+        return True
+
+    def retry(self, operation: Callable[[], T]) -> T:
+        """Repeat an idempotent operation until it succeeds. Each error is reported, and needs a fault of its time."""
+        deadline = time.monotonic() + TIMEOUT
+        while True:
+            self._began = time.time()
+            try:
+                return operation()
+            except yr.YRError as error:
+                if WRONG in str(error) or time.monotonic() > deadline:
+                    raise
+                self._report_exception(error)
+            time.sleep(1)
+
+    def report(self, outcome: str, **fields: Any) -> None:
+        """Print one line, which is a ``report`` of the Go test."""
+        line = {"kind": self.kind, "outcome": outcome, "began": self._began, "ended": time.time(), **fields}
+        with _output:
+            print(json.dumps(line), file=sys.__stdout__, flush=True)
+
+    def _report_exception(self, error: Exception) -> None:
+        text = traceback.format_exc()
+        code = int(error.code) if isinstance(error, yr.YRError) else 0
+        self.report("wrong" if WRONG in text else "error", code=code, text=text)
