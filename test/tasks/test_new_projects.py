@@ -51,6 +51,7 @@ def test_the_options_of_start_take_effect(node):
 @pytest.mark.parametrize(
     "kind, expected",
     [
+        ("app", ["my-project", "charged 30 EUR", "0 6 * * *", "2 passed"]),
         ("service", ['"hello Ada"']),
         ("task", ["order 7 shipped with receipt 7, approved by Ada", "succeeded", "2 passed"]),
         ("actor", ["visits: 1\n11\n", "Counter"]),
