@@ -1,18 +1,16 @@
-"""The shop over HTTP. It needs none of the shop's code, so new orders get whichever was deployed last."""
-
-import functools
+"""The shop over HTTP."""
 
 import yr
 from fastapi import FastAPI
+from shop import order
 
 app = FastAPI()
-order = functools.cache(lambda: yr.tasks.find("order"))
 
 
 @app.put("/orders/{number}")
 async def place(number: str, customer: str, item: str, pieces: int = 1) -> str:
     """Sent twice, it is one order."""
-    return (await order().options(key=number).start_async(customer, item, pieces)).id
+    return (await order.options(key=number).start_async(customer, item, pieces)).id
 
 
 @app.post("/runs/{run}/approval")

@@ -1,35 +1,26 @@
 """A shop whose money and stock add up, whatever dies
 
-pip install fastapi uvicorn
-python main.py
+yr deploy .       # prints the shop's URL
+YR_APPLICATION=shop python main.py URL
 """
 
 import json
-import socket
-import threading
+import sys
 import urllib.request
 import uuid
 from typing import Any
 
-import front
 import shop
-import uvicorn
 import yr
 
 yr.init()
-shop.deploy()
 tea, ada = shop.Stock.named("tea"), shop.Account.named("ada")
 tea.add(10 - tea.left())
 ada.add(1000 - ada.left())
 
-# On a cluster that stays: yr deploy front.py:app --name shop --pip fastapi
-listener = socket.create_server(("127.0.0.1", 0))
-server = uvicorn.Server(uvicorn.Config(front.app, log_level="warning"))
-threading.Thread(target=server.run, args=([listener],), daemon=True).start()
-
 
 def ask(method: str, path: str) -> Any:
-    request = urllib.request.Request(f"http://127.0.0.1:{listener.getsockname()[1]}{path}", method=method)
+    request = urllib.request.Request(sys.argv[1].rstrip("/") + path, method=method)
     with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request) as answer:
         return json.load(answer)
 

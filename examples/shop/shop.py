@@ -50,29 +50,57 @@ class Courier(actors.Actor[Parcels]):
         return self.state.pieces
 
 
+def put_back(taken, counter, name: str, amount: int) -> None:
+    if taken is yr.tasks.UNKNOWN:  # the step was interrupted; with its key, the call takes effect at most once
+        taken = counter.named(name).take.options(key=yr.tasks.undone_step_key())(amount)
+    if taken:
+        counter.named(name).add(amount)
+
+
+@yr.step(undo=put_back)
+def take(counter, name: str, amount: int) -> bool:
+    return counter.named(name).take.options(key=yr.tasks.step_key())(amount)
+
+
+def take_back(result, counter, name: str, amount: int) -> None:
+    if result is yr.tasks.UNKNOWN:
+        counter.named(name).add.options(key=yr.tasks.undone_step_key())(amount)
+    counter.named(name).add(-amount)
+
+
+@yr.step(undo=take_back)
+def give(counter, name: str, amount: int) -> None:
+    counter.named(name).add.options(key=yr.tasks.step_key())(amount)
+
+
+def recall(result, item: str, pieces: int) -> None:
+    if result is yr.tasks.UNKNOWN:
+        Courier.named("post").ship.options(key=yr.tasks.undone_step_key())(item, pieces)
+    Courier.named("post").ship(item, -pieces)
+
+
+@yr.step(undo=recall)
+def ship(item: str, pieces: int) -> None:
+    Courier.named("post").ship.options(key=yr.tasks.step_key())(item, pieces)
+
+
 @yr.task(retries=5, strict=True)
 def order(customer: str, item: str, pieces: int) -> str:
-    """Each call of an actor is a step: whatever dies in between, it changes the actor once."""
-    stock, account, cents = Stock.named(item), Account.named(customer), pieces * PRICE
-    if not stock.take(pieces):
+    """Each step changes its actor once, whatever crashes. If the order is cancelled or fails, its steps are undone."""
+    cents = pieces * PRICE
+    if not take(Stock, item, pieces):
         return "sold out"
-    if not account.take(cents):
-        stock.add(pieces)
+    if not take(Account, customer, cents):
+        give(Stock, item, pieces)
         return "not paid"
     try:
         approved = yr.tasks.wait_for("approval", timeout=APPROVAL_WITHIN)  # no process waits meanwhile
     except yr.tasks.NoEvent:
         approved = False
     if not approved:
-        account.add(cents)
-        stock.add(pieces)
+        give(Account, customer, cents)
+        give(Stock, item, pieces)
         return "refunded"
-    Account.named("shop").add(cents)
-    Courier.named("post").ship(item, pieces)
+    give(Account, "shop", cents)
+    ship(item, pieces)
     return "shipped"
-
-
-def deploy() -> None:
-    """Give the cluster this code. Orders that wait keep theirs."""
-    actors.register(Stock, Account, Courier)
-    order.deploy()

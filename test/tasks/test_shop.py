@@ -6,6 +6,7 @@ import http.client
 import json
 import os
 import random
+import re
 import shutil
 import signal
 import sys
@@ -18,16 +19,13 @@ from yr import actors, tasks
 ORDERS = 10_000 if os.environ.get("YR_LONG") else 160
 CUSTOMERS, ITEMS = [f"c{n}" for n in range(20)], ["tea", "rice", "salt"]
 CENTS, PIECES = 18 * ORDERS, ORDERS * 11 // 20  # of each: some orders find none
-DEPLOY = "import yr, shop; yr.init(); shop.deploy()"
 
 
 def deploy(node, folder, price):
     shutil.copytree(ROOT / "examples" / "shop", folder)
     code = folder / "shop.py"
     code.write_text(code.read_text().replace("PRICE = 250", f"PRICE = {price}"))
-    node.env["PYTHONPATH"] = os.pathsep.join([str(folder), str(ROOT / "sdk" / "python")])
-    node.env["YR_MASTER_INFO_PATH"] = os.environ["YR_MASTER_INFO_PATH"]
-    node.run(sys.executable, "-c", DEPLOY)
+    node.yr("deploy", folder)
 
 
 def ask(node, method, path):
@@ -36,7 +34,7 @@ def ask(node, method, path):
     def once():
         connection = http.client.HTTPConnection(node.address, timeout=TIMEOUT)
         with contextlib.closing(connection), contextlib.suppress(OSError, http.client.HTTPException):
-            connection.request(method, "/apps/shop" + path, headers={"X-Auth": node.token})
+            connection.request(method, "/apps/shop/front" + path, headers={"X-Auth": node.token})
             answer = connection.getresponse()
             return answer.status == 200 and [json.load(answer)]
         return None
@@ -52,18 +50,17 @@ def kill(node, chance):
         pids = [one.get("pid") for one in json.loads(node.yr("list", "instances", "-o", "json"))]
     with contextlib.suppress(ProcessLookupError, IndexError):
         os.kill(chance.choice(list(filter(None, pids))), signal.SIGKILL)
-    until(lambda: tasks.find("order"))
+    until(lambda: tasks.find("order", project="shop"))
 
 
 @pytest.mark.timeout(3600)
 @pytest.mark.long
 def test_money_and_stock_add_up(node, tmp_path):
     deploy(node, tmp_path / "0", 250)
-    node.yr("deploy", f"{tmp_path / '0' / 'front.py'}:app", "--name", "shop")
     for name in CUSTOMERS:
-        actors.ref("Account", name).add(CENTS)
+        actors.ref("shop.Account", name).add(CENTS)
     for name in ITEMS:
-        actors.ref("Stock", name).add(PIECES)
+        actors.ref("shop.Stock", name).add(PIECES)
 
     def visit(number):
         chance = random.Random(number)
@@ -94,16 +91,29 @@ def test_money_and_stock_add_up(node, tmp_path):
         assert end != ("refunded" if approved else "shipped")
         shipped[item] += pieces * (end == "shipped")
     assert {"shipped", "refunded", "not paid"} <= set(ends)
-    assert len(list(tasks.search(name="order"))) == ORDERS
-    assert actors.ref("Courier", "post").shipped() == shipped
-    assert {name: PIECES - actors.ref("Stock", name).left() for name in ITEMS} == shipped
-    taken = actors.ref("Account", "shop").left()
-    assert taken + sum(actors.ref("Account", name).left() for name in CUSTOMERS) == CENTS * len(CUSTOMERS)
+    assert len(list(tasks.search(name="order", project="shop"))) == ORDERS
+    assert actors.ref("shop.Courier", "post").shipped() == shipped
+    assert {name: PIECES - actors.ref("shop.Stock", name).left() for name in ITEMS} == shipped
+    taken = actors.ref("shop.Account", "shop").left()
+    assert taken + sum(actors.ref("shop.Account", name).left() for name in CUSTOMERS) == CENTS * len(CUSTOMERS)
     assert 250 * sum(shipped.values()) < taken <= (250 + faults) * sum(shipped.values()), "new prices took effect"
 
 
-def test_one_command_runs_it(node):
+def test_one_command_releases_it(node):
+    example = ROOT / "examples" / "shop"
+    url = re.search(r"http://\S+", node.yr("deploy", example, "--name", "tour"))[0]
     node.env["PYTHONPATH"] = str(ROOT / "sdk" / "python")
     node.env["YR_MASTER_INFO_PATH"] = os.environ["YR_MASTER_INFO_PATH"]
-    said = node.run(sys.executable, ROOT / "examples" / "shop" / "main.py")
+    said = node.run("env", "YR_APPLICATION=tour", sys.executable, example / "main.py", url)
     assert said.startswith("3 of tea: shipped\n1 of tea: refunded\n2 of tea: not paid\n20 of tea: sold out\n")
+
+    account, stock = actors.ref("tour.Account", "grace"), actors.ref("tour.Stock", "rice")
+    account.add(600)
+    stock.add(5)
+    run = tasks.find("order", project="tour").start("grace", "rice", 2)
+    until(lambda: "sleeps" in run.status().reason)
+    assert (account.left(), stock.left()) == (100, 3)
+    run.cancel()
+    with pytest.raises(tasks.Cancelled):
+        run.result(TIMEOUT)
+    assert (account.left(), stock.left(), run.status().warnings) == (600, 5, ())
