@@ -96,7 +96,7 @@ func TestDeployFromTheCommandLine(t *testing.T) {
 	yr("undeploy demo/hello", 0, "deleted")
 	yr("invoke demo/hello:v2", 1, "150424")
 
-	url = yr(app+":site --pip=--no-index --pip ./"+harness.WheelName, 0, `http://\S+/apps/default/app/`)
+	url = yr(app+":site --pip=--no-index --pip ./"+harness.WheelName, 0, `http://\S+:18\d{3}/`)
 	require.Equal(t, "installed/cart", post(url+"cart"))
 
 	var all map[string]any
@@ -152,7 +152,8 @@ func TestDeployWithYrcliOverTLS(t *testing.T) {
 	yrcli("query -i "+yrcli("list instance", 0, `(?m)^\S{20}`), 0, `"tenant": "shop"`)
 	require.FileExists(t, filepath.Join(dir, yrcli("download "+uri, 0, `code-\S+`)))
 	yrcli("download "+uri, 1, "exists")
-	c.Run("yr.init(yr.Config(working_dir=sys.argv[1]))\nassert yr.get(yr.invoke(lambda: __import__('app').word).invoke()) == 'unprepared'", uri)
+	c.Run("yr.init(yr.Config(working_dir=sys.argv[1], tenant_id='shop'))\n"+
+		"assert yr.get(yr.invoke(lambda: __import__('app').word).invoke()) == 'unprepared'", uri)
 
 	yrcli("delete -f demo@hello -v v1", 0, "^demo/hello:v1 is deleted\n$")
 	yrcli("clear "+uri, 1, "code of a registered function")

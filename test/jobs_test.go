@@ -134,7 +134,7 @@ print(yr.get(yr.invoke(note).invoke("function")))
 	t.Run("any function may have a package", func(t *testing.T) {
 		api := cluster.API()
 		defer api.Close()
-		uri, err := api.Upload(t.Context(), []byte(harness.Zip(map[string]string{"m.py": "def f(): return open('x').read()", "x": "here"})))
+		uri, err := api.Upload(t.Context(), "", []byte(harness.Zip(map[string]string{"m.py": "def f(): return open('x').read()", "x": "here"})))
 		require.NoError(t, err)
 		client, err := yr.Open(t.Context(), yr.Options{Socket: cluster.Session.Socket})
 		require.NoError(t, err)

@@ -72,7 +72,8 @@ func TestPromtoolAcceptsTheAlertsAndTheDashboard(t *testing.T) {
 // The node has tracing off, which is checked on the way.
 func TestANodeHasTheMetricsOfTheAlertsAndTheDashboard(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, "-s", `values.backup.dir="`+t.TempDir()+`"`)
+	quotas := harness.Folder(t, map[string]string{"quotas.json": `{"quotas": {"shop": {"max_stored_mb": 1}}}`})
+	c := harness.Start(t, "--quota_config_file", quotas+"/quotas.json", "-s", `values.backup.dir="`+t.TempDir()+`"`)
 	f := c.Frontend()
 	f.Register("plain", harness.JSON{"handler": "shop.plain", "codePath": tracedShop})
 	f.Ask(harness.Invocation("plain"), "{}", "Traceparent: 00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01").OK()

@@ -49,7 +49,8 @@ func TestSitesAndTheirReleases(t *testing.T) {
 
 	yr(deploy+"create('first') --name shop --public --host shop.example", 0, `http://shop\.example:\d+/\n`)
 	says("first||/apps/a b/|acme", "POST /apps/a%20b/", shop, "X-Tenant-Id: acme")
-	says("first|/apps/shop|/|acme", "GET /apps/shop/", "X-Tenant-Id: acme", "X-Yr-Site: 1")
+	says("first|/apps/shop|/|acme", "GET /apps/shop/", "X-Tenant-Id: acme", "X-Yr-Site: 1", own.Token())
+	require.Equal(t, 401, public.Ask("GET /apps/shop/", nil).Status, "a site is public only at its host")
 	require.Equal(t, 404, public.Ask("GET /", nil).Status)
 	require.Equal(t, 404, own.Ask("GET /", nil, shop, own.Token()).Status, "hosts are at the public port only")
 	yr(deploy+"create --name other --host shop.example", 1, "leads to .*0@default@shop")
@@ -62,7 +63,7 @@ func TestSitesAndTheirReleases(t *testing.T) {
 	says("plain||/a/b/c/|", "POST /a/b/c/", own.Token())
 	says("plain|/apps/acme@default/shop|/|", "GET /apps/acme@default/shop/", own.Token())
 	says("plain|/apps/shop|/|acme", "GET /apps/shop/", own.Token(), "X-Tenant-Id: acme")
-	says("first|/apps/shop|/|", "GET /apps/shop/")
+	says("first|/apps/shop|/|", "GET /apps/shop/", own.Token())
 
 	says("first||/write|", "GET /write", shop)
 	require.NoError(t, os.WriteFile(filepath.Join(code, "kept.db"), fmt.Appendf(nil, "%-512s", "SQLite format 3\x00"), 0o600))

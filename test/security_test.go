@@ -108,6 +108,9 @@ assert yr.get(yr.put(1)) == 1
 		require.Contains(t, c.MustYr("status"), "public: https://")
 		gatewayAt(c, at.MetaService, browser).Register("f", harness.JSON{"public": true})
 		gatewayAt(c, at.PublicURL, visitor).Run("f", "6*7").Is("42")
+		code := harness.Folder(t, map[string]string{"shop.py": guardedApp})
+		own := commandLine(t, c.Yr)("deploy "+code+"/shop.py:app --public", 0, `https://\S+:18\d{3}`)
+		require.Equal(t, "|/cart", gatewayAt(c, own, visitor).Ask("GET /cart", nil).OK())
 		for _, address := range []string{at.Frontend, at.MasterAddress} {
 			data, err := datasystem.Dial(t.Context(), datasystem.Options{Address: address})
 			require.NoError(t, err)

@@ -26,6 +26,48 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Master {{ $labels.instance }} does not count toward the majority. See `yr masters list`."
+      - alert: YrNodeUnreachable
+        expr: yr_node_reachable == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The leader cannot connect to {{ $labels.instance }}. See `yr doctor` there."
+      - alert: YrDiskFull
+        expr: yr_disk_free_bytes < yr_disk_reserve_bytes
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is full, and writes are refused. See `yr status`."
+      - alert: YrDiskFillingUp
+        expr: yr_disk_free_bytes < 2 * yr_disk_reserve_bytes or predict_linear(yr_disk_free_bytes[1h], 4 * 3600) < yr_disk_reserve_bytes
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is almost full, or will be within 4 hours. See `yr status`."
+      - alert: YrRecordsLarge
+        expr: yr_disk_used_bytes{kind="records"} / ignoring (kind) yr_disk_size_bytes > 0.5
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The records take over half of the disk of {{ $labels.instance }}. See `yr status`."
+      - alert: YrStorageQuota
+        expr: max by (tenant) (sum by (instance, tenant) (yr_records_bytes)) > 0.9 * min by (tenant) (yr_records_quota_bytes)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Tenant {{ $labels.tenant }} uses over 90% of its quota of stored bytes. See `yr status`."
+      - alert: YrDiskStalled
+        expr: yr_disk_stalled == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of master {{ $labels.instance }} does not finish its writes. See `yr doctor` there."
+      - alert: YrSlowSyncs
+        expr: rate(yr_records_sync_duration_seconds_sum[5m]) / rate(yr_records_sync_duration_seconds_count[5m]) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A sync of the records on {{ $labels.instance }} takes over 100 ms on average. Check its disk."
       - alert: YrBackupOverdue
         expr: yr_backup_age_seconds > 2 * yr_backup_interval_seconds
         for: 15m
@@ -60,6 +102,11 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Node {{ $labels.instance }} cannot write objects to its disk or read them back."
+      - alert: YrKeysLost
+        expr: max by (job) (increase(yr_agent_key_slots_lost_total[1h]) + increase(yr_agent_key_values_lost_total[1h])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Keys or values that were only in memory were lost with their nodes. See `yr health`."
       - alert: YrInstancesWaiting
         expr: yr_scheduler_queue_size > 0
         for: 10m

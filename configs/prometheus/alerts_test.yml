@@ -189,3 +189,101 @@ tests:
         exp_alerts:
           - exp_labels: {severity: info, instance: a, reason: queue_full}
             exp_annotations: {summary: "Node a drops spans (queue_full). Check the collector, or lower sampleRatio."}
+  - interval: 1m
+    input_series:
+      - {series: 'yr_agent_key_slots_lost_total{job="yr",instance="a"}', values: 0x10 600x30}
+      - {series: 'yr_agent_key_values_lost_total{job="yr",instance="a"}', values: 0x40}
+    alert_rule_test:
+      - {alertname: YrKeysLost, eval_time: 10m}
+      - alertname: YrKeysLost
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: yr}
+            exp_annotations: {summary: "Keys or values that were only in memory were lost with their nodes. See `yr health`."}
+  - interval: 1m
+    input_series:
+      - {series: 'yr_agent_key_slots_lost_total{job="yr",instance="a"}', values: 0x40}
+      - {series: 'yr_agent_key_values_lost_total{job="yr",instance="a"}', values: 0x10 1x30}
+    alert_rule_test:
+      - {alertname: YrKeysLost, eval_time: 10m}
+      - alertname: YrKeysLost
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: yr}
+            exp_annotations: {summary: "Keys or values that were only in memory were lost with their nodes. See `yr health`."}
+  - interval: 1m
+    input_series:
+      - {series: 'yr_node_reachable{instance="a"}', values: 1x10 0x30}
+    alert_rule_test:
+      - {alertname: YrNodeUnreachable, eval_time: 10m}
+      - alertname: YrNodeUnreachable
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a}
+            exp_annotations: {summary: "The leader cannot connect to a. See `yr doctor` there."}
+  - interval: 1m
+    input_series:
+      - {series: 'yr_disk_free_bytes{instance="a"}', values: 600x10 400x30}
+      - {series: 'yr_disk_reserve_bytes{instance="a"}', values: 500x40}
+    alert_rule_test:
+      - {alertname: YrDiskFull, eval_time: 10m}
+      - alertname: YrDiskFull
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a}
+            exp_annotations: {summary: "The disk of a is full, and writes are refused. See `yr status`."}
+  - interval: 1m
+    input_series:
+      - {series: 'yr_disk_free_bytes{instance="a"}', values: 90000x10 88000-2000x30}
+      - {series: 'yr_disk_reserve_bytes{instance="a"}', values: 500x40}
+    alert_rule_test:
+      - {alertname: YrDiskFillingUp, eval_time: 10m}
+      - alertname: YrDiskFillingUp
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: "The disk of a is almost full, or will be within 4 hours. See `yr status`."}
+  - interval: 1m
+    input_series:
+      - {series: 'yr_disk_used_bytes{instance="a",kind="records"}', values: 40x10 60x30}
+      - {series: 'yr_disk_size_bytes{instance="a"}', values: 100x40}
+    alert_rule_test:
+      - {alertname: YrRecordsLarge, eval_time: 10m}
+      - alertname: YrRecordsLarge
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: "The records take over half of the disk of a. See `yr status`."}
+  - interval: 1m
+    input_series:
+      - {series: 'yr_records_bytes{instance="a",tenant="a",kind="keys"}', values: 10x10 45x30}
+      - {series: 'yr_records_bytes{instance="a",tenant="a",kind="tasks"}', values: 50x40}
+      - {series: 'yr_records_quota_bytes{instance="a",tenant="a"}', values: 100x40}
+    alert_rule_test:
+      - {alertname: YrStorageQuota, eval_time: 10m}
+      - alertname: YrStorageQuota
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {severity: warning, tenant: a}
+            exp_annotations: {summary: "Tenant a uses over 90% of its quota of stored bytes. See `yr status`."}
+  - interval: 1m
+    input_series:
+      - {series: 'yr_disk_stalled{instance="a"}', values: 0x10 1x30}
+    alert_rule_test:
+      - {alertname: YrDiskStalled, eval_time: 10m}
+      - alertname: YrDiskStalled
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a}
+            exp_annotations: {summary: "The disk of master a does not finish its writes. See `yr doctor` there."}
+  - interval: 1m
+    input_series:
+      - {series: 'yr_records_sync_duration_seconds_sum{instance="a"}', values: 0+1x10 60+50x30}
+      - {series: 'yr_records_sync_duration_seconds_count{instance="a"}', values: 0+100x41}
+    alert_rule_test:
+      - {alertname: YrSlowSyncs, eval_time: 10m}
+      - alertname: YrSlowSyncs
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: "A sync of the records on a takes over 100 ms on average. Check its disk."}

@@ -63,12 +63,16 @@ masters:
   # Kubernetes refuses to change these two in a release that is installed. Resize each PersistentVolumeClaim instead.
   storage: 10Gi
   storageClass: ""
+  # An install fails if an earlier release of this name has left another number of volumes, or volumes without their token.
+  # Set false if you create the claims yourself, or may not read them.
+  checkVolumes: true
   resources:
     requests: {cpu: 500m, memory: 1Gi}
     limits: {memory: 2Gi}
   # How long a master that is to end may take to give its keys to other nodes.
   handoverSeconds: 120
-  # The pause between two masters in a rolling restart. DNS caches keep a master's old address for 30 s.
+  # How long one of several masters goes on serving after it was told to end. That is the pause between two masters in a
+  # rolling restart or an eviction. DNS caches keep a master's old address for 30 s.
   minReadySeconds: 30
   nodeSelector: {}
   tolerations: []
@@ -76,8 +80,8 @@ masters:
 
 agents:
   replicas: 2
-  # A node offers its limits to programs. Shared memory and the daemon count against the memory limit too: if workers use
-  # all that they reserve, put two thirds of it into settings, such as values.memory_num=2688 for 4Gi.
+  # A node offers its CPU limit and two thirds of its memory limit to programs, because shared memory and the daemon count
+  # against the limit too. values.memory_num in settings replaces that amount.
   resources:
     limits: {cpu: "2", memory: 4Gi}
   # How long a pod that is to end may take to move its work and data to other nodes.

@@ -88,7 +88,7 @@ def packages_layer(*sources: Path) -> bytes:
 class Registry(ThreadingHTTPServer):
     """Serves images by the pull routes of the OCI distribution API."""
 
-    def __init__(self) -> None:
+    def __init__(self, port: int = 0) -> None:
         files: dict[str, bytes] = {"": b"{}"}
 
         class Handler(BaseHTTPRequestHandler):
@@ -102,7 +102,7 @@ class Registry(ThreadingHTTPServer):
             def log_message(self, *_: Any) -> None:
                 pass
 
-        super().__init__(("127.0.0.1", 0), Handler)
+        super().__init__(("127.0.0.1", port), Handler)
         self._files = files
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
@@ -124,6 +124,18 @@ class Registry(ThreadingHTTPServer):
         manifest = {"schemaVersion": 2, "config": self._blob("config.v1+json", config), "layers": layers}
         self._files[tag] = self._files[self._blob("manifest.v1+json", manifest)["digest"]]
         return f"127.0.0.1:{self.server_port}/test:{tag}"
+
+    def save(self, path: str, tag: str, *contents: bytes) -> None:
+        """Add an image, and write it as an OCI archive for nodes that cannot reach the registry."""
+        self.push(tag, *contents)
+        index = {"schemaVersion": 2, "manifests": [self._blob("manifest.v1+json", self._files[tag])]}
+        files = {f"blobs/{name.replace(':', '/')}": data for name, data in self._files.items() if ":" in name}
+        files.update({"index.json": json.dumps(index).encode(), "oci-layout": b'{"imageLayoutVersion": "1.0.0"}'})
+        with tarfile.open(path, "w") as tar:
+            for name, data in files.items():
+                entry = tarfile.TarInfo(name)
+                entry.size = len(data)
+                tar.addfile(entry, io.BytesIO(data))
 
 
 class Node:

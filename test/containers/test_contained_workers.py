@@ -43,6 +43,18 @@ def test_cpu_weight_follows_the_reservation(node: Node) -> None:
     assert [int(file.read_text()) for file in files if file.exists()] in ([4096], [400])
 
 
+def test_a_function_that_computes_gets_its_weight() -> None:
+    def await_weight() -> int:
+        while True:
+            groups = dict(line.split(":")[1:] for line in Path("/proc/self/cgroup").read_text().splitlines())
+            v1 = [f"{name}{path}/cpu.shares" for name, path in groups.items() if "cpu" in name.split(",")]
+            file = Path(f"/sys/fs/cgroup/{v1[0]}" if v1 else f"/sys/fs/cgroup{groups['']}/cpu.weight")
+            if file.parent.name.startswith("yr-") and (weight := int(file.read_text())) not in (1024, 100):
+                return weight
+
+    assert run(await_weight, cpu=2000) in (4096, 400)
+
+
 def test_cpu_limit() -> None:
     def spin() -> float:
         begun, used = time.monotonic(), time.process_time()

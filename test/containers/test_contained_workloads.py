@@ -128,6 +128,25 @@ def test_pip_installs_once(tools: str, tmp_path: Path, runtime: str) -> None:
     assert first == second == (runtime, False, first[2])
 
 
+def test_application_with_a_secret(node: Node, tools: str, tmp_path: Path) -> None:
+    (tmp_path / "pyproject.toml").write_text(f"""[project]
+name = "packed"
+dependencies = ["h11; python_version < '3'", "openyuanrong"]
+[tool.yr]
+image = "{tools}"
+modules = ["packed"]
+services.api.entry = "packed:handler"
+""")
+    (tmp_path / "src").mkdir()
+    (tmp_path / "src" / "packed.py").write_text("""import os, yr
+@yr.task
+def where(): return os.environ["IMAGE"] + os.environ["MARK"]
+def handler(event, context): return [where(), where.start().result()]""")
+    node.yr("deploy", tmp_path, "-e", "MARK=!")
+    assert json.loads(node.yr("invoke", "packed/api")) == ["tools!", "tools!"]
+    node.yr("apps", "remove", "packed", "--yes")
+
+
 def test_multinode_project(node: Node, tools: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.delenv("PYTHONPATH")
@@ -144,7 +163,7 @@ def where(): return os.environ["IMAGE"]""")
     assert tools in images(node, "yr._tasks.host.Host")
 
 
-@pytest.mark.skipif(not os.environ.get("YR_TEST_RELEASED"), reason="YR_TEST_RELEASED names no released binary")
+@pytest.mark.skipif(not os.environ.get("YR_TEST_0_1_0"), reason="YR_TEST_0_1_0 names no binary of 0.1.0")
 def test_a_released_master_runs_nothing_without_its_image(
     home: Path, python: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, request: pytest.FixtureRequest
 ) -> None:
@@ -155,7 +174,7 @@ def test_a_released_master_runs_nothing_without_its_image(
     yr.finalize()
     monkeypatch.chdir(tmp_path)
     Path("app.py").write_text(HANDLER)
-    old = Node(home / "old", "127.0.0.6", {}, binary=os.environ["YR_TEST_RELEASED"])
+    old = Node(home / "old", "127.0.0.6", {}, binary=os.environ["YR_TEST_0_1_0"])
     request.addfinalizer(old.stop)
     new = Node(home / "new", "127.0.0.7", {}, join=old)
     try:

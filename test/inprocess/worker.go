@@ -50,6 +50,7 @@ type launcher struct {
 }
 
 func (l *launcher) Warm(string, string, map[string]string) {}
+func (l *launcher) ApplyWeight(yr.ID)                      {}
 func (l *launcher) Knows(string) error                     { return nil }
 
 func (l *launcher) Start(spec launch.Spec) {

@@ -4,7 +4,6 @@ package several
 
 import (
 	"fmt"
-	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -70,26 +69,4 @@ for _ in range(2):
 	}
 	require.Less(t, broadcast(1, func() {}), 4.5, "copies that the source has sent, of five")
 	broadcast(2, readers[0].PowerOff)
-}
-
-// A released node knows no referrals.
-func TestLargeObjectsPassToAndFromAReleasedNode(t *testing.T) {
-	released := os.Getenv("YR_TEST_RELEASED")
-	if released == "" {
-		t.Skip("make soak-nodes runs it")
-	}
-	c := harness.NewComputer(t, 2)
-	c.Nodes[1].Binary = released
-	c.StartMasters(1)
-	c.Nodes[1].Join()
-	c.Nodes[0].Run(`
-@yr.invoke
-def reverse(data):
-    return data[::-1]
-
-yr.init()
-data = os.urandom(4_000_000)
-there = reverse.options(yr.InvokeOptions(custom_resources={"b": 1}))
-assert yr.get(there.invoke(yr.put(data)), timeout=60) == data[::-1]
-`)
 }

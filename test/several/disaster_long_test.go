@@ -302,7 +302,7 @@ func TestLongARestoreLeavesAReleasedOriginalAlone(t *testing.T) {
 	t.Parallel()
 	released := os.Getenv("YR_TEST_RELEASED")
 	if released == "" {
-		t.Skip("make soak-nodes runs it")
+		t.Skip("make test-long builds the last release and runs it")
 	}
 	m := newManual(t)
 	for _, n := range m.Nodes[:4] {
@@ -318,8 +318,10 @@ func TestLongARestoreLeavesAReleasedOriginalAlone(t *testing.T) {
 	m.spare.StartMaster()
 	m.has(m.spare, "12")
 	m.set(m.spare, "5")
-	refused := m.a1.Command(released, "--log-dir-prefix", m.a1.Prefix, "start", "--join", m.spare.Scheduler(), "--token", harness.Token).Wait()
-	require.Contains(t, refused.Err, "VERSION_MISMATCH", refused)
+	if strings.Contains(m.a1.Command(released, "version").MustEnd(), "0.1.0") { // which cannot name its cluster
+		refused := m.a1.Command(released, "--log-dir-prefix", m.a1.Prefix, "start", "--join", m.spare.Scheduler(), "--token", harness.Token).Wait()
+		require.Contains(t, refused.Err, "VERSION_MISMATCH", refused)
+	}
 
 	m.WholeFor(m.spare)
 	m.WholeFor(m.m1, m.m2, m.m3)

@@ -25,8 +25,16 @@ func TestASiteIsReachedAndWatchedFromAnotherNode(t *testing.T) {
 	for _, n := range []*harness.Node{b, a} { // b has the queue and the instance
 		public := n.Frontend()
 		public.Address = n.Host.Address + ":8080"
-		require.Equal(t, "|/cart|shop.example", public.Ask("GET /cart", nil, "Host: shop.example").OK())
+		require.Equal(t, "|/cart|shop.example", public.Ask("GET /cart", nil, "Host: shop.example", "Connection: X-Yr-Site").OK())
 	}
 	require.Regexp(t, `^(\S+ \| visited\n){2}$`, a.MustYr("logs", "shop"))
 	require.Regexp(t, `on node b: \S+/scribble`, a.Yr(deploy...).Err)
+
+	require.Contains(t, b.MustYr(deploy[0], deploy[1], "--public"), "http://"+b.Host.Address+":18000/")
+	fromB := b.Frontend()
+	fromB.Address = a.Host.Address + ":18000"
+	harness.Eventually(t, "without a host, the application has the same port on every node", func() (bool, string) {
+		got := fromB.Ask("GET /cart", nil).Body
+		return got == "|/cart|"+fromB.Address, got
+	})
 }

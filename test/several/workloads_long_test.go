@@ -90,7 +90,7 @@ def task(function, project, **needs):
 
 yr.init()
 for n in range(19):  # in so many shares that every master has one
-    task(number, f"p{n}").deploy()
+    task(number, f"p{n}").resume()  # makes the project, and unlike deploy() starts no worker
 while len(homes := {one["home"]: one["name"] for one in client.get("/projects")}) < 3:
     time.sleep(0.05)
 `
@@ -207,11 +207,11 @@ func TestWorkloadsUnderFaults(t *testing.T) {
 	}
 }
 
-// YR_TEST_RELEASED is the binary of the last release; make soak-nodes builds it.
-func TestAnUpgradeNodeByNodeLosesNothing(t *testing.T) {
+// YR_TEST_RELEASED is the binary of the last release.
+func TestLongAnUpgradeNodeByNodeLosesNothing(t *testing.T) {
 	released := os.Getenv("YR_TEST_RELEASED")
 	if released == "" {
-		t.Skip("make soak-nodes runs it")
+		t.Skip("make test-long builds the last release and runs it")
 	}
 	c := harness.NewComputer(t, 4)
 	for _, n := range c.Nodes {
@@ -244,4 +244,25 @@ func TestAnUpgradeNodeByNodeLosesNothing(t *testing.T) {
 		ids[m.Cluster] = true
 	}
 	require.Len(t, ids, 1, "the cluster has got one ID")
+}
+
+func TestLongLargeObjectsPassToAndFromAReleasedNode(t *testing.T) {
+	released := os.Getenv("YR_TEST_RELEASED")
+	if released == "" {
+		t.Skip("make test-long builds the last release and runs it")
+	}
+	c := harness.NewComputer(t, 2)
+	c.Nodes[1].Binary = released
+	c.StartMasters(1)
+	c.Nodes[1].Join()
+	c.Nodes[0].Run(`
+@yr.invoke
+def reverse(data):
+    return data[::-1]
+
+yr.init()
+data = os.urandom(4_000_000)
+there = reverse.options(yr.InvokeOptions(custom_resources={"b": 1}))
+assert yr.get(there.invoke(yr.put(data)), timeout=60) == data[::-1]
+`)
 }

@@ -33,7 +33,40 @@ yr.init()
 print(held.start(folder).id)
 `
 
-// holding is such a task, once it runs.
+// Tasks of one shared worker, which take steps until their folder has a file "end".
+const steppingTasks = `
+import asyncio
+
+@yr.step
+async def note(folder, name, number):
+    with open(f"{folder}/{name}", "a") as file:
+        print(number, file=file)
+    yr.tasks.progress(number)
+    await asyncio.sleep(0.1)
+    return os.path.exists(folder + "/end")
+
+@yr.task(cpu=300, resources={"d": 1}, worker_concurrency=8)
+async def stepping(folder, name):
+    count = 1
+    while not await note(folder, name, count):
+        count += 1
+    return yr.tasks.current().number, count, len(open(f"{folder}/{name}").readlines())
+
+yr.init()
+for run in stepping.map([sys.argv[1]] * 4, "wxyz"):
+    next(run.progress())
+`
+
+const steppingAudit = `
+yr.init()
+runs = [yr.tasks.Run(status.id) for status in yr.tasks.search(name="stepping")]
+assert len(runs) == 4
+for run in runs:
+    attempt, steps, effects = run.result()
+    assert (attempt, effects) == (1, steps), (attempt, steps, effects)
+`
+
+// holding is a heldTask, once it runs.
 type holding struct {
 	t          *testing.T
 	folder, id string
@@ -78,6 +111,7 @@ func TestWorkOutlivesItsOwner(t *testing.T) {
 	c := harness.StartComputer(t, 3, 1)
 	d := c.Nodes[3]
 	task := hold(t, d, "d")
+	d.Run(steppingTasks, task.folder)
 	owner := homeOfTasks(c, d)
 	job := submitUntil(owner, d, task.folder+"/end")
 	own, other := owner.Frontend(), d.Frontend()
@@ -90,6 +124,7 @@ func TestWorkOutlivesItsOwner(t *testing.T) {
 	owner.PowerOff()
 	own.Free("begun")
 	require.Equal(t, "1", task.end(d), "the attempt is adopted")
+	d.Run(steppingAudit)
 	d.JobIs(job, yr.SubmissionSucceeded)
 	require.Contains(t, other.Result(begun).Field("error"), "may have run")
 	require.Equal(t, "completed", other.Result(queued).Field("status"))

@@ -111,7 +111,20 @@ args:
   - --set=values.fs.tls.cert_file="tls.crt"
   - --set=values.fs.tls.key_file="tls.key"
   {{- end }}
-  {{- range $chart.Values.settings }}
-  - {{ printf "--set=%s" . | quote }}
+{{- end }}
+
+{{/* The user's settings come after the chart's defaults, which they override. */}}
+{{- define "yr.settings" -}}
+  {{- range .Values.settings }}
+- {{ printf "--set=%s" . | quote }}
   {{- end }}
+{{- end }}
+
+{{/* Two thirds of a quantity of memory, in MiB, rounded down to a multiple of 64. */}}
+{{- define "yr.offeredMemory" -}}
+{{- $units := dict "" 1 "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 }}
+{{- $unit := regexFind "[A-Za-z]*$" (toString .) }}
+{{- $factor := get $units $unit | required (printf "the memory limit %v has an unknown unit" .) }}
+{{- $mebibytes := div (mulf (trimSuffix $unit (toString .)) $factor | int64) 1048576 }}
+{{- mul (div $mebibytes 96) 64 | max 64 }}
 {{- end }}

@@ -18,6 +18,10 @@ spec:
       terminationGracePeriodSeconds: {{ add .Values.shutdownDelaySeconds .Values.agents.drainSeconds 75 }}
       containers:
         - {{- include "yr.container" (list . .Values.agents) | nindent 10 }}
+            {{- with ((.Values.agents.resources).limits).memory }}
+            - --set=values.memory_num={{ include "yr.offeredMemory" . }}
+            {{- end }}
+            {{- include "yr.settings" . | nindent 12 }}
             - --join={{ include "yr.masters" . }}
             - --set=values.host_ip="$(POD_IP)"
           lifecycle:

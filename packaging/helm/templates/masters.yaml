@@ -7,6 +7,12 @@
 {{- fail "masters.replicas cannot be changed: the masters were founded with their number" }}
 {{- end }}
 {{- end }}
+{{- include "yr.checkVolumes" . }}
+{{- /* Some releases of Kubernetes ignore minReadySeconds under the policy Parallel, so the master that ends next waits. */}}
+{{- $delay := int .Values.shutdownDelaySeconds }}
+{{- if gt $replicas 1 }}
+{{- $delay = max $delay .Values.masters.minReadySeconds }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -15,7 +21,6 @@ metadata:
 spec:
   replicas: {{ $replicas }}
   serviceName: {{ .Release.Name }}-masters
-  minReadySeconds: {{ int .Values.masters.minReadySeconds }}
   podManagementPolicy: Parallel # none is ready without a majority
   selector:
     matchLabels: {{- include "yr.labels" . | nindent 6 }}
@@ -23,7 +28,7 @@ spec:
   template:
     metadata: {{- include "yr.podMetadata" (list . "master") | nindent 6 }}
     spec: {{- include "yr.pod" (list . .Values.masters) | nindent 6 }}
-      terminationGracePeriodSeconds: {{ add .Values.shutdownDelaySeconds .Values.masters.handoverSeconds 45 }}
+      terminationGracePeriodSeconds: {{ add $delay .Values.masters.handoverSeconds 45 }}
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -50,6 +55,7 @@ spec:
               echo "DNS does not have this pod's address after 90 s; starting all the same"
       containers:
         - {{- include "yr.container" (list . .Values.masters) | nindent 10 }}
+            {{- include "yr.settings" . | nindent 12 }}
             - --master
             {{- if gt $replicas 1 }}
             - --masters={{ include "yr.masters" . }}
@@ -60,7 +66,7 @@ spec:
           lifecycle:
             preStop:
               exec:
-                command: [sleep, "{{ int .Values.shutdownDelaySeconds }}"]
+                command: [sleep, "{{ $delay }}"]
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:

@@ -1,0 +1,105 @@
+"""What the Helm chart renders, also in a namespace that has the remains of an earlier release."""
+
+import http.server
+import json
+import subprocess
+import threading
+
+import pytest
+import yaml
+from shell import ROOT
+
+HELM = ROOT / "build" / "tools" / "helm" / "bin" / "helm"
+CHART = ROOT / "packaging" / "helm"
+KINDS = {
+    "/api/v1": ("Secret", "Service", "PersistentVolumeClaim"),
+    "/apis/apps/v1": ("StatefulSet", "Deployment"),
+    "/apis/policy/v1": ("PodDisruptionBudget",),
+}
+
+
+def pod_of(kind, *values):
+    command = [HELM, "template", "shop", CHART, *(f"--set={value}" for value in ("image=yr", *values))]
+    objects = yaml.safe_load_all(subprocess.check_output(command))
+    return next(one for one in objects if one["kind"] == kind)["spec"]["template"]["spec"]
+
+
+@pytest.mark.parametrize(
+    ("value", "offered"),
+    [
+        ("agents.replicas=2", [2688]),
+        ("agents.resources.limits.memory=1.5Gi", [1024]),
+        ("agents.resources.limits.memory=3G", [1856]),
+        ("agents.resources.limits.memory=3221225472", [2048]),
+        ("agents.resources.limits.memory=null", []),
+        ("agents.resources=null", []),
+        ("settings[0]=values.memory_num=4096", [2688, 4096]),
+    ],
+)
+def test_an_agent_offers_two_thirds_of_its_memory(value, offered):
+    args = pod_of("Deployment", value)["containers"][0]["args"]
+    assert [int(arg.rpartition("=")[2]) for arg in args if "memory_num" in arg] == offered
+
+
+@pytest.mark.parametrize(
+    ("value", "seconds"), [("masters.replicas=3", 30), ("masters.replicas=1", 5), ("masters.minReadySeconds=0", 5)]
+)
+def test_a_master_serves_until_the_previous_one_has_settled(value, seconds):
+    pod = pod_of("StatefulSet", value)
+    assert pod["containers"][0]["lifecycle"]["preStop"]["exec"]["command"] == ["sleep", str(seconds)]
+    assert pod["terminationGracePeriodSeconds"] == seconds + 120 + 45
+
+
+@pytest.fixture
+def api(tmp_path):
+    """A read-only stand-in for the Kubernetes API. Yields its objects by path, and its kubeconfig."""
+    objects = {"/version": {"major": "1", "minor": "34", "gitVersion": "v1.34.0"}, "/api": {"versions": ["v1"]}}
+    groups = [{"name": g, "versions": [{"groupVersion": f"{g}/v1", "version": "v1"}]} for g in ("apps", "policy")]
+    objects["/apis"] = {"groups": groups}
+    for path, kinds in KINDS.items():
+        resources = [{"name": f"{kind.lower()}s", "kind": kind, "namespaced": True, "verbs": ["get"]} for kind in kinds]
+        objects[path] = {"groupVersion": path.split("/", 2)[2], "resources": resources}
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            found = objects.get(self.path.partition("?")[0])
+            self.send_response(200 if found else 404)
+            self.send_header("Content-Type", "application/json")
+            self.end_headers()
+            self.wfile.write(json.dumps(found or {}).encode())
+
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        config = {
+            "current-context": "test",
+            "contexts": [{"name": "test", "context": {"cluster": "test"}}],
+            "clusters": [{"name": "test", "cluster": {"server": f"http://127.0.0.1:{server.server_port}"}}],
+        }
+        (tmp_path / "config").write_text(json.dumps(config))
+        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
+        yield objects, tmp_path / "config"
+        server.shutdown()
+
+
+@pytest.mark.parametrize(
+    ("volumes", "token", "value", "installs", "said"),
+    [
+        (0, False, "masters.replicas=3", True, "NOTES:\nThe nodes:"),
+        (3, True, "masters.replicas=3", True, "continues the cluster"),
+        (3, False, "tokenSecret=mine", True, "continues the cluster"),
+        (3, False, "masters.replicas=3", False, "shop-token with their token is gone"),
+        (3, True, "masters.replicas=1", False, "but masters.replicas is 1"),
+        (1, True, "masters.replicas=3", False, "kubectl -n default delete pvc data-shop-master-0"),
+        (2, False, "masters.checkVolumes=false", True, "NOTES:\nThe nodes:"),
+    ],
+)
+def test_an_install_notices_the_volumes_of_an_earlier_release(api, volumes, token, value, installs, said):
+    objects, config = api
+    left = [("PersistentVolumeClaim", f"data-shop-master-{i}") for i in range(volumes)]
+    for kind, name in left + [("Secret", "shop-token")] * token:
+        path = f"/api/v1/namespaces/default/{kind.lower()}s/{name}"
+        objects[path] = {"apiVersion": "v1", "kind": kind, "metadata": {"name": name}}
+    options = ["--dry-run=server", "--disable-openapi-validation", "--take-ownership", f"--kubeconfig={config}"]
+    command = [HELM, "install", "shop", CHART, *options, "--set=image=yr", f"--set={value}"]
+    done = subprocess.run(command, capture_output=True, text=True, env={"HOME": str(config.parent)})
+    assert (done.returncode == 0) == installs, done.stderr
+    assert said in done.stdout + done.stderr
