@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Compares yr with Ray on whole programs. `scripts/setup.sh apps` installs what they need.
 #
-#   bench/apps.sh [--scale N] [--rounds N] [--only yr|ray] [sort|parameters|inference|search ...]
+#   bench/apps.sh [--scale N] [--rounds N] [--only yr|ray] [sort|shuffle|parameters|inference|search ...]
 set -euo pipefail
 
 root=$(cd "$(dirname "$0")/.." && pwd)

@@ -1,4 +1,4 @@
-"""What sharing a node costs: two equal programs, a service beside a batch, and calls that can only wait.
+"""What sharing costs: two equal programs on 1, 3 and 8 nodes, a service beside a batch, and work that can only wait.
 
     make bench-sharing [ARGS=ROUNDS]
 
@@ -7,6 +7,8 @@ The floor of each figure is the same work alone, in the same round.
 
 from __future__ import annotations
 
+import collections
+import contextlib
 import http.client
 import json
 import multiprocessing
@@ -16,6 +18,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Iterator
 from concurrent.futures import ProcessPoolExecutor
 from multiprocessing.synchronize import Barrier
 from pathlib import Path
@@ -27,6 +30,7 @@ WARM_UP, SECONDS = 3, 3  # the warm-up covers the start of a program, and the re
 CALL_SECONDS = 0.002
 WAITING, SHAPES = 100_000, 10_000
 PROGRAMS = 4  # submit the waiting calls, which are more than one session may have
+NAP_SECONDS, CLUSTER_WARM_UP, CLUSTER_SECONDS = 0.1, 8, 8
 SPAWN = multiprocessing.get_context("spawn")
 
 
@@ -80,13 +84,15 @@ def measure_shares(programs: ProcessPoolExecutor) -> None:
     print(f"service p99: {floor:.2f} ms alone, {beside:.2f} ms beside a batch ({beside / floor:.1f} x)")
 
 
-def cores_used(pid: int) -> float:
-    def ticks() -> int:
-        return sum(map(int, Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[11:13]))
+def cpu_seconds(pid: int) -> float:
+    ticks = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[11:13]
+    return sum(map(int, ticks)) / os.sysconf("SC_CLK_TCK")
 
-    before = ticks()
+
+def cores_used(pid: int) -> float:
+    before = cpu_seconds(pid)
     time.sleep(SECONDS)
-    return (ticks() - before) / os.sysconf("SC_CLK_TCK") / SECONDS
+    return (cpu_seconds(pid) - before) / SECONDS
 
 
 @yr.instance
@@ -121,24 +127,126 @@ def measure_waiting(daemon: int) -> None:
     yr.finalize()
 
 
-def main() -> None:
-    with tempfile.TemporaryDirectory() as prefix, tempfile.TemporaryDirectory() as code:
+def submit_blocked(kind: str, submitted: Barrier) -> None:
+    """Submits 200 requests of different sizes that cannot run although cores are free, and stays until terminated."""
+    yr.init()
+    licensed = {"license": 1.0}
+    holder = Holder.options(yr.InvokeOptions(custom_resources=licensed)).invoke()
+    yr.get(holder.ping.invoke())
+    absent = yr.LabelOperator(yr.OperatorType.LABEL_EXISTS, "absent")
+    rule = yr.Affinity(yr.AffinityKind.INSTANCE, yr.AffinityType.REQUIRED, [absent])
+    function = yr.invoke(lambda: None)
+    submit = {
+        "calls for a custom resource": lambda size: function.options(memory=size, custom_resources=licensed).invoke(),
+        "calls with an affinity": lambda size: function.options(memory=size, schedule_affinities=[rule]).invoke(),
+        "groups": lambda size: yr.create_resource_group([{"Memory": size, **licensed}], f"waiting-{size}"),
+    }[kind]
+    _waiting = [submit(size) for size in range(500, 700)]
+    submitted.wait()
+    time.sleep(3600)
 
-        def command(*words: str) -> bytes:
-            return subprocess.check_output([BINARY, "--log-dir-prefix", prefix, *words])
 
-        os.environ.update(YR_MASTER_INFO_PATH=f"{prefix}/yr_current_master_info", YR_PYTHON=sys.executable)
-        settings = ['-svalues.host_ip="127.0.0.1"', "-svalues.cpu_num=2000", "-svalues.memory_num=16000"]
-        node = json.loads(command("start", "--master", "--port-policy=FIX", "-ojson", *settings))
+def measure_calls_beside_waiting(daemon: int) -> None:
+    def microseconds() -> float:
+        yr.get(echo.invoke())
+        before, until, calls = cpu_seconds(daemon), time.monotonic() + SECONDS, 0
+        while time.monotonic() < until:
+            calls += yr.get(echo.invoke())
+        return (cpu_seconds(daemon) - before) / calls * 1e6
+
+    yr.init()
+    echo = yr.invoke(lambda: 1)
+    for kind in ("calls for a custom resource", "calls with an affinity", "groups"):
+        floor, submitted = microseconds(), SPAWN.Barrier(2)
+        program = SPAWN.Process(target=submit_blocked, args=(kind, submitted), daemon=True)
+        program.start()
+        submitted.wait(60)
+        time.sleep(SECONDS)
+        print(f"daemon's CPU for a call: {floor:.0f} us alone, {microseconds():.0f} us beside 200 waiting {kind}")
+        program.terminate()
+        time.sleep(SECONDS)
+    yr.finalize()
+
+
+def napping_batch(prefix: str, begin: float) -> collections.Counter[str]:
+    """Fills the cluster with calls that sleep, because its nodes share this machine's cores.
+
+    Returns how many ended on each node in the CLUSTER_SECONDS after ``begin``.
+    """
+
+    @yr.invoke
+    def nap() -> tuple[str, float]:
+        time.sleep(NAP_SECONDS)
+        return os.environ["NODE_ID"], time.time()
+
+    connect_to(prefix)
+    yr.init()
+    ends: list[tuple[str, float]] = []
+    pending = [nap.invoke() for _ in range(200)]
+    while time.time() < begin + CLUSTER_SECONDS + 1:
+        ends += yr.get(pending[:10])
+        pending = pending[10:] + [nap.invoke() for _ in range(10)]
+    yr.finalize()
+    return collections.Counter(where for where, end in ends if begin <= end < begin + CLUSTER_SECONDS)
+
+
+def measure_cluster(prefixes: list[str]) -> None:
+    for drivers, second in ("one node", prefixes[0]), ("two nodes", prefixes[1]):
+        begin = time.time() + WARM_UP + CLUSTER_WARM_UP
+        with ProcessPoolExecutor(2, SPAWN) as programs:
+            early = programs.submit(napping_batch, prefixes[0], begin)
+            time.sleep(WARM_UP)
+            counts = [programs.submit(napping_batch, second, begin).result(), early.result()]
+        calls = [sum(count.values()) for count in counts]
+        print(
+            f"two programs on {len(prefixes)} nodes, drivers on {drivers}: the smaller share is "
+            f"{min(calls) / sum(calls):.0%}; each runs on {min(map(len, counts))} nodes"
+        )
+
+
+def command(prefix: str, *words: str) -> bytes:
+    done = subprocess.run([BINARY, "--log-dir-prefix", prefix, *words], capture_output=True, check=False)
+    if done.returncode != 0:
+        raise RuntimeError(f"yr {words[0]} failed: {done.stderr.decode()}")
+    return done.stdout
+
+
+def connect_to(prefix: str) -> None:
+    os.environ["YR_MASTER_INFO_PATH"] = f"{prefix}/yr_current_master_info"
+
+
+@contextlib.contextmanager
+def node(*options: str) -> Iterator[tuple[str, int]]:
+    """Runs a node of two cores. Yields its directory and its daemon's process ID."""
+    values = ['host_ip="127.0.0.1"', "cpu_num=2000", "memory_num=16000", "shared_memory_num=500"]
+    with tempfile.TemporaryDirectory() as prefix:
+        started = json.loads(command(prefix, "start", "-ojson", *options, *(f"-svalues.{value}" for value in values)))
         try:
-            Path(code, "app.py").write_text("def handler(event, context):\n    return 1\n")
-            command("deploy", f"{code}/app.py:handler", "--name", "bench/one")
-            with ProcessPoolExecutor(2, SPAWN) as programs:
-                for _ in range(int(sys.argv[1]) if sys.argv[1:] else 3):
-                    measure_shares(programs)
-            measure_waiting(int(subprocess.check_output(["pgrep", "-fP", str(node["pid"]), "daemon"])))
+            yield prefix, int(subprocess.check_output(["pgrep", "-fP", str(started["pid"]), "daemon"]))
         finally:
-            command("stop")
+            command(prefix, "stop")
+
+
+def main() -> None:
+    os.environ["YR_PYTHON"] = sys.executable
+    one_license = """-sfunction_agent.args.custom_resources='{"license": 1}'"""
+    with contextlib.ExitStack() as stack:
+        master, daemon = stack.enter_context(node("--master", "--port-policy=FIX", one_license))
+        connect_to(master)
+        code = stack.enter_context(tempfile.TemporaryDirectory())
+        Path(code, "app.py").write_text("def handler(event, context):\n    return 1\n")
+        command(master, "deploy", f"{code}/app.py:handler", "--name", "bench/one")
+        with ProcessPoolExecutor(2, SPAWN) as programs:
+            for _ in range(int(sys.argv[1]) if sys.argv[1:] else 3):
+                measure_shares(programs)
+        measure_calls_beside_waiting(daemon)
+        measure_waiting(daemon)
+        prefixes, token = [master], Path(master, "data/token").read_text().strip()
+        for size in 3, 8:
+            while len(prefixes) < size:
+                prefix, _ = stack.enter_context(node("--join", "127.0.0.1:22770", "--token", token))
+                prefixes.append(prefix)
+            measure_cluster(prefixes)
 
 
 if __name__ == "__main__":

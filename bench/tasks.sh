@@ -2,7 +2,8 @@
 # Measures durable tasks, and the same work on Celery, Temporal and DBOS, one after the other on this machine.
 #
 #   bench/tasks.sh [yr] [yr-singly] [celery] [celery-synced] [temporal] [dbos]
-#                  [yr-steps] [temporal-steps] [dbos-steps] [callers] [sleepers] [backlog] [multinode]
+#                  [yr-steps] [yr-shared-map] [yr-shared] [temporal-steps] [dbos-steps]
+#                  [callers] [waiting] [sleepers] [chat] [backlog] [multinode]
 #
 # redis-server, temporal and postgres must be in PATH (conda-forge has redis-server, temporalio-cli and postgresql); a part
 # that lacks its program is left out. All of them listen on loopback. The Python packages live in build/venv-tasks, made on the first run.

@@ -2,6 +2,7 @@
 
 A program is a module with ``STORE_MIB`` and ``prepare(ray, scale)``, which starts its workers, warms them up, and
 returns a description of the size and the function that is timed. What that returns must be equal on both systems.
+With ``NODES``, it gets that many nodes on this machine, which divide the cores and have at least one each.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from systems import SYSTEMS
 def main(system: str, name: str, scale: str, folder: str) -> None:
     program = importlib.import_module(name)
     began = time.perf_counter()
-    with SYSTEMS[system](program.STORE_MIB, folder) as ray:
+    with SYSTEMS[system](program.STORE_MIB, getattr(program, "NODES", 1), folder) as ray:
         size, work = program.prepare(ray, int(scale))
         warm = time.perf_counter()
         result = work()

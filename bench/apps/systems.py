@@ -14,46 +14,55 @@ CORES = len(os.sched_getaffinity(0))
 
 
 @contextlib.contextmanager
-def on_ray(store_mib: int, folder: str) -> Iterator[Any]:
+def on_ray(store_mib: int, nodes: int, folder: str) -> Iterator[Any]:
     """Starts Ray on this machine, and gives its module."""
     os.environ["RAY_ENABLE_ZERO_COPY_TORCH_TENSORS"] = "1"  # or it copies every tensor twice more
     os.environ["RAY_worker_niceness"] = "0"  # noqa: SIM112 (or its workers yield to whatever else the machine runs)
+    os.environ["RAY_TMPDIR"] = folder
     import ray
+    from ray.cluster_utils import Cluster
 
-    ray.init(
-        num_cpus=CORES,
-        object_store_memory=store_mib << 20,
-        include_dashboard=False,
-        log_to_driver=False,
-        logging_level="ERROR",
-        _node_ip_address="127.0.0.1",
-        _temp_dir=folder,
-    )
-    try:
+    node = {"num_cpus": max(1, CORES // nodes), "object_store_memory": store_mib << 20, "include_dashboard": False}
+    driver = {"log_to_driver": False, "logging_level": "ERROR", "_node_ip_address": "127.0.0.1"}
+    with contextlib.ExitStack() as stack:
+        if nodes == 1:
+            ray.init(**node, **driver)
+        else:
+            cluster = Cluster()
+            stack.callback(cluster.shutdown)
+            for _ in range(nodes):
+                cluster.add_node(**node, node_ip_address="127.0.0.1")
+            ray.init(cluster.address, **driver)
+        stack.callback(ray.shutdown)
         yield ray
-    finally:
-        ray.shutdown()
 
 
 @contextlib.contextmanager
-def on_yr(store_mib: int, folder: str) -> Iterator[Any]:
-    """Starts a node as a child of this process, and gives what programs use of Ray's module."""
+def on_yr(store_mib: int, nodes: int, folder: str) -> Iterator[Any]:
+    """Starts nodes as children of this process, and gives what programs use of Ray's module."""
     import yr
-    from yr._bench.target import LOOPBACK
 
-    settings = [LOOPBACK, f'values.data_dir="{folder}/data"', f"values.cpu_num={CORES * 1000}"]
-    settings += [f"values.shared_memory_num={store_mib}"]
-    command = [os.environ["YR_BINARY"], "start", "--master", "--block", "true", "-o", "json"]
-    command += ["--log-dir-prefix", folder, *(f"-s={setting}" for setting in settings)]
+    settings = [f"-s=values.cpu_num={max(1, CORES // nodes) * 1000}", f"-s=values.shared_memory_num={store_mib}"]
+    with contextlib.ExitStack() as stack:
+        for number in range(nodes):
+            role = ["--join", "127.0.0.1", "--token-file", f"{folder}/0/data/token"] if number else ["--master"]
+            stack.enter_context(_yr_node(f"{folder}/{number}", *role, "--host", f"127.0.0.{number + 1}", *settings))
+        os.environ["YR_MASTER_INFO_PATH"] = f"{folder}/0/yr_current_master_info"
+        yr.init()
+        stack.callback(yr.finalize)
+        yield SimpleNamespace(__name__="yr", remote=_remote, put=yr.put, get=lambda refs: yr.get(refs, -1))
+
+
+@contextlib.contextmanager
+def _yr_node(folder: str, *options: str) -> Iterator[None]:
+    command = [os.environ["YR_BINARY"], "start", "--block", "true", "-o", "json", *options]
+    command += ["--log-dir-prefix", folder, "--data-dir", f"{folder}/data"]
     with subprocess.Popen(command, stdout=subprocess.PIPE, env=dict(os.environ, YR_PYTHON=sys.executable)) as node:
         try:
             if not node.stdout.readline():
                 raise RuntimeError(f"yr start ended with {node.wait()}")
-            os.environ["YR_MASTER_INFO_PATH"] = f"{folder}/yr_current_master_info"
-            yr.init()
-            yield SimpleNamespace(__name__="yr", remote=_remote, put=yr.put, get=lambda refs: yr.get(refs, -1))
+            yield
         finally:
-            yr.finalize()
             node.terminate()
 
 

@@ -28,7 +28,7 @@ const (
 	event    = `{"name":"yuanrong"}`
 	large    = 1 << 20
 	// The ports of peers, in this run's own network.
-	uvicornPort, servePort = "8001", "8002"
+	uvicornPort, servePort, nginxPort = "8001", "8002", "8003"
 )
 
 var here = filepath.Join(harness.Root(), "bench", "http")

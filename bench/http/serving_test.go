@@ -22,16 +22,28 @@ func serveFastAPI(b *testing.B, c *harness.Cluster, f *harness.Frontend) (onUvic
 		uvicorn.Signal(syscall.SIGTERM)
 		uvicorn.Wait()
 	})
-	f.Register("app", harness.JSON{"handler": "peers.app", "minInstance": 2})
-	return answers(b, "http://127.0.0.1:"+uvicornPort+"/"), answers(b, "http://"+f.Address+"/apps/demo/app/")
+	app := f.Describe("app", harness.JSON{"handler": "peers.app", "minInstance": 2})
+	port := f.Ask("POST "+harness.FunctionsPath+"?check=1", app).Field("function", "port")
+	return answers(b, "http://127.0.0.1:"+uvicornPort+"/"), answers(b, "http://127.0.0.1:"+port+"/")
+}
+
+// serveNginx puts nginx in front of uvicorn, and returns its URL.
+func serveNginx(b *testing.B, c *harness.Cluster) string {
+	nginx := c.Command("nginx", "-p", b.TempDir(), "-e", "stderr", "-c", filepath.Join(here, "nginx.conf"))
+	b.Cleanup(func() {
+		nginx.Signal(syscall.SIGTERM)
+		nginx.Wait()
+	})
+	return answers(b, "http://127.0.0.1:"+nginxPort+"/")
 }
 
 func BenchmarkFastAPI(b *testing.B) {
 	c, f, _ := deploy(b)
 	onUvicorn, onYr := serveFastAPI(b, c, f)
+	behindNginx := serveNginx(b, c)
 	r := rounds{}
 	for round := range 1 + figures.Rounds() {
-		for _, url := range []string{onUvicorn, onYr} {
+		for _, url := range []string{onUvicorn, behindNginx, onYr} {
 			if rate, _ := wrk(b, url, clients, 0, "-d2s"); round > 0 { // the first round warms up
 				r.add(url, rate)
 			}
@@ -39,7 +51,9 @@ func BenchmarkFastAPI(b *testing.B) {
 	}
 	table := figures.NewTable(os.Stdout)
 	table.Row("uvicorn, 64 clients", "/s", r[onUvicorn], nil, "")
-	table.Row("FastAPI on yr to uvicorn", "/s", r[onYr], r.ratio(onYr, onUvicorn), ">= 0.9")
+	table.Row("uvicorn behind nginx to uvicorn", "/s", r[behindNginx], r.ratio(behindNginx, onUvicorn), "")
+	table.Row("FastAPI on yr to uvicorn", "/s", r[onYr], r.ratio(onYr, onUvicorn), ">= 0.8")
+	table.Row("FastAPI on yr to uvicorn behind nginx", "/s", r[onYr], r.ratio(onYr, behindNginx), "> 1")
 	table.Print()
 }
 

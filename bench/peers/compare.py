@@ -60,6 +60,7 @@ class Side:
 def main() -> int:
     """Compares; the exit code is 1 only when our side could not run a workload."""
     arguments = _parse()
+    os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # or a side without bytecode compiles its SDK at every start
     quick = ["--quick"] if arguments.quick else []
     sides: dict[str, Side] = {}
     if arguments.only != "ray":

@@ -11,6 +11,7 @@ import tempfile
 import time
 from pathlib import Path
 
+import chat
 import ours
 import peers
 from node import ROOT
@@ -25,10 +26,19 @@ SYSTEMS = {
     "temporal": ("temporal", peers.temporal, 150),
     "dbos": ("postgres", peers.dbos, 500),
     "yr-steps": (sys.executable, ours.stepped, 3000),
+    "yr-shared-map": (sys.executable, ours.shared_mapped, 3000),
+    "yr-shared": (sys.executable, ours.shared, 3000),
     "temporal-steps": ("temporal", functools.partial(peers.temporal, steps=3), 150),
     "dbos-steps": ("postgres", functools.partial(peers.dbos, steps=3), 300),
 }
-OTHERS = {"callers": ours.callers, "sleepers": ours.sleepers, "backlog": ours.backlog, "multinode": ours.multinode}
+OTHERS = {
+    "callers": ours.callers,
+    "waiting": ours.waiting,
+    "sleepers": ours.sleepers,
+    "chat": chat.measure,
+    "backlog": ours.backlog,
+    "multinode": ours.multinode,
+}
 
 
 def seconds(run, count: int) -> float:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import json
 import os
@@ -65,6 +66,54 @@ def three_steps(n):
 def stepped(folder: Path):
     with cluster(folder):
         yield lambda count: yr.tasks.results([three_steps.start(n) for n in range(count)])
+
+
+@yr.step
+async def add_async(n, more):
+    return n + more
+
+
+@yr.task(worker_concurrency=1000)
+async def three_async_steps(n):
+    return await add_async(await add_async(await add_async(n, 1), 1), -2)
+
+
+@contextlib.contextmanager
+def shared(folder: Path):
+    with cluster(folder):
+        yield lambda count: yr.tasks.results([three_async_steps.start(n) for n in range(count)])
+
+
+@contextlib.contextmanager
+def shared_mapped(folder: Path):
+    with cluster(folder):
+        yield lambda count: yr.tasks.results(three_async_steps.map(range(count)))
+
+
+@yr.step
+async def slow_answer():
+    yr.tasks.progress(os.getpid())
+    await asyncio.sleep(3600)
+
+
+@yr.task(worker_concurrency=1000)
+async def ask():
+    await slow_answer()
+
+
+def waiting(folder: Path) -> None:
+    """The memory of async tasks that each await a slow step."""
+
+    def resident_kb(pid: int) -> int:
+        return int(re.search(r"VmRSS:\s+(\d+)", Path(f"/proc/{pid}/status").read_text())[1])
+
+    with cluster(folder):
+        worker = next(ask.start().progress())
+        before = resident_kb(worker)
+        runs = [ask.start() for _ in range(999)]
+        assert {next(run.progress()) for run in runs} == {worker}
+        after = resident_kb(worker)
+        print(f"1000 tasks await a step in one worker of {after / 1024:.0f} MiB: {(after - before) / 999:.0f} kB each")
 
 
 def callers(folder: Path) -> None:
