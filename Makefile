@@ -10,6 +10,10 @@ PYTHON := .venv/bin/python
 TEST = $(PYTHON) scripts/test.py $(if $(JOBS),--jobs $(JOBS)) $(ONLY)
 WHEEL := $(PYTHON) -m pip wheel -q --disable-pip-version-check --no-deps --no-build-isolation -w
 
+# The last release. The long tests upgrade a cluster from it.
+LAST_RELEASE := 5aa3c9e
+RELEASED := build/releases/$(LAST_RELEASE)/build/yr
+
 .PHONY: help
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {sub(":.*", "", $$1); printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -54,8 +58,13 @@ wheel: sdks ## dist/*.whl with the binary and all SDKs; dist/python-only/*.whl f
 	@ls -1sh dist/{,python-only/}openyuanrong-*.whl dist/openyuanrong_datasystem-*.whl
 
 .PHONY: demo
-demo: wheel ## a one-node cluster runs the examples, and is gone afterwards
+demo: ## a one-node cluster runs the Python examples, and is gone afterwards
+	@scripts/setup.sh demo
 	@scripts/demo.sh
+
+.PHONY: demo-all
+demo-all: wheel ## the same with the examples in C++, Java and Go, and with device objects
+	@scripts/demo.sh all
 
 .PHONY: test
 test: build sdks ## the everyday tests: Go, Python, C++, Java, clusters, the dashboard, the examples (ONLY="go python" JOBS=1)
@@ -65,13 +74,14 @@ test: build sdks ## the everyday tests: Go, Python, C++, Java, clusters, the das
 	@$(TEST)
 
 .PHONY: test-long
-test-long: build sdks ## what `make test` leaves out: the race detector, sanitizers, long fault tests, installs, other Pythons (ONLY, JOBS)
+test-long: build sdks $(RELEASED) ## what `make test` leaves out: the race detector, sanitizers, long fault tests, an upgrade, installs, other Pythons (ONLY, JOBS)
 	@scripts/setup.sh browser
 	@scripts/setup.sh frameworks
+	@scripts/setup.sh postgres
 	@scripts/setup.sh pythons 3.9 3.14
 	@scripts/setup.sh containers
 	@scripts/setup.sh multinode
-	@$(TEST) --long
+	@YR_TEST_RELEASED=$(CURDIR)/$(RELEASED) $(TEST) --long
 
 .PHONY: test-pythons
 test-pythons: build sdks ## the wheel and the Python SDK's whole suite on Python 3.9 to 3.14 and the system's (ONLY=3.12 for one)
@@ -146,7 +156,7 @@ bench-peers: build ## the same workloads on yr and on Ray, side by side (ARGS as
 	bench/peers.sh $(ARGS)
 
 .PHONY: bench-apps
-bench-apps: build ## a sort, a parameter server, inference and a search on yr and on Ray (ARGS="sort --scale 1 --only yr")
+bench-apps: build ## a sort, a shuffle on three nodes, a parameter server, inference and a search on yr and on Ray (ARGS="sort --scale 1 --only yr")
 	@scripts/setup.sh apps
 	bench/apps.sh $(ARGS)
 
@@ -155,10 +165,10 @@ build/releases/%/build/yr:
 	mkdir -p build/releases/$* && git archive $* | tar -xC build/releases/$*
 	cd build/releases/$* && CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -X main.version=$$(cat VERSION)" -o build/yr .
 
-REF ?= d82a33a
+REF ?= $(LAST_RELEASE)
 RELEASE = build/releases/$(shell git rev-parse --short=7 $(REF))
 .PHONY: bench-against
-bench-against: build ## the workloads of bench on this checkout and on another commit, in turns (REF=d82a33a; ARGS as for bench)
+bench-against: build ## the workloads of bench on this checkout and on another commit, in turns (REF=COMMIT, or the last release; ARGS as for bench)
 	$(MAKE) -s $(RELEASE)/build/yr
 	cp sdk/python/yr/_bench/*.py $(RELEASE)/sdk/python/yr/_bench/ # both sides run today's workloads
 	PYTHONPATH=$(CURDIR)/sdk/python YR_BINARY=$(CURDIR)/build/yr $(PYTHON) bench/peers/compare.py --against $(CURDIR)/$(RELEASE) $(ARGS)
@@ -180,7 +190,7 @@ bench-room: build ## the wait for room that an idle worker of another kind holds
 	PYTHONPATH=sdk/python $(PYTHON) bench/room.py $(ARGS)
 
 .PHONY: bench-sharing
-bench-sharing: build ## two programs, a service beside a batch, and the cost of waiting calls (ARGS=3 rounds)
+bench-sharing: build ## two programs on 1, 3 and 8 nodes, a service beside a batch, and the cost of waiting work (ARGS=3 rounds)
 	PYTHONPATH=sdk/python $(PYTHON) bench/sharing.py $(ARGS)
 
 .PHONY: bench-containers
@@ -224,9 +234,13 @@ bench-http: build ## a function behind a URL, beside Go's net/http, uvicorn with
 	bench/http.sh
 
 .PHONY: bench-serving
-bench-serving: build ## FastAPI on yr beside uvicorn, and the delay of yr deploy --watch (YR_ROUNDS=5)
+bench-serving: build ## FastAPI on yr beside uvicorn with and without nginx, and the delay of yr deploy --watch (YR_ROUNDS=5)
 	@scripts/setup.sh uvicorn
 	bench/http.sh 'FastAPI|Watch'
+
+.PHONY: bench-releases
+bench-releases: build ## a release and a rollback of an application, under load
+	$(PYTHON) bench/releases.py $(ARGS)
 
 .PHONY: bench-batching
 bench-batching: build ## MiniLM behind a URL with and without yr.batch, beside Ray Serve with its batching (YR_ROUNDS=5)
@@ -251,17 +265,26 @@ soak-ds: build ## keys and streams under a mixed load for YR_SOAK_SECONDS (600):
 bench-nodes: build ## calls, bytes and failover between nodes in network namespaces, beside the bare network (YR_ROUNDS=5)
 	YR_BIN=$(CURDIR)/build/yr go test -run '^$$' -bench 'Nodes|Failover' -benchtime 1x -timeout 30m ./bench/several
 
+.PHONY: bench-checksums
+bench-checksums: build build/releases/5aa3c9e/build/yr ## a remote get beside that of 0.2.0, which has no checksums (YR_ROUNDS=5)
+	YR_BIN=$(CURDIR)/build/yr YR_BENCH_UNCHECKED=$(CURDIR)/$(lastword $^) go test -run '^$$' -bench Checksums -benchtime 1x ./bench/several
+
 .PHONY: bench-scale
 bench-scale: build ## 8 and 64 nodes in network namespaces: joining, what an idle node costs, and a broadcast
 	YR_BIN=$(CURDIR)/build/yr go test -run '^$$' -bench Scale -benchtime 1x ./bench/several
 
 .PHONY: soak-nodes
-soak-nodes: build build/releases/d82a33a/build/yr ## the tests of several nodes at full length, faults of all kinds for YR_SOAK_SECONDS (600), FAULTS (1000) under workloads, and an upgrade
-	YR_LONG=1 YR_FAULTS=$(FAULTS) YR_TEST_RELEASED=$(CURDIR)/build/releases/d82a33a/build/yr YR_BIN=$(CURDIR)/build/yr go test -tags long -count=1 -timeout 8h -v ./test/several
+soak-nodes: build $(RELEASED) ## the tests of several nodes at full length, faults of all kinds for YR_SOAK_SECONDS (600), FAULTS (1000) under workloads, and an upgrade
+	YR_LONG=1 YR_FAULTS=$(FAULTS) YR_TEST_RELEASED=$(CURDIR)/$(RELEASED) YR_BIN=$(CURDIR)/build/yr go test -tags long -count=1 -timeout 8h -v ./test/several
 
 .PHONY: bench-durable
 bench-durable: ## records: writes and reads a second on one and three voters, a lone write against fdatasync
-	CGO_ENABLED=0 go test ./pkg/durable -run '^$$' -bench . -benchtime 5s
+	CGO_ENABLED=0 go test ./pkg/durable -run '^$$' -bench . -skip BenchmarkDisk -benchtime 5s
+
+.PHONY: bench-disks
+bench-disks: build ## records: disk use under overwriting and after deleting, restarts with a million, bulk deletions
+	CGO_ENABLED=0 go test ./pkg/durable -run '^$$' -bench BenchmarkDisk -benchtime 1x -timeout 30m
+	PYTHONPATH=sdk/python $(PYTHON) bench/disks.py $(ARGS)
 
 .PHONY: soak-keys
 soak-keys: ## keys, and homes of streams, simulated under 200 000 faults (FAULTS=n SEED=n): what was acknowledged stays
@@ -274,6 +297,11 @@ soak-durable: ## records: a history under 1000 faults (FAULTS=n SEED=n) must be 
 .PHONY: soak-sim
 soak-sim: ## a whole cluster, simulated in one process under 10 000 faults (FAULTS=n SEED=n)
 	YR_FAULTS=$(or $(FAULTS),10000) YR_SEED=$(SEED) go test ./test/sim -run TestFaults -count=1 -timeout 2h -v
+
+.PHONY: soak-mixed
+soak-mixed: build $(RELEASED) ## generated programs that mix all features on real nodes under faults, for YR_SOAK_SECONDS (600); SEED=n repeats a run
+	@scripts/setup.sh containers
+	YR_FAULT_SEED=$(SEED) YR_SOAK_SECONDS=$(or $(YR_SOAK_SECONDS),600) YR_TEST_RELEASED=$(CURDIR)/$(RELEASED) go test -tags long -count=1 -timeout 0 -v ./test/mixed
 
 FUZZTIME ?= 20s
 .PHONY: fuzz

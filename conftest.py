@@ -12,6 +12,7 @@ import pytest
 ROOT = Path(__file__).resolve().parent
 BINARY = Path(os.environ.get("YR_BIN") or ROOT / "build" / "yr").resolve()
 os.environ["YR_BIN"] = str(BINARY)  # on import: the conftest.py files of the suites read it
+os.environ.setdefault("TEST_POISON_FREED_MEMORY", "1")  # see store/poison.go
 
 
 def prepend(variable: str, *folders: Path) -> None:

@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
-# make demo: installs the wheel as a user would, starts a one-node cluster in build/demo, runs the examples on it,
-# stops it, and shows that nothing is left.
+# make demo: installs yr as a user would, starts a one-node cluster in build/demo, runs the Python examples on it,
+# stops it, and shows that nothing is left. `scripts/demo.sh all` (make demo-all) installs the wheel with all SDKs
+# from dist, and also runs the examples that need those.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
+tour=${1:-python}
 demo=build/demo
 sessions=$demo/sessions
 examples=examples/python
@@ -38,21 +40,52 @@ left_over() {
 
 stop() { yr stop --log-dir-prefix "$sessions" >/dev/null 2>&1 || true; }
 
-install_wheel() {
-  local venv=$demo/venv
-  if ! cmp -s scripts/requirements.txt "$venv/requirements.txt"; then
-    rm -rf "$venv"
-    python3 -m venv "$venv"
-    "$venv/bin/pip" install -q --disable-pip-version-check dist/openyuanrong-*.whl numpy
-    cp scripts/requirements.txt "$venv/"
-  fi
-  "$venv/bin/pip" install -q --disable-pip-version-check --force-reinstall --no-deps dist/openyuanrong-*.whl
+install_yr() {
+  local venv=$demo/venv package=(.)
+  [ "$tour" != all ] || package=(dist/openyuanrong-*.whl)
+  echo "Compiling yr, which takes about three minutes the first time."
+  scripts/build.sh &
+  rm -rf "$venv"
+  python3 -m venv "$venv"
+  "$venv/bin/pip" install -q --disable-pip-version-check numpy
+  wait $!
+  YR_WHEEL_CPP=no "$venv/bin/pip" install -q --disable-pip-version-check "${package[@]}"
   export PATH=$PWD/$venv/bin:$PATH
   hash -r
 }
 
-heading "Install the wheel"
-install_wheel
+python_examples() {
+  local example
+  for example; do
+    heading "$(sed -n '1s/^"""//p' "$examples/$example.py")"
+    run python "$examples/$example.py"
+  done
+}
+
+native_examples() {
+  python_examples 09_devices
+
+  heading "A Go program whose model is written in Python"
+  run go run ./examples/go/detect
+
+  heading "Programs in C++, built with the SDK in the wheel"
+  sdk=$(python -c 'import yr; print(yr.__path__[0])')/cpp
+  run cmake -S examples/cpp -B $demo/cpp -G Ninja --log-level=WARNING -DYR_SDK="$sdk" | sed '/^-- /d'
+  run cmake --build $demo/cpp -- --quiet
+  for example in counter resources pass_handle; do
+    YR_LOG_LEVEL=WARN run $demo/cpp/$example --codePath=$demo/cpp/lib$example.so
+  done
+
+  heading "The same in Java"
+  jar=build/java/yr-api-sdk-1.0.0.jar
+  run javac -cp $jar -d $demo/java examples/java/*.java
+  for example in Counter Resources Handle Functions; do
+    run java -cp $jar:$demo/java ${example}Example
+  done
+}
+
+heading "Install yr"
+install_yr
 run yr version
 run dscli --version
 
@@ -66,29 +99,9 @@ start() {
 }
 start
 
-for example in 01_tour 02_counter_resources 03_pass_handle 04_named_instance 05_streams 06_keys 07_generators 08_state \
-  09_devices monte_carlo_pi word_count image_pipeline; do
-  heading "$(sed -n '1s/^"""//p' $examples/$example.py)"
-  run python $examples/$example.py
-done
-
-heading "A Go program whose model is written in Python"
-run go run ./examples/go/detect
-
-heading "Programs in C++, built with the SDK in the wheel"
-sdk=$(python -c 'import yr; print(yr.__path__[0])')/cpp
-run cmake -S examples/cpp -B $demo/cpp -G Ninja --log-level=WARNING -DYR_SDK="$sdk" | sed '/^-- /d'
-run cmake --build $demo/cpp -- --quiet
-for example in counter resources pass_handle; do
-  YR_LOG_LEVEL=WARN run $demo/cpp/$example --codePath=$demo/cpp/lib$example.so
-done
-
-heading "The same in Java"
-jar=build/java/yr-api-sdk-1.0.0.jar
-run javac -cp $jar -d $demo/java examples/java/*.java
-for example in Counter Resources Handle Functions; do
-  run java -cp $jar:$demo/java ${example}Example
-done
+python_examples 01_tour 02_counter_resources 03_pass_handle 04_named_instance 05_streams 06_keys 07_generators 08_state \
+  monte_carlo_pi word_count image_pipeline
+[ "$tour" != all ] || native_examples
 
 heading "A function behind a URL"
 run yr deploy examples/services/hello.py:handler --name demo/hello --log-dir-prefix "$sessions"

@@ -25,9 +25,11 @@
 #   - with `scripts/setup.sh ray`: Ray, for its client of jobs, into build/tools
 #   - with `scripts/setup.sh ml`: conda-forge's torch for CPUs and the packages of test/ml/requirements.txt, into build/tools
 #   - with `scripts/setup.sh apps`: those, Ray, transformers, and a model of 90 MB from Hugging Face, into build/tools
+#   - with `scripts/setup.sh postgres`: Debian's PostgreSQL, for the tests of database steps
 #   - with `scripts/setup.sh redis`: Debian's Redis and hiredis, peers of benchmarks
-#   - with `scripts/setup.sh uvicorn`: Debian's wrk; FastAPI and uvicorn, into build/tools
+#   - with `scripts/setup.sh uvicorn`: Debian's wrk; nginx, FastAPI and uvicorn, into build/tools
 #   - with `scripts/setup.sh http`: those, vegeta and Ray Serve, into build/tools
+# `scripts/setup.sh demo` installs only Python, curl, ps and Go.
 # What conda-forge cannot deliver is skipped with a message. Its packages are cached in ~/.cache/rattler,
 # and compiled C++ in ~/.cache/ccache.
 # Nothing else is changed, and pip never installs outside of .venv and build/tools.
@@ -37,9 +39,12 @@ cd "$(dirname "$0")/.."
 # command:package
 packages=(
   python3:python3       # the SDK, tests and examples; 3.9 or newer
-  gcc:gcc               # go test -race needs cgo
   curl:curl             # the demo calls a function
-  ps:procps             # tests look at processes
+  ps:procps             # the demo and tests look at processes
+)
+tests=(
+  gcc:gcc               # go test -race needs cgo
+  /usr/include/stdlib.h:libc6-dev # and the headers that --no-install-recommends leaves out
   ip:iproute2           # tests of several nodes make network namespaces
   mkfs.ext4:e2fsprogs   # tests cut the power of a disk
   strace:strace         # tests count system calls
@@ -96,8 +101,7 @@ need() {
 }
 
 debian_packages() {
-  # The race detector needs the headers that --no-install-recommends leaves out.
-  need "${packages[@]}" /usr/include/stdlib.h:libc6-dev
+  need "${packages[@]}" "$@"
   [ -x .venv/bin/python ] || python3 -c 'import ensurepip, venv' 2>/dev/null || apt_install python3-venv
   python3 -c 'import sys; sys.exit(sys.version_info < (3, 9))' || die "python3 is older than 3.9"
 }
@@ -182,7 +186,12 @@ pythons() {
   done
 }
 
-debian_packages
+if [ "${1:-}" = demo ]; then
+  debian_packages
+  go_toolchain
+  exit
+fi
+debian_packages "${tests[@]}"
 go_toolchain
 python_packages
 case ${1:-} in
@@ -209,6 +218,7 @@ case ${1:-} in
     fi
     ;;
   pythons) pythons "${@:2}" ;;
+  postgres) compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || command -v initdb >/dev/null || apt_install postgresql ;;
   redis) need redis-server:redis-server /usr/include/hiredis/hiredis.h:libhiredis-dev ;;
   multinode | frameworks)
     requirements=test/tasks/requirements.txt
@@ -285,6 +295,12 @@ case ${1:-} in
     ;;
   uvicorn)
     command -v wrk >/dev/null || apt_install wrk
+    if [ ! -x "$tools/nginx/usr/sbin/nginx" ]; then # not installed, which would start a service
+      say "unpacking nginx into build/tools"
+      mkdir -p "$tools/nginx"
+      (cd "$tools/nginx" && apt-get download -qq nginx 2>/dev/null && dpkg -x ./*.deb . && rm ./*.deb) ||
+        die "could not download nginx; as root, type: apt-get update"
+    fi
     [ -x "$tools/http/bin/python" ] || python3 -m venv "$tools/http"
     "$tools/http/bin/python" -m pip install -q --disable-pip-version-check fastapi "uvicorn[standard]" cloudpickle msgpack
     ;;
@@ -298,5 +314,5 @@ case ${1:-} in
     go_tool protoc-gen-go google.golang.org/protobuf/cmd/protoc-gen-go "$protoc_gen_go"
     go_tool protoc-gen-go-grpc google.golang.org/grpc/cmd/protoc-gen-go-grpc "$protoc_gen_go_grpc"
     ;;
-  *) die "usage: scripts/setup.sh [cpp|java|pythons VERSION...|containers|qemu|redis|lint|multinode|dashboard|browser|packages|image|test-packages|kubernetes|ray|ml|apps|uvicorn|http|generate]" ;;
+  *) die "usage: scripts/setup.sh [demo|cpp|java|pythons VERSION...|containers|qemu|postgres|redis|lint|multinode|dashboard|browser|packages|image|test-packages|kubernetes|ray|ml|apps|uvicorn|http|generate]" ;;
 esac

@@ -3,7 +3,7 @@
     scripts/test.py [--long] [--jobs N] [STEP...]
 
 Each step writes its output to build/test/<step>.log. The failures of a step are also printed here.
-With CI=true, a step in which no test passed fails.
+With CI=true, a step in which no test passed fails, unless the whole step is skipped.
 """
 
 from __future__ import annotations
@@ -19,9 +19,10 @@ import tempfile
 import threading
 import time
 import uuid
+from collections import Counter
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor, as_completed
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Callable
 
@@ -45,6 +46,7 @@ class Step:
     command: list[str]
     read: Callable[[str], Outcome]
     seconds: float = STEP_SECONDS
+    skip: str = ""  # why this machine cannot run the step
 
 
 def go_test(name: str, *arguments: str) -> Step:
@@ -56,16 +58,21 @@ def go_test(name: str, *arguments: str) -> Step:
     return Step(name, command, read_go)
 
 
+def seeded(step: Step) -> Step:
+    """Gives a step the same faults in every run. The soak targets of make choose other seeds."""
+    return replace(step, command=["env", "YR_FAULT_SEED=1", *step.command])
+
+
 def pytest(name: str, *arguments: str) -> Step:
     command = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", "--durations=10", *arguments]
     return Step(name, command, read_pytest)
 
 
-def containers(name: str, *arguments: str) -> list[Step]:
-    """Returns a step of test/containers, if this machine lets nodes run containers without further set-up."""
+def containers(name: str, *arguments: str) -> Step:
+    """Returns a step of test/containers, which is skipped unless this machine lets nodes run containers."""
     usable = os.geteuid() == 0 and (os.access("/sys/fs/cgroup/pids", os.W_OK) or "YR_TEST_CGROUP" in os.environ)
     command = ["test/containers/run.sh", *pytest(name, "test/containers", *arguments).command]
-    return [Step(name, command, read_pytest)] if usable else []
+    return Step(name, command, read_pytest, skip="" if usable else "containers need root and writable cgroups")
 
 
 def go_packages() -> list[str]:
@@ -91,7 +98,7 @@ def daily_steps(packages: Sequence[str]) -> list[Step]:
         pytest("java", "test/java"),
         pytest("languages", "test/languages"),
         pytest("devices", "test/devices"),
-        *containers("containers"),
+        containers("containers"),
         pytest("examples", "examples/python"),
     ]
 
@@ -114,8 +121,9 @@ def long_steps(packages: Sequence[str]) -> list[Step]:
         # With several threads, the detector itself can crash under synctest ("ThreadSanitizer: CHECK failed").
         go_test("race-virtual", "-race", "-short", "-cpu=1", "-parallel=2", *virtual, "./test/sim/..."),
         go_test("faults", "-tags=long", "-run=^TestLong", "./test/..."),
+        seeded(go_test("mixed", "-tags=long", "./test/mixed")),
         pytest("python-long", "-m", "long", "--ignore=test/installs"),
-        *containers("containers-long", "-m", "long"),
+        containers("containers-long", "-m", "long"),
         pytest("installs", "-m", "long", "test/installs"),
         Step("sanitizers", ["scripts/cpp.sh", "sanitize"], read_gtest),
     ]
@@ -154,6 +162,8 @@ def end_daemons(step_id: str) -> None:
 
 def run(step: Step, interrupted: threading.Event, ci: bool) -> Outcome:
     """Runs a step until it ends, times out or is interrupted."""
+    if step.skip:
+        return Outcome(skips=Counter([step.skip]))
     began, problem, step_id = time.monotonic(), "", uuid.uuid4().hex
     with tempfile.TemporaryFile() as output:  # a daemon that outlives the step would keep a pipe open
         process = subprocess.Popen(
@@ -236,6 +246,7 @@ def main() -> int:
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.default_int_handler)
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # or the Python programs of Go tests compile the SDK every time
+    os.environ.setdefault("TEST_POISON_FREED_MEMORY", "1")  # see store/poison.go
     chosen = [step for step in steps if not arguments.names or step.name in arguments.names]
     # Everyday steps often wait for timers, so one step for each core would leave cores idle. The long ones compute.
     jobs = arguments.jobs or len(os.sched_getaffinity(0)) + (0 if arguments.long else 1)

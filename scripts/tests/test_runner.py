@@ -116,6 +116,14 @@ def test_a_stopped_step_leaves_no_process(tmp_path, prefix):
         assert select.select([pipe], [], [], 60)[0], "the child outlived its step"
 
 
+@pytest.mark.parametrize("ci", [False, True])
+def test_containers_count_as_skipped_without_root(monkeypatch, ci):
+    monkeypatch.setattr(os, "geteuid", lambda: 1000)
+    [step] = [step for step in runner.daily_steps([]) if step.name == "containers"]
+    outcome = run(step, ci)
+    assert (outcome.failed, outcome.skips) == (0, {"containers need root and writable cgroups": 1})
+
+
 def test_a_step_that_times_out_fails():
     outcome = run(shell("hangs", "exec sleep 900", seconds=0))
     assert outcome.failed == 1
