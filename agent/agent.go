@@ -447,6 +447,13 @@ func (a *Agent) serve(c *session.Conn, from origin, full bool, opened func()) {
 	if id := hello.GetWorkerId(); p.Limits && len(id) == yr.IDLen {
 		a.opt.Limiter.AwaitLimits(yr.ID(id))
 	}
+	// During a slow restart, a process gives up its connection and makes another. To resume its session on the
+	// abandoned one would end that session.
+	if hello.GetResumeToken() != "" && c.HungUp() {
+		closeFD(fd)
+		c.Close()
+		return
+	}
 	s, err := a.router.Join(p, hello)
 	if err != nil {
 		a.refuse(c, err)

@@ -174,6 +174,15 @@ func (c *Conn) ReadFirst() (h wire.Header, body []byte, fd int, err error) {
 	}
 }
 
+// HungUp reports whether a process on this machine has closed its end. It is called before Serve.
+func (c *Conn) HungUp() bool {
+	if c.IsRemote() || c.within {
+		return false
+	}
+	_, err := c.nc.Write(nil) // a Unix socket refuses even an empty write then
+	return err != nil
+}
+
 // firstDescriptor returns fd, or if it is -1 the first descriptor of a control
 // message, and closes the others.
 func firstDescriptor(fd int, oob []byte) int {

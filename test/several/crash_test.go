@@ -2,7 +2,11 @@ package several
 
 import (
 	"fmt"
+	"syscall"
 	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
 
 	"yr/test/harness"
 )
@@ -78,4 +82,37 @@ func TestACrashOfADaemonChangesNoBytesThatAreInUse(t *testing.T) {
 		f, err := b.Footprint()
 		return err == nil && f["objects"]+f["store_live_bytes"] == 0, fmt.Sprint(f, err)
 	})
+}
+
+const counterThroughARestart = `
+@yr.instance
+class Counter:
+    count = 0
+
+    def add(self):
+        self.count += 1
+        return self.count
+
+yr.init()
+counter = Counter.invoke()
+assert yr.get(counter.add.invoke(), 60) == 1
+say("counted")
+sys.stdin.readline()
+assert yr.get(counter.add.invoke(), 60) == 2
+`
+
+// The SDKs wait 10 s for a WELCOME, and then connect again. The abandoned connections stay in the socket's backlog.
+func TestProgramsAndWorkersSurviveASlowRestartOfTheDaemon(t *testing.T) {
+	t.Parallel()
+	n := harness.StartComputer(t, 1, 0).Nodes[0]
+	p := driver(n, counterThroughARestart)
+	p.Says("counted")
+	daemon := n.Child()
+	require.NoError(t, syscall.Kill(n.Parent(), syscall.SIGSTOP))
+	n.Kill()
+	time.Sleep(12 * time.Second)
+	require.NoError(t, syscall.Kill(n.Parent(), syscall.SIGCONT))
+	n.Restarted(daemon)
+	p.Tell("restarted")
+	p.MustEnd()
 }

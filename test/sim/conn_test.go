@@ -163,6 +163,8 @@ func (c *conn) Write(b []byte) (int, error) {
 		return 0, err
 	}
 	switch {
+	case len(b) == 0 && c.peer.closed && c.peer.owner.machine == c.owner.machine: // as on a Unix socket
+		return 0, &net.OpError{Op: "write", Net: "unix", Err: syscall.EPIPE}
 	case len(b) == 0:
 	case c.net.slowLinks.Load() && !c.peer.closed && bytes.Contains(b, []byte("link")):
 		c.send(segment{data: bytes.Clone(b), due: time.Now().Add(650 * time.Millisecond)})
