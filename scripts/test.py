@@ -247,6 +247,7 @@ def main() -> int:
         signal.signal(number, signal.default_int_handler)
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # or the Python programs of Go tests compile the SDK every time
     os.environ.setdefault("TEST_POISON_FREED_MEMORY", "1")  # see store/poison.go
+    os.environ.setdefault("RAPID_SEED", "1")  # of the property tests in Go
     chosen = [step for step in steps if not arguments.names or step.name in arguments.names]
     # Everyday steps often wait for timers, so one step for each core would leave cores idle. The long ones compute.
     jobs = arguments.jobs or len(os.sched_getaffinity(0)) + (0 if arguments.long else 1)
