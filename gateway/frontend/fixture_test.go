@@ -22,6 +22,7 @@ import (
 	"yr/gateway/frontend"
 	"yr/pkg/yr"
 	"yr/test/inprocess/servicetest"
+	"yr/workloads/services"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -57,7 +58,7 @@ func onNode(t *testing.T, test func(t *testing.T, n *node)) {
 func newNode(t *testing.T, cluster *servicetest.Cluster, name yr.Node) *node {
 	n := &node{Node: cluster.Node(name), t: t, cluster: cluster}
 	network, clients := cluster.Network(name, "http"), gateway.NewClients(n.Agent)
-	ctx, end := context.WithCancel(context.Background())
+	ctx, end := context.WithCancelCause(context.Background())
 	n.handler = frontend.New(ctx, frontend.Options{
 		Node: name, Services: n.Services, Registry: n.Registry, Records: cluster.Records, Client: clients.ForTenant, Dial: network.Dial,
 	})
@@ -70,6 +71,7 @@ func newNode(t *testing.T, cluster *servicetest.Cluster, name yr.Node) *node {
 		}
 		routes.ServeHTTP(w, r)
 	})}
+	n.server.BaseContext = func(net.Listener) context.Context { return ctx }
 	go func() { _ = n.server.Serve(network.Listener) }()
 	n.client = &http.Client{Transport: &http.Transport{
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return network.Dial(ctx, address) },
@@ -77,9 +79,10 @@ func newNode(t *testing.T, cluster *servicetest.Cluster, name yr.Node) *node {
 	n.stop = sync.OnceFunc(func() {
 		ctx := context.Background()
 		require.NoError(t, n.Close(ctx))
-		end()
+		end(services.ErrShutdown)
+		require.NoError(t, n.server.Shutdown(ctx))
 		n.handler.Close(context.Background())
-		require.NoError(t, errors.Join(n.server.Close(), clients.Close(ctx), n.Member().Close(ctx)))
+		require.NoError(t, errors.Join(clients.Close(ctx), n.Member().Close(ctx)))
 		n.client.CloseIdleConnections()
 	})
 	t.Cleanup(n.stop)

@@ -61,7 +61,7 @@ func (h *Handler) forward(w http.ResponseWriter, r *http.Request, c *call) (resp
 
 // proxyToOwner proxies a request to the owner, and gives up when the owner's lease ends.
 func (h *Handler) proxyToOwner(w http.ResponseWriter, r *http.Request, owner ownership.Owner, hops int) error {
-	ctx, cancel := context.WithCancelCause(r.Context())
+	ctx, cancel := h.withStopGrace(r.Context())
 	defer cancel(nil)
 	defer time.AfterFunc(leaseCheckInterval, func() {
 		for retry.Sleep(ctx, leaseCheckInterval) {
@@ -76,4 +76,24 @@ func (h *Handler) proxyToOwner(w http.ResponseWriter, r *http.Request, owner own
 			out.Header[siteHeader] = site
 		}
 	}})
+}
+
+// withStopGrace returns a context that ends with the request's context, unless that ends because this node stops.
+// Then the owner, which keeps running, has until the end of the grace period to respond.
+func (h *Handler) withStopGrace(request context.Context) (context.Context, context.CancelCauseFunc) {
+	ctx, cancel := context.WithCancelCause(context.WithoutCancel(request))
+	unregister := context.AfterFunc(request, func() {
+		cause := context.Cause(request)
+		if errors.Is(cause, services.ErrShutdown) {
+			select {
+			case <-h.stopGrace.Done():
+			case <-ctx.Done():
+			}
+		}
+		cancel(cause)
+	})
+	return ctx, func(cause error) {
+		unregister()
+		cancel(cause)
+	}
 }

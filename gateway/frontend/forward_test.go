@@ -8,6 +8,7 @@ import (
 
 	"yr/pkg/yr"
 	"yr/test/inprocess/servicetest"
+	"yr/workloads/services"
 )
 
 // withOwner runs a test with two nodes. The first owns the function, whose handler answers with the name of its node.
@@ -64,4 +65,27 @@ func TestARequestWhoseOwnerIsLostIsNotSentAgain(t *testing.T) {
 			})
 		})
 	}
+}
+
+// postAndStop stops a node one second into a request.
+func postAndStop(n *node, body string) response {
+	responded := make(chan response, 1)
+	go func() { responded <- n.post(path, body) }()
+	advance(time.Second)
+	n.stop()
+	return <-responded
+}
+
+func TestAStoppingNodeWaitsForARequestThatItHasForwarded(t *testing.T) {
+	withOwner(t, func(t *testing.T, _, other *node) {
+		require.Equal(t, "a", postAndStop(other, "5s").ok())
+	})
+}
+
+func TestAForwardedRequestDelaysAStopOnlyForTheGracePeriod(t *testing.T) {
+	withOwner(t, func(t *testing.T, _, other *node) {
+		began := time.Now()
+		require.Contains(t, postAndStop(other, "30s").fails(500, 1007), "may have run")
+		require.WithinRange(t, time.Now(), began.Add(services.CloseGrace), began.Add(services.CloseGrace+2*time.Second))
+	})
 }

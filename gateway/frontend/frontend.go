@@ -16,6 +16,7 @@ import (
 	"yr/pkg/durable"
 	"yr/pkg/functions"
 	"yr/pkg/httpclient"
+	"yr/pkg/retry"
 	"yr/pkg/telemetry"
 	"yr/pkg/yr"
 	sdk "yr/sdk/go/yr"
@@ -54,6 +55,10 @@ type Handler struct {
 	idle                   idleConns    // to applications of this node
 	errorLog               *log.Logger  // for the reverse proxies
 
+	// stopGrace ends services.CloseGrace after ctx, or at Close. Forwarded requests outlive ctx until then.
+	stopGrace    context.Context
+	endStopGrace context.CancelFunc
+
 	ctx        context.Context
 	asyncCalls *ownership.WorkItems // asynchronous calls; nil without Services
 	accepting  atomic.Int32         // asynchronous calls that are being stored
@@ -67,6 +72,11 @@ func New(ctx context.Context, o Options) *Handler {
 		commands: newCommandClient(), commandsOnce: httpclient.New(httpclient.Options{Dial: dialApp, DialTimeout: dialTimeout}),
 		idle: idleConns{to: map[string][]*appConn{}}, errorLog: log.New(o.Log, "", 0),
 	}
+	h.stopGrace, h.endStopGrace = context.WithCancel(context.WithoutCancel(ctx))
+	context.AfterFunc(ctx, func() {
+		retry.Sleep(h.stopGrace, services.CloseGrace)
+		h.endStopGrace()
+	})
 	if o.Services != nil {
 		h.results = results.Store{Records: o.Records, Member: o.Services.Member()}
 		h.asyncCalls = ownership.NewWorkItems(o.Services.Member(), callsPrefix, h.runAsync)
@@ -77,6 +87,7 @@ func New(ctx context.Context, o Options) *Handler {
 
 // Close waits until the results of the asynchronous calls that run are stored, or ctx ends.
 func (h *Handler) Close(ctx context.Context) {
+	h.endStopGrace()
 	if h.asyncCalls != nil {
 		h.asyncCalls.Close(ctx)
 	}

@@ -22,8 +22,10 @@ import (
 const (
 	reconcileInterval = 50 * time.Millisecond // while any version is active
 	claimInterval     = time.Second
-	closeGrace        = 5 * time.Second // for running requests when the node stops
 )
+
+// CloseGrace is how long a stopping node waits for the requests that it runs or has forwarded.
+const CloseGrace = 5 * time.Second
 
 // Options configure Services.
 type Options struct {
@@ -111,7 +113,8 @@ func (s *Services) Open(context.Context) error {
 	return nil
 }
 
-// Close rejects waiting requests, gives running requests closeGrace to finish, and releases all instances to the next owner.
+// Close rejects waiting requests, gives running requests CloseGrace to finish,
+// and releases all instances to the next owner.
 func (s *Services) Close(ctx context.Context) error {
 	s.mu.Lock()
 	s.closed = true
@@ -119,7 +122,7 @@ func (s *Services) Close(ctx context.Context) error {
 		v.close(errStopping, (*instance).Release)
 	}
 	s.mu.Unlock()
-	grace, cancel := context.WithTimeout(ctx, closeGrace)
+	grace, cancel := context.WithTimeout(ctx, CloseGrace)
 	defer cancel()
 	ownership.Wait(grace, &s.callers)
 	s.cancel()
