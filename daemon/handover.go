@@ -35,6 +35,14 @@ var (
 // The drain is in the registry, and stays there if the node is killed or cannot tell the leader that it leaves.
 func (d *Daemon) handoverMarker() string { return filepath.Join(d.plan.Settings.DataDir, "handover") }
 
+// PrepareStop comes before Close when the node was asked to stop. It gives the queues of services to other nodes,
+// and makes Close hand over the keys.
+func (d *Daemon) PrepareStop() {
+	d.stopping.Store(true)
+	d.handOverServices()
+	d.handOver()
+}
+
 // handOverServices runs first in a stop, while the node still answers and passes on requests.
 func (d *Daemon) handOverServices() {
 	s := &d.plan.Settings

@@ -80,9 +80,7 @@ func Main(planPath string) int {
 	case <-ended.Done():
 		logf("stopping: %v", context.Cause(ended))
 		if errors.Is(context.Cause(ended), errAsked) {
-			d.stopping.Store(true)
-			d.handOverServices()
-			d.handOver()
+			d.PrepareStop()
 		}
 	case <-d.Failed():
 		logf("a part of the daemon failed: %v", d.Err())

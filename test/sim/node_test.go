@@ -133,6 +133,7 @@ func (n *node) supervise(p *parent, run *daemonRun) {
 				err = run.Err()
 			case <-run.stop:
 				run.open.Store(false)
+				run.PrepareStop()
 				n.cluster.tracef("the daemon of %s has stopped: %v", n.name, run.closeWithin(30*time.Second))
 				return
 			}
