@@ -15,8 +15,9 @@ namespace {
 constexpr size_t kFrameBytes = 4 << 20;
 // A batch publishes its values after this many bytes, so that the node can evict them to free memory.
 constexpr size_t kPlacedBytes = 16 << 20;
-// A response may be this much later than its timeout, because detecting a dead node takes 5 s.
-constexpr int64_t kGraceMs = 7000;
+// A response may be this much later than its timeout. The daemon tries other nodes for 10 s (Patience in agent/keys),
+// so a shorter wait would fail requests that are about to succeed.
+constexpr int64_t kGraceMs = 12'000;
 // The time that writing through takes at this rate is added to a timeout.
 constexpr int64_t kSlowestBytesPerMs = 10'000;
 

@@ -1,5 +1,7 @@
 // Keys, streams and saved state through the C interface. datasystem/tests has the rules of each call.
+#include <chrono>
 #include <csignal>
+#include <thread>
 
 #include "core/keys.h"
 #include "core/stream_frames.h"
@@ -138,6 +140,23 @@ TEST(Data, StateIsReplacedAsAWhole) {
     EXPECT_EQ(yr_state_save(driver, id.c_str(), "", YR_MAX_STATE + 1, kTimeoutMs), YR_INVALID);
     yr_bytes name = Borrow(key);
     EXPECT_EQ(yr_keys_get(driver, &name, nullptr, 1, 0, &view, nullptr), YR_NO_KEY) << "programs cannot name it";
+}
+
+TEST(Data, IsAwaitedAsLongAsAStalledReplicaMayTake) {
+    Cluster cluster;
+    Driver driver({{"role", "data"}}, cluster);
+    EXPECT_OK(Set(driver, "key", "value"));
+    cluster.Signal(SIGSTOP);
+    std::thread resume([&] {
+        std::this_thread::sleep_for(std::chrono::milliseconds(7500));  // then a primary continues without its replica
+        cluster.Signal(SIGCONT);
+    });
+    yr_bytes name = Borrow("key");
+    yr_view view;
+    const yr_code code = yr_keys_get(driver, &name, nullptr, 1, 0, &view, nullptr);
+    resume.join();
+    ASSERT_EQ(code, YR_OK);
+    EXPECT_EQ(Taken(view), "value");
 }
 
 TEST(Data, OutlivesACrashOfTheDaemon) {

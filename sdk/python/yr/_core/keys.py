@@ -27,7 +27,9 @@ _SECOND_LEVEL = {1: "WRITE_THROUGH_L2_CACHE", 2: "WRITE_BACK_L2_CACHE", 4: "WRIT
 BATCH_BYTES = 4 << 20  # a longer list of keys and values travels in several frames
 BATCH_KEYS = 10_000  # in one frame, and nested in one value
 MAX_KEY = 1024
-GRACE = 7.0  # seconds that an answer may come later: a node that dies with what was asked is given up after 5
+# Seconds by which a response may be later than its timeout. The daemon tries other nodes for 10 s (Patience in
+# agent/keys), so a shorter wait would fail requests that are about to succeed.
+GRACE = 12.0
 WRITE_THROUGH = 1
 SLOWEST_RATE = 10_000_000  # bytes a second: the time that writing through takes at this rate is added to a timeout
 
