@@ -44,6 +44,10 @@ type fsm struct {
 	reads  sync.RWMutex  // held for reading while the tables are read, for writing to replace or close them
 	closed bool          // protected by reads
 
+	// applying is a lock that Apply holds, so that the tables are not closed under it. Apply cannot hold reads instead:
+	// it may wait for a failed disk forever, and close must return all the same.
+	applying chan struct{}
+
 	bytes   atomic.Int64 // of entries applied since the last snapshot
 	entries atomic.Int64
 	full    chan struct{} // a snapshot is due
@@ -151,26 +155,40 @@ func (f *fsm) view() (done func(), err error) {
 // close ends the use of the tables. What was not flushed is made from the log again.
 func (f *fsm) close() error {
 	f.reads.Lock()
-	defer f.reads.Unlock()
-	if f.closed || f.m == nil {
+	wasOpen := !f.closed && f.m != nil
+	f.closed = true
+	f.reads.Unlock()
+	if !wasOpen {
 		return nil
 	}
-	f.closed = true
 	if f.broken.Load() == nil {
-		return f.m.db.Close()
+		return f.closeTables()
 	}
 	// Pebble may wait for ever for a disk that does not answer. It then keeps its lock,
 	// and only another process can open the tables again.
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		_ = f.m.db.Close()
+		_ = f.closeTables()
 	}()
 	select {
 	case <-ended:
 	case <-time.After(closeTimeout):
 	}
 	return nil
+}
+
+// closeTables first waits for the entry that is being applied. Raft may still run if the voter has failed.
+func (f *fsm) closeTables() error {
+	f.applying <- struct{}{}
+	defer func() { <-f.applying }()
+	return f.m.db.Close()
+}
+
+func (f *fsm) isClosed() bool {
+	f.reads.RLock()
+	defer f.reads.RUnlock()
+	return f.closed
 }
 
 // closeTimeout bounds the wait for tables that broke.
@@ -183,6 +201,11 @@ func (f *fsm) StoreConfiguration(_ uint64, c raft.Configuration) { f.voters(c) }
 func (f *fsm) Apply(l *raft.Log) any {
 	if p := f.broken.Load(); p != nil {
 		return *p
+	}
+	f.applying <- struct{}{}
+	defer func() { <-f.applying }()
+	if f.isClosed() {
+		return ErrClosed
 	}
 	if l.Index <= f.m.meta.index {
 		return nil // the tables were ahead of the snapshot that Raft began with

@@ -197,7 +197,7 @@ func (g *Group) openDisk() error {
 	g.fsm = &fsm{
 		dir: o.Dir, group: o.Group, fault: o.Fault, blobs: g.blobs, full: make(chan struct{}, 1), down: make(chan struct{}),
 		failed: g.fail, restored: g.stateReplaced, voters: g.votersChanged, retrier: g.retrier,
-		scale: scale, capacity: o.capacity, superseded: make(chan struct{}, 1),
+		scale: scale, capacity: o.capacity, superseded: make(chan struct{}, 1), applying: make(chan struct{}, 1),
 	}
 	if err := g.fsm.open(g.snapshots); err != nil {
 		return err
