@@ -245,6 +245,9 @@ func (c *Call) tail() wire.Tail {
 // Set is the calls of one target. A call is in at most one set.
 type Set struct{ calls []*Call }
 
+// Len is the number of members.
+func (s *Set) Len() int { return len(s.calls) }
+
 // Add inserts a call.
 func (s *Set) Add(c *Call) {
 	c.setIndex = int32(len(s.calls)) //nolint:gosec // bounded by the sessions' credit

@@ -212,6 +212,12 @@ func (c *Call) spendRetry() bool {
 	return true
 }
 
+// CountLostAttempt records that a method's call was interrupted by a crash, and returns how often it has been started.
+func (c *Call) CountLostAttempt() uint32 {
+	c.attempt++
+	return c.attempt
+}
+
 // CallerGone leaves the calls of an ended session without a caller, and stops its generators.
 func (t *Table) CallerGone(s *Caller) {
 	s.gone = true

@@ -68,6 +68,7 @@ func placementOptions(o *wirepb.Options) *wirepb.Options {
 	return &wirepb.Options{
 		Cpu: o.GetCpu(), Memory: o.GetMemory(), CustomResources: o.GetCustomResources(), Priority: o.GetPriority(), Account: o.GetAccount(),
 		ResourceGroup: o.GetResourceGroup(), Bundle: o.GetBundle(), Affinities: o.GetAffinities(), PreferredOrFail: o.GetPreferredOrFail(),
+		WaitForNode: o.GetWaitForNode(),
 	}
 }
 
@@ -91,6 +92,12 @@ func NeedOf(o *wirepb.Options) yr.Resources {
 
 // WaitsFor is the reason why work waits, until a better one is known.
 func WaitsFor(need yr.Resources) string { return "it waits for " + need.String() }
+
+// WaitsForNode reports whether a claim that was refused with code waits until a suitable node joins. No new node can
+// help in a resource group.
+func (c *Claim) WaitsForNode(code yr.Code) bool {
+	return code == yr.ResourceConfigError && c.Options.GetWaitForNode() && c.Options.GetResourceGroup() == ""
+}
 
 // Plan returns what the claim holds on this node.
 func (c *Claim) Plan() *scheduler.Plan { return &c.plan }

@@ -25,7 +25,7 @@ func (l *Ledger) Validate(tenant yr.Tenant, o *wirepb.Options) error {
 	}
 	c := NewClaim(fair.Owner{Tenant: tenant}, o)
 	plan := scheduler.Place(l.state(l.node), c.Request())
-	if plan.Verdict == scheduler.Never && (l.peers.Standalone() || plan.Code == yr.ParamInvalid) {
+	if plan.Verdict == scheduler.Never && !c.WaitsForNode(plan.Code) && (l.peers.Standalone() || plan.Code == yr.ParamInvalid) {
 		return yr.E("schedule", plan.Code, "%s", plan.Reason)
 	}
 	return nil

@@ -101,6 +101,7 @@ func (in *Instance) wireState() uint32 { return uint32(in.state) } //nolint:gose
 
 func (in *Instance) sendState(s *calls.Caller) {
 	e := &wirepb.InstanceEvent{InstanceId: in.id[:], State: in.wireState(), Kept: in.record != nil, Cause: strings.ToValidUTF8(in.cause, "?")}
+	e.HandleObject = in.handles.objectID
 	if s.Peer != nil {
 		e.Class = in.class
 	}
@@ -131,12 +132,7 @@ func (t *Table) HandleKill(s *calls.Caller, corr uint64, m *wirepb.Kill) {
 	case in != nil && in.move.home != "", in == nil && proxy != nil && proxy.state == yr.StateSuspend && home == nil:
 		t.loop.After(killRetry, func() { t.HandleKill(s, corr, m) })
 	case in != nil:
-		if m.GetWait() {
-			in.onEnded = append(in.onEnded, func() { s.Done(corr, nil) })
-		} else {
-			s.Done(corr, nil)
-		}
-		in.terminate(yr.InstanceExited, "it was terminated")
+		in.kill(m, func() { s.Done(corr, nil) })
 	case foreign && !ended, !foreign && home != nil && home != s.Peer:
 		t.forwardKill(id, m, func(err error) { s.Done(corr, err) })
 	case foreign && end.State == yr.StateFatal.String(): // perhaps only its proxy has failed, in a partition
@@ -153,11 +149,38 @@ func (t *Table) HandleKill(s *calls.Caller, corr uint64, m *wirepb.Kill) {
 	}
 }
 
+func (in *Instance) kill(m *wirepb.Kill, done func()) {
+	if m.GetRestart() && !in.stopping() && in.mayRestart() {
+		if w := in.worker; w != nil && w.HasConnected() { // otherwise its next process has run nothing yet
+			w.Kill("it was killed")
+		}
+		done()
+		return
+	}
+	if m.GetWait() {
+		in.onEnded = append(in.onEnded, done)
+	} else {
+		done()
+	}
+	if !m.GetForce() {
+		in.terminate(yr.InstanceExited, "it was terminated")
+		return
+	}
+	if in.worker != nil {
+		in.worker.Kill("it was killed")
+	}
+	in.terminate(yr.InstanceExited, "it was killed")
+}
+
 func (t *Table) forwardKill(id yr.ID, m *wirepb.Kill, done func(error)) {
 	t.opt.Peers.Resolve(id.Tag(), func(home *peers.Peer, err error) {
 		home = cmp.Or(t.proxies[id].home(), home) // it may have moved
 		if home == nil {
 			done(yr.E("kill", yr.InstanceNotFound, "there is no instance %s: %s", id, yr.Reason(err)))
+			return
+		}
+		if m.GetForce() && home.IgnoresForce() {
+			done(yr.E("kill", yr.ParamInvalid, "node %s runs a version of yr that cannot force a kill; upgrade it", home.Node))
 			return
 		}
 		status := &wirepb.Status{}

@@ -48,6 +48,7 @@ type Instance struct {
 
 	queue   queue
 	name    name
+	handles handles
 	move    move
 	renewAt time.Time            // of its saved state
 	record  *wirepb.KeptInstance // set if it outlives its home
@@ -140,6 +141,9 @@ func (in *Instance) begin() {
 		return
 	}
 	in.setState(yr.StateScheduling, "it waits for its arguments")
+	if in.options.GetName() != "" { // its handles can be passed on from now
+		in.notifyWatchers()
+	}
 	in.constructor.Submit()
 }
 
@@ -240,7 +244,7 @@ func (in *Instance) terminate(code yr.Code, reason string) {
 	switch w, grace := in.worker, in.table.opt.Workers.Grace(in.options); {
 	case w == nil:
 		in.finish()
-	case !w.Connected() || grace == 0 || w.Constructing():
+	case !w.Connected() || grace == 0 || w.Constructing() || w.Killed():
 		w.Stop(in.reason)
 	default:
 		w.Shutdown(in.reason, grace, in.outlivesNode())

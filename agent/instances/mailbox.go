@@ -78,6 +78,7 @@ func (m mailbox) Withdraw(c *calls.Call) {
 
 func (m mailbox) Detach(c *calls.Call, _ calls.State) {
 	m.in.queue.all.Remove(c)
+	m.in.checkReachableSoon()
 	if c.InMailbox { // the calls behind it may have waited only for this one
 		m.in.queue.leave(c)
 		m.in.laneOf(c).Dropped()

@@ -29,6 +29,7 @@ func (in *Instance) nameKey() names.Key {
 
 func (in *Instance) claimName() {
 	t, key := in.table, in.nameKey()
+	t.named[key].endIfUnreachable()
 	if first := t.named[key]; first != nil {
 		if in.checkClass(first.id, first.class, t.loop.Node) {
 			in.becomeAlias(first)
@@ -96,7 +97,7 @@ func (in *Instance) followHolder(holder names.Record) {
 				"the name is taken by instance %s on node %s, which does not answer for it; try again", holder.Instance, holder.Node))
 		case in.checkClass(id, found.GetClass(), holder.Node):
 			first := t.proxyByTag(id, in.job)
-			first.descriptor = found.GetDescriptor_()
+			first.descriptor, first.handles.objectID = found.GetDescriptor_(), found.GetHandleObject()
 			in.becomeAlias(first)
 		}
 	})
@@ -104,12 +105,18 @@ func (in *Instance) followHolder(holder names.Record) {
 
 func (in *Instance) becomeAlias(first *Instance) {
 	in.aliasOf = first
+	if in.handles.object == nil || in.handles.uncounted {
+		first.AddUncountedHandle()
+	}
 	in.table.remove(in)
 	in.releaseConstructor()
 	in.transferCalls(first)
 	for s := range in.watchers {
 		first.watch(s)
-		s.Send(wire.Instance, 0, &wirepb.InstanceEvent{InstanceId: in.id[:], State: first.wireState(), BoundTo: first.id[:], Descriptor_: first.descriptor})
+		s.Send(wire.Instance, 0, &wirepb.InstanceEvent{
+			InstanceId: in.id[:], State: first.wireState(), BoundTo: first.id[:], Descriptor_: first.descriptor,
+			HandleObject: first.handles.objectID,
+		})
 	}
 	in.watchers = nil
 }
@@ -157,11 +164,12 @@ func (t *Table) HandleLookup(s *calls.Caller, corr uint64, m *wirepb.Lookup) {
 	if s.Peer == nil {
 		key.Tenant, key.Namespace = s.Job.Tenant, cmp.Or(key.Namespace, s.Job.Namespace)
 	}
+	t.named[key].endIfUnreachable()
 	in, found := t.named[key], &wirepb.Found{}
 	if in != nil && !in.state.Ended() {
 		found = &wirepb.Found{
 			Found: in.state == yr.StateRunning, InstanceId: in.id[:], Descriptor_: in.descriptor, Language: in.job.LanguageOf(in.options),
-			State: in.wireState(), Ordered: in.options.GetOrdered(), Class: in.class,
+			State: in.wireState(), Ordered: in.options.GetOrdered(), Class: in.class, HandleObject: in.handles.objectID,
 		}
 	}
 	respond := func(local bool) {

@@ -104,7 +104,7 @@ func (in *Instance) bindAt(home *peers.Peer) {
 }
 
 func (in *Instance) sendBind() {
-	in.proxy.home.Send(wire.Bind, 0, &wirepb.Bind{Number: in.proxy.number, InstanceId: in.id[:]})
+	in.proxy.home.Send(wire.Bind, 0, &wirepb.Bind{Number: in.proxy.number, InstanceId: in.id[:], Counted: !in.handles.uncounted})
 }
 
 // Resync binds the instances of a restarted peer again.

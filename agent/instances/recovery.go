@@ -27,6 +27,9 @@ func (t *Table) Recover(w *workers.Worker, m *wirepb.Create, stage workers.Stage
 	in.job, in.worker, in.lastWorker, in.encoded, in.restarts = w.Job, w, w.ID, w.Create, w.Restarts
 	in.unconstructed, in.scheduleBy = stage == workers.Unconstructed, time.Time{}
 	t.add(in)
+	if !in.options.GetEndWithHandles() { // The previous daemon may have known of an uncounted handle.
+		in.AddUncountedHandle()
+	}
 	if in.constructor == nil && in.restartable() && (len(m.GetCode()) > 0 || m.GetSymbol() != nil) {
 		in.constructor, _ = t.opt.Calls.NewConstructor(nil, in.id, in.job, constructor{mailbox{in}}, jobs.ReadCode(m), m) // it has no dependencies
 	}

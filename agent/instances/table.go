@@ -75,6 +75,7 @@ func (t *Table) Get(id yr.ID) *Instance { return t.instances[id] }
 func (t *Table) add(in *Instance) {
 	t.instances[in.id] = in
 	in.job.Add(in.part(), 1)
+	in.holdHandleObject()
 }
 
 // remove reports whether the instance was listed.
@@ -85,6 +86,7 @@ func (t *Table) remove(in *Instance) bool {
 	delete(t.instances, in.id)
 	in.demand.Cancel()
 	in.job.Add(in.part(), -1)
+	in.releaseHandleObject()
 	return true
 }
 
@@ -93,14 +95,13 @@ func (t *Table) Existing(s *calls.Caller, id yr.ID) (*Instance, error) {
 	in := t.instances[id]
 	switch {
 	case in == nil:
+	case in.options == nil: // a handle was bound before its creator came back
 	case !t.loop.Recovering() || in.job != s.Job:
 		return nil, fmt.Errorf("there is an instance %s already", id)
 	case in.worker == nil || in.state.Ended():
-		t.remove(in)
 	case in.unconstructed:
 		in.setState(yr.StateExited, "it is made again")
 		in.worker.Stop(in.reason)
-		t.remove(in)
 	default:
 		return in, nil
 	}
@@ -149,8 +150,24 @@ func (t *Table) create(s *calls.Caller, id yr.ID, j *jobs.Job, code *jobs.Code, 
 	if err != nil {
 		return nil, err
 	}
-	t.add(in)
+	if previous := t.instances[id]; previous != nil {
+		in.replace(previous)
+	} else {
+		t.add(in)
+	}
 	return in, nil
+}
+
+// replace lists the instance of a resent CREATE, and takes over the handles and calls that have arrived before it.
+func (in *Instance) replace(previous *Instance) {
+	in.table.remove(previous)
+	in.table.add(in)
+	in.watchers, in.handles.uncounted = previous.watchers, previous.handles.uncounted
+	previous.watchers, previous.aliasOf = nil, in
+	if in.table.named[in.nameKey()] == previous {
+		delete(in.table.named, in.nameKey())
+	}
+	previous.transferCalls(in)
 }
 
 // selfContained reports whether an instance can be created again when all objects are gone.
@@ -177,6 +194,7 @@ func (t *Table) Tick() {
 	for _, in := range t.instances {
 		in.renewSavedState()
 		in.checkTimeouts()
+		in.endIfUnreachable()
 		if in.record != nil { // it leaves the queue while the node is isolated
 			in.demand.Raise()
 		}

@@ -69,6 +69,7 @@ func (o owner) Constructed(w *workers.Worker, values []wire.Value) bool {
 		in.releaseConstructor()
 	}
 	in.dispatch()
+	in.checkReachableSoon()
 	return true
 }
 
@@ -127,6 +128,11 @@ func (o owner) WorkerExited(w *workers.Worker, e workers.Exit) {
 	}
 }
 
+func (in *Instance) mayRestart() bool {
+	hasRetries := uint64(in.restarts) < uint64(in.options.GetRecoverRetryTimes())+uint64(in.moves)
+	return in.restartable() && hasRetries && in.constructor != nil && (!in.job.Ended() || in.options.GetDetached())
+}
+
 func (in *Instance) restartOrFail(w *workers.Worker, e workers.Exit) {
 	if in.move.next != nil {
 		in.endMove()
@@ -134,10 +140,10 @@ func (in *Instance) restartOrFail(w *workers.Worker, e workers.Exit) {
 	if e.Evacuated {
 		in.moves++
 	}
-	hasRetries := uint64(in.restarts) < uint64(in.options.GetRecoverRetryTimes())+uint64(in.moves)
-	if in.restartable() && hasRetries && in.constructor != nil && (!in.job.Ended() || in.options.GetDetached()) {
+	if in.mayRestart() {
 		in.countRestart()
 		in.table.restarts++
+		in.failInterrupted(w, &e)
 		w.Requeue(e.Unanswered) // at least once: they may have run
 		in.setState(yr.StateFailed, fmt.Sprintf("its process ended (%s); restarting, attempt %d", e.Text, in.restarts))
 		in.notifyWatchers()
@@ -151,6 +157,18 @@ func (in *Instance) restartOrFail(w *workers.Worker, e workers.Exit) {
 	}
 	cause := yr.E("instance "+name, cmp.Or(e.Code, yr.InstanceExited), "its process ended (%s); see `yr logs %s`%s", e.Text, in.id, advice)
 	in.endWith(yr.StateFatal, objects.ErrorValue(cause.With(e.Detail)))
+}
+
+// failInterrupted fails the calls that a crashed worker may have started, and that must not be started again.
+func (in *Instance) failInterrupted(w *workers.Worker, e *workers.Exit) {
+	limit := in.options.GetMethodAttempts()
+	for _, c := range e.Unanswered {
+		if limit > 0 && c.RunsOn(w) && !e.Unstarted(c) && c.CountLostAttempt() >= limit {
+			c.Fail(yr.E("call "+c.Name(), yr.InstanceExited,
+				"the process of instance %s ended while the call ran (%s), and is being restarted; "+
+					"raise method_retry_times if the call may run again", in.label(), e.Text).With(e.Detail))
+		}
+	}
 }
 
 func (in *Instance) countRestart() {

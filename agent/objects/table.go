@@ -89,6 +89,7 @@ type Table struct {
 	cache      *store.Holder[Waiter] // holds the copies of other nodes' objects
 	cachedFor  map[yr.ID]*peers.Peer // the peer that has sent each cached argument
 	kept       *store.Holder[Waiter] // see Keep
+	watched    map[*Object]func()    // see HoldAndWatch
 	recovered  *store.Holder[Waiter] // during recovery, holds what peers have reported until its users are back
 
 	places *placeTable
@@ -113,7 +114,7 @@ func New(l *loop.Loop, p *peers.Table, opt Options) *Table {
 	t.references = references.New(referencesHost{t})
 	t.references.OnHeir = t.announceSuccessor
 	t.names = store.NewNames(t.freed)
-	t.names.OnLast = t.breakCycle
+	t.names.OnLast, t.watched = t.oneReferenceLeft, make(map[*Object]func())
 	t.kept = t.names.Join(yr.NewID(), "")
 	t.cache, t.cachedFor = t.names.Join(yr.NewID(), ""), make(map[yr.ID]*peers.Peer)
 	var disk spill.Disk
@@ -143,6 +144,27 @@ func (t *Table) Unhold(o *Object) {
 		t.places.clearReaders(o.Value.Place)
 	}
 	t.names.Unhold(o)
+}
+
+// HoldAndWatch holds an object, and calls onlyHolder whenever no other reference is left. onlyHolder must not change
+// the table.
+func (t *Table) HoldAndWatch(o *Object, onlyHolder func()) {
+	t.Hold(o)
+	t.watched[o] = onlyHolder
+}
+
+// UnholdWatched undoes HoldAndWatch.
+func (t *Table) UnholdWatched(o *Object) {
+	delete(t.watched, o)
+	t.Unhold(o)
+}
+
+// hot: about once per object.
+func (t *Table) oneReferenceLeft(o *Object) {
+	t.breakCycle(o)
+	if o.Holds() == 1 && t.watched[o] != nil {
+		t.watched[o]()
+	}
 }
 
 // Keep keeps an object alive until Drop. Unlike a held object, it may be spilled or evicted meanwhile.

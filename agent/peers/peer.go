@@ -71,6 +71,9 @@ func (p *Peer) HandsOver() bool { return p.handshake.GetDrains() }
 // SharesFairly reports whether the peer is known to understand DEMAND.
 func (p *Peer) SharesFairly() bool { return p.handshake.GetDemands() }
 
+// IgnoresForce reports whether the peer is known to treat a forced KILL like a plain one.
+func (p *Peer) IgnoresForce() bool { return p.Greeted() && !p.handshake.GetForcesKills() }
+
 // TooOld is the reason why a peer that does not understand those frames blocks a drain.
 func (p *Peer) TooOld() string {
 	return fmt.Sprintf("node %s runs a version of yr that takes nothing over; upgrade it first", p.Node)

@@ -116,6 +116,8 @@ func (s *Session) checkFrames(frames []frame) (err error) {
 			check(m.GetCodeObject(), m.GetInstanceId(), bytes.Join(m.GetDeps(), nil))
 		case *wirepb.Bind:
 			check(m.GetInstanceId())
+		case *wirepb.Locate:
+			check(m.GetIds())
 		case *wirepb.Kill:
 			check(m.GetInstanceId())
 		}

@@ -40,7 +40,7 @@ const (
 var messages = map[wire.Type]proto.Message{
 	wire.Define: &wirepb.Function{}, wire.Create: &wirepb.Create{}, wire.Bind: &wirepb.Bind{}, wire.Lookup: &wirepb.Lookup{},
 	wire.Kill: &wirepb.Kill{}, wire.Cancel: &wirepb.Cancel{}, wire.Lease: &wirepb.LeaseRequest{}, wire.Measure: &wirepb.Measures{},
-	wire.GroupAsk: &wirepb.GroupAsk{}, wire.RecordAsk: &wirepb.RecordAsk{},
+	wire.GroupAsk: &wirepb.GroupAsk{}, wire.RecordAsk: &wirepb.RecordAsk{}, wire.Locate: &wirepb.Locate{},
 
 	wire.Greet: &wirepb.Greet{}, wire.Instance: &wirepb.InstanceEvent{}, wire.HandOver: &wirepb.HandOver{}, wire.Heirs: &wirepb.Heirs{},
 	wire.Hire: &wirepb.Hire{}, wire.Hired: &wirepb.Hired{}, wire.Dismiss: &wirepb.Dismiss{}, wire.Gone: &wirepb.Gone{},

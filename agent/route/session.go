@@ -157,7 +157,9 @@ func (s *Session) handleMessage(f *frame) error {
 	case *wirepb.Create:
 		return s.create(m)
 	case *wirepb.Bind:
-		return s.bind(m.GetNumber(), m.GetInstanceId())
+		return s.bind(m)
+	case *wirepb.Locate:
+		return caller.HandleLocate(f.Corr, m)
 	case *wirepb.Lookup:
 		r.instances.HandleLookup(caller, f.Corr, m)
 	case *wirepb.Kill:

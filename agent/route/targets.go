@@ -40,7 +40,7 @@ func (s *Session) create(m *wirepb.Create) error {
 		return yr.Wrap("create "+m.GetName(), yr.ParamInvalid, err)
 	}
 	if in != nil {
-		return s.bind(m.GetNumber(), id[:])
+		return s.bind(&wirepb.Bind{Number: m.GetNumber(), InstanceId: id[:], Counted: true})
 	}
 	code, err := s.caller.Job.RetainCode(m)
 	if err != nil {
@@ -53,14 +53,17 @@ func (s *Session) create(m *wirepb.Create) error {
 	return err
 }
 
-func (s *Session) bind(number uint32, instance []byte) error {
-	slot, err := s.slot(number)
+func (s *Session) bind(m *wirepb.Bind) error {
+	slot, err := s.slot(m.GetNumber())
 	if err != nil {
 		return err
 	}
-	id, err := yr.ParseID(string(instance))
+	id, err := yr.ParseID(string(m.GetInstanceId()))
 	if err == nil {
 		slot.set(target{instance: s.r.instances.Bind(&s.caller, id)})
+		if !m.GetCounted() {
+			slot.instance.AddUncountedHandle()
+		}
 	}
 	return yr.Wrap("bind", yr.ParamInvalid, err)
 }

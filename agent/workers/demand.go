@@ -123,7 +123,7 @@ func (d *Demand) TryStart() {
 		if !d.inFlight && !t.loop.Now().Before(d.queryAt) && !d.queryLeader() {
 			d.ticket.SetReason(err.Error())
 		}
-	case code == yr.ResourceNotEnough:
+	case code == yr.ResourceNotEnough, w.WaitsForNode(code):
 		d.ticket.SetReason(err.Error())
 	default:
 		d.Cancel()
@@ -151,6 +151,8 @@ func (d *Demand) queryLeader() bool {
 		case plan.Verdict == scheduler.Never && len(w.Avoid) > 0:
 			d.avoid, d.exhausted, d.queryAt = nil, true, time.Time{}
 			d.requeue()
+		case plan.Verdict == scheduler.Never && w.WaitsForNode(plan.Code):
+			d.ticket.SetReason(plan.Reason)
 		case plan.Verdict == scheduler.Never:
 			d.Cancel()
 			d.requester.Unschedulable(yr.E("schedule", plan.Code, "%s", plan.Reason))

@@ -378,7 +378,7 @@ func (p *pool) WorkerExited(w *Worker, e Exit) {
 	}
 	preempted := e.Code == yr.InstanceEvicted && p.claim.Options.GetPreemptible()
 	for _, c := range slices.Backward(e.Unanswered) {
-		if c.RunsOn(w) && (preempted || e.known && c.Delivery() > e.started) {
+		if c.RunsOn(w) && (preempted || e.Unstarted(c)) {
 			c.Requeue()
 		} else {
 			w.failLost(c, e)

@@ -103,6 +103,9 @@ type Exit struct {
 	known   bool
 }
 
+// Unstarted reports whether it is certain that the worker has not started one of its unanswered calls.
+func (e *Exit) Unstarted(c *calls.Call) bool { return e.known && c.Delivery() > e.started }
+
 // Worker is a process that runs user code.
 type Worker struct {
 	capacity.Claim
@@ -308,6 +311,19 @@ func (w *Worker) Evict(code yr.Code, reason string) {
 
 // Stop ends a worker. An idle pool worker exits as a program of its language does; any other worker is killed.
 func (w *Worker) Stop(reason string) { w.stop(reason, w.idle()) }
+
+// Kill ends a worker at once, even if it is in its grace period.
+func (w *Worker) Kill(reason string) {
+	if w.killAt.IsZero() {
+		w.stop(reason, false)
+		return
+	}
+	w.killAt = time.Time{}
+	w.process.stop(false)
+}
+
+// Killed reports whether the worker is being stopped without a grace period.
+func (w *Worker) Killed() bool { return w.ending != "" && w.killAt.IsZero() }
 
 func (w *Worker) stop(reason string, graceful bool) {
 	if w.ending != "" {

@@ -73,6 +73,8 @@ const (
 	Cancel     Type = 55
 	Instance   Type = 56
 	Shutdown   Type = 57
+	Locate     Type = 58
+	Located    Type = 59
 	Lease      Type = 64
 	Leased     Type = 65
 	Return     Type = 66

@@ -76,7 +76,7 @@ func (x StreamMove_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StreamMove_Step.Descriptor instead.
 func (StreamMove_Step) EnumDescriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{51, 0}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{54, 0}
 }
 
 type Hello struct {
@@ -437,16 +437,17 @@ type Welcome struct {
 	ServerVersion   string                 `protobuf:"bytes,10,opt,name=server_version,json=serverVersion,proto3" json:"server_version,omitempty"`
 	Resumed         bool                   `protobuf:"varint,11,opt,name=resumed,proto3" json:"resumed,omitempty"` // the agent knew the resume token
 	LogDir          string                 `protobuf:"bytes,12,opt,name=log_dir,json=logDir,proto3" json:"log_dir,omitempty"`
-	Assignment      []byte                 `protobuf:"bytes,13,opt,name=assignment,proto3" json:"assignment,omitempty"`                             // workers: a WorkerAssignment; kept and given back when resuming
-	StoreCapacity   uint64                 `protobuf:"varint,14,opt,name=store_capacity,json=storeCapacity,proto3" json:"store_capacity,omitempty"` // bytes of shared memory of this node
-	Prefix          string                 `protobuf:"bytes,15,opt,name=prefix,proto3" json:"prefix,omitempty"`                                     // of this session, if its HELLO named none
-	ChecksKeys      bool                   `protobuf:"varint,16,opt,name=checks_keys,json=checksKeys,proto3" json:"checks_keys,omitempty"`          // the node has access keys; a client that was given some warns if not
-	Tls             bool                   `protobuf:"varint,17,opt,name=tls,proto3" json:"tls,omitempty"`                                          // what this node sends to other nodes is encrypted
-	MemoryOnly      bool                   `protobuf:"varint,18,opt,name=memory_only,json=memoryOnly,proto3" json:"memory_only,omitempty"`          // the node has no second level: write modes that ask for one have no effect
-	Traces          bool                   `protobuf:"varint,19,opt,name=traces,proto3" json:"traces,omitempty"`                                    // the node records traces, and takes SPANS
-	SampleRatio     float64                `protobuf:"fixed64,20,opt,name=sample_ratio,json=sampleRatio,proto3" json:"sample_ratio,omitempty"`      // the share of new traces that it records
-	Limits          bool                   `protobuf:"varint,120,opt,name=limits,proto3" json:"limits,omitempty"`                                   // the node enforces cpu_limit and mem_limit of a runtime_env
-	KnowsImages     bool                   `protobuf:"varint,121,opt,name=knows_images,json=knowsImages,proto3" json:"knows_images,omitempty"`      // it runs a worker with an image in a container, or refuses it
+	Assignment      []byte                 `protobuf:"bytes,13,opt,name=assignment,proto3" json:"assignment,omitempty"`                              // workers: a WorkerAssignment; kept and given back when resuming
+	StoreCapacity   uint64                 `protobuf:"varint,14,opt,name=store_capacity,json=storeCapacity,proto3" json:"store_capacity,omitempty"`  // bytes of shared memory of this node
+	Prefix          string                 `protobuf:"bytes,15,opt,name=prefix,proto3" json:"prefix,omitempty"`                                      // of this session, if its HELLO named none
+	ChecksKeys      bool                   `protobuf:"varint,16,opt,name=checks_keys,json=checksKeys,proto3" json:"checks_keys,omitempty"`           // the node has access keys; a client that was given some warns if not
+	Tls             bool                   `protobuf:"varint,17,opt,name=tls,proto3" json:"tls,omitempty"`                                           // what this node sends to other nodes is encrypted
+	MemoryOnly      bool                   `protobuf:"varint,18,opt,name=memory_only,json=memoryOnly,proto3" json:"memory_only,omitempty"`           // the node has no second level: write modes that ask for one have no effect
+	Traces          bool                   `protobuf:"varint,19,opt,name=traces,proto3" json:"traces,omitempty"`                                     // the node records traces, and takes SPANS
+	SampleRatio     float64                `protobuf:"fixed64,20,opt,name=sample_ratio,json=sampleRatio,proto3" json:"sample_ratio,omitempty"`       // the share of new traces that it records
+	Limits          bool                   `protobuf:"varint,120,opt,name=limits,proto3" json:"limits,omitempty"`                                    // the node enforces cpu_limit and mem_limit of a runtime_env
+	CountsHandles   bool                   `protobuf:"varint,190,opt,name=counts_handles,json=countsHandles,proto3" json:"counts_handles,omitempty"` // it knows LOCATE, and the fields from 190 to 199 of all messages
+	KnowsImages     bool                   `protobuf:"varint,121,opt,name=knows_images,json=knowsImages,proto3" json:"knows_images,omitempty"`       // it runs a worker with an image in a container, or refuses it
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -624,6 +625,13 @@ func (x *Welcome) GetSampleRatio() float64 {
 func (x *Welcome) GetLimits() bool {
 	if x != nil {
 		return x.Limits
+	}
+	return false
+}
+
+func (x *Welcome) GetCountsHandles() bool {
+	if x != nil {
+		return x.CountsHandles
 	}
 	return false
 }
@@ -870,6 +878,10 @@ type Options struct {
 	Language          string                 `protobuf:"bytes,35,opt,name=language,proto3" json:"language,omitempty"`                                            // of the workers; the agent's to set, from the function or class
 	Handler           string                 `protobuf:"bytes,36,opt,name=handler,proto3" json:"handler,omitempty"`                                              // what runs in the workers, as their language reads it: a command line; empty: as the registered function says
 	Runtime           string                 `protobuf:"bytes,37,opt,name=runtime,proto3" json:"runtime,omitempty"`                                              // such as "java17"; that of the registered function, if one is named
+	HandleObject      []byte                 `protobuf:"bytes,190,opt,name=handle_object,json=handleObject,proto3" json:"handle_object,omitempty"`               // of the creator; the instance ends when nothing refers to that object and no call is left
+	EndWithHandles    bool                   `protobuf:"varint,191,opt,name=end_with_handles,json=endWithHandles,proto3" json:"end_with_handles,omitempty"`      // the user has asked for that, so it also holds after a restart of the daemon
+	MethodAttempts    uint32                 `protobuf:"varint,192,opt,name=method_attempts,json=methodAttempts,proto3" json:"method_attempts,omitempty"`        // how often a method's call may be started, over restarts; 0: no limit
+	WaitForNode       bool                   `protobuf:"varint,193,opt,name=wait_for_node,json=waitForNode,proto3" json:"wait_for_node,omitempty"`               // work that fits on no node waits for one, and does not fail
 	Account           string                 `protobuf:"bytes,110,opt,name=account,proto3" json:"account,omitempty"`                                             // whose share the worker counts against; empty: its job's
 	Placement         string                 `protobuf:"bytes,100,opt,name=placement,proto3" json:"placement,omitempty"`                                         // of an instance that was placed before it was made: it runs on this node or nowhere
 	Overcommit        bool                   `protobuf:"varint,101,opt,name=overcommit,proto3" json:"overcommit,omitempty"`                                      // with placement: CPU and memory are taken although they are not free
@@ -1165,6 +1177,34 @@ func (x *Options) GetRuntime() string {
 		return x.Runtime
 	}
 	return ""
+}
+
+func (x *Options) GetHandleObject() []byte {
+	if x != nil {
+		return x.HandleObject
+	}
+	return nil
+}
+
+func (x *Options) GetEndWithHandles() bool {
+	if x != nil {
+		return x.EndWithHandles
+	}
+	return false
+}
+
+func (x *Options) GetMethodAttempts() uint32 {
+	if x != nil {
+		return x.MethodAttempts
+	}
+	return 0
+}
+
+func (x *Options) GetWaitForNode() bool {
+	if x != nil {
+		return x.WaitForNode
+	}
+	return false
 }
 
 func (x *Options) GetAccount() string {
@@ -2254,6 +2294,7 @@ type Bind struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Number        uint32                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
 	InstanceId    []byte                 `protobuf:"bytes,2,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
+	Counted       bool                   `protobuf:"varint,190,opt,name=counted,proto3" json:"counted,omitempty"` // the sender's handles refer to the handle_object; any other BIND ends the counting
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2302,6 +2343,162 @@ func (x *Bind) GetInstanceId() []byte {
 	return nil
 }
 
+func (x *Bind) GetCounted() bool {
+	if x != nil {
+		return x.Counted
+	}
+	return false
+}
+
+// Locate asks where objects are. Located has one entry for each.
+type Locate struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Ids           []byte                 `protobuf:"bytes,1,opt,name=ids,proto3" json:"ids,omitempty"`                               // one after the other
+	TimeoutMs     int64                  `protobuf:"varint,2,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"` // for objects without a value; -1: none
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Locate) Reset() {
+	*x = Locate{}
+	mi := &file_pkg_wire_control_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Locate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Locate) ProtoMessage() {}
+
+func (x *Locate) ProtoReflect() protoreflect.Message {
+	mi := &file_pkg_wire_control_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Locate.ProtoReflect.Descriptor instead.
+func (*Locate) Descriptor() ([]byte, []int) {
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *Locate) GetIds() []byte {
+	if x != nil {
+		return x.Ids
+	}
+	return nil
+}
+
+func (x *Locate) GetTimeoutMs() int64 {
+	if x != nil {
+		return x.TimeoutMs
+	}
+	return 0
+}
+
+type Located struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Objects       []*Location            `protobuf:"bytes,1,rep,name=objects,proto3" json:"objects,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Located) Reset() {
+	*x = Located{}
+	mi := &file_pkg_wire_control_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Located) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Located) ProtoMessage() {}
+
+func (x *Located) ProtoReflect() protoreflect.Message {
+	mi := &file_pkg_wire_control_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Located.ProtoReflect.Descriptor instead.
+func (*Located) Descriptor() ([]byte, []int) {
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *Located) GetObjects() []*Location {
+	if x != nil {
+		return x.Objects
+	}
+	return nil
+}
+
+type Location struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Size          uint64                 `protobuf:"varint,1,opt,name=size,proto3" json:"size,omitempty"`
+	Nodes         []string               `protobuf:"bytes,2,rep,name=nodes,proto3" json:"nodes,omitempty"` // empty: the object is pending, failed or unknown
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Location) Reset() {
+	*x = Location{}
+	mi := &file_pkg_wire_control_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Location) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Location) ProtoMessage() {}
+
+func (x *Location) ProtoReflect() protoreflect.Message {
+	mi := &file_pkg_wire_control_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Location.ProtoReflect.Descriptor instead.
+func (*Location) Descriptor() ([]byte, []int) {
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *Location) GetSize() uint64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *Location) GetNodes() []string {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
 type Lookup struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -2313,7 +2510,7 @@ type Lookup struct {
 
 func (x *Lookup) Reset() {
 	*x = Lookup{}
-	mi := &file_pkg_wire_control_proto_msgTypes[19]
+	mi := &file_pkg_wire_control_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2325,7 +2522,7 @@ func (x *Lookup) String() string {
 func (*Lookup) ProtoMessage() {}
 
 func (x *Lookup) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[19]
+	mi := &file_pkg_wire_control_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2338,7 +2535,7 @@ func (x *Lookup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lookup.ProtoReflect.Descriptor instead.
 func (*Lookup) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{19}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Lookup) GetName() string {
@@ -2370,14 +2567,15 @@ type Found struct {
 	Language      string                 `protobuf:"bytes,4,opt,name=language,proto3" json:"language,omitempty"`
 	State         uint32                 `protobuf:"varint,5,opt,name=state,proto3" json:"state,omitempty"`
 	Ordered       bool                   `protobuf:"varint,6,opt,name=ordered,proto3" json:"ordered,omitempty"`
-	Class         string                 `protobuf:"bytes,7,opt,name=class,proto3" json:"class,omitempty"` // what its class is called
+	Class         string                 `protobuf:"bytes,7,opt,name=class,proto3" json:"class,omitempty"`                                     // what its class is called
+	HandleObject  []byte                 `protobuf:"bytes,190,opt,name=handle_object,json=handleObject,proto3" json:"handle_object,omitempty"` // as in Options
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Found) Reset() {
 	*x = Found{}
-	mi := &file_pkg_wire_control_proto_msgTypes[20]
+	mi := &file_pkg_wire_control_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2389,7 +2587,7 @@ func (x *Found) String() string {
 func (*Found) ProtoMessage() {}
 
 func (x *Found) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[20]
+	mi := &file_pkg_wire_control_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2402,7 +2600,7 @@ func (x *Found) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Found.ProtoReflect.Descriptor instead.
 func (*Found) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{20}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Found) GetFound() bool {
@@ -2454,17 +2652,26 @@ func (x *Found) GetClass() string {
 	return ""
 }
 
+func (x *Found) GetHandleObject() []byte {
+	if x != nil {
+		return x.HandleObject
+	}
+	return nil
+}
+
 type Kill struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	InstanceId    []byte                 `protobuf:"bytes,1,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
-	Wait          bool                   `protobuf:"varint,2,opt,name=wait,proto3" json:"wait,omitempty"` // answer when the worker is gone, not when it was told
+	Wait          bool                   `protobuf:"varint,2,opt,name=wait,proto3" json:"wait,omitempty"`         // answer when the worker is gone, not when it was told
+	Force         bool                   `protobuf:"varint,190,opt,name=force,proto3" json:"force,omitempty"`     // kill the process, without waiting for running calls or the shutdown hook
+	Restart       bool                   `protobuf:"varint,191,opt,name=restart,proto3" json:"restart,omitempty"` // with force: treat it as a crash, so an instance with restarts left continues
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Kill) Reset() {
 	*x = Kill{}
-	mi := &file_pkg_wire_control_proto_msgTypes[21]
+	mi := &file_pkg_wire_control_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2476,7 +2683,7 @@ func (x *Kill) String() string {
 func (*Kill) ProtoMessage() {}
 
 func (x *Kill) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[21]
+	mi := &file_pkg_wire_control_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2489,7 +2696,7 @@ func (x *Kill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Kill.ProtoReflect.Descriptor instead.
 func (*Kill) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{21}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Kill) GetInstanceId() []byte {
@@ -2506,6 +2713,20 @@ func (x *Kill) GetWait() bool {
 	return false
 }
 
+func (x *Kill) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
+}
+
+func (x *Kill) GetRestart() bool {
+	if x != nil {
+		return x.Restart
+	}
+	return false
+}
+
 type Cancel struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Ids           [][]byte               `protobuf:"bytes,1,rep,name=ids,proto3" json:"ids,omitempty"`
@@ -2517,7 +2738,7 @@ type Cancel struct {
 
 func (x *Cancel) Reset() {
 	*x = Cancel{}
-	mi := &file_pkg_wire_control_proto_msgTypes[22]
+	mi := &file_pkg_wire_control_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2529,7 +2750,7 @@ func (x *Cancel) String() string {
 func (*Cancel) ProtoMessage() {}
 
 func (x *Cancel) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[22]
+	mi := &file_pkg_wire_control_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2542,7 +2763,7 @@ func (x *Cancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cancel.ProtoReflect.Descriptor instead.
 func (*Cancel) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{22}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Cancel) GetIds() [][]byte {
@@ -2577,7 +2798,7 @@ type Status struct {
 
 func (x *Status) Reset() {
 	*x = Status{}
-	mi := &file_pkg_wire_control_proto_msgTypes[23]
+	mi := &file_pkg_wire_control_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2589,7 +2810,7 @@ func (x *Status) String() string {
 func (*Status) ProtoMessage() {}
 
 func (x *Status) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[23]
+	mi := &file_pkg_wire_control_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2602,7 +2823,7 @@ func (x *Status) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Status.ProtoReflect.Descriptor instead.
 func (*Status) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{23}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Status) GetCode() int32 {
@@ -2628,23 +2849,24 @@ func (x *Status) GetDetail() uint32 {
 
 type InstanceEvent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	InstanceId    []byte                 `protobuf:"bytes,1,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"` // as in Create
-	State         uint32                 `protobuf:"varint,2,opt,name=state,proto3" json:"state,omitempty"`                            // yr.InstanceState
-	BoundTo       []byte                 `protobuf:"bytes,3,opt,name=bound_to,json=boundTo,proto3" json:"bound_to,omitempty"`          // the named instance that already existed
-	Status        *Status                `protobuf:"bytes,4,opt,name=status,proto3" json:"status,omitempty"`                           // why it failed or ended
-	Error         []byte                 `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`                             // SDK-serialised exception of the constructor
-	Descriptor_   []byte                 `protobuf:"bytes,6,opt,name=descriptor,proto3" json:"descriptor,omitempty"`                   // with bound_to
-	Kept          bool                   `protobuf:"varint,7,opt,name=kept,proto3" json:"kept,omitempty"`                              // between nodes: it comes back if its node is lost
-	Moved         bool                   `protobuf:"varint,8,opt,name=moved,proto3" json:"moved,omitempty"`                            // between nodes: it is not here; its unanswered calls have not run, and the records know where it is
-	Class         string                 `protobuf:"bytes,9,opt,name=class,proto3" json:"class,omitempty"`                             // between nodes: what its class is called
-	Cause         string                 `protobuf:"bytes,150,opt,name=cause,proto3" json:"cause,omitempty"`                           // of a failed creation: the status message without the operation and the class
+	InstanceId    []byte                 `protobuf:"bytes,1,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`         // as in Create
+	State         uint32                 `protobuf:"varint,2,opt,name=state,proto3" json:"state,omitempty"`                                    // yr.InstanceState
+	BoundTo       []byte                 `protobuf:"bytes,3,opt,name=bound_to,json=boundTo,proto3" json:"bound_to,omitempty"`                  // the named instance that already existed
+	Status        *Status                `protobuf:"bytes,4,opt,name=status,proto3" json:"status,omitempty"`                                   // why it failed or ended
+	Error         []byte                 `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`                                     // SDK-serialised exception of the constructor
+	Descriptor_   []byte                 `protobuf:"bytes,6,opt,name=descriptor,proto3" json:"descriptor,omitempty"`                           // with bound_to
+	Kept          bool                   `protobuf:"varint,7,opt,name=kept,proto3" json:"kept,omitempty"`                                      // between nodes: it comes back if its node is lost
+	Moved         bool                   `protobuf:"varint,8,opt,name=moved,proto3" json:"moved,omitempty"`                                    // between nodes: it is not here; its unanswered calls have not run, and the records know where it is
+	Class         string                 `protobuf:"bytes,9,opt,name=class,proto3" json:"class,omitempty"`                                     // between nodes: what its class is called
+	Cause         string                 `protobuf:"bytes,150,opt,name=cause,proto3" json:"cause,omitempty"`                                   // of a failed creation: the status message without the operation and the class
+	HandleObject  []byte                 `protobuf:"bytes,190,opt,name=handle_object,json=handleObject,proto3" json:"handle_object,omitempty"` // as in Options
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *InstanceEvent) Reset() {
 	*x = InstanceEvent{}
-	mi := &file_pkg_wire_control_proto_msgTypes[24]
+	mi := &file_pkg_wire_control_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2656,7 +2878,7 @@ func (x *InstanceEvent) String() string {
 func (*InstanceEvent) ProtoMessage() {}
 
 func (x *InstanceEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[24]
+	mi := &file_pkg_wire_control_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2669,7 +2891,7 @@ func (x *InstanceEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstanceEvent.ProtoReflect.Descriptor instead.
 func (*InstanceEvent) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{24}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *InstanceEvent) GetInstanceId() []byte {
@@ -2742,6 +2964,13 @@ func (x *InstanceEvent) GetCause() string {
 	return ""
 }
 
+func (x *InstanceEvent) GetHandleObject() []byte {
+	if x != nil {
+		return x.HandleObject
+	}
+	return nil
+}
+
 type Shutdown struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	GraceMs       int64                  `protobuf:"varint,1,opt,name=grace_ms,json=graceMs,proto3" json:"grace_ms,omitempty"`
@@ -2753,7 +2982,7 @@ type Shutdown struct {
 
 func (x *Shutdown) Reset() {
 	*x = Shutdown{}
-	mi := &file_pkg_wire_control_proto_msgTypes[25]
+	mi := &file_pkg_wire_control_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2765,7 +2994,7 @@ func (x *Shutdown) String() string {
 func (*Shutdown) ProtoMessage() {}
 
 func (x *Shutdown) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[25]
+	mi := &file_pkg_wire_control_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2778,7 +3007,7 @@ func (x *Shutdown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shutdown.ProtoReflect.Descriptor instead.
 func (*Shutdown) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{25}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Shutdown) GetGraceMs() int64 {
@@ -2812,7 +3041,7 @@ type LeaseRequest struct {
 
 func (x *LeaseRequest) Reset() {
 	*x = LeaseRequest{}
-	mi := &file_pkg_wire_control_proto_msgTypes[26]
+	mi := &file_pkg_wire_control_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2824,7 +3053,7 @@ func (x *LeaseRequest) String() string {
 func (*LeaseRequest) ProtoMessage() {}
 
 func (x *LeaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[26]
+	mi := &file_pkg_wire_control_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2837,7 +3066,7 @@ func (x *LeaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseRequest.ProtoReflect.Descriptor instead.
 func (*LeaseRequest) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{26}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *LeaseRequest) GetSize() uint64 {
@@ -2867,7 +3096,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_pkg_wire_control_proto_msgTypes[27]
+	mi := &file_pkg_wire_control_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2879,7 +3108,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[27]
+	mi := &file_pkg_wire_control_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2892,7 +3121,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{27}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Lease) GetStatus() *Status {
@@ -2942,7 +3171,7 @@ type MapRequest struct {
 
 func (x *MapRequest) Reset() {
 	*x = MapRequest{}
-	mi := &file_pkg_wire_control_proto_msgTypes[28]
+	mi := &file_pkg_wire_control_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2954,7 +3183,7 @@ func (x *MapRequest) String() string {
 func (*MapRequest) ProtoMessage() {}
 
 func (x *MapRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[28]
+	mi := &file_pkg_wire_control_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2967,7 +3196,7 @@ func (x *MapRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MapRequest.ProtoReflect.Descriptor instead.
 func (*MapRequest) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{28}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *MapRequest) GetResumeToken() string {
@@ -3020,7 +3249,7 @@ type RecordAsk struct {
 
 func (x *RecordAsk) Reset() {
 	*x = RecordAsk{}
-	mi := &file_pkg_wire_control_proto_msgTypes[29]
+	mi := &file_pkg_wire_control_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3032,7 +3261,7 @@ func (x *RecordAsk) String() string {
 func (*RecordAsk) ProtoMessage() {}
 
 func (x *RecordAsk) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[29]
+	mi := &file_pkg_wire_control_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3045,7 +3274,7 @@ func (x *RecordAsk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordAsk.ProtoReflect.Descriptor instead.
 func (*RecordAsk) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{29}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *RecordAsk) GetTimeoutMs() uint32 {
@@ -3198,7 +3427,7 @@ type RecordRange struct {
 
 func (x *RecordRange) Reset() {
 	*x = RecordRange{}
-	mi := &file_pkg_wire_control_proto_msgTypes[30]
+	mi := &file_pkg_wire_control_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3210,7 +3439,7 @@ func (x *RecordRange) String() string {
 func (*RecordRange) ProtoMessage() {}
 
 func (x *RecordRange) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[30]
+	mi := &file_pkg_wire_control_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3223,7 +3452,7 @@ func (x *RecordRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordRange.ProtoReflect.Descriptor instead.
 func (*RecordRange) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{30}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RecordRange) GetFrom() []byte {
@@ -3258,7 +3487,7 @@ type RecordTxn struct {
 
 func (x *RecordTxn) Reset() {
 	*x = RecordTxn{}
-	mi := &file_pkg_wire_control_proto_msgTypes[31]
+	mi := &file_pkg_wire_control_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3270,7 +3499,7 @@ func (x *RecordTxn) String() string {
 func (*RecordTxn) ProtoMessage() {}
 
 func (x *RecordTxn) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[31]
+	mi := &file_pkg_wire_control_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3283,7 +3512,7 @@ func (x *RecordTxn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordTxn.ProtoReflect.Descriptor instead.
 func (*RecordTxn) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{31}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *RecordTxn) GetConditions() []*RecordCondition {
@@ -3311,7 +3540,7 @@ type RecordCondition struct {
 
 func (x *RecordCondition) Reset() {
 	*x = RecordCondition{}
-	mi := &file_pkg_wire_control_proto_msgTypes[32]
+	mi := &file_pkg_wire_control_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3323,7 +3552,7 @@ func (x *RecordCondition) String() string {
 func (*RecordCondition) ProtoMessage() {}
 
 func (x *RecordCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[32]
+	mi := &file_pkg_wire_control_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3336,7 +3565,7 @@ func (x *RecordCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordCondition.ProtoReflect.Descriptor instead.
 func (*RecordCondition) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{32}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RecordCondition) GetKey() []byte {
@@ -3373,7 +3602,7 @@ type RecordWrite struct {
 
 func (x *RecordWrite) Reset() {
 	*x = RecordWrite{}
-	mi := &file_pkg_wire_control_proto_msgTypes[33]
+	mi := &file_pkg_wire_control_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3385,7 +3614,7 @@ func (x *RecordWrite) String() string {
 func (*RecordWrite) ProtoMessage() {}
 
 func (x *RecordWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[33]
+	mi := &file_pkg_wire_control_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3398,7 +3627,7 @@ func (x *RecordWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordWrite.ProtoReflect.Descriptor instead.
 func (*RecordWrite) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{33}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RecordWrite) GetKey() []byte {
@@ -3449,7 +3678,7 @@ type RecordWatch struct {
 
 func (x *RecordWatch) Reset() {
 	*x = RecordWatch{}
-	mi := &file_pkg_wire_control_proto_msgTypes[34]
+	mi := &file_pkg_wire_control_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3461,7 +3690,7 @@ func (x *RecordWatch) String() string {
 func (*RecordWatch) ProtoMessage() {}
 
 func (x *RecordWatch) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[34]
+	mi := &file_pkg_wire_control_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3474,7 +3703,7 @@ func (x *RecordWatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordWatch.ProtoReflect.Descriptor instead.
 func (*RecordWatch) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{34}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RecordWatch) GetNumber() uint32 {
@@ -3512,7 +3741,7 @@ type RecordAnswer struct {
 
 func (x *RecordAnswer) Reset() {
 	*x = RecordAnswer{}
-	mi := &file_pkg_wire_control_proto_msgTypes[35]
+	mi := &file_pkg_wire_control_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3524,7 +3753,7 @@ func (x *RecordAnswer) String() string {
 func (*RecordAnswer) ProtoMessage() {}
 
 func (x *RecordAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[35]
+	mi := &file_pkg_wire_control_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3537,7 +3766,7 @@ func (x *RecordAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordAnswer.ProtoReflect.Descriptor instead.
 func (*RecordAnswer) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{35}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RecordAnswer) GetStatus() *Status {
@@ -3597,7 +3826,7 @@ type Record struct {
 
 func (x *Record) Reset() {
 	*x = Record{}
-	mi := &file_pkg_wire_control_proto_msgTypes[36]
+	mi := &file_pkg_wire_control_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3609,7 +3838,7 @@ func (x *Record) String() string {
 func (*Record) ProtoMessage() {}
 
 func (x *Record) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[36]
+	mi := &file_pkg_wire_control_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3622,7 +3851,7 @@ func (x *Record) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Record.ProtoReflect.Descriptor instead.
 func (*Record) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{36}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Record) GetKey() []byte {
@@ -3691,7 +3920,7 @@ type KeyAsk struct {
 
 func (x *KeyAsk) Reset() {
 	*x = KeyAsk{}
-	mi := &file_pkg_wire_control_proto_msgTypes[37]
+	mi := &file_pkg_wire_control_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3703,7 +3932,7 @@ func (x *KeyAsk) String() string {
 func (*KeyAsk) ProtoMessage() {}
 
 func (x *KeyAsk) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[37]
+	mi := &file_pkg_wire_control_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3716,7 +3945,7 @@ func (x *KeyAsk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyAsk.ProtoReflect.Descriptor instead.
 func (*KeyAsk) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{37}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *KeyAsk) GetTimeoutMs() uint32 {
@@ -3811,7 +4040,7 @@ type KeyLatch struct {
 
 func (x *KeyLatch) Reset() {
 	*x = KeyLatch{}
-	mi := &file_pkg_wire_control_proto_msgTypes[38]
+	mi := &file_pkg_wire_control_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3823,7 +4052,7 @@ func (x *KeyLatch) String() string {
 func (*KeyLatch) ProtoMessage() {}
 
 func (x *KeyLatch) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[38]
+	mi := &file_pkg_wire_control_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3836,7 +4065,7 @@ func (x *KeyLatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyLatch.ProtoReflect.Descriptor instead.
 func (*KeyLatch) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{38}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *KeyLatch) GetKey() []byte {
@@ -3880,7 +4109,7 @@ type KeyList struct {
 
 func (x *KeyList) Reset() {
 	*x = KeyList{}
-	mi := &file_pkg_wire_control_proto_msgTypes[39]
+	mi := &file_pkg_wire_control_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3892,7 +4121,7 @@ func (x *KeyList) String() string {
 func (*KeyList) ProtoMessage() {}
 
 func (x *KeyList) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[39]
+	mi := &file_pkg_wire_control_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3905,7 +4134,7 @@ func (x *KeyList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyList.ProtoReflect.Descriptor instead.
 func (*KeyList) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{39}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *KeyList) GetPrefix() []byte {
@@ -3938,7 +4167,7 @@ type KeyStats struct {
 
 func (x *KeyStats) Reset() {
 	*x = KeyStats{}
-	mi := &file_pkg_wire_control_proto_msgTypes[40]
+	mi := &file_pkg_wire_control_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3950,7 +4179,7 @@ func (x *KeyStats) String() string {
 func (*KeyStats) ProtoMessage() {}
 
 func (x *KeyStats) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[40]
+	mi := &file_pkg_wire_control_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3963,7 +4192,7 @@ func (x *KeyStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyStats.ProtoReflect.Descriptor instead.
 func (*KeyStats) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{40}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *KeyStats) GetKeys() [][]byte {
@@ -3984,7 +4213,7 @@ type KeyAnswer struct {
 
 func (x *KeyAnswer) Reset() {
 	*x = KeyAnswer{}
-	mi := &file_pkg_wire_control_proto_msgTypes[41]
+	mi := &file_pkg_wire_control_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3996,7 +4225,7 @@ func (x *KeyAnswer) String() string {
 func (*KeyAnswer) ProtoMessage() {}
 
 func (x *KeyAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[41]
+	mi := &file_pkg_wire_control_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4009,7 +4238,7 @@ func (x *KeyAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyAnswer.ProtoReflect.Descriptor instead.
 func (*KeyAnswer) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{41}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *KeyAnswer) GetStatus() *Status {
@@ -4052,7 +4281,7 @@ type KeyStat struct {
 
 func (x *KeyStat) Reset() {
 	*x = KeyStat{}
-	mi := &file_pkg_wire_control_proto_msgTypes[42]
+	mi := &file_pkg_wire_control_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4064,7 +4293,7 @@ func (x *KeyStat) String() string {
 func (*KeyStat) ProtoMessage() {}
 
 func (x *KeyStat) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[42]
+	mi := &file_pkg_wire_control_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4077,7 +4306,7 @@ func (x *KeyStat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyStat.ProtoReflect.Descriptor instead.
 func (*KeyStat) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{42}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *KeyStat) GetKey() []byte {
@@ -4155,17 +4384,18 @@ type Greet struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tag           string                 `protobuf:"bytes,1,opt,name=tag,proto3" json:"tag,omitempty"` // of the node that says it
 	Version       string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
-	Recovering    bool                   `protobuf:"varint,3,opt,name=recovering,proto3" json:"recovering,omitempty"` // its daemon crashed, and it can be told what it had to do with the other
-	Drains        bool                   `protobuf:"varint,4,opt,name=drains,proto3" json:"drains,omitempty"`         // it knows HAND_OVER, HANDED_OVER, HEIRS and STREAM_MOVE; no other node is sent them
-	Heirs         []string               `protobuf:"bytes,5,rep,name=heirs,proto3" json:"heirs,omitempty"`            // as in Heirs
-	Demands       bool                   `protobuf:"varint,110,opt,name=demands,proto3" json:"demands,omitempty"`     // it knows DEMAND
+	Recovering    bool                   `protobuf:"varint,3,opt,name=recovering,proto3" json:"recovering,omitempty"`                        // its daemon crashed, and it can be told what it had to do with the other
+	Drains        bool                   `protobuf:"varint,4,opt,name=drains,proto3" json:"drains,omitempty"`                                // it knows HAND_OVER, HANDED_OVER, HEIRS and STREAM_MOVE; no other node is sent them
+	Heirs         []string               `protobuf:"bytes,5,rep,name=heirs,proto3" json:"heirs,omitempty"`                                   // as in Heirs
+	Demands       bool                   `protobuf:"varint,110,opt,name=demands,proto3" json:"demands,omitempty"`                            // it knows DEMAND
+	ForcesKills   bool                   `protobuf:"varint,190,opt,name=forces_kills,json=forcesKills,proto3" json:"forces_kills,omitempty"` // it knows Kill.force and Kill.restart
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Greet) Reset() {
 	*x = Greet{}
-	mi := &file_pkg_wire_control_proto_msgTypes[43]
+	mi := &file_pkg_wire_control_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4177,7 +4407,7 @@ func (x *Greet) String() string {
 func (*Greet) ProtoMessage() {}
 
 func (x *Greet) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[43]
+	mi := &file_pkg_wire_control_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4190,7 +4420,7 @@ func (x *Greet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Greet.ProtoReflect.Descriptor instead.
 func (*Greet) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{43}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Greet) GetTag() string {
@@ -4235,6 +4465,13 @@ func (x *Greet) GetDemands() bool {
 	return false
 }
 
+func (x *Greet) GetForcesKills() bool {
+	if x != nil {
+		return x.ForcesKills
+	}
+	return false
+}
+
 // DeviceShare is an accelerator, or a fraction of one.
 type DeviceShare struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4248,7 +4485,7 @@ type DeviceShare struct {
 
 func (x *DeviceShare) Reset() {
 	*x = DeviceShare{}
-	mi := &file_pkg_wire_control_proto_msgTypes[44]
+	mi := &file_pkg_wire_control_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4260,7 +4497,7 @@ func (x *DeviceShare) String() string {
 func (*DeviceShare) ProtoMessage() {}
 
 func (x *DeviceShare) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[44]
+	mi := &file_pkg_wire_control_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4273,7 +4510,7 @@ func (x *DeviceShare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeviceShare.ProtoReflect.Descriptor instead.
 func (*DeviceShare) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{44}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *DeviceShare) GetType() string {
@@ -4323,7 +4560,7 @@ type Demand struct {
 
 func (x *Demand) Reset() {
 	*x = Demand{}
-	mi := &file_pkg_wire_control_proto_msgTypes[45]
+	mi := &file_pkg_wire_control_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4335,7 +4572,7 @@ func (x *Demand) String() string {
 func (*Demand) ProtoMessage() {}
 
 func (x *Demand) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[45]
+	mi := &file_pkg_wire_control_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4348,7 +4585,7 @@ func (x *Demand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Demand.ProtoReflect.Descriptor instead.
 func (*Demand) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{45}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Demand) GetTenant() string {
@@ -4434,7 +4671,7 @@ type GroupDemand struct {
 
 func (x *GroupDemand) Reset() {
 	*x = GroupDemand{}
-	mi := &file_pkg_wire_control_proto_msgTypes[46]
+	mi := &file_pkg_wire_control_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4446,7 +4683,7 @@ func (x *GroupDemand) String() string {
 func (*GroupDemand) ProtoMessage() {}
 
 func (x *GroupDemand) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[46]
+	mi := &file_pkg_wire_control_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4459,7 +4696,7 @@ func (x *GroupDemand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupDemand.ProtoReflect.Descriptor instead.
 func (*GroupDemand) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{46}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *GroupDemand) GetId() []byte {
@@ -4500,7 +4737,7 @@ type ResourceSet struct {
 
 func (x *ResourceSet) Reset() {
 	*x = ResourceSet{}
-	mi := &file_pkg_wire_control_proto_msgTypes[47]
+	mi := &file_pkg_wire_control_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4512,7 +4749,7 @@ func (x *ResourceSet) String() string {
 func (*ResourceSet) ProtoMessage() {}
 
 func (x *ResourceSet) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[47]
+	mi := &file_pkg_wire_control_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4525,7 +4762,7 @@ func (x *ResourceSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceSet.ProtoReflect.Descriptor instead.
 func (*ResourceSet) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{47}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ResourceSet) GetThousandths() map[string]int64 {
@@ -4554,7 +4791,7 @@ type HandOver struct {
 
 func (x *HandOver) Reset() {
 	*x = HandOver{}
-	mi := &file_pkg_wire_control_proto_msgTypes[48]
+	mi := &file_pkg_wire_control_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4566,7 +4803,7 @@ func (x *HandOver) String() string {
 func (*HandOver) ProtoMessage() {}
 
 func (x *HandOver) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[48]
+	mi := &file_pkg_wire_control_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4579,7 +4816,7 @@ func (x *HandOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandOver.ProtoReflect.Descriptor instead.
 func (*HandOver) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{48}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *HandOver) GetObjects() []byte {
@@ -4614,7 +4851,7 @@ type HandedOver struct {
 
 func (x *HandedOver) Reset() {
 	*x = HandedOver{}
-	mi := &file_pkg_wire_control_proto_msgTypes[49]
+	mi := &file_pkg_wire_control_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4626,7 +4863,7 @@ func (x *HandedOver) String() string {
 func (*HandedOver) ProtoMessage() {}
 
 func (x *HandedOver) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[49]
+	mi := &file_pkg_wire_control_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4639,7 +4876,7 @@ func (x *HandedOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandedOver.ProtoReflect.Descriptor instead.
 func (*HandedOver) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{49}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *HandedOver) GetObjects() []byte {
@@ -4673,7 +4910,7 @@ type Heirs struct {
 
 func (x *Heirs) Reset() {
 	*x = Heirs{}
-	mi := &file_pkg_wire_control_proto_msgTypes[50]
+	mi := &file_pkg_wire_control_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4685,7 +4922,7 @@ func (x *Heirs) String() string {
 func (*Heirs) ProtoMessage() {}
 
 func (x *Heirs) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[50]
+	mi := &file_pkg_wire_control_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4698,7 +4935,7 @@ func (x *Heirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heirs.ProtoReflect.Descriptor instead.
 func (*Heirs) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{50}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Heirs) GetHeirs() []string {
@@ -4725,7 +4962,7 @@ type StreamMove struct {
 
 func (x *StreamMove) Reset() {
 	*x = StreamMove{}
-	mi := &file_pkg_wire_control_proto_msgTypes[51]
+	mi := &file_pkg_wire_control_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4737,7 +4974,7 @@ func (x *StreamMove) String() string {
 func (*StreamMove) ProtoMessage() {}
 
 func (x *StreamMove) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[51]
+	mi := &file_pkg_wire_control_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4750,7 +4987,7 @@ func (x *StreamMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamMove.ProtoReflect.Descriptor instead.
 func (*StreamMove) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{51}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *StreamMove) GetStep() StreamMove_Step {
@@ -4832,7 +5069,7 @@ type JobInfo struct {
 
 func (x *JobInfo) Reset() {
 	*x = JobInfo{}
-	mi := &file_pkg_wire_control_proto_msgTypes[52]
+	mi := &file_pkg_wire_control_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4844,7 +5081,7 @@ func (x *JobInfo) String() string {
 func (*JobInfo) ProtoMessage() {}
 
 func (x *JobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[52]
+	mi := &file_pkg_wire_control_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4857,7 +5094,7 @@ func (x *JobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobInfo.ProtoReflect.Descriptor instead.
 func (*JobInfo) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{52}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *JobInfo) GetJob() string {
@@ -4979,7 +5216,7 @@ type Hire struct {
 
 func (x *Hire) Reset() {
 	*x = Hire{}
-	mi := &file_pkg_wire_control_proto_msgTypes[53]
+	mi := &file_pkg_wire_control_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4991,7 +5228,7 @@ func (x *Hire) String() string {
 func (*Hire) ProtoMessage() {}
 
 func (x *Hire) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[53]
+	mi := &file_pkg_wire_control_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5004,7 +5241,7 @@ func (x *Hire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hire.ProtoReflect.Descriptor instead.
 func (*Hire) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{53}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Hire) GetNumber() uint32 {
@@ -5104,7 +5341,7 @@ type Hired struct {
 
 func (x *Hired) Reset() {
 	*x = Hired{}
-	mi := &file_pkg_wire_control_proto_msgTypes[54]
+	mi := &file_pkg_wire_control_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5116,7 +5353,7 @@ func (x *Hired) String() string {
 func (*Hired) ProtoMessage() {}
 
 func (x *Hired) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[54]
+	mi := &file_pkg_wire_control_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5129,7 +5366,7 @@ func (x *Hired) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hired.ProtoReflect.Descriptor instead.
 func (*Hired) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{54}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Hired) GetNumber() uint32 {
@@ -5178,7 +5415,7 @@ type Dismiss struct {
 
 func (x *Dismiss) Reset() {
 	*x = Dismiss{}
-	mi := &file_pkg_wire_control_proto_msgTypes[55]
+	mi := &file_pkg_wire_control_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5190,7 +5427,7 @@ func (x *Dismiss) String() string {
 func (*Dismiss) ProtoMessage() {}
 
 func (x *Dismiss) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[55]
+	mi := &file_pkg_wire_control_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5203,7 +5440,7 @@ func (x *Dismiss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dismiss.ProtoReflect.Descriptor instead.
 func (*Dismiss) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{55}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Dismiss) GetNumber() uint32 {
@@ -5244,7 +5481,7 @@ type Gone struct {
 
 func (x *Gone) Reset() {
 	*x = Gone{}
-	mi := &file_pkg_wire_control_proto_msgTypes[56]
+	mi := &file_pkg_wire_control_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5256,7 +5493,7 @@ func (x *Gone) String() string {
 func (*Gone) ProtoMessage() {}
 
 func (x *Gone) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[56]
+	mi := &file_pkg_wire_control_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5269,7 +5506,7 @@ func (x *Gone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gone.ProtoReflect.Descriptor instead.
 func (*Gone) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{56}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Gone) GetNumber() uint32 {
@@ -5343,7 +5580,7 @@ type Reserve struct {
 
 func (x *Reserve) Reset() {
 	*x = Reserve{}
-	mi := &file_pkg_wire_control_proto_msgTypes[57]
+	mi := &file_pkg_wire_control_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5355,7 +5592,7 @@ func (x *Reserve) String() string {
 func (*Reserve) ProtoMessage() {}
 
 func (x *Reserve) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[57]
+	mi := &file_pkg_wire_control_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5368,7 +5605,7 @@ func (x *Reserve) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reserve.ProtoReflect.Descriptor instead.
 func (*Reserve) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{57}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Reserve) GetGroup() []byte {
@@ -5425,7 +5662,7 @@ type Reserved struct {
 
 func (x *Reserved) Reset() {
 	*x = Reserved{}
-	mi := &file_pkg_wire_control_proto_msgTypes[58]
+	mi := &file_pkg_wire_control_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5437,7 +5674,7 @@ func (x *Reserved) String() string {
 func (*Reserved) ProtoMessage() {}
 
 func (x *Reserved) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[58]
+	mi := &file_pkg_wire_control_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5450,7 +5687,7 @@ func (x *Reserved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reserved.ProtoReflect.Descriptor instead.
 func (*Reserved) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{58}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Reserved) GetGroup() []byte {
@@ -5492,7 +5729,7 @@ type Unreserve struct {
 
 func (x *Unreserve) Reset() {
 	*x = Unreserve{}
-	mi := &file_pkg_wire_control_proto_msgTypes[59]
+	mi := &file_pkg_wire_control_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5504,7 +5741,7 @@ func (x *Unreserve) String() string {
 func (*Unreserve) ProtoMessage() {}
 
 func (x *Unreserve) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[59]
+	mi := &file_pkg_wire_control_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5517,7 +5754,7 @@ func (x *Unreserve) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unreserve.ProtoReflect.Descriptor instead.
 func (*Unreserve) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{59}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Unreserve) GetGroup() []byte {
@@ -5551,7 +5788,7 @@ type JobEnd struct {
 
 func (x *JobEnd) Reset() {
 	*x = JobEnd{}
-	mi := &file_pkg_wire_control_proto_msgTypes[60]
+	mi := &file_pkg_wire_control_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5563,7 +5800,7 @@ func (x *JobEnd) String() string {
 func (*JobEnd) ProtoMessage() {}
 
 func (x *JobEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[60]
+	mi := &file_pkg_wire_control_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5576,7 +5813,7 @@ func (x *JobEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobEnd.ProtoReflect.Descriptor instead.
 func (*JobEnd) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{60}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *JobEnd) GetJob() string {
@@ -5609,7 +5846,7 @@ type KeptWorker struct {
 
 func (x *KeptWorker) Reset() {
 	*x = KeptWorker{}
-	mi := &file_pkg_wire_control_proto_msgTypes[61]
+	mi := &file_pkg_wire_control_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5621,7 +5858,7 @@ func (x *KeptWorker) String() string {
 func (*KeptWorker) ProtoMessage() {}
 
 func (x *KeptWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[61]
+	mi := &file_pkg_wire_control_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5634,7 +5871,7 @@ func (x *KeptWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptWorker.ProtoReflect.Descriptor instead.
 func (*KeptWorker) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{61}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *KeptWorker) GetHire() *Hire {
@@ -5697,7 +5934,7 @@ type WantedWorker struct {
 
 func (x *WantedWorker) Reset() {
 	*x = WantedWorker{}
-	mi := &file_pkg_wire_control_proto_msgTypes[62]
+	mi := &file_pkg_wire_control_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5709,7 +5946,7 @@ func (x *WantedWorker) String() string {
 func (*WantedWorker) ProtoMessage() {}
 
 func (x *WantedWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[62]
+	mi := &file_pkg_wire_control_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5722,7 +5959,7 @@ func (x *WantedWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WantedWorker.ProtoReflect.Descriptor instead.
 func (*WantedWorker) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{62}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *WantedWorker) GetNumber() uint32 {
@@ -5752,7 +5989,7 @@ type ResumedWorker struct {
 
 func (x *ResumedWorker) Reset() {
 	*x = ResumedWorker{}
-	mi := &file_pkg_wire_control_proto_msgTypes[63]
+	mi := &file_pkg_wire_control_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5764,7 +6001,7 @@ func (x *ResumedWorker) String() string {
 func (*ResumedWorker) ProtoMessage() {}
 
 func (x *ResumedWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[63]
+	mi := &file_pkg_wire_control_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5777,7 +6014,7 @@ func (x *ResumedWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumedWorker.ProtoReflect.Descriptor instead.
 func (*ResumedWorker) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{63}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ResumedWorker) GetNumber() uint32 {
@@ -5817,7 +6054,7 @@ type KeptInstance struct {
 
 func (x *KeptInstance) Reset() {
 	*x = KeptInstance{}
-	mi := &file_pkg_wire_control_proto_msgTypes[64]
+	mi := &file_pkg_wire_control_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5829,7 +6066,7 @@ func (x *KeptInstance) String() string {
 func (*KeptInstance) ProtoMessage() {}
 
 func (x *KeptInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[64]
+	mi := &file_pkg_wire_control_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5842,7 +6079,7 @@ func (x *KeptInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptInstance.ProtoReflect.Descriptor instead.
 func (*KeptInstance) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{64}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *KeptInstance) GetNode() string {
@@ -5934,7 +6171,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\arunning\x18\x02 \x03(\fR\arunning\x12#\n" +
 	"\rlast_delivery\x18\x03 \x01(\x04R\flastDelivery\x12%\n" +
 	"\x0einstance_state\x18\x04 \x01(\rR\rinstanceState\x12\x1a\n" +
-	"\bfinished\x18\x05 \x03(\fR\bfinished\"\x9e\x05\n" +
+	"\bfinished\x18\x05 \x03(\fR\bfinished\"\xc6\x05\n" +
 	"\aWelcome\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x12\n" +
@@ -5961,7 +6198,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"memoryOnly\x12\x16\n" +
 	"\x06traces\x18\x13 \x01(\bR\x06traces\x12!\n" +
 	"\fsample_ratio\x18\x14 \x01(\x01R\vsampleRatio\x12\x16\n" +
-	"\x06limits\x18x \x01(\bR\x06limits\x12!\n" +
+	"\x06limits\x18x \x01(\bR\x06limits\x12&\n" +
+	"\x0ecounts_handles\x18\xbe\x01 \x01(\bR\rcountsHandles\x12!\n" +
 	"\fknows_images\x18y \x01(\bR\vknowsImages\"\xe0\x04\n" +
 	"\x10WorkerAssignment\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
@@ -5986,7 +6224,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\adevices\x18\x11 \x03(\v2\x14.yr.wire.DeviceShareR\adevices\x12;\n" +
 	"\x0ebundle_devices\x18\x12 \x03(\v2\x14.yr.wire.DeviceShareR\rbundleDevices\x12\x1a\n" +
 	"\bpriority\x18\x13 \x01(\x03R\bpriority\x12\x1c\n" +
-	"\tsignature\x18x \x01(\tR\tsignature\"\x83\r\n" +
+	"\tsignature\x18x \x01(\tR\tsignature\"\xa3\x0e\n" +
 	"\aOptions\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x10\n" +
@@ -6030,7 +6268,11 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x12recover_timeout_ms\x18\" \x01(\x03R\x10recoverTimeoutMs\x12\x1a\n" +
 	"\blanguage\x18# \x01(\tR\blanguage\x12\x18\n" +
 	"\ahandler\x18$ \x01(\tR\ahandler\x12\x18\n" +
-	"\aruntime\x18% \x01(\tR\aruntime\x12\x18\n" +
+	"\aruntime\x18% \x01(\tR\aruntime\x12$\n" +
+	"\rhandle_object\x18\xbe\x01 \x01(\fR\fhandleObject\x12)\n" +
+	"\x10end_with_handles\x18\xbf\x01 \x01(\bR\x0eendWithHandles\x12(\n" +
+	"\x0fmethod_attempts\x18\xc0\x01 \x01(\rR\x0emethodAttempts\x12#\n" +
+	"\rwait_for_node\x18\xc1\x01 \x01(\bR\vwaitForNode\x12\x18\n" +
 	"\aaccount\x18n \x01(\tR\aaccount\x12\x1c\n" +
 	"\tplacement\x18d \x01(\tR\tplacement\x12\x1e\n" +
 	"\n" +
@@ -6144,15 +6386,25 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"descriptor\x18\r \x01(\fR\n" +
 	"descriptor\x12'\n" +
 	"\x06symbol\x18\x0e \x01(\v2\x0f.yr.wire.SymbolR\x06symbol\x12\x12\n" +
-	"\x04span\x18\x0f \x01(\fR\x04span\"?\n" +
+	"\x04span\x18\x0f \x01(\fR\x04span\"Z\n" +
 	"\x04Bind\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\fR\n" +
-	"instanceId\"R\n" +
+	"instanceId\x12\x19\n" +
+	"\acounted\x18\xbe\x01 \x01(\bR\acounted\"9\n" +
+	"\x06Locate\x12\x10\n" +
+	"\x03ids\x18\x01 \x01(\fR\x03ids\x12\x1d\n" +
+	"\n" +
+	"timeout_ms\x18\x02 \x01(\x03R\ttimeoutMs\"6\n" +
+	"\aLocated\x12+\n" +
+	"\aobjects\x18\x01 \x03(\v2\x11.yr.wire.LocationR\aobjects\"4\n" +
+	"\bLocation\x12\x12\n" +
+	"\x04size\x18\x01 \x01(\x04R\x04size\x12\x14\n" +
+	"\x05nodes\x18\x02 \x03(\tR\x05nodes\"R\n" +
 	"\x06Lookup\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x16\n" +
-	"\x06tenant\x18\x03 \x01(\tR\x06tenant\"\xc0\x01\n" +
+	"\x06tenant\x18\x03 \x01(\tR\x06tenant\"\xe6\x01\n" +
 	"\x05Found\x12\x14\n" +
 	"\x05found\x18\x01 \x01(\bR\x05found\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\fR\n" +
@@ -6163,11 +6415,14 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\blanguage\x18\x04 \x01(\tR\blanguage\x12\x14\n" +
 	"\x05state\x18\x05 \x01(\rR\x05state\x12\x18\n" +
 	"\aordered\x18\x06 \x01(\bR\aordered\x12\x14\n" +
-	"\x05class\x18\a \x01(\tR\x05class\";\n" +
+	"\x05class\x18\a \x01(\tR\x05class\x12$\n" +
+	"\rhandle_object\x18\xbe\x01 \x01(\fR\fhandleObject\"m\n" +
 	"\x04Kill\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\fR\n" +
 	"instanceId\x12\x12\n" +
-	"\x04wait\x18\x02 \x01(\bR\x04wait\"N\n" +
+	"\x04wait\x18\x02 \x01(\bR\x04wait\x12\x15\n" +
+	"\x05force\x18\xbe\x01 \x01(\bR\x05force\x12\x19\n" +
+	"\arestart\x18\xbf\x01 \x01(\bR\arestart\"N\n" +
 	"\x06Cancel\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\fR\x03ids\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x12\x1c\n" +
@@ -6175,7 +6430,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x06Status\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x16\n" +
-	"\x06detail\x18\x03 \x01(\rR\x06detail\"\x97\x02\n" +
+	"\x06detail\x18\x03 \x01(\rR\x06detail\"\xbd\x02\n" +
 	"\rInstanceEvent\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\fR\n" +
 	"instanceId\x12\x14\n" +
@@ -6189,7 +6444,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x04kept\x18\a \x01(\bR\x04kept\x12\x14\n" +
 	"\x05moved\x18\b \x01(\bR\x05moved\x12\x14\n" +
 	"\x05class\x18\t \x01(\tR\x05class\x12\x15\n" +
-	"\x05cause\x18\x96\x01 \x01(\tR\x05cause\"Q\n" +
+	"\x05cause\x18\x96\x01 \x01(\tR\x05cause\x12$\n" +
+	"\rhandle_object\x18\xbe\x01 \x01(\fR\fhandleObject\"Q\n" +
 	"\bShutdown\x12\x19\n" +
 	"\bgrace_ms\x18\x01 \x01(\x03R\agraceMs\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x12\n" +
@@ -6302,7 +6558,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"references\x12\x12\n" +
 	"\x04home\x18\t \x01(\tR\x04home\x12\x16\n" +
 	"\x06keeper\x18\n" +
-	" \x01(\tR\x06keeper\"\x9b\x01\n" +
+	" \x01(\tR\x06keeper\"\xbf\x01\n" +
 	"\x05Greet\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\tR\x03tag\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x1e\n" +
@@ -6311,7 +6567,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"recovering\x12\x16\n" +
 	"\x06drains\x18\x04 \x01(\bR\x06drains\x12\x14\n" +
 	"\x05heirs\x18\x05 \x03(\tR\x05heirs\x12\x18\n" +
-	"\ademands\x18n \x01(\bR\ademands\"i\n" +
+	"\ademands\x18n \x01(\bR\ademands\x12\"\n" +
+	"\fforces_kills\x18\xbe\x01 \x01(\bR\vforcesKills\"i\n" +
 	"\vDeviceShare\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x14\n" +
 	"\x05model\x18\x02 \x01(\tR\x05model\x12\x0e\n" +
@@ -6502,7 +6759,7 @@ func file_pkg_wire_control_proto_rawDescGZIP() []byte {
 }
 
 var file_pkg_wire_control_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pkg_wire_control_proto_msgTypes = make([]protoimpl.MessageInfo, 79)
+var file_pkg_wire_control_proto_msgTypes = make([]protoimpl.MessageInfo, 82)
 var file_pkg_wire_control_proto_goTypes = []any{
 	(StreamMove_Step)(0),     // 0: yr.wire.StreamMove.Step
 	(*Hello)(nil),            // 1: yr.wire.Hello
@@ -6524,136 +6781,140 @@ var file_pkg_wire_control_proto_goTypes = []any{
 	(*Function)(nil),         // 17: yr.wire.Function
 	(*Create)(nil),           // 18: yr.wire.Create
 	(*Bind)(nil),             // 19: yr.wire.Bind
-	(*Lookup)(nil),           // 20: yr.wire.Lookup
-	(*Found)(nil),            // 21: yr.wire.Found
-	(*Kill)(nil),             // 22: yr.wire.Kill
-	(*Cancel)(nil),           // 23: yr.wire.Cancel
-	(*Status)(nil),           // 24: yr.wire.Status
-	(*InstanceEvent)(nil),    // 25: yr.wire.InstanceEvent
-	(*Shutdown)(nil),         // 26: yr.wire.Shutdown
-	(*LeaseRequest)(nil),     // 27: yr.wire.LeaseRequest
-	(*Lease)(nil),            // 28: yr.wire.Lease
-	(*MapRequest)(nil),       // 29: yr.wire.MapRequest
-	(*RecordAsk)(nil),        // 30: yr.wire.RecordAsk
-	(*RecordRange)(nil),      // 31: yr.wire.RecordRange
-	(*RecordTxn)(nil),        // 32: yr.wire.RecordTxn
-	(*RecordCondition)(nil),  // 33: yr.wire.RecordCondition
-	(*RecordWrite)(nil),      // 34: yr.wire.RecordWrite
-	(*RecordWatch)(nil),      // 35: yr.wire.RecordWatch
-	(*RecordAnswer)(nil),     // 36: yr.wire.RecordAnswer
-	(*Record)(nil),           // 37: yr.wire.Record
-	(*KeyAsk)(nil),           // 38: yr.wire.KeyAsk
-	(*KeyLatch)(nil),         // 39: yr.wire.KeyLatch
-	(*KeyList)(nil),          // 40: yr.wire.KeyList
-	(*KeyStats)(nil),         // 41: yr.wire.KeyStats
-	(*KeyAnswer)(nil),        // 42: yr.wire.KeyAnswer
-	(*KeyStat)(nil),          // 43: yr.wire.KeyStat
-	(*Greet)(nil),            // 44: yr.wire.Greet
-	(*DeviceShare)(nil),      // 45: yr.wire.DeviceShare
-	(*Demand)(nil),           // 46: yr.wire.Demand
-	(*GroupDemand)(nil),      // 47: yr.wire.GroupDemand
-	(*ResourceSet)(nil),      // 48: yr.wire.ResourceSet
-	(*HandOver)(nil),         // 49: yr.wire.HandOver
-	(*HandedOver)(nil),       // 50: yr.wire.HandedOver
-	(*Heirs)(nil),            // 51: yr.wire.Heirs
-	(*StreamMove)(nil),       // 52: yr.wire.StreamMove
-	(*JobInfo)(nil),          // 53: yr.wire.JobInfo
-	(*Hire)(nil),             // 54: yr.wire.Hire
-	(*Hired)(nil),            // 55: yr.wire.Hired
-	(*Dismiss)(nil),          // 56: yr.wire.Dismiss
-	(*Gone)(nil),             // 57: yr.wire.Gone
-	(*Reserve)(nil),          // 58: yr.wire.Reserve
-	(*Reserved)(nil),         // 59: yr.wire.Reserved
-	(*Unreserve)(nil),        // 60: yr.wire.Unreserve
-	(*JobEnd)(nil),           // 61: yr.wire.JobEnd
-	(*KeptWorker)(nil),       // 62: yr.wire.KeptWorker
-	(*WantedWorker)(nil),     // 63: yr.wire.WantedWorker
-	(*ResumedWorker)(nil),    // 64: yr.wire.ResumedWorker
-	(*KeptInstance)(nil),     // 65: yr.wire.KeptInstance
-	nil,                      // 66: yr.wire.Hello.EnvVarsEntry
-	nil,                      // 67: yr.wire.Options.CustomResourcesEntry
-	nil,                      // 68: yr.wire.Options.EnvVarsEntry
-	nil,                      // 69: yr.wire.Options.CustomExtensionsEntry
-	nil,                      // 70: yr.wire.Bundle.ResourcesEntry
-	nil,                      // 71: yr.wire.Measure.LabelsEntry
-	nil,                      // 72: yr.wire.GroupDemand.BundlesEntry
-	nil,                      // 73: yr.wire.ResourceSet.ThousandthsEntry
-	nil,                      // 74: yr.wire.HandedOver.WorkersEntry
-	nil,                      // 75: yr.wire.JobInfo.EnvVarsEntry
-	nil,                      // 76: yr.wire.Hire.NeedEntry
-	nil,                      // 77: yr.wire.Hired.AvailableEntry
-	nil,                      // 78: yr.wire.Reserve.NeedEntry
-	nil,                      // 79: yr.wire.KeptInstance.IncarnationsEntry
+	(*Locate)(nil),           // 20: yr.wire.Locate
+	(*Located)(nil),          // 21: yr.wire.Located
+	(*Location)(nil),         // 22: yr.wire.Location
+	(*Lookup)(nil),           // 23: yr.wire.Lookup
+	(*Found)(nil),            // 24: yr.wire.Found
+	(*Kill)(nil),             // 25: yr.wire.Kill
+	(*Cancel)(nil),           // 26: yr.wire.Cancel
+	(*Status)(nil),           // 27: yr.wire.Status
+	(*InstanceEvent)(nil),    // 28: yr.wire.InstanceEvent
+	(*Shutdown)(nil),         // 29: yr.wire.Shutdown
+	(*LeaseRequest)(nil),     // 30: yr.wire.LeaseRequest
+	(*Lease)(nil),            // 31: yr.wire.Lease
+	(*MapRequest)(nil),       // 32: yr.wire.MapRequest
+	(*RecordAsk)(nil),        // 33: yr.wire.RecordAsk
+	(*RecordRange)(nil),      // 34: yr.wire.RecordRange
+	(*RecordTxn)(nil),        // 35: yr.wire.RecordTxn
+	(*RecordCondition)(nil),  // 36: yr.wire.RecordCondition
+	(*RecordWrite)(nil),      // 37: yr.wire.RecordWrite
+	(*RecordWatch)(nil),      // 38: yr.wire.RecordWatch
+	(*RecordAnswer)(nil),     // 39: yr.wire.RecordAnswer
+	(*Record)(nil),           // 40: yr.wire.Record
+	(*KeyAsk)(nil),           // 41: yr.wire.KeyAsk
+	(*KeyLatch)(nil),         // 42: yr.wire.KeyLatch
+	(*KeyList)(nil),          // 43: yr.wire.KeyList
+	(*KeyStats)(nil),         // 44: yr.wire.KeyStats
+	(*KeyAnswer)(nil),        // 45: yr.wire.KeyAnswer
+	(*KeyStat)(nil),          // 46: yr.wire.KeyStat
+	(*Greet)(nil),            // 47: yr.wire.Greet
+	(*DeviceShare)(nil),      // 48: yr.wire.DeviceShare
+	(*Demand)(nil),           // 49: yr.wire.Demand
+	(*GroupDemand)(nil),      // 50: yr.wire.GroupDemand
+	(*ResourceSet)(nil),      // 51: yr.wire.ResourceSet
+	(*HandOver)(nil),         // 52: yr.wire.HandOver
+	(*HandedOver)(nil),       // 53: yr.wire.HandedOver
+	(*Heirs)(nil),            // 54: yr.wire.Heirs
+	(*StreamMove)(nil),       // 55: yr.wire.StreamMove
+	(*JobInfo)(nil),          // 56: yr.wire.JobInfo
+	(*Hire)(nil),             // 57: yr.wire.Hire
+	(*Hired)(nil),            // 58: yr.wire.Hired
+	(*Dismiss)(nil),          // 59: yr.wire.Dismiss
+	(*Gone)(nil),             // 60: yr.wire.Gone
+	(*Reserve)(nil),          // 61: yr.wire.Reserve
+	(*Reserved)(nil),         // 62: yr.wire.Reserved
+	(*Unreserve)(nil),        // 63: yr.wire.Unreserve
+	(*JobEnd)(nil),           // 64: yr.wire.JobEnd
+	(*KeptWorker)(nil),       // 65: yr.wire.KeptWorker
+	(*WantedWorker)(nil),     // 66: yr.wire.WantedWorker
+	(*ResumedWorker)(nil),    // 67: yr.wire.ResumedWorker
+	(*KeptInstance)(nil),     // 68: yr.wire.KeptInstance
+	nil,                      // 69: yr.wire.Hello.EnvVarsEntry
+	nil,                      // 70: yr.wire.Options.CustomResourcesEntry
+	nil,                      // 71: yr.wire.Options.EnvVarsEntry
+	nil,                      // 72: yr.wire.Options.CustomExtensionsEntry
+	nil,                      // 73: yr.wire.Bundle.ResourcesEntry
+	nil,                      // 74: yr.wire.Measure.LabelsEntry
+	nil,                      // 75: yr.wire.GroupDemand.BundlesEntry
+	nil,                      // 76: yr.wire.ResourceSet.ThousandthsEntry
+	nil,                      // 77: yr.wire.HandedOver.WorkersEntry
+	nil,                      // 78: yr.wire.JobInfo.EnvVarsEntry
+	nil,                      // 79: yr.wire.Hire.NeedEntry
+	nil,                      // 80: yr.wire.Hired.AvailableEntry
+	nil,                      // 81: yr.wire.Reserve.NeedEntry
+	nil,                      // 82: yr.wire.KeptInstance.IncarnationsEntry
 }
 var file_pkg_wire_control_proto_depIdxs = []int32{
 	2,  // 0: yr.wire.Hello.worker:type_name -> yr.wire.WorkerState
-	66, // 1: yr.wire.Hello.env_vars:type_name -> yr.wire.Hello.EnvVarsEntry
-	28, // 2: yr.wire.Hello.leases:type_name -> yr.wire.Lease
+	69, // 1: yr.wire.Hello.env_vars:type_name -> yr.wire.Hello.EnvVarsEntry
+	31, // 2: yr.wire.Hello.leases:type_name -> yr.wire.Lease
 	5,  // 3: yr.wire.WorkerAssignment.options:type_name -> yr.wire.Options
-	45, // 4: yr.wire.WorkerAssignment.devices:type_name -> yr.wire.DeviceShare
-	45, // 5: yr.wire.WorkerAssignment.bundle_devices:type_name -> yr.wire.DeviceShare
-	67, // 6: yr.wire.Options.custom_resources:type_name -> yr.wire.Options.CustomResourcesEntry
-	68, // 7: yr.wire.Options.env_vars:type_name -> yr.wire.Options.EnvVarsEntry
-	69, // 8: yr.wire.Options.custom_extensions:type_name -> yr.wire.Options.CustomExtensionsEntry
+	48, // 4: yr.wire.WorkerAssignment.devices:type_name -> yr.wire.DeviceShare
+	48, // 5: yr.wire.WorkerAssignment.bundle_devices:type_name -> yr.wire.DeviceShare
+	70, // 6: yr.wire.Options.custom_resources:type_name -> yr.wire.Options.CustomResourcesEntry
+	71, // 7: yr.wire.Options.env_vars:type_name -> yr.wire.Options.EnvVarsEntry
+	72, // 8: yr.wire.Options.custom_extensions:type_name -> yr.wire.Options.CustomExtensionsEntry
 	6,  // 9: yr.wire.Options.affinities:type_name -> yr.wire.Affinity
 	8,  // 10: yr.wire.Options.ports:type_name -> yr.wire.Port
 	7,  // 11: yr.wire.Affinity.tests:type_name -> yr.wire.LabelTest
 	11, // 12: yr.wire.GroupAsk.create:type_name -> yr.wire.ResourceGroup
-	24, // 13: yr.wire.GroupAnswer.status:type_name -> yr.wire.Status
+	27, // 13: yr.wire.GroupAnswer.status:type_name -> yr.wire.Status
 	11, // 14: yr.wire.GroupAnswer.groups:type_name -> yr.wire.ResourceGroup
 	12, // 15: yr.wire.ResourceGroup.bundles:type_name -> yr.wire.Bundle
-	24, // 16: yr.wire.ResourceGroup.status:type_name -> yr.wire.Status
-	70, // 17: yr.wire.Bundle.resources:type_name -> yr.wire.Bundle.ResourcesEntry
+	27, // 16: yr.wire.ResourceGroup.status:type_name -> yr.wire.Status
+	73, // 17: yr.wire.Bundle.resources:type_name -> yr.wire.Bundle.ResourcesEntry
 	14, // 18: yr.wire.Measures.measures:type_name -> yr.wire.Measure
-	71, // 19: yr.wire.Measure.labels:type_name -> yr.wire.Measure.LabelsEntry
+	74, // 19: yr.wire.Measure.labels:type_name -> yr.wire.Measure.LabelsEntry
 	15, // 20: yr.wire.Function.code_value:type_name -> yr.wire.Value
 	5,  // 21: yr.wire.Function.options:type_name -> yr.wire.Options
 	16, // 22: yr.wire.Function.symbol:type_name -> yr.wire.Symbol
 	5,  // 23: yr.wire.Create.options:type_name -> yr.wire.Options
 	16, // 24: yr.wire.Create.symbol:type_name -> yr.wire.Symbol
-	24, // 25: yr.wire.InstanceEvent.status:type_name -> yr.wire.Status
-	24, // 26: yr.wire.Lease.status:type_name -> yr.wire.Status
-	31, // 27: yr.wire.RecordAsk.range:type_name -> yr.wire.RecordRange
-	32, // 28: yr.wire.RecordAsk.apply:type_name -> yr.wire.RecordTxn
-	35, // 29: yr.wire.RecordAsk.watch:type_name -> yr.wire.RecordWatch
-	33, // 30: yr.wire.RecordTxn.conditions:type_name -> yr.wire.RecordCondition
-	34, // 31: yr.wire.RecordTxn.writes:type_name -> yr.wire.RecordWrite
-	24, // 32: yr.wire.RecordAnswer.status:type_name -> yr.wire.Status
-	37, // 33: yr.wire.RecordAnswer.records:type_name -> yr.wire.Record
-	39, // 34: yr.wire.KeyAsk.latch:type_name -> yr.wire.KeyLatch
-	40, // 35: yr.wire.KeyAsk.list:type_name -> yr.wire.KeyList
-	41, // 36: yr.wire.KeyAsk.stat:type_name -> yr.wire.KeyStats
-	24, // 37: yr.wire.KeyAnswer.status:type_name -> yr.wire.Status
-	43, // 38: yr.wire.KeyAnswer.keys:type_name -> yr.wire.KeyStat
-	5,  // 39: yr.wire.Demand.options:type_name -> yr.wire.Options
-	47, // 40: yr.wire.Demand.group:type_name -> yr.wire.GroupDemand
-	72, // 41: yr.wire.GroupDemand.bundles:type_name -> yr.wire.GroupDemand.BundlesEntry
-	48, // 42: yr.wire.GroupDemand.idle:type_name -> yr.wire.ResourceSet
-	48, // 43: yr.wire.GroupDemand.obtainable:type_name -> yr.wire.ResourceSet
-	73, // 44: yr.wire.ResourceSet.thousandths:type_name -> yr.wire.ResourceSet.ThousandthsEntry
-	45, // 45: yr.wire.ResourceSet.devices:type_name -> yr.wire.DeviceShare
-	65, // 46: yr.wire.HandOver.instance:type_name -> yr.wire.KeptInstance
-	74, // 47: yr.wire.HandedOver.workers:type_name -> yr.wire.HandedOver.WorkersEntry
-	0,  // 48: yr.wire.StreamMove.step:type_name -> yr.wire.StreamMove.Step
-	75, // 49: yr.wire.JobInfo.env_vars:type_name -> yr.wire.JobInfo.EnvVarsEntry
-	53, // 50: yr.wire.Hire.job:type_name -> yr.wire.JobInfo
-	5,  // 51: yr.wire.Hire.options:type_name -> yr.wire.Options
-	76, // 52: yr.wire.Hire.need:type_name -> yr.wire.Hire.NeedEntry
-	24, // 53: yr.wire.Hired.status:type_name -> yr.wire.Status
-	77, // 54: yr.wire.Hired.available:type_name -> yr.wire.Hired.AvailableEntry
-	78, // 55: yr.wire.Reserve.need:type_name -> yr.wire.Reserve.NeedEntry
-	53, // 56: yr.wire.Reserve.job:type_name -> yr.wire.JobInfo
-	24, // 57: yr.wire.Reserved.status:type_name -> yr.wire.Status
-	54, // 58: yr.wire.KeptWorker.hire:type_name -> yr.wire.Hire
-	18, // 59: yr.wire.KeptInstance.create:type_name -> yr.wire.Create
-	53, // 60: yr.wire.KeptInstance.job:type_name -> yr.wire.JobInfo
-	79, // 61: yr.wire.KeptInstance.incarnations:type_name -> yr.wire.KeptInstance.IncarnationsEntry
-	48, // 62: yr.wire.GroupDemand.BundlesEntry.value:type_name -> yr.wire.ResourceSet
-	63, // [63:63] is the sub-list for method output_type
-	63, // [63:63] is the sub-list for method input_type
-	63, // [63:63] is the sub-list for extension type_name
-	63, // [63:63] is the sub-list for extension extendee
-	0,  // [0:63] is the sub-list for field type_name
+	22, // 25: yr.wire.Located.objects:type_name -> yr.wire.Location
+	27, // 26: yr.wire.InstanceEvent.status:type_name -> yr.wire.Status
+	27, // 27: yr.wire.Lease.status:type_name -> yr.wire.Status
+	34, // 28: yr.wire.RecordAsk.range:type_name -> yr.wire.RecordRange
+	35, // 29: yr.wire.RecordAsk.apply:type_name -> yr.wire.RecordTxn
+	38, // 30: yr.wire.RecordAsk.watch:type_name -> yr.wire.RecordWatch
+	36, // 31: yr.wire.RecordTxn.conditions:type_name -> yr.wire.RecordCondition
+	37, // 32: yr.wire.RecordTxn.writes:type_name -> yr.wire.RecordWrite
+	27, // 33: yr.wire.RecordAnswer.status:type_name -> yr.wire.Status
+	40, // 34: yr.wire.RecordAnswer.records:type_name -> yr.wire.Record
+	42, // 35: yr.wire.KeyAsk.latch:type_name -> yr.wire.KeyLatch
+	43, // 36: yr.wire.KeyAsk.list:type_name -> yr.wire.KeyList
+	44, // 37: yr.wire.KeyAsk.stat:type_name -> yr.wire.KeyStats
+	27, // 38: yr.wire.KeyAnswer.status:type_name -> yr.wire.Status
+	46, // 39: yr.wire.KeyAnswer.keys:type_name -> yr.wire.KeyStat
+	5,  // 40: yr.wire.Demand.options:type_name -> yr.wire.Options
+	50, // 41: yr.wire.Demand.group:type_name -> yr.wire.GroupDemand
+	75, // 42: yr.wire.GroupDemand.bundles:type_name -> yr.wire.GroupDemand.BundlesEntry
+	51, // 43: yr.wire.GroupDemand.idle:type_name -> yr.wire.ResourceSet
+	51, // 44: yr.wire.GroupDemand.obtainable:type_name -> yr.wire.ResourceSet
+	76, // 45: yr.wire.ResourceSet.thousandths:type_name -> yr.wire.ResourceSet.ThousandthsEntry
+	48, // 46: yr.wire.ResourceSet.devices:type_name -> yr.wire.DeviceShare
+	68, // 47: yr.wire.HandOver.instance:type_name -> yr.wire.KeptInstance
+	77, // 48: yr.wire.HandedOver.workers:type_name -> yr.wire.HandedOver.WorkersEntry
+	0,  // 49: yr.wire.StreamMove.step:type_name -> yr.wire.StreamMove.Step
+	78, // 50: yr.wire.JobInfo.env_vars:type_name -> yr.wire.JobInfo.EnvVarsEntry
+	56, // 51: yr.wire.Hire.job:type_name -> yr.wire.JobInfo
+	5,  // 52: yr.wire.Hire.options:type_name -> yr.wire.Options
+	79, // 53: yr.wire.Hire.need:type_name -> yr.wire.Hire.NeedEntry
+	27, // 54: yr.wire.Hired.status:type_name -> yr.wire.Status
+	80, // 55: yr.wire.Hired.available:type_name -> yr.wire.Hired.AvailableEntry
+	81, // 56: yr.wire.Reserve.need:type_name -> yr.wire.Reserve.NeedEntry
+	56, // 57: yr.wire.Reserve.job:type_name -> yr.wire.JobInfo
+	27, // 58: yr.wire.Reserved.status:type_name -> yr.wire.Status
+	57, // 59: yr.wire.KeptWorker.hire:type_name -> yr.wire.Hire
+	18, // 60: yr.wire.KeptInstance.create:type_name -> yr.wire.Create
+	56, // 61: yr.wire.KeptInstance.job:type_name -> yr.wire.JobInfo
+	82, // 62: yr.wire.KeptInstance.incarnations:type_name -> yr.wire.KeptInstance.IncarnationsEntry
+	51, // 63: yr.wire.GroupDemand.BundlesEntry.value:type_name -> yr.wire.ResourceSet
+	64, // [64:64] is the sub-list for method output_type
+	64, // [64:64] is the sub-list for method input_type
+	64, // [64:64] is the sub-list for extension type_name
+	64, // [64:64] is the sub-list for extension extendee
+	0,  // [0:64] is the sub-list for field type_name
 }
 
 func init() { file_pkg_wire_control_proto_init() }
@@ -6666,7 +6927,7 @@ func file_pkg_wire_control_proto_init() {
 		(*GroupAsk_Remove)(nil),
 		(*GroupAsk_List)(nil),
 	}
-	file_pkg_wire_control_proto_msgTypes[29].OneofWrappers = []any{
+	file_pkg_wire_control_proto_msgTypes[32].OneofWrappers = []any{
 		(*RecordAsk_Get)(nil),
 		(*RecordAsk_Range)(nil),
 		(*RecordAsk_Apply)(nil),
@@ -6676,7 +6937,7 @@ func file_pkg_wire_control_proto_init() {
 		(*RecordAsk_Renew)(nil),
 		(*RecordAsk_Revoke)(nil),
 	}
-	file_pkg_wire_control_proto_msgTypes[37].OneofWrappers = []any{
+	file_pkg_wire_control_proto_msgTypes[40].OneofWrappers = []any{
 		(*KeyAsk_Latch)(nil),
 		(*KeyAsk_List)(nil),
 		(*KeyAsk_Stat)(nil),
@@ -6688,7 +6949,7 @@ func file_pkg_wire_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pkg_wire_control_proto_rawDesc), len(file_pkg_wire_control_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   79,
+			NumMessages:   82,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -68,6 +68,12 @@ _LAZY_EXPORTS: dict[str, tuple[str, str | None]] = {
     "get_instance": ("yr.apis", "get_instance"),
     "list_named_instances": ("yr.apis", "list_named_instances"),
     "kill_instance": ("yr.apis", "kill_instance"),
+    "InstanceInfo": ("yr._inspection", "InstanceInfo"),
+    "ObjectInfo": ("yr._inspection", "ObjectInfo"),
+    "current_instance": ("yr._inspection", "current_instance"),
+    "current_instance_restarts": ("yr._inspection", "current_instance_restarts"),
+    "list_instances": ("yr._inspection", "list_instances"),
+    "object_info": ("yr._inspection", "object_info"),
     "get_node_ip_address": ("yr.apis", "get_node_ip_address"),
     # Keys and values
     "kv_write": ("yr.kv", "kv_write"),
@@ -174,6 +180,12 @@ _NOT_IN_STAR = {
     "go_function",
     "cpp_instance_class",
     "kv_write_with_param",
+    "InstanceInfo",
+    "ObjectInfo",
+    "current_instance",
+    "current_instance_restarts",
+    "list_instances",
+    "object_info",
     "ResourceGroupOptions",
     "resources",
     "runtime_holder",
@@ -219,6 +231,14 @@ if TYPE_CHECKING:
         tasks as tasks,
         testing as testing,
         trace as trace,
+    )
+    from yr._inspection import (
+        InstanceInfo as InstanceInfo,
+        ObjectInfo as ObjectInfo,
+        current_instance as current_instance,
+        current_instance_restarts as current_instance_restarts,
+        list_instances as list_instances,
+        object_info as object_info,
     )
     from yr.affinity import (
         Affinity as Affinity,

@@ -21,7 +21,7 @@ from typing import Any
 from yr._core.code import Code
 from yr._core.definitions import OF_A_PROCESS, TABLE
 from yr._core.runtime import ROLE_WORKER, current
-from yr._core.serialization import noted, reducer_override
+from yr._core.serialization import noted, reducer_override, stored
 from yr._core.unpicklable import add_location
 from yr._reads import Reads, reloads, repeat
 
@@ -128,7 +128,8 @@ def encode_initializer(initializer: Any, function: Any) -> bytes:
     """An initializer as it travels: with its function, because they share the globals of their module."""
     if _is_importable(function):
         function = _ByName(function.__module__, function.__qualname__)
-    return _dumps((initializer, function))[0]
+    with stored():
+        return _dumps((initializer, function))[0]
 
 
 def adopt(target: Any, code: Code) -> None:

@@ -231,6 +231,8 @@ class _Class:
     def create(self, options: InvokeOptions, args: tuple[Any, ...], kwargs: dict[str, Any]) -> InstanceProxy:
         runtime = global_runtime.runtime_for_invoke()
         wire = global_runtime.options.for_instance(options, False, global_runtime.namespace)
+        if options.end_with_handles:
+            raise ValueError("end_with_handles is only for Python classes; end this instance with terminate()")
         wire["function"] = self.info.function_urn
         given = serialization.Portable.of(args, kwargs)
         name = (options.name, options.namespace) if options.name else None
@@ -249,7 +251,7 @@ class _Class:
 def _handle_to_map(obj: Any) -> Any:
     if not isinstance(obj, InstanceProxy):
         return obj
-    id = obj.real_id
+    id = obj._exported_id()
     return {
         "instanceKey": id,
         "instanceID": id,

@@ -15,7 +15,7 @@ from yr.exception import YRError, YRRuntimeError, YRTimeoutError
 from yr.log import get_logger
 from yr.runtime_holder import global_runtime
 
-_RUNNING = 3  # yr.InstanceState
+_NEW, _RUNNING = 0, 3  # yr.InstanceState
 _GOING = ("exiting", "exited", "evicting", "evicted", "fatal", "schedule_failed")
 _TENANT = "default"
 _LIST_TIMEOUT = 10.0  # seconds
@@ -26,13 +26,16 @@ _FIRST_PAUSE, _LONGEST_PAUSE = 0.01, 1.0  # seconds between two questions
 Handle = TypeVar("Handle")
 
 
-def find(name: str, namespace: str, timeout: float, handle_of: Callable[[dict[str, Any]], Handle]) -> Handle:
+def find(
+    name: str, namespace: str, timeout: float, handle_of: Callable[[dict[str, Any]], Handle], ready: bool = True
+) -> Handle:
     """Ask until an instance of this name runs; one whose constructor still runs is not found yet.
 
     Args:
         name, namespace: an empty namespace is that of the job.
         timeout: seconds; 0 asks once.
         handle_of: makes the result of what was found.
+        ready: False also finds an instance that does not run yet, and the caller itself.
 
     Raises:
         TypeError: a name is no str, or the timeout no number of at least 0.
@@ -49,7 +52,7 @@ def find(name: str, namespace: str, timeout: float, handle_of: Callable[[dict[st
         runtime = global_runtime.runtime_for_invoke()
     except RuntimeError as e:
         raise RuntimeError(f"{prefix}, {e}") from None
-    if _is_self(runtime, name, namespace):
+    if ready and _is_self(runtime, name, namespace):
         text = "an instance cannot look itself up; use self"
         raise YRRuntimeError.from_error_info(ErrorInfo(ErrorCode.ERR_PARAM_INVALID, ModuleCode.RUNTIME, text), prefix)
     began = time.monotonic()
@@ -60,7 +63,11 @@ def find(name: str, namespace: str, timeout: float, handle_of: Callable[[dict[st
             found = runtime.lookup(name, namespace)
         except YRError as e:
             raise RuntimeError(f"{prefix}, {e}") from e
-        if found is not None and found["state"] == _RUNNING:
+        if found is not None and found["state"] == _NEW and not ready:  # It may yet lose the name to another node.
+            time.sleep(_FIRST_PAUSE)
+            if time.monotonic() < deadline + _LIST_TIMEOUT:
+                continue
+        elif found is not None and (found["state"] == _RUNNING or not ready):
             return handle_of({**found, "key": key(name, namespace)})
         left = deadline - time.monotonic()
         if silent and time.monotonic() - began > _SILENCE:
@@ -120,22 +127,27 @@ def names(all_namespaces: bool, timeout: float = _LIST_TIMEOUT) -> list[Any]:
         TypeError: ``all_namespaces`` is no bool.
         YRRuntimeError: not initialised, or the cluster could not be asked.
     """
-    from yr._core import http  # its imports cost more than the rest of this package
-
     runtime = global_runtime.get_runtime()
     if not isinstance(all_namespaces, bool):
         raise TypeError(f"invalid type for 'all_namespaces', actual: {type(all_namespaces)}, expect: {bool}")
     assignment = runtime.assignment or {}
     own = assignment.get("namespace") or global_runtime.namespace or _options.DEFAULT_NAMESPACE
-    tenant = assignment.get("tenant") or runtime.session.hello["tenant"] or _TENANT
-    try:
-        found = http.items(runtime.session.path, "/yr/v1/instances", timeout, tenant=tenant)
-    except (TimeoutError, http.DaemonSilent) as e:
-        info = ErrorInfo(ErrorCode.ERR_INNER_COMMUNICATION, ModuleCode.RUNTIME, str(e) or "no answer in time")
-        raise YRRuntimeError.from_error_info(info, "failed to list named instances") from None
     named = [
         {"name": one["name"], "namespace": one.get("namespace") or _options.DEFAULT_NAMESPACE}
-        for one in found
+        for one in listing("failed to list named instances", timeout)
         if one.get("name") and one["state"] not in _GOING
     ]
     return named if all_namespaces else [one["name"] for one in named if one["namespace"] == own]
+
+
+def listing(prefix: str, timeout: float = _LIST_TIMEOUT) -> list[dict[str, Any]]:
+    """Return the tenant's instances as the HTTP API lists them. ``prefix`` starts the message of an error."""
+    from yr._core import http  # its imports cost more than the rest of this package
+
+    runtime = global_runtime.get_runtime()
+    tenant = (runtime.assignment or {}).get("tenant") or runtime.session.hello["tenant"] or _TENANT
+    try:
+        return http.items(runtime.session.path, "/yr/v1/instances", timeout, tenant=tenant)
+    except (TimeoutError, http.DaemonSilent) as e:
+        info = ErrorInfo(ErrorCode.ERR_INNER_COMMUNICATION, ModuleCode.RUNTIME, str(e) or "no answer in time")
+        raise YRRuntimeError.from_error_info(info, prefix) from None

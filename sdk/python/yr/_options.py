@@ -15,7 +15,7 @@ from typing import Any
 from yr import _placement, _runtime_env, _units, port_forwarding
 from yr._core.current import current
 from yr._core.warn import no_effect
-from yr.config import InvokeOptions
+from yr.config import MAX_INT32, InvokeOptions
 from yr.exception import refusal
 
 CALL = "failed to invoke instance"
@@ -29,7 +29,7 @@ _MAX_CONCURRENCY = 1000
 _MAX_POD_LABELS = 5
 _POD_LABEL = re.compile(r"[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?")
 _RECOVER_TIMEOUT_MS = 600_000
-_MAX_NAMED_ID = 64  # bytes
+_MAX_NAME = 512  # bytes; pkg/cluster.MaxName
 _ANY_GPU = "GPU/.+/count"
 _AMOUNTS = ("cpu", "memory", "gpu", "cpu_limit", "mem_limit", "schedule_timeout_ms", "max_instances")
 
@@ -106,6 +106,14 @@ def for_instance(options: InvokeOptions, is_async: bool, default_namespace: str)
     wire["idle_timeout_s"] = idle if idle is not None and idle > 0 and idle != NEVER_IDLE else 0
     wire["grace_ms"] = _grace_ms(options)
     wire["recover_timeout_ms"] = _recover_timeout_ms(options)
+    if options.end_with_handles:
+        if wire["detached"] or options.group_name:
+            raise refusal(CREATE, "end_with_handles is not for detached instances or members of a group; leave it out.")
+        require_new_node("end_with_handles", CREATE)
+        wire["end_with_handles"] = True
+    if options.method_retry_times is not None:
+        require_new_node("method_retry_times", CREATE)
+        wire["method_attempts"] = min(_natural(options, "method_retry_times", CREATE), MAX_INT32) + 1
     if options.group_name:
         wire["group"] = options.group_name
     if options.name:
@@ -159,8 +167,11 @@ def _common(options: InvokeOptions, prefix: str) -> Wire:
     _strings(options.alias_params, "alias_params")
     runtime_env = _runtime_env.on_wire(options.runtime_env, options.custom_extensions)
     runtime_env = _runtime_env.over(runtime_env, _containment(options))
+    if options.wait_for_node:
+        require_new_node("wait_for_node", prefix)
     return {
         **inherited,
+        **({"wait_for_node": True} if options.wait_for_node else {}),
         "cpu": float(_units.millicores(options.cpu)),
         "memory": float(options.memory),
         "custom_resources": _resources(options, prefix),
@@ -196,6 +207,13 @@ def check_containers(asked: set[str]) -> None:
         asked = asked.union(json.loads(runtime.session.hello["runtime_env"] or "{}"))
         if asked & {"image", "container", "rootfs"}:
             raise refusal(CREATE, "the node's version of yr has no containers, please upgrade it.")
+
+
+def require_new_node(feature: str, prefix: str) -> None:
+    """Refuse a feature that a node of version 0.2.0 would ignore."""
+    runtime = current()
+    if runtime and not runtime.session.welcome.get("counts_handles"):
+        raise refusal(prefix, f"the node's version of yr does not support {feature}, please upgrade it.")
 
 
 def _debugging(options: InvokeOptions) -> dict[str, str]:
@@ -247,12 +265,10 @@ def _recover_timeout_ms(options: InvokeOptions) -> int:
 
 
 def _check_named_id(name: str, namespace: str) -> None:
-    identity = named_id(name, namespace)
-    size = len(identity.encode())
-    if size > _MAX_NAMED_ID:
-        raise refusal(
-            CREATE, f"invalid instance name: {identity!r} has {size} bytes, at most {_MAX_NAMED_ID} with its namespace."
-        )
+    for kind, text in (("name", name), ("namespace", namespace)):
+        size = len(text.encode())
+        if size > _MAX_NAME:
+            raise refusal(CREATE, f"invalid instance {kind}: {text!r:.60} has {size} bytes, at most {_MAX_NAME}.")
 
 
 def _resources(options: InvokeOptions, prefix: str) -> dict[str, float]:

@@ -320,7 +320,7 @@ def _checked_refs(obj_refs: Any) -> list[ObjectRef]:
 # --- named instances and nodes -------------------------------------------------------------
 
 
-def get_instance(name: str, namespace: str = "", timeout: float = 60) -> InstanceProxy:
+def get_instance(name: str, namespace: str = "", timeout: float = 60, *, ready: bool = True) -> InstanceProxy:
     """A handle of the running instance of this name, from any program of the tenant.
 
     The class need not be defined here; its methods are known from the instance.
@@ -329,6 +329,7 @@ def get_instance(name: str, namespace: str = "", timeout: float = 60) -> Instanc
         name: as given in ``InvokeOptions.name``.
         namespace: empty is the job's own.
         timeout: seconds to look for it; 0 looks once.
+        ready: False also finds an instance that waits for resources or is being constructed, and the caller itself.
 
     Raises:
         TypeError: a name is no str, or the timeout is negative.
@@ -338,7 +339,7 @@ def get_instance(name: str, namespace: str = "", timeout: float = 60) -> Instanc
     Example:
         counter = yr.get_instance("counter")
     """
-    return _named.find(name, namespace, timeout, handle_of)
+    return _named.find(name, namespace, timeout, handle_of, ready)
 
 
 def list_named_instances(all_namespaces: bool = False) -> list[Any]:
@@ -360,18 +361,28 @@ def list_named_instances(all_namespaces: bool = False) -> list[Any]:
     return _named.names(all_namespaces)
 
 
-def kill_instance(instance_id: str) -> None:
-    """End an instance by its physical id (``real_id``) and wait until it is gone.
+def kill_instance(instance_id: str | InstanceProxy, *, force: bool = False, restart: bool = False) -> None:
+    """End an instance and wait until it is gone.
+
+    Args:
+        instance_id: its physical id (``real_id``), or a handle.
+        force: kill its process. Running calls fail, and the shutdown hook does not run.
+        restart: like ``force``, but it counts as a crash: an instance with restarts left gets a new process.
 
     Raises:
         TypeError: the id is no str.
         YRRuntimeError: not initialised, or the cluster refused.
     """
     runtime = global_runtime.get_runtime()
+    if isinstance(instance_id, InstanceProxy):
+        instance_id = instance_id._resolved_id()
+    how = {"force": True, "restart": restart} if force or restart else {}
+    if how:
+        _options.require_new_node("a forced kill", "failed to kill instance")
     if not isinstance(instance_id, str):
         raise TypeError(f"invalid type for 'instance_id', actual: {type(instance_id)}, expect: {str}")
     try:
-        runtime.kill(instance_id, wait=True)
+        runtime.kill(instance_id, wait=True, **how)
     except YRRuntimeError as e:
         raise YRRuntimeError.from_error_info(info_of(e), "failed to kill instance sync", e) from None
 

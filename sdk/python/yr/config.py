@@ -365,10 +365,10 @@ class InvokeOptions:
         max_invoke_latency: milliseconds, -1 for none; a hint.
         min_instances: stateless workers to keep.
         max_instances: most stateless workers of these options; 0 or -1 is no cap.
-        recover_retry_times: how often a crashed instance is started again.
+        recover_retry_times: how often a crashed instance is started again; ``math.inf`` has no limit.
         need_order: None: calls of one caller run in order unless concurrency is above 1 or the
             class has coroutine methods.
-        name: names an instance; ``namespace-name`` has at most 64 bytes.
+        name: names an instance; it and its namespace have at most 512 bytes each.
         namespace: of the name; empty is ``Config.ns``.
         schedule_affinities: list of ``yr.Affinity``: rules for where it may run. Of several of one kind and
             type it is enough that one holds.
@@ -376,7 +376,7 @@ class InvokeOptions:
         required_priority: the same for required rules.
         preferred_anti_other_labels: fail where no preferred rule can be met. This and the two above are
             no arguments of the constructor: assign them.
-        is_data_affinity: a hint.
+        is_data_affinity: not needed: calls always prefer the node that has their large arguments.
         resource_group_options: run on resources that ``yr.create_resource_group`` has reserved.
         function_group_options: sizes of a function group.
         env_vars: the worker's environment; wins over ``runtime_env["env_vars"]``.
@@ -401,6 +401,10 @@ class InvokeOptions:
         gpu: GPUs of any model; a fraction shares one. Short for ``custom_resources={"GPU/.+/count": gpu}``.
         image: run the worker in a container of this image. Short for ``runtime_env={"image": image}``.
         env: the worker's variables, as every kind of work calls them; wins over ``env_vars``.
+        end_with_handles: the instance ends when its last handle is dropped and its calls have finished.
+        method_retry_times: how often a call that a crash has interrupted is repeated after the instance's restart;
+            None has no limit. Calls that had not started always run.
+        wait_for_node: work that fits on no node waits until such a node joins, and does not fail at once.
     """
 
     cpu: int = 500
@@ -417,7 +421,7 @@ class InvokeOptions:
     max_invoke_latency: int = 5000
     min_instances: int = 0
     max_instances: int = 0
-    recover_retry_times: int = 0
+    recover_retry_times: Any = 0
     need_order: bool | None = None
     name: str = ""
     namespace: str = ""
@@ -444,6 +448,9 @@ class InvokeOptions:
     gpu: float = 0
     image: str = ""
     env: dict[str, str] | None = None
+    end_with_handles: bool = False
+    method_retry_times: int | None = None
+    wait_for_node: bool = False
 
     # Not constructor arguments, because they have no annotation: assign them afterwards.
     preferred_priority = True
@@ -469,6 +476,9 @@ class InvokeOptions:
         fields["mem_limit"] = _units.megabytes(self.mem_limit, "mem_limit")
         fields["idle_timeout"] = _units.whole(self.idle_timeout)
         fields["schedule_timeout_ms"] = _units.whole(self.schedule_timeout_ms, 1000)
+        for name in ("recover_retry_times", "method_retry_times"):
+            if getattr(self, name) == float("inf"):
+                fields[name] = MAX_INT32
         for names, expected in _CHECKED_TYPES:
             for name in names:
                 value = getattr(self, name)
@@ -496,7 +506,7 @@ class InvokeOptions:
 _CHECKED_TYPES: tuple[tuple[tuple[str, ...], type], ...] = (
     (("env_vars", "env", "custom_resources", "custom_extensions"), dict),
     (("name", "namespace", "trace_id"), str),
-    (("preferred_anti_other_labels", "preferred_priority"), bool),
+    (("preferred_anti_other_labels", "preferred_priority", "end_with_handles", "wait_for_node"), bool),
 )
 
 _CHECKED_RANGES = (

@@ -44,7 +44,8 @@ class Serialization:
         Raises:
             Exception: what pickling raises.
         """
-        data = core.encode(value)
+        with core.stored():
+            data = core.encode(value)
         return core.Serialized([(0, data)], len(data), []) if isinstance(data, bytes) else data
 
     def deserialize(self, data: Any) -> Any:

@@ -66,6 +66,9 @@ class RecordingRuntime:
     def instance_ready(self, instance_id: str, timeout: float) -> str:
         return "real" + instance_id[4:]
 
+    def name_holder(self, instance_id: str, timeout: float) -> tuple[str, bytes]:
+        return self.instance_ready(instance_id, timeout), b""
+
     def lookup(self, name: str, namespace: str) -> dict[str, Any] | None:
         return self.found.get((name, namespace))
 

@@ -87,7 +87,7 @@ def test_a_handle_is_the_map_that_cpp_and_java_know(runtime):
         def add(self):
             pass
 
-    counter = Counter.invoke()
+    counter = Counter.options(yr.InvokeOptions(name="a")).invoke()
     body, _ = portable.dumps([counter])
     assert msgpack.unpackb(body) == [
         {

@@ -331,7 +331,7 @@ def test_a_named_instance_whose_constructor_hangs_can_be_ended(runtime, monkeypa
 
 
 def test_a_handle_travels_with_its_real_id(runtime):
-    handle = yr.instance(Plain).options(yr.InvokeOptions(concurrency=2)).invoke(1)
+    handle = yr.instance(Plain).options(yr.InvokeOptions(concurrency=2, name="a")).invoke(1)
     copy = pickle.loads(pickle.dumps(handle))
     assert copy.instance_id == handle.real_id and copy.need_order is False
     copy.add.invoke(2)

@@ -246,10 +246,12 @@ def test_only_an_idle_timeout_that_was_set_ends_an_instance(idle, seconds, exten
     assert opt.custom_extensions.get("idle_timeout") == extension  # written into the given dict, as upstream does
 
 
-def test_a_name_with_its_namespace_has_64_bytes_at_most():
-    _options.for_instance(yr.InvokeOptions(name="x" * 60, namespace="abc"), False, "")
-    with pytest.raises(yr.YRValueError, match=r"code: 1001, .*65 bytes"):
-        _options.for_instance(yr.InvokeOptions(name="x" * 60), False, "abcd")
+def test_a_name_and_its_namespace_have_512_bytes_at_most():
+    _options.for_instance(yr.InvokeOptions(name="x" * 512, namespace="y" * 512), False, "")
+    with pytest.raises(yr.YRValueError, match=r"code: 1001, .*513 bytes"):
+        _options.for_instance(yr.InvokeOptions(name="x" * 513), False, "")
+    with pytest.raises(yr.YRValueError, match=r"code: 1001, .*namespace.*514 bytes"):
+        _options.for_instance(yr.InvokeOptions(name="x"), False, "é" * 257)
 
 
 def test_get_if_exists_needs_a_name():

@@ -60,6 +60,12 @@ NAMES = """
   get_instance                  function  name, namespace='', timeout=60
   list_named_instances          function  all_namespaces=False
   kill_instance                 function  instance_id
+- InstanceInfo                  class
+- ObjectInfo                    class
+- current_instance              function
+- current_instance_restarts     function
+- list_instances                function
+- object_info                   function
 # State
   save_state                    function  timeout_sec=30
   load_state                    function  timeout_sec=30

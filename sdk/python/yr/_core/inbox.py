@@ -39,6 +39,7 @@ class Inbox:
                 wire.CREDIT: self._on_credit,
                 wire.DONE: session.file_reply,
                 wire.FOUND: session.file_reply,
+                wire.LOCATED: session.file_reply,
                 wire.LEASED: memory.on_leased,
                 wire.INSTANCE: instances.on_event,
                 wire.FREED: memory.on_freed,

@@ -13,7 +13,7 @@ from .session import Session
 from .switching import RLock
 from .wire import Failure
 
-RUNNING = 3
+NEW, RUNNING = 0, 3
 ENDED = frozenset((4, 6, 7, 8, 10))  # failed, fatal, schedule_failed, exited, evicted
 
 
@@ -26,15 +26,42 @@ class Instances:
         self._numbers: dict = {}  # instance id -> number
         self._creating: dict = {}  # instance id -> CREATE frame, until it runs or fails
         self._waiting: dict = {}  # id of an existing instance that does not run yet -> ids bound to it
+        self._counted: dict[bytes, bool] = {}  # instance id -> whether all handles from this process are counted
+        self._aliases: dict[bytes, bytes] = {}  # id -> the older instance that had its name
+        self.children: dict[str, object] = {}  # instance id -> its handle object, held as long as this process lives
 
     @staticmethod
     def key(id: bytes) -> bytes:
         """Return the entry of an instance in the table of objects; no object has such an identifier."""
         return b"instance " + id
 
-    def made(self, number: int, id: bytes, frame: bytes) -> None:
+    @staticmethod
+    def name_key(id: bytes) -> bytes:
+        """Return the entry that says who has a new instance's name: ``(instance id, its handle object)``."""
+        return b"name " + id
+
+    def count(self, id: bytes) -> None:
+        """Record that this process has a counted handle of an instance."""
+        self._counted.setdefault(id, True)
+
+    def stop_counting(self, id: bytes, next_number: Callable[[], int]) -> bool:
+        """Tell the node that an instance has a handle which nobody counts. Return whether that is news."""
+        with self._lock:
+            if not self._counted.get(id):
+                return False
+            self._counted[id] = False
+            self._session.out.append(self._bind_frame(self.bind(id, next_number), id))
+            return True
+
+    def is_creating(self, id: bytes) -> bool:
+        """Return whether the node may not have read the CREATE of an instance yet."""
+        return id in self._creating
+
+    def made(self, number: int, id: bytes, frame: bytes, named: bool = False) -> None:
         """Record and send a CREATE."""
         with self._lock:
+            if named:
+                self._session.objects.values[self.name_key(id)] = None
             self._numbers[id] = number
             self._creating[id] = frame
             self._session.objects.values[self.key(id)] = None
@@ -48,13 +75,16 @@ class Instances:
                 return number
             number = self._numbers[id] = next_number()
             self._session.objects.values[self.key(id)] = None
-            self._session.out.append(_bind_frame(number, id))
+            self._session.out.append(self._bind_frame(number, id))
             return number
 
     def on_event(self, buf: bytes, pos: int, end: int, flags: int, corr: int) -> None:
         """Handler of INSTANCE."""
         event = control.decode(control.INSTANCE_EVENT, bytes(buf[pos:end]))
         id, state = event["instance_id"], event["state"]
+        if state != NEW:
+            for named in (id, *self._waiting.get(id, ())):
+                self._name_settled(named, event["bound_to"] or id, event["handle_object"])
         if state != RUNNING and state not in ENDED:
             if event["bound_to"]:  # what becomes of that one becomes of this one
                 self._waiting.setdefault(event["bound_to"], []).append(id)
@@ -62,6 +92,12 @@ class Instances:
         self._settle(id, state, event)
         for bound in self._waiting.pop(id, ()):
             self._settle(bound, state, {**event, "bound_to": id})
+
+    def _name_settled(self, id: bytes, holder: bytes, handle_object: bytes) -> None:
+        if self._session.objects.values.get(self.name_key(id), b"") is None:
+            if holder != id:
+                self._aliases[id] = holder
+            self._session.objects.set(self.name_key(id), (holder, handle_object))
 
     def _settle(self, id: bytes, state: int, event: dict) -> None:
         self._creating.pop(id, None)
@@ -79,8 +115,12 @@ class Instances:
         """Resuming: give every instance its number again."""
         with self._lock:
             for id, number in self._numbers.items():
-                out.append(self._creating.get(id) or _bind_frame(number, id))
+                create = self._creating.get(id)
+                if create:
+                    out.append(create)
+                if not create or self._counted.get(id) is False:
+                    out.append(self._bind_frame(number, self._aliases.get(id, id)))
 
-
-def _bind_frame(number: int, id: bytes) -> bytes:
-    return wire.frame(wire.BIND, control.encode(control.BIND, {"number": number, "instance_id": id}))
+    def _bind_frame(self, number: int, id: bytes) -> bytes:
+        message = {"number": number, "instance_id": id, "counted": self._counted.get(id, False)}
+        return wire.frame(wire.BIND, control.encode(control.BIND, message))

@@ -72,6 +72,7 @@ class Nested(threading.local):
     """Where references note themselves while a value that may hold them is pickled or loaded in this thread."""
 
     ids: list | None = None
+    stored = False  # the bytes go where the references in them do not count
     table: Any = None  # the Objects that count the references which are loaded
 
 

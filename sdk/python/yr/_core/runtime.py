@@ -492,7 +492,7 @@ class Runtime(Values):
             nonlocal held
             message.update(number=self._numbers(), options=self.with_uploads(code, options))
             frame = wire.frame(wire.CREATE, control.encode(control.CREATE, message))
-            self._instances.made(message["number"], id, frame)
+            self._instances.made(message["number"], id, frame, bool(options.get("name")))
             self.session.flush()
             held = None
             return message["number"]
@@ -508,8 +508,24 @@ class Runtime(Values):
         """Wait until an instance runs; return its real id, or raise why it could not be made."""
         id = instance_id.encode()
         self.bind(instance_id)
+        return self._await_instance(self._instances.key(id), instance_id, timeout).decode()
+
+    def name_holder(self, instance_id: str, timeout: float) -> tuple[str, bytes]:
+        """Wait until a new instance has claimed its name; return the id and the handle object of the name's holder."""
+        key = self._instances.name_key(instance_id.encode())
+        if key not in self._values:  # it was created in an earlier session
+            return instance_id, b""
+        holder, handle_object = self._await_instance(key, instance_id, timeout)
+        return holder.decode(), handle_object
+
+    def export_handle(self, instance_id: str) -> None:
+        """Prepare for a handle that leaves this process uncounted, and may overtake the frames of this session."""
+        id = instance_id.encode()
+        if self._instances.stop_counting(id, self._numbers) or self._instances.is_creating(id):
+            self.catch_up()
+
+    def _await_instance(self, key: bytes, instance_id: str, timeout: float) -> Any:
         self.session.flush()
-        key = self._instances.key(id)
         if not self._objects.is_ready(key):
             with self.blocked():
                 done = functools.partial(self._objects.is_ready, key)
@@ -521,13 +537,14 @@ class Runtime(Values):
             self._check_open("failed to create instance")
             text = f"instance {instance_id} is not running after {timeout:g} s; see `yr why {instance_id}`"
             raise remote_error(4005, text.encode(), False, "failed to create instance")
-        return outcome.decode()
+        return outcome
 
     def lookup(self, name: str, namespace: str) -> dict | None:
         """Find a named instance, which may still be in the making; ``None`` if there is none.
 
         Keys are the fields of ``Found``.
         """
+        self.session.flush()  # A handle that was just dropped frees its name first.
         body = control.encode(control.LOOKUP, {"name": name, "namespace": namespace})
         found = control.decode(control.FOUND, self._ask(wire.LOOKUP, body, 30.0, "failed to get instance"))
         if not found["instance_id"]:
@@ -535,9 +552,11 @@ class Runtime(Values):
         found["instance_id"] = found["instance_id"].decode()
         return found
 
-    def kill(self, instance_id: str, wait: bool, timeout: float = 30) -> None:
-        """End an instance; with ``wait`` return when its process is gone."""
-        body = control.encode(control.KILL, {"instance_id": instance_id.encode(), "wait": wait})
+    def kill(self, instance_id: str, wait: bool, timeout: float = 30, **how: bool) -> None:
+        """End an instance; with ``wait`` return when its process is gone. ``how`` has further fields of ``Kill``."""
+        if not how.get("restart"):
+            self._instances.children.pop(instance_id, None)
+        body = control.encode(control.KILL, {"instance_id": instance_id.encode(), "wait": wait, **how})
         if wait:  # the node bounds it by the grace period, which may be longer than any timeout here
             timeout = float("inf")
         reply = self._ask(wire.KILL, body, timeout, "failed to kill instance")

@@ -57,6 +57,16 @@ def noted() -> Iterator[list]:
         nested.ids = outer
 
 
+@contextmanager
+def stored() -> Iterator[None]:
+    """Mark what this thread pickles meanwhile as bytes that may outlive all references in them."""
+    outer, nested.stored = nested.stored, True
+    try:
+        yield
+    finally:
+        nested.stored = outer
+
+
 class Serialized:
     """A value ready to be written: parts and the offsets where they go; gaps are padding."""
 

@@ -199,6 +199,10 @@ class LocalRuntime:
         self._instance(instance_id).made.result().take()
         return instance_id
 
+    def name_holder(self, instance_id: str, timeout: float) -> tuple[str, bytes]:
+        """Return the instance itself, because names have no effect here."""
+        return instance_id, b""
+
     def kill(self, instance_id: str, wait: bool, timeout: float = 30) -> None:
         """End an instance; with ``wait`` return when what it was running has ended."""
         instance = self._instance(instance_id)

@@ -9,7 +9,7 @@ import pickle
 from typing import Any, Callable
 
 from yr import _code, apis
-from yr._core.serialization import SCALARS
+from yr._core.serialization import SCALARS, stored
 from yr.exception import YRValueError
 from yr.object_ref import ObjectRef
 
@@ -27,7 +27,10 @@ def is_pickle(data: bytes) -> bool:
 
 def dumps(value: Any, what: str, limit: int) -> bytes:
     """Pickle ``value``, with the definitions that it needs."""
-    data, references = (pickle.dumps(value, 5), ()) if type(value) in SCALARS else _code._dumps(value)
+    if type(value) in SCALARS:
+        return bounded(pickle.dumps(value, 5), what, limit)
+    with stored():
+        data, references = _code._dumps(value)
     if references:
         advice = "objects end with their program; give a task an ObjectRef as an argument of its own, or its value"
         raise YRValueError(errors.INVALID, message=f"{what} holds an ObjectRef: {advice}")

@@ -22,7 +22,7 @@ from yr._core.code import Code
 from yr._core.durable import Unsaved
 from yr._core.references import nested
 from yr._core.runtime import Runtime
-from yr._core.serialization import reducer_override
+from yr._core.serialization import reducer_override, stored
 from yr.object_ref import ObjectRef
 
 from .code import LoadError
@@ -81,11 +81,13 @@ class State:
         before = getattr(instance, "__yr_before_snapshot__", None)
         if before is not None:
             before()
-        code = _code.encode(type(instance))
+        with stored():
+            code = _code.encode(type(instance))
         create = control.decode(control.CREATE, self._assignment["create"])
         id = f"{self._id}-{code.code_id.hex()[:16]}-{uuid.uuid4()}"
         # These options describe where and how this worker was started, and do not apply to a restored instance.
         of_worker = dict(code_paths=[], language="", handler="", placement="", overcommit=False, further=False)
+        of_worker.update(handle_object=b"", end_with_handles=False)
         options = control.encode(control.OPTIONS, {**self._assignment["options"], **of_worker})
         data = pickle.dumps((code[:4], _dumps(instance)), protocol=5)
         namespace = self._assignment["options"]["namespace"] or self._assignment["namespace"]
@@ -135,7 +137,7 @@ def _dumps(instance: Any, references: list | None = None) -> bytes:
     pickler = _Pickler(file, protocol=5)
     pickler.own = type(instance)
     pickler.references = [] if references is None else references
-    outer, nested.ids = nested.ids, []
+    outer, nested.ids = nested.ids, None
     try:
         pickler.dump(instance)
     finally:

@@ -26,19 +26,22 @@ from typing import Any, Callable, NoReturn, overload
 from yr import _checkpoints, _code, _members, _named, _signature, group
 from yr._core import runtime as core
 from yr._core.code import Code
+from yr._core.references import nested
 from yr._core.runtime import Runtime
 from yr._core.wire import MAX_METHOD
 from yr._reads import Reads
 from yr.config import InvokeOptions, function_group_enabled
 from yr.decorator._class_name import ClassName, accept_in_super, own_names
+from yr.decorator._counting import new_handle_object
 from yr.decorator._descriptor import RETURN_NUMS, ClassDescriptor, Method
 from yr.decorator._snapshots import Snapshots
 from yr.decorator.function_proxy import _checked_options, check_return_nums, with_common_keywords
 from yr.err_type import ErrorCode
 from yr.exception import YRError, YRTimeoutError
+from yr.object_ref import ObjectRef
 from yr.runtime_holder import global_runtime
 
-READY_TIMEOUT = 30.0  # seconds that real_id, and pickling a handle, wait for the instance to run
+READY_TIMEOUT = 30.0  # seconds that real_id waits for the instance to run, and a handle for the claim of its name
 KILL_TIMEOUT = 30.0
 _BOUND_TIMEOUT = 0.5  # what terminate waits for the constructor of a named instance
 
@@ -109,8 +112,12 @@ class InstanceProxy(Snapshots):
 
     Every method of the class, inherited, static and class methods too, is an attribute of the
     handle and a ``MethodProxy``. A handle may be passed to functions and other instances.
-    Dropping the last handle does not end the instance: ``terminate`` does.
+    Dropping the last handle ends the instance only with ``end_with_handles``; otherwise ``terminate`` does.
     """
+
+    _handle_object: ObjectRef | None = None  # its references count the handles
+    # The copy of a counted handle that its methods refer to. A cycle would keep the instance until a collection.
+    _callee: InstanceProxy | None = None
 
     def __init__(
         self,
@@ -135,9 +142,23 @@ class InstanceProxy(Snapshots):
         self._direct = direct or global_runtime.bypasses()
         self._group = ""  # the ``yr.Group`` that it was made for
         self._waits = False  # for that group to be invoked
-        # A method wins over a member of the handle that has its name.
-        for method in _HANDLE_METHODS.intersection(descriptor.methods or ()):
+        self._shadow_members()
+
+    def _shadow_members(self) -> None:
+        """Let each method win over a member of the handle that has its name."""
+        for method in _HANDLE_METHODS.intersection(self._descriptor.methods or ()):
             setattr(self, method, self._method(method))
+
+    def _count(self, handle_object: ObjectRef) -> None:
+        """Make a new handle a counted one."""
+        self._handle_object = handle_object
+        callee = object.__new__(InstanceProxy)
+        vars(callee).update((name, value) for name, value in vars(self).items() if name not in _HANDLE_METHODS)
+        self._callee = callee
+        self._shadow_members()
+        runtime = core.current()
+        if isinstance(runtime, Runtime):
+            runtime._instances.count(self._real_id.encode())
 
     def __getattr__(self, name: str) -> MethodProxy:
         # Reached once for each method: what it makes is found directly afterwards.
@@ -168,6 +189,8 @@ class InstanceProxy(Snapshots):
         """
         runtime = self._attached()
         self._real_id = runtime.instance_ready(self._instance_id, READY_TIMEOUT)
+        if self._handle_object is not None and self._real_id in runtime._instances.children:
+            return self._exported_id()  # Others may reach it by this id after its creator has ended.
         return self._real_id
 
     @property
@@ -179,6 +202,13 @@ class InstanceProxy(Snapshots):
     def group_name(self) -> str:
         """The ``yr.Group`` that the instance belongs to; empty if it is in none."""
         return self._group
+
+    def existed(self) -> bool:
+        """Whether ``invoke`` found the name taken, and returned this handle of the older instance.
+
+        It does not wait for a constructor.
+        """
+        return self._resolved_id() != self._instance_id
 
     def is_activate(self) -> bool:
         """False once ``terminate`` was called on this handle; says nothing about the instance."""
@@ -196,7 +226,7 @@ class InstanceProxy(Snapshots):
         if not self._active:
             return
         runtime = self._attached()
-        self._active = False
+        self._active = (self._callee or self)._active = False
         try:
             runtime.kill(self._ended_id(runtime), wait=bool(is_sync), timeout=KILL_TIMEOUT)
         except YRError as e:
@@ -211,7 +241,7 @@ class InstanceProxy(Snapshots):
         return f"<yr instance {self._descriptor.class_name or '?'} {self._instance_id}>"
 
     def __eq__(self, other: object) -> bool:
-        """Whether both are handles of one instance. Of two with the same name it waits for ``real_id``."""
+        """Whether both are handles of one instance. Of two with the same name it waits for the name's claim."""
         if self is other or not isinstance(other, InstanceProxy):
             return self is other
         return self._key == other._key and (isinstance(self._key, str) or self._identity() == other._identity())
@@ -226,23 +256,42 @@ class InstanceProxy(Snapshots):
         return self
 
     def __reduce__(self) -> tuple[Any, ...]:
-        id = self.real_id
+        counted = self._handle_object is not None and nested.ids is not None and not nested.stored
+        id = self._resolved_id() if counted else self._exported_id()
         state = (self._descriptor.to_bytes(), self._descriptor.target_language, id, self._need_order)
-        return _handle_from, state if self._key == id else (*state, self._key)
+        arguments = state if self._key == id else (*state, self._key)
+        # Workers of version 0.2.0 accept a state, but no further argument.
+        return _handle_from, arguments, {"_handle_object": self._handle_object} if counted else None
+
+    def __setstate__(self, state: dict[str, ObjectRef]) -> None:
+        self._count(state["_handle_object"])
+
+    def _resolved_id(self) -> str:
+        """Return the id under which other processes find the instance. It does not wait for the constructor."""
+        if self._waits or not self._real_id:
+            self._real_id, _ = self._attached().name_holder(self._instance_id, READY_TIMEOUT)
+        return self._real_id
+
+    def _exported_id(self) -> str:
+        """Return the id for a copy of the handle that is not counted."""
+        id, runtime = self._resolved_id(), core.current()
+        if isinstance(runtime, Runtime):
+            runtime.export_handle(id)
+        return id
 
     def _identity(self) -> str:
         try:
-            return self._real_id or self.real_id
+            return self._resolved_id()
         except Exception:  # it does not run: nobody else has that id
             return self._instance_id
 
     def _method(self, name: str) -> MethodProxy:
         methods = self._descriptor.methods
         if methods is None and not name.startswith("__"):
-            return MethodProxy(self, Method(name, _signature.Arguments(None)), self._direct)
+            return MethodProxy(self._callee or self, Method(name, _signature.Arguments(None)), self._direct)
         if methods is None or name not in methods:
             raise AttributeError(f"{self._descriptor.class_name!r} object has no attribute {name!r}")
-        return MethodProxy(self, methods[name], self._direct)
+        return MethodProxy(self._callee or self, methods[name], self._direct)
 
     def _bind(self) -> Runtime:
         """The runtime in which this handle has a number; for the calls that may use it."""
@@ -339,8 +388,19 @@ class _Class:
             handle = InstanceProxy(descriptor, instance_id, wire["ordered"], name, None, direct=direct)
             group.register(options.group_name, handle, wire, start)
             return handle
+        handle_object = new_handle_object(runtime, wire)
         target, instance_id = runtime.create(known[1], args, kwargs, wire, descriptor.to_bytes())
-        return InstanceProxy(descriptor, instance_id, wire["ordered"], name, runtime, target, direct)
+        handle = InstanceProxy(descriptor, instance_id, wire["ordered"], name, runtime, target, direct)
+        if handle_object is None:
+            return handle
+        if name:  # If the name is taken, the handle has to count for the older instance.
+            handle._real_id, of_holder = runtime.name_holder(instance_id, READY_TIMEOUT)
+            if of_holder and handle._real_id != instance_id:
+                handle_object = ObjectRef(of_holder.decode())
+        elif not options.end_with_handles:
+            runtime._instances.children[instance_id] = handle_object
+        handle._count(handle_object)
+        return handle
 
 
 class InstanceCreator(ClassName):
@@ -535,7 +595,10 @@ def _become(creator: InstanceCreator, user_class: type, options: InvokeOptions) 
 def handle_of(found: dict[str, Any]) -> InstanceProxy:
     """A handle of an instance that ``Runtime.lookup`` found."""
     descriptor = ClassDescriptor.from_bytes(found["descriptor"], found["language"] or "python")
-    return InstanceProxy(descriptor, found["instance_id"], bool(found["ordered"]), key=found.get("key"))
+    handle = InstanceProxy(descriptor, found["instance_id"], bool(found["ordered"]), key=found.get("key"))
+    if found.get("handle_object"):
+        handle._count(ObjectRef(found["handle_object"].decode()))
+    return handle
 
 
 @overload

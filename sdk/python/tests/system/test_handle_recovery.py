@@ -1,0 +1,72 @@
+"""Handles and waiting work when the daemon crashes, or a node joins."""
+
+import subprocess
+import time
+
+import pytest
+import yr
+
+from .test_spill import TIMEOUT, kill_daemon, node  # noqa: F401 (a fixture)
+
+
+@yr.instance
+class Cell:
+    def __init__(self, content=None):
+        self.content = content
+
+    def run(self, function, *args):
+        return function(self, *args)
+
+
+def cell(content=None, **options):
+    return Cell.options(yr.InvokeOptions(**options)).invoke(content)
+
+
+def read(handle):
+    return yr.get(handle.run.invoke(lambda self: self.content), TIMEOUT)
+
+
+def test_handles_are_still_counted_after_a_crash_of_the_daemon(node):  # noqa: F811
+    started = node()
+    maker = cell()
+    handle = yr.get(maker.run.invoke(lambda _: cell(1, end_with_handles=True)), TIMEOUT)
+    stored = yr.put([cell(2, end_with_handles=True)])
+    alias = [cell(k, end_with_handles=True, name="twice") for k in (3, 4)][1]
+    assert [read(handle), read(yr.get(stored)[0]), read(alias)] == [1, 2, 3]
+    maker.terminate(is_sync=True)
+    kill_daemon(started["pid"])
+    assert [yr.get(yr.invoke(read).invoke(handle), TIMEOUT), read(yr.get(stored)[0]), read(alias)] == [1, 2, 3]
+    del handle, stored, alias
+    deadline = time.monotonic() + TIMEOUT
+    while left := yr.list_instances():
+        assert time.monotonic() < deadline, left
+        time.sleep(0.01)
+
+
+def test_work_waits_for_a_node_that_joins_later(node, binary, tmp_path):  # noqa: F811
+    started = node()
+    rare = {"custom_resources": {"rare": 1}, "schedule_timeout_ms": -1}
+    handle = cell(1, name="rare", wait_for_node=True, **rare)
+    call = yr.invoke(lambda: 2).options(yr.InvokeOptions(wait_for_node=True, **rare)).invoke()
+    with pytest.raises(yr.YRError, match="code: 1006"):
+        read(cell(**rare))
+    reader = cell()
+    yr.get(reader.run.invoke(lambda self, h: setattr(self, "call", h.run.invoke(lambda c: c.content)), handle), TIMEOUT)
+    kill_daemon(started["pid"])  # The instance has no process, but another process has called it.
+    assert read(reader) is None
+
+    second = ["--log-dir-prefix", tmp_path / "second"]
+    join = [
+        "--join",
+        started["master_address"],
+        "--token",
+        (tmp_path / "data/token").read_text().strip(),
+        "--resource",
+        "rare=2",
+    ]
+    values = ['host_ip="127.0.0.1"', "function_proxy.grpc_listen_port=0", "shared_memory_num=64", "cpu_num=2000"]
+    try:
+        subprocess.run([binary, "start", *second, *join, *(f"-svalues.{v}" for v in values)], check=True, timeout=60)
+        assert yr.get([reader.run.invoke(lambda self: yr.get(self.call)), call], TIMEOUT) == [1, 2]
+    finally:
+        subprocess.run([binary, "stop", "--no-handover", *second], check=False, timeout=60)
