@@ -67,6 +67,10 @@ type Worker interface {
 	SendTaken(call yr.ID, count uint64)
 	// Abort stops the execution of a call that has ended for its caller.
 	Abort(c *Call, cause error)
+	// Interrupt asks the worker to drop a call that has not started, or to cancel its coroutine.
+	Interrupt(c *Call)
+	// Tasks is the number of calls that the worker has not answered.
+	Tasks() int
 	// Adopt takes a call that the worker has run since before the daemon's restart.
 	Adopt(c *Call)
 }
@@ -95,11 +99,13 @@ type Call struct {
 	Job       *jobs.Job
 	Target    Target
 	Method    []byte
-	InMailbox bool // maintained by the target
+	Group     string // the concurrency group of a method's call; empty for the default group
+	InMailbox bool   // maintained by the target
 
 	state      State
 	flags      uint8 // of the CALL frame
-	returns    uint8
+	returns    uint16
+	cancelled  bool // while it was at a worker or a peer, so it must not be delivered again
 	stateless  bool
 	consumer   bool
 	nvals      int32 // how many of deps are passed by value
@@ -162,6 +168,7 @@ func Decode(flags uint8, body []byte) (*Call, error) {
 		return nil, err
 	}
 	c.trace, c.attempt, c.expiry.deadline = tail.Trace, tail.Attempt, tail.Deadline
+	c.Group = tail.Group
 	if !tail.Span.IsZero() {
 		c.span = &span{id: tail.Span}
 	}

@@ -11,18 +11,29 @@ import (
 
 // Cancellation and deadlines, which end a call before its function returns.
 
+// cancelMode holds the flags of a CANCEL frame.
+type cancelMode struct{ force, recursive, interrupt bool }
+
 // HandleCancel cancels calls. It ignores calls that have ended and calls of other jobs.
 func (t *Table) HandleCancel(s *Caller, m *wirepb.Cancel) {
+	mode := cancelMode{force: m.GetForce(), recursive: m.GetRecursive(), interrupt: m.GetInterrupt()}
 	for _, raw := range m.GetIds() {
 		id, err := yr.ParseID(string(raw))
 		switch c := t.Get(id); {
 		case err != nil:
-		case c != nil && (s.Peer != nil || c.Job == s.Job):
-			c.cancel(m.GetForce(), m.GetRecursive())
-		case s.Peer != nil && m.GetRecursive(): // a worker runs the call here for the peer
-			t.cancelChildren(id, m.GetForce())
+		case c != nil && s.mayCancel(c):
+			c.cancel(mode)
+		case s.Peer != nil && mode.recursive: // a worker runs the call here for the peer
+			t.cancelChildren(id, mode)
 		}
 	}
+}
+
+func (s *Caller) mayCancel(c *Call) bool {
+	if s.Peer != nil {
+		return c.peer != s.Peer // otherwise the cancellation would go back to its sender
+	}
+	return c.Job == s.Job
 }
 
 func (t *Table) children(parent yr.ID) (list []*Call) {
@@ -34,41 +45,59 @@ func (t *Table) children(parent yr.ID) (list []*Call) {
 	return list
 }
 
-func (t *Table) cancelChildren(parent yr.ID, force bool) {
+func (t *Table) cancelChildren(parent yr.ID, mode cancelMode) {
 	for _, child := range t.children(parent) {
-		child.cancel(force, true)
+		child.cancel(mode)
 	}
 }
 
-func (c *Call) cancel(force, recursive bool) {
-	if recursive {
-		c.table.cancelChildren(c.ID, force)
-		c.cancelOnPeer(force, true)
+func (c *Call) cancel(mode cancelMode) {
+	if mode.recursive {
+		c.table.cancelChildren(c.ID, mode)
 	}
-	cause := yr.E("get "+c.ID.String(), yr.Internal, "invalid get obj, the obj has been cancelled. %s was cancelled while it was %s", c.Name(), c.state).With(yr.CallCanceled)
+	if mode.recursive || c.peer != nil {
+		c.cancelOnPeer(mode)
+	}
 	switch {
 	case c.state != Running:
-		if c.stateless || !force {
-			c.Fail(cause)
+		if c.stateless || !mode.force || mode.interrupt {
+			c.failCancelled()
 		}
-	case c.stateless && force:
-		c.abort(cause)
-	case c.items != nil && c.peer != nil:
-		c.cancelOnPeer(force, false)
+		return
+	case c.stateless && mode.force:
+		c.abort(c.errCancelled())
+	case c.peer != nil:
 	case c.items != nil:
-		c.Fail(cause)
+		c.failCancelled()
 		c.StopGenerator()
+	case c.worker == nil && mode.interrupt: // it is parked
+		c.failCancelled()
 	}
+	if mode.interrupt {
+		c.cancelled = true
+		if c.worker != nil {
+			c.worker.Interrupt(c)
+		}
+	}
+}
+
+func (c *Call) failCancelled() { c.Fail(c.errCancelled()) }
+
+func (c *Call) errCancelled() error {
+	return yr.E("get "+c.ID.String(), yr.Internal,
+		"invalid get obj, the obj has been cancelled. %s was cancelled while it was %s", c.Name(), c.state).With(yr.CallCanceled)
 }
 
 // cancelOnPeer passes a cancellation to the other node that runs the call, if there is one.
-func (c *Call) cancelOnPeer(force, recursive bool) {
+func (c *Call) cancelOnPeer(mode cancelMode) {
 	p := c.peer
 	if p == nil && c.worker != nil {
 		_, _, p = c.worker.Identify()
 	}
 	if p != nil {
-		p.Send(wire.Cancel, 0, &wirepb.Cancel{Ids: [][]byte{c.ID[:]}, Force: force, Recursive: recursive})
+		p.Send(wire.Cancel, 0, &wirepb.Cancel{
+			Ids: [][]byte{c.ID[:]}, Force: mode.force, Recursive: mode.recursive, Interrupt: mode.interrupt,
+		})
 	}
 }
 
@@ -76,7 +105,7 @@ func (c *Call) cancelOnPeer(force, recursive bool) {
 func (c *Call) abort(cause error) {
 	if c.peer != nil {
 		delete(c.table.forwarded.Of(c.peer).calls, c.ID)
-		c.cancelOnPeer(true, false)
+		c.cancelOnPeer(cancelMode{force: true})
 	}
 	c.Fail(cause)
 	if c.worker != nil {

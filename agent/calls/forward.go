@@ -31,6 +31,13 @@ func (c *Call) ForwardedTo() *peers.Peer { return c.peer }
 //
 // hot: once per call to an instance of another node.
 func (c *Call) Forward(home *peers.Peer, number uint32) {
+	if c.cancelled { // its instance has a new home, which knows nothing of the cancellation
+		c.failCancelled()
+		return
+	}
+	if c.FailIfTooOld(home) {
+		return
+	}
 	c.state, c.missing, c.peer, c.Number = Running, 0, home, number
 	c.table.forwarded.Of(home).calls[c.ID] = c
 	if !home.Suspended() { // otherwise Resync sends it, and the peer would get it twice
@@ -38,11 +45,25 @@ func (c *Call) Forward(home *peers.Peer, number uint32) {
 	}
 }
 
+// FailIfTooOld fails a call that has more results than a peer can decode. p may be nil.
+//
+// hot: once per call.
+func (c *Call) FailIfTooOld(p *peers.Peer) (failed bool) {
+	if c.returns <= wire.MaxBasicReturns || p == nil || !p.LacksExtendedCalls() {
+		return false
+	}
+	c.state = Running // its target has taken it off the queue
+	c.Failf(yr.ParamInvalid, "it has %d results, and the version of yr on node %s allows %d; upgrade that node",
+		c.returns, p.Node, wire.MaxBasicReturns)
+	return true
+}
+
 func (c *Call) sendToPeer(flags uint8) {
 	if flags&wire.Resent != 0 && c.items != nil { // these items need not be repeated
 		c.sendTaken(c.items.given)
 	}
 	tail := c.tail()
+	tail.Group = c.Group
 	m := wire.Call{
 		ID: c.ID, Target: c.Number, Returns: c.returns, NVals: int(c.nvals), Deps: c.deps, Method: c.Method, Args: c.args,
 		Tail: wire.AppendTail(nil, &tail),

@@ -36,6 +36,9 @@ func (t *Table) HandleItem(w Worker, id yr.ID, index uint64, v *wire.Value, make
 func (t *Table) handleItem(c *Call, id yr.ID, index uint64, v *wire.Value, maker *objects.Client) {
 	switch {
 	case c != nil && c.items != nil:
+		if index == 0 { // a worker ignores TAKEN for a generator that has not started
+			c.ResendTaken()
+		}
 		c.yield(index, v, maker)
 	case t.loop.Recovering():
 		r := t.reportOf(id)

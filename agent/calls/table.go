@@ -92,8 +92,11 @@ func (t *Table) Accept(s *Caller, c *Call) error {
 		}
 	}
 	if s.Worker != nil {
-		if parent, _ := s.Worker.Current(); parent != nil {
-			c.parent, c.depth = parent.ID, parent.depth+1
+		if parent, serial := s.Worker.Current(); parent != nil {
+			c.depth = parent.depth + 1
+			if serial || s.Worker.Tasks() == 1 { // otherwise a recursive cancellation could hit another call's child
+				c.parent = parent.ID
+			}
 		}
 	}
 	c.caller, c.span = s, t.beginSpan(s, c)
@@ -185,6 +188,10 @@ func (c *Call) disown() {
 
 // Requeue returns a running call to its target without spending a retry.
 func (c *Call) Requeue() {
+	if c.cancelled {
+		c.failCancelled()
+		return
+	}
 	if c.hasYielded() {
 		c.Failf(yr.WorkerLost, "its worker ended after it had given %d items; a second run would repeat them", c.items.given)
 		return

@@ -20,11 +20,16 @@ const maxIdleLanes = 256
 
 type lane = dispatch.Line[*calls.Call]
 
+type laneKey struct {
+	caller yr.Prefix // zero for an unordered instance
+	group  string
+}
+
 // queue holds the calls of an instance. An ordered instance has a lane for each caller, and only the head of a lane is delivered.
 type queue struct {
 	all      calls.Set // unfinished calls, including those at the worker
 	pending  int       // calls that are not at the worker
-	lanes    map[yr.Prefix]*lane
+	lanes    map[laneKey]*lane
 	ready    lane          // of an unordered instance: the calls that have their arguments
 	estimate time.Duration // the moving average of a call's duration; 0: unknown
 }
@@ -35,7 +40,11 @@ type mailbox struct{ in *Instance }
 // Target returns the target for calls of the instance's methods.
 func (in *Instance) Target() calls.Target { return mailbox{in.resolve()} }
 
-func (m mailbox) Attach(c *calls.Call)          { m.in.queue.all.Add(c) }
+func (m mailbox) Attach(c *calls.Call) {
+	m.in.assignGroup(c)
+	m.in.queue.all.Add(c)
+}
+
 func (m mailbox) Detached() bool                { return m.in.options.GetDetached() }
 func (m mailbox) CallName(c *calls.Call) string { return m.in.class + "." + string(c.Method) }
 
@@ -57,10 +66,12 @@ func (m mailbox) Ready(c *calls.Call) {
 		in.proxy.forward(c)
 	case in.stopping():
 		in.failCall(c)
+	case !in.knowsGroup(c.Group):
+		in.failUnknownGroup(c)
 	default:
 		c.MarkQueued()
 		if !in.options.GetOrdered() {
-			in.queue.ready.Push(c)
+			in.laneOf(c).Push(c)
 		}
 		in.dispatchLane(in.laneOf(c))
 	}
@@ -112,18 +123,21 @@ func (q *queue) leave(c *calls.Call) { c.InMailbox, q.pending = false, q.pending
 
 func (in *Instance) laneOf(c *calls.Call) *lane {
 	q := &in.queue
-	if !in.options.GetOrdered() {
+	key := laneKey{group: c.Group}
+	if in.options.GetOrdered() {
+		key.caller = c.ID.Prefix()
+	} else if c.Group == "" {
 		return &q.ready
 	}
-	l := q.lanes[c.ID.Prefix()]
+	l := q.lanes[key]
 	if l == nil {
 		if q.lanes == nil {
-			q.lanes = make(map[yr.Prefix]*lane)
+			q.lanes = make(map[laneKey]*lane)
 		} else if len(q.lanes) >= maxIdleLanes {
-			maps.DeleteFunc(q.lanes, func(_ yr.Prefix, l *lane) bool { return l.Peek() == nil })
+			maps.DeleteFunc(q.lanes, func(_ laneKey, l *lane) bool { return l.Peek() == nil })
 		}
 		l = &lane{}
-		q.lanes[c.ID.Prefix()] = l
+		q.lanes[key] = l
 	}
 	return l
 }
@@ -140,7 +154,7 @@ func (in *Instance) dispatch() {
 }
 
 func (in *Instance) dispatchLane(l *lane) {
-	for c := l.Peek(); c != nil && c.HasArguments() && in.mayDeliver(); c = l.Peek() {
+	for c := l.Peek(); c != nil && c.HasArguments() && in.mayDeliver() && in.groupHasRoom(c.Group); c = l.Peek() {
 		if in.worker.CanRead(c) {
 			l.Pop()
 			in.queue.leave(c)

@@ -40,15 +40,16 @@ type Call[C any] struct {
 	Call  C      // the call itself, as its owner needs it
 	Cause string // why it runs again
 
-	id      yr.ID
-	returns int
-	left    uint32     // how often it may still run
-	held    []yr.ID    // arguments
-	parents []*Call[C] // of arguments that are not kept
-	needed  int        // calls that have this one as a parent
-	size    int
-	gone    bool // forgotten
-	running bool
+	id         yr.ID
+	returns    int
+	lastWanted int        // the result at which wanted starts, so that releasing all results takes linear time
+	left       uint32     // how often it may still run
+	held       []yr.ID    // arguments
+	parents    []*Call[C] // of arguments that are not kept
+	needed     int        // calls that have this one as a parent
+	size       int
+	gone       bool // forgotten
+	running    bool
 }
 
 // Left is how often the call may still run.
@@ -137,10 +138,11 @@ func (l *Calls[C]) freed(object yr.ID) {
 
 // wanted reports whether somebody refers to a result of a call.
 func (l *Calls[C]) wanted(c *Call[C]) bool {
-	for k := range c.returns {
-		if l.objects.Exists(c.id.Return(k)) {
+	for range c.returns {
+		if l.objects.Exists(c.id.Return(c.lastWanted)) {
 			return true
 		}
+		c.lastWanted = (c.lastWanted + 1) % c.returns
 	}
 	return false
 }

@@ -74,6 +74,9 @@ func (p *Peer) SharesFairly() bool { return p.handshake.GetDemands() }
 // IgnoresForce reports whether the peer is known to treat a forced KILL like a plain one.
 func (p *Peer) IgnoresForce() bool { return p.Greeted() && !p.handshake.GetForcesKills() }
 
+// LacksExtendedCalls reports whether the peer is known not to understand concurrency groups and more than 100 results.
+func (p *Peer) LacksExtendedCalls() bool { return p.Greeted() && !p.handshake.GetExtendedCalls() }
+
 // TooOld is the reason why a peer that does not understand those frames blocks a drain.
 func (p *Peer) TooOld() string {
 	return fmt.Sprintf("node %s runs a version of yr that takes nothing over; upgrade it first", p.Node)

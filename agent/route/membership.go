@@ -14,7 +14,7 @@ func (r *Router) Met(node yr.Node, incarnation uint64, fresh bool) {
 	r.data.Whole(func() {
 		r.peers.Connected(node, incarnation, fresh, &wirepb.Greet{
 			Tag: r.opt.Tag.String(), Version: r.opt.Version, Recovering: r.loop.Recovering(), Drains: true, Demands: true,
-			ForcesKills: true, Heirs: r.objects.Successors(),
+			ExtendedCalls: true, ForcesKills: true, Heirs: r.objects.Successors(),
 		})
 	})
 }

@@ -37,6 +37,24 @@ func (w *Worker) Open() bool {
 // Tasks is the number of calls that the worker has not answered.
 func (w *Worker) Tasks() int { return w.frames.tasks() }
 
+// TasksOfGroup is the number of unanswered calls of a concurrency group.
+func (w *Worker) TasksOfGroup(name string) int {
+	n := w.groupTasks[name]
+	for _, c := range w.adopted {
+		if c.Group == name {
+			n++
+		}
+	}
+	return n
+}
+
+// countInGroup records that a call enters or leaves the load. c is nil for a constructor.
+func (w *Worker) countInGroup(c *calls.Call, change int) {
+	if w.groupTasks != nil && c != nil {
+		w.groupTasks[c.Group] += change
+	}
+}
+
 // Current implements calls.Worker.
 func (w *Worker) Current() (c *calls.Call, serial bool) {
 	return w.frames.current(), w.load.Concurrency == 1
@@ -70,6 +88,10 @@ func (w *Worker) CanRead(c *calls.Call) bool {
 //
 // hot: once per call.
 func (w *Worker) Deliver(c *calls.Call, estimate time.Duration) {
+	if c.FailIfTooOld(w.Host()) {
+		return
+	}
+	w.countInGroup(c, 1)
 	delivery := w.load.Send(c, cmp.Or(estimate, dispatch.Window), w.table.loop.Now())
 	c.MarkRunning(w, delivery)
 	var number uint32
@@ -77,7 +99,7 @@ func (w *Worker) Deliver(c *calls.Call, estimate time.Duration) {
 		number = f.number
 		if !w.defined[number] {
 			w.defined[number] = true
-			w.define(number, f.code, f.initializer)
+			w.define(number, f.code, f)
 		}
 	}
 	w.send(c.Depth(), func(dst []byte) []byte { return c.AppendTask(dst, 0, delivery, number, w.Host()) })
@@ -95,8 +117,12 @@ func (w *Worker) Construct(c *calls.Call) {
 // Constructing reports whether the constructor is running.
 func (w *Worker) Constructing() bool { return w.constructor != 0 }
 
-func (w *Worker) define(number uint32, code *jobs.Code, initializer []byte) {
-	m := &wirepb.Function{Number: number, CodeId: code.ID, Name: code.Name, Code: code.Blob, Initializer: initializer, Symbol: code.Symbol}
+// define sends code to the worker. f is nil for a class.
+func (w *Worker) define(number uint32, code *jobs.Code, f *function) {
+	m := &wirepb.Function{Number: number, CodeId: code.ID, Name: code.Name, Code: code.Blob, Symbol: code.Symbol}
+	if f != nil {
+		m.Initializer, m.Options = f.initializer, f.selective
+	}
 	if o := w.table.opt.Objects.Get(code.Object); o != nil && !code.Object.IsZero() {
 		v := w.table.opt.Objects.Value(o, w.Host())
 		m.CodeValue = &wirepb.Value{Inline: v.Data, Segment: v.Place.Segment, Generation: v.Place.Generation, Offset: v.Place.Offset, Length: v.Place.Length}
@@ -119,6 +145,7 @@ func (f ownFrames) Unblocked()           { f.w.unblock() }
 func (f ownFrames) Result(delivery uint64, id yr.ID, values []wire.Value, maker *objects.Client) {
 	w := f.w
 	c, delivered := w.load.Take(delivery)
+	w.countInGroup(c, -1)
 	if c != nil {
 		w.lastTarget, w.lastLarge = c.Target, len(values) > 0 && (values[0].Kind == wire.Placed || values[0].Kind == wire.Away)
 	}
@@ -129,9 +156,18 @@ func (f ownFrames) Result(delivery uint64, id yr.ID, values []wire.Value, maker 
 		w.constructed(values)
 	case !c.RunsOn(w):
 		w.table.opt.Objects.Discard(maker, id, values...)
-	case !calls.IsFailure(values) || !c.Retry():
+	case !isRetryable(c, values) || !c.Retry():
 		c.Complete(values, maker)
 	}
+}
+
+// isRetryable reports whether a worker's result is an error for which the call may spend a retry.
+func isRetryable(c *calls.Call, values []wire.Value) bool {
+	if !calls.IsFailure(values) {
+		return false
+	}
+	f, ok := c.Target.(*function)
+	return ok && (f.selective == nil || values[0].Detail == yr.Retryable)
 }
 
 func (w *Worker) constructed(values []wire.Value) (expected bool) {
@@ -234,6 +270,7 @@ func (w *Worker) takeBack(after uint64) {
 
 func (w *Worker) takeAfter(delivery uint64) (list []*calls.Call) {
 	for _, task := range w.load.After(delivery) {
+		w.countInGroup(task.Call, -1)
 		list = append(list, task.Call)
 	}
 	return list

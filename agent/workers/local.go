@@ -66,11 +66,16 @@ func (p *localProcess) progress() (uint64, bool) {
 // fence makes the process return its next call unstarted. It reports false if the SDK does not check the fence.
 func (p *localProcess) fence() bool {
 	const fenceOffset, checksOffset = 8, 16
+	return p.setFlag(fenceOffset, checksOffset)
+}
+
+// setFlag sets a byte of the progress page, provided that another byte says that the SDK checks it.
+func (p *localProcess) setFlag(flagOffset, checksOffset int64) bool {
 	var checks [1]byte
 	if _, err := p.page.ReadAt(checks[:], checksOffset); err != nil || checks[0] == 0 {
 		return false
 	}
-	_, err := p.page.WriteAt([]byte{1}, fenceOffset)
+	_, err := p.page.WriteAt([]byte{1}, flagOffset)
 	return err == nil
 }
 

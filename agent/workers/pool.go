@@ -31,7 +31,8 @@ type function struct {
 	name        string
 	initializer []byte
 	retries     uint32
-	invalid     error // why no call can run
+	selective   *wirepb.Options // tells workers which errors to mark as retryable; nil if all errors are
+	invalid     error           // why no call can run
 	pool        *pool
 	producer    bool          // its last result was large
 	estimate    time.Duration // the moving average of a call's duration; 0: unknown
@@ -40,10 +41,14 @@ type function struct {
 // Define returns the target for calls of a function. If invalid is not nil, they fail with that error.
 func (t *Table) Define(j *jobs.Job, code *jobs.Code, m *wirepb.Function, invalid error) calls.Target {
 	t.function++
-	return &function{
+	f := &function{
 		number: t.function, code: code, name: cmp.Or(m.GetName(), code.Name), initializer: m.GetInitializer(),
 		retries: m.GetOptions().GetRetryTimes(), invalid: invalid, pool: t.newPool(j, m.GetOptions()),
 	}
+	if o := m.GetOptions(); o.GetSelectiveRetries() {
+		f.selective = &wirepb.Options{SelectiveRetries: true, RetryExceptions: o.GetRetryExceptions()}
+	}
+	return f
 }
 
 func (f *function) Attach(c *calls.Call)        { c.BindFunction(f.code, f.retries) }
@@ -114,6 +119,7 @@ type poolKey struct {
 func keyOf(j *jobs.Job, o *wirepb.Options) poolKey {
 	o = proto.CloneOf(cmp.Or(o, &wirepb.Options{}))
 	o.Language, o.RetryTimes = j.LanguageOf(o), 0
+	o.SelectiveRetries, o.RetryExceptions = false, nil
 	// These apply only to instances.
 	o.Name, o.Namespace, o.Group, o.Ordered, o.GetIfExists = "", "", "", false, false
 	o.RecoverRetryTimes, o.RecoverTimeoutMs, o.ScheduleTimeoutMs, o.GraceMs, o.IdleTimeoutS = 0, 0, 0, 0, 0

@@ -158,6 +158,8 @@ func (t *Table) Relay(peer *peers.Peer, number uint32, h wire.Header, body []byt
 	switch {
 	case p.w.retiring && (h.Type == wire.TaskType || h.Type == wire.Yielded):
 		return nil
+	case h.Type == wire.Cancel:
+		p.announceCancel()
 	case h.Type == wire.Recall:
 		p.w.recalledAt = t.loop.Now()
 	}

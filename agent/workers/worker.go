@@ -124,6 +124,7 @@ type Worker struct {
 
 	load        dispatch.Load[*calls.Call]
 	adopted     []*calls.Call   // delivered by an earlier daemon
+	groupTasks  map[string]int  // the calls in load by concurrency group; nil if the instance has no groups
 	defined     map[uint32]bool // the functions that it was sent
 	constructor uint64          // the delivery of its running constructor
 	lastTarget  calls.Target    // of its last result
@@ -151,6 +152,9 @@ func (t *Table) NewWorker(owner Owner, j *jobs.Job, claim capacity.Claim) *Worke
 	w := &Worker{Claim: claim, Job: j, table: t, owner: owner}
 	w.Holder, w.load.Concurrency = w, max(1, int(w.Options.GetConcurrency()))
 	w.process, w.frames = &localProcess{w: w}, ownFrames{w}
+	if len(w.Options.GetConcurrencyGroups()) > 0 {
+		w.groupTasks = make(map[string]int)
+	}
 	return w
 }
 

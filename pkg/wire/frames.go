@@ -6,7 +6,7 @@ import "yr/pkg/yr"
 type Call struct {
 	ID      yr.ID
 	Target  uint32
-	Returns uint8
+	Returns uint16
 	NVals   int // the first NVals dependencies are delivered by value
 	Deps    IDs
 	Method  []byte
@@ -25,7 +25,7 @@ func AppendCall(dst []byte, flags uint8, c *Call) []byte {
 	dst = le.AppendUint16(dst, uint16(c.Deps.Len()))  //nolint:gosec // bounded by MaxRefs
 	dst = le.AppendUint16(dst, uint16(c.NVals))       //nolint:gosec // at most Deps.Len
 	dst = le.AppendUint16(dst, uint16(len(c.Method))) //nolint:gosec // bounded by MaxMethod
-	dst = append(dst, c.Returns, 0)
+	dst = le.AppendUint16(dst, c.Returns)
 	dst = append(dst, c.Deps...)
 	dst = append(dst, c.Method...)
 	dst = append(dst, c.Args...)
@@ -44,7 +44,7 @@ func DecodeCall(b []byte, c *Call) error {
 	nargs, ndeps := int(le.Uint32(b[24:])), int(le.Uint16(b[28:]))*yr.IDLen
 	c.NVals = int(le.Uint16(b[30:]))
 	nmethod := int(le.Uint16(b[32:]))
-	c.Returns = b[34]
+	c.Returns = le.Uint16(b[34:])
 	b = b[callHead:]
 	switch {
 	case c.NVals*yr.IDLen > ndeps:
@@ -70,7 +70,7 @@ type Task struct {
 	ID      yr.ID
 	Target  uint32
 	NVals   int
-	Returns uint8
+	Returns uint16
 	Method  []byte
 	Args    []byte
 }
@@ -88,7 +88,7 @@ func AppendTask(dst []byte, flags uint8, delivery uint64, t *Task) ([]byte, int)
 	dst = le.AppendUint32(dst, uint32(len(t.Args)))   //nolint:gosec // bounded by MaxBody
 	dst = le.AppendUint16(dst, uint16(t.NVals))       //nolint:gosec // bounded by MaxRefs
 	dst = le.AppendUint16(dst, uint16(len(t.Method))) //nolint:gosec // bounded by MaxMethod
-	return append(dst, t.Returns, 0, 0, 0), at
+	return le.AppendUint32(dst, uint32(t.Returns)), at
 }
 
 // EndTask completes the frame that AppendTask began.
@@ -132,7 +132,7 @@ func DecodeTask(b []byte) (t Task, values []Value, tail []byte, err error) {
 	nargs := int(le.Uint32(b[24:]))
 	t.NVals = int(le.Uint16(b[28:]))
 	nmethod := int(le.Uint16(b[30:]))
-	t.Returns = b[32]
+	t.Returns = le.Uint16(b[32:])
 	b = b[taskHead:]
 	for range t.NVals {
 		var v Value
@@ -157,7 +157,7 @@ const resultHead = 24
 func AppendResult(dst []byte, corr uint64, id yr.ID, values []Value) []byte {
 	dst, at := begin(dst, ResultType, 0, corr)
 	dst = append(dst, id[:]...)
-	dst = append(dst, byte(len(values)), 0, 0, 0) //nolint:gosec // bounded by MaxReturns
+	dst = le.AppendUint32(dst, uint32(len(values))) //nolint:gosec // bounded by MaxReturns
 	for i := range values {
 		dst = AppendValue(dst, &values[i], false)
 	}
@@ -172,7 +172,7 @@ func DecodeResult(b []byte, into []Value) (id yr.ID, values []Value, tail []byte
 		return id, nil, nil, malformed("a result is cut short: %d bytes, want at least %d", len(b), resultHead)
 	}
 	id = yr.ID(b[:yr.IDLen])
-	count := int(b[20])
+	count := int(le.Uint16(b[20:]))
 	b = b[resultHead:]
 	if count > MaxReturns {
 		return id, nil, nil, malformed("a result of %d values is over the limit of %d", count, MaxReturns)

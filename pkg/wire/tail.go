@@ -15,6 +15,7 @@ const (
 	tagJob            = 6
 	tagPriority       = 7
 	tagSpan           = 8
+	tagGroup          = 9
 	tagMustKnow       = 128 // an unknown tag from here on is refused
 )
 
@@ -29,6 +30,7 @@ type Tail struct {
 	Job            string
 	Priority       uint32
 	Span           tracectx.Span // CALL: the parent of its span; TASK: its span
+	Group          string        // CALL: the concurrency group that the caller has chosen
 }
 
 // AppendTail appends the fields of t that are set, in tag order.
@@ -65,6 +67,10 @@ func AppendTail(dst []byte, t *Tail) []byte {
 	}
 	if !t.Span.IsZero() {
 		dst = t.Span.Append(appendTag(dst, tagSpan, tracectx.Size))
+	}
+	if t.Group != "" {
+		dst = appendTag(dst, tagGroup, len(t.Group))
+		dst = append(dst, t.Group...)
 	}
 	return dst
 }
@@ -110,6 +116,8 @@ func DecodeTail(b []byte, t *Tail) error {
 			t.Span = tracectx.Decode(v)
 		case tagIdempotencyKey:
 			t.IdempotencyKey = v
+		case tagGroup:
+			t.Group = string(v)
 		case tagJob:
 			t.Job = string(v)
 		default:

@@ -30,7 +30,8 @@ const (
 	MaxInlineResult = 64 << 10
 	MaxInlinePut    = 4 << 10
 	MaxMethod       = 1024
-	MaxReturns      = 100
+	MaxReturns      = 10_000
+	MaxBasicReturns = 100 // for nodes up to 0.2.0, and workers in other languages than Python
 	MaxRefs         = 65535
 	MaxItems        = 1 << 26 // of a call: its caller leaves room for them in its sequence
 )

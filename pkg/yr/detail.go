@@ -13,7 +13,8 @@ const (
 	ProcessExited Detail = 2 // the worker exited by itself
 	GroupEnded    Detail = 3 // the instance ended with its group
 	CallCanceled  Detail = 4
-	CreateFailed  Detail = 5 // the instance could not be scheduled, started or constructed
+	CreateFailed  Detail = 5  // the instance could not be scheduled, started or constructed
+	Retryable     Detail = 16 // from a worker: selective retries apply to this error
 )
 
 // With sets the error's detail and returns the error.

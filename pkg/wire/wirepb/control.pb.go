@@ -448,6 +448,7 @@ type Welcome struct {
 	Limits          bool                   `protobuf:"varint,120,opt,name=limits,proto3" json:"limits,omitempty"`                                    // the node enforces cpu_limit and mem_limit of a runtime_env
 	CountsHandles   bool                   `protobuf:"varint,190,opt,name=counts_handles,json=countsHandles,proto3" json:"counts_handles,omitempty"` // it knows LOCATE, and the fields from 190 to 199 of all messages
 	KnowsImages     bool                   `protobuf:"varint,121,opt,name=knows_images,json=knowsImages,proto3" json:"knows_images,omitempty"`       // it runs a worker with an image in a container, or refuses it
+	ExtendedCalls   bool                   `protobuf:"varint,160,opt,name=extended_calls,json=extendedCalls,proto3" json:"extended_calls,omitempty"` // it knows more than 100 results, selective retries and concurrency groups
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -639,6 +640,13 @@ func (x *Welcome) GetCountsHandles() bool {
 func (x *Welcome) GetKnowsImages() bool {
 	if x != nil {
 		return x.KnowsImages
+	}
+	return false
+}
+
+func (x *Welcome) GetExtendedCalls() bool {
+	if x != nil {
+		return x.ExtendedCalls
 	}
 	return false
 }
@@ -862,30 +870,34 @@ type Options struct {
 	CustomExtensions  map[string]string      `protobuf:"bytes,19,rep,name=custom_extensions,json=customExtensions,proto3" json:"custom_extensions,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	RuntimeEnv        string                 `protobuf:"bytes,20,opt,name=runtime_env,json=runtimeEnv,proto3" json:"runtime_env,omitempty"` // JSON
 	GetIfExists       bool                   `protobuf:"varint,21,opt,name=get_if_exists,json=getIfExists,proto3" json:"get_if_exists,omitempty"`
-	IsAsync           bool                   `protobuf:"varint,22,opt,name=is_async,json=isAsync,proto3" json:"is_async,omitempty"`                              // the class has coroutine methods
-	Affinities        []*Affinity            `protobuf:"bytes,23,rep,name=affinities,proto3" json:"affinities,omitempty"`                                        // rules for where a worker goes
-	PreferredInOrder  bool                   `protobuf:"varint,24,opt,name=preferred_in_order,json=preferredInOrder,proto3" json:"preferred_in_order,omitempty"` // of the preferred rules the first that some node meets counts, else all together
-	RequiredInOrder   bool                   `protobuf:"varint,25,opt,name=required_in_order,json=requiredInOrder,proto3" json:"required_in_order,omitempty"`    // of the required rules the first that some node meets counts, else any
-	PreferredOrFail   bool                   `protobuf:"varint,26,opt,name=preferred_or_fail,json=preferredOrFail,proto3" json:"preferred_or_fail,omitempty"`    // a node that meets no preferred rule does not do
-	ResourceGroup     string                 `protobuf:"bytes,27,opt,name=resource_group,json=resourceGroup,proto3" json:"resource_group,omitempty"`             // whose bundles the worker's resources come from
-	Bundle            uint32                 `protobuf:"varint,28,opt,name=bundle,proto3" json:"bundle,omitempty"`                                               // its number in the group and one; 0: any of them
-	Group             string                 `protobuf:"bytes,29,opt,name=group,proto3" json:"group,omitempty"`                                                  // instances of one job in one group end when one of them does
-	Preemptible       bool                   `protobuf:"varint,30,opt,name=preemptible,proto3" json:"preemptible,omitempty"`                                     // may be ended to make room for work with a higher priority
-	Ports             []*Port                `protobuf:"bytes,31,rep,name=ports,proto3" json:"ports,omitempty"`                                                  // that others may reach
-	Function          string                 `protobuf:"bytes,32,opt,name=function,proto3" json:"function,omitempty"`                                            // URN of the registered function whose code path and environment the workers have
-	CodePaths         []string               `protobuf:"bytes,33,rep,name=code_paths,json=codePaths,proto3" json:"code_paths,omitempty"`                         // that function's; the agent's to set
-	RecoverTimeoutMs  int64                  `protobuf:"varint,34,opt,name=recover_timeout_ms,json=recoverTimeoutMs,proto3" json:"recover_timeout_ms,omitempty"` // an instance that is to be recovered must run again within this; <= 0: any time
-	Language          string                 `protobuf:"bytes,35,opt,name=language,proto3" json:"language,omitempty"`                                            // of the workers; the agent's to set, from the function or class
-	Handler           string                 `protobuf:"bytes,36,opt,name=handler,proto3" json:"handler,omitempty"`                                              // what runs in the workers, as their language reads it: a command line; empty: as the registered function says
-	Runtime           string                 `protobuf:"bytes,37,opt,name=runtime,proto3" json:"runtime,omitempty"`                                              // such as "java17"; that of the registered function, if one is named
-	HandleObject      []byte                 `protobuf:"bytes,190,opt,name=handle_object,json=handleObject,proto3" json:"handle_object,omitempty"`               // of the creator; the instance ends when nothing refers to that object and no call is left
-	EndWithHandles    bool                   `protobuf:"varint,191,opt,name=end_with_handles,json=endWithHandles,proto3" json:"end_with_handles,omitempty"`      // the user has asked for that, so it also holds after a restart of the daemon
-	MethodAttempts    uint32                 `protobuf:"varint,192,opt,name=method_attempts,json=methodAttempts,proto3" json:"method_attempts,omitempty"`        // how often a method's call may be started, over restarts; 0: no limit
-	WaitForNode       bool                   `protobuf:"varint,193,opt,name=wait_for_node,json=waitForNode,proto3" json:"wait_for_node,omitempty"`               // work that fits on no node waits for one, and does not fail
-	Account           string                 `protobuf:"bytes,110,opt,name=account,proto3" json:"account,omitempty"`                                             // whose share the worker counts against; empty: its job's
-	Placement         string                 `protobuf:"bytes,100,opt,name=placement,proto3" json:"placement,omitempty"`                                         // of an instance that was placed before it was made: it runs on this node or nowhere
-	Overcommit        bool                   `protobuf:"varint,101,opt,name=overcommit,proto3" json:"overcommit,omitempty"`                                      // with placement: CPU and memory are taken although they are not free
-	Further           bool                   `protobuf:"varint,102,opt,name=further,proto3" json:"further,omitempty"`                                            // with placement: others of its kind are at work, so it takes only room that has long been idle
+	SelectiveRetries  bool                   `protobuf:"varint,160,opt,name=selective_retries,json=selectiveRetries,proto3" json:"selective_retries,omitempty"`                                                                              // retry_times applies only to crashes, and to errors that the worker marks as retryable
+	RetryExceptions   []byte                 `protobuf:"bytes,161,opt,name=retry_exceptions,json=retryExceptions,proto3" json:"retry_exceptions,omitempty"`                                                                                  // tells the worker which errors those are; serialized by the SDK
+	ConcurrencyGroups map[string]uint32      `protobuf:"bytes,162,rep,name=concurrency_groups,json=concurrencyGroups,proto3" json:"concurrency_groups,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // calls at once by group, "" for the default; concurrency is their sum
+	MethodGroups      map[string]string      `protobuf:"bytes,163,rep,name=method_groups,json=methodGroups,proto3" json:"method_groups,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`                 // the group of each method that has one
+	IsAsync           bool                   `protobuf:"varint,22,opt,name=is_async,json=isAsync,proto3" json:"is_async,omitempty"`                                                                                                          // the class has coroutine methods
+	Affinities        []*Affinity            `protobuf:"bytes,23,rep,name=affinities,proto3" json:"affinities,omitempty"`                                                                                                                    // rules for where a worker goes
+	PreferredInOrder  bool                   `protobuf:"varint,24,opt,name=preferred_in_order,json=preferredInOrder,proto3" json:"preferred_in_order,omitempty"`                                                                             // of the preferred rules the first that some node meets counts, else all together
+	RequiredInOrder   bool                   `protobuf:"varint,25,opt,name=required_in_order,json=requiredInOrder,proto3" json:"required_in_order,omitempty"`                                                                                // of the required rules the first that some node meets counts, else any
+	PreferredOrFail   bool                   `protobuf:"varint,26,opt,name=preferred_or_fail,json=preferredOrFail,proto3" json:"preferred_or_fail,omitempty"`                                                                                // a node that meets no preferred rule does not do
+	ResourceGroup     string                 `protobuf:"bytes,27,opt,name=resource_group,json=resourceGroup,proto3" json:"resource_group,omitempty"`                                                                                         // whose bundles the worker's resources come from
+	Bundle            uint32                 `protobuf:"varint,28,opt,name=bundle,proto3" json:"bundle,omitempty"`                                                                                                                           // its number in the group and one; 0: any of them
+	Group             string                 `protobuf:"bytes,29,opt,name=group,proto3" json:"group,omitempty"`                                                                                                                              // instances of one job in one group end when one of them does
+	Preemptible       bool                   `protobuf:"varint,30,opt,name=preemptible,proto3" json:"preemptible,omitempty"`                                                                                                                 // may be ended to make room for work with a higher priority
+	Ports             []*Port                `protobuf:"bytes,31,rep,name=ports,proto3" json:"ports,omitempty"`                                                                                                                              // that others may reach
+	Function          string                 `protobuf:"bytes,32,opt,name=function,proto3" json:"function,omitempty"`                                                                                                                        // URN of the registered function whose code path and environment the workers have
+	CodePaths         []string               `protobuf:"bytes,33,rep,name=code_paths,json=codePaths,proto3" json:"code_paths,omitempty"`                                                                                                     // that function's; the agent's to set
+	RecoverTimeoutMs  int64                  `protobuf:"varint,34,opt,name=recover_timeout_ms,json=recoverTimeoutMs,proto3" json:"recover_timeout_ms,omitempty"`                                                                             // an instance that is to be recovered must run again within this; <= 0: any time
+	Language          string                 `protobuf:"bytes,35,opt,name=language,proto3" json:"language,omitempty"`                                                                                                                        // of the workers; the agent's to set, from the function or class
+	Handler           string                 `protobuf:"bytes,36,opt,name=handler,proto3" json:"handler,omitempty"`                                                                                                                          // what runs in the workers, as their language reads it: a command line; empty: as the registered function says
+	Runtime           string                 `protobuf:"bytes,37,opt,name=runtime,proto3" json:"runtime,omitempty"`                                                                                                                          // such as "java17"; that of the registered function, if one is named
+	HandleObject      []byte                 `protobuf:"bytes,190,opt,name=handle_object,json=handleObject,proto3" json:"handle_object,omitempty"`                                                                                           // of the creator; the instance ends when nothing refers to that object and no call is left
+	EndWithHandles    bool                   `protobuf:"varint,191,opt,name=end_with_handles,json=endWithHandles,proto3" json:"end_with_handles,omitempty"`                                                                                  // the user has asked for that, so it also holds after a restart of the daemon
+	MethodAttempts    uint32                 `protobuf:"varint,192,opt,name=method_attempts,json=methodAttempts,proto3" json:"method_attempts,omitempty"`                                                                                    // how often a method's call may be started, over restarts; 0: no limit
+	WaitForNode       bool                   `protobuf:"varint,193,opt,name=wait_for_node,json=waitForNode,proto3" json:"wait_for_node,omitempty"`                                                                                           // work that fits on no node waits for one, and does not fail
+	Account           string                 `protobuf:"bytes,110,opt,name=account,proto3" json:"account,omitempty"`                                                                                                                         // whose share the worker counts against; empty: its job's
+	Placement         string                 `protobuf:"bytes,100,opt,name=placement,proto3" json:"placement,omitempty"`                                                                                                                     // of an instance that was placed before it was made: it runs on this node or nowhere
+	Overcommit        bool                   `protobuf:"varint,101,opt,name=overcommit,proto3" json:"overcommit,omitempty"`                                                                                                                  // with placement: CPU and memory are taken although they are not free
+	Further           bool                   `protobuf:"varint,102,opt,name=further,proto3" json:"further,omitempty"`                                                                                                                        // with placement: others of its kind are at work, so it takes only room that has long been idle
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1065,6 +1077,34 @@ func (x *Options) GetGetIfExists() bool {
 		return x.GetIfExists
 	}
 	return false
+}
+
+func (x *Options) GetSelectiveRetries() bool {
+	if x != nil {
+		return x.SelectiveRetries
+	}
+	return false
+}
+
+func (x *Options) GetRetryExceptions() []byte {
+	if x != nil {
+		return x.RetryExceptions
+	}
+	return nil
+}
+
+func (x *Options) GetConcurrencyGroups() map[string]uint32 {
+	if x != nil {
+		return x.ConcurrencyGroups
+	}
+	return nil
+}
+
+func (x *Options) GetMethodGroups() map[string]string {
+	if x != nil {
+		return x.MethodGroups
+	}
+	return nil
 }
 
 func (x *Options) GetIsAsync() bool {
@@ -2732,6 +2772,7 @@ type Cancel struct {
 	Ids           [][]byte               `protobuf:"bytes,1,rep,name=ids,proto3" json:"ids,omitempty"`
 	Force         bool                   `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
 	Recursive     bool                   `protobuf:"varint,3,opt,name=recursive,proto3" json:"recursive,omitempty"`
+	Interrupt     bool                   `protobuf:"varint,160,opt,name=interrupt,proto3" json:"interrupt,omitempty"` // also calls that were sent to a worker, and calls of methods in spite of force
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2783,6 +2824,13 @@ func (x *Cancel) GetForce() bool {
 func (x *Cancel) GetRecursive() bool {
 	if x != nil {
 		return x.Recursive
+	}
+	return false
+}
+
+func (x *Cancel) GetInterrupt() bool {
+	if x != nil {
+		return x.Interrupt
 	}
 	return false
 }
@@ -4384,11 +4432,12 @@ type Greet struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tag           string                 `protobuf:"bytes,1,opt,name=tag,proto3" json:"tag,omitempty"` // of the node that says it
 	Version       string                 `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
-	Recovering    bool                   `protobuf:"varint,3,opt,name=recovering,proto3" json:"recovering,omitempty"`                        // its daemon crashed, and it can be told what it had to do with the other
-	Drains        bool                   `protobuf:"varint,4,opt,name=drains,proto3" json:"drains,omitempty"`                                // it knows HAND_OVER, HANDED_OVER, HEIRS and STREAM_MOVE; no other node is sent them
-	Heirs         []string               `protobuf:"bytes,5,rep,name=heirs,proto3" json:"heirs,omitempty"`                                   // as in Heirs
-	Demands       bool                   `protobuf:"varint,110,opt,name=demands,proto3" json:"demands,omitempty"`                            // it knows DEMAND
-	ForcesKills   bool                   `protobuf:"varint,190,opt,name=forces_kills,json=forcesKills,proto3" json:"forces_kills,omitempty"` // it knows Kill.force and Kill.restart
+	Recovering    bool                   `protobuf:"varint,3,opt,name=recovering,proto3" json:"recovering,omitempty"`                              // its daemon crashed, and it can be told what it had to do with the other
+	Drains        bool                   `protobuf:"varint,4,opt,name=drains,proto3" json:"drains,omitempty"`                                      // it knows HAND_OVER, HANDED_OVER, HEIRS and STREAM_MOVE; no other node is sent them
+	Heirs         []string               `protobuf:"bytes,5,rep,name=heirs,proto3" json:"heirs,omitempty"`                                         // as in Heirs
+	Demands       bool                   `protobuf:"varint,110,opt,name=demands,proto3" json:"demands,omitempty"`                                  // it knows DEMAND
+	ExtendedCalls bool                   `protobuf:"varint,160,opt,name=extended_calls,json=extendedCalls,proto3" json:"extended_calls,omitempty"` // as in Welcome
+	ForcesKills   bool                   `protobuf:"varint,190,opt,name=forces_kills,json=forcesKills,proto3" json:"forces_kills,omitempty"`       // it knows Kill.force and Kill.restart
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4461,6 +4510,13 @@ func (x *Greet) GetHeirs() []string {
 func (x *Greet) GetDemands() bool {
 	if x != nil {
 		return x.Demands
+	}
+	return false
+}
+
+func (x *Greet) GetExtendedCalls() bool {
+	if x != nil {
+		return x.ExtendedCalls
 	}
 	return false
 }
@@ -6171,7 +6227,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\arunning\x18\x02 \x03(\fR\arunning\x12#\n" +
 	"\rlast_delivery\x18\x03 \x01(\x04R\flastDelivery\x12%\n" +
 	"\x0einstance_state\x18\x04 \x01(\rR\rinstanceState\x12\x1a\n" +
-	"\bfinished\x18\x05 \x03(\fR\bfinished\"\xc6\x05\n" +
+	"\bfinished\x18\x05 \x03(\fR\bfinished\"\xee\x05\n" +
 	"\aWelcome\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x12\n" +
@@ -6200,7 +6256,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\fsample_ratio\x18\x14 \x01(\x01R\vsampleRatio\x12\x16\n" +
 	"\x06limits\x18x \x01(\bR\x06limits\x12&\n" +
 	"\x0ecounts_handles\x18\xbe\x01 \x01(\bR\rcountsHandles\x12!\n" +
-	"\fknows_images\x18y \x01(\bR\vknowsImages\"\xe0\x04\n" +
+	"\fknows_images\x18y \x01(\bR\vknowsImages\x12&\n" +
+	"\x0eextended_calls\x18\xa0\x01 \x01(\bR\rextendedCalls\"\xe0\x04\n" +
 	"\x10WorkerAssignment\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x1f\n" +
@@ -6224,7 +6281,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\adevices\x18\x11 \x03(\v2\x14.yr.wire.DeviceShareR\adevices\x12;\n" +
 	"\x0ebundle_devices\x18\x12 \x03(\v2\x14.yr.wire.DeviceShareR\rbundleDevices\x12\x1a\n" +
 	"\bpriority\x18\x13 \x01(\x03R\bpriority\x12\x1c\n" +
-	"\tsignature\x18x \x01(\tR\tsignature\"\xa3\x0e\n" +
+	"\tsignature\x18x \x01(\tR\tsignature\"\xa7\x11\n" +
 	"\aOptions\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x10\n" +
@@ -6249,7 +6306,11 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x11custom_extensions\x18\x13 \x03(\v2&.yr.wire.Options.CustomExtensionsEntryR\x10customExtensions\x12\x1f\n" +
 	"\vruntime_env\x18\x14 \x01(\tR\n" +
 	"runtimeEnv\x12\"\n" +
-	"\rget_if_exists\x18\x15 \x01(\bR\vgetIfExists\x12\x19\n" +
+	"\rget_if_exists\x18\x15 \x01(\bR\vgetIfExists\x12,\n" +
+	"\x11selective_retries\x18\xa0\x01 \x01(\bR\x10selectiveRetries\x12*\n" +
+	"\x10retry_exceptions\x18\xa1\x01 \x01(\fR\x0fretryExceptions\x12W\n" +
+	"\x12concurrency_groups\x18\xa2\x01 \x03(\v2'.yr.wire.Options.ConcurrencyGroupsEntryR\x11concurrencyGroups\x12H\n" +
+	"\rmethod_groups\x18\xa3\x01 \x03(\v2\".yr.wire.Options.MethodGroupsEntryR\fmethodGroups\x12\x19\n" +
 	"\bis_async\x18\x16 \x01(\bR\aisAsync\x121\n" +
 	"\n" +
 	"affinities\x18\x17 \x03(\v2\x11.yr.wire.AffinityR\n" +
@@ -6286,6 +6347,12 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aC\n" +
 	"\x15CustomExtensionsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aD\n" +
+	"\x16ConcurrencyGroupsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a?\n" +
+	"\x11MethodGroupsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"r\n" +
 	"\bAffinity\x12\x12\n" +
@@ -6422,11 +6489,12 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"instanceId\x12\x12\n" +
 	"\x04wait\x18\x02 \x01(\bR\x04wait\x12\x15\n" +
 	"\x05force\x18\xbe\x01 \x01(\bR\x05force\x12\x19\n" +
-	"\arestart\x18\xbf\x01 \x01(\bR\arestart\"N\n" +
+	"\arestart\x18\xbf\x01 \x01(\bR\arestart\"m\n" +
 	"\x06Cancel\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\fR\x03ids\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x12\x1c\n" +
-	"\trecursive\x18\x03 \x01(\bR\trecursive\"N\n" +
+	"\trecursive\x18\x03 \x01(\bR\trecursive\x12\x1d\n" +
+	"\tinterrupt\x18\xa0\x01 \x01(\bR\tinterrupt\"N\n" +
 	"\x06Status\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x16\n" +
@@ -6558,7 +6626,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"references\x12\x12\n" +
 	"\x04home\x18\t \x01(\tR\x04home\x12\x16\n" +
 	"\x06keeper\x18\n" +
-	" \x01(\tR\x06keeper\"\xbf\x01\n" +
+	" \x01(\tR\x06keeper\"\xe7\x01\n" +
 	"\x05Greet\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\tR\x03tag\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x1e\n" +
@@ -6567,7 +6635,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"recovering\x12\x16\n" +
 	"\x06drains\x18\x04 \x01(\bR\x06drains\x12\x14\n" +
 	"\x05heirs\x18\x05 \x03(\tR\x05heirs\x12\x18\n" +
-	"\ademands\x18n \x01(\bR\ademands\x12\"\n" +
+	"\ademands\x18n \x01(\bR\ademands\x12&\n" +
+	"\x0eextended_calls\x18\xa0\x01 \x01(\bR\rextendedCalls\x12\"\n" +
 	"\fforces_kills\x18\xbe\x01 \x01(\bR\vforcesKills\"i\n" +
 	"\vDeviceShare\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x14\n" +
@@ -6759,7 +6828,7 @@ func file_pkg_wire_control_proto_rawDescGZIP() []byte {
 }
 
 var file_pkg_wire_control_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pkg_wire_control_proto_msgTypes = make([]protoimpl.MessageInfo, 82)
+var file_pkg_wire_control_proto_msgTypes = make([]protoimpl.MessageInfo, 84)
 var file_pkg_wire_control_proto_goTypes = []any{
 	(StreamMove_Step)(0),     // 0: yr.wire.StreamMove.Step
 	(*Hello)(nil),            // 1: yr.wire.Hello
@@ -6834,16 +6903,18 @@ var file_pkg_wire_control_proto_goTypes = []any{
 	nil,                      // 70: yr.wire.Options.CustomResourcesEntry
 	nil,                      // 71: yr.wire.Options.EnvVarsEntry
 	nil,                      // 72: yr.wire.Options.CustomExtensionsEntry
-	nil,                      // 73: yr.wire.Bundle.ResourcesEntry
-	nil,                      // 74: yr.wire.Measure.LabelsEntry
-	nil,                      // 75: yr.wire.GroupDemand.BundlesEntry
-	nil,                      // 76: yr.wire.ResourceSet.ThousandthsEntry
-	nil,                      // 77: yr.wire.HandedOver.WorkersEntry
-	nil,                      // 78: yr.wire.JobInfo.EnvVarsEntry
-	nil,                      // 79: yr.wire.Hire.NeedEntry
-	nil,                      // 80: yr.wire.Hired.AvailableEntry
-	nil,                      // 81: yr.wire.Reserve.NeedEntry
-	nil,                      // 82: yr.wire.KeptInstance.IncarnationsEntry
+	nil,                      // 73: yr.wire.Options.ConcurrencyGroupsEntry
+	nil,                      // 74: yr.wire.Options.MethodGroupsEntry
+	nil,                      // 75: yr.wire.Bundle.ResourcesEntry
+	nil,                      // 76: yr.wire.Measure.LabelsEntry
+	nil,                      // 77: yr.wire.GroupDemand.BundlesEntry
+	nil,                      // 78: yr.wire.ResourceSet.ThousandthsEntry
+	nil,                      // 79: yr.wire.HandedOver.WorkersEntry
+	nil,                      // 80: yr.wire.JobInfo.EnvVarsEntry
+	nil,                      // 81: yr.wire.Hire.NeedEntry
+	nil,                      // 82: yr.wire.Hired.AvailableEntry
+	nil,                      // 83: yr.wire.Reserve.NeedEntry
+	nil,                      // 84: yr.wire.KeptInstance.IncarnationsEntry
 }
 var file_pkg_wire_control_proto_depIdxs = []int32{
 	2,  // 0: yr.wire.Hello.worker:type_name -> yr.wire.WorkerState
@@ -6855,66 +6926,68 @@ var file_pkg_wire_control_proto_depIdxs = []int32{
 	70, // 6: yr.wire.Options.custom_resources:type_name -> yr.wire.Options.CustomResourcesEntry
 	71, // 7: yr.wire.Options.env_vars:type_name -> yr.wire.Options.EnvVarsEntry
 	72, // 8: yr.wire.Options.custom_extensions:type_name -> yr.wire.Options.CustomExtensionsEntry
-	6,  // 9: yr.wire.Options.affinities:type_name -> yr.wire.Affinity
-	8,  // 10: yr.wire.Options.ports:type_name -> yr.wire.Port
-	7,  // 11: yr.wire.Affinity.tests:type_name -> yr.wire.LabelTest
-	11, // 12: yr.wire.GroupAsk.create:type_name -> yr.wire.ResourceGroup
-	27, // 13: yr.wire.GroupAnswer.status:type_name -> yr.wire.Status
-	11, // 14: yr.wire.GroupAnswer.groups:type_name -> yr.wire.ResourceGroup
-	12, // 15: yr.wire.ResourceGroup.bundles:type_name -> yr.wire.Bundle
-	27, // 16: yr.wire.ResourceGroup.status:type_name -> yr.wire.Status
-	73, // 17: yr.wire.Bundle.resources:type_name -> yr.wire.Bundle.ResourcesEntry
-	14, // 18: yr.wire.Measures.measures:type_name -> yr.wire.Measure
-	74, // 19: yr.wire.Measure.labels:type_name -> yr.wire.Measure.LabelsEntry
-	15, // 20: yr.wire.Function.code_value:type_name -> yr.wire.Value
-	5,  // 21: yr.wire.Function.options:type_name -> yr.wire.Options
-	16, // 22: yr.wire.Function.symbol:type_name -> yr.wire.Symbol
-	5,  // 23: yr.wire.Create.options:type_name -> yr.wire.Options
-	16, // 24: yr.wire.Create.symbol:type_name -> yr.wire.Symbol
-	22, // 25: yr.wire.Located.objects:type_name -> yr.wire.Location
-	27, // 26: yr.wire.InstanceEvent.status:type_name -> yr.wire.Status
-	27, // 27: yr.wire.Lease.status:type_name -> yr.wire.Status
-	34, // 28: yr.wire.RecordAsk.range:type_name -> yr.wire.RecordRange
-	35, // 29: yr.wire.RecordAsk.apply:type_name -> yr.wire.RecordTxn
-	38, // 30: yr.wire.RecordAsk.watch:type_name -> yr.wire.RecordWatch
-	36, // 31: yr.wire.RecordTxn.conditions:type_name -> yr.wire.RecordCondition
-	37, // 32: yr.wire.RecordTxn.writes:type_name -> yr.wire.RecordWrite
-	27, // 33: yr.wire.RecordAnswer.status:type_name -> yr.wire.Status
-	40, // 34: yr.wire.RecordAnswer.records:type_name -> yr.wire.Record
-	42, // 35: yr.wire.KeyAsk.latch:type_name -> yr.wire.KeyLatch
-	43, // 36: yr.wire.KeyAsk.list:type_name -> yr.wire.KeyList
-	44, // 37: yr.wire.KeyAsk.stat:type_name -> yr.wire.KeyStats
-	27, // 38: yr.wire.KeyAnswer.status:type_name -> yr.wire.Status
-	46, // 39: yr.wire.KeyAnswer.keys:type_name -> yr.wire.KeyStat
-	5,  // 40: yr.wire.Demand.options:type_name -> yr.wire.Options
-	50, // 41: yr.wire.Demand.group:type_name -> yr.wire.GroupDemand
-	75, // 42: yr.wire.GroupDemand.bundles:type_name -> yr.wire.GroupDemand.BundlesEntry
-	51, // 43: yr.wire.GroupDemand.idle:type_name -> yr.wire.ResourceSet
-	51, // 44: yr.wire.GroupDemand.obtainable:type_name -> yr.wire.ResourceSet
-	76, // 45: yr.wire.ResourceSet.thousandths:type_name -> yr.wire.ResourceSet.ThousandthsEntry
-	48, // 46: yr.wire.ResourceSet.devices:type_name -> yr.wire.DeviceShare
-	68, // 47: yr.wire.HandOver.instance:type_name -> yr.wire.KeptInstance
-	77, // 48: yr.wire.HandedOver.workers:type_name -> yr.wire.HandedOver.WorkersEntry
-	0,  // 49: yr.wire.StreamMove.step:type_name -> yr.wire.StreamMove.Step
-	78, // 50: yr.wire.JobInfo.env_vars:type_name -> yr.wire.JobInfo.EnvVarsEntry
-	56, // 51: yr.wire.Hire.job:type_name -> yr.wire.JobInfo
-	5,  // 52: yr.wire.Hire.options:type_name -> yr.wire.Options
-	79, // 53: yr.wire.Hire.need:type_name -> yr.wire.Hire.NeedEntry
-	27, // 54: yr.wire.Hired.status:type_name -> yr.wire.Status
-	80, // 55: yr.wire.Hired.available:type_name -> yr.wire.Hired.AvailableEntry
-	81, // 56: yr.wire.Reserve.need:type_name -> yr.wire.Reserve.NeedEntry
-	56, // 57: yr.wire.Reserve.job:type_name -> yr.wire.JobInfo
-	27, // 58: yr.wire.Reserved.status:type_name -> yr.wire.Status
-	57, // 59: yr.wire.KeptWorker.hire:type_name -> yr.wire.Hire
-	18, // 60: yr.wire.KeptInstance.create:type_name -> yr.wire.Create
-	56, // 61: yr.wire.KeptInstance.job:type_name -> yr.wire.JobInfo
-	82, // 62: yr.wire.KeptInstance.incarnations:type_name -> yr.wire.KeptInstance.IncarnationsEntry
-	51, // 63: yr.wire.GroupDemand.BundlesEntry.value:type_name -> yr.wire.ResourceSet
-	64, // [64:64] is the sub-list for method output_type
-	64, // [64:64] is the sub-list for method input_type
-	64, // [64:64] is the sub-list for extension type_name
-	64, // [64:64] is the sub-list for extension extendee
-	0,  // [0:64] is the sub-list for field type_name
+	73, // 9: yr.wire.Options.concurrency_groups:type_name -> yr.wire.Options.ConcurrencyGroupsEntry
+	74, // 10: yr.wire.Options.method_groups:type_name -> yr.wire.Options.MethodGroupsEntry
+	6,  // 11: yr.wire.Options.affinities:type_name -> yr.wire.Affinity
+	8,  // 12: yr.wire.Options.ports:type_name -> yr.wire.Port
+	7,  // 13: yr.wire.Affinity.tests:type_name -> yr.wire.LabelTest
+	11, // 14: yr.wire.GroupAsk.create:type_name -> yr.wire.ResourceGroup
+	27, // 15: yr.wire.GroupAnswer.status:type_name -> yr.wire.Status
+	11, // 16: yr.wire.GroupAnswer.groups:type_name -> yr.wire.ResourceGroup
+	12, // 17: yr.wire.ResourceGroup.bundles:type_name -> yr.wire.Bundle
+	27, // 18: yr.wire.ResourceGroup.status:type_name -> yr.wire.Status
+	75, // 19: yr.wire.Bundle.resources:type_name -> yr.wire.Bundle.ResourcesEntry
+	14, // 20: yr.wire.Measures.measures:type_name -> yr.wire.Measure
+	76, // 21: yr.wire.Measure.labels:type_name -> yr.wire.Measure.LabelsEntry
+	15, // 22: yr.wire.Function.code_value:type_name -> yr.wire.Value
+	5,  // 23: yr.wire.Function.options:type_name -> yr.wire.Options
+	16, // 24: yr.wire.Function.symbol:type_name -> yr.wire.Symbol
+	5,  // 25: yr.wire.Create.options:type_name -> yr.wire.Options
+	16, // 26: yr.wire.Create.symbol:type_name -> yr.wire.Symbol
+	22, // 27: yr.wire.Located.objects:type_name -> yr.wire.Location
+	27, // 28: yr.wire.InstanceEvent.status:type_name -> yr.wire.Status
+	27, // 29: yr.wire.Lease.status:type_name -> yr.wire.Status
+	34, // 30: yr.wire.RecordAsk.range:type_name -> yr.wire.RecordRange
+	35, // 31: yr.wire.RecordAsk.apply:type_name -> yr.wire.RecordTxn
+	38, // 32: yr.wire.RecordAsk.watch:type_name -> yr.wire.RecordWatch
+	36, // 33: yr.wire.RecordTxn.conditions:type_name -> yr.wire.RecordCondition
+	37, // 34: yr.wire.RecordTxn.writes:type_name -> yr.wire.RecordWrite
+	27, // 35: yr.wire.RecordAnswer.status:type_name -> yr.wire.Status
+	40, // 36: yr.wire.RecordAnswer.records:type_name -> yr.wire.Record
+	42, // 37: yr.wire.KeyAsk.latch:type_name -> yr.wire.KeyLatch
+	43, // 38: yr.wire.KeyAsk.list:type_name -> yr.wire.KeyList
+	44, // 39: yr.wire.KeyAsk.stat:type_name -> yr.wire.KeyStats
+	27, // 40: yr.wire.KeyAnswer.status:type_name -> yr.wire.Status
+	46, // 41: yr.wire.KeyAnswer.keys:type_name -> yr.wire.KeyStat
+	5,  // 42: yr.wire.Demand.options:type_name -> yr.wire.Options
+	50, // 43: yr.wire.Demand.group:type_name -> yr.wire.GroupDemand
+	77, // 44: yr.wire.GroupDemand.bundles:type_name -> yr.wire.GroupDemand.BundlesEntry
+	51, // 45: yr.wire.GroupDemand.idle:type_name -> yr.wire.ResourceSet
+	51, // 46: yr.wire.GroupDemand.obtainable:type_name -> yr.wire.ResourceSet
+	78, // 47: yr.wire.ResourceSet.thousandths:type_name -> yr.wire.ResourceSet.ThousandthsEntry
+	48, // 48: yr.wire.ResourceSet.devices:type_name -> yr.wire.DeviceShare
+	68, // 49: yr.wire.HandOver.instance:type_name -> yr.wire.KeptInstance
+	79, // 50: yr.wire.HandedOver.workers:type_name -> yr.wire.HandedOver.WorkersEntry
+	0,  // 51: yr.wire.StreamMove.step:type_name -> yr.wire.StreamMove.Step
+	80, // 52: yr.wire.JobInfo.env_vars:type_name -> yr.wire.JobInfo.EnvVarsEntry
+	56, // 53: yr.wire.Hire.job:type_name -> yr.wire.JobInfo
+	5,  // 54: yr.wire.Hire.options:type_name -> yr.wire.Options
+	81, // 55: yr.wire.Hire.need:type_name -> yr.wire.Hire.NeedEntry
+	27, // 56: yr.wire.Hired.status:type_name -> yr.wire.Status
+	82, // 57: yr.wire.Hired.available:type_name -> yr.wire.Hired.AvailableEntry
+	83, // 58: yr.wire.Reserve.need:type_name -> yr.wire.Reserve.NeedEntry
+	56, // 59: yr.wire.Reserve.job:type_name -> yr.wire.JobInfo
+	27, // 60: yr.wire.Reserved.status:type_name -> yr.wire.Status
+	57, // 61: yr.wire.KeptWorker.hire:type_name -> yr.wire.Hire
+	18, // 62: yr.wire.KeptInstance.create:type_name -> yr.wire.Create
+	56, // 63: yr.wire.KeptInstance.job:type_name -> yr.wire.JobInfo
+	84, // 64: yr.wire.KeptInstance.incarnations:type_name -> yr.wire.KeptInstance.IncarnationsEntry
+	51, // 65: yr.wire.GroupDemand.BundlesEntry.value:type_name -> yr.wire.ResourceSet
+	66, // [66:66] is the sub-list for method output_type
+	66, // [66:66] is the sub-list for method input_type
+	66, // [66:66] is the sub-list for extension type_name
+	66, // [66:66] is the sub-list for extension extendee
+	0,  // [0:66] is the sub-list for field type_name
 }
 
 func init() { file_pkg_wire_control_proto_init() }
@@ -6949,7 +7022,7 @@ func file_pkg_wire_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pkg_wire_control_proto_rawDesc), len(file_pkg_wire_control_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   82,
+			NumMessages:   84,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -15,7 +15,7 @@ namespace Hello { enum { kRole = 1, kPrefix = 2, kLanguage = 3, kLanguageVersion
 namespace Welcome { enum { kVersion = 1, kJob = 2, kNode = 3, kNodeIp = 4, kResumeToken = 5, kCredit = 6,
     kInlinePutBudget = 7, kInlinePutMax = 8, kInlineResultMax = 9, kServerVersion = 10, kResumed = 11, kLogDir = 12,
     kAssignment = 13, kStoreCapacity = 14, kPrefix = 15, kChecksKeys = 16, kTls = 17, kMemoryOnly = 18,
-    kTraces = 19, kSampleRatio = 20, kLimits = 120, kKnowsImages = 121, kCountsHandles = 190 }; }
+    kTraces = 19, kSampleRatio = 20, kLimits = 120, kKnowsImages = 121, kExtendedCalls = 160, kCountsHandles = 190 }; }
 namespace LabelTest { enum { kOp = 1, kKey = 2, kValues = 3 }; }
 namespace Affinity { enum { kKind = 1, kType = 2, kScope = 3, kTests = 4 }; }
 namespace Port { enum { kNumber = 1, kProtocol = 2 }; }
@@ -26,8 +26,8 @@ namespace Options { enum { kName = 1, kNamespace = 2, kCpu = 3, kMemory = 4, kCu
     kAffinities = 23, kPreferredInOrder = 24, kRequiredInOrder = 25, kPreferredOrFail = 26, kResourceGroup = 27,
     kBundle = 28, kGroup = 29, kPreemptible = 30, kPorts = 31, kFunction = 32, kCodePaths = 33,
     kRecoverTimeoutMs = 34, kLanguage = 35, kHandler = 36, kRuntime = 37, kPlacement = 100, kOvercommit = 101,
-    kFurther = 102, kAccount = 110, kHandleObject = 190, kEndWithHandles = 191, kMethodAttempts = 192,
-    kWaitForNode = 193 }; }
+    kFurther = 102, kAccount = 110, kSelectiveRetries = 160, kRetryExceptions = 161, kConcurrencyGroups = 162,
+    kMethodGroups = 163, kHandleObject = 190, kEndWithHandles = 191, kMethodAttempts = 192, kWaitForNode = 193 }; }
 namespace DeviceShare { enum { kType = 1, kModel = 2, kId = 3, kThousandths = 4 }; }
 namespace WorkerAssignment { enum { kJob = 1, kTenant = 2, kInstanceId = 3, kConcurrency = 4, kNamespace = 5,
     kCreate = 6, kNode = 7, kCodePaths = 8, kPool = 9, kOptions = 10, kHirer = 11, kHire = 12, kHirerTag = 13,
@@ -44,7 +44,7 @@ namespace Lookup { enum { kName = 1, kNamespace = 2, kTenant = 3 }; }
 namespace Found { enum { kFound = 1, kInstanceId = 2, kDescriptor = 3, kLanguage = 4, kState = 5, kOrdered = 6,
     kClass = 7, kHandleObject = 190 }; }
 namespace Kill { enum { kInstanceId = 1, kWait = 2, kForce = 190, kRestart = 191 }; }
-namespace Cancel { enum { kIds = 1, kForce = 2, kRecursive = 3 }; }
+namespace Cancel { enum { kIds = 1, kForce = 2, kRecursive = 3, kInterrupt = 160 }; }
 namespace InstanceEvent { enum { kInstanceId = 1, kState = 2, kBoundTo = 3, kStatus = 4, kError = 5,
     kDescriptor = 6, kKept = 7, kMoved = 8, kClass = 9, kCause = 150, kHandleObject = 190 }; }
 namespace Shutdown { enum { kGraceMs = 1, kReason = 2, kSave = 3 }; }

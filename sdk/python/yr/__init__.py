@@ -46,6 +46,7 @@ _LAZY_EXPORTS: dict[str, tuple[str, str | None]] = {
     "StatefulInstanceCreator": ("yr.decorator.instance_proxy", "StatefulInstanceCreator"),
     "InstanceProxy": ("yr.decorator.instance_proxy", "InstanceProxy"),
     "StatefulInstance": ("yr.decorator.instance_proxy", "StatefulInstance"),
+    "TypedInstance": ("yr.decorator._typed", "TypedInstance"),
     "MethodProxy": ("yr.decorator.instance_proxy", "MethodProxy"),
     "PortForwarding": ("yr.config", "PortForwarding"),
     # Functions and classes in other languages
@@ -299,6 +300,7 @@ if TYPE_CHECKING:
         UserTLSConfig as UserTLSConfig,
     )
     from yr.debugger import DebugServer as DebugServer, set_trace as set_trace
+    from yr.decorator._typed import TypedInstance as TypedInstance
     from yr.decorator.function_proxy import FunctionProxy as FunctionProxy, StatelessFunction as StatelessFunction
     from yr.decorator.instance_proxy import (
         InstanceCreator as InstanceCreator,

@@ -16,6 +16,7 @@ from yr._core import portable, serialization
 from yr._core.code import Symbol
 from yr.config import InvokeOptions
 from yr.decorator._descriptor import ClassDescriptor
+from yr.decorator._keywords import ClassOptions
 from yr.decorator.function_proxy import FunctionDescriptor, FunctionProxy
 from yr.decorator.instance_proxy import InstanceCreator, InstanceProxy, _WithOptions
 from yr.runtime_holder import global_runtime
@@ -161,8 +162,13 @@ class _Function(FunctionProxy):
         runtime = global_runtime.runtime_for_invoke()
         info = self.cross_language_info
         options = global_runtime.options.for_function(self.invoke_options)
+        if options.get("retry_exceptions"):
+            raise TypeError("a function of another language raises no Python exceptions; give retry_on='crash' or None")
         options["function"] = self.urn or info.function_urn
         return runtime.invoke_portable(runtime.define(info.symbol, options), args, kwargs, self.return_nums)
+
+    def _variant(self, base: InvokeOptions, changes: dict[str, Any]) -> FunctionProxy:
+        return self._copy(base, changes)
 
     def create_opts_wrapper(self, invoke_options: InvokeOptions) -> FunctionProxy:
         """A proxy of the same function with options of its own."""
@@ -217,12 +223,12 @@ def _creator(info: CrossLanguageInfo) -> InstanceCreator:
     return creator
 
 
-class _Class:
+class _Class(ClassOptions):
     """A class of another language, in the place of ``instance_proxy._Class``."""
 
     def __init__(self, info: CrossLanguageInfo) -> None:
+        super().__init__(InvokeOptions())
         self.info = info
-        self.options = InvokeOptions()
         self.group_size = 0
         self.descriptor = ClassDescriptor("", info.class_name, False, None, info.target_language)
         self.constructor = _signature.Arguments(None)

@@ -12,7 +12,7 @@ import operator
 import re
 from typing import Any
 
-from yr import _placement, _runtime_env, _units, port_forwarding
+from yr import _call_options, _placement, _runtime_env, _units, port_forwarding
 from yr._core.current import current
 from yr._core.warn import no_effect
 from yr.config import MAX_INT32, InvokeOptions
@@ -66,6 +66,7 @@ def for_function(options: InvokeOptions) -> Wire:
     wire = _common(options, CALL)
     wire["concurrency"] = _concurrency(options, CALL) or 1
     wire["retry_times"] = _natural(options, "retry_times", CALL)
+    wire.update(_call_options.retry_fields(options.retry_on))
     wire["max_instances"] = max(0, options.max_instances)
     wire["min_instances"] = _natural(options, "min_instances", CALL)
     return wire
@@ -99,6 +100,7 @@ def for_instance(options: InvokeOptions, is_async: bool, default_namespace: str)
     wire = _common(options, CREATE)
     concurrency = _concurrency(options, CREATE)
     wire["concurrency"] = concurrency or (ASYNC_CONCURRENCY if is_async else 1)
+    wire.update(_call_options.group_fields(options.concurrency_groups, wire["concurrency"]))
     wire["is_async"] = is_async
     wire["ordered"] = ordered(options, is_async)
     wire["recover_retry_times"] = _natural(options, "recover_retry_times", CREATE)

@@ -7,7 +7,7 @@ called from any thread, in drivers and in workers.
 from __future__ import annotations
 
 import operator
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Literal, overload
 
 from yr import _forked, _named, _options, _units
 from yr._core import runtime as core
@@ -23,6 +23,7 @@ from yr._foreign import (
     java_instance_class,
 )
 from yr._nodes import resources
+from yr._typing import T
 from yr.config import MAX_INT32, ClientInfo, Config, CreateParam
 from yr.decorator.function_proxy import invoke
 from yr.decorator.instance_proxy import InstanceProxy, handle_of, instance, method
@@ -155,7 +156,7 @@ def exit() -> None:  # noqa: A001  the interface's name
 # --- objects -------------------------------------------------------------------------------
 
 
-def put(obj: Any, create_param: CreateParam = _DEFAULT_CREATE_PARAM) -> ObjectRef:
+def put(obj: T, create_param: CreateParam = _DEFAULT_CREATE_PARAM) -> ObjectRef[T]:
     """Store a value in the cluster's shared memory.
 
     Args:
@@ -186,6 +187,18 @@ def put(obj: Any, create_param: CreateParam = _DEFAULT_CREATE_PARAM) -> ObjectRe
     return runtime.put(obj)
 
 
+@overload
+def get(obj_refs: ObjectRef[T], timeout: float | timedelta = ..., allow_partial: bool = ...) -> T: ...
+@overload
+def get(
+    obj_refs: list[ObjectRef[T]], timeout: float | timedelta = ..., allow_partial: Literal[False] = ...
+) -> list[T]: ...
+@overload
+def get(
+    obj_refs: list[ObjectRef[T]], timeout: float | timedelta = ..., allow_partial: bool = ...
+) -> list[T | None]: ...
+@overload
+def get(obj_refs: Any, timeout: float | timedelta = ..., allow_partial: bool = ...) -> Any: ...
 def get(obj_refs: Any, timeout: float | timedelta = DEFAULT_GET_TIMEOUT, allow_partial: bool = False) -> Any:
     """Wait for values and return them.
 
@@ -233,21 +246,24 @@ def get(obj_refs: Any, timeout: float | timedelta = DEFAULT_GET_TIMEOUT, allow_p
 
 
 def wait(
-    obj_refs: Any, wait_num: int | None = None, timeout: int | timedelta | None = None
-) -> tuple[list[ObjectRef], list[ObjectRef]]:
+    obj_refs: list[T] | ObjectRef | ObjectRefGenerator,
+    wait_num: int | None = None,
+    timeout: float | timedelta | None = None,
+) -> tuple[list[T], list[T]]:
     """Wait until some of the references are ready; calls that failed are ready too.
 
     Args:
-        obj_refs: one reference, or a list of different ones.
+        obj_refs: one reference or generator, or a list of different ones. A generator is ready when its next item
+            has arrived, or when it has ended.
         wait_num: how many to wait for; all unless given.
-        timeout: whole seconds; None or -1 waits for ever. 0 reports nothing as ready.
+        timeout: seconds; None or -1 waits for ever. 0 reports what is ready now.
 
     Returns:
         ``(ready, unready)`` in the order given; ``ready`` has at most ``wait_num`` entries.
 
     Raises:
         TypeError: not references.
-        YRTypeError: ``wait_num`` or ``timeout`` is not an int.
+        YRTypeError: ``wait_num`` is not an int, or ``timeout`` is not a number.
         YRValueError: they are out of range, or a reference stands twice.
 
     Example:
@@ -255,7 +271,8 @@ def wait(
     """
     runtime = global_runtime.get_runtime()
     last = runtime.take_wait_list(obj_refs) if isinstance(runtime, Values) else None
-    refs = obj_refs if last else [obj_refs] if isinstance(obj_refs, ObjectRef) else _checked_refs(obj_refs)
+    refs: Any
+    refs, has_generators = (obj_refs, False) if last else _refs_and_generators(obj_refs)
     if not last and len(set(map(_id_of, refs))) != len(refs):
         raise YRValueError("obj_refs value error: duplicate obj_ref exists in the list")
     if wait_num is None:
@@ -264,15 +281,18 @@ def wait(
         raise YRTypeError(f"invalid wait_num type, actual: {type(wait_num)}, expect: {int}")
     if not 0 <= wait_num <= len(refs):
         raise YRValueError(f"invalid wait_num value, actual: {wait_num}, expect: [0, {len(refs)}]")
-    timeout = -1 if timeout is None else _units.whole(timeout)
-    if not isinstance(timeout, int):
-        raise YRTypeError(f"invalid timeout type, actual: {type(timeout)}, expect: {int}")
-    if not -1 <= timeout <= MAX_INT32:
+    timeout = -1 if timeout is None else _units.seconds(timeout)
+    if not isinstance(timeout, (int, float)):
+        raise YRTypeError(f"invalid timeout type, actual: {type(timeout)}, expect: a number of seconds")
+    if timeout != -1 and not 0 <= timeout <= MAX_INT32:
         raise YRValueError(f"invalid timeout value, actual: {timeout}, expect: -1 or [0, {MAX_INT32:#x}]")
-    if wait_num == 0 or timeout == 0:
+    if wait_num == 0:
         return [], list(refs)
     request = refs, wait_num, None if timeout == -1 else timeout
-    positions = runtime.wait_in(last, *request) if isinstance(runtime, Values) else runtime.wait(*request)
+    if has_generators:
+        positions = runtime.wait_mixed(*request)
+    else:
+        positions = runtime.wait_in(last, *request) if isinstance(runtime, Values) else runtime.wait(*request)
     ready = [refs[k] for k in positions]
     unready = refs.copy()
     for k in reversed(positions):
@@ -284,24 +304,33 @@ def cancel(obj_refs: Any, allow_force: bool = True, allow_recursive: bool = Fals
     """Cancel calls; ``yr.get`` of their results then raises ``the obj has been cancelled``.
 
     A call that has not started is dropped. A running function is stopped by ending its
-    worker, if ``allow_force`` and if the worker runs nothing else. Calls that have ended
-    are left alone.
+    worker, if ``allow_force`` and if the worker runs nothing else. A running coroutine
+    method gets ``asyncio.CancelledError``, and a generator stops at its next ``yield``.
+    Other running methods, and calls that have ended, are left alone.
 
     Args:
-        obj_refs: one reference, a list of them, or the generator that a call gave.
-        allow_force: whether a running function may be stopped. A call of an instance's
-            method is only dropped, and only with ``allow_force=False``.
+        obj_refs: one reference or generator, or a list of them.
+        allow_force: whether a running function may be stopped. An instance is never ended.
         allow_recursive: cancel what the calls have called as well.
 
     Raises:
         TypeError: not references, or a flag is not a bool.
     """
     runtime = global_runtime.get_runtime()
-    refs = [obj_refs] if isinstance(obj_refs, (ObjectRef, ObjectRefGenerator)) else _checked_refs(obj_refs)
+    refs, _ = _refs_and_generators(obj_refs)
     for name, value in (("allow_force", allow_force), ("allow_recursive", allow_recursive)):
         if not isinstance(value, bool):
             raise TypeError(f"invalid type for '{name}', actual: {type(value)}, expect: {bool}")
     runtime.cancel(refs, allow_force, allow_recursive)
+
+
+def _refs_and_generators(given: Any) -> tuple[list[Any], bool]:
+    """Return a checked list, and whether it has a generator."""
+    items = given if isinstance(given, list) else [given]
+    if all(issubclass(kind, ObjectRef) for kind in set(map(type, items))):
+        return items, False
+    _checked_refs([item for item in items if not isinstance(item, ObjectRefGenerator)])
+    return items, True
 
 
 def _checked_refs(obj_refs: Any) -> list[ObjectRef]:

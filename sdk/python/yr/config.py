@@ -380,7 +380,11 @@ class InvokeOptions:
         resource_group_options: run on resources that ``yr.create_resource_group`` has reserved.
         function_group_options: sizes of a function group.
         env_vars: the worker's environment; wins over ``runtime_env["env_vars"]``.
-        retry_times: extra attempts of a stateless call that failed.
+        retry_times: extra attempts of a stateless call that failed; ``math.inf`` is no limit.
+        retry_on: which failures ``retry_times`` applies to. None: all. ``"crash"``: only the loss of the worker or
+            its node. An exception class, or a tuple of them: these and crashes.
+        concurrency_groups: of an instance: name to the number of calls that the group runs at once. ``concurrency``
+            is then the limit for the methods without a group. See ``yr.method``.
         trace_id: goes along with a function's call; ``yr.log`` shows it there, ``yr.log.get_trace_id()`` returns it.
         alias_params: aliases of function services.
         runtime_env: packages, variables and directories of the worker: ``{"pip": ["polars"]}``; also ``conda``,
@@ -451,6 +455,8 @@ class InvokeOptions:
     end_with_handles: bool = False
     method_retry_times: int | None = None
     wait_for_node: bool = False
+    retry_on: str | type[BaseException] | tuple[type[BaseException], ...] | None = None
+    concurrency_groups: dict[str, int] | None = None
 
     # Not constructor arguments, because they have no annotation: assign them afterwards.
     preferred_priority = True
@@ -476,7 +482,7 @@ class InvokeOptions:
         fields["mem_limit"] = _units.megabytes(self.mem_limit, "mem_limit")
         fields["idle_timeout"] = _units.whole(self.idle_timeout)
         fields["schedule_timeout_ms"] = _units.whole(self.schedule_timeout_ms, 1000)
-        for name in ("recover_retry_times", "method_retry_times"):
+        for name in ("retry_times", "recover_retry_times", "method_retry_times"):
             if getattr(self, name) == float("inf"):
                 fields[name] = MAX_INT32
         for names, expected in _CHECKED_TYPES:

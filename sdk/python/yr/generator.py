@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import weakref
 from typing import TYPE_CHECKING, Any, NoReturn
 
+from yr._typing import Generic, T_co
 from yr.exception import GeneratorFinished
 
 if TYPE_CHECKING:
@@ -12,12 +14,15 @@ if TYPE_CHECKING:
 
 __all__ = ["GeneratorEndError", "ObjectRefGenerator"]
 
+# The references that ``completed`` has returned, by the ID of their call. They read as None.
+completions: weakref.WeakValueDictionary[bytes, ObjectRef] = weakref.WeakValueDictionary()
+
 
 class GeneratorEndError(RuntimeError):
     """What the result of a generator call itself holds: all items were given."""
 
 
-class ObjectRefGenerator:
+class ObjectRefGenerator(Generic[T_co]):
     """The items of a call that ``yield`` s, as references, while the function still runs.
 
         for ref in numbers.invoke(10):
@@ -47,19 +52,27 @@ class ObjectRefGenerator:
         """The identifier of the call."""
         return self._id.decode()
 
-    def __iter__(self) -> ObjectRefGenerator:
+    def completed(self) -> ObjectRef[None]:
+        """Return a reference that is ready when the call has ended. Reading it gives None, or raises the call's error.
+
+        From now on the function does not wait for its items to be taken. The reference is only for this process.
+        To wait for the next item instead, pass the generator to ``yr.wait``.
+        """
+        return self._items.completed()
+
+    def __iter__(self) -> ObjectRefGenerator[T_co]:
         return self
 
-    def __next__(self) -> ObjectRef:
+    def __next__(self) -> ObjectRef[T_co]:
         ref = self._items.next()
         if ref is None:
             raise StopIteration
         return ref
 
-    def __aiter__(self) -> ObjectRefGenerator:
+    def __aiter__(self) -> ObjectRefGenerator[T_co]:
         return self
 
-    async def __anext__(self) -> ObjectRef:
+    async def __anext__(self) -> ObjectRef[T_co]:
         ref = await self._items.next_async()
         if ref is None:
             raise StopAsyncIteration
@@ -75,15 +88,16 @@ class ObjectRefGenerator:
 class _End:
     """The value of a generator call that has ended: whoever reads it gets ``GeneratorEndError``."""
 
-    def __init__(self, count: int) -> None:
-        self._count = count
+    def __init__(self, count: int, call: bytes) -> None:
+        self._count, self._call = count, call
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return _ended, (self._count,)
+        return _ended, (self._count, self._call)
 
 
-def _ended(count: int) -> NoReturn:
-    raise GeneratorEndError(f"generator stop : it gave {count} items")
+def _ended(count: int, call: bytes = b"") -> None:
+    if call not in completions:
+        raise GeneratorEndError(f"generator stop : it gave {count} items")
 
 
 def finished(error: Exception) -> Exception:

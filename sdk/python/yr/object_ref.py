@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Callable
 
 from yr._core.current import current, require
 from yr._core.references import Local, drop, nested
+from yr._typing import AnyArgument, Generic, T_co
 from yr.exception import YRTimeoutError, direct_timeout, remote_error
 from yr.generator import finished
 
@@ -24,7 +25,7 @@ _ID_LENGTH = 20
 _new = object.__new__
 
 
-class ObjectRef:
+class ObjectRef(Generic[T_co], AnyArgument):
     """A reference to the result of a call, or to an object that was put.
 
     References compare and hash by identifier, may be copied, awaited, passed as arguments and
@@ -195,7 +196,7 @@ class ObjectRef:
         runtime.when_ready(self._id, ready)
         return future
 
-    def __await__(self) -> Generator[Any, None, Any]:
+    def __await__(self) -> Generator[Any, None, T_co]:
         return self.as_future().__await__()
 
 

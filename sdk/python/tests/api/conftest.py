@@ -19,7 +19,7 @@ class RecordingRuntime:
     node = "node-1"
     node_ip = "127.0.0.1"
     assignment: dict[str, Any] | None = None
-    session = SimpleNamespace(welcome={"knows_images": True})
+    session = SimpleNamespace(welcome={"knows_images": True, "extended_calls": True})
 
     def __init__(self) -> None:
         self.defined: list[tuple[core.Code, dict]] = []
@@ -37,6 +37,8 @@ class RecordingRuntime:
     def ref(self) -> ObjectRef:
         self._made += 1
         return ObjectRef(f"prefix---{self._made:011x}".encode())
+
+    require_extended_calls = core.Runtime.require_extended_calls
 
     def define(self, code: core.Code, options: dict) -> int:
         self.defined.append((code, options))

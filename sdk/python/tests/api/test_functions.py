@@ -36,8 +36,10 @@ def test_decorating_needs_a_function():
             yr.invoke(target)
 
 
-def test_unknown_keywords_vanish():
-    proxy = yr.invoke(num_cpus=0.1, idle_timeout=5)(plain)
+def test_unknown_keywords_get_a_warning():
+    with pytest.warns(RuntimeWarning) as warned:
+        proxy = yr.invoke(num_cpus=0.1, idle_timeout=5)(plain)
+    assert [str(w.message).split()[0] for w in warned] == ["num_cpus", "idle_timeout"]
     assert isinstance(proxy, yr.FunctionProxy)
 
 
@@ -101,9 +103,9 @@ def test_return_nums_must_be_an_int(value):
         yr.invoke(return_nums=value)(plain)
 
 
-@pytest.mark.parametrize("value", [-1, 101])
+@pytest.mark.parametrize("value", [-1, 10_001])
 def test_return_nums_has_a_range(value):
-    with pytest.raises(RuntimeError, match=f"^invalid return_nums: {value}, should be an integer between 0 and 100$"):
+    with pytest.raises(RuntimeError, match=f"^invalid return_nums: {value}, should be an integer between 0 and 10000$"):
         yr.invoke(return_nums=value)(plain)
 
 

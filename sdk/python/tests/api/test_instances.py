@@ -228,11 +228,11 @@ def test_method_arguments_are_checked():
 
 def test_return_nums_out_of_range_shows_when_an_instance_is_made(runtime):
     class Many:
-        @yr.method(return_nums=101)
+        @yr.method(return_nums=10_001)
         def go(self):
             pass
 
-    with pytest.raises(RuntimeError, match="invalid return_nums: 101"):
+    with pytest.raises(RuntimeError, match="invalid return_nums: 10001"):
         yr.instance(Many).invoke()
 
 
@@ -270,7 +270,8 @@ def test_the_keyword_form_changes_the_class(runtime):
         name="n", namespace="s", lifetime="detached", get_if_exists=True,
         resources={"ssd": 1}, runtime_env={"env_vars": {"A": "1"}, "pip": ["ignored"]},
     )  # fmt: skip
-    creator.invoke(1)
+    with pytest.warns(RuntimeWarning, match="name, namespace, lifetime, .* Plain.with_options"):
+        creator.invoke(1)
     options = runtime.created[0][3]
     assert (options["name"], options["namespace"], options["detached"], options["get_if_exists"]) == (
         "n",
@@ -297,7 +298,7 @@ def test_the_keyword_form_is_checked(keywords, error):
 def test_get_if_exists_needs_a_name_at_invoke(runtime):
     creator = yr.instance(Plain)
     creator.options(get_if_exists=True)
-    with pytest.raises(ValueError, match="The actor name must be specified"):
+    with pytest.raises(ValueError, match="The actor name must be specified"), pytest.warns(RuntimeWarning):
         creator.invoke(1)
 
 

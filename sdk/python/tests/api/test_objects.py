@@ -70,18 +70,17 @@ def test_wait_keeps_order_and_gives_wait_num_at_most(runtime):
     assert yr.wait(refs[0]) == ([refs[0]], [])
 
 
-@pytest.mark.parametrize("keywords", [{"wait_num": 0}, {"timeout": 0}])
-def test_wait_for_nothing_reports_nothing(runtime, keywords):
+def test_wait_for_nothing_reports_nothing(runtime):
     refs = [runtime.ref()]
     runtime.ready = set(refs)
-    assert yr.wait(refs, **keywords) == ([], refs)
+    assert yr.wait(refs, wait_num=0) == ([], refs)
 
 
 @pytest.mark.parametrize(
     "keywords, error",
     [
         ({"wait_num": 1.0}, yr.YRTypeError), ({"wait_num": -1}, yr.YRValueError), ({"wait_num": 2}, yr.YRValueError),
-        ({"timeout": 1.0}, yr.YRTypeError), ({"timeout": -2}, yr.YRValueError),
+        ({"timeout": "1"}, yr.YRTypeError), ({"timeout": -0.5}, yr.YRValueError), ({"timeout": -2}, yr.YRValueError),
         ({"timeout": 0x80000000}, yr.YRValueError),
     ],
 )  # fmt: skip

@@ -44,6 +44,7 @@ NAMES = """
   FunctionProxy                 class
   StatelessFunction             class
   InstanceCreator               class
+  TypedInstance                 class
   StatefulInstanceCreator       class
   InstanceProxy                 class
   StatefulInstance              class

@@ -23,7 +23,7 @@ WELCOME: dict[int, Any] = {1: ("version", "u"), 2: ("job", "s"), 3: ("node", "s"
     9: ("inline_result_max", "u"), 10: ("server_version", "s"), 11: ("resumed", "b"), 12: ("log_dir", "s"),
     13: ("assignment", "y"), 14: ("store_capacity", "u"), 15: ("prefix", "s"), 16: ("checks_keys", "b"),
     17: ("tls", "b"), 18: ("memory_only", "b"), 19: ("traces", "b"), 20: ("sample_ratio", "d"), 120: ("limits", "b"),
-    121: ("knows_images", "b"), 190: ("counts_handles", "b")}
+    121: ("knows_images", "b"), 160: ("extended_calls", "b"), 190: ("counts_handles", "b")}
 LABEL_TEST: dict[int, Any] = {1: ("op", "u"), 2: ("key", "s"), 3: ("values", ["s"])}
 AFFINITY: dict[int, Any] = {1: ("kind", "u"), 2: ("type", "u"), 3: ("scope", "u"), 4: ("tests", [LABEL_TEST])}
 PORT: dict[int, Any] = {1: ("number", "u"), 2: ("protocol", "s")}
@@ -38,8 +38,9 @@ OPTIONS: dict[int, Any] = {1: ("name", "s"), 2: ("namespace", "s"), 3: ("cpu", "
     29: ("group", "s"), 30: ("preemptible", "b"), 31: ("ports", [PORT]), 32: ("function", "s"),
     33: ("code_paths", ["s"]), 34: ("recover_timeout_ms", "i"), 35: ("language", "s"), 36: ("handler", "s"),
     37: ("runtime", "s"), 100: ("placement", "s"), 101: ("overcommit", "b"), 102: ("further", "b"),
-    110: ("account", "s"), 190: ("handle_object", "y"), 191: ("end_with_handles", "b"), 192: ("method_attempts", "u"),
-    193: ("wait_for_node", "b")}
+    110: ("account", "s"), 160: ("selective_retries", "b"), 161: ("retry_exceptions", "y"),
+    162: ("concurrency_groups", ("map", "u")), 163: ("method_groups", ("map", "s")), 190: ("handle_object", "y"),
+    191: ("end_with_handles", "b"), 192: ("method_attempts", "u"), 193: ("wait_for_node", "b")}
 DEVICE_SHARE: dict[int, Any] = {1: ("type", "s"), 2: ("model", "s"), 3: ("id", "i"), 4: ("thousandths", "i")}
 WORKER_ASSIGNMENT: dict[int, Any] = {1: ("job", "s"), 2: ("tenant", "s"), 3: ("instance_id", "y"),
     4: ("concurrency", "u"), 5: ("namespace", "s"), 6: ("create", "y"), 7: ("node", "s"), 8: ("code_paths", ["s"]),
@@ -61,7 +62,7 @@ LOOKUP: dict[int, Any] = {1: ("name", "s"), 2: ("namespace", "s"), 3: ("tenant",
 FOUND: dict[int, Any] = {1: ("found", "b"), 2: ("instance_id", "y"), 3: ("descriptor", "y"), 4: ("language", "s"),
     5: ("state", "u"), 6: ("ordered", "b"), 7: ("class", "s"), 190: ("handle_object", "y")}
 KILL: dict[int, Any] = {1: ("instance_id", "y"), 2: ("wait", "b"), 190: ("force", "b"), 191: ("restart", "b")}
-CANCEL: dict[int, Any] = {1: ("ids", ["y"]), 2: ("force", "b"), 3: ("recursive", "b")}
+CANCEL: dict[int, Any] = {1: ("ids", ["y"]), 2: ("force", "b"), 3: ("recursive", "b"), 160: ("interrupt", "b")}
 INSTANCE_EVENT: dict[int, Any] = {1: ("instance_id", "y"), 2: ("state", "u"), 3: ("bound_to", "y"),
     4: ("status", STATUS), 5: ("error", "y"), 6: ("descriptor", "y"), 7: ("kept", "b"), 8: ("moved", "b"),
     9: ("class", "s"), 150: ("cause", "s"), 190: ("handle_object", "y")}

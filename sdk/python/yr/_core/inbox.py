@@ -29,6 +29,8 @@ class Inbox:
         self._objects = session.objects
         self._instances = instances
         self._defined = defined  # key -> (number, DEFINE frame)
+        self._cancels: dict[bytes, list[bytes]] = {}  # CANCEL frame -> the calls in it that had not ended
+        self._sweep_cancels_at = 0
         session.handlers.update(
             {
                 wire.RESULT: self._on_result,
@@ -50,6 +52,17 @@ class Inbox:
         session.on_lost = self._on_lost
         session.on_resumed = self._say_again
 
+    def remember_cancel(self, ids: list[bytes], frame: bytes) -> None:
+        """Keep a CANCEL frame while its calls have not ended, because a restarted daemon is sent those calls again."""
+        calls, cancels = self._session.calls, self._cancels
+        if len(cancels) > self._sweep_cancels_at:
+            for old, unfinished in cancels.copy().items():
+                if calls.keys().isdisjoint(unfinished):
+                    cancels.pop(old, None)
+            self._sweep_cancels_at = 2 * len(cancels)
+        if unfinished := [id for id in ids if id in calls]:
+            cancels[frame] = unfinished
+
     def _on_result(self, buf: bytes, pos: int, end: int, flags: int, corr: int) -> None:
         if flags & wire.FLAG_ITEM:
             on_item(self._session.generators, self._objects, buf, pos, end)
@@ -57,7 +70,7 @@ class Inbox:
         id, results = wire.decode_result(buf, pos, end)
         calls, pins, dropped = self._session.calls, self._session.pins, self._session.dropped
         frame = calls.get(id)
-        returns = frame[wire.CALL_RETURNS] if frame is not None else len(results)
+        returns = wire.CALL_RETURNS.unpack_from(frame)[0] if frame is not None else len(results)
         failure = next((v for v, _ in results if isinstance(v, Failure)), None)
         if failure is not None and failure.serialized:
             self._objects.unread.arrived(id, failure.payload)
@@ -140,6 +153,10 @@ class Inbox:
                 items = session.generators.get(id)
                 out.append(wire.taken(id, items.received if items is not None else wire.TAKES_NONE))
             out.append(frame[:5] + bytes([frame[5] | wire.FLAG_RESENT]) + frame[6:])
+        out.extend(list(self._cancels))
+        for items in list(session.generators.values()):
+            if items.unbounded and items.id in session.calls:
+                out.append(wire.taken(items.id, wire.TAKES_ALL))
         if session.referred:
             out.append(keyframes.key_names(session.number(), keyframes.REFER, list(session.referred)))
         out.extend(list(session.requests.values()))
@@ -154,4 +171,5 @@ def _result_ids(id: bytes, returns: int) -> list:
 
 
 def _results_of(call: bytes) -> list:
-    return _result_ids(call[wire.HEADER_LEN : wire.HEADER_LEN + wire.ID_LEN], call[wire.CALL_RETURNS])
+    (returns,) = wire.CALL_RETURNS.unpack_from(call)
+    return _result_ids(call[wire.HEADER_LEN : wire.HEADER_LEN + wire.ID_LEN], returns)

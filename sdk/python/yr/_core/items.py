@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections import deque
 from typing import TYPE_CHECKING, Any, Callable
 
+from yr.generator import completions
 from yr.object_ref import ObjectRef
 
 from . import wire
@@ -31,6 +32,7 @@ class Items:
     def __init__(self, runtime: Runtime, id: bytes) -> None:
         self.id = id
         self.received = 0
+        self.unbounded = False  # the producer does not wait for items to be taken
         self._runtime = runtime
         self._session = runtime.session
         self._values = runtime.session.objects.values
@@ -71,9 +73,9 @@ class Items:
                     return self._end()
             session.flush()
             session.poll()
-            if not self._ready():
+            if not self.ready():
                 with self._runtime.blocked():
-                    session.wait(self._ready, _FOREVER)
+                    session.wait(self.ready, _FOREVER)
                 self._check_open()
 
     async def next_async(self) -> ObjectRef | None:
@@ -95,7 +97,7 @@ class Items:
             if not self._watched:
                 self._watched = True
                 session.objects.add_watch([self.id], Callback(self._wake))
-            if self._ready():
+            if self.ready():
                 self._wake()
             job = runtime.awaiting(None, 1)
             session.watch_callbacks(1)
@@ -105,6 +107,15 @@ class Items:
             finally:
                 session.watch_callbacks(-1)
                 runtime.awaiting(job, -1)
+
+    def completed(self) -> ObjectRef:
+        """Return the reference to the call's own result, and let the producer run to its end."""
+        if not self.unbounded:
+            self.unbounded = True
+            completions[self.id] = self._marker
+            if self.id in self._session.calls:
+                self._session.send(wire.taken(self.id, wire.TAKES_ALL))
+        return self._marker
 
     def abandon(self) -> None:
         """Nobody wants the items any more. Takes no lock: called by the garbage collector."""
@@ -125,7 +136,8 @@ class Items:
     def _over(self) -> bool:
         return self._values.get(self.id) is not None
 
-    def _ready(self) -> bool:
+    def ready(self) -> bool:
+        """Return whether :meth:`next` would return without waiting."""
         return bool(self._refs) or self._over()
 
     def _end(self) -> ObjectRef | None:
@@ -139,7 +151,7 @@ class Items:
         return ObjectRef(id)
 
     def _check_open(self) -> None:
-        if self._session.dead and not self._ready():
+        if self._session.dead and not self.ready():
             self._runtime._check_open("failed to get object")
 
     def _wake(self) -> None:

@@ -45,7 +45,6 @@ if TYPE_CHECKING:
 DEFAULT_TENANT = "default"  # of who names none; pkg/yr.DefaultTenant
 INLINE_ARGS_MAX = 64 << 10
 CLOSE_TIMEOUT = 10.0
-CATCH_UP_TIMEOUT = 1.0
 
 
 class Runtime(Values):
@@ -186,14 +185,6 @@ class Runtime(Values):
             self._streams.finish()
         session.objects.unread.report()
 
-    def catch_up(self) -> None:
-        """Return when the agent has heard what this session has said, or does not answer."""
-        if not self.session.dead:
-            try:
-                self.session.ask(wire.PING, b"", CATCH_UP_TIMEOUT)
-            except SessionLost:
-                pass
-
     def abandon(self) -> None:
         """In a forked child: the session is the parent's."""
         self.session.abandon()
@@ -290,7 +281,7 @@ class Runtime(Values):
             id = b"%b%011x" % (self._prefix, self._next())
             ids = None
         else:
-            ids = self._sequence.run(max(returns, 1))
+            ids = self._result_ids(returns)
             id = ids[0]
         tail = _PACK_DEADLINE(2, 8, deadline_us) if deadline_us else b""
         if tracing.used:
@@ -298,7 +289,7 @@ class Runtime(Values):
         deps: list = []
         if not args and not kwargs:
             size = 36 + len(method) + len(tail)
-            frame = _PACK_CALL(size, 16, 0, 0, 0, id, target, 0, 0, 0, len(method), returns, 0) + method + tail
+            frame = _PACK_CALL(size, 16, 0, 0, 0, id, target, 0, 0, 0, len(method), returns) + method + tail
         else:
             frame = None
             if SCALARS.issuperset(map(type, args)) and (not kwargs or SCALARS.issuperset(map(type, kwargs.values()))):
@@ -306,7 +297,7 @@ class Runtime(Values):
                 if len(body) <= INLINE_ARGS_MAX:
                     n = len(body)
                     size = 36 + len(method) + n + len(tail)
-                    head = _PACK_CALL(size, 16, 0, 0, 0, id, target, n, 0, 0, len(method), returns, 0)
+                    head = _PACK_CALL(size, 16, 0, 0, 0, id, target, n, 0, 0, len(method), returns)
                     frame = b"".join((head, method, body, tail))
             if frame is None:
                 body, deps, nvals, flags, _held = self.pack_args(args, kwargs)
@@ -314,7 +305,7 @@ class Runtime(Values):
                 size = 36 + 20 * len(deps) + len(method) + n + len(tail)
                 if size > wire.MAX_BODY or len(deps) > wire.MAX_DEPS:
                     raise ValueError(f"a call with {len(deps)} references is too large; put them into an object first")
-                head = _PACK_CALL(size, 16, flags, 0, 0, id, target, n, len(deps), nvals, len(method), returns, 0)
+                head = _PACK_CALL(size, 16, flags, 0, 0, id, target, n, len(deps), nvals, len(method), returns)
                 frame = b"".join((head, *deps, method, body, tail))
         if ids is None and not deps:
             ref, calls, values, out = _new(ObjectRef), self._calls, self._values, self._out
@@ -331,6 +322,17 @@ class Runtime(Values):
             return ref
         refs = self._begin([id] if ids is None else ids[:returns], id, frame, deps)
         return refs[0] if returns == 1 else refs or None
+
+    def _result_ids(self, returns: int) -> list[bytes]:
+        if returns > wire.MAX_BASIC_RETURNS:
+            self.require_extended_calls(f"more than {wire.MAX_BASIC_RETURNS} results")
+        return self._sequence.run(max(returns, 1))
+
+    def require_extended_calls(self, feature: str) -> None:
+        """Refuse a feature that a node of version 0.2.0 would ignore or misread."""
+        if not self.session.welcome.get("extended_calls"):
+            text = f"the node's version of yr does not support {feature}, please upgrade it."
+            raise remote_error(1001, text.encode(), False, "failed to invoke instance")
 
     def _begin(self, ids: list, call: bytes, frame: bytes, deps: list, make: Callable = ObjectRef) -> list:
         """Have a call under way, which depends on ``deps``; return the references to its results, ``ids``."""
@@ -356,14 +358,14 @@ class Runtime(Values):
         return refs
 
     def generate(
-        self, target: int, args: tuple, kwargs: dict, returns: int = 1, method: bytes = b""
+        self, target: int, args: tuple, kwargs: dict, returns: int = 1, method: bytes = b"", group: str = ""
     ) -> ObjectRefGenerator:
         """Call function or instance ``target``, which gives items; return them as they come.
 
         Blocks and raises like :meth:`invoke`. How many items there are is the function's to decide, not ``returns``.
         """
         id = self._sequence.room(self._calls)
-        frame, deps, _held = self._call(id, target, args, kwargs, 1, method, wire.FLAG_ITEMS)
+        frame, deps, _held = self._call(id, target, args, kwargs, 1, method, wire.FLAG_ITEMS, self._group_tail(group))
         items = self.session.generators[id] = Items(self, id)
         generator = ObjectRefGenerator(items)
         self._begin([id], id, frame, deps, lambda id: items)
@@ -378,14 +380,28 @@ class Runtime(Values):
 
     def invoke_portable(self, target: int, args: tuple, kwargs: dict, returns: int = 1, method: bytes = b"") -> Any:
         """Call a function or instance of another language like :meth:`invoke`."""
+        if returns > wire.MAX_BASIC_RETURNS:
+            raise ValueError(f"return_nums is {returns}; other languages allow at most {wire.MAX_BASIC_RETURNS}")
         return self._invoke(ObjectRef, target, serialization.Portable.of(args, kwargs), {}, returns, method, 0)
 
     def invoke_traced(self, trace: bytes, target: int, args: tuple, kwargs: dict, returns: int = 1) -> Any:
         """Call a function like :meth:`invoke`; its worker knows the call as part of ``trace``."""
         return self._invoke(ObjectRef, target, args, kwargs, returns, b"", 0, {wire.TAG_TRACE: trace})
 
+    def invoke_in_group(self, group: str, direct: bool, *call: Any) -> Any:
+        """Call a method in a concurrency group. ``call`` is the first five arguments of :meth:`invoke`."""
+        make, flags = (ObjectRefDirect, wire.FLAG_DIRECT) if direct else (ObjectRef, 0)
+        target, args, kwargs, returns, method = call
+        return self._invoke(make, target, args, kwargs, returns, method, flags, self._group_tail(group))
+
+    def _group_tail(self, group: str) -> dict[int, bytes] | None:
+        if not group:
+            return None
+        self.require_extended_calls("concurrency_group")
+        return {wire.TAG_GROUP: group.encode()}
+
     def _invoke(self, make: Callable, target: int, args: tuple, kwargs: dict, returns: int, *rest: Any) -> Any:
-        ids = [self._sequence.one()] if returns < 2 else self._sequence.run(returns)
+        ids = [self._sequence.one()] if returns < 2 else self._result_ids(returns)
         frame, deps, _held = self._call(ids[0], target, args, kwargs, returns, *rest)
         refs = self._begin(ids[:returns], ids[0], frame, deps, make)
         return refs[0] if returns == 1 else refs or None
@@ -569,8 +585,10 @@ class Runtime(Values):
         self._check_open("failed to cancel")
         ids = [ref._id for ref in refs]
         for at in range(0, len(ids), wire.MAX_IDS):
-            message = {"ids": ids[at : at + wire.MAX_IDS], "force": force, "recursive": recursive}
-            self.session.out.append(wire.frame(wire.CANCEL, control.encode(control.CANCEL, message)))
+            message = {"ids": ids[at : at + wire.MAX_IDS], "force": force, "recursive": recursive, "interrupt": True}
+            frame = wire.frame(wire.CANCEL, control.encode(control.CANCEL, message))
+            self._inbox.remember_cancel(ids[at : at + wire.MAX_IDS], frame)
+            self.session.out.append(frame)
         self.session.flush()
 
     def _ask(self, kind: int, body: bytes, timeout: float, prefix: str) -> bytes:

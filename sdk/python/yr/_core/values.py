@@ -19,6 +19,7 @@ from yr.object_ref import ObjectRef
 
 from . import serialization, shm, wire
 from .callbacks import Callbacks
+from .connection import SessionLost
 from .ids import Sequence
 from .references import AWAY, FOREIGN, Callback, Ending, Local, nested
 from .serialization import Serialized
@@ -31,6 +32,7 @@ FINALIZED = "already finalized"
 _JOB_ENDED, _SESSION_FINALIZED = 1017, 9000  # error codes
 
 SILENCE = 5.0  # seconds of waiting after which a program is told what holds it up
+CATCH_UP_TIMEOUT = 1.0
 PAUSE = 60.0  # seconds until it may be told again
 
 _FOREVER = float("inf")
@@ -174,10 +176,38 @@ class Values:
         found = self._ready_among(map(_id_of, refs), num)
         if len(found) < num:
             ids = list(map(_id_of, refs))
-            self._ask_for(ids)
-            self._settle(ids, num, _FOREVER if timeout is None else time.monotonic() + timeout)
+            if timeout == 0:
+                self._poll(ids)
+            else:
+                self._ask_for(ids)
+                self._settle(ids, num, _FOREVER if timeout is None else time.monotonic() + timeout)
             found = self._ready_among(ids, num)
         return found
+
+    def wait_mixed(self, waited: list[Any], num: int, timeout: float | None) -> list[int]:
+        """Wait like :meth:`wait` for references and generators."""
+        deadline = _FOREVER if timeout is None else time.monotonic() + timeout
+        is_ready = self._objects.is_ready
+
+        def found() -> list[int]:
+            ready = (is_ready(w._id) if isinstance(w, ObjectRef) else w._items.ready() for w in waited)
+            return list(itertools.islice(itertools.compress(itertools.count(), ready), num))
+
+        if len(found()) < num:
+            self._poll(list(map(_id_of, waited)))
+        while len(positions := found()) < num and time.monotonic() < deadline:
+            self._check_open("failed to get object")
+            with self.blocked():
+                self.session.wait(lambda: len(found()) == num, deadline)
+        return positions
+
+    def _poll(self, ids: list[bytes]) -> None:
+        """Read what has arrived. Objects of other processes take one round trip to the node, the first time."""
+        if self._ask_for(ids):
+            self.catch_up()
+        else:
+            self.session.flush()
+            self.session.poll()
 
     def take_wait_list(self, refs: Any) -> WaitList | None:
         """Return the last wait's list if it equals ``refs``, which then need no checks. Otherwise drop the list."""
@@ -200,6 +230,8 @@ class Values:
         else:
             found = [] if last.ranks else self._ready_among(map(_id_of, refs[: num + MIN_LENGTH]), num)
             if len(found) < num:
+                if timeout == 0:
+                    self._poll([] if last.ranks else list(map(_id_of, refs)))
                 found = self._wait_indexed(last, num, _FOREVER if timeout is None else time.monotonic() + timeout)
         last.remove(found)
         self._wait_lists[:] = [last]
@@ -295,7 +327,7 @@ class Values:
         if text:
             get_logger().warning("yr still waits: %s", text)
 
-    def _ask_for(self, ids: list, also: Any = FOREIGN) -> None:
+    def _ask_for(self, ids: list, also: Any = FOREIGN) -> bool:
         """Send GET for the objects that nobody pushes to us; with ``AWAY``, for those that left memory too."""
         values = self._values
         wanted = [id for id in ids if (v := values.get(id, _MISSING)) is FOREIGN or v is also]
@@ -303,6 +335,7 @@ class Values:
             for id in wanted:
                 values[id] = None
             self.session.out.append(wire.ids_frame(wire.GET, list(dict.fromkeys(wanted))))
+        return bool(wanted)
 
     def _open(self, id: bytes, value: Any, deadline: float) -> Any:
         """Turn anything but inline bytes into what ``get`` gives."""
@@ -396,6 +429,14 @@ class Values:
         self._callbacks.run(call)
 
     # ---- waiting and ending
+
+    def catch_up(self) -> None:
+        """Return when the agent has heard what this session has said, or does not answer."""
+        if not self.session.dead:
+            try:
+                self.session.ask(wire.PING, b"", CATCH_UP_TIMEOUT)
+            except SessionLost:
+                pass
 
     @contextmanager
     def blocked(self) -> Iterator[None]:

@@ -18,7 +18,8 @@ MAX_BODY = 16 << 20
 MAX_DEPS = 65535
 MAX_IDS = 500_000  # in one list of a frame
 MAX_METHOD = 1024
-MAX_RETURNS = 100
+MAX_RETURNS = 10_000
+MAX_BASIC_RETURNS = 100  # for nodes up to 0.2.0, and workers in other languages
 MAX_CONTAINS = 65535
 MAX_PIECE = 256 << 10  # bytes that one READ or WRITE moves
 ID_LEN = 20
@@ -57,28 +58,31 @@ FLAG_ITEMS = 4  # CALL, TASK: the call gives items one after the other
 FLAG_DIRECT = 8  # CALL, TASK: the results have DIRECT_MAX bytes at most in all
 FLAG_TRACED = 128  # never on the wire: see TracedFlags
 FLAG_ITEM = 1  # RESULT: the next item; the call goes on
+TAKES_ALL = 1 << 62  # TAKEN: the generator need not wait for its caller
 TAKES_NONE = 0xFFFFFFFFFFFFFFFF  # TAKEN: nobody wants another item
 MAX_ITEMS = 1 << 26
 DIRECT_MAX = 100 << 20
 
 INLINE, PLACE, ERROR, AWAY = 0, 1, 2, 3  # kinds of VALUE
 ERROR_SERIALIZED = 1  # flag of an error VALUE
+ERROR_RETRYABLE = 16 << 1  # the detail in those flags
 
 YIELD_RECALLED, YIELD_RETIRING = 1, 2
 
 TAG_TENANT, TAG_DEADLINE, TAG_TRACE, TAG_ATTEMPT, TAG_KEY, TAG_JOB, TAG_PRIORITY, TAG_SPAN = range(1, 9)
+TAG_GROUP = 9
 
 HEADER = Struct("<IBBHQ")
 VALUE_HEAD = Struct("<BBHI")
 PLACE_FIELDS = Struct("<IIQQ")
 ERROR_CODE = Struct("<i")
-CALL_FIELDS = Struct("<20sIIHHHBB")
-CALL_HEAD = Struct("<IBBHQ20sIIHHHBB")  # HEADER + CALL_FIELDS
-TASK_FIELDS = Struct("<20sIIHHB3x")
-TASK_HEAD = Struct("<IBBHQ20sIIHHB3x")  # HEADER + TASK_FIELDS
-RESULT_FIELDS = Struct("<20sB3x")
-RESULT_HEAD = Struct("<IBBHQ20sB3xBBHI")  # HEADER + RESULT_FIELDS + VALUE_HEAD
-ITEM_FIELDS = Struct("<20sB3xQ")
+CALL_FIELDS = Struct("<20sIIHHHH")
+CALL_HEAD = Struct("<IBBHQ20sIIHHHH")  # HEADER + CALL_FIELDS
+TASK_FIELDS = Struct("<20sIIHHH2x")
+TASK_HEAD = Struct("<IBBHQ20sIIHHH2x")  # HEADER + TASK_FIELDS
+RESULT_FIELDS = Struct("<20sH2x")
+RESULT_HEAD = Struct("<IBBHQ20sH2xBBHI")  # HEADER + RESULT_FIELDS + VALUE_HEAD
+ITEM_FIELDS = Struct("<20sH2xQ")
 TAKEN_FIELDS = Struct("<20sQ")
 OBJECT_FIELDS = Struct("<20sBBHI")  # ID + VALUE_HEAD
 PUT_HEAD = Struct("<IBBHQ20sBBHI")  # HEADER + ID + VALUE_HEAD
@@ -91,7 +95,7 @@ RETURN_FIELDS = Struct("<II")
 HELLO_FIELDS = Struct("<IHH")
 
 HEADER_LEN = HEADER.size
-CALL_RETURNS = 16 + 34  # offset of the number of results in a CALL frame
+CALL_RETURNS = Struct("<50xH")  # the number of results in a CALL frame
 _TAIL_U64 = {TAG_DEADLINE}
 _TAIL_U32 = {TAG_ATTEMPT, TAG_PRIORITY}
 
@@ -117,6 +121,10 @@ class Failure(NamedTuple):
     code: int
     serialized: bool
     payload: bytes
+
+
+class RetryableFailure(Failure):
+    """A worker's error to which the function's ``retry_on`` applies."""
 
 
 Value = Union[bytes, Place, Failure]
@@ -204,7 +212,10 @@ def encode_value(value: Value, contains: list = ()) -> bytes:
     """Return a VALUE: ``bytes`` go inline, a :class:`Place` by place, a :class:`Failure` as error."""
     refs = b"".join(contains)
     if isinstance(value, Failure):
-        head = VALUE_HEAD.pack(ERROR, ERROR_SERIALIZED if value.serialized else 0, len(contains), len(value.payload))
+        flags = ERROR_SERIALIZED if value.serialized else 0
+        if isinstance(value, RetryableFailure):
+            flags |= ERROR_RETRYABLE
+        head = VALUE_HEAD.pack(ERROR, flags, len(contains), len(value.payload))
         return head + ERROR_CODE.pack(value.code) + value.payload + refs
     if isinstance(value, Place):
         return VALUE_HEAD.pack(PLACE, 0, len(contains), 0) + PLACE_FIELDS.pack(*value) + refs
@@ -225,7 +236,7 @@ def encode_tail(tail: dict) -> bytes:
 
 def call(c: Call, flags: int = 0, corr: int = 0) -> bytes:
     """Return a CALL frame."""
-    body = CALL_FIELDS.pack(c.id, c.target, len(c.args), len(c.deps), c.nvals, len(c.method), c.returns, 0)
+    body = CALL_FIELDS.pack(c.id, c.target, len(c.args), len(c.deps), c.nvals, len(c.method), c.returns)
     return frame(CALL, b"".join([body, *c.deps, c.method, c.args, encode_tail(c.tail)]), corr, flags)
 
 
@@ -362,7 +373,7 @@ def decode_call(buf: bytes, pos: int, end: int) -> Call:
     """Read a CALL body."""
     if end - pos < CALL_FIELDS.size:
         raise FrameError("call is cut off")
-    id, target, nargs, ndeps, nvals, nmethod, returns, _ = CALL_FIELDS.unpack_from(buf, pos)
+    id, target, nargs, ndeps, nvals, nmethod, returns = CALL_FIELDS.unpack_from(buf, pos)
     if nvals > ndeps or nmethod > MAX_METHOD or returns > MAX_RETURNS:
         raise FrameError(f"call breaks a limit: {ndeps=}, {nvals=}, {nmethod=}, {returns=}")
     deps, pos = _take_ids(buf, pos + CALL_FIELDS.size, end, ndeps)

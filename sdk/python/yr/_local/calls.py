@@ -57,6 +57,7 @@ class Given(NamedTuple):
         raise self.error
 
 
+WAS_CANCELLED = Refused(CANCELLED, "invalid get obj, the obj has been cancelled.")
 Outcome = Any  # Value | Raised | Refused | Given
 
 
@@ -90,7 +91,6 @@ class Call:
     Attributes:
         caller: whose call it is; one caller's calls of an instance keep their order.
         missing: how many references among the arguments have no outcome yet.
-        is_method: it is one of an instance.
     """
 
     def __init__(
@@ -99,10 +99,8 @@ class Call:
         args: tuple,
         kwargs: dict,
         results: list[Result],
-        is_method: bool = False,
     ) -> None:
         self.function = function
-        self.is_method = is_method
         self._results = results
         for result in results:
             result.call = self
@@ -113,6 +111,8 @@ class Call:
         self._values: dict[ObjectRef, Result] = {}
         self._lock = Lock()
         self._begun = False
+        self._task: asyncio.Task | None = None  # of a call on an event loop
+        self._cancelled = False
 
     def when_ready(self, find: Callable[[ObjectRef], Result], go: Callable[[], Any]) -> None:
         """Have ``go()`` called once, when every reference among the arguments has an outcome."""
@@ -144,6 +144,7 @@ class Call:
 
     async def run_async(self) -> None:
         """Likewise on this event loop, which waits for what it returns if that can be awaited."""
+        self._task = asyncio.current_task()
         if self._begin():
             try:
                 value = self._start()
@@ -172,6 +173,12 @@ class Call:
         self.end([why] * len(self._results))
         return True
 
+    def cancel(self) -> None:
+        """Drop the call if it has not begun, or cancel its coroutine."""
+        if not self.refuse(WAS_CANCELLED) and self._task is not None and not self._cancelled:
+            self._cancelled = True
+            self._task.get_loop().call_soon_threadsafe(self._task.cancel)
+
     def returned(self, value: Any) -> None:
         """End it with what the function returned."""
         if len(self._results) == 1:
@@ -184,6 +191,9 @@ class Call:
 
     def raised(self, error: BaseException) -> None:
         """End it with what the function raised."""
+        if self._cancelled and isinstance(error, asyncio.CancelledError):
+            self.end([WAS_CANCELLED] * len(self._results))
+            return
         frames = error.__traceback__
         while frames and frames.tb_next and frames.tb_frame.f_globals.get("__package__") == __package__:
             frames = frames.tb_next  # the caller reads of user code only

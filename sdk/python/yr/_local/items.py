@@ -8,7 +8,7 @@ import threading
 from collections import deque
 from typing import TYPE_CHECKING, Any, Callable
 
-from .calls import Outcome, Result, Value, known
+from .calls import WAS_CANCELLED, Outcome, Result, Value, known, settle
 
 if TYPE_CHECKING:
     from yr.object_ref import ObjectRef
@@ -28,6 +28,10 @@ class Items:
         self._ready: deque[Result] = deque()
         self._over = False  # there will be no more
         self._left = False  # nobody takes them any more
+        self._most: float = AHEAD
+        self._arrival: Result | None = None  # is settled at the next item, or at the end
+        self.result = Result()  # of the call
+        self.result.add_done_callback(lambda result: self.end(result.result()))
 
     # ---- the caller's side
 
@@ -45,9 +49,30 @@ class Items:
         """Likewise without blocking the event loop."""
         return await asyncio.get_running_loop().run_in_executor(None, self.next)
 
+    def readiness(self) -> Result:
+        """Return a future that is done when :meth:`next` would not wait."""
+        with self._changed:
+            if self._ready or self._over or self.result.done():
+                return known(Value(None))
+            self._arrival = self._arrival or Result()
+            return self._arrival
+
+    def completed(self) -> ObjectRef:
+        """Return a reference to the call's own result, and let the function run to its end."""
+        with self._changed:
+            self._most = float("inf")
+            self._changed.notify_all()
+        return self._runtime.refer(self.result)
+
+    def cancel(self) -> None:
+        """End the items with the error of a cancelled call. The function stops at its next ``yield``."""
+        if call := self.result.call:
+            call.cancel()
+            settle(self.result, WAS_CANCELLED)
+
     def abandon(self) -> None:
         """Nobody takes items any more: the function ends at its next ``yield``. Takes no lock: a finalizer calls it."""
-        self._left = True
+        self._left = self._most == AHEAD  # after completed(), somebody may still wait for the end
 
     # ---- the function's side
 
@@ -59,7 +84,7 @@ class Items:
             if inspect.isasyncgen(items):
                 return self._drain_async(items)
             for item in items:
-                if not self._give(known(Value(item)), AHEAD):
+                if not self._give(known(Value(item))):
                     items.close()
                     break
             return None
@@ -68,29 +93,35 @@ class Items:
 
     async def _drain_async(self, items: Any) -> None:
         async for item in items:
-            while not self._give(known(Value(item)), AHEAD, wait=0):
-                if self._left:
+            while not self._give(known(Value(item)), wait=0):
+                if self._left or self._over:
                     return await items.aclose()
                 await asyncio.sleep(0.001)
         return None
 
     def end(self, outcome: Outcome) -> None:
         """The function has ended; what it raised is the last item."""
-        if not isinstance(outcome, Value):
-            self._give(known(outcome), float("inf"))
         with self._changed:
+            if not isinstance(outcome, Value):
+                self._ready.append(known(outcome))
             self._over = True
-            self._changed.notify_all()
+            self._announce()
 
-    def _give(self, item: Result, most: float, wait: float = 0.1) -> bool:
+    def _announce(self) -> None:
+        self._changed.notify_all()
+        if self._arrival is not None:
+            settle(self._arrival, Value(None))
+            self._arrival = None
+
+    def _give(self, item: Result, wait: float = 0.1) -> bool:
         """Add an item when there is room; false if nobody wants it, or without ``wait`` if there is none."""
         with self._changed:
-            while len(self._ready) >= most:
-                if self._left or not wait:
+            while len(self._ready) >= self._most:
+                if self._left or self._over or not wait:
                     return False
                 self._changed.wait(wait)  # nobody tells of abandon(), which must take no lock
-            if self._left:
+            if self._left or self._over:
                 return False
             self._ready.append(item)
-            self._changed.notify_all()
+            self._announce()
             return True

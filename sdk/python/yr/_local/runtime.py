@@ -26,7 +26,7 @@ from yr.exception import remote_error
 from yr.generator import ObjectRefGenerator
 from yr.object_ref import ObjectRef
 
-from .calls import CANCELLED, FINALIZED, Call, Given, Refused, Result, Value, known, settle
+from .calls import FINALIZED, Call, Given, Refused, Result, Value, known, settle
 from .instances import Instance
 from .items import Items
 from .keys import Keys
@@ -99,9 +99,11 @@ class LocalRuntime:
 
     def wait(self, refs: list, num: int, timeout: float | None) -> list:
         """Wait until ``num`` have an outcome, or the time is over; return the positions of the first ``num``."""
-        results = [self._result(ref) for ref in refs]
+        results = [self._result(ref) if isinstance(ref, ObjectRef) else ref._items.readiness() for ref in refs]
         self._await(results, num, timeout)
         return [k for k, result in enumerate(results) if result.done()][:num]
+
+    wait_mixed = wait
 
     def is_ready(self, ref: ObjectRef) -> bool:
         """Say whether there is an outcome."""
@@ -158,21 +160,24 @@ class LocalRuntime:
             call = Call(wrap(self._functions[target]), args, kwargs, results)
             call.when_ready(self._result, lambda: self._threads.start(call))
         else:
-            call = Call(wrap(instance.method(method.decode())), args, kwargs, results, is_method=True)
+            call = Call(wrap(instance.method(method.decode())), args, kwargs, results)
             instance.submit(call, self._result)
 
     def generate(
-        self, target: int, args: tuple, kwargs: dict, returns: int = 1, method: bytes = b""
+        self, target: int, args: tuple, kwargs: dict, returns: int = 1, method: bytes = b"", group: str = ""
     ) -> ObjectRefGenerator:
         """Call a generator function or method; return its items as they come."""
-        items, result = Items(self, self._sequence.one()), Result()
-        result.add_done_callback(lambda result: items.end(result.result()))
-        self._call(target, method, args, kwargs, [result], items.draining)
+        items = Items(self, self._sequence.one())
+        self._call(target, method, args, kwargs, [items.result], items.draining)
         return ObjectRefGenerator(items)
 
     def invoke_direct(self, target: int, args: tuple, kwargs: dict, returns: int = 1, method: bytes = b"") -> Any:
         """Call like :meth:`invoke`: nothing is more direct than that."""
         return self.invoke(target, args, kwargs, returns, method)
+
+    def invoke_in_group(self, group: str, direct: bool, *call: Any) -> Any:
+        """Call like :meth:`invoke`; an instance has one thread here."""
+        return self.invoke(*call)
 
     def invoke_traced(self, trace: bytes, target: int, args: tuple, kwargs: dict, returns: int = 1) -> Any:
         """Call like :meth:`invoke`; options have no effect here."""
@@ -214,11 +219,12 @@ class LocalRuntime:
                     raise remote_error(4005, text.encode(), False, "failed to kill instance")
 
     def cancel(self, refs: list, force: bool, recursive: bool) -> None:
-        """Give calls up that have not begun; those of methods only without ``force``, as in a cluster."""
-        for result in [self._result(ref) for ref in refs]:
-            call = result.call
-            if call is not None and not (force and call.is_method):
-                call.refuse(Refused(CANCELLED, "invalid get obj, the obj has been cancelled."))
+        """Cancel calls that have not begun, coroutines and generators."""
+        for ref in refs:
+            if isinstance(ref, ObjectRefGenerator):
+                ref._items.cancel()  # type: ignore[attr-defined]  # those of local mode
+            elif call := self._result(ref).call:
+                call.cancel()
 
     def _instance(self, id: str) -> Instance:
         instance = self._instances.get(id)

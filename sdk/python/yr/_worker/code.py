@@ -26,13 +26,14 @@ class LoadError(Exception):
 class Definition:
     """A function or class that the agent gave a number."""
 
-    __slots__ = ("_message", "_runtime", "code", "name")
+    __slots__ = ("_message", "_runtime", "code", "name", "retry_on")
 
     def __init__(self, message: dict, runtime: Runtime) -> None:
         self._message = message
         self._runtime = runtime
         self.name = message["name"]
         self.code: Callable[..., Any] | None = None
+        self.retry_on: tuple[type[BaseException], ...] | None = None  # None unless retries are selective
 
     def load(self, loaded: dict) -> Callable[..., Any]:
         """Return the function or class; run the initializer if this worker has not yet.
@@ -49,8 +50,16 @@ class Definition:
         if code is None:
             code = self._loads(initializer, loaded)
             loaded[key] = code
+        self._load_retry_on(message["options"])
         self.code = code
         return code
+
+    def _load_retry_on(self, options: dict | None) -> None:
+        if options and options["selective_retries"]:
+            try:
+                self.retry_on = pickle.loads(options["retry_exceptions"]) if options["retry_exceptions"] else ()
+            except Exception as e:
+                raise LoadError(f"retry_on of {self.name} cannot be loaded in the worker: {e!r}") from e
 
     def _loads(self, initializer: bytes, loaded: dict) -> Callable[..., Any]:
         symbol = self._message["symbol"]

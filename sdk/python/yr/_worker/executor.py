@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 _log = logging.getLogger("yr.worker")
 FLUSH_AFTER = 0.0001  # seconds an unsent result may wait while other tasks run
 FENCE, CHECKS_FENCE = 1, 2  # words of the progress page
+RECALLED, CANCELS = 8, 9  # the bytes of the fence that the agent sets
 
 
 class Serial:
@@ -40,10 +41,11 @@ class Serial:
         self._tasks = tasks
         self._page = page
         self._running: tuple | None = None  # the task
+        self._last_cancelled = b""  # the ID of the last task that was marked as running when its CANCEL came
         self._lock = RLock()
         self._waiting = 0  # threads that wait
         tasks.serial = True
-        page[CHECKS_FENCE] = 1
+        page[CHECKS_FENCE] = 0x101  # both bytes
         self._session.busy = lambda: self._running
         runtime.blocking = self._blocked
 
@@ -87,12 +89,25 @@ class Serial:
                 return
 
     def _give_back(self, task: tuple) -> None:
-        """Return a task unstarted: the agent got no answer to RECALL, and may have sent it to another worker."""
+        """Put a task back unstarted: the agent may have sent it to another worker, or has sent a CANCEL."""
         self._page[0] = task[0] - 1
         self._session.tasks.appendleft(task)
         self._running = None
-        self._page[FENCE] = 0
-        self._tasks.give_back(wire.YIELD_RECALLED)
+        fence = self._page.cast("B")
+        if fence[RECALLED]:
+            fence[RECALLED] = 0
+            self._tasks.give_back(wire.YIELD_RECALLED)
+        else:
+            fence[CANCELS] = 0
+            self._runtime.catch_up()
+            if self._last_cancelled == task[1]:  # its CANCEL was read while the task was out of the queue
+                self.cancel(task[1])
+
+    def cancel(self, id: bytes) -> None:
+        """Cancel a task unless it has started."""
+        if id in self.running():
+            self._last_cancelled = id
+        self._tasks.cancel_queued(self._session.tasks, id)
 
     def running(self) -> list:
         """Return the identifiers of tasks that were started and have not ended."""
@@ -194,6 +209,12 @@ class Pool(Beside):
                 pass
             if not self._roused:
                 self._rouse()
+
+    def cancel(self, id: bytes) -> None:
+        """Cancel a task unless it has started."""
+        with self._lock:
+            if not self._tasks.cancel_queued(self._session.tasks, id):
+                self._tasks.cancel_queued(self._queue, id)
 
     def _rouse(self) -> None:
         """Send a thread to the queue, if there can be one. Holds the lock."""

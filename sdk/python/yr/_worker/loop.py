@@ -26,21 +26,42 @@ class Loop(Beside):
         self._tasks = tasks
         self._page = page
         self._free = n
+        self._start_scheduled = False
         self._loop = new_event_loop()
         self._running: dict[Any, Any] = {}  # future -> identifier of its task; also keeps the futures alive
         self._waiting: dict[Any, Any] = {}  # future -> how many references it awaits, if any
+        self._cancelled: set[bytes] = set()  # IDs of the running tasks that their callers have cancelled
         self._reported_blocked = False  # the agent knows that every running task waits
         runtime.awaiting = self._awaiting
         threading.Thread(target=self._serve, name="yr-loop", daemon=True).start()
 
+    def can_start(self) -> bool:
+        """Return whether the loop must be told of tasks. If not, the main thread goes on reading, and sees a CANCEL."""
+        return bool(self._session.tasks) and self._free > 0 and not self._start_scheduled
+
     def start_pending(self) -> None:
         """Make the loop start the delivered tasks."""
-        if self._session.tasks:
+        if self.can_start():
+            self._start_scheduled = True
             self._loop.call_soon_threadsafe(self._start)
 
     def running(self) -> list[bytes]:
         """Return the identifiers of tasks that were started and have not ended."""
         return list(self._running.values())
+
+    def cancel(self, id: bytes) -> None:
+        """Drop a task that has not started, or cancel its coroutine."""
+        if not self._tasks.cancel_queued(self._session.tasks, id) and id not in self._cancelled:
+            self._cancelled.add(id)  # at once, because a plain method may block the loop ahead of the task's first step
+            # The extra turn lets a new task take its first step. Cancelled before that, it would send no result.
+            self._loop.call_soon_threadsafe(self._loop.call_soon, self._cancel_running, id)
+
+    def _cancel_running(self, id: bytes) -> None:
+        for job, running in self._running.items():
+            if running == id:
+                job.cancel()
+                return
+        self._cancelled.discard(id)
 
     def say_again(self, out: list[bytes]) -> None:
         """After a reconnect, send BLOCKED again if the tasks still wait."""
@@ -71,9 +92,13 @@ class Loop(Beside):
         self._loop.run_forever()
 
     def _start(self) -> None:
+        self._start_scheduled = False
         pending = self._session.tasks
         while pending and self._free > 0:
-            task = pending.popleft()
+            try:
+                task = pending.popleft()
+            except IndexError:  # the reading thread has cancelled it
+                break
             self._page[0] = max(self._page[0], task[0])
             self._free -= 1
             # A future for every task, so that all of them start in the order of their delivery.
@@ -89,6 +114,9 @@ class Loop(Beside):
             return
         _job.set(asyncio.current_task())
         tasks = self._tasks
+        if task[1] in self._cancelled:
+            tasks.cancelled(task)
+            return
         construct = task[7] & wire.FLAG_CONSTRUCT
         try:
             if construct:
@@ -103,7 +131,10 @@ class Loop(Beside):
                 if inspect.isawaitable(value):
                     value = await value
         except BaseException as e:
-            tasks.raised(task, e)
+            if isinstance(e, asyncio.CancelledError) and task[1] in self._cancelled:
+                tasks.cancelled(task, "running")
+            else:
+                tasks.raised(task, e)
             return
         if construct:
             tasks.constructed(task, value)
@@ -111,7 +142,7 @@ class Loop(Beside):
             tasks.returned(task, value)
 
     def _ended(self, job: asyncio.Future[Any]) -> None:
-        del self._running[job]
+        self._cancelled.discard(self._running.pop(job))
         self._waiting.pop(job, None)
         self._free += 1
         self._start()

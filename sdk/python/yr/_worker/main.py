@@ -92,6 +92,7 @@ class Worker:
             self.tasks.method = under_debugger(self.tasks.method)  # type: ignore[method-assign]
         self.executor = self._executor(assignment)
         self.session.handlers[wire.RECALL] = self._on_recall
+        self.session.handlers[wire.CANCEL] = self._on_cancel
         self.session.handlers[wire.YIELDED] = self._on_yielded
         self.session.handlers[wire.SHUTDOWN] = self._on_shutdown
         self.session.on_lost = self._on_lost
@@ -130,9 +131,10 @@ class Worker:
         """hot: start what is delivered. If it ``lends``, only until there is a ``__yr_main__`` to return."""
         session = self.session
         tasks, pending, start = self.tasks, session.tasks, self.executor.start_pending
+        can_start = getattr(self.executor, "can_start", pending.__len__)
 
         def due() -> bool:
-            return bool(pending) or self._stopping is not None or tasks.fatal
+            return bool(pending and can_start()) or self._stopping is not None or tasks.fatal
 
         while self._stopping is None:
             try:
@@ -181,6 +183,10 @@ class Worker:
 
     def _on_recall(self, buf: bytes, pos: int, end: int, flags: int, corr: int) -> None:
         self.tasks.give_back(wire.YIELD_RECALLED)
+
+    def _on_cancel(self, buf: bytes, pos: int, end: int, flags: int, corr: int) -> None:
+        for id in control.decode(control.CANCEL, bytes(buf[pos:end]))["ids"]:
+            self.executor.cancel(id)
 
     def _on_yielded(self, buf: bytes, pos: int, end: int, flags: int, corr: int) -> None:
         if self.session.yields_done < self.session.yields_asked:

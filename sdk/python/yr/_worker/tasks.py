@@ -27,6 +27,7 @@ from .program import note_differences
 from .state import State
 
 USER_CODE_LOAD, USER_EXCEPTION, INTERNAL, DESERIALIZATION = 2001, 2002, 3003, 4003
+MAX_NESTED = 400_000  # references in all results of a call: they fill the other half of a frame
 KEPT_SMALL = 256  # bytes: KEPT_BYTES holds 4096 of these
 KEPT_BYTES = 1 << 20
 MAX_AHEAD = 1024  # unanswered tasks that the agent lets a worker have
@@ -298,7 +299,7 @@ class Tasks:
             del self._givers[task[1]]
 
     def _given(self, task: tuple, count: int) -> None:
-        end = count if is_portable(task, self.runtime) else End(count)
+        end = count if is_portable(task, self.runtime) else End(count, task[1])
         data = encoder(task, self.runtime)(end)
         self._queue(wire.result(task[1], [self.carry(data, self.runtime.result_max)], task[0]))
 
@@ -329,9 +330,12 @@ class Tasks:
     def _carry_all(self, encoded: list) -> list[tuple]:
         """Like :meth:`carry` for all results of a task. If one fails, the places of the others are freed."""
         results: list[tuple] = []
+        inline_max = min(self.runtime.result_max, wire.MAX_BODY // 2 // max(1, len(encoded)))  # they share one frame
         try:
             for data in encoded:
-                results.append(self.carry(data, self.runtime.result_max))
+                results.append(self.carry(data, inline_max))
+            if len(results) > 1 and sum(len(contains) for _, contains in results) > MAX_NESTED:
+                raise ValueError(f"the results of a call may hold {MAX_NESTED} references in total")
         except BaseException:
             self.runtime.discard(_places_of(results))
             raise
@@ -361,12 +365,41 @@ class Tasks:
         else:
             with serialization.noted() as held:
                 serialized, payload = user_exception(task, self.runtime, _without_our_frames(e))
-            self._fail(task, USER_EXCEPTION, serialized, payload, list(dict.fromkeys(held)))
+            self._fail(task, USER_EXCEPTION, serialized, payload, list(dict.fromkeys(held)), self._retryable(task, e))
 
-    def _fail(self, task: tuple, code: int, serialized: bool, payload: bytes, held: list | tuple = ()) -> None:
+    def _retryable(self, task: tuple, e: BaseException) -> bool:
+        """Return whether ``retry_on`` covers an error. An argument that was lost with its node counts as a crash."""
+        found = self._definitions.get(task[2])
+        if found is None or found.retry_on is None:
+            return False
+        return isinstance(e, found.retry_on) or any(isinstance(value, Failure) for value in task[5])
+
+    def cancel_queued(self, queue: deque, id: bytes) -> bool:
+        """Cancel a task if it is in a queue, from which other threads may take tasks meanwhile."""
+        for task in queue.copy():
+            if task[1] == id:
+                try:
+                    queue.remove(task)
+                except ValueError:  # it has just started
+                    return False
+                self.cancelled(task)
+                return True
+        return False
+
+    def cancelled(self, task: tuple, state: str = "queued") -> None:
+        """Queue the RESULT of a task that its caller has cancelled."""
+        name = task[3].decode() or "the call"
+        text = f"invalid get obj, the obj has been cancelled. {name} was cancelled while it was {state}"
+        self._fail(task, INTERNAL, False, text.encode())
+        self.runtime.session.arm()
+
+    def _fail(
+        self, task: tuple, code: int, serialized: bool, payload: bytes, held: list | tuple = (), retryable: bool = False
+    ) -> None:
         if len(payload) > wire.MAX_BODY // 2:
             serialized, payload = False, b"the exception is too large to be sent"
-        self._queue(wire.result(task[1], [(Failure(code, serialized, payload), held[: wire.MAX_CONTAINS])], task[0]))
+        failure = (wire.RetryableFailure if retryable else Failure)(code, serialized, payload)
+        self._queue(wire.result(task[1], [(failure, held[: wire.MAX_CONTAINS])], task[0]))
 
     def _queue(self, frame: bytes, place: Place | None = None) -> None:
         self.keep(frame, place)

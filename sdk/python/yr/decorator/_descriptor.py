@@ -16,6 +16,7 @@ from yr._signature import Arguments, of
 from yr.decorator.function_proxy import check_return_nums
 
 RETURN_NUMS = "__yr_return_nums__"  # put on a method by @yr.method
+CONCURRENCY_GROUP = "__yr_concurrency_group__"  # likewise
 _NOT_METHODS = frozenset(("__init__", "__new__", "__del__", "__init_subclass__", "__class_getitem__"))
 
 
@@ -54,6 +55,8 @@ class ClassDescriptor:
         self.is_async = is_async
         self.methods = methods
         self.target_language = language
+        self.method_groups: dict[str, str] = {}  # only the creator knows them; the node applies them to all callers
+        self.docstrings: dict[str, str | None] = {}  # of methods; they would make every pickled handle large
 
     @classmethod
     def of_class(cls, user_class: type) -> ClassDescriptor:
@@ -63,6 +66,8 @@ class ClassDescriptor:
             RuntimeError: a ``@yr.method(return_nums=...)`` is out of range.
         """
         methods: dict[str, Method] = {}
+        groups: dict[str, str] = {}
+        docstrings: dict[str, str | None] = {}
         is_async = False
         for name in dir(user_class):
             if name in _NOT_METHODS:
@@ -77,9 +82,15 @@ class ClassDescriptor:
                 check_return_nums(inspect.getattr_static(function, RETURN_NUMS, 1)),
                 inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function),
             )
+            docstrings[name] = function.__doc__
+            if group := inspect.getattr_static(function, CONCURRENCY_GROUP, None):
+                groups[name] = group
             is_async |= inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function)
         module = _code.name_of(user_class)[: -len(user_class.__qualname__) - 1]
-        return cls(module, user_class.__qualname__, is_async, methods)
+        descriptor = cls(module, user_class.__qualname__, is_async, methods)
+        descriptor.method_groups = groups
+        descriptor.docstrings = docstrings
+        return descriptor
 
     def to_bytes(self) -> bytes:
         """In the form that travels."""

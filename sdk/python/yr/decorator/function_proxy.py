@@ -15,24 +15,50 @@ from __future__ import annotations
 import copy
 import functools
 import inspect
+import operator
 import types
-from dataclasses import dataclass, fields
-from typing import Any, Callable, NamedTuple, overload
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Callable, Literal, NamedTuple, NoReturn, Protocol, overload
 
 from yr import _code, _members, _options, _signature
 from yr._core import deferred, runtime as core
 from yr._core.code import Code
 from yr._core.runtime import Runtime
+from yr._core.wire import MAX_RETURNS
 from yr._reads import Reads
+from yr._typing import Generic, P, T, T_co
 from yr.config import InvokeOptions, function_group_enabled
+from yr.decorator import _keywords
 from yr.err_type import ErrorCode
 from yr.exception import YRRuntimeError
 from yr.runtime_holder import global_runtime
 
-MAX_RETURNS = 100
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator, Iterator
+
+    from yr.generator import ObjectRefGenerator
+    from yr.object_ref import ObjectRef
+
+    # The first overload takes functions that return Any, which would otherwise pass for generators.
+    class _Decorator(Protocol):
+        @overload
+        def __call__(self, function: Callable[P, NoReturn], /) -> FunctionProxy[P, Any]: ...
+        @overload
+        def __call__(
+            self, function: Callable[P, Iterator[T] | AsyncIterator[T]], /
+        ) -> FunctionProxy[P, ObjectRefGenerator[T]]: ...
+        @overload
+        def __call__(self, function: Callable[P, T], /) -> FunctionProxy[P, ObjectRef[T]]: ...
+
+
+MAX_VARIANTS = 256  # sets of keywords for which a function remembers its copies
 _NOT_GIVEN: Any = object()  # None is taken: it stands for the default options
-_OPTION_NAMES = frozenset(field.name for field in fields(InvokeOptions))
-_COMMON_KEYWORDS = ("cpu", "memory", "gpu", "image", "env")
+_NAMING = ("__name__", "__qualname__", "__doc__", "__module__")
+# hot: all that can change in options. An assignment changes the edition; the other values can change in place.
+_state_of = operator.attrgetter(
+    "_edition", "env_vars", "env", "custom_resources", "custom_extensions", "labels", "runtime_env",
+    "schedule_affinities", "affinity", "resource_group_options", "port_forwardings", "pod_labels", "debug",
+)  # fmt: skip
 
 
 @dataclass(frozen=True)
@@ -59,7 +85,7 @@ class _Binding(NamedTuple):
 _UNBOUND = _Binding(None, 0, None, 0, (), None)  # type: ignore[arg-type]  # no runtime is this one's
 
 
-class FunctionProxy:
+class FunctionProxy(Generic[P, T_co]):
     """A function decorated with ``@yr.invoke``; ``StatelessFunction`` is the same class.
 
     Attributes:
@@ -71,6 +97,7 @@ class FunctionProxy:
     """
 
     cross_language_info = None
+    __name__: str
     __original_func__: Callable[..., Any]
 
     def __init__(
@@ -89,7 +116,7 @@ class FunctionProxy:
             }
         )
 
-    def invoke(self, *args: Any, **kwargs: Any) -> Any:
+    def invoke(self, *args: P.args, **kwargs: P.kwargs) -> T_co:
         """Call the function; return at once.
 
         Arguments are checked against the signature and serialised here. An ``ObjectRef``
@@ -105,9 +132,9 @@ class FunctionProxy:
             YRValueError: (1001) an option is out of range or not supported.
         """
         # Each proxy has its own, made by _make_invoke, which callers find first; this one documents it.
-        return self.__dict__["invoke"](*args, **kwargs)
+        return self.__dict__["invoke"](*args, **kwargs)  # type: ignore[no-any-return]
 
-    def invoke_direct(self, *args: Any, **kwargs: Any) -> Any:
+    def invoke_direct(self, *args: P.args, **kwargs: P.kwargs) -> T_co:
         """Call the function like :meth:`invoke`, as a direct call.
 
         Serialised arguments, and results, may have 100 MiB in all; more is refused with code 1001.
@@ -117,14 +144,12 @@ class FunctionProxy:
         """
         self._expected().check(args, kwargs)
         binding = self._bind()
-        return binding.runtime.invoke_direct(binding.target, args, kwargs, self.return_nums)
+        return binding.runtime.invoke_direct(binding.target, args, kwargs, self.return_nums)  # type: ignore[no-any-return]
 
-    def options(self, invoke_options: InvokeOptions = _NOT_GIVEN, **changes: Any) -> FunctionProxy:
+    def options(self, invoke_options: InvokeOptions = _NOT_GIVEN, **changes: Any) -> FunctionProxy[P, T_co]:
         """The function with other options.
 
-        With keywords, which are the fields of ``InvokeOptions``, the result is a copy, and this function
-        keeps its options: ``train.options(gpu=1, memory=4096).invoke(data)``. The copy begins with
-        ``invoke_options`` if those are given, and otherwise with this function's options.
+        With keywords it is :meth:`with_options`; the copy begins with ``invoke_options`` if those are given.
 
         An ``InvokeOptions`` alone sets the options of this and every later call of the function, for all callers.
 
@@ -132,17 +157,66 @@ class FunctionProxy:
             TypeError: a keyword is not an option.
             TypeError, ValueError: see ``InvokeOptions.check_options_valid`` and ``check_options_range``.
         """
-        if changes or invoke_options is _NOT_GIVEN:
-            base = self.invoke_options if invoke_options is _NOT_GIVEN else _checked_options(invoke_options)
-            other = self.create_opts_wrapper(_changed_options(base, changes))
-            other.urn = self.urn
-            return other
+        if invoke_options is _NOT_GIVEN:
+            return self._variant(self.invoke_options, changes)
+        if changes:
+            known = type(invoke_options) is InvokeOptions
+            return self._variant(invoke_options if known else _checked_options(invoke_options), changes)
+        if invoke_options is self.invoke_options and self._is_bound_to(invoke_options):
+            return self
         checked = _checked_options(invoke_options)
         checked.check_options_range()
         if checked is self.invoke_options and _options.placement(checked) != self._placement:
             self._binding = _UNBOUND
         self.invoke_options = checked
         return self
+
+    def _is_bound_to(self, options: InvokeOptions) -> bool:
+        binding = self._binding
+        same = binding.options is options and binding.edition == options._edition
+        return same and _options.placement(options) == self._placement
+
+    @overload
+    def with_options(self, *, return_nums: int, **changes: Any) -> FunctionProxy[P, Any]: ...
+    @overload
+    def with_options(self, **changes: Any) -> FunctionProxy[P, T_co]: ...
+    def with_options(self, **changes: Any) -> FunctionProxy:
+        """Return a copy of the function with other options: ``train.with_options(gpu=1).invoke(data)``.
+
+        The keywords are the fields of ``InvokeOptions``, and ``return_nums``. Repeating them in a loop is cheap.
+
+        Raises:
+            TypeError: a keyword is not an option.
+            TypeError, ValueError: an option has the wrong type or value.
+        """
+        return self._variant(self.invoke_options, changes)
+
+    def _variant(self, base: InvokeOptions, changes: dict[str, Any]) -> FunctionProxy:
+        """hot: return a copy that shares the checks, the code and the definition of earlier equal copies."""
+        variants = self._variants
+        key: Any = tuple(changes.items())
+        try:
+            known = variants.get(key)
+        except TypeError:  # a value is not hashable
+            key = repr(key)
+            known = variants.get(key)
+        state = changes, self.urn, self.return_nums, _state_of(base)
+        if known is None or known[0] is not base or known[1] != state:
+            shared = self._copy(base, changes)
+            if len(variants) >= MAX_VARIANTS:
+                variants.clear()
+            attributes = {name: value for name, value in vars(shared).items() if name in _LazyCopy.SHARED}
+            known = variants[key] = base, copy.deepcopy(state), {**attributes, "_shared": shared}
+        lazy = object.__new__(_LazyCopy)
+        lazy.__dict__.update(known[2])
+        return lazy
+
+    def _copy(self, base: InvokeOptions, changes: dict[str, Any]) -> FunctionProxy:
+        changes = dict(changes)
+        return_nums = check_return_nums(changes.pop("return_nums", self.return_nums))
+        other = self.create_opts_wrapper(_keywords.applied(base, changes, "function"))
+        other.urn, other.return_nums, other._codes = self.urn, return_nums, self._codes
+        return other
 
     def create_opts_wrapper(self, invoke_options: InvokeOptions) -> FunctionProxy:
         """A proxy of the same function with options of its own; this one keeps its."""
@@ -211,10 +285,13 @@ class FunctionProxy:
         self._initializer = state["initializer"]
         self._binding = _UNBOUND
         self._placement: tuple[Any, ...] = ()  # what the options of the binding say about it
-        self._code: tuple[Runtime, Code, Reads | None] | None = None
+        self._codes: dict[bool, tuple[Runtime, Code, Reads | None]] = {}  # by skip_serialize; shared with copies
+        # keywords -> the options that they were applied to, the state of both, and the attributes of a _LazyCopy
+        self._variants: dict[Any, tuple[InvokeOptions, Any, dict[str, Any]]] = {}
         self._arguments: _signature.Arguments | None = None
         # While a cycle is being unpickled the function has no name yet; its own attributes come later.
         self.__dict__["invoke"] = _make_invoke(self, function)
+        self.__dict__.update({name: getattr(function, name) for name in _NAMING if hasattr(function, name)})
 
     @property
     def sig(self) -> inspect.Signature | None:
@@ -247,10 +324,11 @@ class FunctionProxy:
             wire["function"] = self.urn
         if self._initializer is not None:
             wire["initializer"] = global_runtime.code.encode_initializer(self._initializer, function)
-        known = self._code
+        known = self._codes.get(options.skip_serialize)
         if known is None or known[0] is not runtime or (known[2] and known[2].changed()):
             reads = global_runtime.code.reads(function)
-            known = self._code = runtime, global_runtime.code.encode(function, options.skip_serialize), reads
+            code = global_runtime.code.encode(function, options.skip_serialize)
+            known = self._codes[options.skip_serialize] = runtime, code, reads
         call = runtime.invoke
         if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
             call = runtime.generate
@@ -264,6 +342,34 @@ class FunctionProxy:
 
 
 StatelessFunction = FunctionProxy
+
+
+class _LazyCopy(FunctionProxy):
+    """A result of ``with_options``, which calls through a proxy that all equal copies share.
+
+    A program may change a copy without affecting the others. So any other use turns it into a proxy of its own.
+    """
+
+    SHARED = frozenset(("invoke", "__original_func__", *_NAMING))
+    _shared: FunctionProxy
+
+    def _separate(self) -> None:
+        shared = self._shared
+        self.__dict__.update(vars(shared._copy(shared.invoke_options, {})))
+        self.__dict__["invoke"] = _make_invoke(self, self.__original_func__)
+        object.__setattr__(self, "__class__", FunctionProxy)
+
+    def __getattr__(self, name: str) -> Any:
+        _LazyCopy._separate(self)
+        return getattr(self, name)
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        _LazyCopy._separate(self)
+        setattr(self, name, value)
+
+    def set_function_group_size(self, group_size: int) -> FunctionProxy:
+        _LazyCopy._separate(self)
+        return self.set_function_group_size(group_size)
 
 
 def _make_invoke(proxy: FunctionProxy, function: Callable[..., Any]) -> Callable[..., Any]:
@@ -294,7 +400,21 @@ def _make_invoke(proxy: FunctionProxy, function: Callable[..., Any]) -> Callable
 
 
 @overload
-def invoke(function: Callable[..., Any]) -> FunctionProxy: ...
+def invoke(function: Callable[P, NoReturn]) -> FunctionProxy[P, Any]: ...
+@overload
+def invoke(function: Callable[P, Iterator[T] | AsyncIterator[T]]) -> FunctionProxy[P, ObjectRefGenerator[T]]: ...
+@overload
+def invoke(function: Callable[P, T]) -> FunctionProxy[P, ObjectRef[T]]: ...
+
+
+@overload
+def invoke(
+    *,
+    invoke_options: InvokeOptions | None = None,
+    return_nums: Literal[1] | None = None,
+    initializer: Callable[[], Any] | None = None,
+    **keywords: Any,
+) -> _Decorator: ...
 
 
 @overload
@@ -304,7 +424,7 @@ def invoke(
     return_nums: int | None = None,
     initializer: Callable[[], Any] | None = None,
     **keywords: Any,
-) -> Callable[[Callable[..., Any]], FunctionProxy]: ...
+) -> Callable[[Callable[P, Any]], FunctionProxy[P, Any]]: ...
 
 
 def invoke(
@@ -317,13 +437,13 @@ def invoke(
 ) -> Any:
     """Make a function one that runs in the cluster: ``@yr.invoke`` or ``@yr.invoke(...)``.
 
-    May be used before ``yr.init``. The keywords ``cpu``, ``memory``, ``gpu``, ``image`` and ``env`` set those fields
-    of ``yr.InvokeOptions``. Other keywords are ignored, as openYuanrong ignores them.
+    May be used before ``yr.init``. Each field of ``yr.InvokeOptions`` is also a keyword.
+    An unknown keyword gets a warning.
 
     Args:
         function: a function, or what calls one: a cached or partial function, a method, an object with ``__call__``.
         invoke_options: resources and limits of its calls, see ``yr.InvokeOptions``.
-        return_nums: how many values a call gives, 0 to 100; 1 unless given.
+        return_nums: how many values a call gives, 0 to 10 000; 1 unless given.
         initializer: called without arguments, once in each new worker, before the first call.
 
     Raises:
@@ -339,7 +459,7 @@ def invoke(
     """
 
     def decorate(target: Any) -> FunctionProxy:
-        options = with_common_keywords(invoke_options, keywords)
+        options = _keywords.applied_leniently(_checked_options(invoke_options), keywords, "function")
         return FunctionProxy(_function_of(target), options, return_nums, initializer)
 
     return decorate if function is None else decorate(function)
@@ -372,7 +492,7 @@ def check_return_nums(value: Any) -> int:
 
     Raises:
         TypeError: not an int.
-        RuntimeError: outside 0 to 100.
+        RuntimeError: outside 0 to 10 000.
     """
     if value is None:
         return 1
@@ -390,28 +510,6 @@ def _checked_options(options: Any) -> InvokeOptions:
         raise TypeError(f"invalid type for 'invoke_options', actual: {type(options)}, expect: {InvokeOptions}")
     options.check_options_valid()
     return options
-
-
-def _changed_options(base: InvokeOptions, changes: dict[str, Any]) -> InvokeOptions:
-    """A checked copy of options with some fields replaced."""
-    options = copy.deepcopy(base)
-    for name, value in changes.items():
-        if name not in _OPTION_NAMES:
-            import difflib  # only a mistake pays for the import
-
-            similar = difflib.get_close_matches(name.removeprefix("num_"), _OPTION_NAMES, n=1)
-            advice = f"did you mean {similar[0]!r}?" if similar else "help(yr.InvokeOptions) lists them"
-            raise TypeError(f"{name!r} is not an option; {advice}")
-        setattr(options, name, value)
-    options.check_options_valid()
-    options.check_options_range()
-    return options
-
-
-def with_common_keywords(options: InvokeOptions | None, keywords: dict[str, Any]) -> InvokeOptions:
-    """Apply the keywords that every kind of work takes to a copy of the options. Without any, nothing is copied."""
-    given = {name: keywords[name] for name in _COMMON_KEYWORDS if keywords.get(name) is not None}
-    return _changed_options(_checked_options(options), given) if given else _checked_options(options)
 
 
 def _checked_initializer(initializer: Any) -> Any:

@@ -21,9 +21,9 @@ from __future__ import annotations
 import copy
 import inspect
 import types
-from typing import Any, Callable, NoReturn, overload
+from typing import TYPE_CHECKING, Any, Literal, NoReturn, overload
 
-from yr import _checkpoints, _code, _members, _named, _signature, group
+from yr import _call_options, _checkpoints, _code, _members, _named, _signature, group
 from yr._core import runtime as core
 from yr._core.code import Code
 from yr._core.references import nested
@@ -31,15 +31,19 @@ from yr._core.runtime import Runtime
 from yr._core.wire import MAX_METHOD
 from yr._reads import Reads
 from yr.config import InvokeOptions, function_group_enabled
+from yr.decorator import _keywords
 from yr.decorator._class_name import ClassName, accept_in_super, own_names
 from yr.decorator._counting import new_handle_object
-from yr.decorator._descriptor import RETURN_NUMS, ClassDescriptor, Method
+from yr.decorator._descriptor import CONCURRENCY_GROUP, RETURN_NUMS, ClassDescriptor, Method
 from yr.decorator._snapshots import Snapshots
-from yr.decorator.function_proxy import _checked_options, check_return_nums, with_common_keywords
+from yr.decorator.function_proxy import _checked_options, check_return_nums
 from yr.err_type import ErrorCode
 from yr.exception import YRError, YRTimeoutError
 from yr.object_ref import ObjectRef
 from yr.runtime_holder import global_runtime
+
+if TYPE_CHECKING:
+    from yr.decorator._typed import ClassDecorator, ManyResultsDecorator, MethodDecorator, TypedClass
 
 READY_TIMEOUT = 30.0  # seconds that real_id waits for the instance to run, and a handle for the claim of its name
 KILL_TIMEOUT = 30.0
@@ -49,7 +53,7 @@ _BOUND_TIMEOUT = 0.5  # what terminate waits for the constructor of a named inst
 class MethodProxy:
     """A method of an instance; ``handle.name`` gives one."""
 
-    __slots__ = ("_arguments", "_direct", "_handle", "_method", "_name", "_return_nums", "_special")
+    _group = ""  # the concurrency group that with_options has chosen
 
     def __init__(self, handle: InstanceProxy, method: Method, direct: bool = False) -> None:
         self._handle = handle
@@ -60,6 +64,7 @@ class MethodProxy:
         self._arguments = method.arguments
         self._return_nums = method.return_nums
         self._direct = direct
+        self.__name__, self.__doc__ = method.name, handle._descriptor.docstrings.get(method.name)
         # It is not Runtime.invoke that calls it.
         self._special = direct or method.generator or handle._descriptor.target_language != "python"
 
@@ -85,19 +90,42 @@ class MethodProxy:
             if self._special:
                 if handle._descriptor.target_language != "python":
                     return runtime.invoke_portable(handle._target, args, kwargs, self._return_nums, self._name)
-                call = runtime.generate if self._method.generator else runtime.invoke_direct
-                return call(handle._target, args, kwargs, self._return_nums, self._name)
+                call = handle._target, args, kwargs, self._return_nums, self._name
+                if self._method.generator:
+                    return runtime.generate(*call, self._group)
+                return runtime.invoke_in_group(self._group, self._direct, *call)
         return runtime.invoke(handle._target, args, kwargs, self._return_nums, self._name)
 
-    def options(self, invoke_options: InvokeOptions) -> MethodProxy:
-        """The method with options of its own. Their types are checked; ``bypass_datasystem`` has an effect, since
-        an instance's resources are fixed when it is made."""
-        direct = bool(_checked_options(invoke_options).bypass_datasystem)
-        return MethodProxy(self._handle, self._method, True) if direct and not self._direct else self
+    def options(self, invoke_options: InvokeOptions | None = None, **changes: Any) -> MethodProxy:
+        """Like :meth:`with_options`. Of an ``InvokeOptions`` only ``bypass_datasystem`` has an effect."""
+        if invoke_options is not None:
+            _keywords.check_for_method(_checked_options(invoke_options))
+            changes.setdefault("bypass_datasystem", invoke_options.bypass_datasystem)
+        return self.with_options(**changes)
+
+    def with_options(
+        self, *, return_nums: int | None = None, concurrency_group: str | None = None, bypass_datasystem: bool = False
+    ) -> MethodProxy:
+        """Return a copy of the method with other options. An instance's resources are fixed when it is created.
+
+        Args:
+            return_nums: how many values a call gives.
+            concurrency_group: one of the instance's ``concurrency_groups``, instead of the method's own.
+            bypass_datasystem: make the calls direct ones.
+        """
+        other = MethodProxy(self._handle, self._method, self._direct or bool(bypass_datasystem))
+        other._return_nums = self._return_nums if return_nums is None else check_return_nums(return_nums)
+        if concurrency_group is not None:
+            _call_options.check_group_name(concurrency_group)
+            if self._handle._descriptor.target_language != "python":
+                raise TypeError("concurrency_group is only for methods of Python classes")
+        other._group = concurrency_group or self._group
+        other._special |= bool(other._group)
+        return other
 
     def invoke_direct(self, *args: Any, **kwargs: Any) -> Any:
         """Call the method like :meth:`invoke`, as a direct call; see ``FunctionProxy.invoke_direct``."""
-        return MethodProxy(self._handle, self._method, True).invoke(*args, **kwargs)
+        return self.with_options(bypass_datasystem=True).invoke(*args, **kwargs)
 
     def __call__(self, *args: Any, **kwargs: Any) -> NoReturn:
         """Refuse: a method of a handle is called with ``.invoke()``."""
@@ -346,12 +374,12 @@ def _handle_from(descriptor: bytes, language: str, id: str, need_order: bool, ke
     return InstanceProxy(ClassDescriptor.from_bytes(descriptor, language), id, need_order, key=key)
 
 
-class _Class:
+class _Class(_keywords.ClassOptions):
     """What a creator knows about its class; apart, so that no name of the user's class is taken."""
 
     def __init__(self, user_class: type, options: InvokeOptions) -> None:
+        super().__init__(options)
         self.user_class = user_class
-        self.options = options
         self.group_size = 0  # above it, what is made is a function group
         self.code: tuple[Runtime, Code, Reads | None] | None = None
         self._descriptor: ClassDescriptor | None = None
@@ -377,6 +405,8 @@ class _Class:
         runtime = global_runtime.runtime_for_invoke()
         descriptor = self.descriptor
         wire = global_runtime.options.for_instance(options, descriptor.is_async, global_runtime.namespace)
+        if descriptor.method_groups:
+            wire["method_groups"] = _call_options.method_groups(descriptor.method_groups, options.concurrency_groups)
         known = self.code
         if known is None or known[0] is not runtime or (known[2] and known[2].changed()):
             reads = global_runtime.code.reads(self.user_class)
@@ -429,10 +459,24 @@ class InstanceCreator(ClassName):
             RuntimeError: ``yr.init`` was not called.
             YRValueError: (1001) an option is out of range or not supported.
         """
-        group = self._yr.options.function_group_options
+        options = self._yr.options
+        _keywords.warn_inherited(self._yr.user_class.__name__, self._yr.kept, options)
+        group = options.function_group_options
         if self._yr.group_size and function_group_enabled(group, self._yr.group_size):
             return _members.make(self, tuple(args or ()), self._yr.group_size, group)  # type: ignore[return-value]
-        return self._yr.create(self._yr.options, args, kwargs)
+        return self._yr.create(options, args, kwargs)
+
+    def with_options(self, **changes: Any) -> _WithOptions:
+        """Return the class with other options: ``Model.with_options(gpu=1, name="model").invoke()``.
+
+        The class itself is not changed. The keywords are the fields of ``InvokeOptions``, ``lifetime="detached"``, and
+        ``resources`` for ``custom_resources``. They apply on top of the decorator's options.
+
+        Raises:
+            TypeError: a keyword is not an option.
+            TypeError, ValueError: an option has the wrong type or value.
+        """
+        return _WithOptions(self, _keywords.applied(self._yr.declared, changes, "class"))
 
     def options(
         self,
@@ -449,49 +493,44 @@ class InstanceCreator(ClassName):
     ) -> _WithOptions:
         """Options for what is made through the result.
 
-        With an ``InvokeOptions`` this class's own options stay as they are. The keyword form
-        changes them, for everybody who uses the class.
+        Prefer :meth:`with_options`. Without an ``InvokeOptions``, the keywords from ``name`` to ``resources`` also
+        change the class, and a later instance that inherits one gets a warning. A name is dropped once it was used.
 
         Args:
             invoke_options: see ``yr.InvokeOptions``.
             name, namespace: names the instance.
             lifetime: ``"detached"``: it outlives this program and must be ended explicitly.
             get_if_exists: return the existing instance of that name.
-            runtime_env: its ``env_vars`` are used.
+            runtime_env: the class keeps only its ``env_vars``.
             resources: custom resources.
             gpu: GPUs for what is made through the result; the class keeps its own number.
-            keywords: ``cpu``, ``memory``, ``image`` and ``env`` work like ``gpu``. Others are ignored.
+            keywords: other fields of ``InvokeOptions``, which work like ``gpu``. An unknown keyword gets a warning.
 
         Raises:
             TypeError, ValueError: an option has the wrong type or value.
         """
-
-        def result(options: InvokeOptions) -> _WithOptions:
-            return _WithOptions(self, with_common_keywords(options, {**keywords, "gpu": gpu}))
-
-        if invoke_options is not None:
-            return result(_checked_options(invoke_options))
-        own = self._yr.options
-        for key, value in (("name", name), ("namespace", namespace), ("lifetime", lifetime)):
+        sticky = {}
+        for key, value, expected in (
+            ("name", name, str),
+            ("namespace", namespace, str),
+            ("lifetime", lifetime, str),
+            ("get_if_exists", get_if_exists, object),
+            ("runtime_env", runtime_env, dict),
+            ("resources", resources, dict),
+        ):
             if value is None:
                 continue
-            if not isinstance(value, str):
-                raise TypeError(f"invalid type for '{key}', actual: {type(value)}, expect: {str}")
-            if not value or (key == "lifetime" and value != "detached"):
+            if not isinstance(value, expected):
+                raise TypeError(f"invalid type for '{key}', actual: {type(value)}, expect: {expected}")
+            if value == "" or (key == "lifetime" and value != "detached"):
                 raise ValueError(f"invalid {key}: {value!r}, expect {'detached' if key == 'lifetime' else 'a name'}")
-            if key == "lifetime":
-                own.custom_extensions["lifecycle"] = value
-            else:
-                setattr(own, key, value)
-        if resources is not None:
-            if not isinstance(resources, dict):
-                raise TypeError(f"invalid type for 'resources', actual: {type(resources)}, expect: {dict}")
-            own.custom_resources = resources
-        if get_if_exists is not None:
-            own.get_if_exists = get_if_exists
-        if runtime_env is not None and runtime_env.get("env_vars"):
-            own.runtime_env = {"env_vars": runtime_env["env_vars"]}
-        return result(own)
+            sticky[key] = value
+        if invoke_options is None:
+            base, inherited = self._yr.declared, self._yr.keep(sticky)
+        else:
+            base, inherited = _checked_options(invoke_options), {}
+        options = _keywords.applied_leniently(base, {**inherited, **sticky, **keywords, "gpu": gpu}, "class")
+        return _WithOptions(self, options, inherited)
 
     def get_instance(self, name: str, *args: Any, timeout: float = 30) -> InstanceProxy:
         """A handle of the instance of this class with this name, in the class's namespace.
@@ -555,13 +594,24 @@ StatefulInstanceCreator = InstanceCreator
 class _WithOptions:
     """A class together with options: what ``C.options(...)`` returns."""
 
-    def __init__(self, creator: InstanceCreator, options: InvokeOptions) -> None:
+    def __init__(
+        self, creator: InstanceCreator, options: InvokeOptions, inherited: dict[str, Any] | None = None
+    ) -> None:
         self._creator = creator
         self._options = options
+        self._inherited = inherited or {}  # from earlier calls of C.options
+
+    def with_options(self, **changes: Any) -> _WithOptions:
+        """Return a copy with further options; see ``InstanceCreator.with_options``."""
+        return _WithOptions(self._creator, _keywords.applied(self._options, changes, "class"), self._inherited)
 
     def invoke(self, *args: Any, **kwargs: Any) -> InstanceProxy:
         """Start making an instance with these options; see ``InstanceCreator.invoke``."""
-        return self._creator._yr.create(self._options, args, kwargs)
+        owner = self._creator._yr
+        owner.name_used(self._options.name)
+        if inherited := getattr(self, "_inherited", None):  # one that version 0.2.0 has pickled lacks the attribute
+            _keywords.warn_inherited(owner.user_class.__name__, inherited, self._options)
+        return owner.create(self._options, args, kwargs)
 
     def get_instance(self, name: str, *args: Any, **kwargs: Any) -> InstanceProxy:
         """Make the instance of this name, or bind to it if it exists."""
@@ -602,18 +652,22 @@ def handle_of(found: dict[str, Any]) -> InstanceProxy:
 
 
 @overload
+def instance(user_class: type[TypedClass]) -> type[TypedClass]: ...
+
+
+@overload
 def instance(user_class: type) -> Any: ...
 
 
 @overload
-def instance(*, invoke_options: InvokeOptions | None = None, **keywords: Any) -> Callable[[type], Any]: ...
+def instance(*, invoke_options: InvokeOptions | None = None, **keywords: Any) -> ClassDecorator: ...
 
 
 def instance(user_class: Any = None, *, invoke_options: InvokeOptions | None = None, **keywords: Any) -> Any:
     """Make a class one whose objects live in the cluster: ``@yr.instance`` or ``@yr.instance(...)``.
 
-    May be used before ``yr.init``. The keywords ``cpu``, ``memory``, ``gpu``, ``image`` and ``env`` set those fields
-    of ``yr.InvokeOptions``. Other keywords are ignored, as openYuanrong ignores them.
+    May be used before ``yr.init``. Each field of ``yr.InvokeOptions`` is also a keyword.
+    An unknown keyword gets a warning.
 
     Args:
         user_class: the class. A hook ``__yr_shutdown__(self, grace_period_second)`` runs
@@ -628,25 +682,42 @@ def instance(user_class: Any = None, *, invoke_options: InvokeOptions | None = N
         if not inspect.isclass(target):
             raise RuntimeError("@yr.instance decorator must be applied to a class")
         accept_in_super(target)
-        return InstanceCreator.create_from_user_class(target, with_common_keywords(invoke_options, keywords))
+        options = _keywords.applied_leniently(_checked_options(invoke_options), keywords, "class")
+        return InstanceCreator.create_from_user_class(target, options)
 
     return decorate if user_class is None else decorate(user_class)
 
 
+@overload
+def method(
+    *,
+    return_nums: Literal[1] = 1,
+    tensor_transport_target: str | None = None,
+    enable_tensor_transport: bool | None = None,
+    concurrency_group: Any = None,
+) -> MethodDecorator: ...
+@overload
+def method(
+    *,
+    return_nums: int,
+    tensor_transport_target: str | None = None,
+    enable_tensor_transport: bool | None = None,
+    concurrency_group: Any = None,
+) -> ManyResultsDecorator: ...
 def method(
     *,
     return_nums: int = 1,
     tensor_transport_target: str | None = None,
     enable_tensor_transport: bool | None = None,
     concurrency_group: Any = None,
-) -> Callable[[Any], Any]:
+) -> Any:
     """Say something about a method of a class decorated with ``@yr.instance``. Needs its parentheses.
 
     Args:
-        return_nums: how many values a call gives, 0 to 100.
+        return_nums: how many values a call gives, 0 to 10 000.
         tensor_transport_target: ``"npu"`` or None. Tensors travel by value.
         enable_tensor_transport: a bool or None. Tensors travel by value.
-        concurrency_group: accepted, no effect.
+        concurrency_group: the one of the class's ``concurrency_groups`` in which the method's calls run.
 
     Raises:
         TypeError: an argument has the wrong type.
@@ -667,6 +738,8 @@ def method(
 
     def mark(function: Any) -> Any:
         setattr(getattr(function, "__func__", function), RETURN_NUMS, return_nums)
+        if concurrency_group is not None:
+            setattr(getattr(function, "__func__", function), CONCURRENCY_GROUP, concurrency_group)
         return function
 
     return mark

@@ -1,0 +1,30 @@
+package workers
+
+import (
+	"yr/agent/calls"
+	"yr/pkg/wire"
+	"yr/pkg/wire/wirepb"
+)
+
+// Cancelling a delivered call without killing its worker. Only the worker knows whether the call has started.
+
+// Interrupt implements calls.Worker.
+func (w *Worker) Interrupt(c *calls.Call) {
+	switch {
+	case !w.Connected() || w.ending != "":
+	case w.Instance.IsZero() && w.load.Concurrency == 1:
+		w.recall() // a cancelled call fails when it is returned
+	case w.Job.LanguageOf(w.Options) == "python": // other workers do not know CANCEL
+		w.sendMessage(wire.Cancel, &wirepb.Cancel{Ids: [][]byte{c.ID[:]}})
+		if p, _ := w.process.local(); p != nil {
+			p.announceCancel()
+		}
+	}
+}
+
+// announceCancel makes the process read its connection before it starts another call. It reads nothing while native
+// code holds Python's interpreter lock, and would otherwise go straight on to the cancelled call.
+func (p *localProcess) announceCancel() {
+	const flagOffset, checksOffset = 9, 17
+	p.setFlag(flagOffset, checksOffset)
+}
