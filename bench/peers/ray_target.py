@@ -48,6 +48,12 @@ class RayTarget:
         """A remote function."""
         return ray.remote(num_cpus=cores)(body).remote
 
+    def function_with_options(self, body: Callable[..., Any]) -> Callable[[], Any]:
+        import ray
+
+        function = ray.remote(body)
+        return lambda: function.options(num_cpus=1).remote()
+
     def function_with_deadline(self, body: Callable[..., Any], seconds: float) -> None:
         """Ray has no deadlines for calls."""
 

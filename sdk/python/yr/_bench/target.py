@@ -45,6 +45,9 @@ class Target(Protocol):
     def function_with_deadline(self, body: Callable[..., Any], seconds: float) -> Callable[[], Any] | None:
         """The same, with a deadline for each call that the system watches; ``None`` where there is no such thing."""
 
+    def function_with_options(self, body: Callable[..., Any]) -> Callable[[], Any]:
+        """Like ``function``, but each call gives the options anew."""
+
     def instance(self, cls: type) -> Any:
         """Creates an instance of ``cls`` and returns its handle without waiting."""
 
@@ -153,6 +156,13 @@ class YrTarget:
         assert runtime is not None
         number, invoke, clock = proxy._binding.target, runtime.invoke, time.time
         return lambda: invoke(number, (), {}, 1, b"", int((clock() + seconds) * 1e6))
+
+    def function_with_options(self, body: Callable[..., Any]) -> Callable[[], Any]:
+        """See ``Target.function_with_options``."""
+        import yr
+
+        function = yr.invoke(body)
+        return lambda: function.options(cpu=1000, memory=128).invoke()
 
     def instance(self, cls: type) -> Any:
         """See ``Target.instance``."""

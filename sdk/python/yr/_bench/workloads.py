@@ -100,6 +100,21 @@ def call_with_deadline(target: Target, size: Size) -> Iterator[Round]:
         yield from _in_batches(target, call, size, target.get)
 
 
+def call_with_options(target: Target, size: Size) -> Iterator[Round]:
+    """Batches of ``f.options(...).invoke()``, in turns with batches of plain calls, whose rate is the floor."""
+    calls = {"rate": target.function_with_options(bodies.small), "rate.floor": target.function(bodies.small)}
+    batches = size.of(20)
+    while True:
+        target.get([call() for call in calls.values() for _ in range(BATCH)])
+        elapsed = dict.fromkeys(calls, 0.0)
+        for _ in range(batches):
+            for key, call in calls.items():
+                began = time.perf_counter()
+                target.get([call() for _ in range(BATCH)])
+                elapsed[key] += time.perf_counter() - began
+        yield {key: batches * BATCH / seconds for key, seconds in elapsed.items()}
+
+
 def call_and_forget(target: Target, size: Size) -> Iterator[Round]:
     """A stateless function whose references are dropped at once. The round ends when the last call's value is there."""
     call, count = target.function(bodies.small), size.of(20 * BATCH)
@@ -369,6 +384,7 @@ WORKLOADS = (
     Workload(
         "call-deadline", 0, call_with_deadline, (_rate(at_least(150_000), BATCHED), *_CPU), "with a deadline each"
     ),
+    Workload("call-options", 0, call_with_options, (_rate(share_of_floor(0.5), "plain calls"),), "with options each"),
     Workload("call-forget", 0, call_and_forget, (_rate(at_least(150_000), "", 10),), "function, references dropped"),
     Workload(
         "instance-async", 0, instance_async, (_rate(at_least(150000), BATCHED, 10), *_CPU), "method, batches of 1000"
