@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Literal, overload
 from yr import _forked, _named, _options, _units
 from yr._core import runtime as core
 from yr._core.ending import at_exit
+from yr._core.generics import T
 from yr._core.values import Values
 from yr._foreign import (
     cpp_function,
@@ -23,7 +24,6 @@ from yr._foreign import (
     java_instance_class,
 )
 from yr._nodes import resources
-from yr._typing import T
 from yr.config import MAX_INT32, ClientInfo, Config, CreateParam
 from yr.decorator.function_proxy import invoke
 from yr.decorator.instance_proxy import InstanceProxy, handle_of, instance, method

@@ -5,7 +5,7 @@ from __future__ import annotations
 import weakref
 from typing import TYPE_CHECKING, Any, NoReturn
 
-from yr._typing import Generic, T_co
+from yr._core.generics import Generic, T_co
 from yr.exception import GeneratorFinished
 
 if TYPE_CHECKING:

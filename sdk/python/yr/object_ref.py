@@ -10,8 +10,8 @@ from types import MethodType
 from typing import TYPE_CHECKING, Any, Callable
 
 from yr._core.current import current, require
+from yr._core.generics import AnyArgument, T_co
 from yr._core.references import Local, drop, nested
-from yr._typing import AnyArgument, Generic, T_co
 from yr.exception import YRTimeoutError, direct_timeout, remote_error
 from yr.generator import finished
 
@@ -25,7 +25,7 @@ _ID_LENGTH = 20
 _new = object.__new__
 
 
-class ObjectRef(Generic[T_co], AnyArgument):
+class ObjectRef(AnyArgument[T_co]):
     """A reference to the result of a call, or to an object that was put.
 
     References compare and hash by identifier, may be copied, awaited, passed as arguments and

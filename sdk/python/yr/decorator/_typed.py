@@ -10,7 +10,7 @@ if TYPE_CHECKING:
 
     from typing_extensions import Self
 
-    from yr._typing import P, T, T_co
+    from yr._core.generics import P, T, T_co
     from yr.config import InvokeOptions
     from yr.generator import ObjectRefGenerator
     from yr.object_ref import ObjectRef
@@ -20,6 +20,8 @@ if TYPE_CHECKING:
     class ClassDecorator(Protocol):
         """``yr.instance(...)``."""
 
+        @overload
+        def __call__(self, user_class: type[NoReturn], /) -> Any: ...  # a class that the checker does not know
         @overload
         def __call__(self, user_class: type[TypedClass], /) -> type[TypedClass]: ...
         @overload

@@ -23,10 +23,10 @@ from typing import TYPE_CHECKING, Any, Callable, Literal, NamedTuple, NoReturn, 
 from yr import _code, _members, _options, _signature
 from yr._core import deferred, runtime as core
 from yr._core.code import Code
+from yr._core.generics import Generic, P, T, T_co
 from yr._core.runtime import Runtime
 from yr._core.wire import MAX_RETURNS
 from yr._reads import Reads
-from yr._typing import Generic, P, T, T_co
 from yr.config import InvokeOptions, function_group_enabled
 from yr.decorator import _keywords
 from yr.err_type import ErrorCode
@@ -44,7 +44,7 @@ if TYPE_CHECKING:
         @overload
         def __call__(self, function: Callable[P, NoReturn], /) -> FunctionProxy[P, Any]: ...
         @overload
-        def __call__(
+        def __call__(  # type: ignore[overload-overlap]
             self, function: Callable[P, Iterator[T] | AsyncIterator[T]], /
         ) -> FunctionProxy[P, ObjectRefGenerator[T]]: ...
         @overload
@@ -57,7 +57,8 @@ _NAMING = ("__name__", "__qualname__", "__doc__", "__module__")
 # hot: all that can change in options. An assignment changes the edition; the other values can change in place.
 _state_of = operator.attrgetter(
     "_edition", "env_vars", "env", "custom_resources", "custom_extensions", "labels", "runtime_env",
-    "schedule_affinities", "affinity", "resource_group_options", "port_forwardings", "pod_labels", "debug",
+    "schedule_affinities", "affinity", "port_forwardings", "pod_labels", "debug.__dict__",
+    "resource_group_options.__dict__",
 )  # fmt: skip
 
 
@@ -191,7 +192,7 @@ class FunctionProxy(Generic[P, T_co]):
         """
         return self._variant(self.invoke_options, changes)
 
-    def _variant(self, base: InvokeOptions, changes: dict[str, Any]) -> FunctionProxy:
+    def _variant(self, base: InvokeOptions, changes: dict[str, Any]) -> FunctionProxy[..., Any]:
         """hot: return a copy that shares the checks, the code and the definition of earlier equal copies."""
         variants = self._variants
         key: Any = tuple(changes.items())
@@ -200,7 +201,10 @@ class FunctionProxy(Generic[P, T_co]):
         except TypeError:  # a value is not hashable
             key = repr(key)
             known = variants.get(key)
-        state = changes, self.urn, self.return_nums, _state_of(base)
+        try:
+            state = changes, self.urn, self.return_nums, _state_of(base)
+        except AttributeError:  # one of the nested options is None
+            return self._copy(base, changes)
         if known is None or known[0] is not base or known[1] != state:
             shared = self._copy(base, changes)
             if len(variants) >= MAX_VARIANTS:
@@ -208,7 +212,7 @@ class FunctionProxy(Generic[P, T_co]):
             attributes = {name: value for name, value in vars(shared).items() if name in _LazyCopy.SHARED}
             known = variants[key] = base, copy.deepcopy(state), {**attributes, "_shared": shared}
         lazy = object.__new__(_LazyCopy)
-        lazy.__dict__.update(known[2])
+        _set_attributes(lazy, known[2])
         return lazy
 
     def _copy(self, base: InvokeOptions, changes: dict[str, Any]) -> FunctionProxy:
@@ -342,10 +346,11 @@ class FunctionProxy(Generic[P, T_co]):
 
 
 StatelessFunction = FunctionProxy
+_set_attributes = vars(FunctionProxy)["__dict__"].__set__  # replaces the dict without calling __setattr__
 
 
 class _LazyCopy(FunctionProxy):
-    """A result of ``with_options``, which calls through a proxy that all equal copies share.
+    """A result of ``with_options``, which calls through a proxy that all equal copies share, as they do its dict.
 
     A program may change a copy without affecting the others. So any other use turns it into a proxy of its own.
     """
@@ -355,7 +360,7 @@ class _LazyCopy(FunctionProxy):
 
     def _separate(self) -> None:
         shared = self._shared
-        self.__dict__.update(vars(shared._copy(shared.invoke_options, {})))
+        _set_attributes(self, {**vars(self), **vars(shared._copy(shared.invoke_options, {}))})
         self.__dict__["invoke"] = _make_invoke(self, self.__original_func__)
         object.__setattr__(self, "__class__", FunctionProxy)
 
@@ -402,7 +407,9 @@ def _make_invoke(proxy: FunctionProxy, function: Callable[..., Any]) -> Callable
 @overload
 def invoke(function: Callable[P, NoReturn]) -> FunctionProxy[P, Any]: ...
 @overload
-def invoke(function: Callable[P, Iterator[T] | AsyncIterator[T]]) -> FunctionProxy[P, ObjectRefGenerator[T]]: ...
+def invoke(  # type: ignore[overload-overlap]
+    function: Callable[P, Iterator[T] | AsyncIterator[T]],
+) -> FunctionProxy[P, ObjectRefGenerator[T]]: ...
 @overload
 def invoke(function: Callable[P, T]) -> FunctionProxy[P, ObjectRef[T]]: ...
 

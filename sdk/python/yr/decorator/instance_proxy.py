@@ -652,6 +652,8 @@ def handle_of(found: dict[str, Any]) -> InstanceProxy:
 
 
 @overload
+def instance(user_class: type[NoReturn]) -> Any: ...  # a class that the checker does not know
+@overload
 def instance(user_class: type[TypedClass]) -> type[TypedClass]: ...
 
 
@@ -689,7 +691,7 @@ def instance(user_class: Any = None, *, invoke_options: InvokeOptions | None = N
 
 
 @overload
-def method(
+def method(  # type: ignore[overload-overlap]
     *,
     return_nums: Literal[1] = 1,
     tensor_transport_target: str | None = None,
