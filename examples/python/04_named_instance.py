@@ -28,7 +28,7 @@ class Visits:
 
 def main() -> None:
     yr.init()
-    visits = Visits.options(name="visits", lifetime="detached", get_if_exists=True).invoke()
+    visits = Visits.with_options(name="visits", lifetime="detached", get_if_exists=True).invoke()
     print("visit number", yr.get(visits.count.invoke()))
     if "--end" in sys.argv:
         visits.terminate(is_sync=True)

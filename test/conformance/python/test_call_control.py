@@ -338,6 +338,16 @@ def test_many_results(place, count, size):
         get(function.invoke(range, 3)[-1])
 
 
+@pytest.mark.long
+@pytest.mark.usefixtures("driver")
+def test_the_references_inside_all_results_have_a_limit():
+    def make():
+        return [[yr.put(n) for n in range(401)]] * 1000
+
+    with pytest.raises(yr.YRError, match="400000 references in total"):
+        get(run.with_options(return_nums=1000).invoke(make)[0])
+
+
 @in_cluster
 @pytest.mark.parametrize("cls", [Grouped, AsyncGrouped])
 def test_a_full_concurrency_group_does_not_delay_the_others(place, gate, cls):

@@ -27,7 +27,8 @@ from .program import note_differences
 from .state import State
 
 USER_CODE_LOAD, USER_EXCEPTION, INTERNAL, DESERIALIZATION = 2001, 2002, 3003, 4003
-MAX_NESTED = 400_000  # references in all results of a call: they fill the other half of a frame
+# The results of a call share one frame of 16 MiB: so many inline bytes, and so many references inside the values.
+MAX_INLINE, MAX_NESTED = 7 << 20, 400_000
 KEPT_SMALL = 256  # bytes: KEPT_BYTES holds 4096 of these
 KEPT_BYTES = 1 << 20
 MAX_AHEAD = 1024  # unanswered tasks that the agent lets a worker have
@@ -330,7 +331,7 @@ class Tasks:
     def _carry_all(self, encoded: list) -> list[tuple]:
         """Like :meth:`carry` for all results of a task. If one fails, the places of the others are freed."""
         results: list[tuple] = []
-        inline_max = min(self.runtime.result_max, wire.MAX_BODY // 2 // max(1, len(encoded)))  # they share one frame
+        inline_max = min(self.runtime.result_max, MAX_INLINE // max(1, len(encoded)))
         try:
             for data in encoded:
                 results.append(self.carry(data, inline_max))
