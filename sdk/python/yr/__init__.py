@@ -103,6 +103,8 @@ _LAZY_EXPORTS: dict[str, tuple[str, str | None]] = {
     "remove_resource_group": ("yr.apis", "remove_resource_group"),
     "ResourceGroup": ("yr.resource_group", "ResourceGroup"),
     "resources": ("yr.apis", "resources"),
+    "nodes": ("yr._nodes", "nodes"),
+    "Node": ("yr._nodes", "Node"),
     # Groups
     "FunctionGroupOptions": ("yr.config", "FunctionGroupOptions"),
     "SchedulingAffinityType": ("yr.config", "SchedulingAffinityType"),
@@ -189,6 +191,8 @@ _NOT_IN_STAR = {
     "object_info",
     "ResourceGroupOptions",
     "resources",
+    "nodes",
+    "Node",
     "runtime_holder",
 }
 __all__ = [name for name in _LAZY_EXPORTS if name not in _NOT_IN_STAR]
@@ -241,6 +245,7 @@ if TYPE_CHECKING:
         list_instances as list_instances,
         object_info as object_info,
     )
+    from yr._nodes import Node as Node, nodes as nodes
     from yr.affinity import (
         Affinity as Affinity,
         AffinityKind as AffinityKind,

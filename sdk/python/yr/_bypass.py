@@ -17,7 +17,7 @@ from yr.object_ref import ObjectRefDirect
 class RuntimeWithoutDataSystem(Runtime):
     """Direct calls, instances, and nothing that lies in shared memory under a name."""
 
-    def put(self, value: Any) -> NoReturn:
+    def put(self, value: Any, exact: bool = False) -> NoReturn:
         """Refuse."""
         raise _disabled("put")
 

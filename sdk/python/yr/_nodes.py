@@ -1,8 +1,8 @@
-"""What the cluster's nodes have and offer: ``yr.resources``."""
+"""What the cluster's nodes have and offer: ``yr.nodes`` and ``yr.resources``."""
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, NamedTuple
 
 from yr.err_type import ErrorInfo, ModuleCode
 from yr.exception import YRRuntimeError
@@ -11,6 +11,21 @@ from yr.runtime_holder import global_runtime
 _TIMEOUT = 10.0  # seconds
 _NO_MASTER, _TOO_SLOW = 9006, 9007
 _LOST = "lost"
+
+
+class Node(NamedTuple):
+    """A node of the cluster. CPU is in millicores, and Memory in MB."""
+
+    id: str
+    host: str
+    port: int
+    master: bool
+    state: str  # as `yr nodes` shows it, such as "ready", "draining" or "lost"
+    capacity: dict[str, float]
+    available: dict[str, float]
+    labels: dict[str, str]
+    store_capacity: int  # bytes of shared memory
+    store_used: int
 
 
 def resources() -> list[dict[str, Any]]:
@@ -26,6 +41,21 @@ def resources() -> list[dict[str, Any]]:
     Example:
         free = sum(node["allocatable"]["CPU"] for node in yr.resources())
     """
+    return [
+        {
+            "id": node.id,
+            "status": 0 if node.state == "ready" else 1,
+            "capacity": node.capacity,
+            "allocatable": node.available,
+            "labels": {key: values.split(",") for key, values in node.labels.items()},
+        }
+        for node in nodes()
+        if node.state != _LOST
+    ]
+
+
+def nodes() -> list[Node]:
+    """Return all nodes, including lost ones, with their addresses and resources. Raises like ``yr.resources``."""
     from yr._core import http  # its imports cost more than the rest of this package
 
     runtime = global_runtime.get_runtime()
@@ -34,22 +64,28 @@ def resources() -> list[dict[str, Any]]:
     except RuntimeError:  # there is none
         raise RuntimeError("resources is not supported in local mode") from None
     try:
-        nodes = http.items(session.path, "/yr/v1/nodes", _TIMEOUT)
+        views = http.items(session.path, "/yr/v1/nodes", _TIMEOUT)
     except TimeoutError:
         raise _error(_TOO_SLOW, f"the cluster did not answer within {_TIMEOUT:g} s") from None
     except http.DaemonSilent as e:
         raise _error(_NO_MASTER, str(e)) from None
-    return [
-        {
-            "id": node["id"],
-            "status": 0 if node["state"] == "ready" else 1,
-            "capacity": {name: float(amount) for name, amount in node["capacity"].items()},
-            "allocatable": {name: float(amount) for name, amount in node["available"].items()},
-            "labels": {key: values.split(",") for key, values in (node.get("labels") or {}).items()},
-        }
-        for node in nodes
-        if node["state"] != _LOST
-    ]
+    return list(map(_node, views))
+
+
+def _node(view: dict[str, Any]) -> Node:
+    host, _, port = view["address"].rpartition(":")
+    return Node(
+        id=view["id"],
+        host=host.strip("[]"),
+        port=int(port or 0),
+        master=view["master"],
+        state=view["state"],
+        capacity={name: float(amount) for name, amount in (view["capacity"] or {}).items()},
+        available={name: float(amount) for name, amount in (view["available"] or {}).items()},
+        labels=view.get("labels") or {},
+        store_capacity=view["store"]["capacity"],
+        store_used=view["store"]["live"],
+    )
 
 
 def _error(code: int, text: str) -> YRRuntimeError:

@@ -18,6 +18,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Sequence
 from typing import IO, Any
 
 from yr import _discovery
@@ -33,9 +34,11 @@ class TemporaryCluster:
 
     Args:
         num_cpus: cores of it; None is all of the machine.
+        start_args: more options of ``yr start``.
     """
 
-    def __init__(self, num_cpus: int | None = None) -> None:
+    def __init__(self, num_cpus: int | None = None, start_args: Sequence[str] = ()) -> None:
+        self._start_args = start_args
         self._num_cpus = num_cpus
         self._owner = os.getpid()
         self._process: subprocess.Popen[bytes] | None = None
@@ -86,7 +89,7 @@ class TemporaryCluster:
     def _launch(self, program: str, errors: IO[bytes]) -> dict[str, Any]:
         """Run the command; return what it says of the cluster once that is ready."""
         command = [program, "start", "--master", "--block", "true", "--temporary", "--owner-pid", str(self._owner)]
-        command += ["-o", "json"]
+        command += ["-o", "json", *self._start_args]
         if self._num_cpus is not None:
             command += ["--cpu_num", str(self._num_cpus * 1000)]
         # A session of its own: Ctrl-C is for this program, which then finalizes.

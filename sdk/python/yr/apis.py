@@ -156,12 +156,13 @@ def exit() -> None:  # noqa: A001  the interface's name
 # --- objects -------------------------------------------------------------------------------
 
 
-def put(obj: T, create_param: CreateParam = _DEFAULT_CREATE_PARAM) -> ObjectRef[T]:
+def put(obj: T, create_param: CreateParam = _DEFAULT_CREATE_PARAM, *, exact: bool = False) -> ObjectRef[T]:
     """Store a value in the cluster's shared memory.
 
     Args:
         obj: anything picklable. References inside a container live as long as it does.
         create_param: hints, see ``yr.CreateParam``.
+        exact: accept None and empty bytes, and keep the types ``bytes`` and ``bytearray``, which readers then copy.
 
     Returns:
         A reference, to be passed to functions or to ``yr.get``.
@@ -176,6 +177,8 @@ def put(obj: T, create_param: CreateParam = _DEFAULT_CREATE_PARAM) -> ObjectRef[
         yr.get(total.invoke(matrix))
     """
     runtime = global_runtime.get_runtime()
+    if exact and not isinstance(obj, ObjectRef):
+        return runtime.put(obj, True)
     if type(obj) is bytes and obj and create_param is _DEFAULT_CREATE_PARAM:
         return runtime.put(obj)
     if obj is None or (isinstance(obj, (bytes, bytearray, memoryview)) and not memoryview(obj).nbytes):

@@ -38,7 +38,9 @@ def open_driver(conf: Config) -> tuple[Runtime, TemporaryCluster | None]:
     """
     _settings.fill(conf)
     init_logger(conf.log_level, conf.logger)
-    endpoint, temporary = _find(conf)
+    endpoint, temporary = _start_temporary(conf) if conf.temporary else _find(conf)
+    if conf.start_args and temporary is None:
+        no_effect(f"`{' '.join(conf.start_args)}`", "the program has joined a cluster that was already running")
     try:
         runtime = _connect(conf, endpoint)
     except BaseException:
@@ -84,7 +86,13 @@ def _find(conf: Config) -> tuple[Endpoint | Remote, TemporaryCluster | None]:
         except _discovery.NobodyListens:
             get_logger().info("%s is stale: nobody answers at %s", path, info.server)
             print(f"yr: {path} is left from a cluster that is gone ({info.server})", file=sys.stderr)
-    temporary = TemporaryCluster(conf.num_cpus or None)
+    if conf.temporary is False:
+        raise _discovery.connection_error("there is no cluster on this machine; start one with `yr start --master`")
+    return _start_temporary(conf)
+
+
+def _start_temporary(conf: Config) -> tuple[Endpoint, TemporaryCluster]:
+    temporary = TemporaryCluster(conf.num_cpus or None, conf.start_args)
     return temporary.start(), temporary
 
 

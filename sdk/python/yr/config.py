@@ -118,6 +118,8 @@ class Config:
         enable_ds_encrypt: no effect, with a warning; needs the three key paths below, which are not read.
         ds_public_key_path, runtime_public_key_path, runtime_private_key_path: key files.
         num_cpus: cores of the temporary cluster; None and 0 are all of the machine.
+        temporary: True always starts a temporary cluster, and False never does. None starts one if it finds no cluster.
+        start_args: more options of ``yr start`` for the temporary cluster, such as ``["--resource", "ssd=1"]``.
         runtime_env: what ``InvokeOptions.runtime_env`` is, for functions and instances that say nothing else.
         log_to_driver: print here what the workers print, on all nodes.
         dedup_logs: with ``log_to_driver``, merge lines that several workers print within 5 s.
@@ -178,6 +180,8 @@ class Config:
     dedup_logs: bool = True
     auth_token: str = ""
     priority: int | None = None
+    temporary: bool | None = None
+    start_args: list[str] = field(default_factory=list)
 
 
 class ConsistencyType(Enum):

@@ -34,6 +34,9 @@ class ObjectRef(AnyArgument[T_co]):
 
     __slots__ = ("__del__", "__weakref__", "_id")
 
+    # A call waits for the references inside its arguments, unless one is of a subclass that sets this to False.
+    awaited_when_nested = True
+
     def __init__(self, id: bytes | str) -> None:
         self._id = counted = id if type(id) is bytes else _counted(id)  # type: ignore[arg-type]
         self.__del__ = MethodType(drop, counted)  # hot: at_end(counted)
@@ -80,6 +83,8 @@ class ObjectRef(AnyArgument[T_co]):
     def __reduce__(self) -> tuple:
         if nested.ids is not None:
             nested.ids.append(self._id)
+            if not self.awaited_when_nested:
+                nested.unawaited = True
         return _restore, (self._id,)
 
     # ---- the value
@@ -136,7 +141,12 @@ class ObjectRef(AnyArgument[T_co]):
         try:
             return runtime.get([self], None)[0], None
         except Exception as e:
-            return None, e
+            return None, self.convert_error(e)
+
+    @staticmethod
+    def convert_error(error: Exception) -> Exception:
+        """Return the exception that callbacks, futures and ``await`` get for a failure. Subclasses may override it."""
+        return error
 
     # ---- without waiting
 

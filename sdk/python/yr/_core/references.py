@@ -73,6 +73,7 @@ class Nested(threading.local):
 
     ids: list | None = None
     stored = False  # the bytes go where the references in them do not count
+    unawaited = False  # a reference was pickled whose class has awaited_when_nested = False
     table: Any = None  # the Objects that count the references which are loaded
 
 

@@ -69,6 +69,8 @@ class Runtime(Values):
         self._keys: Keys | None = None
         self._durable: Durable | None = None
         self.state: Any = None  # of the instance that this process hosts: yr._worker.state.State
+        self.tasks: Any = None  # of a worker: yr._worker.tasks.Tasks
+        self.encode_result: Callable[[Any], Any] = serialization.encode  # for callers in Python
         self.result_max = INLINE_ARGS_MAX  # bytes of a result that travels inline
         session.housekeeping = self.housekeeping
         self._definitions = Definitions(session, self._codes, self._numbers)
@@ -438,14 +440,18 @@ class Runtime(Values):
         """
         if type(args) is serialization.Portable:
             args = args.with_arrays_stored(self.put)
+        references.nested.unawaited = False
         packed, deps, contains = serialization.encode_args(args, kwargs, _is_ref)
         if most is not None and packed.size > most:
             raise remote_error(1001, too_large("arguments", packed.size).encode(), False, "failed to invoke instance")
-        if packed.size <= INLINE_ARGS_MAX:
+        unawaited: list[bytes] = []  # the arguments' own object keeps these alive
+        if contains and references.nested.unawaited:
+            unawaited, contains = contains, []
+        elif packed.size <= INLINE_ARGS_MAX:
             nvals = len(deps)
             return packed.to_bytes(), deps + [i for i in contains if i not in deps], nvals, 0, args
         id = self._sequence.one()
-        blob = self._publish(id, serialization.name_blob(packed, id), ())
+        blob = self._publish(id, serialization.name_blob(packed, id), unawaited)
         deps.append(id)
         return b"", deps + [i for i in contains if i not in deps], len(deps), wire.FLAG_ARGS_BLOB, (blob, args)
 

@@ -98,7 +98,7 @@ class _Pickler(cloudpickle.Pickler):
     reducer_override = reducer_override
 
 
-_copyreg_size = len(copyreg.dispatch_table)
+_copyreg_seen = dict(copyreg.dispatch_table)
 
 
 class _Sink:
@@ -112,9 +112,9 @@ class _Sink:
 
 def _pickle(obj: Any) -> tuple:
     """Return ``(parts of the pickle, out-of-band buffers, identifiers of references inside)``."""
-    global _copyreg_size
-    if len(copyreg.dispatch_table) != _copyreg_size:
-        _copyreg_size = len(copyreg.dispatch_table)
+    global _copyreg_seen
+    if copyreg.dispatch_table != _copyreg_seen:
+        _copyreg_seen = dict(copyreg.dispatch_table)
         _Pickler.dispatch_table = {**cloudpickle.Pickler.dispatch_table, **definitions.TABLE}
     parts: list = []
     buffers: list = []
@@ -185,6 +185,19 @@ def encode(obj: Any) -> bytes | Serialized:
     if (kind is list or kind is dict) and any(map(_A_BYTEARRAY, parts)):
         parts, buffers, contains = _pickle(_with_bytes(obj, {}))
     return _assemble(parts, buffers, contains)
+
+
+def encode_exact(obj: Any) -> bytes | Serialized:
+    """hot: serialize like :func:`encode`, except that ``bytes`` and ``bytearray`` keep their types."""
+    kind = type(obj)
+    if kind in SCALARS and (kind is not bytes or len(obj) < JOINED):
+        body = _dumps(obj, 5)
+        return _pack_head(PICKLE, 0, len(body)) + body
+    try:
+        return _assemble(*_pickle(obj))
+    except Exception as e:
+        add_location(e, [("the value", obj)], _pickle)
+        raise
 
 
 # The interface returns a bytearray in a list or a dict as bytes. Looking for its opcode, with a length below 2**40,

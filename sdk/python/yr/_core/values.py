@@ -66,7 +66,7 @@ class Values:
         self._put_budget = 0
         self._wait_lists: list[WaitList] = []  # at most one; the thread that pops it owns it
 
-    def put(self, value: Any) -> ObjectRef:
+    def put(self, value: Any, exact: bool = False) -> ObjectRef:
         """hot: make an object; small ones travel inline, others are written to shared memory here.
 
         Raises the pickling error of the value, and ``YRRuntimeError`` (4202) when the store is full.
@@ -74,7 +74,7 @@ class Values:
         session = self.session
         if session.dead:
             self._check_open("failed to put object")
-        data = serialization.encode(value)
+        data = serialization.encode_exact(value) if exact else serialization.encode(value)
         id = b"%b%011x" % (self._prefix, self._next())
         if type(data) is bytes:
             n, objects, values, out = len(data), self._objects, self._values, self._out

@@ -84,7 +84,7 @@ class LocalRuntime:
 
     # ---- objects
 
-    def put(self, value: Any) -> ObjectRef:
+    def put(self, value: Any, exact: bool = False) -> ObjectRef:
         """Refer to a value."""
         return self.refer(known(Value(value)))
 

@@ -39,7 +39,7 @@ def is_portable(task: tuple, runtime: Runtime) -> bool:
 
 def encoder(task: tuple, runtime: Runtime) -> Callable[[Any], Any]:
     """Return what serialises values for the caller of a task."""
-    return serialization.encode_portable if is_portable(task, runtime) else serialization.encode
+    return serialization.encode_portable if is_portable(task, runtime) else runtime.encode_result
 
 
 def user_exception(task: tuple, runtime: Runtime, e: BaseException) -> tuple[bool, bytes]:

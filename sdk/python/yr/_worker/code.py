@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import importlib
+import os
 import pickle
 import sys
 from typing import Any, Callable
@@ -62,6 +64,7 @@ class Definition:
                 raise LoadError(f"retry_on of {self.name} cannot be loaded in the worker: {e!r}") from e
 
     def _loads(self, initializer: bytes, loaded: dict) -> Callable[..., Any]:
+        _run_setup()
         symbol = self._message["symbol"]
         try:
             if symbol is not None:
@@ -92,6 +95,17 @@ class Definition:
             place = Place(value["segment"], value["generation"], value["offset"], value["length"])
             return serialization.decode(self._runtime.view(message["code_object"] or message["code_id"], place))
         return serialization.decode(value["inline"])
+
+
+def _run_setup() -> None:
+    """Call the function that ``YR_WORKER_SETUP`` names, unless it has already succeeded."""
+    if name := os.environ.get("YR_WORKER_SETUP"):
+        module, _, function = name.partition(":")
+        try:
+            getattr(importlib.import_module(module), function)()
+        except Exception as e:
+            raise LoadError(f"the worker's setup function {name} failed: {type(e).__name__}: {e}") from e
+        os.environ.pop("YR_WORKER_SETUP", None)
 
 
 def definition(data: bytes, runtime: Runtime) -> tuple:

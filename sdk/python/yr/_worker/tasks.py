@@ -22,6 +22,7 @@ from yr.generator import _End as End
 
 from .answers import encoder, is_portable, user_exception
 from .code import Definition, LoadError, definition, show_program
+from .ending import exit_now
 from .giver import Giver, Unsendable
 from .program import note_differences
 from .state import State
@@ -52,6 +53,9 @@ class Tasks:
         self.serial = False  # one task runs at a time
         self.failed = False  # stateless: user code raised, this worker takes no more work
         self._retired = False
+        self.reuse_after_error = self.exit_is_crash = False  # see yr.worker.configure
+        self.current_call: Callable[[], bytes | None] = lambda: None  # the executor replaces this
+        runtime.tasks = self
         self.fatal = False  # an instance's code asked the process to end (SystemExit and the like)
         self.interrupted = False  # the worker is ending, and has raised SystemExit in the running task
         self._definitions: dict = {}
@@ -201,7 +205,7 @@ class Tasks:
         elif flags & 4:  # ITEMS
             self.give(task, value)
         else:
-            self.returned(task, value, serialization.encode)
+            self.returned(task, value, self.runtime.encode_result)
         return None
 
     def _traced(self, task: tuple) -> None:
@@ -356,7 +360,11 @@ class Tasks:
         """Queue the RESULT of a task that raised. A stateless worker takes no more work after it."""
         if self.interrupted:
             return  # This is no error of user code. At the worker's exit, the daemon repeats the call or fails it.
-        self.failed = True
+        if self.exit_is_crash and isinstance(e, SystemExit):
+            self.runtime.catch_up()  # sends the results of earlier calls
+            exit_now(e.code if isinstance(e.code, int) else 1)
+        if not self.reuse_after_error:
+            self.failed = True
         cancelled = getattr(sys.modules.get("asyncio"), "CancelledError", ())
         if not isinstance(e, Exception) and not self.stateless and not isinstance(e, cancelled):
             self.fatal = True

@@ -1,0 +1,63 @@
+"""Lets a library control the worker process that runs its code.
+
+A worker whose environment has ``YR_WORKER_SETUP=module:function`` calls that function before it loads any code.
+Only functions with equal environments share workers, so such a function is the place to call :func:`configure`.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from yr._core import serialization
+from yr._core.current import current
+from yr.exception import YRRuntimeError
+
+if TYPE_CHECKING:
+    from yr._worker.tasks import Tasks
+
+__all__ = ["call_id", "configure", "is_worker", "retire"]
+
+
+def is_worker() -> bool:
+    """Return whether this process is a worker. In local mode, no process is."""
+    return getattr(current(), "assignment", None) is not None
+
+
+def configure(*, exact_results: bool = False, reuse_after_error: bool = False, exit_is_crash: bool = False) -> None:
+    """Change how this worker treats the outcome of all later calls.
+
+    Args:
+        exact_results: store results as ``yr.put(value, exact=True)`` does.
+        reuse_after_error: keep a function's worker after an exception. By default a new process replaces it.
+        exit_is_crash: let ``SystemExit`` end the process without answering the call, so that retries and restarts
+            apply as after a crash.
+
+    Raises:
+        YRRuntimeError: this process is not a worker.
+    """
+    tasks = _tasks("configure")
+    tasks.runtime.encode_result = serialization.encode_exact if exact_results else serialization.encode
+    tasks.reuse_after_error, tasks.exit_is_crash = reuse_after_error, exit_is_crash
+
+
+def retire() -> None:
+    """End a function's worker after its running calls. Later calls get another process. Instances are not affected.
+
+    Raises:
+        YRRuntimeError: this process is not a worker.
+    """
+    _tasks("retire").failed = True
+
+
+def call_id() -> str | None:
+    """Return the ID of the running call, which is also the ID of its first result, or None outside of a call."""
+    running = _tasks("call_id").current_call() if is_worker() else None
+    return running.decode() if running else None
+
+
+def _tasks(function: str) -> Tasks:
+    runtime = current()
+    if runtime is None or not is_worker():
+        raise YRRuntimeError(f"yr.worker.{function} was called outside of a worker; call it in a function or a method")
+    tasks: Tasks = runtime.tasks
+    return tasks
