@@ -57,6 +57,7 @@ func (a *app) jobSubmit() *cobra.Command {
 	var t target
 	var opt cli.SubmitOptions
 	var priority int
+	var ray bool
 	var variables cli.Variables
 	c := &cobra.Command{
 		Use:   "submit [flags] [--] COMMAND [ARG...]",
@@ -77,6 +78,9 @@ func (a *app) jobSubmit() *cobra.Command {
 			if priority != 0 {
 				env["YR_PRIORITY"] = strconv.Itoa(priority)
 			}
+			if ray {
+				env["YR_RAY_HOOK"] = "1"
+			}
 			opt.Env, opt.Code.Omitted = env, variables.Files
 			opt.Command = shellCommand(args)
 			return a.ask(&t, func(at *client.Client) error { return exitStatus(cli.SubmitJob(c.Context(), at, opt, a.out)) })
@@ -94,6 +98,7 @@ func (a *app) jobSubmit() *cobra.Command {
 	flags.StringArrayVar(&opt.Labels, "label", nil, "run on a node that has a label with this `key`; if repeated, with one of them")
 	flags.Var(textPairs(&opt.Metadata), "metadata", "a note to keep with the job; may be repeated")
 	flags.IntVar(&priority, "priority", 0, "a `number` from -10 to 10; each step doubles the job's share of a full cluster")
+	flags.BoolVar(&ray, "ray", false, "serve \"import ray\" with yr in all Python programs of the job")
 	flags.BoolVar(&opt.NoWait, "no-wait", false, "print the job's ID and return")
 	return a.formatFlag(t.longFlags(c))
 }

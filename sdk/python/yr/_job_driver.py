@@ -37,6 +37,9 @@ class Driver:
         """Start nothing yet."""
         self._command = command
         self._env = {**os.environ, **_job.variables(submission_id, runtime_env)}
+        if self._env.get("YR_RAY_HOOK"):  # yr job submit --ray
+            shim = os.path.join(os.path.dirname(__file__), "ray", "_path")
+            self._env["PYTHONPATH"] = os.pathsep.join(filter(None, (shim, self._env.get("PYTHONPATH"))))
         self._has_dir = "working_dir" in runtime_env
         self._started = False
         self._stopping = threading.Event()
