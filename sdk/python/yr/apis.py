@@ -6,6 +6,7 @@ called from any thread, in drivers and in workers.
 
 from __future__ import annotations
 
+import functools
 import operator
 from typing import TYPE_CHECKING, Any, Literal, overload
 
@@ -49,6 +50,7 @@ __all__ = [
     "finalize",
     "get",
     "get_instance",
+    "get_job_id",
     "get_namespace",
     "get_node_id",
     "get_node_ip_address",
@@ -191,18 +193,32 @@ def put(obj: T, create_param: CreateParam = _DEFAULT_CREATE_PARAM, *, exact: boo
 
 
 @overload
-def get(obj_refs: ObjectRef[T], timeout: float | timedelta = ..., allow_partial: bool = ...) -> T: ...
+def get(
+    obj_refs: ObjectRef[T], timeout: float | timedelta = ..., allow_partial: bool = ..., *, fail_fast: bool = ...
+) -> T: ...
 @overload
 def get(
-    obj_refs: list[ObjectRef[T]], timeout: float | timedelta = ..., allow_partial: Literal[False] = ...
+    obj_refs: list[ObjectRef[T]],
+    timeout: float | timedelta = ...,
+    allow_partial: Literal[False] = ...,
+    *,
+    fail_fast: bool = ...,
 ) -> list[T]: ...
 @overload
 def get(
-    obj_refs: list[ObjectRef[T]], timeout: float | timedelta = ..., allow_partial: bool = ...
+    obj_refs: list[ObjectRef[T]], timeout: float | timedelta = ..., allow_partial: bool = ..., *, fail_fast: bool = ...
 ) -> list[T | None]: ...
 @overload
-def get(obj_refs: Any, timeout: float | timedelta = ..., allow_partial: bool = ...) -> Any: ...
-def get(obj_refs: Any, timeout: float | timedelta = DEFAULT_GET_TIMEOUT, allow_partial: bool = False) -> Any:
+def get(
+    obj_refs: Any, timeout: float | timedelta = ..., allow_partial: bool = ..., *, fail_fast: bool = ...
+) -> Any: ...
+def get(
+    obj_refs: Any,
+    timeout: float | timedelta = DEFAULT_GET_TIMEOUT,
+    allow_partial: bool = False,
+    *,
+    fail_fast: bool = False,
+) -> Any:
     """Wait for values and return them.
 
     Args:
@@ -210,6 +226,8 @@ def get(obj_refs: Any, timeout: float | timedelta = DEFAULT_GET_TIMEOUT, allow_p
             waits for its resource group.
         timeout: seconds, above 0; -1 waits for ever.
         allow_partial: give None for what is not ready in time, unless nothing is ready.
+        fail_fast: raise a failed call's error without waiting for the rest of the list. Local mode and forked
+            children still wait.
 
     Returns:
         The value, or a list of values in the same order. Top-level bytes come back as a
@@ -229,7 +247,7 @@ def get(obj_refs: Any, timeout: float | timedelta = DEFAULT_GET_TIMEOUT, allow_p
     """
     read = _forked.get if core.forked_from else global_runtime.get_runtime().get
     seconds = limit(timeout)
-    if type(obj_refs) is ObjectRef:
+    if isinstance(obj_refs, ObjectRef) and type(obj_refs) is not ObjectRefDirect:
         return read([obj_refs], seconds, allow_partial)[0]
     if obj_refs == () and isinstance(obj_refs, tuple):
         return []
@@ -239,6 +257,9 @@ def get(obj_refs: Any, timeout: float | timedelta = DEFAULT_GET_TIMEOUT, allow_p
         return [ref.get(seconds) for ref in obj_refs]
     single = isinstance(obj_refs, ObjectRef)
     refs = [obj_refs] if single else _checked_refs(obj_refs)
+    runtime = core.current()
+    if fail_fast and type(runtime) is core.Runtime and not core.forked_from:
+        read = functools.partial(runtime.get, fail_fast=True)
     try:
         values = read(refs, seconds, allow_partial)
     except YRTimeoutError as e:
@@ -422,6 +443,11 @@ def kill_instance(instance_id: str | InstanceProxy, *, force: bool = False, rest
 def get_node_ip_address() -> str:
     """The address of the node that this process runs on."""
     return global_runtime.get_runtime().node_ip
+
+
+def get_job_id() -> str:
+    """The ID of the program that this process works for."""
+    return global_runtime.get_runtime().job
 
 
 def get_node_id() -> str:

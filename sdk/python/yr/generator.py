@@ -60,6 +60,10 @@ class ObjectRefGenerator(Generic[T_co]):
         """
         return self._items.completed()
 
+    def exhausted(self) -> bool:
+        """Return whether the call is known to have ended, and every item was taken. It does not wait."""
+        return self._items.exhausted()
+
     def __iter__(self) -> ObjectRefGenerator[T_co]:
         return self
 

@@ -117,6 +117,11 @@ class Items:
                 self._session.send(wire.taken(self.id, wire.TAKES_ALL))
         return self._marker
 
+    def exhausted(self) -> bool:
+        """Return whether :meth:`next` would return None at once."""
+        outcome = self._values.get(self.id)
+        return outcome is not None and not self._refs and (self._failed or not isinstance(outcome, Failure))
+
     def abandon(self) -> None:
         """Nobody wants the items any more. Takes no lock: called by the garbage collector."""
         if self._session.generators.pop(self.id, None) is not None:

@@ -35,6 +35,7 @@ SILENCE = 5.0  # seconds of waiting after which a program is told what holds it 
 CATCH_UP_TIMEOUT = 1.0
 PAUSE = 60.0  # seconds until it may be told again
 
+_FAILURE_CHECK = 0.25  # seconds between two looks of a get with fail_fast; longer for long lists
 _FOREVER = float("inf")
 _MISSING = object()
 _OR_FOREIGN = itertools.repeat(FOREIGN)
@@ -121,7 +122,7 @@ class Values:
         self._queued()
         return ref
 
-    def get(self, refs: list, timeout: float | None, allow_partial: bool = False) -> list:
+    def get(self, refs: list, timeout: float | None, allow_partial: bool = False, fail_fast: bool = False) -> list:
         """Return the values of ``refs`` in order; raise the first failure, or ``YRTimeoutError``.
 
         With ``allow_partial`` slots that are not ready in time are ``None``, unless none is ready.
@@ -142,7 +143,10 @@ class Values:
         if not _NOT_HERE.isdisjoint(kinds):
             if not _NOT_ASKED.isdisjoint(kinds):
                 self._ask_for(ids, AWAY)
-            self._settle(ids, len(ids), deadline, began)
+            if fail_fast:
+                self._settle_or_raise(ids, deadline, began)
+            else:
+                self._settle(ids, len(ids), deadline, began)
             raw = list(map(values.get, ids, _OR_FOREIGN))
             kinds = set(map(type, raw))
             missing = raw.count(None) if type(None) in kinds else 0
@@ -314,6 +318,21 @@ class Values:
             session.wait(done, deadline, tuple(pending), missing)
         if session.dead and not done():
             raise self._ended(session.dead, "failed to get object")
+
+    def _settle_or_raise(self, ids: list[bytes], deadline: float, began: float) -> None:
+        """Wait for all objects, but look for a failure at intervals, so that results need not wake this thread."""
+        while True:
+            pause = _FAILURE_CHECK * (1 + len(ids) / 5000)
+            self._settle(ids, len(ids), min(deadline, time.monotonic() + pause), began)
+            raw = list(map(self._values.get, ids, _OR_FOREIGN))
+            if None not in raw:
+                return
+            for id, value in zip(ids, raw):
+                if isinstance(value, Failure):
+                    self._open(id, value, deadline)  # raises
+            if time.monotonic() >= deadline:
+                return
+            ids = [id for id, value in zip(ids, raw) if value is None]
 
     def _explain(self, id: bytes) -> None:
         """Say what keeps the first of the objects that are awaited from being made, if its call does not run."""

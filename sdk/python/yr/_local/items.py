@@ -64,6 +64,11 @@ class Items:
             self._changed.notify_all()
         return self._runtime.refer(self.result)
 
+    def exhausted(self) -> bool:
+        """Return whether :meth:`next` would return None at once."""
+        with self._changed:
+            return self._over and not self._ready
+
     def cancel(self) -> None:
         """End the items with the error of a cancelled call. The function stops at its next ``yield``."""
         if call := self.result.call:

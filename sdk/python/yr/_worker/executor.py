@@ -45,6 +45,7 @@ class Serial:
         self._lock = RLock()
         self._waiting = 0  # threads that wait
         tasks.serial = True
+        tasks.current_call = lambda: next(iter(self.running()), None)
         page[CHECKS_FENCE] = 0x101  # both bytes
         self._session.busy = lambda: self._running
         runtime.blocking = self._blocked
@@ -194,6 +195,7 @@ class Pool(Beside):
         self._waiting = 0
         self._told = False  # the agent knows that every running task waits
         self._mine = threading.local()
+        tasks.current_call = lambda: getattr(self._mine, "call", None)
         runtime.blocking = self._blocked
         while not lazy and self._add_thread():
             pass
@@ -267,7 +269,7 @@ class Pool(Beside):
                 return
             if done is not None:
                 session.arm()
-            done = task[0]
+            done, self._mine.call = task[0], task[1]
             tasks.run(task)
             del task
             if tasks.failed:

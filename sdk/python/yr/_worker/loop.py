@@ -32,6 +32,7 @@ class Loop(Beside):
         self._waiting: dict[Any, Any] = {}  # future -> how many references it awaits, if any
         self._cancelled: set[bytes] = set()  # IDs of the running tasks that their callers have cancelled
         self._reported_blocked = False  # the agent knows that every running task waits
+        tasks.current_call = lambda: self._running.get(_job.get())
         runtime.awaiting = self._awaiting
         threading.Thread(target=self._serve, name="yr-loop", daemon=True).start()
 

@@ -123,6 +123,11 @@ class MethodProxy:
         other._special |= bool(other._group)
         return other
 
+    @property
+    def is_generator(self) -> bool:
+        """Whether ``invoke`` returns an ``ObjectRefGenerator``."""
+        return self._method.generator
+
     def invoke_direct(self, *args: Any, **kwargs: Any) -> Any:
         """Call the method like :meth:`invoke`, as a direct call; see ``FunctionProxy.invoke_direct``."""
         return self.with_options(bypass_datasystem=True).invoke(*args, **kwargs)
@@ -237,6 +242,10 @@ class InstanceProxy(Snapshots):
         It does not wait for a constructor.
         """
         return self._resolved_id() != self._instance_id
+
+    def get_method(self, name: str) -> MethodProxy:
+        """Return a method, also one that a member of the handle hides. Raises ``AttributeError`` if there is none."""
+        return self._method(name)
 
     def is_activate(self) -> bool:
         """False once ``terminate`` was called on this handle; says nothing about the instance."""
