@@ -1,0 +1,126 @@
+"""Checks the options of tasks, actors and methods."""
+
+from __future__ import annotations
+
+import copy
+from numbers import Real
+from typing import Any
+
+from yr.ray._unsupported import message
+from yr.ray.runtime_env import RuntimeEnv
+from yr.ray import _strategies as strategies
+
+# Each table maps the name of an option to the types of its values. None is always allowed.
+_FOR_DASHBOARD: dict[str, Any] = {"name": str, "enable_task_events": bool, "_labels": dict, "_metadata": dict}
+_PLACEMENT: dict[str, Any] = {
+    "num_cpus": Real,
+    "num_gpus": Real,
+    "memory": Real,
+    "resources": dict,
+    "accelerator_type": str,
+    "label_selector": dict,
+    "runtime_env": dict,
+    "placement_group": object,
+    "placement_group_bundle_index": int,
+    "placement_group_capture_child_tasks": bool,
+    "scheduling_strategy": (
+        str,
+        strategies.PlacementGroupSchedulingStrategy,
+        strategies.NodeAffinitySchedulingStrategy,
+        strategies.NodeLabelSchedulingStrategy,
+    ),
+}
+_CALL: dict[str, Any] = {
+    "num_returns": (int, str),
+    "retry_exceptions": (bool, list, tuple),
+    "_generator_backpressure_num_objects": int,
+}
+_TYPES = {
+    "tasks": {**_FOR_DASHBOARD, **_PLACEMENT, **_CALL, "max_retries": int, "max_calls": int},
+    "methods": {**_FOR_DASHBOARD, **_CALL, "max_task_retries": int, "concurrency_group": str},
+    "actors": {
+        **_FOR_DASHBOARD,
+        **_PLACEMENT,
+        "namespace": str,
+        "lifetime": str,
+        "get_if_exists": bool,
+        "max_restarts": int,
+        "max_task_retries": int,
+        "max_concurrency": int,
+        "max_pending_calls": int,
+        "concurrency_groups": dict,
+        "allow_out_of_order_execution": bool,
+    },
+}
+_MINIMUMS = {
+    **dict.fromkeys(("num_cpus", "num_gpus", "memory", "num_returns", "max_calls"), 0),
+    **dict.fromkeys(("max_retries", "max_restarts", "max_task_retries"), -1),
+    "max_concurrency": 1,
+}
+_WORDS = {
+    "num_returns": ("streaming", "dynamic"),
+    "lifetime": ("detached", "non_detached"),
+    "scheduling_strategy": ("DEFAULT", "SPREAD"),
+}
+_UNSUPPORTED = ("object_store_memory", "fallback_strategy", "enable_tensor_transport", "tensor_transport")
+
+
+def checked(kind: str, options: dict[str, Any]) -> dict[str, Any]:
+    """Return the options of "tasks", "actors" or "methods", if they are valid.
+
+    Raises:
+        TypeError, ValueError: Ray would refuse an option too.
+        NotImplementedError: Ray has the option, but this package does not.
+    """
+    types = _TYPES[kind]
+    for name, value in options.items():
+        if name in _UNSUPPORTED or (name == "max_pending_calls" and value != -1):
+            if value:
+                raise NotImplementedError(message(f"the option {name}"))
+        elif name not in types:
+            raise ValueError(f"the option {name!r} is not supported for {kind}, which have {', '.join(sorted(types))}")
+        elif value is not None:
+            if not isinstance(value, types[name]):
+                raise TypeError(f"the option {name} must be of the type {types[name]}, but is {value!r}")
+            _check_value(name, value)
+    return options
+
+
+def _check_value(name: str, value: Any) -> None:
+    if isinstance(value, str):
+        if name in _WORDS and value not in _WORDS[name]:
+            raise ValueError(f"the option {name} cannot be {value!r}; the words that it takes are {_WORDS[name]}")
+    elif name in _MINIMUMS and value < _MINIMUMS[name]:
+        raise ValueError(f"the option {name} must be at least {_MINIMUMS[name]}, but is {value}")
+    elif name == "resources":
+        if "CPU" in value or "GPU" in value:
+            raise ValueError("the option resources cannot hold CPU or GPU; use num_cpus and num_gpus")
+        if not all(isinstance(amount, Real) and float(amount) >= 0 for amount in value.values()):
+            raise ValueError(f"the amounts of resources must be numbers of at least 0, but are {value}")
+    elif name == "runtime_env":
+        RuntimeEnv(**value)
+    elif name == "retry_exceptions" and not isinstance(value, bool) and not all(map(_is_exception_class, value)):
+        raise ValueError(f"the option retry_exceptions must be a bool or a list of exception classes, but is {value}")
+
+
+def _is_exception_class(value: Any) -> bool:
+    return isinstance(value, type) and issubclass(value, Exception)
+
+
+def retry_on(options: dict[str, Any]) -> Any:
+    """Return yr's ``retry_on`` for the option ``retry_exceptions``."""
+    classes = options.get("retry_exceptions")
+    if not classes:
+        return "crash"
+    return (Exception,) if classes is True else tuple(classes)
+
+
+def cache_key(options: dict[str, Any]) -> Any:
+    """Return a key that is equal for a call's options if they have the same effect. The call's name has none."""
+    text = repr({**options, "name": None} if "name" in options else options)
+    return (text, retry_on(options)) if "retry_exceptions" in options else text  # two classes may have one name
+
+
+def snapshot(options: dict[str, Any]) -> dict[str, Any]:
+    """Copy options that will be cached, because the caller may change their dicts, lists and strategies later."""
+    return {name: snapshot(value) if isinstance(value, dict) else copy.copy(value) for name, value in options.items()}

@@ -1,0 +1,121 @@
+"""Converts Ray's resources, scheduling strategies and runtime environment to yr's options."""
+
+from __future__ import annotations
+
+import itertools
+import re
+from typing import Any
+
+import yr
+from yr.ray import _cluster, _session
+from yr.ray._ids import NodeID
+from yr.ray.runtime_env import for_yr, inherit
+from yr.ray import _strategies as strategies
+
+_NO_TIME_LIMIT = -1
+_SMALL_CPU = 50  # millicores
+_OPERATORS = {
+    strategies.In: yr.OperatorType.LABEL_IN,
+    strategies.NotIn: yr.OperatorType.LABEL_NOT_IN,
+    strategies.Exists: yr.OperatorType.LABEL_EXISTS,
+    strategies.DoesNotExist: yr.OperatorType.LABEL_NOT_EXISTS,
+}
+turns = itertools.count()  # selects among the alternatives of "SPREAD"
+
+
+def alternatives(options: dict[str, Any], default_cpus: int, **actor: Any) -> list[dict[str, Any]]:
+    """Return fields of ``yr.InvokeOptions``. For "SPREAD" there is one set for each node, and callers take turns.
+
+    ``actor`` has further fields of the worker's ``Session``.
+    """
+    parent = _session.ensure()
+    resources = _requested(options, default_cpus)
+    strategy = _strategy(options, parent)
+    child = _session.Session(inherit(parent.runtime_env, options.get("runtime_env")), resources, **actor)
+    amounts = _cluster.to_yr(resources)
+    fields: dict[str, Any] = {"schedule_timeout_ms": _NO_TIME_LIMIT, "wait_for_node": True}
+    required = _conditions({key: _parse_selector(text) for key, text in (options.get("label_selector") or {}).items()})
+    preferences: list[list[yr.LabelOperator]] = [[]]
+
+    for name in resources:
+        if name.startswith(_cluster.NODE_RESOURCE):
+            del amounts[name]
+            names = [node.id for node in _cluster.live_nodes() if name in _cluster.implicit_resources(node)]
+            required.append(_on_nodes(names or [name]))
+    if (model := options.get("accelerator_type")) and "GPU" in resources:
+        amounts[f"GPU/.*{re.escape(model)}.*/count"] = amounts.pop("GPU/.+/count")
+    elif model:
+        raise ValueError("accelerator_type selects a model of GPU, so it needs num_gpus")
+
+    if isinstance(strategy, strategies.PlacementGroupSchedulingStrategy) and strategy.placement_group:
+        group = child.placement_group = strategy.placement_group
+        captures = strategy.placement_group_capture_child_tasks
+        child.captures_children = parent.captures_children if captures is None else captures
+        fields["resource_group_options"] = group._options_for(strategy.placement_group_bundle_index, resources)
+    elif isinstance(strategy, strategies.NodeAffinitySchedulingStrategy):
+        (preferences[0] if strategy.soft else required).append(_on_nodes([_node_name(strategy.node_id)]))
+        fields["wait_for_node"] = bool(strategy.soft)
+    elif isinstance(strategy, strategies.NodeLabelSchedulingStrategy):
+        required += _conditions(strategy.hard)
+        preferences = [_conditions(strategy.soft)]
+    elif strategy == "SPREAD" and len(nodes := _cluster.live_nodes()) > 1:
+        preferences = [[_on_nodes([node.id])] for node in nodes]
+
+    # yr warns that a small `cpu` may be a number of cores, but takes the same amount as a named resource.
+    cpu = amounts.pop("CPU") if amounts.get("CPU", 0) >= _SMALL_CPU else 0
+    fields.update(cpu=cpu, memory=amounts.pop("Memory", 0), custom_resources=amounts)
+    fields.update(runtime_env=for_yr(child.runtime_env), env=child.worker_variables())
+    return [{**fields, "schedule_affinities": _rules(required, preferred)} for preferred in preferences]
+
+
+def _requested(options: dict[str, Any], default_cpus: int) -> dict[str, float]:
+    cpus = default_cpus if options.get("num_cpus") is None else options["num_cpus"]
+    amounts = {"CPU": cpus, "GPU": options.get("num_gpus"), "memory": options.get("memory")}
+    amounts.update(options.get("resources") or {})
+    return {name: float(amount) for name, amount in amounts.items() if amount}
+
+
+def _strategy(options: dict[str, Any], parent: _session.Session) -> Any:
+    """Return the given strategy, or one for the older placement group options, or for an inherited group."""
+    if strategy := options.get("scheduling_strategy"):
+        return strategy
+    group = options.get("placement_group", "default")
+    if group == "default":
+        group = parent.placement_group if parent.captures_children else None
+    index, captures = (
+        options.get("placement_group_bundle_index", -1),
+        options.get("placement_group_capture_child_tasks"),
+    )
+    return strategies.PlacementGroupSchedulingStrategy(group, index, captures)
+
+
+def _parse_selector(text: str) -> strategies.In | strategies.NotIn:
+    """Parse a value of ``label_selector``: ``a``, ``!a``, ``in(a,b)`` or ``!in(a,b)``."""
+    operator = strategies.NotIn if text.startswith("!") else strategies.In
+    text = text.removeprefix("!")
+    several = re.fullmatch(r"in\((.*)\)", text)
+    return operator(*map(str.strip, several[1].split(","))) if several else operator(text)
+
+
+def _conditions(expressions: strategies.LabelMatchExpressionsT | None) -> list[yr.LabelOperator]:
+    conditions = []
+    for key, expression in (expressions or {}).items():
+        values = getattr(expression, "values", [])
+        if key == _cluster.NODE_ID_LABEL:
+            key, values = "NODE_ID", list(map(_node_name, values))
+        conditions.append(yr.LabelOperator(_OPERATORS[type(expression)], key, values))
+    return conditions
+
+
+def _node_name(node_id: str) -> str:
+    """Return yr's name of a live node. An unknown ID is returned unchanged, and matches no node."""
+    return next((node.id for node in _cluster.live_nodes() if NodeID.of(node.id).hex() == node_id), node_id)
+
+
+def _on_nodes(names: list[str]) -> yr.LabelOperator:
+    return yr.LabelOperator(yr.OperatorType.LABEL_IN, "NODE_ID", names)
+
+
+def _rules(required: list[yr.LabelOperator], preferred: list[yr.LabelOperator]) -> list[yr.Affinity]:
+    by_type = {yr.AffinityType.REQUIRED: required, yr.AffinityType.PREFERRED: preferred}
+    return [yr.Affinity(yr.AffinityKind.RESOURCE, kind, tests) for kind, tests in by_type.items() if tests]

@@ -1,0 +1,18 @@
+"""The errors for parts of Ray that ``yr.ray`` does not have."""
+
+from __future__ import annotations
+
+from collections.abc import Container
+from typing import Any
+
+
+def message(feature: str) -> str:
+    """Return the text of an error about a name or an option."""
+    return f"{feature} is not supported by yr.ray; docs/from-ray.md lists what is"
+
+
+def refuse_arguments(function: str, given: dict[str, Any], accepted: Container[str] = ()) -> None:
+    """Raise ``NotImplementedError`` for the first argument that is neither accepted nor empty."""
+    for name, value in given.items():
+        if value and name not in accepted:
+            raise NotImplementedError(message(f"{function}({name}=...)"))

@@ -1,0 +1,197 @@
+"""The functions and classes that workers run in place of the user's own."""
+
+from __future__ import annotations
+
+import inspect
+import itertools
+import sys
+import types
+from typing import Any, Callable, NoReturn
+
+from yr import apis, worker
+from yr.ray import _options, _session
+from yr.ray._errors import ConstructorError
+from yr.ray._objects import DynamicObjectRefGenerator
+from yr.ray._unsupported import message, refuse_arguments
+
+METHOD_OPTIONS = "__ray_method_options__"  # the attribute in which @ray.method keeps its keywords
+# A handle from get_actor knows only the names of methods, so a method's defaults are kept in companion methods.
+# Their names are these prefixes, followed by the method's name.
+ADAPTER = "__ray_adapt__"  # __ray_adapt__ with the method's number of results and concurrency group
+ADAPTED = "__ray_adapted__"  # the method with its default options, if those need __ray_adapt__
+
+
+def is_generator(function: Any) -> bool:
+    """Return whether a function yields."""
+    return inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function)
+
+
+def _copy_interface(source: Any, wrapper: Any) -> Any:
+    """Give a wrapper the source's name and parameters. Annotations and default values need not be picklable."""
+    for name in ("__module__", "__name__", "__qualname__"):
+        setattr(wrapper, name, getattr(source, name, None) or getattr(wrapper, name))
+    wrapper.__annotations__ = {}
+    try:
+        parameters = inspect.signature(source, follow_wrapped=False).parameters.values()
+    except (TypeError, ValueError, NameError):  # a built-in, or an annotation that cannot be evaluated
+        parameters = inspect.signature(lambda *args, **kwargs: None).parameters.values()
+    wrapper.__signature__ = inspect.Signature(
+        [p.replace(annotation=p.empty, default=p.empty if p.default is p.empty else None) for p in parameters]
+    )
+    return wrapper
+
+
+def _collected(result: Any, num_returns: Any) -> Any:
+    if num_returns == "dynamic":
+        return DynamicObjectRefGenerator(result)
+    return list(result) if inspect.isgenerator(result) else result
+
+
+class _Task:
+    """Holds a task's function.
+
+    yr pickles a function again when its globals change, but does not look into an object with a ``__reduce__``.
+    So the function keeps the globals of its first call, as in Ray.
+    """
+
+    def __init__(self, function: Callable[..., Any], collects: str, max_calls: int) -> None:
+        self._function, self._collects, self._max_calls = function, collects, max_calls
+        self._calls = 0
+        self.run = self._run if collects or max_calls else function
+
+    def _run(self, /, *args: Any, **kwargs: Any) -> Any:
+        self._calls += 1
+        if self._calls == self._max_calls:
+            worker.retire()
+        result = self._function(*args, **kwargs)
+        return _collected(result, self._collects) if self._collects else result
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return _Task, (self._function, self._collects, self._max_calls)
+
+
+def task_function(function: Callable[..., Any], collects: str, max_calls: int) -> Any:
+    """Wrap a task. A generator streams its items unless ``collects`` is "list" or "dynamic"."""
+    task = _Task(function, collects, max_calls)
+
+    # These use no globals and no closure, which yr would check for changes at every call.
+    def call(*args: Any, _yr_task: _Task = task, **kwargs: Any) -> Any:
+        return _yr_task.run(*args, **kwargs)
+
+    def stream(*args: Any, _yr_task: _Task = task, **kwargs: Any) -> Any:
+        yield from _yr_task.run(*args, **kwargs)
+
+    return _copy_interface(function, stream if is_generator(function) and not collects else call)
+
+
+def exit_actor() -> NoReturn:
+    """End the actor that calls this, without a restart. Its unfinished calls fail with ``ActorDiedError``."""
+    if not _session.ensure().is_actor:
+        raise TypeError("exit_actor was called outside of an actor; a task ends by returning")
+    apis.exit()
+    sys.exit(0)
+
+
+class _ActorMethods:
+    """The methods that every actor has."""
+
+    __slots__ = ()
+
+    def __ray_ready__(self) -> bool:
+        return True
+
+    def __ray_call__(self, function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Any:
+        return function(self, *args, **kwargs)
+
+    def __ray_terminate__(self) -> None:
+        exit_actor()
+
+    def __yr_shutdown__(self, grace_seconds: int) -> None:
+        if hasattr(type(self), "__ray_shutdown__"):
+            self.__ray_shutdown__()  # type: ignore[attr-defined]
+
+    def __ray_adapt__(self, name: str, options: dict[str, Any], /, *args: Any, **kwargs: Any) -> Any:
+        """Call a method with options that yr's methods lack: retries after exceptions, and collected items."""
+        method = getattr(self, name)
+        options = {**getattr(method, METHOD_OPTIONS, {}), **options}
+        if inspect.iscoroutinefunction(method):
+            return _retry_coroutine(lambda: method(*args, **kwargs), options)
+        for retries in itertools.count():
+            try:
+                return _collected(method(*args, **kwargs), options.get("num_returns"))
+            except _retried_errors(options, retries):
+                continue
+
+
+async def _retry_coroutine(start: Callable[[], Any], options: dict[str, Any]) -> Any:
+    for retries in itertools.count():
+        try:
+            return await start()
+        except _retried_errors(options, retries):
+            continue
+
+
+def _retried_errors(options: dict[str, Any], retries: int) -> tuple[type[Exception], ...]:
+    limit = options.get("max_task_retries", _session.ensure().max_task_retries)
+    return _options.retry_on(options) if options.get("retry_exceptions") and retries != limit else ()
+
+
+def needs_adapter(generator: bool, options: dict[str, Any]) -> bool:
+    """Return whether a method with these options must be called through ``__ray_adapt__``."""
+    num_returns = options.get("num_returns")
+    if generator and num_returns in (None, "streaming"):
+        refuse_arguments("a generator method", {"retry_exceptions": options.get("retry_exceptions")})
+        return False
+    if num_returns == "streaming":
+        raise ValueError('num_returns="streaming" needs a method that yields')
+    return generator or num_returns == "dynamic" or bool(options.get("retry_exceptions"))
+
+
+def method_fields(options: dict[str, Any]) -> dict[str, Any]:
+    """Return the keywords of ``yr.method`` for the options of a method."""
+    fields = {"return_nums": options["num_returns"]} if isinstance(options.get("num_returns"), int) else {}
+    if "concurrency_group" in options:
+        fields["concurrency_group"] = options["concurrency_group"]
+    return fields
+
+
+def actor_class(user_class: Any) -> type:
+    """Return the subclass whose instances are the actors of a class."""
+
+    def construct(self: Any, /, *args: Any, **kwargs: Any) -> None:
+        try:
+            started = user_class.__init__(self, *args, **kwargs)
+            if started is not None:
+                _finish_constructor(started)
+        except Exception as e:
+            raise ConstructorError(e) from e
+
+    constructor = (lambda self: None) if user_class.__init__ is object.__init__ else user_class.__init__
+    members = {name: getattr(user_class, name) for name in ("__module__", "__qualname__", "__doc__")}
+    members.update(__init__=_copy_interface(constructor, construct))
+    for name in dir(user_class):
+        method = inspect.getattr_static(user_class, name, None)
+        options = vars(method).get(METHOD_OPTIONS) if inspect.isfunction(method) else None
+        if options:
+            with_defaults = apis.method(**method_fields(options))
+            members[ADAPTER + name] = with_defaults(_adapter())
+            if needs_adapter(is_generator(method), options):
+                members[ADAPTED + name] = with_defaults(_copy_interface(method, _adapter(name, {})))
+    return types.new_class(user_class.__name__, (user_class, _ActorMethods), exec_body=lambda ns: ns.update(members))
+
+
+def _finish_constructor(coroutine: Any) -> None:
+    """Run an ``async def __init__``, which cannot wait because the event loop is inside the constructor."""
+    try:
+        coroutine.send(None)
+    except StopIteration:
+        return
+    coroutine.close()
+    raise NotImplementedError(message("an `async def __init__` that waits"))
+
+
+def _adapter(*first: Any) -> Callable[..., Any]:
+    def call(self: _ActorMethods, /, *args: Any, **kwargs: Any) -> Any:
+        return self.__ray_adapt__(*first, *args, **kwargs)
+
+    return call

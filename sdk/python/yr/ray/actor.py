@@ -1,0 +1,254 @@
+"""Actors, on yr's instances."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import math
+import warnings
+from types import GenericAlias
+from typing import Any, Callable, NoReturn
+
+import yr
+from yr import apis, object_ref
+from yr.ray import _options, _placement, _session, _wrappers
+from yr.ray._errors import translate
+from yr.ray._ids import ActorID
+from yr.ray._objects import ObjectRef, converted
+from yr.ray._unsupported import message
+from yr.ray._wrappers import exit_actor as exit_actor
+from yr.ray.exceptions import ActorAlreadyExistsError, ActorDiedError
+
+_MAX_CONCURRENCY = 1000  # of yr's instances
+_YrObjectRef = object_ref.ObjectRef
+
+
+class ActorClassInheritanceException(TypeError):
+    """An actor class was used as a base class."""
+
+
+class ActorMethod:
+    """A method of an actor. It keeps the actor alive, as a handle does."""
+
+    def __init__(self, instance: yr.InstanceProxy, name: str, options: dict[str, Any]) -> None:
+        self._instance, self._method_name, self._options = instance, name, options
+        own = yr.InstanceProxy.get_method(instance, name)
+        target = _find_method(instance, _wrappers.ADAPTED + name) or own
+        self._invoke: Callable[..., Any] = target.invoke
+        if not options:
+            return
+        fields = _wrappers.method_fields(options)
+        adapted_by_default = target is not own and options.get("num_returns") != "streaming"
+        if adapted_by_default or _wrappers.needs_adapter(own.is_generator, options):
+            adapter = _find_method(instance, _wrappers.ADAPTER + name) or _find_method(instance, _wrappers.ADAPTER)
+            adapter = adapter.with_options(**fields)
+            self._invoke = functools.partial(adapter.invoke, name, options)
+        else:
+            self._invoke = own.with_options(**fields).invoke
+
+    def remote(self, /, *args: Any, **kwargs: Any) -> Any:
+        """hot: start a call, and return its reference, a list of references, or a generator."""
+        result = self._invoke(*args, **kwargs)
+        if type(result) is _YrObjectRef:
+            result.__class__ = ObjectRef
+            return result
+        return converted(result)
+
+    def options(self, **options: Any) -> ActorMethod:
+        """Return the method with some options changed."""
+        return ActorMethod(self._instance, self._method_name, {**self._options, **_method_options(options)})
+
+    def _remote(self, args: Any = None, kwargs: Any = None, **options: Any) -> Any:
+        return self.options(**options).remote(*(args or ()), **(kwargs or {}))
+
+    def bind(self, *args: Any, **kwargs: Any) -> NoReturn:
+        """Refuse to build a graph."""
+        raise NotImplementedError(message("ray.dag"))
+
+    def __call__(self, *args: Any, **kwargs: Any) -> NoReturn:
+        """Refuse a direct call."""
+        raise TypeError(f"an actor's method cannot be called directly; use {self._method_name}.remote()")
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return ActorMethod, (self._instance, self._method_name, self._options)
+
+
+def _find_method(instance: yr.InstanceProxy, name: str) -> Any:
+    try:
+        return yr.InstanceProxy.get_method(instance, name)
+    except AttributeError:
+        return None
+
+
+class ActorHandle:
+    """A handle of an actor, whose attributes are the actor's methods."""
+
+    __class_getitem__ = classmethod(GenericAlias)  # type: ignore[var-annotated]
+
+    def __init__(self, instance: yr.InstanceProxy) -> None:
+        self._yr_instance = instance
+
+    def __getattr__(self, name: str) -> ActorMethod:
+        if name == "_yr_instance":
+            raise AttributeError(name)
+        found = vars(self)[name] = ActorMethod(self._yr_instance, name, {})
+        return found
+
+    @property
+    def _actor_id(self) -> ActorID:
+        return ActorID.of(self._yr_instance.instance_id)
+
+    _ray_actor_id = _actor_id
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, ActorHandle) and other._yr_instance.instance_id == self._yr_instance.instance_id
+
+    def __hash__(self) -> int:
+        return hash(self._yr_instance.instance_id)
+
+    def __repr__(self) -> str:
+        return f"Actor({self._yr_instance!r}, {self._actor_id.hex()})"
+
+    def __deepcopy__(self, memo: dict[int, Any]) -> ActorHandle:
+        return self
+
+    def __reduce_ex__(self, protocol: Any) -> tuple[Any, ...]:
+        return ActorHandle, (self._yr_instance,)
+
+
+ActorProxy = ActorHandle
+
+
+class ActorClass:
+    """A class with ``@ray.remote``, or a variant of one with other options. Other attributes are the class's own."""
+
+    __class_getitem__ = classmethod(GenericAlias)  # type: ignore[var-annotated]
+
+    def __init__(self, user_class: type, options: dict[str, Any]) -> None:
+        self.__setstate__((user_class, _options.checked("actors", options)))
+
+    def remote(self, /, *args: Any, **kwargs: Any) -> ActorHandle:
+        """Start an actor, and return its handle at once.
+
+        Raises:
+            ActorAlreadyExistsError: its name is taken, and ``get_if_exists`` is not set.
+        """
+        options = self._default_options
+        name, namespace = options.get("name"), options.get("namespace")
+        if name == "" or namespace == "":
+            raise ValueError("the name and the namespace of an actor cannot be empty")
+        if options.get("get_if_exists"):
+            if name is None:
+                raise ValueError("get_if_exists needs a name")
+            with contextlib.suppress(ValueError):
+                return get_actor(name, namespace)
+        instance = self._yr_class().with_options(**_instance_fields(options)).invoke(*args, **kwargs)
+        if name is None or not yr.InstanceProxy.existed(instance):
+            return ActorHandle(instance)
+        del instance  # a traceback must not keep the other actor alive
+        if options.get("get_if_exists"):
+            return get_actor(name, namespace)
+        raise ActorAlreadyExistsError(f"the name {name!r} is already taken; use another, or ray.get_actor({name!r})")
+
+    def options(self, **options: Any) -> ActorClass:
+        """Return the class with some options changed. This class keeps its own."""
+        variant = ActorClass(self.__ray_actor_class__, {**self._default_options, **options})
+        variant._yr_class = self._yr_class
+        return variant
+
+    def _remote(self, args: Any = None, kwargs: Any = None, **options: Any) -> ActorHandle:
+        return self.options(**options).remote(*(args or ()), **(kwargs or {}))
+
+    def bind(self, *args: Any, **kwargs: Any) -> NoReturn:
+        """Refuse to build a graph."""
+        raise NotImplementedError(message("ray.dag"))
+
+    def __getattr__(self, name: str) -> Any:
+        if name.startswith("__") and name not in ("__name__", "__qualname__"):
+            raise AttributeError(name)
+        return getattr(self.__ray_actor_class__, name)
+
+    def __call__(self, *args: Any, **kwargs: Any) -> NoReturn:
+        """Refuse a direct call."""
+        raise TypeError(f"an actor class cannot be instantiated directly; use {self.__name__}.remote()")
+
+    def __mro_entries__(self, bases: tuple[Any, ...]) -> NoReturn:
+        raise ActorClassInheritanceException(f"{self.__name__} is an actor class; derive from a plain class instead")
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return object.__new__, (ActorClass,), (self.__ray_actor_class__, self._default_options)
+
+    def __setstate__(self, state: tuple[type, dict[str, Any]]) -> None:
+        self.__ray_actor_class__, self._default_options = state
+        # This waits for the first actor, because a class is still empty while a cycle through it is unpickled.
+        self._yr_class: Callable[[], Any] = functools.cache(lambda: apis.instance(_wrappers.actor_class(state[0])))
+
+
+def _instance_fields(options: dict[str, Any]) -> dict[str, Any]:
+    """Return the keywords of yr's ``with_options`` for the options of an actor."""
+    restarts, retries = options.get("max_restarts") or 0, options.get("max_task_retries") or 0
+    # An actor reserves no CPU by default, but one CPU if it asks for any other resource.
+    asks = any(options.get(name) is not None for name in ("num_gpus", "resources", "accelerator_type"))
+    session = {"is_actor": True, "actor_name": options.get("name"), "max_task_retries": retries}
+    choices = _placement.alternatives(options, default_cpus=int(asks), **session)
+    fields = choices[next(_placement.turns) % len(choices)] if len(choices) > 1 else choices[0]
+    fields.update({name: options[name] for name in ("name", "namespace", "concurrency_groups") if options.get(name)})
+    fields.update(
+        recover_retry_times=math.inf if restarts == -1 else restarts,
+        method_retry_times=None if retries == -1 else retries,
+        custom_extensions={"RECOVER_RETRY_TIMEOUT": "0"},
+    )
+    if options.get("lifetime") == "detached":
+        fields["lifetime"] = "detached"
+    else:
+        fields["end_with_handles"] = True
+    if options.get("max_concurrency"):
+        fields["concurrency"] = min(options["max_concurrency"], _MAX_CONCURRENCY)
+    if options.get("allow_out_of_order_execution") is not None:
+        fields["need_order"] = not options["allow_out_of_order_execution"]
+    return fields
+
+
+def _method_options(options: dict[str, Any]) -> dict[str, Any]:
+    given = {name: value for name, value in _options.checked("methods", options).items() if value is not None}
+    if "max_task_retries" in given and not given.get("retry_exceptions"):
+        text = "on yr.ray, a method's max_task_retries applies only to exceptions; set the actor's for crashes"
+        warnings.warn(text, RuntimeWarning, stacklevel=3)
+    return given
+
+
+def method(function: Any = None, /, **options: Any) -> Any:
+    """Set the default options of an actor's method, as in ``@ray.method(num_returns=2)``."""
+    options = _method_options(options)
+
+    def decorate(target: Any) -> Any:
+        setattr(getattr(target, "__func__", target), _wrappers.METHOD_OPTIONS, options)
+        return apis.method(**_wrappers.method_fields(options))(target)
+
+    return decorate if function is None else decorate(function)
+
+
+def get_actor(name: str, namespace: str | None = None) -> ActorHandle:
+    """Return a handle of a named actor, or raise ``ValueError``. The default namespace is the program's."""
+    if not name or namespace == "":
+        raise ValueError("the name and the namespace of an actor cannot be empty")
+    _session.ensure()
+    try:
+        return ActorHandle(apis.get_instance(name, namespace or "", timeout=0, ready=False))
+    except yr.YRTimeoutError:
+        where = namespace or apis.get_namespace()
+        raise ValueError(
+            f"Failed to look up actor {name!r}: no live actor in namespace {where!r} has that name"
+        ) from None
+
+
+def kill(actor: ActorHandle, *, no_restart: bool = True) -> None:
+    """Kill an actor's process. With ``no_restart=False``, an actor with restarts left gets a new one."""
+    if not isinstance(actor, ActorHandle):
+        raise ValueError(f"ray.kill takes an actor's handle, but got {type(actor)}; ray.cancel stops a task")
+    _session.ensure()
+    try:
+        apis.kill_instance(actor._yr_instance, force=True, restart=not no_restart)
+    except yr.YRError as e:
+        if not isinstance(error := translate(e), ActorDiedError):
+            raise error from None

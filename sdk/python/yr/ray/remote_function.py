@@ -1,0 +1,111 @@
+"""Remote functions, on yr's functions."""
+
+from __future__ import annotations
+
+import inspect
+import math
+from types import GenericAlias
+from typing import Any, Callable, NoReturn
+
+import yr
+from yr import object_ref
+from yr.ray import _options, _placement, _session, _wrappers
+from yr.ray._objects import ObjectRef, converted
+from yr.ray._unsupported import message
+
+_DEFAULT_RETRIES = 3
+_MAX_VARIANTS = 256  # results of options() that one function caches
+_YrObjectRef = object_ref.ObjectRef
+
+
+class RemoteFunction:
+    """A function with ``@ray.remote``, or a variant of one with other options."""
+
+    __class_getitem__ = classmethod(GenericAlias)  # type: ignore[var-annotated]
+    _invoke: Callable[..., Any]
+
+    def __init__(self, function: Callable[..., Any], options: dict[str, Any]) -> None:
+        if inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function):
+            raise ValueError(f"the task {function.__qualname__} cannot be async; call asyncio.run in a plain function")
+        self.__setstate__((function, _options.checked("tasks", options), {}))
+
+    def remote(self, /, *args: Any, **kwargs: Any) -> Any:
+        """hot: start a call, and return its reference, a list of references, or a generator."""
+        if self._bound_to is not _session.current:
+            self._bind()
+        result = self._invoke(*args, **kwargs)
+        if type(result) is _YrObjectRef:
+            result.__class__ = ObjectRef
+            return result
+        return converted(result)
+
+    def options(self, **options: Any) -> RemoteFunction:
+        """Return the function with some options changed. This function keeps its own."""
+        key = _options.cache_key(options)
+        variant = self._variants.get(key)
+        if variant is None:
+            if "max_calls" in options:
+                raise ValueError("max_calls can only be set in @ray.remote")
+            variant = RemoteFunction(self._function, {**self._default_options, **_options.snapshot(options)})
+            variant._proxies = self._proxies
+            if len(self._variants) >= _MAX_VARIANTS:
+                self._variants.clear()
+            self._variants[key] = variant
+        return variant
+
+    def _remote(self, args: Any = None, kwargs: Any = None, **options: Any) -> Any:
+        return self.options(**options).remote(*(args or ()), **(kwargs or {}))
+
+    def bind(self, *args: Any, **kwargs: Any) -> NoReturn:
+        """Refuse to build a graph."""
+        raise NotImplementedError(message("ray.dag"))
+
+    def _bind(self) -> None:
+        """Convert the options for the current session."""
+        session, options = _session.ensure(), self._default_options
+        num_returns = options.get("num_returns")
+        retries = _DEFAULT_RETRIES if options.get("max_retries") is None else options["max_retries"]
+        calls = [
+            self._proxy()
+            .with_options(
+                return_nums=num_returns if isinstance(num_returns, int) else 1,
+                retry_times=math.inf if retries == -1 else retries,
+                retry_on=_options.retry_on(options),
+                **fields,
+            )
+            .invoke
+            for fields in _placement.alternatives(options, default_cpus=1)
+        ]
+
+        def in_turns(*args: Any, **kwargs: Any) -> Any:
+            return calls[next(_placement.turns) % len(calls)](*args, **kwargs)
+
+        self._invoke = calls[0] if len(calls) == 1 else in_turns
+        self._bound_to: object = session
+
+    def _proxy(self) -> Any:
+        """Return yr's function. Variants share it, so that the code is pickled and loaded once."""
+        options, yields = self._default_options, _wrappers.is_generator(self._function)
+        num_returns, max_calls = options.get("num_returns"), options.get("max_calls")
+        if num_returns == "streaming" and not yields:
+            raise ValueError('num_returns="streaming" needs a function that yields')
+        if max_calls is None:
+            max_calls = 1 if options.get("num_gpus") else 0  # only the end of a process frees all of a GPU's memory
+        collects = "dynamic" if num_returns == "dynamic" else "list" if yields and isinstance(num_returns, int) else ""
+        key = collects, max_calls
+        if key not in self._proxies:
+            self._proxies[key] = yr.invoke(_wrappers.task_function(self._function, *key))
+        return self._proxies[key]
+
+    def __call__(self, *args: Any, **kwargs: Any) -> NoReturn:
+        """Refuse a direct call."""
+        raise TypeError(f"a remote function cannot be called directly; use {self._function.__name__}.remote()")
+
+    def __getstate__(self) -> tuple[Any, ...]:
+        return self._function, self._default_options, dict(self._proxies)
+
+    def __setstate__(self, state: tuple[Any, dict[str, Any], dict[tuple[str, int], Any]]) -> None:
+        self._function, self._default_options, self._proxies = state
+        self.__name__, self.__doc__ = self._function.__name__, self._function.__doc__
+        self._variants: dict[Any, RemoteFunction] = {}
+        self._bound_to = False  # the session that _invoke was made for

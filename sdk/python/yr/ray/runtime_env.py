@@ -1,0 +1,96 @@
+"""``ray.runtime_env``: checks a runtime environment, and converts it to yr's."""
+
+from __future__ import annotations
+
+import json
+import os
+from typing import Any
+
+from yr.ray._unsupported import message
+
+_KEYS = ("env_vars", "working_dir", "py_modules", "pip", "uv", "conda", "image_uri", "worker_process_setup_hook")
+
+
+class RuntimeEnv(dict[str, Any]):
+    """The packages, files and variables of workers, as a checked dictionary."""
+
+    def __init__(self, **fields: Any) -> None:
+        super().__init__({key: value for key, value in fields.items() if value is not None})
+        for key, value in self.items():
+            if value and key not in _KEYS:
+                raise NotImplementedError(message(f"runtime_env[{key!r}]"))
+        if sum(key in self for key in ("pip", "uv", "conda")) > 1:
+            raise ValueError("a runtime_env can have only one of 'pip', 'uv' and 'conda'")
+        variables = self.env_vars()
+        if not isinstance(variables, dict) or not all(isinstance(s, str) for s in (*variables, *variables.values())):
+            raise TypeError("runtime_env['env_vars'] must be a dict whose keys and values are strings")
+
+    def env_vars(self) -> Any:
+        """Return the environment variables."""
+        return self.get("env_vars", {})
+
+    def working_dir(self) -> str:
+        """Return the working directory, or an empty string."""
+        return str(self.get("working_dir", ""))
+
+    def py_modules(self) -> list[Any]:
+        """Return the modules that are uploaded."""
+        return list(self.get("py_modules", ()))
+
+    def to_dict(self) -> dict[str, Any]:
+        """Return a plain dictionary."""
+        return dict(self)
+
+    def serialize(self) -> str:
+        """Return the environment as JSON."""
+        return json.dumps(self, sort_keys=True)
+
+    @classmethod
+    def deserialize(cls, serialized_runtime_env: str) -> RuntimeEnv:
+        """Return the environment for a result of :meth:`serialize`."""
+        return cls(**json.loads(serialized_runtime_env))
+
+
+def inherit(parent: dict[str, Any], given: dict[str, Any] | None) -> dict[str, Any]:
+    """Return the parent's environment, overridden by another. The result does not depend on the current directory."""
+    own = dict(RuntimeEnv(**(given or {})))
+    if "env_vars" in own:
+        own["env_vars"] = {**parent.get("env_vars", {}), **own["env_vars"]}
+    if "working_dir" in own:
+        own["working_dir"] = _absolute("working_dir", own["working_dir"])
+    if "py_modules" in own:
+        own["py_modules"] = [_absolute("py_modules", _path_of(module)) for module in own["py_modules"]]
+    for installer in own.keys() & {"pip", "uv"}:
+        own[installer] = _requirements(installer, own[installer])
+    return {**parent, **own}
+
+
+def for_yr(env: dict[str, Any]) -> dict[str, Any]:
+    """Convert a result of :func:`inherit` to yr's ``runtime_env``."""
+    renamed = {"uv": "pip", "image_uri": "image"}
+    return {renamed.get(key, key): value for key, value in env.items() if value and key != "worker_process_setup_hook"}
+
+
+def _path_of(module: Any) -> Any:
+    return next(iter(getattr(module, "__path__", ())), None) or getattr(module, "__file__", module)
+
+
+def _absolute(key: str, location: Any) -> str:
+    path: str = os.fspath(location)
+    if "://" in path:
+        return path
+    if not os.path.exists(path):
+        raise ValueError(f"runtime_env[{key!r}]: {path} does not exist")
+    return os.path.abspath(path)
+
+
+def _requirements(installer: str, given: Any) -> list[str]:
+    if isinstance(given, dict):
+        for key, value in given.items():
+            if value and key not in ("packages", "pip_install_options"):
+                raise NotImplementedError(message(f"runtime_env[{installer!r}][{key!r}]"))
+        return [*given.get("pip_install_options", ()), *_requirements(installer, given["packages"])]
+    if isinstance(given, (str, os.PathLike)):
+        with open(_absolute(installer, given), encoding="utf-8") as file:
+            return [requirement for line in file if (requirement := f" {line}".partition(" #")[0].strip())]
+    return list(given)

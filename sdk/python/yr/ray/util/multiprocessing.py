@@ -1,0 +1,109 @@
+"""``Pool``: the standard library's pool, whose processes are actors."""
+
+from __future__ import annotations
+
+import os
+import threading
+from collections.abc import Iterable
+from multiprocessing import TimeoutError as TimeoutError  # noqa: A004
+from multiprocessing.pool import AsyncResult as AsyncResult, ThreadPool
+from typing import Any, Callable
+
+from yr.ray import _session
+from yr.ray._cluster import cluster_resources
+from yr.ray._objects import get
+from yr.ray._unsupported import refuse_arguments
+from yr.ray.actor import ActorClass, ActorHandle, kill
+from yr.ray.exceptions import RayTaskError
+
+
+class _PoolActor:
+    def __init__(self, initializer: Callable[..., Any] | None, initargs: tuple[Any, ...]) -> None:
+        if initializer is not None:
+            initializer(*initargs)
+
+    def run(self, function: Callable[..., Any], args: Any, kwargs: Any) -> Any:
+        return function(*args, **kwargs)
+
+
+_ACTOR_CLASS = ActorClass(_PoolActor, {"num_cpus": 0})
+
+
+class _Actors:
+    """One actor for each thread of a pool."""
+
+    def __init__(self, start: Callable[[], ActorHandle], max_tasks: int | None) -> None:
+        self._start, self._max_tasks = start, max_tasks
+        self._lock = threading.Lock()  # protects the fields below
+        self._by_thread: dict[int, tuple[ActorHandle, int]] = {}  # with the number of tasks that the actor was given
+        self._killed = False
+
+    def run(self, function: Callable[..., Any], args: Any, kwargs: Any) -> Any:
+        with self._lock:
+            if self._killed:
+                raise ValueError("the pool was terminated")
+            actor, tasks = self._by_thread.get(threading.get_ident(), (None, 0))
+            if actor is None or tasks == self._max_tasks:
+                actor, tasks = self._start(), 0
+            self._by_thread[threading.get_ident()] = actor, tasks + 1
+        try:
+            return get(actor.run.remote(function, args, kwargs))
+        except RayTaskError as e:
+            raise e.cause from e
+
+    def kill(self) -> None:
+        with self._lock:
+            self._killed = True
+        for actor, _ in self._by_thread.values() if _session.is_initialized() else ():
+            kill(actor)
+
+    def release(self) -> None:
+        self._by_thread.clear()
+
+
+class Pool(ThreadPool):
+    """A ``multiprocessing.Pool`` that runs in the cluster, by default with one process for each of its CPUs.
+
+    The standard library splits the work and collects the results. Each of its threads passes chunks to an actor.
+    """
+
+    _state = "INIT"  # read by the base's __del__, also when the constructor has raised
+
+    def __init__(
+        self,
+        processes: int | None = None,
+        initializer: Callable[..., Any] | None = None,
+        initargs: Iterable[Any] | None = None,
+        maxtasksperchild: int | None = None,
+        context: Any = None,
+        ray_address: str | None = None,
+        ray_remote_args: dict[str, Any] | None = None,
+    ) -> None:
+        refuse_arguments("Pool", {"context": context})
+        if processes is not None and processes < 1:
+            raise ValueError(f"a pool needs at least one process, but processes is {processes}")
+        if not _session.is_initialized():
+            _session.init(ray_address, num_cpus=None if ray_address or os.environ.get("RAY_ADDRESS") else processes)
+        cpus = max(1, int(cluster_resources().get("CPU", 0)))
+        if processes and processes > cpus:
+            raise ValueError(f"a pool of {processes} processes is too large for a cluster with {cpus} CPUs")
+        actor_class = _ACTOR_CLASS.options(**{"scheduling_strategy": "SPREAD", **(ray_remote_args or {})})
+        arguments = tuple(initargs or ())
+        self._actors = _Actors(lambda: actor_class.remote(initializer, arguments), maxtasksperchild)
+        super().__init__(processes or cpus)
+
+    def _setup_queues(self) -> None:
+        super()._setup_queues()  # type: ignore[misc]
+        put, run = self._inqueue.put, self._actors.run  # type: ignore[attr-defined]
+        # A task is (job, index, function, args, kwargs), and None stops a thread.
+        self._quick_put = lambda task: put(task and (*task[:2], run, task[2:], {}))
+
+    def terminate(self) -> None:
+        """Kill the processes, and drop unfinished work."""
+        super().terminate()
+        self._actors.kill()
+
+    def join(self) -> None:
+        """Wait for the work of a closed pool, and end its processes."""
+        super().join()
+        self._actors.release()
