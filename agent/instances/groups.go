@@ -21,8 +21,10 @@ func (in *Instance) assignGroup(c *calls.Call) {
 	}
 }
 
+// knowsGroup is true of any name while the options are unknown, after a restart of the daemon. The calls are submitted
+// again when the worker has reported the options.
 func (in *Instance) knowsGroup(name string) bool {
-	return name == "" || in.options.GetConcurrencyGroups()[name] > 0
+	return name == "" || in.options == nil || in.options.GetConcurrencyGroups()[name] > 0
 }
 
 func (in *Instance) failUnknownGroup(c *calls.Call) {

@@ -192,7 +192,7 @@ class FunctionProxy(Generic[P, T_co]):
         """
         return self._variant(self.invoke_options, changes)
 
-    def _variant(self, base: InvokeOptions, changes: dict[str, Any]) -> FunctionProxy[..., Any]:
+    def _variant(self, base: InvokeOptions, changes: dict[str, Any]) -> FunctionProxy[Any, Any]:
         """hot: return a copy that shares the checks, the code and the definition of earlier equal copies."""
         variants = self._variants
         key: Any = tuple(changes.items())
