@@ -193,6 +193,10 @@ bench-room: build ## the wait for room that an idle worker of another kind holds
 bench-sharing: build ## two programs on 1, 3 and 8 nodes, a service beside a batch, and the cost of waiting work (ARGS=3 rounds)
 	PYTHONPATH=sdk/python $(PYTHON) bench/sharing.py $(ARGS)
 
+.PHONY: bench-locality
+bench-locality: build ## the share of a pipeline's bytes that moves between three nodes
+	PYTHONPATH=sdk/python $(PYTHON) bench/locality.py
+
 .PHONY: bench-containers
 bench-containers: build ## as root: a sandbox's start beside `runc run`, its idle memory, and workers with and without containers and cgroups
 	@scripts/setup.sh containers

@@ -19,6 +19,15 @@ func (t *Table) Nodes(o *Object) (primary yr.Node, copyHere bool) {
 	return t.loop.Node, false
 }
 
+// ProbablyOn reports whether a node has a ready object. A peer that was sent its location is assumed to have a copy.
+func (t *Table) ProbablyOn(o *Object, node yr.Node) bool {
+	if node == t.loop.Node {
+		return !onlyAtPeer(o)
+	}
+	primary, _ := t.Nodes(o)
+	return node == primary || t.references.MayHaveCopy(t.peers.Get(node), o.ID)
+}
+
 // HandleLocate responds with the sizes and nodes of objects, when all have a value or the request's time is over.
 func (c *Client) HandleLocate(corr uint64, m *wirepb.Locate) error {
 	ids := wire.IDs(m.GetIds())

@@ -213,6 +213,9 @@ func (t *Table[P]) Copied(by P, object yr.ID) {
 	}
 }
 
+// MayHaveCopy reports whether a node was told where it can copy an object from.
+func (t *Table[P]) MayHaveCopy(p P, object yr.ID) bool { return slices.Contains(t.copies[object], p) }
+
 // Freed is told of an object that nobody on this node refers to any more.
 //
 // hot: once per object.

@@ -91,7 +91,7 @@ func (d *Demand) Reason() string {
 func (d *Demand) newWorker() *Worker {
 	w := d.requester.NewWorker()
 	w.Avoid = d.avoid
-	if len(d.avoid) > 0 {
+	if len(d.avoid) > 0 || w.onlyOn != "" {
 		w.Distinct = d
 	} else if d.nestedIn != nil { // it may be overcommitted when others may not
 		w.Distinct = d.nestedIn
@@ -119,6 +119,11 @@ func (d *Demand) TryStart() {
 	switch code := yr.CodeOf(err); {
 	case err == nil:
 		d.placed(w)
+	case w.onlyOn != "" && code == yr.ResourceNotEnough:
+		d.ticket.SetReason(err.Error())
+	case w.onlyOn != "":
+		d.Cancel()
+		d.requester.Unschedulable(err)
 	case t.opt.Capacity.LeaderMayPlace(&w.Claim) && (code == yr.ResourceNotEnough || code == yr.ResourceConfigError):
 		if !d.inFlight && !t.loop.Now().Before(d.queryAt) && !d.queryLeader() {
 			d.ticket.SetReason(err.Error())

@@ -36,10 +36,15 @@ func (p *pool) pick(c *calls.Call, estimate time.Duration) *Worker {
 		return nil
 	case w.isRemote() && p.fetching[c]:
 		return cmp.Or(p.pickExcept((*Worker).isRemote, estimate), w)
-	case w.isLocal() && len(p.fetching) > 0 && c.Input().AtPeers && !p.mayFetchMore():
+	case p.mustNotFetch(w, c):
 		return p.pickExcept((*Worker).isLocal, estimate)
 	}
 	return w
+}
+
+// mustNotFetch reports whether giving a call to a worker would exceed the bound.
+func (p *pool) mustNotFetch(w *Worker, c *calls.Call) bool {
+	return w.isLocal() && len(p.fetching) > 0 && c.Input().AtPeers && !p.mayFetchMore()
 }
 
 func (w *Worker) isLocal() bool  { return w.Host() == nil }

@@ -61,6 +61,13 @@ func (t *Table) findNode(w *Worker, caller *calls.Caller) (yr.Node, error) {
 	if w.Options.GetPlacement() != "" {
 		return t.loop.Node, t.acquirePlaced(w)
 	}
+	if w.onlyOn != "" {
+		err := ledger.Admit(claim)
+		if err == nil && w.onlyOn == t.loop.Node {
+			err = t.acquire(w)
+		}
+		return w.onlyOn, err
+	}
 	if own {
 		if node := ledger.TakeGrant(claim); node != "" {
 			return node, nil

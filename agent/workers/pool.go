@@ -67,7 +67,7 @@ func (f *function) Ready(c *calls.Call) {
 	if f.pool.fetching[c] { // it has waited in the queue already
 		f.pool.queue.PutBack(c)
 	} else {
-		f.pool.queue.Push(c)
+		f.pool.enterQueue(c).Push(c)
 	}
 	f.pool.dispatch()
 }
@@ -75,20 +75,20 @@ func (f *function) Ready(c *calls.Call) {
 func (f *function) Requeue(c *calls.Call) {
 	f.pool = f.pool.activate()
 	c.MarkQueued()
-	f.pool.queue.PutBack(c)
+	f.pool.enterQueue(c).PutBack(c)
 	f.pool.wake()
 }
 
 func (f *function) Withdraw(c *calls.Call) {
 	if c.State() == calls.Queued {
-		f.pool.queue.Remove(c)
+		f.pool.leaveQueue(c).Remove(c)
 	}
 }
 
 func (f *function) Detach(c *calls.Call, last calls.State) {
 	delete(f.pool.fetching, c)
 	if last == calls.Queued {
-		f.pool.queue.Dropped(c)
+		f.pool.leaveQueue(c).Dropped(c)
 	}
 }
 
@@ -105,6 +105,8 @@ func (f *function) WaitReason() string {
 		return cmp.Or(f.pool.demand.Reason(), "a worker is starting")
 	case left <= 0:
 		return fmt.Sprintf("all %d workers that %s allows are busy", value, option)
+	case f.pool.queue.Len() == 0 && len(f.pool.locality.waiting) > 0:
+		return cmp.Or(f.pool.demand.Reason(), "it waits for a worker on the node that has its large arguments")
 	}
 	return cmp.Or(f.pool.demand.Reason(), "all workers are busy")
 }
@@ -144,6 +146,7 @@ type pool struct {
 
 	active   bool
 	queue    dispatch.Queue[*calls.Call]
+	locality locality // further queued calls
 	starting []*Worker
 	workers  []*Worker // connected, and not being stopped
 	last     *Worker   // got the last call
@@ -171,12 +174,14 @@ func (p *pool) activate() *pool {
 
 // retire deactivates an unused pool, and reports whether it did.
 func (p *pool) retire() bool {
-	if p.queue.Len()+len(p.starting)+len(p.workers) == 0 && !p.demand.backingOff {
+	if p.queued()+len(p.starting)+len(p.workers) == 0 && !p.demand.backingOff {
 		p.demand.Cancel()
 		p.active, p.queue = false, dispatch.Queue[*calls.Call]{}
 	}
 	return !p.active
 }
+
+func (p *pool) queued() int { return p.queue.Len() + len(p.locality.waiting) }
 
 func functionOf(c *calls.Call) *function { return c.Target.(*function) }
 
@@ -187,6 +192,17 @@ func (p *pool) dispatch() {
 	if p.table.loop.Recovering() {
 		return
 	}
+	if len(p.locality.waiting) > 0 && p.queue.Len() > 0 {
+		p.dispatchByLocality(p.queue.Peek())
+	}
+	p.dispatchQueue()
+	if len(p.locality.waiting) > 0 {
+		p.dispatchByLocality(nil)
+	}
+}
+
+// dispatchQueue serves the calls that prefer no node.
+func (p *pool) dispatchQueue() {
 	for c := p.queue.Peek(); c != nil; c = p.queue.Peek() {
 		f := functionOf(c)
 		if f.producer && c.Throttled() {
@@ -198,14 +214,19 @@ func (p *pool) dispatch() {
 			p.demand.Raise()
 			return
 		}
-		p.last = w
 		p.queue.Pop(c)
-		if w.CanRead(c) {
-			delete(p.fetching, c)
-			w.Deliver(c, f.estimate)
-		} else if w.isLocal() && c.Input().AtPeers {
-			p.fetching[c] = true
-		}
+		p.assign(c, w)
+	}
+}
+
+// assign delivers a call that has left its queue, or has its arguments fetched for the worker.
+func (p *pool) assign(c *calls.Call, w *Worker) {
+	p.last = w
+	if w.CanRead(c) {
+		delete(p.fetching, c)
+		w.Deliver(c, functionOf(c).estimate)
+	} else if w.isLocal() && c.Input().AtPeers {
+		p.fetching[c] = true
 	}
 }
 
@@ -264,6 +285,9 @@ func (p *pool) failQueue(cause error) {
 	for c := p.queue.Peek(); c != nil; c = p.queue.Peek() {
 		c.Fail(cause)
 	}
+	for c := range p.locality.waiting {
+		c.Fail(cause)
+	}
 }
 
 func (p *pool) remove(w *Worker) {
@@ -300,13 +324,27 @@ func (p *pool) NewWorker() *Worker {
 }
 
 func (p *pool) WantsWorkers() (int, *calls.Caller) {
-	c := p.queue.Peek()
-	if c == nil || p.table.throttled[p] {
+	count, c := p.locality.overdueCalls()
+	if p.queue.Len() > 0 && !p.table.throttled[p] {
+		count, c = count+p.queue.Len(), p.queue.Peek()
+	}
+	if c == nil {
 		return 0, nil
 	}
+	// A busy node will probably refuse a worker that was requested only because of its data.
+	return p.wanted(c, count, func(w *Worker) bool { return w.onlyOn == "" || w.waitsFor == "" }), c.Caller()
+}
+
+// wanted returns how many more workers some queued calls need, beyond the starting workers that are useful to them.
+func (p *pool) wanted(first *calls.Call, queued int, useful func(*Worker) bool) int {
+	wanted := dispatch.Wanted(queued, max(1, int(p.claim.Options.GetConcurrency())), functionOf(first).estimate)
+	for _, w := range p.starting {
+		if useful(w) {
+			wanted--
+		}
+	}
 	left, _, _ := p.limit()
-	wanted := dispatch.Wanted(p.queue.Len(), max(1, int(p.claim.Options.GetConcurrency())), functionOf(c).estimate)
-	return max(0, min(left, wanted-len(p.starting))), c.Caller()
+	return max(0, min(left, wanted))
 }
 
 func (p *pool) Unschedulable(cause error) {
@@ -347,6 +385,11 @@ func (p *pool) WorkerAnswered(w *Worker, each time.Duration) {
 		w.Stop("it ran a function that raised, its node is being drained, or other work gets its share")
 	case p.queue.Len() > 0:
 		p.dispatch()
+	case len(p.locality.waiting) > 0:
+		p.dispatch()
+		if w.idle() { // the calls wait for other nodes
+			p.offerIdle(w)
+		}
 	case w.idle():
 		p.offerIdle(w)
 	}
@@ -367,8 +410,12 @@ func (p *pool) WorkerTick(w *Worker) {
 
 func (p *pool) WorkerRefused(w *Worker, cause error) {
 	p.starting = without(p.starting, w)
-	p.demand.refused()
 	p.shrunk()
+	if w.onlyOn != "" {
+		p.queueFor(w.onlyOn).refused(w.waitsFor != "" && yr.CodeOf(cause) == yr.ResourceNotEnough)
+		return
+	}
+	p.demand.refused()
 	if yr.CodeOf(cause) != yr.ResourceNotEnough {
 		p.startFailed(w, cause)
 	}

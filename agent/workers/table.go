@@ -89,6 +89,7 @@ type Table struct {
 	pools     map[poolKey]*pool // those that have workers or queued calls
 	woken     map[*pool]bool
 	throttled map[*pool]bool
+	delayed   map[*pool]bool // those with calls that wait for particular nodes
 	sweptAt   time.Time
 	shared    peers.State[shared]
 	requests  requests
@@ -111,7 +112,7 @@ type shared struct {
 // New returns an empty table.
 func New(l *loop.Loop, opt Options) *Table {
 	t := &Table{loop: l, opt: opt, workers: make(map[yr.ID]*Worker), pools: make(map[poolKey]*pool), woken: make(map[*pool]bool), throttled: make(map[*pool]bool)}
-	t.requests.table = t
+	t.requests.table, t.delayed = t, make(map[*pool]bool)
 	t.fetches = relayFetches{loop: l, limit: t.fetchLimit}
 	t.shared = peers.NewState(opt.Peers, func(*peers.Peer) *shared { return &shared{relayed: make(map[uint32]*relayedProcess)} })
 	return t
@@ -148,13 +149,21 @@ func (t *Table) Grace(o *wirepb.Options) time.Duration {
 func (t *Table) Tick() time.Duration {
 	t.fetches.tick(t.opt.Objects.ShortOfMemory())
 	next := loop.TickIdle
-	if len(t.throttled)+t.requests.queue.Len() > 0 {
+	if len(t.throttled)+len(t.delayed)+t.requests.queue.Len() > 0 {
 		next = loop.TickBusy
 	}
 	t.requests.serve()
 	for _, p := range slices.Collect(maps.Keys(t.throttled)) {
 		delete(t.throttled, p)
 		p.dispatch()
+	}
+	for p := range t.delayed {
+		if len(p.locality.waiting) == 0 {
+			delete(t.delayed, p)
+			p.dispatchByLocality(nil) // withdraws the demands of the empty queues
+		} else {
+			p.dispatch()
+		}
 	}
 	for _, w := range t.workers {
 		next = min(next, w.tick())

@@ -119,8 +119,9 @@ type Worker struct {
 	owner    Owner
 	pid      int
 	launched time.Time
-	joined   bool   // it has connected at some time
-	waitsFor string // before it can start
+	joined   bool    // it has connected at some time
+	waitsFor string  // before it can start
+	onlyOn   yr.Node // if set, it is wanted only on this node, which has the arguments of its calls
 
 	load        dispatch.Load[*calls.Call]
 	adopted     []*calls.Call   // delivered by an earlier daemon
