@@ -39,7 +39,7 @@ def reduce(block: Block) -> Block:
 
 
 def measure(title: str, memory: tuple[int, int, int]) -> None:
-    """Run the pipeline. Functions that ask for different memory do not share workers."""
+    """Run the pipeline. Functions that differ in their options or imports do not share workers."""
     yr.init()
     first, middle, last = (
         yr.invoke(function).options(yr.InvokeOptions(cpu=1000, memory=megabytes))

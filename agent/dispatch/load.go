@@ -32,6 +32,9 @@ type Load[C any] struct {
 	n       int           // the number of outstanding tasks
 	backlog time.Duration // their estimated total duration
 	since   time.Time     // the estimated start of the oldest task
+
+	// answering is set from Take to Answered. A dependent call that is sent meanwhile must not reset since.
+	answering bool
 }
 
 type task[C any] struct {
@@ -54,7 +57,7 @@ func (l *Load[C]) Len() int { return l.n }
 // hot: once per call.
 func (l *Load[C]) Send(call C, estimate time.Duration, now time.Time) uint64 {
 	l.Last++
-	if l.n == 0 {
+	if l.n == 0 && !l.answering {
 		l.since = now
 	}
 	if len(l.tasks) == 0 {
@@ -81,7 +84,7 @@ func (l *Load[C]) Take(number uint64) (call C, ok bool) {
 	if number < l.first || number >= l.first+uint64(len(l.tasks)) || l.tasks[number-l.first].done {
 		return call, false
 	}
-	call = l.drop(&l.tasks[number-l.first])
+	call, l.answering = l.drop(&l.tasks[number-l.first]), true
 	k := 0
 	for k < len(l.tasks) && l.tasks[k].done {
 		k++
@@ -144,7 +147,7 @@ func (l *Load[C]) Begins(now time.Time) { l.since = now }
 // hot: once per chunk of results.
 func (l *Load[C]) Answered(tasks int, now time.Time) (each time.Duration) {
 	each = now.Sub(l.since) / time.Duration(tasks)
-	l.since = now
+	l.since, l.answering = now, false
 	return each
 }
 
