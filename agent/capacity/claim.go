@@ -38,6 +38,7 @@ type Claim struct {
 	Bundle   groups.Bundle // zero outside a resource group
 	Assigned bool          // the leader or a peer has chosen this node, and has applied the affinity rules
 	Born     time.Time
+	Peer     yr.Node // that gives the worker its calls; empty for this node
 
 	Shape    string    // equal for claims that fit in the same places
 	First    bool      // it is for a pool that has no worker, and waits in line with other such pools

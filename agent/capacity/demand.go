@@ -128,6 +128,7 @@ func (l *Ledger) HandleDemand(p *peers.Peer, m *wirepb.Demand) {
 	if l.loop.Recovering() {
 		return
 	}
+	c.Peer = p.Node
 	c.Assigned, m.Response, m.Holders = true, true, l.describeHolders(c.Tenant)
 	k := l.classOf(&c)
 	k.expectedUntil, k.grant = l.loop.Now().Add(demandTTL), func() { p.Send(wire.Demand, 0, m) }

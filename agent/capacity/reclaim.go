@@ -92,6 +92,8 @@ func (l *Ledger) mayReclaim(c, other *Claim) bool {
 	switch since, idle := l.idleSince(other); {
 	case !idle || other.answering || other.Bundle.Group != c.Bundle.Group:
 		return false
+	case c.Queue != "" && c.Owner == other.Owner && c.Peer == other.Peer: // a pool would replace its own warm worker
+		return false
 	case other.Instance.IsZero():
 		return c.First || c.Queue == "" || l.loop.Since(since) >= reportIdleAfter || l.usage.MayTake(c.Owner, c.Need, other.Owner, other.plan.Take, fair.Over)
 	case c.Options.GetFurther(), c.Queue != "" && l.usage.Compare(c.Owner, other.Owner) >= 0:

@@ -140,7 +140,7 @@ func (l *Load[C]) Current() (call C) {
 }
 
 // Begins records that the worker starts or resumes its oldest task.
-func (l *Load[C]) Begins(now time.Time) { l.since = now }
+func (l *Load[C]) Begins(now time.Time) { l.since, l.answering = now, false }
 
 // Answered records a batch of results and returns the average duration of its tasks.
 //

@@ -139,7 +139,7 @@ func (t *Table) create(s *calls.Caller, id yr.ID, j *jobs.Job, code *jobs.Code, 
 	kept := &wirepb.Create{
 		InstanceId: id[:], CodeId: m.GetCodeId(), Name: in.class, Language: m.GetLanguage(), Options: in.options, Descriptor_: in.descriptor,
 	}
-	if in.restartable() && selfContained(m) && len(code.Blob)+len(m.GetArgs()) <= maxKeptByWorker {
+	if in.restartable() && t.needsOnlyHandles(m) && len(code.Blob)+len(m.GetArgs()) <= maxKeptByWorker {
 		kept.Code, kept.Symbol, kept.Args = code.Blob, code.Symbol, m.GetArgs()
 	}
 	in.encoded, err = proto.Marshal(kept)

@@ -153,6 +153,9 @@ func (t *Table) HoldAndWatch(o *Object, onlyHolder func()) {
 	t.watched[o] = onlyHolder
 }
 
+// Watched reports whether HoldAndWatch holds an object.
+func (t *Table) Watched(id yr.ID) bool { return t.watched[t.Get(id)] != nil }
+
 // UnholdWatched undoes HoldAndWatch.
 func (t *Table) UnholdWatched(o *Object) {
 	delete(t.watched, o)

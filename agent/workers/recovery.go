@@ -375,5 +375,6 @@ func (w *Worker) reconcile(running []yr.ID, started uint64) {
 			unstarted = append(unstarted, c)
 		}
 	}
+	w.load.Begins(w.table.loop.Now())
 	w.Requeue(unstarted)
 }

@@ -39,6 +39,9 @@ func (w *Worker) relayFor(peer *peers.Peer, m *wirepb.Hire) *relayedProcess {
 	p := &relayedProcess{localProcess: localProcess{w: w}, peer: peer, number: m.GetNumber(), request: m}
 	p.relay = remote.NewRelay(relayHost{w})
 	w.process, w.frames, w.owner, w.Assigned = p, p, p, true
+	if peer != nil {
+		w.Peer = peer.Node
+	}
 	return p
 }
 

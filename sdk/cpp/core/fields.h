@@ -64,6 +64,9 @@ namespace GroupAnswer { enum { kStatus = 1, kGroups = 2 }; }
 namespace Measure { enum { kName = 1, kKind = 2, kHelp = 3, kUnit = 4, kLabels = 5, kValue = 6, kBounds = 7,
     kCounts = 8 }; }
 namespace Measures { enum { kMeasures = 1 }; }
+namespace Locate { enum { kIds = 1, kTimeoutMs = 2 }; }
+namespace Location { enum { kSize = 1, kNodes = 2 }; }
+namespace Located { enum { kObjects = 1 }; }
 namespace DeviceItem { enum { kKey = 1, kTicket = 2, kSizes = 3, kOffset = 4, kDevice = 5, kObject = 6, kOnce = 7,
     kCopy = 8, kAvoid = 9, kCode = 10, kText = 11, kNode = 12, kMember = 13, kSource = 14, kAddress = 15 }; }
 namespace DeviceMessage { enum { kKind = 1, kRequest = 2, kItems = 3, kAgain = 4, kMember = 5, kNode = 6, kCode = 7,

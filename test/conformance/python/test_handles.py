@@ -106,7 +106,7 @@ def test_an_instance_gets_its_own_handle(name):
 
 def test_the_listing_describes_an_instance():
     handle = box(name="listed", namespace="here", memory=FAR)
-    node, pid = run(handle, lambda _: (yr.apis.get_node_id(), os.getpid()))
+    node, pid = run(handle, lambda _: (os.environ["NODE_ID"], os.getpid()))
     [info] = [info for info in yr.list_instances() if info.id == handle.instance_id]
     assert (info.name, info.namespace, info.state, info.node, info.pid) == ("listed", "here", "running", node, pid)
     assert info.class_name.endswith(".Box") and info.resources == {"Memory": FAR}
@@ -163,6 +163,17 @@ def test_a_name_is_free_as_soon_as_its_last_handle_is_dropped():
     for k in range(3):
         content = read(counted(k, name="again"))
         assert content == k
+
+
+def test_a_remote_driver_counts_its_handles(far):
+    yr.finalize()
+    yr.init(far)
+    stored = yr.put([counted(1)])
+    id = yr.get(stored)[0].instance_id
+    settle()
+    assert read(yr.get(stored)[0]) == 1 and yr.object_info([stored])[0].nodes == ["node0"]
+    del stored
+    await_end(id)
 
 
 def test_a_handle_in_plain_bytes_keeps_its_instance():

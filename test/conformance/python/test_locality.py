@@ -1,5 +1,6 @@
 """Programs can see where objects are, and calls run at their large arguments."""
 
+import os
 import time
 
 import pytest
@@ -24,7 +25,7 @@ def block_on(node):
 
 def where(block):
     assert len(block) == SIZE
-    return yr.apis.get_node_id()
+    return os.environ["NODE_ID"]
 
 
 def test_object_info_gives_sizes_and_nodes_without_fetching():

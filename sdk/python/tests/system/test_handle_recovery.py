@@ -33,10 +33,14 @@ def test_handles_are_still_counted_after_a_crash_of_the_daemon(node):  # noqa: F
     stored = yr.put([cell(2, end_with_handles=True)])
     alias = [cell(k, end_with_handles=True, name="twice") for k in (3, 4)][1]
     assert [read(handle), read(yr.get(stored)[0]), read(alias)] == [1, 2, 3]
+    holder = cell(handle, end_with_handles=True, recover_retry_times=1)
+    assert read(holder) == handle
     maker.terminate(is_sync=True)
     kill_daemon(started["pid"])
     assert [yr.get(yr.invoke(read).invoke(handle), TIMEOUT), read(yr.get(stored)[0]), read(alias)] == [1, 2, 3]
-    del handle, stored, alias
+    yr.kill_instance(holder, restart=True)
+    assert read(read(holder)) == 1
+    del handle, stored, alias, holder
     deadline = time.monotonic() + TIMEOUT
     while left := yr.list_instances():
         assert time.monotonic() < deadline, left

@@ -88,3 +88,6 @@ GROUP_ANSWER: dict[int, Any] = {1: ("status", STATUS), 2: ("groups", [RESOURCE_G
 MEASURE: dict[int, Any] = {1: ("name", "s"), 2: ("kind", "u"), 3: ("help", "s"), 4: ("unit", "s"),
     5: ("labels", ("map", "s")), 6: ("value", "d"), 7: ("bounds", ["d"]), 8: ("counts", ["u"])}
 MEASURES: dict[int, Any] = {1: ("measures", [MEASURE])}
+LOCATE: dict[int, Any] = {1: ("ids", "y"), 2: ("timeout_ms", "i")}
+LOCATION: dict[int, Any] = {1: ("size", "u"), 2: ("nodes", ["s"])}
+LOCATED: dict[int, Any] = {1: ("objects", [LOCATION])}

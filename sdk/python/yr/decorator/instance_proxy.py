@@ -18,6 +18,7 @@ What one writes:
 
 from __future__ import annotations
 
+import contextlib
 import copy
 import inspect
 import types
@@ -28,6 +29,7 @@ from yr._core import runtime as core
 from yr._core.code import Code
 from yr._core.references import nested
 from yr._core.runtime import Runtime
+from yr._core.serialization import stored
 from yr._core.wire import MAX_METHOD
 from yr._reads import Reads
 from yr.config import InvokeOptions, function_group_enabled
@@ -428,7 +430,9 @@ class _Class(_keywords.ClassOptions):
             group.register(options.group_name, handle, wire, start)
             return handle
         handle_object = new_handle_object(runtime, wire)
-        target, instance_id = runtime.create(known[1], args, kwargs, wire, descriptor.to_bytes())
+        # The arguments of a detached instance go into its record, which cannot depend on objects.
+        with stored() if wire.get("detached") else contextlib.nullcontext():
+            target, instance_id = runtime.create(known[1], args, kwargs, wire, descriptor.to_bytes())
         handle = InstanceProxy(descriptor, instance_id, wire["ordered"], name, runtime, target, direct)
         if handle_object is None:
             return handle
