@@ -167,6 +167,13 @@ func nodeView(m *masterpb.NodeState) (yr.NodeView, error) {
 		Capacity: capacity.Floats(), Available: available.Floats(), Labels: make(map[string]string),
 		Workers: int(load.GetWorkers()), Store: codec.StoreView(load.GetStore()), Started: codec.Time(machine.GetStartedUnixMs()),
 	}
+	if idle := load.GetIdleAvailable(); len(idle) > 0 {
+		obtainable, err := codec.Resources(idle)
+		if err != nil {
+			return yr.NodeView{}, err
+		}
+		v.Obtainable = obtainable.Floats()
+	}
 	for _, l := range machine.GetLabels() {
 		v.Labels[l.GetKey()] = strings.Join(l.GetValues(), ",")
 	}

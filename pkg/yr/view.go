@@ -24,6 +24,9 @@ type NodeView struct {
 	Workers   int                `json:"workers"`
 	Store     StoreView          `json:"store"`
 	Started   time.Time          `json:"started"`
+
+	// Obtainable is Available plus the resources of idle workers. It is empty if no worker is idle.
+	Obtainable map[string]float64 `json:"obtainable,omitempty"`
 }
 
 // Holding is what one program or workload holds of a node.

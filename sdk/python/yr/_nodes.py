@@ -23,6 +23,7 @@ class Node(NamedTuple):
     state: str  # as `yr nodes` shows it, such as "ready", "draining" or "lost"
     capacity: dict[str, float]
     available: dict[str, float]
+    obtainable: dict[str, float]  # what is available, or held by idle workers, which give way to other work
     labels: dict[str, str]
     store_capacity: int  # bytes of shared memory
     store_used: int
@@ -80,12 +81,17 @@ def _node(view: dict[str, Any]) -> Node:
         port=int(port or 0),
         master=view["master"],
         state=view["state"],
-        capacity={name: float(amount) for name, amount in (view["capacity"] or {}).items()},
-        available={name: float(amount) for name, amount in (view["available"] or {}).items()},
+        capacity=_amounts(view["capacity"]),
+        available=_amounts(view["available"]),
+        obtainable=_amounts(view.get("obtainable") or view["available"]),
         labels=view.get("labels") or {},
         store_capacity=view["store"]["capacity"],
         store_used=view["store"]["live"],
     )
+
+
+def _amounts(amounts: dict[str, float] | None) -> dict[str, float]:
+    return {name: float(amount) for name, amount in (amounts or {}).items()}
 
 
 def _error(code: int, text: str) -> YRRuntimeError:

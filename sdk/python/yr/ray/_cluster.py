@@ -20,6 +20,8 @@ def to_yr(resources: dict[str, float]) -> dict[str, float]:
     converted = {}
     for name, amount in resources.items():
         yr_name, factor = _YR_UNITS.get(name, (name, 1))
+        if name == "GPU" and any("GPU" in node.capacity for node in live_nodes()):
+            yr_name = name  # ray.init has declared GPUs on a machine that has none
         converted[yr_name] = amount * factor
     return converted
 
@@ -89,7 +91,7 @@ def cluster_resources() -> dict[str, float]:
 def available_resources_per_node() -> dict[str, dict[str, float]]:
     """Return the unreserved resources of each live node, by its ID."""
     return {
-        NodeID.of(node.id).hex(): _resources(node, node.available, node.store_capacity - node.store_used)
+        NodeID.of(node.id).hex(): _resources(node, node.obtainable, node.store_capacity - node.store_used)
         for node in live_nodes()
     }
 

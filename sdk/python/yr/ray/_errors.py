@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 from yr.err_type import ErrorCode
 from yr.exception import YRError, YRInvokeError
 from yr.ray import exceptions
@@ -20,6 +22,20 @@ _BY_CODE: dict[int, type[exceptions.RayError]] = {
     ErrorCode.ERR_INSUFFICIENT_DISK_SPACE: exceptions.OutOfDiskError,
     ErrorCode.ERR_DATASYSTEM_FAILED: exceptions.ObjectLostError,
 }
+# yr has one code for several of Ray's classes, and a dependent call gets only the text of the first error.
+# The first pattern that matches decides, before the code does.
+_BY_TEXT: dict[str, type[exceptions.RayError]] = {
+    "the obj has been cancelled": exceptions.TaskCancelledError,
+    "out of memory: its node": exceptions.OutOfMemoryError,
+    r"create \S+: .*(no node can ever|could not be made)": exceptions.ActorUnschedulableError,
+    "no node can ever|could not be made": exceptions.TaskUnschedulableError,
+    r"create \S+: .*resource group": exceptions.ActorPlacementGroupRemoved,
+    "method_retry_times": exceptions.ActorUnavailableError,
+    r"instance .*(has ended|its process ended|was killed|was terminated|resource group)": exceptions.ActorDiedError,
+    "resource group": exceptions.TaskPlacementGroupRemoved,
+    "its worker ended": exceptions.WorkerCrashedError,
+    r"object \w+ is lost": exceptions.ObjectLostError,
+}
 
 
 class ConstructorError(Exception):
@@ -31,9 +47,13 @@ def translate(error: YRError) -> exceptions.RayError:
     if isinstance(error, YRInvokeError):
         return _of_user_code(error.cause or error, error.traceback_str)
     text = error.error_info.msg if error.error_info else str(error)
-    if "has been cancelled" in text:
-        return exceptions.TaskCancelledError(text)
-    return _BY_CODE.get(error.code, exceptions.RaySystemError)(text)
+    if "the result cannot be serialised" in text:
+        return _of_user_code(TypeError(text), text)
+    if "cannot be loaded in the worker" in text:
+        return _of_user_code(RuntimeError(text), text)
+    matches = (cls for pattern, cls in _BY_TEXT.items() if re.search(pattern, text))
+    translated = next(matches, _BY_CODE.get(error.code, exceptions.RaySystemError))(text)
+    return _of_user_code(translated, text) if error.code == ErrorCode.ERR_DEPENDENCY_FAILED else translated
 
 
 def _of_user_code(cause: BaseException, traceback: str) -> exceptions.RayError:

@@ -27,7 +27,7 @@ class ObjectRef(object_ref.ObjectRef[Any]):
     """A reference to a value that exists or is being computed. It can be awaited."""
 
     __slots__ = ()
-    __class_getitem__ = classmethod(GenericAlias)  # type: ignore[var-annotated]
+    __class_getitem__: Any = classmethod(GenericAlias)
     awaited_when_nested = False
 
     @staticmethod
@@ -75,7 +75,7 @@ class ObjectRefGenerator(generator.ObjectRefGenerator):
     """The references of the values that a call yields, while the call still runs."""
 
     __slots__ = ()
-    __class_getitem__ = classmethod(GenericAlias)  # type: ignore[var-annotated]
+    __class_getitem__: Any = classmethod(GenericAlias)
 
     def __next__(self) -> Any:
         return converted(super().__next__())

@@ -42,10 +42,10 @@ def alternatives(options: dict[str, Any], default_cpus: int, **actor: Any) -> li
             del amounts[name]
             names = [node.id for node in _cluster.live_nodes() if name in _cluster.implicit_resources(node)]
             required.append(_on_nodes(names or [name]))
-    if (model := options.get("accelerator_type")) and "GPU" in resources:
+    if (model := options.get("accelerator_type")) and "GPU/.+/count" in amounts:
         amounts[f"GPU/.*{re.escape(model)}.*/count"] = amounts.pop("GPU/.+/count")
     elif model:
-        raise ValueError("accelerator_type selects a model of GPU, so it needs num_gpus")
+        raise ValueError("accelerator_type selects a model of GPU, so it needs num_gpus and real GPUs")
 
     if isinstance(strategy, strategies.PlacementGroupSchedulingStrategy) and strategy.placement_group:
         group = child.placement_group = strategy.placement_group

@@ -201,7 +201,7 @@ def _start_args(
     if gpus != 0 and shutil.which("nvidia-smi"):
         args.append("--gpus")
     elif gpus:
-        args.append(f"--resource=GPU/logical/count={gpus}")
+        args.append(f"--resource=GPU={gpus}")
     if labels:
         args.append(f"--labels={json.dumps(labels)}")
     if shared_memory:

@@ -6,7 +6,7 @@ import contextlib
 import functools
 import math
 import warnings
-from types import GenericAlias
+from types import FunctionType, GenericAlias
 from typing import Any, Callable, NoReturn
 
 import yr
@@ -166,7 +166,9 @@ class ActorClass:
     def __getattr__(self, name: str) -> Any:
         if name.startswith("__") and name not in ("__name__", "__qualname__"):
             raise AttributeError(name)
-        return getattr(self.__ray_actor_class__, name)
+        member = getattr(self.__ray_actor_class__, name)
+        # The class is pickled by value. A method that pickle found here would be imported, and belong to another class.
+        return functools.wraps(member)(functools.partial(member)) if isinstance(member, FunctionType) else member
 
     def __call__(self, *args: Any, **kwargs: Any) -> NoReturn:
         """Refuse a direct call."""

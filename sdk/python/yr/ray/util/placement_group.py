@@ -14,7 +14,7 @@ from yr.ray.remote_function import RemoteFunction
 
 VALID_PLACEMENT_GROUP_STRATEGIES = ("PACK", "SPREAD", "STRICT_PACK", "STRICT_SPREAD")
 _PREFIX = "ray:"  # A resource group is named ray:ID, or ray:ID:NAMESPACE:NAME.
-_NEGLIGIBLE = 0.001  # millicores or MB. yr would fill in its defaults for a bundle without CPU or memory.
+_NEGLIGIBLE = 1e-6  # Nodes round this to 0. For 0 itself, yr would fill in its defaults of CPU and memory.
 _STATES = {"pending": "PENDING", "created": "CREATED", "failed": "REMOVED"}
 
 
@@ -155,8 +155,5 @@ def _infos(yr_name: str | None = None) -> list[Any]:
 
 
 def _handle(info: Any) -> PlacementGroup:
-    bundles = [
-        _cluster.from_yr({name: n for name, n in bundle.resources.items() if (name, n) != ("Memory", _NEGLIGIBLE)})
-        for bundle in info.bundles
-    ]
+    bundles = [_cluster.from_yr(bundle.resources) for bundle in info.bundles]
     return PlacementGroup(yr.ResourceGroup(info.name, info.id), bundles, info.strategy)
