@@ -14,9 +14,22 @@ WHEEL := $(PYTHON) -m pip wheel -q --disable-pip-version-check --no-deps --no-bu
 LAST_RELEASE := 5aa3c9e
 RELEASED := build/releases/$(LAST_RELEASE)/build/yr
 
+# `make bench NAME=keys` is the target bench-keys, and soak works alike. A NAME in the environment is ignored.
+NAME :=
+
 .PHONY: help
-help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / {sub(":.*", "", $$1); printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+help:
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / && !/^(bench|soak)-/ {printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+
+.PHONY: bench-list soak-list
+bench-list soak-list: %-list:
+	@awk -F ':.*## ' '/## / && sub(/^$*-/, "") {printf "  NAME=%-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST) | sort
+
+bench-%:
+	$(error there is no benchmark "$*"; `make bench NAME=list` prints the names)
+
+soak-%:
+	$(error there is no soak test "$*"; `make soak NAME=list` prints the names)
 
 .PHONY: setup
 setup: ## install what is missing on this machine (scripts/setup.sh lists it)
@@ -50,7 +63,7 @@ image: sdks ## dist/*.oci.tar: a container image, built without a container engi
 	scripts/packages.sh dist deb image
 
 .PHONY: wheel
-wheel: sdks ## dist/*.whl with the binary and all SDKs; dist/python-only/*.whl for any Linux, without C++ and Java
+wheel: sdks ## dist/*.whl with all SDKs, and dist/python-only/*.whl for any Linux
 	@rm -f dist/{,python-only/}openyuanrong-*.whl
 	@YR_WHEEL_CPP=yes $(WHEEL) dist .
 	@YR_WHEEL_CPP=no $(WHEEL) dist/python-only .
@@ -67,14 +80,14 @@ demo-all: wheel ## the same with the examples in C++, Java and Go, and with devi
 	@scripts/demo.sh all
 
 .PHONY: test
-test: build sdks ## the everyday tests: Go, Python, C++, Java, clusters, the dashboard, the examples (ONLY="go python" JOBS=1)
+test: build sdks ## the everyday tests (ONLY="go python" JOBS=1)
 	@scripts/setup.sh multinode
 	@scripts/setup.sh browser
 	@scripts/setup.sh containers
 	@$(TEST)
 
 .PHONY: test-long
-test-long: build sdks $(RELEASED) ## what `make test` leaves out: the race detector, sanitizers, long fault tests, an upgrade, installs, other Pythons (ONLY, JOBS)
+test-long: build sdks $(RELEASED) ## the race detector, sanitizers, faults, an upgrade and installs (ONLY, JOBS)
 	@scripts/setup.sh browser
 	@scripts/setup.sh frameworks
 	@scripts/setup.sh postgres
@@ -84,17 +97,17 @@ test-long: build sdks $(RELEASED) ## what `make test` leaves out: the race detec
 	@YR_TEST_RELEASED=$(CURDIR)/$(RELEASED) $(TEST) --long
 
 .PHONY: test-pythons
-test-pythons: build sdks ## the wheel and the Python SDK's whole suite on Python 3.9 to 3.14 and the system's (ONLY=3.12 for one)
+test-pythons: build sdks ## the wheel and the Python SDK on Python 3.9 to 3.14 (ONLY=3.12)
 	@scripts/setup.sh pythons $(filter 3.%,$(or $(ONLY),3.9 3.10 3.11 3.12 3.13 3.14))
 	YR_LONG=1 $(PYTHON) -m pytest -v test/installs/test_pythons.py -k '$(ONLY)'
 
 .PHONY: test-packages
-test-packages: build sdks ## as root: the deb under systemd in a clean Debian, the rpm, the image, and the Helm chart's pods
+test-packages: build sdks ## as root: the deb, the rpm, the image and the Helm chart's pods
 	@scripts/setup.sh test-packages
 	$(PYTHON) -m pytest -q --timeout 1200 test/packages
 
 .PHONY: test-kubernetes
-test-kubernetes: build ## as root, with cgroup v1: the Helm chart under load on a real Kubernetes, in private namespaces
+test-kubernetes: build ## as root, with cgroup v1: the Helm chart on a real Kubernetes
 	@scripts/setup.sh kubernetes
 	test/kubernetes/run.sh $(PYTHON) -m pytest -v -x --timeout 900 test/kubernetes
 
@@ -105,7 +118,7 @@ test-containers: build ## as root: limits, images, isolation and sandboxes, unde
 	YR_LONG=1 test/containers/run.sh $(PYTHON) -m pytest -q test/containers
 
 .PHONY: test-cgroup2
-test-cgroup2: build ## limits and containers on cgroup v2, in qemu with Debian's kernel (ACCEL=kvm; ONLY selects tests)
+test-cgroup2: build ## limits and containers on cgroup v2, in qemu (ACCEL=kvm, ONLY)
 	@scripts/setup.sh containers
 	@scripts/setup.sh qemu
 	test/containers/qemu.sh -k '$(or $(ONLY),limit or own_session or outbound or exhaustion and runc)'
@@ -122,7 +135,7 @@ test-s3: build ## code of functions from SeaweedFS, which it installs
 	cd test && YR_TEST_WEED=$(CURDIR)/build/tools/seaweedfs/bin/weed YR_BIN=$(CURDIR)/build/yr ../bench/offline.sh ../build/test-s3 -test.run TestCodeFromS3 -test.v
 
 .PHONY: test-ml
-test-ml: build ## torch, polars, scikit-learn and Dask, which it installs; then the time to get a tensor
+test-ml: build ## torch, polars, scikit-learn and Dask, which it installs
 	@scripts/setup.sh ml
 	build/tools/ml/bin/python -m pytest -q --timeout 300 test/ml
 	build/yr bench --python build/tools/ml/bin/python -- get-tensor
@@ -132,11 +145,11 @@ test-devices: build cpp ## device objects; with DEVICE=cuda or DEVICE=ascend on 
 	YR_LONG=1 YR_TEST_DEVICE=$(DEVICE) $(PYTHON) -m pytest -q test/devices
 
 .PHONY: test-downstream
-test-downstream: build cpp ## the back ends of transferqueue, ray-ascend, vllm-ascend and vllm-omni, which it installs with torch
+test-downstream: build cpp ## the back ends of transferqueue, ray-ascend, vllm-ascend and vllm-omni
 	test/downstream/run.sh
 
 .PHONY: lint
-lint: setup ## golangci-lint, gofmt, ruff, mypy, clang-format, google-java-format, javac -Xlint, tsc, biome
+lint: setup ## the linters, format checks and type checks of all languages
 	@scripts/setup.sh lint
 	golangci-lint run ./...
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { gofmt -d $$(git ls-files '*.go'); exit 1; }
@@ -148,7 +161,10 @@ lint: setup ## golangci-lint, gofmt, ruff, mypy, clang-format, google-java-forma
 	scripts/dashboard.sh lint
 
 .PHONY: bench
-bench: build ## our own benchmarks, each with its floor (ARGS="--quick call-sync")
+bench: bench-$(or $(NAME),core) ## one benchmark (NAME=list prints the names)
+
+.PHONY: bench-core
+bench-core: build ## the default: calls, objects and starts, each with its floor (ARGS="--quick call-sync")
 	build/yr bench -- $(ARGS)
 
 .PHONY: bench-peers
@@ -258,7 +274,10 @@ bench-actors: build ## virtual actors beside their hosts alone, and Proto.Actor 
 	bench/protoactor.sh
 
 .PHONY: soak
-soak: build ## a million calls, 100 000 put and delete rounds: memory and descriptors must stay flat
+soak: soak-$(or $(NAME),calls) ## one long test for leaks or faults (NAME=list prints the names)
+
+.PHONY: soak-calls
+soak-calls: build ## the default: a million calls, 100 000 put and delete rounds: memory and descriptors must stay flat
 	$(PYTHON) bench/soak.py
 
 .PHONY: soak-ds
@@ -313,7 +332,7 @@ fuzz: setup ## every Go fuzz target for FUZZTIME (20s) each
 	@scripts/fuzz.sh $(FUZZTIME)
 
 .PHONY: generate
-generate: ## the Go code of every .proto file, the SDKs' tables of field numbers, and settings.md
+generate: ## the code for the .proto files, and the generated pages of the manual
 	@scripts/setup.sh generate
 	protoc --go_out=. --go_opt=module=yr pkg/wire/control.proto pkg/wire/devices.proto workloads/tasks/invocation.proto
 	protoc --go_out=. --go_opt=module=yr gateway/spawn/spawn.proto
