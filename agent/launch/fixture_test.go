@@ -85,6 +85,7 @@ func testSDK(t testing.TB) string {
 	require.NoError(t, os.MkdirAll(worker, 0o755))
 	for to, from := range map[string]string{
 		filepath.Join(worker, "template.py"): "../../sdk/python/yr/_worker/template.py",
+		filepath.Join(worker, "preload.py"):  "../../sdk/python/yr/_worker/preload.py",
 		filepath.Join(worker, "main.py"):     "testdata/main.py",
 		filepath.Join(worker, "__init__.py"): "",
 		filepath.Join(dir, "yr/__init__.py"): "",

@@ -104,13 +104,11 @@ func (p *Python) onPath(name string, further ...string) (found []string) {
 
 // Template implements language.Forked.
 func (p *Python) Template(spec *language.Spec) language.Template {
-	special := map[string]string{}
-	for name, value := range spec.Env {
-		if isExecVariable(name) {
-			special[name] = value
-		}
-	}
+	special := p.templateVariables(spec)
 	env := language.Overlay(p.env, special)
+	if special[preloadVariable] == "" {
+		delete(env, preloadVariable) // all jobs share this template
+	}
 	env["PYTHONPATH"] = language.JoinPaths(p.opt.SDKDir, env["PYTHONPATH"])
 	interpreter := cmp.Or(spec.Interpreter, p.named(spec.Runtime))
 	t := language.Template{

@@ -8,7 +8,7 @@ little-endian u32 length and that much JSON.
 
 The template owns nothing but its control socket. It must stay single-threaded
 (a lock held by another thread would stay locked in the child for ever) and must
-never import user code (it would leak from one worker into all later ones). It
+not import user code, which would leak into all later workers, unless ``YR_PRELOAD`` asks for it. It
 ends when the daemon's end of the socket is closed.
 """
 
@@ -27,6 +27,8 @@ import struct
 import sys
 from collections.abc import Iterator
 from typing import Any, NoReturn
+
+from yr._worker.preload import import_modules, report_failure
 
 _HEADER = struct.Struct("<I")
 _MARK = _HEADER.pack(0)  # the empty message
@@ -63,6 +65,7 @@ def main() -> NoReturn:
     sys.path[:] = [p for p in sys.path if p]  # the working directory is nobody's code
     kept = {int(fd) for fd in sys.argv[3:]}  # locked, and open as long as this process and its workers live
     _close_all_but({0, 1, 2, control} | kept)
+    import_modules()  # may restart this program, which must then inherit the descriptors
     for fd in kept:
         os.set_inheritable(fd, False)
     _write("/proc/self/comm", "yr-template")
@@ -71,6 +74,7 @@ def main() -> NoReturn:
 
     order = _Template(socket.socket(fileno=control), preload).serve()
     _become(order)
+    report_failure()
     worker.run(order["worker"], order["token"], order["socket"])
     sys.exit(0)
 
