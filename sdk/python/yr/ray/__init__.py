@@ -18,6 +18,7 @@ from yr.ray.actor import get_actor, kill, method
 from yr.ray.runtime_context import LOCAL_MODE, SCRIPT_MODE, WORKER_MODE, get_gpu_ids, get_runtime_context
 
 logger = logging.getLogger("ray")
+ObjectID = ObjectRef  # the former name, which Modin still uses
 __version__ = RAY_VERSION
 __commit__ = "yr"
 __all__ = [

@@ -2,34 +2,59 @@
 
 from __future__ import annotations
 
+import functools
 import importlib
 import os
 import sys
-from importlib.machinery import ModuleSpec, PathFinder
+from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from types import ModuleType
 from typing import Any
 
-from yr.ray._unsupported import message
+from yr.ray import _wheel
 
+_YR_FOLDER = os.path.dirname(os.path.dirname(__file__))
 SHIM_FOLDER = os.path.join(os.path.dirname(__file__), "_path")  # holds a ray.py that installs the hook
 
 
+def _locate(ray_name: str) -> ModuleSpec | None:
+    """Find the source of a module. The spec is named ``yr.ray.X`` for our own, and ``ray.X`` for an installed Ray's."""
+    installed = _wheel.find(ray_name) if is_installed() else None
+    if installed and _wheel.is_library(ray_name):
+        return installed
+    parent = os.path.join(_YR_FOLDER, *ray_name.split(".")[:-1])
+    return PathFinder.find_spec(f"yr.{ray_name}", [parent]) or installed
+
+
+class _LazyPackageLoader(SourceFileLoader):
+    """Loads a package that imports its submodules on first use."""
+
+    def exec_module(self, module: ModuleType) -> None:
+        vars(module)["__getattr__"] = functools.partial(missing_attribute, module.__name__)
+        super().exec_module(module)
+
+
 class _Finder:
-    """Finds and loads ``ray`` and its submodules."""
+    """Finds ``ray`` and its submodules, and loads the second name of each as an alias of the first."""
 
     def find_spec(self, name: str, path: Any = None, target: ModuleType | None = None) -> ModuleSpec | None:
         ray_name = name.removeprefix("yr.")
         if ray_name.partition(".")[0] != "ray":
             return None
-        if ray_name != "ray" and PathFinder.find_spec(f"yr.{ray_name}", path) is None:
-            raise ModuleNotFoundError(message(ray_name), name=ray_name)
-        return ModuleSpec(name, self) if name == ray_name else None  # type: ignore[arg-type]
+        source = _locate(ray_name)
+        if source is None:
+            raise ModuleNotFoundError(_wheel.why_missing(ray_name), name=ray_name)
+        if name == "ray._common":
+            # The libraries use its submodules as attributes, because Ray's own core has always imported them.
+            source.loader = _LazyPackageLoader(name, str(source.origin))
+        if source.name == name:
+            return source
+        return ModuleSpec(name, self, loader_state=source.name)  # type: ignore[arg-type]
 
     def create_module(self, spec: ModuleSpec) -> None:
         return None
 
-    def exec_module(self, module: ModuleType) -> None:
-        sys.modules[module.__name__] = importlib.import_module(f"yr.{module.__name__}")
+    def exec_module(self, module: Any) -> None:
+        sys.modules[module.__name__] = importlib.import_module(module.__spec__.loader_state)
 
 
 _FINDER = _Finder()
@@ -63,7 +88,9 @@ def is_installed() -> bool:
 
 def missing_attribute(module: str, name: str) -> Any:
     """Implement ``__getattr__`` of a module: import a submodule on first use, or say that the name is not supported."""
-    path = vars(sys.modules[module]).get("__path__")
-    if path and not name.startswith("__") and PathFinder.find_spec(f"{module}.{name}", path):
-        return importlib.import_module(f"{module}.{name}")
-    raise AttributeError(message(f"{module.removeprefix('yr.')}.{name}"))
+    ray_name = f"{module.removeprefix('yr.')}.{name}"
+    if not name.startswith("__") and (source := _locate(ray_name)):
+        return importlib.import_module(source.name)
+    if (helper := _wheel.REEXPORTED.get(ray_name)) and _locate(helper):
+        return getattr(importlib.import_module(helper), name)
+    raise AttributeError(_wheel.why_missing(ray_name))

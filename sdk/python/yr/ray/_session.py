@@ -12,7 +12,7 @@ import sys
 import threading
 import uuid
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Callable
 
 import cloudpickle
 
@@ -26,7 +26,9 @@ from yr.ray.runtime_env import inherit
 RAY_VERSION = "2.61.0"  # the release whose behavior this package follows
 MB = 1 << 20
 _IDLE_WORKER_SECONDS = 60  # Programs for Ray count on workers that keep their imports between calls.
-_SESSION_VARIABLE, _HOOK_VARIABLE = "YR_RAY_SESSION", "YR_RAY_HOOK"
+_SESSION_VARIABLE, _HOOK_VARIABLE = "YR_WORKER_RAY_SESSION", "YR_WORKER_RAY_HOOK"
+# Frameworks that start many actors, and the slow imports of those. Daft itself starts threads, and cannot be preloaded.
+_PRELOADED = {"ray.tune": ["ray.tune"], "ray.train": ["ray.train"], "daft": ["pyarrow", "pandas", "ray.data"]}
 # These configure processes that yr does not have.
 _WITHOUT_EFFECT = (
     "include_dashboard", "dashboard_host", "dashboard_port", "configure_logging", "logging_level", "logging_format",
@@ -51,10 +53,21 @@ class Session:
         # Equal sessions must give equal texts, or their functions could not share workers. Pickles do not promise that.
         text = json.dumps(vars(self), sort_keys=True, default=_pickled)
         hook = "1" if _importer.is_installed() else ""
-        return {"YR_WORKER_SETUP": f"{__name__}:set_up_worker", _SESSION_VARIABLE: text, _HOOK_VARIABLE: hook}
+        variables = {"YR_WORKER_SETUP": f"{__name__}:set_up_worker", _SESSION_VARIABLE: text, _HOOK_VARIABLE: hook}
+        if hook and (modules := self._preloaded()):
+            variables["YR_PRELOAD"] = ",".join(["yr.ray._installed", *modules])
+        return variables
+
+    def _preloaded(self) -> list[str]:
+        """Return the slow modules that this process uses, if the worker is an actor that may start with them."""
+        changes_imports = self.runtime_env.keys() & {"py_modules", "worker_process_setup_hook"}
+        if not self.is_actor or changes_imports or "YR_PRELOAD" in self.runtime_env.get("env_vars", {}):
+            return []
+        return [name for used in _PRELOADED if used in sys.modules for name in _PRELOADED[used] if name in sys.modules]
 
 
 current: Session | None = None  # replaced by every init, so that callers can cache by its identity
+after_init: list[Callable[[], None]] = []  # called by every init; Tune adds to it
 _lock = threading.RLock()  # held while the process connects or disconnects
 
 
@@ -169,7 +182,7 @@ def init(
         config = yr.Config(
             server_address="" if address in ("auto", "local") else address.removeprefix("ray://"),
             temporary=address == "local" if address else None,
-            start_args=_start_args(num_cpus, num_gpus, resources, labels, object_store_memory, _memory, _temp_dir),
+            start_args=start_args(num_cpus, num_gpus, resources, labels, object_store_memory, _memory, _temp_dir),
             ns=namespace or str(uuid.uuid4()),
             log_to_driver=log_to_driver is not False,
             dedup_logs=os.environ.get("RAY_DEDUP_LOGS") != "0",
@@ -182,10 +195,12 @@ def init(
         except yr.YRError as e:
             raise ConnectionError(str(e)) from None
         current = session
+        for hook in after_init:
+            hook()
         return RayContext()
 
 
-def _start_args(
+def start_args(
     cpus: int | None,
     gpus: int | None,
     resources: dict[str, float] | None,

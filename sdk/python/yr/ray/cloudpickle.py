@@ -7,6 +7,8 @@ from typing import Any
 
 import cloudpickle
 
+dumps_debug = cloudpickle.dumps
+
 
 def __getattr__(name: str) -> Any:
     if name == "pickle":

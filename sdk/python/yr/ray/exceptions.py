@@ -139,6 +139,10 @@ class RaySystemError(RayError):
     """The cluster failed for a reason that has no class of its own."""
 
 
+class RpcError(RayError):
+    """Never raised by yr.ray. Tune catches it."""
+
+
 class NodeDiedError(RayError):
     """The node that ran the call was lost."""
 

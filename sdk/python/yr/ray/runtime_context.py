@@ -42,6 +42,13 @@ class RuntimeContext:
         return self.current_actor._actor_id if _session.ensure().is_actor else None
 
     @property
+    def worker(self) -> Any:
+        """This process, as Ray's libraries see it."""
+        from yr.ray._private.worker import global_worker  # which imports this module
+
+        return global_worker
+
+    @property
     def namespace(self) -> str:
         """The default namespace of named actors."""
         return apis.get_namespace()
@@ -88,6 +95,11 @@ class RuntimeContext:
     def get_task_id(self) -> str | None:
         """Return the ID of the running call, if there is one."""
         return task.hex() if (task := self.task_id) else None
+
+    def get_task_name(self) -> None:
+        """Return None, because yr.ray keeps no names of calls. Ray Train asks for each record that it logs."""
+
+    get_task_function_name = get_task_name
 
     def get_actor_id(self) -> str | None:
         """Return the ID of this actor, if the process is one."""

@@ -47,7 +47,7 @@ class PlacementGroup:
         if not -1 <= index < self.bundle_count:
             raise ValueError(f"the bundle index is {index}, but the placement group has {self.bundle_count} bundles")
         bundles = self.bundle_specs if index == -1 else [self.bundle_specs[index]]
-        if not any(all(bundle.get(name, 0) >= amount for name, amount in resources.items()) for bundle in bundles):
+        if not _valid_resource_shape(resources, bundles):
             raise ValueError(f"the resources {resources} fit in none of the placement group's bundles {bundles}")
         return yr.ResourceGroupOptions(self._group.name, index)
 
@@ -89,6 +89,11 @@ def placement_group(
     yr_name = _PREFIX + PlacementGroupID.from_random().hex() + (_suffix(name) if name else "")
     amounts = [{"CPU": _NEGLIGIBLE, "Memory": _NEGLIGIBLE, **_cluster.to_yr(bundle)} for bundle in bundles]
     return PlacementGroup(yr.create_resource_group(amounts, yr_name, strategy), bundles, strategy)
+
+
+def _valid_resource_shape(resources: dict[str, float], bundles: list[dict[str, float]]) -> bool:
+    """Return whether one of the bundles can hold the resources. Ray Train imports this name."""
+    return any(all(bundle.get(name, 0) >= amount for name, amount in resources.items()) for bundle in bundles)
 
 
 def _checked_bundle(bundle: Any) -> dict[str, float]:

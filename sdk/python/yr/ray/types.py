@@ -1,0 +1,5 @@
+"""``ray.types``."""
+
+from yr.ray._objects import ObjectRef
+
+__all__ = ["ObjectRef"]

@@ -1,0 +1,68 @@
+"""``ray.util.metrics``, on yr's metrics. As in Ray, an exported name starts with ``ray_``."""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Sequence
+from typing import Any
+
+from yr import metrics, worker
+
+
+class Metric:
+    """A name with one series for each combination of tags."""
+
+    def __init__(self, name: str, description: str = "", tag_keys: Sequence[str] | None = None) -> None:
+        if not name:
+            raise ValueError("the name of a metric cannot be empty")
+        self._name, self._description, self._tag_keys = name, description, tuple(tag_keys or ())
+        self._default_tags: dict[str, str] = {}
+
+    def set_default_tags(self, default_tags: dict[str, str]) -> Metric:
+        """Set the tags of values that are recorded without them."""
+        self._default_tags = dict(default_tags)
+        return self
+
+    def _record(self, kind: type, method: str, value: float, tags: dict[str, str] | None, **options: Any) -> None:
+        labels = {**self._default_tags, **(tags or {})}
+        if labels.keys() != set(self._tag_keys):
+            raise ValueError(f"the metric {self._name} has the tags {self._tag_keys}, but got {tuple(labels)}")
+        if worker.is_worker():
+            getattr(kind(f"ray_{self._name}", self._description, labels=labels, **options), method)(value)
+        else:
+            warnings.warn("yr exports only the metrics of tasks and actors, not those of a driver", stacklevel=3)
+
+
+class Counter(Metric):
+    """A total that only grows."""
+
+    def inc(self, value: float = 1.0, tags: dict[str, str] | None = None) -> None:
+        """Add a positive amount."""
+        if value <= 0:
+            raise ValueError(f"a counter grows by more than 0, but got {value}")
+        self._record(metrics.DoubleCounter, "increase", value, tags)
+
+
+class Gauge(Metric):
+    """The latest value."""
+
+    def set(self, value: float | None, tags: dict[str, str] | None = None) -> None:
+        """Replace the value, unless the new one is None."""
+        if value is not None:
+            self._record(metrics.Gauge, "set", value, tags)
+
+
+class Histogram(Metric):
+    """The distribution of values."""
+
+    def __init__(
+        self, name: str, description: str = "", boundaries: Sequence[float] = (), tag_keys: Sequence[str] | None = None
+    ) -> None:
+        if not boundaries:
+            raise ValueError("a histogram needs the boundaries of its buckets")
+        super().__init__(name, description, tag_keys)
+        self.boundaries = boundaries
+
+    def observe(self, value: float, tags: dict[str, str] | None = None) -> None:
+        """Count a value in its bucket."""
+        self._record(metrics.Histogram, "record", value, tags, buckets=self.boundaries)
