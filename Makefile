@@ -124,9 +124,10 @@ test-cgroup2: build ## limits and containers on cgroup v2, in qemu (ACCEL=kvm, O
 	test/containers/qemu.sh -k '$(or $(ONLY),limit or own_session or outbound or exhaustion and runc)'
 
 .PHONY: test-ray
-test-ray: build ## jobs submitted by Ray's own client, which it installs
+test-ray: build ## the suites of Modin, Daft and Prefect, Tune, and generated programs, beside Ray (ONLY, SEED)
 	@scripts/setup.sh ray
 	YR_TEST_RAY=$(CURDIR)/build/tools/ray/bin YR_BIN=$(CURDIR)/build/yr go test ./test -run TestRaysOwnClient -count=1
+	YR_SEED=$(SEED) build/tools/ray-suites/bin/python -m pytest -v -s --timeout 0 test/ray -k '$(ONLY)'
 
 .PHONY: test-s3
 test-s3: build ## code of functions from SeaweedFS, which it installs

@@ -22,9 +22,9 @@
 #   - with `scripts/setup.sh browser`: Debian's headless Chromium; Playwright, into build/tools
 #   - with `scripts/setup.sh frameworks`: Gradio, Streamlit and the MCP SDK, into build/tools
 #   - with `scripts/setup.sh seaweedfs`: an S3 server, into build/tools
-#   - with `scripts/setup.sh ray`: Ray, for its client of jobs, into build/tools
+#   - with `scripts/setup.sh ray`: Ray, and Modin, Daft and Prefect with their tests, into build/tools
 #   - with `scripts/setup.sh ml`: conda-forge's torch for CPUs and the packages of test/ml/requirements.txt, into build/tools
-#   - with `scripts/setup.sh apps`: those, Ray, transformers, and a model of 90 MB from Hugging Face, into build/tools
+#   - with `scripts/setup.sh apps`: those, Ray, Modin, Daft, transformers, and a model of 90 MB from Hugging Face, into build/tools
 #   - with `scripts/setup.sh postgres`: Debian's PostgreSQL, for the tests of database steps
 #   - with `scripts/setup.sh redis`: Debian's Redis and hiredis, peers of benchmarks
 #   - with `scripts/setup.sh uvicorn`: Debian's wrk; nginx, FastAPI and uvicorn, into build/tools
@@ -271,6 +271,7 @@ case ${1:-} in
     conda_forge seaweedfs "seaweedfs 4.*" || die "conda-forge did not deliver SeaweedFS, which this test needs"
     ;;
   ray)
+    test/ray/setup.sh "$ray"
     [ -x "$tools/ray/bin/python" ] || python3 -m venv "$tools/ray"
     "$tools/ray/bin/python" -m pip install -q --disable-pip-version-check "ray[default]==$ray"
     ;;
@@ -284,13 +285,15 @@ case ${1:-} in
     ;;
   apps)
     scripts/setup.sh ml
-    if [[ ! -f $tools/apps/specs || $(<"$tools/apps/specs") != "serve $ray $model" ]]; then
+    mapfile -t frameworks < <(grep -E '^(modin|daft)==' test/ray/requirements.txt)
+    if [[ ! -f $tools/apps/specs || $(<"$tools/apps/specs") != "serve $ray $model ${frameworks[*]}" ]]; then
       say "installing Ray, transformers and $model into build/tools"
       "$tools/ml/bin/python" -m venv --system-site-packages "$tools/apps"
-      "$tools/apps/bin/python" -m pip install -q --disable-pip-version-check "ray[serve]==$ray" "transformers>=5"
+      "$tools/apps/bin/python" -m pip install -q --disable-pip-version-check "ray[serve,tune]==$ray" "transformers>=5" \
+        "${frameworks[@]}"
       "$tools/apps/bin/hf" download --quiet --local-dir "$tools/apps/model" "$model" \
         config.json model.safetensors tokenizer.json tokenizer_config.json
-      echo "serve $ray $model" >"$tools/apps/specs"
+      echo "serve $ray $model ${frameworks[*]}" >"$tools/apps/specs"
     fi
     ;;
   uvicorn)

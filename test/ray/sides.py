@@ -1,0 +1,34 @@
+"""Runs one Python command on Ray or on yr. `make test-ray` installs what it needs."""
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+ROOT = HERE.parent.parent
+INSTALLED = Path(sys.prefix)
+WHEEL = INSTALLED / "ray-wheel"
+LOGS = ROOT / "build" / "test" / "ray"
+
+
+def run(side, name, arguments, cwd, env=None, needs_wheel=False):
+    """Returns the exit status and the log. On yr, Ray is not installed unless the command needs its libraries."""
+    modules = [ROOT / "sdk" / "python", HERE, *([WHEEL] if side == "ray" or needs_wheel else [])]
+    environment = {
+        **os.environ,
+        **(env or {}),
+        "PYTHONPATH": os.pathsep.join(map(str, modules)),
+        "PYTHONHASHSEED": "0",  # the names of some tests come from sets
+        "PATH": os.pathsep.join([str(ROOT / "build"), str(INSTALLED / "bin"), os.environ["PATH"]]),
+        "DO_NOT_TRACK": "1",
+        "RAY_worker_niceness": "0",
+    }
+    environment.pop("PYTHONDONTWRITEBYTECODE", None)
+    launcher = ["-m", "yr.ray"] if side == "yr" else []
+    LOGS.mkdir(parents=True, exist_ok=True)
+    log = LOGS / f"{name}-{side}.log"
+    command = [ROOT / "bench" / "offline.sh", sys.executable, *launcher, *arguments]
+    with log.open("w") as output:
+        status = subprocess.call(command, cwd=cwd, env=environment, stdout=output, stderr=output)
+    return status, log
