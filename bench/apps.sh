@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Compares yr with Ray on whole programs. `scripts/setup.sh apps` installs what they need.
 #
-#   bench/apps.sh [--scale N] [--rounds N] [--only yr|ray] [sort|shuffle|parameters|inference|search ...]
+#   bench/apps.sh [--scale N] [--rounds N] [--only yr|ray] [PROGRAM ...]
 set -euo pipefail
 
 root=$(cd "$(dirname "$0")/.." && pwd)
@@ -12,7 +12,7 @@ export YR_BINARY=${YR_BINARY:-$root/build/yr}
 export YR_BENCH_MODEL=$apps/model
 # One thread in every process of both sides, so that sums are rounded alike.
 export OMP_NUM_THREADS=1 TOKENIZERS_PARALLELISM=false
-export HF_HUB_DISABLE_PROGRESS_BARS=1 HF_HUB_OFFLINE=1
+export HF_HUB_DISABLE_PROGRESS_BARS=1 HF_HUB_OFFLINE=1 DO_NOT_TRACK=1 PYTHONWARNINGS=ignore
 unset PYTHONDONTWRITEBYTECODE # or every worker compiles torch anew
 
 # OpenMP leaves a file in /dev/shm for every process that is killed, so the run has one of its own.

@@ -15,7 +15,7 @@ from typing import Any
 from systems import SYSTEMS
 from yr._bench import processes, report
 
-PROGRAMS = ("sort", "shuffle", "parameters", "inference", "search")
+PROGRAMS = ("sort", "shuffle", "parameters", "inference", "search", "frames", "pipeline", "trials")
 FIGURES = {"warm": "s", "whole": "s", "peak": "MiB"}
 SAMPLE_SECONDS = 0.25
 

@@ -1,4 +1,4 @@
-"""Ray, and yr under Ray's names, so that one program text runs on both."""
+"""Ray, and yr through ``yr.ray``, so that one program text runs on both."""
 
 from __future__ import annotations
 
@@ -7,8 +7,7 @@ import os
 import subprocess
 import sys
 from collections.abc import Iterator
-from types import SimpleNamespace
-from typing import Any, Callable
+from typing import Any
 
 CORES = len(os.sched_getaffinity(0))
 
@@ -39,18 +38,20 @@ def on_ray(store_mib: int, nodes: int, folder: str) -> Iterator[Any]:
 
 @contextlib.contextmanager
 def on_yr(store_mib: int, nodes: int, folder: str) -> Iterator[Any]:
-    """Starts nodes as children of this process, and gives what programs use of Ray's module."""
-    import yr
+    """Starts nodes as children of this process, and gives the module that then serves ``import ray``."""
+    from yr import ray
 
+    ray.install()
+    os.environ["RAY_TMPDIR"] = folder
     settings = [f"-s=values.cpu_num={max(1, CORES // nodes) * 1000}", f"-s=values.shared_memory_num={store_mib}"]
     with contextlib.ExitStack() as stack:
         for number in range(nodes):
             role = ["--join", "127.0.0.1", "--token-file", f"{folder}/0/data/token"] if number else ["--master"]
             stack.enter_context(_yr_node(f"{folder}/{number}", *role, "--host", f"127.0.0.{number + 1}", *settings))
         os.environ["YR_MASTER_INFO_PATH"] = f"{folder}/0/yr_current_master_info"
-        yr.init()
-        stack.callback(yr.finalize)
-        yield SimpleNamespace(__name__="yr", remote=_remote, put=yr.put, get=lambda refs: yr.get(refs, -1))
+        ray.init("auto", log_to_driver=False)
+        stack.callback(ray.shutdown)
+        yield ray
 
 
 @contextlib.contextmanager
@@ -66,36 +67,16 @@ def _yr_node(folder: str, *options: str) -> Iterator[None]:
             node.terminate()
 
 
-def _remote(num_cpus: int = 1, num_returns: int = 1) -> Callable[[Any], Any]:
-    import yr
-
-    def wrap(code: Any) -> Any:
-        options = yr.InvokeOptions(cpu=num_cpus * 1000, schedule_timeout_ms=-1)
-        if not isinstance(code, type):
-            return SimpleNamespace(remote=yr.invoke(invoke_options=options, return_nums=num_returns)(code).invoke)
-        create = yr.instance(invoke_options=options)(code).invoke
-        return SimpleNamespace(remote=lambda *arguments: _Actor(create(*arguments)))
-
-    return wrap
-
-
-class _Actor:
-    def __init__(self, instance: Any) -> None:
-        self._instance = instance
-
-    def __getattr__(self, method: str) -> Any:
-        return SimpleNamespace(remote=getattr(self._instance, method).invoke)
-
-
 def joblib_backend(system: Any) -> str:
     """Registers the system's own back end of joblib, and returns its name."""
     if system.__name__ == "ray":
         from ray.util.joblib import register_ray
 
         register_ray()
-    else:
-        import yr.joblib  # noqa: F401
-    return system.__name__
+        return "ray"
+    import yr.joblib  # noqa: F401
+
+    return "yr"
 
 
 SYSTEMS = {"yr": on_yr, "ray": on_ray}
