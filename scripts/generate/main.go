@@ -1,4 +1,4 @@
-// Command generate writes the files that are derived from the .proto files and from the table of settings.
+// Command generate writes the files that are derived from the .proto files, the table of settings and the commands.
 // `make generate` runs it at the root of the repository, after protoc.
 package main
 
@@ -9,6 +9,7 @@ import (
 
 // files maps the path of each generated file to the function that returns its content.
 var files = map[string]func() string{
+	"docs/cli.md":                   commandsPage,
 	"pkg/config/settings.md":        settingsPage,
 	"sdk/cpp/core/fields.h":         cppFields,
 	"sdk/python/yr/_core/fields.py": pythonFields,
