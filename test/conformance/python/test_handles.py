@@ -5,13 +5,17 @@ import gc
 import math
 import os
 import pickle
+import sys
 import time
 
+import cloudpickle
 import pytest
 import yr
 from yr.serialization import Serialization
 
 pytestmark = pytest.mark.usefixtures("driver")
+
+cloudpickle.register_pickle_by_value(sys.modules[__name__])  # Otherwise each worker would import pytest.
 
 TIMEOUT = 60
 FAR = 2000  # MB that the first of three nodes does not have

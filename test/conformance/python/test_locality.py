@@ -1,12 +1,16 @@
 """Programs can see where objects are, and calls run at their large arguments."""
 
 import os
+import sys
 import time
 
+import cloudpickle
 import pytest
 import yr
 
 pytestmark = [pytest.mark.usefixtures("driver"), pytest.mark.parametrize("cluster", [3], indirect=True)]
+
+cloudpickle.register_pickle_by_value(sys.modules[__name__])  # Otherwise each worker would import pytest.
 
 TIMEOUT = 60
 SIZE = 8 << 20

@@ -1,12 +1,16 @@
 """Handles and waiting work when the daemon crashes, or a node joins."""
 
 import subprocess
+import sys
 import time
 
+import cloudpickle
 import pytest
 import yr
 
 from .test_spill import TIMEOUT, kill_daemon, node  # noqa: F401 (a fixture)
+
+cloudpickle.register_pickle_by_value(sys.modules[__name__])  # Otherwise each worker would import pytest.
 
 
 @yr.instance

@@ -45,6 +45,7 @@ if TYPE_CHECKING:
 DEFAULT_TENANT = "default"  # of who names none; pkg/yr.DefaultTenant
 INLINE_ARGS_MAX = 64 << 10
 CLOSE_TIMEOUT = 10.0
+_RELEASE_ROUNDS = 3  # a bound, because other threads may drop references all the time
 
 
 class Runtime(Values):
@@ -540,6 +541,13 @@ class Runtime(Values):
         holder, handle_object = self._await_instance(key, instance_id, timeout)
         return holder.decode(), handle_object
 
+    def send_releases(self) -> None:
+        """Queue the releases of dropped references ahead of the next frame, even while another thread is writing."""
+        self.session.flush()
+        for _ in range(_RELEASE_ROUNDS):
+            if self.session.dropped or self._objects.gone:
+                self.catch_up()
+
     def export_handle(self, instance_id: str) -> None:
         """Prepare for a handle that leaves this process uncounted, and may overtake the frames of this session."""
         id = instance_id.encode()
@@ -566,7 +574,7 @@ class Runtime(Values):
 
         Keys are the fields of ``Found``.
         """
-        self.session.flush()  # A handle that was just dropped frees its name first.
+        self.send_releases()  # A handle that was just dropped frees its name first.
         body = control.encode(control.LOOKUP, {"name": name, "namespace": namespace})
         found = control.decode(control.FOUND, self._ask(wire.LOOKUP, body, 30.0, "failed to get instance"))
         if not found["instance_id"]:

@@ -15,7 +15,8 @@ def new_handle_object(runtime: Runtime, options: dict[str, Any]) -> ObjectRef | 
     """Return the object that counts the handles of a new instance, if any, and add it to the wire options."""
     if not options.get("end_with_handles") and not _is_child_of_restartable(runtime, options):
         return None
-    runtime.session.flush()  # A handle that was just dropped frees its name first.
+    if options.get("name"):
+        runtime.send_releases()  # A handle that was just dropped frees its name first.
     ref = runtime.put(True)
     options["handle_object"] = ref._id
     return ref
