@@ -1,6 +1,6 @@
 """The share of a pipeline's bytes that moves between three nodes.
 
-    make bench-locality
+    make bench NAME=locality
 
 Blocks are loaded, pass two stages, and are averaged. The bytes are those of all arguments.
 """

@@ -102,6 +102,8 @@ type Call struct {
 	Group     string // the concurrency group of a method's call; empty for the default group
 	InMailbox bool   // maintained by the target
 
+	MaxAttempts uint32 // of a method's call; 0: as its instance says
+
 	state      State
 	flags      uint8 // of the CALL frame
 	returns    uint16
@@ -168,7 +170,7 @@ func Decode(flags uint8, body []byte) (*Call, error) {
 		return nil, err
 	}
 	c.trace, c.attempt, c.expiry.deadline = tail.Trace, tail.Attempt, tail.Deadline
-	c.Group = tail.Group
+	c.Group, c.MaxAttempts = tail.Group, tail.MaxAttempts
 	if !tail.Span.IsZero() {
 		c.span = &span{id: tail.Span}
 	}

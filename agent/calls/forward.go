@@ -63,7 +63,7 @@ func (c *Call) sendToPeer(flags uint8) {
 		c.sendTaken(c.items.given)
 	}
 	tail := c.tail()
-	tail.Group = c.Group
+	tail.Group, tail.MaxAttempts = c.Group, c.MaxAttempts
 	m := wire.Call{
 		ID: c.ID, Target: c.Number, Returns: c.returns, NVals: int(c.nvals), Deps: c.deps, Method: c.Method, Args: c.args,
 		Tail: wire.AppendTail(nil, &tail),

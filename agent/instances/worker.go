@@ -161,9 +161,12 @@ func (in *Instance) restartOrFail(w *workers.Worker, e workers.Exit) {
 
 // failInterrupted fails the calls that a crashed worker may have started, and that must not be started again.
 func (in *Instance) failInterrupted(w *workers.Worker, e *workers.Exit) {
-	limit := in.options.GetMethodAttempts()
 	for _, c := range e.Unanswered {
-		if limit > 0 && c.RunsOn(w) && !e.Unstarted(c) && c.CountLostAttempt() >= limit {
+		if !c.RunsOn(w) || e.Unstarted(c) {
+			continue
+		}
+		limit := cmp.Or(c.MaxAttempts, in.options.GetMethodAttempts())
+		if limit > 0 && c.CountLostAttempt() >= limit {
 			c.Fail(yr.E("call "+c.Name(), yr.InstanceExited,
 				"the process of instance %s ended while the call ran (%s), and is being restarted; "+
 					"raise method_retry_times if the call may run again", in.label(), e.Text).With(e.Detail))

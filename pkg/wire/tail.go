@@ -16,6 +16,7 @@ const (
 	tagPriority       = 7
 	tagSpan           = 8
 	tagGroup          = 9
+	tagMaxAttempts    = 10
 	tagMustKnow       = 128 // an unknown tag from here on is refused
 )
 
@@ -31,6 +32,7 @@ type Tail struct {
 	Priority       uint32
 	Span           tracectx.Span // CALL: the parent of its span; TASK: its span
 	Group          string        // CALL: the concurrency group that the caller has chosen
+	MaxAttempts    uint32        // CALL: how often a method's call may be started; 0: as its instance says
 }
 
 // AppendTail appends the fields of t that are set, in tag order.
@@ -72,6 +74,10 @@ func AppendTail(dst []byte, t *Tail) []byte {
 		dst = appendTag(dst, tagGroup, len(t.Group))
 		dst = append(dst, t.Group...)
 	}
+	if t.MaxAttempts != 0 {
+		dst = appendTag(dst, tagMaxAttempts, 4)
+		dst = le.AppendUint32(dst, t.MaxAttempts)
+	}
 	return dst
 }
 
@@ -99,13 +105,16 @@ func DecodeTail(b []byte, t *Tail) error {
 				return malformed("a deadline has 8 bytes, not %d", size)
 			}
 			t.Deadline = le.Uint64(v)
-		case tagAttempt, tagPriority:
+		case tagAttempt, tagPriority, tagMaxAttempts:
 			if size != 4 {
 				return malformed("field %d of the tail has 4 bytes, not %d", tag, size)
 			}
-			if tag == tagAttempt {
+			switch tag {
+			case tagAttempt:
 				t.Attempt = le.Uint32(v)
-			} else {
+			case tagMaxAttempts:
+				t.MaxAttempts = le.Uint32(v)
+			default:
 				t.Priority = le.Uint32(v)
 			}
 		case tagTenant:

@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import Any, NoReturn
 
 from yr._core.runtime import Runtime
+from yr._core.serialization import stored
 from yr.err_type import ErrorCode, ModuleCode
 from yr.exception import YRRuntimeError
 from yr.object_ref import ObjectRefDirect
@@ -39,7 +40,8 @@ class RuntimeWithoutDataSystem(Runtime):
 
     def pack_args(self, args: tuple, kwargs: dict, most: int | None = None) -> tuple:
         """Refuse references among the arguments."""
-        packed = super().pack_args(args, kwargs, most)
+        with stored():  # A counted handle would be a reference.
+            packed = super().pack_args(args, kwargs, most)
         _, deps, _, flags, _ = packed
         if len(deps) > (1 if flags else 0):  # one is the arguments themselves
             raise _disabled("an object reference as an argument")

@@ -115,7 +115,7 @@ def for_instance(options: InvokeOptions, is_async: bool, default_namespace: str)
         wire["end_with_handles"] = True
     if options.method_retry_times is not None:
         require_new_node("method_retry_times", CREATE)
-        wire["method_attempts"] = min(_natural(options, "method_retry_times", CREATE), MAX_INT32) + 1
+        wire["method_attempts"] = method_attempts(options.method_retry_times, CREATE)
     if options.group_name:
         wire["group"] = options.group_name
     if options.name:
@@ -124,6 +124,15 @@ def for_instance(options: InvokeOptions, is_async: bool, default_namespace: str)
         wire["namespace"] = options.namespace
         wire["get_if_exists"] = bool(options.get_if_exists)
     return wire
+
+
+def method_attempts(retries: float, prefix: str) -> int:
+    """Return how often a call with this ``method_retry_times`` may be started."""
+    if not isinstance(retries, int) and retries != math.inf:
+        raise TypeError(f"invalid type for 'method_retry_times', actual: {type(retries)}, expect: {int}")
+    if retries < 0:
+        raise refusal(prefix, f"invalid method_retry_times: {retries}, please set it to 0 or more, or to math.inf.")
+    return int(min(retries, MAX_INT32)) + 1
 
 
 def ordered(options: InvokeOptions, is_async: bool) -> bool:

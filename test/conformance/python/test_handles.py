@@ -269,3 +269,23 @@ def test_an_interrupted_coroutine_is_not_repeated():
     with pytest.raises(yr.YRRuntimeError, match="method_retry_times"):
         yr.get(interrupted, TIMEOUT)
     assert yr.get(handle.sleep.invoke(0), TIMEOUT) == 1
+
+
+def test_a_call_overrides_the_repeats_of_its_instance():
+    def crash_until(_, restarts):
+        return restarts if yr.current_instance_restarts() == restarts else os._exit(1)
+
+    def call(_, handle, retries, restarts):
+        return yr.get(handle.run.with_options(method_retry_times=retries).invoke(crash_until, restarts), TIMEOUT)
+
+    handle, caller = box(recover_retry_times=9, method_retry_times=1), box(memory=FAR)
+    with pytest.raises(yr.YRRuntimeError, match="raise method_retry_times"):
+        call(None, handle, 0, 1)
+    assert run(caller, call, handle, math.inf, 4) == 4
+    with pytest.raises(yr.YRValueError, match="invalid method_retry_times"):
+        call(None, handle, -1, 0)
+
+
+def test_a_name_of_another_class_counts_as_taken():
+    assert not box(name="taken").existed()
+    assert yr.instance(type("Other", (), {})).with_options(name="taken").invoke().existed()

@@ -14,6 +14,7 @@ from .switching import RLock
 from .wire import Failure
 
 NEW, RUNNING = 0, 3
+DUPLICATED = 1004  # an error code
 ENDED = frozenset((4, 6, 7, 8, 10))  # failed, fatal, schedule_failed, exited, evicted
 
 
@@ -28,6 +29,7 @@ class Instances:
         self._waiting: dict = {}  # id of an existing instance that does not run yet -> ids bound to it
         self._counted: dict[bytes, bool] = {}  # instance id -> whether all handles from this process are counted
         self._aliases: dict[bytes, bytes] = {}  # id -> the older instance that had its name
+        self.duplicates: set[bytes] = set()  # ids whose name an instance of another class had
         self.children: dict[str, object] = {}  # instance id -> its handle object, held as long as this process lives
 
     @staticmethod
@@ -82,6 +84,8 @@ class Instances:
         """Handler of INSTANCE."""
         event = control.decode(control.INSTANCE_EVENT, bytes(buf[pos:end]))
         id, state = event["instance_id"], event["state"]
+        if event["status"] and event["status"]["code"] == DUPLICATED:
+            self.duplicates.add(id)
         if state != NEW:
             for named in (id, *self._waiting.get(id, ())):
                 self._name_settled(named, event["bound_to"] or id, event["handle_object"])

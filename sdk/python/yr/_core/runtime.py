@@ -361,14 +361,14 @@ class Runtime(Values):
         return refs
 
     def generate(
-        self, target: int, args: tuple, kwargs: dict, returns: int = 1, method: bytes = b"", group: str = ""
+        self, target: int, args: tuple, kwargs: dict, returns: int = 1, method: bytes = b"", tail: dict | None = None
     ) -> ObjectRefGenerator:
         """Call function or instance ``target``, which gives items; return them as they come.
 
         Blocks and raises like :meth:`invoke`. How many items there are is the function's to decide, not ``returns``.
         """
         id = self._sequence.room(self._calls)
-        frame, deps, _held = self._call(id, target, args, kwargs, 1, method, wire.FLAG_ITEMS, self._group_tail(group))
+        frame, deps, _held = self._call(id, target, args, kwargs, 1, method, wire.FLAG_ITEMS, self._checked_tail(tail))
         items = self.session.generators[id] = Items(self, id)
         generator = ObjectRefGenerator(items)
         self._begin([id], id, frame, deps, lambda id: items)
@@ -391,17 +391,16 @@ class Runtime(Values):
         """Call a function like :meth:`invoke`; its worker knows the call as part of ``trace``."""
         return self._invoke(ObjectRef, target, args, kwargs, returns, b"", 0, {wire.TAG_TRACE: trace})
 
-    def invoke_in_group(self, group: str, direct: bool, *call: Any) -> Any:
-        """Call a method in a concurrency group. ``call`` is the first five arguments of :meth:`invoke`."""
+    def invoke_with_tail(self, tail: dict | None, direct: bool, *call: Any) -> Any:
+        """Call a method with options of its own. ``call`` is the first five arguments of :meth:`invoke`."""
         make, flags = (ObjectRefDirect, wire.FLAG_DIRECT) if direct else (ObjectRef, 0)
         target, args, kwargs, returns, method = call
-        return self._invoke(make, target, args, kwargs, returns, method, flags, self._group_tail(group))
+        return self._invoke(make, target, args, kwargs, returns, method, flags, self._checked_tail(tail))
 
-    def _group_tail(self, group: str) -> dict[int, bytes] | None:
-        if not group:
-            return None
-        self.require_extended_calls("concurrency_group")
-        return {wire.TAG_GROUP: group.encode()}
+    def _checked_tail(self, tail: dict[int, bytes] | None) -> dict[int, bytes] | None:
+        if tail:
+            self.require_extended_calls("concurrency_group" if wire.TAG_GROUP in tail else "method_retry_times")
+        return tail
 
     def _invoke(self, make: Callable, target: int, args: tuple, kwargs: dict, returns: int, *rest: Any) -> Any:
         ids = [self._sequence.one()] if returns < 2 else self._result_ids(returns)
@@ -540,6 +539,10 @@ class Runtime(Values):
             return instance_id, b""
         holder, handle_object = self._await_instance(key, instance_id, timeout)
         return holder.decode(), handle_object
+
+    def name_refused(self, instance_id: str) -> bool:
+        """Return whether a new instance has failed because one of another class has its name."""
+        return instance_id.encode() in self._instances.duplicates
 
     def send_releases(self) -> None:
         """Queue the releases of dropped references ahead of the next frame, even while another thread is writing."""

@@ -164,7 +164,7 @@ class LocalRuntime:
             instance.submit(call, self._result)
 
     def generate(
-        self, target: int, args: tuple, kwargs: dict, returns: int = 1, method: bytes = b"", group: str = ""
+        self, target: int, args: tuple, kwargs: dict, returns: int = 1, method: bytes = b"", tail: dict | None = None
     ) -> ObjectRefGenerator:
         """Call a generator function or method; return its items as they come."""
         items = Items(self, self._sequence.one())
@@ -175,7 +175,7 @@ class LocalRuntime:
         """Call like :meth:`invoke`: nothing is more direct than that."""
         return self.invoke(target, args, kwargs, returns, method)
 
-    def invoke_in_group(self, group: str, direct: bool, *call: Any) -> Any:
+    def invoke_with_tail(self, tail: dict | None, direct: bool, *call: Any) -> Any:
         """Call like :meth:`invoke`; an instance has one thread here."""
         return self.invoke(*call)
 

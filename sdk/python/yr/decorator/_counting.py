@@ -17,7 +17,7 @@ def new_handle_object(runtime: Runtime, options: dict[str, Any]) -> ObjectRef | 
         return None
     if options.get("name"):
         runtime.send_releases()  # A handle that was just dropped frees its name first.
-    ref = runtime.put(True)
+    ref = Runtime.put(runtime, True)  # A runtime without the data system refuses only the program's puts.
     options["handle_object"] = ref._id
     return ref
 

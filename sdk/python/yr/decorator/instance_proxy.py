@@ -24,13 +24,13 @@ import inspect
 import types
 from typing import TYPE_CHECKING, Any, Literal, NoReturn, overload
 
-from yr import _call_options, _checkpoints, _code, _members, _named, _signature, group
+from yr import _call_options, _checkpoints, _code, _members, _named, _options, _signature, group
 from yr._core import runtime as core
 from yr._core.code import Code
 from yr._core.references import nested
 from yr._core.runtime import Runtime
 from yr._core.serialization import stored
-from yr._core.wire import MAX_METHOD
+from yr._core.wire import MAX_METHOD, TAG_GROUP, TAG_MAX_ATTEMPTS, U32
 from yr._reads import Reads
 from yr.config import InvokeOptions, function_group_enabled
 from yr.decorator import _keywords
@@ -55,7 +55,7 @@ _BOUND_TIMEOUT = 0.5  # what terminate waits for the constructor of a named inst
 class MethodProxy:
     """A method of an instance; ``handle.name`` gives one."""
 
-    _group = ""  # the concurrency group that with_options has chosen
+    _tail: dict[int, bytes] | None = None  # what with_options has chosen, as fields of a CALL
 
     def __init__(self, handle: InstanceProxy, method: Method, direct: bool = False) -> None:
         self._handle = handle
@@ -94,8 +94,8 @@ class MethodProxy:
                     return runtime.invoke_portable(handle._target, args, kwargs, self._return_nums, self._name)
                 call = handle._target, args, kwargs, self._return_nums, self._name
                 if self._method.generator:
-                    return runtime.generate(*call, self._group)
-                return runtime.invoke_in_group(self._group, self._direct, *call)
+                    return runtime.generate(*call, self._tail)
+                return runtime.invoke_with_tail(self._tail, self._direct, *call)
         return runtime.invoke(handle._target, args, kwargs, self._return_nums, self._name)
 
     def options(self, invoke_options: InvokeOptions | None = None, **changes: Any) -> MethodProxy:
@@ -106,23 +106,32 @@ class MethodProxy:
         return self.with_options(**changes)
 
     def with_options(
-        self, *, return_nums: int | None = None, concurrency_group: str | None = None, bypass_datasystem: bool = False
+        self,
+        *,
+        return_nums: int | None = None,
+        concurrency_group: str | None = None,
+        method_retry_times: float | None = None,
+        bypass_datasystem: bool = False,
     ) -> MethodProxy:
         """Return a copy of the method with other options. An instance's resources are fixed when it is created.
 
         Args:
             return_nums: how many values a call gives.
             concurrency_group: one of the instance's ``concurrency_groups``, instead of the method's own.
+            method_retry_times: repeats after a crash, instead of the instance's number; ``math.inf`` has no limit.
             bypass_datasystem: make the calls direct ones.
         """
         other = MethodProxy(self._handle, self._method, self._direct or bool(bypass_datasystem))
         other._return_nums = self._return_nums if return_nums is None else check_return_nums(return_nums)
+        other._tail = dict(self._tail or {})
         if concurrency_group is not None:
             _call_options.check_group_name(concurrency_group)
-            if self._handle._descriptor.target_language != "python":
-                raise TypeError("concurrency_group is only for methods of Python classes")
-        other._group = concurrency_group or self._group
-        other._special |= bool(other._group)
+            other._tail[TAG_GROUP] = concurrency_group.encode()
+        if method_retry_times is not None:
+            other._tail[TAG_MAX_ATTEMPTS] = U32.pack(_options.method_attempts(method_retry_times, _options.CALL))
+        if other._tail and self._handle._descriptor.target_language != "python":
+            raise TypeError("a call's method_retry_times or concurrency_group is only for methods of Python classes")
+        other._special |= bool(other._tail)
         return other
 
     @property
@@ -239,11 +248,13 @@ class InstanceProxy(Snapshots):
         return self._group
 
     def existed(self) -> bool:
-        """Whether ``invoke`` found the name taken, and returned this handle of the older instance.
+        """Whether ``invoke`` found the name taken. It does not wait for a constructor.
 
-        It does not wait for a constructor.
+        The handle then is one of the older instance. If that has another class, its calls fail with code 1004.
         """
-        return self._resolved_id() != self._instance_id
+        if self._resolved_id() != self._instance_id:
+            return True
+        return isinstance(self._runtime, Runtime) and self._runtime.name_refused(self._instance_id)
 
     def get_method(self, name: str) -> MethodProxy:
         """Return a method, also one that a member of the handle hides. Raises ``AttributeError`` if there is none."""

@@ -38,6 +38,8 @@ class ActorMethod:
         if not options:
             return
         fields = _wrappers.method_fields(options)
+        if (retries := options.get("max_task_retries")) is not None:
+            fields["method_retry_times"] = math.inf if retries == -1 else retries
         adapted_by_default = target is not own and options.get("num_returns") != "streaming"
         if adapted_by_default or _wrappers.needs_adapter(own.is_generator, options):
             adapter = _find_method(instance, _wrappers.ADAPTER + name) or _find_method(instance, _wrappers.ADAPTER)
@@ -212,16 +214,15 @@ def _instance_fields(options: dict[str, Any]) -> dict[str, Any]:
 
 
 def _method_options(options: dict[str, Any]) -> dict[str, Any]:
-    given = {name: value for name, value in _options.checked("methods", options).items() if value is not None}
-    if "max_task_retries" in given and not given.get("retry_exceptions"):
-        text = "on yr.ray, a method's max_task_retries applies only to exceptions; set the actor's for crashes"
-        warnings.warn(text, RuntimeWarning, stacklevel=3)
-    return given
+    return {name: value for name, value in _options.checked("methods", options).items() if value is not None}
 
 
 def method(function: Any = None, /, **options: Any) -> Any:
     """Set the default options of an actor's method, as in ``@ray.method(num_returns=2)``."""
     options = _method_options(options)
+    if "max_task_retries" in options and not options.get("retry_exceptions"):
+        text = "on yr.ray, this max_task_retries applies only to exceptions; set the actor's or the call's for crashes"
+        warnings.warn(text, RuntimeWarning, stacklevel=2)
 
     def decorate(target: Any) -> Any:
         setattr(getattr(target, "__func__", target), _wrappers.METHOD_OPTIONS, options)
