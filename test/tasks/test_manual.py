@@ -1,7 +1,11 @@
 """Runs the code of the README and the manual as it is printed. docs/docs_test.go checks the links.
 
-In a guide, a Python block that begins with `# NAME.py` is a file. In a `console` block, a line with `$` is a command,
-and the lines below it must be in its output. On other pages, every Python block runs that uses no undefined name.
+Every Python block runs that uses no undefined name, alone or appended to the previous program of its page. Each comment
+`# prints: TEXT` must be a whole line of that program's output, in order.
+
+The pages in GUIDES and WALKTHROUGHS are also followed from top to bottom. A block that begins with `# PATH` is written
+to that file. In a `console` block, a line with `$` is a command, and the lines below it must be in its output, where
+`...` stands for any text. A command must succeed, unless it ends with `# fails`.
 """
 
 from __future__ import annotations
@@ -19,7 +23,11 @@ from test_new_projects import new_node, run_commands
 pytestmark = pytest.mark.long
 
 PLUGIN = "yr._pytest_plugin"  # an installed yr registers it with pytest
+# Guides start and stop a cluster of their own. Walkthroughs use the shared node, and remove what they deploy.
 GUIDES = ["process-a-dataset.md", "serve-a-model.md", "run-an-order-workflow.md", "use-gpus.md"]
+WALKTHROUGHS = ["../README.md"]
+FILE = re.compile(r"# ([\w/]+\.\w+)\n")
+PRINTS = re.compile(r"# prints: (.*)")
 # Programs with these imports need another system, its client or an image.
 OTHER_SYSTEMS = re.compile(r"^(import|from) (ray|celery|modal|temporalio|multinode|yr_sandbox)\b", re.M)
 
@@ -45,6 +53,8 @@ def programs(page: Path) -> list[str]:
     """Return a page's complete blocks. A block that needs the previous program is appended to that program."""
     found: list[str] = []
     for block in blocks(page, "python"):
+        if page.name in WALKTHROUGHS and FILE.match(block):
+            continue
         if is_complete(block):
             found.append(block)
         elif found and is_complete(found[-1] + block):
@@ -53,23 +63,39 @@ def programs(page: Path) -> list[str]:
 
 
 def follow(node: Node, folder: Path, page: Path) -> None:
-    """Run the commands of a page's console blocks, and check their output."""
-    steps = re.findall(r"^\$ (.*)\n((?:[^$].*\n)*)", "".join(blocks(page, "console")), re.M)
-    assert steps
-    for command, expected in steps:
-        if ":8888" in command:
-            address = json.loads(node.yr("status", "-o", "json"))["master"]["frontend_address"]
-            command = command.replace("127.0.0.1:8888", address).replace("curl", "curl --fail")
-        assert expected.strip() in run_commands(node, folder, command), command
+    """Write a page's files and run its commands in the order of the page, and check their output."""
+    assert blocks(page, "console")
+    ports: dict[str, str] = {}  # the page's ports, and those that this node uses instead
+    for language, block in re.findall(r"^```(\w*)\n(.*?)^```", page.read_text(), re.S | re.M):
+        if file := FILE.match(block):
+            (folder / file[1]).parent.mkdir(parents=True, exist_ok=True)
+            (folder / file[1]).write_text(block)
+        elif language == "console":
+            for command, expected in re.findall(r"^\$ (.*)\n((?:[^$].*\n)*)", block, re.M):
+                output = run_command(node, folder, command, ports)
+                pattern = ".*".join(re.escape(part.strip()) for part in expected.split("..."))
+                found = re.search(pattern.replace(":18000", r":(\d+)"), output, re.S)
+                assert found, f"$ {command}\nThe page shows:\n{expected}The output is:\n{output}"
+                if found.groups():
+                    ports["18000"] = found[1]
+
+
+def run_command(node: Node, folder: Path, command: str, ports: dict[str, str]) -> str:
+    """Run one command of a console block against the node's real ports, and return what a terminal would show."""
+    if ":8888" in command:
+        ports["8888"] = json.loads(node.yr("status", "-o", "json"))["master"]["frontend_address"].rpartition(":")[2]
+    command = re.sub(r"(?<=127\.0\.0\.1:)\d+", lambda port: ports[port[0]], command)
+    command = command.replace("curl", "curl --fail --silent --show-error")
+    if command.endswith("# fails"):
+        command = f"! {command}"
+    return run_commands(node, folder, f"exec 2>&1\n{command}")
 
 
 @pytest.mark.parametrize("name", GUIDES)
 def test_a_guide(name: str, tmp_path: Path, tmp_path_factory: pytest.TempPathFactory) -> None:
     node, page = new_node(tmp_path_factory.mktemp("yr")), ROOT / "docs" / name
     for block in blocks(page, "python"):
-        file = re.match(r"# (\w+\.py)\n", block)
-        assert file, f"this block names no file:\n{block}"
-        (tmp_path / file[1]).write_text(block)
+        assert FILE.match(block), f"this block names no file:\n{block}"
     tool = tmp_path_factory.mktemp("bin") / "nvidia-smi"
     tool.write_text("#!/bin/sh\necho 'NVIDIA L4, 0, GPU-0'\n")
     tool.chmod(0o755)
@@ -80,9 +106,10 @@ def test_a_guide(name: str, tmp_path: Path, tmp_path_factory: pytest.TempPathFac
         run_commands(node, tmp_path, "yr stop || true")
 
 
-def test_the_commands_of_the_readme(node: Node, tmp_path: Path) -> None:
+@pytest.mark.parametrize("name", WALKTHROUGHS)
+def test_a_walkthrough(node: Node, tmp_path: Path, name: str) -> None:
     node.env["YR_MASTER_INFO_PATH"] = str(node.prefix / "yr_current_master_info")
-    follow(node, tmp_path, ROOT / "README.md")
+    follow(node, tmp_path, ROOT / "docs" / name)
 
 
 PAGES = [page for page in [ROOT / "README.md", *sorted(ROOT.glob("docs/*.md"))] if page.name not in GUIDES]
@@ -94,4 +121,13 @@ def test_the_programs_of_a_page(node: Node, tmp_path: Path, page: Path) -> None:
     for program in programs(page):
         (tmp_path / "program.py").write_text(program.replace("31501", node.bus.rpartition(":")[2]))
         runner = "-m pytest" if "\ndef test_" in program else ""
-        run_commands(node, tmp_path, f"python {runner} program.py")
+        output = run_commands(node, tmp_path, f"python {runner} program.py")
+        remaining = iter(output.splitlines())
+        for expected in PRINTS.findall(program):
+            assert expected in remaining, f"{program}\nshould print {expected!r}, and printed:\n{output}"
+
+
+def test_every_block_with_a_printed_value_is_run() -> None:
+    for page in PAGES:
+        for block in filter(PRINTS.search, blocks(page, "python")):
+            assert block in "".join(programs(page)), f"this block of {page.name} uses an undefined name:\n{block}"
