@@ -70,6 +70,11 @@ wheel: sdks ## dist/*.whl with all SDKs, and dist/python-only/*.whl for any Linu
 	@$(WHEEL) dist ./sdk/python/alias
 	@ls -1sh dist/{,python-only/}openyuanrong-*.whl dist/openyuanrong_datasystem-*.whl
 
+.PHONY: docs
+docs: ## build/docs/site: the manual with search and the Python reference; works offline
+	@scripts/setup.sh docs
+	build/tools/docs/bin/python scripts/docs/build_site.py
+
 .PHONY: demo
 demo: ## a one-node cluster runs the Python examples, and is gone afterwards
 	@scripts/setup.sh demo

@@ -13,6 +13,7 @@
 #   - with `scripts/setup.sh containers`: as root, Debian's runc, runsc, slirp4netns and busybox; the sandbox client, into build
 #   - with `scripts/setup.sh qemu`: Debian's qemu; the files of its kernel, into build
 #   - with `scripts/setup.sh lint`: Debian's clang-format; golangci-lint, into build/tools
+#   - with `scripts/setup.sh docs`: Zensical and mkdocstrings, which need Python 3.11, into build/tools
 #   - with `scripts/setup.sh generate`: protoc (Debian's protobuf-compiler) and protoc-gen-go and protoc-gen-go-grpc, into build/tools
 #   - with `scripts/setup.sh packages`: nfpm, into build/tools; with `image`: Debian's mmdebstrap and umoci; with
 #     `test-packages`: all three, Debian's runc and systemd-container, and conda-forge's Helm, into build/tools
@@ -220,9 +221,12 @@ case ${1:-} in
   pythons) pythons "${@:2}" ;;
   postgres) compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || command -v initdb >/dev/null || apt_install postgresql ;;
   redis) need redis-server:redis-server /usr/include/hiredis/hiredis.h:libhiredis-dev ;;
-  multinode | frameworks)
-    requirements=test/tasks/requirements.txt
-    [ "$1" = multinode ] || requirements=test/dashboard/frameworks.txt
+  multinode | frameworks | docs)
+    case $1 in
+      multinode) requirements=test/tasks/requirements.txt ;;
+      frameworks) requirements=test/dashboard/frameworks.txt ;;
+      docs) requirements=scripts/docs/requirements.txt ;;
+    esac
     if ! cmp -s "$requirements" "$tools/$1/requirements.txt"; then
       say "installing $1 into build/tools"
       python3 -m venv "$tools/$1"
@@ -317,5 +321,5 @@ case ${1:-} in
     go_tool protoc-gen-go google.golang.org/protobuf/cmd/protoc-gen-go "$protoc_gen_go"
     go_tool protoc-gen-go-grpc google.golang.org/grpc/cmd/protoc-gen-go-grpc "$protoc_gen_go_grpc"
     ;;
-  *) die "usage: scripts/setup.sh [demo|cpp|java|pythons VERSION...|containers|qemu|postgres|redis|lint|multinode|dashboard|browser|packages|image|test-packages|kubernetes|ray|ml|apps|uvicorn|http|generate]" ;;
+  *) die "usage: scripts/setup.sh [demo|cpp|java|pythons VERSION...|containers|qemu|postgres|redis|lint|docs|multinode|dashboard|browser|packages|image|test-packages|kubernetes|ray|ml|apps|uvicorn|http|generate]" ;;
 esac

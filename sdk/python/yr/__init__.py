@@ -1,4 +1,4 @@
-"""openYuanrong's Python interface: functions, stateful instances and shared objects.
+"""yr runs Python code in parallel and in the background, on one machine or on a cluster.
 
     import yr
 
@@ -8,6 +8,23 @@
 
     yr.init()                                   # joins a cluster, or starts a temporary one
     print(yr.get([square.invoke(n) for n in range(5)]))
+
+Where to begin, for example with ``help(yr.task)``:
+
+    yr.init                     connect to a cluster
+    yr.invoke                   functions that run in parallel
+    yr.instance                 objects that live in a worker process
+    yr.get, yr.wait, yr.put     results and shared values
+    yr.task, yr.step, yr.tasks  durable tasks, which survive crashes, and their schedules
+    yr.actors                   virtual actors, whose state is stored
+    yr.testing                  tests of tasks and actors without a cluster
+    yr.batch                    one call of a model for many requests
+    yr.kv_write, yr.kv_read     keys in shared memory
+    yr.create_stream_producer   streams
+    yr.sandbox                  commands in a sandbox
+
+In a shell, ``yr new app shop`` writes a project, ``yr deploy shop`` releases it, and ``python -m yr.ray program.py``
+runs a program that was written for Ray. The manual is in the folder docs of yr's repository.
 
 Importing this package does no work: every name is resolved when it is first used.
 """
