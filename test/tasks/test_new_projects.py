@@ -74,3 +74,10 @@ def test_the_first_commands_of_the_readme(tmp_path_factory):
     output = run_commands(node, folder, f"trap 'yr stop || true' EXIT\n{commands}")
     for text in ("[0, 1, 4, 9, 16]", "/invocations/default/demo/hello/", '"hello Ada"', "order 7 shipped", " stopped"):
         assert text in output
+
+
+def test_the_readmes_program_for_ray(node, tmp_path):
+    readme = (ROOT / "README.md").read_text()
+    program, command = re.search(r"```python\n(import ray\n.*?)```\s+`(.*?)`", readme, re.S).groups()
+    (tmp_path / "program.py").write_text(program)
+    assert "[0, 1, 4, 9, 16]" in run_commands(node, tmp_path, command)
