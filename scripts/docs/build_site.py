@@ -68,7 +68,10 @@ def api_directive(name: str) -> str:
     target = name
     if module == "yr.datasystem":  # its exports are lazy, so a reader of the source cannot follow them
         target = f"{module}.{importlib.import_module(module)._LAZY_EXPORTS[attribute]}.{attribute}"
-    return f"::: {target}\n    options:\n      heading: {name}\n\n"
+    # A class leaves out the members that the page for openYuanrong lists.
+    elsewhere = [other.rpartition(".") for other in api_names((DOCS / "python-openyuanrong.md").read_text())]
+    filters = ["!^_", *(f"!^{member}$" for owner, _, member in elsewhere if owner == name)]
+    return f"::: {target}\n    options: {json.dumps({'heading': name, 'filters': filters})}\n\n"
 
 
 def as_markdown(source: Path) -> str:
@@ -89,7 +92,9 @@ def copy_page(source: Path, pages: Path) -> list[Path]:
 
     def adjust(found: re.Match[str]) -> str:
         if not found["path"]:
-            return found[0]
+            # In a table, GitHub needs a backslash before a pipe in code, and Zensical would show that backslash.
+            in_table = found.string.startswith("|", found.string.rfind("\n", 0, found.start()) + 1)
+            return found[0].replace(r"\|", "|") if in_table else found[0]
         target = (source.parent / found["path"]).resolve()
         if not target.exists():
             sys.exit(f"{source.relative_to(ROOT)} links to {found['path']}, which does not exist")

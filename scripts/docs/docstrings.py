@@ -19,3 +19,8 @@ class Markdown(griffe.Extension):
         if obj.docstring:
             text = ROLE.sub("`", obj.docstring.value)
             obj.docstring.value = EXAMPLE.sub(r"Example:\n    ```python\n\1\n    ```", text)
+
+    def on_class_members(self, *, cls: griffe.Class, **_: Any) -> None:
+        """List the values of an enumeration, which have no docstrings and would be left out."""
+        if cls.docstring and any(str(base).endswith("Enum") for base in cls.bases):
+            cls.docstring.value += "\n\nValues: " + ", ".join(f"`{name}`" for name in cls.attributes)

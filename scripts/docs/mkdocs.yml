@@ -30,7 +30,7 @@ plugins:
             extensions: [../../scripts/docs/docstrings.py]
             docstring_options: {warnings: false, returns_multiple_items: false, returns_named_value: false}
             docstring_section_style: list
-            filters: ["!^_"]
+            inherited_members: true
             heading_level: 3
             members_order: source
             merge_init_into_class: true
