@@ -35,7 +35,7 @@ _MARK = _HEADER.pack(0)  # the empty message
 
 # Libraries that user code is likely to import, loaded while nothing is asked for:
 # the first worker does not wait for them, the later ones have them.
-_PRELOAD = ("yr._worker.loop", "msgpack", "yr._service.host", "yr.apis", "yr._core.streams", "numpy")
+_PRELOAD = ("yr._worker.loop", "msgpack", "yr._service.host", "yr.apis", "yr._core.streams", "yr.ray", "numpy")
 _IDLE_BEFORE_PRELOAD_MS = 50
 
 # BLAS and OpenMP read these when they are loaded and then start their threads.

@@ -1,4 +1,4 @@
-"""Ray's core API on yr. docs/from-ray.md describes it, and DESIGN.md explains how it is built.
+"""Ray's core API on yr. docs/from-ray.md describes it, and the SDK's DESIGN.md explains how it is built.
 
 Run an unmodified program with ``python -m yr.ray program.py``, or call ``yr.ray.install()`` before ``import ray``.
 ``import yr.ray as ray`` leaves the name ``ray`` alone for other modules.

@@ -8,6 +8,7 @@ from yr.err_type import ErrorCode
 from yr.exception import YRError, YRInvokeError
 from yr.ray import exceptions
 
+_WRAPPER_FRAME = r'  File ".*/yr/ray/_wrappers.py".*\n(    .*\n)*'
 _INSTANCE_EVICTED = 1013
 _BY_CODE: dict[int, type[exceptions.RayError]] = {
     ErrorCode.ERR_GET_OPERATION_FAILED: exceptions.GetTimeoutError,
@@ -45,7 +46,7 @@ class ConstructorError(Exception):
 def translate(error: YRError) -> exceptions.RayError:
     """Return the exception that Ray raises in the same situation."""
     if isinstance(error, YRInvokeError):
-        return _of_user_code(error.cause or error, error.traceback_str)
+        return _of_user_code(error.cause or error, re.sub(_WRAPPER_FRAME, "", error.traceback_str))
     text = error.error_info.msg if error.error_info else str(error)
     if "the result cannot be serialised" in text:
         return _of_user_code(TypeError(text), text)

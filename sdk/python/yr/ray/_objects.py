@@ -11,6 +11,7 @@ from types import GenericAlias
 from typing import TYPE_CHECKING, Any, Callable
 
 from yr import apis, generator, object_ref
+from yr.config import MAX_INT32
 from yr.exception import YRError, YRTypeError, YRValueError
 from yr.ray import _session
 from yr.ray._errors import translate
@@ -173,7 +174,7 @@ def wait(
     if not 0 < num_returns <= len(ray_waitables):
         raise ValueError(f"num_returns must be from 1 to {len(ray_waitables)}, but is {num_returns}")
     try:
-        return apis.wait(ray_waitables, int(num_returns), timeout)
+        return apis.wait(ray_waitables, int(num_returns), timeout and min(timeout, MAX_INT32))
     except YRValueError as e:
         raise ValueError(str(e)) from None
     except YRError as e:

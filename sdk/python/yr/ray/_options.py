@@ -6,9 +6,9 @@ import copy
 from numbers import Real
 from typing import Any
 
+from yr.ray import _strategies as strategies
 from yr.ray._unsupported import message
 from yr.ray.runtime_env import RuntimeEnv
-from yr.ray import _strategies as strategies
 
 # Each table maps the name of an option to the types of its values. None is always allowed.
 _FOR_DASHBOARD: dict[str, Any] = {"name": str, "enable_task_events": bool, "_labels": dict, "_metadata": dict}

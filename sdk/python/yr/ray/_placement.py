@@ -7,10 +7,9 @@ import re
 from typing import Any
 
 import yr
-from yr.ray import _cluster, _session
+from yr.ray import _cluster, _session, _strategies as strategies
 from yr.ray._ids import NodeID
 from yr.ray.runtime_env import for_yr, inherit
-from yr.ray import _strategies as strategies
 
 _NO_TIME_LIMIT = -1
 _SMALL_CPU = 50  # millicores

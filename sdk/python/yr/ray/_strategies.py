@@ -1,4 +1,4 @@
-"""The values of the option ``scheduling_strategy``. Their reprs show every field, because options are cached by repr."""
+"""Scheduling strategies. Their reprs show every field, because options are cached by repr."""
 
 from __future__ import annotations
 

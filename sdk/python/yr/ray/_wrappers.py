@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import inspect
-import itertools
 import sys
 import types
 from typing import Any, Callable, NoReturn
@@ -116,19 +115,21 @@ class _ActorMethods:
         options = {**getattr(method, METHOD_OPTIONS, {}), **options}
         if inspect.iscoroutinefunction(method):
             return _retry_coroutine(lambda: method(*args, **kwargs), options)
-        for retries in itertools.count():
+        retries = 0
+        while True:
             try:
                 return _collected(method(*args, **kwargs), options.get("num_returns"))
             except _retried_errors(options, retries):
-                continue
+                retries += 1
 
 
 async def _retry_coroutine(start: Callable[[], Any], options: dict[str, Any]) -> Any:
-    for retries in itertools.count():
+    retries = 0
+    while True:
         try:
             return await start()
         except _retried_errors(options, retries):
-            continue
+            retries += 1
 
 
 def _retried_errors(options: dict[str, Any], retries: int) -> tuple[type[Exception], ...]:

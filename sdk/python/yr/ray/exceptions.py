@@ -1,4 +1,4 @@
-"""Ray's exception classes. Some exist only so that programs can name them; docs/from-ray.md says which."""
+"""Ray's exception classes. Some exist only so that programs can name them."""
 
 from __future__ import annotations
 
