@@ -22,11 +22,11 @@ class RuntimeWithoutDataSystem(Runtime):
         """Refuse."""
         raise _disabled("put")
 
-    def get(self, refs: list, timeout: float | None, allow_partial: bool = False) -> list:
+    def get(self, refs: list, timeout: float | None, allow_partial: bool = False, fail_fast: bool = False) -> list:
         """Return the values of direct references; refuse others."""
         if not all(isinstance(ref, ObjectRefDirect) for ref in refs):
             raise _disabled("get")
-        return super().get(refs, timeout, allow_partial)
+        return super().get(refs, timeout, allow_partial, fail_fast)
 
     def wait(self, refs: list, num: int, timeout: float | None) -> list:
         """Wait for direct references; refuse others."""

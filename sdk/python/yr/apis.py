@@ -258,7 +258,7 @@ def get(
     single = isinstance(obj_refs, ObjectRef)
     refs = [obj_refs] if single else _checked_refs(obj_refs)
     runtime = core.current()
-    if fail_fast and type(runtime) is core.Runtime and not core.forked_from:
+    if fail_fast and isinstance(runtime, Values) and not core.forked_from:
         read = functools.partial(runtime.get, fail_fast=True)
     try:
         values = read(refs, seconds, allow_partial)

@@ -25,10 +25,11 @@ class RayTaskError(RayError):
     def as_instanceof_cause(self) -> RayTaskError:
         """Return this error as an instance of the cause's class too, if that class allows subclasses."""
         cause = self.cause
-        if isinstance(self, type(cause)):
+        base: type = type(cause)
+        if base in type(self).__mro__:
             return self
         try:
-            error: RayTaskError = _with_base(type(cause))._like(cause)
+            error: RayTaskError = _with_base(base)._like(cause)
         except Exception:  # a metaclass, __init_subclass__ or __new__ refused
             return self
         vars(error).update(vars(cause), **vars(self))

@@ -10,6 +10,7 @@ from typing import Any, Callable
 
 from yr.ray._objects import get, wait
 from yr.ray.actor import ActorClass, kill
+from yr.ray.exceptions import RayTaskError
 
 
 class Empty(queue.Empty):
@@ -135,10 +136,14 @@ def _seconds(block: bool, timeout: float | None) -> float | None:
 
 def _check_added(added: bool) -> None:
     if not added:
-        raise Full("the queue has too little room")
+        raise _remote_error("put", Full("the queue has too little room"))
 
 
 def _removed(items: list[Any] | None) -> list[Any]:
     if items is None:
-        raise Empty("the queue has too few items")
+        raise _remote_error("get", Empty("the queue has too few items"))
     return items
+
+
+def _remote_error(method: str, cause: Exception) -> Exception:
+    return RayTaskError(method, str(cause), cause).as_instanceof_cause()

@@ -1,0 +1,29 @@
+import os
+from pathlib import Path
+
+import pytest
+
+from . import ON_RAY, ray
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory):
+    env = {"env_vars": {"OF_JOB": "job", "LEVEL": "job"}}
+    if ON_RAY:  # its workers do not get the driver's sys.path
+        env["env_vars"]["PYTHONPATH"] = f"{Path(__file__).parent.parent}:{os.environ['PYTHONPATH']}"
+    settings = dict(num_cpus=4, resources={"ssd": 2}, labels={"zone": "a"}, object_store_memory=256 << 20)
+    settings.update(include_dashboard=False, _temp_dir=None if ON_RAY else str(tmp_path_factory.mktemp("yr")))
+    with ray.init("local", namespace="tests", runtime_env=env, log_to_driver=False, **settings) as context:
+        yield context
+
+
+@pytest.fixture
+def attempt(tmp_path):
+    """A function that counts its calls, in whichever process."""
+
+    def count():
+        with open(tmp_path / "attempts", "ab", buffering=0) as file:
+            file.write(b".")
+            return file.tell()
+
+    return count
