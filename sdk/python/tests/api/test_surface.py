@@ -66,6 +66,8 @@ NAMES = """
 - current_instance              function
 - current_instance_restarts     function
 - list_instances                function
+- nodes                         function
+- Node                          class
 - object_info                   function
 # State
   save_state                    function  timeout_sec=30

@@ -212,6 +212,19 @@ def test_max_task_retries_repeats_the_call(attempt):
     assert ray.get(counter.run.remote(lambda: attempt() == 3 or os._exit(1))) is True
 
 
+def test_a_method_and_a_call_override_max_task_retries(attempt):
+    @ray.remote(max_restarts=-1)
+    class Fragile:
+        @ray.method(max_task_retries=-1)
+        def succeed_at(self, goal):
+            return attempt() == goal or os._exit(1)
+
+    actor = Fragile.options(name="fragile").remote()
+    assert ray.get(ray.get_actor("fragile").succeed_at.remote(2))
+    with pytest.raises(errors.RayActorError):
+        ray.get(actor.succeed_at.options(max_task_retries=0).remote(4))
+
+
 def test_methods_retry_exceptions_on_request(attempt):
     counter, signal = Counter.remote(), Signal.options(max_task_retries=1).remote()
     assert ray.get(counter.reach.remote(3)) == 3

@@ -6,8 +6,7 @@ import functools
 
 from yr.ray._cluster import NODE_ID_LABEL
 from yr.ray._ids import NodeID as NodeID
-from yr.ray._objects import ObjectRef as ObjectRef
-from yr.ray._objects import ObjectRefGenerator as ObjectRefGenerator
+from yr.ray._objects import ObjectRef as ObjectRef, ObjectRefGenerator as ObjectRefGenerator
 from yr.ray._unsupported import placeholder
 
 RAY_NODE_ID_KEY = NODE_ID_LABEL

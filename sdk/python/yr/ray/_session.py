@@ -19,11 +19,12 @@ import cloudpickle
 import yr
 from yr import apis, worker
 from yr.ray import _importer
-from yr.ray._ids import NodeID
+from yr.ray._ids import ActorID, NodeID
 from yr.ray._unsupported import refuse_arguments
 from yr.ray.runtime_env import inherit
 
 RAY_VERSION = "2.61.0"  # the release whose behavior this package follows
+SCRIPT_MODE, WORKER_MODE, LOCAL_MODE = 0, 1, 2
 MB = 1 << 20
 _IDLE_WORKER_SECONDS = 60  # Programs for Ray count on workers that keep their imports between calls.
 _SESSION_VARIABLE, _HOOK_VARIABLE = "YR_WORKER_RAY_SESSION", "YR_WORKER_RAY_HOOK"
@@ -104,6 +105,11 @@ def ensure() -> Session:
         if current is None:  # connected by yr.init, or a worker of a plain yr function
             current = Session()
         return current
+
+
+def actor_id() -> ActorID | None:
+    """Return the ID of the actor in this process, if there is one."""
+    return ActorID.of(yr.current_instance().instance_id) if current and current.is_actor else None
 
 
 class RayContext(dict[str, Any]):

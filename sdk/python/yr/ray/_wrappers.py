@@ -18,6 +18,7 @@ METHOD_OPTIONS = "__ray_method_options__"  # the attribute in which @ray.method 
 # Their names are these prefixes, followed by the method's name.
 ADAPTER = "__ray_adapt__"  # __ray_adapt__ with the method's number of results and concurrency group
 ADAPTED = "__ray_adapted__"  # the method with its default options, if those need __ray_adapt__
+_RETRIES = "__ray_retries__"  # never called; the name ends with "=" and the method's max_task_retries
 
 
 def is_generator(function: Any) -> bool:
@@ -176,9 +177,19 @@ def actor_class(user_class: Any) -> type:
         if options:
             with_defaults = apis.method(**method_fields(options))
             members[ADAPTER + name] = with_defaults(_adapter())
+            if "max_task_retries" in options:
+                members[f"{_RETRIES}{name}={options['max_task_retries']}"] = _ActorMethods.__ray_ready__
             if needs_adapter(is_generator(method), options):
                 members[ADAPTED + name] = with_defaults(_copy_interface(method, _adapter(name, {})))
     return types.new_class(user_class.__name__, (user_class, _ActorMethods), exec_body=lambda ns: ns.update(members))
+
+
+def declared_retries(method_names: list[str], name: str) -> dict[str, int]:
+    """Return the option ``max_task_retries`` of a method's decorator, given the names of all the actor's methods."""
+    for companion in method_names:
+        if companion.startswith(f"{_RETRIES}{name}="):
+            return {"max_task_retries": int(companion.rpartition("=")[2])}
+    return {}
 
 
 def _finish_constructor(coroutine: Any) -> None:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import functools
 import math
-import warnings
 from types import FunctionType, GenericAlias
 from typing import Any, Callable, NoReturn
 
@@ -35,6 +34,9 @@ class ActorMethod:
         own = yr.InstanceProxy.get_method(instance, name)
         target = _find_method(instance, _wrappers.ADAPTED + name) or own
         self._invoke: Callable[..., Any] = target.invoke
+        own_adapter = _find_method(instance, _wrappers.ADAPTER + name)
+        if own_adapter:
+            options = {**_wrappers.declared_retries(dir(instance), name), **options}
         if not options:
             return
         fields = _wrappers.method_fields(options)
@@ -42,7 +44,7 @@ class ActorMethod:
             fields["method_retry_times"] = math.inf if retries == -1 else retries
         adapted_by_default = target is not own and options.get("num_returns") != "streaming"
         if adapted_by_default or _wrappers.needs_adapter(own.is_generator, options):
-            adapter = _find_method(instance, _wrappers.ADAPTER + name) or _find_method(instance, _wrappers.ADAPTER)
+            adapter = own_adapter or _find_method(instance, _wrappers.ADAPTER)
             adapter = adapter.with_options(**fields)
             self._invoke = functools.partial(adapter.invoke, name, options)
         else:
@@ -220,9 +222,6 @@ def _method_options(options: dict[str, Any]) -> dict[str, Any]:
 def method(function: Any = None, /, **options: Any) -> Any:
     """Set the default options of an actor's method, as in ``@ray.method(num_returns=2)``."""
     options = _method_options(options)
-    if "max_task_retries" in options and not options.get("retry_exceptions"):
-        text = "on yr.ray, this max_task_retries applies only to exceptions; set the actor's or the call's for crashes"
-        warnings.warn(text, RuntimeWarning, stacklevel=2)
 
     def decorate(target: Any) -> Any:
         setattr(getattr(target, "__func__", target), _wrappers.METHOD_OPTIONS, options)

@@ -14,8 +14,6 @@ from yr.ray._unsupported import message
 from yr.ray.actor import ActorHandle
 from yr.ray.runtime_env import RuntimeEnv
 
-SCRIPT_MODE, WORKER_MODE, LOCAL_MODE = 0, 1, 2
-
 
 class RuntimeContext:
     """Describes this process and its running call. The ``get_..._id`` methods return hexadecimal strings."""
@@ -39,12 +37,12 @@ class RuntimeContext:
     @property
     def actor_id(self) -> ActorID | None:
         """The ID of this actor, if the process is one."""
-        return self.current_actor._actor_id if _session.ensure().is_actor else None
+        return _session.actor_id()
 
     @property
     def worker(self) -> Any:
         """This process, as Ray's libraries see it."""
-        from yr.ray._private.worker import global_worker  # which imports this module
+        from yr.ray._private.worker import global_worker
 
         return global_worker
 

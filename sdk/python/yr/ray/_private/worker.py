@@ -11,8 +11,8 @@ from typing import Any, Callable, NoReturn
 from yr import apis, worker
 from yr.ray import _session
 from yr.ray._ids import ActorID
+from yr.ray._session import SCRIPT_MODE, WORKER_MODE, actor_id
 from yr.ray._unsupported import message, placeholder
-from yr.ray.runtime_context import SCRIPT_MODE, WORKER_MODE, get_runtime_context
 
 _post_init_hooks = _session.after_init
 
@@ -44,7 +44,7 @@ class _Worker:
 
     @property
     def actor_id(self) -> ActorID:
-        return (self.connected and get_runtime_context().actor_id) or ActorID.nil()
+        return actor_id() or ActorID.nil()
 
     @property
     def core_worker(self) -> NoReturn:
