@@ -4,11 +4,16 @@ from __future__ import annotations
 
 import json
 import os
+import warnings
 from typing import Any
 
 from yr.ray._unsupported import message
 
 _KEYS = ("env_vars", "working_dir", "py_modules", "pip", "uv", "conda", "image_uri", "worker_process_setup_hook")
+# Ray's other keys. It keeps any further key without acting on it, and Prefect's tests pass one.
+_UNSUPPORTED_KEYS = (
+    "config", "container", "excludes", "java_jars", "nsight", "preload_modules", "py_executable", "rocprof_sys",
+)  # fmt: skip
 
 
 class RuntimeEnv(dict[str, Any]):
@@ -17,8 +22,10 @@ class RuntimeEnv(dict[str, Any]):
     def __init__(self, **fields: Any) -> None:
         super().__init__({key: value for key, value in fields.items() if value is not None})
         for key, value in self.items():
-            if value and key not in _KEYS:
+            if value and key.lstrip("_") in _UNSUPPORTED_KEYS:
                 raise NotImplementedError(message(f"runtime_env[{key!r}]"))
+            if value and key not in _KEYS:
+                warnings.warn(f"runtime_env[{key!r}] is unknown, and has no effect", RuntimeWarning, stacklevel=1)
         if sum(key in self for key in ("pip", "uv", "conda")) > 1:
             raise ValueError("a runtime_env can have only one of 'pip', 'uv' and 'conda'")
         variables = self.env_vars()
@@ -68,7 +75,7 @@ def inherit(parent: dict[str, Any], given: dict[str, Any] | None) -> dict[str, A
 def for_yr(env: dict[str, Any]) -> dict[str, Any]:
     """Convert a result of :func:`inherit` to yr's ``runtime_env``."""
     renamed = {"uv": "pip", "image_uri": "image"}
-    return {renamed.get(key, key): value for key, value in env.items() if value and key != "worker_process_setup_hook"}
+    return {renamed.get(key, key): env[key] for key in _KEYS if env.get(key) and key != "worker_process_setup_hook"}
 
 
 def _path_of(module: Any) -> Any:

@@ -1,0 +1,96 @@
+"""The names that frameworks use besides the core API. `make test-ray` runs the frameworks themselves."""
+
+import os
+import subprocess
+import sys
+
+import pytest
+import yr
+
+from . import call, module, only_yr, ray, until
+
+pytestmark = only_yr
+
+
+@pytest.fixture(scope="module")
+def nodes():
+    cluster = module("ray.cluster_utils").Cluster(initialize_head=True, connect=True)
+    try:
+        yield cluster.head_node, cluster.add_node(num_cpus=2, resources={"far": 4})
+    finally:
+        ray.shutdown()
+        cluster.shutdown()
+
+
+def test_a_cluster_has_real_nodes(nodes):
+    until(lambda: ray.cluster_resources()["CPU"] == 3)
+    assert {node["NodeID"] for node in ray.nodes()} == {node.node_id for node in nodes}
+
+
+def test_an_object_has_a_size_and_a_node(nodes):
+    ref = call.options(resources={"far": 1}).remote(bytes, 2_000_000)
+    ray.wait([ref], timeout=60, fetch_local=False)
+    location = ray.experimental.get_object_locations([ref])[ref]
+    assert location["node_ids"][0] == nodes[1].node_id
+    assert 2_000_000 <= location["object_size"] < 2_001_000
+
+
+def test_an_actor_is_listed_until_it_ends(nodes):
+    actor = ray.remote(type("Model", (), {})).options(resources={"far": 1}, name="model").remote()
+    pid = ray.get(actor.__ray_call__.remote(lambda self: os.getpid()), timeout=60)
+    found = ray.util.state.get_actor(actor._actor_id.hex())
+    assert (found.name, found.state, found.node_id, found.pid) == ("model", "ALIVE", nodes[1].node_id, pid)
+    ray.kill(actor)
+    until(lambda: ray.util.state.get_actor(found.actor_id) is None)
+
+
+def test_internal_keys_hold_any_bytes(nodes):
+    kv = ray.experimental.internal_kv
+    assert not kv._internal_kv_put(b"\0 key", b"")
+    assert kv._internal_kv_put(b"\0 key", b"second", overwrite=False)
+    assert ray.get(call.options(resources={"far": 1}).remote(kv._internal_kv_get, b"\0 key"), timeout=60) == b""
+    assert kv._internal_kv_put(b"\0 key", "third")
+    assert [kv._internal_kv_get(b"\0 key", namespace=space) for space in (None, "other")] == [b"third", None]
+    assert [kv._internal_kv_del(b"\0 key") for _ in range(2)] == [1, 0]
+
+
+def test_a_counter_has_a_series_for_each_tag(nodes):
+    counter = ray.util.metrics.Counter("orders", tag_keys=("shop",)).set_default_tags({"shop": "a"})
+
+    def count():
+        for tags in (None, None, {"shop": "b"}):
+            counter.inc(2, tags)
+        return [yr.DoubleCounter("ray_orders", "", labels={"shop": shop}).get_value() for shop in "ab"]
+
+    assert ray.get(call.remote(count), timeout=60) == [4, 2]
+    with pytest.warns(UserWarning, match="not those of a driver"):
+        counter.inc()
+    with pytest.raises(ValueError, match="has the tags"):
+        counter.inc(tags={"city": "x"})
+
+
+@pytest.mark.parametrize(
+    ("version", "code", "last_line"),
+    [
+        ("2.61.0", "from ray import tune; import ray.tune as t; print(t is tune, t.ray.__name__)", "True yr.ray"),
+        ("2.61.0", "import ray.serve", "ray.serve is not supported"),
+        ("2.61.0", "from ray._raylet import GcsClient; GcsClient()", "ray._raylet.GcsClient is not supported"),
+        ("2.40.0", "from ray import tune", "install 'ray[tune]==2.61.*'"),
+        ("2.40.0", "from ray.data import from_pandas_refs; from_pandas_refs([])", "NotImplementedError: ray.data"),
+    ],
+)
+def test_only_the_libraries_of_the_supported_release_are_loaded(tmp_path, version, code, last_line):
+    (tmp_path / f"ray-{version}.dist-info").mkdir()
+    for package, text in (("ray", "1 / 0"), ("ray/tune", "import ray"), ("ray/serve", "")):
+        (tmp_path / package).mkdir()
+        (tmp_path / package / "__init__.py").write_text(text)
+    path = os.pathsep.join([os.path.dirname(yr.__path__[0]), str(tmp_path)])
+    command = [sys.executable, "-m", "yr.ray", "-c", code]
+    done = subprocess.run(command, env={**os.environ, "PYTHONPATH": path}, capture_output=True, text=True, timeout=60)
+    assert last_line in (done.stdout + done.stderr).splitlines()[-1]
+
+
+def test_a_key_of_runtime_env_that_ray_ignores_gives_a_warning(nodes):
+    with pytest.warns(RuntimeWarning, match="'OWN'.* has no effect"):
+        ref = call.options(runtime_env={"OWN": "1"}).remote(lambda: ray.get_runtime_context().runtime_env["OWN"])
+    assert ray.get(ref, timeout=60) == "1"
