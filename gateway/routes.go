@@ -149,7 +149,7 @@ func serviceRows() []rule {
 		lists[yr.ServiceView](row("GET /yr/v1/services", view, filtered, "Versions of services, with their instances and queues.").query("node local")),
 		lists[logs.Instance](row("GET /yr/v1/services/logs", view, filtered, "The Python instances of 0@SERVICE@[FUNCTION][:VERSION] that have a log.").query("name")),
 
-		meta("POST", "", develop, filtered, "Register a function; see docs/services.md for the fields.").query("check").takes(object{}),
+		meta("POST", "", develop, filtered, "Register a function; see docs/http-workloads.md for the fields.").query("check").takes(object{}),
 		meta("GET", "", view, filtered, "List functions, and say whether the node has a Python runtime.").query("name versionNumber pageIndex pageSize hasRuntime"),
 		meta("GET", "/{name}", view, byURN, "Show a version of a function.").query("versionNumber"),
 		meta("PUT", "/{name}", develop, byURN, "Change a function.").query("check").takes(object{}),
@@ -171,7 +171,7 @@ func serviceRows() []rule {
 	calling := []rule{
 		// Calls are not on the mux: serveCall applies these rules.
 		row("POST "+functionsPath+"/{urn}/invocations, POST /invocations/{tenant}/{service}/{function}/", call, byURN,
-			"Call a function; see docs/services.md for the headers. A public function needs no token.").unaudited().takes(openapi.Any).returns(openapi.Any),
+			"Call a function; see docs/service-reference.md for the headers. A public function needs no token.").unaudited().takes(openapi.Any).returns(openapi.Any),
 		row(resultPattern, call, byRequest, "The state and result of an asynchronous call.").returns(results.Result{}),
 
 		row("POST "+session+"/interrupt", call, byURN, "Interrupt the request of a session.").unaudited().returns(object{}),

@@ -57,7 +57,7 @@ func readDescription(file string) (d client.Description, err error) {
 		err = errors.New("it has no name")
 	}
 	if err != nil {
-		return nil, yr.E("--function-json", yr.ParamInvalid, "%q describes no function: %v; docs/services.md lists the fields", file, err)
+		return nil, yr.E("--function-json", yr.ParamInvalid, "%q describes no function: %v; docs/http-workloads.md lists the fields", file, err)
 	}
 	return d, nil
 }

@@ -50,7 +50,7 @@ func asServiceError(err error) error {
 	return err
 }
 
-// Description is a function with the fields of docs/services.md.
+// Description is a function with the fields of docs/http-workloads.md.
 type Description map[string]any
 
 // Text returns a string field, or "" if there is no such field.

@@ -1,5 +1,5 @@
 // Package frontend serves the API of openYuanrong's frontend. It turns HTTP requests into requests of workloads/services, on the
-// node that owns the function's queue. docs/services.md lists the routes.
+// node that owns the function's queue. docs/service-reference.md lists the routes.
 package frontend
 
 import (

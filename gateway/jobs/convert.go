@@ -103,7 +103,7 @@ func readRuntimeEnv(env map[string]json.RawMessage, s *yr.Submission) (err error
 			return invalid("runtime_env has %.80q, which is not supported; there are image, working_dir, pip and env_vars", key)
 		}
 		if err != nil {
-			return invalid("runtime_env.%s has the wrong type (%v); docs/jobs.md has the fields", key, err)
+			return invalid("runtime_env.%s has the wrong type (%v); docs/http-workloads.md has the fields", key, err)
 		}
 	}
 	return nil

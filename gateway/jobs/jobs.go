@@ -39,7 +39,7 @@ func jsonHandler(f func(*http.Request) (any, error), fail func(http.ResponseWrit
 
 func readBody(r *http.Request, into any) error {
 	if err := json.NewDecoder(r.Body).Decode(into); err != nil {
-		return invalid(`the body is not a job as JSON (%v); docs/jobs.md has its fields`, err)
+		return invalid(`the body is not a job as JSON (%v); docs/http-workloads.md has its fields`, err)
 	}
 	return nil
 }

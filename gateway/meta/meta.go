@@ -1,5 +1,5 @@
 // Package meta serves the API of openYuanrong's meta service, which manages functions, versions, aliases and reserved instances.
-// docs/services.md lists the routes.
+// docs/http-workloads.md lists the routes.
 package meta
 
 import (
@@ -114,7 +114,7 @@ func read(r *http.Request, into any) error {
 		err = json.Unmarshal(bytes.TrimPrefix(text, []byte("\ufeff")), into) // as editors on Windows save it
 	}
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return functions.Invalid.Errorf("%s cannot be a JSON %s; docs/services.md lists the fields", cmp.Or(wrong.Field, "the body"), wrong.Value)
+		return functions.Invalid.Errorf("%s cannot be a JSON %s; docs/http-workloads.md lists the fields", cmp.Or(wrong.Field, "the body"), wrong.Value)
 	}
 	if err != nil {
 		return badJSON.Errorf("the body is no JSON of at most 1 MiB: %v", err)

@@ -24,8 +24,8 @@ pytestmark = pytest.mark.long
 
 PLUGIN = "yr._pytest_plugin"  # an installed yr registers it with pytest
 # Guides start and stop a cluster of their own. Walkthroughs use the shared node, and remove what they deploy.
-GUIDES = ["process-a-dataset.md", "serve-a-model.md", "run-an-order-workflow.md", "use-gpus.md"]
-WALKTHROUGHS = ["../README.md"]
+GUIDES = ["getting-started.md", "process-a-dataset.md", "serve-a-model.md", "run-an-order-workflow.md", "use-gpus.md"]
+WALKTHROUGHS = ["../README.md", "jobs.md", "schedules.md", "services.md"]
 FILE = re.compile(r"# ([\w/]+\.\w+)\n")
 PRINTS = re.compile(r"# prints: (.*)")
 # Programs with these imports need another system, its client or an image.
@@ -86,6 +86,9 @@ def run_command(node: Node, folder: Path, command: str, ports: dict[str, str]) -
         ports["8888"] = json.loads(node.yr("status", "-o", "json"))["master"]["frontend_address"].rpartition(":")[2]
     command = re.sub(r"(?<=127\.0\.0\.1:)\d+", lambda port: ports[port[0]], command)
     command = command.replace("curl", "curl --fail --silent --show-error")
+    if command.startswith("yr start"):
+        # In the default range, another test's node could take an application's port while this node restarts.
+        command += """ -s 'values.frontend.app_ports="17300-17399"'"""
     if command.endswith("# fails"):
         command = f"! {command}"
     return run_commands(node, folder, f"exec 2>&1\n{command}")

@@ -1,4 +1,4 @@
-"""Request batching: concurrent calls of a function become one call with lists. See docs/serving.md."""
+"""Request batching: concurrent calls of a function become one call with lists. See docs/services.md."""
 
 from __future__ import annotations
 
