@@ -23,7 +23,7 @@ from test_new_projects import new_node, run_commands
 pytestmark = pytest.mark.long
 
 PLUGIN = "yr._pytest_plugin"  # an installed yr registers it with pytest
-# Guides start and stop a cluster of their own. Walkthroughs use the shared node, and remove what they deploy.
+# Guides start and stop a cluster of their own. Walkthroughs share one node.
 GUIDES = ["getting-started.md", "process-a-dataset.md", "serve-a-model.md", "run-an-order-workflow.md", "use-gpus.md"]
 WALKTHROUGHS = ["../README.md", "jobs.md", "schedules.md", "services.md"]
 FILE = re.compile(r"# ([\w/]+\.\w+)\n")
