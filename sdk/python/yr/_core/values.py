@@ -322,11 +322,11 @@ class Values:
     def _settle_or_raise(self, ids: list[bytes], deadline: float, began: float) -> None:
         """Wait for all objects, but look for a failure at intervals, so that results need not wake this thread."""
         while True:
-            pause = _FAILURE_CHECK * (1 + len(ids) / 5000)
-            self._settle(ids, len(ids), min(deadline, time.monotonic() + pause), began)
-            raw = list(map(self._values.get, ids, _OR_FOREIGN))
-            if None not in raw:
+            until = min(deadline, time.monotonic() + _FAILURE_CHECK * (1 + len(ids) / 5000))
+            self._settle(ids, len(ids), until, began)
+            if time.monotonic() < until:
                 return
+            raw = list(map(self._values.get, ids, _OR_FOREIGN))
             for id, value in zip(ids, raw):
                 if isinstance(value, Failure):
                     self._open(id, value, deadline)  # raises
