@@ -36,7 +36,7 @@ func (c *Client) Actor(ctx context.Context, id yr.Actor) (v yr.ActorView, err er
 	return v, c.at.Get(ctx, actorPath(id), nil, &v)
 }
 
-// CallActor returns the result of an action. Payload and result are JSON; q has the options of docs/actors.md.
+// CallActor returns the result of an action. Payload and result are JSON; q has the options of docs/http-workloads.md.
 func (c *Client) CallActor(ctx context.Context, id yr.Actor, action string, payload []byte, q url.Values) (result json.RawMessage, err error) {
 	return result, c.sendBytes(ctx, http.MethodPost, actorPath(id)+"/"+url.PathEscape(action), q, payload, &result)
 }

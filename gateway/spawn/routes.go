@@ -46,7 +46,7 @@ func (h *Handler) route(c *fasthttp.RequestCtx, hostPort int) {
 	case c.IsPost() && inSystem && invokes:
 		h.invoke(c, yr.Actor{System: system, Name: strings.TrimSuffix(name, "/")})
 	default:
-		c.Error("this port has the routes of Spawn's proxy; docs/actors.md lists them\n", http.StatusNotFound)
+		c.Error("this port has the routes of Spawn's proxy; docs/spawn.md lists them\n", http.StatusNotFound)
 	}
 }
 

@@ -2,7 +2,7 @@
 // command line that speaks the frames of docs/wire.md.
 //
 // The program finds in its environment where to connect and who it is: YR_AGENT_SOCKET,
-// YR_WORKER_ID and YR_WORKER_TOKEN. docs/functions.md tells the rest.
+// YR_WORKER_ID and YR_WORKER_TOKEN. docs/workers.md tells the rest.
 package program
 
 import (
