@@ -35,7 +35,9 @@ def main() -> None:
                 times = None if arguments.only else values[1] / values[0]
                 rows.append([*title, figure, *map(report.number, values), unit, report.number(times)])
                 title = ["", ""]
-    print(report.align(rows))
+    print(report.align(rows), flush=True)
+    if not arguments.programs and "yr" in systems:
+        subprocess.run([sys.executable, str(Path(__file__).with_name("layer.py"))], check=True)
 
 
 def _run(system: str, program: str, scale: int) -> dict[str, Any]:

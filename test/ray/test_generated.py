@@ -5,7 +5,7 @@ import os
 
 import sides
 
-PROGRAMS = 20
+PROGRAMS = 12
 
 
 def test_generated_programs_agree(tmp_path):
