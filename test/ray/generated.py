@@ -9,6 +9,7 @@ import dataclasses
 import json
 import os
 import random
+import signal
 import sys
 import tempfile
 import time
@@ -314,6 +315,7 @@ class Program:
 
 
 def main(output, first_seed, count):
+    signal.signal(signal.SIGINT, signal.default_int_handler)  # Ray cannot cancel tasks if its workers inherit SIG_IGN
     ray.init(num_cpus=4, include_dashboard=False, object_store_memory=500 << 20)
     kinds, seen = [name for name in vars(Program) if name.startswith("step_")], {}
     for seed in range(int(first_seed), int(first_seed) + int(count)):

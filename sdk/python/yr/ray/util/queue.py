@@ -87,11 +87,11 @@ class Queue:
 
     def put(self, item: Any, block: bool = True, timeout: float | None = None) -> None:
         """Add an item, or raise ``Full``."""
-        _check_added(get(self.actor.add_one.remote(item, _seconds(block, timeout))))
+        _check_added(get(self.actor.add_one.remote(item, _seconds(block, timeout))), block)
 
     async def put_async(self, item: Any, block: bool = True, timeout: float | None = None) -> None:
         """Like :meth:`put`, without blocking the event loop."""
-        _check_added(await self.actor.add_one.remote(item, _seconds(block, timeout)))
+        _check_added(await self.actor.add_one.remote(item, _seconds(block, timeout)), block)
 
     def put_nowait(self, item: Any) -> None:
         """Add an item at once, or raise ``Full``."""
@@ -103,11 +103,11 @@ class Queue:
 
     def get(self, block: bool = True, timeout: float | None = None) -> Any:
         """Remove and return the oldest item, or raise ``Empty``."""
-        return _removed(get(self.actor.remove.remote(1, _seconds(block, timeout))))[0]
+        return _removed(get(self.actor.remove.remote(1, _seconds(block, timeout))), block)[0]
 
     async def get_async(self, block: bool = True, timeout: float | None = None) -> Any:
         """Like :meth:`get`, without blocking the event loop."""
-        return _removed(await self.actor.remove.remote(1, _seconds(block, timeout)))[0]
+        return _removed(await self.actor.remove.remote(1, _seconds(block, timeout)), block)[0]
 
     def get_nowait(self) -> Any:
         """Remove and return the oldest item at once, or raise ``Empty``."""
@@ -134,16 +134,17 @@ def _seconds(block: bool, timeout: float | None) -> float | None:
     return timeout if block else 0
 
 
-def _check_added(added: bool) -> None:
+def _check_added(added: bool, remote: bool = True) -> None:
     if not added:
-        raise _remote_error("put", Full("the queue has too little room"))
+        raise _error("put", Full("the queue has too little room"), remote)
 
 
-def _removed(items: list[Any] | None) -> list[Any]:
+def _removed(items: list[Any] | None, remote: bool = True) -> list[Any]:
     if items is None:
-        raise _remote_error("get", Empty("the queue has too few items"))
+        raise _error("get", Empty("the queue has too few items"), remote)
     return items
 
 
-def _remote_error(method: str, cause: Exception) -> Exception:
-    return RayTaskError(method, str(cause), cause).as_instanceof_cause()
+def _error(method: str, cause: Exception, remote: bool) -> Exception:
+    """On Ray, the error of a batch or of a blocking call is also a ``RayTaskError``."""
+    return RayTaskError(method, str(cause), cause).as_instanceof_cause() if remote else cause
