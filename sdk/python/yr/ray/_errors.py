@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import deque
 
 from yr.err_type import ErrorCode
 from yr.exception import YRError, YRInvokeError
@@ -37,6 +38,7 @@ _BY_TEXT: dict[str, type[exceptions.RayError]] = {
     "its worker ended": exceptions.WorkerCrashedError,
     r"object \w+ is lost": exceptions.ObjectLostError,
 }
+forced_cancels: deque[str] = deque(maxlen=1000)  # the IDs of the latest calls that this process cancelled with force
 
 
 class ConstructorError(Exception):
@@ -54,7 +56,14 @@ def translate(error: YRError) -> exceptions.RayError:
         return _of_user_code(RuntimeError(text), text)
     matches = (cls for pattern, cls in _BY_TEXT.items() if re.search(pattern, text))
     translated = next(matches, _BY_CODE.get(error.code, exceptions.RaySystemError))(text)
-    return _of_user_code(translated, text) if error.code == ErrorCode.ERR_DEPENDENCY_FAILED else translated
+    if error.code == ErrorCode.ERR_DEPENDENCY_FAILED or _was_interrupted(text):
+        return _of_user_code(translated, text)
+    return translated
+
+
+def _was_interrupted(text: str) -> bool:
+    """Return whether Ray would have raised a cancellation inside the running call, which makes it a RayTaskError."""
+    return "cancelled while it was running" in text and not any(call in text for call in forced_cancels.copy())
 
 
 def _of_user_code(cause: BaseException, traceback: str) -> exceptions.RayError:

@@ -14,7 +14,7 @@ from yr import apis, generator, object_ref
 from yr.config import MAX_INT32
 from yr.exception import YRError, YRTypeError, YRValueError
 from yr.ray import _session
-from yr.ray._errors import translate
+from yr.ray._errors import forced_cancels, translate
 from yr.ray._ids import TaskID
 from yr.ray.exceptions import GetTimeoutError
 
@@ -186,4 +186,6 @@ def cancel(ray_waitable: ObjectRef | ObjectRefGenerator, *, force: bool = False,
     _session.ensure()
     if not isinstance(ray_waitable, (ObjectRef, ObjectRefGenerator)):
         raise TypeError(f"ray.cancel takes one reference or generator, but got {type(ray_waitable)}")
+    if force and isinstance(ray_waitable, ObjectRef):
+        forced_cancels.append(ray_waitable.id)
     apis.cancel(ray_waitable, True, bool(recursive))
