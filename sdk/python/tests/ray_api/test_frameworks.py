@@ -94,3 +94,9 @@ def test_a_key_of_runtime_env_that_ray_ignores_gives_a_warning(nodes):
     with pytest.warns(RuntimeWarning, match="'OWN'.* has no effect"):
         ref = call.options(runtime_env={"OWN": "1"}).remote(lambda: ray.get_runtime_context().runtime_env["OWN"])
     assert ray.get(ref, timeout=60) == "1"
+
+
+def test_the_argument_of_a_remote_error_is_its_cause(nodes):
+    with pytest.raises(KeyError) as caught:
+        ray.get(call.remote({}.pop, "row"), timeout=60)
+    assert [(type(cause), cause.args) for cause in caught.value.args] == [(KeyError, ("row",))]

@@ -41,7 +41,7 @@ class RayTaskError(RayError):
         bases = type(cause).__mro__
         builtin: Any = next(base for base in bases if isinstance(vars(base).get("__new__"), types.BuiltinFunctionType))
         error: RayTaskError = builtin.__new__(cls, *cause.args)
-        error.args = cause.args
+        error.args = (cause,)  # as on Ray; Modin unwraps the cause from here
         for base in bases:
             for field in vars(base).values():
                 if isinstance(field, types.MemberDescriptorType):  # such as errno
