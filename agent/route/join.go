@@ -141,7 +141,7 @@ func (s *Session) joinDriver(id yr.ID, h *wirepb.Hello) error {
 func (s *Session) joinWorker(id yr.ID, h *wirepb.Hello) (err error) {
 	switch r := s.r; h.GetResumeToken() {
 	case "":
-		s.worker, err = r.workers.Authenticate(h)
+		s.worker, err = r.workers.Authenticate(h, s.pid)
 	case r.resumeToken(id):
 		s.worker, err = r.workers.Resume(id, h, r.instances)
 	default:

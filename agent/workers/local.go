@@ -215,8 +215,8 @@ func errUnwanted(op string, worker yr.ID) error {
 	return yr.E(op, yr.InstanceExited, "worker %s is not wanted any more", worker)
 }
 
-// Authenticate returns the new worker that a HELLO names.
-func (t *Table) Authenticate(h *wirepb.Hello) (*Worker, error) {
+// Authenticate returns the new worker that a HELLO from the process pid names.
+func (t *Table) Authenticate(h *wirepb.Hello, pid int) (*Worker, error) {
 	id, err := yr.ParseID(string(h.GetWorkerId()))
 	p := t.localProcess(id)
 	switch {
@@ -229,6 +229,7 @@ func (t *Table) Authenticate(h *wirepb.Hello) (*Worker, error) {
 	case p.w.joined:
 		return nil, yr.E("hello", yr.Unauthorized, "worker %s has connected already; a token is good for one session", id)
 	}
+	p.w.pid = cmp.Or(p.w.pid, pid) // The launcher's report can come later, but a peer is told the pid only once.
 	return p.w, nil
 }
 

@@ -167,7 +167,7 @@ func (n *Node) Process() *Process {
 // Connect plays the process of the worker that was started last. page may be nil.
 func (n *Node) Connect(page *os.File) (*workers.Worker, *Process) {
 	spec, p := n.Started[len(n.Started)-1], n.Process()
-	w, err := n.Workers.Authenticate(&wirepb.Hello{WorkerId: spec.Worker[:], Token: spec.Token})
+	w, err := n.Workers.Authenticate(&wirepb.Hello{WorkerId: spec.Worker[:], Token: spec.Token}, PID)
 	require.NoError(n.t, err)
 	n.Do(func() { w.Connect(p.Client, page) })
 	return w, p
@@ -222,3 +222,6 @@ func (p *Process) Answer(w *workers.Worker, c *calls.Call) {
 		w.Frames().EndOfResults(1)
 	})
 }
+
+// PID is the process ID with which workers connect. It is above the kernel's limit, so no process has it.
+const PID = 1 << 23
