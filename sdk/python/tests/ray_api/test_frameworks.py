@@ -100,3 +100,10 @@ def test_the_argument_of_a_remote_error_is_its_cause(nodes):
     with pytest.raises(KeyError) as caught:
         ray.get(call.remote({}.pop, "row"), timeout=60)
     assert [(type(cause), cause.args) for cause in caught.value.args] == [(KeyError, ("row",))]
+
+
+@pytest.mark.parametrize(("text", "kind"), [("x", ValueError), (None, TypeError)])
+def test_a_returned_generator_raises_its_own_error(nodes, text, kind):
+    _, second = call.options(num_returns=2).remote(lambda: (int(item) for item in ("1", text)))
+    with pytest.raises(kind, match=r"int\(\)"):
+        ray.get(second, timeout=60)

@@ -30,9 +30,13 @@ def spread(value: Any, returns: int) -> list[Any]:
     if returns == 0:
         return []
     try:
-        values = list(value)
+        items = iter(value)
     except TypeError:
         raise Mismatch(TypeError(f"cannot unpack non-iterable {type(value)} object")) from None
+    try:
+        values = list(items)
+    except Exception as error:  # A returned generator runs the user's code only now.
+        raise Mismatch(error) from None
     if len(values) != returns:
         raise Mismatch(ValueError(f"not enough values to unpack (expected {returns}, got {len(values)})"))
     return values
