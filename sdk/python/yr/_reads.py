@@ -35,12 +35,13 @@ _modules: dict[str, types.ModuleType] = {}  # those that code was seen to use
 class Reads:
     """What ``target``, which travels by value, found when it was pickled."""
 
-    __slots__ = ("_globals", "_items", "_reloads", "_room", "_seen")
+    __slots__ = ("_globals", "_items", "_reloads", "_room", "_seen", "complete")
 
     def __init__(self, target: Any) -> None:
         _count_reloads()
         self._items: list[tuple[Callable[[], Iterable[Any]], tuple[Any, ...]]] = []
         self._room = MOST_ITEMS
+        self.complete = True  # whether changed() would notice every change in place
         self._seen: dict[int, Any] = {}
         spaces: dict[int, _Globals] = {}
         self._follow(target, spaces)
@@ -126,19 +127,31 @@ class Reads:
             return (decorated,)
         says = type(value).__reduce__ is not object.__reduce__  # itself what is pickled of it
         if says and not items and not isinstance(value, types.SimpleNamespace) and not hasattr(value, "__wrapped__"):
-            return self._watch(_Bytes(value)) if _Bytes.fits(value) else ()
+            if _Bytes.fits(value):
+                return self._watch(_Bytes(value))
+            self.complete &= _pickles_alike(value)
+            return ()
         attributes = getattr(value, "__dict__", None)
+        self.complete &= type(attributes) is dict or _pickles_alike(value)
         return (*items, *(self._inside(dict, attributes) if type(attributes) is dict else ()))
 
     def _inside(self, kind: Any, value: Any) -> tuple[Any, ...]:
         """The items of a container of this kind; those of a class of the program are read without its code."""
         size = kind.__len__(value)
         if size > self._room:
+            self.complete = False
             return ()
         self._room -= size
         if kind is dict:
             return self._watch(lambda: (*dict.keys(value), *dict.values(value)))
         return self._watch(functools.partial(kind.__iter__, value))
+
+
+def _pickles_alike(value: Any) -> bool:
+    """Return whether a value that cannot be looked into is of a common kind whose pickle never changes."""
+    module = type(value).__module__
+    unchanging = module.partition(".")[0] in ("datetime", "decimal", "logging", "pathlib", "re", "typing")
+    return unchanging or module == "yr.object_ref" or isinstance(value, (range, types.GetSetDescriptorType))
 
 
 class _Bytes:

@@ -197,3 +197,12 @@ def test_an_older_node_is_not_given_options_that_it_would_ignore(runtime, monkey
     for target in yr.invoke(retry_on="crash")(double), yr.instance(concurrency_groups={"io": 1})(Grouped):
         with pytest.raises(yr.YRValueError, match="upgrade"):
             target.invoke()
+
+
+@pytest.mark.parametrize("table", [[0], [0] * 1000, bytearray(10_000)], ids=["small", "long", "array"])
+def test_each_copy_from_options_sees_a_change_in_place(runtime, table):
+    function, codes = yr.invoke(lambda: table[0]), []
+    for table[0] in range(3):
+        function.options(cpu=600).invoke()
+        codes.append(runtime.defined[runtime.invoked[-1][0] - 1][0].code_id)
+    assert len(set(codes)) == 3

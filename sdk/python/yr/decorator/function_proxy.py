@@ -100,6 +100,7 @@ class FunctionProxy(Generic[P, T_co]):
     cross_language_info = None
     __name__: str
     __original_func__: Callable[..., Any]
+    _reads: Reads | None  # as of the latest call of options
 
     def __init__(
         self,
@@ -151,6 +152,7 @@ class FunctionProxy(Generic[P, T_co]):
         """The function with other options.
 
         With keywords it is :meth:`with_options`; the copy begins with ``invoke_options`` if those are given.
+        If the function reads a large global, each copy serializes it again.
 
         An ``InvokeOptions`` alone sets the options of this and every later call of the function, for all callers.
 
@@ -158,11 +160,17 @@ class FunctionProxy(Generic[P, T_co]):
             TypeError: a keyword is not an option.
             TypeError, ValueError: see ``InvokeOptions.check_options_valid`` and ``check_options_range``.
         """
-        if invoke_options is _NOT_GIVEN:
-            return self._variant(self.invoke_options, changes)
-        if changes:
-            known = type(invoke_options) is InvokeOptions
-            return self._variant(invoke_options if known else _checked_options(invoke_options), changes)
+        if changes or invoke_options is _NOT_GIVEN:
+            base = self.invoke_options if invoke_options is _NOT_GIVEN else invoke_options
+            if type(base) is not InvokeOptions:
+                base = _checked_options(base)
+            if self._reads is None or self._reads.changed():
+                self._reads = global_runtime.code.reads(self.__original_func__)
+            if core.current() is not None and (self._reads is None or self._reads.complete):
+                return self._variant(base, changes)
+            other: FunctionProxy[Any, Any] = self._copy(base, changes)
+            other._codes = {}  # Released programs rely on each copy seeing the current contents of large globals.
+            return other
         if invoke_options is self.invoke_options and self._is_bound_to(invoke_options):
             return self
         checked = _checked_options(invoke_options)
@@ -290,6 +298,7 @@ class FunctionProxy(Generic[P, T_co]):
         self._binding = _UNBOUND
         self._placement: tuple[Any, ...] = ()  # what the options of the binding say about it
         self._codes: dict[bool, tuple[Runtime, Code, Reads | None]] = {}  # by skip_serialize; shared with copies
+        self._reads = None
         # keywords -> the options that they were applied to, the state of both, and the attributes of a _LazyCopy
         self._variants: dict[Any, tuple[InvokeOptions, Any, dict[str, Any]]] = {}
         self._arguments: _signature.Arguments | None = None
