@@ -61,6 +61,7 @@ var (
 	lostWork    = []int{1007, 3001, 3002, 4299, 4306}
 	lostStream  = []int{423000, 423005, 423009}
 	lostRequest = []int{3002, 9010}
+	lostHost    = []int{3001} // An actor's process can run on another node than the actor (docs/actor-reference.md).
 )
 
 // allowed has the errors that each kind of work may get when another node than its program's crashes, stops or dies.
@@ -73,7 +74,7 @@ var allowed = map[string][]int{
 	"tasks":       nil,
 	"recoverable": lostRequest, // of save_state
 	"views":       lostRequest,
-	"actors":      lostRequest,
+	"actors":      slices.Concat(lostRequest, lostHost),
 	"graph":       lostWork,
 	"generators":  lostWork,
 	"instances":   lostWork,
@@ -141,6 +142,8 @@ func TestOnlyAMatchingFaultExplainsAnOutcome(t *testing.T) {
 		"an error at a death":                 {failed("graph", 3002), on("b", dies), true},
 		"an error without a fault":            {failed("graph", 3002), nil, false},
 		"an error at a short pause":           {failed("graph", 3002), on("b", delays), false},
+		"an actor's host at a stop":           {failed("actors", 3001), on("b", stops), true},
+		"an actor's host at a drain":          {failed("actors", 3001), on("b", moves), false},
 		"an error at a drain":                 {failed("graph", 3002), on("b", moves), false},
 		"a defect of the last release":        {failed("groups", 3002), on("b", outdated), true},
 		"another error beside that release":   {failed("graph", 4299), on("b", outdated), false},
