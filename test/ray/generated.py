@@ -264,6 +264,9 @@ class Program:
             outcome(lambda: ray.get_actor(name).add.remote(1)),
         ]
         ray.kill(actor)
+        deadline = time.monotonic() + TIMEOUT  # Ray frees the name some time after kill has returned
+        while name in [row["name"] for row in ray.util.list_named_actors(True)] and time.monotonic() < deadline:
+            time.sleep(0.01)
         return seen, outcome(lambda: ray.get_actor(name, space) is None)
 
     def step_group(self):
