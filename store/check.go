@@ -42,7 +42,7 @@ func (s *Store) Check() error {
 			s.charged, s.leased, s.live, s.warm, s.objects, charged, leased, live, warm, objects)
 	case dying != s.dying:
 		return fmt.Errorf("counted %d dying bytes, have %d", s.dying, dying)
-	case s.charged-s.dying-s.burying > max(s.opt.Capacity, s.inherited):
+	case s.charged-s.dying-s.burying > max(s.opt.Capacity+s.excess, s.inherited):
 		return fmt.Errorf("%d bytes charged, the capacity is %d", s.charged-s.dying-s.burying, s.opt.Capacity)
 	}
 	return s.checkHolders()

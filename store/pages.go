@@ -23,6 +23,19 @@ type Pages struct {
 // Pages makes a segment of at least size bytes for a purpose, a short word by
 // which Inherited finds it. The error has code StoreFull when there is no room.
 func (s *Store) Pages(purpose string, size uint64) (*Pages, error) {
+	return s.makePages(purpose, size, false)
+}
+
+// maxExcess is how far EssentialPages may exceed the capacity.
+const maxExcess = 4 << 20
+
+// EssentialPages is like Pages, but may exceed the capacity by maxExcess. It serves records that cannot wait for room,
+// because they describe bytes that the store has already accepted.
+func (s *Store) EssentialPages(purpose string, size uint64) (*Pages, error) {
+	return s.makePages(purpose, size, true)
+}
+
+func (s *Store) makePages(purpose string, size uint64, essential bool) (*Pages, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	op := "make pages for " + purpose
@@ -32,7 +45,10 @@ func (s *Store) Pages(purpose string, size uint64) (*Pages, error) {
 	size = class(size)
 	if !s.makeRoom(size) {
 		signal(s.short)
-		return nil, s.full(op+", "+bytes(size), size)
+		if !essential || s.charged-s.dying-s.burying+size > s.limit()+maxExcess {
+			return nil, s.full(op+", "+bytes(size), size)
+		}
+		s.excess = maxExcess
 	}
 	g, err := s.create(size, purpose)
 	if err != nil {

@@ -42,6 +42,7 @@ func (d *System[W]) openKeys() (err error) {
 	if k.places, err = binding.Open(d.opt.Store, "places"); err != nil {
 		return err
 	}
+	k.places.Essential = true // A value whose location is not recorded would be lost in a crash.
 	if k.table, err = binding.Open(d.opt.Store, "keys"); err != nil {
 		return err
 	}

@@ -146,7 +146,10 @@ func (o *Objects[W]) Create(tenant yr.Tenant, key []byte, place yr.Place, contai
 	}
 	o.host.Placed(name)
 	o.record.Extra = FullName(o.record.Extra[:0], tenant, key)
-	o.recordLocation(id, place)
+	if err := o.recordLocation(id, place); err != nil {
+		o.drop(id)
+		return yr.ID{}, err
+	}
 	return id, nil
 }
 
@@ -154,7 +157,10 @@ func (o *Objects[W]) Create(tenant yr.Tenant, key []byte, place yr.Place, contai
 func (o *Objects[W]) Moved(name *store.Name[W]) {
 	if full, ok := o.keyOf(name); ok {
 		o.record.Extra = append(o.record.Extra[:0], full...)
-		o.recordLocation(name.ID, name.Value.Place)
+		if err := o.recordLocation(name.ID, name.Value.Place); err != nil {
+			o.unrecorded = true
+			o.log.Warn().Err(err).Stringer("object", name.ID).Msg("there is no memory to note where a value lies; a crash of the daemon would lose it")
+		}
 	}
 }
 
@@ -182,17 +188,15 @@ func (o *Objects[W]) keyOf(name *store.Name[W]) ([]byte, bool) {
 }
 
 // recordLocation stores an object's location. The caller has put the key in o.record.Extra.
-func (o *Objects[W]) recordLocation(object yr.ID, place yr.Place) {
+func (o *Objects[W]) recordLocation(object yr.ID, place yr.Place) error {
 	o.record.Value = o.record.Value[:0]
 	if place.Length > 0 {
 		o.record.Value = wire.AppendPlace(o.record.Value, place)
 	}
 	o.id = object
-	if err := o.places.Put(slotOf(object), o.id[:], &o.record); err != nil {
-		o.unrecorded = true
-		o.log.Warn().Err(err).Stringer("object", object).Msg("there is no memory to note where a value lies; a crash of the daemon would lose it")
-	}
+	err := o.places.Put(slotOf(object), o.id[:], &o.record)
 	o.compact(1)
+	return err
 }
 
 // compactAfter is the number of changes between compactions of the location table.

@@ -146,7 +146,11 @@ func (t *Table) add(n uint64) (*segment, error) {
 	}
 	least := max(minSegment, n+segmentHead)
 	for size := max(t.size(), least); ; size = max(size/2, least) { // the last memory is worth a descriptor
-		pages, err := t.store.Pages(t.purpose, size)
+		allocate := t.store.Pages
+		if t.Essential && size == least {
+			allocate = t.store.EssentialPages
+		}
+		pages, err := allocate(t.purpose, size)
 		if err == nil {
 			return t.own(pages), nil
 		}

@@ -35,6 +35,9 @@ type Record struct {
 
 // Table is not safe for concurrent use: whoever decides about keys has a lock.
 type Table struct {
+	// Essential lets the table grow a little in a full store; see store.EssentialPages.
+	Essential bool
+
 	store    *store.Store
 	purpose  string // how the store finds the table's pages again
 	seed     maphash.Seed
