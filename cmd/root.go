@@ -18,6 +18,7 @@ import (
 	"yr/cli"
 	"yr/cli/dsbench"
 	"yr/pkg/discovery"
+	"yr/pkg/userns"
 	"yr/pkg/yr"
 	"yr/workloads/sandboxes/guest"
 )
@@ -51,6 +52,9 @@ type app struct {
 func Main(name string, args []string, version string) int {
 	if name == yr.SandboxProgram {
 		return report(guest.Main(args))
+	}
+	if name == userns.Program {
+		return report(userns.Main())
 	}
 	if s := serviceOf(name); s != nil {
 		return s.Serve(args, version, &cli.Output{Out: os.Stdout, Err: os.Stderr})
