@@ -32,11 +32,13 @@ type Settings struct {
 	Labels        map[string][]string // INIT_LABELS, NODE_ID and HOST_IP
 	StoreCapacity uint64              // bytes of shared memory for objects; 0: the store's choice
 	WatchMemory   bool                // a worker over its reservation is ended when memory runs short
-	Spill         Spill               // objects on disk
-	SecondLevel   SecondLevel         // values of keys beyond memory
-	WorkerEnv     map[string]string   // for every worker, besides what the daemon has
-	Services      Services            // functions that are known from the start
-	Packages      Packages            // environments that workers ask for with runtime_env
+	Registries    Registries
+	Rebalance     Rebalance
+	Spill         Spill             // objects on disk
+	SecondLevel   SecondLevel       // values of keys beyond memory
+	WorkerEnv     map[string]string // for every worker, besides what the daemon has
+	Services      Services          // functions that are known from the start
+	Packages      Packages          // environments that workers ask for with runtime_env
 	Actors        Actors
 	Dashboard     Dashboard
 	Tracing       Tracing
@@ -189,6 +191,7 @@ func (c *Config) Settings() (Settings, error) {
 	s.AllowedUsers, s.AllowedGroups = r.texts("values", "allowed_users"), r.texts("values", "allowed_groups")
 	s.AccessKeys = r.accessKeys()
 	s.Spill = r.spill()
+	s.Registries, s.Rebalance = r.registries(), r.rebalance()
 	s.SecondLevel = r.secondLevel()
 	s.TLS = r.tls(r.truth("values", "fs", "tls", "enable"), "values", "fs", "tls")
 	s.EtcdTLS = r.tls(strings.EqualFold(r.text("values", "etcd", "auth_type"), "TLS"), "values", "etcd", "auth")

@@ -105,6 +105,9 @@ type InstanceView struct {
 	Reason    string             `json:"reason,omitempty"`
 	Image     string             `json:"image,omitempty"` // as it was asked for
 
+	// Movable is true if the instance may be moved by load.
+	Movable bool `json:"movable,omitempty"`
+
 	// MemoryUsed is the MB that its processes have for themselves, beside the Memory of Resources; 0: not known.
 	MemoryUsed float64 `json:"memory_used,omitempty"`
 }
