@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -35,16 +34,24 @@ type Options struct {
 	FirstID       int         // the node's ID for an image's user and group 0; 0: all files belong to this process
 }
 
-// Image is an unpacked image. The cache's lock guards References, users and lastUsed.
+// Image is an unpacked image. The cache's lock guards References, Stamps, users, lastUsed and checks.
 type Image struct {
 	Digest     string    `json:"digest"`
 	Config     v1.Config `json:"config"`
 	Size       int64     `json:"size"`
 	References []string  `json:"references"`
 
+	Layers map[string]int64  `json:"layers,omitempty"` // the sizes of its downloaded layers, by their files' names
+	Stamps map[string]string `json:"stamps,omitempty"` // the archiveStamp of each reference when it was read
+
 	dir      string
 	users    int
 	lastUsed time.Time
+	checks   map[string]*tagCheck // by reference
+}
+
+func newImage(dir string) *Image {
+	return &Image{dir: dir, Layers: map[string]int64{}, Stamps: map[string]string{}, checks: map[string]*tagCheck{}}
 }
 
 // Root is the directory with the image's files.
@@ -69,13 +76,16 @@ type pull struct {
 	progress string // guarded by the cache's lock
 }
 
-// Open loads the cache, and removes what interrupted pulls have left.
+// Open loads the cache, and removes what interrupted pulls have unpacked.
 func Open(opt Options) *Cache {
 	c := &Cache{opt: opt, images: map[string]*Image{}, pulls: map[string]*pull{}}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	entries, _ := os.ReadDir(opt.Dir)
 	for _, e := range entries {
-		image := &Image{dir: filepath.Join(opt.Dir, e.Name())}
+		if strings.HasPrefix(e.Name(), layerPrefix) {
+			continue
+		}
+		image := newImage(filepath.Join(opt.Dir, e.Name()))
 		text, _ := os.ReadFile(filepath.Join(image.dir, metadataFile))
 		info, err := e.Info()
 		if err != nil || json.Unmarshal(text, image) != nil {
@@ -93,8 +103,9 @@ func (c *Cache) Close() {
 	c.pulling.Wait()
 }
 
-// Get returns an image, which it pulls unless the cache has that reference. The image stays until Release.
+// Get returns an image, which it pulls unless the cache has its current version. The image stays until Release.
 func (c *Cache) Get(ctx context.Context, reference string, report func(progress string)) (*Image, error) {
+	c.refresh(reference, report)
 	for {
 		image, p, progress := c.find(reference)
 		if image != nil {
@@ -117,11 +128,9 @@ func (c *Cache) Get(ctx context.Context, reference string, report func(progress 
 func (c *Cache) find(reference string) (_ *Image, _ *pull, progress string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, image := range c.images {
-		if strings.HasSuffix(reference, "@"+image.Digest) || slices.Contains(image.References, reference) {
-			image.users++
-			return image, nil, ""
-		}
+	if image := c.lookUp(reference); image != nil {
+		image.users++
+		return image, nil, ""
 	}
 	p := c.pulls[reference]
 	if p == nil {
@@ -139,19 +148,30 @@ func (c *Cache) find(reference string) (_ *Image, _ *pull, progress string) {
 	return nil, p, p.progress
 }
 
+// lookUp returns the cached image of a reference, or nil. The caller holds the lock.
+func (c *Cache) lookUp(reference string) *Image {
+	for _, image := range c.images {
+		if strings.HasSuffix(reference, "@"+image.Digest) || slices.Contains(image.References, reference) {
+			return image
+		}
+	}
+	return nil
+}
+
 // Retain keeps the image of a container that an earlier daemon has started.
 func (c *Cache) Retain(digest string) { c.addUsers(digest, 1) }
 
 // Release undoes a Get or a Retain.
 func (c *Cache) Release(digest string) { c.addUsers(digest, -1) }
 
-func (c *Cache) addUsers(digest string, n int) {
+func (c *Cache) addUsers(digest string, n int) *Image {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if image := c.images[digest]; image != nil {
 		image.users += n
 		image.lastUsed = time.Now()
 	}
+	return c.images[digest]
 }
 
 func (c *Cache) pull(reference string, p *pull) error {
@@ -162,35 +182,47 @@ func (c *Cache) pull(reference string, p *pull) error {
 	if err != nil {
 		return err
 	}
-	fresh, scratch := &Image{dir: dir}, filepath.Join(dir, "archive")
+	fresh, scratch := newImage(dir), filepath.Join(dir, "archive")
 	defer func() { _ = os.RemoveAll(scratch) }()
 	ctx, cancel := context.WithCancelCause(c.ctx)
 	defer cancel(nil)
 	stalled := time.AfterFunc(stallTimeout, func() { cancel(context.DeadlineExceeded) })
 	defer stalled.Stop()
 
-	source, digest, err := open(ctx, reference, scratch)
-	fresh.Digest = digest.String()
-	c.mu.Lock()
-	known := c.images[fresh.Digest]
-	if known != nil {
-		known.users++
-		defer c.Release(known.Digest)
+	progress := func(layer, layers int, bytes int64) {
+		stalled.Reset(stallTimeout)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		p.progress = fmt.Sprintf(": layer %d of %d, %d MB", layer, layers, bytes>>20)
 	}
-	c.mu.Unlock()
-	if err == nil && known == nil {
-		err = c.fill(fresh, source, func(layer, layers int, bytes int64) {
-			stalled.Reset(stallTimeout)
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			p.progress = fmt.Sprintf(": layer %d of %d, %d MB", layer, layers, bytes>>20)
-		})
+	stamp := archiveStamp(reference) // before the read, so that a change during the read is noticed later
+	var known *Image
+	err = open(ctx, reference, scratch, func(source v1.Image, digest v1.Hash, from *endpoint) error {
+		fresh.Digest = digest.String()
+		known = c.addUsers(fresh.Digest, 1)
+		if known != nil {
+			return nil
+		}
+		if from != nil {
+			source = &download{Image: source, ctx: ctx, opt: &c.opt, from: from, files: fresh.Layers, progress: progress}
+		}
+		_ = os.RemoveAll(fresh.Root()) // a mirror may have failed halfway
+		return c.fill(fresh, source, progress)
+	})
+	if known != nil {
+		defer c.Release(known.Digest)
 	}
 	if err != nil {
 		scratch = dir
+		if !errors.Is(err, errInterrupted) {
+			c.mu.Lock()
+			unused := c.unusedLayers(fresh.Layers)
+			c.mu.Unlock()
+			removeAll(unused)
+		}
 		return cmp.Or(context.Cause(ctx), err)
 	}
-	stored, err := c.add(fresh, reference)
+	stored, err := c.add(fresh, reference, stamp)
 	if stored != fresh {
 		scratch = dir
 	}
@@ -220,38 +252,29 @@ func (c *Cache) fill(image *Image, source v1.Image, progress func(layer, layers 
 
 // add records a reference of the image with the digest of fresh, and returns that image. An image exists on disk when
 // it has its metadata file.
-func (c *Cache) add(fresh *Image, reference string) (*Image, error) {
+func (c *Cache) add(fresh *Image, reference, stamp string) (*Image, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	image := cmp.Or(c.images[fresh.Digest], fresh)
 	image.References, image.lastUsed = append(image.References, reference), time.Now()
-	path := filepath.Join(image.dir, metadataFile)
-	text, err := json.Marshal(image)
-	if err := cmp.Or(err, os.WriteFile(path+".new", text, 0o600)); err != nil {
+	if stamp != "" {
+		image.Stamps[reference] = stamp
+	}
+	if err := image.save(); err != nil {
 		return nil, err
 	}
 	c.images[image.Digest] = image
-	return image, os.Rename(path+".new", path)
+	return image, nil
 }
 
-// evict removes the least recently used images until the rest fits. Images that are in use or were just pulled stay.
-func (c *Cache) evict() {
-	c.mu.Lock()
-	excess := -c.opt.MaxBytes
-	for _, image := range c.images {
-		excess += image.Size
+func (i *Image) save() error {
+	text, err := json.Marshal(i)
+	if err != nil {
+		return err
 	}
-	var dirs []string
-	for _, image := range slices.SortedFunc(maps.Values(c.images), func(a, b *Image) int { return a.lastUsed.Compare(b.lastUsed) }) {
-		if excess > 0 && image.users == 0 && !slices.ContainsFunc(image.References, func(r string) bool { return c.pulls[r] != nil }) {
-			excess -= image.Size
-			delete(c.images, image.Digest)
-			_ = os.Remove(filepath.Join(image.dir, metadataFile))
-			dirs = append(dirs, image.dir)
-		}
+	path := filepath.Join(i.dir, metadataFile)
+	if err := os.WriteFile(path+".new", text, 0o600); err != nil {
+		return err
 	}
-	c.mu.Unlock()
-	for _, dir := range dirs {
-		_ = os.RemoveAll(dir)
-	}
+	return os.Rename(path+".new", path)
 }

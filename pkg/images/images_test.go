@@ -37,6 +37,7 @@ type fixture struct {
 	cache            *Cache
 	blobReads        atomic.Int32
 	private, corrupt atomic.Bool
+	intercept        atomic.Pointer[func(http.ResponseWriter, *http.Request) http.ResponseWriter]
 }
 
 func newFixture(t *testing.T) *fixture {
@@ -53,6 +54,9 @@ func newFixture(t *testing.T) *fixture {
 		}
 		if f.corrupt.Load() {
 			w = corrupter{w}
+		}
+		if intercept := f.intercept.Load(); intercept != nil {
+			w = (*intercept)(w, r)
 		}
 		served.ServeHTTP(w, r)
 	}))

@@ -3,6 +3,7 @@ package images
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -11,8 +12,6 @@ import (
 	"runtime"
 	"strings"
 
-	"github.com/google/go-containerregistry/pkg/authn"
-	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/layout"
 	"github.com/google/go-containerregistry/pkg/v1/partial"
@@ -36,41 +35,42 @@ func Pin(ctx context.Context, reference string) (string, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, stallTimeout)
 	defer cancel()
-	found, err := fromRegistry(ctx, reference)
+	digest, err := currentDigest(ctx, reference)
 	if err != nil {
 		return "", explain(reference, err)
 	}
-	return reference + "@" + found.Digest.String(), nil
+	return reference + "@" + digest, nil
 }
 
-// open returns an image whose layers have not been read, and the digest that pins it. An archive is extracted to scratch.
-func open(ctx context.Context, reference, scratch string) (v1.Image, v1.Hash, error) {
+// open calls use with an image whose layers have not been read, the digest that pins it, and its registry. If use fails
+// for a mirror, it is called again. An archive has no registry, and is extracted to scratch.
+func open(ctx context.Context, reference, scratch string, use func(v1.Image, v1.Hash, *endpoint) error) error {
 	if path, ok := strings.CutPrefix(reference, ArchivePrefix); ok {
 		path, wanted, _ := strings.Cut(path, "@")
 		image, err := fromArchive(path, scratch)
 		if err != nil {
-			return nil, v1.Hash{}, err
+			return err
 		}
 		digest, err := image.Digest()
-		if err == nil && wanted != "" && wanted != digest.String() {
-			err = fmt.Errorf("the archive now holds the image %s; restore the old archive", digest)
+		if err != nil {
+			return err
 		}
-		return image, digest, err
+		if wanted != "" && wanted != digest.String() {
+			return fmt.Errorf("the archive now holds the image %s; restore the old archive", digest)
+		}
+		return use(image, digest, nil)
 	}
-	found, err := fromRegistry(ctx, reference)
-	if err != nil {
-		return nil, v1.Hash{}, err
-	}
-	image, err := found.Image()
-	return image, found.Digest, err
-}
-
-func fromRegistry(ctx context.Context, reference string) (*remote.Descriptor, error) {
-	parsed, err := name.ParseReference(reference)
-	if err != nil {
-		return nil, fmt.Errorf("%w; write [REGISTRY/]NAME[:TAG] or %sPATH", err, ArchivePrefix)
-	}
-	return remote.Get(parsed, remote.WithContext(ctx), remote.WithPlatform(platform), remote.WithAuthFromKeychain(authn.DefaultKeychain))
+	return atRegistry(reference, func(e *endpoint) error {
+		found, err := remote.Get(e.reference, e.options(ctx)...)
+		if err != nil {
+			return err
+		}
+		image, err := found.Image()
+		if err != nil {
+			return err
+		}
+		return use(image, found.Digest, e)
+	})
 }
 
 func fromArchive(path, scratch string) (v1.Image, error) {
@@ -99,20 +99,31 @@ func fromArchive(path, scratch string) (v1.Image, error) {
 func explain(reference string, err error) error {
 	op := fmt.Sprintf("image %.300s", reference)
 	response, _ := errors.AsType[*transport.Error](err)
-	_, unreachable := errors.AsType[*net.OpError](err)
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	_, lacksTLS := errors.AsType[tls.RecordHeaderError](err)
 	switch {
 	case errors.Is(err, yr.DiskFull):
 		return yr.Wrap(op, yr.DiskFull, err)
 	case space.IsExhausted(err):
 		return yr.E(op, yr.DiskFull, "the node's disk is full; free some space, or lower values.containers.cache_mb")
+	case untrusted:
+		return yr.E(op, yr.UserCodeLoad, "the registry's certificate is not valid here; if it has its own authority, "+
+			"save that as HOST/ca.crt in values.registries.certs_dir")
 	case response != nil && response.StatusCode == http.StatusNotFound:
 		return yr.E(op, yr.UserCodeLoad, "the registry has no such image; check its name and tag")
 	case response != nil && (response.StatusCode == http.StatusUnauthorized || response.StatusCode == http.StatusForbidden):
 		return yr.E(op, yr.UserCodeLoad, "the registry denies access; check the name, and the credentials in ~/.docker/config.json of the node's user")
 	case response != nil: // its body is left out, because a tenant can name any server that the node reaches
 		return yr.E(op, yr.UserCodeLoad, "the registry responded with status %d; try again later", response.StatusCode)
-	case unreachable, errors.Is(err, context.DeadlineExceeded):
+	case lacksTLS, errors.Is(err, http.ErrSchemeMismatch):
+		return yr.E(op, yr.UserCodeLoad, "the registry has no TLS; to allow that, add it to values.registries.plain_http")
+	case isUnreachable(err):
 		return yr.E(op, yr.UserCodeLoad, "the registry cannot be reached (%v); check its address, or try again later", err)
 	}
 	return yr.Wrap(op, yr.UserCodeLoad, err)
+}
+
+func isUnreachable(err error) bool {
+	_, failed := errors.AsType[*net.OpError](err)
+	return failed || errors.Is(err, context.DeadlineExceeded)
 }

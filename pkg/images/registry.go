@@ -1,0 +1,159 @@
+package images
+
+// Reaching a registry: its mirrors, its certificate authority, and plain HTTP.
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+
+	"github.com/google/go-containerregistry/pkg/authn"
+	"github.com/google/go-containerregistry/pkg/name"
+	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
+
+	"yr/pkg/config"
+)
+
+const maxRedirects = 10
+
+var registries atomic.Pointer[config.Registries]
+
+// Configure sets how this process reaches registries. Like the credentials, that is the same for all of its pulls.
+func Configure(r config.Registries) { registries.Store(&r) }
+
+// endpoint is an image at its registry, or at a mirror.
+type endpoint struct {
+	reference name.Reference
+	transport *http.Transport
+}
+
+// atRegistry calls use with each mirror of a reference and then with its registry, until use succeeds.
+func atRegistry(reference string, use func(*endpoint) error) error {
+	parsed, err := name.ParseReference(reference)
+	if err != nil {
+		return fmt.Errorf("%w; write [REGISTRY/]NAME[:TAG] or %sPATH", err, ArchivePrefix)
+	}
+	settings := registries.Load()
+	if settings == nil {
+		settings = &config.Registries{}
+	}
+	try := func(host string) error {
+		e, err := newEndpoint(settings, host, parsed)
+		if err != nil {
+			return err
+		}
+		defer e.transport.CloseIdleConnections()
+		return use(e)
+	}
+	host := parsed.Context().RegistryStr()
+	for _, m := range settings.Mirrors {
+		mirrored, err := name.NewRegistry(m.Registry) // normalizes the names of Docker Hub
+		if err == nil && mirrored.RegistryStr() == host && try(m.Host) == nil {
+			return nil
+		}
+	}
+	return try(host)
+}
+
+func newEndpoint(settings *config.Registries, host string, image name.Reference) (*endpoint, error) {
+	var options []name.Option
+	if slices.Contains(settings.PlainHTTP, host) {
+		options = append(options, name.Insecure)
+	}
+	registry, err := name.NewRegistry(host, options...)
+	if err != nil {
+		return nil, err
+	}
+	repository := registry.Repo(image.Context().RepositoryStr())
+	e := &endpoint{repository.Tag(image.Identifier()), remote.DefaultTransport.(*http.Transport).Clone()}
+	if _, pinned := image.(name.Digest); pinned {
+		e.reference = repository.Digest(image.Identifier())
+	}
+	if settings.CertsDir != "" && filepath.IsLocal(host) {
+		e.transport.TLSClientConfig, err = trusting(filepath.Join(settings.CertsDir, host))
+	}
+	return e, err
+}
+
+// trusting adds the authorities in the *.crt files of a directory, which need not exist, to those of the machine.
+func trusting(dir string) (*tls.Config, error) {
+	roots, err := x509.SystemCertPool()
+	if err != nil {
+		roots = x509.NewCertPool()
+	}
+	entries, _ := os.ReadDir(dir)
+	for _, entry := range entries {
+		path := filepath.Join(dir, entry.Name())
+		if filepath.Ext(path) != ".crt" {
+			continue
+		}
+		text, err := os.ReadFile(path)
+		if err != nil {
+			return nil, err
+		}
+		if !roots.AppendCertsFromPEM(text) {
+			return nil, fmt.Errorf("%s has no certificate; save the registry's authority there in PEM form", path)
+		}
+	}
+	return &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, nil
+}
+
+func (e *endpoint) options(ctx context.Context) []remote.Option {
+	return []remote.Option{
+		remote.WithContext(ctx), remote.WithPlatform(platform), remote.WithTransport(e.transport),
+		remote.WithAuthFromKeychain(authn.DefaultKeychain),
+	}
+}
+
+// client returns an HTTP client that may pull from the endpoint's repository.
+func (e *endpoint) client(ctx context.Context) (*http.Client, error) {
+	repository := e.reference.Context()
+	auth, err := authn.Resolve(ctx, authn.DefaultKeychain, repository)
+	if err != nil {
+		return nil, err
+	}
+	scopes := []string{repository.Scope(transport.PullScope)}
+	authorized, err := transport.NewWithContext(ctx, repository.Registry, auth, e.transport, scopes)
+	return &http.Client{Transport: authorized, CheckRedirect: checkRedirect}, err
+}
+
+// checkRedirect keeps a registry from directing a download to another address in the node's own network.
+func checkRedirect(next *http.Request, via []*http.Request) error {
+	if len(via) >= maxRedirects {
+		return fmt.Errorf("the registry redirects more than %d times", maxRedirects)
+	}
+	host := next.URL.Hostname()
+	ip, _ := netip.ParseAddr(host) // invalid for a name
+	isInternal := ip.IsValid() && (ip.IsPrivate() || !ip.IsGlobalUnicast())
+	if isInternal && host != via[0].URL.Hostname() {
+		return fmt.Errorf("the registry redirects to the private address %s, which is not followed", host)
+	}
+	return nil
+}
+
+// currentDigest asks for a tag's digest with HEAD, which registries do not count as a pull. Some support only GET.
+func currentDigest(ctx context.Context, reference string) (digest string, _ error) {
+	err := atRegistry(reference, func(e *endpoint) error {
+		head, err := remote.Head(e.reference, e.options(ctx)...)
+		if err == nil {
+			digest = head.Digest.String()
+		}
+		if err == nil || isUnreachable(err) {
+			return err
+		}
+		found, err := remote.Get(e.reference, e.options(ctx)...)
+		if err == nil {
+			digest = found.Digest.String()
+		}
+		return err
+	})
+	return digest, err
+}
