@@ -43,6 +43,8 @@ func (d *Daemon) openContainment(o *launch.Options) error {
 	} else {
 		c.Runtimes, c.Unavailable = nil, fmt.Errorf("workers get no cgroups: %w", err)
 	}
+	d.images = c.Images
+	images.Configure(s.Registries)
 	o.Log.Info().Bool("cgroups", d.hasCgroups).Strs("runtimes", c.Runtimes).AnErr("missing", c.Unavailable).Msg("support for limits and containers")
 	switch {
 	case s.Limits.EnforceReservations && err != nil:

@@ -30,6 +30,7 @@ import (
 	"yr/pkg/devices"
 	"yr/pkg/durable"
 	"yr/pkg/functions"
+	"yr/pkg/images"
 	"yr/pkg/packages"
 	"yr/pkg/peer"
 	"yr/pkg/session"
@@ -63,6 +64,7 @@ type Daemon struct {
 	born  time.Time
 
 	hasCgroups  bool
+	images      *images.Cache // nil: this node runs no containers
 	gateway     *gateway.Gateway
 	gatewayOpen chan struct{} // closed when gateway serves
 
@@ -333,6 +335,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		LogDir:    p.Dir.Logs(),
 		WorkerDir: p.Dir.Workers(),
 		Tasks:     seat,
+		Images:    d.images,
 		Packages:  d.packages,
 		Submitted: d.jobs,
 		Services:  served, AppPorts: appPorts, Registry: registered, Records: d.records, Access: logs.Access(),

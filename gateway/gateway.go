@@ -41,6 +41,7 @@ import (
 	"yr/pkg/config"
 	"yr/pkg/durable"
 	"yr/pkg/functions"
+	"yr/pkg/images"
 	"yr/pkg/packages"
 	"yr/pkg/telemetry"
 	"yr/pkg/tokens"
@@ -110,6 +111,7 @@ type Options struct {
 	Config    func() any // the merged configuration without secrets, for GET /yr/v1/config
 
 	Devices    func() []yr.DeviceView    // device objects; nil: none
+	Images     *images.Cache             // nil: this node runs no containers
 	MemoryUsed func() map[string]float64 // MB of each worker that runs here
 
 	Packages  *packages.Store    // zips of code; nil: not offered
@@ -298,6 +300,7 @@ func (g *Gateway) apiOptions() api.Options {
 	return api.Options{
 		Source: o.Source, Functions: o.Functions, Services: served, Cluster: o.Cluster, Fan: g.fan, Jobs: o.Jobs, Endpoint: o.Endpoint, LogDir: o.LogDir, WorkerDir: o.WorkerDir, Config: o.Config, Log: o.Log,
 		Devices: o.Devices, MemoryUsed: o.MemoryUsed, FrontendURL: o.FrontendURL, PublicURL: o.PublicURL,
+		Images: o.Images,
 	}
 }
 

@@ -90,6 +90,11 @@ func clusterRows() []rule {
 		row("DELETE /yr/v1/masters/{node}", admin, clusterWide, "Remove a master's vote.").returns(done{}),
 		row("GET /yr/v1/backup", admin, clusterWide, "The durable state of the cluster. A backup that fails breaks the connection.").audited().returns(rawBytes),
 		row("GET /yr/v1/backup/local", admin, clusterWide, "A backup of what this master has. It needs no majority, and may lack the last writes.").audited().returns(rawBytes),
+		lists[yr.ImageView](row("GET "+api.ImagesPath, admin, clusterWide, "The nodes' cached images.").query("node local")),
+		row("POST "+api.ImagesPath, admin, clusterWide, "Pull an image. Nodes that failed are listed as unreachable.").
+			query("name node local").returns(httpapi.Page[yr.ImageView]{}),
+		row("DELETE "+api.ImagesPath, admin, clusterWide, "Remove an image. Nodes that failed are listed as unreachable.").
+			query("name node local").returns(httpapi.Page[yr.ImageView]{}),
 		row("GET /yr/v1/memory", admin, clusterWide, "The MB that each worker of this node uses, by its ID.").returns(map[string]float64{}),
 		row("GET /yr/v1/storage", admin, clusterWide, "The masters' disks, and the size of the records by kind and tenant.").returns(yr.Storage{}),
 		row("GET /yr/v1/health", admin, clusterWide, "Whether this node is ready, and what is wrong with its cluster or certificates.").returns(yr.Health{}),

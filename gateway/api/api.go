@@ -11,6 +11,7 @@ import (
 	"yr/gateway/fanout"
 	"yr/gateway/httpapi"
 	"yr/gateway/logs"
+	"yr/pkg/images"
 	"yr/pkg/telemetry"
 	"yr/pkg/yr"
 )
@@ -65,6 +66,8 @@ type Options struct {
 	Config    func() any // the merged configuration, without secrets; nil: not offered
 	Log       zerolog.Logger
 
+	Images *images.Cache // nil: this node runs no containers
+
 	Devices    func() []yr.DeviceView    // of the cluster, on the node that keeps their table; nil: none
 	MemoryUsed func() map[string]float64 // MB of each worker that runs here; nil: not known
 }
@@ -98,6 +101,9 @@ func (a *API) Register(mux *http.ServeMux) {
 	mux.HandleFunc("GET /yr/v1/services/logs", a.serviceLogs)
 	mux.HandleFunc("GET /yr/v1/groups", a.groups)
 	mux.HandleFunc("GET /yr/v1/devices", a.devices)
+	mux.HandleFunc("GET "+ImagesPath, a.images)
+	mux.HandleFunc("POST "+ImagesPath, httpapi.JSONHandler(a.changeImage))
+	mux.HandleFunc("DELETE "+ImagesPath, httpapi.JSONHandler(a.changeImage))
 	mux.HandleFunc("GET /yr/v1/streams", a.streams)
 	mux.HandleFunc("DELETE /yr/v1/streams", httpapi.JSONHandler(a.deleteStream))
 	mux.HandleFunc("GET /yr/v1/why/{id}", a.why)
