@@ -4,8 +4,7 @@ import "time"
 
 // Rebalance says when work and data move between nodes without a drain.
 type Rebalance struct {
-	Work     bool          // instances and actors move by load
-	Interval time.Duration // between two rounds of that
+	Interval time.Duration // between two rounds of moving instances and actors by load; 0 disables that
 
 	Overflow bool // a node that has refused memory gives large values to other nodes
 
@@ -25,11 +24,12 @@ func (r *reader) rebalance() Rebalance {
 		return percent / 100
 	}
 	s := Rebalance{
-		Work:     r.truth("values", "rebalance", "enable"),
-		Interval: time.Duration(r.atLeast(0.1, "values", "rebalance", "interval_seconds") * float64(time.Second)),
 		Overflow: r.truth("values", "rebalance", "overflow"),
 		Memory:   r.truth("ds_worker", "args", "enable_memory_rebalance"),
 		Timeout:  30 * time.Second,
+	}
+	if r.truth("values", "rebalance", "enable") {
+		s.Interval = time.Duration(r.atLeast(1, "values", "rebalance", "interval_seconds") * float64(time.Second))
 	}
 	if s.Memory {
 		s.SourceUsage, s.UsageGap = fraction("rebalance_source_usage_percent"), fraction("rebalance_usage_gap_percent")
