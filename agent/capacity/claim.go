@@ -43,7 +43,8 @@ type Claim struct {
 	Shape    string    // equal for claims that fit in the same places
 	First    bool      // it is for a pool that has no worker, and waits in line with other such pools
 	Distinct any       // if not nil, it waits in line only with claims that have the same value
-	Avoid    []yr.Node // nodes on which the worker has failed to start
+	Avoid    []yr.Node // nodes on which the worker has failed to start, or that its instance leaves
+	Only     yr.Node   // if not empty, the node that its instance moves to
 
 	parts []scheduler.Request // if not empty, the claim is for these bundles, and Need is their sum
 
@@ -136,16 +137,19 @@ func (c *Claim) Request() scheduler.Request {
 		q.Affinities = append(q.Affinities, rule)
 	}
 	if len(c.Avoid) > 0 {
-		q.Affinities = avoiding(q.Affinities, c.Avoid)
+		q.Affinities = restricted(q.Affinities, scheduler.NotIn, c.Avoid...)
+	}
+	if c.Only != "" {
+		q.Affinities = restricted(q.Affinities, scheduler.In, c.Only)
 	}
 	return q
 }
 
-// avoiding excludes nodes. Required rules are alternatives, so each of them gets the condition.
-func avoiding(rules []scheduler.Affinity, nodes []yr.Node) []scheduler.Affinity {
-	elsewhere := scheduler.Condition{Label: "NODE_ID", Op: scheduler.NotIn}
+// restricted excludes nodes, or all others. Required rules are alternatives, so each of them gets the condition.
+func restricted(rules []scheduler.Affinity, op scheduler.Operator, nodes ...yr.Node) []scheduler.Affinity {
+	byName := scheduler.Condition{Label: "NODE_ID", Op: op}
 	for _, node := range nodes {
-		elsewhere.Values = append(elsewhere.Values, string(node))
+		byName.Values = append(byName.Values, string(node))
 	}
 	required := func(rule scheduler.Affinity) bool {
 		return rule.Kind == scheduler.OfNode && rule.Type == scheduler.Required
@@ -155,7 +159,7 @@ func avoiding(rules []scheduler.Affinity, nodes []yr.Node) []scheduler.Affinity 
 	}
 	for i := range rules {
 		if required(rules[i]) {
-			rules[i].Conditions = append(rules[i].Conditions, elsewhere)
+			rules[i].Conditions = append(rules[i].Conditions, byName)
 		}
 	}
 	return rules

@@ -44,7 +44,7 @@ type Instance struct {
 	scheduleBy    time.Time // zero: no limit
 	recoverBy     time.Time // zero: no limit
 	restarts      uint32
-	moves         uint32 // the restarts that were due to drains
+	moves         uint32 // the restarts that were due to moves
 
 	queue   queue
 	name    name

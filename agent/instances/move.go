@@ -14,7 +14,7 @@ import (
 	"yr/store"
 )
 
-// Moving an instance off a drained node, between two calls. The leader finds a node, the mailbox pauses until the
+// Moving an instance to another node, between two calls. The leader finds a node, the mailbox pauses until the
 // worker has answered everything, the instance saves its state, and only then does the worker stop. If an earlier step
 // fails, the instance continues where it is.
 
@@ -57,10 +57,13 @@ func (in *Instance) beginMove() (obstacle string) {
 	}
 	next := owner{in}.NewWorker()
 	in.planMove(next, func(obstacle string) {
-		if obstacle == "" {
-			in.pause(next)
-		} else {
+		switch {
+		case obstacle != "":
 			m.Postpone(l.Now(), obstacle)
+		case in.options.GetConcurrency() > 1:
+			in.pause(next, m.MaxPause())
+		default: // the calls would wait anyway
+			in.pause(next, 0)
 		}
 	})
 	return m.Reason
@@ -93,11 +96,12 @@ func (in *Instance) planMove(next *workers.Worker, done func(obstacle string)) {
 	}
 }
 
-func (in *Instance) pause(next *workers.Worker) {
+// pause holds calls back until the worker is idle, but for no longer than limit unless that is 0.
+func (in *Instance) pause(next *workers.Worker, limit time.Duration) {
 	m := &in.move
 	m.next, m.Reason = next, ""
-	if in.options.GetConcurrency() > 1 { // otherwise the calls would wait anyway
-		in.table.loop.After(m.MaxPause(), func() {
+	if limit > 0 {
+		in.table.loop.After(limit, func() {
 			if m.next == next && !m.saving {
 				in.abortMove("it is never between two calls; have its callers pause")
 			}
@@ -142,7 +146,7 @@ func (in *Instance) saveAndStop(obstacle string) {
 			in.abortMove(obstacle)
 		default:
 			m.stopped = true
-			w.Shutdown("its node is being drained", t.opt.Workers.Grace(in.options), !python)
+			w.Shutdown("it moves to another node", t.opt.Workers.Grace(in.options), !python)
 		}
 	}
 	switch {
@@ -187,7 +191,7 @@ func (in *Instance) checkHasSaved(done func(obstacle string)) {
 // continueMove starts the next worker when the old one has exited.
 func (in *Instance) continueMove() {
 	t, next, plan := in.table, in.move.next, in.move.plan
-	t.loop.Log.Info().Stringer("instance", in.id).Str("to", string(plan.Node)).Msg("an instance moves, for a node is being drained")
+	t.loop.Log.Info().Stringer("instance", in.id).Str("to", string(plan.Node)).Msg("an instance moves")
 	in.move = move{saved: in.move.saved} // held until the instance is constructed
 	if in.changesHome() && t.opt.Peers.Connect(plan.Node).HandsOver() {
 		in.move.home = plan.Node

@@ -25,6 +25,7 @@ func (in *Instance) view() yr.InstanceView {
 		Job: in.job.ID, Tenant: in.job.Tenant, Node: in.table.loop.Node, State: in.state.String(), Detached: in.options.GetDetached(),
 		Resources: capacity.NeedOf(in.options).Floats(), Pending: in.queue.pending, Restarts: int(in.restarts), Since: in.since, Reason: in.waitReason(),
 	}
+	v.Movable = in.immovableBecause() == "" && len(in.options.GetAffinities()) == 0
 	if env, err := launch.ParseRuntimeEnv(in.options.GetRuntimeEnv()); err == nil {
 		v.Image = env.Image
 	}

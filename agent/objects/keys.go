@@ -33,6 +33,8 @@ func (h valuesHost) Spare(o *Object, d time.Duration)   { h.t.spill.Spare(o, d) 
 func (h valuesHost) Borrow(id yr.ID) *Object            { return h.t.Borrow(id) }
 func (h valuesHost) GiveBack(id yr.ID)                  { h.t.references.GiveBack(id) }
 
+func (h valuesHost) Coldest(limit int) iter.Seq[*Object] { return h.t.spill.Coldest(limit) }
+
 func (h valuesHost) Placed(o *Object) {
 	if !h.t.places.has(o.ID, o.Value.Place) {
 		h.t.places.remove(o.Value.Place) // a value may take over a copy's memory, which a restart would free with the copy

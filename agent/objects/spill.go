@@ -18,7 +18,17 @@ import (
 const reclaimInterval = 20 * time.Millisecond
 
 // FreeMemory starts to evict or spill objects, so that size more bytes will fit.
-func (t *Table) FreeMemory(size uint64) { t.spill.MakeRoom(size) }
+func (t *Table) FreeMemory(size uint64) {
+	if short := t.spill.MakeRoom(size); short > 0 && size > 0 && size <= t.Capacity() {
+		select {
+		case t.refused <- short:
+		default:
+		}
+	}
+}
+
+// Refused reports the bytes that spilling cannot free for an allocation that was refused. It needs no lock.
+func (t *Table) Refused() <-chan uint64 { return t.refused }
 
 // Capacity is the size of shared memory.
 func (t *Table) Capacity() uint64 { return t.opt.Store.Capacity() }

@@ -99,7 +99,8 @@ type Table struct {
 
 	clients     map[yr.Prefix]*Client
 	peerClients peers.State[Client]
-	successors  []string // as in wirepb.Heirs: the successors that this node is, or has borrowed from
+	successors  []string    // as in wirepb.Heirs: the successors that this node is, or has borrowed from
+	refused     chan uint64 // see Refused
 	reclaimedAt time.Time
 	shortAt     time.Time // when Reserve last found no space
 	reportedAt  time.Time
@@ -110,6 +111,7 @@ type Table struct {
 // New returns an empty table. KeyValues and Attach complete it.
 func New(l *loop.Loop, p *peers.Table, opt Options) *Table {
 	t := &Table{loop: l, peers: p, opt: opt, clients: make(map[yr.Prefix]*Client), places: openPlaces(opt.Places)}
+	t.refused = make(chan uint64, 1)
 	t.peerClients = peers.NewState(p, t.newPeerClient)
 	t.references = references.New(referencesHost{t})
 	t.references.OnHeir = t.announceSuccessor

@@ -57,7 +57,8 @@ type settling struct {
 
 // MakeRoom has unused memory returned and objects leave, so that size more bytes will
 // fit, and some more. It only starts that; whoever needs the room tries again.
-func (m *Memory[W]) MakeRoom(size uint64) {
+// It returns the bytes that only keys could free.
+func (m *Memory[W]) MakeRoom(size uint64) (short uint64) {
 	if size > 0 {
 		m.host.Reclaim()
 	}
@@ -65,7 +66,7 @@ func (m *Memory[W]) MakeRoom(size uint64) {
 	l := &m.evictions
 	want := size + m.host.Excess()
 	if want <= l.bytes {
-		return
+		return 0
 	}
 	want -= l.bytes
 	moves := m.chooseAny(&want, nil, nil)
@@ -80,6 +81,7 @@ func (m *Memory[W]) MakeRoom(size uint64) {
 	if want > 0 {
 		m.host.EvictKeys(want)
 	}
+	return want
 }
 
 func (m *Memory[W]) chooseAny(want *uint64, undelivered map[yr.ID]int, moves []*move[W]) []*move[W] {

@@ -218,12 +218,17 @@ func (m *Memory[W]) drop(e *resident[W]) {
 
 // Oldest yields objects that are in this memory alone, least recently used first, but for
 // those that are spared or on their way out. It looks at no more than look of them.
-func (m *Memory[W]) Oldest(look int) iter.Seq[*store.Name[W]] {
+func (m *Memory[W]) Oldest(look int) iter.Seq[*store.Name[W]] { return m.oldest(look, false) }
+
+// Coldest is like Oldest, but includes the objects that are spared.
+func (m *Memory[W]) Coldest(look int) iter.Seq[*store.Name[W]] { return m.oldest(look, true) }
+
+func (m *Memory[W]) oldest(look int, spared bool) iter.Seq[*store.Name[W]] {
 	return func(yield func(*store.Name[W]) bool) {
 		now := m.host.Now()
 		for at, left := cmp.Or(m.memoryOnly.Back(), m.onlyHere.Back()), look; at != nil && left > 0; at, left = at.Prev(), left-1 {
 			e := residentAt[W](at)
-			if e.move == nil && !now.Before(e.spared) && e.n.State == store.Ready && !yield(e.n) {
+			if e.move == nil && (spared || !now.Before(e.spared)) && e.n.State == store.Ready && !yield(e.n) {
 				return
 			}
 		}

@@ -200,6 +200,8 @@ func (n *node) Borrowed(id yr.ID) (asked, granted bool) {
 }
 func (n *node) GiveBack(id yr.ID) { delete(n.borrowed, id) }
 
+func (n *node) Coldest(limit int) iter.Seq[*store.Name[waiter]] { return n.Oldest(limit) }
+
 func (n *node) Oldest(int) iter.Seq[*store.Name[waiter]] {
 	return func(yield func(*store.Name[waiter]) bool) {
 		for _, id := range n.oldest {

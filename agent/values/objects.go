@@ -63,6 +63,8 @@ type Memory[W any] interface {
 	FreeMemory(size uint64)
 	// Oldest examines up to limit objects, least recently used first, and yields those that exist only in this memory.
 	Oldest(limit int) iter.Seq[*store.Name[W]]
+	// Coldest is like Oldest, but ignores Spare.
+	Coldest(limit int) iter.Seq[*store.Name[W]]
 	// Spare excludes an object from Oldest for some time.
 	Spare(n *store.Name[W], d time.Duration)
 }

@@ -1,0 +1,203 @@
+// Package balance moves large values and instances between nodes by load. It only decides. The moves themselves are
+// those of a drain, so a decision on outdated figures can waste a move but cannot lose anything.
+package balance
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+	"golang.org/x/sync/errgroup"
+
+	"yr/pkg/config"
+	"yr/pkg/retry"
+	"yr/pkg/yr"
+)
+
+const (
+	// maxUsage is the fraction of its memory up to which a node takes values. From three quarters on it would evict.
+	maxUsage = 0.7
+
+	// These two are fixed in openYuanrong's data system as well.
+	roundBytes     = 1 << 30
+	memoryCooldown = time.Minute
+
+	roundValues = 16384 // that one round looks at
+	batchValues = 64
+	batchBytes  = 32 << 20
+	takeAtOnce  = 4
+	maxTargets  = 8 // that one round tries
+
+	usageInterval = 2 * time.Second
+	// fruitlessDelay separates the rounds of a full node that can give nothing away.
+	fruitlessDelay = 500 * time.Millisecond
+)
+
+// Values are the large values of this node. data.System documents the methods.
+type Values interface {
+	ColdestValues(limit int) []yr.LargeValue
+	ConfirmValues(ctx context.Context, list []yr.LargeValue, evictable bool) []yr.LargeValue
+	TakeValue(ctx context.Context, v yr.LargeValue) error
+}
+
+// Memory gives this node's large values to nodes with free memory, and takes those of other nodes.
+type Memory struct {
+	Settings config.Rebalance
+	Node     yr.Node
+	Values   Values
+	Store    func() yr.StoreView
+	Refused  <-chan uint64 // bytes that a refused allocation needs, and that spilling cannot free
+	Nodes    func(context.Context) ([]yr.NodeView, error)
+	// Offer calls Take on another node.
+	Offer func(ctx context.Context, to yr.NodeView, list []yr.LargeValue) (taken uint64, err error)
+	Log   zerolog.Logger
+
+	incoming atomic.Uint64 // bytes that Take is copying
+}
+
+// Run gives values away until ctx ends.
+func (m *Memory) Run(ctx context.Context) {
+	var checkUsage <-chan time.Time
+	if m.Settings.Memory {
+		checkUsage = time.After(usageInterval)
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case want := <-m.Refused:
+			if m.Settings.Overflow && m.overflow(ctx, want) == 0 {
+				retry.Sleep(ctx, fruitlessDelay)
+			}
+			select {
+			case <-m.Refused: // it is outdated, and a writer that still waits asks again
+			default:
+			}
+		case <-checkUsage:
+			checkUsage = time.After(usageInterval)
+			if m.level(ctx) > 0 {
+				checkUsage = time.After(memoryCooldown)
+			}
+		}
+	}
+}
+
+func (m *Memory) overflow(ctx context.Context, want uint64) (moved uint64) {
+	own := m.Store()
+	if float64(own.Live+want) <= float64(own.Capacity)*maxUsage { // processes only have to return unused slabs
+		return 0
+	}
+	return m.give(ctx, false, func(_ yr.StoreView, moved uint64) uint64 { return want - min(want, moved) })
+}
+
+// level implements enable_memory_rebalance.
+func (m *Memory) level(ctx context.Context) (moved uint64) {
+	own := m.Store()
+	if usage(own) < m.Settings.SourceUsage {
+		return 0
+	}
+	return m.give(ctx, true, func(target yr.StoreView, moved uint64) uint64 {
+		gap := usage(own) - usage(target)
+		if moved > 0 || gap < m.Settings.UsageGap {
+			return 0
+		}
+		return uint64(gap / (1/float64(own.Capacity) + 1/float64(target.Capacity))) // makes both equally full
+	})
+}
+
+func usage(s yr.StoreView) float64 { return float64(s.Live) / float64(max(s.Capacity, 1)) }
+
+// room is how many bytes a node would take.
+func room(s yr.StoreView) uint64 {
+	limit := uint64(float64(s.Capacity) * maxUsage)
+	return limit - min(limit, s.Live)
+}
+
+// give runs one round. amount says how many bytes the next node should get, after some have moved to others.
+func (m *Memory) give(ctx context.Context, evictable bool, amount func(yr.StoreView, uint64) uint64) (moved uint64) {
+	if len(m.Values.ColdestValues(roundValues)) == 0 {
+		return 0
+	}
+	for _, target := range m.targets(ctx) {
+		want := min(amount(target.Store, moved), room(target.Store), roundBytes-min(roundBytes, moved))
+		if want == 0 {
+			continue
+		}
+		taken, err := m.giveTo(ctx, target, want, evictable)
+		if err != nil && ctx.Err() == nil {
+			m.Log.Warn().Err(err).Str("to", string(target.ID)).Msg("a node did not take large values")
+		}
+		moved += taken
+	}
+	return moved
+}
+
+// targets returns the nodes that take values, the emptiest first. Nodes of pools come last, since they may be removed.
+func (m *Memory) targets(ctx context.Context) []yr.NodeView {
+	ctx, cancel := context.WithTimeout(ctx, m.Settings.Timeout)
+	defer cancel()
+	nodes, _ := m.Nodes(ctx) // without a leader there are no targets
+	nodes = slices.DeleteFunc(nodes, func(n yr.NodeView) bool {
+		return n.ID == m.Node || n.State != "ready" || room(n.Store) == 0
+	})
+	slices.SortFunc(nodes, func(a, b yr.NodeView) int {
+		byPool := cmp.Compare(a.Labels[yr.PoolLabel], b.Labels[yr.PoolLabel])
+		return cmp.Or(byPool, cmp.Compare(usage(a.Store), usage(b.Store)))
+	})
+	return nodes[:min(len(nodes), maxTargets)]
+}
+
+func (m *Memory) giveTo(ctx context.Context, to yr.NodeView, want uint64, evictable bool) (moved uint64, _ error) {
+	tooLarge := func(v yr.LargeValue) bool { return !fits(to.Store, v.Size) }
+	for left := slices.DeleteFunc(m.Values.ColdestValues(roundValues), tooLarge); len(left) > 0 && moved < want; {
+		count := 0
+		for size := uint64(0); count < min(len(left), batchValues) && size < min(want-moved, batchBytes); count++ {
+			size += left[count].Size
+		}
+		taken, refused, err := m.offer(ctx, to, left[:count], evictable)
+		moved, left = moved+taken, left[count:]
+		if refused || err != nil {
+			return moved, err
+		}
+	}
+	return moved, nil
+}
+
+func (m *Memory) offer(
+	ctx context.Context, to yr.NodeView, batch []yr.LargeValue, evictable bool,
+) (taken uint64, refused bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, m.Settings.Timeout)
+	defer cancel()
+	batch = m.Values.ConfirmValues(ctx, batch, evictable)
+	if len(batch) == 0 {
+		return 0, false, ctx.Err()
+	}
+	m.Log.Info().Str("to", string(to.ID)).Int("values", len(batch)).Msg("large values are offered to another node")
+	taken, err = m.Offer(ctx, to, batch)
+	return taken, taken == 0, err
+}
+
+// fits reports whether a node takes size more bytes. While a value is copied, it needs twice its size.
+func fits(s yr.StoreView, size uint64) bool { return size <= room(s) && s.Live+2*size <= s.Capacity }
+
+// Take takes those values of another node that fit, and returns their bytes.
+func (m *Memory) Take(ctx context.Context, list []yr.LargeValue) uint64 {
+	var taken atomic.Uint64
+	var copies errgroup.Group
+	copies.SetLimit(takeAtOnce)
+	for _, v := range list {
+		copies.Go(func() error {
+			incoming := m.incoming.Add(v.Size)
+			defer m.incoming.Add(-v.Size)
+			if fits(m.Store(), incoming) && m.Values.TakeValue(ctx, v) == nil { // otherwise it stays where it is
+				taken.Add(v.Size)
+			}
+			return nil
+		})
+	}
+	_ = copies.Wait()
+	return taken.Load()
+}

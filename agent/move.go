@@ -1,0 +1,22 @@
+package agent
+
+import (
+	"context"
+	"time"
+
+	"yr/agent/balance"
+	"yr/pkg/yr"
+)
+
+// MoveInstance moves an instance whose home is this node. instances.Table.RequestMove documents the arguments.
+func (a *Agent) MoveInstance(ctx context.Context, id yr.ID, to yr.Node, maxPause time.Duration) (yr.Move, error) {
+	return a.router.MoveInstance(ctx, id, to, maxPause)
+}
+
+// NewMemoryBalancer returns a balancer of this node's memory, without Settings and Offer.
+func (a *Agent) NewMemoryBalancer() *balance.Memory {
+	return &balance.Memory{
+		Node: a.opt.Node, Values: a.router.Data(), Store: a.router.Store, Refused: a.router.RefusedMemory(),
+		Nodes: a.opt.Client.Nodes, Log: a.opt.Log,
+	}
+}

@@ -1,0 +1,36 @@
+package route
+
+import (
+	"context"
+	"time"
+
+	"yr/agent/instances"
+	"yr/pkg/yr"
+)
+
+// MoveInstance is instances.Table.RequestMove, and waits for the end of the move.
+func (r *Router) MoveInstance(ctx context.Context, id yr.ID, to yr.Node, maxPause time.Duration) (yr.Move, error) {
+	op := "move " + id.String()
+	var progress instances.MoveProgress
+	var err error = yr.E(op, yr.ParamInvalid, "this node has no other nodes")
+	r.loop.Do(func() {
+		if !r.peers.Standalone() {
+			progress, err = r.instances.RequestMove(id, to, maxPause)
+		}
+	})
+	if err != nil {
+		return yr.Move{}, err
+	}
+	moved, ended := yr.Move{}, false
+	r.loop.Poll(ctx, func() bool {
+		moved, ended, err = progress()
+		return ended
+	})
+	if !ended {
+		return moved, yr.E(op, yr.DeadlineExceeded, "the move has not ended yet, and continues; see `yr why %s`", id)
+	}
+	return moved, err
+}
+
+// RefusedMemory is objects.Table.Refused.
+func (r *Router) RefusedMemory() <-chan uint64 { return r.objects.Refused() }

@@ -1,0 +1,49 @@
+package values
+
+// Giving large values to a node that has more free memory. Package balance decides when, and to which node.
+
+import (
+	"bytes"
+
+	"yr/agent/keys"
+	"yr/pkg/yr"
+)
+
+// Coldest lists up to limit values in memory that nobody reads, least recently used first, without their versions.
+func (o *Objects[W]) Coldest(limit int) (list []yr.LargeValue) {
+	for name := range o.host.Coldest(limit) {
+		full, isValue := o.keyOf(name)
+		tenant, _ := cutName(full)
+		if isValue && name.References() == 1 && len(name.Contains) == 0 && !tenant.IsHidden() {
+			list = append(list, yr.LargeValue{Key: bytes.Clone(full), Object: name.ID, Size: name.Size()})
+		}
+	}
+	return list
+}
+
+// Confirm asks a key's primary for the version of a value, and whether the value is worth moving. It is not if it is
+// outdated or in the second level, or if eviction may delete it and evictable is false.
+func (n *Node[W]) Confirm(v *yr.LargeValue, evictable bool, done func(worthMoving bool)) {
+	tenant, key := cutName(v.Key)
+	n.Stat(tenant, key, func(s *keys.Stat, err error) {
+		if err != nil || s.Object != v.Object || !s.NeedsCopy {
+			done(false)
+			return
+		}
+		v.Version = s.Version
+		done(evictable || s.Mode != yr.MemoryEvict && s.Mode != yr.WriteBackEvict)
+	})
+}
+
+// Take copies another node's value, and rebinds its key to the copy unless the key has changed.
+func (n *Node[W]) Take(v *yr.LargeValue, done func(error)) {
+	n.Objects().host.Copy(v.Object, func(place yr.Place, err error) {
+		if err == nil {
+			s := &keys.Stray{Key: v.Key, Object: v.Object, Size: place.Length, Version: v.Version}
+			err = n.moveTo(s, place, nil, func() { done(nil) })
+		}
+		if err != nil {
+			done(err)
+		}
+	})
+}
