@@ -36,6 +36,9 @@ type Options struct {
 	Attempts     int           // before a stored message becomes a dead letter
 	Timeout      time.Duration // of an action
 
+	Rebalance time.Duration // between two rounds of rebalancing; 0 disables it
+	Spare     bool          // the node should be free to leave, so actors of classes prefer other nodes
+
 	Connect   func(Program) Host
 	Workers   Host                        // runs the types that have code
 	Published func(topic string, v Value) // notifies subscribers that are not actors
@@ -116,6 +119,7 @@ func (a *Actors) Open(context.Context) error {
 				a.goTracked(a.outbox.watch)
 				a.goTracked(a.outbox.watchClock)
 				a.goTracked(a.sweep)
+				a.goTracked(a.rebalanceLoop)
 				a.membershipLoop()
 				return
 			}

@@ -18,7 +18,7 @@ import (
 // This node's member record in the catalog, and the handover of its actors during a drain.
 
 // memberVersion is this node's protocol version. From version 1 on, members start tasks and sweep histories.
-const memberVersion = 1
+const memberVersion = spareVersion
 
 // member is a node that runs actors. Its record is attached to its lease, and is older than every head that names the lease.
 type member struct {
@@ -27,6 +27,7 @@ type member struct {
 	Lease    durable.Lease `json:"lease"`
 	Draining bool          `json:"leaving,omitempty"` // the node gets only actors that no other node can run
 	Version  int           `json:"version,omitempty"`
+	Spare    bool          `json:"spare,omitempty"` // see Options
 
 	ctx    context.Context // ends when the record disappears from the catalog
 	cancel context.CancelFunc
@@ -62,7 +63,7 @@ func (a *Actors) membershipLoop() {
 		}
 		if written.Draining {
 			if stayed {
-				a.warmUp()
+				a.warmUp(a.movable())
 			}
 			a.handOver()
 		}
@@ -77,7 +78,7 @@ func (a *Actors) membershipLoop() {
 func (a *Actors) join(written *member) (err error) {
 	ctx, cancel := context.WithTimeout(a.accepting, storeTimeout)
 	defer cancel()
-	m := member{Node: a.opt.Node, Address: a.opt.Address, Draining: a.opt.Draining(), Version: memberVersion}
+	m := member{Node: a.opt.Node, Address: a.opt.Address, Draining: a.opt.Draining(), Version: memberVersion, Spare: a.opt.Spare}
 	if m.Lease, err = a.opt.Lease(ctx); err != nil || m.Lease == written.Lease && m.Draining == written.Draining {
 		return err
 	}
@@ -121,14 +122,14 @@ func (a *Actors) movable() []*activation {
 }
 
 // warmUp starts class processes on the nodes that will receive the movable actors. The actors keep serving here in the meantime.
-func (a *Actors) warmUp() {
+func (a *Actors) warmUp(movable []*activation) {
 	type host struct {
 		*member
 		*Type
 	}
 	c, started := a.catalog.Load(), map[host]bool{}
 	var starting sync.WaitGroup
-	for _, act := range a.movable() {
+	for _, act := range movable {
 		t := c.typeOf(act.Actor, act.typeName, "")
 		if t == nil || t.Code == nil {
 			continue
@@ -151,10 +152,7 @@ func (a *Actors) handOver() {
 			a.mu.Lock()
 			act.rejecting = true
 			a.mu.Unlock()
-			act.mu.Lock()
-			act.idleBy, act.moving = time.Now(), true
-			act.mu.Unlock()
-			act.onTimer()
+			act.releaseWhenIdle()
 			return nil
 		})
 	}

@@ -118,7 +118,7 @@ func (a *Actors) place(r *request) (*activation, *member, error) {
 // choose picks an actor's node by rendezvous hashing over the hosts of its type. It returns nil if the type has no host.
 func (c *catalog) choose(id yr.Actor, t *Type) (chosen *member) {
 	if t.Code != nil {
-		return c.pickMember(id.String(), 0)
+		return c.chooseForClass(id)
 	}
 	var best uint64
 	for _, p := range c.hosts[t.id()] {

@@ -1,0 +1,59 @@
+package actors
+
+// Rebalancing: a node releases active actors that would be activated on another node now.
+
+import (
+	"time"
+
+	"yr/pkg/retry"
+	"yr/pkg/yr"
+)
+
+const (
+	// A round releases a tenth of those actors, within these bounds.
+	minReleases, maxReleases = 16, 1024
+	// spareVersion is the first memberVersion that knows member.Spare.
+	spareVersion = 2
+)
+
+func (a *Actors) rebalanceLoop() {
+	for a.opt.Rebalance > 0 && retry.Sleep(a.accepting, a.opt.Rebalance) {
+		misplaced := a.movable()
+		misplaced = misplaced[:min(len(misplaced), max(len(misplaced)/10, minReleases), maxReleases)]
+		a.warmUp(misplaced)
+		for _, act := range misplaced {
+			act.releaseWhenIdle()
+		}
+	}
+}
+
+// releaseWhenIdle saves and deactivates an actor as soon as its mailbox is empty.
+func (act *activation) releaseWhenIdle() {
+	act.mu.Lock()
+	act.idleBy, act.moving = time.Now(), true
+	act.mu.Unlock()
+	act.onTimer()
+}
+
+// chooseForClass picks the node of an actor that any node can run. It avoids spare nodes, unless a member is too old to
+// do the same: nodes that disagree would pass the actor's calls to each other.
+func (c *catalog) chooseForClass(id yr.Actor) *member {
+	first := c.pickMember(id.String(), 0)
+	if first == nil || !first.Spare {
+		return first
+	}
+	var chosen *member
+	var best uint64
+	for node, m := range c.nodes {
+		if m.Version < spareVersion {
+			return first
+		}
+		if score := rank(id.String(), string(node)); !m.Spare && !m.Draining && m.beats(chosen, score, best) {
+			chosen, best = m, score
+		}
+	}
+	if chosen == nil {
+		return first
+	}
+	return chosen
+}
