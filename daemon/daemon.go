@@ -321,6 +321,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	released := d.newApplications(applications.Options{
 		Registry: registered, Services: served, Log: logs.For("frontend"), FrontendURL: sockets.frontend.url, PublicURL: sockets.public.url,
 	}, seat)
+	memory := d.agent.NewMemoryBalancer()
 	front := gateway.New(gateway.Options{
 		Source: gatewaySource{d.agent, d}, Node: d.agent, Functions: registered.List, Cluster: commands{d}, Unix: sockets.api, TCP: sockets.tcp(),
 		Token: s.Token, TokenFile: filepath.Join(s.DataDir, "token"), Insecure: s.Insecure, TokenAlways: s.TokenAlways,
@@ -335,6 +336,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		LogDir:    p.Dir.Logs(),
 		WorkerDir: p.Dir.Workers(),
 		Tasks:     seat,
+		Mover:     d.mover(memory),
 		Images:    d.images,
 		Packages:  d.packages,
 		Submitted: d.jobs,
@@ -356,6 +358,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	}
 	d.gateway = front
 	close(d.gatewayOpen)
+	d.runBalancers(memory)
 	if virtual != nil { // closed before the gateway too, and after the services that call them
 		if err := d.open(ctx, "actors", virtual); err != nil {
 			return err

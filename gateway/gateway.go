@@ -110,8 +110,9 @@ type Options struct {
 	WorkerDir string
 	Config    func() any // the merged configuration without secrets, for GET /yr/v1/config
 
-	Devices    func() []yr.DeviceView    // device objects; nil: none
-	Images     *images.Cache             // nil: this node runs no containers
+	Devices    func() []yr.DeviceView // device objects; nil: none
+	Images     *images.Cache          // nil: this node runs no containers
+	Mover      api.Mover
 	MemoryUsed func() map[string]float64 // MB of each worker that runs here
 
 	Packages  *packages.Store    // zips of code; nil: not offered
@@ -300,9 +301,12 @@ func (g *Gateway) apiOptions() api.Options {
 	return api.Options{
 		Source: o.Source, Functions: o.Functions, Services: served, Cluster: o.Cluster, Fan: g.fan, Jobs: o.Jobs, Endpoint: o.Endpoint, LogDir: o.LogDir, WorkerDir: o.WorkerDir, Config: o.Config, Log: o.Log,
 		Devices: o.Devices, MemoryUsed: o.MemoryUsed, FrontendURL: o.FrontendURL, PublicURL: o.PublicURL,
-		Images: o.Images,
+		Images: o.Images, Mover: o.Mover,
 	}
 }
+
+// API returns the node's own API, for parts of the daemon that ask other nodes.
+func (g *Gateway) API() *api.API { return api.New(g.apiOptions()) }
 
 // routes are what every listener serves. Each needs a row in routes.go.
 func (g *Gateway) routes() *http.ServeMux {

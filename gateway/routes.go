@@ -95,6 +95,10 @@ func clusterRows() []rule {
 			query("name node local").returns(httpapi.Page[yr.ImageView]{}),
 		row("DELETE "+api.ImagesPath, admin, clusterWide, "Remove an image. Nodes that failed are listed as unreachable.").
 			query("name node local").returns(httpapi.Page[yr.ImageView]{}),
+		row("POST "+api.MovePath, admin, clusterWide, "Move an instance to another node.").
+			query("instance to timeout local").returns(yr.Move{}),
+		row("POST "+api.ValuesPath, admin, clusterWide, "A node offers large values, and learns how many bytes were taken.").
+			unaudited().takes([]yr.LargeValue{}).returns(0),
 		row("GET /yr/v1/memory", admin, clusterWide, "The MB that each worker of this node uses, by its ID.").returns(map[string]float64{}),
 		row("GET /yr/v1/storage", admin, clusterWide, "The masters' disks, and the size of the records by kind and tenant.").returns(yr.Storage{}),
 		row("GET /yr/v1/health", admin, clusterWide, "Whether this node is ready, and what is wrong with its cluster or certificates.").returns(yr.Health{}),

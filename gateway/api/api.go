@@ -67,6 +67,7 @@ type Options struct {
 	Log       zerolog.Logger
 
 	Images *images.Cache // nil: this node runs no containers
+	Mover  Mover
 
 	Devices    func() []yr.DeviceView    // of the cluster, on the node that keeps their table; nil: none
 	MemoryUsed func() map[string]float64 // MB of each worker that runs here; nil: not known
@@ -90,6 +91,7 @@ func (a *API) Register(mux *http.ServeMux) {
 	mux.HandleFunc("GET /yr/v1/endpoint", a.endpoint)
 	mux.HandleFunc("GET /yr/v1/nodes", a.nodes)
 	a.registerCluster(mux)
+	a.registerMoves(mux)
 	mux.HandleFunc("GET /yr/v1/instances", a.instances)
 	mux.HandleFunc("GET /yr/v1/workers", a.workers)
 	mux.HandleFunc("GET /yr/v1/sandboxes", a.sandboxes)
