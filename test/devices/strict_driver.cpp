@@ -349,7 +349,9 @@ int cuIpcCloseMemHandle(Pointer base) {
 
 int aclInit(const char *) { return cuInit(0); }
 
-int aclmdlRICaptureThreadExchangeMode(int *mode) { return cuThreadExchangeStreamCaptureMode(mode); }
+int aclmdlRICaptureThreadExchangeMode(int *mode) {
+    return current.empty() ? acl::kNoContext : cuThreadExchangeStreamCaptureMode(mode);
+}
 
 int aclrtSetDevice(int32_t device) {
     ENTER;

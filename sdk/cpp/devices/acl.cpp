@@ -1,6 +1,7 @@
 // The driver for Ascend's cards. The program has called aclInit, since it has device memory. Copies are the
 // synchronous ones, which take any host memory at any alignment.
 #include <map>
+#include <optional>
 
 #include "devices/acl_calls.h"
 #include "devices/driver.h"
@@ -57,6 +58,7 @@ private:
         Entered(Ascend &acl, int device) : acl_(acl), mode_(acl.aclmdlRICaptureThreadExchangeMode, kRelaxedCapture) {
             if (acl.aclrtGetCurrentContext(&before_)) before_ = nullptr;
             acl.Must(acl.aclrtSetCurrentContext(acl.ContextOf(device)), "aclrtSetCurrentContext");
+            if (!before_) late_mode_.emplace(acl.aclmdlRICaptureThreadExchangeMode, kRelaxedCapture);
         }
         Entered(const Entered &) = delete;
         ~Entered() {
@@ -66,6 +68,7 @@ private:
     private:
         Ascend &acl_;
         CaptureMode mode_;
+        std::optional<CaptureMode> late_mode_;  // CANN refuses mode_ in a thread that has no context yet
         Context before_ = nullptr;
     };
 
