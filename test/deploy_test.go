@@ -138,13 +138,13 @@ func TestDeployWithYrcliOverTLS(t *testing.T) {
 	yrcli("deploy-language-rt --runtime=python3.99 --no-rootfs", 0, "needs no deployment")
 	own := c.Command(harness.Python(t), "-c", "import sys; print('python%d.%d' % sys.version_info[:2])").MustEnd()
 	yrcli("deploy-language-rt --runtime "+own, 0, "Successfully deployed FaaS language runtime function")
-	yrcli("deploy-language-rt --runtime python3.11 --sdk --cpu=700 --environment.A=1", 0, "is deployed")
+	yrcli("deploy-language-rt --runtime python3.11 --sdk --cpu=700 --environment.A=1", 0, "is deployed\nsucceed to deploy function: ")
 	yrcli("query -f 0-defaultservice-py311", 0, `(?s)"cpu": 700.*"A": "1"`)
 
 	deploy := "deploy --code-path " + code + " --function-json " + code + "/f.json"
 	uri := yrcli(deploy, 0, `ds://code-\w+\.zip`)
 	yrcli(deploy, 1, "4101")
-	yrcli(deploy+" --update --skip-package", 0, "^sn:cn:yrk:shop:function:0@demo@hello:latest is deployed")
+	yrcli(deploy+" --update --skip-package", 0, "^sn:cn:yrk:shop:function:0@demo@hello:latest is deployed\nsucceed to update function: demo@hello")
 	yrcli("publish -f demo@hello -v v1", 0, "published")
 	yrcli(`invoke -f 0@demo@hello:v1 --payload {"name":"Ada"}`, 0, `"unprepared Ada"`)
 	yrcli("async-result -r "+yrcli("async-invoke -f demo@hello", 0, "[0-9a-f]{32}"), 0, `"status": "(running|completed)"`)

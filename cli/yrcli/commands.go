@@ -67,8 +67,16 @@ func (u User) register(ctx context.Context, d client.Description, update bool) e
 	if err != nil {
 		return err
 	}
+	verb := "deploy"
+	if update {
+		if _, err := u.At.Describe(ctx, name.Draft()); err == nil {
+			verb = "update"
+		}
+	}
 	if d, err = u.At.Deploy(ctx, name, d, update); err == nil {
 		u.Out.Printf("%s is deployed\n", cli.Plain(d.Text("id")))
+		// Scripts for openYuanrong look for this line.
+		u.Out.Printf("succeed to %s function: %s:%s\n", verb, cli.Plain(strings.TrimPrefix(name.Name, "0@")), name.Draft().Version)
 	}
 	return err
 }

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import functools
 import operator
+import sys
 from typing import TYPE_CHECKING, Any, Literal, overload
 
 from yr import _forked, _named, _options, _units
@@ -460,3 +461,12 @@ def get_namespace() -> str:
     runtime = global_runtime.get_runtime()
     assigned = (runtime.assignment or {}).get("namespace")
     return assigned or global_runtime.namespace or _options.DEFAULT_NAMESPACE
+
+
+def __getattr__(name: str) -> Any:
+    """Import the names of keys and streams, which openYuanrong has in this module, at their first use."""
+    package = sys.modules["yr"]
+    module, _ = package._LAZY_EXPORTS.get(name, ("", ""))
+    if module not in ("yr.kv", "yr.stream"):
+        raise AttributeError(f"module 'yr.apis' has no attribute '{name}'")
+    return getattr(package, name)

@@ -168,6 +168,8 @@ NAMES = """
 SUBMODULES = """
 yr.affinity             Affinity AffinityKind AffinityScope AffinityType LabelOperator OperatorType
 yr.apis                 get_node_id get_namespace resource_group_table cpp_instance_class_new
+yr.apis                 kv_write kv_write_with_param kv_m_write_tx kv_read kv_set kv_get kv_get_with_param kv_del
+yr.apis                 create_stream_producer create_stream_consumer delete_stream query_global_producers_num
 yr.common.constants     Metadata
 yr.config               ClientInfo DeploymentConfig Device DebugConfig function_group_enabled GroupOptions ResourceGroupOptions
 yr.config_manager       ConfigManager
