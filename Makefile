@@ -114,6 +114,7 @@ test-packages: build sdks ## as root: the deb, the rpm, the image and the Helm c
 .PHONY: test-kubernetes
 test-kubernetes: build ## as root, with cgroup v1: the Helm chart on a real Kubernetes
 	@scripts/setup.sh kubernetes
+	CGO_ENABLED=0 go build -trimpath -o build/spawn-counter ./test/harness/spawner/counter
 	test/kubernetes/run.sh $(PYTHON) -m pytest -v -x --timeout 900 test/kubernetes
 
 .PHONY: test-containers

@@ -57,6 +57,11 @@ serviceAccount:
 # How long a pod goes on serving after it was told to end, so that Services and load balancers stop sending it requests.
 shutdownDelaySeconds: 5
 
+# Programs that use an SDK of Spawn, by name. Each pod has the program, and a node as its sidecar. That needs Kubernetes 1.30.
+# An entry needs an image. It may have replicas, command, port (on which the program listens, 8091), env, resources,
+# nodeResources (of the sidecar), nodeSelector, tolerations and affinity.
+spawnHosts: {}
+
 masters:
   # 1, 3 or 5. It cannot be changed in a release that is installed.
   replicas: 3

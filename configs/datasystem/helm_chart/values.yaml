@@ -24,3 +24,14 @@ sharedClaim: ""
 # More flags of datasystem_worker, as in ["--minloglevel=1"].
 flags: []
 nodeSelector: {}
+# Kubernetes creates socketDir and stateDir for root. For another user, create them yourself.
+runAsUser: 0
+
+# The values of openYuanrong's chart. Each one that is set replaces the corresponding value above. Its values for ports,
+# resources, logs, spilling, the second level, access keys, mounts and affinity apply too, and those for tuning have no effect.
+global:
+  imageRegistry: ""
+  images:
+    datasystem: ""
+  etcd:
+    etcdAddress: ""

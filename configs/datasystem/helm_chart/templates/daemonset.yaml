@@ -1,48 +1,84 @@
+{{- include "global.check" . }}
+{{- $global := .Values.global | default dict }}
+{{- $resources := ($global.resources).datasystemWorker | default dict }}
+{{- $image := .Values.image }}
+{{- with ($global.images).datasystem }}
+{{- $image = list ($global.imageRegistry | default "" | trimSuffix "/") . | compact | join "/" }}
+{{- end }}
+{{- $etcd := ($global.etcd).etcdAddress | default .Values.etcdAddress }}
+{{- $cluster := $global.clusterName | default .Values.clusterName }}
+{{- $port := ($global.port).datasystemWorker | default .Values.port | int }}
+{{- $sharedMB := $resources.sharedMemory | default .Values.sharedMemoryMB | int }}
+{{- $socketDir := ($global.ipc).udsDir | default .Values.socketDir }}
+{{- $stateDir := ($global.metadata).rocksdbStoreDir | default .Values.stateDir }}
+{{- $logDir := ($global.log).logDir | default (printf "%s/logs" $stateDir) }}
+{{- $nodeSelector := ($global.affinity).nodeSelector | default .Values.nodeSelector }}
+{{- $secrets := include "global.given" (list . "global.secretFlags") | fromJson }}
+{{- $files := include "global.given" (list . "global.fileFlags") | fromJson }}
+{{- $mounts := list }}
+{{- with ($global.log).logDir }}{{ $mounts = list (dict "hostPath" . "mountPath" .) }}{{ end }}
+{{- range $global.mount }}{{ if and .hostPath .mountPath }}{{ $mounts = append $mounts . }}{{ end }}{{ end }}
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
   name: {{ .Release.Name }}-worker
+  namespace: {{ include "namespace" . }}
   labels:
     app: {{ .Release.Name }}-worker
 spec:
+  updateStrategy:
+    rollingUpdate: {maxUnavailable: {{ $global.maxUnavailable | default 1 | toJson }}}
   selector:
     matchLabels:
       app: {{ .Release.Name }}-worker
   template:
     metadata:
+      annotations: {{ $global.annotations | default dict | toJson }}
       labels:
         app: {{ .Release.Name }}-worker
     spec:
       # Other workers and clients reach it at the node's own address, and clients of the node through a socket.
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
-      terminationGracePeriodSeconds: {{ int .Values.gracePeriod }}
-      {{- if .Values.nodeSelector }}
+      terminationGracePeriodSeconds: {{ $global.terminationGracePeriodSeconds | default .Values.gracePeriod | int }}
+      {{- if $nodeSelector }}
       nodeSelector:
-        {{- range $name, $value := .Values.nodeSelector }}
+        {{- range $name, $value := $nodeSelector }}
         {{ $name }}: {{ printf "%q" $value }}
         {{- end }}
       {{- end }}
+      tolerations: {{ ($global.affinity).tolerations | default list | toJson }}
+      affinity: {nodeAffinity: {{ ($global.affinity).nodeAffinity | default dict | toJson }}}
+      securityContext: {runAsUser: {{ int .Values.runAsUser }}}
       containers:
         - name: worker
-          image: {{ required "set image: one in which datasystem_worker is in PATH" .Values.image | printf "%q" }}
+          image: {{ required "set image: one in which datasystem_worker is in PATH" $image | printf "%q" }}
           command:
             - datasystem_worker
-            - --worker_address=$(HOST_IP):{{ .Values.port }}
-            - {{ required "set etcdAddress, HOST:PORT" .Values.etcdAddress | printf "--etcd_address=%s" | printf "%q" }}
-            - {{ printf "--cluster_name=%s" .Values.clusterName | printf "%q" }}
-            - --shared_memory_size_mb={{ int .Values.sharedMemoryMB }}
-            - --unix_domain_socket_dir={{ .Values.socketDir }}
-            - --rocksdb_store_dir={{ .Values.stateDir }}
-            - --log_dir={{ .Values.stateDir }}/logs
+            - --worker_address=$(HOST_IP):{{ $port }}
+            - {{ required "set etcdAddress, HOST:PORT" $etcd | printf "--etcd_address=%s" | printf "%q" }}
+            - {{ printf "--cluster_name=%s" $cluster | printf "%q" }}
+            - --shared_memory_size_mb={{ $sharedMB }}
+            - --unix_domain_socket_dir={{ $socketDir }}
+            - --rocksdb_store_dir={{ $stateDir }}
+            - --log_dir={{ $logDir }}
             - --health_check_path=/tmp/healthy
             - --ready_check_path=/tmp/ready
-            - --enable_lossless_data_exit_mode=true
+            - --enable_lossless_data_exit_mode={{ include "global" (list . "gracefulShutdown.enableLosslessDataExitMode") | default "true" }}
             {{- with .Values.allowedUsers }}
             - "--allowed_users={{ range $i, $id := . }}{{ if $i }},{{ end }}{{ toJson $id | trimAll "\"" }}{{ end }}"
             {{- end }}
-            {{- with .Values.allowedGroups }}
+            {{- with concat (.Values.allowedGroups | default list) (list $global.fsGid | compact) }}
             - "--allowed_groups={{ range $i, $id := . }}{{ if $i }},{{ end }}{{ toJson $id | trimAll "\"" }}{{ end }}"
+            {{- end }}
+            {{- range $flag, $value := include "global.given" (list . "global.flags") | fromJson }}
+            - {{ printf "--%s=%s" $flag $value | quote }}
+            {{- end }}
+            {{- range $flag, $_ := $secrets }}
+            - --{{ $flag }}=$({{ $flag }})
+            {{- end }}
+            {{- range $flag, $_ := $files }}
+            - --{{ $flag }}=/etc/datasystem/{{ $flag }}
             {{- end }}
             {{- if .Values.sharedClaim }}
             - --l2_cache_type=sfs
@@ -56,31 +92,50 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: status.hostIP
+            - {name: NODE_ID, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            {{- range $flag, $_ := $secrets }}
+            - {name: {{ $flag }}, valueFrom: {secretKeyRef: {name: {{ $.Release.Name }}-worker, key: {{ $flag }}}}}
+            {{- end }}
           readinessProbe:
             exec:
               command: ["test", "-e", "/tmp/ready"]
             periodSeconds: 2
           livenessProbe:
             tcpSocket:
-              port: {{ .Values.port }}
+              port: {{ $port }}
             initialDelaySeconds: 60
             periodSeconds: 10
           resources:
             requests:
-              cpu: {{ .Values.cpu }}
-              memory: {{ int .Values.sharedMemoryMB }}Mi
+              cpu: {{ ($resources.requests).cpu | default .Values.cpu }}
+              memory: {{ ($resources.requests).memory | default (printf "%dMi" $sharedMB) }}
             limits:
-              memory: {{ add .Values.sharedMemoryMB .Values.otherMemoryMB }}Mi
+              memory: {{ ($resources.limits).memory | default (add $sharedMB .Values.otherMemoryMB | printf "%dMi") }}
+              {{- with ($resources.limits).cpu }}
+              cpu: {{ . }}
+              {{- end }}
           volumeMounts:
+            {{- range $i, $mount := $mounts }}
+            - {name: mount-{{ $i }}, mountPath: {{ quote $mount.mountPath }}}
+            {{- end }}
+            {{- if $files }}
+            - {name: secret, mountPath: /etc/datasystem, readOnly: true}
+            {{- end }}
             - name: sockets
-              mountPath: {{ .Values.socketDir }}
+              mountPath: {{ $socketDir }}
             - name: state
-              mountPath: {{ .Values.stateDir }}
+              mountPath: {{ $stateDir }}
             {{- if .Values.sharedClaim }}
             - name: shared
               mountPath: /mnt/shared
             {{- end }}
       volumes:
+        {{- range $i, $mount := $mounts }}
+        - {name: mount-{{ $i }}, hostPath: {path: {{ quote $mount.hostPath }}, type: DirectoryOrCreate}}
+        {{- end }}
+        {{- if $files }}
+        - {name: secret, secret: {secretName: {{ .Release.Name }}-worker}}
+        {{- end }}
         {{- with .Values.sharedClaim }}
         - name: shared
           persistentVolumeClaim:
@@ -88,9 +143,9 @@ spec:
         {{- end }}
         - name: sockets
           hostPath:
-            path: {{ .Values.socketDir }}
+            path: {{ $socketDir }}
             type: DirectoryOrCreate
         - name: state
           hostPath:
-            path: {{ .Values.stateDir }}
+            path: {{ $stateDir }}
             type: DirectoryOrCreate
