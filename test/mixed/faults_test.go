@@ -229,27 +229,30 @@ func (s *soak) history() []event {
 		logs, _ := filepath.Glob(filepath.Join(n.Prefix, "2*", "logs", n.Name+"-function_*.log"))
 		for _, path := range logs {
 			text, _ := os.ReadFile(path)
-			events = append(events, loggedDeaths(n.Name, text)...)
+			events = append(events, loggedEvents(n.Name, text)...)
 		}
 	}
 	slices.SortFunc(events, func(a, b event) int { return cmp.Compare(a.began, b.began) })
 	return events
 }
 
-func loggedDeaths(node string, log []byte) (events []event) {
+func loggedEvents(node string, log []byte) (events []event) {
 	for line := range bytes.Lines(log) {
 		var entry struct {
-			Message, Node string
-			Time          time.Time
-			Silent        float64 // only in the leader's entry
+			Message, Node, To string
+			Time              time.Time
+			Silent            float64 // only in the leader's entry
 		}
-		if !bytes.Contains(line, []byte(" lost")) || json.Unmarshal(line, &entry) != nil {
+		relevant := bytes.Contains(line, []byte(" lost")) || bytes.Contains(line, []byte(" offered"))
+		if !relevant || json.Unmarshal(line, &entry) != nil {
 			continue
 		}
 		at := instant(entry.Time.UnixMilli()) / 1000
 		switch {
 		case entry.Message == "a node is lost" && entry.Silent > 0:
 			events = append(events, event{"logged: declared dead", entry.Node, dies, at - 1, at})
+		case entry.Message == "large values are offered to another node":
+			events = append(events, event{overflowName + entry.To, node, overflows, at - 1, at})
 		case entry.Message == "this node has lost its place in the cluster": // It stops the workers of other nodes.
 			events = append(events, event{"logged: cut off", node, crashes, at - 1, at})
 		}

@@ -5,6 +5,7 @@ package mixed
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -20,13 +21,14 @@ func (i instant) String() string { return time.UnixMilli(int64(i * 1000)).Format
 type effect int
 
 const (
-	delays   effect = iota // nothing may fail
-	outdated               // a node runs the last release, which has releasedDefects
-	refuses                // a master's disk is full
-	moves                  // a drain: nothing may fail, and the node's values go to other nodes
-	crashes                // the daemon restarts; memory and workers survive
-	stops                  // programs and workers end, and the node's values go to other nodes
-	dies                   // the cluster goes on without the node and its memory
+	delays    effect = iota // nothing may fail
+	outdated                // a node runs the last release, which has releasedDefects
+	refuses                 // a master's disk is full
+	moves                   // a drain: nothing may fail, and the node's values go to other nodes
+	overflows               // a full node offers values to the node in the event's name: nothing may fail
+	crashes                 // the daemon restarts; memory and workers survive
+	stops                   // programs and workers end, and the node's values go to other nodes
+	dies                    // the cluster goes on without the node and its memory
 )
 
 // An event is a fault that has happened. It ends when all nodes see each other again.
@@ -35,6 +37,8 @@ type event struct {
 	effect       effect
 	began, ended instant
 }
+
+const overflowName = "logged: values offered to "
 
 // aftermath is how many seconds after its end a fault still explains errors.
 // A restarted daemon waits that long for its sessions and its peers.
@@ -99,6 +103,7 @@ var allowedWhenFull = map[string][]int{
 // explained reports whether a program on the node home may have this outcome.
 func explained(r report, home string, events []event) bool {
 	moved := false // whether a lost value may have left the node where it was written
+	holders := map[string]bool{r.Holder: true}
 	for _, e := range events {
 		if !e.overlaps(r.Began, r.Ended) {
 			continue
@@ -116,10 +121,13 @@ func explained(r report, home string, events []event) bool {
 				return true
 			}
 		case "lost":
-			if e.effect == dies && (e.node == r.Holder || moved) {
+			if e.effect == dies && (holders[e.node] || moved) {
 				return true
 			}
-			moved = moved || e.node == r.Holder && (e.effect == moves || e.effect == stops)
+			if e.effect == overflows && holders[e.node] {
+				holders[strings.TrimPrefix(e.name, overflowName)] = true
+			}
+			moved = moved || holders[e.node] && (e.effect == moves || e.effect == stops)
 		}
 	}
 	return r.Outcome == "ok"
@@ -134,6 +142,7 @@ func TestOnlyAMatchingFaultExplainsAnOutcome(t *testing.T) {
 		return report{Kind: "graph", Outcome: "error", Code: 3002, Began: began, Ended: ended}
 	}
 	lost := report{Outcome: "lost", Holder: "b", Ended: 500}
+	overflow := event{overflowName + "c", "b", overflows, 50, 50}
 	for name, row := range map[string]struct {
 		report report
 		events []event
@@ -160,6 +169,8 @@ func TestOnlyAMatchingFaultExplainsAnOutcome(t *testing.T) {
 		"a program killed on a healthy node":  {report{Outcome: "killed", Ended: 105}, on("b", dies), false},
 		"a value lost with its node":          {lost, on("b", dies), true},
 		"a value lost with another node":      {lost, on("c", dies), false},
+		"a value lost where it overflowed":    {lost, []event{overflow, on("c", dies)[0]}, true},
+		"a value lost beside an overflow":     {lost, []event{overflow, on("a", dies)[0]}, false},
 		"a value lost at a stop":              {lost, on("b", stops), false},
 		"a value lost where it may have gone": {lost, append(on("b", moves), on("c", dies)...), true},
 	} {
