@@ -7,11 +7,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"reflect"
 	"strings"
 	"testing"
 	"text/template"
 
+	sprig "github.com/go-task/slim-sprig/v3"
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 )
@@ -84,21 +84,22 @@ func TestChart(t *testing.T) {
 	values["flags"], values["nodeSelector"] = []any{"--l2_cache_type=sfs"}, map[string]any{"disk": "ssd"}
 
 	values["allowedUsers"], values["sharedClaim"] = []any{1000.0, 1000660000.0}, "checkpoints" // Helm reads numbers as floats
-	whole := func(n any) int { return int(reflect.ValueOf(n).Convert(reflect.TypeFor[int]()).Int()) }
 
-	body, err := os.ReadFile(filepath.Join(chart, "templates", "daemonset.yaml"))
-	require.NoError(t, err)
-	chartTemplate, err := template.New("").Funcs(template.FuncMap{
-		"add": func(a, b any) int { return whole(a) + whole(b) },
-		"int": whole, "toJson": func(n any) string { return fmt.Sprint(whole(n)) },
-		"trimAll": func(cut, text string) string { return strings.Trim(text, cut) },
+	chartTemplate := template.New("daemonset.yaml").Option("missingkey=zero").Funcs(sprig.TxtFuncMap())
+	_, err = chartTemplate.Funcs(template.FuncMap{
+		"include": func(name string, data any) (string, error) {
+			var out strings.Builder
+			err := chartTemplate.ExecuteTemplate(&out, name, data)
+			return out.String(), err
+		},
+		"fromYaml": func(text string) (m map[string]any, _ error) { return m, yaml.Unmarshal([]byte(text), &m) },
 		"required": func(why string, v any) (any, error) {
 			if v == "" {
 				return nil, fmt.Errorf("%s", why)
 			}
 			return v, nil
 		},
-	}).Parse(string(body))
+	}).ParseGlob(filepath.Join(chart, "templates", "*"))
 	require.NoError(t, err)
 	var out bytes.Buffer
 	require.NoError(t, chartTemplate.Execute(&out, map[string]any{"Values": values, "Release": map[string]any{"Name": "ds"}}))
@@ -133,4 +134,13 @@ func TestChart(t *testing.T) {
 	require.Equal(t, "e:2379", o.Get("etcd_address"))
 	require.Equal(t, "sfs", o.Get("l2_cache_type"))
 	require.Equal(t, "$(HOST_IP):31501", o.Get("worker_address"), "Kubernetes puts the address in")
+
+	for _, table := range []string{"global.flags", "global.secretFlags", "global.fileFlags"} {
+		var flags map[string]string
+		require.NoError(t, yaml.Unmarshal([]byte(chartTemplate.Lookup(table).Root.String()), &flags))
+		for value, flag := range flags {
+			_, err := Worker.parseFlags([]string{"--" + flag + "=1"})
+			require.NoError(t, err, "global.%s", value)
+		}
+	}
 }

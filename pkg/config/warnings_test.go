@@ -24,7 +24,7 @@ func leaves(at string, tree map[string]any) (keys []string) {
 // Whatever has a default or is read has a row, and whatever a row says to work is read.
 // cmd and cli/ds check their flags.
 func TestTheTableHasEverySetting(t *testing.T) {
-	c := load(t, Sources{Set: []string{`ds_worker.args={etcd_address="a:1", enable_etcd_auth=true, enable_lossless_data_exit_mode=true}`, "function_proxy.args.enable_trace=true"}})
+	c := load(t, Sources{Set: []string{`ds_worker.args={etcd_address="a:1", enable_etcd_auth=true, enable_lossless_data_exit_mode=true, enable_memory_rebalance=true}`, "values.rebalance.enable=true", "function_proxy.args.enable_trace=true"}})
 	read := func() (keys []string) {
 		for key := range maps.Keys(c.asked) {
 			keys = append(keys, strings.ReplaceAll(key, delimiter, "."))
