@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"yr/pkg/space"
+	"yr/pkg/userns"
 )
 
 const (
@@ -89,7 +90,7 @@ func Open(opt Options) *Cache {
 		text, _ := os.ReadFile(filepath.Join(image.dir, metadataFile))
 		info, err := e.Info()
 		if err != nil || json.Unmarshal(text, image) != nil {
-			_ = os.RemoveAll(image.dir)
+			_ = userns.RemoveAll(image.dir)
 			continue
 		}
 		image.lastUsed, c.images[image.Digest] = info.ModTime(), image
@@ -183,7 +184,7 @@ func (c *Cache) pull(reference string, p *pull) error {
 		return err
 	}
 	fresh, scratch := newImage(dir), filepath.Join(dir, "archive")
-	defer func() { _ = os.RemoveAll(scratch) }()
+	defer func() { _ = userns.RemoveAll(scratch) }()
 	ctx, cancel := context.WithCancelCause(c.ctx)
 	defer cancel(nil)
 	stalled := time.AfterFunc(stallTimeout, func() { cancel(context.DeadlineExceeded) })
@@ -206,7 +207,7 @@ func (c *Cache) pull(reference string, p *pull) error {
 		if from != nil {
 			source = &download{Image: source, ctx: ctx, opt: &c.opt, from: from, files: fresh.Layers, progress: progress}
 		}
-		_ = os.RemoveAll(fresh.Root()) // a mirror may have failed halfway
+		_ = userns.RemoveAll(fresh.Root()) // a mirror may have failed halfway
 		return c.fill(fresh, source, progress)
 	})
 	if known != nil {

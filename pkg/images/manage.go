@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"yr/pkg/userns"
 	"yr/pkg/yr"
 )
 
@@ -135,6 +136,6 @@ func (c *Cache) evict() {
 
 func removeAll(paths []string) {
 	for _, path := range paths {
-		_ = os.RemoveAll(path)
+		_ = userns.RemoveAll(path)
 	}
 }
