@@ -24,5 +24,5 @@ environment venv-openyuanrong yr.datasystem openyuanrong-datasystem ||
     echo "openyuanrong-datasystem cannot be installed here (it needs glibc 2.34 and Python 3.9 to 3.11); going on without it" >&2
 
 export YR_BINARY=${YR_BINARY:-$root/build/yr}
-exec env PYTHONPATH="$root/sdk/python" "$root/build/venv-redis/bin/python" "$root/bench/peers/keys.py" \
+exec env PYTHONPATH="$root/sdk/python" "$root/bench/offline.sh" "$root/build/venv-redis/bin/python" "$root/bench/peers/keys.py" \
     --openyuanrong "$root/build/venv-openyuanrong" "$@"
