@@ -13,10 +13,10 @@ func (a *Agent) MoveInstance(ctx context.Context, id yr.ID, to yr.Node, maxPause
 	return a.router.MoveInstance(ctx, id, to, maxPause)
 }
 
-// NewMemoryBalancer returns a balancer of this node's memory, without Settings and Offer.
+// NewMemoryBalancer returns a balancer of this node's memory, without Settings and Peers.
 func (a *Agent) NewMemoryBalancer() *balance.Memory {
 	return &balance.Memory{
-		Node: a.opt.Node, Values: a.router.Data(), Store: a.router.Store, Refused: a.router.RefusedMemory(),
+		Node: a.opt.Node, Values: a.router.Data(), Store: a.router.StoreWithoutCopies, Refused: a.router.RefusedMemory(),
 		Nodes: a.opt.Client.Nodes, Log: a.opt.Log,
 	}
 }

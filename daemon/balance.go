@@ -11,12 +11,13 @@ import (
 
 // mover is the node's part in the routes that move instances and values.
 func (d *Daemon) mover(memory *balance.Memory) api.Mover {
-	return api.Mover{Instance: d.agent.MoveInstance, TakeValues: func(ctx context.Context, list []yr.LargeValue) uint64 {
+	take := func(ctx context.Context, list []yr.LargeValue) uint64 {
 		if d.draining.Load() || d.stopping.Load() {
 			return 0
 		}
 		return memory.Take(ctx, list)
-	}}
+	}
+	return api.Mover{Instance: d.agent.MoveInstance, TakeValues: take, Store: memory.Store}
 }
 
 // runBalancers starts to move values and instances by load. They reach other nodes through the gateway.
@@ -29,7 +30,7 @@ func (d *Daemon) runBalancers(memory *balance.Memory) {
 		running.Wait()
 		return nil
 	}})
-	memory.Settings, memory.Offer = s.Rebalance, cluster.OfferValues
+	memory.Settings, memory.Peers = s.Rebalance, cluster
 	running.Go(func() { memory.Run(ctx) })
 	if s.Rebalance.Interval == 0 || d.masters == nil {
 		return

@@ -97,6 +97,7 @@ func clusterRows() []rule {
 			query("name node local").returns(httpapi.Page[yr.ImageView]{}),
 		row("POST "+api.MovePath, admin, clusterWide, "Move an instance to another node.").
 			query("instance to timeout local").returns(yr.Move{}),
+		row("GET "+api.ValuesPath, admin, clusterWide, "This node's shared memory without copies.").returns(yr.StoreView{}),
 		row("POST "+api.ValuesPath, admin, clusterWide, "A node offers large values, and learns how many bytes were taken.").
 			unaudited().takes([]yr.LargeValue{}).returns(0),
 		row("GET /yr/v1/memory", admin, clusterWide, "The MB that each worker of this node uses, by its ID.").returns(map[string]float64{}),

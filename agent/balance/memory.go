@@ -43,17 +43,24 @@ type Values interface {
 	TakeValue(ctx context.Context, v yr.LargeValue) error
 }
 
+// Peers reaches the Memory of other nodes.
+type Peers interface {
+	// StoreOf calls Store.
+	StoreOf(ctx context.Context, node yr.NodeView) (yr.StoreView, error)
+	// OfferValues calls Take.
+	OfferValues(ctx context.Context, to yr.NodeView, list []yr.LargeValue) (taken uint64, err error)
+}
+
 // Memory gives this node's large values to nodes with free memory, and takes those of other nodes.
 type Memory struct {
 	Settings config.Rebalance
 	Node     yr.Node
 	Values   Values
-	Store    func() yr.StoreView
-	Refused  <-chan uint64 // bytes that a refused allocation needs, and that spilling cannot free
+	Store    func() yr.StoreView // without copies, which are dropped when their memory is needed
+	Refused  <-chan uint64       // bytes that a refused allocation needs, and that spilling cannot free
 	Nodes    func(context.Context) ([]yr.NodeView, error)
-	// Offer calls Take on another node.
-	Offer func(ctx context.Context, to yr.NodeView, list []yr.LargeValue) (taken uint64, err error)
-	Log   zerolog.Logger
+	Peers    Peers
+	Log      zerolog.Logger
 
 	incoming atomic.Uint64 // bytes that Take is copying
 }
@@ -87,7 +94,7 @@ func (m *Memory) Run(ctx context.Context) {
 
 func (m *Memory) overflow(ctx context.Context, want uint64) (moved uint64) {
 	own := m.Store()
-	if float64(own.Live+want) <= float64(own.Capacity)*maxUsage { // processes only have to return unused slabs
+	if float64(own.Live+want) <= float64(own.Capacity)*maxUsage { // the memory is in copies and unused slabs
 		return 0
 	}
 	return m.give(ctx, false, func(_ yr.StoreView, moved uint64) uint64 { return want - min(want, moved) })
@@ -122,6 +129,11 @@ func (m *Memory) give(ctx context.Context, evictable bool, amount func(yr.StoreV
 		return 0
 	}
 	for _, target := range m.targets(ctx) {
+		if amount(yr.StoreView{Capacity: target.Store.Capacity}, moved) == 0 {
+			break
+		}
+		// The leader's figure includes copies. A node that does not respond has no room.
+		target.Store, _ = m.Peers.StoreOf(ctx, target)
 		want := min(amount(target.Store, moved), room(target.Store), roundBytes-min(roundBytes, moved))
 		if want == 0 {
 			continue
@@ -135,14 +147,12 @@ func (m *Memory) give(ctx context.Context, evictable bool, amount func(yr.StoreV
 	return moved
 }
 
-// targets returns the nodes that take values, the emptiest first. Nodes of pools come last, since they may be removed.
+// targets returns nodes that may take values, the emptiest first. Nodes of pools come last, since they may be removed.
 func (m *Memory) targets(ctx context.Context) []yr.NodeView {
 	ctx, cancel := context.WithTimeout(ctx, m.Settings.Timeout)
 	defer cancel()
 	nodes, _ := m.Nodes(ctx) // without a leader there are no targets
-	nodes = slices.DeleteFunc(nodes, func(n yr.NodeView) bool {
-		return n.ID == m.Node || n.State != "ready" || room(n.Store) == 0
-	})
+	nodes = slices.DeleteFunc(nodes, func(n yr.NodeView) bool { return n.ID == m.Node || n.State != "ready" })
 	slices.SortFunc(nodes, func(a, b yr.NodeView) int {
 		byPool := cmp.Compare(a.Labels[yr.PoolLabel], b.Labels[yr.PoolLabel])
 		return cmp.Or(byPool, cmp.Compare(usage(a.Store), usage(b.Store)))
@@ -176,7 +186,7 @@ func (m *Memory) offer(
 		return 0, false, ctx.Err()
 	}
 	m.Log.Info().Str("to", string(to.ID)).Int("values", len(batch)).Msg("large values are offered to another node")
-	taken, err = m.Offer(ctx, to, batch)
+	taken, err = m.Peers.OfferValues(ctx, to, batch)
 	return taken, taken == 0, err
 }
 
@@ -188,16 +198,21 @@ func (m *Memory) Take(ctx context.Context, list []yr.LargeValue) uint64 {
 	var taken atomic.Uint64
 	var copies errgroup.Group
 	copies.SetLimit(takeAtOnce)
+	before, admitted := m.Store(), uint64(0)
 	for _, v := range list {
+		if !fits(before, m.incoming.Add(v.Size)) {
+			m.incoming.Add(-v.Size)
+			continue
+		}
+		admitted += v.Size
 		copies.Go(func() error {
-			incoming := m.incoming.Add(v.Size)
-			defer m.incoming.Add(-v.Size)
-			if fits(m.Store(), incoming) && m.Values.TakeValue(ctx, v) == nil { // otherwise it stays where it is
+			if m.Values.TakeValue(ctx, v) == nil { // otherwise it stays where it is
 				taken.Add(v.Size)
 			}
 			return nil
 		})
 	}
 	_ = copies.Wait()
+	m.incoming.Add(-admitted)
 	return taken.Load()
 }

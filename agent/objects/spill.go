@@ -30,6 +30,13 @@ func (t *Table) FreeMemory(size uint64) {
 // Refused reports the bytes that spilling cannot free for an allocation that was refused. It needs no lock.
 func (t *Table) Refused() <-chan uint64 { return t.refused }
 
+// StatsWithoutCopies is Stats as if all copies had been dropped.
+func (t *Table) StatsWithoutCopies() yr.StoreView {
+	stats := t.Stats()
+	stats.Live -= min(stats.Live, t.spill.Droppable())
+	return stats
+}
+
 // Capacity is the size of shared memory.
 func (t *Table) Capacity() uint64 { return t.opt.Store.Capacity() }
 

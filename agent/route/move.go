@@ -34,3 +34,6 @@ func (r *Router) MoveInstance(ctx context.Context, id yr.ID, to yr.Node, maxPaus
 
 // RefusedMemory is objects.Table.Refused.
 func (r *Router) RefusedMemory() <-chan uint64 { return r.objects.Refused() }
+
+// StoreWithoutCopies is objects.Table.StatsWithoutCopies.
+func (r *Router) StoreWithoutCopies() yr.StoreView { return read(r, r.objects.StatsWithoutCopies) }

@@ -235,6 +235,14 @@ func (m *Memory[W]) oldest(look int, spared bool) iter.Seq[*store.Name[W]] {
 	}
 }
 
+// Droppable returns the bytes of objects that are also on disk or on another node.
+func (m *Memory[W]) Droppable() (bytes uint64) {
+	for at := m.elsewhere.Front(); at != nil; at = at.Next() {
+		bytes += residentAt[W](at).n.Size()
+	}
+	return bytes
+}
+
 // Spare has an object that Oldest named left alone for some time.
 func (m *Memory[W]) Spare(n *store.Name[W], d time.Duration) {
 	if e := m.in[n]; e != nil {

@@ -32,12 +32,16 @@ const (
 type Mover struct {
 	Instance   func(ctx context.Context, id yr.ID, to yr.Node, maxPause time.Duration) (yr.Move, error)
 	TakeValues func(ctx context.Context, list []yr.LargeValue) (bytes uint64)
+	Store      func() yr.StoreView // without copies
 }
 
 func (a *API) registerMoves(mux *http.ServeMux) {
 	if a.options.Mover.Instance != nil {
 		mux.HandleFunc("POST "+MovePath, httpapi.JSONHandler(a.move))
 		mux.HandleFunc("POST "+ValuesPath, httpapi.JSONHandler(a.takeValues))
+		mux.HandleFunc("GET "+ValuesPath, func(w http.ResponseWriter, _ *http.Request) {
+			httpapi.JSON(w, a.options.Mover.Store())
+		})
 	}
 }
 
@@ -130,4 +134,12 @@ func (a *API) takeValues(r *http.Request) (any, error) {
 func (a *API) OfferValues(ctx context.Context, to yr.NodeView, offered []yr.LargeValue) (taken uint64, err error) {
 	err = a.options.Fan.At(to).Exchange(ctx, http.MethodPost, ValuesPath, nil, offered, &taken)
 	return taken, err
+}
+
+// StoreOf asks another node for its shared memory without copies.
+func (a *API) StoreOf(ctx context.Context, node yr.NodeView) (store yr.StoreView, err error) {
+	ctx, cancel := context.WithTimeout(ctx, fanout.NodeTimeout)
+	defer cancel()
+	err = a.options.Fan.At(node).Get(ctx, ValuesPath, nil, &store)
+	return store, err
 }

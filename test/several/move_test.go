@@ -137,3 +137,15 @@ func TestMemoryIsRebalancedOnRequest(t *testing.T) {
 	}, 2*time.Minute, 100*time.Millisecond)
 	run(c.Nodes[0], largeValues+`assert all(yr.kv_read(f"key-{k}", 60) == value(k) for k in range(50))`)
 }
+
+func TestCachedCopiesGiveWayToValues(t *testing.T) {
+	t.Parallel()
+	c := harness.StartComputer(t, 1, 1, "-s", "values.shared_memory_num=64")
+	run(c.Nodes[0], largeValues+`for k in range(48): yr.kv_write(f"key-{k}", value(k))`)
+	run(c.Nodes[1], largeValues+`for k in range(48): yr.kv_read(f"key-{k}")`)
+	run(c.Nodes[0], largeValues+`
+for k in range(48, 80):
+    yr.kv_write(f"key-{k}", value(k))
+assert all(yr.kv_read(f"key-{k}", 60) == value(k) for k in range(80))
+`)
+}
