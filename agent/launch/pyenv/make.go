@@ -116,7 +116,7 @@ func namedConda(c *Conda) (*Environment, error) {
 	if err != nil {
 		return nil, err
 	}
-	dir := filepath.Join(home, "envs", c.Name)
+	dir := findCondaEnvironment(home, c.Name)
 	switch {
 	case c.Name == "base":
 		dir = home
@@ -124,6 +124,20 @@ func namedConda(c *Conda) (*Environment, error) {
 		dir = c.Name
 	}
 	return condaEnvironment(dir, c.Name, home)
+}
+
+// findCondaEnvironment also looks where conda puts the environments of a user who cannot write to the installation.
+func findCondaEnvironment(home, name string) string {
+	parents := append([]string{filepath.Join(home, "envs")}, filepath.SplitList(os.Getenv("CONDA_ENVS_PATH"))...)
+	if user, err := os.UserHomeDir(); err == nil {
+		parents = append(parents, filepath.Join(user, ".conda", "envs"))
+	}
+	for _, parent := range parents {
+		if _, err := os.Stat(filepath.Join(parent, name)); err == nil {
+			return filepath.Join(parent, name)
+		}
+	}
+	return filepath.Join(parents[0], name)
 }
 
 func condaEnvironment(dir, name, home string) (*Environment, error) {
