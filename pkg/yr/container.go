@@ -8,6 +8,18 @@ import (
 // RuntimeLabel is the label whose values are the OCI runtimes that a node can use.
 const RuntimeLabel = "sandbox.runtime"
 
+// NoRuntimeLabel says why a node has no RuntimeLabel, for the scheduler's errors. Lists of nodes leave it out.
+const NoRuntimeLabel = "sandbox.unavailable"
+
+// CommandProgram is the name under which the yr binary supervises a job's or a service's command in a container.
+const CommandProgram = "yr-command"
+
+// The classes of the instances that run commands. CommandProgram takes one of them as its argument.
+const (
+	JobDriverClass   = "yr._job_driver.Driver"
+	CommandHostClass = "yr._service.command.Host"
+)
+
 // SandboxLanguage is the language of the worker that serves a sandbox from inside its container.
 const SandboxLanguage = "sandbox"
 
@@ -31,6 +43,7 @@ type Container struct {
 	Runtime      string  `json:"runtime,omitempty"` // empty: the node's default
 	ReadOnly     bool    `json:"readonly,omitempty"`
 	WorkDir      string  `json:"workdir,omitempty"`
+	User         string  `json:"user,omitempty"` // USER[:GROUP]; empty: the image's
 	Mounts       []Mount `json:"mounts,omitempty"`
 	BlockNetwork bool    `json:"block_network,omitempty"`
 	DiskMB       int64   `json:"disk_mb,omitempty"` // of the writable layer; 0: the node's limit
