@@ -28,6 +28,9 @@ func (ws *Workers) StartPickled(ctx context.Context, s Spec) (*Worker, error) {
 		switch {
 		case err == nil:
 			return w, nil
+		case isWrongPython(err) && s.Options.RuntimeEnv["image"] != nil: // every node would find the same Python
+			raised, _ := errors.AsType[*yr.Exception](err)
+			return nil, core.E("the image has another Python", core.UserCodeLoad, "%s; use an image with %s", raised.Message, runtime)
 		case isWrongPython(err):
 			wrong = err
 		case wrong == nil, core.CodeOf(err) == core.ResourceNotEnough, ctx.Err() != nil:

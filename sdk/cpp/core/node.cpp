@@ -94,6 +94,11 @@ bool Node::LocateCurrent() {
 void Node::Locate(Bytes where) {
     address = ParseAddress(where);
     if (config.remote) return;
+    const bool loopback = address.host == "127.0.0.1" || address.host == "localhost" || address.host == "::1";
+    if (loopback && !Env("YR_CONTAINER_RUNTIME").empty() && Exists(Env("YR_AGENT_SOCKET"))) {
+        socket = Env("YR_AGENT_SOCKET");  // a container has its own loopback, and the address means its node
+        return;
+    }
     const Time deadline = After(config.connect_timeout_ms);
     const HttpRequest request{"GET", "/yr/v1/endpoint"};
     HttpResponse response = Exchange(*DialTcp(address, deadline), address.Text(), request, deadline);

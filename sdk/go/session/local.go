@@ -134,7 +134,7 @@ func (l *Local) socket(ctx context.Context) (string, error) {
 		return l.Socket, nil
 	}
 	address := l.Address
-	if address == "" {
+	if address == "" || isContainersLoopback(address) {
 		if path := os.Getenv("YR_AGENT_SOCKET"); path != "" { // inside a worker
 			return path, nil
 		}
@@ -144,6 +144,13 @@ func (l *Local) socket(ctx context.Context) (string, error) {
 		}
 	}
 	return askEndpoint(ctx, address)
+}
+
+// isContainersLoopback reports whether a contained worker means its node by an address. A container has its own loopback.
+func isContainersLoopback(address string) bool {
+	host, _, _ := net.SplitHostPort(address)
+	contained := os.Getenv("YR_CONTAINER_RUNTIME") != "" && os.Getenv("YR_AGENT_SOCKET") != ""
+	return contained && (host == "127.0.0.1" || host == "localhost" || host == "::1")
 }
 
 // current is the address of the daemon that this machine's master info names.

@@ -22,6 +22,7 @@ SERVICE_MASTER_INFO_PATH = "/var/log/yuanrong/yr_current_master_info"
 _TIMEOUT = 5.0  # seconds, for one request to a daemon
 _MAX_ANSWER = 64 << 10
 _ENDPOINT_PATH = "/yr/v1/endpoint"
+_LOOPBACK = ("127.0.0.1", "localhost", "::1")
 _BOOT_ID = "/proc/sys/kernel/random/boot_id"
 
 
@@ -140,6 +141,8 @@ def ask(server: Address, timeout: float = _TIMEOUT) -> Endpoint:
         NotAdmitted: (4002) this user may not use its socket.
         YRValueError: (4002) something else answers.
     """
+    if "YR_CONTAINER_RUNTIME" in os.environ and server.host in _LOOPBACK and (endpoint := inherited()):
+        return endpoint  # a container has its own loopback, and the address means its node
     answer = _get(server, timeout)
     try:
         socket, boot = answer["socket"], answer["boot_id"]

@@ -12,7 +12,7 @@ import re
 from typing import Any
 
 _KEYS = ("pip", "conda", "uv", "py_modules", "working_dir", "env_vars", "shared_dir", "image", "container")
-_CONTAINER_KEYS = ("runtime", "readonly", "workdir", "mounts", "block_network", "disk_mb")
+_CONTAINER_KEYS = ("runtime", "readonly", "workdir", "user", "mounts", "block_network", "disk_mb")
 _SHARED_NAME = re.compile(r"[A-Za-z0-9_-]{1,64}")
 _TOP_LEVEL = re.compile(r"[A-Za-z_][\w-]*\s*:(\s|$)")  # a key of a YAML mapping
 _DEFAULT_QUOTA_MB = 512

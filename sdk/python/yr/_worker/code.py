@@ -8,7 +8,7 @@ import pickle
 import sys
 from typing import Any, Callable
 
-from yr import _code
+from yr import _code, _python_version
 from yr._code import adopt
 from yr._core import control, serialization
 from yr._core.code import Code
@@ -70,9 +70,13 @@ class Definition:
             if symbol is not None:
                 return _code.find(symbol["module"], symbol["name"])
             blob = bytes(self._blob())
+            if mismatch := _python_version.mismatch_in_image(blob, initializer):
+                raise LoadError(f"{self.name} cannot be loaded in the worker: {mismatch}")
             # An initializer travels with its function: the globals that it sets are those that the function reads.
             initialize, code = pickle.loads(initializer) if initializer else (None, pickle.loads(blob))
             adopt(code, Code(self._message["code_id"], self.name, blob))
+        except LoadError:
+            raise
         except BaseException as e:
             raise LoadError(
                 f"{self.name} cannot be loaded in the worker: {type(e).__name__}: {e}; modules that it imports must be "
