@@ -21,7 +21,7 @@ func (a *Agent) Node() yr.NodeView {
 		v.Capacity[k], v.Available[k] = n.Float(), available[k].Float()
 	}
 	for k, values := range a.opt.Labels {
-		if len(values) > 0 {
+		if len(values) > 0 && k != yr.NoRuntimeLabel {
 			v.Labels[k] = values[0]
 		}
 	}

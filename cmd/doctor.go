@@ -14,7 +14,8 @@ func (a *app) doctor() *cobra.Command {
 		Short: "Check this machine and its node, and say what to do about each finding",
 		Long: `Check the kernel, Python and yr's files in it, limits, where the data is, the second
 level of keys, who may call without a token, and settings without effect. If no
-node runs, check what ` + "`yr start`" + ` would make. Nothing is changed.
+node runs, check what ` + "`yr start`" + ` would make. A container is started with each
+runtime, and removed again. Nothing else is changed.
 
 The exit status is 1 if there is a problem; warnings leave it at 0.`,
 		Args: noArgs,

@@ -90,7 +90,7 @@ func (a *app) jobSubmit() *cobra.Command {
 	flags.SetInterspersed(false) // options after the command belong to the command
 	flags.StringVar(&opt.Code.Source, "working-dir", "", "a `folder` or zip to upload and run in, or the URI of a package")
 	codeFlags(flags, &opt.Code)
-	flags.StringVar(&opt.Image, "image", "", "run in a container of this `image`, which has python3")
+	flags.StringVar(&opt.Image, "image", "", "run in a container of this `image`")
 	envFlags(c, &variables, "a variable of the job's environment")
 	flags.StringVar(&opt.ID, "id", "", "the job's `ID` (default: app- and a UUID)")
 	flags.StringVar((*string)(&opt.Tenant), "tenant", "", "the `tenant` whose job it is")

@@ -15,11 +15,13 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"yr/agent/launch/container"
 	"yr/cli"
 	"yr/cli/dsbench"
 	"yr/pkg/discovery"
 	"yr/pkg/userns"
 	"yr/pkg/yr"
+	"yr/workloads/command"
 	"yr/workloads/sandboxes/guest"
 )
 
@@ -50,11 +52,17 @@ type app struct {
 
 // Main runs the program that name stands for and returns its exit status.
 func Main(name string, args []string, version string) int {
-	if name == yr.SandboxProgram {
+	switch {
+	case name == yr.SandboxProgram:
 		return report(guest.Main(args))
-	}
-	if name == userns.Program {
+	case name == yr.CommandProgram:
+		return report(command.Main(args))
+	case name == userns.Program:
 		return report(userns.Main())
+	case len(args) == 1 && args[0] == container.ProbeCommand:
+		return report(container.Probe())
+	case len(args) == 2 && args[0] == container.SocketsCommand:
+		return report(container.SendSockets(args[1]))
 	}
 	if s := serviceOf(name); s != nil {
 		return s.Serve(args, version, &cli.Output{Out: os.Stdout, Err: os.Stderr})

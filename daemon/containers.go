@@ -7,31 +7,27 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 
 	"yr/agent/launch"
-	"yr/agent/launch/cgroup"
 	"yr/agent/launch/container"
 	"yr/gateway/httpapi"
 	"yr/pkg/images"
 	"yr/pkg/yr"
 )
 
+// maxLabelBytes is the longest value of a label that masters accept.
+const maxLabelBytes = 512
+
 // openContainment adds the machine's cgroups and container runtimes to the launcher's options. They are closed after the launcher.
 func (d *Daemon) openContainment(o *launch.Options) error {
 	s := &d.plan.Settings
 	c := &o.Containers
 	o.Limits, *c = s.Limits, launch.Containers{Containers: s.Containers, Dir: filepath.Join(s.DataDir, "containers"), Serve: d.serveContainer}
-	c.Runtimes, c.Unavailable = container.Runtimes(c.Runtimes)
-	tree, err := cgroup.Find(s.DataDir)
-	if !s.Limits.Cgroups {
-		err = errors.New("values.limits.cgroups is false")
-	}
-	if err == nil {
-		err = tree.Open()
-	}
-	if err == nil {
-		o.Cgroups, d.hasCgroups = tree, true
+	o.FindContainment(s.DataDir)
+	if tree := o.Cgroups; tree != nil {
+		d.hasCgroups = true
 		dir := filepath.Join(s.DataDir, "images")
 		c.Images = images.Open(images.Options{
 			Dir: dir, MaxBytes: c.CacheBytes, MaxImageBytes: c.MaxImageBytes, FirstID: container.FirstID, Space: d.space.For(dir),
@@ -40,19 +36,26 @@ func (d *Daemon) openContainment(o *launch.Options) error {
 			c.Images.Close()
 			return tree.Close()
 		}})
-	} else {
-		c.Runtimes, c.Unavailable = nil, fmt.Errorf("workers get no cgroups: %w", err)
 	}
-	d.images = c.Images
-	images.Configure(s.Registries)
 	o.Log.Info().Bool("cgroups", d.hasCgroups).Strs("runtimes", c.Runtimes).AnErr("missing", c.Unavailable).Msg("support for limits and containers")
 	switch {
-	case s.Limits.EnforceReservations && err != nil:
+	case s.Limits.EnforceReservations && !d.hasCgroups:
 		return yr.E("values.limits.enforce_reservations", yr.ParamInvalid, "%v; see `yr doctor`, or turn the setting off", c.Unavailable)
 	case c.IsolateTenants && c.Unavailable != nil:
 		return yr.E("values.containers.isolate_tenants", yr.ParamInvalid, "%v; see `yr doctor`, or turn the setting off", c.Unavailable)
 	case c.Unavailable == nil:
 		s.Labels[yr.RuntimeLabel] = c.Runtimes
+	default:
+		reason := c.Unavailable.Error()
+		s.Labels[yr.NoRuntimeLabel] = []string{strings.ToValidUTF8(reason[:min(len(reason), maxLabelBytes)], "")}
+	}
+	return nil
+}
+
+// containerCheck returns the check for `yr doctor`, or nil on a node that starts no workers.
+func (d *Daemon) containerCheck(launcher Launcher) func(context.Context) []yr.Finding {
+	if l, ok := launcher.(*launch.Launcher); ok && d.plan.Settings.Data == nil {
+		return l.CheckContainers
 	}
 	return nil
 }

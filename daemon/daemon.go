@@ -330,7 +330,8 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		HasPython: func(ctx context.Context, version string) bool {
 			return launcher.Match(ctx, "python", "", version) != "python"+version
 		},
-		Actors: virtual, SpawnPorts: d.binder.listenSpawn(d.records != nil), MemoryUsed: launcher.MemoryUsed, Devices: located.Views,
+		CheckContainers: d.containerCheck(launcher),
+		Actors:          virtual, SpawnPorts: d.binder.listenSpawn(d.records != nil), MemoryUsed: launcher.MemoryUsed, Devices: located.Views,
 		Endpoint:  api.Endpoint{Socket: p.Dir.Socket(), Node: s.NodeID, Version: p.Version, BootID: bootID()},
 		Jobs:      func(id yr.Job) (api.Job, bool) { return d.agent.WatchJob(id) },
 		LogDir:    p.Dir.Logs(),

@@ -142,8 +142,11 @@ type Options struct {
 
 	Storage func(context.Context) yr.Storage // nil: not offered
 
-	Health   func() yr.Health // nil: not offered
-	NotReady func() string    // why /health/ready fails, or ""; nil: it never does
+	Health func() yr.Health // nil: not offered
+
+	CheckContainers func(context.Context) []yr.Finding // nil: the node starts no workers
+
+	NotReady func() string // why /health/ready fails, or ""; nil: it never does
 
 	Metrics prometheus.Gatherer // for /metrics; nil: not offered
 	Log     zerolog.Logger

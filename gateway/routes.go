@@ -103,6 +103,7 @@ func clusterRows() []rule {
 		row("GET /yr/v1/memory", admin, clusterWide, "The MB that each worker of this node uses, by its ID.").returns(map[string]float64{}),
 		row("GET /yr/v1/storage", admin, clusterWide, "The masters' disks, and the size of the records by kind and tenant.").returns(yr.Storage{}),
 		row("GET /yr/v1/health", admin, clusterWide, "Whether this node is ready, and what is wrong with its cluster or certificates.").returns(yr.Health{}),
+		row("GET /yr/v1/health/containers", admin, clusterWide, "Start a container with each runtime of this node, and say what works.").returns([]yr.Finding{}),
 		row("GET /yr/v1/counters", admin, clusterWide, "This node's counters.").returns(counters{}),
 		lists[yr.LoadView](row("GET /yr/v1/load", admin, clusterWide, "The counters and shared memory of every node. Two answers give rates.").query("local")),
 		row("GET /yr/v1/config", admin, clusterWide, "The merged configuration, without secrets.").returns(object{}),

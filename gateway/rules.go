@@ -12,6 +12,7 @@ import (
 	"yr/gateway/httpapi"
 	"yr/gateway/openapi"
 	"yr/pkg/tokens"
+	"yr/pkg/yr"
 )
 
 // A rule is a row of the table in routes.go. Authorization, the audit log and the OpenAPI document all read it.
@@ -168,6 +169,13 @@ func (g *Gateway) registerOwn(mux *http.ServeMux) {
 	}
 	if health := g.options.Health; health != nil {
 		mux.HandleFunc("GET /yr/v1/health", func(w http.ResponseWriter, _ *http.Request) { httpapi.JSON(w, health()) })
+		mux.HandleFunc("GET /yr/v1/health/containers", func(w http.ResponseWriter, r *http.Request) {
+			findings := []yr.Finding{}
+			if check := g.options.CheckContainers; check != nil {
+				findings = check(r.Context())
+			}
+			httpapi.JSON(w, findings)
+		})
 	}
 	mux.HandleFunc("GET "+tenantLookupPath, func(w http.ResponseWriter, r *http.Request) {
 		httpapi.JSON(w, g.lookupTenantLocally(r.URL.Query().Get("kind"), r.URL.Query().Get("id")))

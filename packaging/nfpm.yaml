@@ -32,6 +32,7 @@ overrides:
       - python3-cloudpickle (>= 2.2)
       - python3-msgpack (>= 1.0.3)
     recommends: [libssl3 | libssl1.1, python3-venv]
+    suggests: [runc, runsc, slirp4netns, uidmap]
   rpm:
     depends:
       - glibc >= ${GLIBC}

@@ -9,6 +9,18 @@ esac
 getent group yuanrong >/dev/null || groupadd --system yuanrong
 getent passwd yuanrong >/dev/null ||
   useradd --system --gid yuanrong --home-dir /var/lib/yuanrong --shell /usr/sbin/nologin yuanrong
+# Containers run as subordinate IDs of that user, and useradd gives none to a system account.
+if [ -e /etc/subuid ] && [ -e /etc/subgid ] && ! grep -q '^yuanrong:' /etc/subuid; then
+  free=100000
+  for file in /etc/subuid /etc/subgid; do
+    while IFS=: read -r _ start count; do
+      case $start:$count in *[!0-9:]* | :* | *:) continue ;; esac
+      [ $((start + count)) -le "$free" ] || free=$((start + count))
+    done <"$file"
+  done
+  usermod --add-subuids "$free-$((free + 65535))" --add-subgids "$free-$((free + 65535))" yuanrong ||
+    echo "yr: the user yuanrong got no IDs for containers; see yr doctor." >&2
+fi
 # These belong to no package, so that removing yr keeps the data.
 [ -d /var/lib/yuanrong ] || install -d -o yuanrong -g yuanrong -m 700 /var/lib/yuanrong
 [ -d /var/log/yuanrong ] || install -d -o yuanrong -g yuanrong -m 755 /var/log/yuanrong

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"yr/pkg/suggest"
+	"yr/pkg/yr"
 )
 
 // mismatches are the nodes that a request's rules allow, and a line for each class of
@@ -82,6 +83,10 @@ func (s *State) hints(a *Affinity) (hints []string) {
 			continue
 		}
 		all := s.labels(a.Kind)
+		if a.Kind == OfNode && c.Label == yr.RuntimeLabel {
+			hints = append(hints, runtimeHint(c, all))
+			continue
+		}
 		switch k := all[c.Label]; {
 		case k != nil:
 			hints = append(hints, "there is "+nearestValues(c, k))
@@ -95,6 +100,23 @@ func (s *State) hints(a *Affinity) (hints []string) {
 		}
 	}
 	return hints
+}
+
+// runtimeHint says why no node can run a container, and what to do.
+func runtimeHint(c Condition, all postings) string {
+	if k := all[yr.RuntimeLabel]; k != nil && len(k.values) > 0 {
+		offered, asked := slices.Sorted(maps.Keys(k.values)), strings.Join(c.Values, " ")
+		hint := fmt.Sprintf("no node has the runtime %s; pass runtime='%s'", asked, offered[0])
+		if slices.Contains([]string{"runc", "crun", "runsc"}, asked) {
+			hint += ", or run `sudo apt-get install " + asked + "` and restart the node"
+		}
+		return hint
+	}
+	reasons := []string{"run `yr doctor` on a node"}
+	if k := all[yr.NoRuntimeLabel]; k != nil {
+		reasons = slices.Sorted(maps.Keys(k.values))
+	}
+	return "no node can run containers: " + strings.Join(reasons[:min(len(reasons), maxValues)], "; on another node, ")
 }
 
 // maxValues bounds how many values of a label are named.

@@ -75,6 +75,7 @@ image() {
   # The user has a fixed number, which volumes and the Helm chart rely on.
   # shellcheck disable=SC2016 # mmdebstrap passes the root to its hooks
   mmdebstrap --quiet --variant=apt --include=ca-certificates,passwd,python3-cloudpickle,python3-msgpack,python3-venv,python-is-python3,tini,tzdata \
+    --include=e2fsprogs,mount,runc,slirp4netns \
     --customize-hook='chroot "$1" useradd --uid 10001 --user-group --home-dir /var/lib/yuanrong --shell /usr/sbin/nologin yuanrong' \
     --customize-hook="upload '$deb' /yr.deb" \
     --customize-hook='chroot "$1" dpkg -i /yr.deb >/dev/null && rm "$1"/yr.deb "$1"/etc/resolv.conf "$1"/etc/hostname' \

@@ -70,7 +70,7 @@ def pytest(name: str, *arguments: str) -> Step:
 
 def containers(name: str, *arguments: str) -> Step:
     """Returns a step of test/containers, which is skipped unless this machine lets nodes run containers."""
-    usable = os.geteuid() == 0 and (os.access("/sys/fs/cgroup/pids", os.W_OK) or "YR_TEST_CGROUP" in os.environ)
+    usable = os.geteuid() == 0 and (os.access("/sys/fs/cgroup/pids", os.W_OK) or os.path.isdir("/run/systemd/system"))
     command = ["test/containers/run.sh", *pytest(name, "test/containers", *arguments).command]
     return Step(name, command, read_pytest, skip="" if usable else "containers need root and writable cgroups")
 

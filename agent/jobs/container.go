@@ -39,11 +39,9 @@ func readRootfs(extensions map[string]string, env *launch.RuntimeEnv) error {
 	if rootfs.Type != "" && rootfs.Type != "image" {
 		return yr.E(op, yr.ParamInvalid, `the type %.40q is not offered; use "image", with a registry or an OCI archive`, rootfs.Type)
 	}
-	if rootfs.User != "" {
-		return yr.E(op, yr.ParamInvalid, "user is not offered; a worker is root of its own user namespace")
-	}
 	c := cmp.Or(env.Container, &yr.Container{})
 	c.Runtime, c.WorkDir, c.ReadOnly = cmp.Or(rootfs.Runtime, c.Runtime), cmp.Or(rootfs.WorkDir, c.WorkDir), c.ReadOnly || rootfs.ReadOnly
+	c.User = cmp.Or(rootfs.User, c.User)
 	for _, m := range rootfs.Mounts {
 		if !m.ReadOnly {
 			return yr.E(op, yr.ParamInvalid, "writable mounts are not offered; set readonly for %.200q", m.Source)

@@ -31,6 +31,7 @@ func (l *Launcher) mountPackages(ctx context.Context, w *worker, lang language.L
 	if limits.MemoryMB > 0 {
 		limits.MemoryMB = max(limits.MemoryMB, minBuilderMB)
 	}
+	spec.Account = container.Account{}
 	builder := language.Builder{Key: w.confinement.Digest + string(w.spec.Tenant), Code: fmt.Sprint(s.WorkDir, s.Mounts)}
 	builder.Run = func(ctx context.Context, dir string, command []string, env map[string]string, output io.Writer) error {
 		spec.Env = language.FormatEnv(language.Overlay(language.ParseEnv(spec.Env), env))
@@ -61,7 +62,7 @@ func (l *Launcher) runBuilder(ctx context.Context, s *container.Spec, limits cgr
 	defer read.Close()
 	defer context.AfterFunc(ctx, func() { _ = read.Close() })()
 	s.Stdout, s.Stderr = write, write
-	_, err = container.Start(s, func(cmd *exec.Cmd) error { return l.run(ctx, cmd) })
+	_, err = container.Start(ctx, s, func(cmd *exec.Cmd) error { return l.run(ctx, cmd) })
 	_ = write.Close()
 	_, interrupted := io.Copy(output, read)
 	if s.Group.OOMKilled() {

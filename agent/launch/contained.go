@@ -16,6 +16,8 @@ import (
 	"yr/pkg/config"
 	"yr/pkg/images"
 	"yr/pkg/packages"
+	"yr/pkg/session"
+	"yr/pkg/userns"
 	"yr/pkg/yr"
 )
 
@@ -152,12 +154,20 @@ func (l *Launcher) prepareContainer(ctx context.Context, w *worker, want *Runtim
 	}
 	c.Digest, c.Instance, w.confinement = image.Digest, w.spec.Env["INSTANCE_ID"], c
 	s := &container.Spec{Container: c.Container, Dir: l.containerDir(w), ImageRoot: image.Root(), Group: l.opt.Cgroups.Group(c.Worker.String())}
-	s.Env = append([]string{"PATH=" + defaultPath, "HOME=/root"}, image.Config.Env...)
+	user := cmp.Or(s.User, image.Config.User)
+	if s.Account, err = container.FindAccount(image.Root(), user, userns.IDs()); err != nil {
+		return nil, refuseContainer("image %s cannot run as the user %.80q: %v; name another user", c.Image, user, err)
+	}
+	s.MemoryMB, s.Subnet = w.limits.MemoryMB, l.opt.Containers.Subnet
+	s.Env = append([]string{"PATH=" + defaultPath, "HOME=" + s.Account.Home}, image.Config.Env...)
 	w.spec.Env = language.Overlay(language.ParseEnv(s.Env), language.Overlay(want.EnvVars, w.spec.Env))
 	w.order = l.order(&w.spec)
 	o := &w.order
 	o.Socket, o.QuoteOutput = socketDir+"/yr.sock", true
 	o.Env["YR_CONTAINER_RUNTIME"] = s.Runtime
+	if c.Sandbox { // its server is root, and runs the commands as that user
+		o.Env["YR_IMAGE_USER"], s.Account = s.Account.String(), container.Account{}
+	}
 	if err := l.mountCode(ctx, w, want, s); err != nil {
 		return nil, err
 	}
@@ -242,16 +252,22 @@ func (l *Launcher) runContainer(ctx context.Context, w *worker, s *container.Spe
 	if err := cmp.Or(l.serveContainer(w), s.Group.Create(w.limits)); err != nil {
 		return 0, yr.Wrap(op, yr.UserCodeLoad, err)
 	}
-	s.Stdout, s.Stderr = openLog(w.order.Out), openLog(w.order.Err)
+	var err error
+	s.Stdout, s.Stderr, err = l.openOutput(w)
 	defer s.Stdout.Close()
 	defer s.Stderr.Close()
+	if err != nil {
+		return 0, yr.Wrap(op, yr.UserCodeLoad, err)
+	}
+	l.registerServiceLog(w)
 	ctx, cancel := context.WithTimeout(ctx, l.opt.StartTimeout)
 	defer cancel()
-	pid, err := container.Start(s, func(cmd *exec.Cmd) error { return l.run(ctx, cmd) })
+	pid, err := container.Start(ctx, s, func(cmd *exec.Cmd) error { return l.run(ctx, cmd) })
 	if err != nil {
+		w.finishOutput()
 		output := lastOutput(&w.order)
-		if strings.Contains(output, "in root network namespace") {
-			output += "This runsc is too old to set up a network on this kernel; upgrade it, or block the container's network."
+		if known := container.KnownFailure(output); known != nil {
+			err, output = known, ""
 		}
 		return 0, yr.E(op, yr.UserCodeLoad, "image %s: %s%s", w.confinement.Image, cmp.Or(l.exceededLimit(w, &Exit{}), err.Error()), output)
 	}
@@ -260,6 +276,19 @@ func (l *Launcher) runContainer(ctx context.Context, w *worker, s *container.Spe
 		return 0, yr.E(op, yr.UserCodeLoad, "%s did not put the container into its cgroup, so no limit would apply; use another runtime", s.Runtime)
 	}
 	return pid, nil
+}
+
+// registerServiceLog lets `yr logs SERVICE` find a contained instance. A plain instance writes that entry itself.
+func (l *Launcher) registerServiceLog(w *worker) {
+	name, version := w.spec.Env["RUNTIME_SERVICE_FUNC_VERSION"], w.spec.Env["RUNTIME_FUNC_VERSION"]
+	if name == "" {
+		return
+	}
+	urn := fmt.Sprintf("sn:cn:yrk:%s:function:%s:%s", w.spec.Tenant, name, version)
+	entry := session.RollEntry{Worker: w.spec.Worker.String(), Class: urn}
+	if err := session.AddToRoll(l.opt.LogDir, session.ServicesRoll, entry); err != nil {
+		l.opt.Log.Warn().Err(err).Msg("the log of a service's instance will be found only by its ID")
+	}
 }
 
 // DialContainer connects to an address inside the container of an instance.
@@ -310,9 +339,12 @@ func (l *Launcher) removeContainer(w *worker) {
 	if w.stopServing != nil {
 		w.stopServing()
 	}
+	w.finishOutput()
 	_ = w.packages.Close() // it may be nil
-	l.opt.Containers.Images.Release(w.confinement.Digest)
-	if err := os.RemoveAll(l.containerDir(w)); err != nil {
+	if w.confinement.Digest != "" {
+		l.opt.Containers.Images.Release(w.confinement.Digest)
+	}
+	if err := userns.RemoveAll(l.containerDir(w)); err != nil {
 		l.opt.Log.Warn().Err(err).Msg("the files of a container could not be removed")
 	}
 }

@@ -336,8 +336,8 @@ func (l *Launcher) Adopt(id yr.ID, pid int) error {
 	if w.confinement != nil && l.opt.Cgroups != nil {
 		l.opt.Containers.Images.Retain(w.confinement.Digest)
 		w.retainPackages()
-		if err := l.serveContainer(w); err != nil {
-			w.why = "its container's socket could not be opened again: " + err.Error()
+		if err := errors.Join(l.serveContainer(w), l.copyOutput(w)); err != nil {
+			w.why = "its container's socket or output could not be opened again: " + err.Error()
 			w.kill()
 		}
 	}

@@ -54,6 +54,7 @@ type worker struct {
 	confinement  *Confinement // nil for a plain process
 	packages     *os.File     // Confinement.Packages, locked
 	stopServing  func()       // closes its container's sockets
+	stopCopying  []func()     // for each pipe of its container's output
 }
 
 // open gets hold of the process: the descriptor stays true when the pid is used again.
@@ -175,6 +176,7 @@ func (l *Launcher) watch(w *worker) {
 	w.release()
 	l.mu.Unlock()
 
+	w.finishOutput()
 	exit.Worker = w.spec.Worker
 	if moved := l.oom.moved(); moved && exit.Signal == unix.SIGKILL && !killed {
 		exit.Text += " (possibly the kernel's out-of-memory killer)"

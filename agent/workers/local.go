@@ -91,7 +91,7 @@ func (p *localProcess) launch() {
 	spec := launch.Spec{
 		Worker: w.ID, Token: p.token, Job: j.ID, Tenant: j.Tenant, Node: w.table.loop.Node, Language: j.LanguageOf(o), Runtime: o.GetRuntime(), Handler: o.GetHandler(),
 		Env: w.environment(), Dir: j.Dir, Note: w.note(), Class: ShortName(w.Class), Need: capacity.NeedOf(o),
-		CodePaths: o.GetCodePaths(), JobPaths: j.CodePaths, RuntimeEnv: o.GetRuntimeEnv(),
+		CodePaths: o.GetCodePaths(), JobPaths: j.CodePaths, RuntimeEnv: o.GetRuntimeEnv(), QualifiedClass: w.Class,
 	}
 	_, spec.DeferWeight = w.owner.(*pool)
 	if len(o.GetPorts()) > 0 {

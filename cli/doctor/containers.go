@@ -1,42 +1,57 @@
 package doctor
 
 import (
-	"fmt"
+	"context"
 	"os"
-	"os/exec"
-	"strings"
+	"time"
 
-	"yr/agent/launch/cgroup"
-	"yr/agent/launch/container"
+	"yr/agent/launch"
+	"yr/gateway/client"
 	"yr/pkg/config"
+	"yr/pkg/userns"
+	"yr/pkg/yr"
 )
 
-// containers reports whether a node that is started here can limit workers and run images. Both are optional.
-func containers(c check, s *config.Settings, pid int) {
-	ours, _ := os.ReadFile("/proc/self/cgroup")
-	theirs, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
-	_, err := cgroup.Find(s.DataDir)
+// containersTimeout bounds the starts of all containers.
+const containersTimeout = 2 * time.Minute
+
+// containers has a container started with each runtime. A running node does that itself, because its user and its
+// cgroup may differ from this command's. Containers are optional, so a failure is a warning.
+func containers(ctx context.Context, c check, n node) {
+	ctx, cancel := context.WithTimeout(ctx, containersTimeout)
+	defer cancel()
+	var findings []yr.Finding
+	var err error
 	switch {
-	case !s.Limits.Cgroups:
-		c.ok("no limits and no images, because values.limits.cgroups is false")
-		return
-	case cgroup.IsManaged(pid):
-	case pid != 0 && string(ours) != string(theirs):
-		c.ok("not checked, because the node runs in another cgroup; its log says what it found")
-		return
-	case err != nil:
-		c.ok("no limits and no images: %v; they need a cgroup of the node's own, as in a systemd unit with Delegate=yes", err)
-		return
+	case n.apiSocket == "":
+		findings, err = checkContainersHere(ctx, n.settings)
+	case n.health != nil:
+		api := client.Unix(n.apiSocket)
+		defer api.Close()
+		findings, err = api.CheckContainers(ctx)
 	}
-	runtimes, err := container.Runtimes(s.Containers.Runtimes)
 	if err != nil {
-		c.ok("cgroups enforce limits; no images: %v", err)
-		return
+		c.add(warning, "not checked: "+err.Error(), "the node's log says what it found; nodes before 0.3.0 lack this check")
 	}
-	c.ok("cgroups enforce limits; images run with %s", strings.Join(runtimes, ", "))
-	for _, tool := range [][2]string{{container.NetworkTool, "outbound network access"}, {"nsenter", "outbound network access"}, {"mkfs.ext4", "a disk limit"}} {
-		if _, err := exec.LookPath(tool[0]); err != nil {
-			c.ok("containers with %s are refused until %s is installed", tool[1], tool[0])
+	for _, f := range findings {
+		if f.Advice == "" {
+			c.ok("%s", f.Found)
+		} else {
+			c.add(warning, f.Found, f.Advice)
 		}
 	}
+}
+
+func checkContainersHere(ctx context.Context, s *config.Settings) ([]yr.Finding, error) {
+	dir, err := os.MkdirTemp("", "yr_doctor_")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = userns.RemoveAll(dir) }()
+	o := launch.Options{Limits: s.Limits, Containers: launch.Containers{Containers: s.Containers, Dir: dir}}
+	o.FindContainment(dir)
+	if o.Cgroups != nil {
+		defer func() { _ = o.Cgroups.Close() }()
+	}
+	return launch.New(o).CheckContainers(ctx), nil
 }

@@ -68,7 +68,7 @@ func Run(ctx context.Context, o Options, out *cli.Output) (healthy bool, err err
 	openFiles(r.on("limits"), n.pid)
 	if s := n.settings; s != nil {
 		resources(r.on("limits"), s, n.pid)
-		containers(r.on("containers"), s, n.pid)
+		containers(ctx, r.on("containers"), n)
 		data(r.on("data"), s.DataDir, n.pid != 0)
 		secondLevel(r.on("second level"), n.second)
 		access(r.on("access"), s)

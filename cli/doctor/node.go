@@ -27,6 +27,8 @@ type node struct {
 	second   yr.SecondLevelView
 	health   *yr.Health // nil if the node does not run or does not report its health
 	foreign  bool       // the node belongs to another user
+
+	apiSocket string // empty if no node runs
 }
 
 func findNode(ctx context.Context, c check, o Options) node {
@@ -90,7 +92,7 @@ func running(ctx context.Context, c check, f *session.File, version string) (n n
 	defer api.Close()
 	health, healthErr := api.Health(ctx) // first, because it waits for no other node
 	view, err := api.DataSystem(ctx)
-	n.second = view.SecondLevel
+	n.second, n.apiSocket = view.SecondLevel, f.APISocket
 	if healthErr == nil {
 		n.health = &health
 	} else if err == nil {

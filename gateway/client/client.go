@@ -193,6 +193,12 @@ func (c *Client) Healthy(ctx context.Context) error {
 	return c.at.Get(ctx, "/global-scheduler/healthy", nil, nil)
 }
 
+// CheckContainers has the node start a container with each runtime. A finding without advice is good.
+func (c *Client) CheckContainers(ctx context.Context) (findings []yr.Finding, err error) {
+	err = c.at.Get(ctx, "/yr/v1/health/containers", nil, &findings)
+	return findings, err
+}
+
 // Health asks the node what is wrong with its cluster or certificates. Released versions up to 0.1.0 lack the route.
 func (c *Client) Health(ctx context.Context) (h yr.Health, err error) {
 	return h, c.at.Get(ctx, "/yr/v1/health", nil, &h)

@@ -9,10 +9,6 @@ import (
 	"yr/pkg/yr"
 )
 
-// servicesRoll has the instances of services that have run on this node, each with its function's URN as its class.
-// They enter it themselves: sdk/python/yr/_service/files.py.
-const servicesRoll = "yr_services"
-
 // maxInstances limits the list to a node's most recently started instances.
 const maxInstances = 100
 
@@ -26,7 +22,7 @@ type Instance struct {
 
 // Instances lists the instances of the wanted functions that are running or have printed something.
 func (r Reader) Instances(wanted func(yr.URN) bool) (found []Instance, err error) {
-	entries, _, err := session.ReadRoll(r.Dir, servicesRoll, 0)
+	entries, _, err := session.ReadRoll(r.Dir, session.ServicesRoll, 0)
 	for _, e := range slices.Backward(entries) {
 		if u, err := yr.ParseURN(e.Class); err != nil || !wanted(u) {
 			continue

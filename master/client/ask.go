@@ -177,6 +177,7 @@ func nodeView(m *masterpb.NodeState) (yr.NodeView, error) {
 	for _, l := range machine.GetLabels() {
 		v.Labels[l.GetKey()] = strings.Join(l.GetValues(), ",")
 	}
+	delete(v.Labels, yr.NoRuntimeLabel)
 	return v, nil
 }
 

@@ -85,6 +85,9 @@ masters:
 
 agents:
   replicas: 2
+  # true: agents run containers and sandboxes. Their pods are then privileged and run as root, whatever securityContext
+  # says, so code without an image has root's rights on the Kubernetes node. See docs/containers.md.
+  containers: false
   # A node offers its CPU limit and two thirds of its memory limit to programs, because shared memory and the daemon count
   # against the limit too. values.memory_num in settings replaces that amount.
   resources:

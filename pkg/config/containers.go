@@ -1,6 +1,7 @@
 package config
 
 import (
+	"net/netip"
 	"path/filepath"
 	"slices"
 )
@@ -16,6 +17,7 @@ type Limits struct {
 type Containers struct {
 	Runtimes       []string // that workers may use; the first that is installed is the default
 	DefaultImage   string
+	Subnet         netip.Prefix // of each container's network; the zero value: chosen by the node's routes
 	IsolateTenants bool
 	HostDirs       []string // that containers may mount, and that may hold OCI archives
 	DiskMB         int64
@@ -41,6 +43,12 @@ func (r *reader) containers() Containers {
 		DiskMB:         int64(r.atLeast(0, key("disk_mb")...)),
 		CacheBytes:     int64(r.atLeast(0, key("cache_mb")...)) << 20,
 		MaxImageBytes:  int64(r.atLeast(1, key("max_image_mb")...)) << 20,
+	}
+	if text := r.text(key("subnet")...); text != "" {
+		c.Subnet, _ = netip.ParsePrefix(text)
+		if !c.Subnet.Addr().Is4() || c.Subnet.Bits() != 24 || c.Subnet != c.Subnet.Masked() {
+			r.fail(wrong(key("subnet"), text, "an IPv4 subnet of 256 addresses, such as 10.99.0.0/24"))
+		}
 	}
 	for _, name := range c.Runtimes {
 		if !slices.Contains([]string{"runc", "crun", "runsc"}, name) {

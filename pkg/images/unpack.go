@@ -3,18 +3,22 @@ package images
 import (
 	"archive/tar"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"syscall"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/moby/go-archive"
 	"github.com/moby/sys/user"
+
+	"yr/pkg/userns"
 )
 
-// IDs is the number of user and group IDs that an image may use.
-const IDs = 1 << 16
+// nobody owns the files whose user or group is beyond the IDs that containers have.
+const nobody = 65534
 
 // entryBytes is what a file counts for beyond its content, so that the size limit also bounds the number of files.
 const entryBytes = 4096
@@ -32,46 +36,65 @@ func (u *unpacker) unpack(image v1.Image) error {
 	if err != nil {
 		return err
 	}
-	options := &archive.TarOptions{NoLchown: u.opt.FirstID == 0, BestEffortXattrs: true}
-	err = errors.Join(os.Mkdir(u.root, 0o700), os.Chmod(u.root, 0o755)) //nolint:gosec // the container's root directory
-	if first := u.opt.FirstID; first != 0 {
-		ids := []user.IDMap{{ParentID: int64(first), Count: IDs}}
-		options.IDMap = user.IdentityMapping{UIDMaps: ids, GIDMaps: ids}
-		err = errors.Join(err, os.Chown(u.root, first, first))
-	}
-	if err != nil {
+	if err := errors.Join(os.Mkdir(u.root, 0o700), os.Chmod(u.root, 0o755)); err != nil { //nolint:gosec // a container's root
 		return err
 	}
 	for i, layer := range layers {
-		if err := u.apply(layer, options, func(bytes int64) { u.progress(i+1, len(layers), bytes) }); err != nil {
+		if err := u.apply(layer, func(bytes int64) { u.progress(i+1, len(layers), bytes) }); err != nil {
 			return fmt.Errorf("layer %d cannot be unpacked: %w", i+1, err)
 		}
 	}
 	return nil
 }
 
-func (u *unpacker) apply(layer v1.Layer, options *archive.TarOptions, progress func(int64)) error {
+func (u *unpacker) apply(layer v1.Layer, progress func(int64)) error {
 	content, err := layer.Uncompressed()
 	if err != nil {
 		return err
 	}
 	defer content.Close()
-	filtered, pipe := io.Pipe()
-	done := make(chan error)
+	filtered, pipe, err := os.Pipe()
+	if err != nil {
+		return err
+	}
+	done := make(chan error, 1)
 	go func() {
-		err := u.filter(pipe, &countingReader{Reader: content, progress: progress})
-		_ = pipe.CloseWithError(err)
-		done <- err
+		defer pipe.Close()
+		done <- u.filter(pipe, &countingReader{Reader: content, progress: progress})
 	}()
-	_, err = archive.UnpackLayer(u.root, filtered, options)
+	if u.opt.FirstID == 0 {
+		_, err = archive.UnpackLayer(u.root, filtered, &archive.TarOptions{NoLchown: true, BestEffortXattrs: true})
+	} else {
+		_, err = unpackShifted.Run(context.Background(), shiftedRoot{u.root, u.opt.FirstID}, filtered) // ends with the pipe
+	}
 	_ = filtered.Close()
-	return cmp.Or(err, <-done)
+	unread := <-done
+	if errors.Is(unread, syscall.EPIPE) { // the unpacking has stopped first, and knows why
+		return cmp.Or(err, unread)
+	}
+	return cmp.Or(unread, err)
 }
+
+type shiftedRoot struct {
+	Path    string
+	FirstID int
+}
+
+// unpackShifted applies the layer in its file, and adds FirstID to the owners.
+var unpackShifted = userns.Define("unpack layer", func(root shiftedRoot, files []*os.File) (int64, error) {
+	if err := os.Chown(root.Path, root.FirstID, root.FirstID); err != nil {
+		return 0, err
+	}
+	ids := []user.IDMap{{ParentID: int64(root.FirstID), Count: int64(userns.IDs())}}
+	options := &archive.TarOptions{BestEffortXattrs: true, IDMap: user.IdentityMapping{UIDMaps: ids, GIDMaps: ids}}
+	return archive.UnpackLayer(root.Path, files[0], options)
+})
 
 // filter copies a layer without its devices, and enforces the size limit. It counts the sizes in the headers, because
 // a sparse file is far larger than its bytes in the layer.
 func (u *unpacker) filter(to io.Writer, layer io.Reader) error {
 	in, out := tar.NewReader(layer), tar.NewWriter(to)
+	ids := userns.IDs()
 	for {
 		header, err := in.Next()
 		if errors.Is(err, io.EOF) {
@@ -93,6 +116,12 @@ func (u *unpacker) filter(to io.Writer, layer io.Reader) error {
 			continue
 		case tar.TypeGNUSparse:
 			header.Typeflag = tar.TypeReg
+		}
+		if header.Uid >= ids {
+			header.Uid, header.Mode = nobody, header.Mode&^syscall.S_ISUID
+		}
+		if header.Gid >= ids {
+			header.Gid, header.Mode = nobody, header.Mode&^syscall.S_ISGID
 		}
 		header.Format = tar.FormatPAX
 		if err := out.WriteHeader(header); err != nil {

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"yr/pkg/discovery"
+	"yr/pkg/userns"
 	"yr/pkg/yr"
 )
 
@@ -345,6 +346,6 @@ func (d Dir) Clean(f *File) {
 		}
 	}
 	if f != nil && f.Temporary {
-		_ = os.RemoveAll(d.TemporaryData())
+		_ = userns.RemoveAll(d.TemporaryData())
 	}
 }

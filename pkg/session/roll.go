@@ -36,6 +36,10 @@ func Roll(dir, job string) string {
 	return filepath.Join(dir, "workers-"+job+".jsonl")
 }
 
+// ServicesRoll has the instances of services that have run on this node, each with its function's URN as its class.
+// Plain workers enter it themselves: sdk/python/yr/_service/files.py.
+const ServicesRoll = "yr_services"
+
 // AddToRoll adds a worker to the roll of its job.
 func AddToRoll(dir, job string, e RollEntry) error {
 	line, err := json.Marshal(e)

@@ -18,10 +18,9 @@ import (
 const (
 	// FirstID is the user and group ID of a container's root, as an operation sees it. It is far above those of accounts.
 	FirstID = 0x7100_0000
-	// NetworkID is the user of containers' outbound connections. The node's ports trust root and the node's own user.
-	NetworkID = FirstID - 1
 
 	maxIDs   = 1 << 21 // includes the IDs in archives that were made on Windows
+	nobody   = 65534
 	minRange = 1 << 16 // what useradd gives each user
 )
 
@@ -33,6 +32,14 @@ var isMachineRoot = sync.OnceValue(func() bool {
 
 // Rootless reports whether the node runs without the machine's root. The answer is the same within an operation.
 func Rootless() bool { return !isMachineRoot() }
+
+// NetworkID returns the user of containers' outbound connections. The node's ports trust root and the node's own user.
+func NetworkID() int {
+	if Rootless() {
+		return nobody // gVisor's kernel runs as this user, and the usual range has only one ID to spare
+	}
+	return FirstID - 1
+}
 
 // IDs returns the number of user and group IDs that a container has, or 0 if the node's user has none to give.
 func IDs() int {
@@ -82,7 +89,7 @@ func chooseMapping(name string, uid int, users, groups []user.SubID) (mapping, e
 func (m mapping) apply(pid int) error {
 	for tool, ids := range map[string][2]int{"newuidmap": {os.Geteuid(), m.firstUser}, "newgidmap": {os.Getegid(), m.firstGroup}} {
 		own, first := ids[0], ids[1]
-		args := fmt.Sprint(pid, 0, own, 1, FirstID, first, m.count, NetworkID, first+m.count, 1)
+		args := fmt.Sprint(pid, 0, own, 1, FirstID, first, m.count, NetworkID(), first+m.count, 1)
 		if output, err := exec.Command(tool, strings.Fields(args)...).CombinedOutput(); err != nil {
 			return fmt.Errorf("%s failed (%w: %s); it is a setuid program, so start the node without NoNewPrivileges",
 				tool, err, bytes.TrimSpace(output))

@@ -1,6 +1,7 @@
 package cgroup
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -43,6 +44,30 @@ type Group struct {
 }
 
 func (g *Group) dir(controller string) string { return filepath.Join(g.tree.dirs[controller], g.name) }
+
+// encodedGroup is a Group on its way to the helper of a node without root.
+type encodedGroup struct {
+	V2        bool
+	TreeDirs  map[string]string
+	Name      string
+	All, Dirs []string
+}
+
+// MarshalJSON implements json.Marshaler.
+func (g *Group) MarshalJSON() ([]byte, error) {
+	return json.Marshal(encodedGroup{g.tree.v2, g.tree.dirs, g.name, g.tree.all, g.dirs})
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (g *Group) UnmarshalJSON(text []byte) error {
+	var e encodedGroup
+	err := json.Unmarshal(text, &e)
+	*g = Group{tree: &Tree{v2: e.V2, dirs: e.TreeDirs, all: e.All}, name: e.Name, dirs: e.Dirs}
+	return err
+}
+
+// IsV2 reports whether the machine uses cgroup v2.
+func (g *Group) IsV2() bool { return g.tree.v2 }
 
 // RuntimePath is the group's cgroupsPath in the configuration of an OCI runtime.
 func (g *Group) RuntimePath() string {

@@ -1,4 +1,4 @@
-// Package cgroup gives each worker a cgroup, v1 or v2, directly below the cgroup that the node was started in.
+// Package cgroup gives each worker a cgroup, v1 or v2, directly below the node's cgroup.
 //
 // The kernel holds all state: a group's name is made of the node's and the worker's, so a restarted daemon finds it.
 package cgroup
@@ -24,6 +24,8 @@ const (
 	nodeLeaf = "yr-node"
 	// staleAge is the age from which an empty group must be one that a killed node has left behind.
 	staleAge = 10 * time.Minute
+	// enableAttempts allows for processes that fork while they are moved into nodeLeaf.
+	enableAttempts = 10
 )
 
 var (
@@ -31,7 +33,7 @@ var (
 	groupName   = regexp.MustCompile(`^yr-[0-9a-f]{12}-[\w-]{20}$`)
 )
 
-// Tree is the cgroup that the node was started in. It is immutable.
+// Tree is the node's cgroup. It is immutable.
 type Tree struct {
 	v2     bool
 	prefix string            // of the names of this node's groups
@@ -39,9 +41,9 @@ type Tree struct {
 	all    []string          // the directory in every hierarchy, since OCI runtimes use them all
 }
 
-// Find returns the tree of this process, or why it cannot be managed. It changes nothing.
+// Claim returns the tree of this process, or why it cannot be managed. On v2 it may move the process into a new scope.
 // The data directory distinguishes the nodes of a machine. Its path alone would not, across mount namespaces.
-func Find(dataDir string) (*Tree, error) {
+func Claim(dataDir string) (*Tree, error) {
 	var stat unix.Stat_t
 	_ = unix.Stat(dataDir, &stat) // it need not exist unless the tree is opened
 	node := fmt.Sprintf("%s %d %d", dataDir, stat.Dev, stat.Ino)
@@ -54,7 +56,7 @@ func Find(dataDir string) (*Tree, error) {
 	}
 	t := &Tree{v2: cgroups.IsCgroup2UnifiedMode(), prefix: fmt.Sprintf("yr-%.6x-", sha256.Sum256([]byte(node))), dirs: map[string]string{}}
 	if t.v2 {
-		err = t.findV2(own[""])
+		err = t.findV2()
 	} else {
 		err = t.findV1(own)
 	}
@@ -63,13 +65,30 @@ func Find(dataDir string) (*Tree, error) {
 	}
 	for _, name := range controllers {
 		if t.dirs[name] == "" {
-			return nil, fmt.Errorf("the node's cgroup has no %s controller", name)
+			return nil, fmt.Errorf("the node's cgroup has no %s controller; %s", name, t.controllerAdvice(name))
 		}
 		if err := unix.Access(t.dirs[name], unix.W_OK); err != nil {
-			return nil, fmt.Errorf("cannot write to %s: %w", t.dirs[name], err)
+			return nil, fmt.Errorf("cannot write to the node's %s cgroup: %w; %s", name, err, t.accessAdvice(err))
 		}
 	}
 	return t, nil
+}
+
+func (t *Tree) controllerAdvice(name string) string {
+	if t.v2 && strings.Contains(t.all[0], "/user@") { // systemd before 252 gives users no cpu controller
+		return "run `sudo systemctl edit user@.service`, add `Delegate=cpu memory pids` below [Service], and reboot"
+	}
+	return "enable it in the parent's cgroup.subtree_control, or boot with cgroup_enable=" + name
+}
+
+func (t *Tree) accessAdvice(err error) string {
+	switch {
+	case errors.Is(err, unix.EROFS):
+		return "use `docker run --privileged --user 0`, or the chart's agents.containers=true"
+	case t.v2:
+		return "run `sudo yr start`"
+	}
+	return "run `sudo yr start`, or boot with systemd.unified_cgroup_hierarchy=1"
 }
 
 func (t *Tree) findV1(own map[string]string) error {
@@ -92,22 +111,15 @@ func (t *Tree) findV1(own map[string]string) error {
 	return err
 }
 
-func (t *Tree) findV2(own string) error {
-	dir := filepath.Join(mountPoint, strings.TrimSuffix(own, "/"+nodeLeaf))
+func (t *Tree) findV2() error {
+	if err := claimV2(t.prefix + "node.scope"); err != nil {
+		return err
+	}
+	dir := ownDir()
 	t.all = []string{dir}
 	available, err := cgroups.ReadFile(dir, "cgroup.controllers")
 	for name := range strings.FieldsSeq(available) {
 		t.dirs[name] = dir
-	}
-	if err != nil || t.isRoot() {
-		return err
-	}
-	pids, err := cgroups.GetPids(dir)
-	self, _ := os.Readlink("/proc/self/exe")
-	for _, pid := range pids {
-		if program, _ := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid)); program != self {
-			return fmt.Errorf("the node shares the cgroup %s with other programs", dir)
-		}
 	}
 	return err
 }
@@ -127,6 +139,15 @@ func (t *Tree) Open() error {
 	if !t.v2 {
 		return nil
 	}
+	err := t.enableControllers()
+	for attempt := 1; attempt < enableAttempts && errors.Is(err, unix.EBUSY); attempt++ {
+		err = t.enableControllers()
+	}
+	return err
+}
+
+// enableControllers moves all processes of a v2 tree into the leaf, where the tree's limits still apply to them.
+func (t *Tree) enableControllers() error {
 	dir := t.all[0]
 	if leaf := filepath.Join(dir, nodeLeaf); !t.isRoot() {
 		if err := errors.Join(os.MkdirAll(leaf, dirMode), moveAll(dir, leaf)); err != nil {
@@ -136,9 +157,9 @@ func (t *Tree) Open() error {
 	return cgroups.WriteFile(dir, "cgroup.subtree_control", "+"+strings.Join(controllers, " +"))
 }
 
-// Close undoes Open, unless a group is left.
+// Close undoes Open, unless a group is left or other programs share the tree. Those may have started another node.
 func (t *Tree) Close() error {
-	if !t.v2 || t.isRoot() || len(t.names()) > 0 {
+	if !t.v2 || t.isRoot() || len(t.names()) > 0 || !isAlone(filepath.Join(t.all[0], nodeLeaf)) {
 		return nil
 	}
 	dir, leaf := t.all[0], filepath.Join(t.all[0], nodeLeaf)
@@ -194,10 +215,4 @@ func (t *Tree) Group(worker string) *Group {
 	}
 	g.dirs = slices.Compact(g.dirs)
 	return g
-}
-
-// IsManaged reports whether a process belongs to a node that has opened a delegated v2 tree.
-func IsManaged(pid int) bool {
-	paths, _ := cgroups.ParseCgroupFile(fmt.Sprintf("/proc/%d/cgroup", pid))
-	return filepath.Base(paths[""]) == nodeLeaf
 }

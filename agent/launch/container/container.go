@@ -7,9 +7,11 @@ package container
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -21,11 +23,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"yr/agent/launch/cgroup"
+	"yr/pkg/userns"
 	"yr/pkg/yr"
 )
 
-// FirstID is the node's user and group ID for root in a container. It is far above the IDs of accounts.
-const FirstID = 0x7100_0000
+// FirstID is the user and group ID of a container's root.
+const FirstID = userns.FirstID
 
 // GVisor is the runtime that has a kernel of its own.
 const GVisor = "runsc"
@@ -40,27 +43,53 @@ type Spec struct {
 	OOMScore       *int // nil: that of the daemon
 	Group          *cgroup.Group
 	Input          string
-	Stdout, Stderr *os.File
+	Stdout, Stderr *os.File `json:"-"`
+
+	Account  Account      // runs the process
+	MemoryMB int64        // the limit of Group; 0: none
+	Subnet   netip.Prefix // a /24; the zero value: one that collides with no route of the node
 }
 
 // Runtimes returns those of the allowed runtimes that this process can use, or why there is none.
 func Runtimes(allowed []string) ([]string, error) {
-	if ids, _ := os.ReadFile("/proc/self/uid_map"); os.Geteuid() != 0 || !bytes.Contains(ids, []byte("4294967295")) {
-		return nil, errors.New("containers need a node that runs as the machine's root")
+	if err := userns.Check(); err != nil {
+		return nil, err
 	}
 	found := slices.DeleteFunc(slices.Clone(allowed), func(name string) bool {
-		_, err := exec.LookPath(name)
+		_, err := exec.LookPath(findTool(name))
 		return err != nil
 	})
 	if len(found) == 0 {
-		return nil, fmt.Errorf("none of values.containers.runtimes (%s) is on the node's PATH", strings.Join(allowed, ", "))
+		return nil, fmt.Errorf("none of values.containers.runtimes (%s) is on the node's PATH; "+
+			"run `sudo apt-get install runc runsc` or `sudo dnf install crun`", strings.Join(allowed, ", "))
 	}
 	return found, nil
 }
 
+// findTool also looks in /usr/sbin, which is not on an ordinary user's PATH. It returns the name if there is no such tool.
+func findTool(name string) string {
+	for _, candidate := range []string{name, "/usr/sbin/" + name} {
+		if path, err := exec.LookPath(candidate); err == nil {
+			return path
+		}
+	}
+	return name
+}
+
 // Start runs a container, and returns the process whose end is the container's. That process passes to the nearest
 // subreaper. run runs a command to its end on the calling thread.
-func Start(s *Spec, run func(*exec.Cmd) error) (pid int, err error) {
+func Start(ctx context.Context, s *Spec, run func(*exec.Cmd) error) (pid int, err error) {
+	if err := s.chooseSubnet(); err != nil {
+		return 0, err
+	}
+	if userns.Rootless() {
+		null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
+		if err != nil {
+			return 0, err
+		}
+		defer null.Close()
+		return startInHelper.Run(ctx, s, cmp.Or(s.Stdout, null), cmp.Or(s.Stderr, null))
+	}
 	onDisposableThread(func() { pid, err = s.start(run) })
 	return pid, err
 }
@@ -76,7 +105,7 @@ func (s *Spec) start(run func(*exec.Cmd) error) (int, error) {
 	}
 	grouped := background(func() error { return tool.joinGroup(s.Group) })
 	if err = cmp.Or(err, formatted()); err == nil {
-		err = cmp.Or(s.mountAll(run), tool.awaitReady())
+		err = cmp.Or(s.mountAll(run), s.mountSystem(), tool.awaitReady())
 	}
 	if err := cmp.Or(err, grouped()); err != nil {
 		return 0, err
@@ -117,7 +146,10 @@ func (s *Spec) run(run func(*exec.Cmd) error) (int, error) {
 		return 0, err
 	}
 	pidFile := filepath.Join(bundle, "pid")
-	cmd := exec.Command(s.Runtime, "--root", filepath.Join(bundle, "state"))
+	cmd := exec.Command(findTool(s.Runtime), "--root", filepath.Join(bundle, "state"))
+	if s.Runtime == "runc" { // it still prints why it has failed, without the warnings of its cleanup
+		cmd.Args = append(cmd.Args, "--log", filepath.Join(bundle, "runc.log"))
+	}
 	if s.Runtime == GVisor {
 		cmd.Args = append(cmd.Args, "--host-uds=open", "--overlay2=none")
 		if s.BlockNetwork {

@@ -10,11 +10,17 @@ import (
 	"strconv"
 
 	"golang.org/x/sys/unix"
+
+	"yr/pkg/userns"
 )
 
-// bundle is an empty directory of the machine. Each container has a tmpfs there, in a mount namespace of its own. The
-// data directory would not do, because the container's user cannot enter it.
-const bundle = "/run/yr-container"
+// Each container's bundle is in a tmpfs, in a mount namespace of its own. The data directory would not do, because the
+// container's user cannot enter it. A node without root cannot create a mount point, so the tmpfs covers a directory that
+// every machine has and no container needs.
+const (
+	bundleMount = "/dev/pts"
+	bundle      = bundleMount + "/yr-container"
+)
 
 const outputSource = bundle + "/output"
 
@@ -27,7 +33,10 @@ func enterBundle() error {
 	if err := mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""); err != nil {
 		return err
 	}
-	return mount("tmpfs", bundle, "tmpfs", 0, "mode=755")
+	if err := mount("yr-container", bundleMount, "tmpfs", 0, "mode=755"); err != nil {
+		return err
+	}
+	return mkdir(bundle)
 }
 
 // mountAll adds the container's root and mounts to the bundle.
@@ -37,17 +46,18 @@ func (s *Spec) mountAll(run func(*exec.Cmd) error) error {
 		return err
 	}
 	upper, work := filepath.Join(disk, "upper"), filepath.Join(disk, "work")
+	options := ""
+	if userns.Rootless() {
+		options = "userxattr,"
+	}
 	err := cmp.Or(mkdir(upper), mkdir(work), os.Chown(upper, FirstID, FirstID),
 		// Without "volatile", the end of each container would sync the whole disk.
-		mount("overlay", filepath.Join(bundle, "rootfs"), "overlay", unix.MS_NODEV, fmt.Sprintf("volatile,lowerdir=%s,upperdir=%s,workdir=%s", lower, upper, work)))
+		mount("overlay", filepath.Join(bundle, "rootfs"), "overlay", unix.MS_NODEV, options+fmt.Sprintf("volatile,lowerdir=%s,upperdir=%s,workdir=%s", lower, upper, work)))
 	for i, m := range s.Mounts {
 		err = cmp.Or(err, bindReadOnly(m.Source, mountSource(i)))
 	}
 	if s.Output != nil {
 		err = cmp.Or(err, os.Chown(s.Output.Source, FirstID, FirstID), mount(s.Output.Source, outputSource, "", unix.MS_BIND, ""))
-	}
-	for name, content := range etcFiles {
-		err = cmp.Or(err, writeReadable(filepath.Join(bundle, name), content))
 	}
 	return err
 }
@@ -56,7 +66,7 @@ func mountSource(i int) string { return filepath.Join(bundle, "mount"+strconv.It
 
 // mountDisk mounts the file system of the writable layer. With a limit, that is an ext4 in a sparse file.
 func (s *Spec) mountDisk(target string, run func(*exec.Cmd) error) error {
-	if s.DiskMB == 0 {
+	if s.DiskMB == 0 || userns.Rootless() {
 		return mount(s.Dir, target, "", unix.MS_BIND, "")
 	}
 	return cmp.Or(mkdir(target), runDiskTool(run, "mount", "-n", "-t", "ext4", "-o", "loop,noinit_itable,nobarrier", s.diskFile(), target))
@@ -65,7 +75,7 @@ func (s *Spec) mountDisk(target string, run func(*exec.Cmd) error) error {
 func (s *Spec) diskFile() string { return filepath.Join(s.Dir, "disk") }
 
 func (s *Spec) formatDisk(run func(*exec.Cmd) error) error {
-	if s.DiskMB == 0 {
+	if s.DiskMB == 0 || userns.Rootless() {
 		return nil
 	}
 	if err := cmp.Or(os.WriteFile(s.diskFile(), nil, 0o600), os.Truncate(s.diskFile(), s.DiskMB<<20)); err != nil {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -17,29 +18,29 @@ import (
 	"golang.org/x/sys/unix"
 
 	"yr/agent/launch/cgroup"
+	"yr/pkg/userns"
 )
 
-// NetworkTool gives containers outbound access.
-const NetworkTool = "slirp4netns"
+// The tools that give containers outbound access. The first that is installed is used.
+const (
+	slirp = "slirp4netns"
+	pasta = "pasta"
+)
 
 const (
-	// networkID is the user of NetworkTool. It must not be root, whose connections the node's ports trust.
-	networkID      = FirstID - 1
 	networkTimeout = 30 * time.Second
 	networkLog     = bundle + "/network.log"
+	namespaceFile  = bundle + "/netns"
 	hostname       = "yr"
 )
 
-var etcFiles = map[string]string{
-	"resolv.conf": "nameserver 10.0.2.3\n", // NetworkTool forwards this address to the node's resolver
-	"hosts":       "127.0.0.1 localhost " + hostname + "\n::1 localhost\n",
-}
-
-// networkTool is a NetworkTool that is starting. The zero value stands for a blocked network.
+// networkTool is slirp4netns or pasta while it starts. The zero value stands for a blocked network.
 type networkTool struct {
+	name    string
 	holder  *exec.Cmd // keeps the user namespace until the tool has entered it
 	process *os.Process
 	ready   *os.File
+	gate    io.Closer // the tool starts when this is closed; nil: at once
 }
 
 // enterNetwork moves the calling thread into a new network namespace.
@@ -47,13 +48,15 @@ func (s *Spec) enterNetwork(tool *networkTool) (err error) {
 	if s.BlockNetwork {
 		err = enterLoopbackOnly()
 	} else {
-		err = tool.enterWithOutbound()
+		err = tool.enterWithOutbound(s)
 	}
 	if err != nil {
 		return err
 	}
-	// The container has no capability over this namespace, and servers still expect to bind port 80.
-	return os.WriteFile("/proc/sys/net/ipv4/ip_unprivileged_port_start", []byte("0"), 0)
+	// The container has no capability over this namespace, and still expects to bind port 80 and to ping.
+	return errors.Join(
+		os.WriteFile("/proc/sys/net/ipv4/ip_unprivileged_port_start", []byte("0"), 0),
+		os.WriteFile("/proc/sys/net/ipv4/ping_group_range", fmt.Append(nil, FirstID, FirstID+userns.IDs()-1), 0))
 }
 
 func enterLoopbackOnly() error {
@@ -71,12 +74,18 @@ func enterLoopbackOnly() error {
 }
 
 // enterWithOutbound has a short-lived process create the network namespace together with a user namespace. In that user
-// namespace, NetworkTool can configure the network without any right on the node.
-func (t *networkTool) enterWithOutbound() error {
-	if _, err := exec.LookPath(NetworkTool); err != nil {
-		return errors.New("outbound network access needs " + NetworkTool + " on the node; install it, or block the container's network")
+// namespace, the tool can configure the network without any right on the node.
+func (t *networkTool) enterWithOutbound(s *Spec) error {
+	for _, name := range []string{pasta, slirp} {
+		if _, err := exec.LookPath(name); err == nil {
+			t.name = name
+		}
 	}
-	ids := []syscall.SysProcIDMap{{HostID: networkID, Size: 1}}
+	if t.name == "" {
+		return errors.New("outbound network access needs slirp4netns or pasta on the node; " +
+			"run `sudo apt-get install slirp4netns` or `sudo dnf install passt`, or block the container's network")
+	}
+	ids := []syscall.SysProcIDMap{{HostID: userns.NetworkID(), Size: 1}}
 	holder := exec.Command("sleep", "600")
 	holder.Env = []string{}
 	holder.SysProcAttr = &syscall.SysProcAttr{
@@ -92,19 +101,52 @@ func (t *networkTool) enterWithOutbound() error {
 		return err
 	}
 	defer namespace.Close()
-	if err := t.start(holder.Process.Pid, namespace); err != nil {
-		return fmt.Errorf("%s: %w", NetworkTool, err)
+	if err := t.start(s, namespace); err != nil {
+		return fmt.Errorf("%s: %w", t.name, err)
 	}
 	return os.NewSyscallError("setns", unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET))
 }
 
-func (t *networkTool) start(holder int, namespace *os.File) error {
-	// The machine's device file may be for root only, so this mount namespace gets one for the tool's user.
+// provideTun makes sure that the tool's user can open the device. The machine's device file may be for root only.
+func provideTun() error {
 	const tun, tunDevice = "/dev/net/tun", 10<<8 | 200
+	if userns.Rootless() {
+		if info, err := os.Stat(tun); err != nil || info.Mode()&0o006 != 0o006 {
+			return errors.New("ordinary users cannot open " + tun + "; run `sudo modprobe tun && sudo chmod 666 " + tun + "`")
+		}
+		return nil
+	}
 	if err := mount("tmpfs", filepath.Dir(tun), "tmpfs", 0, "mode=755"); err != nil {
 		return err
 	}
-	if err := cmp.Or(unix.Mknod(tun, unix.S_IFCHR|0o600, tunDevice), os.Chown(tun, networkID, networkID)); err != nil {
+	return cmp.Or(unix.Mknod(tun, unix.S_IFCHR|0o600, tunDevice), os.Chown(tun, userns.NetworkID(), userns.NetworkID()))
+}
+
+// command returns a tool that does not forward to the node's loopback, and writes to ready when the network works.
+func (t *networkTool) command(s *Spec, ready *os.File) *exec.Cmd {
+	// The shell waits for the end of its input. The daemon ignores SIGPIPE, and pasta expects the default.
+	cmd := exec.Command("sh", "-c", `read _; exec "$@"`, "sh", "nsenter", "--user", "--target", strconv.Itoa(t.holder.Process.Pid))
+	if t.name == slirp {
+		cmd.Args = append(cmd.Args, slirp, "--configure", "--mtu=65520", "--cidr="+s.Subnet.String(),
+			"--disable-host-loopback", "--enable-sandbox", "--enable-seccomp",
+			"--ready-fd=3", "--netns-type=path", namespaceFile, "tap0")
+		cmd.ExtraFiles = []*os.File{ready}
+	} else {
+		cmd.Args = append(cmd.Args, "env", "--default-signal=PIPE", pasta, "--foreground", "--quiet", "--runas=0",
+			"--config-net", "--ipv4-only", "--ns-ifname=tap0", "--address="+s.address(containerHost), "--netmask=24",
+			"--gateway="+s.address(gatewayHost), "--dns-forward="+s.address(resolverHost), "--no-map-gw",
+			"--tcp-ports=none", "--udp-ports=none", "--tcp-ns=none", "--udp-ns=none",
+			"--pid=/proc/self/fd/1", "--no-netns-quit", "--netns="+namespaceFile)
+		cmd.Stdout = ready
+	}
+	cmd.Env, cmd.Dir = []string{"PATH=" + os.Getenv("PATH")}, "/"
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // the launcher reaps children in other sessions
+	return cmd
+}
+
+func (t *networkTool) start(s *Spec, namespace *os.File) error {
+	err := errors.Join(provideTun(), writeReadable(namespaceFile, ""), mount(namespace.Name(), namespaceFile, "", unix.MS_BIND, ""))
+	if err != nil {
 		return err
 	}
 	log, err := os.Create(networkLog)
@@ -116,12 +158,16 @@ func (t *networkTool) start(holder int, namespace *os.File) error {
 	if err != nil {
 		return err
 	}
-	t.ready = ready
-	cmd := exec.Command("nsenter", "--user", "--target", strconv.Itoa(holder), NetworkTool, "--configure", "--mtu=65520",
-		"--disable-host-loopback", "--enable-sandbox", "--enable-seccomp", "--ready-fd=3", "--netns-type=path", "/proc/self/fd/4", "tap0")
-	cmd.Env, cmd.Dir, cmd.Stderr, cmd.ExtraFiles = []string{"PATH=" + os.Getenv("PATH")}, "/", log, []*os.File{signal, namespace}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // the launcher reaps children in other sessions
-	err = cmp.Or(cmd.Start(), signal.Close())
+	defer signal.Close()
+	_ = signal.Chmod(0o622) // pasta opens the pipe by name, and says so if it cannot
+	cmd := t.command(s, signal)
+	t.ready, cmd.Stderr = ready, log
+	if userns.Rootless() { // on cgroup v1, only root can move the tool once it has another user
+		if t.gate, err = cmd.StdinPipe(); err != nil {
+			return err
+		}
+	}
+	err = cmd.Start()
 	t.process = cmd.Process
 	return err
 }
@@ -130,6 +176,9 @@ func (t *networkTool) start(holder int, namespace *os.File) error {
 func (t *networkTool) joinGroup(g *cgroup.Group) error {
 	if t.process == nil {
 		return nil
+	}
+	if t.gate != nil {
+		defer t.gate.Close()
 	}
 	if err := g.Add(t.process.Pid); err != nil {
 		return errors.Join(err, t.process.Kill())
@@ -144,7 +193,7 @@ func (t *networkTool) awaitReady() error {
 	_ = t.ready.SetReadDeadline(time.Now().Add(networkTimeout))
 	if _, err := t.ready.Read(make([]byte, 1)); err != nil {
 		output, _ := os.ReadFile(networkLog)
-		return fmt.Errorf("%s did not start (%w): %s", NetworkTool, err, bytes.TrimSpace(output))
+		return fmt.Errorf("%s did not start (%w): %s", t.name, err, bytes.TrimSpace(output))
 	}
 	return nil
 }
@@ -168,6 +217,9 @@ func Dial(ctx context.Context, pid int, network, address string) (conn net.Conn,
 		return nil, err
 	}
 	defer namespace.Close()
+	if userns.Rootless() {
+		return dialRootless(ctx, namespace, network, address)
+	}
 	onDisposableThread(func() {
 		if err = os.NewSyscallError("setns", unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET)); err == nil {
 			conn, err = (&net.Dialer{FallbackDelay: -1}).DialContext(ctx, network, address) // without a fallback, on this thread

@@ -92,6 +92,7 @@ type Spec struct {
 	Need        yr.Resources // what it takes of the node: a heap that has to be given a size fits into its memory
 	Connecting  int          // other workers that have yet to connect, and so to take their descriptors
 
+	QualifiedClass  string  // Class with its module
 	Node            yr.Node // this node
 	Version         string  // of the driver's language, such as "3.12.1"; may be empty
 	DriverElsewhere bool    // Interpreter is a path of another machine

@@ -15,11 +15,30 @@ import (
 const containedSDK = language.ContainerDir + "/site-packages"
 
 // OrderContained implements language.Contained. The image brings python3, and yr mounts its SDK.
-func (p *Python) OrderContained(ctx context.Context, _ *language.Container, o *language.Order) ([]yr.Mount, error) {
+func (p *Python) OrderContained(ctx context.Context, c *language.Container, o *language.Order) ([]yr.Mount, error) {
 	dir, err := p.exportSDK(ctx)
 	o.Env["PYTHONPATH"], o.Env["PYTHONUNBUFFERED"] = language.JoinPaths(containedSDK, o.Env["PYTHONPATH"]), "1"
+	if class := c.Spec.QualifiedClass; class == yr.JobDriverClass || class == yr.CommandHostClass {
+		return orderCommand(class, dir, o) // which also runs if the node has no Python to export the SDK
+	}
+	o.Env["YR_CALLER_PYTHON"] = c.Spec.Version
 	o.Command = append([]string{"python3", "-c", strings.Replace(bootstrap, "template", "contained", 1)}, o.Paths...)
 	return []yr.Mount{{Source: dir, Target: containedSDK}}, err
+}
+
+// orderCommand has the yr binary supervise a shell command. The command may be a Python program that imports the SDK.
+func orderCommand(class, sdkDir string, o *language.Order) ([]yr.Mount, error) {
+	const program = language.ContainerDir + "/" + yr.CommandProgram
+	o.Command = []string{program, class}
+	if o.Env["YR_RAY_HOOK"] != "" { // yr job submit --ray
+		o.Env["PYTHONPATH"] = language.JoinPaths(containedSDK+"/yr/ray/_path", o.Env["PYTHONPATH"])
+	}
+	binary, err := os.Executable()
+	mounts := []yr.Mount{{Source: binary, Target: program}}
+	if sdkDir != "" {
+		mounts = append(mounts, yr.Mount{Source: sdkDir, Target: containedSDK})
+	}
+	return mounts, err
 }
 
 // InstallContained implements language.ContainedInstaller.

@@ -62,7 +62,11 @@ volumes:
 image: {{ required "set image: the one of `make image`, in your registry" $chart.Values.image | quote }}
 imagePullPolicy: {{ quote $chart.Values.imagePullPolicy }}
 resources: {{ toJson $role.resources }}
+{{- if $role.containers }}
+securityContext: {privileged: true, runAsNonRoot: false, runAsUser: 0, runAsGroup: 0, readOnlyRootFilesystem: true}
+{{- else }}
 securityContext: {{ toJson $chart.Values.securityContext }}
+{{- end }}
 env:
   - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
   - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}

@@ -1,0 +1,42 @@
+package container
+
+// What a node learns by starting a container.
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+)
+
+const (
+	// ProbeCommand is the first argument with which the yr binary calls Probe.
+	ProbeCommand = "__container-probe"
+	// ProbeRuns and ProbeHasNetwork are the lines that Probe prints.
+	ProbeRuns       = "the container runs"
+	ProbeHasNetwork = "the container has a network"
+)
+
+// Probe is the program of the containers that `yr doctor` starts. It sends no packet.
+func Probe() error {
+	fmt.Println(ProbeRuns)
+	addresses, err := net.InterfaceAddrs()
+	for _, address := range addresses {
+		if subnet, ok := address.(*net.IPNet); ok && subnet.IP.To4() != nil && !subnet.IP.IsLoopback() {
+			fmt.Println(ProbeHasNetwork)
+		}
+	}
+	return err
+}
+
+// KnownFailure returns the cause and the remedy for the output of a runtime that has failed, or nil.
+func KnownFailure(output string) error {
+	if strings.Contains(output, "in root network namespace") { // https://github.com/google/gvisor/issues/10704
+		return errors.New(`the node's runsc (gVisor) cannot set up a network on this kernel; pass runtime='runc'. ` +
+			"To keep gVisor's stronger isolation, block the network, or install a current runsc from gvisor.dev")
+	}
+	if strings.Contains(output, "cgroups in hybrid mode not supported") {
+		return errors.New("crun refuses this machine's mix of cgroup v1 and v2; run `sudo apt-get install runc`, and use runc")
+	}
+	return nil
+}
