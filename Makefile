@@ -121,13 +121,14 @@ test-kubernetes: build ## as root, with cgroup v1: the Helm chart on a real Kube
 test-containers: build ## as root: limits, images, isolation and sandboxes, under runc and gVisor
 	@scripts/setup.sh containers
 	@scripts/setup.sh multinode
+	@scripts/setup.sh postgres
 	YR_LONG=1 test/containers/run.sh $(PYTHON) -m pytest -q test/containers
 
 .PHONY: test-cgroup2
-test-cgroup2: build ## limits and containers on cgroup v2, in qemu (ACCEL=kvm, ONLY)
+test-cgroup2: build ## as root: containers on Debian with systemd and cgroup v2, in qemu (ACCEL=kvm, ONLY)
 	@scripts/setup.sh containers
 	@scripts/setup.sh qemu
-	test/containers/qemu.sh -k '$(or $(ONLY),limit or own_session or outbound or exhaustion and runc)'
+	test/cgroup2/run.sh -k '$(ONLY)'
 
 .PHONY: test-ray
 test-ray: build ## the suites of Modin, Daft and Prefect, Tune, and generated programs, beside Ray (ONLY, SEED)

@@ -10,8 +10,9 @@
 #     libraries in ~/.m2; conda-forge's GCC 8 and glibc 2.17, into build/tools
 #   - with `scripts/setup.sh pythons VERSION...`: conda-forge's Pythons, into build/tools
 #   - with `scripts/setup.sh multinode`: the client of durable tasks that the tests use, into build/tools
-#   - with `scripts/setup.sh containers`: as root, Debian's runc, runsc, slirp4netns and busybox; the sandbox client, into build
-#   - with `scripts/setup.sh qemu`: Debian's qemu; the files of its kernel, into build
+#   - with `scripts/setup.sh containers`: as root, Debian's runc, runsc, slirp4netns, passt, uidmap and busybox; the sandbox
+#     client and the files of Debian's nginx, sudo and ping, into build
+#   - with `scripts/setup.sh qemu`: Debian's qemu and mmdebstrap; a disk with Debian, into build
 #   - with `scripts/setup.sh lint`: Debian's clang-format; golangci-lint, into build/tools
 #   - with `scripts/setup.sh docs`: Zensical and mkdocstrings, which need Python 3.11, into build/tools
 #   - with `scripts/setup.sh generate`: protoc (Debian's protobuf-compiler) and protoc-gen-go and protoc-gen-go-grpc, into build/tools
@@ -206,16 +207,22 @@ case ${1:-} in
     portable_compiler
     ;;
   containers)
-    [ "$(id -u)" != 0 ] || need runc:runc runsc:runsc slirp4netns:slirp4netns /bin/busybox:busybox-static
+    [ "$(id -u)" != 0 ] || need runc:runc runsc:runsc slirp4netns:slirp4netns /bin/busybox:busybox-static \
+      newuidmap:uidmap pasta:passt
+    if [ "$(id -u)" = 0 ] && [ ! -d build/debs ]; then # for images; installing nginx would start it
+      mkdir -p build/debs.new
+      (cd build/debs.new && apt-get update -qq && apt-get download -qq nginx sudo iputils-ping 2>/dev/null &&
+        for deb in *.deb; do dpkg -x "$deb" .; done) || die "could not download nginx, sudo and iputils-ping"
+      mv build/debs.new build/debs
+    fi
     [ -d "build/sandbox-client/openyuanrong_sandbox-$sandbox_client.dist-info" ] ||
       .venv/bin/python -m pip install -q --disable-pip-version-check --upgrade --target build/sandbox-client "openyuanrong-sandbox==$sandbox_client"
     ;;
   qemu)
-    need qemu-system-x86_64:qemu-system-x86 /usr/share/doc/busybox-static/copyright:busybox-static
-    if [ ! -d build/kernel/boot ]; then
-      say "unpacking Debian's kernel into build/kernel"
-      mkdir -p build/kernel
-      (cd build/kernel && apt-get download -qq "$(apt-cache depends linux-image-amd64 | awk '/Depends/ {print $2}')" && dpkg -x ./*.deb . && rm ./*.deb)
+    need qemu-system-x86_64:qemu-system-x86 mmdebstrap:mmdebstrap
+    if [ ! build/debian/disk -nt test/cgroup2/disk.sh ]; then
+      say "installing Debian into build/debian"
+      unshare --mount test/cgroup2/disk.sh build/debian
     fi
     ;;
   pythons) pythons "${@:2}" ;;

@@ -17,8 +17,6 @@ def home() -> Iterator[Path]:
     """A directory with a short path, for sockets."""
     if not os.environ.get("YR_TEST_OFFLINE"):
         pytest.skip("containers need root; type `make test-containers`")
-    if Path("/sys/fs/cgroup/cgroup.controllers").exists() and not os.environ.get("YR_TEST_CGROUP"):
-        pytest.skip("on cgroup v2, YR_TEST_CGROUP must name a cgroup below which the nodes get theirs")
     with tempfile.TemporaryDirectory(prefix="yrc") as path:
         Path(path, "public").mkdir()
         yield Path(path)

@@ -15,6 +15,8 @@ import sysconfig
 import tarfile
 import threading
 import time
+import urllib.request
+from collections.abc import Sequence
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any, Callable
@@ -40,6 +42,12 @@ def until(condition: Callable[[], Any]) -> Any:
         assert time.monotonic() < deadline, "the condition never held"
         time.sleep(0.05)
     return value
+
+
+def fetch(url: str) -> bytes:
+    """Get a page without a proxy."""
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=60) as response:
+        return bytes(response.read())
 
 
 def _layer(paths: list[str], programs: list[str], links: dict[str, str]) -> bytes:
@@ -85,6 +93,27 @@ def packages_layer(*sources: Path) -> bytes:
     return content.getvalue()
 
 
+def programs_layer(root: Path, *paths: str, links: dict[str, str] | None = None) -> bytes:
+    """Return a layer with these paths below a root, and with the libraries that they need of this machine."""
+    programs = [str(file) for path in paths for file in (root / path, *(root / path).glob("*.so"))]
+    content = io.BytesIO(_layer([], programs, links or {}))
+    with tarfile.open(fileobj=content, mode="a") as tar:
+        for path in paths:
+            tar.add((root / path).resolve(), path)
+    return content.getvalue()
+
+
+def files_layer(files: dict[str, str], owner: int = 0) -> bytes:
+    """Return a layer with these texts."""
+    content = io.BytesIO()
+    with tarfile.open(fileobj=content, mode="w") as tar:
+        for name, text in files.items():
+            entry = tarfile.TarInfo(name)
+            entry.size, entry.uid = len(text), owner
+            tar.addfile(entry, io.BytesIO(text.encode()))
+    return content.getvalue()
+
+
 class Registry(ThreadingHTTPServer):
     """Serves images by the pull routes of the OCI distribution API."""
 
@@ -112,13 +141,13 @@ class Registry(ThreadingHTTPServer):
         self._files[digest] = data
         return {"mediaType": _OCI + kind, "digest": digest, "size": len(data)}
 
-    def push(self, tag: str, *contents: bytes) -> str:
+    def push(self, tag: str, *contents: bytes, **settings: Any) -> str:
         """Add an image, and return its reference."""
         layers = [self._blob("layer.v1.tar", content) for content in contents]
         config = {
             "os": "linux",
             "architecture": {"x86_64": "amd64", "aarch64": "arm64"}[platform.machine()],
-            "config": {"Env": [f"IMAGE={tag}"], "Cmd": ["sh", "-c", "exit 7"]},
+            "config": {"Env": [f"IMAGE={tag}"], "Cmd": ["sh", "-c", "exit 7"], **settings},
             "rootfs": {"type": "layers", "diff_ids": [layer["digest"] for layer in layers]},
         }
         manifest = {"schemaVersion": 2, "config": self._blob("config.v1+json", config), "layers": layers}
@@ -139,27 +168,40 @@ class Registry(ThreadingHTTPServer):
 
 
 class Node:
-    """A running node. The settings are below ``values``."""
+    """A running node. The settings are below ``values``. ``before`` is a program that runs each command of yr."""
 
     def __init__(
-        self, home: Path, ip: str, settings: dict[str, Any], join: Node | None = None, binary: str = BINARY
+        self,
+        home: Path,
+        ip: str,
+        settings: dict[str, Any],
+        join: Node | None = None,
+        binary: str = BINARY,
+        before: Sequence[str] = (),
     ) -> None:
+        self.before, self.binary = list(before), binary if before else BINARY
         self.home, self.ip, self.data = home, ip, home / "data"
         values = {"host_ip": ip, "node_id": ip, "data_dir": str(self.data), "cpu_num": 64000, **settings}
         values["packages.dir"] = str(home / "packages")
         options = [f"-svalues.{key}={json.dumps(value)}" for key, value in values.items()]
         options += ["--token", TOKEN, *(["--join", join.ip] if join else ["--master"])]
-        command = [binary, "--log-dir-prefix", str(home), "start", *options]
-        if parent := os.environ.get("YR_TEST_CGROUP"):  # a cgroup v2 of the node's own, as systemd would delegate
-            enter = 'mkdir "$0" && echo 0 >"$0/cgroup.procs" && exec "$@"'
-            command = ["sh", "-c", enter, f"{parent}/{home.name}", *command]
-        output(*command)
+        output(*before, binary, "--log-dir-prefix", home, "start", *options)
         self.socket = str(next(home.rglob("yr.sock")))
 
     def yr(self, *args: Any) -> str:
         """Run a command of yr."""
         end = args.index("--") if "--" in args else len(args)
-        return output(BINARY, *args[:end], "--log-dir-prefix", self.home, *args[end:])
+        return output(*self.before, self.binary, *args[:end], "--log-dir-prefix", self.home, *args[end:])
+
+    def job(self, image: str, script: str, *options: str) -> str:
+        """Submit a shell script as a job."""
+        return self.yr("job", "submit", "--image", image, *options, "--", "sh", "-c", script)
+
+    def container_findings(self) -> dict[str, str]:
+        """Return what `yr doctor` finds about containers, with its advice."""
+        command = [*self.before, self.binary, "doctor", "-o", "json", "--log-dir-prefix", str(self.home)]
+        report = json.loads(subprocess.run(command, capture_output=True, timeout=180, check=False).stdout)
+        return {f["found"]: f.get("advice", "") for f in report["findings"] if f["check"] == "containers"}
 
     def token(self, tenant: str) -> str:
         """Create a developer's token."""
@@ -168,17 +210,20 @@ class Node:
     def cgroups(self) -> list[Path]:
         """List the cgroups of the node's workers."""
         node = f"{self.data} {self.data.stat().st_dev} {self.data.stat().st_ino}".encode()
-        return list(Path("/sys/fs/cgroup").rglob(f"yr-{hashlib.sha256(node).hexdigest()[:12]}-*"))
+        return list(Path("/sys/fs/cgroup").rglob(f"yr-{hashlib.sha256(node).hexdigest()[:12]}-" + "?" * 20))
+
+    def worker(self) -> int:
+        """Return the pid of a running worker."""
+        return int(json.loads(next(self.home.rglob("workers/*.json")).read_text())["pid"])
 
     def daemon(self) -> int:
         """Return the pid of the daemon, as the parent of a running worker."""
-        worker = json.loads(next(self.home.rglob("workers/*.json")).read_text())["pid"]
-        return int(output("ps", "-o", "ppid=", "-p", worker))
+        return int(output("ps", "-o", "ppid=", "-p", self.worker()))
 
     def crash(self) -> None:
         """Kill the daemon, which must have started all running workers, and wait for the next one."""
         daemon = self.daemon()
-        assert os.path.samefile(f"/proc/{daemon}/exe", BINARY)
+        assert os.path.samefile(f"/proc/{daemon}/exe", self.binary)
         os.kill(daemon, signal.SIGKILL)
         until(lambda: not os.path.exists(f"/proc/{daemon}"))
         self.yr("list", "instances")
@@ -187,7 +232,6 @@ class Node:
         """Stop the node, which must leave nothing behind. A cgroup cannot be removed while it has a process."""
         self.yr("stop")
         assert not self.cgroups()
-        assert not Path("/sys/fs/cgroup", self.home.name, "yr-node").exists()
         assert not list(self.data.glob("containers/*"))
         assert "yr-container" not in Path("/proc/self/mountinfo").read_text()
         until(lambda: str(self.data) not in output("losetup", "--list"))

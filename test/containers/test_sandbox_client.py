@@ -89,13 +89,13 @@ def test_outbound_network(runtime: str) -> None:
     try:
         box = Sandbox(runtime=runtime, memory=256)
     except RuntimeError as error:
-        if "runsc is too old" in str(error):
+        if "on this kernel; pass runtime='runc'" in str(error):
             pytest.skip("this runsc cannot set up a network on this kernel")
         raise
     with box:
         assert "200 OK" in sh(box, f"wget -S -O- http://{HOST}:8888/health")
         assert "401" in sh(box, f"wget -O- http://{HOST}:8888/api/jobs/")
-        assert "OK" not in sh(box, "timeout 5 wget -S -O- http://10.0.2.2:8888/health")  # the namespace's loopback
+        assert "OK" not in sh(box, "timeout 5 wget -S -O- http://198.19.254.2:8888/health")  # the namespace's loopback
 
 
 def test_blocked_network_has_published_ports(box: Any) -> None:
@@ -165,7 +165,7 @@ def test_yrcli(node: Node, busybox: str, tmp_path: Path) -> None:
     assert output(*yrcli, "exec", "-i", "box", "cat; echo $IMAGE", input="in ") == "in busybox\n"
     assert "sb-box-" in output(*yrcli, "sandbox", "list")
     output(*yrcli, "sandbox", "delete", "box")
-    assert "images run with runc" in output("sh", "-c", f"{BINARY} --log-dir-prefix {node.home} doctor; true")
+    assert "runc ran a container" in output("sh", "-c", f"{BINARY} --log-dir-prefix {node.home} doctor; true")
 
 
 @pytest.mark.long
