@@ -42,6 +42,7 @@ func (l *Launcher) mountPackages(ctx context.Context, w *worker, lang language.L
 	if err != nil {
 		return err
 	}
+	_ = os.Chmod(dir, 0o755) //nolint:gosec // 0.2.0 made it for the container's root only
 	w.packages, w.confinement.Packages = lock, lock.Name()
 	s.Mounts = append(s.Mounts, yr.Mount{Source: dir, Target: language.PackagesDir})
 	return nil

@@ -7,6 +7,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -76,7 +77,8 @@ func resources(c check, s *config.Settings, pid int) {
 	ours, _ := os.ReadFile("/proc/self/cgroup")
 	theirs, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
 	host := config.Detect()
-	known := pid == 0 || string(ours) == string(theirs)
+	inOwnScope := strings.Contains(string(theirs), "-node.scope/") // which has the limits of a login
+	known := pid == 0 || string(ours) == string(theirs) || inOwnScope
 	if known && (cpu > host.Millicores() || memory > host.MemoryMB) {
 		c.add(warning, fmt.Sprintf("%s, but there are %d and %d", found, host.Millicores(), host.MemoryMB),
 			"lower values.cpu_num and values.memory_num, or leave them out")

@@ -6,12 +6,17 @@ import contextlib
 import os
 import shutil
 import socket
+import sysconfig
 import tempfile
 import threading
+import zipfile
 from pathlib import Path
 
+import cloudpickle
+import msgpack
 import pytest
-from container_lab import BINARY, HOST, Node, fetch, output, until
+import yr
+from container_lab import BINARY, HOST, Node, busybox_layer, fetch, output, packages_layer, python_layer, until
 from yr_sandbox import NetworkPolicy, Sandbox
 
 pytestmark = pytest.mark.long
@@ -30,7 +35,9 @@ def start(home, busybox, monkeypatch):
             script += f"; mount --bind {folder}/{name} /etc/{name}"
         if user:
             os.chown(folder, ADA, ADA)
+            user = [*user, f"PYTHONPATH={folder}"]
             script += "; mount -t tmpfs net /dev/net; mknod -m 666 /dev/net/tun c 10 200"
+            script += f"; mount --bind -o noexec {folder}/public {folder}/public"
             script += "".join(f"; echo $$ >{group}/cgroup.procs" for group in delegate(stack, folder.name))
         before = ["unshare", "--mount", "sh", "-ec", script + '; exec "$@"', "sh", *user]
         settings = {"containers.default_image": busybox, "containers.host_dirs": [str(folder / "public")]}
@@ -87,6 +94,30 @@ def test_an_ordinary_user(start, busybox):
     assert {fetch(f"http://{IP}:8888/apps/demo/web/") for _ in range(40)} == {b"hello"}, (
         "more than one batch of sockets"
     )
+
+
+def test_a_function_with_packages_and_a_user(start, registry, monkeypatch, request):
+    node = start(accounts(f"ada:{FIRST_ID}:65536\n"), user=AS_ADA)
+    public = node.home.parent / "public"
+    for module in cloudpickle, msgpack:  # for the system's Python, which exports the SDK
+        shutil.copytree(module.__path__[0], node.home.parent / module.__name__)
+    with zipfile.ZipFile(public / "extra-1-py3-none-any.whl", "w") as wheel:
+        wheel.writestr("extra.py", "NAME = 'extra'")
+        wheel.writestr("extra-1.dist-info/METADATA", "Metadata-Version: 2.1\nName: extra\nVersion: 1\n")
+        wheel.writestr("extra-1.dist-info/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\n")
+        wheel.writestr("extra-1.dist-info/RECORD", "")
+    pip = packages_layer(Path(sysconfig.get_path("purelib"), "pip"))
+    env = {
+        "image": registry.push("pip", busybox_layer(), python_layer(), pip, User="1000"),
+        "pip": ["--no-index", "--find-links /in", "extra"],
+        "container": {"mounts": [{"source": str(public), "target": "/in"}]},
+    }
+    monkeypatch.setenv("YR_AGENT_SOCKET", node.socket)
+    yr.init()
+    request.addfinalizer(yr.finalize)
+    look = yr.invoke(lambda data: (os.getuid(), __import__("extra").NAME, data)).options(runtime_env=env)
+    data = os.urandom(1 << 20)
+    assert yr.get(look.invoke(yr.put(data)), 120) == (1000, "extra", data)
 
 
 def test_a_job_and_its_log_survive_a_crash(start, busybox):

@@ -57,6 +57,11 @@ func (s *Spec) config() (_ *specs.Spec, err error) {
 	if s.Output != nil {
 		c.Mounts = append(c.Mounts, specs.Mount{Destination: s.Output.Target, Type: "bind", Source: outputSource, Options: []string{"bind", "nosuid", "nodev"}})
 	}
+	for i, m := range c.Mounts {
+		if m.Type == "bind" && isNoExec(m.Source) {
+			c.Mounts[i].Options = append(m.Options, "noexec")
+		}
+	}
 	if s.Runtime != GVisor {
 		c.Linux.Seccomp, err = seccomp.GetDefaultProfile(c)
 	}

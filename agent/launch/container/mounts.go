@@ -100,7 +100,17 @@ func bindReadOnly(source, target string) error {
 	if err == nil && !info.IsDir() {
 		err = writeReadable(target, "")
 	}
-	return cmp.Or(err, mount(source, target, "", unix.MS_BIND, ""), mount("", target, "", unix.MS_BIND|unix.MS_REMOUNT|unix.MS_RDONLY|unix.MS_NOSUID|unix.MS_NODEV, ""))
+	flags := uintptr(unix.MS_BIND | unix.MS_REMOUNT | unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV)
+	if userns.Rootless() && isNoExec(source) {
+		flags |= unix.MS_NOEXEC
+	}
+	return cmp.Or(err, mount(source, target, "", unix.MS_BIND, ""), mount("", target, "", flags, ""))
+}
+
+// isNoExec reports whether a path is on a mount with noexec. A remount in a user namespace must repeat that flag.
+func isNoExec(path string) bool {
+	var stat unix.Statfs_t
+	return unix.Statfs(path, &stat) == nil && stat.Flags&unix.ST_NOEXEC != 0
 }
 
 // mount creates a missing target as a directory.

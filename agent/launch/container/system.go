@@ -38,7 +38,7 @@ func (s *Spec) mountSystem() error {
 
 func (s *Spec) addSystemMounts(c *specs.Spec) {
 	add := func(kind, source, target string, options ...string) {
-		options = append(options, "nosuid", "nodev", "noexec")
+		options = append(options, "nosuid", "nodev")
 		c.Mounts = append(c.Mounts, specs.Mount{Type: kind, Source: source, Destination: target, Options: options})
 	}
 	access := "rw"

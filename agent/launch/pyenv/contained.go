@@ -59,7 +59,7 @@ func (s *Store) makeContained(ctx context.Context, parent string, want Want, rep
 	a.What = "pip install " + hashes.ReplaceAllString(strings.Join(want.Pip, " "), "")
 	report(a.What)
 	dir := filepath.Join(parent, containedDir)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := errors.Join(os.MkdirAll(dir, 0o700), os.Chmod(dir, 0o755)); err != nil { //nolint:gosec // for the image's user
 		return a, yr.Wrap("make an environment", yr.DiskFailed, err)
 	}
 	version := s.placeholderVersion(want)

@@ -27,6 +27,7 @@ import (
 	"yr/agent/launch/language"
 	"yr/pkg/retry"
 	"yr/pkg/space"
+	"yr/pkg/userns"
 	"yr/pkg/yr"
 )
 
@@ -331,7 +332,7 @@ func (s *Store) create(ctx context.Context, key string, want Want, tell func(str
 		return yr.Wrap(op, yr.DiskFailed, err)
 	}
 	if err := s.fill(ctx, dir, want, tell); err != nil {
-		_ = os.RemoveAll(dir)
+		_ = userns.RemoveAll(dir)
 		return err
 	}
 	next := dir + ".link"
@@ -340,7 +341,7 @@ func (s *Store) create(ctx context.Context, key string, want Want, tell func(str
 		err = os.Rename(next, s.link(key))
 	}
 	if err != nil {
-		_ = os.RemoveAll(dir)
+		_ = userns.RemoveAll(dir)
 		_ = os.Remove(next)
 		return yr.Wrap(op, yr.DiskFailed, err)
 	}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"yr/pkg/userns"
 )
 
 // Tidy removes what was left half-made, what was not used for long, and, the longest
@@ -80,7 +82,7 @@ func (s *Store) remove(r resident) bool {
 	if os.Remove(s.link(r.key)) != nil { // from here on nobody finds it
 		return false
 	}
-	return os.RemoveAll(r.dir) == nil
+	return userns.RemoveAll(r.dir) == nil
 }
 
 // removeHalf removes a directory without a link, unless somebody is making it.
@@ -96,6 +98,6 @@ func (s *Store) removeHalf(name string) {
 	if now, err := os.Readlink(s.link(keyOf(name))); err == nil && now == name {
 		return // finished since the list was read
 	}
-	_ = os.RemoveAll(filepath.Join(s.opt.Dir, name))
+	_ = userns.RemoveAll(filepath.Join(s.opt.Dir, name))
 	_ = os.Remove(filepath.Join(s.opt.Dir, name+".link"))
 }
