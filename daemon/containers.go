@@ -37,6 +37,8 @@ func (d *Daemon) openContainment(o *launch.Options) error {
 			return tree.Close()
 		}})
 	}
+	d.images = c.Images
+	images.Configure(s.Registries)
 	o.Log.Info().Bool("cgroups", d.hasCgroups).Strs("runtimes", c.Runtimes).AnErr("missing", c.Unavailable).Msg("support for limits and containers")
 	switch {
 	case s.Limits.EnforceReservations && !d.hasCgroups:
