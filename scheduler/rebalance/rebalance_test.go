@@ -26,7 +26,7 @@ func (c *cluster) with(pool string, cores ...float64) *cluster {
 	for _, size := range cores {
 		need := map[string]float64{"CPU": max(size, -size)}
 		n.Available["CPU"] -= need["CPU"]
-		id := yr.ID{byte(len(c.instances))}
+		id := yr.ID{byte(len(c.instances))} //nolint:gosec // there are at most 48
 		c.instances = append(c.instances, yr.InstanceView{ID: id, Node: n.ID, Resources: need, Movable: size > 0})
 	}
 	c.nodes = append(c.nodes, n)
