@@ -20,6 +20,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 
 	"yr/pkg/config"
+	"yr/pkg/yr"
 )
 
 const maxRedirects = 10
@@ -53,15 +54,32 @@ func atRegistry(reference string, use func(*endpoint) error) error {
 		defer e.transport.CloseIdleConnections()
 		return use(e)
 	}
-	host := parsed.Context().RegistryStr()
+	host, failures := parsed.Context().RegistryStr(), ""
 	for _, m := range settings.Mirrors {
 		mirrored, err := name.NewRegistry(m.Registry) // normalizes the names of Docker Hub
-		if err == nil && mirrored.RegistryStr() == host && try(m.Host) == nil {
+		if err != nil || mirrored.RegistryStr() != host {
+			continue
+		}
+		err = try(m.Host)
+		if err == nil {
 			return nil
 		}
+		failures += fmt.Sprintf(". At its mirror %s, %s", m.Host, yr.Reason(explain(reference, err)))
 	}
-	return try(host)
+	err = try(host)
+	if err != nil && failures != "" {
+		return &mirroredError{err, failures}
+	}
+	return err
 }
+
+// mirroredError is the error of a registry whose mirrors have failed as well.
+type mirroredError struct {
+	error
+	mirrors string // a sentence for each
+}
+
+func (e *mirroredError) Unwrap() error { return e.error }
 
 func newEndpoint(settings *config.Registries, host string, image name.Reference) (*endpoint, error) {
 	var options []name.Option

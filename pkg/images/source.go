@@ -98,6 +98,10 @@ func fromArchive(path, scratch string) (v1.Image, error) {
 // explain adds a remedy to the error of a pull.
 func explain(reference string, err error) error {
 	op := fmt.Sprintf("image %.300s", reference)
+	if mirrored, ok := errors.AsType[*mirroredError](err); ok {
+		own := explain(reference, mirrored.error)
+		return yr.E(op, yr.CodeOf(own), "%s%s", yr.Reason(own), mirrored.mirrors)
+	}
 	response, _ := errors.AsType[*transport.Error](err)
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	_, lacksTLS := errors.AsType[tls.RecordHeaderError](err)
