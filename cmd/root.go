@@ -21,7 +21,7 @@ import (
 	"yr/pkg/discovery"
 	"yr/pkg/userns"
 	"yr/pkg/yr"
-	"yr/workloads/command"
+	contained "yr/workloads/command"
 	"yr/workloads/sandboxes/guest"
 )
 
@@ -56,7 +56,7 @@ func Main(name string, args []string, version string) int {
 	case name == yr.SandboxProgram:
 		return report(guest.Main(args))
 	case name == yr.CommandProgram:
-		return report(command.Main(args))
+		return report(contained.Main(args))
 	case name == userns.Program:
 		return report(userns.Main())
 	case len(args) == 1 && args[0] == container.ProbeCommand:

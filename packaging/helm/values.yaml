@@ -65,6 +65,8 @@ spawnHosts: {}
 masters:
   # 1, 3 or 5. It cannot be changed in a release that is installed.
   replicas: 3
+  # As agents.containers.
+  containers: false
   # Kubernetes refuses to change these two in a release that is installed. Resize each PersistentVolumeClaim instead.
   storage: 10Gi
   storageClass: ""

@@ -41,6 +41,7 @@ def start(home, busybox, monkeypatch):
             script += "".join(f"; echo $$ >{group}/cgroup.procs" for group in delegate(stack, folder.name))
         before = ["unshare", "--mount", "sh", "-ec", script + '; exec "$@"', "sh", *user]
         settings = {"containers.default_image": busybox, "containers.host_dirs": [str(folder / "public")]}
+        settings["registries.mirrors"] = [f"127.0.0.1:1={busybox.partition('/')[0]}"]
         node = Node(folder / "node", IP, settings, binary=shutil.copy(BINARY, folder), before=before)
         stack.callback(node.stop)
         for name, value in {"YR_SERVER_ADDRESS": f"{IP}:8888", "YR_TOKEN": node.token("a"), "YR_TLS": "0"}.items():
@@ -78,6 +79,10 @@ def accounts(ranges):
 def test_an_ordinary_user(start, busybox):
     node = start(accounts(f"ada:{FIRST_ID}:65536\n"), user=AS_ADA)
     assert "runc ran a container with a network" in node.container_findings()
+    node.yr("images", "pull", "127.0.0.1:1/test:busybox")
+    assert [file.stat().st_uid for file in node.data.rglob("busybox")] == [FIRST_ID]
+    node.yr("images", "remove", "127.0.0.1:1/test:busybox")
+    assert not list(node.data.rglob("busybox"))
     with Sandbox(memory=256, network=NetworkPolicy.block()) as box:
         assert "gVisor" in box.commands.run("dmesg").stdout
     with Sandbox(runtime="runc", memory=128) as box:

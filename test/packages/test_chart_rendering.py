@@ -50,6 +50,15 @@ def test_a_master_serves_until_the_previous_one_has_settled(value, seconds):
     assert pod["terminationGracePeriodSeconds"] == seconds + 120 + 45
 
 
+def test_only_the_role_with_containers_is_privileged():
+    def context(kind, *values):
+        return pod_of(kind, *values)["containers"][0]["securityContext"]
+
+    agent = context("Deployment", "agents.containers=true")
+    assert (agent["privileged"], agent["runAsUser"], agent["runAsNonRoot"]) == (True, 0, False)
+    assert "privileged" not in {**context("Deployment"), **context("StatefulSet", "agents.containers=true")}
+
+
 @pytest.fixture
 def api(tmp_path):
     """A read-only stand-in for the Kubernetes API. Yields its objects by path, and its kubeconfig."""

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -68,6 +69,12 @@ func (g *Group) UnmarshalJSON(text []byte) error {
 
 // IsV2 reports whether the machine uses cgroup v2.
 func (g *Group) IsV2() bool { return g.tree.v2 }
+
+// Command returns a command that enters a v2 group before its program starts.
+func (g *Group) Command(args []string) *exec.Cmd {
+	enter := []string{"-c", `echo 0 >"$0/cgroup.procs" && exec "$@"`, g.dirs[0]}
+	return exec.Command("sh", append(enter, args...)...)
+}
 
 // RuntimePath is the group's cgroupsPath in the configuration of an OCI runtime.
 func (g *Group) RuntimePath() string {

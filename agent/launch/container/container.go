@@ -151,6 +151,9 @@ func (s *Spec) run(run func(*exec.Cmd) error) (int, error) {
 		cmd.Args = append(cmd.Args, "--log", filepath.Join(bundle, "runc.log"))
 	}
 	if s.Runtime == GVisor {
+		if userns.Rootless() && s.Group.IsV2() { // runsc would write to the machine's root cgroup
+			cmd = s.Group.Command(append(cmd.Args, "--ignore-cgroups"))
+		}
 		cmd.Args = append(cmd.Args, "--host-uds=open", "--overlay2=none")
 		if s.BlockNetwork {
 			cmd.Args = append(cmd.Args, "--network=none")

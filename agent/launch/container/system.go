@@ -48,7 +48,7 @@ func (s *Spec) addSystemMounts(c *specs.Spec) {
 	for _, name := range []string{"resolv.conf", "hosts"} {
 		add("bind", filepath.Join(etcSource, name), "/etc/"+name, "bind", access)
 	}
-	if s.Runtime == GVisor { // it has its own /sys, and shows the memory limit as the size of the machine
+	if s.Runtime == GVisor { // it has its own /sys
 		return
 	}
 	add("bind", sysSource, "/sys", "bind", "ro")
