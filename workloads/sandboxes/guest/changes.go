@@ -3,6 +3,7 @@ package guest
 import (
 	"cmp"
 	"compress/gzip"
+	"errors"
 	"io"
 	"io/fs"
 	"net/http"
@@ -15,13 +16,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A snapshot is an image layer with the differences between the sandbox's files and its image.
+// Snapshots in the format of 0.2.0: an image layer with the differences between the sandbox's files and its image.
 
 // mounted are the paths that do not belong to the sandbox's own file system.
 var mounted = []string{"/proc", "/sys", "/dev", "/.yr", "/etc/hosts", "/etc/resolv.conf"}
 
 // exportChanges stops all other processes meanwhile, so that the files are those of one moment.
 func (g *guest) exportChanges(w http.ResponseWriter, _ *http.Request) {
+	if g.kept { // a node of 0.2.0 would make a second sandbox with this ID
+		fail(w, errors.New("this sandbox was made by a newer release; send the request to an upgraded node"))
+		return
+	}
 	g.children.mu.Lock()
 	defer g.children.mu.Unlock()
 	_ = unix.Kill(-1, unix.SIGSTOP) // Main has checked that this is process 1 of a pid namespace

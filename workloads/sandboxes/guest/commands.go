@@ -20,6 +20,10 @@ const (
 	maxTotalOutput = 16 << 20 // of those commands
 	entrypointID   = "entrypoint"
 	inputTimeout   = 30 * time.Second
+
+	// For a timeout above this many seconds, openyuanrong-sandbox runs a timer of its own, and discards the output when
+	// that fires. Such a command therefore ends clientLead seconds earlier.
+	clientPollsAbove, clientLead = 30, 0.5
 )
 
 var errNoCommand = errors.New("the sandbox has no such command; it may have ended long ago")
@@ -51,6 +55,7 @@ type command struct {
 	started        time.Time
 	stdout, stderr capture
 	cancel         chan struct{} // has room for one request to kill
+	ofEarlierRun   bool          // its pid means nothing now
 
 	finished        chan struct{} // closed when the next fields are set
 	status, message string
@@ -84,15 +89,17 @@ func (g *guest) launch(a *arguments) (*command, error) {
 	return c, nil
 }
 
-// withoutOldest drops the finished commands that exceed the bounds.
+// withoutOldest drops the commands that have finished first, until the others are within the bounds.
 func withoutOldest(commands []*command) []*command {
-	count, size := 0, 0
-	for i, c := range slices.Backward(commands) {
-		if c.id != entrypointID && await(c.finished, 0) {
-			count, size = count+1, size+c.stdout.text.Len()+c.stderr.text.Len()
-			if count > maxFinished || size > maxTotalOutput {
-				commands = slices.Delete(commands, i, i+1)
-			}
+	finished := slices.DeleteFunc(slices.Clone(commands), func(c *command) bool {
+		return c.id == entrypointID || !await(c.finished, 0)
+	})
+	slices.SortFunc(finished, func(a, b *command) int { return b.finishedAt.Compare(a.finishedAt) })
+	size := 0
+	for i, c := range finished {
+		size += c.stdout.text.Len() + c.stderr.text.Len()
+		if i == maxFinished || size > maxTotalOutput {
+			return slices.DeleteFunc(commands, func(c *command) bool { return slices.Contains(finished[i:], c) })
 		}
 	}
 	return commands
@@ -103,10 +110,10 @@ func (c *command) supervise(timeout time.Duration, memoryMB string) {
 	case <-c.exited:
 	case <-c.cancel:
 		c.status = "KILLED"
-		c.kill()
+		c.killAll()
 	case <-time.After(timeout):
 		c.status, c.message = "TIMED_OUT", fmt.Sprintf("the command timed out after %v", timeout)
-		c.kill()
+		c.killAll()
 	}
 	<-c.done
 	if c.status == "" && c.code == signaled+int(syscall.SIGKILL) {
@@ -158,6 +165,9 @@ func (g *guest) execCommand(a *arguments) (result, error) {
 }
 
 func (g *guest) startCommand(a *arguments) (result, error) {
+	if a.Timeout > clientPollsAbove {
+		a.Timeout -= clientLead
+	}
 	c, err := g.launch(a)
 	if err != nil {
 		return nil, err
@@ -168,6 +178,10 @@ func (g *guest) startCommand(a *arguments) (result, error) {
 // getCommand returns a command with its output, or with a wait_timeout waits for its end and leaves the output out.
 func (g *guest) getCommand(a *arguments) (result, error) {
 	c := g.find(a)
+	if c == nil && g.interrupted != "" { // on NOT_FOUND, the client would ask again until its timeout
+		message := "the sandbox has no such command since its restart: " + g.interrupted
+		return result{"command_id": a.CommandID, "status": "FAILED", "exit_code": -1, "error_message": message}, nil
+	}
 	if c == nil {
 		return result{"status": "NOT_FOUND"}, errNoCommand
 	}
@@ -194,7 +208,9 @@ func (g *guest) killCommand(a *arguments) (result, error) {
 		return result{"killed": false}, errNoCommand
 	}
 	if await(c.exited, 0) {
-		c.kill() // what it has left in the background
+		if !c.ofEarlierRun {
+			c.killAll() // what it has left in the background
+		}
 		return result{"killed": false}, nil
 	}
 	select {

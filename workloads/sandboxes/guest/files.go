@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"syscall"
 
 	"github.com/moby/go-archive"
 	"github.com/moby/go-archive/compression"
@@ -62,14 +63,39 @@ func exists(path string) bool {
 func fileExists(a *arguments) (result, error) { return result{"exists": exists(a.Path)}, nil }
 
 func makeDir(a *arguments) (result, error) {
-	return result{"created": !exists(a.Path)}, os.MkdirAll(a.Path, dirMode)
+	return result{"created": !exists(a.Path)}, makeDirs(a.Path)
 }
 
 func renameFile(a *arguments) (result, error) {
-	if err := os.Rename(a.OldPath, a.NewPath); err != nil {
+	err := os.Rename(a.OldPath, a.NewPath)
+	if errors.Is(err, syscall.EXDEV) { // a directory of the image, or another mount
+		err = moveByCopy(filepath.Clean(a.OldPath), filepath.Clean(a.NewPath))
+	}
+	if err != nil {
 		return nil, err
 	}
 	return entry(a.NewPath)
+}
+
+func moveByCopy(from, to string) error {
+	staging, err := os.MkdirTemp(filepath.Dir(to), ".move-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(staging)
+	name := filepath.Base(from)
+	content, err := archive.TarWithOptions(filepath.Dir(from), &archive.TarOptions{IncludeFiles: []string{name}})
+	if err != nil {
+		return err
+	}
+	defer content.Close()
+	if err := archive.Untar(content, staging, &archive.TarOptions{BestEffortXattrs: true}); err != nil {
+		return err
+	}
+	if err := os.Rename(filepath.Join(staging, name), to); err != nil {
+		return err
+	}
+	return os.RemoveAll(from)
 }
 
 // partialFile returns the file of a resumable upload, and its size.
@@ -87,7 +113,11 @@ func upload(r *http.Request) (result, error) {
 	query := r.URL.Query()
 	path, flags := query.Get("path"), os.O_TRUNC
 	if query.Get("type") == "tar" {
-		return result{"path": path}, cmp.Or(os.MkdirAll(path, dirMode), archive.Untar(r.Body, path, &archive.TarOptions{NoLchown: true}))
+		options := &archive.TarOptions{NoLchown: imageUser == nil}
+		if imageUser != nil {
+			options.ChownOpts = &archive.ChownOpts{UID: int(imageUser.Uid), GID: int(imageUser.Gid)}
+		}
+		return result{"path": path}, cmp.Or(makeDirs(path), archive.Untar(r.Body, path, options))
 	}
 	if query.Has("append") {
 		flags = os.O_APPEND
@@ -99,12 +129,16 @@ func upload(r *http.Request) (result, error) {
 		}
 		path, flags = partial, os.O_APPEND
 	}
-	if err := os.MkdirAll(filepath.Dir(path), dirMode); err != nil {
+	if err := makeDirs(filepath.Dir(path)); err != nil {
 		return nil, err
 	}
+	isNew := !exists(path)
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|flags, fileMode)
 	if err != nil {
 		return nil, err
+	}
+	if isNew {
+		giveToUser(file)
 	}
 	_, err = io.Copy(file, r.Body)
 	if mode, absent := strconv.ParseUint(query.Get("permissions"), 8, 9); absent == nil {

@@ -5,30 +5,41 @@
 package guest
 
 import (
+	"bufio"
 	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
 	"os/signal"
 	"runtime"
+	"runtime/debug"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
+	"unicode/utf8"
 )
 
 // The variables with which a sandbox's creator configures the guest. Commands do not inherit them.
 const (
 	TicketVariable = "YR_SANDBOX_TICKET" // is returned by the action "describe"
 	MemoryVariable = "YR_SANDBOX_MEMORY" // the limit in MB, for messages
+	// KeptVariable is set if the node keeps the sandbox's disk.
+	KeptVariable = "YR_SANDBOX_KEPT"
+	// InterruptedVariable says why the previous run has ended, if commands may have been running then.
+	InterruptedVariable = "YR_SANDBOX_INTERRUPTED"
 )
 
 const (
 	maxResponses = 64 // that are kept for repeated requests
 	spareThreads = 8
+	// softMemoryLimit makes the collector return the memory of large responses, which counts against the sandbox.
+	softMemoryLimit = 48 << 20
 )
 
 // Request asks for an action.
@@ -70,15 +81,21 @@ type guest struct {
 	actions                            map[string]func(*arguments) (result, error)
 	shells, attached                   sync.Map    // *shell and *attachment, by ID
 	restored                           atomic.Bool // a snapshot has been applied
+	unsaved                            atomic.Bool // the results of commands could not be written to the disk
+	kept                               bool        // see KeptVariable
+	interrupted                        string      // see InterruptedVariable
+	resolver                           string      // resolverFiles at the start
+	tunnels                            *tunnels
 
 	mu        sync.Mutex
-	commands  []*command // oldest first
-	responses []response // likewise
+	commands  []*command  // oldest first
+	responses []*response // likewise
 }
 
 type response struct {
 	requestID string
 	get       func() result
+	size      int // of the output in the result, once that is known
 }
 
 // Main serves a sandbox until its node ends it. The arguments are the directory of the unchanged image, the image's
@@ -94,7 +111,14 @@ func Main(args []string) error {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT) // survive `kill 1`
 	reserveThreads()
 	g.children.reap()
-	t := &tunnels{accepted: make(chan net.Conn)}
+	debug.SetMemoryLimit(softMemoryLimit)
+	imageUser = parseUser(takeVariable(userVariable))
+	g.kept, g.interrupted = takeVariable(KeptVariable) != "", takeVariable(InterruptedVariable)
+	g.loadCommands()
+	g.resolver = resolverFiles()
+	_ = os.Remove("/tmp/.yr-placeholder") // it has kept gVisor from putting /tmp into memory
+	t := &tunnels{guest: g, accepted: make(chan net.Conn), used: make(chan struct{}, 1), lastUsed: time.Now()}
+	g.tunnels = t
 	go func() { _ = (&http.Server{Handler: g.routes(), ReadHeaderTimeout: time.Minute}).Serve(t) }()
 	return serveNode(t)
 }
@@ -124,8 +148,9 @@ func reserveThreads() {
 func (g *guest) routes() http.Handler {
 	g.actions = map[string]func(*arguments) (result, error){
 		"describe": func(*arguments) (result, error) {
-			return result{"ticket": g.ticket, "digest": g.digest, "node": os.Getenv("NODE_ID"), "restored": g.restored.Load()}, nil
+			return result{"ticket": g.ticket, "digest": g.digest, "node": os.Getenv("NODE_ID"), "restored": g.restored.Load(), "kept": g.kept}, nil
 		},
+		"keepalive": func(*arguments) (result, error) { return nil, nil },
 		"process.capabilities": func(*arguments) (result, error) {
 			return result{"protocol_version": 1, "capabilities": []string{"stable-command-id", "recoverable-command-result", "multiplexed-command-watch"}}, nil
 		},
@@ -143,6 +168,7 @@ func (g *guest) routes() http.Handler {
 	mux.Handle("POST /upload/commit", jsonHandler(commitUpload))
 	mux.Handle("POST /changes", jsonHandler(g.applyChanges))
 	mux.HandleFunc("GET /changes", g.exportChanges)
+	mux.HandleFunc("GET /freeze", g.freeze)
 	mux.HandleFunc("GET /download", download)
 	mux.HandleFunc("GET /terminal", g.terminal)
 	return mux
@@ -155,8 +181,37 @@ func jsonHandler(f func(*http.Request) (result, error)) http.HandlerFunc {
 			fail(w, err)
 			return
 		}
-		_ = json.NewEncoder(w).Encode(v)
+		writeResult(w, v)
 	}
+}
+
+// writeResult encodes output in pieces, because the JSON of binary data is six times as large.
+func writeResult(w io.Writer, v result) {
+	out := bufio.NewWriterSize(w, MaxData)
+	separator := ""
+	_ = out.WriteByte('{')
+	for key, value := range v {
+		fmt.Fprintf(out, "%s%q:", separator, key)
+		separator = ","
+		text, isText := value.(string)
+		if !isText {
+			_ = json.NewEncoder(out).Encode(value)
+			continue
+		}
+		_ = out.WriteByte('"')
+		for text != "" {
+			n := min(len(text), MaxData)
+			for n < min(len(text), MaxData+utf8.UTFMax) && !utf8.RuneStart(text[n]) {
+				n++
+			}
+			quoted, _ := json.Marshal(text[:n])
+			_, _ = out.Write(quoted[1 : len(quoted)-1])
+			text = text[n:]
+		}
+		_ = out.WriteByte('"')
+	}
+	_ = out.WriteByte('}')
+	_ = out.Flush()
 }
 
 func fail(w http.ResponseWriter, err error) {
@@ -178,6 +233,9 @@ func (g *guest) invoke(r *http.Request) (result, error) {
 	action := g.actions[request.Action]
 	if action == nil {
 		return nil, fmt.Errorf("the action %.80q is not offered; docs/sandboxes.md lists what is", request.Action)
+	}
+	if request.Action == "process.get" || request.Action == "shell.poll" || request.Action == "file.list" {
+		request.RequestID = "" // these change nothing, and their results are large
 	}
 	return g.once(request.RequestID, func() result {
 		v, err := action(&args)
@@ -206,9 +264,35 @@ func (g *guest) once(requestID string, run func() result) func() result {
 			return r.get
 		}
 	}
-	get := sync.OnceValue(run)
-	g.responses = append(g.responses[max(0, len(g.responses)+1-maxResponses):], response{requestID, get})
-	return get
+	r := &response{requestID: requestID}
+	r.get = sync.OnceValue(func() result {
+		v := run()
+		g.boundResponses(r, v)
+		return v
+	})
+	g.responses = append(slices.Delete(g.responses, 0, max(0, len(g.responses)+1-maxResponses)), r)
+	return r.get
+}
+
+// boundResponses records the size of a new result, and forgets the oldest output beyond maxTotalOutput.
+func (g *guest) boundResponses(newest *response, v result) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	stdout, _ := v["stdout"].(string)
+	stderr, _ := v["stderr"].(string)
+	newest.size = len(stdout) + len(stderr)
+	total := 0
+	for _, r := range slices.Backward(g.responses) {
+		total += r.size
+		if total > maxTotalOutput && r.size > 0 {
+			r.size, r.get = 0, forgottenResult
+		}
+	}
+}
+
+func forgottenResult() result {
+	const text = "this request has been run already, and its output is no longer kept"
+	return result{"exit_code": -1, "stderr": text, "error": text}
 }
 
 func seconds(n float64) time.Duration { return time.Duration(min(n, 1e9) * float64(time.Second)) }

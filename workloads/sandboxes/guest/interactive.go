@@ -63,6 +63,11 @@ func (g *guest) attach(a *arguments) (result, error) {
 	}
 	id := rand.Text()
 	g.attached.Store(id, c)
+	go func() {
+		if !await(c.exited, a.timeout()) {
+			c.killAll()
+		}
+	}()
 	return result{"number": id}, nil
 }
 
@@ -74,6 +79,7 @@ func (g *guest) attachedInput(a *arguments) (result, error) {
 	}
 	if a.Kill {
 		g.attached.Delete(a.CommandID)
+		c.killAll()
 		c.abandon()
 	}
 	c.resize(a.Rows, a.Columns)

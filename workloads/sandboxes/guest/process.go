@@ -31,6 +31,7 @@ type children struct {
 
 type process struct {
 	pid      int
+	mark     uint64 // see descendants.go
 	input    *os.File
 	outputs  []*os.File
 	terminal bool
@@ -73,7 +74,10 @@ func (c *children) start(a *arguments, stdout, stderr io.Writer) (*process, erro
 	if len(a.Argv) == 0 {
 		return nil, errors.New("there is no command to run")
 	}
-	p := &process{terminal: a.Terminal != "", exited: make(chan struct{}), done: make(chan struct{})}
+	if info, err := os.Stat(cmp.Or(a.Cwd, "/")); err != nil || !info.IsDir() {
+		return nil, fmt.Errorf("the working directory %s does not exist in the sandbox; create it first", a.Cwd)
+	}
+	p := &process{mark: newMark(), terminal: a.Terminal != "", exited: make(chan struct{}), done: make(chan struct{})}
 	cmd := exec.Command(a.Argv[0], a.Argv[1:]...)
 	cmd.Dir, cmd.Env, cmd.SysProcAttr = a.Cwd, os.Environ(), &syscall.SysProcAttr{Setsid: true, Setctty: p.terminal}
 	for name, value := range a.Envs {
@@ -89,6 +93,11 @@ func (c *children) start(a *arguments, stdout, stderr io.Writer) (*process, erro
 	if err == nil {
 		p.resize(a.Rows, a.Columns)
 		cmd.Stdin, cmd.Stdout, cmd.Stderr = theirs[0], theirs[1], theirs[2]
+		cmd.SysProcAttr.Credential = imageUser
+		for _, stream := range theirs {
+			giveToUser(stream) // so that /dev/stdout can be opened
+		}
+		markChildren(p.mark)
 		err = cmd.Start()
 	}
 	if errors.Is(err, unix.EAGAIN) {

@@ -38,7 +38,12 @@ type shellOutput struct {
 	code int
 }
 
-const codeDigits = 3
+const (
+	codeDigits = 3
+	// The markers go to copies of the shell's first streams, because a command may redirect the streams for good.
+	shellPrologue = "exec 7>&1 8>&2\n"
+	shellLine     = "ulimit -S -m %d 2>/dev/null || :; command eval '%s' </dev/null 7>&- 8>&-; %[3]s $? >&7; %[3]s 0 >&8\n"
+)
 
 func (s *shellStream) Write(p []byte) (int, error) {
 	s.pending = append(s.pending, p...)
@@ -88,7 +93,8 @@ func (g *guest) createShell(a *arguments) (_ result, err error) {
 		s.kill()
 		return nil, fmt.Errorf("the shell %q exists already; close it first", a.SessionID)
 	}
-	return nil, nil
+	_, err = s.input.WriteString(shellPrologue)
+	return nil, err
 }
 
 func (g *guest) closeShell(a *arguments) (result, error) {
@@ -103,7 +109,7 @@ func (g *guest) inShell(action func(*shell, *arguments) (result, error)) func(*a
 		found, _ := g.shells.Load(a.SessionID)
 		s, ok := found.(*shell)
 		if !ok {
-			return result{"status": "error"}, fmt.Errorf("the sandbox has no shell %q; create one", a.SessionID)
+			return result{"status": "error"}, fmt.Errorf("the sandbox has no shell %q, and a pause ends all shells; create one", a.SessionID)
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -118,30 +124,40 @@ func (s *shell) run(a *arguments) (result, error) {
 	if s.finished != nil && !await(s.finished, 0) {
 		return nil, errors.New("the shell still runs a command; poll it first")
 	}
-	s.finished = make(chan struct{})
+	s.finished, s.mark = make(chan struct{}), newMark()
 	go func() {
 		s.outcome = s.collect(a.timeout())
 		close(s.finished)
 	}()
 	marker := s.streams[0].marker // printed in two parts, so that `set -x` does not show it
-	_, err := fmt.Fprintf(s.input, "command eval '%s' </dev/null; %[2]s $?; %[2]s 0 >&2\n",
-		strings.ReplaceAll(a.Command, "'", `'\''`), "printf %s%s%03d "+marker[:1]+" "+marker[1:])
+	_, err := fmt.Fprintf(s.input, shellLine,
+		s.mark/markUnit, strings.ReplaceAll(a.Command, "'", `'\''`), "printf %s%s%03d "+marker[:1]+" "+marker[1:])
 	return nil, err
 }
 
 func (s *shell) collect(timeout time.Duration) result {
 	var parts [2]shellOutput
-	expired := time.After(timeout)
+	killed := make(chan struct{})
+	timer := time.AfterFunc(timeout, func() {
+		defer close(killed)
+		s.killAll()
+	})
 	for i := range parts {
 		select {
 		case parts[i] = <-s.streams[i].parts:
 		case <-s.done:
-			parts[i] = shellOutput{s.streams[i].take(), s.code}
-		case <-expired:
-			s.kill()
-			<-s.exited
-			return result{"status": "error", "error": fmt.Sprintf("the command timed out after %v, and its shell was ended", timeout)}
+			select {
+			case parts[i] = <-s.streams[i].parts:
+			default:
+				parts[i] = shellOutput{s.streams[i].take(), s.code}
+			}
 		}
+	}
+	if !timer.Stop() {
+		<-killed
+		<-s.exited
+		parts[0].code = -1
+		parts[1].text += fmt.Sprintf("the command timed out after %v, and its shell was ended", timeout)
 	}
 	// The client drops the first line, which it takes for a terminal's echo.
 	return result{"status": "done", "stdout": "\n" + parts[0].text, "stderr": parts[1].text, "exit_code": cmp.Or(parts[0].code, parts[1].code)}
