@@ -31,6 +31,10 @@ func SubmitJob(ctx context.Context, c *client.Client, opt SubmitOptions, out *Ou
 	if err != nil {
 		return 0, err
 	}
+	if len(v.Mounts) != len(opt.Mounts) {
+		return 0, yr.E("submit", yr.VersionMismatch,
+			"this node is too old for --mount, and runs the job without; type `yr job stop %s`, and upgrade the node", v.ID)
+	}
 	if opt.NoWait {
 		return 0, out.Value(v, func() { out.Printf("%s\n", v.ID) })
 	}

@@ -91,6 +91,7 @@ func (a *app) jobSubmit() *cobra.Command {
 	flags.StringVar(&opt.Code.Source, "working-dir", "", "a `folder` or zip to upload and run in, or the URI of a package")
 	codeFlags(flags, &opt.Code)
 	flags.StringVar(&opt.Image, "image", "", "run in a container of this `image`")
+	flags.Func("mount", "with --image, mount a directory of the node, as `SOURCE:TARGET[:rw]`; may be repeated", addMount(&opt.Mounts))
 	envFlags(c, &variables, "a variable of the job's environment")
 	flags.StringVar(&opt.ID, "id", "", "the job's `ID` (default: app- and a UUID)")
 	flags.StringVar((*string)(&opt.Tenant), "tenant", "", "the `tenant` whose job it is")

@@ -43,9 +43,7 @@ func readRootfs(extensions map[string]string, env *launch.RuntimeEnv) error {
 	c.Runtime, c.WorkDir, c.ReadOnly = cmp.Or(rootfs.Runtime, c.Runtime), cmp.Or(rootfs.WorkDir, c.WorkDir), c.ReadOnly || rootfs.ReadOnly
 	c.User = cmp.Or(rootfs.User, c.User)
 	for _, m := range rootfs.Mounts {
-		if !m.ReadOnly {
-			return yr.E(op, yr.ParamInvalid, "writable mounts are not offered; set readonly for %.200q", m.Source)
-		}
+		m.Writable = !m.ReadOnly
 		c.Mounts = append(c.Mounts, m.Mount)
 	}
 	env.Image, env.Container = cmp.Or(env.Image, rootfs.ImageURL), c

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 
 	"golang.org/x/sys/unix"
 
@@ -63,7 +62,7 @@ func (l *Launcher) runBuilder(ctx context.Context, s *container.Spec, limits cgr
 	defer read.Close()
 	defer context.AfterFunc(ctx, func() { _ = read.Close() })()
 	s.Stdout, s.Stderr = write, write
-	_, err = container.Start(ctx, s, func(cmd *exec.Cmd) error { return l.run(ctx, cmd) })
+	_, err = l.startWithLayer(ctx, builder, s)
 	_ = write.Close()
 	_, interrupted := io.Copy(output, read)
 	if s.Group.OOMKilled() {

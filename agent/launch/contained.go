@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"yr/agent/launch/container"
 	"yr/agent/launch/language"
+	"yr/agent/launch/layer"
 	"yr/pkg/config"
 	"yr/pkg/images"
 	"yr/pkg/packages"
@@ -28,7 +28,7 @@ const (
 	codeDir     = language.ContainerDir + "/code"
 	programDir  = language.ContainerDir + "/program"
 	defaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-	minDiskMB   = 8
+	minDiskMB   = layer.MinMB
 )
 
 // Containers configure workers in images. Runtimes has only the usable ones.
@@ -103,10 +103,13 @@ func (o *Containers) confine(spec *Spec, want *RuntimeEnv) (*Confinement, error)
 		return nil, refuseContainer("uv and conda are not offered in a container; use pip, or install the packages in the image")
 	case want.SharedDir != nil, want.OwnDir != nil:
 		return nil, refuseContainer("shared_dir and DELEGATE_DIRECTORY_INFO are not offered in a container; write to its own file system")
+	case c.Disk != "" && spec.Language != yr.SandboxLanguage:
+		return nil, refuseContainer("only a sandbox has a kept disk; leave disk out")
 	case spec.NeedsHost != "":
 		return nil, refuseContainer("%s are not offered in a container; leave them out, or use a plain worker", spec.NeedsHost)
-	case c.DiskMB != 0 && (c.DiskMB < minDiskMB || c.DiskMB > cmp.Or(o.DiskMB, 1<<30)):
-		return nil, refuseContainer("a disk of %d MB is not offered; ask for at least %d and at most values.containers.disk_mb (%d)", c.DiskMB, minDiskMB, o.DiskMB)
+	}
+	if err := layer.CheckSize(c.DiskMB, o.DiskMB); err != nil && c.Disk == "" {
+		return nil, err
 	}
 	name, _, _ := strings.Cut(image, "@")
 	if path, ok := strings.CutPrefix(name, images.ArchivePrefix); ok && name != o.DefaultImage {
@@ -145,7 +148,7 @@ func (l *Launcher) prepareContainer(ctx context.Context, w *worker, want *Runtim
 	if name := lang.Name(); c.Container.Runtime == container.GVisor && (name == "cpp" || name == "java") { // they share a page with the daemon
 		return nil, refuseContainer("workers in %s are not offered under runsc; use runc", name)
 	}
-	if err := l.opt.Space.For(l.opt.Containers.Dir).AdmitFiles(maxGrowth); err != nil {
+	if err := l.opt.Space.For(l.opt.Containers.Dir).AdmitFiles(maxGrowth); err != nil && c.Container.Disk == "" { // a sandbox may delete files
 		return nil, yr.Wrap("start container", yr.DiskFull, err)
 	}
 	image, err := l.opt.Containers.Images.Get(ctx, c.Image, func(line string) { l.tellWaiting(w, line) })
@@ -199,6 +202,12 @@ func (l *Launcher) mountCode(ctx context.Context, w *worker, want *RuntimeEnv, s
 		}
 	}
 	for _, m := range requested {
+		if shared, err := o.sharedMount(m); err != nil {
+			return err
+		} else if shared.Source != "" {
+			s.Shared = append(s.Shared, shared)
+			continue
+		}
 		source, err := o.hostPath(m.Source)
 		if err != nil {
 			return err
@@ -262,7 +271,7 @@ func (l *Launcher) runContainer(ctx context.Context, w *worker, s *container.Spe
 	l.registerServiceLog(w)
 	ctx, cancel := context.WithTimeout(ctx, l.opt.StartTimeout)
 	defer cancel()
-	pid, err := container.Start(ctx, s, func(cmd *exec.Cmd) error { return l.run(ctx, cmd) })
+	pid, err := l.startWithLayer(ctx, w, s)
 	if err != nil {
 		w.finishOutput()
 		output := lastOutput(&w.order)
@@ -340,6 +349,7 @@ func (l *Launcher) removeContainer(w *worker) {
 		w.stopServing()
 	}
 	w.finishOutput()
+	w.layer.Release()
 	_ = w.packages.Close() // it may be nil
 	if w.confinement.Digest != "" {
 		l.opt.Containers.Images.Release(w.confinement.Digest)

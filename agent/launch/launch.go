@@ -22,6 +22,7 @@ import (
 
 	"yr/agent/launch/cgroup"
 	"yr/agent/launch/language"
+	"yr/agent/launch/layer"
 	"yr/agent/launch/memory"
 	"yr/pkg/config"
 	"yr/pkg/descriptors"
@@ -122,6 +123,8 @@ type Launcher struct {
 
 	refilling sync.Mutex // held from counting spares until a new one is among them; before mu
 
+	layers         *layer.Store
+	layersOnce     sync.Once // opens layers
 	containerWatch sync.Once // starts watchContainerDisks with the first container
 
 	warnedOfShortage time.Time // owned by watchMemory
@@ -168,6 +171,7 @@ func (l *Launcher) Open(context.Context) error {
 	l.oom = newOOMCounter()
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.dirs.inherit()
+	l.Layers() // retains the images of sandboxes before any is evicted
 	l.removeLeftovers()
 	l.running.Go(l.sweep)
 	l.running.Go(l.patrol)
@@ -336,6 +340,7 @@ func (l *Launcher) Adopt(id yr.ID, pid int) error {
 	if w.confinement != nil && l.opt.Cgroups != nil {
 		l.opt.Containers.Images.Retain(w.confinement.Digest)
 		w.retainPackages()
+		l.adoptLayer(w)
 		if err := errors.Join(l.serveContainer(w), l.copyOutput(w)); err != nil {
 			w.why = "its container's socket or output could not be opened again: " + err.Error()
 			w.kill()

@@ -12,6 +12,7 @@ import (
 
 	"yr/agent/launch/cgroup"
 	"yr/agent/launch/language"
+	"yr/agent/launch/layer"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )
@@ -52,6 +53,7 @@ type worker struct {
 	groupMu      sync.Mutex // orders changes of the cgroup before its removal
 	groupRemoved bool
 	confinement  *Confinement // nil for a plain process
+	layer        *layer.Layer // of the container
 	packages     *os.File     // Confinement.Packages, locked
 	stopServing  func()       // closes its container's sockets
 	stopCopying  []func()     // for each pipe of its container's output

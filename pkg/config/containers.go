@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"path/filepath"
 	"slices"
+	"time"
 )
 
 // Limits says how cgroups limit workers.
@@ -15,14 +16,16 @@ type Limits struct {
 
 // Containers says how workers run in images.
 type Containers struct {
-	Runtimes       []string // that workers may use; the first that is installed is the default
-	DefaultImage   string
-	Subnet         netip.Prefix // of each container's network; the zero value: chosen by the node's routes
-	IsolateTenants bool
-	HostDirs       []string // that containers may mount, and that may hold OCI archives
-	DiskMB         int64
-	CacheBytes     int64
-	MaxImageBytes  int64
+	Runtimes         []string // that workers may use; the first that is installed is the default
+	DefaultImage     string
+	Subnet           netip.Prefix // of each container's network; the zero value: chosen by the node's routes
+	IsolateTenants   bool
+	HostDirs         []string // that containers may mount, and that may hold OCI archives
+	WritableDirs     []string // that containers may also write to
+	SandboxRetention time.Duration
+	DiskMB           int64
+	CacheBytes       int64
+	MaxImageBytes    int64
 }
 
 func (r *reader) limits() Limits {
@@ -36,13 +39,15 @@ func (r *reader) limits() Limits {
 func (r *reader) containers() Containers {
 	key := func(name string) []string { return []string{"values", "containers", name} }
 	c := Containers{
-		Runtimes:       r.texts(key("runtimes")...),
-		DefaultImage:   r.text(key("default_image")...),
-		IsolateTenants: r.truth(key("isolate_tenants")...),
-		HostDirs:       r.texts(key("host_dirs")...),
-		DiskMB:         int64(r.atLeast(0, key("disk_mb")...)),
-		CacheBytes:     int64(r.atLeast(0, key("cache_mb")...)) << 20,
-		MaxImageBytes:  int64(r.atLeast(1, key("max_image_mb")...)) << 20,
+		Runtimes:         r.texts(key("runtimes")...),
+		DefaultImage:     r.text(key("default_image")...),
+		IsolateTenants:   r.truth(key("isolate_tenants")...),
+		HostDirs:         r.texts(key("host_dirs")...),
+		WritableDirs:     r.texts(key("writable_dirs")...),
+		SandboxRetention: time.Duration(min(r.atLeast(0, key("sandbox_retention_hours")...), 1e5)) * time.Hour,
+		DiskMB:           int64(r.atLeast(0, key("disk_mb")...)),
+		CacheBytes:       int64(r.atLeast(0, key("cache_mb")...)) << 20,
+		MaxImageBytes:    int64(r.atLeast(1, key("max_image_mb")...)) << 20,
 	}
 	if text := r.text(key("subnet")...); text != "" {
 		c.Subnet, _ = netip.ParsePrefix(text)
@@ -60,8 +65,25 @@ func (r *reader) containers() Containers {
 			r.fail(wrong(key("host_dirs"), dir, "an absolute path"))
 		}
 	}
+	for _, dir := range c.WritableDirs {
+		if !filepath.IsAbs(dir) || slices.ContainsFunc(c.HostDirs, func(other string) bool { return overlap(dir, other) }) {
+			r.fail(wrong(key("writable_dirs"), dir, "an absolute path apart from host_dirs, whose code and images containers must not change"))
+		}
+	}
 	if c.IsolateTenants && r.truth("values", "insecure") {
 		r.fail(wrong(key("isolate_tenants"), "true", "false, because values.insecure lets everybody act as any tenant"))
 	}
 	return c
+}
+
+// overlap reports whether one of two directories is within the other.
+func overlap(a, b string) bool {
+	for _, dir := range []*string{&a, &b} {
+		if resolved, err := filepath.EvalSymlinks(*dir); err == nil {
+			*dir = resolved
+		}
+	}
+	down, _ := filepath.Rel(a, b)
+	up, _ := filepath.Rel(b, a)
+	return filepath.IsLocal(down) || filepath.IsLocal(up)
 }

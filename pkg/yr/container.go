@@ -47,12 +47,14 @@ type Container struct {
 	Mounts       []Mount `json:"mounts,omitempty"`
 	BlockNetwork bool    `json:"block_network,omitempty"`
 	DiskMB       int64   `json:"disk_mb,omitempty"` // of the writable layer; 0: the node's limit
+	Disk         string  `json:"disk,omitempty"`    // the name of a sandbox's kept layer
 }
 
-// Mount makes a directory of the node readable in a container.
+// Mount makes a directory of the node available in a container.
 type Mount struct {
-	Source string `json:"source"`
-	Target string `json:"target"`
+	Source   string `json:"source"`
+	Target   string `json:"target"`
+	Writable bool   `json:"writable,omitempty"` // only below values.containers.writable_dirs
 }
 
 // ForChild returns the options of a container that code in c starts. The child has the same runtime, and no network if

@@ -28,6 +28,7 @@ type Submission struct {
 	WorkingDir string            `json:"working_dir,omitempty"` // the URI of a package, or a directory of every node
 	Pip        []string          `json:"pip,omitempty"`
 	Image      string            `json:"image,omitempty"`
+	Mounts     []Mount           `json:"mounts,omitempty"` // with Image
 	Env        map[string]string `json:"env,omitempty"`
 
 	CPU             float64            `json:"cpu,omitempty"`    // millicores

@@ -88,6 +88,9 @@ func RuntimeEnv(s *core.Submission) map[string]any {
 	if s.Image != "" {
 		env["image"], pip = s.Image, core.WithoutImageGuard(pip)
 	}
+	if len(s.Mounts) > 0 {
+		env["container"] = map[string]any{"mounts": mountsOption(s.Mounts)}
+	}
 	if len(pip) > 0 {
 		env["pip"] = pip
 	}
@@ -95,6 +98,13 @@ func RuntimeEnv(s *core.Submission) map[string]any {
 		env["env_vars"] = s.Env
 	}
 	return env
+}
+
+func mountsOption(mounts []core.Mount) (option []any) {
+	for _, m := range mounts {
+		option = append(option, map[string]any{"source": m.Source, "target": m.Target, "writable": m.Writable})
+	}
+	return option
 }
 
 func (js *Jobs) findDriver(ctx context.Context, item workItem) (*yr.Instance, error) {

@@ -111,6 +111,9 @@ func (js *Jobs) admit(ctx context.Context, s *core.Submission) error {
 	if active := js.owned.Load(); active >= MaxActive {
 		return core.E(opSubmit, core.RateLimited, "node %s has taken %d jobs that have not ended; wait, stop some, or submit to another node", js.opt.Node, active)
 	}
+	if len(s.Mounts) > 0 && s.Image == "" {
+		return core.E(opSubmit, core.ParamInvalid, "mounts need an image; a job without one sees the node's directories")
+	}
 	pinned, err := images.Pin(ctx, s.Image)
 	if err != nil {
 		return err

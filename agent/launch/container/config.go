@@ -54,6 +54,7 @@ func (s *Spec) config() (_ *specs.Spec, err error) {
 	for i, m := range s.Mounts {
 		bind(mountSource(i), m.Target)
 	}
+	c.Mounts = append(c.Mounts, s.sharedMounts()...)
 	if s.Output != nil {
 		c.Mounts = append(c.Mounts, specs.Mount{Destination: s.Output.Target, Type: "bind", Source: outputSource, Options: []string{"bind", "nosuid", "nodev"}})
 	}

@@ -23,6 +23,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"yr/agent/launch/cgroup"
+	"yr/agent/launch/layer"
 	"yr/pkg/userns"
 	"yr/pkg/yr"
 )
@@ -37,8 +38,11 @@ const GVisor = "runsc"
 type Spec struct {
 	yr.Container
 	Dir            string // of the node, for the container's files; it exists
+	Layer          layer.Source
+	Shared         []yr.Mount // directories of the node that containers can change
+	AwaitsStart    bool       // the process needs no network until Start has returned
 	ImageRoot      string
-	Output         *yr.Mount // the only writable directory of the node; may be nil
+	Output         *yr.Mount // where an installer writes; may be nil
 	Args, Env      []string
 	OOMScore       *int // nil: that of the daemon
 	Group          *cgroup.Group
@@ -94,9 +98,8 @@ func Start(ctx context.Context, s *Spec, run func(*exec.Cmd) error) (pid int, er
 	return pid, err
 }
 
-// start formats the disk and starts the network tool at the same time. Both are ready before the runtime runs.
+// start mounts the files and starts the network tool at the same time.
 func (s *Spec) start(run func(*exec.Cmd) error) (int, error) {
-	formatted := background(func() error { return s.formatDisk(run) })
 	err := enterBundle()
 	var tool networkTool
 	defer tool.release()
@@ -104,8 +107,15 @@ func (s *Spec) start(run func(*exec.Cmd) error) (int, error) {
 		err = s.enterNetwork(&tool)
 	}
 	grouped := background(func() error { return tool.joinGroup(s.Group) })
-	if err = cmp.Or(err, formatted()); err == nil {
-		err = cmp.Or(s.mountAll(run), s.mountSystem(), tool.awaitReady())
+	if err == nil {
+		err = cmp.Or(s.mountAll(), s.mountSystem())
+	}
+	if err == nil && s.AwaitsStart && s.Runtime != GVisor { // gVisor reads the network's settings when it starts
+		pid, err := s.run(run)
+		return pid, cmp.Or(err, tool.awaitReady(), grouped())
+	}
+	if err == nil {
+		err = tool.awaitReady()
 	}
 	if err := cmp.Or(err, grouped()); err != nil {
 		return 0, err

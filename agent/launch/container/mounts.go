@@ -1,11 +1,8 @@
 package container
 
 import (
-	"bytes"
 	"cmp"
-	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 
@@ -40,19 +37,8 @@ func enterBundle() error {
 }
 
 // mountAll adds the container's root and mounts to the bundle.
-func (s *Spec) mountAll(run func(*exec.Cmd) error) error {
-	disk, lower := filepath.Join(bundle, "disk"), filepath.Join(bundle, "image")
-	if err := cmp.Or(s.mountDisk(disk, run), mount(s.ImageRoot, lower, "", unix.MS_BIND, "")); err != nil {
-		return err
-	}
-	upper, work := filepath.Join(disk, "upper"), filepath.Join(disk, "work")
-	options := ""
-	if userns.Rootless() {
-		options = "userxattr,"
-	}
-	err := cmp.Or(mkdir(upper), mkdir(work), os.Chown(upper, FirstID, FirstID),
-		// Without "volatile", the end of each container would sync the whole disk.
-		mount("overlay", filepath.Join(bundle, "rootfs"), "overlay", unix.MS_NODEV, options+fmt.Sprintf("volatile,lowerdir=%s,upperdir=%s,workdir=%s", lower, upper, work)))
+func (s *Spec) mountAll() error {
+	err := cmp.Or(s.mountRoot(), s.mountShared())
 	for i, m := range s.Mounts {
 		err = cmp.Or(err, bindReadOnly(m.Source, mountSource(i)))
 	}
@@ -63,37 +49,6 @@ func (s *Spec) mountAll(run func(*exec.Cmd) error) error {
 }
 
 func mountSource(i int) string { return filepath.Join(bundle, "mount"+strconv.Itoa(i)) }
-
-// mountDisk mounts the file system of the writable layer. With a limit, that is an ext4 in a sparse file.
-func (s *Spec) mountDisk(target string, run func(*exec.Cmd) error) error {
-	if s.DiskMB == 0 || userns.Rootless() {
-		return mount(s.Dir, target, "", unix.MS_BIND, "")
-	}
-	return cmp.Or(mkdir(target), runDiskTool(run, "mount", "-n", "-t", "ext4", "-o", "loop,noinit_itable,nobarrier", s.diskFile(), target))
-}
-
-func (s *Spec) diskFile() string { return filepath.Join(s.Dir, "disk") }
-
-func (s *Spec) formatDisk(run func(*exec.Cmd) error) error {
-	if s.DiskMB == 0 || userns.Rootless() {
-		return nil
-	}
-	if err := cmp.Or(os.WriteFile(s.diskFile(), nil, 0o600), os.Truncate(s.diskFile(), s.DiskMB<<20)); err != nil {
-		return err
-	}
-	return runDiskTool(run, "mkfs.ext4", "-q", "-m0", "-O", "^has_journal,^resize_inode,sparse_super2", "-E", "nodiscard,lazy_itable_init,num_backup_sb=0", s.diskFile())
-}
-
-func runDiskTool(run func(*exec.Cmd) error, name string, args ...string) error {
-	var output bytes.Buffer
-	cmd := exec.Command(name, args...)
-	cmd.Stderr = &output
-	if err := run(cmd); err != nil {
-		return fmt.Errorf("%s: %w: %s; a disk limit needs e2fsprogs and loop devices, and values.containers.disk_mb=0 turns it off",
-			name, err, bytes.TrimSpace(output.Bytes()))
-	}
-	return nil
-}
 
 func bindReadOnly(source, target string) error {
 	info, err := os.Stat(source)
