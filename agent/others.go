@@ -180,3 +180,9 @@ func (a *Agent) KeyLosses() yr.KeyLosses { return a.router.KeyLosses() }
 
 // Drain does what the leader asks of a node that is to get no new work, or is being emptied.
 func (a *Agent) Drain(d master.Drain) { a.router.Drain(d.Cordoned, d.Draining, d.End) }
+
+// LendCPU lets other work use the CPU of an instance on this node, or takes the CPU back.
+func (a *Agent) LendCPU(instance yr.ID, lend bool) { a.router.LendCPU(instance, lend) }
+
+// AwaitRecovery returns when the agent knows the instances of the previous daemon.
+func (a *Agent) AwaitRecovery(ctx context.Context) error { return a.router.AwaitRecovery(ctx) }

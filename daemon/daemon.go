@@ -45,6 +45,7 @@ import (
 	"yr/workloads/jobs"
 	"yr/workloads/ownership"
 	"yr/workloads/pool"
+	"yr/workloads/sandboxes"
 	"yr/workloads/services"
 )
 
@@ -90,7 +91,8 @@ type Daemon struct {
 	packages  *packages.Store
 	actors    atomic.Pointer[actors.Actors] // set after packages, which read it, were opened
 	second    *secondlevel.Configured
-	owner     *ownership.Member // nil: this node has no workloads
+	owner     *ownership.Member    // nil: this node has no workloads
+	sandboxes *sandboxes.Sandboxes // nil: this node has none
 	workers   *pool.Workers
 	jobs      *jobs.Jobs // nil: this node takes none
 	backups   scheduledBackups
@@ -292,6 +294,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		}
 	}
 	d.owner = d.newOwner()
+	d.sandboxes = d.newSandboxes(logs, launcher)
 	close(d.agentOpen)
 	d.peers.Renew(d.client.Incarnation()) // from here on links may bring work
 	d.client.Kick()
@@ -341,6 +344,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		Images:    d.images,
 		Packages:  d.packages,
 		Submitted: d.jobs,
+		Sandboxes: d.sandboxes,
 		Services:  served, AppPorts: appPorts, Registry: registered, Records: d.records, Access: logs.Access(),
 		Peers: d.peers.Listen("http"),
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {
@@ -360,6 +364,11 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	d.gateway = front
 	close(d.gatewayOpen)
 	d.runBalancers(memory)
+	if d.sandboxes != nil { // closed before the gateway, and after the actors and services that use them
+		if err := d.open(ctx, "sandboxes", d.sandboxes); err != nil {
+			return err
+		}
+	}
 	if virtual != nil { // closed before the gateway too, and after the services that call them
 		if err := d.open(ctx, "actors", virtual); err != nil {
 			return err

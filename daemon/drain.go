@@ -3,7 +3,7 @@ package daemon
 // Why a drain does not finish. A node is drained when its list of drain blockers is empty. The list has three sources:
 //
 //   - the agent: calls, workers, instances, drivers, objects, streams and large values
-//   - the workloads: services, tasks, jobs and actors that this node still owns
+//   - the workloads: services, tasks, jobs, actors and sandboxes that this node still owns
 //   - the slot map: key slots of which this node is the primary or the replica
 //
 // Each report to the leader says whether the list is empty, and the leader then shows the node as drained
@@ -49,6 +49,9 @@ func (d *Daemon) drained(agentEmpty bool) bool {
 func (d *Daemon) blockersOutsideAgent() (blockers []yr.Remainder) {
 	if d.owner != nil {
 		blockers = d.owner.DrainBlockers()
+	}
+	if d.sandboxes != nil {
+		blockers = append(blockers, d.sandboxes.DrainBlockers()...)
 	}
 	switch m, node := d.client.Slots(), d.plan.Settings.NodeID; {
 	case m == nil:

@@ -32,6 +32,7 @@ func (d *Daemon) openSpace(ctx context.Context) error {
 			"code":            in(datadir.CodeDir),
 			"images":          in("images"),
 			"containers":      in("containers"),
+			"sandboxes":       in("sandboxes"),
 			"ballast":         in(space.BallastFile),
 			"spilled objects": filepath.Join(cmp.Or(s.Spill.Dir, s.DataDir), spillDir),
 			"environments":    s.Packages.Dir,

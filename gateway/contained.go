@@ -16,7 +16,7 @@ import (
 const maxContainerConnections = 256
 
 // containerRoutes matches the patterns of the routes that start no code outside of containers.
-var containerRoutes = regexp.MustCompile(`^GET |^\w+ (` + httpapi.TasksPath + `|(/yr/v1)?/actors|/api/packages|/direct/|` + httpapi.SandboxesPath + `(/\{id\})?$)`)
+var containerRoutes = regexp.MustCompile(`^GET |^\w+ (` + httpapi.TasksPath + `|(/yr/v1)?/actors|/api/packages|/direct/|` + httpapi.SandboxesPath + `(/\{id\}(/pause|/resume)?)?$)`)
 
 // ServeContainer serves the API to a contained worker, as to a developer of its tenant, until the listener is closed.
 // Unless tenants are isolated, the worker cannot submit jobs or deploy services, which would run outside of containers.

@@ -50,6 +50,7 @@ import (
 	"yr/workloads/actors"
 	"yr/workloads/applications"
 	"yr/workloads/jobs"
+	contained "yr/workloads/sandboxes"
 	"yr/workloads/services"
 	"yr/workloads/services/ports"
 	"yr/workloads/tasks/controller"
@@ -69,6 +70,8 @@ const (
 
 // Options of a Gateway.
 type Options struct {
+	Sandboxes *contained.Sandboxes // nil only in tests and simulations that use no sandbox with an image
+
 	Source    api.Source     // what lists show of the agent
 	Node      session.Node   // the way to it for front doors that do what programs do
 	Unix      net.Listener   // api.sock; nil: none
@@ -303,7 +306,8 @@ func (g *Gateway) apiOptions() api.Options {
 	}
 	return api.Options{
 		Source: o.Source, Functions: o.Functions, Services: served, Cluster: o.Cluster, Fan: g.fan, Jobs: o.Jobs, Endpoint: o.Endpoint, LogDir: o.LogDir, WorkerDir: o.WorkerDir, Config: o.Config, Log: o.Log,
-		Devices: o.Devices, MemoryUsed: o.MemoryUsed, FrontendURL: o.FrontendURL, PublicURL: o.PublicURL,
+		StoppedSandboxes: o.Sandboxes.Stopped,
+		Devices:          o.Devices, MemoryUsed: o.MemoryUsed, FrontendURL: o.FrontendURL, PublicURL: o.PublicURL,
 		Images: o.Images, Mover: o.Mover,
 	}
 }
@@ -325,7 +329,7 @@ func (g *Gateway) routes() *http.ServeMux {
 		applicationsapi.Handler{Applications: o.Applications, Packages: o.Packages}.Register(mux)
 	}
 	if o.Services != nil { // else the node runs nobody's code
-		sandboxes.Handler{Client: g.clients.ForTenant, Instances: own.AllInstances, Secret: o.Token}.Register(mux)
+		sandboxes.Handler{Client: g.clients.ForTenant, Instances: own.AllInstances, Sandboxes: o.Sandboxes, Secret: o.Token}.Register(mux)
 	}
 	views := scheduler.Options{Source: o.Source, MasterAddress: o.MasterAddress, MetaStore: o.MetaStore, Frontend: o.Frontend, MetaService: o.MetaService, Nodes: g.nodes()}
 	if o.Cluster != nil {
@@ -335,7 +339,7 @@ func (g *Gateway) routes() *http.ServeMux {
 		}
 	}
 	views.FrontendURL, views.PublicURL = o.FrontendURL, o.PublicURL
-	views.NotReady = o.NotReady
+	views.NotReady, views.StoppedSandboxes = o.NotReady, o.Sandboxes.Stopped
 	views.Actors = spawn.Addresses(o.SpawnPorts)
 	scheduler.New(views).Register(mux)
 	g.frontend.Register(mux)
@@ -389,7 +393,7 @@ func (g *Gateway) serveOnly(life context.Context, l net.Listener, h http.Handler
 func withBodyLimit(next http.Handler) http.Handler {
 	limited := http.MaxBytesHandler(next, maxBodyBytes)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		sandboxes.Normalize(r)
+		r = sandboxes.Normalize(r)
 		if frontend.IsCall(r) || forTasks(r) || forActors(r) || strings.HasPrefix(r.URL.Path, sandboxes.DirectPrefix) || strings.HasPrefix(r.URL.Path, "/api/packages/") {
 			next.ServeHTTP(w, r)
 			return

@@ -273,6 +273,20 @@ func (l *Ledger) LendCPU(c *Claim) {
 // ReclaimCPU undoes LendCPU. The free CPU is negative while others still use it.
 func (l *Ledger) ReclaimCPU(c *Claim) { l.setLent(&c.reservation, false) }
 
+// LendInstanceCPU calls LendCPU or ReclaimCPU for the worker of an instance.
+func (l *Ledger) LendInstanceCPU(instance yr.ID, lend bool) {
+	for c := range l.workers {
+		switch {
+		case c.Instance != instance:
+		case lend:
+			l.LendCPU(c)
+		default:
+			l.ReclaimCPU(c)
+		}
+	}
+	l.ReportSoon()
+}
+
 // MarkEnding records that a worker is being stopped. It no longer counts towards its owner's share and quota.
 func (l *Ledger) MarkEnding(c *Claim) { l.setEnding(&c.reservation) }
 

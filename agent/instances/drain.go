@@ -55,6 +55,8 @@ func (in *Instance) pinnedBecause() string {
 	switch o := in.options; {
 	case in.move.home != "":
 		return ""
+	case o.GetPlacement() != "" && in.class == yr.SandboxClass:
+		return "it is stopped once its commands are done, or after a minute, and keeps its files"
 	case o.GetPlacement() != "" && o.GetDetached():
 		return "it runs a job, which does not move; wait for its end, or stop it"
 	case o.GetPlacement() != "":

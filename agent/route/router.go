@@ -294,6 +294,11 @@ func (r *Router) Where(ctx context.Context, tenant yr.Tenant, o *wirepb.Options)
 // Offer is capacity.Ledger.Offer.
 func (r *Router) Offer(id yr.ID, wanted func()) { r.loop.Do(func() { r.capacity.Offer(id, wanted) }) }
 
+// LendCPU is capacity.Ledger.LendInstanceCPU.
+func (r *Router) LendCPU(id yr.ID, lend bool) {
+	r.loop.Do(func() { r.capacity.LendInstanceCPU(id, lend) })
+}
+
 // SetYielder is capacity.Ledger.SetYielder.
 func (r *Router) SetYielder(id yr.ID, yield func()) {
 	r.loop.Do(func() { r.capacity.SetYielder(id, yield) })

@@ -35,10 +35,19 @@ func (a *API) instances(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-// sandboxes lists the instances that are sandboxes.
+// sandboxes lists the instances that are sandboxes, and the sandboxes that are stopped.
 func (a *API) sandboxes(w http.ResponseWriter, r *http.Request) {
+	query, views := r.URL.Query(), a.placedInstances()
+	local, err := httpapi.Flag(query, "local")
+	if err == nil && !local {
+		views, err = a.options.StoppedSandboxes.AddTo(r.Context(), views, yr.Tenant(query.Get("tenant")), "")
+	}
+	if err != nil {
+		httpapi.Fail(w, err)
+		return
+	}
 	a.serveMeasured(w, r, list[yr.InstanceView]{
-		"/yr/v1/sandboxes", a.selected(r.URL.Query(), func(v yr.InstanceView) bool { return yr.IsSandboxClass(v.Class) }), byInstance,
+		"/yr/v1/sandboxes", selectFrom(views, query, func(v yr.InstanceView) bool { return yr.IsSandboxClass(v.Class) }), byInstance,
 	})
 }
 
@@ -50,8 +59,11 @@ func (a *API) workers(w http.ResponseWriter, r *http.Request) {
 }
 
 func (a *API) selected(query url.Values, want func(yr.InstanceView) bool) []yr.InstanceView {
+	return selectFrom(a.placedInstances(), query, want)
+}
+
+func selectFrom(views []yr.InstanceView, query url.Values, want func(yr.InstanceView) bool) []yr.InstanceView {
 	job, tenant, state, node := query.Get("job"), query.Get("tenant"), query.Get("state"), query.Get("node")
-	views := a.placedInstances()
 	if id := query.Get("id"); id != "" {
 		views = slices.DeleteFunc(views, func(v yr.InstanceView) bool { return v.ID.String() != id })
 	}

@@ -1,6 +1,11 @@
 package httpapi
 
-import "yr/pkg/yr"
+import (
+	"context"
+	"slices"
+
+	"yr/pkg/yr"
+)
 
 // The requests and responses of sandboxes.
 
@@ -33,7 +38,7 @@ type SandboxSpec struct {
 	MemoryLimit       float64           `json:"mem_limit,omitempty"`
 	StorageMB         int64             `json:"storageMb,omitempty"`
 	StorageLimitMB    int64             `json:"storage_limit_mb,omitempty"`
-	HostDirs          []yr.Mount        `json:"hostDirs,omitempty"` // from below values.containers.host_dirs
+	HostDirs          []yr.Mount        `json:"hostDirs,omitempty"` // from below values.containers.host_dirs or writable_dirs
 	InheritEntrypoint bool              `json:"inheritEntrypoint,omitempty"`
 	ScheduleTimeout   int32             `json:"scheduleTimeoutSeconds,omitempty"`
 	Affinities        []SandboxAffinity `json:"scheduleAffinities,omitempty"`
@@ -54,6 +59,7 @@ type SandboxRootfs struct {
 	Type     string `json:"type,omitempty"`
 	ImageURL string `json:"imageurl,omitempty"`
 	Runtime  string `json:"runtime,omitempty"`
+	User     string `json:"user,omitempty"`
 	ReadOnly bool   `json:"readonly,omitempty"`
 }
 
@@ -115,4 +121,22 @@ type CommandOutput struct {
 	Stdout   []byte `json:"stdout,omitempty"`
 	Stderr   []byte `json:"stderr,omitempty"`
 	ExitCode *int   `json:"exit_code,omitempty"` // set with the last output
+}
+
+// StoppedSandboxes lists the sandboxes without an instance: all, those of a tenant, or one of these. It may be nil.
+type StoppedSandboxes func(ctx context.Context, tenant yr.Tenant, id string) ([]yr.InstanceView, error)
+
+// AddTo adds the stopped sandboxes to a list of instances, in place of their instances that are starting or have ended.
+func (list StoppedSandboxes) AddTo(ctx context.Context, views []yr.InstanceView, tenant yr.Tenant, id string) ([]yr.InstanceView, error) {
+	if list == nil {
+		return views, nil
+	}
+	stopped, err := list(ctx, tenant, id)
+	isStopped := map[[2]string]bool{}
+	for _, v := range stopped {
+		isStopped[[2]string{string(v.Tenant), v.Name}] = true
+	}
+	return append(slices.DeleteFunc(views, func(v yr.InstanceView) bool {
+		return v.Class == yr.SandboxClass && isStopped[[2]string{string(v.Tenant), v.Name}]
+	}), stopped...), err
 }

@@ -71,7 +71,7 @@ type guestInput struct {
 }
 
 func (h Handler) invokeGuest(r *http.Request, client *yr.Client, id, action string, args, into any) error {
-	box, err := h.service(client).Find(r.Context(), id)
+	box, err := h.service(r, client).Find(r.Context(), id)
 	if err != nil {
 		return err
 	}

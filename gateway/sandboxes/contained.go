@@ -20,13 +20,18 @@ import (
 const (
 	defaultCPU, defaultMemory = 1000, 2048
 	defaultPauseSeconds       = 90_000
+	alwaysReservedMB          = 256 // a disk up to this size is allocated in full
 	requiredAffinity          = 2
 )
 
 type object = map[string]any
 
-func (h Handler) service(client *yr.Client) sandboxes.Service {
-	return sandboxes.Service{Client: client, Secret: h.Secret}
+func (h Handler) service(r *http.Request, client *yr.Client) sandboxes.Service {
+	service := h.Sandboxes.For(httpapi.HeaderTenant(r), client)
+	if caller, ok := httpapi.CallerContainer(r.Context()); ok {
+		return service.CalledFrom(caller.Options)
+	}
+	return service
 }
 
 // refuseUnsupported names an option that no sandbox has.
@@ -57,6 +62,8 @@ func specOf(w *httpapi.SandboxSpec, o *yr.InvokeOptions, s sandboxes.Spec) (sand
 	s.Image, s.Entrypoint = cmp.Or(w.Image, rootfs.ImageURL, s.Image), w.InheritEntrypoint
 	c.Runtime, c.DiskMB = cmp.Or(rootfs.Runtime, c.Runtime), cmp.Or(w.StorageLimitMB, w.StorageMB, c.DiskMB)
 	c.ReadOnly, c.BlockNetwork = c.ReadOnly || rootfs.ReadOnly, c.BlockNetwork || w.Network["blockNetwork"] == true
+	s.ReserveDisk = s.ReserveDisk || w.StorageMB > 0 || w.StorageLimitMB > 0 && w.StorageLimitMB <= alwaysReservedMB
+	c.User = cmp.Or(rootfs.User, c.User)
 	c.Mounts = append(c.Mounts, w.HostDirs...)
 	s.CPU, s.Memory = cmp.Or(w.CPU, s.CPU, defaultCPU), cmp.Or(w.Memory, s.Memory, defaultMemory)
 	s.CPULimit, s.MemoryLimit = cmp.Or(w.CPULimit, s.CPULimit), cmp.Or(w.MemoryLimit, s.MemoryLimit)
@@ -82,7 +89,7 @@ func specOf(w *httpapi.SandboxSpec, o *yr.InvokeOptions, s sandboxes.Spec) (sand
 func (h Handler) createContained(ctx context.Context, r *http.Request, client *yr.Client, w *httpapi.SandboxSpec, o *yr.InvokeOptions) (_ any, err error) {
 	var from *sandboxes.Snapshot
 	if w.SnapshotID != "" {
-		if from, err = h.service(client).Snapshot(ctx, w.SnapshotID); err != nil {
+		if from, err = h.service(r, client).Snapshot(ctx, w.SnapshotID); err != nil {
 			return nil, err
 		}
 	}
@@ -97,7 +104,7 @@ func (h Handler) createContained(ctx context.Context, r *http.Request, client *y
 		}
 		spec.Container = *child
 	}
-	box, err := h.service(client).Create(ctx, sandboxes.NewID(w.Namespace, w.Name, r.Header.Get("X-Request-Id")), spec, from)
+	box, err := h.service(r, client).Create(ctx, sandboxes.NewID(w.Namespace, w.Name, r.Header.Get("X-Request-Id")), spec, from)
 	if err != nil {
 		return nil, err
 	}
@@ -114,7 +121,7 @@ func (h Handler) pause(r *http.Request, client *yr.Client) (any, error) {
 		return nil, err
 	}
 	id := r.PathValue("id")
-	n, err := h.service(client).Pause(r.Context(), id, time.Duration(cmp.Or(body.TTLSeconds, defaultPauseSeconds))*time.Second)
+	n, err := h.service(r, client).Pause(r.Context(), id, time.Duration(cmp.Or(body.TTLSeconds, defaultPauseSeconds))*time.Second)
 	if err != nil {
 		return nil, err
 	}
@@ -122,11 +129,11 @@ func (h Handler) pause(r *http.Request, client *yr.Client) (any, error) {
 }
 
 func (h Handler) resume(r *http.Request, client *yr.Client) (any, error) {
-	box, err := h.service(client).Resume(r.Context(), r.PathValue("id"))
+	box, err := h.service(r, client).Resume(r.Context(), r.PathValue("id"))
 	if err != nil {
 		return nil, err
 	}
-	d, err := h.service(client).Describe(r.Context(), box)
+	d, err := h.service(r, client).Describe(r.Context(), box)
 	if err != nil {
 		return nil, err
 	}
@@ -135,7 +142,7 @@ func (h Handler) resume(r *http.Request, client *yr.Client) (any, error) {
 
 // invoke is the client's fallback after a 404 of the direct route.
 func (h Handler) invoke(r *http.Request, client *yr.Client) (any, error) {
-	box, err := h.service(client).Find(r.Context(), r.PathValue("id"))
+	box, err := h.service(r, client).Find(r.Context(), r.PathValue("id"))
 	if err != nil {
 		return nil, err
 	}
@@ -172,21 +179,21 @@ func (h Handler) takeSnapshot(r *http.Request, client *yr.Client) (any, error) {
 	if err := readBody(r, &body); err != nil {
 		return nil, err
 	}
-	return envelopedSnapshot(h.service(client).TakeSnapshot(r.Context(), r.PathValue("id"), body.Name))
+	return envelopedSnapshot(h.service(r, client).TakeSnapshot(r.Context(), r.PathValue("id"), body.Name))
 }
 
 func (h Handler) getSnapshot(r *http.Request, client *yr.Client) (any, error) {
-	return envelopedSnapshot(h.service(client).Snapshot(r.Context(), r.PathValue("id")))
+	return envelopedSnapshot(h.service(r, client).Snapshot(r.Context(), r.PathValue("id")))
 }
 
 func (h Handler) deleteSnapshot(r *http.Request, client *yr.Client) (any, error) {
-	return httpapi.SandboxEnvelope{Code: http.StatusOK}, h.service(client).DeleteSnapshot(r.Context(), r.PathValue("id"))
+	return httpapi.SandboxEnvelope{Code: http.StatusOK}, h.service(r, client).DeleteSnapshot(r.Context(), r.PathValue("id"))
 }
 
 func (h Handler) listSnapshots(r *http.Request, client *yr.Client) (any, error) {
 	query := r.URL.Query()
 	size, badSize := httpapi.Number(query, "pageSize", httpapi.DefaultLimit, 1, httpapi.MaxLimit)
-	all, err := h.service(client).Snapshots(r.Context())
+	all, err := h.service(r, client).Snapshots(r.Context())
 	if err := cmp.Or(badSize, err); err != nil {
 		return nil, err
 	}

@@ -1,6 +1,8 @@
 package sandboxes
 
 import (
+	"bufio"
+	"io"
 	"net/http"
 	"net/http/httputil"
 	"regexp"
@@ -31,17 +33,25 @@ var GuestPatterns = []string{
 // PortMethods are the methods that reach a published port.
 var PortMethods = []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete, http.MethodOptions}
 
-var portURL = regexp.MustCompile(`^/(sb-[a-z0-9-]*[0-9a-f]{16})/(\d+)(/|$)`)
-
 // Normalize adapts two of the client's URLs before they are authorized. That of a port has no fixed prefix, and that of
 // a terminal names the default tenant whatever the token's is.
-func Normalize(r *http.Request) {
-	if u := r.URL; strings.HasPrefix(u.Path, "/sb-") {
-		const route = DirectPrefix + "$1/ports/$2/"
-		u.Path, u.RawPath = portURL.ReplaceAllString(u.Path, route), portURL.ReplaceAllString(u.RawPath, route)
+func Normalize(r *http.Request) *http.Request {
+	if u := r.URL; strings.HasPrefix(u.Path, "/sb-") || strings.HasPrefix(u.Path, DirectPrefix) {
+		return setAsidePortRequest(r)
 	} else if u.Path == TerminalPath {
 		u.RawQuery = strings.Replace(u.RawQuery, "&tenant_id=default&", "&", 1)
 	}
+	return r
+}
+
+// passiveAction matches the requests that are no reason to resume a sandbox. Clients send them by themselves.
+var passiveAction = regexp.MustCompile(`^\{"action": ?"(shell\.close|keepalive)"`)
+
+func isPassive(r *http.Request) bool {
+	body := bufio.NewReader(r.Body)
+	start, _ := body.Peek(len(`{"action": "shell.close"`))
+	r.Body = io.NopCloser(body)
+	return passiveAction.Match(start)
 }
 
 func (h Handler) registerProxies(mux *http.ServeMux) {
@@ -60,17 +70,21 @@ func (h Handler) registerProxies(mux *http.ServeMux) {
 }
 
 // target finds a request's sandbox, and its published port if it names one.
-func (h Handler) target(r *http.Request, id string) (*sandboxes.Sandbox, int, error) {
+func (h Handler) target(r *http.Request, id string, passive bool) (*sandboxes.Sandbox, int, error) {
 	client, err := h.Client(r.Context(), httpapi.HeaderTenant(r))
 	if err != nil {
 		return nil, 0, err
 	}
-	box, err := h.service(client).Find(r.Context(), id)
+	if passive {
+		box, err := h.service(r, client).FindRunning(r.Context(), id)
+		return box, 0, err
+	}
+	box, err := h.service(r, client).Find(r.Context(), id)
 	if err != nil || r.PathValue("port") == "" {
 		return box, 0, err
 	}
 	port, malformed := strconv.ParseUint(r.PathValue("port"), 10, 16)
-	d, err := h.service(client).Describe(r.Context(), box)
+	d, err := h.service(r, client).Describe(r.Context(), box)
 	if err == nil && (malformed != nil || !slices.Contains(d.Spec.Ports, uint16(port))) {
 		err = invalid("port %.10s is not published; name it when you create the sandbox", r.PathValue("port"))
 	}
@@ -78,7 +92,13 @@ func (h Handler) target(r *http.Request, id string) (*sandboxes.Sandbox, int, er
 }
 
 func (h Handler) proxy(w http.ResponseWriter, r *http.Request, id, path string) {
-	box, port, err := h.target(r, id)
+	published, _ := r.Context().Value(portRequestKey{}).(*portRequest)
+	passive := r.Pattern == GuestPatterns[0] && isPassive(r)
+	box, port, err := h.target(r, id, passive)
+	if passive && core.CodeOf(err) == core.InstanceNotFound {
+		httpapi.JSON(w, object{})
+		return
+	}
 	if err != nil {
 		httpapi.Fail(w, err)
 		return
@@ -89,18 +109,21 @@ func (h Handler) proxy(w http.ResponseWriter, r *http.Request, id, path string) 
 		Rewrite: func(p *httputil.ProxyRequest) {
 			u := p.Out.URL
 			u.Scheme, u.Host, u.Path, u.RawPath = "http", "sandbox", path, ""
-			if query := u.Query(); query.Has("tenant_id") { // authorization has added these
-				query.Del("tenant")
-				query.Del("tenant_id")
-				u.RawQuery = query.Encode()
-			}
 			for _, name := range []string{"Authorization", "X-Auth", "Cookie"} {
 				p.Out.Header.Del(name)
+			}
+			if published != nil {
+				published.restore(p, h.Secret)
 			}
 		},
 		ModifyResponse: func(response *http.Response) error { // a sandbox's pages must not act for the node's origin
 			response.Header.Add("Content-Security-Policy", "sandbox allow-scripts allow-forms")
-			response.Header.Del("Set-Cookie")
+			if published == nil || !published.fromProgram {
+				response.Header.Del("Set-Cookie")
+			}
+			if published != nil {
+				published.keepRedirect(response.Header)
+			}
 			return nil
 		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {

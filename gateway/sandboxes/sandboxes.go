@@ -29,7 +29,8 @@ const (
 type Handler struct {
 	Client    func(context.Context, core.Tenant) (*yr.Client, error)               // the tenant's shared client; not to be closed
 	Instances func(ctx context.Context, limit int) httpapi.Page[core.InstanceView] // of the whole cluster
-	Secret    string                                                               // see sandboxes.Service
+	Secret    string                                                               // the cluster's token
+	Sandboxes *sandboxes.Sandboxes
 }
 
 // Register adds the routes.
@@ -140,8 +141,9 @@ func optionsOf(w *httpapi.SandboxSpec) (o yr.InvokeOptions, _ error) {
 }
 
 // sandboxes returns the sandboxes of the request's tenant, filtered by ?namespace=.
-func (h Handler) sandboxes(r *http.Request) httpapi.Page[core.InstanceView] {
+func (h Handler) sandboxes(r *http.Request) (_ httpapi.Page[core.InstanceView], err error) {
 	all, namespace := h.Instances(r.Context(), maxInstances), r.URL.Query().Get("namespace")
+	all.Items, err = httpapi.StoppedSandboxes(h.Sandboxes.Stopped).AddTo(r.Context(), all.Items, httpapi.HeaderTenant(r), "")
 	page := httpapi.Page[core.InstanceView]{Items: []core.InstanceView{}, Unreachable: all.Unreachable}
 	for _, v := range all.Items {
 		if core.IsSandboxClass(v.Class) && v.Tenant == httpapi.HeaderTenant(r) && (namespace == "" || namespace == v.Namespace) {
@@ -149,14 +151,15 @@ func (h Handler) sandboxes(r *http.Request) httpapi.Page[core.InstanceView] {
 		}
 	}
 	page.Total = len(page.Items)
-	return page
+	return page, err
 }
 
-func (h Handler) list(r *http.Request, _ *yr.Client) (any, error) { return h.sandboxes(r), nil }
+func (h Handler) list(r *http.Request, _ *yr.Client) (any, error) { return h.sandboxes(r) }
 
 // find takes an ID, or a name that only one sandbox has.
 func (h Handler) find(r *http.Request) (none core.InstanceView, _ error) {
-	id, page := r.PathValue("id"), h.sandboxes(r)
+	id := r.PathValue("id")
+	page, err := h.sandboxes(r)
 	var found []core.InstanceView
 	for _, v := range page.Items {
 		if v.ID.String() == id || v.Name == id || v.Name == sandboxes.NewID("", id, "") {
@@ -168,6 +171,8 @@ func (h Handler) find(r *http.Request) (none core.InstanceView, _ error) {
 		return found[0], nil
 	case len(found) > 1:
 		return none, invalid("%d namespaces have one called %.80q; use its ID, which `yrcli sandbox list` shows", len(found), id)
+	case err != nil:
+		return none, err
 	case len(page.Unreachable) > 0:
 		return none, core.E("sandbox", core.Communication, "%.80q was not found, and node %s did not answer; try again", id, page.Unreachable[0].Node)
 	}
@@ -176,7 +181,7 @@ func (h Handler) find(r *http.Request) (none core.InstanceView, _ error) {
 
 func (h Handler) delete(r *http.Request, client *yr.Client) (any, error) {
 	if id := r.PathValue("id"); sandboxes.IsID(id) {
-		if err := h.service(client).Delete(r.Context(), id); err != nil {
+		if err := h.service(r, client).Delete(r.Context(), id); err != nil {
 			return nil, err
 		}
 		return enveloped(httpapi.SandboxCreated{SandboxID: id, InstanceID: id, Status: "deleted"})
@@ -185,7 +190,12 @@ func (h Handler) delete(r *http.Request, client *yr.Client) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := client.Terminate(r.Context(), v.ID.String()); err != nil {
+	if v.Class == core.SandboxClass {
+		err = h.service(r, client).Delete(r.Context(), v.Name)
+	} else {
+		err = client.Terminate(r.Context(), v.ID.String())
+	}
+	if err != nil {
 		return nil, err
 	}
 	return enveloped(httpapi.SandboxCreated{SandboxID: v.ID.String(), InstanceID: v.ID.String(), Status: "deleted"})

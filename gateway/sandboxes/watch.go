@@ -77,7 +77,7 @@ func (h Handler) watch(w http.ResponseWriter, r *http.Request) {
 			default:
 				ctx, stop := context.WithCancel(ctx)
 				active[s] = stop
-				waiting.Go(func() { send(ctx, s.event(s.await(ctx, h.service(client)))) })
+				waiting.Go(func() { send(ctx, s.event(s.await(ctx, h.service(r, client)))) })
 			}
 		}
 	}

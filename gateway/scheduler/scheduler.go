@@ -40,6 +40,8 @@ type Options struct {
 	NotReady func() string // why /health/ready fails, or ""; nil: it never does
 
 	Now func() time.Time
+
+	StoppedSandboxes httpapi.StoppedSandboxes
 }
 
 // Scheduler answers the routes.

@@ -9,6 +9,7 @@ import (
 
 	"yr/gateway/httpapi"
 	"yr/pkg/yr"
+	"yr/workloads/sandboxes"
 )
 
 // summaries lists a tenant's instances as the frontend shows them: a plain array, unless ?page= or
@@ -25,6 +26,13 @@ func (s *Scheduler) summaries(w http.ResponseWriter, r *http.Request) {
 	views, _ := s.sorted(r.Context(), func(v yr.InstanceView) bool {
 		return string(v.Tenant) == tenant && (id == "" || v.ID.String() == id || v.Class == yr.SandboxClass && v.Name == id)
 	})
+	if sandboxes.IsID(id) && (len(views) != 1 || views[0].State != sandboxes.Running) {
+		var err error
+		if views, err = s.options.StoppedSandboxes.AddTo(r.Context(), views, yr.Tenant(tenant), id); err != nil {
+			httpapi.Fail(w, err)
+			return
+		}
+	}
 	all := []map[string]any{}
 	for _, v := range views {
 		entry := map[string]any{
@@ -34,6 +42,9 @@ func (s *Scheduler) summaries(w http.ResponseWriter, r *http.Request) {
 		}
 		if v.Class == yr.SandboxClass {
 			entry["id"], entry["status"] = v.Name, strings.ToLower(v.State)
+			if v.State == sandboxes.Standby { // the client opens only running sandboxes by their ID
+				entry["status"] = sandboxes.Running
+			}
 		}
 		if fields := query.Get("fields"); fields != "" {
 			maps.DeleteFunc(entry, func(name string, _ any) bool { return !slices.Contains(strings.Split(fields, ","), name) })

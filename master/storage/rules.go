@@ -87,6 +87,7 @@ var rules = []rule{
 	{"packages/chunks/", Packages, always, nobody},
 	{"packages/", Packages, never, nobody},
 	{"programs/", Programs, always, escapedSegment},
+	{"sandboxes/", Programs, onCreation, firstSegment},
 	{"audit/", Audit, never, nobody},
 }
 

@@ -1,7 +1,7 @@
-// Package sandboxes creates, reaches and snapshots sandboxes in containers.
+// Package sandboxes creates, reaches, pauses and snapshots sandboxes in containers.
 //
-// A sandbox is a detached instance whose name is the sandbox's ID, and whose worker is the package guest. So placement,
-// quotas, idle timeouts, lists and crash recovery are those of instances.
+// A sandbox is a record, a disk on one node, and at times an instance whose worker is the package guest. DESIGN.md
+// explains how they stay consistent.
 package sandboxes
 
 import (
@@ -9,16 +9,20 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
-	"maps"
+	"io"
 	"regexp"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/golang-jwt/jwt/v5"
+	"github.com/rs/zerolog"
 
+	"yr/pkg/wire/wirepb"
 	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
-	"yr/workloads/sandboxes/guest"
+	"yr/workloads/internal/rpc"
+	"yr/workloads/ownership"
 )
 
 const (
@@ -53,107 +57,104 @@ type Spec struct {
 	Ports       []uint16          `json:"ports"`
 	Entrypoint  bool              `json:"entrypoint"` // the image's entrypoint is started
 	IdleTimeout time.Duration     `json:"idle_timeout"`
+	ReserveDisk bool              `json:"reserve_disk,omitempty"` // the whole disk is allocated at once
 
-	// A snapshot does not keep these.
+	// These apply to the first start only.
 	Affinities      []yr.Affinity `json:"-"`
 	ScheduleTimeout time.Duration `json:"-"`
 }
 
-// Service has the sandboxes of one tenant. It holds no state.
+// Agent is the local node.
+type Agent interface {
+	Where(context.Context, core.Tenant, *wirepb.Options) (core.Placement, error)
+	Offer(instance core.ID, wanted func())
+	LendCPU(instance core.ID, lend bool)
+	AwaitRecovery(context.Context) error
+	Instances() []core.InstanceView
+}
+
+// Disks are the local node's disks of sandboxes. The methods are those of agent/launch/layer.Store.
+type Disks interface {
+	Create(owner string, sizeMB int64, reserve bool) (name string, err error)
+	List() map[string]string
+	Image(name string) string
+	Sync(name string) error
+	Export(ctx context.Context, name string, consume func(io.Reader) error) error
+	Import(ctx context.Context, name string, produce func(io.Writer) error) error
+	Remove(name string) error
+}
+
+// Options configure Sandboxes.
+type Options struct {
+	ownership.Options
+	Agent     Agent
+	Disks     Disks
+	Network   ownership.Network
+	Client    func(context.Context, core.Tenant) (*yr.Client, error) // the tenant's shared client
+	Draining  func() bool
+	Retention time.Duration // of the files of a sandbox whose idle timeout has passed; 0: no limit
+	Secret    string        // the same on all nodes
+	Log       zerolog.Logger
+}
+
+// Sandboxes serves requests for all sandboxes of the cluster, and runs those whose disks are on this node.
+type Sandboxes struct {
+	opt      Options
+	peers    *rpc.Endpoint[[]byte, []byte]
+	ctx      context.Context
+	cancel   context.CancelFunc
+	running  sync.WaitGroup
+	stopping atomic.Bool // the node is shutting down
+
+	mu         sync.Mutex
+	local      map[string]*slot // by TENANT/ID
+	drainBegan time.Time        // zero outside a drain
+}
+
+// New returns closed Sandboxes.
+func New(o Options) *Sandboxes {
+	s := &Sandboxes{opt: o, local: map[string]*slot{}}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.peers = rpc.New(o.Network, s.handleEncoded)
+	for name, owner := range o.Disks.List() {
+		s.slotOf(owner).disks[name] = true
+	}
+	return s
+}
+
+// Open starts serving other nodes, and takes over the sandboxes of the previous daemon.
+func (s *Sandboxes) Open(context.Context) error {
+	s.running.Go(s.peers.Serve)
+	s.running.Go(s.maintain)
+	return nil
+}
+
+// Close stops this node's sandboxes, and keeps their files.
+func (s *Sandboxes) Close(ctx context.Context) error {
+	s.stopping.Store(true)
+	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
+	defer cancel()
+	context.AfterFunc(ctx, s.cancel)
+	var stopped sync.WaitGroup
+	for _, owner := range s.owners() {
+		stopped.Go(func() { s.stopForShutdown(ctx, owner) })
+	}
+	stopped.Wait()
+	s.cancel()
+	s.peers.Close()
+	s.running.Wait()
+	return nil
+}
+
+// Service has the sandboxes of one tenant.
 type Service struct {
-	Client *yr.Client
-	Secret string // the same on all nodes
+	all    *Sandboxes
+	tenant core.Tenant
+	client *yr.Client
+	caller *core.Container // of the contained worker that asks; may be nil
 }
 
-// Sandbox is a handle of a running sandbox.
-type Sandbox struct {
-	ID       string
-	Instance *yr.Instance
-}
-
-// ticket is the spec that a sandbox keeps for its later snapshots. It is signed, or the sandbox could raise its own limits.
-type ticket struct {
-	jwt.RegisteredClaims
-	Spec Spec `json:"spec"`
-}
-
-func (s Service) key(id string) []byte {
-	key := sha256.Sum256([]byte("sandbox " + id + " " + s.Secret))
-	return key[:]
-}
-
-// Find returns a running sandbox.
-func (s Service) Find(ctx context.Context, id string) (*Sandbox, error) {
-	instance, err := s.Client.InstanceOf(ctx, namespace, id)
-	if core.CodeOf(err) == core.InstanceNotFound {
-		err = core.E("sandbox", core.InstanceNotFound, "%.80q does not run: it was deleted, paused or idle, or has failed; `yrcli sandbox list` shows those that run", id)
-	}
-	return &Sandbox{id, instance}, err
-}
-
-// Create starts a sandbox, with the files of a snapshot unless that is nil. A running sandbox with this ID is returned instead.
-func (s Service) Create(ctx context.Context, id string, spec Spec, from *Snapshot) (*Sandbox, error) {
-	signed, err := jwt.NewWithClaims(jwt.SigningMethodHS256, ticket{Spec: spec}).SignedString(s.key(id))
-	if err != nil {
-		return nil, err
-	}
-	memory, env := cmp.Or(spec.MemoryLimit, spec.Memory), map[string]string{}
-	maps.Copy(env, spec.Env)
-	env[guest.TicketVariable], env[guest.MemoryVariable] = signed, fmt.Sprint(memory)
-	instance, err := s.Client.ClassIn(core.SandboxLanguage, module, class).With(yr.InvokeOptions{
-		Name: id, Namespace: namespace, GetIfExists: true, Detached: true, Concurrency: maxCalls, Unordered: true, Grace: time.Second,
-		CPU: spec.CPU, Memory: spec.Memory, EnvVars: env, Affinities: spec.Affinities, IdleTimeout: spec.IdleTimeout, ScheduleTimeout: spec.ScheduleTimeout,
-		RuntimeEnv: map[string]any{"image": spec.Image, "container": spec.Container, "cpu_limit": cmp.Or(spec.CPULimit, spec.CPU), "mem_limit": memory},
-	}).Create(ctx)
-	if err != nil {
-		return nil, err
-	}
-	box := &Sandbox{id, instance}
-	found, err := s.Describe(ctx, box)
-	switch {
-	case err != nil:
-		return nil, err
-	case found.Ticket != signed:
-		return nil, core.E("sandbox", core.InstanceDuplicated, "%s exists with other options; delete it, or choose another name", id)
-	case from != nil && !found.Restored:
-		err = s.restore(ctx, box, from)
-	}
-	if err == nil && spec.Entrypoint {
-		err = box.Invoke(ctx, "entrypoint.start", nil, &struct{}{})
-	}
-	if err != nil {
-		_ = instance.Terminate(context.WithoutCancel(ctx))
-	}
-	return box, err
-}
-
-// Description is what a sandbox says about itself. Only Spec is verified.
-type Description struct {
-	Spec                 Spec `json:"-"`
-	Ticket, Digest, Node string
-	Restored             bool
-}
-
-// Describe asks a sandbox about itself.
-func (s Service) Describe(ctx context.Context, box *Sandbox) (d Description, err error) {
-	if err := box.Invoke(ctx, "describe", nil, &d); err != nil {
-		return d, err
-	}
-	var t ticket
-	_, err = jwt.ParseWithClaims(d.Ticket, &t, func(*jwt.Token) (any, error) { return s.key(box.ID), nil }, jwt.WithValidMethods([]string{"HS256"}))
-	d.Spec = t.Spec
-	return d, core.Wrap("read the options of sandbox "+box.ID, core.ParamInvalid, err)
-}
-
-// Delete ends a running or paused sandbox.
-func (s Service) Delete(ctx context.Context, id string) error {
-	paused := s.deleteSnapshot(ctx, pausedPrefix+id)
-	box, err := s.Find(ctx, id)
-	if err == nil {
-		return box.Instance.Terminate(ctx)
-	}
-	if paused == nil {
-		return nil
-	}
-	return err
+// For returns the service of a tenant, whose client the caller provides.
+func (s *Sandboxes) For(tenant core.Tenant, client *yr.Client) Service {
+	return Service{all: s, tenant: tenant, client: client}
 }

@@ -10,9 +10,11 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
+	"yr/pkg/durable"
 	core "yr/pkg/yr"
 	"yr/sdk/go/records"
 )
@@ -21,11 +23,14 @@ import (
 
 const (
 	snapshotPrefix = "yr.sandbox/snapshots/" // and the snapshot's ID
-	pausedPrefix   = "yr.sandbox/paused/"    // and the sandbox's ID
+	pausedPrefix   = "yr.sandbox/paused/"    // and the ID of a sandbox of 0.2.0
 	chunkPrefix    = "yr.sandbox/chunks/"
 
 	chunkBytes       = 4 << 20
-	maxSnapshotBytes = 1 << 30 // compressed
+	maxSnapshotBytes = 256 << 30 // compressed
+
+	// layerFormat is the archive of Disks.Export. Snapshots without a format are those of 0.2.0.
+	layerFormat = 2
 )
 
 // Snapshot is the stored description of a snapshot.
@@ -35,6 +40,7 @@ type Snapshot struct {
 	Spec    Spec      `json:"spec"`
 	Size    int64     `json:"size"`
 	Expires time.Time `json:"expires,omitzero"`
+	Format  int       `json:"format,omitempty"`
 }
 
 func (n *Snapshot) chunks() (keys []string) {
@@ -56,38 +62,20 @@ func (s Service) TakeSnapshot(ctx context.Context, id, name string) (*Snapshot, 
 	}
 	n := newSnapshot()
 	n.Name = name
-	return n, s.store(ctx, box, snapshotPrefix+n.ID, n)
-}
-
-// Pause stores the files of a sandbox for some time, and ends its processes. Repeating it is no error.
-func (s Service) Pause(ctx context.Context, id string, ttl time.Duration) (*Snapshot, error) {
-	box, err := s.Find(ctx, id)
-	if core.CodeOf(err) == core.InstanceNotFound {
-		return s.load(ctx, pausedPrefix+id)
-	} else if err != nil {
-		return nil, err
+	if box.record == nil {
+		return n, s.storeLegacy(ctx, box, snapshotPrefix+n.ID, n)
 	}
-	n := newSnapshot()
-	n.Expires = time.Now().Add(ttl)
-	if err := s.store(ctx, box, pausedPrefix+id, n, records.TTL(ttl)); err != nil {
-		return nil, err
-	}
-	return n, box.Instance.Terminate(ctx)
-}
-
-// Resume starts a paused sandbox on any node. Repeating it is no error.
-func (s Service) Resume(ctx context.Context, id string) (*Sandbox, error) {
-	n, err := s.load(ctx, pausedPrefix+id)
-	if core.CodeOf(err) == core.ObjectNotFound {
-		return s.Find(ctx, id)
-	} else if err != nil {
-		return nil, err
-	}
-	box, err := s.Create(ctx, id, n.Spec, n)
+	frozen, err := box.request(ctx, http.MethodGet, "/freeze", nil)
 	if err != nil {
 		return nil, err
 	}
-	return box, s.deleteSnapshot(ctx, pausedPrefix+id)
+	defer frozen.Close()
+	r, err := s.ask(ctx, box.Node(), request{Op: opSnapshot, ID: id})
+	if err != nil {
+		return nil, err
+	}
+	r.Copy.Name = name
+	return r.Copy, s.put(ctx, snapshotPrefix+r.Copy.ID, r.Copy)
 }
 
 // Snapshot finds a snapshot.
@@ -97,7 +85,7 @@ func (s Service) Snapshot(ctx context.Context, id string) (*Snapshot, error) {
 
 // Snapshots lists the snapshots, ordered by ID.
 func (s Service) Snapshots(ctx context.Context) (list []*Snapshot, _ error) {
-	for record, err := range s.Client.Records().List(ctx, snapshotPrefix) {
+	for record, err := range s.client.Records().List(ctx, snapshotPrefix) {
 		n := &Snapshot{}
 		if err := cmp.Or(err, json.Unmarshal(record.Value, n)); err != nil {
 			return nil, err
@@ -113,7 +101,7 @@ func (s Service) DeleteSnapshot(ctx context.Context, id string) error {
 }
 
 func (s Service) load(ctx context.Context, key string) (*Snapshot, error) {
-	record, err := s.Client.Records().Get(ctx, key)
+	record, err := s.client.Records().Get(ctx, key)
 	if errors.Is(err, records.ErrNotFound) {
 		return nil, core.E("sandbox", core.ObjectNotFound, "there is no snapshot %.120q; it was deleted or has expired", key[strings.LastIndexByte(key, '/')+1:])
 	}
@@ -130,37 +118,52 @@ func (s Service) deleteSnapshot(ctx context.Context, key string) error {
 }
 
 func (s Service) deleteKeys(ctx context.Context, keys []string) error {
-	var txn records.Txn
-	for _, key := range keys {
-		txn.Do = append(txn.Do, records.Write{Key: key, Delete: true})
+	for some := range slices.Chunk(keys, durable.MaxTxn) {
+		var txn records.Txn
+		for _, key := range some {
+			txn.Do = append(txn.Do, records.Write{Key: key, Delete: true})
+		}
+		if _, err := s.client.Records().Apply(ctx, txn); err != nil {
+			return err
+		}
 	}
-	_, err := s.Client.Records().Apply(ctx, txn)
+	return nil
+}
+
+// discard deletes the chunks of a snapshot that nothing refers to, also after the end of ctx. n may be nil.
+func (s Service) discard(ctx context.Context, n *Snapshot) {
+	if n == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
+	defer cancel()
+	if err := s.deleteKeys(ctx, n.chunks()); err != nil {
+		s.all.opt.Log.Warn().Err(err).Str("prefix", chunkPrefix+n.ID).Msg("unused records of a sandbox were not deleted")
+	}
+}
+
+func (s Service) put(ctx context.Context, key string, n *Snapshot, options ...records.WriteOption) error {
+	text, err := json.Marshal(n)
+	if err == nil {
+		_, err = s.client.Records().Put(ctx, key, text, options...)
+	}
 	return err
 }
 
-func (s Service) store(ctx context.Context, box *Sandbox, key string, n *Snapshot, options ...records.WriteOption) error {
-	d, err := s.Describe(ctx, box)
+// export stores the chunks of a disk of this node.
+func (s Service) export(ctx context.Context, r *record, expires time.Time) (*Snapshot, error) {
+	n := newSnapshot()
+	n.Spec, n.Format, n.Expires = r.pinnedSpec(), layerFormat, expires
+	var options []records.WriteOption
+	if !expires.IsZero() {
+		options = append(options, records.TTL(ttlUntil(expires.Add(time.Hour)))) // they must outlive the sandbox's record
+	}
+	err := s.all.opt.Disks.Export(ctx, r.Disk, func(archive io.Reader) error { return s.storeChunks(ctx, archive, n, options) })
 	if err != nil {
-		return err
+		s.discard(ctx, n)
+		return nil, err
 	}
-	n.Spec = d.Spec
-	if !strings.Contains(n.Spec.Image, "@") { // a digest alone means the node's default image
-		n.Spec.Image += "@" + d.Digest
-	}
-	layer, err := box.request(ctx, http.MethodGet, "/changes", nil)
-	if err != nil {
-		return err
-	}
-	defer layer.Close()
-	if err := s.storeChunks(ctx, layer, n, options); err != nil {
-		_ = s.deleteKeys(context.WithoutCancel(ctx), n.chunks())
-		return err
-	}
-	text, err := json.Marshal(n)
-	if err == nil {
-		_, err = s.Client.Records().Put(ctx, key, text, options...)
-	}
-	return err
+	return n, nil
 }
 
 func (s Service) storeChunks(ctx context.Context, layer io.Reader, n *Snapshot, options []records.WriteOption) error {
@@ -175,31 +178,21 @@ func (s Service) storeChunks(ctx context.Context, layer io.Reader, n *Snapshot, 
 		if n.Size > maxSnapshotBytes {
 			return core.E("snapshot", core.ParamInvalid, "the changed files exceed %d MB when compressed; delete some, or put them into the image", maxSnapshotBytes>>20)
 		}
-		if _, err := s.Client.Records().Put(ctx, n.chunk(n.Size-size), chunk.Bytes(), options...); err != nil {
+		if _, err := s.client.Records().Put(ctx, n.chunk(n.Size-size), chunk.Bytes(), options...); err != nil {
 			return err
 		}
 	}
 }
 
-func (s Service) restore(ctx context.Context, box *Sandbox, n *Snapshot) error {
-	layer, pipe := io.Pipe()
-	defer layer.Close()
-	go func() {
-		defer pipe.Close()
-		for _, key := range n.chunks() {
-			record, err := s.Client.Records().Get(ctx, key)
-			if err == nil {
-				_, err = pipe.Write(record.Value)
-			}
-			if err != nil {
-				_ = pipe.CloseWithError(err)
-				return
-			}
+func (s Service) readChunks(ctx context.Context, n *Snapshot, to io.Writer) error {
+	for _, key := range n.chunks() {
+		record, err := s.client.Records().Get(ctx, key)
+		if err == nil {
+			_, err = to.Write(record.Value)
 		}
-	}()
-	body, err := box.request(ctx, http.MethodPost, "/changes", layer)
-	if err != nil {
-		return err
+		if err != nil {
+			return err
+		}
 	}
-	return body.Close()
+	return nil
 }

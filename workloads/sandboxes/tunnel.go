@@ -10,6 +10,7 @@ import (
 	"net/http"
 
 	"yr/pkg/httpclient"
+	"yr/pkg/retry"
 	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
 	"yr/workloads/sandboxes/guest"
@@ -20,15 +21,46 @@ import (
 // maxResponse bounds what the daemon decodes of a guest's response.
 const maxResponse = 64 << 20
 
+const dialAttempts = 3
+
 // Transport reaches a TCP port of the sandbox, or with 0 its guest. It keeps no idle connection, which would count as use.
 func (b *Sandbox) Transport(port int) http.RoundTripper {
 	return httpclient.New(httpclient.Options{Dial: func(ctx context.Context, _ string) (net.Conn, error) { return b.dial(ctx, port) }}).Transport
 }
 
-func (b *Sandbox) call(ctx context.Context, method string, p guest.Packet) (guest.Packet, error) {
-	ref := b.Instance.Call(ctx, method, p)
+// Sandbox is a handle of a sandbox, for one request at a time. A connection resumes the sandbox if necessary.
+type Sandbox struct {
+	ID       string
+	service  Service
+	record   *record // nil: a sandbox of 0.2.0, or a handle that resumes nothing
+	instance *yr.Instance
+}
+
+// Node returns where the sandbox runs, or "" for a sandbox of 0.2.0.
+func (b *Sandbox) Node() core.Node { return cmp.Or(b.record, &record{}).Node }
+
+func call(ctx context.Context, instance *yr.Instance, method string, p guest.Packet) (guest.Packet, error) {
+	ref := instance.Call(ctx, method, p)
 	defer ref.Release()
 	return yr.Get[guest.Packet](ctx, ref)
+}
+
+// connect opens a connection in the guest. Nothing has been sent yet, so it may try again in the sandbox's next run.
+func (b *Sandbox) connect(ctx context.Context, port int) (guest.Packet, error) {
+	for attempt := 1; ; attempt++ {
+		opened, err := call(ctx, b.instance, guest.Dial, guest.Packet{Port: port})
+		if err == nil || b.record == nil || attempt == dialAttempts {
+			return opened, err
+		}
+		next, failure := b.service.Resume(ctx, b.ID)
+		if failure != nil {
+			return opened, failure
+		}
+		if next.instance.ID() == b.instance.ID() { // the port is closed, or the node has yet to notice the end
+			retry.Sleep(ctx, retryPause)
+		}
+		b.record, b.instance = next.record, next.instance
+	}
 }
 
 // tunnel is a connection whose Read reports why the sandbox has ended.
@@ -52,19 +84,22 @@ func (t *tunnel) Close() error {
 }
 
 func (b *Sandbox) dial(ctx context.Context, port int) (net.Conn, error) {
-	opened, err := b.call(ctx, guest.Dial, guest.Packet{Port: port})
+	opened, err := b.connect(ctx, port)
 	if err != nil {
 		return nil, err
 	}
-	id := guest.Packet{Conn: opened.Conn}
+	id, instance := guest.Packet{Conn: opened.Conn}, b.instance
 	ctx, stop := context.WithCancelCause(context.WithoutCancel(ctx))
 	client, pipe := net.Pipe()
 	go func() {
 		defer pipe.Close()
 		for ctx.Err() == nil {
-			p, err := b.call(ctx, guest.Read, id)
+			p, err := call(ctx, instance, guest.Read, id)
 			if len(p.Data) > 0 {
 				_, err = pipe.Write(p.Data)
+			}
+			if core.CodeOf(err) == core.InstanceNotFound { // after a 404, clients would run the command a second time
+				err = core.E("sandbox", core.InstanceExited, "it was stopped during the request")
 			}
 			if err != nil || p.EOF {
 				stop(cmp.Or(err, io.EOF))
@@ -74,10 +109,10 @@ func (b *Sandbox) dial(ctx context.Context, port int) (net.Conn, error) {
 	go func() {
 		for data := make([]byte, guest.MaxData); ctx.Err() == nil; {
 			if n, _ := pipe.Read(data); n > 0 {
-				_, _ = b.call(ctx, guest.Write, guest.Packet{Conn: id.Conn, Data: data[:n]}) // the reader learns of a failure
+				_, _ = call(ctx, instance, guest.Write, guest.Packet{Conn: id.Conn, Data: data[:n]}) // the reader learns of a failure
 			}
 		}
-		b.Instance.Call(context.WithoutCancel(ctx), guest.Close, id).Release()
+		instance.Call(context.WithoutCancel(ctx), guest.Close, id).Release()
 	}()
 	return &tunnel{client, func() error { return context.Cause(ctx) }, stop}, nil
 }

@@ -1,0 +1,23 @@
+package daemon
+
+import (
+	"yr/agent/launch"
+	"yr/gateway"
+	"yr/pkg/telemetry"
+	"yr/workloads/sandboxes"
+)
+
+// newSandboxes returns nil unless the node starts real workers and has records.
+func (d *Daemon) newSandboxes(logs *telemetry.Logs, launcher Launcher) *sandboxes.Sandboxes {
+	processes, isReal := launcher.(*launch.Launcher)
+	if d.owner == nil || !isReal {
+		return nil
+	}
+	s, clients := &d.plan.Settings, gateway.NewClients(d.agent)
+	d.closers = append(d.closers, closer{"sessions of sandboxes", clients.Close})
+	return sandboxes.New(sandboxes.Options{
+		Options: d.owner.Options, Agent: d.agent, Disks: processes.Layers(), Network: d.network("sandboxes"),
+		Client: clients.ForTenant, Draining: d.draining.Load,
+		Retention: s.Containers.SandboxRetention, Secret: s.Token, Log: logs.For("frontend"),
+	})
+}
