@@ -26,6 +26,7 @@ class RuntimeHolder:
     """
 
     def __init__(self) -> None:
+        self.before_end: set[Any] = set()  # functions that need the connection once more; they raise nothing
         self.lock = RLock()  # held while a round begins or ends
         self.namespace = ""  # Config.ns of this round
         self.config: Config | None = None  # of this round, as yr.init has filled it
@@ -96,6 +97,8 @@ class RuntimeHolder:
 
     def end(self) -> None:
         """The round ends: the runtime closes, the temporary cluster stops. The caller holds ``lock``."""
+        for cleanup in list(self.before_end):
+            cleanup()
         runtime, temporary, output = core.current(), self._temporary, self._output
         self._temporary = self._output = None
         self.namespace, self.config = "", None

@@ -5,11 +5,11 @@
     sandbox.exec("python3 main.py")["stdout"]          # "42\\n"
     sandbox.terminate()
 
-A sandbox is an instance, and its commands are plain processes of its node. They end with it, whatever they have
-started. With an image they run in a container. What needs a gateway raises ``YRRuntimeError`` and says so.
+With an image, the commands run in a container, whose files outlive its processes. Without one, they are plain
+processes of a node. What needs a gateway raises ``YRRuntimeError`` and says so.
 """
 
 from yr.sandbox.instance import SandboxInstance
-from yr.sandbox.sandbox import CpDirection, Sandbox, create, restore
+from yr.sandbox.sandbox import CpDirection, Sandbox, connect, create, restore
 
-__all__ = ["CpDirection", "Sandbox", "SandboxInstance", "create", "restore"]
+__all__ = ["CpDirection", "Sandbox", "SandboxInstance", "connect", "create", "restore"]

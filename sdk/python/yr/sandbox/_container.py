@@ -1,40 +1,48 @@
-"""The instance behind a ``Sandbox`` with an image, which need not have Python.
-
-It runs outside of the container, and reaches it through the node's sandbox API. No response is trusted.
-"""
+"""A sandbox with an image, which need not have Python, through the node's sandbox API. No response is trusted."""
 
 from __future__ import annotations
 
 import base64
 import contextlib
 import json
-import os
 import posixpath
 import threading
 from http import HTTPStatus
 from typing import Any
-from urllib.parse import urlencode
+from urllib.parse import quote, urlencode
 
 from yr._core.http import Connection
 from yr.decorator.instance_proxy import instance
 from yr.exception import YRRuntimeError
+from yr.runtime_holder import global_runtime
 from yr.sandbox.instance import CHUNK, matches
 
 _SANDBOXES = "/api/sandbox/v1/sandboxes"
-_LEASE = 60  # seconds by which a container outlives a proxy that was killed
+_KEEP_ALIVE = 15  # seconds between two signs that a program still has a sandbox
+_PROXY_IDLE = 60  # seconds by which a container outlives a proxy that was killed
+_DELETE_TIMEOUT = 30
 _MAX_RESPONSE = 128 << 20
 _ANY_DEPTH = 4096
 
 
+class _Failed(YRRuntimeError, OSError):
+    """An action has failed in the sandbox."""
+
+
+class _NotFound(_Failed, FileNotFoundError):
+    """A file, or the sandbox, does not exist."""
+
+
 def _request(method: str, path: str, body: bytes = b"", **headers: str) -> bytes:
-    with contextlib.closing(Connection(os.environ["YR_AGENT_SOCKET"], None)) as api:
-        api.request(method, path, body, {"X-Tenant-Id": os.environ["YR_TENANT_ID"], **headers})
+    runtime = global_runtime.get_runtime()
+    with contextlib.closing(Connection(runtime.session.path, _DELETE_TIMEOUT if method == "DELETE" else None)) as api:
+        api.request(method, path, body, {"X-Tenant-Id": runtime.tenant, **headers})
         response = api.getresponse()
         data = response.read(_MAX_RESPONSE + 1)
     if response.status == HTTPStatus.REQUESTED_RANGE_NOT_SATISFIABLE:
         return b""
     if response.status >= HTTPStatus.BAD_REQUEST:
-        error = FileNotFoundError if response.status == HTTPStatus.NOT_FOUND else YRRuntimeError
+        error = _NotFound if response.status == HTTPStatus.NOT_FOUND else YRRuntimeError
         raise error(data[:2000].decode(errors="replace").strip())
     if len(data) > _MAX_RESPONSE:
         raise YRRuntimeError(f"the sandbox has sent more than {_MAX_RESPONSE >> 20} MiB; keep fewer files in it")
@@ -43,43 +51,102 @@ def _request(method: str, path: str, body: bytes = b"", **headers: str) -> bytes
     return data
 
 
-@instance
-class ContainerProxy:
-    """Has the methods of ``SandboxInstance`` that a ``Sandbox`` calls."""
+def find(name: str) -> dict[str, Any] | None:
+    """Describe the sandbox with an ID or a name, if it exists and has an image."""
+    try:
+        view: dict[str, Any] = json.loads(_request("GET", f"{_SANDBOXES}/{quote(name, safe='')}"))
+    except FileNotFoundError:
+        return None
+    return view if view["class"] == "yr.sandbox.Container" else None
 
-    def __init__(self, spec: dict[str, Any], working_dir: str | None) -> None:
-        self._open(spec, working_dir)
 
-    def _open(self, spec: dict[str, Any], working_dir: str | None) -> None:
-        self._spec, self._dir = spec, posixpath.join("/", working_dir or "/tmp/yr_sandbox")
-        created = _request("POST", _SANDBOXES, json.dumps({**spec, "idleTimeoutSeconds": _LEASE}).encode())
-        self._id = json.loads(base64.b64decode(json.loads(created)["data"]))["sandboxId"]
-        self.make_directory(".")
-        self._stopped = threading.Event()
-        threading.Thread(target=self._keep_alive, name="yr-sandbox", daemon=True).start()
+class Lifetime:
+    """Deletes a sandbox when the program ends, and can keep its idle timeout from passing until then."""
+
+    def __init__(self, container: Container, keep_alive: bool) -> None:
+        self._container, self._over = container, threading.Event()
+        global_runtime.before_end.add(self.terminate)
+        if keep_alive:
+            threading.Thread(target=self._keep_alive, name="yr-sandbox", daemon=True).start()
 
     def _keep_alive(self) -> None:
-        while not self._stopped.wait(_LEASE / 4):
+        while not self._over.wait(_KEEP_ALIVE):
             with contextlib.suppress(Exception):  # the user's next call reports a lasting failure
-                self._invoke("describe")
+                self._container.keep_alive()
 
-    def __yr_shutdown__(self, grace_period_second: int) -> None:
-        self._stopped.set()
+    def release(self) -> None:
+        """Let the sandbox outlive the program."""
+        self._over.set()
+        global_runtime.before_end.discard(self.terminate)
+
+    def terminate(self) -> None:
+        """Delete the sandbox, unless it was released or belongs to the parent of this process."""
+        if self.terminate in global_runtime.before_end:
+            with contextlib.suppress(Exception):  # then its idle timeout and the retention apply
+                self._container.delete()
+            self.release()
+
+
+class Container:
+    """Has the methods of ``SandboxInstance`` that a ``Sandbox`` calls."""
+
+    def __init__(self, spec: dict[str, Any], working_dir: str | None, sandbox_id: str = "") -> None:
+        """Create a sandbox, unless an ID is given."""
+        self._spec, self._dir, self.id = spec, posixpath.join("/", working_dir or "/tmp/yr_sandbox"), sandbox_id
+        if not sandbox_id:
+            created = _request("POST", _SANDBOXES, json.dumps(spec).encode())
+            self.id = json.loads(base64.b64decode(json.loads(created)["data"]))["sandboxId"]
+        self.make_directory(".")
+
+    def __call__(self, method: str, *args: Any) -> Any:
+        return getattr(self, method)(*args)
+
+    def arguments(self) -> tuple[dict[str, Any], str, str]:
+        """Return what makes another handle of this sandbox."""
+        return self._spec, self._dir, self.id
+
+    def delete(self) -> None:
         with contextlib.suppress(FileNotFoundError):
-            _request("DELETE", f"{_SANDBOXES}/{self._id}")
+            _request("DELETE", f"{_SANDBOXES}/{self.id}")
+
+    def pause(self, seconds: int) -> None:
+        _request("POST", f"{_SANDBOXES}/{self.id}/pause", json.dumps({"ttlSeconds": seconds}).encode())
+
+    def keep_alive(self) -> None:
+        self._invoke("keepalive")
+
+    def attach(self, argv: list[str], terminal: str, rows: int, columns: int, options: dict[str, Any]) -> str:
+        cwd, env = self._at(options.get("cwd") or "."), options.get("env")
+        return str(self._invoke("attach.start", argv=argv, cwd=cwd, envs=env, timeout=options["timeout"])["number"])
+
+    def tell(self, number: str, data: bytes, close: bool, kill: bool, rows: int, columns: int) -> int:
+        encoded = base64.b64encode(data).decode()
+        return max(
+            0, int(self._invoke("attach.input", command_id=number, data=encoded, close=close, kill=kill)["written"])
+        )
+
+    def hear(self, number: str) -> dict[str, Any]:
+        news = self._invoke("attach.output", command_id=number)
+        return {key: value if key == "exit_code" else base64.b64decode(value) for key, value in news.items()}
+
+    def remove(self, path: str) -> None:
+        self._invoke("file.remove", path=self._at(path))
+
+    def rename(self, old: str, new: str) -> None:
+        self._invoke("file.rename", old_path=self._at(old), new_path=self._at(new))
 
     def _invoke(self, action: str, **args: Any) -> Any:
         body = json.dumps({"action": action, "args": args}).encode()
-        result = json.loads(_request("POST", f"/direct/{self._id}/invoke", body))
+        result = json.loads(_request("POST", f"/direct/{self.id}/invoke", body))
         if error := result.get("error"):
-            raise (FileNotFoundError if "no such file" in error else OSError)(error)
+            raise (_NotFound if "no such file" in error else _Failed)(error)
         return result
 
     def _at(self, path: str) -> str:
         return posixpath.normpath(posixpath.join(self._dir, path))
 
     def _url(self, route: str, path: str, **query: str) -> str:
-        return f"/direct/{self._id}/{route}?{urlencode({'path': self._at(path), **query})}"
+        return f"/direct/{self.id}/{route}?{urlencode({'path': self._at(path), **query})}"
 
     def execute(
         self, command: str | list[str], working_dir: str | None, env: dict[str, str] | None, timeout: float | None
@@ -132,6 +199,28 @@ class ContainerProxy:
 
     def get_internal_urls(self) -> dict[int, str]:
         return {}
+
+
+@instance
+class ContainerProxy(Container):
+    """A sandbox as an instance, for what needs one: references to results, checkpoints, and SDKs of 0.2.0."""
+
+    def __init__(self, spec: dict[str, Any], working_dir: str | None, sandbox_id: str = "") -> None:
+        self._open(spec, working_dir, sandbox_id)
+
+    def _open(self, spec: dict[str, Any], working_dir: str | None, sandbox_id: str = "") -> None:
+        Container.__init__(self, {**spec, "name": "", "idleTimeoutSeconds": _PROXY_IDLE}, working_dir, sandbox_id)
+        self._lifetime = None if sandbox_id else Lifetime(self, keep_alive=True)
+
+    def __yr_shutdown__(self, grace_period_second: int) -> None:
+        if self._lifetime:
+            self._lifetime.terminate()
+
+    def hand_over(self) -> tuple[dict[str, Any], str, str]:
+        """Leave the sandbox to the caller."""
+        if self._lifetime:
+            self._lifetime.release()
+        return self.arguments()
 
     def __getstate__(self) -> dict[str, Any]:
         return {"spec": self._spec, "files": _request("GET", self._url("download", ".", type="tar"))}

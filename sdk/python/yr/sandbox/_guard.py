@@ -13,6 +13,7 @@ import contextlib
 import ctypes
 import json
 import os
+import resource
 import select
 import shutil
 import signal
@@ -20,6 +21,7 @@ import socket
 import subprocess
 import sys
 
+_FIRST_MARK = 1 << 50  # a command's processes inherit a value of RLIMIT_RSS, which the kernel does not enforce
 _SUBREAPER = 36  # PR_SET_CHILD_SUBREAPER
 
 
@@ -54,6 +56,7 @@ def serve(orders: socket.socket) -> None:
                         if id == order["kill"]:
                             with contextlib.suppress(OSError):
                                 os.killpg(pid, signal.SIGKILL)
+                            kill_marked(id)
                     continue
                 try:
                     running[start(order)] = order["id"]
@@ -63,6 +66,9 @@ def serve(orders: socket.socket) -> None:
 
 def start(order: dict) -> int:
     """Start a command in a session of its own; its output goes to files, which nobody has to read meanwhile."""
+    if order.get("mark"):
+        with contextlib.suppress(ValueError):
+            resource.setrlimit(resource.RLIMIT_RSS, (_FIRST_MARK + order["id"], resource.RLIM_INFINITY))
     with open(order["out"], "wb") as out, open(order["err"], "wb") as err:
         process = subprocess.Popen(
             order["argv"],
@@ -75,6 +81,20 @@ def start(order: dict) -> int:
         )
     process.returncode = 0  # reaped here, not by subprocess
     return process.pid
+
+
+def kill_marked(number: int) -> None:
+    """Kill the processes of a command that have left its group."""
+    killed: set[int] = set()
+    while True:
+        before = len(killed)
+        for pid in below(os.getpid()):
+            with contextlib.suppress(OSError):
+                if resource.prlimit(pid, resource.RLIMIT_RSS)[0] == _FIRST_MARK + number:
+                    os.kill(pid, signal.SIGKILL)
+                    killed.add(pid)
+        if len(killed) == before:
+            return
 
 
 def reap() -> list:

@@ -6,6 +6,7 @@ import fnmatch
 import io
 import json
 import os
+import shutil
 import socket
 import subprocess
 import sys
@@ -91,8 +92,7 @@ class SandboxInstance:
             try:
                 answer = ended.result(timeout)
             except TimeoutError:
-                with self._lock:
-                    self._order({"kill": number})
+                self._kill(number)
                 answer, late = ended.result(), f"the command timed out after {timeout} s"
             text = [Path(f).read_text(errors="replace") if os.path.exists(f) else "" for f in (out, err)]
         problem = late or answer.get("error", "")
@@ -102,21 +102,37 @@ class SandboxInstance:
             "stderr": text[1] + problem,
         }
 
-    def attach(self, argv: list[str], terminal: str, rows: int, columns: int) -> str:
+    def attach(
+        self, argv: list[str], terminal: str, rows: int, columns: int, options: dict[str, Any] | None = None
+    ) -> str:
         """Start a command, in a terminal of that kind if one is named. Return its number for ``tell`` and ``hear``."""
         command = Attached(argv, bool(terminal))
         command.resize(rows, columns)
         env = {**os.environ, **self.env, **({"TERM": terminal} if terminal else {})}
-        number = str(self._start({**command.order, "cwd": self.working_dir, "env": env}, command.ended))
-        self._attached[number] = command
-        return number
+        options = options or {}
+        env.update(options.get("env") or {})
+        cwd = os.path.join(self.working_dir, options.get("cwd") or "")
+        number = self._start({**command.order, "cwd": cwd, "env": env}, command.ended)
+        self._attached[str(number)] = command
+        if options.get("timeout"):
+            timer = threading.Timer(options["timeout"], self._kill, [number])
+            timer.daemon = True
+            timer.start()
+            command.ended.add_done_callback(lambda _: timer.cancel())
+        return str(number)
+
+    def _kill(self, number: int) -> None:
+        with self._lock:
+            self._order({"kill": number})
+
+    def hand_over(self) -> None:
+        """Return nothing, unlike the restored instance of a sandbox with an image."""
 
     def tell(self, number: str, data: bytes | None, close: bool, kill: bool, rows: int, columns: int) -> int:
         """Give a command input, the end of that, SIGKILL or a size. Return how many bytes it took."""
         command = self._command(number)
         if kill:
-            with self._lock:
-                self._order({"kill": int(number)})
+            self._kill(int(number))
             self._attached.pop(number, None)
         if rows:
             command.resize(rows, columns)
@@ -142,7 +158,7 @@ class SandboxInstance:
         with self._lock:
             self._number += 1
             self._running[self._number] = ended
-            self._order({"id": self._number, **order})
+            self._order({"id": self._number, "mark": True, **order})
             return self._number
 
     def _order(self, order: dict[str, Any]) -> None:
@@ -178,6 +194,18 @@ class SandboxInstance:
     def make_directory(self, path: str) -> None:
         """Make a directory, and those above it."""
         self._at(path).mkdir(parents=True, exist_ok=True)
+
+    def remove(self, path: str) -> None:
+        """Remove a file, or a directory with its contents, if it exists."""
+        where = self._at(path)
+        if where.is_dir() and not where.is_symlink():
+            shutil.rmtree(where)
+        else:
+            where.unlink(missing_ok=True)
+
+    def rename(self, old: str, new: str) -> None:
+        """Rename a file or a directory."""
+        self._at(old).rename(self._at(new))
 
     def kind(self, path: str) -> str:
         """``"file"``, ``"directory"`` or, if there is nothing, the empty text."""

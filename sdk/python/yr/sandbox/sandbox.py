@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import queue
 import threading
@@ -11,20 +12,24 @@ from typing import Any, Callable
 
 from yr import _units, apis
 from yr._core.warn import no_effect
-from yr._options import check_containers
+from yr._options import NEVER_IDLE, check_containers, require_new_node
 from yr.checkpoint import restore_from_checkpoint
 from yr.config import InvokeOptions, PortForwarding
 from yr.err_type import ErrorCode
 from yr.exception import YRRuntimeError
 from yr.object_ref import ObjectRef
-from yr.sandbox._container import ContainerProxy
+from yr.runtime_holder import global_runtime
+from yr.sandbox import _streams
+from yr.sandbox._container import Container, ContainerProxy, Lifetime, find
 from yr.sandbox.instance import CHUNK, SandboxInstance
 
-__all__ = ["CpDirection", "Sandbox", "SandboxInstance", "create", "restore"]
+__all__ = ["CpDirection", "Sandbox", "SandboxInstance", "connect", "create", "restore"]
 
 _COMMANDS = 32  # that run at once
 _FOREVER = -1
 _PROXY_CPU, _PROXY_MEMORY = 300, 128
+_WEEK = 7 * 86400
+_MAX_PAUSE = 3650 * 86400
 _MAX_PORT = 65535
 
 
@@ -43,7 +48,8 @@ class Sandbox:
         name: another program that gives the same name gets the same sandbox.
         working_dir: a directory of the node; without it a new one, ``/tmp/yr_sandbox_...``, that goes with the sandbox.
         env: variables of all commands.
-        idle_timeout: seconds without a call after which it ends; 300, the default, never ends one that is in use.
+        idle_timeout: seconds without a call after which it ends, or with an image is paused. 300, the default,
+            applies only once no program owns the sandbox.
         cpu, memory: millicores, and MB or a size such as ``"2GiB"``.
         gpu: GPUs of a sandbox without an image.
         ports: ``"8080"`` or ``"tcp:8080"``; see :meth:`get_internal_urls`.
@@ -52,6 +58,11 @@ class Sandbox:
         image, rootfs: run in a container of this image; ``cpu`` and ``memory`` are its limits.
         sandbox_type: ``"docker"`` asks for a container of the node's default image.
         host_dir, workdir: a directory of the node, which is mounted read-only at ``workdir`` or ``/mnt/host``.
+        mounts: directories of the node, each ``{"source": ..., "target": ..., "writable": False}``.
+        runtime: ``"runc"``, ``"crun"`` or ``"runsc"``; by default the node's first.
+        block_network: the container has only its own loopback.
+        disk_mb: the size of its disk; by default the node's limit.
+        detached: the container outlives this object and this program; see ``yr.sandbox.connect``.
         extra_config: is refused.
         upstream, proxy_port: need a gateway.
 
@@ -59,6 +70,11 @@ class Sandbox:
         ValueError: a port is malformed.
         YRRuntimeError: something is not offered; or there is no room for it.
     """
+
+    _instance: Any = None  # with a container, a proxy that is made when it is first needed
+    _container: Container | None = None
+    _lifetime: Lifetime | None = None  # of a container that this object owns
+    _call: Callable[..., Any]
 
     def __init__(
         self,
@@ -83,11 +99,18 @@ class Sandbox:
         before_checkpoint_func: Callable[[], Any] | None = None,
         after_restore_func: Callable[[], Any] | None = None,
         graceful_shutdown_time: int | None = None,
+        mounts: list[dict[str, Any]] | None = None,
+        runtime: str | None = None,
+        block_network: bool = False,
+        disk_mb: int = 0,
+        detached: bool = False,
     ) -> None:
-        self._instance: Any = None
         if extra_config:
             raise _missing("extra_config", "openYuanrong's executor; leave it out")
         contained = bool(image or rootfs or host_dir or workdir) or sandbox_type not in ("", "supervisor")
+        if mounts or runtime or block_network or disk_mb or detached:
+            require_new_node("these options of a sandbox", "")
+            contained = True
         if sandbox_type and not contained:
             no_effect("sandbox_type", "commands are plain processes of the node's user; name an image")
         if contained and checkpoint_id:
@@ -111,6 +134,14 @@ class Sandbox:
             spec.update(cpu=_units.millicores(options.cpu), memory=options.memory)
             options.cpu, options.memory = _PROXY_CPU, _PROXY_MEMORY
             directory = working_dir or workdir or spec["rootfs"].get("workdir")
+            if _keeps_sandboxes():
+                spec["hostDirs"] += map(_mount, mounts or ())
+                spec["rootfs"]["runtime"] = runtime or spec["rootfs"].get("runtime")
+                spec.update(name=name, network={"blockNetwork": block_network}, storage_limit_mb=disk_mb)
+                spec["idleTimeoutSeconds"] = max(0, _units.whole(idle_timeout))
+                owned = not detached and not (name and find(name))
+                self._attach(Container(spec, directory), owned, idle_timeout == NEVER_IDLE)
+                return
             self._instance = ContainerProxy.options(options).invoke(spec, directory)
         elif checkpoint_id is None:
             self._instance = SandboxInstance.options(options).invoke(
@@ -120,8 +151,40 @@ class Sandbox:
             self._instance = restore_from_checkpoint(checkpoint_id, SandboxInstance)
         self.instance_id: str = self._instance.real_id  # raises what went wrong
         self._call = _Calls(self._instance)
-        self.filesystem = FileSystem(self)
         _begin_to_end_dropped()
+        if checkpoint_id and _keeps_sandboxes():
+            self._take_over_container()
+
+    def _take_over_container(self) -> None:
+        arguments = None
+        with contextlib.suppress(Exception):  # on a node of 0.2.0, the instance stays in charge
+            arguments = self._call("hand_over")
+        if arguments:
+            self._end_instance()
+            self._attach(Container(*arguments), owned=True, keep_alive=True)
+
+    def _attach(self, container: Container, owned: bool, keep_alive: bool) -> None:
+        self._call = self._container = container
+        self._lifetime = Lifetime(container, keep_alive) if owned else None
+        self.instance_id = container.id
+        _begin_to_end_dropped()
+
+    def _as_instance(self) -> Any:
+        with _making_proxy:
+            if self._instance is None and self._container:
+                options = InvokeOptions(
+                    cpu=_PROXY_CPU, memory=_PROXY_MEMORY, concurrency=_COMMANDS, skip_serialize=True
+                )
+                self._instance = ContainerProxy.options(options).invoke(*self._container.arguments())
+        return self._instance
+
+    def _end_instance(self) -> None:
+        instance, self._instance = self._instance, None
+        if instance is not None and instance.is_activate():
+            instance.terminate()
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {**vars(self), "_lifetime": None, "_instance": None} if self._container else vars(self)
 
     # ---- commands
 
@@ -131,6 +194,9 @@ class Sandbox:
         working_dir: str | None = None,
         env: dict[str, str] | None = None,
         timeout: float | None = None,
+        *,
+        on_stdout: Callable[[str], object] | None = None,
+        on_stderr: Callable[[str], object] | None = None,
     ) -> dict[str, Any]:
         """Run a command and wait for its end.
 
@@ -138,16 +204,48 @@ class Sandbox:
             command: text for ``/bin/sh -c``, or a program with its arguments.
             working_dir: below the sandbox's, or absolute.
             env: further variables.
-            timeout: seconds after which it is killed.
+            timeout: seconds after which it is killed, with all that it has started.
+            on_stdout, on_stderr: called with each piece of output as it arrives. An exception there kills the command.
 
         Returns:
             ``returncode``, ``stdout`` and ``stderr``. A command that cannot be run or takes too long has the code -1
             and the reason in ``stderr``. What it leaves running in the background runs on until the sandbox ends.
         """
+        if on_stdout or on_stderr:
+            require_new_node("streamed output", "")
+            argv = ["/bin/sh", "-c", command] if isinstance(command, str) else list(command)
+            options = {"cwd": working_dir, "env": env, "timeout": timeout}
+            return _streams.run(self._call, argv, options, _streams.Stream(on_stdout), _streams.Stream(on_stderr))
         try:
-            return self.get_exec_result(self.exec_async(command, working_dir, env, timeout))
+            return dict(self._call("execute", command, working_dir, env, timeout))
         except Exception as e:
             return {"returncode": -1, "stdout": "", "stderr": str(e)}
+
+    def run_code(
+        self,
+        code: str,
+        *,
+        timeout: float | None = None,
+        session: str = "",
+        on_stdout: Callable[[str], object] | None = None,
+        on_stderr: Callable[[str], object] | None = None,
+    ) -> dict[str, Any]:
+        """Run Python code in a session that keeps its variables between calls. The sandbox needs ``python3``.
+
+        Args:
+            code: statements, as in the cell of a notebook.
+            timeout: seconds after which the code is interrupted, and the processes that it has started are killed.
+            session: each name has its own variables, and runs one call at a time.
+            on_stdout, on_stderr: called with each piece of output as it arrives.
+
+        Returns:
+            ``stdout`` and ``stderr``; ``result``, the ``repr`` of a last expression or None; ``error``, a traceback or
+            another reason of failure, or None; and ``new_session``, which is true if there were no earlier variables.
+        """
+        require_new_node("run_code", "")
+        if timeout is not None and timeout <= 0:
+            raise ValueError(f"timeout is {timeout}; give seconds above 0, or None")
+        return _streams.run_code(self._call, f"{self.instance_id}/{session}", code, timeout, on_stdout, on_stderr)
 
     def exec_async(
         self,
@@ -157,7 +255,7 @@ class Sandbox:
         timeout: float | None = None,
     ) -> ObjectRef:
         """Start a command; ``get_exec_result`` of what this returns waits for its end."""
-        ref: ObjectRef = self._instance.execute.invoke(command, working_dir, env, timeout)
+        ref: ObjectRef = self._as_instance().execute.invoke(command, working_dir, env, timeout)
         return ref
 
     def get_exec_result(self, ref: ObjectRef) -> dict[str, Any]:
@@ -166,6 +264,11 @@ class Sandbox:
         return result
 
     # ---- files
+
+    @property
+    def filesystem(self) -> FileSystem:
+        """Has ``copy_from_local``, ``copy_to_local``, ``exists``, ``make_dir``, ``rename`` and ``remove``."""
+        return FileSystem(self)
 
     def read_file(self, path: str, mode: str = "rb") -> Any:
         """The contents of a file: bytes, or text if ``mode`` has no ``b``."""
@@ -212,12 +315,14 @@ class Sandbox:
 
     def get_working_dir(self) -> ObjectRef:
         """A reference to the path where commands run."""
+        if self._container:
+            return apis.put(self._container.get_working_dir())
         ref: ObjectRef = self._instance.get_working_dir.invoke()
         return ref
 
     def cleanup(self) -> ObjectRef:
         """Remove what lies in the working directory; the reference is ready when that is done."""
-        ref: ObjectRef = self._instance.cleanup.invoke()
+        ref: ObjectRef = self._as_instance().cleanup.invoke()
         return ref
 
     # ---- ports
@@ -239,28 +344,81 @@ class Sandbox:
 
     def checkpoint(self, ttl: int = -1, leave_running: bool = False) -> str:
         """Keep the files of the working directory, 64 GiB at most, but no processes; see ``yr.sandbox.restore``."""
-        checkpoint_id: str = self._instance.snapshot(ttl, leave_running)
+        if self._container and not self._container.arguments()[0]:
+            raise _missing("a checkpoint", "the options of the sandbox; open it with create instead of connect")
+        checkpoint_id: str = self._as_instance().snapshot(ttl, leave_running)
+        if self._container and not leave_running:
+            self._instance = None
+            self.terminate()
         return checkpoint_id
 
     def restore_instance(self, checkpoint_id: str) -> Sandbox:
         """Another sandbox, with the files of a checkpoint."""
         return Sandbox(checkpoint_id)
 
+    def pause(self, keep: int = _WEEK) -> None:
+        """End the processes of a sandbox with an image, and keep its files for ``keep`` seconds.
+
+        The next request resumes the sandbox. From now on it outlives this object and this program.
+        """
+        if not self._container:
+            raise _missing("pause", "a sandbox with an image, on an upgraded node")
+        seconds = _units.whole(keep)
+        if not 1 <= seconds <= _MAX_PAUSE:
+            raise ValueError(f"keep is {keep}; give 1 to {_MAX_PAUSE} seconds")
+        if self._lifetime:
+            self._lifetime.release()
+        self._container.pause(seconds)
+        self._end_instance()
+
+    def status(self) -> dict[str, str]:
+        """Return ``state``, ``reason`` and ``node`` of a sandbox with an image, without resuming it."""
+        if not self._container:
+            raise _missing("status", "a sandbox with an image, on an upgraded node")
+        view = find(self.instance_id) or {"state": "deleted"}
+        return {key: view.get(key, "") for key in ("state", "reason", "node")}
+
     def terminate(self) -> None:
-        """End the sandbox and everything that runs in it. Dropping the last reference to this object does the same."""
-        self._instance.terminate()
+        """Delete the sandbox with its processes and files. Dropping the object that owns it does the same."""
+        if not self._container:
+            self._instance.terminate()
+            return
+        self._container.delete()
+        if self._lifetime:
+            self._lifetime.release()
+        self._end_instance()
 
     def __del__(self) -> None:
+        if self._lifetime:
+            _dropped.put(self._lifetime)
         instance = getattr(self, "_instance", None)
         if instance is not None and instance.is_activate():
             _dropped.put(instance)  # a finalizer may run anywhere, and must not wait
 
 
 class FileSystem:
-    """``Sandbox.filesystem``: copies between this machine and the sandbox."""
+    """``Sandbox.filesystem``: the sandbox's files. A relative path begins at the working directory."""
 
     def __init__(self, sandbox: Sandbox) -> None:
-        self._call = _Calls(sandbox._instance)  # not the sandbox: it ends when nobody refers to it
+        self._call = sandbox._call  # not the sandbox: it ends when nobody refers to it
+
+    def exists(self, path: str) -> bool:
+        """Return whether a file or a directory exists."""
+        return bool(self._call("kind", path))
+
+    def make_dir(self, path: str) -> None:
+        """Make a directory, and those above it."""
+        self._call("make_directory", path)
+
+    def rename(self, old: str, new: str) -> None:
+        """Rename a file or a directory."""
+        self._call("rename", old, new)
+
+    def remove(self, path: str) -> None:
+        """Remove a file, or a directory with its contents. A missing one is no error."""
+        if not path:
+            raise ValueError("the path is empty; name what to remove")
+        self._call("remove", path)
 
     def copy_from_local(self, src: str, dst: str) -> None:
         """Copy a file or a directory of this machine into the sandbox.
@@ -339,6 +497,34 @@ def create(*args: Any, **kwargs: Any) -> Sandbox | None:
         return None
 
 
+def connect(name: str, working_dir: str | None = None) -> Sandbox:
+    """Open a sandbox with an image by its name or its ``instance_id``, and resume it if necessary.
+
+    The sandbox outlives the result. ``working_dir`` is where commands run, by default ``/tmp/yr_sandbox``.
+
+    Raises:
+        YRRuntimeError: there is no such sandbox, or it cannot be resumed.
+    """
+    view = find(name) if name else None
+    if view is None:
+        message = f"there is no sandbox {name!r} with an image; `yr list sandboxes` shows all"
+        raise YRRuntimeError(code=ErrorCode.ERR_INSTANCE_NOT_FOUND, message=message)
+    sandbox = Sandbox.__new__(Sandbox)
+    sandbox._attach(Container({}, working_dir, view["name"]), owned=False, keep_alive=False)
+    return sandbox
+
+
+def _keeps_sandboxes() -> bool:
+    """Return whether the program's node is newer than 0.2.0."""
+    return bool(global_runtime.get_runtime().session.welcome.get("counts_handles"))
+
+
+def _mount(mount: dict[str, Any]) -> dict[str, Any]:
+    if not isinstance(mount, dict) or set(mount) - {"writable"} != {"source", "target"}:
+        raise ValueError(f"invalid mount: {mount!r}, expect the keys source, target and optionally writable")
+    return {**mount, "source": str(mount["source"])}
+
+
 def restore(checkpoint_id: str, **kwargs: Any) -> Sandbox:
     """A new sandbox with the files of a checkpoint; further arguments are those of ``Sandbox``."""
     return Sandbox(checkpoint_id, **kwargs)
@@ -347,9 +533,11 @@ def restore(checkpoint_id: str, **kwargs: Any) -> Sandbox:
 def _container(rootfs: str | None, host_dir: str | None, workdir: str | None) -> dict[str, Any]:
     """Return the root and the mounts of a container, in the form of the sandbox API."""
     root: Any = json.loads(rootfs) if rootfs and rootfs.lstrip().startswith("{") else {"imageurl": rootfs}
-    mounts = root.pop("mounts", None) or []
-    if root.get("user") or not all(mount.get("readonly") for mount in mounts):
-        raise _missing("rootfs", "read-only mounts and no user")
+    mounts = [{**mount, "writable": not mount.get("readonly")} for mount in root.pop("mounts", None) or []]
+    if any(mount["writable"] for mount in mounts):
+        require_new_node("writable mounts", "")
+    if root.get("user"):
+        require_new_node("the user of a rootfs", "")
     if host_dir:
         mounts.append({"source": host_dir, "target": workdir or "/mnt/host"})
     return {"rootfs": root, "hostDirs": mounts}
@@ -367,6 +555,7 @@ def _missing(what: str, needed: str) -> YRRuntimeError:
 
 
 _dropped: queue.SimpleQueue = queue.SimpleQueue()  # instances whose Sandbox is gone
+_making_proxy = threading.Lock()
 _ending: list[threading.Thread] = []
 
 
