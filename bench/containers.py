@@ -55,6 +55,24 @@ def sandbox(node: Node, **options: Any) -> Any:
     return box
 
 
+def resume_time(box: Any) -> float:
+    """Pause a sandbox, and return the milliseconds until its next command's result."""
+    box.pause()
+    return milliseconds(lambda: box.commands.run("true", timeout=30))
+
+
+def hold_default_sandboxes(node: Node) -> None:
+    """Create sandboxes with the client's default of a core and 4 GB, and then use each of them again."""
+    connection = ConnectionConfig(server_address=f"{node.ip}:8888", token=TOKEN, use_tls=False)
+    begun, boxes = time.perf_counter(), []
+    for number in range(IDLE):
+        boxes.append(Sandbox(runtime="runc", connection=connection))
+        boxes[-1].files.write("/number", str(number))
+    seconds = time.perf_counter() - begun
+    held = sum(box.is_running() and box.files.read("/number") == str(number) for number, box in enumerate(boxes))
+    print(f"two cores and 16 GB hold {held} idle sandboxes with default resources, created in {seconds:.0f} s")
+
+
 def bare_runc(bundle: Path) -> Callable[[], Any]:
     """Return what runs `true` with runc's default configuration."""
     (bundle / "rootfs").mkdir(parents=True)
@@ -105,11 +123,12 @@ def main() -> None:
         python = registry.push("python", python_layer())
         common = {"containers.default_image": registry.push("busybox", busybox_layer()), "memory_num": 64000}
         variants: list[dict[str, Any]] = [{}, {"containers.disk_mb": 0}, {"limits.cgroups": False}]
+        variants.append({"cpu_num": 2000, "memory_num": 16384})
         nodes = []
         for i, settings in enumerate(variants):
             nodes.append(Node(Path(home, str(i)), f"127.0.0.{i + 2}", {**common, **settings}))
             stack.callback(nodes[-1].stop)
-        node, no_quota, plain = nodes
+        node, no_quota, plain, small = nodes
         warm = sandbox(node), sandbox(no_quota)  # the image is cached, and the client keeps its connections
         starts = {
             "runc run": bare_runc(Path(home, "bundle")),
@@ -117,7 +136,12 @@ def main() -> None:
             "sandbox without network and disk limit": partial(sandbox, no_quota, network=NetworkPolicy.block()),
         }
         compare("ms to the first command's result", {name: partial(milliseconds, f) for name, f in starts.items()})
-        del warm
+        large = sandbox(node)
+        assert large.commands.run("dd if=/dev/zero of=/large bs=1M count=1000", timeout=120).exit_code == 0
+        resumes = {"resume": partial(resume_time, warm[0]), "resume with 1 GB of files": partial(resume_time, large)}
+        compare("ms to a command's result", {"create": partial(milliseconds, starts["sandbox"]), **resumes})
+        del warm, large, resumes
+        hold_default_sandboxes(small)
         both = {"without cgroups": plain, "with cgroups": node}
         rates: dict[str, Callable[[], float]] = {name: partial(call_rate, n) for name, n in both.items()}
         compare("calls a second", {**rates, "in a container": partial(call_rate, node, python)})

@@ -19,6 +19,7 @@ def home() -> Iterator[Path]:
         pytest.skip("containers need root; type `make test-containers`")
     with tempfile.TemporaryDirectory(prefix="yrc") as path:
         Path(path, "public").mkdir()
+        Path(path, "results").mkdir(0o755)
         yield Path(path)
 
 
@@ -47,6 +48,7 @@ def node(home: Path, busybox: str) -> Iterator[Node]:
     """A node that also runs plain workers."""
     dirs = [str(home / "public")]
     settings = {"limits.max_processes": 200, "containers.default_image": busybox, "containers.host_dirs": dirs}
+    settings["containers.writable_dirs"] = [str(home / "results")]
     started = Node(home / "node", HOST, settings)
     yield started
     started.stop()

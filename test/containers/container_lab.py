@@ -44,6 +44,15 @@ def until(condition: Callable[[], Any]) -> Any:
     return value
 
 
+def sh(sandbox: Any, command: str) -> str:
+    """Run a command in a sandbox, and return its output with the reason of a failure."""
+    try:
+        result = sandbox.commands.run(command, timeout=120)
+    except RuntimeError as error:  # the sandbox has ended before it could confirm the start
+        return str(error)
+    return str(result.stdout + result.stderr + (result.error_message or ""))
+
+
 def fetch(url: str) -> bytes:
     """Get a page without a proxy."""
     with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=60) as response:

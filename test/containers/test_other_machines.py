@@ -16,7 +16,7 @@ import cloudpickle
 import msgpack
 import pytest
 import yr
-from container_lab import BINARY, HOST, Node, busybox_layer, fetch, output, packages_layer, python_layer, until
+from container_lab import BINARY, HOST, Node, busybox_layer, fetch, output, packages_layer, python_layer, sh, until
 from yr_sandbox import NetworkPolicy, Sandbox
 
 pytestmark = pytest.mark.long
@@ -123,6 +123,18 @@ def test_a_function_with_packages_and_a_user(start, registry, monkeypatch, reque
     look = yr.invoke(lambda data: (os.getuid(), __import__("extra").NAME, data)).options(runtime_env=env)
     data = os.urandom(1 << 20)
     assert yr.get(look.invoke(yr.put(data)), 120) == (1000, "extra", data)
+
+
+def test_an_ordinary_users_sandbox_has_a_disk_limit_and_keeps_its_files(start):
+    node = start(accounts(f"ada:{FIRST_ID}:65536\n"), user=AS_ADA)
+    with Sandbox(runtime="runc", memory=128, storage_limit_mb=16) as box:
+        box.commands.run("rm /bin/vi; mkdir -m 700 /own; echo kept > /own/notes; chown -R 5 /own")
+        assert "disk limit of 16 MB" in sh(box, "sleep 1; fallocate -l 32M /big; sleep 600")
+        box.files.remove("/big")
+        box.pause()
+        with Sandbox.create(box.create_snapshot(), runtime="runc") as clone:
+            assert clone.commands.run("cat /own/notes; stat -c %u /own; ls /bin/vi").stdout == "kept\n5\n"
+    assert not list(node.data.glob("sandboxes/*"))
 
 
 def test_a_job_and_its_log_survive_a_crash(start, busybox):

@@ -85,6 +85,38 @@ def test_shell_and_terminal(box: Any) -> None:
     assert b"30 99" in screen
 
 
+@pytest.mark.long
+def test_a_timeout_ends_all_processes_and_returns_the_output(box: Any) -> None:
+    async def converse() -> list[Any]:
+        shell = await box.shells.create()
+        lines = "setsid sleep 500 &", "exec 2>&1", "echo merged >&2"
+        return [await shell.run(line) for line in lines] + [await shell.run(hanging, timeout=3)]
+
+    hanging = "echo Overwrite?; (setsid sleep 601 &); sleep 601"
+    command = box.commands.run(hanging, background=True, timeout=3)
+    results = asyncio.run(converse())
+    assert [(r.stdout, r.exit_code) for r in results] == [("", 0), ("", 0), ("merged", 0), ("Overwrite?", -1)]
+    assert command.wait(60).stdout == "Overwrite?\n"
+    assert sh(box, "ps -o args | grep -o 'sleep [56]0.'") == "sleep 500\n"
+
+
+@pytest.mark.long
+def test_kept_output_is_bounded() -> None:
+    with Sandbox(runtime="runc", memory=128) as box:
+        box.commands.run("sleep 600", background=True, command_id="witness")
+        box.files.write("/log", "übersetzt\n" * 350_000)
+        for _ in range(30):
+            assert sh(box, "cat /log") == "übersetzt\n" * 350_000
+        assert sh(box, "head -c 9000000 /dev/zero") == "\0" * (4 << 20)
+        assert box.commands.kill("witness")
+
+
+def test_directories_of_the_image(box: Any) -> None:
+    assert "directory /absent does not exist" in box.commands.run("true", cwd="/absent", timeout=30).stderr
+    box.files.rename("/bin", "/moved")
+    assert (box.files.exists("/bin"), box.files.exists("/moved/sh")) == (False, True)
+
+
 def test_outbound_network(runtime: str) -> None:
     try:
         box = Sandbox(runtime=runtime, memory=256)

@@ -7,7 +7,8 @@ import sys
 from pathlib import Path
 
 import pytest
-from container_lab import BINARY, Node, output
+from container_lab import BINARY, TOKEN, Node, output
+from yr_sandbox import ConnectionConfig, Sandbox
 
 STORED = Path(__file__).parents[2] / "testdata" / "stored"
 
@@ -22,3 +23,20 @@ def test_they_start_with_their_files(home, tmp_path, request, backup):
     request.addfinalizer(node.stop)
     client = {"YR_SERVER_ADDRESS": f"{node.ip}:8888", "YR_TLS": "0", "YR_TOKEN": node.token("default")}
     output(sys.executable, STORED / "sandboxes.py", "read", env={**os.environ, **client})
+
+
+@pytest.mark.long
+@pytest.mark.skipif(not os.environ.get("YR_TEST_RELEASED"), reason="YR_TEST_RELEASED names no released version")
+def test_sandboxes_during_an_upgrade(home, busybox, request):
+    new = Node(home / "upgraded", "127.0.0.14", {})
+    request.addfinalizer(new.stop)
+    old = Node(home / "released", "127.0.0.15", {}, join=new, binary=os.environ["YR_TEST_RELEASED"])
+    request.addfinalizer(old.stop)
+    access = ConnectionConfig(server_address=f"{new.ip}:8888", token=TOKEN, use_tls=False)
+    options = {"name": "chat", "runtime": "runc", "memory": 128, "storage_limit_mb": 16, "connection": access}
+    with Sandbox(busybox, node_id=old.ip, **options) as box:
+        box.files.write("/notes", "from the old node")
+        assert box.resume().node_id == old.ip
+        box.pause()
+        assert Sandbox(busybox, detached=True, **options).files.read("/notes") == "from the old node"
+        assert box.resume().node_id == new.ip
