@@ -345,6 +345,8 @@ type Load struct {
 	IdleAvailable []*Amount              `protobuf:"bytes,10,rep,name=idle_available,json=idleAvailable,proto3" json:"idle_available,omitempty"` // available, if the idle workers ended; empty: there is none
 	IdleDevices   []*Device              `protobuf:"bytes,11,rep,name=idle_devices,json=idleDevices,proto3" json:"idle_devices,omitempty"`
 	DiskStalled   bool                   `protobuf:"varint,12,opt,name=disk_stalled,json=diskStalled,proto3" json:"disk_stalled,omitempty"`
+	Demand        []*Demand              `protobuf:"bytes,230,rep,name=demand,proto3" json:"demand,omitempty"`
+	IdleMs        int64                  `protobuf:"varint,231,opt,name=idle_ms,json=idleMs,proto3" json:"idle_ms,omitempty"` // since work last used the node
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -463,6 +465,246 @@ func (x *Load) GetDiskStalled() bool {
 	return false
 }
 
+func (x *Load) GetDemand() []*Demand {
+	if x != nil {
+		return x.Demand
+	}
+	return nil
+}
+
+func (x *Load) GetIdleMs() int64 {
+	if x != nil {
+		return x.IdleMs
+	}
+	return 0
+}
+
+// Demand is a scheduler.Demand.
+type Demand struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Shape         *ScheduleGroupRequest  `protobuf:"bytes,3,opt,name=shape,proto3" json:"shape,omitempty"`
+	Count         uint32                 `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"`
+	Waiting       uint32                 `protobuf:"varint,5,opt,name=waiting,proto3" json:"waiting,omitempty"`
+	AgeMs         int64                  `protobuf:"varint,6,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Demand) Reset() {
+	*x = Demand{}
+	mi := &file_master_master_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Demand) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Demand) ProtoMessage() {}
+
+func (x *Demand) ProtoReflect() protoreflect.Message {
+	mi := &file_master_master_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Demand.ProtoReflect.Descriptor instead.
+func (*Demand) Descriptor() ([]byte, []int) {
+	return file_master_master_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Demand) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Demand) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Demand) GetShape() *ScheduleGroupRequest {
+	if x != nil {
+		return x.Shape
+	}
+	return nil
+}
+
+func (x *Demand) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *Demand) GetWaiting() uint32 {
+	if x != nil {
+		return x.Waiting
+	}
+	return 0
+}
+
+func (x *Demand) GetAgeMs() int64 {
+	if x != nil {
+		return x.AgeMs
+	}
+	return 0
+}
+
+// Growth is a scheduler.Growth.
+type Growth struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Possible      bool                   `protobuf:"varint,1,opt,name=possible,proto3" json:"possible,omitempty"`
+	Required      bool                   `protobuf:"varint,2,opt,name=required,proto3" json:"required,omitempty"`
+	Starting      bool                   `protobuf:"varint,3,opt,name=starting,proto3" json:"starting,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Growth) Reset() {
+	*x = Growth{}
+	mi := &file_master_master_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Growth) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Growth) ProtoMessage() {}
+
+func (x *Growth) ProtoReflect() protoreflect.Message {
+	mi := &file_master_master_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Growth.ProtoReflect.Descriptor instead.
+func (*Growth) Descriptor() ([]byte, []int) {
+	return file_master_master_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Growth) GetPossible() bool {
+	if x != nil {
+		return x.Possible
+	}
+	return false
+}
+
+func (x *Growth) GetRequired() bool {
+	if x != nil {
+		return x.Required
+	}
+	return false
+}
+
+func (x *Growth) GetStarting() bool {
+	if x != nil {
+		return x.Starting
+	}
+	return false
+}
+
+type PoolsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PoolsRequest) Reset() {
+	*x = PoolsRequest{}
+	mi := &file_master_master_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PoolsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PoolsRequest) ProtoMessage() {}
+
+func (x *PoolsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_master_master_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PoolsRequest.ProtoReflect.Descriptor instead.
+func (*PoolsRequest) Descriptor() ([]byte, []int) {
+	return file_master_master_proto_rawDescGZIP(), []int{7}
+}
+
+type PoolsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Status        []byte                 `protobuf:"bytes,1,opt,name=status,proto3" json:"status,omitempty"` // a yr.PoolStatus as JSON
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PoolsResponse) Reset() {
+	*x = PoolsResponse{}
+	mi := &file_master_master_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PoolsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PoolsResponse) ProtoMessage() {}
+
+func (x *PoolsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_master_master_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PoolsResponse.ProtoReflect.Descriptor instead.
+func (*PoolsResponse) Descriptor() ([]byte, []int) {
+	return file_master_master_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *PoolsResponse) GetStatus() []byte {
+	if x != nil {
+		return x.Status
+	}
+	return nil
+}
+
 type Store struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Capacity      uint64                 `protobuf:"varint,1,opt,name=capacity,proto3" json:"capacity,omitempty"`
@@ -478,7 +720,7 @@ type Store struct {
 
 func (x *Store) Reset() {
 	*x = Store{}
-	mi := &file_master_master_proto_msgTypes[5]
+	mi := &file_master_master_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -490,7 +732,7 @@ func (x *Store) String() string {
 func (*Store) ProtoMessage() {}
 
 func (x *Store) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[5]
+	mi := &file_master_master_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -503,7 +745,7 @@ func (x *Store) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Store.ProtoReflect.Descriptor instead.
 func (*Store) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{5}
+	return file_master_master_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Store) GetCapacity() uint64 {
@@ -573,7 +815,7 @@ type Neighbour struct {
 
 func (x *Neighbour) Reset() {
 	*x = Neighbour{}
-	mi := &file_master_master_proto_msgTypes[6]
+	mi := &file_master_master_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -585,7 +827,7 @@ func (x *Neighbour) String() string {
 func (*Neighbour) ProtoMessage() {}
 
 func (x *Neighbour) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[6]
+	mi := &file_master_master_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -598,7 +840,7 @@ func (x *Neighbour) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Neighbour.ProtoReflect.Descriptor instead.
 func (*Neighbour) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{6}
+	return file_master_master_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Neighbour) GetId() string {
@@ -676,7 +918,7 @@ type RegisterRequest struct {
 
 func (x *RegisterRequest) Reset() {
 	*x = RegisterRequest{}
-	mi := &file_master_master_proto_msgTypes[7]
+	mi := &file_master_master_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -688,7 +930,7 @@ func (x *RegisterRequest) String() string {
 func (*RegisterRequest) ProtoMessage() {}
 
 func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[7]
+	mi := &file_master_master_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -701,7 +943,7 @@ func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterRequest.ProtoReflect.Descriptor instead.
 func (*RegisterRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{7}
+	return file_master_master_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RegisterRequest) GetEpoch() uint64 {
@@ -743,7 +985,7 @@ type RegisterResponse struct {
 
 func (x *RegisterResponse) Reset() {
 	*x = RegisterResponse{}
-	mi := &file_master_master_proto_msgTypes[8]
+	mi := &file_master_master_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -755,7 +997,7 @@ func (x *RegisterResponse) String() string {
 func (*RegisterResponse) ProtoMessage() {}
 
 func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[8]
+	mi := &file_master_master_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -768,7 +1010,7 @@ func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterResponse.ProtoReflect.Descriptor instead.
 func (*RegisterResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{8}
+	return file_master_master_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RegisterResponse) GetTag() string {
@@ -805,7 +1047,7 @@ type ReportRequest struct {
 
 func (x *ReportRequest) Reset() {
 	*x = ReportRequest{}
-	mi := &file_master_master_proto_msgTypes[9]
+	mi := &file_master_master_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -817,7 +1059,7 @@ func (x *ReportRequest) String() string {
 func (*ReportRequest) ProtoMessage() {}
 
 func (x *ReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[9]
+	mi := &file_master_master_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -830,7 +1072,7 @@ func (x *ReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportRequest.ProtoReflect.Descriptor instead.
 func (*ReportRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{9}
+	return file_master_master_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ReportRequest) GetEpoch() uint64 {
@@ -890,7 +1132,7 @@ type ReportResponse struct {
 
 func (x *ReportResponse) Reset() {
 	*x = ReportResponse{}
-	mi := &file_master_master_proto_msgTypes[10]
+	mi := &file_master_master_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -902,7 +1144,7 @@ func (x *ReportResponse) String() string {
 func (*ReportResponse) ProtoMessage() {}
 
 func (x *ReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[10]
+	mi := &file_master_master_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -915,7 +1157,7 @@ func (x *ReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportResponse.ProtoReflect.Descriptor instead.
 func (*ReportResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{10}
+	return file_master_master_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ReportResponse) GetEpoch() uint64 {
@@ -1026,7 +1268,7 @@ type Incarnation struct {
 
 func (x *Incarnation) Reset() {
 	*x = Incarnation{}
-	mi := &file_master_master_proto_msgTypes[11]
+	mi := &file_master_master_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1038,7 +1280,7 @@ func (x *Incarnation) String() string {
 func (*Incarnation) ProtoMessage() {}
 
 func (x *Incarnation) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[11]
+	mi := &file_master_master_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1051,7 +1293,7 @@ func (x *Incarnation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Incarnation.ProtoReflect.Descriptor instead.
 func (*Incarnation) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{11}
+	return file_master_master_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Incarnation) GetNode() string {
@@ -1078,7 +1320,7 @@ type Draining struct {
 
 func (x *Draining) Reset() {
 	*x = Draining{}
-	mi := &file_master_master_proto_msgTypes[12]
+	mi := &file_master_master_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1090,7 +1332,7 @@ func (x *Draining) String() string {
 func (*Draining) ProtoMessage() {}
 
 func (x *Draining) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[12]
+	mi := &file_master_master_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1103,7 +1345,7 @@ func (x *Draining) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Draining.ProtoReflect.Descriptor instead.
 func (*Draining) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{12}
+	return file_master_master_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Draining) GetLeftMs() int64 {
@@ -1130,7 +1372,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_master_master_proto_msgTypes[13]
+	mi := &file_master_master_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1142,7 +1384,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[13]
+	mi := &file_master_master_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1155,7 +1397,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{13}
+	return file_master_master_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *LeaveRequest) GetNode() string {
@@ -1180,7 +1422,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_master_master_proto_msgTypes[14]
+	mi := &file_master_master_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1192,7 +1434,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[14]
+	mi := &file_master_master_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1205,7 +1447,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{14}
+	return file_master_master_proto_rawDescGZIP(), []int{18}
 }
 
 type Condition struct {
@@ -1219,7 +1461,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_master_master_proto_msgTypes[15]
+	mi := &file_master_master_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1231,7 +1473,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[15]
+	mi := &file_master_master_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1244,7 +1486,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{15}
+	return file_master_master_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Condition) GetLabel() string {
@@ -1279,7 +1521,7 @@ type Affinity struct {
 
 func (x *Affinity) Reset() {
 	*x = Affinity{}
-	mi := &file_master_master_proto_msgTypes[16]
+	mi := &file_master_master_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1291,7 +1533,7 @@ func (x *Affinity) String() string {
 func (*Affinity) ProtoMessage() {}
 
 func (x *Affinity) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[16]
+	mi := &file_master_master_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1304,7 +1546,7 @@ func (x *Affinity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Affinity.ProtoReflect.Descriptor instead.
 func (*Affinity) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{16}
+	return file_master_master_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Affinity) GetKind() uint32 {
@@ -1338,7 +1580,7 @@ type ScheduleRequest struct {
 
 func (x *ScheduleRequest) Reset() {
 	*x = ScheduleRequest{}
-	mi := &file_master_master_proto_msgTypes[17]
+	mi := &file_master_master_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1350,7 +1592,7 @@ func (x *ScheduleRequest) String() string {
 func (*ScheduleRequest) ProtoMessage() {}
 
 func (x *ScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[17]
+	mi := &file_master_master_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1363,7 +1605,7 @@ func (x *ScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduleRequest.ProtoReflect.Descriptor instead.
 func (*ScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{17}
+	return file_master_master_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ScheduleRequest) GetLocal() string {
@@ -1401,7 +1643,7 @@ type Work struct {
 
 func (x *Work) Reset() {
 	*x = Work{}
-	mi := &file_master_master_proto_msgTypes[18]
+	mi := &file_master_master_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1413,7 +1655,7 @@ func (x *Work) String() string {
 func (*Work) ProtoMessage() {}
 
 func (x *Work) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[18]
+	mi := &file_master_master_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1426,7 +1668,7 @@ func (x *Work) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Work.ProtoReflect.Descriptor instead.
 func (*Work) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{18}
+	return file_master_master_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Work) GetId() []byte {
@@ -1525,7 +1767,7 @@ type Count struct {
 
 func (x *Count) Reset() {
 	*x = Count{}
-	mi := &file_master_master_proto_msgTypes[19]
+	mi := &file_master_master_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1537,7 +1779,7 @@ func (x *Count) String() string {
 func (*Count) ProtoMessage() {}
 
 func (x *Count) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[19]
+	mi := &file_master_master_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1550,7 +1792,7 @@ func (x *Count) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Count.ProtoReflect.Descriptor instead.
 func (*Count) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{19}
+	return file_master_master_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Count) GetKey() string {
@@ -1584,13 +1826,14 @@ type ScheduleResponse struct {
 	Reason        string                 `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
 	Bundle        uint32                 `protobuf:"varint,7,opt,name=bundle,proto3" json:"bundle,omitempty"` // that it is taken from
 	Node          string                 `protobuf:"bytes,8,opt,name=node,proto3" json:"node,omitempty"`
+	Growth        *Growth                `protobuf:"bytes,230,opt,name=growth,proto3" json:"growth,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ScheduleResponse) Reset() {
 	*x = ScheduleResponse{}
-	mi := &file_master_master_proto_msgTypes[20]
+	mi := &file_master_master_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1602,7 +1845,7 @@ func (x *ScheduleResponse) String() string {
 func (*ScheduleResponse) ProtoMessage() {}
 
 func (x *ScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[20]
+	mi := &file_master_master_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1615,7 +1858,7 @@ func (x *ScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduleResponse.ProtoReflect.Descriptor instead.
 func (*ScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{20}
+	return file_master_master_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ScheduleResponse) GetVerdict() uint32 {
@@ -1674,6 +1917,13 @@ func (x *ScheduleResponse) GetNode() string {
 	return ""
 }
 
+func (x *ScheduleResponse) GetGrowth() *Growth {
+	if x != nil {
+		return x.Growth
+	}
+	return nil
+}
+
 // ScheduleGroupRequest asks for room for several at once, all or none.
 type ScheduleGroupRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1688,7 +1938,7 @@ type ScheduleGroupRequest struct {
 
 func (x *ScheduleGroupRequest) Reset() {
 	*x = ScheduleGroupRequest{}
-	mi := &file_master_master_proto_msgTypes[21]
+	mi := &file_master_master_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1700,7 +1950,7 @@ func (x *ScheduleGroupRequest) String() string {
 func (*ScheduleGroupRequest) ProtoMessage() {}
 
 func (x *ScheduleGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[21]
+	mi := &file_master_master_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1713,7 +1963,7 @@ func (x *ScheduleGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduleGroupRequest.ProtoReflect.Descriptor instead.
 func (*ScheduleGroupRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{21}
+	return file_master_master_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ScheduleGroupRequest) GetLocal() string {
@@ -1759,13 +2009,14 @@ type ScheduleGroupResponse struct {
 	Code          int32                  `protobuf:"varint,4,opt,name=code,proto3" json:"code,omitempty"`
 	Reason        string                 `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
 	Candidates    []string               `protobuf:"bytes,6,rep,name=candidates,proto3" json:"candidates,omitempty"` // if the group must wait: nodes that could hold a bundle if they were empty
+	Growth        *Growth                `protobuf:"bytes,230,opt,name=growth,proto3" json:"growth,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ScheduleGroupResponse) Reset() {
 	*x = ScheduleGroupResponse{}
-	mi := &file_master_master_proto_msgTypes[22]
+	mi := &file_master_master_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1777,7 +2028,7 @@ func (x *ScheduleGroupResponse) String() string {
 func (*ScheduleGroupResponse) ProtoMessage() {}
 
 func (x *ScheduleGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[22]
+	mi := &file_master_master_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1790,7 +2041,7 @@ func (x *ScheduleGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduleGroupResponse.ProtoReflect.Descriptor instead.
 func (*ScheduleGroupResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{22}
+	return file_master_master_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ScheduleGroupResponse) GetVerdict() uint32 {
@@ -1835,6 +2086,13 @@ func (x *ScheduleGroupResponse) GetCandidates() []string {
 	return nil
 }
 
+func (x *ScheduleGroupResponse) GetGrowth() *Growth {
+	if x != nil {
+		return x.Growth
+	}
+	return nil
+}
+
 type Cards struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Resource      string                 `protobuf:"bytes,1,opt,name=resource,proto3" json:"resource,omitempty"`
@@ -1845,7 +2103,7 @@ type Cards struct {
 
 func (x *Cards) Reset() {
 	*x = Cards{}
-	mi := &file_master_master_proto_msgTypes[23]
+	mi := &file_master_master_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1857,7 +2115,7 @@ func (x *Cards) String() string {
 func (*Cards) ProtoMessage() {}
 
 func (x *Cards) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[23]
+	mi := &file_master_master_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1870,7 +2128,7 @@ func (x *Cards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cards.ProtoReflect.Descriptor instead.
 func (*Cards) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{23}
+	return file_master_master_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Cards) GetResource() string {
@@ -1897,7 +2155,7 @@ type LocateRequest struct {
 
 func (x *LocateRequest) Reset() {
 	*x = LocateRequest{}
-	mi := &file_master_master_proto_msgTypes[24]
+	mi := &file_master_master_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1909,7 +2167,7 @@ func (x *LocateRequest) String() string {
 func (*LocateRequest) ProtoMessage() {}
 
 func (x *LocateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[24]
+	mi := &file_master_master_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1922,7 +2180,7 @@ func (x *LocateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocateRequest.ProtoReflect.Descriptor instead.
 func (*LocateRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{24}
+	return file_master_master_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *LocateRequest) GetTag() string {
@@ -1949,7 +2207,7 @@ type LocateResponse struct {
 
 func (x *LocateResponse) Reset() {
 	*x = LocateResponse{}
-	mi := &file_master_master_proto_msgTypes[25]
+	mi := &file_master_master_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1961,7 +2219,7 @@ func (x *LocateResponse) String() string {
 func (*LocateResponse) ProtoMessage() {}
 
 func (x *LocateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[25]
+	mi := &file_master_master_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1974,7 +2232,7 @@ func (x *LocateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocateResponse.ProtoReflect.Descriptor instead.
 func (*LocateResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{25}
+	return file_master_master_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *LocateResponse) GetNeighbour() []byte {
@@ -2001,7 +2259,7 @@ type NodesRequest struct {
 
 func (x *NodesRequest) Reset() {
 	*x = NodesRequest{}
-	mi := &file_master_master_proto_msgTypes[26]
+	mi := &file_master_master_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2013,7 +2271,7 @@ func (x *NodesRequest) String() string {
 func (*NodesRequest) ProtoMessage() {}
 
 func (x *NodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[26]
+	mi := &file_master_master_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2026,7 +2284,7 @@ func (x *NodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodesRequest.ProtoReflect.Descriptor instead.
 func (*NodesRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{26}
+	return file_master_master_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *NodesRequest) GetAfter() string {
@@ -2053,7 +2311,7 @@ type NodesResponse struct {
 
 func (x *NodesResponse) Reset() {
 	*x = NodesResponse{}
-	mi := &file_master_master_proto_msgTypes[27]
+	mi := &file_master_master_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2065,7 +2323,7 @@ func (x *NodesResponse) String() string {
 func (*NodesResponse) ProtoMessage() {}
 
 func (x *NodesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[27]
+	mi := &file_master_master_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2078,7 +2336,7 @@ func (x *NodesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodesResponse.ProtoReflect.Descriptor instead.
 func (*NodesResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{27}
+	return file_master_master_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *NodesResponse) GetNodes() []*NodeState {
@@ -2109,7 +2367,7 @@ type NodeState struct {
 
 func (x *NodeState) Reset() {
 	*x = NodeState{}
-	mi := &file_master_master_proto_msgTypes[28]
+	mi := &file_master_master_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2121,7 +2379,7 @@ func (x *NodeState) String() string {
 func (*NodeState) ProtoMessage() {}
 
 func (x *NodeState) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[28]
+	mi := &file_master_master_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2134,7 +2392,7 @@ func (x *NodeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeState.ProtoReflect.Descriptor instead.
 func (*NodeState) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{28}
+	return file_master_master_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *NodeState) GetMachine() *Machine {
@@ -2190,7 +2448,7 @@ type Name struct {
 
 func (x *Name) Reset() {
 	*x = Name{}
-	mi := &file_master_master_proto_msgTypes[29]
+	mi := &file_master_master_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2202,7 +2460,7 @@ func (x *Name) String() string {
 func (*Name) ProtoMessage() {}
 
 func (x *Name) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[29]
+	mi := &file_master_master_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2215,7 +2473,7 @@ func (x *Name) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Name.ProtoReflect.Descriptor instead.
 func (*Name) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{29}
+	return file_master_master_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Name) GetTenant() string {
@@ -2252,7 +2510,7 @@ type ClaimRequest struct {
 
 func (x *ClaimRequest) Reset() {
 	*x = ClaimRequest{}
-	mi := &file_master_master_proto_msgTypes[30]
+	mi := &file_master_master_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2264,7 +2522,7 @@ func (x *ClaimRequest) String() string {
 func (*ClaimRequest) ProtoMessage() {}
 
 func (x *ClaimRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[30]
+	mi := &file_master_master_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2277,7 +2535,7 @@ func (x *ClaimRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimRequest.ProtoReflect.Descriptor instead.
 func (*ClaimRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{30}
+	return file_master_master_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ClaimRequest) GetName() *Name {
@@ -2325,7 +2583,7 @@ type ClaimResponse struct {
 
 func (x *ClaimResponse) Reset() {
 	*x = ClaimResponse{}
-	mi := &file_master_master_proto_msgTypes[31]
+	mi := &file_master_master_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2337,7 +2595,7 @@ func (x *ClaimResponse) String() string {
 func (*ClaimResponse) ProtoMessage() {}
 
 func (x *ClaimResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[31]
+	mi := &file_master_master_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2350,7 +2608,7 @@ func (x *ClaimResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimResponse.ProtoReflect.Descriptor instead.
 func (*ClaimResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{31}
+	return file_master_master_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ClaimResponse) GetClaimed() bool {
@@ -2376,7 +2634,7 @@ type FindRequest struct {
 
 func (x *FindRequest) Reset() {
 	*x = FindRequest{}
-	mi := &file_master_master_proto_msgTypes[32]
+	mi := &file_master_master_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2388,7 +2646,7 @@ func (x *FindRequest) String() string {
 func (*FindRequest) ProtoMessage() {}
 
 func (x *FindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[32]
+	mi := &file_master_master_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2401,7 +2659,7 @@ func (x *FindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindRequest.ProtoReflect.Descriptor instead.
 func (*FindRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{32}
+	return file_master_master_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *FindRequest) GetName() *Name {
@@ -2421,7 +2679,7 @@ type FindResponse struct {
 
 func (x *FindResponse) Reset() {
 	*x = FindResponse{}
-	mi := &file_master_master_proto_msgTypes[33]
+	mi := &file_master_master_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2433,7 +2691,7 @@ func (x *FindResponse) String() string {
 func (*FindResponse) ProtoMessage() {}
 
 func (x *FindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[33]
+	mi := &file_master_master_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2446,7 +2704,7 @@ func (x *FindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindResponse.ProtoReflect.Descriptor instead.
 func (*FindResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{33}
+	return file_master_master_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *FindResponse) GetFound() bool {
@@ -2473,7 +2731,7 @@ type DropRequest struct {
 
 func (x *DropRequest) Reset() {
 	*x = DropRequest{}
-	mi := &file_master_master_proto_msgTypes[34]
+	mi := &file_master_master_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2485,7 +2743,7 @@ func (x *DropRequest) String() string {
 func (*DropRequest) ProtoMessage() {}
 
 func (x *DropRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[34]
+	mi := &file_master_master_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2498,7 +2756,7 @@ func (x *DropRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropRequest.ProtoReflect.Descriptor instead.
 func (*DropRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{34}
+	return file_master_master_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *DropRequest) GetName() *Name {
@@ -2523,7 +2781,7 @@ type DropResponse struct {
 
 func (x *DropResponse) Reset() {
 	*x = DropResponse{}
-	mi := &file_master_master_proto_msgTypes[35]
+	mi := &file_master_master_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2535,7 +2793,7 @@ func (x *DropResponse) String() string {
 func (*DropResponse) ProtoMessage() {}
 
 func (x *DropResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[35]
+	mi := &file_master_master_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2548,7 +2806,7 @@ func (x *DropResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropResponse.ProtoReflect.Descriptor instead.
 func (*DropResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{35}
+	return file_master_master_proto_rawDescGZIP(), []int{39}
 }
 
 type CordonRequest struct {
@@ -2561,7 +2819,7 @@ type CordonRequest struct {
 
 func (x *CordonRequest) Reset() {
 	*x = CordonRequest{}
-	mi := &file_master_master_proto_msgTypes[36]
+	mi := &file_master_master_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2573,7 +2831,7 @@ func (x *CordonRequest) String() string {
 func (*CordonRequest) ProtoMessage() {}
 
 func (x *CordonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[36]
+	mi := &file_master_master_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2586,7 +2844,7 @@ func (x *CordonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CordonRequest.ProtoReflect.Descriptor instead.
 func (*CordonRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{36}
+	return file_master_master_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CordonRequest) GetNode() string {
@@ -2611,7 +2869,7 @@ type CordonResponse struct {
 
 func (x *CordonResponse) Reset() {
 	*x = CordonResponse{}
-	mi := &file_master_master_proto_msgTypes[37]
+	mi := &file_master_master_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2623,7 +2881,7 @@ func (x *CordonResponse) String() string {
 func (*CordonResponse) ProtoMessage() {}
 
 func (x *CordonResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[37]
+	mi := &file_master_master_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2636,7 +2894,7 @@ func (x *CordonResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CordonResponse.ProtoReflect.Descriptor instead.
 func (*CordonResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{37}
+	return file_master_master_proto_rawDescGZIP(), []int{41}
 }
 
 // DrainRequest is repeated by whoever waits for the node to become empty: a new leader learns from it how long that is.
@@ -2652,7 +2910,7 @@ type DrainRequest struct {
 
 func (x *DrainRequest) Reset() {
 	*x = DrainRequest{}
-	mi := &file_master_master_proto_msgTypes[38]
+	mi := &file_master_master_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2664,7 +2922,7 @@ func (x *DrainRequest) String() string {
 func (*DrainRequest) ProtoMessage() {}
 
 func (x *DrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[38]
+	mi := &file_master_master_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2677,7 +2935,7 @@ func (x *DrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRequest.ProtoReflect.Descriptor instead.
 func (*DrainRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{38}
+	return file_master_master_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *DrainRequest) GetNode() string {
@@ -2717,7 +2975,7 @@ type DrainResponse struct {
 
 func (x *DrainResponse) Reset() {
 	*x = DrainResponse{}
-	mi := &file_master_master_proto_msgTypes[39]
+	mi := &file_master_master_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2729,7 +2987,7 @@ func (x *DrainResponse) String() string {
 func (*DrainResponse) ProtoMessage() {}
 
 func (x *DrainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[39]
+	mi := &file_master_master_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2742,7 +3000,7 @@ func (x *DrainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainResponse.ProtoReflect.Descriptor instead.
 func (*DrainResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{39}
+	return file_master_master_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *DrainResponse) GetDrained() bool {
@@ -2764,7 +3022,7 @@ type SlotsRequest struct {
 
 func (x *SlotsRequest) Reset() {
 	*x = SlotsRequest{}
-	mi := &file_master_master_proto_msgTypes[40]
+	mi := &file_master_master_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2776,7 +3034,7 @@ func (x *SlotsRequest) String() string {
 func (*SlotsRequest) ProtoMessage() {}
 
 func (x *SlotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[40]
+	mi := &file_master_master_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2789,7 +3047,7 @@ func (x *SlotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotsRequest.ProtoReflect.Descriptor instead.
 func (*SlotsRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{40}
+	return file_master_master_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SlotsRequest) GetEpoch() uint64 {
@@ -2834,7 +3092,7 @@ type SlotsResponse struct {
 
 func (x *SlotsResponse) Reset() {
 	*x = SlotsResponse{}
-	mi := &file_master_master_proto_msgTypes[41]
+	mi := &file_master_master_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2846,7 +3104,7 @@ func (x *SlotsResponse) String() string {
 func (*SlotsResponse) ProtoMessage() {}
 
 func (x *SlotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[41]
+	mi := &file_master_master_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2859,7 +3117,7 @@ func (x *SlotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotsResponse.ProtoReflect.Descriptor instead.
 func (*SlotsResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{41}
+	return file_master_master_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SlotsResponse) GetVersion() uint64 {
@@ -2962,7 +3220,7 @@ type SlotNode struct {
 
 func (x *SlotNode) Reset() {
 	*x = SlotNode{}
-	mi := &file_master_master_proto_msgTypes[42]
+	mi := &file_master_master_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2974,7 +3232,7 @@ func (x *SlotNode) String() string {
 func (*SlotNode) ProtoMessage() {}
 
 func (x *SlotNode) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[42]
+	mi := &file_master_master_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2987,7 +3245,7 @@ func (x *SlotNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotNode.ProtoReflect.Descriptor instead.
 func (*SlotNode) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{42}
+	return file_master_master_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *SlotNode) GetPlace() uint32 {
@@ -3064,7 +3322,7 @@ type ReportSlotsRequest struct {
 
 func (x *ReportSlotsRequest) Reset() {
 	*x = ReportSlotsRequest{}
-	mi := &file_master_master_proto_msgTypes[43]
+	mi := &file_master_master_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3076,7 +3334,7 @@ func (x *ReportSlotsRequest) String() string {
 func (*ReportSlotsRequest) ProtoMessage() {}
 
 func (x *ReportSlotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[43]
+	mi := &file_master_master_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3089,7 +3347,7 @@ func (x *ReportSlotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSlotsRequest.ProtoReflect.Descriptor instead.
 func (*ReportSlotsRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{43}
+	return file_master_master_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ReportSlotsRequest) GetEpoch() uint64 {
@@ -3156,7 +3414,7 @@ type ReportSlotsResponse struct {
 
 func (x *ReportSlotsResponse) Reset() {
 	*x = ReportSlotsResponse{}
-	mi := &file_master_master_proto_msgTypes[44]
+	mi := &file_master_master_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3168,7 +3426,7 @@ func (x *ReportSlotsResponse) String() string {
 func (*ReportSlotsResponse) ProtoMessage() {}
 
 func (x *ReportSlotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[44]
+	mi := &file_master_master_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3181,7 +3439,7 @@ func (x *ReportSlotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSlotsResponse.ProtoReflect.Descriptor instead.
 func (*ReportSlotsResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{44}
+	return file_master_master_proto_rawDescGZIP(), []int{48}
 }
 
 type MastersRequest struct {
@@ -3192,7 +3450,7 @@ type MastersRequest struct {
 
 func (x *MastersRequest) Reset() {
 	*x = MastersRequest{}
-	mi := &file_master_master_proto_msgTypes[45]
+	mi := &file_master_master_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3204,7 +3462,7 @@ func (x *MastersRequest) String() string {
 func (*MastersRequest) ProtoMessage() {}
 
 func (x *MastersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[45]
+	mi := &file_master_master_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3217,7 +3475,7 @@ func (x *MastersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MastersRequest.ProtoReflect.Descriptor instead.
 func (*MastersRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{45}
+	return file_master_master_proto_rawDescGZIP(), []int{49}
 }
 
 type MastersResponse struct {
@@ -3232,7 +3490,7 @@ type MastersResponse struct {
 
 func (x *MastersResponse) Reset() {
 	*x = MastersResponse{}
-	mi := &file_master_master_proto_msgTypes[46]
+	mi := &file_master_master_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3244,7 +3502,7 @@ func (x *MastersResponse) String() string {
 func (*MastersResponse) ProtoMessage() {}
 
 func (x *MastersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[46]
+	mi := &file_master_master_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3257,7 +3515,7 @@ func (x *MastersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MastersResponse.ProtoReflect.Descriptor instead.
 func (*MastersResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{46}
+	return file_master_master_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *MastersResponse) GetAddresses() []string {
@@ -3298,7 +3556,7 @@ type Redirect struct {
 
 func (x *Redirect) Reset() {
 	*x = Redirect{}
-	mi := &file_master_master_proto_msgTypes[47]
+	mi := &file_master_master_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3310,7 +3568,7 @@ func (x *Redirect) String() string {
 func (*Redirect) ProtoMessage() {}
 
 func (x *Redirect) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[47]
+	mi := &file_master_master_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3323,7 +3581,7 @@ func (x *Redirect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Redirect.ProtoReflect.Descriptor instead.
 func (*Redirect) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{47}
+	return file_master_master_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Redirect) GetLeader() string {
@@ -3345,7 +3603,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_master_master_proto_msgTypes[48]
+	mi := &file_master_master_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3357,7 +3615,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[48]
+	mi := &file_master_master_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3370,7 +3628,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{48}
+	return file_master_master_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Failure) GetCode() int32 {
@@ -3423,7 +3681,7 @@ const file_master_master_proto_rawDesc = "" +
 	"\x0fstarted_unix_ms\x18\b \x01(\x03R\rstartedUnixMs\x12\x10\n" +
 	"\x03tag\x18\t \x01(\tR\x03tag\x12\x14\n" +
 	"\x05blank\x18\n" +
-	" \x01(\bR\x05blank\"\xd8\x03\n" +
+	" \x01(\bR\x05blank\"\x9e\x04\n" +
 	"\x04Load\x12/\n" +
 	"\tavailable\x18\x01 \x03(\v2\x11.yr.master.AmountR\tavailable\x12+\n" +
 	"\adevices\x18\x02 \x03(\v2\x11.yr.master.DeviceR\adevices\x12\x18\n" +
@@ -3437,7 +3695,23 @@ const file_master_master_proto_rawDesc = "" +
 	"\x0eidle_available\x18\n" +
 	" \x03(\v2\x11.yr.master.AmountR\ridleAvailable\x124\n" +
 	"\fidle_devices\x18\v \x03(\v2\x11.yr.master.DeviceR\vidleDevices\x12!\n" +
-	"\fdisk_stalled\x18\f \x01(\bR\vdiskStalled\"\xb1\x01\n" +
+	"\fdisk_stalled\x18\f \x01(\bR\vdiskStalled\x12*\n" +
+	"\x06demand\x18\xe6\x01 \x03(\v2\x11.yr.master.DemandR\x06demand\x12\x18\n" +
+	"\aidle_ms\x18\xe7\x01 \x01(\x03R\x06idleMs\"\xae\x01\n" +
+	"\x06Demand\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x125\n" +
+	"\x05shape\x18\x03 \x01(\v2\x1f.yr.master.ScheduleGroupRequestR\x05shape\x12\x14\n" +
+	"\x05count\x18\x04 \x01(\rR\x05count\x12\x18\n" +
+	"\awaiting\x18\x05 \x01(\rR\awaiting\x12\x15\n" +
+	"\x06age_ms\x18\x06 \x01(\x03R\x05ageMs\"\\\n" +
+	"\x06Growth\x12\x1a\n" +
+	"\bpossible\x18\x01 \x01(\bR\bpossible\x12\x1a\n" +
+	"\brequired\x18\x02 \x01(\bR\brequired\x12\x1a\n" +
+	"\bstarting\x18\x03 \x01(\bR\bstarting\"\x0e\n" +
+	"\fPoolsRequest\"'\n" +
+	"\rPoolsResponse\x12\x16\n" +
+	"\x06status\x18\x01 \x01(\fR\x06status\"\xb1\x01\n" +
 	"\x05Store\x12\x1a\n" +
 	"\bcapacity\x18\x01 \x01(\x04R\bcapacity\x12\x16\n" +
 	"\x06leased\x18\x02 \x01(\x04R\x06leased\x12\x12\n" +
@@ -3529,7 +3803,7 @@ const file_master_master_proto_rawDesc = "" +
 	"\x05Count\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\x12\x14\n" +
-	"\x05count\x18\x03 \x01(\rR\x05count\"\xf1\x01\n" +
+	"\x05count\x18\x03 \x01(\rR\x05count\"\x9d\x02\n" +
 	"\x10ScheduleResponse\x12\x18\n" +
 	"\averdict\x18\x01 \x01(\rR\averdict\x12\x1c\n" +
 	"\tneighbour\x18\x02 \x01(\fR\tneighbour\x12%\n" +
@@ -3538,13 +3812,14 @@ const file_master_master_proto_rawDesc = "" +
 	"\x04code\x18\x05 \x01(\x05R\x04code\x12\x16\n" +
 	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\x16\n" +
 	"\x06bundle\x18\a \x01(\rR\x06bundle\x12\x12\n" +
-	"\x04node\x18\b \x01(\tR\x04node\"\x99\x01\n" +
+	"\x04node\x18\b \x01(\tR\x04node\x12*\n" +
+	"\x06growth\x18\xe6\x01 \x01(\v2\x11.yr.master.GrowthR\x06growth\"\x99\x01\n" +
 	"\x14ScheduleGroupRequest\x12\x14\n" +
 	"\x05local\x18\x01 \x01(\tR\x05local\x12)\n" +
 	"\abundles\x18\x02 \x03(\v2\x0f.yr.master.WorkR\abundles\x12\x1a\n" +
 	"\bstrategy\x18\x03 \x01(\tR\bstrategy\x12\x10\n" +
 	"\x03min\x18\x04 \x01(\x05R\x03min\x12\x12\n" +
-	"\x04step\x18\x05 \x01(\x05R\x04step\"\xd4\x01\n" +
+	"\x04step\x18\x05 \x01(\x05R\x04step\"\x80\x02\n" +
 	"\x15ScheduleGroupResponse\x12\x18\n" +
 	"\averdict\x18\x01 \x01(\rR\averdict\x125\n" +
 	"\abundles\x18\x02 \x03(\v2\x1b.yr.master.ScheduleResponseR\abundles\x12\x1e\n" +
@@ -3555,7 +3830,8 @@ const file_master_master_proto_rawDesc = "" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x1e\n" +
 	"\n" +
 	"candidates\x18\x06 \x03(\tR\n" +
-	"candidates\"5\n" +
+	"candidates\x12*\n" +
+	"\x06growth\x18\xe6\x01 \x01(\v2\x11.yr.master.GrowthR\x06growth\"5\n" +
 	"\x05Cards\x12\x1a\n" +
 	"\bresource\x18\x01 \x01(\tR\bresource\x12\x10\n" +
 	"\x03ids\x18\x02 \x03(\x05R\x03ids\"5\n" +
@@ -3659,7 +3935,7 @@ const file_master_master_proto_rawDesc = "" +
 	"\aFailure\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x0e\n" +
 	"\x02op\x18\x02 \x01(\tR\x02op\x12\x18\n" +
-	"\amessage\x18\x03 \x01(\tR\amessage2\xd1\a\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage2\x8d\b\n" +
 	"\x06Master\x12C\n" +
 	"\bRegister\x12\x1a.yr.master.RegisterRequest\x1a\x1b.yr.master.RegisterResponse\x12=\n" +
 	"\x06Report\x12\x18.yr.master.ReportRequest\x1a\x19.yr.master.ReportResponse\x12:\n" +
@@ -3668,6 +3944,7 @@ const file_master_master_proto_rawDesc = "" +
 	"\rScheduleGroup\x12\x1f.yr.master.ScheduleGroupRequest\x1a .yr.master.ScheduleGroupResponse\x12=\n" +
 	"\x06Locate\x12\x18.yr.master.LocateRequest\x1a\x19.yr.master.LocateResponse\x12:\n" +
 	"\x05Nodes\x12\x17.yr.master.NodesRequest\x1a\x18.yr.master.NodesResponse\x12:\n" +
+	"\x05Pools\x12\x17.yr.master.PoolsRequest\x1a\x18.yr.master.PoolsResponse\x12:\n" +
 	"\x05Claim\x12\x17.yr.master.ClaimRequest\x1a\x18.yr.master.ClaimResponse\x127\n" +
 	"\x04Find\x12\x16.yr.master.FindRequest\x1a\x17.yr.master.FindResponse\x127\n" +
 	"\x04Drop\x12\x16.yr.master.DropRequest\x1a\x17.yr.master.DropResponse\x12=\n" +
@@ -3689,129 +3966,139 @@ func file_master_master_proto_rawDescGZIP() []byte {
 	return file_master_master_proto_rawDescData
 }
 
-var file_master_master_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
+var file_master_master_proto_msgTypes = make([]protoimpl.MessageInfo, 53)
 var file_master_master_proto_goTypes = []any{
 	(*Amount)(nil),                // 0: yr.master.Amount
 	(*Label)(nil),                 // 1: yr.master.Label
 	(*Device)(nil),                // 2: yr.master.Device
 	(*Machine)(nil),               // 3: yr.master.Machine
 	(*Load)(nil),                  // 4: yr.master.Load
-	(*Store)(nil),                 // 5: yr.master.Store
-	(*Neighbour)(nil),             // 6: yr.master.Neighbour
-	(*RegisterRequest)(nil),       // 7: yr.master.RegisterRequest
-	(*RegisterResponse)(nil),      // 8: yr.master.RegisterResponse
-	(*ReportRequest)(nil),         // 9: yr.master.ReportRequest
-	(*ReportResponse)(nil),        // 10: yr.master.ReportResponse
-	(*Incarnation)(nil),           // 11: yr.master.Incarnation
-	(*Draining)(nil),              // 12: yr.master.Draining
-	(*LeaveRequest)(nil),          // 13: yr.master.LeaveRequest
-	(*LeaveResponse)(nil),         // 14: yr.master.LeaveResponse
-	(*Condition)(nil),             // 15: yr.master.Condition
-	(*Affinity)(nil),              // 16: yr.master.Affinity
-	(*ScheduleRequest)(nil),       // 17: yr.master.ScheduleRequest
-	(*Work)(nil),                  // 18: yr.master.Work
-	(*Count)(nil),                 // 19: yr.master.Count
-	(*ScheduleResponse)(nil),      // 20: yr.master.ScheduleResponse
-	(*ScheduleGroupRequest)(nil),  // 21: yr.master.ScheduleGroupRequest
-	(*ScheduleGroupResponse)(nil), // 22: yr.master.ScheduleGroupResponse
-	(*Cards)(nil),                 // 23: yr.master.Cards
-	(*LocateRequest)(nil),         // 24: yr.master.LocateRequest
-	(*LocateResponse)(nil),        // 25: yr.master.LocateResponse
-	(*NodesRequest)(nil),          // 26: yr.master.NodesRequest
-	(*NodesResponse)(nil),         // 27: yr.master.NodesResponse
-	(*NodeState)(nil),             // 28: yr.master.NodeState
-	(*Name)(nil),                  // 29: yr.master.Name
-	(*ClaimRequest)(nil),          // 30: yr.master.ClaimRequest
-	(*ClaimResponse)(nil),         // 31: yr.master.ClaimResponse
-	(*FindRequest)(nil),           // 32: yr.master.FindRequest
-	(*FindResponse)(nil),          // 33: yr.master.FindResponse
-	(*DropRequest)(nil),           // 34: yr.master.DropRequest
-	(*DropResponse)(nil),          // 35: yr.master.DropResponse
-	(*CordonRequest)(nil),         // 36: yr.master.CordonRequest
-	(*CordonResponse)(nil),        // 37: yr.master.CordonResponse
-	(*DrainRequest)(nil),          // 38: yr.master.DrainRequest
-	(*DrainResponse)(nil),         // 39: yr.master.DrainResponse
-	(*SlotsRequest)(nil),          // 40: yr.master.SlotsRequest
-	(*SlotsResponse)(nil),         // 41: yr.master.SlotsResponse
-	(*SlotNode)(nil),              // 42: yr.master.SlotNode
-	(*ReportSlotsRequest)(nil),    // 43: yr.master.ReportSlotsRequest
-	(*ReportSlotsResponse)(nil),   // 44: yr.master.ReportSlotsResponse
-	(*MastersRequest)(nil),        // 45: yr.master.MastersRequest
-	(*MastersResponse)(nil),       // 46: yr.master.MastersResponse
-	(*Redirect)(nil),              // 47: yr.master.Redirect
-	(*Failure)(nil),               // 48: yr.master.Failure
+	(*Demand)(nil),                // 5: yr.master.Demand
+	(*Growth)(nil),                // 6: yr.master.Growth
+	(*PoolsRequest)(nil),          // 7: yr.master.PoolsRequest
+	(*PoolsResponse)(nil),         // 8: yr.master.PoolsResponse
+	(*Store)(nil),                 // 9: yr.master.Store
+	(*Neighbour)(nil),             // 10: yr.master.Neighbour
+	(*RegisterRequest)(nil),       // 11: yr.master.RegisterRequest
+	(*RegisterResponse)(nil),      // 12: yr.master.RegisterResponse
+	(*ReportRequest)(nil),         // 13: yr.master.ReportRequest
+	(*ReportResponse)(nil),        // 14: yr.master.ReportResponse
+	(*Incarnation)(nil),           // 15: yr.master.Incarnation
+	(*Draining)(nil),              // 16: yr.master.Draining
+	(*LeaveRequest)(nil),          // 17: yr.master.LeaveRequest
+	(*LeaveResponse)(nil),         // 18: yr.master.LeaveResponse
+	(*Condition)(nil),             // 19: yr.master.Condition
+	(*Affinity)(nil),              // 20: yr.master.Affinity
+	(*ScheduleRequest)(nil),       // 21: yr.master.ScheduleRequest
+	(*Work)(nil),                  // 22: yr.master.Work
+	(*Count)(nil),                 // 23: yr.master.Count
+	(*ScheduleResponse)(nil),      // 24: yr.master.ScheduleResponse
+	(*ScheduleGroupRequest)(nil),  // 25: yr.master.ScheduleGroupRequest
+	(*ScheduleGroupResponse)(nil), // 26: yr.master.ScheduleGroupResponse
+	(*Cards)(nil),                 // 27: yr.master.Cards
+	(*LocateRequest)(nil),         // 28: yr.master.LocateRequest
+	(*LocateResponse)(nil),        // 29: yr.master.LocateResponse
+	(*NodesRequest)(nil),          // 30: yr.master.NodesRequest
+	(*NodesResponse)(nil),         // 31: yr.master.NodesResponse
+	(*NodeState)(nil),             // 32: yr.master.NodeState
+	(*Name)(nil),                  // 33: yr.master.Name
+	(*ClaimRequest)(nil),          // 34: yr.master.ClaimRequest
+	(*ClaimResponse)(nil),         // 35: yr.master.ClaimResponse
+	(*FindRequest)(nil),           // 36: yr.master.FindRequest
+	(*FindResponse)(nil),          // 37: yr.master.FindResponse
+	(*DropRequest)(nil),           // 38: yr.master.DropRequest
+	(*DropResponse)(nil),          // 39: yr.master.DropResponse
+	(*CordonRequest)(nil),         // 40: yr.master.CordonRequest
+	(*CordonResponse)(nil),        // 41: yr.master.CordonResponse
+	(*DrainRequest)(nil),          // 42: yr.master.DrainRequest
+	(*DrainResponse)(nil),         // 43: yr.master.DrainResponse
+	(*SlotsRequest)(nil),          // 44: yr.master.SlotsRequest
+	(*SlotsResponse)(nil),         // 45: yr.master.SlotsResponse
+	(*SlotNode)(nil),              // 46: yr.master.SlotNode
+	(*ReportSlotsRequest)(nil),    // 47: yr.master.ReportSlotsRequest
+	(*ReportSlotsResponse)(nil),   // 48: yr.master.ReportSlotsResponse
+	(*MastersRequest)(nil),        // 49: yr.master.MastersRequest
+	(*MastersResponse)(nil),       // 50: yr.master.MastersResponse
+	(*Redirect)(nil),              // 51: yr.master.Redirect
+	(*Failure)(nil),               // 52: yr.master.Failure
 }
 var file_master_master_proto_depIdxs = []int32{
 	0,  // 0: yr.master.Machine.capacity:type_name -> yr.master.Amount
 	1,  // 1: yr.master.Machine.labels:type_name -> yr.master.Label
 	0,  // 2: yr.master.Load.available:type_name -> yr.master.Amount
 	2,  // 3: yr.master.Load.devices:type_name -> yr.master.Device
-	5,  // 4: yr.master.Load.store:type_name -> yr.master.Store
-	19, // 5: yr.master.Load.running:type_name -> yr.master.Count
+	9,  // 4: yr.master.Load.store:type_name -> yr.master.Store
+	23, // 5: yr.master.Load.running:type_name -> yr.master.Count
 	0,  // 6: yr.master.Load.bundles:type_name -> yr.master.Amount
 	0,  // 7: yr.master.Load.idle_available:type_name -> yr.master.Amount
 	2,  // 8: yr.master.Load.idle_devices:type_name -> yr.master.Device
-	0,  // 9: yr.master.Neighbour.capacity:type_name -> yr.master.Amount
-	0,  // 10: yr.master.Neighbour.available:type_name -> yr.master.Amount
-	1,  // 11: yr.master.Neighbour.labels:type_name -> yr.master.Label
-	3,  // 12: yr.master.RegisterRequest.machine:type_name -> yr.master.Machine
-	4,  // 13: yr.master.RegisterRequest.load:type_name -> yr.master.Load
-	10, // 14: yr.master.RegisterResponse.first:type_name -> yr.master.ReportResponse
-	4,  // 15: yr.master.ReportRequest.load:type_name -> yr.master.Load
-	11, // 16: yr.master.ReportResponse.dead:type_name -> yr.master.Incarnation
-	11, // 17: yr.master.ReportResponse.live:type_name -> yr.master.Incarnation
-	12, // 18: yr.master.ReportResponse.draining:type_name -> yr.master.Draining
-	15, // 19: yr.master.Affinity.conditions:type_name -> yr.master.Condition
-	18, // 20: yr.master.ScheduleRequest.work:type_name -> yr.master.Work
-	0,  // 21: yr.master.Work.need:type_name -> yr.master.Amount
-	16, // 22: yr.master.Work.affinities:type_name -> yr.master.Affinity
-	19, // 23: yr.master.Work.labels:type_name -> yr.master.Count
-	0,  // 24: yr.master.ScheduleResponse.take:type_name -> yr.master.Amount
-	23, // 25: yr.master.ScheduleResponse.cards:type_name -> yr.master.Cards
-	18, // 26: yr.master.ScheduleGroupRequest.bundles:type_name -> yr.master.Work
-	20, // 27: yr.master.ScheduleGroupResponse.bundles:type_name -> yr.master.ScheduleResponse
-	28, // 28: yr.master.NodesResponse.nodes:type_name -> yr.master.NodeState
-	3,  // 29: yr.master.NodeState.machine:type_name -> yr.master.Machine
-	4,  // 30: yr.master.NodeState.load:type_name -> yr.master.Load
-	29, // 31: yr.master.ClaimRequest.name:type_name -> yr.master.Name
-	29, // 32: yr.master.FindRequest.name:type_name -> yr.master.Name
-	29, // 33: yr.master.DropRequest.name:type_name -> yr.master.Name
-	42, // 34: yr.master.SlotsResponse.nodes:type_name -> yr.master.SlotNode
-	7,  // 35: yr.master.Master.Register:input_type -> yr.master.RegisterRequest
-	9,  // 36: yr.master.Master.Report:input_type -> yr.master.ReportRequest
-	13, // 37: yr.master.Master.Leave:input_type -> yr.master.LeaveRequest
-	17, // 38: yr.master.Master.Schedule:input_type -> yr.master.ScheduleRequest
-	21, // 39: yr.master.Master.ScheduleGroup:input_type -> yr.master.ScheduleGroupRequest
-	24, // 40: yr.master.Master.Locate:input_type -> yr.master.LocateRequest
-	26, // 41: yr.master.Master.Nodes:input_type -> yr.master.NodesRequest
-	30, // 42: yr.master.Master.Claim:input_type -> yr.master.ClaimRequest
-	32, // 43: yr.master.Master.Find:input_type -> yr.master.FindRequest
-	34, // 44: yr.master.Master.Drop:input_type -> yr.master.DropRequest
-	36, // 45: yr.master.Master.Cordon:input_type -> yr.master.CordonRequest
-	38, // 46: yr.master.Master.Drain:input_type -> yr.master.DrainRequest
-	40, // 47: yr.master.Master.Slots:input_type -> yr.master.SlotsRequest
-	43, // 48: yr.master.Master.ReportSlots:input_type -> yr.master.ReportSlotsRequest
-	45, // 49: yr.master.Master.Masters:input_type -> yr.master.MastersRequest
-	8,  // 50: yr.master.Master.Register:output_type -> yr.master.RegisterResponse
-	10, // 51: yr.master.Master.Report:output_type -> yr.master.ReportResponse
-	14, // 52: yr.master.Master.Leave:output_type -> yr.master.LeaveResponse
-	20, // 53: yr.master.Master.Schedule:output_type -> yr.master.ScheduleResponse
-	22, // 54: yr.master.Master.ScheduleGroup:output_type -> yr.master.ScheduleGroupResponse
-	25, // 55: yr.master.Master.Locate:output_type -> yr.master.LocateResponse
-	27, // 56: yr.master.Master.Nodes:output_type -> yr.master.NodesResponse
-	31, // 57: yr.master.Master.Claim:output_type -> yr.master.ClaimResponse
-	33, // 58: yr.master.Master.Find:output_type -> yr.master.FindResponse
-	35, // 59: yr.master.Master.Drop:output_type -> yr.master.DropResponse
-	37, // 60: yr.master.Master.Cordon:output_type -> yr.master.CordonResponse
-	39, // 61: yr.master.Master.Drain:output_type -> yr.master.DrainResponse
-	41, // 62: yr.master.Master.Slots:output_type -> yr.master.SlotsResponse
-	44, // 63: yr.master.Master.ReportSlots:output_type -> yr.master.ReportSlotsResponse
-	46, // 64: yr.master.Master.Masters:output_type -> yr.master.MastersResponse
-	50, // [50:65] is the sub-list for method output_type
-	35, // [35:50] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	5,  // 9: yr.master.Load.demand:type_name -> yr.master.Demand
+	25, // 10: yr.master.Demand.shape:type_name -> yr.master.ScheduleGroupRequest
+	0,  // 11: yr.master.Neighbour.capacity:type_name -> yr.master.Amount
+	0,  // 12: yr.master.Neighbour.available:type_name -> yr.master.Amount
+	1,  // 13: yr.master.Neighbour.labels:type_name -> yr.master.Label
+	3,  // 14: yr.master.RegisterRequest.machine:type_name -> yr.master.Machine
+	4,  // 15: yr.master.RegisterRequest.load:type_name -> yr.master.Load
+	14, // 16: yr.master.RegisterResponse.first:type_name -> yr.master.ReportResponse
+	4,  // 17: yr.master.ReportRequest.load:type_name -> yr.master.Load
+	15, // 18: yr.master.ReportResponse.dead:type_name -> yr.master.Incarnation
+	15, // 19: yr.master.ReportResponse.live:type_name -> yr.master.Incarnation
+	16, // 20: yr.master.ReportResponse.draining:type_name -> yr.master.Draining
+	19, // 21: yr.master.Affinity.conditions:type_name -> yr.master.Condition
+	22, // 22: yr.master.ScheduleRequest.work:type_name -> yr.master.Work
+	0,  // 23: yr.master.Work.need:type_name -> yr.master.Amount
+	20, // 24: yr.master.Work.affinities:type_name -> yr.master.Affinity
+	23, // 25: yr.master.Work.labels:type_name -> yr.master.Count
+	0,  // 26: yr.master.ScheduleResponse.take:type_name -> yr.master.Amount
+	27, // 27: yr.master.ScheduleResponse.cards:type_name -> yr.master.Cards
+	6,  // 28: yr.master.ScheduleResponse.growth:type_name -> yr.master.Growth
+	22, // 29: yr.master.ScheduleGroupRequest.bundles:type_name -> yr.master.Work
+	24, // 30: yr.master.ScheduleGroupResponse.bundles:type_name -> yr.master.ScheduleResponse
+	6,  // 31: yr.master.ScheduleGroupResponse.growth:type_name -> yr.master.Growth
+	32, // 32: yr.master.NodesResponse.nodes:type_name -> yr.master.NodeState
+	3,  // 33: yr.master.NodeState.machine:type_name -> yr.master.Machine
+	4,  // 34: yr.master.NodeState.load:type_name -> yr.master.Load
+	33, // 35: yr.master.ClaimRequest.name:type_name -> yr.master.Name
+	33, // 36: yr.master.FindRequest.name:type_name -> yr.master.Name
+	33, // 37: yr.master.DropRequest.name:type_name -> yr.master.Name
+	46, // 38: yr.master.SlotsResponse.nodes:type_name -> yr.master.SlotNode
+	11, // 39: yr.master.Master.Register:input_type -> yr.master.RegisterRequest
+	13, // 40: yr.master.Master.Report:input_type -> yr.master.ReportRequest
+	17, // 41: yr.master.Master.Leave:input_type -> yr.master.LeaveRequest
+	21, // 42: yr.master.Master.Schedule:input_type -> yr.master.ScheduleRequest
+	25, // 43: yr.master.Master.ScheduleGroup:input_type -> yr.master.ScheduleGroupRequest
+	28, // 44: yr.master.Master.Locate:input_type -> yr.master.LocateRequest
+	30, // 45: yr.master.Master.Nodes:input_type -> yr.master.NodesRequest
+	7,  // 46: yr.master.Master.Pools:input_type -> yr.master.PoolsRequest
+	34, // 47: yr.master.Master.Claim:input_type -> yr.master.ClaimRequest
+	36, // 48: yr.master.Master.Find:input_type -> yr.master.FindRequest
+	38, // 49: yr.master.Master.Drop:input_type -> yr.master.DropRequest
+	40, // 50: yr.master.Master.Cordon:input_type -> yr.master.CordonRequest
+	42, // 51: yr.master.Master.Drain:input_type -> yr.master.DrainRequest
+	44, // 52: yr.master.Master.Slots:input_type -> yr.master.SlotsRequest
+	47, // 53: yr.master.Master.ReportSlots:input_type -> yr.master.ReportSlotsRequest
+	49, // 54: yr.master.Master.Masters:input_type -> yr.master.MastersRequest
+	12, // 55: yr.master.Master.Register:output_type -> yr.master.RegisterResponse
+	14, // 56: yr.master.Master.Report:output_type -> yr.master.ReportResponse
+	18, // 57: yr.master.Master.Leave:output_type -> yr.master.LeaveResponse
+	24, // 58: yr.master.Master.Schedule:output_type -> yr.master.ScheduleResponse
+	26, // 59: yr.master.Master.ScheduleGroup:output_type -> yr.master.ScheduleGroupResponse
+	29, // 60: yr.master.Master.Locate:output_type -> yr.master.LocateResponse
+	31, // 61: yr.master.Master.Nodes:output_type -> yr.master.NodesResponse
+	8,  // 62: yr.master.Master.Pools:output_type -> yr.master.PoolsResponse
+	35, // 63: yr.master.Master.Claim:output_type -> yr.master.ClaimResponse
+	37, // 64: yr.master.Master.Find:output_type -> yr.master.FindResponse
+	39, // 65: yr.master.Master.Drop:output_type -> yr.master.DropResponse
+	41, // 66: yr.master.Master.Cordon:output_type -> yr.master.CordonResponse
+	43, // 67: yr.master.Master.Drain:output_type -> yr.master.DrainResponse
+	45, // 68: yr.master.Master.Slots:output_type -> yr.master.SlotsResponse
+	48, // 69: yr.master.Master.ReportSlots:output_type -> yr.master.ReportSlotsResponse
+	50, // 70: yr.master.Master.Masters:output_type -> yr.master.MastersResponse
+	55, // [55:71] is the sub-list for method output_type
+	39, // [39:55] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_master_master_proto_init() }
@@ -3825,7 +4112,7 @@ func file_master_master_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_master_master_proto_rawDesc), len(file_master_master_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   49,
+			NumMessages:   53,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -30,6 +30,7 @@ const (
 	Master_ScheduleGroup_FullMethodName = "/yr.master.Master/ScheduleGroup"
 	Master_Locate_FullMethodName        = "/yr.master.Master/Locate"
 	Master_Nodes_FullMethodName         = "/yr.master.Master/Nodes"
+	Master_Pools_FullMethodName         = "/yr.master.Master/Pools"
 	Master_Claim_FullMethodName         = "/yr.master.Master/Claim"
 	Master_Find_FullMethodName          = "/yr.master.Master/Find"
 	Master_Drop_FullMethodName          = "/yr.master.Master/Drop"
@@ -54,6 +55,7 @@ type MasterClient interface {
 	ScheduleGroup(ctx context.Context, in *ScheduleGroupRequest, opts ...grpc.CallOption) (*ScheduleGroupResponse, error)
 	Locate(ctx context.Context, in *LocateRequest, opts ...grpc.CallOption) (*LocateResponse, error)
 	Nodes(ctx context.Context, in *NodesRequest, opts ...grpc.CallOption) (*NodesResponse, error)
+	Pools(ctx context.Context, in *PoolsRequest, opts ...grpc.CallOption) (*PoolsResponse, error)
 	Claim(ctx context.Context, in *ClaimRequest, opts ...grpc.CallOption) (*ClaimResponse, error)
 	Find(ctx context.Context, in *FindRequest, opts ...grpc.CallOption) (*FindResponse, error)
 	Drop(ctx context.Context, in *DropRequest, opts ...grpc.CallOption) (*DropResponse, error)
@@ -136,6 +138,16 @@ func (c *masterClient) Nodes(ctx context.Context, in *NodesRequest, opts ...grpc
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(NodesResponse)
 	err := c.cc.Invoke(ctx, Master_Nodes_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *masterClient) Pools(ctx context.Context, in *PoolsRequest, opts ...grpc.CallOption) (*PoolsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PoolsResponse)
+	err := c.cc.Invoke(ctx, Master_Pools_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -236,6 +248,7 @@ type MasterServer interface {
 	ScheduleGroup(context.Context, *ScheduleGroupRequest) (*ScheduleGroupResponse, error)
 	Locate(context.Context, *LocateRequest) (*LocateResponse, error)
 	Nodes(context.Context, *NodesRequest) (*NodesResponse, error)
+	Pools(context.Context, *PoolsRequest) (*PoolsResponse, error)
 	Claim(context.Context, *ClaimRequest) (*ClaimResponse, error)
 	Find(context.Context, *FindRequest) (*FindResponse, error)
 	Drop(context.Context, *DropRequest) (*DropResponse, error)
@@ -274,6 +287,9 @@ func (UnimplementedMasterServer) Locate(context.Context, *LocateRequest) (*Locat
 }
 func (UnimplementedMasterServer) Nodes(context.Context, *NodesRequest) (*NodesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Nodes not implemented")
+}
+func (UnimplementedMasterServer) Pools(context.Context, *PoolsRequest) (*PoolsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Pools not implemented")
 }
 func (UnimplementedMasterServer) Claim(context.Context, *ClaimRequest) (*ClaimResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Claim not implemented")
@@ -442,6 +458,24 @@ func _Master_Nodes_Handler(srv interface{}, ctx context.Context, dec func(interf
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(MasterServer).Nodes(ctx, req.(*NodesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Master_Pools_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PoolsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(MasterServer).Pools(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Master_Pools_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(MasterServer).Pools(ctx, req.(*PoolsRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -624,6 +658,10 @@ var Master_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Nodes",
 			Handler:    _Master_Nodes_Handler,
+		},
+		{
+			MethodName: "Pools",
+			Handler:    _Master_Pools_Handler,
 		},
 		{
 			MethodName: "Claim",

@@ -62,6 +62,8 @@ type Settings struct {
 	Grace    time.Duration // for shutdown hooks
 	Handover time.Duration // for giving keys to other nodes at a stop; 0: they are not given
 
+	Pools []Pool // by name; only masters use them
+
 	Backups      Backups
 	CodeStore    Bucket        // for functions whose storageType is s3
 	StartTimeout time.Duration // for each step of a start that needs the masters
@@ -180,6 +182,7 @@ func (c *Config) Settings() (Settings, error) {
 	s.Handover = time.Duration(min(r.atLeast(0, "values", "stop_handover_seconds"), maxHandoverSeconds) * float64(time.Second))
 	s.StartTimeout = time.Duration(min(r.atLeast(1, "values", "start_timeout_seconds"), maxStartSeconds) * float64(time.Second))
 	s.Backups, s.CodeStore = r.backups(), r.bucket("values", "code")
+	s.Pools = r.pools()
 	s.WorkerLogs = r.workerLogs()
 	s.DiskReserve = int64(min(r.atLeast(0, "values", "disk_reserve_mb"), 1<<30)) << 20
 	s.WatchMemory = r.truth("values", "watch_memory")

@@ -1,0 +1,69 @@
+package yr
+
+import "time"
+
+// PoolLabel is the label whose value is the name of a node's pool. Nodes that were started by hand lack it.
+const PoolLabel = "yr.pool"
+
+// UnknownGPU stands for GPUs of an unknown model in the resources of a pool.
+const UnknownGPU = "GPU/unknown/count"
+
+// Pool is a set of equal nodes that the leader starts and stops as demand changes.
+type Pool struct {
+	Name      string
+	Resources Resources           // of each node
+	Labels    map[string][]string // of each node, including PoolLabel
+	Min, Max  int
+	IdleTime  time.Duration // after which an unused node is removed
+}
+
+// DemandView is waiting work of one kind and shape.
+type DemandView struct {
+	// Kind is "call", "instance", "sandbox", "group", "service", "task", "actor", "job" or "application".
+	Kind      string             `json:"kind"`
+	Name      string             `json:"name,omitempty"`
+	Tenant    Tenant             `json:"tenant"`
+	Resources map[string]float64 `json:"resources"` // of one worker, or of all bundles of a group
+	Count     int                `json:"count"`     // of missing workers or groups
+	Waiting   int                `json:"waiting"`   // calls that wait for those workers; Count for the other kinds
+	Since     time.Time          `json:"since"`
+	Reason    string             `json:"reason"`
+}
+
+// PoolView is the state of a pool.
+type PoolView struct {
+	Name      string             `json:"name"`
+	Provider  string             `json:"provider"`
+	Resources map[string]float64 `json:"resources"`
+	Min       int                `json:"min"`
+	Max       int                `json:"max"`
+	Machines  []MachineView      `json:"machines"`
+	Problem   string             `json:"problem,omitempty"`
+}
+
+// MachineStates are the states of a pool's machine, in the order in which it goes through them.
+var MachineStates = []string{"starting", "running", "draining", "stopping"}
+
+// Count returns the number of machines in a state.
+func (p *PoolView) Count(state string) (count int) {
+	for _, m := range p.Machines {
+		if m.State == state {
+			count++
+		}
+	}
+	return count
+}
+
+// MachineView is a machine of a pool. Its node has the same name.
+type MachineView struct {
+	Name   Node      `json:"name"`
+	State  string    `json:"state"` // one of MachineStates, or "foreign" if another cluster has requested it
+	Since  time.Time `json:"since,omitzero"`
+	Reason string    `json:"reason,omitempty"`
+}
+
+// PoolStatus is the unmet demand of a cluster, and its pools.
+type PoolStatus struct {
+	Demand []DemandView `json:"demand"`
+	Pools  []PoolView   `json:"pools"`
+}
