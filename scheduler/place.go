@@ -43,6 +43,9 @@ func (s *State) place(r *Request, n *need, within set) (int, Plan) {
 		}
 	}
 	if i, room := s.best(within, n, r); i >= 0 {
+		if s.Nodes[i].InPool() && len(s.Nodes) > 1 {
+			i, room = s.pack(within, n)
+		}
 		return i, plan(&s.Nodes[i], room, r)
 	}
 	return -1, Plan{}

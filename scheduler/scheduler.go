@@ -99,6 +99,7 @@ type Plan struct {
 
 	Code   yr.Code // why it was not placed
 	Reason string  // the same for people
+	Growth Growth  // set by the leader
 
 	cards []Device // Free is the share that is taken
 }

@@ -14,6 +14,3 @@ type LargeValue struct {
 	Size    uint64 `json:"size"`
 	Version uint64 `json:"version"`
 }
-
-// PoolLabel is the label that names the pool of a node.
-const PoolLabel = "yr.pool"

@@ -1,12 +1,33 @@
 package yr
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // PoolLabel is the label whose value is the name of a node's pool. Nodes that were started by hand lack it.
 const PoolLabel = "yr.pool"
 
 // UnknownGPU stands for GPUs of an unknown model in the resources of a pool.
 const UnknownGPU = "GPU/unknown/count"
+
+// GPUs adds up the GPUs of all models.
+func (r Resources) GPUs() (count Milli) {
+	for name, amount := range r {
+		if strings.HasPrefix(name, "GPU/") {
+			count += amount
+		}
+	}
+	return count
+}
+
+// NeedsNewNode begins the reason of work that only a pool can give a node.
+const NeedsNewNode = "it needs a new node"
+
+// LacksNode reports whether the reason why work waits is that no present node could hold it even if it were empty.
+func LacksNode(reason string) bool {
+	return strings.Contains(reason, NeedsNewNode) || strings.Contains(reason, "invalid resource parameter")
+}
 
 // Pool is a set of equal nodes that the leader starts and stops as demand changes.
 type Pool struct {

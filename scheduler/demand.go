@@ -1,0 +1,66 @@
+package scheduler
+
+// Work that waits for resources, and how node pools affect its placement.
+
+import (
+	"cmp"
+	"time"
+
+	"yr/pkg/yr"
+)
+
+// Demand is equal workers, or a resource group, that wait for resources.
+type Demand struct {
+	Kind, Name string // see yr.DemandView
+	Shape      Group  // a worker is a group of one bundle
+	Count      int    // of workers or groups
+	Waiting    int    // calls that wait for the workers; Count for other kinds
+	Age        time.Duration
+}
+
+// KindGroup is the kind of a resource group's demand.
+const KindGroup = "group"
+
+// Tenant returns whose work it is.
+func (d *Demand) Tenant() yr.Tenant { return d.Shape.Bundles[0].Tenant }
+
+// Need returns the resources of one worker, or of all bundles.
+func (d *Demand) Need() yr.Resources {
+	total := yr.Resources{}
+	for i := range d.Shape.Bundles {
+		total.Add(d.Shape.Bundles[i].Need)
+	}
+	return total
+}
+
+// Growth says what node pools can do for work that waits.
+type Growth struct {
+	Possible bool // a pool's nodes can hold the work
+	Required bool // and none of the present nodes can
+	Starting bool // a node of such a pool is starting
+}
+
+// InPool reports whether the node is removed when it is idle.
+func (n *Node) InPool() bool { return len(n.Labels[yr.PoolLabel]) > 0 }
+
+// pack chooses a node such that pools can shrink: the emptiest node outside the pools, or else the fullest pool node
+// among those with the fewest accelerators. Spreading a little work over all nodes would keep all of them running.
+func (s *State) pack(choice set, n *need) (node int, its room) {
+	node = -1
+	bestRank, bestScore := 0, 0.0
+	for i := range choice.from(0) {
+		candidate := &s.Nodes[i]
+		room, ok := fits(candidate, n)
+		if !ok {
+			continue
+		}
+		rank, value := 0, -score(candidate, room)
+		if candidate.InPool() {
+			rank, value = 1+len(candidate.Devices), -value
+		}
+		if node < 0 || cmp.Or(cmp.Compare(rank, bestRank), cmp.Compare(value, bestScore)) < 0 {
+			node, its, bestRank, bestScore = i, room, rank, value
+		}
+	}
+	return node, its
+}
