@@ -157,7 +157,7 @@ func (a *Agent) Load() master.Load {
 	return master.Load{
 		Available: l.Available, Devices: l.Devices, Workers: l.Workers, Pending: l.Pending, Store: a.router.Store(),
 		Taken: l.Taken, Empty: l.Empty, Running: l.Running, Bundles: l.Bundles,
-		IdleAvailable: l.Idle.Available, IdleDevices: l.Idle.Devices,
+		IdleAvailable: l.Idle.Available, IdleDevices: l.Idle.Devices, Demand: l.Demand, IdleFor: l.IdleFor,
 	}
 }
 
@@ -171,6 +171,14 @@ func (a *Agent) Offer(instance yr.ID, wanted func()) { a.router.Offer(instance, 
 
 // SetYielder is documented at Where.
 func (a *Agent) SetYielder(instance yr.ID, yield func()) { a.router.SetYielder(instance, yield) }
+
+// SetShortage is documented at Where.
+func (a *Agent) SetShortage(key any, tenant yr.Tenant, o *wirepb.Options, lacking func() int, ttl time.Duration) {
+	a.router.SetShortage(key, tenant, o, lacking, ttl)
+}
+
+// QueueSize counts the work of this node that waits for resources.
+func (a *Agent) QueueSize() int { return a.router.QueueSize() }
 
 // KeysHeld counts the keys whose home is this node, and the large values in its memory.
 func (a *Agent) KeysHeld() (keys, values int) { return a.router.KeysHeld() }

@@ -63,6 +63,8 @@ func (n *node) KeyLatencies() map[string]yr.Latency {
 	return map[string]yr.Latency{"get": {}}
 }
 func (*node) Holders() []yr.Holding { return nil }
+func (n *node) QueueSize() int      { return 1 }
+
 func (n *node) Counters() map[string]uint64 {
 	return map[string]uint64{"calls_total": 3, "sessions": 1}
 }

@@ -94,6 +94,9 @@ type Load struct {
 
 	// DiskStalled says that a sync of the node's disk is overdue. The node gets no new work meanwhile.
 	DiskStalled bool
+
+	Demand  []scheduler.Demand // the work of this node that waits for resources, the oldest first
+	IdleFor time.Duration      // since work last used the node
 }
 
 // Neighbour is a node as the leader last described it. Its maps are shared: read

@@ -77,6 +77,7 @@ func (l *Ledger) PlaceGroup(g groups.Request, done func(scheduler.GroupPlan, err
 	}
 	l.loop.Go(func(ctx context.Context) {
 		plan, err := l.opt.Cluster.ScheduleGroup(ctx, g.Group)
+		l.reportIfGrowing(plan.Growth)
 		l.loop.Do(func() { finish(plan, err) })
 	})
 }

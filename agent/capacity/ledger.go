@@ -6,6 +6,7 @@ package capacity
 
 import (
 	"context"
+	"time"
 
 	"yr/agent/groups"
 	"yr/agent/loop"
@@ -61,6 +62,9 @@ type Ledger struct {
 	demands    map[classKey]demand
 	contenders map[yr.ID]*contender        // by group
 	turns      map[fair.Owner][]*contender // the same; only the first maxContenders of an account send demands
+
+	shortages map[classKey]shortage
+	busyAt    time.Time // when work was last seen on this node
 }
 
 // New returns the ledger of an empty node.
@@ -69,6 +73,7 @@ func New(lp *loop.Loop, p *peers.Table, opt Options) *Ledger {
 		loop: lp, peers: p, opt: opt, table: newTable(lp.Node, &opt), queue: queue{classes: make(map[classKey]*class)},
 		offers: make(map[yr.ID]*offer), yielders: make(map[yr.ID]func()), restored: make(map[groups.Bundle][]scheduler.Device),
 		demands: make(map[classKey]demand), contenders: make(map[yr.ID]*contender), turns: make(map[fair.Owner][]*contender),
+		shortages: make(map[classKey]shortage), busyAt: lp.Now(),
 	}
 	l.groups = groups.New(groups.Options{
 		Host: opt.Groups, Node: lp.Node, NodeIP: opt.NodeIP, Tag: lp.Tag, Capacity: l, Alone: p.Standalone(),
@@ -121,6 +126,8 @@ type Report struct {
 	Bundles   yr.Resources            // reserved for resource groups
 	Taken     []yr.ID                 // the placements that were confirmed since the last report
 	Idle      scheduler.Node          // the node without its idle workers; zero if there are none
+	Demand    []scheduler.Demand
+	IdleFor   time.Duration
 }
 
 // Report returns the next report.
@@ -131,5 +138,6 @@ func (l *Ledger) Report() Report {
 		delete(r.Bundles, name)
 	}
 	l.taken = nil
+	r.Demand, r.IdleFor = l.Unmet(), l.idleFor()
 	return r
 }

@@ -78,6 +78,7 @@ func (l *Ledger) RequestNode(inFlight *bool, c *Claim, done func(scheduler.Plan,
 	q.ID = c.ID
 	l.loop.Go(func(ctx context.Context) {
 		plan, err := l.opt.Cluster.Schedule(ctx, q)
+		l.reportIfGrowing(plan.Growth)
 		l.loop.Do(func() {
 			*inFlight = false
 			if p := l.peers.Get(plan.Node); err == nil && plan.Verdict == scheduler.Placed && p != nil && p.Silent() {
@@ -111,6 +112,7 @@ func (l *Ledger) Place(ctx context.Context, tenant yr.Tenant, o *wirepb.Options)
 	p.ID, q.ID = id, id
 	if plan.Verdict != scheduler.Placed && !l.peers.Standalone() {
 		plan, err = l.opt.Cluster.Schedule(ctx, q)
+		l.reportIfGrowing(plan.Growth)
 		if err != nil {
 			plan = scheduler.Plan{Verdict: scheduler.Wait, Reason: "the leader could not be asked for a node: " + yr.Reason(err)}
 		}

@@ -61,6 +61,8 @@ type class struct {
 	fresh   bool      // it must be tried, whatever is free on this node
 	listed  bool      // it is in its account's todo
 	handover
+
+	nodeStartingAt time.Time // see Ticket.NodeStartingAt
 }
 
 // account is the classes of one program or workload, in the order in which they are served.

@@ -201,6 +201,19 @@ func (t *Table) Unplaced(k Key, id yr.ID) bool {
 	return g != nil && g.id == id && g.state == pending && len(g.missing()) > 0
 }
 
+// Unmet returns the bundles that wait for nodes, by group.
+func (t *Table) Unmet() (list []scheduler.Demand) {
+	for _, g := range t.groups {
+		if t.Unplaced(g.key, g.id) {
+			list = append(list, scheduler.Demand{
+				Kind: scheduler.KindGroup, Name: g.key.Name, Shape: t.placementRequest(g, g.missing()),
+				Count: 1, Waiting: 1, Age: t.host.Now().Sub(g.since),
+			})
+		}
+	}
+	return list
+}
+
 // Retry places an unplaced group without delay.
 func (t *Table) Retry(k Key) {
 	g := t.groups[k]

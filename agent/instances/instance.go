@@ -185,7 +185,7 @@ func (in *Instance) releaseConstructor() {
 func (in *Instance) checkTimeouts() {
 	now, o := in.table.loop.Now(), in.options
 	switch idle := o.GetIdleTimeoutS(); {
-	case in.state == yr.StateScheduling && in.enqueued && !in.scheduleBy.IsZero() && now.After(in.scheduleBy) && !in.table.loop.Recovering():
+	case in.state == yr.StateScheduling && in.enqueued && in.scheduleTimedOut(now) && !in.table.loop.Recovering():
 		in.fail(yr.StateScheduleFailed, yr.E("create "+in.class, yr.ResourceNotEnough,
 			"the instance cannot be scheduled within %d ms. The latest failure: %s", o.GetScheduleTimeoutMs(), in.waitReason()))
 	case !in.recoverBy.IsZero() && now.After(in.recoverBy):

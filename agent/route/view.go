@@ -30,6 +30,7 @@ type Load struct {
 // Load returns the next report.
 func (r *Router) Load() Load {
 	lock := r.loop.View()
+	r.markDrivers()
 	l := Load{r.capacity.Report(), r.workers.Len(), r.capacity.Waiting(), len(r.workBlockers(1)) == 0}
 	lock.Unlock()
 	l.Empty = l.Empty && len(r.DrainBlockers()) == 0 // a busy node does not take the data system's lock

@@ -23,6 +23,8 @@ const (
 	leaderInterval = 250 * time.Millisecond
 	// gainingInterval replaces it while other nodes hand workers over, so that a program soon has its share of all nodes.
 	gainingInterval = 25 * time.Millisecond
+	// joiningInterval replaces it while a node is starting for the worker.
+	joiningInterval = 100 * time.Millisecond
 )
 
 // Requester is a pool or an instance that needs workers.
@@ -145,6 +147,10 @@ func (d *Demand) queryLeader() bool {
 	t, w := d.table, d.newWorker()
 	return t.opt.Capacity.RequestNode(&d.inFlight, &w.Claim, func(plan scheduler.Plan, err error) {
 		d.queryAt = t.loop.Now().Add(leaderInterval)
+		if plan.Growth.Starting {
+			d.ticket.SetNodeStarting(t.loop.Now())
+			d.queryAt = t.loop.Now().Add(joiningInterval)
+		}
 		switch wanted, caller := d.requester.WantsWorkers(); {
 		case wanted == 0:
 			d.queryAt = time.Time{}
@@ -153,7 +159,7 @@ func (d *Demand) queryLeader() bool {
 			}
 		case err != nil:
 			d.ticket.SetReason(capacity.WaitsFor(w.Need) + "; the leader could not be asked for a node: " + yr.Reason(err))
-		case plan.Verdict == scheduler.Never && len(w.Avoid) > 0:
+		case (plan.Verdict == scheduler.Never || plan.Growth.Required) && len(w.Avoid) > 0:
 			d.avoid, d.exhausted, d.queryAt = nil, true, time.Time{}
 			d.requeue()
 		case plan.Verdict == scheduler.Never && w.WaitsForNode(plan.Code):

@@ -147,6 +147,9 @@ func (t *Table) findPeer(w *Worker, shortage error) (yr.Node, error) {
 // candidates yields the sampled nodes, corrected by the requests and refusals since their reports.
 func (t *Table) candidates(yield func(scheduler.Node) bool) {
 	for _, c := range t.opt.Cluster.Sample() {
+		if c.InPool() { // only the leader knows all of them, and can pack them
+			continue
+		}
 		usable := true
 		if p := t.opt.Peers.Get(c.ID); p != nil {
 			c.Available, usable = t.shared.Of(p).remote.Available(c.Available, c.ReportedAt, t.loop.Now())

@@ -152,6 +152,9 @@ type pool struct {
 	last     *Worker   // got the last call
 	demand   *Demand
 	fetching map[*calls.Call]bool // undelivered calls whose arguments this node fetches, or has fetched, from peers
+
+	progressed bool      // a worker has got a call since stalled last looked
+	progressAt time.Time // when stalled last found that
 }
 
 func (t *Table) newPool(j *jobs.Job, o *wirepb.Options) *pool {
@@ -221,7 +224,7 @@ func (p *pool) dispatchQueue() {
 
 // assign delivers a call that has left its queue, or has its arguments fetched for the worker.
 func (p *pool) assign(c *calls.Call, w *Worker) {
-	p.last = w
+	p.last, p.progressed = w, true
 	if w.CanRead(c) {
 		delete(p.fetching, c)
 		w.Deliver(c, functionOf(c).estimate)

@@ -23,6 +23,7 @@ const (
 type MetricsSource interface {
 	Node() yr.NodeView
 	Instances() []yr.InstanceView
+	QueueSize() int
 	Counters() map[string]uint64
 	KeyLatencies() map[string]yr.Latency // by a kind of question; there are few kinds
 }
@@ -60,7 +61,7 @@ var (
 	clusterMemoryFree     = gauge("yr_cluster_memory_allocatable", "Memory not taken, in MiB.")
 	clusterInstances      = gauge("yr_cluster_instance_total", "Instances and stateless workers, ended ones not counted.")
 	instanceCount         = gauge("yr_instance_count", "Instances and stateless workers by state.", "state")
-	queueSize             = gauge("yr_scheduler_queue_size", "Instances that wait for resources.")
+	queueSize             = gauge("yr_scheduler_queue_size", "Calls, instances, groups and workers of workloads that wait for resources.")
 	nodeCapacity          = gauge("yr_node_resource_capacity", "What the node offers, by resource.", "resource")
 	nodeFree              = gauge("yr_node_resource_allocatable", "What the node has left, by resource.", "resource")
 	storeBytes            = gauge("yr_store_bytes", "Shared memory of the node in bytes, by kind.", "kind")
@@ -144,7 +145,7 @@ func (c nodeCollector) instances(out chan<- prometheus.Metric, set func(*prometh
 		untyped(instanceCount, n, state)
 	}
 	untyped(clusterInstances, live)
-	set(queueSize, float64(byState[yr.StateNew.String()]+byState[yr.StateScheduling.String()]))
+	set(queueSize, float64(c.source.QueueSize()))
 }
 
 var notMetric = regexp.MustCompile(`[^a-zA-Z0-9_]+`)

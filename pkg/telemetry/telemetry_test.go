@@ -113,6 +113,7 @@ type source struct {
 
 func (s source) Node() yr.NodeView            { return s.node }
 func (s source) Instances() []yr.InstanceView { return s.instances }
+func (s source) QueueSize() int               { return 1 }
 func (s source) Counters() map[string]uint64  { return s.counters }
 
 func (s source) KeyLatencies() map[string]yr.Latency { return s.latencies }

@@ -20,6 +20,7 @@ type Target struct {
 	Start, Stop int  // workers to start or stop now
 	Min         int  // workers to keep even if they are idle and other work needs their resources
 	Backlog     bool // some work is waiting for a worker
+	Lacking     int  // workers that the pool could use beyond the ready ones, however few it starts at a time
 
 	// Idle timeouts for any worker and for the last one. With 0, only Stop ends workers.
 	IdleTimeout, LastIdleTimeout time.Duration

@@ -148,6 +148,7 @@ type Pool[H Host] struct {
 	target       Target
 	planned      time.Time
 	usage        usage
+	shortage     shortage
 	notBefore    time.Time     // the earliest time for the next start
 	preemptAfter time.Time     // the earliest time to ask other pools to yield
 	preemptDelay retry.Backoff // grows until a start succeeds
@@ -172,6 +173,9 @@ func (p *Pool[H]) Delay(d time.Duration) {
 // second while the pool has workers.
 func (p *Pool[H]) Reconcile(now time.Time, target Target) {
 	p.target = target
+	if p.Failure != nil {
+		p.updateShortage()
+	}
 	if target.Start+target.Stop > 0 || now.Sub(p.planned) >= minIdleTime {
 		p.replan(now)
 	}
@@ -200,6 +204,7 @@ func (p *Pool[H]) replan(now time.Time) {
 	for ; start > 0 && !now.Before(p.notBefore); start-- {
 		p.Add(p.newHost())
 	}
+	p.updateShortage()
 	p.reportUsage()
 }
 
@@ -256,11 +261,16 @@ func without[H Host](list []H, m *Member) []H {
 // runWorker manages a worker from its start to its end.
 func (p *Pool[H]) runWorker(h H) {
 	m, workload := h.member(), p.workload
-	process, cause := h.Start(m.Ctx)
+	start := &attempt{shortage: &p.shortage}
+	process, cause := h.Start(context.WithValue(m.Ctx, attemptKey{}, start))
 	if failure := cause; failure != nil {
+		start.setPlaced(false)
 		workload.Do(func() { p.failed(h, failure) })
 	} else {
-		workload.Do(func() { p.started(h, process) })
+		workload.Do(func() {
+			p.started(h, process)
+			start.setPlaced(false)
+		})
 		cause = p.monitor(m, process)
 		workload.Do(m.Retire)
 		if closing := workload.Ctx.Err() != nil; closing && workload.KeepWorkers || errors.Is(cause, ErrReleased) {
@@ -314,6 +324,8 @@ func (p *Pool[H]) started(h H, process Process) {
 	}
 	p.Starting, p.Ready, p.Failure = without(p.Starting, m), append(p.Ready, h), nil
 	p.preemptDelay.Reset()
+	p.target.Lacking = max(0, p.target.Lacking-1)
+	p.updateShortage()
 	p.reportUsage()
 	h.Started(nil)
 }

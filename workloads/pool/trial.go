@@ -18,7 +18,11 @@ const trialTimeout = time.Minute
 func (ws *Workers) StartTrial(ctx context.Context, s Spec) (*Worker, error) {
 	s.Options.CPU, s.Options.Memory = MinCPU, max(s.Options.Memory, MinMemory)
 	for begun := time.Now(); ; {
-		w, err := ws.StartPickled(ctx, s)
+		start := ctx
+		if s.Overcommit == "" || s.Options.Memory > MinMemory { // only the last resort is worth a new node
+			start = withoutDemand(ctx)
+		}
+		w, err := ws.StartPickled(start, s)
 		noRoom := errors.Is(err, core.ResourceNotEnough) || errors.Is(err, core.ResourceConfigError)
 		switch {
 		case !noRoom, errors.Is(err, ErrWrongPython), time.Since(begun) > trialTimeout:

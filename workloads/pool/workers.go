@@ -37,12 +37,13 @@ const (
 	legacyScheduleTimeout = 3 * time.Second
 )
 
-// Agent is the local node. agent/route implements the last three methods.
+// Agent is the local node. agent/route implements the methods that session.Node lacks.
 type Agent interface {
 	session.Node
 	Where(context.Context, core.Tenant, *wirepb.Options) (core.Placement, error)
 	Offer(instance core.ID, wanted func())
 	SetYielder(instance core.ID, yield func())
+	SetShortage(key any, tenant core.Tenant, o *wirepb.Options, lacking func() int, ttl time.Duration)
 }
 
 // Options configure Workers.
@@ -158,9 +159,13 @@ func (ws *Workers) Launch(ctx context.Context, s Spec) (r Record, err error) {
 	if err != nil {
 		return r, err
 	}
+	defer func() { ws.reportLaunch(ctx, &s, options, err) }()
 	place, err := ws.opt.Agent.Where(ctx, cmp.Or(s.Tenant, core.DefaultTenant), options)
 	if err != nil {
 		return r, err
+	}
+	if place.Waits == "" { // the start may take minutes
+		ws.reportLaunch(ctx, &s, options, nil)
 	}
 	o.Overcommit = place.Waits != "" && s.Overcommit != ""
 	if o.Overcommit {

@@ -65,7 +65,8 @@ func (q *requestQueue) scale(now time.Time) {
 	for ; todo.Stop > 0 && q.firstUnready() != nil; todo.Stop-- {
 		q.firstUnready().Retire()
 	}
-	q.Reconcile(now, pool.Target{Start: todo.Start, Stop: todo.Stop, Min: d.Min, Backlog: len(q.waiting) > 0})
+	lacking := max(0, min(max((d.Wanted+d.Concurrency-1)/d.Concurrency, d.Min-d.Ready), d.Max-d.Ready))
+	q.Reconcile(now, pool.Target{Start: todo.Start, Stop: todo.Stop, Min: d.Min, Backlog: len(q.waiting) > 0, Lacking: lacking})
 }
 
 // reset disposes of all instances, and clears the scaling history.

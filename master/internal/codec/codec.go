@@ -132,7 +132,7 @@ func ScheduleRequest(m *masterpb.ScheduleRequest) (local yr.Node, r scheduler.Re
 func Plan(p scheduler.Plan, neighbour []byte) *masterpb.ScheduleResponse {
 	m := &masterpb.ScheduleResponse{
 		Verdict: uint32(p.Verdict), Neighbour: neighbour, Take: Amounts(p.Take), //nolint:gosec // three verdicts
-		Code: int32(p.Code), Reason: p.Reason, Bundle: count32(p.Bundle), Node: string(p.Node),
+		Code: int32(p.Code), Reason: p.Reason, Bundle: count32(p.Bundle), Node: string(p.Node), Growth: growth(p.Growth),
 	}
 	for resource, cards := range p.Devices {
 		c := &masterpb.Cards{Resource: resource}
@@ -152,7 +152,7 @@ func SchedulerPlan(m *masterpb.ScheduleResponse) (p scheduler.Plan, err error) {
 	}
 	p = scheduler.Plan{
 		Verdict: scheduler.Verdict(m.GetVerdict()), Node: yr.Node(m.GetNode()),
-		Code: yr.Code(m.GetCode()), Reason: m.GetReason(), Bundle: int(m.GetBundle()),
+		Code: yr.Code(m.GetCode()), Reason: m.GetReason(), Bundle: int(m.GetBundle()), Growth: growthOf(m.GetGrowth()),
 	}
 	if p.Take, err = Resources(m.GetTake()); err != nil {
 		return p, err
@@ -221,8 +221,8 @@ func Load(l master.Load) *masterpb.Load {
 	p := &masterpb.Load{
 		Available: Amounts(l.Available), Devices: Devices(l.Devices),
 		Workers: count32(l.Workers), Pending: count32(l.Pending), Empty: l.Empty, Store: Store(l.Store),
-		DiskStalled: l.DiskStalled,
-		Running:     running(l.Running), Bundles: Amounts(l.Bundles),
+		DiskStalled: l.DiskStalled, Demand: demands(l.Demand), IdleMs: l.IdleFor.Milliseconds(),
+		Running: running(l.Running), Bundles: Amounts(l.Bundles),
 		IdleAvailable: Amounts(l.IdleAvailable), IdleDevices: Devices(l.IdleDevices),
 	}
 	for _, id := range l.Taken {
@@ -235,7 +235,7 @@ func Load(l master.Load) *masterpb.Load {
 func LoadOf(p *masterpb.Load) (l master.Load, err error) {
 	l = master.Load{
 		Workers: int(p.GetWorkers()), Pending: int(p.GetPending()), Empty: p.GetEmpty(), Store: StoreView(p.GetStore()),
-		DiskStalled: p.GetDiskStalled(),
+		DiskStalled: p.GetDiskStalled(), Demand: demandsOf(p.GetDemand()), IdleFor: time.Duration(p.GetIdleMs()) * time.Millisecond,
 	}
 	if l.Available, err = resources(p.GetAvailable(), MaxOffers); err != nil {
 		return l, err

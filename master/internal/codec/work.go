@@ -153,6 +153,7 @@ func GroupRequest(m *masterpb.ScheduleGroupRequest) (local yr.Node, g scheduler.
 func GroupPlan(p scheduler.GroupPlan, neighbours [][]byte) *masterpb.ScheduleGroupResponse {
 	m := &masterpb.ScheduleGroupResponse{
 		Verdict: uint32(p.Verdict), Neighbours: neighbours, Code: int32(p.Code), Reason: p.Reason, //nolint:gosec // three verdicts
+		Growth: growth(p.Growth),
 	}
 	for _, node := range p.Candidates {
 		m.Candidates = append(m.Candidates, string(node))
@@ -169,6 +170,7 @@ func SchedulerGroupPlan(m *masterpb.ScheduleGroupResponse) (p scheduler.GroupPla
 		return p, malformed("verdict %d is unknown", m.GetVerdict())
 	}
 	p = scheduler.GroupPlan{Verdict: scheduler.Verdict(m.GetVerdict()), Code: yr.Code(m.GetCode()), Reason: m.GetReason()}
+	p.Growth = growthOf(m.GetGrowth())
 	for _, node := range m.GetCandidates() {
 		p.Candidates = append(p.Candidates, yr.Node(node))
 	}

@@ -216,7 +216,7 @@ func (h *Hosts) acquire(t *actors.Type) (least *process) {
 		}
 	}
 	if all := len(p.Ready) + len(p.Starting); all == 0 || least != nil && least.Running() > 0 && all < least.code.Processes {
-		p.Reconcile(time.Now(), pool.Target{Start: 1, Backlog: all == 0, IdleTimeout: idleTimeout, LastIdleTimeout: idleTimeout})
+		p.Reconcile(time.Now(), pool.Target{Start: 1, Lacking: 1, Backlog: all == 0, IdleTimeout: idleTimeout, LastIdleTimeout: idleTimeout})
 	}
 	if least == nil && len(p.Starting) > 0 {
 		least = p.Starting[0]
@@ -236,12 +236,22 @@ func (h *Hosts) release(p *process, broken bool) {
 	}
 }
 
+// lacking is 1 if all processes of a pool are busy and it may have another.
+func lacking(p *pool.Pool[*process]) int {
+	for _, ready := range p.Ready {
+		if ready.Running() == 0 || len(p.Ready) >= ready.code.Processes {
+			return 0
+		}
+	}
+	return 1
+}
+
 // reconcileLoop scales a pool in, and removes it once it has been empty for readyTimeout.
 func (h *Hosts) reconcileLoop(id string, p *pool.Pool[*process]) {
 	for used, done := time.Now(), false; !done && retry.Sleep(h.workload.Ctx, reconcileInterval); {
 		h.mu.Lock()
 		now := time.Now()
-		p.Reconcile(now, pool.Target{Backlog: len(p.Ready) == 0, IdleTimeout: idleTimeout, LastIdleTimeout: idleTimeout})
+		p.Reconcile(now, pool.Target{Lacking: lacking(p), Backlog: len(p.Ready) == 0, IdleTimeout: idleTimeout, LastIdleTimeout: idleTimeout})
 		if len(p.Ready)+len(p.Starting) > 0 {
 			used = now
 		} else if now.Sub(used) > readyTimeout {

@@ -25,6 +25,9 @@ func (c *Controller) dispatch(q *queue) {
 			}
 		}
 		target.Start, target.Backlog = c.workersNeeded(q)
+		if target.Backlog {
+			target.Lacking = c.workersLacking(q)
+		}
 	}
 	q.pool.Reconcile(time.Now(), target)
 	if len(q.pool.Ready)+len(q.pool.Starting)+c.busy[q.limit] == 0 && !q.fill() {
@@ -76,14 +79,19 @@ func (c *Controller) workersNeeded(q *queue) (start int, backlog bool) {
 		q.waitReason.Store("a worker is being started")
 	}
 	// The pool at most doubles, so a function that fails to load wastes only one worker.
-	perWorker := max(q.batchSize, q.function.Policy.WorkerConcurrency)
-	start = min(c.busy.free(q), (len(q.head)+perWorker-1)/perWorker, max(1, len(q.pool.Ready)))
+	start = min(c.workersLacking(q), max(1, len(q.pool.Ready)))
 	for _, w := range q.pool.Starting {
 		if w.orphan == nil {
 			start--
 		}
 	}
 	return max(0, start), true
+}
+
+// workersLacking returns how many more workers the loaded part of a queue could keep busy.
+func (c *Controller) workersLacking(q *queue) int {
+	perWorker := max(q.batchSize, q.function.Policy.WorkerConcurrency)
+	return min(c.busy.free(q), (len(q.head)+perWorker-1)/perWorker)
 }
 
 // assign records the next batch of attempts, and sends it to the worker after the commit.

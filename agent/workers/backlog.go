@@ -1,0 +1,52 @@
+package workers
+
+// How much work waits behind a demand, which the leader sizes node pools by.
+
+import (
+	"time"
+
+	"yr/agent/capacity"
+)
+
+// minWorkPerWorker is the queued work that makes a further worker worth a place on a new node.
+const minWorkPerWorker = time.Second
+
+// Backlog implements capacity.Backlogger.
+func (d *Demand) Backlog() capacity.Backlog {
+	if requester, ok := d.requester.(capacity.Backlogger); ok {
+		return requester.Backlog()
+	}
+	return capacity.Backlog{}
+}
+
+// NodeStartingAt returns when the leader last said that a node is starting that could hold the worker.
+func (d *Demand) NodeStartingAt() time.Time { return d.ticket.NodeStartingAt() }
+
+// Backlog implements capacity.Backlogger. Unlike WantsWorkers, it is not bounded by how many workers may start at once.
+func (p *pool) Backlog() capacity.Backlog {
+	if wanted, _ := p.WantsWorkers(); wanted == 0 {
+		return capacity.Backlog{}
+	}
+	first := p.queue.Peek()
+	if first == nil {
+		_, first = p.locality.overdueCalls()
+	}
+	f, concurrency := functionOf(first), max(1, int(p.claim.Options.GetConcurrency()))
+	workers := (p.queued() + concurrency - 1) / concurrency
+	if f.estimate > 0 && f.estimate < minWorkPerWorker && !p.stalled() {
+		workers = int(time.Duration(workers) * f.estimate / minWorkPerWorker)
+		if len(p.workers) == 0 {
+			workers = max(1, workers)
+		}
+	}
+	left, _, _ := p.limit()
+	return capacity.Backlog{Kind: "call", Name: f.name, Workers: max(0, min(workers-len(p.starting), left)), Waiting: p.queued()}
+}
+
+// stalled reports whether the pool's workers have taken no call for so long that a short estimate must be wrong.
+func (p *pool) stalled() bool {
+	if p.progressed || len(p.workers) == 0 {
+		p.progressed, p.progressAt = false, p.table.loop.Now()
+	}
+	return p.table.loop.Since(p.progressAt) > minWorkPerWorker
+}
