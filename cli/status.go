@@ -38,8 +38,10 @@ func Status(ctx context.Context, c *client.Client, out *Output) error {
 		Master: v.Master.MasterAddress, MetaStore: v.Master.MetaStoreAddress, Frontend: v.Master.Frontend, MetaService: v.Master.MetaService,
 		Public: v.Master.PublicURL, Multinode: multinode, Actors: v.Master.Actors, Dashboard: dashboard.URL,
 	}
-	v.Storage, _ = c.Storage(ctx) // only for administrators, and not on older daemons
-	return out.Value(v, func() { out.Printf("%s%s", v, formatStorage(v.Storage)) })
+	pools, _ := c.Pools(ctx)      // only for administrators, and not on older daemons
+	v.Storage, _ = c.Storage(ctx) // likewise
+	v.Demand, v.Pools = pools.Demand, pools.Pools
+	return out.Value(v, func() { out.Printf("%s%s%s", v, formatPools(pools), formatStorage(v.Storage)) })
 }
 
 type statusView struct {
@@ -47,6 +49,8 @@ type statusView struct {
 	ReadyAgents int                  `json:"ready_agents"`
 	Endpoints   endpoints            `json:"endpoints"`
 	Storage     yr.Storage           `json:"storage,omitzero"`
+	Demand      []yr.DemandView      `json:"demand,omitempty"`
+	Pools       []yr.PoolView        `json:"pools,omitempty"`
 	scheduler.Resources
 }
 

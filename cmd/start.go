@@ -20,7 +20,7 @@ type startFlags struct {
 	master, temporary, insecure     bool
 	set                             []string
 	masterAddress, masterInfo, join string
-	masters, stateDir               string
+	masters, stateDir, credential   string
 	token                           tokenFlags
 	machine                         machineFlags
 	prefix, policy, block, output   string
@@ -59,6 +59,7 @@ that over the file, and that over the built-in values, which
 	flags.BoolVar(&f.master, "master", false, "be a master: the first node of a cluster, or one of --masters")
 	flags.StringVar(&f.masters, "masters", "", "the `ADDRESSES` of all masters, HOST[:PORT] with commas, the same on each of them")
 	flags.StringVar(&f.join, "join", "", "join the cluster of the master at `HOST:PORT`, as one of its masters with --master; several with commas")
+	flags.StringVar(&f.credential, "pool-credential", "", "be a node of a pool, with the credential in this `FILE` (- is standard input); stays until the node ends, and drains it on SIGTERM or SIGUSR1")
 	f.token.add(flags)
 	f.machine.add(flags)
 	flags.StringVar(&f.masterAddress, "master-address", "", "join the cluster of this `URL`, http(s)://HOST:PORT")
@@ -88,6 +89,12 @@ that over the file, and that over the built-in values, which
 		if f.logToStdout {
 			opt.Config, opt.LogCopy = opt.Config.With(true, "values", "fs", "log", "also_log_to_stderr"), &cli.LogCopy{To: a.out.Out}
 			defer opt.LogCopy.Close()
+		}
+		if flags.Changed("pool-credential") {
+			if err := checkPoolFlags(flags); err != nil {
+				return err
+			}
+			return cli.RunPoolNode(c.Context(), opt, f.credential, a.out)
 		}
 		signals := cli.BlockSignals()
 		started, err := cli.Start(c.Context(), opt, a.out)

@@ -33,6 +33,7 @@ import (
 	"yr/pkg/images"
 	"yr/pkg/packages"
 	"yr/pkg/peer"
+	"yr/pkg/quota"
 	"yr/pkg/session"
 	"yr/pkg/space"
 	"yr/pkg/telemetry"
@@ -88,6 +89,7 @@ type Daemon struct {
 	elected   *elected // nil: masters lead
 	client    *client.Client
 	records   durable.Store // nil: nothing outlives this node
+	quotas    *quota.Ledger // nil without records
 	packages  *packages.Store
 	actors    atomic.Pointer[actors.Actors] // set after packages, which read it, were opened
 	second    *secondlevel.Configured
@@ -228,6 +230,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	d.quotas = tenants.quotas
 	d.runBudget(tenants.quotas)
 	d.step("cluster")
 
@@ -355,7 +358,11 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		Frontend:      sockets.frontend.address, FrontendURL: sockets.frontend.url, MetaService: sockets.meta.address,
 		Public: sockets.public.listeners, PublicURL: sockets.public.url, Multinode: sockets.multinode, ClusterTLS: s.TLS.Enabled,
 		Dashboard: d.dashboardOptions(sockets.dashboard), Tracer: d.tracer, TrustedProxies: s.TrustedProxies, CodeStore: s.CodeStore,
-		Metrics: prometheus.Gatherers{d.healthMetrics(), prometheus.GathererFunc(d.backups.metrics), prometheus.GathererFunc(d.spaceMetrics), telemetry.NewMetrics(d.agent, measures)}, Health: d.health, NotReady: d.notReady,
+		Metrics: prometheus.Gatherers{
+			d.healthMetrics(), prometheus.GathererFunc(d.backups.metrics), prometheus.GathererFunc(d.spaceMetrics),
+			prometheus.GathererFunc(d.poolMetrics), telemetry.NewMetrics(d.agent, measures),
+		},
+		Health: d.health, NotReady: d.notReady, Pools: d.client.Pools,
 		Storage: d.clusterStorage, Applications: released, Log: logs.For("frontend"),
 	})
 	if err := d.open(ctx, "gateway", front); err != nil {

@@ -10,7 +10,9 @@ import (
 
 	"yr/agent"
 	"yr/agent/launch"
+	"yr/master/pools/provider"
 	"yr/pkg/cluster"
+	"yr/pkg/config"
 	"yr/pkg/durable"
 )
 
@@ -26,6 +28,7 @@ type Host struct {
 	DiskSpace func() (free, total int64)                                           // measures the disk of the data directory
 	Launcher  func(launch.Options) Launcher                                        // makes the launcher of workers
 	WallClock func() time.Time                                                     // is the source of the times that tasks store
+	Provider  func(*config.Pool) provider.Provider                                 // makes the provider of a pool's machines
 }
 
 // Parent keeps listeners and shared memory while the daemon restarts. The methods are those of supervise.Child.

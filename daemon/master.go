@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	"yr/master"
+	"yr/master/pools"
 	"yr/master/server"
 	"yr/master/voters"
 	"yr/pkg/cluster"
@@ -31,6 +32,7 @@ type masters struct {
 	records *durable.Group
 	voters  *voters.Reconciler // set together with records
 	service *server.Server
+	pools   *pools.Controller
 	rpc     *grpc.Server             // of the leader's service
 	store   *grpc.Server             // of the records
 	list    atomic.Pointer[[]string] // where masters are reached
@@ -48,6 +50,7 @@ type masters struct {
 func (d *Daemon) openMaster(ctx context.Context, logs *telemetry.Logs) error {
 	s, log := &d.plan.Settings, logs.For("function_master")
 	m := &masters{ready: make(chan struct{}), done: make(chan struct{}), revived: make(map[yr.Node]uint64)}
+	m.pools = d.newPools(log)
 	d.masters = m
 	m.list.Store(&[]string{d.address()})
 	life, stop := context.WithCancel(context.Background())
@@ -73,7 +76,7 @@ func (d *Daemon) openMaster(ctx context.Context, logs *telemetry.Logs) error {
 	d.step("etcd")
 
 	m.service = server.New(server.Options{
-		Node: s.NodeID, Address: d.address(), Version: d.plan.Version, Leadership: leadership{m},
+		Node: s.NodeID, Address: d.address(), Version: d.plan.Version, Leadership: leadership{m}, Pools: m.pools,
 		Leader: m.cluster.Leader(), Nodes: m.cluster.Nodes(), Names: m.cluster.Names(), Slots: m.cluster.Slots(),
 		Masters: func() []string { return *m.list.Load() }, OnDead: d.recover, Runs: d.runs, Probe: d.peers.Probe, Log: log,
 	})

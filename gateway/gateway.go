@@ -143,7 +143,8 @@ type Options struct {
 	CodeStore      config.Bucket                                  // see meta.Handler
 	HasPython      func(ctx context.Context, version string) bool // likewise
 
-	Storage func(context.Context) yr.Storage // nil: not offered
+	Storage func(context.Context) yr.Storage             // nil: not offered
+	Pools   func(context.Context) (yr.PoolStatus, error) // likewise
 
 	Health func() yr.Health // nil: not offered
 
@@ -340,8 +341,10 @@ func (g *Gateway) routes() *http.ServeMux {
 	}
 	views.FrontendURL, views.PublicURL = o.FrontendURL, o.PublicURL
 	views.NotReady, views.StoppedSandboxes = o.NotReady, o.Sandboxes.Stopped
+	views.Pools = o.Pools
 	views.Actors = spawn.Addresses(o.SpawnPorts)
 	scheduler.New(views).Register(mux)
+	g.registerPools(mux)
 	g.frontend.Register(mux)
 	ofServices := prometheus.NewRegistry()
 	g.registerTasks(mux, ofServices)

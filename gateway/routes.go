@@ -42,7 +42,7 @@ type object = map[string]any
 var clusterWide scope
 
 func table() []rule {
-	return slices.Concat(accessRows(), clusterRows(), workRows(), serviceRows(), applicationRows(), jobRows(), taskRows(), actorRows(), sandboxRows(), schedulerRows(), dashboardRows(), restRows())
+	return slices.Concat(accessRows(), clusterRows(), poolRows(), workRows(), serviceRows(), applicationRows(), jobRows(), taskRows(), actorRows(), sandboxRows(), schedulerRows(), dashboardRows(), restRows())
 }
 
 func accessRows() []rule {
@@ -355,7 +355,7 @@ func schedulerRows() []rule {
 		row("GET "+global+"queryagentcount", view, shared, "The number of live nodes.").returns(0),
 		row("GET "+global+"resources, POST "+global+"resources", view, shared, "The resources of the cluster and of each node.").returns(scheduler.Resources{}),
 		row("GET "+global+"queryagents", view, shared, "The nodes.").returns(object{}),
-		row("GET "+global+"scheduling_queue", admin, clusterWide, "Instances that wait for resources.").returns(object{}),
+		row("GET "+global+"scheduling_queue", admin, clusterWide, "Instances and other work that wait for resources.").returns(object{}),
 		row("POST "+global+"node/localschedulingstatus", admin, clusterWide, "Cordon a node.").query("node_id").returns(map[string]string{}),
 		row("DELETE "+global+"node/localschedulingstatus", admin, clusterWide, "Uncordon a node.").query("node_id").returns(map[string]string{}),
 		row("POST "+global+"evictagent", admin, clusterWide, "Evict the node agentID after at most timeoutSec seconds.").takes(object{}).returns(object{}),

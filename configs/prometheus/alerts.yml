@@ -108,11 +108,17 @@ groups:
         annotations:
           summary: "Keys or values that were only in memory were lost with their nodes. See `yr health`."
       - alert: YrInstancesWaiting
-        expr: yr_scheduler_queue_size > 0
+        expr: sum without (state) (yr_instance_count{state=~"new|scheduling"}) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "Instances on {{ $labels.instance }} wait for resources. See `yr list instances`."
+      - alert: YrPoolFailing
+        expr: yr_pools_failing > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A node pool cannot start, list or remove machines. See `yr pools`."
       - alert: YrServiceErrors
         expr: sum by (function_name) (rate(function_invocations_total{http_code=~"5.."}[5m])) / sum by (function_name) (rate(function_invocations_total[5m])) > 0.05
         for: 5m

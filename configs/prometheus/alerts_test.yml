@@ -110,7 +110,17 @@ tests:
             exp_annotations: {summary: "Node a cannot write objects to its disk or read them back."}
   - interval: 1m
     input_series:
-      - {series: 'yr_scheduler_queue_size{instance="a"}', values: 0x10 3x30}
+      - {series: 'yr_pools_failing{instance="a"}', values: 0x10 1x30}
+    alert_rule_test:
+      - {alertname: YrPoolFailing, eval_time: 10m}
+      - alertname: YrPoolFailing
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: "A node pool cannot start, list or remove machines. See `yr pools`."}
+  - interval: 1m
+    input_series:
+      - {series: 'yr_instance_count{instance="a",state="scheduling"}', values: 0x10 3x30}
     alert_rule_test:
       - {alertname: YrInstancesWaiting, eval_time: 10m}
       - alertname: YrInstancesWaiting

@@ -188,6 +188,11 @@ func (c *Client) Storage(ctx context.Context) (s yr.Storage, err error) {
 	return s, c.at.Get(ctx, "/yr/v1/storage", nil, &s)
 }
 
+// Pools returns the work that waits for resources, and the node pools.
+func (c *Client) Pools(ctx context.Context) (s yr.PoolStatus, err error) {
+	return s, c.at.Get(ctx, "/yr/v1/pools", nil, &s)
+}
+
 // Healthy checks that the daemon serves.
 func (c *Client) Healthy(ctx context.Context) error {
 	return c.at.Get(ctx, "/global-scheduler/healthy", nil, nil)

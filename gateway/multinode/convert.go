@@ -98,3 +98,13 @@ func attemptJSON(v *tasks.Invocation, index int) fields {
 	}
 	return object
 }
+
+// pendingJSON is the next execution of an invocation that no present node can hold. Its error message is the only text
+// that Multinode's client shows for a pending invocation.
+func pendingJSON(v *tasks.Invocation, reason string) fields {
+	next := &tasks.Invocation{ID: v.ID, Attempts: make([]tasks.Attempt, len(v.Attempts)+1)}
+	next.Attempts[len(v.Attempts)] = tasks.Attempt{Created: v.Created, Error: reason}
+	object := attemptJSON(next, len(v.Attempts))
+	object["worker_status"] = "PENDING"
+	return object
+}

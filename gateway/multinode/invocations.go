@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"yr/pkg/yr"
 	"yr/workloads/tasks"
 	"yr/workloads/tasks/controller"
 )
@@ -73,6 +74,9 @@ func (c *call) invocationResponse(v *tasks.Invocation, err error) (any, error) {
 	executions := make([]fields, len(v.Attempts))
 	for i := range executions {
 		executions[i] = attemptJSON(v, i)
+	}
+	if reason := c.Controller.View(v).Reason; v.Ended == 0 && yr.LacksNode(reason) {
+		executions = append(executions, pendingJSON(v, reason))
 	}
 	object := joined(fields{"input": textOf(v.Input), "executions": executions, "parent_invocation": nil}, namesJSON(c.f), specJSON(c.f), stateJSON(v))
 	p, err := c.parentOf(v.Parent)

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"time"
 
 	"yr/gateway/httpapi"
 	"yr/pkg/yr"
@@ -56,6 +57,9 @@ type queued struct {
 	Reason         string             `json:"reason,omitempty"`
 }
 
+// demandTimeout bounds the wait for the leader's list of demand.
+const demandTimeout = 5 * time.Second
+
 // maxInstances bounds how many instances of the cluster a view looks through.
 const maxInstances = 100_000
 
@@ -74,12 +78,38 @@ func (s *Scheduler) queue(w http.ResponseWriter, r *http.Request) {
 			break
 		}
 	}
+	waiting = s.appendDemand(r.Context(), waiting)
 	httpapi.JSON(w, struct {
 		Count         int      `json:"count"`
 		InstanceInfos []queued `json:"instanceInfos"`
 
 		Unreachable []httpapi.Unreachable `json:"unreachable,omitempty"`
 	}{len(waiting), waiting, missed})
+}
+
+// appendDemand adds an entry for each call, group and worker that waits but is not an instance yet. Its ID is its kind,
+// name and position. Without a leader, only the instances are known.
+func (s *Scheduler) appendDemand(ctx context.Context, waiting []queued) []queued {
+	if s.options.Pools == nil {
+		return waiting
+	}
+	ctx, cancel := context.WithTimeout(ctx, demandTimeout)
+	defer cancel()
+	status, _ := s.options.Pools(ctx)
+	for _, d := range status.Demand {
+		if d.Kind == "instance" || d.Kind == "sandbox" {
+			continue
+		}
+		for range min(d.Waiting, httpapi.MaxLimit-len(waiting)) {
+			id := d.Kind + "/" + d.Name + "/" + strconv.Itoa(len(waiting))
+			waiting = append(waiting, queued{
+				InstanceID: id, RequestID: id, Resources: d.Resources, Reason: d.Reason,
+				EnqueueTimeMs:  strconv.FormatInt(d.Since.UnixMilli(), 10),
+				WaitDurationMs: strconv.FormatInt(max(0, s.options.Now().Sub(d.Since).Milliseconds()), 10),
+			})
+		}
+	}
+	return waiting
 }
 
 func (s *Scheduler) instances(w http.ResponseWriter, r *http.Request) {

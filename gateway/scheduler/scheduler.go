@@ -36,6 +36,7 @@ type Options struct {
 	Instances func(ctx context.Context, most int) httpapi.Page[yr.InstanceView]
 	Cordon    func(ctx context.Context, node yr.Node, cordoned bool) error
 	Evict     func(ctx context.Context, node yr.Node, grace time.Duration) error
+	Pools     func(context.Context) (yr.PoolStatus, error)
 
 	NotReady func() string // why /health/ready fails, or ""; nil: it never does
 

@@ -95,6 +95,9 @@ func (s *Server) lead(life context.Context, term uint64) error {
 	}
 	wg.Go(func() { r.mourners.Run(ctx) })
 	wg.Go(func() { s.keepSlots(r, last) })
+	if pools := s.options.Pools; pools != nil {
+		wg.Go(func() { pools.Run(ctx, ledNodes{s, r}) })
+	}
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
 	for {

@@ -47,6 +47,8 @@ type Options struct {
 	// Probe fails if this master cannot connect to the node at that address. nil: every node counts as reachable.
 	Probe func(ctx context.Context, node yr.Node, address string) error
 
+	Pools Pools // nil: the cluster has none, and shows no demand
+
 	// Overlap is how much longer than Leadership promises the former leader may go on
 	// after this one has begun. Nobody is declared dead and no slot is given away for
 	// that much longer.

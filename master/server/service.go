@@ -227,12 +227,14 @@ func (s *Server) Leave(ctx context.Context, q *masterpb.LeaveRequest) (*masterpb
 
 // Schedule implements masterpb.MasterServer.
 func (s *Server) Schedule(ctx context.Context, q *masterpb.ScheduleRequest) (*masterpb.ScheduleResponse, error) {
-	return decide(ctx, s, 0, func(*reign) (*masterpb.ScheduleResponse, error) {
+	return decide(ctx, s, 0, func(r *reign) (*masterpb.ScheduleResponse, error) {
 		local, request, err := codec.ScheduleRequest(q)
 		if err != nil {
 			return nil, err
 		}
 		plan, neighbour := s.place(local, request)
+		shape := scheduler.Group{Bundles: []scheduler.Request{request}}
+		plan.Growth = s.advise(r, shape, &plan.Verdict, &plan.Code, &plan.Reason)
 		return codec.Plan(plan, neighbour), nil
 	})
 }
@@ -245,14 +247,16 @@ func (s *Server) place(local yr.Node, request scheduler.Request) (scheduler.Plan
 
 // ScheduleGroup implements masterpb.MasterServer.
 func (s *Server) ScheduleGroup(ctx context.Context, q *masterpb.ScheduleGroupRequest) (*masterpb.ScheduleGroupResponse, error) {
-	return decide(ctx, s, 0, func(*reign) (*masterpb.ScheduleGroupResponse, error) {
+	return decide(ctx, s, 0, func(r *reign) (*masterpb.ScheduleGroupResponse, error) {
 		local, group, err := codec.GroupRequest(q)
 		if err != nil {
 			return nil, err
 		}
 		s.mu.Lock()
-		defer s.mu.Unlock()
-		return codec.GroupPlan(s.table.PlaceGroup(time.Now(), local, group)), nil
+		plan, neighbours := s.table.PlaceGroup(time.Now(), local, group)
+		s.mu.Unlock()
+		plan.Growth = s.advise(r, group, &plan.Verdict, &plan.Code, &plan.Reason)
+		return codec.GroupPlan(plan, neighbours), nil
 	})
 }
 
@@ -281,6 +285,7 @@ func (s *Server) Nodes(ctx context.Context, q *masterpb.NodesRequest) (*masterpb
 		s.mu.Unlock()
 		answer := &masterpb.NodesResponse{More: more}
 		for _, e := range page {
+			e.Load.Demand = nil // it could make a page too large
 			answer.Nodes = append(answer.Nodes, &masterpb.NodeState{
 				Machine: codec.Machine(machineOf(e.NodeRecord)), Incarnation: e.Incarnation, State: e.Status, Reason: e.Reason,
 				Load: codec.Load(e.Load), Leader: e.ID == s.options.Node,

@@ -1,0 +1,39 @@
+package gateway
+
+// The routes of node pools.
+
+import (
+	"encoding/json"
+	"io"
+	"net/http"
+
+	"yr/gateway/httpapi"
+	"yr/pkg/credential"
+	"yr/pkg/yr"
+)
+
+const maxJoinRequest = 4 << 10
+
+func poolRows() []rule {
+	return []rule{
+		row("GET /yr/v1/pools", admin, clusterWide, "The work that waits for resources, and the node pools.").returns(yr.PoolStatus{}),
+		row("POST "+credential.Path, everybody, shared, "Exchange the credential of a pool's new machine for the cluster's token.").
+			unaudited().takes(credential.Request{}).returns(credential.Response{}),
+	}
+}
+
+func (g *Gateway) registerPools(mux *http.ServeMux) {
+	o := &g.options
+	if o.Pools == nil || o.Records == nil {
+		return
+	}
+	mux.HandleFunc("GET /yr/v1/pools", httpapi.JSONHandler(func(r *http.Request) (any, error) { return o.Pools(r.Context()) }))
+	mux.HandleFunc("POST "+credential.Path, httpapi.JSONHandler(func(r *http.Request) (any, error) {
+		var request credential.Request
+		err := json.NewDecoder(io.LimitReader(r.Body, maxJoinRequest)).Decode(&request)
+		if err != nil || request.Node == "" {
+			return nil, yr.E("join a pool", yr.ParamInvalid, "the body is not a request of `yr start --pool-credential`")
+		}
+		return credential.Serve(r.Context(), o.Records, o.Token, request)
+	}))
+}

@@ -1,0 +1,33 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"yr/master/masterpb"
+	"yr/pkg/yr"
+)
+
+// maxPoolStatus is enough for the machines of several pools of the largest size.
+const maxPoolStatus = 64 << 20
+
+// Pools returns the unmet demand and the node pools. A leader of an older release knows neither.
+func (c *Client) Pools(ctx context.Context) (yr.PoolStatus, error) {
+	var response *masterpb.PoolsResponse
+	err := c.ask(ctx, func(ctx context.Context, leader masterpb.MasterClient) (err error) {
+		response, err = leader.Pools(ctx, &masterpb.PoolsRequest{}, grpc.MaxCallRecvMsgSize(maxPoolStatus))
+		if status.Code(err) == codes.Unimplemented {
+			return nil
+		}
+		return err
+	})
+	pools := yr.PoolStatus{Demand: []yr.DemandView{}, Pools: []yr.PoolView{}}
+	if err == nil && len(response.GetStatus()) > 0 {
+		err = json.Unmarshal(response.GetStatus(), &pools)
+	}
+	return pools, err
+}

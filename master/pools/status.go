@@ -1,0 +1,178 @@
+package pools
+
+// What users and waiting work are told about demand and pools.
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"yr/master"
+	"yr/pkg/yr"
+	"yr/scheduler"
+	"yr/scheduler/autoscale"
+)
+
+const (
+	// maxDemandRows bounds the demand in a status; the oldest rows are kept.
+	maxDemandRows = 1000
+	// stuckAfter is how long a removal may take before it is reported as a problem.
+	stuckAfter = 10 * time.Minute
+	// After hopelessAfter failed starts in a row, a starting machine no longer extends the timeouts of waiting work.
+	hopelessAfter = 3
+)
+
+var reasons = map[autoscale.Outcome]string{
+	autoscale.HasRoom:   "a node has room for it, or will soon",
+	autoscale.NeedsNode: "a node is starting",
+	autoscale.PoolFull:  "the pools that could hold it are at their maximum, or cannot start machines",
+	autoscale.NoPool:    "the nodes that can hold it are busy",
+	autoscale.OverQuota: "its tenant's quota allows no more",
+	autoscale.InBundle:  "it waits for room in its resource group",
+}
+
+// snapshot is the result of a step. It is immutable.
+type snapshot struct {
+	demand   []scheduler.Demand
+	outcomes []autoscale.Outcome
+	pools    map[string]*yr.PoolView
+	failures map[string]int
+}
+
+func (t *term) publish(demand []scheduler.Demand, outcomes []autoscale.Outcome) {
+	s := &snapshot{demand: demand, outcomes: outcomes, pools: t.emptyViews(), failures: map[string]int{}}
+	for name, p := range t.pools {
+		view := s.pools[name]
+		s.failures[name], view.Problem = p.failures, p.startProblem
+		if p.listError != nil {
+			view.Problem = cmp.Or(view.Problem, "its machines cannot be listed: "+p.listError.Error())
+		}
+		for _, name := range slices.Sorted(slices.Values(p.foreign)) {
+			const reason = "another cluster has requested it; if that cluster is gone, stop the machine by hand"
+			view.Machines = append(view.Machines, yr.MachineView{Name: name, State: "foreign", Reason: reason})
+		}
+	}
+	for _, m := range t.sortedMachines() {
+		if s.pools[m.Pool] == nil {
+			const problem = "it has machines, but is not in the leader's configuration; add it with max = 0 to remove them"
+			s.pools[m.Pool] = &yr.PoolView{Name: m.Pool, Resources: map[string]float64{}, Problem: problem}
+		}
+		view, reason := s.pools[m.Pool], cmp.Or(m.Reason, t.usage[m.name].Reason, m.status)
+		view.Machines = append(view.Machines, yr.MachineView{Name: m.name, State: m.State, Since: m.Since, Reason: reason})
+		view.Problem = cmp.Or(view.Problem, m.problem())
+	}
+	t.published.Store(s)
+}
+
+func (m *machine) problem() string {
+	switch {
+	case m.stopError != nil:
+		return fmt.Sprintf("machine %s cannot be stopped: %v", m.name, m.stopError)
+	case (m.State == draining || m.State == stopping) && time.Since(m.changedAt) > stuckAfter:
+		return fmt.Sprintf("machine %s has been %s for more than %v", m.name, m.State, stuckAfter)
+	}
+	return ""
+}
+
+func (c *Controller) emptyViews() map[string]*yr.PoolView {
+	views := map[string]*yr.PoolView{}
+	for _, p := range c.opt.Pools {
+		views[p.Name] = &yr.PoolView{
+			Name: p.Name, Provider: p.Provider, Resources: p.Resources.Floats(), Min: p.Min, Max: p.Max, Machines: []yr.MachineView{},
+		}
+	}
+	return views
+}
+
+// Views returns the pools by name, or nothing unless this master manages them now.
+func (c *Controller) Views() []yr.PoolView {
+	views := []yr.PoolView{}
+	if s := c.published.Load(); s != nil {
+		for _, name := range slices.Sorted(maps.Keys(s.pools)) {
+			views = append(views, *s.pools[name])
+		}
+	}
+	return views
+}
+
+// Status returns the pools, and the demand of all nodes with equal work added up.
+func (c *Controller) Status(nodes master.Nodes) yr.PoolStatus {
+	s, usage := c.published.Load(), nodes.Usage()
+	if s == nil {
+		in := unmanagedInput(usage, nil)
+		s = &snapshot{demand: in.Demand, outcomes: autoscale.Decide(in).Outcomes}
+	}
+	rows, index, empty := []yr.DemandView{}, map[[5]string]int{}, emptyNodes(usage)
+	for i, d := range s.demand {
+		reason, since := reasons[s.outcomes[i]], time.Now().Add(-d.Age)
+		if d.Count == 0 {
+			reason = "the calls are too short to need more workers"
+		} else if s.outcomes[i] == autoscale.NoPool {
+			if plan := scheduler.PlaceGroup(empty, d.Shape); plan.Verdict == scheduler.Never {
+				reason = "it fits on no node, and in no pool"
+			}
+		}
+		key := [...]string{d.Kind, d.Name, string(d.Tenant()), d.Need().String(), reason}
+		if _, known := index[key]; !known {
+			index[key] = len(rows)
+			rows = append(rows, yr.DemandView{
+				Kind: d.Kind, Name: d.Name, Tenant: d.Tenant(), Resources: d.Need().Floats(), Since: since, Reason: reason,
+			})
+		}
+		row := &rows[index[key]]
+		row.Count, row.Waiting = row.Count+d.Count, row.Waiting+d.Waiting
+		if since.Before(row.Since) {
+			row.Since = since
+		}
+	}
+	slices.SortStableFunc(rows, func(a, b yr.DemandView) int { return a.Since.Compare(b.Since) })
+	return yr.PoolStatus{Demand: rows[:min(len(rows), maxDemandRows)], Pools: c.Views()}
+}
+
+// emptyNodes returns the living nodes as if nothing ran there.
+func emptyNodes(usage map[yr.Node]master.Usage) *scheduler.State {
+	state := &scheduler.State{}
+	for _, id := range slices.Sorted(maps.Keys(usage)) {
+		if u := usage[id]; u.Alive() {
+			state.Nodes = append(state.Nodes, autoscale.EmptyNode(&yr.Pool{Resources: u.Capacity, Labels: u.Labels}, id))
+		}
+	}
+	return state
+}
+
+// Advise says what the pools can do for work that has no room. never means that no present node can hold it.
+func (c *Controller) Advise(nodes master.Nodes, shape scheduler.Group, never bool) (growth scheduler.Growth, reason string) {
+	if len(c.opt.Pools) == 0 {
+		return growth, ""
+	}
+	candidates := autoscale.Candidates(c.shapes(), shape)
+	growth.Possible = len(candidates) > 0
+	if never && growth.Possible && len(shape.Bundles) > 1 {
+		growth.Possible = autoscale.Feasible(c.shapes(), emptyNodes(nodes.Usage()).Nodes, shape)
+	}
+	growth.Required = never && growth.Possible
+	s := c.published.Load()
+	switch {
+	case never && !growth.Possible:
+		return growth, "no node pool can hold it either"
+	case s == nil:
+		return growth, ""
+	}
+	var notes []string
+	for _, name := range candidates {
+		view := s.pools[name]
+		switch {
+		case view.Count(starting) > 0:
+			growth.Starting = growth.Starting || s.failures[name] < hopelessAfter
+			notes = append(notes, "a node of pool "+name+" is starting")
+		case s.failures[name] > 0: // the provider's output is not for tenants
+			notes = append(notes, "pool "+name+" has failed to start a machine and will try again, see `yr pools`")
+		case len(view.Machines)-view.Count("foreign") >= view.Max:
+			notes = append(notes, fmt.Sprintf("pool %s is at its maximum of %d", name, view.Max))
+		}
+	}
+	return growth, strings.Join(notes, "; ")
+}

@@ -1,0 +1,34 @@
+package master
+
+// What the leader offers to the controller of node pools.
+
+import (
+	"context"
+	"time"
+
+	"yr/pkg/yr"
+	"yr/scheduler"
+)
+
+// Usage is a node as of its last report. Its maps and slices are read only.
+type Usage struct {
+	scheduler.Node // Available includes the resources of idle workers
+
+	Status     string // as in `yr nodes`, or "left"
+	Reason     string
+	ReportedAt time.Time // zero until it has told this leader what it offers
+	IdleFor    time.Duration
+	Demand     []scheduler.Demand
+}
+
+// Alive is false for a node that is lost or has left, and for the zero value.
+func (u *Usage) Alive() bool { return u.Status != "" && u.Status != "lost" && u.Status != "left" }
+
+// Nodes is the leader's table of nodes.
+type Nodes interface {
+	Usage() map[yr.Node]Usage
+	// SetDraining begins a drain without a deadline, or makes the node ready again.
+	SetDraining(ctx context.Context, node yr.Node, draining bool) error
+	// Forget stops showing a dead node as lost.
+	Forget(node yr.Node) error
+}
