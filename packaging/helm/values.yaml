@@ -51,7 +51,7 @@ serviceAccount:
   # Empty: the release's name if the chart creates the account, else the namespace's default account.
   name: ""
   annotations: {}
-  # yr does not use the Kubernetes API. Your code may.
+  # For code of yours that uses the Kubernetes API. Masters with pools have an account of their own.
   automountToken: false
 
 # How long a pod goes on serving after it was told to end, so that Services and load balancers stop sending it requests.
@@ -99,3 +99,13 @@ agents:
   nodeSelector: {}
   tolerations: []
   affinity: {}
+
+# Agents that are started when work waits, and removed when they are idle; see docs/pools-kubernetes.md.
+# A pool uses the values of agents that it does not set.
+pools: {}
+#  gpu:
+#    min: 0
+#    max: 4
+#    idleSeconds: 300
+#    resources:
+#      limits: {cpu: "8", memory: 48Gi, nvidia.com/gpu: 1}

@@ -36,8 +36,8 @@ labels: {{- include "yr.labels" $chart | nindent 2 }}
 {{/* What the pods of masters and agents have in common. Both take a list of the chart and the role's values. */}}
 {{- define "yr.pod" -}}
 {{- $chart := first . }}{{ $role := last . -}}
-serviceAccountName: {{ include "yr.serviceAccount" $chart | quote }}
-automountServiceAccountToken: {{ $chart.Values.serviceAccount.automountToken }}
+serviceAccountName: {{ $role.poolAccount | default (include "yr.serviceAccount" $chart) | quote }}
+automountServiceAccountToken: {{ or (hasKey $role "poolAccount") $chart.Values.serviceAccount.automountToken }}
 enableServiceLinks: false
 imagePullSecrets: {{ toJson $chart.Values.imagePullSecrets }}
 priorityClassName: {{ quote $chart.Values.priorityClassName }}
@@ -73,10 +73,12 @@ env:
 {{- end }}
 
 {{- define "yr.container" -}}
-{{- $chart := first . -}}
+{{- $chart := first . }}{{ $role := last . -}}
 name: yr
 {{ include "yr.image" . }}
+  {{- if not $role.inPool }}
   - {name: YR_TOKEN, valueFrom: {secretKeyRef: {name: {{ include "yr.tokenSecret" $chart | quote }}, key: token}}}
+  {{- end }}
   {{- range $chart.Values.env }}
   - {{ toJson . }}
   {{- end }}
@@ -85,6 +87,9 @@ volumeMounts:
   - {name: data, mountPath: /var/lib/yuanrong}
   - {name: logs, mountPath: /var/log/yuanrong}
   - {name: tmp, mountPath: /tmp}
+  {{- if $role.inPool }}
+  - {name: join, mountPath: /etc/yuanrong/join, readOnly: true}
+  {{- end }}
   {{- if $chart.Values.tlsSecret }}
   - {name: tls, mountPath: /etc/yuanrong/tls, readOnly: true}
   {{- end }}
@@ -98,7 +103,9 @@ readinessProbe:
 terminationMessagePolicy: FallbackToLogsOnError
 args:
   - start
+  {{- if not $role.inPool }}
   - --block=true
+  {{- end }}
   - --log-to-stdout
   - --output=json
   - --port-policy=FIX
@@ -131,4 +138,23 @@ args:
 {{- $factor := get $units $unit | required (printf "the memory limit %v has an unknown unit" .) }}
 {{- $mebibytes := div (mulf (trimSuffix $unit (toString .)) $factor | int64) 1048576 }}
 {{- mul (div $mebibytes 96) 64 | max 64 }}
+{{- end }}
+
+{{/* Drains the node before its pod ends. It takes a list of the chart and the role's values. */}}
+{{- define "yr.drainHook" -}}
+{{- $chart := first . }}{{ $role := last . -}}
+lifecycle:
+  preStop:
+    exec:
+      # The drain waits for masters that are away, but not after `helm uninstall`, which also removes the Service.
+      command:
+        - sh
+        - -c
+        - |
+          sleep {{ int $chart.Values.shutdownDelaySeconds }}
+          yr leave --timeout={{ int $role.drainSeconds }}s &
+          while sleep 1 && kill -0 $! 2>/dev/null; do
+            getent hosts {{ $chart.Release.Name }}.{{ $chart.Release.Namespace }}.svc.{{ $chart.Values.clusterDomain }}. >/dev/null || yr nodes >/dev/null 2>&1 || kill $!
+          done
+          wait $!{{ if $role.inPool }} || yr stop # SIGTERM would begin a second drain{{ end }}
 {{- end }}

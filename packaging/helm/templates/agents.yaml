@@ -24,17 +24,4 @@ spec:
             {{- include "yr.settings" . | nindent 12 }}
             - --join={{ include "yr.masters" . }}
             - --set=values.host_ip="$(POD_IP)"
-          lifecycle:
-            preStop:
-              exec:
-                # The drain waits for masters that are away, but not after `helm uninstall`, which also removes the Service.
-                command:
-                  - sh
-                  - -c
-                  - |
-                    sleep {{ int .Values.shutdownDelaySeconds }}
-                    yr leave --timeout={{ int .Values.agents.drainSeconds }}s &
-                    while sleep 1 && kill -0 $! 2>/dev/null; do
-                      getent hosts {{ .Release.Name }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}. >/dev/null || yr nodes >/dev/null 2>&1 || kill $!
-                    done
-                    wait $!
+          {{- include "yr.drainHook" (list . .Values.agents) | nindent 10 }}

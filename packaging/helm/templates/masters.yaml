@@ -13,6 +13,10 @@
 {{- if gt $replicas 1 }}
 {{- $delay = max $delay .Values.masters.minReadySeconds }}
 {{- end }}
+{{- $role := deepCopy .Values.masters }}
+{{- if .Values.pools }}
+{{- $_ := set $role "poolAccount" (printf "%s-master" .Release.Name) }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -27,7 +31,7 @@ spec:
       app.kubernetes.io/component: master
   template:
     metadata: {{- include "yr.podMetadata" (list . "master") | nindent 6 }}
-    spec: {{- include "yr.pod" (list . .Values.masters) | nindent 6 }}
+    spec: {{- include "yr.pod" (list . $role) | nindent 6 }}
       terminationGracePeriodSeconds: {{ add $delay .Values.masters.handoverSeconds 45 }}
       topologySpreadConstraints:
         - maxSkew: 1
@@ -56,6 +60,7 @@ spec:
       containers:
         - {{- include "yr.container" (list . .Values.masters) | nindent 10 }}
             {{- include "yr.settings" . | nindent 12 }}
+            {{- include "yr.poolSettings" . | nindent 12 }}
             - --master
             {{- if gt $replicas 1 }}
             - --masters={{ include "yr.masters" . }}
