@@ -27,7 +27,7 @@ const (
 
 var reasons = map[autoscale.Outcome]string{
 	autoscale.HasRoom:   "a node has room for it, or will soon",
-	autoscale.NeedsNode: "a node is starting",
+	autoscale.NeedsNode: yr.NodeStarting,
 	autoscale.PoolFull:  "the pools that could hold it are at their maximum, or cannot start machines",
 	autoscale.NoPool:    "the nodes that can hold it are busy",
 	autoscale.OverQuota: "its tenant's quota allows no more",
@@ -167,7 +167,7 @@ func (c *Controller) Advise(nodes master.Nodes, shape scheduler.Group, never boo
 		switch {
 		case view.Count(starting) > 0:
 			growth.Starting = growth.Starting || s.failures[name] < hopelessAfter
-			notes = append(notes, "a node of pool "+name+" is starting")
+			notes = append(notes, yr.NodeStarting+" in pool "+name)
 		case s.failures[name] > 0: // the provider's output is not for tenants
 			notes = append(notes, "pool "+name+" has failed to start a machine and will try again, see `yr pools`")
 		case len(view.Machines)-view.Count("foreign") >= view.Max:

@@ -24,6 +24,9 @@ func (r Resources) GPUs() (count Milli) {
 // NeedsNewNode begins the reason of work that only a pool can give a node.
 const NeedsNewNode = "it needs a new node"
 
+// NodeStarting is in the reason of work that a starting node could hold.
+const NodeStarting = "a node is starting"
+
 // LacksNode reports whether the reason why work waits is that no present node could hold it even if it were empty.
 func LacksNode(reason string) bool {
 	return strings.Contains(reason, NeedsNewNode) || strings.Contains(reason, "invalid resource parameter")

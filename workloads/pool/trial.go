@@ -3,6 +3,7 @@ package pool
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"yr/pkg/retry"
@@ -12,6 +13,17 @@ import (
 
 // trialTimeout bounds the wait for a node that can start a trial worker.
 const trialTimeout = time.Minute
+
+// newNodeTimeout replaces it while a pool starts the only node that can.
+const newNodeTimeout = 10 * time.Minute
+
+// TrialTimeout returns how long a trial may wait for room after this failure.
+func TrialTimeout(usual time.Duration, failure error) time.Duration {
+	if reason := failure.Error(); strings.Contains(reason, core.NeedsNewNode) && strings.Contains(reason, core.NodeStarting) {
+		return newNodeTimeout
+	}
+	return usual
+}
 
 // StartTrial starts a worker that only checks that code loads. The caller must stop it. Code can be deployed while no
 // node has room for it, so in that case the worker runs on this node, and reserves as little as possible.
@@ -25,7 +37,7 @@ func (ws *Workers) StartTrial(ctx context.Context, s Spec) (*Worker, error) {
 		w, err := ws.StartPickled(start, s)
 		noRoom := errors.Is(err, core.ResourceNotEnough) || errors.Is(err, core.ResourceConfigError)
 		switch {
-		case !noRoom, errors.Is(err, ErrWrongPython), time.Since(begun) > trialTimeout:
+		case !noRoom, errors.Is(err, ErrWrongPython), time.Since(begun) > TrialTimeout(trialTimeout, err):
 			return w, AsLoadError(err)
 		case s.Overcommit == "":
 			s.Overcommit, s.Options.CustomResources = ws.opt.Member.Node, nil

@@ -131,7 +131,11 @@ func (s *Services) Serve(f *core.Function) {
 // inspect loads the code without the function's resources, which the running release may hold.
 func (s *Services) inspect(ctx context.Context, f core.Function) (loadResult, error) {
 	f.CPU, f.Memory, f.Resources = 0, 0, nil
-	h, _, err := s.newRevision(&f).startTrialInstance(ctx, stalledTimeout, "inspect")
+	rev, begun := s.newRevision(&f), time.Now()
+	h, _, err := rev.startTrialInstance(ctx, stalledTimeout, "inspect")
+	for err != nil && ctx.Err() == nil && time.Since(begun) < pool.TrialTimeout(0, err) {
+		h, _, err = rev.startTrialInstance(ctx, stalledTimeout, "inspect")
+	}
 	if err != nil {
 		return loadResult{}, err
 	}

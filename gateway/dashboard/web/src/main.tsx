@@ -14,6 +14,7 @@ import { LogPage, Logs } from "./pages/logs";
 import { Memory, Objects } from "./pages/memory";
 import { NodePage, Nodes } from "./pages/nodes";
 import { OverviewPage } from "./pages/overview";
+import { PoolsPage } from "./pages/pools";
 import { SchedulesPage } from "./pages/schedules";
 import { ServicePage, Services } from "./pages/services";
 import { StoragePage } from "./pages/storage";
@@ -35,6 +36,7 @@ const PAGES = [
   { name: "Nodes", key: "n", path: "nodes", group: "Cluster" },
   { name: "Instances", key: "i", path: "instances", also: ["calls", "why"] },
   { name: "Memory", key: "m", path: "memory" },
+  { name: "Pools", key: "w", path: "pools", adminOnly: true },
   { name: "Storage", key: "d", path: "storage", adminOnly: true },
   { name: "Streams", key: "e", path: "streams" },
   { name: "Logs", key: "l", path: "logs", group: "Debugging" },
@@ -56,6 +58,7 @@ function view([page = "", a, b]: string[]): ComponentChildren {
     calls: <Calls />,
     why: a && <Explained id={a} />,
     memory: a ? <Objects job={a} /> : <Memory />,
+    pools: <PoolsPage />,
     storage: <StoragePage />,
     streams: a && b ? <StreamPage tenant={a} name={b} /> : <Streams />,
     logs: a && b ? <LogPage node={a} name={b} /> : <Logs />,

@@ -216,3 +216,16 @@ export type Schedule = {
   next?: number;
   last?: string;
 };
+
+export interface PoolStatus {
+  demand: { kind: string; name?: string; tenant: string; resources: Amounts; waiting: number; since: string; reason: string }[];
+  pools: {
+    name: string;
+    provider: string;
+    resources: Amounts;
+    min: number;
+    max: number;
+    machines: { name: string; state: string; since?: string; reason?: string }[];
+    problem?: string;
+  }[];
+}
