@@ -117,6 +117,11 @@ test-kubernetes: build ## as root, with cgroup v1: the Helm chart on a real Kube
 	CGO_ENABLED=0 go build -trimpath -o build/spawn-counter ./test/harness/spawner/counter
 	test/kubernetes/run.sh $(PYTHON) -m pytest -v -x --timeout 900 test/kubernetes
 
+.PHONY: test-slurm
+test-slurm: build ## as root: a node pool on Debian's Slurm, in namespaces of its own
+	@scripts/setup.sh slurm
+	test/slurm/run.sh $(PYTHON) -m pytest -v -x test/slurm
+
 .PHONY: test-containers
 test-containers: build ## as root: limits, images, isolation and sandboxes, under runc and gVisor
 	@scripts/setup.sh containers
@@ -216,6 +221,11 @@ bench-room: build ## the wait for room that an idle worker of another kind holds
 .PHONY: bench-sharing
 bench-sharing: build ## two programs on 1, 3 and 8 nodes, a service beside a batch, and the cost of waiting work (ARGS=3 rounds)
 	PYTHONPATH=sdk/python $(PYTHON) bench/sharing.py $(ARGS)
+
+.PHONY: bench-pools
+bench-pools: build ## how soon a pool requests nodes and uses them, and its node-hours on a simulated day (ARGS=5 rounds)
+	PYTHONPATH=sdk/python $(PYTHON) bench/pools.py $(ARGS)
+	go test ./scheduler/autoscale -run '^$$' -bench Day -benchtime 1x
 
 .PHONY: bench-locality
 bench-locality: build ## the share of a pipeline's bytes that moves between three nodes

@@ -20,6 +20,7 @@
 #     `test-packages`: all three, Debian's runc and systemd-container, and conda-forge's Helm, into build/tools
 #   - with `scripts/setup.sh kubernetes`: conda-forge's Kubernetes, Helm, etcd and CoreDNS, and the files of Debian's
 #     containerd, runc and CNI plugins, into build/tools
+#   - with `scripts/setup.sh slurm`: the files of Debian's Slurm and MUNGE, into build/tools
 #   - with `scripts/setup.sh dashboard`: Debian's Node.js and npm; the packages of gateway/dashboard/web, into its node_modules
 #   - with `scripts/setup.sh browser`: Debian's headless Chromium; Playwright, into build/tools
 #   - with `scripts/setup.sh frameworks`: Gradio, Streamlit and the MCP SDK, into build/tools
@@ -261,6 +262,20 @@ case ${1:-} in
         for deb in *.deb; do dpkg -x "$deb" debian && rm "$deb"; done) || die "could not download them; as root, type: apt-get update"
     fi
     ;;
+  slurm)
+    if [ ! -e "$tools/slurm/complete" ]; then # not installed, which would start services
+      say "unpacking Slurm and MUNGE into build/tools"
+      mkdir -p "$tools/slurm"
+      wanted=(slurmctld slurmd slurm-client slurm-wlm-basic-plugins munge)
+      mapfile -t missing < <(apt-get install -s --no-install-recommends "${wanted[@]}" | awk '$1 == "Inst" {print $2}')
+      (cd "$tools/slurm" && apt-get download -qq "${wanted[@]}" "${missing[@]}" 2>/dev/null &&
+        for deb in *.deb; do dpkg -x "$deb" . && rm "$deb"; done && touch complete) ||
+        die "could not download them; as root, type: apt-get update"
+    fi
+    for program in "$tools"/slurm/usr/sbin/*-wlm; do # an installation would make these links
+      [ ! -e "$program" ] || ln -sf "${program##*/}" "${program%-wlm}"
+    done
+    ;;
   dashboard)
     need node:nodejs npm:npm
     web=gateway/dashboard/web
@@ -328,5 +343,5 @@ case ${1:-} in
     go_tool protoc-gen-go google.golang.org/protobuf/cmd/protoc-gen-go "$protoc_gen_go"
     go_tool protoc-gen-go-grpc google.golang.org/grpc/cmd/protoc-gen-go-grpc "$protoc_gen_go_grpc"
     ;;
-  *) die "usage: scripts/setup.sh [demo|cpp|java|pythons VERSION...|containers|qemu|postgres|redis|lint|docs|multinode|dashboard|browser|packages|image|test-packages|kubernetes|ray|ml|apps|uvicorn|http|generate]" ;;
+  *) die "usage: scripts/setup.sh [demo|cpp|java|pythons VERSION...|containers|qemu|postgres|redis|lint|docs|multinode|dashboard|browser|packages|image|test-packages|kubernetes|slurm|ray|ml|apps|uvicorn|http|generate]" ;;
 esac

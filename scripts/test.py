@@ -96,6 +96,7 @@ def daily_steps(packages: Sequence[str]) -> list[Step]:
         pytest("tasks", "test/tasks"),
         Step("native", ["scripts/cpp.sh", "test"], read_gtest),
         pytest("java", "test/java"),
+        pytest("pools", "test/pools"),
         pytest("languages", "test/languages"),
         pytest("devices", "test/devices"),
         containers("containers"),

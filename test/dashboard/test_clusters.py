@@ -14,6 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
+import yr
 from cluster import Cluster, shows, visit
 from node import YR, until
 from playwright.sync_api import Page, expect
@@ -60,6 +61,20 @@ def test_empty_pages_say_how_to_begin_and_insecure_needs_no_login(tab: Page, mak
     tab.get_by_role("button", name="Cordon").click()
     tab.get_by_role("dialog").get_by_role("button", name="Cordon").click()
     shows(tab, "Uncordon")
+
+
+def test_the_page_of_pools_shows_demand_and_a_providers_failure(tab: Page, make: Make) -> None:
+    node = make("a")
+    pool = 'provider="command", command=["sh", "-c", "echo sold out >&2; false"], cpus=500, memory="1G", max=1'
+    node.lead("a", "--insecure", "-s", f"pools.huge={{{pool}}}")
+    tab.goto(node.url)
+    visit(tab, "pools")
+    with node.program():
+        call = yr.invoke(lambda: 1).with_options(cpu=400_000).invoke()
+        for text in ("Pool huge", "sold out", "<lambda>"):
+            shows(tab, text)
+        yr.cancel(call)
+        shows(tab, "No work waits")
 
 
 def test_yr_nodes_and_the_dashboard_show_drain_blockers(tab: Page, make: Make) -> None:

@@ -110,13 +110,14 @@ pushd "$work" >/dev/null
 configure
 start etcd --data-dir /var/lib/etcd --unsafe-no-fsync
 start containerd --config containerd.toml
-start kube-apiserver --etcd-servers=http://127.0.0.1:2379 --cert-dir=pki --bind-address=127.0.0.1 --advertise-address=$node \
+start kube-apiserver --etcd-servers=http://127.0.0.1:2379 --cert-dir=pki --authorization-mode=RBAC --advertise-address=$node \
   --token-auth-file=tokens.csv --service-account-key-file=accounts.key --service-account-signing-key-file=accounts.key \
   --service-account-issuer=https://kubernetes.default --service-cluster-ip-range=10.96.0.0/24 --kubelet-preferred-address-types=InternalIP
 await ctr version
 tar -C oci -c . | ctr --namespace k8s.io images import --base-name localhost/yr - >/dev/null
 await kubectl get --raw /readyz
-start kube-controller-manager --kubeconfig=kubeconfig --leader-elect=false --secure-port=0 --service-account-private-key-file=accounts.key
+start kube-controller-manager --kubeconfig=kubeconfig --leader-elect=false --secure-port=0 --service-account-private-key-file=accounts.key \
+  --root-ca-file=pki/apiserver.crt
 start kube-scheduler --kubeconfig=kubeconfig --leader-elect=false --secure-port=0
 start coredns -conf Corefile
 start kubelet --kubeconfig=kubeconfig --config=kubelet.yaml --node-ip=$node

@@ -5,10 +5,11 @@ import os
 import ssl
 import urllib.request
 import uuid
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from kube import Release, add_volumes, apply, run
+from kube import Release, add_volumes, apply, run, until
 from load import Load
 
 pytestmark = pytest.mark.skipif("YR_KUBERNETES_LOGS" not in os.environ, reason="type `make test-kubernetes`")
@@ -34,7 +35,7 @@ print(json.dumps([shop.missing(keys), dict(zip(tasks, results))]))
 def cluster():
     run("kubectl", "label", "namespace", "default", "pod-security.kubernetes.io/enforce=restricted")
     apply("ConfigMap", "code", data={"shop.py": Path(__file__).with_name("shop.py").read_text()})
-    add_volumes(5)
+    add_volumes(6)
 
 
 class Shop:
@@ -160,5 +161,55 @@ def test_tls_and_a_service_account(cluster, tmp_path):
             pod = release.pods[name]
             assert (pod["spec"]["serviceAccountName"], pod["metadata"]["labels"]["team"]) == ("safe", "shop")
         assert "reader" in run("kubectl", "get", "serviceaccount", "safe", "-o", "jsonpath={.metadata.annotations}")
+    finally:
+        release.uninstall()
+
+
+BURST = """
+import json, os, time, shop, yr
+
+def work(number):
+    shop.write(f"memory-100000-{number}")
+    time.sleep(1)
+    return number * number, os.environ["NODE_ID"]
+
+yr.init()
+call = yr.invoke(work).with_options(cpu=1000)
+print(json.dumps(yr.get([call.invoke(number) for number in range(90)], 400)))
+"""
+
+
+def test_a_pool_scales_from_zero_and_back(cluster):
+    release, master = Release("lean"), "lean-master-0"
+    resources = {"requests": {"cpu": "100m", "memory": "256Mi"}, "limits": {"cpu": "1000m", "memory": "3Gi"}}
+    # There is no kube-proxy, so the API server's Service has no address that works.
+    api = [{"name": f"KUBERNETES_SERVICE_{k}", "value": v} for k, v in (("HOST", "10.244.0.1"), ("PORT", "6443"))]
+    values = {
+        "env": CODE["env"] + api,
+        "shutdownDelaySeconds": 0,
+        "masters": {"replicas": 1},
+        "agents": {"replicas": 0},
+        "pools": {"cpu": {"max": 3, "idleSeconds": 10, "resources": resources, "labels": {"zone": "a"}}},
+    }
+    try:
+        release.helm("install", CODE, values)
+        release.settle(1)
+        with ThreadPoolExecutor(1) as background:
+            burst = background.submit(release.exec, master, "python", "-c", BURST)
+            release.settle(4)
+            described = json.dumps([pod for name, pod in release.pods.items() if name != master])
+            assert not any(secret in described for secret in ("yrjoin1", "lean-token", "kube-api-access"))
+            run("kubectl", "delete", "pod", max(release.pods))  # its call has no retries, and must not fail
+            squares, nodes = zip(*json.loads(burst.result()))
+        assert list(squares) == [number * number for number in range(90)]
+        assert len(set(nodes)) >= 2
+        release.settle(1)
+        audit = "import shop, yr; yr.init(); print(shop.missing([f'memory-100000-{n}' for n in range(90)]))"
+        assert release.exec(master, "python", "-c", audit) == "[]\n"
+        until("the credentials are deleted", lambda: "yr-cpu" not in run("kubectl", "get", "secrets"))
+        with pytest.raises(AssertionError, match="Forbidden"):
+            run("kubectl", "get", "secrets", "--as=system:serviceaccount:default:lean-master")
+        keep = "import yr; yr.init(); yr.get(yr.invoke(lambda: 1).invoke(), 400)"
+        release.exec(master, "python", "-c", keep)  # this node's pod must end with the release
     finally:
         release.uninstall()

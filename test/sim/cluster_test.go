@@ -34,6 +34,7 @@ type simulation struct {
 	net       *network
 	registry  *inprocess.KV
 	outside   *client // on a machine that no fault touches
+	cloud     *cloud  // nil: there is no node pool
 	ledger    ledger
 	deaths    deaths
 	trace     *os.File
@@ -49,7 +50,7 @@ type simulation struct {
 }
 
 // startCluster returns a healthy cluster. It is not stopped: its process ends with the test.
-func startCluster(t *testing.T, seed uint64, masters, agents int) *simulation {
+func startCluster(t *testing.T, seed uint64, masters, agents int, options ...func(*simulation)) *simulation {
 	r := newRandom(seed, 1)
 	s := &simulation{
 		t: t, dir: os.Getenv(dirVariable), began: time.Now(), random: r, net: newNetwork(r),
@@ -62,6 +63,9 @@ func startCluster(t *testing.T, seed uint64, masters, agents int) *simulation {
 	check(err)
 	os.Stderr = s.trace // daemons write their own log there
 	s.outside = newClient(s.net.addMachine().spawn(context.Background()))
+	for _, apply := range options {
+		apply(s)
+	}
 	for i := range masters + agents {
 		n := s.addNode(i < masters)
 		if i == 0 { // its etcd admits the other masters
@@ -75,11 +79,14 @@ func startCluster(t *testing.T, seed uint64, masters, agents int) *simulation {
 func (s *simulation) logDir() string { return filepath.Join(s.dir, "logs") }
 
 // addNode starts a new machine. Masters are called m1, m2 ..., other nodes a4, a5 ...
-func (s *simulation) addNode(master bool) *node {
+func (s *simulation) addNode(master bool, options ...func(*node)) *node {
 	n := &node{machine: s.net.addMachine(), cluster: s, master: master, log: &logFiles{files: map[string]*logFile{}}}
 	s.mu.Lock()
 	s.created++
 	n.name = yr.Node(fmt.Sprint(map[bool]string{true: "m", false: "a"}[master], s.created))
+	for _, apply := range options {
+		apply(n)
+	}
 	n.dir = filepath.Join(s.dir, string(n.name))
 	if s.nodes = append(s.nodes, n); s.founder == nil {
 		s.founder = n

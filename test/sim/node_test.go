@@ -15,6 +15,7 @@ import (
 
 	"yr/agent/launch"
 	"yr/daemon"
+	"yr/master/pools/provider"
 	"yr/pkg/config"
 	"yr/pkg/session"
 	"yr/pkg/yr"
@@ -30,6 +31,7 @@ type node struct {
 	cluster *simulation
 	name    yr.Node
 	master  bool
+	pooled  bool // the cloud has started it
 	dir     string
 	disk    disk
 	skew    atomic.Int64 // of the wall clock, in nanoseconds
@@ -73,6 +75,9 @@ func (n *node) start(join []string) {
 	check(err)
 	plan.Settings.Join = join
 	plan.Settings.Resources["license"] = yr.Amount(licenses)
+	if n.cluster.cloud != nil {
+		n.cluster.cloud.configure(n, &plan.Settings)
+	}
 	check(os.RemoveAll(filepath.Join(n.dir, "session")))
 	plan.Dir, err = session.Create(n.dir, filepath.Join(n.dir, "session"), time.Now())
 	check(err)
@@ -112,6 +117,7 @@ func (n *node) newDaemon(p *parent, restarts int) *daemonRun {
 		Parent: c, Dial: run.dial, LogFiles: n.log, DiskFault: n.log.access, DiskSpace: n.disk.space,
 		Registry:  registry{KV: n.cluster.registry, daemon: run.process, hasMajority: func() bool { return n.cluster.hasMajority(n) }},
 		Launcher:  func(o launch.Options) daemon.Launcher { return &launcher{child: c, node: n, options: o} },
+		Provider:  func(*config.Pool) provider.Provider { return n.cluster.cloud },
 		WallClock: func() time.Time { return time.Now().Add(time.Duration(n.skew.Load())) },
 	}})
 	n.mu.Lock()

@@ -62,6 +62,23 @@ print([f.await_result(id) for f, id in [(f, f.start("WORD")) for f in functions]
     assert node.run(PYTHON, "-c", program) == "['two words', 'new']\n"
 
 
+def test_an_invocation_that_fits_on_no_node_says_so(node, project):
+    (project / "main.py").write_text((project / "main.py").read_text().replace("cpu=3", "cpu=4"))
+    deploy(node, project, "large")
+    program = """
+import time, multinode
+f = multinode.get_deployed_function("large", "greedy")
+id = f.start()
+while not (seen := f.get(id)).error:
+    time.sleep(0.1)
+print(seen.status, seen.num_failed_attempts, seen.error)
+"""
+    said = node.run(PYTHON, "-c", program)
+    assert said.startswith("PENDING 0 ") and "4000" in said
+    until(lambda: re.search(r"1 x task greedy \(CPU=4000 .*fits on no node", node.yr("status")))
+    node.run(MULTINODE, "undeploy", "--project-name=large")
+
+
 def test_a_project_that_cannot_run_is_not_deployed(node, project):
     (project / "local.py").touch()
     (project / ".dockerignore").write_text("local.py")

@@ -1,0 +1,98 @@
+"""A master that runs no work itself and has one node pool, with this process as its program."""
+
+import contextlib
+import json
+import os
+import sys
+import time
+import urllib.request
+from pathlib import Path
+
+import cloudpickle
+import pytest
+import yr
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.path.append(str(ROOT / "test" / "tasks"))
+
+from node import YR, Node, until  # noqa: E402
+
+cloudpickle.register_pickle_by_value(sys.modules[__name__])
+
+
+class Master(Node):
+    def pools(self):
+        return json.loads(self.yr("pools", "-o", "json"))
+
+    def machines(self, state=None):
+        pools = self.pools()["pools"]
+        return sorted(m["name"] for pool in pools for m in pool["machines"] if state in (None, m["state"]))
+
+    def waiting(self):
+        return {row["kind"]: row["waiting"] for row in self.pools()["demand"]}
+
+    def http(self, path, body=None):
+        request = urllib.request.Request(f"http://{self.address}{path}", body, {"X-Auth": self.token})
+        with urllib.request.urlopen(request, timeout=90) as response:
+            return response.read().decode()
+
+    def await_zero(self):
+        until(lambda: not self.machines())
+
+
+@contextlib.contextmanager
+def master(directory, **pool):
+    path = f"{Path(YR).parent}:{os.environ['PATH']}"
+    node = Master(directory, YR_PYTHON=sys.executable, PATH=path)
+    pool = {"cpus": 1, "memory": "1G", "idle_seconds": 1, **pool}
+    settings = ['values.actors.ports=""', "values.frontend.port=0"]
+    settings += [f"pools.small.{key}={json.dumps(value)}" for key, value in pool.items()]
+    node.yr("start", "--master", "--host=127.0.0.1", "--cpus=0", *(f"--set={setting}" for setting in settings))
+    try:
+        node.address = json.loads(node.yr("status", "-o", "json"))["master"]["frontend_address"]
+        node.token = (directory / "data" / "token").read_text().strip()
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setenv("YR_MASTER_INFO_PATH", str(directory / "yr_current_master_info"))
+            yr.init()
+            try:
+                yield node
+            finally:
+                yr.finalize()
+    finally:
+        node.yr("stop")
+
+
+def payload(number):
+    """It is large enough to stay in the memory of the node that has made it."""
+    return bytes([number % 256]) * 300_000
+
+
+class Gate:
+    """Calls that take a core each, store a key, and end when the gate opens."""
+
+    def __init__(self, directory):
+        self.directory = directory
+
+    def call(self, number):
+        def held(directory):
+            (directory / f"on-{os.environ['NODE_ID']}").touch()
+            yr.kv_write(f"key-{number}", payload(number))
+            while not (directory / "open").exists():
+                time.sleep(0.02)
+            return payload(number)
+
+        return yr.invoke(held).with_options(cpu=1000).invoke(self.directory)
+
+    def nodes(self, count):
+        """Waits until calls have begun on so many nodes."""
+        until(lambda: len(list(self.directory.glob("on-*"))) >= count)
+        return sorted(mark.name.removeprefix("on-") for mark in self.directory.glob("on-*"))
+
+    def open(self):
+        (self.directory / "open").touch()
+
+
+def check_results(calls):
+    expected = [payload(number) for number in range(len(calls))]
+    assert [bytes(value) for value in yr.get(calls, 90)] == expected
+    assert [yr.kv_read(f"key-{number}") for number in range(len(calls))] == expected
