@@ -69,10 +69,17 @@ func (l *Ledger) Unmet() []scheduler.Demand {
 		}
 	}
 	maps.DeleteFunc(l.shortages, func(_ classKey, s shortage) bool { return now.After(s.until) })
-	for _, s := range l.shortages {
+	oldest, counts := map[classKey]shortage{}, map[classKey]int{}
+	for key, s := range l.shortages {
+		key.distinct = nil // many equal sandboxes are one demand
+		counts[key] += max(0, s.lacking())
+		if other, known := oldest[key]; !known || s.since.Before(other.since) {
+			oldest[key] = s
+		}
+	}
+	for key, s := range oldest {
 		kind, name, _ := strings.Cut(s.claim.Account, " ")
-		count := max(0, s.lacking())
-		add(s.claim, Backlog{Kind: cmp.Or(kind, "instance"), Name: name, Workers: count, Waiting: count}, s.since)
+		add(s.claim, Backlog{Kind: cmp.Or(kind, "instance"), Name: name, Workers: counts[key], Waiting: counts[key]}, s.since)
 	}
 	slices.SortFunc(list, func(a, b scheduler.Demand) int { return cmp.Compare(b.Age, a.Age) })
 	return list

@@ -10,9 +10,12 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"yr/pkg/durable"
 	"yr/pkg/peer"
 	"yr/pkg/retry"
+	"yr/pkg/wire/wirepb"
 	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
 	"yr/workloads/internal/rpc"
@@ -129,14 +132,17 @@ type opening struct {
 	id       string
 	asked    *record // nil: the sandbox must exist
 	deadline time.Time
-	oldNodes []string // they run 0.2.0
+	oldNodes []string        // they run 0.2.0
+	unplaced *wirepb.Options // for which the last placement found no room; nil if it did
 }
 
 func (s Service) open(ctx context.Context, id string, asked *record) (*Sandbox, error) {
 	timeout := cmp.Or(cmp.Or(asked, &record{}).Spec.ScheduleTimeout, scheduleTimeout)
 	o := opening{Service: s, id: id, asked: asked, deadline: time.Now().Add(timeout)}
+	defer o.endShortage()
 	for attempt := 1; ; attempt++ {
 		box, err := o.attempt(ctx)
+		o.renewShortage(err)
 		if err == nil && asked != nil && box.record != nil && !box.record.sameOptions(asked.Spec) {
 			return nil, errOtherOptions(id) // a concurrent request has created it
 		}
@@ -214,7 +220,28 @@ func (o *opening) place(ctx context.Context, r *record, avoid ...string) (core.P
 	if err != nil {
 		return core.Placement{}, err
 	}
-	return o.all.opt.Agent.Where(ctx, o.tenant, message)
+	place, err := o.all.opt.Agent.Where(ctx, o.tenant, message)
+	if place.Waits == "" {
+		o.endShortage()
+	} else if o.unplaced == nil {
+		o.unplaced = proto.CloneOf(message)
+		o.unplaced.Account = "sandbox" // the kind of demand
+	}
+	return place, err
+}
+
+// renewShortage lets a node pool grow for the sandbox if an attempt has found no room.
+func (o *opening) renewShortage(failure error) {
+	if o.unplaced != nil && errors.Is(failure, core.ResourceNotEnough) {
+		o.all.opt.Agent.SetShortage(o.id, o.tenant, o.unplaced, func() int { return 1 }, attemptTimeout+3*time.Second)
+	}
+}
+
+func (o *opening) endShortage() {
+	if o.unplaced != nil {
+		o.all.opt.Agent.SetShortage(o.id, o.tenant, o.unplaced, nil, 0)
+		o.unplaced = nil
+	}
 }
 
 func (o *opening) create(ctx context.Context, r *record) (*Sandbox, error) {

@@ -68,6 +68,7 @@ type Spec struct {
 type Agent interface {
 	Where(context.Context, core.Tenant, *wirepb.Options) (core.Placement, error)
 	Offer(instance core.ID, wanted func())
+	SetShortage(key any, tenant core.Tenant, o *wirepb.Options, lacking func() int, ttl time.Duration)
 	LendCPU(instance core.ID, lend bool)
 	AwaitRecovery(context.Context) error
 	Instances() []core.InstanceView
