@@ -10,14 +10,14 @@ import (
 
 func (a *app) pools() *cobra.Command {
 	var t target
-	return targetFlags(&cobra.Command{
+	return a.formatFlag(targetFlags(&cobra.Command{
 		Use:   "pools",
 		Short: "Show the node pools, their machines, and the work that waits for resources",
 		Args:  noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return a.ask(&t, func(at *client.Client) error { return cli.Pools(c.Context(), at, a.out) })
 		},
-	}, &t)
+	}, &t))
 }
 
 // checkPoolFlags refuses the options of `yr start` that a pool's credential decides.

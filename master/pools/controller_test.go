@@ -46,8 +46,11 @@ func inWorld(t *testing.T, workers int, test func(*testing.T, *world)) {
 		w := &world{nodes: map[yr.Node]master.Usage{}, machines: map[yr.Node]provider.Machine{}}
 		w.pool.Pool = yr.Pool{Name: "p", Resources: yr.Resources{yr.CPU: 1000}, Max: 10, IdleTime: time.Minute}
 		w.pool.StartTimeout, w.pool.ProviderTimeout = 2*time.Minute, 10*time.Second
+		records := durable.NewMemory()
+		require.NoError(t, records.Open(t.Context()))
+		defer records.Close(t.Context())
 		w.cluster = Cluster{
-			ID: "first", Records: durable.NewMemory(), Masters: func() []string { return nil },
+			ID: "first", Records: records, Masters: func() []string { return nil },
 			Quotas: func() map[yr.Tenant]quota.Limits { return nil },
 		}
 		w.mu.Lock()

@@ -16,6 +16,8 @@ func TestACredentialIsValidOnceForOneNodeAndForAWhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const token = "the cluster's token"
 		records := durable.NewMemory()
+		require.NoError(t, records.Open(t.Context()))
+		defer records.Close(t.Context())
 		write := func(w durable.Write) {
 			_, err := records.Apply(t.Context(), durable.Txn{Do: []durable.Write{w}})
 			require.NoError(t, err)

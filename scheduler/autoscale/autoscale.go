@@ -23,7 +23,7 @@ type Pool struct {
 	MayAdd int // bounds the new nodes of one decision, besides Max; it is low while the provider fails
 }
 
-// State says whether a node can take work. Work prefers the earlier states.
+// State says whether a node can take work.
 type State int
 
 // The states.
@@ -76,10 +76,11 @@ type Decision struct {
 func Decide(in Input) Decision {
 	p := newPacking(in)
 	d := Decision{Remove: p.removeExcess(), Outcomes: make([]Outcome, len(in.Demand))}
-	p.reachMinimums()
+	p.growToMinimums()
 	for _, i := range largestFirst(in.Demand) {
 		d.Outcomes[i] = p.place(&in.Demand[i])
 	}
+	p.resumeForMinimums()
 	for _, b := range p.bins {
 		switch {
 		case b.pool == nil:

@@ -5,6 +5,7 @@ package autoscale
 import (
 	"cmp"
 	"maps"
+	"math"
 	"reflect"
 	"slices"
 	"strconv"
@@ -63,9 +64,7 @@ func newPacking(in Input) *packing {
 			p.addBin(n, owner)
 		}
 	}
-	slices.SortStableFunc(p.bins, func(a, b *bin) int {
-		return cmp.Or(cmp.Compare(a.state, b.state), cmp.Compare(a.dispensability(), b.dispensability()))
-	})
+	slices.SortStableFunc(p.bins, func(a, b *bin) int { return cmp.Compare(a.dispensability(), b.dispensability()) })
 	return p
 }
 
@@ -87,10 +86,13 @@ func (p *packing) addBin(n Node, owner *pool) *bin {
 	return b
 }
 
-// dispensability orders the nodes of one state.
+// dispensability orders the nodes. A drain does not change it, so the next decision finds the same packing.
 func (b *bin) dispensability() time.Duration {
-	if b.pool == nil || b.state != Ready {
+	switch {
+	case b.pool == nil:
 		return -1
+	case b.state == Starting:
+		return math.MaxInt64
 	}
 	return b.idleFor
 }
@@ -177,14 +179,23 @@ func (p *packing) removeIdle() []yr.Node {
 	return p.remove(func(b *bin) bool { return b.uses == 0 && b.idleFor >= b.pool.IdleTime && b.pool.active > b.pool.Min })
 }
 
-func (p *packing) reachMinimums() {
+// resumeForMinimums comes after the demand, which may resume other nodes.
+func (p *packing) resumeForMinimums() {
 	for _, b := range p.bins {
 		if b.state == Draining && b.pool.active < b.pool.Min {
 			b.use(1)
 		}
 	}
+}
+
+// growToMinimums comes before the demand, which may use the new nodes.
+func (p *packing) growToMinimums() {
+	usable := map[*pool]int{}
+	for _, b := range p.bins {
+		usable[b.pool]++
+	}
 	for _, owner := range p.pools {
-		for range owner.Min - owner.active {
+		for range owner.Min - usable[owner] {
 			p.grow(owner)
 		}
 	}

@@ -41,11 +41,11 @@ class Master(Node):
 
 
 @contextlib.contextmanager
-def master(directory, **pool):
+def master(directory, *settings, **pool):
     path = f"{Path(YR).parent}:{os.environ['PATH']}"
     node = Master(directory, YR_PYTHON=sys.executable, PATH=path)
     pool = {"cpus": 1, "memory": "1G", "idle_seconds": 1, **pool}
-    settings = ['values.actors.ports=""', "values.frontend.port=0"]
+    settings = ['values.actors.ports=""', "values.frontend.port=0", *settings]
     settings += [f"pools.small.{key}={json.dumps(value)}" for key, value in pool.items()]
     node.yr("start", "--master", "--host=127.0.0.1", "--cpus=0", *(f"--set={setting}" for setting in settings))
     try:

@@ -1,0 +1,30 @@
+"""Pools that need a master of their own."""
+
+import json
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+import yr
+from pooled import ROOT, YR, Node, master, until
+
+pytestmark = pytest.mark.long
+
+
+def test_a_node_joins_a_cluster_with_tls_and_has_its_pools_resources(tmp_path):
+    Node(tmp_path).run(YR, "cert", "init", "--dir", tmp_path / "c")
+    Node(tmp_path).run(YR, "cert", "issue", "--dir", tmp_path / "c", "--host", "127.0.0.1", "all")
+    tls = ["values.fs.tls.enable=true", f'values.fs.tls.base_path="{tmp_path}/c/all"']
+    options = [f"--set={setting}" for setting in (*tls, 'values.actors.ports=""', "values.frontend.port=0")]
+    command = [f"{ROOT}/examples/pools/local.sh", f"{tmp_path}/m", *options]
+    with master(tmp_path, *tls, provider="command", command=command, max=1, **{"resources.SSD": 2}) as cluster:
+        assert yr.get(yr.invoke(lambda: 7).with_options(custom_resources={"SSD": 2}).invoke(), 90) == 7
+        cluster.await_zero()
+
+
+def test_sandboxes_ask_a_pool_with_a_runtime_for_nodes(tmp_path):
+    spec = json.dumps({"image": "oci-archive:/absent.tar", "cpu": 1000, "createTimeoutSeconds": 80}).encode()
+    label = {'labels."sandbox.runtime"': ["runc", "runsc"]}
+    with ThreadPoolExecutor() as requests, master(tmp_path, provider="command", command=["true"], max=5, **label) as m:
+        for _ in range(2):
+            requests.submit(m.http, "/api/sandbox/v1/sandboxes", spec)
+        until(lambda: m.waiting() == {"sandbox": 2} and len(m.machines("starting")) == 2)
