@@ -12,7 +12,7 @@ cp -aL build/sandbox-client/* sdk/python/yr .venv/lib/*/site-packages/{pip,pytes
 cp -a build/yr /bin/busybox test/cgroup2/* test/containers packaging configs docs/sandboxes.md "$work/files"
 echo "set -- ${*@Q}" >"$work/files/arguments"
 tar -C "$work/files" --mode=a+rX -cf "$work/files.tar" .
-timeout 3600 qemu-system-x86_64 -accel "${ACCEL:-tcg}" -cpu Nehalem -smp 1 -m 4G -nic none -display none -serial stdio \
+timeout 3600 qemu-system-x86_64 -accel "${ACCEL:-tcg}" -cpu Nehalem -smp 1 -m 6G -nic none -display none -serial stdio \
   -no-reboot -snapshot -drive file=build/debian/disk,format=raw,if=virtio -drive "file=$work/files.tar,format=raw,if=virtio" \
   -kernel build/debian/kernel -initrd build/debian/initrd \
   -append 'root=/dev/vda rw console=ttyS0 quiet panic=-1 mitigations=off' </dev/null | tee "$work/log"

@@ -78,15 +78,15 @@ def test_from_a_login(user, parent):
         assert re.search(rf"{parent}.*-node\.scope/yr-node$", scope)
 
         login(user, "yr job submit --no-wait --id long --image python:3.12-slim -- sleep 999")
-        until(lambda: "sleep 999" in run("ps", "-eo", "args").splitlines())
+        job = run("sh", "-c", "until pgrep -fx 'sleep 999'; do sleep 3; done")
         run("sleep", "15")  # systemd stops a user's services 10 s after the last session
         run("kill", "-KILL", str(daemon()))
         assert "running" in login(user, "yr job status long").lower()
         assert cgroup(daemon()) == scope
-        assert "sleep 999" in run("ps", "-eo", "args").splitlines()
+        assert run("pgrep", "-fx", "sleep 999") == job
     finally:
         login(user, "yr stop")
-    until(lambda: "-node.scope" not in run("systemd-cgls", "--all", "--full"))
+    until(lambda: not list(Path("/sys/fs/cgroup").rglob("*-node.scope")))
 
 
 def test_under_the_packaged_unit():
