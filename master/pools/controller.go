@@ -156,16 +156,12 @@ func (t *term) step(ctx context.Context) error {
 func (t *term) input() autoscale.Input {
 	in := unmanagedInput(t.usage, t.machines)
 	in.Quotas = t.cluster.Quotas()
-	booting := map[string]int{}
 	for _, m := range t.sortedMachines() {
 		in.Nodes = append(in.Nodes, m.asNode(t.usage[m.name]))
-		if m.State == starting {
-			booting[m.Pool]++
-		}
 	}
 	for i := range t.opt.Pools {
 		p := t.pools[t.opt.Pools[i].Name]
-		in.Pools = append(in.Pools, autoscale.Pool{Pool: p.Pool.Pool, MayAdd: p.mayAdd(booting[p.Name])})
+		in.Pools = append(in.Pools, autoscale.Pool{Pool: p.Pool.Pool, Paused: p.backingOff()})
 	}
 	return in
 }

@@ -201,9 +201,9 @@ func TestFailedStartsAreReportedAndRetriedWithBackoff(t *testing.T) {
 			breakIt(w)
 			w.sleep(5 * time.Minute)
 			assert.Contains(t, w.Views()[0].Problem, problem)
-			assert.Greater(t, len(w.started), 5, problem)
-			assert.LessOrEqual(t, len(w.started), 4+7, problem)
-			assert.LessOrEqual(t, len(w.machines), 1, problem)
+			assert.Greater(t, len(w.started), 4*2, problem)
+			assert.LessOrEqual(t, len(w.started), 4*8, problem)
+			assert.LessOrEqual(t, len(w.machines), 4, problem)
 
 			w.startError, w.hangs, w.started = nil, false, nil
 			for len(w.started) == 0 {

@@ -44,15 +44,10 @@ type pool struct {
 	foreign      []yr.Node // listed machines of other clusters
 }
 
-// mayAdd bounds the new machines. After a failure, one machine at a time finds out whether the provider works again.
-func (p *pool) mayAdd(booting int) int {
-	switch {
-	case p.failures == 0:
-		return p.Max
-	case booting > 0 || time.Since(p.failedAt) < retry.Delay(firstBackoff, lastBackoff, p.failures):
-		return 0
-	}
-	return 1
+// backingOff reports whether the pool pauses after a failed start. It then requests all that it lacks: a single trial
+// machine would be of no use to a resource group.
+func (p *pool) backingOff() bool {
+	return p.failures > 0 && time.Since(p.failedAt) < retry.Delay(firstBackoff, lastBackoff, p.failures)
 }
 
 // request runs call in the background, and then done in the term's goroutine.

@@ -17,10 +17,10 @@ import (
 	"yr/scheduler"
 )
 
-// Pool is a node pool and its present limit.
+// Pool is a node pool and the state of its provider.
 type Pool struct {
 	yr.Pool
-	MayAdd int // bounds the new nodes of one decision, besides Max; it is low while the provider fails
+	Paused bool // it may not grow now, because its provider has failed
 }
 
 // State says whether a node can take work.
@@ -157,7 +157,7 @@ func Candidates(pools []Pool, shape scheduler.Group) (names []string) {
 func Feasible(pools []Pool, nodes []scheduler.Node, shape scheduler.Group) bool {
 	in := Input{Demand: []scheduler.Demand{{Shape: shape, Count: 1}}}
 	for _, pool := range pools {
-		pool.Min, pool.MayAdd = 0, pool.Max
+		pool.Min, pool.Paused = 0, false
 		in.Pools = append(in.Pools, pool)
 	}
 	for i := range nodes {

@@ -28,7 +28,7 @@ func with(r yr.Resources, name string, amount float64) yr.Resources {
 
 func poolOf(name string, each yr.Resources, least, most int) Pool {
 	labels := map[string][]string{yr.PoolLabel: {name}}
-	return Pool{yr.Pool{Name: name, Resources: each, Labels: labels, Min: least, Max: most, IdleTime: idleTime}, most}
+	return Pool{Pool: yr.Pool{Name: name, Resources: each, Labels: labels, Min: least, Max: most, IdleTime: idleTime}}
 }
 
 func nodeOf(p Pool, id yr.Node, state State, idleFor time.Duration) Node {
@@ -88,6 +88,14 @@ func TestNodesForOneDemand(t *testing.T) {
 		assert.Equal(t, row.add, counts(d.Add), name)
 		assert.Equal(t, row.outcome, d.Outcomes[0], name)
 	}
+}
+
+func TestTheNextPoolStandsInForOneThatFails(t *testing.T) {
+	in := Input{Pools: []Pool{poolOf("spot", cores(4), 0, 1), poolOf("steady", cores(4), 0, 1)}}
+	in.Demand = []scheduler.Demand{workers(1, cores(1))}
+	assert.Equal(t, []string{"spot"}, Decide(in).Add)
+	in.Pools[0].Paused = true
+	assert.Equal(t, []string{"steady"}, Decide(in).Add)
 }
 
 func TestRemovingAndResuming(t *testing.T) {

@@ -136,8 +136,7 @@ func (b *bin) apply(change func(*scheduler.Node, scheduler.Plan), plans ...sched
 // grow adds a node to the first of the pools that may have one. It returns nil if none may.
 func (p *packing) grow(pools ...*pool) *bin {
 	for _, owner := range pools {
-		if owner.MayAdd > 0 && owner.total < owner.Max {
-			owner.MayAdd--
+		if !owner.Paused && owner.total < owner.Max {
 			id := yr.Node("\x00" + strconv.Itoa(len(p.bins)))
 			b := p.addBin(Node{Node: scheduler.Node{ID: id}, State: Starting}, owner)
 			b.added = true
@@ -151,7 +150,6 @@ func (p *packing) grow(pools ...*pool) *bin {
 // truncate undoes the calls of grow since there were count nodes.
 func (p *packing) truncate(count int) {
 	for _, b := range p.bins[count:] {
-		b.pool.MayAdd++
 		b.pool.total--
 		b.pool.active--
 	}

@@ -200,7 +200,7 @@ def test_a_pool_scales_from_zero_and_back(cluster):
             described = json.dumps([pod for name, pod in release.pods.items() if name != master])
             assert not any(secret in described for secret in ("yrjoin1", "lean-token", "kube-api-access"))
             run("kubectl", "delete", "pod", max(release.pods))  # its call has no retries, and must not fail
-            squares, nodes = zip(*json.loads(burst.result()))
+            squares, nodes = zip(*json.loads(burst.result().splitlines()[-1]))
         assert list(squares) == [number * number for number in range(90)]
         assert len(set(nodes)) >= 2
         release.settle(1)

@@ -1,9 +1,11 @@
 """A pool whose machines are real local nodes, started by the example of a command provider."""
 
+import contextlib
 import json
 import os
 import signal
 import subprocess
+import urllib.error
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -53,7 +55,7 @@ def test_a_burst_gets_its_nodes_and_its_data_outlives_them(cluster, tmp_path):
 
     (cluster.prefix / "hold").unlink()
     nodes = gate.nodes(3)
-    assert set(nodes) & set(cluster.machines())
+    until(lambda: cluster.machines("running") == nodes)
     until(lambda: "at its maximum of 3" in cluster.yr("why", calls[-1].id))
     credential = (cluster.prefix / f"{nodes[0]}.credential").read_text()
     processes = subprocess.check_output(["ps", "axww"], text=True, errors="replace")
@@ -90,6 +92,16 @@ def test_a_node_drains_after_a_notice(cluster, tmp_path, notice):
     check_results(calls)
 
 
+def until_served(cluster, path, body):
+    """A request's own timeout may pass while a node starts."""
+
+    def attempt():
+        with contextlib.suppress(urllib.error.HTTPError):
+            return cluster.http(path, body)
+
+    return until(attempt)
+
+
 @pytest.mark.long
 def test_each_kind_of_work_starts_nodes(cluster, tmp_path):
     class Cell:
@@ -117,9 +129,10 @@ def test_each_kind_of_work_starts_nodes(cluster, tmp_path):
     runs = [task.start(number) for number in range(2)]
     cluster.run(YR, "--log-dir-prefix", cluster.prefix, "job", "submit", "--no-wait", "--", "touch", tmp_path / "ran")
     with ThreadPoolExecutor() as background:
-        request = background.submit(cluster.http, "/invocations/default/shop/echo/", b"3")
-        turn = background.submit(cluster.http, "/actors/Tally/a/read", b"[]")
+        request = background.submit(until_served, cluster, "/invocations/default/shop/echo/", b"3")
+        turn = background.submit(until_served, cluster, "/actors/Tally/a/read", b"[]")
         until(lambda: cluster.waiting() == {"group": 1, "instance": 1, "task": 2, "job": 1, "service": 1, "actor": 1})
+        until(lambda: "a node is starting" in cluster.http("/yr/v1/jobs"))
         (cluster.prefix / "hold").unlink()
         assert (int(turn.result()), int(request.result())) == (2, 3)
     group.wait(90)

@@ -22,9 +22,10 @@ def test_a_node_joins_a_cluster_with_tls_and_has_its_pools_resources(tmp_path):
 
 
 def test_sandboxes_ask_a_pool_with_a_runtime_for_nodes(tmp_path):
-    spec = json.dumps({"image": "oci-archive:/absent.tar", "cpu": 1000, "createTimeoutSeconds": 80}).encode()
+    spec = json.dumps({"image": "oci-archive:/absent.tar", "memory": 1000, "createTimeoutSeconds": 80}).encode()
+    queue = ["sh", "-c", 'echo "$2" >>~/pending; cat ~/pending', "provider"]  # no machine ever boots
     label = {'labels."sandbox.runtime"': ["runc", "runsc"]}
-    with ThreadPoolExecutor() as requests, master(tmp_path, provider="command", command=["true"], max=5, **label) as m:
+    with ThreadPoolExecutor() as requests, master(tmp_path, provider="command", command=queue, max=5, **label) as m:
         for _ in range(2):
             requests.submit(m.http, "/api/sandbox/v1/sandboxes", spec)
         until(lambda: m.waiting() == {"sandbox": 2} and len(m.machines("starting")) == 2)

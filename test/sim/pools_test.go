@@ -15,6 +15,7 @@ import (
 	"yr/master/pools/provider"
 	"yr/pkg/config"
 	"yr/pkg/credential"
+	"yr/pkg/quota"
 	"yr/pkg/yr"
 	sdk "yr/sdk/go/yr"
 )
@@ -24,6 +25,7 @@ type cloud struct {
 	*simulation
 	pool     config.Pool
 	bootTime time.Duration
+	quotas   map[yr.Tenant]quota.Limits // of the nodes that start from now on
 
 	lock     sync.Mutex
 	machines map[yr.Node]*node // nil while it boots
@@ -45,6 +47,7 @@ func startCloud(t *testing.T, seed uint64, masters int, bootTime time.Duration) 
 
 // configure adds the pool to a master's settings, and its resource and label to those of its nodes.
 func (c *cloud) configure(n *node, s *config.Settings) {
+	s.Tenants.Quotas = c.quotas
 	if n.master {
 		s.Pools = []config.Pool{c.pool}
 	} else if n.pooled {
@@ -163,6 +166,28 @@ func TestABurstRequestsExactlyItsNodesAtOnce(t *testing.T) {
 		}))
 		c.awaitZero()
 		c.expectStarts(0)
+	})
+}
+
+func TestAQuotaBoundsAPool(t *testing.T) {
+	simulate(t, "go test ./test/sim -run "+t.Name(), func(t *testing.T) {
+		c := startCloud(t, 1, 1, time.Second)
+		c.quotas = map[yr.Tenant]quota.Limits{yr.DefaultTenant: {2, -1, -1, -1}}
+		home := c.addNode(false)
+		c.awaitHealthy()
+		time.Sleep(time.Second) // the leader learns of the quota
+		c.slowWork.Store(true)
+		check(home.inProgram(t.Context(), func(ctx context.Context, client *sdk.Client) error {
+			var calls []*sdk.Ref
+			for number := range 60 {
+				calls = append(calls, client.Function("work", "double").With(wholePoolNode).Call(ctx, number))
+			}
+			for number, call := range calls {
+				check(callLoad{c.simulation}.expect(ctx, call, 2*number))
+			}
+			return nil
+		}))
+		c.expectStarts(2)
 	})
 }
 

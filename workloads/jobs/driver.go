@@ -43,7 +43,7 @@ type driverUpdate struct {
 func (item workItem) driverName() string { return fmt.Sprintf("job-driver-%d", item.Lease) }
 
 // createDriver creates a job's driver without starting the command.
-func (js *Jobs) createDriver(ctx context.Context, j job) (*yr.Instance, error) {
+func (js *Jobs) createDriver(ctx context.Context, j job, item workItem) (*yr.Instance, error) {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	runtimeEnv := RuntimeEnv(&j.Submission)
@@ -62,6 +62,10 @@ func (js *Jobs) createDriver(ctx context.Context, j job) (*yr.Instance, error) {
 	spec := pool.Spec{Tenant: j.Tenant, Language: yr.Python, Module: driverModule, Class: driverClass, Args: []any{j.ID, j.Command, runtimeEnv}, Options: o}
 	_, err := js.opt.Workers.Launch(ctx, spec)
 	for errors.Is(err, core.ResourceNotEnough) && retry.Sleep(ctx, pollInterval) {
+		if reason := core.Reason(err); core.LacksNode(reason) && reason != j.Reason { // no instance exists that `yr why` could explain
+			j.Reason = reason
+			_, _ = js.update(ctx, item, func(v *core.SubmissionView) { v.Reason = reason }) // the reason is only shown
+		}
 		_, err = js.opt.Workers.Launch(ctx, spec)
 	}
 	switch {

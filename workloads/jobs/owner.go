@@ -146,7 +146,7 @@ func (js *Jobs) start(ctx, active context.Context, item workItem) (driver *yr.In
 		return nil, errStopped
 	}
 	if err = js.retryStep(active, find); errors.Is(err, core.InstanceNotFound) { // otherwise a previous owner created it
-		driver, err = js.createDriver(active, j)
+		driver, err = js.createDriver(active, j, item)
 	}
 	if err != nil {
 		return nil, err
