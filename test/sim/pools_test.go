@@ -41,7 +41,7 @@ func startCloud(t *testing.T, seed uint64, masters int, bootTime time.Duration) 
 		},
 		StartTimeout: bootTime + 25*time.Second, ProviderTimeout: 3 * time.Second,
 	}}
-	startCluster(t, seed, masters, 0, func(s *simulation) { c.simulation, s.cloud = s, c })
+	startCluster(t, seed, masters, 1, func(s *simulation) { c.simulation, s.cloud = s, c })
 	return c
 }
 
@@ -212,7 +212,7 @@ func TestAPoolUnderFaults(t *testing.T) {
 	seed := setting("YR_SEED", 1)
 	simulate(t, fmt.Sprintf("YR_SEED=%d go test ./test/sim -run %s", seed, t.Name()), func(t *testing.T) {
 		c := startCloud(t, seed, 3, 3*time.Second)
-		home, r := c.addNode(false), newRandom(seed, 7)
+		home, r := c.all()[3], newRandom(seed, 7)
 		for round, f := range []struct {
 			begin   func(*load, *node, *random) func()
 			mishaps []string
