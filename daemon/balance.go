@@ -42,5 +42,8 @@ func (d *Daemon) runBalancers(memory *balance.Memory) {
 			return leads
 		},
 	}
+	for i := range s.Pools {
+		instances.Minimums[s.Pools[i].Name] = s.Pools[i].Min
+	}
 	running.Go(func() { instances.Run(ctx) })
 }
