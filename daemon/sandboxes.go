@@ -17,7 +17,7 @@ func (d *Daemon) newSandboxes(logs *telemetry.Logs, launcher Launcher) *sandboxe
 	d.closers = append(d.closers, closer{"sessions of sandboxes", clients.Close})
 	return sandboxes.New(sandboxes.Options{
 		Options: d.owner.Options, Agent: d.agent, Disks: processes.Layers(), Network: d.network("sandboxes"),
-		Client: clients.ForTenant, Draining: d.draining.Load,
+		Client: clients.ForTenant, Draining: d.draining.Load, Cluster: d.membership.get().Cluster,
 		Retention: s.Containers.SandboxRetention, Secret: s.Token, Log: logs.For("frontend"),
 	})
 }

@@ -181,6 +181,9 @@ func (o *operation) reconcile(ctx context.Context) (err error) {
 			}
 		}
 	}
+	if o.isHere() {
+		_ = o.all.opt.Disks.Claim(o.r.Disk, o.all.opt.Cluster) // on failure, a deletion sets the disk aside
+	}
 	if shouldRun && o.current.Load() == nil {
 		return o.recordEnd(ctx)
 	}
@@ -218,7 +221,12 @@ func (o *operation) findInstance(ctx context.Context, shouldRun bool) error {
 }
 
 func (o *operation) removeDisk(name string) error {
-	err := o.all.opt.Disks.Remove(name)
+	dir, err := o.all.opt.Disks.SetAside(name, o.all.opt.Cluster)
+	if dir != "" {
+		o.all.opt.Log.Warn().Str("sandbox", o.id).Str("dir", dir).Msg("the disk of an unknown sandbox was set aside")
+	} else if err == nil {
+		err = o.all.opt.Disks.Remove(name)
+	}
 	if err == nil {
 		delete(o.disks, name)
 	}
@@ -294,6 +302,9 @@ func (o *operation) launch(ctx context.Context, r *record, q *request) (_ *yr.In
 			return nil, err
 		}
 		o.disks[r.Disk] = true
+	}
+	if err := disks.Claim(r.Disk, o.all.opt.Cluster); err != nil {
+		return nil, err
 	}
 	if from != nil && from.Format != 0 {
 		if err := disks.Import(ctx, r.Disk, func(w io.Writer) error { return o.readChunks(ctx, from, w) }); err != nil {

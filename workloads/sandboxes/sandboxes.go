@@ -83,11 +83,14 @@ type Disks interface {
 	Export(ctx context.Context, name string, consume func(io.Reader) error) error
 	Import(ctx context.Context, name string, produce func(io.Writer) error) error
 	Remove(name string) error
+	Claim(name string, cluster core.ClusterID) error
+	SetAside(name string, cluster core.ClusterID) (dir string, err error)
 }
 
 // Options configure Sandboxes.
 type Options struct {
 	ownership.Options
+	Cluster   core.ClusterID
 	Agent     Agent
 	Disks     Disks
 	Network   ownership.Network
