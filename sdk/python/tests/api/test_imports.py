@@ -19,6 +19,7 @@ MODULES = {
 OF_BOTH = {
     "yr",
     "yr._code",
+    "yr._python_version",
     "yr._reads",
     "yr._recipe",
     "yr.decorator",
