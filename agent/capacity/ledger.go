@@ -127,7 +127,6 @@ type Report struct {
 	Taken     []yr.ID                 // the placements that were confirmed since the last report
 	Idle      scheduler.Node          // the node without its idle workers; zero if there are none
 	Demand    []scheduler.Demand
-	IdleFor   time.Duration
 }
 
 // Report returns the next report.
@@ -138,6 +137,6 @@ func (l *Ledger) Report() Report {
 		delete(r.Bundles, name)
 	}
 	l.taken = nil
-	r.Demand, r.IdleFor = l.Unmet(), l.idleFor()
+	r.Demand = l.Unmet()
 	return r
 }

@@ -129,8 +129,8 @@ func (t *Ticket) NodeStartingAt() time.Time {
 // MarkBusy restarts the node's idle time.
 func (l *Ledger) MarkBusy() { l.busyAt = l.loop.Now() }
 
-// idleFor returns for how long the node has had no reservations other than those of idle workers.
-func (l *Ledger) idleFor() time.Duration {
+// IdleFor returns for how long the node has had no reservations other than those of idle workers.
+func (l *Ledger) IdleFor() time.Duration {
 	for _, r := range l.rows {
 		if r.ending {
 			continue

@@ -25,13 +25,14 @@ type Load struct {
 	Workers int
 	Pending int  // pools and instances that wait for resources
 	Empty   bool // it has no drain blockers
+	IdleFor time.Duration
 }
 
 // Load returns the next report.
 func (r *Router) Load() Load {
 	lock := r.loop.View()
 	r.markDrivers()
-	l := Load{r.capacity.Report(), r.workers.Len(), r.capacity.Waiting(), len(r.workBlockers(1)) == 0}
+	l := Load{r.capacity.Report(), r.workers.Len(), r.capacity.Waiting(), len(r.workBlockers(1)) == 0, r.capacity.IdleFor()}
 	lock.Unlock()
 	l.Empty = l.Empty && len(r.DrainBlockers()) == 0 // a busy node does not take the data system's lock
 	return l
