@@ -12,6 +12,8 @@ from container_lab import Registry, busybox_layer, python_layer, until
 
 pytestmark = pytest.mark.skipif(Path(__file__).parent != Path("/opt/test"), reason="type `make test-cgroup2`")
 START = "yr start --master --host 127.0.0.1"
+DIAGNOSE = """ps -ewwo pid,stat,time,wchan:20,args | tail -25; yr list instances; yr list sandboxes
+tail -n30 {/tmp/yr_sessions*,/var/log/yuanrong}/latest/logs/*.{log,err}"""
 LIMITS = """
 from yr_sandbox import Sandbox
 for runtime in "runc", "crun":
@@ -54,7 +56,7 @@ def follow_the_guide(user, start=START):
     guide = Path("sandboxes.md").read_text()
     commands, program = (re.search(f"```{kind}\n(.*?)```", guide, re.DOTALL)[1] for kind in ("bash", "python"))
     assert START in commands
-    script = commands.replace(START, start) + "yr doctor\n"
+    script = f"trap {shlex.quote(DIAGNOSE)} ERR\n{commands.replace(START, start)}yr doctor\n"
     printed = login(user, script + "\n".join(f"python -c {shlex.quote(text)}" for text in (program, LIMITS)))
     for runtime in "runc", "crun", "runsc":
         assert f"{runtime} ran a container with a network" in printed
@@ -68,6 +70,16 @@ def daemon():
 
 def cgroup(pid):
     return Path(f"/proc/{pid}/cgroup").read_text()
+
+
+def test_under_the_packaged_unit():
+    try:
+        wait = "timeout 120 sh -c 'until yr health 2>/dev/null; do sleep 3; done'"
+        follow_the_guide("root", f"systemctl enable --now yuanrong; {wait}")
+        assert cgroup(daemon()) == "0::/system.slice/yuanrong.service/yr-node\n"
+        assert Path(f"/proc/{daemon()}").owner() == "yuanrong"
+    finally:
+        run("systemctl", "stop", "yuanrong")
 
 
 @pytest.mark.parametrize(("user", "parent"), [("root", "/system.slice/"), ("ada", "/user@1000.service/")])
@@ -87,16 +99,6 @@ def test_from_a_login(user, parent):
     finally:
         login(user, "yr stop")
     until(lambda: not list(Path("/sys/fs/cgroup").rglob("*-node.scope")))
-
-
-def test_under_the_packaged_unit():
-    try:
-        wait = "timeout 120 sh -c 'until yr health 2>/dev/null; do sleep 3; done'"
-        follow_the_guide("root", f"systemctl enable --now yuanrong; {wait}")
-        assert cgroup(daemon()) == "0::/system.slice/yuanrong.service/yr-node\n"
-        assert Path(f"/proc/{daemon()}").owner() == "yuanrong"
-    finally:
-        run("systemctl", "stop", "yuanrong")
 
 
 def test_without_systemd():
