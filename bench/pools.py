@@ -36,11 +36,16 @@ def last_join(prefix: Path) -> float:
     return datetime.strptime(re.findall(r"\d{4}-[\d-]+T[\d:.+Z-]+", line)[0], "%Y-%m-%dT%H:%M:%S.%f%z").timestamp()
 
 
+def slow_echo(number: int) -> int:
+    time.sleep(2)  # calls that are known to be short would share one node
+    return number
+
+
 def measure(prefix: Path, calls: int) -> tuple[list[float], float]:
     """Returns the seconds from the first call to each request, and from the last join to the results."""
     requests = prefix / "requests"
     requests.write_text("")
-    echo = yr.invoke(lambda number: number).with_options(cpu=1000)
+    echo = yr.invoke(slow_echo if calls > 1 else lambda number: number).with_options(cpu=1000)
     began = time.time()
     assert yr.get([echo.invoke(number) for number in range(calls)], 120) == list(range(calls))
     after_join = time.time() - last_join(prefix)
