@@ -340,7 +340,7 @@ func (g *Gateway) routes() *http.ServeMux {
 		}
 	}
 	views.FrontendURL, views.PublicURL = o.FrontendURL, o.PublicURL
-	views.NotReady, views.StoppedSandboxes = o.NotReady, o.Sandboxes.Stopped
+	views.NotReady, views.StoppedSandboxes, views.IsSandboxID = o.NotReady, o.Sandboxes.Stopped, contained.IsID
 	views.Pools = o.Pools
 	views.Actors = spawn.Addresses(o.SpawnPorts)
 	scheduler.New(views).Register(mux)

@@ -43,6 +43,7 @@ type Options struct {
 	Now func() time.Time
 
 	StoppedSandboxes httpapi.StoppedSandboxes
+	IsSandboxID      func(string) bool // may be nil
 }
 
 // Scheduler answers the routes.

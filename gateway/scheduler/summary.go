@@ -9,7 +9,6 @@ import (
 
 	"yr/gateway/httpapi"
 	"yr/pkg/yr"
-	"yr/workloads/sandboxes"
 )
 
 // summaries lists a tenant's instances as the frontend shows them: a plain array, unless ?page= or
@@ -26,7 +25,8 @@ func (s *Scheduler) summaries(w http.ResponseWriter, r *http.Request) {
 	views, _ := s.sorted(r.Context(), func(v yr.InstanceView) bool {
 		return string(v.Tenant) == tenant && (id == "" || v.ID.String() == id || v.Class == yr.SandboxClass && v.Name == id)
 	})
-	if sandboxes.IsID(id) && (len(views) != 1 || views[0].State != sandboxes.Running) {
+	isSandbox := s.options.IsSandboxID != nil && s.options.IsSandboxID(id)
+	if isSandbox && (len(views) != 1 || views[0].State != httpapi.SandboxRunning) {
 		var err error
 		if views, err = s.options.StoppedSandboxes.AddTo(r.Context(), views, yr.Tenant(tenant), id); err != nil {
 			httpapi.Fail(w, err)
@@ -42,8 +42,8 @@ func (s *Scheduler) summaries(w http.ResponseWriter, r *http.Request) {
 		}
 		if v.Class == yr.SandboxClass {
 			entry["id"], entry["status"] = v.Name, strings.ToLower(v.State)
-			if v.State == sandboxes.Standby { // the client opens only running sandboxes by their ID
-				entry["status"] = sandboxes.Running
+			if v.State == httpapi.SandboxStandby { // the client opens only running sandboxes by their ID
+				entry["status"] = httpapi.SandboxRunning
 			}
 		}
 		if fields := query.Get("fields"); fields != "" {
