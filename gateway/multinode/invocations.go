@@ -76,7 +76,7 @@ func (c *call) invocationResponse(v *tasks.Invocation, err error) (any, error) {
 		executions[i] = attemptJSON(v, i)
 	}
 	if reason := c.Controller.View(v).Reason; v.Ready() && yr.LacksNode(reason) {
-		executions = append(executions, pendingJSON(v, reason))
+		executions = append(executions, pendingJSON(v, reason)) //nolint:makezero // the earlier elements are filled in
 	}
 	object := joined(fields{"input": textOf(v.Input), "executions": executions, "parent_invocation": nil}, namesJSON(c.f), specJSON(c.f), stateJSON(v))
 	p, err := c.parentOf(v.Parent)

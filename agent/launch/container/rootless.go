@@ -106,7 +106,7 @@ func takeSocket(ctx context.Context, namespace *os.File, family int) (int, error
 		spareSockets.Lock()
 		defer spareSockets.Unlock()
 		for len(spare) > 0 {
-			unix.Close(<-spare)
+			_ = unix.Close(<-spare)
 		}
 		if spareSockets.byKind[kind] == spare {
 			delete(spareSockets.byKind, kind)

@@ -65,8 +65,8 @@ func TestAnArchiveKeepsEverythingThatAnOverlayNeeds(t *testing.T) {
 		require.Less(t, got.Blocks, int64(100))
 	}
 	values := make([]byte, 2)
-	unix.Getxattr(to+"/dir", opaqueAttribute(), values[:1])
-	unix.Getxattr(to+file, "user.note", values[1:])
+	_, _ = unix.Getxattr(to+"/dir", opaqueAttribute(), values[:1])
+	_, _ = unix.Getxattr(to+file, "user.note", values[1:])
 	require.Equal(t, "yn", string(values))
 	for _, length := range []int{0, archive.Len() / 2, archive.Len() - 1} {
 		require.Error(t, readArchive(filepath.Join(t.TempDir(), Upper), bytes.NewReader(archive.Bytes()[:length])))

@@ -133,7 +133,7 @@ func findCondaEnvironment(home, name string) string {
 		parents = append(parents, filepath.Join(user, ".conda", "envs"))
 	}
 	for _, parent := range parents {
-		if _, err := os.Stat(filepath.Join(parent, name)); err == nil {
+		if _, err := os.Stat(filepath.Join(parent, name)); err == nil { //nolint:gosec,nolintlint // the user names the environment
 			return filepath.Join(parent, name)
 		}
 	}

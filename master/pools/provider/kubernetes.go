@@ -144,6 +144,7 @@ func (k *kubernetes) request(ctx context.Context, method, resource string, body,
 	}
 	server := net.JoinHostPort(os.Getenv("KUBERNETES_SERVICE_HOST"), os.Getenv("KUBERNETES_SERVICE_PORT"))
 	address := fmt.Sprintf("https://%s/api/v1/namespaces/%s/%s", server, account["namespace"], resource)
+	//nolint:gosec,nolintlint // the address is that of the pod's API server
 	request, err := http.NewRequestWithContext(ctx, method, address, bytes.NewReader(encoded))
 	if err != nil {
 		return err
@@ -152,6 +153,7 @@ func (k *kubernetes) request(ctx context.Context, method, resource string, body,
 	request.Header.Set("Content-Type", "application/json")
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(account["ca.crt"])
+	//nolint:gosec,nolintlint // as above
 	response, err := httpclient.New(httpclient.Options{TLS: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}}).Do(request)
 	if err != nil {
 		return err

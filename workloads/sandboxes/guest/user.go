@@ -40,7 +40,7 @@ func giveToUser(file *os.File) {
 // makeDirs creates the missing directories of a path for the user.
 func makeDirs(path string) error {
 	if imageUser == nil {
-		return os.MkdirAll(path, dirMode)
+		return os.MkdirAll(path, dirMode) //nolint:gosec,nolintlint // any path in the sandbox is allowed
 	}
 	return user.MkdirAllAndChown(path, dirMode, int(imageUser.Uid), int(imageUser.Gid), user.WithOnlyNew)
 }
