@@ -12,7 +12,7 @@ import (
 const (
 	// ProbeCommand is the first argument with which the yr binary calls Probe.
 	ProbeCommand = "__container-probe"
-	// ProbeRuns and ProbeHasNetwork are the lines that Probe prints.
+	// ProbeRuns is the first line that Probe prints.
 	ProbeRuns = "the container runs"
 	// ProbeHasNetwork is what the probe prints if it finds a network.
 	ProbeHasNetwork = "the container has a network"

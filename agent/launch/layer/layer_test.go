@@ -95,8 +95,8 @@ func TestAForgedArchiveStaysInItsLayer(t *testing.T) {
 				e.put(part)
 			}
 		}
-		e.out.Flush()
-		compressed.Close()
+		require.NoError(t, e.out.Flush())
+		require.NoError(t, compressed.Close())
 		dir := t.TempDir()
 		require.NoError(t, os.WriteFile(dir+"/outside", []byte("unchanged"), 0o600))
 		require.Error(t, readArchive(filepath.Join(dir, Upper), &archive), name)
