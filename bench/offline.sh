@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# bench/offline.sh COMMAND...: runs a command that starts Ray, in a network of its own that has only loopback.
+# bench/offline.sh COMMAND...: runs a command that starts a peer, in a network of its own that has only loopback.
 # Ray listens on every address that it finds. Unless told as here, it also asks the metadata services of clouds where
 # it is, and looks for a route to a public address.
 set -euo pipefail

@@ -10,4 +10,4 @@ if [ bench/protoactor/main.go -nt "$tools/bench" ]; then
     go get -modfile="$tools/go.mod" github.com/asynkron/protoactor-go/remote@v0.0.0-20240822202345-3c0e61ca19c9
     go build -modfile="$tools/go.mod" -o "$tools/bench" bench/protoactor/main.go
 fi
-"$tools/bench"
+bench/offline.sh "$tools/bench"

@@ -9,9 +9,12 @@ set -euo pipefail
 root=$(cd "$(dirname "$0")/.." && pwd)
 yr=${YR_BINARY:-$root/build/yr}
 tools=$root/build/nats
-[ -x "$tools/nats-server" ] || GOBIN=$tools go install github.com/nats-io/nats-server/v2@v2.15.3
-cp "$root/go.mod" "$root/go.sum" "$tools/" # with NATS's client, which yr does not need
-(cd "$root" && go get -modfile="$tools/go.mod" github.com/nats-io/nats.go@v1.56.0 && go build -modfile="$tools/go.mod" -o "$tools/bench" bench/nats/main.go)
+if [ -z "${YR_BENCH_OFFLINE:-}" ]; then # building needs the network, and the measurement gets none
+    [ -x "$tools/nats-server" ] || GOBIN=$tools go install github.com/nats-io/nats-server/v2@v2.15.3
+    cp "$root/go.mod" "$root/go.sum" "$tools/" # with NATS's client, which yr does not need
+    (cd "$root" && go get -modfile="$tools/go.mod" github.com/nats-io/nats.go@v1.56.0 && go build -modfile="$tools/go.mod" -o "$tools/bench" bench/nats/main.go)
+    YR_BENCH_OFFLINE=1 exec "$root/bench/offline.sh" "$0" "$@"
+fi
 
 work=$(mktemp -d -t yr-bench-XXXXXX)
 server=
