@@ -26,10 +26,21 @@ func TestLinearizableUnderFaults(t *testing.T) {
 	t.Parallel()
 	faults, seed := setting("YR_FAULTS", 50), uint64(setting("YR_SEED", int(time.Now().UnixNano()))) //nolint:gosec // a seed
 	t.Logf("seed %d: YR_SEED=%d YR_FAULTS=%d go test -run %s ./pkg/durable", seed, seed, faults, t.Name())
-	c := openCluster(t, 3, func(c *testCluster) { c.lossy, c.keep, c.beat = true, 64, 100*time.Millisecond })
+	c := openCluster(t, 3, func(c *testCluster) { c.lossy, c.keep, c.beat = true, 4, 100*time.Millisecond })
 	s := &storm{testCluster: c, t: t, random: rand.New(rand.NewPCG(seed, 1)), seen: make(map[string]int), counts: make(map[string]int)}
+	defer s.describeVotersIfFailed()
 	s.run(faults)
 	s.verdict()
+}
+
+func (s *storm) describeVotersIfFailed() {
+	for _, v := range s.voters {
+		if s.t.Failed() && v.up {
+			first, _ := v.log.FirstIndex()
+			last, _ := v.log.LastIndex()
+			s.t.Logf("%s: log %d to %d, failure %v, disk %+v, Raft %v", v.name, first, last, v.Err(), v.Disk(), v.raft.Stats())
+		}
+	}
 }
 
 func setting(name string, otherwise int) int {
@@ -149,7 +160,7 @@ func (s *storm) fault() {
 		{"one-way", s.oneWay}, {"pause", s.pause}, {"pause leader", func(*voter) { s.pause(s.leader()) }},
 		{"fsync error", s.breakDisk}, {"fsync error on leader", func(*voter) { s.breakDisk(s.leader()) }},
 		{"clock", s.moveClocks}, {"power off", s.powerOff}, {"connections", func(v *voter) { s.wire.cut(v.name); s.last() }},
-		{"snapshot", func(v *voter) { _ = v.takeSnapshot() }},
+		{"snapshot", func(v *voter) { _ = v.takeSnapshot() }}, {"catch up by snapshot", s.leaveBehind},
 	}
 	kind := kinds[s.random.IntN(len(kinds))]
 	s.counts[kind.name]++
@@ -184,6 +195,22 @@ func (s *storm) killOne(v *voter) {
 	v.kill()
 	s.last()
 	require.NoError(s.t, v.open(nil))
+}
+
+// leaveBehind truncates the others' logs while a voter is away, and breaks its connections while it catches up.
+func (s *storm) leaveBehind(v *voter) {
+	v.kill()
+	s.last()
+	for _, other := range s.voters {
+		if other != v {
+			_ = other.takeSnapshot()
+		}
+	}
+	require.NoError(s.t, v.open(nil))
+	for range 3 {
+		s.last()
+		s.wire.cut(v.name)
+	}
 }
 
 func (s *storm) others(v *voter) (names []string) {

@@ -255,21 +255,6 @@ func (g *Group) checkLogFollowsSnapshot() error {
 	return nil
 }
 
-// dropOvertakenLog empties a log that ends before the snapshot. Raft does so itself after it has installed
-// one, unless it is cut off in between; and the log takes no entry behind a gap.
-func (g *Group) dropOvertakenLog() error {
-	newest, err := g.snapshots.List()
-	if err != nil || len(newest) == 0 {
-		return err
-	}
-	first, errFirst := g.log.FirstIndex()
-	last, errLast := g.log.LastIndex()
-	if err := errors.Join(errFirst, errLast); err != nil || last == 0 || last >= newest[0].Index {
-		return err
-	}
-	return g.log.DeleteRange(first, last)
-}
-
 func (g *Group) startRaft() error {
 	o := &g.options
 	config := raft.DefaultConfig()
@@ -299,10 +284,12 @@ func (g *Group) startRaft() error {
 		return err
 	}
 	g.votersChanged(servers)
-	if g.raft, err = raft.NewRaft(config, g.fsm, g.log, g.log, g.snapshots, g.transport); err != nil {
+	filtered := filteredTransport{g.transport, make(chan raft.RPC)}
+	if g.raft, err = raft.NewRaft(config, g.fsm, g.log, g.log, g.snapshots, filtered); err != nil {
 		return err
 	}
 	g.log.running.Store(true)
+	go g.filterRequests(filtered.requests) // not in g.wg, which ends before Raft does
 	g.queue = newQueue()
 	for _, run := range []func(){
 		g.followLeadership, g.propose, g.complete, g.snapshot, g.fetch.run,
@@ -483,7 +470,7 @@ func (g *Group) ended() error {
 func (g *Group) stateReplaced() {
 	g.hub.reset(detail(ErrCompacted, "the state was replaced by a snapshot"))
 	g.recount()
-	if err := g.fetch.wantMissing(); err != nil {
+	if err := errors.Join(g.dropLogThroughSnapshot(), g.fetch.wantMissing()); err != nil {
 		g.fail(err)
 	}
 }

@@ -183,6 +183,9 @@ func (l *guardedLog) DeleteRange(from, to uint64) error {
 		return err
 	}
 	last, err := l.LastIndex()
+	if err == nil && last == 0 {
+		return nil
+	}
 	if err == nil && to >= last { // the next start must not miss these entries
 		l.synced.Store(0)
 		err = l.writeSynced()

@@ -137,13 +137,17 @@ func (g *Group) applyWholeLog(r *Recovered) (index uint64, err error) {
 	if err := errors.Join(errFirst, errLast, err); err != nil {
 		return 0, err
 	}
+	var snapshotTerm uint64
 	for _, s := range snapshots {
-		index = s.Index
+		index, snapshotTerm = s.Index, s.Term
 	}
 	for i := max(first, index+1); i <= last; i++ {
 		var entry raft.Log
 		if err := g.log.GetLog(i, &entry); err != nil {
 			return 0, err
+		}
+		if entry.Term < snapshotTerm {
+			break // these are uncommitted entries of a former leader, which the snapshot's sender had not replaced yet
 		}
 		r.LastEntry = entry.AppendedAt
 		if entry.Type != raft.LogCommand {
