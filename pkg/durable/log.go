@@ -30,7 +30,7 @@ func openLog(dir string, files types.VFS, segmentSize int, log hclog.Logger) (*g
 	if err != nil {
 		return nil, err
 	}
-	if err := verifyLog(dir, files, &meta.state); err != nil {
+	if err := verifyLog(dir, files, meta); err != nil {
 		return nil, err
 	}
 	w, err := wal.Open(dir, wal.WithMetaStore(meta), wal.WithSegmentFiler(segment.NewFiler(dir, files)), wal.WithSegmentSize(segmentSize), wal.WithLogger(log))
@@ -203,17 +203,28 @@ func (l *guardedLog) DeleteRange(from, to uint64) error {
 
 func (l *guardedLog) GetLog(index uint64, entry *raft.Log) error {
 	err := l.readEntry(index, entry)
-	if err == nil {
-		return nil
+	if l.isExpected(index, err) {
+		return err
 	}
-	if errors.Is(err, raft.ErrLogNotFound) {
-		first, e1 := l.FirstIndex()
-		last, e2 := l.LastIndex()
-		if e1 == nil && e2 == nil && (index < first || index > last) {
-			return err // Raft expects this error
-		}
+	// A concurrent truncation may have closed the file or replaced the entry, so the read is repeated without one.
+	l.writing <- struct{}{}
+	err = l.readEntry(index, entry)
+	expected := l.isExpected(index, err)
+	<-l.writing
+	if expected {
+		return err
 	}
 	return l.exitGoroutine(l.fail("read the log", fmt.Errorf("entry %d: %w", index, err)))
+}
+
+// isExpected reports whether a read succeeded, or failed only because the index is outside the log.
+func (l *guardedLog) isExpected(index uint64, err error) bool {
+	if !errors.Is(err, raft.ErrLogNotFound) {
+		return err == nil
+	}
+	first, errFirst := l.FirstIndex()
+	last, errLast := l.LastIndex()
+	return errFirst == nil && errLast == nil && (index < first || index > last)
 }
 
 func (l *guardedLog) Set(key, value []byte) error {

@@ -9,6 +9,8 @@ import (
 	"io"
 	"math"
 	"path/filepath"
+	"slices"
+	"time"
 
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
@@ -27,8 +29,10 @@ const (
 	scanBytes          = 64 << 10
 )
 
-// verifyLog checks that the segments hold everything that was synced, and erases a torn last write.
-func verifyLog(dir string, files types.VFS, state *logState) error {
+// verifyLog checks that the segments hold everything that was synced. It erases a torn last write, and finishes an
+// interrupted rotation.
+func verifyLog(dir string, files types.VFS, meta *logStateStore) error {
+	state := meta.state
 	for _, info := range state.Segments.Segments {
 		name := segment.FileName(info)
 		path, sealed := filepath.Join(dir, name), !info.SealTime.IsZero()
@@ -45,24 +49,40 @@ func verifyLog(dir string, files types.VFS, state *logState) error {
 		case err != nil:
 			return err
 		}
-		if err := errors.Join(verifySegment(f, path, info.BaseIndex, needed, sealed), f.Close()); err != nil {
+		intact, err := readBatches(f)
+		if err == nil {
+			err = verifySegment(f, path, intact, info.BaseIndex, needed, sealed)
+		}
+		if err := errors.Join(err, f.Close()); err != nil {
 			return err
+		}
+		if !sealed && intact.indexStart != 0 {
+			return meta.CommitState(withSealedTail(state.Segments, intact))
 		}
 	}
 	return nil
 }
 
-// verifySegment checks that a segment whose first index is base has its entries up to needed.
-func verifySegment(f types.WritableFile, path string, base, needed uint64, sealed bool) error {
-	intact, err := readBatches(f)
-	if err != nil {
-		return err
+// withSealedTail marks the last segment as sealed, and adds an empty one, whose file raft-wal creates. raft-wal seals the
+// file before it changes the metadata. After a crash in between, it would refuse every further entry.
+func withSealedTail(state types.PersistentState, intact intactPrefix) types.PersistentState {
+	segments := slices.Clone(state.Segments)
+	tail := &segments[len(segments)-1]
+	next, now := tail.BaseIndex+intact.entries, time.Now()
+	tail.MaxIndex, tail.IndexStart, tail.SealTime = next-1, intact.indexStart, now
+	empty := types.SegmentInfo{
+		ID: state.NextSegmentID, BaseIndex: next, MinIndex: next, SizeLimit: tail.SizeLimit, Codec: tail.Codec, CreateTime: now,
 	}
+	return types.PersistentState{NextSegmentID: empty.ID + 1, Segments: append(segments, empty)}
+}
+
+// verifySegment checks that a segment whose first index is base has its entries up to needed.
+func verifySegment(f types.WritableFile, path string, intact intactPrefix, base, needed uint64, sealed bool) error {
 	next := base + intact.entries
 	switch {
 	case next <= needed:
 		return disk.Damaged(path, "it is intact only up to byte %d, so the entries %d to %d are lost", intact.bytes, next, needed)
-	case sealed && !intact.indexed:
+	case sealed && intact.indexStart == 0:
 		return disk.Damaged(path, "its index at byte %d is invalid", intact.bytes)
 	case sealed:
 		return nil
@@ -84,9 +104,9 @@ func verifySegment(f types.WritableFile, path string, base, needed uint64, seale
 
 // intactPrefix describes the batches of a segment before the first invalid one.
 type intactPrefix struct {
-	bytes   int64
-	entries uint64
-	indexed bool // the index frame, which seals the segment, is among them
+	bytes      int64
+	entries    uint64
+	indexStart uint64 // the offset of the index, which seals the segment; 0 if it is not among them
 }
 
 func readBatches(f io.ReaderAt) (intact intactPrefix, err error) {
@@ -118,7 +138,7 @@ func readBatches(f io.ReaderAt) (intact intactPrefix, err error) {
 		case kind == uint32(segment.FrameEntry):
 			read.entries++
 		case kind == uint32(segment.FrameIndex):
-			read.indexed = true
+			read.indexStart = uint64(read.bytes) + frameHeaderBytes
 		case kind == uint32(segment.FrameCommit) && value == sum:
 			_, _ = r.Discard(frameHeaderBytes)
 			read.bytes += frameHeaderBytes
