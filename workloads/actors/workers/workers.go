@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -187,7 +188,7 @@ func (p *process) await(ctx context.Context, t *actors.Turn) error {
 		return actors.ErrBusy
 	}
 	switch {
-	case errors.Is(p.err, yr.ResourceNotEnough), p.err == nil && (p.worker.Err() != nil || !p.worker.Ref()):
+	case mayStartLater(p.err), p.err == nil && (p.worker.Err() != nil || !p.worker.Ref()):
 		return actors.ErrBusy
 	case errors.Is(p.err, pool.ErrWrongPython):
 		return actors.Errorf(t.To, core.UserCodeLoad, "no process for its class can be made: %v, or register the class again", p.err)
@@ -195,6 +196,12 @@ func (p *process) await(ctx context.Context, t *actors.Turn) error {
 		return actors.Errorf(t.To, core.UserCodeLoad, "no process for its class can be made: %v. Register it with the runtime_env that it needs", p.err)
 	}
 	return nil
+}
+
+// mayStartLater reports whether a start failed because of a node, and not because of the class or its environment.
+func mayStartLater(err error) bool {
+	ofNode := []core.Code{core.ResourceNotEnough, core.Communication, core.InstanceEvicted, core.Finalized}
+	return slices.Contains(ofNode, core.CodeOf(err)) || errors.Is(err, context.Canceled)
 }
 
 // acquire returns the least loaded process, or nil if there is none and none may start yet. If that process is busy, acquire starts another
