@@ -30,6 +30,8 @@ FILE = re.compile(r"# ([\w/]+\.\w+)\n")
 PRINTS = re.compile(r"# prints: (.*)")
 # Programs with these imports need another system, its client or an image.
 OTHER_SYSTEMS = re.compile(r"^(import|from) (ray|celery|modal|temporalio|multinode|yr_sandbox)\b", re.M)
+# These programs would pull from a public registry. test/containers runs them with a registry on loopback.
+NAMES_AN_IMAGE = re.compile(r"\bimage=")
 
 
 def blocks(page: Path, language: str) -> list[str]:
@@ -37,7 +39,7 @@ def blocks(page: Path, language: str) -> list[str]:
 
 
 def is_complete(program: str) -> bool:
-    """Return whether a program defines every name that it uses, and needs no other system."""
+    """Return whether a program defines every name that it uses, and needs no other system and no image."""
     used, defined = set(), set(dir(builtins))
     for node in ast.walk(ast.parse(program)):
         if isinstance(node, ast.Name):
@@ -46,7 +48,7 @@ def is_complete(program: str) -> bool:
             defined.add(node.arg)
         elif name := getattr(node, "asname", None) or getattr(node, "name", None):
             defined.add(name.partition(".")[0])
-    return used <= defined and not OTHER_SYSTEMS.search(program)
+    return used <= defined and not OTHER_SYSTEMS.search(program) and not NAMES_AN_IMAGE.search(program)
 
 
 def programs(page: Path) -> list[str]:
