@@ -1,7 +1,7 @@
 package durable
 
 import (
-	"bytes"
+	"fmt"
 	"maps"
 	"sync/atomic"
 	"testing"
@@ -20,7 +20,7 @@ func openSmallLog(t *testing.T, dir string, fault Fault) *guardedLog {
 }
 
 func numberedEntry(index uint64) *raft.Log {
-	return &raft.Log{Index: index, Term: 1, Data: bytes.Repeat([]byte{byte(index)}, 300)}
+	return &raft.Log{Index: index, Term: 1, Data: fmt.Appendf(nil, "%300d", index)}
 }
 
 // changeUntilCrash appends, rotates and truncates in all ways. It returns the entries that the log must still have.

@@ -138,7 +138,7 @@ func readBatches(f io.ReaderAt) (intact intactPrefix, err error) {
 		case kind == uint32(segment.FrameEntry):
 			read.entries++
 		case kind == uint32(segment.FrameIndex):
-			read.indexStart = uint64(read.bytes) + frameHeaderBytes
+			read.indexStart = uint64(read.bytes) + frameHeaderBytes //nolint:gosec // an offset
 		case kind == uint32(segment.FrameCommit) && value == sum:
 			_, _ = r.Discard(frameHeaderBytes)
 			read.bytes += frameHeaderBytes
