@@ -302,6 +302,42 @@ def test_requests_inside_a_step_and_its_undo_take_effect_once(ledger):
     assert (Till.named("shop").add(0), len(ledger.names("started"))) == (303, 2)
 
 
+class Journal(actors.Actor[Cents]):
+    @actors.topic("takings")
+    def add(self, cents: int) -> None:
+        self.state.total += cents
+
+    @actors.topic("takings")
+    def add_tip(self, _: int) -> None:
+        self.state.total += 1000
+
+    def total(self) -> int:
+        return self.state.total
+
+
+def test_a_task_and_its_steps_publish_once(ledger):
+    @yr.step
+    def announce():
+        actors.publish("takings", 1)
+        actors.publish("takings", 1)
+        if ledger.is_first("fault", "step"):
+            crash()
+
+    def body():
+        announce()
+        actors.publish("takings", 10)
+        if ledger.is_first("fault", "task"):
+            crash()
+        actors.publish("takings", 100)
+
+    actors.register(Journal)
+    journal = Journal.named("shop")
+    assert journal.total() == 0
+    once.start(body).result(TIMEOUT)
+    until(lambda: journal.total() % 1000 >= 100 and journal.total() > 4000)
+    assert journal.total() == 4112
+
+
 # Generated programs.
 
 FAULTS = ["", "", "", "raises", "raises", "crashes", "undo raises", "undo crashes"]

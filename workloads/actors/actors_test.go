@@ -154,6 +154,24 @@ func TestEverySubscriberHasEachMessageOnceAndInOrder(t *testing.T) {
 	}
 }
 
+func TestAKeyPublishesOnce(t *testing.T) {
+	l := newCluster(t)
+	updates := func(t *Type) { t.Topics = map[string][]string{"news": {"add", "save"}, "sport": {"add"}} }
+	a, b := l.node("a").hosts(updates), l.node("b").hosts(updates)
+	a.call("x", "get", "")
+	publish := func(n *node, topic, key, value string) {
+		n.send(Message{Topic: topic, Key: key, Payload: text(value)})
+		l.until("no message is left", func() bool { return len(a.stored(messagesPrefix)) == 0 })
+	}
+	publish(a, "news", "first", "1")
+	publish(b, "news", "first", "repeated")
+	publish(b, "news", "second", "2")
+	publish(a, "sport", "first", "3")
+	require.Equal(t, "11223", a.call("x", "get", ""), "both actions get each message, and keys belong to one topic")
+	require.Empty(t, a.stored(deadPrefix))
+	require.ErrorIs(t, a.Send(t.Context(), Message{Topic: "news", Key: "\xff"}), yr.ParamInvalid)
+}
+
 func TestTimers(t *testing.T) {
 	l := newCluster(t)
 	ticking := func(t *Type) { t.Idle, t.Timers = 0, map[string]time.Duration{"tick": MinPeriod} }

@@ -95,6 +95,9 @@ func (a *Actors) Send(ctx context.Context, m Message) error {
 
 // Store returns once a message is in the records. The message stays there until its action succeeds or it becomes a dead letter.
 func (a *Actors) Store(m Message) error {
+	if m.published() && m.Key != "" {
+		return a.publishOnce(m)
+	}
 	writes, err := a.messageWrites(m)
 	if err == nil && !m.published() {
 		_, _, err = a.lookUp(&request{Message: m})

@@ -57,3 +57,21 @@ func (s *store) receiptOf(r *request) (_ reply, found bool, _ error) {
 	}
 	return first.Reply, true, err
 }
+
+// publishOnce stores a topic's message together with a receipt for its key, unless that receipt exists. The subscribers'
+// copies have no key, because several actions of one actor may subscribe to the topic.
+func (a *Actors) publishOnce(m Message) error {
+	if err := m.check(); err != nil {
+		return err
+	}
+	topic := yr.Actor{Name: m.Topic} // see storedMessage.keyActor
+	published := a.store.sealReceipt(&request{Message: Message{To: topic, Key: m.Key}}, reply{})
+	m.Key = ""
+	writes, err := a.messageWrites(m)
+	if err != nil {
+		return err
+	}
+	a.enable()
+	_, err = a.store.swap(0, append([]durable.Write{published}, writes...)...)
+	return err
+}

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import functools
 import inspect
 import json
 import os
@@ -271,8 +270,14 @@ def publish(topic: str, value: Any) -> None:
     topic = _node.qualified(topic)
     payload, running = _encoding.pack(*_encoding.dump(Any, value, "the value")), running_call.get()
     if running is None:
-        send = functools.partial(_node.actor_request, "POST", (), payload.body(), topic=topic)
-        _as_step("publish", (topic, payload), "", lambda _: (send(), True))
+
+        def send(key: str | None) -> tuple[Any, bool]:
+            return _node.actor_request("POST", (), payload.body(), topic=topic, key=key or ""), True
+
+        key = None
+        if _idempotency.is_active():
+            key = _idempotency.next_key("publish", str(topic), json.loads(payload.data))
+        _as_step("publish", (topic, payload), key, send)
     else:
         running.effects.append({"topic": str(topic), "payload": payload._asdict()})
 

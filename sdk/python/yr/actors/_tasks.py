@@ -41,7 +41,7 @@ def request(task: Task[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any])
 
 
 def as_step(name: str, shown: tuple[str, Encoded | None], key: str | None, send: Callable[..., Any]) -> Any:
-    """Send a request as a step. Its idempotency key is ``key``, or the step's; ``""`` means that keys have no effect.
+    """Send a request as a step. Its idempotency key is ``key``, or the step's.
 
     A request with a key is retried after a fault, so the task always learns whether its call has run.
     """
@@ -54,7 +54,7 @@ def as_step(name: str, shown: tuple[str, Encoded | None], key: str | None, send:
             except ActorError as e:
                 if e.code not in (COMMUNICATION, _HOST_DIED) or not (step := calls.running_call()):
                     raise
-                can_repeat = key != "" and (key or step_key)
+                can_repeat = key or step_key
                 if not can_repeat or time.monotonic() > deadline:
                     step.interrupted = True  # the method may have run
                     raise

@@ -58,6 +58,7 @@ class Actors:
         self._incarnations: dict[Address, object] = {}  # changes when an actor is deleted, which ends its timers
         self._busy: set[Address] = set()
         self._receipts: dict[tuple[Address, str], Any] = {}
+        self._published: set[tuple[str, str]] = set()  # topics and idempotency keys
         self._queues: dict[Address, collections.deque[_Message]] = collections.defaultdict(collections.deque)
         self._dead: dict[str, tuple[_Message, dict[str, Any]]] = {}
         self._ids = map(str, itertools.count(1))
@@ -77,7 +78,7 @@ class Actors:
         if not self._worker.current() and not self._busy:
             self._scheduler.settle()
         if method == "POST" and not names:
-            return self._publish(query["topic"], _decode(body))
+            return self._publish(query["topic"], _decode(body), query.get("key", ""))
         if method == "DELETE" and len(names) == 2:
             return self._delete((names[0], names[1]))
         if method != "POST":
@@ -166,7 +167,11 @@ class Actors:
                 _Message(to, effect["action"], Encoded(**effect["payload"]), effect["key"]), effect.get("delay", 0)
             )
 
-    def _publish(self, topic: str, value: Encoded) -> None:
+    def _publish(self, topic: str, value: Encoded, key: str = "") -> None:
+        if key:
+            if (topic, key) in self._published:
+                return
+            self._published.add((topic, key))
         for to in list(self._incarnations):
             for action in self._types[to[0]]["topics"].get(topic, ()):
                 self._store(_Message(to, action, value, single_argument=True), 0)
