@@ -15,6 +15,7 @@ import (
 
 	"yr/gateway/client"
 	"yr/pkg/config"
+	"yr/pkg/datadir"
 	"yr/pkg/discovery"
 	"yr/pkg/session"
 	"yr/pkg/supervise"
@@ -138,6 +139,9 @@ func (w Where) FindAlive() (*session.File, error) {
 		return nil, err
 	}
 	if !f.Alive() {
+		if err := checkVisible(f); err != nil {
+			return nil, err
+		}
 		return nil, yr.E("find the session", yr.InitConnection,
 			"the daemon of session %s (pid %d) is gone; `yr stop` clears what it left, `yr start --master` starts another",
 			f.SessionID, f.ClusterInfo.Daemon.PID)
@@ -160,10 +164,21 @@ func ClearStale(prefix string) {
 		if st, err := os.Lstat(filepath.Dir(path)); err != nil || !st.IsDir() {
 			continue // the link "latest"
 		}
-		if f, err := session.Load(path); err == nil && !f.Alive() {
+		if f, err := session.Load(path); err == nil && !f.Alive() && checkVisible(f) == nil {
 			clearDead(f)
 		}
 	}
+}
+
+// checkVisible fails if a session runs in another PID namespace, as when containers share /tmp. Its PIDs mean nothing
+// here, so only the lock of its data directory shows that it is alive.
+func checkVisible(f *session.File) error {
+	isForeign := f.PIDNamespace != "" && f.PIDNamespace != session.OwnPIDNamespace()
+	if isForeign && datadir.IsLocked(f.DataDir) {
+		return yr.E("find the session", yr.InitConnection,
+			"session %s runs in another PID namespace, such as another container's; run this command there", f.SessionID)
+	}
+	return nil
 }
 
 // clearDead ends what is left of a session whose parent died: a daemon that is

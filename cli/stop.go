@@ -32,6 +32,9 @@ func SkipHandover(f *session.File) error {
 func Stop(f *session.File, force bool, out *Output) error {
 	pid := f.ClusterInfo.Daemon.PID
 	if !f.Alive() {
+		if err := checkVisible(f); err != nil {
+			return err
+		}
 		clearDead(f)
 		out.Printf("session %s had ended already; its leftovers are cleared\n", f.SessionID)
 		return nil

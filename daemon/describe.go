@@ -31,6 +31,7 @@ func describe(p *session.Plan, restarts int, born time.Time) *session.File {
 		Version: p.Version, Node: s.NodeID,
 		Socket: p.Dir.Socket(), APISocket: p.Dir.APISocket(),
 		DataDir: s.DataDir, Temporary: p.Temporary, Dir: p.Dir,
+		PIDNamespace: session.OwnPIDNamespace(),
 	}
 	f.MasterInfo, f.TLS = info.Line(), s.TLS.Enabled
 	if p.Master {

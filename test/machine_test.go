@@ -51,6 +51,29 @@ func TestDataOutlivesTheTemporaryDirectory(t *testing.T) {
 	require.Contains(t, m.Must(harness.Homeless, "yr start --master 2>&1"), "warning: the data stays in /tmp/yr_sessions/data")
 }
 
+// Containers that share /tmp see each other's sessions, but not each other's processes.
+func TestASessionOfAnotherPIDNamespaceKeepsItsFiles(t *testing.T) {
+	t.Parallel()
+	const inContainer = "unshare --pid --fork --mount-proc "
+	m := harness.NewMachine(t)
+	m.Must(admin, "yr start --master")
+	require.Contains(t, m.Must(admin, "! "+inContainer+"yr stop 2>&1"), "runs in another PID namespace")
+	require.Contains(t, m.Must(admin, "! "+inContainer+"yr status 2>&1"), "runs in another PID namespace")
+	require.Contains(t, m.Must(admin, "! "+inContainer+"yr start --master 2>&1"), "belongs to a running daemon")
+	require.Contains(t, m.Must(admin, "yr status"), "ReadyAgentsCount: 1")
+
+	// This node ends with its namespace, and leaves its files.
+	m.Must(admin, "yr stop; "+inContainer+"yr start --master")
+	require.Contains(t, m.Must(admin, "yr stop"), "its leftovers are cleared")
+
+	m.Python(admin, `
+import subprocess
+yr.init()
+subprocess.run([*"`+inContainer+`".split(), sys.executable, "-c", "import yr; yr.init()"], check=True)
+assert yr.get(yr.invoke(lambda: 7).invoke()) == 7
+`)
+}
+
 func TestUsersOfOneMachineDoNotMeet(t *testing.T) {
 	t.Parallel()
 	m := harness.NewMachine(t)

@@ -126,6 +126,16 @@ func lock(dir string) (*os.File, error) {
 	return f, nil
 }
 
+// IsLocked reports whether a node holds the lock of a data directory.
+func IsLocked(dir string) bool {
+	f, err := os.Open(filepath.Join(dir, lockFile))
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	return errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB), unix.EWOULDBLOCK)
+}
+
 func exists(path string) bool {
 	_, err := os.Lstat(path)
 	return err == nil

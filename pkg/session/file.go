@@ -35,6 +35,9 @@ type File struct {
 	TLS        bool    `json:"tls,omitempty"` // HTTP over TCP is HTTPS
 	Dir        Dir     `json:"dir"`
 
+	// PIDNamespace is the namespace in which the file's PIDs are valid. Releases up to 0.2.0 leave it out.
+	PIDNamespace string `json:"pid_namespace,omitempty"`
+
 	FrontendURL  string `json:"frontend_url,omitempty"` // empty: that port is closed
 	PublicURL    string `json:"public_url,omitempty"`
 	DashboardURL string `json:"dashboard_url,omitempty"`
@@ -164,6 +167,12 @@ func Latest(prefix string) (*File, error) {
 // Alive reports whether the daemon's parent process still runs.
 func (f *File) Alive() bool {
 	return Started(f.ClusterInfo.Daemon.PID) == f.ClusterInfo.Daemon.Started && f.ClusterInfo.Daemon.Started != 0
+}
+
+// OwnPIDNamespace names the PID namespace of this process, or returns "" without /proc.
+func OwnPIDNamespace() string {
+	name, _ := os.Readlink("/proc/self/ns/pid")
+	return name
 }
 
 // ChildPID is the daemon proper, 0 if the file names none.
