@@ -10,6 +10,7 @@ import datetime
 import os
 import random
 import sys
+import threading
 import time
 from types import FrameType
 from typing import Any
@@ -28,14 +29,28 @@ _BUILTINS = {  # by the name of a function in C: the objects that have it, and i
 _FUNCTIONS = {("uuid", "uuid1"): _ID, ("uuid", "uuid4"): _ID, ("django.utils.timezone", "now"): _CLOCK}
 
 
-class _Watcher:
-    def __init__(self, attempt: Attempt) -> None:
+class _Watcher(threading.local):
+    """The profile function, with a state for each thread.
+
+    Its only instance is never freed. CPython 3.11 still calls a profile function that was removed during a
+    garbage collection, and holds no reference to it.
+    """
+
+    _attempt: Attempt | None = None
+    _left = 0  # events
+
+    def start(self, attempt: Attempt) -> None:
         self._attempt, self._left = attempt, _MAX_EVENTS
+        sys.setprofile(self)
+
+    def stop(self) -> None:
+        sys.setprofile(None)
+        self._attempt = None
 
     def __call__(self, frame: FrameType, event: str, called: Any) -> None:
         self._left -= 1
-        if self._left < 0 or not self._attempt._waking:
-            sys.setprofile(None)
+        if self._left < 0 or not (self._attempt and self._attempt._waking):
+            self.stop()
         elif event == "c_call" and (known := _BUILTINS.get(getattr(called, "__name__", ""))):
             if any(getattr(called, "__self__", None) is owner for owner in known[0]):
                 self._found(frame, called.__name__, known[1])
@@ -43,14 +58,17 @@ class _Watcher:
             self._found(frame.f_back, frame.f_code.co_name, replacement)
 
     def _found(self, caller: FrameType, name: str, replacement: str) -> None:
-        code = caller.f_code
-        if modules.is_own(code.co_filename) and attempts.current() is self._attempt:  # attempts may share a thread
+        code, attempt = caller.f_code, self._attempt
+        if attempt and modules.is_own(code.co_filename) and attempts.current() is attempt:  # they may share a thread
             faults.report(
-                self._attempt,
+                attempt,
                 f"UnrecordedValue: {code.co_name} calls {name}() outside of a step, at"
                 f" {os.path.basename(code.co_filename)}:{caller.f_lineno}, and gets another value each time that the"
                 f" task wakes. Use {replacement}, or move the call into a step.",
             )
+
+
+_watcher = _Watcher()
 
 
 def _replacement(frame: FrameType) -> str | None:
@@ -65,10 +83,10 @@ def watch(attempt: Attempt) -> None:
     if not attempt._waking or sys.getprofile() is not None:
         return
     if attempt._work.get("moved") or not (attempt._steps and attempt._steps.journal.was_replayed_before()):
-        sys.setprofile(_Watcher(attempt))
+        _watcher.start(attempt)
 
 
 def stop_watching(attempt: Attempt) -> None:
     """Undo ``watch``."""
-    if attempt._resumed and isinstance(sys.getprofile(), _Watcher):
-        sys.setprofile(None)
+    if attempt._resumed and sys.getprofile() is _watcher:
+        _watcher.stop()
