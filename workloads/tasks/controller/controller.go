@@ -91,9 +91,10 @@ func (c *Controller) run() {
 		case <-c.ctx.Done():
 			return
 		case f := <-c.inbox:
+			queued := len(c.inbox) // counted first, so that no request gets a time before its arrival
 			c.now = tasks.TimeOf(c.opt.Now())
 			f()
-			for range len(c.inbox) {
+			for range queued {
 				c.store.reserve()
 				(<-c.inbox)()
 			}
