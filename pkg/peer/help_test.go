@@ -120,6 +120,9 @@ func (n *node) Met(l *Link, fresh bool) {
 	if fresh {
 		n.got[l.Node()] = nil
 	}
+	if fresh && n.onMet == nil {
+		l.Begin() // before a test can see the link, which drops frames until then
+	}
 	n.changed.Broadcast()
 	onMet := n.onMet
 	n.mu.Unlock()
