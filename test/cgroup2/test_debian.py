@@ -8,7 +8,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from container_lab import Registry, busybox_layer, python_layer, until
+from container_lab import Registry, busybox_layer, find, python_layer, until
 
 pytestmark = pytest.mark.skipif(Path(__file__).parent != Path("/opt/test"), reason="type `make test-cgroup2`")
 START = "yr start --master --host 127.0.0.1"
@@ -98,7 +98,7 @@ def test_from_a_login(user, parent):
         assert run("pgrep", "-fx", "sleep 999") == job
     finally:
         login(user, "yr stop")
-    until(lambda: not list(Path("/sys/fs/cgroup").rglob("*-node.scope")))
+    until(lambda: not list(find(Path("/sys/fs/cgroup"), "*-node.scope")))
 
 
 def test_without_systemd():

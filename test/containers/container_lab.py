@@ -16,7 +16,7 @@ import tarfile
 import threading
 import time
 import urllib.request
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any, Callable
@@ -42,6 +42,13 @@ def until(condition: Callable[[], Any]) -> Any:
         assert time.monotonic() < deadline, "the condition never held"
         time.sleep(0.05)
     return value
+
+
+def find(root: Path, pattern: str) -> Iterator[Path]:
+    """Like ``root.rglob``, which fails if a node removes a directory meanwhile."""
+    for parent, directories, files in os.walk(root):
+        paths = (Path(parent, name) for name in (*directories, *files))
+        yield from (path for path in paths if path.match(pattern))
 
 
 def sh(sandbox: Any, command: str) -> str:
@@ -195,7 +202,7 @@ class Node:
         options = [f"-svalues.{key}={json.dumps(value)}" for key, value in values.items()]
         options += ["--token", TOKEN, *(["--join", join.ip] if join else ["--master"])]
         output(*before, binary, "--log-dir-prefix", home, "start", *options)
-        self.socket = str(next(home.rglob("yr.sock")))
+        self.socket = str(next(find(home, "yr.sock")))
 
     def yr(self, *args: Any) -> str:
         """Run a command of yr."""
@@ -219,11 +226,11 @@ class Node:
     def cgroups(self) -> list[Path]:
         """List the cgroups of the node's workers."""
         node = f"{self.data} {self.data.stat().st_dev} {self.data.stat().st_ino}".encode()
-        return list(Path("/sys/fs/cgroup").rglob(f"yr-{hashlib.sha256(node).hexdigest()[:12]}-" + "?" * 20))
+        return list(find(Path("/sys/fs/cgroup"), f"yr-{hashlib.sha256(node).hexdigest()[:12]}-" + "?" * 20))
 
     def worker(self) -> int:
         """Return the pid of a running worker."""
-        return int(json.loads(next(self.home.rglob("workers/*.json")).read_text())["pid"])
+        return int(json.loads(next(find(self.home, "workers/*.json")).read_text())["pid"])
 
     def daemon(self) -> int:
         """Return the pid of the daemon, as the parent of a running worker."""

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 import yr
-from container_lab import HOST, busybox_layer, fetch, files_layer, java_layer, programs_layer, python_layer, until
+from container_lab import HOST, busybox_layer, fetch, files_layer, find, java_layer, programs_layer, python_layer, until
 from yr_sandbox import Sandbox
 
 DEBS = Path(__file__).parents[2] / "build" / "debs"  # scripts/setup.sh unpacks Debian's packages there
@@ -91,7 +91,7 @@ def test_a_function_has_the_images_user_and_its_node_at_loopback(node, registry,
 
     user, worker = run(look)
     assert (user, yr.kv_read(runtime)) == (1000, b"mine")
-    until(lambda: "first\nsecond\n" in next(node.home.rglob(f"runtime-{worker}.out")).read_text())
+    until(lambda: "first\nsecond\n" in next(find(node.home, f"runtime-{worker}.out")).read_text())
     assert run(lambda: (os.getuid(), os.environ["HOME"]), user="root") == (0, "/root")
     with pytest.raises(Exception, match='cannot run as the user "absent"'):
         run(lambda: 1, user="absent")

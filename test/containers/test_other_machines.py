@@ -16,7 +16,19 @@ import cloudpickle
 import msgpack
 import pytest
 import yr
-from container_lab import BINARY, HOST, Node, busybox_layer, fetch, output, packages_layer, python_layer, sh, until
+from container_lab import (
+    BINARY,
+    HOST,
+    Node,
+    busybox_layer,
+    fetch,
+    find,
+    output,
+    packages_layer,
+    python_layer,
+    sh,
+    until,
+)
 from yr_sandbox import NetworkPolicy, Sandbox
 
 pytestmark = pytest.mark.long
@@ -80,15 +92,15 @@ def test_an_ordinary_user(start, busybox):
     node = start(accounts(f"ada:{FIRST_ID}:65536\n"), user=AS_ADA)
     assert "runc ran a container with a network" in node.container_findings()
     node.yr("images", "pull", "127.0.0.1:1/test:busybox")
-    assert [file.stat().st_uid for file in node.data.rglob("busybox")] == [FIRST_ID]
+    assert [file.stat().st_uid for file in find(node.data, "busybox")] == [FIRST_ID]
     node.yr("images", "remove", "127.0.0.1:1/test:busybox")
-    assert not list(node.data.rglob("busybox"))
+    assert not list(find(node.data, "busybox"))
     with Sandbox(memory=256, network=NetworkPolicy.block()) as box:
         assert "gVisor" in box.commands.run("dmesg").stdout
     with Sandbox(runtime="runc", memory=128) as box:
         run = box.commands.run
         assert run("rm -r /tmp && mkdir -m 700 /tmp && touch /tmp/mark && chown -R 65534 /tmp").exit_code == 0
-        assert [file.stat().st_uid for file in node.data.rglob("mark")] == [FIRST_ID + 65534]
+        assert [file.stat().st_uid for file in find(node.data, "mark")] == [FIRST_ID + 65534]
         assert "401" in run(f"wget -O- http://{IP}:8888/api/jobs/").stderr, "it is not the node's user"
         assert run("dd if=/dev/zero of=/dev/null bs=200M count=1").exit_code == 137
 
@@ -145,7 +157,7 @@ def test_a_job_and_its_log_survive_a_crash(start, busybox):
     node.crash()
     output("nsenter", "--user", "--mount", "--target", worker, "/bin/touch", "/go")
     until(lambda: "before\nafter\n" in node.yr("job", "logs", "long"))
-    until(lambda: any("before\nafter\n" in log.read_text() for log in node.home.rglob("runtime-*.out")))
+    until(lambda: any("before\nafter\n" in log.read_text() for log in find(node.home, "runtime-*.out")))
 
 
 def test_the_error_and_the_doctor_name_the_missing_command(start):
