@@ -115,6 +115,8 @@ type Names[W any] struct {
 	OnFree func(*Name[W])
 	// OnLast is told of each name that has lost all references but one. It must not change the table.
 	OnLast func(*Name[W])
+	// OnLeftDisk is told of each spot that no value refers to any more. It must not call the table.
+	OnLeftDisk func(Spot)
 
 	names   idmap.Map[Name[W]]
 	holders map[yr.ID]*Holder[W]
@@ -312,6 +314,7 @@ func (t *Names[W]) sweep() {
 		n := t.dead[len(t.dead)-1]
 		t.dead = t.dead[:len(t.dead)-1]
 		t.uncontain(n.Contains)
+		t.leaveDisk(n)
 		if t.OnFree != nil {
 			t.OnFree(n)
 		}

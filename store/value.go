@@ -56,9 +56,12 @@ func (v *Value) Size() uint64 {
 	return uint64(len(v.Bytes))
 }
 
+// OnDisk reports whether this node's disk has the bytes. They may be in memory too.
+func (v *Value) OnDisk() bool { return v.Source != nil && v.Source.Node == "" }
+
 // Move replaces the value of a Ready name by the same bytes somewhere else, or by
-// the Error that says that they are lost. The caller owns what the old value stood
-// for (a place, a spot), and takes it back. The objects inside stay.
+// the Error that says that they are lost. The caller frees the old value's place in
+// memory, and OnLeftDisk its spot. The objects inside stay.
 func (t *Names[W]) Move(n *Name[W], v Value) error {
 	op := "move object " + n.ID.String()
 	switch {
@@ -70,6 +73,9 @@ func (t *Names[W]) Move(n *Name[W], v Value) error {
 		return yr.E(op, yr.ParamInvalid, "it has %d bytes and would have %d", n.Size(), v.Size())
 	}
 	t.unbecome(n)
+	if v.Source != n.Value.Source {
+		t.leaveDisk(n)
+	}
 	t.become(n, v)
 	return nil
 }
@@ -81,12 +87,20 @@ func (t *Names[W]) Unset(n *Name[W]) error {
 		return yr.E("unset object "+n.ID.String(), yr.ParamInvalid, "it is %s and %s; only a value that is away can be lost", n.State, n.Value.Kind)
 	}
 	t.unbecome(n)
+	t.leaveDisk(n)
 	n.Value, n.State = Value{}, Pending
 	t.stats.Pending++
 	inside := n.Contains
 	n.Contains = nil
 	t.uncontain(inside)
 	return nil
+}
+
+// leaveDisk reports the spot of a value that is about to be replaced or freed.
+func (t *Names[W]) leaveDisk(n *Name[W]) {
+	if n.Value.OnDisk() && t.OnLeftDisk != nil {
+		t.OnLeftDisk(n.Value.Source.Spot)
+	}
 }
 
 // become gives n a value and counts it.

@@ -273,10 +273,11 @@ func (t *Table) Unset(o *Object) bool {
 	return err == nil
 }
 
-// lose gives an error to an object whose value is gone, unless it can be reconstructed or there is a local copy.
+// lose gives an error to an object whose value is gone, unless it can be reconstructed or this node has its bytes, in
+// memory or on disk.
 func (t *Table) lose(id yr.ID, cause error) {
 	o := t.Get(id)
-	if o == nil || t.calls.Reconstruct(o, cause) {
+	if o == nil || o.Value.OnDisk() || t.calls.Reconstruct(o, cause) {
 		return
 	}
 	t.Hold(o)

@@ -193,7 +193,7 @@ func (t *Table) Bytes(ctx context.Context, id yr.ID) (f *os.File, offset, length
 // no file for any other object, or if the bytes are damaged, which restoring them then reports.
 func (t *Table) openSpilled(ctx context.Context, id yr.ID) (f *os.File, spot store.Spot, release func()) {
 	t.loop.Do(func() {
-		if o := t.Get(id); o != nil && o.State == store.Ready && o.Value.Kind == store.Away && sourceNode(o) == "" {
+		if o := t.Get(id); o != nil && o.Value.Kind == store.Away && o.Value.OnDisk() {
 			spot = o.Value.Source.Spot
 			release = t.opt.Disk.Pin(spot)
 		}

@@ -167,7 +167,6 @@ func (m *Memory[W]) shed() bool {
 		}
 		if m.names.Move(e.n, store.Value{Kind: store.Shared, Place: e.n.Value.Place}) == nil {
 			m.Placed(e.n)
-			m.disk.Delete(source.Spot)
 			shed += source.Size
 		}
 	}

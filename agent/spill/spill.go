@@ -126,6 +126,9 @@ type Stats struct {
 // New returns a Memory for the objects of names. disk may be nil.
 func New[W any](names *store.Names[W], host Host[W], disk Disk) *Memory[W] {
 	m := &Memory[W]{host: host, disk: disk, names: names, in: make(map[*store.Name[W]]*resident[W])}
+	if disk != nil {
+		names.OnLeftDisk = disk.Delete
+	}
 	m.evictions.rounds = make(map[uint64]*round[W])
 	m.pins.calls = make(map[Call]pinnedCall)
 	m.pins.objects = make(map[yr.ID]int)
@@ -205,9 +208,6 @@ func (m *Memory[W]) freed(n *store.Name[W]) {
 		if e.move != nil {
 			m.stay(e.move)
 		}
-	}
-	if source := n.Value.Source; source != nil && source.Node == "" && m.disk != nil {
-		m.disk.Delete(source.Spot)
 	}
 }
 

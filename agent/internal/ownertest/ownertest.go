@@ -101,6 +101,8 @@ type Node struct {
 	Started  []launch.Spec
 	Killed   []yr.ID
 	Weighted []yr.ID
+	Memory   *store.Store
+	Disk     *store.Disk // nil without WithDisk
 
 	t testing.TB
 }
@@ -113,23 +115,42 @@ func (launcher) Warm(string, string, map[string]string) {}
 func (l launcher) ApplyWeight(id yr.ID)                 { l.n.Weighted = append(l.n.Weighted, id) }
 func (launcher) Knows(string) error                     { return nil }
 
+// noKeys is a data system without keys.
+type noKeys struct{}
+
+func (noKeys) Evict(uint64)                  {}
+func (noKeys) Trim()                         {}
+func (noKeys) ReportUsers(map[string]uint64) {}
+func (noKeys) Post(f func())                 { f() }
+func (noKeys) Whole(f func())                { f() }
+
+// WithDisk is an option of New that lets the node spill objects.
+func WithDisk(n *Node) {
+	n.Disk = store.NewDisk(store.DiskOptions{Dir: n.t.TempDir(), Capacity: 64 << 20, Log: zerolog.Nop()})
+	require.NoError(n.t, n.Disk.Open(n.t.Context()))
+	n.t.Cleanup(func() { require.NoError(n.t, n.Disk.Close(context.Background())) })
+}
+
 // New returns a node with one job, whose workers need no resources.
-func New(t testing.TB) *Node {
-	n := &Node{t: t, Link: &Cluster{}}
+func New(t testing.TB, options ...func(*Node)) *Node {
 	memory := store.New(store.Options{Capacity: 4 << 20, Log: zerolog.Nop()})
 	require.NoError(t, memory.Open(t.Context()))
+	n := &Node{t: t, Link: &Cluster{}, Memory: memory}
+	for _, option := range options {
+		option(n)
+	}
 	n.Loop = loop.New(loop.Options{Node: "own", Tag: yr.Tag([]byte("own")), Log: zerolog.Nop(), BeforeUnlock: func() { n.Capacity.Schedule(n.Workers.Schedule) }})
 	n.Peers = peers.New(n.Loop, peers.Options{Cluster: n.Link, Linked: func(yr.Node, peers.Link) {}, Lost: func(loss *peers.Loss) {
 		n.Workers.PeerLost(loss)
 		n.Calls.PeerLost(loss)
 		n.Objects.PeerLost(loss)
 	}})
-	n.Objects = objects.New(n.Loop, n.Peers, objects.Options{Store: memory, Cluster: n.Link})
+	n.Objects = objects.New(n.Loop, n.Peers, objects.Options{Store: memory, Disk: n.Disk, Cluster: n.Link})
 	n.Objects.KeyValues(nil)
 	n.Capacity = capacity.New(n.Loop, n.Peers, capacity.Options{Resources: yr.Resources{}})
 	n.Jobs = jobs.New(n.Loop, n.Peers, n.Objects, nil)
 	n.Calls = calls.New(n.Loop, n.Peers, n.Objects, nil, nil)
-	n.Objects.Attach(n.Calls, nil)
+	n.Objects.Attach(n.Calls, noKeys{})
 	n.Launcher, n.MaxWorkers = launcher{n}, 100
 	n.Workers = workers.New(n.Loop, n.Options)
 	n.Do(func() { n.Job = n.Jobs.Ensure(&wirepb.Hello{}) })
