@@ -13,6 +13,7 @@ import pytest
 import yr
 from node import TIMEOUT, until
 from yr import tasks
+from yr._tasks import attempt, sequencer
 
 pytestmark = pytest.mark.usefixtures("node")
 
@@ -292,3 +293,17 @@ def test_worker_concurrency_is_checked():
         yr.task(worker_concurrency=2)(os.getpid)
     with pytest.raises(ValueError, match="crashes of at least 1"):
         yr.task(worker_concurrency=2, crashes=0)(on_a_lock).start()
+
+
+@both
+def test_an_error_between_two_decisions_fails_the_attempt(task):
+    async def body():
+        def fail(_):
+            raise MemoryError("no record")
+
+        await echo(1)
+        sequencer.of(attempt.current())._decide_by_time = fail
+        await asyncio.sleep(0.01)
+
+    with pytest.raises(tasks.Failed, match=r"could not continue the attempt: MemoryError\('no record'\)"):
+        task.start(body).result(TIMEOUT)

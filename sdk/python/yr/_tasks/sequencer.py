@@ -409,8 +409,13 @@ class Sequencer:
             nondeterminism.stop_watching(self.attempt)
             if self._unwind():
                 return
-            if self._replay_next(steps) if steps.journal.history else self._decide_next(steps):
-                self.wake()
+            try:
+                if self._replay_next(steps) if steps.journal.history else self._decide_next(steps):
+                    self.wake()
+            except Exception as error:
+                self.attempt._fault = self.attempt._fault or f"yr could not continue the attempt: {error!r}"
+                self._unwind()  # or the task would wait forever for the decision
+                raise  # the loop logs the traceback
             nondeterminism.watch(self.attempt)
 
     def _is_busy(self) -> bool:
