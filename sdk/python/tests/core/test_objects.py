@@ -9,7 +9,7 @@ import pickle
 import threading
 
 import pytest
-from yr._core import control, memory, references, serialization, shm, wire
+from yr._core import connection, control, memory, references, serialization, shm, wire
 from yr._core.memfd import memfd
 from yr._core.runtime import Code
 from yr._core.serialization import Serialized
@@ -110,6 +110,15 @@ def test_a_full_store_is_an_error_of_the_caller(runtime, agent, monkeypatch):
 def test_a_session_that_ends_while_a_slab_is_mapped_is_not_a_full_store(runtime, agent, monkeypatch):
     monkeypatch.setattr(agent, "_map", lambda sock, body: runtime.session.give_up("the node has stopped"))
     with pytest.raises(YRRuntimeError, match=r"code: 3002.*the node has stopped"):
+        runtime.put(b"x" * 100_000)
+
+
+@pytest.mark.parametrize("respond", [lambda sock: sock.close(), lambda sock: sock.recv(1)], ids=["closes", "is silent"])
+def test_a_daemon_that_sends_no_descriptor_is_not_a_full_store(runtime, agent, monkeypatch, respond):
+    monkeypatch.setattr(shm, "MAP_PATIENCE", 0.1)
+    monkeypatch.setattr(connection, "CONNECT_TIMEOUT", 0.1)
+    monkeypatch.setattr(agent, "_map", lambda sock, body: respond(sock))
+    with pytest.raises(YRRuntimeError, match=r"code: 3002.*the yr daemon did not answer"):
         runtime.put(b"x" * 100_000)
 
 

@@ -41,6 +41,8 @@ class StoreError(Exception):
 
 
 _UNMAPPED = (OSError, StoreError, FrameError)
+# The errors of a request to a daemon that is stopping, paused or gone.
+_UNANSWERED = (FrameError, ConnectionError, FileNotFoundError, BlockingIOError, socket.timeout)
 
 
 def _unmapped(e: Exception) -> Exception:
@@ -288,7 +290,11 @@ class Memory:
                 foreign = isinstance(e, OSError) and not ours(e)
                 if self._session.dead and not foreign:
                     raise StoreError(9000 if self._session.closed else 3002, self._session.dead) from None
-                if foreign or time.monotonic() > end:
+                is_late = time.monotonic() > end
+                if is_late and not foreign and isinstance(e, _UNANSWERED):
+                    text = f"the yr daemon did not answer within {MAP_PATIENCE:.0f} s ({e}); see `yr status`"
+                    raise StoreError(3002, text) from None
+                if is_late or foreign:
                     raise
                 time.sleep(MAP_STEP)
 
