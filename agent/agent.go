@@ -233,15 +233,15 @@ func (a *Agent) Open(ctx context.Context) error {
 
 // Close ends all sessions and workers. ctx bounds the time for shutdown hooks.
 func (a *Agent) Close(ctx context.Context) error {
-	a.mu.Lock()
-	a.closed = true
-	a.mu.Unlock()
 	if a.end != nil {
 		a.end()
 	}
-	_ = a.opt.Listener.SetDeadline(time.Now()) // the socket itself belongs to the parent
+	// Connections are accepted until the router has closed, because a shutdown hook needs one to map shared memory.
+	// The router refuses new sessions meanwhile.
 	err := a.router.Close(ctx)
 	a.mu.Lock()
+	a.closed = true
+	_ = a.opt.Listener.SetDeadline(time.Now()) // the socket itself belongs to the parent
 	for c := range a.conns {
 		c.Last(nil) // why it ends may still be on its way
 	}

@@ -188,3 +188,30 @@ def test_a_worker_of_another_program(binary, place, how, tmp_path_factory, monke
         driver.kill()
         driver.communicate()
         subprocess.run(stop, timeout=30, capture_output=True)
+
+
+@yr.instance
+class Saver:
+    def prepare(self, place):
+        self.place = Path(place)
+
+    def __yr_shutdown__(self, grace_period_second):
+        yr.kv_write("saved", b"x" * 1_000_000)
+        (self.place / "saved").write_bytes(yr.kv_read("saved"))
+
+
+def test_a_shutdown_hook_can_use_shared_memory_while_its_node_stops(binary, place, tmp_path_factory, monkeypatch):
+    for variable in [v for v in os.environ if v.startswith("YR_")]:
+        monkeypatch.delenv(variable)
+    prefix = tmp_path_factory.mktemp("yr")
+    start = [binary, "start", "--master", "--temporary", "--owner-pid", str(os.getpid()), "--log-dir-prefix", prefix]
+    subprocess.run([*start, "-s", 'values.host_ip="127.0.0.1"'], check=True, timeout=30, capture_output=True)
+    monkeypatch.setenv("YR_MASTER_INFO_PATH", str(prefix / "yr_current_master_info"))
+    try:
+        yr.init()
+        saver = Saver.invoke()
+        yr.get(saver.prepare.invoke(place))
+    finally:
+        subprocess.run([binary, "stop", "--log-dir-prefix", prefix], check=True, timeout=60, capture_output=True)
+        yr.finalize()
+    assert (Path(place) / "saved").read_bytes() == b"x" * 1_000_000
