@@ -53,18 +53,24 @@ func (p *Planner) fallBack(last *yr.SlotMap, s *step, slot int) {
 	}
 }
 
-// updateFallback notes which complete copy of a slot, if any, the next map gives up.
-func (p *Planner) updateFallback(last, next *yr.SlotMap, slot int) {
+// fallbackIn returns the complete copy of a slot, if any, that the next map has given up.
+func (p *Planner) fallbackIn(last, next *yr.SlotMap, slot int) fallback {
 	hasOneCopy := next.Home[slot] != yr.NoNode && next.SecondCopy(slot) == yr.NoNode
 	if last == nil || p.Confirmed == nil || !hasOneCopy || next.Born[slot] != last.Born[slot] {
-		p.fallbacks[slot] = fallback{}
-		return
+		return fallback{}
 	}
 	dropped := last.SecondCopy(slot)
 	if next.Home[slot] != last.Home[slot] {
 		dropped = last.Home[slot]
 	}
 	if n := last.At(dropped); n != nil {
-		p.fallbacks[slot] = fallback{n.ID, n.Incarnation, next.Version}
+		return fallback{n.ID, n.Incarnation, next.Version}
 	}
+	return p.fallbacks[slot]
+}
+
+// replicaIsFallback reports whether the slot may still have to return to its replica, because its home has not confirmed.
+func (p *Planner) replicaIsFallback(last, next *yr.SlotMap, slot int) bool {
+	f, replica := p.fallbackIn(last, next, slot), next.At(next.Replica[slot])
+	return replica != nil && replica.ID == f.node && p.Confirmed[next.At(next.Home[slot]).ID] < f.since
 }

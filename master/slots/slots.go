@@ -81,12 +81,14 @@ func (p *Planner) Next(m *yr.SlotMap, version uint64, living []yr.SlotNode, repo
 	p.rank(s.Nodes)
 	s.left = max(Moving, MovingEach*len(living)) - s.unsettled()
 	for slot := range s.Home {
-		if s.stalled[slot] && s.Sync[slot] == yr.SlotInSync {
+		switch {
+		case s.stalled[slot] && s.Sync[slot] == yr.SlotInSync:
 			s.replaceReplica(slot, p.substitute(slot, s.Home[slot], s.Replica[slot]))
-		} else {
+		case p.replicaIsFallback(m, s.SlotMap, slot): // it would delete its copy if it were replaced
+		default:
 			s.move(slot, p.home[slot], p.replica[slot])
 		}
-		p.updateFallback(m, s.SlotMap, slot)
+		p.fallbacks[slot] = p.fallbackIn(m, s.SlotMap, slot)
 	}
 	return s.SlotMap, s.changed
 }

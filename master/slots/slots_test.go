@@ -327,3 +327,26 @@ func TestNodesOfTheFirstVersionGetNoStandby(t *testing.T) {
 		require.Nil(t, h.m.At(h.m.Standby(slot)))
 	}
 }
+
+// The slots of a restarted node go to their other node, which is already dead. Some of them were on their way to a new node.
+func TestARestartedNodeKeepsItsCopyWhileSlotsMoveToANewNode(t *testing.T) {
+	for maps := range 4 {
+		h := &history{t: t, Planner: slots.Planner{Confirmed: map[yr.Node]uint64{}}}
+		h.join("a", "b")
+		h.settle()
+		born := h.m.Born
+		h.join("new")
+		h.step()
+		for range maps {
+			h.sync()
+			h.step()
+		}
+		h.change("a", func(n *yr.SlotNode) { n.Incarnation++ })
+		h.step()
+		h.step()
+		h.die("b")
+		h.step()
+		h.settle()
+		require.True(t, born == h.m.Born, "a slot began from nothing after %d maps", maps)
+	}
+}
