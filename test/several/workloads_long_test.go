@@ -177,6 +177,30 @@ func TestLongAnAttemptEndsBeforeTheNextBeginsWhenItsDaemonStandsStill(t *testing
 	require.Equal(t, "2", task.end(c.Nodes[0]))
 }
 
+const leaveIdleWorker = `
+@yr.task(resources={"b": 1})
+def pid():
+    return os.getpid()
+
+yr.init()
+print(pid.start().result())
+`
+
+// The daemon may hold work for that worker, and would deliver it after the attempt has been repeated elsewhere.
+func TestLongAnIdleTaskWorkerEndsWhenItsDaemonStandsStill(t *testing.T) {
+	t.Parallel()
+	c := harness.StartComputer(t, 1, 1)
+	stat := filepath.Join("/proc", strings.TrimSpace(c.Nodes[0].Run(leaveIdleWorker)), "stat")
+	require.FileExists(t, stat)
+	daemon := c.Nodes[1].Child()
+	require.NoError(t, syscall.Kill(daemon, syscall.SIGSTOP))
+	defer syscall.Kill(daemon, syscall.SIGCONT)
+	harness.Eventually(t, "the end of the worker", func() (bool, string) {
+		state, err := os.ReadFile(stat)
+		return err != nil || strings.Contains(string(state), ") Z "), string(state)
+	})
+}
+
 // YR_FAULTS (1000) happen, ten to a load. The load's own node is spared.
 func TestWorkloadsUnderFaults(t *testing.T) {
 	onlyLong(t)

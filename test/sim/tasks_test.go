@@ -94,7 +94,9 @@ type taskHost struct {
 }
 
 func newTaskHost(w *worker, args arguments) *taskHost {
-	return &taskHost{worker: w, client: newClient(w.process), queue: argument[tasks.Function](args, 0).Queue, key: argument[string](args, 2)}
+	h := &taskHost{worker: w, client: newClient(w.process), queue: argument[tasks.Function](args, 0).Queue, key: argument[string](args, 2)}
+	go h.watchDaemon()
+	return h
 }
 
 func (h *taskHost) call(method string, args arguments) any {
@@ -127,7 +129,6 @@ func (h *taskHost) attempt(work controller.Work, news []controller.Update, waiti
 		release()
 		done()
 	}()
-	go h.watchDaemon(running)
 	for wait := 50 * time.Millisecond; sleep(running, wait); wait = 500 * time.Millisecond {
 		for _, back := range waiting {
 			news = append(news, controller.Update{ID: back.ID, Unstarted: true})
@@ -151,9 +152,9 @@ func (h *taskHost) report(news []controller.Update) {
 	}
 }
 
-// watchDaemon ends the worker if its daemon does not answer while an attempt runs.
-func (h *taskHost) watchDaemon(running context.Context) {
-	for sleep(running, 500*time.Millisecond) {
+// watchDaemon ends the worker if its daemon does not answer.
+func (h *taskHost) watchDaemon() {
+	for sleep(h.ctx, 500*time.Millisecond) {
 		ctx, cancel := context.WithTimeout(h.ctx, pool.HeartbeatTimeout)
 		for h.client.request(ctx, h.node, http.MethodGet, httpapi.TasksPath+"/pulse", nil, nil) != nil {
 			if !sleep(ctx, 100*time.Millisecond) {

@@ -189,11 +189,14 @@ class Host(Worker):
                 self._report()
 
     def _heartbeat_loop(self) -> None:
-        """Exit if the daemon stops responding during an attempt, because the attempt will be retried elsewhere."""
+        """Exit if the daemon stops responding, because the worker's attempts will be retried elsewhere.
+
+        An idle worker exits too: a paused daemon may hold work for it, and would deliver that after the retry.
+        """
         timeout = _HEARTBEAT_TIMEOUT
         while True:
             time.sleep(_REPORT_INTERVAL)
-            if self.attempt or (self._shared and self._shared.running):
+            if timeout or self.attempt or (self._shared and self._shared.running):
                 try:
                     timeout = client.heartbeat(timeout or client.RETRY_TIMEOUT)
                 except Away:
