@@ -93,7 +93,7 @@ func (n *Node) searchCopies(list []Stray, giveUp func(at yr.Slot, key []byte, r 
 		lost, conclusive := uint64(0), !result.timedOut && n.authority() && n.seats.life == life
 		for _, v := range list {
 			at := yr.SlotOf("", v.Key)
-			if !conclusive || !n.slots[at].open {
+			if !conclusive || !n.slots[at].open || n.ownerMayHave(v.Object, result) {
 				n.slots[at].audited = 0
 			} else if r, ok := n.lookup(at, v.Key); ok && r.Object == v.Object && n.needsCopy(&r) {
 				if r.Flags&missing == 0 {
@@ -106,6 +106,13 @@ func (n *Node) searchCopies(list []Stray, giveUp func(at yr.Slot, key []byte, r 
 		n.announceLostValues(lost)
 		done()
 	})
+}
+
+// ownerMayHave reports whether the node that made an object is a member, and has not said that the object is gone.
+// It may have returned during the search, and then it was not asked.
+func (n *Node) ownerMayHave(object yr.ID, result *searchResult) bool {
+	owner := n.seats.tags[object.Tag()]
+	return n.values != nil && owner != nil && !owner.dead && !result.absent[object]
 }
 
 // search sends each node its list.
@@ -235,8 +242,8 @@ func (n *Node) auditStep() {
 	n.search(byOwner, func(result *searchResult) {
 		var gone []Stray
 		for _, v := range suspects {
-			switch owner := n.seats.tags[v.Object.Tag()]; {
-			case result.absent[v.Object] || owner == nil || owner.dead:
+			switch {
+			case !n.ownerMayHave(v.Object, result):
 				gone = append(gone, v)
 			case result.timedOut:
 				n.slots[yr.SlotOf("", v.Key)].audited = 0

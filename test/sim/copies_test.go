@@ -165,6 +165,19 @@ func TestValuesReturnWithANodeThatWasPaused(t *testing.T) {
 	})
 }
 
+// A paused node delays the search that the readers cause, and the writer joins again meanwhile.
+func TestValuesAreKeptIfTheirNodeReturnsDuringTheSearchForCopies(t *testing.T) {
+	scenario(t, 1, 3, func(t *testing.T, l *load) {
+		writer, slow := l.all()[1], l.all()[2]
+		writeLargeValues(t.Context(), writer)
+		time.Sleep(3 * time.Second)
+		time.AfterFunc(6*time.Second, pause(l, writer, nil))
+		time.Sleep(4 * time.Second)
+		time.AfterFunc(3*time.Second, pause(l, slow, nil))
+		readLargeValues(t.Context(), l.founder)
+	})
+}
+
 func TestLostSlotsAreReported(t *testing.T) {
 	for name, fail := range map[string]func(*node){"power_loss": (*node).powerOff, "quick_restart": powerCycle} {
 		t.Run(name, func(t *testing.T) {
