@@ -3,6 +3,7 @@ package peer
 import (
 	"errors"
 	"io"
+	"slices"
 	"sync"
 	"testing"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/wire"
+	"yr/pkg/yr"
 )
 
 // A peer that knows the token and breaks the protocol harms its own link only.
@@ -24,8 +26,8 @@ func TestHostilePeersOnALink(t *testing.T) {
 		{"the same behind a good frame", append(wire.AppendBytes(nil, testFrame, 0, 0, []byte("good")), ping(3)...)},
 	} {
 		t.Run(row.name, func(t *testing.T) {
-			b := start(t, "b")
-			evil := start(t, "a")
+			b := startWithoutTimeouts(t, "b")
+			evil := startWithoutTimeouts(t, "a")
 			eb, _ := join(evil, b)
 			eventually(t, "connected", func() bool { return eb.View().Sending })
 			eb.mu.Lock()
@@ -43,21 +45,35 @@ func TestHostilePeersOnALink(t *testing.T) {
 }
 
 func TestAPeerThatConfirmsWhatWasNeverSent(t *testing.T) {
-	b := start(t, "b")
-	evil := start(t, "a")
-	_, be := join(evil, b)
-	eventually(t, "connected", func() bool { return be.View().Sending })
-	eb := evil.met("b", 1)
-	say(be, "the handshake is over") // The socket changes until then.
-	evil.expect("b", "the handshake is over")
-	eventually(t, "acknowledged", func() bool { return be.View().Unacknowledged == 0 })
-	eb.mu.Lock()
-	in := eb.in
-	eb.mu.Unlock()
-	_, err := in.sock.write([]byte{1, 0, 0, 0, 0, 0, 0, 1})
-	require.NoError(t, err)
-	b.met("a", 2)
-	evil.met("b", 2)
+	impossible := le.AppendUint64(nil, 1<<56)
+	for name, acks := range map[string][]byte{
+		"alone":              impossible,
+		"before a valid one": slices.Concat(impossible, make([]byte, ackLen)),
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := startWithoutTimeouts(t, "b")
+			evil := startWithoutTimeouts(t, "a")
+			eb, be := join(evil, b)
+			say(be, "the handshake is over") // The socket changes until then.
+			evil.expect("b", "the handshake is over")
+			eventually(t, "acknowledged", func() bool { return be.View().Unacknowledged == 0 })
+			eb.mu.Lock()
+			in := eb.in
+			eb.mu.Unlock()
+			_, err := in.sock.write(acks)
+			require.NoError(t, err)
+			b.met("a", 2)
+			evil.met("b", 2)
+		})
+	}
+}
+
+// startWithoutTimeouts runs a node that keeps its connections on a busy machine, for tests that write to one of them.
+func startWithoutTimeouts(t *testing.T, id yr.Node) *node {
+	n := prepare(t, id)
+	n.pace.silence, n.pace.handshake, n.pace.dial = patience, patience, patience
+	n.open()
+	return n
 }
 
 // gather is a Handler that keeps the frames of a link.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -158,7 +159,7 @@ func (l *Link) readAcks(out *outbound) error {
 			l.heard.Store(now)
 			have += n
 			if whole := have - have%ackLen; whole > 0 {
-				if err := l.acknowledged(out, le.Uint64(buf[whole-ackLen:])); err != nil {
+				if err := l.acknowledged(out, highestAck(buf[:whole])); err != nil {
 					return err
 				}
 				have = copy(buf, buf[whole:have])
@@ -168,6 +169,14 @@ func (l *Link) readAcks(out *outbound) error {
 			return err
 		}
 	}
+}
+
+// highestAck returns the highest of several acknowledgements, so that a valid one cannot hide an impossible one.
+func highestAck(acks []byte) (highest uint64) {
+	for ack := range slices.Chunk(acks, ackLen) {
+		highest = max(highest, le.Uint64(ack))
+	}
+	return highest
 }
 
 func (l *Link) acknowledged(out *outbound, upTo uint64) error {
