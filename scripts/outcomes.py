@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import json
 import re
+import textwrap
 from collections import Counter, defaultdict
 from dataclasses import dataclass, field
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 SHOWN = 80  # lines of a failure
+SUMMARY_WIDTH = 500  # characters for one failed test at the end of a run
 NO_REASON = "no reason given"
 
 
@@ -22,6 +24,7 @@ class Outcome:
     skips: Counter[str] = field(default_factory=Counter)  # skipped tests by reason
     log: str = ""
     failure: list[str] = field(default_factory=list)  # the lines to print if the step failed
+    failed_tests: list[str] = field(default_factory=list)  # one line each, with the first message if there is one
     seconds: float = 0
 
     @property
@@ -44,6 +47,7 @@ def read_pytest(output: str) -> Outcome:
     summary = output.rpartition(" short test summary info ")[2]
     for count, reason in re.findall(r"(?m)^SKIPPED \[(\d+)\] \S+ (.*)", summary):
         outcome.skips[reason] += int(count)
+    outcome.failed_tests = re.findall(r"(?m)^(?:FAILED|ERROR) (.*)", summary)
     return outcome
 
 
@@ -52,7 +56,8 @@ def read_gtest(output: str) -> Outcome:
     text = re.sub(r"(?m)^\d+: ?", "", output)  # ctest puts the number of the program before each line
     outcome = Outcome(log=output, failure=text.splitlines()[-SHOWN:])
     outcome.passed = total(r"(?m)^\[  PASSED  \] (\d+) test", text)
-    outcome.failed = len(re.findall(r"(?m)^\[  FAILED  \] .* \(\d+ ms\)$", text))
+    outcome.failed_tests = re.findall(r"(?m)^\[  FAILED  \] (.*) \(\d+ ms\)$", text)
+    outcome.failed = len(outcome.failed_tests)
     outcome.skips.update(reason or NO_REASON for reason in re.findall(r"(?m)^\S+:\d+: Skipped\n(.*)", text))
     return outcome
 
@@ -66,6 +71,13 @@ def excerpt(said: str) -> list[str]:
     """Returns the first lines of a failed Go test, which name it and often the cause, and its last lines."""
     lines = before_logs(said).splitlines()
     return lines if len(lines) <= SHOWN else [*lines[: SHOWN // 4], "...", *lines[-SHOWN * 3 // 4 :]]
+
+
+def go_failure_line(name: str, said: str) -> str:
+    """Returns one line for a failed Go test: its name, and testify's report or else its messages."""
+    text = before_logs(said)
+    messages = text.partition("Error Trace:")[2] or re.sub(r"(?m)^ *(===|---) [A-Z]+\b.*", "", text)
+    return textwrap.shorten(f"{name} - {messages}", SUMMARY_WIDTH, placeholder=" ...")
 
 
 def skip_reason(said: str) -> str:
@@ -104,4 +116,6 @@ def read_go(output: str) -> Outcome:
     counts = Counter(leaves.values())
     outcome.passed, outcome.failed, outcome.log = counts["pass"], counts["fail"], "".join(log)
     outcome.skips.update(skip_reason("".join(said[test])) for test, result in leaves.items() if result == "skip")
+    failed = [test for test, result in leaves.items() if result == "fail"]
+    outcome.failed_tests = [go_failure_line(test[1], "".join(said[test])) for test in failed]
     return outcome

@@ -2,7 +2,8 @@
 
     scripts/test.py [--long] [--jobs N] [STEP...]
 
-Each step writes its output to build/test/<step>.log. The failures of a step are also printed here.
+Each step writes its output to build/test/<step>.log. The failures of a step are also printed here, and are
+listed again at the end.
 With CI=true, a step in which no test passed fails, unless the whole step is skipped.
 """
 
@@ -34,6 +35,7 @@ LOGS = ROOT / "build" / "test"
 STEP_SECONDS = 3000
 GO_PACKAGE_SECONDS = 2400  # less than a step's, so that Go names the test that hangs and prints its stacks
 CLEANUP_SECONDS = 30  # between SIGINT, on which pytest stops its nodes, and SIGKILL
+LISTED_FAILURES = 10  # of each step, at the end of a run
 STEP_VARIABLE = "TEST_STEP_ID"  # marks the processes of a step; it has no YR_, because tests remove such variables
 STARTS_GOROUTINES = r"(?m)^\s*go [\w.]+\(|\.Go\(|\bAfterFunc\("
 
@@ -193,6 +195,7 @@ def run(step: Step, interrupted: threading.Event, ci: bool) -> Outcome:
     if problem:
         outcome.failed = max(outcome.failed, 1)
         outcome.failure.append(problem)
+        outcome.failed_tests.append(problem)
         outcome.log += f"\n{problem}\n"
     return outcome
 
@@ -214,18 +217,21 @@ def report(step: Step, outcome: Outcome, target: str, logs: Path) -> None:
 def run_all(steps: Sequence[Step], jobs: int, target: str, logs: Path, ci: bool) -> int:
     """Runs the steps in their order, `jobs` at a time, and returns the exit status."""
     logs.mkdir(parents=True, exist_ok=True)
-    interrupted, outcomes = threading.Event(), []
+    interrupted, outcomes, failures = threading.Event(), [], []
     pool = ThreadPoolExecutor(jobs)
     try:
         running = {pool.submit(run, step, interrupted, ci): step for step in steps}
         for future in as_completed(running):
             outcomes.append(future.result())
             report(running[future], outcomes[-1], target, logs)
+            failures += [f"{running[future].name}: {line}" for line in outcomes[-1].failed_tests[:LISTED_FAILURES]]
     finally:
         pool.shutdown(wait=False, cancel_futures=True)
         interrupted.set()
         pool.shutdown()
     passed, failed = sum(each.passed for each in outcomes), sum(each.failed for each in outcomes)
+    if failures:
+        print("\nFailed:", *failures, sep="\n  ")
     print(f"\n{passed} passed, {failed} failed, {sum(each.skipped for each in outcomes)} skipped")
     return 1 if failed else 0
 

@@ -72,6 +72,8 @@ def test_go_tests_are_counted_by_their_subtests(tmp_path):
     step.command[1:1] = ["-C", str(tmp_path)]
     outcome = run(step)
     assert (outcome.passed, outcome.failed, outcome.skips) == (1, 1, {"needs root": 2, "no reason given": 1})
+    [line] = outcome.failed_tests
+    assert line.startswith("TestFails - sample_test.go:7: the sum is wrong") and len(line) <= 500
     assert "the sum is wrong" in "".join(outcome.failure)
 
 
@@ -80,12 +82,15 @@ def test_pytest_tests_are_counted_by_the_closing_line(tmp_path):
     (tmp_path / "test_sample.py").write_text(PYTHON_TESTS)
     outcome = run(runner.pytest("python", str(tmp_path)))
     assert (outcome.passed, outcome.failed, outcome.skips) == (1, 1, {"needs root": 2})
+    [line] = outcome.failed_tests
+    assert "test_sample.py::test_fails" in line
     assert "the sum is wrong" in "".join(outcome.failure)
 
 
 def test_googletest_cases_are_counted():
     outcome = runner.read_gtest(CTEST_OUTPUT)
     assert (outcome.passed, outcome.failed, outcome.skips) == (42, 1, {"there is no etcd on the PATH": 1})
+    assert outcome.failed_tests == ["Calls.Add"]
 
 
 @pytest.mark.parametrize(
@@ -132,13 +137,14 @@ def test_a_step_that_times_out_fails():
 
 def test_steps_run_side_by_side_and_are_summed_up(tmp_path, capsys):
     os.mkfifo(tmp_path / "pipe")  # neither step ends without the other
-    writer = shell("writer", f"echo 2 passed in 1s > {tmp_path}/pipe; echo 1 failed, 1 passed in 1s; exit 1")
+    summary = "echo FAILED a.py::test_sum; echo 1 failed, 1 passed in 1s"
+    writer = shell("writer", f"echo 2 passed in 1s > {tmp_path}/pipe; {summary}; exit 1")
     reader = shell("reader", f"echo 'SKIPPED [3] a.py:1: needs root'; cat {tmp_path}/pipe")
     assert runner.run_all([writer, reader], 2, "test", tmp_path, ci=True) == 1
     printed = capsys.readouterr().out
     assert "  3 skipped: needs root\n" in printed
     assert "make test ONLY=writer" in printed
-    assert printed.endswith("\n3 passed, 1 failed, 3 skipped\n")
+    assert printed.endswith("\nFailed:\n  writer: a.py::test_sum\n\n3 passed, 1 failed, 3 skipped\n")
     assert "2 passed" in (tmp_path / "reader.log").read_text()
 
 
