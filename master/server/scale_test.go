@@ -257,6 +257,9 @@ func (c *counted) Read(b []byte) (int, error) {
 }
 
 func TestHundredNodes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a hundred nodes on one thread miss their timeouts under the race detector")
+	}
 	c := measure(t, 100, 1500*time.Millisecond)
 	t.Logf("100 nodes: a node sends %.0f and receives %.0f bytes/s, the leader uses %.3f cores", c.sent, c.received, c.cpu)
 	require.Less(t, c.cpu, 0.5)
