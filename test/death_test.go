@@ -307,13 +307,7 @@ for result in [runner.run.invoke(sys.argv[1]) for _ in range(100)]:
         assert "before the result was read" in str(error), error
 assert os.path.getsize(f"{sys.argv[1]}/started") == 100
 `, dir)
-		await := func(name string) {
-			harness.Eventually(t, "all calls have "+name, func() (bool, string) {
-				notes, _ := os.ReadFile(filepath.Join(dir, name))
-				return len(notes) == 100, string(notes)
-			})
-		}
-		await("started")
+		awaitNotes(t, dir, "started")
 		switch stopped {
 		case "driver":
 			p.Signal(syscall.SIGSTOP)
@@ -324,7 +318,7 @@ assert os.path.getsize(f"{sys.argv[1]}/started") == 100
 			require.NoError(t, syscall.Kill(was, syscall.SIGKILL))
 		}
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "go"), nil, 0o600))
-		await("finished")
+		awaitNotes(t, dir, "finished")
 		if stopped != "parent" {
 			require.NoError(t, syscall.Kill(was, syscall.SIGKILL))
 		}
@@ -335,6 +329,80 @@ assert os.path.getsize(f"{sys.argv[1]}/started") == 100
 		p.MustEnd()
 		c.Restarted(was)
 	}
+}
+
+// A worker's thread or coroutine ends a little after its result. Here a destructor prolongs that time beyond the crash,
+// while newer results push the older ones out of the worker's buffer.
+func TestCallsWhoseResultsWereDroppedBeforeTheyEndedFailAfterACrash(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t)
+	for _, class := range []string{"Threads", "Coroutines"} {
+		was, dir := c.Child(), t.TempDir()
+		p := c.Python(`
+import asyncio
+directory = sys.argv[1]
+
+def note(name):
+    with open(f"{directory}/{name}", "ab", 0) as file:
+        file.write(b".")
+        return file.tell()
+
+def wait_for(name):
+    while not os.path.exists(f"{directory}/{name}"):
+        time.sleep(0.05)
+
+class Result:
+    def __init__(self, blocks_from):
+        self.blocks_from = blocks_from
+    def __reduce__(self):
+        return bytes, (bytes(60_000),)
+    def __del__(self):
+        if note("finished") >= self.blocks_from:
+            wait_for("recovered")
+
+class Threads:
+    def run(self):
+        note("started")
+        wait_for("go")
+        return Result(blocks_from=1)
+
+class Coroutines:
+    go = None
+    async def run(self):
+        self.go = self.go or asyncio.get_running_loop().run_in_executor(None, wait_for, "go")
+        note("started")
+        await self.go
+        return Result(blocks_from=100)
+
+yr.init()
+runner = yr.instance(invoke_options=yr.InvokeOptions(concurrency=100))(globals()[sys.argv[2]]).invoke()
+lost = 0
+for result in [runner.run.invoke() for _ in range(100)]:
+    try:
+        assert yr.get(result) == bytes(60_000)
+    except RuntimeError as error:
+        assert "before the result was read" in str(error), error
+        lost += 1
+note("recovered")
+assert 0 < lost < 100, lost
+assert os.path.getsize(f"{directory}/started") == 100
+`, dir, class)
+		awaitNotes(t, dir, "started")
+		require.NoError(t, syscall.Kill(was, syscall.SIGSTOP))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "go"), nil, 0o600))
+		awaitNotes(t, dir, "finished")
+		require.NoError(t, syscall.Kill(was, syscall.SIGKILL))
+		p.MustEnd()
+		c.Restarted(was)
+	}
+}
+
+// awaitNotes waits until each of 100 calls has added a byte to a file.
+func awaitNotes(t *testing.T, dir, name string) {
+	harness.Eventually(t, "all calls have "+name, func() (bool, string) {
+		notes, _ := os.ReadFile(filepath.Join(dir, name))
+		return len(notes) == 100, string(notes)
+	})
 }
 
 func TestParentKilledUnderADriver(t *testing.T) {

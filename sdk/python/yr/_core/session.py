@@ -510,6 +510,11 @@ class Session(Incoming):
 
     # ---- a broken connection
 
+    @property
+    def resuming(self) -> bool:
+        """Whether the connection has broken, and the session has not yet announced its state on a new one."""
+        return self._down
+
     def broken(self, e: Exception) -> None:
         with self._ending:
             if self.closed or self._down:

@@ -277,8 +277,11 @@ class Pool(Beside):
 
     def running(self) -> list:
         """Return the identifiers of tasks that were started and have not ended."""
+        # A task's thread may still be busy when its result was dropped. A new daemon must not wait for that result.
+        ended = {delivery for delivery, _ in self._tasks.dropped.copy()}
         with self._lock:
-            return [*self._running.values(), *(task[1] for task in self._queue)]
+            started = [id for delivery, id in self._running.items() if delivery not in ended]
+            return [*started, *(task[1] for task in self._queue)]
 
     def say_again(self, out: list) -> None:
         """Resuming: tasks that wait still do."""

@@ -48,7 +48,8 @@ class Loop(Beside):
 
     def running(self) -> list[bytes]:
         """Return the identifiers of tasks that were started and have not ended."""
-        return list(self._running.values())
+        # _ended runs in a later turn of the loop, when the result may have been dropped. A new daemon would await it.
+        return [id for job, id in self._running.copy().items() if not job.done()]
 
     def cancel(self, id: bytes) -> None:
         """Drop a task that has not started, or cancel its coroutine."""

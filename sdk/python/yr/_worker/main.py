@@ -322,13 +322,12 @@ class Worker:
                 break
             time.sleep(STARTING_SECONDS)
         constructed = not self.tasks.stateless and self.tasks.instance is not None
-        self.tasks.resuming = True
         return {
             "leases": self.runtime.leases(),
             "worker": {
                 "assignment": self.session.welcome["assignment"],
                 "running": self.executor.running(),
-                "finished": list(self.tasks.dropped),
+                "finished": [call for _, call in self.tasks.dropped.copy()],
                 "last_delivery": max(self._page[0], after),
                 "instance_state": RUNNING if constructed else 0,
             },

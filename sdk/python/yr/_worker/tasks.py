@@ -66,8 +66,8 @@ class Tasks:
         self._kept_large: deque = deque()
         self._kept_bytes = 0  # of the large ones; changed under _keep_lock
         self._keep_lock = RLock()
-        self.resuming = False  # no result is dropped meanwhile: the agent awaits those of the running tasks
-        self.dropped: deque[bytes] = deque(maxlen=MAX_AHEAD)  # IDs of the last calls whose large results are not kept
+        # Delivery and ID of the last tasks whose large results are not kept.
+        self.dropped: deque[tuple[int, bytes]] = deque(maxlen=MAX_AHEAD)
         self._kept_placed: dict = {}  # place -> frame, as long as the place is in use
         self._siblings: dict[Place, list[Place]] = {}  # all places of a kept frame with several, by each of them
         self._freed = runtime.session.handlers[wire.FREED]
@@ -428,11 +428,15 @@ class Tasks:
         with self._keep_lock:
             self._kept_large.append(frame)
             self._kept_bytes += len(frame)
-            while self._kept_bytes > KEPT_BYTES and not self.resuming:
-                oldest = self._kept_large.popleft()
-                self._kept_bytes -= len(oldest)
-                if not oldest[5] & wire.FLAG_ITEM:
-                    self.dropped.append(bytes(oldest[16:36]))  # the ID follows the header
+            # Nothing is dropped while the session resumes, because the agent awaits the results of the running tasks.
+            while self._kept_bytes > KEPT_BYTES and not self.runtime.session.resuming:
+                oldest = self._kept_large[0]
+                _, _, flags, _, delivery = wire.HEADER.unpack_from(oldest)
+                if not flags & wire.FLAG_ITEM:
+                    self.dropped.append((delivery, bytes(oldest[16:36])))  # the ID follows the header
+                if self.runtime.session.resuming:  # another thread may just have sent a HELLO without this ID
+                    break
+                self._kept_bytes -= len(self._kept_large.popleft())
 
     @property
     def idle(self) -> bool:
@@ -458,7 +462,6 @@ class Tasks:
     def say_again(self, out: list) -> None:
         """Resuming: the agent may have missed the last results."""
         frames = [*self._kept, *self._kept_large, *self._kept_placed.values()]
-        self.resuming = False
         items = [frame for frame in frames if frame[5] & wire.FLAG_ITEM]
         out.extend(sorted(items, key=wire.item_index))  # a call's items in their order, and before its end
         out.extend(frame for frame in frames if not frame[5] & wire.FLAG_ITEM)
