@@ -10,6 +10,7 @@ import (
 	"hash/crc32"
 	"math/rand/v2"
 	"sync"
+	"testing"
 
 	sdk "yr/sdk/go/yr"
 )
@@ -152,5 +153,21 @@ func (l *objectLoad) verify() {
 			}
 		}
 		return nil
+	})
+}
+
+// A preferred node may be refused, so all kept objects can be results that were made on their owner's node.
+func TestTheKeptObjectsFitIntoTheStoreOfTheirOwner(t *testing.T) {
+	scenario(t, 1, 1, func(t *testing.T, l *load) {
+		check(l.all()[0].inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) error {
+			for number := range keptObjects + maxInFlight {
+				ref := c.Function("work", "make").Call(ctx, number)
+				defer ref.Release()
+				if err := ref.Wait(ctx); err != nil {
+					l.violationf("object %d was not made: %v", number, err)
+				}
+			}
+			return nil
+		}))
 	})
 }

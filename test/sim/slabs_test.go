@@ -1,17 +1,20 @@
 package sim
 
 // How a simulated worker uses shared memory. Each large result gets a slab of its own, most of which stays untouched.
-// A few results therefore fill a store without costing the test much time.
+// A few results therefore fill a store without costing the test much time. A result for a program on the same node gets
+// the smallest slab, because a Go program does not let its objects be spilled.
 
 import (
 	"bytes"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
+	"yr/store"
 )
 
 const (
@@ -56,12 +59,12 @@ func (w *worker) read(v *wire.Value) ([]byte, error) {
 	return data, err
 }
 
-// write returns the value for a serialized result.
-func (w *worker) write(data []byte) (wire.Value, error) {
+// write returns the value for a serialized result of a call.
+func (w *worker) write(call yr.ID, data []byte) (wire.Value, error) {
 	if len(data) <= 64<<10 {
 		return wire.Value{Kind: wire.Inline, Data: data}, nil
 	}
-	slab, err := w.lease()
+	slab, err := w.lease(w.slabSize(call))
 	if err != nil {
 		return wire.Value{}, err
 	}
@@ -75,10 +78,19 @@ func (w *worker) write(data []byte) (wire.Value, error) {
 	return wire.Value{Kind: wire.Placed, Place: place}, err
 }
 
-func (w *worker) lease() (*wirepb.Lease, error) {
+func (w *worker) slabSize(call yr.ID) uint64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if callerIsLocal := strings.HasPrefix(w.welcome.GetPrefix(), call.Tag().String()); callerIsLocal {
+		return store.MinSlab
+	}
+	return resultSlabSize
+}
+
+func (w *worker) lease(size uint64) (*wirepb.Lease, error) {
 	for deadline := time.Now().Add(leaseTimeout); time.Now().Before(deadline); sleep(w.ctx, 20*time.Millisecond) {
 		w.mu.Lock()
-		w.send(wire.AppendMessage(nil, wire.Lease, 1, &wirepb.LeaseRequest{Size: resultSlabSize, Wish: resultSlabSize}))
+		w.send(wire.AppendMessage(nil, wire.Lease, 1, &wirepb.LeaseRequest{Size: size, Wish: size}))
 		w.mu.Unlock()
 		select {
 		case slab := <-w.leased:

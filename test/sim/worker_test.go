@@ -238,7 +238,7 @@ func (w *worker) invoke(d *delivery, target object, args arguments) (wire.Value,
 	}
 	data, err := portable.AppendSerialized(nil, target.call(method, args), nil)
 	check(err)
-	return w.write(data)
+	return w.write(d.ID, data)
 }
 
 // construct makes the class of a Python module.
