@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -176,6 +177,59 @@ func TestValuesAreKeptIfTheirNodeReturnsDuringTheSearchForCopies(t *testing.T) {
 		time.AfterFunc(3*time.Second, pause(l, slow, nil))
 		readLargeValues(t.Context(), l.founder)
 	})
+}
+
+// The holder has not yet heard of the writer's death, and its reads still get their bytes from the writer. Its copies
+// then save the values, unless another reader has made the loss final before they arrived.
+func TestCopiesThatArriveAfterTheWritersDeath(t *testing.T) {
+	for name, otherReads := range map[string]bool{"saved": false, "given_up_before": true} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, 1, 3, func(t *testing.T, l *load) {
+				writer, holder, other := l.all()[1], l.all()[2], l.all()[3]
+				keys, began := &keyLoad{simulation: l.simulation}, time.Now()
+				for i := range failoverKeys {
+					keys.keys = append(keys.keys, &key{name: fmt.Sprint("key-", i), mode: yr.MemoryOnly, size: 8 << 10})
+					check(keys.writeOn(t.Context(), writer, keys.keys[i]))
+				}
+				var reads sync.WaitGroup
+				beginReads := func(n *node) {
+					for _, k := range keys.keys {
+						reads.Go(func() { _ = keys.readOn(t.Context(), n, k) })
+					}
+				}
+				cut := func(a, b *node) (heal func()) {
+					return l.net.drop([][2]*machine{{a.machine, b.machine}, {b.machine, a.machine}})
+				}
+
+				cut(writer, l.founder)
+				cut(writer, other)
+				time.Sleep(3900 * time.Millisecond) // the writer has at least 100 ms left
+				reachWriter := cut(holder, writer)
+				beginReads(holder)
+				for !writer.diedSince(began) {
+					time.Sleep(observeEvery)
+				}
+				time.Sleep(5 * time.Millisecond) // the new slot map arrives at once, the list of nodes within a second
+				reachLeader := cut(holder, l.founder)
+				time.Sleep(time.Second)
+				if otherReads {
+					beginReads(other)
+				}
+				time.Sleep(100 * time.Millisecond)
+				reachWriter()
+				time.Sleep(1100 * time.Millisecond)
+				writer.powerOff()
+				reachLeader()
+				reads.Wait()
+
+				if !slices.ContainsFunc(keys.keys, func(k *key) bool { return k.holders[0].hasCopy(holder) }) {
+					l.violationf("no copy arrived after the writer's death")
+				}
+				time.Sleep(5 * time.Second)
+				keys.verify()
+			})
+		})
+	}
 }
 
 func TestLostSlotsAreReported(t *testing.T) {

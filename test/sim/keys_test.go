@@ -39,6 +39,7 @@ type key struct {
 	least        version   // no read may return an older one
 	holders      []holders // of all versions that were tried
 	lastDeletion uint64    // the number of the newest one that was tried
+	lost         uint64    // the newest version whose excused loss a reader has seen
 }
 
 // version is a value of a key. An even number stands for a deletion.
@@ -51,14 +52,33 @@ type version struct {
 // holders are the nodes that have the bytes of one version of a large value.
 type holders struct {
 	version
-	keeper *node               // the writer, until a drain moves the value
-	copies map[*node]time.Time // when each reader last began to read it
+	keeper *node // the writer, until a drain moves the value
+	copies map[*node]valueCopy
 }
 
-// died reports whether the keeper and all copies are gone. A copy does not survive a crash of its daemon.
-func (h holders) died() bool {
-	for n, read := range h.copies {
-		if !n.diedSince(read) && !n.daemonEndedSince(read) {
+// valueCopy is a reader's copy of a large value. It does not survive a crash of its daemon.
+type valueCopy struct {
+	arrived time.Time // when the read that made the copy ended
+	read    time.Time // when the last read began
+}
+
+func (h holders) hasCopy(n *node) bool {
+	c, ok := h.copies[n]
+	return ok && !n.diedSince(c.read) && !n.daemonEndedSince(c.read)
+}
+
+func (h holders) noteRead(n *node, began time.Time) {
+	c := valueCopy{arrived: time.Now(), read: began}
+	if h.hasCopy(n) {
+		c.arrived = h.copies[n].arrived
+	}
+	h.copies[n] = c
+}
+
+// died reports whether the keeper is gone, and so are all copies that had arrived when a search for them could begin.
+func (h holders) died(search time.Time) bool {
+	for n, c := range h.copies {
+		if !c.arrived.After(search) && h.hasCopy(n) {
 			return false
 		}
 	}
@@ -100,17 +120,20 @@ func (k *key) value(number uint64) []byte {
 	return bytes.Repeat(binary.BigEndian.AppendUint64(nil, number), k.size/8)
 }
 
-func (l *keyLoad) write(ctx context.Context, k *key) error {
+func (l *keyLoad) write(ctx context.Context, k *key) error { return l.writeOn(ctx, l.anyNode(), k) }
+func (l *keyLoad) read(ctx context.Context, k *key) error  { return l.readOn(ctx, l.anyNode(), k) }
+
+func (l *keyLoad) writeOn(ctx context.Context, n *node, k *key) error {
 	k.mu.Lock()
 	if k.writing {
 		k.mu.Unlock()
 		return nil
 	}
-	v, n := version{k.newest.number + 1, time.Now(), len(k.holders)}, l.anyNode()
+	v := version{k.newest.number + 1, time.Now(), len(k.holders)}
 	if v.deleted() && l.random.intN(6) > 0 {
 		v.number++
 	}
-	k.writing, k.newest, k.holders = true, v, append(k.holders, holders{v, n, map[*node]time.Time{}})
+	k.writing, k.newest, k.holders = true, v, append(k.holders, holders{v, n, map[*node]valueCopy{}})
 	k.mu.Unlock()
 
 	err := n.inProgram(ctx, func(ctx context.Context, c *sdk.Client) error {
@@ -132,18 +155,20 @@ func (l *keyLoad) write(ctx context.Context, k *key) error {
 	return err
 }
 
-func (l *keyLoad) read(ctx context.Context, k *key) error {
+func (l *keyLoad) readOn(ctx context.Context, n *node, k *key) error {
 	k.mu.Lock()
 	least := k.least
 	k.mu.Unlock()
-	n, began := l.anyNode(), time.Now()
+	began := time.Now()
 	return n.inProgram(ctx, func(ctx context.Context, c *sdk.Client) error {
 		value, err := c.Data().Get(ctx, k.name)
 		k.mu.Lock()
 		defer k.mu.Unlock()
 		switch {
 		case errors.Is(err, datasystem.ErrNotFound):
-			if k.lastDeletion < least.number && !l.mayBeLost(k, least) {
+			l.tracef("key %s was not found on %s", k.name, n.name)
+			k.lost = max(k.lost, l.newestLost(k, least, began))
+			if max(k.lastDeletion, k.lost) < least.number {
 				l.violationf("key %s is missing on %s although version %d was acknowledged: %v", k.name, n.name, least.number, err)
 			}
 			return nil
@@ -158,21 +183,25 @@ func (l *keyLoad) read(ctx context.Context, k *key) error {
 			l.violationf("key %s has version %d, or a damaged value, on %s; version %d was acknowledged", k.name, number, n.name, least.number)
 		}
 		l.tracef("key %s: version %d was read on %s", k.name, number, n.name)
-		k.holders[slices.IndexFunc(k.holders, func(h holders) bool { return h.number == number })].copies[n] = began
+		k.holders[slices.IndexFunc(k.holders, func(h holders) bool { return h.number == number })].noteRead(n, began)
 		return nil
 	})
 }
 
-func (l *keyLoad) mayBeLost(k *key, v version) bool {
-	switch {
-	case k.mode != yr.MemoryOnly:
-		return false
-	case l.slotDiedSince(k.name, v.written):
-		return true
-	case k.size <= 4<<10:
-		return false
+// newestLost returns the number of the newest version, from v on, whose loss is excused. It returns 0 if there is none.
+func (l *keyLoad) newestLost(k *key, v version, readBegan time.Time) (number uint64) {
+	if k.mode != yr.MemoryOnly {
+		return 0
 	}
-	return slices.ContainsFunc(k.holders[v.index:], holders.died)
+	if l.slotDiedSince(k.name, v.written) {
+		number = v.number
+	}
+	for _, h := range k.holders[v.index:] {
+		if isLarge := k.size > 4<<10; isLarge && h.died(readBegan) {
+			number = h.number
+		}
+	}
+	return number
 }
 
 // followMoves finds the new keepers of the values that a drained node had. A move invalidates all copies.
@@ -195,7 +224,7 @@ func (l *keyLoad) followMoves(drained *node) {
 		at := slices.IndexFunc(nodes, func(n *node) bool { return string(n.name) == cmp.Or(stats[0].Keeper, stats[0].Home) })
 		k.mu.Lock()
 		for i := from; i < to && at >= 0; i++ {
-			if h := &k.holders[i]; !h.died() && (h.keeper == drained || !h.copies[drained].IsZero()) {
+			if h := &k.holders[i]; !h.died(time.Now()) && (h.keeper == drained || !h.copies[drained].read.IsZero()) {
 				h.keeper = nodes[at]
 				clear(h.copies)
 			}
