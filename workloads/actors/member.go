@@ -53,25 +53,38 @@ func (a *Actors) awaitLease(deadline time.Time) (durable.Lease, error) {
 	}
 }
 
-// membershipLoop keeps this node's record current, and hands over its actors during a drain.
+// membershipLoop keeps this node's record current, and hands over its actors during a drain. The handover has its own
+// goroutine, because it waits for actors, which may be waiting for this loop to renew the membership.
 func (a *Actors) membershipLoop() {
+	var handover errgroup.Group
+	handover.SetLimit(1)
+	defer func() { _ = handover.Wait() }()
+	handoverBegan := false // in the present drain
 	for written := (member{}); a.accepting.Err() == nil; {
 		changed, again := a.opt.Changed(), (<-chan time.Time)(nil)
-		stayed := !written.Draining
 		if err := a.join(&written); err != nil || written.Draining {
 			again = time.After(5 * retryDelay)
 		}
-		if written.Draining {
-			if stayed {
-				a.warmUp(a.movable())
-			}
-			a.handOver()
+		if first := !handoverBegan; !written.Draining {
+			handoverBegan = false
+		} else if handover.TryGo(func() error { a.drainStep(first); return nil }) {
+			handoverBegan = true
 		}
 		select {
 		case <-a.accepting.Done():
 		case <-changed:
 		case <-again:
 		}
+	}
+}
+
+// drainStep hands over the movable actors. The first step of a drain prepares the nodes that will receive them.
+func (a *Actors) drainStep(first bool) {
+	if first {
+		a.warmUp(a.movable())
+	}
+	if a.opt.Draining() { // the drain may have been cancelled meanwhile
+		a.handOver()
 	}
 }
 
