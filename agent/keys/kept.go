@@ -2,6 +2,8 @@ package keys
 
 import (
 	"bytes"
+	"maps"
+	"slices"
 
 	"yr/pkg/wire"
 	"yr/pkg/yr"
@@ -22,6 +24,21 @@ func (rs *records) keep(i *wire.KeyItem, version uint64, ask *wire.HomeAsk) {
 		Mode: ask.Mode, Consistency: ask.Consistency, Flags: ask.Flags & (sealed | onDisk),
 	}
 	_ = rs.put(at, i.Key, &r) // without it a write-back is not resumed after a crash
+}
+
+// ObjectsBeingBound returns the objects of this node's requests that their homes have yet to answer. A lookup of
+// such an object's key proves nothing: a home that has just restarted can send the write back and accept the lookup.
+func (n *Node) ObjectsBeingBound() map[yr.ID]bool {
+	objects := map[yr.ID]bool{}
+	for _, p := range slices.AppendSeq(slices.Clone(n.asking.parked), maps.Values(n.asking.parts)) {
+		for rest := p.items; len(rest) > 0; {
+			var i wire.KeyItem
+			if rest = next(rest, &i); !i.Object.IsZero() {
+				objects[i.Object] = true
+			}
+		}
+	}
+	return objects
 }
 
 // release lets go of an object that a key was bound to, wherever it is.

@@ -47,8 +47,8 @@ func (n *Node[W]) checkAfterLoss(m *yr.SlotMap) {
 	}
 }
 
-// checkOrphans checks the next batch of values, and reports whether more remain. Each lookup is ordered after this node's earlier writes of
-// the key, so a value that is still being bound is not mistaken for an orphan.
+// checkOrphans checks the next batch of values, and reports whether more remain. A value whose write has no response yet is checked
+// later, so that it is not mistaken for an orphan.
 func (n *Node[W]) checkOrphans() (more bool) {
 	c := &n.orphans
 	if c.slotsLeft > 0 && n.Objects().Kept() == 0 {
@@ -64,8 +64,16 @@ func (n *Node[W]) checkOrphans() (more bool) {
 	}
 	batch := c.suspects[:min(len(c.suspects), orphanBatch-c.inFlight)]
 	c.suspects = c.suspects[len(batch):]
-	c.inFlight += len(batch)
+	var beingBound map[yr.ID]bool
+	if len(batch) > 0 {
+		beingBound = n.ObjectsBeingBound()
+	}
 	for _, o := range batch {
+		if beingBound[o.object] {
+			c.suspects = append(c.suspects, o)
+			continue
+		}
+		c.inFlight++
 		tenant, key := cutName(o.key)
 		n.Get(&keys.Get{Tenant: tenant, Keys: [][]byte{key}}, func(found []keys.Found) {
 			c.inFlight--

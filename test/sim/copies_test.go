@@ -232,6 +232,33 @@ func TestCopiesThatArriveAfterTheWritersDeath(t *testing.T) {
 	}
 }
 
+// The writer's next daemon repeats the writes, and looks for values that no key is bound to. The home restarts too, and
+// may answer those lookups before the writes.
+func TestWritesSurviveOverlappingCrashesOfWriterAndHome(t *testing.T) {
+	scenario(t, 3, 0, func(t *testing.T, l *load) {
+		home, writer := l.masters()[1], l.masters()[2]
+		keys := &keyLoad{simulation: l.simulation}
+		for i := range 200 {
+			keys.keys = append(keys.keys, &key{name: fmt.Sprint("key-", i), mode: yr.MemoryOnly, size: 8 << 10})
+			check(keys.writeOn(t.Context(), writer, keys.keys[i]))
+		}
+		var writes sync.WaitGroup
+		for _, k := range keys.keys {
+			writes.Go(func() {
+				time.Sleep(l.random.between(0, 2*time.Millisecond))
+				_ = keys.writeOn(t.Context(), writer, k)
+			})
+		}
+		time.Sleep(2 * time.Millisecond)
+		writer.crashDaemon()
+		time.Sleep(975 * time.Millisecond)
+		home.crashDaemon()
+		writes.Wait()
+		l.awaitHealthy()
+		keys.verify()
+	})
+}
+
 func TestLostSlotsAreReported(t *testing.T) {
 	for name, fail := range map[string]func(*node){"power_loss": (*node).powerOff, "quick_restart": powerCycle} {
 		t.Run(name, func(t *testing.T) {
