@@ -131,10 +131,25 @@ func (c *Client) HandleBorrow(ids wire.IDs) {
 	}
 }
 
-// retainOnce adds a peer's reference. During recovery, the same reference may be reported twice.
+// grant identifies a peer's BORROW of an object.
+type grant struct {
+	peer   *Client
+	object yr.ID
+}
+
+// retainOnce adds a peer's reference. During recovery, an ANNOUNCE and a BORROW may report the same reference. A repeated
+// BORROW counts again, because the peer releases the second grant, unless that peer is recovering too.
 func (c *Client) retainOnce(id yr.ID) error {
-	if c.table.loop.Recovering() && c.refersTo(c.table.Get(id)) {
-		return nil
+	t := c.table
+	if t.loop.Recovering() {
+		needed := uint32(1)
+		if !c.Peer.WasRecovering() {
+			t.recoveryGrants[grant{c, id}]++
+			needed = t.recoveryGrants[grant{c, id}]
+		}
+		if o := t.Get(id); o != nil && c.holder.References(o) >= needed {
+			return nil
+		}
 	}
 	return c.holder.Retain(id, 1)
 }

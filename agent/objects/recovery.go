@@ -17,7 +17,7 @@ import (
 func (t *Table) BeginRecovery() {
 	t.recovered = t.names.Join(yr.NewID(), "")
 	t.names.BeginRecovery()
-	t.inherited = make(map[yr.ID][]yr.Place)
+	t.inherited, t.recoveryGrants = make(map[yr.ID][]yr.Place), make(map[grant]uint32)
 	for place, r := range t.places.records {
 		t.inherited[r.id()] = append(t.inherited[r.id()], place)
 	}
@@ -172,6 +172,7 @@ func (t *Table) EndRecovery() {
 	t.opt.Store.EndRecovery()
 	t.UnholdAll(pack(held))
 	t.recovered.End()
+	clear(t.recoveryGrants)
 }
 
 // keepInherited makes an object's inherited places live. A process may be reading them even if the object now has

@@ -97,6 +97,8 @@ type Table struct {
 	// Afterwards only the places remain that did not become their object's value, and they are freed with the object.
 	inherited map[yr.ID][]yr.Place
 
+	recoveryGrants map[grant]uint32 // how often each peer has borrowed each object during recovery
+
 	clients     map[yr.Prefix]*Client
 	peerClients peers.State[Client]
 	successors  []string    // as in wirepb.Heirs: the successors that this node is, or has borrowed from

@@ -233,27 +233,36 @@ func TestCopiesThatArriveAfterTheWritersDeath(t *testing.T) {
 }
 
 // The writer's next daemon repeats the writes, and looks for values that no key is bound to. The home restarts too, and
-// may answer those lookups before the writes.
+// may answer those lookups before the writes. Readers borrow values from the writer while it recovers.
 func TestWritesSurviveOverlappingCrashesOfWriterAndHome(t *testing.T) {
-	scenario(t, 3, 0, func(t *testing.T, l *load) {
+	scenario(t, 3, 2, func(t *testing.T, l *load) {
 		home, writer := l.masters()[1], l.masters()[2]
 		keys := &keyLoad{simulation: l.simulation}
 		for i := range 200 {
 			keys.keys = append(keys.keys, &key{name: fmt.Sprint("key-", i), mode: yr.MemoryOnly, size: 8 << 10})
 			check(keys.writeOn(t.Context(), writer, keys.keys[i]))
+			check(keys.readOn(t.Context(), l.founder, keys.keys[i]))
 		}
-		var writes sync.WaitGroup
+		var requests sync.WaitGroup
 		for _, k := range keys.keys {
-			writes.Go(func() {
+			requests.Go(func() {
 				time.Sleep(l.random.between(0, 2*time.Millisecond))
 				_ = keys.writeOn(t.Context(), writer, k)
+			})
+			requests.Go(func() {
+				time.Sleep(l.random.between(0, time.Second))
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				if err := keys.readOn(ctx, l.founder, k); ctx.Err() != nil {
+					l.violationf("the read of %s hangs: %v", k.name, err)
+				}
 			})
 		}
 		time.Sleep(2 * time.Millisecond)
 		writer.crashDaemon()
 		time.Sleep(975 * time.Millisecond)
 		home.crashDaemon()
-		writes.Wait()
+		requests.Wait()
 		l.awaitHealthy()
 		keys.verify()
 	})
