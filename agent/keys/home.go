@@ -45,7 +45,8 @@ type asked struct {
 // hot: every key of every request.
 func (n *Node) here(slot yr.Slot) bool {
 	s := &n.slots[slot]
-	return s.open && s.queued == 0 && s.parked == 0 && (s.flying == 0 || s.toward == n.self && !n.settling) && n.authority()
+	nothingEarlier := s.flying == 0 || s.toward == n.self && !n.settling && !n.asking.mustPark(slot)
+	return s.open && s.queued == 0 && s.parked == 0 && nothingEarlier && n.authority()
 }
 
 // admit answers what can be answered. What is at home elsewhere goes back, what is
@@ -64,7 +65,8 @@ func (n *Node) admit(a *asked) {
 		rest = next(rest, &i)
 		raw := from[:len(from)-len(rest)]
 		switch s := &n.slots[yr.SlotOf("", i.Key)]; {
-		case s.role != roleHome:
+		case s.role != roleHome || a.Map < s.order.oldestMap:
+			s.order.returned = s.order.returned || s.role != roleHome
 			moved = wire.AppendKeyItem(moved, &wire.KeyItem{Index: i.Index, Code: codeMoved})
 			returned++
 		case !s.open || s.queued > 0 || !authority:

@@ -58,7 +58,11 @@ func (as *asking) askLatch(what uint8, l *Latch, done func(error)) {
 	if what == askUnlatch {
 		change = -1
 	}
+	var owner *session
 	q := as.ask(what, l.Session, 1, l.Deadline, func(q *question) {
+		if what == askLatch && owner.ended && len(q.outcomes) == 0 { // the home may have seen the session's end first
+			as.endSession(q.Session, []string{string(q.name)})
+		}
 		if len(q.outcomes) > 0 && what == askLatch {
 			as.noteHeld(q.Session, q.name, func(h *held) { h.latches-- })
 		}
@@ -77,6 +81,7 @@ func (as *asking) askLatch(what uint8, l *Latch, done func(error)) {
 	}
 	key, _ := as.key(l.Tenant, l.Key)
 	as.noteHeld(l.Session, key, func(h *held) { h.latches = max(h.latches+change, 0) })
+	owner = as.sessions[l.Session]
 	q.add(&wire.KeyItem{Key: key, Number: l.ID})
 	as.pose(q)
 	as.settle()

@@ -82,7 +82,10 @@ func (n *Node) embrace(what uint8, parent, nested []byte) {
 }
 
 // session is what a session has somewhere, to be given back when it ends.
-type session struct{ keys map[string]held }
+type session struct {
+	keys  map[string]held
+	ended bool
+}
 
 type held struct {
 	refers  bool
@@ -114,14 +117,20 @@ func (n *Node) SessionEnded(id yr.ID) {
 		return
 	}
 	delete(n.asking.sessions, id)
-	q := n.asking.ask(askEnd, id, len(s.keys), n.clock.Add(forever), func(*question) {})
+	s.ended = true
+	n.asking.endSession(id, inOrder(s.keys))
+	n.settle()
+}
+
+// endSession asks the homes of the keys to release what a session has on them.
+func (as *asking) endSession(id yr.ID, keys []string) {
+	q := as.ask(askEnd, id, len(keys), as.clock.Add(forever), func(*question) {})
 	index := uint32(0)
-	for _, key := range inOrder(s.keys) {
+	for _, key := range keys {
 		q.add(&wire.KeyItem{Index: index, Key: []byte(key)})
 		index++
 	}
-	n.asking.pose(q)
-	n.settle()
+	as.pose(q)
 }
 
 // releaseAll takes everything from the sessions of a node that is dead.

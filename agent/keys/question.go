@@ -13,8 +13,8 @@ import (
 // question is split into parts, one for each home, and a part is asked again,
 // as often as it takes, when its home has changed or was lost.
 //
-// What one node asks about one slot takes effect in the order asked. So while a part
-// is under way to a former home, later ones for the same slot wait here (parked).
+// What one node asks about one slot takes effect in the order asked. Parts that have to
+// wait for earlier ones are parked here (order.go).
 
 // What else than the questions of Names is asked.
 const (
@@ -186,13 +186,17 @@ func (as *asking) route(p *part) {
 			continue
 		}
 		to := s.home
-		if s.parked > 0 || s.flying > 0 && s.toward != to || to != nil && to.dead {
+		if as.mustPark(slot) {
 			to = nil
 		}
 		if to == nil {
 			s.parked++
 		} else {
 			s.flying++
+			if !p.waits {
+				s.order.inFlight++
+				s.order.sentSince = as.seats.since(slot)
+			}
 			if s.toward = to; p.changes() {
 				as.hot.forgetOwn(s, i.Key, p.Order)
 			}
@@ -295,7 +299,10 @@ func (as *asking) land(p *part, again func(i *wire.KeyItem) bool) {
 		from := rest
 		rest = next(rest, &i)
 		s := &as.slots[yr.SlotOf("", i.Key)]
-		if s.flying--; s.flying == 0 && s.parked > 0 {
+		if !p.waits {
+			s.order.inFlight--
+		}
+		if s.flying--; s.order.inFlight == 0 && s.parked > 0 {
 			as.wake = true
 		}
 		if !again(&i) {

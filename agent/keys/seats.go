@@ -75,6 +75,7 @@ type slot struct {
 	// wait for those. Of questions to this node: keys that wait for it to decide.
 	flying, parked, queued int32
 	toward                 *peer
+	order                  requestOrder
 
 	waiting map[string][]*reader // by key
 	holders map[string]holders   // of keys, which need not exist
@@ -290,6 +291,7 @@ func (n *Node) takeHome(s *slot, at yr.Slot, replica *peer) {
 	s.lastHome = m.Version
 	if s.role != roleHome {
 		s.role, s.open = roleHome, false
+		s.order.becomeHome(m.Since[at])
 	}
 	if s.open && s.born == m.Born[at] {
 		if changed {
@@ -446,7 +448,7 @@ func (n *Node) stop(at yr.Slot) {
 		}
 		*r = replication{}
 	}
-	s.open = false
+	s.open, s.order.returned = false, true
 	for _, key := range inOrder(s.waiting) {
 		for _, r := range s.waiting[key] {
 			if r.missing > 0 {
