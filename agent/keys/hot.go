@@ -29,6 +29,7 @@ type leasedBinding struct {
 	Found
 	from  *peer
 	until int64
+	since uint64 // the slot's SlotMap.Since: a slot that has been elsewhere may have changed without a recall
 }
 
 // wanted is 1 for a key that was asked for not long ago: it is worth a lease.
@@ -49,7 +50,8 @@ func (hc *hot) leased(at yr.Slot, key []byte) (f Found, ok bool) {
 	if !ok {
 		return f, false
 	}
-	if l.until <= hc.now || l.from != hc.slots[at].home || hc.slots[at].parked > 0 {
+	moved := l.from != hc.slots[at].home || l.since != hc.seats.since(at)
+	if l.until <= hc.now || moved || hc.slots[at].parked > 0 {
 		delete(hc.bindings, string(key))
 		return f, false
 	}
@@ -59,12 +61,12 @@ func (hc *hot) leased(at yr.Slot, key []byte) (f Found, ok bool) {
 // borrow keeps a binding that was leased with an answer, unless this node has asked for a
 // change of that slot since: its sessions would miss their own writes.
 func (hc *hot) borrow(p *part, key []byte, f *Found, said *wire.KeyItem) {
-	if s := &hc.slots[yr.SlotOf("", key)]; said.Asked && p.Order > s.wrote {
+	if at := yr.SlotOf("", key); said.Asked && p.Order > hc.slots[at].wrote {
 		if len(hc.bindings) >= hc.most {
 			maps.DeleteFunc(hc.bindings, func(_ string, l leasedBinding) bool { return l.until <= hc.now })
 			hc.most = 2*len(hc.bindings) + 1024
 		}
-		hc.bindings[string(key)] = leasedBinding{*f, p.to, p.sent + leaseTime}
+		hc.bindings[string(key)] = leasedBinding{*f, p.to, p.sent + leaseTime, hc.seats.since(at)}
 	}
 }
 
@@ -178,6 +180,16 @@ func (ls *lessor) recall(at yr.Slot, key []byte, consistency uint8) {
 // leaseBefore is for a slot whose former home may have leased keys: until then.
 func (s *slot) leaseBefore(until int64) {
 	s.leasedBefore, s.leasedUntil = max(s.leasedBefore, until), max(s.leasedUntil, until)
+}
+
+// recallEnds returns, for each slot with unfinished recalls, the time at which they are over at the latest.
+func (ls *lessor) recallEnds() map[yr.Slot]int64 {
+	ends := make(map[yr.Slot]int64)
+	for key, r := range ls.recalls {
+		at := yr.SlotOf("", []byte(key))
+		ends[at] = max(ends[at], r.until)
+	}
+	return ends
 }
 
 // recalledBy takes a FORGOTTEN frame.

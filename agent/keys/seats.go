@@ -251,19 +251,24 @@ func (n *Node) leaveAll(members []*peer) {
 // takeSeats makes this node what the map says that it is to each slot.
 func (n *Node) takeSeats(members []*peer) {
 	m := n.seats.slots
-	stopped := map[*peer][]byte{}
+	stopped, recallEnds := map[*peer][]byte{}, n.leases.recallEnds()
 	for i := range n.slots {
 		at, s := yr.Slot(i), &n.slots[i]
 		home, replica := seated(members, m.Home[i]), seated(members, m.Replica[i])
+		former := s.home
 		s.home = home
 		switch n.self {
 		case home:
-			n.takeHome(s, at, replica)
+			n.takeHome(s, at, replica, former)
 		case replica, seated(members, m.Standby(i)):
 			n.stop(at)
 			s.role = roleReplica
 			if m.Sync[i] == yr.SlotHandingOver && home != nil && s.since != m.Since[i] {
-				stopped[home] = wire.AppendKeyItem(stopped[home], &wire.KeyItem{Index: uint32(i), Number: uint64(max(s.leasedUntil-n.now, 0))})
+				if end, recalling := recallEnds[at]; recalling {
+					n.reportStoppedAt(end, home, at)
+				} else {
+					stopped[home] = n.appendStopped(stopped[home], at)
+				}
 			}
 		default:
 			n.stop(at)
@@ -277,15 +282,13 @@ func (n *Node) takeSeats(members []*peer) {
 	n.replicas.flushCopies() // they come before the news that this node has stopped
 	for _, p := range n.seats.known {
 		if items := stopped[p]; items != nil {
-			n.cluster.Send(p.node, func(dst []byte) []byte {
-				return wire.AppendHomeNote(dst, wire.KeyStopped, 0, 0, m.Version, items)
-			})
+			n.sendStopped(p, m.Version, items)
 		}
 	}
 }
 
-// takeHome makes this node the home of a slot, or changes its replica.
-func (n *Node) takeHome(s *slot, at yr.Slot, replica *peer) {
+// takeHome makes this node the home of a slot, or changes its replica. former is the home in this node's previous map.
+func (n *Node) takeHome(s *slot, at yr.Slot, replica, former *peer) {
 	m := n.seats.slots
 	changed := s.since != m.Since[at]
 	s.lastHome = m.Version
@@ -323,6 +326,10 @@ func (n *Node) takeHome(s *slot, at yr.Slot, replica *peer) {
 		n.join(s, at, replica)
 		return
 	}
+	// No handover has reported the former home's leases. They have run out if that node was declared dead.
+	if declaredDead := former != nil && !slices.Contains(n.seats.members, former); !declaredDead && len(m.Nodes) > 1 {
+		s.leaseBefore(n.now + leaseTime)
+	}
 	n.accompany(s, at, replica)
 }
 
@@ -343,39 +350,6 @@ func (n *Node) openBorn(at yr.Slot) {
 	if n.cluster != nil {
 		n.accompany(s, at, seated(n.seats.members, n.seats.slots.Replica[at]))
 	}
-}
-
-// takeOver is for a former home that never said that it has stopped: it has by now.
-func (n *Node) takeOver(at yr.Slot, since uint64) {
-	s := &n.slots[at]
-	if s.role != roleHome || s.open || s.since != since {
-		return
-	}
-	replica := s.replica
-	n.open(at)
-	n.accompany(s, at, replica)
-}
-
-// stoppedBy takes a STOPPED frame: the sender does not decide about these slots any more.
-func (n *Node) stoppedBy(from *peer, version uint64, items []byte) {
-	for len(items) > 0 {
-		var i wire.KeyItem
-		items = next(items, &i)
-		at := yr.Slot(i.Index) % yr.Slots //nolint:gosec // below yr.Slots
-		s := &n.slots[at]
-		s.stopped = max(s.stopped, version)
-		if s.role == roleHome && !s.open && s.replica == from && s.stopped >= s.since {
-			n.open(at)
-			n.join(s, at, from)
-			s.leaseBefore(n.now + int64(i.Number)) //nolint:gosec // at most leaseTime
-		}
-	}
-}
-
-// join makes the former home of a slot its replica: it has everything.
-func (n *Node) join(s *slot, at yr.Slot, former *peer) {
-	s.replica, s.copying, s.changed = former, copyWaiting, 0
-	n.replicas.synced = append(n.replicas.synced, at)
 }
 
 // accompany gives a slot that is at home here another replica, which has nothing yet.
