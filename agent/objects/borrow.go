@@ -138,16 +138,12 @@ type grant struct {
 }
 
 // retainOnce adds a peer's reference. During recovery, an ANNOUNCE and a BORROW may report the same reference. A repeated
-// BORROW counts again, because the peer releases the second grant, unless that peer is recovering too.
+// BORROW counts again, because the peer releases the second grant.
 func (c *Client) retainOnce(id yr.ID) error {
 	t := c.table
 	if t.loop.Recovering() {
-		needed := uint32(1)
-		if !c.Peer.WasRecovering() {
-			t.recoveryGrants[grant{c, id}]++
-			needed = t.recoveryGrants[grant{c, id}]
-		}
-		if o := t.Get(id); o != nil && c.holder.References(o) >= needed {
+		t.recoveryGrants[grant{c, id}]++
+		if o := t.Get(id); o != nil && c.holder.References(o) >= t.recoveryGrants[grant{c, id}] {
 			return nil
 		}
 	}
@@ -157,13 +153,14 @@ func (c *Client) retainOnce(id yr.ID) error {
 // HandleLent takes a peer's response to BORROW.
 func (c *Client) HandleLent(granted, refused wire.IDs) {
 	t := c.table
+	mayAnswerPreviousDaemon := t.loop.Recovering() && !c.restarted
 	for _, id := range granted.List() {
 		switch {
 		case t.references.Granted(c.Peer, id):
 			if !t.values.Copied(id) {
 				t.uncache(id) // the copy now lives as long as its references
 			}
-		case !t.loop.Recovering():
+		case !mayAnswerPreviousDaemon:
 			c.Peer.Release(id)
 		}
 	}

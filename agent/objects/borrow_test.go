@@ -10,6 +10,7 @@ import (
 	"yr/agent/internal/ownertest"
 	"yr/agent/objects"
 	"yr/pkg/wire"
+	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
 	"yr/store"
 )
@@ -149,4 +150,41 @@ func TestACachedArgumentEndsWithTheDaemonThatSentIt(t *testing.T) {
 		})
 		require.Nil(t, n.Objects.Get(id))
 	}
+}
+
+// A node repeats its BORROW when the object's home has restarted. Both nodes must then count the same references.
+func TestARepeatedBorrowLeavesOneReferenceIfBothNodesRecover(t *testing.T) {
+	t.Run("the home counts both", func(t *testing.T) {
+		n := ownertest.New(t)
+		n.BeginRecovery()
+		n.Objects.BeginRecovery()
+		n.Peers.Connected("far", 1, true, &wirepb.Greet{})
+		require.NoError(t, n.Peers.HandleGreet(n.Peers.Get("far"), &wirepb.Greet{Tag: "far", Recovering: true}))
+		borrower, p := n.Objects.PeerClient(n.Peers.Get("far")), n.Process()
+		require.True(t, borrower.Peer.WasRecovering())
+		id := p.Put(1)
+		borrower.HandleBorrow(id[:])
+		borrower.HandleBorrow(id[:])
+		n.EndRecovery(n.Objects.EndRecovery)
+		p.End()
+		require.NoError(t, borrower.Release(id))
+		require.NotNil(t, n.Objects.Get(id))
+		require.NoError(t, borrower.Release(id))
+		require.Nil(t, n.Objects.Get(id))
+	})
+	t.Run("the borrower releases the second", func(t *testing.T) {
+		n := ownertest.New(t)
+		n.BeginRecovery()
+		n.Objects.BeginRecovery()
+		home := n.Objects.PeerClient(n.Peer())
+		id := home.Peer.Tag().NewID()
+		n.Do(func() {
+			n.Objects.PeerSuspended(home.Peer)
+			require.NoError(t, n.Process().HandleReference(wire.Retain, id))
+			n.Objects.ResyncBorrowed(home.Peer)
+		})
+		home.HandleLent(id[:], nil)
+		home.HandleLent(id[:], nil)
+		require.Len(t, n.Link.Take(wire.Release), 1)
+	})
 }

@@ -37,6 +37,8 @@ type Client struct {
 	holder   *store.Holder[Waiter]
 	handover handover
 
+	// restarted is set when a peer's daemon has restarted after this one, so that it has never met the previous daemon here.
+	restarted bool
 	// freedWhileResuming are places that the client must not reuse yet, because it may repeat a write from them.
 	freedWhileResuming []yr.Place
 	// arguments has the held arguments of the calls that a worker has run since before the daemon's restart.

@@ -226,8 +226,9 @@ func (t *Table) PeerSuspended(p *peers.Peer) {
 	}
 	t.HandleForget(copies)
 	t.uncacheArguments(p)
-	t.PeerClient(p).handover = handover{}
-	t.PeerClient(p).expirePending()
+	c := t.PeerClient(p)
+	c.handover, c.restarted = handover{}, true
+	c.expirePending()
 }
 
 // borrowAgainTimeout is how long a restarted peer may take to borrow an object again.
