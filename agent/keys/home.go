@@ -258,11 +258,11 @@ func (n *Node) do(a *asked, t *terms, slot yr.Slot, i, said *wire.KeyItem) yr.Co
 	case askRestore:
 		return n.restore(slot, i)
 	case askMove:
-		return n.move(slot, i, said)
+		return n.move(a, slot, i, said)
 	case askSaved:
 		return n.markSaved(slot, i)
 	case askStat:
-		return n.stat(slot, i.Key, said)
+		return n.stat(slot, i, said)
 	}
 	r, ok := n.lookup(slot, i.Key)
 	n.leases.look(slot, i.Key) // also "it is not there" is news

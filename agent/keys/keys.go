@@ -166,7 +166,7 @@ func New(opt Options) *Node {
 	n := &Node{env: env{host: opt.Host, secondLevel: opt.SecondLevel, cluster: opt.Cluster, slots: make([]slot, yr.Slots)}}
 	n.self = &peer{node: opt.Node, tag: opt.Tag}
 	n.records = records{env: &n.env, table: opt.Table}
-	n.replicas = replicator{env: &n.env, records: &n.records, once: once{}}
+	n.replicas = replicator{env: &n.env, records: &n.records, once: once{}, origins: map[yr.ID]yr.ID{}}
 	n.leases = lessor{env: &n.env, replicas: &n.replicas, recalls: map[string]*recall{}, byNumber: map[uint64]*recall{}}
 	n.hot = hot{env: &n.env, bindings: map[string]leasedBinding{}}
 	n.asking = asking{

@@ -17,6 +17,7 @@ type Stray struct {
 	Size    uint64
 	Version uint64
 	Saved   bool // the second level has it too: it need not be copied
+	Rescued bool // its node has failed
 }
 
 // Strays finds the values of a slot that is at home here whose bytes lie on certain nodes.
@@ -38,15 +39,20 @@ func (n *Node) Strays(slot yr.Slot, on func(yr.Tag) bool) (list []Stray, seen in
 
 // Move binds a key to a copy of its value, which counts as a new version of it. If the
 // key has changed meanwhile, the copy is dropped. done is called once.
-func (n *Node) Move(s *Stray, copied yr.ID, done func()) {
+func (n *Node) Move(s *Stray, copied yr.ID, done func(bound bool)) {
 	n.turn()
-	q := n.asking.ask(askMove, yr.ID{}, 1, n.clock.Add(forever), func(*question) { done() })
+	q := n.asking.ask(askMove, yr.ID{}, 1, n.clock.Add(forever), func(q *question) {
+		done(len(q.outcomes) == 0 || q.outcomes[0].Code == yr.OK)
+	})
+	if s.Rescued {
+		q.Flags |= rescued
+	}
 	q.add(&wire.KeyItem{Key: s.Key, Number: s.Version, Object: copied, Size: s.Size})
 	n.asking.pose(q)
 	n.settle()
 }
 
-func (n *Node) move(at yr.Slot, i, said *wire.KeyItem) yr.Code {
+func (n *Node) move(a *asked, at yr.Slot, i, said *wire.KeyItem) yr.Code {
 	old, ok := n.lookup(at, i.Key)
 	n.leases.look(at, i.Key)
 	if ok && old.Object == i.Object { // the request is repeated because its response was lost
@@ -64,6 +70,9 @@ func (n *Node) move(at yr.Slot, i, said *wire.KeyItem) yr.Code {
 		return yr.CodeOf(err)
 	}
 	n.records.version = r.Version
+	if a.Flags&rescued != 0 {
+		n.replicas.tellOrigin(at, r.Object, old.Object)
+	}
 	n.replicas.releaseReplaced(at, old.Object, i.Key)
 	fill(said, &r)
 	return yr.OK

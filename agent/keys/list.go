@@ -137,10 +137,12 @@ type Stat struct {
 	Expires     time.Time // zero: never
 	References  uint64
 	NeedsCopy   bool // the value is an object, and would be lost with its bytes
+	FromCopy    bool // StatCopy: the value is another object than the copy's, with the same bytes
 }
 
-// stat fills in what a home says to askStat.
-func (n *Node) stat(at yr.Slot, key []byte, said *wire.KeyItem) yr.Code {
+// stat fills in what a home says to askStat. If the request's Value is an origin of the key's object, the response's Key repeats it.
+func (n *Node) stat(at yr.Slot, i, said *wire.KeyItem) yr.Code {
+	key := i.Key
 	r, ok := n.lookup(at, key)
 	if !ok {
 		return yr.ObjectNotFound
@@ -148,11 +150,25 @@ func (n *Node) stat(at yr.Slot, key []byte, said *wire.KeyItem) yr.Code {
 	n.leases.look(at, key)
 	fill(said, &r)
 	said.Asked, said.Order = true, n.references(at, key)
+	for origin := range n.replicas.originsOf(r.Object) {
+		if bytes.Equal(origin[:], i.Value) {
+			said.Key = origin[:]
+		}
+	}
 	return yr.OK
 }
 
 // Stat tells what is known of a key.
 func (n *Node) Stat(tenant yr.Tenant, name []byte, done func(*Stat, error)) {
+	n.askStat(tenant, name, nil, done)
+}
+
+// StatCopy is Stat for a node that has a copy of an object that the key was bound to.
+func (n *Node) StatCopy(tenant yr.Tenant, name []byte, copied yr.ID, done func(*Stat, error)) {
+	n.askStat(tenant, name, copied[:], done)
+}
+
+func (n *Node) askStat(tenant yr.Tenant, name, copied []byte, done func(*Stat, error)) {
 	n.turn()
 	if yr.CheckKey(name) != nil {
 		done(nil, Explain("stat", name, yr.ParamInvalid))
@@ -170,6 +186,7 @@ func (n *Node) Stat(tenant yr.Tenant, name []byte, done func(*Stat, error)) {
 		s := &Stat{
 			Slot: at, Binding: bindingOf(&r), Mode: yr.WriteMode(r.Mode), Consistency: yr.Consistency(r.Consistency),
 			Disk: r.Flags&onDisk != 0, Sealed: r.Flags&sealed != 0, References: i.Order, NeedsCopy: n.needsCopy(&r),
+			FromCopy: len(i.Key) > 0,
 		}
 		if n.slots[at].home != nil {
 			s.Home = n.slots[at].home.node
@@ -180,7 +197,7 @@ func (n *Node) Stat(tenant yr.Tenant, name []byte, done func(*Stat, error)) {
 		done(s, nil)
 	})
 	key, _ := n.key(tenant, name)
-	q.add(&wire.KeyItem{Key: key})
+	q.add(&wire.KeyItem{Key: key, Value: copied})
 	n.asking.pose(q)
 	n.settle()
 }

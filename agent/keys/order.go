@@ -11,9 +11,7 @@ import "yr/pkg/yr"
 
 // requestOrder is a slot's state for these rules.
 type requestOrder struct {
-	// inFlight counts the keys of this node's unanswered requests. It omits reads that wait for a key, and latches,
-	// because their responses may depend on later requests.
-	inFlight  int32
+	inFlight  int32  // keys of this node's unanswered requests that hold later ones
 	sentSince uint64 // the slot's SlotMap.Since when those requests were sent
 
 	returned  bool   // this node may have sent requests back since it last became the home
@@ -26,6 +24,10 @@ func (o *requestOrder) becomeHome(since uint64) {
 		o.returned, o.oldestMap = false, since
 	}
 }
+
+// holdsLaterRequests is false for a request whose response may depend on later ones: a read that waits for a key, a
+// latch, and a report of lost bytes, which waits until the nodes with copies have rebound their keys.
+func (q *question) holdsLaterRequests() bool { return !q.waits && q.What != uint8(Lost) }
 
 // mustPark reports whether a request for a slot has to wait for earlier requests, or for another home.
 func (as *asking) mustPark(at yr.Slot) bool {

@@ -40,6 +40,7 @@ const (
 
 // Flags of a HomeAsk besides those of a Record.
 const (
+	rescued     = 1 << 5 // askMove: the value's node has failed, and other nodes may have copies too
 	askedBefore = 1 << 6 // it may have taken effect already, at this home or the one before
 	exclusive   = 1 << 7 // askLatch: the writer's
 )
@@ -193,7 +194,7 @@ func (as *asking) route(p *part) {
 			s.parked++
 		} else {
 			s.flying++
-			if !p.waits {
+			if p.holdsLaterRequests() {
 				s.order.inFlight++
 				s.order.sentSince = as.seats.since(slot)
 			}
@@ -299,7 +300,7 @@ func (as *asking) land(p *part, again func(i *wire.KeyItem) bool) {
 		from := rest
 		rest = next(rest, &i)
 		s := &as.slots[yr.SlotOf("", i.Key)]
-		if !p.waits {
+		if p.holdsLaterRequests() {
 			s.order.inFlight--
 		}
 		if s.flying--; s.order.inFlight == 0 && s.parked > 0 {

@@ -21,9 +21,10 @@ const (
 	copyUnhold
 	copyLatch // Value: a grant
 	copyUnlatch
-	copyBegin // Index: a slot of which everything follows; Number: in which map it was born
-	copyEnd   // Index: a slot of which that was everything
-	copyDone  // Index: a slot; Number: the index in a question (Asked) that took effect there
+	copyBegin  // Index: a slot of which everything follows; Number: in which map it was born
+	copyEnd    // Index: a slot of which that was everything
+	copyDone   // Index: a slot; Number: the index in a question (Asked) that took effect there
+	copyOrigin // Index: a slot; Key: an object that had the same bytes as Object (origins.go)
 )
 
 // How a home stands to the replica of a slot.
@@ -68,6 +69,7 @@ type replicator struct {
 	telling []*peer      // have copies to be flushed
 	synced  []yr.Slot    // their replicas have everything, and the leader is to know
 	once    once
+	origins map[yr.ID]yr.ID // by object: the former object with the same bytes
 }
 
 // promises is what the answer to the present request has to wait for.
@@ -360,6 +362,9 @@ func (rp *replicator) introduce(p *peer) {
 				i := wire.KeyItem{Code: copyPut, Key: key}
 				fill(&i, &r)
 				rp.copy(&s.replication, &i)
+				for _, origin := range rp.originItems(at, r.Object) {
+					rp.copy(&s.replication, origin)
+				}
 			}
 		})
 		if s.cursor = cursor; !more {
@@ -538,6 +543,10 @@ func (rp *replicator) learnItem(s *slot, at yr.Slot, i *wire.KeyItem) error {
 		return rp.records.mark(at, i.Number)
 	case copyDone:
 		rp.once.note(i.Tag, effect{i.Order, uint32(i.Number), at}) //nolint:gosec // it was one
+	case copyOrigin:
+		if len(i.Key) == yr.IDLen {
+			rp.noteOrigin(i.Object, yr.ID(i.Key))
+		}
 	}
 	return nil
 }

@@ -19,7 +19,13 @@ type Values interface {
 	// Has reports whether an object that was made here still exists.
 	Has(object yr.ID) bool
 	// Adopt rebinds keys to this node's copies of the objects, if it has any. done is called now or later.
-	Adopt(objects []yr.ID, done func())
+	Adopt(objects []Wanted, done func())
+}
+
+// Wanted is an object that a home searches for.
+type Wanted struct {
+	Lost yr.ID // the object of the key
+	Copy yr.ID // the object of which a copy is wanted: Lost, or one of its origins
 }
 
 const (
@@ -143,6 +149,9 @@ func (n *Node) beginSearch(to *peer, list []Stray, done func(absent []byte, time
 	var items []byte
 	for _, v := range list {
 		items = wire.AppendKeyItem(items, &wire.KeyItem{Object: v.Object})
+		for origin := range n.replicas.originsOf(v.Object) {
+			items = wire.AppendKeyItem(items, &wire.KeyItem{Object: origin, Key: v.Object[:]})
+		}
 	}
 	n.leases.recalled++
 	number := n.leases.recalled
@@ -166,13 +175,17 @@ func (n *Node) sendSearch(to *peer, number uint64, items []byte) {
 
 // handleSearch adopts this node's copies of the objects, and responds with its own objects that are gone.
 func (n *Node) handleSearch(from *peer, number uint64, items []byte) {
-	var foreign []yr.ID
+	var foreign []Wanted
 	var absent []byte
 	for len(items) > 0 {
 		var i wire.KeyItem
 		items = next(items, &i)
 		if i.Object.Tag() != n.self.tag {
-			foreign = append(foreign, i.Object)
+			wanted := Wanted{Lost: i.Object, Copy: i.Object}
+			if len(i.Key) == yr.IDLen { // the item is an origin of that object
+				wanted.Lost = yr.ID(i.Key)
+			}
+			foreign = append(foreign, wanted)
 		} else if !n.values.Has(i.Object) {
 			absent = wire.AppendKeyItem(absent, &i)
 		}

@@ -115,7 +115,7 @@ func (n *Node[W]) move(s *keys.Stray) {
 	n.drain.moving++
 	n.Objects().host.Copy(s.Object, func(place yr.Place, err error) {
 		if err == nil {
-			err = n.moveTo(s, place, nil, func() {})
+			err = n.moveTo(s, place, func() {})
 		}
 		if err != nil {
 			n.log.Warn().Err(err).Msg("a value could not be moved from a node that leaves; it is tried again")
@@ -127,16 +127,20 @@ func (n *Node[W]) move(s *keys.Stray) {
 
 // moveTo rebinds a key to a copy of its value in this node's memory, unless the key has changed. It takes over the
 // place, and calls done unless it fails.
-func (n *Node[W]) moveTo(s *keys.Stray, place yr.Place, contains []yr.ID, done func()) error {
-	object, err := n.Objects().Create("", s.Key, place, contains)
-	if err != nil {
-		return err
+func (n *Node[W]) moveTo(s *keys.Stray, place yr.Place, done func()) error {
+	object, err := n.Objects().Create("", s.Key, place, nil)
+	if err == nil {
+		n.rebind(s, object, func(bool) { done() })
 	}
+	return err
+}
+
+// rebind binds a key to a new object of this node, or drops that object if the key has changed.
+func (n *Node[W]) rebind(s *keys.Stray, object yr.ID, done func(bound bool)) {
 	n.objects.Staging(object, true)
-	n.Move(s, object, func() {
+	n.Move(s, object, func(bound bool) {
 		n.Objects().Staging(object, false)
 		n.orphans.suspects = append(n.orphans.suspects, orphan{object, s.Key}) // a check may have skipped it
-		done()
+		done(bound)
 	})
-	return nil
 }

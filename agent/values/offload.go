@@ -40,7 +40,7 @@ func (n *Node[W]) Take(v *yr.LargeValue, done func(error)) {
 	n.Objects().host.Copy(v.Object, func(place yr.Place, err error) {
 		if err == nil {
 			s := &keys.Stray{Key: v.Key, Object: v.Object, Size: place.Length, Version: v.Version}
-			err = n.moveTo(s, place, nil, func() { done(nil) })
+			err = n.moveTo(s, place, func() { done(nil) })
 		}
 		if err != nil {
 			done(err)

@@ -2,6 +2,7 @@ package values
 
 // A copy is a replica. When a value's node fails, the copy may be the last one, so it is pinned until one of three
 // things is known: the key has another value, the value's node still has it, or the key is bound to the copy.
+// If another node's copy became the value, this copy stays pinned until this node has fetched that value.
 
 import (
 	"slices"
@@ -20,16 +21,27 @@ const (
 	rescueQueued    rescueState = iota
 	rescueIdle                  // the next step is to look the key up
 	rescueWaiting               // for a response, or for bytes
-	rescueBorrowing             // the value's node was asked for a reference
+	rescueBorrowing             // the value's node was asked for a reference, and for the bytes of a successor
 	rescueDone
 )
 
 // rescue is a pinned copy. It is guarded by the router's lock.
 type rescue[W any] struct {
-	name     *store.Name[W]
-	value    keys.Stray
+	id       yr.ID          // of the object that was copied
+	name     *store.Name[W] // has the bytes: the copy, or the object that was made from it and that the primary refused
+	value    keys.Stray     // the key, and its object and version at the last lookup
 	state    rescueState
-	searches []func() // of primaries that already know the original to be gone
+	searches []search
+
+	successor *store.Name[W] // held while it is borrowed: the key's object, if that is not name
+	fetching  bool           // the successor's bytes are being fetched
+	noMemory  bool           // there is no room for them beside the copy
+}
+
+// search is the request of a primary that knows an object to be gone.
+type search struct {
+	lost yr.ID
+	done func()
 }
 
 // Rescue pins an object if it is a copy of a key's value, and reports whether it is one.
@@ -42,7 +54,7 @@ func (o *Objects[W]) Rescue(name *store.Name[W]) bool {
 		return false
 	}
 	o.names.Hold(name)
-	r := &rescue[W]{name: name, value: keys.Stray{Key: key, Object: name.ID, Size: name.Size()}}
+	r := &rescue[W]{id: name.ID, name: name, value: keys.Stray{Key: key, Object: name.ID, Size: name.Size(), Rescued: true}}
 	o.rescues[name.ID], o.rescueQueue = r, append(o.rescueQueue, r)
 	o.rescuing.Store(true)
 	return true
@@ -55,7 +67,7 @@ func (n *Node[W]) Has(object yr.ID) bool {
 }
 
 // Adopt implements keys.Values.
-func (n *Node[W]) Adopt(objects []yr.ID, done func()) {
+func (n *Node[W]) Adopt(objects []keys.Wanted, done func()) {
 	o, pending := n.Objects(), 1
 	finished := func() {
 		pending--
@@ -63,11 +75,13 @@ func (n *Node[W]) Adopt(objects []yr.ID, done func()) {
 			done()
 		}
 	}
-	for _, id := range objects {
-		if name := o.names.Get(id); name != nil && o.Rescue(name) {
+	for _, wanted := range objects {
+		if name := o.names.Get(wanted.Copy); name != nil {
+			o.Rescue(name)
+		}
+		if r := o.rescues[wanted.Copy]; r != nil {
 			pending++
-			r := o.rescues[id]
-			r.searches = append(r.searches, finished)
+			r.searches = append(r.searches, search{wanted.Lost, finished})
 			n.advance(r)
 		}
 	}
@@ -101,13 +115,7 @@ func (n *Node[W]) advance(r *rescue[W]) {
 	case rescueIdle:
 		n.lookUp(r)
 	case rescueBorrowing:
-		asked, granted := n.Objects().host.Borrowed(r.name.ID)
-		if !asked || len(r.searches) > 0 {
-			n.adopt(r)
-		} else if granted { // the value's node will invalidate the copy again
-			n.objects.TrackCopy(r.name, "", r.value.Key)
-			n.endRescue(r)
-		}
+		n.checkBorrow(r)
 	case rescueWaiting, rescueDone:
 	}
 }
@@ -116,23 +124,80 @@ func (n *Node[W]) advance(r *rescue[W]) {
 func (n *Node[W]) lookUp(r *rescue[W]) {
 	r.state = rescueWaiting
 	tenant, key := cutName(r.value.Key)
-	n.Stat(tenant, key, func(s *keys.Stat, err error) {
+	earlierSearches := len(r.searches)
+	n.StatCopy(tenant, key, r.id, func(s *keys.Stat, err error) {
 		switch {
 		case err != nil && yr.CodeOf(err) != yr.ObjectNotFound:
 			r.state = rescueIdle
-		case err != nil || !s.NeedsCopy:
+		case err != nil || !s.NeedsCopy || s.Object.Tag() == n.tag:
 			n.discard(r)
-		case s.Object != r.value.Object:
+		case s.Object != r.id && !s.FromCopy:
 			n.replaceCopy(r)
 		default:
-			r.state, r.value.Version = rescueBorrowing, s.Version
-			n.Objects().host.Borrow(r.value.Object)
-			n.advance(r)
+			r.value.Object, r.value.Version = s.Object, s.Version
+			n.borrow(r, earlierSearches)
 		}
 	})
 }
 
-// adopt turns a copy into a value of this node. That needs no memory unless the copy has readers.
+// borrow asks the node of the key's object for a reference. Of the searches that came before the lookup, it ends those
+// for objects that the key is no longer bound to.
+func (n *Node[W]) borrow(r *rescue[W], earlierSearches int) {
+	o, all := n.Objects(), r.searches
+	var outdated []search
+	r.searches = nil
+	for i, s := range all {
+		if i < earlierSearches && s.lost != r.value.Object {
+			outdated = append(outdated, s)
+		} else {
+			r.searches = append(r.searches, s)
+		}
+	}
+	if name := o.host.Borrow(r.value.Object); name != nil && name != r.name {
+		o.names.Hold(name)
+		r.successor = name
+	}
+	r.state = rescueBorrowing
+	n.checkBorrow(r)
+	for _, s := range outdated {
+		s.done()
+	}
+}
+
+// checkBorrow adopts the copy if the key's object is gone, and ends the rescue if this node is a replica of that object.
+func (n *Node[W]) checkBorrow(r *rescue[W]) {
+	o := n.Objects()
+	asked, granted := o.host.Borrowed(r.value.Object)
+	reportedLost := slices.ContainsFunc(r.searches, func(s search) bool { return s.lost == r.value.Object })
+	switch successor := r.successor; {
+	case !asked || reportedLost:
+		o.releaseSuccessor(r)
+		n.adopt(r)
+	case len(r.searches) > 0 || successor != nil && successor.State == store.Failed: // the key may have changed
+		o.releaseSuccessor(r)
+		r.state = rescueIdle
+	case !granted:
+	case successor == nil: // the value's node will invalidate the copy again
+		o.TrackCopy(r.name, "", r.value.Key)
+		n.endRescue(r)
+	case successor.State == store.Ready && successor.Value.Kind != store.Away:
+		o.TrackCopy(successor, "", r.value.Key)
+		n.discard(r)
+	case r.noMemory:
+		n.replaceCopy(r)
+	case !r.fetching:
+		r.fetching = o.host.Fetch(successor, func(err error) { r.fetching, r.noMemory = false, yr.CodeOf(err) == yr.StoreFull })
+	}
+}
+
+func (o *Objects[W]) releaseSuccessor(r *rescue[W]) {
+	if r.successor != nil {
+		o.names.Unhold(r.successor)
+		r.successor = nil
+	}
+}
+
+// adopt turns a copy into a value of this node. The first attempt needs no memory unless the copy has readers.
 func (n *Node[W]) adopt(r *rescue[W]) {
 	o, place := n.Objects(), r.name.Value.Place
 	r.state = rescueWaiting
@@ -140,7 +205,7 @@ func (n *Node[W]) adopt(r *rescue[W]) {
 		n.discard(r)
 		return
 	}
-	if !o.hasReaders(r) {
+	if r.name.ID == r.id && !o.hasReaders(r) {
 		_ = o.names.Move(r.name, store.Value{Kind: store.Error, Code: yr.ObjectNotFound}) // cannot fail for a ready object
 		n.rebindTo(r, place)
 		return
@@ -159,38 +224,60 @@ func (o *Objects[W]) hasReaders(r *rescue[W]) bool {
 	return r.name.References() > 1+int(o.cache.References(r.name))
 }
 
+// rebindTo offers the bytes at place to the primary as a new object. If the primary refuses, that object replaces the copy.
 func (n *Node[W]) rebindTo(r *rescue[W], place yr.Place) {
-	if err := n.moveTo(&r.value, place, slices.Clone(r.name.Contains), func() { n.replaceCopy(r) }); err != nil {
+	o := n.Objects()
+	object, err := o.Create("", r.value.Key, place, slices.Clone(r.name.Contains))
+	if err != nil {
 		n.log.Error().Err(err).Msg("the last copy of a value is lost")
 		n.discard(r)
+		return
 	}
+	offered := o.names.Get(object)
+	o.names.Hold(offered)
+	n.rebind(&r.value, object, func(bound bool) {
+		n.Objects().uncache(r)
+		o.names.Unhold(r.name)
+		r.name, r.state = offered, rescueIdle
+		if bound {
+			n.endRescue(r)
+		}
+	})
 }
 
-// replaceCopy discards a copy and reads its key. If another node's copy became the value, this node is a replica again.
+// replaceCopy discards a copy and reads its key, so that this node is a replica of the key's present value.
 func (n *Node[W]) replaceCopy(r *rescue[W]) {
 	n.discard(r)
 	tenant, key := cutName(r.value.Key)
 	n.Read(&Read[W]{Tenant: tenant, Keys: [][]byte{key}, Reader: copyReader[W]{n.objects, r.value.Key}})
 }
 
-// discard takes a copy out of the cache. Its readers keep it, and it can no longer be fetched again for them.
 func (n *Node[W]) discard(r *rescue[W]) {
-	o, name := n.Objects(), r.name
+	n.Objects().uncache(r)
+	n.endRescue(r)
+}
+
+// uncache takes a copy out of the cache. Its readers keep it, and it can no longer be fetched again for them.
+func (o *Objects[W]) uncache(r *rescue[W]) {
+	name := r.name
+	if name.ID != r.id {
+		return // it was taken out when it was offered
+	}
 	if name.Value.Kind == store.Shared && o.hasReaders(r) {
 		_ = o.names.Move(name, store.Value{Kind: store.Shared, Place: name.Value.Place}) // cannot fail for a ready object
 		o.host.Placed(name)
 	}
 	delete(o.copyKeys, name.ID)
 	_ = o.cache.Release(name.ID, 1) // it need not be cached
-	n.endRescue(r)
 }
 
 func (n *Node[W]) endRescue(r *rescue[W]) {
 	r.state = rescueDone
-	delete(n.objects.rescues, r.name.ID)
+	delete(n.objects.rescues, r.id)
+	n.objects.releaseSuccessor(r)
 	n.objects.names.Unhold(r.name)
-	for _, done := range r.searches {
-		done()
+	for _, s := range r.searches {
+		s.done()
 	}
 }
 

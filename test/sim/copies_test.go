@@ -282,3 +282,49 @@ func TestLostSlotsAreReported(t *testing.T) {
 		})
 	}
 }
+
+// Two nodes have copies when the writer fails. One of them takes each value over, and may die before the other one has
+// fetched the value from it.
+func TestASecondCopyOutlivesTheNodeThatTookTheValueOver(t *testing.T) {
+	for name, fail := range map[string]func(l *load, writer, holder, other *node){
+		"soon_after_a_restart": func(_ *load, writer, holder, _ *node) {
+			powerCycle(writer)
+			time.Sleep(270 * time.Millisecond)
+			holder.powerOff()
+		},
+		"both_holders_survive": func(_ *load, writer, _, _ *node) { writer.powerOff() },
+		"holders_cannot_reach_each_other": func(l *load, writer, holder, other *node) {
+			l.net.drop([][2]*machine{{holder.machine, other.machine}, {other.machine, holder.machine}})
+			writer.powerOff()
+			time.Sleep(15 * time.Second)
+			holder.powerOff()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, 1, 4, func(t *testing.T, l *load) {
+				writer, holder, other := l.all()[1], l.all()[2], l.all()[3]
+				keys := &keyLoad{simulation: l.simulation}
+				for i := range 100 {
+					k := &key{name: fmt.Sprint("key-", i), mode: yr.MemoryOnly, size: 8 << 10}
+					keys.keys = append(keys.keys, k)
+					check(keys.writeOn(t.Context(), writer, k))
+					check(errors.Join(keys.readOn(t.Context(), holder, k), keys.readOn(t.Context(), other, k)))
+				}
+				time.Sleep(3 * time.Second)
+				fail(l, writer, holder, other)
+				time.Sleep(10 * time.Second)
+				keys.verify()
+
+				for _, k := range keys.keys {
+					check(other.inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) error { return c.Data().Delete(ctx, k.name) }))
+				}
+				time.Sleep(10 * time.Second)
+				counters, err := other.counters(t.Context())
+				check(err)
+				if counters["objects"] > 0 || counters["loans"] > 0 {
+					l.violationf("%d objects and %d references outlast their keys", counters["objects"], counters["loans"])
+				}
+			})
+		})
+	}
+}
