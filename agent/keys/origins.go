@@ -8,7 +8,7 @@ import (
 )
 
 // When a node takes a value over from its copy, the value becomes a new object. Other nodes' copies of the former object,
-// its origin, still have the right bytes. Homes and replicas remember origins until those nodes have fetched the new object.
+// its origin, still have the right bytes. Homes and replicas remember origins so that those nodes stay replicas.
 
 const (
 	originTTL  = 600_000 // how long an origin is remembered, in ms

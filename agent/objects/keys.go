@@ -65,6 +65,20 @@ func (h valuesHost) Fetch(o *Object, done func(error)) bool {
 	return h.t.Fetch(o, Callback(func(err error) { h.t.keys.Post(func() { done(err) }) })) > 0
 }
 
+func (h valuesHost) Fill(o *Object, place yr.Place) bool {
+	t := h.t
+	if !onlyAtPeer(o) || t.transfers.Has(o.ID) || o.Size() != place.Length {
+		return false
+	}
+	if t.names.Move(o, store.Value{Kind: store.Shared, Place: place, Source: o.Value.Source}) != nil {
+		return false
+	}
+	t.places.remove(place) // the record names the place's previous object
+	t.spill.Placed(o)
+	t.notify(o)
+	return true
+}
+
 func (h valuesHost) Copy(id yr.ID, done func(yr.Place, error)) {
 	h.t.loop.Go(func(ctx context.Context) {
 		place, err := h.copy(ctx, id)

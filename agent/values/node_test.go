@@ -194,6 +194,8 @@ func (s *second) Load(_ yr.Slot, _ func([]byte, *keys.Record), done func(error))
 	s.n.later = append(s.n.later, func() { done(nil) })
 }
 
+func (n *node) Fill(*store.Name[waiter], yr.Place) bool { return false }
+
 func (n *node) Borrowed(id yr.ID) (asked, granted bool) {
 	granted, asked = n.borrowed[id]
 	return asked, granted

@@ -81,6 +81,8 @@ type RemoteObjects[W any] interface {
 	// Fetch starts bringing an object's value or bytes to this node. done is called in a later critical section of the data system. If
 	// there is nothing to fetch, Fetch returns false and never calls done.
 	Fetch(n *store.Name[W], done func(err error)) bool
+	// Fill makes the bytes at a place this node's copy of a remote object. It reports false if the object is being fetched.
+	Fill(n *store.Name[W], place yr.Place) bool
 	// Copy copies a remote object to a new location in this node's memory. done is called as for Fetch.
 	Copy(object yr.ID, done func(place yr.Place, err error))
 }

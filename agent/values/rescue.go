@@ -2,7 +2,7 @@ package values
 
 // A copy is a replica. When a value's node fails, the copy may be the last one, so it is pinned until one of three
 // things is known: the key has another value, the value's node still has it, or the key is bound to the copy.
-// If another node's copy became the value, this copy stays pinned until this node has fetched that value.
+// If another node's copy became the value, this node's bytes become a copy of that value, its successor.
 
 import (
 	"slices"
@@ -34,7 +34,7 @@ type rescue[W any] struct {
 	searches []search
 
 	successor *store.Name[W] // held while it is borrowed: the key's object, if that is not name
-	fetching  bool           // the successor's bytes are being fetched
+	fetching  bool           // waits for the successor's location, or for its bytes
 	noMemory  bool           // there is no room for them beside the copy
 }
 
@@ -180,7 +180,7 @@ func (n *Node[W]) checkBorrow(r *rescue[W]) {
 	case successor == nil: // the value's node will invalidate the copy again
 		o.TrackCopy(r.name, "", r.value.Key)
 		n.endRescue(r)
-	case successor.State == store.Ready && successor.Value.Kind != store.Away:
+	case successor.State == store.Ready && (successor.Value.Kind != store.Away || o.passBytes(r)):
 		o.TrackCopy(successor, "", r.value.Key)
 		n.discard(r)
 	case r.noMemory:
@@ -188,6 +188,21 @@ func (n *Node[W]) checkBorrow(r *rescue[W]) {
 	case !r.fetching:
 		r.fetching = o.host.Fetch(successor, func(err error) { r.fetching, r.noMemory = false, yr.CodeOf(err) == yr.StoreFull })
 	}
+}
+
+// passBytes gives the pinned bytes to the successor, which needs neither memory nor a transfer. It reports false if
+// they have readers, or if the successor is being fetched.
+func (o *Objects[W]) passBytes(r *rescue[W]) bool {
+	if r.name.Value.Kind != store.Shared || o.hasReaders(r) || !o.host.Fill(r.successor, r.name.Value.Place) {
+		return false
+	}
+	o.giveUpBytes(r)
+	return true
+}
+
+// giveUpBytes takes its place from the pinned object, without freeing the place.
+func (o *Objects[W]) giveUpBytes(r *rescue[W]) {
+	_ = o.names.Move(r.name, store.Value{Kind: store.Error, Code: yr.ObjectNotFound}) // cannot fail for a ready object
 }
 
 func (o *Objects[W]) releaseSuccessor(r *rescue[W]) {
@@ -206,7 +221,7 @@ func (n *Node[W]) adopt(r *rescue[W]) {
 		return
 	}
 	if r.name.ID == r.id && !o.hasReaders(r) {
-		_ = o.names.Move(r.name, store.Value{Kind: store.Error, Code: yr.ObjectNotFound}) // cannot fail for a ready object
+		o.giveUpBytes(r)
 		n.rebindTo(r, place)
 		return
 	}

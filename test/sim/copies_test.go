@@ -283,8 +283,7 @@ func TestLostSlotsAreReported(t *testing.T) {
 	}
 }
 
-// Two nodes have copies when the writer fails. One of them takes each value over, and may die before the other one has
-// fetched the value from it.
+// Two nodes have copies when the writer fails. One of them takes each value over, and may die soon afterwards.
 func TestASecondCopyOutlivesTheNodeThatTookTheValueOver(t *testing.T) {
 	for name, fail := range map[string]func(l *load, writer, holder, other *node){
 		"soon_after_a_restart": func(_ *load, writer, holder, _ *node) {
@@ -292,7 +291,29 @@ func TestASecondCopyOutlivesTheNodeThatTookTheValueOver(t *testing.T) {
 			time.Sleep(270 * time.Millisecond)
 			holder.powerOff()
 		},
-		"both_holders_survive": func(_ *load, writer, _, _ *node) { writer.powerOff() },
+		"both_holders_survive": func(l *load, writer, holder, other *node) {
+			writer.powerOff()
+			time.Sleep(10 * time.Second)
+			for _, n := range []*node{holder, other} {
+				counters, err := n.counters(l.t.Context())
+				check(err)
+				if objects, fetched := counters["objects"], counters["fetched_bytes_total"]; objects != 100 || fetched != 100*8<<10 {
+					l.violationf("%s has %d objects, and has fetched %d bytes; it should fetch each value once", n.name, objects, fetched)
+				}
+			}
+		},
+		"copies_have_readers": func(l *load, writer, holder, other *node) {
+			for i := range 100 {
+				check(other.inProgram(l.t.Context(), func(ctx context.Context, c *sdk.Client) error {
+					view, err := c.Data().View(ctx, fmt.Sprint("key-", i))
+					time.AfterFunc(12*time.Second, view.Release)
+					return err
+				}))
+			}
+			writer.powerOff()
+			time.Sleep(10 * time.Second)
+			holder.powerOff()
+		},
 		"holders_cannot_reach_each_other": func(l *load, writer, holder, other *node) {
 			l.net.drop([][2]*machine{{holder.machine, other.machine}, {other.machine, holder.machine}})
 			writer.powerOff()
