@@ -30,7 +30,7 @@ func (s *Session[W]) keyNames(flags uint8, corr uint64, body []byte) error {
 	}
 	q := &keys.Names{
 		What: keys.What(what), Tenant: s.namespace(flags), Session: s.id, Keys: names,
-		TTL: time.Duration(argument) * time.Second, Deadline: d.now.Add(defaultKeyTimeout),
+		TTL: time.Duration(argument) * time.Second, Deadline: d.now.Add(keyTimeout(uint32(wire.KeyAskedTimeout(body)))),
 	}
 	k.Names(q, func(outcomes []keys.Outcome, err error) { s.keyDone(corr, outcomes, err) })
 	if what == wire.KeyExpire && argument > 0 {
@@ -38,6 +38,15 @@ func (s *Session[W]) keyNames(flags uint8, corr uint64, body []byte) error {
 	}
 	k.names = names
 	return nil
+}
+
+// keyTimeout is how long a request is tried. A change must not be sent to a primary after its caller has given up,
+// because it could replace a later write.
+func keyTimeout(milliseconds uint32) time.Duration {
+	if milliseconds == 0 {
+		return defaultKeyTimeout
+	}
+	return min(time.Duration(milliseconds)*time.Millisecond, defaultKeyTimeout)
 }
 
 // keyAsk answers the rare questions.
@@ -54,7 +63,8 @@ func (s *Session[W]) keyAsk(flags uint8, corr uint64, m *wirepb.KeyAsk) {
 	case *wirepb.KeyAsk_Stat:
 		s.statKeys(ask.Stat.GetKeys(), answer)
 	case *wirepb.KeyAsk_Invalidate:
-		q := &keys.Names{What: keys.Delete, Tenant: s.tenant, Session: s.id, Keys: [][]byte{ask.Invalidate}, Deadline: s.d.now.Add(defaultKeyTimeout)}
+		deadline := s.d.now.Add(max(keyTimeout(m.GetTimeoutMs()), keys.Patience))
+		q := &keys.Names{What: keys.Delete, Tenant: s.tenant, Session: s.id, Keys: [][]byte{ask.Invalidate}, Deadline: deadline}
 		s.d.keyState.Names(q, func(_ []keys.Outcome, err error) { answer(&wirepb.KeyAnswer{}, err) })
 	default:
 		answer(&wirepb.KeyAnswer{}, yr.E("ask about keys", yr.ParamInvalid, "this node does not know the question; install the same yr version on both sides"))

@@ -258,6 +258,14 @@ func AppendKeyAsked(dst []byte, corr uint64, what KeyWhat, argument uint32, n in
 	return le.AppendUint32(dst, uint32(n)), at //nolint:gosec // bounded by yr.MaxKeysExists
 }
 
+// SetKeyAskedTimeout limits the time of the KEY_NAMES frame that begins at that offset. Zero means the node's default.
+func SetKeyAskedTimeout(dst []byte, at int, milliseconds uint32) {
+	le.PutUint16(dst[at+HeaderLen+2:], uint16(min(milliseconds, 1<<16-1)))
+}
+
+// KeyAskedTimeout returns the timeout in a KEY_NAMES' body that DecodeKeyAsked has accepted, in milliseconds.
+func KeyAskedTimeout(body []byte) uint16 { return le.Uint16(body[2:]) }
+
 // DecodeKeyAsked reads the head of a KEY_NAMES' body; NextKey takes the keys from rest.
 func DecodeKeyAsked(b []byte) (what KeyWhat, argument uint32, n int, rest []byte, err error) {
 	if len(b) < 12 {

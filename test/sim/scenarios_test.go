@@ -165,3 +165,41 @@ func TestAnOverwriteWhoseHomeDiesLeavesTheOldOrTheNewValue(t *testing.T) {
 		}
 	})
 }
+
+// A node that is cut off accepts changes whose callers then time out. It must not apply them when it returns.
+func TestAChangeThatTimedOutDoesNotReplaceALaterWrite(t *testing.T) {
+	for name, change := range map[string]func(ctx context.Context, c *sdk.Client, key string) error{
+		"delete": func(ctx context.Context, c *sdk.Client, key string) error { return c.Data().Delete(ctx, key) },
+		"expire": func(ctx context.Context, c *sdk.Client, key string) error {
+			return c.Data().Expire(ctx, time.Second, key)
+		},
+		"set": func(ctx context.Context, c *sdk.Client, key string) error {
+			return c.Data().Set(ctx, key, []byte("late"))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, 1, 2, func(t *testing.T, l *load) {
+				away := l.all()[1]
+				check(setKey(t.Context(), away, "first", 1, yr.MemoryOnly))
+				var links [][2]*machine
+				for _, n := range l.others(away) {
+					links = append(links, [2]*machine{away.machine, n.machine}, [2]*machine{n.machine, away.machine})
+				}
+				heal := l.net.drop(links)
+				time.Sleep(6 * time.Second)
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				defer cancel()
+				eachKey(func(key string) {
+					if away.inProgram(ctx, func(ctx context.Context, c *sdk.Client) error { return change(ctx, c, key) }) == nil {
+						l.violationf("a node that is cut off has changed %s", key)
+					}
+				})()
+				writeLargeValues(t.Context(), l.founder)
+				heal()
+				l.awaitHealthy()
+				time.Sleep(5 * time.Second)
+				readLargeValues(t.Context(), l.founder)
+			})
+		})
+	}
+}

@@ -57,8 +57,11 @@ inline void WriteKeyGet(Writer &out, const yr_bytes *keys, const yr_range *range
     }
 }
 
-inline void WriteKeyNames(Writer &out, KeyVerb verb, uint32_t argument, const yr_bytes *keys, size_t count) {
-    out.U32(static_cast<uint8_t>(verb)).U32(argument).U32(count);
+// The daemon gives up after timeout_ms; 0 means its default.
+inline void WriteKeyNames(Writer &out, KeyVerb verb, uint32_t argument, const yr_bytes *keys, size_t count,
+                          int64_t timeout_ms = 0) {
+    uint32_t timeout = timeout_ms < 0xFFFF ? static_cast<uint32_t>(timeout_ms) : 0xFFFF;
+    out.U32(static_cast<uint8_t>(verb) | timeout << 16).U32(argument).U32(count);
     for (size_t i = 0; i < count; i++) WriteName(out, keys[i]);
 }
 

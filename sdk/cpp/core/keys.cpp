@@ -18,6 +18,7 @@ constexpr size_t kPlacedBytes = 16 << 20;
 // A response may be this much later than its timeout. The daemon tries other nodes for 10 s (Patience in agent/keys),
 // so a shorter wait would fail requests that are about to succeed.
 constexpr int64_t kGraceMs = 12'000;
+constexpr int64_t kRetryMs = 10'000;  // the part of kGraceMs in which the daemon may still apply a change
 // The time that writing through takes at this rate is added to a timeout.
 constexpr int64_t kSlowestBytesPerMs = 10'000;
 
@@ -356,7 +357,8 @@ yr_code Keys::Names(KeyVerb verb, uint32_t argument, const yr_bytes *keys, size_
             if (verb == KeyVerb::kRefer) referred.emplace(Of(keys[i]));
         }
         Request request(session);
-        WriteKeyNames(request.Begin(kKeyNames, flags_), verb, argument, keys + first, batch);
+        WriteKeyNames(request.Begin(kKeyNames, flags_), verb, argument, keys + first, batch,
+                      WireMs(timeout_ms) + kRetryMs);
         Exchange(session, lock, request, timeout_ms);
         for (size_t i = first; i < first + batch; i++) {
             if (verb == KeyVerb::kUnrefer) referred.erase(std::string(Of(keys[i])));

@@ -342,6 +342,7 @@ func (c *Client) names(ctx context.Context, what wire.KeyWhat, argument uint32, 
 	}
 	return c.session.AskAgain(ctx, func(dst []byte, corr uint64) []byte {
 		dst, at := wire.AppendKeyAsked(dst, corr, what, argument, len(keys))
+		wire.SetKeyAskedTimeout(dst, at, timeout(ctx))
 		for _, key := range keys {
 			dst = wire.AppendKey(dst, raw(key))
 		}

@@ -91,3 +91,9 @@ def test_no_bytes_from_outside_do_more_than_raise_frame_error(decode):
             decode(body, 0, len(body))
         except FrameError:
             pass
+
+
+@pytest.mark.parametrize(("timeout", "sent"), [(0, 0), (11_000, 11_000), (70_000, 65_535)])
+def test_key_names_carries_its_timeout(timeout, sent):
+    body = keyframes.key_names(1, keyframes.DELETE, [b"k"], 0, timeout)[16:]
+    assert body[:4] == bytes([keyframes.DELETE, 0]) + sent.to_bytes(2, "little")

@@ -32,7 +32,7 @@ FLAG_MORE = 1  # header flag of KEY_VALUES: the answer goes on in the next frame
 SET_FIELDS = Struct("<IIBBBBI")
 SET_HEAD = Struct("<IBBHQIIBBBBIH")  # header, fields and the length of the first key
 GET_HEAD = Struct("<IBBHQIIH")
-NAMES_FIELDS = Struct("<B3xII")
+NAMES_FIELDS = Struct("<BxHII")
 GET_FIELDS = Struct("<II")
 ANSWER = Struct("<iH")  # code and length of its text
 KEY_LEN = Struct("<H")
@@ -134,9 +134,9 @@ def key_get(corr: int, keys: list, timeout: int, ranges: list | None = None) -> 
     return HEADER.pack(len(body), KEY_GET, 0 if ranges is None else FLAG_PARTS, 0, corr) + body
 
 
-def key_names(corr: int, what: int, keys: list, argument: int = 0) -> bytes:
-    """Return a KEY_NAMES frame."""
-    body = NAMES_FIELDS.pack(what, argument, len(keys)) + _names(keys)
+def key_names(corr: int, what: int, keys: list, argument: int = 0, timeout: int = 0) -> bytes:
+    """Return a KEY_NAMES frame. The daemon gives up after ``timeout`` milliseconds; 0 means its default."""
+    body = NAMES_FIELDS.pack(what, min(timeout, 0xFFFF), argument, len(keys)) + _names(keys)
     return HEADER.pack(len(body), KEY_NAMES, 0, 0, corr) + body
 
 

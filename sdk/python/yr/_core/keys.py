@@ -30,6 +30,7 @@ MAX_KEY = 1024
 # Seconds by which a response may be later than its timeout. The daemon tries other nodes for 10 s (Patience in
 # agent/keys), so a shorter wait would fail requests that are about to succeed.
 GRACE = 12.0
+RETRY_MS = 10_000  # the part of GRACE in which the daemon may still apply a change
 WRITE_THROUGH = 1
 SLOWEST_RATE = 10_000_000  # bytes a second: the time that writing through takes at this rate is added to a timeout
 
@@ -164,7 +165,8 @@ class Keys:
         frames = []
         for first, names in _batches(keys):
             corr = self._number()
-            frames.append((first, len(names), corr, keyframes.key_names(corr, what, names, argument)))
+            frame = keyframes.key_names(corr, what, names, argument, timeout + RETRY_MS)
+            frames.append((first, len(names), corr, frame))
         answer = self._ask_all(frames, timeout, self._take_done)
         if what == keyframes.REFER and not answer.code:
             self._session.referred.update(keys)
