@@ -4,8 +4,10 @@ import asyncio
 import contextvars
 import logging
 import os
+import subprocess
 import sys
 import threading
+import time
 import types
 
 import anyio
@@ -205,8 +207,14 @@ async def after_thread_pools():
     await tasks.wait_for("go")
 
 
+async def on_wrapped_tasks():
+    await asyncio.wait([asyncio.gather(asyncio.shield(tasks.wait_for("go")), echo(1))])
+
+
 @both
-@pytest.mark.parametrize("body", [on_an_event, on_an_anyio_event, on_a_lock, on_a_semaphore, after_thread_pools])
+@pytest.mark.parametrize(
+    "body", [on_an_event, on_an_anyio_event, on_a_lock, on_a_semaphore, after_thread_pools, on_wrapped_tasks]
+)
 def test_a_waiting_task_gives_its_worker_up(task, body):
     run = task.start(body)
     asleep(run)
@@ -223,6 +231,49 @@ def test_a_task_stays_awake_for_an_event_that_a_thread_sets(task):
         timer.daemon = True
         timer.start()
         await event.wait()
+        return approval.cancel()
+
+    assert task.start(body).result(TIMEOUT)
+
+
+async def in_an_anyio_thread():
+    await anyio.to_thread.run_sync(time.sleep, 0.3)
+
+
+async def in_a_subprocess():
+    await (await asyncio.create_subprocess_exec("sleep", "0.3")).wait()
+
+
+def future_of_a_pipe():
+    loop, process = asyncio.get_running_loop(), subprocess.Popen(["sleep", "0.3"], stdout=subprocess.PIPE)
+    future = loop.create_future()
+
+    def resolve():
+        loop.remove_reader(process.stdout)
+        future.set_result(process.communicate())
+
+    loop.add_reader(process.stdout, resolve)
+    return future
+
+
+async def in_wait():
+    await asyncio.wait([future_of_a_pipe()])
+
+
+async def in_wait_for():
+    await asyncio.wait_for(future_of_a_pipe(), None)
+
+
+async def in_as_completed():
+    await next(iter(asyncio.as_completed([future_of_a_pipe()])))
+
+
+@both
+@pytest.mark.parametrize("wait", [in_an_anyio_thread, in_a_subprocess, in_wait, in_wait_for, in_as_completed])
+def test_a_task_stays_awake_for_a_future_that_none_of_its_coroutines_resolves(task, wait):
+    async def body():
+        approval = asyncio.ensure_future(tasks.wait_for("never"))
+        await wait()
         return approval.cancel()
 
     assert task.start(body).result(TIMEOUT)

@@ -56,6 +56,7 @@ class Attempt:
         self._resumed = self._waking or self.number > 1  # it may have a journal
         self._stop_errors: list[BaseException] = []  # raised in the attempt to stop it
         self._threads: set[Branch] = set()  # the branches of running threads
+        self._as_completed: set[Any] = set()  # pending futures that were passed to asyncio.as_completed, except tasks
         self._tasks: dict[asyncio.Task[Any], None] = {}  # its asyncio tasks on a shared loop, oldest first
         self._withheld: list[Withheld] = []
         self._sequencers: dict[Any, Sequencer] = {}  # by event loop

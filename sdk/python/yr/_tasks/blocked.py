@@ -5,7 +5,8 @@ from __future__ import annotations
 import asyncio
 import functools
 import gc
-from collections.abc import Container
+import inspect
+from collections.abc import Container, Iterable
 from types import FrameType
 from typing import Any
 
@@ -13,8 +14,7 @@ from . import branches, loops, modules
 from .attempt import Attempt
 from .branches import Branch
 
-_JOINS = ("_wait", "_wait_for_one", "__aexit__", "_aexit")  # where asyncio waits for its own tasks
-_TIMED = ("sleep", "wait_for")  # where asyncio waits for a timer
+_TASK_GROUP_EXITS = ("__aexit__", "_aexit")
 _PRIMITIVES = (asyncio.Event, asyncio.Lock, asyncio.Semaphore, asyncio.Condition, asyncio.Queue)
 _GENERATOR_CALLS = ("async_generator_asend", "async_generator_athrow", "anext_awaitable")
 _WITHOUT_IO = ("pydantic_ai", "pydantic_graph")  # libraries whose events only connect their own tasks
@@ -39,11 +39,8 @@ def waits_within(attempt: Attempt, task: Any, siblings: Container[Any]) -> bool:
     awaited = getattr(task, "_fut_waiter", None)
     if awaited is None or awaited.done():
         return False
-    if isinstance(awaited, asyncio.Task):
-        return awaited in siblings
-    if (members := getattr(awaited, "_children", None)) is not None:  # gather
-        pending = [member for member in members if not member.done()]
-        return bool(pending) and all(member in siblings for member in pending)
+    if isinstance(awaited, asyncio.Task) or hasattr(awaited, "_children"):
+        return _depends_only_on(siblings, awaited)
     if not (frames := _frames(task)):
         return False
     inner = frames[-1]
@@ -51,9 +48,35 @@ def waits_within(attempt: Attempt, task: Any, siblings: Container[Any]) -> bool:
         return inner.f_code.co_name == "__aexit__"  # of a task group
     if _package(inner) != "asyncio":
         return False
-    if inner.f_code.co_name in (*_JOINS, *_TIMED):
+    function, variables = inner.f_code.co_name, inner.f_locals
+    if function == "sleep" or function in _TASK_GROUP_EXITS:
         return True
-    return _is_private(attempt, inner.f_locals.get("self"), task.get_loop()) and not _is_library_io(frames)
+    if function == "wait_for":
+        return variables["timeout"] is not None or _depends_only_on(siblings, variables["fut"])
+    if function == "_wait":  # of asyncio.wait, or of a subprocess
+        return "fs" in variables and _all_depend_on(siblings, variables["fs"])
+    is_in_as_completed = any(frame.f_code.co_name == "_wait_for_one" for frame in frames)
+    if is_in_as_completed and not all(_depends_only_on(siblings, future) for future in attempt._as_completed):
+        return False
+    return _is_private(attempt, variables.get("self"), task.get_loop()) and not _is_library_io(frames)
+
+
+def _depends_only_on(tasks: Container[Any], future: Any) -> bool:
+    """Return whether a future is one of the given tasks, or is a ``gather`` or ``shield`` of such futures."""
+    if isinstance(future, asyncio.Task):
+        return future in tasks
+    if hasattr(future, "_children"):
+        return _all_depend_on(tasks, future._children)
+    for callback, _ in getattr(future, "_callbacks", None) or ():
+        if getattr(callback, "__qualname__", "") == "shield.<locals>._outer_done_callback":
+            return _depends_only_on(tasks, inspect.getclosurevars(callback).nonlocals.get("inner"))
+    return False
+
+
+def _all_depend_on(tasks: Container[Any], futures: Iterable[Any]) -> bool:
+    """Return whether some futures are pending, and only the given tasks can resolve those."""
+    pending = [future for future in futures if not future.done()]
+    return bool(pending) and all(_depends_only_on(tasks, future) for future in pending)
 
 
 def _frames(task: Any) -> list[FrameType]:
@@ -71,8 +94,13 @@ def _frames(task: Any) -> list[FrameType]:
 
 def anyio_jobs(loop: asyncio.AbstractEventLoop) -> int:
     """Count the tasks of a loop that wait for a thread of anyio's pool."""
-    innermost = [frame for task in asyncio.all_tasks(loop) for frame in _frames(task)[-1:]]
-    return sum(frame.f_code.co_name == "run_sync_in_worker_thread" for frame in innermost)
+    return sum(_waits_for_anyio_thread(task) for task in asyncio.all_tasks(loop))
+
+
+def _waits_for_anyio_thread(task: Any) -> bool:
+    # Since anyio 4.17, the frames of asyncio.wait follow anyio's.
+    functions = [frame.f_code.co_name for frame in _frames(task) if _package(frame) == "anyio"]
+    return functions[-1:] == ["run_sync_in_worker_thread"]
 
 
 def _package(frame: FrameType) -> str:

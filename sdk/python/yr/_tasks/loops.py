@@ -91,10 +91,14 @@ def _visible_tasks(branch: Branch, all_tasks: Any, loop: Any = None) -> Any:
     return set(sorted(tasks_of(branch.attempt, loop or asyncio.get_running_loop()), key=hash))
 
 
-def _as_completed(_: Branch, as_completed: Any, awaitables: Any, **options: Any) -> Any:
+def _as_completed(branch: Branch, as_completed: Any, awaitables: Any, **options: Any) -> Any:
     """Make the tasks in the given order. asyncio uses that of a set, which would name branches at random."""
     if branches.running_loop() and not asyncio.isfuture(awaitables):
         awaitables = [asyncio.ensure_future(one) for one in dict.fromkeys(awaitables)]
+        for future in awaitables:
+            if not isinstance(future, asyncio.Task):
+                branch.attempt._as_completed.add(future)
+                future.add_done_callback(branch.attempt._as_completed.discard)
     return as_completed(awaitables, **options)
 
 
