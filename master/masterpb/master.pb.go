@@ -3086,6 +3086,7 @@ type SlotsResponse struct {
 	Born          []uint64               `protobuf:"varint,10,rep,packed,name=born,proto3" json:"born,omitempty"`       // the same, before since
 	Sum           uint32                 `protobuf:"fixed32,11,opt,name=sum,proto3" json:"sum,omitempty"`               // of the whole map without standby, which version 0.1 does not know
 	Standby       []uint32               `protobuf:"varint,12,rep,packed,name=standby,proto3" json:"standby,omitempty"` // like home; empty if no slot has one
+	Fallbacks     []*SlotFallback        `protobuf:"bytes,13,rep,name=fallbacks,proto3" json:"fallbacks,omitempty"`     // only in the registry; versions before 0.3 ignore them, and store none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3204,6 +3205,82 @@ func (x *SlotsResponse) GetStandby() []uint32 {
 	return nil
 }
 
+func (x *SlotsResponse) GetFallbacks() []*SlotFallback {
+	if x != nil {
+		return x.Fallbacks
+	}
+	return nil
+}
+
+// SlotFallback is a slots.Fallback, with the slots that have it.
+type SlotFallback struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Incarnation   uint64                 `protobuf:"varint,2,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	Since         uint64                 `protobuf:"varint,3,opt,name=since,proto3" json:"since,omitempty"`
+	Slots         []uint32               `protobuf:"varint,4,rep,packed,name=slots,proto3" json:"slots,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SlotFallback) Reset() {
+	*x = SlotFallback{}
+	mi := &file_master_master_proto_msgTypes[46]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SlotFallback) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SlotFallback) ProtoMessage() {}
+
+func (x *SlotFallback) ProtoReflect() protoreflect.Message {
+	mi := &file_master_master_proto_msgTypes[46]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SlotFallback.ProtoReflect.Descriptor instead.
+func (*SlotFallback) Descriptor() ([]byte, []int) {
+	return file_master_master_proto_rawDescGZIP(), []int{46}
+}
+
+func (x *SlotFallback) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *SlotFallback) GetIncarnation() uint64 {
+	if x != nil {
+		return x.Incarnation
+	}
+	return 0
+}
+
+func (x *SlotFallback) GetSince() uint64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
+}
+
+func (x *SlotFallback) GetSlots() []uint32 {
+	if x != nil {
+		return x.Slots
+	}
+	return nil
+}
+
 type SlotNode struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Place         uint32                 `protobuf:"varint,1,opt,name=place,proto3" json:"place,omitempty"`
@@ -3220,7 +3297,7 @@ type SlotNode struct {
 
 func (x *SlotNode) Reset() {
 	*x = SlotNode{}
-	mi := &file_master_master_proto_msgTypes[46]
+	mi := &file_master_master_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3232,7 +3309,7 @@ func (x *SlotNode) String() string {
 func (*SlotNode) ProtoMessage() {}
 
 func (x *SlotNode) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[46]
+	mi := &file_master_master_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3245,7 +3322,7 @@ func (x *SlotNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotNode.ProtoReflect.Descriptor instead.
 func (*SlotNode) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{46}
+	return file_master_master_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *SlotNode) GetPlace() uint32 {
@@ -3322,7 +3399,7 @@ type ReportSlotsRequest struct {
 
 func (x *ReportSlotsRequest) Reset() {
 	*x = ReportSlotsRequest{}
-	mi := &file_master_master_proto_msgTypes[47]
+	mi := &file_master_master_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3334,7 +3411,7 @@ func (x *ReportSlotsRequest) String() string {
 func (*ReportSlotsRequest) ProtoMessage() {}
 
 func (x *ReportSlotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[47]
+	mi := &file_master_master_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3347,7 +3424,7 @@ func (x *ReportSlotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSlotsRequest.ProtoReflect.Descriptor instead.
 func (*ReportSlotsRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{47}
+	return file_master_master_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ReportSlotsRequest) GetEpoch() uint64 {
@@ -3414,7 +3491,7 @@ type ReportSlotsResponse struct {
 
 func (x *ReportSlotsResponse) Reset() {
 	*x = ReportSlotsResponse{}
-	mi := &file_master_master_proto_msgTypes[48]
+	mi := &file_master_master_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3426,7 +3503,7 @@ func (x *ReportSlotsResponse) String() string {
 func (*ReportSlotsResponse) ProtoMessage() {}
 
 func (x *ReportSlotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[48]
+	mi := &file_master_master_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3439,7 +3516,7 @@ func (x *ReportSlotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSlotsResponse.ProtoReflect.Descriptor instead.
 func (*ReportSlotsResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{48}
+	return file_master_master_proto_rawDescGZIP(), []int{49}
 }
 
 type MastersRequest struct {
@@ -3450,7 +3527,7 @@ type MastersRequest struct {
 
 func (x *MastersRequest) Reset() {
 	*x = MastersRequest{}
-	mi := &file_master_master_proto_msgTypes[49]
+	mi := &file_master_master_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3462,7 +3539,7 @@ func (x *MastersRequest) String() string {
 func (*MastersRequest) ProtoMessage() {}
 
 func (x *MastersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[49]
+	mi := &file_master_master_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3475,7 +3552,7 @@ func (x *MastersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MastersRequest.ProtoReflect.Descriptor instead.
 func (*MastersRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{49}
+	return file_master_master_proto_rawDescGZIP(), []int{50}
 }
 
 type MastersResponse struct {
@@ -3490,7 +3567,7 @@ type MastersResponse struct {
 
 func (x *MastersResponse) Reset() {
 	*x = MastersResponse{}
-	mi := &file_master_master_proto_msgTypes[50]
+	mi := &file_master_master_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3502,7 +3579,7 @@ func (x *MastersResponse) String() string {
 func (*MastersResponse) ProtoMessage() {}
 
 func (x *MastersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[50]
+	mi := &file_master_master_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3515,7 +3592,7 @@ func (x *MastersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MastersResponse.ProtoReflect.Descriptor instead.
 func (*MastersResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{50}
+	return file_master_master_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *MastersResponse) GetAddresses() []string {
@@ -3556,7 +3633,7 @@ type Redirect struct {
 
 func (x *Redirect) Reset() {
 	*x = Redirect{}
-	mi := &file_master_master_proto_msgTypes[51]
+	mi := &file_master_master_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3568,7 +3645,7 @@ func (x *Redirect) String() string {
 func (*Redirect) ProtoMessage() {}
 
 func (x *Redirect) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[51]
+	mi := &file_master_master_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3581,7 +3658,7 @@ func (x *Redirect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Redirect.ProtoReflect.Descriptor instead.
 func (*Redirect) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{51}
+	return file_master_master_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Redirect) GetLeader() string {
@@ -3603,7 +3680,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_master_master_proto_msgTypes[52]
+	mi := &file_master_master_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3615,7 +3692,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[52]
+	mi := &file_master_master_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3628,7 +3705,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{52}
+	return file_master_master_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Failure) GetCode() int32 {
@@ -3890,7 +3967,7 @@ const file_master_master_proto_rawDesc = "" +
 	"\fSlotsRequest\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04have\x18\x02 \x01(\x04R\x04have\x12\x14\n" +
-	"\x05whole\x18\x03 \x01(\bR\x05whole\"\xac\x02\n" +
+	"\x05whole\x18\x03 \x01(\bR\x05whole\"\xe3\x02\n" +
 	"\rSlotsResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x12\n" +
 	"\x04base\x18\x02 \x01(\x04R\x04base\x12\x16\n" +
@@ -3904,7 +3981,13 @@ const file_master_master_proto_rawDesc = "" +
 	"\x04born\x18\n" +
 	" \x03(\x04R\x04born\x12\x10\n" +
 	"\x03sum\x18\v \x01(\aR\x03sum\x12\x18\n" +
-	"\astandby\x18\f \x03(\rR\astandby\"\xc3\x01\n" +
+	"\astandby\x18\f \x03(\rR\astandby\x125\n" +
+	"\tfallbacks\x18\r \x03(\v2\x17.yr.master.SlotFallbackR\tfallbacks\"p\n" +
+	"\fSlotFallback\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12 \n" +
+	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x14\n" +
+	"\x05since\x18\x03 \x01(\x04R\x05since\x12\x14\n" +
+	"\x05slots\x18\x04 \x03(\rR\x05slots\"\xc3\x01\n" +
 	"\bSlotNode\x12\x14\n" +
 	"\x05place\x18\x01 \x01(\rR\x05place\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x10\n" +
@@ -3966,7 +4049,7 @@ func file_master_master_proto_rawDescGZIP() []byte {
 	return file_master_master_proto_rawDescData
 }
 
-var file_master_master_proto_msgTypes = make([]protoimpl.MessageInfo, 53)
+var file_master_master_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
 var file_master_master_proto_goTypes = []any{
 	(*Amount)(nil),                // 0: yr.master.Amount
 	(*Label)(nil),                 // 1: yr.master.Label
@@ -4014,13 +4097,14 @@ var file_master_master_proto_goTypes = []any{
 	(*DrainResponse)(nil),         // 43: yr.master.DrainResponse
 	(*SlotsRequest)(nil),          // 44: yr.master.SlotsRequest
 	(*SlotsResponse)(nil),         // 45: yr.master.SlotsResponse
-	(*SlotNode)(nil),              // 46: yr.master.SlotNode
-	(*ReportSlotsRequest)(nil),    // 47: yr.master.ReportSlotsRequest
-	(*ReportSlotsResponse)(nil),   // 48: yr.master.ReportSlotsResponse
-	(*MastersRequest)(nil),        // 49: yr.master.MastersRequest
-	(*MastersResponse)(nil),       // 50: yr.master.MastersResponse
-	(*Redirect)(nil),              // 51: yr.master.Redirect
-	(*Failure)(nil),               // 52: yr.master.Failure
+	(*SlotFallback)(nil),          // 46: yr.master.SlotFallback
+	(*SlotNode)(nil),              // 47: yr.master.SlotNode
+	(*ReportSlotsRequest)(nil),    // 48: yr.master.ReportSlotsRequest
+	(*ReportSlotsResponse)(nil),   // 49: yr.master.ReportSlotsResponse
+	(*MastersRequest)(nil),        // 50: yr.master.MastersRequest
+	(*MastersResponse)(nil),       // 51: yr.master.MastersResponse
+	(*Redirect)(nil),              // 52: yr.master.Redirect
+	(*Failure)(nil),               // 53: yr.master.Failure
 }
 var file_master_master_proto_depIdxs = []int32{
 	0,  // 0: yr.master.Machine.capacity:type_name -> yr.master.Amount
@@ -4061,44 +4145,45 @@ var file_master_master_proto_depIdxs = []int32{
 	33, // 35: yr.master.ClaimRequest.name:type_name -> yr.master.Name
 	33, // 36: yr.master.FindRequest.name:type_name -> yr.master.Name
 	33, // 37: yr.master.DropRequest.name:type_name -> yr.master.Name
-	46, // 38: yr.master.SlotsResponse.nodes:type_name -> yr.master.SlotNode
-	11, // 39: yr.master.Master.Register:input_type -> yr.master.RegisterRequest
-	13, // 40: yr.master.Master.Report:input_type -> yr.master.ReportRequest
-	17, // 41: yr.master.Master.Leave:input_type -> yr.master.LeaveRequest
-	21, // 42: yr.master.Master.Schedule:input_type -> yr.master.ScheduleRequest
-	25, // 43: yr.master.Master.ScheduleGroup:input_type -> yr.master.ScheduleGroupRequest
-	28, // 44: yr.master.Master.Locate:input_type -> yr.master.LocateRequest
-	30, // 45: yr.master.Master.Nodes:input_type -> yr.master.NodesRequest
-	7,  // 46: yr.master.Master.Pools:input_type -> yr.master.PoolsRequest
-	34, // 47: yr.master.Master.Claim:input_type -> yr.master.ClaimRequest
-	36, // 48: yr.master.Master.Find:input_type -> yr.master.FindRequest
-	38, // 49: yr.master.Master.Drop:input_type -> yr.master.DropRequest
-	40, // 50: yr.master.Master.Cordon:input_type -> yr.master.CordonRequest
-	42, // 51: yr.master.Master.Drain:input_type -> yr.master.DrainRequest
-	44, // 52: yr.master.Master.Slots:input_type -> yr.master.SlotsRequest
-	47, // 53: yr.master.Master.ReportSlots:input_type -> yr.master.ReportSlotsRequest
-	49, // 54: yr.master.Master.Masters:input_type -> yr.master.MastersRequest
-	12, // 55: yr.master.Master.Register:output_type -> yr.master.RegisterResponse
-	14, // 56: yr.master.Master.Report:output_type -> yr.master.ReportResponse
-	18, // 57: yr.master.Master.Leave:output_type -> yr.master.LeaveResponse
-	24, // 58: yr.master.Master.Schedule:output_type -> yr.master.ScheduleResponse
-	26, // 59: yr.master.Master.ScheduleGroup:output_type -> yr.master.ScheduleGroupResponse
-	29, // 60: yr.master.Master.Locate:output_type -> yr.master.LocateResponse
-	31, // 61: yr.master.Master.Nodes:output_type -> yr.master.NodesResponse
-	8,  // 62: yr.master.Master.Pools:output_type -> yr.master.PoolsResponse
-	35, // 63: yr.master.Master.Claim:output_type -> yr.master.ClaimResponse
-	37, // 64: yr.master.Master.Find:output_type -> yr.master.FindResponse
-	39, // 65: yr.master.Master.Drop:output_type -> yr.master.DropResponse
-	41, // 66: yr.master.Master.Cordon:output_type -> yr.master.CordonResponse
-	43, // 67: yr.master.Master.Drain:output_type -> yr.master.DrainResponse
-	45, // 68: yr.master.Master.Slots:output_type -> yr.master.SlotsResponse
-	48, // 69: yr.master.Master.ReportSlots:output_type -> yr.master.ReportSlotsResponse
-	50, // 70: yr.master.Master.Masters:output_type -> yr.master.MastersResponse
-	55, // [55:71] is the sub-list for method output_type
-	39, // [39:55] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	47, // 38: yr.master.SlotsResponse.nodes:type_name -> yr.master.SlotNode
+	46, // 39: yr.master.SlotsResponse.fallbacks:type_name -> yr.master.SlotFallback
+	11, // 40: yr.master.Master.Register:input_type -> yr.master.RegisterRequest
+	13, // 41: yr.master.Master.Report:input_type -> yr.master.ReportRequest
+	17, // 42: yr.master.Master.Leave:input_type -> yr.master.LeaveRequest
+	21, // 43: yr.master.Master.Schedule:input_type -> yr.master.ScheduleRequest
+	25, // 44: yr.master.Master.ScheduleGroup:input_type -> yr.master.ScheduleGroupRequest
+	28, // 45: yr.master.Master.Locate:input_type -> yr.master.LocateRequest
+	30, // 46: yr.master.Master.Nodes:input_type -> yr.master.NodesRequest
+	7,  // 47: yr.master.Master.Pools:input_type -> yr.master.PoolsRequest
+	34, // 48: yr.master.Master.Claim:input_type -> yr.master.ClaimRequest
+	36, // 49: yr.master.Master.Find:input_type -> yr.master.FindRequest
+	38, // 50: yr.master.Master.Drop:input_type -> yr.master.DropRequest
+	40, // 51: yr.master.Master.Cordon:input_type -> yr.master.CordonRequest
+	42, // 52: yr.master.Master.Drain:input_type -> yr.master.DrainRequest
+	44, // 53: yr.master.Master.Slots:input_type -> yr.master.SlotsRequest
+	48, // 54: yr.master.Master.ReportSlots:input_type -> yr.master.ReportSlotsRequest
+	50, // 55: yr.master.Master.Masters:input_type -> yr.master.MastersRequest
+	12, // 56: yr.master.Master.Register:output_type -> yr.master.RegisterResponse
+	14, // 57: yr.master.Master.Report:output_type -> yr.master.ReportResponse
+	18, // 58: yr.master.Master.Leave:output_type -> yr.master.LeaveResponse
+	24, // 59: yr.master.Master.Schedule:output_type -> yr.master.ScheduleResponse
+	26, // 60: yr.master.Master.ScheduleGroup:output_type -> yr.master.ScheduleGroupResponse
+	29, // 61: yr.master.Master.Locate:output_type -> yr.master.LocateResponse
+	31, // 62: yr.master.Master.Nodes:output_type -> yr.master.NodesResponse
+	8,  // 63: yr.master.Master.Pools:output_type -> yr.master.PoolsResponse
+	35, // 64: yr.master.Master.Claim:output_type -> yr.master.ClaimResponse
+	37, // 65: yr.master.Master.Find:output_type -> yr.master.FindResponse
+	39, // 66: yr.master.Master.Drop:output_type -> yr.master.DropResponse
+	41, // 67: yr.master.Master.Cordon:output_type -> yr.master.CordonResponse
+	43, // 68: yr.master.Master.Drain:output_type -> yr.master.DrainResponse
+	45, // 69: yr.master.Master.Slots:output_type -> yr.master.SlotsResponse
+	49, // 70: yr.master.Master.ReportSlots:output_type -> yr.master.ReportSlotsResponse
+	51, // 71: yr.master.Master.Masters:output_type -> yr.master.MastersResponse
+	56, // [56:72] is the sub-list for method output_type
+	40, // [40:56] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_master_master_proto_init() }
@@ -4112,7 +4197,7 @@ func file_master_master_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_master_master_proto_rawDesc), len(file_master_master_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   53,
+			NumMessages:   54,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

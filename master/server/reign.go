@@ -54,7 +54,7 @@ type reign struct {
 	doubted bool           // the table may lack what the registry has
 	reports []slots.Report // the next slot map considers them
 
-	confirmed map[yr.Node]uint64 // see slots.Planner.Confirmed
+	confirmations *confirmations // that keepSlots has not taken yet; nil: none
 }
 
 // run waits for leadership and leads.
@@ -168,7 +168,7 @@ func (p *pulse) feel(now time.Time) time.Duration {
 
 // takeOver makes the registry obey, loads the table and begins to serve. It returns
 // the slot map that the last leader left.
-func (s *Server) takeOver(r *reign) (last *yr.SlotMap, err error) {
+func (s *Server) takeOver(r *reign) (last storedSlots, err error) {
 	var records []cluster.NodeRecord
 	for {
 		try, cancel := context.WithTimeout(r.life, writeTimeout)
@@ -184,7 +184,7 @@ func (s *Server) takeOver(r *reign) (last *yr.SlotMap, err error) {
 			break
 		}
 		if r.life.Err() != nil {
-			return nil, context.Cause(r.life)
+			return storedSlots{}, context.Cause(r.life)
 		}
 		s.options.Log.Warn().Err(err).Msg("the registry cannot be taken over yet")
 		wait(r.life, nil, retryAfter)

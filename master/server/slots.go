@@ -6,7 +6,6 @@ package server
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -72,47 +71,62 @@ func (b *board) version() uint64 {
 	return b.slots.Version
 }
 
+// storedSlots is what the registry has about slots. Both fields are nil before the first map.
+type storedSlots struct {
+	slots     *yr.SlotMap
+	fallbacks *slots.Fallbacks
+}
+
 // loadSlots is the map that the last leader left.
-func (s *Server) loadSlots(ctx context.Context) (*yr.SlotMap, error) {
+func (s *Server) loadSlots(ctx context.Context) (storedSlots, error) {
 	packed, err := s.options.Slots.Load(ctx)
 	if err != nil || packed == nil {
-		return nil, err
+		return storedSlots{}, err
 	}
-	m, err := codec.UnpackSlots(packed)
+	m, fallbacks, err := codec.UnpackSlots(packed)
 	if err != nil {
 		s.options.Log.Error().Err(err).Msg("the slot map in the registry cannot be read: all slots begin from nothing")
-		return nil, nil //nolint:nilnil // as if there had been none
+		return storedSlots{}, nil // as if there had been none
 	}
-	return m, nil
+	return storedSlots{slots: m, fallbacks: fallbacks}, nil
 }
 
 // keepSlots makes new maps as long as the reign lasts, from the last one on.
-func (s *Server) keepSlots(r *reign, last *yr.SlotMap) {
+func (s *Server) keepSlots(r *reign, inherited storedSlots) {
+	var planner slots.Planner
+	last := inherited.slots
 	if last != nil {
+		planner.Fallbacks = *inherited.fallbacks
 		wait(r.life, nil, s.options.Overlap)
 	}
-	var planner slots.Planner
 	for {
 		s.mu.Lock()
-		living, reports := s.table.Members(), r.reports
-		r.reports = nil
-		s.informPlanner(&planner, r, living)
+		living, reports, confirmed := s.table.Members(), r.reports, r.confirmations
+		r.reports, r.confirmations = nil, nil
+		s.informPlanner(&planner, living)
 		s.mu.Unlock()
+		storedFallbacks := planner.Fallbacks
+		confirmed.apply(&planner.Fallbacks, last)
 		version := r.epoch << slotEpoch
 		if last != nil {
 			version = max(version, last.Version+1)
 		}
 		next, changed := planner.Next(last, version, living, reports)
-		if !changed && r.board.Load().slots != nil {
+		isNew := changed || r.board.Load().slots == nil
+		if !isNew {
+			next = last
+		}
+		if (isNew || planner.Fallbacks != storedFallbacks) && !s.storeSlots(r, next, &planner.Fallbacks) {
+			return
+		}
+		confirmed.acknowledge()
+		if !isNew {
 			select {
 			case <-r.replan:
 				continue
 			case <-r.life.Done():
 				return
 			}
-		}
-		if !s.storeSlots(r, next) {
-			return
 		}
 		s.warnOfLostSlots(last, next)
 		last = next
@@ -124,30 +138,15 @@ func (s *Server) keepSlots(r *reign, last *yr.SlotMap) {
 }
 
 // informPlanner gives the planner the present facts about the members. s.mu is held.
-func (s *Server) informPlanner(p *slots.Planner, r *reign, members []yr.SlotNode) {
+func (s *Server) informPlanner(p *slots.Planner, members []yr.SlotNode) {
 	p.NoStandby = s.table.HasVersion("0.1")
-	p.Blank, p.Confirmed = make(map[yr.Node]bool), nil
+	p.NodesConfirm = !p.NoStandby && !s.table.HasVersion("0.2")
+	p.Blank = make(map[yr.Node]bool)
 	for _, n := range members {
 		if record, _ := s.table.Record(n.ID); record.Blank {
 			p.Blank[n.ID] = true
 		}
 	}
-	if !p.NoStandby && !s.table.HasVersion("0.2") {
-		p.Confirmed = make(map[yr.Node]uint64, len(r.confirmed))
-		maps.Copy(p.Confirmed, r.confirmed)
-	}
-}
-
-// confirmSlots notes that a node will act on a map. s.mu is held.
-func (s *Server) confirmSlots(r *reign, node yr.Node, incarnation, version uint64) error {
-	if !s.table.Alive(node, incarnation) {
-		return yr.E("confirm the slot map", yr.Communication, "node %s was declared dead; it must register again", node)
-	}
-	if r.confirmed == nil {
-		r.confirmed = make(map[yr.Node]uint64)
-	}
-	r.confirmed[node] = max(r.confirmed[node], version)
-	return nil
 }
 
 // warnOfLostSlots says nothing if no slot survives, as after every restart of the whole cluster.
@@ -166,8 +165,8 @@ func (s *Server) warnOfLostSlots(last, next *yr.SlotMap) {
 
 // storeSlots writes a map down; false if the reign ended before. What came of a
 // write that was not answered does not matter: the same is written again.
-func (s *Server) storeSlots(r *reign, m *yr.SlotMap) bool {
-	packed, err := codec.PackSlots(m)
+func (s *Server) storeSlots(r *reign, m *yr.SlotMap, fallbacks *slots.Fallbacks) bool {
+	packed, err := codec.PackSlots(m, fallbacks)
 	for r.life.Err() == nil {
 		if err == nil {
 			try, cancel := context.WithTimeout(r.life, writeTimeout)
@@ -237,11 +236,11 @@ func (s *Server) ReportSlots(ctx context.Context, q *masterpb.ReportSlotsRequest
 		if count > yr.Slots || len(q.GetVersions()) != count || len(q.GetInSync()) != count {
 			return nil, yr.E("report slots", yr.ParamInvalid, "%d slots came with %d versions and %d states", count, len(q.GetVersions()), len(q.GetInSync()))
 		}
+		if version := q.GetConfirms(); version != 0 {
+			return &masterpb.ReportSlotsResponse{}, s.confirmSlots(ctx, r, yr.Node(q.GetNode()), q.GetIncarnation(), version)
+		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if version := q.GetConfirms(); version != 0 {
-			return &masterpb.ReportSlotsResponse{}, s.confirmSlots(r, yr.Node(q.GetNode()), q.GetIncarnation(), version)
-		}
 		for i, slot := range q.GetSlots() {
 			if len(r.reports) < maxSlotReports && slot < yr.Slots {
 				r.reports = append(r.reports, slots.Report{

@@ -307,6 +307,37 @@ func TestSlotsStayWhileTheRegistryIsAway(t *testing.T) {
 	})
 }
 
+// Node a restarts, so b becomes the only copy of all slots. Then the leader changes, and b is declared dead.
+func TestTheNextLeaderKnowsWhetherAMapWasConfirmed(t *testing.T) {
+	for name, confirms := range map[string]bool{"confirmed": true, "unconfirmed": false} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 2, func(t *testing.T, w *world) {
+				hs := homes{"a": w.home("a"), "b": w.home("b")}
+				hs.until(t, hs.settled("a", "b"), 5*time.Second)
+				born, b := hs["a"].Slots().Born, hs["b"]
+				b.stop() // it reports no copy as complete from now on
+				if !confirms {
+					hs.kill(t, "b")
+				}
+				hs.kill(t, "a")
+				hs["a"] = w.home("a")
+				defer hs.kill(t, "a")
+				pass(time.Second)
+				if confirms {
+					require.Equal(t, hs["a"].Slots().Version, b.Slots().Version)
+					hs.kill(t, "b")
+				}
+
+				w.election.set("m1")
+				hs.until(t, hs.settled("a"), 15*time.Second)
+				for slot, now := range hs["a"].Slots().Born {
+					require.Equal(t, confirms, now != born[slot], "whether slot %d was declared lost", slot)
+				}
+			})
+		})
+	}
+}
+
 // Whatever is cut, killed, restarted, drained or elected: never do two nodes decide
 // about a slot, and when there is peace again, one does.
 func TestNeverTwoHomes(t *testing.T) {

@@ -10,12 +10,15 @@ import (
 	"yr/pkg/yr"
 )
 
-// fallback is the node that most recently stopped counting as a complete copy of a slot.
-type fallback struct {
-	node        yr.Node // empty: none
-	incarnation uint64
-	since       uint64 // the version of the map that left the slot with one copy
+// Fallback is a node that the map no longer counts as a complete copy of a slot, although its copy is still current.
+type Fallback struct {
+	Node        yr.Node // empty: the slot has no fallback
+	Incarnation uint64  // of Node, when it last counted as a copy
+	Since       uint64  // the version of the map that left the slot with one copy
 }
+
+// Fallbacks has an entry for each slot. It is stored with the map, so that the next leader can use it.
+type Fallbacks [yr.Slots]Fallback
 
 // MustConfirm returns the node's entry in m if a change after the given version has left it the only copy of a slot.
 // Otherwise it returns nil.
@@ -31,46 +34,67 @@ func MustConfirm(m *yr.SlotMap, after uint64, node yr.Node) *yr.SlotNode {
 	return nil
 }
 
-// fallBack returns a slot that has just lost its only holder to its fallback, if that node's copy is still current.
-func (p *Planner) fallBack(last *yr.SlotMap, s *step, slot int) {
-	f := p.fallbacks[slot]
-	if f.node == "" || p.Confirmed == nil || s.Home[slot] != yr.NoNode {
+// Confirm removes the fallbacks that become outdated when a node acts on a version of the map. m is the latest map.
+func (f *Fallbacks) Confirm(m *yr.SlotMap, node yr.Node, version uint64) {
+	for slot := range f {
+		if f[slot].Node == "" || f[slot].Since > version {
+			continue
+		}
+		if home := m.At(m.Home[slot]); home != nil && home.ID == node {
+			f[slot] = Fallback{}
+		}
+	}
+}
+
+// indexIn returns the index of the fallback's node in m.Nodes, or -1 if that node is not a member.
+func (f Fallback) indexIn(m *yr.SlotMap) int {
+	if f.Node == "" {
+		return -1
+	}
+	return slices.IndexFunc(m.Nodes, func(n yr.SlotNode) bool { return n.ID == f.Node })
+}
+
+// lostMemory reports whether the fallback's node, which is now the given member, has restarted with empty memory.
+func (p *Planner) lostMemory(f Fallback, member yr.SlotNode) bool {
+	return p.Blank[f.Node] && member.Incarnation != f.Incarnation
+}
+
+// fallBack returns a slot that has just lost its only holder to its fallback.
+func (p *Planner) fallBack(s *step, slot int) {
+	if !p.NodesConfirm || s.Home[slot] != yr.NoNode {
 		return
 	}
-	if p.Confirmed[last.At(last.Home[slot]).ID] >= f.since {
-		return
-	}
-	isFallback := func(n yr.SlotNode) bool { return n.ID == f.node }
-	at := slices.IndexFunc(s.Nodes, isFallback)
-	if at < 0 {
-		return
-	}
-	lostMemory := p.Blank[f.node] && s.Nodes[at].Incarnation != f.incarnation
-	// A member deletes the slots in which a map gives it no role.
-	hadNoRole := slices.ContainsFunc(last.Nodes, isFallback) && int(last.Replica[slot]) != at
-	if !lostMemory && !hadNoRole {
+	f := p.Fallbacks[slot]
+	if at := f.indexIn(s.SlotMap); at >= 0 && !p.lostMemory(f, s.Nodes[at]) {
 		s.line(slot, uint16(at), yr.NoNode, yr.SlotCopying) //nolint:gosec // below yr.NoNode
 	}
 }
 
-// fallbackIn returns the complete copy of a slot, if any, that the next map has given up.
-func (p *Planner) fallbackIn(last, next *yr.SlotMap, slot int) fallback {
+// fallbackIn returns the fallback, if any, that a slot has in the next map.
+func (p *Planner) fallbackIn(last, next *yr.SlotMap, slot int) Fallback {
 	hasOneCopy := next.Home[slot] != yr.NoNode && next.SecondCopy(slot) == yr.NoNode
-	if last == nil || p.Confirmed == nil || !hasOneCopy || next.Born[slot] != last.Born[slot] {
-		return fallback{}
+	if last == nil || !p.NodesConfirm || !hasOneCopy || next.Born[slot] != last.Born[slot] {
+		return Fallback{}
 	}
 	dropped := last.SecondCopy(slot)
 	if next.Home[slot] != last.Home[slot] {
 		dropped = last.Home[slot]
 	}
+	f := p.Fallbacks[slot]
 	if n := last.At(dropped); n != nil {
-		return fallback{n.ID, n.Incarnation, next.Version}
+		f = Fallback{Node: n.ID, Incarnation: n.Incarnation, Since: next.Version}
 	}
-	return p.fallbacks[slot]
+	if at := f.indexIn(next); at >= 0 {
+		hasRole := int(next.Replica[slot]) == at // a member deletes the slots in which a map gives it no role
+		if !hasRole || p.lostMemory(f, next.Nodes[at]) {
+			return Fallback{}
+		}
+	}
+	return f
 }
 
-// replicaIsFallback reports whether the slot may still have to return to its replica, because its home has not confirmed.
+// replicaIsFallback reports whether the slot may still have to return to its replica.
 func (p *Planner) replicaIsFallback(last, next *yr.SlotMap, slot int) bool {
-	f, replica := p.fallbackIn(last, next, slot), next.At(next.Replica[slot])
-	return replica != nil && replica.ID == f.node && p.Confirmed[next.At(next.Home[slot]).ID] < f.since
+	replica := next.At(next.Replica[slot])
+	return replica != nil && replica.ID == p.fallbackIn(last, next, slot).Node
 }

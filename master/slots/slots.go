@@ -48,11 +48,11 @@ type Planner struct {
 	NoStandby bool
 	// Blank has the nodes whose present incarnation began with empty memory.
 	Blank map[yr.Node]bool
-	// Confirmed has the version of the newest map that each node has confirmed (see MustConfirm). It is nil while the
-	// cluster has a node before version 0.3, which acts on maps without confirming them.
-	Confirmed map[yr.Node]uint64
-
-	fallbacks [yr.Slots]fallback
+	// NodesConfirm is false while the cluster has a node before version 0.3, which acts on maps without confirming them
+	// (see MustConfirm). No slot has a fallback then.
+	NodesConfirm bool
+	// Fallbacks belong to the latest map. Next updates them.
+	Fallbacks Fallbacks
 
 	ranked  []contender
 	home    [yr.Slots]uint16 // index in the map's Nodes, or yr.NoNode
@@ -76,7 +76,7 @@ func (p *Planner) Next(m *yr.SlotMap, version uint64, living []yr.SlotNode, repo
 	}
 	for slot := range s.Home {
 		s.mourn(slot)
-		p.fallBack(m, s, slot)
+		p.fallBack(s, slot)
 	}
 	p.rank(s.Nodes)
 	s.left = max(Moving, MovingEach*len(living)) - s.unsettled()
@@ -88,7 +88,7 @@ func (p *Planner) Next(m *yr.SlotMap, version uint64, living []yr.SlotNode, repo
 		default:
 			s.move(slot, p.home[slot], p.replica[slot])
 		}
-		p.fallbacks[slot] = p.fallbackIn(m, s.SlotMap, slot)
+		p.Fallbacks[slot] = p.fallbackIn(m, s.SlotMap, slot)
 	}
 	return s.SlotMap, s.changed
 }

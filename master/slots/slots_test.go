@@ -331,7 +331,7 @@ func TestNodesOfTheFirstVersionGetNoStandby(t *testing.T) {
 // The slots of a restarted node go to their other node, which is already dead. Some of them were on their way to a new node.
 func TestARestartedNodeKeepsItsCopyWhileSlotsMoveToANewNode(t *testing.T) {
 	for maps := range 4 {
-		h := &history{t: t, Planner: slots.Planner{Confirmed: map[yr.Node]uint64{}}}
+		h := &history{t: t, Planner: slots.Planner{NodesConfirm: true}}
 		h.join("a", "b")
 		h.settle()
 		born := h.m.Born
@@ -348,5 +348,22 @@ func TestARestartedNodeKeepsItsCopyWhileSlotsMoveToANewNode(t *testing.T) {
 		h.step()
 		h.settle()
 		require.True(t, born == h.m.Born, "a slot began from nothing after %d maps", maps)
+	}
+}
+
+func TestASlotDoesNotReturnToANodeThatHasLostItsMemory(t *testing.T) {
+	h := &history{t: t, Planner: slots.Planner{NodesConfirm: true}}
+	h.join("a", "b")
+	h.settle()
+	born := h.m.Born
+	for _, blank := range []bool{false, true, false} {
+		h.Blank = map[yr.Node]bool{"a": blank}
+		h.change("a", func(n *yr.SlotNode) { n.Incarnation++ })
+		h.step()
+	}
+	h.die("b")
+	h.step()
+	for slot := range born {
+		require.NotEqual(t, born[slot], h.m.Born[slot], "the loss of slot %d is not reported", slot)
 	}
 }

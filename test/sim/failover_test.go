@@ -146,3 +146,34 @@ func TestKeysSurviveADisturbanceAndADeath(t *testing.T) {
 		})
 	}
 }
+
+// A leader gives the slots of a crashed node to a node that has lost power. The next leader must return them.
+func TestKeysSurviveACrashADeathAndAChangeOfLeader(t *testing.T) {
+	for name, failLeader := range map[string]func(*node){"crash": (*node).crashDaemon, "power_loss": (*node).powerOff} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, 3, 2, func(t *testing.T, l *load) {
+				crashed, dead := l.all()[3], l.all()[4]
+				l.awaitHealthy()
+				time.Sleep(3 * time.Second)
+				leader, err := l.leader()
+				check(err)
+				eachKey(func(key string) { check(setKey(t.Context(), crashed, key, 1, yr.MemoryOnly)) })()
+				before := crashed.current().run.Membership().Slots()
+
+				dead.powerOff()
+				crashed.crashDaemon()
+				time.Sleep(2 * time.Second)
+				failLeader(leader)
+				time.Sleep(15 * time.Second)
+
+				eachKey(func(key string) {
+					slot := yr.SlotOf("", []byte(key))
+					home, replica := before.At(before.Home[slot]), before.At(before.Replica[slot])
+					if home.ID == crashed.name || replica.ID == crashed.name {
+						check(getKey(t.Context(), crashed, key))
+					}
+				})()
+			})
+		})
+	}
+}

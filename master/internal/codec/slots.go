@@ -1,16 +1,11 @@
 package codec
 
-// The slot map on the wire and in the registry. A node that has an earlier map gets
+// The slot map on the wire. A node that has an earlier map gets
 // what has changed since, which is little also in a cluster of a thousand nodes.
 
 import (
-	"bytes"
-	"compress/flate"
-	"io"
 	"math/bits"
 	"slices"
-
-	"google.golang.org/protobuf/proto"
 
 	"yr/master/masterpb"
 	"yr/pkg/yr"
@@ -168,36 +163,4 @@ func slotSum(m *yr.SlotMap) uint32 {
 		mix(m.Born[slot])
 	}
 	return uint32(sum >> 32)
-}
-
-// PackSlots encodes a whole map for the registry.
-func PackSlots(m *yr.SlotMap) ([]byte, error) {
-	raw, err := proto.Marshal(Slots(m, 0))
-	if err != nil {
-		return nil, yr.Wrap("encode the slot map", yr.Internal, err)
-	}
-	var packed bytes.Buffer
-	w, err := flate.NewWriter(&packed, flate.BestSpeed)
-	if err != nil {
-		return nil, yr.Wrap("encode the slot map", yr.Internal, err)
-	}
-	_, _ = w.Write(raw) // to memory
-	_ = w.Close()
-	return packed.Bytes(), nil
-}
-
-// UnpackSlots is the inverse of PackSlots.
-func UnpackSlots(packed []byte) (*yr.SlotMap, error) {
-	raw, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(packed)), maxSlotMap))
-	if err != nil {
-		return nil, malformed("the slot map cannot be unpacked: %v", err)
-	}
-	p := new(masterpb.SlotsResponse)
-	if err := proto.Unmarshal(raw, p); err != nil {
-		return nil, malformed("the slot map cannot be read: %v", err)
-	}
-	if p.GetBase() != 0 {
-		return nil, malformed("the slot map is not whole")
-	}
-	return SlotMap(nil, p)
 }

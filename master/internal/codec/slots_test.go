@@ -61,11 +61,17 @@ func TestASlotMapThereAndBack(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, last, m, "from version %d on", old.Version)
 	}
-	packed, err := codec.PackSlots(last)
+	fallbacks := &slots.Fallbacks{
+		0:            {Node: "a", Incarnation: 1, Since: 7},
+		9:            {Node: "a", Incarnation: 2, Since: 8},
+		yr.Slots - 1: {Node: "a", Incarnation: 1, Since: 7},
+	}
+	packed, err := codec.PackSlots(last, fallbacks)
 	require.NoError(t, err)
-	unpacked, err := codec.UnpackSlots(packed)
+	unpacked, unpackedFallbacks, err := codec.UnpackSlots(packed)
 	require.NoError(t, err)
 	require.Equal(t, last, unpacked)
+	require.Equal(t, fallbacks, unpackedFallbacks)
 }
 
 func TestChangesOfAnotherSlotMapAreNoticed(t *testing.T) {
@@ -105,7 +111,7 @@ func FuzzSlotMap(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, raw []byte, packed bool) {
 		if packed {
-			if m, err := codec.UnpackSlots(raw); err == nil {
+			if m, _, err := codec.UnpackSlots(raw); err == nil {
 				require.NotNil(t, m)
 			}
 			return
