@@ -11,9 +11,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"syscall"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // The patterns leave out __pycache__, so running Python in the source tree does not change the binary.
@@ -134,11 +137,27 @@ func (all sources) write(dir string) error {
 	if err := os.Chmod(dir, 0o755); err != nil { //nolint:gosec // workers of other users read it
 		return err
 	}
+	// The kernel creates one file at a time in a directory, so each directory has one writer.
+	byDirectory := make(map[string]sources)
 	for _, s := range all {
-		path := filepath.Join(dir, filepath.FromSlash(s.path))
-		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil { //nolint:gosec // workers of other users read it
-			return err
-		}
+		subdirectory := filepath.Join(dir, filepath.Dir(filepath.FromSlash(s.path)))
+		byDirectory[subdirectory] = append(byDirectory[subdirectory], s)
+	}
+	var writers errgroup.Group
+	writers.SetLimit(runtime.GOMAXPROCS(0))
+	for subdirectory, files := range byDirectory {
+		writers.Go(func() error { return files.writeDirectory(subdirectory) })
+	}
+	return writers.Wait()
+}
+
+// writeDirectory creates dir with these files, which all belong directly in it.
+func (all sources) writeDirectory(dir string) error {
+	if err := os.MkdirAll(dir, 0o755); err != nil { //nolint:gosec // workers of other users read it
+		return err
+	}
+	for _, s := range all {
+		path := filepath.Join(dir, filepath.Base(s.path))
 		if err := os.WriteFile(path, s.body, 0o644); err != nil { //nolint:gosec // workers of other users read it
 			return err
 		}
