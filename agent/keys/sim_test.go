@@ -91,7 +91,7 @@ type parcel struct {
 
 func newWorld(seed uint64, size int) *world {
 	w := &world{rand: rand.New(rand.NewPCG(seed, 1)), now: time.Unix(1_800_000_000, 0), log: func(string, ...any) {}}
-	w.leader = leader{w: w, heard: map[*member]time.Time{}, planner: &slots.Planner{Confirmed: map[yr.Node]uint64{}}}
+	w.leader = leader{w: w, heard: map[*member]time.Time{}, planner: &slots.Planner{NodesConfirm: true}}
 	for i := range size {
 		w.add(fmt.Sprintf("n%d", i))
 	}
@@ -424,7 +424,7 @@ func (m *member) confirm(s *yr.SlotMap) bool {
 	}
 	_, alive := m.w.leader.heard[m]
 	if alive {
-		m.w.leader.planner.Confirmed[m.id] = s.Version
+		m.w.leader.planner.Fallbacks.Confirm(m.w.leader.slots, m.id, s.Version)
 	}
 	return alive
 }
