@@ -130,6 +130,7 @@ func (s *soak) withoutProgress() (kinds []string) {
 }
 
 // fail fails the test without ending it, and prints the seed and the faults from shortly before an instant on.
+// It saves the nodes' logs at once, because they may be deleted before a long run ends.
 func (s *soak) fail(since instant, format string, args ...any) {
 	var faults strings.Builder
 	for _, e := range s.history() {
@@ -138,4 +139,7 @@ func (s *soak) fail(since instant, format string, args ...any) {
 		}
 	}
 	s.t.Errorf("FAILURE with SEED=%d: %s\n--- faults\n%s", s.seed, fmt.Sprintf(format, args...), &faults)
+	dir := filepath.Join(harness.Root(), "build", "test", fmt.Sprintf("mixed-%d-at-%v", s.seed, now()))
+	s.copyLogs(dir)
+	s.t.Logf("the nodes' logs until this failure are in %s", dir)
 }

@@ -230,6 +230,17 @@ func (s *soak) stillHeld() (held []string) {
 	return held
 }
 
+// copyLogs copies the logs of the sessions that the nodes still have. A node deletes its older sessions when it starts.
+func (s *soak) copyLogs(dir string) {
+	for _, n := range s.Nodes {
+		sessions, _ := filepath.Glob(filepath.Join(n.Prefix, "2*"))
+		for _, session := range sessions {
+			logs := os.DirFS(filepath.Join(session, "logs"))
+			assert.NoError(s.t, os.CopyFS(filepath.Join(dir, n.Name, filepath.Base(session)), logs))
+		}
+	}
+}
+
 // keepLogs saves the nodes' logs after a failure, and lists of what the nodes hold.
 func (s *soak) keepLogs() {
 	if !s.t.Failed() {
@@ -237,13 +248,7 @@ func (s *soak) keepLogs() {
 	}
 	kept := filepath.Join(harness.Root(), "build", "test", fmt.Sprint("mixed-", s.seed))
 	assert.NoError(s.t, os.RemoveAll(kept))
-	for _, n := range s.Nodes {
-		sessions, _ := filepath.Glob(filepath.Join(n.Prefix, "2*"))
-		for _, session := range sessions {
-			logs := os.DirFS(filepath.Join(session, "logs"))
-			assert.NoError(s.t, os.CopyFS(filepath.Join(kept, n.Name, filepath.Base(session)), logs))
-		}
-	}
+	s.copyLogs(kept)
 	for _, n := range s.Alive() {
 		for _, list := range []string{"objects", "calls", "workers", "instances", "groups", "streams"} {
 			assert.NoError(s.t, os.WriteFile(filepath.Join(kept, n.Name, list), []byte(n.Yr("list", list).Out), 0o600))
