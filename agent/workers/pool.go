@@ -104,11 +104,26 @@ func (f *function) WaitReason() string {
 	case len(f.pool.starting) > 0:
 		return cmp.Or(f.pool.demand.Reason(), "a worker is starting")
 	case left <= 0:
-		return fmt.Sprintf("all %d workers that %s allows are busy", value, option)
+		return fmt.Sprintf("all %d workers that %s allows are busy%s", value, option, f.pool.occupiedBy(f))
 	case f.pool.queue.Len() == 0 && len(f.pool.locality.waiting) > 0:
 		return cmp.Or(f.pool.demand.Reason(), "it waits for a worker on the node that has its large arguments")
 	}
 	return cmp.Or(f.pool.demand.Reason(), "all workers are busy")
+}
+
+// occupiedBy names a running call for the reason why the calls of f wait, or returns "". The caller may not know that
+// other functions share the pool's workers.
+func (p *pool) occupiedBy(f *function) string {
+	for _, w := range p.workers {
+		switch c, _ := w.Current(); {
+		case c == nil:
+		case c.Name() == f.name:
+			return "; one runs call " + c.ID.String()
+		default:
+			return fmt.Sprintf("; one runs call %s of %s, because functions with equal options share workers", c.ID, c.Name())
+		}
+	}
+	return ""
 }
 
 // poolKey is equal for functions that may share workers.

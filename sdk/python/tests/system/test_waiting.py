@@ -87,6 +87,25 @@ def test_who_waits_for_a_result_hears_what_its_call_lacks(told, monkeypatch):
     assert yr.get(waiting, TIMEOUT) == 1
 
 
+def test_who_waits_behind_another_function_hears_which_call_has_the_worker(told, monkeypatch, tmp_path):
+    @yr.invoke
+    def read_gate(gate):
+        with open(gate) as file:
+            return file.read()
+
+    os.mkfifo(tmp_path / "gate")
+    blocker = read_gate.options(yr.InvokeOptions(max_instances=1)).invoke(str(tmp_path / "gate"))
+    with open(tmp_path / "gate", "w"):  # It opens when the blocker runs.
+        monkeypatch.setattr(values, "SILENCE", 0.1)
+        waiting = yr.invoke(lambda: 1).options(yr.InvokeOptions(max_instances=1, retry_times=1)).invoke()
+        with pytest.raises(TimeoutError):
+            yr.get(waiting, 1)
+    [line] = told
+    assert f"max_instances allows are busy; one runs call {blocker.id} of " in line
+    assert line.endswith("read_gate, because functions with equal options share workers")
+    assert yr.get([blocker, waiting], TIMEOUT) == ["", 1]
+
+
 def test_the_name_of_another_class_is_refused():
     taken = yr.InvokeOptions(name="taken")
     ship = Ship.options(taken).invoke()
