@@ -174,6 +174,8 @@ def streams(step: Step) -> None:
         consumer = yr.create_stream_consumer(step.name, yr.SubscriptionConfig("reader"))
         stack.callback(consumer.close)
         produced = step.function(remote.produce).invoke(step.name, config, labels)
+        # If the consumer fails, a durable stream fills up. The blocked producer would keep a worker from other steps.
+        stack.callback(yr.cancel, produced)
         count, deadline = 0, time.monotonic() + TIMEOUT
         while count < len(labels):
             assert time.monotonic() < deadline, f"only {count} of {len(labels)} elements have arrived"
