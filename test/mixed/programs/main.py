@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import faulthandler
 import json
-import os
-import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
@@ -19,15 +17,10 @@ STEPS_AT_ONCE = 4
 STREAM_NOT_FOUND = 4299
 
 
-def _command(program: Program, *arguments: str) -> None:
-    command = ["yr", *arguments, "--address", program.frontend]
-    subprocess.run(command, env={**os.environ, "YR_TOKEN": program.token}, stdout=sys.stderr, check=True)
-
-
 def deploy(step: Step) -> None:
     """Deploy the tenant's service and its class of actors."""
     variable = f"DEPLOYED_BY={step.program.tenant}"
-    _command(step.program, "deploy", f"{remote.__file__}:handler", "--name", "mixed/derive", "--env", variable)
+    step.program.command("deploy", f"{remote.__file__}:handler", "--name", "mixed/derive", "--env", variable)
     yr.actors.register(remote.Ledger)
 
 
@@ -52,7 +45,7 @@ def clean(step: Step) -> None:
         except yr.YRError as error:
             if error.code != STREAM_NOT_FOUND:
                 raise
-    _command(step.program, "undeploy", "mixed/derive")
+    step.program.command("undeploy", "mixed/derive")
 
 
 def main() -> None:

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import itertools
 import json
+import os
 import random
+import subprocess
 import sys
 import threading
 import time
@@ -21,6 +23,7 @@ T = TypeVar("T")
 KB, MB = 1 << 10, 1 << 20
 # Values take another path from 4 KB, 64 KB, 128 KB, 256 KB and 1 MB on. A label's size is within 100 bytes of these.
 SIZES = [200, KB, 4 * KB, 20 * KB, 64 * KB, 128 * KB, 256 * KB, 400 * KB, MB, 3 * MB]
+GET_TIMEOUT = 4005
 _output = threading.Lock()
 
 
@@ -36,6 +39,11 @@ class Program:
     image: str  # empty if the machine cannot run containers
     old_nodes: bool  # whether some node runs the last release
     folder: str  # for the files that a tenant's programs leave to each other
+
+    def command(self, *arguments: str, check: bool = True) -> None:
+        """Run a command of yr as the tenant. What it prints becomes part of the program's output."""
+        command = ["yr", *arguments, "--address", self.frontend]
+        subprocess.run(command, env={**os.environ, "YR_TOKEN": self.token}, stdout=sys.stderr, check=check)
 
 
 class Step:
@@ -106,3 +114,6 @@ class Step:
         text = traceback.format_exc()
         code = int(error.code) if isinstance(error, yr.YRError) else 0
         self.report("wrong" if WRONG in text else "error", code=code, text=text)
+        if code == GET_TIMEOUT:  # The reasons for a hang are gone once the program has ended.
+            for listed in ("calls", "workers"):
+                self.program.command("list", listed, check=False)
