@@ -11,6 +11,8 @@ import pytest
 import yr
 from yr.stream import SubscriptionType
 
+from .test_spill import kill_daemon, node  # noqa: F401 (a fixture)
+
 DURABLE = {"durable": "true"}
 
 
@@ -127,3 +129,17 @@ def test_a_durable_stream_outlives_the_node_and_says_what_its_disk_lost(binary, 
     producer.send(b"new")
     assert [(e.data, e.id) for e in consumer.receive(1000, 2)] == [(b"behind", 4), (b"new", 5)]
     stop()
+
+
+def test_closing_a_consumer_that_has_failed_keeps_its_durable_subscription(node):  # noqa: F811
+    started = node()
+    producer, consumer = opened("orders", extend_config=DURABLE)
+    producer.send(b"unread")
+    producer.flush()
+    kill_daemon(started["pid"])
+    with pytest.raises(yr.YRRuntimeError, match="code: 423009"):
+        consumer.receive(30_000, 2)
+    consumer.close()
+
+    _, consumer = opened("orders", extend_config=DURABLE)
+    assert [element.data for element in consumer.receive(30_000, 1)] == [b"unread"]
