@@ -23,19 +23,12 @@ type Pages struct {
 // Pages makes a segment of at least size bytes for a purpose, a short word by
 // which Inherited finds it. The error has code StoreFull when there is no room.
 func (s *Store) Pages(purpose string, size uint64) (*Pages, error) {
-	return s.makePages(purpose, size, false)
+	return s.EssentialPages(purpose, size, 0)
 }
 
-// maxExcess is how far EssentialPages may exceed the capacity.
-const maxExcess = 4 << 20
-
-// EssentialPages is like Pages, but may exceed the capacity by maxExcess. It serves records that cannot wait for room,
-// because they describe bytes that the store has already accepted.
-func (s *Store) EssentialPages(purpose string, size uint64) (*Pages, error) {
-	return s.makePages(purpose, size, true)
-}
-
-func (s *Store) makePages(purpose string, size uint64, essential bool) (*Pages, error) {
+// EssentialPages is like Pages, but may take the store up to excess bytes beyond its capacity. It serves records that
+// cannot wait for room, because they describe bytes that a store has already accepted.
+func (s *Store) EssentialPages(purpose string, size, excess uint64) (*Pages, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	op := "make pages for " + purpose
@@ -45,10 +38,10 @@ func (s *Store) makePages(purpose string, size uint64, essential bool) (*Pages, 
 	size = class(size)
 	if !s.makeRoom(size) {
 		signal(s.short)
-		if !essential || s.charged-s.dying-s.burying+size > s.limit()+maxExcess {
+		if excess == 0 || s.charged-s.dying-s.burying+size > s.limit()+excess {
 			return nil, s.full(op+", "+bytes(size), size)
 		}
-		s.excess = maxExcess
+		s.excess = max(s.excess, excess)
 	}
 	g, err := s.create(size, purpose)
 	if err != nil {

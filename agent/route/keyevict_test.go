@@ -117,6 +117,20 @@ func TestSmallValuesThatMustStayAreRefusedInTheEnd(t *testing.T) {
 	})
 }
 
+func TestALargeValueIsBoundAlthoughTheTableOfKeysMustGrowInAFullStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, a := withoutDisk(t)
+		written := a.id()
+		place := a.write(written, mib)
+		for err := error(nil); err == nil; {
+			_, err = n.store.Pages("other", mib)
+		}
+		head := a.answered(a.bind(wire.KeySet{Timeout: 1000}, "first", wire.Value{Kind: wire.Placed, Place: place}))
+		require.Zero(t, head.Code, "%s", head.Text)
+		a.readsLarge("first", written, mib)
+	})
+}
+
 func TestReadsOfACopyKeepAValueFromEviction(t *testing.T) {
 	for size, count := range map[int]int{8 << 10: 400, mib: 128} {
 		t.Run(fmt.Sprint(size>>10, " KiB"), func(t *testing.T) {

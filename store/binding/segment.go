@@ -23,6 +23,9 @@ const (
 	// little then, and there are few descriptors.
 	minSegment = 1 << 20
 	maxSegment = 16 << 20
+
+	largeValueExcess = 4 << 20
+	essentialExcess  = 8 << 20
 )
 
 type segment struct {
@@ -71,8 +74,21 @@ func store64(b []byte, word uint64) {
 	atomic.StoreUint64((*uint64)(unsafe.Pointer(unsafe.SliceData(b))), word)
 }
 
+// allowedExcess returns how far the store may exceed its capacity for a record. A write of a small value waits for
+// memory and is repeated, but that of a large value cannot be. The larger excess of an essential table leaves it room
+// when another table has used its own.
+func (t *Table) allowedExcess(r *Record) uint64 {
+	switch {
+	case t.Essential:
+		return essentialExcess
+	case !r.Object.IsZero():
+		return largeValueExcess
+	}
+	return 0
+}
+
 // room returns the segment for a new record of n bytes.
-func (t *Table) room(n uint64) (*segment, error) {
+func (t *Table) room(n uint64, r *Record) (*segment, error) {
 	owed := uint64(0)
 	if t.victim != nil && !t.spare.holds(t.victim.live) {
 		owed = t.victim.live // what is still to be moved has its room here
@@ -80,15 +96,16 @@ func (t *Table) room(n uint64) (*segment, error) {
 	if t.head != nil && n+owed <= t.head.room() {
 		return t.head, nil
 	}
+	excess := t.allowedExcess(r)
 	g, err := t.warm, error(nil)
 	if t.warm = nil; g == nil || uint64(len(g.mem)) < max(n+segmentHead, t.size()/2) {
 		if g != nil {
 			t.drop(g)
 		}
-		g, err = t.add(n)
+		g, err = t.add(n, excess)
 	}
 	if err == nil {
-		if err = t.reserve(owed); err != nil {
+		if err = t.reserve(owed, excess); err != nil {
 			t.drop(g)
 		}
 	}
@@ -109,11 +126,11 @@ func (t *Table) lead(g *segment) {
 
 // reserve sees to it that there is a spare segment as soon as there may be something
 // to clean: for n bytes at least, and as large as the others if there is memory.
-func (t *Table) reserve(n uint64) error {
+func (t *Table) reserve(n, excess uint64) error {
 	if t.head == nil || t.spare.holds(max(n, t.size()-segmentHead)) {
 		return nil
 	}
-	g, err := t.add(n)
+	g, err := t.add(n, excess)
 	switch {
 	case err != nil && !t.spare.holds(n):
 		return err
@@ -139,18 +156,18 @@ func (t *Table) size() uint64 {
 	return size
 }
 
-// add makes a segment in which records of n bytes fit.
-func (t *Table) add(n uint64) (*segment, error) {
+// add makes a segment in which records of n bytes fit. Only the smallest such segment may use the excess.
+func (t *Table) add(n, excess uint64) (*segment, error) {
 	if len(t.free) == 0 && len(t.segments) == 1<<16 {
 		return nil, yr.E("bind a key", yr.StoreFull, "the table of keys has %d segments and can have no more; delete keys", len(t.segments))
 	}
 	least := max(minSegment, n+segmentHead)
 	for size := max(t.size(), least); ; size = max(size/2, least) { // the last memory is worth a descriptor
-		allocate := t.store.Pages
-		if t.Essential && size == least {
-			allocate = t.store.EssentialPages
+		allowed := uint64(0)
+		if size == least {
+			allowed = excess
 		}
-		pages, err := allocate(t.purpose, size)
+		pages, err := t.store.EssentialPages(t.purpose, size, allowed)
 		if err == nil {
 			return t.own(pages), nil
 		}

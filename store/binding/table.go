@@ -100,7 +100,7 @@ func (t *Table) Put(slot yr.Slot, key []byte, r *Record) error {
 	if err != nil {
 		return err
 	}
-	g, err := t.room(n)
+	g, err := t.room(n, r)
 	if err != nil {
 		return err
 	}
