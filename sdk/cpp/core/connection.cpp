@@ -26,6 +26,9 @@ public:
         ssize_t n = recv(socket_.get(), to, size, 0);
         return n == 0 ? kBroken : Outcome(n);
     }
+    void AwaitClose(Time deadline) override {
+        if (shutdown(socket_.get(), SHUT_WR) == 0) AwaitReady(socket_.get(), POLLRDHUP, deadline);
+    }
 
 private:
     static ssize_t Outcome(ssize_t n) { return n < 0 && (errno == EAGAIN || errno == EINTR) ? 0 : n; }

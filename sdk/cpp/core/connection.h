@@ -34,6 +34,8 @@ public:
     virtual bool Reconnect() { return false; }
     // Tells the node that the connection will not be resumed.
     virtual void SendClose() {}
+    // After SendClose, waits until the node has closed its end. Only a plain socket can tell.
+    virtual void AwaitClose(Time /*deadline*/) {}
     // The DER of the other end's certificate.
     virtual std::string Certificate() { return {}; }
 

@@ -222,8 +222,10 @@ void Session::Close() noexcept {
     Lock closing(closing_);
     if (!background_.joinable()) return;
     Lock lock(mutex_);
+    bool said_goodbye = false;  // as a driver, and the node has responded
     try {
         if (!ended()) SendGoodbye(lock);
+        said_goodbye = !ended() && !worker_;
     } catch (const std::exception &) {
         // The node cleans up after a session that just disappears, too.
     }
@@ -236,6 +238,8 @@ void Session::Close() noexcept {
     }
     AwaitIdle(lock);
     connection_->SendClose();
+    // The node releases the references when it closes the connection. A later session must not find their objects.
+    if (said_goodbye) connection_->AwaitClose(After(kLastWordsMs));
     Shrink(lock);
     lock.unlock();
     node_->temporary.Stop();
