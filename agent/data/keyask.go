@@ -32,6 +32,9 @@ func (s *Session[W]) keyNames(flags uint8, corr uint64, body []byte) error {
 		What: keys.What(what), Tenant: s.namespace(flags), Session: s.id, Keys: names,
 		TTL: time.Duration(argument) * time.Second, Deadline: d.now.Add(keyTimeout(uint32(wire.KeyAskedTimeout(body)))),
 	}
+	if what == wire.KeyDelete || what == wire.KeyExpire {
+		q.Caller = &keyCaller[W]{s, corr}
+	}
 	k.Names(q, func(outcomes []keys.Outcome, err error) { s.keyDone(corr, outcomes, err) })
 	if what == wire.KeyExpire && argument > 0 {
 		d.tickBy(d.now.Add(q.TTL))
@@ -65,7 +68,12 @@ func (s *Session[W]) keyAsk(flags uint8, corr uint64, m *wirepb.KeyAsk) {
 	case *wirepb.KeyAsk_Invalidate:
 		deadline := s.d.now.Add(max(keyTimeout(m.GetTimeoutMs()), keys.Patience))
 		q := &keys.Names{What: keys.Delete, Tenant: s.tenant, Session: s.id, Keys: [][]byte{ask.Invalidate}, Deadline: deadline}
-		s.d.keyState.Names(q, func(_ []keys.Outcome, err error) { answer(&wirepb.KeyAnswer{}, err) })
+		q.Caller = &keyCaller[W]{s, corr}
+		s.keysPending(corr, keyQuestion{operation: namesOperation, since: s.d.now})
+		s.d.keyState.Names(q, func(_ []keys.Outcome, err error) {
+			s.keysAnswered(corr)
+			answer(&wirepb.KeyAnswer{}, err)
+		})
 	default:
 		answer(&wirepb.KeyAnswer{}, yr.E("ask about keys", yr.ParamInvalid, "this node does not know the question; install the same yr version on both sides"))
 	}

@@ -19,6 +19,8 @@ type keyCounts struct {
 // keyOperations are the kinds of questions whose latency is told apart.
 var keyOperations = [...]string{"set", "get", "names"}
 
+const namesOperation = 2
+
 // keyQuestion is one that is not answered yet.
 type keyQuestion struct {
 	operation int // index of keyOperations
@@ -38,17 +40,21 @@ func (s *Session[W]) keysAsked(h wire.Header, body []byte) {
 	case wire.KeyGetType:
 		q.operation = 1
 	case wire.KeyNamesType:
-		q.operation = 2
+		q.operation = namesOperation
 		if what, _, n, _, err := wire.DecodeKeyAsked(body); err == nil && what == wire.KeyDelete {
 			s.d.keyState.counts.deleted += uint64(n) //nolint:gosec // not negative
 		}
 	default:
 		return
 	}
+	s.keysPending(h.Corr, q)
+}
+
+func (s *Session[W]) keysPending(corr uint64, q keyQuestion) {
 	if s.requests == nil {
 		s.requests = make(map[uint64]keyQuestion)
 	}
-	s.requests[h.Corr] = q
+	s.requests[corr] = q
 }
 
 // keysAnswered measures how long the question took, as its session sees it.

@@ -47,12 +47,12 @@ func (s *Session[W]) keySet(flags uint8, corr uint64, body []byte) error {
 		}
 		return err
 	}
-	request := &setRequest[W]{session: s, corr: corr}
+	request := &setRequest[W]{keyCaller: keyCaller[W]{s, corr}}
 	set := &request.first
 	*set = keys.Set{
 		Tenant: tenant, Session: s.id, Mode: h.Mode, Existence: h.Existence, Consistency: h.Consistency,
 		Disk: h.Flags&wire.SetDisk != 0, Seal: h.Flags&wire.SetSeals != 0, TTL: time.Duration(h.TTL) * time.Second,
-		Deadline: d.now.Add(time.Duration(h.Timeout) * time.Millisecond), Writes: writes,
+		Deadline: d.now.Add(time.Duration(h.Timeout) * time.Millisecond), Caller: &request.keyCaller, Writes: writes,
 	}
 	if large && h.Mode == yr.WriteThrough && d.opt.Second != nil && slices.ContainsFunc(writes, needsStaging) {
 		s.stageSet(corr, set)
@@ -76,12 +76,11 @@ func (s *Session[W]) keySet(flags uint8, corr uint64, body []byte) error {
 
 // setRequest is the state of a write until its response, in one allocation.
 type setRequest[W any] struct {
-	session *Session[W]
-	corr    uint64
-	first   keys.Set  // refers to the frame
-	set     *keys.Set // first, or a copy that outlives the frame
-	held    []func()
-	done    bool
+	keyCaller[W]
+	first keys.Set  // refers to the frame
+	set   *keys.Set // first, or a copy that outlives the frame
+	held  []func()
+	done  bool
 }
 
 func (r *setRequest[W]) respond(failed []keys.Outcome, err error) {

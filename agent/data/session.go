@@ -17,6 +17,7 @@ type Session[W any] struct {
 
 	streams  *streams.Client        // nil until the session uses a stream
 	requests map[uint64]keyQuestion // pending key requests
+	givenUp  map[uint64]bool        // requests that the SDK no longer waits for
 	closed   bool
 }
 

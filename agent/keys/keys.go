@@ -45,8 +45,17 @@ type Set struct {
 	Seal        bool // the last write that these keys take
 	TTL         time.Duration
 	Deadline    time.Time // zero: Patience from now
+	Caller      Caller    // may be nil
 	Writes      []Write
 }
+
+// Caller is whoever waits for a change.
+type Caller interface {
+	// GaveUp reports whether it has stopped waiting. What is not sent to a home by then fails with a timeout.
+	GaveUp() bool
+}
+
+func gaveUp(c Caller) bool { return c != nil && c.GaveUp() }
 
 // Get reads keys.
 type Get struct {
@@ -88,6 +97,7 @@ type Names struct {
 	Versions []uint64      // Delete, Lost: only those still at that version; nil: all
 	TTL      time.Duration // Expire
 	Deadline time.Time     // zero: Patience from now
+	Caller   Caller        // Delete, Expire; may be nil
 }
 
 // Outcome is what became of one key of a Set or Names: a failure, or a number

@@ -60,6 +60,7 @@ type question struct {
 	posed    uint64          // map with which it was asked first
 	unsaved  map[uint32]bool // keys that are bound, and wait for the second level
 	noSpace  error           // why the second level has refused a key for lack of space
+	caller   Caller          // of a change; may be nil
 	done     func(*question)
 	until    int64 // ms: when the home is to answer with what there is
 	limit    *deadline
@@ -184,6 +185,11 @@ func (as *asking) route(p *part) {
 		if p.again && p.changes() && as.seats.slots.Born[slot] > p.posed { // who knew whether it was done is gone
 			as.abandon(p, &i)
 			p.outcomes = append(p.outcomes, Outcome{Index: int(i.Index), Code: yr.Communication})
+			continue
+		}
+		if gaveUp(p.caller) {
+			as.abandon(p, &i)
+			p.outcomes = append(p.outcomes, Outcome{Index: int(i.Index), Code: yr.DeadlineExceeded})
 			continue
 		}
 		to := s.home

@@ -45,7 +45,7 @@ func (n *Node) Set(s *Set, done func(failed []Outcome, err error)) {
 			done(q.outcomes, err)
 		})
 		q.Mode, q.Consistency, q.Existence = t.mode, t.consistency, uint8(s.Existence)
-		q.Flags, q.TTL = t.flags, t.ttl
+		q.Flags, q.TTL, q.caller = t.flags, t.ttl, s.Caller
 		n.asking.askWrites(q, s)
 		n.settle()
 		return
@@ -87,7 +87,7 @@ func (n *Node) Set(s *Set, done func(failed []Outcome, err error)) {
 //
 // hot: every write.
 func (n *Node) canSet(s *Set) bool {
-	if n.durable(uint8(s.Mode)) {
+	if n.durable(uint8(s.Mode)) || gaveUp(s.Caller) {
 		return false
 	}
 	for i := range s.Writes {
@@ -238,7 +238,7 @@ func (n *Node) Names(r *Names, done func(outcomes []Outcome, err error)) {
 	q := n.asking.ask(uint8(r.What), r.Session, asked, r.Deadline, func(q *question) {
 		done(q.outcomes, nothing(r.What.String(), asked, q.outcomes, q.name))
 	})
-	q.TTL = r.TTL.Milliseconds()
+	q.TTL, q.caller = r.TTL.Milliseconds(), r.Caller
 	for i, k := range r.Keys {
 		if yr.CheckKey(k) != nil {
 			q.fail(i, yr.ParamInvalid)

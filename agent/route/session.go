@@ -56,6 +56,10 @@ func (s *Session) Frames(frames []byte) (err error) {
 	if s.confinement != nil && s.confinement.Sandbox {
 		err = checkSandboxFrames(frames)
 	}
+	// After a stall of this daemon, a request and the frame that gives it up arrive together.
+	if requests := wire.GivenUp(frames); len(requests) > 0 {
+		s.data.GiveUp(requests)
+	}
 	for len(frames) > 0 && err == nil {
 		switch t := wire.TypeOf(frames); {
 		case data.FromSession(t):

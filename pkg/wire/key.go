@@ -279,6 +279,22 @@ func DecodeKeyAsked(b []byte) (what KeyWhat, argument uint32, n int, rest []byte
 	return what, le.Uint32(b[4:]), n, b[12:], err
 }
 
+// AppendGiveUp appends the frame that gives a request up.
+func AppendGiveUp(dst []byte, corr uint64) []byte { return finish(begin(dst, Pong, GiveUp, corr)) }
+
+// GivenUp returns the corr of each request that one of the frames gives up.
+//
+// hot: once per read.
+func GivenUp(frames []byte) (requests []uint64) {
+	for len(frames) >= HeaderLen {
+		if TypeOf(frames) == Pong && frames[5]&GiveUp != 0 {
+			requests = append(requests, le.Uint64(frames[8:]))
+		}
+		frames = frames[min(HeaderLen+int(le.Uint32(frames)), len(frames)):]
+	}
+	return requests
+}
+
 // KeyOutcome is what a KEY_DONE says about one key: the Index-th of the request.
 type KeyOutcome struct {
 	Index  uint32

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"flag"
 	"os"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -323,4 +324,14 @@ func BenchmarkDecodeKeySet(b *testing.B) {
 		}
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/n, "ns/key")
+}
+
+func TestGivenUpFindsOnlyFlaggedPongs(t *testing.T) {
+	frames := AppendGiveUp(AppendEmpty(nil, Pong, 1), 2)
+	frames, at := AppendKeyAsked(frames, 3, KeyDelete, 0, 1)
+	frames = EndKeys(AppendKey(frames, AppendGiveUp(nil, 4)), at) // a body is not searched
+	frames = AppendGiveUp(frames, 5)
+	if got := GivenUp(frames); !slices.Equal(got, []uint64{2, 5}) {
+		t.Errorf("got %v, want requests 2 and 5", got)
+	}
 }

@@ -150,6 +150,10 @@ const (
 	Demand Type = 135
 )
 
+// GiveUp is a flag of PONG: the SDK no longer waits for the request with that corr. It is no frame type of its own,
+// because released daemons ignore a PONG, and end the session at an unknown type.
+const GiveUp = 1 << 0
+
 // Flags of CALL, TASK, RESULT and PUT.
 const (
 	ArgsBlob  = 1 << 0 // CALL, TASK: the arguments are the value of the last value dependency

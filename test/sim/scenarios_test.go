@@ -166,17 +166,76 @@ func TestAnOverwriteWhoseHomeDiesLeavesTheOldOrTheNewValue(t *testing.T) {
 	})
 }
 
+var keyChanges = map[string]func(ctx context.Context, c *sdk.Client, key string) error{
+	"delete": func(ctx context.Context, c *sdk.Client, key string) error { return c.Data().Delete(ctx, key) },
+	"expire": func(ctx context.Context, c *sdk.Client, key string) error {
+		return c.Data().Expire(ctx, time.Second, key)
+	},
+	"set": func(ctx context.Context, c *sdk.Client, key string) error {
+		return c.Data().Set(ctx, key, []byte("late"))
+	},
+}
+
+// A paused daemon reads a request after its caller has timed out, and cannot tell its age from the request.
+func TestAChangeThatTimedOutInAPausedDaemonIsNotApplied(t *testing.T) {
+	for name, change := range keyChanges {
+		for _, length := range []time.Duration{2 * time.Second, 8 * time.Second} { // the second ends its membership
+			t.Run(fmt.Sprint(name, " for ", length), func(t *testing.T) {
+				scenario(t, 1, 2, func(t *testing.T, l *load) {
+					paused := l.all()[1]
+					check(setKey(t.Context(), paused, "first", 1, yr.MemoryOnly))
+					writeLargeValues(t.Context(), l.founder)
+					resume, end := pause(l, paused, nil), time.After(length)
+					ctx, cancel := context.WithTimeout(t.Context(), length-time.Second)
+					defer cancel()
+					eachKey(func(key string) {
+						run := func(ctx context.Context, c *sdk.Client) error { return change(ctx, c, key) }
+						if paused.inProgram(ctx, run) == nil {
+							l.violationf("a paused node has changed %s", key)
+						}
+					})()
+					<-end
+					resume()
+					l.awaitHealthy()
+					time.Sleep(5 * time.Second)
+					readLargeValues(t.Context(), l.founder)
+				})
+			})
+		}
+	}
+}
+
+// The daemon reads the request in time, but counts its timeout from then, and can send it only after the caller's.
+func TestAChangeThatWasReadLateIsNotSentAfterItsCallersTimeout(t *testing.T) {
+	for name, change := range keyChanges {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, 1, 2, func(t *testing.T, l *load) {
+				away := l.all()[1]
+				check(setKey(t.Context(), away, "first", 1, yr.MemoryOnly))
+				heal := partition(true, true)(l, away, nil)
+				time.Sleep(6 * time.Second)
+				time.AfterFunc(19*time.Second, pause(l, away, nil))
+				ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+				defer cancel()
+				eachKey(func(key string) {
+					run := func(ctx context.Context, c *sdk.Client) error { return change(ctx, c, key) }
+					if away.inProgram(ctx, run) == nil {
+						l.violationf("a node that is cut off has changed %s", key)
+					}
+				})()
+				writeLargeValues(t.Context(), l.founder)
+				heal()
+				l.awaitHealthy()
+				time.Sleep(5 * time.Second)
+				readLargeValues(t.Context(), l.founder)
+			})
+		})
+	}
+}
+
 // A node that is cut off accepts changes whose callers then time out. It must not apply them when it returns.
 func TestAChangeThatTimedOutDoesNotReplaceALaterWrite(t *testing.T) {
-	for name, change := range map[string]func(ctx context.Context, c *sdk.Client, key string) error{
-		"delete": func(ctx context.Context, c *sdk.Client, key string) error { return c.Data().Delete(ctx, key) },
-		"expire": func(ctx context.Context, c *sdk.Client, key string) error {
-			return c.Data().Expire(ctx, time.Second, key)
-		},
-		"set": func(ctx context.Context, c *sdk.Client, key string) error {
-			return c.Data().Set(ctx, key, []byte("late"))
-		},
-	} {
+	for name, change := range keyChanges {
 		t.Run(name, func(t *testing.T) {
 			scenario(t, 1, 2, func(t *testing.T, l *load) {
 				away := l.all()[1]

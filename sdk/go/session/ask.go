@@ -50,7 +50,9 @@ func (s *Session) Ask(ctx context.Context, life uint64, add func(dst []byte, cor
 	s.mu.Lock()
 	if s.asked[corr] == q {
 		q.late = late
+		s.out = wire.AppendGiveUp(s.out, corr)
 		s.mu.Unlock()
+		s.flush()
 		return Answer{}, Ended(ctx)
 	}
 	s.mu.Unlock()
