@@ -7,6 +7,7 @@ import signal
 import sys
 from pathlib import Path
 
+import pytest
 from cpp_node import BUILD, ROOT, passes, run, until
 
 CALLER = """
@@ -41,6 +42,21 @@ def test_calls_resume_after_the_daemon_is_killed(start_node, tmp_path):
         written(tmp_path / "loaded")
         os.kill(node.daemon(), signal.SIGKILL)
         (tmp_path / "killed").touch()
+        passes(driver)
+
+
+@pytest.mark.long
+def test_a_paused_daemon_does_not_apply_a_deletion_that_timed_out(start_node, tmp_path):
+    with start_node("--master") as node:
+        driver = node.test("Scenario.DaemonIsPaused", tmp_path)
+        written(tmp_path / "written")
+        daemon = node.daemon()
+        os.kill(daemon, signal.SIGSTOP)
+        try:
+            (tmp_path / "paused").write_text("yes")
+            written(tmp_path / "timed-out")
+        finally:
+            os.kill(daemon, signal.SIGCONT)
         passes(driver)
 
 

@@ -165,6 +165,7 @@ void Exchange(Session &session, Lock &lock, Request &request, int64_t timeout_ms
             deadline = After(kGraceMs);
             continue;
         }
+        request.GiveUp(lock);
         throw Error(YR_TIMEOUT,
                     "node " + session.welcome().node +
                         " gave no answer about keys in time, so a write may have happened or not; see `yr status`");

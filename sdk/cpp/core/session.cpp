@@ -33,6 +33,11 @@ bool Request::Wait(Lock &lock, Time deadline) {
     return session_.Wait(lock, deadline, [this] { return completed_; });
 }
 
+void Request::GiveUp(Lock &lock) {
+    session_.out_.Begin(kPong, kFlagGiveUp, corr_).End();
+    session_.Flush(lock);
+}
+
 bool Request::OnResponse(const Frame &frame) {
     response_type = frame.type;
     response = frame.body;

@@ -64,6 +64,8 @@ public:
     void Send();
     // As Session::Wait.
     bool Wait(Lock &lock, Time deadline);
+    // Tells the node that nobody waits any more, so that it does not apply a change of keys later.
+    void GiveUp(Lock &lock);
 
     bool completed() const { return completed_; }
     uint8_t response_type = 0;

@@ -69,6 +69,7 @@ constexpr uint8_t kFlagResent = 2;                                     // CALL
 constexpr uint8_t kFlagConstruct = 2;                                  // TASK
 constexpr uint8_t kFlagItem = 1;                                       // RESULT
 constexpr uint8_t kFlagAnnounce = 1;                                   // PUT
+constexpr uint8_t kFlagGiveUp = 1;                                     // PONG
 
 constexpr size_t kHeaderSize = 16;
 constexpr size_t kPrefixSize = 9;

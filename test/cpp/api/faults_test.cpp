@@ -1,4 +1,5 @@
 #include "functions.h"
+#include "yr/core/keys.h"
 
 namespace calls {
 
@@ -136,6 +137,17 @@ TEST(Scenario, DaemonIsKilled) {
         if (count == 1000) Mark("loaded");
     }
     EXPECT_TRUE(Remote(Mirror, kept) == large);
+}
+
+TEST(Scenario, DaemonIsPaused) {
+    YR::Init(YR::Config{});
+    YR::KV().Set("kept", "value");
+    Mark("written");
+    ASSERT_TRUE(Marked("paused"));
+    const yr_bytes key{"kept", 4};  // the C interface, because YR::KV waits for a minute
+    EXPECT_EQ(yr_keys_delete(YR::internal::GetSession().get(), &key, 1, 1, nullptr), YR_TIMEOUT);
+    Mark("timed-out");
+    EXPECT_EQ(YR::KV().Get("kept", kPatience), "value");
 }
 
 }  // namespace calls

@@ -1,11 +1,15 @@
-"""A read of a key outlasts the delays that the cluster recovers from by itself."""
+"""Requests about keys while the daemon is paused."""
 
 import os
 import signal
 import threading
+import time
+from pathlib import Path
 
 import pytest
 import yr
+from yr._core import keys
+from yr.datasystem import KVClient
 
 from .test_streams import daemon_of
 
@@ -26,3 +30,31 @@ def test_a_read_waits_as_long_as_a_stalled_replica_may_take(cluster, monkeypatch
     finally:
         resume.join()
         yr.finalize()
+
+
+@pytest.mark.parametrize("change", ["set", "set large", "delete", "expire"])
+def test_a_change_that_timed_out_is_not_applied_later(cluster, connect, name, until, monkeypatch, change):
+    key, large = name(), bytes(100_000)
+    client, impatient = connect(KVClient), connect(KVClient, req_timeout_ms=100)
+    client.set(key, b"value")
+    impatient.set(name(), large)  # so that it has shared memory for the next one
+    changes = {
+        "set": lambda: impatient.set(key, b"late"),
+        "set large": lambda: impatient.set(key, large),
+        "delete": lambda: impatient.delete([key]),
+        "expire": lambda: impatient.expire([key], 1),
+    }
+    daemon = daemon_of(cluster)
+    os.kill(daemon, signal.SIGSTOP)
+    try:
+        threads = list(Path(f"/proc/{daemon}/task").glob("*/status"))
+        until(lambda: all("(stopped)" in thread.read_text() for thread in threads))
+        with monkeypatch.context() as patch, pytest.raises(RuntimeError, match="no answer in time"):
+            patch.setattr(keys, "GRACE", 0.1)
+            changes[change]()
+    finally:
+        os.kill(daemon, signal.SIGCONT)
+    assert impatient.get([key]) == [b"value"]
+    if change == "expire":
+        time.sleep(1.5)
+    assert client.get([key]) == [b"value"]

@@ -276,6 +276,9 @@ class Keys:
             return reply
         if session.dead:
             raise SessionLost(session.dead)
+        if not session.resuming:  # a stalled daemon must not apply the request later
+            session.out.append(wire.frame(wire.PONG, corr=corr, flags=wire.FLAG_GIVE_UP))
+            session.flush()
         return Answer(TIMEOUT, f"the yr daemon at {session.path} gave no answer in time; see `yr status`", [])
 
     # ---- answers; in the thread that reads, so that nothing else is read before values are held

@@ -52,6 +52,7 @@ NAMES = {
 FLAG_ARGS_BLOB = 1  # CALL, TASK
 FLAG_RESENT = 2  # CALL
 FLAG_SHRINK = 1  # RECLAIM
+FLAG_GIVE_UP = 1  # PONG: nobody waits for the request with this corr any more
 FLAG_CONSTRUCT = 2  # TASK
 FLAG_ANNOUNCE = 1  # PUT
 FLAG_ITEMS = 4  # CALL, TASK: the call gives items one after the other
