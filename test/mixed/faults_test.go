@@ -158,7 +158,7 @@ func (s *soak) upgrade(n *harness.Node) {
 func (s *soak) addOrRemove(*harness.Node) {
 	n := s.Nodes[masters]
 	if slices.Contains(s.Alive(), n) {
-		s.inject("leave", n, moves, func() {
+		s.inject(leaveName, n, moves, func() {
 			s.operate(n, "leave", "--timeout", "3m")
 			require.NoError(s.t, os.RemoveAll(filepath.Join(n.Prefix, "data")))
 		})

@@ -38,7 +38,10 @@ type event struct {
 	began, ended instant
 }
 
-const overflowName = "logged: values offered to "
+const (
+	overflowName = "logged: values offered to "
+	leaveName    = "leave"
+)
 
 // aftermath is how many seconds after its end a fault still explains errors.
 // A restarted daemon waits that long for its sessions and its peers.
@@ -113,7 +116,9 @@ func explained(r report, home string, events []event) bool {
 			documented := slices.Contains(allowed[r.Kind], r.Code) || e.node == home && slices.Contains(allowedAtHome, r.Code)
 			known := e.effect == outdated && slices.Contains(releasedDefects, r.Code)
 			refused := e.effect == refuses && slices.Contains(allowedWhenFull[r.Kind], r.Code)
-			if documented && e.effect >= crashes || known || refused {
+			// A node that leaves waits for its programs, but cannot know of one that has not connected yet.
+			connectedLate := e.name == leaveName && e.node == home && r.Kind == "session" && r.Code == 4002
+			if documented && e.effect >= crashes || known || refused || connectedLate {
 				return true
 			}
 		case "killed":
@@ -143,6 +148,7 @@ func TestOnlyAMatchingFaultExplainsAnOutcome(t *testing.T) {
 	}
 	lost := report{Outcome: "lost", Holder: "b", Ended: 500}
 	overflow := event{overflowName + "c", "b", overflows, 50, 50}
+	leaves := func(node string) []event { return []event{{leaveName, node, moves, 100, 110}} }
 	for name, row := range map[string]struct {
 		report report
 		events []event
@@ -154,6 +160,10 @@ func TestOnlyAMatchingFaultExplainsAnOutcome(t *testing.T) {
 		"an actor's host at a stop":           {failed("actors", 3001), on("b", stops), true},
 		"an actor's host at a drain":          {failed("actors", 3001), on("b", moves), false},
 		"an error at a drain":                 {failed("graph", 3002), on("b", moves), false},
+		"no connection to a node that leaves": {failed("session", 4002), leaves("a"), true},
+		"the same when another node leaves":   {failed("session", 4002), leaves("b"), false},
+		"the same at a drain":                 {failed("session", 4002), on("a", moves), false},
+		"a connected program at a leave":      {failed("calls", 4002), leaves("a"), false},
 		"a defect of the last release":        {failed("groups", 3002), on("b", outdated), true},
 		"another error beside that release":   {failed("graph", 4299), on("b", outdated), false},
 		"a write to a full disk":              {failed("keys", 4204), on("b", refuses), true},
