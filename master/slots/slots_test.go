@@ -272,13 +272,14 @@ func TestARingAsToolsShowIt(t *testing.T) {
 	h.join("a")
 	h.change("a", func(n *yr.SlotNode) { n.Address, n.HostID, n.State = "h1:31501", "rack-7", slots.Starting })
 	h.settle()
-	require.Equal(t, yr.DataView{Version: 1, Workers: []yr.DataWorkerView{{
+	require.Equal(t, yr.DataView{Version: 1, Unreplicated: yr.Slots, Workers: []yr.DataWorkerView{{
 		Address: "h1:31501", Node: "a", HostID: "rack-7", Lifecycle: "start", Health: "STARTING", State: "JOINING", Ranges: []string{"[0,4294967295]"},
 	}}}, slots.View(h.m))
 
 	h.change("a", func(n *yr.SlotNode) { n.State = slots.Ready })
 	h.join("b")
 	h.settle()
+	require.Zero(t, slots.View(h.m).Unreplicated)
 	h.change("a", func(n *yr.SlotNode) { n.State = slots.Starting }) // as a new leader believes
 	h.change("b", func(n *yr.SlotNode) { n.State = slots.Draining })
 	h.step()

@@ -22,6 +22,11 @@ func View(m *yr.SlotMap) yr.DataView {
 		first = end
 	}
 	v := yr.DataView{Version: m.Version, Workers: []yr.DataWorkerView{}}
+	for slot := range m.Home {
+		if m.SecondCopy(slot) == yr.NoNode {
+			v.Unreplicated++
+		}
+	}
 	for i, n := range m.Nodes {
 		if n.ID == "" || n.State == Keyless && ranges[i] == nil {
 			continue

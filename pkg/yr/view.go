@@ -61,6 +61,8 @@ type LoadView struct {
 type DataView struct {
 	Version uint64           `json:"topology_version"` // of the slot map
 	Workers []DataWorkerView `json:"workers"`
+	// Unreplicated counts the slots without a complete second copy. Their keys would be lost with their primary.
+	Unreplicated int `json:"unreplicated_slots"`
 
 	SecondLevel SecondLevelView `json:"second_level,omitzero"` // of the node that answers
 }
