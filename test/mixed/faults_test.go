@@ -8,6 +8,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"math"
 	"os"
@@ -52,8 +53,26 @@ func (s *soak) injectFaults(deadline time.Time) {
 			if round > 0 && time.Now().After(deadline) {
 				return
 			}
+			s.awaitReplicas()
 			faults[names[i]](s.anyNode())
 		}
+	}
+}
+
+// awaitReplicas waits until every key is on two nodes again. Before that, a death would be a second fault.
+func (s *soak) awaitReplicas() {
+	began := now()
+	for _, n := range s.Alive() {
+		api := n.API()
+		harness.Eventually(s.t, "two copies of every key", func() (bool, string) {
+			view, err := api.DataSystem(s.t.Context())
+			state := fmt.Sprintf("%s sees %d slots with one copy; error: %v", n.Name, view.Unreplicated, err)
+			return err == nil && view.Unreplicated == 0, state
+		})
+		api.Close()
+	}
+	if waited := now() - began; waited > 1 {
+		s.t.Logf("waited %.1f s for two copies of every key", waited)
 	}
 }
 
