@@ -132,6 +132,7 @@ func (n *node) supervise(p *parent, run *daemonRun) {
 		err := run.Open(run.ctx)
 		if err == nil {
 			n.cluster.tracef("the daemon of %s is open", n.name)
+			n.cluster.observe(func(*deaths) {}) // records that it was down until now
 			run.open.Store(true)
 			select {
 			case <-run.ctx.Done():

@@ -262,3 +262,19 @@ func TestAChangeThatTimedOutDoesNotReplaceALaterWrite(t *testing.T) {
 		})
 	}
 }
+
+// A worker can give up in the last millisecond of its daemon's absence, so the checks must know when that ended.
+func TestADaemonCountsAsEndedUntilItIsOpen(t *testing.T) {
+	scenario(t, 1, 1, func(_ *testing.T, l *load) {
+		n := l.all()[1]
+		n.crashDaemon()
+		var lastDown time.Time
+		for ; !n.current().run.open.Load(); time.Sleep(100 * time.Microsecond) {
+			lastDown = time.Now()
+		}
+		time.Sleep(time.Millisecond)
+		if !n.daemonEndedSince(lastDown) || n.daemonEndedSince(time.Now()) {
+			l.violationf("the history does not show that the daemon was down until %v", lastDown)
+		}
+	})
+}
