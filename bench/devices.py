@@ -294,6 +294,7 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--without", nargs="*", default=[], help="words in the names of ways to leave out")
     options = parser.parse_args()
+    failed = []
     with node("--master") as first, node("--join", first) as second:
         print(f"{'GB/s (x floor)':26}", *(f"{shape:>14}" for shape in SHAPES), "  MB beside the tensors")
         for name in WAYS:
@@ -303,9 +304,12 @@ def main() -> None:
                 figures, peak = measure(name, [first, second], options.rounds)
             except (EOFError, ConnectionError):
                 print(f"{name:26} failed; the reason is above")
+                failed.append(name)
                 continue
             cells = [f"{sum(s) / t / 1e9:.2f} ({part:.2f})" for s, (t, part) in zip(SHAPES.values(), figures)]
             print(f"{name:26}", *(f"{cell:>14}" for cell in cells), f"{peak:8.0f}", flush=True)
+    if failed:
+        raise SystemExit(f"not measured: {'; '.join(failed)}. Fix the errors above, or leave them out with --without.")
 
 
 if __name__ == "__main__":
