@@ -203,6 +203,7 @@ func (c *Client) HandleObject(id yr.ID, values []wire.Value) error {
 		} else {
 			t.logError(t.names.Move(o, v), id, "a borrowed object could not be given its location")
 		}
+		t.uncacheIfFailed(o)
 		t.notify(o)
 		t.Unhold(o)
 	})
@@ -303,6 +304,7 @@ func (t *Table) lose(id yr.ID, cause error) {
 		err = t.promoteCopy(o)
 	}
 	t.logError(err, id, "a lost object could not be marked")
+	t.uncacheIfFailed(o)
 	t.notify(o)
 	t.Unhold(o)
 }

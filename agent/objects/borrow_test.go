@@ -188,3 +188,27 @@ func TestARepeatedBorrowLeavesOneReferenceIfBothNodesRecover(t *testing.T) {
 		require.Len(t, n.Link.Take(wire.Release), 1)
 	})
 }
+
+// The cache keeps the entry of a copy whose bytes were evicted. With an error, it would fail every later read of the key.
+func TestAnEvictedCopyLeavesTheCacheWhenItsValueIsLost(t *testing.T) {
+	for name, lose := range map[string]func(*ownertest.Node, *objects.Client, yr.ID){
+		"its node is lost": func(n *ownertest.Node, _ *objects.Client, _ yr.ID) { n.Peers.LoseAll() },
+		"its node reports the loss": func(_ *ownertest.Node, home *objects.Client, id yr.ID) {
+			require.NoError(t, home.HandleObject(id, []wire.Value{lost}))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := ownertest.New(t)
+			home, keyValues := n.Objects.PeerClient(n.Peer()), n.Objects.KeyValues(nil)
+			source := wire.Source{ID: home.Peer.Tag().NewID(), Tag: home.Peer.Tag(), Size: size}
+			n.Do(func() {
+				keyValues.TrackCopy(n.Objects.Borrow(source.ID), "", []byte("key"))
+				home.HandleLent(source.ID[:], nil)
+				require.NoError(t, home.HandleObject(source.ID, []wire.Value{wire.AwayValue(source)}))
+			})
+			require.True(t, objects.OnlyAtPeer(n.Objects.Get(source.ID)))
+			n.Do(func() { lose(n, home, source.ID) })
+			require.Nil(t, n.Objects.Get(source.ID))
+		})
+	}
+}

@@ -167,6 +167,13 @@ func (t *Table) uncache(id yr.ID) {
 	_ = t.cache.Release(id, 1) // it need not be cached
 }
 
+// uncacheIfFailed lets an error end with the object's references, so that the next reader asks for the value again.
+func (t *Table) uncacheIfFailed(held *Object) {
+	if held.State == store.Failed {
+		t.uncache(held.ID)
+	}
+}
+
 // uncacheArguments drops the entries for which a peer will no longer send FORGET, wherever their bytes came from.
 func (t *Table) uncacheArguments(p *peers.Peer) {
 	for id, sender := range t.cachedFor {
