@@ -428,7 +428,7 @@ func (rp *replicator) press(p *peer) {
 	p.pressed = true
 	acked := p.acked
 	rp.late.add(rp.now+pressing, func() {
-		if p.pressed = false; len(p.strange)+len(p.whole) == 0 || p.gone {
+		if p.pressed = false; len(p.strange)+len(p.whole) == 0 || p.dead {
 			return
 		}
 		rp.press(p)

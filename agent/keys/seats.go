@@ -111,7 +111,8 @@ type peer struct {
 	stalls  int  // periods in a row in which it has acknowledged nothing
 	failed  bool // it has missed a copy, or had no memory for it
 	watched *deadline
-	handed  bool // this node has stopped deciding about a slot of which it may not know all yet
+	retry   *deadline // see handleRejection
+	handed  bool      // this node has stopped deciding about a slot of which it may not know all yet
 
 	pressed bool     // see press
 	early   []parcel // frames with a map that this node does not have yet
@@ -584,7 +585,9 @@ func (n *Node) handle(p *peer, h wire.Header, version uint64, body, items []byte
 		}
 		n.replicas.learn(p, h.Corr, version, items)
 	case wire.KeyCopied:
-		p.failed = p.failed || h.Flags&copiedFailed != 0
+		if h.Flags&copiedFailed != 0 {
+			n.replicas.handleRejection(p)
+		}
 		n.replicas.copied(p, h.Corr, h.Flags&1 != 0)
 	case wire.KeyStopped:
 		n.stoppedBy(p, version, items)

@@ -57,6 +57,7 @@ type member struct {
 	id      yr.Node
 	tag     yr.Tag
 	table   *keys.Memory
+	full    bool // see limitedTable
 	skew    time.Duration
 	up      bool
 	leaving bool   // its slots go to others, and then it ends
@@ -150,7 +151,7 @@ func (m *member) start() {
 	m.life++
 	m.up, m.joined, m.slots, m.until, m.acked = true, 0, nil, time.Time{}, time.Time{}
 	m.links = map[*member]*link{}
-	o := keys.Options{Host: m, Table: m.table, Cluster: m, Node: m.id, Tag: m.tag}
+	o := keys.Options{Host: m, Table: limitedTable{m.table, m}, Cluster: m, Node: m.id, Tag: m.tag}
 	if m.w.shelf != nil {
 		o.SecondLevel = &reach{m, m.life}
 	}

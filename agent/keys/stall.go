@@ -85,3 +85,20 @@ func (rp *replicator) rejectCopies(from *peer) {
 		return wire.AppendHomeNote(dst, wire.KeyCopied, copiedFailed, 0, rp.seats.version(), nil)
 	})
 }
+
+// handleRejection repeats an unfinished copy when the replica has had time to spill. Beginning afresh would give
+// up the slots that the replica already has, so those are copied to another node first.
+func (rp *replicator) handleRejection(p *peer) {
+	p.failed = true
+	rp.late.remove(p.retry)
+	p.retry = rp.late.add(rp.now+stalled, func() {
+		isCopying := len(p.strange)+len(p.whole) > 0
+		switch {
+		case !p.failed || p.dead || !isCopying:
+		case len(rp.slotsAwaiting(p)) == 0:
+			rp.introduceAgain(p)
+		case !p.stalled:
+			rp.replace(p)
+		}
+	})
+}
