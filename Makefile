@@ -11,7 +11,7 @@ TEST = $(PYTHON) scripts/test.py $(if $(JOBS),--jobs $(JOBS)) $(ONLY)
 WHEEL := $(PYTHON) -m pip wheel -q --disable-pip-version-check --no-deps --no-build-isolation -w
 
 # The last release. The long tests upgrade a cluster from it.
-LAST_RELEASE := 5aa3c9e
+LAST_RELEASE := 9f2d69f
 RELEASED := build/releases/$(LAST_RELEASE)/build/yr
 
 # `make bench NAME=keys` is the target bench-keys, and soak works alike. A NAME in the environment is ignored.
