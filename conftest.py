@@ -13,6 +13,8 @@ ROOT = Path(__file__).resolve().parent
 BINARY = Path(os.environ.get("YR_BIN") or ROOT / "build" / "yr").resolve()
 os.environ["YR_BIN"] = str(BINARY)  # on import: the conftest.py files of the suites read it
 os.environ.setdefault("TEST_POISON_FREED_MEMORY", "1")  # see store/poison.go
+HARNESS = ROOT / "test" / "harness"
+sys.path.append(str(HARNESS))  # not in the option `pythonpath`, which the tests of wheels clear
 
 
 def prepend(variable: str, *folders: Path) -> None:
@@ -23,7 +25,7 @@ def prepend(variable: str, *folders: Path) -> None:
 def pytest_configure(config: pytest.Config) -> None:
     """Gives child processes the tested binary, interpreter and SDK. Long tests run with `-m long` or YR_LONG=1."""
     prepend("PATH", BINARY.parent, Path(sys.executable).parent, ROOT / "build" / "tools" / "bin")
-    prepend("PYTHONPATH", *config.getini("pythonpath"))
+    prepend("PYTHONPATH", *config.getini("pythonpath"), HARNESS)
     # Without cached bytecode, each of hundreds of drivers and nodes would compile the SDK.
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
     sys.dont_write_bytecode = False

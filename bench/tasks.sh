@@ -16,4 +16,4 @@ if ! "$venv/bin/python" -c 'import celery, dbos, temporalio' 2>/dev/null; then
     "$venv/bin/pip" install -q --disable-pip-version-check 'celery[redis]==5.7.0' hiredis dbos==3.9.0 temporalio==1.38.0 cloudpickle msgpack
 fi
 "$root/scripts/setup.sh" multinode
-exec env PYTHONPATH="$root/sdk/python:$root/test/tasks:$root/bench/tasks" "$root/bench/offline.sh" "$venv/bin/python" "$root/bench/tasks/compare.py" "$@"
+exec env PYTHONPATH="$root/sdk/python:$root/test/harness:$root/bench/tasks" "$root/bench/offline.sh" "$venv/bin/python" "$root/bench/tasks/compare.py" "$@"

@@ -11,7 +11,6 @@ import select
 import socket
 import statistics
 import time
-import urllib.request
 from pathlib import Path
 
 import msgpack
@@ -24,15 +23,8 @@ CLIENT = ROOT / "build" / "tools" / "multinode" / "bin"
 
 @contextlib.contextmanager
 def cluster(folder: Path):
-    node = Node(folder, YR_PYTHON=str(CLIENT / "python"))
-    node.start(cpu=1000 * CORES)
-    try:
-        os.environ["YR_MASTER_INFO_PATH"] = str(folder / "yr_current_master_info")
-        yr.init()
+    with Node(folder, YR_PYTHON=str(CLIENT / "python")).start(cpu=1000 * CORES) as node, node.driver():
         yield node
-    finally:
-        yr.finalize()
-        node.yr("stop")
 
 
 @yr.task(concurrency=CORES)
@@ -156,12 +148,8 @@ def sleepers(folder: Path) -> None:
 
 
 def memory(node: Node) -> str:
-    def ask(method: str, path: str) -> str:
-        request = urllib.request.Request(f"http://{node.address}{path}", None, {"X-Auth": node.token}, method=method)
-        return urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request).read().decode()
-
-    ask("POST", "/yr/v1/debug/gc")
-    resident = re.search(r"^process_resident_memory_bytes (\S+)", ask("GET", "/metrics"), re.M)[1]
+    assert node.ask("POST", "/yr/v1/debug/gc")[0] < 300
+    resident = re.search(r"^process_resident_memory_bytes (\S+)", node.http("/metrics"), re.M)[1]
     return f"{float(resident) / 2**20:.0f} MiB"
 
 

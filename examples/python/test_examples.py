@@ -14,9 +14,9 @@ import uuid
 from pathlib import Path
 
 import pytest
+from node import Node
 
 HERE = Path(__file__).resolve().parent
-YR = os.environ["YR_BIN"]
 SSD = 'function_agent.args.custom_resources="{\\"ssd\\":1}"'
 
 # What each program prints, line by line, as regular expressions.
@@ -132,14 +132,9 @@ def processes_marked(mark: str) -> list[str]:
 @pytest.fixture(scope="session")
 def cluster(tmp_path_factory: pytest.TempPathFactory):
     """A node with an ssd; yields the environment in which yr.init() finds it."""
-    prefix = tmp_path_factory.mktemp("sessions")
     mark = uuid.uuid4().hex
-    env = environment(YR_MASTER_INFO_PATH=str(prefix / "yr_current_master_info"), YR_TEST_MARK=mark)
-    options = ["-s", 'values.host_ip="127.0.0.1"', "-s", SSD]
-    options += ["-s", "values.cpu_num=8000", "-s", "values.memory_num=8192"]
-    subprocess.run([YR, "start", "--master", "--log-dir-prefix", prefix, *options], env=env, check=True, timeout=60)
-    yield env
-    subprocess.run([YR, "stop", "--log-dir-prefix", prefix], env=env, check=True, timeout=60)
+    with Node(tmp_path_factory.mktemp("sessions"), YR_TEST_MARK=mark).start("-s", SSD, cpu=8000) as node:
+        yield node.env
     assert processes_marked(mark) == []
 
 

@@ -7,7 +7,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 site=$work/files/site
 mkdir -p "$site"
-cp -aL build/sandbox-client/* sdk/python/yr .venv/lib/*/site-packages/{pip,pytest,_pytest,py.py,pluggy*,iniconfig,packaging,pygments} "$site"
+cp -aL build/sandbox-client/* sdk/python/yr test/harness/node.py .venv/lib/*/site-packages/{pip,pytest,_pytest,py.py,pluggy*,iniconfig,packaging,pygments} "$site"
 .venv/bin/python -m compileall -qq "$site" # which would be slow in the guest
 cp -a build/yr /bin/busybox test/cgroup2/* test/containers packaging configs docs/sandboxes.md "$work/files"
 echo "set -- ${*@Q}" >"$work/files/arguments"

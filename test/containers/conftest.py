@@ -49,9 +49,8 @@ def node(home: Path, busybox: str) -> Iterator[Node]:
     dirs = [str(home / "public")]
     settings = {"limits.max_processes": 200, "containers.default_image": busybox, "containers.host_dirs": dirs}
     settings["containers.writable_dirs"] = [str(home / "results")]
-    started = Node(home / "node", HOST, settings)
-    yield started
-    started.stop()
+    with Node(home / "node", HOST, settings) as started:
+        yield started
 
 
 @pytest.fixture

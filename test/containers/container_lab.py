@@ -8,40 +8,25 @@ import json
 import os
 import platform
 import re
-import signal
 import subprocess
 import sys
 import sysconfig
 import tarfile
 import threading
-import time
-import urllib.request
 from collections.abc import Iterator, Sequence
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from typing import Any, Callable
+from typing import Any
 
-BINARY = os.environ.get("YR_BIN") or str(Path(__file__).parents[2] / "build" / "yr")
+sys.path.append(str(Path(__file__).resolve().parents[1] / "harness"))  # for programs that pytest does not start
+
+import node as harness
+from node import YR as BINARY, run as output, until
+
 HOST = "192.0.2.1"  # run.sh gives the namespace this address
 TOKEN = "the-token-of-the-test-cluster"
 _OCI = "application/vnd.oci.image."
 _UNUSED = re.compile(r"/(site-packages|test|idlelib|ensurepip|lib2to3|tkinter|config-3[^/]*)$|\.opt-\d\.pyc$")
-
-
-def output(*command: Any, **options: Any) -> str:
-    """Run a command that must succeed."""
-    done = subprocess.run(list(map(str, command)), capture_output=True, text=True, timeout=120, check=False, **options)
-    assert done.returncode == 0, done.stdout + done.stderr
-    return str(done.stdout)
-
-
-def until(condition: Callable[[], Any]) -> Any:
-    """Wait for a true value."""
-    deadline = time.monotonic() + 60
-    while not (value := condition()):
-        assert time.monotonic() < deadline, "the condition never held"
-        time.sleep(0.05)
-    return value
 
 
 def find(root: Path, pattern: str) -> Iterator[Path]:
@@ -58,12 +43,6 @@ def sh(sandbox: Any, command: str) -> str:
     except RuntimeError as error:  # the sandbox has ended before it could confirm the start
         return str(error)
     return str(result.stdout + result.stderr + (result.error_message or ""))
-
-
-def fetch(url: str) -> bytes:
-    """Get a page without a proxy."""
-    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=60) as response:
-        return bytes(response.read())
 
 
 def _layer(paths: list[str], programs: list[str], links: dict[str, str]) -> bytes:
@@ -183,8 +162,10 @@ class Registry(ThreadingHTTPServer):
                 tar.addfile(entry, io.BytesIO(data))
 
 
-class Node:
+class Node(harness.Node):
     """A running node. The settings are below ``values``. ``before`` is a program that runs each command of yr."""
+
+    free_ports = ()  # each node has an address of its own in a private network
 
     def __init__(
         self,
@@ -195,19 +176,12 @@ class Node:
         binary: str = BINARY,
         before: Sequence[str] = (),
     ) -> None:
-        self.before, self.binary = list(before), binary if before else BINARY
-        self.home, self.ip, self.data = home, ip, home / "data"
-        values = {"host_ip": ip, "node_id": ip, "data_dir": str(self.data), "cpu_num": 64000, **settings}
-        values["packages.dir"] = str(home / "packages")
-        options = [f"-svalues.{key}={json.dumps(value)}" for key, value in values.items()]
-        options += ["--token", TOKEN, *(["--join", join.ip] if join else ["--master"])]
-        output(*before, binary, "--log-dir-prefix", home, "start", *options)
-        self.socket = str(next(find(home, "yr.sock")))
-
-    def yr(self, *args: Any) -> str:
-        """Run a command of yr."""
-        end = args.index("--") if "--" in args else len(args)
-        return output(*self.before, self.binary, *args[:end], "--log-dir-prefix", self.home, *args[end:])
+        super().__init__(home)
+        self.home, self.ip, self.env, self.command = home, ip, dict(os.environ), [*before, binary]
+        values = {"host_ip": ip, "node_id": ip, "data_dir": home / "data", **settings}
+        self.start(*([] if join else ["--token", TOKEN]), cpu=64000, memory=32000, values=values, join=join)
+        if not before:
+            self.command = [BINARY]  # today's command also manages the node of a release
 
     def job(self, image: str, script: str, *options: str) -> str:
         """Submit a shell script as a job."""
@@ -215,7 +189,7 @@ class Node:
 
     def container_findings(self) -> dict[str, str]:
         """Return what `yr doctor` finds about containers, with its advice."""
-        command = [*self.before, self.binary, "doctor", "-o", "json", "--log-dir-prefix", str(self.home)]
+        command = [*self.command, "doctor", "-o", "json", "--log-dir-prefix", str(self.home)]
         report = json.loads(subprocess.run(command, capture_output=True, timeout=180, check=False).stdout)
         return {f["found"]: f.get("advice", "") for f in report["findings"] if f["check"] == "containers"}
 
@@ -232,21 +206,16 @@ class Node:
         """Return the pid of a running worker."""
         return int(json.loads(next(find(self.home, "workers/*.json")).read_text())["pid"])
 
-    def daemon(self) -> int:
-        """Return the pid of the daemon, as the parent of a running worker."""
-        return int(output("ps", "-o", "ppid=", "-p", self.worker()))
-
     def crash(self) -> None:
-        """Kill the daemon, which must have started all running workers, and wait for the next one."""
+        """Kill the daemon, and wait for the next one."""
         daemon = self.daemon()
-        assert os.path.samefile(f"/proc/{daemon}/exe", self.binary)
-        os.kill(daemon, signal.SIGKILL)
+        super().crash()
         until(lambda: not os.path.exists(f"/proc/{daemon}"))
         self.yr("list", "instances")
 
-    def stop(self) -> None:
+    def stop(self, *options: str) -> None:
         """Stop the node, which must leave nothing behind. A cgroup cannot be removed while it has a process."""
-        self.yr("stop")
+        super().stop(*options)
         assert not self.cgroups()
         assert not list(self.data.glob("containers/*"))
         assert "yr-container" not in Path("/proc/self/mountinfo").read_text()

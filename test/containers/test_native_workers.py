@@ -34,7 +34,7 @@ def code(home: Path) -> Path:
     path.mkdir()
     (path / "Where.java").write_text(JAVA)
     output("sh", "-c", "javac Where.java && jar cf where.jar Where.class && rm Where.class", cwd=path)
-    output("c++", "-std=c++17", "-fPIC", f"-I{SDK}/include", "-xc++", "-c", "-", "-owhere.o", input=CPP, cwd=path)
+    output("c++", "-std=c++17", "-fPIC", f"-I{SDK}/include", "-xc++", "-c", "-", "-owhere.o", stdin=CPP, cwd=path)
     for target in ["-shared", "-olibwhere.so"], ["-odriver", f"-Wl,-rpath,{SDK}/lib"]:
         output("c++", "where.o", *target, f"-L{SDK}/lib", "-lyr-api", cwd=path)
     return path

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 import yr
-from container_lab import HOST, busybox_layer, fetch, files_layer, find, java_layer, programs_layer, python_layer, until
+from container_lab import HOST, busybox_layer, files_layer, find, java_layer, programs_layer, python_layer, until
 from yr_sandbox import Sandbox
 
 DEBS = Path(__file__).parents[2] / "build" / "debs"  # scripts/setup.sh unpacks Debian's packages there
@@ -122,7 +122,7 @@ def test_nginx_logs_to_its_output_by_name(node, registry, tmp_path, monkeypatch)
         http { access_log /var/log/nginx/access.log; server { listen 80; listen PORT; root /www; } }""")
     command = "sed s/PORT/$PORT/ conf >/etc/nginx.conf && exec nginx -c /etc/nginx.conf"
     node.yr("deploy", "--command", command, "--name", "demo/nginx", "--image", image)
-    assert fetch(f"http://{HOST}:8888/apps/demo/nginx/?mark") == b"welcome"
+    assert node.http("/apps/demo/nginx/?mark", headers={}) == "welcome"
     until(lambda: '"GET /?mark HTTP/1.1" 200' in node.yr("logs", "demo/nginx"))
 
 

@@ -21,7 +21,6 @@ from container_lab import (
     HOST,
     Node,
     busybox_layer,
-    fetch,
     find,
     output,
     packages_layer,
@@ -106,11 +105,9 @@ def test_an_ordinary_user(start, busybox):
 
     public = node.home.parent / "public"
     (public / "index.html").write_text("hello")
-    node.before += ["env", f"-C{public}"]
+    node.command[-1:-1] = ["env", f"-C{public}"]
     node.yr("deploy", "--command", "httpd -vvf -p 127.0.0.1:$PORT", "--name", "demo/web", "--image", busybox)
-    assert {fetch(f"http://{IP}:8888/apps/demo/web/") for _ in range(40)} == {b"hello"}, (
-        "more than one batch of sockets"
-    )
+    assert {node.http("/apps/demo/web/", headers={}) for _ in range(40)} == {"hello"}, "more than one batch of sockets"
 
 
 def test_a_function_with_packages_and_a_user(start, registry, monkeypatch, request):

@@ -3,7 +3,7 @@
 import re
 
 import pytest
-from cpp_node import HERE, passes
+from cpp_programs import HERE, passes, start_case
 
 CASES = [
     pytest.param(f"{suite}.{name}", id=f"{file.stem}.{suite}.{name}")
@@ -15,4 +15,4 @@ CASES = [
 
 @pytest.mark.parametrize("name", CASES)
 def test_case(node, tmp_path, name):
-    passes(node.test(name, tmp_path))
+    passes(start_case(node, name, tmp_path))

@@ -3,7 +3,8 @@
 import json
 import sys
 
-from cpp_node import BUILD, ROOT, SDK, YR, run
+from cpp_programs import BUILD, SDK
+from node import YR, run
 
 PYTHON_END = """
 import os, subprocess, sys, msgpack, yr
@@ -24,8 +25,7 @@ assert [element.data for element in consumer.receive(90_000, len(elements))] == 
 
 def test_python_and_cpp_share_keys_and_streams(node, tmp_path):
     echo = (BUILD / "driver", "--gtest_filter=Scenario.EchoesPythonsData")
-    env = {**node.env, "PYTHONPATH": str(ROOT / "sdk" / "python")}
-    run(sys.executable, "-c", PYTHON_END, *echo, env=env, cwd=tmp_path)
+    node.run(sys.executable, "-c", PYTHON_END, *echo, cwd=tmp_path)
 
 
 def test_the_generated_project_runs(node, tmp_path):

@@ -4,7 +4,8 @@ import os
 from pathlib import Path
 
 import pytest
-from cpp_node import OUT, ROOT, SDK, YR, cmake, run
+from cpp_programs import OUT, SDK, cmake
+from node import ROOT, YR, run
 
 OUTPUT = {
     "counter": "counters: 1 2 3\ntotal: 6\n",

@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from cpp_node import ROOT, YR, run
+from node import ROOT, YR, run
 
 pytestmark = pytest.mark.long
 

@@ -1,11 +1,11 @@
 """Protection that a C++ program asks for is given, or it is told."""
 
-import json
 import re
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from cpp_node import BUILD, YR, passes, run
+from cpp_programs import BUILD, passes, start_case
+from node import run, tls_values
 
 
 def sent_over_tcp(node, rank, folder):
@@ -19,9 +19,7 @@ def sent_over_tcp(node, rank, folder):
 
 @pytest.fixture
 def tls(tmp_path):
-    run(YR, "cert", "init", cwd=tmp_path)
-    run(YR, "cert", "issue", "--host", "127.0.0.1", "n1", cwd=tmp_path)
-    return "-s", "values.fs.tls.enable=true", "-s", f'values.fs.tls.base_path="{tmp_path}/certs/n1"'
+    return tls_values(tmp_path / "certs")
 
 
 def test_collectives_are_unreadable_on_the_wire_of_a_tls_cluster(start_node, node, tls, tmp_path):
@@ -32,19 +30,20 @@ def test_collectives_are_unreadable_on_the_wire_of_a_tls_cluster(start_node, nod
         return ["gradient" in text for text in sent]
 
     assert readable(node, node) == [True, True]
-    with start_node("--master", *tls) as first:
-        address = json.loads(first.yr("status", "-o", "json"))["master"]["master_address"]
-        with start_node("--join", address, "--token-file", first.prefix / "data" / "token", *tls) as second:
+    with start_node(values=tls) as first:
+        with start_node(join=first, values=tls) as second:
             assert readable(first, second) == [False, False]
 
 
 def test_collectives_behave_the_same_with_tls(start_node, tls, tmp_path):
-    with start_node("--master", *tls) as node:
+    with start_node(values=tls) as node:
         for name in ("EveryOperationAtEverySize", "MessagesAreMatchedByTag", "NobodyWaitsForARankThatCannotCome"):
-            passes(node.test(f"Collectives.{name}", tmp_path))
-        assert "encryptStream" not in passes(node.test("Scenario.AsksForProtection", tmp_path))
+            passes(start_case(node, f"Collectives.{name}", tmp_path))
+        assert "encryptStream" not in passes(start_case(node, "Scenario.AsksForProtection", tmp_path))
 
 
 def test_options_without_effect_are_named_once(node, tmp_path):
-    warned = re.findall(r"yr: (\S+) has no effect: \w", passes(node.test("Scenario.AsksForProtection", tmp_path)))
+    warned = re.findall(
+        r"yr: (\S+) has no effect: \w", passes(start_case(node, "Scenario.AsksForProtection", tmp_path))
+    )
     assert warned == ["enableDsEncrypt", "enableDsAuth", "CreateParam.writeMode", "encryptStream"]

@@ -1,6 +1,5 @@
 """What needs somebody outside the C++ program: killed processes, a second node, a caller in Python."""
 
-import json
 import os
 import shutil
 import signal
@@ -8,7 +7,8 @@ import sys
 from pathlib import Path
 
 import pytest
-from cpp_node import BUILD, ROOT, passes, run, until
+from cpp_programs import BUILD, passes, start_case
+from node import until
 
 CALLER = """
 import sys, yr
@@ -27,7 +27,7 @@ def written(path: Path) -> str:
 
 
 def test_workers_end_with_a_killed_driver(node, tmp_path):
-    with node.test("Scenario.DriverIsKilled", tmp_path) as driver:
+    with start_case(node, "Scenario.DriverIsKilled", tmp_path) as driver:
         try:
             workers = [Path("/proc", written(tmp_path / name)) for name in ("instance", "function")]
             assert all(worker.exists() for worker in workers)
@@ -37,18 +37,18 @@ def test_workers_end_with_a_killed_driver(node, tmp_path):
 
 
 def test_calls_resume_after_the_daemon_is_killed(start_node, tmp_path):
-    with start_node("--master") as node:
-        driver = node.test("Scenario.DaemonIsKilled", tmp_path)
+    with start_node() as node:
+        driver = start_case(node, "Scenario.DaemonIsKilled", tmp_path)
         written(tmp_path / "loaded")
-        os.kill(node.daemon(), signal.SIGKILL)
+        node.crash()
         (tmp_path / "killed").touch()
         passes(driver)
 
 
 @pytest.mark.long
 def test_a_paused_daemon_does_not_apply_a_deletion_that_timed_out(start_node, tmp_path):
-    with start_node("--master") as node:
-        driver = node.test("Scenario.DaemonIsPaused", tmp_path)
+    with start_node() as node:
+        driver = start_case(node, "Scenario.DaemonIsPaused", tmp_path)
         written(tmp_path / "written")
         daemon = node.daemon()
         os.kill(daemon, signal.SIGSTOP)
@@ -61,18 +61,16 @@ def test_a_paused_daemon_does_not_apply_a_deletion_that_timed_out(start_node, tm
 
 
 def test_two_nodes(start_node, tmp_path):
-    with start_node("--master") as first:
-        address = json.loads(first.yr("status", "-o", "json"))["master"]["master_address"]
+    with start_node() as first:
         label = """function_agent.env.INIT_LABELS='{"zone":"far"}'"""
-        with start_node("--join", address, "--token-file", first.prefix / "data" / "token", "-s", label):
-            passes(first.test("Scenario.TwoNodes", tmp_path))
+        with start_node("-s", label, join=first):
+            passes(start_case(first, "Scenario.TwoNodes", tmp_path))
 
 
 def test_python_passes_the_wrong_types(node, tmp_path):
     shutil.copy(BUILD / "plugin" / "libplugin.so", tmp_path)
     (tmp_path / "extension.so").write_text("only Python could load it")
-    env = {**node.env, "PYTHONPATH": str(ROOT / "sdk" / "python")}
-    output = run(sys.executable, "-c", CALLER, tmp_path, env=env, cwd=tmp_path)
+    output = node.run(sys.executable, "-c", CALLER, tmp_path, cwd=tmp_path)
     for kind in ("str", "int", "list"):
         assert f"std::bad_cast (argument 1: expected int, got {kind})" in output
     assert "got 8" in output

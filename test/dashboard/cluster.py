@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import http.client
 import json
 import os
 import sys
@@ -15,7 +14,7 @@ from urllib.parse import urlsplit
 
 import pytest
 import yr
-from node import ROOT, TIMEOUT, Node, until
+from node import ROOT, Node, until
 from yr import actors
 
 pytest.importorskip("playwright", reason="Playwright is not installed; type `scripts/setup.sh browser`")
@@ -23,28 +22,19 @@ pytest.importorskip("playwright", reason="Playwright is not installed; type `scr
 from playwright.sync_api import Page, expect
 
 HOSTILE = "<img src=x onerror=alert(1)>"
-PORTS = ["function_master.global_scheduler_port", "function_proxy.grpc_listen_port", "ds_worker.port"]
-PORTS += ["frontend.port", "meta_service.port", "dashboard.port"]
 
 
 class Cluster(Node):
-    """One node of a cluster."""
+    """One node of a cluster. Its requests go to the dashboard's port."""
 
-    def __init__(self, prefix: Path) -> None:
-        prefix.mkdir(exist_ok=True)
-        super().__init__(prefix, YR_PYTHON=sys.executable, PYTHONPATH=str(ROOT / "sdk" / "python"))
-
-    def launch(self, name: str, *flags: str, ip: str = "127.0.0.1") -> None:
-        settings = [f'node_id="{name}"', f'host_ip="{ip}"', "cpu_num=8000", "memory_num=16384", "shared_memory_num=512"]
-        settings += [f"{port}=0" for port in PORTS] + [f'packages.dir="{self.prefix}/envs"']
-        self.yr("start", *(word for setting in settings for word in ("-s", f"values.{setting}")), *flags)
+    def launch(self, name: str, *flags: str, ip: str = "127.0.0.1", join: Node | None = None) -> None:
+        values = {"node_id": name, "host_ip": ip, "shared_memory_num": 512}
+        self.start(*flags, cpu=8000, memory=16384, values=values, join=join)
 
     def lead(self, name: str, *flags: str) -> None:
-        self.launch(name, "--master", *flags)
+        self.launch(name, *flags)
         self.endpoints = json.loads(self.yr("status", "-o", "json"))["endpoints"]
         self.url = self.endpoints.get("dashboard", "")
-        token = self.prefix / "data" / "token"
-        self.token = token.read_text().strip() if token.exists() else ""
 
     def link(self, *flags: str) -> str:
         return str(json.loads(self.yr("dashboard", "-o", "json", *flags))["url"])
@@ -53,32 +43,12 @@ class Cluster(Node):
         page.goto(self.link(*flags))
         expect(page.get_by_role("heading", name="Overview")).to_be_visible()
 
-    def session(self) -> Any:
-        return json.loads((self.prefix / "latest" / "session.json").read_text())
-
-    def ask(self, method: str, path: str, at: str = "", body: str | None = None) -> tuple[int, str]:
-        """Ask the dashboard's port, or another, with the cluster's token."""
-        with contextlib.closing(http.client.HTTPConnection(at or urlsplit(self.url).netloc, timeout=TIMEOUT)) as to:
-            to.request(method, path, body, {"Authorization": f"Bearer {self.token}"})
-            answer = to.getresponse()
-            return answer.status, answer.read().decode(errors="replace")
+    def ask(self, *request: Any, at: str = "", **options: Any) -> tuple[int, str]:
+        headers = {"Authorization": f"Bearer {self.token}"}
+        return super().ask(*request, headers=headers, at=at or urlsplit(self.url).netloc, **options)
 
     def get(self, path: str) -> Any:
-        status, text = self.ask("GET", path)
-        assert status == 200, text
-        return json.loads(text)
-
-    @contextlib.contextmanager
-    def program(self) -> Iterator[None]:
-        """Make this process a program of the cluster."""
-        with pytest.MonkeyPatch.context() as patch:
-            patch.setenv("YR_MASTER_INFO_PATH", str(self.prefix / "yr_current_master_info"))
-            self.env["YR_MASTER_INFO_PATH"] = os.environ["YR_MASTER_INFO_PATH"]
-            yr.init()
-            try:
-                yield
-            finally:
-                yr.finalize()
+        return json.loads(self.http(path))
 
 
 def visit(page: Page, view: str) -> None:
@@ -112,7 +82,7 @@ class Shop:
     printer: Any  # an instance that prints what it is given
 
     def front(self, method: str, path: str) -> Any:
-        status, text = self.cluster.ask(method, "/apps/shop" + path, self.cluster.endpoints["frontend"])
+        status, text = self.cluster.ask(method, "/apps/shop" + path, at=self.cluster.address)
         return json.loads(text) if status == 200 else None
 
     def order(self, number: str) -> str:
@@ -152,7 +122,7 @@ def open_shop(cluster: Cluster) -> Iterator[Shop]:
         def send(self, to: str) -> None:
             raise ValueError(f"no mailbox for {to}")
 
-    with cluster.program():
+    with cluster.driver():
         cluster.env["PYTHONPATH"] += os.pathsep + str(example)
         parts = "from shop import *; yr.init(); actors.register(Stock, Account, Courier); order.deploy()"
         cluster.run(sys.executable, "-c", parts)

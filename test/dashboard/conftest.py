@@ -10,11 +10,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
+from node import ROOT, TIMEOUT
 
 HERE = Path(__file__).resolve().parent
-sys.path += [str(HERE.parent / "tasks"), str(HERE.parents[1] / "build" / "tools" / "playwright")]
-
-from node import TIMEOUT  # noqa: E402
+sys.path.append(str(ROOT / "build" / "tools" / "playwright"))
 
 if TYPE_CHECKING:  # Playwright may be missing; importing `cluster` then skips the test file
     from cluster import Shop
@@ -62,12 +61,8 @@ def tab(browser: Browser) -> Iterator[Page]:
 def shop(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shop]:
     from cluster import Cluster, open_shop
 
-    cluster = Cluster(tmp_path_factory.mktemp("shop"))
-    try:
-        with open_shop(cluster) as shop:
-            yield shop
-    finally:
-        cluster.yr("stop")
+    with Cluster(tmp_path_factory.mktemp("shop")) as cluster, open_shop(cluster) as shop:
+        yield shop
 
 
 @pytest.fixture

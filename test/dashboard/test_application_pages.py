@@ -64,7 +64,7 @@ def news(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
             cluster.yr("deploy", str(project), "-e", f"EDITION={edition}")
         yield cluster
     finally:
-        cluster.yr("stop")
+        cluster.stop()
 
 
 def act(page: Page, label: str) -> None:

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import json
-import os
-import signal
 import socket
 import ssl
 import urllib.request
@@ -25,26 +23,7 @@ Make = Callable[[str], Cluster]
 @pytest.fixture
 def make(tmp_path: Path) -> Iterator[Make]:
     with contextlib.ExitStack() as started:
-
-        def make(name: str) -> Cluster:
-            node = Cluster(tmp_path / name)
-            started.callback(stop, node)
-            return node
-
-        yield make
-
-
-def stop(node: Cluster) -> None:
-    with contextlib.suppress(AssertionError):  # it was killed
-        node.yr("stop", "--no-handover")
-
-
-def kill(node: Cluster) -> None:
-    """As a power failure does: the daemon is not restarted, and does not say goodbye."""
-    session = node.session()
-    parent, daemon = session["cluster_info"]["daemon"]["pid"], session["components"]["function_proxy"]["pid"]
-    for pid, how in [(parent, signal.SIGSTOP), (daemon, signal.SIGKILL), (parent, signal.SIGKILL)]:
-        os.kill(pid, how)
+        yield lambda name: started.enter_context(Cluster(tmp_path / name))
 
 
 def test_empty_pages_say_how_to_begin_and_insecure_needs_no_login(tab: Page, make: Make) -> None:
@@ -69,7 +48,7 @@ def test_the_page_of_pools_shows_demand_and_a_providers_failure(tab: Page, make:
     node.lead("a", "--insecure", "-s", f"pools.huge={{{pool}}}")
     tab.goto(node.url)
     visit(tab, "pools")
-    with node.program():
+    with node.driver():
         call = yr.invoke(lambda: 1).with_options(cpu=400_000).invoke()
         for text in ("Pool huge", "sold out", "<lambda>"):
             shows(tab, text)
@@ -81,7 +60,7 @@ def test_yr_nodes_and_the_dashboard_show_drain_blockers(tab: Page, make: Make) -
     node, reason = make("a"), "a driver does not move"
     node.lead("a", "--insecure")
     tab.goto(node.url)
-    with ThreadPoolExecutor(1) as pool, node.program():
+    with ThreadPoolExecutor(1) as pool, node.driver():
         drain = pool.submit(node.yr, "drain", "a")
         until(lambda: reason in node.yr("nodes"))
         (listed,) = json.loads(node.yr("nodes", "-o", "json"))
@@ -114,12 +93,12 @@ def test_https_and_no_dashboard(make: Make, tmp_path: Path) -> None:
 def test_a_node_that_is_gone_is_shown_as_lost(tab: Page, make: Make) -> None:
     master, agent = make("m"), make("a")
     master.lead("m")
-    agent.launch("a", "--join", master.endpoints["function_master"], "--token", master.token)
+    agent.launch("a", join=master)
     (agent.prefix / "latest" / "logs" / "own.log").write_text("written on the agent\n")
     agent.log_in(tab, "--token", master.token)  # the agent gets the link from the master
     visit(tab, "logs/a/own.log")
     expect(tab.get_by_role("log")).to_contain_text("written on the agent")
-    kill(agent)
+    agent.power_off()
     shows(tab, "Node a is lost.")
     expect(tab.get_by_role("region", name="Log")).to_contain_text("interrupted")
     expect(tab.get_by_role("log")).to_contain_text("written on the agent")
@@ -137,7 +116,7 @@ def test_the_leader_goes_then_the_majority_then_the_last_master(tab: Page, make:
         ports = f"peer_port={one.getsockname()[1]}, global_scheduler_port={two.getsockname()[1]}"
     members = ", ".join(f'{{ip="{ip}", {ports}}}' for ip in ips)
     token = ["--token", "a-token-for-three-masters"]
-    flags = ["--master", *token, "-s", f"values.etcd.address=[{members}]", "-s", "values.etcd.enable_multi_master=true"]
+    flags = [*token, "-s", f"values.etcd.address=[{members}]", "-s", "values.etcd.enable_multi_master=true"]
     with ThreadPoolExecutor(3) as pool:
         list(pool.map(lambda name, ip: masters[name].launch(name, *flags, ip=ip), masters, ips))
 
@@ -150,12 +129,12 @@ def test_the_leader_goes_then_the_majority_then_the_last_master(tab: Page, make:
     last.log_in(tab, *token)
     visit(tab, "nodes")
     expect(tab.locator("tbody tr", has_text="leader")).to_contain_text(leader)
-    kill(masters[leader])
+    masters[leader].power_off()
     shows(tab, f"Node {leader} is lost.")
     expect(tab.locator("tbody tr", has_text=leader).first.locator(".state")).to_have_text("lost")
-    kill(second)
+    second.power_off()
     shows(tab, "The cluster has no leader")
-    kill(last)
+    last.power_off()
     shows(tab, "The master that serves this page does not answer")
 
 

@@ -63,7 +63,7 @@ def test_first_view_and_three_viewers(tab: Page, tmp_path: Path) -> None:
         return float(tab.evaluate("Math.max(...performance.getEntriesByType('resource').map(r => r.responseEnd))"))
 
     try:
-        with cluster.program():
+        with cluster.driver():
             instances = fill(cluster)
             cluster.log_in(tab)
             first = statistics.median(first_view() for _ in range(5))
@@ -78,4 +78,4 @@ def test_first_view_and_three_viewers(tab: Page, tmp_path: Path) -> None:
                 print(f"three viewers of #/{view}: {costs[-1]:.2%} of a core")
             assert first < 1000 and max(costs) < 0.02
     finally:
-        cluster.yr("stop")
+        cluster.stop()

@@ -65,7 +65,7 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     cluster.env |= {"YR_PYTHON": str(PYTHON), "GRADIO_ANALYTICS_ENABLED": "False"}
     cluster.lead("a")
     yield cluster
-    cluster.yr("stop")
+    cluster.stop()
 
 
 @pytest.fixture

@@ -1,11 +1,11 @@
 """Three nodes that the tests share, and the libraries that stand in for drivers."""
 
+import contextlib
 import itertools
-import tempfile
-from pathlib import Path
 
 import pytest
-from device_lab import HERE, ROOT, STRICT, Node, Process, run
+from device_lab import HERE, STRICT, Process
+from node import ROOT, Node, run
 
 _numbers = itertools.count()
 
@@ -20,19 +20,18 @@ def libraries(cpp_sdk):
         run("cp", library, STRICT / "libascendcl.so")
 
 
-def _cluster():
-    with tempfile.TemporaryDirectory(prefix="yr-dev-") as prefix:  # short enough for the path of a socket
-        started = []
+def _cluster(tmp_path_factory):
+    nodes = []
 
-        def start(*settings, **how):
-            started.append(Node(Path(prefix), f"n{len(started)}", started[0] if started else None, *settings, **how))
-            return started[-1]
+    def start(votes=False, **values):
+        values.update(node_id=f"n{len(nodes)}", shared_memory_num=256)
+        values["host_ip"] = f"127.0.0.{len(nodes) + 1 if votes else 1}"  # masters differ in their address
+        node, role = started.enter_context(Node(tmp_path_factory.mktemp("yr"))), ["--master"] if votes else []
+        nodes.append(node.start(*role, cpu=2000, values=values, join=nodes[0] if nodes else None))
+        return node
 
-        try:
-            yield start
-        finally:
-            for node in reversed(started):
-                node.stop()
+    with contextlib.ExitStack() as started:
+        yield start
 
 
 start_shared = pytest.fixture(scope="session", name="start_shared")(_cluster)

@@ -3,7 +3,8 @@
 import signal
 
 import pytest
-from device_lab import HARDWARE, HERE, MB, YR, run, until
+from device_lab import HARDWARE, HERE, MB, listed
+from node import run, tls_values, until
 
 strict = pytest.mark.skipif(bool(HARDWARE), reason="the fault is one of the strict driver")
 SOON = {"YR_DEVICE_WAIT_MS": "200"}
@@ -29,12 +30,12 @@ def test_a_sender_dies_in_a_transfer(nodes, start, key, other_source):
     begin_get(receiver, key)
     if other_source:
         assert receiver.result() == ([], True)
-        assert {view["pid"]: view["from_pid"] for view in nodes[0].devices(key)}[receiver.pid] == other.pid
+        assert {view["pid"]: view["from_pid"] for view in listed(nodes[0], key)}[receiver.pid] == other.pid
     else:
         with pytest.raises(RuntimeError, match=r"RPC unavailable.*no other process holds it"):
             receiver.result()
         assert receiver("content(k)[: 3 << 20] == pattern(1, 3 << 20), has(k, 1)") == (True, False)
-        until(lambda: nodes[0].devices(key) == [])
+        until(lambda: listed(nodes[0], key) == [])
 
 
 @pytest.mark.parametrize("driver", ["host", HARDWARE or "cuda"])
@@ -96,7 +97,7 @@ def test_a_subscriber_that_dies_leaves_the_object_to_the_next(nodes, start, key)
     first.begin("call('dev_subscribe', [k])[0].get()")
     first.await_pause()
     second.begin("make(k, [8 << 20]); call('dev_subscribe', [k])[0].get(), has(k, 1)", k=key)
-    assert until(lambda: nodes[0].devices(key, "waiting"))[0]["reason"] == "another subscriber is receiving it"
+    assert until(lambda: listed(nodes[0], key, "waiting"))[0]["reason"] == "another subscriber is receiving it"
     first.kill()
     assert second.result() == ([], True)
     assert publisher("sent.get()") == []
@@ -109,7 +110,7 @@ def test_locations_end_with_their_process_though_its_child_lives(nodes, start, k
     child = "(get(k), client.dev_local_delete([k]), os.write(w, b'!'), os.read(int(sys.argv[1]), 1), os._exit(0))"
     assert sender(f"r, w = os.pipe(); make(k, [8 << 20]); os.fork() or {child}; os.read(r, 1)") == b"!"
     sender.kill()
-    until(lambda: nodes[0].devices(key) == [])
+    until(lambda: listed(nodes[0], key) == [])
     with pytest.raises(RuntimeError, match="Key not found"):
         receiver("make(k, [8 << 20]); get(k)", k=key)
 
@@ -120,7 +121,7 @@ def test_objects_outlive_crashes_of_daemons(start_own, start, key):
     offer(sender, key)
     offer(sender, "gone")
     receiver.begin("make('late', [9]); get('late'), has('late', 1)")
-    until(lambda: first.devices("late"))
+    until(lambda: listed(first, "late"))
     first.crash()  # with the table
     offer(sender, "late", 9)
     assert receiver.result() == ([], True)
@@ -141,8 +142,8 @@ def test_the_table_moves_when_its_node_leaves(start_own, start, key):
     sender, receiver = start(second, req_timeout_ms=30000), start(third, req_timeout_ms=30000)
     offer(sender, key)
     receiver.begin("make('late', [9]); get('late'), has('late', 1)")
-    until(lambda: first.devices("late"))
-    first.stop()
+    until(lambda: listed(first, "late"))
+    first.stop("--no-handover")
     offer(sender, "late", 9)
     assert receiver.result() == ([], True)
     begin_get(receiver, key)
@@ -157,10 +158,8 @@ def test_where_a_process_may_not_read_another(nodes, start, key):
 
 
 def test_inside_tls(start_own, start, key, tmp_path):
-    run(YR, "cert", "init", cwd=tmp_path)
-    run(YR, "cert", "issue", "--host", "127.0.0.1", "one", cwd=tmp_path)
-    tls = ("fs.tls.enable=true", f'fs.tls.base_path="{tmp_path}/certs/one"')
-    receiver, sender = start(start_own(*tls)), start(start_own(*tls))
+    tls = tls_values(tmp_path / "certs")
+    receiver, sender = start(start_own(**tls)), start(start_own(**tls))
     offer(sender, key)
     begin_get(receiver, key)
     assert receiver.result() == ([], True)
@@ -174,7 +173,7 @@ def test_another_tenant_sees_nothing(nodes, start, key):
         stranger("make(k, [8 << 20]); client.dev_delete([k]); get(k)", k=key)
     read = f"engine.transfer_sync_read('here:{port}', blobs[k][0].dev_ptr, 4096, 8)"
     assert stranger(f"engine = TransferEngine(); engine.initialize('there:0'); {read}.get_code().name") == "kNotFound"
-    assert len(nodes[0].devices(key)) == 1
+    assert len(listed(nodes[0], key)) == 1
 
 
 @pytest.mark.parametrize("vendor", [HARDWARE] if HARDWARE else ["cuda", "ascend"])
@@ -190,7 +189,7 @@ def test_the_wrong_device(nodes, start, key, vendor):
     with pytest.raises(RuntimeError, match=r"Runtime error.*no current device"):
         process("threads.submit(client.dev_mset, [k], [DeviceBlobList(-1, blobs[k])]).result()")
     assert process("client.dev_mset([k], [DeviceBlobList(-1, blobs[k])]), has(k, 1)") == ([], True)
-    assert nodes[0].devices(key)[0]["device"] == 1
+    assert listed(nodes[0], key)[0]["device"] == 1
 
 
 @strict

@@ -3,7 +3,8 @@
 import signal
 
 import pytest
-from device_lab import HARDWARE, MB, until
+from device_lab import HARDWARE, MB, listed
+from node import until
 
 SIZES = [MB + 1] * 3
 
@@ -13,12 +14,12 @@ def test_each_byte_enters_a_node_once(nodes, start, key):
     sender, receivers = start(nodes[0]), [start(nodes[i % 3]) for i in range(1, 9)]
     for i, receiver in enumerate(receivers):  # in orders that would have them wait for each other
         receiver.begin("[make(k, sizes) for k in keys]; get(*keys)", keys=keys[i % 4 :] + keys[: i % 4], sizes=SIZES)
-    until(lambda: len(nodes[0].devices(keys[0], "waiting")) == 8)
+    until(lambda: len(listed(nodes[0], keys[0], "waiting")) == 8)
     sender("[make(k, sizes, k[-1]) for k in keys]; call('dev_mset', keys)", keys=keys, sizes=SIZES)
     assert [receiver.result() for receiver in receivers] == [[]] * 8
     assert all(receiver("all(has(k, k[-1]) for k in keys)") for receiver in receivers)
     for one in keys:
-        copies = until(lambda one=one: len(found := nodes[0].devices(one, "copied")) == 8 and found)
+        copies = until(lambda one=one: len(found := listed(nodes[0], one, "copied")) == 8 and found)
         crossings = [(view["from_node"], view["node"]) for view in copies if view["from_node"] != view["node"]]
         assert sorted(to for _, to in crossings) == ["n1", "n2"]
         assert len({source for source, _ in crossings}) == 2, "one of the two reads from the other"

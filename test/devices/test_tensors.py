@@ -22,7 +22,7 @@ class Tensor:
 @pytest.fixture
 def clients(nodes, monkeypatch):
     monkeypatch.setenv("YR_DEVICE", "host")
-    made = [DsTensorClient("127.0.0.1", int(node.address.split(":")[1]), 0) for node in nodes[:2]]
+    made = [DsTensorClient("127.0.0.1", int(node.server_address.split(":")[1]), 0) for node in nodes[:2]]
     for client in made:
         client.init()
     return made

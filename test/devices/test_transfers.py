@@ -3,8 +3,9 @@
 import random
 
 import pytest
-from device_lab import HARDWARE, MB, Process, until
+from device_lab import HARDWARE, MB, Process, listed
 from inside import pattern
+from node import until
 from yr.datasystem import FutureTimeoutException
 
 SIZES = [1, 72 << 10, 3 * MB + 17, 5]
@@ -54,7 +55,7 @@ def test_addresses_of_the_current_device_and_futures(pair, key):
 def test_from_device_to_device(pair, key):
     sender, receiver = pair
     receiver.begin("make(k, sizes); call('dev_mget', [k], 60000)", k=key, sizes=SIZES)
-    until(lambda: sender.node.devices(key, "waiting"))
+    until(lambda: listed(sender.node, key, "waiting"))
     assert "is waiting: nobody has set it" in sender.node.yr("why", key)
     assert sender("make(k, sizes, 5); call('dev_mset', [k])", k=key, sizes=SIZES) == []
     assert receiver.result() == []
@@ -64,7 +65,7 @@ def test_from_device_to_device(pair, key):
     # The copy outlives the original, and serves its first owner.
     assert sender("client.dev_local_delete([k]); fill(k, 0); get(k), has(k, 5)") == ([], True)
     assert sender("client.async_dev_delete([k, 'no']).get()") == []
-    assert sender.node.devices(key) == []
+    assert listed(sender.node, key) == []
     with pytest.raises(RuntimeError, match=r"Key not found.*nobody has set it within 300 ms"):
         receiver("get(k)")
 
@@ -92,7 +93,7 @@ def test_ranges(pair, key):
     for method in ("dev_mget", "mget_h2d"):
         got = receiver(f"make(k, [1000]); client.{method}([k], lists(k, offset=4000), 0); content(k)", k=key)
         assert got == pattern(6, 5000)[4000:]
-    assert [view["state"] for view in sender.node.devices(key)] == ["offered"]
+    assert [view["state"] for view in listed(sender.node, key)] == ["offered"]
 
 
 @pytest.mark.parametrize("method", ["dev_mget", "mget_h2d"])

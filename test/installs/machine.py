@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
-import subprocess
 import sys
-from collections.abc import Iterator
 from pathlib import Path
 
+from node import ROOT, Node, run
+
 HERE = Path(__file__).resolve().parent
-ROOT = HERE.parents[1]
 TOOLS = ROOT / "build" / "tools"
 LONG = os.environ.get("YR_LONG") == "1"
 UV = (sys.executable, "-m", "uv", "--quiet")
@@ -28,9 +26,7 @@ class Machine:
 
     def run(self, *command: str | Path, fails: bool = False, **env: str | Path) -> str:
         """Returns the standard output, or the standard error of a command that is to fail."""
-        done = subprocess.run(command, env=self.env | env, cwd=self.home, capture_output=True, text=True, timeout=1500)
-        assert bool(done.returncode) == fails, f"status {done.returncode}\n{done.stdout}{done.stderr}"
-        return done.stderr if fails else done.stdout
+        return run(*command, fails=fails, env=self.env | env, cwd=self.home, timeout=1500)
 
     def install(self, python: str | Path, *packages: str | Path) -> Path:
         """Makes an environment with uv, and returns its `bin`."""
@@ -41,13 +37,8 @@ class Machine:
         self.run(*install, *packages)
         return self.home / "env" / "bin"
 
-    @contextlib.contextmanager
-    def node(self, yr: Path, *settings: str) -> Iterator[None]:
-        """Runs a cluster of one node."""
-        where = ("--log-dir-prefix", self.home / "node")
-        values = ('host_ip="127.0.0.1"', "cpu_num=8000", "memory_num=8192", *settings)
-        self.run(yr, "start", "--master", *where, *(word for value in values for word in ("-s", f"values.{value}")))
-        try:
-            yield
-        finally:
-            self.run(yr, "stop", *where)
+    def node(self, yr: Path, *settings: str) -> Node:
+        """Starts a cluster of one node."""
+        node = Node(self.home / "node")
+        node.command, node.env, node.cwd = [yr], self.env, self.home
+        return node.start(*(f"-svalues.{setting}" for setting in settings), cpu=8000)

@@ -2,7 +2,8 @@
 
 import re
 import sys
-from pathlib import Path
+
+from node import Node
 
 PYTHON_END = """
 import os, subprocess, sys, msgpack, yr
@@ -23,19 +24,13 @@ assert [element.data for element in consumer.receive(90_000, len(elements))] == 
 
 def test_python_and_java_share_keys_and_streams(node):
     echo = node.java("-Xcheck:jni", "org.yuanrong.test.KvTest")
-    sdk = Path(__file__).resolve().parents[2] / "sdk" / "python"
-    assert "in native method" not in node.run(sys.executable, "-c", PYTHON_END, *echo, PYTHONPATH=str(sdk))
+    assert "in native method" not in node.run(sys.executable, "-c", PYTHON_END, *echo)
 
 
 def test_access_keys_are_sent_and_options_without_effect_are_named(node):
-    where = ("--log-dir-prefix", node.home / "guarded")
-    env = {"YR_MASTER_INFO_PATH": str(where[1] / "yr_current_master_info")}
     keys = ("-s", 'ds_worker.args.tenant_access_key="ak"', "-s", 'ds_worker.args.tenant_secret_key="right"')
-    node.run("yr", "start", "--master", "-s", 'values.host_ip="127.0.0.1"', *keys, *where, **env)
-    try:
-        output = node.run(*node.java("org.yuanrong.test.Protection", "wrong", "right"), **env)
-    finally:
-        node.run("yr", "stop", *where, **env)
+    with Node(node.prefix / "guarded").start(*keys) as guarded:
+        output = guarded.run(*node.java("org.yuanrong.test.Protection", "wrong", "right"), cwd=guarded.prefix)
     assert re.search("wrong: .*secret key is wrong.*\nright: admitted", output), output
     assert re.findall(r"yr: (\S+) has no effect", output) == [
         "enableDsAuth",

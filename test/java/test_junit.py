@@ -21,7 +21,7 @@ TESTS.sort(key=lambda name: "Daemon" in name)  # last: for a while, a restarted 
 def junit(node):
     command = node.java(f"-Dtestdata={Path(__file__).resolve().parents[2]}/testdata", "org.yuanrong.test.Runner")
     with subprocess.Popen(
-        command, env=node.env, cwd=node.home, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1
+        command, env=node.env, cwd=node.prefix, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1
     ) as jvm:
         yield jvm
         jvm.communicate(timeout=120)

@@ -23,7 +23,7 @@ EXAMPLES = {
 
 @pytest.fixture(scope="module")
 def examples(node):
-    classes, jar = node.home / "examples", node.home / "jars" / "examples.jar"
+    classes, jar = node.prefix / "examples", node.prefix / "jars" / "examples.jar"
     sources = sorted(ROOT.glob("examples/java/*.java"))
     assert {file.stem for file in sources} == {"Counter", *EXAMPLES}
     node.run("javac", "--release", "8", "-cp", ROOT / "build/java/yr-api-sdk-1.0.0.jar", "-d", classes, *sources)
@@ -39,17 +39,17 @@ def test_example(node, examples, name):
 
 def test_a_program_needs_only_the_binary(node, examples):
     """No node runs, no code path is named, and no jar is installed with the binary."""
-    alone = node.home / "bin"
+    alone = node.prefix / "bin"
     alone.mkdir()
     shutil.copy(shutil.which("yr", path=node.env["PATH"]), alone)
     env = {"YR_MASTER_INFO_PATH": str(alone / "none"), "PATH": f"{alone}:{node.env['PATH']}"}
-    assert node.run(*node.java("CounterExample", class_path=examples), **env) == EXAMPLES["CounterExample"]
+    assert node.run(*node.java("CounterExample", class_path=examples), env=env) == EXAMPLES["CounterExample"]
 
 
 def test_a_killed_driver_leaves_no_worker(node):
     command = node.java("org.yuanrong.test.Tally")
     with subprocess.Popen(
-        command, env=node.env, cwd=node.home, stdin=subprocess.PIPE, stdout=subprocess.PIPE
+        command, env=node.env, cwd=node.prefix, stdin=subprocess.PIPE, stdout=subprocess.PIPE
     ) as driver:
         worker = ctypes.CDLL(None).syscall(PIDFD_OPEN, int(driver.stdout.readline()), 0)
         driver.kill()

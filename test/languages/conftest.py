@@ -6,7 +6,8 @@ import sys
 
 import pytest
 import yr
-from peers import CPP_SDK, HERE, ROOT, Node
+from node import ROOT
+from peers import CPP_SDK, HERE, PeerNode
 
 sys.path.insert(0, str(HERE / "python"))
 
@@ -21,14 +22,13 @@ def core(cpp_sdk):
 def node(core, java_sdk, tmp_path_factory):
     subprocess.run([ROOT / "scripts" / "java.sh", "build"], check=True)
     subprocess.run(["make", "-s", "-j2", "-C", HERE], check=True)
-    node = Node(tmp_path_factory.mktemp("node"))
-    node.start("--enable_trace", "true", "--trace_config", '{"sampleRatio": 0}')  # only where a test asks for it
-    yield node
-    node.yr("stop")
+    traces = ("--enable_trace", "true", "--trace_config", '{"sampleRatio": 0}')  # only where a test asks for them
+    with PeerNode(tmp_path_factory.mktemp("node"), *traces) as node:
+        yield node
 
 
 @pytest.fixture(scope="module")
 def driver(node):
-    yr.init(yr.Config(server_address=node.address, load_paths=[str(HERE / "python")], recycle_time=10))
+    yr.init(yr.Config(server_address=node.bus, load_paths=[str(HERE / "python")], recycle_time=10))
     yield
     yr.finalize()

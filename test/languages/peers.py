@@ -1,33 +1,19 @@
 """A node that has the programs of this folder as registered functions."""
 
 import json
-import os
-import subprocess
-import time
-import urllib.error
-import urllib.request
 from pathlib import Path
 
 import yr
+from node import ROOT, Node
 
 HERE = Path(__file__).resolve().parent
-ROOT = HERE.parents[1]
 BUILT = ROOT / "build" / "languages"
 CPP_SDK = ROOT / "build" / "cpp" / "sdk"
 CLASS_PATH = ROOT / "build" / "java" / "yr-runtime-1.0.0.jar"
-YR = os.environ.get("YR_BIN") or ROOT / "build" / "yr"
-TIMEOUT = 300  # seconds
 
 
 def urn(language):
     return f"sn:cn:yrk:default:function:0-peers-{language}:$latest"
-
-
-def until(condition):
-    deadline = time.monotonic() + TIMEOUT
-    while not condition():
-        assert time.monotonic() < deadline, "it did not happen"
-        time.sleep(0.02)
 
 
 def services():
@@ -54,47 +40,21 @@ def services():
     ]
 
 
-class Node:
-    def __init__(self, prefix):
-        self.prefix = prefix
-        self.env = {
-            **os.environ,
-            "YR_MASTER_INFO_PATH": str(prefix / "info"),
-            "YR_CPP_SDK": str(CPP_SDK),
-            "YR_JAVA_RUNTIME": str(CLASS_PATH),
-        }
-        self.http = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+class PeerNode(Node):
+    def __init__(self, prefix, *options):
+        home = str(Path.home())  # Go and Maven keep their libraries there
+        super().__init__(prefix, HOME=home, YR_CPP_SDK=str(CPP_SDK), YR_JAVA_RUNTIME=str(CLASS_PATH))
+        self.cwd = prefix
+        (prefix / "services.yaml").write_text(json.dumps(services(), default=str))
+        self.start("-p", prefix / "services.yaml", *options, cpu=32000, memory=32000)
+        self.env["YR_SERVER_ADDRESS"] = self.bus
 
-    def start(self, *flags):
-        file = self.prefix / "services.yaml"
-        file.write_text(json.dumps(services(), default=str))
-        settings = ['host_ip="127.0.0.1"', "cpu_num=32000", "memory_num=32000", "frontend.port=0"]
-        flags += tuple(word for setting in settings for word in ("-s", f"values.{setting}"))
-        self.yr("start", "--master", "-p", file, *flags)
-        master = json.loads(self.yr("status", "-o", "json"))["master"]
-        self.frontend = master["frontend_address"]
-        self.address = self.env["YR_SERVER_ADDRESS"] = master["master_address"]
-
-    def run(self, *argv, fails=False, cwd=None):
-        done = subprocess.run(
-            argv, env=self.env, cwd=cwd or self.prefix, capture_output=True, text=True, timeout=TIMEOUT
-        )
-        assert (done.returncode != 0) == fails, done.stdout + done.stderr
-        return done.stderr if fails else done.stdout
-
-    def yr(self, *args, fails=False):
-        return self.run(YR, *args, "--log-dir-prefix", self.prefix, fails=fails)
-
-    def request(self, name, event, headers=(), route="invocations"):
-        url = f"http://{self.frontend}/serverless/v1/functions/sn:cn:yrk:default:function:0@greeters@{name}:latest/{route}"
-        request = urllib.request.Request(url, json.dumps(event).encode(), {"X-Trace-Id": "t1", **dict(headers)})
-        try:
-            return self.http.open(request, timeout=TIMEOUT)
-        except urllib.error.HTTPError as failure:
-            return failure
+    def invoke(self, name, event, headers=(), route="invocations"):
+        path = f"/serverless/v1/functions/sn:cn:yrk:default:function:0@greeters@{name}:latest/{route}"
+        return self.request("POST", path, json.dumps(event), {"X-Trace-Id": "t1", **dict(headers)})
 
     def call(self, *request):
-        with self.request(*request) as answer:
+        with self.invoke(*request) as answer:
             return json.load(answer)
 
 

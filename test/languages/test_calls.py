@@ -4,7 +4,8 @@ import numpy as np
 import peer
 import pytest
 import yr
-from peers import BUILT, CLASS_PATH, HERE, YR, Callee, urn
+from node import YR
+from peers import BUILT, CLASS_PATH, HERE, Callee, urn
 
 pytestmark = pytest.mark.usefixtures("driver")
 
@@ -114,7 +115,7 @@ def test_a_cpp_driver_calls_other_languages(node):
 def test_a_cpp_driver_uses_the_saved_login(node, tmp_path):
     elsewhere = ["env", "-u", "YR_SERVER_ADDRESS", "-u", "YR_MASTER_INFO_PATH", f"XDG_CONFIG_HOME={tmp_path}"]
     token = node.yr("token", "create", "--tenant", "default", "--role", "developer").strip()
-    node.run(*elsewhere, YR, "login", node.address, "--token", token)
+    node.run(*elsewhere, YR, "login", node.bus, "--token", token)
     node.run(*elsewhere, BUILT / "peer", f"--codePath={BUILT / 'lib'}")  # Only this node has its functions.
 
 
@@ -124,6 +125,6 @@ def test_a_java_driver_calls_other_languages(node):
 
 def test_go_calls_cpp_and_java(node):
     assert (
-        node.run("go", "run", "./caller", node.address, BUILT / "lib", BUILT / "jars", HERE / "python", cwd=HERE)
+        node.run("go", "run", "./caller", node.bus, BUILT / "lib", BUILT / "jars", HERE / "python", cwd=HERE)
         == "cpp 6\njava 6\n"
     )

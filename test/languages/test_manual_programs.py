@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from peers import ROOT
+from node import ROOT
 
 
 @pytest.mark.long

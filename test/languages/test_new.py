@@ -1,7 +1,7 @@
 """`yr new` writes projects that build and run by the commands that it prints."""
 
 import pytest
-from peers import ROOT, YR
+from node import ROOT, YR
 
 
 @pytest.mark.parametrize("language", ["cpp", pytest.param("java", marks=pytest.mark.long)])  # Maven starts slowly

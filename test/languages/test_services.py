@@ -5,7 +5,8 @@ import json
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from peers import BUILT, until
+from node import until
+from peers import BUILT
 
 JAR = BUILT / "jars" / "peers.jar"
 ENTRIES = {
@@ -22,7 +23,7 @@ def test_a_handler_gets_its_event_and_context(node, language):
     for name in ("größe 😀", "x" * (1 << 20)):
         assert node.call(language, {"name": name}) == f"hello {name} in t1"
     assert node.call(language, {"do": "describe"}, {"X-Access-Key": "k"}) == f"greeters {language} latest 256 k"
-    with node.request(language, {"name": "Ada"}, {"X-Log-Type": "Tail"}) as answer:
+    with node.invoke(language, {"name": "Ada"}, {"X-Log-Type": "Tail"}) as answer:
         log = base64.b64decode(answer.headers["X-Log-Result"]).decode()
     assert "greeting 3 letters" in log
     assert "unseen" not in log
@@ -92,14 +93,14 @@ def test_a_java_event_has_the_type_of_its_parameter(node):
 
 def test_events_are_streamed(node, tmp_path):
     def events(name, event):
-        with node.request(name, event, EVENTS) as answer:
+        with node.invoke(name, event, EVENTS) as answer:
             return [line[6:].decode().strip() for line in answer if line.startswith(b"data: ")]
 
     assert events("java", {"do": "stream", "count": 200}) == [*(f'{{"n":{n}}}' for n in range(200)), "[DONE]"]
     assert events("cpp", {"name": "Ada"}) == ['"hello Ada in t1"', "[DONE]"]
 
     abandoned = tmp_path / "abandoned"
-    with node.request("java", {"do": "stream", "count": 10**7, "abandoned": str(abandoned)}, EVENTS) as answer:
+    with node.invoke("java", {"do": "stream", "count": 10**7, "abandoned": str(abandoned)}, EVENTS) as answer:
         answer.readline()
     until(abandoned.exists)
 
@@ -120,5 +121,5 @@ def test_a_java_session_remembers_waits_and_is_interrupted(node):
         assert waiting.result() == {"do": "notify"}
 
         waiting = threads.submit(say, "wait", ms=-1)
-        until(lambda: node.request("java", {}, route="sessions/s/interrupt").close() or waiting.done())
+        until(lambda: node.invoke("java", {}, route="sessions/s/interrupt").close() or waiting.done())
         assert "5002" in waiting.result()["message"]

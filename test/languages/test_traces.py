@@ -1,29 +1,24 @@
 """A trace goes on through C++ and Java."""
 
 import json
-import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import yr
+from node import until
 from opentelemetry.sdk.trace import TracerProvider
-from peers import until, urn
+from peers import urn
 
 pytestmark = pytest.mark.usefixtures("driver")
 
 
 def chains(node, trace_id, count):
     """Wait for so many spans; return, for each, its name after those of its ancestors."""
-    token = (node.prefix / "data" / "token").read_text().strip()
     spans = {}
 
-    def get(path):
-        request = urllib.request.Request(f"http://{node.frontend}{path}", headers={"Authorization": f"Bearer {token}"})
-        with node.http.open(request) as answer:
-            return json.load(answer)
-
     def arrived():
-        spans.update((span["id"], span) for span in get(f"/yr/v1/traces/{trace_id}?local=1")["spans"])
+        trace = json.loads(node.http(f"/yr/v1/traces/{trace_id}?local=1"))
+        spans.update((span["id"], span) for span in trace["spans"])
         return len(spans) >= count
 
     def chain(span):

@@ -5,17 +5,10 @@ import json
 import os
 import sys
 import time
-import urllib.request
-from pathlib import Path
 
 import cloudpickle
-import pytest
 import yr
-
-ROOT = Path(__file__).resolve().parents[2]
-sys.path.append(str(ROOT / "test" / "tasks"))
-
-from node import YR, Node, until  # noqa: E402
+from node import Node, until
 
 cloudpickle.register_pickle_by_value(sys.modules[__name__])
 
@@ -31,35 +24,19 @@ class Master(Node):
     def waiting(self):
         return {row["kind"]: row["waiting"] for row in self.pools()["demand"]}
 
-    def http(self, path, body=None):
-        request = urllib.request.Request(f"http://{self.address}{path}", body, {"X-Auth": self.token})
-        with urllib.request.urlopen(request, timeout=90) as response:
-            return response.read().decode()
-
     def await_zero(self):
         until(lambda: not self.machines())
 
 
 @contextlib.contextmanager
 def master(directory, *settings, **pool):
-    path = f"{Path(YR).parent}:{os.environ['PATH']}"
-    node = Master(directory, YR_PYTHON=sys.executable, PATH=path)
     pool = {"cpus": 1, "memory": "1G", "idle_seconds": 1, **pool}
-    settings = ['values.actors.ports=""', "values.frontend.port=0", *settings]
+    settings = ['values.actors.ports=""', *settings]
     settings += [f"pools.small.{key}={json.dumps(value)}" for key, value in pool.items()]
-    node.yr("start", "--master", "--host=127.0.0.1", "--cpus=0", *(f"--set={setting}" for setting in settings))
-    try:
-        node.address = json.loads(node.yr("status", "-o", "json"))["master"]["frontend_address"]
-        node.token = (directory / "data" / "token").read_text().strip()
-        with pytest.MonkeyPatch.context() as patch:
-            patch.setenv("YR_MASTER_INFO_PATH", str(directory / "yr_current_master_info"))
-            yr.init()
-            try:
-                yield node
-            finally:
-                yr.finalize()
-    finally:
-        node.yr("stop")
+    node = Master(directory, YR_PYTHON=sys.executable)
+    del node.env["YR_MASTER_INFO_PATH"]  # the pool's nodes inherit the variables, and would overwrite the file
+    with node.start("--cpus=0", *(f"--set={setting}" for setting in settings)), node.driver():
+        yield node
 
 
 def payload(number):

@@ -5,12 +5,12 @@ import json
 import os
 import signal
 import subprocess
-import urllib.error
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import yr
-from pooled import ROOT, YR, Gate, check_results, master, until
+from node import ROOT, YR, until
+from pooled import Gate, check_results, master
 from yr import actors
 
 # It keeps each credential, and starts nothing while the file `hold` exists.
@@ -96,7 +96,7 @@ def until_served(cluster, path, body):
     """A request's own timeout may pass while a node starts."""
 
     def attempt():
-        with contextlib.suppress(urllib.error.HTTPError):
+        with contextlib.suppress(AssertionError):
             return cluster.http(path, body)
 
     return until(attempt)

@@ -6,15 +6,14 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import yr
-from pooled import ROOT, YR, Node, master, until
+from node import ROOT, tls_values, until
+from pooled import master
 
 pytestmark = pytest.mark.long
 
 
 def test_a_node_joins_a_cluster_with_tls_and_has_its_pools_resources(tmp_path):
-    Node(tmp_path).run(YR, "cert", "init", "--dir", tmp_path / "c")
-    Node(tmp_path).run(YR, "cert", "issue", "--dir", tmp_path / "c", "--host", "127.0.0.1", "all")
-    tls = ["values.fs.tls.enable=true", f'values.fs.tls.base_path="{tmp_path}/c/all"']
+    tls = [f"values.{key}={json.dumps(value)}" for key, value in tls_values(tmp_path / "c").items()]
     options = [f"--set={setting}" for setting in (*tls, 'values.actors.ports=""', "values.frontend.port=0")]
     command = [f"{ROOT}/examples/pools/local.sh", f"{tmp_path}/m", *options]
     with master(tmp_path, *tls, provider="command", command=command, max=1, **{"resources.SSD": 2}) as cluster:

@@ -11,7 +11,8 @@ import yr
 
 sys.path.append(str(Path(__file__).parents[1] / "pools"))
 
-from pooled import Gate, check_results, master, until
+from node import until
+from pooled import Gate, check_results, master
 
 pytestmark = pytest.mark.skipif("YR_SLURM_LOGS" not in os.environ, reason="type `make test-slurm`")
 

@@ -6,11 +6,10 @@ import http.client
 import json
 import math
 import sys
-import urllib.request
 
 import pytest
 import yr
-from node import ROOT, TIMEOUT, Node, until
+from node import ROOT, Node, until
 from yr import tasks, testing
 
 pytestmark = [pytest.mark.long, pytest.mark.skipif(sys.version_info < (3, 11), reason="Pydantic AI needs Python 3.11")]
@@ -99,37 +98,29 @@ def test_a_broken_response_is_withdrawn_from_the_stream():
 def test_the_example_continues_after_a_restart(tmp_path_factory):
     node = Node(tmp_path_factory.mktemp("yr"), YR_PYTHON=sys.executable, MODEL="test")
 
-    def request(method, path):
-        url = f"http://{node.address}/apps/support/web{path}"
-        return urllib.request.urlopen(
-            urllib.request.Request(url, None, {"X-Auth": node.token}, method=method), timeout=TIMEOUT
-        )
-
     def post(path):
-        with request("POST", path) as response:
-            return json.load(response)
+        return json.loads(node.http(f"/apps/support/web{path}", b""))
 
     def is_up():
-        with contextlib.suppress(OSError, http.client.HTTPException), request("GET", "/") as page:
-            return b"EventSource" in page.read()
+        with contextlib.suppress(OSError, http.client.HTTPException):
+            return "EventSource" in node.ask("GET", "/apps/support/web/")[1]
 
     def read_until(kind, after):
         items = []
-        with request("GET", f"/runs/{run}/stream?after={after}") as response:
+        with node.request("GET", f"/apps/support/web/runs/{run}/stream?after={after}") as response:
             for line in response:
                 items += [json.loads(line[5:])["value"]] if line.startswith(b"data:") and b'"value"' in line else []
                 if items and items[-1]["type"] == kind:
                     return items
         pytest.fail(node.yr("tasks", "show", run))
 
-    try:
-        node.start(cpu=2000)
+    with node.start(cpu=2000):
         node.yr("deploy", ROOT / "examples" / "agent")
         run = post("/chats/ada?text=Refund")
         message, question = read_until("approval", 0)
         assert message["text"] == "Refund"
         until(lambda: "sleeps" in node.yr("tasks", "show", run))
-        node.yr("stop")
+        node.stop()
         node.start(cpu=2000)
         until(is_up)
         post(f"/runs/{run}/approvals?event={question['event']}&approved=true")
@@ -139,5 +130,3 @@ def test_the_example_continues_after_a_restart(tmp_path_factory):
         assert read_until("done", 2 + len(answer))[0]["text"] == "Thanks"
         log = node.yr("tasks", "logs", run)
         assert log.count("looking up") == log.count("refunding") == 1
-    finally:
-        node.yr("stop")

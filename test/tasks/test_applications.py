@@ -8,7 +8,6 @@ import pty
 import signal
 import subprocess
 import sys
-import urllib.request
 import zipfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -114,14 +113,10 @@ class Shop:
 
 @pytest.fixture
 def shop(tmp_path_factory):
-    node = Node(tmp_path_factory.mktemp("yr"), YR_PYTHON=sys.executable)
-    try:
-        node.start(cpu=8000)
+    with Node(tmp_path_factory.mktemp("yr"), YR_PYTHON=sys.executable).start(cpu=8000) as node:
         shop = Shop(node, tmp_path_factory.mktemp("ci") / "shop")
         shop.yr("secrets", "set", "PASSWORD", stdin=SECRET + "\n")
         yield shop
-    finally:
-        node.yr("stop")
 
 
 def test_all_parts_are_released_rolled_back_and_removed_together(shop):
@@ -186,9 +181,7 @@ def test_a_part_that_fails_changes_nothing_and_shows_no_secret(shop):
 
     lists = "applications", "functions", "workers", "audit", "tasks", "tasks/projects"
     for path in "actors", "serverless/v1/functions", *(f"yr/v1/{name}" for name in lists):
-        url = f"http://{shop.node.address}/{path}"
-        with urllib.request.urlopen(urllib.request.Request(url, headers={"X-Auth": shop.token})) as answer:
-            assert SECRET.encode() not in answer.read(), path
+        assert SECRET not in shop.node.http(f"/{path}"), path
     found = subprocess.run(["grep", "-rlsF", SECRET, shop.node.prefix], capture_output=True, text=True)
     assert found.stdout == ""
 
@@ -232,11 +225,11 @@ def test_an_interrupted_release_a_restart_and_a_restore_keep_the_application(sho
     assert shop.shown()["release"]["number"] == 4
     backup = str(shop.folder.parent / "backup")
     shop.node.yr("backup", backup)
-    shop.node.yr("stop")
+    shop.node.stop()
     shop.node.start(cpu=8000)
     shop.assert_runs(2)
 
-    shop.node.yr("stop")
+    shop.node.stop()
     os.rename(shop.node.prefix / "data", shop.node.prefix / "lost")
     shop.node.env["YR_TOKEN"] = shop.token
     shop.node.yr("restore", backup)
@@ -305,6 +298,6 @@ def test_watch_releases_each_edit_and_survives_a_mistake(shop):
 
 def test_a_failed_first_release_keeps_an_older_project_of_its_name(shop):
     script = "import yr; yr.init(); yr.task(name='older', project='book-shop', cron='0 0 1 1 *')(lambda: 1).deploy()"
-    shop.node.run("env", f"YR_MASTER_INFO_PATH={shop.node.prefix}/yr_current_master_info", sys.executable, "-c", script)
+    shop.node.run(sys.executable, "-c", script)
     shop.yr("deploy", ".", "-e", "ON_START=1/0", status=1)
     assert "older" in shop.yr("schedules", "list")

@@ -113,7 +113,6 @@ def test_a_guide(name: str, tmp_path: Path, tmp_path_factory: pytest.TempPathFac
 
 @pytest.mark.parametrize("name", WALKTHROUGHS)
 def test_a_walkthrough(node: Node, tmp_path: Path, name: str) -> None:
-    node.env["YR_MASTER_INFO_PATH"] = str(node.prefix / "yr_current_master_info")
     follow(node, tmp_path, ROOT / "docs" / name)
 
 
@@ -122,7 +121,7 @@ PAGES = [page for page in [ROOT / "README.md", *sorted(ROOT.glob("docs/*.md"))] 
 
 @pytest.mark.parametrize("page", [page for page in PAGES if programs(page)], ids=lambda page: page.name)
 def test_the_programs_of_a_page(node: Node, tmp_path: Path, page: Path) -> None:
-    node.env.update(YR_MASTER_INFO_PATH=str(node.prefix / "yr_current_master_info"), PYTEST_PLUGINS=PLUGIN)
+    node.env.update(PYTEST_PLUGINS=PLUGIN)
     for program in programs(page):
         (tmp_path / "program.py").write_text(program.replace("31501", node.bus.rpartition(":")[2]))
         runner = "-m pytest" if "\ndef test_" in program else ""

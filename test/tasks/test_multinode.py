@@ -5,7 +5,7 @@ import shutil
 from pathlib import Path
 
 import pytest
-from node import ROOT, YR, Node, until
+from node import ROOT, YR, Node, tls_values, until
 
 HERE = Path(__file__).parent
 BIN = ROOT / "build" / "tools" / "multinode" / "bin"
@@ -18,13 +18,9 @@ pytestmark = pytest.mark.skipif(
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory):
-    node = Node(tmp_path_factory.mktemp("yr"), YR_PYTHON=str(PYTHON))
-    try:
-        node.start(cpu=3000)
+    with Node(tmp_path_factory.mktemp("yr"), YR_PYTHON=str(PYTHON)).start(cpu=3000) as node:
         node.yr("multinode", "login")
         yield node
-    finally:
-        node.yr("stop")
 
 
 @pytest.fixture
@@ -99,19 +95,12 @@ def test_logging_in_with_what_status_shows(node, tmp_path):
     assert (node.prefix / ".multinode" / "config.json").stat().st_mode & 0o777 == 0o600
 
 
-def test_a_cluster_with_tls(project: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
-    node = Node(tmp_path, YR_PYTHON=str(PYTHON))
-    node.run(YR, "cert", "init")
-    node.run(YR, "cert", "issue", "--host", "127.0.0.1", "one")
+def test_a_cluster_with_tls(project: Path, tmp_path: Path) -> None:
     program = 'import multinode; print(multinode.get_deployed_function("safe", "variable").call_remote("WORD"))'
     (project / ".env").write_text("WORD=encrypted\n")
-    try:
-        node.start(3000, "fs.tls.enable=true", f'fs.tls.base_path="{tmp_path}/certs/one"')
+    with Node(tmp_path, YR_PYTHON=str(PYTHON)).start(cpu=3000, values=tls_values(tmp_path / "certs")) as node:
         assert f"multinode: https://{node.address}/multinode" in node.yr("status")
         bundle = node.yr("multinode", "login").split("SSL_CERT_FILE=")[1].strip()
         assert "successfully deployed" in deploy(node, project, "safe")
         assert "CERTIFICATE_VERIFY_FAILED" in node.run(PYTHON, "-c", program, status=1)
         assert node.run("env", f"SSL_CERT_FILE={bundle}", PYTHON, "-c", program) == "encrypted\n"
-    finally:
-        node.yr("stop")

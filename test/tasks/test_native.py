@@ -2,7 +2,6 @@
 
 import asyncio
 import base64
-import http.client
 import json
 import os
 import signal
@@ -24,10 +23,7 @@ def echo(value=None):
 
 
 def ask(node, method, path, body=None, token=True):
-    connection = http.client.HTTPConnection(node.address, timeout=TIMEOUT)
-    connection.request(method, path, body and json.dumps(body), {"X-Auth": node.token} if token else {})
-    with connection.getresponse() as response:
-        return response.status, response.read().decode()
+    return node.ask(method, path, body and json.dumps(body), None if token else {})
 
 
 def test_start_and_wait_in_every_way():

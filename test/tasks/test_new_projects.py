@@ -11,7 +11,7 @@ ANY_PORT = "values.frontend.port=0"  # the default port is left to other tests
 
 
 def new_node(prefix):
-    return Node(prefix, YR_PYTHON=sys.executable, YR_MASTER_INFO_PATH=str(prefix / "yr_current_master_info"))
+    return Node(prefix, YR_PYTHON=sys.executable)
 
 
 def run_commands(node, folder, commands):

@@ -32,11 +32,9 @@ def ask(node, method, path):
     """Ask until there is an answer, as a visitor's browser would."""
 
     def once():
-        connection = http.client.HTTPConnection(node.address, timeout=TIMEOUT)
-        with contextlib.closing(connection), contextlib.suppress(OSError, http.client.HTTPException):
-            connection.request(method, "/apps/shop/front" + path, headers={"X-Auth": node.token})
-            answer = connection.getresponse()
-            return answer.status == 200 and [json.load(answer)]
+        with contextlib.suppress(OSError, http.client.HTTPException):
+            status, text = node.ask(method, "/apps/shop/front" + path)
+            return status == 200 and [json.loads(text)]
         return None
 
     return until(once)[0]
@@ -44,8 +42,7 @@ def ask(node, method, path):
 
 def kill(node, chance):
     if chance.random() < 0.3:
-        session = json.loads((node.prefix / "latest" / "session.json").read_text())
-        pids = [one["pid"] for one in session["components"].values()]
+        pids = [one["pid"] for one in node.session()["components"].values()]
     else:
         pids = [one.get("pid") for one in json.loads(node.yr("list", "instances", "-o", "json"))]
     with contextlib.suppress(ProcessLookupError, IndexError):
@@ -102,8 +99,6 @@ def test_money_and_stock_add_up(node, tmp_path):
 def test_one_command_releases_it(node):
     example = ROOT / "examples" / "shop"
     url = re.search(r"http://\S+", node.yr("deploy", example, "--name", "tour"))[0]
-    node.env["PYTHONPATH"] = str(ROOT / "sdk" / "python")
-    node.env["YR_MASTER_INFO_PATH"] = os.environ["YR_MASTER_INFO_PATH"]
     said = node.run("env", "YR_APPLICATION=tour", sys.executable, example / "main.py", url)
     assert said.startswith("3 of tea: shipped\n1 of tea: refunded\n2 of tea: not paid\n20 of tea: sold out\n")
 

@@ -4,8 +4,6 @@ import asyncio
 import itertools
 import json
 import os
-import urllib.error
-import urllib.request
 
 import pytest
 import yr
@@ -73,11 +71,7 @@ def test_server_sent_events_announce_the_retry_after_a_crash(node, tmp_path):
     run = speller.start("a\n", str(tmp_path / "tried"), "crash")
 
     def get(id, last):
-        headers = {"X-Auth": node.token, "Last-Event-ID": last}
-        request = urllib.request.Request(f"http://{node.address}/yr/v1/tasks/{id}/stream", headers=headers)
-        with urllib.request.urlopen(request, timeout=TIMEOUT) as response:
-            assert response.headers["Content-Type"] == "text/event-stream"
-            return parse(response.read().decode())
+        return node.request("GET", f"/yr/v1/tasks/{id}/stream", headers={"X-Auth": node.token, "Last-Event-ID": last})
 
     def parse(text):
         events = [dict(line.split(": ", 1) for line in one.splitlines()) for one in text.split("\n\n")]
@@ -86,14 +80,15 @@ def test_server_sent_events_announce_the_retry_after_a_crash(node, tmp_path):
     async def from_python():
         return parse("".join([part async for part in run.stream(1).server_sent_events()]))
 
-    events = get(run.id, "1")
+    with get(run.id, "1") as response:
+        assert (response.status, response.headers["Content-Type"]) == (200, "text/event-stream")
+        events = parse(response.read().decode())
     assert [kind for _, kind, _ in events] == ["item", "retry", "item", "item", "item", "end"]
     assert [data.get("value") for *_, data in events] == ["a", None, "a", "\n", "end", None]
     assert events == asyncio.run(from_python())
     for id, last, status in (run.id, "x", 400), ("inv-" + "0" * 32, "0", 404):
-        with pytest.raises(urllib.error.HTTPError, match=str(status)) as refused:
-            get(id, last)
-        refused.value.close()
+        with get(id, last) as refused:
+            assert refused.status == status
 
 
 @pytest.mark.parametrize(("value", "error"), [("x" * (256 << 10), "at most 262144"), (float("nan"), "JSON")], ids="ab")
@@ -139,10 +134,9 @@ def test_retention_deletes_the_stream_and_leaves_the_key_to_the_next_run(node):
     assert shown(first.stream()) == [1]
     second = keyed.send_or_start("other")
     body = json.dumps({"name": "brief", "retention": 1}).encode()
-    url = f"http://{node.address}/yr/v1/tasks/projects"
 
     def is_collected():
-        urllib.request.urlopen(urllib.request.Request(url, body, {"X-Auth": node.token}, method="PATCH")).close()
+        assert node.ask("PATCH", "/yr/v1/tasks/projects", body)[0] == 200
         return len(list(tasks.search(project="brief"))) == 1
 
     until(is_collected)

@@ -1,11 +1,10 @@
 """Which classes and globals a task's code sees, when several runs of a program work on one task."""
 
-import os
 import sys
 
 import pytest
 import yr
-from node import ROOT, TIMEOUT, until
+from node import TIMEOUT, until
 from yr import tasks
 
 SCRIPT = """
@@ -42,7 +41,6 @@ def draw():
 
 def run_script(node, folder, text, *args):
     (folder / "parcels.py").write_text(text)
-    node.env.update(PYTHONPATH=str(ROOT / "sdk" / "python"), YR_MASTER_INFO_PATH=os.environ["YR_MASTER_INFO_PATH"])
     return node.run(sys.executable, folder / "parcels.py", *args).split()
 
 

@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 import datetime
-import os
 import shutil
 import sys
 import time
@@ -178,7 +177,6 @@ def bill():
 
 def program(node, folder, text):
     (folder / "main.py").write_text(f"import sys\nsys.path.append({str(ROOT / 'sdk/python')!r})\n{text}")
-    node.env["YR_MASTER_INFO_PATH"] = os.environ["YR_MASTER_INFO_PATH"]
     return node.run(sys.executable, "-B", folder / "main.py")
 
 

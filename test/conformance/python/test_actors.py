@@ -6,7 +6,6 @@ import asyncio
 import enum
 import math
 import os
-import time
 import uuid
 from dataclasses import dataclass, field
 from datetime import datetime, timezone
@@ -17,6 +16,7 @@ from zoneinfo import ZoneInfo
 import pydantic
 import pytest
 import yr
+from node import until
 from yr import actors
 
 
@@ -132,13 +132,6 @@ def cart(driver: Any) -> Cart:
 def till(driver: Any) -> Any:
     actors.register(Till)
     return Till.named(str(uuid.uuid4()))
-
-
-def until(done: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + 60
-    while not done():
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
 
 
 def fails(code: int, text: str, call: Callable[..., Any], *args: Any) -> None:

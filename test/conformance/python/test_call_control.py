@@ -7,11 +7,10 @@ import ctypes
 import math
 import os
 import signal
-import time
-from pathlib import Path
 
 import pytest
 import yr
+from node import until
 from yr._core import runtime as core
 
 TIMEOUT = 60
@@ -35,13 +34,6 @@ def place(request, config, cluster):
 
 def get(refs):
     return yr.get(refs, TIMEOUT)
-
-
-def until(condition):
-    deadline = time.monotonic() + TIMEOUT
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.002)
 
 
 def assert_cancelled(*refs):
@@ -376,9 +368,7 @@ def test_groups_results_and_cancellation_survive_a_crash_of_the_daemon(fragile, 
     items = handle.count.with_options(concurrency_group="io").invoke(200)
     end = items.completed()
     until(gate.entered)
-    tasks = Path(f"/proc/{fragile.nodes[0]['pid']}/task")
-    (daemon,) = [int(pid) for children in tasks.glob("*/children") for pid in children.read_text().split()]
-    os.kill(daemon, signal.SIGKILL)
+    fragile.nodes[0].crash()
     yr.cancel(refs[1])
     assert_cancelled(refs[1])
     assert get(handle.read.invoke()) == [] and gate.entered() == ["a"]

@@ -14,7 +14,7 @@ pytestmark = pytest.mark.parametrize("cluster", ["tls"], indirect=True)
 @pytest.fixture
 def authority(cluster):
     """The file with the authority of the cluster."""
-    return str(cluster.certificates / "node0" / "ca.crt")
+    return str(cluster.certificates / "node" / "ca.crt")
 
 
 def test_a_certificate_must_be_of_an_authority_that_the_program_believes(far, authority, binary, tmp_path):
@@ -31,7 +31,7 @@ def test_a_certificate_must_carry_the_name_that_is_expected(far, authority):
 
 
 def test_a_certificate_of_the_cluster_takes_the_place_of_the_token(far, authority, cluster):
-    own = cluster.certificates / "node0"
+    own = cluster.certificates / "node"
     files = yr.UserTLSConfig(authority, str(own / "module.crt"), str(own / "module.key"))
     yr.init(dataclasses.replace(far, auth_token="", enable_mtls=True, tls_config=files))
     assert yr.get(yr.put("hello")) == "hello"

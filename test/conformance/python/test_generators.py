@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import os
-import time
 
 import pytest
 import yr
+from node import until
 from yr.exception import GeneratorFinished
 from yr.fnruntime import GeneratorEndError
 from yr.generator import ObjectRefGenerator
@@ -66,12 +66,6 @@ class Tap:
 
     async def state(self):
         return self.given, self.closed
-
-
-def wait_until(condition):
-    end = time.monotonic() + 60
-    while not condition():
-        assert time.monotonic() < end, "the condition did not hold within 60 s"
 
 
 @pytest.mark.parametrize("function", [count, count_async], ids=["sync", "async"])
@@ -151,7 +145,7 @@ def test_the_call_itself_has_no_value():
 def test_a_producer_waits_for_a_slow_reader():
     tap = Tap.invoke()
     items = tap.run.invoke(10 * AHEAD)
-    wait_until(lambda: yr.get(tap.state.invoke())[0] == AHEAD)
+    until(lambda: yr.get(tap.state.invoke())[0] == AHEAD)
     assert yr.get(next(items)) == 0
     assert yr.get(tap.state.invoke()) == (AHEAD, False)
     assert [yr.get(ref) for ref in items] == list(range(1, 10 * AHEAD))
@@ -160,7 +154,7 @@ def test_a_producer_waits_for_a_slow_reader():
 def test_large_items_wait_earlier():
     tap = Tap.invoke()
     items = tap.run.invoke(20, 6 << 20)
-    wait_until(lambda: yr.get(tap.state.invoke())[0] == 3)  # the one that passes 16 MiB is the last
+    until(lambda: yr.get(tap.state.invoke())[0] == 3)  # the one that passes 16 MiB is the last
     assert sum(len(yr.get(ref)) for ref in items) == 20 * (6 << 20)
 
 
@@ -169,7 +163,7 @@ def test_dropping_a_generator_ends_the_function():
     items = tap.run.invoke(1000)
     next(items)
     del items
-    wait_until(lambda: yr.get(tap.state.invoke())[1])
+    until(lambda: yr.get(tap.state.invoke())[1])
     assert yr.get(tap.state.invoke())[0] < 200
 
 

@@ -11,6 +11,7 @@ import time
 import cloudpickle
 import pytest
 import yr
+from node import until
 from yr.serialization import Serialization
 
 pytestmark = pytest.mark.usefixtures("driver")
@@ -19,13 +20,6 @@ cloudpickle.register_pickle_by_value(sys.modules[__name__])  # Otherwise each wo
 
 TIMEOUT = 60
 FAR = 2000  # MB that the first of three nodes does not have
-
-
-def until(condition):
-    deadline = time.monotonic() + TIMEOUT
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
 
 
 @yr.instance

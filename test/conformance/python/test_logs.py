@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import os
 import re
-import signal
 import sys
 import time
-from pathlib import Path
 
 import yr
 from yr import _output
@@ -89,10 +87,7 @@ def test_a_restarted_daemon_costs_no_line_and_doubles_none(config, cluster, caps
     refs = [count.invoke() for _ in range(4)]
     text = heard(capsys, "says 20\n")
     for node in cluster.nodes:
-        tasks = Path(f"/proc/{node['pid']}/task").iterdir()
-        children = [child for task in tasks for child in (task / "children").read_text().split()]
-        (daemon,) = [c for c in children if b"daemon" in Path(f"/proc/{c}/cmdline").read_bytes().split(b"\0")]
-        os.kill(int(daemon), signal.SIGKILL)
+        node.crash()
     heard(capsys, "says 90\n", text)
     yr.get(refs)
     yr.finalize()

@@ -5,10 +5,8 @@ from __future__ import annotations
 import http.client
 import os
 import re
-import signal
 import socket
 import time
-from pathlib import Path
 
 import pytest
 import yr
@@ -20,7 +18,7 @@ class Page:
     """The metrics of all nodes, one behind the other."""
 
     def __init__(self, cluster):
-        self._sockets = [str(prefix / "latest" / "run" / "api.sock") for prefix in cluster.prefixes]
+        self._sockets = [node.session()["api_socket"] for node in cluster.nodes]
 
     def read(self):
         """Return the text."""
@@ -119,10 +117,7 @@ def test_a_restarted_daemon_is_told_again(page, cluster):
     yr.get(reporter.report.invoke())
     page.shows("t_kept{.*} 4")
     for node in cluster.nodes:
-        tasks = Path(f"/proc/{node['pid']}/task").iterdir()
-        children = [child for task in tasks for child in (task / "children").read_text().split()]
-        (daemon,) = [c for c in children if b"daemon" in Path(f"/proc/{c}/cmdline").read_bytes().split(b"\0")]
-        os.kill(int(daemon), signal.SIGKILL)
+        node.crash()
     page.shows("t_kept{.*} 4")
 
 

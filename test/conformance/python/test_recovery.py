@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import signal
-import subprocess
 import time
 
 import pytest
@@ -156,12 +155,12 @@ def home_of(instance):
     return int(yr.get(instance.who.invoke(), timeout=30)[1][len("node") :])
 
 
-def test_an_instance_moves_with_its_state_when_its_node_is_stopped(fragile, binary):
+def test_an_instance_moves_with_its_state_when_its_node_is_stopped(fragile):
     yr.init()
     instance = made(value=5, memory=2000, recover_retry_times=1)
     yr.get(instance.add.invoke())
     node = home_of(instance)
-    subprocess.run([binary, "stop", "--log-dir-prefix", fragile.prefixes[node]], check=True, capture_output=True)
+    fragile.nodes[node].stop()
     assert yr.get(instance.add.invoke(), timeout=30) == 7
     assert home_of(instance) != node
     die(instance)  # that its node was left was no failure of its own
@@ -170,7 +169,7 @@ def test_an_instance_moves_with_its_state_when_its_node_is_stopped(fragile, bina
 
 @pytest.mark.long
 def test_saved_state_outlives_the_node_of_an_instance_and_that_of_its_driver(fragile, monkeypatch):
-    monkeypatch.setenv("YR_MASTER_INFO_PATH", str(fragile.info(1)))
+    monkeypatch.setenv("YR_MASTER_INFO_PATH", fragile.nodes[1].master_info)
     yr.init()
     detached = made(value=10, name="detached", custom_extensions={"lifecycle": "detached"})
     yr.get(detached.add.invoke())
@@ -178,12 +177,12 @@ def test_saved_state_outlives_the_node_of_an_instance_and_that_of_its_driver(fra
     assert home_of(detached) == 1
     yr.finalize()
 
-    monkeypatch.setenv("YR_MASTER_INFO_PATH", str(fragile.info(0)))
+    monkeypatch.setenv("YR_MASTER_INFO_PATH", fragile.nodes[0].master_info)
     yr.init()
     own = next(instance for instance in (made(memory=2000) for _ in range(50)) if home_of(instance) == 1)
     yr.get(own.add.invoke(100))
     yr.get(own.save.invoke())
-    fragile.power_off(1)
+    fragile.nodes[1].power_off()
     assert yr.get(own.add.invoke(), timeout=30) == 101
     again = yr.get_instance("detached", timeout=30)
     assert yr.get(again.add.invoke(), timeout=30) == 12

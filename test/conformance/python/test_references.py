@@ -4,35 +4,22 @@ from __future__ import annotations
 
 import asyncio
 import json
-import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import yr
+from node import until
 
 pytestmark = pytest.mark.usefixtures("driver")
 
 LARGE = 200_000  # bytes: the value lies in shared memory
 
 
-def wait_until(what, condition):
-    end = time.monotonic() + 60
-    while not condition():
-        assert time.monotonic() < end, f"not within 60 s: {what}"
-
-
 @pytest.fixture
-def listed(binary, cluster):
+def listed(cluster):
     """What `yr list` says of all nodes."""
-
-    def ask(kind):
-        command = [binary, "list", kind, "--log-dir-prefix", cluster.prefixes[0], "-o", "json"]
-        answer = subprocess.run(command, capture_output=True, text=True, timeout=30)
-        assert answer.returncode == 0, answer.stderr
-        return json.loads(answer.stdout)
-
-    return ask
+    return lambda kind: json.loads(cluster.nodes[0].yr("list", kind, "-o", "json"))
 
 
 @yr.instance
@@ -68,7 +55,7 @@ def test_a_cancelled_call_takes_with_it_what_it_called(listed):
     yr.cancel(ref, allow_recursive=True)
     with pytest.raises(RuntimeError, match="the obj has been cancelled"):
         yr.get(ref)
-    wait_until("no call is left", lambda: not [c for c in listed("calls") if "sleeper" in json.dumps(c)])
+    until(lambda: not [c for c in listed("calls") if "sleeper" in json.dumps(c)])
 
 
 def test_the_outermost_error_tells_that_an_inner_call_was_cancelled():
@@ -119,7 +106,7 @@ def test_objects_end_with_their_last_reference(listed):
     assert yr.get([keeper.open.invoke() for keeper in keepers]) == [LARGE] * 3
     assert len(listed("objects")) >= 3 * 4  # only the keepers refer to them now, and each to the next
     yr.get([keeper.drop.invoke() for keeper in keepers])
-    wait_until("they are gone", lambda: listed("objects") == [])
+    until(lambda: listed("objects") == [])
 
 
 def test_references_inside_items_end_with_them(listed):
@@ -134,4 +121,4 @@ def test_references_inside_items_end_with_them(listed):
 
     with ThreadPoolExecutor(4) as threads:
         list(threads.map(read_and_forget, range(4)))
-    wait_until("they are gone", lambda: listed("objects") == [])
+    until(lambda: listed("objects") == [])

@@ -17,8 +17,8 @@ def another_machine(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def connect(kind: Any, cluster: Any, node: int = 0, **options: Any) -> Any:
-    host, _, port = cluster.nodes[node]["server_address"].rpartition(":")
-    client = kind(host, int(port), **{"token": (cluster.prefixes[0] / "data" / "token").read_text().strip(), **options})
+    host, _, port = cluster.nodes[node].server_address.rpartition(":")
+    client = kind(host, int(port), **{"token": cluster.nodes[0].token, **options})
     client.init()
     return client
 
@@ -51,7 +51,7 @@ def test_keys_objects_and_streams(cluster: Any) -> None:
 def test_a_client_continues_on_another_node(fragile: Any) -> None:
     client = connect(KVClient, fragile, 2, enable_cross_node_connection=True)
     client.set("kept", "value", WriteMode.WRITE_THROUGH_L2_CACHE)
-    fragile.power_off(2)
+    fragile.nodes[2].power_off()
     deadline = time.monotonic() + 60
     while True:
         try:

@@ -62,7 +62,7 @@ def test_projects_classes_topics_and_keys_are_per_tenant(
     config: yr.Config, cluster: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for node, tenant in enumerate(["shop", "lab", "default"]):
-        monkeypatch.setenv("YR_MASTER_INFO_PATH", str(cluster.info(-node % len(cluster.nodes))))
+        monkeypatch.setenv("YR_MASTER_INFO_PATH", cluster.nodes[-node % len(cluster.nodes)].master_info)
         yr.init(dataclasses.replace(config, tenant_id=tenant))
         use_common_names(tenant)
         yr.finalize()

@@ -12,7 +12,7 @@ from yr.datasystem import KVClient, ObjectClient
 @pytest.fixture(scope="module")
 def address(cluster):
     """Host and port of the node."""
-    host, port = cluster["server_address"].split(":")
+    host, port = cluster.server_address.split(":")
     return host, int(port)
 
 
@@ -51,18 +51,3 @@ _numbers = itertools.count()
 def name():
     """Return a function that gives a key which no other test has."""
     return lambda: f"key-{os.getpid()}-{next(_numbers)}"
-
-
-def _until(condition, seconds=60.0):
-    """Wait until ``condition()`` holds."""
-    import time
-
-    end = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < end, f"this did not become true within {seconds} s: {condition}"
-        time.sleep(0.01)
-
-
-@pytest.fixture
-def until():
-    return _until

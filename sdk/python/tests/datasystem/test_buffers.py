@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 import gc
-import json
-import os
 import pickle
-import subprocess
 import threading
 import time
 
 import pytest
+from node import TEMPORARY, Node
 from yr._core import shm
 from yr.datasystem import KVClient, ObjectClient
 from yr.datasystem.util import Context
@@ -120,14 +118,11 @@ def test_a_buffer_that_is_given_up_costs_no_memory(client, name):
 
 
 @pytest.fixture
-def little(binary, tmp_path):
+def little(tmp_path):
     """Host and port of a node with 64 MiB of shared memory."""
-    command = [binary, "start", "--master", "--temporary", "--owner-pid", str(os.getpid()), "-o", "json"]
-    command += ["--log-dir-prefix", tmp_path, "--shared_memory_num", "64"]
-    started = json.loads(subprocess.run(command, capture_output=True, text=True, timeout=30, check=True).stdout)
-    host, port = started["server_address"].split(":")
-    yield host, int(port)
-    subprocess.run([binary, "stop", "--log-dir-prefix", tmp_path], check=True, timeout=30, capture_output=True)
+    with Node(tmp_path).start(*TEMPORARY, "--shared_memory_num", "64") as node:
+        host, port = node.server_address.split(":")
+        yield host, int(port)
 
 
 class SteppingClock:

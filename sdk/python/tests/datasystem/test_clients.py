@@ -4,15 +4,14 @@ from __future__ import annotations
 
 import gc
 import os
-import signal
 import socket
 import subprocess
 import sys
 import threading
-from pathlib import Path
 
 import pytest
 import yr.datasystem
+from node import until
 from yr.datasystem import DsClient, KVClient, ObjectClient, WriteMode
 from yr.datasystem.lib import libds_client_py as ds
 
@@ -63,7 +62,7 @@ def test_the_address_may_come_from_the_environment(address, monkeypatch, name):
 
 
 def test_without_any_address_it_is_the_node_of_this_machine(cluster, monkeypatch, name):
-    monkeypatch.setenv("YR_MASTER_INFO_PATH", os.path.join(cluster["prefix"], "yr_current_master_info"))
+    monkeypatch.setenv("YR_MASTER_INFO_PATH", cluster.master_info)
     client = KVClient()
     client.init()
     client.set(name(), "x")
@@ -134,7 +133,7 @@ def test_threads_may_share_a_client(client, name):
     assert len(done) == 8
 
 
-def test_a_client_that_is_gone_leaves_no_thread_and_no_descriptor(connect, name, until):
+def test_a_client_that_is_gone_leaves_no_thread_and_no_descriptor(connect, name):
     def descriptors():
         return len(os.listdir("/proc/self/fd"))
 
@@ -163,20 +162,12 @@ def test_a_program_may_end_without_a_word(address):
     assert (done.returncode, done.stderr) == (0, "")
 
 
-def kill_daemon(cluster):
-    """End the node's daemon; its parent starts another."""
-    tasks = Path(f"/proc/{cluster['pid']}/task").iterdir()
-    children = [int(c) for task in tasks for c in (task / "children").read_text().split()]
-    [daemon] = [c for c in children if b"daemon" in Path(f"/proc/{c}/cmdline").read_bytes().split(b"\0")]
-    os.kill(daemon, signal.SIGKILL)
-
-
-def test_keys_buffers_and_clients_outlive_the_daemon(cluster, client, objects, name, until):
+def test_keys_buffers_and_clients_outlive_the_daemon(cluster, client, objects, name):
     small, large, value = name(), name(), bytes(range(256)) * 8192
     client.mset([small, large], ["x", value])
     [held] = client.get_read_only_buffers([large])
     objects.g_increase_ref([small])
-    kill_daemon(cluster)
+    cluster.crash()
     assert client.get([small, large], sub_timeout_ms=5000) == [b"x", value]
     client.set(small, "y")
     client.set(large, value[::-1])

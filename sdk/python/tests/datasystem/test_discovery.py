@@ -171,10 +171,10 @@ def test_a_client_talks_to_the_worker_that_was_chosen(discover, address, name):
 
 def test_any_node_knows_the_others(cluster, address, monkeypatch, name):
     options = CoordinatorServiceDiscoveryOptions()
-    options.service_address = cluster["server_address"]
+    options.service_address = cluster.server_address
     with pytest.raises(RuntimeError, match="set YR_TOKEN"):
         CoordinatorServiceDiscovery(options).init()
-    with open(f"{cluster['deploy']}/data/token") as file:
+    with open(cluster.data / "token") as file:
         monkeypatch.setenv("YR_TOKEN", file.read().strip())
     discovery = CoordinatorServiceDiscovery(options)
     discovery.init()

@@ -12,7 +12,7 @@ from yr.datasystem import KVClient
 
 @pytest.fixture
 def connected(cluster, monkeypatch):
-    monkeypatch.setenv("YR_MASTER_INFO_PATH", os.path.join(cluster["prefix"], "yr_current_master_info"))
+    monkeypatch.setenv("YR_MASTER_INFO_PATH", cluster.master_info)
     yield yr.init()
     yr.finalize()
 

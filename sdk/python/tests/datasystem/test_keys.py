@@ -6,6 +6,7 @@ import threading
 import time
 
 import pytest
+from node import until
 from yr.datasystem import KVClient, WriteMode
 from yr.datasystem.kv_client import ExistenceOpt, ReadParam
 
@@ -172,7 +173,7 @@ def test_a_key_ends_when_its_time_is_over(client, name):
         client.get_buffers([short])
 
 
-def test_expire_counts_from_now_and_names_what_does_not_exist(client, name, until):
+def test_expire_counts_from_now_and_names_what_does_not_exist(client, name):
     key, nowhere = name(), name()
     client.set(key, "x", ttl_second=100)
     assert client.expire([key, nowhere], 1) == [nowhere]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 
 import pytest
+from node import until
 from yr.datasystem import ConsistencyType, KVClient, ObjectClient
 
 SMALL, LARGE = 50, 5 << 20
@@ -153,7 +154,7 @@ def test_a_latch_waits_for_a_second_at_least(objects, name, seconds):
             latch(seconds)
 
 
-def test_latches_end_with_their_client(objects, connect, name, until):
+def test_latches_end_with_their_client(objects, connect, name):
     key = name()
     objects.put(key, bytes(1_000_000))
     [held] = connect(ObjectClient).get([key], 0)
@@ -175,7 +176,7 @@ def test_an_object_can_be_taken_back(objects, name):
 # ---- references
 
 
-def test_an_object_lives_as_long_as_a_client_refers_to_it(objects, connect, name, until):
+def test_an_object_lives_as_long_as_a_client_refers_to_it(objects, connect, name):
     key, other = name(), connect(ObjectClient)
     assert objects.g_increase_ref([key]) == []
     assert objects.g_increase_ref([key]) == []
@@ -190,7 +191,7 @@ def test_an_object_lives_as_long_as_a_client_refers_to_it(objects, connect, name
         other.get([key], 5)
 
 
-def test_references_end_with_their_client(objects, connect, name, until):
+def test_references_end_with_their_client(objects, connect, name):
     key, other = name(), connect(ObjectClient)
     other.g_increase_ref([key])
     other.put(key, b"x")

@@ -8,19 +8,18 @@ from pathlib import Path
 
 import pytest
 import yr
+from node import until
 from yr._core import keys
 from yr.datasystem import KVClient
-
-from .test_streams import daemon_of
 
 STALLED_REPLICA_SECONDS = 7.5  # then a primary continues without its replica
 
 
 @pytest.mark.long
 def test_a_read_waits_as_long_as_a_stalled_replica_may_take(cluster, monkeypatch):
-    monkeypatch.setenv("YR_MASTER_INFO_PATH", os.path.join(cluster["prefix"], "yr_current_master_info"))
+    monkeypatch.setenv("YR_MASTER_INFO_PATH", cluster.master_info)
     yr.init()
-    daemon = daemon_of(cluster)
+    daemon = cluster.daemon()
     resume = threading.Timer(STALLED_REPLICA_SECONDS, os.kill, (daemon, signal.SIGCONT))
     yr.kv_write("key", b"value")
     os.kill(daemon, signal.SIGSTOP)
@@ -33,7 +32,7 @@ def test_a_read_waits_as_long_as_a_stalled_replica_may_take(cluster, monkeypatch
 
 
 @pytest.mark.parametrize("change", ["set", "set large", "delete", "expire"])
-def test_a_change_that_timed_out_is_not_applied_later(cluster, connect, name, until, monkeypatch, change):
+def test_a_change_that_timed_out_is_not_applied_later(cluster, connect, name, monkeypatch, change):
     key, large = name(), bytes(100_000)
     client, impatient = connect(KVClient), connect(KVClient, req_timeout_ms=100)
     client.set(key, b"value")
@@ -44,7 +43,7 @@ def test_a_change_that_timed_out_is_not_applied_later(cluster, connect, name, un
         "delete": lambda: impatient.delete([key]),
         "expire": lambda: impatient.expire([key], 1),
     }
-    daemon = daemon_of(cluster)
+    daemon = cluster.daemon()
     os.kill(daemon, signal.SIGSTOP)
     try:
         threads = list(Path(f"/proc/{daemon}/task").glob("*/status"))

@@ -8,9 +8,9 @@ import subprocess
 import sys
 import threading
 import time
-from pathlib import Path
 
 import pytest
+from node import until
 from yr.datasystem import ObjectClient, StreamClient, SubconfigType
 
 STREAM = SubconfigType.STREAM.value
@@ -214,9 +214,9 @@ time.sleep(60)
 
 
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGTERM])
-def test_a_process_that_dies_closes_its_endpoints_and_no_others(client, cluster, name, until, how):
+def test_a_process_that_dies_closes_its_endpoints_and_no_others(client, cluster, name, how):
     mine = client.subscribe(name, "mine", STREAM)
-    address = cluster["server_address"].split(":")
+    address = cluster.server_address.split(":")
     process = subprocess.Popen([sys.executable, "-c", PRODUCER, *address, name], stdout=subprocess.PIPE, text=True)
     assert process.stdout.readline() == "ready\n"
     assert (client.query_global_producer_num(name), client.query_global_consumer_num(name)) == (1, 2)
@@ -232,7 +232,7 @@ def test_a_daemon_that_dies_is_told_to_both_ends_and_nothing_hangs(client, clust
     producer, consumer = client.create_producer(name), client.subscribe(name, "sub", STREAM)
     producer.send(b"x")
     assert len(consumer.receive(1, 1000)) == 1
-    threading.Timer(0.2, os.kill, (daemon_of(cluster), signal.SIGKILL)).start()
+    threading.Timer(0.2, os.kill, (cluster.daemon(), signal.SIGKILL)).start()
     with pytest.raises(RuntimeError, match=r"already closed|Worker crashed|RPC unavailable"):
         consumer.receive(1, 60_000)
     with pytest.raises(RuntimeError, match=r"already closed|Worker crashed|RPC unavailable"):
@@ -244,16 +244,9 @@ def test_a_daemon_that_dies_is_told_to_both_ends_and_nothing_hangs(client, clust
 
 def test_a_daemon_that_is_stopped_for_a_while_only_takes_longer(client, cluster, name):
     producer, consumer = client.create_producer(name), client.subscribe(name, "sub", STREAM)
-    os.kill(daemon_of(cluster), signal.SIGSTOP)
-    threading.Timer(0.3, os.kill, (daemon_of(cluster), signal.SIGCONT)).start()
+    os.kill(cluster.daemon(), signal.SIGSTOP)
+    threading.Timer(0.3, os.kill, (cluster.daemon(), signal.SIGCONT)).start()
     sent = [b"%d" % k for k in range(20_000)]
     for element in sent:
         producer.send(element, 10_000)
     assert taken(consumer.receive(len(sent), 10_000)) == sent
-
-
-def daemon_of(cluster):
-    """The daemon proper, which its parent starts again when it dies."""
-    tasks = Path(f"/proc/{cluster['pid']}/task").iterdir()
-    (pid,) = {int(pid) for task in tasks for pid in (task / "children").read_text().split()}
-    return pid

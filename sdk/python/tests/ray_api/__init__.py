@@ -19,13 +19,6 @@ errors = module("ray.exceptions")
 strategies = module("ray.util.scheduling_strategies")
 
 
-def until(condition):
-    deadline = time.monotonic() + 60
-    while not condition():
-        assert time.monotonic() < deadline, "the condition never became true"
-        time.sleep(0.01)
-
-
 @ray.remote(num_cpus=0)
 def gate(path, value=None):
     """Return the value once the path exists."""

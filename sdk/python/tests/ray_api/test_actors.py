@@ -5,8 +5,9 @@ import threading
 import time
 
 import pytest
+from node import until
 
-from . import ON_RAY, call, errors, gate, module, ray, until
+from . import ON_RAY, call, errors, gate, module, ray
 
 pytestmark = pytest.mark.usefixtures("node")
 

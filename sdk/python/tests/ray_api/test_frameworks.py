@@ -6,8 +6,9 @@ import sys
 
 import pytest
 import yr
+from node import until
 
-from . import call, module, only_yr, ray, until
+from . import call, module, only_yr, ray
 
 pytestmark = only_yr
 

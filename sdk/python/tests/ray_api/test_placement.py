@@ -1,8 +1,9 @@
 import os
 
 import pytest
+from node import until
 
-from . import ON_RAY, call, errors, only_yr, ray, strategies, until
+from . import ON_RAY, call, errors, only_yr, ray, strategies
 
 pytestmark = pytest.mark.usefixtures("node")
 InGroup, OnNode = strategies.PlacementGroupSchedulingStrategy, strategies.NodeAffinitySchedulingStrategy

@@ -8,8 +8,9 @@ from pathlib import Path
 
 import pytest
 import yr
+from node import until
 
-from . import call, module, only_yr, ray, until
+from . import call, module, only_yr, ray
 
 pytestmark = only_yr
 LIBRARY = """

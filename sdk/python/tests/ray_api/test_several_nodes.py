@@ -1,6 +1,7 @@
 import pytest
+from node import until
 
-from . import call, gate, module, only_yr, ray, strategies, until
+from . import call, gate, module, only_yr, ray, strategies
 
 pytestmark = only_yr
 

@@ -7,8 +7,9 @@ import time
 
 import numpy
 import pytest
+from node import until
 
-from . import call, errors, gate, only_yr, ray, until
+from . import call, errors, gate, only_yr, ray
 
 pytestmark = pytest.mark.usefixtures("node")
 VALUES = [None, b"", b"x", b"y" * 200_000, {"a": (1, 2.0)}, "text", False]

@@ -16,6 +16,7 @@ from pathlib import Path
 
 import pytest
 import yr
+from node import TEMPORARY, Node, until
 
 DONE = ["atexit", "destructor", "finalizer", "log", "thread"]
 
@@ -83,13 +84,6 @@ def stay(place):
     with tempfile.TemporaryDirectory(dir=place):
         (Path(place) / "stays").touch()
         time.sleep(600)
-
-
-def until(condition, seconds=60):
-    end = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < end, f"not within {seconds} s"
-        time.sleep(0.005)
 
 
 def all_is_done(place):
@@ -165,29 +159,22 @@ sys.stdin.read()
 
 
 @pytest.mark.parametrize("how", ["idle", "killed", "stopped"])
-def test_a_worker_of_another_program(binary, place, how, tmp_path_factory, monkeypatch):
+def test_a_worker_of_another_program(place, how, tmp_path_factory):
     """Its worker was idle for long, it was killed, or its node is stopped."""
-    for variable in [v for v in os.environ if v.startswith("YR_")]:
-        monkeypatch.delenv(variable)
-    prefix = tmp_path_factory.mktemp("yr")
-    command = [binary, "start", "--master", "--temporary", "--owner-pid", str(os.getpid()), "--log-dir-prefix", prefix]
-    subprocess.run(command, check=True, timeout=30, capture_output=True)
-    monkeypatch.setenv("YR_MASTER_INFO_PATH", str(prefix / "yr_current_master_info"))
-    stop = [binary, "stop", "--log-dir-prefix", prefix]
-    program = PROGRAM.format(tests=os.path.dirname(__file__), idle=how == "idle", place=place)
-    driver = subprocess.Popen([sys.executable, "-c", program], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-    try:
-        assert driver.stdout.readline() == b"ready\n"
-        if how == "killed":
+    command = [sys.executable, "-c", PROGRAM.format(tests=os.path.dirname(__file__), idle=how == "idle", place=place)]
+    with Node(tmp_path_factory.mktemp("yr")).start(*TEMPORARY) as node:
+        driver = subprocess.Popen(command, env=node.env, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        try:
+            assert driver.stdout.readline() == b"ready\n"
+            if how == "killed":
+                driver.kill()
+            if how == "stopped":
+                node.stop()
+                assert all_is_done(place)
+            until(lambda: all_is_done(place))
+        finally:
             driver.kill()
-        if how == "stopped":
-            subprocess.run(stop, check=True, timeout=30, capture_output=True)
-            assert all_is_done(place)
-        until(lambda: all_is_done(place))
-    finally:
-        driver.kill()
-        driver.communicate()
-        subprocess.run(stop, timeout=30, capture_output=True)
+            driver.communicate()
 
 
 @yr.instance
@@ -200,18 +187,9 @@ class Saver:
         (self.place / "saved").write_bytes(yr.kv_read("saved"))
 
 
-def test_a_shutdown_hook_can_use_shared_memory_while_its_node_stops(binary, place, tmp_path_factory, monkeypatch):
-    for variable in [v for v in os.environ if v.startswith("YR_")]:
-        monkeypatch.delenv(variable)
-    prefix = tmp_path_factory.mktemp("yr")
-    start = [binary, "start", "--master", "--temporary", "--owner-pid", str(os.getpid()), "--log-dir-prefix", prefix]
-    subprocess.run([*start, "-s", 'values.host_ip="127.0.0.1"'], check=True, timeout=30, capture_output=True)
-    monkeypatch.setenv("YR_MASTER_INFO_PATH", str(prefix / "yr_current_master_info"))
-    try:
-        yr.init()
+def test_a_shutdown_hook_can_use_shared_memory_while_its_node_stops(place, tmp_path_factory):
+    with Node(tmp_path_factory.mktemp("yr")).start(*TEMPORARY) as node, node.driver():
         saver = Saver.invoke()
         yr.get(saver.prepare.invoke(place))
-    finally:
-        subprocess.run([binary, "stop", "--log-dir-prefix", prefix], check=True, timeout=60, capture_output=True)
-        yr.finalize()
+        node.stop()
     assert (Path(place) / "saved").read_bytes() == b"x" * 1_000_000

@@ -7,18 +7,11 @@ import os
 import subprocess
 import sys
 import threading
-import time
 
 import pytest
 import yr
+from node import until
 from yr.futures import Executor
-
-
-def until(condition):
-    end = time.monotonic() + 60
-    while not condition():
-        assert time.monotonic() < end
-        time.sleep(0.01)
 
 
 def stay(folder, name):

@@ -1,14 +1,14 @@
 """Handles and waiting work when the daemon crashes, or a node joins."""
 
-import subprocess
 import sys
 import time
 
 import cloudpickle
 import pytest
 import yr
+from node import Node
 
-from .test_spill import TIMEOUT, kill_daemon, node  # noqa: F401 (a fixture)
+from .test_spill import TIMEOUT, node  # noqa: F401 (a fixture)
 
 cloudpickle.register_pickle_by_value(sys.modules[__name__])  # Otherwise each worker would import pytest.
 
@@ -40,7 +40,7 @@ def test_handles_are_still_counted_after_a_crash_of_the_daemon(node):  # noqa: F
     holder = cell(handle, end_with_handles=True, recover_retry_times=1)
     assert read(holder) == handle
     maker.terminate(is_sync=True)
-    kill_daemon(started["pid"])
+    started.crash()
     assert [yr.get(yr.invoke(read).invoke(handle), TIMEOUT), read(yr.get(stored)[0]), read(alias)] == [1, 2, 3]
     yr.kill_instance(holder, restart=True)
     assert read(read(holder)) == 1
@@ -51,7 +51,7 @@ def test_handles_are_still_counted_after_a_crash_of_the_daemon(node):  # noqa: F
         time.sleep(0.01)
 
 
-def test_work_waits_for_a_node_that_joins_later(node, binary, tmp_path):  # noqa: F811
+def test_work_waits_for_a_node_that_joins_later(node, tmp_path):  # noqa: F811
     started = node()
     rare = {"custom_resources": {"rare": 1}, "schedule_timeout_ms": -1}
     handle = cell(1, name="rare", wait_for_node=True, **rare)
@@ -60,21 +60,8 @@ def test_work_waits_for_a_node_that_joins_later(node, binary, tmp_path):  # noqa
         read(cell(**rare))
     reader = cell()
     yr.get(reader.run.invoke(lambda self, h: setattr(self, "call", h.run.invoke(lambda c: c.content)), handle), TIMEOUT)
-    kill_daemon(started["pid"])  # The instance has no process, but another process has called it.
+    started.crash()  # The instance has no process, but another process has called it.
     assert read(reader) is None
 
-    second = ["--log-dir-prefix", tmp_path / "second"]
-    join = [
-        "--join",
-        started["master_address"],
-        "--token",
-        (tmp_path / "data/token").read_text().strip(),
-        "--resource",
-        "rare=2",
-    ]
-    values = ['host_ip="127.0.0.1"', "function_proxy.grpc_listen_port=0", "shared_memory_num=64", "cpu_num=2000"]
-    try:
-        subprocess.run([binary, "start", *second, *join, *(f"-svalues.{v}" for v in values)], check=True, timeout=60)
+    with Node(tmp_path / "second").start("--resource=rare=2", "--shared-memory=64", cpu=2000, join=started):
         assert yr.get([reader.run.invoke(lambda self: yr.get(self.call)), call], TIMEOUT) == [1, 2]
-    finally:
-        subprocess.run([binary, "stop", "--no-handover", *second], check=False, timeout=60)

@@ -35,7 +35,7 @@ class Program:
 
     def __init__(self, cluster):
         self.counter = Counter.invoke()
-        host, port = cluster["server_address"].split(":")
+        host, port = cluster.server_address.split(":")
         self.client = KVClient(host, int(port))
         self.client.init()
         self.last = yr.get(self.counter.add.invoke())

@@ -34,7 +34,7 @@ def get(refs):
 
 
 def test_ten_rounds_with_one_config_and_one_function(cluster):
-    conf = yr.Config(server_address=cluster["server_address"], in_cluster=True, ds_address=cluster["server_address"])
+    conf = yr.Config(server_address=cluster.server_address, in_cluster=True, ds_address=cluster.server_address)
     jobs = set()
     for n in range(10):
         jobs.add(yr.init(conf).job_id)
@@ -45,7 +45,7 @@ def test_ten_rounds_with_one_config_and_one_function(cluster):
 
 
 def test_an_address_alone_is_enough(cluster):
-    info = yr.init(yr.Config(server_address=cluster["server_address"], job_id="job-0000abcd"))
+    info = yr.init(yr.Config(server_address=cluster.server_address, job_id="job-0000abcd"))
     try:
         assert info.job_id == "job-0000abcd"
         assert get(square.invoke(3)) == 9
@@ -55,12 +55,12 @@ def test_an_address_alone_is_enough(cluster):
 
 def test_a_wrong_token_is_refused(cluster):
     with pytest.raises(yr.YRValueError, match=r"^failed to init, code: 1014, .*token"):
-        yr.init(yr.Config(server_address=cluster["server_address"], auth_token="wrong", enable_tls=False))
+        yr.init(yr.Config(server_address=cluster.server_address, auth_token="wrong", enable_tls=False))
     assert not yr.is_initialized()
 
 
 def test_one_job_id_for_several_rounds(cluster):
-    conf = yr.Config(server_address=cluster["server_address"], job_id="job-00000007")
+    conf = yr.Config(server_address=cluster.server_address, job_id="job-00000007")
     for n in range(3):
         assert yr.init(conf).job_id == "job-00000007"
         assert get(square.invoke(n)) == n * n
@@ -75,7 +75,7 @@ def test_ctrl_c_interrupts_get(connected, tmp_path):
 
 
 def test_an_idle_worker_is_released(cluster):
-    yr.init(yr.Config(server_address=cluster["server_address"], recycle_time=1))
+    yr.init(yr.Config(server_address=cluster.server_address, recycle_time=1))
     try:
         which = yr.invoke(lambda: os.environ["INSTANCE_ID"])
         first = get(which.invoke())

@@ -24,18 +24,18 @@ def run(tmp_path):
 
 @pytest.fixture
 def token(run, binary, cluster):
-    return run(binary, "token", "create", "--tenant=shop", "--role=developer", "--log-dir-prefix", cluster["prefix"])
+    return run(binary, "token", "create", "--tenant=shop", "--role=developer", "--log-dir-prefix", cluster.prefix)
 
 
 @pytest.mark.parametrize(("scheme", "name"), [("", "YR_TOKEN"), ("http://", "YR_TOKEN"), ("http://", "YR_JWT_TOKEN")])
 def test_variables(run, binary, cluster, token, scheme, name):
-    variables = {"YR_SERVER_ADDRESS": scheme + cluster["server_address"], name: token, "YR_IN_CLUSTER": "false"}
+    variables = {"YR_SERVER_ADDRESS": scheme + cluster.server_address, name: token, "YR_IN_CLUSTER": "false"}
     assert "developer of tenant shop" in run(binary, "token", "whoami", **variables)
     assert run(sys.executable, "-c", PROGRAM, **variables) == "shop"
 
 
 def test_a_saved_login(run, binary, cluster, token, tmp_path):
-    saved, address = tmp_path / "yr/login.json", cluster["server_address"]
+    saved, address = tmp_path / "yr/login.json", cluster.server_address
     assert "needs a token" in run(binary, "login", address, fails=True)
     run(binary, "login", address, "--token", "wrong", fails=True)
     assert not saved.exists()
@@ -50,9 +50,9 @@ def test_a_saved_login(run, binary, cluster, token, tmp_path):
     assert run(sys.executable, "-c", read) == "[b'red']"
 
     # Whatever names a node takes precedence, and does not get the saved token.
-    assert "administrator" in run(binary, "token", "whoami", "--log-dir-prefix", cluster["prefix"])
+    assert "administrator" in run(binary, "token", "whoami", "--log-dir-prefix", cluster.prefix)
     assert "token" in run(binary, "list", "services", "--address", address, fails=True)
-    info = os.path.join(cluster["prefix"], "yr_current_master_info")
+    info = cluster.master_info
     assert run(sys.executable, "-c", PROGRAM, YR_MASTER_INFO_PATH=info) == "default"
 
     saved.write_text("{")

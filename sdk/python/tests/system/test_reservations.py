@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-import json
 import os
-import subprocess
 import sys
 import threading
 import time
 
 import pytest
 import yr
+from node import TEMPORARY, Node
 
 
 def sees(*names, **options):
@@ -79,16 +78,14 @@ def test_who_asks_for_a_gpu_is_told_how_nodes_find_theirs():
         sees(custom_resources={"GPU/.+/count": 1})
 
 
-def test_cards_are_shared_and_named_as_cuda_names_them(binary, tmp_path, monkeypatch):
+def test_cards_are_shared_and_named_as_cuda_names_them(tmp_path):
     tool = tmp_path / "nvidia-smi"
     tool.write_text("#!/bin/sh\nprintf 'T4, 0, GPU-a\\nA100, 1, GPU-b\\nA100, 2, GPU-c\\n'")
     tool.chmod(0o755)
-    env = {**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}", "CUDA_VISIBLE_DEVICES": "GPU-c,GPU-b"}
-    command = [binary, "start", "--master", "--temporary", "--owner-pid", str(os.getpid()), "-o", "json"]
-    command += ["--log-dir-prefix", tmp_path, "-s", "function_agent.args.gpu_collection_enable=true"]
-    started = json.loads(subprocess.run(command, env=env, capture_output=True, timeout=30, check=True).stdout)
+    node = Node(tmp_path, PATH=f"{tmp_path}:{os.environ['PATH']}", CUDA_VISIBLE_DEVICES="GPU-c,GPU-b")
+    node.start(*TEMPORARY, "-s", "function_agent.args.gpu_collection_enable=true")
     try:
-        yr.init(yr.Config(server_address=started["server_address"], num_cpus=0))
+        yr.init(yr.Config(server_address=node.server_address, num_cpus=0))
         names = ("CUDA_VISIBLE_DEVICES", "GPU-DEVICE-IDS", "CUDA_DEVICE_ORDER")
         halves = [sees(*names, cpu=0, memory=0, custom_resources={"GPU/.+/count": 0.5}) for _ in range(3)]
         assert [seen for seen, _ in halves] == [[card, card, "PCI_BUS_ID"] for card in "112"]
@@ -97,4 +94,4 @@ def test_cards_are_shared_and_named_as_cuda_names_them(binary, tmp_path, monkeyp
         assert sees(names[0], custom_resources={"GPU/.+/count": 0.5}, **inside)[0] == ["2"]
     finally:
         yr.finalize()
-        subprocess.run([binary, "stop", "--log-dir-prefix", tmp_path], check=True, timeout=30, capture_output=True)
+        node.stop()

@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import yr
 from yr._core.current import current
 
-from .test_spill import TIMEOUT, kill_daemon, node  # noqa: F401 (a fixture)
+from .test_spill import TIMEOUT, node  # noqa: F401 (a fixture)
 
 
 @yr.invoke(invoke_options=yr.InvokeOptions(retry_times=10, max_instances=1))
@@ -36,7 +36,7 @@ def test_frames_of_other_threads_do_not_end_a_resuming_session(node):  # noqa: F
             for _ in range(2):
                 assert yr.get(double.invoke(1), TIMEOUT) == 2
                 before = session.welcome
-                kill_daemon(started["pid"])
+                started.crash()
                 while session.welcome is before and not session.dead:
                     time.sleep(0.01)
             assert yr.get(double.invoke(held[-1]), TIMEOUT) == 9998

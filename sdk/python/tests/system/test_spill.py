@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
+import contextlib
 import gc
-import json
-import os
-import signal
 import subprocess
 import threading
 from pathlib import Path
 
 import pytest
 import yr
+from node import Node
 from yr.exception import YRRuntimeError
 
 np = pytest.importorskip("numpy")
@@ -44,38 +43,19 @@ class Keeper:
 
 
 @pytest.fixture
-def node(binary, tmp_path, monkeypatch):
+def node(tmp_path):
     """A function that starts a node with little memory and a disk, and connects to it."""
-    started = []
 
     def start(*settings, spill=("values.ds_worker.spill=true",)):
-        command = [binary, "start", "--master", "-o", "json", "-s", "values.function_master.global_scheduler_port=0"]
-        command += ["-s", "values.function_proxy.grpc_listen_port=0"]
-        command += ["--log-dir-prefix", tmp_path, "--cpu_num", "16000", "--memory_num", "32000"]
-        command += ["-s", 'values.host_ip="127.0.0.1"']
-        for setting in (f"values.shared_memory_num={MEMORY}", *spill, *settings):
-            command += ["-s", setting]
-        done = subprocess.run(command, capture_output=True, text=True, timeout=30)
-        assert done.returncode == 0, done.stderr
-        started.append(json.loads(done.stdout))
-        for variable in [v for v in os.environ if v.startswith("YR_")]:
-            monkeypatch.delenv(variable)
-        monkeypatch.setenv("YR_MASTER_INFO_PATH", os.path.join(tmp_path, "yr_current_master_info"))
-        yr.init()
-        return started[0]
+        options = [f"-s{setting}" for setting in (f"values.shared_memory_num={MEMORY}", *spill, *settings)]
+        connection.enter_context(own.start(*options, memory=32000).driver())
+        return own
 
-    yield start
-    yr.finalize()
-    left = spilled(tmp_path)
-    subprocess.run([binary, "stop", "--log-dir-prefix", tmp_path], check=True, timeout=30, capture_output=True)
-    assert started
+    with Node(tmp_path) as own:
+        with contextlib.ExitStack() as connection:
+            yield start
+        left = spilled(tmp_path)
     assert [f for f in left if f.exists()] == [], "a program that has ended leaves nothing on disk"
-
-
-def kill_daemon(supervisor):
-    children = [c for t in Path(f"/proc/{supervisor}/task").iterdir() for c in (t / "children").read_text().split()]
-    [daemon] = [c for c in children if b"daemon" in Path(f"/proc/{c}/cmdline").read_bytes().split(b"\0")]
-    os.kill(int(daemon), signal.SIGKILL)
 
 
 def spilled(directory):
@@ -202,13 +182,13 @@ def test_a_damaged_file_loses_its_object_alone(node, tmp_path):
 
 @pytest.mark.long
 def test_a_daemon_that_is_killed_finds_them_again(node):
-    pid = node()["pid"]
+    started = node()
     refs = put(2 * MEMORY)
     inner = put(8, 500)
     boxes = [yr.put({"ref": ref, "pad": array(0)}) for ref in inner]
     del inner
     more = put(MEMORY, 1000)
-    kill_daemon(pid)
+    started.crash()
     check(refs)
     for k, box in enumerate(boxes, 500):
         assert (yr.get(yr.get(box, TIMEOUT)["ref"], TIMEOUT) == k).all()
@@ -224,7 +204,7 @@ def test_a_few_objects_in_use_do_not_hold_their_whole_slabs(node, restart):
             views[k] = yr.get(ref, TIMEOUT)
     large = yr.put(np.full(MEMORY // 2 * ITEMS, 7))
     if restart:
-        kill_daemon(started["pid"])
+        started.crash()
     assert yr.get(total.invoke(large), TIMEOUT) == 7 * MEMORY // 2 * ITEMS
     more = [yr.put(np.full(ITEMS // 8, -k)) for k in range(5 * MEMORY)]
     assert all((view == k).all() for k, view in views.items())

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 import os
-import subprocess
 import threading
 import time
 
 import pytest
 import yr
+from node import Node
 from yr.stream import SubscriptionType
 
-from .test_spill import kill_daemon, node  # noqa: F401 (a fixture)
+from .test_spill import node  # noqa: F401 (a fixture)
 
 DURABLE = {"durable": "true"}
 
@@ -91,26 +91,13 @@ def test_the_default_type_shows_its_siblings():
     assert yr.SubscriptionConfig.subscriptionType.ROUND_ROBIN is SubscriptionType.ROUND_ROBIN
 
 
-def test_a_durable_stream_outlives_the_node_and_says_what_its_disk_lost(binary, tmp_path, monkeypatch):
-    monkeypatch.setenv("YR_MASTER_INFO_PATH", str(tmp_path / "yr_current_master_info"))
-    command = [binary, "start", "--master", "--log-dir-prefix", tmp_path, "--memory_num", "4096"]
-    command += ["-s", f'values.data_dir="{tmp_path}/data"', "-s", 'values.host_ip="127.0.0.1"']
-
-    def start():
-        subprocess.run(command, capture_output=True, check=True, timeout=30)
-
-    def stop():
-        yr.finalize()
-        subprocess.run([binary, "stop", "--log-dir-prefix", tmp_path], check=True, timeout=30, capture_output=True)
-
-    start()
-    yr.init()
-    producer, consumer = opened("orders", extend_config=DURABLE)
-    for element in (b"read", b"kept", b"damaged", b"behind"):
-        producer.send(element)
-        producer.flush()
-    consumer.ack(consumer.receive(1000, 1)[0].id)
-    stop()
+def test_a_durable_stream_outlives_the_node_and_says_what_its_disk_lost(tmp_path):
+    with Node(tmp_path).start() as own, own.driver():
+        producer, consumer = opened("orders", extend_config=DURABLE)
+        for element in (b"read", b"kept", b"damaged", b"behind"):
+            producer.send(element)
+            producer.flush()
+        consumer.ack(consumer.receive(1000, 1)[0].id)
 
     for directory, _, files in os.walk(tmp_path / "data" / "streams"):
         for name in files:
@@ -119,16 +106,14 @@ def test_a_durable_stream_outlives_the_node_and_says_what_its_disk_lost(binary, 
                 file.seek(0)
                 file.write(data.replace(b"damaged", b"damagee"))
 
-    start()
-    yr.init()
-    producer, consumer = opened("orders", extend_config=DURABLE)
-    (element,) = consumer.receive(1000, 3)
-    assert (element.data, element.id) == (b"kept", 2)
-    with pytest.raises(yr.YRRuntimeError, match="elements 3 to 3 are lost"):
-        consumer.receive(1000, 1)
-    producer.send(b"new")
-    assert [(e.data, e.id) for e in consumer.receive(1000, 2)] == [(b"behind", 4), (b"new", 5)]
-    stop()
+    with Node(tmp_path).start() as own, own.driver():
+        producer, consumer = opened("orders", extend_config=DURABLE)
+        (element,) = consumer.receive(1000, 3)
+        assert (element.data, element.id) == (b"kept", 2)
+        with pytest.raises(yr.YRRuntimeError, match="elements 3 to 3 are lost"):
+            consumer.receive(1000, 1)
+        producer.send(b"new")
+        assert [(e.data, e.id) for e in consumer.receive(1000, 2)] == [(b"behind", 4), (b"new", 5)]
 
 
 def test_closing_a_consumer_that_has_failed_keeps_its_durable_subscription(node):  # noqa: F811
@@ -136,7 +121,7 @@ def test_closing_a_consumer_that_has_failed_keeps_its_durable_subscription(node)
     producer, consumer = opened("orders", extend_config=DURABLE)
     producer.send(b"unread")
     producer.flush()
-    kill_daemon(started["pid"])
+    started.crash()
     with pytest.raises(yr.YRRuntimeError, match="code: 423009"):
         consumer.receive(30_000, 2)
     consumer.close()

@@ -32,7 +32,7 @@ def ones(size):
 
 @pytest.fixture
 def client(cluster):
-    host, port = cluster["server_address"].split(":")
+    host, port = cluster.server_address.split(":")
     made = KVClient(host, int(port))
     made.init()
     return made

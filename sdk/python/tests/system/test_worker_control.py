@@ -33,9 +33,9 @@ def test_a_setup_function_that_is_missing(connected):
 
 def test_start_args_do_not_change_a_running_cluster(cluster):
     with pytest.warns(RuntimeWarning, match="--resource=ssd=5` has no effect"):
-        yr.init(yr.Config(server_address=cluster["server_address"], start_args=["--resource=ssd=5"]))
+        yr.init(yr.Config(server_address=cluster.server_address, start_args=["--resource=ssd=5"]))
     try:
         (node,) = yr.nodes()
-        assert (f"{node.host}:{node.port}", node.master, node.capacity["ssd"]) == (cluster["server_address"], True, 1)
+        assert (f"{node.host}:{node.port}", node.master, node.capacity["ssd"]) == (cluster.server_address, True, 1)
     finally:
         yr.finalize()

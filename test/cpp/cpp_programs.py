@@ -1,0 +1,46 @@
+"""Builds and runs the C++ programs of these tests."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+from pathlib import Path
+from subprocess import PIPE, STDOUT
+
+from node import ROOT, TIMEOUT, Node, run
+
+HERE = Path(__file__).resolve().parent
+SANITIZE = os.environ.get("YR_CPP_SANITIZE", "")  # what to pass to -fsanitize=
+OUT = ROOT / "build" / SANITIZE.partition(",")[0]
+SDK = OUT / "cpp" / "sdk"
+BUILD = OUT / "cpp-tests"
+
+
+def urn(name: str) -> str:
+    return f"sn:cn:yrk:default:function:0-test-{name}:$latest"
+
+
+def cmake(source: Path, build: Path, *options: str, target: str = "all") -> Path:
+    if not (build / "build.ninja").exists():
+        cache = ["-DCMAKE_CXX_COMPILER_LAUNCHER=ccache"] if shutil.which("ccache") else []
+        flags = [f"-DCMAKE_CXX_FLAGS=-fsanitize={SANITIZE} -fno-sanitize-recover=all -g1"] if SANITIZE else []
+        run("cmake", "-S", source, "-B", build, "-G", "Ninja", *cache, *flags, *options)
+    env = {**os.environ, "CCACHE_BASEDIR": str(ROOT)}
+    run("cmake", "--build", build, "--target", target, "-j", str(os.cpu_count()), timeout=None, env=env)
+    return build
+
+
+def start_case(node: Node, name: str, cwd: Path) -> subprocess.Popen:
+    """Starts one test of the driver."""
+    command, env = [BUILD / "driver", f"--gtest_filter={name}"], {**node.env, "YRFUNCID": urn("cpp")}
+    return subprocess.Popen(command, env=env, cwd=cwd, stdout=PIPE, stderr=STDOUT, errors="replace")
+
+
+def passes(test: subprocess.Popen) -> str:
+    try:
+        output = test.communicate(timeout=2 * TIMEOUT)[0]
+    finally:
+        test.kill()
+    assert test.returncode == 0 and "[  PASSED  ] 1 test" in output, f"status {test.returncode}\n{output}"
+    return output
