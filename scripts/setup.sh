@@ -23,6 +23,7 @@
 #   - with `scripts/setup.sh slurm`: the files of Debian's Slurm and MUNGE, into build/tools
 #   - with `scripts/setup.sh dashboard`: Debian's Node.js and npm; the packages of gateway/dashboard/web, into its node_modules
 #   - with `scripts/setup.sh browser`: Debian's headless Chromium; Playwright, into build/tools
+#   - with `scripts/setup.sh pyright`: Debian's Node.js and npm; pyright, into build/tools
 #   - with `scripts/setup.sh frameworks`: Gradio, Streamlit and the MCP SDK, into build/tools
 #   - with `scripts/setup.sh seaweedfs`: an S3 server, into build/tools
 #   - with `scripts/setup.sh ray`: Ray, and Modin, Daft and Prefect with their tests, into build/tools
@@ -68,6 +69,7 @@ gcc=8.5
 golangci_lint=v2.15.0
 nfpm=v2.48.0
 playwright=1.66.1
+pyright=1.1.414
 ray=2.61.0
 model=sentence-transformers/all-MiniLM-L6-v2
 sandbox_client=0.10.3
@@ -291,6 +293,15 @@ case ${1:-} in
       rm -rf "$tools/playwright"
       .venv/bin/python -m pip install -q --disable-pip-version-check --target "$tools/playwright" "playwright==$playwright"
       touch "$tools/playwright/$playwright"
+    fi
+    ;;
+  pyright)
+    need node:nodejs npm:npm
+    if [ ! -e "$tools/pyright/$pyright" ]; then
+      say "installing pyright into build/tools"
+      rm -rf "$tools/pyright"
+      npm install --global --prefix "$tools/pyright" --ignore-scripts --no-audit --no-fund --loglevel=error "pyright@$pyright"
+      touch "$tools/pyright/$pyright"
     fi
     ;;
   seaweedfs)

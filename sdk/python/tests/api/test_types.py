@@ -11,8 +11,10 @@ from pathlib import Path
 
 import pytest
 import yr
+from node import ROOT
 from yr.object_ref import ObjectRef
 
+PYRIGHT = ROOT / "build" / "tools" / "pyright" / "bin" / "pyright"
 PROGRAM = """\
 from collections.abc import Iterator
 from typing import Any, Literal, Optional
@@ -99,11 +101,16 @@ async def use(handle: Counter) -> None:
 
 @pytest.mark.parametrize("checker", ["mypy", "pyright"])
 def test_a_checker_reports_exactly_the_wrong_lines(checker, tmp_path):
-    pytest.importorskip(checker)
+    if checker == "mypy":
+        pytest.importorskip("mypy")
+        flags = ["--follow-imports=silent", "--no-site-packages", f"--cache-dir={os.devnull}"]
+        command = [sys.executable, "-m", "mypy", *flags, "program.py"]
+    elif PYRIGHT.exists():
+        command = [PYRIGHT, "--pythonpath", sys.executable, "program.py"]
+    else:
+        pytest.skip("pyright is not installed; type `scripts/setup.sh pyright`")
     (tmp_path / "program.py").write_text(PROGRAM)
     (tmp_path / "yr").symlink_to(Path(yr.__file__).parent)
-    flags = ["--follow-imports=silent", "--no-site-packages", f"--cache-dir={os.devnull}"] if checker == "mypy" else []
-    command = [sys.executable, "-m", checker, *flags, "program.py"]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True)
     reported = {int(line) for line in re.findall(r"program\.py:(\d+):(?:\d+ -)? error", done.stdout)}
     wrong = {number for number, line in enumerate(PROGRAM.splitlines(), 1) if line.endswith("# wrong")}
