@@ -1,4 +1,4 @@
-# Built against the SDK as a user's project is. conftest.py runs it.
+# Built against the SDK as a user's project is. test/Makefile runs it.
 cmake_minimum_required(VERSION 3.20)
 project(yr-cpp-tests CXX)
 set(CMAKE_CXX_STANDARD 17)
@@ -28,7 +28,8 @@ target_compile_definitions(old-abi PRIVATE _GLIBCXX_USE_CXX11_ABI=0)
 # The suite has these forms in C++17. Here they are only compiled, with MessagePack as users have it.
 foreach(standard 14 20)
   add_custom_command(OUTPUT forms${standard} DEPFILE forms${standard}.d
-    COMMAND ${CMAKE_CXX_COMPILER} -std=c++${standard} -Wall -Wextra -Werror -fsyntax-only -I${SDK}/include
+    COMMAND ${CMAKE_CXX_COMPILER_LAUNCHER} ${CMAKE_CXX_COMPILER}
+      -std=c++${standard} -Wall -Wextra -Werror -fsyntax-only -I${SDK}/include
       -MD -MF forms${standard}.d -MT forms${standard} ${PROJECT_SOURCE_DIR}/programs/standards.cpp
     COMMAND touch forms${standard})
 endforeach()

@@ -4,8 +4,8 @@ import contextlib
 import json
 
 import pytest
-from cpp_programs import BUILD, HERE, SANITIZE, SDK, cmake
-from node import ROOT, Node, run
+from cpp_programs import BUILD, HERE, SANITIZE, SDK
+from node import Node, build
 
 FUNCTIONS = {
     "cpp": {"runtime": "cpp11", "codePath": str(BUILD / "functions"), "environment": {"FROM_YAML": "yes"}},
@@ -18,11 +18,7 @@ FUNCTIONS = {
 @pytest.fixture(scope="session")
 def start_node(cpp_sdk, tmp_path_factory):
     """Gives a context manager for a node with 16 cores and two of `ssd`. Its arguments are those of `Node.start`."""
-    if SANITIZE:
-        cmake(ROOT / "sdk" / "cpp", SDK.parent, "-DCMAKE_BUILD_TYPE=None", target="runtime")
-    else:
-        run(ROOT / "scripts" / "cpp.sh", "build", timeout=None)
-    cmake(HERE, BUILD, f"-DSDK={SDK}")
+    build("cpp")
     services = tmp_path_factory.mktemp("cpp") / "services.yaml"
     services.write_text(json.dumps([{"service": "test", "kind": "yrlib", "functions": FUNCTIONS}]))
     common = ["--resource=ssd=2", "--shared-memory=512", "-sfunction_master.args.max_priority=10"]

@@ -1,14 +1,13 @@
-"""Builds and runs the C++ programs of these tests."""
+"""Runs the C++ programs that test/Makefile builds."""
 
 from __future__ import annotations
 
 import os
-import shutil
 import subprocess
 from pathlib import Path
 from subprocess import PIPE, STDOUT
 
-from node import ROOT, TIMEOUT, Node, run
+from node import ROOT, TIMEOUT, Node
 
 HERE = Path(__file__).resolve().parent
 SANITIZE = os.environ.get("YR_CPP_SANITIZE", "")  # what to pass to -fsanitize=
@@ -19,16 +18,6 @@ BUILD = OUT / "cpp-tests"
 
 def urn(name: str) -> str:
     return f"sn:cn:yrk:default:function:0-test-{name}:$latest"
-
-
-def cmake(source: Path, build: Path, *options: str, target: str = "all") -> Path:
-    if not (build / "build.ninja").exists():
-        cache = ["-DCMAKE_CXX_COMPILER_LAUNCHER=ccache"] if shutil.which("ccache") else []
-        flags = [f"-DCMAKE_CXX_FLAGS=-fsanitize={SANITIZE} -fno-sanitize-recover=all -g1"] if SANITIZE else []
-        run("cmake", "-S", source, "-B", build, "-G", "Ninja", *cache, *flags, *options)
-    env = {**os.environ, "CCACHE_BASEDIR": str(ROOT)}
-    run("cmake", "--build", build, "--target", target, "-j", str(os.cpu_count()), timeout=None, env=env)
-    return build
 
 
 def start_case(node: Node, name: str, cwd: Path) -> subprocess.Popen:

@@ -4,7 +4,7 @@ import json
 import sys
 
 from cpp_programs import BUILD, SDK
-from node import YR, run
+from node import YR, caching, run
 
 PYTHON_END = """
 import os, subprocess, sys, msgpack, yr
@@ -31,5 +31,6 @@ def test_python_and_cpp_share_keys_and_streams(node, tmp_path):
 def test_the_generated_project_runs(node, tmp_path):
     run(YR, "ds", "generate_cpp_template", "-o", tmp_path)
     address = json.loads(node.yr("nodes", "-o", "json"))[0]["address"]
-    output = run(tmp_path / "cpp_template" / "run.sh", address, env={**node.env, "CMAKE_PREFIX_PATH": str(SDK)})
+    env = {"CMAKE_PREFIX_PATH": str(SDK), **caching(tmp_path)}
+    output = node.run(tmp_path / "cpp_template" / "run.sh", address, env=env)
     assert "greeting = hello" in output

@@ -4,8 +4,8 @@ import os
 from pathlib import Path
 
 import pytest
-from cpp_programs import OUT, SDK, cmake
-from node import ROOT, YR, run
+from cpp_programs import OUT
+from node import YR, run
 
 OUTPUT = {
     "counter": "counters: 1 2 3\ntotal: 6\n",
@@ -16,7 +16,7 @@ OUTPUT = {
 
 @pytest.fixture(scope="module")
 def examples(start_node):
-    return cmake(ROOT / "examples" / "cpp", OUT / "cpp-examples", f"-DYR_SDK={SDK}")
+    return OUT / "cpp-examples"
 
 
 @pytest.mark.parametrize("name", OUTPUT)

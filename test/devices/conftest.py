@@ -4,20 +4,15 @@ import contextlib
 import itertools
 
 import pytest
-from device_lab import HERE, STRICT, Process
-from node import ROOT, Node, run
+from device_lab import Process
+from node import Node, build
 
 _numbers = itertools.count()
 
 
 @pytest.fixture(scope="session", autouse=True)
 def libraries(cpp_sdk):
-    run(ROOT / "scripts" / "cpp.sh", "build", "yr-devices-shared")
-    library, sources = STRICT / "libcuda.so.1", [HERE / "strict_driver.cpp", *ROOT.glob("sdk/cpp/devices/*_calls.h")]
-    if not library.exists() or library.stat().st_mtime < max(source.stat().st_mtime for source in sources):
-        STRICT.mkdir(exist_ok=True)
-        run("c++", "-std=c++17", "-shared", "-fPIC", "-I", ROOT / "sdk" / "cpp", sources[0], "-o", library)
-        run("cp", library, STRICT / "libascendcl.so")
+    build("devices")
 
 
 def _cluster(tmp_path_factory):

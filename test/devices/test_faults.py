@@ -3,8 +3,8 @@
 import signal
 
 import pytest
-from device_lab import HARDWARE, HERE, MB, listed
-from node import run, tls_values, until
+from device_lab import HARDWARE, MB, STRICT, listed
+from node import tls_values, until
 
 strict = pytest.mark.skipif(bool(HARDWARE), reason="the fault is one of the strict driver")
 SOON = {"YR_DEVICE_WAIT_MS": "200"}
@@ -39,9 +39,8 @@ def test_a_sender_dies_in_a_transfer(nodes, start, key, other_source):
 
 
 @pytest.mark.parametrize("driver", ["host", HARDWARE or "cuda"])
-def test_damaged_bytes_are_read_again_or_are_an_error(nodes, start, key, tmp_path, driver):
-    library = str(tmp_path / "damage.so")
-    run("c++", "-shared", "-fPIC", HERE / "damage.cpp", "-o", library)
+def test_damaged_bytes_are_read_again_or_are_an_error(nodes, start, key, driver):
+    library = str(STRICT / "damage.so")
     offer(start(nodes[0], driver), key)
     always, once = (start(nodes[1], driver, env={"LD_PRELOAD": library, "DAMAGED_READS": n}) for n in ("9999", "1"))
     begin_get(always, key)

@@ -13,6 +13,7 @@ import http.client
 import json
 import os
 import re
+import shutil
 import signal
 import subprocess
 import time
@@ -24,6 +25,7 @@ ROOT = Path(__file__).resolve().parents[2]
 YR = os.environ.get("YR_BIN") or str(ROOT / "build" / "yr")
 TIMEOUT = 90  # seconds; it only ends a wait that hangs
 TEMPORARY = ("--temporary", f"--owner-pid={os.getpid()}")  # options for a node that ends with this process
+BRIEF_JVM = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")  # for a JVM that runs for seconds
 
 _T = TypeVar("_T")
 _Node = TypeVar("_Node", bound="Node")
@@ -32,8 +34,10 @@ _Node = TypeVar("_Node", bound="Node")
 def until(condition: Callable[[], _T], seconds: float = 2 * TIMEOUT) -> _T:
     """Waits for a true value and returns it. The pauses grow, because many conditions start a process."""
     began = time.monotonic()
-    while not (value := condition()):
-        waited = time.monotonic() - began
+    while True:
+        waited = time.monotonic() - began  # before the check, so that a pause of this process fails nothing
+        if value := condition():
+            return value
         assert waited < seconds, f"the condition did not hold within {seconds} s"
         time.sleep(min(0.002 + waited / 4, 0.5))
     return value
@@ -49,6 +53,21 @@ def run(*argv: object, status: int = 0, fails: bool = False, stdin: str = "", **
     as_expected = done.returncode != 0 if fails else done.returncode == status
     assert as_expected, f"status {done.returncode}\n{done.stdout}{done.stderr}"
     return done.stderr if fails else done.stdout + (done.stderr if status else "")
+
+
+def build(suite: str) -> None:
+    """Brings the programs of a suite up to date, with test/Makefile."""
+    run("make", "-C", ROOT / "test", suite, timeout=None)
+
+
+def caching(folder: Path) -> dict[str, str]:
+    """Returns the variables with which a new CMake project in `folder` reuses what an earlier run has compiled."""
+    return {"CMAKE_CXX_COMPILER_LAUNCHER": shutil.which("ccache") or "", "CCACHE_BASEDIR": str(folder)}
+
+
+def preloading() -> dict[str, str]:
+    """Returns the variables of a node whose workers import test modules, and should start with pytest imported."""
+    return {"PYTHONPATH": f"{os.environ['PYTHONPATH']}:{Path(__file__).with_name('preload')}"}
 
 
 def tls_values(folder: Path) -> dict[str, Any]:
@@ -77,7 +96,7 @@ class Node:
         self.env = {name: value for name, value in os.environ.items() if not name.startswith(foreign)}
         self.env.setdefault("XDG_CACHE_HOME", os.path.expanduser("~/.cache"))  # or each node would compile the SDK
         self.env.update(HOME=str(prefix), TMPDIR=str(prefix), PIP_NO_INDEX="1", YR_MASTER_INFO_PATH=self.master_info)
-        self.env.update(env)
+        self.env.update({"YR_JAVA_OPTIONS": BRIEF_JVM[0], **env})
 
     def __enter__(self: _Node) -> _Node:
         return self

@@ -5,11 +5,10 @@ from __future__ import annotations
 import json
 import os
 import secrets
-import subprocess
 from collections.abc import Iterator
 
 import pytest
-from node import ROOT, Node
+from node import BRIEF_JVM, ROOT, Node, build
 
 BUILD = ROOT / "build" / "java"
 
@@ -17,12 +16,12 @@ BUILD = ROOT / "build" / "java"
 class JavaNode(Node):
     def java(self, *arguments: str, class_path: str = f"{BUILD}/tests:{BUILD}/lib/test/*") -> list[str]:
         java = os.environ.get("YR_TEST_JAVA", "java")
-        return [java, "-XX:TieredStopAtLevel=1", "-cp", f"{BUILD}/yr-api-sdk-1.0.0.jar:{class_path}", *arguments]
+        return [java, *BRIEF_JVM, "-cp", f"{BUILD}/yr-api-sdk-1.0.0.jar:{class_path}", *arguments]
 
 
 @pytest.fixture(scope="session")
 def node(java_sdk: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[JavaNode]:
-    subprocess.run([ROOT / "scripts" / "java.sh", "build-tests"], check=True)
+    build("java")
     home, token = tmp_path_factory.mktemp("yr"), secrets.token_hex(16)
     paths = {"java": BUILD / "tests", "one": home / "one", "two": home / "two"}
     functions = {name: {"runtime": "java1.8", "codePath": str(path)} for name, path in paths.items()}

@@ -10,8 +10,8 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from node import BRIEF_JVM, ROOT
 
-ROOT = Path(__file__).resolve().parents[2]
 PIDFD_OPEN = 434  # conda's Python has no os.pidfd_open
 EXAMPLES = {
     "CounterExample": "counter: 1 2 3\n",
@@ -26,7 +26,8 @@ def examples(node):
     classes, jar = node.prefix / "examples", node.prefix / "jars" / "examples.jar"
     sources = sorted(ROOT.glob("examples/java/*.java"))
     assert {file.stem for file in sources} == {"Counter", *EXAMPLES}
-    node.run("javac", "--release", "8", "-cp", ROOT / "build/java/yr-api-sdk-1.0.0.jar", "-d", classes, *sources)
+    javac = ("javac", *(f"-J{option}" for option in BRIEF_JVM), "--release", "8")
+    node.run(*javac, "-cp", ROOT / "build/java/yr-api-sdk-1.0.0.jar", "-d", classes, *sources)
     Path(shutil.make_archive(str(jar), "zip", classes)).rename(jar)
     return jar
 

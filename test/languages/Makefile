@@ -1,10 +1,15 @@
-# The programs that these tests call, built against the SDKs of this tree. conftest.py runs it.
+# The programs that these tests call, built against the SDKs of this tree. test/Makefile runs it.
 build := $(abspath ../../build)
 out := $(build)/languages
 sdk := $(build)/cpp/sdk
 link := -pthread -L$(sdk)/lib -Wl,-rpath,$(sdk)/lib
 
-all: $(out)/peer $(out)/lib/libpeer.so $(out)/service/greeter $(out)/jars/peers.jar
+all: $(out)/peer $(out)/lib/libpeer.so $(out)/service/greeter $(out)/jars/peers.jar $(out)/caller
+
+# Go knows what is out of date. With the flags of scripts/build.sh it reuses that build's packages.
+.PHONY: $(out)/caller
+$(out)/caller:
+	CGO_ENABLED=0 go build -trimpath -ldflags '-s -w' -o $@ ./caller
 
 $(out)/%.o: cpp/%.cpp
 	mkdir -p $(out)/lib $(out)/service

@@ -1,12 +1,11 @@
 """The SDKs under test are those of this tree, and all tests share one node."""
 
 import ctypes
-import subprocess
 import sys
 
 import pytest
 import yr
-from node import ROOT
+from node import build
 from peers import CPP_SDK, HERE, PeerNode
 
 sys.path.insert(0, str(HERE / "python"))
@@ -14,14 +13,13 @@ sys.path.insert(0, str(HERE / "python"))
 
 @pytest.fixture(scope="session")
 def core(cpp_sdk):
-    subprocess.run([ROOT / "scripts" / "cpp.sh", "build"], check=True)
+    build("cpp-sdk")
     return ctypes.CDLL(str(CPP_SDK / "lib" / "libyr-api.so"))
 
 
 @pytest.fixture(scope="session")
 def node(core, java_sdk, tmp_path_factory):
-    subprocess.run([ROOT / "scripts" / "java.sh", "build"], check=True)
-    subprocess.run(["make", "-s", "-j2", "-C", HERE], check=True)
+    build("languages")
     traces = ("--enable_trace", "true", "--trace_config", '{"sampleRatio": 0}')  # only where a test asks for them
     with PeerNode(tmp_path_factory.mktemp("node"), *traces) as node:
         yield node

@@ -42,7 +42,7 @@ def services():
 
 class PeerNode(Node):
     def __init__(self, prefix, *options):
-        home = str(Path.home())  # Go and Maven keep their libraries there
+        home = str(Path.home())  # Maven keeps its libraries there
         super().__init__(prefix, HOME=home, YR_CPP_SDK=str(CPP_SDK), YR_JAVA_RUNTIME=str(CLASS_PATH))
         self.cwd = prefix
         (prefix / "services.yaml").write_text(json.dumps(services(), default=str))

@@ -4,7 +4,7 @@ import numpy as np
 import peer
 import pytest
 import yr
-from node import YR
+from node import BRIEF_JVM, YR
 from peers import BUILT, CLASS_PATH, HERE, Callee, urn
 
 pytestmark = pytest.mark.usefixtures("driver")
@@ -120,11 +120,8 @@ def test_a_cpp_driver_uses_the_saved_login(node, tmp_path):
 
 
 def test_a_java_driver_calls_other_languages(node):
-    node.run("java", f"-Dyr.codePath={BUILT / 'jars'}", "-cp", f"{CLASS_PATH}:{BUILT}/jars/*", "peers.Peer")
+    node.run("java", *BRIEF_JVM, f"-Dyr.codePath={BUILT / 'jars'}", "-cp", f"{CLASS_PATH}:{BUILT}/jars/*", "peers.Peer")
 
 
 def test_go_calls_cpp_and_java(node):
-    assert (
-        node.run("go", "run", "./caller", node.bus, BUILT / "lib", BUILT / "jars", HERE / "python", cwd=HERE)
-        == "cpp 6\njava 6\n"
-    )
+    assert node.run(BUILT / "caller", node.bus, BUILT / "lib", BUILT / "jars", HERE / "python") == "cpp 6\njava 6\n"

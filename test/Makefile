@@ -1,0 +1,53 @@
+# The programs that pytest suites compile. A suite makes its own target, which is quick if nothing has changed.
+# `make -C test` builds them all beforehand, so that no compiler runs beside tests with real timeouts.
+root := $(abspath ..)
+build := $(root)/build
+strict := $(build)/strict-driver
+ccache := $(shell command -v ccache)
+export CCACHE_BASEDIR := $(root)
+MAKEFLAGS += --silent --no-print-directory
+
+.PHONY: all cpp devices java languages cpp-sdk java-sdk sanitized-sdk
+all: cpp devices java languages
+
+cpp-sdk:
+	$(root)/scripts/cpp.sh build
+
+java-sdk:
+	$(root)/scripts/java.sh build
+
+# YR_CPP_SANITIZE is what to pass to -fsanitize=. Such a build has a directory and an SDK of its own.
+comma := ,
+out := $(abspath $(build)/$(firstword $(subst $(comma), ,$(YR_CPP_SANITIZE))))
+flags := $(if $(YR_CPP_SANITIZE),-fsanitize=$(YR_CPP_SANITIZE) -fno-sanitize-recover=all -g1)
+
+# $(call cmake,SOURCE,DIRECTORY,OPTION,TARGET)
+define cmake
+test -f $(out)/$2/build.ninja || cmake -S $(root)/$1 -B $(out)/$2 -G Ninja $3 \
+  -DCMAKE_CXX_COMPILER_LAUNCHER=$(ccache) -DCMAKE_CXX_FLAGS='$(flags)' >/dev/null
+cmake --build $(out)/$2 -j $$(nproc) --target $4
+endef
+
+sanitized-sdk:
+	$(call cmake,sdk/cpp,cpp,-DCMAKE_BUILD_TYPE=None,runtime)
+
+cpp: $(if $(YR_CPP_SANITIZE),sanitized-sdk,cpp-sdk)
+	$(call cmake,test/cpp,cpp-tests,-DSDK=$(out)/cpp/sdk,all)
+	$(call cmake,examples/cpp,cpp-examples,-DYR_SDK=$(out)/cpp/sdk,all)
+
+devices: cpp-sdk $(strict)/libcuda.so.1 $(strict)/damage.so
+
+$(strict)/libcuda.so.1: devices/strict_driver.cpp $(wildcard $(root)/sdk/cpp/devices/*_calls.h)
+	mkdir -p $(@D)
+	$(CXX) -std=c++17 -shared -fPIC -I$(root)/sdk/cpp $< -o $(@D)/libascendcl.so
+	cp $(@D)/libascendcl.so $@
+
+$(strict)/damage.so: devices/damage.cpp
+	mkdir -p $(@D)
+	$(CXX) -shared -fPIC $< -o $@
+
+java:
+	$(root)/scripts/java.sh build-tests
+
+languages: cpp-sdk java-sdk
+	$(MAKE) -C languages CXX='$(ccache) $(CXX)'
