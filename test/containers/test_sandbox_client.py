@@ -194,7 +194,7 @@ def test_yrcli(node: Node, busybox: str, tmp_path: Path) -> None:
     (tmp_path / "yrcli").symlink_to(BINARY)
     yrcli = tmp_path / "yrcli", "--server-address", f"{HOST}:8888"
     output(*yrcli, "sandbox", "create", "--name", "box", "--image", busybox)
-    assert output(*yrcli, "exec", "-i", "box", "cat; echo $IMAGE", input="in ") == "in busybox\n"
+    assert output(*yrcli, "exec", "-i", "box", "cat; echo $IMAGE", stdin="in ") == "in busybox\n"
     assert "sb-box-" in output(*yrcli, "sandbox", "list")
     output(*yrcli, "sandbox", "delete", "box")
     assert "runc ran a container" in output("sh", "-c", f"{BINARY} --log-dir-prefix {node.home} doctor; true")

@@ -60,18 +60,21 @@ def confirm(page: Page, label: str) -> None:
     expect(page.get_by_role("dialog")).to_have_count(0)
 
 
-def shows(page: Page, text: str) -> None:
-    """Refresh with the keyboard until the page has a text."""
+def shows(page: Page, *texts: str) -> None:
+    """Refresh with the keyboard until the page has shown each text."""
+    missing = list(texts)
 
     def there() -> bool:
         page.keyboard.press("r")
         page.wait_for_timeout(300)
-        return text in page.locator("body").inner_text()
+        body = page.locator("body").inner_text()
+        missing[:] = [text for text in missing if text not in body]
+        return not missing
 
     try:
         until(there)
     except AssertionError:
-        pytest.fail(f"{text!r} is not on the page:\n{page.locator('body').inner_text()}")
+        pytest.fail(f"the page lacks {missing}:\n{page.locator('body').inner_text()}")
 
 
 @dataclass

@@ -84,8 +84,7 @@ def test_an_application_shows_its_parts_and_is_rolled_back(tab: Page, news: Clus
     screenshot(tab, "applications")
     tab.get_by_role("link", name="news", exact=True).click()
     act(tab, "Roll back")
-    for text in ("rollback to release 1", "MAIL_KEY", "0 4 29 2 *", "subscribers"):
-        shows(tab, text)
+    shows(tab, "rollback to release 1", "MAIL_KEY", "0 4 29 2 *", "subscribers")
     assert SECRET not in tab.content()
     screenshot(tab, "application")
     with tab.context.expect_page() as opened:

@@ -50,8 +50,7 @@ def test_the_page_of_pools_shows_demand_and_a_providers_failure(tab: Page, make:
     visit(tab, "pools")
     with node.driver():
         call = yr.invoke(lambda: 1).with_options(cpu=400_000).invoke()
-        for text in ("Pool huge", "sold out", "<lambda>"):
-            shows(tab, text)
+        shows(tab, "Pool huge", "sold out", "<lambda>")
         yr.cancel(call)
         shows(tab, "No work waits")
 
@@ -147,8 +146,7 @@ def test_a_service_that_fails_shows_its_url_and_its_exception(make: Make, tab: P
     node.yr("invoke", "stock", status=1)
     node.log_in(tab)
     visit(tab, "services/default/default%2Fstock")
-    for text in (url, "failing", "no such shelf"):
-        shows(tab, text)
+    shows(tab, url, "failing", "no such shelf")
     tab.locator("summary").click()
     expect(tab.get_by_text('stock.py", line 2')).to_be_visible()
     tab.set_viewport_size({"width": 390, "height": 800})

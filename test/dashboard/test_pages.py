@@ -78,8 +78,7 @@ def test_every_page(page: Page, shop: Shop) -> None:
     page.on("request", lambda request: asked.append(request.url))
     page.reload()
     for name, texts in tour(page, shop):
-        for text in texts:
-            shows(page, text)
+        shows(page, *texts)
         expect(page.get_by_role("alert")).to_have_count(0)
         if directory := os.environ.get("YR_SCREENSHOTS"):
             page.screenshot(path=f"{directory}/{name}.png")

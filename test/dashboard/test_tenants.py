@@ -20,8 +20,7 @@ def log_in(tab: Page, shop: Shop, tenant: str, role: str, ttl: str = "1h") -> st
 
 def test_a_viewer_sees_its_tenant_and_changes_nothing(tab: Page, shop: Shop) -> None:
     log_in(tab, shop, "default", "viewer")
-    for text in ("job nightly", "instance labels.Printer", "default/shop"):
-        shows(tab, text)
+    shows(tab, "job nightly", "instance labels.Printer", "default/shop")
     visit(tab, "actors/Account/ada")
     shows(tab, "100000")
     expect(tab.locator("main").get_by_role("button")).to_have_count(0)

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 import yr
-from node import Node, tls_values
+from node import Node, preloading, tls_values
 
 # On three nodes some workers are on the driver's node and some are not, so one node adds little.
 SIZES = [pytest.param(1, id="one-node", marks=pytest.mark.long), pytest.param(3, id="three-nodes")]
@@ -77,7 +77,7 @@ def _made(
             name, master = f"node{number}", made.nodes[0] if number else None
             options = [f"""-sfunction_agent.env.INIT_LABELS='{{"place":"{name}"}}'"""]
             options += [] if master else ["-p", services]
-            node = started.enter_context(Node(tmp_path_factory.mktemp(name)))
+            node = started.enter_context(Node(tmp_path_factory.mktemp(name), **preloading()))
             made.nodes.append(node.start(*options, memory=size, values={**values, "node_id": name}, join=master))
         yield made
 

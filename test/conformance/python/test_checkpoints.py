@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import os
-import time
 
 import pytest
 import yr
+from node import until
 from yr.checkpoint import SnapstartInfo
 
 pytestmark = pytest.mark.usefixtures("driver")
@@ -122,10 +122,7 @@ def test_a_checkpoint_ends_with_its_time():
     counter = Counter.invoke()
     id = counter.snapshot(ttl=1, leave_running=True)
     assert yr.list_checkpoints() == [id]
-    until = time.monotonic() + 60
-    while yr.list_checkpoints() and time.monotonic() < until:
-        time.sleep(0.05)
-    assert yr.list_checkpoints() == []
+    until(lambda: yr.list_checkpoints() == [])
 
 
 def test_a_hook_that_raises_fails_the_snapshot_and_the_instance_goes_on():

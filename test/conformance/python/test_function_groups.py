@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import os
-import time
 
 import pytest
 import yr
+from node import until
 
 
 def sized(bundle: int | None, **more: object) -> yr.FunctionGroupOptions:
@@ -50,9 +50,7 @@ def test_members_of_a_function_run_at_the_same_time() -> None:
     assert {m[1] for m in members} == {4}
     assert members[0][2] == members[1][2] and members[2][2] == members[3][2], "those of a bundle are on one node"
     assert len({(m[2], m[3]) for m in members}) == 4, "each has a process"
-    deadline = time.monotonic() + 60
-    while yr.apis.resource_group_table(None).resourceGroups:  # the room is given back by itself
-        assert time.monotonic() < deadline
+    until(lambda: not yr.apis.resource_group_table(None).resourceGroups)  # the room is given back by itself
     assert yr.get_function_group_context().world_size == 0
 
 

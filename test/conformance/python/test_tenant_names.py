@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import dataclasses
-import time
 from typing import Any
 
 import pytest
 import yr
+from node import until
 from yr import actors
 from yr.datasystem import KVClient
 
@@ -50,9 +50,7 @@ def use_common_names(me: str) -> None:
     ledger = Ledger.named("one")
     ledger.spread()
     actors.publish("ledger", me)
-    deadline = time.monotonic() + 60
-    while len(ledger.lines()) < 3:
-        assert time.monotonic() < deadline
+    until(lambda: len(ledger.lines()) >= 3)
     assert ledger.lines() == [me] * 3
     with pytest.raises(actors.ActorError, match="circle"):
         ledger.ask(["two", "one"])

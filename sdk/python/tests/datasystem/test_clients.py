@@ -16,6 +16,11 @@ from yr.datasystem import DsClient, KVClient, ObjectClient, WriteMode
 from yr.datasystem.lib import libds_client_py as ds
 
 
+@pytest.fixture(scope="module")
+def cluster(own_cluster):
+    return own_cluster
+
+
 def test_importing_does_no_work():
     program = (
         "import sys, threading, yr.datasystem\n"

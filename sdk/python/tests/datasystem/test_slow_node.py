@@ -15,6 +15,11 @@ from yr.datasystem import KVClient
 STALLED_REPLICA_SECONDS = 7.5  # then a primary continues without its replica
 
 
+@pytest.fixture(scope="module")
+def cluster(own_cluster):
+    return own_cluster
+
+
 @pytest.mark.long
 def test_a_read_waits_as_long_as_a_stalled_replica_may_take(cluster, monkeypatch):
     monkeypatch.setenv("YR_MASTER_INFO_PATH", cluster.master_info)

@@ -17,6 +17,11 @@ STREAM = SubconfigType.STREAM.value
 MIB = 1 << 20
 
 
+@pytest.fixture(scope="module")
+def cluster(own_cluster):
+    return own_cluster
+
+
 @pytest.fixture
 def client(connect):
     return connect(StreamClient)

@@ -1,7 +1,9 @@
 import os
 from pathlib import Path
+from unittest import mock
 
 import pytest
+from node import preloading
 
 from . import ON_RAY, ray
 
@@ -13,7 +15,9 @@ def node(tmp_path_factory):
         env["env_vars"]["PYTHONPATH"] = f"{Path(__file__).parent.parent}:{os.environ['PYTHONPATH']}"
     settings = dict(num_cpus=4, resources={"ssd": 2}, labels={"zone": "a"}, object_store_memory=256 << 20)
     settings.update(include_dashboard=False, _temp_dir=None if ON_RAY else str(tmp_path_factory.mktemp("yr")))
-    with ray.init("local", namespace="tests", runtime_env=env, log_to_driver=False, **settings) as context:
+    with mock.patch.dict(os.environ, preloading()):
+        context = ray.init("local", namespace="tests", runtime_env=env, log_to_driver=False, **settings)
+    with context:
         yield context
 
 

@@ -40,7 +40,7 @@ def run(cluster, tmp_path):
     (tmp_path / "site").mkdir()
     (tmp_path / "site" / "ray.py").write_text("")
     env = {name: value for name, value in os.environ.items() if not name.startswith("YR_")}
-    env["YR_MASTER_INFO_PATH"] = os.path.join(cluster["prefix"], "yr_current_master_info")
+    env["YR_MASTER_INFO_PATH"] = cluster.master_info
     env["PYTHONPATH"] += f":{tmp_path / 'site'}"
 
     def run(*command, status=0):
@@ -63,7 +63,7 @@ def run(cluster, tmp_path):
 )
 def test_ways_to_run_a_program(run, command, cluster):
     if command[0] == "yr":
-        command = [*command[:3], "--log-dir-prefix", cluster["prefix"], *command[3:]]
+        command = [*command[:3], "--log-dir-prefix", cluster.prefix, *command[3:]]
     output = run(*command, "-x", status=3)
     assert "__main__ ['-x'] yr.ray yr.ray" in output
     assert ") from the worker" in output
@@ -93,7 +93,7 @@ def test_only_detached_actors_outlive_their_program(cluster):
         def read(self):
             return os.environ["ROUND"]
 
-    address = cluster["server_address"]
+    address = cluster.server_address
     with ray.init(address, namespace="shared", runtime_env={"env_vars": {"ROUND": "1"}}):
         boxes = [Box.options(name=lifetime, lifetime=lifetime).remote() for lifetime in ("detached", "non_detached")]
         assert ray.get([call.remote(os.getenv, "ROUND"), *(box.read.remote() for box in boxes)]) == ["1"] * 3
@@ -117,7 +117,7 @@ def test_files_and_a_setup_hook(cluster, tmp_path, monkeypatch):
     def read():
         return Path("data").read_text(), __import__("extra").VALUE, os.environ["SET_BY"]
 
-    with ray.init(cluster["server_address"], runtime_env=env):
+    with ray.init(cluster.server_address, runtime_env=env):
         assert ray.get(call.remote(lambda: ray.get(call.remote(read)))) == ("file", "module", "hook")
         broken = call.options(runtime_env={"worker_process_setup_hook": "missing.hook"})
         with pytest.raises(ray.exceptions.RuntimeEnvSetupError, match="missing"):

@@ -1,12 +1,11 @@
 """Handles and waiting work when the daemon crashes, or a node joins."""
 
 import sys
-import time
 
 import cloudpickle
 import pytest
 import yr
-from node import Node
+from node import Node, until
 
 from .test_spill import TIMEOUT, node  # noqa: F401 (a fixture)
 
@@ -45,10 +44,7 @@ def test_handles_are_still_counted_after_a_crash_of_the_daemon(node):  # noqa: F
     yr.kill_instance(holder, restart=True)
     assert read(read(holder)) == 1
     del handle, stored, alias, holder
-    deadline = time.monotonic() + TIMEOUT
-    while left := yr.list_instances():
-        assert time.monotonic() < deadline, left
-        time.sleep(0.01)
+    until(lambda: not yr.list_instances())
 
 
 def test_work_waits_for_a_node_that_joins_later(node, tmp_path):  # noqa: F811

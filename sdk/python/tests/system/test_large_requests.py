@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import random
-import time
 import weakref
 
 import pytest
 import yr
+from node import until
 from yr._core import wire
 from yr._core.current import require
 from yr.futures import Executor
@@ -45,10 +45,7 @@ def test_a_loop_of_waits_returns_references_as_they_become_ready() -> None:
 
 def test_a_wait_does_not_keep_references_for_long() -> None:
     last = weakref.ref(yr.wait([yr.put(n) for n in range(100)], 1)[1][-1])
-    deadline = time.monotonic() + 60
-    while last():
-        assert time.monotonic() < deadline
-        time.sleep(0.02)
+    until(lambda: not last())
 
 
 def test_an_executor_stores_a_repeated_argument_once(monkeypatch: pytest.MonkeyPatch) -> None:
