@@ -320,11 +320,11 @@ soak-nodes: build $(RELEASED) ## the tests of several nodes at full length, faul
 
 .PHONY: bench-durable
 bench-durable: ## records: writes and reads a second on one and three voters, a lone write against fdatasync
-	CGO_ENABLED=0 go test ./pkg/durable -run '^$$' -bench . -skip BenchmarkDisk -benchtime 5s
+	CGO_ENABLED=0 go test ./pkg/durable/engine -run '^$$' -bench . -skip BenchmarkDisk -benchtime 5s
 
 .PHONY: bench-disks
 bench-disks: build ## records: disk use under overwriting and after deleting, restarts with a million, bulk deletions
-	CGO_ENABLED=0 go test ./pkg/durable -run '^$$' -bench BenchmarkDisk -benchtime 1x -timeout 30m
+	CGO_ENABLED=0 go test ./pkg/durable/engine -run '^$$' -bench BenchmarkDisk -benchtime 1x -timeout 30m
 	PYTHONPATH=sdk/python $(PYTHON) bench/disks.py $(ARGS)
 
 .PHONY: soak-keys
@@ -333,7 +333,7 @@ soak-keys: ## keys, and homes of streams, simulated under 200 000 faults (FAULTS
 
 .PHONY: soak-durable
 soak-durable: ## records: a history under 1000 faults (FAULTS=n SEED=n) must be linearizable
-	YR_FAULTS=$(or $(FAULTS),1000) YR_SEED=$(SEED) go test ./pkg/durable -run TestLinearizableUnderFaults -count 1 -v -timeout 60m
+	YR_FAULTS=$(or $(FAULTS),1000) YR_SEED=$(SEED) go test ./pkg/durable/engine -run TestLinearizableUnderFaults -count 1 -v -timeout 60m
 
 .PHONY: soak-sim
 soak-sim: ## a whole cluster, simulated in one process under 10 000 faults (FAULTS=n SEED=n)

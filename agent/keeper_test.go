@@ -5,12 +5,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/yr"
 )
 
 func TestAFormerHomeCannotTakeTheRecordOfAnInstanceBack(t *testing.T) {
-	records, ctx, id := durable.NewMemory(), t.Context(), yr.NewID()
+	records, ctx, id := engine.NewMemory(), t.Context(), yr.NewID()
 	require.NoError(t, records.Open(ctx))
 	defer records.Close(ctx)
 	on := func(node yr.Node) keeper { return keeper{records, node, (&Options{Node: node}).stampRecord} }

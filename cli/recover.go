@@ -10,7 +10,7 @@ import (
 	"yr/master/backup"
 	"yr/pkg/config"
 	"yr/pkg/datadir"
-	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 )
 
 // DataDirOptions finds a data directory as `yr start` does.
@@ -39,7 +39,7 @@ func Recover(opt DataDirOptions, out *Output) error {
 		return err
 	}
 	defer lock.Close()
-	r, err := backup.Recover(dir, durable.Options{})
+	r, err := backup.Recover(dir, engine.Options{})
 	if err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ import (
 	"yr/pkg/certs"
 	"yr/pkg/config"
 	"yr/pkg/datadir"
-	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/peer"
 	"yr/pkg/retry"
 	"yr/pkg/secrets"
@@ -118,7 +118,7 @@ func (d *Daemon) join(ctx context.Context, logs *telemetry.Logs) error {
 	if d.elected != nil {
 		return nil // there are no masters, who keep the records
 	}
-	records := durable.NewClient(durable.ClientOptions{
+	records := engine.NewClient(engine.ClientOptions{
 		Voters: d.voters, Own: d.ownVoter,
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {
 			return d.peers.Dial(ctx, address, "records")
@@ -143,7 +143,7 @@ func (d *Daemon) voters() []string {
 	return d.masterAddresses()
 }
 
-func (d *Daemon) ownVoter() *durable.Group {
+func (d *Daemon) ownVoter() *engine.Group {
 	if d.masters == nil || !d.masters.isReady() {
 		return nil
 	}

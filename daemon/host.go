@@ -13,7 +13,7 @@ import (
 	"yr/master/pools/provider"
 	"yr/pkg/cluster"
 	"yr/pkg/config"
-	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 )
 
 // Host holds a daemon's dependencies outside its process. Main passes the parent process and leaves the other fields zero, which selects
@@ -24,7 +24,7 @@ type Host struct {
 	Dial      func(ctx context.Context, network, address string) (net.Conn, error) // connects to other nodes
 	Registry  cluster.KV                                                           // replaces a master's embedded etcd
 	LogFiles  types.VFS                                                            // holds the segments of the Raft log
-	DiskFault durable.Fault                                                        // may delay or fail the other writes of the records
+	DiskFault engine.Fault                                                         // may delay or fail the other writes of the records
 	DiskSpace func() (free, total int64)                                           // measures the disk of the data directory
 	Launcher  func(launch.Options) Launcher                                        // makes the launcher of workers
 	WallClock func() time.Time                                                     // is the source of the times that tasks store

@@ -19,6 +19,7 @@ import (
 	"yr/pkg/cluster"
 	"yr/pkg/datadir"
 	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/telemetry"
 	"yr/pkg/yr"
 )
@@ -29,7 +30,7 @@ import (
 // masters is the master's part of a daemon.
 type masters struct {
 	cluster *cluster.Cluster
-	records *durable.Group
+	records *engine.Group
 	voters  *voters.Reconciler // set together with records
 	service *server.Server
 	pools   *pools.Controller
@@ -83,13 +84,13 @@ func (d *Daemon) openMaster(ctx context.Context, logs *telemetry.Logs) error {
 	m.rpc, m.store = grpc.NewServer(grpc.StaticStreamWindowSize(master.Window), grpc.StaticConnWindowSize(master.Window)), grpc.NewServer(grpc.MaxRecvMsgSize(durable.MaxMessage))
 	m.service.Attach(m.rpc)
 	d.closers = append(d.closers, closer{"masters", m.close})
-	voter := durable.Options{
+	voter := engine.Options{
 		Dir: filepath.Join(s.DataDir, datadir.RecordsDir), Node: s.NodeID, Address: d.address(),
 		Dial:     func(ctx context.Context, address string) (net.Conn, error) { return d.peers.Dial(ctx, address, "raft") },
 		LogFiles: d.host.LogFiles, Fault: d.host.DiskFault, Space: d.space, Budget: d.budget, Log: log,
 		OnSync: d.stall.newSyncObserver(),
 	}
-	m.wasEmpty = !durable.Exists(voter.Dir)
+	m.wasEmpty = !engine.Exists(voter.Dir)
 	m.isNew = m.isNew || m.wasEmpty
 	etcd := m.cluster.Member()
 	if d.membership.get().NewCluster || len(d.otherMasters()) == 0 && (etcd == nil || !etcd.Several()) {
@@ -205,7 +206,7 @@ func (d *Daemon) etcdPeers() (*cluster.Peers, error) {
 const founderKey = "/yr/!/founder"
 
 // openRecords waits for the registry, learns the cluster's ID from it, and opens this master's voter.
-func (d *Daemon) openRecords(ctx context.Context, voter durable.Options) error {
+func (d *Daemon) openRecords(ctx context.Context, voter engine.Options) error {
 	m, restored := d.masters, d.membership.get().NewCluster
 	defer close(m.done)
 	if err := m.cluster.WaitReady(ctx); err != nil {
@@ -224,7 +225,7 @@ func (d *Daemon) openRecords(ctx context.Context, voter durable.Options) error {
 		return err
 	}
 	voter.Listener = d.peers.Listen("raft")
-	m.records = durable.New(voter)
+	m.records = engine.New(voter)
 	m.voters = voters.New(voter.Node, m.cluster, m.records)
 	if err := m.records.Open(ctx); err != nil {
 		return yr.Wrap("open the records", yr.CodeOf(err), err)
@@ -285,7 +286,7 @@ func (d *Daemon) checkName() error {
 // serveRecords answers nodes that read and write records.
 func (d *Daemon) serveRecords() {
 	m := d.masters
-	durable.Register(m.store, m.records)
+	engine.Register(m.store, m.records)
 	go func() { _ = m.store.Serve(d.peers.Listen("records")) }() // ends with Stop
 }
 

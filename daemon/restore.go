@@ -12,7 +12,7 @@ import (
 	"yr/pkg/cluster"
 	"yr/pkg/datadir"
 	"yr/pkg/disk"
-	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 	"yr/workloads/ownership"
@@ -62,7 +62,7 @@ func (d *Daemon) deferToEarlierRestore(ctx context.Context) error {
 }
 
 // beginNewCluster gives the registry a new ID and no living node, and makes this master the only voter of the records.
-func (d *Daemon) beginNewCluster(ctx context.Context, voter durable.Options) error {
+func (d *Daemon) beginNewCluster(ctx context.Context, voter engine.Options) error {
 	m, s := d.masters, &d.plan.Settings
 	if err := m.cluster.BeginAnew(ctx, yr.NewRestoredClusterID(), d.identity); err != nil {
 		return err
@@ -70,7 +70,7 @@ func (d *Daemon) beginNewCluster(ctx context.Context, voter durable.Options) err
 	if _, err := m.cluster.KV().Commit(ctx, nil, []cluster.Write{{Key: s.TablePrefix + founderKey, Value: []byte(s.NodeID)}}); err != nil {
 		return err
 	}
-	_, err := durable.Recover(voter)
+	_, err := engine.Recover(voter)
 	return err
 }
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
@@ -37,11 +37,11 @@ func (s *stallState) newSyncObserver() func(time.Duration) {
 	return func(took time.Duration) { s.syncs.Observe(took.Seconds()) }
 }
 
-func (d *Daemon) diskState() durable.DiskState {
+func (d *Daemon) diskState() engine.DiskState {
 	if voter := d.ownVoter(); voter != nil {
 		return voter.Disk()
 	}
-	return durable.DiskState{}
+	return engine.DiskState{}
 }
 
 // followStalls runs on a master until ctx ends.

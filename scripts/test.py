@@ -118,7 +118,7 @@ def long_steps(packages: Sequence[str]) -> list[Step]:
     concurrent = [package for package in concurrent if package != "yr/cmd"]  # its only goroutine calls os.Exit
     virtual = [package for package in concurrent if mentions(package, r"\bsynctest\.", in_tests=True)]
     # Its Raft clusters run in real time, and do not keep up on one thread.
-    virtual = [package for package in virtual if package != "yr/pkg/durable"]
+    virtual = [package for package in virtual if package != "yr/pkg/durable/engine"]
     return [
         go_test("race", "-race", "-short", *[package for package in concurrent if package not in virtual]),
         # With several threads, the detector itself can crash under synctest ("ThreadSanitizer: CHECK failed").

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/quota"
 	"yr/test/harness"
 )
@@ -153,7 +154,7 @@ var recordsAtWork = strings.Fields(`
 	tasks/shares/ tasks/queues/ tasks/notices/ actors/letters\.tasks/ actors/letters\.dead/ actors/receipts/`)
 
 // stoppedClock keeps records from expiring.
-type stoppedClock struct{ durable.SystemClock }
+type stoppedClock struct{ engine.SystemClock }
 
 func (stoppedClock) Now() time.Time { return time.Time{} }
 
@@ -187,17 +188,17 @@ type idleNode struct{ quota.Node }
 
 func (idleNode) Running() []quota.Worker { return nil }
 
-func openRecords(t *testing.T, backup string) *durable.Group {
+func openRecords(t *testing.T, backup string) *engine.Group {
 	dir := t.TempDir()
 	unpack(t, "tar", "-xf", backup, "-C", dir, "records")
 	stream, err := os.Open(filepath.Join(dir, "records"))
 	require.NoError(t, err)
 	defer stream.Close()
-	options := durable.Options{Dir: filepath.Join(dir, "group"), Node: "reader", Clock: stoppedClock{}}
-	require.NoError(t, durable.Unpack(stream, 0, options.Dir))
-	_, err = durable.Recover(options)
+	options := engine.Options{Dir: filepath.Join(dir, "group"), Node: "reader", Clock: stoppedClock{}}
+	require.NoError(t, engine.Unpack(stream, 0, options.Dir))
+	_, err = engine.Recover(options)
 	require.NoError(t, err)
-	group := durable.New(options)
+	group := engine.New(options)
 	require.NoError(t, group.Open(t.Context()))
 	t.Cleanup(func() { require.NoError(t, group.Close(context.WithoutCancel(t.Context()))) })
 	return group

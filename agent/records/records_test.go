@@ -7,13 +7,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
 )
 
 func open(t *testing.T, tenant yr.Tenant) *Client {
 	t.Helper()
-	store := durable.NewMemory()
+	store := engine.NewMemory()
 	require.NoError(t, store.Open(t.Context()))
 	c := New(store, tenant)
 	t.Cleanup(func() {

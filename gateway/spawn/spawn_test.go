@@ -20,7 +20,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "yr/gateway/spawn/spawnpb"
-	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/yr"
 	"yr/workloads/actors"
 	"yr/workloads/ownership"
@@ -61,7 +61,7 @@ func newProxy(t *testing.T, act func(http.ResponseWriter, *pb.Turn)) *proxy {
 		require.NoError(t, err)
 		return l
 	}
-	records, l := durable.NewMemory(), listen()
+	records, l := engine.NewMemory(), listen()
 	require.NoError(t, records.Open(t.Context()))
 	member := ownership.New(ownership.Options{Node: "a", Records: records, LeaseTTL: time.Hour})
 	a := actors.New(actors.Options{

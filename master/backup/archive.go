@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"yr/pkg/cluster"
-	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/yr"
 )
 
@@ -50,7 +50,7 @@ type Manifest struct {
 type Source struct {
 	Manifest
 	Identity string
-	Records  *durable.Group
+	Records  *engine.Group
 	Registry *cluster.Member // nil: it is external
 	TempDir  string          // holds a copy of the registry meanwhile
 }
@@ -147,7 +147,7 @@ type Contents struct {
 
 // Verify reads a backup and checks that it is complete and that all its checksums fit. It writes nothing.
 func Verify(ctx context.Context, r io.Reader) (Contents, error) {
-	c, err := read(ctx, r, func(records io.Reader) error { return durable.Verify(records, 0) }, cluster.Verify)
+	c, err := read(ctx, r, func(records io.Reader) error { return engine.Verify(records, 0) }, cluster.Verify)
 	if err != nil && ctx.Err() == nil {
 		err = yr.E("verify the backup", yr.ParamInvalid, "it is damaged, cut short, or no backup of this version of yr: %v", err)
 	}

@@ -14,7 +14,7 @@ import (
 	"yr/pkg/cluster"
 	"yr/pkg/datadir"
 	"yr/pkg/disk"
-	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/yr"
 )
 
@@ -39,7 +39,7 @@ func Restore(ctx context.Context, r io.Reader, dir string) error {
 		return yr.Wrap(op, yr.DiskFailed, err)
 	}
 	c, err := read(ctx, r,
-		func(r io.Reader) error { return durable.Unpack(r, 0, records) },
+		func(r io.Reader) error { return engine.Unpack(r, 0, records) },
 		func(r io.Reader, _ int64) error { return cluster.Restore(ctx, r, registry) })
 	if err != nil {
 		return yr.Wrap(op, yr.DiskFailed, err)
@@ -59,10 +59,10 @@ const recoveredRegistry = datadir.RegistryDir + ".recovered"
 
 // Recover prepares the data directory of a stopped master to start as the only master of a new cluster. voter may name the file system of
 // the log. After an interruption no node starts there until Recover is repeated.
-func Recover(dir string, voter durable.Options) (r durable.Recovered, err error) {
+func Recover(dir string, voter engine.Options) (r engine.Recovered, err error) {
 	const op = "recover"
 	voter.Dir, voter.Node = filepath.Join(dir, datadir.RecordsDir), "recovering" // the next start sets the name
-	if !durable.Exists(voter.Dir) {
+	if !engine.Exists(voter.Dir) {
 		return r, yr.E(op, yr.ParamInvalid, "%s holds no records of a master; name a master's data directory with %s, or restore a backup", dir, datadir.Option)
 	}
 	if err := datadir.MarkVersion(dir); err != nil {
@@ -74,7 +74,7 @@ func Recover(dir string, voter durable.Options) (r durable.Recovered, err error)
 	if err := recoverRegistry(dir); err != nil {
 		return r, yr.Wrap(op, yr.DiskFailed, err)
 	}
-	if r, err = durable.Recover(voter); err != nil {
+	if r, err = engine.Recover(voter); err != nil {
 		return r, err
 	}
 	return r, datadir.Membership{NewCluster: true}.Write(dir)

@@ -17,7 +17,7 @@ import (
 	"yr/master"
 	"yr/master/pools/provider"
 	"yr/pkg/config"
-	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/quota"
 	"yr/pkg/yr"
 	"yr/scheduler"
@@ -46,7 +46,7 @@ func inWorld(t *testing.T, workers int, test func(*testing.T, *world)) {
 		w := &world{nodes: map[yr.Node]master.Usage{}, machines: map[yr.Node]provider.Machine{}}
 		w.pool.Pool = yr.Pool{Name: "p", Resources: yr.Resources{yr.CPU: 1000}, Max: 10, IdleTime: time.Minute}
 		w.pool.StartTimeout, w.pool.ProviderTimeout = 2*time.Minute, 10*time.Second
-		records := durable.NewMemory()
+		records := engine.NewMemory()
 		require.NoError(t, records.Open(t.Context()))
 		defer records.Close(t.Context())
 		w.cluster = Cluster{

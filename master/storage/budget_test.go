@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/space"
 	"yr/pkg/yr"
 )
@@ -30,8 +31,8 @@ func newBudget(t testing.TB, free int64) *Budget {
 	return b
 }
 
-func openGroup(t testing.TB, dir string, b durable.Budget) *durable.Group {
-	g := durable.New(durable.Options{Dir: dir, Node: "m1", Bootstrap: true, Budget: b})
+func openGroup(t testing.TB, dir string, b durable.Budget) *engine.Group {
+	g := engine.New(engine.Options{Dir: dir, Node: "m1", Bootstrap: true, Budget: b})
 	require.NoError(t, g.Open(t.Context()))
 	t.Cleanup(func() { _ = g.Close(context.Background()) })
 	return g

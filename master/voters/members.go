@@ -5,7 +5,7 @@ package voters
 import (
 	"slices"
 
-	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/yr"
 )
 
@@ -19,7 +19,7 @@ type View struct {
 }
 
 // Count returns the number of members that vote.
-func Count(members []durable.Member) (n int) {
+func Count(members []engine.Member) (n int) {
 	for _, m := range members {
 		if m.Voter {
 			n++
@@ -29,16 +29,16 @@ func Count(members []durable.Member) (n int) {
 }
 
 // Find returns the member of a node.
-func Find(members []durable.Member, node yr.Node) (durable.Member, bool) {
-	at := slices.IndexFunc(members, func(m durable.Member) bool { return m.Node == node })
+func Find(members []engine.Member, node yr.Node) (engine.Member, bool) {
+	at := slices.IndexFunc(members, func(m engine.Member) bool { return m.Node == node })
 	if at < 0 {
-		return durable.Member{}, false
+		return engine.Member{}, false
 	}
 	return members[at], true
 }
 
 // Views joins the members of the records with what the leader knows of their nodes.
-func Views(nodes []yr.NodeView, members []durable.Member) (views []View) {
+func Views(nodes []yr.NodeView, members []engine.Member) (views []View) {
 	for _, m := range members {
 		if !slices.ContainsFunc(nodes, func(n yr.NodeView) bool { return n.ID == m.Node }) {
 			nodes = append(nodes, yr.NodeView{ID: m.Node, Address: m.Address, State: "lost", Reason: "it was stopped, or is long gone"})
@@ -63,7 +63,7 @@ func Views(nodes []yr.NodeView, members []durable.Member) (views []View) {
 }
 
 // IsSpare reports whether a learner has to wait for another master before it can vote.
-func IsSpare(nodes []yr.NodeView, members []durable.Member, node yr.Node) bool {
+func IsSpare(nodes []yr.NodeView, members []engine.Member, node yr.Node) bool {
 	return Count(members)%2 == 1 && !slices.ContainsFunc(nodes, func(n yr.NodeView) bool {
 		member, _ := Find(members, n.ID)
 		return n.ID != node && n.Master && n.State != "lost" && !member.Voter
@@ -71,7 +71,7 @@ func IsSpare(nodes []yr.NodeView, members []durable.Member, node yr.Node) bool {
 }
 
 // checkRemoval refuses to remove a master without which the cluster would stop.
-func checkRemoval(masters []View, members []durable.Member, node yr.Node) error {
+func checkRemoval(masters []View, members []engine.Member, node yr.Node) error {
 	if target, _ := Find(members, node); !target.Voter {
 		return nil
 	}

@@ -5,12 +5,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/yr"
 )
 
 func TestRemovalMustLeaveARunningMajority(t *testing.T) {
-	members := []durable.Member{{Node: "a", Voter: true}, {Node: "b", Voter: true}, {Node: "lost", Voter: true}, {Node: "learner"}}
+	members := []engine.Member{{Node: "a", Voter: true}, {Node: "b", Voter: true}, {Node: "lost", Voter: true}, {Node: "learner"}}
 	var nodes []yr.NodeView
 	for _, id := range []yr.Node{"a", "b", "learner"} {
 		nodes = append(nodes, yr.NodeView{ID: id, Master: true, State: "ready"})
@@ -24,7 +24,7 @@ func TestRemovalMustLeaveARunningMajority(t *testing.T) {
 }
 
 func TestAStalledMasterDoesNotCountForARemoval(t *testing.T) {
-	members := []durable.Member{{Node: "a", Voter: true}, {Node: "b", Voter: true}, {Node: "c", Voter: true}}
+	members := []engine.Member{{Node: "a", Voter: true}, {Node: "b", Voter: true}, {Node: "c", Voter: true}}
 	nodes := []yr.NodeView{{ID: "a", State: "ready"}, {ID: "b", State: "ready"}, {ID: "c", State: "stalled"}}
 	views := Views(nodes, members)
 	require.Equal(t, "stalled", views[2].State)

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"yr/pkg/cluster"
-	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/yr"
 )
 
@@ -25,12 +25,12 @@ const (
 type Reconciler struct {
 	self     yr.Node
 	cluster  *cluster.Cluster
-	records  *durable.Group
+	records  *engine.Group
 	changing chan struct{} // holds a value while the voters are being changed
 }
 
 // New returns the Reconciler of the master self.
-func New(self yr.Node, registry *cluster.Cluster, records *durable.Group) *Reconciler {
+func New(self yr.Node, registry *cluster.Cluster, records *engine.Group) *Reconciler {
 	return &Reconciler{self: self, cluster: registry, records: records, changing: make(chan struct{}, 1)}
 }
 

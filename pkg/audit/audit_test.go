@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/yr"
 )
 
@@ -89,8 +90,8 @@ func TestLongTextIsCutBetweenCharacters(t *testing.T) {
 	require.True(t, utf8.ValidString(subject) && len(subject) <= MaxText && strings.HasSuffix(subject, "ä..."), subject)
 }
 
-func memory(t testing.TB) *durable.Memory {
-	records := durable.NewMemory()
+func memory(t testing.TB) *engine.Memory {
+	records := engine.NewMemory()
 	require.NoError(t, records.Open(t.Context()))
 	t.Cleanup(func() { require.NoError(t, records.Close(context.Background())) })
 	return records

@@ -9,13 +9,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/yr"
 )
 
 func TestACredentialIsValidOnceForOneNodeAndForAWhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const token = "the cluster's token"
-		records := durable.NewMemory()
+		records := engine.NewMemory()
 		require.NoError(t, records.Open(t.Context()))
 		defer records.Close(t.Context())
 		write := func(w durable.Write) {

@@ -1,11 +1,7 @@
 // Package durable keeps Records: durable, replicated, revisioned values.
 //
-// Store is all that its users need to know. It has three implementations, which
-// pass the same tests:
-//
-//	Group   a voter of a Raft group; it answers while it leads
-//	Client  the same from any node, over gRPC; it finds the leader and retries safely
-//	Memory  one process, nothing on disk, for the tests of other packages
+// Store is all that its users need to know. Its implementations are in the package engine, so that a user of the
+// interface does not link Pebble, Raft and gRPC.
 //
 // An Apply that returned without an error is on the disks of a majority. One that
 // returned ErrUnknown may have happened or not; after every other error nothing

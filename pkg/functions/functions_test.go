@@ -10,6 +10,7 @@ import (
 	"go.uber.org/goleak"
 
 	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/yr"
 )
 
@@ -26,7 +27,7 @@ func open(t *testing.T, opt Options) *Registry {
 }
 
 func records(t *testing.T) durable.Store {
-	s := durable.NewMemory()
+	s := engine.NewMemory()
 	require.NoError(t, s.Open(t.Context()))
 	t.Cleanup(func() { _ = s.Close(context.Background()) })
 	return s

@@ -18,13 +18,14 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/yr"
 )
 
 func newStore(t testing.TB) *Store { return newStoreWith(t, nil) }
 
-func newStoreWith(t testing.TB, clock durable.Clock) *Store {
-	records := &durable.Memory{Clock: clock}
+func newStoreWith(t testing.TB, clock engine.Clock) *Store {
+	records := &engine.Memory{Clock: clock}
 	require.NoError(t, records.Open(t.Context()))
 	t.Cleanup(func() { _ = records.Close(context.Background()) })
 	return New(Options{Records: records, Dir: t.TempDir(), RenewNeeded: true})

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/yr"
 )
 
@@ -123,8 +124,8 @@ func TestWithoutAFileNothingIsWritten(t *testing.T) {
 	require.Nil(t, l.Admit("a", Use{1}, nil))
 }
 
-func memory(t testing.TB) *durable.Memory {
-	records := durable.NewMemory()
+func memory(t testing.TB) *engine.Memory {
+	records := engine.NewMemory()
 	require.NoError(t, records.Open(t.Context()))
 	t.Cleanup(func() { require.NoError(t, records.Close(context.Background())) })
 	return records

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/goleak"
 
 	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/yr"
 )
 
@@ -19,7 +20,7 @@ const function, password = "functions/f", "hunter2"
 
 // nodeOf gives the options of the first node of a new cluster.
 func nodeOf(t *testing.T, nodes ...yr.NodeView) Options {
-	records := durable.NewMemory()
+	records := engine.NewMemory()
 	require.NoError(t, records.Open(t.Context()))
 	t.Cleanup(func() { require.NoError(t, records.Close(context.Background())) })
 	return elsewhere(t, Options{Records: records, Node: "a", Nodes: func(context.Context) ([]yr.NodeView, error) { return nodes, nil }}, "token")

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/yr"
 )
 
@@ -178,8 +179,8 @@ func BenchmarkVerify(b *testing.B) {
 	}
 }
 
-func memory(t testing.TB) *durable.Memory {
-	records := durable.NewMemory()
+func memory(t testing.TB) *engine.Memory {
+	records := engine.NewMemory()
 	require.NoError(t, records.Open(t.Context()))
 	t.Cleanup(func() { require.NoError(t, records.Close(context.Background())) })
 	return records

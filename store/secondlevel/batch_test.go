@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/yr"
 )
 
@@ -34,7 +35,7 @@ func (s *slow) Apply(ctx context.Context, t durable.Txn) (durable.Result, error)
 }
 
 func TestWritesThatWaitGoTogether(t *testing.T) {
-	memory := durable.NewMemory()
+	memory := engine.NewMemory()
 	require.NoError(t, memory.Open(t.Context()))
 	defer func() { require.NoError(t, memory.Close(context.Background())) }()
 	store := &slow{Store: memory, gate: make(chan struct{})}

@@ -11,14 +11,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 )
 
 // BenchmarkPut is 100 writers of values of 4 KiB, each over its own 100 keys, on the
 // disk under TMPDIR.
 func BenchmarkPut(b *testing.B) {
 	b.Run("records", func(b *testing.B) {
-		g := durable.New(durable.Options{Dir: b.TempDir(), Node: "n1", Bootstrap: true})
+		g := engine.New(engine.Options{Dir: b.TempDir(), Node: "n1", Bootstrap: true})
 		require.NoError(b, g.Open(context.Background()))
 		defer func() { require.NoError(b, g.Close(context.Background())) }()
 		writers(b, newRecords(g, nil))

@@ -11,11 +11,12 @@ import (
 
 	"yr/pkg/config"
 	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/yr"
 )
 
 func memoryStore(t *testing.T) durable.Store {
-	store := durable.NewMemory()
+	store := engine.NewMemory()
 	require.NoError(t, store.Open(t.Context()))
 	t.Cleanup(func() { require.NoError(t, store.Close(context.Background())) })
 	return store

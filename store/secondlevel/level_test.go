@@ -18,6 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/yr"
 )
 
@@ -79,7 +80,7 @@ var places = map[string]func(t testing.TB) place{
 }
 
 func recordsPlace(t testing.TB, large func() Level) place {
-	store := durable.NewMemory()
+	store := engine.NewMemory()
 	require.NoError(t, store.Open(context.Background()))
 	t.Cleanup(func() { require.NoError(t, store.Close(context.Background())) })
 	return place{

@@ -34,7 +34,7 @@ func (d *disk) space() (free, total int64) {
 	return size / 2, size
 }
 
-// access delays or fails an operation of a process. It is a durable.Fault.
+// access delays or fails an operation of a process. It is a engine.Fault.
 func (d *disk) access(p *process, op, path string) error {
 	// A dead daemon that is still closing must not replace the log's metadata after its files were put back.
 	if strings.HasSuffix(path, "/wal-meta.db") && p.awaitRunning() != nil {

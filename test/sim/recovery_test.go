@@ -17,7 +17,7 @@ import (
 	"yr/pkg/cluster"
 	"yr/pkg/cluster/inprocess"
 	"yr/pkg/datadir"
-	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/yr"
 )
 
@@ -83,7 +83,7 @@ func TestRecoveryFromOneOfThreeMasters(t *testing.T) {
 		held := survivor.dataDir() // Pebble's lock on this path has outlived the simulated power loss
 		survivor.daemons++
 		check(os.Rename(held, survivor.dataDir()))
-		_, err = backup.Recover(survivor.dataDir(), durable.Options{LogFiles: survivor.log})
+		_, err = backup.Recover(survivor.dataDir(), engine.Options{LogFiles: survivor.log})
 		check(err)
 		for _, n := range lost {
 			l.streams.loseDisk(n)

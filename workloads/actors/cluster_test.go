@@ -14,6 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/yr"
 	"yr/workloads/ownership"
 )
@@ -23,7 +24,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // cluster runs nodes in one process on shared records. The state of its actors is a string.
 type cluster struct {
 	*testing.T
-	records *durable.Memory
+	records *engine.Memory
 	entered chan struct{} // the action "wait" has started
 	gate    chan struct{} // lets "wait" return
 	flaky   sync.Map
@@ -80,7 +81,7 @@ func (l *faultyStore) Renew(ctx context.Context, lease durable.Lease) error {
 
 func newCluster(t *testing.T) *cluster {
 	t.Parallel()
-	l := &cluster{T: t, records: durable.NewMemory(), entered: make(chan struct{}, 100), gate: make(chan struct{})}
+	l := &cluster{T: t, records: engine.NewMemory(), entered: make(chan struct{}, 100), gate: make(chan struct{})}
 	require.NoError(t, l.records.Open(t.Context()))
 	t.Cleanup(func() { _ = l.records.Close(context.WithoutCancel(t.Context())) })
 	return l

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/functions"
 	"yr/pkg/yr"
 	"yr/workloads/ownership"
@@ -30,7 +31,7 @@ var shop = ID{Tenant: "acme", Name: "shop"}
 // cluster has real records, and stands in for the workers.
 type cluster struct {
 	t       *testing.T
-	records *durable.Memory
+	records *engine.Memory
 	version string // of its nodes
 	active  atomic.Pointer[parts.Source]
 }
@@ -88,7 +89,7 @@ func (c *cluster) node(name yr.Node, records durable.Store) *Applications {
 
 func withCluster(t *testing.T, test func(*testing.T, *cluster, *Applications)) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &cluster{t: t, records: durable.NewMemory(), version: "0.3.0"}
+		c := &cluster{t: t, records: engine.NewMemory(), version: "0.3.0"}
 		c.active.Store(&parts.Source{})
 		c.open(c.records)
 		test(t, c, c.node("master", c.records))

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	core "yr/pkg/yr"
 	"yr/workloads/ownership"
 )
@@ -16,7 +17,7 @@ import (
 // Tests of the records of jobs. test/jobs_test.go runs real jobs.
 
 func withJob(t *testing.T) (*Jobs, workItem) {
-	records := durable.NewMemory()
+	records := engine.NewMemory()
 	require.NoError(t, records.Open(t.Context()))
 	t.Cleanup(func() { _ = records.Close(context.Background()) })
 	js := New(Options{Member: ownership.New(ownership.Options{Records: records})})

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
@@ -154,7 +155,7 @@ func TestOneOwnerAtATimeThroughPausesKillsPartitionsAndDrains(t *testing.T) {
 	for seed := range uint64(5) {
 		synctest.Test(t, func(t *testing.T) {
 			t.Log("seed", seed)
-			random, records := rand.New(rand.NewPCG(seed, 0)), durable.NewMemory()
+			random, records := rand.New(rand.NewPCG(seed, 0)), engine.NewMemory()
 			require.NoError(t, records.Open(t.Context()))
 			defer records.Close(context.Background())
 			h := &history{t: t, records: records, written: map[string]write{}}
@@ -197,7 +198,7 @@ func TestOneOwnerAtATimeThroughPausesKillsPartitionsAndDrains(t *testing.T) {
 
 func TestTheOnlyMasterKeepsItsKeysAndDelaysNoDrain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		records := durable.NewMemory()
+		records := engine.NewMemory()
 		require.NoError(t, records.Open(t.Context()))
 		defer records.Close(context.Background())
 		m := New(Options{Node: "a", Master: true, Records: records, Nodes: func(context.Context) ([]yr.NodeView, error) {

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/yr"
 	"yr/test/inprocess"
 	"yr/workloads/ownership"
@@ -26,7 +27,7 @@ func TestAfterAHandoverNoNodeNamesTheOldOwner(t *testing.T) {
 func testHandoverAtStop(t *testing.T, drained bool) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
-		records := durable.NewMemory()
+		records := engine.NewMemory()
 		require.NoError(t, records.Open(ctx))
 		defer records.Close(t.Context())
 		var running sync.WaitGroup
@@ -101,7 +102,7 @@ func (s *observedStore) Watch(ctx context.Context, prefix string, after durable.
 func TestATableFollowsOwnersWithoutPolling(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
-		records := durable.NewMemory()
+		records := engine.NewMemory()
 		require.NoError(t, records.Open(ctx))
 		defer records.Close(t.Context())
 		store := &observedStore{Store: records}

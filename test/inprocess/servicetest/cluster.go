@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/functions"
 	"yr/pkg/yr"
 	"yr/scheduler"
@@ -25,7 +25,7 @@ import (
 
 // Cluster is the records and the network of its nodes. All of it ends with the test.
 type Cluster struct {
-	Records *durable.Memory
+	Records *engine.Memory
 
 	t         testing.TB
 	code      sync.Map // Code by the handler's name
@@ -44,7 +44,7 @@ type Node struct {
 
 // New makes a cluster without nodes.
 func New(t testing.TB) *Cluster {
-	c := &Cluster{t: t, Records: durable.NewMemory()}
+	c := &Cluster{t: t, Records: engine.NewMemory()}
 	c.open(c.Records)
 	return c
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/functions"
 	"yr/pkg/yr"
 	"yr/workloads/services/ports"
@@ -22,7 +22,7 @@ import (
 // cluster has the ports 1 to 4. Its sockets are entries of a map, so that the tests can run on virtual time.
 type cluster struct {
 	t        *testing.T
-	records  *durable.Memory
+	records  *engine.Memory
 	registry *functions.Registry
 	bound    sync.Map // by address
 }
@@ -46,7 +46,7 @@ func (s socket) Close() error {
 
 func inCluster(t *testing.T, test func(*testing.T, *cluster)) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &cluster{t: t, records: durable.NewMemory()}
+		c := &cluster{t: t, records: engine.NewMemory()}
 		require.NoError(t, c.records.Open(t.Context()))
 		c.registry = functions.New(functions.Options{Records: c.records})
 		require.NoError(t, c.registry.Open(t.Context()))

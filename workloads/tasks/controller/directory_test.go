@@ -6,11 +6,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/workloads/tasks"
 )
 
 func TestTheDirectoryDoesNotKeepEveryDeletedQueue(t *testing.T) {
-	ctx, records := t.Context(), durable.NewMemory()
+	ctx, records := t.Context(), engine.NewMemory()
 	require.NoError(t, records.Open(ctx))
 	defer records.Close(ctx)
 	d := newDirectory(records)

@@ -7,10 +7,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 )
 
 func TestTheNextTransactionIsPreparedDuringACommit(t *testing.T) {
-	records := durable.NewMemory()
+	records := engine.NewMemory()
 	require.NoError(t, records.Open(t.Context()))
 	t.Cleanup(func() { require.NoError(t, records.Close(context.Background())) })
 	ctx, stop := context.WithCancelCause(t.Context())

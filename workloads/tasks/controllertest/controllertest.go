@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 	"yr/pkg/yr"
 	"yr/workloads/ownership"
 	"yr/workloads/pool"
@@ -22,7 +23,7 @@ const timeout = time.Minute
 
 // Fixture holds the records, the clock and the fake workers. It implements controller.Hosts.
 type Fixture struct {
-	Records *durable.Memory
+	Records *engine.Memory
 	t       *testing.T
 	now     atomic.Int64
 	batches chan Batch
@@ -37,7 +38,7 @@ type Batch struct {
 
 // New returns a Fixture whose clock is stopped at 0.9 s into a second.
 func New(t *testing.T) *Fixture {
-	f := &Fixture{Records: durable.NewMemory(), t: t, batches: make(chan Batch)}
+	f := &Fixture{Records: engine.NewMemory(), t: t, batches: make(chan Batch)}
 	f.Advance(1_800_000_000*time.Second + 900*time.Millisecond)
 	require.NoError(t, f.Records.Open(t.Context()))
 	t.Cleanup(func() { require.NoError(t, f.Records.Close(context.Background())) })
