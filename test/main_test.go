@@ -6,11 +6,9 @@ package test
 import (
 	"flag"
 	"testing"
-
-	"yr/test/harness"
 )
 
 func TestMain(m *testing.M) {
 	_ = flag.Set("test.parallel", "4") // the tests mostly wait; the command line overrides this
-	harness.Main(m)
+	m.Run()
 }

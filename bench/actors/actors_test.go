@@ -21,8 +21,6 @@ import (
 	"yr/test/harness/spawner"
 )
 
-func TestMain(m *testing.M) { harness.Main(m) }
-
 const (
 	callers  = 128 // each with a connection and an actor of its own
 	hostPath = "/api/v1/actors/actions"

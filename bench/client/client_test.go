@@ -43,7 +43,7 @@ func TestMain(m *testing.M) {
 		echo(connection(3))
 		return
 	}
-	harness.Main(m)
+	m.Run()
 }
 
 // side is what is measured of one way to call: in us, and calls a second.

@@ -33,8 +33,6 @@ const (
 
 var here = filepath.Join(harness.Root(), "bench", "http")
 
-func TestMain(m *testing.M) { harness.Main(m) }
-
 // rounds holds what was measured, by name.
 type rounds map[string][]float64
 

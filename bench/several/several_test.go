@@ -21,8 +21,6 @@ var speed string
 //go:embed echo.py
 var echo string
 
-func TestMain(m *testing.M) { harness.Main(m) }
-
 // A round is what one round measured, by name.
 type round map[string]float64
 

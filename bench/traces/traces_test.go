@@ -14,8 +14,6 @@ import (
 	"yr/test/harness"
 )
 
-func TestMain(m *testing.M) { harness.Main(m) }
-
 // caller makes empty calls in batches of 1000 for half a second whenever it is told to.
 const caller = `
 yr.init()

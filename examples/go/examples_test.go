@@ -13,8 +13,6 @@ import (
 	"yr/test/harness"
 )
 
-func TestMain(m *testing.M) { harness.Main(m) }
-
 const detected = `
 English  67 %  "Where have you been all the time?"
 French   29 %  "Où est la gare, s'il vous plaît ?"
@@ -48,8 +46,8 @@ func build(t *testing.T, name string) string {
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "go.sum"), sums, 0o600))
 	program := filepath.Join(dir, "program")
-	cmd := exec.Command("go", "build", "-o", program, ".")
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOFLAGS=-mod=mod", "GOPROXY=off")
+	cmd := exec.Command("go", "build", "-trimpath", "-ldflags=-s -w", "-o", program, ".")
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-mod=mod", "GOPROXY=off")
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, string(out))
 	return program

@@ -25,7 +25,7 @@ var binary = sync.OnceValues(func() (string, error) {
 	path := os.Getenv("YR_BIN")
 	if path == "" {
 		path = filepath.Join(Root(), "build", "yr")
-		if err := rebuild(); err != nil {
+		if err := runBuild(filepath.Join(Root(), "scripts", "build.sh")); err != nil {
 			return "", err
 		}
 	}
@@ -33,8 +33,8 @@ var binary = sync.OnceValues(func() (string, error) {
 	return path, err
 })
 
-// rebuild runs the build, which does nothing if build/yr matches the source. Packages that are tested side by side take turns.
-func rebuild() error {
+// runBuild runs a command that builds a program. Packages that are tested side by side take turns.
+func runBuild(argv ...string) error {
 	root, err := os.Open(Root())
 	if err != nil {
 		return err
@@ -43,8 +43,10 @@ func rebuild() error {
 	if err := syscall.Flock(int(root.Fd()), syscall.LOCK_EX); err != nil {
 		return err
 	}
-	if out, err := exec.Command(filepath.Join(Root(), "scripts", "build.sh")).CombinedOutput(); err != nil {
-		return fmt.Errorf("scripts/build.sh: %w\n%s", err, out)
+	command := exec.Command(argv[0], argv[1:]...)
+	command.Dir, command.Env = Root(), append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := command.CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w\n%s", strings.Join(argv, " "), err, out)
 	}
 	return nil
 }
@@ -52,38 +54,27 @@ func rebuild() error {
 // BinaryOf returns the path of a yr binary that says it has that version.
 func BinaryOf(t testing.TB, version string) string {
 	t.Helper()
-	return Build(t, "yr", "-X main.version="+version)
+	return build(t, "yr", filepath.Join(version, "yr"), "-s -w -X main.version="+version)
 }
 
-var built struct {
-	mu    sync.Mutex
-	dir   string            // Main removes it
-	paths map[string]string // by package and flags
-}
-
-// Build returns the path of a Go program of this module. It is linked once for all tests of a package.
-func Build(t testing.TB, pkg string, linkerFlags ...string) string {
+// Build returns the path of a Go program of this module. It is linked only if its source has changed.
+func Build(t testing.TB, pkg string) string {
 	t.Helper()
-	built.mu.Lock()
-	defer built.mu.Unlock()
-	flags := strings.Join(append(linkerFlags, "-s", "-w"), " ")
-	if path := built.paths[pkg+flags]; path != "" {
-		return path
+	return build(t, pkg, filepath.Base(pkg), "-s -w")
+}
+
+// builds has a func() error for each path, so that the tests of a package run go once for each program.
+var builds sync.Map
+
+// build uses the folder and the settings of scripts/gotests.py, which builds the programs before the tests begin.
+func build(t testing.TB, pkg, name, linkerFlags string) string {
+	t.Helper()
+	path := filepath.Join(Root(), "build", "test", "programs", name)
+	once, _ := builds.LoadOrStore(path, sync.OnceValue(func() error {
+		return runBuild("go", "build", "-trimpath", "-buildvcs=false", "-ldflags", linkerFlags, "-o", path, pkg)
+	}))
+	if err := once.(func() error)(); err != nil {
+		t.Fatal(err)
 	}
-	if built.dir == "" {
-		dir, err := os.MkdirTemp("", "yr-test-bin-") //nolint:usetesting // it outlives this test
-		if err != nil {
-			t.Fatal(err)
-		}
-		built.dir, built.paths = dir, map[string]string{}
-	}
-	path := filepath.Join(built.dir, fmt.Sprint(len(built.paths)), filepath.Base(pkg))
-	// With the settings of scripts/build.sh, the packages that it has compiled are reused.
-	build := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags", flags, "-o", path, pkg)
-	build.Dir, build.Env = Root(), append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("go build %s: %v\n%s", pkg, err, out)
-	}
-	built.paths[pkg+flags] = path
 	return path
 }

@@ -40,15 +40,6 @@ var root = func() string {
 	return dir
 }()
 
-// Main is the TestMain of a package of system tests: it removes what Build made.
-func Main(m *testing.M) {
-	code := m.Run()
-	if built.dir != "" {
-		_ = os.RemoveAll(built.dir)
-	}
-	os.Exit(code)
-}
-
 var python = sync.OnceValues(func() (string, error) {
 	candidates := []string{os.Getenv("YR_TEST_PYTHON"), filepath.Join(Root(), ".venv", "bin", "python"), "python3"}
 	for _, c := range candidates {

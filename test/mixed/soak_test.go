@@ -63,7 +63,7 @@ type soak struct {
 
 func TestMain(m *testing.M) {
 	lab.Enter()
-	harness.Main(m)
+	m.Run()
 }
 
 func TestMixedProgramsUnderFaults(t *testing.T) {

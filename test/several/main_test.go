@@ -6,12 +6,11 @@ import (
 	"flag"
 	"testing"
 
-	"yr/test/harness"
 	"yr/test/harness/lab"
 )
 
 func TestMain(m *testing.M) {
 	lab.Enter()
 	_ = flag.Set("test.parallel", "4") // the tests mostly wait; the command line overrides this
-	harness.Main(m)
+	m.Run()
 }

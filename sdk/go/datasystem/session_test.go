@@ -12,8 +12,6 @@ import (
 	"yr/test/harness"
 )
 
-func TestMain(m *testing.M) { harness.Main(m) }
-
 func dial(t testing.TB, c *harness.Cluster) *Client {
 	t.Helper()
 	client, err := Dial(t.Context(), Options{Socket: c.Session.Socket})

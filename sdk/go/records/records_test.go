@@ -18,8 +18,6 @@ import (
 	"yr/test/harness"
 )
 
-func TestMain(m *testing.M) { harness.Main(m) }
-
 func open(t *testing.T, c *harness.Cluster, tenant string) *records.Client {
 	t.Helper()
 	client, err := yr.Open(t.Context(), yr.Options{Socket: c.Session.Socket, Tenant: tenant})

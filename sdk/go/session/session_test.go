@@ -16,8 +16,6 @@ import (
 	"yr/test/harness"
 )
 
-func TestMain(m *testing.M) { harness.Main(m) }
-
 func open(t testing.TB, node Node) *Session {
 	t.Helper()
 	s := New(Options{Node: node, Hello: Hello(yr.RoleData, "", "")})

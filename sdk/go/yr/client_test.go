@@ -23,7 +23,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv(examplesEnv) == "" { // TestExamples runs them
 		_ = flag.Set("test.skip", "^Example")
 	}
-	harness.Main(m)
+	m.Run()
 }
 
 const shop = `
