@@ -7,10 +7,9 @@ SHELL := /bin/bash
 export PATH := $(CURDIR)/build/tools/bin:$(CURDIR)/.venv/bin:$(PATH)
 
 PYTHON := .venv/bin/python
-TEST = $(PYTHON) scripts/test.py $(if $(JOBS),--jobs $(JOBS)) $(ONLY)
 WHEEL := $(PYTHON) -m pip wheel -q --disable-pip-version-check --no-deps --no-build-isolation -w
 
-# The last release. The long tests upgrade a cluster from it.
+# The last release. The tests upgrade a cluster from it.
 LAST_RELEASE := 9f2d69f
 RELEASED := build/releases/$(LAST_RELEASE)/build/yr
 
@@ -84,22 +83,14 @@ demo: ## a one-node cluster runs the Python examples, and is gone afterwards
 demo-all: wheel ## the same with the examples in C++, Java and Go, and with device objects
 	@scripts/demo.sh all
 
-.PHONY: test
-test: build sdks ## the everyday tests (ONLY="go python" JOBS=1)
-	@scripts/setup.sh multinode
-	@scripts/setup.sh browser
-	@scripts/setup.sh containers
-	@$(TEST)
-
-.PHONY: test-long
-test-long: build sdks $(RELEASED) ## the race detector, sanitizers, faults, an upgrade and installs (ONLY, JOBS)
-	@scripts/setup.sh browser
-	@scripts/setup.sh frameworks
-	@scripts/setup.sh postgres
-	@scripts/setup.sh pythons 3.9 3.14
-	@scripts/setup.sh containers
-	@scripts/setup.sh multinode
-	@YR_TEST_RELEASED=$(CURDIR)/$(RELEASED) $(TEST) --long
+# The runner installs and builds what the chosen steps need.
+.PHONY: test test-more test-long
+test: ## unit tests, a short simulation and a program of every kind (ONLY="go tasks" names any steps; JOBS=1)
+test-more: ## what CI adds: the end-to-end suites, the whole simulation, the race detector and an upgrade
+test-long: ## the rest: long faults, sanitizers, installs, and the tests of the last two releases
+test test-more test-long:
+	@scripts/setup.sh demo
+	@python3 scripts/test.py --tier $@ $(if $(JOBS),--jobs $(JOBS)) $(ONLY)
 
 .PHONY: test-pythons
 test-pythons: build sdks ## the wheel and the Python SDK on Python 3.9 to 3.14 (ONLY=3.12)
@@ -164,7 +155,7 @@ test-downstream: build cpp ## the back ends of transferqueue, ray-ascend, vllm-a
 .PHONY: lint
 lint: setup ## the linters, format checks and type checks of all languages
 	@scripts/setup.sh lint
-	golangci-lint run ./...
+	CGO_ENABLED=0 GOFLAGS="$$(go env GOFLAGS) -trimpath" GOGC=200 golangci-lint run ./...
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { gofmt -d $$(git ls-files '*.go'); exit 1; }
 	ruff check
 	ruff format --check
@@ -193,6 +184,10 @@ bench-apps: build ## a sort, a shuffle on three nodes, a parameter server, infer
 build/releases/%/build/yr:
 	mkdir -p build/releases/$* && git archive $* | tar -xC build/releases/$*
 	cd build/releases/$* && CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -X main.version=$$(cat VERSION)" -o build/yr .
+
+.PHONY: last-release
+last-release: $(RELEASED)
+	@ln -sfn $(LAST_RELEASE) build/releases/last
 
 REF ?= $(LAST_RELEASE)
 RELEASE = build/releases/$(shell git rev-parse --short=7 $(REF))

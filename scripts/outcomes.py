@@ -17,7 +17,7 @@ NO_REASON = "no reason given"
 
 @dataclass
 class Outcome:
-    """The result of one step."""
+    """The result of a command or a step."""
 
     passed: int = 0
     failed: int = 0
@@ -31,6 +31,23 @@ class Outcome:
     def skipped(self) -> int:
         """The number of skipped tests."""
         return sum(self.skips.values())
+
+    def add(self, other: Outcome) -> None:
+        """Adds the result of another command."""
+        self.passed += other.passed
+        self.failed += other.failed
+        self.skips += other.skips
+        self.log += other.log
+        self.failure += other.failure if other.failed else []
+        self.failed_tests += other.failed_tests
+        self.seconds += other.seconds
+
+    def fail(self, problem: str) -> None:
+        """Records a failure that no test has reported."""
+        self.failed = max(self.failed, 1)
+        self.failure.append(problem)
+        self.failed_tests.append(problem)
+        self.log += f"\n{problem}\n"
 
 
 def total(pattern: str, text: str) -> int:

@@ -158,7 +158,7 @@ go_tool() {
   [ -e "$tools/$1-$3" ] && [ -x "$tools/bin/$1" ] && return
   say "building $1 $3"
   mkdir -p "$tools/bin"
-  GOBIN=$tools/bin GOFLAGS= go install "$2@$3"
+  GOBIN=$tools/bin GOFLAGS= GOGC=400 go install -ldflags "-s -w" "$2@$3"
   touch "$tools/$1-$3"
 }
 

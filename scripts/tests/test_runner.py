@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import importlib.util
 import os
+import re
 import select
-import shutil
 import sys
+import tempfile
 import threading
 from collections import Counter
 from pathlib import Path
@@ -19,6 +20,7 @@ sys.path.append(str(SCRIPTS))
 spec = importlib.util.spec_from_file_location("runner", SCRIPTS / "test.py")
 runner = sys.modules["runner"] = importlib.util.module_from_spec(spec)
 spec.loader.exec_module(runner)
+commands, gotests, outcomes, tiers = map(importlib.import_module, ["commands", "gotests", "outcomes", "tiers"])
 
 GO_TESTS = """package sample
 
@@ -57,30 +59,36 @@ CTEST_OUTPUT = """\
 
 
 def run(step, ci=False):
-    return runner.run(step, threading.Event(), ci)
+    with tempfile.TemporaryDirectory() as logs:
+        return runner.run_all([step], 1, Path(logs), ci)
 
 
 def shell(name, script, **more):
-    return runner.Step(name, ["sh", "-c", script], runner.read_pytest, **more)
+    return tiers.Step(name, [commands.Command(name, ["sh", "-c", script], outcomes.read_pytest, **more)])
 
 
-@pytest.mark.skipif(not shutil.which("go"), reason="Go is not installed; type `make build`")
-def test_go_tests_are_counted_by_their_subtests(tmp_path):
-    (tmp_path / "go.mod").write_text("module sample\n")
-    (tmp_path / "sample_test.go").write_text(GO_TESTS)
-    step = runner.go_test("go", ".")
-    step.command[1:1] = ["-C", str(tmp_path)]
-    outcome = run(step)
+def test_go_tests_are_counted_by_their_subtests(tmp_path, monkeypatch):
+    gotests.build_programs()
+    (tmp_path / "go.mod").write_text("module yr\n")
+    sources = {"a/sample": GO_TESTS, "b/sample": "package sample\n"}  # one binary must not replace the other
+    for package, source in sources.items():
+        (tmp_path / package).mkdir(parents=True)
+        (tmp_path / package / "sample_test.go").write_text(source)
+    monkeypatch.setattr(gotests, "packages", lambda: list(sources))
+    for module in gotests, tiers:
+        monkeypatch.setattr(module, "ROOT", tmp_path)
+    gotests.build("plain", sources)
+    outcome = run(tiers.go_test("go", sources))
     assert (outcome.passed, outcome.failed, outcome.skips) == (1, 1, {"needs root": 2, "no reason given": 1})
     [line] = outcome.failed_tests
-    assert line.startswith("TestFails - sample_test.go:7: the sum is wrong") and len(line) <= 500
+    assert line.startswith("go: TestFails - sample_test.go:7: the sum is wrong") and len(line) <= len("go: ") + 500
     assert "the sum is wrong" in "".join(outcome.failure)
 
 
 def test_pytest_tests_are_counted_by_the_closing_line(tmp_path):
     (tmp_path / "pytest.ini").write_text("[pytest]\naddopts = -rfEs")
     (tmp_path / "test_sample.py").write_text(PYTHON_TESTS)
-    outcome = run(runner.pytest("python", str(tmp_path)))
+    outcome = run(tiers.pytest("python", str(tmp_path)))
     assert (outcome.passed, outcome.failed, outcome.skips) == (1, 1, {"needs root": 2})
     [line] = outcome.failed_tests
     assert "test_sample.py::test_fails" in line
@@ -88,7 +96,7 @@ def test_pytest_tests_are_counted_by_the_closing_line(tmp_path):
 
 
 def test_googletest_cases_are_counted():
-    outcome = runner.read_gtest(CTEST_OUTPUT)
+    outcome = outcomes.read_gtest(CTEST_OUTPUT)
     assert (outcome.passed, outcome.failed, outcome.skips) == (42, 1, {"there is no etcd on the PATH": 1})
     assert outcome.failed_tests == ["Calls.Add"]
 
@@ -113,7 +121,7 @@ def test_a_stopped_step_leaves_no_process(tmp_path, prefix):
     os.mkfifo(tmp_path / "pipe")
     step = shell("hangs", f"(trap '' INT; exec {prefix} sh -c 'exec sleep 900 > {tmp_path}/pipe') & wait")
     interrupted = threading.Event()
-    running = threading.Thread(target=runner.run, args=(step, interrupted, False))
+    running = threading.Thread(target=runner.run, args=(step.commands[0], interrupted))
     running.start()
     with open(tmp_path / "pipe") as pipe:  # the child that ignores SIGINT holds the other end while it lives
         interrupted.set()
@@ -124,7 +132,7 @@ def test_a_stopped_step_leaves_no_process(tmp_path, prefix):
 @pytest.mark.parametrize("ci", [False, True])
 def test_containers_count_as_skipped_without_root(monkeypatch, ci):
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
-    [step] = [step for step in runner.daily_steps([]) if step.name == "containers"]
+    [step] = [step for step in tiers.more_steps() if step.name == "containers"]
     outcome = run(step, ci)
     assert (outcome.failed, outcome.skips) == (0, {"containers need root and writable cgroups": 1})
 
@@ -132,7 +140,7 @@ def test_containers_count_as_skipped_without_root(monkeypatch, ci):
 def test_a_step_that_times_out_fails():
     outcome = run(shell("hangs", "exec sleep 900", seconds=0))
     assert outcome.failed == 1
-    assert "the step was stopped" in outcome.log
+    assert "hangs was stopped" in outcome.log
 
 
 def test_steps_run_side_by_side_and_are_summed_up(tmp_path, capsys):
@@ -140,12 +148,59 @@ def test_steps_run_side_by_side_and_are_summed_up(tmp_path, capsys):
     summary = "echo FAILED a.py::test_sum; echo 1 failed, 1 passed in 1s"
     writer = shell("writer", f"echo 2 passed in 1s > {tmp_path}/pipe; {summary}; exit 1")
     reader = shell("reader", f"echo 'SKIPPED [3] a.py:1: needs root'; cat {tmp_path}/pipe")
-    assert runner.run_all([writer, reader], 2, "test", tmp_path, ci=True) == 1
+    total = runner.run_all([writer, reader], 2, tmp_path, ci=True)
+    by_tier = {"test": [writer, reader], "test-long": [shell("faults", ""), shell("installs", "")]}
+    print(runner.summary(total, by_tier, [writer, reader]))
     printed = capsys.readouterr().out
+    assert "):\n  make test-long: faults installs\n" in printed
     assert "  3 skipped: needs root\n" in printed
     assert "make test ONLY=writer" in printed
     assert printed.endswith("\nFailed:\n  writer: a.py::test_sum\n\n3 passed, 1 failed, 3 skipped\n")
     assert "2 passed" in (tmp_path / "reader.log").read_text()
+
+
+def test_a_step_that_compiles_runs_after_all_others(tmp_path):
+    names = ["compiler", "first", "second"]
+    steps = [shell(name, f"echo {name} >> {tmp_path}/order") for name in names]
+    runner.run_all([steps[0].alone(), *steps[1:]], 3, tmp_path, ci=False)
+    assert (tmp_path / "order").read_text().split()[2:] == ["compiler"]
+
+
+def test_a_crash_of_one_command_fails_its_step():
+    outcome = run(tiers.joined("both", shell("good", "echo 2 passed in 1s"), shell("bad", "exit 3")))
+    assert (outcome.passed, outcome.failed_tests) == (2, ["both: bad ended with status 3"])
+
+
+def test_progress_names_what_still_runs(tmp_path, monkeypatch):
+    def release(line, **_):
+        if line.endswith("1 of 2 done] slow"):
+            (tmp_path / "shown").touch()
+
+    monkeypatch.setattr(runner, "PROGRESS_SECONDS", 0)
+    monkeypatch.setattr(runner, "print", release, raising=False)
+    slow = shell("slow", f"until test -e {tmp_path}/shown; do sleep 0.05; done; echo 1 passed in 1s", seconds=120)
+    assert runner.run_all([slow, shell("quick", "true")], 2, tmp_path, ci=False).passed == 1
+
+
+def all_steps():
+    return [step for steps in tiers.tiers().values() for step in steps]
+
+
+def go_tests(package):
+    sources = "".join(file.read_text() for file in (outcomes.ROOT / package).glob("*_test.go"))
+    return re.findall(r"(?m)^func ((?:Test|Fuzz)\w*)\(\w+ \*testing\.[TF]\)", sources)
+
+
+def test_every_go_package_with_tests_runs_whole_in_some_step():
+    every = [command for step in all_steps() for command in step.commands]
+    whole = {command.label for command in every if not re.search(r"-test\.(run|short)", " ".join(command.argv))}
+    assert [package for package in gotests.packages() if package not in whole and go_tests(package)] == []
+
+
+def test_the_go_tests_that_are_chosen_by_name_exist():
+    """Go passes if a name matches no test. pytest fails."""
+    assert set(tiers.GO_PROGRAMS) <= set(go_tests("test"))
+    assert tiers.UPGRADE.strip("^$") in go_tests("test/several")
 
 
 def collected_files(config):
@@ -156,7 +211,7 @@ def collected_files(config):
 
 
 def test_every_pytest_file_belongs_to_a_step(pytestconfig):
-    paths = {Path(word) for step in runner.daily_steps([]) + runner.long_steps([]) for word in step.command}
+    paths = {Path(word) for step in all_steps() for command in step.commands for word in command.argv}
     assert [file for file in collected_files(pytestconfig) if not paths & set(file.parents)] == []
 
 

@@ -1,0 +1,206 @@
+"""Which tests each tier runs, and what they need. test/README.md says where a new test goes.
+
+Within a tier the longest steps come first, so that no core is idle at the end.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
+
+import gotests
+from commands import Command
+from outcomes import ROOT, read_go, read_gtest, read_pytest
+
+GO_SECONDS = 2400  # less than a command's timeout, so that Go names the test that hangs and prints its stacks
+STARTS_GOROUTINES = r"(?m)^\s*go [\w.]+\(|\.Go\(|\bAfterFunc\("
+# The tests of these folders are no unit tests: most run the binary.
+GO_END_TO_END = ("test/", "cmd/", "sdk/go/", "examples/", "bench/")
+GO_SLOWEST = ("pkg/durable/engine", "pkg/cluster", "agent/launch/pyenv", "agent/keys", "agent/route", "agent/launch")
+PYTHON_UNITS = ["sdk/python/tests/api", "sdk/python/tests/core", "sdk/python/tests/bench", "scripts"]
+TYPE_CHECKERS = "sdk/python/tests/api/test_types.py::test_a_checker_reports_exactly_the_wrong_lines"
+UPGRADE = "^TestLongAnUpgradeNodeByNodeLosesNothing$"
+LAST_RELEASE = f"YR_TEST_RELEASED={ROOT}/build/releases/last/build/yr"  # `make last-release` builds it
+SDKS = ["scripts/setup.sh java", "scripts/cpp.sh build", "scripts/java.sh build"]
+
+# `make test` runs these programs, and `make test-more` their whole suites.
+GO_PROGRAMS = [
+    "TestServicesAnswer",
+    "TestHostsOfActorsComeAndGo",
+    "TestTheExampleOfActorsOnATemporaryCluster",
+    "TestJobsFromTheCommandLine",
+    "TestSandboxesWithYrcli",
+]
+PYTEST_PROGRAMS = {
+    "test/languages": [
+        "test_calls.py::test_a_cpp_driver_calls_other_languages",
+        "test_calls.py::test_a_java_driver_calls_other_languages",
+        "test_calls.py::test_go_calls_cpp_and_java",
+        "test_services.py::test_a_handler_gets_its_event_and_context",
+    ],
+    "test/tasks": [
+        "test_multinode.py::test_the_library_from_deploy_to_undeploy",
+        "test_shop.py::test_one_command_releases_it",
+    ],
+    "sdk/python/tests": ["datasystem/test_keys.py", "ray_api/test_programs.py::test_ways_to_run_a_program"],
+}
+
+
+@dataclass
+class Step:
+    """Tests that are chosen, counted and logged together."""
+
+    name: str
+    commands: list[Command]
+    needs: list[str] = field(default_factory=list)  # command lines that install or build; all run before any test
+    binaries: list[tuple[str, str]] = field(default_factory=list)  # the variants and packages of its Go tests
+    compiles: bool = False  # the tests themselves run compilers, so no other step runs beside them
+    skip: str = ""  # why this machine cannot run the step
+
+    def needing(self, *lines: str) -> Step:
+        """Returns the step with more to install or build."""
+        return replace(self, needs=[*self.needs, *lines])
+
+    def under(self, *prefix: str) -> Step:
+        """Returns the step with a program such as `env` before each command."""
+        return replace(self, commands=[replace(each, argv=[*prefix, *each.argv]) for each in self.commands])
+
+    def with_last_release(self) -> Step:
+        """Returns the step with the last release's binary in its environment."""
+        return self.needing("make -s last-release").under("env", LAST_RELEASE)
+
+    def alone(self) -> Step:
+        """Returns the step marked as one whose tests run compilers."""
+        return replace(self, compiles=True)
+
+
+def joined(name: str, *steps: Step) -> Step:
+    commands = [command for step in steps for command in step.commands]
+    return Step(name, commands, binaries=[binary for step in steps for binary in step.binaries])
+
+
+def setup(*parts: str) -> list[str]:
+    return [f"scripts/setup.sh {part}" for part in parts]
+
+
+def go_test(name: str, packages: Sequence[str], *flags: str, variant: str = "plain") -> Step:
+    """Returns a step with one command for each package. The flags are those of `go test`, without the hyphen."""
+    options = [f"-test.{flag}" for flag in ("v=test2json", "paniconexit0", f"timeout={GO_SECONDS}s", *flags)]
+    step = Step(name, [], binaries=[(variant, package) for package in packages])
+    for package in sorted(packages, key=lambda package: package not in GO_SLOWEST):
+        argv = [str(gotests.CONVERTER), "-t", "-p", f"yr/{package}", str(gotests.binary(variant, package)), *options]
+        step.commands.append(Command(package, argv, read_go, ROOT / package))
+    return step
+
+
+def pytest(name: str, *arguments: str) -> Step:
+    argv = [str(ROOT / ".venv/bin/python"), "-m", "pytest", "-q", "-p", "no:cacheprovider", "--durations=10"]
+    return Step(name, [Command(name, [*argv, *arguments], read_pytest)])
+
+
+def compiled_suite(name: str) -> Step:
+    """Returns the step of a folder whose programs test/Makefile builds."""
+    return pytest(name, f"test/{name}").needing(*SDKS, f"make -C test {name}")
+
+
+def googletest(name: str, command: str) -> Step:
+    return Step(name, [Command(name, ["scripts/cpp.sh", command], read_gtest)], setup("cpp"))
+
+
+def containers(name: str, *arguments: str) -> Step:
+    """Returns a step of test/containers, which is skipped unless this machine lets nodes run containers."""
+    usable = os.geteuid() == 0 and (os.access("/sys/fs/cgroup/pids", os.W_OK) or os.path.isdir("/run/systemd/system"))
+    step = pytest(name, "test/containers", *arguments).under("test/containers/run.sh")
+    step = step.needing(*SDKS, *setup("containers", "multinode"))
+    return replace(step, skip="" if usable else "containers need root and writable cgroups")
+
+
+def below(*folders: str) -> list[str]:
+    return [package for package in gotests.packages() if f"{package}/".startswith(folders)]
+
+
+def outside(*folders: str) -> list[str]:
+    return [package for package in gotests.packages() if not f"{package}/".startswith(folders)]
+
+
+def mentions(package: str, pattern: str, in_tests: bool) -> bool:
+    """Says whether the tests, or the other sources, of a Go package match a regular expression."""
+    files = (ROOT / package).glob("*.go")
+    return any(re.search(pattern, file.read_text()) for file in files if file.name.endswith("_test.go") == in_tests)
+
+
+def race(name: str, packages: Sequence[str]) -> Step:
+    """Returns a step that runs the race detector on those of the packages that start goroutines."""
+    concurrent = [each for each in packages if each == "test/sim" or mentions(each, STARTS_GOROUTINES, in_tests=False)]
+    virtual = [each for each in concurrent if mentions(each, r"\bsynctest\.", in_tests=True)]
+    # Its Raft clusters run in real time, and do not keep up on one thread.
+    virtual = [each for each in virtual if each != "pkg/durable/engine"]
+    return joined(
+        name,
+        # With several threads, the detector itself can crash under synctest ("ThreadSanitizer: CHECK failed").
+        go_test(name, virtual, "short", "cpu=1", "parallel=2", variant="race"),
+        go_test(name, [each for each in concurrent if each not in virtual], "short", variant="race"),
+    )
+
+
+def quick_steps() -> list[Step]:
+    programs = joined(
+        "programs",
+        go_test("programs", ["test"], f"run=^({'|'.join(GO_PROGRAMS)})$"),
+        *(pytest(folder, *(f"{folder}/{test}" for test in tests)) for folder, tests in PYTEST_PROGRAMS.items()),
+    )
+    return [
+        pytest("python", *PYTHON_UNITS, f"--deselect={TYPE_CHECKERS}"),
+        programs.needing(*SDKS, "make -C test languages", *setup("multinode")),
+        pytest("examples", "examples/python").needing(*SDKS),
+        go_test("sim-short", ["test/sim"], "short", "run=^TestFaults$"),
+        go_test("go", outside(*GO_END_TO_END)),
+    ]
+
+
+def more_steps() -> list[Step]:
+    return [
+        go_test("nodes", ["test/several"]),
+        pytest("python-sdk", "sdk/python/tests", *(f"--ignore={folder}" for folder in PYTHON_UNITS)).needing(*SDKS),
+        pytest("tasks", "test/tasks").needing(*setup("multinode")),
+        go_test("system", ["test", *below("test/harness/")]),
+        pytest("conformance", "test/conformance"),
+        containers("containers"),
+        go_test("upgrade", ["test/several"], f"run={UPGRADE}", variant="long").with_last_release(),
+        pytest("dashboard", "test/dashboard").needing(*setup("browser")),
+        go_test("commands", below("cmd/")),
+        go_test("go-sdk", below("sdk/go/")),
+        *map(compiled_suite, ["cpp", "java", "languages", "devices"]),
+        googletest("native", "test").needing("scripts/cpp.sh build all tests"),
+        pytest("pools", "test/pools"),
+        go_test("sim", below("test/sim/")),
+        race("race", outside(*GO_END_TO_END, "cli/", "scripts/")),
+        pytest("types", TYPE_CHECKERS).needing(*setup("pyright")),
+        go_test("go-example", below("examples/")).alone(),
+    ]
+
+
+def long_steps() -> list[Step]:
+    python = pytest("python-long", "-m", "long", "--ignore=test/installs", "--ignore=test/released")
+    python = python.needing(*SDKS, "make -C test", *setup("browser", "frameworks", "postgres", "multinode"))
+    # The soak targets of make choose other seeds.
+    mixed = go_test("mixed", ["test/mixed"], variant="long").under("env", "YR_FAULT_SEED=1")
+    faults = go_test("faults", ["test/several", "test"], "run=^TestLong", f"skip={UPGRADE}", variant="long")
+    return [
+        faults.with_last_release(),
+        pytest("released", "-m", "long", "test/released").needing(*setup("multinode")),
+        python.with_last_release(),
+        mixed.needing(*setup("containers")).with_last_release(),
+        containers("containers-long", "-m", "long").needing(*setup("postgres")).with_last_release(),
+        # cmd is left out, because its only goroutine calls os.Exit.
+        race("race-long", below("test/sim/", "sdk/go/", "cli/", "scripts/")),
+        pytest("installs", "-m", "long", "test/installs").needing(*SDKS, *setup("pythons 3.9 3.14")).alone(),
+        googletest("sanitizers", "sanitize").alone(),
+    ]
+
+
+def tiers() -> dict[str, list[Step]]:
+    """Returns the steps of each tier, by the tier's target in the Makefile."""
+    return {"test": quick_steps(), "test-more": more_steps(), "test-long": long_steps()}
