@@ -236,6 +236,31 @@ def test_a_task_stays_awake_for_an_event_that_a_thread_sets(task):
     assert task.start(body).result(TIMEOUT)
 
 
+@both
+def test_a_task_stays_awake_for_a_thread_that_ends_while_the_worker_polls(task):
+    async def body():
+        from yr._tasks.sequencer import Sequencer
+
+        event, polls, loop = asyncio.Event(), threading.Event(), asyncio.get_running_loop()
+        thread = threading.Thread(target=lambda: polls.wait() and loop.call_soon_threadsafe(event.set), daemon=True)
+        decide = Sequencer._decide_by_time
+
+        def decide_after_the_thread(sequencer, steps):
+            if sequencer._waits:
+                Sequencer._decide_by_time = decide
+                polls.set()
+                thread.join()
+            return decide(sequencer, steps)
+
+        thread.start()
+        Sequencer._decide_by_time = decide_after_the_thread
+        approval = asyncio.ensure_future(tasks.wait_for("never"))
+        await event.wait()
+        return approval.cancel()
+
+    assert task.start(body).result(TIMEOUT)
+
+
 async def in_an_anyio_thread():
     await anyio.to_thread.run_sync(time.sleep, 0.3)
 

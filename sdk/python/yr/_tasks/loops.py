@@ -22,13 +22,23 @@ class SharedLoop(asyncio.SelectorEventLoop):
     """A loop of many attempts. It counts each attempt's callbacks, so that no sequencer has to scan them all."""
 
     def call_soon(self, callback: Any, *args: Any, context: Any = None) -> asyncio.Handle:  # type: ignore[override]
-        """hot: schedule a callback, and count it unless it is part of a step."""
-        handle: Any = super().call_soon(callback, *args, context=context)
-        if branch := branches.of_context(handle._context):
-            call = handle._context.get(branches.running_step)
-            if not (call and call.runs):
-                branch.attempt._callbacks += 1
-        return handle  # type: ignore[no-any-return]
+        """hot: schedule a callback, and count it."""
+        return _counted(super().call_soon(callback, *args, context=context))
+
+    def call_soon_threadsafe(  # type: ignore[override]
+        self, callback: Any, *args: Any, context: Any = None
+    ) -> asyncio.Handle:
+        """Schedule a callback from another thread, and count it."""
+        return _counted(super().call_soon_threadsafe(callback, *args, context=context))
+
+
+def _counted(handle: Any) -> asyncio.Handle:
+    """Count a callback for its attempt, unless it is part of a step."""
+    if branch := branches.of_context(handle._context):
+        call = handle._context.get(branches.running_step)
+        if not (call and call.runs):
+            branch.attempt._callbacks += 1
+    return handle  # type: ignore[no-any-return]
 
 
 class Task(asyncio.Task):  # type: ignore[type-arg]

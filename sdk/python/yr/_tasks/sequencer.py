@@ -573,7 +573,12 @@ class Sequencer:
         if timers_count and any(map(_is_pending, self._scheduled_timers())):
             return False
         tasks = set(loops.tasks_of(self.attempt, self.loop))
-        return all(task in self._parked or blocked.waits_within(self.attempt, task, tasks) for task in tasks)
+        if not all(task in self._parked or blocked.waits_within(self.attempt, task, tasks) for task in tasks):
+            return False
+        if self._is_busy():  # checked last, because a thread may have queued a callback and ended during this tick
+            self.wake()
+            return False
+        return True
 
 
 def _log_unless_halted(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
