@@ -14,16 +14,14 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"yr/cli/ds"
 	"yr/pkg/session"
 	"yr/pkg/supervise"
+	"yr/test/harness"
 )
-
-const patience = 20 * time.Second
 
 // versionVariable lets a test run another version of yr.
 const versionVariable = "YR_TEST_VERSION"
@@ -112,7 +110,7 @@ func latest(t *testing.T, prefix string) *session.File {
 // eventually waits for a condition.
 func eventually(t *testing.T, what string, condition func() bool) {
 	t.Helper()
-	require.Eventually(t, condition, patience, 5*time.Millisecond, what)
+	harness.Eventually(t, what, func() (bool, string) { return condition(), "not yet" })
 }
 
 // requireNothingLeft checks that a session has left no process, socket or file
