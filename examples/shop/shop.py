@@ -57,7 +57,7 @@ def put_back(taken, counter, name: str, amount: int) -> None:
         counter.named(name).add(amount)
 
 
-@yr.step(undo=put_back)
+@yr.step(undo=put_back, undo_interrupted=True)
 def take(counter, name: str, amount: int) -> bool:
     return counter.named(name).take.options(key=yr.tasks.step_key())(amount)
 
@@ -68,7 +68,7 @@ def take_back(result, counter, name: str, amount: int) -> None:
     counter.named(name).add(-amount)
 
 
-@yr.step(undo=take_back)
+@yr.step(undo=take_back, undo_interrupted=True)
 def give(counter, name: str, amount: int) -> None:
     counter.named(name).add.options(key=yr.tasks.step_key())(amount)
 
@@ -79,7 +79,7 @@ def recall(result, item: str, pieces: int) -> None:
     Courier.named("post").ship(item, -pieces)
 
 
-@yr.step(undo=recall)
+@yr.step(undo=recall, undo_interrupted=True)
 def ship(item: str, pieces: int) -> None:
     Courier.named("post").ship.options(key=yr.tasks.step_key())(item, pieces)
 

@@ -149,7 +149,7 @@ async def refund(_result, number, folder):
     os.rmdir(f"{folder}/{number}")
 
 
-@yr.step(undo=refund)
+@yr.step(undo=refund, undo_interrupted=True)
 async def charge(number, folder):
     os.mkdir(f"{folder}/{number}")
     for part in range(3):

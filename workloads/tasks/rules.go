@@ -60,7 +60,8 @@ func (v *Invocation) Retry(p *Policy, now Time) error {
 	if len(v.Attempts) >= MaxAttempts {
 		return Invalid("it has had %d attempts; start it anew", len(v.Attempts))
 	}
-	v.Cancelled = 0
+	v.Cancelled, v.UndoInterrupted = 0, false
+	v.dropWarnings(notUndone)
 	v.Begin(p, now)
 	return nil
 }
@@ -139,6 +140,8 @@ type Ending struct {
 	Reason  string
 	Final   bool // do not retry
 	Halted  bool // yr stopped the code, and the task may be repaired, so undo calls are skipped
+
+	NotUndone string // the warning of an undo attempt that has left interrupted steps
 }
 
 // Finish is like End, but takes all details of the ending.
@@ -151,7 +154,7 @@ func (v *Invocation) Finish(p *Policy, e Ending, now Time) {
 	failed, lost := v.countFailures(p)
 	switch exhausted := e.Final || failed > p.Retries || lost > p.Crashes; {
 	case a.Undo:
-		v.endUndoAttempt(p, now)
+		v.endUndoAttempt(p, e, now)
 	case a.Outcome == Succeeded:
 		v.end(Succeeded, now)
 	case a.Outcome == Stopped && a.StopReason != TimedOut, a.StopReason == Cancelled:

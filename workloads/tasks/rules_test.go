@@ -114,7 +114,7 @@ func TestAnEndIsFinalWhateverHappensAndWhateverTheClockSays(t *testing.T) {
 func TestEveryFieldIsStored(t *testing.T) {
 	v := &Invocation{NewID(1, 3, 1), Failed, []byte("in"), "key", -1, "parent", 1, 2, 3, 4, 5, []Attempt{
 		{"worker", 6, 7, 8, 9, TimedOut, 10, 11, Stopped, []byte("out"), "error", 14, 15, true}, {},
-	}, 12, 13, true, true, "group", Held, []string{"event"}, 16, true, "call", "result", true, []string{"warning"}, true, 7, 8, true, Failed, tracectx.Span{TraceID: tracectx.NewTraceID(), Sampled: true}.Child()}
+	}, 12, 13, true, true, "group", Held, []string{"event"}, 16, true, "call", "result", true, []string{"warning"}, true, 7, 8, true, Failed, true, tracectx.Span{TraceID: tracectx.NewTraceID(), Sampled: true}.Child()}
 	packed, err := v.Pack(nil)
 	require.NoError(t, err)
 	back, err := Unpack(v.ID, packed)
@@ -174,6 +174,27 @@ func TestUndoCallsComeBeforeABadEnd(t *testing.T) {
 			require.Len(t, v.Warnings, c.warnings)
 		})
 	}
+}
+
+func TestInterruptedStepsAreUndoneOnlyOnRequest(t *testing.T) {
+	p := &Policy{}
+	v := &Invocation{State: Waiting, CanUndo: true, Warnings: make([]string, MaxWarnings)}
+	attempt := func(e Ending) {
+		v.Assign(p, "w", 1)
+		v.Finish(p, e, 2)
+	}
+	attempt(Ending{Outcome: Failed, Halted: true})
+	require.NoError(t, v.Undo(3))
+	require.False(t, v.UndoInterrupted, "no warning has named the steps yet")
+
+	attempt(Ending{Outcome: Succeeded, NotUndone: notUndone + " pay 1"})
+	require.Contains(t, v.Warnings, notUndone+" pay 1")
+	require.NoError(t, v.Undo(3))
+	require.True(t, v.UndoInterrupted)
+
+	attempt(Ending{Outcome: Succeeded})
+	require.NoError(t, v.Retry(p, 3))
+	require.False(t, v.UndoInterrupted, "the request does not hold for the steps of a retry")
 }
 
 func TestADailyScheduleRunsOnceOnEveryDayOfTheYear(t *testing.T) {

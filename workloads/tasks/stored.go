@@ -42,7 +42,7 @@ func (v *Invocation) Pack(dst []byte) ([]byte, error) {
 		Forgiven: int64(v.RetryBase), Outputs: int64(v.Outputs), Children: v.Children, Extras: v.Extras,
 		Group: v.Group, Turn: string(v.Admission), Events: v.Events, Missing: int64(v.Missing), Awaited: v.Awaited, Caller: v.Caller.Append(nil),
 		Call: v.Call, Result: v.Result, Strict: v.Strict, Warnings: v.Warnings, Paused: v.Paused, Moved: uint32(v.Moved),
-		Round: int64(v.Round), CanUndo: v.CanUndo, Undoing: string(v.Undoing),
+		Round: int64(v.Round), CanUndo: v.CanUndo, Undoing: string(v.Undoing), UndoInterrupted: v.UndoInterrupted,
 	}
 	for _, a := range v.Attempts {
 		m.Attempts = append(m.Attempts, &pb.Attempt{
@@ -67,7 +67,7 @@ func Unpack(id ID, packed []byte) (*Invocation, error) {
 		RetryBase: int(m.Forgiven), Outputs: int(m.Outputs), Children: m.Children, Extras: m.Extras,
 		Group: m.Group, Admission: Admission(m.Turn), Events: m.Events, Missing: int(m.Missing), Awaited: m.Awaited, Caller: tracectx.Decode(m.Caller),
 		Call: m.Call, Result: m.Result, Strict: m.Strict, Warnings: m.Warnings, Paused: m.Paused, Moved: Queue(m.Moved),
-		Round: int(m.Round), CanUndo: m.CanUndo, Undoing: State(m.Undoing),
+		Round: int(m.Round), CanUndo: m.CanUndo, Undoing: State(m.Undoing), UndoInterrupted: m.UndoInterrupted,
 	}
 	for _, a := range m.Attempts {
 		v.Attempts = append(v.Attempts, Attempt{

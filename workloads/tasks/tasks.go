@@ -189,6 +189,8 @@ type Invocation struct {
 	CanUndo  bool     `json:"can_undo,omitempty"` // the journal has undo calls that have not run
 	Undoing  State    `json:"undoing,omitempty"`  // the final state to enter after the undo calls
 
+	UndoInterrupted bool `json:"undo_interrupted,omitempty"` // a user has asked to undo all interrupted steps
+
 	Caller tracectx.Span `json:"-"` // the parent span; zero if not traced
 }
 

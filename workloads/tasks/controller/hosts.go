@@ -89,6 +89,8 @@ type Work struct {
 	Warnings []string         `json:"warnings,omitempty"` // already recorded, so the host need not repeat them
 	Moved    bool             `json:"moved,omitempty"`    // another version of the code wrote the journal
 	Undo     bool             `json:"undo,omitempty"`     // run the undo calls instead of the function
+
+	UndoInterrupted bool `json:"undo_interrupted,omitempty"` // see tasks.Invocation
 }
 
 // hot: once for each attempt.
@@ -97,6 +99,7 @@ func workOf(v *tasks.Invocation, p *tasks.Policy, term durable.Revision) Work {
 	w := Work{
 		ID: v.ID, Attempt: len(v.Attempts), Wakes: a.Wakes, Stop: a.StopReason, Input: v.Input, Deadline: v.Deadline, Term: term, Span: attemptSpan(v).Append(nil),
 		Round: v.Round, Strict: v.Strict || p.Strict, Warnings: v.Warnings, Moved: v.Moved != 0, Undo: v.Undoing != "",
+		UndoInterrupted: v.UndoInterrupted,
 	}
 	if w.Undo { // makes a worker of release 0.1.0 fail instead of running the function again
 		w.Input = []byte("undo")
@@ -125,6 +128,7 @@ type Update struct {
 	Undo         bool           `json:"undo"`  // Returned is an undo call
 	Final        bool           `json:"final"` // see tasks.Ending
 	Halted       bool           `json:"halted"`
+	NotUndone    string         `json:"not_undone"`
 }
 
 // Directive is the controller's response to a host about one attempt.

@@ -100,7 +100,10 @@ func (c *Controller) applyUpdates(w *worker, updates []Update) {
 				if u.Outcome == tasks.Succeeded && !v.Last().Undo {
 					v.Result = tasks.Preview(u.Result)
 				}
-				ending := tasks.Ending{Outcome: u.Outcome, Reason: cmp.Or(u.Error, "its process has ended"), Final: u.Final, Halted: u.Halted}
+				ending := tasks.Ending{
+					Outcome: u.Outcome, Reason: cmp.Or(u.Error, "its process has ended"),
+					Final: u.Final, Halted: u.Halted, NotUndone: u.NotUndone,
+				}
 				if u.StillRunning {
 					w.endings[v.ID] = ending
 				} else if u.Outcome != "" {

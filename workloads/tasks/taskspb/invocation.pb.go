@@ -25,39 +25,40 @@ const (
 )
 
 type Invocation struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	State         string                 `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`
-	Input         []byte                 `protobuf:"bytes,2,opt,name=input,proto3" json:"input,omitempty"`
-	Key           string                 `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
-	Priority      int64                  `protobuf:"zigzag64,4,opt,name=priority,proto3" json:"priority,omitempty"`
-	Parent        string                 `protobuf:"bytes,5,opt,name=parent,proto3" json:"parent,omitempty"`
-	Created       int64                  `protobuf:"zigzag64,6,opt,name=created,proto3" json:"created,omitempty"`
-	NotBefore     int64                  `protobuf:"zigzag64,7,opt,name=not_before,json=notBefore,proto3" json:"not_before,omitempty"`
-	Deadline      int64                  `protobuf:"zigzag64,8,opt,name=deadline,proto3" json:"deadline,omitempty"`
-	Cancelled     int64                  `protobuf:"zigzag64,9,opt,name=cancelled,proto3" json:"cancelled,omitempty"`
-	Ended         int64                  `protobuf:"zigzag64,10,opt,name=ended,proto3" json:"ended,omitempty"`
-	Attempts      []*Attempt             `protobuf:"bytes,11,rep,name=attempts,proto3" json:"attempts,omitempty"`
-	Forgiven      int64                  `protobuf:"varint,12,opt,name=forgiven,proto3" json:"forgiven,omitempty"`
-	Outputs       int64                  `protobuf:"varint,13,opt,name=outputs,proto3" json:"outputs,omitempty"`
-	Children      bool                   `protobuf:"varint,14,opt,name=children,proto3" json:"children,omitempty"`
-	Extras        bool                   `protobuf:"varint,15,opt,name=extras,proto3" json:"extras,omitempty"`
-	Group         string                 `protobuf:"bytes,16,opt,name=group,proto3" json:"group,omitempty"`
-	Turn          string                 `protobuf:"bytes,17,opt,name=turn,proto3" json:"turn,omitempty"`
-	Events        []string               `protobuf:"bytes,18,rep,name=events,proto3" json:"events,omitempty"`
-	Missing       int64                  `protobuf:"varint,19,opt,name=missing,proto3" json:"missing,omitempty"`
-	Awaited       bool                   `protobuf:"varint,20,opt,name=awaited,proto3" json:"awaited,omitempty"`
-	Caller        []byte                 `protobuf:"bytes,21,opt,name=caller,proto3" json:"caller,omitempty"`
-	Call          string                 `protobuf:"bytes,22,opt,name=call,proto3" json:"call,omitempty"`
-	Result        string                 `protobuf:"bytes,23,opt,name=result,proto3" json:"result,omitempty"`
-	Strict        bool                   `protobuf:"varint,24,opt,name=strict,proto3" json:"strict,omitempty"`
-	Warnings      []string               `protobuf:"bytes,25,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	Paused        bool                   `protobuf:"varint,26,opt,name=paused,proto3" json:"paused,omitempty"`
-	Moved         uint32                 `protobuf:"varint,27,opt,name=moved,proto3" json:"moved,omitempty"`
-	Round         int64                  `protobuf:"varint,28,opt,name=round,proto3" json:"round,omitempty"`
-	CanUndo       bool                   `protobuf:"varint,29,opt,name=can_undo,json=canUndo,proto3" json:"can_undo,omitempty"`
-	Undoing       string                 `protobuf:"bytes,30,opt,name=undoing,proto3" json:"undoing,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	State           string                 `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`
+	Input           []byte                 `protobuf:"bytes,2,opt,name=input,proto3" json:"input,omitempty"`
+	Key             string                 `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
+	Priority        int64                  `protobuf:"zigzag64,4,opt,name=priority,proto3" json:"priority,omitempty"`
+	Parent          string                 `protobuf:"bytes,5,opt,name=parent,proto3" json:"parent,omitempty"`
+	Created         int64                  `protobuf:"zigzag64,6,opt,name=created,proto3" json:"created,omitempty"`
+	NotBefore       int64                  `protobuf:"zigzag64,7,opt,name=not_before,json=notBefore,proto3" json:"not_before,omitempty"`
+	Deadline        int64                  `protobuf:"zigzag64,8,opt,name=deadline,proto3" json:"deadline,omitempty"`
+	Cancelled       int64                  `protobuf:"zigzag64,9,opt,name=cancelled,proto3" json:"cancelled,omitempty"`
+	Ended           int64                  `protobuf:"zigzag64,10,opt,name=ended,proto3" json:"ended,omitempty"`
+	Attempts        []*Attempt             `protobuf:"bytes,11,rep,name=attempts,proto3" json:"attempts,omitempty"`
+	Forgiven        int64                  `protobuf:"varint,12,opt,name=forgiven,proto3" json:"forgiven,omitempty"`
+	Outputs         int64                  `protobuf:"varint,13,opt,name=outputs,proto3" json:"outputs,omitempty"`
+	Children        bool                   `protobuf:"varint,14,opt,name=children,proto3" json:"children,omitempty"`
+	Extras          bool                   `protobuf:"varint,15,opt,name=extras,proto3" json:"extras,omitempty"`
+	Group           string                 `protobuf:"bytes,16,opt,name=group,proto3" json:"group,omitempty"`
+	Turn            string                 `protobuf:"bytes,17,opt,name=turn,proto3" json:"turn,omitempty"`
+	Events          []string               `protobuf:"bytes,18,rep,name=events,proto3" json:"events,omitempty"`
+	Missing         int64                  `protobuf:"varint,19,opt,name=missing,proto3" json:"missing,omitempty"`
+	Awaited         bool                   `protobuf:"varint,20,opt,name=awaited,proto3" json:"awaited,omitempty"`
+	Caller          []byte                 `protobuf:"bytes,21,opt,name=caller,proto3" json:"caller,omitempty"`
+	Call            string                 `protobuf:"bytes,22,opt,name=call,proto3" json:"call,omitempty"`
+	Result          string                 `protobuf:"bytes,23,opt,name=result,proto3" json:"result,omitempty"`
+	Strict          bool                   `protobuf:"varint,24,opt,name=strict,proto3" json:"strict,omitempty"`
+	Warnings        []string               `protobuf:"bytes,25,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Paused          bool                   `protobuf:"varint,26,opt,name=paused,proto3" json:"paused,omitempty"`
+	Moved           uint32                 `protobuf:"varint,27,opt,name=moved,proto3" json:"moved,omitempty"`
+	Round           int64                  `protobuf:"varint,28,opt,name=round,proto3" json:"round,omitempty"`
+	CanUndo         bool                   `protobuf:"varint,29,opt,name=can_undo,json=canUndo,proto3" json:"can_undo,omitempty"`
+	Undoing         string                 `protobuf:"bytes,30,opt,name=undoing,proto3" json:"undoing,omitempty"`
+	UndoInterrupted bool                   `protobuf:"varint,31,opt,name=undo_interrupted,json=undoInterrupted,proto3" json:"undo_interrupted,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Invocation) Reset() {
@@ -300,6 +301,13 @@ func (x *Invocation) GetUndoing() string {
 	return ""
 }
 
+func (x *Invocation) GetUndoInterrupted() bool {
+	if x != nil {
+		return x.UndoInterrupted
+	}
+	return false
+}
+
 type Attempt struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Worker        string                 `protobuf:"bytes,1,opt,name=worker,proto3" json:"worker,omitempty"`
@@ -452,7 +460,7 @@ var File_workloads_tasks_invocation_proto protoreflect.FileDescriptor
 
 const file_workloads_tasks_invocation_proto_rawDesc = "" +
 	"\n" +
-	" workloads/tasks/invocation.proto\x12\byr.tasks\"\x87\x06\n" +
+	" workloads/tasks/invocation.proto\x12\byr.tasks\"\xb2\x06\n" +
 	"\n" +
 	"Invocation\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\tR\x05state\x12\x14\n" +
@@ -486,7 +494,8 @@ const file_workloads_tasks_invocation_proto_rawDesc = "" +
 	"\x05moved\x18\x1b \x01(\rR\x05moved\x12\x14\n" +
 	"\x05round\x18\x1c \x01(\x03R\x05round\x12\x19\n" +
 	"\bcan_undo\x18\x1d \x01(\bR\acanUndo\x12\x18\n" +
-	"\aundoing\x18\x1e \x01(\tR\aundoing\"\xda\x02\n" +
+	"\aundoing\x18\x1e \x01(\tR\aundoing\x12)\n" +
+	"\x10undo_interrupted\x18\x1f \x01(\bR\x0fundoInterrupted\"\xda\x02\n" +
 	"\aAttempt\x12\x16\n" +
 	"\x06worker\x18\x01 \x01(\tR\x06worker\x12\x18\n" +
 	"\acreated\x18\x02 \x01(\x12R\acreated\x12\x18\n" +

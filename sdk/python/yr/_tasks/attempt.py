@@ -41,6 +41,7 @@ class Attempt:
     _children = False
     _progress = b""  # not yet sent to the owner
     _fault = ""  # why the attempt cannot go on
+    _not_undone = ""  # the warning of an undo attempt that has left interrupted steps
     _final = False  # no retry follows the fault
     _final_update: dict[str, Any] | None = None  # set when the attempt sleeps, restarts or ends a dry run
     _unprinted: tuple[str, ...] = ()  # warnings held until the replay ends, since its output is discarded

@@ -155,6 +155,7 @@ class _Undo:
     """Calls an undo function, after asking the database for the outcome of an interrupted step."""
 
     step: Any  # the decorated function, which is pickled by name where its engine could not be pickled at all
+    _yr_takes_unknown = True  # on the class, so that it also holds for the undo calls that 0.3.0 has stored
 
     def __init__(self, undo: Callable[..., Any]) -> None:
         self.__wrapped__ = undo  # which gives this object the function's signature

@@ -150,6 +150,8 @@ def _conclude_journal(
         update["final"] = named or isinstance(error, (errors.Fatal, no_retry))
     if attempt._fault:
         update = {"outcome": "failed", "error": attempt._fault, "final": attempt._final, "halted": True}
+    if attempt._not_undone:
+        update["not_undone"] = attempt._not_undone
     if attempt._stop_errors:
         update["outcome"] = "stopped"
     if steps and update["outcome"] != "succeeded" and not attempt._work.get("undo"):

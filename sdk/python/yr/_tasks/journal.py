@@ -58,6 +58,7 @@ class Record:
     cleanup: bool = False  # it ran because its attempt was failing
     undo: bool = False  # it has an undo step that has not run
     unknown: bool = False  # its undo call is stored without a result
+    if_interrupted: str = ""  # "undo" or "keep"; empty: the code of the undo function decides
     moved_to: int = 0  # the queue whose code stored its undo call; 0: the task had not been moved
     undo_tries: int = 0  # how often its undo call has begun
     undone: bool = False  # its undo call has succeeded, so its idempotency key is not used again

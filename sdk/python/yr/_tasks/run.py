@@ -160,6 +160,7 @@ class Run(Generic[R]):
     def undo(self) -> None:
         """Run the undo calls that an unsuccessful task has left: after ``UndoFailed``, or to give up a halted task.
 
+        If only the interrupted steps of ``NotUndone`` are left, it calls their undo functions with ``UNKNOWN``.
         The task is open until they have run, and then ends as before.
 
         Raises:

@@ -98,6 +98,7 @@ class _Step:
     timeout: float | None = None
     no_retry: Exceptions = ()
     undo: Callable[..., Any] | None = None
+    undo_interrupted: bool | None = None
 
     def __init__(self, function: Any, retries: int, backoff: float, key: Any) -> None:
         self.function, self.retries, self.backoff, self.key = function, retries, backoff, key
@@ -220,7 +221,7 @@ class _Execution:
         self._given = None if fingerprint.is_immutable(args, kwargs) else (args, kwargs)
         self._before = call.steps.histories.examine(self._given)[0] if self._given else None
         if self._undo:
-            self._undo.begin()
+            self._undo.begin(step.undo_interrupted)
         call.begin()
 
     def _check_arguments(self) -> list[Any]:
@@ -266,6 +267,7 @@ def step(
     timeout: float | datetime.timedelta | None = ...,
     no_retry: Exceptions = ...,
     undo: Callable[..., Any] | None = ...,
+    undo_interrupted: bool | None = ...,
 ) -> Callable[[F], F]: ...
 def step(
     function: Any = None,
@@ -276,6 +278,7 @@ def step(
     timeout: Any = None,
     no_retry: Exceptions = (),
     undo: Callable[..., Any] | None = None,
+    undo_interrupted: bool | None = None,
 ) -> Any:
     """Record the outcome of each call in a task. A later attempt gets that outcome, and does not repeat the call.
 
@@ -289,7 +292,8 @@ def step(
         timeout: seconds for each try; then ``StepTimedOut`` is raised.
         no_retry: exceptions after which neither the step nor, if they end it, the task is tried again.
         undo: called as ``undo(result, *args, **kwargs)`` if the task later fails for good or is cancelled.
-            If the step was interrupted, ``result`` is ``yr.tasks.UNKNOWN``.
+        undo_interrupted: whether ``undo`` is also called for an interrupted call, with ``yr.tasks.UNKNOWN`` as the
+            result. By default it is if its code refers to ``UNKNOWN``. Otherwise a warning names the step.
     """
     backoff, timeout = _units.seconds(backoff), _units.seconds(timeout)
     if not (isinstance(retries, int) and 0 <= retries <= _MAX_RETRIES and 0 <= backoff < float("inf")):
@@ -299,13 +303,16 @@ def step(
         raise YRValueError(errors.INVALID, message=f"timeout is {timeout!r}; give seconds above 0, or None")
     if undo is not None and not callable(undo):
         raise YRTypeError(errors.INVALID, message=f"undo is {undo!r:.80}; give a function")
+    if undo_interrupted is not None and (undo is None or not isinstance(undo_interrupted, bool)):
+        text = f"undo_interrupted is {undo_interrupted!r:.80}; give True or False, together with undo"
+        raise YRTypeError(errors.INVALID, message=text)
     check_exceptions(no_retry)
 
     def declare(function: Any) -> Any:
         if not callable(function):
             raise YRTypeError(errors.INVALID, message=f"yr.step takes a function, or options by name: {function!r:.80}")
         this = _Step(function, retries, backoff, key)
-        this.timeout, this.no_retry, this.undo = timeout, no_retry, undo
+        this.timeout, this.no_retry, this.undo, this.undo_interrupted = timeout, no_retry, undo, undo_interrupted
 
         def plain(*args: Any, **kwargs: Any) -> Any:
             return this.run(args, kwargs)

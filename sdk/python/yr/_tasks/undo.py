@@ -12,7 +12,7 @@ from typing import Any, Callable
 
 from yr.exception import YRTypeError, YRValueError
 
-from . import branches, classes, client, errors, faults, fingerprint, journal, values
+from . import branches, classes, client, errors, faults, fingerprint, journal, references, values
 from .attempt import Attempt
 from .calls import Call, running_call, steps_of
 from .journal import RUNNING, SUCCEEDED, Record
@@ -20,6 +20,7 @@ from .journal import RUNNING, SUCCEEDED, Record
 _TRIES_IN_ORDER = 2  # after this many tries an undo call runs behind the others, because it may crash or hang
 _CODE_IN_PICKLE = b"_make_function"  # how cloudpickle rebuilds a function that cannot be imported
 _MAX_NAMED = 20  # steps in one message
+NOT_UNDONE = "NotUndone: the task ended without undoing"  # the controller finds the warning by these words
 
 
 class UnknownOutcome(enum.Enum):
@@ -58,13 +59,14 @@ class StoredUndo:
             )
             raise YRTypeError(errors.INVALID, message=f"{text}: {e}") from None
 
-    def begin(self) -> None:
+    def begin(self, undo_interrupted: bool | None) -> None:
         """Store the step as running, with an unknown outcome."""
         call, steps = self._call, self._call.steps
         with steps.lock:
             repeats = call.is_new and steps.journal.replace_interrupted(call.record)
         call.interrupted = repeats or call.record.undo
         call.record.moved_to = _moved_to(call.attempt)
+        call.record.if_interrupted = {True: "undo", False: "keep", None: ""}[undo_interrupted]
         with steps.host.defer_stop():
             steps.save(self.update(UNKNOWN), _running(call.record))
 
@@ -119,16 +121,42 @@ def run(attempt: Attempt) -> None:
     groups = _effects(steps_of(attempt).journal.stored)
     groups.sort(key=lambda group: (group[-1].undo_tries // _TRIES_IN_ORDER, -group[-1].position()))
     failures: list[Exception] = []
+    kept: list[Record] = []
     for group in groups:
         try:
-            _undo(attempt, group)
+            if _may_undo(attempt, group[-1]):
+                _undo(attempt, group)
+            else:
+                kept.append(group[-1])
         except Exception as e:
             failures.append(e)
             if attempt._stop:
                 break
+    if kept:
+        attempt._not_undone = (
+            f"{NOT_UNDONE} {_names(kept)}. An interrupted step may or may not have had its effect. If it had,"
+            " `yr tasks undo ID` calls its undo function with yr.tasks.UNKNOWN as the result."
+        )
+        faults.warn(attempt, attempt._not_undone)
     if failures:
-        left = _names([group[-1] for group in groups if group[-1].undo])
+        left = _names([group[-1] for group in groups if group[-1].undo and group[-1] not in kept])
         raise RuntimeError(f"not undone: {left}; the first error is {fingerprint.show(failures[0])}") from failures[0]
+
+
+def _load(attempt: Attempt, record: Record) -> tuple[bytes, Any]:
+    """Return the pickle of a step's undo function and arguments, and the step's result."""
+    given, result = classes.loads(client.get(f"/{attempt.id}/step", name=f"undo of {record.name}"), strict=False)
+    return given, result
+
+
+def _may_undo(attempt: Attempt, record: Record) -> bool:
+    """Return whether to run an undo call. A function that expects a finished step could reverse what never happened."""
+    if not record.unknown or attempt._work.get("undo_interrupted"):
+        return True
+    if record.if_interrupted:
+        return record.if_interrupted == "undo"
+    function = attempt._host.declared(classes.loads(_load(attempt, record)[0], strict=False)[0])
+    return hasattr(type(function), "_yr_takes_unknown") or references.refers_to(function, UNKNOWN)
 
 
 def _undo(attempt: Attempt, group: list[Record]) -> None:
@@ -143,8 +171,7 @@ def _undo(attempt: Attempt, group: list[Record]) -> None:
         call.begin()
         call.begin_try()
         try:
-            stored = client.get(f"/{attempt.id}/step", name=f"undo of {record.name}")
-            given, result = classes.loads(stored, strict=False)
+            given, result = _load(attempt, record)
             function, args, kwargs = classes.loads(given, strict=False)
             if record.moved_to != _moved_to(attempt) and _CODE_IN_PICKLE in given:
                 faults.warn(

@@ -73,6 +73,10 @@ class Worker:
         """Return the object to pickle for an undo function."""
         return function
 
+    def declared(self, stored: Any) -> Any:
+        """Return the undo function that a result of ``storable`` stands for."""
+        return stored
+
     def run_coroutine(self, coroutine: Coroutine[Any, Any, Any]) -> Any:
         """Run a coroutine of the current attempt, from code that is in no event loop."""
         return asyncio.run(coroutine)

@@ -13,6 +13,7 @@ from urllib.parse import parse_qsl
 from yr._core.backoff import exponential
 from yr._tasks import errors
 from yr._tasks.origin import Origin
+from yr._tasks.undo import NOT_UNDONE
 from yr.exception import YRValueError
 
 from ._scheduler import Scheduler
@@ -57,6 +58,7 @@ class Invocation:
     paused: bool = False
     can_undo: bool = False
     undoing: str = ""
+    undo_interrupted: bool = False
 
     def error(self) -> str:
         """Return the error of the last attempt that ran the function."""
@@ -244,6 +246,8 @@ class Controller:
                 step["again"], step["value"] = True, b""
                 task.results.pop(step["name"], None)
         task.ended, task.cancelled, task.attempts_before_retry = 0.0, False, len(task.attempts)
+        task.warnings = [one for one in task.warnings if not one.startswith(NOT_UNDONE)]
+        task.undo_interrupted = False
         self._plan(task, 0)
         return self._get_task(task, {})
 
@@ -251,7 +255,8 @@ class Controller:
         if not task.ended or task.state == "succeeded" or not task.can_undo:
             text = "only a task that has ended without success, and has steps left to undo, can be undone"
             raise errors.TaskError(errors.CONFLICT, message=text)
-        task.warnings = [one for one in task.warnings if not one.startswith("UndoFailed:")]
+        task.warnings = [one for one in task.warnings if not one.startswith(("UndoFailed:", NOT_UNDONE))]
+        task.undo_interrupted |= task.attempts[-1]["undo"] and task.attempts[-1]["outcome"] == "succeeded"
         task.ended, task.attempts_before_retry = 0.0, len(task.attempts)
         self._undo_or_end(task, task.state)
 
@@ -281,6 +286,7 @@ class Controller:
             task.state, task.sleep, last = "running", None, task.attempts[-1]
             work = {"id": task.id, "attempt": len(task.attempts), "input": task.input, "round": task.round}
             work.update(strict=task.strict, warnings=list(task.warnings), undo=last["undo"])
+            work.update(undo_interrupted=task.undo_interrupted)
             work.update({"wakes": last["wakes"]} if last["wakes"] else {})
             work.update({"stop": "cancelled"} if task.cancelled and not task.undoing else {})
             self._execute(task, work)
@@ -323,7 +329,7 @@ class Controller:
         lost, failed = own.count("lost"), len(own) - own.count("lost")
         spent = update.get("final") or failed > policy["retries"] or lost > policy["crashes"]
         if last["outcome"] == "succeeded":
-            task.can_undo = task.can_undo and not last["undo"]
+            task.can_undo = "not_undone" in update if last["undo"] else task.can_undo
             self._end(task, task.undoing or "succeeded")
         elif last["undo"] and len(own) >= _MAX_UNDO_FAILURES:
             failure = last["error"].partition("\n")[0]

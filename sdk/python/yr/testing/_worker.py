@@ -68,12 +68,12 @@ class _Stored:
     """Refers to an undo function by index, so that pickling does not copy the test's closure."""
 
     def __init__(self, index: int) -> None:
-        self._index = index
+        self.index = index
 
     def __call__(self, /, *args: Any, **kwargs: Any) -> Any:
         worker = attempts.host
         assert isinstance(worker, SimulatedWorker)
-        return worker.substitute(worker.undo_functions[self._index])(*args, **kwargs)
+        return worker.substitute(worker.declared(self))(*args, **kwargs)
 
 
 class SimulatedWorker(Worker):
@@ -222,6 +222,9 @@ class SimulatedWorker(Worker):
         if function not in self.undo_functions:
             self.undo_functions.append(function)
         return _Stored(self.undo_functions.index(function))
+
+    def declared(self, stored: Any) -> Any:
+        return self.undo_functions[stored.index]
 
     def adopt(self, sequencer: Sequencer) -> None:
         """Put an event loop on the simulated clock."""
