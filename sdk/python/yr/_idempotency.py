@@ -11,11 +11,18 @@ _scope: ContextVar[Scope | None] = ContextVar("yr_message")
 step_scope: Callable[[], Scope | None] | None = None  # set in a process that runs tasks
 
 
+def _digest(message: str, request: Any, begun: float) -> bytes:
+    from yr._tasks import fingerprint
+
+    return fingerprint.of(request, begun).loose
+
+
 class Scope:
     """A block that runs for a message whose name is the same in all its attempts. Without a name there are no keys."""
 
-    def __init__(self, message: str) -> None:
+    def __init__(self, message: str, digest: Callable[[str, Any, float], bytes] = _digest) -> None:
         self.message, self.begun = message, time.time()
+        self.digest = digest  # of a request, without readings of the clock
         self.counts: dict[bytes, int] = {}  # of equal requests
         self.changed = False  # a request has changed another actor or a task
 
@@ -46,8 +53,6 @@ def next_key(*request: Any) -> str | None:
     """hot: the key of a request, from its message, its arguments, and the number of equal requests before it."""
     if (scope := _current()) is None:
         return None
-    from yr._tasks import fingerprint
-
-    digest = fingerprint.of(request, scope.begun).loose  # without readings of the clock
+    digest = scope.digest(scope.message, request, scope.begun)
     scope.counts[digest] = count = scope.counts.get(digest, 0) + 1
     return "actor-" + hashlib.sha256(ascii((scope.message, digest, count)).encode()).hexdigest()[:32]

@@ -26,6 +26,7 @@ from .attempt import Attempt
 from .branches import Branch
 from .histories import Histories
 from .journal import CANCELLED, FAILED, STEP, SUCCEEDED, VALUE, WAIT, WAITING, Journal, Record
+from .step_keys import StepKeys
 from .transactions import OPEN, ROLLED_BACK, Transactions
 
 if TYPE_CHECKING:
@@ -57,6 +58,7 @@ class Steps:
             one["name"]: one["returned"] for one in stored if one.get("returned")
         }  # until they are replayed
         self.histories = Histories(self.journal.stored, attempt._begun)
+        self.keys = StepKeys(attempt, self.journal.stored)
         self.transactions = Transactions(self)
         self.lock = threading.Lock()
         self.running = 0
@@ -97,10 +99,17 @@ class Steps:
         self._unsaved = False
         self.host.save_updates([{"id": self.attempt.id, **one} for one in updates])
 
-    def before_effect(self) -> None:
+    def before_effect(self, must_save: bool = False) -> None:
         """Make sure that a replay reaches the step that is about to run."""
-        if self._unsaved or self.attempt._saving:
+        if must_save or self._unsaved or self.attempt._saving:
             self.save()
+
+    def request_digest(self, step_key: str, request: Any, begun: float) -> bytes:
+        """Return the digest for the key of a request inside of a step, which is the same in all tries of the step."""
+        digests, must_save = self.keys.digests(step_key, request, begun)
+        if must_save:
+            self.save()
+        return digests.loose
 
     def end_attempt(self, update: dict[str, Any]) -> stops.Halt:
         """Set the attempt's final update. It applies even if the task's code catches the returned exception."""
@@ -207,6 +216,8 @@ class Call:
         self._handled = sys.exc_info()[1]
         self.transactions_of_try: dict[bytes, int] = {}  # how many equal ones have begun; see database_steps.py
         self._entered: Any = None
+        self._given = given
+        self._must_save_key = False  # its key depends on decisions that may not be on disk yet
         self.scope: _idempotency.Scope | None = None  # of the requests that the step's code sends
         self.interrupted = False  # a try of the step has timed out or crashed, and may have had its effect
         self.undoes: Record | None = None  # for an undo call: its step
@@ -308,6 +319,8 @@ class Call:
 
     def name(self) -> None:
         """Enter the call into the journal as a new one."""
+        if self.record.kind == STEP and self.record.fingerprint.has_coarse_times:
+            self._must_save_key = self.steps.keys.assign(self.record, self._given)
         with self.steps.host.defer_stop(), self.steps.lock:
             self.steps.journal.begin(self.record)
             self.is_new, self.steps.last_activity, self.record.began = True, time.monotonic(), self.steps.host.now()
@@ -384,7 +397,7 @@ class Call:
 
     def begin(self) -> None:
         """Mark the step as running."""
-        self.steps.before_effect()
+        self.steps.before_effect(self._must_save_key)
         if self._handled:
             self.steps.handling.append((self._handled, self.record))
         with self.steps.lock:
@@ -398,7 +411,7 @@ class Call:
 
     def begin_try(self) -> None:
         """Give the actor calls, starts and events of the next try the same keys as those of earlier tries."""
-        self.scope = _idempotency.Scope(self.key())
+        self.scope = _idempotency.Scope(self.key(), self.steps.request_digest)
         self.transactions_of_try.clear()
 
     def succeed(self, value: Any, stored: bytes = b"", *before: dict[str, Any]) -> Any:

@@ -19,7 +19,7 @@ from typing import Any, Callable
 
 from yr.exception import YRTypeError
 
-from . import databases, errors, faults, fingerprint, values
+from . import databases, errors, faults, values
 from .calls import Call, running_call
 from .databases import Transaction, resolved
 from .steps import Exceptions, step
@@ -85,7 +85,7 @@ class _DatabaseStep:
         if call.record.function == self._name and not call.transactions_of_try:
             call.transactions_of_try[b""] = 1
             return call.key()
-        digest = fingerprint.of((self._name, args, kwargs), call.attempt._begun).loose
+        digest = call.steps.request_digest(call.key(), (self._name, args, kwargs), call.attempt._begun)
         count = call.transactions_of_try[digest] = call.transactions_of_try.get(digest, 0) + 1
         return hashlib.sha256(ascii((call.key(), digest, count)).encode()).hexdigest()[:32]
 

@@ -17,7 +17,7 @@ import tempfile
 import time
 import types
 from collections.abc import Collection, Mapping
-from typing import Any, Callable
+from typing import Any, Callable, NamedTuple
 
 from yr.object_ref import ObjectRef
 
@@ -28,6 +28,7 @@ _EXACT = frozenset((str, bytes, int, bool, type(None)))
 _SCALARS = _EXACT | {float}
 _NAMED = (type, types.FunctionType, types.BuiltinFunctionType, types.ModuleType)
 _MAX_DEPTH, _MAX_TIMES, _LONG = 40, 32, 64
+DAY = 86400.0
 _EPOCH = 1.5e9, 4e9  # numbers in this range may be Unix times
 _is_iso = re.compile(r"\d{4}-\d\d-\d\d([T ]\d\d:\d\d:\d\d(\.\d{6})?([+-]\d\d:\d\d|Z)?)?").fullmatch
 
@@ -58,6 +59,23 @@ def show_arguments(args: tuple[Any, ...], kwargs: dict[str, Any], limit: int = 3
     return text if len(text) <= limit else text[: limit - 3] + "..."
 
 
+class CoarseTime(NamedTuple):
+    """A time that may be data or a reading of the clock, such as a whole second or a date."""
+
+    seconds: float  # since 1970
+    precision: float  # in seconds
+
+    def is_within(self, span: tuple[float, float]) -> bool:
+        """Return whether a clock could show this time during a span. A date must be that of the span's end."""
+        if self.precision == DAY:
+            return time.localtime(self.seconds)[:3] == time.localtime(span[1])[:3]
+        return span[0] - self.precision <= self.seconds <= span[1] + self.precision
+
+
+# Decides whether ``loose`` omits a time. It gets the value with its place, the time, and whether that is the present.
+Omits = Callable[[bytes, CoarseTime, bool], bool]
+
+
 @dataclasses.dataclass
 class Fingerprint:
     """The stored digests of a call's arguments."""
@@ -70,6 +88,7 @@ class Fingerprint:
     data: bytes = b""  # of dataclasses and the like
     state: bytes = b""  # of the attributes of the user's other classes, which may be data or connections
     quick: bytes = b""  # equal only if ``exact`` is, and cheaper for lists that grow; see histories.py
+    has_coarse_times: bool = True  # not stored; if false, the digests do not depend on the present time
 
     def matches(self, earlier: Fingerprint) -> bool:
         """Return whether the arguments are equal, but for times that have moved as the clock has."""
@@ -96,22 +115,24 @@ def of_name(name: str) -> bytes:
 
 
 def examine(
-    value: Any, begun: float, list_digest: Callable[[list[Any]], bytes] | None = None
+    value: Any, begun: float, list_digest: Callable[[list[Any]], bytes] | None = None, omits: Omits | None = None
 ) -> tuple[Fingerprint, list[Any]]:
     """Return the fingerprint, and the objects among the arguments that can be closed.
 
     If ``list_digest`` returns a digest for a list, that is hashed in place of the list, and ``quick`` is set.
     """
     hasher = _Hasher((begun, time.time()))
-    hasher.list_digest = list_digest
-    digests = Fingerprint(*hasher.digests(value), hasher.times, hasher.span)
+    hasher.list_digest, hasher.omits = list_digest, omits
+    digests = Fingerprint(*hasher.digests(value), hasher.times, hasher.span, has_coarse_times=hasher.has_coarse_times)
     if hasher.replaced_a_list:
         digests.quick = digests.exact
     if not (closable := list(hasher.closable.values())):
         return digests, closable
     if data := [_attributes(one) for one in closable if _is_data(one)]:
         inner = _Hasher(hasher.span, data_by_value=True)
+        inner.omits = omits
         digests.data = inner.digests(data)[1]
+        digests.has_coarse_times |= inner.has_coarse_times
         closable += inner.closable.values()
     if state := [_scalars(one) for one in closable if not _is_data(one) and modules.is_own_class(type(one))]:
         digests.state = _Hasher(hasher.span).digests(state)[1]
@@ -180,7 +201,8 @@ class _Hasher:
     """Hashes a value so that equal values have equal digests in every process."""
 
     list_digest: Callable[[list[Any]], bytes] | None = None
-    replaced_a_list = False
+    omits: Omits | None = None  # by default, a coarse time is omitted if it is the present
+    replaced_a_list = has_coarse_times = False
 
     def __init__(self, span: tuple[float, float], data_by_value: bool = False) -> None:
         self.span, self._data_by_value = span, data_by_value
@@ -197,7 +219,8 @@ class _Hasher:
         word, parts = self._split(value)
         data = b"%d %d %b" % (len(word), len(parts), word)
         exact.update(data)
-        moment = None if parts or len(self.times) == _MAX_TIMES or _is_no_time(value) else self._clock_time(value)
+        is_kept = parts or len(self.times) == _MAX_TIMES or _is_no_time(value)
+        moment = None if is_kept else self._clock_time(value, data, loose)
         loose.update(b"time" if moment else data)
         if moment:
             self.times.append(moment)
@@ -270,13 +293,19 @@ class _Hasher:
         hasher._within = self._within
         return hasher.digests(value)[0]
 
-    def _clock_time(self, value: Any) -> tuple[float, float] | None:
+    def _clock_time(self, value: Any, data: bytes, loose: Any) -> tuple[float, float] | None:
         """Return the time and precision of a value that may come from a clock: a precise time, or roughly now."""
-        with contextlib.suppress(ValueError, OverflowError, OSError):
+        try:
             seconds, precision = self._seconds(value)
-            if precision and (precision < 1e-3 or self.span[0] - precision <= seconds <= self.span[1] + precision):
-                return seconds, max(precision, 1e-3)
-        return None
+        except (ValueError, OverflowError, OSError):
+            return None
+        if precision < 1e-3:
+            return (seconds, 1e-3) if precision else None
+        self.has_coarse_times = True
+        moment = CoarseTime(seconds, precision)
+        is_now = moment.is_within(self.span)
+        omitted = self.omits(loose.digest() + data, moment, is_now) if self.omits else is_now
+        return (seconds, precision) if omitted else None
 
     def _seconds(self, value: Any) -> tuple[float, float]:
         if type(value) is str and _is_iso(value):
@@ -285,12 +314,12 @@ class _Hasher:
         if isinstance(value, datetime.datetime):
             return value.timestamp(), 1e-6 if value.microsecond else 1.0
         if isinstance(value, datetime.date):
-            return (time.mktime(value.timetuple()), 86400.0) if value == datetime.date.today() else (0.0, 0.0)
+            return time.mktime(value.timetuple()), DAY
         if type(value) in (int, float):
             for unit in (1.0, 1e3, 1e6, 1e9):
                 if _EPOCH[0] < value / unit < _EPOCH[1]:
                     return value / unit, 1e-6 if value % 1 else max(1 / unit, 1e-3)
-            if type(value) is float and round(value, 4) != value:  # possibly time.monotonic()
+            if type(value) is float and value > 1 and round(value, 4) != value:  # possibly time.monotonic()
                 return value + time.time() - time.monotonic(), 1e-2
         return 0.0, 0.0
 

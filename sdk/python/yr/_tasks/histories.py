@@ -106,6 +106,7 @@ class Histories:
             record = self._stored.get(digests.quick)
             whole = record.fingerprint if record else fingerprint.of(given, self._begun)
             digests.exact, digests.loose, digests.times = whole.exact, whole.loose, whole.times
+            digests.has_coarse_times = whole.has_coarse_times
         return digests
 
     def recorded_text(self, call: Record) -> str:

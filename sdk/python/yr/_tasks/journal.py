@@ -62,6 +62,7 @@ class Record:
     moved_to: int = 0  # the queue whose code stored its undo call; 0: the task had not been moved
     undo_tries: int = 0  # how often its undo call has begun
     undone: bool = False  # its undo call has succeeded, so its idempotency key is not used again
+    key_digests: list[bytes] | None = None  # replace ``loose`` and ``data`` in its key; see step_keys.py
 
     name: str = ""
     order: int = 0
@@ -104,10 +105,14 @@ class Record:
 
     def key(self, task: str) -> str:
         """Return the step's idempotency key in the task with this ID."""
-        digests = self.fingerprint
-        parts = (task, self.function, digests.loose, self.number)
-        more = (self.round, digests.data) if self.round or digests.data else ()
+        loose, data = self.key_parts()
+        parts = (task, self.function, loose, self.number)
+        more = (self.round, data) if self.round or data else ()
         return hashlib.sha256(ascii((*parts, *more)).encode()).hexdigest()[:32]
+
+    def key_parts(self) -> tuple[bytes, ...]:
+        """Return the two digests of the arguments that the idempotency key has."""
+        return tuple(self.key_digests) if self.key_digests else (self.fingerprint.loose, self.fingerprint.data)
 
     def has_effect(self) -> bool:
         """Return whether it is a step that has succeeded and may have changed something."""
@@ -179,7 +184,7 @@ class Journal:
         if record.undo and record.again and record.outcome != SUCCEEDED:
             self._interrupted[record.key("")] = record
         if record.undone or (record.outcome == SUCCEEDED and record.kind == STEP):
-            self._numbers[record.function, record.fingerprint.loose].taken.add(record.number)
+            self._numbers[record.function, record.key_parts()[0]].taken.add(record.number)
         if record.outcome == SUCCEEDED and record.kind == WAIT and record.function == "wait_for":
             self._events[record.fingerprint.exact].add(record.number)
         elif record.event:
@@ -260,7 +265,7 @@ class Journal:
     def assign_number(self, record: Record) -> None:
         """Give a step that is about to run the number in its idempotency key."""
         if record.kind == STEP:
-            record.number = self._numbers[record.function, record.fingerprint.loose].take()
+            record.number = self._numbers[record.function, record.key_parts()[0]].take()
 
     def end(self, record: Record, outcome: str) -> None:
         """Set a record's outcome, which is empty after an interruption. The retry of a failed step reuses its
@@ -269,7 +274,7 @@ class Journal:
         self.stamp(record)
         record.outcome = outcome
         if outcome != SUCCEEDED and record.kind == STEP:
-            self._numbers[record.function, record.fingerprint.loose].free(record.number)
+            self._numbers[record.function, record.key_parts()[0]].free(record.number)
 
     def stamp(self, record: Record) -> None:
         """Put a record at the end of the history that later replays get."""
