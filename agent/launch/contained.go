@@ -157,7 +157,7 @@ func (l *Launcher) prepareContainer(ctx context.Context, w *worker, want *Runtim
 	}
 	c.Digest, c.Instance, w.confinement = image.Digest, w.spec.Env["INSTANCE_ID"], c
 	s := &container.Spec{Container: c.Container, Dir: l.containerDir(w), ImageRoot: image.Root(), Group: l.opt.Cgroups.Group(c.Worker.String())}
-	user := cmp.Or(s.User, image.Config.User)
+	user := cmp.Or(s.User, l.opt.Containers.DefaultUser, image.Config.User)
 	if s.Account, err = container.FindAccount(image.Root(), user, userns.IDs()); err != nil {
 		return nil, refuseContainer("image %s cannot run as the user %.80q: %v; name another user", c.Image, user, err)
 	}

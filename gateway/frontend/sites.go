@@ -58,9 +58,15 @@ func routeToSite(r *http.Request, f *yr.Function, reached string) *http.Request 
 	return r
 }
 
+// publicBelowAppsVariable is 1 in the environment of an application with host names that is also public below /apps/.
+const publicBelowAppsVariable = "YR_PUBLIC_BELOW_APPS"
+
 // isPublic reports whether a request needs no token. An application with host names is public only at those hosts.
 func isPublic(r *http.Request, f *yr.Function) bool {
-	return f != nil && f.Service.Public && (len(f.Hosts) == 0 || r.Context().Value(siteKey{}) == atHost)
+	if f == nil || !f.Service.Public {
+		return false
+	}
+	return len(f.Hosts) == 0 || r.Context().Value(siteKey{}) == atHost || f.Environment[publicBelowAppsVariable] == "1"
 }
 
 // namesFunction reports whether the path names a function that the caller may call. Private functions are not revealed to

@@ -18,6 +18,7 @@ type Limits struct {
 type Containers struct {
 	Runtimes         []string // that workers may use; the first that is installed is the default
 	DefaultImage     string
+	DefaultUser      string       // replaces the USER of images
 	Subnet           netip.Prefix // of each container's network; the zero value: chosen by the node's routes
 	IsolateTenants   bool
 	HostDirs         []string // that containers may mount, and that may hold OCI archives
@@ -41,6 +42,7 @@ func (r *reader) containers() Containers {
 	c := Containers{
 		Runtimes:         r.texts(key("runtimes")...),
 		DefaultImage:     r.text(key("default_image")...),
+		DefaultUser:      r.text(key("default_user")...),
 		IsolateTenants:   r.truth(key("isolate_tenants")...),
 		HostDirs:         r.texts(key("host_dirs")...),
 		WritableDirs:     r.texts(key("writable_dirs")...),
@@ -48,6 +50,9 @@ func (r *reader) containers() Containers {
 		DiskMB:           int64(r.atLeast(0, key("disk_mb")...)),
 		CacheBytes:       int64(r.atLeast(0, key("cache_mb")...)) << 20,
 		MaxImageBytes:    int64(r.atLeast(1, key("max_image_mb")...)) << 20,
+	}
+	if r.truth(key("delete_idle_sandboxes")...) {
+		c.SandboxRetention = time.Nanosecond // the shortest retention, since 0 means no limit
 	}
 	if text := r.text(key("subnet")...); text != "" {
 		c.Subnet, _ = netip.ParsePrefix(text)

@@ -129,8 +129,11 @@ func (cat *Catalog) startMakesLatest(d *Declaration) bool {
 		return cat.CurrentRelease(f.Project) == nil
 	}
 	v := cat.versions[latest.Version]
+	if d.ByTask || v.Release != 0 {
+		return false
+	}
 	_, scheduled := cat.projects[f.Project].Schedules[f.Name] // releases up to 0.2.0 did not set Deployed
-	return !d.ByTask && v.Release == 0 && !v.Deployed && !scheduled
+	return d.ReplacesDeployed || !v.Deployed && !scheduled
 }
 
 func (cat *Catalog) isPaused(q *queue) bool {

@@ -53,6 +53,8 @@ type Declaration struct {
 	Cron     string         `json:"cron"`
 	ByTask   bool           `json:"by_task"` // declared by a task, whose code may be outdated, so only Deploy makes it the latest
 
+	ReplacesDeployed bool `json:"replaces_deployed"` // a new version becomes the latest without Deploy, as in 0.2.0
+
 	CronInput     []byte `json:"cron_input"`
 	CronArguments string `json:"cron_arguments"` // CronInput in readable form
 }

@@ -106,6 +106,7 @@ class Origin:
         pickled, has_globals = self._pickle(what)
         code = values.bounded(pickled + own, what, values.MAX_VALUE)
         body = {"function": function, "code": code, "deploy": deploy, "by_task": bool(attempt.host), **schedule}
+        body["replaces_deployed"] = os.environ.get("YR_START_REPLACES_DEPLOYED") == "1"
         if deploy:
             self._check_deployment(body)
         response: dict[str, Any] = client.post("/functions", body)
@@ -130,8 +131,9 @@ class Origin:
         return dumps(_Imported(self.function)), False
 
     def _check_deployment(self, declaration: dict[str, Any]) -> None:
-        with contextlib.suppress(errors.NotFound):  # a node of 0.2.0 cannot check code
-            client.check_code(declaration)
+        if os.environ.get("YR_SKIP_CODE_CHECK") != "1":
+            with contextlib.suppress(errors.NotFound):  # a node of 0.2.0 cannot check code
+                client.check_code(declaration)
         if declaration.get("cron_input"):
             try:
                 client.get("/schedules", project=self._project())

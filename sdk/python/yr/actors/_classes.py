@@ -6,6 +6,7 @@ import base64
 import contextlib
 import inspect
 import json
+import os
 import sys
 import typing
 from collections.abc import Mapping
@@ -208,7 +209,8 @@ def register(
         "tenant": _node.runtime().tenant,
         **needs,
     }
-    _node.actor_request("PUT", (), _encoding.as_json({"code": code, "classes": described}), check=1)
+    query = {} if os.environ.get("YR_SKIP_CODE_CHECK") == "1" else {"check": 1}
+    _node.actor_request("PUT", (), _encoding.as_json({"code": code, "classes": described}), **query)
 
 
 def describe(cls: Any, records: list[type]) -> dict[str, Any]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from typing import Any
 
 from yr._core.runtime import Runtime
@@ -25,6 +26,8 @@ def new_handle_object(runtime: Runtime, options: dict[str, Any]) -> ObjectRef | 
 def _is_child_of_restartable(runtime: Runtime, options: dict[str, Any]) -> bool:
     """Return whether the instance could be left behind when this process is replaced."""
     if not isinstance(runtime, Runtime) or not runtime.assignment or not runtime.assignment["instance_id"]:
+        return False
+    if os.environ.get("YR_KEEP_CHILDREN") == "1":
         return False
     restartable = runtime.assignment["options"]["recover_retry_times"] > 0
     return restartable and not any(map(options.get, _WITHOUT_HANDLES))

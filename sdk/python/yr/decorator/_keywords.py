@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+import os
 from dataclasses import fields
 from typing import Any, Literal
 
@@ -50,6 +51,16 @@ def applied_leniently(base: InvokeOptions, keywords: dict[str, Any], kind: Kind)
             no_effect(name, f"it is not an option; {_advice(name)}")
     known = {name: value for name, value in keywords.items() if name in _NAMES and value is not None}
     return applied(base, known, kind) if known else base
+
+
+def are_ignored() -> bool:
+    """Return whether the program asks to ignore the keywords that 0.2.0 ignored."""
+    return os.environ.get("YR_IGNORE_KEYWORDS") == "1"
+
+
+def of_decorator(base: InvokeOptions, keywords: dict[str, Any], kind: Kind) -> InvokeOptions:
+    """Return the options of ``@yr.invoke`` or ``@yr.instance``."""
+    return base if are_ignored() else applied_leniently(base, keywords, kind)
 
 
 def check_for_method(options: InvokeOptions) -> None:

@@ -475,7 +475,7 @@ def invoke(
     """
 
     def decorate(target: Any) -> FunctionProxy:
-        options = _keywords.applied_leniently(_checked_options(invoke_options), keywords, "function")
+        options = _keywords.of_decorator(_checked_options(invoke_options), keywords, "function")
         return FunctionProxy(_function_of(target), options, return_nums, initializer)
 
     return decorate if function is None else decorate(function)

@@ -553,6 +553,8 @@ class InstanceCreator(ClassName):
             base, inherited = self._yr.declared, self._yr.keep(sticky)
         else:
             base, inherited = _checked_options(invoke_options), {}
+        if _keywords.are_ignored():
+            keywords, sticky = {}, self._yr.kept if invoke_options is None else {}
         options = _keywords.applied_leniently(base, {**inherited, **sticky, **keywords, "gpu": gpu}, "class")
         return _WithOptions(self, options, inherited)
 
@@ -708,7 +710,7 @@ def instance(user_class: Any = None, *, invoke_options: InvokeOptions | None = N
         if not inspect.isclass(target):
             raise RuntimeError("@yr.instance decorator must be applied to a class")
         accept_in_super(target)
-        options = _keywords.applied_leniently(_checked_options(invoke_options), keywords, "class")
+        options = _keywords.of_decorator(_checked_options(invoke_options), keywords, "class")
         return InstanceCreator.create_from_user_class(target, options)
 
     return decorate if user_class is None else decorate(user_class)
