@@ -190,12 +190,12 @@ def long_steps() -> list[Step]:
     faults = go_test("faults", ["test/several", "test"], "run=^TestLong", f"skip={UPGRADE}", variant="long")
     return [
         faults.with_last_release(),
-        pytest("released", "-m", "long", "test/released").needing(*setup("multinode")),
         python.with_last_release(),
         mixed.needing(*setup("containers")).with_last_release(),
         containers("containers-long", "-m", "long").needing(*setup("postgres")).with_last_release(),
         # cmd is left out, because its only goroutine calls os.Exit.
         race("race-long", below("test/sim/", "sdk/go/", "cli/", "scripts/")),
+        pytest("released", "-m", "long", "test/released").needing(*setup("multinode")).alone(),
         pytest("installs", "-m", "long", "test/installs").needing(*SDKS, *setup("pythons 3.9 3.14")).alone(),
         googletest("sanitizers", "sanitize").alone(),
     ]

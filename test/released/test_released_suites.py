@@ -17,7 +17,6 @@ import shutil
 import signal
 import subprocess
 import sys
-import warnings
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -127,23 +126,6 @@ def run_go(tree: Path, tests: list[str]) -> Results:
     return results
 
 
-def run_suite(tree: Path, suite: str, differences: list[Difference]) -> Results:
-    """Run a suite, and repeat its unlisted failures once: released tests have time limits that cannot be corrected."""
-    is_go = suite == "services"
-    results = run_go(tree, service_tests(tree)) if is_go else run_pytest(tree, PYTEST_SUITES[suite])
-    if unlisted := results.failed.keys() - {one.test for one in differences}:
-        first_log = (tree / "output.log").rename(tree / "first-output.log")
-        if is_go:
-            again = run_go(tree, sorted({name.partition("/")[0] for name in unlisted}))
-        else:
-            again = run_pytest(tree, [*PYTEST_SUITES[suite], "--last-failed"])
-        for name in (unlisted & again.passed) - again.failed.keys():
-            warnings.warn(f"{name} passed only when it was repeated; see {first_log}", stacklevel=1)
-            del results.failed[name]
-            results.passed.add(name)
-    return results
-
-
 def unexpected(results: Results, differences: list[Difference]) -> list[str]:
     """Describe the failures that are not listed, and the listed differences that did not occur."""
     listed = {one.test: one for one in differences}
@@ -163,7 +145,8 @@ def test_suite(release: str, suite: str, binary: Path, tmp_path: Path) -> None:
     for setting in SETTINGS.get(release, []):
         insert(setting, tmp_path)
     differences = DIFFERENCES.get((release, suite), [])
-    results = run_suite(tmp_path, suite, differences)
+    is_go = suite == "services"
+    results = run_go(tmp_path, service_tests(tmp_path)) if is_go else run_pytest(tmp_path, PYTEST_SUITES[suite])
     print(f"{len(results.passed)} passed, {len(results.failed)} failed; skipped: {sorted(results.skipped)}")
     if problems := unexpected(results, differences):
         pytest.fail("\n\n".join([*problems, f"The logs are in {tmp_path}."]), pytrace=False)
