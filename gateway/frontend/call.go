@@ -28,7 +28,8 @@ type call struct {
 	span      string        // the traceparent for user code and the response
 	begun     time.Time
 	app       bool
-	status    int // of a success
+	visitor   bool // see isVisitor
+	status    int  // of a success
 
 	method, path string
 }

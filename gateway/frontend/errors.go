@@ -85,7 +85,7 @@ func (c *call) failureOf(err error) failure {
 }
 
 func (c *call) fail(w http.ResponseWriter, err error) {
-	f := c.failureOf(err)
+	f := c.failureForCaller(err)
 	c.setIDHeaders(w.Header())
 	w.Header().Set("X-Inner-Code", strconv.Itoa(f.Code))
 	if f.status == http.StatusUnauthorized {

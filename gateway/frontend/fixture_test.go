@@ -67,6 +67,7 @@ func newNode(t *testing.T, cluster *servicetest.Cluster, name yr.Node) *node {
 	routes := n.handler.WithSites(n.handler.Wrap(mux))
 	n.server = &http.Server{ReadHeaderTimeout: time.Minute, ErrorLog: log.New(failer{t}, "", 0), Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get(withoutToken) != "" {
+			r.Header.Del(withoutToken) // the owner trusts a request that a node forwards
 			r = r.WithContext(frontend.Anonymous(r.Context(), yr.E("request", yr.Unauthorized, "it has no token")))
 		}
 		routes.ServeHTTP(w, r)

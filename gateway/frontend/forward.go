@@ -28,6 +28,8 @@ const (
 // forward admits a request, and proxies it to the node that owns the function's queue. If this node is the owner, it does not
 // respond.
 func (h *Handler) forward(w http.ResponseWriter, r *http.Request, c *call) (responded bool, err error) {
+	c.visitor = isVisitor(r, c.app)
+	delete(r.Header, visitorHeader)
 	if err := h.admit(r, c); err != nil {
 		return false, err
 	}
@@ -45,7 +47,7 @@ func (h *Handler) forward(w http.ResponseWriter, r *http.Request, c *call) (resp
 		if owner.Node == h.Node || hops >= maxHops {
 			return false, nil
 		}
-		switch err := h.proxyToOwner(w, r, owner, hops+1); {
+		switch err := h.proxyToOwner(w, r, c, owner, hops+1); {
 		case err == nil:
 			return true, nil
 		case r.Context().Err() != nil:
@@ -60,7 +62,7 @@ func (h *Handler) forward(w http.ResponseWriter, r *http.Request, c *call) (resp
 }
 
 // proxyToOwner proxies a request to the owner, and gives up when the owner's lease ends.
-func (h *Handler) proxyToOwner(w http.ResponseWriter, r *http.Request, owner ownership.Owner, hops int) error {
+func (h *Handler) proxyToOwner(w http.ResponseWriter, r *http.Request, c *call, owner ownership.Owner, hops int) error {
 	ctx, cancel := h.withStopGrace(r.Context())
 	defer cancel(nil)
 	defer time.AfterFunc(leaseCheckInterval, func() {
@@ -72,6 +74,9 @@ func (h *Handler) proxyToOwner(w http.ResponseWriter, r *http.Request, owner own
 	}).Stop()
 	return h.proxy(ctx, w, r, upstream{transport: h.nodes.Transport, host: owner.Address, rewrite: func(out *http.Request) {
 		out.Header.Set(forwardedHeader, fmt.Sprint(hops, h.Registry.LastChange()))
+		if c.visitor {
+			out.Header.Set(visitorHeader, "1")
+		}
 		if site := r.Header[siteHeader]; site != nil { // also if the client's Connection header names it
 			out.Header[siteHeader] = site
 		}

@@ -155,7 +155,7 @@ func (h *Handler) invokeWithEvents(w http.ResponseWriter, r *http.Request, c *ca
 	case err != nil && !begun:
 		c.respond(w, &reply, err)
 	case err != nil:
-		body, _ := json.Marshal(c.failureOf(err))
+		body, _ := json.Marshal(c.failureForCaller(err))
 		_, _ = io.WriteString(w, "event: error\n")
 		_ = emit(body)
 	default:
