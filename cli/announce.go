@@ -55,7 +55,7 @@ func Announce(s *Started, out *Output) error {
 	case f.Mode == "agent":
 		out.Printf("\nNode %s has joined the cluster of %s. `yr nodes` lists its nodes.\n", f.Node, masterOf(join))
 	case !f.Temporary:
-		out.Printf("%s%s", reach(join)+services(f), joinHelp(f, out.Verbose))
+		out.Printf("%s%s", reach(join)+services(f), joinHelp(f, s.madeToken, out.Verbose))
 	}
 	out.Printf("\nData is in %s\n", f.DataDir)
 	if risk := datadir.Risk(f.DataDir); risk != "" && !f.Temporary {
@@ -98,12 +98,18 @@ func services(f *session.File) (text string) {
 }
 
 // joinHelp says how another machine joins: in one line, and if verbose in the three ways
-// that scripts know from openYuanrong.
-func joinHelp(f *session.File, verbose bool) string {
+// that scripts know from openYuanrong. The output may go to a log that others
+// can read, so it has the token only at the start that has made the token.
+func joinHelp(f *session.File, madeToken, verbose bool) string {
 	j := f.ClusterInfo.ForJoin
-	token := readToken(f)
+	token, option, hint := "TOKEN", "--token-file FILE", "FILE is a copy of "+tokenFile(f)
+	if madeToken {
+		token = readToken(f)
+		option, hint = "--token "+token, "whoever has the token may do everything"
+	}
 	if !verbose {
-		return fmt.Sprintf("\nTo add a worker node, run this on it (whoever has the token may do everything):\n\n  yr start --join %s --token %s\n%s", masterOf(j), token, tlsHelp(f))
+		return fmt.Sprintf("\nTo add a worker node, run this on it (%s):\n\n  yr start --join %s %s\n%s",
+			hint, masterOf(j), option, tlsHelp(f))
 	}
 	return fmt.Sprintf(`
 To add a worker node, run one of these on it:

@@ -63,6 +63,8 @@ func TestANodeStaysItself(t *testing.T) {
 	require.NoError(t, resolveIdentity(&first))
 	require.Equal(t, yr.Node("host-1"), first.NodeID)
 	require.Len(t, first.Token, 32)
+	require.True(t, first.TokenIsNew)
+	first.TokenIsNew = false // as at every later start
 	require.Equal(t, []string{"host-1"}, first.Labels["NODE_ID"])
 
 	second := settings("host-2", false, "")

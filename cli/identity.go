@@ -40,7 +40,7 @@ func resolveIdentity(s *config.Settings) error {
 		s.Token = token
 	}
 	if s.Token = cmp.Or(s.Token, token); s.Token == "" && len(s.Join) == 0 && len(s.Masters) == 0 {
-		s.Token = newToken()
+		s.Token, s.TokenIsNew = newToken(), true
 	}
 	if err := needToken(s); err != nil {
 		return err

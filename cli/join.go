@@ -179,7 +179,7 @@ func needToken(s *config.Settings) error {
 		what = "several masters need one token, the same on each of them"
 	}
 	return yr.E("start", yr.Unauthorized,
-		"%s: give it with --token TOKEN, --token-file FILE or YR_TOKEN; `yr start --master` shows it, and keeps it in `token` of its data directory", what)
+		"%s: give it with --token TOKEN, --token-file FILE or YR_TOKEN; a master keeps it in `token` of its data directory", what)
 }
 
 // ReadToken reads a token from a file; spaces around it do not count.

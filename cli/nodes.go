@@ -185,7 +185,11 @@ func AddMaster(ctx context.Context, c *client.Client, token string, out *Output)
 			masters = append(masters, n.Address)
 		}
 	}
-	command := "yr start --master --join " + strings.Join(masters, ",") + " --token " + token
+	option := "--token-file FILE" // a pipe or a file may be a log that others can read
+	if out.JSON || out.terminal() {
+		option = "--token " + token
+	}
+	command := "yr start --master --join " + strings.Join(masters, ",") + " " + option
 	return out.Value(map[string]string{"command": command}, func() {
 		out.Printf("A machine becomes a master by starting as one:\n\n  %s\n\n"+
 			"Where a node runs already, `yr leave` there first. `yr masters list` shows when it votes.\n", command)

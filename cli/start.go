@@ -62,6 +62,8 @@ type Started struct {
 	parent  *os.Process
 	ended   chan struct{} // closed when the parent has
 	status  int           // of the parent, once it has ended
+
+	madeToken bool // the token was neither given nor stored
 }
 
 // Start starts a daemon and waits until it is ready. If it fails or ctx ends
@@ -105,7 +107,7 @@ func Start(ctx context.Context, opt StartOptions, out *Output) (*Started, error)
 	for _, w := range greeting.Warnings {
 		out.Warnf("%s", w)
 	}
-	s.Timing = greeting.Timing
+	s.Timing, s.madeToken = greeting.Timing, settings.TokenIsNew
 	if err := keepIdentity(settings); err != nil {
 		out.Warnf("the name and the token were not kept, so give them to the next start again: %v", err)
 	}

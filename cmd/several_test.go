@@ -332,7 +332,7 @@ func TestThreeMasters(t *testing.T) {
 	r := ask(t, a, "masters", "replace", "m1")
 	require.Equal(t, 0, r.status, r.err)
 	require.Contains(t, r.out, "survives the loss of 0; an odd number is better")
-	command := regexp.MustCompile(`(?m)^  yr (start --master --join \S+ --token \S+)$`).FindStringSubmatch(ask(t, masters[1], "masters", "add").out)
+	command := regexp.MustCompile(`"yr (start --master --join \S+ --token \S+)"`).FindStringSubmatch(ask(t, masters[1], "masters", "add", "-o", "json").out)
 	require.NotNil(t, command)
 	prefix := home(t)
 	r = run(t, append(strings.Fields(command[1]), nodeArgs(prefix, "m4", "-s", `values.host_ip="127.0.0.4"`,

@@ -21,6 +21,7 @@ type Settings struct {
 	DataDir       string
 	DiskReserve   int64  // bytes that stay free on its disk; 0: the default
 	Token         string // empty: the one in DataDir
+	TokenIsNew    bool   // this start has made Token
 	Insecure      bool   // no token over TCP
 	TokenAlways   bool   // services and jobs ask this machine's own user for it too
 	LogLevel      string // debug, info, warn, error
