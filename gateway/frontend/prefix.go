@@ -16,10 +16,16 @@ import (
 	"yr/pkg/yr"
 )
 
+// showPrefixVariable is 1 in the environment of an application that needs its prefix to build links.
+const showPrefixVariable = "YR_SHOW_PREFIX"
+
 // mustHidePrefix reports whether a request below /apps/ must look to the application like a request at its root. That
 // holds for every caller of a public application, and otherwise for callers who could not replace the application.
 func mustHidePrefix(r *http.Request, f *yr.Function) bool {
 	if f.Service.Command != "" { // the path that a command gets never has the prefix
+		return false
+	}
+	if f.Environment[showPrefixVariable] == "1" {
 		return false
 	}
 	role := httpapi.Caller(r.Context()).Role

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator
 from typing import Any, Callable
 
@@ -66,6 +67,7 @@ def wrap(app: App, adapt: Callable[[App], App]) -> App:
                 body.close()
 
     adapted = adapt(respond)
+    allowed = {name.strip() for name in os.environb.get(b"YR_UNDERSCORE_HEADERS", b"").lower().split(b",")}
 
     async def serve(scope: dict[str, Any], receive: Any, send: Any) -> None:
         async def receive_or_raise() -> Any:
@@ -74,9 +76,9 @@ def wrap(app: App, adapt: Callable[[App], App]) -> App:
                 raise ClientDisconnected
             return message
 
-        if scope["type"] == "http":
+        if scope["type"] == "http" and b"*" not in allowed:
             # WSGI gives X_User the same name as X-User, so a client could forge a header that a proxy sets.
-            scope["headers"] = [pair for pair in scope["headers"] if b"_" not in pair[0]]
+            scope["headers"] = [pair for pair in scope["headers"] if b"_" not in pair[0] or pair[0] in allowed]
         scope[_GONE] = lambda: is_disconnected(send)
         await adapted(scope, receive_or_raise, send)
 
