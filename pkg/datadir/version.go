@@ -24,7 +24,7 @@ type version struct {
 }
 
 // current gets the next number with each release that stores something which the release before it would misread.
-var current = version{Format: 1, Since: "0.3.0"}
+var current = version{Format: 2, Since: "0.4.0"}
 
 // readVersion fails with the code VersionMismatch if dir belongs to a newer release. It changes nothing.
 func readVersion(dir string) (v version, err error) {

@@ -33,7 +33,8 @@ const DiscardVariable = "YR_DISCARD_SECRETS"
 
 var errToken = yr.E("decrypt the records", yr.Unauthorized, "environments and code in them were encrypted under another token; "+
 	"start once with the token of the cluster that made the backup (--token-file). If that is lost, start with "+DiscardVariable+
-	"=1, which deletes functions, jobs, deployed tasks, packages, types of actors, detached instances and checkpoints")
+	"=1, which deletes functions, jobs, deployed tasks, packages, types of actors, detached instances, checkpoints, "+
+	"sandboxes and their snapshots")
 
 type wrappedKey struct {
 	SHA256  []byte `json:"sha256"` // of the key
@@ -135,7 +136,6 @@ func newKey() []byte {
 }
 
 // allCanDecrypt reports whether all other nodes have announced that they can decrypt. If not, this node makes its own announcement.
-// An older node blocks encryption for awaitedTTL after it was last seen, because it may only be restarting.
 func (s *Store) allCanDecrypt(ctx context.Context) (bool, error) {
 	nodes, err := s.opt.Nodes(ctx)
 	if err != nil {
@@ -145,9 +145,20 @@ func (s *Store) allCanDecrypt(ctx context.Context) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	awaited, err := s.nodesUnder(ctx, awaitedPrefix)
+	old, err := s.awaitedNode(ctx, awaitedPrefix, nodes, able)
+	if old != "" && !able[s.opt.Node] {
+		s.opt.Log.Warn().Str("node", string(old)).Msg("environments are not encrypted until this node runs a version that can decrypt them")
+		_, err = durable.Put(ctx, s.Store, nodesPrefix+string(s.opt.Node), nil)
+	}
+	return old == "" && err == nil, err
+}
+
+// awaitedNode returns another node that is not able to decrypt, or "". A record under prefix makes such a node count
+// for awaitedTTL after it was last seen, because it may only be restarting.
+func (s *Store) awaitedNode(ctx context.Context, prefix string, nodes []yr.NodeView, able map[yr.Node]bool) (yr.Node, error) {
+	awaited, err := s.nodesUnder(ctx, prefix)
 	if err != nil {
-		return false, err
+		return "", err
 	}
 	last := s.renewed.Load()
 	renew := last == nil || time.Since(*last) > renewInterval
@@ -155,23 +166,18 @@ func (s *Store) allCanDecrypt(ctx context.Context) (bool, error) {
 		if n.ID == s.opt.Node || n.State == "lost" || able[n.ID] || awaited[n.ID] && !renew {
 			continue
 		}
-		if _, err := s.Store.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: awaitedPrefix + string(n.ID), TTL: awaitedTTL}}}); err != nil {
-			return false, err
+		if _, err := s.Store.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: prefix + string(n.ID), TTL: awaitedTTL}}}); err != nil {
+			return "", err
 		}
 		awaited[n.ID] = true
 		s.renewed.Store(new(time.Now()))
 	}
 	for node := range awaited {
-		if node == s.opt.Node || able[node] {
-			continue
+		if node != s.opt.Node && !able[node] {
+			return node, nil
 		}
-		if !able[s.opt.Node] {
-			s.opt.Log.Warn().Str("node", string(node)).Msg("environments are not encrypted until this node runs a version that can decrypt them")
-			_, err = durable.Put(ctx, s.Store, nodesPrefix+string(s.opt.Node), nil)
-		}
-		return false, err
 	}
-	return true, nil
+	return "", nil
 }
 
 // nodesUnder returns the nodes that have a record under a prefix.

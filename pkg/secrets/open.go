@@ -11,7 +11,7 @@ import (
 
 // At its start, a node checks that it can decrypt the records, and a master encrypts the records that are still plaintext.
 const (
-	// doneRecord exists once all records written by earlier versions are encrypted.
+	// doneRecord exists once the records of all kinds are encrypted.
 	doneRecord = "secrets/done"
 
 	openTimeout   = 10 * time.Second // limits the first read of the records
@@ -55,7 +55,7 @@ func (s *Store) replaceKey(ctx context.Context) error {
 	if _, err := s.unwrap(ctx, old); !errors.Is(err, errToken) { // another node has replaced the key
 		return err
 	}
-	err = s.each(ctx, func(_ kind, r durable.Record) error {
+	discard := func(r durable.Record, _ time.Duration) error {
 		switch {
 		case !isEncrypted(&r):
 			return nil
@@ -64,62 +64,89 @@ func (s *Store) replaceKey(ctx context.Context) error {
 		}
 		s.opt.Log.Warn().Str("record", r.Key).Msg("a record that cannot be decrypted is deleted")
 		return durable.Delete(ctx, s.Store, r.Key)
-	})
-	if err != nil {
+	}
+	if err := s.each(ctx, discard); err != nil {
+		return err
+	}
+	if err := s.eachSandbox(ctx, discard); err != nil {
 		return err
 	}
 	return s.publish(ctx, newKey(), old.Revision)
 }
 
 // upgrade does this node's part of encrypting the records, and reports whether that part is complete.
-func (s *Store) upgrade(ctx context.Context) bool {
-	key, err := s.loadOrCreate(ctx)
-	if key != nil && s.opt.Master {
-		err = s.encryptPlain(ctx)
+func (s *Store) upgrade(ctx context.Context) (complete bool) {
+	var err error
+	if s.opt.Master {
+		complete, err = s.encryptStored(ctx)
+	} else {
+		_, err = s.loadOrCreate(ctx)
+		complete = err == nil
 	}
 	if err != nil && ctx.Err() == nil {
 		s.opt.Log.Warn().Err(err).Msg("environments in the records could not be encrypted; it is tried again")
 	}
-	return err == nil && (key != nil || !s.opt.Master)
+	return complete
 }
 
 // Settle encrypts the remaining plaintext records, if all nodes can decrypt. A backup calls it first.
 func (s *Store) Settle(ctx context.Context) error {
-	if key, err := s.loadOrCreate(ctx); key == nil {
-		if err == nil {
-			s.opt.Log.Warn().Msg("a backup is made with plain environments, because a node of an older version runs or has run within the last hour")
-		}
-		return err
+	complete, err := s.encryptStored(ctx)
+	if !complete && err == nil {
+		s.opt.Log.Warn().Msg("a backup is made with plain environments, because a node of an older version runs or has run within the last hour")
 	}
-	return s.encryptPlain(ctx)
+	return err
 }
 
-func (s *Store) encryptPlain(ctx context.Context) error {
-	if _, done, err := s.Store.Get(ctx, doneRecord); done || err != nil {
-		return err
+// encryptStored encrypts the plaintext records that all nodes could decrypt, and reports whether none is left.
+func (s *Store) encryptStored(ctx context.Context) (bool, error) {
+	if key, err := s.loadOrCreate(ctx); key == nil {
+		return false, err
 	}
-	err := s.each(ctx, func(k kind, r durable.Record) error {
+	rewrite := func(r durable.Record, ttl time.Duration) error {
 		if isEncrypted(&r) {
 			return nil
 		}
 		_, err := s.Apply(ctx, durable.Txn{ // a concurrent writer has already encrypted the record
 			If: []durable.Condition{{Key: r.Key, Revision: r.Revision}},
-			Do: []durable.Write{{Key: r.Key, Value: r.Value, Lease: r.Lease, TTL: k.ttl}},
+			Do: []durable.Write{{Key: r.Key, Value: r.Value, Lease: r.Lease, TTL: ttl}},
+
+			UseReserve: true, // a tenant at its quota must not make backups fail
 		})
 		return err
-	})
+	}
+	if err := s.eachOnce(ctx, rewrite); err != nil {
+		return false, err
+	}
+	// Sandboxes have no doneRecord, because a node of 0.3.0 may join later and write plaintext.
+	if able, err := s.enableSandboxes(ctx); !able {
+		return false, err
+	}
+	err := s.eachSandbox(ctx, rewrite)
+	return err == nil, err
+}
+
+// visitor gets a record as it is stored, and the TTL with which to write it again.
+type visitor func(r durable.Record, ttl time.Duration) error
+
+// eachOnce is like each, but does nothing once it has succeeded in this cluster.
+func (s *Store) eachOnce(ctx context.Context, visit visitor) error {
+	if _, done, err := s.Store.Get(ctx, doneRecord); done || err != nil {
+		return err
+	}
+	err := s.each(ctx, visit)
 	if err == nil {
 		_, err = durable.Put(ctx, s.Store, doneRecord, nil)
 	}
 	return err
 }
 
-// each visits the records of all kinds as they are stored.
-func (s *Store) each(ctx context.Context, visit func(kind, durable.Record) error) error {
+// each visits the records of all kinds.
+func (s *Store) each(ctx context.Context, visit visitor) error {
 	for _, k := range kinds {
 		for r, err := range durable.All(ctx, s.Store, k.prefix) {
 			if err == nil && k.has(r.Key) {
-				err = visit(k, r)
+				err = visit(r, k.ttl)
 			}
 			if err != nil {
 				return err

@@ -50,7 +50,7 @@ func (k kind) has(key string) bool {
 }
 
 func isSecret(key string) bool {
-	return slices.ContainsFunc(kinds, func(k kind) bool { return k.has(key) })
+	return isSandbox(key) || slices.ContainsFunc(kinds, func(k kind) bool { return k.has(key) })
 }
 
 // magic begins an encrypted value. No JSON, protobuf or versioned record begins with a zero.
@@ -79,7 +79,9 @@ type Store struct {
 	opt Options
 	key atomic.Pointer[cipher.AEAD] // nil until the cluster's key is loaded
 
-	renewed atomic.Pointer[time.Time] // when this node last wrote a record under awaitedPrefix
+	encryptsSandboxes atomic.Bool // sandboxesRecord is known to exist
+
+	renewed atomic.Pointer[time.Time] // when this node last wrote the record of an awaited node
 
 	stop    context.CancelFunc
 	running sync.WaitGroup
@@ -90,41 +92,57 @@ func New(o Options) *Store { return &Store{Store: o.Records, opt: o, stop: func(
 
 // Apply implements durable.Store. Values stay plaintext while any node of the cluster cannot decrypt.
 func (s *Store) Apply(ctx context.Context, t durable.Txn) (durable.Result, error) {
-	secret := func(w durable.Write) bool { return !w.Delete && isSecret(w.Key) }
-	for slices.ContainsFunc(t.Do, secret) {
-		key, err := s.loadOrCreate(ctx)
+	for {
+		sealed, missing, err := s.encrypt(ctx, t)
 		if err != nil {
 			return durable.Result{}, err
 		}
-		if key != nil {
-			t.Do = slices.Clone(t.Do)
-			for i, w := range t.Do {
-				if secret(w) {
-					t.Do[i].Value = key.Seal([]byte(magic), nil, w.Value, []byte(w.Key)) //nolint:gosec // this cipher draws its own nonce
-				}
-			}
-			break
+		if missing != "" && len(t.If)+len(t.Do) < durable.MaxTxn {
+			// The write must fail if encryption has begun by now, because a master could miss the new plaintext record.
+			sealed.If = append(slices.Clip(t.If), durable.Condition{Key: missing})
 		}
-		if len(t.If)+len(t.Do) == durable.MaxTxn {
-			break // the transaction cannot hold the condition below
-		}
-		// The write must fail if a key exists by now, because encryptPlain could miss the new plaintext record.
-		guarded := t
-		guarded.If = append(slices.Clip(t.If), durable.Condition{Key: keyRecord})
-		result, err := s.Store.Apply(ctx, guarded)
-		if err != nil || result.OK {
+		result, err := s.Store.Apply(ctx, sealed)
+		if err != nil {
 			return result, err
 		}
-		if result.Current[len(t.If)].Revision == 0 {
+		if len(result.Current) > len(t.If) {
+			if result.Current[len(t.If)].Revision != 0 {
+				continue
+			}
 			result.Current = result.Current[:len(t.If)]
-			return result, nil
 		}
+		return result, s.decryptAll(ctx, result.Current)
 	}
-	result, err := s.Store.Apply(ctx, t)
-	if err != nil {
-		return result, err
+}
+
+// encrypt encrypts the secret values of t. If some must stay plaintext, missing is the record whose creation ends that.
+func (s *Store) encrypt(ctx context.Context, t durable.Txn) (_ durable.Txn, missing string, _ error) {
+	secret := func(w durable.Write) bool { return !w.Delete && isSecret(w.Key) }
+	if !slices.ContainsFunc(t.Do, secret) {
+		return t, "", nil
 	}
-	return result, s.decryptAll(ctx, result.Current)
+	key, err := s.loadOrCreate(ctx)
+	if key == nil {
+		return t, keyRecord, err
+	}
+	t.Do = slices.Clone(t.Do)
+	for i, w := range t.Do {
+		if !secret(w) {
+			continue
+		}
+		if isSandbox(w.Key) {
+			enabled, err := s.sandboxesEnabled(ctx)
+			if err != nil {
+				return t, "", err
+			}
+			if !enabled {
+				missing = sandboxesRecord
+				continue
+			}
+		}
+		t.Do[i].Value = key.Seal([]byte(magic), nil, w.Value, []byte(w.Key)) //nolint:gosec // this cipher draws its own nonce
+	}
+	return t, missing, nil
 }
 
 // Get implements durable.Store.
@@ -147,7 +165,9 @@ func (s *Store) Range(ctx context.Context, from, to string, limit int) (durable.
 
 // Watch implements durable.Store.
 func (s *Store) Watch(ctx context.Context, prefix string, after durable.Revision) (<-chan durable.Changes, error) {
-	if !slices.ContainsFunc(kinds, func(k kind) bool { return strings.HasPrefix(k.prefix, prefix) || strings.HasPrefix(prefix, k.prefix) }) {
+	overlaps := func(other string) bool { return strings.HasPrefix(other, prefix) || strings.HasPrefix(prefix, other) }
+	mayHaveSandboxes := overlaps(sandboxesPrefix) || overlaps(programsPrefix)
+	if !mayHaveSandboxes && !slices.ContainsFunc(kinds, func(k kind) bool { return overlaps(k.prefix) }) {
 		return s.Store.Watch(ctx, prefix, after)
 	}
 	ctx, stop := context.WithCancel(ctx)

@@ -16,6 +16,7 @@ import (
 )
 
 // recordPrefix is followed by TENANT/ID. A tenant's programs cannot write there.
+// pkg/secrets encrypts these records and those of snapshots, and knows their prefixes.
 const recordPrefix = "sandboxes/"
 
 // The states of a sandbox. A request resumes it from any of them.
@@ -53,6 +54,7 @@ type record struct {
 	Copy *Snapshot `json:"copy,omitempty"` // has the same files as Disk; never while it runs
 
 	revision durable.Revision // 0: not stored yet
+	stored   []byte           // the value at that revision
 }
 
 func ownerName(tenant core.Tenant, id string) string { return string(tenant) + "/" + id }
@@ -129,7 +131,7 @@ func (s Service) read(ctx context.Context, id string) (*record, error) {
 	if err != nil || !found {
 		return nil, err
 	}
-	r := &record{revision: stored.Revision}
+	r := &record{revision: stored.Revision, stored: stored.Value}
 	return r, json.Unmarshal(stored.Value, r)
 }
 
@@ -153,9 +155,14 @@ func (s Service) apply(ctx context.Context, r *record, w durable.Write) error {
 		If: []durable.Condition{{Key: w.Key, Revision: r.revision}}, Do: []durable.Write{w},
 	})
 	if err == nil && !result.OK {
-		return errChanged
+		current := result.Current[0]
+		if r.stored == nil || !slices.Equal(current.Value, r.stored) {
+			return errChanged
+		}
+		r.revision = current.Revision // a master has only encrypted the record
+		return s.apply(ctx, r, w)
 	}
-	r.revision = result.Revision
+	r.revision, r.stored = result.Revision, w.Value
 	return err
 }
 

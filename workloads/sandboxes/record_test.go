@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"yr/pkg/durable"
 )
 
 func TestWhenAStoppedSandboxExpires(t *testing.T) {
@@ -34,4 +36,21 @@ func TestOptionsAreComparedWithoutTheDigestUnlessTheyNameOne(t *testing.T) {
 		}
 		require.False(t, r.sameOptions(Spec{Image: "a", Memory: 1}))
 	}
+}
+
+func TestOnlyAnotherValueIsAConcurrentChange(t *testing.T) {
+	ctx, records := t.Context(), durable.NewMemory()
+	require.NoError(t, records.Open(ctx))
+	defer records.Close(ctx)
+	s := Service{all: &Sandboxes{}, tenant: "shop"}
+	s.all.opt.Records = records
+	first := &record{Tenant: "shop", ID: "box", State: Running}
+	require.NoError(t, s.write(ctx, first))
+	second, err := s.read(ctx, "box")
+	require.NoError(t, err)
+	require.NoError(t, s.write(ctx, first)) // the same value, as after its encryption
+
+	second.State = Paused
+	require.NoError(t, s.write(ctx, second))
+	require.ErrorIs(t, s.write(ctx, first), errChanged)
 }
