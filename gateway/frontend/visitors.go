@@ -18,7 +18,7 @@ import (
 const visitorHeader = "X-Yr-Visitor"
 
 const visitorMessage = "the service could not complete the request; try again later. " +
-	"Its operator finds the cause with `yr why`"
+	"Its operator finds the cause with `yr why TRACE_ID`"
 
 // shownToVisitors are the mistakes in a request, and the exception with which a handler responds to one.
 var shownToVisitors = []error{
