@@ -38,5 +38,6 @@ def test_sandboxes_during_an_upgrade(home, busybox, request):
         box.files.write("/notes", "from the old node")
         assert box.resume().node_id == old.ip
         box.pause()
+        new.yr("cordon", old.ip)
         assert Sandbox(busybox, detached=True, **options).files.read("/notes") == "from the old node"
         assert box.resume().node_id == new.ip

@@ -143,31 +143,12 @@ func (s *soak) restart(n *harness.Node) {
 	})
 }
 
-// useRelease gives a node that is not running the binary of the last release, until its upgrade.
-func (s *soak) useRelease(n *harness.Node) {
-	n.Binary = s.released
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.releaseRuns = append(s.releaseRuns, event{"runs the last release", n.Name, outdated, now(), never})
-}
-
-func (s *soak) useCurrentBinary(n *harness.Node) {
-	n.Binary = harness.Binary(s.t)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for i := range s.releaseRuns {
-		if e := &s.releaseRuns[i]; e.node == n.Name {
-			e.ended = min(e.ended, now())
-		}
-	}
-}
-
 // upgrade drains the node first, so nothing may fail. A node that is current goes through the same steps.
 func (s *soak) upgrade(n *harness.Node) {
 	s.inject("upgrade", n, moves, func() {
 		s.operate(n, "drain", n.Name, "--timeout", "3m")
 		s.operate(n, "stop")
-		s.useCurrentBinary(n)
+		n.Binary = harness.Binary(s.t)
 		s.start(n)
 		s.operate(n, "uncordon", n.Name)
 	})
@@ -184,7 +165,7 @@ func (s *soak) addOrRemove(*harness.Node) {
 		return
 	}
 	if s.random.IntN(2) == 0 && s.released != "" {
-		s.useRelease(n)
+		n.Binary = s.released
 	}
 	s.inject("join", n, delays, func() { s.start(n) })
 	if n.Binary == s.released {
@@ -242,7 +223,7 @@ func (s *soak) seconds(least, most float64) time.Duration {
 // can stretch a short pause or a daemon's restart until the node is declared dead.
 func (s *soak) history() []event {
 	s.mu.Lock()
-	events := slices.Concat(s.events, s.releaseRuns)
+	events := slices.Clone(s.events)
 	s.mu.Unlock()
 	for _, n := range s.Nodes {
 		logs, _ := filepath.Glob(filepath.Join(n.Prefix, "2*", "logs", n.Name+"-function_*.log"))

@@ -22,7 +22,6 @@ type effect int
 
 const (
 	delays    effect = iota // nothing may fail
-	outdated                // a node runs the last release, which has releasedDefects
 	refuses                 // a master's disk is full
 	moves                   // a drain: nothing may fail, and the node's values go to other nodes
 	overflows               // a full node offers values to the node in the event's name: nothing may fail
@@ -94,10 +93,6 @@ var allowed = map[string][]int{
 // allowedAtHome has the further errors that all work may get when the program's own node crashes, stops or dies.
 var allowedAtHome = []int{1007, 1017, 3002, 4002, 4299, 4306, 9000}
 
-// releasedDefects are the errors that release 0.2.0 gives without a failure. It does not repeat a request that an
-// election in the registry interrupts.
-var releasedDefects = []int{3002}
-
 // allowedWhenFull has the errors of the kinds of work that add data to a full disk.
 var allowedWhenFull = map[string][]int{
 	"keys": {4204}, "streams": {4204}, "tasks": {4204}, "actors": {4204}, "recoverable": {4204}, "containers": {4204, 4306},
@@ -114,11 +109,10 @@ func explained(r report, home string, events []event) bool {
 		switch r.Outcome {
 		case "error":
 			documented := slices.Contains(allowed[r.Kind], r.Code) || e.node == home && slices.Contains(allowedAtHome, r.Code)
-			known := e.effect == outdated && slices.Contains(releasedDefects, r.Code)
 			refused := e.effect == refuses && slices.Contains(allowedWhenFull[r.Kind], r.Code)
 			// A node that leaves waits for its programs, but cannot know of one that has not connected yet.
 			connectedLate := e.name == leaveName && e.node == home && r.Kind == "session" && r.Code == 4002
-			if documented && e.effect >= crashes || known || refused || connectedLate {
+			if documented && e.effect >= crashes || refused || connectedLate {
 				return true
 			}
 		case "killed":
@@ -164,8 +158,6 @@ func TestOnlyAMatchingFaultExplainsAnOutcome(t *testing.T) {
 		"the same when another node leaves":   {failed("session", 4002), leaves("b"), false},
 		"the same at a drain":                 {failed("session", 4002), on("a", moves), false},
 		"a connected program at a leave":      {failed("calls", 4002), leaves("a"), false},
-		"a defect of the last release":        {failed("groups", 3002), on("b", outdated), true},
-		"another error beside that release":   {failed("graph", 4299), on("b", outdated), false},
 		"a write to a full disk":              {failed("keys", 4204), on("b", refuses), true},
 		"a call beside a full disk":           {failed("calls", 4204), on("b", refuses), false},
 		"an error before the fault":           {between(90, 99), on("b", dies), false},

@@ -10,7 +10,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 
@@ -36,8 +35,7 @@ func (s *soak) run(of *tenant, mode string, n *harness.Node) {
 	}
 	description, _ := json.Marshal(harness.JSON{
 		"seed": of.seed, "tenant": of.name, "token": of.token, "folder": of.folder, "node": n.Name, "image": s.image,
-		"old_nodes": slices.ContainsFunc(s.releaseRuns, func(e event) bool { return e.ended == never }),
-		"frontend":  n.Host.Address + ":" + n.Session.ClusterInfo.ForJoin["frontend.port"],
+		"frontend": n.Host.Address + ":" + n.Session.ClusterInfo.ForJoin["frontend.port"],
 	})
 	// Without the socket's name, a program whose node has just stopped would start a temporary cluster.
 	program := n.Command("env", "YR_AGENT_SOCKET="+n.Session.Socket, "OPENBLAS_NUM_THREADS=1", harness.Python(s.t),

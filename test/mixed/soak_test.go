@@ -32,8 +32,6 @@ import (
 const (
 	masters = 3 // A fourth node joins and leaves.
 	storeMB = 32
-	// Release 0.2.0 can send wrong bytes when it reuses memory, so its nodes get stores that are never full.
-	releasedStoreMB = 2048
 	// hang is when a program or a command is aborted. The programs' own timeouts come first, and say more.
 	hang = 6 * time.Minute
 )
@@ -54,7 +52,6 @@ type soak struct {
 
 	mu           sync.Mutex
 	events       []event
-	releaseRuns  []event         // the times in which nodes ran the last release
 	unexplained  []string        // one line for each report that has failed the test
 	usable       []*harness.Node // where programs may start
 	unsuccessful map[string]int  // reports by kind and error
@@ -122,7 +119,7 @@ func startSoak(t *testing.T) *soak {
 		}
 		require.FileExists(t, s.released)
 		for _, n := range s.Nodes[:masters] {
-			s.useRelease(n)
+			n.Binary = s.released
 		}
 	})
 	s.StartMasters(masters, s.settings(s.Nodes[0])...)
@@ -139,12 +136,8 @@ func startSoak(t *testing.T) *soak {
 }
 
 func (s *soak) settings(n *harness.Node) []string {
-	size := storeMB
-	if n.Binary == s.released {
-		size = releasedStoreMB
-	}
 	return []string{
-		"-s", fmt.Sprint("values.shared_memory_num=", size),
+		"-s", fmt.Sprint("values.shared_memory_num=", storeMB),
 		"-s", "values.ds_worker.spill=true",
 		"-s", fmt.Sprintf("ds_worker.args.spill_directory=%q", filepath.Join(n.Prefix, "spill")),
 		"-s", "values.containers.disk_mb=0",

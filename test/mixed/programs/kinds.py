@@ -54,9 +54,7 @@ def calls(step: Step) -> None:
 def graph(step: Step) -> None:
     """Derive values from random earlier ones, each in a random way, and drop references while calls need them."""
     refs: dict[str, Any] = {}
-    ways = ["put", "call", "method", "item", "by value"]
-    if not step.program.old_nodes:  # In 0.2.0, a drain or a stop of a node can fail these.
-        ways += ["nested", "delegated"]
+    ways = ["put", "call", "method", "item", "by value", "nested", "delegated"]
     with _holder(step) as instance:
         for _ in range(16):
             label, inputs = step.label(), step.random.sample(list(refs), min(len(refs), 2))

@@ -37,7 +37,6 @@ class Program:
     node: str  # where the program runs
     frontend: str  # that node's HOST:PORT for services
     image: str  # empty if the machine cannot run containers
-    old_nodes: bool  # whether some node runs the last release
     folder: str  # for the files that a tenant's programs leave to each other
 
     def command(self, *arguments: str, check: bool = True) -> None:
