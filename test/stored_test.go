@@ -72,6 +72,9 @@ func TestStoredByReleasedVersions(t *testing.T) {
 				t.Run("a backup of three masters at work", func(t *testing.T) { t.Parallel(); readRunning(t, version) })
 				t.Run("interrupted starts", func(t *testing.T) { t.Parallel(); finishInterrupted(t, version) })
 			}
+			if _, err := os.Stat(filepath.Join(version, "applications.tar.gz")); err == nil { // since 0.3.0
+				t.Run("an application and a pool", func(t *testing.T) { t.Parallel(); readApplications(t, version) })
+			}
 		})
 	}
 }
@@ -144,6 +147,17 @@ func readRunning(t *testing.T, version string) {
 	c.MustStart("--token", "the-token-of-the-shop", "-s", `function_agent.args.custom_resources="{\"front\": 100, \"till\": 1}"`)
 	c.Command(harness.Python(t), program, "read", c.Address()).MustEnd()
 	resume(t, c, version, harness.Python(t), program, "resume", c.Address())
+}
+
+// readApplications starts a node on the data directory in applications.tar.gz.
+func readApplications(t *testing.T, version string) {
+	c, dir, program := harness.New(t), t.TempDir(), filepath.Join(stored, "applications.py")
+	unpack(t, "tar", "-xzf", filepath.Join(version, "applications.tar.gz"), "-C", dir)
+	mustHoldFiles(t, dir, "bakery/version", "bakery/etcd/last-stop")
+	c.Env = append(storedEnv(t), "MACHINES="+dir+"/machines")
+	c.MustStart("-s", "values.data_dir="+quoted(dir+"/bakery"), "-c", filepath.Join(stored, "pools.toml"))
+	c.Command(harness.Python(t), program, "read", dir+"/machines").MustEnd()
+	resume(t, c, version, harness.Python(t), program, "resume")
 }
 
 // recordsAtWork matches a key of each kind of record that 7e3a5e4 has added. Many of them last only for moments.

@@ -5,6 +5,9 @@
 # A version that spreads tasks over its masters also gets COMMIT/running.gz, a backup of three masters at work,
 # and COMMIT/interrupted.tar.gz, the directories of starts that did not finish.
 # A version that has sandboxes also gets COMMIT/sandboxes.gz, a backup with a paused sandbox and a snapshot.
+# A version that has applications also gets two data directories: COMMIT/sandboxes.tar.gz with the disks of sandboxes,
+# and COMMIT/applications.tar.gz with an application, its secrets, and a machine of a pool.
+# Run it on an idle machine: running.gz must be taken within 5 s, and the test fails if its records are incomplete.
 set -euo pipefail
 cd "$(dirname "$0")"
 here=$PWD
@@ -27,7 +30,7 @@ ip link set lo up
 hostname shop
 mount -t tmpfs none /srv
 mkdir /srv/share /srv/shop /srv/home
-cp ./*.py services.yaml /srv/shop
+cp ./*.py services.yaml pools.toml /srv/shop
 cp -r "$YR_STORED/bin" /srv/bin
 cp -r "$YR_STORED/source/sdk/python" /srv/sdk
 /usr/bin/python3 -m venv --without-pip /srv/python
@@ -35,6 +38,7 @@ cp -rn "$root"/build/tools/multinode/{bin,lib} /srv/python
 python=/srv/python/bin/python
 spreads=$(find "$YR_STORED/source/workloads" -path '*/tasks/home/shares.go' -o -path '*/tasks/controller/shards.go' 2>/dev/null || true)
 sandboxes=$(find "$YR_STORED/source/workloads" -name sandboxes 2>/dev/null || true)
+applications=$(find "$YR_STORED/source/workloads" -name applications 2>/dev/null || true)
 export -n $(compgen -e) # jobs and tasks store the variables of their program
 export PATH=/srv/bin:/usr/sbin:/usr/bin:/sbin:/bin PYTHONPATH=/srv/sdk:/srv/shop YR_MASTER_INFO_PATH=/srv/sessions/yr_current_master_info
 export HOME=/srv/home YR_PYTHON=$python PIP_NO_INDEX=1
@@ -117,10 +121,20 @@ rm founding/sessions/data # the link to node/state
 pack interrupted.tar.gz copying copied founding ${sandboxes:+restored}
 [ -n "$sandboxes" ] || exit 0
 
-start /srv/boxes --token the-token-of-the-test-cluster
+start /srv/boxes --token the-token-of-the-test-cluster -s 'values.node_id="shop"'
 token=$(yr token create --tenant default --role developer --log-dir-prefix /srv/sessions)
-YR_SERVER_ADDRESS=127.0.0.1:8888 YR_TLS=0 YR_TOKEN=$token PYTHONPATH=$root/test/containers:$root/build/sandbox-client \
-  "$root/.venv/bin/python" shop/sandboxes.py write
+for part in write ${applications:+write_disks}; do
+  YR_SERVER_ADDRESS=127.0.0.1:8888 YR_TLS=0 YR_TOKEN=$token PYTHONPATH=$root/test/containers:$root/build/sandbox-client \
+    "$root/.venv/bin/python" shop/sandboxes.py "$part"
+done
 yr backup /srv/sandboxes --log-dir-prefix /srv/sessions >&2
 stop
 gzip -9nc /srv/sandboxes >"$here/$commit/sandboxes.gz"
+[ -n "$applications" ] || exit 0
+pack sandboxes.tar.gz --hole-detection=seek --exclude=ballast boxes # a disk has gigabytes of holes
+
+touch machines
+MACHINES=/srv/machines start /srv/bakery -c shop/pools.toml
+"$python" shop/applications.py write
+stop
+pack applications.tar.gz bakery machines

@@ -1,6 +1,8 @@
 """Stores a paused sandbox and a snapshot with a released version, and starts both with today's.
 
-python sandboxes.py write|read    in a private network namespace, with the variables of openyuanrong-sandbox
+python sandboxes.py write|read|write_disks|read_disks
+
+Run it in a private network namespace, with the variables of openyuanrong-sandbox.
 
 Data of a released version stays as it is, so nothing here may change; more may follow.
 """
@@ -18,6 +20,7 @@ from yr_sandbox import Sandbox
 
 TEN_YEARS = 10 * 365 * 86400
 PAUSED = "sb-desk-3005111cefd86f1d"
+SECRET = "q7Zk2xVb9LmT4wRc8NhJ5yGd3PfS"
 PORT = 5000  # a snapshot names its image by address and digest, so both are the same on every machine
 
 
@@ -49,4 +52,29 @@ def read(_: str) -> None:
             assert [box.files.exists(path) for path in ("/kept", "/removed")] == [True, False]
 
 
-{"write": write, "read": read}[sys.argv[1]](Registry(PORT).push("stored", layer()))
+def named(image: str, name: str) -> Sandbox:
+    options = {"cpu": 300, "memory": 128, "storage_limit_mb": 16, "idle_timeout": 0, "env": {"WORD": SECRET}}
+    return Sandbox(image, runtime="runc", name=name, detached=True, **options)
+
+
+def write_disks(image: str) -> None:
+    """Store what 0.3.0 has added. The files of the sandbox that keeps running are only in the data directory."""
+    running = named(image, "running")
+    running.files.write("/notes", "running")
+    box = named(image, "paused")
+    box.files.write("/notes", "snapshot")
+    box.create_snapshot(name="with-variables")
+    box.files.write("/notes", "paused")
+    box.pause(ttl_seconds=TEN_YEARS)
+
+
+def read_disks(image: str) -> None:
+    (snapshot,), _ = Sandbox.list_snapshots(name="with-variables")
+    boxes = {name: named(image, name) for name in ("running", "paused")}
+    boxes["snapshot"] = Sandbox.create(snapshot, runtime="runc")
+    for notes, box in boxes.items():
+        assert box.files.read("/notes") == notes
+        assert f"WORD={SECRET}" in box.files.read("/proc/self/environ")
+
+
+globals()[sys.argv[1]](Registry(PORT).push("stored", layer()))
