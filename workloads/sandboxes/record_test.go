@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"yr/pkg/durable"
+	"yr/pkg/durable/engine"
 )
 
 func TestWhenAStoppedSandboxExpires(t *testing.T) {
@@ -39,7 +39,7 @@ func TestOptionsAreComparedWithoutTheDigestUnlessTheyNameOne(t *testing.T) {
 }
 
 func TestOnlyAnotherValueIsAConcurrentChange(t *testing.T) {
-	ctx, records := t.Context(), durable.NewMemory()
+	ctx, records := t.Context(), engine.NewMemory()
 	require.NoError(t, records.Open(ctx))
 	defer records.Close(ctx)
 	s := Service{all: &Sandboxes{}, tenant: "shop"}
