@@ -302,7 +302,7 @@ func TestLongARestoreLeavesAReleasedOriginalAlone(t *testing.T) {
 	t.Parallel()
 	released := os.Getenv("YR_TEST_RELEASED")
 	if released == "" {
-		t.Skip("make test-long builds the last release and runs it")
+		t.Skip("the steps upgrade and faults build the last release and run it")
 	}
 	m := newManual(t)
 	for _, n := range m.Nodes[:4] {

@@ -235,7 +235,7 @@ func TestWorkloadsUnderFaults(t *testing.T) {
 func TestLongAnUpgradeNodeByNodeLosesNothing(t *testing.T) {
 	released := os.Getenv("YR_TEST_RELEASED")
 	if released == "" {
-		t.Skip("make test-long builds the last release and runs it")
+		t.Skip("the steps upgrade and faults build the last release and run it")
 	}
 	c := harness.NewComputer(t, 4)
 	for _, n := range c.Nodes {
@@ -273,7 +273,7 @@ func TestLongAnUpgradeNodeByNodeLosesNothing(t *testing.T) {
 func TestLongLargeObjectsPassToAndFromAReleasedNode(t *testing.T) {
 	released := os.Getenv("YR_TEST_RELEASED")
 	if released == "" {
-		t.Skip("make test-long builds the last release and runs it")
+		t.Skip("the steps upgrade and faults build the last release and run it")
 	}
 	c := harness.NewComputer(t, 2)
 	c.Nodes[1].Binary = released
