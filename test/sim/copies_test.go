@@ -184,8 +184,12 @@ func TestValuesAreKeptIfTheirNodeReturnsDuringTheSearchForCopies(t *testing.T) {
 func TestCopiesThatArriveAfterTheWritersDeath(t *testing.T) {
 	for name, otherReads := range map[string]bool{"saved": false, "given_up_before": true} {
 		t.Run(name, func(t *testing.T) {
-			scenario(t, 1, 3, func(t *testing.T, l *load) {
-				writer, holder, other := l.all()[1], l.all()[2], l.all()[3]
+			scenario(t, 1, 2, func(t *testing.T, l *load) {
+				// Nodes that start together send their heartbeats together. The holder's heartbeat would then come
+				// just after the writer's death, and the reply would tell it.
+				time.Sleep(time.Until(l.began.Add(1700 * time.Millisecond)))
+				writer, other, holder := l.all()[1], l.all()[2], l.addNode(false)
+				l.awaitHealthy()
 				keys, began := &keyLoad{simulation: l.simulation}, time.Now()
 				for i := range failoverKeys {
 					keys.keys = append(keys.keys, &key{name: fmt.Sprint("key-", i), mode: yr.MemoryOnly, size: 8 << 10})
