@@ -102,7 +102,8 @@ func services(f *session.File) (text string) {
 // can read, so it has the token only at the start that has made the token.
 func joinHelp(f *session.File, madeToken, verbose bool) string {
 	j := f.ClusterInfo.ForJoin
-	token, option, hint := "TOKEN", "--token-file FILE", "FILE is a copy of "+tokenFile(f)
+	token := "TOKEN"
+	option, hint := "--token-file FILE", "FILE is a copy of "+tokenFile(f)
 	if madeToken {
 		token = readToken(f)
 		option, hint = "--token "+token, "whoever has the token may do everything"
