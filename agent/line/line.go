@@ -206,6 +206,7 @@ func (l *Line) Write(b []byte) (int, error) {
 		if _, err := l.await(); err != nil {
 			return written, err
 		}
+		l.writing.Lock() // a spare piece was acknowledged, but another goroutine's write of it may not have returned
 		p := l.room(n)
 		copy(p[headLen:], b)
 		l.mu.Lock()
@@ -214,10 +215,10 @@ func (l *Line) Write(b []byte) (int, error) {
 		silent := l.end-l.kept[0].at > keepMost
 		l.mu.Unlock()
 		if silent {
+			l.writing.Unlock()
 			_ = l.Close()
 			return written, yr.E("line", yr.FrameMalformed, "the other end has not said for %d bytes that they came", keepMost)
 		}
-		l.writing.Lock()
 		l.push()
 		l.writing.Unlock()
 		b, written = b[n:], written+n
