@@ -78,7 +78,7 @@ protoc_gen_go=v1.36.12
 protoc_gen_go_grpc=v1.6.2
 
 tools=$PWD/build/tools
-export PATH=$tools/bin:$PATH
+export PATH=$tools/bin:$PATH:/usr/sbin:/sbin # Debian gives ordinary users a PATH without the last two
 
 say() { printf 'setup: %s\n' "$*"; }
 die() { printf 'setup: %s\n' "$@" >&2; exit 1; }
