@@ -165,7 +165,7 @@ def more_steps() -> list[Step]:
         go_test("nodes", ["test/several"]),
         pytest("python-sdk", "sdk/python/tests", *(f"--ignore={folder}" for folder in PYTHON_UNITS)).needing(*SDKS),
         pytest("tasks", "test/tasks").needing(*setup("multinode")),
-        go_test("system", ["test", *below("test/harness/")]),
+        go_test("system", ["test", *below("test/harness/")]).needing(*setup("multinode")),
         pytest("conformance", "test/conformance"),
         containers("containers"),
         go_test("upgrade", ["test/several"], f"run={UPGRADE}", variant="long").with_last_release(),
