@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 import yr
-from container_lab import HOST, Node, Registry, busybox_layer, output, packages_layer, python_layer
+from container_lab import HOST, Node, Registry, busybox_layer, packages_layer, python_layer
 from yr import actors
 from yr._core import http
 from yr._tasks import attempt
@@ -148,8 +148,8 @@ def handler(event, context): return [where(), where.start().result()]""")
 
 
 def test_multinode_project(node: Node, tools: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("HOME", str(tmp_path))
-    monkeypatch.delenv("PYTHONPATH")
+    monkeypatch.setitem(node.env, "HOME", str(tmp_path))
+    monkeypatch.delitem(node.env, "PYTHONPATH")
     project = tmp_path / "project"
     project.mkdir()
     (project / ".env").write_text(f"YR_IMAGE={tools}\nPIP_NO_INDEX=1\n")
@@ -159,7 +159,7 @@ mn = multinode.Multinode()
 def where(): return os.environ["IMAGE"]""")
     node.yr("multinode", "--", MULTINODE / "bin" / "multinode", "deploy", project, "--project-name=boxed")
     call = "import multinode; print(multinode.get_deployed_function('boxed', 'where').call_remote())"
-    assert output(MULTINODE / "bin" / "python", "-c", call) == "tools\n"
+    assert node.run(MULTINODE / "bin" / "python", "-c", call) == "tools\n"
     assert tools in images(node, "yr._tasks.host.Host")
 
 
