@@ -324,7 +324,12 @@ func TestFreeSegmentsMakeRoomForOthers(t *testing.T) {
 func TestGrowthStopsBelowTheMemoryLimit(t *testing.T) {
 	x := open(t, Options{Capacity: 1 * gib})
 	x.free.Store(20 * mib)
-	x.tick()
+	x.ticks <- time.Time{} // only one, because a second tick could measure while the test changes the memory
+	require.Eventually(t, func() bool {
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		return x.ceiling == 20*mib
+	}, time.Minute, time.Millisecond)
 	l := x.lease(alice, 16*mib, 0)
 	x.write(alice, l, 0, 8*mib)
 	x.free.Store(12 * mib) // as the kernel would say now: 8 MiB are used, 8 of the 12 are promised
