@@ -66,16 +66,20 @@ func (g *Group) reclaimSpace() {
 		garbage  = &g.fsm.m.garbage
 		logBytes int64 // fsm.bytes an interval ago
 		calm     int   // intervals in a row with little log
+		counted  bool  // whether garbage includes what the previous run left
 	)
-	for interval := 1; retry.Sleep(g.life, reclaimInterval); interval++ {
+	for retry.Sleep(g.life, reclaimInterval) {
 		now := g.fsm.bytes.Load()
 		calm++
 		if now < logBytes || now-logBytes >= quietBytes {
 			calm = 0
 		}
 		logBytes = now
-		if interval == quietIntervals { // Pebble has read the statistics of its files by now
-			garbage.deleted.Add(g.fsm.tableStats().deleted) // left by the previous run
+		if !counted {
+			if stats := g.fsm.tableStats(); stats.complete {
+				garbage.deleted.Add(stats.deleted)
+				counted = true
+			}
 		}
 		s := reclaimState{
 			deleted: garbage.deleted.Load(), overwritten: garbage.overwritten.Load(),
@@ -94,6 +98,8 @@ func (g *Group) reclaimSpace() {
 			}
 		case (s.quiet || s.scarce) && logBytes > g.fsm.scale.of(segmentBytes):
 			err = g.snapshotForSpace()
+		case s.quiet && calm%quietIntervals == 0 && g.snapshotKeepsGarbage(s):
+			err = g.snapshotForSpace()
 		default:
 			continue
 		}
@@ -102,6 +108,13 @@ func (g *Group) reclaimSpace() {
 		}
 		retry.Sleep(g.life, time.Since(began)) // at least half of the disk's time is left to other work
 	}
+}
+
+// snapshotKeepsGarbage says whether a quiet voter should replace its snapshot, because Pebble has compacted by itself.
+// The garbage in the tables and in the snapshot have one limit together.
+func (g *Group) snapshotKeepsGarbage(s reclaimState) bool {
+	unshared := g.snapshots.unsharedBytes()
+	return unshared > 0 && unshared+s.deleted+s.overwritten >= max(minGarbageQuiet, g.fsm.tableStats().bytes/8)
 }
 
 // compactAndSnapshot works in slices, so that it needs little free space, and Pebble's own compactions get their turns.
@@ -172,6 +185,7 @@ type tableStats struct {
 	bytes     int64 // of all table files
 	deleted   int64 // Pebble's estimate of the bytes of deleted records in them
 	sublevels int32 // flushes that wait for a compaction
+	complete  bool  // whether deleted covers all files that Pebble found at its start
 }
 
 // tableStats returns zeros if the tables are closed.
@@ -179,6 +193,7 @@ func (f *fsm) tableStats() (s tableStats) {
 	_ = f.withTables(func(db *pebble.DB) error {
 		m := db.Metrics()
 		s.bytes, s.sublevels = m.Total().TablesSize, m.Levels[0].Sublevels
+		s.complete = m.Table.InitialStatsCollectionComplete
 		s.deleted = int64(m.Table.Garbage.PointDeletionsBytesEstimate) //nolint:gosec // less than the disk
 		return nil
 	})

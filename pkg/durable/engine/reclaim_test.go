@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/disk"
@@ -92,6 +93,26 @@ func TestSpaceComesBackWithoutFurtherWrites(t *testing.T) {
 			require.NoError(t, g.Check(t.Context()))
 		})
 	}
+}
+
+// Pebble can compact the deletions by itself before a restart. Then only the snapshot has the deleted records.
+func TestSpaceThatOnlyTheSnapshotKeepsComesBack(t *testing.T) {
+	t.Parallel()
+	o := Options{Dir: t.TempDir(), capacity: smallDiskWith(smallDisk)}
+	g := openLone(t, o)
+	compact := func(db *pebble.DB) error {
+		return compactRange(t.Context(), db, g.fsm.m.keys.table(0), g.fsm.m.keys.table(0xff))
+	}
+	writeRecords(t, g, 0, 15, 100<<10)
+	require.NoError(t, g.compactAndSnapshot())
+	writeRecords(t, g, 1, 15, 0)
+	require.NoError(t, g.fsm.withTables(compact))
+	require.NoError(t, g.Close(t.Context()))
+
+	g = openLone(t, o)
+	reclaimed := func() bool { return g.snapshots.unsharedBytes() < minGarbageQuiet }
+	require.Eventually(t, reclaimed, time.Minute, 50*time.Millisecond)
+	require.Len(t, must(g.Range(t.Context(), "0", "g", 0)).Records, 1)
 }
 
 func TestWritesGoOnWhileCompactionsHaveNoRoom(t *testing.T) {
