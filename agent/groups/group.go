@@ -338,7 +338,7 @@ func (t *Table) onReserved(g *group, i int, node yr.Node, ip string, err error) 
 		t.rollBack(g, yr.Reason(err))
 		return
 	}
-	b.ip, b.held = ip, true
+	b.ip, b.held, b.retryAt = ip, true, time.Time{} // a refusal by its previous node says nothing of this one
 	if slices.ContainsFunc(g.bundles, func(b bundleState) bool { return !b.held }) {
 		return
 	}

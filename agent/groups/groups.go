@@ -161,6 +161,7 @@ type Table struct {
 	groups   map[Key]*group
 	reserved map[Bundle]*reservation
 	sights   map[Key]*cachedGroup
+	draining bool
 
 	retries      int // since retriesSince
 	retriesSince time.Time

@@ -166,3 +166,21 @@ func TestABundleFromBeforeARestartIsReleasedIfItsGroupIsElsewhere(t *testing.T) 
 	require.Zero(t, l.nodes["b"].free())
 	require.InDelta(t, 1, l.nodes["c"].free(), 0)
 }
+
+func TestWorkFollowsItsBundleOffADrainedNodeWithoutDelay(t *testing.T) {
+	l := newLab(1, 2, 2)
+	owner, key := l.nodes["a"], groups.Key{Tenant: "t", Name: "g"}
+	answer := owner.create("g", "", 2)
+	l.settle()
+	drained := l.nodes[yr.Node(answer.GetGroups()[0].GetBundles()[0].GetNode())]
+	b, err := owner.groups.Find(key, 0)
+	require.NoError(t, err)
+
+	drained.inside[b] = true
+	drained.groups.SetDraining(true)
+	drained.groups.Empty(false)
+	require.True(t, drained.groups.Reserved(b), "its worker has not exited")
+	delete(drained.inside, b)
+	drained.groups.Vacated(b)
+	require.False(t, drained.groups.Known(b), "it does not wait for the drain's next round")
+}

@@ -80,21 +80,30 @@ func (t *Table) end(v *reservation, why string) {
 	t.Vacated(v.key)
 }
 
-// Vacated releases an ended bundle once it has no workers.
+// Vacated releases a bundle once it has no workers, if it has ended or this node is being drained.
 func (t *Table) Vacated(b Bundle) {
 	v := t.reserved[b]
-	if v == nil || v.ending == "" || t.host.Occupied(b) {
+	if v == nil || v.ending == "" && !t.draining || t.host.Occupied(b) {
+		return
+	}
+	if v.ending == "" {
+		t.evictForDrain(b)
 		return
 	}
 	delete(t.reserved, b)
 	t.opt.Capacity.ReleaseBundle(b)
 }
 
+// SetDraining records whether this node is being drained.
+func (t *Table) SetDraining(draining bool) { t.draining = draining }
+
+func (t *Table) evictForDrain(b Bundle) { t.Evict(b, "node "+string(t.opt.Node)+" is being drained") }
+
 // Empty releases the idle bundles of a draining node, or all bundles. Their owners place them elsewhere.
 func (t *Table) Empty(all bool) {
 	for b := range t.reserved {
 		if all || !t.host.Occupied(b) {
-			t.Evict(b, "node "+string(t.opt.Node)+" is being drained")
+			t.evictForDrain(b)
 		}
 	}
 }

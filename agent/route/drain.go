@@ -31,6 +31,7 @@ func (r *Router) Drain(cordoned, draining, evict bool) {
 		r.drain = drain{active: draining, evict: evict}
 		r.capacity.SetCordoned(cordoned || draining)
 		r.instances.SetDraining(draining)
+		r.capacity.Groups().SetDraining(draining)
 		r.data.Drain(draining)
 		for p := range r.peers.All() {
 			if !draining {

@@ -37,8 +37,9 @@ func (l callLoad) operate(ctx context.Context, number int) error {
 		var counts []*sdk.Ref
 		for i := range 8 {
 			counts = append(counts, instance.Call(ctx, "increment", number, i+1))
-			// A fault can come between two calls.
-			time.Sleep(l.random.between(0, pick(l.random, []time.Duration{0, 0, 5 * time.Millisecond, 150 * time.Millisecond})))
+			if !l.calm.Load() { // A fault can come between two calls.
+				time.Sleep(l.random.between(0, pick(l.random, []time.Duration{0, 0, 5 * time.Millisecond, 150 * time.Millisecond})))
+			}
 		}
 		for i, count := range counts {
 			if failure := l.expect(ctx, count, i+1); err == nil {
