@@ -42,6 +42,10 @@ type NodeRecord struct {
 	Started  time.Time           `json:"started"`
 	Blank    bool                `json:"blank,omitempty"` // the incarnation began with empty shared memory
 
+	Timeouts    yr.NodeTimeouts `json:"timeouts,omitzero"`     // the node's own settings
+	Unreachable bool            `json:"unreachable,omitempty"` // only of NodeAlive: it is silent, and has no authority
+	Outages     uint64          `json:"outages,omitempty"`     // how often this incarnation was declared unreachable
+
 	State     NodeState `json:"state"`
 	Since     time.Time `json:"since"` // of State, by the leader's clock
 	Restraint Restraint `json:"restraint"`
@@ -113,7 +117,7 @@ func (n *Nodes) register(ctx context.Context, r NodeRecord) (registered NodeReco
 	}
 	if last.State == NodeAlive && last.Identity != r.Identity {
 		return r, false, yr.E("register", yr.AlreadyRunning,
-			"node %q is already in this cluster (%s, since %s); give this one another values.node_id, or wait until that one is declared dead if it was just killed",
+			"node %q is already in this cluster (%s, since %s); give this one another values.node_id, or wait until that one is unreachable if it was just killed",
 			r.ID, last.Address, last.Started.Format(time.RFC3339))
 	}
 	var count incarnationRecord
@@ -154,6 +158,20 @@ func (n *Nodes) Fence(ctx context.Context, id yr.Node, incarnation uint64) (Node
 			return false, over("fence", r)
 		}
 		return r.become(NodeDead, n.now()), nil
+	})
+}
+
+// SetUnreachable begins or ends an outage of a live incarnation.
+func (n *Nodes) SetUnreachable(ctx context.Context, id yr.Node, incarnation uint64, unreachable bool) (NodeRecord, error) {
+	return n.change(ctx, "mark", id, func(r *NodeRecord) (bool, error) {
+		if r.Incarnation != incarnation || r.State != NodeAlive {
+			return false, over("mark", r)
+		}
+		changed := r.Unreachable != unreachable
+		if r.Unreachable = unreachable; changed && unreachable {
+			r.Outages++
+		}
+		return changed, nil
 	})
 }
 
@@ -290,7 +308,7 @@ func (r *NodeRecord) become(s NodeState, now time.Time) (changed bool) {
 	if r.State == s {
 		return false
 	}
-	r.State, r.Since = s, now.UTC()
+	r.State, r.Since, r.Unreachable = s, now.UTC(), false
 	return true
 }
 

@@ -56,6 +56,7 @@ const (
 const (
 	SelfNested    Code = 420010 // a key cannot be nested in itself
 	OutOfRange    Code = 420012 // a part of a value was asked for that begins behind its end
+	Unavailable   Code = 421002 // only unreachable nodes have the key or its value; try again
 	AlreadySealed Code = 422000 // the key takes no more writes
 	WriteBackFull Code = 422003 // too much waits to be written to the second level
 	BufferLost    Code = 422006 // the room for a value went with a daemon that was restarted
@@ -80,7 +81,7 @@ var codeNames = map[Code]string{
 	DeadlineExceeded: "REQ_TIMEOUT", VersionMismatch: "VERSION_MISMATCH",
 	FrameMalformed: "FRAME_MALFORMED", AlreadyRunning: "ALREADY_RUNNING",
 	SelfNested: "SELF_NESTED", OutOfRange: "OUT_OF_RANGE", AlreadySealed: "ALREADY_SEALED", WriteBackFull: "WRITE_BACK_QUEUE_FULL",
-	BufferLost:    "BUFFER_DEPRECATED",
+	BufferLost: "BUFFER_DEPRECATED", Unavailable: "RPC_UNAVAILABLE",
 	StreamDamaged: "DATA_INCONSISTENCY", StreamNotFound: "STREAM_NOT_FOUND", StreamWorkerLost: "WORKER_WAS_LOST",
 	StreamInUse: "STREAM_IN_USE", StreamDeleting: "STREAM_DELETE_IN_PROGRESS", StreamResource: "STREAM_RESOURCE_ERROR",
 	StreamClosed: "ALREADY_CLOSED",

@@ -3,6 +3,7 @@ package yr
 import (
 	"encoding/binary"
 	"math/bits"
+	"slices"
 )
 
 // Slots is how many parts the keys of a cluster are divided into. Each is a
@@ -90,9 +91,12 @@ const (
 	// SlotHandingOver: it was home until Since and has everything too. The new home
 	// waits until it has stopped. That is so when it says so; when it lives no more,
 	// which is when it is not in Nodes with that Incarnation; and in any case
-	// master.Silence after the new home has got the map, because no node keeps its
+	// its Timeouts.Unreachable after the new home has got the map, because no node keeps its
 	// authority with an older map for longer.
 	SlotHandingOver
+	// SlotRestoring: it has everything, and the home has a new daemon. That daemon opens the slot when the replica
+	// has told it what shared memory does not keep.
+	SlotRestoring
 )
 
 // SlotNode is a node that slots may belong to, in one of its lives.
@@ -101,9 +105,39 @@ type SlotNode struct {
 	Tag         Tag
 	Address     string
 	Incarnation uint64
-	State       string // "starting", "ready", "draining", "keyless"
+	State       string // "starting", "ready", "draining", "keyless", "unreachable"
 	HostID      string // of its machine, for clients that look for a worker beside them; often ""
 	Since       uint64 // the version in which anything of this changed
+
+	Timeouts NodeTimeouts // zero if the node or the leader is older than version 0.4
+	Outages  uint64       // how often this incarnation was declared unreachable
+	// Returned is the version in which the node last came back from an outage, or 0. Frames about keys from or to
+	// this node are void if they were sent with an older map.
+	Returned uint64
+}
+
+// Unreachable reports whether the node has no authority, although it is not dead.
+func (n *SlotNode) Unreachable() bool { return n.State == NodeUnreachable }
+
+// KnowUnreachable reports whether the leader and all these members have at least version 0.4.
+func KnowUnreachable(members []SlotNode) bool {
+	return !slices.ContainsFunc(members, func(n SlotNode) bool { return n.ID != "" && n.Timeouts == NodeTimeouts{} })
+}
+
+// Offline reports whether all nodes with a complete copy of a slot are unreachable.
+func (m *SlotMap) Offline(slot int) bool {
+	home := m.At(m.Home[slot])
+	return home != nil && home.Unreachable()
+}
+
+// Member returns the entry of a node, or nil. m may be nil.
+func (m *SlotMap) Member(id Node) *SlotNode {
+	for i := 0; m != nil && i < len(m.Nodes); i++ {
+		if m.Nodes[i].ID == id {
+			return &m.Nodes[i]
+		}
+	}
+	return nil
 }
 
 // At is the node with an index out of Home or Replica; nil for NoNode.

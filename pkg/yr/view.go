@@ -25,6 +25,9 @@ type NodeView struct {
 	Store     StoreView          `json:"store"`
 	Started   time.Time          `json:"started"`
 
+	// Silent says that an unreachable node sends no heartbeats. Otherwise only the leader's connections to it fail.
+	Silent bool `json:"silent,omitempty"`
+
 	// Obtainable is Available plus the resources of idle workers. It is empty if no worker is idle.
 	Obtainable map[string]float64 `json:"obtainable,omitempty"`
 }
@@ -63,6 +66,8 @@ type DataView struct {
 	Workers []DataWorkerView `json:"workers"`
 	// Unreplicated counts the slots without a complete second copy. Their keys would be lost with their primary.
 	Unreplicated int `json:"unreplicated_slots"`
+	// Offline counts the slots whose holders are all unreachable. Requests for their keys fail until one returns.
+	Offline int `json:"offline_slots"`
 
 	SecondLevel SecondLevelView `json:"second_level,omitzero"` // of the node that answers
 }
