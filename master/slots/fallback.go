@@ -27,7 +27,7 @@ func MustConfirm(m *yr.SlotMap, after uint64, node yr.Node) *yr.SlotNode {
 		if since <= after || since == m.Born[slot] || m.SecondCopy(slot) != yr.NoNode {
 			continue
 		}
-		if home := m.At(m.Home[slot]); home != nil && home.ID == node {
+		if home := m.At(m.Home[slot]); home != nil && home.ID == node && !home.Unreachable() {
 			return home
 		}
 	}
@@ -59,13 +59,22 @@ func (p *Planner) lostMemory(f Fallback, member yr.SlotNode) bool {
 	return p.Blank[f.Node] && member.Incarnation != f.Incarnation
 }
 
-// fallBack returns a slot that has just lost its only holder to its fallback.
+// keepFallback makes a fallback that has just returned the replica of its slot, so that it keeps its copy.
+func (p *Planner) keepFallback(s *step, slot int) {
+	at := p.Fallbacks[slot].indexIn(s.SlotMap)
+	if home := s.Home[slot]; at >= 0 && s.fates[at] == returned && home != yr.NoNode && int(home) != at && s.SecondCopy(slot) == yr.NoNode {
+		s.line(slot, home, uint16(at), yr.SlotCopying) //nolint:gosec // below yr.NoNode
+	}
+}
+
+// fallBack returns a slot to its fallback if its only holder is dead, or is unreachable while the fallback is not.
 func (p *Planner) fallBack(s *step, slot int) {
-	if !p.NodesConfirm || s.Home[slot] != yr.NoNode {
+	isOffline := s.Offline(slot)
+	if !p.NodesConfirm || s.Home[slot] != yr.NoNode && !isOffline {
 		return
 	}
 	f := p.Fallbacks[slot]
-	if at := f.indexIn(s.SlotMap); at >= 0 && !p.lostMemory(f, s.Nodes[at]) {
+	if at := f.indexIn(s.SlotMap); at >= 0 && !p.lostMemory(f, s.Nodes[at]) && (!isOffline || !s.Nodes[at].Unreachable()) {
 		s.line(slot, uint16(at), yr.NoNode, yr.SlotCopying) //nolint:gosec // below yr.NoNode
 	}
 }
@@ -85,8 +94,9 @@ func (p *Planner) fallbackIn(last, next *yr.SlotMap, slot int) Fallback {
 		f = Fallback{Node: n.ID, Incarnation: n.Incarnation, Since: next.Version}
 	}
 	if at := f.indexIn(next); at >= 0 {
-		hasRole := int(next.Replica[slot]) == at // a member deletes the slots in which a map gives it no role
-		if !hasRole || p.lostMemory(f, next.Nodes[at]) {
+		// A reachable member deletes the slots in which a map gives it no role.
+		keepsCopy := int(next.Replica[slot]) == at || next.Nodes[at].Unreachable()
+		if !keepsCopy || p.lostMemory(f, next.Nodes[at]) {
 			return Fallback{}
 		}
 	}

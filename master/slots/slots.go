@@ -63,25 +63,22 @@ type Planner struct {
 // are all nodes that have not been declared dead. changed is false if the next map
 // says nothing new.
 func (p *Planner) Next(m *yr.SlotMap, version uint64, living []yr.SlotNode, reports []Report) (next *yr.SlotMap, changed bool) {
-	s := &step{SlotMap: begin(m), noStandby: p.NoStandby}
+	s := &step{SlotMap: begin(m), noStandby: p.NoStandby, knowUnreachable: yr.KnowUnreachable(living)}
 	s.Version = version
 	for _, r := range s.current(reports) {
 		s.hear(r)
 	}
-	s.seat(living)
-	for i, n := range s.Nodes {
-		if s.fates[i] == reborn && p.Blank[n.ID] {
-			s.fates[i] = gone
-		}
-	}
+	s.seat(living, p.Blank)
 	for slot := range s.Home {
-		s.mourn(slot)
+		s.failOver(slot)
 		p.fallBack(s, slot)
+		p.keepFallback(s, slot)
 	}
 	p.rank(s.Nodes)
 	s.left = max(Moving, MovingEach*len(living)) - s.unsettled()
 	for slot := range s.Home {
 		switch {
+		case s.Offline(slot):
 		case s.stalled[slot] && s.Sync[slot] == yr.SlotInSync:
 			s.replaceReplica(slot, p.substitute(slot, s.Home[slot], s.Replica[slot]))
 		case p.replicaIsFallback(m, s.SlotMap, slot): // it would delete its copy if it were replaced
@@ -113,18 +110,10 @@ type step struct {
 	left    int    // slots that may be set in motion yet
 	changed bool
 
-	noStandby bool
-	stalled   [yr.Slots]bool // the home asks for another replica
+	noStandby       bool
+	knowUnreachable bool           // see yr.KnowUnreachable
+	stalled         [yr.Slots]bool // the home asks for another replica
 }
-
-// fate is what became of a node since the map before.
-type fate uint8
-
-const (
-	gone   fate = iota
-	reborn      // the same node in another life: its memory may have survived
-	same
-)
 
 // current returns the last report about each slot, of those that its home has made since the slot last changed.
 func (s *step) current(reports []Report) map[yr.Slot]Report {
@@ -133,7 +122,7 @@ func (s *step) current(reports []Report) map[yr.Slot]Report {
 		if r.Slot >= yr.Slots || s.Since[r.Slot] > r.Version || s.Replica[r.Slot] == yr.NoNode {
 			continue
 		}
-		if home := s.At(s.Home[r.Slot]); home != nil && home.ID == r.Node && home.Incarnation == r.Incarnation {
+		if home := s.At(s.Home[r.Slot]); home != nil && home.ID == r.Node && home.Incarnation == r.Incarnation && !home.Unreachable() {
 			last[r.Slot] = r
 		}
 	}
@@ -175,7 +164,7 @@ func (s *step) line(slot int, home, replica uint16, sync yr.SlotSync) {
 func (s *step) cancelCopy(slot int) { s.line(slot, s.Home[slot], s.Standby(slot), yr.SlotInSync) }
 
 // seat brings Nodes up to date. A node keeps its place as long as it lives.
-func (s *step) seat(living []yr.SlotNode) {
+func (s *step) seat(living []yr.SlotNode, blank map[yr.Node]bool) {
 	places := make(map[yr.Node]int, len(s.Nodes))
 	for i, n := range s.Nodes {
 		if n.ID != "" {
@@ -183,16 +172,20 @@ func (s *step) seat(living []yr.SlotNode) {
 		}
 	}
 	s.fates = make([]fate, len(s.Nodes), len(s.Nodes)+len(living))
+	isLiving := make([]bool, len(s.Nodes))
 	var fresh []yr.SlotNode
 	for _, n := range living {
 		i, known := places[n.ID]
 		if !known {
+			if n.Incarnation > 1 && s.knowUnreachable { // a node that skips maps may not have seen it leave
+				n.Returned = s.Version
+			}
 			fresh = append(fresh, n)
 			continue
 		}
-		s.fates[i] = same
-		if s.Nodes[i].Incarnation != n.Incarnation {
-			s.fates[i] = reborn
+		isLiving[i], s.fates[i] = true, fateOf(&s.Nodes[i], &n, blank[n.ID])
+		if n.Returned = s.Nodes[i].Returned; hasReturned(&s.Nodes[i], &n) {
+			n.Returned = s.Version
 		}
 		if s.fates[i] == same && n.State == Starting && s.Nodes[i].State == Ready {
 			n.State = Ready // a new leader has not heard of it yet
@@ -213,8 +206,8 @@ func (s *step) seat(living []yr.SlotNode) {
 		s.occupy(free, n)
 	}
 	// Whoever is gone leaves its place only now: no slot of it may go to a newcomer.
-	for i, n := range s.Nodes {
-		if s.fates[i] == gone && n.ID != "" {
+	for i, lives := range isLiving {
+		if !lives && s.fates[i] == gone && s.Nodes[i].ID != "" {
 			s.occupy(i, yr.SlotNode{})
 		}
 	}
@@ -226,46 +219,9 @@ func (s *step) occupy(i int, n yr.SlotNode) {
 	s.changed = true
 }
 
-func (s *step) fate(i uint16) fate {
-	if int(i) >= len(s.fates) {
-		return gone
-	}
-	return s.fates[i]
-}
-
-// mourn replaces a home that is dead, and lets go of a replica that is.
-func (s *step) mourn(slot int) {
-	if standby := s.Standby(slot); standby != yr.NoNode && min(s.fate(s.Home[slot]), s.fate(s.Replica[slot]), s.fate(standby)) != same {
-		s.cancelCopy(slot)
-	}
-	home, replica, sync := s.Home[slot], s.Replica[slot], s.Sync[slot]
-	one, other := s.fate(home), s.fate(replica)
-	if one == same && (other == same || replica == yr.NoNode) {
-		return
-	}
-	left := replica // whom of the two is left to be replica
-	if other == gone {
-		left = yr.NoNode
-	}
-	switch {
-	case one == same:
-		s.line(slot, home, left, yr.SlotCopying)
-	case other == same && sync != yr.SlotCopying, // it has everything
-		one == gone && other == reborn && sync != yr.SlotCopying:
-		if left = home; one == gone {
-			left = yr.NoNode
-		}
-		s.line(slot, replica, left, yr.SlotCopying)
-	case one == reborn: // what its memory still has is all there is
-		s.line(slot, home, left, yr.SlotCopying)
-	case home != yr.NoNode:
-		s.line(slot, yr.NoNode, yr.NoNode, yr.SlotCopying)
-	}
-}
-
 func (s *step) unsettled() (count int) {
 	for slot, replica := range s.Replica {
-		if replica != yr.NoNode && s.Sync[slot] != yr.SlotInSync {
+		if replica != yr.NoNode && s.Sync[slot] != yr.SlotInSync && !s.Offline(slot) {
 			count++
 		}
 	}
@@ -287,7 +243,7 @@ func (s *step) move(slot int, home, replica uint16) {
 		to = home
 	}
 	switch {
-	case sync == yr.SlotHandingOver: // until the new home has taken over
+	case sync == yr.SlotHandingOver, sync == yr.SlotRestoring: // until the home has opened it
 	case sync == yr.SlotInSync && now != home && (next == home || s.barred(now) && !s.barred(next)):
 		if s.left > 0 {
 			s.left--

@@ -26,6 +26,9 @@ func View(m *yr.SlotMap) yr.DataView {
 		if m.SecondCopy(slot) == yr.NoNode {
 			v.Unreplicated++
 		}
+		if m.Offline(slot) {
+			v.Offline++
+		}
 	}
 	for i, n := range m.Nodes {
 		if n.ID == "" || n.State == Keyless && ranges[i] == nil {
@@ -38,6 +41,8 @@ func View(m *yr.SlotMap) yr.DataView {
 		switch n.State {
 		case Starting:
 			w.Lifecycle, w.Health, w.State = "start", "STARTING", "JOINING"
+		case yr.NodeUnreachable:
+			w.Lifecycle, w.Health = "timeout", "UNHEALTHY"
 		case Draining, Keyless:
 			w.Lifecycle, w.Health, w.State = "exiting", "DRAINING", "LEAVING"
 		default:
