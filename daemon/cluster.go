@@ -83,14 +83,14 @@ func (d *Daemon) join(ctx context.Context, logs *telemetry.Logs) error {
 		Dial: func(ctx context.Context, address string) (net.Conn, error) { return d.peers.Dial(ctx, address, "rpc") },
 		Machine: master.Machine{
 			ID: s.NodeID, Identity: d.identity, Address: address(s.HostIP, s.Ports.Bus), Version: p.Version, Master: p.Master,
-			Capacity: s.Resources, Labels: s.Labels, Started: d.born, Blank: d.child.Restarts() == 0,
+			Capacity: s.Resources, Labels: s.Labels, Started: d.born, Blank: d.child.Restarts() == 0, Timeouts: s.Timeouts,
 		},
 		Load: d.load,
 		OnLost: func(cause error) {
 			logf("the leader does not hear of this node: %v", cause)
 			d.whenReady(func(a *agent.Agent) { a.Isolated() })
 		},
-		OnRejoined: func(uint64) {
+		OnRejoined: func(bool) {
 			logf("the leader hears of this node again")
 			d.whenReady(func(a *agent.Agent) { a.Regained() })
 		},

@@ -16,19 +16,24 @@ type Usage struct {
 
 	Status     string // as in `yr nodes`, or "left"
 	Reason     string
+	Silent     bool      // it is unreachable, and sends no heartbeats
 	ReportedAt time.Time // zero until it has told this leader what it offers
 	IdleFor    time.Duration
 	Demand     []scheduler.Demand
 }
 
-// Alive is false for a node that is lost or has left, and for the zero value.
-func (u *Usage) Alive() bool { return u.Status != "" && u.Status != "lost" && u.Status != "left" }
+// Alive is false for a node that is silent, is lost or has left, and for the zero value.
+func (u *Usage) Alive() bool {
+	return !u.Silent && u.Status != "" && u.Status != "lost" && u.Status != "left"
+}
 
 // Nodes is the leader's table of nodes.
 type Nodes interface {
 	Usage() map[yr.Node]Usage
 	// SetDraining begins a drain without a deadline, or makes the node ready again.
 	SetDraining(ctx context.Context, node yr.Node, draining bool) error
+	// GiveUp declares a silent node dead.
+	GiveUp(node yr.Node) error
 	// Forget stops showing a dead node as lost.
 	Forget(node yr.Node) error
 }

@@ -16,14 +16,14 @@ import (
 	"yr/scheduler"
 )
 
-// How liveness is kept. The leader declares a node dead that it has not heard of
-// for Silence. The node gives itself up LostAfter it *asked* for the last time with
-// success, so it has the rest to stop what may be recreated elsewhere. A new leader
-// waits a full Silence before it declares anyone dead.
+// How liveness is kept by default. The leader declares a node unreachable that it has not heard of for Silence. The
+// node's authority ends LostAfter it *asked* for the last time with success, so it has StopMargin to stop what may be
+// recreated elsewhere. A new leader gives every node the full time.
 const (
 	ReportEvery = time.Second
-	Silence     = 5 * time.Second
-	LostAfter   = 4 * time.Second
+	Silence     = yr.DefaultUnreachableTimeout
+	StopMargin  = time.Second
+	LostAfter   = Silence - StopMargin
 )
 
 // ProbeTimeout bounds a master's attempt to connect to a node. It allows for a lost packet, and is shorter than
@@ -62,6 +62,8 @@ type Machine struct {
 	Labels   map[string][]string
 	Started  time.Time // only shown
 	Blank    bool      // its shared memory has nothing of an earlier incarnation
+
+	Timeouts yr.NodeTimeouts // those that are not set are the leader's
 }
 
 // Load is what a node says about itself each second.
@@ -139,6 +141,13 @@ func Compatible(leader, node string) error {
 			"the cluster runs yr %s and this node %s; they may be one minor version apart, install %d.%d here", leader, node, a.major, a.minor)
 	}
 	return nil
+}
+
+// KnowsUnreachable reports whether a version of yr tells unreachable nodes from dead ones. While the cluster has a member
+// that does not, a silent node is declared dead at once.
+func KnowsUnreachable(version string) bool {
+	v, err := parseVersion(version)
+	return err == nil && (v.major > 0 || v.minor >= 4)
 }
 
 type version struct{ major, minor int }

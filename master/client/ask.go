@@ -101,6 +101,9 @@ func (c *Client) LocateNode(ctx context.Context, id yr.Node) (master.Neighbour, 
 }
 
 func (c *Client) locate(ctx context.Context, request *masterpb.LocateRequest) (master.Neighbour, error) {
+	if n, ok := c.locateInSlotMap(request); ok {
+		return n, nil
+	}
 	var answer *masterpb.LocateResponse
 	err := c.ask(ctx, func(ctx context.Context, leader masterpb.MasterClient) (err error) {
 		answer, err = leader.Locate(ctx, request)
@@ -122,6 +125,22 @@ func (c *Client) locate(ctx context.Context, request *masterpb.LocateRequest) (m
 		return master.Neighbour{}, fmt.Errorf("%w: node %s was declared dead", ErrGone, n.ID)
 	}
 	return n, nil
+}
+
+// locateInSlotMap lets a node without a leader find the nodes that have the values of keys.
+func (c *Client) locateInSlotMap(request *masterpb.LocateRequest) (master.Neighbour, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.joined || c.slots.given == nil {
+		return master.Neighbour{}, false
+	}
+	for _, n := range c.slots.given.Nodes {
+		isWanted := string(n.ID) == request.GetNode() || n.Tag.String() == request.GetTag()
+		if isWanted && n.Incarnation > c.view.buried[n.ID] {
+			return master.Neighbour{ID: n.ID, Tag: n.Tag, Address: n.Address, Incarnation: n.Incarnation}, true
+		}
+	}
+	return master.Neighbour{}, false
 }
 
 // Nodes lists every node of the cluster, also the lost ones.
@@ -163,7 +182,7 @@ func nodeView(m *masterpb.NodeState) (yr.NodeView, error) {
 	}
 	v := yr.NodeView{
 		ID: yr.Node(machine.GetId()), Tag: machine.GetTag(), Address: machine.GetAddress(), Version: machine.GetVersion(),
-		Master: machine.GetMaster(), Leader: m.GetLeader(), State: m.GetState(), Reason: m.GetReason(),
+		Master: machine.GetMaster(), Leader: m.GetLeader(), State: m.GetState(), Reason: m.GetReason(), Silent: m.GetSilent(),
 		Capacity: capacity.Floats(), Available: available.Floats(), Labels: make(map[string]string),
 		Workers: int(load.GetWorkers()), Store: codec.StoreView(load.GetStore()), Started: codec.Time(machine.GetStartedUnixMs()),
 	}

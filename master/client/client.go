@@ -37,8 +37,9 @@ type Options struct {
 	// declared dead. What must not run twice in the cluster is stopped before OnLost
 	// returns; the node does not register again earlier.
 	OnLost func(cause error)
-	// OnRejoined: the leader has not declared this incarnation dead; everything goes on.
-	OnRejoined func(incarnation uint64)
+	// OnRejoined: the leader has not declared this incarnation dead. If it has declared it unreachable, what can
+	// restart may run on other nodes by now.
+	OnRejoined func(wasUnreachable bool)
 	// OnJoined: this node was declared dead and has registered anew. Not called for Open.
 	OnJoined func(incarnation uint64)
 	// OnDeath: an incarnation of another node is gone for good, told once.
@@ -166,6 +167,13 @@ func (c *Client) Incarnation() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.incarnation
+}
+
+// Outages is how often the leader has declared this incarnation unreachable, as far as this node knows.
+func (c *Client) Outages() uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.slots.outages
 }
 
 // Joined reports whether this node holds its place as far as it knows: false

@@ -28,6 +28,14 @@ func (c *Client) SetCordoned(ctx context.Context, node yr.Node, cordoned bool) e
 	})
 }
 
+// GiveUp declares an unreachable node dead, without waiting for its timeout.
+func (c *Client) GiveUp(ctx context.Context, node yr.Node) error {
+	return c.ask(ctx, func(ctx context.Context, leader masterpb.MasterClient) error {
+		_, err := leader.GiveUp(ctx, &masterpb.GiveUpRequest{Node: string(node)})
+		return err
+	})
+}
+
 // Drain cordons a node, asks it to finish or to move what it runs, and returns when
 // it is empty. After timeout the code is DeadlineExceeded; the node stays cordoned,
 // and what still runs there goes on. If ctx ends earlier the drain goes on too.

@@ -99,7 +99,7 @@ func (c *Client) register(ctx context.Context) (asked time.Time, err error) {
 	c.tag, c.incarnation, c.joined = tag, answer.GetIncarnation(), true
 	c.slots.lapse()
 	c.slots.sit(c.options.Machine.ID, c.incarnation) // the map may have been faster
-	c.slots.acknowledged(asked, answer.GetFirst().GetSlots())
+	c.slots.acknowledged(asked, answer.GetFirst())
 	c.mu.Unlock()
 	c.absorb(answer.GetFirst())
 	return asked, nil
@@ -131,7 +131,7 @@ func (c *Client) report(ctx context.Context) (asked time.Time, err error) {
 		c.mu.Unlock()
 		return asked, errFenced
 	}
-	c.slots.acknowledged(asked, answer.GetSlots())
+	c.slots.acknowledged(asked, answer)
 	c.mu.Unlock()
 	c.absorb(answer)
 	return asked, nil
@@ -200,7 +200,8 @@ func (c *Client) drained(m *masterpb.Draining, cordoned bool) {
 func (c *Client) run(ctx context.Context) {
 	acked := time.Now()
 	for ctx.Err() == nil {
-		cause := c.hold(ctx, acked)
+		outages := c.Outages()
+		cause := c.hold(ctx, acked, outages)
 		if ctx.Err() != nil {
 			return
 		}
@@ -211,25 +212,30 @@ func (c *Client) run(ctx context.Context) {
 		if f := c.options.OnLost; f != nil {
 			c.events.Wait(ctx, func() { f(cause) })
 		}
-		acked = c.regain(ctx, errors.Is(cause, errFenced))
+		acked = c.regain(ctx, errors.Is(cause, errFenced), outages)
 	}
 }
 
 // hold reports until the node is lost, and says why.
-func (c *Client) hold(ctx context.Context, acked time.Time) error {
+func (c *Client) hold(ctx context.Context, acked time.Time, outages uint64) error {
 	asked := acked
 	for c.due(ctx, asked) {
 		asked = time.Now()
-		try, cancel := context.WithDeadline(ctx, acked.Add(master.LostAfter))
+		c.mu.Lock()
+		lostAfter := c.slots.lostAfter()
+		c.mu.Unlock()
+		try, cancel := context.WithDeadline(ctx, acked.Add(lostAfter))
 		at, err := c.report(try)
 		cancel()
 		switch {
+		case err == nil && c.Outages() > outages: // this machine's clock was stopped too
+			return yr.E("report", yr.Communication, "the leader has declared this node unreachable")
 		case err == nil:
 			acked = at
 		case errors.Is(err, errFenced):
 			return err
-		case time.Since(acked) >= master.LostAfter:
-			return yr.E("report", yr.Communication, "no leader has acknowledged a report for %v: %v", master.LostAfter, err)
+		case time.Since(acked) >= lostAfter:
+			return yr.E("report", yr.Communication, "no leader has acknowledged a report for %v: %v", lostAfter, err)
 		}
 	}
 	return ctx.Err()
@@ -251,8 +257,9 @@ func (c *Client) due(ctx context.Context, asked time.Time) bool {
 
 // regain tries until this node has its place again, as the same incarnation if the
 // leader has not declared that dead.
-func (c *Client) regain(ctx context.Context, fenced bool) (acked time.Time) {
+func (c *Client) regain(ctx context.Context, fenced bool, outages uint64) (acked time.Time) {
 	for {
+		next := time.Now().Add(master.ReportEvery)
 		try, cancel := context.WithTimeout(ctx, master.LostAfter)
 		var err error
 		if fenced {
@@ -263,30 +270,29 @@ func (c *Client) regain(ctx context.Context, fenced bool) (acked time.Time) {
 		cancel()
 		switch {
 		case err == nil:
-			c.regained(fenced)
+			c.regained(fenced, c.Outages() > outages)
 			return acked
 		case errors.Is(err, errFenced) && !fenced:
 			fenced = true
 			continue
 		}
 		c.options.Log.Debug().Err(err).Msg("this node is not back yet")
-		if !retry.Sleep(ctx, master.ReportEvery) {
+		if !retry.Sleep(ctx, time.Until(next)) || ctx.Err() != nil {
 			return acked
 		}
 	}
 }
 
-func (c *Client) regained(anew bool) {
+func (c *Client) regained(anew, wasUnreachable bool) {
 	c.mu.Lock()
 	c.joined = true
 	incarnation := c.incarnation
 	c.mu.Unlock()
-	f := c.options.OnRejoined
-	if anew {
-		f = c.options.OnJoined
-	}
 	c.options.Log.Info().Uint64("incarnation", incarnation).Bool("anew", anew).Msg("this node has its place in the cluster again")
-	if f != nil {
-		c.events.Add(func() { f(incarnation) })
+	switch o := &c.options; {
+	case anew && o.OnJoined != nil:
+		c.events.Add(func() { o.OnJoined(incarnation) })
+	case !anew && o.OnRejoined != nil:
+		c.events.Add(func() { o.OnRejoined(wasUnreachable) })
 	}
 }

@@ -22,13 +22,14 @@ const slotsWait = 15 * time.Second
 
 // slotView is protected by the Client's mu.
 type slotView struct {
-	given *yr.SlotMap // the last one that OnSlots has returned from
-	seat  bool        // this node is in it, in its present life
+	given *yr.SlotMap  // the last one that OnSlots has returned from
+	self  *yr.SlotNode // the entry of this incarnation in it, or nil
 
 	// The last acknowledged report was asked at acked, when the leader had the map
 	// of that version. It lengthens authority once that map is given.
 	acked   time.Time
 	version uint64
+	outages uint64    // of this incarnation, by the same response
 	lasting time.Time // what Authority returns
 
 	reports map[yr.Slot]slotReport // not seen in a map yet
@@ -89,29 +90,34 @@ func (c *Client) reportSlots(slots []yr.Slot, report slotReport) {
 }
 
 // acknowledged takes in that the leader heard a report, and which map he had; mu is held.
-func (v *slotView) acknowledged(asked time.Time, version uint64) {
-	v.acked, v.version = asked, version
+func (v *slotView) acknowledged(asked time.Time, answer *masterpb.ReportResponse) {
+	v.acked, v.version, v.outages = asked, answer.GetSlots(), answer.GetOutages()
 	v.extend()
 }
 
 // extend lengthens the authority, unless the leader has a map that this node does
-// not: its slots may be another's there.
+// not: its slots may be another's there. After an outage, the map that gives them away may still be in the making.
 func (v *slotView) extend() {
-	if v.seat && v.given.Version >= v.version && !v.acked.IsZero() {
-		v.lasting = v.acked.Add(master.LostAfter)
+	if v.self != nil && v.self.Outages >= v.outages && v.given.Version >= v.version && !v.acked.IsZero() {
+		v.lasting = v.acked.Add(v.lostAfter())
 	}
 }
 
+// lostAfter is how long an acknowledged report lets this node act; mu is held.
+func (v *slotView) lostAfter() time.Duration {
+	if v.self == nil {
+		return master.LostAfter
+	}
+	return max(v.self.Timeouts.Unreachable, master.Silence) - master.StopMargin
+}
+
 // lapse ends the authority: this life is over, or about to be; mu is held.
-func (v *slotView) lapse() { v.seat, v.acked, v.lasting = false, time.Time{}, time.Time{} }
+func (v *slotView) lapse() { v.self, v.acked, v.lasting = nil, time.Time{}, time.Time{} }
 
 // sit looks for a life of this node in the map; mu is held.
 func (v *slotView) sit(self yr.Node, incarnation uint64) {
-	v.seat = v.given != nil && slices.ContainsFunc(v.given.Nodes, func(n yr.SlotNode) bool {
-		return n.ID == self && n.Incarnation == incarnation
-	})
-	if !v.seat {
-		v.lasting = time.Time{}
+	if v.self = v.given.Member(self); v.self == nil || v.self.Incarnation != incarnation || v.self.Unreachable() {
+		v.self, v.lasting = nil, time.Time{}
 	}
 }
 

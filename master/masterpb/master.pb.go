@@ -226,6 +226,7 @@ type Machine struct {
 	StartedUnixMs int64                  `protobuf:"varint,8,opt,name=started_unix_ms,json=startedUnixMs,proto3" json:"started_unix_ms,omitempty"` // by the node's own clock, for people to read
 	Tag           string                 `protobuf:"bytes,9,opt,name=tag,proto3" json:"tag,omitempty"`                                             // the one it had before, empty for a new node
 	Blank         bool                   `protobuf:"varint,10,opt,name=blank,proto3" json:"blank,omitempty"`                                       // its shared memory has nothing of an earlier incarnation
+	Timeouts      *Timeouts              `protobuf:"bytes,11,opt,name=timeouts,proto3" json:"timeouts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -330,6 +331,66 @@ func (x *Machine) GetBlank() bool {
 	return false
 }
 
+func (x *Machine) GetTimeouts() *Timeouts {
+	if x != nil {
+		return x.Timeouts
+	}
+	return nil
+}
+
+// Timeouts is a yr.NodeTimeouts.
+type Timeouts struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	UnreachableMs int64                  `protobuf:"varint,1,opt,name=unreachable_ms,json=unreachableMs,proto3" json:"unreachable_ms,omitempty"`
+	DeadMs        int64                  `protobuf:"varint,2,opt,name=dead_ms,json=deadMs,proto3" json:"dead_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Timeouts) Reset() {
+	*x = Timeouts{}
+	mi := &file_master_master_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Timeouts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Timeouts) ProtoMessage() {}
+
+func (x *Timeouts) ProtoReflect() protoreflect.Message {
+	mi := &file_master_master_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Timeouts.ProtoReflect.Descriptor instead.
+func (*Timeouts) Descriptor() ([]byte, []int) {
+	return file_master_master_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Timeouts) GetUnreachableMs() int64 {
+	if x != nil {
+		return x.UnreachableMs
+	}
+	return 0
+}
+
+func (x *Timeouts) GetDeadMs() int64 {
+	if x != nil {
+		return x.DeadMs
+	}
+	return 0
+}
+
 // Load is what a node says about itself each second.
 type Load struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -353,7 +414,7 @@ type Load struct {
 
 func (x *Load) Reset() {
 	*x = Load{}
-	mi := &file_master_master_proto_msgTypes[4]
+	mi := &file_master_master_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -365,7 +426,7 @@ func (x *Load) String() string {
 func (*Load) ProtoMessage() {}
 
 func (x *Load) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[4]
+	mi := &file_master_master_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -378,7 +439,7 @@ func (x *Load) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Load.ProtoReflect.Descriptor instead.
 func (*Load) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{4}
+	return file_master_master_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Load) GetAvailable() []*Amount {
@@ -494,7 +555,7 @@ type Demand struct {
 
 func (x *Demand) Reset() {
 	*x = Demand{}
-	mi := &file_master_master_proto_msgTypes[5]
+	mi := &file_master_master_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -506,7 +567,7 @@ func (x *Demand) String() string {
 func (*Demand) ProtoMessage() {}
 
 func (x *Demand) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[5]
+	mi := &file_master_master_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -519,7 +580,7 @@ func (x *Demand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Demand.ProtoReflect.Descriptor instead.
 func (*Demand) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{5}
+	return file_master_master_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Demand) GetKind() string {
@@ -576,7 +637,7 @@ type Growth struct {
 
 func (x *Growth) Reset() {
 	*x = Growth{}
-	mi := &file_master_master_proto_msgTypes[6]
+	mi := &file_master_master_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -588,7 +649,7 @@ func (x *Growth) String() string {
 func (*Growth) ProtoMessage() {}
 
 func (x *Growth) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[6]
+	mi := &file_master_master_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -601,7 +662,7 @@ func (x *Growth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Growth.ProtoReflect.Descriptor instead.
 func (*Growth) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{6}
+	return file_master_master_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Growth) GetPossible() bool {
@@ -633,7 +694,7 @@ type PoolsRequest struct {
 
 func (x *PoolsRequest) Reset() {
 	*x = PoolsRequest{}
-	mi := &file_master_master_proto_msgTypes[7]
+	mi := &file_master_master_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -645,7 +706,7 @@ func (x *PoolsRequest) String() string {
 func (*PoolsRequest) ProtoMessage() {}
 
 func (x *PoolsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[7]
+	mi := &file_master_master_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -658,7 +719,7 @@ func (x *PoolsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolsRequest.ProtoReflect.Descriptor instead.
 func (*PoolsRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{7}
+	return file_master_master_proto_rawDescGZIP(), []int{8}
 }
 
 type PoolsResponse struct {
@@ -670,7 +731,7 @@ type PoolsResponse struct {
 
 func (x *PoolsResponse) Reset() {
 	*x = PoolsResponse{}
-	mi := &file_master_master_proto_msgTypes[8]
+	mi := &file_master_master_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -682,7 +743,7 @@ func (x *PoolsResponse) String() string {
 func (*PoolsResponse) ProtoMessage() {}
 
 func (x *PoolsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[8]
+	mi := &file_master_master_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -695,7 +756,7 @@ func (x *PoolsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolsResponse.ProtoReflect.Descriptor instead.
 func (*PoolsResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{8}
+	return file_master_master_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PoolsResponse) GetStatus() []byte {
@@ -720,7 +781,7 @@ type Store struct {
 
 func (x *Store) Reset() {
 	*x = Store{}
-	mi := &file_master_master_proto_msgTypes[9]
+	mi := &file_master_master_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -732,7 +793,7 @@ func (x *Store) String() string {
 func (*Store) ProtoMessage() {}
 
 func (x *Store) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[9]
+	mi := &file_master_master_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -745,7 +806,7 @@ func (x *Store) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Store.ProtoReflect.Descriptor instead.
 func (*Store) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{9}
+	return file_master_master_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Store) GetCapacity() uint64 {
@@ -815,7 +876,7 @@ type Neighbour struct {
 
 func (x *Neighbour) Reset() {
 	*x = Neighbour{}
-	mi := &file_master_master_proto_msgTypes[10]
+	mi := &file_master_master_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -827,7 +888,7 @@ func (x *Neighbour) String() string {
 func (*Neighbour) ProtoMessage() {}
 
 func (x *Neighbour) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[10]
+	mi := &file_master_master_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -840,7 +901,7 @@ func (x *Neighbour) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Neighbour.ProtoReflect.Descriptor instead.
 func (*Neighbour) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{10}
+	return file_master_master_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Neighbour) GetId() string {
@@ -918,7 +979,7 @@ type RegisterRequest struct {
 
 func (x *RegisterRequest) Reset() {
 	*x = RegisterRequest{}
-	mi := &file_master_master_proto_msgTypes[11]
+	mi := &file_master_master_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -930,7 +991,7 @@ func (x *RegisterRequest) String() string {
 func (*RegisterRequest) ProtoMessage() {}
 
 func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[11]
+	mi := &file_master_master_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -943,7 +1004,7 @@ func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterRequest.ProtoReflect.Descriptor instead.
 func (*RegisterRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{11}
+	return file_master_master_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RegisterRequest) GetEpoch() uint64 {
@@ -985,7 +1046,7 @@ type RegisterResponse struct {
 
 func (x *RegisterResponse) Reset() {
 	*x = RegisterResponse{}
-	mi := &file_master_master_proto_msgTypes[12]
+	mi := &file_master_master_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -997,7 +1058,7 @@ func (x *RegisterResponse) String() string {
 func (*RegisterResponse) ProtoMessage() {}
 
 func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[12]
+	mi := &file_master_master_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1010,7 +1071,7 @@ func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterResponse.ProtoReflect.Descriptor instead.
 func (*RegisterResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{12}
+	return file_master_master_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RegisterResponse) GetTag() string {
@@ -1047,7 +1108,7 @@ type ReportRequest struct {
 
 func (x *ReportRequest) Reset() {
 	*x = ReportRequest{}
-	mi := &file_master_master_proto_msgTypes[13]
+	mi := &file_master_master_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1059,7 +1120,7 @@ func (x *ReportRequest) String() string {
 func (*ReportRequest) ProtoMessage() {}
 
 func (x *ReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[13]
+	mi := &file_master_master_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1072,7 +1133,7 @@ func (x *ReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportRequest.ProtoReflect.Descriptor instead.
 func (*ReportRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{13}
+	return file_master_master_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ReportRequest) GetEpoch() uint64 {
@@ -1126,13 +1187,14 @@ type ReportResponse struct {
 	Cordoned      bool                   `protobuf:"varint,12,opt,name=cordoned,proto3" json:"cordoned,omitempty"`      // this node gets no new work, and is to start none by itself
 	Slots         uint64                 `protobuf:"varint,13,opt,name=slots,proto3" json:"slots,omitempty"`            // the slot map's version: with an older one this answer does not lengthen a home's authority
 	Unreachable   string                 `protobuf:"bytes,14,opt,name=unreachable,proto3" json:"unreachable,omitempty"` // why the leader cannot connect to this node; empty if it can
+	Outages       uint64                 `protobuf:"varint,15,opt,name=outages,proto3" json:"outages,omitempty"`        // how often this incarnation was declared unreachable
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReportResponse) Reset() {
 	*x = ReportResponse{}
-	mi := &file_master_master_proto_msgTypes[14]
+	mi := &file_master_master_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1144,7 +1206,7 @@ func (x *ReportResponse) String() string {
 func (*ReportResponse) ProtoMessage() {}
 
 func (x *ReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[14]
+	mi := &file_master_master_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1157,7 +1219,7 @@ func (x *ReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportResponse.ProtoReflect.Descriptor instead.
 func (*ReportResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{14}
+	return file_master_master_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ReportResponse) GetEpoch() uint64 {
@@ -1258,6 +1320,13 @@ func (x *ReportResponse) GetUnreachable() string {
 	return ""
 }
 
+func (x *ReportResponse) GetOutages() uint64 {
+	if x != nil {
+		return x.Outages
+	}
+	return 0
+}
+
 type Incarnation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -1268,7 +1337,7 @@ type Incarnation struct {
 
 func (x *Incarnation) Reset() {
 	*x = Incarnation{}
-	mi := &file_master_master_proto_msgTypes[15]
+	mi := &file_master_master_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1280,7 +1349,7 @@ func (x *Incarnation) String() string {
 func (*Incarnation) ProtoMessage() {}
 
 func (x *Incarnation) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[15]
+	mi := &file_master_master_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1293,7 +1362,7 @@ func (x *Incarnation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Incarnation.ProtoReflect.Descriptor instead.
 func (*Incarnation) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{15}
+	return file_master_master_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Incarnation) GetNode() string {
@@ -1320,7 +1389,7 @@ type Draining struct {
 
 func (x *Draining) Reset() {
 	*x = Draining{}
-	mi := &file_master_master_proto_msgTypes[16]
+	mi := &file_master_master_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1332,7 +1401,7 @@ func (x *Draining) String() string {
 func (*Draining) ProtoMessage() {}
 
 func (x *Draining) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[16]
+	mi := &file_master_master_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1345,7 +1414,7 @@ func (x *Draining) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Draining.ProtoReflect.Descriptor instead.
 func (*Draining) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{16}
+	return file_master_master_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Draining) GetLeftMs() int64 {
@@ -1372,7 +1441,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_master_master_proto_msgTypes[17]
+	mi := &file_master_master_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1384,7 +1453,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[17]
+	mi := &file_master_master_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1397,7 +1466,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{17}
+	return file_master_master_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *LeaveRequest) GetNode() string {
@@ -1422,7 +1491,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_master_master_proto_msgTypes[18]
+	mi := &file_master_master_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1434,7 +1503,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[18]
+	mi := &file_master_master_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1447,7 +1516,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{18}
+	return file_master_master_proto_rawDescGZIP(), []int{19}
 }
 
 type Condition struct {
@@ -1461,7 +1530,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_master_master_proto_msgTypes[19]
+	mi := &file_master_master_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1473,7 +1542,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[19]
+	mi := &file_master_master_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1486,7 +1555,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{19}
+	return file_master_master_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Condition) GetLabel() string {
@@ -1521,7 +1590,7 @@ type Affinity struct {
 
 func (x *Affinity) Reset() {
 	*x = Affinity{}
-	mi := &file_master_master_proto_msgTypes[20]
+	mi := &file_master_master_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1533,7 +1602,7 @@ func (x *Affinity) String() string {
 func (*Affinity) ProtoMessage() {}
 
 func (x *Affinity) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[20]
+	mi := &file_master_master_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1546,7 +1615,7 @@ func (x *Affinity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Affinity.ProtoReflect.Descriptor instead.
 func (*Affinity) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{20}
+	return file_master_master_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Affinity) GetKind() uint32 {
@@ -1580,7 +1649,7 @@ type ScheduleRequest struct {
 
 func (x *ScheduleRequest) Reset() {
 	*x = ScheduleRequest{}
-	mi := &file_master_master_proto_msgTypes[21]
+	mi := &file_master_master_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1592,7 +1661,7 @@ func (x *ScheduleRequest) String() string {
 func (*ScheduleRequest) ProtoMessage() {}
 
 func (x *ScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[21]
+	mi := &file_master_master_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1605,7 +1674,7 @@ func (x *ScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduleRequest.ProtoReflect.Descriptor instead.
 func (*ScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{21}
+	return file_master_master_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ScheduleRequest) GetLocal() string {
@@ -1643,7 +1712,7 @@ type Work struct {
 
 func (x *Work) Reset() {
 	*x = Work{}
-	mi := &file_master_master_proto_msgTypes[22]
+	mi := &file_master_master_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1655,7 +1724,7 @@ func (x *Work) String() string {
 func (*Work) ProtoMessage() {}
 
 func (x *Work) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[22]
+	mi := &file_master_master_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1668,7 +1737,7 @@ func (x *Work) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Work.ProtoReflect.Descriptor instead.
 func (*Work) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{22}
+	return file_master_master_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Work) GetId() []byte {
@@ -1767,7 +1836,7 @@ type Count struct {
 
 func (x *Count) Reset() {
 	*x = Count{}
-	mi := &file_master_master_proto_msgTypes[23]
+	mi := &file_master_master_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1779,7 +1848,7 @@ func (x *Count) String() string {
 func (*Count) ProtoMessage() {}
 
 func (x *Count) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[23]
+	mi := &file_master_master_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1792,7 +1861,7 @@ func (x *Count) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Count.ProtoReflect.Descriptor instead.
 func (*Count) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{23}
+	return file_master_master_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Count) GetKey() string {
@@ -1833,7 +1902,7 @@ type ScheduleResponse struct {
 
 func (x *ScheduleResponse) Reset() {
 	*x = ScheduleResponse{}
-	mi := &file_master_master_proto_msgTypes[24]
+	mi := &file_master_master_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1845,7 +1914,7 @@ func (x *ScheduleResponse) String() string {
 func (*ScheduleResponse) ProtoMessage() {}
 
 func (x *ScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[24]
+	mi := &file_master_master_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1858,7 +1927,7 @@ func (x *ScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduleResponse.ProtoReflect.Descriptor instead.
 func (*ScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{24}
+	return file_master_master_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ScheduleResponse) GetVerdict() uint32 {
@@ -1938,7 +2007,7 @@ type ScheduleGroupRequest struct {
 
 func (x *ScheduleGroupRequest) Reset() {
 	*x = ScheduleGroupRequest{}
-	mi := &file_master_master_proto_msgTypes[25]
+	mi := &file_master_master_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1950,7 +2019,7 @@ func (x *ScheduleGroupRequest) String() string {
 func (*ScheduleGroupRequest) ProtoMessage() {}
 
 func (x *ScheduleGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[25]
+	mi := &file_master_master_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1963,7 +2032,7 @@ func (x *ScheduleGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduleGroupRequest.ProtoReflect.Descriptor instead.
 func (*ScheduleGroupRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{25}
+	return file_master_master_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ScheduleGroupRequest) GetLocal() string {
@@ -2016,7 +2085,7 @@ type ScheduleGroupResponse struct {
 
 func (x *ScheduleGroupResponse) Reset() {
 	*x = ScheduleGroupResponse{}
-	mi := &file_master_master_proto_msgTypes[26]
+	mi := &file_master_master_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2028,7 +2097,7 @@ func (x *ScheduleGroupResponse) String() string {
 func (*ScheduleGroupResponse) ProtoMessage() {}
 
 func (x *ScheduleGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[26]
+	mi := &file_master_master_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2041,7 +2110,7 @@ func (x *ScheduleGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduleGroupResponse.ProtoReflect.Descriptor instead.
 func (*ScheduleGroupResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{26}
+	return file_master_master_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ScheduleGroupResponse) GetVerdict() uint32 {
@@ -2103,7 +2172,7 @@ type Cards struct {
 
 func (x *Cards) Reset() {
 	*x = Cards{}
-	mi := &file_master_master_proto_msgTypes[27]
+	mi := &file_master_master_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2115,7 +2184,7 @@ func (x *Cards) String() string {
 func (*Cards) ProtoMessage() {}
 
 func (x *Cards) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[27]
+	mi := &file_master_master_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2128,7 +2197,7 @@ func (x *Cards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cards.ProtoReflect.Descriptor instead.
 func (*Cards) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{27}
+	return file_master_master_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Cards) GetResource() string {
@@ -2155,7 +2224,7 @@ type LocateRequest struct {
 
 func (x *LocateRequest) Reset() {
 	*x = LocateRequest{}
-	mi := &file_master_master_proto_msgTypes[28]
+	mi := &file_master_master_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2167,7 +2236,7 @@ func (x *LocateRequest) String() string {
 func (*LocateRequest) ProtoMessage() {}
 
 func (x *LocateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[28]
+	mi := &file_master_master_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2180,7 +2249,7 @@ func (x *LocateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocateRequest.ProtoReflect.Descriptor instead.
 func (*LocateRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{28}
+	return file_master_master_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *LocateRequest) GetTag() string {
@@ -2207,7 +2276,7 @@ type LocateResponse struct {
 
 func (x *LocateResponse) Reset() {
 	*x = LocateResponse{}
-	mi := &file_master_master_proto_msgTypes[29]
+	mi := &file_master_master_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2219,7 +2288,7 @@ func (x *LocateResponse) String() string {
 func (*LocateResponse) ProtoMessage() {}
 
 func (x *LocateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[29]
+	mi := &file_master_master_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2232,7 +2301,7 @@ func (x *LocateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocateResponse.ProtoReflect.Descriptor instead.
 func (*LocateResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{29}
+	return file_master_master_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *LocateResponse) GetNeighbour() []byte {
@@ -2259,7 +2328,7 @@ type NodesRequest struct {
 
 func (x *NodesRequest) Reset() {
 	*x = NodesRequest{}
-	mi := &file_master_master_proto_msgTypes[30]
+	mi := &file_master_master_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2271,7 +2340,7 @@ func (x *NodesRequest) String() string {
 func (*NodesRequest) ProtoMessage() {}
 
 func (x *NodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[30]
+	mi := &file_master_master_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2284,7 +2353,7 @@ func (x *NodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodesRequest.ProtoReflect.Descriptor instead.
 func (*NodesRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{30}
+	return file_master_master_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *NodesRequest) GetAfter() string {
@@ -2311,7 +2380,7 @@ type NodesResponse struct {
 
 func (x *NodesResponse) Reset() {
 	*x = NodesResponse{}
-	mi := &file_master_master_proto_msgTypes[31]
+	mi := &file_master_master_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2323,7 +2392,7 @@ func (x *NodesResponse) String() string {
 func (*NodesResponse) ProtoMessage() {}
 
 func (x *NodesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[31]
+	mi := &file_master_master_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2336,7 +2405,7 @@ func (x *NodesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodesResponse.ProtoReflect.Descriptor instead.
 func (*NodesResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{31}
+	return file_master_master_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *NodesResponse) GetNodes() []*NodeState {
@@ -2361,13 +2430,14 @@ type NodeState struct {
 	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"` // of a state other than "ready"
 	Load          *Load                  `protobuf:"bytes,5,opt,name=load,proto3" json:"load,omitempty"`
 	Leader        bool                   `protobuf:"varint,6,opt,name=leader,proto3" json:"leader,omitempty"`
+	Silent        bool                   `protobuf:"varint,7,opt,name=silent,proto3" json:"silent,omitempty"` // it is a member, and sends no heartbeats
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NodeState) Reset() {
 	*x = NodeState{}
-	mi := &file_master_master_proto_msgTypes[32]
+	mi := &file_master_master_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2379,7 +2449,7 @@ func (x *NodeState) String() string {
 func (*NodeState) ProtoMessage() {}
 
 func (x *NodeState) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[32]
+	mi := &file_master_master_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2392,7 +2462,7 @@ func (x *NodeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeState.ProtoReflect.Descriptor instead.
 func (*NodeState) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{32}
+	return file_master_master_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *NodeState) GetMachine() *Machine {
@@ -2437,6 +2507,13 @@ func (x *NodeState) GetLeader() bool {
 	return false
 }
 
+func (x *NodeState) GetSilent() bool {
+	if x != nil {
+		return x.Silent
+	}
+	return false
+}
+
 type Name struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -2448,7 +2525,7 @@ type Name struct {
 
 func (x *Name) Reset() {
 	*x = Name{}
-	mi := &file_master_master_proto_msgTypes[33]
+	mi := &file_master_master_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2460,7 +2537,7 @@ func (x *Name) String() string {
 func (*Name) ProtoMessage() {}
 
 func (x *Name) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[33]
+	mi := &file_master_master_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2473,7 +2550,7 @@ func (x *Name) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Name.ProtoReflect.Descriptor instead.
 func (*Name) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{33}
+	return file_master_master_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Name) GetTenant() string {
@@ -2510,7 +2587,7 @@ type ClaimRequest struct {
 
 func (x *ClaimRequest) Reset() {
 	*x = ClaimRequest{}
-	mi := &file_master_master_proto_msgTypes[34]
+	mi := &file_master_master_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2522,7 +2599,7 @@ func (x *ClaimRequest) String() string {
 func (*ClaimRequest) ProtoMessage() {}
 
 func (x *ClaimRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[34]
+	mi := &file_master_master_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2535,7 +2612,7 @@ func (x *ClaimRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimRequest.ProtoReflect.Descriptor instead.
 func (*ClaimRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{34}
+	return file_master_master_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ClaimRequest) GetName() *Name {
@@ -2583,7 +2660,7 @@ type ClaimResponse struct {
 
 func (x *ClaimResponse) Reset() {
 	*x = ClaimResponse{}
-	mi := &file_master_master_proto_msgTypes[35]
+	mi := &file_master_master_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2595,7 +2672,7 @@ func (x *ClaimResponse) String() string {
 func (*ClaimResponse) ProtoMessage() {}
 
 func (x *ClaimResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[35]
+	mi := &file_master_master_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2608,7 +2685,7 @@ func (x *ClaimResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimResponse.ProtoReflect.Descriptor instead.
 func (*ClaimResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{35}
+	return file_master_master_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ClaimResponse) GetClaimed() bool {
@@ -2634,7 +2711,7 @@ type FindRequest struct {
 
 func (x *FindRequest) Reset() {
 	*x = FindRequest{}
-	mi := &file_master_master_proto_msgTypes[36]
+	mi := &file_master_master_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2646,7 +2723,7 @@ func (x *FindRequest) String() string {
 func (*FindRequest) ProtoMessage() {}
 
 func (x *FindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[36]
+	mi := &file_master_master_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2659,7 +2736,7 @@ func (x *FindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindRequest.ProtoReflect.Descriptor instead.
 func (*FindRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{36}
+	return file_master_master_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *FindRequest) GetName() *Name {
@@ -2679,7 +2756,7 @@ type FindResponse struct {
 
 func (x *FindResponse) Reset() {
 	*x = FindResponse{}
-	mi := &file_master_master_proto_msgTypes[37]
+	mi := &file_master_master_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2691,7 +2768,7 @@ func (x *FindResponse) String() string {
 func (*FindResponse) ProtoMessage() {}
 
 func (x *FindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[37]
+	mi := &file_master_master_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2704,7 +2781,7 @@ func (x *FindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindResponse.ProtoReflect.Descriptor instead.
 func (*FindResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{37}
+	return file_master_master_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *FindResponse) GetFound() bool {
@@ -2731,7 +2808,7 @@ type DropRequest struct {
 
 func (x *DropRequest) Reset() {
 	*x = DropRequest{}
-	mi := &file_master_master_proto_msgTypes[38]
+	mi := &file_master_master_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2743,7 +2820,7 @@ func (x *DropRequest) String() string {
 func (*DropRequest) ProtoMessage() {}
 
 func (x *DropRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[38]
+	mi := &file_master_master_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2756,7 +2833,7 @@ func (x *DropRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropRequest.ProtoReflect.Descriptor instead.
 func (*DropRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{38}
+	return file_master_master_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *DropRequest) GetName() *Name {
@@ -2781,7 +2858,7 @@ type DropResponse struct {
 
 func (x *DropResponse) Reset() {
 	*x = DropResponse{}
-	mi := &file_master_master_proto_msgTypes[39]
+	mi := &file_master_master_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2793,7 +2870,7 @@ func (x *DropResponse) String() string {
 func (*DropResponse) ProtoMessage() {}
 
 func (x *DropResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[39]
+	mi := &file_master_master_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2806,7 +2883,7 @@ func (x *DropResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropResponse.ProtoReflect.Descriptor instead.
 func (*DropResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{39}
+	return file_master_master_proto_rawDescGZIP(), []int{40}
 }
 
 type CordonRequest struct {
@@ -2819,7 +2896,7 @@ type CordonRequest struct {
 
 func (x *CordonRequest) Reset() {
 	*x = CordonRequest{}
-	mi := &file_master_master_proto_msgTypes[40]
+	mi := &file_master_master_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2831,7 +2908,7 @@ func (x *CordonRequest) String() string {
 func (*CordonRequest) ProtoMessage() {}
 
 func (x *CordonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[40]
+	mi := &file_master_master_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2844,7 +2921,7 @@ func (x *CordonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CordonRequest.ProtoReflect.Descriptor instead.
 func (*CordonRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{40}
+	return file_master_master_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *CordonRequest) GetNode() string {
@@ -2869,7 +2946,7 @@ type CordonResponse struct {
 
 func (x *CordonResponse) Reset() {
 	*x = CordonResponse{}
-	mi := &file_master_master_proto_msgTypes[41]
+	mi := &file_master_master_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2881,7 +2958,7 @@ func (x *CordonResponse) String() string {
 func (*CordonResponse) ProtoMessage() {}
 
 func (x *CordonResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[41]
+	mi := &file_master_master_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2894,7 +2971,88 @@ func (x *CordonResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CordonResponse.ProtoReflect.Descriptor instead.
 func (*CordonResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{41}
+	return file_master_master_proto_rawDescGZIP(), []int{42}
+}
+
+// GiveUpRequest declares an unreachable node dead.
+type GiveUpRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GiveUpRequest) Reset() {
+	*x = GiveUpRequest{}
+	mi := &file_master_master_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GiveUpRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GiveUpRequest) ProtoMessage() {}
+
+func (x *GiveUpRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_master_master_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GiveUpRequest.ProtoReflect.Descriptor instead.
+func (*GiveUpRequest) Descriptor() ([]byte, []int) {
+	return file_master_master_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *GiveUpRequest) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+type GiveUpResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GiveUpResponse) Reset() {
+	*x = GiveUpResponse{}
+	mi := &file_master_master_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GiveUpResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GiveUpResponse) ProtoMessage() {}
+
+func (x *GiveUpResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_master_master_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GiveUpResponse.ProtoReflect.Descriptor instead.
+func (*GiveUpResponse) Descriptor() ([]byte, []int) {
+	return file_master_master_proto_rawDescGZIP(), []int{44}
 }
 
 // DrainRequest is repeated by whoever waits for the node to become empty: a new leader learns from it how long that is.
@@ -2910,7 +3068,7 @@ type DrainRequest struct {
 
 func (x *DrainRequest) Reset() {
 	*x = DrainRequest{}
-	mi := &file_master_master_proto_msgTypes[42]
+	mi := &file_master_master_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2922,7 +3080,7 @@ func (x *DrainRequest) String() string {
 func (*DrainRequest) ProtoMessage() {}
 
 func (x *DrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[42]
+	mi := &file_master_master_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2935,7 +3093,7 @@ func (x *DrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRequest.ProtoReflect.Descriptor instead.
 func (*DrainRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{42}
+	return file_master_master_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *DrainRequest) GetNode() string {
@@ -2975,7 +3133,7 @@ type DrainResponse struct {
 
 func (x *DrainResponse) Reset() {
 	*x = DrainResponse{}
-	mi := &file_master_master_proto_msgTypes[43]
+	mi := &file_master_master_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2987,7 +3145,7 @@ func (x *DrainResponse) String() string {
 func (*DrainResponse) ProtoMessage() {}
 
 func (x *DrainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[43]
+	mi := &file_master_master_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3000,7 +3158,7 @@ func (x *DrainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainResponse.ProtoReflect.Descriptor instead.
 func (*DrainResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{43}
+	return file_master_master_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *DrainResponse) GetDrained() bool {
@@ -3022,7 +3180,7 @@ type SlotsRequest struct {
 
 func (x *SlotsRequest) Reset() {
 	*x = SlotsRequest{}
-	mi := &file_master_master_proto_msgTypes[44]
+	mi := &file_master_master_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3034,7 +3192,7 @@ func (x *SlotsRequest) String() string {
 func (*SlotsRequest) ProtoMessage() {}
 
 func (x *SlotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[44]
+	mi := &file_master_master_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3047,7 +3205,7 @@ func (x *SlotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotsRequest.ProtoReflect.Descriptor instead.
 func (*SlotsRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{44}
+	return file_master_master_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *SlotsRequest) GetEpoch() uint64 {
@@ -3093,7 +3251,7 @@ type SlotsResponse struct {
 
 func (x *SlotsResponse) Reset() {
 	*x = SlotsResponse{}
-	mi := &file_master_master_proto_msgTypes[45]
+	mi := &file_master_master_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3105,7 +3263,7 @@ func (x *SlotsResponse) String() string {
 func (*SlotsResponse) ProtoMessage() {}
 
 func (x *SlotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[45]
+	mi := &file_master_master_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3118,7 +3276,7 @@ func (x *SlotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotsResponse.ProtoReflect.Descriptor instead.
 func (*SlotsResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{45}
+	return file_master_master_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *SlotsResponse) GetVersion() uint64 {
@@ -3225,7 +3383,7 @@ type SlotFallback struct {
 
 func (x *SlotFallback) Reset() {
 	*x = SlotFallback{}
-	mi := &file_master_master_proto_msgTypes[46]
+	mi := &file_master_master_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3237,7 +3395,7 @@ func (x *SlotFallback) String() string {
 func (*SlotFallback) ProtoMessage() {}
 
 func (x *SlotFallback) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[46]
+	mi := &file_master_master_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3250,7 +3408,7 @@ func (x *SlotFallback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotFallback.ProtoReflect.Descriptor instead.
 func (*SlotFallback) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{46}
+	return file_master_master_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SlotFallback) GetNode() string {
@@ -3282,22 +3440,26 @@ func (x *SlotFallback) GetSlots() []uint32 {
 }
 
 type SlotNode struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Place         uint32                 `protobuf:"varint,1,opt,name=place,proto3" json:"place,omitempty"`
-	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"` // empty: the place is free
-	Tag           string                 `protobuf:"bytes,3,opt,name=tag,proto3" json:"tag,omitempty"`
-	Address       string                 `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"`
-	Incarnation   uint64                 `protobuf:"varint,5,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	State         string                 `protobuf:"bytes,6,opt,name=state,proto3" json:"state,omitempty"`
-	Since         uint64                 `protobuf:"varint,7,opt,name=since,proto3" json:"since,omitempty"`
-	HostId        string                 `protobuf:"bytes,8,opt,name=host_id,json=hostId,proto3" json:"host_id,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Place       uint32                 `protobuf:"varint,1,opt,name=place,proto3" json:"place,omitempty"`
+	Id          string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"` // empty: the place is free
+	Tag         string                 `protobuf:"bytes,3,opt,name=tag,proto3" json:"tag,omitempty"`
+	Address     string                 `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"`
+	Incarnation uint64                 `protobuf:"varint,5,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	State       string                 `protobuf:"bytes,6,opt,name=state,proto3" json:"state,omitempty"`
+	Since       uint64                 `protobuf:"varint,7,opt,name=since,proto3" json:"since,omitempty"`
+	HostId      string                 `protobuf:"bytes,8,opt,name=host_id,json=hostId,proto3" json:"host_id,omitempty"`
+	// Versions before 0.4 do not know the following fields, so they are not part of the sum.
+	Timeouts      *Timeouts `protobuf:"bytes,9,opt,name=timeouts,proto3" json:"timeouts,omitempty"`
+	Outages       uint64    `protobuf:"varint,10,opt,name=outages,proto3" json:"outages,omitempty"`
+	Returned      uint64    `protobuf:"varint,11,opt,name=returned,proto3" json:"returned,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SlotNode) Reset() {
 	*x = SlotNode{}
-	mi := &file_master_master_proto_msgTypes[47]
+	mi := &file_master_master_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3309,7 +3471,7 @@ func (x *SlotNode) String() string {
 func (*SlotNode) ProtoMessage() {}
 
 func (x *SlotNode) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[47]
+	mi := &file_master_master_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3322,7 +3484,7 @@ func (x *SlotNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotNode.ProtoReflect.Descriptor instead.
 func (*SlotNode) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{47}
+	return file_master_master_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SlotNode) GetPlace() uint32 {
@@ -3381,6 +3543,27 @@ func (x *SlotNode) GetHostId() string {
 	return ""
 }
 
+func (x *SlotNode) GetTimeouts() *Timeouts {
+	if x != nil {
+		return x.Timeouts
+	}
+	return nil
+}
+
+func (x *SlotNode) GetOutages() uint64 {
+	if x != nil {
+		return x.Outages
+	}
+	return 0
+}
+
+func (x *SlotNode) GetReturned() uint64 {
+	if x != nil {
+		return x.Returned
+	}
+	return 0
+}
+
 // ReportSlotsRequest says of slots that are at home on a node whether their second is in sync. It is repeated until the
 // map shows that it was heard.
 type ReportSlotsRequest struct {
@@ -3399,7 +3582,7 @@ type ReportSlotsRequest struct {
 
 func (x *ReportSlotsRequest) Reset() {
 	*x = ReportSlotsRequest{}
-	mi := &file_master_master_proto_msgTypes[48]
+	mi := &file_master_master_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3411,7 +3594,7 @@ func (x *ReportSlotsRequest) String() string {
 func (*ReportSlotsRequest) ProtoMessage() {}
 
 func (x *ReportSlotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[48]
+	mi := &file_master_master_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3424,7 +3607,7 @@ func (x *ReportSlotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSlotsRequest.ProtoReflect.Descriptor instead.
 func (*ReportSlotsRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{48}
+	return file_master_master_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ReportSlotsRequest) GetEpoch() uint64 {
@@ -3491,7 +3674,7 @@ type ReportSlotsResponse struct {
 
 func (x *ReportSlotsResponse) Reset() {
 	*x = ReportSlotsResponse{}
-	mi := &file_master_master_proto_msgTypes[49]
+	mi := &file_master_master_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3503,7 +3686,7 @@ func (x *ReportSlotsResponse) String() string {
 func (*ReportSlotsResponse) ProtoMessage() {}
 
 func (x *ReportSlotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[49]
+	mi := &file_master_master_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3516,7 +3699,7 @@ func (x *ReportSlotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSlotsResponse.ProtoReflect.Descriptor instead.
 func (*ReportSlotsResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{49}
+	return file_master_master_proto_rawDescGZIP(), []int{52}
 }
 
 type MastersRequest struct {
@@ -3527,7 +3710,7 @@ type MastersRequest struct {
 
 func (x *MastersRequest) Reset() {
 	*x = MastersRequest{}
-	mi := &file_master_master_proto_msgTypes[50]
+	mi := &file_master_master_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3539,7 +3722,7 @@ func (x *MastersRequest) String() string {
 func (*MastersRequest) ProtoMessage() {}
 
 func (x *MastersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[50]
+	mi := &file_master_master_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3552,7 +3735,7 @@ func (x *MastersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MastersRequest.ProtoReflect.Descriptor instead.
 func (*MastersRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{50}
+	return file_master_master_proto_rawDescGZIP(), []int{53}
 }
 
 type MastersResponse struct {
@@ -3567,7 +3750,7 @@ type MastersResponse struct {
 
 func (x *MastersResponse) Reset() {
 	*x = MastersResponse{}
-	mi := &file_master_master_proto_msgTypes[51]
+	mi := &file_master_master_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3579,7 +3762,7 @@ func (x *MastersResponse) String() string {
 func (*MastersResponse) ProtoMessage() {}
 
 func (x *MastersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[51]
+	mi := &file_master_master_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3592,7 +3775,7 @@ func (x *MastersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MastersResponse.ProtoReflect.Descriptor instead.
 func (*MastersResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{51}
+	return file_master_master_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *MastersResponse) GetAddresses() []string {
@@ -3633,7 +3816,7 @@ type Redirect struct {
 
 func (x *Redirect) Reset() {
 	*x = Redirect{}
-	mi := &file_master_master_proto_msgTypes[52]
+	mi := &file_master_master_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3645,7 +3828,7 @@ func (x *Redirect) String() string {
 func (*Redirect) ProtoMessage() {}
 
 func (x *Redirect) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[52]
+	mi := &file_master_master_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3658,7 +3841,7 @@ func (x *Redirect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Redirect.ProtoReflect.Descriptor instead.
 func (*Redirect) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{52}
+	return file_master_master_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Redirect) GetLeader() string {
@@ -3680,7 +3863,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_master_master_proto_msgTypes[53]
+	mi := &file_master_master_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3692,7 +3875,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[53]
+	mi := &file_master_master_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3705,7 +3888,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{53}
+	return file_master_master_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Failure) GetCode() int32 {
@@ -3746,7 +3929,7 @@ const file_master_master_proto_rawDesc = "" +
 	"\x02id\x18\x03 \x01(\x05R\x02id\x12\x12\n" +
 	"\x04free\x18\x05 \x01(\x12R\x04free\x12\x16\n" +
 	"\x06bundle\x18\x06 \x01(\tR\x06bundle\x12\x16\n" +
-	"\x06others\x18\a \x01(\x12R\x06othersJ\x04\b\x04\x10\x05\"\xaa\x02\n" +
+	"\x06others\x18\a \x01(\x12R\x06othersJ\x04\b\x04\x10\x05\"\xdb\x02\n" +
 	"\aMachine\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\bidentity\x18\x02 \x01(\tR\bidentity\x12\x18\n" +
@@ -3758,7 +3941,11 @@ const file_master_master_proto_rawDesc = "" +
 	"\x0fstarted_unix_ms\x18\b \x01(\x03R\rstartedUnixMs\x12\x10\n" +
 	"\x03tag\x18\t \x01(\tR\x03tag\x12\x14\n" +
 	"\x05blank\x18\n" +
-	" \x01(\bR\x05blank\"\x9e\x04\n" +
+	" \x01(\bR\x05blank\x12/\n" +
+	"\btimeouts\x18\v \x01(\v2\x13.yr.master.TimeoutsR\btimeouts\"J\n" +
+	"\bTimeouts\x12%\n" +
+	"\x0eunreachable_ms\x18\x01 \x01(\x03R\runreachableMs\x12\x17\n" +
+	"\adead_ms\x18\x02 \x01(\x03R\x06deadMs\"\x9e\x04\n" +
 	"\x04Load\x12/\n" +
 	"\tavailable\x18\x01 \x03(\v2\x11.yr.master.AmountR\tavailable\x12+\n" +
 	"\adevices\x18\x02 \x03(\v2\x11.yr.master.DeviceR\adevices\x12\x18\n" +
@@ -3821,7 +4008,7 @@ const file_master_master_proto_rawDesc = "" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12 \n" +
 	"\vincarnation\x18\x03 \x01(\x04R\vincarnation\x12\x16\n" +
 	"\x06deaths\x18\x04 \x01(\x03R\x06deaths\x12#\n" +
-	"\x04load\x18\x05 \x01(\v2\x0f.yr.master.LoadR\x04load\"\xa7\x03\n" +
+	"\x04load\x18\x05 \x01(\v2\x0f.yr.master.LoadR\x04load\"\xc1\x03\n" +
 	"\x0eReportResponse\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x16\n" +
 	"\x06fenced\x18\x02 \x01(\bR\x06fenced\x12\x16\n" +
@@ -3837,7 +4024,8 @@ const file_master_master_proto_rawDesc = "" +
 	"\x05nodes\x18\v \x01(\rR\x05nodes\x12\x1a\n" +
 	"\bcordoned\x18\f \x01(\bR\bcordoned\x12\x14\n" +
 	"\x05slots\x18\r \x01(\x04R\x05slots\x12 \n" +
-	"\vunreachable\x18\x0e \x01(\tR\vunreachable\"C\n" +
+	"\vunreachable\x18\x0e \x01(\tR\vunreachable\x12\x18\n" +
+	"\aoutages\x18\x0f \x01(\x04R\aoutages\"C\n" +
 	"\vIncarnation\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\"5\n" +
@@ -3923,14 +4111,15 @@ const file_master_master_proto_rawDesc = "" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\"O\n" +
 	"\rNodesResponse\x12*\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x14.yr.master.NodeStateR\x05nodes\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\"\xc6\x01\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\"\xde\x01\n" +
 	"\tNodeState\x12,\n" +
 	"\amachine\x18\x01 \x01(\v2\x12.yr.master.MachineR\amachine\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x14\n" +
 	"\x05state\x18\x03 \x01(\tR\x05state\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x12#\n" +
 	"\x04load\x18\x05 \x01(\v2\x0f.yr.master.LoadR\x04load\x12\x16\n" +
-	"\x06leader\x18\x06 \x01(\bR\x06leader\"P\n" +
+	"\x06leader\x18\x06 \x01(\bR\x06leader\x12\x16\n" +
+	"\x06silent\x18\a \x01(\bR\x06silent\"P\n" +
 	"\x04Name\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
@@ -3956,7 +4145,10 @@ const file_master_master_proto_rawDesc = "" +
 	"\rCordonRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1a\n" +
 	"\bcordoned\x18\x02 \x01(\bR\bcordoned\"\x10\n" +
-	"\x0eCordonResponse\"a\n" +
+	"\x0eCordonResponse\"#\n" +
+	"\rGiveUpRequest\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\"\x10\n" +
+	"\x0eGiveUpResponse\"a\n" +
 	"\fDrainRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x17\n" +
 	"\aleft_ms\x18\x02 \x01(\x03R\x06leftMs\x12\x10\n" +
@@ -3987,7 +4179,7 @@ const file_master_master_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x14\n" +
 	"\x05since\x18\x03 \x01(\x04R\x05since\x12\x14\n" +
-	"\x05slots\x18\x04 \x03(\rR\x05slots\"\xc3\x01\n" +
+	"\x05slots\x18\x04 \x03(\rR\x05slots\"\xaa\x02\n" +
 	"\bSlotNode\x12\x14\n" +
 	"\x05place\x18\x01 \x01(\rR\x05place\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x10\n" +
@@ -3996,7 +4188,11 @@ const file_master_master_proto_rawDesc = "" +
 	"\vincarnation\x18\x05 \x01(\x04R\vincarnation\x12\x14\n" +
 	"\x05state\x18\x06 \x01(\tR\x05state\x12\x14\n" +
 	"\x05since\x18\a \x01(\x04R\x05since\x12\x17\n" +
-	"\ahost_id\x18\b \x01(\tR\x06hostId\"\xe1\x01\n" +
+	"\ahost_id\x18\b \x01(\tR\x06hostId\x12/\n" +
+	"\btimeouts\x18\t \x01(\v2\x13.yr.master.TimeoutsR\btimeouts\x12\x18\n" +
+	"\aoutages\x18\n" +
+	" \x01(\x04R\aoutages\x12\x1a\n" +
+	"\breturned\x18\v \x01(\x04R\breturned\"\xe1\x01\n" +
 	"\x12ReportSlotsRequest\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12 \n" +
@@ -4018,7 +4214,7 @@ const file_master_master_proto_rawDesc = "" +
 	"\aFailure\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x0e\n" +
 	"\x02op\x18\x02 \x01(\tR\x02op\x12\x18\n" +
-	"\amessage\x18\x03 \x01(\tR\amessage2\x8d\b\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage2\xcc\b\n" +
 	"\x06Master\x12C\n" +
 	"\bRegister\x12\x1a.yr.master.RegisterRequest\x1a\x1b.yr.master.RegisterResponse\x12=\n" +
 	"\x06Report\x12\x18.yr.master.ReportRequest\x1a\x19.yr.master.ReportResponse\x12:\n" +
@@ -4032,7 +4228,8 @@ const file_master_master_proto_rawDesc = "" +
 	"\x04Find\x12\x16.yr.master.FindRequest\x1a\x17.yr.master.FindResponse\x127\n" +
 	"\x04Drop\x12\x16.yr.master.DropRequest\x1a\x17.yr.master.DropResponse\x12=\n" +
 	"\x06Cordon\x12\x18.yr.master.CordonRequest\x1a\x19.yr.master.CordonResponse\x12:\n" +
-	"\x05Drain\x12\x17.yr.master.DrainRequest\x1a\x18.yr.master.DrainResponse\x12:\n" +
+	"\x05Drain\x12\x17.yr.master.DrainRequest\x1a\x18.yr.master.DrainResponse\x12=\n" +
+	"\x06GiveUp\x12\x18.yr.master.GiveUpRequest\x1a\x19.yr.master.GiveUpResponse\x12:\n" +
 	"\x05Slots\x12\x17.yr.master.SlotsRequest\x1a\x18.yr.master.SlotsResponse\x12L\n" +
 	"\vReportSlots\x12\x1d.yr.master.ReportSlotsRequest\x1a\x1e.yr.master.ReportSlotsResponse\x12@\n" +
 	"\aMasters\x12\x19.yr.master.MastersRequest\x1a\x1a.yr.master.MastersResponseB\x14Z\x12yr/master/masterpbb\x06proto3"
@@ -4049,141 +4246,148 @@ func file_master_master_proto_rawDescGZIP() []byte {
 	return file_master_master_proto_rawDescData
 }
 
-var file_master_master_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
+var file_master_master_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
 var file_master_master_proto_goTypes = []any{
 	(*Amount)(nil),                // 0: yr.master.Amount
 	(*Label)(nil),                 // 1: yr.master.Label
 	(*Device)(nil),                // 2: yr.master.Device
 	(*Machine)(nil),               // 3: yr.master.Machine
-	(*Load)(nil),                  // 4: yr.master.Load
-	(*Demand)(nil),                // 5: yr.master.Demand
-	(*Growth)(nil),                // 6: yr.master.Growth
-	(*PoolsRequest)(nil),          // 7: yr.master.PoolsRequest
-	(*PoolsResponse)(nil),         // 8: yr.master.PoolsResponse
-	(*Store)(nil),                 // 9: yr.master.Store
-	(*Neighbour)(nil),             // 10: yr.master.Neighbour
-	(*RegisterRequest)(nil),       // 11: yr.master.RegisterRequest
-	(*RegisterResponse)(nil),      // 12: yr.master.RegisterResponse
-	(*ReportRequest)(nil),         // 13: yr.master.ReportRequest
-	(*ReportResponse)(nil),        // 14: yr.master.ReportResponse
-	(*Incarnation)(nil),           // 15: yr.master.Incarnation
-	(*Draining)(nil),              // 16: yr.master.Draining
-	(*LeaveRequest)(nil),          // 17: yr.master.LeaveRequest
-	(*LeaveResponse)(nil),         // 18: yr.master.LeaveResponse
-	(*Condition)(nil),             // 19: yr.master.Condition
-	(*Affinity)(nil),              // 20: yr.master.Affinity
-	(*ScheduleRequest)(nil),       // 21: yr.master.ScheduleRequest
-	(*Work)(nil),                  // 22: yr.master.Work
-	(*Count)(nil),                 // 23: yr.master.Count
-	(*ScheduleResponse)(nil),      // 24: yr.master.ScheduleResponse
-	(*ScheduleGroupRequest)(nil),  // 25: yr.master.ScheduleGroupRequest
-	(*ScheduleGroupResponse)(nil), // 26: yr.master.ScheduleGroupResponse
-	(*Cards)(nil),                 // 27: yr.master.Cards
-	(*LocateRequest)(nil),         // 28: yr.master.LocateRequest
-	(*LocateResponse)(nil),        // 29: yr.master.LocateResponse
-	(*NodesRequest)(nil),          // 30: yr.master.NodesRequest
-	(*NodesResponse)(nil),         // 31: yr.master.NodesResponse
-	(*NodeState)(nil),             // 32: yr.master.NodeState
-	(*Name)(nil),                  // 33: yr.master.Name
-	(*ClaimRequest)(nil),          // 34: yr.master.ClaimRequest
-	(*ClaimResponse)(nil),         // 35: yr.master.ClaimResponse
-	(*FindRequest)(nil),           // 36: yr.master.FindRequest
-	(*FindResponse)(nil),          // 37: yr.master.FindResponse
-	(*DropRequest)(nil),           // 38: yr.master.DropRequest
-	(*DropResponse)(nil),          // 39: yr.master.DropResponse
-	(*CordonRequest)(nil),         // 40: yr.master.CordonRequest
-	(*CordonResponse)(nil),        // 41: yr.master.CordonResponse
-	(*DrainRequest)(nil),          // 42: yr.master.DrainRequest
-	(*DrainResponse)(nil),         // 43: yr.master.DrainResponse
-	(*SlotsRequest)(nil),          // 44: yr.master.SlotsRequest
-	(*SlotsResponse)(nil),         // 45: yr.master.SlotsResponse
-	(*SlotFallback)(nil),          // 46: yr.master.SlotFallback
-	(*SlotNode)(nil),              // 47: yr.master.SlotNode
-	(*ReportSlotsRequest)(nil),    // 48: yr.master.ReportSlotsRequest
-	(*ReportSlotsResponse)(nil),   // 49: yr.master.ReportSlotsResponse
-	(*MastersRequest)(nil),        // 50: yr.master.MastersRequest
-	(*MastersResponse)(nil),       // 51: yr.master.MastersResponse
-	(*Redirect)(nil),              // 52: yr.master.Redirect
-	(*Failure)(nil),               // 53: yr.master.Failure
+	(*Timeouts)(nil),              // 4: yr.master.Timeouts
+	(*Load)(nil),                  // 5: yr.master.Load
+	(*Demand)(nil),                // 6: yr.master.Demand
+	(*Growth)(nil),                // 7: yr.master.Growth
+	(*PoolsRequest)(nil),          // 8: yr.master.PoolsRequest
+	(*PoolsResponse)(nil),         // 9: yr.master.PoolsResponse
+	(*Store)(nil),                 // 10: yr.master.Store
+	(*Neighbour)(nil),             // 11: yr.master.Neighbour
+	(*RegisterRequest)(nil),       // 12: yr.master.RegisterRequest
+	(*RegisterResponse)(nil),      // 13: yr.master.RegisterResponse
+	(*ReportRequest)(nil),         // 14: yr.master.ReportRequest
+	(*ReportResponse)(nil),        // 15: yr.master.ReportResponse
+	(*Incarnation)(nil),           // 16: yr.master.Incarnation
+	(*Draining)(nil),              // 17: yr.master.Draining
+	(*LeaveRequest)(nil),          // 18: yr.master.LeaveRequest
+	(*LeaveResponse)(nil),         // 19: yr.master.LeaveResponse
+	(*Condition)(nil),             // 20: yr.master.Condition
+	(*Affinity)(nil),              // 21: yr.master.Affinity
+	(*ScheduleRequest)(nil),       // 22: yr.master.ScheduleRequest
+	(*Work)(nil),                  // 23: yr.master.Work
+	(*Count)(nil),                 // 24: yr.master.Count
+	(*ScheduleResponse)(nil),      // 25: yr.master.ScheduleResponse
+	(*ScheduleGroupRequest)(nil),  // 26: yr.master.ScheduleGroupRequest
+	(*ScheduleGroupResponse)(nil), // 27: yr.master.ScheduleGroupResponse
+	(*Cards)(nil),                 // 28: yr.master.Cards
+	(*LocateRequest)(nil),         // 29: yr.master.LocateRequest
+	(*LocateResponse)(nil),        // 30: yr.master.LocateResponse
+	(*NodesRequest)(nil),          // 31: yr.master.NodesRequest
+	(*NodesResponse)(nil),         // 32: yr.master.NodesResponse
+	(*NodeState)(nil),             // 33: yr.master.NodeState
+	(*Name)(nil),                  // 34: yr.master.Name
+	(*ClaimRequest)(nil),          // 35: yr.master.ClaimRequest
+	(*ClaimResponse)(nil),         // 36: yr.master.ClaimResponse
+	(*FindRequest)(nil),           // 37: yr.master.FindRequest
+	(*FindResponse)(nil),          // 38: yr.master.FindResponse
+	(*DropRequest)(nil),           // 39: yr.master.DropRequest
+	(*DropResponse)(nil),          // 40: yr.master.DropResponse
+	(*CordonRequest)(nil),         // 41: yr.master.CordonRequest
+	(*CordonResponse)(nil),        // 42: yr.master.CordonResponse
+	(*GiveUpRequest)(nil),         // 43: yr.master.GiveUpRequest
+	(*GiveUpResponse)(nil),        // 44: yr.master.GiveUpResponse
+	(*DrainRequest)(nil),          // 45: yr.master.DrainRequest
+	(*DrainResponse)(nil),         // 46: yr.master.DrainResponse
+	(*SlotsRequest)(nil),          // 47: yr.master.SlotsRequest
+	(*SlotsResponse)(nil),         // 48: yr.master.SlotsResponse
+	(*SlotFallback)(nil),          // 49: yr.master.SlotFallback
+	(*SlotNode)(nil),              // 50: yr.master.SlotNode
+	(*ReportSlotsRequest)(nil),    // 51: yr.master.ReportSlotsRequest
+	(*ReportSlotsResponse)(nil),   // 52: yr.master.ReportSlotsResponse
+	(*MastersRequest)(nil),        // 53: yr.master.MastersRequest
+	(*MastersResponse)(nil),       // 54: yr.master.MastersResponse
+	(*Redirect)(nil),              // 55: yr.master.Redirect
+	(*Failure)(nil),               // 56: yr.master.Failure
 }
 var file_master_master_proto_depIdxs = []int32{
 	0,  // 0: yr.master.Machine.capacity:type_name -> yr.master.Amount
 	1,  // 1: yr.master.Machine.labels:type_name -> yr.master.Label
-	0,  // 2: yr.master.Load.available:type_name -> yr.master.Amount
-	2,  // 3: yr.master.Load.devices:type_name -> yr.master.Device
-	9,  // 4: yr.master.Load.store:type_name -> yr.master.Store
-	23, // 5: yr.master.Load.running:type_name -> yr.master.Count
-	0,  // 6: yr.master.Load.bundles:type_name -> yr.master.Amount
-	0,  // 7: yr.master.Load.idle_available:type_name -> yr.master.Amount
-	2,  // 8: yr.master.Load.idle_devices:type_name -> yr.master.Device
-	5,  // 9: yr.master.Load.demand:type_name -> yr.master.Demand
-	25, // 10: yr.master.Demand.shape:type_name -> yr.master.ScheduleGroupRequest
-	0,  // 11: yr.master.Neighbour.capacity:type_name -> yr.master.Amount
-	0,  // 12: yr.master.Neighbour.available:type_name -> yr.master.Amount
-	1,  // 13: yr.master.Neighbour.labels:type_name -> yr.master.Label
-	3,  // 14: yr.master.RegisterRequest.machine:type_name -> yr.master.Machine
-	4,  // 15: yr.master.RegisterRequest.load:type_name -> yr.master.Load
-	14, // 16: yr.master.RegisterResponse.first:type_name -> yr.master.ReportResponse
-	4,  // 17: yr.master.ReportRequest.load:type_name -> yr.master.Load
-	15, // 18: yr.master.ReportResponse.dead:type_name -> yr.master.Incarnation
-	15, // 19: yr.master.ReportResponse.live:type_name -> yr.master.Incarnation
-	16, // 20: yr.master.ReportResponse.draining:type_name -> yr.master.Draining
-	19, // 21: yr.master.Affinity.conditions:type_name -> yr.master.Condition
-	22, // 22: yr.master.ScheduleRequest.work:type_name -> yr.master.Work
-	0,  // 23: yr.master.Work.need:type_name -> yr.master.Amount
-	20, // 24: yr.master.Work.affinities:type_name -> yr.master.Affinity
-	23, // 25: yr.master.Work.labels:type_name -> yr.master.Count
-	0,  // 26: yr.master.ScheduleResponse.take:type_name -> yr.master.Amount
-	27, // 27: yr.master.ScheduleResponse.cards:type_name -> yr.master.Cards
-	6,  // 28: yr.master.ScheduleResponse.growth:type_name -> yr.master.Growth
-	22, // 29: yr.master.ScheduleGroupRequest.bundles:type_name -> yr.master.Work
-	24, // 30: yr.master.ScheduleGroupResponse.bundles:type_name -> yr.master.ScheduleResponse
-	6,  // 31: yr.master.ScheduleGroupResponse.growth:type_name -> yr.master.Growth
-	32, // 32: yr.master.NodesResponse.nodes:type_name -> yr.master.NodeState
-	3,  // 33: yr.master.NodeState.machine:type_name -> yr.master.Machine
-	4,  // 34: yr.master.NodeState.load:type_name -> yr.master.Load
-	33, // 35: yr.master.ClaimRequest.name:type_name -> yr.master.Name
-	33, // 36: yr.master.FindRequest.name:type_name -> yr.master.Name
-	33, // 37: yr.master.DropRequest.name:type_name -> yr.master.Name
-	47, // 38: yr.master.SlotsResponse.nodes:type_name -> yr.master.SlotNode
-	46, // 39: yr.master.SlotsResponse.fallbacks:type_name -> yr.master.SlotFallback
-	11, // 40: yr.master.Master.Register:input_type -> yr.master.RegisterRequest
-	13, // 41: yr.master.Master.Report:input_type -> yr.master.ReportRequest
-	17, // 42: yr.master.Master.Leave:input_type -> yr.master.LeaveRequest
-	21, // 43: yr.master.Master.Schedule:input_type -> yr.master.ScheduleRequest
-	25, // 44: yr.master.Master.ScheduleGroup:input_type -> yr.master.ScheduleGroupRequest
-	28, // 45: yr.master.Master.Locate:input_type -> yr.master.LocateRequest
-	30, // 46: yr.master.Master.Nodes:input_type -> yr.master.NodesRequest
-	7,  // 47: yr.master.Master.Pools:input_type -> yr.master.PoolsRequest
-	34, // 48: yr.master.Master.Claim:input_type -> yr.master.ClaimRequest
-	36, // 49: yr.master.Master.Find:input_type -> yr.master.FindRequest
-	38, // 50: yr.master.Master.Drop:input_type -> yr.master.DropRequest
-	40, // 51: yr.master.Master.Cordon:input_type -> yr.master.CordonRequest
-	42, // 52: yr.master.Master.Drain:input_type -> yr.master.DrainRequest
-	44, // 53: yr.master.Master.Slots:input_type -> yr.master.SlotsRequest
-	48, // 54: yr.master.Master.ReportSlots:input_type -> yr.master.ReportSlotsRequest
-	50, // 55: yr.master.Master.Masters:input_type -> yr.master.MastersRequest
-	12, // 56: yr.master.Master.Register:output_type -> yr.master.RegisterResponse
-	14, // 57: yr.master.Master.Report:output_type -> yr.master.ReportResponse
-	18, // 58: yr.master.Master.Leave:output_type -> yr.master.LeaveResponse
-	24, // 59: yr.master.Master.Schedule:output_type -> yr.master.ScheduleResponse
-	26, // 60: yr.master.Master.ScheduleGroup:output_type -> yr.master.ScheduleGroupResponse
-	29, // 61: yr.master.Master.Locate:output_type -> yr.master.LocateResponse
-	31, // 62: yr.master.Master.Nodes:output_type -> yr.master.NodesResponse
-	8,  // 63: yr.master.Master.Pools:output_type -> yr.master.PoolsResponse
-	35, // 64: yr.master.Master.Claim:output_type -> yr.master.ClaimResponse
-	37, // 65: yr.master.Master.Find:output_type -> yr.master.FindResponse
-	39, // 66: yr.master.Master.Drop:output_type -> yr.master.DropResponse
-	41, // 67: yr.master.Master.Cordon:output_type -> yr.master.CordonResponse
-	43, // 68: yr.master.Master.Drain:output_type -> yr.master.DrainResponse
-	45, // 69: yr.master.Master.Slots:output_type -> yr.master.SlotsResponse
-	49, // 70: yr.master.Master.ReportSlots:output_type -> yr.master.ReportSlotsResponse
-	51, // 71: yr.master.Master.Masters:output_type -> yr.master.MastersResponse
-	56, // [56:72] is the sub-list for method output_type
-	40, // [40:56] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	4,  // 2: yr.master.Machine.timeouts:type_name -> yr.master.Timeouts
+	0,  // 3: yr.master.Load.available:type_name -> yr.master.Amount
+	2,  // 4: yr.master.Load.devices:type_name -> yr.master.Device
+	10, // 5: yr.master.Load.store:type_name -> yr.master.Store
+	24, // 6: yr.master.Load.running:type_name -> yr.master.Count
+	0,  // 7: yr.master.Load.bundles:type_name -> yr.master.Amount
+	0,  // 8: yr.master.Load.idle_available:type_name -> yr.master.Amount
+	2,  // 9: yr.master.Load.idle_devices:type_name -> yr.master.Device
+	6,  // 10: yr.master.Load.demand:type_name -> yr.master.Demand
+	26, // 11: yr.master.Demand.shape:type_name -> yr.master.ScheduleGroupRequest
+	0,  // 12: yr.master.Neighbour.capacity:type_name -> yr.master.Amount
+	0,  // 13: yr.master.Neighbour.available:type_name -> yr.master.Amount
+	1,  // 14: yr.master.Neighbour.labels:type_name -> yr.master.Label
+	3,  // 15: yr.master.RegisterRequest.machine:type_name -> yr.master.Machine
+	5,  // 16: yr.master.RegisterRequest.load:type_name -> yr.master.Load
+	15, // 17: yr.master.RegisterResponse.first:type_name -> yr.master.ReportResponse
+	5,  // 18: yr.master.ReportRequest.load:type_name -> yr.master.Load
+	16, // 19: yr.master.ReportResponse.dead:type_name -> yr.master.Incarnation
+	16, // 20: yr.master.ReportResponse.live:type_name -> yr.master.Incarnation
+	17, // 21: yr.master.ReportResponse.draining:type_name -> yr.master.Draining
+	20, // 22: yr.master.Affinity.conditions:type_name -> yr.master.Condition
+	23, // 23: yr.master.ScheduleRequest.work:type_name -> yr.master.Work
+	0,  // 24: yr.master.Work.need:type_name -> yr.master.Amount
+	21, // 25: yr.master.Work.affinities:type_name -> yr.master.Affinity
+	24, // 26: yr.master.Work.labels:type_name -> yr.master.Count
+	0,  // 27: yr.master.ScheduleResponse.take:type_name -> yr.master.Amount
+	28, // 28: yr.master.ScheduleResponse.cards:type_name -> yr.master.Cards
+	7,  // 29: yr.master.ScheduleResponse.growth:type_name -> yr.master.Growth
+	23, // 30: yr.master.ScheduleGroupRequest.bundles:type_name -> yr.master.Work
+	25, // 31: yr.master.ScheduleGroupResponse.bundles:type_name -> yr.master.ScheduleResponse
+	7,  // 32: yr.master.ScheduleGroupResponse.growth:type_name -> yr.master.Growth
+	33, // 33: yr.master.NodesResponse.nodes:type_name -> yr.master.NodeState
+	3,  // 34: yr.master.NodeState.machine:type_name -> yr.master.Machine
+	5,  // 35: yr.master.NodeState.load:type_name -> yr.master.Load
+	34, // 36: yr.master.ClaimRequest.name:type_name -> yr.master.Name
+	34, // 37: yr.master.FindRequest.name:type_name -> yr.master.Name
+	34, // 38: yr.master.DropRequest.name:type_name -> yr.master.Name
+	50, // 39: yr.master.SlotsResponse.nodes:type_name -> yr.master.SlotNode
+	49, // 40: yr.master.SlotsResponse.fallbacks:type_name -> yr.master.SlotFallback
+	4,  // 41: yr.master.SlotNode.timeouts:type_name -> yr.master.Timeouts
+	12, // 42: yr.master.Master.Register:input_type -> yr.master.RegisterRequest
+	14, // 43: yr.master.Master.Report:input_type -> yr.master.ReportRequest
+	18, // 44: yr.master.Master.Leave:input_type -> yr.master.LeaveRequest
+	22, // 45: yr.master.Master.Schedule:input_type -> yr.master.ScheduleRequest
+	26, // 46: yr.master.Master.ScheduleGroup:input_type -> yr.master.ScheduleGroupRequest
+	29, // 47: yr.master.Master.Locate:input_type -> yr.master.LocateRequest
+	31, // 48: yr.master.Master.Nodes:input_type -> yr.master.NodesRequest
+	8,  // 49: yr.master.Master.Pools:input_type -> yr.master.PoolsRequest
+	35, // 50: yr.master.Master.Claim:input_type -> yr.master.ClaimRequest
+	37, // 51: yr.master.Master.Find:input_type -> yr.master.FindRequest
+	39, // 52: yr.master.Master.Drop:input_type -> yr.master.DropRequest
+	41, // 53: yr.master.Master.Cordon:input_type -> yr.master.CordonRequest
+	45, // 54: yr.master.Master.Drain:input_type -> yr.master.DrainRequest
+	43, // 55: yr.master.Master.GiveUp:input_type -> yr.master.GiveUpRequest
+	47, // 56: yr.master.Master.Slots:input_type -> yr.master.SlotsRequest
+	51, // 57: yr.master.Master.ReportSlots:input_type -> yr.master.ReportSlotsRequest
+	53, // 58: yr.master.Master.Masters:input_type -> yr.master.MastersRequest
+	13, // 59: yr.master.Master.Register:output_type -> yr.master.RegisterResponse
+	15, // 60: yr.master.Master.Report:output_type -> yr.master.ReportResponse
+	19, // 61: yr.master.Master.Leave:output_type -> yr.master.LeaveResponse
+	25, // 62: yr.master.Master.Schedule:output_type -> yr.master.ScheduleResponse
+	27, // 63: yr.master.Master.ScheduleGroup:output_type -> yr.master.ScheduleGroupResponse
+	30, // 64: yr.master.Master.Locate:output_type -> yr.master.LocateResponse
+	32, // 65: yr.master.Master.Nodes:output_type -> yr.master.NodesResponse
+	9,  // 66: yr.master.Master.Pools:output_type -> yr.master.PoolsResponse
+	36, // 67: yr.master.Master.Claim:output_type -> yr.master.ClaimResponse
+	38, // 68: yr.master.Master.Find:output_type -> yr.master.FindResponse
+	40, // 69: yr.master.Master.Drop:output_type -> yr.master.DropResponse
+	42, // 70: yr.master.Master.Cordon:output_type -> yr.master.CordonResponse
+	46, // 71: yr.master.Master.Drain:output_type -> yr.master.DrainResponse
+	44, // 72: yr.master.Master.GiveUp:output_type -> yr.master.GiveUpResponse
+	48, // 73: yr.master.Master.Slots:output_type -> yr.master.SlotsResponse
+	52, // 74: yr.master.Master.ReportSlots:output_type -> yr.master.ReportSlotsResponse
+	54, // 75: yr.master.Master.Masters:output_type -> yr.master.MastersResponse
+	59, // [59:76] is the sub-list for method output_type
+	42, // [42:59] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_master_master_proto_init() }
@@ -4197,7 +4401,7 @@ func file_master_master_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_master_master_proto_rawDesc), len(file_master_master_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   54,
+			NumMessages:   57,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -36,6 +36,7 @@ const (
 	Master_Drop_FullMethodName          = "/yr.master.Master/Drop"
 	Master_Cordon_FullMethodName        = "/yr.master.Master/Cordon"
 	Master_Drain_FullMethodName         = "/yr.master.Master/Drain"
+	Master_GiveUp_FullMethodName        = "/yr.master.Master/GiveUp"
 	Master_Slots_FullMethodName         = "/yr.master.Master/Slots"
 	Master_ReportSlots_FullMethodName   = "/yr.master.Master/ReportSlots"
 	Master_Masters_FullMethodName       = "/yr.master.Master/Masters"
@@ -61,6 +62,7 @@ type MasterClient interface {
 	Drop(ctx context.Context, in *DropRequest, opts ...grpc.CallOption) (*DropResponse, error)
 	Cordon(ctx context.Context, in *CordonRequest, opts ...grpc.CallOption) (*CordonResponse, error)
 	Drain(ctx context.Context, in *DrainRequest, opts ...grpc.CallOption) (*DrainResponse, error)
+	GiveUp(ctx context.Context, in *GiveUpRequest, opts ...grpc.CallOption) (*GiveUpResponse, error)
 	Slots(ctx context.Context, in *SlotsRequest, opts ...grpc.CallOption) (*SlotsResponse, error)
 	ReportSlots(ctx context.Context, in *ReportSlotsRequest, opts ...grpc.CallOption) (*ReportSlotsResponse, error)
 	Masters(ctx context.Context, in *MastersRequest, opts ...grpc.CallOption) (*MastersResponse, error)
@@ -204,6 +206,16 @@ func (c *masterClient) Drain(ctx context.Context, in *DrainRequest, opts ...grpc
 	return out, nil
 }
 
+func (c *masterClient) GiveUp(ctx context.Context, in *GiveUpRequest, opts ...grpc.CallOption) (*GiveUpResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GiveUpResponse)
+	err := c.cc.Invoke(ctx, Master_GiveUp_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *masterClient) Slots(ctx context.Context, in *SlotsRequest, opts ...grpc.CallOption) (*SlotsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(SlotsResponse)
@@ -254,6 +266,7 @@ type MasterServer interface {
 	Drop(context.Context, *DropRequest) (*DropResponse, error)
 	Cordon(context.Context, *CordonRequest) (*CordonResponse, error)
 	Drain(context.Context, *DrainRequest) (*DrainResponse, error)
+	GiveUp(context.Context, *GiveUpRequest) (*GiveUpResponse, error)
 	Slots(context.Context, *SlotsRequest) (*SlotsResponse, error)
 	ReportSlots(context.Context, *ReportSlotsRequest) (*ReportSlotsResponse, error)
 	Masters(context.Context, *MastersRequest) (*MastersResponse, error)
@@ -305,6 +318,9 @@ func (UnimplementedMasterServer) Cordon(context.Context, *CordonRequest) (*Cordo
 }
 func (UnimplementedMasterServer) Drain(context.Context, *DrainRequest) (*DrainResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Drain not implemented")
+}
+func (UnimplementedMasterServer) GiveUp(context.Context, *GiveUpRequest) (*GiveUpResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GiveUp not implemented")
 }
 func (UnimplementedMasterServer) Slots(context.Context, *SlotsRequest) (*SlotsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Slots not implemented")
@@ -570,6 +586,24 @@ func _Master_Drain_Handler(srv interface{}, ctx context.Context, dec func(interf
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Master_GiveUp_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GiveUpRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(MasterServer).GiveUp(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Master_GiveUp_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(MasterServer).GiveUp(ctx, req.(*GiveUpRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Master_Slots_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(SlotsRequest)
 	if err := dec(in); err != nil {
@@ -682,6 +716,10 @@ var Master_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Drain",
 			Handler:    _Master_Drain_Handler,
+		},
+		{
+			MethodName: "GiveUp",
+			Handler:    _Master_GiveUp_Handler,
 		},
 		{
 			MethodName: "Slots",

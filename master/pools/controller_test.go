@@ -148,6 +148,11 @@ func (w *world) SetDraining(_ context.Context, name yr.Node, draining bool) erro
 	return nil
 }
 
+func (w *world) GiveUp(name yr.Node) error {
+	w.locked(func() { w.nodes[name] = master.Usage{Status: yr.NodeLost} })
+	return nil
+}
+
 func (w *world) Forget(name yr.Node) error {
 	w.locked(func() { delete(w.nodes, name) })
 	return nil
@@ -259,6 +264,19 @@ func TestALostNodeHasTimeToReturn(t *testing.T) {
 		assert.Len(t, w.machines, 1)
 		w.sleep(2 * time.Second)
 		assert.Empty(t, w.machines)
+	})
+}
+
+func TestAnUnreachableNodeIsGivenUpOnlyWhenItsMachineIsGone(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		name := w.join()
+		w.nodes[name] = master.Usage{Status: yr.NodeUnreachable, Silent: true}
+		w.sleep(2 * lostTimeout)
+		assert.Len(t, w.machines, 1)
+		assert.True(t, w.nodes[name].Silent)
+		clear(w.machines)
+		w.sleep(time.Minute)
+		assert.Equal(t, yr.NodeLost, w.nodes[name].Status)
 	})
 }
 

@@ -117,6 +117,10 @@ func (t *term) observe(m *machine) {
 		m.Drained = true
 		t.change(m, stopping, "it is drained")
 	case u.Alive():
+	case u.Silent:
+		if m.absent || m.ended {
+			_ = t.nodes.GiveUp(m.name) // the next round tries again
+		}
 	case m.State == stopping:
 		if m.absent && !m.busy && !m.stopAt.IsZero() {
 			t.forget(m, &u)

@@ -52,7 +52,7 @@ func (s *Server) addConfirmation(r *reign, node yr.Node, incarnation, version ui
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.table.Alive(node, incarnation) {
-		return nil, yr.E("confirm the slot map", yr.Communication, "node %s was declared dead; it must register again", node)
+		return nil, yr.E("confirm the slot map", yr.Communication, "node %s was declared unreachable or dead", node)
 	}
 	if r.confirmations == nil {
 		r.confirmations = &confirmations{versions: make(map[yr.Node]uint64), stored: make(chan struct{})}

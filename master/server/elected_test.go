@@ -138,7 +138,8 @@ func (w *world) work(ws workers, id yr.Node) error {
 	})
 	k.server = server.New(server.Options{
 		Node: id, Address: string(id), Version: "0.5.0", Leadership: k.election, Overlap: elected.Overlap,
-		Leader: k.registry.Leader(), Nodes: k.registry.Nodes(), Names: k.registry.Names(), Slots: k.registry.Slots(),
+		Timeouts: yr.NodeTimeouts{Dead: master.Silence},
+		Leader:   k.registry.Leader(), Nodes: k.registry.Nodes(), Names: k.registry.Names(), Slots: k.registry.Slots(),
 		Begun: func(epoch uint64) {
 			if c := member.Load(); c != nil {
 				c.LeaderBegun(epoch)

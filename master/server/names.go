@@ -45,7 +45,7 @@ func (s *Server) alive(node yr.Node, incarnation uint64) error {
 	if s.table.Alive(node, incarnation) {
 		return nil
 	}
-	return yr.E("claim", yr.Communication, "node %q, incarnation %d, was declared dead; it must register again", node, incarnation)
+	return yr.E("claim", yr.Communication, "node %q, incarnation %d, was declared dead or unreachable; try again when it has rejoined", node, incarnation)
 }
 
 // Find implements masterpb.MasterServer.

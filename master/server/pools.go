@@ -73,6 +73,10 @@ func (n ledNodes) SetDraining(ctx context.Context, node yr.Node, draining bool) 
 	})
 }
 
+func (n ledNodes) GiveUp(node yr.Node) error {
+	return n.server.giveUp(n.reign.life, n.reign, node, "its pool reports that its machine is gone")
+}
+
 func (n ledNodes) Forget(node yr.Node) error {
 	n.server.mu.Lock()
 	record, _ := n.server.table.Record(node)

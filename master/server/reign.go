@@ -194,11 +194,12 @@ func (s *Server) takeOver(r *reign) (last storedSlots, err error) {
 	}
 	s.mu.Lock()
 	s.table.Reset(time.Now().Add(s.options.Overlap), records)
+	s.table.InheritTimeouts(last.slots)
 	s.reign = r
 	s.mu.Unlock()
 	s.options.Log.Info().Uint64("epoch", r.epoch).Int("nodes", len(records)).Msg("this master leads")
 	for _, record := range records {
-		if record.State == cluster.NodeDead {
+		if record.State == cluster.NodeDead || record.Unreachable {
 			s.mourn(r, record)
 		}
 	}
@@ -224,7 +225,7 @@ func (s *Server) mourn(r *reign, dead cluster.NodeRecord) {
 	}
 }
 
-// settle declares dead who is overdue, forgets who is long gone, and reads the
+// settle stores the verdicts about who is overdue, forgets who is long gone, and reads the
 // registry again if the table may lack something. If the registry does not answer,
 // nobody is declared dead: the next tick tries again.
 func (s *Server) settle(r *reign, overdue, old []table.Overdue) {
@@ -232,15 +233,10 @@ func (s *Server) settle(r *reign, overdue, old []table.Overdue) {
 		return
 	}
 	for _, o := range overdue {
-		record, err := s.write(r.life, r, func(ctx context.Context) (cluster.NodeRecord, error) {
-			return s.options.Nodes.Fence(ctx, o.ID, o.Incarnation)
-		})
-		if err != nil {
-			s.options.Log.Warn().Err(err).Str("node", string(o.ID)).Msg("a silent node cannot be declared dead yet")
+		if err := s.declare(r.life, r, o, "no heartbeat for "+o.Silent.Round(tick).String()); err != nil {
+			s.options.Log.Warn().Err(err).Str("node", string(o.ID)).Msg("the verdict about a silent node cannot be stored yet")
 			return
 		}
-		s.options.Log.Warn().Str("node", string(o.ID)).Uint64("incarnation", o.Incarnation).Dur("silent", o.Silent).Msg("a node is lost")
-		s.mourn(r, record)
 	}
 	for _, o := range old {
 		if err := s.forget(r, o); err != nil {
@@ -281,7 +277,7 @@ func (s *Server) write(ctx context.Context, r *reign, f func(context.Context) (c
 	defer s.mu.Unlock()
 	if s.reign == r {
 		s.table.Apply(time.Now(), record)
-		r.replanSlots(record.State != cluster.NodeAlive || record.Incarnation > 1)
+		r.replanSlots(record.State != cluster.NodeAlive || record.Incarnation > 1 || record.Outages > 0)
 	}
 	return record, nil
 }

@@ -29,6 +29,8 @@ type Options struct {
 	Address string // where nodes reach this master
 	Version string
 
+	Timeouts yr.NodeTimeouts // for the nodes that set none; may be zero
+
 	Leadership Leadership
 	Leader     Leader
 	Nodes      Nodes
@@ -36,7 +38,7 @@ type Options struct {
 	Slots      Slots
 	Masters    func() []string // addresses of all masters; must not block. nil: every node is one
 
-	// OnDead is told of every node that was declared dead, one after the other, on a
+	// OnDead is told of every node that was declared unreachable or dead, one after the other, on a
 	// goroutine of its own. A new leader is told again of all that are in the registry,
 	// since the old one may have ended before it was done. ctx ends with the reign.
 	OnDead func(ctx context.Context, dead cluster.NodeRecord)
@@ -86,6 +88,7 @@ type Nodes interface {
 	List(ctx context.Context) ([]cluster.NodeRecord, error)
 	Register(ctx context.Context, r cluster.NodeRecord) (cluster.NodeRecord, error)
 	Fence(ctx context.Context, id yr.Node, incarnation uint64) (cluster.NodeRecord, error)
+	SetUnreachable(ctx context.Context, id yr.Node, incarnation uint64, unreachable bool) (cluster.NodeRecord, error)
 	Leave(ctx context.Context, id yr.Node, incarnation uint64) (cluster.NodeRecord, error)
 	Restrain(ctx context.Context, id yr.Node, incarnation uint64, to cluster.Restraint) (cluster.NodeRecord, error)
 	Forget(ctx context.Context, id yr.Node, incarnation uint64) error
@@ -123,7 +126,9 @@ func New(o Options) *Server {
 	if o.Random == nil {
 		o.Random = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())) //nolint:gosec // samples are no secret
 	}
-	return &Server{options: o, writing: make(chan struct{}, 1), table: table.New(o.Random)}
+	s := &Server{options: o, writing: make(chan struct{}, 1), table: table.New(o.Random)}
+	s.table.Timeouts = o.Timeouts
+	return s
 }
 
 // Attach offers the service to nodes. What it is attached to must let in only who

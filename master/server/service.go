@@ -91,6 +91,9 @@ func (s *Server) Register(ctx context.Context, q *masterpb.RegisterRequest) (*ma
 		if err := s.refuseUnreachable(ctx, machine); err != nil {
 			return nil, err
 		}
+		if err := s.admitBesideSilent(ctx, r, machine); err != nil {
+			return nil, err
+		}
 		record, err := s.write(ctx, r, func(ctx context.Context) (cluster.NodeRecord, error) {
 			return s.register(ctx, machine, q.GetIncarnation())
 		})
@@ -141,7 +144,7 @@ func (s *Server) register(ctx context.Context, m master.Machine, had uint64) (re
 func recordOf(m master.Machine) cluster.NodeRecord {
 	return cluster.NodeRecord{
 		ID: m.ID, Identity: m.Identity, Tag: cluster.NodeTag(m.Tag), Address: m.Address, Version: m.Version, Master: m.Master,
-		Capacity: m.Capacity, Labels: m.Labels, Started: m.Started, Blank: m.Blank,
+		Capacity: m.Capacity, Labels: m.Labels, Started: m.Started, Blank: m.Blank, Timeouts: m.Timeouts,
 	}
 }
 
@@ -161,7 +164,11 @@ func (s *Server) Report(ctx context.Context, q *masterpb.ReportRequest) (*master
 		if err != nil {
 			return nil, err
 		}
-		id, now := yr.Node(q.GetNode()), time.Now()
+		id := yr.Node(q.GetNode())
+		if err := s.readmit(ctx, r, id, q.GetIncarnation()); err != nil {
+			return nil, err
+		}
+		now := time.Now()
 		s.mu.Lock()
 		heard := s.table.Heard(id)
 		standing := s.table.Report(now, id, q.GetIncarnation(), load)
@@ -177,7 +184,7 @@ func (s *Server) Report(ctx context.Context, q *masterpb.ReportRequest) (*master
 		case table.Dead:
 			return &masterpb.ReportResponse{Epoch: r.epoch, Fenced: true}, nil
 		case table.Dying:
-			return nil, yr.E("report", yr.Communication, "node %q was silent for %v and is being declared dead", id, master.Silence)
+			return nil, yr.E("report", yr.Communication, "node %q was silent for too long and is being declared unreachable", id)
 		}
 		return s.encode(r, answer), nil
 	})
@@ -187,7 +194,7 @@ func (s *Server) encode(r *reign, a table.Answer) *masterpb.ReportResponse {
 	p := &masterpb.ReportResponse{
 		Epoch: r.epoch, Deaths: a.Deaths, All: a.All, Dead: incarnations(a.Dead), Live: incarnations(a.Live),
 		Sampled: a.Sampled, Sample: a.Sample, Nodes: uint32(a.Nodes), //nolint:gosec // a length
-		Slots: r.board.Load().version(), Unreachable: a.Unreachable,
+		Slots: r.board.Load().version(), Unreachable: a.Unreachable, Outages: a.Outages,
 	}
 	if a.Sampled {
 		p.Masters = s.masters()
@@ -272,7 +279,7 @@ func (s *Server) Locate(ctx context.Context, q *masterpb.LocateRequest) (*master
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		neighbour, reason := s.table.Locate(time.Now(), yr.Node(q.GetNode()), tag)
+		neighbour, reason := s.table.Locate(yr.Node(q.GetNode()), tag)
 		return &masterpb.LocateResponse{Neighbour: neighbour, Reason: reason}, nil
 	})
 }
@@ -288,7 +295,7 @@ func (s *Server) Nodes(ctx context.Context, q *masterpb.NodesRequest) (*masterpb
 			e.Load.Demand = nil // it could make a page too large
 			answer.Nodes = append(answer.Nodes, &masterpb.NodeState{
 				Machine: codec.Machine(machineOf(e.NodeRecord)), Incarnation: e.Incarnation, State: e.Status, Reason: e.Reason,
-				Load: codec.Load(e.Load), Leader: e.ID == s.options.Node,
+				Load: codec.Load(e.Load), Leader: e.ID == s.options.Node, Silent: e.Silent,
 			})
 		}
 		return answer, nil

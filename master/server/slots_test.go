@@ -128,7 +128,7 @@ func (h *home) takeOver(others map[yr.Node]*home) {
 	}
 	var taken []yr.Slot
 	for slot, sync := range m.Sync {
-		if sync == yr.SlotHandingOver && h.decides(slot, others) {
+		if (sync == yr.SlotHandingOver || sync == yr.SlotRestoring) && h.decides(slot, others) {
 			taken = append(taken, yr.Slot(slot))
 		}
 	}
@@ -307,14 +307,14 @@ func TestSlotsStayWhileTheRegistryIsAway(t *testing.T) {
 	})
 }
 
-// Node a restarts, so b becomes the only copy of all slots. Then the leader changes, and b is declared dead.
+// Node a restarts, so b becomes the only copy of its own slots. Then the leader changes, and b is declared dead.
 func TestTheNextLeaderKnowsWhetherAMapWasConfirmed(t *testing.T) {
 	for name, confirms := range map[string]bool{"confirmed": true, "unconfirmed": false} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, 2, func(t *testing.T, w *world) {
 				hs := homes{"a": w.home("a"), "b": w.home("b")}
 				hs.until(t, hs.settled("a", "b"), 5*time.Second)
-				born, b := hs["a"].Slots().Born, hs["b"]
+				before, b := hs["a"].Slots(), hs["b"]
 				b.stop() // it reports no copy as complete from now on
 				if !confirms {
 					hs.kill(t, "b")
@@ -331,7 +331,8 @@ func TestTheNextLeaderKnowsWhetherAMapWasConfirmed(t *testing.T) {
 				w.election.set("m1")
 				hs.until(t, hs.settled("a"), 15*time.Second)
 				for slot, now := range hs["a"].Slots().Born {
-					require.Equal(t, confirms, now != born[slot], "whether slot %d was declared lost", slot)
+					wasAlone := confirms && before.At(before.Home[slot]).ID == "b"
+					require.Equal(t, wasAlone, now != before.Born[slot], "whether slot %d was declared lost", slot)
 				}
 			})
 		})
@@ -362,7 +363,9 @@ func chaos(t *testing.T, w *world, random *rand.Rand) {
 		w.net.cable(address, whole)
 	}
 	for _, id := range ids {
-		hs[id] = w.home(id)
+		var err error
+		hs[id], err = w.tryHome(id, func(o *client.Options) { o.Machine.Timeouts.Dead = 20 * time.Second })
+		require.NoError(t, err)
 	}
 	for range 25 {
 		id, m := ids[random.IntN(len(ids))], w.names[random.IntN(len(w.names))]

@@ -303,6 +303,7 @@ func (w *world) start(name string) {
 	require.NoError(w.t, m.cluster.Open(w.t.Context()))
 	m.server = server.New(server.Options{
 		Node: yr.Node(name), Address: name, Version: "0.5.0",
+		Timeouts:   yr.NodeTimeouts{Dead: master.Silence}, // tests of outages give their nodes a longer one
 		Leadership: seat{w.election, name},
 		Leader:     m.cluster.Leader(), Nodes: m.cluster.Nodes(), Names: m.cluster.Names(), Slots: m.cluster.Slots(),
 		Masters: func() []string {
@@ -419,11 +420,16 @@ func (w *world) node(id yr.Node, change ...func(*client.Options)) *node {
 			n.loads++
 			return n.load
 		},
-		OnLost:     func(error) { n.note("lost") },
-		OnRejoined: func(i uint64) { n.note("rejoined %d", i) },
-		OnJoined:   func(i uint64) { n.note("joined %d", i) },
-		OnDeath:    func(id yr.Node, i uint64) { n.note("death of %s %d", id, i) },
-		OnDrain:    func(d master.Drain) { n.note("cordon %v drain %v end %v", d.Cordoned, d.Draining, d.End) },
+		OnLost: func(error) { n.note("lost") },
+		OnRejoined: func(wasUnreachable bool) {
+			if wasUnreachable {
+				n.note("was unreachable")
+			}
+			n.note("rejoined %d", n.Incarnation())
+		},
+		OnJoined: func(i uint64) { n.note("joined %d", i) },
+		OnDeath:  func(id yr.Node, i uint64) { n.note("death of %s %d", id, i) },
+		OnDrain:  func(d master.Drain) { n.note("cordon %v drain %v end %v", d.Cordoned, d.Draining, d.End) },
 	}
 	for _, f := range change {
 		f(&o)

@@ -24,6 +24,7 @@ type Entry struct {
 	Load   master.Load
 	Status string // "ready", "cordoned", "draining", "drained", "unreachable", "stalled", "lost"
 	Reason string // of a status other than "ready"
+	Silent bool   // see yr.NodeView
 }
 
 // List shows up to limit nodes in the order of their ids, after the given one.
@@ -51,9 +52,12 @@ func (t *Table) List(now time.Time, m *yr.SlotMap, after yr.Node, limit int) (pa
 func (t *Table) entry(now time.Time, m *yr.SlotMap, n *node) Entry {
 	e := Entry{NodeRecord: n.NodeRecord, Load: n.load}
 	switch left := n.drain.until.Sub(now).Round(time.Second); {
+	case n.silent():
+		e.Load, e.Silent = master.Load{}, true
+		e.Status, e.Reason = yr.NodeUnreachable, t.describeSilence(now, n)
 	case !n.alive:
 		e.Load = master.Load{}
-		e.Status, e.Reason = "lost", t.fate(now, n)
+		e.Status, e.Reason = "lost", n.fate()
 	case t.Drained(n.ID, m):
 		e.Status, e.Reason = "drained", "nothing runs here; uncordon it, or take it away"
 	case n.drain.empty:
@@ -79,7 +83,7 @@ func (t *Table) entry(now time.Time, m *yr.SlotMap, n *node) Entry {
 }
 
 // Members are the nodes that slots may belong to: who belongs to the cluster, in the
-// order of ids. One that is overdue is among them until its death is in the registry.
+// order of ids. One that is overdue is among them as before until the verdict is in the registry.
 func (t *Table) Members() []yr.SlotNode {
 	members := make([]yr.SlotNode, 0, len(t.live))
 	for _, n := range t.nodes {
@@ -90,7 +94,12 @@ func (t *Table) Members() []yr.SlotNode {
 		if ids := n.Labels[HostID]; len(ids) > 0 {
 			m.HostID = ids[0]
 		}
+		if m.Outages = n.Outages; master.KnowsUnreachable(n.Version) {
+			m.Timeouts = n.timeouts
+		}
 		switch {
+		case n.Unreachable:
+			m.State = yr.NodeUnreachable
 		case len(n.Labels[master.LabelNoKeys]) > 0:
 			m.State = slots.Keyless
 		case n.Restraint.Drain > 0:
@@ -148,7 +157,7 @@ func (t *Table) Record(id yr.Node) (cluster.NodeRecord, bool) {
 // It checks the key slots again, because a node's map may be stale and nodes up to 0.1.0 do not count slots.
 func (t *Table) Drained(id yr.Node, m *yr.SlotMap) bool {
 	n := t.nodes[id]
-	return (n == nil || !n.alive || n.drain.empty) && slots.Released(m, id)
+	return (n == nil || n.State != cluster.NodeAlive || n.drain.empty) && slots.Released(m, id)
 }
 
 // SetDrainDeadline records until when a caller waits for the drain of a node.

@@ -154,20 +154,23 @@ func (t *Table) encode(n *node) []byte {
 }
 
 func (t *Table) neighbour(n *node) master.Neighbour {
-	s := t.cluster.Node(n.index)
+	s := &scheduler.Node{Labels: n.Labels, Cordoned: true}
+	if n.alive {
+		s = t.cluster.Node(n.index)
+	}
 	available := make(yr.Resources, len(n.Capacity)) // bundles are the leader's matter
 	for name := range n.Capacity {
 		available[name] = s.Available[name]
 	}
 	return master.Neighbour{
 		ID: n.ID, Tag: yr.Tag(n.Tag), Address: n.Address, Incarnation: n.Incarnation,
-		Capacity: n.Capacity, Available: available, Labels: s.Labels, Cordoned: n.unschedulable(), Master: n.Master,
+		Capacity: n.Capacity, Available: available, Labels: s.Labels, Cordoned: s.Cordoned, Master: n.Master,
 	}
 }
 
-// Locate describes the living node with this id or, if id is empty, this tag.
+// Locate describes the member with this id or, if id is empty, this tag.
 // Without one, reason says what became of it.
-func (t *Table) Locate(now time.Time, id yr.Node, tag yr.Tag) (encoded []byte, reason string) {
+func (t *Table) Locate(id yr.Node, tag yr.Tag) (encoded []byte, reason string) {
 	n, what := t.nodes[id], fmt.Sprintf("node %q", id)
 	if id == "" {
 		n, what = t.tags[tag], "the node with tag "+tag.String()
@@ -175,19 +178,16 @@ func (t *Table) Locate(now time.Time, id yr.Node, tag yr.Tag) (encoded []byte, r
 	switch {
 	case n == nil:
 		return nil, what + " is not of this cluster, or was forgotten"
-	case n.alive:
+	case n.State == cluster.NodeAlive:
 		return t.encode(n), ""
 	}
-	return nil, fmt.Sprintf("node %q (%s) %s", n.ID, yr.Tag(n.Tag), t.fate(now, n))
+	return nil, fmt.Sprintf("node %q (%s) %s", n.ID, yr.Tag(n.Tag), n.fate())
 }
 
-// fate says what became of a node that lives no more.
-func (t *Table) fate(now time.Time, n *node) string {
-	switch n.State {
-	case cluster.NodeLeft:
+// fate says what became of a node that is no member.
+func (n *node) fate() string {
+	if n.State == cluster.NodeLeft {
 		return "left the cluster at " + n.Since.Format(time.RFC3339)
-	case cluster.NodeDead:
-		return "was declared dead at " + n.Since.Format(time.RFC3339)
 	}
-	return fmt.Sprintf("is lost: it has been silent for %s", now.Sub(n.heard).Round(time.Second))
+	return "was declared dead at " + n.Since.Format(time.RFC3339)
 }

@@ -5,7 +5,6 @@ package table
 import (
 	"slices"
 	"sort"
-	"strings"
 	"time"
 
 	"yr/master"
@@ -21,7 +20,7 @@ const (
 	Accepted Standing = iota
 	// Dead means that it was declared dead, or was never a member. It is to register again.
 	Dead
-	// Dying means that it was silent for too long and is being declared dead, which
+	// Dying means that it was silent for too long and that the verdict
 	// is not in the registry yet. It is to ask again.
 	Dying
 )
@@ -40,44 +39,11 @@ func (t *Table) Report(now time.Time, id yr.Node, incarnation uint64, load maste
 	})
 	load.Taken = nil
 	// Before its agent is open a node has nothing to offer, and has not said what it has.
-	n.spoke = now
+	n.spoke, n.timeouts = now, n.Timeouts.Or(t.Timeouts)
 	n.heard, n.reported, n.load = now, n.reported || len(load.Available) > 0, load
 	n.drain.empty = n.drain.told && load.Empty
 	t.refresh(n)
 	return Accepted
-}
-
-// Overdue is an incarnation that was silent for too long.
-type Overdue struct {
-	ID          yr.Node
-	Incarnation uint64
-	Silent      time.Duration
-}
-
-// Expire takes the nodes that were silent for master.Silence from among the living,
-// and returns all that the registry is yet to be told of, also those of earlier
-// calls. Apply ends it. It is to be called a few times a second: if it was not, the
-// leader itself was away, and everyone gets the full time again.
-func (t *Table) Expire(now time.Time) []Overdue {
-	if now.Sub(t.ticked) > maxPause {
-		for _, n := range t.live {
-			n.heard = now
-		}
-	}
-	t.ticked = now
-	for i := len(t.live) - 1; i >= 0; i-- { // retire moves the last here, which was looked at
-		if n := t.live[i]; now.Sub(n.heard) >= master.Silence {
-			t.retire(n)
-		}
-	}
-	var overdue []Overdue
-	for _, n := range t.nodes {
-		if n.State == cluster.NodeAlive && !n.alive {
-			overdue = append(overdue, Overdue{n.ID, n.Incarnation, now.Sub(n.heard)})
-		}
-	}
-	slices.SortFunc(overdue, func(a, b Overdue) int { return strings.Compare(string(a.ID), string(b.ID)) })
-	return overdue
 }
 
 // Forgettable are the nodes that died or left so long ago that nobody asks.
@@ -85,7 +51,7 @@ func (t *Table) Forgettable(now time.Time) []Overdue {
 	var old []Overdue
 	for _, n := range t.nodes {
 		if n.State != cluster.NodeAlive && now.Sub(n.heard) >= ForgetAfter {
-			old = append(old, Overdue{n.ID, n.Incarnation, now.Sub(n.heard)})
+			old = append(old, Overdue{ID: n.ID, Incarnation: n.Incarnation, Silent: now.Sub(n.heard)})
 		}
 	}
 	return old
@@ -98,10 +64,10 @@ func (t *Table) Heard(id yr.Node) bool {
 	return n != nil && n.reported
 }
 
-// Followed reports whether every node that belongs to the cluster has reported since.
+// Followed reports whether every member has reported since, apart from those that were declared unreachable.
 func (t *Table) Followed(since time.Time) bool {
 	for _, n := range t.nodes {
-		if n.State == cluster.NodeAlive && (!n.alive || n.spoke.Before(since)) {
+		if n.State == cluster.NodeAlive && !n.Unreachable && (!n.alive || n.spoke.Before(since)) {
 			return false
 		}
 	}
@@ -128,6 +94,7 @@ type Answer struct {
 	Nodes int // how many live
 
 	Unreachable string // why the leader cannot connect to the node; empty if it can
+	Outages     uint64 // how often it was declared unreachable for its silence
 }
 
 // Incarnation is one life of a node.
@@ -156,7 +123,7 @@ func (t *Table) Answer(now time.Time, id yr.Node, since int64) Answer {
 		n.sampled = now
 		a.Sampled, a.Sample = true, t.sample(n, master.MaxSample)
 	}
-	a.Unreachable = n.reach.reason
+	a.Unreachable, a.Outages = n.reach.reason, n.Outages
 	a.Drain.Cordoned = n.Restraint.Cordoned
 	if n.Restraint.Drain > 0 {
 		n.drain.told = true
@@ -166,9 +133,9 @@ func (t *Table) Answer(now time.Time, id yr.Node, since int64) Answer {
 }
 
 func (t *Table) living() []Incarnation {
-	all := make([]Incarnation, len(t.live))
-	for i, n := range t.live {
-		all[i] = Incarnation{n.ID, n.Incarnation}
+	all := make([]Incarnation, 0, len(t.live))
+	for _, n := range slices.Concat(t.live, t.silentNodes()) {
+		all = append(all, Incarnation{n.ID, n.Incarnation})
 	}
 	return all
 }

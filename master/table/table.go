@@ -42,6 +42,9 @@ const (
 
 // Table is the leader's view. The zero value is not usable; see New.
 type Table struct {
+	// Timeouts apply to the nodes that set none. They must be set before Reset.
+	Timeouts yr.NodeTimeouts
+
 	random *rand.Rand
 
 	nodes   map[yr.Node]*node // of whatever state
@@ -58,12 +61,16 @@ type Table struct {
 
 	ticked time.Time // the last Expire
 	named  int       // where Addresses begins
+
+	suspectsItself bool      // most members are silent, so the fault may be the leader's
+	suspectedAt    time.Time // when that was last so, or when the leader was last paused
 }
 
 // node is a record and what was reported under it.
 type node struct {
 	cluster.NodeRecord
-	load master.Load
+	load     master.Load
+	timeouts yr.NodeTimeouts // those in effect
 
 	alive    bool      // in the registry, and not overdue
 	reported bool      // under this leader
@@ -142,6 +149,7 @@ func (t *Table) Apply(now time.Time, r cluster.NodeRecord) {
 	}
 	t.revision = max(t.revision, r.Revision)
 	fresh, restrained := r.Incarnation != n.Incarnation, r.Restraint != n.Restraint
+	returned := n.Unreachable || r.Outages != n.Outages
 	if t.tags[yr.Tag(n.Tag)] == n {
 		delete(t.tags, yr.Tag(n.Tag))
 	}
@@ -151,7 +159,7 @@ func (t *Table) Apply(now time.Time, r cluster.NodeRecord) {
 	if fresh {
 		t.retire(n)
 		n.reported, n.load, n.held, n.heard = false, master.Load{}, nil, now
-		n.reach = reach{due: now}
+		n.reach, n.timeouts = reach{due: now}, r.Timeouts.Or(t.Timeouts)
 		t.mourn(r, r.Incarnation-1)
 	}
 	if fresh || restrained {
@@ -162,7 +170,12 @@ func (t *Table) Apply(now time.Time, r cluster.NodeRecord) {
 		t.retire(n)
 		n.heard = now
 		t.mourn(r, r.Incarnation)
+	case r.Unreachable:
+		t.retire(n)
 	case fresh:
+		t.enlist(n)
+	case returned && !n.alive:
+		n.heard, n.reach = now, reach{due: now}
 		t.enlist(n)
 	}
 	t.refresh(n)

@@ -1,6 +1,7 @@
 package table_test
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -22,6 +23,7 @@ type world struct {
 	*table.Table
 	t        *testing.T
 	now      time.Time
+	version  string // of the nodes that join
 	revision int64
 	records  map[yr.Node]cluster.NodeRecord
 }
@@ -75,7 +77,7 @@ func (w *world) join(id yr.Node) cluster.NodeRecord {
 		lastTag++
 		r = cluster.NodeRecord{
 			ID: id, Identity: "of " + string(id), Tag: cluster.NodeTag([]byte(fmt.Sprintf("%03d", lastTag%1000))),
-			Address: string(id) + ":1", Version: "0.1.0", Capacity: free(4),
+			Address: string(id) + ":1", Version: cmp.Or(w.version, "0.1.0"), Capacity: free(4),
 		}
 	}
 	r.Incarnation++
@@ -422,8 +424,8 @@ func TestLocate(t *testing.T) {
 	r := w.join("a")
 	tag := yr.Tag(r.Tag)
 	for _, find := range []func() ([]byte, string){
-		func() ([]byte, string) { return w.Locate(w.now, "a", yr.Tag{}) },
-		func() ([]byte, string) { return w.Locate(w.now, "", tag) },
+		func() ([]byte, string) { return w.Locate("a", yr.Tag{}) },
+		func() ([]byte, string) { return w.Locate("", tag) },
 	} {
 		encoded, reason := find()
 		require.Empty(t, reason)
@@ -432,19 +434,19 @@ func TestLocate(t *testing.T) {
 		require.Equal(t, "a:1", n.Address)
 	}
 	w.pass(master.Silence)
-	_, reason := w.Locate(w.now, "", tag)
-	require.Contains(t, reason, "silent")
+	_, reason := w.Locate("", tag)
+	require.Empty(t, reason, "a silent node may return")
 	w.bury("a")
-	_, reason = w.Locate(w.now, "", tag)
+	_, reason = w.Locate("", tag)
 	require.Contains(t, reason, "declared dead")
-	_, reason = w.Locate(w.now, "x", yr.Tag{})
+	_, reason = w.Locate("x", yr.Tag{})
 	require.Contains(t, reason, "not of this cluster")
 
 	old := w.Forgettable(w.now.Add(table.ForgetAfter))
 	require.Len(t, old, 1)
 	w.Forget(old[0].ID, old[0].Incarnation)
 	require.NoError(t, w.Check())
-	_, reason = w.Locate(w.now, "", tag)
+	_, reason = w.Locate("", tag)
 	require.Contains(t, reason, "not of this cluster")
 }
 

@@ -22,7 +22,7 @@ func (t *Table) Usage(now time.Time, m *yr.SlotMap) map[yr.Node]master.Usage {
 				ID: id, Capacity: n.Capacity, Labels: n.Labels,
 				Available: e.Load.Available, Devices: e.Load.Devices, Running: e.Load.Running,
 			},
-			Status: e.Status, Reason: e.Reason, Demand: e.Load.Demand, IdleFor: e.Load.IdleFor,
+			Status: e.Status, Reason: e.Reason, Silent: e.Silent, Demand: e.Load.Demand, IdleFor: e.Load.IdleFor,
 		}
 		if len(e.Load.IdleAvailable) > 0 {
 			u.Available, u.Devices = e.Load.IdleAvailable, e.Load.IdleDevices

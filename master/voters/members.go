@@ -48,7 +48,7 @@ func Views(nodes []yr.NodeView, members []engine.Member) (views []View) {
 		member, isMember := Find(members, n.ID)
 		v := View{Node: n.ID, Address: n.Address, Leader: n.Leader, State: "ready"}
 		switch {
-		case !isMember && (!n.Master || n.State == "lost"):
+		case !isMember && (!n.Master || n.Down()):
 			continue
 		case n.State == "lost", n.State == "stalled", n.State == "unreachable":
 			v.State, v.Reason = n.State, n.Reason
@@ -66,7 +66,7 @@ func Views(nodes []yr.NodeView, members []engine.Member) (views []View) {
 func IsSpare(nodes []yr.NodeView, members []engine.Member, node yr.Node) bool {
 	return Count(members)%2 == 1 && !slices.ContainsFunc(nodes, func(n yr.NodeView) bool {
 		member, _ := Find(members, n.ID)
-		return n.ID != node && n.Master && n.State != "lost" && !member.Voter
+		return n.ID != node && n.Master && !n.Down() && !member.Voter
 	})
 }
 

@@ -60,8 +60,9 @@ type Settings struct {
 	TrustedProxies       []netip.Prefix
 	FrontendTLS, MetaTLS HTTPS // the public port speaks as the frontend does
 
-	Grace    time.Duration // for shutdown hooks
-	Handover time.Duration // for giving keys to other nodes at a stop; 0: they are not given
+	Grace    time.Duration   // for shutdown hooks
+	Handover time.Duration   // for giving keys to other nodes at a stop; 0: they are not given
+	Timeouts yr.NodeTimeouts // of this node, and on the leader also of the nodes that set none
 
 	Pools []Pool // by name; only masters use them
 
@@ -180,6 +181,7 @@ func (c *Config) Settings() (Settings, error) {
 	if shared := r.atLeast(1, "values", "shared_memory_num"); c.SetByUser("values", "shared_memory_num") {
 		s.StoreCapacity = uint64(shared * (1 << 20))
 	}
+	s.Timeouts = r.nodeTimeouts()
 	s.Handover = time.Duration(min(r.atLeast(0, "values", "stop_handover_seconds"), maxHandoverSeconds) * float64(time.Second))
 	s.StartTimeout = time.Duration(min(r.atLeast(1, "values", "start_timeout_seconds"), maxStartSeconds) * float64(time.Second))
 	s.Backups, s.CodeStore = r.backups(), r.bucket("values", "code")

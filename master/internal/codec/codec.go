@@ -180,6 +180,7 @@ func Machine(m master.Machine) *masterpb.Machine {
 	p := &masterpb.Machine{
 		Id: string(m.ID), Identity: m.Identity, Address: m.Address, Version: m.Version, Master: m.Master,
 		Capacity: Amounts(m.Capacity), Labels: Labels(m.Labels), StartedUnixMs: UnixMilli(m.Started), Blank: m.Blank,
+		Timeouts: timeouts(m.Timeouts),
 	}
 	if m.Tag != (yr.Tag{}) {
 		p.Tag = m.Tag.String()
@@ -187,11 +188,21 @@ func Machine(m master.Machine) *masterpb.Machine {
 	return p
 }
 
+func timeouts(t yr.NodeTimeouts) *masterpb.Timeouts {
+	return &masterpb.Timeouts{UnreachableMs: t.Unreachable.Milliseconds(), DeadMs: t.Dead.Milliseconds()}
+}
+
+func timeoutsOf(p *masterpb.Timeouts) yr.NodeTimeouts {
+	return yr.NodeTimeouts{
+		Unreachable: time.Duration(p.GetUnreachableMs()) * time.Millisecond, Dead: time.Duration(p.GetDeadMs()) * time.Millisecond,
+	}
+}
+
 // MachineOf is the inverse of Machine.
 func MachineOf(p *masterpb.Machine) (m master.Machine, err error) {
 	m = master.Machine{
 		ID: yr.Node(p.GetId()), Identity: p.GetIdentity(), Address: p.GetAddress(), Version: p.GetVersion(),
-		Master: p.GetMaster(), Started: Time(p.GetStartedUnixMs()), Blank: p.GetBlank(),
+		Master: p.GetMaster(), Started: Time(p.GetStartedUnixMs()), Blank: p.GetBlank(), Timeouts: timeoutsOf(p.GetTimeouts()),
 	}
 	for _, word := range []struct {
 		what, s string

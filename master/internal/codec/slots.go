@@ -29,6 +29,7 @@ func Slots(m *yr.SlotMap, base uint64) *masterpb.SlotsResponse {
 		if n.ID != "" {
 			node.Id, node.Tag, node.Address, node.Incarnation = string(n.ID), n.Tag.String(), n.Address, n.Incarnation
 			node.State, node.HostId = n.State, n.HostID
+			node.Timeouts, node.Outages, node.Returned = timeouts(n.Timeouts), n.Outages, n.Returned
 		}
 		p.Nodes = append(p.Nodes, node)
 	}
@@ -93,6 +94,7 @@ func slotNodes(m *yr.SlotMap, p *masterpb.SlotsResponse) error {
 		node := yr.SlotNode{
 			ID: yr.Node(n.GetId()), Address: n.GetAddress(), Incarnation: n.GetIncarnation(), Since: n.GetSince(),
 			State: n.GetState(), HostID: n.GetHostId(),
+			Timeouts: timeoutsOf(n.GetTimeouts()), Outages: n.GetOutages(), Returned: n.GetReturned(),
 		}
 		if n.GetId() != "" {
 			var err error
@@ -125,7 +127,7 @@ func slotLines(m *yr.SlotMap, p *masterpb.SlotsResponse) error {
 			slot += uint64(p.GetSlots()[i])
 		}
 		home, replica, since := p.GetHome()[i], p.GetSecond()[i], p.GetVersion()-p.GetSince()[i]
-		if slot >= yr.Slots || max(home, replica, standby[i]) > uint32(len(m.Nodes)) || p.GetSync()[i] > uint32(yr.SlotHandingOver) { //nolint:gosec // at most maxPlaces
+		if slot >= yr.Slots || max(home, replica, standby[i]) > uint32(len(m.Nodes)) || p.GetSync()[i] > uint32(yr.SlotRestoring) { //nolint:gosec // at most maxPlaces
 			return malformed("slot %d of a slot map cannot be right", slot)
 		}
 		m.Home[slot], m.Replica[slot] = uint16(home-1), uint16(replica-1) //nolint:gosec // 0 becomes NoNode
