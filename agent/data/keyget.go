@@ -87,8 +87,8 @@ func (a *keyResponse[W]) Slow() {
 func (a *keyResponse[W]) Answer(list []values.Value[W]) {
 	a.s.keysRead(a.corr, list)
 	h := wire.KeyHead{}
-	if len(list) > 0 && !anyFound(list) {
-		err := keys.Explain("get", a.Keys[0], list[0].Code)
+	if i := failureOf(list); i >= 0 {
+		err := keys.Explain("get", a.Keys[i], list[i].Code)
 		h.Code, h.Text = yr.CodeOf(err), []byte(err.Error())
 	}
 	for from := 0; ; {
@@ -120,13 +120,19 @@ func (a *keyResponse[W]) Answer(list []values.Value[W]) {
 	}
 }
 
-func anyFound[W any](list []values.Value[W]) bool {
+// failureOf returns the index of the value whose error fails the whole read, or -1.
+func failureOf[W any](list []values.Value[W]) int {
+	anyFound := len(list) == 0
 	for i := range list {
-		if list[i].Code == yr.OK {
-			return true
+		if keys.Undecided(list[i].Code) {
+			return i
 		}
+		anyFound = anyFound || list[i].Code == yr.OK
 	}
-	return false
+	if anyFound {
+		return -1
+	}
+	return 0
 }
 
 // value returns the wire form of the i-th value. For a value in shared memory, it also gives the session a reference to the object.

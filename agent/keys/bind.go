@@ -24,6 +24,13 @@ type terms struct {
 func (n *Node) bind(slot yr.Slot, key []byte, t *terms, b *Binding, nested []byte) yr.Code {
 	old, exists := n.records.table.Get(slot, key)
 	exists = exists && !n.lapsed(slot, key, &old)
+	switch code := n.unavailable(&old); {
+	case code == yr.ObjectNotFound:
+		n.remove(slot, key, &old)
+		old, exists = Record{}, false
+	case code != yr.OK && t.absent:
+		return code
+	}
 	r := &n.records.scratch
 	r.Version, r.Expires, r.Mode, r.Consistency, r.Flags = 0, 0, t.mode, t.consistency, t.flags
 	r.Value, r.Object, r.Size, r.Extra = b.Value, b.Object, b.Size, r.Extra[:0]
@@ -153,6 +160,8 @@ func (n *Node) read(slot yr.Slot, key []byte, f *Found) {
 		f.Code = yr.ObjectNotFound
 	case r.Object == yr.ID{}:
 		f.Value, f.Size, f.Version, f.expires = r.Value, uint64(len(r.Value)), r.Version, r.Expires
+	case n.unavailable(&r) != yr.OK:
+		f.Code = n.unavailable(&r)
 	default:
 		f.Binding, f.expires = bindingOf(&r), r.Expires
 		n.home.reads.note(key, r.Size)
@@ -190,7 +199,7 @@ func (n *Node) expire() {
 		r, ok := n.records.table.Get(e.slot, key)
 		switch s := &n.slots[e.slot]; {
 		case !ok || r.Expires == 0 || s.role != roleHome:
-		case !s.open || !n.authority():
+		case !s.open || !n.mayServe(s):
 			t.arm(e.slot, key, n.now+100)
 		case r.Expires <= n.now:
 			n.remove(e.slot, key, &r)

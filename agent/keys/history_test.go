@@ -141,6 +141,9 @@ func (c *client) act() {
 			c.answered++
 		case yr.DeadlineExceeded, yr.Communication:
 			c.unknown++
+		case yr.Unavailable: // it had no effect, like a read without a response
+			c.operations[index].Input = action{op: "get", key: a.key}
+			c.unknown++
 		default:
 			c.t.Errorf("%v: %v", a, keys.Explain(a.op, []byte(a.key), code))
 		}

@@ -46,7 +46,7 @@ type asked struct {
 func (n *Node) here(slot yr.Slot) bool {
 	s := &n.slots[slot]
 	nothingEarlier := s.flying == 0 || s.toward == n.self && !n.settling && !n.asking.mustPark(slot)
-	return s.open && s.queued == 0 && s.parked == 0 && nothingEarlier && n.authority()
+	return s.open && s.queued == 0 && s.parked == 0 && nothingEarlier && n.mayServe(s)
 }
 
 // admit answers what can be answered. What is at home elsewhere goes back, what is
@@ -69,7 +69,7 @@ func (n *Node) admit(a *asked) {
 			s.order.returned = s.order.returned || s.role != roleHome
 			moved = wire.AppendKeyItem(moved, &wire.KeyItem{Index: i.Index, Code: codeMoved})
 			returned++
-		case !s.open || s.queued > 0 || !authority:
+		case !s.open || s.queued > 0 || !n.mayServe(s):
 			n.hurry(yr.SlotOf("", i.Key))
 			s.queued++
 			later = append(later, raw...)
@@ -184,6 +184,8 @@ func (n *Node) run(a *asked) {
 					said.Code = int32(yr.Communication)
 				}
 			}
+		case again && changes(a.What) && n.now < n.slots[slot].unsureUntil:
+			said.Code = int32(yr.Communication)
 		default:
 			if remembered {
 				n.replicas.by = wire.KeyItem{Asked: true, Tag: a.from.tag, Order: a.Order, Index: i.Index}
@@ -270,6 +272,9 @@ func (n *Node) do(a *asked, t *terms, slot yr.Slot, i, said *wire.KeyItem) yr.Co
 	case !ok && what == Expire:
 		return yr.ObjectNotFound
 	case !ok:
+	case what == Exist && n.unavailable(&r) == yr.ObjectNotFound:
+	case what == Exist && n.unavailable(&r) != yr.OK:
+		return yr.Unavailable
 	case what == Exist:
 		said.Number = max(bindingOf(&r).Size, 1) // an empty value exists too
 	case what == Expire:

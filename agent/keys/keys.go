@@ -11,6 +11,7 @@
 package keys
 
 import (
+	"strings"
 	"time"
 
 	"yr/pkg/yr"
@@ -157,14 +158,15 @@ type env struct {
 	secondLevel SecondLevel
 	cluster     Cluster
 
-	clock time.Time // of the current call
-	now   int64     // the same, unix ms
-	slots []slot
-	seats seats
-	self  *peer
-	late  deadlines
-	ready []func() // to be called when the state is whole again
-	full  []byte   // scratch: an internal name
+	started time.Time // when this Node was made
+	clock   time.Time // of the current call
+	now     int64     // the same, unix ms
+	slots   []slot
+	seats   seats
+	self    *peer
+	late    deadlines
+	ready   []func() // to be called when the state is whole again
+	full    []byte   // scratch: an internal name
 }
 
 // New returns a Node. One with a Cluster decides about nothing until it has a slot
@@ -187,12 +189,16 @@ func New(opt Options) *Node {
 	n.home.init()
 	n.seats.init(n.self)
 	n.turn()
+	n.started, n.seats.isMember = n.clock, n.cluster == nil
+	if n.cluster != nil {
+		n.renewReplicaLeases()
+	}
 	n.asking.order = uint64(n.now) << 20 //nolint:gosec // after 1970
 	n.asking.settled = n.asking.order
 	for i := range n.slots {
 		at, s := yr.Slot(i), &n.slots[i]
 		if r, ok := opt.Table.Get(at, markKey); ok {
-			s.born, n.countsSlots = r.Version, true
+			s.born, s.inherited, n.countsSlots = r.Version, true, true
 		}
 		if n.cluster != nil {
 			continue
@@ -306,10 +312,12 @@ func Explain(op string, key []byte, code yr.Code) error {
 		text = "the second level is full, damaged or out of reach; see `yr health`"
 	case yr.DeadlineExceeded:
 		text = "the node that decides about it did not answer in time; a write may have happened or not"
+	case yr.Unavailable:
+		text = "the node that has it is unreachable (see `yr nodes`); try again, or " + yr.GiveUpAdvice("")
 	case yr.Communication:
 		text = "the node that decided about it was replaced meanwhile; a write may have happened or not"
 	}
-	return yr.E(op+" "+string(key[:min(len(key), 64)]), code, "%s", text)
+	return yr.E(strings.TrimSpace(op+" "+string(key[:min(len(key), 64)])), code, "%s", text)
 }
 
 func (w What) String() string {

@@ -41,6 +41,12 @@ func (n *Node) List(l *List, done func(keys []Listed, next uint64, err error)) {
 		own = len(l.Tenant) + 1
 		prefix = append(append([]byte(l.Tenant), '$'), prefix...)
 	}
+	for at := range yr.Slot(yr.Slots) {
+		if n.seats.slots != nil && n.seats.slots.Offline(int(at)) {
+			done(nil, 0, Explain("list", l.Prefix, yr.Unavailable))
+			return
+		}
+	}
 	homes := n.homes()
 	q := n.asking.ask(askList, yr.ID{}, len(homes), time.Time{}, func(q *question) {
 		if q.lost {
@@ -144,10 +150,10 @@ type Stat struct {
 func (n *Node) stat(at yr.Slot, i, said *wire.KeyItem) yr.Code {
 	key := i.Key
 	r, ok := n.lookup(at, key)
+	n.leases.look(at, key)
 	if !ok {
 		return yr.ObjectNotFound
 	}
-	n.leases.look(at, key)
 	fill(said, &r)
 	said.Asked, said.Order = true, n.references(at, key)
 	for origin := range n.replicas.originsOf(r.Object) {

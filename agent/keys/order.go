@@ -32,7 +32,7 @@ func (q *question) holdsLaterRequests() bool { return !q.waits && q.What != uint
 // mustPark reports whether a request for a slot has to wait for earlier requests, or for another home.
 func (as *asking) mustPark(at yr.Slot) bool {
 	s := &as.slots[at]
-	if s.home == nil || s.home.dead || s.parked > 0 {
+	if s.home == nil || s.home.dead || s.parked > 0 || !as.seats.isMember {
 		return true
 	}
 	homeChanged := s.flying > 0 && s.toward != s.home

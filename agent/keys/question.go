@@ -192,6 +192,11 @@ func (as *asking) route(p *part) {
 			p.outcomes = append(p.outcomes, Outcome{Index: int(i.Index), Code: yr.DeadlineExceeded})
 			continue
 		}
+		if as.isOffline(slot) && p.until-as.now < forever.Milliseconds()/2 { // the node's own requests wait
+			as.abandon(p, &i)
+			p.failOffline(i.Index)
+			continue
+		}
 		to := s.home
 		if as.mustPark(slot) {
 			to = nil

@@ -70,7 +70,7 @@ func (n *Node) deleted(slot yr.Slot, key []byte, d *deletion) {
 	delete(n.home.deletions, string(key))
 	switch r, ok := n.records.table.Get(slot, key); {
 	case !ok || r.Expires != tombstoneExpiry:
-	case r.Version <= d.upTo && n.slots[slot].open && n.authority():
+	case r.Version <= d.upTo && n.slots[slot].open && n.mayServe(&n.slots[slot]):
 		n.records.table.Delete(slot, key)
 		n.replicas.tell(slot, copyDelete, key, nil)
 		n.replicas.promise.forget() // a replica that misses this has the tombstone

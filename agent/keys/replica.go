@@ -25,6 +25,11 @@ const (
 	copyEnd    // Index: a slot of which that was everything
 	copyDone   // Index: a slot; Number: the index in a question (Asked) that took effect there
 	copyOrigin // Index: a slot; Key: an object that had the same bytes as Object (origins.go)
+
+	// From a replica to a restarted home (restore.go). Index: a slot.
+	copyRestore  // its holders, latches and effects follow
+	copyReplace  // all its records follow
+	copyRestored // that was everything
 )
 
 // How a home stands to the replica of a slot.
@@ -240,13 +245,16 @@ func (rp *replicator) flush(p *peer) {
 	if len(p.copies) == 0 {
 		return
 	}
-	flags := uint8(0)
+	frame, flags := wire.KeyCopy, uint8(0)
+	if p.isRestoreResponse {
+		frame, flags = wire.KeyRestore, restoreResponse
+	}
 	if p.anew {
 		flags, p.anew = 1, false
 	}
 	p.sent++
 	rp.cluster.Send(p.node, func(dst []byte) []byte {
-		return wire.AppendHomeNote(dst, wire.KeyCopy, flags, p.sent, rp.seats.version(), p.copies)
+		return wire.AppendHomeNote(dst, frame, flags, p.sent, rp.seats.version(), p.copies)
 	})
 	if p.copies = p.copies[:0]; cap(p.copies) > maxPart {
 		p.copies = nil
@@ -359,12 +367,7 @@ func (rp *replicator) introduce(p *peer) {
 		}
 		cursor, more := rp.records.table.Range(at, s.cursor, introduceRecords, func(key []byte, r Record) {
 			if key[0] != 0 { // else it is the slot's mark
-				i := wire.KeyItem{Code: copyPut, Key: key}
-				fill(&i, &r)
-				rp.copy(&s.replication, &i)
-				for _, origin := range rp.originItems(at, r.Object) {
-					rp.copy(&s.replication, origin)
-				}
+				rp.copyRecord(s, at, key, &r)
 			}
 		})
 		if s.cursor = cursor; !more {
@@ -378,6 +381,15 @@ func (rp *replicator) introduce(p *peer) {
 		}
 	}
 	rp.promise.forget()
+}
+
+func (rp *replicator) copyRecord(s *slot, at yr.Slot, key []byte, r *Record) {
+	i := wire.KeyItem{Code: copyPut, Key: key}
+	fill(&i, r)
+	rp.copy(&s.replication, &i)
+	for _, origin := range rp.originItems(at, r.Object) {
+		rp.copy(&s.replication, origin)
+	}
 }
 
 // introduceAgain begins afresh to tell a node what it is to know: what it was told last,
@@ -473,10 +485,7 @@ func (rp *replicator) learn(from *peer, number, version uint64, items []byte) {
 	for len(items) > 0 {
 		var i wire.KeyItem
 		items = next(items, &i)
-		at := yr.SlotOf("", i.Key)
-		if i.Code >= copyBegin {
-			at = yr.Slot(i.Index) % yr.Slots //nolint:gosec // below yr.Slots
-		}
+		at := slotOfCopy(&i)
 		s := &rp.slots[at]
 		switch decides := from == s.home || s.role == roleHome && !s.open && from == s.replica; {
 		case !decides:
@@ -498,6 +507,13 @@ func (rp *replicator) learn(from *peer, number, version uint64, items []byte) {
 	rp.cluster.Send(from.node, func(dst []byte) []byte {
 		return wire.AppendHomeNote(dst, wire.KeyCopied, flags, number, rp.seats.version(), nil)
 	})
+}
+
+func slotOfCopy(i *wire.KeyItem) yr.Slot {
+	if i.Code >= copyBegin {
+		return yr.Slot(i.Index) % yr.Slots //nolint:gosec // below yr.Slots
+	}
+	return yr.SlotOf("", i.Key)
 }
 
 func (rp *replicator) learnItem(s *slot, at yr.Slot, i *wire.KeyItem) error {

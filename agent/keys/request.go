@@ -236,7 +236,14 @@ func (n *Node) Names(r *Names, done func(outcomes []Outcome, err error)) {
 	}
 	asked := len(r.Keys)
 	q := n.asking.ask(uint8(r.What), r.Session, asked, r.Deadline, func(q *question) {
-		done(q.outcomes, nothing(r.What.String(), asked, q.outcomes, q.name))
+		err := nothing(r.What.String(), asked, q.outcomes, q.name)
+		for _, o := range q.outcomes {
+			if q.What == uint8(Exist) && Undecided(o.Code) {
+				err = Explain("exist", nil, o.Code)
+				break
+			}
+		}
+		done(q.outcomes, err)
 	})
 	q.TTL, q.caller = r.TTL.Milliseconds(), r.Caller
 	for i, k := range r.Keys {
@@ -256,6 +263,12 @@ func (n *Node) Names(r *Names, done func(outcomes []Outcome, err error)) {
 	}
 	n.asking.pose(q)
 	n.settle()
+}
+
+// Undecided reports whether a code leaves open if a key exists. It fails a whole read, whose caller would otherwise
+// take the key for absent.
+func Undecided(code yr.Code) bool {
+	return code == yr.Unavailable || code == yr.DeadlineExceeded || code == yr.Communication
 }
 
 func tooMany(op string, count, limit int) error {

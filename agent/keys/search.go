@@ -31,11 +31,10 @@ type Wanted struct {
 const (
 	staleSearch = 1 << 0 // flag of a STALE frame: the items are objects to look for
 
-	// missing is a flag of a Record: no member had its bytes, and the loss was counted. The key remains until it is
-	// read, because a node that was only paused or cut off returns with the bytes.
+	// missing is a flag of a Record: no member has its bytes, but an unreachable node may return with them.
 	missing = 1 << 3
 
-	// SearchTimeout is how long a home waits for a member. By then a silent one has been declared dead.
+	// SearchTimeout is how long a home waits for a member. By then a silent one has been declared unreachable.
 	SearchTimeout = silence*time.Millisecond + time.Second
 	// A step of an audit ends with the slot in which it has found auditValues values or has seen auditRecords records.
 	auditValues  = 256
@@ -73,7 +72,7 @@ func (n *Node) needsCopy(r *Record) bool {
 	return inMemory(r.Object) && r.Flags&saved == 0 && !n.isWriteThrough(r.Mode)
 }
 
-// searchForReader deletes a key whose bytes a reader did not find, unless a member has a copy. The current response waits.
+// searchForReader searches for a value whose bytes a reader did not find. The current response waits.
 func (n *Node) searchForReader(key []byte, r *Record) {
 	s := &n.searches
 	if s.readers == nil {
@@ -81,31 +80,33 @@ func (n *Node) searchForReader(key []byte, r *Record) {
 		n.then(func() {
 			list, readers := s.reported, s.readers
 			s.reported, s.readers = nil, nil
-			n.searchCopies(list, n.remove, func() { n.leases.settled(readers) })
+			n.searchCopies(list, func() { n.leases.settled(readers) })
 		})
 	}
 	s.reported = append(s.reported, Stray{Key: bytes.Clone(key), Object: r.Object})
 	n.replicas.promise.recalls = append(n.replicas.promise.recalls, s.readers)
 }
 
-// searchCopies asks all members for copies. It counts the values of which there is none, and calls giveUp for each.
-func (n *Node) searchCopies(list []Stray, giveUp func(at yr.Slot, key []byte, r *Record), done func()) {
+// searchCopies asks all members for copies. A value without one is lost, unless any node is unreachable.
+func (n *Node) searchCopies(list []Stray, done func()) {
 	requests := map[*peer][]Stray{}
 	for _, p := range n.seats.tags {
 		requests[p] = list
 	}
-	life := n.seats.life
+	members := n.searches.changed
 	n.search(requests, func(result *searchResult) {
-		lost, conclusive := uint64(0), !result.timedOut && n.authority() && n.seats.life == life
+		lost, conclusive := uint64(0), !result.timedOut && n.authority() && n.searches.changed == members
 		for _, v := range list {
 			at := yr.SlotOf("", v.Key)
 			if !conclusive || !n.slots[at].open || n.ownerMayHave(v.Object, result) {
 				n.slots[at].audited = 0
 			} else if r, ok := n.lookup(at, v.Key); ok && r.Object == v.Object && n.needsCopy(&r) {
-				if r.Flags&missing == 0 {
-					lost++
+				if len(n.seats.unreachable) > 0 {
+					n.setMissing(v.Key, true)
+					continue
 				}
-				giveUp(at, v.Key, &r)
+				lost++
+				n.remove(at, v.Key, &r)
 			}
 		}
 		n.replicas.promise.forget()
@@ -264,8 +265,7 @@ func (n *Node) auditStep() {
 				n.setMissing(v.Key, false)
 			}
 		}
-		mark := func(_ yr.Slot, key []byte, _ *Record) { n.setMissing(key, true) }
-		n.searchCopies(gone, mark, func() { continueAfter(1) })
+		n.searchCopies(gone, func() { continueAfter(1) })
 	})
 }
 
@@ -283,8 +283,7 @@ func (n *Node) nextSuspects() (suspects []Stray, progressed bool) {
 				return
 			}
 			owner := n.seats.tags[r.Object.Tag()]
-			left, restarted := owner == nil && r.Flags&missing == 0, owner != nil && owner.joined > s.audited
-			if left || restarted {
+			if owner == nil || owner.joined > s.audited || r.Flags&missing != 0 {
 				suspects = append(suspects, Stray{Key: bytes.Clone(key), Object: r.Object})
 			}
 		})
@@ -301,8 +300,6 @@ func (n *Node) setMissing(key []byte, is bool) {
 	}
 	r := ownRecord(&old)
 	r.Flags ^= missing
-	if n.records.put(at, key, &r) == nil { // otherwise the value may be counted twice
-		n.replicas.tell(at, copyPut, key, &r)
-		n.replicas.promise.forget()
-	}
+	_ = n.rebind(at, key, &r) // without memory, the next reader or audit searches again
+	n.replicas.promise.forget()
 }

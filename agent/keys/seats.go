@@ -61,6 +61,10 @@ type slot struct {
 	stopped uint64 // map with which the former home has stopped
 	first   uint64 // lower versions of its keys were given out before this daemon opened it
 
+	promisedUntil time.Time // of a replica: it does not take over before (replicalease.go)
+	inherited     bool      // the records are those of the previous daemon, which alone knew what requests had taken effect
+	unsureUntil   int64     // ms: until then a repeated request may be one of those
+
 	lastHome    uint64 // last map in which this node was the home
 	audited     uint64 // map with which its large values were checked last
 	countedLost bool   // it was lost, and has not been replicated since
@@ -97,7 +101,12 @@ type peer struct {
 	epoch  uint64 // counts how often it was lost: what was asked before is not answered
 	dead   bool   // the life in the map is over: it is asked nothing
 
+	validFrom         uint64 // its frames with an older map are ignored (outage.go)
+	isRestoreResponse bool   // it only collects the response to a RESTORE frame
+
 	// As a replica of slots that are at home here.
+	leaseEnd    time.Time // it does not take over before
+	restoration restoration
 	copies      []byte // items that it is to be told
 	sent, acked uint64 // numbers of COPY frames
 	waits       []wait
@@ -134,8 +143,13 @@ type seats struct {
 	life    uint64  // this node's, in which it may have slots
 	until   time.Time
 	peers   map[yr.Node]*peer
-	known   []*peer // the same in a fixed order
-	tags    map[yr.Tag]*peer
+	known   []*peer          // the same in a fixed order
+	tags    map[yr.Tag]*peer // the members
+
+	isMember      bool             // this node is one of the members
+	unreachable   map[yr.Tag]int64 // the unreachable nodes, which are no members, and since when this node knows that
+	hadOutage     bool             // see the function
+	withoutLeader time.Duration    // see timeWithoutLeader
 }
 
 func (t *seats) init(self *peer) {
@@ -184,29 +198,31 @@ func (n *Node) Map(m *yr.SlotMap, incarnation uint64) {
 		return
 	}
 	n.countLostSlots(m)
-	before := t.members
-	t.slots = m
+	before, ended, reset := t.members, n.endedSessions(m), n.resetAfterOutages(m)
+	t.slots, t.hadOutage, t.withoutLeader = m, hadOutage(m), timeWithoutLeader(m, n.self.node)
+	n.noteUnreachable()
 	members := make([]*peer, len(m.Nodes))
 	member := false
 	t.members = members
 	clear(t.tags)
 	for _, p := range t.known {
-		p.gone = true
+		p.gone, p.leaseEnd = true, time.Time{}
 	}
 	for i, node := range m.Nodes {
 		if node.ID == "" {
 			continue
 		}
 		p := n.peer(node.ID)
-		if p == n.self && node.Incarnation != incarnation {
+		if p.tag = node.Tag; node.Unreachable() || p == n.self && node.Incarnation != incarnation {
 			continue
 		}
 		member = member || p == n.self
-		if p.life != node.Incarnation {
+		isNew := p.life != node.Incarnation || slices.Contains(reset, p)
+		if isNew {
 			p.dead, p.joined, n.searches.changed = false, m.Version, m.Version
 		}
-		p.gone = p.life != 0 && p.life != node.Incarnation
-		p.tag, p.life = node.Tag, node.Incarnation
+		p.gone = p.life != 0 && isNew
+		p.life = node.Incarnation
 		t.tags[p.tag] = p
 		members[i] = p
 	}
@@ -217,16 +233,22 @@ func (n *Node) Map(m *yr.SlotMap, incarnation uint64) {
 			n.retrySearches(p)
 		}
 	}
+	for _, p := range reset {
+		n.retrySearches(p)
+	}
 	if !slices.Equal(before, members) {
 		n.searches.changed = m.Version
 	}
 	n.startAudit(0)
-	if !member {
+	if t.isMember = member; !member {
 		n.leaveAll(members)
 	} else {
 		n.takeSeats(members)
 	}
 	n.relieveSeconds()
+	for _, tag := range ended {
+		n.releaseAll(tag)
+	}
 	n.asking.wake, n.home.wake = true, true
 	n.settle()
 	n.openParcels()
@@ -285,6 +307,7 @@ func (n *Node) takeSeats(members []*peer) {
 		if items := stopped[p]; items != nil {
 			n.sendStopped(p, m.Version, items)
 		}
+		n.continueRestore(p)
 	}
 }
 
@@ -303,6 +326,12 @@ func (n *Node) takeHome(s *slot, at yr.Slot, replica, former *peer) {
 		}
 		return
 	}
+	if m.Sync[at] == yr.SlotRestoring && replica != nil {
+		if s.replica = replica; changed {
+			replica.restoration.slots = append(replica.restoration.slots, at)
+		}
+		return
+	}
 	if s.gather == m.Born[at] {
 		return
 	}
@@ -318,8 +347,15 @@ func (n *Node) takeHome(s *slot, at yr.Slot, replica, former *peer) {
 	handing := m.Sync[at] == yr.SlotHandingOver && replica != nil
 	if handing && s.stopped < m.Since[at] {
 		if s.replica = replica; changed {
-			n.late.add(n.now+silence, func() { n.takeOver(at, m.Since[at]) })
+			wait := max(silence, m.At(m.Replica[at]).Timeouts.Unreachable.Milliseconds())
+			n.late.add(n.now+wait, func() { n.takeOver(at, m.Since[at]) })
 		}
+		return
+	}
+	if left := n.promiseLeft(s); !handing && left > -leaseTime*time.Millisecond {
+		s.replica = replica
+		s.leaseBefore(n.now + left.Milliseconds() + leaseTime)
+		n.late.add(n.now+left.Milliseconds()+2, func() { n.takeOver(at, m.Since[at]) }) // both terms are rounded down
 		return
 	}
 	n.open(at)
@@ -385,7 +421,10 @@ func (n *Node) accompany(s *slot, at yr.Slot, replica *peer) {
 // open begins to decide about a slot.
 func (n *Node) open(at yr.Slot) {
 	s := &n.slots[at]
-	s.open, s.gather = true, 0
+	s.open, s.gather, s.unconfirmed = true, 0, nil
+	if s.inherited {
+		s.inherited, s.unsureUntil = false, n.now+Patience.Milliseconds()
+	}
 	n.records.each(at, func(key []byte, r *Record) {
 		n.records.version = max(n.records.version, r.Version)
 		if r.Expires != 0 {
@@ -405,7 +444,7 @@ func (n *Node) open(at yr.Slot) {
 	s.first = n.records.nextVersion()
 	n.startAudit(0)
 	if n.cluster != nil {
-		n.releaseOf(at, func(tag yr.Tag) bool { return tag != n.self.tag && n.seats.tags[tag] == nil })
+		n.releaseOf(at, n.isDead)
 	}
 	n.replicas.promise.forget()
 	n.home.wake = true
@@ -474,14 +513,7 @@ func (n *Node) reborn() {
 // last of it. Then only the replica's word counts, however long it takes; if it is gone,
 // the next home is asked.
 func (n *Node) relieveSeconds() {
-	needed := make(map[*peer]bool)
-	for i := range n.slots {
-		for _, r := range n.slots[i].replications() {
-			if r.copying == copyWaiting {
-				needed[r.replica] = true
-			}
-		}
-	}
+	needed := n.awaitedReplicas()
 	for _, p := range n.seats.known {
 		if needed[p] || !p.gone && (!p.stalled || p.handed) {
 			continue
@@ -493,12 +525,26 @@ func (n *Node) relieveSeconds() {
 	}
 }
 
+// awaitedReplicas returns the nodes for which the responses about any slot wait.
+func (n *Node) awaitedReplicas() map[*peer]bool {
+	awaited := make(map[*peer]bool)
+	for i := range n.slots {
+		for _, r := range n.slots[i].replications() {
+			if r.copying == copyWaiting {
+				awaited[r.replica] = true
+			}
+		}
+	}
+	return awaited
+}
+
 // NodeLost is told that the life of a node, or of its daemon, has ended: what was
 // sent to it and not answered is lost, and so is what it knew of this node. dead: it
 // has no other life, and its sessions are gone too.
 func (n *Node) NodeLost(node yr.Node, dead bool) {
 	n.turn()
 	p := n.peer(node)
+	p.early = nil
 	n.lose(p)
 	if p.dead = dead; dead && p.tag != (yr.Tag{}) {
 		n.releaseAll(p.tag)
@@ -509,7 +555,7 @@ func (n *Node) NodeLost(node yr.Node, dead bool) {
 
 func (n *Node) lose(p *peer) {
 	p.epoch++
-	p.early, p.deaf = nil, true
+	p.deaf = true
 	for key, l := range n.hot.bindings {
 		if l.from == p {
 			delete(n.hot.bindings, key)
@@ -518,93 +564,4 @@ func (n *Node) lose(p *peer) {
 	n.asking.askAgain(p)
 	p.copies = nil
 	n.replicas.introduceAgain(p)
-}
-
-// Frame takes a frame of another node.
-func (n *Node) Frame(from yr.Node, h wire.Header, body []byte) error {
-	n.turn()
-	p := n.peer(from)
-	version, items, err := wire.HomeMap(body)
-	if err == nil {
-		err = check(h.Type, body, items)
-	}
-	if err != nil {
-		return err
-	}
-	if version > n.seats.version() || len(p.early) > 0 {
-		p.early = append(p.early, parcel{h, append([]byte(nil), body...)})
-		return nil
-	}
-	n.handle(p, h, version, body, items)
-	n.settle()
-	return nil
-}
-
-// openParcels handles the frames that have waited for this map.
-func (n *Node) openParcels() {
-	for _, p := range n.seats.known {
-		for len(p.early) > 0 {
-			h, body := p.early[0].Header, p.early[0].body
-			version, items, _ := wire.HomeMap(body)
-			if version > n.seats.version() {
-				break
-			}
-			p.early = p.early[1:]
-			n.handle(p, h, version, body, items)
-			n.settle()
-		}
-	}
-}
-
-// check verifies all items of a frame, so that nothing is done because of half of one.
-func check(t wire.Type, body, items []byte) (err error) {
-	switch t { //nolint:exhaustive // the others have no head of their own
-	case wire.KeyHomeAsk:
-		_, items, err = wire.DecodeHomeAsk(body)
-	case wire.KeyHomeAnswer:
-		_, items, err = wire.DecodeHomeAnswer(body)
-	}
-	for len(items) > 0 && err == nil {
-		var i wire.KeyItem
-		items, err = wire.NextKeyItem(items, &i)
-	}
-	return err
-}
-
-func (n *Node) handle(p *peer, h wire.Header, version uint64, body, items []byte) {
-	switch h.Type { //nolint:exhaustive // no other frame is given to Frame
-	case wire.KeyHomeAsk:
-		ask, items, _ := wire.DecodeHomeAsk(body)
-		n.admit(&asked{HomeAsk: ask, from: p, number: h.Corr, items: append([]byte(nil), items...), at: n.now, epoch: p.epoch})
-	case wire.KeyHomeAnswer:
-		count, items, _ := wire.DecodeHomeAnswer(body)
-		n.asking.answered(p, h.Corr, count, items)
-	case wire.KeyCopy:
-		if h.Flags&1 != 0 {
-			p.deaf, p.heard = false, h.Corr-1
-		}
-		n.replicas.learn(p, h.Corr, version, items)
-	case wire.KeyCopied:
-		if h.Flags&copiedFailed != 0 {
-			n.replicas.handleRejection(p)
-		}
-		n.replicas.copied(p, h.Corr, h.Flags&1 != 0)
-	case wire.KeyStopped:
-		n.stoppedBy(p, version, items)
-	case wire.KeyStale:
-		if h.Flags&staleSearch != 0 && n.values != nil {
-			n.handleSearch(p, h.Corr, items)
-		} else {
-			n.hot.forgetLent(p, h.Corr, items)
-		}
-	case wire.KeyForgotten:
-		n.leases.recalledBy(h.Corr)
-		n.endSearch(h.Corr, items)
-	case wire.KeyDrop:
-		if h.Flags&dropLost != 0 {
-			n.countLoss(&n.losses.Values, h.Corr)
-		}
-		n.letGo(items)
-	case wire.KeyKept: // only version 0.1 sends it
-	}
 }

@@ -53,25 +53,28 @@ func (e *events) Pop() any {
 // member is a machine: its daemon has several lives, and its clock is a little off.
 type member struct {
 	*keys.Node
-	w       *world
-	id      yr.Node
-	tag     yr.Tag
-	table   *keys.Memory
-	full    bool // see limitedTable
-	skew    time.Duration
-	up      bool
-	leaving bool   // its slots go to others, and then it ends
-	life    uint64 // counts daemons and rejoinings
-	paused  time.Time
-	mute    time.Time // until then it and the leader do not hear each other
-	links   map[*member]*link
-	slots   *yr.SlotMap // the last that was given to Node
-	joined  uint64      // incarnation by the leader, 0: not a member
-	acked   time.Time   // when the last acknowledged report was asked
-	version uint64      // that the leader had then
-	until   time.Time
-	tick    int // of the last one planned
-	dropped map[yr.ID]bool
+	w            *world
+	id           yr.Node
+	tag          yr.Tag
+	table        *keys.Memory
+	full         bool // see limitedTable
+	skew         time.Duration
+	up           bool
+	leaving      bool   // its slots go to others, and then it ends
+	life         uint64 // counts daemons and rejoinings
+	paused       time.Time
+	mute         time.Time // until then it and the leader do not hear each other
+	links        map[*member]*link
+	slots        *yr.SlotMap // the last that was given to Node
+	joined       uint64      // incarnation by the leader, 0: not a member
+	acked        time.Time   // when the last acknowledged report was asked
+	version      uint64      // that the leader had then
+	until        time.Time
+	outages      uint64 // by the leader
+	knownOutages uint64 // by the last acknowledged report
+	unreachable  bool   // by the leader
+	tick         int    // of the last one planned
+	dropped      map[yr.ID]bool
 }
 
 // link is what one member sends to another.
@@ -93,6 +96,7 @@ type parcel struct {
 func newWorld(seed uint64, size int) *world {
 	w := &world{rand: rand.New(rand.NewPCG(seed, 1)), now: time.Unix(1_800_000_000, 0), log: func(string, ...any) {}}
 	w.leader = leader{w: w, heard: map[*member]time.Time{}, planner: &slots.Planner{NodesConfirm: true}}
+	w.leader.timeouts = yr.NodeTimeouts{Unreachable: 5 * time.Second, Dead: 12 * time.Second}
 	for i := range size {
 		w.add(fmt.Sprintf("n%d", i))
 	}
@@ -355,10 +359,11 @@ func (m *member) report(life uint64) {
 					return
 				}
 				alive, version := m.w.leader.hear(m, incarnation)
+				outages := m.outages
 				m.w.after(m.w.delay(), func() {
 					m.act(life, func() {
 						if alive {
-							m.acked, m.version = asked, version
+							m.acked, m.version, m.knownOutages = asked, version, outages
 							m.extend()
 						} else if incarnation != 0 && m.joined == incarnation {
 							m.rejoin()
@@ -373,7 +378,7 @@ func (m *member) report(life uint64) {
 
 func (m *member) extend() {
 	if m.slots != nil && m.slots.Version >= m.version && !m.acked.IsZero() && slices.ContainsFunc(m.slots.Nodes, func(n yr.SlotNode) bool {
-		return n.ID == m.id && n.Incarnation == m.joined
+		return n.ID == m.id && n.Incarnation == m.joined && !n.Unreachable() && n.Outages >= m.knownOutages
 	}) {
 		m.until = m.acked.Add(4 * time.Second)
 	}
@@ -424,7 +429,7 @@ func (m *member) confirm(s *yr.SlotMap) bool {
 		return true
 	}
 	_, alive := m.w.leader.heard[m]
-	if alive {
+	if alive = alive && !m.unreachable; alive {
 		m.w.leader.planner.Fallbacks.Confirm(m.w.leader.slots, m.id, s.Version)
 	}
 	return alive
@@ -439,12 +444,13 @@ type leader struct {
 	planner     *slots.Planner
 	reports     []slots.Report
 	thinking    bool
+	timeouts    yr.NodeTimeouts // zero: as in version 0.3
 }
 
 func (l *leader) register(m *member) uint64 {
 	l.incarnation++
 	l.heard[m] = l.w.now
-	m.joined = l.incarnation
+	m.joined, m.unreachable, m.outages = l.incarnation, false, 0
 	l.think()
 	if l.slots != nil {
 		m.give(l.slots)
@@ -458,16 +464,28 @@ func (l *leader) hear(m *member, incarnation uint64) (alive bool, version uint64
 		return false, 0
 	}
 	l.heard[m] = l.w.now
+	if m.unreachable {
+		m.unreachable = false
+		l.think()
+	}
 	return true, l.slots.Version
 }
 
-// watch declares a member dead that is not heard of for five seconds.
+// watch declares a silent member unreachable, and later dead.
 func (l *leader) watch(m *member, incarnation uint64) {
 	l.w.after(100*time.Millisecond, func() {
 		heard, ok := l.heard[m]
 		switch {
 		case !ok || m.joined != incarnation && m.joined != 0:
 		case l.w.now.Sub(heard) < 5*time.Second:
+			l.watch(m, incarnation)
+		case l.w.now.Sub(heard) < l.timeouts.Dead:
+			if !m.unreachable {
+				l.w.log("%s is unreachable", m.id)
+				m.unreachable = true
+				m.outages++
+				l.think()
+			}
 			l.watch(m, incarnation)
 		default:
 			l.w.log("%s is dead", m.id)
@@ -544,7 +562,12 @@ func (l *leader) think() {
 				if m.leaving {
 					state = slots.Draining
 				}
-				living = append(living, yr.SlotNode{ID: m.id, Tag: m.tag, Incarnation: m.joined, State: state})
+				if m.unreachable {
+					state = yr.NodeUnreachable
+				}
+				living = append(living, yr.SlotNode{
+					ID: m.id, Tag: m.tag, Incarnation: m.joined, State: state, Outages: m.outages, Timeouts: l.timeouts,
+				})
 			}
 		}
 		version := uint64(1)
@@ -578,7 +601,7 @@ func (w *world) settled() bool {
 	}
 	for _, n := range w.nodes {
 		_, member := w.leader.heard[n]
-		if member != n.up || n.up && (n.leaving || n.paused.After(w.now) || n.mute.After(w.now) || n.slots == nil || n.slots.Version != m.Version || !n.until.After(n.Now())) {
+		if member != n.up || n.up && (n.leaving || n.unreachable || n.paused.After(w.now) || n.mute.After(w.now) || n.slots == nil || n.slots.Version != m.Version || !n.until.After(n.Now())) {
 			return false
 		}
 		for _, l := range n.links {

@@ -40,7 +40,7 @@ func (n *Node[W]) Map(m *yr.SlotMap, incarnation uint64) {
 	l.tags, l.hasTargets = make(map[yr.Tag]bool), false
 	for i := range m.Nodes {
 		switch at := &m.Nodes[i]; {
-		case at.ID == "":
+		case at.ID == "", at.Unreachable():
 		case at.State == "draining":
 			l.tags[at.Tag] = true
 		case at.Tag != n.tag:

@@ -3,6 +3,7 @@ package values
 import (
 	"bytes"
 	"maps"
+	"slices"
 	"time"
 
 	"yr/agent/keys"
@@ -26,25 +27,28 @@ type orphan struct {
 
 // orphanCheck is the progress of checking this node's values.
 type orphanCheck struct {
-	incarnations map[yr.Node]uint64 // of the last slot map
-	slotsLeft    yr.Slot            // the values of the slots below it are still to be checked
+	incarnations map[yr.Node][2]uint64 // Incarnation and Returned in the last slot map
+	slotsLeft    yr.Slot               // the values of the slots below it are still to be checked
 	suspects     []orphan
 	inFlight     int
+
+	wasUnreachable bool // this node, in the last slot map
 }
 
-// checkAfterLoss starts a check if a node of the last map is missing from m or has a new incarnation.
+// checkAfterLoss starts a check if a node of the last map is missing from m, has a new incarnation or had an outage.
 func (n *Node[W]) checkAfterLoss(m *yr.SlotMap) {
-	before, now := n.orphans.incarnations, make(map[yr.Node]uint64, len(m.Nodes))
+	before, now := n.orphans.incarnations, make(map[yr.Node][2]uint64, len(m.Nodes))
 	for i := range m.Nodes {
-		if node := &m.Nodes[i]; node.ID != "" {
-			now[node.ID] = node.Incarnation
+		if node := &m.Nodes[i]; node.ID != "" && !node.Unreachable() {
+			now[node.ID] = [2]uint64{node.Incarnation, node.Returned}
 		}
 	}
 	n.orphans.incarnations = now
-	maps.DeleteFunc(before, func(node yr.Node, incarnation uint64) bool { return now[node] == incarnation })
-	if len(before) > 0 || before == nil {
+	maps.DeleteFunc(before, func(node yr.Node, incarnation [2]uint64) bool { return now[node] == incarnation })
+	if len(before) > 0 || before == nil || n.orphans.wasUnreachable {
 		n.orphans.slotsLeft = yr.Slots
 	}
+	n.orphans.wasUnreachable = slices.ContainsFunc(m.Nodes, func(o yr.SlotNode) bool { return o.Tag == n.tag && o.Unreachable() })
 }
 
 // checkOrphans checks the next batch of values, and reports whether more remain. A value whose write has no response yet is checked
@@ -75,12 +79,12 @@ func (n *Node[W]) checkOrphans() (more bool) {
 		}
 		c.inFlight++
 		tenant, key := cutName(o.key)
-		n.Get(&keys.Get{Tenant: tenant, Keys: [][]byte{key}}, func(found []keys.Found) {
+		n.Stat(tenant, key, func(s *keys.Stat, err error) {
 			c.inFlight--
-			switch f := &found[0]; {
-			case f.Code != yr.OK && f.Code != yr.ObjectNotFound:
+			switch {
+			case err != nil && yr.CodeOf(err) != yr.ObjectNotFound:
 				c.suspects = append(c.suspects, o)
-			case f.Object != o.object:
+			case err != nil || s.Object != o.object:
 				n.Unbound(o.key, o.object)
 			}
 		})

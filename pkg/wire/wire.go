@@ -148,6 +148,9 @@ const (
 
 	// Between nodes whose GREET says that they know it.
 	Demand Type = 135
+
+	KeyLease   Type = 136 // a home without a leader asks its replica not to take over, or the replica agrees
+	KeyRestore Type = 137 // a restarted home asks its replica for the state of slots
 )
 
 // GiveUp is a flag of PONG: the SDK no longer waits for the request with that corr. It is no frame type of its own,
