@@ -72,6 +72,17 @@ func Cordon(ctx context.Context, c *client.Client, node yr.Node, cordoned bool, 
 	return nil
 }
 
+// GiveUp declares unreachable nodes dead.
+func GiveUp(ctx context.Context, c *client.Client, nodes []string, out *Output) error {
+	for _, node := range nodes {
+		if err := c.GiveUp(ctx, yr.Node(node)); err != nil {
+			return err
+		}
+		out.Printf("node %s is given up\n", node)
+	}
+	return nil
+}
+
 // Drain cordons a node and waits until it is empty, saying what is still there.
 func Drain(ctx context.Context, c *client.Client, node yr.Node, timeout time.Duration, out *Output) error {
 	if err := drain(ctx, c, node, timeout, out); err != nil {
@@ -181,7 +192,7 @@ func AddMaster(ctx context.Context, c *client.Client, token string, out *Output)
 	}
 	var masters []string
 	for _, n := range nodes {
-		if n.Master && n.State != "lost" {
+		if n.Master && !n.Down() {
 			masters = append(masters, n.Address)
 		}
 	}

@@ -41,6 +41,26 @@ func (a *app) cordonOr(name string, cordoned bool, short string) *cobra.Command 
 	}, &t)
 }
 
+func (a *app) giveUp() *cobra.Command {
+	var t target
+	return targetFlags(&cobra.Command{
+		Use:   "give-up NODE...",
+		Short: "Declare unreachable nodes dead, and discard what only they have",
+		Long: `Declare unreachable nodes dead without waiting for node_dead_timeout_s. The keys,
+instances and objects that only they have are lost, and calls that wait for them fail.
+Make sure that the nodes are switched off: one that is only cut off may still
+acknowledge writes, which are then lost.`,
+		Example: `  yr nodes                    shows which nodes are unreachable
+  yr give-up n2 n3`,
+		Args: func(c *cobra.Command, args []string) error {
+			return oneArg("the name of a node")(c, args[:min(len(args), 1)])
+		},
+		RunE: func(c *cobra.Command, args []string) error {
+			return a.ask(&t, func(at *client.Client) error { return cli.GiveUp(c.Context(), at, args, a.out) })
+		},
+	}, &t)
+}
+
 func (a *app) drain() *cobra.Command {
 	var t target
 	var timeout time.Duration

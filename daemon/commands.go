@@ -41,6 +41,10 @@ func (c commands) Drain(ctx context.Context, node yr.Node, timeout time.Duration
 
 func (c commands) Evict(ctx context.Context, node yr.Node) error { return c.d.client.Evict(ctx, node) }
 
+func (c commands) GiveUp(ctx context.Context, node yr.Node) error {
+	return c.d.client.GiveUp(ctx, node)
+}
+
 func (c commands) Leave(ctx context.Context) error { return c.d.client.Leave(ctx) }
 
 // master is this node's mastership; the commands about masters are put to the leader.
@@ -87,7 +91,7 @@ func (c commands) Backup(ctx context.Context, w io.Writer, local bool) error {
 	return c.d.writeBackup(ctx, w, local)
 }
 
-// recover is told of every node that was declared dead, on the leader: what
+// recover is told of every node that was declared unreachable or dead, on the leader: what
 // outlives its node begins again here.
 func (d *Daemon) recover(ctx context.Context, dead cluster.NodeRecord) {
 	d.whenReady(func(a *agent.Agent) {

@@ -58,6 +58,10 @@ func (m *members) SetCordoned(_ context.Context, node yr.Node, cordoned bool) er
 	return m.note(map[bool]string{true: "cordon", false: "uncordon"}[cordoned], string(node))
 }
 
+func (m *members) GiveUp(_ context.Context, node yr.Node) error {
+	return m.note("give up", string(node))
+}
+
 func (m *members) Drain(ctx context.Context, node yr.Node, timeout time.Duration) error {
 	_ = m.note("drain", string(node), timeout.String())
 	select {

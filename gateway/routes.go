@@ -81,6 +81,7 @@ func clusterRows() []rule {
 		row("GET /yr/v1/slots", view, shared, "Which node holds which range of keys, as far as this node knows.").returns(yr.DataView{}),
 		row("POST /yr/v1/nodes/{node}/cordon", admin, clusterWide, "Give a node no new work.").returns(cordon{}),
 		row("DELETE /yr/v1/nodes/{node}/cordon", admin, clusterWide, "Give a node work again.").returns(cordon{}),
+		row("POST /yr/v1/nodes/{node}/give-up", admin, clusterWide, "Declare an unreachable node dead.").returns(map[string]string{}),
 		row("POST /yr/v1/nodes/{node}/drain", admin, clusterWide, "Cordon a node and wait until it is empty.").query("timeout").returns(jsonLines),
 		row("POST /yr/v1/nodes/{node}/evict", admin, clusterWide, "Drain a node, and end what still runs after the grace period.").query("grace").returns(jsonLines),
 		lists[yr.Remainder](row("GET /yr/v1/remainders", admin, clusterWide, "The drain blockers of this node.")),

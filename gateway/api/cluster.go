@@ -24,6 +24,8 @@ type Cluster interface {
 	DataSystem() (yr.DataView, error)
 	// SetCordoned stops or resumes placing new work on a node. What runs there goes on.
 	SetCordoned(ctx context.Context, node yr.Node, cordoned bool) error
+	// GiveUp declares an unreachable node dead.
+	GiveUp(ctx context.Context, node yr.Node) error
 	// Drain cordons a node and waits until nothing runs there. After timeout it
 	// returns DeadlineExceeded; the node then stays cordoned.
 	Drain(ctx context.Context, node yr.Node, timeout time.Duration) error
@@ -62,6 +64,7 @@ func (a *API) registerCluster(mux *http.ServeMux) {
 	mux.HandleFunc("GET /yr/v1/slots", a.several(a.slots))
 	mux.HandleFunc("POST /yr/v1/nodes/{node}/cordon", a.cordon(true))
 	mux.HandleFunc("DELETE /yr/v1/nodes/{node}/cordon", a.cordon(false))
+	mux.HandleFunc("POST /yr/v1/nodes/{node}/give-up", a.several(a.giveUp))
 	mux.HandleFunc("POST /yr/v1/nodes/{node}/drain", a.several(a.drain))
 	mux.HandleFunc("POST /yr/v1/nodes/{node}/evict", a.several(a.evict))
 	mux.HandleFunc("GET /yr/v1/remainders", a.remainders)
@@ -128,6 +131,15 @@ func (a *API) pass(w http.ResponseWriter, r *http.Request, n yr.NodeView) {
 	if _, err := io.Copy(flushing{w, http.NewResponseController(w)}, resp.Body); err != nil {
 		panic(http.ErrAbortHandler) // the status is sent
 	}
+}
+
+func (a *API) giveUp(w http.ResponseWriter, r *http.Request) {
+	node := r.PathValue("node")
+	if err := a.options.Cluster.GiveUp(r.Context(), yr.Node(node)); err != nil {
+		httpapi.Fail(w, err)
+		return
+	}
+	httpapi.JSON(w, map[string]string{"node": node, "state": yr.NodeLost})
 }
 
 func (a *API) cordon(cordoned bool) http.HandlerFunc {

@@ -80,7 +80,7 @@ func (a *API) CopyLogFile(ctx context.Context, w io.Writer, node yr.Node, name s
 		return a.logs.CopyFile(ctx, w, name, request, found)
 	}
 	n, ok := a.options.Fan.Node(ctx, node)
-	if !ok || n.State == "lost" {
+	if !ok || n.Down() {
 		return yr.E("logs", yr.ObjectNotFound, "node %.80q is not in the cluster or is lost; its logs are in the logs directory of its session", node)
 	}
 	query := url.Values{"follow": {strconv.FormatBool(request.Follow)}}

@@ -27,6 +27,11 @@ func (c *Client) SetCordoned(ctx context.Context, node yr.Node, cordoned bool) e
 	return c.at.Do(ctx, method, ofNode("nodes", node)+"/cordon", nil, nil)
 }
 
+// GiveUp declares an unreachable node dead.
+func (c *Client) GiveUp(ctx context.Context, node yr.Node) error {
+	return c.at.Do(ctx, http.MethodPost, ofNode("nodes", node)+"/give-up", nil, nil)
+}
+
 // Drain cordons a node and waits until nothing runs there. progress is told about
 // once a second what does.
 func (c *Client) Drain(ctx context.Context, node yr.Node, timeout time.Duration, progress func(api.Progress)) error {

@@ -66,7 +66,7 @@ func (f *Fan) Others(ctx context.Context) ([]yr.NodeView, []httpapi.Unreachable)
 	}
 	nodes, missed := f.members(ctx)
 	return slices.DeleteFunc(nodes, func(n yr.NodeView) bool {
-		return n.ID == f.options.Self || n.State == "lost"
+		return n.ID == f.options.Self || n.Down()
 	}), missed
 }
 

@@ -62,7 +62,7 @@ func clusterOf(nodes []yr.NodeView) Unit {
 	capacity, available := map[string]float64{}, map[string]float64{}
 	all := Unit{ID: clusterUnit, OwnerID: clusterUnit, NodeLabels: map[string]string{}, Fragment: map[string]Unit{}}
 	for _, n := range nodes {
-		if n.State == "lost" {
+		if n.Down() {
 			continue // nothing of it is to be had
 		}
 		for name, v := range n.Capacity {

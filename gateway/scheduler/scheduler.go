@@ -153,7 +153,7 @@ func (s *Scheduler) masterInfo(w http.ResponseWriter, r *http.Request) {
 	for _, n := range nodes {
 		if n.Leader {
 			info.Masters = slices.Insert(info.Masters, 0, s.joinAddress(n))
-		} else if n.Master && n.State != "lost" {
+		} else if n.Master && !n.Down() {
 			info.Masters = append(info.Masters, s.joinAddress(n))
 		}
 	}
@@ -188,7 +188,7 @@ func (s *Scheduler) agentCount(w http.ResponseWriter, r *http.Request) {
 	}
 	ready := 0
 	for _, n := range nodes {
-		if n.State != "lost" {
+		if !n.Down() {
 			ready++
 		}
 	}

@@ -62,7 +62,7 @@ func (js *Jobs) mayClaim(ctx context.Context, r durable.Record) bool {
 	}
 	nodes, err := js.opt.Nodes(ctx)
 	return err == nil && !slices.ContainsFunc(nodes, func(n core.NodeView) bool {
-		return n.State != "lost" && strings.HasPrefix(r.Key, workItemsOf(n.ID))
+		return !n.Down() && strings.HasPrefix(r.Key, workItemsOf(n.ID))
 	})
 }
 

@@ -84,7 +84,7 @@ type ClusterStatus struct {
 }
 
 func (a *Amounts) add(n yr.NodeView) {
-	if n.State == "lost" {
+	if n.Down() {
 		return
 	}
 	a.CapCPU += n.Capacity[yr.CPU]
@@ -117,8 +117,8 @@ func (h Handler) components(r *http.Request) (Components, error) {
 		u := Unit{Hostname: string(n.ID), Status: "alive", Address: n.Address}
 		u.add(n)
 		c.add(n)
-		if n.State == "lost" {
-			u.Status = "lost"
+		if n.Down() {
+			u.Status = n.State
 		} else {
 			c.Components[u.Hostname] = []Unit{u}
 			u.Status = "healthy"
