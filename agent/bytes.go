@@ -59,6 +59,7 @@ func (o *others) fetchWithRetry(ctx context.Context, node yr.Node, request strin
 	}
 }
 
+// fetchOnce fails with Unavailable if a node does not respond that is not known to be dead.
 func (o *others) fetchOnce(ctx context.Context, node yr.Node, request string, alloc allocator) error {
 	n, err := o.client.LocateNode(ctx, node)
 	if errors.Is(err, client.ErrGone) {
@@ -66,8 +67,11 @@ func (o *others) fetchOnce(ctx context.Context, node yr.Node, request string, al
 	}
 	if err == nil {
 		_, err = o.peers.Fetch(ctx, node, n.Address, []byte(request), alloc)
+		if !errors.Is(err, peer.ErrNoResponse) {
+			return err
+		}
 	}
-	return err
+	return &yr.Error{Op: "fetch " + request[:yr.IDLen], Code: yr.Unavailable, Msg: yr.Reason(err), Err: err}
 }
 
 // fetchCopy reads another reader's copy once the copy is complete.
@@ -122,6 +126,9 @@ func (a *Agent) Source(request []byte) (f *os.File, offset, length int64, releas
 	ctx, cancel := context.WithTimeout(context.Background(), restoreTimeout)
 	defer cancel()
 	f, offset, length, letGo, err := closing(a.router.Bytes(ctx, id))
+	if errors.Is(err, context.DeadlineExceeded) { // the reader asks again
+		err = yr.E("read object "+id.String(), yr.Unavailable, "node %s is still waiting for its bytes", a.opt.Node)
+	}
 	if err != nil || !mayRefer || length < fetch.SharedFrom {
 		return f, offset, length, letGo, err
 	}

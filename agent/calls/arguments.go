@@ -115,7 +115,7 @@ func (c *Call) Fetch() (present bool) {
 type Input struct {
 	Bytes   uint64
 	AtPeers bool // some are only on other nodes
-	Pending bool // some have no value yet
+	Pending bool // some have no value yet, or their node does not respond
 }
 
 // Input returns the present state of the call's arguments.
@@ -124,19 +124,19 @@ func (c *Call) Input() (input Input) {
 		if o := c.table.objects.Get(c.deps.At(i)); o != nil {
 			input.Bytes += o.Size()
 			input.AtPeers = input.AtPeers || objects.OnlyAtPeer(o)
-			input.Pending = input.Pending || o.State == store.Pending
+			input.Pending = input.Pending || o.State == store.Pending || c.table.objects.Stalled(o)
 		}
 	}
 	return input
 }
 
 // AwaitReconstructed is Fetch for a worker on another node. It only waits for the arguments that were lost after the
-// call became ready, and are being reconstructed.
+// call became ready, and are being reconstructed, and for those on unreachable nodes.
 //
 // hot: once per call.
 func (c *Call) AwaitReconstructed() (present bool) {
 	for i := range int(c.nvals) {
-		if o := c.table.objects.Get(c.deps.At(i)); o != nil && o.State == store.Pending {
+		if o := c.table.objects.Get(c.deps.At(i)); o != nil && (o.State == store.Pending || c.table.objects.AtUnreachablePeer(o)) {
 			c.fetch(o)
 		}
 	}

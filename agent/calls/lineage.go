@@ -62,6 +62,23 @@ func (t *Table) Reconstruct(o *objects.Object, cause error) bool {
 	return true
 }
 
+// CanReconstruct implements objects.Calls.
+func (t *Table) CanReconstruct(id yr.ID) bool {
+	seen := map[yr.ID]bool{id: true}
+	for missing := []yr.ID{id}; len(missing) > 0; missing = missing[1:] {
+		kept := t.lineage.Maker(missing[0])
+		if kept == nil {
+			return false
+		}
+		for _, argument := range kept.Call.deps.List() {
+			if !seen[argument] && t.objects.Get(argument) == nil {
+				seen[argument], missing = true, append(missing, argument)
+			}
+		}
+	}
+	return true
+}
+
 // reconstructArgument recreates a released argument of a call that itself runs again. It returns nil if it cannot.
 func (c *Call) reconstructArgument(id yr.ID) *objects.Object {
 	kept := c.table.lineage.Maker(id)

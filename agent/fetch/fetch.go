@@ -5,6 +5,8 @@
 package fetch
 
 import (
+	"cmp"
+
 	"yr/pkg/yr"
 	"yr/store"
 )
@@ -12,7 +14,7 @@ import (
 // Host is what transfers need from their node. W is a waiter for an object. done runs later under the lock, with a live place or an
 // error.
 type Host[W any] interface {
-	// Copy copies an object from another node into memory.
+	// Copy copies an object from another node into memory. After the error Unavailable it is called again at once.
 	Copy(object yr.ID, source store.Source, done func(place yr.Place, err error))
 	// Restore reads an object back from disk.
 	Restore(n *store.Name[W], done func(place yr.Place, err error))
@@ -20,6 +22,8 @@ type Host[W any] interface {
 
 	// Home is another node that knows where an object is now; "" if there is none.
 	Home(object yr.ID) yr.Node
+	// Sender is the node whose call has the object as an argument; "" if there is none.
+	Sender(object yr.ID) yr.Node
 	// Lost fails or reconstructs an object that its source node did not have.
 	Lost(object yr.ID, at yr.Node, cause error)
 
@@ -33,18 +37,22 @@ type Host[W any] interface {
 
 // Transfers tracks the transfers in progress.
 type Transfers[W any] struct {
-	host  Host[W]
-	names *store.Names[W]
-	open  map[yr.ID]bool
+	host    Host[W]
+	names   *store.Names[W]
+	open    map[yr.ID]bool
+	stalled map[yr.ID]bool // the open transfers whose last attempt got no response
 }
 
 // New returns an empty Transfers for the objects in names.
 func New[W any](names *store.Names[W], host Host[W]) *Transfers[W] {
-	return &Transfers[W]{host: host, names: names, open: make(map[yr.ID]bool)}
+	return &Transfers[W]{host: host, names: names, open: make(map[yr.ID]bool), stalled: make(map[yr.ID]bool)}
 }
 
 // Has reports whether an object is on its way.
 func (t *Transfers[W]) Has(object yr.ID) bool { return t.open[object] }
+
+// Stalled reports whether a transfer is being repeated because its source did not respond.
+func (t *Transfers[W]) Stalled(object yr.ID) bool { return t.stalled[object] }
 
 // Want fetches an object unless it is in memory. It returns the number of notifications (0 or 1) that w will get.
 //
@@ -78,6 +86,7 @@ func (t *Transfers[W]) begin(n *store.Name[W]) {
 
 func (t *Transfers[W]) ended(n *store.Name[W], source store.Source, place yr.Place, err error) {
 	delete(t.open, n.ID)
+	delete(t.stalled, n.ID)
 	defer t.names.Unhold(n)
 	switch away := n.State == store.Ready && n.Value.Kind == store.Away; {
 	case err == nil && away:
@@ -91,6 +100,9 @@ func (t *Transfers[W]) ended(n *store.Name[W], source store.Source, place yr.Pla
 		t.host.Free(place)
 	case away && source.Node != "" && t.retryAtOwner(n, source, err):
 		return // the waiters stay for the retry
+	}
+	if n.State == store.Pending { // the waiters stay for its reconstruction
+		return
 	}
 	if n.State != store.Ready || n.Value.Kind != store.Away {
 		t.host.Serve(n)
@@ -113,12 +125,20 @@ func (t *Transfers[W]) retryAtOwner(n *store.Name[W], source store.Source, cause
 		t.begin(n)
 		return true
 	}
-	if home := t.host.Home(n.ID); home != "" && home != source.Node {
+	home := t.host.Home(n.ID)
+	if code == yr.Unavailable {
+		t.stalled[n.ID], home = true, cmp.Or(home, t.host.Sender(n.ID))
+	}
+	if home != "" && home != source.Node {
 		// The owner is the source until it reports the new location.
 		if t.names.Move(n, store.Value{Kind: store.Away, Source: &store.Source{Node: home, Size: source.Size}}) == nil {
 			t.begin(n)
 			return true
 		}
+	}
+	if code == yr.Unavailable {
+		t.begin(n)
+		return true
 	}
 	if code != yr.ObjectNotFound && code != yr.Communication {
 		return false

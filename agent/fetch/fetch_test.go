@@ -47,6 +47,7 @@ func (n *node) Restore(_ *store.Name[string], done func(yr.Place, error)) {
 
 func (n *node) Free(yr.Place)               { n.freed++ }
 func (n *node) Home(yr.ID) yr.Node          { return n.home }
+func (n *node) Sender(yr.ID) yr.Node        { return "" }
 func (n *node) Arrived(*store.Name[string]) {}
 
 func (n *node) Lost(object yr.ID, at yr.Node, cause error) {

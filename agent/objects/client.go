@@ -104,6 +104,9 @@ func (c *Client) Release(id yr.ID) error { return c.holder.Release(id, 1) }
 // hot: once per reference that is taken or dropped.
 func (c *Client) HandleReference(t wire.Type, id yr.ID) (err error) {
 	if t == wire.Release {
+		if c.Peer != nil {
+			c.table.keepAfterOutage(id)
+		}
 		err = c.Release(id)
 	} else {
 		c.table.BorrowIfRemote(id)

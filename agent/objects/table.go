@@ -45,6 +45,8 @@ type Calls interface {
 	ObjectFreed(id yr.ID)
 	// Reconstruct runs the call of a lost object again, and reports whether it can.
 	Reconstruct(o *Object, cause error) bool
+	// CanReconstruct reports whether that call would find all its arguments.
+	CanReconstruct(id yr.ID) bool
 	// Undelivered counts, for each object, the calls that hold it and are not at a worker of this node.
 	Undelivered() map[yr.ID]int
 }

@@ -39,13 +39,6 @@ func (h fetchHost) Free(p yr.Place)                               { h.t.freePlac
 func (h fetchHost) Serve(o *Object)                               { h.t.notify(o) }
 func (h fetchHost) Fail(w Waiter, o *Object, cause error)         { w.FetchFailed(o, cause) }
 
-func (h fetchHost) Copy(id yr.ID, source store.Source, done func(yr.Place, error)) {
-	h.t.loop.Go(func(ctx context.Context) {
-		place, err := h.t.download(ctx, id, source)
-		h.t.loop.Do(func() { done(place, err) })
-	})
-}
-
 func (h fetchHost) Home(id yr.ID) yr.Node {
 	if home, granted := h.t.references.From(id); granted && h.t.peers.IsRemote(id) {
 		return home.Node
@@ -250,7 +243,7 @@ func (t *Table) open(ctx context.Context, id yr.ID, find func(yr.ID) *Object) (f
 
 // awaitPlace waits until a held object is in shared memory.
 func (t *Table) awaitPlace(ctx context.Context, o *Object) (place yr.Place, err error) {
-	for range 2 { // a borrowed object gets its value first, and then its bytes
+	for range 3 { // the bytes may be reconstructed, and an object gets its value first, and then its bytes
 		ready := make(chan struct{})
 		t.loop.Do(func() {
 			if t.Fetch(o, Callback(func(error) { close(ready) })) == 0 {

@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"sync/atomic"
@@ -27,6 +28,11 @@ type Peer struct {
 	tag         yr.Tag
 	incarnation uint64 // 0 before the first connection
 	corr        uint64
+	abandoned   uint64 // the requests up to this one have failed because the peer was unreachable
+	created     time.Time
+
+	reachable       context.Context // has ended while the peer is unreachable
+	markUnreachable context.CancelFunc
 }
 
 // session is all that this node shares with a peer. It is replaced when the peer is lost.
@@ -97,7 +103,7 @@ func (p *Peer) Release(id yr.ID) { p.SendIDs(wire.Release, 0, id) }
 // Forget invalidates the peer's copy of an object.
 func (p *Peer) Forget(id yr.ID) { p.SendIDs(wire.Forget, 0, id) }
 
-// Request sends a request. done runs when response is filled in, or when the peer is restarted or lost.
+// Request sends a request. done runs when response is filled in, or when the peer is restarted, unreachable or lost.
 func (p *Peer) Request(t wire.Type, request, response proto.Message, done func(error)) {
 	p.Send(t, p.Expect(response, done), request)
 }
@@ -114,14 +120,14 @@ func (p *Peer) Expect(response proto.Message, done func(error)) (corr uint64) {
 	return p.corr
 }
 
-// HandleResponse completes a request, and reports whether one was waiting.
+// HandleResponse completes a request, and reports whether the frame is a response.
 func (p *Peer) HandleResponse(h wire.Header, body []byte) bool {
 	done, ok := p.requests[h.Corr]
 	if ok {
 		delete(p.requests, h.Corr)
 		done(h, body, nil)
 	}
-	return ok
+	return ok || 0 < h.Corr && h.Corr <= p.abandoned
 }
 
 func (s *session) failRequests(cause error) {

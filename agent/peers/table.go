@@ -10,6 +10,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"time"
 
 	"yr/agent/loop"
 	"yr/pkg/wire"
@@ -52,7 +53,9 @@ type Table struct {
 	states   []func(*Peer) any
 	awaited  []yr.Node // their resync is missing after a restart of this daemon
 	slots    *yr.SlotMap
+	declared map[yr.Node]bool // unreachable, by slots
 	isolated bool
+	awayAt   time.Time // see SetAway
 }
 
 // Loss describes a peer whose shared state is gone. Frames that are sent to Peer go to its next incarnation.
@@ -94,7 +97,8 @@ func (t *Table) ByTag(tag yr.Tag) *Peer { return t.byTag[tag] }
 func (t *Table) Connect(node yr.Node) *Peer {
 	p := t.byNode[node]
 	if p == nil {
-		p = &Peer{Node: node, table: t}
+		p = &Peer{Node: node, table: t, created: t.loop.Now()}
+		p.markReachable()
 		t.byNode[node] = p
 		p.newSession()
 	}
@@ -252,22 +256,19 @@ func (t *Table) lose(p *Peer, format string, node yr.Node) {
 	t.opt.Lost(loss)
 }
 
-// SetIsolated records whether the leader has missed this node's heartbeats for so long that it may declare it dead.
+// SetIsolated records whether the leader has missed this node's heartbeats for so long that it may declare it unreachable.
 func (t *Table) SetIsolated(isolated bool) { t.isolated = isolated }
 
 // Isolated returns the value of SetIsolated.
 func (t *Table) Isolated() bool { return t.isolated }
 
-// SetMembers records the leader's slot map, which lists the nodes and their states.
-func (t *Table) SetMembers(m *yr.SlotMap) { t.slots = m }
-
-// Staying returns the other nodes that are not being drained.
+// Staying returns the other nodes that are reachable and not being drained.
 func (t *Table) Staying() (nodes []yr.Node) {
 	if t.slots == nil {
 		return nil
 	}
 	for i := range t.slots.Nodes {
-		if node := &t.slots.Nodes[i]; node.ID != "" && node.ID != t.loop.Node && node.State != "draining" {
+		if node := &t.slots.Nodes[i]; node.ID != "" && node.ID != t.loop.Node && node.State != "draining" && !node.Unreachable() {
 			nodes = append(nodes, node.ID)
 		}
 	}

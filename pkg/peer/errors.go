@@ -29,6 +29,8 @@ var (
 	ErrNotReady = errors.New("not a member of the cluster at the moment")
 	// ErrTLS says that one end wants TLS and the other does not.
 	ErrTLS = errors.New("one end uses TLS and the other does not")
+	// ErrNoResponse says that a bulk read has failed for lack of a working connection.
+	ErrNoResponse = errors.New("the node does not respond")
 	// ErrClosed says that the Peers or the Link was closed.
 	ErrClosed = errors.New("closed")
 )

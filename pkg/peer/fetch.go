@@ -3,7 +3,10 @@ package peer
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -93,8 +96,17 @@ func (p *Peers) Fetch(ctx context.Context, node yr.Node, address string, request
 	}
 	if ctx.Err() != nil {
 		err = ctx.Err()
+	} else if isOutage(err) {
+		err = fmt.Errorf("%w: %w", ErrNoResponse, err)
 	}
 	return t.done, yr.Wrap("peer: fetch from node "+string(node)+" at "+address, yr.Communication, err)
+}
+
+// isOutage reports whether a read can succeed once the network, or the daemon at either end, is back.
+func isOutage(err error) bool {
+	_, network := errors.AsType[net.Error](err)
+	passing := []error{io.EOF, io.ErrUnexpectedEOF, ErrNotReady, ErrBusy, ErrFenced}
+	return network || slices.ContainsFunc(passing, func(e error) bool { return errors.Is(err, e) })
 }
 
 // refused says that trying again at once cannot help.
