@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"yr/pkg/cluster"
 	"yr/pkg/durable"
 	"yr/pkg/retry"
 	"yr/pkg/wire/wirepb"
@@ -52,10 +53,10 @@ func (k keeper) Find(ctx context.Context, id yr.ID) (record []byte, ok bool, err
 	return r.Value, ok, err
 }
 
-// Revive makes the kept instances of a lost node anew, with this node as their
+// Revive makes the kept instances of a dead or unreachable node anew, with this node as their
 // home: the leader's own, which others find by their records. It may be called again.
-// Instances of a later incarnation of that node are left alone.
-func (a *Agent) Revive(ctx context.Context, lost yr.Node, incarnation uint64) error {
+// Records that the node has written since its return are left alone.
+func (a *Agent) Revive(ctx context.Context, lost cluster.NodeRecord) error {
 	if err := a.router.AwaitRecovery(ctx); err != nil { // surviving workers bring their instances back
 		return err
 	}
@@ -72,11 +73,13 @@ func (a *Agent) Revive(ctx context.Context, lost yr.Node, incarnation uint64) er
 				a.opt.Log.Error().Err(err).Str("instance", strings.TrimPrefix(r.Key, keptPrefix)).Msg("the record of an instance cannot be read")
 				continue
 			}
-			homeLost := yr.Node(m.GetNode()) == lost && m.GetIncarnations()[string(lost)] <= incarnation
-			if !homeLost || a.router.HasInstance(m.GetCreate().GetInstanceId()) {
+			if !writtenBefore(m, lost) || a.router.HasInstance(m.GetCreate().GetInstanceId()) {
 				continue
 			}
 			if m.GetRestarts() >= m.GetCreate().GetOptions().GetRecoverRetryTimes() {
+				if mayReturn(lost) {
+					continue
+				}
 				a.opt.Log.Warn().Str("instance", strings.TrimPrefix(r.Key, keptPrefix)).Msg("an instance of a lost node has used up its restarts")
 				if err := durable.Delete(ctx, a.opt.Records, r.Key); err != nil {
 					return err
@@ -91,6 +94,18 @@ func (a *Agent) Revive(ctx context.Context, lost yr.Node, incarnation uint64) er
 			return nil
 		}
 	}
+}
+
+func mayReturn(node cluster.NodeRecord) bool {
+	return node.Unreachable && node.State == cluster.NodeAlive
+}
+
+// writtenBefore reports whether a node wrote an instance's record before the leader's verdict about that node.
+func writtenBefore(m *wirepb.KeptInstance, verdict cluster.NodeRecord) bool {
+	node := string(verdict.ID)
+	incarnation := m.GetIncarnations()[node]
+	hasReturned := mayReturn(verdict) && incarnation == verdict.Incarnation && m.GetOutages()[node] >= verdict.Outages
+	return m.GetNode() == node && incarnation <= verdict.Incarnation && !hasReturned
 }
 
 // claimAndRevive takes the record first, because the leader and a home that has returned may both want the instance.
@@ -111,6 +126,7 @@ func (o *Options) stampRecord(record []byte) []byte {
 	m := &wirepb.KeptInstance{Node: string(o.Node)}
 	if o.Client != nil {
 		m.Incarnations = map[string]uint64{m.GetNode(): o.Client.Incarnation()}
+		m.Outages = map[string]uint64{m.GetNode(): o.Client.Outages()}
 	}
 	stamped, _ := proto.MarshalOptions{}.MarshalAppend(slices.Clip(record), m) // a node's name is valid text
 	return stamped
@@ -121,7 +137,7 @@ func (o *Options) stampRecord(record []byte) []byte {
 func (a *Agent) reviveOwn(ctx context.Context) {
 	for ctx.Err() == nil {
 		try, cancel := context.WithTimeout(ctx, revivePatience)
-		err := a.Revive(try, a.opt.Node, math.MaxUint64)
+		err := a.Revive(try, cluster.NodeRecord{ID: a.opt.Node, Incarnation: math.MaxUint64})
 		cancel()
 		if err != nil {
 			a.opt.Log.Debug().Err(err).Msg("the records do not say yet whether instances of this node are to be made anew")

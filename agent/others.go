@@ -134,7 +134,10 @@ func (a *Agent) NodeDead(node yr.Node, incarnation uint64) { a.router.NodeDead(n
 func (a *Agent) Isolated() { a.router.Isolated() }
 
 // Regained is documented at NodeDead.
-func (a *Agent) Regained() { a.router.Regained() }
+func (a *Agent) Regained(wasUnreachable bool) {
+	a.router.Regained(wasUnreachable)
+	a.reviveOwnLater()
+}
 
 // Reborn is documented at NodeDead.
 func (a *Agent) Reborn(incarnation uint64) {

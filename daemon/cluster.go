@@ -90,9 +90,9 @@ func (d *Daemon) join(ctx context.Context, logs *telemetry.Logs) error {
 			logf("the leader does not hear of this node: %v", cause)
 			d.whenReady(func(a *agent.Agent) { a.Isolated() })
 		},
-		OnRejoined: func(bool) {
+		OnRejoined: func(wasUnreachable bool) {
 			logf("the leader hears of this node again")
-			d.whenReady(func(a *agent.Agent) { a.Regained() })
+			d.whenReady(func(a *agent.Agent) { a.Regained(wasUnreachable) })
 		},
 		OnJoined: func(incarnation uint64) {
 			logf("this node was given up and has joined again")

@@ -96,7 +96,7 @@ func (c commands) Backup(ctx context.Context, w io.Writer, local bool) error {
 func (d *Daemon) recover(ctx context.Context, dead cluster.NodeRecord) {
 	d.whenReady(func(a *agent.Agent) {
 		for ctx.Err() == nil {
-			err := a.Revive(ctx, dead.ID, dead.Incarnation)
+			err := a.Revive(ctx, dead)
 			if err == nil {
 				return
 			}

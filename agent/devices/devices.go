@@ -81,7 +81,7 @@ func (s *Service) Close(context.Context) error {
 
 // Slots applies a new slot map. If the table moves, all clients are disconnected, and register their objects with the new table.
 func (s *Service) Slots(m *yr.SlotMap) {
-	living := slices.DeleteFunc(slices.Clone(m.Nodes), func(n yr.SlotNode) bool { return n.ID == "" })
+	living := slices.DeleteFunc(slices.Clone(m.Nodes), func(n yr.SlotNode) bool { return n.ID == "" || n.Unreachable() })
 	if len(living) == 0 {
 		return
 	}
@@ -92,7 +92,7 @@ func (s *Service) Slots(m *yr.SlotMap) {
 	for _, n := range living {
 		s.nodes[n.ID] = n
 	}
-	moved := living[0].ID != s.tableOwner.ID
+	moved := living[0].ID != s.tableOwner.ID || living[0].Outages > s.tableOwner.Outages
 	s.tableOwner = living[0]
 	for _, c := range s.members {
 		if moved || before[c.Node].ID != "" && s.nodes[c.Node].ID == "" {

@@ -32,10 +32,11 @@ type group struct {
 
 // bundleState is the owner's state of a bundle.
 type bundleState struct {
-	need yr.Resources
-	node yr.Node // where it is, or is being reserved; "": nowhere yet
-	ip   string
-	held bool // the node has confirmed the reservation
+	need   yr.Resources
+	node   yr.Node // where it is, or is being reserved; "": nowhere yet
+	ip     string
+	held   bool // the node has confirmed the reservation
+	pinned bool // see Pin
 
 	retryAt time.Time // set when the node refuses a worker
 }
@@ -359,7 +360,7 @@ func (t *Table) rollBack(g *group, why string) {
 func (t *Table) unreserve(g *group, i int, why string) {
 	b := &g.bundles[i]
 	node := b.node
-	b.node, b.ip, b.held = "", "", false
+	b.node, b.ip, b.held, b.pinned = "", "", false, false
 	switch node {
 	case "":
 	case t.opt.Node:
@@ -374,7 +375,7 @@ func (t *Table) unreserve(g *group, i int, why string) {
 // lost places a bundle again after its node has died or begun to drain.
 func (t *Table) lost(g *group, i int, why string) {
 	b := &g.bundles[i]
-	b.node, b.ip, b.held = "", "", false
+	b.node, b.ip, b.held, b.pinned = "", "", false, false
 	if g.state == created {
 		g.state, g.since = pending, t.host.Now()
 	}

@@ -21,6 +21,7 @@ func (t *Table) HandleReserved(from yr.Node, m *wirepb.Reserved) error {
 	t.host.Recovered(func() { // the group's creator may still reconnect
 		for _, g := range t.groups {
 			if g.id == b.Group && b.Index < len(g.bundles) && g.bundles[b.Index].node == from {
+				g.bundles[b.Index].pinned = m.GetPinned()
 				return
 			}
 		}
@@ -35,9 +36,7 @@ func (t *Table) HandleReserved(from yr.Node, m *wirepb.Reserved) error {
 func (t *Table) Rejoin(node yr.Node) {
 	for _, v := range t.reserved {
 		if v.from == node && v.ending == "" {
-			m := &wirepb.Reserved{Status: wire.StatusOf(nil)}
-			m.Group, m.Bundle = v.key.Wire()
-			t.host.Tell(node, wire.Reserved, m)
+			t.report(v)
 		}
 	}
 	for _, g := range t.groups {

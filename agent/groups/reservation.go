@@ -20,6 +20,7 @@ type reservation struct {
 	from   yr.Node // the group's owner; empty for this node
 	need   yr.Resources
 	ending string // if set, the reason to release the bundle once it has no workers
+	pinned bool   // see Pin
 }
 
 // reserve subtracts a bundle from this node's free resources.

@@ -63,7 +63,9 @@ func (in *Instance) writeRecord(previous yr.Node) {
 	t.loop.Serial(func(ctx context.Context) {
 		if err := t.opt.Records.Keep(ctx, in.id, b, previous); err != nil {
 			t.loop.Log.Warn().Err(err).Stringer("instance", in.id).Msg("a detached instance could not be kept; it is lost if its node is")
+			return
 		}
+		t.loop.Do(func() { in.stored = true })
 	})
 }
 
@@ -110,15 +112,6 @@ func (t *Table) createFromRecord(id yr.ID, record *wirepb.KeptInstance, j *jobs.
 	in.writeRecord(previous) // so that proxies find it
 	in.begin()
 	return nil
-}
-
-// Fence stops the workers of instances that another node may recreate, because this node is isolated.
-func (t *Table) Fence() {
-	for _, in := range t.instances {
-		if in.record != nil && in.worker != nil {
-			in.worker.Stop("its node has lost touch with the cluster, which makes it anew elsewhere")
-		}
-	}
 }
 
 // YieldDurable ends the instances that were recreated elsewhere while this node was declared dead.

@@ -46,13 +46,15 @@ type Instance struct {
 	restarts      uint32
 	moves         uint32 // the restarts that were due to moves
 
-	queue   queue
-	name    name
-	handles handles
-	move    move
-	renewAt time.Time            // of its saved state
-	record  *wirepb.KeptInstance // set if it outlives its home
-	yielded bool                 // another node has recovered it, and owns its saved state
+	queue      queue
+	name       name
+	handles    handles
+	move       move
+	renewAt    time.Time            // of its saved state
+	record     *wirepb.KeptInstance // set if it outlives its home
+	stored     bool                 // its record was written
+	reclaiming bool                 // after an outage, it is not known yet whether another node has recreated it
+	yielded    bool                 // another node has recovered it, and owns its saved state
 
 	proxy   *proxy    // set if its home is another node
 	aliasOf *Instance // set if its calls go to another Instance
@@ -122,7 +124,9 @@ func (in *Instance) setState(state yr.InstanceState, reason string) {
 }
 
 // fenced reports whether the instance must not run, because another node may be recreating it.
-func (in *Instance) fenced() bool { return in.record != nil && in.table.opt.Peers.Isolated() }
+func (in *Instance) fenced() bool {
+	return in.reclaiming || in.revivable() && in.table.opt.Peers.Isolated()
+}
 
 func (in *Instance) waitReason() string {
 	switch {

@@ -201,7 +201,7 @@ func (in *Instance) continueMove() {
 	}
 	in.moves++
 	in.countRestart()
-	next.Restarts = in.restarts
+	in.setRestarts(next)
 	if t.opt.Workers.StartAt(plan, next, in.constructor.Caller()) == nil {
 		owner{in}.WorkerPlaced(next)
 	} else {

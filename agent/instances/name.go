@@ -92,6 +92,8 @@ func (in *Instance) followHolder(holder names.Record) {
 			in.name.takeovers++
 			t.opt.Names.Release(in.nameKey(), holder.Encode())
 			in.claimName()
+		case yr.CodeOf(err) == yr.Unavailable:
+			in.fail(yr.StateFatal, yr.E("create "+in.label(), yr.Unavailable, "instance %s has the name, and %s", holder.Instance, yr.Reason(err)))
 		case unknown != nil:
 			in.fail(yr.StateFatal, yr.E("create "+in.label(), yr.InstanceDuplicated,
 				"the name is taken by instance %s on node %s, which does not answer for it; try again", holder.Instance, holder.Node))
@@ -176,7 +178,13 @@ func (t *Table) HandleLookup(s *calls.Caller, corr uint64, m *wirepb.Lookup) {
 		if local {
 			s.Send(wire.Found, corr, found)
 		} else {
-			t.lookUpOnPeers(key, func(found *wirepb.Found, _ error) { s.Send(wire.Found, corr, found) })
+			t.lookUpOnPeers(key, func(found *wirepb.Found, err error) {
+				if err != nil && !s.Closed() { // The name may move, or its node may return.
+					t.loop.After(recordInterval, func() { t.HandleLookup(s, corr, m) })
+				} else {
+					s.Send(wire.Found, corr, found)
+				}
+			})
 		}
 	}
 	switch {

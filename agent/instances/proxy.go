@@ -31,6 +31,9 @@ type proxy struct {
 	durable bool // the instance is recovered elsewhere if its home is lost
 	known   bool // a home has sent its state; before that, durable says nothing
 
+	failsFast bool // see FailIfUnreachable
+	checking  bool // followRecord has run a moment ago
+
 	relocateBy time.Time // when the search for its home fails; zero once a home has responded
 }
 
@@ -192,9 +195,7 @@ func (in *Instance) relocate(cause error) {
 		previous = home.Node
 	}
 	in.proxy.home = nil
-	for c := range in.queue.all.InOrder {
-		c.Park()
-	}
+	in.parkCalls()
 	in.setState(yr.StateSuspend, "it is looked for: "+yr.Reason(cause))
 	if in.proxy.relocateBy.IsZero() {
 		in.proxy.relocateBy = t.loop.Now().Add(relocateTimeout)
@@ -216,6 +217,12 @@ func (in *Instance) relocate(cause error) {
 			}
 		})
 	})
+}
+
+func (in *Instance) parkCalls() {
+	for c := range in.queue.all.InOrder {
+		c.Park()
+	}
 }
 
 // awaitNewHome returns "" if the instance has no record, or if that names no usable home before ctx ends.

@@ -61,7 +61,7 @@ func (in *Instance) recoverRecord(ctx context.Context) {
 		switch {
 		case err != nil || record == nil || in.state.Ended():
 		case yr.Node(record.GetNode()) == t.loop.Node:
-			in.record = record
+			in.record, in.stored = record, true
 		default: // this node was declared dead before its daemon was back
 			in.yieldToSuccessor()
 		}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"yr/agent/calls"
 	"yr/agent/capacity"
 	"yr/agent/dispatch"
@@ -29,8 +31,18 @@ func (o owner) WantsWorkers() (int, *calls.Caller) {
 func (o owner) NewWorker() *workers.Worker {
 	in := o.in
 	w := in.table.opt.Workers.NewWorker(o, in.job, capacity.NewClaim(in.job.Owner(in.options, ""), in.options))
-	w.Instance, w.Class, w.Create, w.Restarts = in.id, in.class, in.encoded, in.restarts
+	w.Instance, w.Class, w.Create = in.id, in.class, in.encoded
+	in.setRestarts(w)
 	return w
+}
+
+// setRestarts lets the node of a new worker know whether a restart is left. A move counts as a restart and adds one.
+func (in *Instance) setRestarts(w *workers.Worker) {
+	w.Restarts = in.restarts
+	if limit := in.options.GetRecoverRetryTimes(); in.moves > 0 {
+		w.Options = proto.CloneOf(in.options)
+		w.Options.RecoverRetryTimes = max(limit, limit+in.moves) // the sum may overflow
+	}
 }
 
 func (o owner) WorkerPlaced(w *workers.Worker) {

@@ -258,6 +258,14 @@ func (j *Job) MirroredBy(p *peers.Peer) {
 // PeerDone records that a peer has nothing left of the job.
 func (j *Job) PeerDone(p *peers.Peer) { delete(j.active, p) }
 
+// FinishWithoutUnreachable lets an ended job finish before unreachable peers have confirmed its end.
+func (j *Job) FinishWithoutUnreachable() {
+	if j.ended && len(j.active) > 0 {
+		maps.DeleteFunc(j.active, func(p *peers.Peer, _ bool) bool { return p.Unreachable() })
+		j.TryFinish()
+	}
+}
+
 // Nodes returns the peers that have ever worked for the job.
 func (j *Job) Nodes() []yr.Node { return slices.Sorted(maps.Keys(j.nodes)) }
 

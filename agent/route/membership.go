@@ -1,6 +1,9 @@
 package route
 
 import (
+	"time"
+
+	"yr/agent/loop"
 	"yr/agent/objects"
 	"yr/agent/peers"
 	"yr/pkg/wire/wirepb"
@@ -35,7 +38,7 @@ func (r *Router) handleGreet(p *peers.Peer, m *wirepb.Greet) error {
 func (r *Router) Watches(node yr.Node) bool {
 	defer r.loop.View().Unlock()
 	p := r.peers.Get(node)
-	return p != nil && r.workers.SharesWith(p)
+	return p != nil && (r.workers.SharesWith(p) || p.Declared())
 }
 
 func (r *Router) peerSuspended(p *peers.Peer) {
@@ -94,7 +97,7 @@ func (r *Router) peerLost(loss *peers.Loss) {
 	r.capacity.Changed()
 }
 
-// Isolated is called when the leader is about to declare this node dead. Before it returns, the work that other nodes
+// Isolated is called when the leader is about to declare this node unreachable. Before it returns, the work that other nodes
 // could restart is stopped.
 func (r *Router) Isolated() {
 	r.loop.Do(func() {
@@ -111,7 +114,39 @@ func (r *Router) fenceIfIsolated() {
 }
 
 // Regained is called when the leader gets this node's heartbeats again, without having declared it dead.
-func (r *Router) Regained() { r.loop.Do(func() { r.peers.SetIsolated(false) }) }
+func (r *Router) Regained(wasUnreachable bool) {
+	r.loop.Do(func() {
+		r.peers.SetIsolated(false)
+		if wasUnreachable {
+			r.peers.SetAway()
+			r.instances.ReclaimDurable()
+		}
+	})
+}
+
+// failoverInterval is the time between two runs of failOver while a node is unreachable.
+const failoverInterval = 100 * time.Millisecond
+
+// failOver takes from unreachable peers what can continue without them, and returns the time until its next run.
+// It is repeated, because work can turn to such a peer at any time.
+func (r *Router) failOver() time.Duration {
+	if wait := r.nextFailover.Sub(r.loop.Now()); wait > 0 {
+		return wait
+	}
+	found := r.peers.CheckReachability()
+	if !found.Declared {
+		return loop.TickIdle
+	}
+	r.nextFailover = r.loop.Now().Add(failoverInterval)
+	r.objects.FailOver(found)
+	r.workers.FailOver()
+	r.instances.FailOver()
+	r.capacity.Groups().FailOver(func(node yr.Node) bool { return r.peers.Get(node).Unreachable() }, r.workers.UsesBundle)
+	for j := range r.jobs.All() {
+		j.FinishWithoutUnreachable()
+	}
+	return failoverInterval
+}
 
 // Reborn is called when this node was declared dead and has a new incarnation. No link connects before it returns.
 func (r *Router) Reborn(incarnation uint64) {
@@ -128,5 +163,8 @@ func (r *Router) Reborn(incarnation uint64) {
 // Slots takes the leader's slot map.
 func (r *Router) Slots(m *yr.SlotMap, incarnation uint64) {
 	r.data.Slots(m, incarnation)
-	r.loop.Do(func() { r.peers.SetMembers(m) })
+	r.loop.Do(func() {
+		r.peers.SetMembers(m)
+		r.loop.Wake()
+	})
 }

@@ -121,6 +121,7 @@ type Router struct {
 	peerSessions peers.State[Session]
 	recovery     recovery
 	drain        drain
+	nextFailover time.Time
 }
 
 // New returns a router that does nothing until Open.
@@ -246,7 +247,7 @@ func (r *Router) tick() time.Duration {
 	if r.loop.Recovering() {
 		next = loop.TickBusy
 	}
-	next = min(next, r.workers.Tick(), r.capacity.Tick())
+	next = min(next, r.failOver(), r.workers.Tick(), r.capacity.Tick())
 	r.instances.Tick()
 	r.tickDrain()
 	return min(next, r.objects.Tick())

@@ -61,6 +61,9 @@ func (s *Session) bind(m *wirepb.Bind) error {
 	id, err := yr.ParseID(string(m.GetInstanceId()))
 	if err == nil {
 		slot.set(target{instance: s.r.instances.Bind(&s.caller, id)})
+		if m.GetFailIfUnreachable() {
+			slot.instance.FailIfUnreachable()
+		}
 		if !m.GetCounted() {
 			slot.instance.AddUncountedHandle()
 		}

@@ -8,7 +8,6 @@ import (
 	"yr/agent/calls"
 	"yr/agent/dispatch"
 	"yr/agent/loop"
-	"yr/pkg/yr"
 )
 
 // Bounds the arguments that a node fetches from other nodes at a time. Without a bound, the arguments of many calls
@@ -21,8 +20,9 @@ const (
 	fetchAheadBytes, fetchAheadCalls = 4 << 20, 32
 	// fetchTurn is how long a relayed task keeps others waiting while none of its arguments arrives. Its transfer may have stalled.
 	fetchTurn = 5 * time.Second
-	// The leader declares a node dead within deathTimeout, and every node learns of it with its next heartbeat.
-	deathTimeout, heartbeat = 6 * time.Second, time.Second
+	// heartbeat delays a task whose argument was lost with a node, until its owner knows of that death. Before that, the
+	// owner would spend all retries on the same source instead of reconstructing the argument.
+	heartbeat = time.Second
 )
 
 // pick chooses the worker for a call, or returns nil. A local worker stays idle while a call's arguments are fetched
@@ -149,15 +149,5 @@ func (q *relayFetches) tick(shortOfMemory bool) {
 		} else if q.loop.Since(f.since) >= fetchTurn {
 			q.endTurn(f)
 		}
-	}
-}
-
-// afterDeathOf delays a task whose argument is on an unreachable node, until the task's owner knows that this node is
-// dead. Before that, the owner would spend all retries on the same source instead of reconstructing the argument.
-func (t *Table) afterDeathOf(source yr.Tag, timeout time.Duration, deliver func()) {
-	if t.opt.Peers.ByTag(source) == nil || timeout <= 0 {
-		t.loop.After(heartbeat, deliver)
-	} else {
-		t.loop.After(heartbeat, func() { t.afterDeathOf(source, timeout-heartbeat, deliver) })
 	}
 }

@@ -51,6 +51,9 @@ func (t *Table) startOn(node yr.Node, w *Worker) {
 		t.requestRemote(t.opt.Peers.Connect(node), w)
 		return
 	}
+	if mayRunAgain := w.restartable() || w.Instance.IsZero() && w.Options.GetRetryTimes() > 0; !mayRunAgain {
+		t.opt.Capacity.Groups().Pin(w.Bundle, w.Peer)
+	}
 	p, _ := w.process.local()
 	p.launch()
 }

@@ -28,7 +28,8 @@ type relayedProcess struct {
 	number   uint32
 	request  *wirepb.Hire // kept for the peer's next daemon, like sent
 	sent     calls.Replay
-	finished []yr.ID // the last calls, of which sent may have dropped the results
+	finished []yr.ID                       // the last calls, of which sent may have dropped the results
+	awaited  map[*objects.Object]time.Time // arguments that are being fetched, and since when
 
 	claimed     bool // the peer knows that the worker is connected
 	constructed bool
@@ -169,15 +170,6 @@ func (t *Table) Relay(peer *peers.Peer, number uint32, h wire.Header, body []byt
 	return p.relay.Frame(h, body, depth)
 }
 
-// StopOrphans stops the workers of peers that an isolated node cannot reach, because those peers may restart the work.
-func (t *Table) StopOrphans() {
-	for _, w := range t.workers {
-		if p := w.relayed(); p != nil && (p.peer == nil || p.peer.Silent()) {
-			w.Stop("its node has lost touch with the cluster")
-		}
-	}
-}
-
 // notify sends the peer a message, in order with the worker's own frames.
 func (p *relayedProcess) notify(t wire.Type, m proto.Message) {
 	p.w.table.opt.Objects.AfterBorrows(func() {
@@ -286,7 +278,6 @@ func (p *relayedProcess) Yielded(after uint64, reason uint8) {
 
 func (p *relayedProcess) WorkerResumed(*Worker)                 {}
 func (p *relayedProcess) WorkerAnswered(*Worker, time.Duration) {}
-func (p *relayedProcess) WorkerTick(*Worker)                    {}
 func (p *relayedProcess) WorkerRefused(w *Worker, cause error) {
 	w.table.refuse(p.peer, p.number, cause)
 }
@@ -341,11 +332,13 @@ func (h relayHost) Fetch(source wire.Source, frame *remote.Frame[*objects.Object
 	}
 	table.Hold(o) // the frame may be dropped before its turn
 	h.w.table.fetches.add(frame, source.Size, func(done func()) {
+		h.w.relayed().await(o)
 		var arrived objects.Callback
 		arrived = func(err error) {
 			if err != nil || table.Fetch(o, arrived) == 0 { // the value comes first, and then the bytes
+				delete(h.w.relayed().awaited, o)
 				if o.State == store.Failed && o.Value.Code == yr.Communication {
-					h.w.table.afterDeathOf(source.Tag, deathTimeout, frame.Arrived)
+					h.w.table.loop.After(heartbeat, frame.Arrived)
 				} else {
 					frame.Arrived()
 				}

@@ -36,7 +36,7 @@ type link struct {
 
 func (ws *Workers) hold(r Record, term durable.Revision) (_ *Worker, err error) {
 	w := &Worker{Record: r, ws: ws, term: term, statusChanged: make(chan struct{}, 1)}
-	if w.Client, err = yr.Open(ws.ctx, yr.Options{Node: ws.opt.Agent, Tenant: string(r.Tenant)}); err != nil {
+	if w.Client, err = yr.Open(ws.ctx, yr.Options{Node: ws.opt.Agent, Tenant: string(r.Tenant), FailIfUnreachable: true}); err != nil {
 		return nil, err
 	}
 	w.refs.Store(1)

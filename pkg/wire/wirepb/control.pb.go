@@ -2331,12 +2331,13 @@ func (x *Create) GetSpan() []byte {
 }
 
 type Bind struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Number        uint32                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
-	InstanceId    []byte                 `protobuf:"bytes,2,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
-	Counted       bool                   `protobuf:"varint,190,opt,name=counted,proto3" json:"counted,omitempty"` // the sender's handles refer to the handle_object; any other BIND ends the counting
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Number            uint32                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	InstanceId        []byte                 `protobuf:"bytes,2,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
+	Counted           bool                   `protobuf:"varint,190,opt,name=counted,proto3" json:"counted,omitempty"`                                                // the sender's handles refer to the handle_object; any other BIND ends the counting
+	FailIfUnreachable bool                   `protobuf:"varint,191,opt,name=fail_if_unreachable,json=failIfUnreachable,proto3" json:"fail_if_unreachable,omitempty"` // calls do not wait for an unreachable home, because the sender replaces the instance
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Bind) Reset() {
@@ -2386,6 +2387,13 @@ func (x *Bind) GetInstanceId() []byte {
 func (x *Bind) GetCounted() bool {
 	if x != nil {
 		return x.Counted
+	}
+	return false
+}
+
+func (x *Bind) GetFailIfUnreachable() bool {
+	if x != nil {
+		return x.FailIfUnreachable
 	}
 	return false
 }
@@ -5712,6 +5720,7 @@ type Reserved struct {
 	Bundle        uint32                 `protobuf:"varint,2,opt,name=bundle,proto3" json:"bundle,omitempty"`
 	Status        *Status                `protobuf:"bytes,3,opt,name=status,proto3" json:"status,omitempty"` // not 0: it is not reserved, or no more
 	NodeIp        string                 `protobuf:"bytes,4,opt,name=node_ip,json=nodeIp,proto3" json:"node_ip,omitempty"`
+	Pinned        bool                   `protobuf:"varint,5,opt,name=pinned,proto3" json:"pinned,omitempty"` // a node other than the group's has started work in it that cannot run again
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5772,6 +5781,13 @@ func (x *Reserved) GetNodeIp() string {
 		return x.NodeIp
 	}
 	return ""
+}
+
+func (x *Reserved) GetPinned() bool {
+	if x != nil {
+		return x.Pinned
+	}
+	return false
 }
 
 type Unreserve struct {
@@ -6104,6 +6120,7 @@ type KeptInstance struct {
 	Restarts uint32                 `protobuf:"varint,4,opt,name=restarts,proto3" json:"restarts,omitempty"` // that it has had
 	// The incarnation in which a node last wrote the record. It is by node, because releases up to 0.2.0 pass it on.
 	Incarnations  map[string]uint64 `protobuf:"bytes,5,rep,name=incarnations,proto3" json:"incarnations,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Outages       map[string]uint64 `protobuf:"bytes,6,rep,name=outages,proto3" json:"outages,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // how often that incarnation had been unreachable by then
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6169,6 +6186,13 @@ func (x *KeptInstance) GetRestarts() uint32 {
 func (x *KeptInstance) GetIncarnations() map[string]uint64 {
 	if x != nil {
 		return x.Incarnations
+	}
+	return nil
+}
+
+func (x *KeptInstance) GetOutages() map[string]uint64 {
+	if x != nil {
+		return x.Outages
 	}
 	return nil
 }
@@ -6453,12 +6477,13 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"descriptor\x18\r \x01(\fR\n" +
 	"descriptor\x12'\n" +
 	"\x06symbol\x18\x0e \x01(\v2\x0f.yr.wire.SymbolR\x06symbol\x12\x12\n" +
-	"\x04span\x18\x0f \x01(\fR\x04span\"Z\n" +
+	"\x04span\x18\x0f \x01(\fR\x04span\"\x8b\x01\n" +
 	"\x04Bind\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\fR\n" +
 	"instanceId\x12\x19\n" +
-	"\acounted\x18\xbe\x01 \x01(\bR\acounted\"9\n" +
+	"\acounted\x18\xbe\x01 \x01(\bR\acounted\x12/\n" +
+	"\x13fail_if_unreachable\x18\xbf\x01 \x01(\bR\x11failIfUnreachable\"9\n" +
 	"\x06Locate\x12\x10\n" +
 	"\x03ids\x18\x01 \x01(\fR\x03ids\x12\x1d\n" +
 	"\n" +
@@ -6776,12 +6801,13 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\arequest\x18\x06 \x01(\fR\arequest\x1a7\n" +
 	"\tNeedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"z\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\x92\x01\n" +
 	"\bReserved\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\fR\x05group\x12\x16\n" +
 	"\x06bundle\x18\x02 \x01(\rR\x06bundle\x12'\n" +
 	"\x06status\x18\x03 \x01(\v2\x0f.yr.wire.StatusR\x06status\x12\x17\n" +
-	"\anode_ip\x18\x04 \x01(\tR\x06nodeIp\"Q\n" +
+	"\anode_ip\x18\x04 \x01(\tR\x06nodeIp\x12\x16\n" +
+	"\x06pinned\x18\x05 \x01(\bR\x06pinned\"Q\n" +
 	"\tUnreserve\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\fR\x05group\x12\x16\n" +
 	"\x06bundle\x18\x02 \x01(\rR\x06bundle\x12\x16\n" +
@@ -6804,14 +6830,18 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\rResumedWorker\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x18\n" +
 	"\arunning\x18\x02 \x03(\fR\arunning\x12\x18\n" +
-	"\astarted\x18\x03 \x01(\x04R\astarted\"\x99\x02\n" +
+	"\astarted\x18\x03 \x01(\x04R\astarted\"\x93\x03\n" +
 	"\fKeptInstance\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12'\n" +
 	"\x06create\x18\x02 \x01(\v2\x0f.yr.wire.CreateR\x06create\x12\"\n" +
 	"\x03job\x18\x03 \x01(\v2\x10.yr.wire.JobInfoR\x03job\x12\x1a\n" +
 	"\brestarts\x18\x04 \x01(\rR\brestarts\x12K\n" +
-	"\fincarnations\x18\x05 \x03(\v2'.yr.wire.KeptInstance.IncarnationsEntryR\fincarnations\x1a?\n" +
+	"\fincarnations\x18\x05 \x03(\v2'.yr.wire.KeptInstance.IncarnationsEntryR\fincarnations\x12<\n" +
+	"\aoutages\x18\x06 \x03(\v2\".yr.wire.KeptInstance.OutagesEntryR\aoutages\x1a?\n" +
 	"\x11IncarnationsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a:\n" +
+	"\fOutagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01B\x14Z\x12yr/pkg/wire/wirepbb\x06proto3"
 
@@ -6828,7 +6858,7 @@ func file_pkg_wire_control_proto_rawDescGZIP() []byte {
 }
 
 var file_pkg_wire_control_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pkg_wire_control_proto_msgTypes = make([]protoimpl.MessageInfo, 84)
+var file_pkg_wire_control_proto_msgTypes = make([]protoimpl.MessageInfo, 85)
 var file_pkg_wire_control_proto_goTypes = []any{
 	(StreamMove_Step)(0),     // 0: yr.wire.StreamMove.Step
 	(*Hello)(nil),            // 1: yr.wire.Hello
@@ -6915,6 +6945,7 @@ var file_pkg_wire_control_proto_goTypes = []any{
 	nil,                      // 82: yr.wire.Hired.AvailableEntry
 	nil,                      // 83: yr.wire.Reserve.NeedEntry
 	nil,                      // 84: yr.wire.KeptInstance.IncarnationsEntry
+	nil,                      // 85: yr.wire.KeptInstance.OutagesEntry
 }
 var file_pkg_wire_control_proto_depIdxs = []int32{
 	2,  // 0: yr.wire.Hello.worker:type_name -> yr.wire.WorkerState
@@ -6982,12 +7013,13 @@ var file_pkg_wire_control_proto_depIdxs = []int32{
 	18, // 62: yr.wire.KeptInstance.create:type_name -> yr.wire.Create
 	56, // 63: yr.wire.KeptInstance.job:type_name -> yr.wire.JobInfo
 	84, // 64: yr.wire.KeptInstance.incarnations:type_name -> yr.wire.KeptInstance.IncarnationsEntry
-	51, // 65: yr.wire.GroupDemand.BundlesEntry.value:type_name -> yr.wire.ResourceSet
-	66, // [66:66] is the sub-list for method output_type
-	66, // [66:66] is the sub-list for method input_type
-	66, // [66:66] is the sub-list for extension type_name
-	66, // [66:66] is the sub-list for extension extendee
-	0,  // [0:66] is the sub-list for field type_name
+	85, // 65: yr.wire.KeptInstance.outages:type_name -> yr.wire.KeptInstance.OutagesEntry
+	51, // 66: yr.wire.GroupDemand.BundlesEntry.value:type_name -> yr.wire.ResourceSet
+	67, // [67:67] is the sub-list for method output_type
+	67, // [67:67] is the sub-list for method input_type
+	67, // [67:67] is the sub-list for extension type_name
+	67, // [67:67] is the sub-list for extension extendee
+	0,  // [0:67] is the sub-list for field type_name
 }
 
 func init() { file_pkg_wire_control_proto_init() }
@@ -7022,7 +7054,7 @@ func file_pkg_wire_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pkg_wire_control_proto_rawDesc), len(file_pkg_wire_control_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   84,
+			NumMessages:   85,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

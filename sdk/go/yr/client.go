@@ -83,6 +83,9 @@ type Options struct {
 	MaxWorkers int
 	// Priority of this program in a full cluster, from -10 to 10. Each step doubles its share.
 	Priority int
+	// FailIfUnreachable is for a program that replaces lost instances itself. The calls of this node to an instance
+	// that the program has found by its ID or name then fail when its node is unreachable, instead of waiting.
+	FailIfUnreachable bool
 
 	// Node is another way to a daemon than its socket; it wins over Address and Socket.
 	Node session.Node
@@ -95,6 +98,8 @@ type Client struct {
 	data    *datasystem.Client
 	records *records.Client
 	objects *objects
+
+	failsFast bool // Options.FailIfUnreachable
 
 	numbers   numbers
 	functions functions
@@ -136,7 +141,7 @@ func Open(ctx context.Context, o Options) (*Client, error) {
 		node = local
 	}
 	s := session.New(session.Options{Node: node, Hello: hello})
-	c := &Client{session: s, data: datasystem.Over(s), records: records.Over(s)}
+	c := &Client{session: s, data: datasystem.Over(s), records: records.Over(s), failsFast: o.FailIfUnreachable}
 	c.objects = newObjects(c)
 	c.functions = functions{c: c, numbers: make(map[string]uint32)}
 	c.instances = instances{c: c, known: make(map[core.ID][]*made), waiting: make(map[core.ID][]*made)}

@@ -146,7 +146,7 @@ func (c *Client) InstanceWithID(language Language, id string) (*Instance, error)
 // bind makes the handle of an instance that runs.
 func (c *Client) bind(language Language, name string, id core.ID) *Instance {
 	m := c.fresh(language, name)
-	m.id, m.ready = id, closed
+	m.id, m.ready, m.failsFast = id, closed, c.failsFast
 	c.instances.add(m)
 	c.session.Send(0, m.bind)
 	return c.handle(m)

@@ -16,6 +16,8 @@ type made struct {
 	name     string // of its class, for errors
 	number   uint32 // by which calls name it
 
+	failsFast bool // Options.FailIfUnreachable
+
 	ready chan struct{} // closed when it runs, or never will; the next two do not change after that
 	id    core.ID
 	err   error
@@ -187,7 +189,7 @@ func (m *made) fail(err error) {
 
 // bind appends the frame that gives a known instance its number.
 func (m *made) bind(dst []byte) []byte {
-	return wire.AppendMessage(dst, wire.Bind, 0, &wirepb.Bind{Number: m.number, InstanceId: m.id[:]})
+	return wire.AppendMessage(dst, wire.Bind, 0, &wirepb.Bind{Number: m.number, InstanceId: m.id[:], FailIfUnreachable: m.failsFast})
 }
 
 // numbers stand for functions and instances in a session, which has a million of them.

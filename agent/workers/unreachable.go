@@ -1,0 +1,101 @@
+package workers
+
+// Workers during an outage. Work that may run again fails over, and all other work waits for its node.
+
+import (
+	"slices"
+	"time"
+
+	"yr/agent/calls"
+	"yr/agent/groups"
+	"yr/agent/objects"
+)
+
+// stallTimeout is how long a pool worker waits for an argument whose node does not respond.
+const stallTimeout = time.Second
+
+// restartable reports whether the worker's instance restarts if the worker ends. Its owner and its host agree on that.
+func (w *Worker) restartable() bool {
+	return !w.Instance.IsZero() && w.Restarts < w.Options.GetRecoverRetryTimes()
+}
+
+// StopOrphans stops the instances of peers that an isolated node cannot reach, if those peers may restart them.
+func (t *Table) StopOrphans() {
+	for _, w := range t.workers {
+		if p := w.relayed(); p != nil && (p.peer == nil || p.peer.Silent() && w.restartable()) {
+			w.Stop("its node has lost touch with the cluster")
+		}
+	}
+}
+
+// FailOver takes from unreachable peers the work that can run elsewhere.
+func (t *Table) FailOver() {
+	for _, w := range t.workers {
+		switch p := w.process.(type) {
+		case *remoteProcess:
+			if p.host.Unreachable() && w.joined {
+				p.failOver()
+			}
+		case *relayedProcess:
+			if p.peer.Unreachable() && w.restartable() && w.Options.GetDetached() {
+				w.Stop("the node that created it is unreachable, so the leader restarts it")
+			}
+		}
+	}
+}
+
+func (p *remoteProcess) failOver() {
+	w := p.w
+	replaceable := w.ending != "" || w.restartable()
+	if w.Instance.IsZero() && !replaceable {
+		w.retiring = true
+		replaceable = w.retryCalls()
+	}
+	if replaceable {
+		reason := "node " + string(p.host.Node) + " is unreachable"
+		w.Kill(reason) // takes effect if the node returns
+		w.table.shared.Of(p.host).remote.Remove(p.number)
+		p.exited(reason)
+	}
+}
+
+// retryCalls queues again those of a pool worker's calls that have a retry left, and reports whether all had one.
+func (w *Worker) retryCalls() (all bool) {
+	list := w.adoptedCalls()
+	for _, task := range w.load.Tasks() {
+		list = append(list, task.Call)
+	}
+	slices.Reverse(list) // each goes to the head of its queue
+	return len(slices.DeleteFunc(list, func(c *calls.Call) bool { return !c.RunsOn(w) || c.Retry() })) == 0
+}
+
+// UsesBundle reports whether this node owns or runs a worker in a bundle.
+func (t *Table) UsesBundle(b groups.Bundle) bool {
+	for _, w := range t.workers {
+		if w.Bundle == b && w.joined {
+			return true
+		}
+	}
+	return false
+}
+
+// WorkerTick returns the undelivered calls of a pool worker if the node of an argument does not respond. Their owner
+// may need the worker's resources to reconstruct that argument.
+func (p *relayedProcess) WorkerTick(w *Worker) {
+	if !w.Instance.IsZero() || w.retiring || !w.recalledAt.IsZero() {
+		return
+	}
+	for o, since := range p.awaited {
+		if w.table.opt.Objects.Stalled(o) && w.table.loop.Since(since) > stallTimeout {
+			p.revoke(p.relay.Last())
+			return
+		}
+	}
+}
+
+func (p *relayedProcess) await(o *objects.Object) {
+	if p.awaited == nil {
+		p.awaited = make(map[*objects.Object]time.Time)
+	}
+	p.awaited[o] = p.w.table.loop.Now()
+}
