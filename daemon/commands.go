@@ -81,7 +81,11 @@ func (c commands) RemoveMaster(ctx context.Context, node yr.Node) error {
 	if err != nil {
 		return err
 	}
-	return c.d.masters.voters.Remove(ctx, node, views)
+	if err := c.d.masters.voters.Remove(ctx, node, views); err != nil {
+		return err
+	}
+	_ = c.d.client.GiveUp(ctx, node) // refused for a master that still runs; otherwise its timeout gives it up
+	return nil
 }
 
 func (c commands) Backup(ctx context.Context, w io.Writer, local bool) error {

@@ -23,7 +23,7 @@ import (
 
 // elected is this node's part in that.
 type elected struct {
-	etcd   *cluster.External
+	etcd   cluster.KV
 	member atomic.Pointer[client.Client] // this node's place in the cluster; nil before it has one
 	rpc    *grpc.Server
 	seen   *cluster.Presence // what clients see of it in the etcd
@@ -33,13 +33,17 @@ type elected struct {
 // prove to each other.
 func (d *Daemon) openEtcd(ctx context.Context, logs *telemetry.Logs) error {
 	s, o := &d.plan.Settings, &d.plan.Settings.Data.Etcd
-	etcd := cluster.NewExternal(cluster.ExternalOptions{
-		Endpoints: o.Endpoints, Username: o.Username, Password: o.Password,
-		CAFile: o.TLS.CAFile, CertFile: o.TLS.CertFile, KeyFile: o.TLS.KeyFile, ServerName: o.ServerName,
-		Log: logs.For("function_master"),
-	})
-	if err := d.open(ctx, "etcd", etcd); err != nil {
-		return err
+	etcd := d.host.Registry
+	if etcd == nil {
+		external := cluster.NewExternal(cluster.ExternalOptions{
+			Endpoints: o.Endpoints, Username: o.Username, Password: o.Password,
+			CAFile: o.TLS.CAFile, CertFile: o.TLS.CertFile, KeyFile: o.TLS.KeyFile, ServerName: o.ServerName,
+			Log: logs.For("function_master"),
+		})
+		if err := d.open(ctx, "etcd", external); err != nil {
+			return err
+		}
+		etcd = external
 	}
 	token, err := cluster.SharedToken(ctx, etcd, s.TablePrefix, s.Token)
 	if err != nil {

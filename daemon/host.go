@@ -22,7 +22,7 @@ type Host struct {
 	Parent Parent
 
 	Dial      func(ctx context.Context, network, address string) (net.Conn, error) // connects to other nodes
-	Registry  cluster.KV                                                           // replaces a master's embedded etcd
+	Registry  cluster.KV                                                           // replaces the embedded or outside etcd
 	LogFiles  types.VFS                                                            // holds the segments of the Raft log
 	DiskFault engine.Fault                                                         // may delay or fail the other writes of the records
 	DiskSpace func() (free, total int64)                                           // measures the disk of the data directory
