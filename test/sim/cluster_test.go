@@ -33,8 +33,9 @@ type simulation struct {
 	random    *random
 	net       *network
 	registry  *inprocess.KV
-	outside   *client // on a machine that no fault touches
-	cloud     *cloud  // nil: there is no node pool
+	outside   *client  // on a machine that no fault touches
+	etcd      *machine // nil: the masters have the registry
+	cloud     *cloud   // nil: there is no node pool
 	ledger    ledger
 	deaths    deaths
 	trace     *os.File
@@ -63,6 +64,9 @@ func startCluster(t *testing.T, seed uint64, masters, agents int, options ...fun
 	check(err)
 	os.Stderr = s.trace // daemons write their own log there
 	s.outside = newClient(s.net.addMachine().spawn(context.Background()))
+	if masters == 0 {
+		s.etcd = s.net.addMachine()
+	}
 	for _, apply := range options {
 		apply(s)
 	}
@@ -136,6 +140,9 @@ func (s *simulation) joinAddresses(of *node) (addresses []string) {
 
 // hasMajority reports whether a master's etcd would answer. The network's lock is held.
 func (s *simulation) hasMajority(n *node) bool {
+	if s.etcd != nil {
+		return n.talksTo(s.etcd)
+	}
 	masters, reached := s.masters(), 0
 	for _, other := range masters {
 		if n.disk.stalled.Load() > 0 || other.disk.stalled.Load() > 0 {
@@ -199,7 +206,7 @@ func (s *simulation) health() error {
 		}
 	}
 	leader, err := s.leader()
-	if err != nil {
+	if err != nil || s.etcd != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)

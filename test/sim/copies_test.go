@@ -126,7 +126,7 @@ func TestACopyOutlivesTheWriter(t *testing.T) {
 
 // The holder does not learn that its copies are outdated, and the new values die with the writer.
 func TestOutdatedCopiesAreNotServedAndTheLossIsReported(t *testing.T) {
-	for name, fail := range map[string]func(*node){"power_loss": (*node).powerOff, "quick_restart": powerCycle} {
+	for name, fail := range map[string]func(*node){"power_loss": (*node).loseForGood, "quick_restart": powerCycle} {
 		t.Run(name, func(t *testing.T) {
 			scenario(t, 1, 2, func(t *testing.T, l *load) {
 				writer, holder := l.all()[1], l.all()[2]
@@ -190,7 +190,7 @@ func TestCopiesThatArriveAfterTheWritersDeath(t *testing.T) {
 				time.Sleep(time.Until(l.began.Add(1700 * time.Millisecond)))
 				writer, other, holder := l.all()[1], l.all()[2], l.addNode(false)
 				l.awaitHealthy()
-				keys, began := &keyLoad{simulation: l.simulation}, time.Now()
+				keys := &keyLoad{simulation: l.simulation}
 				for i := range failoverKeys {
 					keys.keys = append(keys.keys, &key{name: fmt.Sprint("key-", i), mode: yr.MemoryOnly, size: 8 << 10})
 					check(keys.writeOn(t.Context(), writer, keys.keys[i]))
@@ -210,9 +210,7 @@ func TestCopiesThatArriveAfterTheWritersDeath(t *testing.T) {
 				time.Sleep(3900 * time.Millisecond) // the writer has at least 100 ms left
 				reachWriter := cut(holder, writer)
 				beginReads(holder)
-				for !writer.diedSince(began) {
-					time.Sleep(observeEvery)
-				}
+				l.giveUp(writer)
 				time.Sleep(5 * time.Millisecond) // the new slot map arrives at once, the list of nodes within a second
 				reachLeader := cut(holder, l.founder)
 				time.Sleep(time.Second)
@@ -273,7 +271,7 @@ func TestWritesSurviveOverlappingCrashesOfWriterAndHome(t *testing.T) {
 }
 
 func TestLostSlotsAreReported(t *testing.T) {
-	for name, fail := range map[string]func(*node){"power_loss": (*node).powerOff, "quick_restart": powerCycle} {
+	for name, fail := range map[string]func(*node){"power_loss": (*node).loseForGood, "quick_restart": powerCycle} {
 		t.Run(name, func(t *testing.T) {
 			scenario(t, 1, 2, func(t *testing.T, l *load) {
 				time.Sleep(3 * time.Second)

@@ -1,7 +1,7 @@
 package sim
 
-// Observed deaths, which alone excuse a loss of data. A node dies when it loses power or the leader declares it dead.
-// The kind of a fault excuses nothing.
+// What the test has destroyed, which alone excuses a loss. A node dies when the test cuts its power or gives it up.
+// Slot maps only tell where the keys are. No verdict of the leader excuses anything.
 
 import (
 	"slices"
@@ -11,7 +11,10 @@ import (
 	"yr/pkg/yr"
 )
 
-const observeEvery = 20 * time.Millisecond
+const (
+	observeEvery  = 20 * time.Millisecond
+	returnTimeout = 5 * time.Second // for a node to be heard again after a fault
+)
 
 type deaths struct {
 	mu     sync.Mutex
@@ -21,14 +24,13 @@ type deaths struct {
 }
 
 type nodeHistory struct {
-	run         *daemonRun  // when it was last observed
-	incarnation uint64      // of that daemon
+	incarnation uint64      // when it was last observed
 	slots       *yr.SlotMap // likewise
-	stopped     bool        // in order, so its absence is no death
 
-	deadUpTo uint64    // the newest incarnation that has died
-	died     time.Time // when it was last seen dead
-	crashed  time.Time // when its daemon was last seen gone
+	deadUpTo  uint64    // the newest incarnation that has died
+	died      time.Time // when it was last seen dead
+	crashed   time.Time // when its daemon was last seen gone
+	disturbed time.Time // when it was last seen gone, paused or cut off
 }
 
 type slotHistory struct {
@@ -41,14 +43,15 @@ type slotCopy struct {
 	name        yr.Node
 	incarnation uint64
 	since       uint64 // the version of that map
-	outdated    bool   // its daemon has ended, and the other node has gone on without it
+	outdated    bool   // the test has kept it away, and the other node has gone on without it
 }
 
 func (h *slotHistory) allDead() bool {
-	return !slices.ContainsFunc(h.copies[:], func(c slotCopy) bool {
-		return c.node == nil || !c.outdated && c.node.deadUpTo < c.incarnation
-	})
+	a, b := &h.copies[0], &h.copies[1]
+	return a.destroyed() && (b.destroyed() || b.outdated) || b.destroyed() && a.outdated
 }
+
+func (c *slotCopy) destroyed() bool { return c.node != nil && c.node.deadUpTo >= c.incarnation }
 
 func (d *deaths) of(name yr.Node) *nodeHistory {
 	if d.nodes == nil {
@@ -64,12 +67,23 @@ func (h *nodeHistory) die(incarnation uint64) {
 	h.deadUpTo, h.died = max(h.deadUpTo, incarnation), time.Now()
 }
 
-// incarnationIn returns 0 for a node that is no member.
-func incarnationIn(m *yr.SlotMap, name yr.Node) uint64 {
-	if at := slices.IndexFunc(m.Nodes, func(n yr.SlotNode) bool { return n.ID == name }); at >= 0 {
-		return m.Nodes[at].Incarnation
+// inService reports whether a map has the daemon of a copy as a reachable member.
+func (c *slotCopy) inService(m *yr.SlotMap) bool {
+	return slices.ContainsFunc(m.Nodes, func(n yr.SlotNode) bool {
+		return n.ID == c.name && n.Incarnation == c.incarnation && n.State != "unreachable"
+	})
+}
+
+// disturbed reports whether the test has paused a node or drops any of its packets.
+func (n *node) disturbed() bool {
+	n.net.mu.Lock()
+	defer n.net.mu.Unlock()
+	for path, count := range n.net.cut {
+		if count > 0 && slices.Contains(path[:], n.machine) {
+			return true
+		}
 	}
-	return 0
+	return n.current().run.paused
 }
 
 // observe brings the histories up to date, and calls f under their lock.
@@ -78,7 +92,12 @@ func (s *simulation) observe(f func(d *deaths)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, n := range nodes {
-		if run := n.current().run; run != nil && run.open.Load() {
+		run := n.current().run
+		isOpen := run != nil && run.open.Load()
+		if !isOpen || n.disturbed() {
+			d.of(n.name).disturbed = time.Now()
+		}
+		if isOpen {
 			d.observeDaemon(n.name, run)
 		} else {
 			d.of(n.name).crashed = time.Now()
@@ -89,11 +108,7 @@ func (s *simulation) observe(f func(d *deaths)) {
 
 func (d *deaths) observeDaemon(name yr.Node, run *daemonRun) {
 	h, incarnation, m := d.of(name), run.Membership().Incarnation(), run.Membership().Slots()
-	if h.run == run && h.incarnation != incarnation {
-		h.die(h.incarnation) // it had to register again
-	}
-	h.stopped = h.stopped && h.run == run
-	h.run, h.incarnation = run, incarnation
+	h.incarnation = incarnation
 	if m == nil || m == h.slots {
 		return
 	}
@@ -111,19 +126,13 @@ func (d *deaths) observeDaemon(name yr.Node, run *daemonRun) {
 		}
 		for i := range d.slots[slot].copies {
 			c := &d.slots[slot].copies[i]
-			c.outdated = c.outdated || c.name != name && c.since < m.Version && incarnationIn(m, c.name) != c.incarnation
+			keptAway := c.node != nil && time.Since(c.node.disturbed) < returnTimeout
+			c.outdated = c.outdated || keptAway && c.name != name && c.since < m.Version && !c.inService(m)
 		}
 	}
 }
 
 func (d *deaths) observeMap(m *yr.SlotMap) {
-	if d.newest != nil {
-		for _, n := range d.newest.Nodes {
-			if h := d.of(n.ID); n.ID != "" && !h.stopped && incarnationIn(m, n.ID) == 0 {
-				h.die(n.Incarnation)
-			}
-		}
-	}
 	d.newest = m
 	copies, now := make([]slotCopy, len(m.Nodes)), time.Now()
 	for i, n := range m.Nodes {
@@ -156,6 +165,12 @@ func (n *node) diedSince(since time.Time) (died bool) {
 		died = h.deadUpTo >= h.incarnation || !h.died.Before(since)
 	})
 	return died
+}
+
+// disturbedSince reports whether the node was down, paused or cut off since then, or had only just returned.
+func (n *node) disturbedSince(since time.Time) (disturbed bool) {
+	n.cluster.observe(func(d *deaths) { disturbed = since.Sub(d.of(n.name).disturbed) < returnTimeout })
+	return disturbed
 }
 
 // daemonEndedSince reports whether the node's daemon has crashed, or has ended in another way, since then.

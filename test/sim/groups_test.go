@@ -46,7 +46,7 @@ func (l *groupLoad) operate(ctx context.Context, number int) error {
 				return err
 			}
 			n := l.ledger.nodeOf("bundle 1 of %s", name)
-			mayHaveMoved := n.diedSince(began) || p.node.diedSince(began)
+			mayHaveMoved := n.disturbedSince(began) || p.node.disturbedSince(began)
 			if n == l.ledger.nodeOf("bundle 2 of %s", name) && !mayHaveMoved {
 				l.violationf("both bundles of %s are on %s", name, n.name)
 			}

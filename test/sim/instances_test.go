@@ -70,7 +70,7 @@ func (r *recoverable) lostWithWorkerAndDaemon(err error) bool {
 	if exited == nil || !strings.Contains(err.Error(), "lost when the node's daemon was restarted") {
 		return false
 	}
-	separated := v.node != home && (v.node.diedSince(v.born) || home.diedSince(v.born))
+	separated := v.node != home && (v.node.disturbedSince(v.born) || home.disturbedSince(v.born))
 	return home.daemonEndedSince(*exited) || separated && home.daemonEndedSince(v.born)
 }
 
@@ -191,9 +191,7 @@ func TestADetachedInstanceStaysReachable(t *testing.T) {
 		},
 		"crash_of_the_leader_that_should_revive_it": func(l *load, home *node) {
 			resume, heal := pause(l, home, nil), slowDisk(l, l.founder, nil)
-			for paused := time.Now(); !home.diedSince(paused); {
-				time.Sleep(observeEvery)
-			}
+			l.awaitUnreachable(home)
 			resume()
 			time.Sleep(100 * time.Millisecond)
 			l.founder.crashDaemon()

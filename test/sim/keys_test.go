@@ -101,6 +101,9 @@ func newKeyLoad(s *simulation) *keyLoad {
 		{"small", yr.MemoryOnly, 64, 6}, {"large", yr.MemoryOnly, 8 << 10, 3},
 		{"small-durable", yr.WriteThrough, 64, 3}, {"large-durable", yr.WriteThrough, 8 << 10, 2}, {"chunked-durable", yr.WriteThrough, 260 << 10, 1},
 	} {
+		if s.etcd != nil && class.mode != yr.MemoryOnly { // without masters there is no default second level
+			continue
+		}
 		for i := range class.count {
 			l.keys = append(l.keys, &key{name: fmt.Sprint(class.name, "-", i), mode: class.mode, size: class.size})
 		}

@@ -44,17 +44,20 @@ type kind struct {
 
 func startLoad(s *simulation, interval time.Duration) *load {
 	l := &load{simulation: s, interval: interval, keys: newKeyLoad(s), streams: &streamLoad{simulation: s}}
-	l.kinds = []*kind{
-		{name: "records", workload: newRecordLoad(s)},
-		{name: "keys", workload: l.keys},
-		{name: "streams", workload: l.streams},
-		{name: "calls", workload: callLoad{s}},
-		{name: "objects", workload: newObjectLoad(s)},
-		{name: "groups", workload: &groupLoad{simulation: s}},
-		{name: "instances", workload: newInstanceLoad(s)},
-		{name: "tasks", workload: newTaskLoad(s)},
-		{name: "actors", workload: newActorLoad(s)},
-		{name: "services", workload: newServiceLoad(s)},
+	l.kinds = []*kind{{name: "keys", workload: l.keys}}
+	if s.etcd == nil {
+		l.kinds = []*kind{
+			{name: "records", workload: newRecordLoad(s)},
+			{name: "keys", workload: l.keys},
+			{name: "streams", workload: l.streams},
+			{name: "calls", workload: callLoad{s}},
+			{name: "objects", workload: newObjectLoad(s)},
+			{name: "groups", workload: &groupLoad{simulation: s}},
+			{name: "instances", workload: newInstanceLoad(s)},
+			{name: "tasks", workload: newTaskLoad(s)},
+			{name: "actors", workload: newActorLoad(s)},
+			{name: "services", workload: newServiceLoad(s)},
+		}
 	}
 	l.running.Go(func() {
 		for ; !l.stopped.Load(); time.Sleep(observeEvery) {

@@ -75,6 +75,9 @@ func (n *node) start(join []string) {
 	check(err)
 	plan.Settings.Join = join
 	plan.Settings.Resources["license"] = yr.Amount(licenses)
+	if n.cluster.etcd != nil {
+		plan.Settings.Data = &config.Data{Etcd: config.Etcd{Endpoints: []string{"simulated"}}, Secret: token, Timeout: time.Minute}
+	}
 	if n.cluster.cloud != nil {
 		n.cluster.cloud.configure(n, &plan.Settings)
 	}
@@ -229,7 +232,6 @@ func (n *node) powerOff() { n.kill(n.current().run, true) }
 // stop does what `yr stop` does.
 func (n *node) stop() {
 	now := n.current()
-	n.cluster.observe(func(d *deaths) { d.of(n.name).stopped = true })
 	close(now.run.stop)
 	<-now.ended
 }

@@ -1,6 +1,7 @@
 package sim
 
 // The masters' etcd: one store in memory, which a master can use while it is connected to a majority of the masters.
+// In a cluster without masters it is on a machine of its own.
 
 import (
 	"context"
@@ -12,7 +13,7 @@ import (
 
 const registryTimeout = 8 * time.Second // as that of the embedded etcd
 
-// registry is one daemon's access to the store. Masters use neither leases nor watches, so those are not delayed.
+// registry is one daemon's access to the store.
 type registry struct {
 	cluster.KV
 	daemon      *process
@@ -26,7 +27,7 @@ func (r registry) request(ctx context.Context, do func(context.Context) error) e
 	defer context.AfterFunc(r.daemon.ctx, cancel)()
 	exchange := func() error {
 		sleep(ctx, r.daemon.net.random.between(200*time.Microsecond, 2*time.Millisecond))
-		err := r.daemon.net.await(ctx, func() bool { return !r.daemon.ended() && !r.daemon.paused && r.hasMajority() })
+		err := r.daemon.net.await(ctx, r.reachable)
 		if err != nil {
 			return yr.E("registry", yr.Communication, "a majority of the masters does not answer: %v", err)
 		}
@@ -68,3 +69,37 @@ func (r registry) Commit(ctx context.Context, conditions []cluster.Condition, wr
 	}
 	return outcome, nil
 }
+
+func (r registry) Grant(ctx context.Context, ttl time.Duration) (id cluster.LeaseID, err error) {
+	err = r.request(ctx, func(ctx context.Context) (err error) {
+		id, err = r.KV.Grant(ctx, ttl)
+		return err
+	})
+	return id, err
+}
+
+func (r registry) Renew(ctx context.Context, id cluster.LeaseID) error {
+	return r.request(ctx, func(ctx context.Context) error { return r.KV.Renew(ctx, id) })
+}
+
+func (r registry) Revoke(ctx context.Context, id cluster.LeaseID) error {
+	return r.request(ctx, func(ctx context.Context) error { return r.KV.Revoke(ctx, id) })
+}
+
+func (r registry) Watch(ctx context.Context, prefix string, after int64) <-chan cluster.Batch {
+	delayed := make(chan cluster.Batch)
+	go func() {
+		defer close(delayed)
+		for batch := range r.KV.Watch(ctx, prefix, after) {
+			if r.daemon.net.await(ctx, r.reachable) == nil {
+				select {
+				case delayed <- batch:
+				case <-ctx.Done():
+				}
+			}
+		}
+	}()
+	return delayed
+}
+
+func (r registry) reachable() bool { return !r.daemon.ended() && !r.daemon.paused && r.hasMajority() }

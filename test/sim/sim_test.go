@@ -14,6 +14,9 @@ const (
 	defaultSeed   = 1
 )
 
+// shapes are the clusters that the seeds take in turn. One without masters has an outside etcd.
+var shapes = []struct{ masters, agents int }{{0, 3}, {3, 2}, {1, 4}, {3, 2}, {1, 1}, {3, 2}, {1, 2}, {0, 5}}
+
 func setting(name string, fallback uint64) uint64 {
 	if n, err := strconv.ParseUint(os.Getenv(name), 10, 64); err == nil {
 		return n
@@ -31,8 +34,9 @@ func TestFaults(t *testing.T) {
 		seed := first + i
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			simulate(t, fmt.Sprintf("make soak-sim SEED=%d FAULTS=%d", seed, faultsPerSeed), func(t *testing.T) {
-				fmt.Println("seed", seed)
-				l := startLoad(startCluster(t, seed, 3, 2), time.Second)
+				shape := shapes[seed%uint64(len(shapes))]
+				fmt.Printf("seed %d: %+v\n", seed, shape)
+				l := startLoad(startCluster(t, seed, shape.masters, shape.agents), time.Second)
 				l.inject(seed, faultsPerSeed)
 				l.beginCalm(operationTimeout, time.Second)
 				time.Sleep(5 * time.Second)
