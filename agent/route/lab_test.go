@@ -233,10 +233,13 @@ func (p *place) state() *scheduler.State {
 
 func (p *place) Fetch(ctx context.Context, at yr.Node, id yr.ID, room func(int64) ([]byte, error)) error {
 	p.lab.mu.Lock()
-	n, dead := p.lab.nodes[at], p.lab.dead[at] || p.lab.down[at]
+	n, dead, down := p.lab.nodes[at], p.lab.dead[at], p.lab.down[at]
 	p.lab.mu.Unlock()
 	if n == nil || dead {
-		return yr.E("fetch", yr.Communication, "node %s does not answer", at)
+		return yr.E("fetch", yr.Communication, "node %s was lost", at)
+	}
+	if down {
+		return yr.E("fetch", yr.Unavailable, "node %s does not answer", at)
 	}
 	f, offset, length, release, err := n.current().Bytes(ctx, id)
 	if err != nil {

@@ -32,7 +32,9 @@ func (t *Table) Place(now time.Time, local yr.Node, r scheduler.Request) (plan s
 	if plan.Verdict == scheduler.Placed {
 		return plan, t.encode(t.hold(now, r.ID, plan))
 	}
-	plan.Verdict, plan.Code, plan.Reason = t.soften(plan.Verdict, plan.Code, plan.Reason)
+	plan.Verdict, plan.Code, plan.Reason = t.soften(plan.Verdict, plan.Code, plan.Reason, func(s *scheduler.State) scheduler.Verdict {
+		return scheduler.Place(s, r).Verdict
+	})
 	return plan, nil
 }
 
@@ -58,7 +60,9 @@ func (t *Table) withoutIdle(local yr.Node) *scheduler.State {
 func (t *Table) PlaceGroup(now time.Time, local yr.Node, g scheduler.Group) (plan scheduler.GroupPlan, encoded [][]byte) {
 	plan = t.cluster.PlaceGroup(local, g)
 	if plan.Verdict != scheduler.Placed {
-		plan.Verdict, plan.Code, plan.Reason = t.soften(plan.Verdict, plan.Code, plan.Reason)
+		plan.Verdict, plan.Code, plan.Reason = t.soften(plan.Verdict, plan.Code, plan.Reason, func(s *scheduler.State) scheduler.Verdict {
+			return scheduler.PlaceGroup(s, g).Verdict
+		})
 		return plan, nil
 	}
 	var nodes []*node
@@ -86,14 +90,31 @@ func (t *Table) hold(now time.Time, id yr.ID, plan scheduler.Plan) *node {
 }
 
 // soften makes a Wait of what only seems impossible: a node says in its reports, and
-// not before, which cards and bundles it has.
-func (t *Table) soften(v scheduler.Verdict, code yr.Code, reason string) (scheduler.Verdict, yr.Code, string) {
+// not before, which cards and bundles it has, and an unreachable node may return. place repeats the placement.
+func (t *Table) soften(
+	v scheduler.Verdict, code yr.Code, reason string, place func(*scheduler.State) scheduler.Verdict,
+) (scheduler.Verdict, yr.Code, string) {
+	if v != scheduler.Never || code != yr.ResourceConfigError {
+		return v, code, reason
+	}
+	if len(t.silentNodes()) > 0 && place(t.withUnreachable()) != scheduler.Never {
+		return scheduler.Wait, yr.ResourceNotEnough, "it needs a node that is unreachable (see `yr nodes`); " + yr.GiveUpAdvice("")
+	}
 	silent := t.unreported()
-	if v != scheduler.Never || code != yr.ResourceConfigError || silent == 0 {
+	if silent == 0 {
 		return v, code, reason
 	}
 	return scheduler.Wait, yr.ResourceNotEnough,
 		fmt.Sprintf("%d of %d nodes have not reported to the leader yet; so far: %s", silent, len(t.live), reason)
+}
+
+// withUnreachable is all members, as they last reported themselves.
+func (t *Table) withUnreachable() *scheduler.State {
+	state := &scheduler.State{}
+	for _, n := range slices.Concat(t.live, t.silentNodes()) {
+		state.Nodes = append(state.Nodes, n.forScheduler())
+	}
+	return state
 }
 
 func (t *Table) unreported() (count int) {

@@ -222,15 +222,19 @@ func (t *Table) refresh(n *node) {
 		n.encoded = nil
 		return
 	}
-	s := scheduler.Node{
-		ID: n.ID, Capacity: n.capacity(), Available: n.load.Available.Clone(), Labels: n.Labels,
-		Running: maps.Clone(n.load.Running), Cordoned: n.unschedulable(), Devices: slices.Clone(n.load.Devices),
-	}
+	s := n.forScheduler()
 	for _, p := range n.held {
 		s.Take(p.plan)
 	}
 	t.cluster.Set(n.index, s)
 	t.changed(n)
+}
+
+func (n *node) forScheduler() scheduler.Node {
+	return scheduler.Node{
+		ID: n.ID, Capacity: n.capacity(), Available: n.load.Available.Clone(), Labels: n.Labels,
+		Running: maps.Clone(n.load.Running), Cordoned: n.unschedulable(), Devices: slices.Clone(n.load.Devices),
+	}
 }
 
 // changed: a living node has other room than before.
