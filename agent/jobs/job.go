@@ -146,7 +146,12 @@ func (t *Table) Mirror(sender *peers.Peer, m *wirepb.JobInfo) *Job {
 	if j == nil {
 		j = t.Ensure(m)
 		j.home = cmp.Or(t.homeOf(m), sender)
-	} else if j.home != nil {
+		return j
+	}
+	if hadOnlyDetached := j.home == nil && j.ended && m.GetHome() != t.loop.Tag.String(); hadOnlyDetached {
+		j.home = cmp.Or(t.homeOf(m), sender)
+	}
+	if j.home != nil {
 		j.ended, j.over = false, false                       // its home was unreachable for a while
 		if j.Version == "" && m.GetLanguageVersion() != "" { // after a restart, only a worker has described the job
 			j.Config = ConfigOf(m)
@@ -168,10 +173,10 @@ func (t *Table) Recover(p *peers.Peer, m *wirepb.JobInfo) *Job {
 	return j
 }
 
-// Driverless returns the job of a detached instance. It has ended unless its driver is on this node.
+// Driverless returns the job of a detached instance. It counts as ended unless this node knows that it runs.
 func (t *Table) Driverless(m *wirepb.JobInfo) *Job {
 	j := t.Ensure(m)
-	j.ended = j.ended || j.parts[Driver] == 0
+	j.ended = j.ended || j.parts[Driver] == 0 && j.home == nil
 	return j
 }
 

@@ -278,6 +278,7 @@ func TestLostSlotsAreReported(t *testing.T) {
 				kept := slots.Count(l.founder.current().run.Membership().Slots(), l.founder.name)
 				l.all()[1].powerOff()
 				fail(l.all()[2])
+				l.giveUp(l.all()[1])
 				time.Sleep(10 * time.Second)
 				expectLosses(t.Context(), l.founder, "slots", uint64(yr.Slots-kept)) //nolint:gosec // positive
 			})
