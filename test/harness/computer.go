@@ -404,3 +404,13 @@ func (c *Computer) State(of *Node, state string) {
 
 // MayCrash says that the test does to the node what its daemon may answer by giving up.
 func (n *Node) MayCrash() { n.mayCrash = true }
+
+// GiveUp runs `yr give-up` for silent nodes as soon as they are unreachable.
+func (c *Computer) GiveUp(nodes ...*Node) {
+	c.t.Helper()
+	for _, n := range nodes {
+		c.State(n, yr.NodeUnreachable)
+		others := slices.DeleteFunc(c.Alive(), func(other *Node) bool { return slices.Contains(nodes, other) })
+		others[0].MustYr("give-up", n.Name)
+	}
+}

@@ -109,7 +109,7 @@ func TestLongADeletedStreamDoesNotReturnWithItsNode(t *testing.T) {
 	openStream(t, b, "orders", durable).send(t, 0, 10)
 	openStream(t, b, "kept", durable).send(t, 0, 10)
 	b.PowerOff()
-	c.State(b, "lost")
+	c.State(b, "unreachable")
 	a.MustYr("stream", "delete", "orders")
 	anew := openStream(t, a, "orders", durable)
 
@@ -122,7 +122,7 @@ func TestLongADeletedStreamDoesNotReturnWithItsNode(t *testing.T) {
 
 	// A node with the same name and a new disk is another node.
 	b.PowerOff()
-	c.State(b, "lost")
+	c.State(b, "unreachable")
 	require.NoError(t, os.RemoveAll(b.Session.DataDir))
 	c.Again(b)
 	_, err := openStream(t, b, "other", durable).client.Producer(t.Context(), "kept", durable)
