@@ -38,6 +38,39 @@ func (p *Peers) dial(ctx context.Context, address, protocol string, expect yr.No
 	return sock, welcome, nil
 }
 
+// redialInterval is the time between the TCP connections that one dial attempts.
+const redialInterval = 500 * time.Millisecond
+
+// dialRepeatedly starts further attempts while none has ended, and returns the result of the first that does. The kernel
+// doubles its pause after each lost SYN, so a single attempt would notice the end of an outage seconds late.
+func (p *Peers) dialRepeatedly(ctx context.Context, address string) (net.Conn, error) {
+	type result struct {
+		conn net.Conn
+		err  error
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	first, returned := make(chan result), make(chan struct{})
+	defer close(returned)
+	for {
+		go func() {
+			conn, err := p.opt.Dial(ctx, "tcp", address)
+			select {
+			case first <- result{conn, err}:
+			case <-returned:
+				if err == nil {
+					_ = conn.Close()
+				}
+			}
+		}()
+		select {
+		case r := <-first:
+			return r.conn, r.err
+		case <-time.After(redialInterval):
+		}
+	}
+}
+
 // introduce is the dialing side of TLS and the handshake, within ctx.
 func (p *Peers) introduce(ctx context.Context, tcp transport, address, protocol string, expect yr.Node, own identity) (*socket, *message, error) {
 	release := context.AfterFunc(ctx, func() { _ = tcp.SetDeadline(time.Unix(1, 0)) })

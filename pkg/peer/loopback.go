@@ -20,5 +20,5 @@ func (p *Peers) connect(ctx context.Context, address string) (net.Conn, error) {
 	if address == p.opt.Address && p.loopback != "" {
 		address = p.loopback
 	}
-	return p.opt.Dial(ctx, "tcp", address)
+	return p.dialRepeatedly(ctx, address)
 }

@@ -236,6 +236,9 @@ func (p *Peers) SetAddresses(members []yr.SlotNode) {
 		p.mu.Unlock()
 		if l != nil {
 			l.setAddress(members[i].Address)
+			if members[i].Outages > 0 && !members[i].Unreachable() { // it may just have returned
+				l.retry()
+			}
 		}
 	}
 }
