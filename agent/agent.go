@@ -121,6 +121,7 @@ type Options struct {
 	Preemption  bool          // see route.Options
 
 	KeysInMemory bool                  // see route.Options
+	SecondHolder bool                  // see data.Options
 	HandOverKeys func(context.Context) // see route.Options
 	HelloTimeout time.Duration         // 0: DefaultHelloTimeout
 	MaxSessions  int                   // 0: DefaultMaxSessions
@@ -191,9 +192,10 @@ func New(opt Options) *Agent {
 		Cluster: cluster, Tag: tag, Node: opt.Node, NodeIP: opt.NodeIP, Version: opt.Version, LogDir: opt.LogDir,
 		Resources: opt.Resources, Labels: opt.Labels, Devices: opt.Devices,
 		Store: opt.Store, Disk: opt.Disk, KeysInMemory: opt.KeysInMemory, Second: opt.Second, Launcher: a.launched, Registry: opt.Registry, Sign: a.sign,
-		WorkerLog: workerLog{&a.sessions, opt.Log},
-		Remember:  func(node yr.Node) { a.sessions.remember(node) },
-		Log:       opt.Log, Grace: opt.Grace, StreamDir: opt.StreamDir, StreamSpace: opt.StreamSpace,
+		SecondHolder: opt.SecondHolder,
+		WorkerLog:    workerLog{&a.sessions, opt.Log},
+		Remember:     func(node yr.Node) { a.sessions.remember(node) },
+		Log:          opt.Log, Grace: opt.Grace, StreamDir: opt.StreamDir, StreamSpace: opt.StreamSpace,
 		MaxPriority: opt.MaxPriority, Preemption: opt.Preemption,
 		HandOverKeys: opt.HandOverKeys, FinishedCalls: opt.FinishedCalls, Places: opt.Places,
 	})

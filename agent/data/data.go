@@ -43,6 +43,8 @@ type Options[W any] struct {
 	Log       zerolog.Logger
 	Now       func() time.Time
 
+	SecondHolder bool // every large value that a program writes here gets a second holder
+
 	// Objects creates the router's side of large values. Open calls it once, under the router's lock.
 	Objects func(places keys.Table) *values.Objects[W]
 }

@@ -1,6 +1,7 @@
 package data
 
 import (
+	"cmp"
 	"encoding/binary"
 	"time"
 
@@ -134,13 +135,13 @@ func (s *Session[W]) statKeys(list [][]byte, answer func(*wirepb.KeyAnswer, erro
 		s.d.keyState.Stat(s.tenant, key, func(known *keys.Stat, err error) {
 			if err == nil {
 				s.d.fillStat(a.Keys[i], known)
-			} else if missing++; first == nil {
+			} else if missing++; first == nil || keys.Undecided(yr.CodeOf(err)) {
 				first = err
 			}
 			if waits--; waits > 0 {
 				return
 			}
-			if missing < len(list) {
+			if missing < len(list) && !keys.Undecided(yr.CodeOf(first)) {
 				first = nil
 			}
 			answer(a, first)
@@ -156,6 +157,7 @@ func (d *System[W]) fillStat(m *wirepb.KeyStat, known *keys.Stat) {
 	}
 	if !known.Object.IsZero() {
 		d.lockRouter()
-		m.Keeper = string(d.opt.Router.Home(known.Object))
+		m.Keeper = string(cmp.Or(d.opt.Router.Home(known.Object), d.keyState.NodeOf(known.Object)))
+		m.SecondHolder = string(d.keyState.NodeOf(known.Second))
 	}
 }

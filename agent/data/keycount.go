@@ -94,6 +94,7 @@ func (d *System[W]) Counters() map[string]uint64 {
 		"keys_written_total": c.written, "keys_deleted_total": c.deleted, "keys_hits_total": c.hits, "keys_misses_total": c.misses,
 		"keys_evicted_total": k.Stats().Evicted, "keys_second_level_reads_total": k.Stats().Reloaded,
 		"key_slots_lost_total": k.Losses().Slots, "key_values_lost_total": k.Losses().Values,
+		"key_values_awaiting_holder": k.Losses().AwaitingHolder,
 
 		"streams":                         uint64(d.streams.Len()), //nolint:gosec // not negative
 		"streams_elements_received_total": f.In.N, "streams_received_bytes_total": f.In.Bytes,

@@ -140,6 +140,8 @@ func failureOf[W any](list []values.Value[W]) int {
 // hot: every key that is read.
 func (a *keyResponse[W]) value(i int, from *values.Value[W]) (id yr.ID, v wire.Value) {
 	switch {
+	case keys.Undecided(from.Code): // released SDKs show only this text
+		return id, wire.Value{Kind: wire.Failed, Code: from.Code, Data: []byte(keys.Explain("get", a.Keys[i], from.Code).Error())}
 	case from.Code != yr.OK:
 		return id, wire.Value{Kind: wire.Failed, Code: from.Code}
 	case from.Object == nil:

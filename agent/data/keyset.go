@@ -54,9 +54,21 @@ func (s *Session[W]) keySet(flags uint8, corr uint64, body []byte) error {
 		Disk: h.Flags&wire.SetDisk != 0, Seal: h.Flags&wire.SetSeals != 0, TTL: time.Duration(h.TTL) * time.Second,
 		Deadline: d.now.Add(time.Duration(h.Timeout) * time.Millisecond), Caller: &request.keyCaller, Writes: writes,
 	}
-	if large && h.Mode == yr.WriteThrough && d.opt.Second != nil && slices.ContainsFunc(writes, needsStaging) {
+	writesThrough := h.Mode == yr.WriteThrough && d.opt.Second != nil
+	wantsSecondHolder := h.Flags&wire.SetSecondHolder != 0 || d.opt.SecondHolder && flags&wire.KeyHidden == 0
+	switch {
+	case large && writesThrough && slices.ContainsFunc(writes, needsStaging):
 		s.stageSet(corr, set)
-	} else {
+	case large && !writesThrough && wantsSecondHolder:
+		request.set = cloneSet(set)
+		k.SetWithSecondHolder(request.set, func(failed []keys.Outcome, err error) {
+			if err != nil { // no small value is retried, because the error says that nothing was changed
+				s.keyDone(corr, failed, err)
+			} else {
+				request.respond(failed, nil)
+			}
+		})
+	default:
 		request.set, request.held = set, d.holdUnsaved(set)
 		k.Set(set, request.respond)
 		if !request.done { // a retry needs the request after its frame is gone

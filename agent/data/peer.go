@@ -86,7 +86,7 @@ func FromPeer(t wire.Type) bool {
 func isKeyMessage(t wire.Type) bool {
 	return t == wire.KeyHomeAsk || t == wire.KeyHomeAnswer || t == wire.KeyCopy || t == wire.KeyCopied || t == wire.KeyStopped ||
 		t == wire.KeyStale || t == wire.KeyForgotten || t == wire.KeyKept || t == wire.KeyDrop ||
-		t == wire.KeyLease || t == wire.KeyRestore
+		t == wire.KeyLease || t == wire.KeyRestore || t == wire.KeyHolder
 }
 
 func isStreamResponse(t wire.Type) bool { return t == wire.StreamDone || t == wire.StreamBlocks }

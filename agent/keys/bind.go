@@ -53,7 +53,14 @@ func (n *Node) bind(slot yr.Slot, key []byte, t *terms, b *Binding, nested []byt
 		r.Expires = n.now + t.ttl
 	}
 	r.Version = n.records.nextVersion()
-	unbound := old.Object // old is of the table, which now changes
+	if !secondOf(b.Object, b.Value).IsZero() {
+		r.Flags |= twoHolders
+		n.slots[slot].seconds.inUse = true
+		if n.holders.draining[b.Object.Tag()] {
+			n.checkHoldersOf(slot)
+		}
+	}
+	unbound, unboundSecond := old.Object, secondOf(old.Object, old.Value) // old is of the table, which now changes
 	if err := n.records.put(slot, key, r); err != nil {
 		return yr.CodeOf(err)
 	}
@@ -68,6 +75,7 @@ func (n *Node) bind(slot yr.Slot, key []byte, t *terms, b *Binding, nested []byt
 	}
 	if unbound != b.Object {
 		n.replicas.releaseReplaced(slot, unbound, key)
+		n.replicas.releaseReplaced(slot, unboundSecond, key)
 	}
 	if n.slots[slot].waiting != nil {
 		n.wakeReaders(slot, key)

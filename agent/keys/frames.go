@@ -80,6 +80,8 @@ func (n *Node) handle(p *peer, h wire.Header, version uint64, body, items []byte
 		} else {
 			n.replicas.handleRestore(p, items)
 		}
+	case wire.KeyHolder:
+		n.handleHolder(p, h.Flags, h.Corr, items)
 	case wire.KeyLease:
 		n.handleLease(p, h, version)
 	case wire.KeyCopied:

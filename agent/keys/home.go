@@ -195,6 +195,9 @@ func (n *Node) run(a *asked) {
 				n.replicas.once.note(a.from.tag, effect{a.Order, i.Index, slot})
 			}
 		}
+		if n.hidesSecond(a.from, &said) {
+			said.Value = nil
+		}
 		if said.Code != 0 || said.Number != 0 || said.Value != nil {
 			items = wire.AppendKeyItem(items, &said)
 		}
@@ -227,6 +230,9 @@ func (n *Node) replyWhenKnown(a *asked, count int, items []byte) {
 func (n *Node) do(a *asked, t *terms, slot yr.Slot, i, said *wire.KeyItem) yr.Code {
 	switch a.What {
 	case askSet:
+		if i.Number < n.holders.generation && !secondOf(i.Object, i.Value).IsZero() {
+			return codeOutdated
+		}
 		code := n.bind(slot, i.Key, t, &Binding{Value: i.Value, Object: i.Object, Size: i.Size}, i.Nested)
 		if code == yr.OK && (!i.Object.IsZero() || n.durable(t.mode)) {
 			said.Number = n.records.version

@@ -38,6 +38,11 @@ func (n *Node) ObjectsBeingBound() map[yr.ID]bool {
 			}
 		}
 	}
+	for w := range n.holders.writes {
+		for _, i := range w.unbound {
+			objects[w.set.Writes[i].Object] = true
+		}
+	}
 	return objects
 }
 

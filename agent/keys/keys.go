@@ -48,6 +48,8 @@ type Set struct {
 	Deadline    time.Time // zero: Patience from now
 	Caller      Caller    // may be nil
 	Writes      []Write
+
+	generation uint64 // of the second copies (holders.go); 0: there are none
 }
 
 // Caller is whoever waits for a change.
@@ -148,6 +150,7 @@ type Node struct {
 
 	values      Values
 	searches    searchState
+	holders     holderState
 	losses      yr.KeyLosses
 	countsSlots bool // see countLostSlots
 }
@@ -186,6 +189,9 @@ func New(opt Options) *Node {
 		open: map[uint64]bool{}, parts: map[uint64]*part{}, sessions: map[yr.ID]*session{},
 	}
 	n.values, n.searches.requests = opt.Values, map[uint64]*searchRequest{}
+	n.holders = holderState{
+		avoidUntil: map[*peer]int64{}, requests: map[uint64]*copyRequest{}, writes: map[*holderWrite]bool{},
+	}
 	n.home.init()
 	n.seats.init(n.self)
 	n.turn()
@@ -194,7 +200,7 @@ func New(opt Options) *Node {
 		n.renewReplicaLeases()
 	}
 	n.asking.order = uint64(n.now) << 20 //nolint:gosec // after 1970
-	n.asking.settled = n.asking.order
+	n.asking.settled, n.holders.lastRequest = n.asking.order, n.asking.order
 	for i := range n.slots {
 		at, s := yr.Slot(i), &n.slots[i]
 		if r, ok := opt.Table.Get(at, markKey); ok {
@@ -313,7 +319,7 @@ func Explain(op string, key []byte, code yr.Code) error {
 	case yr.DeadlineExceeded:
 		text = "the node that decides about it did not answer in time; a write may have happened or not"
 	case yr.Unavailable:
-		text = "the node that has it is unreachable (see `yr nodes`); try again, or " + yr.GiveUpAdvice("")
+		text = yr.UnavailableReason()
 	case yr.Communication:
 		text = "the node that decided about it was replaced meanwhile; a write may have happened or not"
 	}

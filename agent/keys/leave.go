@@ -32,6 +32,9 @@ func (n *Node) Strays(slot yr.Slot, on func(yr.Tag) bool) (list []Stray, seen in
 		if !inMemory(r.Object) || !on(r.Object.Tag()) || r.Expires != 0 && r.Expires <= n.now {
 			return
 		}
+		if n.needsCopy(r) && n.onMember(secondOf(r.Object, r.Value)) {
+			return // holderrepair.go moves it
+		}
 		list = append(list, Stray{Key: bytes.Clone(key), Object: r.Object, Size: r.Size, Version: r.Version, Saved: r.Flags&saved != 0})
 	})
 	return list, seen
@@ -66,6 +69,10 @@ func (n *Node) move(a *asked, at yr.Slot, i, said *wire.KeyItem) yr.Code {
 	r := ownRecord(&old)
 	r.Object, r.Version = i.Object, n.records.nextVersion()
 	r.Flags &^= saved | missing
+	var redundant yr.ID // a second copy on the node that now has the first
+	if second := secondOf(r.Object, r.Value); second.Tag() == r.Object.Tag() {
+		redundant, r.Value = second, nil
+	}
 	if err := n.rebind(at, i.Key, &r); err != nil {
 		return yr.CodeOf(err)
 	}
@@ -74,6 +81,10 @@ func (n *Node) move(a *asked, at yr.Slot, i, said *wire.KeyItem) yr.Code {
 		n.replicas.tellOrigin(at, r.Object, old.Object)
 	}
 	n.replicas.releaseReplaced(at, old.Object, i.Key)
+	n.replicas.releaseReplaced(at, redundant, i.Key)
+	if r.Flags&twoHolders != 0 {
+		n.checkHoldersOf(at)
+	}
 	fill(said, &r)
 	return yr.OK
 }
@@ -81,6 +92,7 @@ func (n *Node) move(a *asked, at yr.Slot, i, said *wire.KeyItem) yr.Code {
 // saveMoved saves a value that has moved to this node, if its mode asks for that. said is its new record.
 func (as *asking) saveMoved(key []byte, said *wire.KeyItem) {
 	r := recordOf(said)
+	r.Flags, r.Value = r.Flags&^twoHolders, nil
 	if !said.Record || r.Flags&saved != 0 || !as.durable(r.Mode) {
 		return
 	}

@@ -142,8 +142,10 @@ type Stat struct {
 	Sealed      bool
 	Expires     time.Time // zero: never
 	References  uint64
-	NeedsCopy   bool // the value is an object, and would be lost with its bytes
-	FromCopy    bool // StatCopy: the value is another object than the copy's, with the same bytes
+	NeedsCopy   bool  // the value is an object, and would be lost with its bytes
+	TwoHolders  bool  // the value is to have a second copy
+	Second      yr.ID // that copy; zero if there is none
+	FromCopy    bool  // StatCopy: the value is another object than the copy's, with the same bytes
 }
 
 // stat fills in what a home says to askStat. If the request's Value is an origin of the key's object, the response's Key repeats it.
@@ -192,7 +194,7 @@ func (n *Node) askStat(tenant yr.Tenant, name, copied []byte, done func(*Stat, e
 		s := &Stat{
 			Slot: at, Binding: bindingOf(&r), Mode: yr.WriteMode(r.Mode), Consistency: yr.Consistency(r.Consistency),
 			Disk: r.Flags&onDisk != 0, Sealed: r.Flags&sealed != 0, References: i.Order, NeedsCopy: n.needsCopy(&r),
-			FromCopy: len(i.Key) > 0,
+			FromCopy: len(i.Key) > 0, TwoHolders: r.Flags&twoHolders != 0, Second: secondOf(r.Object, r.Value),
 		}
 		if n.slots[at].home != nil {
 			s.Home = n.slots[at].home.node

@@ -13,7 +13,11 @@ import (
 const dropLost = 1 << 0
 
 // Losses returns the losses in the cluster that this daemon has learned of.
-func (n *Node) Losses() yr.KeyLosses { return n.losses }
+func (n *Node) Losses() yr.KeyLosses {
+	losses := n.losses
+	losses.AwaitingHolder = n.awaitingHolder()
+	return losses
+}
 
 // countLostSlots compares a new map with the present one. A node that has started with empty memory counts only once
 // it has seen all slots replicated, so a restart of the whole cluster raises no alarm.

@@ -349,7 +349,7 @@ func (as *asking) hear(p *part, i, said *wire.KeyItem, told bool) {
 	switch {
 	case i.Object.IsZero():
 	case code != yr.OK:
-		as.drop(i.Object)
+		as.dropRefused(p, i, code)
 	case p.What == askSet:
 		as.records.keep(i, said.Number, &q.HomeAsk)
 	case p.What == askMove:
@@ -452,7 +452,19 @@ func (as *asking) abandon(p *part, i *wire.KeyItem) {
 		as.records.keep(i, 0, &p.HomeAsk)
 		return
 	}
-	as.drop(i.Object)
+	as.dropRefused(p, i, yr.DeadlineExceeded)
+}
+
+// dropRefused drops the objects of an item that has failed.
+func (as *asking) dropRefused(p *part, i *wire.KeyItem, code yr.Code) {
+	second := secondOf(i.Object, i.Value)
+	if code == yr.Communication && !second.IsZero() {
+		return // the key may be bound to them. Otherwise their nodes find them as orphans
+	}
+	as.records.release(second, i.Key)
+	if isRepeated := code == codeOutdated && p.done != nil; !isRepeated {
+		as.drop(i.Object)
+	}
 }
 
 // askAgain takes back what a lost node was asked: it may have done it, or not.

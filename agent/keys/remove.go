@@ -30,6 +30,7 @@ func (n *Node) remove(slot yr.Slot, key []byte, r *Record) {
 		return
 	}
 	object, nested, durable := r.Object, bytes.Clone(r.Extra), n.durable(r.Mode)
+	second := secondOf(r.Object, r.Value)
 	tombstone := Record{
 		Version: max(r.Version, n.records.nextVersion()-1), // also covers versions that were rolled back but still saved
 		Expires: tombstoneExpiry, Mode: r.Mode, Consistency: r.Consistency, Flags: saved, Object: storedOnly,
@@ -41,6 +42,7 @@ func (n *Node) remove(slot yr.Slot, key []byte, r *Record) {
 		n.leases.recall(slot, key, tombstone.Consistency)
 	}
 	n.records.release(object, key)
+	n.records.release(second, key)
 	if durable {
 		n.deleteStored(slot, key, tombstone.Version)
 	}

@@ -200,6 +200,8 @@ func fill(i *wire.KeyItem, r *Record) {
 		if i.Value = r.Value; i.Value == nil {
 			i.Value = []byte{}
 		}
+	} else if r.Flags&twoHolders != 0 {
+		i.Value = r.Value
 	}
 }
 
@@ -227,6 +229,10 @@ func (rp *replicator) copy(s *replication, i *wire.KeyItem) {
 	p := s.replica
 	if len(p.copies) == 0 {
 		rp.telling = append(rp.telling, p)
+	}
+	if rp.hidesSecond(p, i) {
+		plain := *i
+		plain.Value, i = nil, &plain
 	}
 	p.copies = wire.AppendKeyItem(p.copies, i)
 	if s.copying != copyWaiting || s.changed != never {

@@ -87,7 +87,7 @@ func (n *Node) Set(s *Set, done func(failed []Outcome, err error)) {
 //
 // hot: every write.
 func (n *Node) canSet(s *Set) bool {
-	if n.durable(uint8(s.Mode)) || gaveUp(s.Caller) {
+	if n.durable(uint8(s.Mode)) || gaveUp(s.Caller) || s.generation != 0 {
 		return false
 	}
 	for i := range s.Writes {
@@ -107,7 +107,7 @@ func (as *asking) askWrites(q *question, s *Set) {
 	noSpace := as.writeBackRefusal(s)
 	for i := range s.Writes {
 		w := &s.Writes[i]
-		item := wire.KeyItem{Index: uint32(i), Value: w.Value, Object: w.Object, Size: w.Size}
+		item := wire.KeyItem{Index: uint32(i), Value: w.Value, Object: w.Object, Size: w.Size, Number: s.generation}
 		valid := yr.CheckKey(w.Key) == nil
 		for _, k := range w.Nested {
 			if valid = valid && yr.CheckKey(k) == nil; valid {
@@ -126,6 +126,8 @@ func (as *asking) askWrites(q *question, s *Set) {
 		}
 		if code != yr.OK {
 			as.drop(w.Object)
+			key, _ := as.key(s.Tenant, w.Key)
+			as.records.release(secondOf(w.Object, w.Value), key)
 			q.fail(i, code)
 			continue
 		}

@@ -34,6 +34,9 @@ func (rs *records) digest(at yr.Slot) uint64 {
 	sum := rs.slots[at].born
 	rs.each(at, func(key []byte, r *Record) {
 		hash := uint64(crc32.ChecksumIEEE(key))<<32 | uint64(crc32.ChecksumIEEE(r.Object[:]))
+		if r.Flags&twoHolders != 0 {
+			hash ^= uint64(crc32.ChecksumIEEE(r.Value))
+		}
 		for _, word := range [...]uint64{r.Version, uint64(r.Expires), uint64(r.Flags)} { //nolint:gosec // only hashed
 			hash = bits.RotateLeft64((hash^word)*0x9e3779b97f4a7c15, 29)
 		}
@@ -139,7 +142,8 @@ func (n *Node) handleRestored(from *peer, version uint64, items []byte) {
 
 func (rs *records) has(at yr.Slot, i *wire.KeyItem) bool {
 	r, ok := rs.table.Get(at, i.Key)
-	return ok && r.Version == i.Number && r.Expires == i.Expires && r.Flags == i.Flags && r.Object == i.Object
+	return ok && r.Version == i.Number && r.Expires == i.Expires && r.Flags == i.Flags && r.Object == i.Object &&
+		secondOf(r.Object, r.Value) == secondOf(i.Object, i.Value)
 }
 
 func (n *Node) openRestored(s *slot, at yr.Slot, replica *peer) {

@@ -29,6 +29,8 @@ func (n *Node) bytesLost(at yr.Slot, key []byte, r *Record) yr.Code {
 		return n.evict(at, key, r)
 	case n.isWriteThrough(r.Mode):
 		return n.withdraw(at, key, r)
+	case !n.onMember(r.Object) && n.promote(at, key, r, false):
+		return yr.OK
 	case n.needsCopy(r):
 		n.searchForReader(key, r)
 		return yr.OK

@@ -20,6 +20,8 @@ type Values interface {
 	Has(object yr.ID) bool
 	// Adopt rebinds keys to this node's copies of the objects, if it has any. done is called now or later.
 	Adopt(objects []Wanted, done func())
+	// Replicate copies another node's value into a new object of this node. done is called later.
+	Replicate(c *SecondCopy, done func(second yr.ID, err error))
 }
 
 // Wanted is an object that a home searches for.
@@ -101,6 +103,9 @@ func (n *Node) searchCopies(list []Stray, done func()) {
 			if !conclusive || !n.slots[at].open || n.ownerMayHave(v.Object, result) {
 				n.slots[at].audited = 0
 			} else if r, ok := n.lookup(at, v.Key); ok && r.Object == v.Object && n.needsCopy(&r) {
+				if n.promote(at, v.Key, &r, result.absent[v.Object]) {
+					continue
+				}
 				if len(n.seats.unreachable) > 0 {
 					n.setMissing(v.Key, true)
 					continue

@@ -68,6 +68,7 @@ type slot struct {
 	lastHome    uint64 // last map in which this node was the home
 	audited     uint64 // map with which its large values were checked last
 	countedLost bool   // it was lost, and has not been replicated since
+	seconds     slotHolders
 
 	replication             // to the map's replica
 	standby     replication // to the previous replica until the new one is in sync: copyWaiting or copyNone
@@ -240,6 +241,7 @@ func (n *Node) Map(m *yr.SlotMap, incarnation uint64) {
 		n.searches.changed = m.Version
 	}
 	n.startAudit(0)
+	n.updateHolders()
 	if t.isMember = member; !member {
 		n.leaveAll(members)
 	} else {
@@ -429,6 +431,9 @@ func (n *Node) open(at yr.Slot) {
 		n.records.version = max(n.records.version, r.Version)
 		if r.Expires != 0 {
 			n.home.timers.arm(at, key, r.Expires)
+		}
+		if r.Flags&twoHolders != 0 {
+			n.checkHoldersOf(at)
 		}
 		if len(r.Extra) > 0 {
 			n.embrace(askHold, key, r.Extra) // the home of a nested key may have forgotten it

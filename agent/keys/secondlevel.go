@@ -236,13 +236,15 @@ func (n *Node) evict(at yr.Slot, key []byte, r *Record) yr.Code {
 	case r.Object == storedOnly:
 		return yr.OK
 	case r.Flags&saved != 0:
-		own := ownRecord(r)
+		own, second := ownRecord(r), secondOf(r.Object, r.Value)
+		own.Flags &^= twoHolders
 		own.Object, own.Size, own.Value = storedOnly, bindingOf(r).Size, nil
 		if err := n.records.put(at, key, &own); err != nil {
 			return yr.CodeOf(err)
 		}
 		n.replicas.tell(at, copyPut, key, &own)
 		n.records.release(r.Object, key)
+		n.records.release(second, key)
 		return yr.OK
 	case mode == yr.MemoryEvict, mode == yr.WriteBackEvict:
 		n.remove(at, key, r)

@@ -16,6 +16,8 @@ func bindingOf(r *Record) Binding {
 		b.Size = uint64(len(r.Value))
 	case storedOnly:
 		b.Object, b.Value, b.Stored = yr.ID{}, nil, true
+	default:
+		b.Value = nil // it may name a second copy
 	}
 	return b
 }

@@ -88,6 +88,32 @@ func (h valuesHost) Copy(id yr.ID, done func(yr.Place, error)) {
 	})
 }
 
+func (h valuesHost) Download(c *keys.SecondCopy, done func(yr.Place, error)) {
+	h.t.loop.Go(func(ctx context.Context) {
+		place, err := h.download(ctx, c)
+		if ctx.Err() == nil {
+			h.t.keys.Whole(func() { done(place, err) })
+		}
+	})
+}
+
+func (h valuesHost) download(ctx context.Context, c *keys.SecondCopy) (yr.Place, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout())
+	defer cancel()
+	reserving, stop := context.WithTimeout(ctx, c.Timeout()/3) // the writer needs time to try other nodes
+	defer stop()
+	space, err := h.t.Reserve(reserving, c.Size)
+	if err != nil {
+		return yr.Place{}, err
+	}
+	return publish(space, h.t.opt.Cluster.Fetch(ctx, c.From, c.Object, func(size int64) ([]byte, error) {
+		if uint64(size) != c.Size { //nolint:gosec // not negative
+			return nil, yr.E("copy a value", yr.FrameMalformed, "node %s has %d bytes, not %d", c.From, size, c.Size)
+		}
+		return space.Bytes(), nil
+	}))
+}
+
 func (h valuesHost) copy(ctx context.Context, id yr.ID) (yr.Place, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()

@@ -158,7 +158,7 @@ func (s *Session) welcome(p Peer, resumed bool) {
 	r := s.r
 	m := &wirepb.Welcome{
 		Version: uint32(p.Version), Job: string(s.caller.Job.ID), Node: string(r.opt.Node), NodeIp: r.opt.NodeIP,
-		ResumeToken: r.resumeToken(s.ID()), Credit: calls.DriverCredit, CountsHandles: true,
+		ResumeToken: r.resumeToken(s.ID()), Credit: calls.DriverCredit, CountsHandles: true, SecondHolders: true,
 		InlinePutBudget: inlineBudget, InlinePutMax: wire.MaxInlinePut, InlineResultMax: wire.MaxInlineResult,
 		ExtendedCalls: true, ServerVersion: r.opt.Version, Resumed: resumed, LogDir: r.opt.LogDir,
 		StoreCapacity: r.opt.Store.Stats().Capacity, Prefix: s.ID().Prefix().String(), ChecksKeys: p.ChecksKeys, Tls: p.TLS, MemoryOnly: r.opt.Second == nil,

@@ -86,6 +86,7 @@ type Options struct {
 	MaxWorkers int           // 0: DefaultMaxWorkers
 
 	KeysInMemory bool // the values of keys are not spilled to Disk
+	SecondHolder bool // see data.Options
 
 	// Records opens those of a tenant for a session; nil: there are none.
 	Records func(yr.Tenant) Records

@@ -36,6 +36,7 @@ type drainState struct {
 func (n *Node[W]) Map(m *yr.SlotMap, incarnation uint64) {
 	n.Node.Map(m, incarnation)
 	n.checkAfterLoss(m)
+	n.abandonUnreachable()
 	l := &n.drain
 	l.tags, l.hasTargets = make(map[yr.Tag]bool), false
 	for i := range m.Nodes {

@@ -215,6 +215,8 @@ func (n *node) Oldest(int) iter.Seq[*store.Name[waiter]] {
 }
 func (n *node) Spare(name *store.Name[waiter], _ time.Duration) { n.spared[name.ID] = true }
 
+func (n *node) Download(c *keys.SecondCopy, done func(yr.Place, error)) { n.Copy(c.Object, done) }
+
 func (n *node) Copy(id yr.ID, done func(yr.Place, error)) {
 	n.later = append(n.later, func() {
 		value, ok := n.copied[id]

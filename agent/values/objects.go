@@ -28,7 +28,8 @@ type Objects[W any] struct {
 	changes    int        // since places was last compacted
 	unrecorded bool       // a location could not be recorded for lack of memory
 
-	staging map[yr.ID]bool // see Staging
+	staging     map[yr.ID]bool   // see Staging
+	generations map[yr.ID]uint64 // of the second copies that this daemon has made
 
 	copies map[yr.ID]bool // remote values for which this node holds a reference
 	cache  *store.Holder[W]
@@ -85,6 +86,8 @@ type RemoteObjects[W any] interface {
 	Fill(n *store.Name[W], place yr.Place) bool
 	// Copy copies a remote object to a new location in this node's memory. done is called as for Fetch.
 	Copy(object yr.ID, done func(place yr.Place, err error))
+	// Download is Copy without a reference and without a cached copy. It waits only briefly for free memory.
+	Download(c *keys.SecondCopy, done func(place yr.Place, err error))
 }
 
 // ObjectOptions configure Objects.
@@ -103,7 +106,7 @@ func NewObjects[W any](o ObjectOptions[W]) *Objects[W] {
 	return &Objects[W]{
 		host: o.Host, names: o.Names, log: o.Log, tag: o.Tag, holder: o.Names.Join(id, ""), prefix: id.Prefix(),
 		places: o.Places, staging: make(map[yr.ID]bool), copies: make(map[yr.ID]bool), cache: o.Copies,
-		copyKeys: make(map[yr.ID][]byte), rescues: make(map[yr.ID]*rescue[W]),
+		copyKeys: make(map[yr.ID][]byte), rescues: make(map[yr.ID]*rescue[W]), generations: make(map[yr.ID]uint64),
 	}
 }
 
@@ -170,6 +173,7 @@ func (o *Objects[W]) Moved(name *store.Name[W]) {
 
 // drop releases the key's reference to an object. The bytes are freed after the last reader.
 func (o *Objects[W]) drop(object yr.ID) {
+	delete(o.generations, object)
 	o.id = object
 	o.places.Delete(slotOf(object), o.id[:])
 	o.compact(1)

@@ -22,11 +22,11 @@ func (o *Objects[W]) Coldest(limit int) (list []yr.LargeValue) {
 }
 
 // Confirm asks a key's primary for the version of a value, and whether the value is worth moving. It is not if it is
-// outdated or in the second level, or if eviction may delete it and evictable is false.
+// outdated, in the second level or on two nodes, or if eviction may delete it and evictable is false.
 func (n *Node[W]) Confirm(v *yr.LargeValue, evictable bool, done func(worthMoving bool)) {
 	tenant, key := cutName(v.Key)
 	n.Stat(tenant, key, func(s *keys.Stat, err error) {
-		if err != nil || s.Object != v.Object || !s.NeedsCopy {
+		if err != nil || s.Object != v.Object || !s.NeedsCopy || s.TwoHolders {
 			done(false)
 			return
 		}

@@ -61,7 +61,7 @@ func (n *Node[W]) checkOrphans() (more bool) {
 	for c.slotsLeft > 0 && len(c.suspects) < orphanBatch {
 		c.slotsLeft--
 		n.objects.eachLocationIn(c.slotsLeft, func(object yr.ID, r *keys.Record) {
-			if !n.objects.staging[object] {
+			if !n.objects.staging[object] && !n.mayBeRecorded(object) {
 				c.suspects = append(c.suspects, orphan{object, bytes.Clone(r.Extra)})
 			}
 		})
@@ -84,7 +84,7 @@ func (n *Node[W]) checkOrphans() (more bool) {
 			switch {
 			case err != nil && yr.CodeOf(err) != yr.ObjectNotFound:
 				c.suspects = append(c.suspects, o)
-			case err != nil || s.Object != o.object:
+			case err != nil || s.Object != o.object && s.Second != o.object:
 				n.Unbound(o.key, o.object)
 			}
 		})

@@ -119,7 +119,7 @@ func (n *Node[W]) found(r *Read[W], found []keys.Found) {
 func (n *Node[W]) fill(v *Value[W], f *keys.Found) {
 	*v = Value[W]{}
 	v.Small, v.id, v.version, v.Code, v.stored = f.Value, f.Object, f.Version, f.Code, f.Stored
-	if !f.Object.IsZero() && f.Object != keys.Withdrawn {
+	if !f.Object.IsZero() && f.Object != keys.Withdrawn && !n.isOutOfReach(f.Object) {
 		v.Object = n.Objects().host.Borrow(v.id)
 	}
 }
@@ -156,12 +156,12 @@ func (n *Node[W]) gather(r *Read[W]) {
 				arrived()
 			})
 		}
-		if v.Object == nil || !v.fetchable() {
+		if v.Object == nil || !v.fetchable() || n.isOutOfReach(v.id) {
 			continue
 		}
 		v.tried = v.Object.State == store.Ready
 		r.waits++
-		if !n.objects.host.Fetch(v.Object, func(err error) {
+		if !n.fetch(v.Object, func(err error) {
 			if err != nil {
 				r.cause = err
 			}
@@ -189,6 +189,9 @@ func (n *Node[W]) gathered(r *Read[W]) {
 		case v.stored && v.Code == yr.OK:
 			lost = append(lost, i) // reloaded, so read it again
 		case v.id.IsZero():
+		case n.isOutOfReach(v.id):
+			v.Code = yr.Unavailable
+			lost = append(lost, i)
 		case o == nil:
 			v.Code = yr.ObjectNotFound
 			lost = append(lost, i)
@@ -229,7 +232,7 @@ func (n *Node[W]) reread(r *Read[W], lost []int) {
 	for j, i := range lost {
 		v := &r.values[i]
 		list[j], reloaded = bytes.Clone(r.Keys[i]), reloaded && v.stored // the frame's buffer may be reused before the retry
-		if v.Code == yr.ObjectNotFound {
+		if v.Code == yr.ObjectNotFound || v.Code == yr.Unavailable {
 			gone.Keys, gone.Versions = append(gone.Keys, list[j]), append(gone.Versions, v.version)
 		}
 		if v.Object != nil {
@@ -243,12 +246,16 @@ func (n *Node[W]) reread(r *Read[W], lost []int) {
 			// If the key is unchanged after so long, a node that may have a copy does not respond to the primary.
 			timedOut := n.host.Now().Sub(began) >= keys.SearchTimeout-time.Millisecond
 			for j, i := range lost {
-				if v := &r.values[i]; timedOut && v.Code == yr.ObjectNotFound && v.id == found[j].Object {
+				v := &r.values[i]
+				switch unchanged := v.id == found[j].Object; {
+				case unchanged && v.Code == yr.Unavailable && n.isOutOfReach(v.id):
+					*v = Value[W]{Code: yr.Unavailable}
+				case unchanged && v.Code == yr.ObjectNotFound && timedOut:
 					*v = Value[W]{Code: yr.DeadlineExceeded}
-					continue
+				default:
+					n.fill(v, &found[j])
+					n.hold(v)
 				}
-				n.fill(&r.values[i], &found[j])
-				n.hold(&r.values[i])
 			}
 			n.gather(r)
 		})

@@ -131,6 +131,8 @@ func (n *Node[W]) lookUp(r *rescue[W]) {
 			r.state = rescueIdle
 		case err != nil || !s.NeedsCopy || s.Object.Tag() == n.tag:
 			n.discard(r)
+		case s.TwoHolders && s.Object != r.id: // the second holder has taken over
+			n.discard(r)
 		case s.Object != r.id && !s.FromCopy:
 			n.replaceCopy(r)
 		default:
@@ -153,9 +155,11 @@ func (n *Node[W]) borrow(r *rescue[W], earlierSearches int) {
 			r.searches = append(r.searches, s)
 		}
 	}
-	if name := o.host.Borrow(r.value.Object); name != nil && name != r.name {
-		o.names.Hold(name)
-		r.successor = name
+	if !n.IsUnreachable(r.value.Object) { // the request would keep the object until its node returns or dies
+		if name := o.host.Borrow(r.value.Object); name != nil && name != r.name {
+			o.names.Hold(name)
+			r.successor = name
+		}
 	}
 	r.state = rescueBorrowing
 	n.checkBorrow(r)

@@ -12,6 +12,7 @@ package values
 
 import (
 	"bytes"
+	"container/list"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -68,6 +69,7 @@ type Node[W any] struct {
 	reloads   map[reloadKey][]func(error) // callbacks of pending loads
 
 	activeRescues []*rescue[W]
+	fetches       list.List // of *fetch: what reads wait for
 
 	values []Value[W] // scratch
 }

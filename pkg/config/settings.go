@@ -64,6 +64,8 @@ type Settings struct {
 	Handover time.Duration   // for giving keys to other nodes at a stop; 0: they are not given
 	Timeouts yr.NodeTimeouts // of this node, and on the leader also of the nodes that set none
 
+	SecondHolder bool // large values of keys that are written here are stored on a second node too
+
 	Pools []Pool // by name; only masters use them
 
 	Backups      Backups
@@ -188,6 +190,7 @@ func (c *Config) Settings() (Settings, error) {
 	s.Pools = r.pools()
 	s.WorkerLogs = r.workerLogs()
 	s.DiskReserve = int64(min(r.atLeast(0, "values", "disk_reserve_mb"), 1<<30)) << 20
+	s.SecondHolder = r.truth("ds_worker", "args", "second_holder")
 	s.WatchMemory = r.truth("values", "watch_memory")
 	s.WorkerEnv = r.workerEnv()
 	s.Services = r.services()

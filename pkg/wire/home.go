@@ -15,7 +15,7 @@ type KeyItem struct {
 	Number uint64
 	Key    []byte
 
-	Value  []byte // small values; not nil if there is one
+	Value  []byte // small values; not nil if there is one. Beside an Object: the ID of its second copy
 	Object yr.ID  // or the object that has them
 	Size   uint64
 	Nested []byte // KeyNames
@@ -53,6 +53,9 @@ func AppendKeyItem(dst []byte, i *KeyItem) []byte {
 	switch {
 	case !i.Object.IsZero():
 		has = itemObject
+		if len(i.Value) == yr.IDLen {
+			has |= itemValue
+		}
 	case i.Value != nil:
 		has = itemValue
 	}
@@ -97,9 +100,6 @@ func NextKeyItem(b []byte, i *KeyItem) (rest []byte, err error) {
 	}
 	*i = KeyItem{Index: le.Uint32(b), Code: int32(le.Uint32(b[4:])), Number: le.Uint64(b[8:])} //nolint:gosec // two's complement on purpose
 	has := b[16]
-	if has&(itemObject|itemValue) == itemObject|itemValue {
-		return nil, malformed("an item about a key has a value and an object that has it")
-	}
 	if i.Key, b, err = NextKey(b[17:]); err != nil {
 		return nil, err
 	}
@@ -133,6 +133,9 @@ func NextKeyItem(b []byte, i *KeyItem) (rest []byte, err error) {
 	if has&itemValue != 0 {
 		if i.Value, b, err = nextBytes(b); err != nil {
 			return nil, err
+		}
+		if has&itemObject != 0 && len(i.Value) != yr.IDLen {
+			return nil, malformed("an item about a key has a value and an object that has it")
 		}
 	}
 	if has&itemNested != 0 {

@@ -11,6 +11,8 @@ const (
 	SetNested = 1 << 1 // KeySet.Flags: every value is followed by the keys that it keeps alive
 	SetDisk   = 1 << 2 // KeySet.Flags: cache type DISK
 
+	SetSecondHolder = 1 << 3 // KeySet.Flags: large values are stored on a second node too
+
 	KeyParts  = 1 << 0 // KEY_GET, in the header: every key is followed by the part of its value that is wanted
 	KeyHidden = 1 << 7 // every question, in the header: about the keys that the SDK keeps for the tenant
 	KeyMore   = 1 << 0 // KEY_VALUES, in the header: the answer goes on in the next one with the same corr

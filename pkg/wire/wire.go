@@ -151,6 +151,8 @@ const (
 
 	KeyLease   Type = 136 // a home without a leader asks its replica not to take over, or the replica agrees
 	KeyRestore Type = 137 // a restarted home asks its replica for the state of slots
+
+	KeyHolder Type = 155 // a request to keep the second copy of a large value, or its response
 )
 
 // GiveUp is a flag of PONG: the SDK no longer waits for the request with that corr. It is no frame type of its own,

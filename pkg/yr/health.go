@@ -23,4 +23,6 @@ type KeyLosses struct {
 	Slots  uint64    // of which no complete copy was left
 	Values uint64    // large values whose bytes no member had
 	Last   time.Time // zero without a loss
+
+	AwaitingHolder uint64 // large values of this primary's keys that wait for a new second holder now
 }

@@ -37,6 +37,11 @@ const (
 // Down reports whether a node is dead or sends no heartbeats, so that no request should wait for it.
 func (n *NodeView) Down() bool { return n.State == NodeLost || n.Silent }
 
+// UnavailableReason explains the code Unavailable for a key.
+func UnavailableReason() string {
+	return "the node that has it is unreachable (see `yr nodes`); try again, or " + GiveUpAdvice("")
+}
+
 // GiveUpAdvice says what to do about an unreachable node. An empty name stands for any such node.
 func GiveUpAdvice(node Node) string {
 	return "if it is switched off for good, `yr give-up " + cmp.Or(string(node), "NODE") + "` discards what only it has"

@@ -448,6 +448,7 @@ type Welcome struct {
 	Limits          bool                   `protobuf:"varint,120,opt,name=limits,proto3" json:"limits,omitempty"`                                    // the node enforces cpu_limit and mem_limit of a runtime_env
 	CountsHandles   bool                   `protobuf:"varint,190,opt,name=counts_handles,json=countsHandles,proto3" json:"counts_handles,omitempty"` // it knows LOCATE, and the fields from 190 to 199 of all messages
 	KnowsImages     bool                   `protobuf:"varint,121,opt,name=knows_images,json=knowsImages,proto3" json:"knows_images,omitempty"`       // it runs a worker with an image in a container, or refuses it
+	SecondHolders   bool                   `protobuf:"varint,155,opt,name=second_holders,json=secondHolders,proto3" json:"second_holders,omitempty"` // it knows the flag of KEY_SET that asks for a second holder
 	ExtendedCalls   bool                   `protobuf:"varint,160,opt,name=extended_calls,json=extendedCalls,proto3" json:"extended_calls,omitempty"` // it knows more than 100 results, selective retries and concurrency groups
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -640,6 +641,13 @@ func (x *Welcome) GetCountsHandles() bool {
 func (x *Welcome) GetKnowsImages() bool {
 	if x != nil {
 		return x.KnowsImages
+	}
+	return false
+}
+
+func (x *Welcome) GetSecondHolders() bool {
+	if x != nil {
+		return x.SecondHolders
 	}
 	return false
 }
@@ -4327,10 +4335,11 @@ type KeyStat struct {
 	Mode          uint32                 `protobuf:"varint,4,opt,name=mode,proto3" json:"mode,omitempty"`               // yr.WriteMode
 	Consistency   uint32                 `protobuf:"varint,5,opt,name=consistency,proto3" json:"consistency,omitempty"` // yr.Consistency
 	Sealed        bool                   `protobuf:"varint,6,opt,name=sealed,proto3" json:"sealed,omitempty"`
-	ExpiresMs     int64                  `protobuf:"varint,7,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"` // Unix time; 0: never
-	References    uint32                 `protobuf:"varint,8,opt,name=references,proto3" json:"references,omitempty"`                // sessions that refer to it
-	Home          string                 `protobuf:"bytes,9,opt,name=home,proto3" json:"home,omitempty"`                             // the node that decides about it
-	Keeper        string                 `protobuf:"bytes,10,opt,name=keeper,proto3" json:"keeper,omitempty"`                        // the node that has the bytes of a large value
+	ExpiresMs     int64                  `protobuf:"varint,7,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"`          // Unix time; 0: never
+	References    uint32                 `protobuf:"varint,8,opt,name=references,proto3" json:"references,omitempty"`                         // sessions that refer to it
+	Home          string                 `protobuf:"bytes,9,opt,name=home,proto3" json:"home,omitempty"`                                      // the node that decides about it
+	Keeper        string                 `protobuf:"bytes,10,opt,name=keeper,proto3" json:"keeper,omitempty"`                                 // the node that has the bytes of a large value
+	SecondHolder  string                 `protobuf:"bytes,11,opt,name=second_holder,json=secondHolder,proto3" json:"second_holder,omitempty"` // the node that has their second copy
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4431,6 +4440,13 @@ func (x *KeyStat) GetHome() string {
 func (x *KeyStat) GetKeeper() string {
 	if x != nil {
 		return x.Keeper
+	}
+	return ""
+}
+
+func (x *KeyStat) GetSecondHolder() string {
+	if x != nil {
+		return x.SecondHolder
 	}
 	return ""
 }
@@ -6251,7 +6267,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\arunning\x18\x02 \x03(\fR\arunning\x12#\n" +
 	"\rlast_delivery\x18\x03 \x01(\x04R\flastDelivery\x12%\n" +
 	"\x0einstance_state\x18\x04 \x01(\rR\rinstanceState\x12\x1a\n" +
-	"\bfinished\x18\x05 \x03(\fR\bfinished\"\xee\x05\n" +
+	"\bfinished\x18\x05 \x03(\fR\bfinished\"\x96\x06\n" +
 	"\aWelcome\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x12\n" +
@@ -6281,6 +6297,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x06limits\x18x \x01(\bR\x06limits\x12&\n" +
 	"\x0ecounts_handles\x18\xbe\x01 \x01(\bR\rcountsHandles\x12!\n" +
 	"\fknows_images\x18y \x01(\bR\vknowsImages\x12&\n" +
+	"\x0esecond_holders\x18\x9b\x01 \x01(\bR\rsecondHolders\x12&\n" +
 	"\x0eextended_calls\x18\xa0\x01 \x01(\bR\rextendedCalls\"\xe0\x04\n" +
 	"\x10WorkerAssignment\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
@@ -6636,7 +6653,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\tKeyAnswer\x12'\n" +
 	"\x06status\x18\x01 \x01(\v2\x0f.yr.wire.StatusR\x06status\x12$\n" +
 	"\x04keys\x18\x02 \x03(\v2\x10.yr.wire.KeyStatR\x04keys\x12\x16\n" +
-	"\x06cursor\x18\x03 \x01(\fR\x06cursor\"\x82\x02\n" +
+	"\x06cursor\x18\x03 \x01(\fR\x06cursor\"\xa7\x02\n" +
 	"\aKeyStat\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x18\n" +
@@ -6651,7 +6668,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"references\x12\x12\n" +
 	"\x04home\x18\t \x01(\tR\x04home\x12\x16\n" +
 	"\x06keeper\x18\n" +
-	" \x01(\tR\x06keeper\"\xe7\x01\n" +
+	" \x01(\tR\x06keeper\x12#\n" +
+	"\rsecond_holder\x18\v \x01(\tR\fsecondHolder\"\xe7\x01\n" +
 	"\x05Greet\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\tR\x03tag\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x1e\n" +
