@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"os"
 	"slices"
@@ -48,12 +49,13 @@ type keyView struct {
 	References  int        `json:"references,omitempty"`
 	Home        string     `json:"home,omitempty"`
 	Keeper      string     `json:"keeper,omitempty"`
+	Second      string     `json:"second_holder,omitempty"`
 }
 
 func viewOf(s datasystem.Stat) keyView {
 	v := keyView{
 		Key: s.Key, Size: s.Size, Version: s.Version, Mode: s.Mode.String(), Consistency: s.Consistency.String(),
-		Sealed: s.Sealed, References: s.References, Home: s.Home, Keeper: cmp.Or(s.Keeper, s.Home),
+		Sealed: s.Sealed, References: s.References, Home: s.Home, Keeper: cmp.Or(s.Keeper, s.Home), Second: s.SecondHolder,
 	}
 	if !s.Expires.IsZero() {
 		v.Expires = &s.Expires
@@ -121,6 +123,9 @@ func statTable(keys []keyView, out *Output) {
 		if k.Expires != nil {
 			ttl = max(time.Until(*k.Expires), 0).Truncate(time.Second).String()
 		}
+		if k.Second != "" {
+			k.Keeper += ", " + k.Second
+		}
 		rows[i] = []any{k.Key, size(k.Size), k.Mode, k.Consistency, k.Sealed, ttl, k.References, k.Version, k.Home, k.Keeper}
 	}
 	out.Table([]any{"KEY", "SIZE", "MODE", "CONSISTENCY", "SEALED", "ENDS IN", "REFS", "VERSION", "HOME", "BYTES AT"}, rows)
@@ -177,13 +182,14 @@ func DeleteKeys(ctx context.Context, c *datasystem.Client, names []string, prefi
 		}
 	}
 	there, err := c.Exist(ctx, names...)
-	if err != nil {
+	var unavailable datasystem.Failures // a key can be deleted while its value is unreachable
+	if err != nil && !errors.As(err, &unavailable) {
 		return err
 	}
 	if err := c.Delete(ctx, names...); err != nil {
 		return err
 	}
-	n := 0
+	n := len(unavailable)
 	for _, is := range there {
 		if is {
 			n++

@@ -91,7 +91,7 @@ func (a *app) keysSet() *cobra.Command {
 	var t keyTarget
 	var file, mode string
 	var ttl time.Duration
-	var absent bool
+	var absent, secondHolder bool
 	c := &cobra.Command{
 		Use:   "set KEY [VALUE]",
 		Short: "Bind a key to a value, a file, or what comes in",
@@ -112,6 +112,9 @@ func (a *app) keysSet() *cobra.Command {
 				return err
 			}
 			options := []datasystem.SetOption{datasystem.Mode(m), datasystem.TTL(ttl)}
+			if secondHolder {
+				options = append(options, datasystem.SecondHolder())
+			}
 			if absent {
 				options = append(options, datasystem.IfAbsent())
 			}
@@ -121,6 +124,7 @@ func (a *app) keysSet() *cobra.Command {
 		},
 	}
 	c.Flags().StringVar(&file, "from", "-", "take the value from a `file`; - is standard input")
+	c.Flags().BoolVar(&secondHolder, "second-holder", false, "store a value above 4 KiB on a second node too")
 	durationVar(c.Flags(), &ttl, "ttl", 0, "end the key after that `time`")
 	c.Flags().StringVar(&mode, "mode", yr.MemoryOnly.String(), "write `mode`: NONE, WRITE_THROUGH, WRITE_BACK, NONE_EVICT, WRITE_BACK_EVICT")
 	c.Flags().BoolVar(&absent, "if-absent", false, "fail if the key exists")

@@ -81,7 +81,7 @@ func Status(code yr.Code) int {
 		return http.StatusConflict
 	case yr.RateLimited:
 		return http.StatusTooManyRequests
-	case yr.ResourceNotEnough, yr.StoreFull, yr.Communication, yr.InitConnection:
+	case yr.ResourceNotEnough, yr.StoreFull, yr.Communication, yr.InitConnection, yr.Unavailable:
 		return http.StatusServiceUnavailable
 	case yr.GetTimeout, yr.DeadlineExceeded:
 		return http.StatusGatewayTimeout

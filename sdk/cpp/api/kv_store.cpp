@@ -179,7 +179,7 @@ void CheckStore(yr_code code, const char *prefix) {
     if (code == YR_OK) return;
     if (code == YR_STREAM_CLOSED) code = kClientClosed;
     if (code == YR_TIMEOUT || code == kDeadlineExceeded) code = ERR_INNER_COMMUNICATION;
-    if (code == YR_INTERNAL || code > kStoreCodes) code = ERR_DATASYSTEM_FAILED;
+    if (code == YR_INTERNAL || (code > kStoreCodes && code != YR_UNAVAILABLE)) code = ERR_DATASYSTEM_FAILED;
     throw Exception(code, DATASYSTEM_, std::string(prefix) + yr_error());
 }
 

@@ -21,7 +21,7 @@ std::string TextOf(const Json &json) { return json.is_string() ? json.get<std::s
 Json Describe(Json &view) {
     Json node;
     node["id"] = view["id"];
-    node["alive"] = TextOf(view["state"]) != "lost";
+    node["alive"] = TextOf(view["state"]) != "lost" && TextOf(view["state"]) != "unreachable";
     for (const char *amounts : {"capacity", "available"}) {
         node[amounts] = view[amounts].is_object() ? view[amounts] : Json::object();
     }

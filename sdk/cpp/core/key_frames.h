@@ -40,8 +40,10 @@ void WriteKeySet(Writer &out, const yr_key_write *writes, size_t count, const yr
                  uint32_t timeout_ms, ValueOf value_of) {
     bool nests = false;
     for (size_t i = 0; i < count; i++) nests |= writes[i].nnested > 0;
-    out.U32(options.ttl_s).U32(timeout_ms).U8(options.write_mode).U8(options.only_new != 0).U8(!options.pram);
-    out.U8((options.seal ? 1 : 0) | (nests ? 2 : 0) | (options.disk ? 4 : 0)).U32(count);
+    const uint8_t mode = options.write_mode & ~YR_SECOND_HOLDER;
+    const bool second_holder = options.write_mode & YR_SECOND_HOLDER;
+    out.U32(options.ttl_s).U32(timeout_ms).U8(mode).U8(options.only_new != 0).U8(!options.pram);
+    out.U8((options.seal ? 1 : 0) | (nests ? 2 : 0) | (options.disk ? 4 : 0) | (second_holder ? 8 : 0)).U32(count);
     for (size_t i = 0; i < count; i++) {
         WriteName(out, writes[i].key).WriteValue(value_of(i));
         if (nests) out.U32(writes[i].nnested);

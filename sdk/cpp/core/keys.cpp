@@ -21,6 +21,7 @@ constexpr int64_t kGraceMs = 12'000;
 constexpr int64_t kRetryMs = 10'000;  // the part of kGraceMs in which the daemon may still apply a change
 // The time that writing through takes at this rate is added to a timeout.
 constexpr int64_t kSlowestBytesPerMs = 10'000;
+constexpr yr_code kVersionMismatch = 9012;
 
 void CheckKey(yr_bytes key) {
     if (key.size == 0 || key.size > kMaxKey) {
@@ -38,6 +39,8 @@ std::string Explain(yr_code code, yr_bytes key) {
             return text + ": key already exist";
         case YR_SEALED:
             return text + " is sealed: it can be read and deleted, not written";
+        case YR_UNAVAILABLE:
+            return text + ": the node that has it is unreachable (see `yr nodes` and `yr give-up`); try again";
         case YR_NO_MEMORY:
             return text + ": there is no memory left for it; delete keys, or give the node more";
         case YR_INVALID:
@@ -57,7 +60,8 @@ public:
 
     void Failed(size_t index, yr_bytes key, yr_code code, Bytes text) {
         if (codes_) codes_[index] = code;
-        if (index >= first_) return;
+        const bool replaces_miss = code_ == YR_NO_KEY && code != YR_NO_KEY && code != YR_OUT_OF_RANGE;
+        if (index >= first_ && !replaces_miss) return;
         first_ = index;
         code_ = code;
         text_ = text.empty() ? Explain(code, key) : std::string(text);
@@ -282,16 +286,21 @@ yr_code Keys::Set(const yr_key_write *writes, size_t count, const yr_key_options
                   yr_code *codes) const noexcept {
     Outcomes outcomes(count, codes);
     return outcomes.Run([&](size_t first) {
-        if (options.write_mode > YR_WRITE_BACK_EVICT) throw Error(YR_INVALID, "a write mode is between 0 and 4");
+        const int mode = options.write_mode & ~YR_SECOND_HOLDER;
+        const bool second_holder = options.write_mode & YR_SECOND_HOLDER;
+        if (mode > YR_WRITE_BACK_EVICT) throw Error(YR_INVALID, "a write mode is between 0 and 4");
         if (first == 0) std::for_each(writes, writes + count, CheckWrite);
         Session &session = From(session_);
-        const bool durable = options.write_mode != YR_MEMORY_ONLY && options.write_mode != YR_MEMORY_EVICT;
+        if (second_holder && !session.welcome().second_holders) {
+            throw Error(kVersionMismatch, "this node is too old for a second holder; upgrade all nodes");
+        }
+        const bool durable = mode != YR_MEMORY_ONLY && mode != YR_MEMORY_EVICT;
         if (durable && session.welcome().memory_only) {
             NoEffect("writeMode", "the node keeps values in memory only; give it an l2_cache_type such as sfs");
         }
         Staged staged(session, writes + first, count - first);
         int64_t batch_ms = WireMs(timeout_ms);
-        if (options.write_mode == YR_WRITE_THROUGH && batch_ms > 0)
+        if ((mode == YR_WRITE_THROUGH || second_holder) && batch_ms > 0)
             batch_ms += staged.LargeBytes() / kSlowestBytesPerMs;
         Lock lock = session.Enter();
         Request request(session);

@@ -112,7 +112,7 @@ private:
 struct Welcome {
     std::string job, node, node_ip, prefix, server_version, log_dir, assignment;
     uint64_t inline_put_budget = 0, inline_put_max = 0, inline_result_max = 0, store_capacity = 0;
-    bool checks_keys = false, tls = false, memory_only = false, limits = false;
+    bool checks_keys = false, tls = false, memory_only = false, limits = false, second_holders = false;
 };
 
 class Session : public yr_session, public std::enable_shared_from_this<Session> {

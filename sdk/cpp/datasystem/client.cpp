@@ -184,7 +184,8 @@ Status Client::HealthCheck() {
     DS_TRY(Connect(link));
     yr_bytes any = Borrow("health");
     uint64_t size;
-    return StatusOf(yr_keys_sizes(link->session, &any, 1, link->timeoutMs, &size));
+    const yr_code code = yr_keys_sizes(link->session, &any, 1, link->timeoutMs, &size);
+    return code == YR_UNAVAILABLE ? Status() : StatusOf(code);  // that code is about other nodes
 }
 
 void Client::Configure(ConnectOptions options) {

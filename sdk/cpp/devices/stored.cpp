@@ -158,7 +158,8 @@ private:
 }  // namespace
 
 void Store(yr_session *session, const Batch &batch, yr_key_options options, int64_t timeout_ms, Outcomes &outcomes) {
-    if (options.write_mode != YR_MEMORY_ONLY && options.write_mode != YR_MEMORY_EVICT) {
+    const int mode = options.write_mode & ~YR_SECOND_HOLDER;
+    if (mode != YR_MEMORY_ONLY && mode != YR_MEMORY_EVICT) {
         throw Error(YR_INVALID,
                     "device memory is not written to the second level; use NONE_L2_CACHE or NONE_L2_CACHE_EVICT");
     }

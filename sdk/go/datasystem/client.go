@@ -39,6 +39,8 @@ var (
 	ErrNotFound = errors.New("the key does not exist")
 	// ErrExists is the cause of an error about a key that exists, of a write with [IfAbsent].
 	ErrExists = errors.New("the key exists already")
+	// ErrUnavailable is the cause of an error about a key whose nodes are unreachable. The call can be repeated.
+	ErrUnavailable = errors.New("the key is unavailable")
 	// ErrClosed is the cause of every error after Close.
 	ErrClosed = session.ErrClosed
 )

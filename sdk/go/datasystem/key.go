@@ -2,6 +2,7 @@ package datasystem
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -276,7 +277,7 @@ func (c *Client) Unrefer(ctx context.Context, keys ...string) error {
 	return c.change(ctx, wire.KeyUnrefer, 0, keys)
 }
 
-// Exist says for each key whether it has a value.
+// Exist says for each key whether it has a value. If that is unknown for some keys, the error is a [Failures].
 func (c *Client) Exist(ctx context.Context, keys ...string) ([]bool, error) {
 	there := make([]bool, len(keys))
 	err := c.number(ctx, wire.KeyExist, yr.MaxKeysExists, keys, func(i int, _ uint64) { there[i] = true })
@@ -316,9 +317,13 @@ func (c *Client) change(ctx context.Context, what wire.KeyWhat, argument uint32,
 
 // number asks for a number of each key; f is called for those that have one.
 func (c *Client) number(ctx context.Context, what wire.KeyWhat, limit int, keys []string, f func(i int, n uint64)) error {
+	var failed Failures
 	for from := 0; from < len(keys); from += limit {
 		a, err := c.names(ctx, what, 0, keys[from:min(from+limit, len(keys))])
 		if err != nil {
+			return err
+		}
+		if err := failures(a, &failed, func(i uint32) string { return keys[from+int(i)] }); err != nil {
 			return err
 		}
 		_, outcomes, err := wire.DecodeKeyDone(a.Body)
@@ -326,12 +331,12 @@ func (c *Client) number(ctx context.Context, what wire.KeyWhat, limit int, keys 
 			return err
 		}
 		for i := range outcomes.Len() {
-			if o := outcomes.At(i); from+int(o.Index) < len(keys) {
+			if o := outcomes.At(i); o.Code == yr.OK && from+int(o.Index) < len(keys) {
 				f(from+int(o.Index), o.Number)
 			}
 		}
 	}
-	return nil
+	return failed.error()
 }
 
 func (c *Client) names(ctx context.Context, what wire.KeyWhat, argument uint32, keys []string) (session.Answer, error) {
@@ -403,6 +408,9 @@ func failures(a session.Answer, failed *Failures, key func(i uint32) string) err
 	}
 	for i := range outcomes.Len() {
 		o, text := outcomes.At(i), ""
+		if o.Code == yr.OK {
+			continue
+		}
 		if o.Code == head.Code {
 			text = string(head.Text)
 		}
@@ -419,6 +427,8 @@ func keyError(code yr.Code, text string) error {
 		e.Err = ErrNotFound
 	case yr.KeyExists:
 		e.Err = ErrExists
+	case yr.Unavailable:
+		e.Err, e.Msg = ErrUnavailable, cmp.Or(text, yr.UnavailableReason())
 	}
 	if e.Msg == "" && e.Err == nil {
 		e.Msg = code.String()

@@ -35,6 +35,9 @@ func (c *Client) settings(options []SetOption) (wire.KeySet, error) {
 	if s.Mode != MemoryOnly && s.Mode != MemoryEvict && c.session.Welcome().GetMemoryOnly() && !c.warned.Swap(true) {
 		slog.Warn(s.Mode.String() + " has no effect: the node keeps values in memory only; give it an l2_cache_type such as sfs")
 	}
+	if s.Flags&wire.SetSecondHolder != 0 && !c.session.Welcome().GetSecondHolders() {
+		return s.KeySet, yr.E("set", yr.VersionMismatch, "this node is too old for a second holder; upgrade all nodes")
+	}
 	return s.KeySet, s.err
 }
 
@@ -65,6 +68,10 @@ func PRAM() SetOption { return func(s *setting) { s.Consistency = yr.PRAM } }
 
 // Seal makes it the last value of its keys: they can be deleted, and not written again.
 func Seal() SetOption { return func(s *setting) { s.Flags |= wire.SetSeals } }
+
+// SecondHolder stores each value above 4 KiB on another node too, so that it survives the loss of any one node.
+// If no other node takes the copy, the write fails and the key keeps its value.
+func SecondHolder() SetOption { return func(s *setting) { s.Flags |= wire.SetSecondHolder } }
 
 // GetOption says how a read differs from the usual one.
 type GetOption func(*reading)

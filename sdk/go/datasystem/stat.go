@@ -22,6 +22,8 @@ type Stat struct {
 	References  int       // sessions that refer to the key
 	Home        string    // the node that decides about it
 	Keeper      string    // the node that has the bytes of a large value; empty: Home has
+
+	SecondHolder string // the node that has their second copy; empty: there is none
 }
 
 // Stat says what is known of keys, in the same order.
@@ -71,7 +73,7 @@ func statOf(m *wirepb.KeyStat) Stat {
 	s := Stat{
 		Key: string(m.GetKey()), Size: m.GetSize(), Version: m.GetVersion(),
 		Mode: yr.WriteMode(m.GetMode()), Consistency: yr.Consistency(m.GetConsistency()), Sealed: m.GetSealed(), //nolint:gosec // small numbers
-		References: int(m.GetReferences()), Home: m.GetHome(), Keeper: m.GetKeeper(),
+		References: int(m.GetReferences()), Home: m.GetHome(), Keeper: m.GetKeeper(), SecondHolder: m.GetSecondHolder(),
 	}
 	if ms := m.GetExpiresMs(); ms != 0 {
 		s.Expires = time.UnixMilli(ms)

@@ -31,6 +31,7 @@ const (
 	Communication       = core.Communication       // the daemon was lost with what was asked
 	Deserialization     = core.Deserialization     // the value has no form in Go, or not that one
 	StoreFull           = core.StoreFull           // shared memory is full
+	Unavailable         = core.Unavailable         // only unreachable nodes have the key or its value; try again
 	ObjectNotFound      = core.ObjectNotFound      // released, lost, or of another program
 	Interrupted         = core.Interrupted         // the context was cancelled
 	DeadlineExceeded    = core.DeadlineExceeded    // the context's deadline has passed

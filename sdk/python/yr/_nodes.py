@@ -10,7 +10,6 @@ from yr.runtime_holder import global_runtime
 
 _TIMEOUT = 10.0  # seconds
 _NO_MASTER, _TOO_SLOW = 9006, 9007
-_LOST = "lost"
 
 
 class Node(NamedTuple):
@@ -20,13 +19,18 @@ class Node(NamedTuple):
     host: str
     port: int
     master: bool
-    state: str  # as `yr nodes` shows it, such as "ready", "draining" or "lost"
+    state: str  # as `yr nodes` shows it, such as "ready", "draining", "unreachable" or "lost"
     capacity: dict[str, float]
     available: dict[str, float]
     obtainable: dict[str, float]  # what is available, or held by idle workers, which give way to other work
     labels: dict[str, str]
     store_capacity: int  # bytes of shared memory
     store_used: int
+
+    @property
+    def alive(self) -> bool:
+        """Whether the node is neither unreachable nor lost."""
+        return self.state not in ("unreachable", "lost")
 
 
 def resources() -> list[dict[str, Any]]:
@@ -51,12 +55,12 @@ def resources() -> list[dict[str, Any]]:
             "labels": {key: values.split(",") for key, values in node.labels.items()},
         }
         for node in nodes()
-        if node.state != _LOST
+        if node.alive
     ]
 
 
 def nodes() -> list[Node]:
-    """Return all nodes, including lost ones, with their addresses and resources. Raises like ``yr.resources``."""
+    """Return all nodes, also unreachable and lost ones, with their resources. Raises like ``yr.resources``."""
     from yr._core import http  # its imports cost more than the rest of this package
 
     runtime = global_runtime.get_runtime()

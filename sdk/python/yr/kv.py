@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any
 
 from yr._core import keyframes
 from yr._core.keyframes import Write
-from yr._core.keys import COMMUNICATION, NOT_FOUND, PARAM_INVALID
+from yr._core.keys import COMMUNICATION, NOT_FOUND, PARAM_INVALID, UNAVAILABLE, UNAVAILABLE_REASON
 from yr._core.session import SessionLost
 from yr._core.wire import Failure, Place
 from yr.config import CacheType
@@ -61,6 +61,7 @@ class SetParam:
     write_mode: WriteMode = WriteMode.NONE_L2_CACHE
     ttl_second: int = 0
     cache_type: CacheType = CacheType.MEMORY
+    second_holder: bool = False
 
 
 @dataclass
@@ -71,6 +72,7 @@ class MSetParam:
     write_mode: WriteMode = WriteMode.NONE_L2_CACHE
     ttl_second: int = 0
     cache_type: CacheType = CacheType.MEMORY
+    second_holder: bool = False
 
 
 @dataclass
@@ -100,6 +102,7 @@ def kv_write(
     write_mode: WriteMode = WriteMode.NONE_L2_CACHE,
     ttl_second: int = 0,
     cache_type: CacheType = CacheType.MEMORY,
+    second_holder: bool = False,
 ) -> None:
     """Bind a key to bytes.
 
@@ -110,6 +113,7 @@ def kv_write(
         write_mode: stays the same until the key is deleted.
         ttl_second: seconds until the key ends, 1 to 4294967295; 0 is never.
         cache_type: where the bytes lie.
+        second_holder: store a value above 4 KiB on a second node too, or fail if no other node takes it.
 
     Raises:
         YRRuntimeError: not initialised; (4206) the key exists; (4202) the store is full; (1001) the key or the
@@ -118,7 +122,7 @@ def kv_write(
     Example:
         yr.kv_write("config", b"...", existence=yr.ExistenceOpt.NX)
     """
-    _write([key], [value], SetParam(existence, write_mode, ttl_second, cache_type), "failed to kv_write")
+    _write([key], [value], SetParam(existence, write_mode, ttl_second, cache_type, second_holder), "failed to kv_write")
 
 
 def kv_write_with_param(key: str, value: Any, set_param: SetParam) -> None:
@@ -151,6 +155,8 @@ def _write(keys: list[str], values: list, param: Any, prefix: str) -> None:
     writes = [Write(name, _bytes_of(value, key, prefix)) for key, name, value in zip(keys, names, values)]
     options = (param.write_mode.value, _lifetime(param.ttl_second, prefix), param.existence.value)
     flags = keyframes.DISK if param.cache_type is CacheType.DISK else 0
+    if getattr(param, "second_holder", False):
+        flags |= keyframes.SECOND_HOLDER
     answer = _asked(prefix, runtime.keys.set_all, writes, _REQUEST_MS, *options, flags=flags)
     if answer.items:
         failed = {item.index for item in answer.items}
@@ -158,8 +164,10 @@ def _write(keys: list[str], values: list, param: Any, prefix: str) -> None:
         if written:
             runtime.keys.names(keyframes.DELETE, written, _REQUEST_MS)
         code = answer.items[0].code
-        text = answer.text or f"key {keys[answer.items[0].index]!r} was refused"
+        text = answer.text or f"key {keys[answer.items[0].index]!r} was refused{_reason(code)}"
         raise _error(code, f"set KV error, errCode: {code}, errMsg: {text}", prefix)
+    if answer.code:
+        raise _error(answer.code, answer.text, prefix)
 
 
 # ---- reading
@@ -174,7 +182,7 @@ def kv_read(key: Any, timeout: float = DEFAULT_TIMEOUT) -> Any:
 
     Raises:
         YRTimeoutError: (4005) a key does not exist; the text names it.
-        YRRuntimeError: not initialised, or a value cannot be had.
+        YRRuntimeError: not initialised, or a value cannot be had; (421002) its node is unreachable, so try again.
 
     Example:
         yr.kv_read("greeting", timeout=0)
@@ -271,7 +279,8 @@ def kv_del(key: Any) -> None:
     keys = [key] if isinstance(key, str) else list(key)
     answer = _asked(prefix, runtime.keys.names, keyframes.DELETE, _names(keys, prefix), _REQUEST_MS)
     if answer.code or answer.items:
-        raise _error(answer.code or answer.items[0].code, answer.text or f"{len(answer.items)} keys remain", prefix)
+        code = answer.code or answer.items[0].code
+        raise _error(code, answer.text or f"{len(answer.items)} keys remain{_reason(code)}", prefix)
 
 
 # ---- shared
@@ -320,6 +329,10 @@ def _asked(prefix: str, question: Any, *args: Any, **options: Any) -> Answer:
         return question(*args, **options)
     except SessionLost as e:
         raise _error(COMMUNICATION, str(e), prefix) from None
+
+
+def _reason(code: int) -> str:
+    return f": {UNAVAILABLE_REASON}" if code == UNAVAILABLE else ""
 
 
 def _error(code: int, text: str, prefix: str) -> Exception:

@@ -25,7 +25,7 @@ from .wire import (
 )
 
 DELETE, EXIST, EXPIRE, REFER, UNREFER, REFERENCES = 1, 2, 3, 4, 5, 6  # what KEY_NAMES asks
-SEAL, NESTED, DISK = 1, 2, 4  # flags of KEY_SET
+SEAL, NESTED, DISK, SECOND_HOLDER = 1, 2, 4, 8  # flags of KEY_SET
 FLAG_PARTS = 1  # header flag of KEY_GET
 FLAG_MORE = 1  # header flag of KEY_VALUES: the answer goes on in the next frame
 

@@ -23,6 +23,9 @@ from .warn import no_effect
 from .wire import Failure, Place
 
 PARAM_INVALID, NOT_FOUND, KEY_EXISTS, TIMEOUT, COMMUNICATION = 1001, 4299, 4206, 9010, 3002
+UNAVAILABLE, VERSION_MISMATCH = 421002, 9012
+UNAVAILABLE_REASON = "the node that has it is unreachable (see `yr nodes` and `yr give-up`); try again"
+_UNDECIDED = (UNAVAILABLE, TIMEOUT, COMMUNICATION)  # these codes leave open whether a key exists
 _SECOND_LEVEL = {1: "WRITE_THROUGH_L2_CACHE", 2: "WRITE_BACK_L2_CACHE", 4: "WRITE_BACK_L2_CACHE_EVICT"}  # write modes
 BATCH_BYTES = 4 << 20  # a longer list of keys and values travels in several frames
 BATCH_KEYS = 10_000  # in one frame, and nested in one value
@@ -35,6 +38,7 @@ WRITE_THROUGH = 1
 SLOWEST_RATE = 10_000_000  # bytes a second: the time that writing through takes at this rate is added to a timeout
 
 DONE = Answer(0, "", [])
+_NO_SECOND_HOLDERS = Answer(VERSION_MISMATCH, "this node is too old for a second holder; upgrade all nodes", [])
 _PACK_SET = keyframes.SET_HEAD.pack
 _PACK_GET = keyframes.GET_HEAD.pack
 _PACK_VALUE = wire.VALUE_HEAD.pack
@@ -77,10 +81,12 @@ class Keys:
         """hot: bind ``key`` to bytes, or to a :class:`Place` that was written before; ``timeout`` in milliseconds."""
         if mode:
             self._check_mode(mode)
+        if flags and self._lacks_second_holders(flags):
+            return _NO_SECOND_HOLDERS
         if type(value) is not Place and len(value) > self.inline_max:
             value = self.place(value)
         if type(value) is Place:
-            if mode == WRITE_THROUGH:
+            if mode == WRITE_THROUGH or flags & keyframes.SECOND_HOLDER:
                 timeout = _longer(timeout, value)
             size, value, bound = 24, b"", _PACK_PLACE(wire.PLACE, 0, 0, 0, *value)
         else:
@@ -104,6 +110,8 @@ class Keys:
         """Bind many keys, each :class:`Write` by itself; the answer names those that failed."""
         if mode:
             self._check_mode(mode)
+        if flags and self._lacks_second_holders(flags):
+            return _NO_SECOND_HOLDERS
         for names in (write.nested for write in writes if write.nested):
             if len(names) > BATCH_KEYS or max(map(len, names)) > MAX_KEY:
                 return Answer(PARAM_INVALID, f"a value may nest up to {BATCH_KEYS} keys of up to {MAX_KEY} bytes", [])
@@ -115,7 +123,7 @@ class Keys:
             if type(value) is not Place and len(value) > self.inline_max:
                 value = self.place(value)
                 write = write._replace(value=value)
-            if mode == WRITE_THROUGH and type(value) is Place:
+            if type(value) is Place and (mode == WRITE_THROUGH or flags & keyframes.SECOND_HOLDER):
                 timeout = _longer(timeout, value)
             size += len(write.key) + (48 if type(value) is Place else 16 + len(value))
             size += sum(len(name) + 2 for name in write.nested or ())
@@ -140,6 +148,9 @@ class Keys:
         frame = keyframes.key_set_small(corr, keys, values, ttl, timeout, mode, existence, 1)
         return self._ask(corr, frame, timeout, self._take_done)
 
+    def _lacks_second_holders(self, flags: int) -> bool:
+        return bool(flags & keyframes.SECOND_HOLDER) and not self._session.welcome.get("second_holders")
+
     def _check_mode(self, mode: int) -> None:
         if self._session.welcome["memory_only"] and mode in _SECOND_LEVEL:
             no_effect(_SECOND_LEVEL[mode], "the node keeps values in memory only; give it an l2_cache_type such as sfs")
@@ -158,7 +169,7 @@ class Keys:
             corr = self._number()
             parts = None if ranges is None else ranges[first : first + len(names)]
             frames.append((first, len(names), corr, keyframes.key_get(corr, names, timeout, parts)))
-        return self._ask_all(frames, timeout, self._take_values)
+        return self._ask_all(frames, timeout, self._take_values, reads=True)
 
     def names(self, what: int, keys: list, timeout: int, argument: int = 0) -> Answer:
         """Ask what needs no values: DELETE, EXIST and the others of :mod:`.keyframes`."""
@@ -167,7 +178,7 @@ class Keys:
             corr = self._number()
             frame = keyframes.key_names(corr, what, names, argument, timeout + RETRY_MS)
             frames.append((first, len(names), corr, frame))
-        answer = self._ask_all(frames, timeout, self._take_done)
+        answer = self._ask_all(frames, timeout, self._take_done, reads=what == keyframes.EXIST)
         if what == keyframes.REFER and not answer.code:
             self._session.referred.update(keys)
         elif what == keyframes.UNREFER:
@@ -234,8 +245,10 @@ class Keys:
             if corr in values:
                 del values[corr]
 
-    def _ask_all(self, frames: list, timeout: int, take: Callable[[bytes, int, int], Answer]) -> Answer:
-        """Send several questions at once, and put their answers together."""
+    def _ask_all(
+        self, frames: list, timeout: int, take: Callable[[bytes, int, int], Answer], reads: bool = False
+    ) -> Answer:
+        """Send several requests at once, and join their answers. A read fails as a whole if a key is undecided."""
         if len(frames) == 1:
             _, _, corr, frame = frames[0]
             return self._ask(corr, frame, timeout, take)
@@ -262,6 +275,9 @@ class Keys:
             else:
                 missing = Failure(answer.code, False, answer.text.encode())
                 items += answer.items or [(b"", missing)] * n
+        for answer in answers:
+            if reads and answer.code in _UNDECIDED:
+                return Answer(answer.code, answer.text, items)
         return Answer(0, "", items) if succeeded or failed is None else Answer(failed.code, failed.text, items)
 
     def _wait(self, corr: int, deadline: float) -> Any:
@@ -316,7 +332,7 @@ class Keys:
 
 
 def _longer(timeout: int, place: Place) -> int:
-    """Add to a timeout in milliseconds what writing a value through may take."""
+    """Add to a timeout in milliseconds what writing a value through, or to a second holder, may take."""
     return min(timeout + place.length * 1000 // SLOWEST_RATE, 2**31 - 1) if timeout else 0
 
 

@@ -302,6 +302,7 @@ def _native_param(set_param: SetParam | None) -> Any:
     native.ttl_second = set_param.ttl_second
     native.existence = ds.ExistenceOpt(set_param.existence.value)
     native.cache_type = ds.CacheType(set_param.cache_type.value)
+    native.second_holder = set_param.second_holder
     return native
 
 

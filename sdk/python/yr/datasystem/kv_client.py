@@ -14,6 +14,7 @@ import warnings
 from enum import Enum
 from typing import Any, NamedTuple
 
+from yr._core.keyframes import SECOND_HOLDER
 from yr.datasystem.lib import libds_client_py as ds
 from yr.datasystem.object_client import CacheType, WriteMode
 from yr.datasystem.util import Status, Validator, check
@@ -38,6 +39,7 @@ class SetParam:
         ttl_second: seconds until the key ends; 0 is never.
         existence: an ``ExistenceOpt``.
         cache_type: a ``CacheType``.
+        second_holder: as for :meth:`KVClient.set`.
     """
 
     def __init__(self) -> None:
@@ -45,6 +47,7 @@ class SetParam:
         self.ttl_second = 0
         self.existence = ExistenceOpt.NONE
         self.cache_type = CacheType.MEMORY
+        self.second_holder = False
 
 
 class ReadParam(NamedTuple):
@@ -180,7 +183,14 @@ class KVClient:
 
     # ---- writing
 
-    def set(self, key: str, val: Any, write_mode: WriteMode = _NONE_L2_CACHE, ttl_second: int = 0) -> None:
+    def set(
+        self,
+        key: str,
+        val: Any,
+        write_mode: WriteMode = _NONE_L2_CACHE,
+        ttl_second: int = 0,
+        second_holder: bool = False,
+    ) -> None:
         """hot: bind ``key`` to ``val``.
 
         Args:
@@ -188,6 +198,7 @@ class KVClient:
             val: str (as UTF-8), bytes, bytearray or memoryview; at least one byte.
             write_mode: stays the same until the key is deleted.
             ttl_second: seconds until the key ends; 0 is never.
+            second_holder: store a value above 4 KiB on a second node too, or fail if no other node takes it.
 
         Raises:
             TypeError: an argument has another type, or ``ttl_second`` is negative or above 4294967295.
@@ -203,14 +214,20 @@ class KVClient:
         if write_mode is not _NONE_L2_CACHE or ttl_second != 0 or type(ttl_second) is not int:
             _check_options(write_mode, ttl_second)
             mode = write_mode.value
-        status = self._client.Set(key, val, mode, ttl_second)
+        status = self._client.Set(key, val, mode, ttl_second, SECOND_HOLDER if second_holder else 0)
         if status.is_error():
             raise RuntimeError(status.to_string())
 
-    def set_value(self, val: Any, write_mode: WriteMode = WriteMode.NONE_L2_CACHE, ttl_second: int = 0) -> str:
+    def set_value(
+        self,
+        val: Any,
+        write_mode: WriteMode = WriteMode.NONE_L2_CACHE,
+        ttl_second: int = 0,
+        second_holder: bool = False,
+    ) -> str:
         """Bind a new key to ``val`` and return it, or the empty string if that failed."""
         _check_options(write_mode, ttl_second)
-        status, key = self._client.SetValue(_value(val), write_mode.value, ttl_second)
+        status, key = self._client.SetValue(_value(val), write_mode.value, ttl_second, _flags(second_holder))
         return key if status.is_ok() else ""
 
     def mcreate(
@@ -219,12 +236,13 @@ class KVClient:
         sizes: list[int],
         write_mode: WriteMode = WriteMode.NONE_L2_CACHE,
         ttl_second: int = 0,
+        second_holder: bool = False,
     ) -> list:
         """Return shared memory for values, one buffer a key: write to ``MutableData()``, then call ``mset_buffer``."""
         Validator.check_args_types([["keys", keys, list], ["sizes", sizes, list]])
         Validator.check_args_types([["an element of sizes", size, int] for size in sizes])
         _check_options(write_mode, ttl_second)
-        status, buffers = self._client.MCreate(keys, sizes, write_mode.value, ttl_second)
+        status, buffers = self._client.MCreate(keys, sizes, write_mode.value, ttl_second, _flags(second_holder))
         check(status)
         return buffers
 
@@ -240,6 +258,7 @@ class KVClient:
         write_mode: WriteMode = WriteMode.NONE_L2_CACHE,
         ttl_second: int = 0,
         existence_opt: ExistenceOpt = ExistenceOpt.NONE,
+        second_holder: bool = False,
     ) -> list[str]:
         """Bind many keys, each by itself; return those for which it failed.
 
@@ -253,7 +272,9 @@ class KVClient:
         Validator.check_args_types([["existence_opt", existence_opt, ExistenceOpt]])
         _check_options(write_mode, ttl_second)
         values = vals if set(map(type, vals)) == {bytes} else [_value(val) for val in vals]
-        status, failed = self._client.MSet(keys, values, write_mode.value, ttl_second, existence_opt.value)
+        status, failed = self._client.MSet(
+            keys, values, write_mode.value, ttl_second, existence_opt.value, _flags(second_holder)
+        )
         check(status)
         return failed
 
@@ -272,7 +293,7 @@ class KVClient:
             sub_timeout_ms: how long to wait for keys that do not exist yet.
 
         Raises:
-            RuntimeError: none of the keys exists.
+            RuntimeError: none of the keys exists, or the node of any key is unreachable.
         """
         if type(keys) is not list or type(convert_to_str) is not bool or sub_timeout_ms != 0:
             Validator.check_args_types([["keys", keys, list], ["convert_to_str", convert_to_str, bool]])
@@ -335,7 +356,7 @@ class KVClient:
         0 changes nothing.
 
         Raises:
-            RuntimeError: none of the keys exists.
+            RuntimeError: none of the keys exists, or the node of any key is unreachable.
         """
         Validator.check_args_types([["keys", keys, list]])
         _check_ttl(ttl_second)
@@ -358,6 +379,10 @@ def _native_discovery(discovery: Any, host: str, port: int, cross_node: bool) ->
         text = "enable_cross_node_connection is False: the client stays with the worker that discovery chooses first"
         warnings.warn(text, RuntimeWarning, stacklevel=3)
     return discovery.native_discovery
+
+
+def _flags(second_holder: bool) -> int:
+    return SECOND_HOLDER if second_holder else 0
 
 
 def _value(val: Any) -> Any:

@@ -50,9 +50,9 @@ def _total(parts: Iterable[dict[str, float]]) -> dict[str, float]:
 
 
 def live_nodes() -> list[yr.Node]:
-    """Return the nodes that are not lost."""
+    """Return the nodes that are neither unreachable nor lost."""
     ensure()
-    return [node for node in yr.nodes() if node.state != "lost"]
+    return [node for node in yr.nodes() if node.alive]
 
 
 def implicit_resources(node: yr.Node) -> dict[str, float]:
@@ -71,12 +71,12 @@ def nodes() -> list[dict[str, Any]]:
         {
             "NodeID": NodeID.of(node.id).hex(),
             "NodeName": node.id,
-            "Alive": node.state != "lost",
-            "alive": node.state != "lost",
+            "Alive": node.alive,
+            "alive": node.alive,
             "NodeManagerAddress": node.host,
             "NodeManagerHostname": node.host,
             "NodeManagerPort": node.port,
-            "Resources": {} if node.state == "lost" else _resources(node, node.capacity, node.store_capacity),
+            "Resources": _resources(node, node.capacity, node.store_capacity) if node.alive else {},
             "Labels": {**node.labels, NODE_ID_LABEL: NodeID.of(node.id).hex()},
         }
         for node in yr.nodes()

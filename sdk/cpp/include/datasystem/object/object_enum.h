@@ -12,6 +12,12 @@ enum class WriteMode : int {
     WRITE_BACK_L2_CACHE_EVICT = 4,
 };
 
+/// Returns a mode that stores a key's value above 4 KiB on a second node too, so that it survives the loss of any node.
+/// The write fails if no other node takes the copy. Writes of one key may differ in this.
+constexpr WriteMode WithSecondHolder(WriteMode mode = WriteMode::NONE_L2_CACHE) {
+    return static_cast<WriteMode>(static_cast<int>(mode) | 0x80);
+}
+
 /// When other nodes see a new value: soon (PRAM), or as soon as the write has returned (CAUSAL).
 enum class ConsistencyType : int { PRAM = 0, CAUSAL = 1 };
 

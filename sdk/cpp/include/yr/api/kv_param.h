@@ -19,6 +19,12 @@ enum class WriteMode : int {
     NONE_L2_CACHE_EVICT = 3,
 };
 
+/// Returns a mode that stores a key's value above 4 KiB on a second node too, so that it survives the loss of any node.
+/// The write fails if no other node takes the copy. Writes of one key may differ in this.
+constexpr WriteMode WithSecondHolder(WriteMode mode = WriteMode::NONE_L2_CACHE) {
+    return static_cast<WriteMode>(static_cast<int>(mode) | 0x80);
+}
+
 /// Where the bytes of a value are stored.
 enum class CacheType : int { MEMORY = 0, DISK = 1 };
 

@@ -13,8 +13,14 @@
 
 enum { YR_KEY_EXISTS = 4206, YR_NO_KEY = 4299, YR_OUT_OF_RANGE = 420012, YR_SEALED = 422000 };
 
+/* Only unreachable nodes have a key or its value; try again. A batch returns it in preference to YR_NO_KEY. */
+enum { YR_UNAVAILABLE = 421002 };
+
 /* Write modes: whether a value also goes to the second level, and whether it may be evicted. */
 enum { YR_MEMORY_ONLY, YR_WRITE_THROUGH, YR_WRITE_BACK, YR_MEMORY_EVICT, YR_WRITE_BACK_EVICT };
+
+/* A flag of write_mode, for one write: values above 4 KiB are stored on a second node too, or the write fails. */
+enum { YR_SECOND_HOLDER = 0x80 };
 
 /* A key keeps its write_mode, pram and disk until it is deleted: a write with other values is YR_INVALID. */
 typedef struct yr_key_options {

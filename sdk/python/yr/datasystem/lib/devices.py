@@ -147,7 +147,8 @@ class HeteroClient(KVClient):
 
     def _store(self, batch: Batch, param: SetParam) -> Keys:
         check_ttl(param.ttl_second)
-        options = native.KeyOptions(param.ttl_second, int(param.write_mode), disk=param.cache_type == CacheType.DISK)
+        mode = int(param.write_mode) | (native.SECOND_HOLDER if param.second_holder else 0)
+        options = native.KeyOptions(param.ttl_second, mode, disk=param.cache_type == CacheType.DISK)
         holder = self._holder()
         code = holder.library.yr_devices_store(holder.handle, batch.pointer, byref(options), batch.codes)
         native.check(0 if code == native.KEY_EXISTS else code)

@@ -6,7 +6,7 @@ import uuid
 from typing import Any, Callable
 
 from yr._core import keyframes
-from yr._core.keys import KEY_EXISTS, NOT_FOUND
+from yr._core.keys import KEY_EXISTS, NOT_FOUND, UNAVAILABLE, UNAVAILABLE_REASON
 from yr._core.wire import Failure, Place
 
 from . import status
@@ -60,6 +60,7 @@ class SetParam:
         self.ttl_second = 0
         self.existence = ExistenceOpt.NONE
         self.cache_type = CacheType.MEMORY
+        self.second_holder = False
 
 
 class Client:
@@ -88,6 +89,10 @@ class Client:
         answer = self._connection.ready().names(what, names, self._timeout, argument)
         if answer.code:
             raise Failed(of_code(answer.code), answer.text)
+        if what == keyframes.EXPIRE:  # its result means that the keys do not exist
+            for item in answer.items:
+                if item.code == UNAVAILABLE:
+                    raise Failed(status.UNAVAILABLE, f"expire {keys[item.index]}: {UNAVAILABLE_REASON}")
         return [keys[item.index] for item in answer.items if item.code]
 
     def _found(
@@ -147,11 +152,16 @@ class KVClient(Client):
 
     def HealthCheck(self) -> Status:
         """Say whether the daemon answers."""
-        return self._try(self._names, keyframes.EXIST, ["health"])
+        return self._try(self._check_health)
+
+    def _check_health(self) -> None:
+        answer = self._connection.ready().names(keyframes.EXIST, [b"health"], self._timeout)
+        if answer.code not in (0, UNAVAILABLE):  # that code is about other nodes
+            raise Failed(of_code(answer.code), answer.text)
 
     # ---- writing
 
-    def Set(self, key: str, value: Any, write_mode: int = 0, ttl_second: int = 0) -> Status:
+    def Set(self, key: str, value: Any, write_mode: int = 0, ttl_second: int = 0, flags: int = 0) -> Status:
         """hot: bind a key to bytes."""
         try:
             name = key.encode()
@@ -164,26 +174,34 @@ class KVClient(Client):
             if ttl_second:
                 check_ttl(ttl_second)
             keys = self._connection.keys or self._connection.ready()
-            answer = keys.set(name, value, self._timeout, write_mode, ttl_second)
+            answer = keys.set(name, value, self._timeout, write_mode, ttl_second, 0, 1, flags)
             if answer.code:
                 return Status(of_code(answer.code), answer.text)
             return GOOD
         except Exception as e:
             return self._connection.status_of(e)
 
-    def SetValue(self, value: Any, write_mode: int = 0, ttl_second: int = 0) -> tuple[Status, str]:
+    def SetValue(self, value: Any, write_mode: int = 0, ttl_second: int = 0, flags: int = 0) -> tuple[Status, str]:
         """Bind a new key to bytes, and return it."""
         key = self.generate_key("")
-        done = self.Set(key, value, write_mode, ttl_second)
+        done = self.Set(key, value, write_mode, ttl_second, flags)
         return done, key if done.is_ok() else ""
 
     def MSet(
-        self, keys: list[str], values: list, write_mode: int = 0, ttl_second: int = 0, existence: int = 0
+        self,
+        keys: list[str],
+        values: list,
+        write_mode: int = 0,
+        ttl_second: int = 0,
+        existence: int = 0,
+        flags: int = 0,
     ) -> tuple[Status, list[str]]:
         """Bind many keys, each by itself; return those that failed."""
-        return self._give(list(keys), self._mset, keys, values, write_mode, ttl_second, existence)
+        return self._give(list(keys), self._mset, keys, values, write_mode, ttl_second, existence, flags)
 
-    def _mset(self, keys: list[str], values: list, write_mode: int, ttl_second: int, existence: int) -> list[str]:
+    def _mset(
+        self, keys: list[str], values: list, write_mode: int, ttl_second: int, existence: int, flags: int
+    ) -> list[str]:
         if not keys or len(keys) != len(values):
             raise Failed(status.INVALID, f"{len(keys)} keys with {len(values)} values; give as many, and at least one")
         if not keys[0]:
@@ -200,7 +218,7 @@ class KVClient(Client):
         client = self._connection.ready()
         answer = client.set_small(names, given, *options)
         if answer is None:
-            answer = client.set_all([keyframes.Write(*pair) for pair in zip(names, given)], *options)
+            answer = client.set_all([keyframes.Write(*pair) for pair in zip(names, given)], *options, flags=flags)
         failed = {asked[item.index] for item in answer.items if item.code != KEY_EXISTS}
         if answer.code and answer.code != KEY_EXISTS:
             raise Failed(of_code(answer.code), answer.text)
@@ -213,10 +231,10 @@ class KVClient(Client):
         return Status(status.RUNTIME_ERROR, "MSetTx is a deprecated API and is no longer supported.")
 
     def MCreate(
-        self, keys: list[str], sizes: list[int], write_mode: int = 0, ttl_second: int = 0
+        self, keys: list[str], sizes: list[int], write_mode: int = 0, ttl_second: int = 0, flags: int = 0
     ) -> tuple[Status, list[StateValueBuffer]]:
         """Return memory for values, to be filled and given to :meth:`MSetBuffer`."""
-        return self._give([], self._mcreate, keys, sizes, (write_mode, ttl_second))
+        return self._give([], self._mcreate, keys, sizes, (write_mode, ttl_second, flags))
 
     def _mcreate(self, keys: list[str], sizes: list[int], options: tuple) -> list[StateValueBuffer]:
         names = encoded(keys)
@@ -235,8 +253,8 @@ class KVClient(Client):
         groups: dict[tuple, list] = {}
         for buffer in buffers:
             groups.setdefault(buffer.options, []).append(keyframes.Write(buffer.key, buffer.draft.value()))
-        for (write_mode, ttl_second), writes in groups.items():
-            answer = self._connection.ready().set_all(writes, self._timeout, write_mode, ttl_second)
+        for (write_mode, ttl_second, flags), writes in groups.items():
+            answer = self._connection.ready().set_all(writes, self._timeout, write_mode, ttl_second, flags=flags)
             if answer.items or answer.code:
                 code = answer.code or answer.items[0].code
                 text = answer.text or f"{len(answer.items)} of {len(writes)} keys were not written"

@@ -34,6 +34,9 @@ class _Batch(ctypes.Structure):
     )
 
 
+SECOND_HOLDER = 0x80  # YR_SECOND_HOLDER, a flag of the write mode
+
+
 class KeyOptions(ctypes.Structure):
     """``yr_key_options``."""
 

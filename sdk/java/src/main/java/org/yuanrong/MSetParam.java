@@ -16,6 +16,9 @@ public class MSetParam {
 
   private CacheType cacheType = CacheType.MEMORY;
 
+  /** Stores a value above 4 KiB on a second node too, or fails if no other node takes it. */
+  private boolean secondHolder;
+
   public static Builder builder() {
     return new Builder();
   }
@@ -41,6 +44,11 @@ public class MSetParam {
 
     public Builder cacheType(CacheType cacheType) {
       built.cacheType = cacheType;
+      return this;
+    }
+
+    public Builder secondHolder(boolean secondHolder) {
+      built.secondHolder = secondHolder;
       return this;
     }
 

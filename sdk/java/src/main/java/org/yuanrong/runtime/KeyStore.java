@@ -23,6 +23,7 @@ import org.yuanrong.jni.Keys;
  */
 public final class KeyStore {
   private static final int MISSING_KEYS_NAMED = 10;
+  private static final int SECOND_HOLDER = 0x80; // YR_SECOND_HOLDER, a flag of the write mode
 
   private KeyStore() {}
 
@@ -37,7 +38,7 @@ public final class KeyStore {
         key,
         value,
         param.getTtlSecond(),
-        param.getWriteMode().ordinal(),
+        param.getWriteMode().ordinal() | (param.isSecondHolder() ? SECOND_HOLDER : 0),
         param.getCacheType() == CacheType.DISK,
         param.getExistence() == ExistenceOpt.NX);
   }
@@ -57,7 +58,7 @@ public final class KeyStore {
         notEmpty(keys).toArray(new String[0]),
         values.toArray(new byte[0][]),
         param.getTtlSecond(),
-        param.getWriteMode().ordinal(),
+        param.getWriteMode().ordinal() | (param.isSecondHolder() ? SECOND_HOLDER : 0),
         param.getCacheType() == CacheType.DISK);
   }
 
