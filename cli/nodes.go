@@ -43,9 +43,23 @@ func listNodes(ctx context.Context, c *client.Client, _ client.Filter, out *Outp
 		}
 		nodes[i].Blockers, nodes[i].MoreBlockers = page.Items, page.Total-len(page.Items)
 	}
+	offline := 0
+	if slices.ContainsFunc(views, func(n yr.NodeView) bool { return n.Silent }) {
+		data, err := c.DataSystem(ctx)
+		if err != nil {
+			out.Warnf("the number of offline key slots is missing: %v", err)
+		}
+		offline = data.Offline
+	}
 	return out.Value(nodes, func() {
 		out.Table([]any{"ID", "ADDRESS", "ROLE", "STATE", "CPU", "MEMORY", "OTHER", "WORKERS", "STORE", "VERSION", "REASON"}, rows)
+		if offline > 0 {
+			out.Printf("\n%d of %d key slots are offline until their nodes return or are given up\n", offline, yr.Slots)
+		}
 		for _, n := range nodes {
+			if n.Silent {
+				out.Printf("\nnode %s is unreachable; %s\n", n.ID, yr.GiveUpAdvice(n.ID))
+			}
 			if len(n.Blockers) > 0 {
 				out.Printf("\nnode %s is not drained yet:\n", n.ID)
 			}

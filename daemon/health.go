@@ -33,7 +33,7 @@ func (d *Daemon) clusterFinding() *yr.Finding {
 		f.Found = "this node's cluster has been replaced: a master of another cluster responds in its place (" + states + ")"
 		f.Advice = "to join the new cluster, run `yr stop` and start this node with that cluster's token"
 	case !joined:
-		f.Found = "this node is cut off from its cluster: no master answers (" + states + ")"
+		f.Found = "this node is cut off from its cluster: no master answers (" + states + "); the masters may be down"
 		f.Advice = "check that the masters run and that this machine reaches them; the node rejoins by itself"
 	case d.masters == nil:
 		return nil
@@ -71,6 +71,7 @@ func (d *Daemon) health() yr.Health {
 	if f := d.clusterFinding(); f != nil {
 		h.Findings = append(h.Findings, *f)
 	}
+	h.Findings = append(h.Findings, outageFindings(d.client.Slots(), d.isMaster)...)
 	h.Findings = append(h.Findings, d.addressFindings()...)
 	h.Findings = append(h.Findings, keyFindings(d.agent.KeyLosses(), time.Now())...)
 	h.Findings = append(h.Findings, d.spaceFindings()...)
@@ -94,7 +95,13 @@ func keyFindings(l yr.KeyLosses, now time.Time) (findings []yr.Finding) {
 		}
 	}
 	add(l.Slots, fmt.Sprintf("of %d key slots were lost with all their nodes, and kept only the keys on disk", yr.Slots))
-	add(l.Values, "large values of keys were lost with their node, unless it has returned with its memory")
+	add(l.Values, "large values of keys were lost with their node")
+	if l.AwaitingHolder > 0 {
+		findings = append(findings, yr.Finding{
+			Check: "keys", Found: fmt.Sprintf("%d large values of this node's keys wait for a new second holder", l.AwaitingHolder),
+			Advice: "if this lasts, add a node or free shared memory; until then the loss of one node can lose them",
+		})
+	}
 	return findings
 }
 
@@ -117,6 +124,12 @@ func (d *Daemon) healthMetrics() prometheus.Gatherer {
 	}, func() float64 { return float64(checksum.Mismatches()) }))
 	flag("yr_node_joined", "1 while the leader acknowledges this node's heartbeats.", d.client.Joined)
 	flag("yr_node_reachable", "0 while the leader cannot connect to this node.", func() bool { return d.client.Unreachable() == "" })
+	gauge("yr_cluster_unreachable_nodes", "Nodes that send no heartbeats and are not given up yet.", nil, func() float64 {
+		return float64(len(unreachableNodes(d.client.Slots())))
+	})
+	gauge("yr_key_slots_offline", "Key slots whose nodes are all unreachable.", nil, func() float64 {
+		return float64(offlineSlots(d.client.Slots()))
+	})
 	if d.masters != nil {
 		flag("yr_master_has_leader", "1 while this master leads, or hears from the leader.", func() bool { return leadership{d.masters}.hasLeader() })
 		flag("yr_disk_stalled", "1 while a sync of this master's disk is overdue.", func() bool { return d.diskState().Stalled > 0 })

@@ -32,6 +32,24 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The leader cannot connect to {{ $labels.instance }}. See `yr doctor` there."
+      - alert: YrNodesSilent
+        expr: max by (job) (yr_cluster_unreachable_nodes) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A node sends no heartbeats. See `yr nodes`, and `yr give-up` if it is switched off for good."
+      - alert: YrKeysOffline
+        expr: max by (job) (yr_key_slots_offline) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Keys are unavailable, because all their nodes are unreachable. See `yr health`."
+      - alert: YrSecondHolderMissing
+        expr: max by (job) (yr_agent_key_values_awaiting_holder) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Large values wait for a new second holder. Add a node, or free shared memory."
       - alert: YrDiskFull
         expr: yr_disk_free_bytes < yr_disk_reserve_bytes
         for: 1m

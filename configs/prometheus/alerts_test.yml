@@ -297,3 +297,33 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations: {summary: "A sync of the records on a takes over 100 ms on average. Check its disk."}
+  - interval: 1m
+    input_series:
+      - {series: 'yr_cluster_unreachable_nodes{job="yr",instance="a"}', values: 0x10 2x30}
+    alert_rule_test:
+      - {alertname: YrNodesSilent, eval_time: 10m}
+      - alertname: YrNodesSilent
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: yr}
+            exp_annotations: {summary: "A node sends no heartbeats. See `yr nodes`, and `yr give-up` if it is switched off for good."}
+  - interval: 1m
+    input_series:
+      - {series: 'yr_key_slots_offline{job="yr",instance="a"}', values: 0x10 2x30}
+    alert_rule_test:
+      - {alertname: YrKeysOffline, eval_time: 10m}
+      - alertname: YrKeysOffline
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: yr}
+            exp_annotations: {summary: "Keys are unavailable, because all their nodes are unreachable. See `yr health`."}
+  - interval: 1m
+    input_series:
+      - {series: 'yr_agent_key_values_awaiting_holder{job="yr",instance="a"}', values: 0x10 2x30}
+    alert_rule_test:
+      - {alertname: YrSecondHolderMissing, eval_time: 10m}
+      - alertname: YrSecondHolderMissing
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: yr}
+            exp_annotations: {summary: "Large values wait for a new second holder. Add a node, or free shared memory."}

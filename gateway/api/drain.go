@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"yr/gateway/fanout"
 	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
@@ -133,7 +134,7 @@ func (a *API) running(ctx context.Context, n yr.NodeView) Progress {
 	others, missed := a.options.Fan.Others(ctx)
 	instances := gather(ctx, a.options.Fan, list[yr.InstanceView]{
 		"/yr/v1/instances", a.selected(query, func(v yr.InstanceView) bool { return v.Class != "" }), byInstance,
-	}, others, missed, query, 0, maxCounted)
+	}, others, fanout.Concerning(n.ID, missed), query, 0, maxCounted)
 	for _, v := range instances.Items {
 		if v.PID > 0 {
 			p.Instances++

@@ -59,6 +59,9 @@ func (a *API) changeImage(r *http.Request) (any, error) {
 		return httpapi.Page[yr.ImageView]{Items: views, Total: len(views)}, err
 	}
 	nodes, missed := a.options.Fan.Others(ctx)
+	if only != "" {
+		missed = fanout.Concerning(yr.Node(only), missed)
+	}
 	nodes = slices.DeleteFunc(append(nodes, a.options.Source.Node()), func(n yr.NodeView) bool {
 		return n.Labels[yr.RuntimeLabel] == "" || differs(only, string(n.ID))
 	})

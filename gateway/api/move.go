@@ -95,7 +95,7 @@ func (a *API) MoveInstance(ctx context.Context, id yr.ID, to yr.Node, maxPause t
 		return moved, err
 	}
 	var home *yr.NodeView
-	others, _ := a.options.Fan.Others(ctx)
+	others, silent := a.options.Fan.Others(ctx)
 	missed := fanout.Get(ctx, a.options.Fan, others, "/yr/v1/instances", url.Values{"id": {id.String()}, "local": {"1"}},
 		func(n yr.NodeView, listed httpapi.Page[yr.InstanceView]) {
 			if slices.ContainsFunc(listed.Items, func(v yr.InstanceView) bool { return v.ID == id }) {
@@ -103,7 +103,7 @@ func (a *API) MoveInstance(ctx context.Context, id yr.ID, to yr.Node, maxPause t
 			}
 		})
 	if home == nil {
-		return moved, withMissed(noInstance(id.String()), missed)
+		return moved, withMissed(noInstance(id.String()), append(silent, missed...))
 	}
 	query := url.Values{"instance": {id.String()}, "to": {string(to)}, "timeout": {maxPause.String()}, "local": {"1"}}
 	err = a.options.Fan.At(*home).Do(ctx, http.MethodPost, MovePath, query, &moved)

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"yr/gateway/fanout"
 	"yr/gateway/httpapi"
 	"yr/gateway/logs"
 	"yr/pkg/retry"
@@ -196,7 +197,7 @@ func (p *part) follow(ctx, following context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, lastSweeps)
 	defer cancel()
 	for {
-		if err := p.sweep(ctx, false); err == nil || !retry.Sleep(ctx, sweepEvery) {
+		if err := p.sweep(ctx, false); err == nil || yr.CodeOf(err) == yr.Unavailable || !retry.Sleep(ctx, sweepEvery) {
 			return err
 		}
 	}
@@ -212,6 +213,10 @@ func (p *part) sweep(ctx context.Context, follow bool) error {
 	}
 	live, missed := p.api.options.Fan.Others(ctx)
 	i := slices.IndexFunc(live, func(n yr.NodeView) bool { return n.ID == p.node })
+	missed = fanout.Concerning(p.node, missed)
+	if i < 0 && len(missed) > 0 && missed[0].Node == p.node {
+		return yr.E("output", yr.Unavailable, "that of node %s may be incomplete: %s", p.node, missed[0].Reason)
+	}
 	if i < 0 && len(missed) > 0 {
 		return yr.E("output", yr.Communication, "the address of node %s is unknown: %s", p.node, missed[0].Reason)
 	}

@@ -58,16 +58,27 @@ func (f *Fan) Close() { f.many.Close() }
 // Alone reports whether there are no other nodes to ask.
 func (f *Fan) Alone() bool { return f.options.Nodes == nil }
 
-// Others lists the other nodes that live. When the list is not to be had, it is
-// the last one that was, and the entry of Unreachable says so.
+// Others lists the other nodes that can be asked, and names those that are silent but not dead.
+// If no leader has a list of nodes, it uses the last list, and an entry without a node says so.
 func (f *Fan) Others(ctx context.Context) ([]yr.NodeView, []httpapi.Unreachable) {
 	if f.Alone() {
 		return nil, nil
 	}
 	nodes, missed := f.members(ctx)
+	for _, n := range nodes {
+		if n.Silent && n.ID != f.options.Self {
+			reason := "it is unreachable; " + yr.GiveUpAdvice(n.ID)
+			missed = append(missed, httpapi.Unreachable{Node: n.ID, Address: n.Address, Reason: reason})
+		}
+	}
 	return slices.DeleteFunc(nodes, func(n yr.NodeView) bool {
 		return n.ID == f.options.Self || n.Down()
 	}), missed
+}
+
+// Concerning keeps those entries of Others that can affect a request to one node.
+func Concerning(node yr.Node, missed []httpapi.Unreachable) []httpapi.Unreachable {
+	return slices.DeleteFunc(missed, func(u httpapi.Unreachable) bool { return u.Node != "" && u.Node != node })
 }
 
 // Node finds a node by its name, a lost one too.

@@ -140,3 +140,14 @@ func BenchmarkEach(b *testing.B) {
 	}
 	b.ReportMetric(float64(b.Elapsed().Microseconds())/float64(b.N*len(others)), "µs/node")
 }
+
+func TestASilentNodeIsNamedAndNotAsked(t *testing.T) {
+	f, nodes, _ := crowd(t, 4, nil)
+	nodes[1].State = yr.NodeLost
+	nodes[2].State, nodes[2].Silent = yr.NodeUnreachable, true
+	others, missed := f.Others(t.Context())
+	require.Equal(t, nodes[3:], others)
+	require.Len(t, missed, 1)
+	require.Equal(t, nodes[2].ID, missed[0].Node)
+	require.Contains(t, missed[0].Reason, "yr give-up n0002")
+}

@@ -89,7 +89,7 @@ def test_https_and_no_dashboard(make: Make, tmp_path: Path) -> None:
     assert "mode.master.dashboard=false" in without.yr("dashboard", status=1)
 
 
-def test_a_node_that_is_gone_is_shown_as_lost(tab: Page, make: Make) -> None:
+def test_a_node_that_is_gone_is_shown_as_unreachable_and_then_as_lost(tab: Page, make: Make) -> None:
     master, agent = make("m"), make("a")
     master.lead("m")
     agent.launch("a", join=master)
@@ -98,6 +98,9 @@ def test_a_node_that_is_gone_is_shown_as_lost(tab: Page, make: Make) -> None:
     visit(tab, "logs/a/own.log")
     expect(tab.get_by_role("log")).to_contain_text("written on the agent")
     agent.power_off()
+    shows(tab, "Node a is unreachable.")
+    shows(tab, "yr give-up a")
+    master.yr("give-up", "a")
     shows(tab, "Node a is lost.")
     expect(tab.get_by_role("region", name="Log")).to_contain_text("interrupted")
     expect(tab.get_by_role("log")).to_contain_text("written on the agent")
@@ -129,8 +132,8 @@ def test_the_leader_goes_then_the_majority_then_the_last_master(tab: Page, make:
     visit(tab, "nodes")
     expect(tab.locator("tbody tr", has_text="leader")).to_contain_text(leader)
     masters[leader].power_off()
-    shows(tab, f"Node {leader} is lost.")
-    expect(tab.locator("tbody tr", has_text=leader).first.locator(".state")).to_have_text("lost")
+    shows(tab, f"Master {leader} is unreachable.")
+    expect(tab.locator("tbody tr", has_text=leader).first.locator(".state")).to_have_text("unreachable")
     second.power_off()
     shows(tab, "The cluster has no leader")
     last.power_off()

@@ -89,9 +89,31 @@ function Health({ nodes, alive }: { nodes: Query<List<Node>>; alive: Query<unkno
     return <Notice tone="bad">The cluster has no leader that answers; a majority of its masters must run. {nodes.error.message}</Notice>;
   }
   const lost = nodes.data?.items.filter((n) => n.state === "lost") ?? [];
-  return lost.length === 0 ? null : (
+  const silent = nodes.data?.items.filter((n) => n.silent) ?? [];
+  return (
+    <>
+      {silent.length > 0 && <Outage nodes={silent} />}
+      {lost.length > 0 && (
+        <Notice tone="bad">
+          <a href="#/nodes">{subject(lost)} lost.</a>
+        </Notice>
+      )}
+    </>
+  );
+}
+
+function subject(nodes: Node[]) {
+  const masters = nodes.filter((n) => n.master).length;
+  if (nodes.length === 1) return `${masters ? "Master" : "Node"} ${nodes[0]?.id} is`;
+  return `${nodes.length} nodes${masters ? `, including ${masters} of the masters,` : ""} are`;
+}
+
+function Outage({ nodes }: { nodes: Node[] }) {
+  const offline = useQuery<{ offline_slots?: number }>("/yr/v1/slots").data?.offline_slots ?? 0;
+  return (
     <Notice tone="bad">
-      <a href="#/nodes">{lost.length === 1 ? `Node ${lost[0]?.id} is lost.` : `${lost.length} nodes are lost.`}</a>
+      <a href="#/nodes">{subject(nodes)} unreachable.</a> {offline > 0 && `${offline} key slots are offline. `}
+      If a node is switched off for good, <code>yr give-up {nodes.length === 1 ? nodes[0]?.id : "NODE"}</code> discards what only it has.
     </Notice>
   );
 }

@@ -27,6 +27,8 @@ export type Node = {
   master: boolean;
   leader?: boolean;
   state: string;
+  /** The node is unreachable, and sends no heartbeats. */
+  silent?: boolean;
   reason?: string;
   capacity: Amounts | null;
   available: Amounts | null;

@@ -6,6 +6,7 @@ import { path } from "../route";
 import type { Instance, List, Owner, StoredObject } from "../types";
 import { Begin, Card, Empty, Listing, Loaded, listURL, Meter, NodeLink, Notice, Page, State, Table, Tile, WhyLink } from "../ui";
 import { describe } from "./instances";
+import { isUp } from "./nodes";
 
 /** A node lists no more objects than this. */
 const MAX_OBJECTS = 100_000;
@@ -13,7 +14,7 @@ const LARGEST = 20;
 const EVERY = 15_000;
 
 export function Memory() {
-  const nodes = useContext(Cluster).nodes.data?.items.filter((n) => n.state !== "lost");
+  const nodes = useContext(Cluster).nodes.data?.items.filter(isUp);
   const owners = useQuery<List<Owner>>(listURL("/yr/v1/owners", []), EVERY);
   const workers = useQuery<List<Instance>>("/yr/v1/workers?limit=10000", EVERY);
   const live = sum(nodes ?? [], (n) => n.store.live);

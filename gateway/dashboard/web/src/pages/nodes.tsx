@@ -15,9 +15,12 @@ export function reserved(nodes: Node[], resource: string): [number, number] {
   return [capacity - sum(nodes, (n) => n.available?.[resource] ?? 0), capacity];
 }
 
+/** Whether the node sends heartbeats. */
+export const isUp = (node: Node) => node.state !== "lost" && !node.silent;
+
 function Reserved({ node, resource }: { node: Node; resource: string }) {
   const [used, total] = reserved([node], resource);
-  return node.state === "lost" ? null : (
+  return !isUp(node) ? null : (
     <Meter used={used} total={total}>
       {resource === "Memory" ? amount(resource, used) : figure(resource === "CPU" ? used / 1000 : used)} of {amount(resource, total)}
     </Meter>
@@ -105,7 +108,7 @@ export function Nodes() {
                 ["CPU in use", (n) => use(n, "cpu")],
                 ["Memory in use", (n) => use(n, "memory")],
                 ["CPU reserved", (n) => <Reserved node={n} resource="CPU" />],
-                ["Workers", (n) => n.state !== "lost" && count(n.workers), "number"],
+                ["Workers", (n) => isUp(n) && count(n.workers), "number"],
                 ["Why", (n) => n.reason, "text"],
               ]}
             />
@@ -130,7 +133,7 @@ export function NodePage({ id }: { id: string }) {
   const usage = useQuery<List<Machine>>(withQuery("/yr/v1/usage", { node: id, samples: 720 }));
   const why = useWhy(id).data;
   const cordon = path`/yr/v1/nodes/${id}/cordon`;
-  const tools = !me.tenant && node && node.state !== "lost" && (
+  const tools = !me.tenant && node && isUp(node) && (
     <>
       <a href={withQuery("#/instances", { node: id, all: 1 })}>Workers</a>
       <a href={withQuery("#/logs", { node: id })}>Logs</a>
@@ -155,7 +158,7 @@ export function NodePage({ id }: { id: string }) {
             <>
               {node.state !== "ready" && <Why state={node.state} reason={why?.reason ?? node.reason} trail={why?.trail} />}
               <DrainBlockers node={node} />
-              {node.state !== "lost" && <Loaded query={usage}>{({ items }) => <UsageCharts machines={items} minutes={60} />}</Loaded>}
+              {isUp(node) && <Loaded query={usage}>{({ items }) => <UsageCharts machines={items} minutes={60} />}</Loaded>}
               <Card>
                 <Facts
                   facts={{

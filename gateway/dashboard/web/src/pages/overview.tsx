@@ -7,7 +7,7 @@ import { path } from "../route";
 import type { Call, Cursor, DeadLetter, Instance, Issue, Job, List, Machine, Node, Overview, Service, Task, Traffic } from "../types";
 import { Ago, Card, Empty, Meter, Missed, Page, Problem, State, Table, Tile } from "../ui";
 import { jobLink } from "./jobs";
-import { reserved, UsageCharts } from "./nodes";
+import { isUp, reserved, UsageCharts } from "./nodes";
 import { loadOf, serviceColumns, serviceLink } from "./services";
 
 /** How many tasks, jobs and dead letters are named. */
@@ -69,13 +69,13 @@ function Issues(props: { title: string; rows: Row[]; more: Record<string, string
 }
 
 function ClusterTiles({ nodes }: { nodes: Node[] }) {
-  const living = nodes.filter((n) => n.state !== "lost");
+  const living = nodes.filter(isUp);
   const [cpu, cores] = reserved(living, "CPU");
   const [memory, allMemory] = reserved(living, "Memory");
   return (
     <>
       <Tile title="Nodes" href="#/nodes" value={count(living.length)}>
-        {living.length < nodes.length ? `${nodes.length - living.length} lost` : `${count(sum(living, (n) => n.workers))} workers`}
+        {living.length < nodes.length ? `${nodes.length - living.length} down` : `${count(sum(living, (n) => n.workers))} workers`}
       </Tile>
       <Tile title="CPU reserved" href="#/nodes" value={figure(cpu / 1000)}>
         <Meter used={cpu} total={cores}>
