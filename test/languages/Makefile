@@ -4,7 +4,7 @@ out := $(build)/languages
 sdk := $(build)/cpp/sdk
 link := -pthread -L$(sdk)/lib -Wl,-rpath,$(sdk)/lib
 
-all: $(out)/peer $(out)/lib/libpeer.so $(out)/service/greeter $(out)/jars/peers.jar $(out)/caller
+all: $(out)/peer $(out)/lib/libpeer.so $(out)/service/greeter $(out)/jars/peers.jar $(out)/caller $(out)/holders
 
 # Go knows what is out of date. With the flags of scripts/build.sh it reuses that build's packages.
 .PHONY: $(out)/caller
@@ -17,6 +17,9 @@ $(out)/%.o: cpp/%.cpp
 
 $(out)/peer: $(out)/peer.o
 	$(CXX) $< -o $@ $(link) -lyr-api
+
+$(out)/holders: $(out)/holders.o
+	$(CXX) $< -o $@ $(link) -lyr-api -ldatasystem
 
 $(out)/lib/libpeer.so: $(out)/peer.o
 	$(CXX) -shared $< -o $@ $(link) -lyr-api
