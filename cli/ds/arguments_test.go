@@ -171,7 +171,7 @@ func TestWhatYrDoesNotHaveIsRefused(t *testing.T) {
 }
 
 func TestTemplatesAreComplete(t *testing.T) {
-	require.Len(t, Worker.Keys(), 196)
+	require.Len(t, Worker.Keys(), 196+1, "those of openYuanrong, and second_holder")
 	require.Len(t, Coordinator.Keys(), 29)
 	for _, name := range pathKeys {
 		_, ofWorker := Worker.Default(name)

@@ -107,6 +107,9 @@ func TestAFullSecondHolderFailsTheWrite(t *testing.T) {
 client.set("key", value(0))
 with fails(RuntimeError, "4202", "nothing was changed", "no other node has memory"):
     yr.kv_write("key", value(1) * 40)
+yr.runtime_holder.global_runtime.get_runtime().session.welcome["second_holders"] = False  # as a node of 0.3 says
+with fails(RuntimeError, "9012", "too old"):
+    yr.kv_write("key", value(1), second_holder=True)
 assert client.get(["key"]) == [value(0)]
 `)
 	c.Nodes[2].Join("-s", "values.shared_memory_num=256")
