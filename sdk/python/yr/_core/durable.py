@@ -47,9 +47,11 @@ class Durable(Keys):
     def _ask(self, corr: int, frame: bytes, timeout: int, take: Callable[[bytes, int, int], Any]) -> Any:
         return super()._ask(corr, _hidden(frame), timeout, take)
 
-    def _ask_all(self, frames: list, timeout: int, take: Callable[[bytes, int, int], Answer]) -> Answer:
+    def _ask_all(
+        self, frames: list, timeout: int, take: Callable[[bytes, int, int], Answer], reads: bool = False
+    ) -> Answer:
         flagged = [(first, n, corr, _hidden(frame)) for first, n, corr, frame in frames]
-        return super()._ask_all(flagged, timeout, take)
+        return super()._ask_all(flagged, timeout, take, reads)
 
     # ---- values
 
