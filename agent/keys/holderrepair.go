@@ -156,6 +156,13 @@ func (n *Node) neededCopy(key []byte) *SecondCopy {
 			return nil
 		}
 	}
+	if r.Flags&keepsOriginal != 0 {
+		if r, ok = n.recordToRepair(at, key); ok {
+			r.Flags &^= twoHolders | keepsOriginal
+			n.setSecond(at, key, &r, yr.ID{})
+		}
+		return nil
+	}
 	if !n.needsCopy(&r) {
 		return nil
 	}

@@ -20,6 +20,9 @@ import (
 const (
 	// twoHolders is a flag of a Record: the value is to have a second copy. Record.Value is that object's ID, or empty.
 	twoHolders = 1 << 4
+	// keepsOriginal comes with twoHolders if nobody has asked for those. A reader's copy has taken over in an outage,
+	// and the original stays as the second copy. Neither copy is replaced.
+	keepsOriginal = 1 << 5
 
 	// codeOutdated refuses a copy of an earlier generation. The sender makes a new copy.
 	codeOutdated yr.Code = -3

@@ -73,6 +73,13 @@ func (n *Node) move(a *asked, at yr.Slot, i, said *wire.KeyItem) yr.Code {
 	if second := secondOf(r.Object, r.Value); second.Tag() == r.Object.Tag() {
 		redundant, r.Value = second, nil
 	}
+	replaced := old.Object
+	if a.Flags&rescued != 0 && len(r.Value) == 0 && n.mayHaveSurvived(replaced) {
+		if r.Flags&twoHolders == 0 {
+			r.Flags |= twoHolders | keepsOriginal
+		}
+		r.Value, replaced = old.Object[:], yr.ID{}
+	}
 	if err := n.rebind(at, i.Key, &r); err != nil {
 		return yr.CodeOf(err)
 	}
@@ -80,7 +87,7 @@ func (n *Node) move(a *asked, at yr.Slot, i, said *wire.KeyItem) yr.Code {
 	if a.Flags&rescued != 0 {
 		n.replicas.tellOrigin(at, r.Object, old.Object)
 	}
-	n.replicas.releaseReplaced(at, old.Object, i.Key)
+	n.replicas.releaseReplaced(at, replaced, i.Key)
 	n.replicas.releaseReplaced(at, redundant, i.Key)
 	if r.Flags&twoHolders != 0 {
 		n.checkHoldersOf(at)
@@ -89,10 +96,16 @@ func (n *Node) move(a *asked, at yr.Slot, i, said *wire.KeyItem) yr.Code {
 	return yr.OK
 }
 
+// mayHaveSurvived reports whether an object's node is in an outage, or has returned from one.
+func (n *Node) mayHaveSurvived(object yr.ID) bool {
+	node := n.NodeOf(object)
+	return node != "" && validFrom(n.seats.slots.Member(node)) != 0 && yr.KnowUnreachable(n.seats.slots.Nodes)
+}
+
 // saveMoved saves a value that has moved to this node, if its mode asks for that. said is its new record.
 func (as *asking) saveMoved(key []byte, said *wire.KeyItem) {
 	r := recordOf(said)
-	r.Flags, r.Value = r.Flags&^twoHolders, nil
+	r.Flags, r.Value = r.Flags&^(twoHolders|keepsOriginal), nil
 	if !said.Record || r.Flags&saved != 0 || !as.durable(r.Mode) {
 		return
 	}

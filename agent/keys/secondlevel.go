@@ -237,7 +237,7 @@ func (n *Node) evict(at yr.Slot, key []byte, r *Record) yr.Code {
 		return yr.OK
 	case r.Flags&saved != 0:
 		own, second := ownRecord(r), secondOf(r.Object, r.Value)
-		own.Flags &^= twoHolders
+		own.Flags &^= twoHolders | keepsOriginal
 		own.Object, own.Size, own.Value = storedOnly, bindingOf(r).Size, nil
 		if err := n.records.put(at, key, &own); err != nil {
 			return yr.CodeOf(err)

@@ -131,7 +131,7 @@ func (n *Node[W]) lookUp(r *rescue[W]) {
 			r.state = rescueIdle
 		case err != nil || !s.NeedsCopy || s.Object.Tag() == n.tag:
 			n.discard(r)
-		case s.TwoHolders && s.Object != r.id: // the second holder has taken over
+		case s.TwoHolders && s.Object != r.id && !s.FromCopy: // the second holder has taken over
 			n.discard(r)
 		case s.Object != r.id && !s.FromCopy:
 			n.replaceCopy(r)

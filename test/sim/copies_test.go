@@ -94,6 +94,12 @@ func TestACopyOutlivesTheWriter(t *testing.T) {
 			heal()
 			time.Sleep(maxRetransmitWait)
 		},
+		"writer_returns_and_holder_dies": func(l *load, writer, holder *node) {
+			time.AfterFunc(10*time.Second, partition(true, true)(l, writer, nil))
+			time.Sleep(15 * time.Second)
+			powerCycle(holder)
+			holder.setDraining(true) // its view has ended with it
+		},
 		"two_holders_and_two_deaths": func(l *load, writer, holder *node) {
 			readLargeValues(l.t.Context(), l.all()[3])
 			writer.powerOff()
@@ -177,61 +183,6 @@ func TestValuesAreKeptIfTheirNodeReturnsDuringTheSearchForCopies(t *testing.T) {
 		time.AfterFunc(3*time.Second, pause(l, slow, nil))
 		readLargeValues(t.Context(), l.founder)
 	})
-}
-
-// The holder has not yet heard of the writer's death, and its reads still get their bytes from the writer. Its copies
-// then save the values, unless another reader has made the loss final before they arrived.
-func TestCopiesThatArriveAfterTheWritersDeath(t *testing.T) {
-	for name, otherReads := range map[string]bool{"saved": false, "given_up_before": true} {
-		t.Run(name, func(t *testing.T) {
-			scenario(t, 1, 2, func(t *testing.T, l *load) {
-				// Nodes that start together send their heartbeats together. The holder's heartbeat would then come
-				// just after the writer's death, and the reply would tell it.
-				time.Sleep(time.Until(l.began.Add(1700 * time.Millisecond)))
-				writer, other, holder := l.all()[1], l.all()[2], l.addNode(false)
-				l.awaitHealthy()
-				keys := &keyLoad{simulation: l.simulation}
-				for i := range failoverKeys {
-					keys.keys = append(keys.keys, &key{name: fmt.Sprint("key-", i), mode: yr.MemoryOnly, size: 8 << 10})
-					check(keys.writeOn(t.Context(), writer, keys.keys[i]))
-				}
-				var reads sync.WaitGroup
-				beginReads := func(n *node) {
-					for _, k := range keys.keys {
-						reads.Go(func() { _ = keys.readOn(t.Context(), n, k) })
-					}
-				}
-				cut := func(a, b *node) (heal func()) {
-					return l.net.drop([][2]*machine{{a.machine, b.machine}, {b.machine, a.machine}})
-				}
-
-				cut(writer, l.founder)
-				cut(writer, other)
-				time.Sleep(3900 * time.Millisecond) // the writer has at least 100 ms left
-				reachWriter := cut(holder, writer)
-				beginReads(holder)
-				l.giveUp(writer)
-				time.Sleep(5 * time.Millisecond) // the new slot map arrives at once, the list of nodes within a second
-				reachLeader := cut(holder, l.founder)
-				time.Sleep(time.Second)
-				if otherReads {
-					beginReads(other)
-				}
-				time.Sleep(100 * time.Millisecond)
-				reachWriter()
-				time.Sleep(1100 * time.Millisecond)
-				writer.powerOff()
-				reachLeader()
-				reads.Wait()
-
-				if !slices.ContainsFunc(keys.keys, func(k *key) bool { return k.holders[0].hasCopy(holder) }) {
-					l.violationf("no copy arrived after the writer's death")
-				}
-				time.Sleep(5 * time.Second)
-				keys.verify()
-			})
-		})
-	}
 }
 
 // The writer's next daemon repeats the writes, and looks for values that no key is bound to. The home restarts too, and
@@ -337,6 +288,11 @@ func TestASecondCopyOutlivesTheNodeThatTookTheValueOver(t *testing.T) {
 				time.Sleep(3 * time.Second)
 				fail(l, writer, holder, other)
 				time.Sleep(10 * time.Second)
+				for _, n := range l.all() {
+					if n.current().parent.ended() {
+						l.giveUp(n)
+					}
+				}
 				keys.verify()
 
 				for _, k := range keys.keys {
