@@ -301,6 +301,10 @@ soak-ds: build ## keys and streams under a mixed load for YR_SOAK_SECONDS (600):
 bench-nodes: build ## calls, bytes and failover between nodes in network namespaces, beside the bare network (YR_ROUNDS=5)
 	YR_BIN=$(CURDIR)/build/yr go test -run '^$$' -bench 'Nodes|Failover' -benchtime 1x -timeout 30m ./bench/several
 
+.PHONY: bench-outage
+bench-outage: build build/releases/9f2d69f/build/yr ## keys on three nodes beside 0.3.0, and how soon they are readable after an outage (YR_ROUNDS=5)
+	YR_BIN=$(CURDIR)/build/yr YR_BENCH_RELEASED=$(CURDIR)/$(lastword $^) go test -run '^$$' -bench 'KeyRates|Outage' -benchtime 1x ./bench/several
+
 .PHONY: bench-checksums
 bench-checksums: build build/releases/5aa3c9e/build/yr ## a remote get beside that of 0.2.0, which has no checksums (YR_ROUNDS=5)
 	YR_BIN=$(CURDIR)/build/yr YR_BENCH_UNCHECKED=$(CURDIR)/$(lastword $^) go test -run '^$$' -bench Checksums -benchtime 1x ./bench/several

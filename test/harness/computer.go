@@ -408,9 +408,11 @@ func (n *Node) MayCrash() { n.mayCrash = true }
 // GiveUp runs `yr give-up` for silent nodes as soon as they are unreachable.
 func (c *Computer) GiveUp(nodes ...*Node) {
 	c.t.Helper()
+	others := slices.DeleteFunc(c.Alive(), func(other *Node) bool { return slices.Contains(nodes, other) })
 	for _, n := range nodes {
-		c.State(n, yr.NodeUnreachable)
-		others := slices.DeleteFunc(c.Alive(), func(other *Node) bool { return slices.Contains(nodes, other) })
-		others[0].MustYr("give-up", n.Name)
+		Eventually(c.t, n.Name+" is given up", func() (bool, string) {
+			r := others[0].Yr("give-up", n.Name)
+			return r.Code == 0, r.Stderr
+		})
 	}
 }

@@ -28,6 +28,7 @@ func TestLongJobsOfNodesThatFail(t *testing.T) {
 	b.Kill()
 	b.Restarted(child)
 	lost.PowerOff()
+	c.GiveUp(lost)
 	require.Contains(t, b.JobIs(runsThere, yr.SubmissionFailed).Reason, "node c")
 	require.Equal(t, "begun\n", b.JobSays(runsThere, ""))
 	for _, id := range survivors {
