@@ -42,6 +42,7 @@ say("finds", *yr.get(yr.get_instance("seat").who.invoke()))
 	old.receive(t, 0, 5)
 
 	paused.Host.Pause()
+	c.GiveUp(paused)
 	successor := driver(a, `
 yr.init()
 while True:  # until the other node is given up

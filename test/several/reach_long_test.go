@@ -109,7 +109,7 @@ func TestLongADeletedStreamDoesNotReturnWithItsNode(t *testing.T) {
 	openStream(t, b, "orders", durable).send(t, 0, 10)
 	openStream(t, b, "kept", durable).send(t, 0, 10)
 	b.PowerOff()
-	c.State(b, "unreachable")
+	c.GiveUp(b)
 	a.MustYr("stream", "delete", "orders")
 	anew := openStream(t, a, "orders", durable)
 
