@@ -113,6 +113,9 @@ func (b *Broker) Close() {
 	b.closed = true
 	for _, s := range b.streams {
 		s.noteNow()
+		if s.replication != nil {
+			b.Unload(s.key, yr.E("stream", yr.Communication, "the node is shutting down"))
+		}
 		s.gone, s.pages, s.backlog = true, nil, nil
 	}
 	clear(b.streams)
@@ -122,6 +125,9 @@ func (b *Broker) Close() {
 		heap.Pop(&b.timers)
 	}
 }
+
+// Closed reports whether Close was called.
+func (b *Broker) Closed() bool { return b.closed }
 
 // Has reports whether the stream lives here.
 func (b *Broker) Has(k Key) bool { return b.streams[k] != nil }
@@ -188,6 +194,7 @@ func (b *Broker) Lose(k Key, cause error) {
 	}
 	for _, c := range s.consumers {
 		if c.peer == nil {
+			delete(s.consumers, c.name)
 			continue
 		}
 		c.interrupt(cause)
@@ -260,8 +267,11 @@ type timer struct {
 	index int // in the heap; -1: not in it
 }
 
-// After calls f some time later, in a Tick.
-func (b *Broker) After(d time.Duration, f func()) { b.after(d, f) }
+// After calls f some time later, in a Tick, unless stop is called first.
+func (b *Broker) After(d time.Duration, f func()) (stop func()) {
+	t := b.after(d, f)
+	return func() { b.stop(t) }
+}
 
 func (b *Broker) after(d time.Duration, due func()) *timer {
 	t := &timer{at: b.host.Now().Add(d), due: due}

@@ -30,6 +30,11 @@ func (s *Stream) check() error {
 			used += p.weigh(k)
 		}
 	}
+	for _, u := range s.unsynced {
+		if u.block != nil {
+			used += u.weight
+		}
+	}
 	if used != s.used {
 		return fmt.Errorf("%d bytes are in use, and %d are counted", used, s.used)
 	}

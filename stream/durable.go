@@ -13,7 +13,7 @@ import (
 
 // Durable streams. Their elements are in memory like those of every other stream, and in
 // the journal; nobody is told of an element before it is on disk. Their subscriptions
-// outlive their consumers, and end when one closes.
+// outlive their consumers, and end when one closes, unless they are persistent.
 
 // noteEvery is how soon it is on disk what consumers acknowledged: after a crash they may
 // be given as much again.
@@ -25,6 +25,7 @@ type unsynced struct {
 	weight uint64
 	last   uint64 // id of its last element
 	count  uint32
+	block  wire.Block // only in a replicated stream
 }
 
 // hole is a run of elements that the disk lost.
@@ -43,15 +44,25 @@ type state struct {
 	Given         uint64            `json:"given"`
 	Last          uint64            `json:"last"` // ids go on behind it, also if nobody needs an element
 	Came          uint32            `json:"came"`
-	Subscriptions map[string]uint64 `json:"subscriptions"` // what each has acknowledged
+	Subscriptions map[string]uint64 `json:"subscriptions"`        // what each has acknowledged
+	Persistent    map[string]bool   `json:"persistent,omitempty"` // by subscription
+
+	// Only in replicated streams:
+	Consumers map[string]uint64 `json:"consumers,omitempty"` // the ID of each subscription's latest consumer
+	Producers map[uint64]uint64 `json:"producers,omitempty"` // committed positions, by ID
+	Written   uint64            `json:"written,omitempty"`   // bytes of all elements so far
+	Freed     uint64            `json:"freed,omitempty"`     // bytes of the deleted ones
 }
 
-// IsDurable reports whether a stream lives here and is kept on disk.
+// IsDurable reports whether a stream lives here and is kept on this node's disk.
 func (b *Broker) IsDurable(k Key) bool { return b.Has(k) && b.streams[k].journal != nil }
+
+// durable reports whether the stream is kept on any disk.
+func (s *Stream) durable() bool { return s.journal != nil || s.replication != nil }
 
 // note has the state written soon.
 func (s *Stream) note() {
-	if s.journal == nil || s.noting {
+	if !s.durable() || s.noting {
 		return
 	}
 	s.noting = true
@@ -62,21 +73,51 @@ func (s *Stream) note() {
 }
 
 func (s *Stream) noteNow() {
-	if s.journal == nil || s.gone {
-		return
+	switch {
+	case s.gone:
+	case s.replication != nil:
+		s.replication.dirty = true
+		s.commit()
+	case s.journal != nil:
+		st := s.state()
+		s.journal.Note(s.key, st.encode(), s.given)
 	}
+}
+
+func (s *Stream) state() state {
 	st := state{
-		Tenant: s.key.Tenant, Name: s.key.Name, Config: *s.config, Given: s.given, Last: s.shown,
-		Came: s.came, Subscriptions: make(map[string]uint64, len(s.consumers)),
+		Tenant: s.key.Tenant, Name: s.key.Name, Config: *s.config, Given: s.given, Last: s.shown, Came: s.came,
+		Subscriptions: map[string]uint64{}, Persistent: map[string]bool{}, Consumers: map[string]uint64{},
 	}
 	for name, c := range s.consumers {
 		st.Subscriptions[name] = c.acked
+		if c.persistent {
+			st.Persistent[name] = true
+		}
+		if c.id != 0 {
+			st.Consumers[name] = c.id
+		}
 	}
+	return st
+}
+
+func (st *state) encode() []byte {
 	b, err := json.Marshal(st)
 	if err != nil {
 		panic("stream: " + err.Error()) // strings and numbers
 	}
-	s.journal.Note(s.key, b, s.given)
+	return b
+}
+
+// restore applies a stored state to a stream that has no elements.
+func (s *Stream) restore(st *state) {
+	s.config = &st.Config
+	s.given, s.shown, s.last, s.came = st.Given, st.Given, st.Given, s.came+st.Came
+	for name, acked := range st.Subscriptions {
+		s.consumers[name] = &Consumer{
+			s: s, name: name, acked: acked, sent: acked, persistent: st.Persistent[name], id: st.Consumers[name],
+		}
+	}
 }
 
 // Synced is told by the journal that everything up to an element is on disk, or why it
@@ -92,6 +133,11 @@ func (b *Broker) Synced(k Key, last uint64, err error) {
 			return
 		}
 	}
+	s.synced(last)
+}
+
+// synced tells producers and consumers that the elements up to last are stored.
+func (s *Stream) synced(last uint64) {
 	n := 0
 	for n < len(s.unsynced) && s.unsynced[n].last <= last {
 		u := s.unsynced[n]
@@ -151,11 +197,8 @@ func (b *Broker) Restore(encoded []byte, j Journal) error {
 		return fmt.Errorf("the state of a stream: %w", err)
 	}
 	s := b.stream(Key{st.Tenant, st.Name})
-	s.config, s.journal = &st.Config, j
-	s.given, s.shown, s.last, s.came = st.Given, st.Given, st.Given, st.Came
-	for name, acked := range st.Subscriptions {
-		s.consumers[name] = &Consumer{s: s, name: name, acked: acked, sent: acked}
-	}
+	s.journal = j
+	s.restore(&st)
 	return nil
 }
 
@@ -206,20 +249,4 @@ func (s *Stream) keep(r Record) bool {
 	p.used += uint32(copy(p.Bytes[p.used:], block)) //nolint:gosec // pages are below 4 GiB
 	s.setUsed(s.used + block.Weight())
 	return true
-}
-
-// Leave ends a consumer whose process did not close it. The subscription of a durable
-// stream waits for the next one.
-func (c *Consumer) Leave() {
-	if c.s == nil || c.s.journal == nil {
-		c.Close()
-		return
-	}
-	s := c.s
-	if c.asked != nil {
-		s.b.stop(c.asked.timer)
-	}
-	s.consumers[c.name] = &Consumer{s: s, name: c.name, acked: c.acked, sent: c.acked}
-	c.s = nil
-	s.left()
 }

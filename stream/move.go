@@ -17,8 +17,9 @@ import (
 
 // End is an open producer or consumer.
 type End struct {
-	Peer   Peer
-	Number uint32
+	Peer     Peer
+	Number   uint32
+	Consumer *Consumer // nil for a producer
 }
 
 // snapshot is a stream without its elements.
@@ -43,6 +44,7 @@ type consumerState struct {
 	Number      uint32
 	Name        []byte // need not be text
 	Acked, Sent uint64
+	Persistent  bool
 }
 
 // detached stands for the peer of an endpoint that has not attached yet.
@@ -65,11 +67,11 @@ func (b *Broker) Ends(k Key) (ends []End) {
 		return nil
 	}
 	for p := range s.producers {
-		ends = append(ends, End{p.peer, p.number})
+		ends = append(ends, End{p.peer, p.number, nil})
 	}
 	for _, c := range s.consumers {
 		if c.peer != nil {
-			ends = append(ends, End{c.peer, c.number})
+			ends = append(ends, End{c.peer, c.number, c})
 		}
 	}
 	return ends
@@ -103,7 +105,7 @@ func (b *Broker) Export(k Key, again error) []byte {
 	}
 	for _, c := range s.consumers {
 		c.interrupt(again)
-		state := consumerState{Number: c.number, Name: []byte(c.name), Acked: c.acked, Sent: c.sent}
+		state := consumerState{Number: c.number, Name: []byte(c.name), Acked: c.acked, Sent: c.sent, Persistent: c.persistent}
 		if c.peer != nil {
 			state.Node = c.peer.Node()
 		}
@@ -161,7 +163,7 @@ func (b *Broker) Import(k Key, encoded []byte) (after, last uint64, err error) {
 		}] = struct{}{}
 	}
 	for _, state := range st.Consumers {
-		c := &Consumer{s: s, number: state.Number, name: string(state.Name), acked: state.Acked, sent: state.Sent}
+		c := &Consumer{s: s, number: state.Number, name: string(state.Name), acked: state.Acked, sent: state.Sent, persistent: state.Persistent}
 		if state.Node != "" {
 			c.peer = detached(state.Node)
 		}

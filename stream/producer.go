@@ -31,6 +31,7 @@ type Producer struct {
 	s      *Stream
 	peer   Peer
 	number uint32
+	id     uint64 // only in a replicated stream
 
 	received uint64 // what came
 	taken    uint64 // what is part of the stream
@@ -57,7 +58,7 @@ func (b *Broker) check(op string, e *wire.Endpoint) error {
 		return invalid("a page has a multiple of 4096 bytes, up to 16 MiB, not %d", e.Page)
 	case e.Max < MinMax || e.Max < 2*e.Page:
 		return invalid("a stream has room for at least 64 KiB and two pages, not %d bytes", e.Max)
-	case e.Max > capacity && e.Max != DefaultMax:
+	case e.Max > capacity && e.Max != DefaultMax && !e.Replicated:
 		return invalid("a stream of %d bytes never fits into this node's %d bytes of shared memory; choose a smaller max_stream_size, or start with a larger shared memory", e.Max, capacity)
 	case e.Reserve%e.Page != 0 || e.Reserve > e.Max:
 		return invalid("the reserve is a multiple of the page of %d bytes and at most the stream's size of %d, not %d", e.Page, e.Max, e.Reserve)
@@ -69,31 +70,50 @@ func (b *Broker) check(op string, e *wire.Endpoint) error {
 	return nil
 }
 
-// Produce opens a producer, and grants it its first credit.
-func (b *Broker) Produce(k Key, peer Peer, e *wire.Endpoint) (*Producer, error) {
+func configOf(e *wire.Endpoint) Config {
+	return Config{
+		Page: e.Page, Max: e.Max, Retain: e.Retain, Mode: e.Kind, CleanUp: e.CleanUp, Encrypt: e.Encrypt,
+		Durable: e.Durable || e.Replicated, Replicated: e.Replicated,
+	}
+}
+
+// admitProducer returns the reason why a stream cannot have this producer, or nil.
+func (b *Broker) admitProducer(k Key, e *wire.Endpoint) error {
 	op := "create a producer of stream " + k.Name
 	if b.closed {
-		return nil, yr.E(op, yr.Communication, "the node is shutting down")
+		return yr.E(op, yr.Communication, "the node is shutting down")
 	}
 	if err := b.check(op, e); err != nil {
+		return err
+	}
+	s, c := b.streams[k], configOf(e)
+	old := s.producerByID(e.ID)
+	switch {
+	case old != nil && old.s != nil: // it replaces its own earlier connection
+		return nil
+	case old == nil && e.Resumed:
+		return yr.E(op, yr.StreamWorkerLost, "the stream was deleted, or this producer was cut off from it for more than %v; "+
+			"elements since its last flush may be missing; open it again", ResumeTimeout)
+	case s == nil:
+		return nil
+	case s.config != nil && *s.config != c:
+		return yr.E(op, yr.ParamInvalid, "all producers of a stream have the same settings; the first one said %s, this one says %s", *s.config, c)
+	case c.Mode == OneToOne && len(s.producers) > 0 || c.Mode != ManyToMany && len(s.consumers) > 1:
+		return yr.E(op, yr.ParamInvalid, "its mode allows no more endpoints")
+	}
+	return s.finishReplay(op)
+}
+
+// Produce opens a producer, and grants it its first credit. A replicated stream must have been loaded.
+func (b *Broker) Produce(k Key, peer Peer, e *wire.Endpoint) (*Producer, error) {
+	if err := b.admitProducer(k, e); err != nil {
 		return nil, err
 	}
-	c := Config{Page: e.Page, Max: e.Max, Retain: e.Retain, Mode: e.Kind, CleanUp: e.CleanUp, Encrypt: e.Encrypt, Durable: e.Durable}
-	if s := b.streams[k]; s != nil {
-		if err := s.finishReplay(op); err != nil {
-			return nil, err
-		}
-		if s.config != nil && *s.config != c {
-			return nil, yr.E(op, yr.ParamInvalid, "all producers of a stream have the same settings; the first one said %s, this one says %s", *s.config, c)
-		}
-		if c.Mode == OneToOne && len(s.producers) > 0 || c.Mode != ManyToMany && len(s.consumers) > 1 {
-			return nil, yr.E(op, yr.ParamInvalid, "its mode allows no more endpoints")
-		}
-	}
-	if c.Durable && b.host.Journal() == nil {
+	op, c := "create a producer of stream "+k.Name, configOf(e)
+	if c.Durable && !c.Replicated && b.host.Journal() == nil {
 		return nil, yr.E(op, yr.ParamInvalid, "this node keeps no streams on disk; leave durable out")
 	}
-	if e.Reserve > 0 {
+	if e.Reserve > 0 && !c.Replicated {
 		p, err := b.page(e.Reserve)
 		if err != nil {
 			return nil, yr.E(op, yr.StreamResource, "its reserve of %d bytes is not free now: %v", e.Reserve, err)
@@ -109,6 +129,9 @@ func (b *Broker) Produce(k Key, peer Peer, e *wire.Endpoint) (*Producer, error) 
 		}
 	}
 	p := &Producer{s: s, peer: peer, number: e.Number}
+	if c.Replicated {
+		s.register(p, e)
+	}
 	s.producers[p] = struct{}{}
 	p.grant()
 	return p, nil
@@ -170,6 +193,9 @@ func (p *Producer) took(weight uint64) {
 // most is how much the stream may hold. Streams of the default size share three quarters of the memory, and each
 // takes at most two thirds of what the others leave. Stalled streams thus leave room for objects and for further streams.
 func (s *Stream) most() uint64 {
+	if s.replication != nil {
+		return min(s.config.Max, bufferBytes)
+	}
 	room := s.b.host.Capacity()
 	if s.config.Max == DefaultMax {
 		room = room / 4 * 3
@@ -290,6 +316,9 @@ func (s *Stream) full() error {
 	if s.stuck != nil {
 		return s.stuck
 	}
+	if s.replication != nil {
+		return yr.E(op, yr.StoreFull, "%d bytes are waiting to be stored by the masters; try again, or see `yr health`", s.used)
+	}
 	if len(s.backlog) > 0 {
 		return yr.E(op, yr.StoreFull, "this node's shared memory is full; release objects, or start with a larger shared memory")
 	}
@@ -297,7 +326,7 @@ func (s *Stream) full() error {
 }
 
 // Durable reports whether the elements of the stream are written to disk.
-func (p *Producer) Durable() bool { return p.s != nil && p.s.journal != nil }
+func (p *Producer) Durable() bool { return p.s != nil && p.s.durable() }
 
 // Close ends the producer. What it sent stays.
 func (p *Producer) Close() {
@@ -305,6 +334,16 @@ func (p *Producer) Close() {
 	if s == nil {
 		return
 	}
+	p.disconnect()
+	if s.replication != nil {
+		delete(s.replication.producers, p.id)
+	}
+	s.left()
+}
+
+// disconnect ends the producer's requests, and takes it out of the stream's open producers.
+func (p *Producer) disconnect() {
+	s := p.s
 	p.s = nil
 	over := func(w *wait) bool {
 		if w.p == p {
@@ -316,7 +355,6 @@ func (p *Producer) Close() {
 	p.flushes = slices.DeleteFunc(p.flushes, over)
 	s.waiting = slices.DeleteFunc(s.waiting, over)
 	delete(s.producers, p)
-	s.left()
 }
 
 func errClosed(what string) error {

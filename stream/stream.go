@@ -11,12 +11,13 @@ import (
 
 // Config is what the producers of a stream agree on.
 type Config struct {
-	Page, Max uint64 // bytes
-	Retain    uint32 // consumers that must have come before anything is given up
-	Mode      uint8
-	CleanUp   bool // the stream goes when its last endpoint has closed
-	Encrypt   bool
-	Durable   bool
+	Page, Max  uint64 // bytes
+	Retain     uint32 // consumers that must have come before anything is given up
+	Mode       uint8
+	CleanUp    bool // the stream goes when its last endpoint has closed
+	Encrypt    bool
+	Durable    bool
+	Replicated bool `json:",omitempty"` // implies Durable
 }
 
 // Modes of a stream.
@@ -52,7 +53,9 @@ type Stream struct {
 	gone    bool
 	flow    yr.StreamFlow
 
-	journal  Journal    // nil: the stream is in memory only
+	replication *replication // nil unless the stream is replicated
+
+	journal  Journal    // nil unless the stream is on this node's disk
 	unsynced []unsynced // blocks that are not on disk yet
 	unplaced []Record   // replayed, and not in shared memory yet
 	stuck    error      // why the disk takes nothing now
@@ -107,7 +110,7 @@ func (s *Stream) retains() bool {
 		return false
 	}
 	least := s.config.Retain
-	if s.journal != nil {
+	if s.durable() {
 		least = max(least, 1) // what was written to disk is for somebody
 	}
 	return s.came < least
@@ -117,6 +120,10 @@ func (s *Stream) retains() bool {
 //
 // hot: once per block.
 func (s *Stream) take(t taken) {
+	if s.replication != nil {
+		s.buffer(&t)
+		return
+	}
 	if len(s.backlog) == 0 && s.store(&t) {
 		s.wake()
 		return
@@ -176,7 +183,7 @@ func (s *Stream) store(t *taken) bool {
 	s.count(yr.StreamFlow{In: elements(count, t.weight)})
 	if s.journal != nil {
 		s.journal.Append(s.key, Record{First: m.first, Count: count, Body: t.block})
-		s.unsynced = append(s.unsynced, unsynced{t.from, t.weight, s.last, count})
+		s.unsynced = append(s.unsynced, unsynced{t.from, t.weight, s.last, count, nil})
 		return true
 	}
 	s.shown = s.last
@@ -185,7 +192,9 @@ func (s *Stream) store(t *taken) bool {
 }
 
 func (s *Stream) setUsed(used uint64) {
-	s.b.used += used - s.used
+	if s.replication == nil { // a replicated stream uses the heap
+		s.b.used += used - s.used
+	}
 	s.used = used
 }
 
@@ -362,6 +371,7 @@ func (s *Stream) left() {
 				s.remove()
 			}
 		})
+	case s.replication != nil && len(s.replication.producers) > 0: // they may resume
 	case s.config.CleanUp:
 		s.remove()
 	}
@@ -378,6 +388,10 @@ func (s *Stream) remove() {
 	s.release()
 	if s.journal != nil {
 		s.journal.Remove(s.key)
+	}
+	if r := s.replication; r != nil {
+		r.log.Remove()
+		defer r.endWaiting(nil)
 	}
 	s.end()
 }
@@ -405,5 +419,6 @@ func (s *Stream) end() {
 }
 
 func (c Config) String() string {
-	return fmt.Sprintf("page size %d, maximum %d, retain for %d, mode %d, clean up %t, encrypt %t, durable %t", c.Page, c.Max, c.Retain, c.Mode, c.CleanUp, c.Encrypt, c.Durable)
+	return fmt.Sprintf("page size %d, maximum %d, retain for %d, mode %d, clean up %t, encrypt %t, durable %t, replicated %t",
+		c.Page, c.Max, c.Retain, c.Mode, c.CleanUp, c.Encrypt, c.Durable, c.Replicated)
 }

@@ -21,7 +21,7 @@ func (b *Broker) Views(node yr.Node) []yr.StreamView {
 // Usage returns the bytes that all streams hold, and the stream that holds the most.
 func (b *Broker) Usage() (total uint64, largest Key, size uint64) {
 	for k, s := range b.streams {
-		if s.used > size {
+		if s.replication == nil && s.used > size {
 			largest, size = k, s.used
 		}
 	}
@@ -37,6 +37,12 @@ func (s *Stream) view() yr.StreamView {
 	if c := s.config; c != nil {
 		v.MaxBytes, v.PageSize, v.Retain, v.CleanUp, v.Durable = s.most(), c.Page, c.Retain, c.CleanUp, c.Durable
 	}
+	if r := s.replication; r != nil {
+		v.Replicated, v.Held = true, yr.Elements{N: s.shown - s.given}
+		if v.Held.N > 0 {
+			v.Held.Bytes = r.written - r.freed
+		}
+	}
 	switch {
 	case len(s.unplaced) > 0:
 		v.State, v.Reason = "broken", noRoomToReplay
@@ -45,7 +51,7 @@ func (s *Stream) view() yr.StreamView {
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.consumers)) {
 		c := s.consumers[name]
-		u := yr.SubscriptionView{Name: name, Acked: c.acked, Lag: s.shown - c.acked, Unread: s.shown - c.sent}
+		u := yr.SubscriptionView{Name: name, Acked: c.acked, Lag: s.shown - c.acked, Unread: s.shown - c.sent, Persistent: c.persistent}
 		if c.peer != nil {
 			u.Node = c.peer.Node()
 		}

@@ -18,6 +18,7 @@ import (
 	"yr/agent/keys"
 	"yr/agent/streams"
 	"yr/agent/values"
+	"yr/pkg/durable"
 	"yr/pkg/retry"
 	"yr/pkg/space"
 	"yr/pkg/yr"
@@ -38,6 +39,7 @@ type Options[W any] struct {
 	Second    secondlevel.Level // persistent storage for values; may be nil
 	Leader    Leader            // nil on a standalone node
 	Registry  streams.Registry  // nil on a standalone node
+	Records   durable.Store     // holds replicated streams; nil in a cluster without masters
 	StreamDir string            // the directory of durable streams; empty disables them
 	Space     *space.Disk       // the disk of StreamDir; may be nil
 	Log       zerolog.Logger
@@ -80,7 +82,9 @@ type System[W any] struct {
 func New[W any](opt Options[W]) *System[W] {
 	d := &System[W]{opt: opt, peers: map[yr.Node]*peer[W]{}, everLinked: map[yr.Node]bool{}, wake: make(chan struct{}, 1)}
 	d.ctx, d.cancel = context.WithCancel(context.Background()) //nolint:gosec // Close cancels
-	d.streams = streams.New(streams.Options{Host: streamHost[W]{d}, Registry: opt.Registry, Node: opt.Node, Tag: opt.Tag, Log: opt.Log})
+	d.streams = streams.New(streams.Options{
+		Host: streamHost[W]{d}, Registry: opt.Registry, Records: opt.Records, Node: opt.Node, Tag: opt.Tag, Log: opt.Log,
+	})
 	return d
 }
 

@@ -184,6 +184,7 @@ func (d *System[W]) Slots(m *yr.SlotMap, incarnation uint64) {
 		}
 		k.slots = m
 		k.Map(m, k.incarnation)
+		d.streams.SetMembers(m.Nodes)
 		d.tickBy(d.now)
 	})
 }

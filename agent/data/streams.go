@@ -48,13 +48,27 @@ func (d *System[W]) Streams() []yr.StreamView {
 
 // DeleteStream deletes a stream on any node. The stream must not be open.
 func (d *System[W]) DeleteStream(ctx context.Context, tenant yr.Tenant, name string) error {
+	return d.awaitStreams(ctx, "delete stream "+name, func(done func(error)) {
+		d.streams.Remove(stream.Key{Tenant: tenant, Name: name}, done)
+	})
+}
+
+// DeleteSubscription deletes a subscription of a stream on any node. It must have no consumer.
+func (d *System[W]) DeleteSubscription(ctx context.Context, tenant yr.Tenant, name, subscription string) error {
+	return d.awaitStreams(ctx, "delete subscription "+subscription, func(done func(error)) {
+		d.streams.RemoveSubscription(stream.Key{Tenant: tenant, Name: name}, subscription, done)
+	})
+}
+
+// awaitStreams begins a request under the lock, and waits for its result.
+func (d *System[W]) awaitStreams(ctx context.Context, op string, begin func(done func(error))) error {
 	done := make(chan error, 1)
-	d.withLock(func() { d.streams.Remove(stream.Key{Tenant: tenant, Name: name}, func(err error) { done <- err }) })
+	d.withLock(func() { begin(func(err error) { done <- err }) })
 	select {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
-		return yr.Wrap("delete stream "+name, yr.DeadlineExceeded, ctx.Err())
+		return yr.Wrap(op, yr.DeadlineExceeded, ctx.Err())
 	}
 }
 
@@ -96,6 +110,12 @@ func (h streamHost[W]) Background(f func(ctx context.Context) func()) {
 		}
 	})
 }
+
+func (h streamHost[W]) Go(f func(ctx context.Context) func()) {
+	h.d.background(func(ctx context.Context) { h.d.withLock(f(ctx)) })
+}
+
+func (h streamHost[W]) Post(f func()) { h.d.Post(f) }
 
 func (h streamHost[W]) Reach(tag yr.Tag, then func(*streams.Peer, error)) {
 	d := h.d

@@ -24,6 +24,7 @@ import (
 	"yr/agent/objects"
 	"yr/agent/peers"
 	"yr/agent/workers"
+	"yr/pkg/durable"
 	"yr/pkg/quota"
 	"yr/pkg/space"
 	"yr/pkg/telemetry"
@@ -90,6 +91,8 @@ type Options struct {
 
 	// Records opens those of a tenant for a session; nil: there are none.
 	Records func(yr.Tenant) Records
+	// StreamRecords holds replicated streams. It is nil in a cluster without masters.
+	StreamRecords durable.Store
 
 	MaxPriority int              // 0: priorities mean nothing
 	Preemption  bool             // work may be ended for what is more important, if it allows that

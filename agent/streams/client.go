@@ -2,7 +2,6 @@ package streams
 
 import (
 	"bytes"
-	"context"
 
 	"yr/pkg/wire"
 	"yr/pkg/yr"
@@ -34,9 +33,12 @@ type endpoint interface {
 	wait(corr uint64, q wire.Wait)
 	receive(corr uint64, q wire.Receive)
 	ack(id uint64)
-	// close ends it. left says that its process went without doing so; done may be nil.
-	close(left bool, done func(err error))
+	// close ends it. left says that its process went without doing so. done gets the result of stream.Consumer.Close.
+	close(left bool, done func(discarded uint64, err error))
 }
+
+// ignoreClose is for a close that no program waits for.
+func ignoreClose(uint64, error) {}
 
 // endpoint finds one by its number.
 func (c *Client) endpoint(number uint32) endpoint {
@@ -83,7 +85,7 @@ func (c *Client) Frame(h wire.Header, body []byte) error {
 		if err == nil {
 			e := c.endpoint(number)
 			delete(c.endpoints, number)
-			e.close(h.Flags&wire.StreamLeft != 0, func(err error) { c.Done(h.Corr, 0, err) })
+			e.close(h.Flags&wire.StreamLeft != 0, func(discarded uint64, err error) { c.Done(h.Corr, discarded, err) })
 		}
 		return err
 	case wire.StreamAsk:
@@ -114,13 +116,24 @@ func (c *Client) open(corr uint64, body []byte) error {
 	if err != nil {
 		return err
 	}
-	c.openAtHome(corr, key, &e, maxClaims)
+	if c.peer == nil {
+		e.ID, e.Resumed = 0, false // only nodes resume endpoints
+		err = c.n.checkSupported(key, &e)
+	}
+	switch {
+	case err != nil:
+		c.Done(corr, 0, err)
+	case e.Replicated && c.peer == nil:
+		c.openReplicated(corr, key, &e)
+	default:
+		c.openAtHome(corr, key, &e, maxClaims)
+	}
 	return nil
 }
 
 // openAtHome opens an endpoint wherever its stream lives.
 func (c *Client) openAtHome(corr uint64, key stream.Key, e *wire.Endpoint, tries int) {
-	c.n.home(key, true, e.Durable, func(p *Peer, err error) {
+	c.n.home(key, !e.Resumed, e.Durable && !e.Replicated, func(p *Peer, err error) {
 		switch {
 		case c.closed:
 		case err != nil:
@@ -139,81 +152,6 @@ func errMoved(k stream.Key) error {
 	return yr.E("stream "+k.Name, yr.StreamNotFound, "it does not live on this node")
 }
 
-// ask answers questions about a stream by its name.
-func (c *Client) ask(corr uint64, body []byte) error {
-	what, name, tail, err := wire.DecodeStreamAsk(body)
-	if err != nil {
-		return err
-	}
-	key, err := c.key(name, tail)
-	if err != nil {
-		return err
-	}
-	if what == wire.AskDelete {
-		c.n.remove(key, c.Node(), maxClaims, func(err error) {
-			if !c.closed {
-				c.Done(corr, 0, err)
-			}
-		})
-		return nil
-	}
-	c.n.home(key, false, false, func(p *Peer, err error) {
-		switch {
-		case c.closed:
-		case err != nil:
-			c.Done(corr, 0, err)
-		case p == nil:
-			number, err := c.n.answer(what, key)
-			c.Done(corr, uint64(number), err) //nolint:gosec // a count
-		default:
-			p.ask(what, key, func(number uint64, err error) { c.Done(corr, number, err) })
-		}
-	})
-	return nil
-}
-
-// Remove deletes a stream that nobody has open, wherever it lives. then runs in a turn, now
-// or later.
-func (n *Node) Remove(key stream.Key, then func(err error)) {
-	n.remove(key, n.opt.Node, maxClaims, then)
-}
-
-// remove is Remove for a program on the node from.
-func (n *Node) remove(key stream.Key, from yr.Node, tries int, then func(err error)) {
-	n.home(key, false, false, func(p *Peer, err error) {
-		switch {
-		case yr.CodeOf(err) == yr.StreamWorkerLost:
-			n.host.Background(func(ctx context.Context) func() {
-				err := n.deleteAbandoned(ctx, key)
-				return func() { then(err) }
-			})
-		case err != nil:
-			then(err)
-		case p == nil:
-			then(n.Delete(key, from))
-		default:
-			p.ask(wire.AskDelete, key, func(_ uint64, err error) {
-				if yr.CodeOf(err) == yr.Communication && tries > 1 { // the home was lost just now
-					delete(n.homes, key)
-					n.remove(key, from, tries-1, then)
-					return
-				}
-				then(err)
-			})
-		}
-	})
-}
-
-func (n *Node) answer(what uint8, key stream.Key) (int, error) {
-	switch what {
-	case wire.AskProducers:
-		return n.Producers(key), nil
-	case wire.AskConsumers:
-		return n.Consumers(key), nil
-	}
-	return 0, yr.E("ask about a stream", yr.ParamInvalid, "there is no question %d", what)
-}
-
 // Close closes what a client that is gone had open.
 func (c *Client) Close() {
 	c.closed = true
@@ -223,7 +161,7 @@ func (c *Client) Close() {
 func (c *Client) leave() {
 	for number, e := range c.endpoints {
 		delete(c.endpoints, number)
-		e.close(true, nil)
+		e.close(true, ignoreClose)
 	}
 }
 

@@ -11,47 +11,69 @@ import (
 // openHere opens an endpoint at this node's broker.
 func (c *Client) openHere(corr uint64, key stream.Key, e *wire.Endpoint) {
 	n := c.n
-	var position uint64
-	var err error
-	if e.Consumer {
-		var s *stream.Consumer
-		if s, position, err = n.Consume(key, c, e); err == nil {
-			c.endpoints[e.Number] = consumerEnd{closedEnd{c}, s}
+	fail := func(err error) {
+		if !n.Has(key) {
+			n.leave(key)
 		}
-	} else {
-		var p *stream.Producer
-		if p, err = n.Produce(key, c, e); err == nil {
-			c.endpoints[e.Number] = producerEnd{closedEnd{c}, p}
+		c.Done(corr, 0, err)
+	}
+	if e.Replicated && !e.Resumed && !n.IsConfigured(key) {
+		n.createReplicated(key, e, func(err error) {
+			if err != nil {
+				fail(err)
+			} else if !c.closed {
+				c.openHere(corr, key, e)
+			}
+		})
+		return
+	}
+	switch position, err := c.addEndpoint(key, e); {
+	case isReplicated(err) && c.peer == nil:
+		c.openReplicated(corr, key, e)
+	case err != nil:
+		fail(err)
+	default:
+		if e.Durable && !e.Consumer {
+			n.stay(key)
 		}
+		n.AfterCommit(key, func(err error) { c.Done(corr, position, err) })
 	}
-	switch {
-	case err != nil && !n.Has(key):
-		n.leave(key)
-	case err == nil && e.Durable && !e.Consumer:
-		n.stay(key)
-	}
-	c.Done(corr, position, err)
 }
+
+func (c *Client) addEndpoint(key stream.Key, e *wire.Endpoint) (position uint64, err error) {
+	if !e.Consumer {
+		producer, err := c.n.Produce(key, c, e)
+		if err == nil {
+			c.endpoints[e.Number] = producerEnd{closedEnd{c}, producer, key}
+		}
+		return 0, err
+	}
+	if err := c.n.freeSubscription(key, e); err != nil {
+		return 0, err
+	}
+	consumer, position, err := c.n.Consume(key, c, e)
+	if err == nil {
+		c.endpoints[e.Number] = consumerEnd{closedEnd{c}, consumer, key}
+	}
+	return position, err
+}
+
+var errEndpointClosed error = yr.E("stream", yr.StreamClosed, "the producer or consumer is closed; make a new one")
 
 // closedEnd is an endpoint that is not there, or cannot do what is asked of it.
 type closedEnd struct{ c *Client }
 
-func (e closedEnd) refuse(corr uint64) {
-	e.c.Done(corr, 0, yr.E("stream", yr.StreamClosed, "the producer or consumer is closed; make a new one"))
-}
-func (e closedEnd) send(uint64, []byte, yr.Place) error { return nil } // its process was told
-func (e closedEnd) wait(corr uint64, _ wire.Wait)       { e.refuse(corr) }
-func (e closedEnd) receive(corr uint64, _ wire.Receive) { e.refuse(corr) }
-func (e closedEnd) ack(uint64)                          {}
-func (e closedEnd) close(_ bool, done func(error)) {
-	if done != nil {
-		done(nil)
-	}
-}
+func (e closedEnd) refuse(corr uint64)                     { e.c.Done(corr, 0, errEndpointClosed) }
+func (e closedEnd) send(uint64, []byte, yr.Place) error    { return nil } // its process was told
+func (e closedEnd) wait(corr uint64, _ wire.Wait)          { e.refuse(corr) }
+func (e closedEnd) receive(corr uint64, _ wire.Receive)    { e.refuse(corr) }
+func (e closedEnd) ack(uint64)                             {}
+func (e closedEnd) close(_ bool, done func(uint64, error)) { done(0, nil) }
 
 type producerEnd struct {
 	closedEnd
 	*stream.Producer
+	key stream.Key
 }
 
 func (e producerEnd) send(position uint64, block []byte, place yr.Place) error {
@@ -78,28 +100,41 @@ func (e producerEnd) wait(corr uint64, q wire.Wait) {
 	e.c.n.wake()
 }
 
-func (e producerEnd) close(left bool, done func(error)) {
-	e.Close()
-	e.closedEnd.close(left, done)
+func (e producerEnd) close(left bool, done func(uint64, error)) {
+	if left {
+		e.Leave()
+	} else {
+		e.Close()
+	}
+	e.c.n.whenStored(e.key, func(err error) { done(0, err) })
 }
 
 type consumerEnd struct {
 	closedEnd
 	*stream.Consumer
+	key stream.Key
 }
 
-func (e consumerEnd) ack(id uint64) { e.Ack(id) }
+func (e consumerEnd) ack(id uint64) {
+	e.Ack(id)
+	e.c.n.wake()
+}
 
 func (e consumerEnd) receive(corr uint64, q wire.Receive) {
 	e.Receive(corr, q)
 	e.c.n.wake()
 }
 
-func (e consumerEnd) close(left bool, done func(error)) {
+func (e consumerEnd) close(left bool, done func(uint64, error)) {
+	var discarded uint64
 	if left {
 		e.Leave()
 	} else {
-		e.Close()
+		discarded = e.Close()
 	}
-	e.closedEnd.close(left, done)
+	if discarded > 0 {
+		e.c.n.opt.Log.Warn().Str("stream", e.key.Name).Str("subscription", e.Name()).Uint64("elements", discarded).
+			Msg("closing a consumer has discarded unacknowledged durable elements; a persistent subscription keeps them")
+	}
+	e.c.n.whenStored(e.key, func(err error) { done(discarded, err) })
 }

@@ -42,7 +42,12 @@ type homeRecord struct {
 	Tag     yr.Tag  `json:"tag"`
 	Durable bool    `json:"durable,omitempty"` // its elements are on that node's disk
 	Claim   yr.ID   `json:"claim,omitzero"`    // no other claim has it
+
+	// Replicated is the ID of a replicated stream. Its head names its home, and Node and Tag mean nothing.
+	Replicated yr.ID `json:"replicated,omitzero"`
 }
+
+func (h homeRecord) isReplicated() bool { return h.Replicated != yr.ID{} }
 
 func (h homeRecord) encode() []byte {
 	b, err := json.Marshal(h)
@@ -69,50 +74,74 @@ func (n *Node) home(k stream.Key, claim, durable bool, then func(p *Peer, err er
 		n.moves.active[k] = append(waiting, func() { n.home(k, claim, durable, then) })
 		return
 	}
+	again := func(err error) {
+		if err != nil {
+			then(nil, err)
+			return
+		}
+		n.home(k, claim, durable, then)
+	}
+	if waiting, changing := n.changing[k]; changing {
+		n.changing[k] = append(waiting, again)
+		return
+	}
 	if n.unchecked[k] {
-		n.check(k, func(err error) {
-			if err != nil {
-				then(nil, err)
-				return
-			}
-			n.home(k, claim, durable, then)
-		})
+		n.check(k, again)
 		return
 	}
 	if n.opt.Registry == nil || n.Has(k) {
 		then(nil, nil)
 		return
 	}
-	if p := n.homes[k]; p != nil {
+	if p := n.homes[k]; p != nil && !p.unreachable() {
 		then(p, nil)
 		return
 	}
+	delete(n.homes, k)
 	n.host.Background(func(ctx context.Context) func() {
 		at, record, err := n.find(ctx, k, claim, durable)
 		return func() {
-			if _, moves := n.moves.active[k]; moves {
-				n.home(k, claim, durable, then)
-				return
-			}
-			if err != nil || at.Node == "" || at.Tag == n.opt.Tag {
+			switch {
+			case n.busy(k) || n.IsReplicated(k):
+				again(nil)
+			case err == nil && at.isReplicated() && n.Has(k):
+				n.Lose(k, yr.E("stream "+k.Name, yr.StreamWorkerLost, "a replicated stream has taken its name; open it again"))
+				again(nil)
+			case err == nil && at.isReplicated():
+				n.locate(k, at.Replicated, record, again)
+			case err != nil || at.Node == "" || at.Tag == n.opt.Tag:
 				if record != nil {
 					n.records[k] = record
 				}
 				then(nil, err)
-				return
+			case n.unreachable[at.Tag] != "":
+				then(nil, errUnreachable(k, at.Node))
+			default:
+				n.reach(k, at.Tag, then)
 			}
-			n.host.Reach(at.Tag, func(p *Peer, err error) {
-				if err == nil {
-					n.homes[k] = p
-				}
-				then(p, err)
-			})
 		}
 	})
 }
 
+// busy reports whether requests for a stream must wait, because its home is changing.
+func (n *Node) busy(k stream.Key) bool {
+	_, moves := n.moves.active[k]
+	_, changing := n.changing[k]
+	return moves || changing
+}
+
+// reach connects to the home of a stream, and remembers it.
+func (n *Node) reach(k stream.Key, home yr.Tag, then func(*Peer, error)) {
+	n.host.Reach(home, func(p *Peer, err error) {
+		if err == nil {
+			n.homes[k] = p
+		}
+		then(p, err)
+	})
+}
+
 // find asks the registry, and takes over a stream whose node is gone. record is set when
-// the stream lives here.
+// the stream lives here or is replicated.
 func (n *Node) find(ctx context.Context, k stream.Key, claim, durable bool) (at homeRecord, record []byte, err error) {
 	own := homeRecord{V: 1, Node: n.opt.Node, Tag: n.opt.Tag, Durable: durable, Claim: n.opt.Tag.NewID()}
 	record = own.encode()
@@ -130,7 +159,7 @@ func (n *Node) find(ctx context.Context, k stream.Key, claim, durable bool) (at 
 		}
 		at = homeRecord{}
 		if err := json.Unmarshal(old, &at); err == nil {
-			if at.Tag == n.opt.Tag { // also if the node has another name by now
+			if at.Tag == n.opt.Tag || at.isReplicated() { // the tag counts, because the node may have another name by now
 				return at, old, nil
 			}
 			switch gone := registry.Gone(ctx, at.Node, at.Tag); {
@@ -215,6 +244,11 @@ func (n *Node) taken(k stream.Key, old, record []byte, err error) {
 
 // leave frees the name of a stream that is gone.
 func (n *Node) leave(k stream.Key) {
+	if n.logs[k] != nil { // a replicated stream keeps its name until a lookup finds its head deleted
+		delete(n.logs, k)
+		n.host.Post(func() { n.lookUpUntilKnown(k) })
+		return
+	}
 	record, registry := n.records[k], n.opt.Registry
 	delete(n.records, k)
 	delete(n.unchecked, k)
@@ -224,10 +258,9 @@ func (n *Node) leave(k stream.Key) {
 	n.host.Background(func(ctx context.Context) func() {
 		name := registryName(k)
 		if record == nil { // the stream is older than this daemon
-			var at homeRecord
 			var ok bool
 			var err error
-			if record, ok, err = registry.Find(ctx, k.Tenant, namespace, name); err != nil || !ok || json.Unmarshal(record, &at) != nil || at.Tag != n.opt.Tag {
+			if record, ok, err = registry.Find(ctx, k.Tenant, namespace, name); err != nil || !ok || !isHome(record, n.opt.Tag) {
 				return nil
 			}
 		}

@@ -173,6 +173,9 @@ func (n *node) Background(f func(context.Context) func()) {
 	}})
 }
 
+func (n *node) Go(f func(context.Context) func()) { n.Background(f) }
+func (n *node) Post(f func())                     { n.l.queued = append(n.l.queued, event{n, f}) }
+
 func (n *node) Page(size uint64) (stream.Page, error) {
 	if size > n.room {
 		return stream.Page{}, yr.E("page", yr.StoreFull, "it is full")

@@ -67,7 +67,7 @@ func (n *Node) MoveTo(targets []Target) {
 			m.attempts[k] = &drain.Attempts{}
 		}
 		a := m.attempts[k]
-		if _, moves := m.active[k]; moves || n.unchecked[k] || !a.Due(n.host.Now()) {
+		if n.busy(k) || n.IsReplicated(k) || n.unchecked[k] || !a.Due(n.host.Now()) {
 			continue
 		}
 		if d, reason := n.planMigration(k, a); reason != "" {
@@ -78,9 +78,12 @@ func (n *Node) MoveTo(targets []Target) {
 	}
 }
 
-// Remainders returns the streams on this node, which block a drain.
+// Remainders returns the streams on this node, which block a drain. Replicated streams fail over when it stops.
 func (n *Node) Remainders() (list []yr.Remainder) {
 	for _, k := range n.Keys() {
+		if n.IsReplicated(k) {
+			continue
+		}
 		left := yr.Remainder{What: fmt.Sprintf("stream %.80q", k.Name)}
 		if a := n.moves.attempts[k]; a != nil {
 			left.Reason = a.Reason

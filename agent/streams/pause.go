@@ -46,15 +46,39 @@ func (e *pausedEnd) send(position uint64, block []byte, place yr.Place) error {
 	return nil
 }
 
-func (e *pausedEnd) wait(corr uint64, q wire.Wait) { e.buffer(func(to endpoint) { to.wait(corr, q) }) }
-func (e *pausedEnd) ack(id uint64)                 { e.buffer(func(to endpoint) { to.ack(id) }) }
-
-func (e *pausedEnd) receive(corr uint64, q wire.Receive) {
-	e.buffer(func(to endpoint) { to.receive(corr, q) })
+// bufferRequest buffers a request that has a response. It fails instead if its timeout has passed and the home is unreachable.
+func (e *pausedEnd) bufferRequest(timeoutMillis uint32, fail func(error), replay func(to endpoint)) {
+	var stop, check func()
+	check = func() {
+		if !e.end.homeUnreachable() {
+			stop = e.end.c.n.schedule(responseGrace, check)
+			return
+		}
+		replay = func(endpoint) {}
+		fail(e.end.errSilent())
+	}
+	_, stop = e.end.startTimer(timeoutMillis, check)
+	e.buffer(func(to endpoint) {
+		stop()
+		replay(to)
+	})
 }
 
-func (e *pausedEnd) close(left bool, done func(error)) {
-	e.buffer(func(to endpoint) { to.close(left, done) })
+func (e *pausedEnd) ack(id uint64) { e.buffer(func(to endpoint) { to.ack(id) }) }
+
+func (e *pausedEnd) wait(corr uint64, q wire.Wait) {
+	e.bufferRequest(q.Timeout, func(err error) { e.end.c.Done(corr, 0, err) }, func(to endpoint) { to.wait(corr, q) })
+}
+
+func (e *pausedEnd) receive(corr uint64, q wire.Receive) {
+	e.bufferRequest(q.Timeout, func(err error) { e.end.c.Done(corr, 0, err) }, func(to endpoint) { to.receive(corr, q) })
+}
+
+func (e *pausedEnd) close(left bool, done func(uint64, error)) {
+	e.bufferRequest(0, func(err error) {
+		done(0, err)
+		e.buffer(func(to endpoint) { to.close(left, ignoreClose) })
+	}, func(to endpoint) { to.close(left, done) })
 }
 
 // localizedEnd is an endpoint whose stream has moved to the endpoint's own node. It may still hold elements that were copied here before
@@ -64,12 +88,22 @@ type localizedEnd struct {
 	before *remoteEnd
 }
 
+// receive first delivers the elements that the previous home has sent after a request's timeout.
+func (e localizedEnd) receive(corr uint64, q wire.Receive) {
+	if e.before.fetching || e.before.inbox.count > 0 {
+		q.Least = min(q.Least, 1)
+		e.before.receive(corr, q)
+		return
+	}
+	e.endpoint.receive(corr, q)
+}
+
 func (e localizedEnd) ack(id uint64) {
 	e.before.release(id)
 	e.endpoint.ack(id)
 }
 
-func (e localizedEnd) close(left bool, done func(error)) {
+func (e localizedEnd) close(left bool, done func(uint64, error)) {
 	e.before.closed = true
 	e.before.release(^uint64(0))
 	e.endpoint.close(left, done)
@@ -111,6 +145,9 @@ func (p *Peer) resume(k stream.Key, numbers []uint32, home string) error {
 				e.lose(errDetached(k))
 			} else {
 				delete(p.remote, far)
+				if e.asked != nil { // it waits for memory, and must not ask the previous home for more afterwards
+					e.asked.Least = min(e.asked.Least, 1)
+				}
 				e.resume(localizedEnd{here, e})
 			}
 		default:
@@ -166,9 +203,9 @@ func (p *Peer) attach(k stream.Key, numbers []uint32) error {
 func (c *Client) attach(k stream.Key, was, number uint32) endpoint {
 	switch producer, consumer := c.n.Attach(k, c, was, number); {
 	case producer != nil:
-		return producerEnd{closedEnd{c}, producer}
+		return producerEnd{closedEnd{c}, producer, k}
 	case consumer != nil:
-		return consumerEnd{closedEnd{c}, consumer}
+		return consumerEnd{closedEnd{c}, consumer, k}
 	}
 	return nil
 }

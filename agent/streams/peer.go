@@ -34,13 +34,15 @@ type Peer struct {
 	ends   uint32                // number of the last of them
 	moves  bool                  // it knows STREAM_MOVE
 	lost   bool
-	part   []byte // of elements that come in several frames
+	part   []byte            // of elements that come in several frames
+	expire map[uint64]func() // fails each pending request of expectDone, by its number
 }
 
 // NewPeer is for a node that this one has a link to. Elements that lie in memory are
 // never sent over it, so id is nobody's who has some.
 func (n *Node) NewPeer(node yr.Node, id yr.ID, link Link) *Peer {
-	p := &Peer{link: link, node: node, remote: make(map[uint32]*remoteEnd)}
+	p := &Peer{link: link, node: node, remote: make(map[uint32]*remoteEnd), expire: make(map[uint64]func())}
+	n.peers[node] = p
 	p.client = &Client{n: n, conn: link, id: id, peer: p, endpoints: make(map[uint32]endpoint)}
 	return p
 }
@@ -63,8 +65,7 @@ func (p *Peer) Frame(h wire.Header, body []byte) error {
 	case wire.StreamGrant:
 		g, err := wire.DecodeStreamGrant(body)
 		if e := p.remote[g.Number]; e != nil && err == nil {
-			g.Number = e.number
-			e.c.Grant(g)
+			e.granted(g)
 		}
 		return err
 	case wire.StreamLost:
@@ -129,20 +130,33 @@ func (p *Peer) sendBlocks(corr uint64, d *stream.Delivery) {
 }
 
 // ask asks the node about a stream that lives there.
-func (p *Peer) ask(what uint8, key stream.Key, then func(number uint64, err error)) {
+func (p *Peer) ask(q query, then func(number uint64, err error)) {
 	n := p.client.n
-	corr := p.link.Expect(func(_ wire.Header, body []byte, err error) {
-		number := uint64(0)
-		if err == nil {
-			number, err = wire.DecodeStreamDone(body)
-		}
-		if err == nil && what == wire.AskDelete || yr.CodeOf(err) == yr.ObjectNotFound {
-			delete(n.homes, key)
+	corr := p.expectDone(q.key, func(number uint64, err error) {
+		if err != nil || q.what == wire.AskDelete {
+			delete(n.homes, q.key)
 		}
 		then(number, err)
-	})
-	tail := wire.AppendTail(nil, &wire.Tail{Tenant: string(key.Tenant)})
-	n.send(p.link, wire.AppendStreamAsk(n.frame[:0], corr, what, []byte(key.Name), tail))
+	}, nil)
+	var tail []byte
+	if q.what == wire.AskUnsubscribe {
+		tail = wire.AppendSubscription(tail, q.subscription)
+	}
+	tail = wire.AppendTail(tail, &wire.Tail{Tenant: string(q.key.Tenant)})
+	n.send(p.link, wire.AppendStreamAsk(n.frame[:0], corr, q.what, []byte(q.key.Name), tail))
+}
+
+// worthLookingUp reports whether a request to the node has failed for a stream that may have another home by now.
+func (p *Peer) worthLookingUp(err error) bool {
+	return err != nil && (p.lost || p.unreachable() || homeChanged(err))
+}
+
+// abandon ends an endpoint at the node as if its process had gone.
+func (p *Peer) abandon(far uint32) {
+	if n := p.client.n; !p.lost {
+		corr := p.link.Expect(func(wire.Header, []byte, error) {})
+		n.send(p.link, wire.AppendStreamClose(n.frame[:0], corr, far, true))
+	}
 }
 
 // Lost is told that the node, or all that its daemon knew, is gone. The one that begins
@@ -150,6 +164,7 @@ func (p *Peer) ask(what uint8, key stream.Key, then func(number uint64, err erro
 func (p *Peer) Lost(cause string) {
 	n := p.client.n
 	p.lost = true
+	delete(n.peers, p.node)
 	for k, at := range n.homes {
 		if at == p {
 			delete(n.homes, k)
@@ -157,7 +172,9 @@ func (p *Peer) Lost(cause string) {
 	}
 	lost := yr.E("stream", yr.StreamWorkerLost, "%s", cause)
 	for _, e := range p.remote {
-		if !e.opening { // openThere tries again or fails
+		if e.failover != nil {
+			e.reconnect(lost)
+		} else if !e.opening { // openThere tries again or fails
 			e.lose(lost)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"yr/pkg/durable"
 	"yr/pkg/wire"
 	"yr/pkg/yr"
 	"yr/stream"
@@ -27,6 +28,10 @@ type Host interface {
 	// Background runs f outside the turn, after all that were given to it before, and
 	// then what f returns in a turn of its own.
 	Background(f func(ctx context.Context) (then func()))
+	// Go is Background without an order: f runs beside other work.
+	Go(f func(ctx context.Context) (then func()))
+	// Post runs f at the end of this turn, after what was posted before.
+	Post(f func())
 	// Reach finds the node with a tag. then runs in a turn, now or later.
 	Reach(tag yr.Tag, then func(p *Peer, err error))
 	Memory
@@ -53,7 +58,8 @@ type Conn interface {
 // Options configure a Node.
 type Options struct {
 	Host     Host
-	Registry Registry // nil: there are no other nodes
+	Registry Registry      // nil: there are no other nodes
+	Records  durable.Store // holds replicated streams; nil in a cluster without masters
 	Node     yr.Node
 	Tag      yr.Tag
 	Log      zerolog.Logger
@@ -74,6 +80,19 @@ type Node struct {
 
 	unchecked  map[stream.Key]bool // durable streams that may have been deleted while this node was down
 	checkRound int                 // counts the calls of CheckDeletions
+
+	peers      map[yr.Node]*Peer
+	self       *Peer                        // this node, over a loopback
+	logs       map[stream.Key]*servedLog    // of the replicated streams that live here
+	changing   map[stream.Key][]func(error) // the requests that wait for the end of beginChange
+	adoptRound int                          // counts the calls of adoptOrphans
+
+	// From the latest slot map. The maps are replaced and never changed, so background work may read them.
+	reachable   map[yr.Tag]bool
+	unreachable map[yr.Tag]yr.Node
+	down        map[yr.Node]bool // the same nodes by name
+	adopts      bool             // this is the first reachable node
+	hasOldNodes bool             // a node has a version before 0.4
 }
 
 // New returns a node without streams.
@@ -82,6 +101,8 @@ func New(o Options) *Node {
 	n.moves.active = make(map[stream.Key][]func())
 	n.unchecked = make(map[stream.Key]bool)
 	n.Broker = stream.New(brokerHost{o.Host, n})
+	n.peers, n.logs, n.changing = map[yr.Node]*Peer{}, map[stream.Key]*servedLog{}, map[stream.Key][]func(error){}
+	n.self = n.NewPeer(o.Node, o.Tag.NewID(), &loopback{n: n, requests: map[uint64]func(wire.Header, []byte, error){}})
 	return n
 }
 
@@ -102,6 +123,13 @@ func (n *Node) wake() {
 	if due := n.Due(); !due.IsZero() {
 		n.host.By(due)
 	}
+}
+
+// schedule calls f after a delay, unless stop is called first.
+func (n *Node) schedule(delay time.Duration, f func()) (stop func()) {
+	stop = n.After(delay, f)
+	n.wake()
+	return stop
 }
 
 // keepFrame bounds the scratch buffer that is kept for the next frame.

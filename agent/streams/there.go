@@ -1,7 +1,6 @@
 package streams
 
 import (
-	"slices"
 	"time"
 
 	"yr/pkg/wire"
@@ -9,24 +8,35 @@ import (
 	"yr/stream"
 )
 
-// Producers and consumers of this node whose stream lives on another one. Their frames go
-// there over the link, under a number of the link's; elements that come back lie in this
+// Producers and consumers of this node whose stream lives on another one, or is replicated. Their frames go
+// to the home over a link, under a number of the link's; elements that come back lie in this
 // node's shared memory until their consumer is done with them.
-
-// memoryRetry is how often room for elements that have come is looked for.
-const memoryRetry = 10 * time.Millisecond
 
 // remoteEnd is an endpoint of a session whose stream lives at p.
 type remoteEnd struct {
 	closedEnd
-	p       *Peer
-	number  uint32 // of the session
-	far     uint32 // of the link
-	lost    error
-	closed  bool
-	paused  *pausedEnd // stands in its place while the stream moves
-	copies  []elementCopy
-	opening bool // the node has not answered yet
+	key      stream.Key
+	open     wire.Endpoint // the request that opens it at a home
+	p        *Peer         // nil while the home of a replicated stream is looked for
+	number   uint32        // of the session
+	far      uint32        // of the link
+	lost     error
+	closed   bool
+	opening  bool       // no home has accepted it yet
+	paused   *pausedEnd // stands in its place while the stream moves
+	failover *failover  // nil unless the stream is replicated
+
+	connection  int       // counts the homes that it has left by failover
+	silentSince time.Time // when the first receive expired since the home's last response
+	waits       []*pendingWait
+	asked       *pendingReceive
+	fetching    bool // the response to a STREAM_RECEIVE has not reached the inbox yet
+	needsMemory bool // that response waits for shared memory
+	inbox       inbox
+
+	acked, fetched uint64 // the IDs of the last element that was acknowledged, and of the last that was copied here
+	copies         []elementCopy
+	copiedBytes    uint64
 }
 
 // elementCopy is where elements lie until the consumer acknowledges the last of them.
@@ -35,57 +45,49 @@ type elementCopy struct {
 	place yr.Place
 }
 
-// openThere opens an endpoint at the node of its stream.
-func (c *Client) openThere(corr uint64, key stream.Key, e *wire.Endpoint, p *Peer, tries int) {
-	n := c.n
-	p.ends++
-	end := &remoteEnd{closedEnd: closedEnd{c}, p: p, number: e.Number, far: p.ends, opening: true}
-	p.remote[end.far] = end
-	there := *e
-	there.Number, there.Tail = end.far, wire.AppendTail(nil, &wire.Tail{Tenant: string(key.Tenant)})
-	number := p.link.Expect(func(_ wire.Header, body []byte, err error) {
-		end.opening = false
-		position, nodeLost := uint64(0), err != nil
-		if err == nil {
-			position, err = wire.DecodeStreamDone(body)
-		}
-		if err != nil {
-			delete(p.remote, end.far)
-			delete(n.homes, key)
-			if (nodeLost || yr.CodeOf(err) == yr.StreamNotFound) && tries > 1 { // it may have moved or been deleted: ask the registry again
-				c.openAtHome(corr, key, e, tries-1)
-				return
-			}
-		} else if c.closed {
-			end.close(true, nil)
-			return
-		} else {
-			c.endpoints[e.Number] = end
-		}
-		c.Done(corr, position, err)
-	})
-	n.send(p.link, wire.AppendStreamOpen(n.frame[:0], number, &there))
+func (c *Client) newRemoteEnd(key stream.Key, open *wire.Endpoint) *remoteEnd {
+	e := &remoteEnd{closedEnd: closedEnd{c}, key: key, open: *open, number: open.Number, opening: true}
+	e.open.Tail = wire.AppendTail(nil, &wire.Tail{Tenant: string(key.Tenant)})
+	return e
 }
 
-func (e *remoteEnd) wait(corr uint64, q wire.Wait) {
-	if e.lost != nil {
-		e.c.Done(corr, 0, e.lost)
-		return
-	}
-	q.Number = e.far
-	number := e.p.link.Expect(func(_ wire.Header, body []byte, err error) {
-		number := uint64(0)
-		if err == nil {
-			number, err = wire.DecodeStreamDone(body)
-		}
-		if e.interrupted(err) {
-			e.paused.wait(corr, q)
-			return
-		}
-		e.c.Done(corr, number, err)
-	})
+// bind gives the endpoint a number on the link to p.
+func (e *remoteEnd) bind(p *Peer) {
+	p.ends++
+	e.p, e.far = p, p.ends
+	p.remote[e.far] = e
+}
+
+func (e *remoteEnd) sendOpen(corr uint64) {
 	n := e.c.n
-	n.send(e.p.link, wire.AppendStreamWait(n.frame[:0], number, q))
+	e.open.Number = e.far
+	n.send(e.p.link, wire.AppendStreamOpen(n.frame[:0], corr, &e.open))
+}
+
+// openThere opens an endpoint at the node of its stream.
+func (c *Client) openThere(corr uint64, key stream.Key, e *wire.Endpoint, p *Peer, tries int) {
+	end := c.newRemoteEnd(key, e)
+	end.bind(p)
+	end.sendOpen(p.expectDone(key, func(position uint64, err error) {
+		end.opening, end.fetched, end.inbox.Last = false, position, position
+		if err != nil {
+			delete(p.remote, end.far)
+			delete(c.n.homes, key)
+		}
+		switch {
+		case isReplicated(err):
+			c.openReplicated(corr, key, e)
+		case p.worthLookingUp(err) && tries > 1:
+			c.openAtHome(corr, key, e, tries-1)
+		case err != nil:
+			c.Done(corr, 0, err)
+		case c.closed:
+			end.close(true, ignoreClose)
+		default:
+			c.endpoints[e.Number] = end
+			c.Done(corr, position, nil)
+		}
+	}, func() { p.abandon(end.far) }))
 }
 
 func (e *remoteEnd) send(position uint64, block []byte, place yr.Place) error {
@@ -95,9 +97,7 @@ func (e *remoteEnd) send(position uint64, block []byte, place yr.Place) error {
 			return err
 		}
 		defer n.host.Free(place)
-		if place.Length > maxRemoteElement && e.lost == nil {
-			e.lose(yr.E("send", yr.ParamInvalid, "an element of %d bytes is over the limit of %d for a stream that lives on another node, %s", place.Length, maxRemoteElement, e.p.node))
-		}
+		e.checkSize(place.Length)
 	}
 	if e.lost != nil {
 		return nil
@@ -113,79 +113,47 @@ func (e *remoteEnd) send(position uint64, block []byte, place yr.Place) error {
 	if err != nil || len(rest) > 0 {
 		return yr.E("send", yr.FrameMalformed, "a block of elements is broken (%v)", err)
 	}
-	last := e.p.sendParts(whole)
-	n.send(e.p.link, wire.AppendStreamSend(n.frame[:0], e.far, position, last))
+	if e.failover != nil {
+		if err := e.failover.keep(position, whole); err != nil {
+			return err
+		}
+	}
+	if !e.opening {
+		e.sendBlock(position, whole)
+	}
 	return nil
 }
 
-func (e *remoteEnd) receive(corr uint64, q wire.Receive) {
-	if e.lost != nil {
-		e.c.Done(corr, 0, e.lost)
-		return
+// checkSize ends a producer whose element is too large.
+func (e *remoteEnd) checkSize(size uint64) {
+	const tooLarge = "an element of %d bytes is over the limit of %d for "
+	switch {
+	case e.lost != nil:
+	case e.failover != nil && size > stream.MaxReplicatedElement:
+		e.lose(yr.E("send", yr.ParamInvalid, tooLarge+"a replicated stream; split it", size, stream.MaxReplicatedElement))
+	case size > maxRemoteElement:
+		e.lose(yr.E("send", yr.ParamInvalid, tooLarge+"a stream that lives on another node, %s", size, maxRemoteElement, e.p.node))
 	}
-	q.Number = e.far
-	number := e.p.link.Expect(func(h wire.Header, body []byte, err error) {
-		number := uint64(0)
-		if err == nil && h.Type == wire.StreamDone {
-			number, err = wire.DecodeStreamDone(body)
-		}
-		var first, last uint64
-		var blocks []byte
-		if err == nil {
-			first, last, blocks, err = wire.DecodeStreamBlocks(e.p.joined(h, body))
-		}
-		switch {
-		case e.interrupted(err):
-			e.paused.receive(corr, q)
-		case err != nil:
-			e.c.Done(corr, number, err)
-		default:
-			e.deliver(corr, first, last, blocks, false)
-		}
-	})
-	n := e.c.n
-	n.send(e.p.link, wire.AppendStreamReceive(n.frame[:0], number, q))
 }
 
-// deliver puts elements into this node's memory and tells the consumer where. When there
-// is no room it tries again until there is.
-func (e *remoteEnd) deliver(corr, first, last uint64, blocks []byte, owned bool) {
-	n := e.c.n
-	answer := wire.Elements{First: first, Last: last}
-	if len(blocks) > 0 {
-		if e.closed || e.c.closed {
-			e.refuse(corr)
-			return
-		}
-		p, err := n.host.Page(uint64(len(blocks)))
-		if err != nil {
-			if !owned {
-				blocks = slices.Clone(blocks)
-			}
-			n.After(memoryRetry, func() { e.deliver(corr, first, last, blocks, true) })
-			n.wake()
-			return
-		}
-		copy(p.Bytes, blocks)
-		count := uint32(0)
-		for rest := blocks; len(rest) > 0; {
-			var b wire.Block
-			if b, rest, err = wire.NextBlock(rest); err != nil {
-				n.host.Free(p.Place)
-				e.c.Done(corr, 0, err)
-				return
-			}
-			count += uint32(b.Len()) //nolint:gosec // it came as a u32
-		}
-		answer.Ranges = []wire.Range{{Place: p.Place, Count: count}}
-		e.copies = append(e.copies, elementCopy{first + uint64(count) - 1, p.Place})
+func (e *remoteEnd) sendBlock(position uint64, block wire.Block) {
+	n, last := e.c.n, e.p.sendParts(block)
+	n.send(e.p.link, wire.AppendStreamSend(n.frame[:0], e.far, position, last))
+}
+
+func (e *remoteEnd) granted(g wire.Grant) {
+	if f := e.failover; f != nil {
+		f.granted(g)
+		g.Limit = f.limit
 	}
-	n.send(e.c.conn, wire.AppendStreamElements(n.frame[:0], corr, &answer))
+	g.Number = e.number
+	e.c.Grant(g)
 }
 
 func (e *remoteEnd) ack(id uint64) {
+	e.acked = max(e.acked, id)
 	e.release(id)
-	if e.lost == nil {
+	if e.lost == nil && !e.opening {
 		n := e.c.n
 		n.send(e.p.link, wire.AppendStreamNumbers(n.frame[:0], wire.StreamAck, 0, e.far, id))
 	}
@@ -196,29 +164,59 @@ func (e *remoteEnd) release(id uint64) {
 	n := 0
 	for n < len(e.copies) && e.copies[n].last <= id {
 		e.c.n.host.Free(e.copies[n].place)
+		e.copiedBytes -= e.copies[n].place.Length
 		n++
 	}
 	e.copies = e.copies[n:]
 }
 
-func (e *remoteEnd) close(left bool, done func(error)) {
+func (e *remoteEnd) close(left bool, done func(uint64, error)) {
 	e.closed = true
 	e.release(^uint64(0))
-	delete(e.p.remote, e.far)
-	if e.lost != nil {
-		e.closedEnd.close(left, done)
-		return
+	e.failRequests(errEndpointClosed)
+	switch {
+	case e.lost != nil && e.failover != nil && !e.open.Consumer: // a successful close would say that all is stored
+		done(0, e.lost)
+	case e.lost != nil:
+		done(0, nil)
+	case e.failover != nil:
+		e.closeReplicated(left, done)
+	default:
+		n := e.c.n
+		delete(e.p.remote, e.far)
+		corr := e.p.expectDone(e.key, func(discarded uint64, err error) {
+			if e.p.lost { // that has closed the endpoint too
+				err = nil
+			}
+			done(discarded, err)
+		}, nil)
+		n.send(e.p.link, wire.AppendStreamClose(n.frame[:0], corr, e.far, left))
 	}
-	number := e.p.link.Expect(func(wire.Header, []byte, error) { e.closedEnd.close(left, done) }) // a lost node has closed it too
-	n := e.c.n
-	n.send(e.p.link, wire.AppendStreamClose(n.frame[:0], number, e.far, left))
 }
 
-// lose tells the session that its endpoint is of no more use. What it was given stays
+// failsOver starts a failover if the home's error calls for one.
+func (e *remoteEnd) failsOver(err error) bool {
+	switch {
+	case e.failover == nil && isReplicated(err) && !e.closed: // the consumer came before the first producer
+		e.enableFailover()
+	case e.failover == nil || !homeChanged(err):
+		return false
+	}
+	e.reconnect(err)
+	return true
+}
+
+// lose tells the session that its endpoint is of no more use, unless it can fail over. What it was given stays
 // until it closes it.
 func (e *remoteEnd) lose(err error) {
-	e.lost = err
-	delete(e.p.remote, e.far)
-	e.c.Lost(e.number, err)
-	e.resume(e)
+	switch {
+	case e.failsOver(err):
+	case e.failover != nil:
+		e.giveUp(err)
+	default:
+		e.lost = err
+		delete(e.p.remote, e.far)
+		e.c.Lost(e.number, err)
+		e.resume(e)
+	}
 }

@@ -35,7 +35,7 @@ func (n *Node) deleteAbandoned(ctx context.Context, k stream.Key) error {
 	}
 	inUse := yr.E(op, yr.StreamInUse, "it has just come back, or was created again; try again")
 	var home homeRecord
-	if json.Unmarshal(record, &home) != nil || !registry.Gone(ctx, home.Node, home.Tag) {
+	if json.Unmarshal(record, &home) != nil || home.isReplicated() || !registry.Gone(ctx, home.Node, home.Tag) {
 		return inUse
 	}
 	earlier, written, err := registry.Claim(ctx, k.Tenant, tombstones(home.Tag), name, record)
@@ -61,7 +61,7 @@ func (n *Node) deleteAbandoned(ctx context.Context, k stream.Key) error {
 
 func isHome(record []byte, node yr.Tag) bool {
 	var home homeRecord
-	return json.Unmarshal(record, &home) == nil && home.Tag == node
+	return json.Unmarshal(record, &home) == nil && home.Tag == node && !home.isReplicated()
 }
 
 // CheckDeletions discards the durable streams that were deleted while this node was down. It is called after the

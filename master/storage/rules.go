@@ -22,6 +22,7 @@ const (
 	Jobs     = "jobs"
 	Packages = "packages"
 	Programs = "programs" // the records API, and snapshots of sandboxes
+	Streams  = "streams"
 	Audit    = "audit"
 	Cluster  = "cluster"
 )
@@ -83,6 +84,10 @@ var rules = []rule{
 	{"jobs/states/", Jobs, onCreation, firstSegment},
 	{"jobs/logs/", Jobs, always, nobody},
 	{"jobs/", Jobs, never, nobody},
+
+	{"streams/heads/", Streams, onCreation, escapedSegment},
+	{"streams/batches/", Streams, always, escapedSegment},
+	{"streams/index/", Streams, always, escapedSegment},
 
 	{"packages/chunks/", Packages, always, nobody},
 	{"packages/", Packages, never, nobody},

@@ -39,24 +39,37 @@ type Endpoint struct {
 	CleanUp   bool   // producers: the stream goes when its last endpoint has closed
 	Encrypt   bool   // producers: between nodes, which always encrypt if they have certificates
 	Durable   bool   // producers: elements are on disk before they are taken
-	Resumed   bool   // said again after a restart of the daemon, from Position on
+	Resumed   bool   // between nodes: opened again after a failover
 	Kind      uint8  // producers: stream mode; consumers: subscription type
 	Retain    uint32 // producers: consumers that must have come before anything is given up
 	Page, Max uint64 // producers: bytes
 	Reserve   uint64
-	Position  uint64 // Resumed: producers: what was taken; consumers: the last id that is not needed any more
+	Position  uint64 // Resumed consumers: the last id that is not needed any more
 	Stream    []byte
 	Name      []byte // consumers: of the subscription
 	Tail      []byte
+
+	Replicated bool // producers: elements are on a majority of the masters before they are taken
+	Persistent bool // consumers: the subscription outlives their close
+
+	// Between nodes, for replicated streams only:
+	ID     uint64 // identifies the endpoint across failovers; never 0
+	Extent uint64 // Resumed: a producer's limit, or the ID of the last element that a consumer was sent
 }
 
-const endpointHead = 52
+const (
+	endpointHead = 52
+	// kindOption stands for Replicated or Persistent. It is part of the kind, because nodes before 0.4 refuse an
+	// unknown kind and ignore an unknown flag.
+	kindOption = 1 << 7
+)
 
 // AppendStreamOpen appends a STREAM_OPEN frame.
 func AppendStreamOpen(dst []byte, corr uint64, e *Endpoint) []byte {
 	dst, at := begin(dst, StreamOpen, 0, corr)
 	dst = le.AppendUint32(dst, e.Number)
-	dst = append(dst, bits(e.Consumer), bits(e.CleanUp, e.Encrypt, e.Durable, e.Resumed), e.Kind, 0)
+	kind := e.Kind | kindOption*bits(e.Replicated || e.Persistent)
+	dst = append(dst, bits(e.Consumer), bits(e.CleanUp, e.Encrypt, e.Durable, e.Resumed, e.ID != 0), kind, 0)
 	dst = le.AppendUint32(dst, e.Retain)
 	dst = le.AppendUint32(dst, 0)
 	for _, n := range [...]uint64{e.Page, e.Max, e.Reserve, e.Position} {
@@ -65,6 +78,9 @@ func AppendStreamOpen(dst []byte, corr uint64, e *Endpoint) []byte {
 	dst = le.AppendUint16(dst, uint16(len(e.Stream))) //nolint:gosec // bounded by MaxStreamName
 	dst = le.AppendUint16(dst, uint16(len(e.Name)))   //nolint:gosec // the same
 	dst = append(append(dst, e.Stream...), e.Name...)
+	if e.ID != 0 {
+		dst = le.AppendUint64(le.AppendUint64(dst, e.ID), e.Extent)
+	}
 	return finish(append(dst, e.Tail...), at)
 }
 
@@ -85,9 +101,12 @@ func DecodeStreamOpen(b []byte) (e Endpoint, err error) {
 	}
 	flags := b[5]
 	e = Endpoint{
-		Number: le.Uint32(b), Consumer: b[4]&1 != 0, Kind: b[6], Retain: le.Uint32(b[8:]),
+		Number: le.Uint32(b), Consumer: b[4]&1 != 0, Kind: b[6] &^ kindOption, Retain: le.Uint32(b[8:]),
 		CleanUp: flags&1 != 0, Encrypt: flags&2 != 0, Durable: flags&4 != 0, Resumed: flags&8 != 0,
 		Page: le.Uint64(b[16:]), Max: le.Uint64(b[24:]), Reserve: le.Uint64(b[32:]), Position: le.Uint64(b[40:]),
+	}
+	if b[6]&kindOption != 0 {
+		e.Replicated, e.Persistent = !e.Consumer, e.Consumer
 	}
 	nstream, nname := int(le.Uint16(b[48:])), int(le.Uint16(b[50:]))
 	b = b[endpointHead:]
@@ -95,6 +114,12 @@ func DecodeStreamOpen(b []byte) (e Endpoint, err error) {
 		return e, malformed("the names in a STREAM_OPEN are cut short")
 	}
 	e.Stream, e.Name, e.Tail = b[:nstream:nstream], b[nstream:nstream+nname:nstream+nname], b[nstream+nname:]
+	if flags&16 != 0 {
+		if len(e.Tail) < 16 || le.Uint64(e.Tail) == 0 {
+			return e, malformed("the endpoint's ID in a STREAM_OPEN is missing")
+		}
+		e.ID, e.Extent, e.Tail = le.Uint64(e.Tail), le.Uint64(e.Tail[8:]), e.Tail[16:]
+	}
 	return e, nil
 }
 
@@ -395,10 +420,25 @@ func DecodeStreamBlocks(b []byte) (first, last uint64, blocks []byte, err error)
 
 // What a STREAM_ASK asks.
 const (
-	AskDelete    = 1
-	AskProducers = 2 // on how many nodes there are producers
-	AskConsumers = 3 // how many consumers there are
+	AskDelete      = 1
+	AskProducers   = 2 // on how many nodes there are producers
+	AskConsumers   = 3 // how many consumers there are
+	AskUnsubscribe = 4 // delete a subscription, whose name precedes the tail
 )
+
+// AppendSubscription appends the name of a subscription, for AskUnsubscribe.
+func AppendSubscription(dst []byte, name string) []byte {
+	return append(le.AppendUint32(dst, uint32(len(name))), name...) //nolint:gosec // bounded by MaxBody
+}
+
+// DecodeSubscription reads what AppendSubscription appends.
+func DecodeSubscription(b []byte) (name string, rest []byte, err error) {
+	if len(b) < 4 || len(b)-4 < int(le.Uint32(b)) {
+		return "", nil, malformed("the subscription in a STREAM_ASK is cut short")
+	}
+	end := 4 + int(le.Uint32(b))
+	return string(b[4:end]), b[end:], nil
+}
 
 // AppendStreamAsk appends a STREAM_ASK frame.
 func AppendStreamAsk(dst []byte, corr uint64, what uint8, stream, tail []byte) []byte {

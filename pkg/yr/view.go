@@ -162,6 +162,7 @@ type StreamView struct {
 	Retain        uint32             `json:"retain_for_num_consumers"`
 	CleanUp       bool               `json:"auto_clean_up"`
 	Durable       bool               `json:"durable"`
+	Replicated    bool               `json:"replicated,omitempty"`
 	Subscriptions []SubscriptionView `json:"subscriptions"`
 }
 
@@ -172,6 +173,8 @@ type SubscriptionView struct {
 	Acked  uint64 `json:"acked"`          // id of the last element that it needs no longer
 	Lag    uint64 `json:"lag"`            // elements behind that one
 	Unread uint64 `json:"unread"`         // those of them that it was not given yet
+
+	Persistent bool `json:"persistent,omitempty"` // it outlives the close of its consumer
 }
 
 // Elements are elements of streams.

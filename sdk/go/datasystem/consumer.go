@@ -3,6 +3,7 @@ package datasystem
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -60,8 +61,18 @@ type lent struct {
 // Consumer opens the consumer of a subscription; a subscription has one at a time. It
 // receives what is sent from now on, and what other consumers have not acknowledged.
 func (c *Client) Consumer(ctx context.Context, stream, subscription string) (*Consumer, error) {
+	return c.subscribe(ctx, stream, subscription, false)
+}
+
+// PersistentConsumer is [Client.Consumer] for a subscription that outlives Close. The stream keeps its unacknowledged
+// elements for the next consumer, until [Client.DeleteSubscription].
+func (c *Client) PersistentConsumer(ctx context.Context, stream, subscription string) (*Consumer, error) {
+	return c.subscribe(ctx, stream, subscription, true)
+}
+
+func (c *Client) subscribe(ctx context.Context, stream, subscription string, persistent bool) (*Consumer, error) {
 	r := &Consumer{c: c, stream: stream}
-	e := &wire.Endpoint{Consumer: true, Stream: []byte(stream), Name: []byte(subscription)}
+	e := &wire.Endpoint{Consumer: true, Stream: []byte(stream), Name: []byte(subscription), Persistent: persistent}
 	position, err := c.streams.begin(ctx, r, e)
 	if err != nil {
 		return nil, err
@@ -224,7 +235,8 @@ func (r *Consumer) release(id uint64) {
 	r.lent = append(r.lent[:0], r.lent[n:]...)
 }
 
-// Close ends the subscription, and its elements. It may be called again.
+// Close ends the consumer, and its subscription unless that is persistent. It logs a warning with [slog] if that
+// discards unacknowledged elements of a durable stream. It may be called again.
 func (r *Consumer) Close() error {
 	r.mu.Lock()
 	over := r.closed
@@ -234,7 +246,12 @@ func (r *Consumer) Close() error {
 	if over {
 		return nil
 	}
-	return r.c.streams.end(r.number)
+	discarded, err := r.c.streams.end(r.number)
+	if discarded > 0 {
+		slog.Warn("yr: closing a consumer has discarded unacknowledged durable elements; PersistentConsumer keeps them",
+			"stream", r.stream, "elements", discarded)
+	}
+	return err
 }
 
 func (r *Consumer) ended() error {

@@ -53,7 +53,7 @@ func (c *Client) Producer(ctx context.Context, stream string, o StreamOptions) (
 	p.timer = time.AfterFunc(time.Hour, p.late)
 	p.timer.Stop()
 	e := &wire.Endpoint{
-		Stream: []byte(stream), Page: o.PageSize, Max: o.MaxSize, Reserve: o.Reserve,
+		Stream: []byte(stream), Page: o.PageSize, Max: o.MaxSize, Reserve: o.Reserve, Replicated: o.Replicated,
 		Retain: uint32(max(0, o.Retain)), CleanUp: o.CleanUp, Durable: o.Durable, //nolint:gosec // the daemon refuses what is over 16
 	}
 	if _, err := c.streams.begin(ctx, p, e); err != nil {
@@ -72,7 +72,7 @@ func (p *Producer) Send(ctx context.Context, element []byte) error {
 }
 
 // TrySend is Send that does not wait: when the stream is full it fails with the code
-// [yr.StoreFull].
+// [yr.StoreFull]. It does wait for the commits of a replicated stream.
 func (p *Producer) TrySend(ctx context.Context, element []byte) error {
 	return p.send(ctx, element, false)
 }
@@ -192,7 +192,8 @@ func (p *Producer) Close() error {
 	if over {
 		return nil
 	}
-	return p.c.streams.end(p.number)
+	_, err := p.c.streams.end(p.number)
+	return err
 }
 
 func (p *Producer) granted(taken, limit uint64) {

@@ -26,6 +26,9 @@ type StreamOptions struct {
 	CleanUp bool
 	// Durable keeps elements on disk: they survive a restart of the cluster.
 	Durable bool
+	// Replicated keeps elements on the disks of the masters: they survive the loss of any node, and MaxSize does
+	// not limit the backlog. Close then waits as Flush does.
+	Replicated bool
 }
 
 // DefaultStream is what empty fields of StreamOptions stand for.
@@ -91,13 +94,13 @@ func (ss *streams) forget(number uint32) {
 	ss.mu.Unlock()
 }
 
-// end closes an endpoint at the daemon.
-func (ss *streams) end(number uint32) error {
-	_, err := ss.done(context.Background(), func(dst []byte, corr uint64) []byte {
+// end closes an endpoint at the daemon, and returns how many durable elements that has discarded.
+func (ss *streams) end(number uint32) (uint64, error) {
+	discarded, err := ss.done(context.Background(), func(dst []byte, corr uint64) []byte {
 		return wire.AppendStreamClose(dst, corr, number, false)
 	})
 	ss.forget(number)
-	return err
+	return discarded, err
 }
 
 // done asks what is answered with STREAM_DONE.
@@ -123,6 +126,14 @@ func (ss *streams) joined(bool) {
 // DeleteStream deletes a stream that nobody has open.
 func (c *Client) DeleteStream(ctx context.Context, stream string) error {
 	_, err := c.askStream(ctx, wire.AskDelete, stream)
+	return err
+}
+
+// DeleteSubscription deletes a subscription that has no consumer, and gives up its unacknowledged elements.
+func (c *Client) DeleteSubscription(ctx context.Context, stream, subscription string) error {
+	_, err := c.streams.done(ctx, func(dst []byte, corr uint64) []byte {
+		return wire.AppendStreamAsk(dst, corr, wire.AskUnsubscribe, []byte(stream), wire.AppendSubscription(nil, subscription))
+	})
 	return err
 }
 
