@@ -49,6 +49,11 @@ func (a *Agent) Streams() []yr.StreamView { return a.router.Data().Streams() }
 // Remainders lists what keeps this node from being empty.
 func (a *Agent) Remainders() []yr.Remainder { return a.router.DrainBlockers() }
 
+// DeleteSubscription deletes a subscription that has no consumer.
+func (a *Agent) DeleteSubscription(ctx context.Context, tenant yr.Tenant, stream, name string) error {
+	return a.router.Data().DeleteSubscription(ctx, tenant, stream, name)
+}
+
 // DeleteStream deletes a stream of any node that nobody has open.
 func (a *Agent) DeleteStream(ctx context.Context, tenant yr.Tenant, name string) error {
 	return a.router.Data().DeleteStream(ctx, tenant, name)

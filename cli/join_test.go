@@ -33,6 +33,8 @@ func (*alone) Holders() []yr.Holding             { return nil }
 func (*alone) Counters() map[string]uint64       { return nil }
 func (*alone) Why(string) (yr.Explanation, bool) { return yr.Explanation{}, false }
 
+func (*alone) DeleteSubscription(context.Context, yr.Tenant, string, string) error { return nil }
+
 func (a *alone) DeleteStream(_ context.Context, _ yr.Tenant, name string) error {
 	if !slices.ContainsFunc(a.streams, func(v yr.StreamView) bool { return v.Name == name }) {
 		return yr.E("delete stream "+name, yr.ObjectNotFound, "there is no such stream")

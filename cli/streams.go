@@ -41,6 +41,11 @@ func ShowStream(ctx context.Context, c *client.Client, tenant yr.Tenant, name st
 		}
 		out.Printf("\n")
 		out.Table([]any{"SUBSCRIPTION", "NODE", "ACKNOWLEDGED", "LAG", "UNREAD"}, rows)
+		for _, s := range v.Subscriptions {
+			if s.Persistent {
+				out.Printf("subscription %s is persistent\n", s.Name)
+			}
+		}
 	})
 }
 
@@ -50,10 +55,13 @@ func retention(v yr.StreamView) string {
 		return "no producer has said yet how much it keeps"
 	}
 	parts := []string{"keeps up to " + size(v.MaxBytes) + " until every subscription has acknowledged it"}
+	if v.Replicated {
+		parts[0] = "keeps each element on the disks of the masters until every subscription has acknowledged it"
+	}
 	if v.Retain > 0 {
 		parts = append(parts, fmt.Sprintf("gives up nothing before consumer number %d has come", v.Retain))
 	}
-	if v.Durable {
+	if v.Durable && !v.Replicated {
 		parts = append(parts, "on disk")
 	}
 	if v.CleanUp {
@@ -81,6 +89,19 @@ func DeleteStream(ctx context.Context, c *client.Client, tenant yr.Tenant, name 
 		return err
 	}
 	out.Printf("stream %s is deleted\n", name)
+	return nil
+}
+
+// DeleteSubscription deletes a subscription that has no consumer.
+func DeleteSubscription(ctx context.Context, c *client.Client, tenant yr.Tenant, stream, name string, out *Output) error {
+	v, err := findStream(ctx, c, tenant, stream)
+	if err != nil {
+		return err
+	}
+	if err := c.DeleteSubscription(ctx, v.Tenant, stream, name); err != nil {
+		return err
+	}
+	out.Printf("subscription %s of stream %s is deleted\n", name, stream)
 	return nil
 }
 

@@ -27,6 +27,22 @@ func (a *app) stream() *cobra.Command {
 	c.SuggestionsMinimumDistance = 2
 	show := a.streamCommand("show NAME", "Show a stream: its subscriptions, how far behind they are, and what it keeps", cli.ShowStream)
 	c.AddCommand(a.formatFlag(show), a.streamCommand("delete NAME", "Delete a stream that has no open producers and consumers", cli.DeleteStream))
+	c.AddCommand(a.unsubscribe())
+	return c
+}
+
+func (a *app) unsubscribe() *cobra.Command {
+	var c *cobra.Command
+	c = a.streamCommand("unsubscribe NAME SUBSCRIPTION", "Delete a subscription that has no open consumer",
+		func(ctx context.Context, at *client.Client, tenant yr.Tenant, stream string, out *cli.Output) error {
+			return cli.DeleteSubscription(ctx, at, tenant, stream, c.Flags().Arg(1), out)
+		})
+	c.Args = func(c *cobra.Command, args []string) error {
+		if len(args) != 2 {
+			return usagef("%s wants two arguments, a stream and its subscription, but got %d", c.CommandPath(), len(args))
+		}
+		return nil
+	}
 	return c
 }
 

@@ -56,6 +56,10 @@ func (n *node) Objects() []yr.ObjectView   { return n.objects }
 func (n *node) Groups() []yr.GroupView     { return nil }
 func (n *node) Remainders() []yr.Remainder { return nil }
 func (n *node) Streams() []yr.StreamView   { return slices.Clone(n.streams) }
+func (n *node) DeleteSubscription(_ context.Context, tenant yr.Tenant, stream, name string) error {
+	return yr.E("delete subscription", yr.StreamInUse, "%s/%s/%s has a consumer", tenant, stream, name)
+}
+
 func (n *node) DeleteStream(_ context.Context, tenant yr.Tenant, name string) error {
 	return yr.E("delete stream "+name, yr.StreamInUse, "tenant %s has it open", tenant)
 }
@@ -322,6 +326,8 @@ func TestStreams(t *testing.T) {
 	require.Equal(t, yr.StreamInUse, yr.CodeOf(err), "the agent's answer comes whole")
 	require.ErrorContains(t, err, "tenant default has it open")
 	require.Equal(t, yr.ParamInvalid, yr.CodeOf(f.tcp.DeleteStream(ctx, "acme", "")))
+	require.ErrorContains(t, f.tcp.DeleteSubscription(ctx, "acme", "taps", "a&b"), "acme/taps/a&b has a consumer")
+	require.Equal(t, yr.ParamInvalid, yr.CodeOf(f.tcp.DeleteSubscription(ctx, "acme", "", "a")))
 }
 
 func TestWhyEndpointConfigCounters(t *testing.T) {

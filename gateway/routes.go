@@ -134,6 +134,7 @@ func workRows() []rule {
 		lists[yr.DeviceView](row("GET /yr/v1/devices", view, filtered, "The processes that hold or wait for device objects.").query("name " + filters)),
 		lists[yr.StreamView](row("GET /yr/v1/streams", view, filtered, "Streams, with their subscriptions and lag.").query("name " + filters)),
 		row("DELETE /yr/v1/streams", develop, filtered, "Delete a stream that nobody has open.").query("name").returns(object{}),
+		row("DELETE /yr/v1/streams/subscriptions", develop, filtered, "Delete a subscription that has no consumer.").query("name subscription").returns(object{}),
 		row("GET /yr/v1/why/{id}", view, byID, "What a call, instance, worker, object, service or node waits for, or why it ended.").query("local").returns(yr.Explanation{}),
 		row("GET /yr/v1/logs/{id}", view, byID, "What a worker, or the worker of an instance or call, printed.").query("tail bytes stream follow").returns(plainText),
 		row("GET /yr/v1/worker/{id}", view, byID, "Which worker's log belongs to an ID, and on which node it is.").returns(place{}),

@@ -30,6 +30,7 @@ type Source interface {
 	Why(id string) (yr.Explanation, bool)
 	Holders() []yr.Holding
 	Counters() map[string]uint64
+	DeleteSubscription(ctx context.Context, tenant yr.Tenant, stream, name string) error
 	DeleteStream(ctx context.Context, tenant yr.Tenant, name string) error
 }
 
@@ -110,6 +111,7 @@ func (a *API) Register(mux *http.ServeMux) {
 	mux.HandleFunc("DELETE "+ImagesPath, httpapi.JSONHandler(a.changeImage))
 	mux.HandleFunc("GET /yr/v1/streams", a.streams)
 	mux.HandleFunc("DELETE /yr/v1/streams", httpapi.JSONHandler(a.deleteStream))
+	mux.HandleFunc("DELETE /yr/v1/streams/subscriptions", httpapi.JSONHandler(a.deleteSubscription))
 	mux.HandleFunc("GET /yr/v1/why/{id}", a.why)
 	mux.HandleFunc("GET /yr/v1/logs/{id}", a.log)
 	mux.HandleFunc("POST /yr/v1/output/{job}", a.output)

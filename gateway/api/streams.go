@@ -30,3 +30,13 @@ func (a *API) deleteStream(r *http.Request) (any, error) {
 	}
 	return struct{}{}, a.options.Source.DeleteStream(r.Context(), tenant, name)
 }
+
+// deleteSubscription deletes the ?subscription= of the stream ?name= if it has no consumer.
+func (a *API) deleteSubscription(r *http.Request) (any, error) {
+	query := r.URL.Query()
+	if query.Get("name") == "" || !query.Has("subscription") {
+		return nil, yr.E("delete subscription", yr.ParamInvalid, "say which: ?name=STREAM&subscription=NAME")
+	}
+	tenant := cmp.Or(yr.Tenant(query.Get("tenant")), yr.DefaultTenant)
+	return struct{}{}, a.options.Source.DeleteSubscription(r.Context(), tenant, query.Get("name"), query.Get("subscription"))
+}

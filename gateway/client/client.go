@@ -132,6 +132,13 @@ func (c *Client) DeleteStream(ctx context.Context, tenant yr.Tenant, name string
 	return c.at.Do(ctx, http.MethodDelete, "/yr/v1/streams", Filter{Tenant: tenant, Name: name}.query(), nil)
 }
 
+// DeleteSubscription deletes a subscription that has no consumer.
+func (c *Client) DeleteSubscription(ctx context.Context, tenant yr.Tenant, stream, name string) error {
+	query := Filter{Tenant: tenant, Name: stream}.query()
+	query.Set("subscription", name)
+	return c.at.Do(ctx, http.MethodDelete, "/yr/v1/streams/subscriptions", query, nil)
+}
+
 // Why explains what an id waits for, or why it ended.
 func (c *Client) Why(ctx context.Context, id string) (e yr.Explanation, err error) {
 	return e, c.at.Get(ctx, "/yr/v1/why/"+url.PathEscape(id), nil, &e)

@@ -92,6 +92,7 @@ std::shared_ptr<Producer> CreateProducer(const std::string &streamName, Producer
     options.clean_up = conf.autoCleanup;
     options.encrypt = conf.encryptStream;
     options.durable = conf.extendConfig["durable"] == "true";
+    if (conf.extendConfig["replicated"] == "true") options.durable = YR_STREAM_REPLICATED;
     yr_producer *producer;
     CheckStore(yr_producer_open(session.get(), AsBytes(streamName), &options, &producer));
     return std::make_shared<CoreProducer>(producer);
@@ -101,14 +102,21 @@ std::shared_ptr<Consumer> Subscribe(const std::string &streamName, const Subscri
     auto session = StreamSession("Subscribe");
     internal::CheckTraceId(config.traceId);
     if (config.subscriptionType != STREAM) RefuseStreamArgument("only the subscription type STREAM is supported");
+    auto option = config.extendConfig.find("persistent");
+    bool persistent = option != config.extendConfig.end() && option->second == "true";
+    auto open = persistent ? yr_consumer_open_persistent : yr_consumer_open;
     yr_consumer *consumer;
-    CheckStore(
-        yr_consumer_open(session.get(), AsBytes(streamName), AsBytes(config.subscriptionName), autoAck, &consumer));
+    CheckStore(open(session.get(), AsBytes(streamName), AsBytes(config.subscriptionName), autoAck, &consumer));
     return std::make_shared<CoreConsumer>(consumer);
 }
 
 void DeleteStream(const std::string &streamName) {
     CheckStore(yr_stream_delete(StreamSession("DeleteStream").get(), AsBytes(streamName)));
+}
+
+void DeleteSubscription(const std::string &streamName, const std::string &subscriptionName) {
+    auto session = StreamSession("DeleteSubscription");
+    CheckStore(yr_subscription_delete(session.get(), AsBytes(streamName), AsBytes(subscriptionName)));
 }
 
 }  // namespace YR

@@ -15,7 +15,9 @@ public:
     Consumer(Session &session, Bytes stream, bool auto_ack)
         : Endpoint(session, "consumer", stream), auto_ack_(auto_ack) {}
 
-    void Open(Bytes subscription) { acked_ = given_ = fetched_ = newest_ = Endpoint::Open(nullptr, subscription); }
+    void Open(Bytes subscription, bool persistent) {
+        acked_ = given_ = fetched_ = newest_ = Endpoint::Open(nullptr, subscription, persistent);
+    }
 
     template <typename Take>
     void Receive(uint32_t count, int64_t timeout_ms, Take take) {
@@ -169,8 +171,16 @@ using namespace yr::core;
 yr_code yr_consumer_open(yr_session *session, yr_bytes stream, yr_bytes subscription, int auto_ack,
                          yr_consumer **consumer) {
     return Guard([&] {
-        *consumer =
-            Opened(new Consumer(From(session), Of(stream), auto_ack), [&](Consumer &c) { c.Open(Of(subscription)); });
+        *consumer = Opened(new Consumer(From(session), Of(stream), auto_ack),
+                           [&](Consumer &c) { c.Open(Of(subscription), false); });
+    });
+}
+
+yr_code yr_consumer_open_persistent(yr_session *session, yr_bytes stream, yr_bytes subscription, int auto_ack,
+                                    yr_consumer **consumer) {
+    return Guard([&] {
+        *consumer = Opened(new Consumer(From(session), Of(stream), auto_ack),
+                           [&](Consumer &c) { c.Open(Of(subscription), true); });
     });
 }
 

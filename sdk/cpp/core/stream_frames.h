@@ -22,9 +22,10 @@ enum StreamFrameType : uint8_t {
 
 constexpr uint8_t kFlagPlaced = 1;     // STREAM_SEND
 constexpr uint8_t kFlagForgotten = 1;  // STREAM_CLOSE
+constexpr uint8_t kKindOption = 128;   // STREAM_OPEN: a replicated stream, or a persistent subscription
 constexpr size_t kMaxStreamName = 1024;
 
-enum class StreamVerb : uint8_t { kDelete = 1, kProducers, kConsumers };
+enum class StreamVerb : uint8_t { kDelete = 1, kProducers, kConsumers, kUnsubscribe };
 enum class StreamGoal : uint8_t { kCapacity = 1, kTaken };
 
 struct StreamDone {
@@ -49,9 +50,10 @@ inline StreamDone ReadStreamDone(Bytes body) {
 
 // Without options it opens a consumer.
 inline void WriteStreamOpen(Writer &out, uint32_t endpoint, const yr_stream_options *options, Bytes stream,
-                            Bytes subscription) {
+                            Bytes subscription, bool persistent = false) {
     const yr_stream_options o = options ? *options : yr_stream_options{};
-    out.U32(endpoint).U8(!options).U8((o.clean_up ? 1 : 0) | (o.encrypt ? 2 : 0) | (o.durable ? 4 : 0)).U16(o.mode);
+    out.U32(endpoint).U8(!options).U8((o.clean_up ? 1 : 0) | (o.encrypt ? 2 : 0) | (o.durable ? 4 : 0));
+    out.U16(o.mode | (persistent || o.durable == YR_STREAM_REPLICATED ? kKindOption : 0));
     out.U64(std::min<uint64_t>(o.retain, UINT32_MAX)).U64(o.page_size).U64(o.max_size).U64(o.reserve).U64(0);
     out.U16(stream.size()).U16(subscription.size()).Append(stream).Append(subscription);
 }

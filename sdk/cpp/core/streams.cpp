@@ -2,6 +2,7 @@
 
 #include <pthread.h>
 
+#include <cstdio>
 #include <cstdlib>
 
 #include "core/timeout.h"
@@ -30,15 +31,17 @@ void CheckStreamName(const std::string &what, Bytes name) {
     }
 }
 
-yr_code QueryStream(yr_session *handle, StreamVerb verb, yr_bytes stream, uint64_t *number) {
+yr_code QueryStream(yr_session *handle, StreamVerb verb, yr_bytes stream, uint64_t *number, Bytes subscription = {}) {
     return Guard([&] {
         CheckStreamName("stream", Of(stream));
+        CheckStreamName("subscription", subscription);
         Session &session = From(handle);
         Lock lock = session.Enter();
         Streams &streams = Streams::Of(session, lock);
         streams.SettleOthers(lock);
         Request request(session);
-        request.Begin(kStreamAsk).U16(static_cast<uint8_t>(verb)).U16(stream.size).Append(Of(stream));
+        Writer &out = request.Begin(kStreamAsk).U16(static_cast<uint8_t>(verb)).U16(stream.size).Append(Of(stream));
+        if (verb == StreamVerb::kUnsubscribe) out.U32(subscription.size()).Append(subscription);
         *number = streams.QueryNumber(lock, request);
     });
 }
@@ -148,7 +151,7 @@ Endpoint::Use::Use(Endpoint &endpoint) : lock(endpoint.session_->EnterAnyway()),
 Endpoint::Endpoint(Session &session, const char *kind, Bytes stream)
     : session_(session.shared_from_this()), kind_(kind), stream_(stream) {}
 
-uint64_t Endpoint::Open(const yr_stream_options *options, Bytes subscription) {
+uint64_t Endpoint::Open(const yr_stream_options *options, Bytes subscription, bool persistent) {
     // A restart before the response loses nothing, because the request is resent.
     struct OpenRequest : Request {
         explicit OpenRequest(Endpoint &endpoint) : Request(*endpoint.session_), endpoint(endpoint) {}
@@ -166,7 +169,7 @@ uint64_t Endpoint::Open(const yr_stream_options *options, Bytes subscription) {
     number_ = ++streams_->last_number_;
     streams_->endpoints_[number_] = this;
     OpenRequest request(*this);
-    WriteStreamOpen(request.Begin(kStreamOpen), number_, options, stream_, subscription);
+    WriteStreamOpen(request.Begin(kStreamOpen), number_, options, stream_, subscription, persistent);
     uint64_t position = streams_->QueryNumber(lock, request);
     open_ = true;
     return position;
@@ -204,6 +207,12 @@ void Endpoint::Close() {
     streams_->RoundTrip(lock, request);  // also if it is lost: the node may still keep elements for it
     StreamDone done = ReadStreamDone(request.response);
     if (done.code && !lost_) throw Error(done.code, std::string(done.text));
+    if (done.number > 0) {
+        std::fprintf(
+            stderr,
+            "yr: closing %s has discarded %s unacknowledged durable elements; a persistent subscription keeps them\n",
+            Name().c_str(), std::to_string(done.number).c_str());
+    }
 }
 
 void Endpoint::Free() noexcept {
@@ -227,6 +236,11 @@ using namespace yr::core;
 yr_code yr_stream_delete(yr_session *session, yr_bytes stream) {
     uint64_t nothing;
     return QueryStream(session, StreamVerb::kDelete, stream, &nothing);
+}
+
+yr_code yr_subscription_delete(yr_session *session, yr_bytes stream, yr_bytes subscription) {
+    uint64_t nothing;
+    return QueryStream(session, StreamVerb::kUnsubscribe, stream, &nothing, Of(subscription));
 }
 
 yr_code yr_stream_producers(yr_session *session, yr_bytes stream, uint64_t *nodes) {

@@ -68,7 +68,7 @@ protected:
     virtual ~Endpoint() = default;
 
     // Returns the number in the response. After a failure only Free may follow.
-    uint64_t Open(const yr_stream_options *options, Bytes subscription);
+    uint64_t Open(const yr_stream_options *options, Bytes subscription, bool persistent = false);
     // Locked: throws unless it is open.
     void Check() const;
     // Notes that Pack has data. The data is sent at once if `now` or after idle time, else within a millisecond.

@@ -101,6 +101,11 @@ Status StreamClient::ShutDown() { return client_->ShutDown(); }
 
 Status StreamClient::CreateProducer(const std::string &streamName, std::shared_ptr<Producer> &outProducer,
                                     ProducerConf conf) {
+    return CreateProducer(streamName, outProducer, conf, StreamStorage::MEMORY);
+}
+
+Status StreamClient::CreateProducer(const std::string &streamName, std::shared_ptr<Producer> &outProducer,
+                                    ProducerConf conf, StreamStorage storage) {
     Origin origin;
     DS_TRY(FindOrigin(*client_, reportWorkerLost_, origin));
     yr_stream_options options{};
@@ -111,6 +116,7 @@ Status StreamClient::CreateProducer(const std::string &streamName, std::shared_p
     options.mode = conf.streamMode;
     options.clean_up = conf.autoCleanup;
     options.encrypt = conf.encryptStream;
+    options.durable = static_cast<uint8_t>(storage);
     yr_producer *opened;
     DS_TRY(StatusOf(yr_producer_open(origin.link->session, Borrow(streamName), &options, &opened)));
     auto producer = std::make_shared<StreamProducer>(opened, origin);
@@ -121,19 +127,35 @@ Status StreamClient::CreateProducer(const std::string &streamName, std::shared_p
 
 Status StreamClient::Subscribe(const std::string &streamName, const SubscriptionConfig &config,
                                std::shared_ptr<Consumer> &outConsumer, bool autoAck) {
+    return OpenConsumer(streamName, config, outConsumer, autoAck, false);
+}
+
+Status StreamClient::SubscribePersistent(const std::string &streamName, const SubscriptionConfig &config,
+                                         std::shared_ptr<Consumer> &outConsumer, bool autoAck) {
+    return OpenConsumer(streamName, config, outConsumer, autoAck, true);
+}
+
+Status StreamClient::OpenConsumer(const std::string &streamName, const SubscriptionConfig &config,
+                                  std::shared_ptr<Consumer> &outConsumer, bool autoAck, bool persistent) {
     Origin origin;
     DS_TRY(FindOrigin(*client_, reportWorkerLost_, origin));
     if (config.subscriptionType != STREAM) return {K_INVALID, "only the subscription type STREAM is supported"};
     if (config.cacheCapacity < 64 || config.cacheCapacity > 1 << 20 || config.cachePrefetchLWM > 100) {
         return {K_INVALID, "cacheCapacity is 64 to 1048576 elements, and cachePrefetchLWM 0 to 100 percent"};
     }
+    auto open = persistent ? yr_consumer_open_persistent : yr_consumer_open;
     yr_consumer *opened;
-    DS_TRY(StatusOf(
-        yr_consumer_open(origin.link->session, Borrow(streamName), Borrow(config.subscriptionName), autoAck, &opened)));
+    DS_TRY(StatusOf(open(origin.link->session, Borrow(streamName), Borrow(config.subscriptionName), autoAck, &opened)));
     auto consumer = std::make_shared<StreamConsumer>(opened, origin);
     client_->Adopt(consumer);
     outConsumer = consumer;
     return Status::OK();
+}
+
+Status StreamClient::DeleteSubscription(const std::string &streamName, const std::string &subscriptionName) {
+    Origin origin;
+    DS_TRY(FindOrigin(*client_, reportWorkerLost_, origin));
+    return StatusOf(yr_subscription_delete(origin.link->session, Borrow(streamName), Borrow(subscriptionName)));
 }
 
 Status StreamClient::DeleteStream(const std::string &streamName) {

@@ -229,22 +229,26 @@ YR_JNI(jlong, DataSystem, size)(JNIEnv *env, jclass, jobject buffer) {
 
 YR_JNI(jlong, DataSystem, createProducer)
 (JNIEnv *env, jclass, jobject client, jstring stream, jlong pageSize, jlong maxSize, jboolean cleanUp, jlong retain,
- jboolean encrypt, jlong reserve) {
+ jboolean encrypt, jlong reserve, jint storage) {
     return GuardStatus(env, [&] {
         ds::ProducerConf conf{
             0, pageSize, uint64_t(maxSize), bool(cleanUp), uint64_t(retain), bool(encrypt), uint64_t(reserve)};
         std::shared_ptr<ds::Producer> producer;
-        Check(env, StreamClientOf(env, client)->CreateProducer(Text(env, stream), producer, conf));
+        Check(
+            env,
+            StreamClientOf(env, client)->CreateProducer(Text(env, stream), producer, conf, ds::StreamStorage(storage)));
         return Own(std::static_pointer_cast<ds::detail::StreamProducer>(producer));
     });
 }
 
 YR_JNI(jlong, DataSystem, subscribe)
-(JNIEnv *env, jclass, jobject client, jstring stream, jstring subscription, jint type, jboolean autoAck) {
+(JNIEnv *env, jclass, jobject client, jstring stream, jstring subscription, jint type, jboolean autoAck,
+ jboolean persistent) {
     return GuardStatus(env, [&] {
         ds::SubscriptionConfig config(Text(env, subscription), ds::SubscriptionType(type));
         std::shared_ptr<ds::Consumer> consumer;
-        Check(env, StreamClientOf(env, client)->Subscribe(Text(env, stream), config, consumer, autoAck));
+        auto open = persistent ? &ds::StreamClient::SubscribePersistent : &ds::StreamClient::Subscribe;
+        Check(env, (*StreamClientOf(env, client).*open)(Text(env, stream), config, consumer, autoAck));
         return Own(std::static_pointer_cast<ds::detail::StreamConsumer>(consumer));
     });
 }
@@ -258,6 +262,11 @@ YR_JNI(jlong, DataSystem, countEndpoints)(JNIEnv *env, jclass, jobject owner, js
               producers ? client->QueryGlobalProducersNum(name, count) : client->QueryGlobalConsumersNum(name, count));
         return count;
     });
+}
+
+YR_JNI(void, DataSystem, deleteSubscription)(JNIEnv *env, jclass, jobject client, jstring stream, jstring name) {
+    RunChecked(env,
+               [&] { return StreamClientOf(env, client)->DeleteSubscription(Text(env, stream), Text(env, name)); });
 }
 
 YR_JNI(void, DataSystem, deleteStream)(JNIEnv *env, jclass, jobject client, jstring stream) {

@@ -36,10 +36,10 @@ jobject ViewOfElement(JNIEnv *env, const std::shared_ptr<StreamConsumer> &consum
 
 YR_JNI(jlong, Endpoints, openProducer)
 (JNIEnv *env, jclass, jlong session, jstring stream, jlong pageSize, jlong maxSize, jlong reserve, jlong retain,
- jint mode, jboolean cleanUp, jboolean encrypt, jboolean durable) {
+ jint mode, jboolean cleanUp, jboolean encrypt, jint storage) {
     return GuardStatus(env, [&] {
         yr_stream_options options{uint64_t(pageSize), uint64_t(maxSize), uint64_t(reserve), uint64_t(retain),
-                                  uint8_t(mode),      cleanUp,           encrypt,           durable};
+                                  uint8_t(mode),      cleanUp,           encrypt,           uint8_t(storage)};
         yr_producer *producer;
         Check(env, StatusOf(yr_producer_open(Session(session), Borrow(Text(env, stream)), &options, &producer)));
         return Own(std::make_shared<StreamProducer>(producer, Origin()));
@@ -47,11 +47,12 @@ YR_JNI(jlong, Endpoints, openProducer)
 }
 
 YR_JNI(jlong, Endpoints, openConsumer)
-(JNIEnv *env, jclass, jlong session, jstring stream, jstring subscription, jboolean autoAck) {
+(JNIEnv *env, jclass, jlong session, jstring stream, jstring subscription, jboolean autoAck, jboolean persistent) {
     return GuardStatus(env, [&] {
+        auto open = persistent ? yr_consumer_open_persistent : yr_consumer_open;
         yr_consumer *consumer;
-        Check(env, StatusOf(yr_consumer_open(Session(session), Borrow(Text(env, stream)),
-                                             Borrow(Text(env, subscription)), autoAck, &consumer)));
+        Check(env, StatusOf(open(Session(session), Borrow(Text(env, stream)), Borrow(Text(env, subscription)), autoAck,
+                                 &consumer)));
         return Own(std::make_shared<StreamConsumer>(consumer, Origin()));
     });
 }
@@ -67,6 +68,13 @@ YR_JNI(jlong, Endpoints, count)(JNIEnv *env, jclass, jlong session, jstring stre
 
 YR_JNI(void, Endpoints, delete)(JNIEnv *env, jclass, jlong session, jstring stream) {
     GuardStatus(env, [&] { Check(env, StatusOf(yr_stream_delete(Session(session), Borrow(Text(env, stream))))); });
+}
+
+YR_JNI(void, Endpoints, deleteSubscription)(JNIEnv *env, jclass, jlong session, jstring stream, jstring name) {
+    GuardStatus(env, [&] {
+        Check(env,
+              StatusOf(yr_subscription_delete(Session(session), Borrow(Text(env, stream)), Borrow(Text(env, name)))));
+    });
 }
 
 YR_JNI(void, Endpoints, send)(JNIEnv *env, jclass, jobject producer, jobject bytes, jint size) {

@@ -77,6 +77,7 @@ _LAZY_EXPORTS: dict[str, tuple[str, str | None]] = {
     "create_stream_producer": ("yr.stream", "create_stream_producer"),
     "create_stream_consumer": ("yr.stream", "create_stream_consumer"),
     "delete_stream": ("yr.stream", "delete_stream"),
+    "delete_subscription": ("yr.stream", "delete_subscription"),
     "query_global_producers_num": ("yr.stream", "query_global_producers_num"),
     "query_global_consumers_num": ("yr.stream", "query_global_consumers_num"),
     "ProducerConfig": ("yr.stream", "ProducerConfig"),
@@ -388,6 +389,7 @@ if TYPE_CHECKING:
         create_stream_consumer as create_stream_consumer,
         create_stream_producer as create_stream_producer,
         delete_stream as delete_stream,
+        delete_subscription as delete_subscription,
         query_global_consumers_num as query_global_consumers_num,
         query_global_producers_num as query_global_producers_num,
     )

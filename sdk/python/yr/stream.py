@@ -34,6 +34,7 @@ __all__ = [
     "create_stream_consumer",
     "create_stream_producer",
     "delete_stream",
+    "delete_subscription",
     "query_global_consumers_num",
     "query_global_producers_num",
 ]
@@ -80,6 +81,7 @@ class ProducerConfig:
     #: Bytes that must be free now: a multiple of the page size; 0 is one page.
     reserve_size: int = 0
     #: ``{"durable": "true"}`` keeps elements on disk: they survive a restart of the cluster.
+    #: ``{"replicated": "true"}`` keeps them on the disks of the masters: they also survive the loss of any node.
     extend_config: dict[str, str] = field(default_factory=dict)
 
 
@@ -90,6 +92,8 @@ class SubscriptionConfig:
     subscription_name: str
     subscriptionType: SubscriptionType = SubscriptionType.STREAM
     extend_config: dict[str, str] = field(default_factory=dict)
+    #: The subscription outlives ``close``, and keeps its unacknowledged elements until ``delete_subscription``.
+    persistent: bool = False
 
 
 class Element:
@@ -169,7 +173,10 @@ class Consumer:
             self._consumer.ack(element_id)
 
     def close(self) -> None:
-        """End the subscription; what it received counts as acknowledged."""
+        """Close the consumer, and end its subscription unless that is persistent.
+
+        Gives a ``RuntimeWarning`` if that discards unacknowledged elements of a durable stream.
+        """
         with _failing("failed to close consumer"):
             self._consumer.close()
 
@@ -197,7 +204,8 @@ def create_stream_producer(stream_name: str, config: ProducerConfig) -> Producer
                 retain=config.retain_for_num_consumers,
                 encrypt=config.encrypt_stream,
                 reserve=config.reserve_size,
-                durable=str(config.extend_config.get("durable", "")).lower() == "true",
+                durable=_is_set(config.extend_config, "durable"),
+                replicated=_is_set(config.extend_config, "replicated"),
             )
         )
 
@@ -213,7 +221,9 @@ def create_stream_consumer(stream_name: str, config: SubscriptionConfig) -> Cons
     with _failing("failed to create stream consumer"):
         name = config.subscription_name
         _expect("subscription_name", name, str)
-        return Consumer(open_streams.subscribe(_checked(stream_name), name, int(config.subscriptionType)))
+        _expect("persistent", config.persistent, bool)
+        persistent = config.persistent or _is_set(config.extend_config, "persistent")  # as in C++ and Java
+        return Consumer(open_streams.subscribe(_checked(stream_name), name, int(config.subscriptionType), persistent))
 
 
 def delete_stream(stream_name: str) -> None:
@@ -225,6 +235,18 @@ def delete_stream(stream_name: str) -> None:
     open_streams = _streams()
     with _failing("failed to delete stream"):
         open_streams.ask(frames.DELETE, _checked(stream_name))
+
+
+def delete_subscription(stream_name: str, subscription_name: str) -> None:
+    """Delete a subscription that has no open consumer, and give up its unacknowledged elements.
+
+    Raises:
+        RuntimeError: it has a consumer (code 423006), or there is no such subscription (4299).
+    """
+    open_streams = _streams()
+    _expect("subscription_name", subscription_name, str)
+    with _failing("failed to delete subscription"):
+        open_streams.unsubscribe(_checked(stream_name), subscription_name)
 
 
 def query_global_producers_num(stream_name: str) -> int:
@@ -243,6 +265,10 @@ def query_global_consumers_num(stream_name: str) -> int:
 
 def _streams() -> streams.Streams:
     return global_runtime.get_runtime().streams
+
+
+def _is_set(options: dict[str, str] | None, name: str) -> bool:
+    return str((options or {}).get(name, "")).lower() == "true"
 
 
 def _expect(name: str, value: Any, kind: type) -> None:

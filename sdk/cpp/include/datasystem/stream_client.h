@@ -25,9 +25,16 @@ public:
 
     Status CreateProducer(const std::string &streamName, std::shared_ptr<Producer> &outProducer,
                           ProducerConf producerConf = {});
+    Status CreateProducer(const std::string &streamName, std::shared_ptr<Producer> &outProducer,
+                          ProducerConf producerConf, StreamStorage storage);
     /// With autoAck each Receive acknowledges the elements of the previous Receive.
     Status Subscribe(const std::string &streamName, const SubscriptionConfig &config,
                      std::shared_ptr<Consumer> &outConsumer, bool autoAck = false);
+    /// The same for a subscription that keeps its elements after Close, until DeleteSubscription.
+    Status SubscribePersistent(const std::string &streamName, const SubscriptionConfig &config,
+                               std::shared_ptr<Consumer> &outConsumer, bool autoAck = false);
+    /// Deletes a subscription that has no consumer.
+    Status DeleteSubscription(const std::string &streamName, const std::string &subscriptionName);
     /// Deletes a stream that nobody has open.
     Status DeleteStream(const std::string &streamName);
     /// On how many nodes the stream has producers.
@@ -38,6 +45,9 @@ public:
     Status UpdateAkSk(const std::string accessKey, SensitiveValue secretKey);
 
 private:
+    Status OpenConsumer(const std::string &streamName, const SubscriptionConfig &config,
+                        std::shared_ptr<Consumer> &outConsumer, bool autoAck, bool persistent);
+
     std::shared_ptr<detail::Client> client_;
     bool reportWorkerLost_ = false;
 };

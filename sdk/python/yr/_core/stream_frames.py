@@ -20,8 +20,9 @@ PLACED = 1  # flag of SEND
 LEFT = 1  # flag of CLOSE: nobody asked for it
 PRODUCER, CONSUMER = 0, 1
 CLEAN_UP, ENCRYPT, DURABLE, RESUMED = 1, 2, 4, 8
+REPLICATED = PERSISTENT = 128  # added to a producer's mode, and to a subscription's type
 WAIT_ROOM, WAIT_TAKEN = 1, 2
-DELETE, PRODUCERS, CONSUMERS = 1, 2, 3
+DELETE, PRODUCERS, CONSUMERS, UNSUBSCRIBE = 1, 2, 3, 4
 
 OPEN_FIELDS = Struct("<IBBBxIxxxxQQQQHH")
 DONE_FIELDS = Struct("<iQ")

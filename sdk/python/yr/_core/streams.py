@@ -85,6 +85,7 @@ class Streams:
         reserve: int = 0,
         mode: int = 0,
         durable: bool = False,
+        replicated: bool = False,
     ) -> Producer:
         """Open a producer."""
         if encrypt and not self.session.welcome["tls"]:
@@ -92,12 +93,13 @@ class Streams:
         flags = frames.CLEAN_UP * clean_up | frames.ENCRYPT * encrypt | frames.DURABLE * durable
         sizes = {"page": page_size, "most": max_size, "reserve": reserve, "retain": retain}
         producer = Producer(self, stream, max_size)
-        self._open(producer, frames.PRODUCER, flags, mode, _name(stream), **sizes)
+        self._open(producer, frames.PRODUCER, flags, mode | frames.REPLICATED * replicated, _name(stream), **sizes)
         return producer
 
-    def subscribe(self, stream: str, name: str, kind: int = 0) -> Consumer:
+    def subscribe(self, stream: str, name: str, kind: int = 0, persistent: bool = False) -> Consumer:
         """Open a consumer."""
         consumer = Consumer(self, stream)
+        kind |= frames.PERSISTENT * persistent
         consumer.fetched = consumer.given = self._open(consumer, frames.CONSUMER, 0, kind, _name(stream), _name(name))
         return consumer
 
@@ -105,6 +107,12 @@ class Streams:
         """Ask for a number, or have the stream deleted."""
         name = _name(stream)
         return self.question(frames.ASK, frames.ASK_FIELDS.pack(what, len(name)) + name)
+
+    def unsubscribe(self, stream: str, subscription: str) -> None:
+        """Delete a subscription that has no consumer."""
+        name, other = _name(stream), _name(subscription)
+        head = frames.ASK_FIELDS.pack(frames.UNSUBSCRIBE, len(name))
+        self.question(frames.ASK, head + name + frames.NUMBER.pack(len(other)) + other)
 
     def _open(self, end: Any, side: int, flags: int, kind: int, stream: bytes, name: bytes = b"", **sizes: int) -> int:
         _of_process.add(self)
@@ -271,7 +279,12 @@ class _Endpoint:
         self.open = False
         body = frames.NUMBER.pack(self.number)
         if self.lost is None:
-            self._streams.question(frames.CLOSE, body)
+            discarded = self._streams.question(frames.CLOSE, body)
+            if discarded:
+                warn(
+                    f"closing the consumer of durable stream {self.stream} has discarded {discarded} unacknowledged "
+                    "elements. Subscribe with persistent=True to keep them for the next consumer"
+                )
         elif not self._streams.session.dead:  # the agent may still keep elements for it
             self._streams.session.send(wire.frame(frames.CLOSE, body))
 

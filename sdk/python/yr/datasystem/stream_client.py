@@ -54,6 +54,10 @@ class Producer:
         Validator.check_param_range("timeout_ms", timeout_ms, 0, MAX_INT64)
         check(self._producer.Send(element_bytes, timeout_ms))
 
+    def flush(self) -> None:
+        """Wait up to a minute until everything sent so far is part of the stream: on disk, if that is durable."""
+        check(self._producer.Flush())
+
     def close(self) -> None:
         """Send what is left and close. A second time does nothing."""
         check(self._producer.Close())
@@ -94,7 +98,7 @@ class Consumer:
         check(self._consumer.Ack(element_id))
 
     def close(self) -> None:
-        """End the subscription. A second time does nothing."""
+        """Close, and end the subscription unless it is persistent. A second time does nothing."""
         check(self._consumer.Close())
 
 
@@ -139,6 +143,9 @@ class StreamClient:
         retain_for_num_consumers: int = 0,
         encrypt_stream: bool = False,
         reserve_size: int = 0,
+        *,
+        durable: bool = False,
+        replicated: bool = False,
     ) -> Producer:
         """Open a producer of a stream, and the stream itself if it is the first one.
 
@@ -151,6 +158,8 @@ class StreamClient:
             retain_for_num_consumers: keep everything until so many consumers have come, up to 16.
             encrypt_stream: encrypt between nodes, as is always done if the cluster has certificates.
             reserve_size: bytes that must be free now: a multiple of the page.
+            durable: keep the elements on the disk of the stream's node.
+            replicated: keep them on the disks of the masters, where they survive the loss of any node.
 
         Raises:
             RuntimeError: a setting is out of its range, or differs from that of the other producers.
@@ -163,6 +172,7 @@ class StreamClient:
             "reserve_size": (reserve_size, 0),
         }
         Validator.check_args_types([["stream_name", stream_name, str], *([k, v, int] for k, (v, _) in numbers.items())])
+        Validator.check_args_types([["durable", durable, bool], ["replicated", replicated, bool]])
         for name, (value, least) in numbers.items():
             Validator.check_param_range(name, value, least, MAX_INT64)
         status, producer = self._client.CreateProducer(
@@ -174,14 +184,19 @@ class StreamClient:
             retain_for_num_consumers,
             encrypt_stream,
             reserve_size,
+            durable,
+            replicated,
         )
         check(status)
         return Producer(producer)
 
-    def subscribe(self, stream_name: str, sub_name: str, subscription_type: int) -> Consumer:
+    def subscribe(
+        self, stream_name: str, sub_name: str, subscription_type: int, *, persistent: bool = False
+    ) -> Consumer:
         """Open the consumer of a subscription; ``subscription_type`` is ``SubconfigType.STREAM.value``.
 
         It receives what is sent from now on, and what other consumers have not acknowledged.
+        A ``persistent`` subscription outlives ``close``, and keeps its elements until ``delete_subscription``.
 
         Raises:
             RuntimeError: the subscription has a consumer already, or another type.
@@ -191,9 +206,10 @@ class StreamClient:
                 ["stream_name", stream_name, str],
                 ["sub_name", sub_name, str],
                 ["subscription_type", subscription_type, int],
+                ["persistent", persistent, bool],
             ]
         )
-        status, consumer = self._client.Subscribe(stream_name, sub_name, subscription_type)
+        status, consumer = self._client.Subscribe(stream_name, sub_name, subscription_type, persistent)
         check(status)
         return Consumer(consumer)
 
@@ -201,6 +217,11 @@ class StreamClient:
         """Delete a stream. Raises ``RuntimeError`` if somebody has it open, or there is none."""
         Validator.check_args_types([["stream_name", stream_name, str]])
         check(self._client.DeleteStream(stream_name))
+
+    def delete_subscription(self, stream_name: str, sub_name: str) -> None:
+        """Delete a subscription. Raises ``RuntimeError`` if it has a consumer, or does not exist."""
+        Validator.check_args_types([["stream_name", stream_name, str], ["sub_name", sub_name, str]])
+        check(self._client.DeleteSubscription(stream_name, sub_name))
 
     def query_global_producer_num(self, stream_name: str) -> int:
         """Return on how many nodes the stream has producers; 0 if there is no such stream."""

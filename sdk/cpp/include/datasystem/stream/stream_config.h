@@ -13,6 +13,9 @@ enum SubscriptionType { STREAM = 0, ROUND_ROBIN = 1, KEY_PARTITIONS = 2, UNKNOWN
 /// Whether a stream admits multiple (M) or single (S) producers (P) and consumers (C).
 enum StreamMode : int { MPMC = 0, MPSC = 1, SPSC = 2 };
 
+/// Where the elements are kept: in memory, on the disk of the stream's node, or on the disks of the masters.
+enum class StreamStorage { MEMORY, DURABLE, REPLICATED };
+
 constexpr uint32_t SC_CACHE_CAPACITY = 32768;
 constexpr uint16_t SC_CACHE_LWM = 0;
 

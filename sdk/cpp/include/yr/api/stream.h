@@ -34,6 +34,7 @@ struct ProducerConf {
     uint64_t retainForNumConsumers = 0;  ///< keep all elements until so many consumers have subscribed
     uint64_t reserveSize = 0;            ///< a multiple of pageSize; 0 is one page
     /// "STREAM_MODE": "MPMC", "MPSC" or "SPSC". "durable": "true" keeps the elements on disk.
+    /// "replicated": "true" keeps them on the disks of the masters, where they survive the loss of any node.
     std::unordered_map<std::string, std::string> extendConfig{};
     std::string traceId{};
 };
@@ -50,6 +51,7 @@ struct SubscriptionConfig {
 
     std::string subscriptionName;  ///< has one consumer at a time
     SubscriptionType subscriptionType = STREAM;
+    /// "persistent": "true" keeps the subscription and its elements after Close, until DeleteSubscription.
     std::unordered_map<std::string, std::string> extendConfig;
     std::string traceId;
 };
@@ -91,5 +93,8 @@ std::shared_ptr<Consumer> Subscribe(const std::string &streamName, const Subscri
 
 /// Deletes a stream that nobody has open.
 void DeleteStream(const std::string &streamName);
+
+/// Deletes a subscription that has no consumer.
+void DeleteSubscription(const std::string &streamName, const std::string &subscriptionName);
 
 }  // namespace YR

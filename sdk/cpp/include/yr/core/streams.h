@@ -12,6 +12,9 @@ enum { YR_STREAM_NODE_LOST = 423005, YR_STREAM_IN_USE = 423006, YR_STREAM_CLOSED
 /* Whether a stream admits multiple or single producers and consumers. */
 enum { YR_MPMC, YR_MPSC, YR_SPSC };
 
+/* Where the elements are kept: in memory, on the disk of the stream's node, or on the disks of the masters. */
+enum { YR_STREAM_MEMORY, YR_STREAM_DURABLE, YR_STREAM_REPLICATED };
+
 /* A larger element is written to shared memory by its producer. */
 #define YR_LARGE_ELEMENT (64 << 10)
 
@@ -27,7 +30,7 @@ typedef struct yr_stream_options {
     uint8_t mode;
     uint8_t clean_up; /* it ends with its last producer and consumer */
     uint8_t encrypt;
-    uint8_t durable;
+    uint8_t durable; /* YR_STREAM_MEMORY, YR_STREAM_DURABLE or YR_STREAM_REPLICATED */
 } yr_stream_options;
 
 /* Its bytes are valid until it is acknowledged or its consumer is closed. Ids count from 1. */
@@ -55,6 +58,10 @@ YR_C_API void yr_producer_free(yr_producer *producer);
 YR_C_API yr_code yr_consumer_open(yr_session *session, yr_bytes stream, yr_bytes subscription, int auto_ack,
                                   yr_consumer **consumer);
 
+/* The same for a subscription that outlives yr_consumer_close, until yr_subscription_delete. */
+YR_C_API yr_code yr_consumer_open_persistent(yr_session *session, yr_bytes stream, yr_bytes subscription, int auto_ack,
+                                             yr_consumer **consumer);
+
 /* Calls `take` once, in this thread, with `count` elements or those that are there after timeout_ms, maybe none.
  * With count 0 it waits for one, and gives all that are there, up to about 32768. */
 YR_C_API yr_code yr_consumer_receive(yr_consumer *consumer, uint32_t count, int64_t timeout_ms,
@@ -71,12 +78,16 @@ YR_C_API yr_code yr_consumer_pin(yr_consumer *consumer, uint64_t id, yr_view *pi
 /* The ids of the stream's newest element, and of the last one that this consumer does not need. */
 YR_C_API yr_code yr_consumer_progress(yr_consumer *consumer, uint64_t *newest, uint64_t *acked);
 
-/* Close ends the subscription, and may be called again. Without it, a durable stream keeps the subscription. */
+/* Close ends a subscription that is not persistent, and warns on standard error if that discards durable elements.
+ * It may be called again. Without it, a durable stream keeps the subscription. */
 YR_C_API yr_code yr_consumer_close(yr_consumer *consumer);
 YR_C_API void yr_consumer_free(yr_consumer *consumer);
 
 /* Deletes a stream that nobody has open. */
 YR_C_API yr_code yr_stream_delete(yr_session *session, yr_bytes stream);
+
+/* Deletes a subscription that has no consumer. */
+YR_C_API yr_code yr_subscription_delete(yr_session *session, yr_bytes stream, yr_bytes subscription);
 
 /* On how many nodes a stream has producers, and how many consumers it has; 0 if it does not exist. */
 YR_C_API yr_code yr_stream_producers(yr_session *session, yr_bytes stream, uint64_t *nodes);

@@ -55,6 +55,10 @@ class Producer(_Client):
         """Add an element."""
         return self._try(self._producer.send, element, timeout_ms)
 
+    def Flush(self) -> Status:
+        """Wait until everything that was sent is part of the stream."""
+        return self._try(self._producer.flush)
+
     def Close(self) -> Status:
         """Send what is left and close."""
         return self._try(self._producer.close)
@@ -86,7 +90,7 @@ class Consumer(_Client):
         return self._try(self._consumer.ack, element_id)
 
     def Close(self) -> Status:
-        """End the subscription."""
+        """Close, and end the subscription unless it is persistent."""
         return self._try(self._consumer.close)
 
 
@@ -122,6 +126,8 @@ class StreamClient(_Client):
         retain_for_num_consumers: int,
         encrypt_stream: bool,
         reserve_size: int,
+        durable: bool = False,
+        replicated: bool = False,
     ) -> tuple[Status, Producer | None]:
         """Open a producer. Elements leave within a millisecond, whatever the delay."""
 
@@ -134,16 +140,20 @@ class StreamClient(_Client):
                 retain=retain_for_num_consumers,
                 encrypt=encrypt_stream,
                 reserve=reserve_size,
+                durable=durable,
+                replicated=replicated,
             )
             return Producer(self._connection, opened)
 
         return self._give(None, create)
 
-    def Subscribe(self, stream_name: str, sub_name: str, subscription_type: int) -> tuple[Status, Consumer | None]:
+    def Subscribe(
+        self, stream_name: str, sub_name: str, subscription_type: int, persistent: bool = False
+    ) -> tuple[Status, Consumer | None]:
         """Open the consumer of a subscription."""
 
         def subscribe() -> Consumer:
-            opened = self._connection.streams().subscribe(stream_name, sub_name, subscription_type)
+            opened = self._connection.streams().subscribe(stream_name, sub_name, subscription_type, persistent)
             return Consumer(self._connection, opened)
 
         return self._give(None, subscribe)
@@ -151,6 +161,10 @@ class StreamClient(_Client):
     def DeleteStream(self, stream_name: str) -> Status:
         """Delete a stream that nobody has open."""
         return self._ask(frames.DELETE, stream_name)[0]
+
+    def DeleteSubscription(self, stream_name: str, sub_name: str) -> Status:
+        """Delete a subscription that has no consumer."""
+        return self._try(lambda: self._connection.streams().unsubscribe(stream_name, sub_name))
 
     def QueryGlobalProducersNum(self, stream_name: str) -> tuple[Status, int]:
         """Return on how many nodes the stream has producers."""

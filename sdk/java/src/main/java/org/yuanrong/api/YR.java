@@ -268,6 +268,11 @@ public class YR extends YRCall {
     return Streams.subscribe(streamName, config, autoAck);
   }
 
+  /** Deletes a subscription that has no consumer. */
+  public static void deleteSubscription(String streamName, String subscriptionName) throws YRException {
+    Streams.deleteSubscription(streamName, subscriptionName);
+  }
+
   /** Deletes a stream that nobody has open. */
   public static void deleteStream(String streamName) throws YRException {
     Streams.delete(streamName);

@@ -59,14 +59,16 @@ public final class Endpoints {
       int mode,
       boolean cleanUp,
       boolean encrypt,
-      boolean durable);
+      int storage);
 
   public static native long openConsumer(
-      long session, String stream, String subscription, boolean autoAck);
+      long session, String stream, String subscription, boolean autoAck, boolean persistent);
 
   public static native long count(long session, String stream, boolean producers);
 
   public static native void delete(long session, String stream);
+
+  public static native void deleteSubscription(long session, String stream, String subscription);
 
   public static native void send(NativeObject producer, Object bytes, int size);
 

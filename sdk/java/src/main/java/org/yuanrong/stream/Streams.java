@@ -6,6 +6,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.function.Supplier;
 import org.yuanrong.datasystem.DataSystemException;
+import org.yuanrong.datasystem.stream.StreamStorage;
 import org.yuanrong.errorcode.ErrorCode;
 import org.yuanrong.errorcode.ModuleCode;
 import org.yuanrong.exception.YRException;
@@ -48,8 +49,15 @@ public final class Streams {
                     mode,
                     config.isAutoCleanup(),
                     config.isEncryptStream(),
-                    "true".equals(more.get("durable"))));
+                    storageOf(more).ordinal()));
     return new ProducerImpl(producer);
+  }
+
+  private static StreamStorage storageOf(Map<String, String> options) {
+    if ("true".equals(options.get("replicated"))) {
+      return StreamStorage.REPLICATED;
+    }
+    return "true".equals(options.get("durable")) ? StreamStorage.DURABLE : StreamStorage.MEMORY;
   }
 
   public static Consumer subscribe(String stream, SubscriptionConfig config, boolean autoAck)
@@ -58,13 +66,21 @@ public final class Streams {
     if (config == null || config.getSubscriptionType() != SubscriptionType.STREAM) {
       throw Errors.invalid("only the subscription type STREAM is supported: " + config);
     }
+    Map<String, String> more = config.getExtendConfig();
+    boolean persistent = more != null && "true".equals(more.get("persistent"));
+    String name = config.getSubscriptionName();
     return new ConsumerImpl(
-        call(() -> Endpoints.openConsumer(session, stream, config.getSubscriptionName(), autoAck)));
+        call(() -> Endpoints.openConsumer(session, stream, name, autoAck, persistent)));
   }
 
   public static void delete(String stream) throws YRException {
     long session = Session.current().handle();
     run(() -> Endpoints.delete(session, stream));
+  }
+
+  public static void deleteSubscription(String stream, String subscription) throws YRException {
+    long session = Session.current().handle();
+    run(() -> Endpoints.deleteSubscription(session, stream, subscription));
   }
 
   /** Returns on how many nodes a stream has producers. */

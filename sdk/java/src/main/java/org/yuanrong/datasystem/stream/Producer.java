@@ -13,6 +13,9 @@ public interface Producer extends AutoCloseable {
   /** Waits up to {@code timeoutMs} for free space. */
   void send(ByteBuffer element, int timeoutMs);
 
+  /** Returns when all that was sent is part of the stream, and on disk if the stream is durable. */
+  default void flush() {}
+
   /** Sends the buffered elements. Later calls, including a second close, fail with status 3009. */
   @Override
   void close();

@@ -26,6 +26,11 @@ public class ProducerImpl implements Producer {
   }
 
   @Override
+  public void flush() {
+    Endpoints.flush(producer);
+  }
+
+  @Override
   public void close() {
     if (!producer.release(() -> Endpoints.closeProducer(producer))) {
       throw new DataSystemException(DataSystem.ALREADY_CLOSED, "the producer has been closed");

@@ -88,9 +88,20 @@ public class StreamClient implements AutoCloseable {
       long retain,
       boolean encrypt,
       long reserveSize) {
+    return createProducer(name, delayFlushMs, pageSize, maxSize, autoCleanup, retain, encrypt, reserveSize, StreamStorage.MEMORY);
+  }
+
+  /** Opens a producer with the default settings, for a stream that may be kept on disk. */
+  public Producer createProducer(String name, StreamStorage storage) {
+    return createProducer(name, 5, 1 << 20, 1 << 30, false, 0, false, 0, storage);
+  }
+
+  /** Opens a producer with all settings. */
+  public Producer createProducer(String name, long delayFlushMs, long pageSize, long maxSize, boolean autoCleanup, long retain, boolean encrypt, long reserveSize, StreamStorage storage) {
+    int ordinal = DataSystem.given(storage, "StreamStorage").ordinal();
     return new ProducerImpl(
         DataSystem.createProducer(
-            client, name, pageSize, maxSize, autoCleanup, retain, encrypt, reserveSize));
+            client, name, pageSize, maxSize, autoCleanup, retain, encrypt, reserveSize, ordinal));
   }
 
   public Consumer subscribe(String name, String subscription, SubscriptionType type) {
@@ -104,7 +115,18 @@ public class StreamClient implements AutoCloseable {
   public Consumer subscribe(
       String name, String subscription, SubscriptionType type, boolean autoAck) {
     int ordinal = DataSystem.given(type, "SubscriptionType").ordinal();
-    return new ConsumerImpl(DataSystem.subscribe(client, name, subscription, ordinal, autoAck));
+    return new ConsumerImpl(DataSystem.subscribe(client, name, subscription, ordinal, autoAck, false));
+  }
+
+  /** Opens a consumer whose subscription keeps its elements after it is closed, until {@link #deleteSubscription}. */
+  public Consumer subscribePersistent(String name, String subscription, boolean autoAck) {
+    int type = SubscriptionType.STREAM.ordinal();
+    return new ConsumerImpl(DataSystem.subscribe(client, name, subscription, type, autoAck, true));
+  }
+
+  /** Deletes a subscription that has no consumer. */
+  public void deleteSubscription(String name, String subscription) {
+    DataSystem.deleteSubscription(client, name, subscription);
   }
 
   /** Returns on how many nodes a stream has producers. */
