@@ -235,6 +235,10 @@ bench-containers: build ## as root: a sandbox's start beside `runc run`, its idl
 bench-streams: build ## streams beside NATS
 	bench/streams.sh $(ARGS)
 
+.PHONY: bench-replicated-streams
+bench-replicated-streams: build ## replicated streams beside NATS JetStream with three replicas
+	YR_BENCH_REPLICATED=1 bench/streams.sh $(or $(ARGS),3 200000)
+
 .PHONY: bench-devices
 bench-devices: build cpp ## device objects in the host's memory, beside memcpy, TCP, Mooncake and NIXL (ARGS="--rounds 3")
 	bench/devices.sh $(ARGS)

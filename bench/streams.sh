@@ -3,6 +3,7 @@
 #
 #   bench/streams.sh [ROUNDS [ELEMENTS]]
 #
+# With YR_BENCH_REPLICATED=1 each system has three servers, which sync every write before they confirm it.
 # nats-server is built as a Go module into build/nats; delete the folder to be rid of it.
 set -euo pipefail
 
@@ -17,20 +18,36 @@ if [ -z "${YR_BENCH_OFFLINE:-}" ]; then # building needs the network, and the me
 fi
 
 work=$(mktemp -d -t yr-bench-XXXXXX)
-server=
+nodes=(1)
+[ -z "${YR_BENCH_REPLICATED:-}" ] || nodes=(1 2 3)
+servers=()
 finish() {
-    if [ -n "$server" ]; then kill "$server"; wait "$server" || true; fi
-    "$yr" stop "--log-dir-prefix=$work/yr" >/dev/null || true
+    for server in "${servers[@]}"; do kill "$server"; wait "$server" || true; done
+    for n in "${nodes[@]}"; do "$yr" stop --no-handover "--log-dir-prefix=$work/yr$n" >/dev/null || true; done
     rm -rf "$work"
 }
 trap finish EXIT
 
-"$yr" start --master "--log-dir-prefix=$work/yr" -s 'values.host_ip="127.0.0.1"' -s values.shared_memory_num=2048 >/dev/null
-printf 'listen: "127.0.0.1:-1"\nports_file_dir: "%s"\njetstream { store_dir: "%s", max_memory_store: 4G }\n' "$work" "$work" >"$work/nats.conf"
-"$tools/nats-server" -c "$work/nats.conf" >"$work/nats.log" 2>&1 &
-server=$!
-until ports=$(cat "$work"/nats-server_*.ports 2>/dev/null) && [ -n "$ports" ]; do sleep 0.05; done
-url=$(sed -n 's/.*"nats": *\["\([^"]*\)".*/\1/p' <<<"$(tr -d '\n ' <<<"$ports")")
-socket=$(sed -n 's/.*"socket": *"\([^"]*\)".*/\1/p' "$work/yr/latest/session.json")
+# The network is the benchmark's own, so fixed addresses and ports are free.
+(umask 077 && od -An -N32 -tx1 /dev/urandom | tr -d ' \n' >"$work/token")
+join=()
+for n in "${nodes[@]}"; do
+    "$yr" start --master "${join[@]}" --token-file "$work/token" "--log-dir-prefix=$work/yr$n" \
+        -s "values.host_ip=\"127.0.0.$n\"" -s values.shared_memory_num=2048 >/dev/null
+    join=(--join 127.0.0.1)
+    cat >"$work/nats$n.conf" <<END
+server_name: n$n
+listen: "127.0.0.$n:4222"
+jetstream { store_dir: "$work/nats$n", max_memory_store: 4G, sync_interval: always }
+END
+    [ -z "${YR_BENCH_REPLICATED:-}" ] || cat >>"$work/nats$n.conf" <<END
+cluster { name: bench, listen: "127.0.0.$n:6222", routes: ["nats://127.0.0.1:6222", "nats://127.0.0.2:6222", "nats://127.0.0.3:6222"] }
+END
+    "$tools/nats-server" -c "$work/nats$n.conf" >"$work/nats$n.log" 2>&1 &
+    servers+=($!)
+    until grep -qs 'Server is ready' "$work/nats$n.log"; do kill -0 $! && sleep 0.05 || exit 1; done
+done
+YR_MASTER_INFO_PATH=$work/yr1/yr_current_master_info "$yr" masters list >&2
+socket=$(sed -n 's/.*"socket": *"\([^"]*\)".*/\1/p' "$work/yr1/latest/session.json")
 
-"$tools/bench" "$socket" "$url" "$@"
+"$tools/bench" "$socket" nats://127.0.0.1:4222 "$@"

@@ -131,6 +131,7 @@ func (b *Broker) Produce(k Key, peer Peer, e *wire.Endpoint) (*Producer, error) 
 	p := &Producer{s: s, peer: peer, number: e.Number}
 	if c.Replicated {
 		s.register(p, e)
+		p.tell(p.limit) // a producer that resumes may have missed its last grant
 	}
 	s.producers[p] = struct{}{}
 	p.grant()

@@ -23,6 +23,7 @@ type lab struct {
 	now       time.Time
 	nodes     map[yr.Node]*node
 	names     map[string][]byte
+	records   faultyRecords
 	queued    []event
 	gone      map[yr.Node]bool
 	meanwhile func(asking *node) // what happens while a node asks the registry
@@ -40,7 +41,7 @@ func newLab(t *testing.T, names ...yr.Node) (*lab, []*node) {
 	for i, name := range names {
 		n := &node{l: l, name: name, tag: yr.Tag{'a' + byte(i), 'a', 'a'}, memory: map[uint32][]byte{}, room: 1 << 30}
 		n.links = map[yr.Node]*link{}
-		n.Node = streams.New(streams.Options{Host: n, Registry: registry{l, n}, Node: name, Tag: n.tag})
+		n.Node = streams.New(streams.Options{Host: n, Registry: registry{l, n}, Records: &l.records, Node: name, Tag: n.tag})
 		l.nodes[name] = n
 		list = append(list, n)
 	}
@@ -141,8 +142,11 @@ func (r registry) Drop(_ context.Context, t yr.Tenant, space, name string, recor
 	return nil
 }
 
-func (r registry) Gone(_ context.Context, n yr.Node, _ yr.Tag) bool {
-	gone := r.l.gone[n]
+func (r registry) Gone(_ context.Context, _ yr.Node, tag yr.Tag) bool {
+	gone := false
+	for name, n := range r.l.nodes {
+		gone = gone || n.tag == tag && r.l.gone[name]
+	}
 	_ = r.asked(false)
 	return gone
 }
@@ -173,8 +177,11 @@ func (n *node) Background(f func(context.Context) func()) {
 	}})
 }
 
-func (n *node) Go(f func(context.Context) func()) { n.Background(f) }
-func (n *node) Post(f func())                     { n.l.queued = append(n.l.queued, event{n, f}) }
+func (n *node) Go(f func(context.Context) func()) {
+	n.Post(func() { n.Post(f(n.l.t.Context())) })
+}
+
+func (n *node) Post(f func()) { n.l.queued = append(n.l.queued, event{n, f}) }
 
 func (n *node) Page(size uint64) (stream.Page, error) {
 	if size > n.room {
@@ -233,6 +240,9 @@ func (k *link) Expect(answer func(wire.Header, []byte, error)) uint64 {
 }
 
 func (k *link) Send(frame []byte) {
+	if k.from.links[k.to.name] != k { // the link has ended
+		return
+	}
 	frame = append([]byte(nil), frame...)
 	l, from, to := k.from.l, k.from.life, k.to.life
 	if l.gone[k.to.name] {

@@ -7,7 +7,7 @@
 //
 // bench/streams.sh starts both servers and runs it. A stream of yr keeps elements
 // until its consumer has acknowledged them; so does NATS JetStream, here in memory,
-// and core NATS keeps nothing.
+// and core NATS keeps nothing. With YR_BENCH_REPLICATED=1, yr and JetStream keep them on three disks.
 package main
 
 import (
@@ -31,6 +31,8 @@ const (
 	singles     = 2000 // elements that are sent one by one, for their latency
 	subject     = "bench"
 )
+
+var replicated = os.Getenv("YR_BENCH_REPLICATED") != ""
 
 // side is one system: send and receive are used at the same time.
 type side struct {
@@ -70,6 +72,9 @@ func run(ctx context.Context, socket, url string, rounds, elements int) error {
 		return err
 	}
 	sides := []side{ours, jet, core}
+	if replicated {
+		sides = sides[:2]
+	}
 	rates, p50s, p99s := make([][]float64, 3), make([][]float64, 3), make([][]float64, 3)
 	for round := range rounds + 1 { // the first warms up
 		for i, s := range sides {
@@ -134,7 +139,7 @@ func streams(ctx context.Context, socket string) (s side, err error) {
 	if err != nil {
 		return s, err
 	}
-	producer, err := from.Producer(ctx, subject, datasystem.StreamOptions{CleanUp: true})
+	producer, err := from.Producer(ctx, subject, datasystem.StreamOptions{CleanUp: true, Replicated: replicated})
 	if err != nil {
 		return s, err
 	}
@@ -182,10 +187,18 @@ func jetStream(ctx context.Context, url string) (s side, err error) {
 	if err != nil {
 		return s, err
 	}
-	stream, err := in.CreateStream(ctx, jetstream.StreamConfig{
+	config := jetstream.StreamConfig{
 		Name: subject, Subjects: []string{subject + ".kept"}, Storage: jetstream.MemoryStorage,
 		MaxBytes: 1 << 30, Discard: jetstream.DiscardOld, // what was acknowledged stays until then: its fastest way
-	})
+	}
+	if replicated {
+		config.Storage, config.Replicas = jetstream.FileStorage, 3
+	}
+	stream, err := in.CreateStream(ctx, config)
+	for tries := 0; err != nil && tries < 20; tries++ { // a new cluster has no leader yet
+		time.Sleep(time.Second)
+		stream, err = in.CreateStream(ctx, config)
+	}
 	if err != nil {
 		return s, err
 	}

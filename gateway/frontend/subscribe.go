@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"yr/gateway/httpapi"
+	"yr/pkg/yr"
 	"yr/sdk/go/datasystem"
 	"yr/workloads/services"
 )
@@ -58,7 +59,7 @@ func (h *Handler) subscribe(w http.ResponseWriter, r *http.Request) {
 		if n := len(elements); n > 0 {
 			err = consumer.Ack(elements[n-1].ID)
 		}
-		if err != nil {
+		if err != nil && yr.CodeOf(err) != yr.Unavailable { // the consumer continues after an outage of the stream's node
 			panic(http.ErrAbortHandler) // so that the client sees that the response is incomplete
 		}
 	}

@@ -23,6 +23,7 @@ const elementsPerStream = 25
 
 type streamLoad struct {
 	*simulation
+	replicated bool
 
 	mu      sync.Mutex
 	streams []*stream
@@ -75,7 +76,7 @@ func (l *streamLoad) produce(ctx context.Context, s *stream, element string) err
 	n := l.anyNode()
 	return n.inProgram(ctx, func(ctx context.Context, c *sdk.Client) error {
 		l.tracef("%s: element %s is sent on %s", s.name, element, n.name)
-		p, err := c.Data().Producer(ctx, s.name, datasystem.StreamOptions{Durable: true, PageSize: 4096, MaxSize: 1 << 20})
+		p, err := c.Data().Producer(ctx, s.name, datasystem.StreamOptions{Durable: true, Replicated: l.replicated, PageSize: 4096, MaxSize: 1 << 20})
 		if err != nil {
 			return err
 		}

@@ -172,6 +172,7 @@ uint64_t Endpoint::Open(const yr_stream_options *options, Bytes subscription, bo
     WriteStreamOpen(request.Begin(kStreamOpen), number_, options, stream_, subscription, persistent);
     uint64_t position = streams_->QueryNumber(lock, request);
     open_ = true;
+    replicated_ = options && options->durable == YR_STREAM_REPLICATED;
     return position;
 }
 
@@ -207,6 +208,7 @@ void Endpoint::Close() {
     streams_->RoundTrip(lock, request);  // also if it is lost: the node may still keep elements for it
     StreamDone done = ReadStreamDone(request.response);
     if (done.code && !lost_) throw Error(done.code, std::string(done.text));
+    if (lost_ && replicated_) throw *lost_;
     if (done.number > 0) {
         std::fprintf(
             stderr,

@@ -91,6 +91,7 @@ private:
     const char *kind_;
     std::string stream_;
     bool open_ = false, in_use_ = false, holding_ = false;
+    bool replicated_ = false;  // a producer whose Close confirms its elements, as a flush does
     std::optional<Error> lost_;
     Time last_write_;
 };

@@ -1,6 +1,7 @@
 package datasystem
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"slices"
@@ -23,10 +24,11 @@ const (
 // Producer adds elements to a stream. Its methods may be called by many goroutines;
 // the elements of each keep their order.
 type Producer struct {
-	c      *Client
-	stream string
-	number uint32
-	max    uint64
+	c          *Client
+	stream     string
+	number     uint32
+	max        uint64
+	replicated bool // if so, Close confirms the elements as Flush does
 
 	mu       sync.Mutex
 	position uint64 // of the next element: 4 bytes and its size for each one before it
@@ -49,7 +51,7 @@ func (c *Client) Producer(ctx context.Context, stream string, o StreamOptions) (
 	if o.MaxSize == 0 {
 		o.MaxSize = DefaultStream.MaxSize
 	}
-	p := &Producer{c: c, stream: stream, max: o.MaxSize}
+	p := &Producer{c: c, stream: stream, max: o.MaxSize, replicated: o.Replicated}
 	p.timer = time.AfterFunc(time.Hour, p.late)
 	p.timer.Stop()
 	e := &wire.Endpoint{
@@ -185,7 +187,7 @@ func (p *Producer) Flush(ctx context.Context) error {
 func (p *Producer) Close() error {
 	p.mu.Lock()
 	p.pack()
-	over := p.closed
+	over, lost := p.closed, p.end
 	p.closed, p.end = true, yr.E("stream "+p.stream, yr.StreamClosed, "the producer is closed")
 	p.timer.Stop()
 	p.mu.Unlock()
@@ -193,6 +195,12 @@ func (p *Producer) Close() error {
 		return nil
 	}
 	_, err := p.c.streams.end(p.number)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err == nil && p.replicated && p.taken < p.position {
+		return cmp.Or[error](lost, yr.E("close stream "+p.stream, yr.StreamWorkerLost,
+			"the node's daemon was restarted; elements since the last flush may be missing"))
+	}
 	return err
 }
 

@@ -89,6 +89,31 @@ TEST_F(Cluster, AWorkerThatWaitsForAKeyGivesWay) {
     EXPECT_EQ(*YR::Get(first) + *YR::Get(second), "meet2meet1");
 }
 
+TEST_F(Cluster, APersistentSubscriptionOfAReplicatedStreamOutlivesClose) {
+    YR::ProducerConf conf;
+    conf.extendConfig["replicated"] = "true";
+    YR::SubscriptionConfig billing("billing", YR::STREAM);
+    billing.extendConfig["persistent"] = "true";
+    auto producer = YR::CreateProducer("orders", conf);
+    EXPECT_YR_ERROR(YR::CreateProducer("orders"), 1001, "replicated true");
+    YR::Subscribe("orders", billing)->Close();
+    uint8_t order = 7;
+    producer->Send({&order, 1});
+    producer->Close();
+    auto consumer = YR::Subscribe("orders", billing);
+    std::vector<YR::Element> elements;
+    consumer->Receive(kPatience * 1000, elements);
+    ASSERT_EQ(elements.size(), 1u);
+    EXPECT_EQ(*elements[0].ptr, order);
+    consumer->Close();
+
+    testing::internal::CaptureStderr();
+    YR::Subscribe("orders", {"audit", YR::STREAM})->Close();
+    EXPECT_NE(testing::internal::GetCapturedStderr().find("discarded 1 unacknowledged"), std::string::npos);
+    YR::DeleteSubscription("orders", "billing");
+    EXPECT_YR_ERROR(YR::DeleteSubscription("orders", "billing"), 4299, "no such subscription");
+}
+
 TEST_F(Cluster, AStreamComesFromAWorkerInOrder) {
     auto consumer = YR::Subscribe("numbers", {"driver", YR::STREAM});
     auto sent = YR::Function(SendNumbersTo).Invoke(std::string("numbers"), 50'000);

@@ -96,6 +96,7 @@ NAMES = """
   create_stream_producer        function  stream_name, config
   create_stream_consumer        function  stream_name, config
   delete_stream                 function  stream_name
+  delete_subscription           function  stream_name, subscription_name
   query_global_producers_num    function  stream_name
   query_global_consumers_num    function  stream_name
   ProducerConfig                class     delay_flush_time=5, page_size=1048576, max_stream_size=1073741824, auto_clean_up=False, encrypt_stream=False, retain_for_num_consumers=0, reserve_size=0, extend_config=...

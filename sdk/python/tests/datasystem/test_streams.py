@@ -255,3 +255,45 @@ def test_a_daemon_that_is_stopped_for_a_while_only_takes_longer(client, cluster,
     for element in sent:
         producer.send(element, 10_000)
     assert taken(consumer.receive(len(sent), 10_000)) == sent
+
+
+@pytest.mark.filterwarnings("error::RuntimeWarning")
+@pytest.mark.parametrize("storage", [{}, {"durable": True}, {"replicated": True}])
+def test_a_persistent_subscription_outlives_close_until_it_is_deleted(client, name, storage):
+    consumer = client.subscribe(name, "sub", STREAM, persistent=True)
+    producer = client.create_producer(name, **storage)
+    producer.send(b"done")
+    producer.send(b"open")
+    consumer.ack(consumer.receive(2, 60_000)[0].get_id())
+    consumer.close()
+    producer.send(b"later")
+    producer.flush()
+    consumer = client.subscribe(name, "sub", STREAM)  # it stays persistent
+    assert taken(consumer.receive(2, 60_000)) == [b"open", b"later"]
+    with pytest.raises(RuntimeError, match="it has a consumer"):
+        client.delete_subscription(name, "sub")
+    consumer.close()
+    client.delete_subscription(name, "sub")
+    assert client.subscribe(name, "sub", STREAM).receive(1, 0) == []
+
+
+@pytest.mark.parametrize("storage", ["durable", "replicated"])
+def test_a_close_that_discards_durable_elements_warns(client, name, storage):
+    producer, consumer = client.create_producer(name, **{storage: True}), client.subscribe(name, "sub", STREAM)
+    for element in (b"a", b"b", b"c"):
+        producer.send(element)
+    producer.flush()
+    consumer.ack(consumer.receive(1, 60_000)[0].get_id())
+    with pytest.warns(RuntimeWarning, match="discarded 2 unacknowledged"):
+        consumer.close()
+
+
+def test_an_element_of_a_replicated_stream_has_up_to_16_mib(client, name):
+    producer, consumer = client.create_producer(name, replicated=True), client.subscribe(name, "sub", STREAM)
+    largest = os.urandom(16 * MIB)
+    producer.send(largest)
+    assert taken(consumer.receive(1, 60_000)) == [largest]
+    producer.send(largest + b"!")
+    for confirm in (producer.flush, producer.close):
+        with pytest.raises(RuntimeError, match="over the limit of 16777216"):
+            confirm()

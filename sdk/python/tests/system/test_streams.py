@@ -128,3 +128,30 @@ def test_closing_a_consumer_that_has_failed_keeps_its_durable_subscription(node)
 
     _, consumer = opened("orders", extend_config=DURABLE)
     assert [element.data for element in consumer.receive(30_000, 1)] == [b"unread"]
+
+
+def test_a_backup_holds_a_replicated_stream_and_its_subscriptions(tmp_path):
+    config = yr.ProducerConfig(extend_config={"replicated": "true"})
+    billing = yr.SubscriptionConfig("billing", persistent=True)
+    orders, backup = [b"read", b"small", os.urandom(1 << 20)], tmp_path / "backup.tar"
+    for name in "ab":
+        (tmp_path / name).mkdir()
+    with Node(tmp_path / "a").start() as own, own.driver():
+        producer, consumer = yr.create_stream_producer("orders", config), yr.create_stream_consumer("orders", billing)
+        for order in orders:
+            producer.send(order)
+        producer.close()
+        consumer.ack(consumer.receive(60_000, 1)[0].id)
+        consumer.close()
+        own.yr("backup", backup)
+
+    restored = Node(tmp_path / "b")
+    restored.yr("restore", backup)
+    with restored.start("--token-file", own.data / "token"), restored.driver():
+        consumer = yr.create_stream_consumer("orders", billing)
+        assert [(e.id, e.data) for e in consumer.receive(60_000, 2)] == [(2, orders[1]), (3, orders[2])]
+        consumer.close()
+        assert "subscription billing is persistent" in restored.yr("stream", "show", "orders")
+        restored.yr("stream", "unsubscribe", "orders", "billing")
+        with pytest.raises(yr.YRRuntimeError, match="no such subscription"):
+            yr.delete_subscription("orders", "billing")

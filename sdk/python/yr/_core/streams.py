@@ -93,6 +93,7 @@ class Streams:
         flags = frames.CLEAN_UP * clean_up | frames.ENCRYPT * encrypt | frames.DURABLE * durable
         sizes = {"page": page_size, "most": max_size, "reserve": reserve, "retain": retain}
         producer = Producer(self, stream, max_size)
+        producer.replicated = replicated
         self._open(producer, frames.PRODUCER, flags, mode | frames.REPLICATED * replicated, _name(stream), **sizes)
         return producer
 
@@ -304,6 +305,7 @@ class Producer(_Endpoint):
     def __init__(self, streams: Streams, stream: str, max_size: int) -> None:
         super().__init__(streams, stream)
         self.max_size = max_size
+        self.replicated = False  # if so, close confirms the elements as flush does
         self.taken = 0  # everything up to here is part of the stream
         self.limit = 0  # how far we may go
         self._position = 0  # of the next element
@@ -453,8 +455,11 @@ class Producer(_Endpoint):
     def close(self) -> None:
         """Send what is left and end the producer; a second time does nothing."""
         self.pack()
+        unconfirmed = self.open and self.replicated and self.taken < self._position
         super().close()
         self.finish()
+        if unconfirmed and self.lost is not None:
+            raise self.lost
 
 
 class Consumer(_Endpoint):

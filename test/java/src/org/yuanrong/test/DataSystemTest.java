@@ -26,6 +26,7 @@ import org.yuanrong.datasystem.stream.Consumer.StatisticsMessage;
 import org.yuanrong.datasystem.stream.Element;
 import org.yuanrong.datasystem.stream.Producer;
 import org.yuanrong.datasystem.stream.StreamClient;
+import org.yuanrong.datasystem.stream.StreamStorage;
 import org.yuanrong.datasystem.stream.SubscriptionType;
 import org.yuanrong.runtime.Session;
 
@@ -84,6 +85,22 @@ public class DataSystemTest extends ClusterTest {
     client.close();
     client.close();
     assertStatus(8, () -> client.get("k"));
+  }
+
+  @Test
+  public void aPersistentSubscriptionOfAReplicatedStreamOutlivesClose() {
+    try (StreamClient client = new StreamClient(node());
+        Producer producer = client.createProducer("invoices", StreamStorage.REPLICATED)) {
+      assertStatus(2, () -> client.createProducer("invoices", StreamStorage.DURABLE));
+      client.subscribePersistent("invoices", "billing", false).close();
+      producer.send(bytes(3));
+      producer.flush();
+      try (Consumer consumer = client.subscribePersistent("invoices", "billing", false)) {
+        assertEquals(1, consumer.receive(60_000).size());
+        assertStatus(3006, () -> client.deleteSubscription("invoices", "billing"));
+      }
+      client.deleteSubscription("invoices", "billing");
+    }
   }
 
   @Test

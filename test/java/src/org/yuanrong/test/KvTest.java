@@ -47,6 +47,23 @@ public class KvTest extends ClusterTest {
   }
 
   @Test
+  public void aPersistentSubscriptionOfAReplicatedStreamOutlivesClose() throws YRException {
+    ProducerConfig replicated = ProducerConfig.builder().addExtendConfig("replicated", "true").build();
+    SubscriptionConfig billing = SubscriptionConfig.builder().subscriptionName("billing").addExtendConfig("persistent", "true").build();
+    try (Producer producer = YR.createProducer("orders", replicated)) {
+      YRException differs = assertThrows(YRException.class, () -> YR.createProducer("orders"));
+      assertTrue(differs.getMessage().contains("replicated true"));
+      YR.subscribe("orders", billing).close();
+      producer.send(new Element(0, ByteBuffer.wrap(new byte[] {7})));
+    }
+    try (Consumer consumer = YR.subscribe("orders", billing)) {
+      assertEquals(1, consumer.receive(TIMEOUT * 1000).size());
+    }
+    YR.deleteSubscription("orders", "billing");
+    assertThrows(YRException.class, () -> YR.deleteSubscription("orders", "billing"));
+  }
+
+  @Test
   public void threadsGetWhatTheySet() throws Exception {
     inThreads(
         64,

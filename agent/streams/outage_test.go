@@ -1,0 +1,109 @@
+package streams_test
+
+import (
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"yr/pkg/wire"
+	"yr/pkg/yr"
+)
+
+// announce gives the running nodes a slot map in which the given nodes are unreachable.
+func (l *lab) announce(unreachable ...*node) {
+	var members []yr.SlotNode
+	for _, name := range slices.Sorted(maps.Keys(l.nodes)) {
+		m := yr.SlotNode{ID: name, Tag: l.nodes[name].tag, Timeouts: yr.NodeTimeouts{Dead: time.Hour}}
+		if slices.Contains(unreachable, l.nodes[name]) {
+			m.State = yr.NodeUnreachable
+		}
+		members = append(members, m)
+	}
+	for _, m := range members {
+		if n := l.nodes[m.ID]; !n.still {
+			n.SetMembers(members)
+		}
+	}
+}
+
+func (s *session) flush(number uint32, position uint64) uint64 {
+	q := wire.Wait{Number: number, What: wire.WaitTaken, Position: position, Timeout: 1000}
+	return s.say(func(corr uint64) []byte { return wire.AppendStreamWait(nil, corr, q) })
+}
+
+func (s *session) ack(number uint32, id uint64) {
+	s.say(func(uint64) []byte { return wire.AppendStreamNumbers(nil, wire.StreamAck, 0, number, id) })
+}
+
+func reader(number uint32, persistent bool) wire.Endpoint {
+	return wire.Endpoint{Number: number, Consumer: true, Stream: []byte("s"), Name: []byte("reader"), Persistent: persistent}
+}
+
+func TestAnOutageOfTheHomeLosesNothingAndBlocksNoRequest(t *testing.T) {
+	l, nodes := newLabWithRecords(t)
+	home, far := nodes[0].session(), nodes[1].session()
+	require.NoError(t, home.produce(1, "s", false))
+	require.NoError(t, far.produce(1, "s", false))
+	require.NoError(t, far.subscribe(2, "s"))
+	home.send(1, 0, "before")
+
+	home.n.still = true
+	far.send(1, 0, "during")
+	third := reader(3, false)
+	opening := far.say(func(corr uint64) []byte { return wire.AppendStreamOpen(nil, corr, &third) })
+	flush, receive := far.flush(1, 10), far.receive(2, time.Second)
+	l.pass(3 * time.Second)
+	require.ErrorIs(t, far.done(flush), yr.Unavailable)
+	require.Empty(t, far.elements(receive))
+
+	l.announce(home.n)
+	receive = far.receive(2, time.Second)
+	closing := far.say(func(corr uint64) []byte { return wire.AppendStreamClose(nil, corr, 1, false) })
+	l.pass(time.Second)
+	for _, err := range []error{far.done(opening), far.done(receive), far.done(closing), far.produce(4, "s", false), far.deleteStream()} {
+		require.ErrorIs(t, err, yr.Unavailable)
+		require.ErrorContains(t, err, "yr give-up a")
+	}
+
+	l.goOn(home.n)
+	l.announce()
+	l.settle()
+	require.Equal(t, []string{"before", "during"}, far.elements(far.receive(2, time.Second)))
+	require.Empty(t, far.lost)
+	require.Equal(t, 1, home.n.Consumers(streamKey("s")), "the consumer whose opening has failed is closed")
+	require.Equal(t, 1, home.n.Producers(streamKey("s")))
+}
+
+func TestAConsumerOnAnUnreachableNodeIsReplacedIfItsSubscriptionStays(t *testing.T) {
+	for _, persistent := range []bool{false, true} {
+		l, nodes := newLabWithRecords(t)
+		home, far := nodes[0].session(), nodes[1].session()
+		require.NoError(t, home.produce(1, "s", false))
+		require.NoError(t, far.open(reader(1, persistent)))
+		far.n.still = true
+		l.announce(far.n)
+		home.send(1, 0, "x")
+		err := home.open(reader(2, persistent))
+		l.goOn(far.n)
+		l.settle()
+		if persistent {
+			require.Equal(t, []string{"x"}, home.elements(home.receive(2, 0)))
+			require.ErrorIs(t, far.lost[1], yr.StreamWorkerLost)
+		} else {
+			require.ErrorIs(t, err, yr.Unavailable)
+			require.Equal(t, []string{"x"}, far.elements(far.receive(1, 0)))
+		}
+	}
+}
+
+func TestNewOptionsAreRefusedDuringAnUpgrade(t *testing.T) {
+	_, nodes := newLabWithRecords(t)
+	nodes[0].SetMembers([]yr.SlotNode{{ID: "old"}})
+	s := nodes[0].session()
+	require.ErrorIs(t, s.open(reader(1, true)), yr.VersionMismatch)
+	require.ErrorIs(t, s.open(replicatedWriter(1)), yr.VersionMismatch)
+	require.NoError(t, s.open(reader(1, false)))
+}
