@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"yr/agent/streams"
 	"yr/pkg/wire"
 	"yr/pkg/yr"
 )
@@ -106,4 +107,55 @@ func TestNewOptionsAreRefusedDuringAnUpgrade(t *testing.T) {
 	require.ErrorIs(t, s.open(reader(1, true)), yr.VersionMismatch)
 	require.ErrorIs(t, s.open(replicatedWriter(1)), yr.VersionMismatch)
 	require.NoError(t, s.open(reader(1, false)))
+}
+
+func TestAnOutageDuringAMoveBlocksNoRequestAndKeepsAPersistentSubscription(t *testing.T) {
+	l, nodes := newLabWithRecords(t)
+	home, far := nodes[0].session(), nodes[1].session()
+	require.NoError(t, home.produce(1, "s", false))
+	require.NoError(t, far.open(reader(1, true)))
+	home.send(1, 0, "x")
+	require.NoError(t, home.close(1))
+
+	target := streams.Target{Peer: home.n.link(nodes[2]).peer, Tag: nodes[2].tag}
+	target.Peer.Moves(true)
+	home.n.link(far.n).peer.Moves(true)
+	nodes[2].still = true // so the consumer stays paused
+	home.n.Drain(true)
+	home.n.MoveTo([]streams.Target{target})
+	l.settle()
+	home.n.still = true
+	l.announce(home.n)
+	receive := far.receive(1, time.Second)
+	l.pass(time.Second)
+	require.ErrorIs(t, far.done(receive), yr.Unavailable)
+
+	l.goOn(home.n)
+	l.goOn(nodes[2])
+	l.announce()
+	require.NoError(t, far.close(1))
+	require.True(t, nodes[2].Has(streamKey("s")))
+	require.NoError(t, far.open(reader(2, true)))
+	require.Equal(t, []string{"x"}, far.elements(far.receive(2, 0)))
+}
+
+func TestOpeningAndClosingEndWithoutAVerdict(t *testing.T) {
+	l, nodes := newLabWithRecords(t)
+	home, far := nodes[0].session(), nodes[1].session()
+	require.NoError(t, home.open(replicatedWriter(1)))
+	require.NoError(t, far.open(replicatedWriter(1)))
+	home.n.still = true
+	far.send(1, 0, "x")
+	requests := []uint64{far.say(func(corr uint64) []byte { return wire.AppendStreamClose(nil, corr, 1, false) })}
+	for _, e := range []wire.Endpoint{replicatedWriter(2), reader(3, false)} {
+		requests = append(requests, far.say(func(corr uint64) []byte { return wire.AppendStreamOpen(nil, corr, &e) }))
+	}
+	l.run(30)
+	for _, corr := range requests {
+		require.ErrorIs(t, far.done(corr), yr.Unavailable)
+	}
+	l.goOn(home.n)
+	require.NoError(t, home.open(reader(2, false)))
+	require.Equal(t, []string{"x"}, home.elements(home.receive(2, time.Second)))
+	require.Equal(t, 1, home.n.Producers(streamKey("s")))
 }

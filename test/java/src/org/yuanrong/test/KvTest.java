@@ -48,8 +48,13 @@ public class KvTest extends ClusterTest {
 
   @Test
   public void aPersistentSubscriptionOfAReplicatedStreamOutlivesClose() throws YRException {
-    ProducerConfig replicated = ProducerConfig.builder().addExtendConfig("replicated", "true").build();
-    SubscriptionConfig billing = SubscriptionConfig.builder().subscriptionName("billing").addExtendConfig("persistent", "true").build();
+    ProducerConfig replicated =
+        ProducerConfig.builder().addExtendConfig("replicated", "true").build();
+    SubscriptionConfig billing =
+        SubscriptionConfig.builder()
+            .subscriptionName("billing")
+            .addExtendConfig("persistent", "true")
+            .build();
     try (Producer producer = YR.createProducer("orders", replicated)) {
       YRException differs = assertThrows(YRException.class, () -> YR.createProducer("orders"));
       assertTrue(differs.getMessage().contains("replicated true"));

@@ -269,7 +269,8 @@ public class YR extends YRCall {
   }
 
   /** Deletes a subscription that has no consumer. */
-  public static void deleteSubscription(String streamName, String subscriptionName) throws YRException {
+  public static void deleteSubscription(String streamName, String subscriptionName)
+      throws YRException {
     Streams.deleteSubscription(streamName, subscriptionName);
   }
 

@@ -131,14 +131,21 @@ public final class DataSystem {
       boolean cleanUp,
       long retain,
       boolean encrypt,
-      long reserve, int storage);
+      long reserve,
+      int storage);
 
   public static native long subscribe(
-      NativeObject client, String stream, String subscription, int type, boolean autoAck, boolean persistent);
+      NativeObject client,
+      String stream,
+      String subscription,
+      int type,
+      boolean autoAck,
+      boolean persistent);
 
   public static native long countEndpoints(NativeObject client, String stream, boolean producers);
 
-  public static native void deleteSubscription(NativeObject client, String stream, String subscription);
+  public static native void deleteSubscription(
+      NativeObject client, String stream, String subscription);
 
   public static native void deleteStream(NativeObject client, String stream);
 }

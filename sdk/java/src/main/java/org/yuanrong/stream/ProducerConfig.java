@@ -29,7 +29,10 @@ public class ProducerConfig {
   /** A multiple of the page size; 0 is one page. */
   private long reserveSize;
 
-  /** {@code STREAM_MODE}: MPMC, MPSC or SPSC. {@code durable}: true keeps the elements on disk. {@code replicated}: true keeps them on the disks of the masters. */
+  /**
+   * {@code STREAM_MODE}: MPMC, MPSC or SPSC. {@code durable}: true keeps the elements on disk.
+   * {@code replicated}: true keeps them on the disks of the masters.
+   */
   private Map<String, String> extendConfig = new HashMap<>();
 
   public static Builder builder() {

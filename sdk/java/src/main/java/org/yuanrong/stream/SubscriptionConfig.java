@@ -13,7 +13,10 @@ public class SubscriptionConfig {
 
   private SubscriptionType subscriptionType = SubscriptionType.STREAM;
 
-  /** {@code persistent}: true keeps the subscription and its elements after its consumer is closed, until {@code YR.deleteSubscription}. */
+  /**
+   * {@code persistent}: true keeps the subscription and its elements after its consumer is closed,
+   * until {@code YR.deleteSubscription}.
+   */
   private Map<String, String> extendConfig = new HashMap<>();
 
   public static Builder builder() {

@@ -88,7 +88,16 @@ public class StreamClient implements AutoCloseable {
       long retain,
       boolean encrypt,
       long reserveSize) {
-    return createProducer(name, delayFlushMs, pageSize, maxSize, autoCleanup, retain, encrypt, reserveSize, StreamStorage.MEMORY);
+    return createProducer(
+        name,
+        delayFlushMs,
+        pageSize,
+        maxSize,
+        autoCleanup,
+        retain,
+        encrypt,
+        reserveSize,
+        StreamStorage.MEMORY);
   }
 
   /** Opens a producer with the default settings, for a stream that may be kept on disk. */
@@ -97,7 +106,16 @@ public class StreamClient implements AutoCloseable {
   }
 
   /** Opens a producer with all settings. */
-  public Producer createProducer(String name, long delayFlushMs, long pageSize, long maxSize, boolean autoCleanup, long retain, boolean encrypt, long reserveSize, StreamStorage storage) {
+  public Producer createProducer(
+      String name,
+      long delayFlushMs,
+      long pageSize,
+      long maxSize,
+      boolean autoCleanup,
+      long retain,
+      boolean encrypt,
+      long reserveSize,
+      StreamStorage storage) {
     int ordinal = DataSystem.given(storage, "StreamStorage").ordinal();
     return new ProducerImpl(
         DataSystem.createProducer(
@@ -115,10 +133,14 @@ public class StreamClient implements AutoCloseable {
   public Consumer subscribe(
       String name, String subscription, SubscriptionType type, boolean autoAck) {
     int ordinal = DataSystem.given(type, "SubscriptionType").ordinal();
-    return new ConsumerImpl(DataSystem.subscribe(client, name, subscription, ordinal, autoAck, false));
+    return new ConsumerImpl(
+        DataSystem.subscribe(client, name, subscription, ordinal, autoAck, false));
   }
 
-  /** Opens a consumer whose subscription keeps its elements after it is closed, until {@link #deleteSubscription}. */
+  /**
+   * Opens a consumer whose subscription keeps its elements after it is closed, until {@link
+   * #deleteSubscription}.
+   */
   public Consumer subscribePersistent(String name, String subscription, boolean autoAck) {
     int type = SubscriptionType.STREAM.ordinal();
     return new ConsumerImpl(DataSystem.subscribe(client, name, subscription, type, autoAck, true));
