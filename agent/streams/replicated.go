@@ -123,7 +123,12 @@ func (n *Node) locate(k stream.Key, id yr.ID, name []byte, then func(error)) {
 			n.opt.Log.Info().Str("stream", k.Name).Msg("this node has taken over a replicated stream")
 			end(n.serve(log))
 		default:
-			n.reach(k, log.Home, func(_ *Peer, err error) { end(err) })
+			n.reach(k, log.Home, func(_ *Peer, err error) {
+				if err != nil { // the home has just died, and the next lookup takes the stream over
+					err = yr.E("open stream "+k.Name, yr.Communication, "its home was lost (%s); try again", yr.Reason(err))
+				}
+				end(err)
+			})
 		}
 	})
 }

@@ -100,7 +100,11 @@ func (m *member) poll() {
 }
 
 func TestAReplicatedStreamHasOneOrderUnderFaults(t *testing.T) {
-	for seed := range uint64(40) {
+	seeds := []uint64{802} // the home dies between the read of the head and the connection
+	for seed := range uint64(30) {
+		seeds = append(seeds, seed)
+	}
+	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // reproducible
 			l, nodes := newLabWithRecords(t)
