@@ -47,7 +47,7 @@ END
     servers+=($!)
     until grep -qs 'Server is ready' "$work/nats$n.log"; do kill -0 $! && sleep 0.05 || exit 1; done
 done
-YR_MASTER_INFO_PATH=$work/yr1/yr_current_master_info "$yr" masters list >&2
+"$yr" masters list "--log-dir-prefix=$work/yr1" >&2
 socket=$(sed -n 's/.*"socket": *"\([^"]*\)".*/\1/p' "$work/yr1/latest/session.json")
 
 "$tools/bench" "$socket" nats://127.0.0.1:4222 "$@"

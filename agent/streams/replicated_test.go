@@ -106,7 +106,7 @@ func TestAReplicatedStreamHasOneOrderUnderFaults(t *testing.T) {
 	}
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			r := rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // reproducible
+			r := rand.New(rand.NewPCG(seed, 0))
 			l, nodes := newLabWithRecords(t)
 			var members []*member
 			for _, n := range nodes { // the consumers are already waiting when the stream becomes replicated
