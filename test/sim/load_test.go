@@ -50,6 +50,7 @@ func startLoad(s *simulation, interval time.Duration) *load {
 			{name: "records", workload: newRecordLoad(s)},
 			{name: "keys", workload: l.keys},
 			{name: "streams", workload: l.streams},
+			{name: "replicated streams", workload: newReplicatedStreamLoad(s)},
 			{name: "calls", workload: callLoad{s}},
 			{name: "objects", workload: newObjectLoad(s)},
 			{name: "groups", workload: &groupLoad{simulation: s}},

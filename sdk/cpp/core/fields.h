@@ -40,7 +40,7 @@ namespace Function { enum { kNumber = 1, kCodeId = 2, kName = 3, kLanguage = 4, 
 namespace Create { enum { kNumber = 1, kInstanceId = 2, kCodeId = 3, kName = 4, kLanguage = 5, kCode = 6,
     kCodeObject = 7, kOptions = 8, kArgs = 9, kArgsBlob = 10, kDeps = 11, kNvals = 12, kDescriptor = 13,
     kSymbol = 14, kSpan = 15 }; }
-namespace Bind { enum { kNumber = 1, kInstanceId = 2, kCounted = 190 }; }
+namespace Bind { enum { kNumber = 1, kInstanceId = 2, kCounted = 190, kFailIfUnreachable = 191 }; }
 namespace Lookup { enum { kName = 1, kNamespace = 2, kTenant = 3 }; }
 namespace Found { enum { kFound = 1, kInstanceId = 2, kDescriptor = 3, kLanguage = 4, kState = 5, kOrdered = 6,
     kClass = 7, kHandleObject = 190 }; }

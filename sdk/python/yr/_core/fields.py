@@ -58,7 +58,8 @@ CREATE: dict[int, Any] = {1: ("number", "u"), 2: ("instance_id", "y"), 3: ("code
     5: ("language", "s"), 6: ("code", "y"), 7: ("code_object", "y"), 8: ("options", OPTIONS), 9: ("args", "y"),
     10: ("args_blob", "b"), 11: ("deps", ["y"]), 12: ("nvals", "u"), 13: ("descriptor", "y"), 14: ("symbol", SYMBOL),
     15: ("span", "y")}
-BIND: dict[int, Any] = {1: ("number", "u"), 2: ("instance_id", "y"), 190: ("counted", "b")}
+BIND: dict[int, Any] = {1: ("number", "u"), 2: ("instance_id", "y"), 190: ("counted", "b"),
+    191: ("fail_if_unreachable", "b")}
 LOOKUP: dict[int, Any] = {1: ("name", "s"), 2: ("namespace", "s"), 3: ("tenant", "s")}
 FOUND: dict[int, Any] = {1: ("found", "b"), 2: ("instance_id", "y"), 3: ("descriptor", "y"), 4: ("language", "s"),
     5: ("state", "u"), 6: ("ordered", "b"), 7: ("class", "s"), 190: ("handle_object", "y")}
