@@ -167,6 +167,7 @@ export type Stream = {
   flow: { in: Elements; out: Elements; dropped: Elements };
   max_bytes: number;
   durable: boolean;
+  replicated?: boolean;
   subscriptions: Subscription[] | null;
 };
 

@@ -7,12 +7,15 @@ import { Begin, Card, Empty, Facts, Filter, Listing, Loaded, listURL, Meter, Nod
 const EXAMPLE = `producer = yr.create_stream_producer("events", yr.ProducerConfig())
 producer.send(b"hello")`;
 
-const Held = ({ stream }: { stream: Stream }) => (
-  <Meter used={stream.held.bytes} total={stream.max_bytes}>
-    {bytes(stream.held.bytes)}
-    {stream.max_bytes > 0 && ` of ${bytes(stream.max_bytes)}`}
-  </Meter>
-);
+const Held = ({ stream }: { stream: Stream }) => {
+  const limit = stream.replicated ? 0 : stream.max_bytes; // Only the masters' disks limit a replicated stream.
+  return (
+    <Meter used={stream.held.bytes} total={limit}>
+      {bytes(stream.held.bytes)}
+      {limit > 0 && ` of ${bytes(limit)}`}
+    </Meter>
+  );
+};
 
 export function Streams() {
   const streams = useQuery<List<Stream>>(listURL("/yr/v1/streams", ["name"]));
@@ -59,6 +62,7 @@ export function StreamPage({ tenant, name }: { tenant: string; name: string }) {
                     Tenant: s.tenant,
                     Node: <NodeLink id={s.node} />,
                     Durable: s.durable ? "yes" : "no",
+                    Replicated: s.replicated ? "yes" : "no",
                     Held: <Held stream={s} />,
                     Sent: `${count(s.flow.in.elements)} (${bytes(s.flow.in.bytes)})`,
                     Delivered: count(s.flow.out.elements),
