@@ -458,7 +458,7 @@ func (as *asking) abandon(p *part, i *wire.KeyItem) {
 // dropRefused drops the objects of an item that has failed.
 func (as *asking) dropRefused(p *part, i *wire.KeyItem, code yr.Code) {
 	second := secondOf(i.Object, i.Value)
-	if code == yr.Communication && !second.IsZero() {
+	if code == yr.Communication {
 		return // the key may be bound to them. Otherwise their nodes find them as orphans
 	}
 	as.records.release(second, i.Key)
