@@ -87,6 +87,9 @@ func (n *Name[W]) References() int {
 // Holds is how many of them are of calls and the like (see Hold).
 func (n *Name[W]) Holds() int { return int(n.holds) }
 
+// HasOtherUsers reports whether another holder than the owner, or another object's value, refers to the name.
+func (n *Name[W]) HasOtherUsers() bool { return n.borrowed > 0 || n.inside > 0 }
+
 // ClearWaiters forgets the waiters and keeps a small slice for the next ones.
 func (n *Name[W]) ClearWaiters() {
 	if cap(n.Waiters) > keepWaiters {

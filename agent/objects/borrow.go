@@ -9,13 +9,18 @@ import (
 	"yr/store"
 )
 
-// References between nodes. Package references counts them; this file exchanges the frames and updates the objects.
+// References between nodes. Package references tracks them; this file exchanges the frames and updates the objects.
 
 type referencesHost struct{ t *Table }
 
 func (h referencesHost) Home(id yr.ID, done func(*peers.Peer, error)) {
-	h.t.peers.Resolve(id.Tag(), done)
+	lender, ok := h.t.savedLender(id) // by the previous daemon
+	if !ok {
+		lender = id.Tag()
+	}
+	h.t.peers.Resolve(lender, done)
 }
+
 func (h referencesHost) Lost(id yr.ID, cause error) { h.t.lose(id, cause) }
 
 // Borrow returns an object, and requests a reference from its home if that is another node. It returns nil if no node
@@ -116,7 +121,7 @@ func (c *Client) HandleBorrow(ids wire.IDs) {
 		delete(c.handover.taken, id) // the peer's own copy is gone
 		// A borrowed object is not lent again: two nodes that look for a successor would wait for each other.
 		lendable := !t.peers.IsRemote(id) || t.loop.Recovering() || t.references.Inherited(id) || c.refersTo(t.Get(id))
-		if lendable && c.retainOnce(id) == nil {
+		if lendable && c.addBorrower(id) == nil {
 			granted = append(granted, id)
 		} else {
 			refused = append(refused, id)
@@ -131,37 +136,26 @@ func (c *Client) HandleBorrow(ids wire.IDs) {
 	}
 }
 
-// grant identifies a peer's BORROW of an object.
-type grant struct {
-	peer   *Client
-	object yr.ID
-}
-
-// retainOnce adds a peer's reference. During recovery, an ANNOUNCE and a BORROW may report the same reference. A repeated
-// BORROW counts again, because the peer releases the second grant.
-func (c *Client) retainOnce(id yr.ID) error {
-	t := c.table
-	if t.loop.Recovering() {
-		t.recoveryGrants[grant{c, id}]++
-		if o := t.Get(id); o != nil && c.holder.References(o) >= t.recoveryGrants[grant{c, id}] {
-			return nil
-		}
+// addBorrower adds the peer to an object's borrowers. They are a set, so a request may be repeated.
+func (c *Client) addBorrower(id yr.ID) error {
+	if c.refersTo(c.table.Get(id)) && !c.Peer.CountsBorrows() {
+		return nil
 	}
-	return c.holder.Retain(id, 1)
+	return c.retain(id)
 }
 
-// HandleLent takes a peer's response to BORROW.
+// HandleLent takes a peer's response to BORROW, or a part of its resync.
 func (c *Client) HandleLent(granted, refused wire.IDs) {
 	t := c.table
-	mayAnswerPreviousDaemon := t.loop.Recovering() && !c.restarted
 	for _, id := range granted.List() {
 		switch {
 		case t.references.Granted(c.Peer, id):
 			if !t.values.Copied(id) {
 				t.uncache(id) // the copy now lives as long as its references
 			}
-		case !mayAnswerPreviousDaemon:
-			c.Peer.Release(id)
+		case t.loop.Recovering() && c.Peer.CountsBorrows(): // the count is unknown, and one RELEASE too many loses the object
+		default:
+			t.loop.AfterRecovery(func() { t.references.Release(c.Peer, id) })
 		}
 	}
 	for _, id := range refused.List() {
@@ -173,8 +167,8 @@ func (c *Client) HandleLent(granted, refused wire.IDs) {
 // HandleObject takes the value, or the new location, of an object that is borrowed from the peer.
 func (c *Client) HandleObject(id yr.ID, values []wire.Value) error {
 	t := c.table
-	if t.loop.Recovering() {
-		t.releaseDuplicate(c.Peer, id)
+	if o := t.Get(id); o != nil {
+		t.restore(o)
 	}
 	if from, _ := t.references.From(id); from != c.Peer {
 		if t.loop.Recovering() && !t.references.Has(id) {
@@ -199,7 +193,7 @@ func (c *Client) HandleObject(id yr.ID, values []wire.Value) error {
 		t.Hold(o)
 		v := t.locate(c.Peer, &values[0])
 		if o.State == store.Pending {
-			t.logError(t.names.Set(o, v, values[0].Contains.List()), id, "a borrowed object could not be given its value")
+			t.logError(t.setValue(o, v, values[0].Contains.List()), id, "a borrowed object could not be given its value")
 		} else {
 			t.logError(t.names.Move(o, v), id, "a borrowed object could not be given its location")
 		}
@@ -243,11 +237,11 @@ func (t *Table) setFromPeer(p *peers.Peer, o *Object, v *wire.Value) error {
 	if v.Kind == wire.Away {
 		t.references.Kept(p, id)
 	}
-	if err := t.names.Set(o, t.locate(p, v), v.Contains.List()); err != nil {
+	if err := t.setValue(o, t.locate(p, v), v.Contains.List()); err != nil {
 		return err
 	}
 	if v.Kind != wire.Away && v.Contains.Len() > 0 {
-		t.AfterBorrows(func() { p.Release(id) })
+		t.references.Release(p, id)
 	}
 	t.notify(o)
 	return nil
@@ -261,9 +255,10 @@ func (t *Table) KeepFor(p *peers.Peer, maker *Client, id yr.ID, v *wire.Value) {
 	o := t.Expect(id)
 	t.Hold(o)
 	defer t.Unhold(o)
+	t.restore(o) // a worker repeats its last results, whose bytes may have moved
 	// If the call reconstructs a lost object, this node may know the object as an argument of other calls.
 	if onlyAtPeer(o) || o.State == store.Failed && v.Kind != wire.Failed {
-		t.logError(t.names.Unset(o), id, "a lost object could not be replaced")
+		t.logError(t.unsetValue(o), id, "a lost object could not be replaced")
 	} else if sourceNode(o) != "" {
 		t.logError(t.promoteCopy(o), id, "a copy could not be kept for another node")
 	}
@@ -273,7 +268,7 @@ func (t *Table) KeepFor(p *peers.Peer, maker *Client, id yr.ID, v *wire.Value) {
 		t.Discard(maker, id, *v)
 	}
 	if client := t.PeerClient(p); !client.refersTo(o) {
-		t.logError(client.holder.Retain(id, 1), id, "a value could not be kept for another node")
+		t.logError(client.retain(id), id, "a value could not be kept for another node")
 	}
 	*v = t.FullValue(o, p)
 }
@@ -281,7 +276,7 @@ func (t *Table) KeepFor(p *peers.Peer, maker *Client, id yr.ID, v *wire.Value) {
 // Unset makes a lost object pending again, for a call that will reconstruct it.
 func (t *Table) Unset(o *Object) bool {
 	t.references.GiveBack(o.ID)
-	err := t.names.Unset(o)
+	err := t.unsetValue(o)
 	t.logError(err, o.ID, "a lost object could not be made again")
 	return err == nil
 }
@@ -297,7 +292,7 @@ func (t *Table) lose(id yr.ID, cause error) {
 	var err error
 	switch {
 	case o.State == store.Pending:
-		err = t.names.Set(o, storedError(cause), nil)
+		err = t.setValue(o, storedError(cause), nil)
 	case o.Value.Kind == store.Away:
 		err = t.names.Move(o, storedError(cause))
 	case sourceNode(o) != "" && !t.values.Rescue(o):
@@ -314,6 +309,8 @@ func (t *Table) promoteCopy(o *Object) error {
 	err := t.names.Move(o, store.Value{Kind: store.Shared, Place: o.Value.Place})
 	if err == nil {
 		t.spill.Placed(o)
+		t.records.remove(recordKey{valueRecord, o.ID})
+		t.saveValue(o)
 	}
 	return err
 }

@@ -2,8 +2,6 @@ package objects_test
 
 import (
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -74,54 +72,50 @@ func TestAReconstructedResultReplacesWhatItsNodeKnewOfTheObject(t *testing.T) {
 	}
 }
 
-func TestARestartedNodeReleasesTheReferenceOfItsPreviousDaemon(t *testing.T) {
-	for name, processIsFirst := range map[string]bool{"the process is back first": true, "the home is": false} {
+func TestARestartedNodeReleasesAnObjectOnlyWhenItIsUnused(t *testing.T) {
+	// The events are a process's reference (r), the home's grant (g), and the home's value (v).
+	for _, events := range []string{"rvgv", "vr", "rgg", "grg", "g", "v"} {
 		n := ownertest.New(t)
 		n.BeginRecovery()
 		n.Objects.BeginRecovery()
 		home, p := n.Objects.PeerClient(n.Peer()), n.Process()
-		id := home.Peer.Tag().NewID()
-		sendValue := func() { require.NoError(t, home.HandleObject(id, []wire.Value{{}})) }
-		counted := 1 // by the home
-		if processIsFirst {
-			require.NoError(t, p.HandleReference(wire.Retain, id))
-			counted += len(n.Link.Take(wire.Borrow))
-			sendValue()
-			home.HandleLent(id[:], nil)
-			sendValue()
-		} else {
-			sendValue()
-			require.NoError(t, p.HandleReference(wire.Retain, id))
-			counted += len(n.Link.Take(wire.Borrow))
+		id, used := home.Peer.Tag().NewID(), false
+		for _, event := range events {
+			switch event {
+			case 'r':
+				used = true
+				require.NoError(t, p.HandleReference(wire.Retain, id))
+			case 'g':
+				home.HandleLent(id[:], nil)
+			case 'v':
+				require.NoError(t, home.HandleObject(id, []wire.Value{{}}))
+			}
 		}
 		n.EndRecovery(n.Objects.EndRecovery)
-		require.Len(t, n.Link.Take(wire.Release), counted-1, name)
-		p.End()
-		require.Len(t, n.Link.Take(wire.Release), 1, name)
+		if used {
+			require.Empty(t, n.Link.Take(wire.Release), events)
+			p.End()
+		}
+		require.Len(t, n.Link.Take(wire.Release), 1, events)
 	}
 }
 
-func TestARestartedPeerKeepsAPendingObjectOnlyIfItBorrowsAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := ownertest.New(t)
-		peer, p := n.Objects.PeerClient(n.Peer()), n.Process()
-		needed, forgotten := p.NewID(), p.NewID()
-		for _, id := range []yr.ID{needed, forgotten} {
-			_, err := p.Claim(id)
-			require.NoError(t, err)
-			peer.HandleBorrow(id[:])
-		}
-		p.End()
-		n.Do(func() {
-			n.Objects.PeerSuspended(peer.Peer)
-			peer.HandleBorrow(needed[:])
-		})
-		time.Sleep(time.Minute)
-		synctest.Wait()
-		require.Nil(t, n.Objects.Get(forgotten))
-		require.NoError(t, peer.Release(needed))
-		require.Nil(t, n.Objects.Get(needed))
-	})
+func TestAResyncNamesBorrowedObjectsThatHaveNoValueYet(t *testing.T) {
+	n := ownertest.New(t)
+	peer, p := n.Objects.PeerClient(n.Peer()), n.Process()
+	borrowed, ofPeersCall := p.NewID(), peer.Peer.Tag().NewID()
+	_, err := p.Claim(borrowed)
+	require.NoError(t, err)
+	_, err = peer.Claim(ofPeersCall)
+	require.NoError(t, err)
+	peer.HandleBorrow(borrowed[:])
+	n.Link.Take()
+	n.Objects.ResyncLent(peer.Peer)
+	frames := n.Link.Take(wire.Lent)
+	require.Len(t, frames, 1)
+	granted, _, err := wire.DecodeLent(frames[0].Body)
+	require.NoError(t, err)
+	require.Equal(t, []yr.ID{borrowed}, granted.List())
 }
 
 // With this code the reader reconstructs the object, or asks its home.
@@ -152,41 +146,27 @@ func TestACachedArgumentEndsWithTheDaemonThatSentIt(t *testing.T) {
 	}
 }
 
-// A node repeats its BORROW when the object's home has restarted. Both nodes must then count the same references.
-func TestARepeatedBorrowLeavesOneReferenceIfBothNodesRecover(t *testing.T) {
-	t.Run("the home counts both", func(t *testing.T) {
+// A node repeats its BORROW when the object's home has restarted. Release 0.3.0 pairs each BORROW with a RELEASE.
+func TestARepeatedBorrowCountsOnlyWithAnOldPeer(t *testing.T) {
+	for sets, releases := range map[bool]int{true: 1, false: 2} {
 		n := ownertest.New(t)
-		n.BeginRecovery()
-		n.Objects.BeginRecovery()
-		n.Peers.Connected("far", 1, true, &wirepb.Greet{})
-		require.NoError(t, n.Peers.HandleGreet(n.Peers.Get("far"), &wirepb.Greet{Tag: "far", Recovering: true}))
-		borrower, p := n.Objects.PeerClient(n.Peers.Get("far")), n.Process()
-		require.True(t, borrower.Peer.WasRecovering())
-		id := p.Put(1)
-		borrower.HandleBorrow(id[:])
-		borrower.HandleBorrow(id[:])
-		n.EndRecovery(n.Objects.EndRecovery)
+		peer, p := n.Objects.PeerClient(n.Peer()), n.Process()
+		require.NoError(t, n.Peers.HandleGreet(peer.Peer, &wirepb.Greet{Tag: "far", BorrowerSets: sets}))
+		lent, borrowed := p.Put(1), peer.Peer.Tag().NewID()
+		require.NoError(t, p.HandleReference(wire.Retain, borrowed))
+		n.Objects.ResyncBorrowed(peer.Peer)
+		for range 2 {
+			peer.HandleBorrow(lent[:])
+			peer.HandleLent(borrowed[:], nil)
+		}
+		require.Len(t, n.Link.Take(wire.Release), releases-1)
 		p.End()
-		require.NoError(t, borrower.Release(id))
-		require.NotNil(t, n.Objects.Get(id))
-		require.NoError(t, borrower.Release(id))
-		require.Nil(t, n.Objects.Get(id))
-	})
-	t.Run("the borrower releases the second", func(t *testing.T) {
-		n := ownertest.New(t)
-		n.BeginRecovery()
-		n.Objects.BeginRecovery()
-		home := n.Objects.PeerClient(n.Peer())
-		id := home.Peer.Tag().NewID()
-		n.Do(func() {
-			n.Objects.PeerSuspended(home.Peer)
-			require.NoError(t, n.Process().HandleReference(wire.Retain, id))
-			n.Objects.ResyncBorrowed(home.Peer)
-		})
-		home.HandleLent(id[:], nil)
-		home.HandleLent(id[:], nil)
 		require.Len(t, n.Link.Take(wire.Release), 1)
-	})
+		for range releases {
+			require.NoError(t, peer.Release(lent))
+		}
+		require.Nil(t, n.Objects.Get(lent))
+	}
 }
 
 // The cache keeps the entry of a copy whose bytes were evicted. With an error, it would fail every later read of the key.

@@ -37,8 +37,6 @@ type Client struct {
 	holder   *store.Holder[Waiter]
 	handover handover
 
-	// restarted is set when a peer's daemon has restarted after this one, so that it has never met the previous daemon here.
-	restarted bool
 	// freedWhileResuming are places that the client must not reuse yet, because it may repeat a write from them.
 	freedWhileResuming []yr.Place
 	// arguments has the held arguments of the calls that a worker has run since before the daemon's restart.
@@ -95,6 +93,15 @@ func (c *Client) Retain(id yr.ID) error {
 	return c.holder.Retain(id, 1)
 }
 
+// retain adds a reference to an object whose value the client could not report after a crash of the daemon.
+func (c *Client) retain(id yr.ID) error {
+	err := c.holder.Retain(id, 1)
+	if err == nil {
+		c.table.saveValue(c.table.Get(id))
+	}
+	return err
+}
+
 // Release drops a reference.
 func (c *Client) Release(id yr.ID) error { return c.holder.Release(id, 1) }
 
@@ -110,7 +117,7 @@ func (c *Client) HandleReference(t wire.Type, id yr.ID) (err error) {
 		err = c.Release(id)
 	} else {
 		c.table.BorrowIfRemote(id)
-		err = c.holder.Retain(id, 1)
+		err = c.retain(id)
 	}
 	if err != nil && c.Peer == nil && yr.CodeOf(err) != yr.ObjectNotFound {
 		return err

@@ -10,8 +10,9 @@ import (
 // the arguments that they read, and a peer may report a place that spilling has given to another object.
 // So the node records every place that it hands out, in memory that outlives the daemon.
 
-// PlacesSize is the size of that memory, for 4 million objects. Only the used part is resident.
-const PlacesSize = 4 << 20 * recordSize
+// PlacesSize is the size of that memory. One half has the places of 4 million objects, and the other is a recordTable.
+// Only the used part is resident.
+const PlacesSize = 2 * (4 << 20) * recordSize
 
 // The layout of a placeRecord. Only daemons of one binary read it.
 const (

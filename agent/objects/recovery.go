@@ -3,7 +3,6 @@ package objects
 import (
 	"maps"
 	"slices"
-	"time"
 
 	"yr/agent/peers"
 	"yr/pkg/wire"
@@ -17,13 +16,23 @@ import (
 func (t *Table) BeginRecovery() {
 	t.recovered = t.names.Join(yr.NewID(), "")
 	t.names.BeginRecovery()
-	t.inherited, t.recoveryGrants = make(map[yr.ID][]yr.Place), make(map[grant]uint32)
+	for _, id := range t.savedObjects(valueRecord) {
+		t.keepDuringRecovery(id)
+	}
+	t.inherited = make(map[yr.ID][]yr.Place)
 	for place, r := range t.places.records {
 		t.inherited[r.id()] = append(t.inherited[r.id()], place)
 	}
 	for id := range t.inherited {
 		t.Hold(t.Expect(id)) // a process that is not back yet may be reading it
 	}
+}
+
+// keepDuringRecovery returns an object, which it creates without a value if necessary.
+func (t *Table) keepDuringRecovery(id yr.ID) *Object {
+	o := t.Expect(id)
+	t.logError(t.recovered.Retain(id, 1), id, "an object could not be kept during recovery")
+	return o
 }
 
 // inheritedPlace returns where the previous daemon had an object, or the zero Place.
@@ -78,12 +87,15 @@ func (c *Client) ReleaseArguments(call yr.ID) {
 // HandleAnnounce takes an object that the client has held since before the restart.
 func (c *Client) HandleAnnounce(id yr.ID, v *wire.Value) error {
 	t := c.table
-	if c.Peer != nil && !t.places.has(id, v.Place) {
-		return nil // The object has left that place. The peer's BORROW follows, and EndRecovery looks for the bytes.
+	if c.Peer != nil { // Its BORROW follows. If the object has left that place, EndRecovery looks for the bytes.
+		if o := t.Get(id); o != nil && t.places.has(id, v.Place) {
+			return t.setAnnounced(o, v)
+		}
+		return nil
 	}
 	o, err := c.holder.Claim(id)
 	if err != nil {
-		return c.holder.Retain(id, 1) // another client owns it
+		return c.retain(id) // another client owns it
 	}
 	if place := v.Place; v.Kind == wire.Placed && t.leftForDisk(id, place) {
 		t.loop.AfterRecovery(func() {
@@ -93,13 +105,17 @@ func (c *Client) HandleAnnounce(id yr.ID, v *wire.Value) error {
 		})
 		return nil
 	}
+	return t.setAnnounced(o, v)
+}
+
+func (t *Table) setAnnounced(o *Object, v *wire.Value) error {
 	if o.State != store.Pending {
 		t.recoverCopy(o, v.Place)
 		return nil
 	}
 	if v.Kind == wire.Placed {
 		if err := t.opt.Store.Announce(v.Place); err != nil {
-			*v = ErrorValue(yr.Wrap("object "+id.String(), yr.ObjectNotFound, err))
+			*v = ErrorValue(yr.Wrap("object "+o.ID.String(), yr.ObjectNotFound, err))
 		}
 	}
 	return t.set(o, v)
@@ -125,46 +141,35 @@ func (t *Table) recoverCopy(o *Object, place yr.Place) {
 
 // recoverBorrowed takes a reference that this node had at a peer before the restart.
 func (t *Table) recoverBorrowed(p *peers.Peer, id yr.ID, v *wire.Value) error {
-	o := t.Expect(id)
-	if err := t.recovered.Retain(id, 1); err != nil {
-		return err
-	}
+	o := t.keepDuringRecovery(id)
 	t.references.Kept(p, id)
 	if o.State != store.Pending {
 		return nil
 	}
-	if err := t.names.Set(o, t.locate(p, v), v.Contains.List()); err != nil {
+	if err := t.setValue(o, t.locate(p, v), v.Contains.List()); err != nil {
 		return err
 	}
 	t.notify(o)
 	return nil
 }
 
-// releaseDuplicate takes a value that a peer sends during recovery. If it comes before the response to this daemon's
-// BORROW, the peer counts a reference of the previous daemon too. A peer that recovers as well counts only one.
-func (t *Table) releaseDuplicate(p *peers.Peer, id yr.ID) {
-	_, granted := t.references.From(id)
-	requested := t.references.Has(id) && !granted
-	if o := t.Get(id); requested && o != nil && t.recovered.References(o) == 0 && !p.WasRecovering() {
-		t.logError(t.recovered.Retain(id, 1), id, "a borrowed object could not be kept") // also marks it as done
-		t.AfterBorrows(func() { p.Release(id) })
-	}
-}
-
-// EndRecovery fails the objects whose value no client has announced, and which are neither in memory nor on disk.
+// EndRecovery looks for the values that no client has announced, and releases what nothing refers to any more.
 func (t *Table) EndRecovery() {
+	for _, id := range t.savedObjects(valueRecord) {
+		if o := t.Get(id); o != nil && o.Owner().IsZero() { // otherwise a resent call will set it
+			t.restore(o)
+		}
+	}
 	if t.opt.Disk != nil {
 		t.recoverSpilled()
 		t.opt.Disk.EndRecovery()
 	}
-	t.names.EndRecovery(func(o *Object) {
-		if place := t.inheritedPlace(o.ID); place.Length > 0 && t.opt.Store.Announce(place) == nil {
-			t.logError(t.set(o, &wire.Value{Kind: wire.Placed, Place: place}), o.ID, "an object could not be recovered")
-		} else if !t.references.Has(o.ID) {
-			v := ErrorValue(yr.E("object "+o.ID.String(), yr.ObjectNotFound, "it was lost when the node's daemon was restarted; make it again"))
-			t.logError(t.set(o, &v), o.ID, "a lost object could not be marked")
+	t.names.EndRecovery(t.recoverUnclaimed)
+	for _, id := range t.savedObjects(lenderRecord) {
+		if !t.references.Has(id) {
+			t.saveLender(id, nil)
 		}
-	})
+	}
 	held := slices.Collect(maps.Keys(t.inherited))
 	for _, id := range held {
 		t.keepInherited(t.Get(id))
@@ -172,7 +177,50 @@ func (t *Table) EndRecovery() {
 	t.opt.Store.EndRecovery()
 	t.UnholdAll(pack(held))
 	t.recovered.End()
-	clear(t.recoveryGrants)
+	t.recovered = nil
+}
+
+// recoverUnclaimed finds, borrows or fails an object that has neither a value nor an owner when recovery ends.
+func (t *Table) recoverUnclaimed(o *Object) {
+	if o.State != store.Pending || t.recoverFromMemory(o) || t.references.Has(o.ID) {
+		return
+	}
+	op := "object " + o.ID.String()
+	cause := yr.E(op, yr.ObjectNotFound, "it was lost when the node's daemon was restarted; make it again")
+	if tag, borrowed := t.savedLender(o.ID); borrowed {
+		if p := t.peers.ByTag(tag); p != nil && p.Greeted() {
+			t.references.Borrow(o.ID)
+			return
+		}
+		cause = yr.E(op, yr.Communication,
+			"it is lost, because the node that has it did not respond while this node's daemon was restarted; make it again")
+	}
+	v := ErrorValue(cause)
+	t.logError(t.set(o, &v), o.ID, "a lost object could not be marked")
+}
+
+// recoverFromMemory gives a pending object its inherited place, and reports whether it has one.
+func (t *Table) recoverFromMemory(o *Object) bool {
+	place := t.inheritedPlace(o.ID)
+	if place.Length == 0 || t.opt.Store.Announce(place) != nil {
+		return false
+	}
+	t.logError(t.set(o, &wire.Value{Kind: wire.Placed, Place: place}), o.ID, "an object could not be recovered")
+	return true
+}
+
+// recoverFromDisk gives a pending object its spilled bytes, and reports whether the disk has them.
+func (t *Table) recoverFromDisk(o *Object) bool {
+	if t.opt.Disk == nil {
+		return false
+	}
+	spot, nested, ok := t.opt.Disk.Find(o.ID)
+	if ok {
+		t.keepDuringRecovery(o.ID)
+		t.logError(t.setValue(o, spilledValue(spot), nested), o.ID, "a spilled object could not be named")
+		t.notify(o)
+	}
+	return ok
 }
 
 // keepInherited makes an object's inherited places live. A process may be reading them even if the object now has
@@ -203,14 +251,8 @@ func (t *Table) freeInherited(id yr.ID) {
 func (t *Table) recoverSpilled() {
 	pending := t.filter(func(o *Object) bool { return o.State == store.Pending })
 	for i := 0; i < len(pending); i++ {
-		o := t.Get(pending[i])
-		if o == nil || o.State != store.Pending {
-			continue
-		}
-		if spot, nested, ok := t.opt.Disk.Find(o.ID); ok {
-			t.logError(t.names.Set(o, spilledValue(spot), nested), o.ID, "a spilled object could not be named")
-			t.notify(o)
-			pending = append(pending, nested...)
+		if o := t.Get(pending[i]); o != nil && o.State == store.Pending && t.recoverFromDisk(o) {
+			pending = append(pending, o.Contains...)
 		}
 	}
 }
@@ -226,36 +268,7 @@ func (t *Table) PeerSuspended(p *peers.Peer) {
 	}
 	t.HandleForget(copies)
 	t.uncacheArguments(p)
-	c := t.PeerClient(p)
-	c.handover, c.restarted = handover{}, true
-	c.expirePending()
-}
-
-// borrowAgainTimeout is how long a restarted peer may take to borrow an object again.
-const borrowAgainTimeout = 30 * time.Second
-
-// expirePending ends a restarted peer's references to this node's objects that have no value yet. ResyncLent cannot
-// report those, so the new daemon would never release them.
-func (c *Client) expirePending() {
-	t := c.table
-	var pending []*Object
-	for o := range c.holder.Each {
-		if o.State == store.Pending && !t.peers.IsRemote(o.ID) && o.Owner() != c.ID {
-			pending = append(pending, o)
-		}
-	}
-	for _, o := range pending {
-		t.Hold(o)
-		o.Waiters = slices.DeleteFunc(o.Waiters, func(w Waiter) bool { return w == Waiter(c) })
-		t.logError(c.holder.Release(o.ID, c.holder.References(o)), o.ID, "a reference of a restarted node could not be ended")
-	}
-	if len(pending) > 0 {
-		t.loop.After(borrowAgainTimeout, func() {
-			for _, o := range pending {
-				t.Unhold(o)
-			}
-		})
-	}
+	t.PeerClient(p).handover = handover{}
 }
 
 // ResyncBorrowed requests this node's references at a restarted peer again, and reports where in the peer's memory
@@ -268,14 +281,33 @@ func (t *Table) ResyncBorrowed(p *peers.Peer) {
 		}
 	}
 	t.references.AskAgain(p)
+	t.ResyncSaved(p)
 }
 
-// ResyncLent sends a restarted peer the objects that it refers to here.
+// ResyncSaved requests the previous daemon's references at a peer that cannot report them, because it was restarted too.
+func (t *Table) ResyncSaved(p *peers.Peer) {
+	if !t.loop.Recovering() {
+		return
+	}
+	for _, id := range t.savedObjects(lenderRecord) {
+		if lender, _ := t.savedLender(id); lender == p.Tag() {
+			t.keepDuringRecovery(id)
+			t.references.Borrow(id)
+		}
+	}
+}
+
+// ResyncLent sends a restarted peer all objects that have it as a borrower. When its recovery ends, the peer releases
+// those that it no longer needs.
 func (t *Table) ResyncLent(p *peers.Peer) {
 	c := t.PeerClient(p)
 	for o := range c.holder.Each {
-		if o.State != store.Pending {
+		switch {
+		case o.State != store.Pending:
 			c.sendObject(o.ID, t.FullValue(o, p))
+		case o.Owner() == c.ID: // the peer's call has not ended, and its result will follow
+		case !p.CountsBorrows():
+			c.Queue(func(dst []byte) []byte { return wire.AppendLent(dst, []yr.ID{o.ID}, nil) })
 		}
 	}
 }

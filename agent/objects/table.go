@@ -92,14 +92,15 @@ type Table struct {
 	cachedFor  map[yr.ID]*peers.Peer // the peer that has sent each cached argument
 	kept       *store.Holder[Waiter] // see Keep
 	watched    map[*Object]func()    // see HoldAndWatch
-	recovered  *store.Holder[Waiter] // during recovery, holds what peers have reported until its users are back
+	recovered  *store.Holder[Waiter] // holds saved and reported objects until their users are back; nil outside recovery
 
 	places *placeTable
 	// inherited has the places that the previous daemon had handed out, by object. Recovery holds these objects.
 	// Afterwards only the places remain that did not become their object's value, and they are freed with the object.
 	inherited map[yr.ID][]yr.Place
 
-	recoveryGrants map[grant]uint32 // how often each peer has borrowed each object during recovery
+	records         *recordTable // see saved.go
+	recordsWereFull bool
 
 	clients     map[yr.Prefix]*Client
 	peerClients peers.State[Client]
@@ -114,11 +115,13 @@ type Table struct {
 
 // New returns an empty table. KeyValues and Attach complete it.
 func New(l *loop.Loop, p *peers.Table, opt Options) *Table {
-	t := &Table{loop: l, peers: p, opt: opt, clients: make(map[yr.Prefix]*Client), places: openPlaces(opt.Places)}
+	t := &Table{loop: l, peers: p, opt: opt, clients: make(map[yr.Prefix]*Client)}
+	half := len(opt.Places) / 2
+	t.places, t.records = openPlaces(opt.Places[:half]), openRecords(opt.Places[half:])
 	t.refused = make(chan uint64, 1)
 	t.peerClients = peers.NewState(p, t.newPeerClient)
 	t.references = references.New(referencesHost{t})
-	t.references.OnHeir = t.announceSuccessor
+	t.references.OnHeir, t.references.OnLender = t.announceSuccessor, t.saveLender
 	t.names = store.NewNames(t.freed)
 	t.names.OnLast, t.watched = t.oneReferenceLeft, make(map[*Object]func())
 	t.kept = t.names.Join(yr.NewID(), "")
@@ -231,7 +234,7 @@ func (t *Table) SetResult(maker *Client, o *Object, v *wire.Value) {
 }
 
 func (t *Table) set(o *Object, v *wire.Value) error {
-	if err := t.names.Set(o, storedValue(v), v.Contains.List()); err != nil {
+	if err := t.setValue(o, storedValue(v), v.Contains.List()); err != nil {
 		return err
 	}
 	t.spill.Placed(o)
@@ -260,6 +263,7 @@ func (t *Table) Value(o *Object, to *peers.Peer) wire.Value {
 		t.places.add(o.ID, v.Place)
 	}
 	if to != nil && (v.Kind == store.Shared || v.Kind == store.Away) {
+		t.saveValue(o)
 		t.references.Copied(to, o.ID)
 		return wire.AwayValue(t.sourceOf(o))
 	}
@@ -313,6 +317,7 @@ func (t *Table) Discard(maker *Client, id yr.ID, values ...wire.Value) {
 }
 
 func (t *Table) freed(o *Object) {
+	t.records.remove(recordKey{valueRecord, o.ID})
 	t.spill.Freed(o)
 	t.calls.ObjectFreed(o.ID)
 	t.references.Freed(o.ID)

@@ -129,7 +129,7 @@ func (t *Table) Cached(sender *peers.Peer, source wire.Source) *Object {
 		t.logError(t.cache.Retain(source.ID, 1), source.ID, "a copy could not be kept")
 		t.cachedFor[source.ID] = sender
 	case o.State == store.Failed && t.peers.IsRemote(o.ID): // It was lost, and its home has reconstructed it.
-		t.logError(t.names.Unset(o), source.ID, "a lost copy could not be replaced")
+		t.logError(t.unsetValue(o), source.ID, "a lost copy could not be replaced")
 	default:
 		return o
 	}
@@ -141,7 +141,7 @@ func (t *Table) Cached(sender *peers.Peer, source wire.Source) *Object {
 		} else {
 			v = storedError(err)
 		}
-		t.logError(t.names.Set(o, v, nil), source.ID, "a copy could not be named")
+		t.logError(t.setValue(o, v, nil), source.ID, "a copy could not be named")
 		t.notify(o)
 		t.Unhold(o)
 	})

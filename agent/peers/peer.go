@@ -68,8 +68,8 @@ func (p *Peer) Suspended() bool { return p.suspended }
 // Greeted reports whether the peer's present daemon has sent its handshake.
 func (p *Peer) Greeted() bool { return p.handshake != nil }
 
-// WasRecovering reports whether the peer's daemon was recovering from a restart when it sent its handshake.
-func (p *Peer) WasRecovering() bool { return p.handshake.GetRecovering() }
+// CountsBorrows reports whether the peer is known to pair each BORROW with a RELEASE, as releases up to 0.3.0 do.
+func (p *Peer) CountsBorrows() bool { return p.Greeted() && !p.handshake.GetBorrowerSets() }
 
 // HandsOver reports whether the peer is known to understand the frames of a drain.
 func (p *Peer) HandsOver() bool { return p.handshake.GetDrains() }

@@ -101,22 +101,29 @@ func (p *peer) Borrow(object yr.ID) {
 	p.from.w.send(p.from, p.to, func() {
 		from, home := p.from, p.to
 		exists := home.exists(object)
-		if exists {
+		if exists && (home.others[object][from] == 0 || p.CountsBorrows()) {
 			home.count(object, from, 1)
 		}
 		home.w.send(home, from, func() {
 			if !exists {
 				from.table.Refused(from.peer(home), object, yr.E("get", yr.ObjectNotFound, "it is gone"))
 			} else if !from.table.Granted(from.peer(home), object) {
-				from.peer(home).Release(object)
+				from.table.Release(from.peer(home), object)
 			}
 		})
 	})
 }
 
 func (p *peer) Release(object yr.ID) {
-	p.from.w.send(p.from, p.to, func() { p.to.count(object, p.from, -1) })
+	p.from.w.send(p.from, p.to, func() {
+		if p.to.others[object][p.from] > 0 || p.CountsBorrows() {
+			p.to.count(object, p.from, -1)
+		}
+	})
 }
+
+// CountsBorrows makes the fourth node one of release 0.3.0.
+func (p *peer) CountsBorrows() bool { return p.from.name == 3 || p.to.name == 3 }
 
 func (p *peer) Forget(object yr.ID) {
 	p.from.w.send(p.from, p.to, func() { delete(p.to.copies, object) })

@@ -1,7 +1,7 @@
-// Package references counts references to objects between nodes.
+// Package references tracks references to objects between nodes.
 //
-// An object is at home on one node, which counts one reference for each other node that
-// has any. A node borrows it: it asks for a reference, and until the answer is here it
+// An object is at home on one node, which keeps the set of other nodes that refer to
+// it. A node borrows it: it asks for a reference, and until the answer is here it
 // lets nobody who keeps the object alive meanwhile go. Releases, and results that could
 // cause them, wait (WhenAnswered). So a reference is never in flight with nothing behind
 // it. Other nodes may also have mere copies of an object's bytes; they are told when it
@@ -23,6 +23,8 @@ type Peer interface {
 	Borrow(object yr.ID)
 	// Release gives a reference back.
 	Release(object yr.ID)
+	// CountsBorrows reports whether the node keeps a count in place of a set, and so needs a Release for each grant.
+	CountsBorrows() bool
 	// Forget says that an object is gone of which the node may have a copy.
 	Forget(object yr.ID)
 }
@@ -47,6 +49,8 @@ type Table[P Peer] struct {
 	heirs     map[yr.Tag][]yr.Tag // by the tag in their IDs: nodes that have inherited objects
 	// OnHeir is told of each node that has lent an object in the place of its home.
 	OnHeir func(home, heir yr.Tag)
+	// OnLender is called when a reference is granted, and with the zero P when it ends.
+	OnLender func(object yr.ID, lender P)
 
 	asked    uint64          // number of the last question
 	answered uint64          // all up to this one are
@@ -75,7 +79,7 @@ type waiter struct {
 func New[P Peer](host Host[P]) *Table[P] {
 	return &Table[P]{
 		host: host, borrowed: make(map[yr.ID]*borrow[P]), copies: make(map[yr.ID][]P), open: make(map[uint64]bool),
-		inherited: make(map[yr.ID]struct{}), heirs: make(map[yr.Tag][]yr.Tag),
+		inherited: make(map[yr.ID]struct{}), heirs: make(map[yr.Tag][]yr.Tag), OnLender: func(yr.ID, P) {},
 	}
 }
 
@@ -138,14 +142,15 @@ func (t *Table[P]) Await(object yr.ID, then func()) bool {
 	return true
 }
 
-// Granted is told that a node counts a reference for this one. It returns false if
-// nobody waits for that: then it is to be given back.
+// Granted is told that a node holds an object for this one. It returns false if no request is open; the caller then
+// calls Release.
 func (t *Table[P]) Granted(from P, object yr.ID) bool {
 	b := t.borrowed[object]
 	if b == nil || b.granted || b.from != from {
 		return false
 	}
 	b.granted = true
+	t.OnLender(object, from)
 	if b.heir != (yr.Tag{}) && t.OnHeir != nil {
 		t.OnHeir(object.Tag(), b.heir)
 	}
@@ -170,7 +175,7 @@ func (t *Table[P]) refused(object yr.ID, b *borrow[P], cause error) {
 	if t.trySuccessor(object, b) {
 		return
 	}
-	delete(t.borrowed, object)
+	t.remove(object)
 	if !b.dropped && !t.Inherited(object) {
 		b.lost()
 	}
@@ -185,9 +190,11 @@ func (t *Table[P]) Kept(from P, object yr.ID) {
 		if old.from == from {
 			return
 		}
+		t.remove(object)
 		old.from.Release(object)
 	}
 	t.borrowed[object] = &borrow[P]{from: from, granted: true}
+	t.OnLender(object, from)
 	if old != nil && !old.granted {
 		t.settle(old)
 	}
@@ -201,9 +208,25 @@ func (t *Table[P]) GiveBack(object yr.ID) {
 	case !b.granted:
 		b.dropped = true
 	default:
-		delete(t.borrowed, object)
-		t.WhenAnswered(func() { b.from.Release(object) })
+		t.remove(object)
+		t.Release(b.from, object)
 	}
+}
+
+// Release takes this node out of an object's borrowers at a peer, once the open requests are answered. It does nothing
+// if this node borrows the object there by then.
+func (t *Table[P]) Release(at P, object yr.ID) {
+	t.WhenAnswered(func() {
+		if from, _ := t.From(object); from != at || at.CountsBorrows() {
+			at.Release(object)
+		}
+	})
+}
+
+func (t *Table[P]) remove(object yr.ID) {
+	var nobody P
+	delete(t.borrowed, object)
+	t.OnLender(object, nobody)
 }
 
 // Copied is told that a node may copy an object that is here.
@@ -270,7 +293,7 @@ func (t *Table[P]) NodeLost(p P, lost func(object yr.ID)) {
 		if t.trySuccessor(id, b) {
 			continue
 		}
-		delete(t.borrowed, id)
+		t.remove(id)
 		if !t.Inherited(id) {
 			lost(id)
 		}

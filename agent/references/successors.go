@@ -36,6 +36,7 @@ func (t *Table[P]) trySuccessor(object yr.ID, b *borrow[P]) bool {
 		return false
 	}
 	var nobody P
+	t.OnLender(object, nobody)
 	b.from, b.heir, b.tried = nobody, successors[next], append(b.tried, successors[next])
 	if b.granted {
 		b.granted = false

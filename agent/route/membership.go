@@ -17,7 +17,7 @@ func (r *Router) Met(node yr.Node, incarnation uint64, fresh bool) {
 	r.data.Whole(func() {
 		r.peers.Connected(node, incarnation, fresh, &wirepb.Greet{
 			Tag: r.opt.Tag.String(), Version: r.opt.Version, Recovering: r.loop.Recovering(), Drains: true, Demands: true,
-			ExtendedCalls: true, ForcesKills: true, Heirs: r.objects.Successors(),
+			ExtendedCalls: true, ForcesKills: true, BorrowerSets: true, Heirs: r.objects.Successors(),
 		})
 	})
 }
@@ -52,6 +52,7 @@ func (r *Router) resync(p *peers.Peer, suspended, recovered bool) {
 	r.jobs.ResyncMirrors(p)
 	if !suspended { // everything else that this daemon has sent went to the peer's new daemon
 		r.workers.Resync(p, suspended, recovered)
+		r.objects.ResyncSaved(p)
 		r.objects.ResyncLent(p)
 		return
 	}

@@ -165,7 +165,7 @@ func New(t testing.TB, options ...func(*Node)) *Node {
 func (n *Node) Peer() *peers.Peer {
 	n.Peers.Connected("far", 1, true, &wirepb.Greet{})
 	p := n.Peers.Get("far")
-	require.NoError(n.t, n.Peers.HandleGreet(p, &wirepb.Greet{Tag: "far", Drains: true}))
+	require.NoError(n.t, n.Peers.HandleGreet(p, &wirepb.Greet{Tag: "far", Drains: true, BorrowerSets: true}))
 	return p
 }
 

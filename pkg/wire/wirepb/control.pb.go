@@ -4462,6 +4462,7 @@ type Greet struct {
 	Demands       bool                   `protobuf:"varint,110,opt,name=demands,proto3" json:"demands,omitempty"`                                  // it knows DEMAND
 	ExtendedCalls bool                   `protobuf:"varint,160,opt,name=extended_calls,json=extendedCalls,proto3" json:"extended_calls,omitempty"` // as in Welcome
 	ForcesKills   bool                   `protobuf:"varint,190,opt,name=forces_kills,json=forcesKills,proto3" json:"forces_kills,omitempty"`       // it knows Kill.force and Kill.restart
+	BorrowerSets  bool                   `protobuf:"varint,150,opt,name=borrower_sets,json=borrowerSets,proto3" json:"borrower_sets,omitempty"`    // a repeated BORROW adds no reference, if both nodes say so
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4548,6 +4549,13 @@ func (x *Greet) GetExtendedCalls() bool {
 func (x *Greet) GetForcesKills() bool {
 	if x != nil {
 		return x.ForcesKills
+	}
+	return false
+}
+
+func (x *Greet) GetBorrowerSets() bool {
+	if x != nil {
+		return x.BorrowerSets
 	}
 	return false
 }
@@ -6669,7 +6677,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x04home\x18\t \x01(\tR\x04home\x12\x16\n" +
 	"\x06keeper\x18\n" +
 	" \x01(\tR\x06keeper\x12#\n" +
-	"\rsecond_holder\x18\v \x01(\tR\fsecondHolder\"\xe7\x01\n" +
+	"\rsecond_holder\x18\v \x01(\tR\fsecondHolder\"\x8d\x02\n" +
 	"\x05Greet\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\tR\x03tag\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x1e\n" +
@@ -6680,7 +6688,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x05heirs\x18\x05 \x03(\tR\x05heirs\x12\x18\n" +
 	"\ademands\x18n \x01(\bR\ademands\x12&\n" +
 	"\x0eextended_calls\x18\xa0\x01 \x01(\bR\rextendedCalls\x12\"\n" +
-	"\fforces_kills\x18\xbe\x01 \x01(\bR\vforcesKills\"i\n" +
+	"\fforces_kills\x18\xbe\x01 \x01(\bR\vforcesKills\x12$\n" +
+	"\rborrower_sets\x18\x96\x01 \x01(\bR\fborrowerSets\"i\n" +
 	"\vDeviceShare\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x14\n" +
 	"\x05model\x18\x02 \x01(\tR\x05model\x12\x0e\n" +
