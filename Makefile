@@ -345,7 +345,7 @@ soak-sim: ## a whole cluster, simulated in one process under 10 000 faults (FAUL
 .PHONY: soak-mixed
 soak-mixed: build $(RELEASED) ## generated programs that mix all features on real nodes under faults, for YR_SOAK_SECONDS (600); SEED=n repeats a run
 	@scripts/setup.sh containers
-	YR_FAULT_SEED=$(SEED) YR_SOAK_SECONDS=$(or $(YR_SOAK_SECONDS),600) YR_TEST_RELEASED=$(CURDIR)/$(RELEASED) go test -tags long -count=1 -timeout 0 -v ./test/mixed
+	YR_SOAK_SHAPES="$(or $(YR_SOAK_SHAPES),all)" YR_FAULT_SEED=$(SEED) YR_SOAK_SECONDS=$(or $(YR_SOAK_SECONDS),600) YR_TEST_RELEASED=$(CURDIR)/$(RELEASED) go test -tags long -count=1 -timeout 0 -v ./test/mixed
 
 FUZZTIME ?= 20s
 .PHONY: fuzz

@@ -12,14 +12,13 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"yr/test/harness"
 	"yr/test/harness/fault"
 )
 
 const volumeMiB = 4096
 
 func (s *soak) mountVolumes(t *testing.T) {
-	for _, n := range s.Nodes[:masters] {
+	for _, n := range s.Nodes[:s.masters] {
 		volume, err := fault.MountVolume(filepath.Join(n.Prefix, "data"), volumeMiB)
 		if err != nil {
 			t.Log(err)
@@ -36,8 +35,8 @@ func (s *soak) unmountVolumes() {
 	}
 }
 
-func (s *soak) fillDisk(*harness.Node) {
-	i := s.random.IntN(masters)
+func (s *soak) fillDisk() {
+	i := s.random.IntN(s.masters)
 	n, daemon := s.Nodes[i], s.Nodes[i].Child()
 	s.inject("full disk", n, refuses, func() {
 		free, err := s.volumes[i].Fill()
@@ -48,9 +47,9 @@ func (s *soak) fillDisk(*harness.Node) {
 	assert.Equal(s.t, daemon, n.Child(), "the daemon of %s has restarted on a full disk", n.Name)
 }
 
-func (s *soak) stallDisk(*harness.Node) {
-	i := s.random.IntN(masters)
-	s.inject("stalled disk", s.Nodes[i], crashes, func() {
+func (s *soak) stallDisk() {
+	i := s.random.IntN(s.masters)
+	s.inject("stalled disk", s.Nodes[i], silences, func() {
 		resume, err := s.volumes[i].Stall()
 		require.NoError(s.t, err)
 		defer func() { assert.NoError(s.t, resume()) }()

@@ -1,6 +1,6 @@
 //go:build long
 
-// This file injects the faults, one at a time, and records them.
+// This file injects the faults and records them.
 
 package mixed
 
@@ -8,7 +8,6 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"maps"
 	"math"
 	"os"
@@ -20,6 +19,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"yr/pkg/yr"
 	"yr/test/harness"
 )
 
@@ -32,19 +32,13 @@ func now() instant { return instant(time.Now().UnixMicro()) / 1e6 }
 func (s *soak) injectFaults(deadline time.Time) {
 	s.stutter()
 	if s.released != "" {
-		for _, i := range s.random.Perm(masters) {
+		for _, i := range s.random.Perm(s.nodes) {
 			s.upgrade(s.Nodes[i])
 		}
 	}
-	faults := map[string]func(*harness.Node){
-		"pause": s.pause, "starve": s.starve, "freeze": s.freeze, "crash": s.crash, "power": s.powerOff,
-		"drain": s.drain, "upgrade": s.upgrade, "restart": s.restart, "join": s.addOrRemove,
-	}
-	if len(s.volumes) == masters {
-		faults["fill"], faults["stall"] = s.fillDisk, s.stallDisk
-	}
+	faults := s.faults()
 	names := strings.Fields(os.Getenv("YR_SOAK_FAULTS"))
-	require.Subset(s.t, slices.Sorted(maps.Keys(faults)), names, "YR_SOAK_FAULTS")
+	require.Subset(s.t, slices.Sorted(maps.Keys(faults)), names, "YR_SOAK_FAULTS must suit YR_SOAK_SHAPES")
 	if len(names) == 0 {
 		names = append(slices.Sorted(maps.Keys(faults)), "crash")
 	}
@@ -53,27 +47,49 @@ func (s *soak) injectFaults(deadline time.Time) {
 			if round > 0 && time.Now().After(deadline) {
 				return
 			}
-			s.awaitReplicas()
-			faults[names[i]](s.anyNode())
+			faults[names[i]]()
 		}
 	}
 }
 
-// awaitReplicas waits until every key is on two nodes again. Before that, a death would be a second fault.
-func (s *soak) awaitReplicas() {
-	began := now()
-	for _, n := range s.Alive() {
-		api := n.API()
-		harness.Eventually(s.t, "two copies of every key", func() (bool, string) {
-			view, err := api.DataSystem(s.t.Context())
-			state := fmt.Sprintf("%s sees %d slots with one copy; error: %v", n.Name, view.Unreplicated, err)
-			return err == nil && view.Unreplicated == 0, state
-		})
-		api.Close()
+// faults returns the faults that the shape allows.
+func (s *soak) faults() map[string]func() {
+	faults := map[string]func(){
+		"pause":  func() { s.pause(s.anyNode()) },
+		"starve": func() { s.starve(s.anyNode()) },
+
+		"freeze":     func() { s.silence(s.freeze, s.anyNode()) },
+		"freeze-two": func() { s.silence(s.freeze, s.anyNodes(2)...) },
+		"cut":        func() { s.silence(s.partition, s.anyNodes(len(s.Alive())/2)...) },
+		"cut-leader": func() { s.silence(s.partition, s.membership()) },
+		"cut-all":    func() { s.silence(s.isolate, s.Alive()...) },
+
+		"crash":     func() { s.crash(s.anyNode()) },
+		"crash-two": func() { s.crash(s.anyNodes(2)...) },
+		"power":     func() { s.powerCycle(s.anyNode()) },
+		"power-two": func() { s.powerCycle(s.anyNodes(2)...) },
+		"give-up":   s.giveUp,
+
+		"outage+outage": s.overlapOutages,
+		"outage+crash":  func() { s.duringOutage(s.kill) },
+		"outage+power":  func() { s.duringOutage(s.powerOff) },
 	}
-	if waited := now() - began; waited > 1 {
-		s.t.Logf("waited %.1f s for two copies of every key", waited)
+	if s.dataOnly() {
+		return faults
 	}
+	faults["drain"] = func() { s.drain(s.anyNode()) }
+	faults["upgrade"] = func() { s.upgrade(s.anyNode()) }
+	faults["restart"] = func() { s.restart(s.anyNode()) }
+	if s.spare {
+		faults["join"] = s.addOrRemove
+	}
+	if len(s.volumes) == s.masters {
+		faults["fill"] = s.fillDisk
+		if s.masters > 1 { // only another master can report the stall
+			faults["stall"] = s.stallDisk
+		}
+	}
+	return faults
 }
 
 func (s *soak) pause(n *harness.Node) {
@@ -104,28 +120,67 @@ func (s *soak) stall(n *harness.Node, stopped time.Duration) {
 	time.Sleep(s.seconds(0.02, 0.1))
 }
 
-func (s *soak) freeze(n *harness.Node) {
-	s.inject("pause until declared dead", n, dies, func() {
-		n.Host.Pause()
-		s.State(n, "lost")
-		n.Host.Resume()
-	})
+func (s *soak) crash(nodes ...*harness.Node) {
+	s.kill(nodes...)
+	s.settle()
 }
 
-func (s *soak) crash(n *harness.Node) {
-	s.inject("kill the daemon", n, crashes, func() {
-		daemon := n.Child()
+// kill kills the daemons of nodes at once. Their parents start new ones.
+func (s *soak) kill(nodes ...*harness.Node) {
+	s.begin("kill the daemon", crashes, nodes...)
+	for _, n := range nodes {
+		s.killed[n] = n.Child()
+		require.NotZero(s.t, s.killed[n], "the daemon of %s has ended by itself", n.Name)
 		n.Kill()
-		n.Restarted(daemon)
-	})
+	}
 }
 
-func (s *soak) powerOff(n *harness.Node) {
-	s.inject("power off", n, dies, func() {
+func (s *soak) powerCycle(nodes ...*harness.Node) {
+	s.powerOff(nodes...)
+	time.Sleep(s.seconds(0, 8)) // The nodes return before or after they are declared unreachable.
+	s.start(nodes...)
+	s.settle()
+}
+
+func (s *soak) powerOff(nodes ...*harness.Node) {
+	alone := len(nodes) == 1 && !slices.ContainsFunc(s.events, func(e event) bool { return e.ended == never })
+	if alone && s.claimsTwoCopies() {
+		s.begin(replicatedPowerOffName, dies, nodes...)
+	} else {
+		s.begin("power off", dies, nodes...)
+	}
+	for _, n := range nodes {
 		n.PowerOff()
-		time.Sleep(s.seconds(0, 8)) // The node returns before or after it is declared dead.
-		s.start(n)
-	})
+	}
+}
+
+// claimsTwoCopies reports whether every node says that all keys have two copies. That only makes the judge stricter.
+func (s *soak) claimsTwoCopies() bool {
+	for _, n := range s.Alive() {
+		api := n.API()
+		view, err := api.DataSystem(s.t.Context())
+		api.Close()
+		if err != nil || view.Unreplicated > 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// giveUp leaves a node switched off until an operator has given it up, which needs a leader.
+func (s *soak) giveUp() {
+	pair := s.anyNodes(2)
+	if s.masters == 1 && pair[0] == s.Nodes[0] {
+		slices.Reverse(pair)
+	}
+	gone, operator := pair[0], pair[1]
+	s.powerOff(gone)
+	s.State(gone, yr.NodeUnreachable)
+	s.operate(operator, "give-up", gone.Name)
+	s.State(gone, yr.NodeLost)
+	time.Sleep(s.seconds(2, 8))
+	s.start(gone)
+	s.settle()
 }
 
 func (s *soak) drain(n *harness.Node) {
@@ -154,9 +209,9 @@ func (s *soak) upgrade(n *harness.Node) {
 	})
 }
 
-// addOrRemove has the fourth node join with an empty disk, or leave. It may join with the last release, and is then upgraded.
-func (s *soak) addOrRemove(*harness.Node) {
-	n := s.Nodes[masters]
+// addOrRemove has the spare node join with an empty disk, or leave. It may join with the last release, and is then upgraded.
+func (s *soak) addOrRemove() {
+	n := s.extra()
 	if slices.Contains(s.Alive(), n) {
 		s.inject(leaveName, n, moves, func() {
 			s.operate(n, "leave", "--timeout", "3m")
@@ -167,29 +222,46 @@ func (s *soak) addOrRemove(*harness.Node) {
 	if s.random.IntN(2) == 0 && s.released != "" {
 		n.Binary = s.released
 	}
-	s.inject("join", n, delays, func() { s.start(n) })
+	s.inject("join", n, delays, func() { n.Join(s.settings(n)...) })
 	if n.Binary == s.released {
 		s.upgrade(n)
 	}
 }
 
-// inject records a fault, causes it, and waits until the cluster is whole. No program starts on the node meanwhile.
+// inject records a fault of one node, causes it, and waits until the cluster is whole.
 func (s *soak) inject(name string, n *harness.Node, cost effect, cause func()) {
-	e := event{name: name, node: n.Name, effect: cost, began: now(), ended: never}
-	s.mu.Lock()
-	s.events = append(s.events, e)
-	s.usable = slices.DeleteFunc(s.Alive(), func(other *harness.Node) bool { return other == n })
-	s.mu.Unlock()
-
+	s.begin(name, cost, n)
 	cause()
-	s.Whole()
+	s.settle()
+}
 
-	e.ended = now()
+// begin records a fault of nodes. No program starts on them until settle.
+func (s *soak) begin(name string, cost effect, nodes ...*harness.Node) {
 	s.mu.Lock()
-	s.events[len(s.events)-1] = e
+	defer s.mu.Unlock()
+	for _, n := range nodes {
+		s.events = append(s.events, event{name: name, node: n.Name, effect: cost, began: now(), ended: never})
+	}
+	s.usable = slices.DeleteFunc(s.usable, func(n *harness.Node) bool { return slices.Contains(nodes, n) })
+}
+
+// settle ends all faults when the cluster is whole. It checks the auditor's keys before the next fault can explain a loss.
+func (s *soak) settle() {
+	for n, daemon := range s.killed {
+		n.Restarted(daemon)
+	}
+	clear(s.killed)
+	s.Whole()
+	s.mu.Lock()
+	for i := range s.events {
+		if e := &s.events[i]; e.ended == never {
+			e.ended = now()
+			s.t.Log(*e)
+		}
+	}
 	s.usable = s.Alive()
 	s.mu.Unlock()
-	s.t.Log(e)
+	s.run(s.auditor, "audit")
 	s.stutter()
 }
 
@@ -210,17 +282,19 @@ func (s *soak) operate(n *harness.Node, args ...string) {
 	}
 }
 
-func (s *soak) anyNode() *harness.Node {
+func (s *soak) anyNode() *harness.Node { return s.anyNodes(1)[0] }
+
+func (s *soak) anyNodes(count int) []*harness.Node {
 	alive := s.Alive()
-	return alive[s.random.IntN(len(alive))]
+	s.random.Shuffle(len(alive), func(i, j int) { alive[i], alive[j] = alive[j], alive[i] })
+	return alive[:count]
 }
 
 func (s *soak) seconds(least, most float64) time.Duration {
 	return time.Duration((least + s.random.Float64()*(most-least)) * float64(time.Second))
 }
 
-// history returns the faults so far, in order. They include the deaths in the nodes' logs, because an overloaded machine
-// can stretch a short pause or a daemon's restart until the node is declared dead.
+// history returns the faults so far in order, and the moves of values that full nodes have logged.
 func (s *soak) history() []event {
 	s.mu.Lock()
 	events := slices.Clone(s.events)
@@ -229,32 +303,22 @@ func (s *soak) history() []event {
 		logs, _ := filepath.Glob(filepath.Join(n.Prefix, "2*", "logs", n.Name+"-function_*.log"))
 		for _, path := range logs {
 			text, _ := os.ReadFile(path)
-			events = append(events, loggedEvents(n.Name, text)...)
+			events = append(events, loggedOverflows(n.Name, text)...)
 		}
 	}
 	slices.SortFunc(events, func(a, b event) int { return cmp.Compare(a.began, b.began) })
 	return events
 }
 
-func loggedEvents(node string, log []byte) (events []event) {
+func loggedOverflows(node string, log []byte) (events []event) {
 	for line := range bytes.Lines(log) {
 		var entry struct {
-			Message, Node, To string
-			Time              time.Time
-			Silent            float64 // only in the leader's entry
+			To   string
+			Time time.Time
 		}
-		relevant := bytes.Contains(line, []byte(" lost")) || bytes.Contains(line, []byte(" offered"))
-		if !relevant || json.Unmarshal(line, &entry) != nil {
-			continue
-		}
-		at := instant(entry.Time.UnixMilli()) / 1000
-		switch {
-		case entry.Message == "a node is lost" && entry.Silent > 0:
-			events = append(events, event{"logged: declared dead", entry.Node, dies, at - 1, at})
-		case entry.Message == "large values are offered to another node":
+		if bytes.Contains(line, []byte("large values are offered to another node")) && json.Unmarshal(line, &entry) == nil {
+			at := instant(entry.Time.UnixMilli()) / 1000
 			events = append(events, event{overflowName + entry.To, node, overflows, at - 1, at})
-		case entry.Message == "this node has lost its place in the cluster": // It stops the workers of other nodes.
-			events = append(events, event{"logged: cut off", node, crashes, at - 1, at})
 		}
 	}
 	return events

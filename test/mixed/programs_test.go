@@ -12,30 +12,34 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+	"time"
 
 	"yr/test/harness"
 )
 
 // A tenant runs one program at a time.
 type tenant struct {
-	name, token string
-	folder      string         // where its programs record what they have written
-	seed        uint64         // of its last program
-	random      *rand.Rand     // chooses the nodes of its programs
-	succeeded   map[string]int // steps by kind; soak.mu protects it
+	name      string
+	token     string         // empty: its programs are clients of the data system
+	folder    string         // where its programs record what they have written
+	seed      uint64         // of its last program
+	random    *rand.Rand     // chooses the nodes of its programs
+	succeeded map[string]int // steps by kind; soak.mu protects it
 }
 
-// run runs the tenant's next program on a node, or on a random one if that is nil. programs/main.py has the modes.
-func (s *soak) run(of *tenant, mode string, n *harness.Node) {
+// run runs the tenant's next program on a random node. programs/main.py has the modes.
+func (s *soak) run(of *tenant, mode string) {
 	of.seed++
-	began := now()
 	s.mu.Lock()
-	if n == nil {
-		n = s.usable[of.random.IntN(len(s.usable))]
+	for len(s.usable) == 0 {
+		s.mu.Unlock()
+		time.Sleep(100 * time.Millisecond)
+		s.mu.Lock()
 	}
+	began, n := now(), s.usable[of.random.IntN(len(s.usable))]
 	description, _ := json.Marshal(harness.JSON{
 		"seed": of.seed, "tenant": of.name, "token": of.token, "folder": of.folder, "node": n.Name, "image": s.image,
-		"frontend": n.Host.Address + ":" + n.Session.ClusterInfo.ForJoin["frontend.port"],
+		"nodes": s.nodes, "frontend": n.Host.Address + ":" + n.Session.ClusterInfo.ForJoin["frontend.port"],
 	})
 	// Without the socket's name, a program whose node has just stopped would start a temporary cluster.
 	program := n.Command("env", "YR_AGENT_SOCKET="+n.Session.Socket, "OPENBLAS_NUM_THREADS=1", harness.Python(s.t),
@@ -49,7 +53,7 @@ func (s *soak) run(of *tenant, mode string, n *harness.Node) {
 		s.count(of, r)
 		if !explained(r, n.Name, events) {
 			fmt.Fprintf(&failures, "--- %s: %s %d, from %v to %v\n%s\n", r.Kind, r.Outcome, r.Code, r.Began, r.Ended, r.Text)
-			began = min(began, r.Began)
+			began = min(began, max(r.Began, r.Seen))
 			s.summarize(r)
 		}
 	}
@@ -119,7 +123,8 @@ func (s *soak) withoutProgress() (kinds []string) {
 	for _, of := range s.tenants {
 		for kind := range allowed {
 			skipped := kind == "containers" && s.image == ""
-			if of.succeeded[kind] == 0 && !skipped {
+			runs := (kind == "clients") == (of.token == "")
+			if of.succeeded[kind] == 0 && runs && !skipped {
 				kinds = append(kinds, kind+" of "+of.name)
 			}
 		}
@@ -137,7 +142,7 @@ func (s *soak) fail(since instant, format string, args ...any) {
 		}
 	}
 	s.t.Errorf("FAILURE with SEED=%d: %s\n--- faults\n%s", s.seed, fmt.Sprintf(format, args...), &faults)
-	dir := filepath.Join(harness.Root(), "build", "test", fmt.Sprintf("mixed-%d-at-%v", s.seed, now()))
+	dir := filepath.Join(harness.Root(), "build", "test", fmt.Sprintf("mixed-%d-%s-at-%v", s.seed, s.name, now()))
 	s.copyLogs(dir)
 	s.t.Logf("the nodes' logs until this failure are in %s", dir)
 }

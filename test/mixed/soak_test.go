@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -30,15 +31,15 @@ import (
 )
 
 const (
-	masters = 3 // A fourth node joins and leaves.
 	storeMB = 32
 	// hang is when a program or a command is aborted. The programs' own timeouts come first, and say more.
 	hang = 6 * time.Minute
 )
 
-// A soak is one run of the test.
+// A soak is the run of the test on one shape.
 type soak struct {
 	*harness.Computer
+	shape
 	t        *testing.T
 	seed     uint64
 	random   *rand.Rand // chooses the faults
@@ -46,7 +47,9 @@ type soak struct {
 	imageDir string
 	image    string // empty: no containers
 	tenants  []*tenant
-	volumes  []*fault.Volume // of the masters' data directories
+	auditor  *tenant               // checks its keys after every fault
+	volumes  []*fault.Volume       // of the masters' data directories
+	killed   map[*harness.Node]int // the daemons that the present fault has killed, by process ID
 	// wrongFile has a line for each wrong result that any process has seen.
 	wrongFile string
 
@@ -66,8 +69,20 @@ func TestMain(m *testing.M) {
 func TestMixedProgramsUnderFaults(t *testing.T) {
 	length, err := time.ParseDuration(cmp.Or(os.Getenv("YR_SOAK_SECONDS"), "120") + "s")
 	require.NoError(t, err)
-	s := startSoak(t)
-	s.forEachTenant(func(of *tenant) { s.run(of, "deploy", nil) })
+	seed := fault.Seed()
+	t.Logf("SEED=%d", seed)
+	chosen := chooseShapes(t, seed)
+	for _, shape := range chosen {
+		t.Run(shape.name, func(t *testing.T) { startSoak(t, seed, shape).runFor(length / time.Duration(len(chosen))) })
+	}
+}
+
+func (s *soak) runFor(length time.Duration) {
+	t := s.t
+	if !s.dataOnly() {
+		s.forEachTenant(func(of *tenant) { s.run(of, "deploy") })
+	}
+	s.run(s.auditor, "audit")
 	require.False(t, t.Failed())
 
 	s.underLoad(func() {
@@ -77,14 +92,16 @@ func TestMixedProgramsUnderFaults(t *testing.T) {
 			s.pause(s.anyNode())
 		}
 	})
+	s.setUsable(s.Alive())
 	assert.Empty(t, s.withoutProgress(), "work that never succeeded")
 
 	time.Sleep(aftermath * time.Second) // From here on, no fault explains an error.
 	s.forEachTenant(func(of *tenant) {
-		s.run(of, "work", nil)
-		s.run(of, "clean", nil)
+		s.run(of, "work")
+		s.run(of, "clean")
 		t.Logf("steps of %s that succeeded: %v", of.name, of.succeeded)
 	})
+	s.run(s.auditor, "clean")
 	t.Logf("%d faults; other outcomes: %v", len(s.events), s.unsuccessful)
 	// A worker whose start was slow, as on a busy machine, stays for up to five minutes.
 	for end := time.Now().Add(hang); len(s.stillHeld()) > 0 && time.Now().Before(end); {
@@ -93,46 +110,57 @@ func TestMixedProgramsUnderFaults(t *testing.T) {
 	assert.Empty(t, s.stillHeld(), "memory and resources that were not returned")
 }
 
-func startSoak(t *testing.T) *soak {
+func startSoak(t *testing.T, seed uint64, shape shape) *soak {
 	if err := lab.Available(); err != nil {
 		t.Skip(err)
 	}
 	// lab.Enter has mounted a tmpfs there. On a disk that others keep busy, slow syncs would be faults of their own.
 	t.Setenv("TMPDIR", "/run")
-	seed := fault.Seed()
-	t.Logf("SEED=%d", seed)
 	s := &soak{
-		t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 0)), released: os.Getenv("YR_TEST_RELEASED"),
-		imageDir: t.TempDir(), unsuccessful: map[string]int{},
+		t: t, shape: shape, seed: seed, random: rand.New(rand.NewPCG(seed, 0)), released: os.Getenv("YR_TEST_RELEASED"),
+		imageDir: t.TempDir(), unsuccessful: map[string]int{}, killed: map[*harness.Node]int{},
 	}
 	t.Cleanup(s.unmountVolumes)
-	s.Computer = harness.NewComputer(t, masters+1)
+	s.Computer = harness.NewComputer(t, s.nodes+1)
 	t.Run("with disk faults", s.mountVolumes)
 	s.wrongFile = filepath.Join(t.TempDir(), "wrong")
 	t.Cleanup(s.keepLogs)
 	for _, n := range s.Nodes {
 		n.Env = []string{store.PoisonVariable + "=1", "TEST_WRONG_RESULTS=" + s.wrongFile}
 	}
-	t.Run("with upgrades", func(t *testing.T) {
-		if s.released == "" {
-			t.Skip("no upgrades in the mixed test: YR_TEST_RELEASED does not name the binary of the last release")
-		}
-		require.FileExists(t, s.released)
-		for _, n := range s.Nodes[:masters] {
-			n.Binary = s.released
-		}
-	})
-	s.StartMasters(masters, s.settings(s.Nodes[0])...)
+	if s.dataOnly() {
+		s.released = ""
+	} else {
+		t.Run("with upgrades", s.useLastRelease)
+	}
+	s.startCluster()
 	s.Whole()
 	s.usable = s.Alive()
-	t.Run("with containers", s.buildImage)
-	for i, name := range []string{"shop", "bank"} {
-		s.tenants = append(s.tenants, &tenant{
-			name: name, token: s.Nodes[0].Issue(yr.Tenant(name), tokens.Developer, 0).Text, folder: t.TempDir(),
-			seed: seed * 10_000, random: rand.New(rand.NewPCG(seed, uint64(i+1))), succeeded: map[string]int{},
-		})
+	s.tenants, s.auditor = []*tenant{s.newTenant("shop", 1), s.newTenant("bank", 2)}, s.newTenant("auditor", 3)
+	if !s.dataOnly() {
+		t.Run("with containers", s.buildImage)
+		for _, of := range s.tenants {
+			of.token = s.Nodes[0].Issue(yr.Tenant(of.name), tokens.Developer, 0).Text
+		}
 	}
 	return s
+}
+
+func (s *soak) newTenant(name string, number uint64) *tenant {
+	return &tenant{
+		name: name, folder: s.t.TempDir(), succeeded: map[string]int{},
+		seed: s.seed * 10_000, random: rand.New(rand.NewPCG(s.seed, number)),
+	}
+}
+
+func (s *soak) useLastRelease(t *testing.T) {
+	if s.released == "" {
+		t.Skip("no upgrades in the mixed test: YR_TEST_RELEASED does not name the binary of the last release")
+	}
+	require.FileExists(t, s.released)
+	for _, n := range s.Nodes[:s.nodes] {
+		n.Binary = s.released
+	}
 }
 
 func (s *soak) settings(n *harness.Node) []string {
@@ -144,19 +172,6 @@ func (s *soak) settings(n *harness.Node) []string {
 		"-s", fmt.Sprintf("values.containers.host_dirs=[%q]", s.imageDir),
 		"-s", fmt.Sprintf("values.packages.dir=%q", filepath.Join(n.Prefix, "packages")),
 	}
-}
-
-// start starts a node of the running cluster, with the settings for its binary.
-func (s *soak) start(n *harness.Node) {
-	if n == s.Nodes[masters] {
-		n.Join(s.settings(n)...)
-		return
-	}
-	var addresses []string
-	for _, master := range s.Nodes[:masters] {
-		addresses = append(addresses, master.Host.Address)
-	}
-	n.StartMaster(append(s.settings(n), "--masters", strings.Join(addresses, ","))...)
 }
 
 func (s *soak) buildImage(t *testing.T) {
@@ -187,16 +202,23 @@ func (s *soak) underLoad(do func()) {
 	var done atomic.Bool
 	var load sync.WaitGroup
 	defer load.Wait()
+	defer s.setUsable(s.Nodes[:1]) // in case do ends the test while programs wait for a node
 	defer done.Store(true)
 	defer s.Repair() // in case do ends the test while a node is paused
 	for _, of := range s.tenants {
 		load.Go(func() {
 			for !done.Load() {
-				s.run(of, "work", nil)
+				s.run(of, "work")
 			}
 		})
 	}
 	do()
+}
+
+func (s *soak) setUsable(nodes []*harness.Node) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.usable = slices.Clone(nodes)
 }
 
 // zeroWhenIdle are the counters of what a node holds for programs.
@@ -227,6 +249,9 @@ func (s *soak) stillHeld() (held []string) {
 func (s *soak) copyLogs(dir string) {
 	for _, n := range s.Nodes {
 		sessions, _ := filepath.Glob(filepath.Join(n.Prefix, "2*"))
+		if s.dataOnly() {
+			sessions, _ = filepath.Glob(filepath.Join(n.Prefix, "worker"))
+		}
 		for _, session := range sessions {
 			logs := os.DirFS(filepath.Join(session, "logs"))
 			assert.NoError(s.t, os.CopyFS(filepath.Join(dir, n.Name, filepath.Base(session)), logs))
@@ -239,7 +264,7 @@ func (s *soak) keepLogs() {
 	if !s.t.Failed() {
 		return
 	}
-	kept := filepath.Join(harness.Root(), "build", "test", fmt.Sprint("mixed-", s.seed))
+	kept := filepath.Join(harness.Root(), "build", "test", fmt.Sprint("mixed-", s.seed, "-", s.name))
 	assert.NoError(s.t, os.RemoveAll(kept))
 	s.copyLogs(kept)
 	for _, n := range s.Alive() {
@@ -251,5 +276,5 @@ func (s *soak) keepLogs() {
 		s.t.Logf("%s that are left:\n%s", list, s.Nodes[0].Yr("list", list).Out)
 	}
 	s.t.Logf("unexplained:\n%s", strings.Join(s.unexplained, "\n"))
-	s.t.Logf("the nodes' logs are in %s; to repeat the run: make soak-mixed SEED=%d", kept, s.seed)
+	s.t.Logf("the nodes' logs are in %s; to repeat the run: make soak-mixed SEED=%d YR_SOAK_SHAPES=%s", kept, s.seed, s.name)
 }

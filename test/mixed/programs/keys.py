@@ -22,40 +22,50 @@ class Key:
         # The time and the node of each write that a read may return, by label. A write whose outcome is unknown
         # is a candidate until the next read.
         self.candidates: dict[str, tuple[float, str]] = {ABSENT: (0, "")}
+        self.seen = 0.0  # when the last successful read began
         if self.path.exists():
-            self.candidates = json.loads(self.path.read_text())
+            self.seen, self.candidates = json.loads(self.path.read_text())
 
     def write(self, label: str) -> None:
         """Set the key, or delete it if the label is ABSENT."""
         write = {label: (time.time(), self.step.program.node)}
         self._save({**self.candidates, **write})
+        self._store(label)
+        self._save(write)
+
+    def _store(self, label: str) -> None:
         if label == ABSENT:
             yr.kv_del(self.name)
         else:
             mode = yr.WriteMode.WRITE_THROUGH_L2_CACHE if self.stored else yr.WriteMode.NONE_L2_CACHE
             yr.kv_write(self.name, make(label), write_mode=mode)
-        self._save(write)
+
+    def _load(self) -> str:
+        return read_key(self.name, list(self.candidates))
 
     def read(self) -> None:
         """Check the key in this program."""
-        self._observe(read_key(self.name, list(self.candidates)))
+        self._observe(time.time(), self._load())
 
     def read_remotely(self) -> None:
         """Check the key in a worker."""
-        self._observe(yr.get(self.step.function(read_key).invoke(self.name, list(self.candidates)), TIMEOUT))
+        reader = self.step.function(read_key)
+        self._observe(time.time(), yr.get(reader.invoke(self.name, list(self.candidates)), TIMEOUT))
 
-    def _observe(self, label: str) -> None:
+    def _observe(self, asked: float, label: str) -> None:
         if label not in self.candidates:
             largest = max(self.candidates, key=size_of)
             written, node = self.candidates[largest]
-            on_one_node = size_of(largest) >= 4 * KB and not self.stored
+            holder = node if size_of(largest) >= 4 * KB else ""
             text = f"the key {self.name} has no value; expected one of {self.candidates}"
-            self.step.report("lost" if on_one_node else "wrong", began=written, holder=node, text=text)
+            outcome = "wrong" if self.stored else "lost"
+            self.step.report(outcome, began=written, seen=self.seen, holder=holder, text=text)
+        self.seen = asked
         self._save({label: self.candidates.get(label, (0, ""))})
 
     def _save(self, candidates: dict[str, tuple[float, str]]) -> None:
         self.candidates = candidates
-        self.path.with_suffix(".new").write_text(json.dumps(candidates))
+        self.path.with_suffix(".new").write_text(json.dumps([self.seen, candidates]))
         self.path.with_suffix(".new").replace(self.path)  # The program may be killed at any time.
 
 

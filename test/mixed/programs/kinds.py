@@ -192,7 +192,10 @@ def streams(step: Step) -> None:
 
 def groups(step: Step) -> None:
     """Run a chain of calls with retries in the bundles of a resource group."""
-    strategy = step.random.choice(["PACK", "SPREAD", "STRICT_PACK", "STRICT_SPREAD"])
+    strategies = ["PACK", "SPREAD", "STRICT_PACK"]
+    if step.program.nodes > 2:  # Otherwise the group and a drain would wait for each other.
+        strategies.append("STRICT_SPREAD")
+    strategy = step.random.choice(strategies)
     group = yr.create_resource_group([{"CPU": 200, "Memory": 256}] * 2, step.name, strategy)
     try:
         group.wait(TIMEOUT)

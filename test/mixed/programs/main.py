@@ -1,4 +1,7 @@
-"""One generated program: main.py deploy|work|clean PROGRAM, where PROGRAM is a step.Program as JSON."""
+"""One generated program: main.py MODE PROGRAM, where PROGRAM is a step.Program as JSON.
+
+The modes are deploy, work and clean, and for a client of the data system audit, work and clean.
+"""
 
 from __future__ import annotations
 
@@ -7,6 +10,7 @@ import json
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
+import clients
 import keys
 import remote
 import yr
@@ -53,7 +57,9 @@ def main() -> None:
     faulthandler.enable()  # The test aborts a program that hangs.
     sys.stdout = sys.stderr  # The SDK logs there, and the real output is for reports.
     mode, program = sys.argv[1], Program(**json.loads(sys.argv[2]))
-    if Step(program, "session").run(lambda _: yr.init(yr.Config(auth_token=program.token))):
+    if not program.token:
+        Step(program, "clients").run({"audit": clients.audit, "work": clients.work, "clean": clients.clean}[mode])
+    elif Step(program, "session").run(lambda _: yr.init(yr.Config(auth_token=program.token))):
         Step(program, mode).run({"deploy": deploy, "work": work, "clean": clean}[mode])
         Step(program, "session").run(lambda _: yr.finalize())
 

@@ -33,7 +33,8 @@ class Program:
 
     seed: int
     tenant: str
-    token: str
+    token: str  # empty for a client of the data system
+    nodes: int  # how many the cluster has at least, between faults
     node: str  # where the program runs
     frontend: str  # that node's HOST:PORT for services
     image: str  # empty if the machine cannot run containers

@@ -1,0 +1,93 @@
+//go:build long
+
+// This file has the shapes of the cluster, and starts their nodes.
+
+package mixed
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"yr/test/harness"
+)
+
+type shape struct {
+	name    string
+	masters int  // the first nodes; without any, the nodes are workers of dscli with an outside etcd
+	nodes   int  // including the masters
+	spare   bool // one more node joins and leaves
+}
+
+// The seed 1 of `make test-long` chooses three masters.
+var shapes = []shape{
+	{name: "one-master", masters: 1, nodes: 3, spare: true},
+	{name: "three-masters", masters: 3, nodes: 3, spare: true},
+	{name: "two-nodes", masters: 1, nodes: 2},
+	{name: "outside-etcd", nodes: 3},
+}
+
+// dataOnly reports whether the nodes run no user code.
+func (s shape) dataOnly() bool { return s.masters == 0 }
+
+// chooseShapes returns the shapes that YR_SOAK_SHAPES names, or else one by the seed.
+func chooseShapes(t *testing.T, seed uint64) (chosen []shape) {
+	names := os.Getenv("YR_SOAK_SHAPES")
+	switch names {
+	case "":
+		return []shape{shapes[seed%uint64(len(shapes))]}
+	case "all":
+		return shapes
+	}
+	for name := range strings.FieldsSeq(names) {
+		i := slices.IndexFunc(shapes, func(s shape) bool { return s.name == name })
+		require.NotEqual(t, -1, i, "YR_SOAK_SHAPES: %q is none of %+v", name, shapes)
+		chosen = append(chosen, shapes[i])
+	}
+	return chosen
+}
+
+// extra returns the last machine, which is for the spare node or the outside etcd.
+func (s *soak) extra() *harness.Node { return s.Nodes[s.nodes] }
+
+func (s *soak) startCluster() {
+	if !s.dataOnly() {
+		s.StartMasters(s.masters, s.settings(s.Nodes[0])...)
+		for _, n := range s.Nodes[s.masters:s.nodes] {
+			n.Join(s.settings(n)...)
+		}
+		return
+	}
+	clients := "http://" + s.etcdAddress()
+	s.extra().Command("etcd", "--data-dir", "etcd", "--listen-client-urls", clients, "--advertise-client-urls", clients)
+	for _, n := range s.Nodes[:s.nodes] {
+		// A worker derives its name and its directory from its address.
+		n.Name = n.Host.Address + "_" + dataPort
+		n.Prefix = filepath.Join(n.Prefix, n.Name)
+		require.NoError(s.t, os.Mkdir(n.Prefix, 0o700))
+		s.start(n)
+	}
+}
+
+const dataPort = "31501"
+
+func (s *soak) etcdAddress() string { return s.extra().Host.Address + ":2379" }
+
+// start starts nodes as before.
+func (s *soak) start(nodes ...*harness.Node) {
+	if !s.dataOnly() {
+		s.Again(nodes...)
+		return
+	}
+	for _, n := range nodes {
+		n.MustYr("ds", "start", "-w", "--worker_address", n.Host.Address+":"+dataPort, "--etcd_address", s.etcdAddress(),
+			"--rocksdb_store_dir", filepath.Dir(n.Prefix), "--log_dir", filepath.Join(n.Prefix, "worker", "logs"),
+			"--shared_memory_size_mb", fmt.Sprint(2*storeMB))
+		n.Attach()
+	}
+}
