@@ -85,9 +85,10 @@ func (s *soak) start(nodes ...*harness.Node) {
 		return
 	}
 	for _, n := range nodes {
-		n.MustYr("ds", "start", "-w", "--worker_address", n.Host.Address+":"+dataPort, "--etcd_address", s.etcdAddress(),
+		n.Command(n.Binary, "ds", "start", "-w",
+			"--worker_address", n.Host.Address+":"+dataPort, "--etcd_address", s.etcdAddress(),
 			"--rocksdb_store_dir", filepath.Dir(n.Prefix), "--log_dir", filepath.Join(n.Prefix, "worker", "logs"),
-			"--shared_memory_size_mb", fmt.Sprint(2*storeMB))
+			"--spill_directory", filepath.Join(n.Prefix, "spill"), "--shared_memory_size_mb", fmt.Sprint(2*storeMB)).MustEnd()
 		n.Attach()
 	}
 }
