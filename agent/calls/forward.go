@@ -79,7 +79,7 @@ func (t *Table) HandlePeerResult(p *peers.Peer, id yr.ID, values []wire.Value) {
 		pending, maker := t.forwarded.Of(p).calls, t.objects.PeerClient(p)
 		switch c := pending[id]; {
 		case c == nil && t.loop.Recovering():
-			t.reportOf(id).result = &outcome{values: objects.Clone(values...), maker: maker}
+			t.reportOf(id).result = &outcome{values: t.objects.CloneReported(values...), maker: maker}
 		case c == nil || c.state != Running:
 			t.objects.Discard(maker, id, values...)
 		default:

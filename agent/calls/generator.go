@@ -42,7 +42,7 @@ func (t *Table) handleItem(c *Call, id yr.ID, index uint64, v *wire.Value, maker
 		c.yield(index, v, maker)
 	case t.loop.Recovering():
 		r := t.reportOf(id)
-		r.items = append(r.items, outcome{index, objects.Clone(*v), maker})
+		r.items = append(r.items, outcome{index, t.objects.CloneReported(*v), maker})
 	default:
 		t.objects.Discard(maker, ItemID(id, index), *v)
 	}

@@ -98,7 +98,7 @@ func (t *Table) ReportRunning(id yr.ID, w Worker) {
 
 // ReportResult takes a result that a worker repeats after the restart.
 func (t *Table) ReportResult(id yr.ID, values []wire.Value, maker *objects.Client) {
-	t.reportOf(id).result = &outcome{values: objects.Clone(values...), maker: maker}
+	t.reportOf(id).result = &outcome{values: t.objects.CloneReported(values...), maker: maker}
 	if c := t.Get(id); c != nil && c.state != Running {
 		t.recover(c)
 	}

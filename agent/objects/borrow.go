@@ -167,8 +167,8 @@ func (c *Client) HandleLent(granted, refused wire.IDs) {
 // HandleObject takes the value, or the new location, of an object that is borrowed from the peer.
 func (c *Client) HandleObject(id yr.ID, values []wire.Value) error {
 	t := c.table
-	if o := t.Get(id); o != nil {
-		t.restore(o)
+	if t.loop.Recovering() && t.Get(id) != nil { // its other users may not be back yet
+		t.restore(t.keepDuringRecovery(id))
 	}
 	if from, _ := t.references.From(id); from != c.Peer {
 		if t.loop.Recovering() && !t.references.Has(id) {

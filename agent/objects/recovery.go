@@ -35,6 +35,16 @@ func (t *Table) keepDuringRecovery(id yr.ID) *Object {
 	return o
 }
 
+// CloneReported copies results that wait for their call to be resent, and keeps the objects in them until recovery ends.
+func (t *Table) CloneReported(values ...wire.Value) []wire.Value {
+	for i := range values {
+		for _, id := range values[i].Contains.List() {
+			t.keepDuringRecovery(id)
+		}
+	}
+	return Clone(values...)
+}
+
 // inheritedPlace returns where the previous daemon had an object, or the zero Place.
 func (t *Table) inheritedPlace(id yr.ID) yr.Place {
 	for _, place := range t.inherited[id] {

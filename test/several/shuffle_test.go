@@ -107,24 +107,33 @@ func TestAShuffleSurvivesCrashesOfDaemons(t *testing.T) {
 			program := c.Node("b").Python(shuffleAcrossCrashes)
 			for crash := range 2 {
 				program.Says(fmt.Sprint("ready ", crash))
-				daemons := map[*harness.Node]int{}
-				for name := range strings.FieldsSeq(crashed) {
-					daemons[c.Node(name)] = c.Node(name).Child()
-					c.Node(name).Kill()
-				}
-				for n, daemon := range daemons {
-					n.Restarted(daemon)
-				}
+				crashDaemons(c, crashed)
 				program.Tell("go on")
 			}
 			program.MustEnd()
 			c.Whole()
-			for _, n := range c.Nodes {
-				harness.Eventually(t, "the release of all objects on "+n.Name, func() (bool, string) {
-					held, err := n.Footprint()
-					return err == nil && held["objects"]+held["loans"]+held["store_live_bytes"] == 0, fmt.Sprint(held, err)
-				})
-			}
+			awaitNoObjects(c)
+		})
+	}
+}
+
+// crashDaemons kills the daemons of the named nodes at once, and waits for their next daemons.
+func crashDaemons(c *harness.Computer, names string) {
+	daemons := map[*harness.Node]int{}
+	for name := range strings.FieldsSeq(names) {
+		daemons[c.Node(name)] = c.Node(name).Child()
+		c.Node(name).Kill()
+	}
+	for n, daemon := range daemons {
+		n.Restarted(daemon)
+	}
+}
+
+func awaitNoObjects(c *harness.Computer) {
+	for _, n := range c.Nodes {
+		harness.Eventually(c.T(), "the release of all objects on "+n.Name, func() (bool, string) {
+			held, err := n.Footprint()
+			return err == nil && held["objects"]+held["loans"]+held["store_live_bytes"] == 0, fmt.Sprint(held, err)
 		})
 	}
 }

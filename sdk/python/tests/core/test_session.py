@@ -345,6 +345,23 @@ def test_a_session_resumes_and_its_calls_end(runtime, echo, peer, agent, held):
     assert runtime.get([runtime.invoke(echo, (), {})], 60) == ["again"]
 
 
+def test_a_nested_object_is_announced_if_the_daemon_has_not_read_its_container(runtime, peer, agent, monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setattr(agent, "_answer", lambda *frame: None)
+        inner = runtime.put(1)
+        inner_id, outer = inner._id, runtime.put([inner])
+        del inner
+        runtime.session.flush()
+        agent.until(lambda: peer.of(wire.PING))
+        agent.crash()
+        again = agent.until(lambda: len(agent.peers) == 2 and agent.peers[1])
+        agent.until(lambda: again.of(wire.ANNOUNCED))
+    assert {wire.decode_object(b, 0, len(b))[0] for b in again.of(wire.PUT)} == {inner_id, outer._id}
+    [corr] = [corr for kind, _, corr, _ in again.frames if kind == wire.PING]
+    again.send(wire.frame(wire.PONG, b"", corr))
+    agent.until(lambda: any(inner_id in body for body in again.of(wire.RELEASE)))
+
+
 def test_a_session_that_cannot_resume_fails_what_is_pending(runtime, echo, agent, held, monkeypatch):
     monkeypatch.setattr(session_module, "GONE_SECONDS", 0.1)
     ref = runtime.invoke(echo, (), {})

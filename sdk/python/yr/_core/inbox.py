@@ -37,7 +37,7 @@ class Inbox:
                 wire.OBJECT: self._on_object,
                 wire.REJECT: self._on_reject,
                 wire.PING: self._on_ping,
-                wire.PONG: session.file_reply,
+                wire.PONG: self._on_pong,
                 wire.CREDIT: self._on_credit,
                 wire.DONE: session.file_reply,
                 wire.FOUND: session.file_reply,
@@ -103,6 +103,14 @@ class Inbox:
     def _on_ping(self, buf: bytes, pos: int, end: int, flags: int, corr: int) -> tuple:
         self._session.arm()
         return self._session.out, wire.frame(wire.PONG, b"", corr)
+
+    def _on_pong(self, buf: bytes, pos: int, end: int, flags: int, corr: int) -> None:
+        pins, dropped = self._session.pins, self._session.dropped
+        self._session.file_reply(buf, pos, end, flags, corr)
+        # At once: the daemon has read the value that contains these objects.
+        if corr in pins:
+            dropped += pins[corr]
+            del pins[corr]
 
     def _on_credit(self, buf: bytes, pos: int, end: int, flags: int, corr: int) -> None:
         (self._session.credit,) = wire.decode_fields(wire.U32, buf, pos, end)

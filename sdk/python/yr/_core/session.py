@@ -457,6 +457,26 @@ class Session(Incoming):
         out.append(frame)
         return corr
 
+    def pin_until_read(self, ids: list[bytes]) -> None:
+        """Keep the objects inside a value that was just queued, until the daemon has read its frame.
+
+        If the daemon crashes before that, only this process can tell the next daemon their values.
+        """
+        corr, out, dropped = self.number(), self.out, self.dropped
+        frame, asked = wire.frame(wire.PING, b"", corr), False
+        held: list[bytes] = []
+        try:
+            self.objects.pin(ids, held)
+            # At once: the response will release them.
+            asked = True
+            self.pins[corr] = held
+            self.requests[corr] = frame
+            out.append(frame)
+        finally:
+            # At once: without a request, nothing stays pinned.
+            if not asked and held:
+                dropped += held
+
     def answer(self, corr: int, timeout: float) -> bytes | None:
         """Wait for the reply to request ``corr``; ``None`` if it did not come in time."""
         values, requests = self.objects.values, self.requests

@@ -119,6 +119,8 @@ class Values:
                 # At once: what was not published is free.
                 if held:
                     freed.append(held)
+        if contains:
+            self.session.pin_until_read(contains)
         self._queued()
         return ref
 

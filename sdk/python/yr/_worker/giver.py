@@ -94,7 +94,10 @@ class Giver:
         frame = wire.item(self._id, self._given, value, contains, self._delivery)
         self._given += 1
         tasks.keep(frame, None if type(value) is bytes else value)
-        session.send(frame)
+        session.out.append(frame)
+        if contains:
+            session.pin_until_read(contains)
+        session.queued()
 
     def _may_go_on(self) -> bool:
         ahead, behind = self._ahead, self._given - self._taken

@@ -269,6 +269,8 @@ class Tasks:
         if len(places) > 1:
             self._siblings.update(dict.fromkeys(places, places))
         self._queue(wire.result(id, results, delivery), places[0] if places else None)
+        if nested := [inner for _, contains in results for inner in contains]:
+            self.runtime.session.pin_until_read(nested)
 
     def _run_coroutine(self, task: tuple, coroutine: Any) -> None:
         """Finish a task whose function is asynchronous behind a decorator that is not."""
