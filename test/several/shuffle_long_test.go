@@ -39,7 +39,11 @@ while told.is_alive():
     columns = zip(*[split.options(on(row)).invoke(turn, row) for row in range(PARTS)])
     results = [wrong_rows.options(on(k)).invoke(turn, k, *column) for k, column in enumerate(columns)]
     del columns
-    wrong = yr.get(results, 50)
+    try:
+        wrong = yr.get(results, 50)
+    except yr.YRTimeoutError:
+        os.system("for what in calls workers objects; do yr --log-dir-prefix . list $what; done")
+        raise
     assert wrong == [[]] * PARTS, wrong
     turn += 1
     say("turn", turn)
