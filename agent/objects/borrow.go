@@ -62,7 +62,11 @@ func (t *Table) Admit(values []wire.Value, done func([]wire.Value)) {
 	}
 }
 
+// Admitting reports whether values that were passed to Admit still wait for their nested references.
+func (t *Table) Admitting() bool { return t.admitting > 0 }
+
 func (t *Table) admitLater(values []wire.Value, done func([]wire.Value)) {
+	t.admitting++
 	var held wire.IDs
 	missing := 1 // until all requests are made
 	answered := func() {
@@ -70,6 +74,7 @@ func (t *Table) admitLater(values []wire.Value, done func([]wire.Value)) {
 		if missing == 0 {
 			done(values)
 			t.UnholdAll(held)
+			t.admitting--
 		}
 	}
 	for i := range values {

@@ -106,6 +106,7 @@ type Table struct {
 	peerClients peers.State[Client]
 	successors  []string    // as in wirepb.Heirs: the successors that this node is, or has borrowed from
 	refused     chan uint64 // see Refused
+	admitting   int         // calls of Admit that wait
 	reclaimedAt time.Time
 	shortAt     time.Time // when Reserve last found no space
 	reportedAt  time.Time

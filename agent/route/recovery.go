@@ -50,7 +50,8 @@ func (r *Router) tickRecovery() {
 		return
 	}
 	r.peers.SendOwedResyncs()
-	if late || len(r.peers.Awaited()) == 0 {
+	resynced := len(r.peers.Awaited()) == 0 && !r.objects.Admitting() // a repeated result must not count as lost
+	if late || resynced {
 		r.calls.FailLostResults()
 		r.loop.EndRecovery(r.reconcile)
 	}
