@@ -47,14 +47,20 @@ func (c *Call) submit() {
 // Resubmit submits a call again after its target has changed.
 func (c *Call) Resubmit() {
 	held := c.held
-	for i := range held.Len() {
-		if o := c.table.objects.Get(held.At(i)); o != nil {
+	c.stopWaiting()
+	c.state, c.held = Waiting, nil
+	c.submit()
+	c.table.objects.UnholdAll(held)
+}
+
+// stopWaiting takes the call off the waiters of its arguments.
+func (c *Call) stopWaiting() {
+	for i := range c.held.Len() {
+		if o := c.table.objects.Get(c.held.At(i)); o != nil {
 			o.Waiters = slices.DeleteFunc(o.Waiters, func(w objects.Waiter) bool { return w == objects.Waiter(c) })
 		}
 	}
-	c.state, c.missing, c.held = Waiting, 0, nil
-	c.submit()
-	c.table.objects.UnholdAll(held)
+	c.missing = 0
 }
 
 // Pin holds the arguments of a call that cannot be submitted yet, because its caller may release them at once.

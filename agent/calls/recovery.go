@@ -82,6 +82,7 @@ func (t *Table) recover(c *Call) bool {
 }
 
 func (c *Call) adopt(w Worker) {
+	c.stopWaiting() // the worker has the arguments, even if this daemon has not found them yet
 	c.MarkRunning(w, 0)
 	w.Adopt(c)
 }

@@ -155,3 +155,15 @@ func TestAQueuedCallWaitsForAnArgumentThatIsLostMeanwhile(t *testing.T) {
 		require.True(t, hasArguments(c), name)
 	}
 }
+
+func TestARecoveredCallCanRunAgainIfItsArgumentWasFoundLate(t *testing.T) {
+	n := ownertest.New(t)
+	n.BeginRecovery()
+	p := n.Process()
+	argument, err := p.Claim(p.NewID())
+	require.NoError(t, err)
+	c := p.Call(function(n), argument.ID)
+	n.Calls.ReportRunning(c.ID, n.Workers.NewWorker(nil, n.Job, capacity.Claim{}))
+	require.NoError(t, n.Objects.Set(p.Client, argument, &wire.Value{}))
+	require.True(t, c.Fetch(), "it waits for no argument")
+}

@@ -32,6 +32,7 @@ type Relay[V comparable] struct {
 	kept    []V         // objects that are read as long as the process lives
 	last    uint64      // number of the last task
 	stopped bool        // the process drops tasks until the owner acknowledges its stop
+	stops   int         // that the owner has not acknowledged; the process expects one YIELDED for each
 	resumed bool        // the process survived a restart of this daemon
 }
 
@@ -204,7 +205,7 @@ func (r *Relay[V]) deliverWithValues(f *Frame[V]) {
 func (r *Relay[V]) pass(h wire.Header, body []byte) {
 	switch h.Type {
 	case wire.Yielded:
-		r.stopped = false
+		r.stopped, r.stops = false, max(0, r.stops-1)
 	case wire.Shutdown:
 		r.process.Ending()
 	}
@@ -214,6 +215,7 @@ func (r *Relay[V]) pass(h wire.Header, body []byte) {
 // Stopped records the last task that the process will run. The owner takes the later tasks back.
 func (r *Relay[V]) Stopped(after uint64) {
 	r.stopped = true
+	r.stops++
 	r.tasks = slices.DeleteFunc(r.tasks, func(t task[V]) bool {
 		if t.number <= after {
 			return false
@@ -277,7 +279,7 @@ func (r *Relay[V]) Left() {
 // does not know that the process has stopped.
 func (r *Relay[V]) OwnerRestarted() {
 	r.Left()
-	if r.stopped {
+	for range r.stops {
 		r.pass(wire.Header{Type: wire.Yielded}, nil)
 	}
 }

@@ -21,6 +21,7 @@ type process struct {
 	dropped []uint64 // that came while it was stopped
 	stopped bool
 	ending  bool
+	yielded int // YIELDED frames
 }
 
 // object is a value that may be on its way.
@@ -56,6 +57,7 @@ func (p *process) Send(add func(dst []byte) []byte) {
 	switch {
 	case h.Type == wire.Yielded:
 		p.stopped = false
+		p.yielded++
 	case h.Type == wire.TaskType && p.stopped:
 		p.dropped = append(p.dropped, h.Corr)
 	case h.Type == wire.TaskType:
@@ -202,4 +204,16 @@ func TestARestartedOwnerNumbersItsTasksFromTheLastThatWasGiven(t *testing.T) {
 	p.objects[slow].arrive()
 	require.Equal(t, []uint64{1, 2}, p.got)
 	require.Zero(t, p.objects[slow].held)
+}
+
+func TestEveryStopIsAcknowledgedOnceWhenTheOwnerRestarts(t *testing.T) {
+	p := &process{t: t}
+	p.relay = remote.NewRelay[*object](p)
+	for range 3 {
+		p.relay.Stopped(0)
+	}
+	p.send(wire.AppendEmpty(nil, wire.Yielded, 0))
+	p.relay.OwnerRestarted()
+	p.relay.OwnerRestarted()
+	require.Equal(t, 3, p.yielded)
 }

@@ -307,6 +307,9 @@ func (t *Table) PeerSuspended(peer *peers.Peer) {
 func (t *Table) Resync(peer *peers.Peer, suspended, recovered bool) {
 	s := t.shared.Of(peer)
 	for _, p := range s.relayed {
+		if !suspended && !p.claimed { // the peer has ignored the frames of a worker that it did not know yet
+			p.relay.OwnerRestarted()
+		}
 		if suspended || !p.claimed {
 			p.claimed = p.claimed || recovered
 			p.reportKept()
