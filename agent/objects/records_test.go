@@ -16,7 +16,7 @@ func TestTheNextDaemonFindsExactlyTheRecordsThatWereNotRemoved(t *testing.T) {
 	table, want, used := openRecords(memory), map[recordKey][]byte{}, 0
 	blocks := func(record []byte) int { return (len(record)-1)/blockDataSize + 1 }
 	for round := range 2000 {
-		key := recordKey{valueRecord + byte(random.IntN(2)), yr.ID{byte(random.IntN(8))}}
+		key := recordKey{[]byte{valueRecord, lenderRecord}[random.IntN(2)], yr.ID{"abcdefgh"[random.IntN(8)]}}
 		if record := want[key]; record != nil {
 			table.remove(key)
 			delete(want, key)

@@ -8,6 +8,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"math"
 	"os"
@@ -175,7 +176,12 @@ func (s *soak) giveUp() {
 	}
 	gone, operator := pair[0], pair[1]
 	s.powerOff(gone)
-	s.State(gone, yr.NodeUnreachable)
+	// The state "unreachable" can come earlier, when other nodes fail to connect.
+	harness.Eventually(s.t, "the silence of "+gone.Name, func() (bool, string) {
+		views, err := operator.Views()
+		down := slices.ContainsFunc(views, func(v yr.NodeView) bool { return string(v.ID) == gone.Name && v.Down() })
+		return down, fmt.Sprint(views, err)
+	})
 	s.operate(operator, "give-up", gone.Name)
 	s.State(gone, yr.NodeLost)
 	time.Sleep(s.seconds(2, 8))

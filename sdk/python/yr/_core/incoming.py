@@ -30,7 +30,7 @@ class Incoming:
         self.dropped = self.objects.dropped
         self.calls: dict[Any, Any] = {}  # id -> CALL frame of every call without a result
         # id -> the dependencies of such a call. The agent holds them too, but a restarted agent rebuilds its state from
-        # its sessions, so this process holds them until the result arrives. Session.pin_until_read adds entries by corr.
+        # its sessions, so this process holds them until the result arrives. pin_until_read adds entries by corr.
         self.pins: dict[Any, Any] = {}
         self.tasks: deque[Any] = deque()  # workers: TASKs not started
         self._corr_lock = RLock()
