@@ -412,7 +412,7 @@ func (c *Computer) GiveUp(nodes ...*Node) {
 	for _, n := range nodes {
 		Eventually(c.t, n.Name+" is given up", func() (bool, string) {
 			r := others[0].Yr("give-up", n.Name)
-			return r.Code == 0, r.Stderr
+			return r.Code == 0, r.Err
 		})
 	}
 }
