@@ -155,7 +155,9 @@ func (n *node) supervise(p *parent, run *daemonRun) {
 		}
 		n.kill(run, false)
 		again := time.Now().Add(pause)
+		hung := time.AfterFunc(operationTimeout, func() { n.cluster.violationf("the daemon of %s does not close", n.name) })
 		_ = run.closeWithin(50 * time.Millisecond) // parts that are cut off complain
+		hung.Stop()
 		run.restore()
 		n.cluster.tracef("the daemon of %s is gone", n.name)
 		if !sleep(p.ctx, time.Until(again)) {
