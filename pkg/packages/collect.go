@@ -46,11 +46,19 @@ func (s *Store) Open(context.Context) error {
 }
 
 // Close stops garbage collection.
-func (s *Store) Close(context.Context) error {
+func (s *Store) Close(ctx context.Context) error {
 	if s.stop != nil {
 		s.stop()
 	}
-	s.running.Wait()
+	stopped := make(chan struct{})
+	go func() {
+		s.running.Wait()
+		close(stopped)
+	}()
+	select {
+	case <-stopped:
+	case <-ctx.Done(): // Options.Needed waits for the masters
+	}
 	return nil
 }
 
