@@ -224,6 +224,9 @@ func (in *Instance) endWith(state yr.InstanceState, v wire.Value) {
 	if v.Serialized {
 		reason = "its constructor raised " + cmp.Or(wire.ExceptionSummary(v.Data), "an exception")
 	}
+	if in.record != nil {
+		in.table.loop.Log.Warn().Stringer("instance", in.id).Str("reason", reason).Msg("a detached instance has failed for good")
+	}
 	in.failure = v
 	in.setState(state, reason)
 	in.releaseName()

@@ -2,6 +2,7 @@ package instances
 
 import (
 	"cmp"
+	"context"
 
 	"yr/agent/calls"
 	"yr/agent/names"
@@ -58,6 +59,13 @@ func (in *Instance) claimName() {
 			if err == nil {
 				in.name.record = record
 			}
+		case err != nil && in.restarts > 0: // It is being recreated, and no creator would try again.
+			t.loop.After(recordInterval, func() {
+				if in.state == yr.StateNew {
+					in.releaseName()
+					in.claimName()
+				}
+			})
 		case err != nil:
 			in.fail(yr.StateFatal, yr.Wrap("create "+in.label(), yr.Internal, err))
 		default:
@@ -179,7 +187,7 @@ func (t *Table) HandleLookup(s *calls.Caller, corr uint64, m *wirepb.Lookup) {
 			s.Send(wire.Found, corr, found)
 		} else {
 			t.lookUpOnPeers(key, func(found *wirepb.Found, err error) {
-				if err != nil && !s.Closed() { // The name may move, or its node may return.
+				if code := yr.CodeOf(err); (code == yr.Unavailable || code == yr.Communication) && !s.Closed() { // The name may move, or its node may return.
 					t.loop.After(recordInterval, func() { t.HandleLookup(s, corr, m) })
 				} else {
 					s.Send(wire.Found, corr, found)
@@ -199,12 +207,27 @@ func (t *Table) HandleLookup(s *calls.Caller, corr uint64, m *wirepb.Lookup) {
 	}
 }
 
+// lookUpOnPeers fails if it is not known now whether an instance has the name.
 func (t *Table) lookUpOnPeers(key names.Key, done func(*wirepb.Found, error)) {
-	t.opt.Names.FindPeer(key, func(node yr.Node) {
-		if node == "" {
-			done(&wirepb.Found{}, nil)
+	t.opt.Names.FindPeer(key, func(holder names.Record, err error) {
+		answered := func(found *wirepb.Found, err error) {
+			isStale := err == nil && len(found.GetInstanceId()) == 0 && !holder.Instance.IsZero()
+			if !isStale || t.opt.Records == nil {
+				done(found, err)
+				return
+			}
+			t.loop.Go(func(ctx context.Context) {
+				record, err := t.readRecord(ctx, holder.Instance)
+				if record != nil {
+					err = yr.E("look up "+key.Name, yr.Unavailable, "its instance is between two homes")
+				}
+				t.loop.Do(func() { done(found, err) })
+			})
+		}
+		if holder.Node == "" {
+			answered(&wirepb.Found{}, err)
 		} else {
-			t.lookUpOn(node, key, done)
+			t.lookUpOn(holder.Node, key, answered)
 		}
 	})
 }

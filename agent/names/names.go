@@ -156,15 +156,15 @@ func (c *Client) Find(key Key, done func(Record, error)) {
 	})
 }
 
-// FindPeer returns the other live node that has a name, or "".
-func (c *Client) FindPeer(key Key, done func(yr.Node)) {
+// FindPeer returns the holder of a name. Its Node is empty unless that is another node, and not dead.
+func (c *Client) FindPeer(key Key, done func(Record, error)) {
 	c.loop.Serial(func(ctx context.Context) {
-		holder, _, _ := c.read(ctx, key)
+		holder, _, err := c.read(ctx, key)
 		// A node that died before this one joined would never respond, and its death is not announced again.
 		if holder.Node == c.loop.Node || holder.Node != "" && c.cluster.Gone(ctx, holder.Node) {
 			holder.Node = ""
 		}
-		c.loop.Do(func() { done(holder.Node) })
+		c.loop.Do(func() { done(holder, err) })
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -136,4 +137,28 @@ func TestABundleLeavesAnUnreachableNodeUnlessAnInstanceWaitsInIt(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The master declares itself and all others unreachable, and recreates their instances while they return.
+func TestDetachedInstancesKeepTheirNamesThroughPausesOfTheOnlyMaster(t *testing.T) {
+	scenario(t, 1, 3, func(t *testing.T, l *load) {
+		l.quickWork.Store(true)
+		instances := &instanceLoad{simulation: l.simulation}
+		for round := range 6 {
+			var visits sync.WaitGroup
+			for i, home := range l.all() {
+				r := &recoverable{number: 10*round + i}
+				r.createDetached(t.Context(), home)
+				visits.Go(func() {
+					for until := time.Now().Add(18 * time.Second); time.Now().Before(until); time.Sleep(300 * time.Millisecond) {
+						l.within(time.Minute, "a call", func(ctx context.Context) error { return instances.visitByName(ctx, l.anyNode(), r, 1) })
+					}
+					check(r.handle.Terminate(t.Context()))
+				})
+			}
+			time.Sleep(time.Second)
+			time.AfterFunc(10*time.Second+time.Duration(round)*300*time.Millisecond, pause(l, l.founder, nil))
+			visits.Wait()
+		}
+	})
 }
