@@ -110,6 +110,9 @@ var allowedWhenFull = map[string][]int{
 // makesRequests has the kinds of work that may get a retryable error while a node does not respond. The others must wait.
 var makesRequests = []string{"clients", "keys", "views", "recoverable", "actors"}
 
+// allowedInFailover has the errors of requests that were at a primary or a worker when that was replaced.
+var allowedInFailover = map[string][]int{"keys": {3002}, "views": {3002}, "actors": {3001, 3002}, "services": {3002}}
+
 // explained reports whether a program on the node home may have this outcome.
 func explained(r report, home string, events []event) bool {
 	if r.Outcome == "lost" {
@@ -128,6 +131,8 @@ func (e event) explainsError(r report, home string) bool {
 	case e.name == leaveName: // The node waits for its programs, but cannot know of one that has not connected yet.
 		return e.node == home && r.Kind == "session" && r.Code == 4002
 	case e.effect >= silences && slices.Contains(retryable, r.Code) && slices.Contains(makesRequests, r.Kind):
+		return true
+	case e.effect == silences && slices.Contains(allowedInFailover[r.Kind], r.Code):
 		return true
 	case e.effect < crashes, e.effect == crashes && r.missesObject():
 		return false
