@@ -443,13 +443,13 @@ func TestAResultWithAReferenceOutlivesItsRemoteWorker(t *testing.T) {
 func TestAStoppingNodeDoesNotEndOtherNodesJobs(t *testing.T) {
 	for _, released := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			_, nodes := newLab(t, cores(0), yr.Resources{yr.CPU: yr.Amount(2000), yr.Memory: yr.Amount(18000)}, cores(2))
+			_, nodes := newLab(t, cores(0), yr.Resources{yr.CPU: yr.Amount(2000), yr.Memory: yr.Amount(18000)}, cores(3))
 			d := nodes[0].driver(&wirepb.Hello{Job: "job-1"})
 			onSecond := d.define(&wirepb.Options{Cpu: 1000, Memory: 9000})
 			d.call(onSecond, "sleep 2s") // a node whose workers all wait would run the nested call itself
 			require.Equal(t, "bottom", d.result(d.call(onSecond, "nest 1")).text)
 			require.Equal(t, []int{2, 1}, []int{nodes[1].started(), nodes[2].started()})
-			counter, _ := d.create("", &wirepb.Options{Cpu: 2000}, "")
+			counter, _ := d.create("", &wirepb.Options{Cpu: 3000}, "") // fits only on the third node
 			require.Equal(t, "1", d.result(d.call(counter, "count")).text)
 
 			if released {
