@@ -69,12 +69,19 @@ func (n *Node) move(a *asked, at yr.Slot, i, said *wire.KeyItem) yr.Code {
 	r := ownRecord(&old)
 	r.Object, r.Version = i.Object, n.records.nextVersion()
 	r.Flags &^= saved | missing
-	var redundant yr.ID // a second copy on the node that now has the first
-	if second := secondOf(r.Object, r.Value); second.Tag() == r.Object.Tag() {
+	replaced, second := old.Object, secondOf(old.Object, old.Value)
+	keepReplaced := a.Flags&rescued != 0 && n.mayHaveSurvived(replaced)
+	var redundant yr.ID // a second copy that is lost, or is on the node that now has the first
+	switch {
+	case second.IsZero():
+	case second.Tag() == r.Object.Tag() || n.isDead(second.Tag()):
 		redundant, r.Value = second, nil
+	case keepReplaced && n.onMember(second) && !n.holders.draining[second.Tag()]:
+		// The second holder may have restarted. The repair promotes or removes it, and the rescue tries again.
+		n.checkHoldersOf(at)
+		return yr.ObjectNotFound
 	}
-	replaced := old.Object
-	if a.Flags&rescued != 0 && len(r.Value) == 0 && n.mayHaveSurvived(replaced) {
+	if keepReplaced && len(r.Value) == 0 {
 		if r.Flags&twoHolders == 0 {
 			r.Flags |= twoHolders | keepsOriginal
 		}

@@ -308,3 +308,31 @@ func TestASecondCopyOutlivesTheNodeThatTookTheValueOver(t *testing.T) {
 		})
 	}
 }
+
+// The holder takes the values over and is then cut off. A reader's copy replaces it while the writer's node, which has
+// restarted, is still recorded as the second holder. That reader dies too, so only the holder has the values.
+func TestAValueOutlivesTwoTakeovers(t *testing.T) {
+	for _, restartAfter := range []time.Duration{time.Second, 4 * time.Second} {
+		t.Run(restartAfter.String(), func(t *testing.T) {
+			scenario(t, 1, 4, func(t *testing.T, l *load) {
+				writer, holder, reader := l.all()[1], l.all()[2], l.all()[3]
+				writeLargeValues(t.Context(), writer)
+				readLargeValues(t.Context(), holder)
+				time.Sleep(3 * time.Second)
+				writer.powerOff()
+				time.Sleep(15 * time.Second)
+				readLargeValues(t.Context(), reader)
+
+				heal := partition(true, true)(l, holder, nil)
+				time.Sleep(restartAfter)
+				writer.restart()
+				time.Sleep(30 * time.Second)
+				reader.powerOff()
+				heal()
+				time.Sleep(maxRetransmitWait)
+				l.giveUp(reader)
+				readLargeValues(t.Context(), l.founder)
+			})
+		})
+	}
+}
