@@ -108,7 +108,7 @@ var allowedWhenFull = map[string][]int{
 }
 
 // makesRequests has the kinds of work that may get a retryable error while a node does not respond. The others must wait.
-var makesRequests = []string{"clients", "keys", "views", "recoverable", "actors"}
+var makesRequests = []string{"clients", "keys", "views", "recoverable", "actors", "streams"}
 
 // allowedInFailover has the errors of requests that were at a primary or a worker when that was replaced.
 var allowedInFailover = map[string][]int{"keys": {3002}, "views": {3002}, "actors": {3001, 3002}, "services": {3002}}

@@ -167,27 +167,31 @@ def streams(step: Step) -> None:
     config = yr.ProducerConfig(max_stream_size=MB, page_size=128 * KB, extend_config=durable)
     undeleted = step.folder / step.name
     undeleted.touch()
+    refusals = remote.Refusals()
     with contextlib.ExitStack() as stack:
-        stack.callback(yr.create_stream_producer(step.name, config).close)
-        consumer = yr.create_stream_consumer(step.name, yr.SubscriptionConfig("reader"))
-        stack.callback(consumer.close)
+        stack.callback(refusals.close, refusals.repeat(yr.create_stream_producer, step.name, config))
+        consumer = refusals.repeat(yr.create_stream_consumer, step.name, yr.SubscriptionConfig("reader"))
+        stack.callback(refusals.close, consumer)
         produced = step.function(remote.produce).invoke(step.name, config, labels)
         # If the consumer fails, a durable stream fills up. The blocked producer would keep a worker from other steps.
         stack.callback(yr.cancel, produced)
         count, deadline = 0, time.monotonic() + TIMEOUT
         while count < len(labels):
             assert time.monotonic() < deadline, f"only {count} of {len(labels)} elements have arrived"
-            elements = consumer.receive(500)
+            elements = refusals.repeat(consumer.receive, 500)
             for element in elements:
                 check(labels[count], element.data)
                 consumer.ack(element.id)
                 count += 1
             if not elements and produced.done():
                 yr.get(produced)
-        yr.get(produced, TIMEOUT)
-        expect(consumer.receive(0), [])
-    yr.delete_stream(step.name)
-    undeleted.unlink()
+        refusals.reports += yr.get(produced, TIMEOUT).reports
+        expect(refusals.repeat(consumer.receive, 0), [])
+    for refusal in refusals.reports:
+        step.report("error", **refusal)
+    if not refusals.reports:  # Otherwise a close may still be under way, and the last program deletes the stream.
+        yr.delete_stream(step.name)
+        undeleted.unlink()
 
 
 def groups(step: Step) -> None:

@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Callable
 
 import yr
 from labels import check, identify, make
 from yr import actors
 
 TIMEOUT = 120  # seconds after which a wait counts as a hang
+UNAVAILABLE = 421002
 ABSENT = "absent"  # in place of the label of a key that has no value
 
 
@@ -68,16 +70,50 @@ def read_key(key: str, candidates: list[str]) -> str:
         return ABSENT
 
 
-def produce(stream: str, config: yr.ProducerConfig, labels: list[str]) -> None:
+@dataclass
+class Refusals:
+    """The requests that failed because a stream's node did not respond. An outage must explain each of them."""
+
+    reports: list[dict[str, Any]] = field(default_factory=list)
+
+    @contextlib.contextmanager
+    def recorded(self) -> Iterator[None]:
+        """Record a refusal instead of raising it."""
+        began = time.time()
+        try:
+            yield
+        except yr.YRError as error:
+            if int(error.code) != UNAVAILABLE:
+                raise
+            self.reports.append({"code": UNAVAILABLE, "text": str(error), "began": began, "ended": time.time()})
+
+    def repeat(self, request: Callable[..., Any], *arguments: Any) -> Any:
+        """Repeat a request until it is not refused."""
+        deadline = time.monotonic() + TIMEOUT
+        while time.monotonic() < deadline:
+            with self.recorded():
+                return request(*arguments)
+            time.sleep(1)
+        raise AssertionError(f"the request is still refused: {self.reports[-1]}")
+
+    def close(self, handle: Any) -> None:
+        """Close a producer or a consumer. A refused close takes effect when the node returns."""
+        with self.recorded():
+            handle.close()
+
+
+def produce(stream: str, config: yr.ProducerConfig, labels: list[str]) -> Refusals:
     """Send one element for each label."""
-    producer = yr.create_stream_producer(stream, config)
+    refusals = Refusals()
+    producer = refusals.repeat(yr.create_stream_producer, stream, config)
     try:
         for label in labels:
             producer.send(make(label), TIMEOUT * 1000)
             time.sleep(0.03)
-        producer.flush()
+        refusals.repeat(producer.flush)
     finally:
-        producer.close()
+        refusals.close(producer)
+    return refusals
 
 
 def handler(event: dict[str, str], context: Any) -> str:
