@@ -6,17 +6,22 @@
 package names
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"time"
 
 	"yr/agent/loop"
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
 // retryInterval is the time before a request that the registry has not answered is repeated or given up.
 const retryInterval = time.Second
+
+// maxOutage is how long Claim and Find wait for a leader.
+const maxOutage = yr.DefaultDeadTimeout
 
 // Registry stores one record for each name. Its methods may block.
 type Registry interface {
@@ -76,20 +81,34 @@ func (c *Client) newRecord(id yr.ID, bundles int) []byte {
 	return Record{V: 1, Instance: id, Node: c.loop.Node, Bundles: bundles, Claim: c.loop.Tag.NewID()}.Encode()
 }
 
+// isOutage reports whether no leader has answered, or the leader has not yet heard from this node again.
+func isOutage(err error) bool { return yr.CodeOf(err) == yr.Communication }
+
+// awaitLeader queues a request, and repeats it during an outage of up to maxOutage. Later requests wait behind it.
+func (c *Client) awaitLeader(request func(context.Context) (Record, error), done func(Record, error)) {
+	began := time.Now()
+	c.loop.Serial(func(ctx context.Context) {
+		holder, err := request(ctx)
+		for isOutage(err) && time.Since(began) < maxOutage && retry.Sleep(ctx, retryInterval) {
+			holder, err = request(ctx)
+		}
+		c.loop.Do(func() { done(holder, err) })
+	})
+}
+
 // Claim takes a name for id. If another node has the name, holder.Node is set.
 func (c *Client) Claim(key Key, id yr.ID, bundles int, done func(record []byte, holder Record, err error)) {
 	record := c.newRecord(id, bundles)
-	c.loop.Serial(func(ctx context.Context) {
-		holder, err := c.claim(ctx, key, id, record)
-		c.loop.Do(func() { done(record, holder, err) })
-	})
+	c.awaitLeader(
+		func(ctx context.Context) (Record, error) { return c.claim(ctx, key, id, record) },
+		func(holder Record, err error) { done(record, holder, err) })
 }
 
 // claim replaces a stale record: one that a crash of this node has left, one of a dead node, or one for the same ID.
 func (c *Client) claim(ctx context.Context, key Key, id yr.ID, record []byte) (Record, error) {
 	for range 3 {
 		old, claimed, err := c.registry.Claim(ctx, key.Tenant, key.Namespace, key.Name, record)
-		if err != nil || claimed {
+		if err != nil || claimed || bytes.Equal(old, record) { // the response to an earlier attempt may have been lost
 			return Record{}, err
 		}
 		var holder Record
@@ -109,7 +128,10 @@ func (c *Client) claim(ctx context.Context, key Key, id yr.ID, record []byte) (R
 // Release frees a name if it still has this record.
 func (c *Client) Release(key Key, record []byte) {
 	c.loop.Serial(func(ctx context.Context) {
-		if err := c.registry.Drop(ctx, key.Tenant, key.Namespace, key.Name, record); err != nil {
+		switch err := c.registry.Drop(ctx, key.Tenant, key.Namespace, key.Name, record); {
+		case isOutage(err): // The record is unique, so later requests and a shutdown need not wait for its removal.
+			c.loop.Do(func() { c.loop.After(retryInterval, func() { c.Release(key, record) }) })
+		case err != nil:
 			c.loop.Log.Warn().Err(err).Str("name", key.Name).Msg("a name could not be released; the next claim will replace it")
 		}
 	})
@@ -147,13 +169,13 @@ func (c *Client) read(ctx context.Context, key Key) (holder Record, raw []byte, 
 
 // Find returns the holder of a name, which is zero if the name is free or its node is dead.
 func (c *Client) Find(key Key, done func(Record, error)) {
-	c.loop.Serial(func(ctx context.Context) {
+	c.awaitLeader(func(ctx context.Context) (Record, error) {
 		holder, _, err := c.read(ctx, key)
 		if holder.Node != "" && c.holderDead(ctx, holder) {
 			holder = Record{}
 		}
-		c.loop.Do(func() { done(holder, err) })
-	})
+		return holder, err
+	}, done)
 }
 
 // FindPeer returns the holder of a name. Its Node is empty unless that is another node, and not dead.

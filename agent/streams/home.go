@@ -152,10 +152,10 @@ func (n *Node) find(ctx context.Context, k stream.Key, claim, durable bool) (at 
 		if claim {
 			old, ok, err = registry.Claim(ctx, k.Tenant, namespace, name, record)
 			if ok || err != nil {
-				return own, record, yr.Wrap(op, yr.Communication, err)
+				return own, record, registryError(op, err)
 			}
 		} else if old, ok, err = registry.Find(ctx, k.Tenant, namespace, name); err != nil || !ok {
-			return homeRecord{}, nil, yr.Wrap(op, yr.Communication, err)
+			return homeRecord{}, nil, registryError(op, err)
 		}
 		at = homeRecord{}
 		if err := json.Unmarshal(old, &at); err == nil {
@@ -170,10 +170,18 @@ func (n *Node) find(ctx context.Context, k stream.Key, claim, durable bool) (at 
 			}
 		}
 		if err := registry.Drop(ctx, k.Tenant, namespace, name, old); err != nil {
-			return at, nil, yr.Wrap(op, yr.Communication, err)
+			return at, nil, registryError(op, err)
 		}
 	}
 	return at, nil, yr.E(op, yr.StreamInUse, "other nodes keep taking it; try again")
+}
+
+// registryError makes the absence of a leader a retryable error, as the absence of a stream's node is.
+func registryError(op string, err error) error {
+	if yr.CodeOf(err) == yr.Communication {
+		return yr.E(op, yr.Unavailable, "%v", err)
+	}
+	return yr.Wrap(op, yr.Communication, err)
 }
 
 // stay notes in the registry that the stream is on this node's disk, so that nobody

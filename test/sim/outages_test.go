@@ -162,3 +162,40 @@ func TestDetachedInstancesKeepTheirNamesThroughPausesOfTheOnlyMaster(t *testing.
 		}
 	})
 }
+
+func TestNamesAreClaimedAndReleasedThroughAnOutage(t *testing.T) {
+	for outage, want := range map[time.Duration]yr.Code{
+		8 * time.Second: yr.OK, 20 * time.Second: yr.OK, 340 * time.Second: yr.Communication,
+	} {
+		t.Run(outage.String(), func(t *testing.T) {
+			scenario(t, 1, 2, func(t *testing.T, l *load) {
+				l.quickWork.Store(true)
+				first, second := l.all()[1], l.all()[2]
+				create := func(n *node, name string) error {
+					return n.inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) error {
+						return c.CreateResourceGroup(ctx, sdk.ResourceGroup{Name: name, Bundles: []sdk.Bundle{{}}})
+					})
+				}
+				check(errors.Join(create(first, "old"), create(second, "other")))
+				heal := partition(true, true)(l, l.founder, nil)
+				var work sync.WaitGroup
+				work.Go(func() {
+					time.Sleep(outage)
+					heal()
+				})
+				check(first.inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) error {
+					return c.RemoveResourceGroup(ctx, "old")
+				}))
+				if want == yr.OK {
+					work.Go(func() { (&recoverable{number: 1}).createDetached(t.Context(), first) })
+				}
+				if err := create(second, "new"); yr.CodeOf(err) != want {
+					l.violationf("the creation of a group has ended with %v instead of code %d", err, want)
+				}
+				work.Wait()
+				time.Sleep(15 * time.Second)
+				check(create(second, "old"))
+			})
+		})
+	}
+}
