@@ -122,6 +122,21 @@ def test_a_daemon_that_sends_no_descriptor_is_not_a_full_store(runtime, agent, m
         runtime.put(b"x" * 100_000)
 
 
+def test_a_pause_that_outlasts_the_wait_for_a_descriptor_fails_nothing(runtime, agent, monkeypatch):
+    monkeypatch.setattr(shm, "MAP_PATIENCE", 0.5)
+    monkeypatch.setattr(connection, "CONNECT_TIMEOUT", 0.6)
+    respond = agent._map
+
+    def stay_silent_once(sock, body):
+        monkeypatch.setattr(connection, "CONNECT_TIMEOUT", 10)
+        monkeypatch.setattr(agent, "_map", respond)
+        sock.recv(1)
+
+    monkeypatch.setattr(agent, "_map", stay_silent_once)
+    runtime.put(b"x" * 100_000)
+    assert agent._map == respond
+
+
 def test_memory_that_is_freed_is_used_again(runtime, peer, agent):
     arena = runtime._memory._arena
     for _ in range(20):

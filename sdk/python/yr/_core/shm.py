@@ -284,13 +284,13 @@ class Memory:
         """Fetch the descriptor of a segment; a daemon that dies meanwhile is asked again once it is back."""
         end = time.monotonic() + MAP_PATIENCE
         while True:
+            is_late = time.monotonic() > end  # One attempt follows a pause of the whole machine, however long it was.
             try:
                 return self._ask_map(segment, generation, writable)
             except (FrameError, OSError) as e:
                 foreign = isinstance(e, OSError) and not ours(e)
                 if self._session.dead and not foreign:
                     raise StoreError(9000 if self._session.closed else 3002, self._session.dead) from None
-                is_late = time.monotonic() > end
                 if is_late and not foreign and isinstance(e, _UNANSWERED):
                     text = f"the yr daemon did not answer within {MAP_PATIENCE:.0f} s ({e}); see `yr status`"
                     raise StoreError(3002, text) from None
