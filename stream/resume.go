@@ -35,14 +35,14 @@ func (s *Stream) register(p *Producer, e *wire.Endpoint) {
 			old.peer.Lost(old.number, errSuperseded)
 			old.disconnect()
 		}
-		p.received, p.taken, p.limit = old.received, old.taken, max(old.received, e.Extent)
+		p.received, p.taken = old.received, old.taken
 		for i := range s.unsynced {
 			if s.unsynced[i].from == old {
 				s.unsynced[i].from = p
 			}
 		}
 	}
-	p.id = e.ID
+	p.id, p.limit = e.ID, max(p.received, e.Extent) // A home that never stored the producer may have granted credit too.
 	s.replication.producers[p.id] = p
 }
 

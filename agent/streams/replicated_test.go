@@ -183,6 +183,25 @@ func (l *lab) randomEvent(r *rand.Rand, m *member) {
 	}
 }
 
+// The first attempt gets credit, but its commit fails. At the second attempt, other producers have all the credit.
+func TestAProducerKeepsTheCreditOfAFailedOpen(t *testing.T) {
+	l, nodes := newLabWithRecords(t)
+	home, far := nodes[0].session(), nodes[1].session()
+	require.NoError(t, home.open(replicatedWriter(1)))
+	l.records.loseRequest = true
+	writer := replicatedWriter(1)
+	opening := far.say(func(corr uint64) []byte { return wire.AppendStreamOpen(nil, corr, &writer) })
+	l.settle()
+	for number := range uint32(5) {
+		require.NoError(t, home.open(replicatedWriter(2+number)))
+	}
+	l.run(1)
+	require.NoError(t, far.done(opening))
+	require.NoError(t, far.subscribe(2, "s"))
+	far.send(1, 0, "x")
+	require.Equal(t, []string{"x"}, far.elements(far.receive(2, time.Second)))
+}
+
 func TestAProducerThatWasCutOffForTooLongIsTold(t *testing.T) {
 	l, nodes := newLabWithRecords(t)
 	home, far := nodes[0].session(), nodes[1].session()
