@@ -40,6 +40,30 @@ type key struct {
 	holders      []holders // of all versions that were tried
 	lastDeletion uint64    // the number of the newest one that was tried
 	lost         uint64    // the newest version whose excused loss a reader has seen
+	failed       []*failedWrite
+}
+
+// failedWrite has an unknown outcome. It may take effect once, when its node's packets arrive again.
+type failedWrite struct {
+	version
+	writer *node
+	seen   time.Time // when a read first showed its effect
+	// lastOvertaker is the newest version that was written while the writer's packets were still held up.
+	lastOvertaker uint64
+}
+
+// appliedLate notes a read's result, and reports whether a failed write can have produced it after the version least.
+func (k *key) appliedLate(least version, isResult func(version) bool) (possible bool) {
+	for _, w := range k.failed {
+		if !isResult(w.version) {
+			continue
+		}
+		if w.seen.IsZero() {
+			w.seen = time.Now()
+		}
+		possible = possible || w.seen.After(least.written) && least.number <= w.lastOvertaker
+	}
+	return possible
 }
 
 // version is a value of a key. An even number stands for a deletion.
@@ -132,11 +156,17 @@ func (l *keyLoad) writeOn(ctx context.Context, n *node, k *key) error {
 		k.mu.Unlock()
 		return nil
 	}
-	v := version{k.newest.number + 1, time.Now(), len(k.holders)}
+	previous := k.newest.number
+	v := version{previous + 1, time.Now(), len(k.holders)}
 	if v.deleted() && l.random.intN(6) > 0 {
 		v.number++
 	}
 	k.writing, k.newest, k.holders = true, v, append(k.holders, holders{v, n, map[*node]valueCopy{}})
+	for _, w := range k.failed {
+		if w.lastOvertaker == previous && w.writer.disturbedSince(v.written) {
+			w.lastOvertaker = v.number
+		}
+	}
 	k.mu.Unlock()
 
 	err := n.inProgram(ctx, func(ctx context.Context, c *sdk.Client) error {
@@ -154,6 +184,8 @@ func (l *keyLoad) writeOn(ctx context.Context, n *node, k *key) error {
 	defer k.mu.Unlock()
 	if k.writing = false; err == nil {
 		k.least = v
+	} else if n != nil && !errors.Is(err, datasystem.ErrUnavailable) {
+		k.failed = append(k.failed, &failedWrite{version: v, writer: n, lastOvertaker: v.number})
 	}
 	return err
 }
@@ -171,7 +203,7 @@ func (l *keyLoad) readOn(ctx context.Context, n *node, k *key) error {
 		case errors.Is(err, datasystem.ErrNotFound):
 			l.tracef("key %s was not found on %s", k.name, n.name)
 			k.lost = max(k.lost, l.newestLost(k, least, began))
-			if max(k.lastDeletion, k.lost) < least.number {
+			if !k.appliedLate(least, version.deleted) && max(k.lastDeletion, k.lost) < least.number {
 				l.violationf("key %s is missing on %s although version %d was acknowledged: %v", k.name, n.name, least.number, err)
 			}
 			return nil
@@ -182,7 +214,8 @@ func (l *keyLoad) readOn(ctx context.Context, n *node, k *key) error {
 			l.violationf("key %s has %d bytes on %s, and no such value was written", k.name, len(value), n.name)
 		}
 		number := binary.BigEndian.Uint64(value)
-		if number < least.number || number > k.newest.number || !bytes.Equal(value, k.value(number)) {
+		isOutdated := !k.appliedLate(least, func(v version) bool { return v.number == number }) && number < least.number
+		if isOutdated || number > k.newest.number || !bytes.Equal(value, k.value(number)) {
 			l.violationf("key %s has version %d, or a damaged value, on %s; version %d was acknowledged", k.name, number, n.name, least.number)
 		}
 		l.tracef("key %s: version %d was read on %s", k.name, number, n.name)
