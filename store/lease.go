@@ -161,7 +161,8 @@ func (s *Store) unlet(g *segment) {
 	g.lessee.leased -= g.size
 	s.leased -= g.size
 	g.lessee = nil
-	g.freed = true // also what was never written to is to be given back
+	g.adopted = g.inherited && !s.recovered // Others may still announce blobs in it.
+	g.freed = true                          // also what was never written to is to be given back
 	s.settle(g)
 }
 
@@ -272,7 +273,7 @@ func (s *Store) adopt(name string, f *os.File) error {
 	if s.recovered || s.closed {
 		return yr.E("adopt "+name, yr.ParamInvalid, "recovery is over")
 	}
-	g.charge, g.file, g.adopted = g.size, f, true
+	g.charge, g.file, g.adopted, g.inherited = g.size, f, true, true
 	s.segments[g.number] = g
 	s.last = max(s.last, g.number)
 	s.charged += g.size

@@ -28,8 +28,9 @@ type segment struct {
 
 	// writer is the live session that was the last lessee and may still have the
 	// segment mapped for writing: nobody else is given it before that session ends.
-	writer  *holder
-	foreign bool // adopted and never claimed: its writers are unknown, it is never leased again
+	writer    *holder
+	inherited bool // an earlier daemon has made it
+	foreign   bool // adopted and never claimed: its writers are unknown, it is never leased again
 
 	taken    occupancy
 	lengths  map[uint64]uint64 // live blobs: offset -> length

@@ -425,6 +425,32 @@ func TestSegmentsSurviveARestart(t *testing.T) {
 	require.Len(t, kept, 1, "the drained segment of the earlier daemon is dropped")
 }
 
+func TestBlobsOutliveALeaseThatEndsDuringRecovery(t *testing.T) {
+	kept := parent{}
+	x := &rig{Store: New(Options{Capacity: 256 * mib, Keep: kept.keep, Drop: kept.drop}), t: t}
+	returned, ended := x.put(alice, x.lease(alice, 1, 0), 0, 5000), x.put(bob, x.lease(bob, 1, 0), 0, 6000)
+	require.NoError(t, x.Close(t.Context()))
+
+	y := open(t, Options{Capacity: 256 * mib})
+	for name, f := range kept {
+		require.NoError(t, y.Adopt(name, f))
+	}
+	require.NoError(t, y.Relet(alice, returned.Segment, returned.Generation))
+	require.NoError(t, y.Relet(bob, ended.Segment, ended.Generation))
+	require.NoError(t, y.Return(alice, returned.Segment, returned.Generation))
+	y.EndHolder(bob)
+	y.tick()
+	require.NoError(t, y.Announce(returned))
+	require.NoError(t, y.Announce(ended))
+	y.EndRecovery()
+	y.tick()
+	for _, blob := range []yr.Place{returned, ended} {
+		b, err := y.Read(blob)
+		require.NoError(t, err)
+		require.Equal(t, fill(blob.Length), string(b))
+	}
+}
+
 func TestAdoptRefuses(t *testing.T) {
 	x := open(t, Options{Capacity: 64 * mib})
 	good, err := NewMemfd("good", mib)

@@ -212,7 +212,11 @@ func (t *Table) recoverUnclaimed(o *Object) {
 // recoverFromMemory gives a pending object its inherited place, and reports whether it has one.
 func (t *Table) recoverFromMemory(o *Object) bool {
 	place := t.inheritedPlace(o.ID)
-	if place.Length == 0 || t.opt.Store.Announce(place) != nil {
+	if place.Length == 0 {
+		return false
+	}
+	if err := t.opt.Store.Announce(place); err != nil {
+		t.loop.Log.Warn().Err(err).Stringer("object", o.ID).Msg("the memory of an object has not survived the restart")
 		return false
 	}
 	t.logError(t.set(o, &wire.Value{Kind: wire.Placed, Place: place}), o.ID, "an object could not be recovered")
