@@ -118,7 +118,7 @@ func explained(r report, home string, events []event) bool {
 	if r.Outcome == "lost" {
 		return lostWithItsBytes(r, events) || lostWithItsSlot(r, events)
 	}
-	return r.Outcome == "ok" || slices.ContainsFunc(events, func(e event) bool {
+	return r.Outcome == "ok" || lostWithItsLineage(r, home, events) || slices.ContainsFunc(events, func(e event) bool {
 		killed := r.Outcome == "killed" && e.node == home && e.effect >= stops
 		return e.overlaps(r.Began, r.Ended) && (killed || r.Outcome == "error" && e.explainsError(r, home))
 	})
@@ -145,6 +145,19 @@ var missingObject = regexp.MustCompile(`lost when the node's daemon|no such obje
 
 func (r report) missesObject() bool {
 	return r.Code == 4299 || r.Code == 4306 && missingObject.MatchString(r.Text)
+}
+
+// lostWithItsLineage reports whether the test has destroyed a node's results during a step, and also the daemon that
+// would have made them again.
+func lostWithItsLineage(r report, home string, events []event) bool {
+	var destroyed, crashed bool
+	for _, e := range events {
+		if e.overlaps(r.Began, r.Ended) {
+			destroyed = destroyed || e.effect == dies
+			crashed = crashed || e.effect == crashes && e.node == home
+		}
+	}
+	return r.Outcome == "error" && r.missesObject() && destroyed && crashed
 }
 
 // destroyedSince reports whether the event has destroyed memory since a lost key was last written or read.
@@ -248,6 +261,8 @@ func TestOnlyAMatchingFaultExplainsAnOutcome(t *testing.T) {
 		"a value read after the death":      {report{Outcome: "lost", Holder: "b", Seen: 200, Ended: 500}, on("b", dies), false},
 		"an object lost at a crash":         {failed("shuffle", 4299), on("a", crashes), false},
 		"an argument lost at a crash":       {dependent, on("a", crashes), false},
+		"the same beside a death":           {dependent, append(on("b", dies), on("a", crashes)...), true},
+		"the same with its lineage intact":  {dependent, both(dies, crashes), false},
 		"a key lost with one node":          {small, on("b", dies), false},
 		"a key lost with two nodes":         {small, both(dies, dies), true},
 		"a key lost at a crash and a pause": {small, both(crashes, silences), false},
