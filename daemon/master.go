@@ -150,7 +150,9 @@ func (m *masters) close(ctx context.Context) error {
 	select {
 	case <-m.done:
 	case <-ctx.Done():
-		return yr.E("close the records", yr.DiskFailed, "they are still being opened")
+		if !m.isReady() {
+			return yr.E("close the records", yr.DiskFailed, "they are still being opened")
+		}
 	}
 	if m.isReady() && len(*m.list.Load()) > 1 {
 		last, cancel := context.WithTimeout(ctx, time.Second)
