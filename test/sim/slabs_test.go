@@ -88,7 +88,12 @@ func (w *worker) slabSize(call yr.ID) uint64 {
 }
 
 func (w *worker) lease(size uint64) (*wirepb.Lease, error) {
-	for deadline := time.Now().Add(leaseTimeout); time.Now().Before(deadline); sleep(w.ctx, 20*time.Millisecond) {
+	deadline := time.Now().Add(leaseTimeout)
+	for isLast := false; !isLast; sleep(w.ctx, 20*time.Millisecond) {
+		if err := w.awaitRunning(); err != nil {
+			return nil, err
+		}
+		isLast = time.Now().After(deadline) // One attempt follows a pause of the machine.
 		w.mu.Lock()
 		w.send(wire.AppendMessage(nil, wire.Lease, 1, &wirepb.LeaseRequest{Size: size, Wish: size}))
 		w.mu.Unlock()
