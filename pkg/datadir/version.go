@@ -52,6 +52,9 @@ func readVersion(dir string) (v version, err error) {
 // CheckVersion fails if this release cannot open dir. It changes nothing.
 func CheckVersion(dir string) error {
 	_, err := readVersion(dir)
+	if errors.Is(err, yr.DiskFailed) && exists(filepath.Join(dir, copyingFile)) {
+		return nil // a power loss has interrupted a move, which copies the file again
+	}
 	return err
 }
 

@@ -19,6 +19,20 @@ func TestADirectoryWithoutAVersionGetsOne(t *testing.T) {
 	require.Equal(t, current, v)
 }
 
+func TestAMoveReplacesAVersionThatWasCopiedInPart(t *testing.T) {
+	old, dir := t.TempDir(), t.TempDir()
+	whole := disk.WithChecksum([]byte(`{"format":1}`))
+	require.NoError(t, os.WriteFile(filepath.Join(old, VersionFile), whole, 0o600))
+	for _, name := range []string{VersionFile, copyingFile} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
+	}
+	_, err := Migrate(old, dir, func() {})
+	require.NoError(t, err)
+	v, err := readVersion(dir)
+	require.NoError(t, err)
+	require.Equal(t, 1, v.Format)
+}
+
 func TestAnUnknownVersionIsRefusedAndNothingChanges(t *testing.T) {
 	for says, row := range map[string]struct {
 		text []byte
