@@ -54,12 +54,14 @@ func TestLongPausedNode(t *testing.T) {
 		Begin: func() error { b.Host.Pause(); return nil },
 		End:   func() error { b.Host.Resume(); return nil },
 	}
-	l := startLoad(t, c.Nodes[0], harness.Far, "call", "create", "instance", "object")
+	l := startLoad(t, c.Nodes[0], harness.Far, "call", "instance", "object")
+	ordinary := startLoad(t, c.Nodes[0], harness.Far, "create") // It has no retries, so it may wait for the node.
 	faults := survives(t, pause, 2)
 	c.Whole()
 	l.goesOn()
 	faults = append(faults, survives(t, pause, 7, l)...)
 	c.Whole()
+	requireNoFailure(t, ordinary, faults)
 	require.NoError(t, l.tally(faults).Err())
 	run(b, warmUp)
 }

@@ -77,9 +77,7 @@ func TestLongSlowAndLossyNetwork(t *testing.T) {
 		Begin: each(func(from, to *lab.Host) error { return from.Slow(to, line, seed) }),
 		End:   each(func(from, to *lab.Host) error { return from.Fast(to) }),
 	}, 8, l)
-	counted := l.tally(faults)
-	require.NoError(t, counted.Err())
-	require.Zero(t, counted.Outcomes["failed"], counted.Failures())
+	requireNoFailure(t, l, faults)
 }
 
 // TestLongOneWayLink has what a node sends vanish, while it still hears the others: it must not be half there for ever.
@@ -87,7 +85,8 @@ func TestLongOneWayLink(t *testing.T) {
 	t.Parallel()
 	c := harness.StartComputer(t, 1, 2)
 	a, b := c.Nodes[0], c.Nodes[1]
-	l := startLoad(t, a, harness.Far, "call", "create", "instance", "object")
+	l := startLoad(t, a, harness.Far, "call", "instance", "object")
+	ordinary := startLoad(t, a, harness.Far, "create") // It has no retries, so it may wait for the node.
 	faults := survives(t, fault.Fault{
 		Name:  "b is heard by nobody",
 		Begin: func() error { return b.Host.Blackhole(c.Lab.Hosts...) },
@@ -95,7 +94,15 @@ func TestLongOneWayLink(t *testing.T) {
 	}, 8, l)
 	require.NoError(t, l.tally(faults).Err())
 	c.Whole()
+	requireNoFailure(t, ordinary, faults)
 	run(b, warmUp)
+}
+
+func requireNoFailure(t *testing.T, l *load, faults []fault.Event) {
+	t.Helper()
+	counted := l.tally(faults)
+	require.NoError(t, counted.Err())
+	require.Zero(t, counted.Outcomes["failed"], counted.Failures())
 }
 
 // TestLongMasterWithAFullDisk fills the disk of the only master: what needs the disk is refused with an error of its kind,
