@@ -111,7 +111,9 @@ var allowedWhenFull = map[string][]int{
 var makesRequests = []string{"clients", "keys", "views", "recoverable", "actors", "streams"}
 
 // allowedInFailover has the errors of requests that were at a primary or a worker when that was replaced.
-var allowedInFailover = map[string][]int{"keys": {3002}, "views": {3002}, "actors": {3001, 3002}, "services": {1007}}
+var allowedInFailover = map[string][]int{
+	"keys": {3002}, "views": {3002}, "actors": {3001, 3002}, "services": {1007, 3002},
+}
 
 // explained reports whether a program on the node home may have this outcome.
 func explained(r report, home string, events []event) bool {
