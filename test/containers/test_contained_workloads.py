@@ -54,7 +54,7 @@ def test_task_with_a_step_a_child_and_an_actor(node: Node, python: str) -> None:
     def parent() -> list[str]:
         host: Any = attempt.host
         api = http.Connection(os.environ["YR_AGENT_SOCKET"], 60)
-        api.request("GET", "/multinode/projects/other/versions/latest", None, {"Authorization": f"Bearer {host._key}"})
+        api.request("GET", "/multinode/projects/other/versions/latest", None, {"Authorization": f"Bearer {host.key}"})
         if api.getresponse().status != 403:
             return ["the key of a task's worker opens Multinode's projects"]
         return [child.start().result(), ask()]

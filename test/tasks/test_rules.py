@@ -12,7 +12,7 @@ import yr
 import yr.testing
 from node import TIMEOUT, until
 from yr import actors, tasks
-from yr._tasks import attempt, client, stops
+from yr._tasks import attempt, client, errors
 
 FOREVER = 86400
 
@@ -65,7 +65,7 @@ def crash():
     if not client.local:
         os._exit(1)
     attempt.host.current().crash()
-    raise stops.Halt("the worker has crashed")
+    raise errors.Halt("the worker has crashed")
 
 
 def refund(result, ledger, name, fault=""):

@@ -11,7 +11,7 @@ from collections.abc import AsyncIterable, Awaitable, Callable, Mapping
 from typing import Any
 
 from yr import tasks
-from yr._tasks import branches, errors, stops
+from yr._tasks import branches, errors
 from yr.exception import YRValueError
 
 try:
@@ -50,7 +50,7 @@ class Durability(BaseDurabilityCapability[Any]):
         durable_container_noun="task",
         unsupported_runtime_toolset_kinds=frozenset({"function", "mcp", "dynamic"}),
         cancellation_error_types=(tasks.Cancelled, tasks.TimedOut),
-        control_flow_error_types=(stops.Halt,),
+        control_flow_error_types=(errors.Halt,),
     )
 
     def __init__(

@@ -20,7 +20,7 @@ class Cycle:
 def call():
     pass
 
-attempt = types.SimpleNamespace(_waking=True, _work={}, _steps=None)
+attempt = types.SimpleNamespace(waking=True, work={}, journal=None)
 for threshold in range(1, 8):
     gc.set_threshold(threshold)
     for nondeterminism._MAX_EVENTS in range(50):

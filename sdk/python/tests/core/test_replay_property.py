@@ -8,6 +8,7 @@ import random
 import pytest
 import yr
 from yr import tasks
+from yr._tasks import sequencer
 from yr.testing import Simulator
 
 PROGRAMS = int(os.environ.get("YR_PROGRAMS", "24"))
@@ -162,7 +163,7 @@ def simulate(seed, replay, crashes=None):
 
 def has_timers(attempt):
     """A crash restarts asyncio's timers, also those in steps, which may rightly change who wins a later race."""
-    return any(order._has_timers() or order._due for order in attempt._sequencers.values())
+    return any(order._has_timers() or order._due for order in attempt.part(sequencer._by_loop).values())
 
 
 @pytest.mark.parametrize("seed", range(PROGRAMS))

@@ -5,24 +5,28 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import contextvars
-import functools
-import threading
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Any, Callable
+from typing import Any
 
-from . import attempt as attempts
-from .attempt import Attempt
+from . import attempt as attempts, interpreter
+from .attempt import RunningAttempt
+from .journal import Record
 
-if TYPE_CHECKING:
-    from .calls import Call
+
+class StepCall:
+    """What a branch knows of the call of a step."""
+
+    attempt: RunningAttempt
+    record: Record
+    runs = False  # the step's code is running
 
 
 class Branch:
     """A thread, job or asyncio task. Its path has the function name and ordinal of each branch from the root down."""
 
-    def __init__(self, attempt: Attempt, path: str = "") -> None:
+    def __init__(self, attempt: RunningAttempt, path: str = "") -> None:
         self.attempt, self.path = attempt, path
-        self.call: Call | None = None  # the step that created the branch
+        self.call: StepCall | None = None  # the step that created the branch
         self.stop_raised = False  # the stop exception was raised in this branch
         self.blocks_sleep = False  # its thread keeps the attempt from sleeping
         self.in_default_executor = False  # the end of a coroutine function waits for such a job
@@ -35,8 +39,8 @@ class Branch:
             child.call = self.step()
             return child
         child = Branch(self.attempt, f"{self.path}{self.label(function)}/")
-        if steps := self.attempt._steps:
-            steps.journal.forked[child.path] = steps.journal.position
+        if journal := self.attempt.journal:
+            journal.forked[child.path] = journal.position
         return child
 
     def label(self, function: Any, kind: str = "") -> str:
@@ -49,7 +53,7 @@ class Branch:
         """Return whether the branch has started no other branch, timer or job."""
         return not self._made
 
-    def step(self) -> Call | None:
+    def step(self) -> StepCall | None:
         """The running step that the calling code is part of."""
         call = running_step.get() or self.call
         return call if call is not None and call.runs else None
@@ -59,24 +63,37 @@ class Branch:
         return self.step() is not None
 
 
+class Branches:
+    """The branches of one attempt."""
+
+    def __init__(self, attempt: RunningAttempt) -> None:
+        self.root = Branch(attempt)
+        self.threads: set[Branch] = set()  # the running threads and jobs
+        self.tasks: dict[asyncio.Task[Any], None] = {}  # the asyncio tasks on a shared loop, oldest first
+        self.as_completed: set[Any] = set()  # see interpreter.Peers
+        self.callbacks = 0  # how many the loops have queued for code outside of steps
+
+
+def of(attempt: RunningAttempt) -> Branches:
+    """Return the branches of an attempt."""
+    return attempt.part(Branches)
+
+
 _branch: contextvars.ContextVar[Branch | None] = contextvars.ContextVar("yr_branch", default=None)
 # Not a field of the branch: asyncio.to_thread lends the caller's branch to a thread, and both may then run.
-running_step: contextvars.ContextVar[Call | None] = contextvars.ContextVar("yr_step", default=None)
-_hooks_disabled = threading.local()
+running_step: contextvars.ContextVar[StepCall | None] = contextvars.ContextVar("yr_step", default=None)
 
 
 def current() -> Branch | None:
     """Return the branch of the calling code; ``None`` outside of a task."""
-    attempt, branch = attempts.current(), _branch.get()
+    attempt, branch = attempts.running(), _branch.get()
     if branch and branch.attempt is attempt:
         return branch
-    if branch and running_step.get() and running_loop() in branch.attempt._sequencers:
+    if branch and running_step.get() and interpreter.running_loop() in branch.attempt.loops:
         return None  # background work that a step of an earlier attempt has left on the worker's loop
-    if branch and branch.attempt._has_leftovers:
+    if branch and branch.attempt.has_leftovers:
         return branch
-    if attempt and not attempt._root:
-        attempt._root = Branch(attempt)
-    return attempt._root if attempt else None
+    return of(attempt).root if attempt else None
 
 
 def outside_steps() -> Branch | None:
@@ -85,7 +102,7 @@ def outside_steps() -> Branch | None:
     return None if branch is None or branch.in_step() else branch
 
 
-def attempt_of_context() -> Attempt | None:
+def attempt_of_context() -> RunningAttempt | None:
     """The attempt whose branch the calling code is in, for a process that runs several."""
     branch = _branch.get()
     return branch.attempt if branch else None
@@ -94,6 +111,14 @@ def attempt_of_context() -> Attempt | None:
 def of_context(context: contextvars.Context) -> Branch | None:
     """Return the branch of the code that runs in a context."""
     return context.get(_branch)
+
+
+def count_callback(context: contextvars.Context) -> None:
+    """hot: count a callback for its attempt, unless it is part of a step."""
+    if branch := context.get(_branch):
+        call = context.get(running_step)
+        if not (call and call.runs):
+            of(branch.attempt).callbacks += 1
 
 
 def enter(branch: Branch) -> None:
@@ -111,29 +136,12 @@ def within(branch: Branch) -> Iterator[None]:
         _branch.reset(token)
 
 
-@functools.cache
-def install_hooks() -> None:
-    """Patch threading to create branches, because threads have no stable names."""
-    wrap(threading.Thread, "start", _start)
-
-
-def wrap(cls: Any, name: str, wrapper: Callable[..., Any]) -> None:
-    """Patch a function or method, so that a task's calls go to ``wrapper(branch, original, *args, **kwargs)``."""
-    original = getattr(cls, name)
-
-    @functools.wraps(original)
-    def method(*args: Any, **kwargs: Any) -> Any:
-        parent = None if getattr(_hooks_disabled, "now", False) else current()
-        return wrapper(parent, original, *args, **kwargs) if parent else original(*args, **kwargs)
-
-    setattr(cls, name, method)
-
-
+@interpreter.hook("thread.start")
 def _start(parent: Branch, start: Any, thread: Any) -> None:
     if type(thread).__module__.startswith("anyio."):  # a pool's thread, which runs each job in its caller's branch
         start(thread)
         return
-    branch, run = parent.fork(getattr(thread, "_target", None) or thread), thread.run
+    branch, run = parent.fork(interpreter.target_of(thread)), thread.run
     branch.blocks_sleep = not thread.daemon
 
     def run_in_branch() -> None:
@@ -141,33 +149,16 @@ def _start(parent: Branch, start: Any, thread: Any) -> None:
             with within(branch):
                 run()
         finally:
-            branch.attempt._threads.discard(branch)
+            of(branch.attempt).threads.discard(branch)
             vars(thread).pop("run", None)
 
     thread.run = run_in_branch
     start(thread)
-    branch.attempt._threads.add(branch)
+    of(branch.attempt).threads.add(branch)
     if "run" not in vars(thread):
-        branch.attempt._threads.discard(branch)
+        of(branch.attempt).threads.discard(branch)
 
 
-def without_hooks(function: Callable[..., Any], *args: Any) -> Any:
-    """Call a function without creating branches for the threads that it starts, such as an executor's."""
-    _hooks_disabled.now = True
-    try:
-        return function(*args)
-    finally:
-        _hooks_disabled.now = False
-
-
-def has_threads(attempt: Attempt) -> bool:
+def has_threads(attempt: RunningAttempt) -> bool:
     """Return whether the attempt has running threads that may call steps."""
-    return any(branch.blocks_sleep for branch in list(attempt._threads))
-
-
-def running_loop() -> asyncio.AbstractEventLoop | None:
-    """Return this thread's running event loop, if any."""
-    try:
-        return asyncio.get_running_loop()
-    except RuntimeError:
-        return None
+    return any(branch.blocks_sleep for branch in list(of(attempt).threads))

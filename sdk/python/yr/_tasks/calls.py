@@ -6,7 +6,7 @@ import contextlib
 import sys
 import threading
 import time
-from typing import TYPE_CHECKING, Any, Callable
+from typing import Any, Callable, cast
 
 from yr import _idempotency
 
@@ -16,50 +16,45 @@ from . import (
     client,
     errors,
     exceptions,
-    faults,
     fingerprint,
+    interpreter,
     nondeterminism,
     stops,
     values,
 )
-from .attempt import Attempt
+from .attempt import RunningAttempt
 from .branches import Branch
 from .histories import Histories
 from .journal import CANCELLED, FAILED, STEP, SUCCEEDED, VALUE, WAIT, WAITING, Journal, Record
+from .protocol import Update
 from .step_keys import StepKeys
 from .transactions import OPEN, ROLLED_BACK, Transactions
-
-if TYPE_CHECKING:
-    from .waits import Wait
 
 POLL_INTERVAL = 0.002  # seconds between checks of a call that may belong to another branch
 QUIET_PERIOD = 2.0  # seconds without any step, after which no other branch is expected to claim an outcome
 LONG_JOURNAL = 1000  # records
 _INLINE = 32 << 10  # bytes of an exception or an observed value; a larger one is stored beside its record
 _MAX_HALTS, _MAX_EARLY_RACES = 20_000, 10_000
-DRY_RUN_PASSED = {"outcome": "succeeded"}
-_load_lock = threading.Lock()
+DRY_RUN_PASSED: Update = {"outcome": "succeeded"}
 
 
 class Steps:
     """The journal and the running steps of one attempt. ``lock`` protects the journal and the counters."""
 
-    def __init__(self, attempt: Attempt) -> None:
-        self.host, self.attempt = attempt._host, attempt
-        self.round: int = attempt._work.get("round", 0)
-        self.dry_run: bool = attempt._work.get("dry_run", False)
+    def __init__(self, attempt: RunningAttempt) -> None:
+        self.host, self.attempt = attempt.host, attempt
+        self.round: int = attempt.work.get("round", 0)
+        self.dry_run: bool = attempt.work.get("dry_run", False)
         stored = []
-        if attempt._resumed:
+        if attempt.resumed:
             with contextlib.suppress(errors.NotFound):  # a master of early 0.1.0 stores results, but no records
                 stored = client.get(f"/{attempt.id}/steps", results=1)
         records = (one for one in map(Record.unpack, stored) if one.round == self.round)
-        self.journal = Journal(records, attempt.number, attempt._work.get("wakes", 0))
-        self.results = {
-            one["name"]: one["returned"] for one in stored if one.get("returned")
-        }  # until they are replayed
-        self.histories = Histories(self.journal.stored, attempt._begun)
-        self.keys = StepKeys(attempt, self.journal.stored)
-        self.transactions = Transactions(self)
+        self.journal = attempt.journal = Journal(records, attempt.number, attempt.work.get("wakes", 0))
+        self.results = {one["name"]: one["returned"] for one in stored if one.get("returned")}  # until replayed
+        self.histories = Histories(self.journal.stored, attempt.begun)
+        self.keys = StepKeys(attempt.work, attempt.begun, self.journal.stored, attempt.enqueue)
+        self.transactions = Transactions(self.enqueue)
         self.lock = threading.Lock()
         self.running = 0
         self.last_activity = time.monotonic()  # when a step last began or ended
@@ -67,7 +62,7 @@ class Steps:
         self.handling: list[tuple[BaseException, Record]] = []  # steps that were called in `except` or `finally`
         self.fatal: list[BaseException] = []  # exceptions that match a step's no_retry
         self.starts: dict[str, Record] = {}  # the records that started child tasks, by child ID
-        self.awaitable: dict[Wait, Any] = {}  # the coroutines of waits that have not begun
+        self.awaitable: dict[Call, Any] = {}  # the coroutines of waits that have not begun
         self.halts = 0
         self._unsaved = False  # the task has observed a decision that is not on disk
         # Timers and jobs are stored only once the task takes a step or waits; then this is None.
@@ -80,7 +75,7 @@ class Steps:
             self._early_races[record] = None
             return
         self._unsaved = True
-        self.host.enqueue({"id": self.attempt.id, "described": record.pack()})
+        self.attempt.enqueue({"described": record.pack()})
 
     def records_races(self) -> bool:
         """Return whether to record another timer or job. The limit bounds the memory of a task without steps."""
@@ -94,27 +89,23 @@ class Steps:
             for record in races or ():
                 self.enqueue(record)
 
-    def save(self, *updates: dict[str, Any]) -> None:
+    def save(self, *updates: Update) -> None:
         """Store these updates and all queued ones, and wait until they are on disk."""
         self._unsaved = False
         self.host.save_updates([{"id": self.attempt.id, **one} for one in updates])
 
     def before_effect(self, must_save: bool = False) -> None:
         """Make sure that a replay reaches the step that is about to run."""
-        if must_save or self._unsaved or self.attempt._saving:
+        if must_save or self._unsaved or self.attempt.saving:
             self.save()
 
     def request_digest(self, step_key: str, request: Any, begun: float) -> bytes:
         """Return the digest for the key of a request inside of a step, which is the same in all tries of the step."""
-        digests, must_save = self.keys.digests(step_key, request, begun)
+        with self.host.defer_stop():
+            digests, must_save = self.keys.digests(step_key, request, begun)
         if must_save:
             self.save()
         return digests.loose
-
-    def end_attempt(self, update: dict[str, Any]) -> stops.Halt:
-        """Set the attempt's final update. It applies even if the task's code catches the returned exception."""
-        self.attempt._final_update = self.attempt._final_update or dict(update)
-        return stops.Halt("the task has given its worker up")
 
     def check_path(self, instead: str, branch: str | None) -> None:
         """Report the recorded calls that the replay has skipped, in one branch or (``None``) in all."""
@@ -128,7 +119,7 @@ class Steps:
         if significant := [one for one in missed if self._is_significant(one)]:
             names = ", ".join(one.call[:200] for one in significant[:3]) + (" and more" if len(significant) > 3 else "")
             self.report_path(f"it called {names} before, and now it {instead[:250]}")
-        if not self.attempt._fault:
+        if not self.attempt.fault:
             for record in missed:
                 with self.lock:
                     self.journal.skip(record)
@@ -141,8 +132,8 @@ class Steps:
             " steps, and yr.tasks.now(), random() and uuid()."
         )
         if self.dry_run:
-            self.attempt._fault = self.attempt._fault or text
-        faults.report(self.attempt, text)
+            self.attempt.fail(text)
+        self.attempt.report(text)
 
     def _is_significant(self, record: Record) -> bool:
         if record.kind == WAIT:
@@ -156,13 +147,12 @@ class Steps:
         first = min((one.order for one in cleanup), default=0)
         kept = [one for one in self.journal.stored if one.order < first and one.has_effect() and not one.again]
         if kept:
-            faults.report(
-                self.attempt,
+            self.attempt.report(
                 f"RetryAfterCleanup: attempt {cleanup[0].attempt} called {_names(cleanup)} while it failed, and the"
                 f" retry does not repeat {_names(kept)}. If the cleanup reverses a step, declare it with"
                 f" @yr.step(undo=...). `yr tasks retry ID --from '{kept[0].name}'` repeats the steps.",
             )
-        for record in () if self.attempt._fault else cleanup:
+        for record in () if self.attempt.fault else cleanup:
             record.cleanup = False
             self.enqueue(record)
 
@@ -176,7 +166,7 @@ class Steps:
                 (record for handled, record in self.handling if id(handled) in causes),
             )
         children = [child for cause in chain for child in vars(cause).get("_yr_children", ())]
-        for child in list(self.starts) if self.attempt._stop == "cancelled" else children:
+        for child in list(self.starts) if self.attempt.stop == "cancelled" else children:
             if start := self.starts.get(child):
                 start.revive.append(child)
                 changed.append(start)
@@ -188,15 +178,12 @@ def _names(records: list[Record]) -> str:
     return ", ".join(list(dict.fromkeys(record.function for record in records))[:5])
 
 
-def steps_of(attempt: Attempt) -> Steps:
+def steps_of(attempt: RunningAttempt) -> Steps:
     """Return an attempt's ``Steps``, loading its journal on first use."""
-    if not attempt._steps:
-        with _load_lock:
-            attempt._steps = attempt._steps or Steps(attempt)
-    return attempt._steps
+    return attempt.part(Steps)
 
 
-class Call:
+class Call(branches.StepCall):
     """A call of a step or wait. ``decide`` or ``Sequencer.enter`` sets ``replayed``; ``close`` ends the call."""
 
     def __init__(
@@ -225,12 +212,12 @@ class Call:
     def admit(self) -> None:
         """Raise if the attempt may make no further call."""
         steps, attempt = self.steps, self.attempt
-        if attempt._fault or attempt._final_update or attempt is not attempts.current():
+        if attempt.fault or attempt.final_update or attempt is not attempts.running():
             steps.halts += 1
             if steps.halts > _MAX_HALTS:
-                attempt._host.abort("the task catches BaseException in a loop, so it can neither sleep nor end")
-            raise stops.Halt(attempt._fault or f"attempt {attempt.number} has given its worker up")
-        if not attempt._waking and self.record.kind != VALUE:
+                attempt.host.abort("the task catches BaseException in a loop, so it can neither sleep nor end")
+            raise errors.Halt(attempt.fault or f"attempt {attempt.number} has given its worker up")
+        if not attempt.waking and self.record.kind != VALUE:
             stops.check(self.branch)
         if not self._handled:
             steps.transactions.settle()
@@ -258,8 +245,7 @@ class Call:
         if found.outcome == WAITING:
             journal.deliver(found)
         if found.fingerprint.state and called.fingerprint.state not in (b"", found.fingerprint.state):
-            faults.report(
-                self.attempt,
+            self.attempt.report(
                 f"ChangedArgument: step {found.name} gets its recorded result, although an argument with a close method"
                 " has other attributes now. If that argument is data, make it a dataclass; if it is a connection, give"
                 " the step a key.",
@@ -272,7 +258,7 @@ class Call:
         if self.steps.journal.stored:
             with self.steps.host.defer_stop():
                 claimed = self.claim()
-            while not claimed and not branches.running_loop() and self._may_be_claimed_elsewhere():
+            while not claimed and not interpreter.running_loop() and self._may_be_claimed_elsewhere():
                 time.sleep(POLL_INTERVAL)  # never in an event loop, where it would block the other branches
                 self.admit()
         if not claimed:
@@ -291,7 +277,7 @@ class Call:
         if not self.may_change_branch:
             return False
         with steps.lock:
-            alone = not self.branch.path and not self.attempt._threads
+            alone = not self.branch.path and not branches.of(self.attempt).threads
             settled = alone or (not steps.running and time.monotonic() - steps.last_activity > QUIET_PERIOD)
             if foreign := journal.find_in_any_branch(self.record):
                 if not (settled or journal.shuffled):
@@ -310,17 +296,18 @@ class Call:
         if steps.journal.stored and self.claim(any_branch=True):
             return
         if conflict := steps.journal.find_conflict(record):
-            faults.halt(attempt, _mismatch(record, conflict))
+            attempt.halt(_mismatch(record, conflict))
         if record.kind != VALUE and steps.journal.history:
-            alone = not (self.branch.path or attempt._threads or branches.running_loop())
-            steps.check_path(f"calls {record.call}", None if attempt._waking or alone else record.branch)
+            alone = not (self.branch.path or branches.of(attempt).threads or interpreter.running_loop())
+            steps.check_path(f"calls {record.call}", None if attempt.waking or alone else record.branch)
         self.go_live()
         self.name()
 
     def name(self) -> None:
         """Enter the call into the journal as a new one."""
         if self.record.kind == STEP and self.record.fingerprint.has_coarse_times:
-            self._must_save_key = self.steps.keys.assign(self.record, self._given)
+            with self.steps.host.defer_stop():
+                self._must_save_key = self.steps.keys.assign(self.record, self._given)
         with self.steps.host.defer_stop(), self.steps.lock:
             self.steps.journal.begin(self.record)
             self.is_new, self.steps.last_activity, self.record.began = True, time.monotonic(), self.steps.host.now()
@@ -330,12 +317,12 @@ class Call:
         steps, attempt, record = self.steps, self.attempt, self.record
         if steps.dry_run:
             steps.check_path(f"reaches {record.call}", None)
-            raise steps.end_attempt(DRY_RUN_PASSED)
+            raise steps.attempt.end(DRY_RUN_PASSED)
         if record.kind == STEP:
             steps.check_cleanup()
-        faults.check(attempt)
-        if record.kind != VALUE and attempt._waking:
-            faults.end_replay(attempt)
+        attempt.check()
+        if record.kind != VALUE and attempt.waking:
+            attempt.end_replay()
             stops.check(self.branch)
         if record.outcome == CANCELLED:
             with steps.lock:
@@ -344,28 +331,26 @@ class Call:
 
     def _repeat_rolled_back(self) -> None:
         record = self.record
-        faults.report(
-            self.attempt,
+        self.attempt.report(
             f"RolledBack: step {record.call[:200]} wrote in a transaction that was rolled back when the task slept or"
             " failed, so the step has to run again. Begin and commit a transaction inside of one step.",
         )
-        faults.check(self.attempt)
+        self.attempt.check()
         self.replayed, record.outcome, record.transaction, record.value = False, "", "", b""
 
     def replay(self) -> Any:
         """Return or raise what the call did before."""
         record, steps = self.record, self.steps
         if record.hazard:
-            faults.report(self.attempt, record.hazard)
+            self.attempt.report(record.hazard)
         if record.transaction in (OPEN, ROLLED_BACK):
-            faults.report(
-                self.attempt,
+            self.attempt.report(
                 f"OpenTransaction: step {record.call[:200]} returned inside of a database transaction that may have"
                 " been rolled back, and is not repeated. Begin and commit a transaction inside of one step.",
             )
-        faults.check(self.attempt)
+        self.attempt.check()
         if steps.dry_run and not steps.journal.history:
-            raise steps.end_attempt(DRY_RUN_PASSED)
+            raise steps.attempt.end(DRY_RUN_PASSED)
         if self._handled:
             steps.handling.append((self._handled, record))
         try:
@@ -383,7 +368,7 @@ class Call:
             return exceptions.loads(record.value or self._stored(f"error of {record.name}"))
         except Exception as e:
             text = f"LostException: step {record.name} raised {record.result}, which cannot be raised again: {e}"
-            faults.halt(self.attempt, f"{text}. `yr tasks retry ID --from '{record.name}'` runs the step anew.")
+            self.attempt.halt(f"{text}. `yr tasks retry ID --from '{record.name}'` runs the step anew.")
 
     def _stored(self, name: str) -> bytes:
         return client.get(f"/{self.attempt.id}/step", name=name) or b""
@@ -414,7 +399,7 @@ class Call:
         self.scope = _idempotency.Scope(self.key(), self.steps.request_digest)
         self.transactions_of_try.clear()
 
-    def succeed(self, value: Any, stored: bytes = b"", *before: dict[str, Any]) -> Any:
+    def succeed(self, value: Any, stored: bytes = b"", *before: Update) -> Any:
         """Store a result, after the updates in ``before``, and return the result once it is on disk."""
         record = self.record
         stored = stored or values.dumps(value, f"the result of step {record.name}", values.MAX_OUTPUT)
@@ -438,7 +423,7 @@ class Call:
     def fail(self, error: BaseException) -> None:
         """Store a failure on disk. An interruption from outside the step is not recorded."""
         attempt, record = self.attempt, self.record
-        if not isinstance(error, Exception) or attempt._stop or attempt._fault or attempt._final_update:
+        if not isinstance(error, Exception) or attempt.stop or attempt.fault or attempt.final_update:
             return
         (data, lost), record.result = exceptions.dumps(error), fingerprint.show(error)
         if lost:
@@ -446,7 +431,7 @@ class Call:
                 f"PartialException: step {record.name} raised {type(error).__name__}, which a replay gets without"
                 f" {lost}. Catch it in the step, and raise an exception that can be pickled."
             )
-        separate = [{"step": f"error of {record.name}", "returned": data}] if len(data) > _INLINE else []
+        separate: list[Update] = [{"step": f"error of {record.name}", "returned": data}] if len(data) > _INLINE else []
         record.value = b"" if separate else data
         self.steps.raised.append((error, record))
         with self.steps.host.defer_stop():
@@ -478,7 +463,7 @@ class Call:
 def running_call() -> Call | None:
     """Return the step or undo call that the caller runs in."""
     branch = branches.current()
-    return branch.step() if branch else None
+    return cast("Call | None", branch.step()) if branch else None
 
 
 def step_scope() -> _idempotency.Scope | None:

@@ -19,7 +19,7 @@ from typing import Any, Callable
 
 from yr.exception import YRTypeError
 
-from . import databases, errors, faults, values
+from . import databases, errors, values
 from .calls import Call, running_call
 from .databases import Transaction, resolved
 from .steps import Exceptions, step
@@ -85,7 +85,7 @@ class _DatabaseStep:
         if call.record.function == self._name and not call.transactions_of_try:
             call.transactions_of_try[b""] = 1
             return call.key()
-        digest = call.steps.request_digest(call.key(), (self._name, args, kwargs), call.attempt._begun)
+        digest = call.steps.request_digest(call.key(), (self._name, args, kwargs), call.attempt.begun)
         count = call.transactions_of_try[digest] = call.transactions_of_try.get(digest, 0) + 1
         return hashlib.sha256(ascii((call.key(), digest, count)).encode()).hexdigest()[:32]
 
@@ -133,9 +133,8 @@ class _DatabaseStep:
                 return bool(await self.look_up(call, key))
             except Exception as e:
                 tries += 1
-                if tries == _LOOKUPS or call.attempt._stop:
-                    faults.halt(
-                        call.attempt,
+                if tries == _LOOKUPS or call.attempt.stop:
+                    call.attempt.halt(
                         f"UnknownCommit: the database has not said whether step {self._name} committed: {e}."
                         " Retry the task when the database is back; the step then takes effect once.",
                     )

@@ -1,4 +1,4 @@
-"""The public exceptions of tasks."""
+"""The exceptions of tasks."""
 
 from __future__ import annotations
 
@@ -41,6 +41,10 @@ class Fatal(Exception):
 
 class NotFound(TaskError, LookupError):
     """There is no such task, or its retention is over."""
+
+
+class Halt(BaseException):
+    """Ends the code of an attempt that must not go on. ``except Exception`` does not catch it."""
 
 
 def of_state(state: str, text: str) -> TaskError:

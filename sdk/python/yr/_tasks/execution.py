@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import inspect
+import threading
 import time
 import types
 from collections.abc import AsyncGenerator, Coroutine, Generator
@@ -12,25 +13,10 @@ from typing import Any, Callable
 from yr import _idempotency
 from yr.exception import describe_user_exception
 
-from . import (
-    blocked,
-    branches,
-    errors,
-    faults,
-    fingerprint,
-    futures,
-    jobs,
-    loops,
-    nondeterminism,
-    sequencer,
-    stops,
-    undo,
-    values,
-    waits,
-)
-from .attempt import Attempt, progress
-from .calls import DRY_RUN_PASSED, LONG_JOURNAL, step_scope, steps_of
-from .run import Run
+from . import branches, errors, fingerprint, interpreter, nondeterminism, sequencer, undo, values, variables
+from .attempt import RunningAttempt, progress
+from .calls import DRY_RUN_PASSED, LONG_JOURNAL, Steps, step_scope, steps_of
+from .protocol import Update
 
 _MAX_ERROR = 16_000  # characters
 
@@ -44,32 +30,35 @@ class WithOptions:
 
 def install_hooks() -> None:
     """Prepare this process for tasks."""
-    branches.install_hooks()
-    loops.install_hooks()
-    blocked.install_hooks()
-    sequencer.install_hooks()
-    futures.install_hooks()
-    jobs.install_hooks()
-    Run._recorded_result = waits.result_of
+    from . import futures, jobs  # noqa: F401  (they register hooks)
+
+    interpreter.install(branches.current, branches.count_callback)
     _idempotency.step_scope = step_scope
 
 
-def call(attempt: Attempt, function: Callable[..., Any]) -> Any:
+def enter(attempt: RunningAttempt) -> None:
+    """hot: give the current thread and context to an attempt."""
+    attempt.thread, values.Stored.task = threading.get_ident(), attempt.id
+    branches.enter(branches.of(attempt).root)
+    variables.report_missing(attempt)
+
+
+def call(attempt: RunningAttempt, function: Callable[..., Any]) -> Any:
     """hot: call the task's function, or run the undo steps if this is an undo attempt."""
-    work = attempt._work
+    work = attempt.work
     if work.get("undo"):
-        attempt._waking = False
+        attempt.waking = False
         return undo.run(attempt)
     try:
         value = _begin(attempt, function)
         if isinstance(value, types.CoroutineType):
-            return attempt._host.run_coroutine(_as_main(attempt, value))
+            return attempt.host.run_coroutine(_as_main(attempt, value))
         return value
     finally:
         nondeterminism.stop_watching(attempt)
 
 
-async def call_async(attempt: Attempt, function: Callable[..., Any]) -> Any:
+async def call_async(attempt: RunningAttempt, function: Callable[..., Any]) -> Any:
     """hot: call the task's coroutine function on the running loop."""
     try:
         return await asyncio.create_task(_as_main(attempt, _begin(attempt, function)))
@@ -77,11 +66,11 @@ async def call_async(attempt: Attempt, function: Callable[..., Any]) -> Any:
         nondeterminism.stop_watching(attempt)
 
 
-def _begin(attempt: Attempt, function: Callable[..., Any]) -> Any:
+def _begin(attempt: RunningAttempt, function: Callable[..., Any]) -> Any:
     """Return the function's result, or the coroutine that computes it."""
-    work = attempt._work
-    faults.check(attempt)
-    if attempt._waking:
+    work = attempt.work
+    attempt.check()
+    if attempt.waking:
         _prepare_replay(attempt)
     args, kwargs = values.loads(work["input"]) if work["input"] else ((), {})
     nondeterminism.watch(attempt)
@@ -91,94 +80,89 @@ def _begin(attempt: Attempt, function: Callable[..., Any]) -> Any:
     return _exhaust_async(value) if isinstance(value, types.AsyncGeneratorType) else value
 
 
-def _prepare_replay(attempt: Attempt) -> None:
+def _prepare_replay(attempt: RunningAttempt) -> None:
     steps = steps_of(attempt)
     if steps.dry_run and not steps.journal.history:
-        raise steps.end_attempt(DRY_RUN_PASSED)
+        raise steps.attempt.end(DRY_RUN_PASSED)
     if not steps.journal.stored:  # the task has restarted
-        faults.end_replay(attempt)
+        attempt.end_replay()
     elif len(steps.journal.stored) > LONG_JOURNAL:
-        faults.warn(
-            attempt,
+        attempt.warn(
             f"LongJournal: the task has more than {LONG_JOURNAL} records, and replays them all each time that it wakes."
             " Let a long loop call yr.tasks.restart().",
         )
 
 
-async def _as_main(attempt: Attempt, coroutine: Coroutine[Any, Any, Any]) -> Any:
-    attempt._main = asyncio.current_task()
+async def _as_main(attempt: RunningAttempt, coroutine: Coroutine[Any, Any, Any]) -> Any:
+    attempt.main = asyncio.current_task()
     sequencer.of(attempt)
-    if attempt._stop and not attempt._waking and (error := interrupt(attempt)):  # it came before the loop ran this
+    if attempt.stop and not attempt.waking and (error := interrupt(attempt)):  # it came before the loop ran this
         coroutine.close()
         raise error
     return await coroutine
 
 
-def conclude(attempt: Attempt, value: Any, error: BaseException | None, no_retry: Any) -> dict[str, Any]:
+def conclude(attempt: RunningAttempt, value: Any, error: BaseException | None, no_retry: Any) -> Update:
     """hot: return the final update of an attempt whose function has returned ``value`` or raised ``error``."""
-    attempt._finished, steps = True, attempt._steps
-    update: dict[str, Any] = {"outcome": "failed"}
+    attempt.finished, steps = True, attempt.find(Steps)
+    update: Update = {"outcome": "failed"}
     if error is None:
         try:
-            output = attempt._dumps(value, "the result of a task")
+            output = attempt.dumps(value, "the result of a task")
             update = {"outcome": "succeeded", "output": output, "result": fingerprint.show(value)}
         except Exception as e:
             error = e
-    if steps or attempt._stop_errors or attempt._fault or error is not None:
+    if steps or attempt.stop_errors or attempt.fault or error is not None:
         update = _conclude_journal(attempt, update, error, no_retry)
-    faults.print_warnings(attempt)
+    attempt.print_warnings()
     return update
 
 
-def _conclude_journal(
-    attempt: Attempt, update: dict[str, Any], error: BaseException | None, no_retry: Any
-) -> dict[str, Any]:
-    steps = attempt._steps
+def _conclude_journal(attempt: RunningAttempt, update: Update, error: BaseException | None, no_retry: Any) -> Update:
+    steps = attempt.find(Steps)
     if steps:
-        while steps.running and not attempt._stop:  # in other threads
+        while steps.running and not attempt.stop:  # in other threads
             time.sleep(0.005)
-        if error is not None or attempt._final_update:
+        if error is not None or attempt.final_update:
             steps.transactions.conclude()
-        if attempt._final_update and not attempt._fault:
-            return attempt._final_update
-        if error is None and not attempt._work.get("undo"):
+        if attempt.final_update and not attempt.fault:
+            return attempt.final_update
+        if error is None and not attempt.work.get("undo"):
             _check_end(attempt)
     if error is not None:
-        cancelled = attempt._stop_errors and isinstance(error, asyncio.CancelledError)
-        update["error"] = _describe(attempt._stop_errors[0] if cancelled else error)
+        cancelled = attempt.stop_errors and isinstance(error, asyncio.CancelledError)
+        update["error"] = _describe(attempt.stop_errors[0] if cancelled else error)
         named = steps is not None and any(error is one for one in steps.fatal)
         update["final"] = named or isinstance(error, (errors.Fatal, no_retry))
-    if attempt._fault:
-        update = {"outcome": "failed", "error": attempt._fault, "final": attempt._final, "halted": True}
-    if attempt._not_undone:
-        update["not_undone"] = attempt._not_undone
-    if attempt._stop_errors:
+    if attempt.fault:
+        update = {"outcome": "failed", "error": attempt.fault, "final": attempt.final, "halted": True}
+    if attempt.not_undone:
+        update["not_undone"] = attempt.not_undone
+    if attempt.stop_errors:
         update["outcome"] = "stopped"
-    if steps and update["outcome"] != "succeeded" and not attempt._work.get("undo"):
+    if steps and update["outcome"] != "succeeded" and not attempt.work.get("undo"):
         steps.reopen(error)
     return update
 
 
-def _check_end(attempt: Attempt) -> None:
+def _check_end(attempt: RunningAttempt) -> None:
     """Look for faults of an attempt that has returned."""
     steps = steps_of(attempt)
     for wait, coroutine in steps.awaitable.items():
-        if inspect.getcoroutinestate(coroutine) == inspect.CORO_CREATED and not attempt._fault:
-            attempt._fault = (
-                f"in a coroutine, a wait of yr.tasks must be awaited; this was not: {wait.call.record.call}"
-            )
+        if inspect.getcoroutinestate(coroutine) == inspect.CORO_CREATED:
+            attempt.fail(f"in a coroutine, a wait of yr.tasks must be awaited; this was not: {wait.record.call}")
     steps.check_path("returns", None)
     steps.check_cleanup()
-    if not attempt._fault:
+    if not attempt.fault:
         undo.report_interrupted(attempt)
 
 
-def interrupt(attempt: Attempt) -> errors.TaskError | None:
+def interrupt(attempt: RunningAttempt) -> errors.TaskError | None:
     """Tell an attempt to stop. Return the exception to raise in its thread, unless its coroutine is cancelled."""
-    branch, main = branches.current(), attempt._main
-    if not branch or branch.stop_raised or (attempt._stop_errors and main):
+    branch, main = branches.current(), attempt.main
+    if not branch or branch.stop_raised or (attempt.stop_errors and main):
         return None
-    branch.stop_raised, error = True, stops.new_error(attempt)
+    branch.stop_raised, error = True, attempt.new_stop_error()
     if main and not main.done() and not asyncio.current_task(main.get_loop()):
         main.get_loop().call_soon_threadsafe(main.cancel)  # the loop itself would swallow the exception
         return None

@@ -4,28 +4,18 @@ from __future__ import annotations
 
 import concurrent.futures as futures
 import contextlib
-import functools
 import queue
 import time
 from collections.abc import Iterable, Iterator
-from concurrent.futures import Future, _base
+from concurrent.futures import Future
 from typing import Any, Callable
 
-from . import branches
+from . import interpreter
 from .branches import Branch
 from .calls import Call, steps_of
 from .journal import FUTURES, VALUE
 
 _wait = futures.wait
-
-
-@functools.cache
-def install_hooks() -> None:
-    """Patch ``concurrent.futures`` to record these calls."""
-    for module in (futures, _base):
-        branches.wrap(module, "wait", _recorded_wait)
-        branches.wrap(module, "as_completed", _recorded_as_completed)
-    branches.wrap(Future, "result", _recorded_result)
 
 
 def _paths(branch: Branch, jobs: Iterable[Future[Any]]) -> dict[str, Future[Any]] | None:
@@ -61,6 +51,7 @@ def _waited(branch: Branch, jobs: dict[str, Future[Any]], timeout: float | None,
     return _finished(branch, jobs, wait)
 
 
+@interpreter.hook("futures.wait")
 def _recorded_wait(
     branch: Branch, wait: Any, fs: Any, timeout: float | None = None, return_when: str = futures.ALL_COMPLETED
 ) -> Any:
@@ -69,9 +60,10 @@ def _recorded_wait(
     if not jobs or (timeout is None and return_when == futures.ALL_COMPLETED):
         return wait(fs, timeout, return_when)
     done = {jobs[path] for path in _waited(branch, jobs, timeout, return_when)}
-    return _base.DoneAndNotDoneFutures(done, set(fs) - done)
+    return interpreter.WaitResult(done, set(fs) - done)
 
 
+@interpreter.hook("futures.as_completed")
 def _recorded_as_completed(branch: Branch, as_completed: Any, fs: Any, timeout: float | None = None) -> Any:
     fs = list(fs)
     jobs = _paths(branch, fs)
@@ -99,6 +91,7 @@ def _in_recorded_order(branch: Branch, jobs: dict[str, Future[Any]], timeout: fl
         yield from map(jobs.pop, paths)
 
 
+@interpreter.hook("job.result")
 def _recorded_result(branch: Branch, result: Any, job: Future[Any], timeout: float | None = None) -> Any:
     if timeout is None or not (jobs := _paths(branch, [job])):
         return result(job, timeout)

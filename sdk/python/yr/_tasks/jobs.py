@@ -13,20 +13,13 @@ import time
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any, Callable
 
-from . import branches, fingerprint
-from .attempt import Attempt
+from . import branches, fingerprint, interpreter
+from .attempt import RunningAttempt
 from .branches import Branch
 from .calls import POLL_INTERVAL, Steps, steps_of
 from .journal import FUTURES, SUCCEEDED, VALUE, Record
 
 _STALL = 30.0  # seconds without any step, after which a replay is not expected to cancel a job
-
-
-@functools.cache
-def install_hooks() -> None:
-    """Patch ``ThreadPoolExecutor`` to track the jobs of tasks."""
-    branches.wrap(ThreadPoolExecutor, "submit", _submit)
-    branches.wrap(ThreadPoolExecutor, "shutdown", _shutdown)
 
 
 class Withheld(Future):  # type: ignore[type-arg]
@@ -46,7 +39,7 @@ class Withheld(Future):  # type: ignore[type-arg]
         if self._decided.acquire(blocking=False):
             self._record.again = True
             self._steps.enqueue(self._record)
-            branches.without_hooks(self._submit, self.pool, self._work)
+            interpreter.without_hooks(self._submit, self.pool, self._work)
 
     def _notify_waiters(self: Any) -> None:
         if self._decided.acquire(blocking=False):
@@ -60,6 +53,7 @@ class Withheld(Future):  # type: ignore[type-arg]
                 self.set_exception(e)
 
 
+@interpreter.hook("pool.submit")
 def _submit(parent: Branch, submit: Any, pool: Any, function: Any, /, *args: Any, **kwargs: Any) -> Future[Any]:
     branch, attempt, in_step = parent.fork(function), parent.attempt, parent.in_step()
     branch.blocks_sleep = True
@@ -69,41 +63,42 @@ def _submit(parent: Branch, submit: Any, pool: Any, function: Any, /, *args: Any
             with branches.within(branch):
                 return function(*args, **kwargs)
         finally:
-            attempt._threads.discard(branch)
+            branches.of(attempt).threads.discard(branch)
 
     job: Future[Any]
-    if attempt._resumed and not in_step and (record := _claim_cancellation(branch)):
+    if attempt.resumed and not in_step and (record := _claim_cancellation(branch)):
         job = Withheld(pool, submit, run, steps_of(attempt), record)
         _withhold(attempt, job)
     else:
-        branch.in_default_executor = pool is getattr(branches.running_loop(), "_default_executor", None)
+        branch.in_default_executor = pool is interpreter.default_executor(interpreter.running_loop())
         isolated = functools.partial(contextvars.Context().run, run)  # that pool's threads may serve other attempts
-        job = branches.without_hooks(submit, pool, isolated if branch.in_default_executor else run)
+        job = interpreter.without_hooks(submit, pool, isolated if branch.in_default_executor else run)
         if not in_step:
             job.add_done_callback(functools.partial(_record_cancellation, branch))
         if not in_step and _is_replaying(attempt):
             vars(job)["cancel"] = lambda: not _is_replaying(attempt) and Future.cancel(job)
-    attempt._threads.add(branch)
+    branches.of(attempt).threads.add(branch)
     vars(job)["_yr_branch"] = branch.path
-    job.add_done_callback(lambda _: attempt._threads.discard(branch))
+    job.add_done_callback(lambda _: branches.of(attempt).threads.discard(branch))
     return job
 
 
+@interpreter.hook("pool.shutdown")
 def _shutdown(branch: Branch, shutdown: Any, pool: Any, wait: bool = True, *, cancel_futures: bool = False) -> None:
-    for job in list(branch.attempt._withheld):
+    for job in list(branch.attempt.part(_withheld)):
         if job.pool is pool and not (cancel_futures and job.cancel()):
             job.release()
     replays = not branch.in_step() and _is_replaying(branch.attempt)
     shutdown(pool, wait, cancel_futures=cancel_futures and not replays)
 
 
-def _is_ending(attempt: Attempt) -> bool:
-    return bool(attempt._final_update or attempt._fault or attempt._finished or (attempt._stop and not attempt._waking))
+def _withheld(_: RunningAttempt) -> list[Withheld]:
+    return []
 
 
-def _is_replaying(attempt: Attempt) -> bool:
+def _is_replaying(attempt: RunningAttempt) -> bool:
     """Return whether recorded decisions remain. Journals of 0.1.0 do not count, as they omit cancelled jobs."""
-    if not attempt._resumed or _is_ending(attempt):
+    if not attempt.resumed or attempt.is_ending():
         return False
     steps = steps_of(attempt)
     with steps.lock:
@@ -125,7 +120,7 @@ def _claim_cancellation(branch: Branch) -> Record | None:
 
 
 def _record_cancellation(branch: Branch, job: Future[Any]) -> None:
-    if not job.cancelled() or _is_ending(branch.attempt) or not (steps := steps_of(branch.attempt)).records_races():
+    if not job.cancelled() or branch.attempt.is_ending() or not (steps := steps_of(branch.attempt)).records_races():
         return
     record = _cancellation(branch)
     record.round, record.began, record.finished = steps.round, steps.host.now(), steps.host.now()
@@ -136,19 +131,19 @@ def _record_cancellation(branch: Branch, job: Future[Any]) -> None:
     steps.enqueue(record)
 
 
-def _withhold(attempt: Attempt, job: Withheld) -> None:
-    attempt._withheld.append(job)
-    if len(attempt._withheld) == 1:
+def _withhold(attempt: RunningAttempt, job: Withheld) -> None:
+    attempt.part(_withheld).append(job)
+    if len(attempt.part(_withheld)) == 1:
         release = functools.partial(contextvars.copy_context().run, _release_after_replay, attempt)
-        branches.without_hooks(threading.Thread(target=release, daemon=True).start)
+        interpreter.without_hooks(threading.Thread(target=release, daemon=True).start)
 
 
-def _release_after_replay(attempt: Attempt) -> None:
+def _release_after_replay(attempt: RunningAttempt) -> None:
     steps = steps_of(attempt)
-    while not _is_ending(attempt):
+    while not attempt.is_ending():
         time.sleep(10 * POLL_INTERVAL)
         if not steps.journal.history or time.monotonic() - steps.last_activity > _STALL:
-            for job in () if _is_ending(attempt) else list(attempt._withheld):
+            for job in () if attempt.is_ending() else list(attempt.part(_withheld)):
                 job.release()
-    for job in attempt._withheld:
+    for job in attempt.part(_withheld):
         job.cancel()

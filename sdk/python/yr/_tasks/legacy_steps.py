@@ -16,7 +16,7 @@ class Step:
         if branch := branches.outside_steps():
             self._call = call = Call(branch, name, None, f"{name}(...)")
             call.decide()
-            if branch.attempt._resumed:
+            if branch.attempt.resumed:
                 self.known = client.get(f"/{branch.attempt.id}/step", name=call.record.name)
 
     def __enter__(self) -> Step:

@@ -1,4 +1,4 @@
-"""The caller's side of events: sending one and waiting for the reply, or sending one to a task that may not run."""
+"""The caller's side of events: sending one and waiting for the reply."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import hashlib
 import json
 import os
 import time
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from yr import _idempotency
 from yr.exception import GetTimeoutError, YRValueError
@@ -14,9 +14,6 @@ from yr.exception import GetTimeoutError, YRValueError
 from . import client, errors, fingerprint, values
 from .steps import once
 from .streams import LONG_POLL
-
-if TYPE_CHECKING:
-    from .task import Task
 
 _MAX_EVENT = 1 << 20  # bytes
 
@@ -32,7 +29,8 @@ def encode(target: Any, event: str, value: Any, key: str | None) -> dict[str, An
     return {"name": event, "value": data, "shown": fingerprint.show(value), "key": key, "request": request}
 
 
-def _with_key(message: dict[str, Any], step_key: str | None) -> dict[str, Any]:
+def with_key(message: dict[str, Any], step_key: str | None) -> dict[str, Any]:
+    """Give an event without a key the key of its step, or a random one."""
     key = step_key or os.urandom(16).hex()
     return message if message["key"] else {**message, "key": key, "request": key}
 
@@ -42,7 +40,7 @@ def ask(id: str, event: str, value: Any, key: str | None, timeout: float) -> Any
     message = encode(id, event, value, key)
 
     def request(step_key: str | None) -> tuple[Any, bool]:
-        keyed = _with_key(message, step_key)
+        keyed = with_key(message, step_key)
         client.post(f"/{id}/events", keyed)
         with client.blocking():
             return _wait_for_reply(id, event, keyed["key"], timeout), True
@@ -63,19 +61,3 @@ def _wait_for_reply(id: str, event: str, key: str, timeout: float) -> Any:
         if client.local or time.monotonic() >= deadline:
             text = f"task {id} has not replied to {event!r} within {timeout:g} s; ask with key={key!r} to wait on"
             raise GetTimeoutError(4005, message=text)
-
-
-def send_or_start(task: Task[..., Any], event: str, value: Any, key: str | None, args: Any, kwargs: Any) -> str:
-    """Implement ``Task.send_or_start``, and return the ID of the run."""
-    if not task._options.get("key"):
-        raise YRValueError(
-            errors.INVALID, message="send_or_start finds the run by its key; call options(key=...) first"
-        )
-    target = task._origin.name, task._options["key"]
-    message = encode(target, event, value, key)
-
-    def request(step_key: str | None) -> tuple[str, bool]:
-        inputs = task._inputs()
-        return task._send([inputs.of(args, kwargs)], inputs, {"event": _with_key(message, step_key)})[0].id, True
-
-    return str(once("send_or_start", (target, event, value), request))

@@ -15,8 +15,8 @@ import time
 from types import FrameType
 from typing import Any
 
-from . import attempt as attempts, faults, modules
-from .attempt import Attempt
+from . import attempt as attempts, modules
+from .attempt import RunningAttempt
 
 _MAX_EVENTS = 2000  # between two steps: under a millisecond
 _CLOCK, _RANDOM, _ID = "yr.tasks.now()", "yr.tasks.random()", "yr.tasks.uuid()"
@@ -36,10 +36,10 @@ class _Watcher(threading.local):
     garbage collection, and holds no reference to it.
     """
 
-    _attempt: Attempt | None = None
+    _attempt: RunningAttempt | None = None
     _left = 0  # events
 
-    def start(self, attempt: Attempt) -> None:
+    def start(self, attempt: RunningAttempt) -> None:
         self._attempt, self._left = attempt, _MAX_EVENTS
         sys.setprofile(self)
 
@@ -49,7 +49,7 @@ class _Watcher(threading.local):
 
     def __call__(self, frame: FrameType, event: str, called: Any) -> None:
         self._left -= 1
-        if self._left < 0 or not (self._attempt and self._attempt._waking):
+        if self._left < 0 or not (self._attempt and self._attempt.waking):
             self.stop()
         elif event == "c_call" and (known := _BUILTINS.get(getattr(called, "__name__", ""))):
             if any(getattr(called, "__self__", None) is owner for owner in known[0]):
@@ -59,9 +59,8 @@ class _Watcher(threading.local):
 
     def _found(self, caller: FrameType, name: str, replacement: str) -> None:
         code, attempt = caller.f_code, self._attempt
-        if attempt and modules.is_own(code.co_filename) and attempts.current() is attempt:  # they may share a thread
-            faults.report(
-                attempt,
+        if attempt and modules.is_own(code.co_filename) and attempts.running() is attempt:  # they may share a thread
+            attempt.report(
                 f"UnrecordedValue: {code.co_name} calls {name}() outside of a step, at"
                 f" {os.path.basename(code.co_filename)}:{caller.f_lineno}, and gets another value each time that the"
                 f" task wakes. Use {replacement}, or move the call into a step.",
@@ -78,15 +77,15 @@ def _replacement(frame: FrameType) -> str | None:
     return _FUNCTIONS.get((module, frame.f_code.co_name))
 
 
-def watch(attempt: Attempt) -> None:
+def watch(attempt: RunningAttempt) -> None:
     """Watch this thread until its next step, if the attempt is replaying after a sleep and no profiler runs."""
-    if not attempt._waking or sys.getprofile() is not None:
+    if not attempt.waking or sys.getprofile() is not None:
         return
-    if attempt._work.get("moved") or not (attempt._steps and attempt._steps.journal.was_replayed_before()):
+    if attempt.work.get("moved") or not (attempt.journal and attempt.journal.was_replayed_before()):
         _watcher.start(attempt)
 
 
-def stop_watching(attempt: Attempt) -> None:
+def stop_watching(attempt: RunningAttempt) -> None:
     """Undo ``watch``."""
-    if attempt._resumed and sys.getprofile() is _watcher:
+    if attempt.resumed and sys.getprofile() is _watcher:
         _watcher.stop()

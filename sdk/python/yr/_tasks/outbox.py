@@ -1,4 +1,4 @@
-"""The updates of a shared worker's attempts, from when they are queued until the owner has stored them."""
+"""The updates of a worker's attempts, from when they are queued until the owner has stored them."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import collections
 import threading
 from typing import Any, Callable, NamedTuple
 
-from .attempt import Attempt
+from .protocol import Update, Work
 
 _MAX_BYTES, _MAX_ENTRIES = 1 << 20, 2000  # after which the other entries wait for the next response
 
@@ -14,13 +14,13 @@ _MAX_BYTES, _MAX_ENTRIES = 1 << 20, 2000  # after which the other entries wait f
 class Entry(NamedTuple):
     """Updates that travel in one response."""
 
-    attempt: Attempt
-    updates: list[dict[str, Any]]
+    work: Work
+    updates: list[Update]
     on_stored: Callable[[], Any] | None = None
 
 
 class Outbox:
-    """Any thread may add entries. Only the thread that responds to the owner takes them."""
+    """Any thread may add entries. Only one thread at a time takes them."""
 
     def __init__(self) -> None:
         self.urgent = threading.Event()  # an attempt waits for the queued entries
@@ -31,7 +31,7 @@ class Outbox:
         """Queue an entry."""
         self._queued.append(entry)
 
-    def take(self) -> list[dict[str, Any]]:
+    def take(self) -> list[Update]:
         """Return the next response. It repeats the last one, unless that was confirmed."""
         self.urgent.clear()
         size = sum(_size(update) for entry in self._sent for update in entry.updates)
@@ -42,6 +42,14 @@ class Outbox:
             self.urgent.set()
         return [update for entry in self._sent for update in entry.updates]
 
+    def take_all(self) -> list[Update]:
+        """Remove all queued updates, for a sender that repeats them itself."""
+        return [update for _ in range(len(self._queued)) for update in self._queued.popleft().updates]
+
+    def has_items(self) -> bool:
+        """Return whether an item of a stream is queued."""
+        return any("item" in update for entry in self._queued.copy() for update in entry.updates)
+
     def confirm(self) -> None:
         """Note that the last response is on disk."""
         sent, self._sent = self._sent, []
@@ -49,16 +57,16 @@ class Outbox:
             if entry.on_stored:
                 entry.on_stored()
 
-    def keep_sent(self, is_open: Callable[[Attempt], bool]) -> None:
+    def keep_sent(self, is_open: Callable[[Work], bool]) -> None:
         """Drop the sent entries of attempts whose end the owner has stored, since their tasks may be running again."""
-        self._sent = [entry for entry in self._sent if is_open(entry.attempt)]
+        self._sent = [entry for entry in self._sent if is_open(entry.work)]
 
-    def attempts(self) -> list[Attempt]:
+    def attempts(self) -> list[Work]:
         """Return the attempts that have unconfirmed updates."""
-        return [entry.attempt for entry in (*self._sent, *self._queued.copy())]
+        return [entry.work for entry in (*self._sent, *self._queued.copy())]
 
 
-def _size(update: dict[str, Any]) -> int:
+def _size(update: Any) -> int:
     size = 0
     for value in update.values():
         if isinstance(value, (bytes, str)):

@@ -9,6 +9,8 @@ import sys
 import tempfile
 from typing import Any, Callable
 
+from .protocol import Update
+
 MAX_LOG = 4 << 20  # bytes of an attempt
 _FULL = b"\nyr: the log of this attempt has reached 4 MiB; the rest is left out\n"
 
@@ -37,7 +39,7 @@ class Output:
         """Discard the output. Call this only before the attempt's first ``take``."""
         os.ftruncate(self._fd, 0)
 
-    def take(self, update: dict[str, Any], last: bool) -> None:
+    def take(self, update: Update, last: bool) -> None:
         """hot: add new output to ``update``. With ``last``, start the next attempt's log."""
         size = os.lseek(self._fd, 0, os.SEEK_END)
         if self._taken < size and self._taken <= MAX_LOG:
@@ -68,7 +70,12 @@ class Log:
             self._chunks.append(data if len(data) <= room else data[:room] + _FULL)
         return len(text)
 
-    def take(self, update: dict[str, Any]) -> None:
+    def discard(self) -> None:
+        """See ``Output.discard``."""
+        self._chunks.clear()
+        self._written = 0
+
+    def take(self, update: Update, last: bool) -> None:
         """Add new output to ``update``."""
         if self._chunks:
             text = b"".join(self._chunks.popleft() for _ in range(len(self._chunks)))
@@ -77,17 +84,17 @@ class Log:
         _note_logged(update, self._taken)
 
 
-def _note_logged(update: dict[str, Any], size: int) -> None:
+def _note_logged(update: Update, size: int) -> None:
     if leaving := update.get("sleep") or update.get("restart"):
         leaving["logged"] = size
 
 
-def route(current: Callable[[], Log | None]) -> None:
+def route(current: Callable[[], Output | Log | None]) -> None:
     """Send text to the writer's log. The streams are changed in place, because logging handlers already hold them."""
 
     def write(original: Callable[[str], int], text: str) -> int:
         log = current()
-        return log.write(text) if log else original(text)
+        return log.write(text) if isinstance(log, Log) else original(text)
 
     streams: tuple[Any, ...] = (sys.stdout, sys.stderr)
     for stream in streams:

@@ -8,29 +8,22 @@ import datetime
 import math
 import os
 import re
-import time
-from collections.abc import Awaitable, Generator, Iterable, Iterator
+from collections.abc import Generator, Iterable, Iterator
 from datetime import timedelta
-from typing import Any, Callable, ClassVar, Generic, TypeVar
+from typing import Any, Generic, TypeVar
 from urllib.parse import urlencode
 
 from yr import _units
-from yr._core.backoff import Backoff
-from yr.exception import GetTimeoutError, YRValueError
+from yr.exception import YRValueError
 
-from . import attempt, branches, client, errors, messages, values
+from . import branches, client, errors, messages, values, waits
 from .calls import observed
-from .door import Away
+from .outputs import Handle, Outputs, decode, poll
 from .steps import once
-from .streams import Stream
+from .streams import LONG_POLL, Stream
 
 R = TypeVar("R")
 
-MAX_PER_REQUEST = 1000  # tasks per request
-_MAX_RECORDED = 4 << 20  # bytes of other tasks' results in one record
-_PICKLE_OVERHEAD = 8  # bytes for each item of a list
-_LONG_POLL = 10.0  # seconds that one request waits
-_SLACK = 2.0  # seconds by which a response may exceed the caller's timeout
 _OPEN = ("waiting", "running")
 _is_id = re.compile("inv-[0-9a-f]{32}").fullmatch
 
@@ -74,7 +67,7 @@ def _status(view: dict[str, Any]) -> Status:
     )
 
 
-class Run(Generic[R]):
+class Run(Handle, Generic[R]):
     """A task that was started. ``Run(id)`` is the same one in any program; ``await run`` is its result."""
 
     def __init__(self, id: str) -> None:
@@ -94,32 +87,20 @@ class Run(Generic[R]):
         """
         return results([self], timeout)[0]
 
-    # How a task awaits a run. execution.install_hooks sets it, because waits.py imports this module.
-    _recorded_result: ClassVar[Callable[[branches.Branch, Run[Any]], Awaitable[Any]]]
-
     def __await__(self) -> Generator[Any, None, R]:
         return self._result().__await__()
 
     async def _result(self) -> Any:
         if branch := branches.outside_steps():
-            return await Run._recorded_result(branch, self)
-        return await self._poll()
-
-    async def _poll(self) -> Any:
-        if client.local:
-            return self.result()
-        backoff = Backoff(0.005, 0.5, factor=1.2)  # short requests, so that many runs share a loop's few threads
-        with client.blocking():
-            while not (ended := await asyncio.to_thread(client.post, "/wait", {"ids": [self.id], "seconds": 0.01})):
-                await asyncio.sleep(backoff.next())
-        return values.loads(_outputs(ended)[0])
+            return await waits.result_of(branch, self)
+        return await poll(self.id)
 
     def progress(self) -> Iterator[Any]:
         """Yield the task's progress values until it ends. Of values in quick succession, only the latest is seen."""
         seen = 0
         while True:
             with client.blocking():
-                response = client.post("/wait", {"ids": [self.id], "seconds": _LONG_POLL, "outputs": seen})
+                response = client.post("/wait", {"ids": [self.id], "seconds": LONG_POLL, "outputs": seen})
             for now in response:
                 if now["state"] not in _OPEN:
                     return
@@ -237,78 +218,6 @@ def results(runs: Iterable[Run[R]], timeout: float | timedelta | None = None) ->
     else:
         found = observed("result", (ids,), lambda: Outputs(ids, _units.seconds(timeout)), read=False)
     return decode(ids, found)
-
-
-class Outputs:
-    """Waits for tasks, and holds their encoded results. The constructor raises if a task has not succeeded."""
-
-    def __init__(self, ids: list[str], timeout: float = math.inf) -> None:
-        ended: dict[str, Any] = {}
-        _collect(ids, ended, timeout)
-        self._outputs = _outputs([ended[id] for id in ids])
-
-    def __iter__(self) -> Iterator[bytes]:
-        return iter(self._outputs)
-
-    def __repr__(self) -> str:
-        return f"{len(self._outputs)} succeeded"
-
-    def __reduce__(self) -> tuple[Any, ...]:
-        """A journal stores a plain list, which is empty if the results are too large."""
-        size = sum(len(output) + _PICKLE_OVERHEAD for output in self._outputs)
-        return list, (self._outputs if size <= _MAX_RECORDED else [],)
-
-
-def decode(ids: list[str], outputs: Iterable[bytes] | None) -> list[Any]:
-    """Decode the results of tasks. They are fetched again if the journal has recorded only their success."""
-    return list(map(values.loads, outputs or Outputs(ids)))
-
-
-def _collect(ids: list[str], ended: dict[str, Any], timeout: float) -> None:
-    clock = attempt.host.now if client.local and attempt.host else time.monotonic
-    deadline = clock() + timeout
-    with client.blocking():
-        for at in range(0, len(ids), MAX_PER_REQUEST):
-            while missing := [id for id in ids[at : at + MAX_PER_REQUEST] if id not in ended]:
-                finished = _wait(missing, max(0.0, deadline - clock()))
-                if not finished and clock() >= deadline:
-                    text = f"task {missing[0]} has not ended within {timeout} s; see `yr why {missing[0]}`"
-                    raise GetTimeoutError(4005, message=text)
-                ended.update((now["id"], now) for now in finished)
-
-
-def _wait(ids: list[str], left: float) -> Any:
-    if client.local:
-        return client.post("/wait", {"ids": ids, "seconds": left})
-    if left and attempt.host and not attempt.host.may_block():
-        if ended := client.post("/wait", {"ids": ids, "seconds": 0}):
-            return ended
-        text = f"waiting for task {ids[0]} would block all tasks of this worker; use `await run` or yr.tasks.join"
-        raise YRValueError(errors.INVALID, message=text)
-    try:
-        return client.post(
-            "/wait", {"ids": ids, "seconds": min(left, _LONG_POLL)}, min(left + _SLACK, client.RETRY_TIMEOUT)
-        )
-    except Away:
-        if left + _SLACK > client.RETRY_TIMEOUT:
-            raise
-        return []
-
-
-def _outputs(ended: list[dict[str, Any]]) -> list[bytes]:
-    try:
-        return list(map(_output, ended))
-    except errors.TaskError as e:
-        vars(e)["_yr_children"] = [one["id"] for one in ended if one["state"] != "succeeded"]  # for a parent's retry
-        raise
-
-
-def _output(ended: dict[str, Any]) -> bytes:
-    state = ended["state"]
-    if state == "succeeded":
-        return ended["output"] or b""
-    text = f"task {ended['id']} {state.replace('_', ' ')}"
-    raise errors.of_state(state, f"{text}: {ended['error']}" if "error" in ended else text)
 
 
 def search(text: str = "", *, project: str = "", name: str = "", state: str = "", parent: str = "") -> Iterator[Status]:

@@ -16,18 +16,15 @@ import math
 import threading
 import time
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Any, Callable
+from typing import Any, Callable, Protocol
 
-from . import blocked, branches, faults, loops, nondeterminism
-from .attempt import Attempt
+from . import branches, interpreter, loops, nondeterminism
+from .attempt import RunningAttempt
 from .branches import Branch
 from .calls import DRY_RUN_PASSED, POLL_INTERVAL, QUIET_PERIOD, Call, Steps, steps_of
+from .errors import Halt
 from .fingerprint import Fingerprint
 from .journal import CANCELLED, RACE, SUCCEEDED, Record
-from .stops import Halt
-
-if TYPE_CHECKING:
-    from .waits import Wait
 
 Release = Callable[[], None]
 
@@ -39,48 +36,65 @@ _LONG_TIMER = 0.5  # seconds that a replay does not spend again
 _MIN_TIMERS = 16  # tracked timers, below which the finished ones are not dropped
 
 
-def of(attempt: Attempt) -> Sequencer:
+class Wait(Protocol):
+    """What a sequencer needs of ``waits.Wait``."""
+
+    call: Call
+    stop_raised: bool
+
+    def deadline(self) -> float: ...
+    def ends_at(self) -> float: ...
+    def is_over(self) -> bool: ...
+    def refresh(self, since: float) -> None: ...
+    def forget_if_taken_by(self, other: Any) -> None: ...
+    def suspend(self, waits: list[Any]) -> bool: ...
+
+
+def _by_loop(_: RunningAttempt) -> dict[Any, Sequencer]:
+    return {}
+
+
+def find(attempt: RunningAttempt, loop: Any) -> Sequencer | None:
+    """Return an attempt's sequencer on a loop, if it has one."""
+    return attempt.part(_by_loop).get(loop)
+
+
+def of(attempt: RunningAttempt) -> Sequencer:
     """Return the sequencer of the running loop."""
-    loop = asyncio.get_running_loop()
-    if loop not in attempt._sequencers:
-        attempt._sequencers[loop] = Sequencer(attempt, loop)
-        attempt._host.adopt(attempt._sequencers[loop])
-    return attempt._sequencers[loop]
-
-
-@functools.cache
-def install_hooks() -> None:
-    """Patch asyncio, so that the timers and jobs of tasks pass through their sequencers."""
-    branches.wrap(asyncio.BaseEventLoop, "call_at", _call_at)
-    branches.wrap(asyncio.BaseEventLoop, "run_in_executor", _run_in_executor)
+    loop, known = asyncio.get_running_loop(), attempt.part(_by_loop)
+    if loop not in known:
+        known[loop] = Sequencer(attempt, loop)
+        attempt.loops.add(loop)
+        attempt.host.adopt(attempt)
+    return known[loop]
 
 
 def _sequencer_for(branch: Branch, loop: Any) -> Sequencer | None:
     """``None`` inside of a step, and for a loop that a library runs in a thread of its own."""
     attempt = branch.attempt
-    ours = loop in attempt._sequencers or threading.get_ident() == attempt._thread
-    if not ours or loop is not branches.running_loop() or branch.in_step():
+    ours = loop in attempt.loops or threading.get_ident() == attempt.thread
+    if not ours or loop is not interpreter.running_loop() or branch.in_step():
         return None
     return of(attempt)
 
 
+@interpreter.hook("loop.call_at")
 def _call_at(
     branch: Branch, call_at: Any, loop: Any, when: float, callback: Any, *args: Any, context: Any = None
 ) -> Any:
     if isinstance(getattr(callback, "__self__", None), Sequencer):
         return call_at(loop, when, callback, *args, context=context)
     if branches.running_step.get() or not (sequencer := _sequencer_for(branch, loop)):
-        handle = call_at(loop, when, callback, *args, context=context)
-        if loop in branch.attempt._sequencers:
-            branch.attempt._sequencers[loop].track(handle)
-        return handle
+        schedule = functools.partial(call_at, loop, when, context=context)
+        tracker = find(branch.attempt, loop)
+        return tracker.track(schedule, functools.partial(callback, *args)) if tracker else schedule(callback, *args)
     timer = _Timer(sequencer, branch, when - loop.time(), functools.partial(callback, *args), context)
-    timer.handle = call_at(loop, when, timer)
-    sequencer.track(timer.handle)
+    timer.handle = sequencer.track(functools.partial(call_at, loop, when), timer)
     sequencer.add_timer(timer)
     return timer.handle
 
 
+@interpreter.hook("loop.run_in_executor")
 def _run_in_executor(branch: Branch, run: Any, loop: Any, executor: Any, func: Any, *args: Any) -> Any:
     running = run(loop, executor, func, *args)
     sequencer = _sequencer_for(branch, loop)
@@ -100,7 +114,7 @@ class _Timer:
     def __init__(self, sequencer: Sequencer, branch: Branch, delay: float, callback: Any, context: Any) -> None:
         self._sequencer, self._callback, self._context = sequencer, callback, context or contextvars.copy_context()
         self.record = _race(branch, "timer", branch.label(callback.func, "timer "), f"timer({max(delay, 0):.3g})")
-        self.at = branch.attempt._host.now() + delay
+        self.at = branch.attempt.host.now() + delay
         self.recorded, self.is_long = False, delay >= _LONG_TIMER
 
     def __call__(self) -> None:
@@ -124,15 +138,16 @@ class _Saving:
 
     async def __aexit__(self, *_: object) -> None:
         self._sequencer.defers_saves = False
-        if self._sequencer.attempt._saving:
+        if self._sequencer.attempt.saving:
             await self._sequencer.saved()
 
 
 class Sequencer:
     """Orders the decisions of one attempt on one loop. Only the loop's thread uses it."""
 
-    def __init__(self, attempt: Attempt, loop: asyncio.AbstractEventLoop) -> None:
+    def __init__(self, attempt: RunningAttempt, loop: asyncio.AbstractEventLoop) -> None:
         self.attempt, self.loop = attempt, loop
+        self._branches, self._sees_loop = branches.of(attempt), interpreter.is_patched(loop)
         self._replays: dict[Record, Release] = {}  # outcomes that wait for their place in the history
         self._uncancelled: dict[Record, Release] = {}  # calls recorded as cancelled, until the replay cancels them
         self._held: dict[Call, Release] = {}  # new calls, until the history is over
@@ -149,7 +164,7 @@ class Sequencer:
         self.defers_saves = False  # the running code is inside of ``saving``
         self._savers = 0  # asyncio tasks that wait for the disk
         self._skipped_tick = False  # the next decision waits for them
-        self._timers: list[Any] = []  # the handles of the attempt's timers, including some that have finished
+        self._timers: dict[Release, asyncio.TimerHandle] = {}  # not yet due; some are cancelled
         self._max_timers = _MIN_TIMERS
         self._callbacks_at_wake = 0
         self._own_context = contextvars.Context()
@@ -162,7 +177,7 @@ class Sequencer:
         """Return when a call is to be made, or its recorded outcome is next."""
         call.admit()
         if not call.claim():
-            if call.steps.journal.history or self.attempt._waking:
+            if call.steps.journal.history or self.attempt.waking:
                 await self._hold(call)
             if not call.record.name:
                 call.settle()
@@ -224,9 +239,9 @@ class Sequencer:
 
     def _is_only_decision(self, call: Call) -> bool:
         """hot: return whether nothing can race with the end of a step, whose save then yields to the shared loop."""
-        attempt = self.attempt
-        is_alone = len(attempt._tasks) == 1 and attempt._main in attempt._tasks and not attempt._threads
-        return is_alone and call.branch.is_sequential() and not (attempt._resumed or self._parked)
+        attempt, own = self.attempt, self._branches
+        is_alone = len(own.tasks) == 1 and attempt.main in own.tasks and not own.threads
+        return is_alone and call.branch.is_sequential() and not (attempt.resumed or self._parked)
 
     def cancel(self, call: Call, error: BaseException) -> None:
         """Record that the task has cancelled a call."""
@@ -263,7 +278,7 @@ class Sequencer:
 
     async def saved(self) -> None:
         """Wait until the saves of ``saving`` are on disk."""
-        saved = self.attempt._saving
+        saved = self.attempt.saving
         if not saved or saved.get_loop() is not self.loop:
             return
         self._savers += 1
@@ -271,26 +286,31 @@ class Sequencer:
             await saved
         finally:
             self._savers -= 1
-            if self.attempt._saving is saved:
-                self.attempt._saving = None
+            if self.attempt.saving is saved:
+                self.attempt.saving = None
             if self._skipped_tick:
                 self.wake()
 
-    def track(self, handle: asyncio.TimerHandle) -> None:
-        """Note a timer of this attempt. The loop also has those of others."""
+    def track(self, schedule: Callable[..., asyncio.TimerHandle], callback: Release) -> asyncio.TimerHandle:
+        """Schedule a timer, and note it as this attempt's until it is due. The loop also has the timers of others."""
         if len(self._timers) >= self._max_timers:
             self._max_timers = max(_MIN_TIMERS, 2 * len(self._scheduled_timers()))
-        self._timers.append(handle)
+        self._timers[callback] = schedule(self._run_timer, callback)
+        return self._timers[callback]
 
-    def _scheduled_timers(self) -> list[Any]:
-        self._timers = [timer for timer in self._timers if timer._scheduled and not timer.cancelled()]
+    def _run_timer(self, callback: Release) -> None:
+        self._timers.pop(callback, None)
+        callback()
+
+    def _scheduled_timers(self) -> dict[Release, asyncio.TimerHandle]:
+        self._timers = {timer: handle for timer, handle in self._timers.items() if not handle.cancelled()}
         return self._timers
 
     def cancel_timers(self) -> None:
         """Cancel the timers that an attempt which has ended set outside of steps."""
-        for timer in self._timers:
-            if isinstance(timer._callback, _Timer):
-                timer.cancel()
+        for timer in (*self._timers, *self._due):
+            if isinstance(timer, _Timer):
+                timer.handle.cancel()
         if self._alarm:
             self._alarm.cancel()
 
@@ -334,7 +354,7 @@ class Sequencer:
         return delivered
 
     def _claim(self, race: Record) -> Record | None:
-        if not self.attempt._resumed:
+        if not self.attempt.resumed:
             return None
         steps = steps_of(self.attempt)
         with steps.lock:
@@ -369,17 +389,14 @@ class Sequencer:
 
     def _is_ending(self) -> bool:
         """Return whether cancellations come from the end of the attempt, and are no decisions of the task."""
-        attempt = self.attempt
-        stopped = attempt._stop and not attempt._waking
-        returned = attempt._main is not None and attempt._main.done()
-        return bool(attempt._final_update or attempt._fault or stopped or returned or attempt._finished)
+        return self.attempt.is_ending() or (self.attempt.main is not None and self.attempt.main.done())
 
     # Choosing the next decision.
 
     def wake(self) -> None:
         """Schedule the next decision for when the loop has run its ready callbacks."""
         if not self._woken and not self.loop.is_closed():
-            self._woken, self._callbacks_at_wake = True, self.attempt._callbacks
+            self._woken, self._callbacks_at_wake = True, self._branches.callbacks
             self.loop.call_soon(self._tick, context=self._own_context)
 
     def poll(self) -> None:
@@ -393,7 +410,7 @@ class Sequencer:
 
     def _tick(self) -> None:
         self._woken = False
-        if not (steps := self.attempt._steps) or self.attempt._finished:
+        if not (steps := self.attempt.find(Steps)) or self.attempt.finished:
             return
         self._skipped_tick = self._savers > 0
         if self._skipped_tick:
@@ -405,7 +422,7 @@ class Sequencer:
         self._spins = 0
         if self._alarm:
             self._alarm.cancel()
-        with branches.within(self.attempt._root or Branch(self.attempt)):
+        with branches.within(self._branches.root):
             nondeterminism.stop_watching(self.attempt)
             if self._unwind():
                 return
@@ -413,27 +430,20 @@ class Sequencer:
                 if self._replay_next(steps) if steps.journal.history else self._decide_next(steps):
                     self.wake()
             except Exception as error:
-                self.attempt._fault = self.attempt._fault or f"yr could not continue the attempt: {error!r}"
+                self.attempt.fail(f"yr could not continue the attempt: {error!r}")
                 self._unwind()  # or the task would wait forever for the decision
                 raise  # the loop logs the traceback
             nondeterminism.watch(self.attempt)
 
     def _is_busy(self) -> bool:
         """Return whether task code outside of steps is ready to run; true if that is unknown."""
-        if isinstance(self.loop, loops.SharedLoop):  # the callbacks from before ``wake`` have run
-            return self.attempt._callbacks != self._callbacks_at_wake
-        ready = getattr(self.loop, "_ready", None)
-        if ready is None:
+        if not self._sees_loop:
             return self._spins < _MAX_SPINS // 10
-        for handle in list(ready):
-            call = handle._context.get(branches.running_step)
-            if not handle.cancelled() and not (call and call.runs):
-                return True
-        return False
+        return self._branches.callbacks != self._callbacks_at_wake  # the callbacks from before ``wake`` have run
 
     def _unwind(self) -> bool:
         """Cancel all asyncio tasks if the attempt is to sleep, or has a fault. Return whether that is so."""
-        if not (self.attempt._final_update or self.attempt._fault):
+        if not (self.attempt.final_update or self.attempt.fault):
             return False
         for task in self._parked if self._unwinding else loops.tasks_to_cancel(self.attempt, self.loop):
             task.cancel()
@@ -480,7 +490,7 @@ class Sequencer:
                 self._held.pop(call)()
             if moved:
                 return True
-        if not stuck and quiet < (_STALL_HOLDING if self._held and not self.attempt._waking else _STALL):
+        if not stuck and quiet < (_STALL_HOLDING if self._held and not self.attempt.waking else _STALL):
             self._alarm = self.loop.call_later(10 * POLL_INTERVAL, self.wake, context=self._own_context)
             return False
         if release := self._uncancelled.pop(head, None):
@@ -495,10 +505,10 @@ class Sequencer:
         if not (self._parked or self._due or self._done_jobs):
             return False
         if steps.dry_run:
-            steps.end_attempt(DRY_RUN_PASSED)
+            steps.attempt.end(DRY_RUN_PASSED)
             return self._unwind()
-        faults.end_replay(self.attempt)
-        stopping = [wait for wait in self._waits if self.attempt._stop and not wait.stop_raised]
+        self.attempt.end_replay()
+        stopping = [wait for wait in self._waits if self.attempt.stop and not wait.stop_raised]
         if self._held or stopping:
             for release in [*self._held.values(), *map(self._waits.pop, stopping)]:
                 release()
@@ -562,18 +572,15 @@ class Sequencer:
             self._last_timer = record if record.function == "timer" else None
 
     def _has_timers(self) -> bool:
-        return not isinstance(self.loop, asyncio.BaseEventLoop) or bool(self._scheduled_timers())
+        return not self._sees_loop or bool(self._scheduled_timers())
 
     def _is_idle(self, timers_count: bool) -> bool:
         """Return whether the loop is blocked until the next decision; false if that is unknown."""
-        if self._running_jobs or branches.has_threads(self.attempt):
+        if self._running_jobs or branches.has_threads(self.attempt) or not self._sees_loop:
             return False
-        if not isinstance(self.loop, asyncio.BaseEventLoop):
+        if timers_count and not all(getattr(timer, "recorded", False) for timer in self._scheduled_timers()):
             return False
-        if timers_count and any(map(_is_pending, self._scheduled_timers())):
-            return False
-        tasks = set(loops.tasks_of(self.attempt, self.loop))
-        if not all(task in self._parked or blocked.waits_within(self.attempt, task, tasks) for task in tasks):
+        if not loops.are_blocked(self.attempt, self.loop, self._parked):
             return False
         if self._is_busy():  # checked last, because a thread may have queued a callback and ended during this tick
             self.wake()
@@ -584,10 +591,6 @@ class Sequencer:
 def _log_unless_halted(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
     if not isinstance(context.get("exception"), Halt):
         loop.default_exception_handler(context)
-
-
-def _is_pending(timer: Any) -> bool:
-    return not timer.cancelled() and not getattr(timer._callback, "recorded", False)
 
 
 def _resolve(future: asyncio.Future[None]) -> None:

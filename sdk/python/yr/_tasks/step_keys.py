@@ -9,14 +9,14 @@ from __future__ import annotations
 
 import hashlib
 import threading
-from typing import Any
+from typing import Any, Callable
 
 import msgpack
 
 from . import client, fingerprint
-from .attempt import Attempt
 from .fingerprint import CoarseTime, Fingerprint
 from .journal import STEP, SUCCEEDED, WAIT, Record
+from .protocol import Update, Work, is_resumed
 
 _PAGE = 256  # decisions in one stored value
 _LONG_PAST = 3 * fingerprint.DAY  # an older time is not the present on any node, in any time zone
@@ -25,10 +25,10 @@ _LONG_PAST = 3 * fingerprint.DAY  # an older time is not the present on any node
 class StepKeys:
     """The decisions of a task's round, as one attempt uses them."""
 
-    def __init__(self, attempt: Attempt, stored: list[Record]) -> None:
-        self._attempt, self._stored = attempt, stored
+    def __init__(self, work: Work, begun: float, stored: list[Record], enqueue: Callable[[Update], None]) -> None:
+        self._work, self._begun, self._stored, self._enqueue = work, begun, stored, enqueue
         self._lock = threading.Lock()
-        self._is_loaded = not attempt._resumed
+        self._is_loaded = not is_resumed(work)
         self._omitted: dict[bytes, bool] = {}  # by a digest of the argument, its call and the arguments before it
         self._pages: list[dict[bytes, bool]] = [{}]  # the same decisions as they are stored; the last page has room
         # Releases up to 0.3.0 stored no decisions, so the keys of their steps follow from the next two fields.
@@ -37,7 +37,7 @@ class StepKeys:
 
     def assign(self, record: Record, given: Any) -> bool:
         """Set the digests in a new step's key. Return whether queued updates must be stored before the step runs."""
-        digests, must_save = self.digests(record.function, given, self._attempt._begun)
+        digests, must_save = self.digests(record.function, given, self._begun)
         earlier = self._unfinished.get((record.function, digests.exact))
         chosen = (earlier.key_parts()[0] if earlier else digests.loose, digests.data)
         if chosen != record.key_parts():
@@ -58,22 +58,21 @@ class StepKeys:
             name = hashlib.blake2b(ascii(scope).encode() + place, digest_size=12).digest()
             if name not in self._omitted:
                 omitted = is_now or self._was_now(moment, begun)
-                if not omitted and moment.seconds < self._attempt._begun - _LONG_PAST:
+                if not omitted and moment.seconds < self._begun - _LONG_PAST:
                     return False
                 changed.add(len(self._pages) - 1)
                 self._add({name: omitted})
             must_save = True  # also for a known decision, which another thread may not have stored yet
             return self._omitted[name]
 
-        with self._attempt._host.defer_stop(), self._lock:
+        with self._lock:
             digests = fingerprint.examine(given, begun, omits=omits)[0]
             for page in sorted(changed):
-                update = {"step": self._name(page), "returned": msgpack.packb(self._pages[page])}
-                self._attempt._host.enqueue({"id": self._attempt.id, **update})
+                self._enqueue({"step": self._name(page), "returned": msgpack.packb(self._pages[page])})
         return digests, must_save
 
     def _name(self, page: int) -> str:
-        return f"times in keys of round {self._attempt._work.get('round', 0)} page {page}"
+        return f"times in keys of round {self._work.get('round', 0)} page {page}"
 
     def _add(self, decisions: dict[bytes, bool]) -> None:
         self._omitted.update(decisions)
@@ -84,13 +83,13 @@ class StepKeys:
     def _load(self) -> None:
         if self._is_loaded:
             return
-        path = f"/{self._attempt.id}/step"
+        path = f"/{self._work['id']}/step"
         while not self._pages[-1] and (page := client.get(path, name=self._name(len(self._pages) - 1))):
             self._add(msgpack.unpackb(page))
         for record in sorted(self._stored, key=Record.position):
             if record.kind == STEP and record.outcome != SUCCEEDED:
                 self._unfinished[record.function, record.fingerprint.exact] = record
-            if record.attempt == self._attempt.number - 1 and record.began and record.fingerprint.span[0]:
+            if record.attempt == self._work["attempt"] - 1 and record.began and record.fingerprint.span[0]:
                 self._last = record
         self._is_loaded = True
 
@@ -99,5 +98,5 @@ class StepKeys:
         if not (last := self._last):
             return False
         called = (last.finished if last.outcome == SUCCEEDED or last.kind == WAIT else 0) or last.began
-        from_attempt = begun == self._attempt._begun and last.kind != WAIT  # a request counts from its step's try
+        from_attempt = begun == self._begun and last.kind != WAIT  # a request counts from its step's try
         return moment.is_within((last.fingerprint.span[0] if from_attempt else called, called))

@@ -17,9 +17,9 @@ from yr._core import tracing
 from yr._core.backoff import exponential
 from yr.exception import YRTypeError, YRValueError
 
-from . import attempt as attempts, branches, errors, fingerprint, sequencer, streams, timeouts, undo as undoing
+from . import attempt as attempts, branches, errors, fingerprint, interpreter, sequencer, streams, undo as undoing
 from .branches import Branch
-from .calls import Call, observed
+from .calls import Call, observed, running_call
 
 F = TypeVar("F", bound=Callable[..., Any])
 Exceptions = Union[type[BaseException], tuple[type[BaseException], ...]]
@@ -37,8 +37,7 @@ def _bare(cls: type[Exception], text: str) -> Exception:
 
 def step_key() -> str:
     """A name for the step that runs, the same in all its tries: the idempotency key for a service that it calls."""
-    branch = branches.current()
-    if branch is None or not (call := branch.step()):
+    if not (call := running_call()):
         raise YRValueError(errors.INVALID, message="step_key() is known only inside of a step that a task has called")
     return call.key()
 
@@ -121,7 +120,7 @@ class _Step:
     def _retry_delay(self, call: Call, tries: int, error: BaseException) -> float | None:
         """Seconds until the next try; ``None`` if there is none."""
         final = isinstance(error, (errors.Fatal, self.no_retry)) or not isinstance(error, Exception)
-        if final or tries >= self.retries or call.attempt._stop:
+        if final or tries >= self.retries or call.attempt.stop:
             return None
         return exponential(self.backoff, _MAX_BACKOFF, tries)
 
@@ -155,7 +154,7 @@ class _Step:
             streams.begin_try(call)
             try:
                 with self._span(tries):
-                    return timeouts.call(function, self.name, self.timeout) if self.timeout else function()
+                    return interpreter.call_within(function, self.name, self.timeout) if self.timeout else function()
             except BaseException as e:
                 call.interrupted |= _is_interruption(e)
                 if (delay := self._retry_delay(call, tries, e)) is None:
@@ -202,7 +201,9 @@ class _Step:
             streams.begin_try(call)
             try:
                 with self._span(tries):
-                    return await (timeouts.wait(function(), self.name, self.timeout) if self.timeout else function())
+                    return await (
+                        interpreter.await_within(function(), self.name, self.timeout) if self.timeout else function()
+                    )
             except BaseException as e:
                 call.interrupted |= _is_interruption(e)
                 if (delay := self._retry_delay(call, tries, e)) is None:
@@ -253,7 +254,7 @@ class _Execution:
     def keep_undo(self, value: Any) -> None:
         """Store the undo call of a step that finished, but was cancelled before the task got the result."""
         if self._undo:
-            self._call.steps.host.enqueue({"id": self._call.attempt.id, **self._undo.update(value)})
+            self._call.attempt.enqueue(self._undo.update(value))
 
 
 @overload

@@ -7,31 +7,20 @@ import dis
 import sys
 from collections.abc import Iterator
 
-from . import errors
-from .attempt import Attempt
+from .attempt import RunningAttempt
 from .branches import Branch
-
-
-class Halt(BaseException):
-    """Ends the code of an attempt that must not go on. ``except Exception`` does not catch it."""
-
-
-def new_error(attempt: Attempt) -> errors.TaskError:
-    """Create the exception that stops an attempt."""
-    error = errors.of_state(attempt._stop, f"attempt {attempt.number} was told to stop")
-    attempt._stop_errors.append(error)
-    return error
+from .errors import Halt
 
 
 def check(branch: Branch) -> None:
     """Raise, unless a step may begin."""
     attempt = branch.attempt
-    if not attempt._stop or _is_cleaning_up(attempt):
+    if not attempt.stop or _is_cleaning_up(attempt):
         return
     if branch.stop_raised:
         raise Halt(f"attempt {attempt.number} was told to stop, and went on")
     branch.stop_raised = True
-    raise new_error(attempt)
+    raise attempt.new_stop_error()
 
 
 def chain(error: BaseException | None) -> Iterator[BaseException]:
@@ -45,9 +34,9 @@ def chain(error: BaseException | None) -> Iterator[BaseException]:
             left += [error.__cause__, error.__context__, *members]
 
 
-def _is_cleaning_up(attempt: Attempt) -> bool:
+def _is_cleaning_up(attempt: RunningAttempt) -> bool:
     return any(
-        (isinstance(error, (Halt, asyncio.CancelledError)) or any(error is one for one in attempt._stop_errors))
+        (isinstance(error, (Halt, asyncio.CancelledError)) or any(error is one for one in attempt.stop_errors))
         and not _is_swallowed(error)
         for error in chain(sys.exc_info()[1])
     )

@@ -13,44 +13,37 @@ from yr._core.backoff import Backoff
 from yr.exception import YRTypeError, YRValueError
 
 from . import branches, client, errors, fingerprint, values
-from .attempt import Attempt
+from .attempt import RunningAttempt
 from .branches import Branch
-from .calls import Call
-from .journal import SUCCEEDED, VALUE
+from .calls import Call, running_call
+from .journal import SUCCEEDED, VALUE, Record
 
 MAX_ITEM = 256 << 10  # bytes of an item or a reply, as JSON
 LONG_POLL = 10.0  # seconds
 _MAX_QUEUED = 1 << 20  # bytes of items, after which the attempt waits for the disk
 _ITEM_OVERHEAD = 256  # bytes
-_creating = threading.Lock()
 
 
 class Writer:
     """Numbers the items of one attempt, and queues them in that order."""
 
-    def __init__(self, attempt: Attempt) -> None:
+    def __init__(self, attempt: RunningAttempt) -> None:
         self.sources: set[str] = set()  # the steps that have emitted items
         self._attempt, self._lock = attempt, threading.Lock()
         self._count = self._queued_bytes = 0
 
-    def add(self, item: dict[str, Any], **update: Any) -> None:
-        """Queue an item. The owner stores it in one transaction with the rest of the update."""
+    def add(self, item: dict[str, Any], record: Record | None = None) -> None:
+        """Queue an item. The owner stores it in one transaction with the record."""
         attempt = self._attempt
         with self._lock:
             self._count += 1
-            item["order"] = [attempt.number, attempt._work.get("wakes", 0), self._count]
-            attempt._host.enqueue({"id": attempt.id, "item": item, **update})
+            item["order"] = [attempt.number, attempt.work.get("wakes", 0), self._count]
+            attempt.enqueue({"item": item, "described": record.pack()} if record else {"item": item})
             self._queued_bytes += len(item.get("value", b"")) + _ITEM_OVERHEAD
             if self._queued_bytes < _MAX_QUEUED:
                 return
             self._queued_bytes = 0
-        attempt._host.save_updates([{"id": attempt.id}])
-
-
-def _writer(attempt: Attempt) -> Writer:
-    with _creating:
-        attempt._stream = attempt._stream or Writer(attempt)
-        return attempt._stream
+        attempt.host.save_updates([{"id": attempt.id}])
 
 
 def _source(call: Call) -> str:
@@ -61,8 +54,8 @@ def _source(call: Call) -> str:
 def begin_try(call: Call) -> None:
     """hot: withdraw the items of a step's earlier tries. After a crash, only the owner knows whether there are any."""
     attempt = call.attempt
-    if attempt._resumed or (attempt._stream and _source(call) in attempt._stream.sources):
-        _writer(attempt).add({"source": _source(call), "retry": True})
+    if attempt.resumed or ((writer := attempt.find(Writer)) and _source(call) in writer.sources):
+        attempt.part(Writer).add({"source": _source(call), "retry": True})
 
 
 def encode(value: Any, what: str) -> bytes:
@@ -84,7 +77,7 @@ def add_once(branch: Branch, name: str, value: Any, item: dict[str, Any]) -> Non
         return
     call.record.value = b"null"
     call.end(SUCCEEDED)
-    _writer(branch.attempt).add(item, described=call.record.pack())
+    branch.attempt.part(Writer).add(item, call.record)
 
 
 def emit(value: Any) -> None:
@@ -95,8 +88,8 @@ def emit(value: Any) -> None:
     if not (branch := branches.current()):
         return
     data = encode(value, "an item of a stream")
-    if call := branch.step():
-        writer, source = _writer(branch.attempt), _source(call)
+    if call := running_call():
+        writer, source = branch.attempt.part(Writer), _source(call)
         writer.sources.add(source)
         writer.add({"source": source, "value": data})
     else:

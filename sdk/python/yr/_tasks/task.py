@@ -22,7 +22,7 @@ from .calls import Call
 from .journal import SUCCEEDED
 from .origin import Origin, module_of
 from .run import Run
-from .steps import Exceptions, check_exceptions
+from .steps import Exceptions, check_exceptions, once
 
 R = TypeVar("R")
 if TYPE_CHECKING:
@@ -122,7 +122,17 @@ class Task(Generic[P, R]):
             kwargs: its keyword arguments.
             key: of the event, as in ``Run.send``. ``Run.ask`` with this key returns the reply.
         """
-        return Run(messages.send_or_start(self, event, value, key, tuple(args), dict(kwargs or {})))
+        if not self._options.get("key"):
+            text = "send_or_start finds the run by its key; call options(key=...) first"
+            raise YRValueError(errors.INVALID, message=text)
+        target = self._origin.name, self._options["key"]
+        message = messages.encode(target, event, value, key)
+
+        def request(step_key: str | None) -> tuple[str, bool]:
+            inputs, body = self._inputs(), {"event": messages.with_key(message, step_key)}
+            return self._send([inputs.of(tuple(args), dict(kwargs or {}))], inputs, body)[0].id, True
+
+        return Run(once("send_or_start", (target, event, value), request))
 
     def map(self, *iterables: Iterable[Any]) -> list[Run[R]]:
         """Start a task for each call that the built-in ``map`` would make. Up to 250 share one disk write."""
@@ -189,7 +199,7 @@ class Task(Generic[P, R]):
         body["shown"], body["strict"] = inputs.shown, variables.is_strict()
         if traceparent := tracing.traceparent():
             body["traceparent"] = traceparent
-        if parent := attempt.current():
+        if parent := attempt.running():
             body["parent"] = parent.id
         try:
             return self._post(body, inputs)

@@ -5,13 +5,10 @@ from __future__ import annotations
 import contextlib
 import functools
 import sys
-from typing import TYPE_CHECKING, Any
+from typing import Any, Callable
 
 from .databases import is_a
 from .journal import Record
-
-if TYPE_CHECKING:
-    from .calls import Steps
 
 # The values of Record.transaction; it is empty once the step's writes are known to stay.
 OPEN, ROLLED_BACK = "open", "rolled back"
@@ -21,8 +18,8 @@ _HAS_WRITTEN = "select 1 where txid_current_if_assigned() is not null"  # Postgr
 class Transactions:
     """The open transactions of one attempt, each with the steps that ran in it."""
 
-    def __init__(self, steps: Steps) -> None:
-        self._steps = steps
+    def __init__(self, enqueue: Callable[[Record], None]) -> None:
+        self._enqueue = enqueue
         self._open: dict[int, tuple[Any, list[Record]]] = {}  # by the id of the connection
 
     def track(self, record: Record, closable: list[Any]) -> None:
@@ -56,7 +53,7 @@ class Transactions:
     def _mark(self, key: int, state: str) -> None:
         for record in self._open.pop(key, (None, []))[1]:
             record.transaction = state
-            self._steps.enqueue(record)
+            self._enqueue(record)
 
 
 def _has_settings() -> bool:

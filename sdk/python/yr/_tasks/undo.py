@@ -12,10 +12,11 @@ from typing import Any, Callable
 
 from yr.exception import YRTypeError, YRValueError
 
-from . import branches, classes, client, errors, faults, fingerprint, journal, references, values
-from .attempt import Attempt
+from . import branches, classes, client, errors, fingerprint, journal, references, values
+from .attempt import RunningAttempt
 from .calls import Call, running_call, steps_of
 from .journal import RUNNING, SUCCEEDED, Record
+from .protocol import Update
 
 _TRIES_IN_ORDER = 2  # after this many tries an undo call runs behind the others, because it may crash or hang
 _CODE_IN_PICKLE = b"_make_function"  # how cloudpickle rebuilds a function that cannot be imported
@@ -70,7 +71,7 @@ class StoredUndo:
         with steps.host.defer_stop():
             steps.save(self.update(UNKNOWN), _running(call.record))
 
-    def update(self, result: Any) -> dict[str, Any]:
+    def update(self, result: Any) -> Update:
         """Return the update that stores the undo call with this result."""
         record = self._call.record
         stored = values.dumps((self._given, result), f"the undo call of step {record.name}", values.MAX_OUTPUT)
@@ -82,11 +83,11 @@ class StoredUndo:
         self._call.record.undo = self._call.record.unknown = self._call.interrupted
 
 
-def _moved_to(attempt: Attempt) -> int:
-    return attempt._host.function["queue"] if attempt._work.get("moved") else 0
+def _moved_to(attempt: RunningAttempt) -> int:
+    return attempt.host.function["queue"] if attempt.work.get("moved") else 0
 
 
-def _running(record: Record) -> dict[str, Any]:
+def _running(record: Record) -> Update:
     """Return the update that lists a call as begun. Replays ignore it, and the call's outcome overwrites it."""
     return {"described": dataclasses.replace(record, outcome=RUNNING, again=True, started=True).pack()}
 
@@ -104,19 +105,18 @@ def _names(records: list[Record]) -> str:
     return ", ".join(record.name for record in records[:_MAX_NAMED]) + more
 
 
-def report_interrupted(attempt: Attempt) -> None:
+def report_interrupted(attempt: RunningAttempt) -> None:
     """Warn of the interrupted steps of a task that returns or restarts, and so undoes nothing."""
     known = steps_of(attempt).journal
     groups = _effects([*known.stored, *known.records])
     if left := [group[-1] for group in groups if all(one.outcome != SUCCEEDED for one in group)]:
-        faults.warn(
-            attempt,
+        attempt.warn(
             f"NotUndone: the task went on after {_names(left)} was interrupted, which may have had its effect."
             " Check that effect, or let the task fail so that the step is undone.",
         )
 
 
-def run(attempt: Attempt) -> None:
+def run(attempt: RunningAttempt) -> None:
     """Run the undo calls in reverse order. The next attempt repeats the calls that have raised."""
     groups = _effects(steps_of(attempt).journal.stored)
     groups.sort(key=lambda group: (group[-1].undo_tries // _TRIES_IN_ORDER, -group[-1].position()))
@@ -130,36 +130,36 @@ def run(attempt: Attempt) -> None:
                 kept.append(group[-1])
         except Exception as e:
             failures.append(e)
-            if attempt._stop:
+            if attempt.stop:
                 break
     if kept:
-        attempt._not_undone = (
+        attempt.not_undone = (
             f"{NOT_UNDONE} {_names(kept)}. An interrupted step may or may not have had its effect. If it had,"
             " `yr tasks undo ID` calls its undo function with yr.tasks.UNKNOWN as the result."
         )
-        faults.warn(attempt, attempt._not_undone)
+        attempt.warn(attempt.not_undone)
     if failures:
         left = _names([group[-1] for group in groups if group[-1].undo and group[-1] not in kept])
         raise RuntimeError(f"not undone: {left}; the first error is {fingerprint.show(failures[0])}") from failures[0]
 
 
-def _load(attempt: Attempt, record: Record) -> tuple[bytes, Any]:
+def _load(attempt: RunningAttempt, record: Record) -> tuple[bytes, Any]:
     """Return the pickle of a step's undo function and arguments, and the step's result."""
     given, result = classes.loads(client.get(f"/{attempt.id}/step", name=f"undo of {record.name}"), strict=False)
     return given, result
 
 
-def _may_undo(attempt: Attempt, record: Record) -> bool:
+def _may_undo(attempt: RunningAttempt, record: Record) -> bool:
     """Return whether to run an undo call. A function that expects a finished step could reverse what never happened."""
-    if not record.unknown or attempt._work.get("undo_interrupted"):
+    if not record.unknown or attempt.work.get("undo_interrupted"):
         return True
     if record.if_interrupted:
         return record.if_interrupted == "undo"
-    function = attempt._host.declared(classes.loads(_load(attempt, record)[0], strict=False)[0])
+    function = attempt.host.declared(classes.loads(_load(attempt, record)[0], strict=False)[0])
     return hasattr(type(function), "_yr_takes_unknown") or references.refers_to(function, UNKNOWN)
 
 
-def _undo(attempt: Attempt, group: list[Record]) -> None:
+def _undo(attempt: RunningAttempt, group: list[Record]) -> None:
     branch, record = branches.current(), group[-1]
     assert branch
     with contextlib.closing(Call(branch, f"undo {record.function}", record.name, f"undo {record.call}")) as call:
@@ -174,14 +174,13 @@ def _undo(attempt: Attempt, group: list[Record]) -> None:
             given, result = _load(attempt, record)
             function, args, kwargs = classes.loads(given, strict=False)
             if record.moved_to != _moved_to(attempt) and _CODE_IN_PICKLE in given:
-                faults.warn(
-                    attempt,
+                attempt.warn(
                     f"OutdatedCode: the undo of {record.function} runs as it was stored before the task was moved."
                     " Define it at the top of an importable module, so that it follows a move.",
                 )
             value = function(result, *args, **kwargs)
             if inspect.iscoroutine(value):
-                value = attempt._host.run_coroutine(value)
+                value = attempt.host.run_coroutine(value)
         except Exception as e:
             call.fail(e)
             raise
@@ -192,4 +191,4 @@ def _undo(attempt: Attempt, group: list[Record]) -> None:
                 call.steps.enqueue(later)
         for one in group:
             one.undo, one.undone, one.again = False, True, True
-        call.succeed(value, pickle.dumps(None), *({"described": one.pack()} for one in group))
+        call.succeed(value, pickle.dumps(None), *(Update(described=one.pack()) for one in group))

@@ -9,8 +9,8 @@ from typing import Any
 
 from yr.exception import YRValueError
 
-from . import attempt as attempts, errors, faults, modules
-from .attempt import Attempt
+from . import attempt as attempts, errors, modules
+from .attempt import RunningAttempt
 
 # These describe a shell, a terminal or a machine, and say nothing about the program's settings.
 _SESSION_VARIABLES = {
@@ -27,8 +27,8 @@ _read: dict[str, None] = {}
 
 def is_strict() -> bool:
     """Return whether this program starts strict tasks."""
-    running = attempts.current()
-    return bool(running and running._work.get("strict")) or os.environ.get("YR_STRICT", "0") not in ("", "0")
+    running = attempts.running()
+    return bool(running and running.work.get("strict")) or os.environ.get("YR_STRICT", "0") not in ("", "0")
 
 
 def of_program() -> list[str]:
@@ -40,7 +40,7 @@ def of_program() -> list[str]:
 def named(task: str, names: Iterable[str]) -> dict[str, str]:
     """The values of the variables that a task needs."""
     if missing := [name for name in names if name not in os.environ]:
-        where = "name it in the env of the parent task too" if attempts.current() else "set it in this program"
+        where = "name it in the env of the parent task too" if attempts.running() else "set it in this program"
         raise YRValueError(errors.INVALID, message=f"task {task} needs the variable {missing[0]}; {where}")
     return {name: os.environ[name] for name in names}
 
@@ -71,9 +71,9 @@ class _Watched(os._Environ):  # type: ignore[type-arg]
 
 def _record_read(name: str) -> None:
     _read[name] = None
-    if running := attempts.current():
+    if running := attempts.running():
         report_missing(running)
-        faults.check(running)
+        running.check()
 
 
 def _names_of_settings() -> set[str]:
@@ -100,11 +100,10 @@ def _is_read_by_user() -> bool:
     return not modules.is_builtin(frame.f_code.co_filename)
 
 
-def report_missing(attempt: Attempt) -> None:
+def report_missing(attempt: RunningAttempt) -> None:
     """hot: report the absent variables that this worker's code has read."""
     for name in list(_read):
-        faults.report(
-            attempt,
+        attempt.report(
             f"MissingVariable: the task's code reads {name}, which the program that declared the task had and its"
             f' worker lacks. Name it in @yr.task(env=["{name}"]).',
         )

@@ -14,11 +14,23 @@ from typing import Any, NamedTuple, NoReturn
 
 from yr.exception import YRTypeError, YRValueError
 
-from . import attempt as attempts, branches, client, errors, fingerprint, modules, sequencer, stops, undo, values
+from . import (
+    attempt as attempts,
+    branches,
+    client,
+    errors,
+    fingerprint,
+    interpreter,
+    modules,
+    sequencer,
+    stops,
+    undo,
+    values,
+)
 from .branches import Branch
 from .calls import POLL_INTERVAL, Call
 from .journal import WAIT, WAITING, Record
-from .run import MAX_PER_REQUEST, Outputs, Run, decode, results
+from .outputs import MAX_PER_REQUEST, Handle, Outputs, decode, poll
 
 _MAX_SECONDS = 10 * 365 * 86400
 _MAX_NAME = 1024
@@ -99,15 +111,15 @@ class Wait:
 
     def outcome(self) -> Any:
         """Wait, or return what a coroutine awaits."""
-        if branches.running_loop():
-            self.steps.awaitable[self] = self._await()
-            return self.steps.awaitable[self]
+        if interpreter.running_loop():
+            self.steps.awaitable[self.call] = self._await()
+            return self.steps.awaitable[self.call]
         self.call.decide()
         interval = POLL_INTERVAL
         while not self.call.replayed:
             is_root = self.call.branch.path == ""
             if self.host.replays_every_wait and self.call.is_new and is_root and self.suspend([self]):
-                raise stops.Halt("the task has gone to sleep")
+                raise errors.Halt("the task has gone to sleep")
             self.refresh(math.inf)
             if self.is_over():
                 if self._reserve():
@@ -115,7 +127,7 @@ class Wait:
                 continue
             self._note_waiting()
             if is_root and self.suspend([self]):
-                raise stops.Halt("the task has gone to sleep")
+                raise errors.Halt("the task has gone to sleep")
             with client.blocking():
                 self.host.pause(max(0.0, min(interval, self.deadline() - self.host.now())), until_update=True)
             interval = self.host.next_poll(interval)
@@ -124,7 +136,7 @@ class Wait:
 
     async def _await(self) -> Any:
         call, order = self.call, sequencer.of(self.call.attempt)
-        del self.steps.awaitable[self]
+        del self.steps.awaitable[self.call]
         call.branch = branches.current() or call.branch
         call.record.branch = call.branch.path
         await order.enter(call)
@@ -135,7 +147,7 @@ class Wait:
             except asyncio.CancelledError as e:
                 order.cancel(call, e)
                 raise
-            if call.attempt._stop and not self.stop_raised:
+            if call.attempt.stop and not self.stop_raised:
                 self.stop_raised = True
                 stops.check(call.branch)
             else:
@@ -171,14 +183,14 @@ class Wait:
         """Put the attempt to sleep if it is idle and all its ``waits`` are long enough. Return whether it sleeps."""
         steps, attempt = self.steps, self.steps.attempt
         left = min(wait.deadline() for wait in waits) - self.host.now()
-        busy = steps.running or attempt._stop or branches.has_threads(attempt)
+        busy = steps.running or attempt.stop or branches.has_threads(attempt)
         if busy or not self.host.is_worth_sleeping(left) or not all(wait.suspends for wait in waits):
             return False
         sleep: dict[str, Any] = {"seconds": max(left, 1e-6) if left < math.inf else 0, "events": [], "tasks": []}
         for wait in waits:
             wait._note_waiting()
             wait.describe(sleep)
-        steps.end_attempt({"sleep": sleep})
+        steps.attempt.end({"sleep": sleep})
         return True
 
     def _take(self, arrival: _Arrival) -> Any:
@@ -204,7 +216,7 @@ class _Sleep(Wait):
 
     def _find(self, call: Record) -> Record | None:
         attempt, same_site = self.steps.attempt, None
-        other_code = attempt._work.get("moved") or self.steps.dry_run
+        other_code = attempt.work.get("moved") or self.steps.dry_run
         for record in self.steps.journal.candidates(call):
             if record.site in ("", call.site):
                 same_site = record
@@ -270,7 +282,7 @@ class _EventSource:
 class _TaskSource:
     """The end of every task in a list."""
 
-    def __init__(self, runs: list[Run[Any]]) -> None:
+    def __init__(self, runs: list[Handle]) -> None:
         self._missing, self._ended = [run.id for run in runs], 0.0
 
     def poll(self, index: int) -> _Arrival | None:
@@ -297,7 +309,7 @@ class _SourceWait(Wait):
         for source in self.sources:
             source.describe(sleep)
 
-    def _results(self, runs: list[Run[Any]]) -> Outputs:
+    def _results(self, runs: list[Handle]) -> Outputs:
         """Return the results. A failure is recorded, because the failed task may be retried later."""
         try:
             return Outputs([run.id for run in runs])
@@ -327,7 +339,7 @@ class _Event(_SourceWait):
 
 
 class _Join(_SourceWait):
-    def __init__(self, branch: Branch, runs: list[Run[Any]], function: str = "join") -> None:
+    def __init__(self, branch: Branch, runs: list[Handle], function: str = "join") -> None:
         super().__init__(
             branch, function, [run.id for run in runs], fingerprint.show_call(function, (runs,), {}), math.inf
         )
@@ -341,7 +353,7 @@ class _Join(_SourceWait):
 
 
 class _First(_SourceWait):
-    def __init__(self, branch: Branch, things: tuple[str | Run[Any], ...], seconds: float) -> None:
+    def __init__(self, branch: Branch, things: tuple[str | Handle, ...], seconds: float) -> None:
         given = [one if isinstance(one, str) else (one.id,) for one in things]
         super().__init__(branch, "first", given, fingerprint.show_call("first", things, {}), seconds)
         self._things = things
@@ -358,7 +370,7 @@ class _First(_SourceWait):
         return self._things[value[0]], value[1]
 
 
-async def result_of(branch: Branch, run: Run[Any]) -> Any:
+async def result_of(branch: Branch, run: Handle) -> Any:
     """``await run`` in a task. Like ``result``, it keeps the worker."""
     wait = _Join(branch, [run], "await")
     wait.suspends, wait.call.record.read = False, True
@@ -368,7 +380,7 @@ async def result_of(branch: Branch, run: Run[Any]) -> Any:
             record.began for record in journal.history
         )
     if unrecorded:
-        return await run._poll()
+        return await poll(run.id)
     with client.blocking():
         return (await wait.outcome())[0]
 
@@ -403,7 +415,7 @@ def sleep(seconds: float | datetime.timedelta) -> Any:
     seconds = _seconds(seconds)
     if branch := branches.outside_steps():
         return _Sleep(branch, seconds).outcome()
-    if branches.running_loop():
+    if interpreter.running_loop():
         return asyncio.sleep(seconds)
     return attempts.host.pause(seconds) if attempts.host else time.sleep(seconds)
 
@@ -418,15 +430,16 @@ def wait_for(event: str, timeout: float | datetime.timedelta | None = None) -> A
     return _Event(_task_branch("wait for an event"), event, _seconds(timeout)).outcome()
 
 
-def join(runs: Iterable[Run[Any]]) -> Any:
+def join(runs: Iterable[Handle]) -> Any:
     """Return the list of ``results``. It waits as ``sleep`` does."""
     runs = list(runs)
     if branch := branches.outside_steps():
         return _Join(branch, runs).outcome()
-    return asyncio.to_thread(results, runs) if branches.running_loop() else results(runs)
+    ids = [run.id for run in runs]
+    return asyncio.to_thread(decode, ids, None) if interpreter.running_loop() else decode(ids, None)
 
 
-def first(*things: str | Run[Any], timeout: float | datetime.timedelta | None = None) -> Any:
+def first(*things: str | Handle, timeout: float | datetime.timedelta | None = None) -> Any:
     """Wait for the first of several events and runs. It waits as ``sleep`` does.
 
     Return the name or the run that came first, and its value or result. The other events stay pending, and the other
@@ -439,7 +452,7 @@ def first(*things: str | Run[Any], timeout: float | datetime.timedelta | None = 
     if not things:
         raise YRValueError(errors.INVALID, message="first() needs the names of events, or runs")
     for one in things:
-        if not isinstance(one, Run):
+        if not isinstance(one, Handle):
             _check_event(one)
     return _First(_task_branch("call first()"), things, _seconds(timeout)).outcome()
 
@@ -451,7 +464,7 @@ def restart(*args: Any, **kwargs: Any) -> NoReturn:
     """
     call = Call(_task_branch("restart"), "restart", None, "restart()", kind=WAIT)
     attempt, steps = call.attempt, call.steps
-    given, what = attempt._work["input"], "the input of restart"
+    given, what = attempt.work["input"], "the input of restart"
     if given and not values.is_pickle(given):
         data = values.as_json([args, kwargs], what, _MAX_INPUT)
     else:
@@ -463,4 +476,4 @@ def restart(*args: Any, **kwargs: Any) -> NoReturn:
     for record in steps.journal.stored:  # a master or a worker of 0.1.0 has left these events pending
         if record.event:
             steps.enqueue(record)
-    raise steps.end_attempt({"restart": {"input": data, "call": fingerprint.show_arguments(args, kwargs)}})
+    raise steps.attempt.end({"restart": {"input": data, "call": fingerprint.show_arguments(args, kwargs)}})

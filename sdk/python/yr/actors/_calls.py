@@ -188,7 +188,7 @@ class Call:
 
 def _as_step(name: str, shown: tuple[str, _encoding.Encoded | None], key: str | None, send: Callable[..., Any]) -> Any:
     """Send a request. In a task it is a step, whose idempotency key prevents duplicates."""
-    if "yr._tasks.worker" not in sys.modules:
+    if "yr._tasks.attempt" not in sys.modules:
         return send(key)[0]
     from . import _tasks
 

@@ -10,13 +10,19 @@ import math
 import threading
 from typing import TYPE_CHECKING, Any, Callable, NoReturn
 
-from yr._tasks import attempt as attempts, branches, errors, execution, stops, values
-from yr._tasks.attempt import Attempt
-from yr._tasks.blocked import anyio_jobs
-from yr._tasks.branches import Branch
+from yr._tasks import (
+    attempt as attempts,
+    branches,
+    errors,
+    execution,
+    interpreter,
+    sequencer as sequencers,
+)
+from yr._tasks.attempt import RunningAttempt, Worker
+from yr._tasks.calls import Steps
 from yr._tasks.journal import STEP, Record
+from yr._tasks.protocol import Update
 from yr._tasks.sequencer import Sequencer
-from yr._tasks.worker import Worker
 
 from ._controller import Controller, Invocation
 from ._scheduler import Activity, Scheduler
@@ -24,7 +30,7 @@ from ._scheduler import Activity, Scheduler
 if TYPE_CHECKING:
     import selectors
 
-_CRASHED = {"outcome": "lost", "error": "its worker has crashed"}
+_CRASHED: Update = {"outcome": "lost", "error": "its worker has crashed"}
 _TICK = 1e-6  # seconds: the least by which the clock moves
 _THREAD_WAIT = 0.0005  # real seconds for which a loop waits for its threads
 _SOCKET_WAIT = 0.05  # real seconds for which a loop waits for a step's connections
@@ -36,31 +42,31 @@ on_behalf_of: contextvars.ContextVar[Execution | None] = contextvars.ContextVar(
 class Execution(Activity):
     """An attempt, from its beginning or waking until it sleeps or ends."""
 
-    def __init__(self, task: Invocation, attempt: Attempt) -> None:
+    def __init__(self, task: Invocation, attempt: RunningAttempt) -> None:
         super().__init__()
         self.task, self.attempt = task, attempt
-        self.queued: list[dict[str, Any]] = []
+        self.queued: list[Update] = []
         self.crashed = False
-        self._seen_stop = attempt._stop
+        self._seen_stop = attempt.stop
 
     def stop(self, why: str) -> None:
         """Tell the attempt to stop, when one of its threads next blocks."""
-        self.attempt._stop = self.attempt._stop or why
+        self.attempt.stop = self.attempt.stop or why
 
     def crash(self) -> None:
         """Let nothing more of the attempt be stored, and no further step of it run."""
-        self.crashed, self.attempt._final_update = True, _CRASHED
+        self.crashed, self.attempt.final_update = True, _CRASHED
 
     def is_interrupted(self) -> bool:
         """Return whether a blocked thread must wake up for a crash or a request to stop."""
-        return self.crashed or self._seen_stop != self.attempt._stop
+        return self.crashed or self._seen_stop != self.attempt.stop
 
     def take_stop_error(self) -> errors.TaskError | None:
         """Return the exception that a signal would raise in a worker's main thread now."""
-        if self._seen_stop == self.attempt._stop or threading.current_thread() is not self.thread:
-            self._seen_stop = self.attempt._stop
+        if self._seen_stop == self.attempt.stop or threading.current_thread() is not self.thread:
+            self._seen_stop = self.attempt.stop
             return None
-        self._seen_stop = self.attempt._stop
+        self._seen_stop = self.attempt.stop
         return execution.interrupt(self.attempt)
 
 
@@ -89,10 +95,10 @@ class SimulatedWorker(Worker):
         # Gets each record that ends a step or a wait, and whether that is stored yet. Says whether the worker crashes.
         self.crashes: Callable[[Execution, Record, bool], bool] | None = None
         self._scheduler = scheduler
-        self._executions: dict[Attempt, Execution] = {}
+        self._executions: dict[RunningAttempt, Execution] = {}
 
     @property
-    def attempt(self) -> Attempt | None:  # type: ignore[override]
+    def attempt(self) -> RunningAttempt | None:  # type: ignore[override]
         """The attempt of the calling code."""
         return branches.attempt_of_context()
 
@@ -100,9 +106,9 @@ class SimulatedWorker(Worker):
         """The execution that the calling thread belongs to; ``None`` in the test's thread."""
         return self._executions.get(self.attempt) if self.attempt else on_behalf_of.get()
 
-    def execute(self, task: Invocation, work: dict[str, Any]) -> None:
+    def execute(self, task: Invocation, work: Any) -> None:
         """Begin an attempt."""
-        task.execution = running = Execution(task, Attempt(work, self))
+        task.execution = running = Execution(task, RunningAttempt(work, self))
         self._executions[running.attempt] = running
         if timeout := task.origin.policy["timeout"]:
             self._scheduler.at(self.now() + timeout, functools.partial(running.stop, "timed_out"))
@@ -111,25 +117,24 @@ class SimulatedWorker(Worker):
     def _run(self, running: Execution) -> None:
         attempt, origin, value, error = running.attempt, running.task.origin, None, None
         assert origin.function
-        attempt._thread, attempt._root, values.Stored.task = threading.get_ident(), Branch(attempt), attempt.id
-        with branches.within(attempt._root):
-            try:
-                value = execution.call(attempt, origin.function)
-            except BaseException as e:
-                error = e
-            update = execution.conclude(attempt, value, error, origin.no_retry)
+        execution.enter(attempt)
+        try:
+            value = execution.call(attempt, origin.function)
+        except BaseException as e:
+            error = e
+        update = execution.conclude(attempt, value, error, origin.no_retry)
         with self._scheduler.lock:
             self._store(running, [])
-            self.controller.finish(running.task, _CRASHED if running.crashed else update, attempt._stop)
+            self.controller.finish(running.task, dict(_CRASHED if running.crashed else update), attempt.stop)
             running.crashed = True  # for threads that it has left behind
             del self._executions[attempt]
 
-    def _store(self, running: Execution, updates: list[dict[str, Any]]) -> None:
+    def _store(self, running: Execution, updates: list[Update]) -> None:
         with self._scheduler.lock:
-            updates, running.queued = [*running.queued, *updates, {"output": running.attempt._progress}], []
-            running.attempt._progress = b""
+            updates, running.queued = [*running.queued, *updates, {"output": running.attempt.progress}], []
+            running.attempt.progress = b""
             for one in () if running.crashed else updates:
-                self.controller.apply_update(running.task, one)
+                self.controller.apply_update(running.task, dict(one))
 
     def crash_all(self) -> None:
         """End every attempt that runs."""
@@ -141,23 +146,23 @@ class SimulatedWorker(Worker):
         deadline = self.now() + (max(seconds, _TICK) if seconds else 0.0)
         if not (running := self.current()):
             if self.attempt:
-                raise stops.Halt("the attempt of this thread has ended")
+                raise errors.Halt("the attempt of this thread has ended")
             self._scheduler.drive(done, deadline)
             return
         while seconds and not done() and self.now() < deadline:
             self._store(running, [])
             self._scheduler.block(running, lambda: done() or running.is_interrupted(), deadline)
             if running.crashed:
-                raise stops.Halt("the worker has crashed")
+                raise errors.Halt("the worker has crashed")
             if error := running.take_stop_error():
                 raise error
 
     # The methods of Worker.
 
-    def save_updates(self, updates: list[dict[str, Any]]) -> None:
+    def save_updates(self, updates: list[Update]) -> None:
         """Store updates, unless the test wants a crash here."""
         if not (running := self.current()):
-            raise stops.Halt("the attempt of this thread has ended")
+            raise errors.Halt("the attempt of this thread has ended")
         ended = [Record.unpack(one["described"]) for one in updates[-1:] if self.crashes and "described" in one]
         for stored in (False, True):
             if stored:
@@ -165,9 +170,9 @@ class SimulatedWorker(Worker):
             if not running.crashed and self.crashes and ended and self.crashes(running, ended[0], stored):
                 running.crash()
         if running.crashed:
-            raise stops.Halt("the worker has crashed")
+            raise errors.Halt("the worker has crashed")
 
-    def enqueue(self, update: dict[str, Any]) -> None:
+    def enqueue(self, update: Update) -> None:
         """Queue an update."""
         if running := self.current():
             with self._scheduler.lock:
@@ -189,11 +194,9 @@ class SimulatedWorker(Worker):
     def pause(self, seconds: float, until_update: bool = False) -> None:
         """Let simulated time pass."""
         changes, running = self.controller.changes, self.current()
-        stop = running and running.attempt._stop
+        stop = running and running.attempt.stop
         self.wait(
-            lambda: (
-                until_update and (self.controller.changes != changes or stop != (running and running.attempt._stop))
-            ),
+            lambda: until_update and (self.controller.changes != changes or stop != (running and running.attempt.stop)),
             seconds,
         )
 
@@ -226,15 +229,10 @@ class SimulatedWorker(Worker):
     def declared(self, stored: Any) -> Any:
         return self.undo_functions[stored.index]
 
-    def adopt(self, sequencer: Sequencer) -> None:
+    def adopt(self, attempt: RunningAttempt) -> None:
         """Put an event loop on the simulated clock."""
-        loop: Any = sequencer.loop
-        first, begun = loop.time(), self.now()
-        loop.time, loop._clock_resolution = lambda: first + (self.now() - begun), _TICK
-        running = self._executions[sequencer.attempt]
-        loop._selector.select = functools.partial(
-            self._select, running, sequencer, loop._selector, loop._selector.select
-        )
+        select = functools.partial(self._select, self._executions[attempt], sequencers.of(attempt))
+        interpreter.simulate_time(asyncio.get_running_loop(), self.now, _TICK, select)
 
     def _select(
         self,
@@ -247,7 +245,10 @@ class SimulatedWorker(Worker):
         attempt = running.attempt
         if (ready := select(0)) or timeout == 0:
             return ready
-        threads, blocked = len(attempt._threads) + anyio_jobs(sequencer.loop), self._scheduler.blocked_threads(running)
+        threads, blocked = (
+            len(branches.of(attempt).threads) + interpreter.anyio_jobs(sequencer.loop),
+            self._scheduler.blocked_threads(running),
+        )
         if threads > blocked or (sequencer.has_jobs() and not blocked) or _is_closing(attempt):
             return select(_THREAD_WAIT)
         if running.crashed:
@@ -255,7 +256,8 @@ class SimulatedWorker(Worker):
                 task.cancel()
             return []
         seconds, changes = math.inf if timeout is None else max(timeout, _TICK), self.controller.changes
-        if len(selector.get_map()) > 1 and attempt._steps and attempt._steps.running:  # one is the loop's own socket
+        steps = attempt.find(Steps)
+        if len(selector.get_map()) > 1 and steps and steps.running:  # one is the loop's own socket
             seconds = min(seconds, _SOCKET_WAIT)
             if ready := select(seconds):
                 return ready
@@ -271,10 +273,10 @@ class SimulatedWorker(Worker):
         return []
 
 
-def _is_closing(attempt: Attempt) -> bool:
+def _is_closing(attempt: RunningAttempt) -> bool:
     """Return whether asyncio waits for the threads of its executor to end."""
-    main = attempt._main
-    return bool(main and main.done() and getattr(main.get_loop(), "_executor_shutdown_called", False))
+    main = attempt.main
+    return bool(main and main.done() and interpreter.is_closing(main.get_loop()))
 
 
 def is_step(record: Record, function: Callable[..., Any] | None) -> bool:

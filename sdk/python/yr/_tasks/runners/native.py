@@ -13,8 +13,9 @@ import threading
 from typing import Any
 
 from yr import _python_version, _release
-from yr._tasks import branches, classes, execution, legacy_steps, modules, values, variables
-from yr._tasks.attempt import Attempt
+from yr._tasks import branches, classes, execution, legacy_steps, modules, variables
+from yr._tasks.attempt import RunningAttempt
+from yr._tasks.protocol import Update
 from yr.sandbox import _guard
 
 _STOP = signal.SIGRTMIN + 5  # a signal that programs do not use
@@ -40,15 +41,14 @@ class Runner:
             classes.note_code()
         if isinstance(self.function, execution.WithOptions):
             self.function, self.no_retry = self.function.function, self.function.no_retry
-        self._interruptible: Attempt | None = None  # the attempt in which the stop signal may raise now
+        self._interruptible: RunningAttempt | None = None  # the attempt in which the stop signal may raise now
         self._thread = threading.main_thread().ident or 0
         signal.signal(_STOP, self._raise)
 
-    def run(self, attempt: Attempt) -> dict[str, Any]:
+    def run(self, attempt: RunningAttempt) -> Update:
         """hot: run an attempt, and return its final update."""
         value = error = None
-        values.Stored.task = attempt.id
-        variables.report_missing(attempt)
+        execution.enter(attempt)
         try:
             try:
                 self._interruptible = attempt
@@ -60,7 +60,7 @@ class Runner:
             error = e
         update = execution.conclude(attempt, value, error, self.no_retry)
         if update.get("outcome") in ("failed", "stopped"):
-            update["remains"] = attempt._has_leftovers = _end_leftovers(attempt)
+            update["remains"] = attempt.has_leftovers = _end_leftovers(attempt)
         if self._django:  # as at the end of a request
             self._django.close_old_connections()
         return update
@@ -77,7 +77,7 @@ class Runner:
 
     def _raise(self, *_: object) -> None:
         attempt = self._interruptible
-        if attempt and attempt._stop and not attempt._waking and (error := execution.interrupt(attempt)):
+        if attempt and attempt.stop and not attempt.waking and (error := execution.interrupt(attempt)):
             raise error
 
 
@@ -94,9 +94,9 @@ class _DeferredStop:
             self._runner._raise()
 
 
-def _end_leftovers(attempt: Attempt) -> bool:
+def _end_leftovers(attempt: RunningAttempt) -> bool:
     """Kill the processes of an attempt that was stopped. Return whether its worker has to end."""
-    left = attempt._stop_errors and (attempt._stop == "timed_out" or _has_children())
+    left = attempt.stop_errors and (attempt.stop == "timed_out" or _has_children())
     if left:  # processes in their own session would survive the worker
         for pid in _guard.below(os.getpid()):
             with contextlib.suppress(OSError):

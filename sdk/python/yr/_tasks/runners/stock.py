@@ -19,7 +19,8 @@ from concurrent.futures import ThreadPoolExecutor, wait
 from typing import Any, NoReturn
 
 from yr._tasks import attempt as attempts, client
-from yr._tasks.attempt import Attempt
+from yr._tasks.attempt import RunningAttempt
+from yr._tasks.protocol import Update
 from yr._worker import api_port
 from yr._worker.ending import leave
 from yr.sandbox import _guard
@@ -55,7 +56,7 @@ class Runner:
         _guard.adopt_orphans()
         gc.freeze()  # so that an exiting child does not scan these objects
 
-    def run(self, attempt: Attempt) -> dict[str, Any]:
+    def run(self, attempt: RunningAttempt) -> Update:
         """Run an attempt until all its processes end. The returned update applies only if it reported no result."""
         with tempfile.TemporaryDirectory(prefix="yr_task_") as scratch:
             pid = os.fork()
@@ -69,7 +70,7 @@ class Runner:
     def stop(self) -> None:
         """Do nothing, because ``run`` polls for a request to stop."""
 
-    def _run_child(self, attempt: Attempt, scratch: str) -> NoReturn:
+    def _run_child(self, attempt: RunningAttempt, scratch: str) -> NoReturn:
         code = 1
         try:
             attempts.host = None
@@ -96,18 +97,18 @@ def _check_import(imports: Any, folder: pathlib.Path) -> None:
             raise  # those two errors mean that main.py looks up a deployed function, which needs a worker's key
 
 
-def _watch(pid: int, attempt: Attempt) -> int:
+def _watch(pid: int, attempt: RunningAttempt) -> int:
     """Wait for a process, forward a request to stop, and return the exit code."""
     signaled = cpu_released = False
     with contextlib.ExitStack() as stack, ThreadPoolExecutor(1) as executor:
         ended = executor.submit(os.waitid, os.P_PID, pid, os.WEXITED | os.WNOWAIT)  # WNOWAIT prevents pid reuse
         while not wait([ended], _POLL_INTERVAL).done:
-            if attempt._children and not cpu_released:  # otherwise waiting parents could fill the cluster
+            if attempt.children and not cpu_released:  # otherwise waiting parents could fill the cluster
                 cpu_released = True
                 stack.enter_context(client.blocking())
             # The worker tells a time-out from a cancellation by its own clock.
-            early = attempt._stop == "timed_out" and 0 < attempt._work["deadline"] / 1e6 - time.time() < _MAX_SKEW
-            if attempt._stop and not signaled and not early:
+            early = attempt.stop == "timed_out" and 0 < attempt.work["deadline"] / 1e6 - time.time() < _MAX_SKEW
+            if attempt.stop and not signaled and not early:
                 signaled = True
                 os.kill(pid, signal.SIGTERM)
     return os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])

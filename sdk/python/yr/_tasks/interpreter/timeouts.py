@@ -9,7 +9,7 @@ import threading
 from collections.abc import Awaitable
 from typing import Any, Callable
 
-from . import errors
+from .. import errors
 
 _SIGNAL = signal.SIGRTMIN + 6  # a signal that programs do not use
 
@@ -22,7 +22,7 @@ def _timed_out(name: str, seconds: float) -> errors.StepTimedOut:
     return errors.StepTimedOut(9010, message=f"step {name} took longer than its timeout of {seconds:g} s")
 
 
-def call(function: Callable[[], Any], name: str, seconds: float) -> Any:
+def call_within(function: Callable[[], Any], name: str, seconds: float) -> Any:
     """Call with a timeout, in this thread. A blocking system call is interrupted only in the main thread."""
     thread, lock, armed = threading.get_ident(), threading.Lock(), True
     in_main = threading.current_thread() is threading.main_thread()
@@ -54,7 +54,7 @@ def call(function: Callable[[], Any], name: str, seconds: float) -> Any:
         raise _timed_out(name, seconds) from None
 
 
-async def wait(awaitable: Awaitable[Any], name: str, seconds: float) -> Any:
+async def await_within(awaitable: Awaitable[Any], name: str, seconds: float) -> Any:
     """Await, and cancel when the time is over."""
     running = asyncio.ensure_future(awaitable)
     try:

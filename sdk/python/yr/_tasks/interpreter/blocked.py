@@ -3,44 +3,60 @@
 from __future__ import annotations
 
 import asyncio
-import functools
 import gc
 import inspect
+import sys
 from collections.abc import Container, Iterable
+from concurrent.futures import ThreadPoolExecutor
 from types import FrameType
-from typing import Any
+from typing import Any, Callable, NamedTuple
 
-from . import branches, loops, modules
-from .attempt import Attempt
-from .branches import Branch
+from yr.exception import YRRuntimeError
 
+from .. import modules
+
+_NEWEST_TESTED = (3, 14)
 _TASK_GROUP_EXITS = ("__aexit__", "_aexit")
-_PRIMITIVES = (asyncio.Event, asyncio.Lock, asyncio.Semaphore, asyncio.Condition, asyncio.Queue)
+PRIMITIVES = (asyncio.Event, asyncio.Lock, asyncio.Semaphore, asyncio.Condition, asyncio.Queue)
 _GENERATOR_CALLS = ("async_generator_asend", "async_generator_athrow", "anext_awaitable")
 _WITHOUT_IO = ("pydantic_ai", "pydantic_graph")  # libraries whose events only connect their own tasks
 _ANYIO_WRAPPERS = ("Event", "EventAdapter", "MemoryObjectReceiveStream", "MemoryObjectSendStream")
 
 
-@functools.cache
-def install_hooks() -> None:
-    """Patch asyncio's events, locks and queues to note the attempt that creates them."""
-    for primitive in _PRIMITIVES:
-        branches.wrap(primitive, "__init__", _note_creator)
+class Peers(NamedTuple):
+    """The asyncio objects of one attempt."""
+
+    tasks: Container[Any]
+    as_completed: Iterable[Any]  # pending futures that were passed to asyncio.as_completed, except tasks
+    is_private: Callable[[Any], bool]  # whether only these tasks can release an event, a lock or a queue
 
 
-def _note_creator(branch: Branch, init: Any, primitive: Any, *args: Any, **kwargs: Any) -> None:
-    init(primitive, *args, **kwargs)
-    if not branch.in_step():
-        primitive._yr_task = branch.attempt.id
+def check_version() -> None:
+    """Raise if this Python is untested, and the waits of its asyncio are not recognized."""
+    if sys.implementation.name == "cpython" and sys.version_info[:2] <= _NEWEST_TESTED:
+        return
+    with ThreadPoolExecutor(1) as pool:  # the caller's thread may have a running loop
+        if error := pool.submit(asyncio.run, _probe()).exception():
+            text = "tasks cannot inspect the asyncio of Python {}; upgrade yr, or use CPython 3.9 to {}.{}"
+            raise YRRuntimeError(text.format(sys.version.split()[0], *_NEWEST_TESTED)) from error
 
 
-def waits_within(attempt: Attempt, task: Any, siblings: Container[Any]) -> bool:
-    """Return whether only a timer or one of ``siblings`` can resume an asyncio task; false if that is unknown."""
+async def _probe() -> None:
+    inner, foreign = asyncio.create_task(asyncio.Event().wait()), asyncio.Future[None]()
+    awaited: list[Any] = [asyncio.gather(inner, return_exceptions=True), asyncio.shield(inner), foreign]
+    tasks = [inner, *(asyncio.create_task(asyncio.wait([one])) for one in awaited)]
+    await asyncio.sleep(0)
+    if [waits_within(task, Peers(tasks, (), bool)) for task in tasks] != [True, True, True, False]:
+        raise LookupError("the private attributes of asyncio's tasks have changed")
+
+
+def waits_within(task: Any, peers: Peers) -> bool:
+    """Return whether only a timer or one of its peers can resume an asyncio task; false if that is unknown."""
     awaited = getattr(task, "_fut_waiter", None)
     if awaited is None or awaited.done():
         return False
     if isinstance(awaited, asyncio.Task) or hasattr(awaited, "_children"):
-        return _depends_only_on(siblings, awaited)
+        return _depends_only_on(peers.tasks, awaited)
     if not (frames := _frames(task)):
         return False
     inner = frames[-1]
@@ -52,13 +68,14 @@ def waits_within(attempt: Attempt, task: Any, siblings: Container[Any]) -> bool:
     if function == "sleep" or function in _TASK_GROUP_EXITS:
         return True
     if function == "wait_for":
-        return variables["timeout"] is not None or _depends_only_on(siblings, variables["fut"])
+        return variables["timeout"] is not None or _depends_only_on(peers.tasks, variables["fut"])
     if function == "_wait":  # of asyncio.wait, or of a subprocess
-        return "fs" in variables and _all_depend_on(siblings, variables["fs"])
+        return "fs" in variables and _all_depend_on(peers.tasks, variables["fs"])
     is_in_as_completed = any(frame.f_code.co_name == "_wait_for_one" for frame in frames)
-    if is_in_as_completed and not all(_depends_only_on(siblings, future) for future in attempt._as_completed):
+    if is_in_as_completed and not all(_depends_only_on(peers.tasks, future) for future in peers.as_completed):
         return False
-    return _is_private(attempt, variables.get("self"), task.get_loop()) and not _is_library_io(frames)
+    primitive = variables.get("self")
+    return isinstance(primitive, PRIMITIVES) and peers.is_private(primitive) and not _is_library_io(frames)
 
 
 def _depends_only_on(tasks: Container[Any], future: Any) -> bool:
@@ -105,15 +122,6 @@ def _waits_for_anyio_thread(task: Any) -> bool:
 
 def _package(frame: FrameType) -> str:
     return str(frame.f_globals.get("__name__")).partition(".")[0]
-
-
-def _is_private(attempt: Attempt, primitive: Any, loop: asyncio.AbstractEventLoop) -> bool:
-    """Return whether neither a thread nor another attempt is expected to release an event, a lock or a queue."""
-    if not isinstance(primitive, _PRIMITIVES) or attempt._threads:
-        return False
-    if getattr(primitive, "_yr_task", None) == attempt.id:
-        return True
-    return isinstance(primitive, (asyncio.Lock, asyncio.Semaphore)) and not isinstance(loop, loops.SharedLoop)
 
 
 def _is_library_io(frames: list[FrameType]) -> bool:
