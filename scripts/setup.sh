@@ -10,6 +10,7 @@
 #     libraries in ~/.m2; conda-forge's GCC 8 and glibc 2.17, into build/tools
 #   - with `scripts/setup.sh pythons VERSION...`: conda-forge's Pythons, into build/tools
 #   - with `scripts/setup.sh multinode`: the client of durable tasks that the tests use, into build/tools
+#   - with `scripts/setup.sh task-libraries`: uvloop and MCP for the tests of tasks, into build/tools
 #   - with `scripts/setup.sh containers`: as root, Debian's runc, runsc, slirp4netns, passt, uidmap and busybox; the sandbox
 #     client and the files of Debian's nginx, sudo and ping, into build
 #   - with `scripts/setup.sh qemu`: Debian's qemu and mmdebstrap; a disk with Debian, into build
@@ -231,9 +232,10 @@ case ${1:-} in
   pythons) pythons "${@:2}" ;;
   postgres) compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || command -v initdb >/dev/null || apt_install postgresql ;;
   redis) need redis-server:redis-server /usr/include/hiredis/hiredis.h:libhiredis-dev ;;
-  multinode | frameworks | docs)
+  multinode | task-libraries | frameworks | docs)
     case $1 in
       multinode) requirements=test/tasks/requirements.txt ;;
+      task-libraries) requirements=test/tasks/libraries.txt ;;
       frameworks) requirements=test/dashboard/frameworks.txt ;;
       docs) requirements=scripts/docs/requirements.txt ;;
     esac
@@ -354,5 +356,5 @@ case ${1:-} in
     go_tool protoc-gen-go google.golang.org/protobuf/cmd/protoc-gen-go "$protoc_gen_go"
     go_tool protoc-gen-go-grpc google.golang.org/grpc/cmd/protoc-gen-go-grpc "$protoc_gen_go_grpc"
     ;;
-  *) die "usage: scripts/setup.sh [demo|cpp|java|pythons VERSION...|containers|qemu|postgres|redis|lint|docs|multinode|dashboard|browser|packages|image|test-packages|kubernetes|slurm|ray|ml|apps|uvicorn|http|generate]" ;;
+  *) die "usage: scripts/setup.sh [demo|cpp|java|pythons VERSION...|containers|qemu|postgres|redis|lint|docs|multinode|task-libraries|dashboard|browser|packages|image|test-packages|kubernetes|slurm|ray|ml|apps|uvicorn|http|generate]" ;;
 esac

@@ -13,14 +13,14 @@ PACKAGE = Path(__file__).resolve().parent.parent / "sdk/python/yr/_tasks"
 # From the bottom up. A module imports only from its own layer and those before it. A subpackage counts as one module.
 LAYERS = {
     "data": """
-        __init__ client door errors journal outbox output protocol references schedules step_keys
+        __init__ client door errors journal nesting outbox output protocol references schedules step_keys
         classes exceptions fingerprint histories modules values
         databases transactions
     """,
     "interpreter": "interpreter",
     "steps": """
         attempt branches calls futures jobs loops nondeterminism sequencer stops variables
-        legacy_steps outputs replies steps streams undo waits
+        legacy_steps operations outputs plain_steps replies steps streams undo waits
         database_steps
     """,
     "worker": "execution host runners worker",

@@ -184,7 +184,9 @@ def more_steps() -> list[Step]:
 
 def long_steps() -> list[Step]:
     python = pytest("python-long", "-m", "long", "--ignore=test/installs", "--ignore=test/released")
-    python = python.needing(*SDKS, "make -C test", *setup("browser", "frameworks", "postgres", "multinode"))
+    python = python.needing(
+        *SDKS, "make -C test", *setup("browser", "frameworks", "postgres", "multinode", "task-libraries")
+    )
     # The soak targets of make choose other seeds.
     mixed = go_test("mixed", ["test/mixed"], variant="long").under("env", "YR_FAULT_SEED=1")
     faults = go_test("faults", ["test/several", "test"], "run=^TestLong", f"skip={UPGRADE}", variant="long")

@@ -82,6 +82,52 @@ def test_a_client_with_background_work_serves_later_attempts(task):
     assert sorted(tasks.results(task.map([request] * 4), TIMEOUT)) == [0, 1, 2, 3]
 
 
+class Client:
+    """Answers requests from an asyncio task that another one has started, as the sessions of MCP do."""
+
+    def __init__(self):
+        self.requests, self.session = asyncio.Queue(), asyncio.create_task(self.connect())
+
+    async def connect(self):
+        await asyncio.gather(self.serve())
+
+    async def serve(self):
+        while True:
+            await asyncio.sleep(0.01)
+            while not self.requests.empty():
+                self.requests.get_nowait().set_result(os.getpid())
+
+    async def request(self):
+        self.requests.put_nowait(reply := asyncio.get_running_loop().create_future())
+        return await reply
+
+
+@both
+@pytest.mark.parametrize("in_step", [False, True])
+def test_a_cancelled_task_leaves_the_client_that_it_opened(task, in_step, tmp_path):
+    async def forgotten():
+        try:
+            await asyncio.sleep(3600)
+        finally:
+            print("cancelled")
+
+    async def open_client():
+        of_worker(tmp_path.name, Client)
+        of_worker("kept", list).append(asyncio.create_task(forgotten()))
+        await held(tmp_path / "never")
+
+    @yr.step
+    async def request():
+        return await of_worker(tmp_path.name, Client).request()
+
+    opener = task.start(yr.step(open_client) if in_step else open_client)
+    (worker,) = workers_of([opener])
+    opener.cancel()
+    with pytest.raises(tasks.Cancelled):
+        opener.result(TIMEOUT)
+    assert (task.start(request).result(TIMEOUT), opener.logs()) == (worker, "cancelled\n")
+
+
 @both
 def test_asyncio_tasks_end_with_their_attempt(task):
     async def forgotten():

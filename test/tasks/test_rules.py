@@ -4,6 +4,8 @@ import asyncio
 import dataclasses
 import os
 import random
+import sys
+import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -341,13 +343,58 @@ def test_a_task_and_its_steps_publish_once(ledger):
 # Generated programs.
 
 FAULTS = ["", "", "", "raises", "raises", "crashes", "undo raises", "undo crashes"]
+KINDS = ["step", "threads", "child", "sibling", "sleep", "nested", "nested-wait", "times"]
+SEVERAL = ("threads", "nested", "nested-wait", "times", "tools")  # the kinds with three charges
 
 
-def generate(chance):
+@yr.step(retries=1, backoff=0)
+def charge_nested(ledger, charges):
+    charge(ledger, *charges[0])
+    if charges[1:]:
+        charge_nested(ledger, charges[1:])
+
+
+@yr.step
+async def charge_around_a_wait(ledger, charges):
+    charge(ledger, *charges[0])
+    await tasks.sleep(0.11)
+    await asyncio.gather(*(asyncio.to_thread(charge, ledger, *one) for one in charges[1:]))
+
+
+@yr.step(undo=lambda result, _, *args: refund(result, *args))
+def charge_at(when, ledger, name, fault):
+    return charge.__wrapped__(ledger, name, fault)
+
+
+@yr.step
+def charge_with_times(when, ledger, charges):
+    charge_at(time.time(), ledger, *charges[0])
+    charge_at(int(time.time() * 1000), ledger, *charges[1])
+    charge_at(when, ledger, *charges[2])
+
+
+async def charge_in_tools(ledger, charges):
+    from pydantic_ai import Agent
+    from yr.pydantic_ai import Durability
+
+    async def pay() -> None:
+        charge(ledger, *charges[0])
+        charge(ledger, *charges[1])
+
+    async def delegate() -> None:
+        await Agent("test", name="clerk", tools=[pay], capabilities=[Durability()]).run("Pay")
+
+    async def tip() -> None:
+        charge(ledger, *charges[2])
+
+    await Agent("test", name="boss", tools=[delegate, tip], capabilities=[Durability()]).run("Go")
+
+
+def generate(chance, kinds):
     """Return the parts of a program. Each has a kind, and the names and faults of its charges."""
-    kinds = chance.choices(["step", "threads", "child", "sibling", "sleep"], k=chance.randint(2, 5))
+    kinds = chance.choices(kinds, k=chance.randint(2, 5))
     return [
-        (kind, [(f"{kind}-{at}-{n}", chance.choice(FAULTS)) for n in range(3 if kind == "threads" else 1)])
+        (kind, [(f"{kind}-{at}-{n}", chance.choice(FAULTS)) for n in range(3 if kind in SEVERAL else 1)])
         for at, kind in enumerate(kinds)
     ]
 
@@ -360,6 +407,14 @@ async def interpret(ledger, program):
                 list(pool.map(lambda one: charge(ledger, *one), charges))
         elif kind == "child":
             await tasks.join([retried.start(charge, ledger, name, fault)])
+        elif kind == "nested":
+            charge_nested(ledger, charges)
+        elif kind == "nested-wait":
+            await charge_around_a_wait(ledger, charges)
+        elif kind == "times":
+            charge_with_times(int(tasks.now().timestamp()), ledger, charges)
+        elif kind == "tools":
+            await charge_in_tools(ledger, charges)
         elif kind == "sibling":
             await beside_a_failure(ledger, name)
         else:
@@ -370,11 +425,17 @@ async def interpret(ledger, program):
         raise tasks.Fatal("rejected")
 
 
-def check_ledger(ledger, seed):
+NESTED = {"strict": True, "nested_steps": True, "crashes": 40, "backoff": 0.001, "max_backoff": 0.002, "memory": 512}
+nested_once = yr.task(name="nested_once", **NESTED)(lambda body, *args: body(*args))
+nested_retried = yr.task(name="nested_retried", retries=20, **NESTED)(lambda body, *args: body(*args))
+
+
+def check_ledger(ledger, seed, kinds):
     chance = random.Random(seed)
-    program = generate(chance)
+    program = generate(chance, kinds)
     names = sorted(name for _, charges in program for name, _ in charges)
-    run = chance.choice([once, retried]).start(interpret, ledger, program)
+    nests = any(kind in SEVERAL[1:] for kind, _ in program)
+    run = chance.choice([nested_once, nested_retried] if nests else [once, retried]).start(interpret, ledger, program)
     ending = chance.choice(["approve", "approve", "cancel"])
     until(lambda: settle(run))
     if ending == "cancel":
@@ -406,8 +467,9 @@ def settle(run):
 
 def test_each_charge_has_happened_once_or_was_undone_once(tmp_path):
     seeds = (40 if client.local else 4) * (4 if os.environ.get("YR_LONG") else 1)
+    has_agents = bool(os.environ.get("YR_LONG")) and sys.version_info >= (3, 11)  # their import takes seconds
     for seed in range(seeds):
         folder = tmp_path / str(seed)
         folder.mkdir()
         (folder / "ledger").touch()
-        check_ledger(Ledger(folder), seed)
+        check_ledger(Ledger(folder), seed, KINDS + ["tools"] * has_agents)

@@ -7,21 +7,32 @@ This module needs the package pydantic-ai-slim, 2.84 or later. See docs/agents.m
 
 from __future__ import annotations
 
+import contextvars
+import functools
 from collections.abc import AsyncIterable, Awaitable, Callable, Mapping
 from typing import Any
 
 from yr import tasks
-from yr._tasks import branches, errors
+from yr._tasks import errors, operations, plain_steps
 from yr.exception import YRValueError
 
 try:
-    from pydantic_ai import DeferredToolRequests, DeferredToolResults, RunContext, ToolDenied, messages
+    from pydantic_ai import (
+        DeferredToolRequests,
+        DeferredToolResults,
+        RunContext,
+        ToolDenied,
+        UnexpectedModelBehavior,
+        messages,
+    )
     from pydantic_ai.durable_exec import (
         NON_RETRYABLE_ERRORS,
         BaseDurabilityCapability,
         DurabilityEngineSpec,
         JournalCallableOperationBackend,
+        ModelRequestId,
         RoleBasedOperationConfig,
+        ToolsetCallToolId,
         conversation_id_from_run_id,
     )
 except ImportError as e:
@@ -30,6 +41,10 @@ except ImportError as e:
 __all__ = ["Durability"]
 
 _StepOptions = Mapping[str, Any]
+
+# The run's latest model request and the calls that it has caused. Empty once one of its tools has returned.
+_latest_turn: contextvars.ContextVar[list[operations.Operation]] = contextvars.ContextVar("yr_agent_turn")
+_REJECTIONS = ("model_retry", "validation_error")  # kinds of a tool's recorded outcome
 
 
 class Durability(BaseDurabilityCapability[Any]):
@@ -51,6 +66,8 @@ class Durability(BaseDurabilityCapability[Any]):
         unsupported_runtime_toolset_kinds=frozenset({"function", "mcp", "dynamic"}),
         cancellation_error_types=(tasks.Cancelled, tasks.TimedOut),
         control_flow_error_types=(errors.Halt,),
+        tool_config_key="yr",
+        toolset_lifecycles={"function": "enter-always", "mcp": "enter-in-durable-unit", "dynamic": "enter-never"},
     )
 
     def __init__(
@@ -68,13 +85,17 @@ class Durability(BaseDurabilityCapability[Any]):
         super().__init__(**options)
         self._asks_for_approvals = approvals
         self._step_options = RoleBasedOperationConfig(
-            model=_checked(model_step), tool=_checked(tool_step), event=_checked(None), capability=_checked(None)
+            model=_checked(model_step),
+            tool=_checked(tool_step),
+            event=_checked(None),
+            capability=_checked(None),
+            resolve_tool=functools.partial(_tool_options, tool_step or {}),
         )
 
     @property
     def in_durable_context(self) -> bool:
-        """Whether the calling code is that of a task, outside of its steps."""
-        return branches.outside_steps() is not None
+        """Whether the calling code is that of a task, and its steps are recorded."""
+        return operations.are_recorded()
 
     def get_durable_operation_backend(self) -> _Backend:
         """Return the object that runs the agent's operations as steps."""
@@ -92,21 +113,56 @@ class Durability(BaseDurabilityCapability[Any]):
         """Wait without a worker."""
         await tasks.sleep(seconds)
 
+    async def wrap_run(self, ctx: RunContext[Any], *, handler: Callable[[], Awaitable[Any]]) -> Any:
+        """Have a retry ask the model again if the run fails because of its last answer."""
+        turn: list[operations.Operation] = []
+        token = _latest_turn.set(turn)
+        try:
+            return await super().wrap_run(ctx, handler=handler)
+        except UnexpectedModelBehavior as e:
+            for operation in turn:
+                operation.repeat_after(e)
+            raise
+        finally:
+            _latest_turn.reset(token)
+
+    async def wrap_tool_execute(self, ctx: RunContext[Any], *, call: Any, **rest: Any) -> Any:
+        """Report the tools of a delegate that share one key."""
+        if self.in_durable_context:
+            return await super().wrap_tool_execute(ctx, call=call, **rest)
+        with plain_steps.running(f"tool {call.tool_name}"):
+            return await super().wrap_tool_execute(ctx, call=call, **rest)
+
+    async def wrap_output_process(self, ctx: RunContext[Any], *, output_context: Any, output: Any, handler: Any) -> Any:
+        """Make an output function a step, if the steps that it calls then keep their records."""
+        if not (output_context.has_function and operations.may_nest()) or ctx.partial_output:
+            return await handler(output)
+        operation = _operation(f"{self.name}__output", [ctx], runs_tool=True)
+        return await operation.run(lambda: handler(output), {})
+
     async def handle_deferred_tool_calls(
         self, ctx: RunContext[Any], *, requests: DeferredToolRequests
     ) -> DeferredToolResults | None:
         """Emit an item for each call that needs approval, and sleep until each has its event."""
-        if not (self._asks_for_approvals and requests.approvals and self.in_durable_context):
+        if not (self._asks_for_approvals and requests.approvals):
+            return None
+        if not self.in_durable_context:
+            operations.warn_inside_step(
+                f"NestedStep: agent {self.name} runs inside of a step, where it cannot wait for an approval."
+                " Declare the task with nested_steps=True."
+            )
             return None
         # Models reuse the IDs of calls, and an approval that is sent twice must not approve a later call.
         calls = {f"approval-{tasks.uuid().hex}": call for call in requests.approvals}
         for event, call in calls.items():
-            tasks.emit({"type": "approval", "event": event, "tool": call.tool_name, "args": call.args_as_dict()})
+            operations.emit_once(
+                {"type": "approval", "event": event, "tool": call.tool_name, "args": call.args_as_dict()}
+            )
         results = DeferredToolResults()
         for event, call in calls.items():
             answer = await tasks.wait_for(event)
             results.approvals[call.tool_call_id] = ToolDenied(answer) if isinstance(answer, str) else answer is True
-            tasks.emit({"type": "decision", "event": event, "approved": answer is True})
+            operations.emit_once({"type": "decision", "event": event, "approved": answer is True})
         return results
 
 
@@ -119,6 +175,14 @@ def _checked(given: _StepOptions | None) -> _StepOptions:
     return options
 
 
+def _tool_options(defaults: _StepOptions, _: object, tool: Any, name: str) -> Any:
+    """Return a tool's options with those of its metadata; ``False`` if the tool is no step."""
+    own = (tool.tool_def.metadata or {}).get("yr") if tool else None
+    if own is False:
+        return False
+    return _checked({**defaults, **own} if isinstance(own, Mapping) else defaults)
+
+
 class _Backend(JournalCallableOperationBackend[_StepOptions]):
     async def execute(
         self,
@@ -129,15 +193,31 @@ class _Backend(JournalCallableOperationBackend[_StepOptions]):
         cache_key: tuple[object, ...],
         config: _StepOptions,
     ) -> object:
-        # Messages hold fresh IDs and times, so an operation is known by its place in its run.
         contexts = [part for part in cache_key if isinstance(part, RunContext)]
-        place = [(ctx.run_id, ctx.run_step, ctx.tool_call_id, ctx.prompt) for ctx in contexts]
+        runs_tool = isinstance(operation_id, ToolsetCallToolId)
+        operation, turn = _operation(name, contexts, runs_tool), _latest_turn.get([])
+        operation.opens_client = getattr(operation_id, "toolset_kind", "") == "mcp"
+        result = await operation.run(body, config)
+        if isinstance(operation_id, ModelRequestId):
+            turn[:] = [operation]
+        elif runs_tool and getattr(result, "kind", "") not in _REJECTIONS:
+            turn.clear()  # another answer could repeat the tool's effect
+        return result
 
-        async def operation() -> object:
-            return await body()
 
-        operation.__qualname__ = name
-        return await tasks.step(key=lambda: place, **config)(operation)()
+def _operation(name: str, contexts: list[RunContext[Any]], runs_tool: bool) -> operations.Operation:
+    # Messages hold fresh IDs and times, so an operation is known by its place in its run.
+    place = [(ctx.run_id, ctx.run_step, ctx.tool_call_id, ctx.prompt) for ctx in contexts]
+    operation = operations.Operation(__name__, name, place)
+    if runs_tool:
+        warning = (
+            f"ChangedArgument: ctx.deps changed during step {name}, and a replay does not change it. Declare the tool"
+            " with durable=False and put its effects into steps, or keep the value in a database."
+        )
+        operation.watched = [ctx.deps for ctx in contexts], warning
+    if turn := _latest_turn.get(None):
+        turn.append(operation)
+    return operation
 
 
 async def _emit_text(_: RunContext[Any], events: AsyncIterable[messages.AgentStreamEvent]) -> None:

@@ -40,6 +40,7 @@ class Attempt:
 class RunningAttempt(Attempt):
     """An attempt as the SDK sees it. Higher layers keep their own state in its parts."""
 
+    nested_steps: bool | None = None  # the task's option
     journal: Journal | None = None  # once it is loaded
     main: asyncio.Task[Any] | None = None  # the main asyncio task of a coroutine function
     has_leftovers = False  # the attempt has ended, but its threads or processes have not

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import contextvars
+import threading
 from collections.abc import Iterator
 from typing import Any
 
@@ -19,6 +20,10 @@ class StepCall:
     attempt: RunningAttempt
     record: Record
     runs = False  # the step's code is running
+    outer: Any = None  # the call of the step around this one
+    in_transaction = False  # the step owns a database transaction, whose rollback would falsify nested records
+    opens_client = False  # the threads and asyncio tasks that the step starts belong to no attempt
+    forks: dict[str, int]  # how many branches the current try has created, by path and function
 
 
 class Branch:
@@ -30,22 +35,39 @@ class Branch:
         self.stop_raised = False  # the stop exception was raised in this branch
         self.blocks_sleep = False  # its thread keeps the attempt from sleeping
         self.in_default_executor = False  # the end of a coroutine function waits for such a job
+        self.path_in_call = ""  # like ``path``, from the beginning of that step's try
+        self.parent: Branch | None = None  # for an asyncio task or a job
+        self.detached = False  # it serves a client that outlives the attempt, so the hooks ignore it
+        self.foreign = False  # it has been detached from the start, so its code is outside of any task
         self._made: dict[str, int] = {}
 
     def fork(self, function: Any) -> Branch:
         """Create a child branch that runs a function."""
-        if self.in_step():  # a replayed step does not create the branch again, so it takes no ordinal
+        if step := self.step():  # a replayed step does not create the branch again, so it takes no ordinal
             child = Branch(self.attempt, self.path)
-            child.call = self.step()
+            child.call, child.detached, child.foreign = step, step.opens_client, step.opens_client
+            if self.attempt.nested_steps:
+                name = self.path_in(step) + _name(function)
+                step.forks[name] = number = step.forks.get(name, 0) + 1
+                child.path_in_call = f"{name} {number}/"
             return child
         child = Branch(self.attempt, f"{self.path}{self.label(function)}/")
         if journal := self.attempt.journal:
             journal.forked[child.path] = journal.position
         return child
 
+    def path_in(self, step: StepCall | None) -> str:
+        """Return the branch's path within a step, or within the task."""
+        if step is None:
+            return self.path
+        job: Branch | None = getattr(in_thread, "job", None)
+        if job and job.parent is self and job.call is step:  # asyncio.to_thread has lent this branch to the job
+            return job.path_in_call
+        return self.path_in_call if self.call is step else ""
+
     def label(self, function: Any, kind: str = "") -> str:
         """Name the next use of a function in this branch."""
-        name = kind + getattr(function, "__qualname__", type(function).__name__)
+        name = kind + _name(function)
         self._made[name] = number = self._made.get(name, 0) + 1
         return f"{name} {number}"
 
@@ -56,11 +78,17 @@ class Branch:
     def step(self) -> StepCall | None:
         """The running step that the calling code is part of."""
         call = running_step.get() or self.call
-        return call if call is not None and call.runs else None
+        while call is not None and not call.runs:
+            call = call.outer
+        return call
 
     def in_step(self) -> bool:
         """Return whether the calling code is that of a step."""
         return self.step() is not None
+
+
+def _name(function: Any) -> str:
+    return getattr(function, "__qualname__", type(function).__name__)
 
 
 class Branches:
@@ -69,7 +97,7 @@ class Branches:
     def __init__(self, attempt: RunningAttempt) -> None:
         self.root = Branch(attempt)
         self.threads: set[Branch] = set()  # the running threads and jobs
-        self.tasks: dict[asyncio.Task[Any], None] = {}  # the asyncio tasks on a shared loop, oldest first
+        self.tasks: dict[asyncio.Task[Any], Branch] = {}  # the unfinished asyncio tasks, oldest first
         self.as_completed: set[Any] = set()  # see interpreter.Peers
         self.callbacks = 0  # how many the loops have queued for code outside of steps
 
@@ -82,11 +110,14 @@ def of(attempt: RunningAttempt) -> Branches:
 _branch: contextvars.ContextVar[Branch | None] = contextvars.ContextVar("yr_branch", default=None)
 # Not a field of the branch: asyncio.to_thread lends the caller's branch to a thread, and both may then run.
 running_step: contextvars.ContextVar[StepCall | None] = contextvars.ContextVar("yr_step", default=None)
+in_thread = threading.local()  # ``job`` is the branch of the job that a pool's thread runs
 
 
 def current() -> Branch | None:
     """Return the branch of the calling code; ``None`` outside of a task."""
     attempt, branch = attempts.running(), _branch.get()
+    if branch and branch.detached:
+        return None if branch.foreign else branch
     if branch and branch.attempt is attempt:
         return branch
     if branch and running_step.get() and interpreter.running_loop() in branch.attempt.loops:
@@ -102,6 +133,19 @@ def outside_steps() -> Branch | None:
     return None if branch is None or branch.in_step() else branch
 
 
+def recording() -> Branch | None:
+    """Like ``outside_steps``, but also return the branch inside of a step whose nested calls are recorded."""
+    if (branch := current()) and (step := branch.step()):
+        return branch if branch.attempt.nested_steps and not step.in_transaction else None
+    return branch
+
+
+def hooked() -> Branch | None:
+    """Return the branch for which the hooks of asyncio and threads act."""
+    branch = current()
+    return None if branch is None or branch.detached else branch
+
+
 def attempt_of_context() -> RunningAttempt | None:
     """The attempt whose branch the calling code is in, for a process that runs several."""
     branch = _branch.get()
@@ -114,10 +158,10 @@ def of_context(context: contextvars.Context) -> Branch | None:
 
 
 def count_callback(context: contextvars.Context) -> None:
-    """hot: count a callback for its attempt, unless it is part of a step."""
-    if branch := context.get(_branch):
+    """hot: count a callback for its attempt, unless it is part of a step without nested calls."""
+    if (branch := context.get(_branch)) and not branch.detached:
         call = context.get(running_step)
-        if not (call and call.runs):
+        if not (call and call.runs) or call.record.encloses:
             of(branch.attempt).callbacks += 1
 
 
@@ -142,7 +186,7 @@ def _start(parent: Branch, start: Any, thread: Any) -> None:
         start(thread)
         return
     branch, run = parent.fork(interpreter.target_of(thread)), thread.run
-    branch.blocks_sleep = not thread.daemon
+    branch.blocks_sleep = not (thread.daemon or branch.detached)
 
     def run_in_branch() -> None:
         try:
@@ -155,7 +199,7 @@ def _start(parent: Branch, start: Any, thread: Any) -> None:
     thread.run = run_in_branch
     start(thread)
     of(branch.attempt).threads.add(branch)
-    if "run" not in vars(thread):
+    if branch.detached or "run" not in vars(thread):
         of(branch.attempt).threads.discard(branch)
 
 

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import contextlib
+import dataclasses
 import sys
 import threading
 import time
+from collections.abc import Iterator
 from typing import Any, Callable, cast
 
 from yr import _idempotency
@@ -25,7 +27,8 @@ from . import (
 from .attempt import RunningAttempt
 from .branches import Branch
 from .histories import Histories
-from .journal import CANCELLED, FAILED, STEP, SUCCEEDED, VALUE, WAIT, WAITING, Journal, Record
+from .journal import CANCELLED, FAILED, RUNNING, STEP, SUCCEEDED, VALUE, WAIT, WAITING, Journal, Record
+from .nesting import NestedCalls, reopen_outer_steps
 from .protocol import Update
 from .step_keys import StepKeys
 from .transactions import OPEN, ROLLED_BACK, Transactions
@@ -49,7 +52,8 @@ class Steps:
         if attempt.resumed:
             with contextlib.suppress(errors.NotFound):  # a master of early 0.1.0 stores results, but no records
                 stored = client.get(f"/{attempt.id}/steps", results=1)
-        records = (one for one in map(Record.unpack, stored) if one.round == self.round)
+        records = [one for one in map(Record.unpack, stored) if one.round == self.round]
+        reopened = [] if attempt.work.get("undo") else list(reopen_outer_steps(records))
         self.journal = attempt.journal = Journal(records, attempt.number, attempt.work.get("wakes", 0))
         self.results = {one["name"]: one["returned"] for one in stored if one.get("returned")}  # until replayed
         self.histories = Histories(self.journal.stored, attempt.begun)
@@ -68,6 +72,10 @@ class Steps:
         # Timers and jobs are stored only once the task takes a step or waits; then this is None.
         self._early_races: dict[Record, None] | None = None if self.journal.stored else {}
         self._cleanup = [one for one in self.journal.stored if one.cleanup and not one.again]
+        if self.journal.nested:  # its steps keep their keys, even if it was moved to code without the option
+            attempt.nested_steps = True
+        for record in reopened:
+            self.enqueue(record)
 
     def enqueue(self, record: Record) -> None:
         """Queue a record. It is stored with the next update, at the latest before another step runs."""
@@ -91,8 +99,9 @@ class Steps:
 
     def save(self, *updates: Update) -> None:
         """Store these updates and all queued ones, and wait until they are on disk."""
-        self._unsaved = False
-        self.host.save_updates([{"id": self.attempt.id, **one} for one in updates])
+        with interpreter.defer_timeout():
+            self._unsaved = False
+            self.host.save_updates([{"id": self.attempt.id, **one} for one in updates])
 
     def before_effect(self, must_save: bool = False) -> None:
         """Make sure that a replay reaches the step that is about to run."""
@@ -139,7 +148,7 @@ class Steps:
         if record.kind == WAIT:
             return True
         left_by_retry = record.keyed and record.attempt < self.attempt.number  # as in a loop over what is still to do
-        return record.has_effect() and (self.dry_run or not left_by_retry)
+        return (record.has_effect() or record.outcome == RUNNING) and (self.dry_run or not left_by_retry)
 
     def check_cleanup(self) -> None:
         """Report a retry that builds on steps which the cleanup of an earlier attempt may have reversed."""
@@ -162,8 +171,8 @@ class Steps:
         causes = set(map(id, chain))
         with self.lock:
             changed = self.journal.reopen(
-                (record for raised, record in self.raised if id(raised) in causes),
-                (record for handled, record in self.handling if id(handled) in causes),
+                (record for raised, record in self.raised if id(raised) in causes and not record.parent),
+                (record for handled, record in self.handling if id(handled) in causes and not record.parent),
             )
         children = [child for cause in chain for child in vars(cause).get("_yr_children", ())]
         for child in list(self.starts) if self.attempt.stop == "cancelled" else children:
@@ -186,6 +195,11 @@ def steps_of(attempt: RunningAttempt) -> Steps:
 class Call(branches.StepCall):
     """A call of a step or wait. ``decide`` or ``Sequencer.enter`` sets ``replayed``; ``close`` ends the call."""
 
+    outer: Call | None
+    nested: NestedCalls | None = None  # of the current try, from its first nested call
+    key_user: tuple[str, object] | None = None  # see plain_steps.py
+    may_sleep = True  # a wait inside of the step may give the worker up
+
     def __init__(
         self, branch: Branch, function: str, given: Any, shown: str, keyed: bool = False, kind: str = STEP
     ) -> None:
@@ -194,7 +208,10 @@ class Call(branches.StepCall):
         self.steps = steps = steps_of(attempt)
         self.branch, branch.blocks_sleep = branch, True
         digests = steps.histories.fingerprint(given)
-        self.record = Record(function, digests, branch.path, keyed, kind=kind, round=steps.round, call=shown)
+        self.outer, self.forks = cast("Call | None", branch.step()), {}
+        self.record = Record(
+            function, digests, branch.path_in(self.outer), keyed, kind=kind, round=steps.round, call=shown
+        )
         if not self.record.is_race():
             steps.enqueue_early_races()
         self.replayed = self.runs = self.is_new = False
@@ -207,7 +224,13 @@ class Call(branches.StepCall):
         self._must_save_key = False  # its key depends on decisions that may not be on disk yet
         self.scope: _idempotency.Scope | None = None  # of the requests that the step's code sends
         self.interrupted = False  # a try of the step has timed out or crashed, and may have had its effect
-        self.undoes: Record | None = None  # for an undo call: its step
+        self.undoes: Record | None = self.outer.undoes if self.outer else None  # in an undo call: the undone step
+
+    def outer_steps(self) -> Iterator[Call]:
+        """Yield the steps around this call, innermost first."""
+        if self.outer:
+            yield self.outer
+            yield from self.outer.outer_steps()
 
     def admit(self) -> None:
         """Raise if the attempt may make no further call."""
@@ -242,7 +265,7 @@ class Call(branches.StepCall):
         called, journal = self.record, self.steps.journal
         self.record, self.steps.last_activity = journal.claim(found), time.monotonic()
         self.replayed = found.outcome in (SUCCEEDED, FAILED)
-        if found.outcome == WAITING:
+        if found.outcome in (WAITING, RUNNING):
             journal.deliver(found)
         if found.fingerprint.state and called.fingerprint.state not in (b"", found.fingerprint.state):
             self.attempt.report(
@@ -254,9 +277,12 @@ class Call(branches.StepCall):
     def decide(self) -> None:
         """Find the call's record, or make the call a new one. The outcome is delivered at once."""
         self.admit()
+        if self.outer:
+            self._decide_nested(self.outer)
+            return
         claimed = False
         if self.steps.journal.stored:
-            with self.steps.host.defer_stop():
+            with self.steps.host.defer_stop(), interpreter.defer_timeout():
                 claimed = self.claim()
             while not claimed and not interpreter.running_loop() and self._may_be_claimed_elsewhere():
                 time.sleep(POLL_INTERVAL)  # never in an event loop, where it would block the other branches
@@ -270,6 +296,25 @@ class Call(branches.StepCall):
                 self._repeat_rolled_back()
             elif not self.replayed:
                 self.go_live()
+
+    def _decide_nested(self, outer: Call) -> None:
+        steps, record = self.steps, self.record
+        record.parent = outer.record.key("")
+        with steps.host.defer_stop(), interpreter.defer_timeout(), steps.lock:
+            if not outer.nested:
+                outer.nested, outer.record.encloses = NestedCalls(steps.journal.nested[record.parent]), True
+                steps.enqueue(dataclasses.replace(outer.record, outcome=RUNNING))  # a replay must reach that step
+            found = outer.nested.claim(record)
+            conflict = None if found else outer.nested.find_conflict(record)
+        if conflict:
+            self.attempt.halt(_mismatch(record, conflict))
+        if not found:
+            self.name()
+            return
+        self.record, self.replayed = found, found.outcome in (SUCCEEDED, FAILED)
+        if not self.replayed:
+            found.outcome, found.finished = found.outcome or CANCELLED, 0.0
+            self.go_live()
 
     def _may_be_claimed_elsewhere(self) -> bool:
         """Return whether a call without a record must wait to see which records other threads claim."""
@@ -306,7 +351,7 @@ class Call(branches.StepCall):
     def name(self) -> None:
         """Enter the call into the journal as a new one."""
         if self.record.kind == STEP and self.record.fingerprint.has_coarse_times:
-            with self.steps.host.defer_stop():
+            with self.steps.host.defer_stop(), interpreter.defer_timeout():
                 self._must_save_key = self.steps.keys.assign(self.record, self._given)
         with self.steps.host.defer_stop(), self.steps.lock:
             self.steps.journal.begin(self.record)
@@ -324,9 +369,12 @@ class Call(branches.StepCall):
         if record.kind != VALUE and attempt.waking:
             attempt.end_replay()
             stops.check(self.branch)
-        if record.outcome == CANCELLED:
+        if record.outcome == RUNNING:
+            record.tries = record.tries if record.attempt == attempt.number else 0
+            record.outcome, record.attempt = "", attempt.number
+        elif record.outcome == CANCELLED:
             with steps.lock:
-                record.outcome = ""
+                record.outcome, record.tries = "", 0
                 steps.journal.assign_number(record)
 
     def _repeat_rolled_back(self) -> None:
@@ -375,7 +423,8 @@ class Call(branches.StepCall):
 
     def use_legacy_result(self) -> None:
         """Use the result that early 0.1.0 stored under a new call's name. That version wrote no records."""
-        if self.is_new and self.attempt.number > 1 and not self.steps.round and self._stored(self.record.name):
+        may_be_legacy = self.attempt.number > 1 and not (self.steps.round or self.attempt.nested_steps)
+        if self.is_new and may_be_legacy and self._stored(self.record.name):
             self.replayed, self.record.result = True, "stored by an earlier version"
             self.end(SUCCEEDED)
             self.steps.enqueue(self.record)
@@ -385,10 +434,10 @@ class Call(branches.StepCall):
         self.steps.before_effect(self._must_save_key)
         if self._handled:
             self.steps.handling.append((self._handled, self.record))
-        with self.steps.lock:
+        with interpreter.defer_timeout(), self.steps.lock:
             self.runs = self.record.started = True
             self.steps.running += 1
-        self._entered = branches.running_step.set(self)
+            self._entered = branches.running_step.set(self)
 
     def key(self) -> str:
         """Return the idempotency key, which is the same in all tries of the call."""
@@ -396,15 +445,37 @@ class Call(branches.StepCall):
 
     def begin_try(self) -> None:
         """Give the actor calls, starts and events of the next try the same keys as those of earlier tries."""
+        self.nested, self.key_user, self.forks = None, None, {}
         self.scope = _idempotency.Scope(self.key(), self.steps.request_digest)
         self.transactions_of_try.clear()
+
+    def end_try(self, error: BaseException | None = None) -> None:
+        """Check the nested calls of a try that has returned, or prepare them for the try after one that has raised."""
+        attempt, steps = self.attempt, self.steps
+        if not self.nested and attempt.nested_steps and (earlier := steps.journal.nested.get(self.record.key(""))):
+            self.nested, self.record.encloses = NestedCalls(earlier), True
+        if not self.nested or (error is not None and not isinstance(error, Exception)):
+            return
+        if attempt.final_update or attempt.fault:  # the step's code has caught the exception that ends the attempt
+            raise errors.Halt(attempt.fault or "the task has given its worker up")
+        if error is None:
+            if missed := self.nested.missed():
+                steps.report_path(f"step {self.record.name} called {missed[0].call[:200]} before, and now it does not")
+                attempt.check()
+            return
+        chain = set(map(id, stops.chain(error)))
+        causes, cleanup = ({one for e, one in pairs if id(e) in chain} for pairs in (steps.raised, steps.handling))
+        with steps.lock:
+            changed = self.nested.reopen(causes, cleanup)
+        for record in changed:
+            steps.enqueue(record)
 
     def succeed(self, value: Any, stored: bytes = b"", *before: Update) -> Any:
         """Store a result, after the updates in ``before``, and return the result once it is on disk."""
         record = self.record
         stored = stored or values.dumps(value, f"the result of step {record.name}", values.MAX_OUTPUT)
         record.result, record.value = fingerprint.show(value), b""
-        with self.steps.host.defer_stop():
+        with self.steps.host.defer_stop(), interpreter.defer_timeout():
             self.end(SUCCEEDED)
             self.steps.save(*before, {"described": record.pack(), "step": record.name, "returned": stored})
         return value
@@ -434,7 +505,7 @@ class Call(branches.StepCall):
         separate: list[Update] = [{"step": f"error of {record.name}", "returned": data}] if len(data) > _INLINE else []
         record.value = b"" if separate else data
         self.steps.raised.append((error, record))
-        with self.steps.host.defer_stop():
+        with self.steps.host.defer_stop(), interpreter.defer_timeout():
             self.end(FAILED)
             self.steps.save(*separate, {"described": record.pack()})
 
@@ -449,7 +520,7 @@ class Call(branches.StepCall):
         if self.runs:
             with contextlib.suppress(ValueError):  # the garbage collector closes a coroutine in any context
                 branches.running_step.reset(self._entered)
-            with self.steps.lock:
+            with interpreter.defer_timeout(), self.steps.lock:
                 self.runs, self.steps.last_activity = False, time.monotonic()
                 self.steps.running -= 1
 
@@ -482,14 +553,20 @@ def _mismatch(call: Record, earlier: Record) -> str:
 
 
 def observed(
-    name: str, given: tuple[Any, ...], compute: Callable[[], Any], read: bool = True, optional: bool = False
+    name: str,
+    given: tuple[Any, ...],
+    compute: Callable[[], Any],
+    read: bool = True,
+    optional: bool = False,
+    nests: bool = False,
 ) -> Any:
     """Call ``compute``. In a task its result or exception is recorded, and a replay gets the same.
 
     With ``read`` a retry computes the value again, unless a later step depends on it.
     ``optional`` says that earlier releases did not record the call, so a dry run accepts a journal without it.
+    With ``nests`` it is also recorded inside of a step, in a task with nested steps.
     """
-    if not (branch := branches.outside_steps()):
+    if not (branch := branches.recording() if nests else branches.outside_steps()):
         return compute()
     call = Call(branch, name, given, fingerprint.show_call(name, given, {}), keyed=True, kind=VALUE)
     if optional and call.steps.dry_run and not call.find_own(call.record):

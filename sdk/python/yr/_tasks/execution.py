@@ -24,21 +24,28 @@ _MAX_ERROR = 16_000  # characters
 class WithOptions:
     """The stored code of a task whose options hold classes, which only a worker can read."""
 
-    def __init__(self, function: Callable[..., Any], no_retry: Any) -> None:
-        self.function, self.no_retry = function, no_retry
+    nested_steps: bool | None = None
+
+    def __init__(self, function: Callable[..., Any], no_retry: Any, nested_steps: bool | None) -> None:
+        self.function, self.no_retry, self.nested_steps = function, no_retry, nested_steps
+
+
+class NestedStepsNeedRelease040(WithOptions):
+    """An earlier worker would ignore ``nested_steps=True``. It fails to load this class, and shows its name."""
 
 
 def install_hooks() -> None:
     """Prepare this process for tasks."""
     from . import futures, jobs  # noqa: F401  (they register hooks)
 
-    interpreter.install(branches.current, branches.count_callback)
+    interpreter.install(branches.hooked, branches.count_callback)
     _idempotency.step_scope = step_scope
 
 
-def enter(attempt: RunningAttempt) -> None:
+def enter(attempt: RunningAttempt, nested_steps: bool | None) -> None:
     """hot: give the current thread and context to an attempt."""
     attempt.thread, values.Stored.task = threading.get_ident(), attempt.id
+    attempt.nested_steps = nested_steps
     branches.enter(branches.of(attempt).root)
     variables.report_missing(attempt)
 

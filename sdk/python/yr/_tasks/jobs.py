@@ -56,13 +56,15 @@ class Withheld(Future):  # type: ignore[type-arg]
 @interpreter.hook("pool.submit")
 def _submit(parent: Branch, submit: Any, pool: Any, function: Any, /, *args: Any, **kwargs: Any) -> Future[Any]:
     branch, attempt, in_step = parent.fork(function), parent.attempt, parent.in_step()
-    branch.blocks_sleep = True
+    branch.blocks_sleep, branch.parent = True, parent
 
     def run() -> Any:
+        branches.in_thread.job = branch
         try:
             with branches.within(branch):
                 return function(*args, **kwargs)
         finally:
+            branches.in_thread.job = None
             branches.of(attempt).threads.discard(branch)
 
     job: Future[Any]

@@ -14,7 +14,7 @@ import msgpack
 from .fingerprint import Fingerprint, of_name
 
 SUCCEEDED, FAILED, WAITING, CANCELLED = "succeeded", "failed", "waiting", "cancelled"
-RUNNING = "running"  # stored only for steps with an undo call, and for undo calls
+RUNNING = "running"  # stored only for steps with an undo call or nested calls, and for undo calls
 
 # Kinds of records.
 STEP = "step"  # may have an effect
@@ -63,6 +63,11 @@ class Record:
     undo_tries: int = 0  # how often its undo call has begun
     undone: bool = False  # its undo call has succeeded, so its idempotency key is not used again
     key_digests: list[bytes] | None = None  # replace ``loose`` and ``data`` in its key; see step_keys.py
+    parent: str = ""  # for a nested call: ``key("")`` of the step around it, to which its branch is relative
+    encloses: bool = False  # the step has made nested calls
+    tries: int = 0  # how many tries have failed; a step that sleeps in a nested wait continues the count
+    reopened: bool = False  # a nested step must run again, and the steps around it have been prepared for that
+    uvloop: bool = False  # its journal has the branches and timers of uvloop too, unlike those up to 0.3.0
 
     name: str = ""
     order: int = 0
@@ -108,7 +113,8 @@ class Record:
         loose, data = self.key_parts()
         parts = (task, self.function, loose, self.number)
         more = (self.round, data) if self.round or data else ()
-        return hashlib.sha256(ascii((*parts, *more)).encode()).hexdigest()[:32]
+        outer = (self.parent,) if self.parent else ()
+        return hashlib.sha256(ascii((*parts, *more, *outer)).encode()).hexdigest()[:32]
 
     def key_parts(self) -> tuple[bytes, ...]:
         """Return the two digests of the arguments that the idempotency key has."""
@@ -160,7 +166,7 @@ class Journal:
     def __init__(self, stored: Iterable[Record], attempt: int, wakes: int = 0) -> None:
         self.attempt, self.wakes = attempt, wakes
         self.stored = list(stored)
-        self.records: list[Record] = []  # the calls of this attempt
+        self.records: list[Record] = []  # the calls of this attempt, except nested ones
         self.shuffled = False  # calls have changed their branches
         self.wanted: set[Record] = set()  # records that calls in other branches are waiting to claim
         self.position = 0  # of the last outcome that was delivered
@@ -171,9 +177,13 @@ class Journal:
         self._numbers: dict[Hashable, _Numbers] = collections.defaultdict(_Numbers)
         self._unclaimed: dict[Hashable, dict[Record, None]] = collections.defaultdict(collections.OrderedDict)
         self._interrupted: dict[str, Record] = {}  # by key: steps with an undo call that will run again
+        self.nested: dict[str, list[Record]] = collections.defaultdict(list)  # by parent
+        self.tracks_uvloop = not self.stored or any(one.uvloop for one in self.stored)
         for record in self.stored:
             self._index(record)
-        expected = sorted((one for one in self.stored if not (one.again or one.aside)), key=Record.position)
+        expected = sorted(
+            (one for one in self.stored if not (one.again or one.aside or one.parent)), key=Record.position
+        )
         # The records that the replay has yet to deliver, in order.
         self.history: dict[Record, None] = collections.OrderedDict.fromkeys(expected)
 
@@ -183,14 +193,21 @@ class Journal:
             self._names[record.function].taken.add(int(record.name.rpartition(" ")[2]))
         if record.undo and record.again and record.outcome != SUCCEEDED:
             self._interrupted[record.key("")] = record
-        if record.undone or (record.outcome == SUCCEEDED and record.kind == STEP):
-            self._numbers[record.function, record.key_parts()[0]].taken.add(record.number)
+        will_continue = record.outcome == RUNNING and not record.again
+        if record.undone or will_continue or (record.outcome == SUCCEEDED and record.kind == STEP):
+            self._numbers_of(record).taken.add(record.number)
         if record.outcome == SUCCEEDED and record.kind == WAIT and record.function == "wait_for":
             self._events[record.fingerprint.exact].add(record.number)
         elif record.event:
             self.taken_events(record.event).add(record.number)
-        for key in () if record.again else _keys(record):
-            self._unclaimed[key][record] = None
+        if record.parent:
+            self.nested[record.parent].append(record)
+        elif not record.again:
+            for key in _keys(record):
+                self._unclaimed[key][record] = None
+
+    def _numbers_of(self, record: Record) -> _Numbers:
+        return self._numbers[record.parent, record.function, record.key_parts()[0]]
 
     def taken_events(self, name: str) -> set[int]:
         """The numbers of the events of a name that waits have taken."""
@@ -228,8 +245,8 @@ class Journal:
         return record
 
     def is_claimed(self, record: Record) -> bool:
-        """Return whether a call has got a stored record."""
-        return record not in self.candidates(record)
+        """Return whether a call has got a stored record. A nested record is available to each try of its step."""
+        return not record.parent and record not in self.candidates(record)
 
     def deliver(self, record: Record) -> None:
         """Note that the task has observed a stored outcome again."""
@@ -250,7 +267,8 @@ class Journal:
         self._clock += 1
         call.name = f"{call.function} {self._names[call.function].take()}"
         call.order, call.attempt, call.wakes = self._clock, self.attempt, self.wakes
-        self.records.append(call)
+        call.uvloop = self.tracks_uvloop
+        (self.nested[call.parent] if call.parent else self.records).append(call)
         self.assign_number(call)
         return call
 
@@ -265,7 +283,7 @@ class Journal:
     def assign_number(self, record: Record) -> None:
         """Give a step that is about to run the number in its idempotency key."""
         if record.kind == STEP:
-            record.number = self._numbers[record.function, record.key_parts()[0]].take()
+            record.number = self._numbers_of(record).take()
 
     def end(self, record: Record, outcome: str) -> None:
         """Set a record's outcome, which is empty after an interruption. The retry of a failed step reuses its
@@ -274,7 +292,7 @@ class Journal:
         self.stamp(record)
         record.outcome = outcome
         if outcome != SUCCEEDED and record.kind == STEP:
-            self._numbers[record.function, record.key_parts()[0]].free(record.number)
+            self._numbers_of(record).free(record.number)
 
     def stamp(self, record: Record) -> None:
         """Put a record at the end of the history that later replays get."""
@@ -313,7 +331,7 @@ class Journal:
             changed[cause] = None
         latest: dict[str, Record] = {}  # by branch, the last call that may have done something
         for record in sorted(known, key=lambda one: one.order):
-            if record not in changed and _may_have_effect(record):
+            if record.encloses or (record not in changed and _may_have_effect(record)):
                 latest[record.branch] = record
         for record in self.records:
             if record.outcome == WAITING:

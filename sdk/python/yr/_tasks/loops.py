@@ -13,6 +13,7 @@ from typing import Any
 from . import branches, interpreter, modules
 from .attempt import RunningAttempt
 from .branches import Branch
+from .calls import steps_of
 from .journal import FAILED, SUCCEEDED
 
 _all_tasks = asyncio.all_tasks
@@ -44,21 +45,31 @@ def _stable_hash(branch: Branch, label: str) -> int:
     return zlib.crc32(f"{branch.attempt.id}{branch.path}{label}".encode(errors="replace"))
 
 
+def is_tracked(attempt: RunningAttempt, loop: Any) -> bool:
+    """Return whether an attempt knows the tasks and timers of a loop. A journal must keep the names of its branches."""
+    if isinstance(loop, asyncio.BaseEventLoop):
+        return True
+    return interpreter.is_uvloop(loop) and steps_of(attempt).journal.tracks_uvloop
+
+
 @interpreter.hook("loop.create_task")
 def _create_task(parent: Branch, create: Any, loop: Any, /, coro: Any, **options: Any) -> Any:
+    if not is_tracked(parent.attempt, loop):
+        return create(loop, coro, **options)
     branch, step = parent.fork(coro), branches.running_step.get() or parent.call
+    branch.parent = parent
     is_shared, context = loop is parent.attempt.host.shared_loop, options.get("context")
     if context is not None and not ((known := branches.of_context(context)) and not known.attempt.finished):
         with contextlib.suppress(RuntimeError):  # the context is in use
-            context.run(branches.enter, branch if is_shared else branches.of(parent.attempt).root)
+            context.run(branches.enter, branch if is_shared or branch.detached else branches.of(parent.attempt).root)
     with branches.within(branch):  # the task copies the context
         if step or loop.get_task_factory() or loop.is_closed():
             task = create(loop, coro, **options)
         else:
             task = Task(branch, coro, loop=loop, **options)
     task._yr_step = step
-    if is_shared:
-        branches.of(parent.attempt).tasks[task] = None
+    if not branch.detached:
+        branches.of(parent.attempt).tasks[task] = branch
         task.add_done_callback(branches.of(parent.attempt).tasks.pop)
     return task
 
@@ -116,9 +127,10 @@ def _wait(_: Branch, wait: Any, fs: Any, **options: Any) -> Any:
 
 def tasks_of(attempt: RunningAttempt, loop: asyncio.AbstractEventLoop) -> list[asyncio.Task[Any]]:
     """Return an attempt's unfinished asyncio tasks on a loop."""
-    if loop is attempt.host.shared_loop:
-        return [task for task in branches.of(attempt).tasks if not task.done()]
-    return [task for task in _all_tasks(loop) if not (step := _step_of(task)) or step.attempt is attempt]
+    if not is_tracked(attempt, loop):
+        return list(_all_tasks(loop))
+    tasks = branches.of(attempt).tasks.copy()
+    return [task for task, branch in tasks.items() if task.get_loop() is loop and not (task.done() or branch.detached)]
 
 
 def _step_of(task: asyncio.Task[Any]) -> Any:
@@ -126,21 +138,32 @@ def _step_of(task: asyncio.Task[Any]) -> Any:
 
 
 def tasks_to_cancel(attempt: RunningAttempt, loop: asyncio.AbstractEventLoop) -> list[asyncio.Task[Any]]:
-    """Return the asyncio tasks that end with an attempt.
+    """Return the asyncio tasks that end with an attempt, after detaching those of clients that other attempts may use.
 
     Those that a step has started stay unless the step was interrupted, because connection pools need them.
     """
-    return [
+    ending = [
         task
         for task in tasks_of(attempt, loop)
         if not (step := _step_of(task)) or not (step.runs or step.record.outcome in (SUCCEEDED, FAILED))
     ]
+    known = branches.of(attempt).tasks
+    without_steps = [
+        task for task in ending if task in known and not known[task].blocks_sleep and task is not attempt.main
+    ]
+    if without_steps and attempt.host.runner:  # under yr.testing, the loop ends with the attempt
+        held = interpreter.retained(without_steps, attempt.host.runner.function)
+        for task in without_steps:  # oldest first
+            parent = known[task].parent
+            known[task].detached = task in held or bool(parent and parent.detached)
+    return [task for task in ending if not (task in known and known[task].detached)]
 
 
 @interpreter.hook("primitive.__init__")
 def _note_creator(branch: Branch, init: Any, primitive: Any, *args: Any, **kwargs: Any) -> None:
     init(primitive, *args, **kwargs)
-    if not branch.in_step():
+    if not branch.in_step() or branch.attempt.nested_steps:
+        primitive._yr_step = branch.step()
         primitive._yr_task = branch.attempt.id
 
 
@@ -150,7 +173,8 @@ def are_blocked(attempt: RunningAttempt, loop: asyncio.AbstractEventLoop, parked
 
     def is_private(primitive: Any) -> bool:
         is_lock = isinstance(primitive, (asyncio.Lock, asyncio.Semaphore))
-        is_own = getattr(primitive, "_yr_task", None) == attempt.id
+        step = _step_of(primitive)  # what a finished step has created may be part of a shared client
+        is_own = getattr(primitive, "_yr_task", None) == attempt.id and (not step or step.runs)
         return not own.threads and (is_own or (is_lock and loop is not attempt.host.shared_loop))
 
     peers = interpreter.Peers(tasks, own.as_completed, is_private)

@@ -39,6 +39,7 @@ class Origin:
     cron_arguments: tuple[Any, Any] = ((), {})
     found: tuple[Any, dict[str, Any]] | None = None  # client.node(), and the cached response
     reads: Reads | None = None  # what the function's globals were when it was declared
+    nested_steps: bool | None = None
 
     def __getstate__(self) -> dict[str, Any]:
         needs = {**_DEFAULT_NEEDS, **self.needs}  # a worker of 0.2.0 adds no defaults
@@ -118,7 +119,9 @@ class Origin:
         """Return the function's pickle, and whether that holds its globals. If it cannot, a worker imports them."""
 
         def dumps(function: Any) -> bytes:
-            stored = execution.WithOptions(function, self.no_retry) if self.no_retry else function
+            wrap = execution.NestedStepsNeedRelease040 if self.nested_steps else execution.WithOptions
+            has_options = self.no_retry or self.nested_steps is not None
+            stored = wrap(function, self.no_retry, self.nested_steps) if has_options else function
             return values.dumps(stored, what, values.MAX_VALUE)
 
         try:

@@ -21,10 +21,10 @@ from typing import Any, Callable, Protocol
 from . import branches, interpreter, loops, nondeterminism
 from .attempt import RunningAttempt
 from .branches import Branch
-from .calls import DRY_RUN_PASSED, POLL_INTERVAL, QUIET_PERIOD, Call, Steps, steps_of
+from .calls import DRY_RUN_PASSED, POLL_INTERVAL, QUIET_PERIOD, Call, Steps, running_call, steps_of
 from .errors import Halt
 from .fingerprint import Fingerprint
-from .journal import CANCELLED, RACE, SUCCEEDED, Record
+from .journal import CANCELLED, RACE, RUNNING, SUCCEEDED, Record
 
 Release = Callable[[], None]
 
@@ -69,11 +69,21 @@ def of(attempt: RunningAttempt) -> Sequencer:
     return known[loop]
 
 
+def for_step(branch: Branch) -> Sequencer:
+    """Like ``of``, but a nested step does not make the attempt adopt a loop that the step around it runs."""
+    if not branch.in_step():
+        return of(branch.attempt)
+    loop = asyncio.get_running_loop()
+    return find(branch.attempt, loop) or Sequencer(branch.attempt, loop)
+
+
 def _sequencer_for(branch: Branch, loop: Any) -> Sequencer | None:
     """``None`` inside of a step, and for a loop that a library runs in a thread of its own."""
     attempt = branch.attempt
     ours = loop in attempt.loops or threading.get_ident() == attempt.thread
     if not ours or loop is not interpreter.running_loop() or branch.in_step():
+        return None
+    if not loops.is_tracked(attempt, loop):
         return None
     return of(attempt)
 
@@ -98,7 +108,12 @@ def _call_at(
 def _run_in_executor(branch: Branch, run: Any, loop: Any, executor: Any, func: Any, *args: Any) -> Any:
     running = run(loop, executor, func, *args)
     sequencer = _sequencer_for(branch, loop)
-    return sequencer.add_job(branch, running) if sequencer else running
+    if sequencer:
+        return sequencer.add_job(branch, running)
+    if sequencer := find(branch.attempt, loop):
+        sequencer.jobs_of_steps.add(running)
+        running.add_done_callback(sequencer.jobs_of_steps.discard)
+    return running
 
 
 def _race(branch: Branch, function: str, label: str, shown: str) -> Record:
@@ -115,7 +130,7 @@ class _Timer:
         self._sequencer, self._callback, self._context = sequencer, callback, context or contextvars.copy_context()
         self.record = _race(branch, "timer", branch.label(callback.func, "timer "), f"timer({max(delay, 0):.3g})")
         self.at = branch.attempt.host.now() + delay
-        self.recorded, self.is_long = False, delay >= _LONG_TIMER
+        self.branch, self.recorded, self.is_long = branch, False, delay >= _LONG_TIMER
 
     def __call__(self) -> None:
         if not self.recorded:
@@ -147,7 +162,9 @@ class Sequencer:
 
     def __init__(self, attempt: RunningAttempt, loop: asyncio.AbstractEventLoop) -> None:
         self.attempt, self.loop = attempt, loop
-        self._branches, self._sees_loop = branches.of(attempt), interpreter.is_patched(loop)
+        self._branches = branches.of(attempt)
+        # The loop that a step runs may already have timers.
+        self._sees_loop = loops.is_tracked(attempt, loop) and not running_call()
         self._replays: dict[Record, Release] = {}  # outcomes that wait for their place in the history
         self._uncancelled: dict[Record, Release] = {}  # calls recorded as cancelled, until the replay cancels them
         self._held: dict[Call, Release] = {}  # new calls, until the history is over
@@ -156,6 +173,7 @@ class Sequencer:
         self._due: collections.deque[_Timer] = collections.deque()
         self._done_jobs: collections.deque[tuple[Record, Release]] = collections.deque()
         self._running_jobs = self._recorded_jobs = 0  # recorded jobs are the running jobs that have a record
+        self.jobs_of_steps: set[asyncio.Future[Any]] = set()  # running; their ends are no decisions
         self._parked: set[Any] = set()  # the asyncio tasks that wait here
         self._last_timer: Record | None = None  # set if the last decision was a timer
         self._woken, self._unwinding, self._spins, self._poll_interval = False, False, 0, POLL_INTERVAL
@@ -175,6 +193,9 @@ class Sequencer:
 
     async def enter(self, call: Call) -> None:
         """Return when a call is to be made, or its recorded outcome is next."""
+        if call.outer:  # the task observes only the outer step's end, so nested calls need no order
+            call.decide()
+            return
         call.admit()
         if not call.claim():
             if call.steps.journal.history or self.attempt.waking:
@@ -184,6 +205,9 @@ class Sequencer:
         record = call.record
         if record.outcome == CANCELLED:
             await self._replay_cancellation(call)
+            call.go_live()
+        elif record.outcome == RUNNING:
+            await self._hold(call)
             call.go_live()
         elif call.replayed:
             await self._replay(call)
@@ -233,13 +257,17 @@ class Sequencer:
     async def finish(self, call: Call) -> asyncio.CancelledError | None:
         """Wait until the end of a step may be delivered. Return the cancellation that has come meanwhile."""
         call.leave_step()
-        if self._is_only_decision(call):
+        if call.outer and self._waits:
+            self.wake()  # the attempt may now be able to sleep
+        if call.outer or self._is_only_decision(call):
             return None
         return await self._park_uncancellable(self._finished, call)
 
     def _is_only_decision(self, call: Call) -> bool:
         """hot: return whether nothing can race with the end of a step, whose save then yields to the shared loop."""
         attempt, own = self.attempt, self._branches
+        if self.loop is not attempt.host.shared_loop:
+            return False
         is_alone = len(own.tasks) == 1 and attempt.main in own.tasks and not own.threads
         return is_alone and call.branch.is_sequential() and not (attempt.resumed or self._parked)
 
@@ -252,7 +280,7 @@ class Sequencer:
 
     def _link_to_timeout(self, call: Call, error: BaseException) -> None:
         """Make a retry repeat the call and its timer, if this cancellation becomes a timeout that fails the attempt."""
-        if self._last_timer:
+        if self._last_timer and not call.outer:
             call.steps.raised += [(error, call.record), (error, self._last_timer)]
 
     async def wait(self, wait: Wait) -> None:
@@ -306,11 +334,14 @@ class Sequencer:
         self._timers = {timer: handle for timer, handle in self._timers.items() if not handle.cancelled()}
         return self._timers
 
-    def cancel_timers(self) -> None:
-        """Cancel the timers that an attempt which has ended set outside of steps."""
+    def close(self) -> None:
+        """Cancel the timers that the ended attempt set outside of steps. Clients get their timers and jobs."""
         for timer in (*self._timers, *self._due):
-            if isinstance(timer, _Timer):
+            if isinstance(timer, _Timer) and not timer.branch.detached:
                 timer.handle.cancel()
+            elif isinstance(timer, _Timer):
+                timer.recorded = False
+        self._release_races()
         if self._alarm:
             self._alarm.cancel()
 
@@ -406,7 +437,7 @@ class Sequencer:
 
     def has_jobs(self) -> bool:
         """Return whether the loop waits for a job in an executor."""
-        return self._running_jobs > 0
+        return bool(self._running_jobs or self.jobs_of_steps)
 
     def _tick(self) -> None:
         self._woken = False
@@ -448,11 +479,14 @@ class Sequencer:
         for task in self._parked if self._unwinding else loops.tasks_to_cancel(self.attempt, self.loop):
             task.cancel()
         self._unwinding = True
+        self._release_races()
+        return True
+
+    def _release_races(self) -> None:
         while self._due:
             self._due.popleft().fire()
         while self._done_jobs:
             self._done_jobs.popleft()[1]()
-        return True
 
     def _deliver(self, record: Record) -> None:
         steps = steps_of(self.attempt)
@@ -485,7 +519,7 @@ class Sequencer:
         """The next record has no call. Wait for one, let held calls take records of other branches, or skip it."""
         quiet = 0.0 if self._recorded_jobs else time.monotonic() - steps.last_activity
         if stuck or quiet > QUIET_PERIOD or steps.journal.shuffled:
-            moved = [call for call in self._held if call.claim(any_branch=True)]
+            moved = [call for call in self._held if not call.record.name and call.claim(any_branch=True)]
             for call in moved:
                 self._held.pop(call)()
             if moved:

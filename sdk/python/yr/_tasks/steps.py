@@ -17,7 +17,17 @@ from yr._core import tracing
 from yr._core.backoff import exponential
 from yr.exception import YRTypeError, YRValueError
 
-from . import attempt as attempts, branches, errors, fingerprint, interpreter, sequencer, streams, undo as undoing
+from . import (
+    attempt as attempts,
+    branches,
+    errors,
+    fingerprint,
+    interpreter,
+    plain_steps,
+    sequencer,
+    streams,
+    undo as undoing,
+)
 from .branches import Branch
 from .calls import Call, observed, running_call
 
@@ -25,6 +35,7 @@ F = TypeVar("F", bound=Callable[..., Any])
 Exceptions = Union[type[BaseException], tuple[type[BaseException], ...]]
 
 _MAX_RETRIES, _MAX_BACKOFF = 100, 600.0
+_DATABASE_STEPS = "yr._tasks.database_steps"  # defines the functions of such steps, also in stored code
 _system_random = SystemRandom()
 
 
@@ -39,24 +50,25 @@ def step_key() -> str:
     """A name for the step that runs, the same in all its tries: the idempotency key for a service that it calls."""
     if not (call := running_call()):
         raise YRValueError(errors.INVALID, message="step_key() is known only inside of a step that a task has called")
+    plain_steps.check_key(call)
     return call.key()
 
 
 def now() -> datetime.datetime:
     """The time, in UTC. In a task it is recorded, so a replay gets the same."""
     clock = attempts.host.now if attempts.host else time.time
-    return datetime.datetime.fromtimestamp(observed("now", (), clock), datetime.timezone.utc)
+    return datetime.datetime.fromtimestamp(observed("now", (), clock, nests=True), datetime.timezone.utc)
 
 
 def random() -> float:
     """A number from 0 to below 1. In a task it is recorded, so replays and retries get the same."""
-    number: float = observed("random", (), _system_random.random, read=False)
+    number: float = observed("random", (), _system_random.random, read=False, nests=True)
     return number
 
 
 def uuid() -> uuids.UUID:
     """A random UUID. In a task it is recorded, so replays and retries get the same."""
-    return uuids.UUID(observed("uuid", (), lambda: uuids.uuid4().hex, read=False))
+    return uuids.UUID(observed("uuid", (), lambda: uuids.uuid4().hex, read=False, nests=True))
 
 
 def once(name: str, args: tuple[Any, ...], request: Callable[[str | None], tuple[Any, bool]]) -> Any:
@@ -78,6 +90,11 @@ def once(name: str, args: tuple[Any, ...], request: Callable[[str | None], tuple
             raise
         call.record.read = not changed
         return call.succeed(value)
+
+
+def on_call(function: Any, observer: Callable[[Call], None]) -> None:
+    """Before a function is made a step, have each of its calls passed to ``observer``, even a replayed one."""
+    function._yr_on_call = observer
 
 
 def check_exceptions(given: Any) -> None:
@@ -109,6 +126,10 @@ class _Step:
         call = Call(branch, self.name, (module, given), "", bool(self.key))
         recorded = call.steps.histories.recorded_text(call.record)  # formatting a history is a large part of a replay
         call.record.call = recorded or fingerprint.show_call(self.name, args, kwargs)
+        call.may_sleep = not self.timeout
+        call.in_transaction = getattr(self.function, "__globals__", {}).get("__name__") == _DATABASE_STEPS
+        if observer := getattr(self.function, "_yr_on_call", None):
+            observer(call)
         return call
 
     def _span(self, tries: int) -> contextlib.AbstractContextManager[Any]:
@@ -117,10 +138,11 @@ class _Step:
             return trace.Span(f"step {self.name}", "yr", {"yr.attempt": tries + 1})
         return contextlib.nullcontext()
 
-    def _retry_delay(self, call: Call, tries: int, error: BaseException) -> float | None:
+    def _retry_delay(self, call: Call, error: BaseException) -> float | None:
         """Seconds until the next try; ``None`` if there is none."""
         final = isinstance(error, (errors.Fatal, self.no_retry)) or not isinstance(error, Exception)
-        if final or tries >= self.retries or call.attempt.stop:
+        tries, is_fatal_inside = call.record.tries, any(error is one for one in call.steps.fatal)
+        if final or is_fatal_inside or tries >= self.retries or call.attempt.stop:
             return None
         return exponential(self.backoff, _MAX_BACKOFF, tries)
 
@@ -131,9 +153,13 @@ class _Step:
             call.steps.fatal.append(e)
             raise
 
+    def _plain(self) -> Any:
+        return attempts.host.substitute(self.function) if attempts.host else self.function
+
     def run(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
-        if not (branch := branches.outside_steps()):
-            return (attempts.host.substitute(self.function) if attempts.host else self.function)(*args, **kwargs)
+        if not (branch := branches.recording()):
+            with plain_steps.running(self.name, bool(self.undo)):
+                return self._plain()(*args, **kwargs)
         with contextlib.closing(self._call(branch, args, kwargs)) as call:
             call.decide()
             call.use_legacy_result()
@@ -148,24 +174,27 @@ class _Step:
             return execution.succeed(value)
 
     def _try(self, call: Call, function: Callable[[], Any]) -> Any:
-        tries = 0
         while True:
             call.begin_try()
             streams.begin_try(call)
             try:
-                with self._span(tries):
-                    return interpreter.call_within(function, self.name, self.timeout) if self.timeout else function()
+                with self._span(call.record.tries):
+                    value = interpreter.call_within(function, self.name, self.timeout) if self.timeout else function()
+                call.end_try()
+                return value
             except BaseException as e:
+                call.end_try(e)
                 call.interrupted |= _is_interruption(e)
-                if (delay := self._retry_delay(call, tries, e)) is None:
+                if (delay := self._retry_delay(call, e)) is None:
                     raise
             call.steps.host.pause(delay)
-            tries += 1
+            call.record.tries += 1
 
     async def run_async(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
-        if not (branch := branches.outside_steps()):
-            return await (attempts.host.substitute(self.function) if attempts.host else self.function)(*args, **kwargs)
-        order = sequencer.of(branch.attempt)
+        if not (branch := branches.recording()):
+            with plain_steps.running(self.name, bool(self.undo)):
+                return await self._plain()(*args, **kwargs)
+        order = sequencer.for_step(branch)
         with contextlib.closing(self._call(branch, args, kwargs)) as call:
             await order.enter(call)
             call.use_legacy_result()
@@ -195,21 +224,23 @@ class _Step:
                 return execution.succeed(value)
 
     async def _try_async(self, call: Call, function: Callable[[], Any]) -> Any:
-        tries = 0
         while True:
             call.begin_try()
             streams.begin_try(call)
             try:
-                with self._span(tries):
-                    return await (
+                with self._span(call.record.tries):
+                    value = await (
                         interpreter.await_within(function(), self.name, self.timeout) if self.timeout else function()
                     )
+                call.end_try()
+                return value
             except BaseException as e:
+                call.end_try(e)
                 call.interrupted |= _is_interruption(e)
-                if (delay := self._retry_delay(call, tries, e)) is None:
+                if (delay := self._retry_delay(call, e)) is None:
                     raise
             await asyncio.sleep(delay)
-            tries += 1
+            call.record.tries += 1
 
 
 class _Execution:
@@ -218,7 +249,7 @@ class _Execution:
     def __init__(self, step: _Step, call: Call, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
         self._step, self._call = step, call
         self.function = functools.partial(call.steps.host.substitute(step.function), *args, **kwargs)
-        self._undo = undoing.StoredUndo(call, step.undo, args, kwargs) if step.undo else None
+        self._undo = undoing.StoredUndo(call, step.undo, args, kwargs) if step.undo and not call.undoes else None
         self._given = None if fingerprint.is_immutable(args, kwargs) else (args, kwargs)
         self._before = call.steps.histories.examine(self._given)[0] if self._given else None
         if self._undo:
@@ -283,7 +314,8 @@ def step(
 ) -> Any:
     """Record the outcome of each call in a task. A later attempt gets that outcome, and does not repeat the call.
 
-    Outside of a task, and inside of a step, it is the plain function. Times are seconds or a ``timedelta``.
+    Outside of a task it is the plain function. So it is inside of a step, unless the task has ``nested_steps=True``.
+    Times are seconds or a ``timedelta``.
 
     Args:
         function: with ``@yr.step`` alone.

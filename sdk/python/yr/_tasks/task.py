@@ -275,6 +275,7 @@ def task(
     image: str | None = ...,
     env: Mapping[str, str] | Sequence[str] = ...,
     strict: bool = ...,
+    nested_steps: bool | None = ...,
     no_retry: Exceptions = ...,
     overlap: bool = ...,
 ) -> _Decorator: ...
@@ -307,6 +308,7 @@ def task(
     image: str | None = None,
     env: Mapping[str, str] | Sequence[str] = (),
     strict: bool = False,
+    nested_steps: bool | None = None,
     no_retry: Exceptions = (),
     overlap: bool = True,
 ) -> Any:
@@ -339,10 +341,14 @@ def task(
         image: the image of the container in which it runs.
         env: variables of its workers, as a dict or as names of this program's variables. They are stored encrypted.
         strict: it fails where it would otherwise warn that it may not replay correctly.
+        nested_steps: ``True`` records the steps and waits inside of steps and of agents' tools. Otherwise such steps
+            are plain functions, and a lost undo or a shared key is reported unless this is ``False``.
         no_retry: exceptions that end it without a retry, as ``yr.tasks.Fatal`` does.
         overlap: ``False`` skips a time of ``cron`` while the last scheduled run has not ended.
     """
     check_exceptions(no_retry)
+    if not isinstance(nested_steps, (bool, type(None))):
+        raise YRTypeError(errors.INVALID, message=f"nested_steps is {nested_steps!r:.60}; give True or False")
     env_values = _needs.variables(env) if isinstance(env, Mapping) else None
     names = () if env_values else (env,) if isinstance(env, str) else tuple(env)
     if not all(isinstance(one, str) for one in names):
@@ -383,6 +389,7 @@ def task(
         module = "" if name else module_of(function)
         origin = Origin(name or function.__name__, project, function, policy, needs, cron, module, names, no_retry)
         origin.env_values, origin.cron_arguments = env_values, (tuple(cron_args), dict(cron_kwargs or {}))
+        origin.nested_steps = nested_steps
         return Task(origin, {"priority": priority})
 
     return declare if function is None else declare(function)

@@ -108,7 +108,7 @@ def _names(records: list[Record]) -> str:
 def report_interrupted(attempt: RunningAttempt) -> None:
     """Warn of the interrupted steps of a task that returns or restarts, and so undoes nothing."""
     known = steps_of(attempt).journal
-    groups = _effects([*known.stored, *known.records])
+    groups = _effects([*known.stored, *known.records, *(one for calls in known.nested.values() for one in calls)])
     if left := [group[-1] for group in groups if all(one.outcome != SUCCEEDED for one in group)]:
         attempt.warn(
             f"NotUndone: the task went on after {_names(left)} was interrupted, which may have had its effect."
@@ -165,7 +165,7 @@ def _undo(attempt: RunningAttempt, group: list[Record]) -> None:
     with contextlib.closing(Call(branch, f"undo {record.function}", record.name, f"undo {record.call}")) as call:
         call.name()
         call.record.again = True  # no replay asks for it
-        call.undoes = record
+        call.undoes, call.may_sleep = record, False
         record.undo_tries += 1
         call.steps.save({"described": record.pack()}, _running(call.record))
         call.begin()
@@ -182,6 +182,7 @@ def _undo(attempt: RunningAttempt, group: list[Record]) -> None:
             if inspect.iscoroutine(value):
                 value = attempt.host.run_coroutine(value)
         except Exception as e:
+            call.end_try(e)
             call.fail(e)
             raise
         begun = min(one.position() for one in group)

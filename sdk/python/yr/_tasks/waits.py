@@ -117,7 +117,7 @@ class Wait:
         self.call.decide()
         interval = POLL_INTERVAL
         while not self.call.replayed:
-            is_root = self.call.branch.path == ""
+            is_root = self.call.branch.path == "" and not self.call.branch.call
             if self.host.replays_every_wait and self.call.is_new and is_root and self.suspend([self]):
                 raise errors.Halt("the task has gone to sleep")
             self.refresh(math.inf)
@@ -138,7 +138,7 @@ class Wait:
         call, order = self.call, sequencer.of(self.call.attempt)
         del self.steps.awaitable[self.call]
         call.branch = branches.current() or call.branch
-        call.record.branch = call.branch.path
+        call.record.branch = call.branch.path_in(call.outer)
         await order.enter(call)
         while not call.replayed:
             self._note_waiting()
@@ -183,7 +183,8 @@ class Wait:
         """Put the attempt to sleep if it is idle and all its ``waits`` are long enough. Return whether it sleeps."""
         steps, attempt = self.steps, self.steps.attempt
         left = min(wait.deadline() for wait in waits) - self.host.now()
-        busy = steps.running or attempt.stop or branches.has_threads(attempt)
+        waiting_steps = {step for wait in waits for step in wait.call.outer_steps() if step.runs and step.may_sleep}
+        busy = steps.running > len(waiting_steps) or attempt.stop or branches.has_threads(attempt)
         if busy or not self.host.is_worth_sleeping(left) or not all(wait.suspends for wait in waits):
             return False
         sleep: dict[str, Any] = {"seconds": max(left, 1e-6) if left < math.inf else 0, "events": [], "tasks": []}
@@ -400,20 +401,21 @@ def _check_event(event: str) -> None:
 
 
 def _task_branch(to: str) -> Branch:
-    if not (branch := branches.outside_steps()):
-        raise YRValueError(errors.INVALID, message=f"only a task can {to}, and not inside of a step")
+    if not (branch := branches.recording()):
+        exception = "unless the task has nested_steps=True and the step is no transaction"
+        raise YRValueError(errors.INVALID, message=f"only a task can {to}, and not inside of a step, {exception}")
     return branch
 
 
 def sleep(seconds: float | datetime.timedelta) -> Any:
     """Wait without a worker. Afterwards the task runs from its top again, with its steps replayed.
 
-    Await it in a coroutine. Outside of a task, and inside of a step, it is a plain sleep.
+    Await it in a coroutine. Outside of a task, and inside of a step without ``nested_steps``, it is a plain sleep.
     """
     if seconds is None:
         raise YRTypeError(errors.INVALID, message="sleep needs seconds or a timedelta")
     seconds = _seconds(seconds)
-    if branch := branches.outside_steps():
+    if branch := branches.recording():
         return _Sleep(branch, seconds).outcome()
     if interpreter.running_loop():
         return asyncio.sleep(seconds)
@@ -433,7 +435,7 @@ def wait_for(event: str, timeout: float | datetime.timedelta | None = None) -> A
 def join(runs: Iterable[Handle]) -> Any:
     """Return the list of ``results``. It waits as ``sleep`` does."""
     runs = list(runs)
-    if branch := branches.outside_steps():
+    if branch := branches.recording():
         return _Join(branch, runs).outcome()
     ids = [run.id for run in runs]
     return asyncio.to_thread(decode, ids, None) if interpreter.running_loop() else decode(ids, None)
@@ -462,7 +464,9 @@ def restart(*args: Any, **kwargs: Any) -> NoReturn:
 
     The task keeps its ID, its version and its pending events. Steps taken so far can no longer be undone.
     """
-    call = Call(_task_branch("restart"), "restart", None, "restart()", kind=WAIT)
+    if not (branch := branches.outside_steps()):
+        raise YRValueError(errors.INVALID, message="only a task can restart, and not inside of a step")
+    call = Call(branch, "restart", None, "restart()", kind=WAIT)
     attempt, steps = call.attempt, call.steps
     given, what = attempt.work["input"], "the input of restart"
     if given and not values.is_pickle(given):

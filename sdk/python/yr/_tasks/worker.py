@@ -171,7 +171,7 @@ class ProcessWorker(Worker):
 
     async def _run(self, attempt: RunningAttempt) -> Update:
         value = error = None
-        execution.enter(attempt)
+        execution.enter(attempt, self.runner.nested_steps)
         try:
             if attempt.work.get("undo"):  # undo functions may block
                 undo = functools.partial(contextvars.copy_context().run, execution.call, attempt, self.runner.function)
@@ -291,7 +291,7 @@ async def _drain(attempt: RunningAttempt) -> None:
     while any(branch.in_default_executor for branch in list(branches.of(attempt).threads)):
         await asyncio.sleep(_THREAD_POLL_INTERVAL)
     if order := sequencer.find(attempt, loop):
-        order.cancel_timers()
+        order.close()
 
 
 def _complete(task: asyncio.Task[Any]) -> Any:

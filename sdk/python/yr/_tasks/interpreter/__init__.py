@@ -10,7 +10,8 @@ from concurrent import futures
 from typing import Any, Callable, TypeVar
 
 from .blocked import PRIMITIVES, Peers as Peers, anyio_jobs as anyio_jobs, check_version, waits_within as waits_within
-from .timeouts import await_within as await_within, call_within as call_within
+from .retained import retained as retained
+from .timeouts import await_within as await_within, call_within as call_within, defer_timeout as defer_timeout
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -49,8 +50,33 @@ def install(find_caller: Callable[[], Any], on_callback: Callable[[contextvars.C
     for name, owners in _OWNERS.items():
         for owner in owners:
             _patch(owner, name.partition(".")[2], _hooks[name], find_caller)
-    for name in ("call_soon", "call_soon_threadsafe"):
-        _observe(asyncio.BaseEventLoop, name, on_callback)
+    for loop_class in _uvloop_classes():
+        for name in ("create_task", "run_in_executor"):
+            _patch(loop_class, name, _hooks[f"loop.{name}"], find_caller)
+        _patch(loop_class, "call_later", _call_later, find_caller)
+    for loop_class in (asyncio.BaseEventLoop, *_uvloop_classes()):
+        for name in ("call_soon", "call_soon_threadsafe"):
+            _observe(loop_class, name, on_callback)
+
+
+@functools.cache
+def _uvloop_classes() -> tuple[type, ...]:
+    try:
+        import uvloop
+    except ImportError:
+        return ()
+    return (uvloop.Loop,)
+
+
+def _call_later(
+    caller: Any, call_later: Any, loop: Any, delay: float, callback: Any, *args: Any, **options: Any
+) -> Any:
+    """uvloop implements ``call_at`` by ``call_later``, and asyncio does the reverse."""
+
+    def call_at(loop: Any, _: float, *args: Any, **options: Any) -> Any:
+        return call_later(loop, delay, *args, **options)
+
+    return _hooks["loop.call_at"](caller, call_at, loop, loop.time() + delay, callback, *args, **options)
 
 
 def _patch(owner: Any, name: str, hook: Callable[..., Any], find_caller: Callable[[], Any]) -> None:
@@ -85,9 +111,9 @@ def without_hooks(function: Callable[..., Any], *args: Any) -> Any:
         _disabled.now = False
 
 
-def is_patched(loop: asyncio.AbstractEventLoop) -> bool:
-    """Return whether the hooks see the tasks, timers and callbacks of a loop."""
-    return isinstance(loop, asyncio.BaseEventLoop)
+def is_uvloop(loop: asyncio.AbstractEventLoop) -> bool:
+    """Return whether a loop is uvloop's, the only one besides asyncio's that is patched."""
+    return isinstance(loop, _uvloop_classes())
 
 
 def has_ready_callbacks(loop: Any) -> bool:

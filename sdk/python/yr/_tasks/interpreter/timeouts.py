@@ -18,26 +18,47 @@ class _Expired(BaseException):
     """Passes through the step's own ``except Exception``."""
 
 
+class _PerThread(threading.local):
+    def __init__(self) -> None:
+        self.lock = threading.RLock()  # held while a timeout is sent to the thread, and while none may be
+
+
+_thread = _PerThread()
+
+
+def defer_timeout() -> threading.RLock:
+    """hot: return a block that no timeout interrupts, for storing the records of a nested step."""
+    return _thread.lock
+
+
 def _timed_out(name: str, seconds: float) -> errors.StepTimedOut:
     return errors.StepTimedOut(9010, message=f"step {name} took longer than its timeout of {seconds:g} s")
 
 
 def call_within(function: Callable[[], Any], name: str, seconds: float) -> Any:
     """Call with a timeout, in this thread. A blocking system call is interrupted only in the main thread."""
-    thread, lock, armed = threading.get_ident(), threading.Lock(), True
+    thread, lock, armed, due = threading.get_ident(), _thread.lock, True, False
+    expired: Any = type("_Expired", (_Expired,), {})  # a nested step must not catch it
     in_main = threading.current_thread() is threading.main_thread()
 
     def on_signal(*_: object) -> None:
-        if armed:
-            raise _Expired
+        nonlocal due
+        if callable(outer_handler):
+            outer_handler()
+        if armed and due:
+            due = False
+            raise expired
 
     def expire() -> None:
+        nonlocal due
         with lock:
+            due = True
             if armed and in_main:
                 signal.pthread_kill(thread, _SIGNAL)
             elif armed:
-                ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread), ctypes.py_object(_Expired))
+                ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread), ctypes.py_object(expired))
 
+    outer_handler: Any = signal.getsignal(_SIGNAL)
     if in_main:
         signal.signal(_SIGNAL, on_signal)
     timer = threading.Timer(seconds, expire)
@@ -50,7 +71,9 @@ def call_within(function: Callable[[], Any], name: str, seconds: float) -> Any:
             with lock:
                 armed = False
             timer.cancel()
-    except _Expired:
+            if in_main:
+                signal.signal(_SIGNAL, outer_handler or signal.SIG_IGN)
+    except expired:
         raise _timed_out(name, seconds) from None
 
 

@@ -35,11 +35,12 @@ class Runner:
         legacy_steps.install()
         if entry:
             origin = _release.load(entry)._origin
-            self.function, self.no_retry = origin.function, origin.no_retry
+            self.function, self.no_retry, self.nested_steps = origin.function, origin.no_retry, origin.nested_steps
         else:
-            self.function, self.no_retry = pickle.loads(code), ()
+            self.function, self.no_retry, self.nested_steps = pickle.loads(code), (), None
             classes.note_code()
         if isinstance(self.function, execution.WithOptions):
+            self.nested_steps = self.function.nested_steps
             self.function, self.no_retry = self.function.function, self.function.no_retry
         self._interruptible: RunningAttempt | None = None  # the attempt in which the stop signal may raise now
         self._thread = threading.main_thread().ident or 0
@@ -48,7 +49,7 @@ class Runner:
     def run(self, attempt: RunningAttempt) -> Update:
         """hot: run an attempt, and return its final update."""
         value = error = None
-        execution.enter(attempt)
+        execution.enter(attempt, self.nested_steps)
         try:
             try:
                 self._interruptible = attempt
