@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import os
 import threading
+import time
 
 import pytest
 import yr
@@ -118,6 +119,22 @@ def test_a_retry_repeats_only_the_nested_steps_that_were_undone(book):
     assert (first, len(read(book, "mail")), len(set(read(book, "charge")))) == (second, 1, 4)
 
 
+def test_a_reopened_step_is_replayed_with_the_time_of_the_retry(book):
+    @yr.step(undo=print)
+    def clock():
+        return int(time.time() * 1000)
+
+    @yr.step
+    def outer(_):
+        mail(book)
+        charge(book, 1)
+
+    run = fails(nested.start(lambda: (outer(clock()), fail_once(book), tasks.wait_for("go"))), "refused")
+    asleep(run.retry(), "go").send("go")
+    run.result(TIMEOUT)
+    assert (len(read(book, "mail")), len(read(book, "charge"))) == (1, 2)
+
+
 def test_a_retry_can_begin_at_a_nested_step(book):
     run = fails(nested.start(lambda: (yr.step(call)(mail, book), fail_once(book))), "refused")
     run.retry(from_step="mail").result(TIMEOUT)
@@ -135,6 +152,45 @@ def test_a_failure_is_replayed_once_its_fallback_has_run(book):
 
     nested.start(outer).result(TIMEOUT)
     assert [len(read(book, kind)) for kind in ("card", "mail", "raise")] == [1, 1, 2]
+
+
+@pytest.mark.parametrize("in_thread", [False, True])
+def test_a_failed_try_leaves_nothing_that_the_next_one_duplicates(book, in_thread):
+    def is_held():
+        return not read(book, "raise") if in_thread else len(read(book, "slow")) == 1
+
+    @yr.step
+    def blocking():
+        note(book, "slow", tasks.step_key())
+        while is_held():
+            threading.Event().wait(0.01)
+
+    @yr.step
+    async def slow():
+        note(book, "slow", tasks.step_key())
+        while is_held():
+            await asyncio.sleep(0.01)
+
+    async def sibling():
+        await (asyncio.to_thread(blocking) if in_thread else slow())
+        mail(book)
+
+    async def late():
+        while len(read(book, "raise")) < 2:
+            await asyncio.sleep(0)
+        charge(book, 1)
+
+    async def fail():
+        while not read(book, "slow"):
+            await asyncio.sleep(0)
+        fail_once(book)
+
+    @yr.step(retries=1, backoff=0)
+    async def outer():
+        await asyncio.gather(sibling(), late(), fail())
+
+    nested.start(outer).result(TIMEOUT)
+    assert [len(set(read(book, kind))) for kind in ("slow", "mail", "charge")] == [1, 1, 1]
 
 
 def other_arguments(book):

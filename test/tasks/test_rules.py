@@ -4,12 +4,12 @@ import asyncio
 import dataclasses
 import os
 import random
-import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
+import test_agents
 import yr
 import yr.testing
 from node import TIMEOUT, until
@@ -465,11 +465,16 @@ def settle(run):
     return status.state == "failed" or '"approval"' in status.reason
 
 
-def test_each_charge_has_happened_once_or_was_undone_once(tmp_path):
+WITH_TOOLS = pytest.param(["tools", "tools", "nested-wait", "times"], marks=test_agents.pytestmark)
+
+
+@pytest.mark.parametrize("kinds", [KINDS, WITH_TOOLS], ids=["steps", "tools"])
+def test_each_charge_has_happened_once_or_was_undone_once(tmp_path, kinds):
     seeds = (40 if client.local else 4) * (4 if os.environ.get("YR_LONG") else 1)
-    has_agents = bool(os.environ.get("YR_LONG")) and sys.version_info >= (3, 11)  # their import takes seconds
+    if "tools" in kinds:  # each crash of a real worker costs an import of seconds
+        seeds = 15 if client.local else 1
     for seed in range(seeds):
         folder = tmp_path / str(seed)
         folder.mkdir()
         (folder / "ledger").touch()
-        check_ledger(Ledger(folder), seed, KINDS + ["tools"] * has_agents)
+        check_ledger(Ledger(folder), seed, kinds)

@@ -1,9 +1,11 @@
-"""The linter of the layers of yr._tasks, and the check of the Python version."""
+"""The linter of the layers of yr._tasks, and the limits of its layer `interpreter`."""
 
 import runpy
+import types
 from pathlib import Path
 
 import pytest
+from yr._tasks import interpreter
 from yr._tasks.interpreter import blocked
 
 
@@ -30,3 +32,11 @@ def test_an_untested_python_is_accepted_only_if_its_waits_are_recognized(monkeyp
     monkeypatch.setattr(blocked, "_frames", lambda _: [])
     with pytest.raises(RuntimeError, match="cannot inspect the asyncio of Python 3"):
         blocked.check_version()
+
+
+@pytest.mark.parametrize(("items", "depth", "is_found"), [(1000, 1, True), (1001, 1, False), (1, 20_000, False)])
+def test_the_search_for_the_tasks_of_clients_is_bounded(items, depth, is_found):
+    task = held = Exception()
+    for _ in range(depth):
+        held = (held,) * items
+    assert bool(interpreter.retained([task], types.SimpleNamespace(__globals__={"client": held}))) == is_found

@@ -20,10 +20,9 @@ class StepCall:
     attempt: RunningAttempt
     record: Record
     runs = False  # the step's code is running
-    outer: Any = None  # the call of the step around this one
     in_transaction = False  # the step owns a database transaction, whose rollback would falsify nested records
     opens_client = False  # the threads and asyncio tasks that the step starts belong to no attempt
-    forks: dict[str, int]  # how many branches the current try has created, by path and function
+    forks: dict[str, int]  # how many branches the current try has created, by path and function; new in each try
 
 
 class Branch:
@@ -39,6 +38,7 @@ class Branch:
         self.parent: Branch | None = None  # for an asyncio task or a job
         self.detached = False  # it serves a client that outlives the attempt, so the hooks ignore it
         self.foreign = False  # it has been detached from the start, so its code is outside of any task
+        self._try: dict[str, int] = {}
         self._made: dict[str, int] = {}
 
     def fork(self, function: Any) -> Branch:
@@ -47,8 +47,8 @@ class Branch:
             child = Branch(self.attempt, self.path)
             child.call, child.detached, child.foreign = step, step.opens_client, step.opens_client
             if self.attempt.nested_steps:
-                name = self.path_in(step) + _name(function)
-                step.forks[name] = number = step.forks.get(name, 0) + 1
+                name, child._try = self.path_in(step) + _name(function), self.try_in(step)
+                child._try[name] = number = child._try.get(name, 0) + 1
                 child.path_in_call = f"{name} {number}/"
             return child
         child = Branch(self.attempt, f"{self.path}{self.label(function)}/")
@@ -60,10 +60,17 @@ class Branch:
         """Return the branch's path within a step, or within the task."""
         if step is None:
             return self.path
-        job: Branch | None = getattr(in_thread, "job", None)
-        if job and job.parent is self and job.call is step:  # asyncio.to_thread has lent this branch to the job
-            return job.path_in_call
-        return self.path_in_call if self.call is step else ""
+        branch = self._or_its_job(step)
+        return branch.path_in_call if branch.call is step else ""
+
+    def try_in(self, step: StepCall) -> dict[str, int]:
+        """Return the ``forks`` of the step's try that the calling code belongs to."""
+        branch = self._or_its_job(step)
+        return branch._try if branch.call is step else step.forks
+
+    def _or_its_job(self, step: StepCall) -> Branch:
+        job: Branch | None = getattr(in_thread, "job", None)  # asyncio.to_thread lends its caller's branch to the job
+        return job if job and job.parent is self and job.call is step else self
 
     def label(self, function: Any, kind: str = "") -> str:
         """Name the next use of a function in this branch."""
@@ -76,11 +83,9 @@ class Branch:
         return not self._made
 
     def step(self) -> StepCall | None:
-        """The running step that the calling code is part of."""
+        """The step that the calling code is part of. Without nested steps, only a running one counts."""
         call = running_step.get() or self.call
-        while call is not None and not call.runs:
-            call = call.outer
-        return call
+        return call if call is not None and (call.runs or self.attempt.nested_steps) else None
 
     def in_step(self) -> bool:
         """Return whether the calling code is that of a step."""

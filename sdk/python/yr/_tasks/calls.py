@@ -60,6 +60,7 @@ class Steps:
         self.keys = StepKeys(attempt.work, attempt.begun, self.journal.stored, attempt.enqueue)
         self.transactions = Transactions(self.enqueue)
         self.lock = threading.Lock()
+        self.nesting_lock = threading.Lock()  # no try ends while a nested call is entered; taken before ``lock``
         self.running = 0
         self.last_activity = time.monotonic()  # when a step last began or ended
         self.raised: list[tuple[BaseException, Record]] = []
@@ -195,7 +196,7 @@ def steps_of(attempt: RunningAttempt) -> Steps:
 class Call(branches.StepCall):
     """A call of a step or wait. ``decide`` or ``Sequencer.enter`` sets ``replayed``; ``close`` ends the call."""
 
-    outer: Call | None
+    outer: Call | None  # the step around this call
     nested: NestedCalls | None = None  # of the current try, from its first nested call
     key_user: tuple[str, object] | None = None  # see plain_steps.py
     may_sleep = True  # a wait inside of the step may give the worker up
@@ -273,12 +274,16 @@ class Call(branches.StepCall):
                 " has other attributes now. If that argument is data, make it a dataclass; if it is a connection, give"
                 " the step a key.",
             )
+        if found.outcome == RUNNING:  # it keeps its key, and later replays pass the times that it gets now
+            found.key_digests, found.fingerprint, found.call = list(found.key_parts()), called.fingerprint, called.call
 
     def decide(self) -> None:
         """Find the call's record, or make the call a new one. The outcome is delivered at once."""
         self.admit()
         if self.outer:
-            self._decide_nested(self.outer)
+            with interpreter.defer_timeout(), self.steps.nesting_lock:
+                self.check_try()
+                self._decide_nested(self.outer)
             return
         claimed = False
         if self.steps.journal.stored:
@@ -297,13 +302,32 @@ class Call(branches.StepCall):
             elif not self.replayed:
                 self.go_live()
 
+    def check_try(self) -> None:
+        """Raise in a thread or asyncio task that a failed try of the outer step has left."""
+        if self.outer and self.branch.try_in(self.outer) is not self.outer.forks:
+            raise errors.Halt(f"the try of step {self.outer.record.name} that started this code has ended")
+
+    def has_running_nested(self) -> bool:
+        """hot: return whether a nested step of an earlier try still runs. The next try must wait for it."""
+        nested = self.steps.journal.nested
+        records = nested.get(self.record.key(""), ()) if nested and not self.attempt.is_ending() else ()
+        return any(one.kind == STEP and not (one.outcome or one.finished) for one in records)
+
+    def _abandon_try(self) -> None:
+        with self.steps.nesting_lock:
+            self.forks = {}
+        for task, branch in branches.of(self.attempt).tasks.copy().items():
+            if branch.call is self and branch.blocks_sleep and task.get_loop() is interpreter.running_loop():
+                task.cancel()
+
     def _decide_nested(self, outer: Call) -> None:
         steps, record = self.steps, self.record
         record.parent = outer.record.key("")
-        with steps.host.defer_stop(), interpreter.defer_timeout(), steps.lock:
+        with steps.host.defer_stop(), steps.lock:
             if not outer.nested:
                 outer.nested, outer.record.encloses = NestedCalls(steps.journal.nested[record.parent]), True
-                steps.enqueue(dataclasses.replace(outer.record, outcome=RUNNING))  # a replay must reach that step
+                if outer.runs:  # a replay must reach that step
+                    steps.enqueue(dataclasses.replace(outer.record, outcome=RUNNING))
             found = outer.nested.claim(record)
             conflict = None if found else outer.nested.find_conflict(record)
         if conflict:
@@ -452,7 +476,11 @@ class Call(branches.StepCall):
     def end_try(self, error: BaseException | None = None) -> None:
         """Check the nested calls of a try that has returned, or prepare them for the try after one that has raised."""
         attempt, steps = self.attempt, self.steps
-        if not self.nested and attempt.nested_steps and (earlier := steps.journal.nested.get(self.record.key(""))):
+        if not attempt.nested_steps:
+            return
+        if error is not None:
+            self._abandon_try()
+        if not self.nested and (earlier := steps.journal.nested.get(self.record.key(""))):
             self.nested, self.record.encloses = NestedCalls(earlier), True
         if not self.nested or (error is not None and not isinstance(error, Exception)):
             return
@@ -526,7 +554,8 @@ class Call(branches.StepCall):
 
     def close(self) -> None:
         """End the call, with or without an outcome."""
-        if self.record.started and not self.record.outcome:
+        has_begun = self.record.started or (self.outer and self.record.name)
+        if has_begun and not self.record.outcome:
             self.end("")
         self.leave_step()
 

@@ -16,8 +16,7 @@ class NestedCalls:
         self._records = records  # the journal appends the new calls
         self._unclaimed: dict[str, list[Record]] = collections.defaultdict(list)  # by function
         for record in sorted(records, key=lambda one: one.order):
-            is_in_use = not (record.outcome or record.finished)  # by a thread that an earlier try has left
-            if not (record.again or is_in_use or record.transaction == ROLLED_BACK):
+            if not (record.again or record.transaction == ROLLED_BACK):
                 self._unclaimed[record.function].append(record)
 
     def claim(self, call: Record) -> Record | None:

@@ -29,7 +29,7 @@ from . import (
     undo as undoing,
 )
 from .branches import Branch
-from .calls import Call, observed, running_call
+from .calls import POLL_INTERVAL, Call, observed, running_call
 
 F = TypeVar("F", bound=Callable[..., Any])
 Exceptions = Union[type[BaseException], tuple[type[BaseException], ...]]
@@ -175,6 +175,8 @@ class _Step:
 
     def _try(self, call: Call, function: Callable[[], Any]) -> Any:
         while True:
+            while call.has_running_nested():
+                call.steps.host.pause(POLL_INTERVAL)
             call.begin_try()
             streams.begin_try(call)
             try:
@@ -225,6 +227,8 @@ class _Step:
 
     async def _try_async(self, call: Call, function: Callable[[], Any]) -> Any:
         while True:
+            while call.has_running_nested():
+                await asyncio.sleep(POLL_INTERVAL)
             call.begin_try()
             streams.begin_try(call)
             try:

@@ -132,6 +132,7 @@ class Wait:
                 self.host.pause(max(0.0, min(interval, self.deadline() - self.host.now())), until_update=True)
             interval = self.host.next_poll(interval)
             stops.check(self.call.branch)
+            self.call.check_try()
         return self._result()
 
     async def _await(self) -> Any:

@@ -29,7 +29,7 @@ def retained(tasks: Iterable[Any], function: Any) -> set[Any]:
     A global list or set of tasks does not count, because it only protects them from the garbage collector.
     """
     wanted = {id(task): task for task in tasks}
-    namespaces = [*_own_namespaces(len(sys.modules)), getattr(function, "__globals__", {})]
+    namespaces = [getattr(function, "__globals__", {}), *_own_namespaces(len(sys.modules))]
     level = []
     for value in (value for names in namespaces for name, value in list(names.items()) if name[:2] != "__"):
         is_collection = type(value) in (list, set)
