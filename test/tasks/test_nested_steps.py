@@ -177,7 +177,7 @@ def test_a_failed_try_leaves_nothing_that_the_next_one_duplicates(book, in_threa
 
     async def late():
         while len(read(book, "raise")) < 2:
-            await asyncio.sleep(0)
+            await asyncio.sleep(0.01)  # a busy loop would stop the simulated clock
         charge(book, 1)
 
     async def fail():
