@@ -11,6 +11,9 @@ import (
 // SecretsVariable identifies the secrets of a worker. Workloads store only this variable, and Launch adds the values.
 const SecretsVariable = "YR_SECRETS_ID" //nolint:gosec // the name of a variable
 
+// NewerSecretsVariable identifies secrets whose values replace those of SecretsVariable. They add no names.
+const NewerSecretsVariable = "YR_NEWER_SECRETS_ID" //nolint:gosec // the name of a variable
+
 // addSecrets gives s new maps of variables, in which secrets replace the variables of the same names.
 func (ws *Workers) addSecrets(ctx context.Context, s *Spec) error {
 	for _, env := range []*map[string]string{&s.Env, &s.Options.EnvVars} {
@@ -22,8 +25,19 @@ func (ws *Workers) addSecrets(ctx context.Context, s *Spec) error {
 		if err != nil {
 			return err
 		}
+		var newer map[string]string
+		if id := (*env)[NewerSecretsVariable]; id != "" {
+			if newer, err = ws.opt.Secrets(ctx, cmp.Or(s.Tenant, core.DefaultTenant), id); err != nil {
+				return err
+			}
+		}
 		*env = maps.Clone(*env)
-		maps.Copy(*env, values)
+		for name, value := range values {
+			if replacement, ok := newer[name]; ok {
+				value = replacement
+			}
+			(*env)[name] = value
+		}
 	}
 	return nil
 }

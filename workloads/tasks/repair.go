@@ -21,6 +21,24 @@ type Moved struct {
 	Error   string `json:"error,omitempty"` // why the invocation was not moved
 }
 
+// ReleaseVariable is the environment variable with the number of an application's release.
+const ReleaseVariable = "YR_RELEASE"
+
+// Remaining lists the open tasks of an application that do not run its current release.
+type Remaining struct {
+	Current string      `json:"current"` // the version of the current release
+	Tasks   []OpenTasks `json:"tasks"`
+	Error   string      `json:"error,omitempty"` // why the tasks could not be counted
+}
+
+// OpenTasks counts the waiting and running tasks of one function in one version.
+type OpenTasks struct {
+	Release  int    `json:"release"` // 0 for a version of a script
+	Version  string `json:"version"`
+	Function string `json:"function"`
+	Count    int    `json:"count"`
+}
+
 // Queue returns the queue whose workers run the invocation.
 func (v *Invocation) Queue() Queue { return cmp.Or(v.Moved, v.ID.Queue()) }
 

@@ -56,7 +56,8 @@ type Version struct {
 
 	// Release is set in the version of an application's release. It grows with each release and rollback.
 	Release int64     `json:"release,omitempty"`
-	Tenant  yr.Tenant `json:"tenant,omitempty"` // of a release, which may have no functions
+	Tenant  yr.Tenant `json:"tenant,omitempty"`  // of a release, which may have no functions
+	Secrets string    `json:"secrets,omitempty"` // the ID of a release's secrets
 }
 
 // Function returns the function with a name, or nil.
@@ -101,6 +102,8 @@ type Policy struct {
 	NoOverlap    bool `json:"no_overlap,omitempty"` // skip a scheduled run while the previous run is open
 	// WorkerConcurrency is how many attempts one worker runs at once; 0 means 1.
 	WorkerConcurrency int `json:"worker_concurrency,omitempty"`
+	// UpgradeOnRestart makes an invocation that restarts itself continue with the latest version.
+	UpgradeOnRestart bool `json:"upgrade_on_restart,omitempty"`
 }
 
 // Environment describes the workers of a function.

@@ -90,6 +90,9 @@ func (cat *Catalog) Latest(project, name string) (found *tasks.Function, _ error
 
 // inVersion finds the function with f's name in the given version, or in the latest if version is empty.
 func (cat *Catalog) inVersion(f *tasks.Function, version string) (*tasks.Function, error) {
+	if current := cat.CurrentRelease(f.Project); current != nil && cmp.Or(version, current.ID) == current.ID {
+		return cat.Latest(f.Project, f.Name)
+	}
 	for _, v := range cat.Versions(f.Project) {
 		for _, other := range v.Functions {
 			if other.Name == f.Name && cmp.Or(version, v.ID) == v.ID {

@@ -13,6 +13,7 @@ const batchTime = 10 * time.Millisecond
 // dispatch assigns ready invocations to idle workers, and resizes the queue's pool.
 func (c *Controller) dispatch(q *queue) {
 	target := pool.Target{IdleTimeout: idleTimeout, LastIdleTimeout: lastIdleTimeout}
+	q.retireOutdated()
 	if c.mayAssign(q) {
 		for _, w := range q.pool.Ready {
 			if w.Running() > 0 || c.busy.free(q) <= 0 || !q.fill() {
@@ -53,7 +54,7 @@ func (c *Controller) mayAssign(q *queue) bool {
 // slots counts the attempts that run at once under each concurrency limit. A batch counts as one.
 type slots map[concurrencyKey]int
 
-func (s slots) free(q *queue) int { return q.function.Policy.Concurrency - s[q.limit] }
+func (s slots) free(q *queue) int { return q.limits.Concurrency - s[q.limit] }
 
 func (s slots) release(q *queue) {
 	s[q.limit]--

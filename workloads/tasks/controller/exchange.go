@@ -87,9 +87,13 @@ func (w *worker) takeReady() []Work {
 	if w.room() <= 0 || !q.fill() {
 		return nil
 	}
+	free := c.busy.free(q)
+	if w.sent {
+		free -= c.slotsForOtherVersions(q)
+	}
 	var next []*tasks.Invocation
 	size := 0
-	for _, e := range slices.Clone(q.head[:max(0, min(len(q.head), w.room(), c.busy.free(q), tasks.MaxBatch))]) {
+	for _, e := range slices.Clone(q.head[:max(0, min(len(q.head), w.room(), free, tasks.MaxBatch))]) {
 		v := e.v
 		if v == nil {
 			v = c.load(idIn(e.key))

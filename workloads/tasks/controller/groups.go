@@ -15,7 +15,7 @@ func (c *Controller) updateGroup(q *queue, old, v *tasks.Invocation) {
 	name, g := digest(q.function.Project, q.function.Name, v.Group), new(tasks.Group)
 	c.store.get(groupPrefix+name, g)
 	before := *g
-	g.Update(old.Admission, v, &q.function.Policy, c.now)
+	g.Update(old.Admission, v, q.limits, c.now)
 	if g.Tail > before.Tail {
 		c.store.put(groupQueueKey(name, before.Tail), encode(v.ID))
 	}

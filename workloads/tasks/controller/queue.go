@@ -26,6 +26,9 @@ type queue struct {
 	stats      queueStats
 	meters     *meters
 
+	limits       *tasks.Policy // has the limits of concurrency and rate; in an application, the current release's
+	newerSecrets string        // the ID of the current release's secrets, if they differ from the function's own
+
 	head         []entry
 	unloadedFrom string // where the entries after head start in the records; empty if head has them all
 
@@ -41,7 +44,7 @@ type queueStats struct {
 }
 
 // concurrencyKey identifies the workers that share a concurrency limit. A program declares a new version whenever its code changes, so all
-// declared versions of a function share one key.
+// declared versions of a function share one key. So do all releases.
 type concurrencyKey struct{ project, version, name string }
 
 type entry struct {
@@ -52,7 +55,8 @@ type entry struct {
 func (c *Controller) newQueue(v *tasks.Version, f *tasks.Function) *queue {
 	q := &queue{store: c.store, function: f, prefix: readyPrefix + f.Queue.Prefix(), limit: concurrencyKey{f.Project, f.Version, f.Name}, batchSize: 1, stats: queueStats{Indexed: true}}
 	q.pool = pool.NewPool(&c.workload, func() *worker { return c.addWorker(q) })
-	if v.Declared {
+	q.limits = &f.Policy
+	if v.Declared || v.Release != 0 {
 		q.limit.version = ""
 	}
 	q.waitReason.Store("it waits for a worker")

@@ -21,6 +21,7 @@ type Release struct {
 	Sequence  int64                      `json:"sequence"` // see tasks.Version.Release
 	Functions []*tasks.Function          `json:"functions"`
 	Schedules map[string]ReleaseSchedule `json:"schedules"`
+	Secrets   string                     `json:"secrets,omitempty"` // see tasks.Version.Secrets
 }
 
 // ReleaseSchedule is a schedule whose function has no queue yet.
@@ -35,7 +36,9 @@ func releaseID(project string, sequence int64) string {
 
 func (r *Release) version() *tasks.Version {
 	id := releaseID(r.Project, r.Sequence)
-	return &tasks.Version{Project: r.Project, ID: id, Release: r.Sequence, Tenant: r.Tenant, Functions: r.Functions}
+	return &tasks.Version{
+		Project: r.Project, ID: id, Release: r.Sequence, Tenant: r.Tenant, Secrets: r.Secrets, Functions: r.Functions,
+	}
 }
 
 // Check reports why Activate would reject the release.

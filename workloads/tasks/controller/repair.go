@@ -48,8 +48,9 @@ func (c *Controller) Move(ctx context.Context, m tasks.Move) ([]tasks.Moved, err
 	var work []Work
 	for _, v := range all {
 		problems[v.ID] = v.Clone().Move(to.Queue)
-		if problems[v.ID] == nil && !m.Force && len(v.Attempts) > 0 {
-			work = append(work, Work{ID: v.ID, Attempt: len(v.Attempts), Input: v.Input, Round: v.Round})
+		hasValues := len(v.Attempts) > 0 || len(v.Input) > 0 || v.Extras
+		if problems[v.ID] == nil && !m.Force && hasValues {
+			work = append(work, Work{ID: v.ID, Attempt: max(1, len(v.Attempts)), Input: v.Input, Round: v.Round})
 			problems[v.ID] = errors.New("the worker of the dry run did not answer")
 		}
 	}
@@ -94,12 +95,17 @@ func (c *Controller) readMove(ctx context.Context, m tasks.Move) (to *tasks.Func
 		if q == nil || q.function.Project != to.Project || q.function.Name != to.Name {
 			return nil, nil, tasks.Invalid("task %s is of another function than the first; move one function's tasks at a time", id)
 		}
-		if q.function.Environment.Runner == "stock" || q.function.Environment.Runner != to.Environment.Runner || q.function.Environment.Tenant != to.Environment.Tenant {
+		if !canMove(q.function, to) {
 			return nil, nil, tasks.Invalid("task %s cannot be moved to version %s: both must be of yr.task, and of one tenant", id, to.Version)
 		}
 		all = append(all, v)
 	}
 	return to, all, nil
+}
+
+func canMove(from, to *tasks.Function) bool {
+	a, b := &from.Environment, &to.Environment
+	return a.Runner != "stock" && a.Runner == b.Runner && a.Tenant == b.Tenant
 }
 
 // dryRun replays journals in a temporary worker, which starts even in a full cluster.
@@ -110,6 +116,9 @@ func (c *Controller) dryRun(ctx context.Context, f *tasks.Function, work []Work)
 	code, _, err := c.opt.Records.Get(ctx, codePrefix+f.Version)
 	if err != nil {
 		return nil, err
+	}
+	if current := c.Catalog.CurrentRelease(f.Project); current != nil && current.ID != f.Version {
+		f = withSecrets(f, secretsOf(current))
 	}
 	host, err := c.opt.Hosts.Start(ctx, Launch{Function: f, Code: code.Value, Key: KeyPrefix + rand.Text(), Term: c.term, Overcommit: c.opt.Node})
 	if err != nil {

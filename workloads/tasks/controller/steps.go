@@ -66,7 +66,10 @@ func (rd Reader) Journal(ctx context.Context, v *tasks.Invocation) ([]tasks.Step
 
 // restart begins the next round, and then removes the journal. Workers ignore records of other rounds.
 func (c *Controller) restart(v *tasks.Invocation, r *tasks.Restart) {
-	c.change(v, func(v *tasks.Invocation) { v.Restart(r, c.now) })
+	c.change(v, func(v *tasks.Invocation) {
+		v.Restart(r, c.now)
+		c.Catalog.upgrade(v)
+	})
 	c.store.removeAll(describedOf(v.ID))
 	c.store.removeAll(resultsOf(v.ID))
 }

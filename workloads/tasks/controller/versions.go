@@ -156,13 +156,16 @@ func (c *Controller) saveVersion(v *tasks.Version) {
 }
 
 func (c *Controller) install(v *tasks.Version) {
-	c.Catalog.mu.Lock()
-	defer c.Catalog.mu.Unlock()
-	c.Catalog.versions[v.ID] = v
-	for _, f := range v.Functions {
-		if c.Catalog.queues[f.Queue] == nil {
-			c.Catalog.queues[f.Queue] = c.newQueue(v, f)
+	c.Catalog.locked(func() {
+		c.Catalog.versions[v.ID] = v
+		for _, f := range v.Functions {
+			if c.Catalog.queues[f.Queue] == nil {
+				c.Catalog.queues[f.Queue] = c.newQueue(v, f)
+			}
 		}
+	})
+	if v.Release != 0 {
+		c.Catalog.followCurrentRelease(v.Project)
 	}
 }
 

@@ -30,6 +30,8 @@ type worker struct {
 	orphan     *Orphan // set if the worker is adopted from an earlier controller
 	overcommit yr.Node // see Launch.Overcommit
 
+	newerSecrets string // those of its queue when it was started; empty if it is adopted
+
 	host     Host       // nil while starting
 	id       string     // empty while starting, unless adopted
 	assigned []tasks.ID // nil while idle
@@ -48,7 +50,7 @@ func (c *Controller) newWorker(q *queue, key string) *worker {
 
 func (c *Controller) addWorker(q *queue) *worker {
 	w := c.newWorker(q, KeyPrefix+rand.Text())
-	w.overcommit = c.blockedParent(q)
+	w.overcommit, w.newerSecrets = c.blockedParent(q), q.newerSecrets
 	return w
 }
 
@@ -91,7 +93,8 @@ func (w *worker) Start(ctx context.Context) (_ pool.Process, err error) {
 		err = readErr
 	} else {
 		host, err = c.opt.Hosts.Start(ctx, Launch{
-			Function: w.q.function, Code: code.Value, Key: w.key, Term: c.term, Overcommit: w.overcommit,
+			Function: withSecrets(w.q.function, w.newerSecrets), Code: code.Value,
+			Key: w.key, Term: c.term, Overcommit: w.overcommit,
 			Shared: w.q.function.Policy.WorkerConcurrency > 1,
 		})
 	}
