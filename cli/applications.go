@@ -90,6 +90,7 @@ func (a Application) Show(ctx context.Context) error {
 	return a.Out.Value(v, func() {
 		a.Out.Printf("%s: release %d, %s\n", v.Name, r.Number, v.State)
 		a.Out.Table([]any{"KIND", "NAME", "DETAIL"}, rows)
+		printRemaining(v, a.Out)
 	})
 }
 
@@ -107,7 +108,14 @@ func (a Application) History(ctx context.Context) error {
 		}
 		rows = append(rows, []any{r.Number, age(r.Created), r.By, brief(note, 80)})
 	}
-	return a.Out.Value(page, func() { a.Out.Table([]any{"RELEASE", "AGE", "BY", "DESCRIPTION"}, rows) })
+	v, err := apps.Of(a.Client).Application(ctx, a.ID)
+	if err != nil {
+		return err
+	}
+	return a.Out.Value(page, func() {
+		a.Out.Table([]any{"RELEASE", "AGE", "BY", "DESCRIPTION"}, rows)
+		printRemaining(v, a.Out)
+	})
 }
 
 // Rollback releases a copy of an earlier release. Number 0 is the release before the current one.

@@ -36,6 +36,8 @@ type ReleaseOptions struct {
 	Hosts       []string      // [SERVICE=]HOST; if there are any, they replace the hosts of all services
 	DryRun      bool
 
+	StrictClasses bool // see applications.Request
+
 	omitted []string // paths of files that are not uploaded
 }
 
@@ -46,6 +48,7 @@ func Release(ctx context.Context, w Where, opt ReleaseOptions, out *Output) erro
 		return err
 	}
 	req := applications.Request{Manifest: p.Manifest, Description: opt.Description, DryRun: opt.DryRun}
+	req.StrictClasses = opt.StrictClasses
 	if req.Variables, err = opt.Variables.Read(); err != nil {
 		return err
 	}
@@ -152,6 +155,7 @@ func printOutcome(ctx context.Context, w Where, c *client.Client, o applications
 		for _, s := range r.Services {
 			out.Printf("%s/%s %s\n", name, s.Name, cmp.Or(s.URL, "is kept running"))
 		}
+		printRemaining(o.Application, out)
 	})
 }
 

@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"math"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -94,50 +92,6 @@ func span(from, to tasks.Time) string {
 		return d.Round(time.Second).String()
 	}
 	return d.Round(time.Millisecond).String()
-}
-
-// MoveTasks moves the tasks of m.IDs, or all waiting and failed tasks of a version. It fails if any task cannot be moved.
-func MoveTasks(ctx context.Context, c *client.Client, version string, m tasks.Move, out *Output) error {
-	ids := m.IDs
-	for _, state := range []tasks.State{tasks.Waiting, tasks.Running, tasks.Failed, tasks.TimedOut} {
-		if version == "" {
-			break
-		}
-		page, err := c.Tasks(ctx, client.TaskFilter{Version: version, State: string(state), Limit: math.MaxInt})
-		if err != nil {
-			return err
-		}
-		for _, t := range page.Items {
-			ids = append(ids, t.Invocation.ID)
-		}
-	}
-	if len(ids) == 0 {
-		return fmt.Errorf("version %.80q has no task that waits or has failed; `yr tasks show ID` names the version of a task", version)
-	}
-	var all []tasks.Moved
-	for m.IDs = range slices.Chunk(slices.Compact(slices.Sorted(slices.Values(ids))), tasks.MaxMoves) {
-		moved, err := c.MoveTasks(ctx, m)
-		if err != nil {
-			return fmt.Errorf("after %d of %d tasks: %w", len(all), len(ids), err)
-		}
-		all = append(all, moved...)
-	}
-	err := out.Value(all, func() {
-		for _, one := range all {
-			switch {
-			case one.Error != "":
-				out.Printf("%s stays: %s\n", one.ID, Plain(one.Error))
-			case m.DryRun:
-				out.Printf("%s can move to %s\n", one.ID, one.Version)
-			default:
-				out.Printf("%s has moved to %s\n", one.ID, one.Version)
-			}
-		}
-	})
-	if stay := slices.DeleteFunc(slices.Clone(all), func(one tasks.Moved) bool { return one.Error == "" }); err == nil && len(stay) > 0 {
-		return fmt.Errorf("%d of %d tasks cannot be moved", len(stay), len(all))
-	}
-	return err
 }
 
 // explain implements `yr why`. It queries the owning master for a task, and the agents for any other ID.

@@ -43,6 +43,11 @@ func (a *app) apps() *cobra.Command {
 		return target.Rollback(ctx, number)
 	})
 	rollback.Flags().IntVar(&number, "to", 0, "the `number` of the release (default: the one before the current release)")
+	var dryRun bool
+	move := command("move", "Move the tasks of other releases to the current release", func(target cli.Application, ctx context.Context) error {
+		return target.Move(ctx, dryRun)
+	})
+	move.Flags().BoolVar(&dryRun, "dry-run", false, "only say which tasks can move")
 	var yes bool
 	remove := command("remove", "Remove an application with its releases, secrets, tasks and actors", func(target cli.Application, ctx context.Context) error {
 		return target.Remove(ctx, yes)
@@ -52,7 +57,7 @@ func (a *app) apps() *cobra.Command {
   yr apps history             in the folder of the application
   yr apps rollback shop --to 3`)
 	group.AddCommand(a.appsList(), command("show", "Show the current release, with its URLs", cli.Application.Show),
-		command("history", "List the releases", cli.Application.History), rollback, remove)
+		command("history", "List the releases", cli.Application.History), rollback, move, remove)
 	return group
 }
 

@@ -11,7 +11,8 @@ import (
 
 func (a *app) deploy() *cobra.Command {
 	var t target
-	var watch, dryRun bool
+	var watch bool
+	var checks releaseChecks
 	opt := cli.DeployOptions{Service: yr.Service{}.WithDefaults()}
 	c := &cobra.Command{
 		Use:   "deploy FOLDER | FILE[:OBJECT] | --command COMMAND [--name SERVICE/NAME]",
@@ -56,9 +57,12 @@ left out has its default again. Published versions do not change.`,
 				opt.Entry = filepath.Dir(opt.Entry) + "/"
 			}
 			if isProjectFolder(opt.Entry, opt.Code.Source) {
-				return a.release(c, where, opt, watch, dryRun)
+				return a.release(c, where, opt, watch, checks)
 			}
-			if dryRun {
+			if checks.strictClasses {
+				return usagef("--strict-classes compares releases of an application; give the folder of its pyproject.toml")
+			}
+			if checks.dryRun {
 				return usagef("--dry-run compares releases of an application; give the folder of its pyproject.toml")
 			}
 			if warning := yr.CPUWarning(opt.CPU); warning != "" {
@@ -91,7 +95,8 @@ left out has its default again. Published versions do not change.`,
 	flags.StringVar(&opt.Command, "command", "", "a shell `command` that listens on 127.0.0.1:$PORT, in place of a file")
 	flags.StringVar(&opt.ReadyPath, "ready-path", "", "the command is ready when this `path` answers with a success (default: when it listens)")
 	flags.BoolVar(&opt.NoPort, "no-port", false, "the command takes no requests; --min copies of it are kept running")
-	flags.BoolVar(&dryRun, "dry-run", false, "load a folder's release and print the differences, but change nothing")
+	flags.BoolVar(&checks.strictClasses, "strict-classes", false, "refuse a folder's release if stored values may not fit its classes")
+	flags.BoolVar(&checks.dryRun, "dry-run", false, "load a folder's release and print the differences, but change nothing")
 	flags.BoolVar(&watch, "watch", false, "deploy again whenever a file is saved, and show the logs")
 	flags.StringVar(&opt.Initializer, "initializer", "", "a `function` that each instance calls before its first request")
 	flags.Var((*wholeSeconds)(&opt.InitTimeout), "initializer-timeout", "how long the code may take to load and initialize, or a command to become ready")

@@ -33,12 +33,16 @@ func isProjectFolder(arg, workingDir string) bool {
 	return isPath || !isModule
 }
 
-func (a *app) release(c *cobra.Command, where cli.Where, given cli.DeployOptions, watch, dryRun bool) error {
+// releaseChecks are the options of yr deploy that only a folder has.
+type releaseChecks struct{ dryRun, strictClasses bool }
+
+func (a *app) release(c *cobra.Command, where cli.Where, given cli.DeployOptions, watch bool, checks releaseChecks) error {
 	if at := slices.IndexFunc(functionFlags, c.Flags().Changed); at >= 0 {
 		return usagef("--%s does not apply to a folder; declare it in pyproject.toml, as docs/applications.md shows", functionFlags[at])
 	}
 	opt := cli.ReleaseOptions{
-		Folder: given.Entry, Name: given.Name, Tenant: given.Tenant, Description: given.Description, DryRun: dryRun,
+		Folder: given.Entry, Name: given.Name, Tenant: given.Tenant, Description: given.Description,
+		DryRun: checks.dryRun, StrictClasses: checks.strictClasses,
 		Variables: given.Variables, Exclude: given.Code.Exclude, Hosts: given.Hosts,
 		Overrides: parts.Options{CPU: given.CPU, Memory: given.Memory, Resources: given.Resources, Image: given.Image},
 	}

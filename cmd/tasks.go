@@ -142,10 +142,13 @@ func (a *app) tasksPause(verb, short string, paused bool) *cobra.Command {
 }
 
 func (a *app) tasksMove() *cobra.Command {
-	var version string
+	var f client.TaskFilter
 	var m tasks.Move
 	check := func(c *cobra.Command, args []string) error {
-		if version == "" {
+		if f.Version == "" && f.Name != "" {
+			return usagef("--name selects among the tasks of --version; give both")
+		}
+		if f.Version == "" {
 			return taskArg(c, args)
 		}
 		return noArgs(c, args)
@@ -154,10 +157,11 @@ func (a *app) tasksMove() *cobra.Command {
 		for _, id := range args {
 			m.IDs = append(m.IDs, tasks.ID(id))
 		}
-		return cli.MoveTasks(ctx, at, version, m, a.out)
+		return cli.MoveTasks(ctx, at, f, m, a.out)
 	})
 	flags := c.Flags()
-	flags.StringVar(&version, "version", "", "all tasks of this `version` that wait or have failed")
+	flags.StringVar(&f.Name, "name", "", "with --version, only the tasks of this `function`")
+	flags.StringVar(&f.Version, "version", "", "all tasks of this `version` that wait or have failed")
 	flags.StringVar(&m.To, "to", "", "the `version` to move to; by default the latest of the function")
 	flags.BoolVar(&m.DryRun, "dry-run", false, "only replay the journals against that code")
 	flags.BoolVar(&m.Force, "force", false, "move without replaying the journals first")

@@ -282,6 +282,7 @@ func taskRows() []rule {
 		row("POST "+all+"/schedules/resume", develop, filtered, "Resume a schedule at its next time.").query("project name").returns(tasks.ScheduleView{}),
 		row("POST "+all+"/schedules/run", develop, filtered, "Start a schedule's task now.").query("project name").returns(tasks.ScheduleView{}),
 		row("DELETE "+all+"/schedules", develop, filtered, "Delete a schedule.").query("project name").returns(tasks.ScheduleView{}),
+		row("GET "+all+"/releases", admin, clusterWide, "A node counts the open tasks of earlier releases.").query("project").returns(tasks.Remaining{}),
 		row("PUT "+all+"/releases", admin, clusterWide, "A node switches the tasks of an application.").takes(object{}).returns(openapi.Any),
 		row("DELETE "+all+"/releases", admin, clusterWide, "A node deletes the tasks of an application.").query("project").returns(tasks.Project{}),
 		row("POST "+all+"/news", admin, clusterWide, "A worker reports on its attempts.").unaudited().takes(object{}).returns(object{}),

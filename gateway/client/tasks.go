@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"yr/gateway/httpapi"
+	"yr/pkg/yr"
 	"yr/workloads/tasks"
 )
 
@@ -25,10 +26,14 @@ type TaskFilter struct {
 	Project, Name, Version, State, Parent string
 	Search                                string // in the key, and in the last error
 	Limit                                 int
+	Tenant                                yr.Tenant // whose name for a project Project is
 }
 
 // Tasks lists up to f.Limit tasks, the newest first. Next is set if there may be more.
 func (c *Client) Tasks(ctx context.Context, f TaskFilter) (httpapi.TaskPage, error) {
+	if f.Tenant != "" {
+		c = &Client{at: c.at.With(http.Header{"X-Tenant-Id": {string(f.Tenant)}})}
+	}
 	all := httpapi.TaskPage{Items: []tasks.View{}}
 	for {
 		page, err := taskRequest[httpapi.TaskPage](ctx, c, http.MethodGet, "", url.Values{

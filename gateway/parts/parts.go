@@ -93,6 +93,15 @@ func (d *Deployer) Count(ctx context.Context, tenant yr.Tenant, application stri
 	return stored, err
 }
 
+// Remaining counts the open tasks that do not run the current release.
+func (d *Deployer) Remaining(ctx context.Context, tenant yr.Tenant, application string) (r tasks.Remaining, err error) {
+	err = d.request(ctx, tenant, http.MethodGet, "/releases?"+projectQuery(tenant, application).Encode(), nil, &r)
+	if errors.Is(err, yr.ObjectNotFound) { // a master of 0.3.0 takes "releases" for the ID of a task
+		err = yr.E("tasks", yr.VersionMismatch, "the project is being removed, or its master is older than 0.4.0")
+	}
+	return r, err
+}
+
 // Remove cancels an application's tasks, waits for their end, and deletes its tasks, schedules and actors. It can be
 // repeated.
 func (d *Deployer) Remove(ctx context.Context, tenant yr.Tenant, application string) error {

@@ -41,6 +41,13 @@ func activate(r Request, release controller.Release) (any, error) {
 	return nil, r.Controller.Activate(r.Context(), release)
 }
 
+func remaining(r Request) (any, error) {
+	if err := checkProject(r, projectOf(r)); err != nil {
+		return nil, err
+	}
+	return r.Controller.Remaining(r.Context(), projectOf(r))
+}
+
 // deleteReleases deletes a project only if it is an application's.
 func deleteReleases(r Request) (any, error) {
 	p, err := r.Controller.Catalog.Project(projectOf(r))

@@ -37,6 +37,7 @@ func (n projectNames) translations() map[string]translation {
 		"PATCH " + prefix + "/projects":  n.inRetention,
 		"DELETE " + prefix + "/projects": n.inQuery("name"),
 
+		"GET " + prefix + "/releases":          n.inLookup,
 		"PUT " + prefix + "/releases":          n.inRelease,
 		"DELETE " + prefix + "/releases":       n.inLookup,
 		"GET " + prefix + "/schedules":         n.inQuery("project"),

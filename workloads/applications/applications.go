@@ -16,6 +16,7 @@ import (
 	"yr/pkg/yr"
 	"yr/workloads/ownership"
 	"yr/workloads/parts"
+	"yr/workloads/tasks"
 )
 
 // Limits of one application.
@@ -68,6 +69,7 @@ type Parts interface {
 	Load(context.Context, parts.Source) (parts.Description, error)
 	Activate(context.Context, parts.Source, parts.Description) error
 	Count(ctx context.Context, tenant yr.Tenant, application string) (parts.Stored, error)
+	Remaining(ctx context.Context, tenant yr.Tenant, application string) (tasks.Remaining, error)
 	Remove(ctx context.Context, tenant yr.Tenant, application string) error
 }
 

@@ -22,6 +22,7 @@ import (
 	"yr/workloads/ownership"
 	"yr/workloads/parts"
 	"yr/workloads/pool"
+	"yr/workloads/tasks"
 )
 
 // These tests place faults between the steps of a change, on virtual time. test/tasks/test_applications.py has real workers.
@@ -55,6 +56,10 @@ func (c *cluster) Remove(context.Context, yr.Tenant, string) error {
 
 func (*cluster) Count(context.Context, yr.Tenant, string) (parts.Stored, error) {
 	return parts.Stored{}, nil
+}
+
+func (*cluster) Remaining(context.Context, yr.Tenant, string) (tasks.Remaining, error) {
+	return tasks.Remaining{}, nil
 }
 
 func (*cluster) Inspect(_ context.Context, f *yr.Function) error {

@@ -21,6 +21,8 @@ type Request struct {
 	// Variables override those of the manifest and the stored secrets. They are treated like secrets.
 	Variables   map[string]string `json:"variables,omitempty"`
 	Description string            `json:"description,omitempty"`
+	// StrictClasses refuses the release if stored values may not fit its classes. Otherwise that is a warning.
+	StrictClasses bool `json:"strict_classes,omitempty"`
 
 	By     string `json:"-"` // who asks
 	DryRun bool   `json:"-"` // load the release and compare it, and change nothing
@@ -39,7 +41,9 @@ type rollout struct {
 	head                 head
 	old, next            *release
 	oldValues, newValues map[string]string // of the releases' snapshots
-	warnings             []string
+	warnings             []string          // of services
+	classWarnings        []string
+	switched             bool // false in a dry run
 }
 
 // Deploy makes a new release. After an error the previous release runs, unless the error says that this is unknown.
@@ -56,7 +60,13 @@ func (a *Applications) Deploy(ctx context.Context, id ID, req Request) (Outcome,
 		if err := r.prepare(ctx, req.Variables); err != nil {
 			return err
 		}
-		if err := r.load(ctx, req.DryRun); err != nil || req.DryRun {
+		if err := r.load(ctx, req.DryRun); err != nil {
+			return err
+		}
+		if err := r.checkUpgrades(ctx); err != nil {
+			return err
+		}
+		if err := r.checkClasses(ctx, req.StrictClasses); err != nil || req.DryRun {
 			return err
 		}
 		return r.switchOver(ctx)
@@ -89,6 +99,9 @@ func (a *Applications) Rollback(ctx context.Context, id ID, number int, by strin
 				return err
 			}
 		}
+		if err := r.checkClasses(ctx, false); err != nil {
+			return err
+		}
 		return r.switchOver(ctx)
 	})
 }
@@ -113,7 +126,10 @@ func (a *Applications) roll(ctx context.Context, id ID, run func(context.Context
 		return Outcome{}, id.errorf(codeOf(err), "%s", redact(id.reason(err), r.newValues))
 	}
 	out := Outcome{Application: a.view(r.next, StateReady), Changes: r.differences(), Warnings: []string{}}
-	for _, warning := range append(r.next.warnings(), r.warnings...) {
+	if r.switched {
+		out.Application.Remaining = a.remaining(ctx, id)
+	}
+	for _, warning := range slices.Concat(r.next.warnings(), r.classWarnings, r.warnings) {
 		out.Warnings = append(out.Warnings, redact(warning, r.newValues))
 	}
 	return out, nil
@@ -123,12 +139,16 @@ func (a *Applications) roll(ctx context.Context, id ID, run func(context.Context
 var versionWithoutApplications = regexp.MustCompile(`^v?0\.[012]\.`)
 
 func (a *Applications) checkNodes(ctx context.Context, id ID) error {
+	return a.refuseNodes(ctx, id, versionWithoutApplications, "applications need 0.3.0")
+}
+
+func (a *Applications) refuseNodes(ctx context.Context, id ID, tooOld *regexp.Regexp, need string) error {
 	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
 	defer cancel()
 	nodes, err := a.opt.Member.Nodes(ctx)
 	for _, n := range nodes {
-		if n.State != "lost" && versionWithoutApplications.MatchString(n.Version) {
-			return id.errorf(yr.VersionMismatch, "node %s runs yr %s, and applications need 0.3.0 on all nodes; upgrade it", n.ID, n.Version)
+		if n.State != "lost" && tooOld.MatchString(n.Version) {
+			return id.errorf(yr.VersionMismatch, "node %s runs yr %s, and %s on all nodes; upgrade it", n.ID, n.Version, need)
 		}
 	}
 	return yr.Wrap("list the nodes", yr.Communication, err)
@@ -152,6 +172,7 @@ func (r *rollout) prepare(ctx context.Context, given map[string]string) (err err
 
 // switchOver makes the next release current, or restores the old one.
 func (r *rollout) switchOver(ctx context.Context) error {
+	r.switched = true
 	sequence := nextSequence(r.head.Sequence)
 	services := r.next.functions(sequence)
 	err := r.trySwitch(ctx, sequence, services)

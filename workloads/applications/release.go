@@ -9,6 +9,7 @@ import (
 	"yr/pkg/yr"
 	"yr/workloads/parts"
 	"yr/workloads/pool"
+	"yr/workloads/tasks"
 )
 
 // release is a manifest with what loading it has found. Its record never changes, and has no value of a secret.
@@ -34,7 +35,7 @@ const checkSequence = 0
 
 func (r *release) source(sequence int64) parts.Source {
 	m := &r.Manifest
-	env := merged(m.Options.Env, map[string]string{"YR_RELEASE": strconv.Itoa(r.Number)})
+	env := merged(m.Options.Env, map[string]string{tasks.ReleaseVariable: strconv.Itoa(r.Number)})
 	if r.Snapshot != "" {
 		env[pool.SecretsVariable] = r.Snapshot
 	}

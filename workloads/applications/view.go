@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"yr/pkg/yr"
+	"yr/workloads/tasks"
 )
 
 // The states of an application.
@@ -23,6 +24,8 @@ type View struct {
 	Tenant  yr.Tenant   `json:"tenant"`
 	State   string      `json:"state"`
 	Release ReleaseView `json:"release"`
+
+	Remaining *tasks.Remaining `json:"remaining,omitempty"` // not in lists and dry runs
 }
 
 // ReleaseView shows a release. It has the names of variables and secrets, and never their values.
@@ -67,7 +70,7 @@ func (a *Applications) List(ctx context.Context, tenant yr.Tenant) (views []View
 	}
 	heads, err := list[head](ctx, a.store, prefix)
 	for _, h := range heads {
-		v, err := a.Get(ctx, h.ID)
+		v, err := a.read(ctx, h.ID)
 		if err == nil {
 			views = append(views, v)
 		} else if !errors.Is(err, yr.InstanceNotFound) {
@@ -79,6 +82,14 @@ func (a *Applications) List(ctx context.Context, tenant yr.Tenant) (views []View
 
 // Get returns an application, or fails with InstanceNotFound.
 func (a *Applications) Get(ctx context.Context, id ID) (View, error) {
+	v, err := a.read(ctx, id)
+	if err == nil {
+		v.Remaining = a.remaining(ctx, id)
+	}
+	return v, err
+}
+
+func (a *Applications) read(ctx context.Context, id ID) (View, error) {
 	var in intent
 	changing, err := a.store.get(ctx, id.key(intentsPrefix), &in)
 	if err != nil {

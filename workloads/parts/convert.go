@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"maps"
 	"reflect"
+	"strings"
 
 	"yr/workloads/actors"
 	"yr/workloads/actors/workers"
@@ -31,6 +32,7 @@ func (s *Source) complete(o Options, d Description) Options {
 	env := s.Variables(d)
 	maps.Copy(env, s.Defaults.Env)
 	maps.Copy(env, o.Env)
+	env["YR_RELEASE_RENAMED"] = strings.Join(d.Renamed, ",") // read by sdk/python/yr/_records.py
 	o.Env = env
 	return o
 }
@@ -51,6 +53,7 @@ func (s *Source) runtimeEnv(image string) map[string]any {
 func (s *Source) TaskRelease(d Description) *controller.Release {
 	r := &controller.Release{
 		Project: s.Application, Tenant: s.Tenant, Sequence: s.Sequence, Schedules: map[string]controller.ReleaseSchedule{},
+		Secrets: s.Env[pool.SecretsVariable],
 	}
 	var further []byte
 	if len(s.RuntimeEnv) > 0 {

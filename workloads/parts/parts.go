@@ -69,7 +69,17 @@ type Description struct {
 	Schedules []Schedule `json:"schedules,omitempty"`
 	Actors    []Actor    `json:"actors,omitempty"`
 	Warnings  []string   `json:"warnings,omitempty"`
+
+	Classes Classes `json:"classes,omitzero"` // nil if 0.3.0 has loaded the release
+	// Renamed has the results of Classes.Renamed for all releases so far, and AnyField if a result is unknown.
+	Renamed []string `json:"renamed,omitempty"`
 }
+
+// AnyField stands for all names in Description.Renamed.
+const AnyField = "*"
+
+// IsEmpty reports whether the release has neither tasks nor actors.
+func (d *Description) IsEmpty() bool { return len(d.Tasks)+len(d.Actors) == 0 }
 
 // Task is a task function.
 type Task struct {

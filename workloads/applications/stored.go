@@ -1,0 +1,80 @@
+package applications
+
+// What a release means for the tasks and actors that earlier releases have stored.
+
+import (
+	"context"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"yr/pkg/yr"
+	"yr/workloads/parts"
+	"yr/workloads/tasks"
+)
+
+// remainingTimeout keeps an election among the masters from delaying a view for long.
+const remainingTimeout = 10 * time.Second
+
+// versionWithoutUpgrades matches the versions whose masters would drop tasks.Policy.UpgradeOnRestart.
+var versionWithoutUpgrades = regexp.MustCompile(`^v?0\.3\.`)
+
+// checkUpgrades refuses tasks with upgrade_on_restart until all nodes know that option.
+func (r *rollout) checkUpgrades(ctx context.Context) error {
+	if !slices.ContainsFunc(r.next.Parts.Tasks, func(t parts.Task) bool { return t.Policy.UpgradeOnRestart }) {
+		return nil
+	}
+	return r.refuseNodes(ctx, r.id, versionWithoutUpgrades, "upgrade_on_restart needs 0.4.0")
+}
+
+// checkClasses warns of the changes of classes that stored values may not survive. With strict, it fails instead.
+func (r *rollout) checkClasses(ctx context.Context, strict bool) error {
+	r.next.Parts.Renamed = r.old.Parts.Renamed
+	if r.old.Parts.IsEmpty() || r.next.Parts.IsEmpty() {
+		return nil
+	}
+	was, is := r.classesOf(ctx, r.old), r.classesOf(ctx, r.next)
+	changes := []string{"the classes of the two releases could not be compared, because one did not load on yr 0.4.0 or newer"}
+	if was == nil || is == nil {
+		r.next.Parts.Renamed = sortedSet(append([]string{parts.AnyField}, r.old.Parts.Renamed...))
+	} else {
+		changes = was.UnsafeChanges(is)
+		isKnownHistory := r.next.RollbackOf != 0 && r.next.Parts.Classes != nil
+		if !isKnownHistory {
+			r.next.Parts.Renamed = sortedSet(slices.Concat(r.old.Parts.Renamed, was.Renamed(is)))
+		}
+	}
+	if len(changes) == 0 {
+		return nil
+	}
+	if stored, err := r.count(ctx); err == nil && stored.Tasks+stored.Actors == 0 {
+		return nil
+	}
+	const advice = "stored tasks and actors may have values that do not fit; see \"Changing classes\" in docs/releases.md"
+	if strict {
+		return r.id.errorf(yr.ParamInvalid, "%s\nNothing was released, because %s", strings.Join(changes, "\n"), advice)
+	}
+	r.classWarnings = slices.Concat(changes, []string{advice})
+	return nil
+}
+
+// classesOf returns nil if the classes are unknown. A release of 0.3.0 has not stored them, and is loaded again.
+func (r *rollout) classesOf(ctx context.Context, of *release) parts.Classes {
+	if of.Parts.Classes != nil {
+		return of.Parts.Classes
+	}
+	described, _ := r.opt.Parts.Load(ctx, of.source(checkSequence)) // broken code must not block its replacement
+	return described.Classes
+}
+
+// remaining reports a failure in its result, because the release or view that asks for it is still valid.
+func (a *Applications) remaining(ctx context.Context, id ID) *tasks.Remaining {
+	ctx, cancel := context.WithTimeout(ctx, remainingTimeout)
+	defer cancel()
+	found, err := a.opt.Parts.Remaining(ctx, id.Tenant, id.Name)
+	if err != nil {
+		return &tasks.Remaining{Tasks: []tasks.OpenTasks{}, Error: yr.Reason(err)}
+	}
+	return &found
+}
