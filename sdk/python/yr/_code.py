@@ -87,12 +87,15 @@ def reads(target: Any) -> Reads | None:
     return None if runtime is None or runtime.role == ROLE_WORKER else Reads(target)
 
 
-def _dumps(target: Any, imports: set[str] | None = None) -> tuple[bytes, tuple[bytes, ...]]:
-    """The bytes of ``target`` and the references that its closure or globals hold. Adds to ``imports``."""
+def _dumps(
+    target: Any, imports: set[str] | None = None, classes: list[type] | None = None
+) -> tuple[bytes, tuple[bytes, ...]]:
+    """The bytes of ``target`` and the references that its closure or globals hold. Adds to the two collections."""
     file = io.BytesIO()
     with noted() as ids:
         pickler = _pickler()(file, protocol=5)
         pickler.imports = set() if imports is None else imports
+        pickler.classes = classes
         pickler.dump(target)
     return file.getvalue(), tuple(dict.fromkeys(ids))
 
@@ -111,8 +114,11 @@ def _pickler() -> type:
 
     class Pickler(cloudpickle.Pickler):
         dispatch_table = table.new_child({types.CodeType: with_file, **TABLE, **OF_A_PROCESS})
+        classes: list[type] | None = None
 
         def reducer_override(self, obj: Any) -> Any:
+            if self.classes is not None and isinstance(obj, type):
+                self.classes.append(obj)
             reduced = reducer_override(self, obj)
             if reduced is NotImplemented:
                 if isinstance(obj, (type, types.FunctionType)):

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from types import ModuleType
 from typing import Any
 
-from yr import _python_version, _release
+from yr import _python_version, _records, _release
 from yr._tasks import modules, schedules
 from yr._tasks.task import Task
 from yr.actors import _classes
@@ -63,7 +63,19 @@ def describe(entries: list[dict[str, Any]], configured: list[dict[str, Any]]) ->
         options = _merged(_classes.options_of(cls), found.listed.get(id(cls), {}))
         described["actors"].append({**_classes.describe(cls, []), "entry": where, **options})
     described["schedules"] = [found.schedule(**one) for one in sorted(configured, key=lambda one: one["name"])]
-    return described
+    return {**described, "classes": {_records.name_of(kind): _records.describe(kind) for kind in _project_records()}}
+
+
+def _project_records() -> list[type]:
+    """Return the dataclasses and models that the project's imported modules define, also inside of classes."""
+    names, found = _project_modules(), dict[int, type]()
+    scopes: list[Any] = [sys.modules[name] for name in names]
+    while scopes:
+        for value in list(vars(scopes.pop()).values()):
+            if issubclass(type(value), type) and value.__module__ in names and id(value) not in found:
+                found[id(value)] = value
+                scopes.append(value)
+    return list(filter(_records.is_record, found.values()))
 
 
 class _Parts:

@@ -1,22 +1,31 @@
-"""Unpickles the values of a script's classes as instances of the running code's classes.
+"""Unpickles stored values as instances of the running code's classes.
 
 Each run of a script pickles its classes by value, as new classes. An enum member that one run has stored would
-otherwise differ from the same member in the code of another run.
+otherwise differ from the same member in the code of another run. stored_fields.py handles classes with other fields.
 """
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import io
 import pickle
 import sys
-from typing import Any, Callable
+from contextvars import ContextVar
+from typing import Any, Callable, ClassVar
 
+from yr import _records
+
+from . import stored_fields
+from .stored_fields import ChangedClass, changed
+
+_OPCODES: Any = pickle._Unpickler.dispatch
+_is_checking = ContextVar("yr_checks_classes", default=False)
 _of_code: list[type] | None = None  # in a worker: the script's classes that came with the task's function
 
 
-class ChangedClass(TypeError):
-    """A stored value does not fit the running code's class of the same name."""
+class _OtherFields(Exception):
+    """A pickle needs the slower unpickler, because its classes may have had other fields."""
 
 
 def _unpickled() -> Any:
@@ -32,13 +41,26 @@ def note_code() -> None:
 
 def loads(data: bytes, strict: bool = True) -> Any:
     """hot: unpickle a value. A class that has changed is used as stored, except with ``strict`` in a worker."""
-    if b"_fill_class" in data:
-        try:
-            return _Unpickler(data).load()
-        except ChangedClass:
-            if strict and _of_code is not None:
-                raise
+    if pickle.STACK_GLOBAL not in data:
+        return pickle.loads(data)
+    try:
+        if not _is_checking.get():
+            with contextlib.suppress(_OtherFields):
+                return _Unpickler(data).load()
+        return _FittingUnpickler(data).load()
+    except ChangedClass:
+        if _is_checking.get() or (strict and _of_code is not None):
+            raise
     return pickle.loads(data)
+
+
+def check(data: bytes) -> Any:
+    """Like ``loads``, but raise unless the classes differ from the stored ones only by fields with defaults."""
+    token = _is_checking.set(True)
+    try:
+        return loads(data)
+    finally:
+        _is_checking.reset(token)
 
 
 def _find(class_id: str, name: str) -> type | None:
@@ -53,20 +75,14 @@ def _find(class_id: str, name: str) -> type | None:
     return own if is_defined_here and class_id not in _unpickled() else None
 
 
-def _changed(cls: type, difference: str) -> ChangedClass:
-    advice = "send the value from the task's version of the script, or move the task to a version that fits"
-    return ChangedClass(f"class {cls.__name__} of a stored value differs from the task's: {difference}; {advice}")
-
-
-class _Unpickler(pickle.Unpickler):
-    """Intercepts the functions with which ``yr._core.definitions`` rebuilds a class."""
+class _ScriptClasses:
+    """The part of an unpickler that intercepts the functions with which ``yr._core.definitions`` rebuilds a class."""
 
     def __init__(self, data: bytes) -> None:
-        super().__init__(io.BytesIO(data))
         self._reused: list[type] = []
+        self._stored = stored_fields.StoredClasses(data, loads, _is_checking.get())
 
-    def find_class(self, module: str, name: str) -> Any:
-        found = super().find_class(module, name)
+    def _intercept(self, module: str, name: str, found: Any) -> Any:
         hooks: dict[str, Callable[..., Any]] = {"_known": self._make_class, "_fill_class": self._fill_class}
         return functools.partial(hooks[name], found) if name in hooks and module == "yr._core.definitions" else found
 
@@ -78,7 +94,7 @@ class _Unpickler(pickle.Unpickler):
         current = getattr(cls, "__members__", {})
         for member, value in members.items():
             if member in current and current[member].value != value:  # members are pickled by their values
-                raise _changed(cls, f"{member} was {value!r}, and is {current[member].value!r}")
+                raise changed(cls, f"{member} was {value!r}, and is {current[member].value!r}")
         self._reused.append(cls)
         return cls
 
@@ -89,7 +105,75 @@ class _Unpickler(pickle.Unpickler):
             return
         stored, own = state[1], vars(cls)
         if issubclass(cls, tuple) and stored.get("_fields") != own.get("_fields"):  # they are pickled by position
-            raise _changed(cls, f"its fields were {stored.get('_fields')}")
+            raise changed(cls, f"its fields were {stored.get('_fields')}")
         added = [name for name in own.get("__annotations__", ()) if name not in stored.get("__annotations__", ())]
-        if missing := [name for name in added if not hasattr(cls, name)]:
-            raise _changed(cls, f"the value lacks {', '.join(missing)}")
+        fields = _records.fields(cls) if _records.is_record(cls) else {}
+        optional = {name for name, field in fields.items() if field.has_default()}
+        if missing := [name for name in added if name not in optional and not hasattr(cls, name)]:
+            raise changed(cls, f"the value lacks {', '.join(missing)}")
+
+
+class _Unpickler(_ScriptClasses, pickle.Unpickler):
+    """Loads a pickle whose records have the fields of the running classes, and raises ``_OtherFields`` otherwise."""
+
+    def __init__(self, data: bytes) -> None:
+        _ScriptClasses.__init__(self, data)
+        pickle.Unpickler.__init__(self, io.BytesIO(data))
+
+    def find_class(self, module: str, name: str) -> Any:
+        try:
+            found = super().find_class(module, name)
+        except (ImportError, AttributeError):
+            if self._stored.has_records():  # it may be the class of an unknown field
+                raise _OtherFields from None
+            raise
+        if self._stored.may_differ(found):
+            raise _OtherFields
+        return self._intercept(module, name, found)
+
+    def _fill_class(self, fill: Callable[..., None], cls: type, state: Any) -> None:
+        super()._fill_class(fill, cls, state)
+        if cls in self._reused and self._stored.may_differ(cls):
+            raise _OtherFields
+
+
+class _FittingUnpickler(_ScriptClasses, pickle._Unpickler):
+    """Fits each record to its class. Only the unpickler in Python lets a subclass see the state of an instance."""
+
+    stack: list[Any]
+
+    def __init__(self, data: bytes) -> None:
+        _ScriptClasses.__init__(self, data)
+        pickle._Unpickler.__init__(self, io.BytesIO(data))
+        self._absent: stored_fields.Absent | None = None  # the last class that was not found
+
+    def load(self) -> Any:
+        try:
+            value = super().load()
+        except Exception as e:
+            if self._absent and not isinstance(e, ChangedClass):
+                raise self._absent.error from e
+            raise
+        if self._absent:
+            stored_fields.AbsentFinder().dump(value)
+        return value
+
+    def find_class(self, module: str, name: str) -> Any:
+        try:
+            return self._intercept(module, name, super().find_class(module, name))
+        except (ImportError, AttributeError) as e:
+            self._absent = stored_fields.Absent.named(module, name, e)
+            return self._absent
+
+    def _new_instance(self) -> None:
+        args = self.stack.pop()
+        self.stack[-1] = stored_fields.new_instance(self.stack[-1], *args)
+
+    def _build(self) -> None:
+        record, state = self.stack[-2:]
+        if stored_fields.is_own_record(type(record)) and self._stored.fit(record, state):
+            self.stack.pop()
+        else:
+            _OPCODES[pickle.BUILD[0]](self)
+
+    dispatch: ClassVar[Any] = {**_OPCODES, pickle.NEWOBJ[0]: _new_instance, pickle.BUILD[0]: _build}

@@ -19,6 +19,7 @@ import types
 from collections.abc import Collection, Mapping
 from typing import Any, Callable, NamedTuple
 
+from yr import _records
 from yr.object_ref import ObjectRef
 
 from . import modules
@@ -74,6 +75,14 @@ class CoarseTime(NamedTuple):
 
 # Decides whether ``loose`` omits a time. It gets the value with its place, the time, and whether that is the present.
 Omits = Callable[[bytes, CoarseTime, bool], bool]
+# Returns the attributes to hash for an object. It gets the object, its attributes, and whether they are in JSON's form.
+Shape = Callable[[Any, dict[str, Any], bool], dict[str, Any]]
+
+
+class Encoded(bytearray):
+    """The bytes that a value adds to a hash. They are hashed as that value is."""
+
+    update = bytearray.extend
 
 
 @dataclasses.dataclass
@@ -103,9 +112,16 @@ class Fingerprint:
         )
 
 
-def of(value: Any, begun: float) -> Fingerprint:
+def of(value: Any, begun: float, shape: Shape | None = None) -> Fingerprint:
     """Return the fingerprint of arguments, in an attempt that started at ``begun``."""
-    return examine(value, begun)[0]
+    return examine(value, begun, shape=shape)[0]
+
+
+def encode(value: Any, shape: Shape) -> bytes:
+    """Return the bytes that a value adds to the exact digest."""
+    encoded = Encoded()
+    _Hasher((0, 0), shape)._add(value, encoded, Encoded())
+    return bytes(encoded)
 
 
 @functools.lru_cache(maxsize=256)
@@ -115,21 +131,25 @@ def of_name(name: str) -> bytes:
 
 
 def examine(
-    value: Any, begun: float, list_digest: Callable[[list[Any]], bytes] | None = None, omits: Omits | None = None
+    value: Any,
+    begun: float,
+    list_digest: Callable[[list[Any]], bytes] | None = None,
+    omits: Omits | None = None,
+    shape: Shape | None = None,
 ) -> tuple[Fingerprint, list[Any]]:
     """Return the fingerprint, and the objects among the arguments that can be closed.
 
     If ``list_digest`` returns a digest for a list, that is hashed in place of the list, and ``quick`` is set.
     """
-    hasher = _Hasher((begun, time.time()))
+    hasher = _Hasher((begun, time.time()), shape)
     hasher.list_digest, hasher.omits = list_digest, omits
     digests = Fingerprint(*hasher.digests(value), hasher.times, hasher.span, has_coarse_times=hasher.has_coarse_times)
     if hasher.replaced_a_list:
         digests.quick = digests.exact
     if not (closable := list(hasher.closable.values())):
         return digests, closable
-    if data := [_attributes(one) for one in closable if _is_data(one)]:
-        inner = _Hasher(hasher.span, data_by_value=True)
+    if data := [hasher.shaped(one, _attributes(one)) for one in closable if _is_data(one)]:
+        inner = _Hasher(hasher.span, shape, data_by_value=True)
         inner.omits = omits
         digests.data = inner.digests(data)[1]
         digests.has_coarse_times |= inner.has_coarse_times
@@ -204,8 +224,8 @@ class _Hasher:
     omits: Omits | None = None  # by default, a coarse time is omitted if it is the present
     replaced_a_list = has_coarse_times = False
 
-    def __init__(self, span: tuple[float, float], data_by_value: bool = False) -> None:
-        self.span, self._data_by_value = span, data_by_value
+    def __init__(self, span: tuple[float, float], shape: Shape | None = None, data_by_value: bool = False) -> None:
+        self.span, self._shape, self._data_by_value = span, shape, data_by_value
         self.closable: dict[int, Any] = {}  # the omitted objects, by id
         self.times: list[tuple[float, float]] = []
         self._within: list[int] = []
@@ -215,7 +235,14 @@ class _Hasher:
         self._add(value, exact, loose)
         return exact.digest(), loose.digest()
 
+    def shaped(self, value: Any, attributes: dict[str, Any], is_plain: bool = False) -> dict[str, Any]:
+        return self._shape(value, attributes, is_plain) if self._shape else attributes
+
     def _add(self, value: Any, exact: Any, loose: Any) -> None:
+        if type(value) is Encoded:
+            exact.update(value)
+            loose.update(value)
+            return
         word, parts = self._split(value)
         data = b"%d %d %b" % (len(word), len(parts), word)
         exact.update(data)
@@ -272,24 +299,37 @@ class _Hasher:
             return ()
         if _is_closable(value):
             if self._data_by_value and _is_data(value):
-                return [_attributes(value)]
+                return [self.shaped(value, _attributes(value))]
             self.closable[id(value)] = value
             return ()
+        if type(value) is _records.PlainRecord:
+            value = self.shaped(value.record, value, is_plain=True)
         if isinstance(value, Mapping):
             return [part for key in sorted(value, key=self._rank) for part in (key, value[key])]
         public = {name: part for name, part in getattr(value, "__dict__", {}).items() if not name.startswith("_")}
         if public and not isinstance(value, (str, int, float, BaseException)):
-            return [public]
+            return [self.shaped(value, public)]
         try:
             reduced = value.__reduce_ex__(2)
         except Exception:  # a lock, a generator: nothing tells two of them apart
             return ()
+        if dataclasses.is_dataclass(value) and not hasattr(value, "__dict__") and len(reduced) > 2:
+            reduced = (*reduced[:2], self._shaped_slots(value, reduced[2]), *reduced[3:])
         return [reduced] if isinstance(reduced, str) else [*reduced[1:3], *(list(more or ()) for more in reduced[3:5])]
+
+    def _shaped_slots(self, value: Any, state: Any) -> Any:
+        """Apply the shape to the pickled state of a dataclass with slots, which is a list if the class is frozen."""
+        names = _records.fields(type(value))
+        if type(state) is list and len(state) == len(names):
+            return list(self.shaped(value, dict(zip(names, state))).values())
+        if type(state) is tuple and list(map(type, state)) == [type(None), dict]:
+            return None, self.shaped(value, state[1])
+        return state
 
     def _rank(self, value: Any) -> bytes:
         if type(value) is str:
             return ascii(value).encode()
-        hasher = _Hasher(self.span)
+        hasher = _Hasher(self.span, self._shape)
         hasher._within = self._within
         return hasher.digests(value)[0]
 

@@ -8,12 +8,12 @@ import json
 import pickle
 from typing import Any, Callable
 
-from yr import _code, apis
-from yr._core.serialization import SCALARS, stored
+from yr import apis
+from yr._core.serialization import SCALARS
 from yr.exception import YRValueError
 from yr.object_ref import ObjectRef
 
-from . import classes, client, errors, fingerprint
+from . import classes, client, errors, fingerprint, stored_fields
 
 INLINE = 64 << 10  # bytes of arguments; larger ones are a stored value
 MAX_VALUE = 60 << 20
@@ -29,8 +29,7 @@ def dumps(value: Any, what: str, limit: int) -> bytes:
     """Pickle ``value``, with the definitions that it needs."""
     if type(value) in SCALARS:
         return bounded(pickle.dumps(value, 5), what, limit)
-    with stored():
-        data, references = _code._dumps(value)
+    data, references = stored_fields.dumps(value)
     if references:
         advice = "objects end with their program; give a task an ObjectRef as an argument of its own, or its value"
         raise YRValueError(errors.INVALID, message=f"{what} holds an ObjectRef: {advice}")

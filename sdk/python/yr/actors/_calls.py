@@ -16,7 +16,7 @@ from yr._core import deferred
 
 from . import _encoding, _hints, _node
 from ._dump import Note, gather
-from ._load import load
+from ._load import Tolerant
 
 if TYPE_CHECKING:
     from typing_extensions import ParamSpec
@@ -86,7 +86,7 @@ class Method:
         except NameError:  # the class came to a worker without the names in its annotations
             return {}
 
-    def _payload(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> _encoding.Encoded:
+    def _payload(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> _encoding.Payload:
         """Encode the arguments as a list or a dictionary, as the HTTP API takes them."""
         given: Any = args or kwargs
         signature = deferred.signature(self.function) if self.function and given else None
@@ -97,17 +97,18 @@ class Method:
             given = {**dict(zip(list(signature.parameters)[1:], args)), **kwargs}
         hints = self._annotations()
         parts = {
-            str(at): _encoding.dump(hints.get(name, Any), given[at], name)
+            str(at): _encoding.dump(hints.get(name, Any), given[at], name, sent=True)
             for at, name in parameters(signature, given).items()
         }
         plain, note = gather(parts)
-        return _encoding.pack(plain if isinstance(given, dict) else list(plain.values()), note)
+        return _encoding.payload(given, plain if isinstance(given, dict) else list(plain.values()), note)
 
     def _result(self, reply: Reply) -> Any:
         if self.function is None:
             return reply.plain
         try:
-            return load(self._annotations().get("return", Any), reply.plain, reply.note, f"the result of {self.action}")
+            hint = self._annotations().get("return", Any)
+            return Tolerant().load(hint, reply.plain, reply.note, f"the result of {self.action}")
         except ValueError as e:
             raise _node.ActorError(_node.DESERIALIZATION, message=f"{e}; the method has run") from None
 
@@ -139,7 +140,7 @@ class Call:
 
     address: tuple[str, str]
     action: str
-    payload: _encoding.Encoded | None
+    payload: _encoding.Payload | None
     parent: str = ""
 
     def send(self, key: str | None) -> Reply:
@@ -157,7 +158,7 @@ class Call:
             )
             raise _node.ActorError(_node.USAGE, message=text)
         if not key and _idempotency.is_active():
-            key = _idempotency.next_key(self.address, self.action, self.payload and json.loads(self.payload.data))
+            key = _idempotency.next_key(self.address, self.action, self.payload and self.payload.plain())
         name, shown = f"{self.address[0]}.{self.action}", (self.address[1], self.payload)
         response = Reply(*_as_step(name, shown, key, lambda key: (reply := self._request(key), reply.changed)))
         if response.changed:
@@ -186,13 +187,17 @@ class Call:
         return await loop.run_in_executor(_node.threads(os.getpid()), copy_context().run, self.send, key)
 
 
-def _as_step(name: str, shown: tuple[str, _encoding.Encoded | None], key: str | None, send: Callable[..., Any]) -> Any:
+def _as_step(name: str, shown: tuple[str, _encoding.Payload | None], key: str | None, send: Callable[..., Any]) -> Any:
     """Send a request. In a task it is a step, whose idempotency key prevents duplicates."""
     if "yr._tasks.attempt" not in sys.modules:
         return send(key)[0]
     from . import _tasks
 
     return _tasks.as_step(name, shown, key, send)
+
+
+def _single(value: Any, where: str) -> _encoding.Payload:
+    return _encoding.payload(value, *_encoding.dump(Any, value, where, sent=True))
 
 
 def ref(system: str, name: str) -> Any:
@@ -202,7 +207,7 @@ def ref(system: str, name: str) -> Any:
 
 def call(system: str, name: str, action: str, payload: Any = None, *, parent: str = "", key: str | None = None) -> Any:
     """Call any actor, also one of a Spawn SDK, with one value as its JSON. ``parent`` spawns an unknown one."""
-    encoded = None if payload is None else _encoding.pack(*_encoding.dump(Any, payload, "the payload"))
+    encoded = None if payload is None else _single(payload, "the payload")
     return Call((_release.system(system), name), action, encoded, parent).send(key).plain
 
 
@@ -244,7 +249,7 @@ def _send(method: Any, args: tuple[Any, ...], kwargs: dict[str, Any], how: dict[
 
         key = method.key
         if not key and _idempotency.is_active():
-            key = _idempotency.next_key("tell", method.address, method.action, json.loads(payload.data))
+            key = _idempotency.next_key("tell", method.address, method.action, payload.plain())
         _as_step(f"tell {system}.{method.action}", (name, payload), key, send)
     else:
         addressed = {"system": system, "name": name, "action": method.action, "key": method.key or ""}
@@ -268,7 +273,7 @@ def _start(task: Any, args: tuple[Any, ...], kwargs: dict[str, Any], delay: floa
 def publish(topic: str, value: Any) -> None:
     """Send a value to every actor that subscribes to a topic. It is stored until each subscriber has handled it."""
     topic = _node.qualified(topic)
-    payload, running = _encoding.pack(*_encoding.dump(Any, value, "the value")), running_call.get()
+    payload, running = _single(value, "the value"), running_call.get()
     if running is None:
 
         def send(key: str | None) -> tuple[Any, bool]:
@@ -276,7 +281,7 @@ def publish(topic: str, value: Any) -> None:
 
         key = None
         if _idempotency.is_active():
-            key = _idempotency.next_key("publish", str(topic), json.loads(payload.data))
+            key = _idempotency.next_key("publish", str(topic), payload.plain())
         _as_step("publish", (topic, payload), key, send)
     else:
         running.effects.append({"topic": str(topic), "payload": payload._asdict()})

@@ -1,6 +1,7 @@
 """Converts a value to plain data, with a note wherever the data and the annotation do not determine its type.
 
 A note is a dictionary: "is" names the class, "in" has the notes of items and fields, "keys" those of keys.
+The outermost note of an argument or result with records has "renamed", and that of a state may have "migration".
 """
 
 from __future__ import annotations
@@ -16,6 +17,8 @@ import math
 import uuid
 from typing import Any, Union
 
+from yr import _records
+
 from . import _hints
 
 Note = dict[str, Any]
@@ -25,7 +28,9 @@ FACTORIES = {kind.__name__: kind for kind in (int, float, str, list, set, dict)}
 class Dump:
     """One walk over a value. It raises ``TypeError`` for what has no form in JSON."""
 
-    def __init__(self) -> None:
+    def __init__(self, marks_records: bool = False) -> None:
+        self._marks_records = marks_records  # records become instances of PlainRecord
+        self.has_records = self.has_unknown_fields = False
         self.fits = True  # everything is of the class that its annotation names
 
     def value(self, hint: Any, value: Any) -> tuple[Any, Note]:
@@ -62,7 +67,8 @@ class Dump:
             return Dump().value(Any, value.value)[0], {}
         if dataclasses.is_dataclass(value) and not isinstance(value, type):
             hints, names = _hints.of_fields(type(value)), [field.name for field in dataclasses.fields(value)]
-            return gather({name: self.value(hints.get(name, Any), getattr(value, name)) for name in names})
+            parts = {name: self.value(hints.get(name, Any), getattr(value, name)) for name in names}
+            return self._record(value, parts, [])
         if isinstance(value, dict):
             return self._dictionary(inner, value)
         if isinstance(value, _hints.COLLECTIONS):
@@ -75,7 +81,7 @@ class Dump:
             parts = list(map(self.value, each, items))
             notes = {str(at): note for at, (_, note) in enumerate(parts) if note}
             return [plain for plain, _ in parts], {"in": notes} if notes else {}
-        if _hints.is_model(type(value)):
+        if _records.is_model(type(value)):
             return self._model(value)
         return _scalar(value)
 
@@ -113,9 +119,21 @@ class Dump:
                 if name not in alone:
                     raise
                 parts[name] = alone[name], {}
+        return self._record(value, parts, list(parts.keys() - value.model_fields_set))
+
+    def _record(self, value: Any, parts: dict[str, tuple[Any, Note]], unset: list[str]) -> tuple[Any, Note]:
+        self.has_records = True
+        for name, kept in _records.unknown_fields(value).items():
+            if "plain" not in kept:
+                raise TypeError(f"the field {name} that another release gave a {type(value).__name__} has no JSON form")
+            parts[name], self.has_unknown_fields = (kept["plain"], kept["note"]), True
+            unset += [name] if kept.get("unset") else []
         plain, note = gather(parts)
-        if unset := sorted(parts.keys() - value.model_fields_set):
-            note["unset"] = unset
+        if unset:
+            note["unset"] = sorted(unset)
+        if self._marks_records:
+            plain = _records.PlainRecord(plain)
+            plain.record = value
         return plain, note
 
 

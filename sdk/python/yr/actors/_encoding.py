@@ -10,9 +10,11 @@ import functools
 import json
 from typing import Any, NamedTuple
 
+from yr import _records
+
 from . import _hints
 from ._dump import Dump, Note
-from ._load import load
+from ._load import Tolerant, load
 
 _ENCODER = json.JSONEncoder(separators=(",", ":"), allow_nan=False)
 _ABSENT = object()
@@ -33,6 +35,26 @@ class Encoded(NamedTuple):
         return json.loads(self.notes) if self.notes else {}
 
 
+class Payload(Encoded):
+    """The encoded arguments of a request."""
+
+    with_records: Any = None  # the arguments themselves, if they have records
+
+    def plain(self) -> Any:
+        """Return the data from which the request's fingerprint and idempotency key are made."""
+        if self.with_records is None:
+            return json.loads(self.data)
+        return Dump(marks_records=True).value(Any, self.with_records)[0]
+
+
+def payload(value: Any, plain: Any, note: Note) -> Payload:
+    """Write the arguments of a request, given what ``dump`` has returned for them."""
+    packed = Payload(*pack(plain, note))
+    if b'"renamed":' in packed.notes:
+        packed.with_records = value
+    return packed
+
+
 def as_json(plain: Any) -> bytes:
     """Write plain data."""
     return _ENCODER.encode(plain).encode()
@@ -43,18 +65,22 @@ def pack(plain: Any, note: Note) -> Encoded:
     return Encoded(as_json(plain), as_json(note) if note else b"")
 
 
-def dump(hint: Any, value: Any, where: str, *, exact: bool = False) -> tuple[Any, Note]:
+def dump(hint: Any, value: Any, where: str, *, exact: bool = False, sent: bool = False) -> tuple[Any, Note]:
     """Return plain data and its note. Raises ``TypeError`` or ``ValueError`` if loading them gives another value.
 
     Without ``exact``, a value that does not match its annotation is left for the reader to convert or reject.
+    With ``sent``, the note lets a reader of another release keep the fields that it does not know.
     """
     walk = Dump()
     try:
         plain, note = walk.value(hint, value)
         if exact or walk.fits:
-            _compare(value, load(hint, json.loads(as_json(plain)), note, where), where)
+            read = Tolerant().load if walk.has_unknown_fields else load
+            _compare(value, read(hint, json.loads(as_json(plain)), note, where), where)
     except RecursionError:
         raise ValueError(f"{where} contains itself, or is nested too deeply") from None
+    if sent and walk.has_records and walk.fits:
+        note["renamed"] = _records.renamed()
     return plain, note
 
 
@@ -99,19 +125,19 @@ def _comparison_key(value: Any) -> Any:
         return value.isoformat(), value.fold, getattr(value.tzinfo, "key", None)
     if isinstance(value, _hints.SCALARS):
         return repr(value)  # NaN is itself, and -0.0 is not 0.0
-    return None if _hints.is_model(type(value)) else value
+    return None if _records.is_model(type(value)) else value
 
 
 def _fields(value: Any) -> dict[str, Any]:
     if dataclasses.is_dataclass(value):
         return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
-    return dict(value) if _hints.is_model(type(value)) else {}
+    return dict(value) if _records.is_model(type(value)) else {}
 
 
 def _attributes(value: Any) -> dict[str, Any]:
     found = _fields(value)
     for name, item in getattr(value, "__dict__", {}).items():
-        if name in found or name == "__orig_class__":
+        if name in found or name in ("__orig_class__", _records.UNKNOWN_FIELDS):
             continue
         if not isinstance(getattr(type(value), name, None), functools.cached_property):
             found[name] = item

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 import collections
 import contextlib
-import dataclasses
 import datetime
 import decimal
 import enum
 import importlib
-import sys
 import types
 import typing
 import uuid
 import weakref
 from typing import Any, Union
+
+from yr._records import is_model, is_record
 
 UNIONS = (Union, getattr(types, "UnionType", Union))
 NONE = type(None)
@@ -31,17 +31,6 @@ _HINTS = "_yr_hints"
 _MAX_SPLITS = 10_000
 _splits: dict[int, tuple[Any, tuple[Any, tuple[Any, ...]]]] = {}  # by identity: equal unions may differ in their order
 _named: weakref.WeakValueDictionary[str, type] = weakref.WeakValueDictionary()
-
-
-def is_model(kind: Any) -> bool:
-    """Whether a class is one of pydantic 2, which need not be installed."""
-    pydantic = sys.modules.get("pydantic.main")
-    return pydantic is not None and issubclass(kind, pydantic.BaseModel) and hasattr(kind, "model_fields")
-
-
-def is_record(kind: Any) -> bool:
-    """Whether a class has fields."""
-    return dataclasses.is_dataclass(kind) or is_model(kind)
 
 
 def split(hint: Any) -> tuple[Any, tuple[Any, ...]]:

@@ -9,14 +9,16 @@ import traceback
 from collections.abc import Sequence
 from typing import Any
 
-from yr import _idempotency, _python_version, _release
+from yr import _idempotency, _python_version, _records, _release
 from yr._core import deferred
 
 from . import _calls, _encoding, _hints
-from ._classes import Actor, first_state, methods, state_of
+from ._classes import methods, state_of
 from ._encoding import Encoded
-from ._load import load
+from ._load import Tolerant, load
 from ._node import DESERIALIZATION, PARAM_INVALID, USER_EXCEPTION
+from ._request_keys import RequestKeys
+from ._state import State
 
 _MAX_TEXT = 16_000  # characters of an error
 
@@ -25,22 +27,19 @@ class _Failure(Exception):
     """Its arguments are a code and a text."""
 
 
+def _load_argument(hint: Any, plain: Any, note: dict[str, Any], name: str) -> Any:
+    """An unknown field is of another release if the caller had a record. In plain JSON it is a mistake."""
+    return (Tolerant().load if "renamed" in note else load)(hint, plain, note, name)
+
+
 class _Class:
     def __init__(self, cls: Any) -> None:
         self.cls, self.state = cls, state_of(cls)
         self.methods = {name: (f, deferred.signature(f), _hints.hints(f)) for name, f in methods(cls).items()}
 
-    def load(self, stored: Encoded) -> Any:
-        if not stored.data:
-            return first_state(self.state)
+    def load(self, stored: Encoded) -> State:
         try:
-            try:
-                return load(self.state, json.loads(stored.data), stored.note(), "state")
-            except ValueError:
-                if inspect.getattr_static(self.cls, "migrate") is vars(Actor)["migrate"]:
-                    raise
-                migrated = _encoding.dump(self.state, self.cls.migrate(json.loads(stored.data)), "state")
-                return load(self.state, *migrated, "state")
+            return State(self.cls, self.state, stored)
         except Exception as e:
             advice = "It is kept: give the class a migrate method, register the former one, or restore a revision"
             raise _Failure(DESERIALIZATION, f"its state does not fit its class: {e}. {advice}") from None
@@ -57,7 +56,7 @@ class _Class:
                 signature.bind(actor, *given)
             notes = note.get("in", {})
             values = {
-                at: load(hints.get(name, Any), given[at], notes.get(str(at), {}), name)
+                at: _load_argument(hints.get(name, Any), given[at], notes.get(str(at), {}), name)
                 for at, name in _calls.parameters(signature, given).items()
             }
         except (TypeError, ValueError, AttributeError, RecursionError) as e:
@@ -69,11 +68,11 @@ class _Class:
             return asyncio.run(result)
         return result
 
-    def encode(self, action: str, result: Any, state: Any) -> dict[str, Any]:
+    def encode(self, action: str, result: Any, actor: Any, state: State) -> dict[str, Any]:
         try:
-            response = _encoding.dump(self.methods[action][2].get("return", Any), result, "the result")
-            left = _encoding.dump(self.state, state, "state", exact=True)
-            return {"result": _encoding.pack(*response)._asdict(), "state": _encoding.pack(*left)._asdict()}
+            response = _encoding.dump(self.methods[action][2].get("return", Any), result, "the result", sent=True)
+            left = state.encode(actor.state, rewrite=actor._checkpoint)
+            return {"result": _encoding.pack(*response)._asdict(), "state": left._asdict()}
         except (TypeError, ValueError) as e:
             text = f"the state or result of {action} cannot be stored as it is, so the state is as before: {e}"
             raise _Failure(USER_EXCEPTION, text) from None
@@ -109,18 +108,19 @@ class Host:
         that wait for this call.
         """
         of, running_call = self._classes[system], _calls.RunningCall((system, name), [*callers, f"{system}/{name}"])
-        token = _calls.running_call.set(running_call)
+        token, slotted = _calls.running_call.set(running_call), _records.slotted.set({})
         try:
-            actor = of.cls()
-            actor._address, actor.state = running_call.address, of.load(Encoded(state, state_notes))
-            with _idempotency.Scope(message and f"{system}/{name} {message}") as scope:
+            actor, loaded = of.cls(), of.load(Encoded(state, state_notes))
+            actor._address, actor.state = running_call.address, loaded.value
+            with _idempotency.Scope(message and f"{system}/{name} {message}", RequestKeys().digest) as scope:
                 result = of.call(actor, action, Encoded(payload, payload_notes), single_argument)
             outcome = {"checkpoint": actor._checkpoint, "effects": running_call.effects, "changed": scope.changed}
-            return {**of.encode(action, result, actor.state), **outcome}
+            return {**of.encode(action, result, actor, loaded), **outcome}
         except _Failure as e:
             code, text = e.args
         except (Exception, SystemExit) as e:
             code, text = USER_EXCEPTION, f"{action} raised {type(e).__name__}: {e}\n\n{traceback.format_exc()}"
         finally:
             _calls.running_call.reset(token)
+            _records.slotted.reset(slotted)
         return {"code": code, "error": text[:_MAX_TEXT].encode(errors="replace").decode()}

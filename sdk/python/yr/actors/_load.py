@@ -9,10 +9,38 @@ import datetime
 import decimal
 import enum
 import json
+from collections.abc import Collection
+from contextvars import ContextVar
 from typing import Any, Union
+
+from yr import _records
 
 from . import _hints
 from ._dump import FACTORIES, Dump, Note
+
+_reader: ContextVar[Tolerant | None] = ContextVar("yr_tolerant_reader", default=None)
+
+
+class Tolerant:
+    """Loads data that another release may have written. Records keep the fields that their classes lack."""
+
+    def __init__(self) -> None:
+        self.found_unknown = False
+        self.found_difference = False  # a record had other fields than its class, or another order
+        self.renamed: list[str] | None = None  # see _records.may_be_renamed
+
+    def load(self, hint: Any, plain: Any, note: Note, where: str) -> Any:
+        """Like the function ``load``."""
+        self.renamed = note.get("renamed")
+        return _load_with(self, hint, plain, note, where)
+
+
+def _load_with(reader: Tolerant | None, hint: Any, plain: Any, note: Note, where: str) -> Any:
+    token = _reader.set(reader)
+    try:
+        return load(hint, plain, note, where)
+    finally:
+        _reader.reset(token)
 
 
 def load(hint: Any, plain: Any, note: Note, where: str) -> Any:
@@ -31,8 +59,8 @@ def load(hint: Any, plain: Any, note: Note, where: str) -> Any:
             ) from None
     elif kind is object:
         kind = type(plain)
-    if _hints.is_record(kind) and not issubclass(kind, enum.Enum):
-        build = _model if _hints.is_model(kind) else _dataclass
+    if _records.is_record(kind) and not issubclass(kind, enum.Enum):
+        build = _model if _records.is_model(kind) else _dataclass
         return build(kind, plain, note, where)
     try:
         return _standard(kind, inner, plain, note, where)
@@ -60,7 +88,7 @@ def _one_of(choices: tuple[Any, ...], plain: Any, note: Note, where: str) -> Any
     reasons = []
     for hint in choices:
         try:
-            return load(hint, plain, note, where)
+            return _load_with(None, hint, plain, note, where)  # only the fields tell the members apart
         except ValueError as e:
             reasons.append(str(e))
     raise _Misfit("; ".join(reasons))
@@ -136,12 +164,31 @@ def _scalar(kind: Any, plain: Any, note: Note, where: str) -> Any:
     return kind(plain)
 
 
+def _unknown(kind: Any, known: Collection[str], plain: Any, note: Note, where: str) -> _records.UnknownFields:
+    """Return the fields that a class lacks. Raise if they may be misspelled or renamed, or be of another class."""
+    names = [name for name in _expect(plain, where, dict) if name not in known]
+    declared, reader = _records.fields(kind), _reader.get()
+    if reader and list(plain) != list(declared):
+        reader.found_difference = True
+    if not names:
+        return {}
+    missing = [name for name in declared if name not in plain]
+    shares_no_field = missing and len(names) == len(plain)
+    if not reader or shares_no_field or _records.may_be_renamed(names, missing, reader.renamed):
+        raise ValueError(f"{where} has {names[0]!r:.60}, which is no field of {kind.__name__}")
+    reader.found_unknown = True
+    notes, unset = note.get("in", {}), note.get("unset", ())
+    return {name: {"plain": plain[name], "note": notes.get(name, {}), "unset": name in unset} for name in names}
+
+
 def _dataclass(kind: Any, plain: Any, note: Note, where: str) -> Any:
     hints, given = _hints.of_fields(kind), {field.name: field.init for field in dataclasses.fields(kind)}
-    for name in _expect(plain, where, dict):
-        if name not in given:
-            raise ValueError(f"{where} has {name!r:.60}, which is no field of {kind.__name__}")
-    built = {name: _part(hints.get(name, Any), item, note, name, f"{where}.{name}") for name, item in plain.items()}
+    unknown = _unknown(kind, given, plain, note, where)
+    built = {
+        name: _part(hints.get(name, Any), item, note, name, f"{where}.{name}")
+        for name, item in plain.items()
+        if name in given
+    }
     try:
         made = kind(**{name: item for name, item in built.items() if given[name]})
     except TypeError as e:
@@ -149,15 +196,18 @@ def _dataclass(kind: Any, plain: Any, note: Note, where: str) -> Any:
     for name, item in built.items():
         if not given[name]:
             object.__setattr__(made, name, item)
+    _records.keep(made, unknown)
     return made
 
 
 def _model(kind: Any, plain: Any, note: Note, where: str) -> Any:
     hints, built = _hints.hints(kind), {}
     aliases = {name: f.validation_alias for name, f in kind.model_fields.items() if isinstance(f.validation_alias, str)}
-    for name, item in _expect(plain, where, dict).items():
-        if name not in hints and name not in aliases.values() and kind.model_config.get("extra") != "allow":
-            raise ValueError(f"{where} has {name!r:.60}, which is no field of {kind.__name__}")
+    known = plain if kind.model_config.get("extra") == "allow" else {*hints, *aliases.values()}
+    unknown = _unknown(kind, known, plain, note, where)
+    for name, item in plain.items():
+        if name in unknown:
+            continue
         try:
             item = _part(hints.get(name, Any), item, note, name, f"{where}.{name}")
         except ValueError:
@@ -169,4 +219,5 @@ def _model(kind: Any, plain: Any, note: Note, where: str) -> Any:
     except (TypeError, ValueError) as e:
         raise ValueError(f"{where} is no {kind.__name__}: {e}") from None
     made.model_fields_set.difference_update(note.get("unset", ()))
+    _records.keep(made, unknown)
     return made

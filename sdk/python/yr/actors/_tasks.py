@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import os
 import time
 from typing import Any, Callable
@@ -13,7 +12,7 @@ from yr._core import tracing
 from yr._tasks import calls, client, steps
 from yr._tasks.task import Task
 
-from ._encoding import Encoded
+from ._encoding import Payload
 from ._node import COMMUNICATION, ActorError
 
 __all__ = ["Task", "as_step", "request"]
@@ -40,7 +39,7 @@ def request(task: Task[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any])
     return origin.name, msgpack.packb(body, unicode_errors="backslashreplace")
 
 
-def as_step(name: str, shown: tuple[str, Encoded | None], key: str | None, send: Callable[..., Any]) -> Any:
+def as_step(name: str, shown: tuple[str, Payload | None], key: str | None, send: Callable[..., Any]) -> Any:
     """Send a request as a step. Its idempotency key is ``key``, or the step's.
 
     A request with a key is retried after a fault, so the task always learns whether its call has run.
@@ -61,4 +60,4 @@ def as_step(name: str, shown: tuple[str, Encoded | None], key: str | None, send:
             time.sleep(_RETRY_DELAY)
 
     actor, payload = shown
-    return steps.once(name, (actor, json.loads(payload.data)) if payload else (actor,), request)
+    return steps.once(name, (actor, payload.plain()) if payload else (actor,), request)

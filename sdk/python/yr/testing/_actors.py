@@ -62,6 +62,15 @@ class Actors:
         self._queues: dict[Address, collections.deque[_Message]] = collections.defaultdict(collections.deque)
         self._dead: dict[str, tuple[_Message, dict[str, Any]]] = {}
         self._ids = map(str, itertools.count(1))
+        self._hidden_keys: dict[str, bytes] = {}
+
+    def read(self, name: str) -> bytes | None:
+        """As ``Durable.read``."""
+        return self._hidden_keys.get(name)
+
+    def write(self, name: str, data: bytes, ttl: int) -> None:
+        """As ``Durable.write``. The value does not expire."""
+        self._hidden_keys[name] = data
 
     def register(self, classes: tuple[type, ...], described: list[dict[str, Any]]) -> None:
         """As ``actors.register``."""
