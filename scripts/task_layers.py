@@ -15,6 +15,7 @@ LAYERS = {
     "data": """
         __init__ client door errors journal nesting outbox output protocol references schedules step_keys
         classes exceptions fingerprint histories modules values
+        move_check rematch shapes stored_fields
         databases transactions
     """,
     "interpreter": "interpreter",

@@ -11,16 +11,10 @@ _scope: ContextVar[Scope | None] = ContextVar("yr_message")
 step_scope: Callable[[], Scope | None] | None = None  # set in a process that runs tasks
 
 
-def _digest(message: str, request: Any, begun: float) -> bytes:
-    from yr._tasks import fingerprint
-
-    return fingerprint.of(request, begun).loose
-
-
 class Scope:
     """A block that runs for a message whose name is the same in all its attempts. Without a name there are no keys."""
 
-    def __init__(self, message: str, digest: Callable[[str, Any, float], bytes] = _digest) -> None:
+    def __init__(self, message: str, digest: Callable[[str, Any, float], bytes]) -> None:
         self.message, self.begun = message, time.time()
         self.digest = digest  # of a request, without readings of the clock
         self.counts: dict[bytes, int] = {}  # of equal requests

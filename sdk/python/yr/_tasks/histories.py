@@ -94,9 +94,9 @@ def _add(item: Any, running: Any) -> None:
 class Histories:
     """Makes the fingerprints of one attempt."""
 
-    def __init__(self, stored: Iterable[Record], begun: float) -> None:
+    def __init__(self, stored: Iterable[Record], begun: float, shape: fingerprint.Shape | None = None) -> None:
         self._stored = {one.fingerprint.quick: one for one in stored if one.fingerprint.quick}
-        self._begun, self._lock = begun, threading.Lock()
+        self._begun, self._shape, self._lock = begun, shape, threading.Lock()
         self._lists: dict[int, _History] = {}  # by the id of the first item, which `history + [message]` keeps
 
     def fingerprint(self, given: Any) -> Fingerprint:
@@ -104,7 +104,7 @@ class Histories:
         digests = self.examine(given)[0]
         if digests.quick:
             record = self._stored.get(digests.quick)
-            whole = record.fingerprint if record else fingerprint.of(given, self._begun)
+            whole = record.fingerprint if record else fingerprint.of(given, self._begun, self._shape)
             digests.exact, digests.loose, digests.times = whole.exact, whole.loose, whole.times
             digests.has_coarse_times = whole.has_coarse_times
         return digests
@@ -116,7 +116,7 @@ class Histories:
 
     def examine(self, given: Any) -> tuple[Fingerprint, list[Any]]:
         """Like ``fingerprint.examine``, but the digests are comparable only with others of this method."""
-        return fingerprint.examine(given, self._begun, self._digest)
+        return fingerprint.examine(given, self._begun, self._digest, shape=self._shape)
 
     def _digest(self, items: list[Any]) -> bytes:
         """Return the running hash of a list; empty if the list is no history."""

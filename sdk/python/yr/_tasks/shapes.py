@@ -8,12 +8,16 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import threading
 from collections.abc import Collection
 from typing import Any, Callable, NamedTuple
 
+import msgpack
+
 from yr import _records
 
-from . import classes, fingerprint, stored_fields
+from . import classes, client, fingerprint, stored_fields
+from .protocol import Update, Work, is_resumed
 
 # Returns the stored decision of a name. If there is none, it stores the result of the function.
 Decide = Callable[[str, Callable[[], Any]], Any]
@@ -149,6 +153,30 @@ class Shapes:
 
         fingerprint.examine(given, 0, shape=collect)
         return found
+
+
+class TaskShapes(Shapes):
+    """The shapes of a task's round, which are stored beside the results of its steps."""
+
+    def __init__(self, work: Work, enqueue: Callable[[Update], None]) -> None:
+        super().__init__(self._decide_once)
+        self._work, self._enqueue = work, enqueue
+        self._lock = threading.RLock()  # the default of a field may be a record too
+        self._decisions: dict[str, Any] | None = None if is_resumed(work) else {}  # None until they are read
+        self.queued = self.saved = 0  # numbers of updates; no key may be used while they differ
+
+    def _decide_once(self, name: str, make: Callable[[], Any]) -> Any:
+        step = f"shapes of round {self._work.get('round', 0)} of the task"
+        with self._lock:
+            if self._decisions is None:
+                stored = client.get(f"/{self._work['id']}/step", name=step)
+                self._decisions = msgpack.unpackb(stored) if stored else {}
+            if name not in self._decisions:
+                decision = make()
+                self._enqueue({"step": step, "returned": msgpack.packb({**self._decisions, name: decision})})
+                self.queued += 1
+                self._decisions[name] = decision
+            return self._decisions[name]
 
 
 def _value_of(kind: type, name: str, kept: dict[str, Any]) -> Any:
