@@ -30,6 +30,8 @@ from .histories import Histories
 from .journal import CANCELLED, FAILED, RUNNING, STEP, SUCCEEDED, VALUE, WAIT, WAITING, Journal, Record
 from .nesting import NestedCalls, reopen_outer_steps
 from .protocol import Update
+from .rematch import Rematcher
+from .shapes import TaskShapes
 from .step_keys import StepKeys
 from .transactions import OPEN, ROLLED_BACK, Transactions
 
@@ -56,11 +58,14 @@ class Steps:
         reopened = [] if attempt.work.get("undo") else list(reopen_outer_steps(records))
         self.journal = attempt.journal = Journal(records, attempt.number, attempt.work.get("wakes", 0))
         self.results = {one["name"]: one["returned"] for one in stored if one.get("returned")}  # until replayed
-        self.histories = Histories(self.journal.stored, attempt.begun)
-        self.keys = StepKeys(attempt.work, attempt.begun, self.journal.stored, attempt.enqueue)
+        self.shapes = TaskShapes(attempt.work, attempt.enqueue)
+        self.histories = Histories(self.journal.stored, attempt.begun, self.shapes)
+        self.keys = StepKeys(attempt.work, attempt.begun, self.journal.stored, attempt.enqueue, self.shapes)
         self.transactions = Transactions(self.enqueue)
         self.lock = threading.Lock()
         self.nesting_lock = threading.Lock()  # no try ends while a nested call is entered; taken before ``lock``
+        is_moved = self.dry_run or attempt.work.get("moved", False)
+        self.rematcher = Rematcher(self.journal, self.lock, self.shapes, is_moved=is_moved)
         self.running = 0
         self.last_activity = time.monotonic()  # when a step last began or ended
         self.raised: list[tuple[BaseException, Record]] = []
@@ -101,19 +106,20 @@ class Steps:
     def save(self, *updates: Update) -> None:
         """Store these updates and all queued ones, and wait until they are on disk."""
         with interpreter.defer_timeout():
-            self._unsaved = False
+            self._unsaved, shapes = False, self.shapes.queued
             self.host.save_updates([{"id": self.attempt.id, **one} for one in updates])
+            self.shapes.saved = shapes
 
     def before_effect(self, must_save: bool = False) -> None:
         """Make sure that a replay reaches the step that is about to run."""
-        if must_save or self._unsaved or self.attempt.saving:
+        if must_save or self._unsaved or self.attempt.saving or self.shapes.saved < self.shapes.queued:
             self.save()
 
     def request_digest(self, step_key: str, request: Any, begun: float) -> bytes:
         """Return the digest for the key of a request inside of a step, which is the same in all tries of the step."""
         with self.host.defer_stop():
             digests, must_save = self.keys.digests(step_key, request, begun)
-        if must_save:
+        if must_save or self.shapes.saved < self.shapes.queued:
             self.save()
         return digests.loose
 
@@ -128,7 +134,9 @@ class Steps:
         """Go on without records that the replay has not asked for, unless the task is strict."""
         if significant := [one for one in missed if self._is_significant(one)]:
             names = ", ".join(one.call[:200] for one in significant[:3]) + (" and more" if len(significant) > 3 else "")
-            self.report_path(f"it called {names} before, and now it {instead[:250]}")
+            looks_equal = any(one.keyed and one.kind == STEP and instead.endswith(one.call) for one in significant)
+            hint = " with another key, as an agent does whose prompt has changed" if looks_equal else ""
+            self.report_path(f"it called {names} before, and now it {instead[:250]}{hint}")
         if not self.attempt.fault:
             for record in missed:
                 with self.lock:
@@ -213,6 +221,7 @@ class Call(branches.StepCall):
         self.record = Record(
             function, digests, branch.path_in(self.outer), keyed, kind=kind, round=steps.round, call=shown
         )
+        steps.rematcher.adjust(self.record, given)
         if not self.record.is_race():
             steps.enqueue_early_races()
         self.replayed = self.runs = self.is_new = False
@@ -365,7 +374,7 @@ class Call(branches.StepCall):
         if steps.journal.stored and self.claim(any_branch=True):
             return
         if conflict := steps.journal.find_conflict(record):
-            attempt.halt(_mismatch(record, conflict))
+            attempt.halt(_mismatch(record, conflict) + steps.shapes.differences(self._given))
         if record.kind != VALUE and steps.journal.history:
             alone = not (self.branch.path or branches.of(attempt).threads or interpreter.running_loop())
             steps.check_path(f"calls {record.call}", None if attempt.waking or alone else record.branch)

@@ -13,7 +13,7 @@ from typing import Any, Callable
 from yr import _idempotency
 from yr.exception import describe_user_exception
 
-from . import branches, errors, fingerprint, interpreter, nondeterminism, sequencer, undo, values, variables
+from . import branches, errors, fingerprint, interpreter, move_check, nondeterminism, sequencer, undo, values, variables
 from .attempt import RunningAttempt, progress
 from .calls import DRY_RUN_PASSED, LONG_JOURNAL, Steps, step_scope, steps_of
 from .protocol import Update
@@ -89,6 +89,8 @@ def _begin(attempt: RunningAttempt, function: Callable[..., Any]) -> Any:
 
 def _prepare_replay(attempt: RunningAttempt) -> None:
     steps = steps_of(attempt)
+    if steps.dry_run and (problem := move_check.problem(attempt.work, steps.journal.stored, steps.results)):
+        attempt.halt(problem)
     if steps.dry_run and not steps.journal.history:
         raise steps.attempt.end(DRY_RUN_PASSED)
     if not steps.journal.stored:  # the task has restarted

@@ -25,7 +25,15 @@ _LONG_PAST = 3 * fingerprint.DAY  # an older time is not the present on any node
 class StepKeys:
     """The decisions of a task's round, as one attempt uses them."""
 
-    def __init__(self, work: Work, begun: float, stored: list[Record], enqueue: Callable[[Update], None]) -> None:
+    def __init__(
+        self,
+        work: Work,
+        begun: float,
+        stored: list[Record],
+        enqueue: Callable[[Update], None],
+        shape: fingerprint.Shape,
+    ) -> None:
+        self._shape = shape
         self._work, self._begun, self._stored, self._enqueue = work, begun, stored, enqueue
         self._lock = threading.Lock()
         self._is_loaded = not is_resumed(work)
@@ -38,7 +46,7 @@ class StepKeys:
     def assign(self, record: Record, given: Any) -> bool:
         """Set the digests in a new step's key. Return whether queued updates must be stored before the step runs."""
         digests, must_save = self.digests(record.function, given, self._begun)
-        earlier = self._unfinished.get((record.function, digests.exact))
+        earlier = self._unfinished.get((record.function, record.fingerprint.exact))
         chosen = (earlier.key_parts()[0] if earlier else digests.loose, digests.data)
         if chosen != record.key_parts():
             record.key_digests = list(chosen)
@@ -66,7 +74,7 @@ class StepKeys:
             return self._omitted[name]
 
         with self._lock:
-            digests = fingerprint.examine(given, begun, omits=omits)[0]
+            digests = fingerprint.examine(given, begun, omits=omits, shape=self._shape)[0]
             for page in sorted(changed):
                 self._enqueue({"step": self._name(page), "returned": msgpack.packb(self._pages[page])})
         return digests, must_save

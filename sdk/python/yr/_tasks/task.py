@@ -278,6 +278,7 @@ def task(
     nested_steps: bool | None = ...,
     no_retry: Exceptions = ...,
     overlap: bool = ...,
+    upgrade_on_restart: bool = ...,
 ) -> _Decorator: ...
 def task(
     function: Any = None,
@@ -311,6 +312,7 @@ def task(
     nested_steps: bool | None = None,
     no_retry: Exceptions = (),
     overlap: bool = True,
+    upgrade_on_restart: bool = False,
 ) -> Any:
     """Make a function, a coroutine function or a generator a durable task. Times are seconds or a ``timedelta``.
 
@@ -345,6 +347,7 @@ def task(
             are plain functions, and a lost undo or a shared key is reported unless this is ``False``.
         no_retry: exceptions that end it without a retry, as ``yr.tasks.Fatal`` does.
         overlap: ``False`` skips a time of ``cron`` while the last scheduled run has not ended.
+        upgrade_on_restart: after ``yr.tasks.restart`` it continues with the current release, or the latest version.
     """
     check_exceptions(no_retry)
     if not isinstance(nested_steps, (bool, type(None))):
@@ -368,6 +371,7 @@ def task(
         "group_rate": group_rate or 0,
         "strict": bool(strict),
         "no_overlap": not overlap,
+        "upgrade_on_restart": bool(upgrade_on_restart),
     }
     if not (isinstance(worker_concurrency, int) and 1 <= worker_concurrency <= _MAX_WORKER_CONCURRENCY):
         text = f"worker_concurrency is {worker_concurrency!r:.60}; give 1 to {_MAX_WORKER_CONCURRENCY}"

@@ -463,7 +463,8 @@ def first(*things: str | Handle, timeout: float | datetime.timedelta | None = No
 def restart(*args: Any, **kwargs: Any) -> NoReturn:
     """End this run of the task's function, and call it again with these arguments and an empty journal.
 
-    The task keeps its ID, its version and its pending events. Steps taken so far can no longer be undone.
+    The task keeps its ID, its pending events and, without ``upgrade_on_restart``, its version.
+    Steps taken so far can no longer be undone.
     """
     if not (branch := branches.outside_steps()):
         raise YRValueError(errors.INVALID, message="only a task can restart, and not inside of a step")
