@@ -4,15 +4,18 @@ import inspect
 import json
 import os
 import random
+import sys
 
 import pytest
+import yr
+import yr.testing
 from node import TIMEOUT, until
 from test_rules import Ledger, asleep, ended
 from yr import actors, tasks
 
 PROJECT = '[tool.yr]\nname = "{}"\nmodules = ["shop"]\nsecrets = ["KEY"]\ncpu = 300\n'
 SHOP = """
-import dataclasses, enum, os, pydantic, yr
+import asyncio, dataclasses, enum, os, pydantic, yr
 from pathlib import Path
 from yr import actors, tasks
 
@@ -66,6 +69,14 @@ def order(folder, name, faults):
 def inbox(seen):
     seen = [*seen, os.environ["YR_RELEASE"]]
     return tasks.restart(seen) if tasks.wait_for("more") else seen
+
+@yr.task(retries=0, concurrency=1, worker_concurrency=4)
+async def spin(folder):
+    Path(folder, "busy").mkdir()
+    await asyncio.sleep(0.01)
+    Path(folder, "busy").rmdir()
+    if os.environ["YR_RELEASE"] == "1":
+        tasks.restart(folder)
 
 @yr.task
 def hold(cart=None):
@@ -175,3 +186,56 @@ def test_other_changes_are_named_and_each_task_that_stays_has_its_reason(node, t
     assert "field size was str, and is int" in json.loads(shop.apps("rollback", "-o", "json"))["warnings"][0]
     moved = node.yr("tasks", "move", "--version", dropped.status().version, "--name", "order")
     assert [line.split()[:3] for line in moved.splitlines()] == [[dropped.id, "has", "moved"]]
+
+
+@pytest.mark.long
+def test_shared_workers_of_two_releases_take_turns(node, tmp_path):
+    shop = Shop(node, tmp_path, "turns", HEADS[1])
+    shop.deploy([])
+    endless = shop.start("spin", str(tmp_path))
+    shop.deploy([])
+    assert [ended(shop.start("spin", str(tmp_path))) for _ in range(5)] == ["succeeded"] * 5
+    endless.cancel()
+    assert ended(endless) == "cancelled"
+
+
+SCRIPT = """
+import dataclasses, pydantic, sys, yr
+{}
+    cents: int = 0
+    #tags: list = field(default_factory=list)
+
+@yr.task(strict=True)
+def pack(given):
+    built = yr.step(lambda cart: cart)(Cart(cents=2))
+    yr.tasks.wait_for("go")
+    return given.tags, built.tags
+
+yr.init()
+print(pack.start(Cart(cents=1)).id)
+"""
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("head", HEADS, ids=["model", "dataclass"])
+def test_the_class_of_a_script_gains_a_field(node, tmp_path, head):
+    def start(source):
+        (tmp_path / "packing.py").write_text(source.format(head))
+        return asleep(tasks.Run(node.run(sys.executable, tmp_path / "packing.py").strip()))
+
+    run = start(SCRIPT)
+    start(SCRIPT.replace("#", ""))
+    run.move()
+    run.send("go")
+    assert run.result(TIMEOUT) == ([], [])
+
+
+def test_a_step_that_differs_only_in_its_key_says_so():
+    prompt = ["Refund it."]
+    with yr.testing.Simulator() as simulator:
+        run = yr.task(lambda: (yr.step(key=lambda: prompt)(dict)(), tasks.wait_for("go")), name="talk").start()
+        simulator.skip()
+        prompt[0] = "Please refund it."
+        run.send("go")
+        with pytest.raises(tasks.Failed, match="with another key, as an agent does whose prompt has changed"):
+            run.result()

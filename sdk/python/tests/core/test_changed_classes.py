@@ -210,7 +210,11 @@ def test_an_interrupted_step_and_its_requests_keep_their_keys(release, sim, befo
 
 @pytest.mark.parametrize(
     ("before", "after", "given", "error"),
-    [("", ADDED, {"coupon": "ten"}, "gained field coupon"), ("n: int = 1", "n: int = 2", {}, "default for field n")],
+    [
+        ("", ADDED, {"coupon": "ten"}, "gained field coupon"),
+        ("text: str = 4097 * 'x'", "", {}, "lost field text"),
+        ("n: int = 1", "n: int = 2", {}, "default for field n"),
+    ],
 )
 def test_another_value_of_a_field_is_another_call(release, sim, before, after, given, error):
     arguments = {}
@@ -316,6 +320,10 @@ def test_migrate_gets_a_removed_field_but_not_that_of_a_later_release(release):
 
     till = StoredTill()
     till.call("put", release("euros: int = 0").Cart(euros=2))
+    release().Till.migrate = lambda stored: stored["euro"]
+    assert "its state does not fit its class" in till.call("read")
+    release().Till.migrate = lambda stored: stored
+    assert till.call("read") == {"cents": 0, "euros": 2}
     with_migration("")
     assert till.call("read") == {"cents": 200}
     with_migration("coupon: str = ''")

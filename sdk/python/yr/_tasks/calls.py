@@ -119,7 +119,7 @@ class Steps:
         """Return the digest for the key of a request inside of a step, which is the same in all tries of the step."""
         with self.host.defer_stop():
             digests, must_save = self.keys.digests(step_key, request, begun)
-        if must_save or self.shapes.saved < self.shapes.queued:
+        if must_save or self.shapes.saved < self.shapes.queued or (self.shapes.queued and self.attempt.saving):
             self.save()
         return digests.loose
 

@@ -47,13 +47,12 @@ class State:
         except ValueError:
             if not self._migration:
                 raise
-            return self._migrate()
+            return self._convert(self._migrate())
         has_other_migration = self._stored.note().get("migration", "") != self._migration
         if reader.found_unknown and self._migration and has_other_migration:
-            try:
-                return self._migrate()
-            except Exception as e:  # the unknown fields may be those of a later release
-                print(f"yr: {self._cls.__name__}.migrate raised {e!r}; the state keeps its unknown fields", flush=True)
+            migrated = self._migrate()
+            if migrated != json.loads(self._stored.data):  # otherwise the migration is not about these fields
+                return self._convert(migrated)
         self._is_adapted = reader.found_difference or has_other_migration
         return value
 
@@ -61,8 +60,10 @@ class State:
         return reader.load(self._hint, json.loads(self._stored.data), self._stored.note(), "state")
 
     def _migrate(self) -> Any:
-        migrated = _encoding.dump(self._hint, self._cls.migrate(json.loads(self._stored.data)), "state")
-        return load(self._hint, *migrated, "state")
+        return self._cls.migrate(json.loads(self._stored.data))
+
+    def _convert(self, migrated: Any) -> Any:
+        return load(self._hint, *_encoding.dump(self._hint, migrated, "state"), "state")
 
     def encode(self, value: Any, rewrite: bool) -> Encoded:
         """Return the state to store. Without ``rewrite``, an unchanged state keeps its stored form."""
