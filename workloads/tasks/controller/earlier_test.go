@@ -95,3 +95,18 @@ func TestARestartUpgradesOnlyOnRequest(t *testing.T) {
 		})
 	}
 }
+
+func TestADryRunStartsAgainIfItsRoomWasTaken(t *testing.T) {
+	s := openCount(t)
+	s.activate(1, "f", "", tasks.Policy{Concurrency: 1})
+	ids := s.start(1, controller.Start{Inputs: [][]byte{{1}}, Delay: 60})
+	current := s.activate(2, "f", "", tasks.Policy{Concurrency: 1})
+	s.NoRoom.Store(true)
+	moved := make(chan []tasks.Moved, 1)
+	go func() {
+		results, _ := s.owner().Move(t.Context(), tasks.Move{IDs: ids})
+		moved <- results
+	}()
+	succeed(s.Next(), controller.Update{})
+	require.Equal(t, []tasks.Moved{{ID: ids[0], Version: current.Version}}, <-moved)
+}

@@ -6,12 +6,20 @@ import (
 	"crypto/rand"
 	"errors"
 	"slices"
+	"time"
 
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 	"yr/workloads/tasks"
 )
 
 // Pausing, and moving invocations to corrected code.
+
+// How often the worker of a dry run is started while there is no room, and the delay between the starts.
+const (
+	dryRunStarts = 20
+	dryRunDelay  = 200 * time.Millisecond
+)
 
 // Pause pauses or resumes an invocation.
 func (c *Controller) Pause(ctx context.Context, id tasks.ID, paused bool) (*tasks.Invocation, error) {
@@ -120,7 +128,12 @@ func (c *Controller) dryRun(ctx context.Context, f *tasks.Function, work []Work)
 	if current := c.Catalog.CurrentRelease(f.Project); current != nil && current.ID != f.Version {
 		f = withSecrets(f, secretsOf(current))
 	}
-	host, err := c.opt.Hosts.Start(ctx, Launch{Function: f, Code: code.Value, Key: KeyPrefix + rand.Text(), Term: c.term, Overcommit: c.opt.Node})
+	launch := Launch{Function: f, Code: code.Value, Key: KeyPrefix + rand.Text(), Term: c.term, Overcommit: c.opt.Node}
+	host, err := c.opt.Hosts.Start(ctx, launch)
+	// A start does not overcommit if the scheduler has seen room, and another worker may take that room first.
+	for try := 1; errors.Is(err, yr.ResourceNotEnough) && try < dryRunStarts && retry.Sleep(ctx, dryRunDelay); try++ {
+		host, err = c.opt.Hosts.Start(ctx, launch)
+	}
 	if err != nil {
 		return nil, err
 	}

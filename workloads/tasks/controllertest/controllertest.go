@@ -24,6 +24,7 @@ const timeout = time.Minute
 // Fixture holds the records, the clock and the fake workers. It implements controller.Hosts.
 type Fixture struct {
 	Records *engine.Memory
+	NoRoom  atomic.Bool // the next start of a worker fails for lack of resources
 	t       *testing.T
 	now     atomic.Int64
 	batches chan Batch
@@ -118,6 +119,9 @@ func (f *Fixture) Next() (batch Batch) {
 
 // Start implements controller.Hosts.
 func (f *Fixture) Start(_ context.Context, l controller.Launch) (controller.Host, error) {
+	if f.NoRoom.Swap(false) {
+		return nil, yr.E("start", yr.ResourceNotEnough, "no room")
+	}
 	if missing := l.Function.Environment.Missing; missing != "" {
 		return nil, errors.New(missing)
 	}
