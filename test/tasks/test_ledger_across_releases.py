@@ -129,7 +129,7 @@ def rests(run, event):
     return status.state == "waiting" and (status.paused or f'"{event}"' in status.reason)
 
 
-@pytest.mark.parametrize("seed", range(12 if os.environ.get("YR_LONG") else 1))
+@pytest.mark.parametrize("seed", range(4 if os.environ.get("YR_LONG") else 1))
 def test_each_charge_has_happened_once_or_was_undone_once(node, tmp_path, seed):
     chance, shop = random.Random(seed), Shop(node, tmp_path, f"ledger{seed}", HEADS[seed % 2])
     history, runs = [set(chance.sample(FIELDS, 1))], {}

@@ -13,7 +13,7 @@ import os
 import re
 import sys
 import warnings
-from collections.abc import Collection
+from collections.abc import Collection, Hashable
 from contextvars import ContextVar
 from typing import Any, Callable, NamedTuple
 
@@ -58,7 +58,7 @@ class Field(NamedTuple):
         """Return a new default."""
         if self.factory:
             return self.factory(others) if self.takes_data else self.factory()
-        return self.value if type(self.value).__hash__ else copy.deepcopy(self.value)
+        return self.value if isinstance(self.value, Hashable) else copy.deepcopy(self.value)
 
     def is_constant(self) -> bool:
         """Return whether the default is certain to be always the same, and to be made without side effects."""
@@ -88,9 +88,13 @@ def name_of(kind: type) -> str:
     return f"{kind.__module__}:{kind.__qualname__}"
 
 
-@functools.lru_cache(_CACHED_CLASSES)
 def fields(kind: Any) -> dict[str, Field]:
     """Return the fields of a record's class, in their order."""
+    return _fields(kind)
+
+
+@functools.lru_cache(_CACHED_CLASSES)
+def _fields(kind: Any) -> dict[str, Field]:
     found = {}
     if is_model(kind):
         for name, info in kind.model_fields.items():

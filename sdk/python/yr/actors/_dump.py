@@ -67,8 +67,8 @@ class Dump:
             return Dump().value(Any, value.value)[0], {}
         if dataclasses.is_dataclass(value) and not isinstance(value, type):
             hints, names = _hints.of_fields(type(value)), [field.name for field in dataclasses.fields(value)]
-            parts = {name: self.value(hints.get(name, Any), getattr(value, name)) for name in names}
-            return self._record(value, parts, [])
+            fields = {name: self.value(hints.get(name, Any), getattr(value, name)) for name in names}
+            return self._record(value, fields, [])
         if isinstance(value, dict):
             return self._dictionary(inner, value)
         if isinstance(value, _hints.COLLECTIONS):
