@@ -62,6 +62,7 @@ func (v *Invocation) Retry(p *Policy, now Time) error {
 	}
 	v.Cancelled, v.UndoInterrupted = 0, false
 	v.dropWarnings(notUndone)
+	v.reopenUnhandledEvents()
 	v.Begin(p, now)
 	return nil
 }

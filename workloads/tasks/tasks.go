@@ -180,7 +180,7 @@ type Invocation struct {
 	Admission Admission `json:"turn,omitempty"`
 	Events    []string  `json:"events,omitempty"`  // names of the events that wake the invocation
 	Missing   int       `json:"missing,omitempty"` // how many other tasks must end to wake the invocation
-	Awaited   bool      `json:"awaited,omitempty"` // has sleeping waiters to signal when it ends
+	Awaited   bool      `json:"awaited,omitempty"` // may have waiters to signal or events to forward when it ends
 
 	Call     string   `json:"call,omitempty"`     // the arguments in readable form
 	Result   string   `json:"result,omitempty"`   // the result in readable form

@@ -30,22 +30,33 @@ func eventNumberKey(id tasks.ID, name, key string) string {
 	return extrasOf(id) + "number/" + digest(name, key)
 }
 
+// eventDedupKey exists once an invocation has received an event with this name and key.
+func eventDedupKey(id tasks.ID, name, key string) string {
+	return extrasOf(id) + "key/" + digest(name, key)
+}
+
 // Send stores an event for an open invocation. Each wait for the event's name consumes one event, in order.
 func (c *Controller) Send(ctx context.Context, id tasks.ID, m Message) (*tasks.Invocation, error) {
 	if err := m.check(); err != nil {
 		return nil, err
 	}
-	return call(ctx, c, func() (*tasks.Invocation, error) { return c.sendEvent(id, m) })
+	return call(ctx, c, func() (*tasks.Invocation, error) { return c.sendEvent(id, m, nil, false) })
 }
 
 // SendOrStart sends s.Event to the open invocation that has s.Key. If there is none, it starts one, which takes the key
-// over. The invocation has no parent, because many callers share it.
+// over. The invocation has no parent, because many callers share it. If it ends without consuming the event, the
+// event is forwarded.
 func (c *Controller) SendOrStart(ctx context.Context, s Start) ([]tasks.ID, error) {
 	if err := cmp.Or(s.check(), s.Event.check(), tasks.CheckName("key", s.Key, tasks.MaxName)); err != nil {
 		return nil, err
 	}
 	s.Parent, s.Step = "", nil
-	m := *s.Event
+	m, withoutEvent := *s.Event, s
+	withoutEvent.Event = nil
+	start := encode(withoutEvent)
+	if start == nil || encode(m.Key) == nil {
+		return nil, tasks.Invalid("the key of an event and the texts of a start must be UTF-8")
+	}
 	return call(ctx, c, func() (ids []tasks.ID, err error) {
 		q := c.Catalog.queues[s.Queue]
 		if q == nil {
@@ -57,13 +68,20 @@ func (c *Controller) SendOrStart(ctx context.Context, s Start) ([]tasks.ID, erro
 		if request != "" && c.store.get(dedup, &ids) {
 			return ids, nil
 		}
+		c.forwardEvents(c.store.holderOfKey(q.function, s.Key)) // earlier events come first
 		v := c.load(c.store.holderOfKey(q.function, s.Key))
-		if v != nil && (v.Ended == 0 || c.store.exists(eventNumberKey(v.ID, m.Name, m.Key))) {
-			ids = []tasks.ID{v.ID}
-		} else if ids, err = c.start(s, s.caller(ctx)); err != nil {
+		switch {
+		case v != nil && c.store.exists(eventNumberKey(v.ID, m.Name, m.Key)):
+			return []tasks.ID{c.store.originOfEvent(v.ID, m.Name, m.Key)}, nil
+		case isOpen(v):
+			ids, err = []tasks.ID{v.ID}, q.useValues(s.Values, c.now) // a successor may need the values
+		default:
+			ids, err = c.start(s, s.caller(ctx))
+		}
+		if err != nil {
 			return nil, err
 		}
-		if _, err = c.sendEvent(ids[0], m); err == nil && request != "" {
+		if _, err = c.sendEvent(ids[0], m, start, !isOpen(v)); err == nil && request != "" {
 			c.store.write(durable.Write{Key: dedup, Value: encode(ids), TTL: requestTTL})
 		}
 		return ids, err
@@ -77,13 +95,15 @@ func (s *store) holderOfKey(f *tasks.Function, key string) tasks.ID {
 	return cmp.Or(ids...)
 }
 
-func (c *Controller) sendEvent(id tasks.ID, m Message) (*tasks.Invocation, error) {
+// sendEvent stores an event unless it is a duplicate. For an event of SendOrStart, start is the encoded Start, and
+// initial says whether the invocation was started for the event.
+func (c *Controller) sendEvent(id tasks.ID, m Message, start []byte, initial bool) (*tasks.Invocation, error) {
 	if m.Preview == "" && json.Valid(m.Value) {
 		m.Preview = string(m.Value)
 	}
 	dedup := durable.Write{Value: encode(true)}
 	if m.Key != "" {
-		dedup.Key = extrasOf(id) + "key/" + digest(m.Name, m.Key)
+		dedup.Key = eventDedupKey(id, m.Name, m.Key)
 	} else if m.Request != "" {
 		dedup.Key, dedup.TTL = idempotencyPrefix+digest(string(id), m.Request), requestTTL
 	}
@@ -97,27 +117,50 @@ func (c *Controller) sendEvent(id tasks.ID, m Message) (*tasks.Invocation, error
 		return nil, tasks.About(id, tasks.ErrEnded)
 	}
 	if q := c.Catalog.queues[v.Queue()]; q != nil {
-		if err := c.checkSpace(q.function, len(m.Value)+recordOverhead); err != nil {
+		if err := c.checkSpace(q.function, len(m.Value)+len(start)+recordOverhead); err != nil {
 			return nil, err
 		}
 	}
-	v = c.change(v, func(v *tasks.Invocation) {
-		v.Extras = true
-		if slices.Contains(v.Events, m.Name) {
-			v.Wake()
-		}
-	})
-	e := tasks.Event{Name: m.Name, Number: c.store.eventCount(id, m.Name)}
-	c.store.put(eventKey(id, e), m.Value)
-	c.store.put(pendingKey(id, e), encode(tasks.PendingEvent{Event: e, At: c.now, Preview: tasks.Preview(m.Preview)}))
-	c.store.put(sentKey(id, m.Name), encode(e.Number+1))
+	e := pendingEvent{}
+	e.Name, e.At, e.Preview = m.Name, c.now, tasks.Preview(m.Preview)
+	if start != nil {
+		e.Forward = &forwarding{Origin: id, Key: m.Key, Initial: initial, AfterCancel: v.Cancelled != 0}
+	}
+	v = c.announceEvent(v, m.Name, start != nil)
+	c.store.putEvent(id, e, m.Key, m.Value, start)
 	if dedup.Key != "" {
 		c.store.write(dedup)
 	}
-	if m.Key != "" {
-		c.store.put(eventNumberKey(id, m.Name, m.Key), encode(e.Number))
-	}
 	return v, nil
+}
+
+// announceEvent prepares an invocation for putEvent, and wakes it if it waits for the event.
+func (c *Controller) announceEvent(v *tasks.Invocation, name string, forwardable bool) *tasks.Invocation {
+	c.store.reserveFor(4) // the change and up to 16 writes of a forwarded event
+	return c.change(v, func(v *tasks.Invocation) {
+		v.Extras, v.Awaited = true, v.Awaited || forwardable
+		if slices.Contains(v.Events, name) {
+			v.Wake()
+		}
+	})
+}
+
+// putEvent stores an event under the next number of its name.
+func (s *store) putEvent(id tasks.ID, e pendingEvent, key string, value, start []byte) {
+	e.Number = s.eventCount(id, e.Name)
+	s.put(eventKey(id, e.Event), value)
+	s.put(pendingKey(id, e.Event), encode(e))
+	s.put(sentKey(id, e.Name), encode(e.Number+1))
+	if key != "" {
+		s.put(eventDedupKey(id, e.Name, key), encode(true))
+		s.put(eventNumberKey(id, e.Name, key), encode(e.Number))
+	}
+	if e.Forward != nil {
+		s.put(eventStartKey(id, e.Event), start)
+		if e.Forward.Initial {
+			s.addInitialEvents(id, 1)
+		}
+	}
 }
 
 func (s *store) eventCount(id tasks.ID, name string) (n int) {
@@ -135,6 +178,7 @@ func (rd Reader) Event(ctx context.Context, id tasks.ID, e tasks.Event) (value [
 func (s *store) takeEvent(id tasks.ID, e tasks.Event) {
 	s.remove(eventKey(id, e))
 	s.remove(pendingKey(id, e))
+	s.remove(eventStartKey(id, e))
 	next, sent := tasks.Event{Name: e.Name}, s.eventCount(id, e.Name)
 	s.get(firstKey(id, e.Name), &next.Number)
 	for next.Number < sent && !s.exists(eventKey(id, next)) {

@@ -38,10 +38,14 @@ func (c *Controller) addWaiter(waiter tasks.ID, ids []tasks.ID) (missing int) {
 	return missing
 }
 
-// wakeWaiters signals one page of an ended invocation's waiters. The invocation stays due until all are signaled.
+// wakeWaiters forwards an ended invocation's events, and signals one page of its waiters.
+// The invocation stays due until all are signaled.
 func (c *Controller) wakeWaiters(ended *tasks.Invocation) {
+	c.forwardEvents(ended.ID)
 	more := c.wakeWaiterPage(ended.ID)
-	c.change(ended, func(v *tasks.Invocation) { v.Awaited = more })
+	if v := c.load(ended.ID); v != nil {
+		c.change(v, func(v *tasks.Invocation) { v.Awaited = more })
+	}
 }
 
 func (c *Controller) wakeWaiterPage(id tasks.ID) (more bool) {

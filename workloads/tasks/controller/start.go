@@ -68,6 +68,13 @@ func (s *Start) caller(ctx context.Context) (span tracectx.Span) {
 	return span
 }
 
+// template returns the fields that all invocations of the request share.
+func (s *Start) template(now tasks.Time, caller tracectx.Span) tasks.Invocation {
+	return tasks.Invocation{
+		Key: s.Key, Group: s.Group, Priority: s.Priority, Parent: s.Parent, NotBefore: now.Add(s.Delay), Caller: caller, Strict: s.Strict,
+	}
+}
+
 // Start creates invocations, and returns once a majority of the masters have them on disk.
 func (c *Controller) Start(ctx context.Context, s Start) ([]tasks.ID, error) {
 	if err := s.check(); err != nil {
@@ -120,7 +127,7 @@ func (c *Controller) start(s Start, caller tracectx.Span) (ids []tasks.ID, err e
 	if err := c.checkSpace(q.function, s.storedBytes()); err != nil {
 		return nil, err
 	}
-	template := tasks.Invocation{Key: s.Key, Group: s.Group, Priority: s.Priority, Parent: s.Parent, NotBefore: c.now.Add(s.Delay), Caller: caller, Strict: s.Strict}
+	template := s.template(c.now, caller)
 	if err := cmp.Or(q.useValues(s.Values, c.now), c.linkParent(&template)); err != nil {
 		return nil, err
 	}

@@ -124,8 +124,28 @@ func (c *Controller) Stream(ctx context.Context, id tasks.ID, after int, timeout
 	return page, err
 }
 
-// Reply waits for the reply to the event that was sent with a name and a key.
+// Reply waits for the reply to the event that was sent with a name and a key. It follows a forwarded event.
 func (c *Controller) Reply(ctx context.Context, id tasks.ID, name, key string, timeout time.Duration) (Reply, error) {
+	deadline := time.Now().Add(timeout)
+	for holder := id; ; {
+		reply, replyErr := c.replyOf(ctx, holder, name, key, time.Until(deadline))
+		if replyErr == nil && (len(reply.Value) > 0 || reply.State == "") {
+			return reply, nil
+		}
+		next, err := call(ctx, c, func() (tasks.ID, error) {
+			c.forwardEvents(holder)
+			next := holder
+			c.store.get(forwardedKey(id, name, key), &next)
+			return next, nil
+		})
+		if err != nil || next == holder {
+			return reply, cmp.Or(err, replyErr)
+		}
+		holder = next
+	}
+}
+
+func (c *Controller) replyOf(ctx context.Context, id tasks.ID, name, key string, timeout time.Duration) (Reply, error) {
 	var reply Reply
 	err := c.watch(ctx, id, timeout, func(v *tasks.Invocation) (bool, error) {
 		e := tasks.Event{Name: name}

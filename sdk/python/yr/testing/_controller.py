@@ -16,6 +16,7 @@ from yr._tasks.origin import Origin
 from yr._tasks.undo import NOT_UNDONE
 from yr.exception import YRValueError
 
+from . import _forwarding
 from ._scheduler import Scheduler
 from ._streams import Outputs
 
@@ -50,6 +51,8 @@ class Invocation:
     events: dict[tuple[str, int], tuple[float, bytes]] = dataclasses.field(default_factory=dict)  # pending
     sent: collections.Counter[str] = dataclasses.field(default_factory=collections.Counter)
     requests: set[str] = dataclasses.field(default_factory=set)  # of the events that were sent
+    forwardable: dict[_forwarding.Event, _forwarding.Sent] = dataclasses.field(default_factory=dict)
+    forwarded: dict[tuple[str, str], Invocation] = dataclasses.field(default_factory=dict)  # by event name and key
     streamed: Outputs = dataclasses.field(default_factory=Outputs)
     sleep: dict[str, Any] | None = None
     start_token: object = None  # identifies the latest planned start; earlier ones are ignored
@@ -197,6 +200,8 @@ class Controller:
         return {"entries": task.streamed.entries[query["after"] :], "state": task.state if task.ended else ""}
 
     def _get_task_reply(self, task: Invocation, query: dict[str, Any]) -> Any:
+        while successor := task.forwarded.get((query["name"], query["key"])):
+            task = successor
         return {"value": task.streamed.reply(query["name"], query["key"]), "state": task.state if task.ended else ""}
 
     def _post_send_or_start(self, body: dict[str, Any]) -> list[str]:
@@ -204,11 +209,31 @@ class Controller:
         for task in self.tasks.values():
             if (task.origin.name, task.key) == key and body["event"]["request"] in task.requests:
                 return [task.id]
+        return [self._deliver([(self._scheduler.now, body)]).id]
+
+    def _deliver(self, requests: list[tuple[float, dict[str, Any]]]) -> Invocation:
+        """Give requests of send_or_start, each with its time, to the open task with their key or to a new task."""
+        first = requests[0][1]
+        key = self._origins[first["queue"]].name, first["key"]
         if key in self._keys and self.tasks[self._keys[key][0]].ended:
             del self._keys[key]
-        ids = self._post({**body, "parent": ""})
-        self._post_task_events(self.tasks[ids[0]], body["event"])
-        return ids
+        initial = key not in self._keys
+        task = self.tasks[self._post({**first, "parent": ""})[0]]
+        for at, body in requests:
+            message = body["event"]
+            event = message["name"], task.sent[message["name"]]
+            self._post_task_events(task, message)
+            if event in task.events:
+                task.events[event] = at, message["value"]
+                task.forwardable[event] = _forwarding.Sent(body, initial, task.cancelled)
+        return task
+
+    def _forward_events(self, task: Invocation) -> None:
+        leaving, warnings = _forwarding.divide(task.forwardable, task.events, task.state)
+        task.warnings += [one for one in warnings if one not in task.warnings]
+        if requests := [(task.events.pop(event)[0], task.forwardable.pop(event).body) for event in leaving]:
+            successor = self._deliver(requests)
+            task.forwarded.update({(body["event"]["name"], body["event"]["key"]): successor for _, body in requests})
 
     def _post_task_events(self, task: Invocation, body: dict[str, Any]) -> None:
         if body["request"] not in task.requests:
@@ -246,7 +271,7 @@ class Controller:
                 step["again"], step["value"] = True, b""
                 task.results.pop(step["name"], None)
         task.ended, task.cancelled, task.attempts_before_retry = 0.0, False, len(task.attempts)
-        task.warnings = [one for one in task.warnings if not one.startswith(NOT_UNDONE)]
+        task.warnings = [one for one in task.warnings if not one.startswith((NOT_UNDONE, _forwarding.UNHANDLED))]
         task.undo_interrupted = False
         self._plan(task, 0)
         return self._get_task(task, {})
@@ -374,6 +399,7 @@ class Controller:
     def _end(self, task: Invocation, state: str) -> None:
         task.state, task.ended, task.undoing, task.start_token = state, self._scheduler.now, "", None
         self.changes += 1
+        self._forward_events(task)
         for waiter in self.tasks.values():
             self._wake_if_ready(waiter)
 
