@@ -2,12 +2,8 @@
 
 import contextlib
 import functools
-import glob
 import os
-import shutil
 import signal
-import subprocess
-import tempfile
 
 import psycopg
 import psycopg_pool
@@ -23,38 +19,6 @@ pytestmark = pytest.mark.long
 
 KINDS = ["psycopg", "pool", "sqlalchemy", "async psycopg", "async sqlalchemy"]
 INSERT = "insert into ledger values (10)"
-
-
-@pytest.fixture(scope="module")
-def server():
-    """The URL of a server that listens on a Unix socket."""
-    initdb = max(glob.glob("/usr/lib/postgresql/*/bin/initdb"), default=None) or shutil.which("initdb")
-    assert initdb, "PostgreSQL is missing; `scripts/setup.sh postgres` installs it"
-    with tempfile.TemporaryDirectory(dir="/tmp") as folder:  # PostgreSQL refuses root, and "nobody" can reach /tmp
-        how = {"user": "nobody" if os.geteuid() == 0 else None, "cwd": folder, "env": {"LC_ALL": "C"}}
-        if how["user"]:
-            shutil.chown(folder, how["user"])
-        subprocess.run([initdb, "-N", "-E", "UTF8", "-U", "yr", "-D", "data"], check=True, **how)
-        postgres = os.path.join(os.path.dirname(initdb), "postgres")
-        url = f"postgresql://yr@/postgres?host={folder}"
-
-        def answers():
-            with contextlib.suppress(psycopg.OperationalError), psycopg.connect(url):
-                return True
-
-        with subprocess.Popen([postgres, "-F", "-D", "data", "-h", "", "-k", folder], **how) as process:
-            try:
-                until(answers)
-                yield url
-            finally:
-                process.send_signal(signal.SIGINT)
-
-
-@pytest.fixture
-def db(server):
-    with psycopg.connect(server, autocommit=True) as connection:
-        connection.execute("drop schema public cascade; create schema public; create table ledger (cents int)")
-        yield connection
 
 
 def ledger(db):

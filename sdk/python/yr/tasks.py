@@ -11,6 +11,7 @@ docs/tasks.md has the whole of it.
 """
 
 from yr._tasks.attempt import Attempt, current, progress
+from yr._tasks.database_results import step_results_table
 from yr._tasks.database_steps import transaction
 from yr._tasks.errors import Cancelled, Failed, Fatal, NoEvent, NoReply, NotFound, StepTimedOut, TaskError, TimedOut
 from yr._tasks.replies import Request, receive
@@ -54,6 +55,7 @@ __all__ = [
     "sleep",
     "step",
     "step_key",
+    "step_results_table",
     "task",
     "transaction",
     "undone_step_key",
