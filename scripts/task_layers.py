@@ -17,6 +17,7 @@ LAYERS = {
         classes exceptions fingerprint histories modules values
         move_check rematch shapes stored_fields
         databases transactions
+        database_nesting database_results database_slots
     """,
     "interpreter": "interpreter",
     "steps": """
