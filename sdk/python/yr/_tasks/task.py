@@ -115,6 +115,8 @@ class Task(Generic[P, R]):
     ) -> Run[R]:
         """Send an event to the run of ``options(key=...)``. If there is none, or it has ended, start one first.
 
+        If the run ends without taking the event, a new run gets the event.
+
         Args:
             event: the name of the event.
             value: its value.
