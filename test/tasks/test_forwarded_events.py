@@ -56,7 +56,7 @@ def test_events_that_the_code_never_takes_start_one_run_and_a_warning(key):
     last = batch.options(key=key).start(None)
     (warning,) = last.status().warnings
     assert warning.startswith('UnhandledEvents: the task has left 3 of the events of send_or_start, such as "typo"')
-    assert last.id != run.id
+    assert (run.status().pending_events, last.status().pending_events) == ((), ("typo",) * 3)
     assert sum(one.key == key for one in tasks.search()) == 2
 
 
