@@ -265,8 +265,8 @@ class _Execution:
     def _isolation_too_late(self) -> errors.Fatal:
         return errors.Fatal(
             f"step {self._name} was rolled back, because it set the isolation level or other options"
-            " too late. Write @yr.tasks.transaction(database, isolation=...). If the engine runs a query at the beginning"
-            " of each transaction, set them on the engine."
+            " too late. Write @yr.tasks.transaction(database, isolation=...). If the engine runs a query at the"
+            " beginning of each transaction, set them on the engine."
         )
 
 
