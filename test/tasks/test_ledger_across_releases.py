@@ -13,7 +13,7 @@ from node import TIMEOUT, until
 from test_rules import Ledger, asleep, ended
 from yr import actors, tasks
 
-PROJECT = '[tool.yr]\nname = "{}"\nmodules = ["shop"]\nsecrets = ["KEY"]\ncpu = 300\n'
+PROJECT = '[tool.yr]\nname = "{}"\nmodules = ["shop"]\nsecrets = ["KEY"]\ncurrent_secrets = true\ncpu = 300\n'
 SHOP = """
 import asyncio, dataclasses, enum, os, pydantic, yr
 from pathlib import Path
@@ -81,6 +81,11 @@ async def spin(folder):
 @yr.task
 def hold(cart=None):
     tasks.wait_for("go")
+
+@yr.task
+def read_key():
+    tasks.wait_for("go")
+    return os.environ["KEY"]
 
 @yr.task
 def start_holders():
@@ -186,6 +191,33 @@ def test_other_changes_are_named_and_each_task_that_stays_has_its_reason(node, t
     assert "field size was str, and is int" in json.loads(shop.apps("rollback", "-o", "json"))["warnings"][0]
     moved = node.yr("tasks", "move", "--version", dropped.status().version, "--name", "order")
     assert [line.split()[:3] for line in moved.splitlines()] == [[dropped.id, "has", "moved"]]
+
+
+def test_earlier_tasks_get_changed_secrets_only_with_the_option(node, tmp_path):
+    shop = Shop(node, tmp_path, "keys", HEADS[1])
+    settings = shop.code / "pyproject.toml"
+    settings.write_text(PROJECT.format(shop.name).replace("current_secrets = true", ""))
+    shop.deploy([])
+    runs = [shop.start("read_key") for _ in range(3)]
+    for run in runs:
+        asleep(run)
+
+    def key_of_next_run():
+        runs[-1].send("go")
+        return runs.pop().result(TIMEOUT)
+
+    shop.rotate_key()
+    (warning,) = json.loads(shop.deploy([], "-o", "json"))["warnings"]
+    assert "own release's value of KEY" in warning
+    assert key_of_next_run() == "key0"
+
+    settings.write_text(PROJECT.format(shop.name))
+    assert json.loads(shop.deploy([], "-o", "json"))["warnings"] == []
+    assert key_of_next_run() == "key1"
+
+    shop.rotate_key()
+    shop.apps("rollback")
+    assert key_of_next_run() == "key2"
 
 
 @pytest.mark.long

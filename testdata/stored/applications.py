@@ -105,13 +105,13 @@ def read() -> None:
 
 
 def resume() -> None:
-    """Run each part with the code of its release and the secret of the current release."""
+    """Run each part with the code and the secret of its release."""
     assert json.loads(cli("invoke", "bakery/counter")) == "second spelt Delft"
     assert actors.ref("bakery.Shelf", "top").add(1) == [6, "second spelt Delft"]
     order = only_run("order")
     assert order.ask("price", key="once") == 7
     order.send("go")
-    assert order.result() == "first spelt Delft"
+    assert order.result() == "first rye Delft"
     assert [item.value for item in order.stream()] == ["ordered", "delivered now"]
     cli("schedules", "run", "bakery/nightly")
     assert only_run("bake").result() == 40

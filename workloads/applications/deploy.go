@@ -87,6 +87,9 @@ func (a *Applications) Rollback(ctx context.Context, id ID, number int, by strin
 			return id.errorf(yr.ParamInvalid, "there is no such release to go back to; `yr apps history %s` lists those that are kept", id.Name)
 		}
 		r.next.RollbackOf, r.next.By = r.next.Number, by
+		if r.old.Manifest.CurrentSecrets { // otherwise open tasks would go back to values that may be revoked
+			r.next.Manifest.CurrentSecrets = true
+		}
 		values, err := r.store.snapshot(ctx, id.Tenant, r.next.Snapshot)
 		if err != nil {
 			return err
@@ -128,6 +131,7 @@ func (a *Applications) roll(ctx context.Context, id ID, run func(context.Context
 	out := Outcome{Application: a.view(r.next, StateReady), Changes: r.differences(), Warnings: []string{}}
 	if r.switched {
 		out.Application.Remaining = a.remaining(ctx, id)
+		out.Warnings = append(out.Warnings, r.outdatedSecrets(out.Application.Remaining)...)
 	}
 	for _, warning := range slices.Concat(r.next.warnings(), r.classWarnings, r.warnings) {
 		out.Warnings = append(out.Warnings, redact(warning, r.newValues))

@@ -27,6 +27,8 @@ type Manifest struct {
 
 	Options parts.Options `json:"options,omitzero"`  // the image and variables of all parts, and their default resources
 	Secrets []string      `json:"secrets,omitempty"` // names
+	// CurrentSecrets gives the values of this release's secrets to the tasks of earlier releases too.
+	CurrentSecrets bool `json:"current_secrets,omitempty"`
 
 	Services  []Service        `json:"services,omitempty"`
 	Entries   []parts.Entry    `json:"entries,omitempty"`

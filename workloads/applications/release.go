@@ -42,7 +42,7 @@ func (r *release) source(sequence int64) parts.Source {
 	return parts.Source{
 		Tenant: r.Tenant, Application: r.Name, Sequence: sequence, Package: m.Package, ImportPaths: m.ImportPaths,
 		Runtime: m.Runtime, Pip: m.Pip, Image: m.Options.Image, Env: env, Entries: m.Entries, Schedules: m.Schedules,
-		Defaults: m.withDefaults(parts.Options{}),
+		Defaults: m.withDefaults(parts.Options{}), CurrentSecrets: m.CurrentSecrets,
 	}
 }
 

@@ -17,11 +17,14 @@ import (
 // remainingTimeout keeps an election among the masters from delaying a view for long.
 const remainingTimeout = 10 * time.Second
 
-// versionWithoutUpgrades matches the versions whose masters would drop tasks.Policy.UpgradeOnRestart.
+// versionWithoutUpgrades matches the versions whose masters would drop upgrade_on_restart and current_secrets.
 var versionWithoutUpgrades = regexp.MustCompile(`^v?0\.3\.`)
 
-// checkUpgrades refuses tasks with upgrade_on_restart until all nodes know that option.
+// checkUpgrades refuses upgrade_on_restart and current_secrets until all nodes know these options.
 func (r *rollout) checkUpgrades(ctx context.Context) error {
+	if r.next.Manifest.CurrentSecrets {
+		return r.refuseNodes(ctx, r.id, versionWithoutUpgrades, "current_secrets needs 0.4.0")
+	}
 	if !slices.ContainsFunc(r.next.Parts.Tasks, func(t parts.Task) bool { return t.Policy.UpgradeOnRestart }) {
 		return nil
 	}
@@ -66,6 +69,21 @@ func (r *rollout) classesOf(ctx context.Context, of *release) parts.Classes {
 	}
 	described, _ := r.opt.Parts.Load(ctx, of.source(checkSequence)) // broken code must not block its replacement
 	return described.Classes
+}
+
+// outdatedSecrets returns a warning if open tasks keep values that this release has replaced.
+func (r *rollout) outdatedSecrets(remaining *tasks.Remaining) []string {
+	var names []string
+	for name, value := range r.newValues {
+		if old, ok := r.oldValues[name]; ok && (old != value || r.old.Manifest.CurrentSecrets) {
+			names = append(names, name)
+		}
+	}
+	if r.next.Manifest.CurrentSecrets || len(names) == 0 || len(remaining.Tasks) == 0 {
+		return nil
+	}
+	return []string{"open tasks of other releases use their own release's value of " + strings.Join(sortedSet(names), ", ") +
+		"; before you revoke an old value, move them, or deploy with `current_secrets = true` in [tool.yr]"}
 }
 
 // remaining reports a failure in its result, because the release or view that asks for it is still valid.

@@ -53,7 +53,9 @@ func (s *Source) runtimeEnv(image string) map[string]any {
 func (s *Source) TaskRelease(d Description) *controller.Release {
 	r := &controller.Release{
 		Project: s.Application, Tenant: s.Tenant, Sequence: s.Sequence, Schedules: map[string]controller.ReleaseSchedule{},
-		Secrets: s.Env[pool.SecretsVariable],
+	}
+	if s.CurrentSecrets {
+		r.Secrets = s.Env[pool.SecretsVariable]
 	}
 	var further []byte
 	if len(s.RuntimeEnv) > 0 {

@@ -29,6 +29,8 @@ type Source struct {
 	RuntimeEnv  map[string]any    // further keys of the workers' runtime_env
 	Env         map[string]string // the user's variables and secrets
 
+	CurrentSecrets bool // the tasks of earlier releases get this release's secrets
+
 	Defaults  Options // for what neither a part's code nor its entry sets
 	Entries   []Entry
 	Schedules []Schedule // in addition to those of decorators

@@ -57,7 +57,7 @@ type Version struct {
 	// Release is set in the version of an application's release. It grows with each release and rollback.
 	Release int64     `json:"release,omitempty"`
 	Tenant  yr.Tenant `json:"tenant,omitempty"`  // of a release, which may have no functions
-	Secrets string    `json:"secrets,omitempty"` // the ID of a release's secrets
+	Secrets string    `json:"secrets,omitempty"` // the ID of secrets that the tasks of earlier releases get too
 }
 
 // Function returns the function with a name, or nil.

@@ -13,14 +13,6 @@ import (
 	"yr/workloads/tasks"
 )
 
-// secretsOf returns the ID of a release's secrets. 0.3.0 stored it only in the variables of the functions.
-func secretsOf(v *tasks.Version) string {
-	if v.Secrets == "" && len(v.Functions) > 0 {
-		return v.Functions[0].Environment.Variables[pool.SecretsVariable]
-	}
-	return v.Secrets
-}
-
 // followCurrentRelease gives the queues of all releases of a project the secrets and limits of the current release.
 func (cat *Catalog) followCurrentRelease(project string) {
 	current := cat.CurrentRelease(project)
@@ -32,8 +24,8 @@ func (cat *Catalog) followCurrentRelease(project string) {
 			q := cat.queues[f.Queue]
 			q.limits = &cmp.Or(current.Function(f.Name), f).Policy
 			q.newerSecrets = ""
-			if own := secretsOf(v); own != "" && own != secretsOf(current) {
-				q.newerSecrets = secretsOf(current)
+			if own := f.Environment.Variables[pool.SecretsVariable]; own != "" && own != current.Secrets {
+				q.newerSecrets = current.Secrets
 			}
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"yr/workloads/pool"
 	"yr/workloads/tasks"
 	"yr/workloads/tasks/controller"
 )
@@ -15,6 +16,7 @@ import (
 func (s *fixture) activate(sequence int64, name, secrets string, p tasks.Policy) *tasks.Function {
 	r := release(sequence, name)
 	r.Secrets, r.Functions[0].Policy = secrets, p
+	r.Functions[0].Environment.Variables = map[string]string{pool.SecretsVariable: secrets}
 	require.NoError(s.t, s.owner().Activate(s.t.Context(), r))
 	s.f = s.owner().Catalog.InRelease("p", name, sequence)
 	return s.f

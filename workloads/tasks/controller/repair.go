@@ -126,7 +126,7 @@ func (c *Controller) dryRun(ctx context.Context, f *tasks.Function, work []Work)
 		return nil, err
 	}
 	if current := c.Catalog.CurrentRelease(f.Project); current != nil && current.ID != f.Version {
-		f = withSecrets(f, secretsOf(current))
+		f = withSecrets(f, current.Secrets)
 	}
 	launch := Launch{Function: f, Code: code.Value, Key: KeyPrefix + rand.Text(), Term: c.term, Overcommit: c.opt.Node}
 	host, err := c.opt.Hosts.Start(ctx, launch)
