@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -44,11 +45,26 @@ func (t *leaderTime) now() logTime {
 	return t.last
 }
 
+// expirySignal wakes an expirer when something ends before the time that it waits for.
+type expirySignal struct {
+	wake    chan struct{}
+	awaited atomic.Int64 // a logTime; 0 while the expirer reads the table, and if the table was empty
+}
+
+func newExpirySignal() *expirySignal { return &expirySignal{wake: make(chan struct{}, 1)} }
+
+// added is called after a time has been written to the expiry table.
+func (s *expirySignal) added(at logTime) {
+	if awaited := logTime(s.awaited.Load()); awaited == 0 || at < awaited {
+		notify(s.wake)
+	}
+}
+
 // expirer proposes opExpire when something is due. It runs while its owner leads.
 type expirer struct {
 	next func() (logTime, error) // machine.nextExpiry
 	time *leaderTime
-	due  <-chan struct{} // something ends sooner than known
+	due  *expirySignal
 	// propose sends opExpire and says whether more is due.
 	propose func(ctx context.Context) (more bool, err error)
 }
@@ -58,10 +74,12 @@ const retryExpiry = 50 * time.Millisecond
 
 func (e *expirer) run(ctx context.Context) error {
 	for ctx.Err() == nil {
+		e.due.awaited.Store(0)
 		at, err := e.next()
 		if err != nil {
 			return err
 		}
+		e.due.awaited.Store(int64(at))
 		var wait <-chan time.Time
 		if now := e.time.now(); at != 0 && at <= now {
 			more, err := e.propose(ctx)
@@ -77,7 +95,7 @@ func (e *expirer) run(ctx context.Context) error {
 		}
 		select {
 		case <-ctx.Done():
-		case <-e.due:
+		case <-e.due.wake:
 		case <-wait:
 		}
 	}

@@ -219,9 +219,9 @@ func (g *Group) openDisk() error {
 		g.fsm.named = named
 		g.fetch.want(named)
 	}
-	g.fsm.m.due = func() {
+	g.fsm.m.due = func(at logTime) {
 		if l := g.leading.Load(); l != nil {
-			notify(l.due)
+			l.due.added(at)
 		}
 	}
 	term, err := g.log.CurrentTerm()

@@ -10,7 +10,7 @@ import (
 type leadership struct {
 	term uint64
 	time *leaderTime
-	due  chan struct{}
+	due  *expirySignal
 	pins *pinner
 	ctx  context.Context
 	end  context.CancelFunc
@@ -79,7 +79,7 @@ func (g *Group) begin() {
 		return
 	}
 	l := &leadership{
-		term: term, due: make(chan struct{}, 1), pins: newPinner(),
+		term: term, due: newExpirySignal(), pins: newPinner(),
 		time: newLeaderTime(g.options.Clock, logTime(g.fsm.m.now.Load())),
 	}
 	l.ctx, l.end = context.WithCancel(g.life)

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"encoding/binary"
 	"time"
 
@@ -34,12 +35,14 @@ func (s *step) renew(id durable.Lease, out *outcome) error {
 }
 
 func (s *step) setLease(id durable.Lease, l *leaseState) error {
-	s.due = true
+	s.noteExpiry(l.expires)
 	if err := s.batch.Set(s.keys.leaseExpiry(l.expires, id), nil, nil); err != nil {
 		return err
 	}
 	return s.batch.Set(s.keys.lease(id), l.encode(), nil)
 }
+
+func (s *step) noteExpiry(at logTime) { s.due = min(cmp.Or(s.due, at), at) }
 
 // countKeys adds to the number of records under a lease.
 func (s *step) countKeys(id durable.Lease, by int) error {

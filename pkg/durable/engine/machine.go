@@ -47,10 +47,10 @@ type machine struct {
 
 	// Called by the applying goroutine after an entry is in the tables. changed has
 	// the events in order; settled the large values that the entry named, with
-	// whether a record has them now; due says that something ends sooner than known.
+	// whether a record has them now; due has the earliest expiry that the entry added.
 	changed func(events []durable.Event, upTo durable.Revision, generation bool)
 	settled func(named map[sum]bool)
-	due     func()
+	due     func(logTime)
 }
 
 // outcome is the answer to one op.
@@ -63,7 +63,7 @@ type outcome struct {
 func newMachine(db *pebble.DB, group uint32) *machine {
 	return &machine{
 		db: db, keys: keyspace(group), generation: generationBytes,
-		changed: func([]durable.Event, durable.Revision, bool) {}, settled: func(map[sum]bool) {}, due: func() {},
+		changed: func([]durable.Event, durable.Revision, bool) {}, settled: func(map[sum]bool) {}, due: func(logTime) {},
 	}
 }
 
@@ -94,7 +94,7 @@ type step struct {
 	events []durable.Event
 	place  uint32       // of the next event within its revision
 	named  map[sum]bool // large values that the entry names: does a record have them?
-	due    bool
+	due    logTime      // the earliest expiry that the entry has added; 0: none
 	buf    []byte
 	it     *pebble.Iterator // over the records
 	turns  int              // of heads, when the iterator was made
@@ -140,8 +140,8 @@ func (m *machine) apply(index, term uint64, e *entry) ([]outcome, error) {
 	if len(s.events) > 0 {
 		m.changed(s.events, s.meta.revision, generation)
 	}
-	if s.due {
-		m.due()
+	if s.due != 0 {
+		m.due(s.due)
 	}
 	return outcomes, nil
 }

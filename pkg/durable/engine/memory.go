@@ -19,7 +19,7 @@ type Memory struct {
 	m    *machine
 	hub  *hub
 	time *leaderTime
-	due  chan struct{}
+	due  *expirySignal
 	stop context.CancelFunc
 	wg   sync.WaitGroup
 
@@ -44,11 +44,11 @@ func (s *Memory) Open(context.Context) error {
 	}
 	s.m = newMachine(db, 0)
 	s.hub = newHub(s.m, func() (func(), error) { return s.view(context.Background()) })
-	s.due = make(chan struct{}, 1)
+	s.due = newExpirySignal()
 	s.values = make(map[sum][]byte)
 	s.time = newLeaderTime(s.Clock, 0)
 	s.m.changed = s.hub.publish
-	s.m.due = func() { notify(s.due) }
+	s.m.due = s.due.added
 	s.m.settled = func(named map[sum]bool) {
 		for of, has := range named {
 			if !has {

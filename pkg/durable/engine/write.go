@@ -92,7 +92,7 @@ func (s *step) attach(key string, r *head) error {
 		}
 	}
 	if r.expires != 0 {
-		s.due = true
+		s.noteExpiry(r.expires)
 		if err := s.batch.Set(s.keys.recordExpiry(r.expires, key), nil, nil); err != nil {
 			return err
 		}
