@@ -1,4 +1,4 @@
-"""yr's side: one node, as many workers as there are cores."""
+"""yr's side: one node. Tasks of three steps have default options, and the others have a worker for each core."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def add(n, more):
     return n + more
 
 
-@yr.task(concurrency=CORES)
+@yr.task
 def three_steps(n):
     return add(add(add(n, 1), 1), -2)
 

@@ -7,8 +7,12 @@ import (
 	"yr/workloads/tasks"
 )
 
-// batchTime is the target running time of the attempts that a worker receives in one batch.
-const batchTime = 10 * time.Millisecond
+// The target running time of the attempts that a worker receives in one batch. Each batch costs a call and a commit.
+const (
+	batchTime = 10 * time.Millisecond
+	// reportingBatchTime applies to attempts with steps, whose reports carry the results of the attempts before them.
+	reportingBatchTime = 35 * time.Millisecond
+)
 
 // dispatch assigns ready invocations to idle workers, and resizes the queue's pool.
 func (c *Controller) dispatch(q *queue) {
@@ -130,8 +134,12 @@ func (c *Controller) recordAssignment(w *worker, next []*tasks.Invocation) []Wor
 
 // adjustBatchSize derives the batch size from the duration of the last batch. The size stays 1 if the policy allows no crashes or times
 // each attempt.
-func (q *queue) adjustBatchSize(count int, took time.Duration) {
+func (q *queue) adjustBatchSize(count int, took time.Duration, reports int) {
+	target := batchTime
+	if reports >= count {
+		target = reportingBatchTime
+	}
 	if p := &q.function.Policy; p.Crashes > 0 && p.Timeout == 0 {
-		q.batchSize = max(1, min(count*int(batchTime)/int(took+1), 2*max(count, q.batchSize/2), tasks.MaxBatch))
+		q.batchSize = max(1, min(count*int(target)/int(took+1), 2*max(count, q.batchSize/2), tasks.MaxBatch))
 	}
 }

@@ -36,6 +36,7 @@ func (c *Controller) Report(ctx context.Context, key string, updates []Update) (
 		if err := c.checkReport(w, updates); err != nil {
 			return nil, err
 		}
+		w.reports++
 		c.applyUpdates(w, updates)
 		directives := map[tasks.ID]Directive{}
 		for _, id := range w.assigned {

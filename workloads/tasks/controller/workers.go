@@ -36,6 +36,7 @@ type worker struct {
 	id       string     // empty while starting, unless adopted
 	assigned []tasks.ID // nil while idle
 	sent     bool       // the process may have received the assigned attempts
+	reports  int        // how often it has reported during its current batch
 	shared   bool       // host is a SharedHost
 	limit    int        // how many attempts a shared worker may run, given those that it has
 
@@ -170,6 +171,7 @@ func (w *worker) rejoin() {
 
 // call has the worker run a batch, and applies the response. fresh is the number of newly assigned attempts.
 func (w *worker) call(fresh int, run func() ([]Update, error)) {
+	w.reports = 0
 	var took time.Duration
 	timed := func() ([]Update, error) {
 		begun := time.Now()
@@ -183,7 +185,7 @@ func (w *worker) call(fresh int, run func() ([]Update, error)) {
 		}
 		w.endAttempts("its worker did not say how it came out")
 		if fresh > 0 {
-			w.q.adjustBatchSize(fresh, took)
+			w.q.adjustBatchSize(fresh, took, w.reports)
 		}
 		w.End(time.Now(), took)
 	})

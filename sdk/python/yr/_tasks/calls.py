@@ -55,7 +55,7 @@ class Steps:
             with contextlib.suppress(errors.NotFound):  # a master of early 0.1.0 stores results, but no records
                 stored = client.get(f"/{attempt.id}/steps", results=1)
         records = [one for one in map(Record.unpack, stored) if one.round == self.round]
-        reopened = [] if attempt.work.get("undo") else list(reopen_outer_steps(records))
+        reopened = list(reopen_outer_steps(records)) if records and not attempt.work.get("undo") else []
         self.journal = attempt.journal = Journal(records, attempt.number, attempt.work.get("wakes", 0))
         self.results = {one["name"]: one["returned"] for one in stored if one.get("returned")}  # until replayed
         self.shapes = TaskShapes(attempt.work, attempt.enqueue)
