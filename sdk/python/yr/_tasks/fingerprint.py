@@ -29,6 +29,7 @@ _EXACT = frozenset((str, bytes, int, bool, type(None)))
 _SCALARS = _EXACT | {float}
 _NAMED = (type, types.FunctionType, types.BuiltinFunctionType, types.ModuleType)
 _MAX_DEPTH, _MAX_TIMES, _LONG = 40, 32, 64
+_SIMPLE_DEPTH = 2  # a step's arguments lie inside of two other tuples
 DAY = 86400.0
 _EPOCH = 1.5e9, 4e9  # numbers in this range may be Unix times
 _is_iso = re.compile(r"\d{4}-\d\d-\d\d([T ]\d\d:\d\d:\d\d(\.\d{6})?([+-]\d\d:\d\d|Z)?)?").fullmatch
@@ -141,6 +142,9 @@ def examine(
 
     If ``list_digest`` returns a digest for a list, that is hashed in place of the list, and ``quick`` is set.
     """
+    if type(value) is tuple and (encoded := _encode_simple(value, _SIMPLE_DEPTH)):
+        digest = hashlib.blake2b(encoded, digest_size=16).digest()
+        return Fingerprint(digest, digest, [], (begun, time.time()), has_coarse_times=False), []
     hasher = _Hasher((begun, time.time()), shape)
     hasher.list_digest, hasher.omits = list_digest, omits
     digests = Fingerprint(*hasher.digests(value), hasher.times, hasher.span, has_coarse_times=hasher.has_coarse_times)
@@ -157,6 +161,28 @@ def examine(
     if state := [_scalars(one) for one in closable if not _is_data(one) and modules.is_own_class(type(one))]:
         digests.state = _Hasher(hasher.span).digests(state)[1]
     return digests, closable
+
+
+def _encode_simple(items: tuple[Any, ...], depth: int) -> bytes:
+    """hot: return the bytes that ``_Hasher`` makes of small integers and short texts; empty for other arguments."""
+    if len(items) > _LONG:
+        return b""
+    encoded = b"5 %d tuple" % len(items)
+    for item in items:
+        kind = type(item)
+        if kind is int and item < _EPOCH[0]:
+            word = b"%x" % item
+        elif item is None or (kind is str and len(item) <= _LONG and _is_no_time(item)):
+            word = ascii(item).encode()
+        elif kind is dict and not item:
+            word = b"dict"
+        elif kind is tuple and depth and (inner := _encode_simple(item, depth - 1)):
+            encoded += inner
+            continue
+        else:
+            return b""
+        encoded += b"%d 0 %b" % (len(word), word)
+    return encoded
 
 
 def _is_data(value: Any) -> bool:
