@@ -321,3 +321,32 @@ def test_without_the_option_other_tasks_keep_their_keys(book, option, warnings):
     run = yr.task(nested_steps=option)(call).start(outer)
     assert [run.result(TIMEOUT)] * 2 == read(book, "charge")
     assert {text.partition(":")[0] for text in run.status().warnings} == warnings
+
+
+@pytest.mark.parametrize("controller", ["node"], indirect=True)
+def test_a_move_never_repeats_an_inner_step_with_another_key(book):
+    def release(**options):
+        task = yr.task(name="moving", strict=True, **options)(call)
+        task.start(int).result(TIMEOUT)
+        return task
+
+    @yr.step
+    def outer():
+        return charge(book, 1) + charge(book, tasks.wait_for("price"))
+
+    plain = release()
+    stopped = fails(plain.start(yr.step(lambda: (mail(book), mail(book)))), "NestedStep")
+    sleeping = asleep(plain.start(lambda: tasks.wait_for("go") or outer()), "go")
+    release(nested_steps=True)
+    with pytest.raises(tasks.TaskError, match="would run again with new keys"):
+        stopped.move()
+    stopped.move(force=True)
+
+    sleeping.move()
+    sleeping.send("go")
+    asleep(sleeping, "price")
+    release(retries=7)  # without the option again
+    sleeping.move()
+    sleeping.send("price", 2)
+    assert sleeping.result(TIMEOUT) == 3
+    assert len(read(book, "charge")) == len(set(read(book, "charge"))) == 2

@@ -51,6 +51,16 @@ func (v *Invocation) Move(to Queue) error {
 	return nil
 }
 
+// CheckStepKeys refuses a move after which the inner steps of an unfinished step would run again with other keys.
+func (v *Invocation) CheckStepKeys(from, to *Policy) error {
+	mayBeInStep := len(v.Attempts) > 0 && !v.Asleep()
+	if to.NestedSteps && !from.NestedSteps && mayBeInStep {
+		return Invalid("the new code has nested_steps, so the inner steps of an unfinished step would run again " +
+			"with new keys; check their effects, and then move the task with --force")
+	}
+	return nil
+}
+
 // Pause pauses or resumes the invocation. A running attempt continues until it sleeps or ends.
 func (v *Invocation) Pause(paused bool) error {
 	if v.Ended != 0 {

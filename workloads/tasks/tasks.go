@@ -104,6 +104,8 @@ type Policy struct {
 	WorkerConcurrency int `json:"worker_concurrency,omitempty"`
 	// UpgradeOnRestart makes an invocation that restarts itself continue with the latest version.
 	UpgradeOnRestart bool `json:"upgrade_on_restart,omitempty"`
+	// NestedSteps says that steps inside of steps have their own idempotency keys.
+	NestedSteps bool `json:"nested_steps,omitempty"`
 }
 
 // Environment describes the workers of a function.

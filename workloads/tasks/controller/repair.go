@@ -56,6 +56,9 @@ func (c *Controller) Move(ctx context.Context, m tasks.Move) ([]tasks.Moved, err
 	var work []Work
 	for _, v := range all {
 		problems[v.ID] = v.Clone().Move(to.Queue)
+		if from := c.Catalog.queue(v.Queue()); from != nil && problems[v.ID] == nil && !m.Force {
+			problems[v.ID] = v.CheckStepKeys(&from.function.Policy, &to.Policy)
+		}
 		hasValues := len(v.Attempts) > 0 || len(v.Input) > 0 || v.Extras
 		if problems[v.ID] == nil && !m.Force && hasValues {
 			work = append(work, Work{ID: v.ID, Attempt: max(1, len(v.Attempts)), Input: v.Input, Round: v.Round})

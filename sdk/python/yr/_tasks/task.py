@@ -374,6 +374,7 @@ def task(
         "strict": bool(strict),
         "no_overlap": not overlap,
         "upgrade_on_restart": bool(upgrade_on_restart),
+        "nested_steps": bool(nested_steps),
     }
     if not (isinstance(worker_concurrency, int) and 1 <= worker_concurrency <= _MAX_WORKER_CONCURRENCY):
         text = f"worker_concurrency is {worker_concurrency!r:.60}; give 1 to {_MAX_WORKER_CONCURRENCY}"
