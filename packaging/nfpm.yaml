@@ -13,6 +13,7 @@ description: |
 contents:
   - {src: usr, dst: /usr, type: tree}
   - {src: packaging/config.toml, dst: /usr/share/yr/config.toml}
+  - {src: packaging/apparmor, dst: /usr/share/yr/apparmor}
   - {src: configs/yuanrong.service, dst: /usr/lib/systemd/system/yuanrong.service}
   - src: packaging/service.env
     dst: /etc/yuanrong/service.env

@@ -21,6 +21,11 @@ if [ -e /etc/subuid ] && [ -e /etc/subgid ] && ! grep -q '^yuanrong:' /etc/subui
   usermod --add-subuids "$free-$((free + 65535))" --add-subgids "$free-$((free + 65535))" yuanrong ||
     echo "yr: the user yuanrong got no IDs for containers; see yr doctor." >&2
 fi
+# AppArmor before 4.0 does not need the profile, and cannot parse it.
+if [ -e /etc/apparmor.d/abi/4.0 ]; then
+  [ -e /etc/apparmor.d/yr ] || install -m 644 /usr/share/yr/apparmor /etc/apparmor.d/yr
+  apparmor_parser --replace /etc/apparmor.d/yr || echo "yr: the AppArmor profile was not loaded; see yr doctor." >&2
+fi
 # These belong to no package, so that removing yr keeps the data.
 [ -d /var/lib/yuanrong ] || install -d -o yuanrong -g yuanrong -m 700 /var/lib/yuanrong
 [ -d /var/log/yuanrong ] || install -d -o yuanrong -g yuanrong -m 755 /var/log/yuanrong

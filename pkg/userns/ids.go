@@ -4,13 +4,16 @@ package userns
 
 import (
 	"bytes"
+	"context"
 	"fmt"
+	"hash/crc32"
 	"os"
 	"os/exec"
 	osuser "os/user"
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/moby/sys/user"
 )
@@ -22,6 +25,8 @@ const (
 	maxIDs   = 1 << 21 // includes the IDs in archives that were made on Windows
 	nobody   = 65534
 	minRange = 1 << 16 // what useradd gives each user
+
+	directoryTimeout = 5 * time.Second
 )
 
 // isMachineRoot is false for the root of a user namespace.
@@ -63,7 +68,36 @@ func findMapping() (mapping, error) {
 	}
 	users, _ := user.ParseSubIDFile("/etc/subuid") // a missing file has no ranges
 	groups, _ := user.ParseSubIDFile("/etc/subgid")
-	return chooseMapping(name, os.Geteuid(), users, groups)
+	found, err := chooseMapping(name, os.Geteuid(), users, groups)
+	if err != nil {
+		if fromDirectory, missing := directoryMapping(); missing == nil {
+			return fromDirectory, nil
+		}
+	}
+	return found, err
+}
+
+// directoryMapping asks the sources of nsswitch.conf, such as SSSD, which a static binary cannot load.
+var directoryMapping = sync.OnceValues(func() (mapping, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), directoryTimeout)
+	defer cancel()
+	ask := func(tool string, args ...string) string {
+		output, _ := exec.CommandContext(ctx, tool, args...).Output() // a failure gives no ranges
+		return string(bytes.TrimSpace(output))
+	}
+	name := ask("id", "-un")
+	return chooseMapping(name, os.Geteuid(), parseRanges(ask("getsubids", name)), parseRanges(ask("getsubids", "-g", name)))
+})
+
+// parseRanges reads the output of getsubids.
+func parseRanges(output string) (ranges []user.SubID) {
+	for line := range strings.Lines(output) {
+		var r user.SubID
+		if _, err := fmt.Sscanf(line, "%d: %s %d %d", new(int), &r.Name, &r.SubID, &r.Count); err == nil {
+			ranges = append(ranges, r)
+		}
+	}
+	return ranges
 }
 
 func chooseMapping(name string, uid int, users, groups []user.SubID) (mapping, error) {
@@ -98,7 +132,7 @@ func (m mapping) apply(pid int) error {
 	return nil
 }
 
-// Check returns what this process lacks to run operations, with the command that provides it. It starts no process.
+// Check returns what this process lacks to run operations, with the command that provides it.
 func Check() error {
 	if !Rootless() {
 		return nil
@@ -114,17 +148,26 @@ func Check() error {
 	for _, s := range []struct{ name, forbids, allows string }{
 		{"user.max_user_namespaces", "0", "65536"},
 		{"kernel.unprivileged_userns_clone", "0", "1"},
-		{"kernel.apparmor_restrict_unprivileged_userns", "1", "0"},
 	} {
 		value, _ := os.ReadFile("/proc/sys/" + strings.ReplaceAll(s.name, ".", "/"))
-		if strings.Contains(s.name, "apparmor") && hasAppArmorProfile() {
-			continue
-		}
 		if string(bytes.TrimSpace(value)) == s.forbids {
 			return fmt.Errorf("this machine allows user namespaces only to root; run `sudo sysctl %s=%s`", s.name, s.allows)
 		}
 	}
+	restricted, _ := os.ReadFile("/proc/sys/kernel/apparmor_restrict_unprivileged_userns")
+	if string(bytes.TrimSpace(restricted)) == "1" && !hasAppArmorProfile() {
+		binary, _ := os.Executable()
+		return fmt.Errorf("AppArmor allows user namespaces only to programs with a profile; run `%s`", profileCommand(binary))
+	}
 	return nil
+}
+
+// profileCommand returns the shell command that installs packaging/apparmor for a binary at another path.
+func profileCommand(binary string) string {
+	name := fmt.Sprintf("yr-%08x", crc32.ChecksumIEEE([]byte(binary))) // a machine may have several
+	profile := fmt.Sprintf("abi <abi/4.0>, profile %s %q flags=(unconfined) { userns, }", name, binary)
+	return fmt.Sprintf("echo '%s' | sudo tee /etc/apparmor.d/%[2]s && sudo apparmor_parser -r /etc/apparmor.d/%[2]s",
+		strings.ReplaceAll(profile, "'", `'\''`), name)
 }
 
 // hasAppArmorProfile reports whether a profile, and not Ubuntu's default, decides about this process's user namespaces.

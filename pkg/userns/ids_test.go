@@ -1,6 +1,8 @@
 package userns
 
 import (
+	"os/exec"
+	"strings"
 	"testing"
 
 	"github.com/moby/sys/user"
@@ -16,4 +18,16 @@ func TestChooseMapping(t *testing.T) {
 
 	_, err = chooseMapping("ada", 1001, users, groups)
 	require.ErrorContains(t, err, "usermod --add-subuids 265536-331071 --add-subgids 265536-331071 ada")
+}
+
+func TestParseRanges(t *testing.T) {
+	want := []user.SubID{{Name: "ada@corp.test", SubID: 2147483648, Count: 65536}}
+	require.Equal(t, want, parseRanges("0: ada@corp.test 2147483648 65536\nError fetching ranges\n"))
+}
+
+func TestTheAdvisedProfileNamesTheBinary(t *testing.T) {
+	echo, _, _ := strings.Cut(profileCommand("/home/o'neil/my env/bin/yr"), " | ")
+	profile, err := exec.Command("sh", "-c", echo).Output()
+	require.NoError(t, err)
+	require.Contains(t, string(profile), ` "/home/o'neil/my env/bin/yr" flags=(unconfined) { userns, }`)
 }
