@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"yr/pkg/userns"
 )
 
 // maxPipeBytes is the most that a pipe can hold, by the kernel's default limit.
@@ -21,7 +23,7 @@ var outputStreams = [2]string{"out", "err"}
 
 // openOutput returns the standard output and error of a new container. A sandbox's commands have pipes of their own.
 func (l *Launcher) openOutput(w *worker) (stdout, stderr *os.File, err error) {
-	if w.confinement.Sandbox {
+	if w.confinement.Sandbox && !userns.Rootless() { // the runtime gives these files to the container's user
 		return openLog(w.order.Out), openLog(w.order.Err), nil
 	}
 	stdout, err = makePipe(filepath.Join(l.containerDir(w), outputStreams[0]))

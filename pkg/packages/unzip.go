@@ -7,6 +7,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+
+	"yr/pkg/disk"
 )
 
 // Unpacking treats a zip as untrusted, and writes nothing outside the target folder.
@@ -116,7 +118,7 @@ func unzip(ctx context.Context, file *os.File, folder string) error {
 			return err
 		}
 	}
-	return nil
+	return disk.MakeContentsReadable(folder) // for the users of containers
 }
 
 func writeEntry(ctx context.Context, root *os.Root, f *zip.File) error {
