@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"yr/agent/launch/container"
+	"yr/agent/launch/ownerfs"
 	"yr/cli"
 	"yr/cli/dsbench"
 	"yr/pkg/discovery"
@@ -61,6 +62,8 @@ func Main(name string, args []string, version string) int {
 		return report(userns.Main())
 	case len(args) == 1 && args[0] == container.ProbeCommand:
 		return report(container.Probe())
+	case len(args) == 2 && args[0] == ownerfs.Argument:
+		return report(ownerfs.Serve(args[1]))
 	case len(args) == 2 && args[0] == container.SocketsCommand:
 		return report(container.SendSockets(args[1]))
 	}
