@@ -24,7 +24,7 @@ func (s *Spec) config() (_ *specs.Spec, err error) {
 		Version: "1.0.2", Hostname: hostname,
 		Root: &specs.Root{Path: filepath.Join(bundle, "rootfs"), Readonly: s.ReadOnly},
 		Process: &specs.Process{
-			Args: s.Args, Env: s.Env, Cwd: s.WorkDir, OOMScoreAdj: s.OOMScore,
+			Args: s.Args, Env: s.Env, Cwd: s.WorkDir, OOMScoreAdj: s.OOMScore, NoNewPrivileges: s.NoNewPrivileges,
 			Capabilities: &specs.LinuxCapabilities{Bounding: capabilities},
 			User:         specs.User{UID: s.Account.UID, GID: s.Account.GID, AdditionalGids: s.Account.Groups},
 		},
@@ -45,7 +45,7 @@ func (s *Spec) config() (_ *specs.Spec, err error) {
 		},
 	}
 	bind := func(source, target string) {
-		c.Mounts = append(c.Mounts, specs.Mount{Destination: target, Type: "bind", Source: source, Options: []string{"bind", "ro", "nosuid", "nodev"}})
+		c.Mounts = append(c.Mounts, specs.Mount{Destination: target, Type: "bind", Source: source, Options: []string{"rbind", "ro", "nosuid", "nodev"}})
 	}
 	if s.Account.UID == 0 {
 		c.Process.Capabilities.Effective, c.Process.Capabilities.Permitted = capabilities, capabilities
@@ -62,6 +62,9 @@ func (s *Spec) config() (_ *specs.Spec, err error) {
 		if m.Type == "bind" && isNoExec(m.Source) {
 			c.Mounts[i].Options = append(m.Options, "noexec")
 		}
+	}
+	if err := s.addCards(c); err != nil {
+		return nil, err
 	}
 	if s.Runtime != GVisor {
 		c.Linux.Seccomp, err = seccomp.GetDefaultProfile(c)

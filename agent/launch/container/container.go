@@ -49,9 +49,12 @@ type Spec struct {
 	Input          string
 	Stdout, Stderr *os.File `json:"-"`
 
-	Account  Account      // runs the process
-	MemoryMB int64        // the limit of Group; 0: none
-	Subnet   netip.Prefix // a /24; the zero value: one that collides with no route of the node
+	Account         Account // runs the process
+	Owner           Account // sees the files of the node's user in Shared as its own
+	Cards           []Card
+	NoNewPrivileges bool
+	MemoryMB        int64        // the limit of Group; 0: none
+	Subnet          netip.Prefix // a /24; the zero value: one that collides with no route of the node
 }
 
 // Runtimes returns those of the allowed runtimes that this process can use, or why there is none.

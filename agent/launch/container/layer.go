@@ -1,6 +1,6 @@
 package container
 
-// What a container can write to: its layer, and the directories that it shares with the node.
+// A container's root file system: its image and its writable layer.
 
 import (
 	"cmp"
@@ -8,10 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
-	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
 	"yr/agent/launch/layer"
@@ -76,40 +74,4 @@ func (s *Spec) keepTmpOnDisk(tmp string) error {
 		return err
 	}
 	return os.Lchown(placeholder, FirstID, FirstID)
-}
-
-func sharedSource(i int) string { return filepath.Join(bundle, "shared"+strconv.Itoa(i)) }
-
-// mountShared follows no symbolic link, because other containers can change these directories at any time.
-func (s *Spec) mountShared() error {
-	for i, m := range s.Shared {
-		how := unix.OpenHow{Flags: unix.O_PATH | unix.O_DIRECTORY | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_SYMLINKS}
-		fd, err := unix.Openat2(unix.AT_FDCWD, m.Source, &how)
-		if err != nil {
-			return &os.PathError{Op: "mount", Path: m.Source, Err: err}
-		}
-		if source := fmt.Sprint("/proc/self/fd/", fd); m.Writable {
-			err = mount(source, sharedSource(i), "", unix.MS_BIND, "")
-		} else {
-			err = bindReadOnly(source, sharedSource(i))
-		}
-		if err := cmp.Or(err, unix.Close(fd)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (s *Spec) sharedMounts() (mounts []specs.Mount) {
-	for i, m := range s.Shared {
-		options := []string{"bind", "nosuid", "nodev"}
-		if !m.Writable {
-			options = append(options, "ro")
-		}
-		if isNoExec(sharedSource(i)) {
-			options = append(options, "noexec")
-		}
-		mounts = append(mounts, specs.Mount{Destination: m.Target, Type: "bind", Source: sharedSource(i), Options: options})
-	}
-	return mounts
 }

@@ -2,9 +2,11 @@ package container
 
 import (
 	"cmp"
+	"errors"
 	"os"
 	"path/filepath"
 	"strconv"
+	"sync"
 
 	"golang.org/x/sys/unix"
 
@@ -38,9 +40,12 @@ func enterBundle() error {
 
 // mountAll adds the container's root and mounts to the bundle.
 func (s *Spec) mountAll() error {
-	err := cmp.Or(s.mountRoot(), s.mountShared())
+	err := s.mountRoot()
+	for i, m := range s.Shared {
+		err = cmp.Or(err, s.mountShared(m, sharedSource(i)))
+	}
 	for i, m := range s.Mounts {
-		err = cmp.Or(err, bindReadOnly(m.Source, mountSource(i)))
+		err = cmp.Or(err, bind(m.Source, mountSource(i), true))
 	}
 	if s.Output != nil {
 		err = cmp.Or(err, os.Chown(s.Output.Source, FirstID, FirstID), mount(s.Output.Source, outputSource, "", unix.MS_BIND, ""))
@@ -50,12 +55,27 @@ func (s *Spec) mountAll() error {
 
 func mountSource(i int) string { return filepath.Join(bundle, "mount"+strconv.Itoa(i)) }
 
-func bindReadOnly(source, target string) error {
+// canRestrictSubmounts is true from Linux 5.12 on.
+var canRestrictSubmounts = sync.OnceValue(func() bool {
+	return !errors.Is(unix.MountSetattr(-1, "", 0, &unix.MountAttr{}), unix.ENOSYS)
+})
+
+// bind mounts a file, or a directory with the file systems that are now mounted below it.
+func bind(source, target string, readOnly bool) error {
 	info, err := os.Stat(source)
 	if err == nil && !info.IsDir() {
 		err = writeReadable(target, "")
 	}
-	flags := uintptr(unix.MS_BIND | unix.MS_REMOUNT | unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV)
+	flags := uintptr(unix.MS_BIND | unix.MS_REMOUNT | unix.MS_NOSUID | unix.MS_NODEV)
+	// A mount that arrived later would lack the restrictions, so the tree is private.
+	restrictions := unix.MountAttr{Attr_set: unix.MOUNT_ATTR_NOSUID | unix.MOUNT_ATTR_NODEV, Propagation: unix.MS_PRIVATE}
+	if readOnly {
+		flags, restrictions.Attr_set = flags|unix.MS_RDONLY, restrictions.Attr_set|unix.MOUNT_ATTR_RDONLY
+	}
+	if canRestrictSubmounts() {
+		return cmp.Or(err, mount(source, target, "", unix.MS_BIND|unix.MS_REC, ""),
+			os.NewSyscallError("mount_setattr", unix.MountSetattr(unix.AT_FDCWD, target, unix.AT_RECURSIVE, &restrictions)))
+	}
 	if userns.Rootless() && isNoExec(source) {
 		flags |= unix.MS_NOEXEC
 	}

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
+	"runtime"
 	"strings"
 )
 
@@ -39,5 +41,16 @@ func KnownFailure(output string) error {
 	if strings.Contains(output, "cgroups in hybrid mode not supported") {
 		return errors.New("crun refuses this machine's mix of cgroup v1 and v2; run `sudo apt-get install runc`, and use runc")
 	}
+	if strings.Contains(output, "exec format error") {
+		return errors.New("its programs are for another processor; use an image for linux/" + runtime.GOARCH)
+	}
 	return nil
+}
+
+// Advice says how to find the cause of a failed start that KnownFailure does not know.
+func Advice() string {
+	if enforcing, _ := os.ReadFile("/sys/fs/selinux/enforce"); string(enforcing) == "1" {
+		return "run `yr doctor` on the node, and `sudo ausearch -m avc -ts recent` to see whether SELinux has denied the start"
+	}
+	return "run `yr doctor` on the node to check its containers"
 }
