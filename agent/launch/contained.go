@@ -105,6 +105,8 @@ func (o *Containers) confine(spec *Spec, want *RuntimeEnv) (*Confinement, error)
 		return nil, refuseContainer("shared_dir and DELEGATE_DIRECTORY_INFO are not offered in a container; write to its own file system")
 	case c.Disk != "" && spec.Language != yr.SandboxLanguage:
 		return nil, refuseContainer("only a sandbox has a kept disk; leave disk out")
+	case len(spec.Devices) > 0 && c.Runtime == container.GVisor:
+		return nil, refuseContainer("GPUs and NPUs are not offered under runsc; use runc")
 	case spec.NeedsHost != "":
 		return nil, refuseContainer("%s are not offered in a container; leave them out, or use a plain worker", spec.NeedsHost)
 	}
@@ -161,9 +163,11 @@ func (l *Launcher) prepareContainer(ctx context.Context, w *worker, want *Runtim
 	if s.Account, err = container.FindAccount(image.Root(), user, userns.IDs()); err != nil {
 		return nil, refuseContainer("image %s cannot run as the user %.80q: %v; name another user", c.Image, user, err)
 	}
+	s.Owner, s.NoNewPrivileges = s.Account, l.opt.Containers.ForbidsNewPrivileges(s.Account.UID == 0)
 	s.MemoryMB, s.Subnet = w.limits.MemoryMB, l.opt.Containers.Subnet
 	s.Env = append([]string{"PATH=" + defaultPath, "HOME=" + s.Account.Home}, image.Config.Env...)
 	w.spec.Env = language.Overlay(language.ParseEnv(s.Env), language.Overlay(want.EnvVars, w.spec.Env))
+	s.Cards = containerCards(&w.spec)
 	w.order = l.order(&w.spec)
 	o := &w.order
 	o.Socket, o.QuoteOutput = socketDir+"/yr.sock", true
@@ -277,6 +281,8 @@ func (l *Launcher) runContainer(ctx context.Context, w *worker, s *container.Spe
 		output := lastOutput(&w.order)
 		if known := container.KnownFailure(output); known != nil {
 			err, output = known, ""
+		} else if hasRemedy := strings.Contains(err.Error(), "; "); !hasRemedy {
+			err = fmt.Errorf("%w; %s", err, container.Advice())
 		}
 		return 0, yr.E(op, yr.UserCodeLoad, "image %s: %s%s", w.confinement.Image, cmp.Or(l.exceededLimit(w, &Exit{}), err.Error()), output)
 	}

@@ -17,9 +17,11 @@ import (
 
 	"yr/agent/launch/container"
 	"yr/agent/launch/layer"
+	"yr/agent/launch/ownerfs"
 	"yr/pkg/disk"
 	"yr/pkg/retry"
 	"yr/pkg/space"
+	"yr/pkg/userns"
 	"yr/pkg/yr"
 )
 
@@ -144,7 +146,7 @@ func (o *Containers) sharedMount(m yr.Mount) (shared yr.Mount, _ error) {
 			continue
 		}
 		if err == nil && m.Writable {
-			err = prepareWritable(top, relative)
+			err = o.prepareWritable(top, relative)
 		}
 		if err != nil {
 			return shared, refuseContainer("%.200q cannot be mounted: %v", m.Source, err)
@@ -159,7 +161,7 @@ func (o *Containers) sharedMount(m yr.Mount) (shared yr.Mount, _ error) {
 }
 
 // prepareWritable creates a missing directory for the users of containers, who have no account on the node.
-func prepareWritable(top, relative string) error {
+func (o *Containers) prepareWritable(top, relative string) error {
 	root, err := os.OpenRoot(top)
 	if err != nil {
 		return err
@@ -168,10 +170,15 @@ func prepareWritable(top, relative string) error {
 	creatingWritable.Lock()
 	defer creatingWritable.Unlock()
 	info, err := root.Stat(relative)
-	if os.IsNotExist(err) {
+	if os.IsNotExist(err) && o.OwnNewDirs && userns.Rootless() {
+		return cmp.Or(ownerfs.Check(), root.MkdirAll(relative, 0o755))
+	} else if os.IsNotExist(err) {
 		return cmp.Or(root.MkdirAll(relative, 0o755), root.Chmod(relative, 0o777))
 	} else if err != nil {
 		return err
+	}
+	if container.StaysWithUser(info) {
+		return ownerfs.Check()
 	}
 	owner := int(info.Sys().(*syscall.Stat_t).Uid)
 	if ofNode := owner == 0 || owner == os.Geteuid(); ofNode && info.Mode()&0o003 != 0o003 {

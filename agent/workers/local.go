@@ -92,12 +92,11 @@ func (p *localProcess) launch() {
 		Worker: w.ID, Token: p.token, Job: j.ID, Tenant: j.Tenant, Node: w.table.loop.Node, Language: j.LanguageOf(o), Runtime: o.GetRuntime(), Handler: o.GetHandler(),
 		Env: w.environment(), Dir: j.Dir, Note: w.note(), Class: ShortName(w.Class), Need: capacity.NeedOf(o),
 		CodePaths: o.GetCodePaths(), JobPaths: j.CodePaths, RuntimeEnv: o.GetRuntimeEnv(), QualifiedClass: w.Class,
+		Devices: w.Plan().Devices,
 	}
 	_, spec.DeferWeight = w.owner.(*pool)
 	if len(o.GetPorts()) > 0 {
 		spec.NeedsHost = "port forwardings"
-	} else if len(w.Plan().Devices) > 0 {
-		spec.NeedsHost = "GPUs and NPUs"
 	}
 	if spec.Language == j.Language {
 		spec.Interpreter, spec.Version = j.Interpreter, j.Version

@@ -23,10 +23,17 @@ type Containers struct {
 	IsolateTenants   bool
 	HostDirs         []string // that containers may mount, and that may hold OCI archives
 	WritableDirs     []string // that containers may also write to
+	OwnNewDirs       bool     // without root, the directories that the node creates there stay its user's
+	NoNewPrivileges  string   // "auto", "always" or "never"
 	SandboxRetention time.Duration
 	DiskMB           int64
 	CacheBytes       int64
 	MaxImageBytes    int64
+}
+
+// ForbidsNewPrivileges reports whether setuid programs, such as sudo, gain no rights in a container.
+func (c *Containers) ForbidsNewPrivileges(runsAsRoot bool) bool {
+	return c.NoNewPrivileges == "always" || c.NoNewPrivileges != "never" && runsAsRoot
 }
 
 func (r *reader) limits() Limits {
@@ -46,6 +53,8 @@ func (r *reader) containers() Containers {
 		IsolateTenants:   r.truth(key("isolate_tenants")...),
 		HostDirs:         r.texts(key("host_dirs")...),
 		WritableDirs:     r.texts(key("writable_dirs")...),
+		OwnNewDirs:       r.truth(key("own_new_dirs")...),
+		NoNewPrivileges:  r.text(key("no_new_privileges")...),
 		SandboxRetention: time.Duration(min(r.atLeast(0, key("sandbox_retention_hours")...), 1e5)) * time.Hour,
 		DiskMB:           int64(r.atLeast(0, key("disk_mb")...)),
 		CacheBytes:       int64(r.atLeast(0, key("cache_mb")...)) << 20,
@@ -59,6 +68,9 @@ func (r *reader) containers() Containers {
 		if !c.Subnet.Addr().Is4() || c.Subnet.Bits() != 24 || c.Subnet != c.Subnet.Masked() {
 			r.fail(wrong(key("subnet"), text, "an IPv4 subnet of 256 addresses, such as 10.99.0.0/24"))
 		}
+	}
+	if !slices.Contains([]string{"auto", "always", "never"}, c.NoNewPrivileges) {
+		r.fail(wrong(key("no_new_privileges"), c.NoNewPrivileges, "auto, always or never"))
 	}
 	for _, name := range c.Runtimes {
 		if !slices.Contains([]string{"runc", "crun", "runsc"}, name) {

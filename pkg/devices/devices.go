@@ -29,7 +29,10 @@ const (
 	defaultNPU = "Ascend"
 )
 
-const uuidPrefix = "GPU-"
+const (
+	uuidPrefix = "GPU-"
+	npuFiles   = "/dev/davinci[0-9]*"
+)
 
 // card is one that the machine has.
 type card struct {
@@ -135,7 +138,7 @@ func (h Host) gpus(ctx context.Context, cards Cards) error {
 // npus trusts the device files for which cards there are, and asks npu-smi only
 // for their names.
 func (h Host) npus(ctx context.Context, cards Cards) error {
-	files, err := h.Glob("/dev/davinci[0-9]*")
+	files, err := h.Glob(npuFiles)
 	if err != nil || len(files) == 0 {
 		return err
 	}
@@ -145,6 +148,16 @@ func (h Host) npus(ctx context.Context, cards Cards) error {
 	if text, err := h.Run(ctx, "npu-smi", "info", "-m"); err == nil {
 		names = npuNames(text)
 	}
+	numbers := npuNumbers(files)
+	all := make([]card, len(numbers))
+	for i, n := range numbers { // a container that has davinci4 and davinci5 calls them 0 and 1
+		all[i] = card{index: i, model: model(cmp.Or(names[n], names[i]), defaultNPU)}
+	}
+	cards.add("NPU", h.visible("ASCEND_RT_VISIBLE_DEVICES", all))
+	return nil
+}
+
+func npuNumbers(files []string) []int {
 	var numbers []int
 	for _, f := range files {
 		if n, err := strconv.Atoi(strings.TrimPrefix(filepath.Base(f), "davinci")); err == nil {
@@ -152,12 +165,16 @@ func (h Host) npus(ctx context.Context, cards Cards) error {
 		}
 	}
 	slices.Sort(numbers)
-	all := make([]card, len(numbers))
-	for i, n := range numbers { // a container that has davinci4 and davinci5 calls them 0 and 1
-		all[i] = card{index: i, model: model(cmp.Or(names[n], names[i]), defaultNPU)}
+	return numbers
+}
+
+// NPUFileNumber returns the number in the name of the device file of an NPU of Cards.
+func (h Host) NPUFileNumber(card int) int {
+	files, _ := h.Glob(npuFiles) // fails only for a wrong pattern
+	if numbers := npuNumbers(files); card < len(numbers) {
+		return numbers[card]
 	}
-	cards.add("NPU", h.visible("ASCEND_RT_VISIBLE_DEVICES", all))
-	return nil
+	return card
 }
 
 // npuNames reads the table of `npu-smi info -m`: NPU ID, chip ID, logic ID, name.

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import contextlib
+import fcntl
+import json
 import os
 import shutil
 import socket
@@ -10,6 +12,7 @@ import sysconfig
 import tempfile
 import threading
 import zipfile
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import cloudpickle
@@ -40,7 +43,7 @@ AS_ADA = ["setpriv", f"--reuid={ADA}", f"--regid={ADA}", "--clear-groups", "env"
 def start(home, busybox, monkeypatch):
     """Starts a node after a script, and points the sandbox client at it."""
 
-    def start(etc, script="true", user=()):
+    def start(etc, script="true", user=(), settings=None):
         for name, text in etc.items():
             (folder / name).write_text(text)
             script += f"; mount --bind {folder}/{name} /etc/{name}"
@@ -48,10 +51,13 @@ def start(home, busybox, monkeypatch):
             os.chown(folder, ADA, ADA)
             user = [*user, f"PYTHONPATH={folder}"]
             script += "; mount -t tmpfs net /dev/net; mknod -m 666 /dev/net/tun c 10 200"
-            script += f"; mount --bind -o noexec {folder}/public {folder}/public"
+            script += "; mknod -m 666 /dev/net/fuse c 10 229; mount --bind /dev/net/fuse /dev/fuse; umask 027"
+            script += f"; mount --rbind -o noexec {folder}/public {folder}/public"
             script += "".join(f"; echo $$ >{group}/cgroup.procs" for group in delegate(stack, folder.name))
-        before = ["unshare", "--mount", "sh", "-ec", script + '; exec "$@"', "sh", *user]
-        settings = {"containers.default_image": busybox, "containers.host_dirs": [str(folder / "public")]}
+        before = ["unshare", "--mount", "sh", "-ec", f'folder={folder}; {script}; exec "$@"', "sh", *user]
+        settings = {**(settings or {}), "containers.default_image": busybox}
+        settings["containers.host_dirs"] = [str(folder / "public")]
+        settings["containers.writable_dirs"] = [str(folder / "work")]
         settings["registries.mirrors"] = [f"127.0.0.1:1={busybox.partition('/')[0]}"]
         node = Node(folder / "node", IP, settings, binary=shutil.copy(BINARY, folder), before=before)
         stack.callback(node.stop)
@@ -163,6 +169,128 @@ def test_the_error_and_the_doctor_name_the_missing_command(start):
     assert list(node.container_findings().values()) == [f"run `{command}`"]
     with pytest.raises(RuntimeError, match=command):
         Sandbox()
+
+
+@pytest.fixture
+def connect(monkeypatch):
+    def connect(node):
+        monkeypatch.setenv("YR_AGENT_SOCKET", node.socket)
+        yr.init()
+        return node
+
+    yield connect
+    yr.finalize()
+
+
+def mounted(image, source, writable, runtime="runc"):
+    mounts = [{"source": source, "target": "/mnt", "writable": writable}]
+    return yr.sandbox.Sandbox(image=image, mounts=mounts, runtime=runtime, block_network=True, memory=256)
+
+
+def succeeds(box, script):
+    result = box.exec(f"set -e; cd /mnt; {script}")
+    assert (result["returncode"], result["stderr"]) == (0, "")
+    return result["stdout"]
+
+
+def test_mounted_folders_stay_the_users(start, connect, registry, busybox, python):
+    node = connect(start(accounts(f"ada:{FIRST_ID}:65536\n"), user=AS_ADA, settings={"containers.own_new_dirs": True}))
+    repository = node.home.parent / "work" / "repository"
+
+    def as_ada(script):
+        return output(*AS_ADA, "sh", "-ec", f"umask 077; mkdir -p {repository}; cd {repository}; {script}")
+
+    with_user = registry.push("user-7", busybox_layer(), User="7:8")
+    for image, runtime, owner in (busybox, "runc", "0:0"), (with_user, "runc", "7:8"), (with_user, "runsc", "7:8"):
+        as_ada("echo old > code")
+        box = mounted(image, repository, True, runtime)
+        succeeds(box, "umask 077; sed -i s/old/new/ code; mkdir -p a/b; echo result > a/b/c; ln -s b a/link")
+        assert succeeds(box, "chmod 6700 a/b/c; stat -c %u:%g . code a/b/c").split() == [owner] * 3
+        assert as_ada("cat code a/link/c; stat -c %a a/b/c; echo edited > code") == "new\nresult\n700\n"
+        assert {(file.lstat().st_uid, file.lstat().st_gid) for file in find(repository, "*")} == {(ADA, ADA)}
+        assert succeeds(box, "cat code") == "edited\n"
+        as_ada("rm -r a code")
+        box.terminate()
+
+    results = repository / "new" / "results"
+    boxes = [mounted(python, results, True) for _ in range(2)]
+    node.crash()
+    appending = [f"for n in $(seq {first} 2 2000); do echo $n; done >> log" for first in (1, 2)]
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(succeeds, boxes, appending))
+    assert sorted(map(int, (results / "log").read_text().split())) == list(range(1, 2001))
+    locking = "import fcntl; fcntl.flock(open('/mnt/log'), fcntl.LOCK_EX | fcntl.LOCK_NB)"
+    with open(results / "log") as log:
+        fcntl.flock(log, fcntl.LOCK_EX)
+        assert "BlockingIOError" in boxes[0].exec(f'python3 -c "{locking}"')["stderr"]
+    database = "import sqlite3; sqlite3.connect('db').executescript('pragma journal_mode=wal; create table t(n)')"
+    succeeds(boxes[0], f'python3 -c "{locking}; {database}"; chown 5:5 log')
+    assert (results / "log").stat().st_uid == ADA
+    as_ada("rm -r new")
+
+
+@pytest.mark.parametrize("user", [(), AS_ADA], ids=["root", "ordinary"])
+def test_a_mount_includes_the_file_systems_below_it(start, connect, busybox, user):
+    script = "cd $folder/public; mkdir -p disk; mount -t tmpfs disk disk; echo nested > disk/file; cd /"
+    node = connect(start(accounts(f"ada:{FIRST_ID}:65536\n"), script, user))
+    for runtime in "runc", "runsc":
+        box = mounted(busybox, node.home.parent / "public", False, runtime)
+        assert succeeds(box, "cat disk/file") == "nested\n"
+        assert "Read-only" in box.exec("touch /mnt/disk/new")["stderr"]
+
+
+def test_a_failed_start_shows_what_the_runtime_has_printed(start):
+    runtime = "#!/bin/sh\\nchown 65534 /proc/self/fd/2; echo the reason >&2; exit 128"
+    script = f"printf '{runtime}' > $folder/runsc; chmod 755 $folder/runsc; mount --bind $folder/runsc $(which runsc)"
+    start(accounts(f"ada:{FIRST_ID}:65536\n"), script, AS_ADA)
+    with pytest.raises(RuntimeError, match=r"(?s)yr doctor.*the reason"):
+        Sandbox()
+
+
+@pytest.mark.parametrize(("setting", "flags"), [("auto", "10"), ("always", "11"), ("never", "00")])
+def test_no_new_privileges(start, registry, busybox, setting, flags):
+    node = start({}, settings={"containers.no_new_privileges": setting})
+    for image, flag in zip([busybox, registry.push("user-7", busybox_layer(), User="7:8")], flags):
+        assert f"NoNewPrivs:\t{flag}" in node.job(image, "cat /proc/self/status")
+        with Sandbox(image, runtime="runc", memory=128) as box:
+            assert f"NoNewPrivs:\t{flag}" in sh(box, "cat /proc/self/status")
+
+
+# Two NPUs, whose device files are copies of /dev/zero and /dev/null, in a private /dev and /run.
+STAND_IN_CARDS = """
+mount -t tmpfs run /run; mkdir -p /run/dev /run/cdi $folder/cdi; mount --bind $folder/cdi /run/cdi
+mount -t tmpfs -o mode=755 dev /run/dev; cd /run/dev; mkdir shm pts net; touch fuse
+cp -a /dev/null /dev/zero /dev/full /dev/tty /dev/random /dev/urandom /dev/fd .; mount --bind /dev/shm shm
+cp -a zero davinci4; cp -a null davinci5; cd /; mount --rbind /run/dev /dev"""
+
+
+@pytest.mark.parametrize("user", [(), AS_ADA], ids=["root", "ordinary"])
+def test_a_container_gets_only_its_own_card(start, connect, python, user):
+    node = connect(start(accounts(f"ada:{FIRST_ID}:65536\n"), STAND_IN_CARDS, user, {"containers.disk_mb": 0}))
+    for module in cloudpickle, msgpack:
+        shutil.copytree(module.__path__[0], node.home.parent / module.__name__)
+
+    @yr.instance
+    class Model:
+        def look(self):
+            files = {file.name: file.open("rb").read(1) for file in Path("/dev").glob("davinci*")}
+            variables = [os.environ[name] for name in ("ASCEND_RT_VISIBLE_DEVICES", "DRIVER")]
+            return files, variables, Path("/driver/version").read_text()
+
+    def create():
+        return Model.options(image=python, custom_resources={"NPU/.+/count": 1}).invoke()
+
+    with pytest.raises(Exception, match=r"no CDI file of the node describes NPU [45]"):
+        yr.get(create().look.invoke(), 120)
+    (node.home.parent / "cdi" / "version").write_text("1.2")
+    driver = {"hostPath": "/run/cdi/version", "containerPath": "/driver/version", "options": ["ro", "nosuid", "bind"]}
+    cards = [{"name": n, "containerEdits": {"deviceNodes": [{"path": f"/dev/davinci{n}"}]}} for n in "45"]
+    edits = {"env": ["DRIVER=stand-in"], "mounts": [driver]}
+    described = {"cdiVersion": "0.6.0", "kind": "example.com/npu", "devices": cards, "containerEdits": edits}
+    (node.home.parent / "cdi" / "npu.json").write_text(json.dumps(described))
+    models = [create(), create()]
+    seen = sorted(yr.get([model.look.invoke() for model in models], 120), key=str)
+    assert seen == [(files, ["0", "stand-in"], "1.2") for files in ({"davinci4": b"\0"}, {"davinci5": b""})]
 
 
 def answer_queries(server):

@@ -77,11 +77,12 @@ type Spec struct {
 	Token       string // proves to the agent that this process is the worker it asked for
 	Job         yr.Job
 	Tenant      yr.Tenant
-	NeedsHost   string // options that only a plain process can have, such as "ports"; empty: none
-	Language    string // empty: the launcher's first
-	Interpreter string // path or name of the program that runs the language; empty: the language's default
-	Runtime     string // what the registered function says that it runs, "java17" for one; empty: nothing
-	Handler     string // what runs in the worker, as its language reads it; mostly empty: functions say it
+	NeedsHost   string           // options that only a plain process can have, such as "ports"; empty: none
+	Devices     map[string][]int // the numbers of its cards, by resource
+	Language    string           // empty: the launcher's first
+	Interpreter string           // path or name of the program that runs the language; empty: the language's default
+	Runtime     string           // what the registered function says that it runs, "java17" for one; empty: nothing
+	Handler     string           // what runs in the worker, as its language reads it; mostly empty: functions say it
 	Env         map[string]string
 	Dir         string       // working directory; the logs' if it cannot be entered
 	CodePaths   []string     // where the code lies that runs, first first
