@@ -66,6 +66,10 @@ func (s *Session[W]) keyAsk(flags uint8, corr uint64, m *wirepb.KeyAsk) {
 		s.listKeys(s.namespace(flags), ask.List, answer)
 	case *wirepb.KeyAsk_Stat:
 		s.statKeys(ask.Stat.GetKeys(), answer)
+	case *wirepb.KeyAsk_Update:
+		s.updateKey(flags, corr, m, answer)
+	case *wirepb.KeyAsk_TimeToLive:
+		s.timeToLive(s.namespace(flags), ask.TimeToLive, answer)
 	case *wirepb.KeyAsk_Invalidate:
 		deadline := s.d.now.Add(max(keyTimeout(m.GetTimeoutMs()), keys.Patience))
 		q := &keys.Names{What: keys.Delete, Tenant: s.tenant, Session: s.id, Keys: [][]byte{ask.Invalidate}, Deadline: deadline}

@@ -18,6 +18,7 @@ type homeState struct {
 	items  []byte
 	reads  recentReads
 
+	saveWaits map[string]*saveWait
 	rollbacks map[string]*rollback
 	deletions map[string]*deletion
 	emptied   map[string]uint64 // keys that a rollback has left without a value, and from which version
@@ -25,6 +26,7 @@ type homeState struct {
 
 func (h *homeState) init() {
 	h.rollbacks, h.deletions, h.emptied = make(map[string]*rollback), make(map[string]*deletion), make(map[string]uint64)
+	h.saveWaits = make(map[string]*saveWait)
 	h.timers.init()
 }
 
@@ -154,6 +156,10 @@ func (n *Node) run(a *asked) {
 	case askLatch:
 		n.runLatch(a)
 		return
+	case askIncrement, askSwap:
+		if n.awaitSave(a) {
+			return
+		}
 	}
 	n.replicas.promise.forget()
 	remembered := n.cluster != nil
@@ -241,6 +247,8 @@ func (n *Node) do(a *asked, t *terms, slot yr.Slot, i, said *wire.KeyItem) yr.Co
 			}
 		}
 		return code
+	case askIncrement, askSwap:
+		return n.update(a, slot, i, said)
 	case uint8(Refer):
 		n.replicas.hold(slot, i.Key, sessionHolder(a.Session))
 		return yr.OK
@@ -268,6 +276,7 @@ func (n *Node) do(a *asked, t *terms, slot yr.Slot, i, said *wire.KeyItem) yr.Co
 	case askMove:
 		return n.move(a, slot, i, said)
 	case askSaved:
+		n.resumeUpdates(i.Key)
 		return n.markSaved(slot, i)
 	case askStat:
 		return n.stat(slot, i, said)

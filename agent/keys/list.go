@@ -3,6 +3,7 @@ package keys
 import (
 	"bytes"
 	"slices"
+	"strings"
 	"time"
 
 	"yr/pkg/wire"
@@ -28,6 +29,12 @@ type Listed struct {
 // visits bounds the records that one question looks at on each node.
 const visits = 20_000
 
+// listRetry is the pause, in ms, before a page is requested again because slots were moving.
+const listRetry = 50
+
+// listIncomplete is the Index of a codeNext item whose home may have left keys out.
+const listIncomplete = 1
+
 // List finds keys. done is called once, with next = 0 when there are no more. An
 // answer may have fewer keys than asked for, even none, and still not be the last.
 // A key that is there all the time is listed once; others may or may not be.
@@ -36,6 +43,18 @@ const visits = 20_000
 // has reached is left for the next time.
 func (n *Node) List(l *List, done func(keys []Listed, next uint64, err error)) {
 	n.turn()
+	if len(l.Prefix) > 0 && yr.CheckKey(l.Prefix) != nil {
+		done(nil, 0, Explain("list", l.Prefix, yr.ParamInvalid))
+		return
+	}
+	own := *l
+	own.Prefix = bytes.Clone(l.Prefix)
+	n.listPage(&own, n.clock.Add(Patience), done)
+	n.settle()
+}
+
+// listPage asks all homes, and does so again until every slot had a home that serves it.
+func (n *Node) listPage(l *List, until time.Time, done func(keys []Listed, next uint64, err error)) {
 	prefix, own := l.Prefix, 0
 	if l.Tenant != "" && l.Tenant != yr.DefaultTenant {
 		own = len(l.Tenant) + 1
@@ -48,7 +67,11 @@ func (n *Node) List(l *List, done func(keys []Listed, next uint64, err error)) {
 		}
 	}
 	homes := n.homes()
-	q := n.asking.ask(askList, yr.ID{}, len(homes), time.Time{}, func(q *question) {
+	q := n.asking.ask(askList, yr.ID{}, len(homes), until, func(q *question) {
+		if q.lost && n.now+listRetry < until.UnixMilli() {
+			n.late.add(n.now+listRetry, func() { n.listPage(l, until, done) })
+			return
+		}
 		if q.lost {
 			done(nil, 0, yr.E("list", yr.Communication, "a node that has some of the keys was lost or did not answer; try again"))
 			return
@@ -75,13 +98,16 @@ func (n *Node) List(l *List, done func(keys []Listed, next uint64, err error)) {
 		p.items = wire.AppendKeyItem(nil, &wire.KeyItem{Key: prefix, Number: l.Cursor, Index: limit})
 		n.asking.send(p)
 	}
-	n.settle()
 }
 
-// homes are the nodes that have slots.
+// homes are the nodes that have slots. There are none while any slot has no home to ask.
 func (n *Node) homes() (list []*peer) {
 	for i := range n.slots {
-		if h := n.slots[i].home; h != nil && !slices.Contains(list, h) {
+		h := n.slots[i].home
+		if h == nil || h.dead || !n.seats.isMember {
+			return nil
+		}
+		if !slices.Contains(list, h) {
 			list = append(list, h)
 		}
 	}
@@ -95,14 +121,21 @@ func (n *Node) runList(a *asked) {
 	var items []byte
 	left, limit := visits, int(q.Index)
 	slot, cursor := q.Number>>48, q.Number<<16
+	complete := n.seats.isMember && a.Map == n.seats.version() // otherwise the homes may disagree about their slots
+	n.replicas.promise.forget()
 	for slot < yr.Slots && left > 0 && limit > 0 {
 		at := yr.Slot(slot)
 		more := false
-		if n.slots[at].open {
+		s := &n.slots[at]
+		if s.role == roleHome && (!s.open || !n.mayServe(s)) {
+			complete = false
+		}
+		if s.open {
+			n.replicas.promise.oweChanges(s)
 			cursor, more = n.records.table.Range(at, cursor, min(left, limit), func(key []byte, r Record) {
 				left--
 				if len(key) == 0 || key[0] == 0 || r.Expires != 0 && r.Expires <= n.now || !bytes.HasPrefix(key, q.Key) ||
-					bytes.IndexByte(key, '$') != bytes.IndexByte(q.Key, '$') {
+					bytes.IndexByte(key, '$') != bytes.IndexByte(q.Key, '$') || n.unavailable(&r) == yr.ObjectNotFound {
 					return
 				}
 				limit--
@@ -113,8 +146,19 @@ func (n *Node) runList(a *asked) {
 			slot, cursor = slot+1, 0
 		}
 	}
-	items = wire.AppendKeyItem(items, &wire.KeyItem{Code: codeNext, Number: slot<<48 | cursor>>16})
-	n.reply(a, 1, items)
+	for key, r := range n.leases.recalls {
+		if strings.HasPrefix(key, string(q.Key)) {
+			n.replicas.promise.recalls = append(n.replicas.promise.recalls, r)
+		}
+	}
+	n.replicas.whenKnown(func(ok bool) {
+		end := wire.KeyItem{Code: codeNext, Number: slot<<48 | cursor>>16}
+		if !ok || !complete {
+			end.Index = listIncomplete
+		}
+		n.reply(a, 1, wire.AppendKeyItem(items, &end))
+	})
+	n.replicas.promise.forget()
 }
 
 // heardList takes the answer of one home.
@@ -124,6 +168,7 @@ func (q *question) heardList(items []byte) {
 		items = next(items, &i)
 		if i.Code == codeNext {
 			q.next = min(q.next, i.Number)
+			q.lost = q.lost || i.Index == listIncomplete
 			continue
 		}
 		q.listed = append(q.listed, Listed{Key: i.Key, Version: i.Number, Size: uint64(i.Expires), at: uint64(i.Index)}) //nolint:gosec // never negative

@@ -30,6 +30,10 @@ const (
 	askList    // keys with the prefix Key, from the slot and cursor in Number on
 	askStat
 	askMove // the bytes of the version in Number lie elsewhere now
+
+	// Updates. Nested has the expected value, an object's ID and that object's bytes. Wait is the time that is left.
+	askIncrement // Number: the amount
+	askSwap      // Value: the new value
 )
 
 // Codes of items that no session sees.
@@ -54,9 +58,10 @@ type question struct {
 	waits    bool   // until is for something to happen, not for the answer
 	found    []Found
 	outcomes []Outcome
+	updated  []byte // the value after an update; nil until the home has applied it
 	listed   []Listed
 	next     uint64          // of a list
-	lost     bool            // a home of it did not answer
+	lost     bool            // a home of a list did not answer, or may have left keys out
 	posed    uint64          // map with which it was asked first
 	unsaved  map[uint32]bool // keys that are bound, and wait for the second level
 	noSpace  error           // why the second level has refused a key for lack of space
@@ -144,7 +149,7 @@ func (q *question) changes() bool { return changes(q.What) }
 
 func changes(what uint8) bool {
 	switch what {
-	case askSet, uint8(Delete), uint8(Expire):
+	case askSet, askIncrement, askSwap, uint8(Delete), uint8(Expire):
 		return true
 	}
 	return false
@@ -182,7 +187,7 @@ func (as *asking) route(p *part) {
 		rest = next(rest, &i)
 		slot := yr.SlotOf("", i.Key)
 		s := &as.slots[slot]
-		if p.again && p.changes() && as.seats.slots.Born[slot] > p.posed { // who knew whether it was done is gone
+		if p.again && !as.mayRepeat(p.question, slot) {
 			as.abandon(p, &i)
 			p.outcomes = append(p.outcomes, Outcome{Index: int(i.Index), Code: yr.Communication})
 			continue
@@ -234,6 +239,15 @@ func (as *asking) route(p *part) {
 	}
 }
 
+// mayRepeat reports whether a request that may have taken effect can be sent again. A change cannot if its slot has
+// begun anew, because nobody knows any more whether it was done.
+func (as *asking) mayRepeat(q *question, slot yr.Slot) bool {
+	if isUpdate(q.What) {
+		return false
+	}
+	return !q.changes() || as.seats.slots.Born[slot] <= q.posed
+}
+
 // next takes an item off a list that was checked when it came.
 func next(items []byte, i *wire.KeyItem) (rest []byte) {
 	rest, err := wire.NextKeyItem(items, i)
@@ -253,7 +267,7 @@ func (as *asking) send(p *part) {
 	h := p.HomeAsk
 	h.Map, h.Settled = as.seats.version(), as.settled
 	h.Wait = uint32(min(max(p.until-as.now, 0), 1<<32-1))
-	if !p.waits {
+	if !p.waits && !isUpdate(p.What) {
 		h.Wait = 0
 	}
 	if p.again {
@@ -342,6 +356,10 @@ func (as *asking) land(p *part, again func(i *wire.KeyItem) bool) {
 func (as *asking) hear(p *part, i, said *wire.KeyItem, told bool) {
 	q := p.question
 	q.left--
+	if isUpdate(p.What) {
+		as.hearUpdate(q, i.Key, said)
+		return
+	}
 	code := yr.Code(said.Code)
 	if p.What == askSet && len(said.Nested) > 0 {
 		i.Nested = said.Nested

@@ -76,7 +76,7 @@ func (x StreamMove_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StreamMove_Step.Descriptor instead.
 func (StreamMove_Step) EnumDescriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{54, 0}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{55, 0}
 }
 
 type Hello struct {
@@ -3977,6 +3977,8 @@ type KeyAsk struct {
 	//	*KeyAsk_List
 	//	*KeyAsk_Stat
 	//	*KeyAsk_Invalidate
+	//	*KeyAsk_Update
+	//	*KeyAsk_TimeToLive
 	Ask           isKeyAsk_Ask `protobuf_oneof:"ask"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4062,6 +4064,24 @@ func (x *KeyAsk) GetInvalidate() []byte {
 	return nil
 }
 
+func (x *KeyAsk) GetUpdate() *KeyUpdate {
+	if x != nil {
+		if x, ok := x.Ask.(*KeyAsk_Update); ok {
+			return x.Update
+		}
+	}
+	return nil
+}
+
+func (x *KeyAsk) GetTimeToLive() []byte {
+	if x != nil {
+		if x, ok := x.Ask.(*KeyAsk_TimeToLive); ok {
+			return x.TimeToLive
+		}
+	}
+	return nil
+}
+
 type isKeyAsk_Ask interface {
 	isKeyAsk_Ask()
 }
@@ -4082,6 +4102,14 @@ type KeyAsk_Invalidate struct {
 	Invalidate []byte `protobuf:"bytes,5,opt,name=invalidate,proto3,oneof"` // a key whose value its writer takes back
 }
 
+type KeyAsk_Update struct {
+	Update *KeyUpdate `protobuf:"bytes,6,opt,name=update,proto3,oneof"`
+}
+
+type KeyAsk_TimeToLive struct {
+	TimeToLive []byte `protobuf:"bytes,7,opt,name=time_to_live,json=timeToLive,proto3,oneof"` // a key
+}
+
 func (*KeyAsk_Latch) isKeyAsk_Ask() {}
 
 func (*KeyAsk_List) isKeyAsk_Ask() {}
@@ -4089,6 +4117,111 @@ func (*KeyAsk_List) isKeyAsk_Ask() {}
 func (*KeyAsk_Stat) isKeyAsk_Ask() {}
 
 func (*KeyAsk_Invalidate) isKeyAsk_Ask() {}
+
+func (*KeyAsk_Update) isKeyAsk_Ask() {}
+
+func (*KeyAsk_TimeToLive) isKeyAsk_Ask() {}
+
+// KeyUpdate is an atomic increment or compare-and-set. An SDK never sends one twice.
+type KeyUpdate struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Mode          uint32                 `protobuf:"varint,2,opt,name=mode,proto3" json:"mode,omitempty"`                               // yr.WriteMode
+	TtlSeconds    uint32                 `protobuf:"varint,3,opt,name=ttl_seconds,json=ttlSeconds,proto3" json:"ttl_seconds,omitempty"` // 0: none. An increment keeps the expiry of an existing key
+	Increment     bool                   `protobuf:"varint,4,opt,name=increment,proto3" json:"increment,omitempty"`                     // add amount; otherwise replace expected with value
+	Amount        int64                  `protobuf:"varint,5,opt,name=amount,proto3" json:"amount,omitempty"`
+	Expected      []byte                 `protobuf:"bytes,6,opt,name=expected,proto3" json:"expected,omitempty"`        // empty: the key must not exist
+	Value         []byte                 `protobuf:"bytes,7,opt,name=value,proto3" json:"value,omitempty"`              // empty: delete the key
+	Interrupted   bool                   `protobuf:"varint,8,opt,name=interrupted,proto3" json:"interrupted,omitempty"` // a resumed session sends only this for an unanswered update, which then fails
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyUpdate) Reset() {
+	*x = KeyUpdate{}
+	mi := &file_pkg_wire_control_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyUpdate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyUpdate) ProtoMessage() {}
+
+func (x *KeyUpdate) ProtoReflect() protoreflect.Message {
+	mi := &file_pkg_wire_control_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyUpdate.ProtoReflect.Descriptor instead.
+func (*KeyUpdate) Descriptor() ([]byte, []int) {
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *KeyUpdate) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *KeyUpdate) GetMode() uint32 {
+	if x != nil {
+		return x.Mode
+	}
+	return 0
+}
+
+func (x *KeyUpdate) GetTtlSeconds() uint32 {
+	if x != nil {
+		return x.TtlSeconds
+	}
+	return 0
+}
+
+func (x *KeyUpdate) GetIncrement() bool {
+	if x != nil {
+		return x.Increment
+	}
+	return false
+}
+
+func (x *KeyUpdate) GetAmount() int64 {
+	if x != nil {
+		return x.Amount
+	}
+	return 0
+}
+
+func (x *KeyUpdate) GetExpected() []byte {
+	if x != nil {
+		return x.Expected
+	}
+	return nil
+}
+
+func (x *KeyUpdate) GetValue() []byte {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
+func (x *KeyUpdate) GetInterrupted() bool {
+	if x != nil {
+		return x.Interrupted
+	}
+	return false
+}
 
 // KeyLatch takes or gives back a reader's or the writer's latch of a key. Latches are
 // advice: they hold off other latches, not reads and writes. They go with their session.
@@ -4104,7 +4237,7 @@ type KeyLatch struct {
 
 func (x *KeyLatch) Reset() {
 	*x = KeyLatch{}
-	mi := &file_pkg_wire_control_proto_msgTypes[41]
+	mi := &file_pkg_wire_control_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4116,7 +4249,7 @@ func (x *KeyLatch) String() string {
 func (*KeyLatch) ProtoMessage() {}
 
 func (x *KeyLatch) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[41]
+	mi := &file_pkg_wire_control_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4129,7 +4262,7 @@ func (x *KeyLatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyLatch.ProtoReflect.Descriptor instead.
 func (*KeyLatch) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{41}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *KeyLatch) GetKey() []byte {
@@ -4173,7 +4306,7 @@ type KeyList struct {
 
 func (x *KeyList) Reset() {
 	*x = KeyList{}
-	mi := &file_pkg_wire_control_proto_msgTypes[42]
+	mi := &file_pkg_wire_control_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4185,7 +4318,7 @@ func (x *KeyList) String() string {
 func (*KeyList) ProtoMessage() {}
 
 func (x *KeyList) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[42]
+	mi := &file_pkg_wire_control_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4198,7 +4331,7 @@ func (x *KeyList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyList.ProtoReflect.Descriptor instead.
 func (*KeyList) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{42}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *KeyList) GetPrefix() []byte {
@@ -4231,7 +4364,7 @@ type KeyStats struct {
 
 func (x *KeyStats) Reset() {
 	*x = KeyStats{}
-	mi := &file_pkg_wire_control_proto_msgTypes[43]
+	mi := &file_pkg_wire_control_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4243,7 +4376,7 @@ func (x *KeyStats) String() string {
 func (*KeyStats) ProtoMessage() {}
 
 func (x *KeyStats) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[43]
+	mi := &file_pkg_wire_control_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4256,7 +4389,7 @@ func (x *KeyStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyStats.ProtoReflect.Descriptor instead.
 func (*KeyStats) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{43}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *KeyStats) GetKeys() [][]byte {
@@ -4271,13 +4404,15 @@ type KeyAnswer struct {
 	Status        *Status                `protobuf:"bytes,1,opt,name=status,proto3" json:"status,omitempty"`
 	Keys          []*KeyStat             `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"` // to list and stat
 	Cursor        []byte                 `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Applied       bool                   `protobuf:"varint,4,opt,name=applied,proto3" json:"applied,omitempty"` // to update
+	Number        int64                  `protobuf:"varint,5,opt,name=number,proto3" json:"number,omitempty"`   // to an increment: the sum. To time_to_live: milliseconds, or 0 for never
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *KeyAnswer) Reset() {
 	*x = KeyAnswer{}
-	mi := &file_pkg_wire_control_proto_msgTypes[44]
+	mi := &file_pkg_wire_control_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4289,7 +4424,7 @@ func (x *KeyAnswer) String() string {
 func (*KeyAnswer) ProtoMessage() {}
 
 func (x *KeyAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[44]
+	mi := &file_pkg_wire_control_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4302,7 +4437,7 @@ func (x *KeyAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyAnswer.ProtoReflect.Descriptor instead.
 func (*KeyAnswer) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{44}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *KeyAnswer) GetStatus() *Status {
@@ -4326,6 +4461,20 @@ func (x *KeyAnswer) GetCursor() []byte {
 	return nil
 }
 
+func (x *KeyAnswer) GetApplied() bool {
+	if x != nil {
+		return x.Applied
+	}
+	return false
+}
+
+func (x *KeyAnswer) GetNumber() int64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
 // KeyStat is what is known of a key and its value.
 type KeyStat struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4346,7 +4495,7 @@ type KeyStat struct {
 
 func (x *KeyStat) Reset() {
 	*x = KeyStat{}
-	mi := &file_pkg_wire_control_proto_msgTypes[45]
+	mi := &file_pkg_wire_control_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4358,7 +4507,7 @@ func (x *KeyStat) String() string {
 func (*KeyStat) ProtoMessage() {}
 
 func (x *KeyStat) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[45]
+	mi := &file_pkg_wire_control_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4371,7 +4520,7 @@ func (x *KeyStat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyStat.ProtoReflect.Descriptor instead.
 func (*KeyStat) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{45}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *KeyStat) GetKey() []byte {
@@ -4469,7 +4618,7 @@ type Greet struct {
 
 func (x *Greet) Reset() {
 	*x = Greet{}
-	mi := &file_pkg_wire_control_proto_msgTypes[46]
+	mi := &file_pkg_wire_control_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4481,7 +4630,7 @@ func (x *Greet) String() string {
 func (*Greet) ProtoMessage() {}
 
 func (x *Greet) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[46]
+	mi := &file_pkg_wire_control_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4494,7 +4643,7 @@ func (x *Greet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Greet.ProtoReflect.Descriptor instead.
 func (*Greet) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{46}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Greet) GetTag() string {
@@ -4573,7 +4722,7 @@ type DeviceShare struct {
 
 func (x *DeviceShare) Reset() {
 	*x = DeviceShare{}
-	mi := &file_pkg_wire_control_proto_msgTypes[47]
+	mi := &file_pkg_wire_control_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4585,7 +4734,7 @@ func (x *DeviceShare) String() string {
 func (*DeviceShare) ProtoMessage() {}
 
 func (x *DeviceShare) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[47]
+	mi := &file_pkg_wire_control_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4598,7 +4747,7 @@ func (x *DeviceShare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeviceShare.ProtoReflect.Descriptor instead.
 func (*DeviceShare) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{47}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *DeviceShare) GetType() string {
@@ -4648,7 +4797,7 @@ type Demand struct {
 
 func (x *Demand) Reset() {
 	*x = Demand{}
-	mi := &file_pkg_wire_control_proto_msgTypes[48]
+	mi := &file_pkg_wire_control_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4660,7 +4809,7 @@ func (x *Demand) String() string {
 func (*Demand) ProtoMessage() {}
 
 func (x *Demand) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[48]
+	mi := &file_pkg_wire_control_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4673,7 +4822,7 @@ func (x *Demand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Demand.ProtoReflect.Descriptor instead.
 func (*Demand) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{48}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Demand) GetTenant() string {
@@ -4759,7 +4908,7 @@ type GroupDemand struct {
 
 func (x *GroupDemand) Reset() {
 	*x = GroupDemand{}
-	mi := &file_pkg_wire_control_proto_msgTypes[49]
+	mi := &file_pkg_wire_control_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4771,7 +4920,7 @@ func (x *GroupDemand) String() string {
 func (*GroupDemand) ProtoMessage() {}
 
 func (x *GroupDemand) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[49]
+	mi := &file_pkg_wire_control_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4784,7 +4933,7 @@ func (x *GroupDemand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupDemand.ProtoReflect.Descriptor instead.
 func (*GroupDemand) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{49}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *GroupDemand) GetId() []byte {
@@ -4825,7 +4974,7 @@ type ResourceSet struct {
 
 func (x *ResourceSet) Reset() {
 	*x = ResourceSet{}
-	mi := &file_pkg_wire_control_proto_msgTypes[50]
+	mi := &file_pkg_wire_control_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4837,7 +4986,7 @@ func (x *ResourceSet) String() string {
 func (*ResourceSet) ProtoMessage() {}
 
 func (x *ResourceSet) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[50]
+	mi := &file_pkg_wire_control_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4850,7 +4999,7 @@ func (x *ResourceSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceSet.ProtoReflect.Descriptor instead.
 func (*ResourceSet) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{50}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ResourceSet) GetThousandths() map[string]int64 {
@@ -4879,7 +5028,7 @@ type HandOver struct {
 
 func (x *HandOver) Reset() {
 	*x = HandOver{}
-	mi := &file_pkg_wire_control_proto_msgTypes[51]
+	mi := &file_pkg_wire_control_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4891,7 +5040,7 @@ func (x *HandOver) String() string {
 func (*HandOver) ProtoMessage() {}
 
 func (x *HandOver) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[51]
+	mi := &file_pkg_wire_control_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4904,7 +5053,7 @@ func (x *HandOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandOver.ProtoReflect.Descriptor instead.
 func (*HandOver) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{51}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *HandOver) GetObjects() []byte {
@@ -4939,7 +5088,7 @@ type HandedOver struct {
 
 func (x *HandedOver) Reset() {
 	*x = HandedOver{}
-	mi := &file_pkg_wire_control_proto_msgTypes[52]
+	mi := &file_pkg_wire_control_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4951,7 +5100,7 @@ func (x *HandedOver) String() string {
 func (*HandedOver) ProtoMessage() {}
 
 func (x *HandedOver) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[52]
+	mi := &file_pkg_wire_control_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4964,7 +5113,7 @@ func (x *HandedOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandedOver.ProtoReflect.Descriptor instead.
 func (*HandedOver) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{52}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *HandedOver) GetObjects() []byte {
@@ -4998,7 +5147,7 @@ type Heirs struct {
 
 func (x *Heirs) Reset() {
 	*x = Heirs{}
-	mi := &file_pkg_wire_control_proto_msgTypes[53]
+	mi := &file_pkg_wire_control_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5010,7 +5159,7 @@ func (x *Heirs) String() string {
 func (*Heirs) ProtoMessage() {}
 
 func (x *Heirs) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[53]
+	mi := &file_pkg_wire_control_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5023,7 +5172,7 @@ func (x *Heirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heirs.ProtoReflect.Descriptor instead.
 func (*Heirs) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{53}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Heirs) GetHeirs() []string {
@@ -5050,7 +5199,7 @@ type StreamMove struct {
 
 func (x *StreamMove) Reset() {
 	*x = StreamMove{}
-	mi := &file_pkg_wire_control_proto_msgTypes[54]
+	mi := &file_pkg_wire_control_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5062,7 +5211,7 @@ func (x *StreamMove) String() string {
 func (*StreamMove) ProtoMessage() {}
 
 func (x *StreamMove) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[54]
+	mi := &file_pkg_wire_control_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5075,7 +5224,7 @@ func (x *StreamMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamMove.ProtoReflect.Descriptor instead.
 func (*StreamMove) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{54}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *StreamMove) GetStep() StreamMove_Step {
@@ -5157,7 +5306,7 @@ type JobInfo struct {
 
 func (x *JobInfo) Reset() {
 	*x = JobInfo{}
-	mi := &file_pkg_wire_control_proto_msgTypes[55]
+	mi := &file_pkg_wire_control_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5169,7 +5318,7 @@ func (x *JobInfo) String() string {
 func (*JobInfo) ProtoMessage() {}
 
 func (x *JobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[55]
+	mi := &file_pkg_wire_control_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5182,7 +5331,7 @@ func (x *JobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobInfo.ProtoReflect.Descriptor instead.
 func (*JobInfo) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{55}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *JobInfo) GetJob() string {
@@ -5304,7 +5453,7 @@ type Hire struct {
 
 func (x *Hire) Reset() {
 	*x = Hire{}
-	mi := &file_pkg_wire_control_proto_msgTypes[56]
+	mi := &file_pkg_wire_control_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5316,7 +5465,7 @@ func (x *Hire) String() string {
 func (*Hire) ProtoMessage() {}
 
 func (x *Hire) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[56]
+	mi := &file_pkg_wire_control_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5329,7 +5478,7 @@ func (x *Hire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hire.ProtoReflect.Descriptor instead.
 func (*Hire) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{56}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Hire) GetNumber() uint32 {
@@ -5429,7 +5578,7 @@ type Hired struct {
 
 func (x *Hired) Reset() {
 	*x = Hired{}
-	mi := &file_pkg_wire_control_proto_msgTypes[57]
+	mi := &file_pkg_wire_control_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5441,7 +5590,7 @@ func (x *Hired) String() string {
 func (*Hired) ProtoMessage() {}
 
 func (x *Hired) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[57]
+	mi := &file_pkg_wire_control_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5454,7 +5603,7 @@ func (x *Hired) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hired.ProtoReflect.Descriptor instead.
 func (*Hired) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{57}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Hired) GetNumber() uint32 {
@@ -5503,7 +5652,7 @@ type Dismiss struct {
 
 func (x *Dismiss) Reset() {
 	*x = Dismiss{}
-	mi := &file_pkg_wire_control_proto_msgTypes[58]
+	mi := &file_pkg_wire_control_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5515,7 +5664,7 @@ func (x *Dismiss) String() string {
 func (*Dismiss) ProtoMessage() {}
 
 func (x *Dismiss) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[58]
+	mi := &file_pkg_wire_control_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5528,7 +5677,7 @@ func (x *Dismiss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dismiss.ProtoReflect.Descriptor instead.
 func (*Dismiss) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{58}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Dismiss) GetNumber() uint32 {
@@ -5569,7 +5718,7 @@ type Gone struct {
 
 func (x *Gone) Reset() {
 	*x = Gone{}
-	mi := &file_pkg_wire_control_proto_msgTypes[59]
+	mi := &file_pkg_wire_control_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5581,7 +5730,7 @@ func (x *Gone) String() string {
 func (*Gone) ProtoMessage() {}
 
 func (x *Gone) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[59]
+	mi := &file_pkg_wire_control_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5594,7 +5743,7 @@ func (x *Gone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gone.ProtoReflect.Descriptor instead.
 func (*Gone) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{59}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Gone) GetNumber() uint32 {
@@ -5668,7 +5817,7 @@ type Reserve struct {
 
 func (x *Reserve) Reset() {
 	*x = Reserve{}
-	mi := &file_pkg_wire_control_proto_msgTypes[60]
+	mi := &file_pkg_wire_control_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5680,7 +5829,7 @@ func (x *Reserve) String() string {
 func (*Reserve) ProtoMessage() {}
 
 func (x *Reserve) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[60]
+	mi := &file_pkg_wire_control_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5693,7 +5842,7 @@ func (x *Reserve) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reserve.ProtoReflect.Descriptor instead.
 func (*Reserve) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{60}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Reserve) GetGroup() []byte {
@@ -5751,7 +5900,7 @@ type Reserved struct {
 
 func (x *Reserved) Reset() {
 	*x = Reserved{}
-	mi := &file_pkg_wire_control_proto_msgTypes[61]
+	mi := &file_pkg_wire_control_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5763,7 +5912,7 @@ func (x *Reserved) String() string {
 func (*Reserved) ProtoMessage() {}
 
 func (x *Reserved) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[61]
+	mi := &file_pkg_wire_control_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5776,7 +5925,7 @@ func (x *Reserved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reserved.ProtoReflect.Descriptor instead.
 func (*Reserved) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{61}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Reserved) GetGroup() []byte {
@@ -5825,7 +5974,7 @@ type Unreserve struct {
 
 func (x *Unreserve) Reset() {
 	*x = Unreserve{}
-	mi := &file_pkg_wire_control_proto_msgTypes[62]
+	mi := &file_pkg_wire_control_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5837,7 +5986,7 @@ func (x *Unreserve) String() string {
 func (*Unreserve) ProtoMessage() {}
 
 func (x *Unreserve) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[62]
+	mi := &file_pkg_wire_control_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5850,7 +5999,7 @@ func (x *Unreserve) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unreserve.ProtoReflect.Descriptor instead.
 func (*Unreserve) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{62}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Unreserve) GetGroup() []byte {
@@ -5884,7 +6033,7 @@ type JobEnd struct {
 
 func (x *JobEnd) Reset() {
 	*x = JobEnd{}
-	mi := &file_pkg_wire_control_proto_msgTypes[63]
+	mi := &file_pkg_wire_control_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5896,7 +6045,7 @@ func (x *JobEnd) String() string {
 func (*JobEnd) ProtoMessage() {}
 
 func (x *JobEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[63]
+	mi := &file_pkg_wire_control_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5909,7 +6058,7 @@ func (x *JobEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobEnd.ProtoReflect.Descriptor instead.
 func (*JobEnd) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{63}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *JobEnd) GetJob() string {
@@ -5942,7 +6091,7 @@ type KeptWorker struct {
 
 func (x *KeptWorker) Reset() {
 	*x = KeptWorker{}
-	mi := &file_pkg_wire_control_proto_msgTypes[64]
+	mi := &file_pkg_wire_control_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5954,7 +6103,7 @@ func (x *KeptWorker) String() string {
 func (*KeptWorker) ProtoMessage() {}
 
 func (x *KeptWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[64]
+	mi := &file_pkg_wire_control_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5967,7 +6116,7 @@ func (x *KeptWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptWorker.ProtoReflect.Descriptor instead.
 func (*KeptWorker) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{64}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *KeptWorker) GetHire() *Hire {
@@ -6030,7 +6179,7 @@ type WantedWorker struct {
 
 func (x *WantedWorker) Reset() {
 	*x = WantedWorker{}
-	mi := &file_pkg_wire_control_proto_msgTypes[65]
+	mi := &file_pkg_wire_control_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6042,7 +6191,7 @@ func (x *WantedWorker) String() string {
 func (*WantedWorker) ProtoMessage() {}
 
 func (x *WantedWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[65]
+	mi := &file_pkg_wire_control_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6055,7 +6204,7 @@ func (x *WantedWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WantedWorker.ProtoReflect.Descriptor instead.
 func (*WantedWorker) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{65}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *WantedWorker) GetNumber() uint32 {
@@ -6085,7 +6234,7 @@ type ResumedWorker struct {
 
 func (x *ResumedWorker) Reset() {
 	*x = ResumedWorker{}
-	mi := &file_pkg_wire_control_proto_msgTypes[66]
+	mi := &file_pkg_wire_control_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6097,7 +6246,7 @@ func (x *ResumedWorker) String() string {
 func (*ResumedWorker) ProtoMessage() {}
 
 func (x *ResumedWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[66]
+	mi := &file_pkg_wire_control_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6110,7 +6259,7 @@ func (x *ResumedWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumedWorker.ProtoReflect.Descriptor instead.
 func (*ResumedWorker) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{66}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ResumedWorker) GetNumber() uint32 {
@@ -6151,7 +6300,7 @@ type KeptInstance struct {
 
 func (x *KeptInstance) Reset() {
 	*x = KeptInstance{}
-	mi := &file_pkg_wire_control_proto_msgTypes[67]
+	mi := &file_pkg_wire_control_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6163,7 +6312,7 @@ func (x *KeptInstance) String() string {
 func (*KeptInstance) ProtoMessage() {}
 
 func (x *KeptInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_control_proto_msgTypes[67]
+	mi := &file_pkg_wire_control_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6176,7 +6325,7 @@ func (x *KeptInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptInstance.ProtoReflect.Descriptor instead.
 func (*KeptInstance) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_control_proto_rawDescGZIP(), []int{67}
+	return file_pkg_wire_control_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *KeptInstance) GetNode() string {
@@ -6636,7 +6785,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\brevision\x18\x04 \x01(\x04R\brevision\x12\x18\n" +
 	"\acreated\x18\x05 \x01(\x04R\acreated\x12\x14\n" +
 	"\x05lease\x18\x06 \x01(\x04R\x05lease\x12\x18\n" +
-	"\adeleted\x18\a \x01(\bR\adeleted\"\xcc\x01\n" +
+	"\adeleted\x18\a \x01(\bR\adeleted\"\x9e\x02\n" +
 	"\x06KeyAsk\x12\x1d\n" +
 	"\n" +
 	"timeout_ms\x18\x01 \x01(\rR\ttimeoutMs\x12)\n" +
@@ -6645,8 +6794,21 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x04stat\x18\x04 \x01(\v2\x11.yr.wire.KeyStatsH\x00R\x04stat\x12 \n" +
 	"\n" +
 	"invalidate\x18\x05 \x01(\fH\x00R\n" +
-	"invalidateB\x05\n" +
-	"\x03ask\"b\n" +
+	"invalidate\x12,\n" +
+	"\x06update\x18\x06 \x01(\v2\x12.yr.wire.KeyUpdateH\x00R\x06update\x12\"\n" +
+	"\ftime_to_live\x18\a \x01(\fH\x00R\n" +
+	"timeToLiveB\x05\n" +
+	"\x03ask\"\xdc\x01\n" +
+	"\tKeyUpdate\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\fR\x03key\x12\x12\n" +
+	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x1f\n" +
+	"\vttl_seconds\x18\x03 \x01(\rR\n" +
+	"ttlSeconds\x12\x1c\n" +
+	"\tincrement\x18\x04 \x01(\bR\tincrement\x12\x16\n" +
+	"\x06amount\x18\x05 \x01(\x03R\x06amount\x12\x1a\n" +
+	"\bexpected\x18\x06 \x01(\fR\bexpected\x12\x14\n" +
+	"\x05value\x18\a \x01(\fR\x05value\x12 \n" +
+	"\vinterrupted\x18\b \x01(\bR\vinterrupted\"b\n" +
 	"\bKeyLatch\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05write\x18\x02 \x01(\bR\x05write\x12\x18\n" +
@@ -6657,11 +6819,13 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x16\n" +
 	"\x06cursor\x18\x03 \x01(\fR\x06cursor\"\x1e\n" +
 	"\bKeyStats\x12\x12\n" +
-	"\x04keys\x18\x01 \x03(\fR\x04keys\"r\n" +
+	"\x04keys\x18\x01 \x03(\fR\x04keys\"\xa4\x01\n" +
 	"\tKeyAnswer\x12'\n" +
 	"\x06status\x18\x01 \x01(\v2\x0f.yr.wire.StatusR\x06status\x12$\n" +
 	"\x04keys\x18\x02 \x03(\v2\x10.yr.wire.KeyStatR\x04keys\x12\x16\n" +
-	"\x06cursor\x18\x03 \x01(\fR\x06cursor\"\xa7\x02\n" +
+	"\x06cursor\x18\x03 \x01(\fR\x06cursor\x12\x18\n" +
+	"\aapplied\x18\x04 \x01(\bR\aapplied\x12\x16\n" +
+	"\x06number\x18\x05 \x01(\x03R\x06number\"\xa7\x02\n" +
 	"\aKeyStat\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x18\n" +
@@ -6885,7 +7049,7 @@ func file_pkg_wire_control_proto_rawDescGZIP() []byte {
 }
 
 var file_pkg_wire_control_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pkg_wire_control_proto_msgTypes = make([]protoimpl.MessageInfo, 85)
+var file_pkg_wire_control_proto_msgTypes = make([]protoimpl.MessageInfo, 86)
 var file_pkg_wire_control_proto_goTypes = []any{
 	(StreamMove_Step)(0),     // 0: yr.wire.StreamMove.Step
 	(*Hello)(nil),            // 1: yr.wire.Hello
@@ -6929,63 +7093,64 @@ var file_pkg_wire_control_proto_goTypes = []any{
 	(*RecordAnswer)(nil),     // 39: yr.wire.RecordAnswer
 	(*Record)(nil),           // 40: yr.wire.Record
 	(*KeyAsk)(nil),           // 41: yr.wire.KeyAsk
-	(*KeyLatch)(nil),         // 42: yr.wire.KeyLatch
-	(*KeyList)(nil),          // 43: yr.wire.KeyList
-	(*KeyStats)(nil),         // 44: yr.wire.KeyStats
-	(*KeyAnswer)(nil),        // 45: yr.wire.KeyAnswer
-	(*KeyStat)(nil),          // 46: yr.wire.KeyStat
-	(*Greet)(nil),            // 47: yr.wire.Greet
-	(*DeviceShare)(nil),      // 48: yr.wire.DeviceShare
-	(*Demand)(nil),           // 49: yr.wire.Demand
-	(*GroupDemand)(nil),      // 50: yr.wire.GroupDemand
-	(*ResourceSet)(nil),      // 51: yr.wire.ResourceSet
-	(*HandOver)(nil),         // 52: yr.wire.HandOver
-	(*HandedOver)(nil),       // 53: yr.wire.HandedOver
-	(*Heirs)(nil),            // 54: yr.wire.Heirs
-	(*StreamMove)(nil),       // 55: yr.wire.StreamMove
-	(*JobInfo)(nil),          // 56: yr.wire.JobInfo
-	(*Hire)(nil),             // 57: yr.wire.Hire
-	(*Hired)(nil),            // 58: yr.wire.Hired
-	(*Dismiss)(nil),          // 59: yr.wire.Dismiss
-	(*Gone)(nil),             // 60: yr.wire.Gone
-	(*Reserve)(nil),          // 61: yr.wire.Reserve
-	(*Reserved)(nil),         // 62: yr.wire.Reserved
-	(*Unreserve)(nil),        // 63: yr.wire.Unreserve
-	(*JobEnd)(nil),           // 64: yr.wire.JobEnd
-	(*KeptWorker)(nil),       // 65: yr.wire.KeptWorker
-	(*WantedWorker)(nil),     // 66: yr.wire.WantedWorker
-	(*ResumedWorker)(nil),    // 67: yr.wire.ResumedWorker
-	(*KeptInstance)(nil),     // 68: yr.wire.KeptInstance
-	nil,                      // 69: yr.wire.Hello.EnvVarsEntry
-	nil,                      // 70: yr.wire.Options.CustomResourcesEntry
-	nil,                      // 71: yr.wire.Options.EnvVarsEntry
-	nil,                      // 72: yr.wire.Options.CustomExtensionsEntry
-	nil,                      // 73: yr.wire.Options.ConcurrencyGroupsEntry
-	nil,                      // 74: yr.wire.Options.MethodGroupsEntry
-	nil,                      // 75: yr.wire.Bundle.ResourcesEntry
-	nil,                      // 76: yr.wire.Measure.LabelsEntry
-	nil,                      // 77: yr.wire.GroupDemand.BundlesEntry
-	nil,                      // 78: yr.wire.ResourceSet.ThousandthsEntry
-	nil,                      // 79: yr.wire.HandedOver.WorkersEntry
-	nil,                      // 80: yr.wire.JobInfo.EnvVarsEntry
-	nil,                      // 81: yr.wire.Hire.NeedEntry
-	nil,                      // 82: yr.wire.Hired.AvailableEntry
-	nil,                      // 83: yr.wire.Reserve.NeedEntry
-	nil,                      // 84: yr.wire.KeptInstance.IncarnationsEntry
-	nil,                      // 85: yr.wire.KeptInstance.OutagesEntry
+	(*KeyUpdate)(nil),        // 42: yr.wire.KeyUpdate
+	(*KeyLatch)(nil),         // 43: yr.wire.KeyLatch
+	(*KeyList)(nil),          // 44: yr.wire.KeyList
+	(*KeyStats)(nil),         // 45: yr.wire.KeyStats
+	(*KeyAnswer)(nil),        // 46: yr.wire.KeyAnswer
+	(*KeyStat)(nil),          // 47: yr.wire.KeyStat
+	(*Greet)(nil),            // 48: yr.wire.Greet
+	(*DeviceShare)(nil),      // 49: yr.wire.DeviceShare
+	(*Demand)(nil),           // 50: yr.wire.Demand
+	(*GroupDemand)(nil),      // 51: yr.wire.GroupDemand
+	(*ResourceSet)(nil),      // 52: yr.wire.ResourceSet
+	(*HandOver)(nil),         // 53: yr.wire.HandOver
+	(*HandedOver)(nil),       // 54: yr.wire.HandedOver
+	(*Heirs)(nil),            // 55: yr.wire.Heirs
+	(*StreamMove)(nil),       // 56: yr.wire.StreamMove
+	(*JobInfo)(nil),          // 57: yr.wire.JobInfo
+	(*Hire)(nil),             // 58: yr.wire.Hire
+	(*Hired)(nil),            // 59: yr.wire.Hired
+	(*Dismiss)(nil),          // 60: yr.wire.Dismiss
+	(*Gone)(nil),             // 61: yr.wire.Gone
+	(*Reserve)(nil),          // 62: yr.wire.Reserve
+	(*Reserved)(nil),         // 63: yr.wire.Reserved
+	(*Unreserve)(nil),        // 64: yr.wire.Unreserve
+	(*JobEnd)(nil),           // 65: yr.wire.JobEnd
+	(*KeptWorker)(nil),       // 66: yr.wire.KeptWorker
+	(*WantedWorker)(nil),     // 67: yr.wire.WantedWorker
+	(*ResumedWorker)(nil),    // 68: yr.wire.ResumedWorker
+	(*KeptInstance)(nil),     // 69: yr.wire.KeptInstance
+	nil,                      // 70: yr.wire.Hello.EnvVarsEntry
+	nil,                      // 71: yr.wire.Options.CustomResourcesEntry
+	nil,                      // 72: yr.wire.Options.EnvVarsEntry
+	nil,                      // 73: yr.wire.Options.CustomExtensionsEntry
+	nil,                      // 74: yr.wire.Options.ConcurrencyGroupsEntry
+	nil,                      // 75: yr.wire.Options.MethodGroupsEntry
+	nil,                      // 76: yr.wire.Bundle.ResourcesEntry
+	nil,                      // 77: yr.wire.Measure.LabelsEntry
+	nil,                      // 78: yr.wire.GroupDemand.BundlesEntry
+	nil,                      // 79: yr.wire.ResourceSet.ThousandthsEntry
+	nil,                      // 80: yr.wire.HandedOver.WorkersEntry
+	nil,                      // 81: yr.wire.JobInfo.EnvVarsEntry
+	nil,                      // 82: yr.wire.Hire.NeedEntry
+	nil,                      // 83: yr.wire.Hired.AvailableEntry
+	nil,                      // 84: yr.wire.Reserve.NeedEntry
+	nil,                      // 85: yr.wire.KeptInstance.IncarnationsEntry
+	nil,                      // 86: yr.wire.KeptInstance.OutagesEntry
 }
 var file_pkg_wire_control_proto_depIdxs = []int32{
 	2,  // 0: yr.wire.Hello.worker:type_name -> yr.wire.WorkerState
-	69, // 1: yr.wire.Hello.env_vars:type_name -> yr.wire.Hello.EnvVarsEntry
+	70, // 1: yr.wire.Hello.env_vars:type_name -> yr.wire.Hello.EnvVarsEntry
 	31, // 2: yr.wire.Hello.leases:type_name -> yr.wire.Lease
 	5,  // 3: yr.wire.WorkerAssignment.options:type_name -> yr.wire.Options
-	48, // 4: yr.wire.WorkerAssignment.devices:type_name -> yr.wire.DeviceShare
-	48, // 5: yr.wire.WorkerAssignment.bundle_devices:type_name -> yr.wire.DeviceShare
-	70, // 6: yr.wire.Options.custom_resources:type_name -> yr.wire.Options.CustomResourcesEntry
-	71, // 7: yr.wire.Options.env_vars:type_name -> yr.wire.Options.EnvVarsEntry
-	72, // 8: yr.wire.Options.custom_extensions:type_name -> yr.wire.Options.CustomExtensionsEntry
-	73, // 9: yr.wire.Options.concurrency_groups:type_name -> yr.wire.Options.ConcurrencyGroupsEntry
-	74, // 10: yr.wire.Options.method_groups:type_name -> yr.wire.Options.MethodGroupsEntry
+	49, // 4: yr.wire.WorkerAssignment.devices:type_name -> yr.wire.DeviceShare
+	49, // 5: yr.wire.WorkerAssignment.bundle_devices:type_name -> yr.wire.DeviceShare
+	71, // 6: yr.wire.Options.custom_resources:type_name -> yr.wire.Options.CustomResourcesEntry
+	72, // 7: yr.wire.Options.env_vars:type_name -> yr.wire.Options.EnvVarsEntry
+	73, // 8: yr.wire.Options.custom_extensions:type_name -> yr.wire.Options.CustomExtensionsEntry
+	74, // 9: yr.wire.Options.concurrency_groups:type_name -> yr.wire.Options.ConcurrencyGroupsEntry
+	75, // 10: yr.wire.Options.method_groups:type_name -> yr.wire.Options.MethodGroupsEntry
 	6,  // 11: yr.wire.Options.affinities:type_name -> yr.wire.Affinity
 	8,  // 12: yr.wire.Options.ports:type_name -> yr.wire.Port
 	7,  // 13: yr.wire.Affinity.tests:type_name -> yr.wire.LabelTest
@@ -6994,9 +7159,9 @@ var file_pkg_wire_control_proto_depIdxs = []int32{
 	11, // 16: yr.wire.GroupAnswer.groups:type_name -> yr.wire.ResourceGroup
 	12, // 17: yr.wire.ResourceGroup.bundles:type_name -> yr.wire.Bundle
 	27, // 18: yr.wire.ResourceGroup.status:type_name -> yr.wire.Status
-	75, // 19: yr.wire.Bundle.resources:type_name -> yr.wire.Bundle.ResourcesEntry
+	76, // 19: yr.wire.Bundle.resources:type_name -> yr.wire.Bundle.ResourcesEntry
 	14, // 20: yr.wire.Measures.measures:type_name -> yr.wire.Measure
-	76, // 21: yr.wire.Measure.labels:type_name -> yr.wire.Measure.LabelsEntry
+	77, // 21: yr.wire.Measure.labels:type_name -> yr.wire.Measure.LabelsEntry
 	15, // 22: yr.wire.Function.code_value:type_name -> yr.wire.Value
 	5,  // 23: yr.wire.Function.options:type_name -> yr.wire.Options
 	16, // 24: yr.wire.Function.symbol:type_name -> yr.wire.Symbol
@@ -7012,41 +7177,42 @@ var file_pkg_wire_control_proto_depIdxs = []int32{
 	37, // 34: yr.wire.RecordTxn.writes:type_name -> yr.wire.RecordWrite
 	27, // 35: yr.wire.RecordAnswer.status:type_name -> yr.wire.Status
 	40, // 36: yr.wire.RecordAnswer.records:type_name -> yr.wire.Record
-	42, // 37: yr.wire.KeyAsk.latch:type_name -> yr.wire.KeyLatch
-	43, // 38: yr.wire.KeyAsk.list:type_name -> yr.wire.KeyList
-	44, // 39: yr.wire.KeyAsk.stat:type_name -> yr.wire.KeyStats
-	27, // 40: yr.wire.KeyAnswer.status:type_name -> yr.wire.Status
-	46, // 41: yr.wire.KeyAnswer.keys:type_name -> yr.wire.KeyStat
-	5,  // 42: yr.wire.Demand.options:type_name -> yr.wire.Options
-	50, // 43: yr.wire.Demand.group:type_name -> yr.wire.GroupDemand
-	77, // 44: yr.wire.GroupDemand.bundles:type_name -> yr.wire.GroupDemand.BundlesEntry
-	51, // 45: yr.wire.GroupDemand.idle:type_name -> yr.wire.ResourceSet
-	51, // 46: yr.wire.GroupDemand.obtainable:type_name -> yr.wire.ResourceSet
-	78, // 47: yr.wire.ResourceSet.thousandths:type_name -> yr.wire.ResourceSet.ThousandthsEntry
-	48, // 48: yr.wire.ResourceSet.devices:type_name -> yr.wire.DeviceShare
-	68, // 49: yr.wire.HandOver.instance:type_name -> yr.wire.KeptInstance
-	79, // 50: yr.wire.HandedOver.workers:type_name -> yr.wire.HandedOver.WorkersEntry
-	0,  // 51: yr.wire.StreamMove.step:type_name -> yr.wire.StreamMove.Step
-	80, // 52: yr.wire.JobInfo.env_vars:type_name -> yr.wire.JobInfo.EnvVarsEntry
-	56, // 53: yr.wire.Hire.job:type_name -> yr.wire.JobInfo
-	5,  // 54: yr.wire.Hire.options:type_name -> yr.wire.Options
-	81, // 55: yr.wire.Hire.need:type_name -> yr.wire.Hire.NeedEntry
-	27, // 56: yr.wire.Hired.status:type_name -> yr.wire.Status
-	82, // 57: yr.wire.Hired.available:type_name -> yr.wire.Hired.AvailableEntry
-	83, // 58: yr.wire.Reserve.need:type_name -> yr.wire.Reserve.NeedEntry
-	56, // 59: yr.wire.Reserve.job:type_name -> yr.wire.JobInfo
-	27, // 60: yr.wire.Reserved.status:type_name -> yr.wire.Status
-	57, // 61: yr.wire.KeptWorker.hire:type_name -> yr.wire.Hire
-	18, // 62: yr.wire.KeptInstance.create:type_name -> yr.wire.Create
-	56, // 63: yr.wire.KeptInstance.job:type_name -> yr.wire.JobInfo
-	84, // 64: yr.wire.KeptInstance.incarnations:type_name -> yr.wire.KeptInstance.IncarnationsEntry
-	85, // 65: yr.wire.KeptInstance.outages:type_name -> yr.wire.KeptInstance.OutagesEntry
-	51, // 66: yr.wire.GroupDemand.BundlesEntry.value:type_name -> yr.wire.ResourceSet
-	67, // [67:67] is the sub-list for method output_type
-	67, // [67:67] is the sub-list for method input_type
-	67, // [67:67] is the sub-list for extension type_name
-	67, // [67:67] is the sub-list for extension extendee
-	0,  // [0:67] is the sub-list for field type_name
+	43, // 37: yr.wire.KeyAsk.latch:type_name -> yr.wire.KeyLatch
+	44, // 38: yr.wire.KeyAsk.list:type_name -> yr.wire.KeyList
+	45, // 39: yr.wire.KeyAsk.stat:type_name -> yr.wire.KeyStats
+	42, // 40: yr.wire.KeyAsk.update:type_name -> yr.wire.KeyUpdate
+	27, // 41: yr.wire.KeyAnswer.status:type_name -> yr.wire.Status
+	47, // 42: yr.wire.KeyAnswer.keys:type_name -> yr.wire.KeyStat
+	5,  // 43: yr.wire.Demand.options:type_name -> yr.wire.Options
+	51, // 44: yr.wire.Demand.group:type_name -> yr.wire.GroupDemand
+	78, // 45: yr.wire.GroupDemand.bundles:type_name -> yr.wire.GroupDemand.BundlesEntry
+	52, // 46: yr.wire.GroupDemand.idle:type_name -> yr.wire.ResourceSet
+	52, // 47: yr.wire.GroupDemand.obtainable:type_name -> yr.wire.ResourceSet
+	79, // 48: yr.wire.ResourceSet.thousandths:type_name -> yr.wire.ResourceSet.ThousandthsEntry
+	49, // 49: yr.wire.ResourceSet.devices:type_name -> yr.wire.DeviceShare
+	69, // 50: yr.wire.HandOver.instance:type_name -> yr.wire.KeptInstance
+	80, // 51: yr.wire.HandedOver.workers:type_name -> yr.wire.HandedOver.WorkersEntry
+	0,  // 52: yr.wire.StreamMove.step:type_name -> yr.wire.StreamMove.Step
+	81, // 53: yr.wire.JobInfo.env_vars:type_name -> yr.wire.JobInfo.EnvVarsEntry
+	57, // 54: yr.wire.Hire.job:type_name -> yr.wire.JobInfo
+	5,  // 55: yr.wire.Hire.options:type_name -> yr.wire.Options
+	82, // 56: yr.wire.Hire.need:type_name -> yr.wire.Hire.NeedEntry
+	27, // 57: yr.wire.Hired.status:type_name -> yr.wire.Status
+	83, // 58: yr.wire.Hired.available:type_name -> yr.wire.Hired.AvailableEntry
+	84, // 59: yr.wire.Reserve.need:type_name -> yr.wire.Reserve.NeedEntry
+	57, // 60: yr.wire.Reserve.job:type_name -> yr.wire.JobInfo
+	27, // 61: yr.wire.Reserved.status:type_name -> yr.wire.Status
+	58, // 62: yr.wire.KeptWorker.hire:type_name -> yr.wire.Hire
+	18, // 63: yr.wire.KeptInstance.create:type_name -> yr.wire.Create
+	57, // 64: yr.wire.KeptInstance.job:type_name -> yr.wire.JobInfo
+	85, // 65: yr.wire.KeptInstance.incarnations:type_name -> yr.wire.KeptInstance.IncarnationsEntry
+	86, // 66: yr.wire.KeptInstance.outages:type_name -> yr.wire.KeptInstance.OutagesEntry
+	52, // 67: yr.wire.GroupDemand.BundlesEntry.value:type_name -> yr.wire.ResourceSet
+	68, // [68:68] is the sub-list for method output_type
+	68, // [68:68] is the sub-list for method input_type
+	68, // [68:68] is the sub-list for extension type_name
+	68, // [68:68] is the sub-list for extension extendee
+	0,  // [0:68] is the sub-list for field type_name
 }
 
 func init() { file_pkg_wire_control_proto_init() }
@@ -7074,6 +7240,8 @@ func file_pkg_wire_control_proto_init() {
 		(*KeyAsk_List)(nil),
 		(*KeyAsk_Stat)(nil),
 		(*KeyAsk_Invalidate)(nil),
+		(*KeyAsk_Update)(nil),
+		(*KeyAsk_TimeToLive)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -7081,7 +7249,7 @@ func file_pkg_wire_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pkg_wire_control_proto_rawDesc), len(file_pkg_wire_control_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   85,
+			NumMessages:   86,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -54,10 +54,13 @@ namespace MapRequest { enum { kResumeToken = 1, kSegment = 2, kGeneration = 3, k
 namespace KeyLatch { enum { kKey = 1, kWrite = 2, kRelease = 3, kOwner = 4 }; }
 namespace KeyList { enum { kPrefix = 1, kLimit = 2, kCursor = 3 }; }
 namespace KeyStats { enum { kKeys = 1 }; }
-namespace KeyAsk { enum { kTimeoutMs = 1, kLatch = 2, kList = 3, kStat = 4, kInvalidate = 5 }; }
+namespace KeyUpdate { enum { kKey = 1, kMode = 2, kTtlSeconds = 3, kIncrement = 4, kAmount = 5, kExpected = 6,
+    kValue = 7, kInterrupted = 8 }; }
+namespace KeyAsk { enum { kTimeoutMs = 1, kLatch = 2, kList = 3, kStat = 4, kInvalidate = 5, kUpdate = 6,
+    kTimeToLive = 7 }; }
 namespace KeyStat { enum { kKey = 1, kSize = 2, kVersion = 3, kMode = 4, kConsistency = 5, kSealed = 6,
     kExpiresMs = 7, kReferences = 8, kHome = 9, kKeeper = 10, kSecondHolder = 11 }; }
-namespace KeyAnswer { enum { kStatus = 1, kKeys = 2, kCursor = 3 }; }
+namespace KeyAnswer { enum { kStatus = 1, kKeys = 2, kCursor = 3, kApplied = 4, kNumber = 5 }; }
 namespace Bundle { enum { kResources = 1, kNode = 2, kNodeIp = 3 }; }
 namespace ResourceGroup { enum { kName = 1, kStrategy = 2, kBundles = 3, kState = 4, kStatus = 5, kJob = 6, kId = 7 }; }
 namespace GroupAsk { enum { kCreate = 1, kRemove = 2, kList = 3, kTimeoutMs = 4, kTenant = 5 }; }

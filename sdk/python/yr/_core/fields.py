@@ -75,12 +75,15 @@ MAP_REQUEST: dict[int, Any] = {1: ("resume_token", "s"), 2: ("segment", "u"), 3:
 KEY_LATCH: dict[int, Any] = {1: ("key", "y"), 2: ("write", "b"), 3: ("release", "b"), 4: ("owner", "u")}
 KEY_LIST: dict[int, Any] = {1: ("prefix", "y"), 2: ("limit", "u"), 3: ("cursor", "y")}
 KEY_STATS: dict[int, Any] = {1: ("keys", ["y"])}
+KEY_UPDATE: dict[int, Any] = {1: ("key", "y"), 2: ("mode", "u"), 3: ("ttl_seconds", "u"), 4: ("increment", "b"),
+    5: ("amount", "i"), 6: ("expected", "y"), 7: ("value", "y"), 8: ("interrupted", "b")}
 KEY_ASK: dict[int, Any] = {1: ("timeout_ms", "u"), 2: ("latch", KEY_LATCH), 3: ("list", KEY_LIST),
-    4: ("stat", KEY_STATS), 5: ("invalidate", "y")}
+    4: ("stat", KEY_STATS), 5: ("invalidate", "y"), 6: ("update", KEY_UPDATE), 7: ("time_to_live", "y")}
 KEY_STAT: dict[int, Any] = {1: ("key", "y"), 2: ("size", "u"), 3: ("version", "u"), 4: ("mode", "u"),
     5: ("consistency", "u"), 6: ("sealed", "b"), 7: ("expires_ms", "i"), 8: ("references", "u"), 9: ("home", "s"),
     10: ("keeper", "s"), 11: ("second_holder", "s")}
-KEY_ANSWER: dict[int, Any] = {1: ("status", STATUS), 2: ("keys", [KEY_STAT]), 3: ("cursor", "y")}
+KEY_ANSWER: dict[int, Any] = {1: ("status", STATUS), 2: ("keys", [KEY_STAT]), 3: ("cursor", "y"), 4: ("applied", "b"),
+    5: ("number", "i")}
 BUNDLE: dict[int, Any] = {1: ("resources", ("map", "d")), 2: ("node", "s"), 3: ("node_ip", "s")}
 RESOURCE_GROUP: dict[int, Any] = {1: ("name", "s"), 2: ("strategy", "s"), 3: ("bundles", [BUNDLE]), 4: ("state", "u"),
     5: ("status", STATUS), 6: ("job", "s"), 7: ("id", "y")}

@@ -39,6 +39,7 @@ SLOWEST_RATE = 10_000_000  # bytes a second: the time that writing through takes
 
 DONE = Answer(0, "", [])
 _NO_SECOND_HOLDERS = Answer(VERSION_MISMATCH, "this node is too old for a second holder; upgrade all nodes", [])
+_INTERRUPTED = control.encode(control.KEY_ASK, {"update": {"interrupted": True}})
 _PACK_SET = keyframes.SET_HEAD.pack
 _PACK_GET = keyframes.GET_HEAD.pack
 _PACK_VALUE = wire.VALUE_HEAD.pack
@@ -185,11 +186,17 @@ class Keys:
             self._session.referred.difference_update(keys)
         return answer
 
-    def ask(self, question: dict, timeout: int) -> dict:
-        """Put a rare question, a ``KeyAsk``; return the ``KeyAnswer``."""
+    def update(self, update: dict, timeout: int) -> dict:
+        """Send a ``KeyUpdate``, which a resumed session does not repeat; return the ``KeyAnswer``."""
+        self._check_mode(update["mode"])
+        return self.ask({"update": update}, timeout, _INTERRUPTED)
+
+    def ask(self, question: dict, timeout: int, on_resume: bytes = b"") -> dict:
+        """Send a ``KeyAsk`` and return the ``KeyAnswer``. A resumed session sends the body ``on_resume``, if given."""
         body = control.encode(control.KEY_ASK, {"timeout_ms": timeout, **question})
         corr = self._number()
-        reply = self._ask(corr, wire.frame(wire.KEY_ASK, body, corr), timeout, lambda buf, pos, end: buf[pos:end])
+        frame, resent = wire.frame(wire.KEY_ASK, body, corr), wire.frame(wire.KEY_ASK, on_resume or body, corr)
+        reply = self._ask(corr, frame, timeout, lambda buf, pos, end: buf[pos:end], resent)
         if isinstance(reply, Answer):
             return {"status": {"code": reply.code, "message": reply.text}}
         return control.decode(control.KEY_ANSWER, reply)
@@ -227,13 +234,15 @@ class Keys:
 
     # ---- asking
 
-    def _ask(self, corr: int, frame: bytes, timeout: int, take: Callable[[bytes, int, int], Any]) -> Any:
+    def _ask(
+        self, corr: int, frame: bytes, timeout: int, take: Callable[[bytes, int, int], Any], resent: bytes = b""
+    ) -> Any:
         """hot: send a question and return what ``take`` makes of the answer."""
         session = self._session
         values, requests = self._values, self._requests
         try:
             values[corr] = None
-            requests[corr] = frame
+            requests[corr] = resent or frame
             data = exchange(session, frame, corr)
             if data is not None:
                 return take(data, 16, 16 + _length(data)[0])

@@ -15,7 +15,7 @@ from enum import Enum
 from typing import Any, NamedTuple
 
 from yr._core.keyframes import SECOND_HOLDER
-from yr.datasystem.lib import libds_client_py as ds
+from yr.datasystem.lib import libds_client_py as ds, state
 from yr.datasystem.object_client import CacheType, WriteMode
 from yr.datasystem.util import Status, Validator, check
 
@@ -282,6 +282,53 @@ class KVClient:
         """Raise ``RuntimeError``: transactions were withdrawn from the interface."""
         raise RuntimeError("MSetTx is a deprecated API and is no longer supported.")
 
+    # ---- atomic updates
+
+    def increment(self, key: str, amount: int = 1, write_mode: WriteMode = _NONE_L2_CACHE, ttl_second: int = 0) -> int:
+        """Add to a counter atomically, and return the sum. A missing key counts as 0.
+
+        Args:
+            key: its value is a signed integer of 64 bits in decimal digits.
+            amount: may be negative.
+            write_mode: stays the same until the key is deleted.
+            ttl_second: applies only if this call creates the key.
+
+        Raises:
+            OutcomeUnknownError: the amount was added once or not at all.
+            RuntimeError: nothing was changed, for example because the value is no number or the sum overflows.
+        """
+        Validator.check_args_types([["amount", amount, int]])
+        Validator.check_param_range("amount", amount, -(1 << 63), (1 << 63) - 1)
+        return self._update(key, write_mode, ttl_second, increment=True, amount=amount)["number"]
+
+    def compare_and_set(
+        self, key: str, expected: Any, val: Any, write_mode: WriteMode = _NONE_L2_CACHE, ttl_second: int = 0
+    ) -> bool:
+        """Write ``val`` only if the key has the value ``expected``, and return whether it had.
+
+        Args:
+            key: as for :meth:`set`.
+            expected: 1 to 4096 bytes, or ``None`` for a key that must not exist.
+            val: 1 to 4096 bytes, or ``None`` to delete the key.
+            write_mode: stays the same until the key is deleted.
+            ttl_second: seconds until the new value expires; 0 is never.
+
+        Raises:
+            OutcomeUnknownError: the key was changed once or not at all.
+            RuntimeError: nothing was changed; the text says why.
+        """
+        old, new = (None if value is None else _value(value) for value in (expected, val))
+        return self._update(key, write_mode, ttl_second, expected=old, value=new)["applied"]
+
+    def set_if_absent(self, key: str, val: Any, write_mode: WriteMode = _NONE_L2_CACHE, ttl_second: int = 0) -> bool:
+        """Create a key, and return whether this call did. It is :meth:`compare_and_set` with ``expected=None``."""
+        return self.compare_and_set(key, None, _value(val), write_mode, ttl_second)
+
+    def _update(self, key: str, write_mode: WriteMode, ttl_second: int, **fields: Any) -> dict:
+        Validator.check_args_types([["key", key, str]])
+        _check_options(write_mode, ttl_second)
+        return state.update(self._client._connection, key, mode=write_mode.value, ttl_seconds=ttl_second, **fields)
+
     # ---- reading
 
     def get(self, keys: list[str], convert_to_str: bool = False, sub_timeout_ms: int = 0) -> list:
@@ -363,6 +410,26 @@ class KVClient:
         status, failed = self._client.expire(keys, ttl_second)
         check(status)
         return failed
+
+    def ttl(self, key: str) -> float | None:
+        """Return the seconds until a key expires, or ``None`` if it never does.
+
+        Raises:
+            RuntimeError: the key does not exist, or its node is unreachable.
+        """
+        Validator.check_args_types([["key", key, str]])
+        return state.time_to_live(self._client._connection, key)
+
+    def list_keys(self, prefix: str = "") -> list[str]:
+        """Return this tenant's keys that begin with ``prefix``, sorted. The call scans all keys of the cluster.
+
+        A key that is created or deleted during the call may be listed or not.
+
+        Raises:
+            RuntimeError: a node with some of the keys is unreachable.
+        """
+        Validator.check_args_types([["prefix", prefix, str]])
+        return state.list_keys(self._client._connection, prefix)
 
     def generate_key(self, prefix: str = "") -> str:
         """Return ``prefix``, or without one a key of 36 characters that nobody else has."""

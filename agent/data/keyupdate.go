@@ -1,0 +1,118 @@
+package data
+
+// Serves a session's atomic updates, and its requests for a key's time to live.
+
+import (
+	"bytes"
+	"math"
+	"time"
+
+	"yr/agent/keys"
+	"yr/agent/values"
+	"yr/pkg/wire"
+	"yr/pkg/wire/wirepb"
+	"yr/pkg/yr"
+)
+
+// updateRetryDelay is the pause before repeating an update that has changed nothing.
+const updateRetryDelay = 10 * time.Millisecond
+
+// updateRequest is an update until its response. It implements values.Reader, for a value that the home cannot read.
+type updateRequest[W any] struct {
+	keyCaller[W]
+	update keys.Update
+	answer func(*wirepb.KeyAnswer, error)
+}
+
+func (s *Session[W]) updateKey(flags uint8, corr uint64, ask *wirepb.KeyAsk, answer func(*wirepb.KeyAnswer, error)) {
+	m := ask.GetUpdate()
+	if m.GetInterrupted() {
+		answer(&wirepb.KeyAnswer{}, yr.E("update", yr.Communication,
+			"the connection to the node broke before the response; it may have been applied or not"))
+		return
+	}
+	r := &updateRequest[W]{keyCaller: keyCaller[W]{s, corr}, answer: answer}
+	r.update = keys.Update{
+		Tenant: s.namespace(flags), Session: s.id, Key: m.GetKey(), Caller: &r.keyCaller,
+		Mode: yr.WriteMode(min(m.GetMode(), math.MaxUint8)), TTL: time.Duration(m.GetTtlSeconds()) * time.Second,
+		Deadline:  s.d.now.Add(keyTimeout(ask.GetTimeoutMs())),
+		Increment: m.GetIncrement(), Amount: m.GetAmount(), Expected: m.GetExpected(), Value: m.GetValue(),
+	}
+	s.keysPending(corr, keyQuestion{since: s.d.now})
+	r.attempt()
+}
+
+func (r *updateRequest[W]) attempt() {
+	d, u := r.session.d, &r.update
+	d.keyState.Update(u, func(result keys.Updated, err error) {
+		switch {
+		case result.NeedsRead:
+			d.keyState.Read(&values.Read[W]{Tenant: u.Tenant, Session: u.Session, Keys: [][]byte{u.Key}, Reader: r})
+		case yr.CodeOf(err) == yr.StoreFull: // the home's table is freeing memory
+			r.retry(err)
+		default:
+			r.respond(result, err)
+		}
+	})
+}
+
+// retry repeats the update soon, or fails it with err if its time is over by then.
+func (r *updateRequest[W]) retry(err error) {
+	r.session.d.after(updateRetryDelay, func() {
+		if r.Gone() {
+			r.respond(keys.Updated{}, err)
+		} else {
+			r.attempt()
+		}
+	})
+}
+
+func (r *updateRequest[W]) respond(result keys.Updated, err error) {
+	if result.Applied {
+		r.session.d.keyState.counts.written++
+	}
+	r.session.keysAnswered(r.corr)
+	r.answer(&wirepb.KeyAnswer{Applied: result.Applied, Number: result.Sum}, err)
+}
+
+// Answer implements values.Reader.
+func (r *updateRequest[W]) Answer(list []values.Value[W]) {
+	d, u, value := r.session.d, &r.update, &list[0]
+	var err error
+	switch {
+	case value.Code == yr.ObjectNotFound:
+	case value.Code != yr.OK:
+		err = keys.Explain("update", u.Key, value.Code)
+	case value.Object != nil:
+		if v := d.objects().Value(value.Object); v.Kind == wire.Inline && len(v.Data) <= wire.MaxInlinePut {
+			u.Object, u.ObjectBytes = value.Object.ID, bytes.Clone(v.Data)
+		} else if v.Kind == wire.Placed && v.Place.Length <= wire.MaxInlinePut {
+			u.Object = value.Object.ID
+			u.ObjectBytes, err = d.opt.Store.Read(v.Place)
+		}
+	}
+	if err != nil {
+		r.respond(keys.Updated{}, err)
+		return
+	}
+	r.retry(keys.Explain("update", u.Key, yr.DeadlineExceeded))
+}
+
+// Gone implements values.Reader.
+func (r *updateRequest[W]) Gone() bool {
+	return r.session.closed || !r.session.d.now.Before(r.update.Deadline)
+}
+
+// Slow implements values.Reader. The value is small, so the update's own timeout is enough.
+func (r *updateRequest[W]) Slow() {}
+
+// timeToLive responds with a duration rather than a time, because the clock of a remote client may differ.
+func (s *Session[W]) timeToLive(tenant yr.Tenant, key []byte, answer func(*wirepb.KeyAnswer, error)) {
+	s.d.keyState.Stat(tenant, key, func(known *keys.Stat, err error) {
+		a := &wirepb.KeyAnswer{}
+		if err == nil && !known.Expires.IsZero() {
+			a.Number = max(known.Expires.Sub(s.d.now).Milliseconds(), 1)
+		}
+		answer(a, err)
+	})
+}
