@@ -47,6 +47,7 @@ func repeat(t *testing.T, more func() bool, f func(t *testing.T, seed uint64)) {
 
 // clients begin to use a few keys at all nodes, two at each.
 func (h *history) clients(stop *bool, names ...string) {
+	h.lastRead = map[string]string{}
 	if names == nil {
 		names = []string{"a", "b", "c", "d", "e"}
 	}
@@ -63,7 +64,7 @@ func TestKeysAreLinearizable(t *testing.T) {
 	storm(t, func(t *testing.T, seed uint64) int {
 		w := newWorld(seed, 3)
 		w.log = t.Logf
-		h := &history{w: w, t: t, model: register}
+		h := &history{w: w, t: t, model: register, updates: seed%2 == 0}
 		stop := false
 		if !w.until(30*time.Second, w.settled) {
 			t.Fatal("not settled at first", w.describe())
@@ -96,7 +97,7 @@ func TestOneFailureDuringRebalancingLosesNothing(t *testing.T) {
 	storm(t, func(t *testing.T, seed uint64) int {
 		w := newWorld(seed, 4)
 		w.log = t.Logf
-		h := &history{w: w, t: t, model: register}
+		h := &history{w: w, t: t, model: register, updates: seed%2 == 0}
 		stop := false
 		settle := func() {
 			if !w.until(60*time.Second, w.settled) {
@@ -141,7 +142,7 @@ func TestOneFailureDuringRebalancingLosesNothing(t *testing.T) {
 func TestRebalancingFailsNoRequest(t *testing.T) {
 	storm(t, func(t *testing.T, seed uint64) int {
 		w := quiet(t, seed, 2+int(seed%3))
-		h := &history{w: w, t: t, model: register}
+		h := &history{w: w, t: t, model: register, updates: seed%2 == 0}
 		stop := false
 		names := make([]string, 200)
 		for i := range names {
@@ -179,7 +180,7 @@ func TestNobodyIsLeftWithoutAnAnswer(t *testing.T) {
 	storm(t, func(t *testing.T, seed uint64) int {
 		w := newWorld(seed, 4)
 		w.log = t.Logf
-		h := &history{w: w, t: t, model: forgetful}
+		h := &history{w: w, t: t, model: forgetful, updates: seed%2 == 0}
 		stop := false
 		h.clients(&stop)
 		for range 10 {

@@ -49,7 +49,10 @@ func model(forgets bool) porcupine.Model {
 				return []any{""}
 			}
 			for _, s := range before {
+				after, expected, ok := in.applyTo(s.(string)) //nolint:forcetypeassert // states are strings
 				switch {
+				case ok && (output == nil || output == expected):
+					next = append(next, after)
 				case in.op == "get" && output == s, in.op == "nx" && s != "" && output != written:
 					next = append(next, s)
 				case in.op == "nx" && s == "" && output != exists:
@@ -88,6 +91,9 @@ type history struct {
 	values     int
 	answered   int
 	unknown    int
+
+	updates  bool              // clients also use the operations of updatehistory_test.go
+	lastRead map[string]string // by key: what a compare-and-set expects
 }
 
 // client does one thing after the other at one node.
@@ -119,6 +125,9 @@ func (c *client) act() {
 		c.values++
 		a.op, a.value = [...]string{"set", "set", "set", "nx", "delete"}[n], fmt.Sprintf("%d.%d", c.id, c.values)
 	}
+	if c.updates {
+		a = c.withUpdates(a)
+	}
 	c.tick++
 	o := porcupine.Operation{ClientId: c.id, Input: a, Call: c.tick, Return: math.MaxInt64}
 	index := len(c.operations)
@@ -139,6 +148,9 @@ func (c *client) act() {
 		case yr.OK:
 			c.operations[index].Output, c.operations[index].Return = output, c.tick
 			c.answered++
+			if c.updates && (a.op == "get" || a.op == "increment") {
+				c.lastRead[a.key] = output
+			}
 		case yr.DeadlineExceeded, yr.Communication:
 			c.unknown++
 		case yr.Unavailable: // it had no effect, like a read without a response
@@ -176,6 +188,8 @@ func (c *client) ask(m *member, a action, end func(output string, code yr.Code))
 		return outcomes[0].Code
 	}
 	switch a.op {
+	case "increment", "swap", "ttl", "list":
+		c.askState(m, a, end)
 	case "get":
 		m.Get(&keys.Get{Session: c.session, Keys: key}, func(found []keys.Found) {
 			if found[0].Code == yr.ObjectNotFound {
@@ -207,7 +221,7 @@ func (h *history) check() {
 	// What nobody heard of changes nothing.
 	var told []porcupine.Operation
 	for _, o := range h.operations {
-		if o.Return != math.MaxInt64 || o.Input.(action).op != "get" { //nolint:forcetypeassert // clients put nothing else there
+		if o.Return != math.MaxInt64 || !o.Input.(action).isRead() { //nolint:forcetypeassert // clients put nothing else there
 			told = append(told, o)
 		}
 	}
@@ -224,7 +238,7 @@ func shortest(model porcupine.Model, part []porcupine.Operation) string {
 	n := sort.Search(len(part), func(n int) bool {
 		var begun []porcupine.Operation
 		for i, o := range part {
-			if i > n && (o.Call > part[n].Return || o.Input.(action).op == "get") { //nolint:forcetypeassert // clients put nothing else there
+			if i > n && (o.Call > part[n].Return || o.Input.(action).isRead()) { //nolint:forcetypeassert // clients put nothing else there
 				continue
 			}
 			if i > n {

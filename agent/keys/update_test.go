@@ -1,0 +1,124 @@
+package keys_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"yr/agent/keys"
+	"yr/pkg/yr"
+)
+
+// increments collects the results of increments of the key "k": sums, codes, or "read".
+type increments []any
+
+func (results *increments) begin(n *keys.Node, mode yr.WriteMode) {
+	n.Update(&keys.Update{Key: []byte("k"), Increment: true, Amount: 1, Mode: mode}, func(u keys.Updated, err error) {
+		switch {
+		case err != nil:
+			*results = append(*results, yr.CodeOf(err))
+		case u.NeedsRead:
+			*results = append(*results, "read")
+		default:
+			*results = append(*results, u.Sum)
+		}
+	})
+}
+
+func (results *increments) want(t *testing.T, what string, expected ...any) {
+	t.Helper()
+	want(t, what, fmt.Sprint(*results), fmt.Sprint(expected))
+}
+
+func TestAnIncrementWhoseResponseIsLostIsNotRepeated(t *testing.T) {
+	w := quiet(t, 1, 3)
+	home, asker, m := w.homeOf("k"), w.others("k")[0], w.leader.slots
+	if asker.id == m.At(m.Replica[yr.SlotOf("", []byte("k"))]).ID {
+		asker = w.others("k")[1]
+	}
+	home.link(asker).cut = w.now.Add(time.Hour)
+	var results increments
+	asker.act(asker.life, func() { results.begin(asker.Node, yr.MemoryOnly) })
+	w.run(200 * time.Millisecond)
+	home.kill()
+	w.run(20 * time.Second)
+	results.want(t, "response", yr.Communication)
+	want(t, "value", w.read(asker, "k"), "1")
+}
+
+func TestUpdatesAreRefusedWhileANodeIsOld(t *testing.T) {
+	w := newWorld(1, 2)
+	w.leader.timeouts = yr.NodeTimeouts{}
+	w.run(time.Second)
+	var results increments
+	results.begin(w.nodes[0].Node, yr.MemoryOnly)
+	results.want(t, "response", yr.VersionMismatch)
+}
+
+func TestADurableCounterContinuesAfterARestart(t *testing.T) {
+	for _, mode := range []yr.WriteMode{yr.WriteThrough, yr.WriteBack} {
+		s, results := newShelf(), increments{}
+		n := onShelf(t, s)
+		for range 3 {
+			results.begin(n.Node, mode)
+		}
+		s.do()
+		n = onShelf(t, s)
+		results.begin(n.Node, mode)
+		n.fetch(s, "k")
+		results.begin(n.Node, mode)
+		s.do()
+		results.want(t, mode.String(), 1, 2, 3, "read", 4)
+	}
+}
+
+func TestNoIncrementBuildsOnAWriteThatIsRolledBack(t *testing.T) {
+	s, results := newShelf(), increments{}
+	n := onShelf(t, s)
+	results.begin(n.Node, yr.WriteThrough)
+	results.begin(n.Node, yr.WriteThrough)
+	s.full = true
+	s.step()
+	s.full = false
+	s.do()
+	n.after(time.Second)
+	s.do()
+	results.want(t, "responses", yr.Communication, 1)
+	want(t, "saved", string(s.kept["k"].Value), "1")
+}
+
+func TestAHomeSavesTheValueOfAWriterThatIsGone(t *testing.T) {
+	s, results := newShelf(), increments{}
+	n := onShelf(t, s)
+	n.begin("k", "41", yr.WriteThrough)
+	s.work = nil
+	results.begin(n.Node, yr.WriteThrough)
+	n.after(time.Second)
+	s.do()
+	results.want(t, "response", 42)
+}
+
+func TestAnIncrementThatTimedOutWaitingForASaveIsNotAppliedLater(t *testing.T) {
+	s, results := newShelf(), increments{}
+	n := onShelf(t, s)
+	n.begin("k", "41", yr.WriteThrough)
+	results.begin(n.Node, yr.WriteThrough)
+	n.after(keys.Patience)
+	s.do()
+	results.want(t, "response", yr.DeadlineExceeded)
+	want(t, "value", n.get("k"), "41")
+}
+
+func TestAListingIsCompleteWhileSlotsMove(t *testing.T) {
+	w := quiet(t, 1, 2)
+	const count = 60
+	for i := range count {
+		w.write(w.nodes[0], fmt.Sprint("k", i), "v", yr.Causal)
+	}
+	w.run(time.Second)
+	joined := w.add("j")
+	w.nodes[1].link(joined).slow = w.now.Add(5 * time.Second)
+	for end := w.now.Add(5 * time.Second); w.now.Before(end); {
+		want(t, "keys", len(w.list(w.nodes[0], "", "k")), count)
+	}
+}

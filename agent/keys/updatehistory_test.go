@@ -1,0 +1,83 @@
+package keys_test
+
+// Counters, compare-and-set, times to live and listings in the histories of history_test.go.
+//
+// All values are numbers. Only compare-and-set gives a time to live, and only its values are negative, so the model
+// knows from a value whether its key expires.
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"yr/agent/keys"
+	"yr/pkg/yr"
+)
+
+// withUpdates replaces some actions with those of this file.
+func (c *client) withUpdates(a action) action {
+	c.values++
+	a.value = fmt.Sprint(c.values * 1_000_000)
+	switch n := c.w.rand.IntN(200); {
+	case n == 0: // it visits all slots, so it is rare
+		a.op = "list"
+	case n < 10:
+		a.op = "ttl"
+	case n < 45:
+		a.op = "increment"
+	case n < 75:
+		a.op, a.value = "swap", c.lastRead[a.key]+">-"+a.value
+	case n < 80:
+		a.op, a.value = "swap", c.lastRead[a.key]+">"
+	}
+	return a
+}
+
+func (a action) isRead() bool { return a.op == "get" || a.op == "ttl" || a.op == "list" }
+
+// applyTo is the model: the state after an action of this file, and the action's output.
+func (a action) applyTo(state string) (after, output string, ok bool) {
+	switch a.op {
+	case "increment":
+		number, _ := strconv.Atoi(state)
+		return strconv.Itoa(number + 1), strconv.Itoa(number + 1), true
+	case "swap":
+		if expected, value, _ := strings.Cut(a.value, ">"); state == expected {
+			return value, "true", true
+		}
+		return state, "false", true
+	case "ttl":
+		return state, fmt.Sprint(state != "", strings.HasPrefix(state, "-")), true
+	case "list":
+		return state, strconv.FormatBool(state != ""), true
+	}
+	return "", "", false
+}
+
+func (c *client) askState(m *member, a action, end func(output string, code yr.Code)) {
+	key := []byte(a.key)
+	switch a.op {
+	case "increment":
+		m.Update(&keys.Update{Session: c.session, Key: key, Increment: true, Amount: 1}, func(u keys.Updated, err error) {
+			end(fmt.Sprint(u.Sum), yr.CodeOf(err))
+		})
+	case "swap":
+		expected, value, _ := strings.Cut(a.value, ">")
+		swap := &keys.Update{Session: c.session, Key: key, Expected: []byte(expected), Value: []byte(value), TTL: time.Hour}
+		m.Update(swap, func(u keys.Updated, err error) { end(fmt.Sprint(u.Applied), yr.CodeOf(err)) })
+	case "ttl":
+		m.Stat("", key, func(s *keys.Stat, err error) {
+			if yr.CodeOf(err) == yr.ObjectNotFound {
+				err = nil
+			}
+			end(fmt.Sprint(s != nil, s != nil && !s.Expires.IsZero()), yr.CodeOf(err))
+		})
+	case "list":
+		m.List(&keys.List{Prefix: key, Limit: 10_000}, func(listed []keys.Listed, _ uint64, err error) {
+			found := slices.ContainsFunc(listed, func(l keys.Listed) bool { return string(l.Key) == a.key })
+			end(fmt.Sprint(found), yr.CodeOf(err))
+		})
+	}
+}
