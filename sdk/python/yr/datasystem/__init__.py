@@ -19,6 +19,7 @@ _LAZY_EXPORTS: dict[str, str] = {
     "DsClient": "ds_client",
     # Keys
     "KVClient": "kv_client",
+    "AsyncKVClient": "async_kv_client",
     "OutcomeUnknownError": "lib.state",
     # Objects
     "ObjectClient": "object_client",
