@@ -87,8 +87,12 @@ func (c *Client) askRare(ctx context.Context, q *wirepb.KeyAsk) (*wirepb.KeyAnsw
 	if err != nil {
 		return nil, err
 	}
+	return decodeKeyAnswer(a.Body)
+}
+
+func decodeKeyAnswer(body []byte) (*wirepb.KeyAnswer, error) {
 	m := &wirepb.KeyAnswer{}
-	if err := wire.DecodeMessage(wire.KeyAnswerType, a.Body, m); err != nil {
+	if err := wire.DecodeMessage(wire.KeyAnswerType, body, m); err != nil {
 		return nil, err
 	}
 	if st := m.GetStatus(); st.GetCode() != 0 {
