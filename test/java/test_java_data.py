@@ -1,9 +1,11 @@
 """Keys and streams with Python at the other end."""
 
 import re
+import subprocess
 import sys
+from pathlib import Path
 
-from node import Node
+from node import Node, tls_values, until
 
 PYTHON_END = """
 import os, subprocess, sys, msgpack, yr
@@ -37,3 +39,26 @@ def test_access_keys_are_sent_and_options_without_effect_are_named(node):
         "CreateParam.writeMode",
         "serverPublicKey",
     ]
+
+
+def test_a_client_continues_on_another_node_and_repeats_no_increment(node, tmp_path_factory):
+    """Java's client wraps that of C++, so this tests the failover of both."""
+    tls = tls_values(tmp_path_factory.mktemp("tls"))
+    master, lost = Node(tmp_path_factory.mktemp("yr")), Node(tmp_path_factory.mktemp("yr"))
+    with master.start(values=tls), lost.start(values=tls, join=master):
+        Path(master.socket).unlink()  # the client needs TCP, as for another machine
+        command = node.java("org.yuanrong.test.Failover", *lost.server_address.split(":"))
+        env = {**node.env, "YR_JWT_TOKEN": master.token}
+        with subprocess.Popen(command, env=env, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as client:
+
+            def add(amount):
+                print(amount, file=client.stdin, flush=True)
+                return client.stdout.readline().strip()
+
+            assert add(1) == "1"
+            lost.power_off()
+            during = add(10)
+            assert during in ("status 1001", "status 1002", "11")
+            until(lambda: add(0).isdigit())
+            assert add(100) in (["111"] if during == "11" else ["101", "111"])
+        assert client.returncode == 0

@@ -13,7 +13,8 @@ namespace {
 constexpr auto kLinger = 1ms;       // the longest that a frame stays queued
 constexpr auto kUnattended = 10ms;  // this thread reads after so long without a reader
 constexpr auto kResumeFor = 30s;
-constexpr auto kAbsentFor = 5s;  // no listener for so long means that the daemon's parent is dead too
+constexpr auto kFailOverAfter = 3s;  // if the caller can use another node
+constexpr auto kAbsentFor = 5s;      // no listener for so long means that the daemon's parent is dead too
 
 }  // namespace
 
@@ -117,6 +118,7 @@ void Session::Reconnect(Lock &lock) {
             // Nobody listens on a container's socket while the daemon restarts.
             const bool gone = e.absent && !node_->remote() && Env("YR_CONTAINER_RUNTIME").empty();
             if (Clock::now() - began > (gone ? kAbsentFor : kResumeFor)) throw;
+            if (!Fact("standby").empty() && Clock::now() - began > kFailOverAfter) throw;
         }
         Unlocked unlocked(lock);
         AwaitEvent(0, wake_background_, backoff.Next());

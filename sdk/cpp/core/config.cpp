@@ -148,7 +148,8 @@ void Config::Apply(const Setting &setting) {
                                                      {"tls.key", &tls.key},
                                                      {"tls.password", &tls.password},
                                                      {"tls.server_name", &tls.server_name}};
-    const std::pair<Bytes, bool *> switches[] = {{"remote", &remote}, {"temporary", &temporary}, {"tls", &tls.enabled}};
+    const std::pair<Bytes, bool *> switches[] = {
+        {"remote", &remote}, {"temporary", &temporary}, {"tls", &tls.enabled}, {"failover", &failover}};
     const std::pair<Bytes, int64_t *> integers[] = {{"connect_timeout_ms", &connect_timeout_ms},
                                                     {"memory_timeout_ms", &memory_timeout_ms},
                                                     {"recycle_ms", &recycle_ms},

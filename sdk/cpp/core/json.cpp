@@ -63,6 +63,15 @@ std::string NodeAddress(Bytes page, const std::string &id) {
     return {};
 }
 
+std::vector<std::string> OtherReadyNodes(Bytes page, const std::string &id) {
+    Json response = ParseObject(page);
+    std::vector<std::string> addresses;
+    for (Json &view : response["items"]) {
+        if (TextOf(view["id"]) != id && TextOf(view["state"]) == "ready") addresses.push_back(TextOf(view["address"]));
+    }
+    return addresses;
+}
+
 std::string PendingReason(Bytes json) {
     Json response = ParseObject(json);
     if (TextOf(response["state"]) == "queued") return TextOf(response["reason"]);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <vector>
 
 #include "core/base.h"
 
@@ -18,6 +19,9 @@ std::string ListNodes(const std::function<std::string(size_t offset)> &page);
 
 // The address of a node in such a page.
 std::string NodeAddress(Bytes page, const std::string &id);
+
+// The addresses of the ready nodes in such a page, except that of one node.
+std::vector<std::string> OtherReadyNodes(Bytes page, const std::string &id);
 
 // Extracts from a /yr/v1/why response the reason why a call is pending; empty if there is none.
 std::string PendingReason(Bytes json);

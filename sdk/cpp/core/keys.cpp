@@ -1,6 +1,7 @@
 // A key operation is one request frame and its response. A batch that exceeds a frame is sent as several requests.
 #include "core/keys.h"
 
+#include <set>
 #include <unordered_set>
 
 #include "core/draft.h"
@@ -21,6 +22,7 @@ constexpr int64_t kGraceMs = 12'000;
 constexpr int64_t kRetryMs = 10'000;  // the part of kGraceMs in which the daemon may still apply a change
 // The time that writing through takes at this rate is added to a timeout.
 constexpr int64_t kSlowestBytesPerMs = 10'000;
+constexpr size_t kMaxConditionalValue = 4096;
 constexpr yr_code kVersionMismatch = 9012;
 
 void CheckKey(yr_bytes key) {
@@ -258,16 +260,50 @@ void CheckWrite(const yr_key_write &write) {
     std::for_each(write.nested, write.nested + write.nnested, CheckKey);
 }
 
+int CheckedMode(const Session &session, const yr_key_options &options) {
+    const int mode = options.write_mode & ~YR_SECOND_HOLDER;
+    if (mode > YR_WRITE_BACK_EVICT) throw Error(YR_INVALID, "a write mode is between 0 and 4");
+    const bool durable = mode != YR_MEMORY_ONLY && mode != YR_MEMORY_EVICT;
+    if (durable && session.welcome().memory_only) {
+        NoEffect("writeMode", "the node keeps values in memory only; give it an l2_cache_type such as sfs");
+    }
+    return mode;
+}
+
+// A KeyUpdate. The former daemon may have applied it, so a restarted daemon is only asked to fail it.
+class UpdateRequest : public Request {
+public:
+    using Request::Request;
+
+private:
+    void OnResume() override {
+        ProtoWriter update;
+        update.Int(pb::KeyUpdate::kInterrupted, true);
+        Replace(kKeyAsk, ProtoWriter().Item(pb::KeyAsk::kUpdate, update.bytes()).bytes());
+    }
+};
+
 // Sends a KeyAsk whose oneof has this field, and returns the KeyAnswer.
+template <typename Kind = Request>
 std::string QueryKey(yr_session *handle, uint32_t field, Bytes query, int64_t timeout_ms, bool waits = false) {
     Session &session = From(handle);
     Lock lock = session.Enter();
-    Request request(session);
+    Kind request(session);
     request.Begin(kKeyAsk).Append(
         ProtoWriter().Int(pb::KeyAsk::kTimeoutMs, WireMs(timeout_ms)).Item(field, query).bytes());
     Exchange(session, lock, request, timeout_ms, waits);
     CheckStatus(ProtoReader(request.response).Text(pb::KeyAnswer::kStatus));
     return request.response;
+}
+
+// Completes and sends a KeyUpdate, and returns the KeyAnswer.
+std::string UpdateKey(yr_session *session, yr_bytes key, ProtoWriter &update, const yr_key_options *options,
+                      int64_t timeout_ms) {
+    namespace F = pb::KeyUpdate;
+    CheckKey(key);
+    update.Text(F::kKey, Of(key));
+    if (options) update.Int(F::kMode, CheckedMode(From(session), *options)).Int(F::kTtlSeconds, options->ttl_s);
+    return QueryKey<UpdateRequest>(session, pb::KeyAsk::kUpdate, update.bytes(), timeout_ms);
 }
 
 yr_code Latch(yr_session *session, yr_bytes key, uint64_t owner, bool write, bool release, int64_t timeout_ms) {
@@ -286,18 +322,13 @@ yr_code Keys::Set(const yr_key_write *writes, size_t count, const yr_key_options
                   yr_code *codes) const noexcept {
     Outcomes outcomes(count, codes);
     return outcomes.Run([&](size_t first) {
-        const int mode = options.write_mode & ~YR_SECOND_HOLDER;
         const bool second_holder = options.write_mode & YR_SECOND_HOLDER;
-        if (mode > YR_WRITE_BACK_EVICT) throw Error(YR_INVALID, "a write mode is between 0 and 4");
         if (first == 0) std::for_each(writes, writes + count, CheckWrite);
         Session &session = From(session_);
         if (second_holder && !session.welcome().second_holders) {
             throw Error(kVersionMismatch, "this node is too old for a second holder; upgrade all nodes");
         }
-        const bool durable = mode != YR_MEMORY_ONLY && mode != YR_MEMORY_EVICT;
-        if (durable && session.welcome().memory_only) {
-            NoEffect("writeMode", "the node keeps values in memory only; give it an l2_cache_type such as sfs");
-        }
+        const int mode = CheckedMode(session, options);
         Staged staged(session, writes + first, count - first);
         int64_t batch_ms = WireMs(timeout_ms);
         if ((mode == YR_WRITE_THROUGH || second_holder) && batch_ms > 0)
@@ -458,6 +489,61 @@ yr_code yr_key_stat(yr_session *session, yr_bytes key, int64_t timeout_ms, yr_ke
         facts->options.pram = stat.Int(kConsistency) == 0;
         facts->options.seal = stat.Int(kSealed);
         stat.Text(stat.Text(kKeeper).empty() ? kHome : kKeeper).copy(facts->node, sizeof facts->node - 1);
+    });
+}
+
+yr_code yr_key_increment(yr_session *session, yr_bytes key, int64_t amount, const yr_key_options *options,
+                         int64_t timeout_ms, int64_t *sum) {
+    return Guard([&] {
+        Required(sum, "sum");
+        ProtoWriter update;
+        update.Int(pb::KeyUpdate::kIncrement, true).Int(pb::KeyUpdate::kAmount, amount);
+        const std::string response = UpdateKey(session, key, update, options, timeout_ms);
+        *sum = ProtoReader(response).Int(pb::KeyAnswer::kNumber);
+    });
+}
+
+yr_code yr_key_compare_and_set(yr_session *session, yr_bytes key, yr_bytes expected, yr_bytes value,
+                               const yr_key_options *options, int64_t timeout_ms, int *applied) {
+    return Guard([&] {
+        Required(applied, "applied");
+        if (const size_t size = std::max(expected.size, value.size); size > kMaxConditionalValue) {
+            throw Error(YR_INVALID,
+                        "a conditional write takes values of up to 4096 bytes, not " + std::to_string(size));
+        }
+        ProtoWriter update;
+        update.Text(pb::KeyUpdate::kExpected, Of(expected)).Text(pb::KeyUpdate::kValue, Of(value));
+        const std::string response = UpdateKey(session, key, update, options, timeout_ms);
+        *applied = ProtoReader(response).Int(pb::KeyAnswer::kApplied);
+    });
+}
+
+yr_code yr_key_time_to_live(yr_session *session, yr_bytes key, int64_t timeout_ms, int64_t *milliseconds) {
+    return Guard([&] {
+        CheckKey(key);
+        const std::string response = QueryKey(session, pb::KeyAsk::kTimeToLive, Of(key), timeout_ms);
+        Required(milliseconds, "milliseconds") = ProtoReader(response).Int(pb::KeyAnswer::kNumber);
+    });
+}
+
+yr_code yr_keys_list(yr_session *session, yr_bytes prefix, int64_t timeout_ms, yr_view *names) {
+    namespace F = pb::KeyList;
+    return Guard([&] {
+        Required(names, "names");
+        if (prefix.size > 0) CheckKey(prefix);
+        std::set<std::string> found;
+        std::string cursor, joined;
+        do {
+            ProtoWriter page;
+            page.Text(F::kPrefix, Of(prefix)).Int(F::kLimit, kMaxKeys).Text(F::kCursor, cursor);
+            const std::string response = QueryKey(session, pb::KeyAsk::kList, page.bytes(), timeout_ms);
+            const ProtoReader answer(response);
+            for (Bytes stat : answer.Items(pb::KeyAnswer::kKeys))
+                found.emplace(ProtoReader(stat).Text(pb::KeyStat::kKey));
+            cursor = answer.Text(pb::KeyAnswer::kCursor);
+        } while (!cursor.empty());
+        for (const std::string &key : found) joined.append(key).push_back('\0');
+        *names = CopiedView(joined);
     });
 }
 

@@ -1,6 +1,8 @@
 // Opening and closing a session, its properties, and its handling of fork.
 #include <sys/eventfd.h>
 
+#include <algorithm>
+#include <random>
 #include <set>
 
 #include "core/calls.h"
@@ -16,6 +18,7 @@ namespace yr::core {
 namespace {
 
 constexpr int64_t kGoodbyeMs = 10'000, kLastWordsMs = 1000;
+constexpr size_t kMaxStandbys = 8;
 
 struct OpenSessions {
     std::mutex mutex;  // taken before any session's
@@ -77,6 +80,7 @@ Session *Session::Open(Config config) {
     std::shared_ptr<Session> session(new Session);
     session->config_ = std::make_unique<Config>(std::move(config));
     session->node_ = std::make_unique<Node>(*session->config_);
+    if (session->config_->failover && session->node_->requires_tls) session->config_->tls.enabled = true;
     session->Start();
     session->self_ = session;
     Lock lock(Sessions().mutex);
@@ -99,6 +103,7 @@ void Session::Start() {
     if (config_->role == Config::kWorker) worker_ = &Get<Worker>();
     Greet(lock);
     Describe();
+    if (config_->failover) ListStandbys(lock);
     WarnOfUncheckedKeys(*config_, welcome_);
     background_ = StartThread("yr.io", [this] { Background(); });
 }
@@ -189,6 +194,22 @@ void Session::Describe() {
         ProtoReader entry(item);
         add("extension." + std::string(entry.Text(1)), entry.Text(2));
     }
+}
+
+// The order is random, so that the clients of a lost node spread out.
+void Session::ListStandbys(Lock &lock) {
+    std::vector<std::string> others;
+    try {
+        Unlocked unlocked(lock);
+        const std::string page = node_->Api({"GET", "/yr/v1/nodes?limit=1000"}, After(config_->connect_timeout_ms));
+        others = OtherReadyNodes(page, welcome_.node);
+    } catch (const Error &e) {
+        NoEffect("enableCrossNodeConnection",
+                 (std::string("the other nodes could not be listed: ") + e.what()).c_str());
+    }
+    std::shuffle(others.begin(), others.end(), std::random_device());
+    others.resize(std::min(others.size(), kMaxStandbys));
+    if (!others.empty()) info_.emplace("standby", std::move(others));
 }
 
 const char *Session::Info(Bytes name, size_t index) {

@@ -102,7 +102,8 @@ void Node::Locate(Bytes where) {
     const Time deadline = After(config.connect_timeout_ms);
     const HttpRequest request{"GET", "/yr/v1/endpoint"};
     HttpResponse response = Exchange(*DialTcp(address, deadline), address.Text(), request, deadline);
-    if (response.RequiresTls()) {
+    requires_tls = response.RequiresTls();
+    if (requires_tls) {
         auto secure = Secure(DialTcp(address, deadline), address, {}, false, deadline);
         response = Exchange(*secure, address.Text(), request, deadline);
     }

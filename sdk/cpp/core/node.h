@@ -36,7 +36,8 @@ struct Node {
 
     const Config &config;
     std::string socket;
-    Address address;  // empty if only the socket was known
+    Address address;            // empty if only the socket was known
+    bool requires_tls = false;  // its port has refused plain HTTP
     TemporaryCluster temporary;
 
 private:

@@ -1,5 +1,8 @@
 #include "core/resumable.h"
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+
 #include <deque>
 
 #include "core/checksum.h"
@@ -13,6 +16,8 @@ namespace {
 constexpr size_t kNonceSize = 32, kConnectionIdSize = 16, kRecordHead = 12;
 constexpr size_t kRecord = 256 << 10;  // also the number of bytes between acknowledgments
 constexpr uint32_t kCloseRecord = UINT32_MAX;
+// With failover, a connection breaks when its bytes are unacknowledged for so long. TCP's default is 15 minutes.
+constexpr unsigned kSilenceMs = 3000;
 
 // The proof covers the certificate, so even TLS without a CA excludes a man in the middle.
 std::string Proof(const std::string &token, std::string side, const std::string &nonces, Connection &connection) {
@@ -34,6 +39,8 @@ public:
 
     bool Reconnect() override {
         auto transport = DialRemote(address_, config_, "yr-line");
+        if (config_.failover)
+            setsockopt(transport->fd(), IPPROTO_TCP, TCP_USER_TIMEOUT, &kSilenceMs, sizeof kSilenceMs);
         const Time deadline = After(config_.connect_timeout_ms);
         transport->SendAll(Writer().Append("YRL1").Append(id_).U64(taken_).bytes(), deadline);
         std::string response = transport->ReceiveAll(kConnectionIdSize + sizeof(uint64_t), deadline);

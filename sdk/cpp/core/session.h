@@ -76,6 +76,11 @@ protected:
     virtual bool OnResponse(const Frame &frame);
     // Called when the request is resent, so the whole response will arrive again.
     virtual void OnResume() {}
+    // For OnResume: replaces the frame that is resent.
+    void Replace(uint8_t type, Bytes body) {
+        frame_.Clear();
+        Begin(type).Append(body).End();
+    }
 
 private:
     friend class Session;
@@ -258,6 +263,7 @@ private:
     std::string Hello();
     void Greet(Lock &lock);
     void Describe();
+    void ListStandbys(Lock &lock);
     void SendGoodbye(Lock &lock);
     void Shrink(Lock &lock);
     static void WatchForks();

@@ -71,13 +71,21 @@ void WarnOfCurveKeys(const ConnectOptions &options) {
     if (!options.serverPublicKey.empty()) NoEffect("serverPublicKey", kUseTls);
 }
 
-Status OpenLink(const ConnectOptions &options, std::string tenant, Link &link) {
+// One attempt to reach a node.
+struct Attempt {
+    bool failover;
+    bool hasStandbys;     // so a node that does not respond is given up early
+    std::string standby;  // empty: the client's own node
+};
+
+Status OpenLink(const ConnectOptions &options, std::string tenant, const Attempt &attempt, Link &link) {
     WarnOfCurveKeys(options);
     int connectMs = NumberVariable("DATASYSTEM_CONNECT_TIME_MS", options.connectTimeoutMs);
     if (connectMs <= 0) return {K_INVALID, "connectTimeoutMs, or DATASYSTEM_CONNECT_TIME_MS, must be above 0"};
     link.timeoutMs = options.requestTimeoutMs > 0 ? options.requestTimeoutMs : connectMs;
-    std::string address;
-    DS_TRY(FindAddress(options, address));
+    if (attempt.hasStandbys) connectMs = std::min(connectMs, kRestartMs);
+    std::string address = attempt.standby;
+    if (address.empty()) DS_TRY(FindAddress(options, address));
     if (tenant.empty()) tenant = options.tenantId.empty() ? Variable("DATASYSTEM_TENANT_ID", "") : options.tenantId;
     std::string connect = std::to_string(connectMs), request = std::to_string(link.timeoutMs);
     const yr_setting settings[] = {
@@ -90,12 +98,33 @@ Status OpenLink(const ConnectOptions &options, std::string tenant, Link &link) {
         {"secret_key", options.secretKey.GetData()},
         {"connect_timeout_ms", connect.c_str()},
         {"memory_timeout_ms", request.c_str()},
+        {"failover", attempt.failover ? "true" : "false"},
     };
     auto end = std::chrono::steady_clock::now() + std::chrono::milliseconds(std::min(connectMs, kRestartMs));
     for (;; std::this_thread::sleep_for(std::chrono::milliseconds(50))) {
         yr_code code = yr_open(settings, std::size(settings), &link.session);
-        if (code != YR_UNREACHABLE || address.empty() || std::chrono::steady_clock::now() > end) return StatusOf(code);
+        const bool worthWaiting = code == YR_UNREACHABLE && !address.empty() && !attempt.hasStandbys;
+        if (!worthWaiting || std::chrono::steady_clock::now() > end) return StatusOf(code);
     }
+}
+
+// Connects to the client's own node, or else to a standby.
+Status OpenAnyLink(const ConnectOptions &options, const std::string &tenant, bool failover,
+                   const std::vector<std::string> &standbys, Link &link) {
+    Status own = OpenLink(options, tenant, {failover, !standbys.empty(), ""}, link);
+    if (own.IsOk() || standbys.empty()) return own;
+    Status last;
+    for (const std::string &standby : standbys) {
+        last = OpenLink(options, tenant, {failover, true, standby}, link);
+        if (last.IsOk()) return last;
+    }
+    return {own.GetCode(), own.GetMsg() + "; no other node took the client either: " + last.GetMsg()};
+}
+
+std::vector<std::string> StandbysOf(const Link &link) {
+    std::vector<std::string> standbys;
+    while (const char *address = yr_info(link.session, "standby", standbys.size())) standbys.emplace_back(address);
+    return standbys;
 }
 
 // The session may live on for its buffers, but references and device objects end with their client.
@@ -227,10 +256,13 @@ Status Client::Connect(LinkPtr &link, std::string_view remoteClientId, std::stri
     if (!initialized_) return NotReady();
     if (usable()) return Status::OK();
     ConnectOptions options = options_;
+    std::vector<std::string> standbys = standbys_;
     lock.unlock();
     other = std::make_shared<Link>();
-    DS_TRY(OpenLink(options, identity.first, *other));
+    DS_TRY(OpenAnyLink(options, identity.first, failover_, standbys, *other));
+    standbys = StandbysOf(*other);
     lock.lock();
+    if (!standbys.empty()) standbys_ = std::move(standbys);
     if (!initialized_) return NotReady();
     if (!usable()) {
         link = other;

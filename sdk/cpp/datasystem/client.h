@@ -53,7 +53,9 @@ protected:
 // The node identifies tenants and holders of references by their sessions, so a client has a session for each.
 class Client {
 public:
-    explicit Client(ConnectOptions options) : options_(std::move(options)) {}
+    // With failover, another node replaces one that is lost.
+    explicit Client(ConnectOptions options, bool failover = false)
+        : failover_(failover), options_(std::move(options)) {}
     ~Client() { DropLinks(); }
 
     Status Init();
@@ -78,8 +80,11 @@ private:
 
     void DropLinks();
 
+    const bool failover_;
+
     std::mutex mutex_;  // guards all below; never held during a request
     ConnectOptions options_;
+    std::vector<std::string> standbys_;  // the addresses of other nodes, as of the last connection
     bool initialized_ = false;
     std::map<Identity, LinkPtr> links_;
     std::vector<std::weak_ptr<Closable>> endpoints_;

@@ -90,7 +90,8 @@ private:
 
 }  // namespace
 
-KVClient::KVClient(const ConnectOptions &connectOptions) : client_(std::make_unique<Client>(connectOptions)) {}
+KVClient::KVClient(const ConnectOptions &connectOptions)
+    : client_(std::make_unique<Client>(connectOptions, connectOptions.enableCrossNodeConnection)) {}
 
 KVClient::~KVClient() = default;
 

@@ -65,10 +65,11 @@ jobject CopyOrView(JNIEnv *env, ds::detail::Found &found, size_t i) {
 
 YR_JNI(jlong, DataSystem, open)
 (JNIEnv *env, jclass, jint kind, jstring host, jint port, jint connectMs, jint requestMs, jbyteArray token,
- jstring accessKey, jbyteArray secretKey, jstring tenant, jboolean reportWorkerLost) {
+ jstring accessKey, jbyteArray secretKey, jstring tenant, jboolean reportWorkerLost, jboolean failover) {
     return GuardStatus(env, [&] {
         ds::ConnectOptions options{Text(env, host), port, connectMs, requestMs, Secret(env, token)};
         options.SetAkSkAuth(Text(env, accessKey), Secret(env, secretKey), Text(env, tenant));
+        options.enableCrossNodeConnection = failover;
         if (kind == kKVClient) return Connected<ds::KVClient>(env, options);
         if (kind == kObjectClient) return Connected<ds::ObjectClient>(env, options);
         return Connected<ds::StreamClient>(env, options, reportWorkerLost);
@@ -129,6 +130,48 @@ YR_JNI(jobjectArray, DataSystem, delete)(JNIEnv *env, jclass, jobject client, jo
         std::vector<std::string> failed;
         Check(env, KVClientOf(env, client)->Del(Texts(env, keys), failed));
         return NewTextArray(env, failed);
+    });
+}
+
+YR_JNI(jlong, DataSystem, increment)
+(JNIEnv *env, jclass, jobject client, jstring key, jlong amount, jint writeMode, jlong ttl) {
+    return GuardStatus(env, [&] {
+        int64_t sum = 0;
+        ds::SetParam param{ds::WriteMode(writeMode), uint32_t(ttl)};
+        Check(env, KVClientOf(env, client)->Increment(Text(env, key), amount, sum, param));
+        return sum;
+    });
+}
+
+YR_JNI(jboolean, DataSystem, compareAndSet)
+(JNIEnv *env, jclass, jobject owner, jstring key, jobject expected, jint expectedSize, jobject value, jint size,
+ jint writeMode, jlong ttl) {
+    bool applied = false;
+    RunChecked(env, [&] {
+        auto client = KVClientOf(env, owner);
+        auto copy = [&](jobject bytes, jint count) { return std::string(Source(env, bytes, count).data(), count); };
+        const std::string name = Text(env, key);
+        ds::SetParam param{ds::WriteMode(writeMode), uint32_t(ttl)};
+        if (!expected) return client->SetIfAbsent(name, copy(value, size), applied, param);
+        if (!value) return client->CompareAndDelete(name, copy(expected, expectedSize), applied);
+        return client->CompareAndSet(name, copy(expected, expectedSize), copy(value, size), applied, param);
+    });
+    return applied;
+}
+
+YR_JNI(jlong, DataSystem, timeToLive)(JNIEnv *env, jclass, jobject client, jstring key) {
+    return GuardStatus(env, [&] {
+        int64_t milliseconds = 0;
+        Check(env, KVClientOf(env, client)->TimeToLive(Text(env, key), milliseconds));
+        return milliseconds;
+    });
+}
+
+YR_JNI(jobjectArray, DataSystem, listKeys)(JNIEnv *env, jclass, jobject client, jstring prefix) {
+    return GuardStatus(env, [&] {
+        std::vector<std::string> keys;
+        Check(env, KVClientOf(env, client)->ListKeys(Text(env, prefix), keys));
+        return NewTextArray(env, keys);
     });
 }
 

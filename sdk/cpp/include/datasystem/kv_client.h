@@ -117,6 +117,23 @@ public:
     /// 0 for a missing key.
     Status QuerySize(const std::vector<std::string> &keys, std::vector<uint64_t> &outSizes);
 
+    /// Adds to a counter atomically. Its value is a decimal int64_t, and a missing key counts as 0. ttlSecond applies
+    /// only if this call creates the key.
+    ///
+    /// This call and the next three are never repeated. After K_RPC_UNAVAILABLE or K_RPC_DEADLINE_EXCEEDED the change
+    /// was applied once or not at all. After any other error nothing was changed.
+    Status Increment(const std::string &key, int64_t amount, int64_t &sum, const SetParam &param = {});
+    /// Conditional writes of values of 1 to 4096 bytes. If the condition does not hold, the status is OK and `applied`
+    /// is false.
+    Status SetIfAbsent(const std::string &key, const StringView &val, bool &applied, const SetParam &param = {});
+    Status CompareAndSet(const std::string &key, const StringView &expected, const StringView &val, bool &applied,
+                         const SetParam &param = {});
+    Status CompareAndDelete(const std::string &key, const StringView &expected, bool &applied);
+    /// The time until a key expires, or 0 if it never does. K_NOT_FOUND for a missing key.
+    Status TimeToLive(const std::string &key, int64_t &milliseconds);
+    /// The tenant's keys that begin with a prefix, sorted. The call scans all keys of the cluster.
+    Status ListKeys(const std::string &prefix, std::vector<std::string> &keys);
+
     /// The prefix itself, or without one a random UUID.
     std::string GenerateKey(const std::string &prefixKey = "");
     Status GenerateKey(const std::string &prefixKey, std::string &key);

@@ -36,7 +36,7 @@ struct ConnectOptions {
     std::string accessKey{};     ///< for a node that has access keys; empty: DATASYSTEM_ACCESS_KEY
     SensitiveValue secretKey{};  ///< empty: DATASYSTEM_SECRET_KEY
     std::string tenantId{};      ///< whose keys and streams; empty: DATASYSTEM_TENANT_ID, else the default tenant's
-    bool enableCrossNodeConnection = false;
+    bool enableCrossNodeConnection = false;  ///< a KVClient continues on another node when its own is lost
     bool enableLocalCache = true;
     DataPlacementPolicy dataPlacementPolicy = DataPlacementPolicy::PREFERRED_SAME_NODE;
     bool enableRemoteH2D = false;

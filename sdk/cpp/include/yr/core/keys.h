@@ -89,6 +89,23 @@ typedef struct yr_key_facts {
 
 YR_C_API yr_code yr_key_stat(yr_session *session, yr_bytes key, int64_t timeout_ms, yr_key_facts *facts);
 
+/* Atomic updates. Of the options, which may be NULL, only write_mode and ttl_s apply. An update is never sent twice:
+ * after YR_LOST, YR_CLOSED, YR_TIMEOUT or 9010 it was applied once or not at all.
+ *
+ * A counter is a decimal int64_t, and a missing key counts as 0. ttl_s applies only if the call creates the counter. */
+YR_C_API yr_code yr_key_increment(yr_session *session, yr_bytes key, int64_t amount, const yr_key_options *options,
+                                  int64_t timeout_ms, int64_t *sum);
+/* Writes `value` only if the key has the value `expected`. Each has up to 4096 bytes. An empty one stands for a key
+ * that does not exist, so an empty `value` deletes the key. */
+YR_C_API yr_code yr_key_compare_and_set(yr_session *session, yr_bytes key, yr_bytes expected, yr_bytes value,
+                                        const yr_key_options *options, int64_t timeout_ms, int *applied);
+
+/* The time until a key expires, or 0 if it never does. */
+YR_C_API yr_code yr_key_time_to_live(yr_session *session, yr_bytes key, int64_t timeout_ms, int64_t *milliseconds);
+
+/* The keys that begin with a prefix, sorted, each followed by a zero byte. The timeout applies to each page. */
+YR_C_API yr_code yr_keys_list(yr_session *session, yr_bytes prefix, int64_t timeout_ms, yr_view *names);
+
 /* Withdraws the value that this node wrote. */
 YR_C_API yr_code yr_key_invalidate(yr_session *session, yr_bytes key, int64_t timeout_ms);
 

@@ -20,6 +20,8 @@
  *   address            host:port. "grpc://" may precede it; "http://" sets `remote`, "https://" also `tls`
  *   remote             use TCP even if the node is on this machine
  *   temporary          "false": fail rather than start a cluster
+ *   failover           yr_info's `standby` lists up to 8 other ready nodes. If there are any, a broken connection ends
+ *                      the session after 3 s, so that the caller can open another. TLS is used if the node requires it
  *   connect_timeout_ms for each step of connecting; 10000
  *   memory_timeout_ms  how long a write may wait for free shared memory; 60000
  *   token              the cluster's: $YR_JWT_TOKEN, or with an address $YR_TOKEN; a worker's: $YR_WORKER_TOKEN

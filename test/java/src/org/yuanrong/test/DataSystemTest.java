@@ -2,6 +2,7 @@ package org.yuanrong.test;
 
 import static java.util.Arrays.asList;
 import static org.junit.Assert.assertEquals;
+import static org.junit.Assert.assertFalse;
 import static org.junit.Assert.assertNull;
 import static org.junit.Assert.assertThrows;
 import static org.junit.Assert.assertTrue;
@@ -48,6 +49,30 @@ public class DataSystemTest extends ClusterTest {
   private static void assertStatus(int status, ThrowingRunnable action) {
     DataSystemException e = assertThrows(DataSystemException.class, action);
     assertEquals(e.getMessage(), status, e.getErrorCode());
+  }
+
+  @Test
+  public void countersAndConditionalWrites() {
+    try (KVClient client = new KVClient(node())) {
+      SetParam hour = new SetParam();
+      hour.setTtlSecond(3600);
+      assertEquals(Long.MAX_VALUE, client.increment("state:n", Long.MAX_VALUE, hour));
+      assertStatus(12, () -> client.increment("state:n", 1));
+      assertEquals(55, client.timeToLive("state:n").get().toMinutes(), 5);
+
+      ByteBuffer me = ByteBuffer.allocateDirect(4096).put(bytes(4096));
+      assertTrue(client.setIfAbsent("state:lock", me));
+      assertFalse(client.setIfAbsent("state:lock", bytes(1)));
+      assertFalse(client.timeToLive("state:lock").isPresent());
+      assertEquals(asList("state:lock", "state:n"), client.listKeys("state:"));
+      for (ByteBuffer invalid : asList(null, bytes(0), bytes(4097))) {
+        assertStatus(2, () -> client.compareAndSet("state:lock", me, invalid));
+      }
+      assertTrue(client.compareAndSet("state:lock", bytes(4096), bytes(2)));
+      assertFalse(client.compareAndDelete("state:lock", me));
+      assertTrue(client.compareAndDelete("state:lock", bytes(2)));
+      assertStatus(3, () -> client.timeToLive("state:lock"));
+    }
   }
 
   @Test

@@ -5,8 +5,7 @@ import lombok.Setter;
 
 /**
  * Which node a client connects to, as whom, and how long its calls may take. It reaches the node
- * through a Unix socket, so the public and private keys and {@code enableCrossNodeConnection} have
- * no effect.
+ * through a Unix socket, so the public and private keys have no effect.
  */
 @Getter
 @Setter
@@ -36,6 +35,7 @@ public class ConnectOptions {
   /** If empty, {@code DATASYSTEM_SECRET_KEY}. */
   private byte[] secretKey;
 
+  /** Whether a {@code KVClient} continues on another node when its own is lost. */
   private boolean enableCrossNodeConnection;
 
   /** Takes the address from {@code DATASYSTEM_HOST} and {@code DATASYSTEM_PORT}. */

@@ -60,7 +60,8 @@ public final class DataSystem {
             options.getAccessKey() == null ? "" : options.getAccessKey(),
             options.getSecretKey(),
             options.getTenantId(),
-            reportWorkerLost));
+            reportWorkerLost,
+            options.isEnableCrossNodeConnection()));
   }
 
   private static native long open(
@@ -73,7 +74,8 @@ public final class DataSystem {
       String accessKey,
       byte[] secretKey,
       String tenant,
-      boolean reportWorkerLost);
+      boolean reportWorkerLost,
+      boolean failover);
 
   static native void release(long number);
 
@@ -94,6 +96,24 @@ public final class DataSystem {
   public static native void getAll(NativeObject client, Batch batch, int timeoutMs);
 
   public static native String[] delete(NativeObject client, String[] keys);
+
+  public static native long increment(
+      NativeObject client, String key, long amount, int writeMode, long ttlSecond);
+
+  /** Either value may be null, which stands for a key that does not exist. */
+  public static native boolean compareAndSet(
+      NativeObject client,
+      String key,
+      Object expected,
+      int expectedSize,
+      Object value,
+      int size,
+      int writeMode,
+      long ttlSecond);
+
+  public static native long timeToLive(NativeObject client, String key);
+
+  public static native String[] listKeys(NativeObject client, String prefix);
 
   public static native String generateKey(NativeObject client);
 

@@ -1,9 +1,11 @@
 package org.yuanrong.datasystem.kv;
 
 import java.nio.ByteBuffer;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Optional;
 import org.yuanrong.datasystem.ConnectOptions;
 import org.yuanrong.jni.Batch;
 import org.yuanrong.jni.DataSystem;
@@ -17,6 +19,9 @@ import org.yuanrong.jni.Views;
  * <p>A key has 1 to 1024 letters, digits and {@code .-_!@#%^*()+=:;} and a value at least one byte.
  * A call takes up to 10 000 keys, and throws {@code DataSystemException} if it fails for all of
  * them.
+ *
+ * <p>Increments and conditional writes are never repeated. After the status 1001 or 1002 the change
+ * was applied once or not at all. After any other status nothing was changed.
  */
 public class KVClient implements AutoCloseable {
   private static final SetParam DEFAULTS = new SetParam();
@@ -39,7 +44,7 @@ public class KVClient implements AutoCloseable {
 
   /** Sets a key to the bytes from 0 to the limit, whatever the position. */
   public void set(String key, ByteBuffer value, SetParam param) {
-    int writeMode = DataSystem.given(param, "SetParam").getWriteMode().ordinal();
+    int writeMode = writeMode(param);
     Views.retryAfterGc(
         () -> {
           DataSystem.set(
@@ -84,6 +89,81 @@ public class KVClient implements AutoCloseable {
   /** Deletes keys, and returns those that could not be deleted. */
   public List<String> del(List<String> keys) {
     return new ArrayList<>(Arrays.asList(DataSystem.delete(client, DataSystem.array(keys))));
+  }
+
+  public long increment(String key, long amount) {
+    return increment(key, amount, DEFAULTS);
+  }
+
+  /**
+   * Adds to a counter atomically, and returns the sum. The value is a decimal {@code long}, and a
+   * missing key counts as 0. The time to live applies only if this call creates the key.
+   */
+  public long increment(String key, long amount, SetParam param) {
+    return DataSystem.increment(client, key, amount, writeMode(param), param.getTtlSecond());
+  }
+
+  public boolean setIfAbsent(String key, ByteBuffer value) {
+    return setIfAbsent(key, value, DEFAULTS);
+  }
+
+  /** Creates a key with a value of up to 4096 bytes, and returns whether this call did. */
+  public boolean setIfAbsent(String key, ByteBuffer value, SetParam param) {
+    return DataSystem.compareAndSet(
+        client,
+        key,
+        null,
+        0,
+        Views.source(value),
+        value.limit(),
+        writeMode(param),
+        param.getTtlSecond());
+  }
+
+  public boolean compareAndSet(String key, ByteBuffer expected, ByteBuffer value) {
+    return compareAndSet(key, expected, value, DEFAULTS);
+  }
+
+  /**
+   * Writes a value only if the key has the expected one, and returns whether it had. Each is the
+   * bytes from 0 to the limit, and at most 4096.
+   */
+  public boolean compareAndSet(String key, ByteBuffer expected, ByteBuffer value, SetParam param) {
+    return DataSystem.compareAndSet(
+        client,
+        key,
+        Views.source(expected),
+        expected.limit(),
+        Views.source(value),
+        value.limit(),
+        writeMode(param),
+        param.getTtlSecond());
+  }
+
+  /** Deletes a key only if it has the expected value, and returns whether it had. */
+  public boolean compareAndDelete(String key, ByteBuffer expected) {
+    return DataSystem.compareAndSet(
+        client, key, Views.source(expected), expected.limit(), null, 0, 0, 0);
+  }
+
+  /**
+   * Returns the time until a key expires, or nothing if it never does. A missing key is an error.
+   */
+  public Optional<Duration> timeToLive(String key) {
+    long milliseconds = DataSystem.timeToLive(client, key);
+    return milliseconds == 0 ? Optional.empty() : Optional.of(Duration.ofMillis(milliseconds));
+  }
+
+  /**
+   * Returns the tenant's keys that begin with a prefix, sorted. It scans all keys of the cluster.
+   */
+  public List<String> listKeys(String prefix) {
+    return new ArrayList<>(
+        Arrays.asList(DataSystem.listKeys(client, DataSystem.given(prefix, "the prefix"))));
+  }
+
+  private static int writeMode(SetParam param) {
+    return DataSystem.given(param, "SetParam").getWriteMode().ordinal();
   }
 
   /** Returns a random UUID. */
