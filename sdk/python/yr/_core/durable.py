@@ -44,8 +44,10 @@ class Unsaved(Exception):
 class Durable(Keys):
     """The hidden keys of the tenant."""
 
-    def _ask(self, corr: int, frame: bytes, timeout: int, take: Callable[[bytes, int, int], Any]) -> Any:
-        return super()._ask(corr, _hidden(frame), timeout, take)
+    def _ask(
+        self, corr: int, frame: bytes, timeout: int, take: Callable[[bytes, int, int], Any], resent: bytes = b""
+    ) -> Any:
+        return super()._ask(corr, _hidden(frame), timeout, take, resent and _hidden(resent))
 
     def _ask_all(
         self, frames: list, timeout: int, take: Callable[[bytes, int, int], Answer], reads: bool = False
