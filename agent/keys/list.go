@@ -44,7 +44,7 @@ const listIncomplete = 1
 func (n *Node) List(l *List, done func(keys []Listed, next uint64, err error)) {
 	n.turn()
 	if len(l.Prefix) > 0 && yr.CheckKey(l.Prefix) != nil {
-		done(nil, 0, Explain("list", l.Prefix, yr.ParamInvalid))
+		done(nil, 0, nil) // no key begins like that, and a "$" would name another tenant
 		return
 	}
 	own := *l

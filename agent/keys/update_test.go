@@ -27,7 +27,7 @@ func (results *increments) begin(n *keys.Node, mode yr.WriteMode) {
 
 func (results *increments) want(t *testing.T, what string, expected ...any) {
 	t.Helper()
-	want(t, what, fmt.Sprint(*results), fmt.Sprint(expected))
+	want(t, what, fmt.Sprintln(*results...), fmt.Sprintln(expected...))
 }
 
 func TestAnIncrementWhoseResponseIsLostIsNotRepeated(t *testing.T) {
@@ -44,6 +44,25 @@ func TestAnIncrementWhoseResponseIsLostIsNotRepeated(t *testing.T) {
 	w.run(20 * time.Second)
 	results.want(t, "response", yr.Communication)
 	want(t, "value", w.read(asker, "k"), "1")
+}
+
+func TestALoserIsNotToldOfAWinnerThatOnlyTheHomeKnows(t *testing.T) {
+	w := quiet(t, 1, 2)
+	home := w.homeOf("k")
+	home.link(w.others("k")[0]).cut = w.now.Add(time.Second)
+	var won []bool
+	for range 2 {
+		home.act(home.life, func() {
+			home.Update(&keys.Update{Key: []byte("k"), Value: []byte("v")}, func(u keys.Updated, err error) {
+				want(t, "code", yr.CodeOf(err), yr.OK)
+				won = append(won, u.Applied)
+			})
+		})
+	}
+	w.run(500 * time.Millisecond)
+	want(t, "before the replica has it", fmt.Sprint(won), "[]")
+	w.run(time.Second)
+	want(t, "afterwards", fmt.Sprint(won), "[true false]")
 }
 
 func TestUpdatesAreRefusedWhileANodeIsOld(t *testing.T) {

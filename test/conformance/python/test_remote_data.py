@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 from yr import _discovery
-from yr.datasystem import KVClient, ObjectClient, StreamClient, WriteMode
+from yr.datasystem import KVClient, ObjectClient, OutcomeUnknownError, StreamClient, WriteMode
 
 
 @pytest.fixture(autouse=True)
@@ -51,11 +51,14 @@ def test_keys_objects_and_streams(cluster: Any) -> None:
 def test_a_client_continues_on_another_node(fragile: Any) -> None:
     client = connect(KVClient, fragile, 2, enable_cross_node_connection=True)
     client.set("kept", "value", WriteMode.WRITE_THROUGH_L2_CACHE)
+    assert client.increment("count", 1, WriteMode.WRITE_THROUGH_L2_CACHE) == 1
     fragile.nodes[2].power_off()
+    with pytest.raises(OutcomeUnknownError):
+        client.increment("count", 1, WriteMode.WRITE_THROUGH_L2_CACHE)
     deadline = time.monotonic() + 60
     while True:
         try:
-            assert client.get(["kept"]) == [b"value"]
+            assert client.get(["kept", "count"]) == [b"value", b"1"]
             return
         except RuntimeError:
             assert time.monotonic() < deadline

@@ -100,6 +100,6 @@ def test_a_listing_has_all_pages_and_only_the_tenants_keys(client, connect, name
     assert client.list_keys(prefix + "0001") == keys[10:20]
     assert client.list_keys(prefix + "other") == []
     assert other.list_keys() == [prefix + "other"]
-    for invalid in ("lister$", "k" * 1025):
-        with pytest.raises(RuntimeError, match="Invalid parameter"):
-            client.list_keys(invalid)
+    assert client.list_keys("lister$") == []
+    with pytest.raises(RuntimeError, match="at most 1024"):
+        client.list_keys("k" * 1025)

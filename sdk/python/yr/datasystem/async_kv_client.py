@@ -65,7 +65,7 @@ class AsyncKVClient:
     async def mset(
         self,
         keys: list[str],
-        vals: list,
+        vals: list[Any],
         write_mode: WriteMode = _MEMORY,
         ttl_second: int = 0,
         existence_opt: ExistenceOpt = ExistenceOpt.NONE,
@@ -75,12 +75,12 @@ class AsyncKVClient:
         options = write_mode, ttl_second, existence_opt, second_holder
         return await self._run(lambda: self._client.mset(keys, vals, *options))
 
-    async def get(self, keys: list[str], convert_to_str: bool = False, sub_timeout_ms: int = 0) -> list:
+    async def get(self, keys: list[str], convert_to_str: bool = False, sub_timeout_ms: int = 0) -> list[Any]:
         """Return copies of values, after waiting up to ``sub_timeout_ms`` for missing keys."""
         _check_timeout("sub_timeout_ms", sub_timeout_ms)
         deadline = time.monotonic() + sub_timeout_ms / 1000
 
-        def read() -> list:
+        def read() -> list[Any]:
             left_ms = max(round((deadline - time.monotonic()) * 1000), 0)
             return self._client.get(keys, convert_to_str, left_ms)
 

@@ -254,7 +254,7 @@ class KVClient:
     def mset(
         self,
         keys: list[str],
-        vals: list,
+        vals: list[Any],
         write_mode: WriteMode = WriteMode.NONE_L2_CACHE,
         ttl_second: int = 0,
         existence_opt: ExistenceOpt = ExistenceOpt.NONE,
@@ -331,7 +331,7 @@ class KVClient:
 
     # ---- reading
 
-    def get(self, keys: list[str], convert_to_str: bool = False, sub_timeout_ms: int = 0) -> list:
+    def get(self, keys: list[str], convert_to_str: bool = False, sub_timeout_ms: int = 0) -> list[Any]:
         """hot: return copies of values in the order asked, ``None`` for keys that do not exist.
 
         Args:

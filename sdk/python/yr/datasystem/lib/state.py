@@ -21,7 +21,7 @@ class OutcomeUnknownError(RuntimeError):
     """An increment or a conditional write got no response. It was applied once or not at all, and is not repeated."""
 
 
-def update(connection: Connection, key: str, **fields: Any) -> dict:
+def update(connection: Connection, key: str, **fields: Any) -> dict[str, Any]:
     """Send a ``KeyUpdate`` at most once, and return its ``KeyAnswer``."""
     with _public_errors(connection):
         fields["key"] = _name(key)
@@ -70,7 +70,7 @@ def _unknown(key: str, cause: Status) -> OutcomeUnknownError:
     return OutcomeUnknownError(f"{cause}; the outcome is unknown, so read {key!r} before you repeat the call")
 
 
-def _checked(answer: dict) -> dict:
+def _checked(answer: dict[str, Any]) -> dict[str, Any]:
     result = answer["status"]
     if result and result["code"]:
         raise Failed(of_code(result["code"]), result["message"])
