@@ -9,6 +9,7 @@ package store
 // owned by Open and Close.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -49,7 +50,7 @@ const (
 	// DefaultFileSize keeps the number of files small, and each quick to walk.
 	DefaultFileSize = 200 * mib
 	// diskPiece is read or written at a time: it stays in the processor's cache.
-	diskPiece = 1 * mib
+	diskPiece = 256 * kib
 )
 
 // ErrCorrupt is inside the error of a Get whose bytes are not those that were put.
@@ -60,6 +61,7 @@ type Spot struct {
 	File   uint32 // from 1
 	Offset uint32 // of the bytes
 	Sum    uint32 // CRC-32C of the bytes
+	Serial uint32 // distinguishes the blobs that use one slot in turn
 	Length uint64
 }
 
@@ -83,43 +85,29 @@ type Disk struct {
 
 	mu      sync.Mutex
 	files   map[uint32]*spillFile
-	idle    []*spillFile // small blobs are added to these; nobody writes to them now
-	last    uint32       // the last file number given
+	classes map[slotClass][]*spillFile // the files that take further blobs
+	last    uint32                     // the last file number given
 	stats   DiskStats
 	punches bool                // the file system gives back parts of files
 	found   map[yr.ID]foundBlob // of an earlier daemon, until EndRecovery
 	pinned  map[Spot]*openBlob
-	waste   []waste
+	waste   []*spillFile // empty files
 	closed  bool
+
+	serial   uint32     // of the last blob
+	reusable uint64     // bytes of the freed slots that count in Used
+	sweepDue bool       // the sweeper knows that there are such slots
+	space    fileSystem // as it was last measured
 
 	kick    chan struct{}
 	stop    context.CancelFunc
 	sweeper sync.WaitGroup
 }
 
-// spillFile is a file of one large blob, or of many.
-type spillFile struct {
-	number  uint32
-	f       *os.File // open while blobs are added
-	end     uint64   // where the next record goes
-	cost    uint64   // what it counts for in Used
-	writing bool     // one Put has it
-	records map[uint32]recordPlace
-}
-
-// recordPlace is where the record of a blob is, by the offset of its bytes.
-type recordPlace struct {
-	start  uint64
-	head   uint64 // bytes from start that stay when the blob is deleted
-	span   uint64
-	length uint64
-}
-
-// waste is what the sweeper is to give back: a record, or all of a file.
-type waste struct {
-	file   *spillFile
-	record recordPlace
-	whole  bool
+// fileSystem is a measurement of the disk, in bytes.
+type fileSystem struct {
+	available uint64 // what is free, and what the Disk uses
+	keepFree  uint64
 }
 
 // NewDisk returns a Disk that does nothing until Open.
@@ -131,6 +119,7 @@ func NewDisk(opt DiskOptions) *Disk {
 	return &Disk{
 		opt:     opt,
 		files:   make(map[uint32]*spillFile),
+		classes: make(map[slotClass][]*spillFile),
 		found:   make(map[yr.ID]foundBlob),
 		pinned:  make(map[Spot]*openBlob),
 		punches: true,
@@ -154,7 +143,7 @@ func (d *Disk) Open(context.Context) error {
 	}
 	d.lock = dir
 	d.stats.Capacity = d.opt.Capacity
-	if err := d.scan(); err != nil {
+	if err := errors.Join(d.scan(), d.measure()); err != nil {
 		_ = dir.Close()
 		return yr.Wrap(op, yr.DiskFailed, err)
 	}
@@ -176,11 +165,7 @@ func (d *Disk) Close(context.Context) error {
 	}
 	d.stop()
 	d.sweeper.Wait()
-	d.sweep()
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for _, file := range d.idle {
-		_ = file.f.Close()
+	for d.sweepOne() {
 	}
 	// Closing alone would leave it locked while a child process is between fork and exec.
 	return errors.Join(unix.Flock(int(d.lock.Fd()), unix.LOCK_UN), d.lock.Close())
@@ -202,10 +187,16 @@ func (d *Disk) Swap(ctx context.Context, id yr.ID, inside []yr.ID, from *io.Sect
 
 // Tight reports whether the last room is in use: Put fails until something is deleted.
 func (d *Disk) Tight() bool {
-	free, keep, err := d.freeSpace(false)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return err == nil && (free < keep || d.stats.Used > d.limit(false))
+	return less(d.stats.Used, d.reusable) > d.limit(false)
+}
+
+// Shortfall returns how many bytes of blobs must be deleted before blobs of size bytes fit. swap: they are for Swap.
+func (d *Disk) Shortfall(size uint64, swap bool) uint64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return less(less(d.stats.Used, d.reusable)+size+size/classSteps+2*blockSize, d.limit(swap))
 }
 
 func (d *Disk) put(ctx context.Context, id yr.ID, inside []yr.ID, from *io.SectionReader, last bool) (Spot, error) {
@@ -214,174 +205,154 @@ func (d *Disk) put(ctx context.Context, id yr.ID, inside []yr.ID, from *io.Secti
 	if r.length == 0 || len(inside) > maxInside {
 		return Spot{}, yr.E(op, yr.ParamInvalid, "it has %d bytes and %d references", r.length, len(inside))
 	}
-	file, err := d.begin(op, r.span(), last)
+	file, index, err := d.allocate(op, r.span(), last)
 	if err != nil {
 		return Spot{}, err
 	}
-	start := file.end
-	err = d.write(ctx, file, start, &r, from)
-	if err != nil {
-		err = diskError(op, err)
-	}
-	d.finish(file, start, &r, err)
-	return Spot{File: file.number, Offset: uint32(start + r.headLen()), Sum: r.sum, Length: r.length}, err //nolint:gosec // start is below FileSize
-}
-
-// begin finds a file for a record of this span, for the caller alone. last: it may
-// use the spare room. The lock is not held while the file system is asked.
-func (d *Disk) begin(op string, span uint64, last bool) (*spillFile, error) {
-	free, keep, err := d.freeSpace(last)
-	if err != nil {
-		return nil, yr.Wrap(op, yr.DiskFailed, err)
-	}
-	file, err := d.charge(op, span, last, free, keep)
-	if err != nil || file.f != nil {
-		return file, err
-	}
-	f, err := os.OpenFile(d.path(file.number), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+	err = d.write(ctx, file, index, &r, from)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if err != nil {
-		delete(d.files, file.number)
-		d.stats.Files--
-		d.stats.Used -= span
-		return nil, diskError(op, err)
+		d.freeSlot(file, index)
+		return Spot{}, diskError(op, err)
 	}
-	file.f = f
-	return file, nil
+	d.stats.Written += r.length
+	return d.commit(file, index, &r), nil
 }
 
-// freeSpace is what the file system has free, and what of it is to be kept.
-func (d *Disk) freeSpace(last bool) (free, keep uint64, err error) {
+// allocate finds a slot for a record of this span. last: it may use the spare room.
+func (d *Disk) allocate(op string, span uint64, last bool) (file *spillFile, index uint64, err error) {
+	class, size := d.slotFor(span)
+	if err := d.measure(); err != nil {
+		return nil, 0, yr.Wrap(op, yr.DiskFailed, err)
+	}
+	d.mu.Lock()
+	err = d.checkRoom(op, less(d.stats.Used, d.reusable), size, last)
+	if err == nil {
+		file, index = d.reuseSlot(class)
+	}
+	d.mu.Unlock()
+	if err != nil || file != nil {
+		return file, index, err
+	}
+	for swept := true; ; swept = d.sweepOne() { // the sweeper may have been faster, so one attempt follows the last
+		d.sweeping.Lock()
+		d.mu.Lock()
+		if err = d.checkRoom(op, d.stats.Used, roundUp(size, blockSize)+blockSize, last); err == nil {
+			file, index = d.newSlot(class, size)
+		}
+		d.mu.Unlock()
+		d.sweeping.Unlock()
+		if err == nil || !swept {
+			return file, index, err
+		}
+	}
+}
+
+// measure asks the file system for its space, without the lock.
+func (d *Disk) measure() error {
 	var fs unix.Statfs_t
 	if err := unix.Fstatfs(int(d.lock.Fd()), &fs); err != nil {
-		return 0, 0, os.NewSyscallError("fstatfs", err)
+		return os.NewSyscallError("fstatfs", err)
 	}
-	block := uint64(fs.Bsize) //nolint:gosec // positive
+	block, keep := uint64(fs.Bsize), d.opt.Reserve //nolint:gosec // positive
 	if d.opt.Capacity == 0 || d.opt.KeepFree {
-		keep = fs.Blocks * block / 20
+		keep = max(keep, fs.Blocks*block/20)
 	}
-	keep = max(keep, d.opt.Reserve)
-	if !last {
-		keep += keep / spareShare
-	}
-	return min(fs.Bavail, fs.Bfree) * block, keep, nil
-}
-
-// charge takes room for a record, in a file that is idle or is to be made.
-func (d *Disk) charge(op string, span uint64, last bool, free, keep uint64) (*spillFile, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	limit := d.limit(last)
-	switch {
+	d.space = fileSystem{available: min(fs.Bavail, fs.Bfree)*block + d.stats.Used, keepFree: keep}
+	return nil
+}
+
+// checkRoom fails unless size more bytes fit beside the used ones.
+func (d *Disk) checkRoom(op string, used, size uint64, last bool) error {
+	switch limit := d.limit(last); {
 	case d.closed:
-		return nil, yr.E(op, yr.Finalized, "the disk is closed")
-	case free < span+keep:
-		return nil, yr.E(op, yr.DiskFull, "the file system of %s has %s free, and it needs %s", d.opt.Dir, bytes(free), bytes(span+keep))
-	case d.stats.Used+span > limit:
-		return nil, yr.E(op, yr.DiskFull, "%s of %s for spilled objects are taken, and it needs %s", bytes(d.stats.Used), bytes(limit), bytes(span))
+		return yr.E(op, yr.Finalized, "the disk is closed")
+	case used+size+d.keepFree(last) > d.space.available:
+		return yr.E(op, yr.DiskFull, "the file system of %s has %s free, and it needs %s",
+			d.opt.Dir, bytes(less(d.space.available, used)), bytes(size+d.keepFree(last)))
+	case used+size > limit:
+		return yr.E(op, yr.DiskFull, "%s of %s for spilled objects are taken, and it needs %s", bytes(used), bytes(limit), bytes(size))
 	}
-	d.stats.Used += span
-	if n := len(d.idle); n > 0 && !d.large(span) {
-		file := d.idle[n-1]
-		d.idle = d.idle[:n-1]
-		file.writing = true
-		file.cost += span
-		return file, nil
-	}
-	d.last++
-	for d.last == 0 || d.files[d.last] != nil { // numbers wrap around
-		d.last++
-	}
-	file := &spillFile{number: d.last, cost: span, writing: true, records: make(map[uint32]recordPlace)}
-	d.files[file.number] = file
-	d.stats.Files++
-	return file, nil
+	return nil
 }
 
+func (d *Disk) keepFree(last bool) uint64 {
+	if last {
+		return d.space.keepFree
+	}
+	return d.space.keepFree + d.space.keepFree/spareShare
+}
+
+// limit is how many bytes may be used, by the configured capacity and by the file system.
 func (d *Disk) limit(last bool) uint64 {
-	switch {
-	case d.opt.Capacity == 0:
-		return math.MaxUint64
-	case last:
-		return d.opt.Capacity
+	capacity := cmp.Or(d.opt.Capacity, math.MaxUint64)
+	if !last {
+		capacity -= capacity / spareShare
 	}
-	return d.opt.Capacity - d.opt.Capacity/spareShare
+	return min(capacity, less(d.space.available, d.keepFree(last)))
 }
 
-// large blobs have files of their own: their space comes back on any file system.
-func (d *Disk) large(span uint64) bool { return span >= d.opt.FileSize/4 }
+// open is os.OpenFile without the five system calls that try to make a file pollable.
+func (d *Disk) open(number uint32, flags int) (*os.File, error) {
+	for path := d.path(number); ; {
+		fd, err := unix.Open(path, flags|unix.O_CLOEXEC, 0o600)
+		if err == nil {
+			return os.NewFile(uintptr(fd), path), nil
+		}
+		if !errors.Is(err, unix.EINTR) {
+			return nil, &os.PathError{Op: "open", Path: path, Err: err}
+		}
+	}
+}
 
 // write writes a record, and makes it whole at the end.
-func (d *Disk) write(ctx context.Context, file *spillFile, start uint64, r *record, from *io.SectionReader) error {
-	head := r.append(nil)
-	if _, err := file.f.WriteAt(head, int64(start)); err != nil { //nolint:gosec // below 2^63, as all offsets here
+func (d *Disk) write(ctx context.Context, file *spillFile, index uint64, r *record, from *io.SectionReader) error {
+	f, err := d.open(file.number, unix.O_WRONLY|unix.O_CREAT)
+	if err != nil {
 		return err
 	}
+	defer f.Close()
 	buf := pieces.Get().(*[diskPiece]byte) //nolint:forcetypeassert // nothing else is put there
 	defer pieces.Put(buf)
-	at := start + uint64(len(head))
-	for left := r.length; left > 0; {
+	start := int64(index * file.slotSize) //nolint:gosec // below FileSize
+	piece := r.append(buf[:0])            // the head is written with the first bytes
+	for at, left := start, from.Size(); left > 0; piece = buf[:0] {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		piece := buf[:min(left, diskPiece)]
-		if _, err := io.ReadFull(from, piece); err != nil {
+		data := piece[len(piece):min(int64(len(piece))+left, int64(cap(piece)))]
+		if _, err := io.ReadFull(from, data); err != nil {
 			return err
 		}
-		r.sum = crc32.Update(r.sum, castagnoli, piece)
-		if _, err := file.f.WriteAt(piece, int64(at)); err != nil { //nolint:gosec // as above
+		r.sum = crc32.Update(r.sum, castagnoli, data)
+		written, err := f.WriteAt(piece[:len(piece)+len(data)], at)
+		if err != nil {
 			return err
 		}
-		at += uint64(len(piece))
-		left -= uint64(len(piece))
+		at, left = at+int64(written), left-int64(len(data))
 	}
 	r.state = recordWhole
-	_, err := file.f.WriteAt(r.append(head[:0]), int64(start)) //nolint:gosec // as above
+	_, err = f.WriteAt(r.append(buf[:0]), start)
 	return err
 }
 
 var pieces = sync.Pool{New: func() any { return new([diskPiece]byte) }}
 
-// finish gives the file back to the others, with the record or without.
-func (d *Disk) finish(file *spillFile, start uint64, r *record, err error) {
-	if err != nil {
-		_ = file.f.Truncate(int64(start)) //nolint:gosec // as above; what it leaves is overwritten by the next record
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	file.writing = false
-	if err != nil {
-		file.cost -= r.span()
-		d.stats.Used -= r.span()
-	} else {
-		file.records[uint32(start+r.headLen())] = r.place(start) //nolint:gosec // as in Put
-		file.end = start + r.span()
-		d.stats.Blobs++
-		d.stats.Live += r.length
-		d.stats.Written += r.length
-	}
-	switch {
-	case len(file.records) == 0:
-		d.discard(file)
-	case file.end >= d.opt.FileSize || d.large(r.span()):
-		_ = file.f.Close()
-		file.f = nil
-	default:
-		d.idle = append(d.idle, file)
-	}
-}
-
 // Get reads a blob into dst, which has its length. What is not exactly what was put
 // is an error: code DiskFailed, with ErrCorrupt inside if the bytes differ.
 func (d *Disk) Get(ctx context.Context, spot Spot, dst []byte) error {
-	op := d.readOp(spot)
 	if uint64(len(dst)) != spot.Length {
-		return yr.E(op, yr.ParamInvalid, "there is room for %d bytes", len(dst))
+		return yr.E(d.readOp(spot), yr.ParamInvalid, "there is room for %d bytes", len(dst))
 	}
-	f, err := os.Open(d.path(spot.File))
+	f, err := d.open(spot.File, unix.O_RDONLY)
+	if errors.Is(err, unix.EMFILE) || errors.Is(err, unix.ENFILE) {
+		return yr.Wrap(d.readOp(spot), yr.Internal, err) // the blob is intact
+	}
 	if err != nil {
-		return yr.Wrap(op, yr.DiskFailed, err)
+		return yr.Wrap(d.readOp(spot), yr.DiskFailed, err)
 	}
 	defer f.Close()
 	return d.read(ctx, f, spot, func(at, length uint64) []byte { return dst[at : at+length] })
@@ -393,22 +364,22 @@ func (d *Disk) readOp(spot Spot) string {
 
 // read verifies a blob while it reads each piece into the buffer that into returns.
 func (d *Disk) read(ctx context.Context, f *os.File, spot Spot, into func(at, length uint64) []byte) error {
-	op, sum := d.readOp(spot), uint32(0)
+	sum := uint32(0)
 	for at := uint64(0); at < spot.Length; at += diskPiece {
 		if err := ctx.Err(); err != nil {
-			return diskError(op, err)
+			return diskError(d.readOp(spot), err)
 		}
 		piece := into(at, min(spot.Length-at, diskPiece))
 		if _, err := f.ReadAt(piece, int64(spot.Offset)+int64(at)); err != nil {
 			if errors.Is(err, io.EOF) {
 				err = fmt.Errorf("the file is too short: %w", ErrCorrupt)
 			}
-			return yr.Wrap(op, yr.DiskFailed, err)
+			return yr.Wrap(d.readOp(spot), yr.DiskFailed, err)
 		}
 		sum = crc32.Update(sum, castagnoli, piece)
 	}
 	if sum != spot.Sum {
-		return yr.Wrap(op, yr.DiskFailed, fmt.Errorf("sum %08x, want %08x: %w", sum, spot.Sum, ErrCorrupt))
+		return yr.Wrap(d.readOp(spot), yr.DiskFailed, fmt.Errorf("sum %08x, want %08x: %w", sum, spot.Sum, ErrCorrupt))
 	}
 	d.mu.Lock()
 	d.stats.Read += spot.Length
@@ -420,28 +391,28 @@ func (d *Disk) read(ctx context.Context, f *os.File, spot Spot, into func(at, le
 func (d *Disk) Delete(spot Spot) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	file := d.files[spot.File]
+	file, index := d.slotOf(spot)
 	if file == nil || d.closed {
-		return
-	}
-	place, ok := file.records[spot.Offset]
-	if !ok || place.length != spot.Length {
 		return
 	}
 	if blob := d.pinned[spot]; blob != nil {
 		blob.deleted = true
 		return
 	}
-	delete(file.records, spot.Offset)
 	d.stats.Blobs--
-	d.stats.Live -= place.length
-	if len(file.records) == 0 && !file.writing {
-		d.discard(file)
-		return
-	}
-	d.waste = append(d.waste, waste{file: file, record: place})
-	signal(d.kick)
+	d.stats.Live -= spot.Length
+	d.freeSlot(file, index)
 }
+
+// Limit is how many bytes the blobs may take at present.
+func (d *Disk) Limit() uint64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.limit(true)
+}
+
+// Dir is the directory. Other files in it are left alone.
+func (d *Disk) Dir() string { return d.opt.Dir }
 
 // Stats shows the disk.
 func (d *Disk) Stats() DiskStats {

@@ -67,7 +67,7 @@ func (d *Disk) swept(t *testing.T) DiskStats {
 		defer d.sweeping.Unlock()
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		return len(d.waste) == 0
+		return len(d.waste) == 0 && d.reusable == 0
 	}, 5*time.Second, time.Millisecond)
 	require.NoError(t, d.Check())
 	return d.Stats()
@@ -385,11 +385,12 @@ func TestWalkOfADamagedFile(t *testing.T) {
 		first := NewDisk(DiskOptions{Dir: dir})
 		require.NoError(t, first.Open(context.Background()))
 		sizes := rapid.SliceOfN(rapid.IntRange(1, 10000), 1, 5).Draw(rt, "sizes")
+		var last Spot
 		for k, n := range sizes {
-			spill(rt, first, object(uint64(k)), noise(n, uint64(k)), object(7))
+			last = spill(rt, first, object(uint64(k)), noise(n, uint64(k)), object(7))
 		}
 		require.NoError(rt, first.Close(context.Background()))
-		path := first.path(1)
+		path := first.path(last.File)
 		info, err := os.Stat(path)
 		require.NoError(rt, err)
 		for range rapid.IntRange(0, 3).Draw(rt, "flips") {

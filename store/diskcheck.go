@@ -15,35 +15,34 @@ func (d *Disk) Check() error {
 	defer d.mu.Unlock()
 	var sum DiskStats
 	onDisk := make(map[string]bool)
-	count := func(file *spillFile) {
-		sum.Files++
-		sum.Used += file.cost
-		onDisk[filepath.Base(d.path(file.number))] = file.f != nil || !file.writing // else it is being made
-	}
+	reusable := uint64(0)
 	for number, file := range d.files {
-		if file.number != number {
-			return fmt.Errorf("spill file %d is filed under %d", file.number, number)
-		}
-		count(file)
-		taken := uint64(0)
-		for offset, p := range file.records {
-			sum.Blobs++
-			sum.Live += p.length
-			taken += p.span
-			if uint64(offset) < p.start || uint64(offset)+p.length > p.start+p.span || p.start+p.span > file.end {
-				return fmt.Errorf("blob at %d of spill file %d lies badly", offset, number)
+		onDisk[filepath.Base(d.path(number))] = file.created
+		cost, counted := uint64(0), uint64(0)
+		for index := range uint64(len(file.slots)) {
+			if file.slots[index] > slotTaken {
+				sum.Blobs++
+			}
+			if file.slots[index] != slotHole {
+				start := max(counted, roundDown(index*file.slotSize, blockSize))
+				counted = roundUp((index+1)*file.slotSize, blockSize)
+				cost += counted - start
 			}
 		}
-		if taken > file.cost {
-			return fmt.Errorf("spill file %d counts for %d bytes, its blobs take %d", number, file.cost, taken)
+		if cost != file.cost {
+			return fmt.Errorf("spill file %d counts for %d bytes, its slots take %d", number, file.cost, cost)
 		}
-	}
-	for _, w := range d.waste {
-		if w.whole {
-			count(w.file)
+		if known := file.inUse + len(file.freed) + len(file.holes); known != len(file.slots) {
+			return fmt.Errorf("spill file %d has %d slots, and %d are in use or free", number, len(file.slots), known)
 		}
+		sum.Files++
+		sum.Used += cost
+		reusable += uint64(len(file.freed)) * file.slotSize
 	}
-	sum.Capacity, sum.Written, sum.Read = d.stats.Capacity, d.stats.Written, d.stats.Read
+	if reusable != d.reusable || d.stats.Live+reusable > sum.Used {
+		return fmt.Errorf("counted %d freed and %d live bytes, have %d freed of %d", d.reusable, d.stats.Live, reusable, sum.Used)
+	}
+	sum.Capacity, sum.Live, sum.Written, sum.Read = d.stats.Capacity, d.stats.Live, d.stats.Written, d.stats.Read
 	if sum != d.stats {
 		return fmt.Errorf("counted %+v, have %+v", d.stats, sum)
 	}

@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 
+	"golang.org/x/sys/unix"
+
 	"yr/pkg/yr"
 )
 
@@ -61,36 +63,11 @@ func (d *Disk) scan() error {
 		if !ok {
 			continue
 		}
-		file := &spillFile{number: number, records: make(map[uint32]recordPlace)}
-		err = walk(d.path(file.number), func(start uint64, r *record) {
-			file.end = start + r.span()
-			if r.state != recordWhole {
-				file.cost += r.place(start).head
-				return
-			}
-			file.cost += r.span()
-			spot := Spot{File: file.number, Offset: uint32(start + r.headLen()), Sum: r.sum, Length: r.length} //nolint:gosec // walk says so
-			file.records[spot.Offset] = r.place(start)
-			if before, twice := d.found[r.id]; twice {
-				stale = append(stale, before.spot)
-			}
-			d.found[r.id] = foundBlob{spot, r.inside}
-			d.stats.Blobs++
-			d.stats.Live += r.length
-		})
+		duplicates, err := d.scanFile(number)
 		if err != nil {
-			d.opt.Log.Warn().Err(err).Str("file", e.Name()).Msg("the end of a spill file is lost")
-		}
-		if err := os.Truncate(d.path(file.number), int64(file.end)); err != nil { //nolint:gosec // below 2^63
 			return err
 		}
-		d.files[file.number] = file
-		d.last = max(d.last, file.number)
-		d.stats.Files++
-		d.stats.Used += file.cost
-		if len(file.records) == 0 {
-			d.discard(file)
-		}
+		stale = append(stale, duplicates...)
 	}
 	for _, spot := range stale {
 		d.Delete(spot)
@@ -105,35 +82,40 @@ func fileNumber(name string) (uint32, bool) {
 	return uint32(number), ok && err == nil && number > 0 && fmt.Sprintf("%08x", number) == hex
 }
 
-// walk calls f with every record of a file, up to the first that is not whole or
-// deleted: that one was being written when the daemon ended, or the file is not
-// what it was.
-func walk(path string, f func(start uint64, r *record)) error {
-	file, err := os.Open(path)
+// scanFile finds the whole records of a file, and returns the earlier spots of objects that it has found again.
+// A slot with any other content is free: it was being written when the daemon ended, or it is damaged.
+func (d *Disk) scanFile(number uint32) (duplicates []Spot, _ error) {
+	f, err := os.Open(d.path(number))
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer file.Close()
-	info, err := file.Stat()
+	defer f.Close()
+	info, err := f.Stat()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	size := uint64(info.Size()) //nolint:gosec // never negative
-	for start := uint64(0); start < min(size, 1<<31); {
-		r, err := readRecord(file, start)
-		if err != nil {
-			return fmt.Errorf("at %d: %w", start, err)
-		}
-		if r.state == recordOpen {
-			return nil
-		}
-		if r.state == recordWhole && start+r.headLen()+r.length > size {
-			return fmt.Errorf("at %d: a blob of %d bytes is cut short", start, r.length)
-		}
-		f(start, &r)
-		start += r.span()
+	_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_RANDOM) // only the heads are needed
+	size := uint64(info.Size())                           //nolint:gosec // never negative
+	file := d.addFile(number, max(size, 1))
+	if file.class() != ownFile {
+		file.slotSize = file.class().size()
 	}
-	return nil
+	file.inUse++
+	defer d.releaseFile(file)
+	for index, start := uint64(0), uint64(0); start < min(size, gib); index, start = index+1, start+file.slotSize {
+		file.slots = append(file.slots, slotHole)
+		d.occupy(file, index)
+		r, err := readRecord(f, start)
+		if err != nil || r.state != recordWhole || r.span() > min(file.slotSize, size-start) {
+			d.freeSlot(file, index)
+			continue
+		}
+		if before, twice := d.found[r.id]; twice {
+			duplicates = append(duplicates, before.spot)
+		}
+		d.found[r.id] = foundBlob{d.commit(file, index, &r), r.inside}
+	}
+	return duplicates, nil
 }
 
 // readRecord reads the head of a record.

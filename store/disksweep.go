@@ -6,92 +6,105 @@ package store
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"os"
-	"slices"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-// discard leaves a file to the sweeper.
-func (d *Disk) discard(file *spillFile) {
-	if i := slices.Index(d.idle, file); i >= 0 {
-		d.idle = slices.Delete(d.idle, i, i+1)
-	}
-	delete(d.files, file.number)
-	d.waste = append(d.waste, waste{file: file, whole: true})
-	signal(d.kick)
-}
+// reuseFor is how long freed slots keep their blocks, unless records of another size need the space.
+const reuseFor = 500 * time.Millisecond
 
 func (d *Disk) run(ctx context.Context) {
+	var later <-chan time.Time
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-d.kick:
-			d.sweep()
+			for d.unlinkOne() {
+			}
+			if later == nil {
+				later = time.After(reuseFor)
+			}
+		case <-later:
+			later = nil
+			d.mu.Lock()
+			d.sweepDue = false
+			d.mu.Unlock()
+			for ctx.Err() == nil && d.sweepOne() {
+			}
 		}
 	}
 }
 
-// sweep gives back what is due.
-func (d *Disk) sweep() {
-	for d.sweepOne() {
-	}
-}
+// sweepOne gives back an empty file or a freed slot, and reports whether there was one.
+func (d *Disk) sweepOne() bool { return d.unlinkOne() || d.punchOne() }
 
-func (d *Disk) sweepOne() bool {
+func (d *Disk) unlinkOne() bool {
 	d.sweeping.Lock()
 	defer d.sweeping.Unlock()
 	d.mu.Lock()
+	defer d.mu.Unlock()
 	if len(d.waste) == 0 {
-		d.waste = nil
-		d.mu.Unlock()
 		return false
 	}
-	w := d.waste[0]
-	d.waste = d.waste[1:]
-	able := d.punches && d.files[w.file.number] == w.file
+	file := pop(&d.waste)
 	d.mu.Unlock()
-	switch {
-	case w.whole:
-		d.unlink(w.file)
-	case able: // else it goes with its file
-		d.punch(w.file, w.record)
-	}
-	return true
-}
-
-func (d *Disk) unlink(file *spillFile) {
-	if file.f != nil {
-		_ = file.f.Close()
-	}
-	if err := os.Remove(d.path(file.number)); err != nil {
+	if err := os.Remove(d.path(file.number)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		d.opt.Log.Warn().Err(err).Msg("a spill file is not removed")
 	}
 	d.mu.Lock()
-	defer d.mu.Unlock()
+	delete(d.files, file.number)
+	d.reusable -= uint64(len(file.freed)) * file.slotSize
 	d.stats.Used -= file.cost
 	d.stats.Files--
+	return true
 }
 
-// punch gives the blocks of one record back, but for its head: whoever walks the
-// file needs that.
-func (d *Disk) punch(file *spillFile, p recordPlace) {
+func (d *Disk) punchOne() bool {
+	d.sweeping.Lock()
+	defer d.sweeping.Unlock()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	file := d.fileToPunch()
+	if file == nil {
+		return false
+	}
+	index := pop(&file.freed)
+	start, end := file.ownBlocks(index)
+	from, to := index*file.slotSize, (index+1)*file.slotSize // this erases the head even in a shared block
+	if start < end {
+		from, to = min(from, start), max(to, end)
+	}
+	d.mu.Unlock()
 	f, err := os.OpenFile(d.path(file.number), os.O_RDWR, 0)
 	if err == nil {
-		_, err = f.WriteAt([]byte{byte(recordDeleted)}, int64(p.start)+4) //nolint:gosec // below 2^63
-		if err == nil && p.span > p.head {
-			err = punch(f, p.start+p.head, p.span-p.head)
-		}
+		err = punch(f, from, to-from)
 		_ = f.Close()
 	}
 	d.mu.Lock()
-	defer d.mu.Unlock()
-	if err != nil {
-		d.punches = d.punches && !errors.Is(err, unix.EOPNOTSUPP)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		d.punches = !errors.Is(err, unix.EOPNOTSUPP)
 		d.opt.Log.Warn().Err(err).Str("dir", d.opt.Dir).Msg("the space of a spilled object is not given back before that of its file")
-		return
+		file.freed = append(file.freed, index)
+		return false
 	}
-	file.cost -= p.span - p.head
-	d.stats.Used -= p.span - p.head
+	file.slots[index], file.holes = slotHole, append(file.holes, index)
+	file.cost -= end - start
+	d.stats.Used -= end - start
+	d.reusable -= file.slotSize
+	return true
+}
+
+func (d *Disk) fileToPunch() *spillFile {
+	if d.punches && d.reusable > 0 {
+		for _, file := range d.files {
+			if len(file.freed) > 0 {
+				return file
+			}
+		}
+	}
+	return nil
 }

@@ -43,6 +43,9 @@ func (s *Store) Lease(id yr.ID, size, wish uint64) (Lease, error) {
 	if s.opt.Private {
 		wish = min(cmp.Or(wish, defaultWish(h)), s.limit()/privateSlabShare)
 	}
+	if s.opt.Cache {
+		wish = min(cmp.Or(wish, defaultWish(h)), s.cacheSlab())
+	}
 	for _, want := range wants(h, size, wish) {
 		g, err := s.segment(h, want)
 		if err != nil {

@@ -1,8 +1,7 @@
 package store
 
 // How a spilled blob lies in its file: a head that says what it is, then its bytes.
-// A file is a row of such records, each from a multiple of blockSize, so that a
-// daemon that comes back can walk it:
+// Each record begins a slot (diskslots.go), where the next daemon finds it:
 //
 //	u32 magic, u8 state, u8 x 3 zero, 20 bytes id, u32 number of ids inside,
 //	u64 length, u32 sum of the bytes, u32 sum of the head, the ids; zeros up to Granule
@@ -31,9 +30,8 @@ const (
 type recordState uint8
 
 const (
-	recordOpen    recordState = 1 // its bytes may be incomplete
-	recordWhole   recordState = 2
-	recordDeleted recordState = 3 // and its bytes were given back
+	recordOpen  recordState = 1 // its bytes may be incomplete
+	recordWhole recordState = 2
 )
 
 // record is a head, decoded.
@@ -50,13 +48,8 @@ func (r *record) headLen() uint64 {
 	return roundUp(recordFixed+uint64(len(r.inside))*yr.IDLen, Granule)
 }
 
-// span is what the record takes of its file.
-func (r *record) span() uint64 { return roundUp(r.headLen()+r.length, blockSize) }
-
-// place is where the record is if it begins at start.
-func (r *record) place(start uint64) recordPlace {
-	return recordPlace{start: start, head: min(roundUp(r.headLen(), blockSize), r.span()), span: r.span(), length: r.length}
-}
+// span is what the record takes of its slot.
+func (r *record) span() uint64 { return r.headLen() + r.length }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -113,7 +106,7 @@ func decodeRecord(b []byte) (record, error) {
 		return record{}, errors.New("the sum of the head is wrong")
 	}
 	r := record{state: recordState(b[4]), id: yr.ID(b[8:28]), length: le.Uint64(b[32:]), sum: le.Uint32(b[40:])}
-	if r.state < recordOpen || r.state > recordDeleted || r.length == 0 || r.length > 1<<46 {
+	if r.state < recordOpen || r.state > recordWhole || r.length == 0 || r.length > 1<<46 {
 		return record{}, fmt.Errorf("a head with state %d and length %d", r.state, r.length)
 	}
 	for ; n > 0; n-- {

@@ -44,19 +44,22 @@ type Reservation struct {
 // Reserve makes room for a blob of size bytes that the daemon will write. Like
 // Lease it never waits for anybody, and fails with code StoreFull; whoever tries
 // again sees to it that there will be room.
-func (s *Store) Reserve(size uint64) (*Reservation, error) {
+func (s *Store) Reserve(size uint64) (*Reservation, error) { return s.reserve(size, s.gap) }
+
+// reserve is Reserve with the function that finds the room.
+func (s *Store) reserve(size uint64, gap func(size uint64) (*segment, uint64, error)) (*Reservation, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	op := "reserve " + bytes(size) + " of shared memory"
+	op := func() string { return "reserve " + bytes(size) + " of shared memory" }
 	if s.closed {
-		return nil, yr.E(op, yr.Finalized, "the store is closed")
+		return nil, yr.E(op(), yr.Finalized, "the store is closed")
 	}
 	if size == 0 || size > 1<<46 {
-		return nil, yr.E(op, yr.ParamInvalid, "a blob has at least one byte, and at most 64 TiB")
+		return nil, yr.E(op(), yr.ParamInvalid, "a blob has at least one byte, and at most 64 TiB")
 	}
-	g, offset, err := s.gap(size)
+	g, offset, err := gap(size)
 	if err == nil && g == nil {
-		err = s.full(op, size)
+		err = s.full(op(), size)
 		s.giveUpSlabs()
 	}
 	if err != nil {
@@ -64,7 +67,7 @@ func (s *Store) Reserve(size uint64) (*Reservation, error) {
 	}
 	if err := g.mapWritable(); err != nil {
 		s.vacate(g)
-		return nil, yr.Wrap(op, yr.Internal, err)
+		return nil, yr.Wrap(op(), yr.Internal, err)
 	}
 	p := yr.Place{Segment: g.number, Generation: g.generation, Offset: offset, Length: size}
 	g.reserve(p)
@@ -133,7 +136,11 @@ func (s *Store) gap(size uint64) (*segment, uint64, error) {
 		g, err := s.take([]uint64{roundUp(size, 64*kib)})
 		return g, 0, err
 	}
-	if size >= ownFrom {
+	largest := s.cacheSlab()
+	if !s.opt.Cache {
+		largest = min(largest, ownSlab)
+	}
+	if sharesSlab := size < ownFrom || s.opt.Cache && size <= largest/4; !sharesSlab {
 		g, err := s.take(wants(s.own, size, size))
 		return g, 0, err
 	}
@@ -144,7 +151,7 @@ func (s *Store) gap(size uint64) (*segment, uint64, error) {
 		}
 		slabs += g.size
 	}
-	g, err := s.take(wants(s.own, size, min(max(slabs, MinSlab), ownSlab))) // as much again as there is
+	g, err := s.take(wants(s.own, size, min(max(slabs, MinSlab), largest))) // as much again as there is
 	if g != nil {
 		s.slabs = append(s.slabs, g)
 	}
@@ -210,10 +217,12 @@ func (g *segment) reserve(p yr.Place) {
 // hot: every small blob that comes from another node.
 func (g *segment) fit(size uint64) (offset uint64, ok bool) {
 	switch {
-	case size > g.loose:
+	case size > min(g.loose, g.size-g.live):
 		return 0, false
 	case size <= g.size-g.bump:
 		return g.bump, true
+	case size <= g.size-g.lastFreed && !g.taken.any(g.lastFreed/Granule, (g.lastFreed+size+Granule-1)/Granule):
+		return g.lastFreed, true
 	}
 	at, largest := uint64(0), uint64(0)
 	look := func(start, end uint64) {

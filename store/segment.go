@@ -39,11 +39,12 @@ type segment struct {
 	punching bool              // the janitor works on it outside the lock
 
 	// For blobs that the daemon writes, see reserve.go.
-	reserved map[uint64]uint64 // not live yet: offset -> length
-	bump     uint64            // nothing was reserved behind it since the segment was empty
-	loose    uint64            // no gap is larger
-	mapped   []byte            // the segment, writable; nil: not mapped
-	faulted  uint64            // bytes from the start whose pages are in the page tables
+	reserved  map[uint64]uint64 // not live yet: offset -> length
+	bump      uint64            // nothing was reserved behind it since the segment was empty
+	loose     uint64            // no gap is larger
+	lastFreed uint64            // offset of the blob that was freed last
+	mapped    []byte            // the segment, writable; nil: not mapped
+	faulted   uint64            // bytes from the start whose pages are in the page tables
 }
 
 // holder is a session as far as leases go.
@@ -109,6 +110,7 @@ func (g *segment) remove(p yr.Place) bool {
 	delete(g.lengths, p.Offset)
 	g.taken.give(p.Offset, p.Length)
 	g.live -= p.Length
+	g.lastFreed = p.Offset
 	return true
 }
 

@@ -29,6 +29,9 @@ type Options struct {
 	// small store.
 	WarmLow, WarmHigh uint64
 
+	// Cache says that the store is the upper tier of a cache, and so is nearly full all the time; see cache.go.
+	Cache bool
+
 	// Private keeps sessions from reading blobs that they were not sent; see private.go.
 	Private bool
 	// RandomNames makes the names of segments unguessable, as Private does.

@@ -11,7 +11,7 @@ import (
 //
 //	 0  u8   dead: 1 when the key has a later record, or none
 //	 1  u8   read: 1 since somebody asked for the key, see Cold
-//	 2  u8   0
+//	 2  u8   0, or changingExpiry
 //	 3  u8   bytes of padding at the end
 //	 4  u32  length of all of it
 //	 8  u32  CRC-32C, see sum
@@ -25,12 +25,14 @@ import (
 type record []byte
 
 const (
-	offRead   = 1
-	offPad    = 3
-	offLength = 4
-	offSum    = 8
-	offSlot   = 12
-	headSize  = 40
+	offRead     = 1
+	offChanging = 2
+	offPad      = 3
+	offLength   = 4
+	offSum      = 8
+	offSlot     = 12
+	offExpires  = 24
+	headSize    = 40
 
 	objectSize = yr.IDLen + 8
 )
@@ -57,7 +59,7 @@ func (b record) write(slot yr.Slot, key []byte, r *Record) {
 	le.PutUint16(b[offSlot:], uint16(slot))
 	le.PutUint16(b[14:], uint16(len(key))) //nolint:gosec // length has looked
 	le.PutUint64(b[16:], r.Version)
-	le.PutUint64(b[24:], uint64(r.Expires)) //nolint:gosec // and back
+	le.PutUint64(b[offExpires:], uint64(r.Expires)) //nolint:gosec // and back
 	b[32], b[33], b[34], b[35] = r.Mode, r.Consistency, r.Flags, 0
 	le.PutUint32(b[36:], uint32(len(r.Value))) //nolint:gosec // length has looked
 	rest := b[headSize:]
@@ -76,7 +78,7 @@ func (b record) write(slot yr.Slot, key []byte, r *Record) {
 	le.PutUint32(b[offSum:], b.sum())
 }
 
-// sum covers all of a record but the two bytes that change.
+// sum covers all of a record but the three bytes that change.
 func (b record) sum() uint32 {
 	return crc32.Update(uint32(le.Uint64(b)>>(8*offPad)), castagnoli, b[offSlot:b.length()]) //nolint:gosec // cut on purpose
 }
@@ -98,7 +100,7 @@ func (b record) has(key []byte) bool { return string(b.key()) == string(key) }
 func (b record) read(r *Record) {
 	end := b.length() - uint64(b[offPad])
 	rest := b[headSize+int(le.Uint16(b[14:])) : end : end]
-	r.Version, r.Expires = le.Uint64(b[16:]), int64(le.Uint64(b[24:])) //nolint:gosec // as written
+	r.Version, r.Expires = le.Uint64(b[16:]), int64(le.Uint64(b[offExpires:])) //nolint:gosec // as written
 	r.Mode, r.Consistency, r.Flags = b[32], b[33], b[34]
 	if b[35] != 0 {
 		r.Object, r.Size = yr.ID(rest), le.Uint64(rest[yr.IDLen:])
@@ -116,7 +118,10 @@ func (b record) framed() bool {
 
 // whole reports whether b, which may be anything, begins with an undamaged record.
 func (b record) whole() bool {
-	if !b.framed() || b.slot() >= yr.Slots || b[offPad] > 7 || b.sum() != le.Uint32(b[offSum:]) {
+	if !b.framed() || b.slot() >= yr.Slots || b[offPad] > 7 {
+		return false
+	}
+	if b[offChanging] != changingExpiry && b.sum() != le.Uint32(b[offSum:]) {
 		return false
 	}
 	parts := headSize + uint64(le.Uint16(b[14:])) + uint64(le.Uint32(b[36:])) + uint64(b[offPad])

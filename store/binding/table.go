@@ -101,6 +101,9 @@ func (t *Table) Put(slot yr.Slot, key []byte, r *Record) error {
 		return err
 	}
 	g, err := t.room(n, r)
+	if err != nil && t.putExpiry(slot, key, r) {
+		return nil
+	}
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,34 @@
+package binding
+
+// A full table changes the expiry of a key in place, because letting keys expire is a way to make room.
+
+import (
+	"bytes"
+
+	"yr/pkg/yr"
+)
+
+// changingExpiry marks a record whose checksum may belong to its previous expiry. A crash can leave the mark.
+const changingExpiry = 0xe5
+
+// putExpiry does a Put without new memory, if r differs from the key's record in nothing but its expiry.
+func (t *Table) putExpiry(slot yr.Slot, key []byte, r *Record) bool {
+	x := &t.slots[slot]
+	i := t.find(x, t.tag(key), key)
+	if i < 0 {
+		return false
+	}
+	var old Record
+	b := t.record(x.entries[i])
+	b.read(&old)
+	sameTerms := old.Version == r.Version && old.Mode == r.Mode && old.Consistency == r.Consistency && old.Flags == r.Flags
+	if !sameTerms || old.Object != r.Object || !bytes.Equal(old.Value, r.Value) || !bytes.Equal(old.Extra, r.Extra) {
+		return false
+	}
+	unmarked := le.Uint64(b) &^ (0xff << (8 * offChanging))
+	store64(b, unmarked|changingExpiry<<(8*offChanging))
+	store64(b[offExpires:], uint64(r.Expires)) //nolint:gosec // as in write
+	le.PutUint32(b[offSum:], b.sum())
+	store64(b, unmarked)
+	return true
+}
