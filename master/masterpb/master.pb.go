@@ -3239,12 +3239,13 @@ type SlotsResponse struct {
 	Slots         []uint32               `protobuf:"varint,5,rep,packed,name=slots,proto3" json:"slots,omitempty"` // each less the one before, less one; none if this is all
 	Home          []uint32               `protobuf:"varint,6,rep,packed,name=home,proto3" json:"home,omitempty"`   // place in the list of nodes and one, 0: none
 	Second        []uint32               `protobuf:"varint,7,rep,packed,name=second,proto3" json:"second,omitempty"`
-	Sync          []uint32               `protobuf:"varint,8,rep,packed,name=sync,proto3" json:"sync,omitempty"`        // yr.SlotSync
-	Since         []uint64               `protobuf:"varint,9,rep,packed,name=since,proto3" json:"since,omitempty"`      // how long ago in versions
-	Born          []uint64               `protobuf:"varint,10,rep,packed,name=born,proto3" json:"born,omitempty"`       // the same, before since
-	Sum           uint32                 `protobuf:"fixed32,11,opt,name=sum,proto3" json:"sum,omitempty"`               // of the whole map without standby, which version 0.1 does not know
-	Standby       []uint32               `protobuf:"varint,12,rep,packed,name=standby,proto3" json:"standby,omitempty"` // like home; empty if no slot has one
-	Fallbacks     []*SlotFallback        `protobuf:"bytes,13,rep,name=fallbacks,proto3" json:"fallbacks,omitempty"`     // only in the registry; versions before 0.3 ignore them, and store none
+	Sync          []uint32               `protobuf:"varint,8,rep,packed,name=sync,proto3" json:"sync,omitempty"`                                  // yr.SlotSync
+	Since         []uint64               `protobuf:"varint,9,rep,packed,name=since,proto3" json:"since,omitempty"`                                // how long ago in versions
+	Born          []uint64               `protobuf:"varint,10,rep,packed,name=born,proto3" json:"born,omitempty"`                                 // the same, before since
+	Sum           uint32                 `protobuf:"fixed32,11,opt,name=sum,proto3" json:"sum,omitempty"`                                         // of the whole map without standby, which version 0.1 does not know
+	Standby       []uint32               `protobuf:"varint,12,rep,packed,name=standby,proto3" json:"standby,omitempty"`                           // like home; empty if no slot has one
+	Fallbacks     []*SlotFallback        `protobuf:"bytes,13,rep,name=fallbacks,proto3" json:"fallbacks,omitempty"`                               // only in the registry; versions before 0.3 ignore them, and store none
+	PreviousBirth uint64                 `protobuf:"varint,24,opt,name=previous_birth,json=previousBirth,proto3" json:"previous_birth,omitempty"` // yr.SlotMap.PreviousBirth; not part of the sum
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3368,6 +3369,13 @@ func (x *SlotsResponse) GetFallbacks() []*SlotFallback {
 		return x.Fallbacks
 	}
 	return nil
+}
+
+func (x *SlotsResponse) GetPreviousBirth() uint64 {
+	if x != nil {
+		return x.PreviousBirth
+	}
+	return 0
 }
 
 // SlotFallback is a slots.Fallback, with the slots that have it.
@@ -4159,7 +4167,7 @@ const file_master_master_proto_rawDesc = "" +
 	"\fSlotsRequest\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04have\x18\x02 \x01(\x04R\x04have\x12\x14\n" +
-	"\x05whole\x18\x03 \x01(\bR\x05whole\"\xe3\x02\n" +
+	"\x05whole\x18\x03 \x01(\bR\x05whole\"\x8a\x03\n" +
 	"\rSlotsResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x12\n" +
 	"\x04base\x18\x02 \x01(\x04R\x04base\x12\x16\n" +
@@ -4174,7 +4182,8 @@ const file_master_master_proto_rawDesc = "" +
 	" \x03(\x04R\x04born\x12\x10\n" +
 	"\x03sum\x18\v \x01(\aR\x03sum\x12\x18\n" +
 	"\astandby\x18\f \x03(\rR\astandby\x125\n" +
-	"\tfallbacks\x18\r \x03(\v2\x17.yr.master.SlotFallbackR\tfallbacks\"p\n" +
+	"\tfallbacks\x18\r \x03(\v2\x17.yr.master.SlotFallbackR\tfallbacks\x12%\n" +
+	"\x0eprevious_birth\x18\x18 \x01(\x04R\rpreviousBirth\"p\n" +
 	"\fSlotFallback\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x14\n" +

@@ -87,6 +87,9 @@ func (p *Planner) Next(m *yr.SlotMap, version uint64, living []yr.SlotNode, repo
 		}
 		p.Fallbacks[slot] = p.fallbackIn(m, s.SlotMap, slot)
 	}
+	if m != nil && s.Born != m.Born {
+		s.PreviousBirth = m.LastBirth()
+	}
 	return s.SlotMap, s.changed
 }
 

@@ -60,9 +60,14 @@ type SlotMap struct {
 	// who lived had all of it. A copy of the slot that began in another version is
 	// worthless, however complete it is.
 	Born [Slots]uint64
+	// PreviousBirth is what LastBirth was before it last changed; 0 if a leader before version 0.4 has made a map since.
+	PreviousBirth uint64
 
 	standby [Slots]uint16 // index in Nodes plus one
 }
+
+// LastBirth returns the latest version in which any slot began from nothing.
+func (m *SlotMap) LastBirth() uint64 { return slices.Max(m.Born[:]) }
 
 // Standby returns the index of the previous replica of a slot, or NoNode. While a new replica is being filled,
 // the previous one still gets every write, and becomes the home if the home dies.

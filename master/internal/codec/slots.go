@@ -21,6 +21,7 @@ const (
 // base is 0.
 func Slots(m *yr.SlotMap, base uint64) *masterpb.SlotsResponse {
 	p := &masterpb.SlotsResponse{Version: m.Version, Base: base, Places: uint32(len(m.Nodes)), Sum: slotSum(m)} //nolint:gosec // below NoNode
+	p.PreviousBirth = m.PreviousBirth
 	for i, n := range m.Nodes {
 		if n.Since <= base {
 			continue
@@ -68,7 +69,7 @@ func SlotMap(old *yr.SlotMap, p *masterpb.SlotsResponse) (*yr.SlotMap, error) {
 			m.Nodes = slices.Clone(old.Nodes)
 		}
 	}
-	m.Version = p.GetVersion()
+	m.Version, m.PreviousBirth = p.GetVersion(), p.GetPreviousBirth()
 	if err := slotNodes(m, p); err != nil {
 		return nil, err
 	}
