@@ -152,7 +152,8 @@ type Node struct {
 	searches    searchState
 	holders     holderState
 	losses      yr.KeyLosses
-	countsSlots bool // see countLostSlots
+	persisted   *Persisted // nil once this node has been a member
+	countsSlots bool       // see countLostSlots
 }
 
 // env is what all parts of a Node share: its surroundings, the time, the slots, and deferred work.

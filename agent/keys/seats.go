@@ -246,6 +246,7 @@ func (n *Node) Map(m *yr.SlotMap, incarnation uint64) {
 		n.leaveAll(members)
 	} else {
 		n.takeSeats(members)
+		n.resumeSlots()
 	}
 	n.relieveSeconds()
 	for _, tag := range ended {
