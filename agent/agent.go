@@ -21,6 +21,7 @@ import (
 	"github.com/rs/zerolog"
 	"golang.org/x/sys/unix"
 
+	"yr/agent/data"
 	"yr/agent/devices"
 	"yr/agent/fetch"
 	"yr/agent/instances"
@@ -120,7 +121,8 @@ type Options struct {
 	MaxPriority int           // 0: priorities mean nothing
 	Preemption  bool          // see route.Options
 
-	KeysInMemory bool                  // see route.Options
+	KeysInMemory bool // see route.Options
+	Persistence  data.Persistence
 	SecondHolder bool                  // see data.Options
 	HandOverKeys func(context.Context) // see route.Options
 	HelloTimeout time.Duration         // 0: DefaultHelloTimeout
@@ -192,10 +194,10 @@ func New(opt Options) *Agent {
 		Cluster: cluster, Tag: tag, Node: opt.Node, NodeIP: opt.NodeIP, Version: opt.Version, LogDir: opt.LogDir,
 		Resources: opt.Resources, Labels: opt.Labels, Devices: opt.Devices,
 		Store: opt.Store, Disk: opt.Disk, KeysInMemory: opt.KeysInMemory, Second: opt.Second, Launcher: a.launched, Registry: opt.Registry, Sign: a.sign,
-		SecondHolder: opt.SecondHolder,
-		WorkerLog:    workerLog{&a.sessions, opt.Log},
-		Remember:     func(node yr.Node) { a.sessions.remember(node) },
-		Log:          opt.Log, Grace: opt.Grace, StreamDir: opt.StreamDir, StreamSpace: opt.StreamSpace,
+		SecondHolder: opt.SecondHolder, Persistence: opt.Persistence,
+		WorkerLog: workerLog{&a.sessions, opt.Log},
+		Remember:  func(node yr.Node) { a.sessions.remember(node) },
+		Log:       opt.Log, Grace: opt.Grace, StreamDir: opt.StreamDir, StreamSpace: opt.StreamSpace,
 		MaxPriority: opt.MaxPriority, Preemption: opt.Preemption,
 		HandOverKeys: opt.HandOverKeys, FinishedCalls: opt.FinishedCalls, Places: opt.Places,
 	})

@@ -20,3 +20,11 @@ func (a *Agent) NewMemoryBalancer() *balance.Memory {
 		Nodes: a.opt.Client.Nodes, Log: a.opt.Log,
 	}
 }
+
+// SetOffload is objects.Table.SetOffload.
+func (a *Agent) SetOffload(offload func(bytes uint64) bool) { a.router.SetOffload(offload) }
+
+// SaveKeys is data.System.SaveKeys. Call it after Close.
+func (a *Agent) SaveKeys(ctx context.Context) (discarded int, why error) {
+	return a.router.SaveKeys(ctx)
+}

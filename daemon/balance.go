@@ -32,6 +32,11 @@ func (d *Daemon) runBalancers(memory *balance.Memory) {
 	}})
 	memory.Settings, memory.Peers = s.Rebalance, cluster
 	running.Go(func() { memory.Run(ctx) })
+	if s.Rebalance.Overflow {
+		offloader := balance.NewOffloader(memory)
+		d.agent.SetOffload(offloader.Request)
+		running.Go(func() { offloader.Run(ctx) })
+	}
 	if s.Rebalance.Interval == 0 || d.masters == nil {
 		return
 	}

@@ -75,9 +75,10 @@ type Daemon struct {
 	waiting    startWait
 	binder     binder
 
-	warnings []string
-	timing   []session.Step
-	closers  []closer // of what is open, oldest first
+	warnings     []string
+	stopWarnings []string // see warnAtStop
+	timing       []session.Step
+	closers      []closer // of what is open, oldest first
 
 	space  *space.Disk
 	budget *storage.Budget // nil: this node is no master
@@ -240,7 +241,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	}
 	objects := store.New(store.Options{
 		Capacity: s.StoreCapacity, Private: s.Containers.IsolateTenants, Keep: d.child.Keep, Drop: d.drop, Log: logs.For("ds_worker"),
-		RandomNames: len(s.Labels[yr.RuntimeLabel]) > 0,
+		RandomNames: len(s.Labels[yr.RuntimeLabel]) > 0, Cache: s.Spill.On,
 	})
 	if err := d.open(ctx, "store", objects); err != nil {
 		return err
@@ -282,13 +283,14 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		LogDir: p.Dir.Logs(), RunDir: p.Dir.Run(), Listener: sockets.sessions,
 		StreamDir: filepath.Join(s.DataDir, datadir.StreamsDir), StreamSpace: d.space.For(filepath.Join(s.DataDir, datadir.StreamsDir)),
 		Store: objects, Disk: disk, KeysInMemory: !s.Spill.On, Second: beyond, Registry: d.client.Names(), Launcher: launcher, Functions: registered,
-		SecondHolder: s.SecondHolder,
-		Client:       d.client, Peers: d.peers, Records: d.records, DeviceObjects: located, Tokens: tenants.tokens, Quotas: tenants.quotas,
+		SecondHolder: s.SecondHolder, Persistence: d.persistence(disk),
+		Client: d.client, Peers: d.peers, Records: d.records, DeviceObjects: located, Tokens: tenants.tokens, Quotas: tenants.quotas,
 		Resources: s.Resources, Labels: s.Labels, Devices: cards, Measures: measures, Tracer: d.tracer,
 		Grace: s.Grace, MaxPriority: s.MaxPriority, Preemption: s.Preemption, Restarted: d.child.Restarts() > 0,
 		Access: access(s), Guests: s.HasGuests(), TLS: s.TLS.Enabled, HandOverKeys: d.handOverKeys,
 		Log: logs.For("function_proxy"),
 	})
+	d.closers = append(d.closers, closer{"keys", d.saveKeys}) // runs after the agent has closed
 	if err := d.open(ctx, "agent", d.agent); err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"yr/master"
@@ -60,10 +61,16 @@ func (d *Daemon) handOverServices() {
 func (d *Daemon) handOverKeys(ctx context.Context) {
 	node, timeout, m := d.plan.Settings.NodeID, d.plan.Settings.Handover, d.client.Slots()
 	skip := os.Remove(d.plan.Dir.NoHandover()) == nil
-	if skip || !d.stopping.Load() || timeout == 0 || m == nil {
+	if !d.stopping.Load() || m == nil {
 		return
 	}
 	keys, values := d.agent.KeysHeld()
+	if skip || timeout == 0 {
+		if values > 0 && slots.HasSuccessor(m, node) {
+			d.warnAtStop("%d large values were discarded without a handover. They are lost unless they have a copy", values)
+		}
+		return
+	}
 	if keys+values == 0 && (!slots.HasSuccessor(m, node) || slots.Replicated(m, node) || !d.client.Joined()) {
 		return
 	}
@@ -78,10 +85,15 @@ func (d *Daemon) handOverKeys(ctx context.Context) {
 		logf("the handover of keys ended after %v", time.Since(began).Round(time.Millisecond))
 		return
 	}
-	text := fmt.Sprintf("%d keys and %d large values were not handed over to other nodes, because %v. "+
+	d.warnAtStop("%d keys and %d large values were not handed over to other nodes, because %v. "+
 		"They are lost unless a replica or the second level has them", keys, values, err)
-	logf("%s", text)
-	_ = os.WriteFile(d.plan.Dir.StopWarning(), []byte(text), 0o600) // the log has it too
+}
+
+// warnAtStop adds a sentence to what `yr stop` prints.
+func (d *Daemon) warnAtStop(format string, args ...any) {
+	logf(format, args...)
+	d.stopWarnings = append(d.stopWarnings, fmt.Sprintf(format, args...))
+	_ = os.WriteFile(d.plan.Dir.StopWarning(), []byte(strings.Join(d.stopWarnings, ". ")), 0o600) // the log has it too
 }
 
 // drainKeys returns when this node has no slot and no large value, or no other node can take them.

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"path/filepath"
+	"time"
 
+	"yr/agent/data"
 	"yr/pkg/disk"
 	"yr/pkg/telemetry"
 	"yr/store"
@@ -21,7 +23,7 @@ func (d *Daemon) openSpill(ctx context.Context, logs *telemetry.Logs) (*store.Di
 		Capacity: s.Spill.Limit, FileSize: s.Spill.FileSize, Log: logs.For("ds_worker"),
 	}
 	options.Reserve = uint64(d.space.For(options.Dir).FilesLimit()) //nolint:gosec // not negative
-	if s.Spill.On {
+	if s.Spill.On || s.Spill.Dir != "" {
 		spill := store.NewDisk(options)
 		return spill, d.open(ctx, "spill directory", spill)
 	}
@@ -36,4 +38,28 @@ func (d *Daemon) openSpill(ctx context.Context, logs *telemetry.Logs) (*store.Di
 		return nil, nil //nolint:nilnil // nobody has asked for it, so the node starts without
 	}
 	return spill, nil
+}
+
+// persistence says where the keys outlive a stop. spill may be nil.
+func (d *Daemon) persistence(spill *store.Disk) data.Persistence {
+	if !d.plan.Settings.Spill.Persist {
+		return data.Persistence{}
+	}
+	return data.Persistence{File: filepath.Join(spill.Dir(), "keys"), Cluster: string(d.peers.Cluster())}
+}
+
+// saveKeys saves the keys that no other node has taken, and tells `yr stop` how many are discarded.
+func (d *Daemon) saveKeys(ctx context.Context) error {
+	if !d.stopping.Load() {
+		return nil
+	}
+	if deadline, ok := ctx.Deadline(); ok { // the other parts need time to close
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/4*3)
+		defer cancel()
+	}
+	if discarded, why := d.agent.SaveKeys(ctx); discarded > 0 {
+		d.warnAtStop("%d keys were discarded: %v", discarded, why)
+	}
+	return nil
 }

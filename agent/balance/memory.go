@@ -36,9 +36,18 @@ const (
 	fruitlessDelay = 500 * time.Millisecond
 )
 
+// selection says which values a round moves.
+type selection uint8
+
+const (
+	anyValue selection = iota
+	notEvictable
+	onlyEvictable
+)
+
 // Values are the large values of this node. data.System documents the methods.
 type Values interface {
-	ColdestValues(limit int) []yr.LargeValue
+	ColdestValues(limit int, onlyEvictable bool) []yr.LargeValue
 	ConfirmValues(ctx context.Context, list []yr.LargeValue, evictable bool) []yr.LargeValue
 	TakeValue(ctx context.Context, v yr.LargeValue) error
 }
@@ -97,7 +106,7 @@ func (m *Memory) overflow(ctx context.Context, want uint64) (moved uint64) {
 	if float64(own.Live+want) <= float64(own.Capacity)*maxUsage { // the memory is in copies and unused slabs
 		return 0
 	}
-	return m.give(ctx, false, func(_ yr.StoreView, moved uint64) uint64 { return want - min(want, moved) })
+	return m.give(ctx, notEvictable, func(_ yr.StoreView, moved uint64) uint64 { return want - min(want, moved) })
 }
 
 // level implements enable_memory_rebalance.
@@ -106,7 +115,7 @@ func (m *Memory) level(ctx context.Context) (moved uint64) {
 	if usage(own) < m.Settings.SourceUsage {
 		return 0
 	}
-	return m.give(ctx, true, func(target yr.StoreView, moved uint64) uint64 {
+	return m.give(ctx, anyValue, func(target yr.StoreView, moved uint64) uint64 {
 		gap := usage(own) - usage(target)
 		if moved > 0 || gap < m.Settings.UsageGap {
 			return 0
@@ -124,8 +133,8 @@ func room(s yr.StoreView) uint64 {
 }
 
 // give runs one round. amount says how many bytes the next node should get, after some have moved to others.
-func (m *Memory) give(ctx context.Context, evictable bool, amount func(yr.StoreView, uint64) uint64) (moved uint64) {
-	if len(m.Values.ColdestValues(roundValues)) == 0 {
+func (m *Memory) give(ctx context.Context, which selection, amount func(yr.StoreView, uint64) uint64) (moved uint64) {
+	if which != onlyEvictable && len(m.Values.ColdestValues(roundValues, false)) == 0 {
 		return 0
 	}
 	for _, target := range m.targets(ctx) {
@@ -138,7 +147,7 @@ func (m *Memory) give(ctx context.Context, evictable bool, amount func(yr.StoreV
 		if want == 0 {
 			continue
 		}
-		taken, err := m.giveTo(ctx, target, want, evictable)
+		taken, err := m.giveTo(ctx, target, want, which)
 		if err != nil && ctx.Err() == nil {
 			m.Log.Warn().Err(err).Str("to", string(target.ID)).Msg("a node did not take large values")
 		}
@@ -160,14 +169,14 @@ func (m *Memory) targets(ctx context.Context) []yr.NodeView {
 	return nodes[:min(len(nodes), maxTargets)]
 }
 
-func (m *Memory) giveTo(ctx context.Context, to yr.NodeView, want uint64, evictable bool) (moved uint64, _ error) {
+func (m *Memory) giveTo(ctx context.Context, to yr.NodeView, want uint64, which selection) (moved uint64, _ error) {
 	tooLarge := func(v yr.LargeValue) bool { return !fits(to.Store, v.Size) }
-	for left := slices.DeleteFunc(m.Values.ColdestValues(roundValues), tooLarge); len(left) > 0 && moved < want; {
+	for left := slices.DeleteFunc(m.Values.ColdestValues(roundValues, which == onlyEvictable), tooLarge); len(left) > 0 && moved < want; {
 		count := 0
 		for size := uint64(0); count < min(len(left), batchValues) && size < min(want-moved, batchBytes); count++ {
 			size += left[count].Size
 		}
-		taken, refused, err := m.offer(ctx, to, left[:count], evictable)
+		taken, refused, err := m.offer(ctx, to, left[:count], which != notEvictable)
 		moved, left = moved+taken, left[count:]
 		if refused || err != nil {
 			return moved, err

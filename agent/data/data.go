@@ -45,6 +45,7 @@ type Options[W any] struct {
 	Log       zerolog.Logger
 	Now       func() time.Time
 
+	Persistence  Persistence
 	SecondHolder bool // every large value that a program writes here gets a second holder
 
 	// Objects creates the router's side of large values. Open calls it once, under the router's lock.

@@ -14,6 +14,9 @@ import (
 type keyCounts struct {
 	written, deleted, hits, misses uint64
 	latency                        [len(keyOperations)]yr.Latency
+	tierHits                       [values.Tiers]uint64
+
+	restored, notRestored, damaged uint64 // of the keys that were saved at the last stop
 }
 
 // keyOperations are the kinds of questions whose latency is told apart.
@@ -77,7 +80,8 @@ func (s *Session[W]) keysRead(corr uint64, list []values.Value[W]) {
 	for i := range list {
 		if list[i].Code == yr.OK {
 			c.hits++
-		} else {
+			c.tierHits[list[i].Tier]++
+		} else if list[i].Code != yr.StoreFull { // a refused batch is repeated in parts
 			c.misses++
 		}
 	}
@@ -92,9 +96,14 @@ func (d *System[W]) Counters() map[string]uint64 {
 	return map[string]uint64{
 		"keys": uint64(max(0, k.AtHome(k.table.Len))), "keys_table_bytes": k.table.Stats().Segments,
 		"keys_written_total": c.written, "keys_deleted_total": c.deleted, "keys_hits_total": c.hits, "keys_misses_total": c.misses,
-		"keys_evicted_total": k.Stats().Evicted, "keys_second_level_reads_total": k.Stats().Reloaded,
+		"keys_evicted_total": k.Stats().Evicted + k.Stats().EvictedFromDisk, "keys_second_level_reads_total": k.Stats().Reloaded,
 		"key_slots_lost_total": k.Losses().Slots, "key_values_lost_total": k.Losses().Values,
 		"key_values_awaiting_holder": k.Losses().AwaitingHolder,
+
+		"keys_memory_hits_total": c.tierHits[values.InMemory], "keys_disk_hits_total": c.tierHits[values.OnLocalDisk],
+		"keys_remote_hits_total": c.tierHits[values.OnOtherNode], "keys_second_level_hits_total": c.tierHits[values.InSecondLevel],
+		"keys_memory_evicted_total": k.Stats().Evicted, "keys_disk_evicted_total": k.Stats().EvictedFromDisk,
+		"keys_restored_total": c.restored, "keys_not_restored_total": c.notRestored, "keys_restore_damaged_total": c.damaged,
 
 		"streams":                         uint64(d.streams.Len()), //nolint:gosec // not negative
 		"streams_elements_received_total": f.In.N, "streams_received_bytes_total": f.In.Bytes,

@@ -63,7 +63,7 @@ func (s *Session[W]) keyGet(flags uint8, corr uint64, body []byte) error {
 }
 
 // Gone implements values.Reader.
-func (a *keyResponse[W]) Gone() bool { return a.s.closed }
+func (a *keyResponse[W]) Gone() bool { return a.s.closed || a.s.givenUp[a.corr] }
 
 // keepAliveInterval is how often a session is notified that a slow read is still in progress.
 const keepAliveInterval = 2 * time.Second
@@ -88,7 +88,7 @@ func (a *keyResponse[W]) Answer(list []values.Value[W]) {
 	a.s.keysRead(a.corr, list)
 	h := wire.KeyHead{}
 	if i := failureOf(list); i >= 0 {
-		err := keys.Explain("get", a.Keys[i], list[i].Code)
+		err := a.explain(i, list[i].Code)
 		h.Code, h.Text = yr.CodeOf(err), []byte(err.Error())
 	}
 	for from := 0; ; {
@@ -120,11 +120,21 @@ func (a *keyResponse[W]) Answer(list []values.Value[W]) {
 	}
 }
 
+// failsRead reports whether the code of one key fails the whole read, whose caller would take the key for absent.
+func failsRead(code yr.Code) bool { return keys.Undecided(code) || code == yr.StoreFull }
+
+func (a *keyResponse[W]) explain(i int, code yr.Code) error {
+	if code == yr.StoreFull && len(a.Keys) > 1 {
+		return yr.E("get", code, "the values of these %d keys do not fit into shared memory together; read fewer at a time", len(a.Keys))
+	}
+	return keys.Explain("get", a.Keys[i], code)
+}
+
 // failureOf returns the index of the value whose error fails the whole read, or -1.
 func failureOf[W any](list []values.Value[W]) int {
 	anyFound := len(list) == 0
 	for i := range list {
-		if keys.Undecided(list[i].Code) {
+		if failsRead(list[i].Code) {
 			return i
 		}
 		anyFound = anyFound || list[i].Code == yr.OK
@@ -140,8 +150,8 @@ func failureOf[W any](list []values.Value[W]) int {
 // hot: every key that is read.
 func (a *keyResponse[W]) value(i int, from *values.Value[W]) (id yr.ID, v wire.Value) {
 	switch {
-	case keys.Undecided(from.Code): // released SDKs show only this text
-		return id, wire.Value{Kind: wire.Failed, Code: from.Code, Data: []byte(keys.Explain("get", a.Keys[i], from.Code).Error())}
+	case failsRead(from.Code): // released SDKs show only this text
+		return id, wire.Value{Kind: wire.Failed, Code: from.Code, Data: []byte(a.explain(i, from.Code).Error())}
 	case from.Code != yr.OK:
 		return id, wire.Value{Kind: wire.Failed, Code: from.Code}
 	case from.Object == nil:

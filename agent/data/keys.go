@@ -57,7 +57,7 @@ func (d *System[W]) openKeys() (err error) {
 	d.lockRouter()
 	k.large = d.opt.Objects(k.places) // before values.New, which resumes the previous daemon's saves
 	k.Node = values.New(values.Options[W]{Host: valuesHost[W]{d}, Objects: k.large, Bound: &evictingTable[W]{Table: k.table, d: d}, Keys: o, Log: d.opt.Log})
-	return nil
+	return d.loadKeys()
 }
 
 // objects takes the router's lock, and returns the large values.

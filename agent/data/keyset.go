@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"yr/agent/keys"
+	"yr/agent/values"
 	"yr/pkg/wire"
 	"yr/pkg/yr"
 )
@@ -31,7 +32,7 @@ func (s *Session[W]) keySet(flags uint8, corr uint64, body []byte) error {
 		writes = append(writes, keys.Write{})
 		write := &writes[len(writes)-1]
 		write.Key = w.Key
-		if err = s.keyBinding(tenant, &w, &write.Binding); err != nil {
+		if err = s.keyBinding(tenant, values.HintsOf(h.Mode, h.Flags&wire.SetDisk != 0), &w, &write.Binding); err != nil {
 			writes = writes[:len(writes)-1]
 			break
 		}
@@ -75,8 +76,8 @@ func (s *Session[W]) keySet(flags uint8, corr uint64, body []byte) error {
 			request.set = cloneSet(set)
 		}
 	}
-	if large && !d.opt.Router.Spills() { // keyBinding took the router's lock
-		k.Evict(d.opt.Store.Crowded()) // evict early, before a writer has to wait
+	if large {
+		d.makeRoomEarly()
 	}
 	if h.TTL > 0 {
 		d.tickBy(d.now.Add(set.TTL))
@@ -111,7 +112,7 @@ func (s *Session[W]) retryWhenFull(corr uint64, set *keys.Set, failed []keys.Out
 // keyBinding fills an empty b with what a written key will be bound to.
 //
 // hot: every key that is written.
-func (s *Session[W]) keyBinding(tenant yr.Tenant, w *wire.KeyWrite, b *keys.Binding) (err error) {
+func (s *Session[W]) keyBinding(tenant yr.Tenant, hints values.Hints, w *wire.KeyWrite, b *keys.Binding) (err error) {
 	switch v := &w.Value; {
 	case v.Kind == wire.Inline && len(v.Data) <= wire.MaxInlinePut:
 		b.Value = v.Data
@@ -122,7 +123,7 @@ func (s *Session[W]) keyBinding(tenant yr.Tenant, w *wire.KeyWrite, b *keys.Bind
 		objects := s.d.objects()
 		var place yr.Place
 		if place, err = s.holder.Publish(v.Place); err == nil {
-			b.Object, err = objects.Create(tenant, w.Key, place, v.Contains.List())
+			b.Object, err = objects.CreateWith(hints, tenant, w.Key, place, v.Contains.List())
 		}
 	default:
 		return yr.E("set "+string(w.Key), yr.ParamInvalid, "a key cannot be bound to an error")

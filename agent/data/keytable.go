@@ -15,7 +15,7 @@ const checkBytes = 1 << 20
 const evictRounds = 16
 
 // evictingTable keeps evictable keys within two thirds of shared memory. The rest is for objects and streams, for the
-// table's garbage, and for writes to replicas, which cannot wait.
+// table's garbage, and for writes to replicas, which cannot wait. With a disk tier, values leave for it from one third on.
 type evictingTable[W any] struct {
 	*binding.Table
 	d *System[W]
@@ -47,16 +47,46 @@ func (t *evictingTable[W]) evictForSpace() {
 	if t.written > 0 {
 		t.roundsLeft = evictRounds
 	}
-	t.written, t.full, t.scheduled = 0, false, false
-	if live, limit := t.Stats().Live, d.opt.Store.Capacity()/3*2; live > limit {
-		d.keyState.Evict(live - limit)
-		if t.roundsLeft > 0 {
-			t.roundsLeft, t.scheduled = t.roundsLeft-1, true
-			d.after(values.EvictInterval, t.evictForSpace)
-		}
+	t.written, t.full = 0, false
+	tooLarge := t.shrink()
+	t.scheduled = tooLarge && t.roundsLeft > 0
+	if t.scheduled {
+		t.roundsLeft--
+		d.after(values.EvictInterval, t.evictForSpace)
 	}
 	if full {
 		d.lockRouter()
 		d.opt.Router.FreeMemory(checkBytes)
+	}
+}
+
+// shrink runs one round of demotion or eviction, and reports whether the table needed it.
+func (t *evictingTable[W]) shrink() bool {
+	d := t.d
+	live, third := t.Stats().Live, d.opt.Store.Capacity()/3
+	if live <= third {
+		return false
+	}
+	d.lockRouter()
+	switch {
+	case live > 2*third:
+		d.keyState.ShrinkTable(live - 2*third)
+	case d.opt.Router.Spills():
+		d.keyState.Demote(live - third)
+	default:
+		return false
+	}
+	d.makeRoomEarly()
+	return true
+}
+
+// makeRoomEarly spills or evicts large values before a writer has to wait.
+//
+// hot: every write of large values.
+func (d *System[W]) makeRoomEarly() {
+	d.lockRouter()
+	d.opt.Router.BalanceTiers()
+	if !d.opt.Router.Spills() {
+		d.keyState.Evict(d.opt.Store.Crowded())
 	}
 }

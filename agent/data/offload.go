@@ -5,12 +5,17 @@ package data
 import (
 	"context"
 
+	"yr/agent/values"
 	"yr/pkg/yr"
 )
 
 // ColdestValues is values.Objects.Coldest.
-func (d *System[W]) ColdestValues(limit int) (list []yr.LargeValue) {
-	d.withLock(func() { list = d.objects().Coldest(limit) })
+func (d *System[W]) ColdestValues(limit int, onlyEvictable bool) (list []yr.LargeValue) {
+	var hints values.Hints
+	if onlyEvictable {
+		hints = values.Disposable
+	}
+	d.withLock(func() { list = d.objects().Coldest(limit, hints) })
 	return list
 }
 

@@ -35,6 +35,8 @@ type Router interface {
 	FreeMemory(size uint64)
 	// Spills reports whether objects spill to disk when memory is full.
 	Spills() bool
+	// BalanceTiers spills ahead of need after values were written.
+	BalanceTiers()
 
 	// These methods are called without the router's lock:
 
@@ -66,6 +68,16 @@ func (d *System[W]) Ask(what keys.What, tenant yr.Tenant, names [][]byte, ttl ti
 
 // Evict starts evicting keys to free want bytes.
 func (d *System[W]) Evict(want uint64) { d.Post(func() { d.keyState.Evict(want) }) }
+
+// EvictFromDisk evicts keys, by their full names. done runs under the router's lock when their primaries have responded.
+func (d *System[W]) EvictFromDisk(names [][]byte, done func()) {
+	d.Post(func() {
+		d.keyState.EvictFromDisk(names, func() {
+			d.lockRouter()
+			done()
+		})
+	})
+}
 
 // Trim releases the unused pages of streams.
 func (d *System[W]) Trim() { d.Post(d.streams.Trim) }

@@ -36,6 +36,8 @@ type Client struct {
 	table    *Table
 	holder   *store.Holder[Waiter]
 	handover handover
+	// answersEvict says that the process has sent EVICTED. Without Evicts, it still needs its results in this node's memory.
+	answersEvict bool
 
 	// freedWhileResuming are places that the client must not reuse yet, because it may repeat a write from them.
 	freedWhileResuming []yr.Place
@@ -199,6 +201,7 @@ func (c *Client) HandleLease(corr uint64, m *wirepb.LeaseRequest) {
 
 // HandleEvicted takes the objects of an EVICT request that the process has unmapped.
 func (c *Client) HandleEvicted(round uint64, ids wire.IDs) {
+	c.answersEvict = true
 	unmapped := make(map[yr.ID]bool, ids.Len())
 	for i := range ids.Len() {
 		unmapped[ids.At(i)] = true

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"yr/agent/keys"
+	"yr/agent/spill"
 	"yr/agent/values"
 	"yr/pkg/wire"
 	"yr/pkg/yr"
@@ -35,13 +36,15 @@ func (h valuesHost) GiveBack(id yr.ID)                  { h.t.references.GiveBac
 
 func (h valuesHost) Coldest(limit int) iter.Seq[*Object] { return h.t.spill.Coldest(limit) }
 
-func (h valuesHost) Placed(o *Object) {
+func (h valuesHost) Placed(o *Object, hints values.Hints) {
 	if !h.t.places.has(o.ID, o.Value.Place) {
 		h.t.places.remove(o.Value.Place) // a value may take over a copy's memory, which a restart would free with the copy
 	}
-	h.t.spill.Placed(o)
-	if h.t.opt.KeysInMemory {
-		h.t.spill.KeepInMemory(o)
+	traits := h.t.traitsOf(hints)
+	if neverLeaves := traits == (spill.Traits{MemoryOnly: true}) && o.Size() < spill.MinSize; neverLeaves {
+		h.t.spill.Placed(o)
+	} else {
+		h.t.spill.PlacedValue(o, traits)
 	}
 }
 
@@ -62,7 +65,18 @@ func (h valuesHost) Borrowed(id yr.ID) (requested, granted bool) {
 }
 
 func (h valuesHost) Fetch(o *Object, done func(error)) bool {
-	return h.t.Fetch(o, Callback(func(err error) { h.t.keys.Post(func() { done(err) }) })) > 0
+	return h.t.Fetch(o, keyReader{func(err error) { h.t.keys.Post(func() { done(err) }) }}) > 0
+}
+
+// keyReader is the Waiter of a read of keys.
+type keyReader struct{ Callback }
+
+// hasKeyReader reports whether an object is being fetched as the value of a key. o may be nil.
+func hasKeyReader(o *Object) bool {
+	return o != nil && slices.ContainsFunc(o.Waiters, func(w Waiter) bool {
+		_, ok := w.(keyReader)
+		return ok
+	})
 }
 
 func (h valuesHost) Fill(o *Object, place yr.Place) bool {
@@ -74,7 +88,7 @@ func (h valuesHost) Fill(o *Object, place yr.Place) bool {
 		return false
 	}
 	t.places.remove(place) // the record names the place's previous object
-	t.spill.Placed(o)
+	t.spill.PlacedValue(o, spill.Traits{})
 	t.notify(o)
 	return true
 }

@@ -2,7 +2,6 @@ package objects
 
 import (
 	"context"
-	"io"
 	"time"
 
 	"yr/agent/loop"
@@ -89,11 +88,17 @@ func (h spillHost) Free(p yr.Place) (leased bool) {
 
 func (h spillHost) Reader(id yr.ID) (maps, responds bool) {
 	c := h.t.clients[id.Prefix()]
-	return c != nil, c != nil && c.Evicts && !c.Full() && !c.Closed() && !c.Resuming
+	return c != nil, c != nil && (c.Evicts || c.answersEvict) && !c.Full() && !c.Closed() && !c.Resuming
 }
 
 func (h spillHost) Ask(client yr.ID, round uint64, ids []yr.ID) {
-	h.t.clients[client.Prefix()].SendIDs(wire.Evict, round, ids...)
+	c := h.t.clients[client.Prefix()]
+	for _, id := range ids {
+		if o := h.t.Get(id); o != nil && !c.Evicts { // once it has agreed, it cannot tell a restarted daemon the place
+			h.t.saveValue(o)
+		}
+	}
+	c.SendIDs(wire.Evict, round, ids...)
 }
 
 func (h spillHost) Call(w Waiter) spill.Call {
@@ -121,21 +126,24 @@ func (d spillDisk) Write(id yr.ID, place yr.Place, nested []yr.ID, swap bool, do
 }
 
 func (d spillDisk) write(ctx context.Context, id yr.ID, place yr.Place, nested []yr.ID, swap bool) (store.Spot, error) {
-	f, offset, err := d.t.opt.Store.Section(place)
+	from, err := d.t.opt.Store.Reader(place)
 	if err != nil {
 		return store.Spot{}, err
 	}
-	defer f.Close()
 	put := d.Put
 	if swap {
 		put = d.Swap
 	}
-	return put(ctx, id, nested, io.NewSectionReader(f, offset, int64(place.Length))) //nolint:gosec // below 2^46
+	return put(ctx, id, nested, from)
 }
 
-func (d spillDisk) Read(_ yr.ID, spot store.Spot, last bool, done func(yr.Place, error)) bool {
-	space, err := d.t.opt.Store.Reserve(spot.Length)
-	if yr.CodeOf(err) == yr.StoreFull && !last {
+func (d spillDisk) Read(_ yr.ID, spot store.Spot, urgency spill.Urgency, done func(yr.Place, error)) bool {
+	reserve := d.t.opt.Store.Reserve
+	if urgency == spill.Exceed {
+		reserve = d.t.opt.Store.ReserveForRead
+	}
+	space, err := reserve(spot.Length)
+	if yr.CodeOf(err) == yr.StoreFull && urgency != spill.Fail {
 		return false
 	}
 	d.t.loop.Go(func(ctx context.Context) {

@@ -54,6 +54,7 @@ type Calls interface {
 // Keys is the data system, which keeps its large values in objects and has a lock of its own.
 type Keys interface {
 	Evict(bytes uint64)
+	EvictFromDisk(keys [][]byte, done func())
 	Trim()
 	ReportUsers(objects map[string]uint64)
 	Post(f func())
@@ -104,9 +105,10 @@ type Table struct {
 
 	clients     map[yr.Prefix]*Client
 	peerClients peers.State[Client]
-	successors  []string    // as in wirepb.Heirs: the successors that this node is, or has borrowed from
-	refused     chan uint64 // see Refused
-	admitting   int         // calls of Admit that wait
+	successors  []string                // as in wirepb.Heirs: the successors that this node is, or has borrowed from
+	refused     chan uint64             // see Refused
+	offload     func(bytes uint64) bool // see SetOffload
+	admitting   int                     // calls of Admit that wait
 	reclaimedAt time.Time
 	shortAt     time.Time // when Reserve last found no space
 	reportedAt  time.Time
@@ -119,7 +121,7 @@ func New(l *loop.Loop, p *peers.Table, opt Options) *Table {
 	t := &Table{loop: l, peers: p, opt: opt, clients: make(map[yr.Prefix]*Client)}
 	half := len(opt.Places) / 2
 	t.places, t.records = openPlaces(opt.Places[:half]), openRecords(opt.Places[half:])
-	t.refused = make(chan uint64, 1)
+	t.refused, t.offload = make(chan uint64, 1), func(uint64) bool { return false }
 	t.peerClients = peers.NewState(p, t.newPeerClient)
 	t.references = references.New(referencesHost{t})
 	t.references.OnHeir, t.references.OnLender = t.announceSuccessor, t.saveLender

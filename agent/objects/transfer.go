@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"yr/agent/peers"
+	"yr/agent/spill"
 	"yr/pkg/retry"
 	"yr/pkg/wire"
 	"yr/pkg/yr"
@@ -55,7 +56,11 @@ func (h fetchHost) Arrived(o *Object) {
 		h.t.fetchedBytes += o.Value.Place.Length
 	}
 	h.t.values.Moved(o)
-	h.t.spill.Placed(o)
+	if sourceNode(o) != "" && hasKeyReader(o) {
+		h.t.spill.PlacedValue(o, spill.Traits{})
+	} else {
+		h.t.spill.Placed(o)
+	}
 }
 
 func (t *Table) download(ctx context.Context, id yr.ID, source store.Source) (yr.Place, error) {
@@ -66,7 +71,7 @@ func (t *Table) download(ctx context.Context, id yr.ID, source store.Source) (yr
 			return nil, yr.E(op, yr.FrameMalformed, "node %s has %d bytes of it, %d were announced", source.Node, size, source.Size)
 		}
 		if space == nil { // a second attempt uses the same space
-			space, err = t.Reserve(ctx, source.Size)
+			space, err = t.reserve(ctx, source.Size, id)
 			if err != nil {
 				return nil, err
 			}
@@ -95,17 +100,26 @@ func publish(space *store.Reservation, err error) (yr.Place, error) {
 
 // Reserve waits for space in shared memory, without the lock.
 func (t *Table) Reserve(ctx context.Context, size uint64) (*store.Reservation, error) {
+	return t.reserve(ctx, size, yr.ID{})
+}
+
+// reserve is Reserve for the copy of an object, if that is not zero. The read of a key may exceed the capacity.
+func (t *Table) reserve(ctx context.Context, size uint64, object yr.ID) (*store.Reservation, error) {
+	reserve, began := t.opt.Store.Reserve, time.Now()
 	ctx, cancel := context.WithTimeout(ctx, reserveLimit)
 	defer cancel()
 	spilled, spilledAt := uint64(0), time.Now()
 	for pause := (retry.Backoff{Min: 200 * time.Microsecond, Max: 20 * time.Millisecond}); ; {
-		space, err := t.opt.Store.Reserve(size)
+		space, err := reserve(size)
 		if yr.CodeOf(err) != yr.StoreFull {
 			return space, err
 		}
 		t.loop.Do(func() {
 			t.FreeMemory(size)
 			t.shortAt = t.loop.Now()
+			if !object.IsZero() && time.Since(began) >= spill.ExceedAfter && hasKeyReader(t.Get(object)) {
+				reserve = t.opt.Store.ReserveForRead
+			}
 			if now := t.spill.Stats().Spilled; now != spilled {
 				spilled, spilledAt = now, time.Now()
 			}

@@ -67,10 +67,12 @@ func (t *Table) Counters() map[string]uint64 {
 		"puts_total": t.puts, "fetched_bytes_total": t.fetchedBytes,
 		"spilled_bytes_total": moved.Spilled, "restored_bytes_total": moved.Restored,
 		"spill_errors_total": moved.WriteErrors, "restore_errors_total": moved.ReadErrors,
+		"keys_disk_damaged_total": moved.Damaged, "store_used_bytes": t.opt.Store.Occupied(),
 	}
 	if t.opt.Disk != nil {
 		disk := t.opt.Disk.Stats()
 		counters["disk_used_bytes"], counters["disk_objects"] = disk.Used, uint64(disk.Blobs)
+		counters["disk_capacity_bytes"] = t.opt.Disk.Limit()
 	}
 	return counters
 }

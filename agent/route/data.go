@@ -23,11 +23,22 @@ func (r *Router) KeysHeld() (keys, values int) {
 // KeyLosses returns the losses of keys and values that this daemon has learned of.
 func (r *Router) KeyLosses() yr.KeyLosses { return r.data.KeyLosses() }
 
+// SaveKeys is data.System.SaveKeys. Call it after Rest.
+func (r *Router) SaveKeys(ctx context.Context) (discarded int, why error) {
+	return r.data.SaveKeys(ctx, r.objects)
+}
+
+// SetOffload is objects.Table.SetOffload.
+func (r *Router) SetOffload(offload func(bytes uint64) bool) {
+	r.loop.Do(func() { r.objects.SetOffload(offload) })
+}
+
 func (r *Router) newData() *data.System[objects.Waiter] {
 	o := data.Options[objects.Waiter]{
 		Node: r.opt.Node, Tag: r.opt.Tag, Router: dataHost{r.loop, r.objects, r.peers}, Store: r.opt.Store, Second: r.opt.Second,
 		StreamDir: r.opt.StreamDir, Space: r.opt.StreamSpace, Records: r.opt.StreamRecords, SecondHolder: r.opt.SecondHolder,
-		Log: r.opt.Log, Now: r.loop.Clock, Objects: r.objects.KeyValues, Leader: r.opt.Cluster,
+		Persistence: r.opt.Persistence,
+		Log:         r.opt.Log, Now: r.loop.Clock, Objects: r.objects.KeyValues, Leader: r.opt.Cluster,
 	}
 	if !r.peers.Standalone() {
 		o.Registry = streamRegistry{r.opt.Registry, r.names}

@@ -86,8 +86,9 @@ type Options struct {
 	Grace      time.Duration // for shutdown hooks that name no time of their own
 	MaxWorkers int           // 0: DefaultMaxWorkers
 
-	KeysInMemory bool // the values of keys are not spilled to Disk
-	SecondHolder bool // see data.Options
+	Persistence  data.Persistence // needs Disk
+	KeysInMemory bool             // the values of keys are not spilled to Disk
+	SecondHolder bool             // see data.Options
 
 	// Records opens those of a tenant for a session; nil: there are none.
 	Records func(yr.Tenant) Records

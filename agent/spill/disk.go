@@ -30,6 +30,9 @@ type writes[W any] struct {
 	full    bool       // that is the trouble
 	trouble string     // why not
 	lastAt  time.Time  // of the last successful write
+
+	bytes        uint64 // of the queued and the running writes
+	runningBytes uint64
 }
 
 type restores[W any] struct {
@@ -38,6 +41,9 @@ type restores[W any] struct {
 	queue   []*restore[W]
 	running int
 	pumping bool // room is being made for them
+
+	values  []*restore[W] // of keys, which have not begun
+	reading int           // those that have
 }
 
 // restore is an object that is wanted in memory again.
@@ -52,8 +58,10 @@ type restore[W any] struct {
 // MayWrite reports whether objects can leave memory for the disk now.
 func (m *Memory[W]) MayWrite() bool {
 	w := &m.writes
-	return m.disk != nil && (!m.host.Now().Before(w.paused) || w.full && m.restores.pumping)
+	return m.disk != nil && (!m.writesPaused() || w.full && m.restores.pumping)
 }
+
+func (m *Memory[W]) writesPaused() bool { return m.host.Now().Before(m.writes.paused) }
 
 // Busy reports whether objects are being written to a disk that takes them.
 func (m *Memory[W]) Busy() bool {
@@ -66,6 +74,7 @@ func (m *Memory[W]) toDisk(v *move[W]) {
 	v.writing = true
 	m.names.Hold(v.e.n)
 	m.writes.queue = append(m.writes.queue, v)
+	m.writes.bytes += v.place.Length
 	m.write()
 }
 
@@ -73,16 +82,25 @@ func (m *Memory[W]) write() {
 	w := &m.writes
 	for w.running < threads && len(w.queue) > 0 {
 		v := w.queue[0]
+		if !v.over && !v.e.traits.DiskOnly && m.offloads(0) {
+			m.stay(v)
+			w.failed = append(w.failed, v)
+		}
+		if !v.over && m.awaitsDisk(v) {
+			return
+		}
 		w.queue = w.queue[1:]
 		n := v.e.n
 		if v.over { // wanted again before it was begun
-			v.e.move = nil
+			v.e.move, w.bytes = nil, w.bytes-v.place.Length
 			m.names.Unhold(n)
 			continue
 		}
 		w.running++
-		m.disk.Write(v.id, v.place, slices.Clone(n.Contains), v.swap, func(spot store.Spot, err error) {
+		w.runningBytes += v.place.Length
+		m.disk.Write(v.id, v.place, slices.Clone(n.Contains), v.usesSpare(), func(spot store.Spot, err error) {
 			w.running--
+			w.bytes, w.runningBytes = w.bytes-v.place.Length, w.runningBytes-v.place.Length
 			m.written(v, spot, err)
 			m.write()
 		})
@@ -125,6 +143,12 @@ func (m *Memory[W]) written(v *move[W], spot store.Spot, err error) {
 		return
 	}
 	source := &store.Source{Spot: spot, Size: spot.Length}
+	if e.isValue {
+		m.addStored(e.n, e.traits, e.used)
+		if m.host.IndexFull() {
+			m.evictFromDisk(spot.Length + 1)
+		}
+	}
 	if !v.over {
 		m.depart(v, source)
 		return
@@ -143,6 +167,15 @@ func (m *Memory[W]) failed(v *move[W], err error) {
 	w := &m.writes
 	m.stay(v)
 	w.failed = append(w.failed, v)
+	if yr.CodeOf(err) == yr.DiskFull && m.onDisk.evictable >= max(v.place.Length, m.disk.Shortfall(v.place.Length, v.usesSpare())) {
+		m.evictFromDisk(v.place.Length) // the disk had less room than it had estimated
+		return
+	}
+	if !v.e.gone && v.e.list == &m.forDisk { // from now on it is evicted or spilled like other values
+		traits := v.e.traits
+		traits.DiskOnly = false
+		m.PlacedValue(v.e.n, traits)
+	}
 	m.stats.WriteErrors++
 	w.paused = m.host.Now().Add(pause)
 	w.trouble, w.full = err.Error(), yr.CodeOf(err) == yr.DiskFull
@@ -162,11 +195,10 @@ func (m *Memory[W]) shed() bool {
 		e := residentAt[W](l.Back())
 		l.MoveToFront(e.at)
 		source := e.n.Value.Source
-		if e.move != nil || e.n.Value.Kind != store.Shared || source.Node != "" {
+		if e.move != nil || e.n.Value.Kind != store.Shared || source.Node != "" || e.traits.DiskOnly {
 			continue
 		}
-		if m.names.Move(e.n, store.Value{Kind: store.Shared, Place: e.n.Value.Place}) == nil {
-			m.Placed(e.n)
+		if m.leaveDisk(e.n) {
 			shed += source.Size
 		}
 	}
@@ -188,7 +220,16 @@ func (m *Memory[W]) Explain(err error) error {
 // live place or with an error: StoreFull if there was no room for long, DiskFailed if the
 // bytes are lost. The caller holds n.
 func (m *Memory[W]) Restore(n *store.Name[W], done func(place yr.Place, err error)) {
-	m.restores.wanted = append(m.restores.wanted, &restore[W]{n: n, id: n.ID, spot: n.Value.Source.Spot, done: done})
+	q, t := &m.restores, &restore[W]{n: n, id: n.ID, spot: n.Value.Source.Spot, done: done}
+	if m.onDisk.values[n] != nil {
+		q.values = append(q.values, t)
+		m.pump()
+		if len(q.values) > 0 && q.reading < valueReaders {
+			m.host.Wake()
+		}
+		return
+	}
+	q.wanted = append(q.wanted, t)
 	m.host.Wake() // not now: who waits for it is known when the caller is done
 }
 
@@ -200,6 +241,7 @@ func (m *Memory[W]) pump() {
 	}
 	q.pumping = true
 	defer func() { q.pumping = false }()
+	m.readValues()
 	m.admit()
 	for q.running < threads && len(q.queue) > 0 {
 		t := q.queue[0]
@@ -207,10 +249,17 @@ func (m *Memory[W]) pump() {
 		if t.until.IsZero() {
 			t.until = now.Add(roomPatience)
 		}
-		done := func(place yr.Place, err error) { m.restored(t, place, err) }
-		if !m.disk.Read(t.id, t.spot, false, done) {
+		done := func(place yr.Place, err error) {
+			q.running--
+			m.restored(t, place, err)
+		}
+		if !m.disk.Read(t.id, t.spot, Wait, done) {
 			m.MakeRoom(t.spot.Length)
-			if !m.disk.Read(t.id, t.spot, !now.Before(t.until), done) {
+			urgency := Wait
+			if !now.Before(t.until) {
+				urgency = Fail
+			}
+			if !m.disk.Read(t.id, t.spot, urgency, done) {
 				return
 			}
 		}
@@ -223,19 +272,22 @@ func (m *Memory[W]) pump() {
 
 // restored takes the outcome of a read.
 func (m *Memory[W]) restored(t *restore[W], place yr.Place, err error) {
-	m.restores.running--
 	if err == nil {
 		m.stats.Restored += place.Length
 	} else {
 		m.stats.ReadErrors++
 		if yr.CodeOf(err) == yr.DiskFailed {
 			m.disk.Delete(t.spot) // what cannot be read is no use
+			m.giveUpValue(t.n, err)
 		}
 		err = yr.Wrap("restore object "+t.id.String(), yr.Internal, m.Explain(err))
 	}
 	t.done(place, err)
-	if m.disk.Tight() { // the room of what was swapped in is for the next one
+	if m.onDisk.evictable == 0 && m.disk.Tight() { // the room of what was swapped in is for the next one
 		m.shed()
 	}
 	m.pump()
+	if q := &m.restores; len(q.values) > 0 && q.reading == 0 {
+		m.host.Wake()
+	}
 }

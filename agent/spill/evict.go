@@ -25,11 +25,12 @@ const (
 
 // evictions is what is on its way out.
 type evictions[W any] struct {
-	bytes      uint64 // of moves under way, and of what settles
-	settling   []settling
-	rounds     map[uint64]*round[W] // questions that are not answered
-	lastRound  uint64
-	lookedDeep time.Time
+	bytes         uint64 // of moves under way, and of what settles
+	settling      []settling
+	settlingBytes uint64
+	rounds        map[uint64]*round[W] // questions that are not answered
+	lastRound     uint64
+	lookedDeep    time.Time
 }
 
 // move is an object on its way out.
@@ -42,7 +43,11 @@ type move[W any] struct {
 	swap    bool   // makes room for an object that comes back from disk
 	writing bool   // its bytes are on their way to disk; the name is held
 	over    bool   // it has left, or stays
+	ahead   bool   // nobody waits for its memory
 }
+
+// usesSpare reports whether a write may take the last room on disk. An evictable value gives that room up on demand.
+func (v *move[W]) usesSpare() bool { return v.swap || v.e.traits.Evictable }
 
 // round is one question to several processes.
 type round[W any] struct {
@@ -86,10 +91,19 @@ func (m *Memory[W]) MakeRoom(size uint64) (short uint64) {
 
 func (m *Memory[W]) chooseAny(want *uint64, undelivered map[yr.ID]int, moves []*move[W]) []*move[W] {
 	moves = m.choose(&m.elsewhere, want, undelivered, moves)
-	if m.MayWrite() {
+	if *want > 0 && m.MayWrite() && !m.offloads(*want) {
 		moves = m.choose(&m.onlyHere, want, undelivered, moves)
 	}
 	return moves
+}
+
+// moveAhead has want bytes of a list leave memory, without asking processes for their slabs.
+func (m *Memory[W]) moveAhead(l *list.List, want uint64) {
+	moves := m.choose(l, &want, nil, nil)
+	for _, v := range moves {
+		v.ahead, v.swap = true, false
+	}
+	m.ask(moves)
 }
 
 // choose adds moves of the least recently used objects of a list until want is met. What
@@ -233,7 +247,8 @@ func (m *Memory[W]) depart(v *move[W], source *store.Source) {
 	m.host.Moved(e.n)
 	v.over, e.move = true, nil
 	m.drop(e)
-	if m.host.Free(v.place) {
+	if m.host.Free(v.place) && !v.ahead {
+		m.evictions.settlingBytes += v.place.Length
 		m.evictions.settling = append(m.evictions.settling, settling{v.place.Length, m.host.Now().Add(settleFor)})
 	} else {
 		m.evictions.bytes -= v.place.Length
@@ -265,6 +280,7 @@ func (m *Memory[W]) settle() {
 	l := &m.evictions
 	for len(l.settling) > 0 && !m.host.Now().Before(l.settling[0].until) {
 		l.bytes -= l.settling[0].bytes
+		l.settlingBytes -= l.settling[0].bytes
 		l.settling = l.settling[1:]
 	}
 }

@@ -29,6 +29,9 @@ type node struct {
 	used     uint64
 	keys     uint64 // bytes that keys were asked for
 
+	keyHolder *store.Holder[*call] // of the values of keys
+	kept      map[yr.ID]bool
+
 	stored   map[store.Spot]yr.ID
 	room     uint64 // on disk
 	diskFull bool
@@ -72,6 +75,7 @@ func newNode(t *testing.T) *node {
 			n.used -= name.Size()
 		}
 	})
+	n.keyHolder, n.kept = n.names.Join(yr.NewID(), ""), map[yr.ID]bool{}
 	n.memory = spill.New(n.names, n, n)
 	return n
 }
@@ -130,9 +134,9 @@ func (n *node) Write(id yr.ID, p yr.Place, _ []yr.ID, swap bool, done func(store
 	})
 }
 
-func (n *node) Read(id yr.ID, spot store.Spot, last bool, done func(yr.Place, error)) bool {
+func (n *node) Read(id yr.ID, spot store.Spot, urgency spill.Urgency, done func(yr.Place, error)) bool {
 	full := n.used+spot.Length > capacity
-	if full && !last {
+	if full && urgency != spill.Fail {
 		return false
 	}
 	if full {
@@ -252,4 +256,21 @@ func (n *node) restore(name *store.Name[*call], then func(error)) {
 		then(err)
 		n.names.Unhold(name)
 	})
+}
+
+func (n *node) Occupied() uint64                  { return n.used }
+func (n *node) Offload(uint64) bool               { return false }
+func (n *node) IndexFull() bool                   { return false }
+func (n *node) Damaged(*store.Name[*call], error) { n.t.Fatal("nothing is damaged") }
+
+func (n *node) Shortfall(size uint64, _ bool) uint64 { return size - min(size, n.room) }
+
+// EvictValues is the primaries, which agree unless a value is in kept.
+func (n *node) EvictValues(values []*store.Name[*call], done func()) {
+	for _, name := range values {
+		if id := name.ID; !n.kept[id] {
+			n.later = append(n.later, func() { require.NoError(n.t, n.keyHolder.Release(id, 1)) })
+		}
+	}
+	n.later = append(n.later, done)
 }

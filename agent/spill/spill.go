@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	// MinSize is the size from which an object is worth a move, in bytes.
+	// MinSize is the size from which an object is worth a move, in bytes. Values of keys move at any size.
 	MinSize = 64 << 10
 	// spareFresh is how long an object is left to those for whom it was brought in.
 	spareFresh = 20 * time.Millisecond
@@ -49,6 +49,17 @@ type Host[W any] interface {
 	Reclaim()
 	// EvictKeys has keys end that may, for bytes that no object can give.
 	EvictKeys(want uint64)
+
+	// Occupied is how many bytes of shared memory hold objects and tables.
+	Occupied() uint64
+	// Offload asks other nodes to take evictable values, and reports whether eviction should wait for that.
+	Offload(bytes uint64) bool
+	// EvictValues asks the primaries of keys to evict values. done is called in a later turn.
+	EvictValues(values []*store.Name[W], done func())
+	// IndexFull reports whether the node has as many values as it can keep track of.
+	IndexFull() bool
+	// Damaged is told that the value of a key cannot be read from disk.
+	Damaged(n *store.Name[W], cause error)
 
 	// Reader reports whether a session may have objects mapped, and whether it can be
 	// asked to let them go.
@@ -79,11 +90,13 @@ type Disk interface {
 	// makes room for one that comes back, and may use the last room that there is.
 	Write(object yr.ID, place yr.Place, inside []yr.ID, swap bool, done func(spot store.Spot, err error))
 	// Read copies an object into memory. It returns false, and does nothing, if memory has
-	// no room and last is not set.
-	Read(object yr.ID, spot store.Spot, last bool, done func(place yr.Place, err error)) bool
+	// no room for this urgency.
+	Read(object yr.ID, spot store.Spot, urgency Urgency, done func(place yr.Place, err error)) bool
 	Delete(spot store.Spot)
 	// Tight reports whether the last room is in use.
 	Tight() bool
+	// Shortfall is how many bytes must be deleted before size more fit.
+	Shortfall(size uint64, swap bool) uint64
 }
 
 // Memory is what this node knows of objects that could leave shared memory, and of those
@@ -97,8 +110,11 @@ type Memory[W any] struct {
 	// Least recently used last. What is also elsewhere goes first: it costs nothing.
 	elsewhere, onlyHere list.List
 	memoryOnly          list.List // values of keys, where those are not spilled
+	forDisk             list.List // values of keys that belong on disk
+	copyBytes           uint64    // of elsewhere
 	uses                uint64    // counts placements and uses
 
+	onDisk    diskTier[W]
 	evictions evictions[W]
 	writes    writes[W]
 	restores  restores[W]
@@ -115,12 +131,18 @@ type resident[W any] struct {
 	spared time.Time // not asked for before
 	used   uint64    // Memory.uses when it was placed or used last
 	gone   bool      // the name was freed
+	size   uint64
+
+	isValue      bool // of a key; only a value has the fields below
+	traits       Traits
+	justRestored bool // the read that brought it from disk has not used it yet
 }
 
 // Stats are totals since the start, in bytes and in failures.
 type Stats struct {
 	Spilled, Restored       uint64
 	WriteErrors, ReadErrors uint64
+	Damaged                 uint64 // values of keys
 }
 
 // New returns a Memory for the objects of names. disk may be nil.
@@ -130,6 +152,7 @@ func New[W any](names *store.Names[W], host Host[W], disk Disk) *Memory[W] {
 		names.OnLeftDisk = disk.Delete
 	}
 	m.evictions.rounds = make(map[uint64]*round[W])
+	m.onDisk.values = make(map[*store.Name[W]]*stored[W])
 	m.pins.calls = make(map[Call]pinnedCall)
 	m.pins.objects = make(map[yr.ID]int)
 	return m
@@ -139,56 +162,58 @@ func New[W any](names *store.Names[W], host Host[W], disk Disk) *Memory[W] {
 //
 // hot: once per object.
 func (m *Memory[W]) Placed(n *store.Name[W]) {
-	if n.Value.Kind == store.Shared && n.Value.Place.Length >= MinSize {
+	if n.Value.Kind != store.Shared {
+		return
+	}
+	if s := m.onDisk.values[n]; s != nil {
+		e := m.placed(n)
+		e.isValue, e.traits, e.justRestored = true, s.traits, true
+		e.spared = time.Time{} // its reader holds it
+	} else if n.Value.Place.Length >= MinSize || m.in[n] != nil {
 		m.placed(n)
 	}
 }
 
-// KeepInMemory excludes a placed object from spilling. Oldest then names only such objects.
-func (m *Memory[W]) KeepInMemory(n *store.Name[W]) {
-	if e := m.in[n]; e != nil && e.list == &m.onlyHere {
-		e.list.Remove(e.at)
-		e.list, e.at = &m.memoryOnly, m.memoryOnly.PushFront(e)
-	}
-}
-
-func (m *Memory[W]) placed(n *store.Name[W]) {
+func (m *Memory[W]) placed(n *store.Name[W]) *resident[W] {
 	e := m.in[n]
 	if e == nil {
-		e = &resident[W]{n: n}
+		e = &resident[W]{n: n, size: n.Size()}
 		m.in[n] = e
-	} else {
-		e.list.Remove(e.at)
 	}
-	e.list = &m.onlyHere
 	if n.Value.Source != nil {
-		e.list = &m.elsewhere
+		m.enlist(e, &m.elsewhere)
+	} else {
+		m.enlist(e, &m.onlyHere)
 	}
-	e.at = e.list.PushFront(e)
 	m.uses++
 	e.used = m.uses
 	if len(n.Waiters) > 0 {
 		e.spared = m.host.Now().Add(spareFresh)
 	}
+	return e
 }
 
 // Used is told whenever somebody is given the place of an object: it stays in memory.
 //
 // hot: once per object that is sent.
 func (m *Memory[W]) Used(n *store.Name[W]) {
-	if n.Value.Kind == store.Shared && n.Value.Place.Length >= MinSize {
+	if n.Value.Kind != store.Inline {
 		m.used(n)
 	}
 }
 
 func (m *Memory[W]) used(n *store.Name[W]) {
-	if e := m.in[n]; e != nil {
+	m.uses++
+	e := m.in[n]
+	if e != nil {
 		e.list.MoveToFront(e.at)
-		m.uses++
 		e.used = m.uses
 		if e.move != nil {
 			m.stay(e.move)
 		}
+	}
+	if s := m.onDisk.values[n]; s != nil {
+		m.usedStored(s, e)
 	}
 }
 
@@ -202,6 +227,7 @@ func (m *Memory[W]) Freed(n *store.Name[W]) {
 }
 
 func (m *Memory[W]) freed(n *store.Name[W]) {
+	m.onDisk.remove(n)
 	if e := m.in[n]; e != nil {
 		m.drop(e)
 		e.gone = true
@@ -213,7 +239,25 @@ func (m *Memory[W]) freed(n *store.Name[W]) {
 
 func (m *Memory[W]) drop(e *resident[W]) {
 	delete(m.in, e.n)
+	m.delist(e)
+}
+
+// enlist makes an object the most recently used of a list.
+func (m *Memory[W]) enlist(e *resident[W], l *list.List) {
+	if e.list != nil {
+		m.delist(e)
+	}
+	e.list, e.at = l, l.PushFront(e)
+	if l == &m.elsewhere {
+		m.copyBytes += e.size
+	}
+}
+
+func (m *Memory[W]) delist(e *resident[W]) {
 	e.list.Remove(e.at)
+	if e.list == &m.elsewhere {
+		m.copyBytes -= e.size
+	}
 }
 
 // Oldest yields objects that are in this memory alone, least recently used first, but for
@@ -228,7 +272,9 @@ func (m *Memory[W]) oldest(look int, spared bool) iter.Seq[*store.Name[W]] {
 		now := m.host.Now()
 		for at, left := cmp.Or(m.memoryOnly.Back(), m.onlyHere.Back()), look; at != nil && left > 0; at, left = at.Prev(), left-1 {
 			e := residentAt[W](at)
-			if e.move == nil && (spared || !now.Before(e.spared)) && e.n.State == store.Ready && !yield(e.n) {
+			// A small value may free a whole slab, so its size does not say how many more have to go.
+			isRecentAndSmall := e.size < MinSize && look-left > e.list.Len()/2
+			if e.move == nil && (spared || !now.Before(e.spared) && !isRecentAndSmall) && e.n.State == store.Ready && !yield(e.n) {
 				return
 			}
 		}
@@ -236,17 +282,15 @@ func (m *Memory[W]) oldest(look int, spared bool) iter.Seq[*store.Name[W]] {
 }
 
 // Droppable returns the bytes of objects that are also on disk or on another node.
-func (m *Memory[W]) Droppable() (bytes uint64) {
-	for at := m.elsewhere.Front(); at != nil; at = at.Next() {
-		bytes += residentAt[W](at).n.Size()
-	}
-	return bytes
-}
+func (m *Memory[W]) Droppable() uint64 { return m.copyBytes }
 
 // Spare has an object that Oldest named left alone for some time.
 func (m *Memory[W]) Spare(n *store.Name[W], d time.Duration) {
 	if e := m.in[n]; e != nil {
 		e.spared = m.host.Now().Add(d)
+		if e.size < MinSize { // there may be more small ones than a scan looks at
+			e.list.MoveToFront(e.at)
+		}
 	}
 }
 
@@ -260,8 +304,10 @@ func residentAt[W any](at *list.Element) *resident[W] {
 func (m *Memory[W]) Tick() bool {
 	m.settle()
 	m.expireRounds()
+	m.SpillDiskValues()
 	m.pump()
-	return len(m.evictions.rounds) > 0 || len(m.restores.wanted) > 0 || len(m.restores.queue) > 0 || len(m.pins.calls) > 0
+	return len(m.evictions.rounds) > 0 || len(m.restores.values) > 0 ||
+		len(m.restores.wanted) > 0 || len(m.restores.queue) > 0 || len(m.pins.calls) > 0
 }
 
 // Stats returns the totals.
@@ -287,8 +333,8 @@ func (m *Memory[W]) Check() error {
 	if leaving != m.evictions.bytes {
 		return fmt.Errorf("%d bytes count as leaving, %d do", m.evictions.bytes, leaving)
 	}
-	if n := m.elsewhere.Len() + m.onlyHere.Len() + m.memoryOnly.Len(); n != len(m.in) {
+	if n := m.elsewhere.Len() + m.onlyHere.Len() + m.memoryOnly.Len() + m.forDisk.Len(); n != len(m.in) {
 		return fmt.Errorf("%d objects in lists, %d tracked", n, len(m.in))
 	}
-	return nil
+	return m.onDisk.check()
 }

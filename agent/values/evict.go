@@ -2,11 +2,13 @@ package values
 
 import (
 	"bytes"
+	"sync"
 	"time"
 
 	"yr/agent/keys"
 	"yr/agent/spill"
 	"yr/pkg/yr"
+	"yr/store"
 )
 
 // Eviction of keys when memory is short. agent/spill first drops copies of remote values, and then spills large values to disk. This file
@@ -32,51 +34,94 @@ func (n *Node[W]) Evict(want uint64) {
 	n.evictNext = n.host.Now().Add(EvictInterval)
 	n.bound.Step(evictCompactBytes)
 	var list [][]byte
-	o := n.Objects()
+	if !n.Objects().host.Spills() { // otherwise they leave by way of the disk
+		list, want = n.objects.oldest(want)
+	}
+	n.evictCold(list, want, func(r *keys.Record) bool { return r.Object.IsZero() })
+}
+
+// ShrinkTable is Evict for a table of keys that is too large. The keys of small objects are candidates too.
+func (n *Node[W]) ShrinkTable(want uint64) {
+	n.bound.Step(evictCompactBytes)
+	n.evictCold(nil, want, func(r *keys.Record) bool { return r.Size < spill.MinSize })
+}
+
+// oldest returns the keys of the least recently used large values, and how many bytes are still wanted after them.
+func (o *Objects[W]) oldest(want uint64) (list [][]byte, _ uint64) {
+	offloads := sync.OnceValue(func() bool { return o.host.Offload(want) })
+	var spared []*store.Name[W]
 	for name := range o.host.Oldest(evictScanLimit) {
+		r, isValue := o.locationOf(name)
+		if hasReader := name.References() > 1; hasReader || !isValue {
+			continue
+		}
+		switch hints := Hints(r.Flags); {
+		case hints&Pinned != 0:
+			spared = append(spared, name)
+			continue
+		case hints&Disposable != 0 && offloads():
+		default:
+			spared, list = append(spared, name), append(list, bytes.Clone(r.Extra))
+		}
+		want -= min(want, name.Size())
 		if want == 0 {
 			break
 		}
-		if name.References() > 1 {
-			continue // the value has a reader
-		}
-		if full, ok := o.keyOf(name); ok {
-			o.host.Spare(name, evictCooldown)
-			want -= min(want, name.Size())
-			list = append(list, bytes.Clone(full))
+	}
+	for _, name := range spared {
+		o.host.Spare(name, evictCooldown)
+	}
+	return list, want
+}
+
+// evictCold evicts the keys of a list, and want bytes of unused records. A value goes to the disk instead if it can.
+func (n *Node[W]) evictCold(list [][]byte, want uint64, isCandidate func(*keys.Record) bool) {
+	spills := n.Objects().host.Spills()
+	for _, full := range n.cold(want, isCandidate) {
+		if !spills || !n.demote(full) {
+			list = append(list, full)
 		}
 	}
+	n.requestEviction(list, time.Time{}, &n.stats.Evicted, func() {})
+}
+
+// cold returns unused keys whose records take want bytes of the table.
+func (n *Node[W]) cold(want uint64, isCandidate func(*keys.Record) bool) (list [][]byte) {
+	if want == 0 {
+		return nil
+	}
+	n.bound.Cold(evictScanLimit, func(_ yr.Slot, full []byte, r keys.Record) {
+		if want > 0 && yr.WriteMode(r.Mode) != yr.MemoryOnly && len(full) >= 2 && isCandidate(&r) {
+			want -= min(want, uint64(len(full)+len(r.Value)))
+			list = append(list, bytes.Clone(full))
+		}
+	})
+	return list
+}
+
+// requestEviction asks the primaries to evict keys, adds those that they evict to count, and then calls done.
+func (n *Node[W]) requestEviction(list [][]byte, deadline time.Time, count *uint64, done func()) {
 	byTenant := map[yr.Tenant][][]byte{}
-	for _, full := range n.cold(list, want) {
+	for _, full := range list {
 		tenant, key := cutName(full)
 		byTenant[tenant] = append(byTenant[tenant], key)
 	}
+	pending := len(byTenant)
+	if pending == 0 {
+		done()
+	}
 	for tenant, names := range byTenant {
-		n.Names(&keys.Names{What: keys.Evict, Tenant: tenant, Keys: names}, func(declined []keys.Outcome, err error) {
+		request := &keys.Names{What: keys.Evict, Tenant: tenant, Keys: names, Deadline: deadline}
+		n.Names(request, func(declined []keys.Outcome, err error) {
 			if err == nil {
-				n.stats.Evicted += uint64(max(0, len(names)-len(declined)))
+				*count += uint64(max(0, len(names)-len(declined)))
+			}
+			pending--
+			if pending == 0 {
+				done()
 			}
 		})
 	}
-}
-
-// cold appends unused keys whose values are too small for the spill list.
-func (n *Node[W]) cold(list [][]byte, want uint64) [][]byte {
-	if want == 0 {
-		return list
-	}
-	n.bound.Cold(evictScanLimit, func(_ yr.Slot, full []byte, r keys.Record) {
-		size := uint64(len(full) + len(r.Value))
-		if !r.Object.IsZero() {
-			size = r.Size
-		}
-		if want == 0 || size >= spill.MinSize || yr.WriteMode(r.Mode) == yr.MemoryOnly || len(full) < 2 {
-			return
-		}
-		want -= min(want, size)
-		list = append(list, bytes.Clone(full))
-	})
-	return list
 }
 
 // evict requests a key's eviction from its primary.

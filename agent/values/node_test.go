@@ -123,10 +123,15 @@ func (n *node) start() {
 	maps.DeleteFunc(n.disk, func(id yr.ID, _ int) bool { return n.names.Get(id) == nil })
 }
 
-func (n *node) Now() time.Time                       { return n.now }
-func (n *node) Placed(*store.Name[waiter])           {}
-func (n *node) Lock()                                {}
-func (n *node) Value(*store.Name[waiter]) wire.Value { return wire.Value{} }
+func (n *node) Now() time.Time                           { return n.now }
+func (n *node) Placed(*store.Name[waiter], values.Hints) {}
+func (n *node) Capacity() uint64                         { return 1024 * size }
+func (n *node) Exhausted() bool                          { return false }
+func (n *node) Spills() bool                             { return false }
+func (n *node) Offload(uint64) bool                      { return false }
+func (n *node) Write(value []byte) (yr.Place, error)     { return n.write(len(value)), nil }
+func (n *node) Lock()                                    {}
+func (n *node) Value(*store.Name[waiter]) wire.Value     { return wire.Value{} }
 
 func (n *node) Find(id yr.ID, noted yr.Place) (store.Value, bool) {
 	if _, ok := n.memory[noted]; ok && noted.Length > 0 {

@@ -25,6 +25,7 @@ type Objects[W any] struct {
 	last   uint64
 
 	places     keys.Table // by object ID: the location (empty if on disk), and the key's full name as Extra
+	indexBytes uint64     // about the size of places
 	changes    int        // since places was last compacted
 	unrecorded bool       // a location could not be recorded for lack of memory
 
@@ -52,8 +53,18 @@ type ObjectHost[W any] interface {
 
 // Memory is the node's shared memory, and its disk.
 type Memory[W any] interface {
-	// Placed is called for every object whose bytes enter shared memory.
-	Placed(n *store.Name[W])
+	// Placed is called for every object whose bytes enter shared memory, and for those that Find has found.
+	Placed(n *store.Name[W], hints Hints)
+	// Capacity is the size of shared memory.
+	Capacity() uint64
+	// Write copies bytes into shared memory, if there is room.
+	Write(value []byte) (yr.Place, error)
+	// Exhausted reports whether reads wait for memory while nothing is leaving it.
+	Exhausted() bool
+	// Spills reports whether the disk takes further values.
+	Spills() bool
+	// Offload asks other nodes to take evictable values, and reports whether eviction should wait for that.
+	Offload(bytes uint64) bool
 	// Free releases shared memory.
 	Free(place yr.Place)
 	// Find locates the bytes of a previous daemon's object: at the recorded location if that is not empty, or on disk.
@@ -136,9 +147,14 @@ func (o *Objects[W]) Value(name *store.Name[W]) wire.Value { return o.host.Value
 func slotOf(object yr.ID) yr.Slot { return yr.Slot(object.Seq() >> 32 % yr.Slots) }
 
 // Create turns bytes in shared memory into an object for a key that is about to be bound. On failure, it frees the bytes.
+func (o *Objects[W]) Create(tenant yr.Tenant, key []byte, place yr.Place, contains []yr.ID) (yr.ID, error) {
+	return o.CreateWith(0, tenant, key, place, contains)
+}
+
+// CreateWith is Create for a value whose write is known.
 //
 // hot: every large value.
-func (o *Objects[W]) Create(tenant yr.Tenant, key []byte, place yr.Place, contains []yr.ID) (yr.ID, error) {
+func (o *Objects[W]) CreateWith(hints Hints, tenant yr.Tenant, key []byte, place yr.Place, contains []yr.ID) (yr.ID, error) {
 	o.last++
 	id := o.prefix.ID(uint64(yr.SlotOf(tenant, key))<<32 | o.last&(1<<32-1))
 	name, err := o.holder.Bind(id)
@@ -151,19 +167,20 @@ func (o *Objects[W]) Create(tenant yr.Tenant, key []byte, place yr.Place, contai
 		o.host.Free(place)
 		return yr.ID{}, err
 	}
-	o.host.Placed(name)
-	o.record.Extra = FullName(o.record.Extra[:0], tenant, key)
+	o.host.Placed(name, hints)
+	o.record.Extra, o.record.Flags = FullName(o.record.Extra[:0], tenant, key), uint8(hints)
 	if err := o.recordLocation(id, place); err != nil {
 		o.drop(id)
 		return yr.ID{}, err
 	}
+	o.indexBytes += locationSize + uint64(len(o.record.Extra))
 	return id, nil
 }
 
 // Moved must be called when an object's bytes move, before their old location is reused.
 func (o *Objects[W]) Moved(name *store.Name[W]) {
-	if full, ok := o.keyOf(name); ok {
-		o.record.Extra = append(o.record.Extra[:0], full...)
+	if r, ok := o.locationOf(name); ok {
+		o.record.Extra, o.record.Flags = append(o.record.Extra[:0], r.Extra...), r.Flags
 		if err := o.recordLocation(name.ID, name.Value.Place); err != nil {
 			o.unrecorded = true
 			o.log.Warn().Err(err).Stringer("object", name.ID).Msg("there is no memory to note where a value lies; a crash of the daemon would lose it")
@@ -175,7 +192,13 @@ func (o *Objects[W]) Moved(name *store.Name[W]) {
 func (o *Objects[W]) drop(object yr.ID) {
 	delete(o.generations, object)
 	o.id = object
-	o.places.Delete(slotOf(object), o.id[:])
+	r, recorded := o.places.Get(slotOf(object), o.id[:])
+	if recorded {
+		o.indexBytes -= locationSize + uint64(len(r.Extra))
+		o.places.Delete(slotOf(object), o.id[:])
+	} else if name := o.names.Get(object); name != nil && name.State == store.Failed {
+		return // Damaged has dropped it
+	}
 	o.compact(1)
 	if err := o.holder.Release(object, 1); err != nil && yr.CodeOf(err) != yr.ObjectNotFound {
 		o.log.Error().Err(err).Msg("a value that no key is bound to was not kept")
@@ -185,17 +208,16 @@ func (o *Objects[W]) drop(object yr.ID) {
 // IsValue reports whether an object is a large value of this node.
 func (o *Objects[W]) IsValue(name *store.Name[W]) bool { return name.Owner() == o.holder.ID }
 
-// keyOf returns the full name of an object's key, if the object is a key's value.
-func (o *Objects[W]) keyOf(name *store.Name[W]) ([]byte, bool) {
+// locationOf returns the location record of an object, if the object is a key's value.
+func (o *Objects[W]) locationOf(name *store.Name[W]) (keys.Record, bool) {
 	if !o.IsValue(name) {
-		return nil, false
+		return keys.Record{}, false
 	}
 	o.id = name.ID
-	r, ok := o.places.Get(slotOf(name.ID), o.id[:])
-	return r.Extra, ok
+	return o.places.Get(slotOf(name.ID), o.id[:])
 }
 
-// recordLocation stores an object's location. The caller has put the key in o.record.Extra.
+// recordLocation stores an object's location. The caller has put the key and the hints in o.record.
 func (o *Objects[W]) recordLocation(object yr.ID, place yr.Place) error {
 	o.record.Value = o.record.Value[:0]
 	if place.Length > 0 {

@@ -10,12 +10,13 @@ import (
 )
 
 // Coldest lists up to limit values in memory that nobody reads, least recently used first, without their versions.
-func (o *Objects[W]) Coldest(limit int) (list []yr.LargeValue) {
+// They have all the given hints.
+func (o *Objects[W]) Coldest(limit int, hints Hints) (list []yr.LargeValue) {
 	for name := range o.host.Coldest(limit) {
-		full, isValue := o.keyOf(name)
-		tenant, _ := cutName(full)
-		if isValue && name.References() == 1 && len(name.Contains) == 0 && !tenant.IsHidden() {
-			list = append(list, yr.LargeValue{Key: bytes.Clone(full), Object: name.ID, Size: name.Size()})
+		r, isValue := o.locationOf(name)
+		tenant, _ := cutName(r.Extra)
+		if isValue && Hints(r.Flags)&hints == hints && name.References() == 1 && len(name.Contains) == 0 && !tenant.IsHidden() {
+			list = append(list, yr.LargeValue{Key: bytes.Clone(r.Extra), Object: name.ID, Size: name.Size()})
 		}
 	}
 	return list

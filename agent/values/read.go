@@ -15,9 +15,11 @@ type Value[W any] struct {
 	Small  []byte
 	Object *store.Name[W] // nil for a small value
 	Code   yr.Code
+	Tier   Tier // where the read found it first
 
 	id      yr.ID // of the object, which may not be here
 	version uint64
+	size    uint64
 	tried   bool // a fetch of the bytes was attempted
 	stored  bool // only the second level has it
 }
@@ -28,7 +30,7 @@ type Reader[W any] interface {
 	Answer(values []Value[W])
 	// Gone reports whether the client has stopped waiting.
 	Gone() bool
-	// Slow is called once if fetching the values may take seconds. See Read.InProgress.
+	// Slow is called if fetching the values may take seconds. See Read.InProgress.
 	Slow()
 }
 
@@ -46,6 +48,11 @@ type Read[W any] struct {
 	waits     int       // pending fetches and loads
 	cause     error     // the error of a failed fetch
 	responded bool
+
+	next     int    // index of the next value to fetch
+	inFlight uint64 // bytes of the pending fetches and loads
+	reserved uint64 // bytes that it counts for in batches
+	noMemory bool   // a value has found no room
 }
 
 const (
@@ -95,7 +102,7 @@ func (n *Node[W]) found(r *Read[W], found []keys.Found) {
 		here = here && !v.stored && (v.id.IsZero() || v.Object != nil && v.Object.State == store.Ready && v.Object.Value.Kind != store.Away)
 	}
 	if here {
-		r.respond()
+		n.respond(r)
 		clear(r.values)
 		n.values = r.values
 		return
@@ -110,7 +117,9 @@ func (n *Node[W]) found(r *Read[W], found []keys.Found) {
 		r.until = r.due.Add(readRetryTimeout)
 		r.Reader.Slow()
 	}
-	n.gather(r)
+	if n.admit(r, size) {
+		n.gather(r)
+	}
 }
 
 // fill sets v from a key's binding, borrowing the object if it is remote.
@@ -122,6 +131,7 @@ func (n *Node[W]) fill(v *Value[W], f *keys.Found) {
 	if !f.Object.IsZero() && f.Object != keys.Withdrawn && !n.isOutOfReach(f.Object) {
 		v.Object = n.Objects().host.Borrow(v.id)
 	}
+	v.size, v.Tier = f.Size, tierOf(v)
 }
 
 // hold keeps a value valid beyond the current critical section.
@@ -132,45 +142,10 @@ func (n *Node[W]) hold(v *Value[W]) {
 	}
 }
 
-func (r *Read[W]) respond() {
+func (n *Node[W]) respond(r *Read[W]) {
 	r.responded = true
 	r.Reader.Answer(r.values)
-}
-
-// gather fetches the values that are not local, and then responds. All objects are held until then.
-func (n *Node[W]) gather(r *Read[W]) {
-	n.host.Lock()
-	r.waits, r.cause = 1, nil
-	arrived := func() {
-		r.waits--
-		if r.waits == 0 {
-			n.gathered(r)
-		}
-	}
-	for i := range r.values {
-		v := &r.values[i]
-		if v.stored {
-			r.waits++
-			n.reload(r.Tenant, r.Keys[i], v.version, func(err error) {
-				v.Code = yr.CodeOf(err)
-				arrived()
-			})
-		}
-		if v.Object == nil || !v.fetchable() || n.isOutOfReach(v.id) {
-			continue
-		}
-		v.tried = v.Object.State == store.Ready
-		r.waits++
-		if !n.fetch(v.Object, func(err error) {
-			if err != nil {
-				r.cause = err
-			}
-			arrived()
-		}) {
-			r.waits--
-		}
-	}
-	arrived()
+	n.endTurn(r)
 }
 
 // fetchable reports whether a fetch could still bring the object's bytes here.
@@ -216,12 +191,8 @@ func (n *Node[W]) gathered(r *Read[W]) {
 			v.Code = yr.DeadlineExceeded
 		}
 	}
-	r.respond()
-	for i := range r.values {
-		if o := r.values[i].Object; o != nil {
-			n.Objects().names.Unhold(o)
-		}
-	}
+	n.respond(r)
+	n.release(r)
 }
 
 // reread looks up the keys whose objects were unavailable. Usually they were rebound during the fetch. If instead the value was lost
@@ -253,7 +224,9 @@ func (n *Node[W]) reread(r *Read[W], lost []int) {
 				case unchanged && v.Code == yr.ObjectNotFound && timedOut:
 					*v = Value[W]{Code: yr.DeadlineExceeded}
 				default:
+					tier := v.Tier
 					n.fill(v, &found[j])
+					v.Tier = tier
 					n.hold(v)
 				}
 			}
@@ -262,6 +235,7 @@ func (n *Node[W]) reread(r *Read[W], lost []int) {
 	}
 	switch {
 	case len(gone.Keys) > 0:
+		n.endTurn(r) // the search may wait for an unresponsive node
 		gone.What, gone.Tenant, gone.Session = keys.Lost, r.Tenant, r.Session
 		n.Names(&gone, func([]keys.Outcome, error) { read() })
 	case reloaded:

@@ -40,7 +40,6 @@ func (n *Node[W]) recover() (bound [][]byte) {
 	})
 	for _, f := range list {
 		if !o.restore(f.object, f.place) {
-			o.places.Delete(slotOf(f.object), f.object[:])
 			continue
 		}
 		if r, ok := n.bound.Get(yr.SlotOf("", f.key), f.key); !ok || r.Object != f.object {
@@ -55,8 +54,13 @@ func (n *Node[W]) recover() (bound [][]byte) {
 	return bound
 }
 
-// restore reattaches an object to its bytes.
-func (o *Objects[W]) restore(object yr.ID, place yr.Place) bool {
+// restore reattaches an object to its bytes, or else deletes its location record.
+func (o *Objects[W]) restore(object yr.ID, place yr.Place) (found bool) {
+	defer func() {
+		if !found {
+			o.places.Delete(slotOf(object), object[:])
+		}
+	}()
 	value, ok := o.host.Find(object, place)
 	if !ok {
 		return false
@@ -69,7 +73,9 @@ func (o *Objects[W]) restore(object yr.ID, place yr.Place) bool {
 		o.log.Error().Err(err).Stringer("object", object).Msg("the value of a key is lost")
 		return false
 	}
-	o.host.Placed(name)
+	r, _ := o.locationOf(name)
+	o.indexBytes += locationSize + uint64(len(r.Extra))
+	o.host.Placed(name, Hints(r.Flags))
 	return true
 }
 

@@ -284,7 +284,7 @@ func (o *Objects[W]) uncache(r *rescue[W]) {
 	}
 	if name.Value.Kind == store.Shared && o.hasReaders(r) {
 		_ = o.names.Move(name, store.Value{Kind: store.Shared, Place: name.Value.Place}) // cannot fail for a ready object
-		o.host.Placed(name)
+		o.host.Placed(name, Pinned)
 	}
 	delete(o.copyKeys, name.ID)
 	_ = o.cache.Release(name.ID, 1) // it need not be cached

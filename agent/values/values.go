@@ -40,8 +40,9 @@ type Table interface {
 
 // Stats are totals since the start.
 type Stats struct {
-	Evicted  uint64 // keys evicted from memory
-	Reloaded uint64 // values that were read back from the second level
+	Evicted         uint64 // keys evicted from memory
+	EvictedFromDisk uint64
+	Reloaded        uint64 // values that were read back from the second level
 }
 
 // Options configure a Node.
@@ -66,6 +67,7 @@ type Node[W any] struct {
 	evictNext time.Time // the earliest time of the next eviction round
 	drain     drainState
 	stats     Stats
+	batches   batches[W]
 	reloads   map[reloadKey][]func(error) // callbacks of pending loads
 
 	activeRescues []*rescue[W]

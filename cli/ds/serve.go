@@ -120,7 +120,8 @@ func (o *Order) refuse() error {
 // pathKeys are the settings that are files or directories of this machine.
 var pathKeys = []string{
 	"log_dir", "unix_domain_socket_dir", "rocksdb_store_dir", "health_check_path", "ready_check_path", "liveness_check_path",
-	"monitor_config_file", "spill_directory", "sfs_path", "distributed_disk_path", "coordinator_raft_data_dir", "etcd_ca", "etcd_cert", "etcd_key",
+	"monitor_config_file", "spill_directory", "shared_disk_directory",
+	"sfs_path", "distributed_disk_path", "coordinator_raft_data_dir", "etcd_ca", "etcd_cert", "etcd_key",
 }
 
 // config is what the flags mean to a node: [ds_worker.args] by their own names, and

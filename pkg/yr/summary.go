@@ -20,6 +20,7 @@ type Summary struct {
 	Calls     int            `json:"calls"`     // that have not ended
 	Waiting   []Issue        `json:"waiting"`   // the oldest first
 	Failed    []Issue        `json:"failed"`    // one for each cause, the latest first
+	Tiers     Tiers          `json:"tiers,omitzero"`
 }
 
 // Issue is something that waits or has failed, with the reason that `yr why` gives.

@@ -118,11 +118,12 @@ func (launcher) Knows(string) error                     { return nil }
 // noKeys is a data system without keys.
 type noKeys struct{}
 
-func (noKeys) Evict(uint64)                  {}
-func (noKeys) Trim()                         {}
-func (noKeys) ReportUsers(map[string]uint64) {}
-func (noKeys) Post(f func())                 { f() }
-func (noKeys) Whole(f func())                { f() }
+func (noKeys) Evict(uint64)                   {}
+func (noKeys) EvictFromDisk([][]byte, func()) {}
+func (noKeys) Trim()                          {}
+func (noKeys) ReportUsers(map[string]uint64)  {}
+func (noKeys) Post(f func())                  { f() }
+func (noKeys) Whole(f func())                 { f() }
 
 // WithDisk is an option of New that lets the node spill objects.
 func WithDisk(n *Node) {
