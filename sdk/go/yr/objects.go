@@ -33,6 +33,8 @@ type object struct {
 	cause error      // the context of the call has ended
 	items *itemQueue // of a generator
 
+	location
+
 	instance *made // that is called; nil: a function
 
 	inline uint64 // bytes that it counts for in objects.inline
@@ -63,6 +65,7 @@ func newObjects(c *Client) *objects {
 	c.session.Handle(wire.ResultType, os.result)
 	c.session.Handle(wire.ObjectType, os.object)
 	c.session.Handle(wire.Credit, os.credited)
+	c.session.Handle(wire.Evict, os.evict)
 	c.session.Gather(os.release)
 	return os
 }
@@ -163,6 +166,7 @@ func (os *objects) object(_ wire.Header, body []byte) {
 	defer os.mu.Unlock()
 	if o := os.held[id]; o != nil && o.call == nil {
 		os.settle(o, &v)
+		o.located(&v, nil)
 	}
 }
 
@@ -317,7 +321,7 @@ func (os *objects) joined(resumed bool) {
 		os.prefix = core.Prefix([]byte(w.GetPrefix()))
 		os.lose(&Error{Op: "yr", Code: core.Communication, Msg: "the session was lost, with what it had", Err: os.c.session.Parted()})
 	}
-	frames := os.sayAgain(nil)
+	frames := os.sayAgain(wire.AppendIDs(nil, wire.Evicted, 0, nil)) // the first frame says that it answers EVICT
 	os.mu.Unlock()
 	os.c.session.Send(0, func(dst []byte) []byte { return append(dst, frames...) })
 }
@@ -326,16 +330,17 @@ func (os *objects) joined(resumed bool) {
 func (os *objects) sayAgain(dst []byte) []byte {
 	var wanted, calls []core.ID
 	for id, o := range os.held {
-		switch {
+		switch v, known := o.present(); {
 		case o.call != nil:
 			calls = append(calls, id)
 			continue
 		case o.refs == 0:
 			continue
-		case isClosed(o.ready):
-			dst = wire.AppendObject(dst, wire.PutType, wire.Announce, id, &o.value)
+		case !known && o.request == nil:
+		case known && isClosed(o.ready):
+			dst = wire.AppendObject(dst, wire.PutType, wire.Announce, id, &v)
 			continue
-		case o.asked:
+		case o.asked || !known:
 			wanted = append(wanted, id)
 		}
 		dst = wire.AppendIDs(dst, wire.Retain, 0, []core.ID{id})
@@ -372,6 +377,7 @@ func (os *objects) lose(cause error) {
 		delete(os.held, id)
 		os.over(o)
 		o.deps = nil
+		o.located(&wire.Value{}, cause)
 		if !isClosed(o.ready) {
 			o.err = cause
 			close(o.ready)

@@ -79,9 +79,7 @@ func (r *Ref) read(ctx context.Context, into any) error {
 	data, segment, err := r.look(ctx)
 	if err == nil {
 		err = portable.DecodeSerialized(data, into, func(id core.ID) any { return r.c.objects.adopt(id) })
-		if segment != nil {
-			segment.Release()
-		}
+		r.endLook(segment)
 	}
 	runtime.KeepAlive(r) // whatever lies in it lives as long
 	if err != nil {
@@ -90,20 +88,29 @@ func (r *Ref) read(ctx context.Context, into any) error {
 	return nil
 }
 
-// look finds the serialised value. What lies in a segment is good until that is released.
+// look finds the serialised value. What lies in a segment is good until endLook.
 func (r *Ref) look(ctx context.Context) ([]byte, *session.Segment, error) {
-	v := &r.o.value
-	if v.Kind == wire.Inline {
-		return v.Data, nil, nil
+	if r.o.value.Kind == wire.Inline {
+		return r.o.value.Data, nil, nil
 	}
-	if err := r.c.objects.known(r.o); err != nil {
-		return nil, nil, err
+	var segment *session.Segment
+	v, err := r.c.objects.pin(ctx, r.o)
+	if err == nil && v.Kind == wire.Placed { // an object that was computed again may have become small
+		segment, err = r.c.session.Look(ctx, v.Place)
 	}
-	segment, err := r.c.session.Look(ctx, v.Place)
-	if err != nil {
-		return nil, nil, err
+	if err != nil || segment == nil {
+		r.c.objects.unpin(r.o)
+		return v.Data, nil, err
 	}
 	return segment.At(v.Place), segment, nil
+}
+
+// endLook releases what look has returned. It does nothing without a segment.
+func (r *Ref) endLook(segment *session.Segment) {
+	if segment != nil {
+		segment.Release()
+		r.c.objects.unpin(r.o)
+	}
 }
 
 // View returns the bytes of an object where they lie: in shared memory, if they are
@@ -117,9 +124,7 @@ func (r *Ref) View(ctx context.Context) (*View, error) {
 		if data, err = portable.Bytes(data); err == nil {
 			return &View{bytes: data, segment: segment, r: r}, nil
 		}
-		if segment != nil {
-			segment.Release()
-		}
+		r.endLook(segment)
 	}
 	return nil, core.Wrap(r.o.name, core.CodeOf(err), err)
 }
@@ -136,9 +141,7 @@ func (v *View) Bytes() []byte { return v.bytes }
 
 // Release lets go of the memory. It may be called again.
 func (v *View) Release() {
-	if v.segment != nil {
-		v.segment.Release()
-	}
+	v.r.endLook(v.segment)
 	v.bytes, v.segment, v.r = nil, nil, nil
 }
 
