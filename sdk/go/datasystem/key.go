@@ -28,6 +28,9 @@ func raw(key string) []byte { return unsafe.Slice(unsafe.StringData(key), len(ke
 // batchBytes is how much one request holds, so that a long batch keeps both sides busy.
 const batchBytes = 1 << 20
 
+// placedBytes is how much shared memory one request fills. The node can spill or evict only what it was sent.
+const placedBytes = 16 << 20
+
 // Set binds a key to a value, which is copied. It returns when readers everywhere
 // see it (but see [PRAM]).
 func (c *Client) Set(ctx context.Context, key string, value []byte, options ...SetOption) error {
@@ -54,12 +57,15 @@ func (c *Client) SetMany(ctx context.Context, pairs []Pair, options ...SetOption
 
 // batch is how many of the pairs go into one request, and how long that will be.
 func batch(pairs []Pair) (n, size int) {
+	placed := 0
 	for i := range pairs {
 		next := len(pairs[i].Key) + pairOverhead
 		if n := len(pairs[i].Value); n <= wire.MaxInlinePut {
 			next += n
+		} else {
+			placed += n
 		}
-		if i > 0 && size+next > batchBytes || i == yr.MaxKeys {
+		if i > 0 && (size+next > batchBytes || placed > placedBytes) || i == yr.MaxKeys {
 			return i, size
 		}
 		size += next

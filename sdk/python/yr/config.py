@@ -192,7 +192,7 @@ class ConsistencyType(Enum):
 
 
 class CacheType(Enum):
-    """Where an object is kept."""
+    """Where a value is kept. With ``DISK``, a key's large value goes to its node's disk right after the write."""
 
     MEMORY = 0
     DISK = 1

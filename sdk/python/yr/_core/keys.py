@@ -18,16 +18,17 @@ from .memory import Room
 from .references import Ending
 from .serialization import Serialized
 from .session import Session
-from .shm import Memory
+from .shm import STORE_FULL, Memory
 from .warn import no_effect
 from .wire import Failure, Place
 
 PARAM_INVALID, NOT_FOUND, KEY_EXISTS, TIMEOUT, COMMUNICATION = 1001, 4299, 4206, 9010, 3002
 UNAVAILABLE, VERSION_MISMATCH = 421002, 9012
 UNAVAILABLE_REASON = "the node that has it is unreachable (see `yr nodes` and `yr give-up`); try again"
-_UNDECIDED = (UNAVAILABLE, TIMEOUT, COMMUNICATION)  # these codes leave open whether a key exists
+_UNDECIDED = (UNAVAILABLE, TIMEOUT, COMMUNICATION, STORE_FULL)  # these codes leave open whether a key exists
 _SECOND_LEVEL = {1: "WRITE_THROUGH_L2_CACHE", 2: "WRITE_BACK_L2_CACHE", 4: "WRITE_BACK_L2_CACHE_EVICT"}  # write modes
 BATCH_BYTES = 4 << 20  # a longer list of keys and values travels in several frames
+PLACED_BYTES = 16 << 20  # of shared memory that a batch fills before it is sent
 BATCH_KEYS = 10_000  # in one frame, and nested in one value
 MAX_KEY = 1024
 # Seconds by which a response may be later than its timeout. The daemon tries other nodes for 10 s (Patience in
@@ -116,6 +117,9 @@ class Keys:
         for names in (write.nested for write in writes if write.nested):
             if len(names) > BATCH_KEYS or max(map(len, names)) > MAX_KEY:
                 return Answer(PARAM_INVALID, f"a value may nest up to {BATCH_KEYS} keys of up to {MAX_KEY} bytes", [])
+        starts = _part_starts(writes, self.inline_max)
+        if len(starts) > 1:
+            return self._set_in_parts(writes, starts, (timeout, mode, ttl, existence, consistency, flags))
         frames = []
         batch: list = []
         first = size = 0
@@ -135,6 +139,18 @@ class Keys:
                 frames.append((first, len(batch), corr, keyframes.key_set(corr, batch, *options)))
                 first, size, batch = k + 1, 0, []
         return self._ask_all(frames, timeout, self._take_done)
+
+    def _set_in_parts(self, writes: list, starts: list[int], options: tuple) -> Answer:
+        """Send each part before the next is placed, so that the node can spill or evict its values."""
+        items: list = []
+        answers = []
+        for first, end in zip(starts, [*starts[1:], len(writes)]):
+            answer = self.set_all(writes[first:end], *options)
+            if answer.code and not answer.items:
+                return answer
+            items += [item._replace(index=item.index + first) for item in answer.items]
+            answers.append(answer)
+        return answers[0]._replace(items=items) if all(a.code for a in answers) else Answer(0, "", items)
 
     def set_small(
         self, keys: list, values: list, timeout: int, mode: int = 0, ttl: int = 0, existence: int = 0
@@ -343,6 +359,18 @@ class Keys:
 def _longer(timeout: int, place: Place) -> int:
     """Add to a timeout in milliseconds what writing a value through, or to a second holder, may take."""
     return min(timeout + place.length * 1000 // SLOWEST_RATE, 2**31 - 1) if timeout else 0
+
+
+def _part_starts(writes: list, inline_max: int) -> list[int]:
+    """Return the indexes at which writes are split, so that a part fills at most ``PLACED_BYTES`` or has one value."""
+    starts, placed = [0], 0
+    for k, write in enumerate(writes):
+        if type(write.value) is not Place and len(write.value) > inline_max:
+            if placed and placed + len(write.value) > PLACED_BYTES:
+                starts.append(k)
+                placed = 0
+            placed += len(write.value)
+    return starts
 
 
 def _batches(keys: list) -> list:

@@ -247,8 +247,9 @@ class Memory:
             if lease["spilling"]:
                 self._eased = now
             if now - max(self._full_since, self._eased) <= FULL_PATIENCE and now - self._full_since <= self.patience:
-                self._arena.trim(everything=True)
-                session.wait(lambda: False, now + FULL_STEP)
+                if not self._arena.freed:  # otherwise the caller may find room in its slabs
+                    self._arena.trim(everything=True)
+                session.wait(lambda: bool(self._arena.freed), now + FULL_STEP)
                 return None
         self._full_seen = 0.0
         if status["code"]:

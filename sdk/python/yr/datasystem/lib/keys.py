@@ -7,6 +7,7 @@ from typing import Any, Callable
 
 from yr._core import keyframes
 from yr._core.keys import KEY_EXISTS, NOT_FOUND, UNAVAILABLE, UNAVAILABLE_REASON
+from yr._core.shm import STORE_FULL
 from yr._core.wire import Failure, Place
 
 from . import status
@@ -116,9 +117,23 @@ class Client:
             elif type(value) is Place:
                 value = connection.view(id, value)
             found.append(value)
+        if answer.code == STORE_FULL and look is _copied and len(keys) > 1:
+            return self._copies_in_parts(keys)
         if answer.code:
             text = f"{CANNOT_GET}: {answer.text}" if answer.code == NOT_FOUND else answer.text
             raise Failed(of_code(answer.code), text)
+        return found
+
+    def _copies_in_parts(self, keys: list[str]) -> list:
+        """Copy values that do not fit into shared memory together, a half at a time."""
+        found: list = []
+        for part in keys[: len(keys) // 2], keys[len(keys) // 2 :]:
+            try:
+                found += self._found(part, 0, None, _copied)
+            except Failed as e:
+                if e.status.code != status.NOT_FOUND:
+                    raise
+                found += [None] * len(part)
         return found
 
 
