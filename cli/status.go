@@ -40,8 +40,8 @@ func Status(ctx context.Context, c *client.Client, out *Output) error {
 	}
 	pools, _ := c.Pools(ctx)      // only for administrators, and not on older daemons
 	v.Storage, _ = c.Storage(ctx) // likewise
-	v.Demand, v.Pools = pools.Demand, pools.Pools
-	return out.Value(v, func() { out.Printf("%s%s%s", v, formatPools(pools), formatStorage(v.Storage)) })
+	v.Demand, v.Pools, v.Tiers = pools.Demand, pools.Pools, tiersOf(ctx, c)
+	return out.Value(v, func() { out.Printf("%s%s%s%s", v, formatPools(pools), formatStorage(v.Storage), formatTiers(v.Tiers)) })
 }
 
 type statusView struct {
@@ -49,6 +49,7 @@ type statusView struct {
 	ReadyAgents int                  `json:"ready_agents"`
 	Endpoints   endpoints            `json:"endpoints"`
 	Storage     yr.Storage           `json:"storage,omitzero"`
+	Tiers       yr.Tiers             `json:"tiers,omitzero"`
 	Demand      []yr.DemandView      `json:"demand,omitempty"`
 	Pools       []yr.PoolView        `json:"pools,omitempty"`
 	scheduler.Resources

@@ -84,6 +84,7 @@ func (o *Overview) add(other Overview) {
 		o.Instances[state] += n
 	}
 	o.Calls += other.Calls
+	o.Tiers.Add(other.Tiers)
 	o.TasksWaiting += other.TasksWaiting
 	o.TasksRunning += other.TasksRunning
 	for _, issue := range other.Waiting {

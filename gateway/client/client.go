@@ -195,6 +195,11 @@ func (c *Client) Storage(ctx context.Context) (s yr.Storage, err error) {
 	return s, c.at.Get(ctx, "/yr/v1/storage", nil, &s)
 }
 
+// Summary adds up the summaries of all nodes that respond.
+func (c *Client) Summary(ctx context.Context) (s yr.Summary, err error) {
+	return s, c.at.Get(ctx, "/yr/v1/overview", nil, &s)
+}
+
 // Pools returns the work that waits for resources, and the node pools.
 func (c *Client) Pools(ctx context.Context) (s yr.PoolStatus, err error) {
 	return s, c.at.Get(ctx, "/yr/v1/pools", nil, &s)

@@ -54,7 +54,7 @@ def tour(page: Page, shop: Shop) -> Iterator[tuple[str, list[str]]]:
     visit(page, "storage")
     yield "storage", ["Disks of the masters", "registry", "tasks"]
     visit(page, "memory")
-    yield "memory", ["3 MiB", "Printer"]
+    yield "memory", ["3 MiB", "Printer", "Keys by tier"]
     page.locator("tbody tr", has_text="3 MiB").get_by_role("link").first.click()
     yield "objects", ["3 MiB", "shm"]
     visit(page, "streams")

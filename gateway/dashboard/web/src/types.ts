@@ -10,7 +10,10 @@ export type Identity = { tenant: string; role: string };
 export type Explanation = { id: string; kind: string; node?: string; state: string; reason: string; trail?: string[] };
 export type Issue = { kind: string; id: string; name?: string; state: string; reason: string; since?: string; count?: number };
 
+export type Tier = { bytes: number; capacity: number; hits: number; evictions: number };
+export type Tiers = { memory: Tier; disk: Tier; remote_hits: number; second_level_hits: number; misses: number; damaged: number };
 export type Overview = {
+  tiers?: Tiers;
   instances: Amounts;
   calls: number;
   waiting: Issue[];

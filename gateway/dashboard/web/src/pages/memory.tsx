@@ -3,7 +3,7 @@ import { useQuery } from "../api";
 import { Cluster } from "../context";
 import { bytes, count, megabytes, sum } from "../format";
 import { path } from "../route";
-import type { Instance, List, Owner, StoredObject } from "../types";
+import type { Instance, List, Overview, Owner, StoredObject, Tier, Tiers } from "../types";
 import { Begin, Card, Empty, Listing, Loaded, listURL, Meter, NodeLink, Notice, Page, State, Table, Tile, WhyLink } from "../ui";
 import { describe } from "./instances";
 import { isUp } from "./nodes";
@@ -13,7 +13,35 @@ const MAX_OBJECTS = 100_000;
 const LARGEST = 20;
 const EVERY = 15_000;
 
+function TiersCard({ tiers }: { tiers: Tiers }) {
+  const rows: ({ name: string; hits: number } & Partial<Tier>)[] = [
+    { name: "Memory", ...tiers.memory },
+    { name: "Disk", ...tiers.disk },
+    { name: "Other nodes", hits: tiers.remote_hits },
+    { name: "Second level", hits: tiers.second_level_hits },
+  ];
+  const reads = sum(rows, (t) => t.hits) + tiers.misses;
+  return (
+    <Card title="Keys by tier">
+      <Table
+        rows={rows}
+        id={(t) => t.name}
+        empty={null}
+        columns={[
+          ["Tier", (t) => t.name],
+          ["In use", (t) => (t.capacity ? `${bytes(t.bytes ?? 0)} of ${bytes(t.capacity)}` : ""), "number"],
+          ["Hits", (t) => count(t.hits), "number"],
+          ["Share of reads", (t) => (reads ? `${Math.round((100 * t.hits) / reads)} %` : ""), "number"],
+          ["Evictions", (t) => (t.evictions === undefined ? "" : count(t.evictions)), "number"],
+        ]}
+      />
+    </Card>
+  );
+}
+
 export function Memory() {
+  const { tenant } = useContext(Cluster).me;
+  const tiers = useQuery<Overview>(tenant ? undefined : "/yr/v1/overview", EVERY).data?.tiers;
   const nodes = useContext(Cluster).nodes.data?.items.filter(isUp);
   const owners = useQuery<List<Owner>>(listURL("/yr/v1/owners", []), EVERY);
   const workers = useQuery<List<Instance>>("/yr/v1/workers?limit=10000", EVERY);
@@ -96,6 +124,7 @@ export function Memory() {
           )}
         </Loaded>
       </Card>
+      {tiers && <TiersCard tiers={tiers} />}
     </Page>
   );
 }
