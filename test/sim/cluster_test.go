@@ -36,6 +36,7 @@ type simulation struct {
 	outside   *client  // on a machine that no fault touches
 	etcd      *machine // nil: the masters have the registry
 	cloud     *cloud   // nil: there is no node pool
+	settings  []string // of every node; they replace the defaults
 	ledger    ledger
 	deaths    deaths
 	trace     *os.File

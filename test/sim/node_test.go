@@ -8,7 +8,9 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -64,6 +66,10 @@ func (n *node) start(join []string) {
 		"values.shared_memory_num=48", "values.ds_worker.spill=true",
 		fmt.Sprintf("values.token=%q", token), fmt.Sprintf("values.node_id=%q", n.name),
 		fmt.Sprintf("values.data_dir=%q", n.dataDir()), fmt.Sprint("values.function_proxy.grpc_listen_port=", busPort),
+	}
+	for _, own := range n.cluster.settings {
+		name, _, _ := strings.Cut(own, "=")
+		settings = append(slices.DeleteFunc(settings, func(s string) bool { return strings.HasPrefix(s, name+"=") }), own)
 	}
 	c, err := config.Load(config.Sources{
 		Host: config.Host{Name: string(n.name), PID: 1, IP: n.ip.String(), CPUs: 8, MemoryMB: 16384},

@@ -2,7 +2,7 @@ package sim
 
 // How a simulated worker uses shared memory. Each large result gets a slab of its own, most of which stays untouched.
 // A few results therefore fill a store without costing the test much time. A result for a program on the same node gets
-// the smallest slab, because a Go program does not let its objects be spilled.
+// the smallest slab.
 
 import (
 	"bytes"
