@@ -77,14 +77,14 @@ def main() -> int:
     with ExitStack() as stack:
         work = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="yr-bench-")))
         sides, native = {}, {}
-        address = _start_yr(stack, work / "yr")
+        address = start_yr(stack, work / "yr")
         (work / "dsbench_cpp").symlink_to(os.path.abspath(os.environ["YR_BINARY"]))
         sides[US] = Side(sys.executable, "datasystem", *address)
         native[US] = ([str(work / "dsbench_cpp")], ":".join(address), {})
         if "redis" not in arguments.without:
             sides["redis"] = Side(sys.executable, "redis", _start_redis(stack, work / "redis"))
         if "openyuanrong" not in arguments.without and (arguments.openyuanrong / "bin" / "dscli").exists():
-            address, program, environment = _start_openyuanrong(stack, work / "openyuanrong", arguments.openyuanrong)
+            address, program, environment = start_openyuanrong(stack, work / "openyuanrong", arguments.openyuanrong)
             python = str(arguments.openyuanrong / "bin" / "python")
             sides["openyuanrong"] = Side(python, "datasystem", *address, PYTHONPATH="")
             native["openyuanrong"] = ([str(program)], ":".join(address), environment)
@@ -107,13 +107,14 @@ def main() -> int:
 # ---- servers
 
 
-def _free_port() -> int:
+def free_port() -> int:
+    """Return a port of loopback that nothing listens on."""
     with socket.socket() as s:
         s.bind(("127.0.0.1", 0))
         return s.getsockname()[1]
 
 
-def _run(stack: ExitStack, log: Path, *command: str) -> subprocess.Popen:
+def run_server(stack: ExitStack, log: Path, *command: str) -> subprocess.Popen:
     """Start a server that ends with the stack."""
     process = subprocess.Popen(command, stdout=log.open("w"), stderr=subprocess.STDOUT)
     stack.callback(process.wait)
@@ -129,12 +130,14 @@ def _wait_for(path: Path) -> None:
         time.sleep(0.02)
 
 
-def _start_yr(stack: ExitStack, work: Path) -> tuple[str, str]:
+def start_yr(stack: ExitStack, work: Path, memory_mb: int = MEMORY_MB, *more: str) -> tuple[str, str]:
+    """Start a node with further settings, and return where its data system is."""
     yr, prefix = os.environ["YR_BINARY"], f"--log-dir-prefix={work}"
     settings = ["-s", 'values.host_ip="127.0.0.1"']
-    settings += ["-s", f"values.shared_memory_num={MEMORY_MB}", "-s", "values.memory_num=8192"]
+    settings += ["-s", f"values.shared_memory_num={memory_mb}", "-s", "values.memory_num=8192"]
+    settings += [word for setting in more for word in ("-s", setting)]
     subprocess.run([yr, "start", "--master", prefix, *settings], check=True, stdout=subprocess.DEVNULL)
-    stack.callback(subprocess.run, [yr, "stop", prefix], stdout=subprocess.DEVNULL)
+    stack.callback(subprocess.run, [yr, "stop", prefix], capture_output=True)
     line = (work / "yr_current_master_info").read_text()
     told = dict(pair.split(":", 1) for pair in line.strip().split(",") if ":" in pair)
     return told["local_ip"], told["ds-worker"]
@@ -146,22 +149,24 @@ def _start_redis(stack: ExitStack, work: Path) -> str:
         raise SystemExit("redis-server is not installed: apt-get install redis-server, or --without redis")
     work.mkdir()
     path = work / "redis.sock"
-    _run(stack, work / "log", server, "--port", "0", "--unixsocket", str(path), "--save", "", "--dir", str(work))
+    run_server(stack, work / "log", server, "--port", "0", "--unixsocket", str(path), "--save", "", "--dir", str(work))
     _wait_for(path)
     return str(path)
 
 
-def _start_openyuanrong(stack: ExitStack, work: Path, venv: Path) -> tuple[tuple[str, str], Path, dict[str, str]]:
+def start_openyuanrong(
+    stack: ExitStack, work: Path, venv: Path, memory_mb: int = MEMORY_MB, *more: str
+) -> tuple[tuple[str, str], Path, dict[str, str]]:
     """Start etcd and a worker; return where it is, its native benchmark, and what that needs."""
     work.mkdir()
-    client, peer = (f"http://127.0.0.1:{_free_port()}" for _ in range(2))
+    client, peer = (f"http://127.0.0.1:{free_port()}" for _ in range(2))
     etcd = ["--data-dir", str(work / "etcd"), "--listen-client-urls", client, "--advertise-client-urls", client]
     etcd += ["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", f"default={peer}"]
-    _run(stack, work / "etcd.log", shutil.which("etcd") or "etcd", *etcd)
-    port = str(_free_port())
+    run_server(stack, work / "etcd.log", shutil.which("etcd") or "etcd", *etcd)
+    port = str(free_port())
     environment = dict(os.environ, PYTHONPATH="", PATH=f"{venv / 'bin'}:{os.environ['PATH']}")
     options = ["--worker_address", f"127.0.0.1:{port}", "--etcd_address", client.removeprefix("http://")]
-    options += ["--shared_memory_size_mb", str(MEMORY_MB)]
+    options += ["--shared_memory_size_mb", str(memory_mb), *more]
     dscli = str(venv / "bin" / "dscli")
     subprocess.run([dscli, "start", "-w", *options], check=True, cwd=work, env=environment, stdout=subprocess.DEVNULL)
     stop = [dscli, "stop", "-w", f"127.0.0.1:{port}"]
