@@ -202,6 +202,10 @@ bench-against: build ## the workloads of bench on this checkout and on another c
 bench-keys: build ## keys beside Redis and openYuanrong's data system (ARGS="--quick")
 	bench/keys.sh $(ARGS)
 
+.PHONY: bench-cache
+bench-cache: build ## keys over memory and disk, beside openYuanrong's data system and Mooncake (ARGS="traces --without mooncake")
+	bench/cache.sh $(ARGS)
+
 .PHONY: bench-through
 bench-through: build ## large keys written through and read after a restart, beside a write and fsync (ARGS="100 1000", in MB)
 	PYTHONPATH=sdk/python $(PYTHON) bench/write_through.py $(ARGS)
