@@ -30,6 +30,7 @@
 #   - with `scripts/setup.sh ray`: Ray, and Modin, Daft and Prefect with their tests, into build/tools
 #   - with `scripts/setup.sh ml`: conda-forge's torch for CPUs and the packages of test/ml/requirements.txt, into build/tools
 #   - with `scripts/setup.sh apps`: those, Ray, Modin, Daft, transformers, and a model of 90 MB from Hugging Face, into build/tools
+#   - with `scripts/setup.sh llm`: torch for CPUs, vLLM, LMCache, SGLang, and a model of 270 MB from Hugging Face, into build/tools
 #   - with `scripts/setup.sh postgres`: Debian's PostgreSQL, for the tests of database steps
 #   - with `scripts/setup.sh redis`: Debian's Redis and hiredis, peers of benchmarks
 #   - with `scripts/setup.sh uvicorn`: Debian's wrk; nginx, FastAPI and uvicorn, into build/tools
@@ -73,6 +74,7 @@ playwright=1.66.1
 pyright=1.1.414
 ray=2.61.0
 model=sentence-transformers/all-MiniLM-L6-v2
+language_model=HuggingFaceTB/SmolLM2-135M-Instruct
 sandbox_client=0.10.3
 vegeta=v12.13.0
 protoc_gen_go=v1.36.12
@@ -335,6 +337,25 @@ case ${1:-} in
       echo "serve $ray $model ${frameworks[*]}" >"$tools/apps/specs"
     fi
     ;;
+  llm)
+    conda_forge llm "python 3.11.*" "pytorch-cpu ==2.13.0" "torchvision 0.28.*" libnuma pip ||
+      die "conda-forge did not deliver torch, which these tests need"
+    if ! cmp -s test/llm/requirements.txt "$tools/llm/requirements.txt"; then
+      say "installing test/llm/requirements.txt into build/tools"
+      "$tools/llm/bin/python" -m pip install -q --disable-pip-version-check -r test/llm/requirements.txt
+      cp test/llm/requirements.txt "$tools/llm/"
+    fi
+    if ! cmp -s test/llm/engines.txt "$tools/llm/engines.txt"; then
+      say "installing test/llm/engines.txt and $language_model into build/tools"
+      "$tools/llm/bin/hf" download --quiet --local-dir "$tools/llm/model" "$language_model" \
+        config.json model.safetensors tokenizer.json tokenizer_config.json
+      # Only test/llm/run.sh puts this directory on Python's path, so none of its code runs with a network.
+      rm -rf "$tools/llm/engines"
+      "$tools/llm/bin/python" -m pip install -q --disable-pip-version-check --target "$tools/llm/engines" \
+        --no-compile --no-deps --only-binary :all: --require-hashes -r test/llm/engines.txt
+      cp test/llm/engines.txt "$tools/llm/"
+    fi
+    ;;
   uvicorn)
     command -v wrk >/dev/null || apt_install wrk
     if [ ! -x "$tools/nginx/usr/sbin/nginx" ]; then # not installed, which would start a service
@@ -356,5 +377,5 @@ case ${1:-} in
     go_tool protoc-gen-go google.golang.org/protobuf/cmd/protoc-gen-go "$protoc_gen_go"
     go_tool protoc-gen-go-grpc google.golang.org/grpc/cmd/protoc-gen-go-grpc "$protoc_gen_go_grpc"
     ;;
-  *) die "usage: scripts/setup.sh [demo|cpp|java|pythons VERSION...|containers|qemu|postgres|redis|lint|docs|multinode|task-libraries|dashboard|browser|packages|image|test-packages|kubernetes|slurm|ray|ml|apps|uvicorn|http|generate]" ;;
+  *) die "usage: scripts/setup.sh [demo|cpp|java|pythons VERSION...|containers|qemu|postgres|redis|lint|docs|multinode|task-libraries|dashboard|browser|packages|image|test-packages|kubernetes|slurm|ray|ml|apps|llm|uvicorn|http|generate]" ;;
 esac
