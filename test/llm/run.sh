@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 tools=$PWD/build/tools/llm
-export PYTHONPATH=$PWD/sdk/python:$PWD/test/harness:$PWD/test/llm:$tools/engines YR_TEST_MODEL=$tools/model
+export PYTHONPATH=$PWD/sdk/python:$PWD/test/harness:$PWD/test/llm:$tools/engines
 export HF_HUB_OFFLINE=1 DO_NOT_TRACK=1 VLLM_NO_USAGE_STATS=1 LMCACHE_TRACK_USAGE=false
 export VLLM_HOST_IP=127.0.0.1 GLOO_SOCKET_IFNAME=lo
 unset PYTHONDONTWRITEBYTECODE

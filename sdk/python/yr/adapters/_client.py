@@ -1,0 +1,27 @@
+"""The adapters' connection to the data system."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from yr.datasystem.kv_client import KVClient
+
+MAX_KEYS = 10_000  # in one call of KVClient
+
+
+def connect(**options: Any) -> KVClient:
+    """Return a connected client. The options are those of ``KVClient``."""
+    client = KVClient(**options)
+    client.init()
+    return client
+
+
+def read(client: KVClient, keys: list[str]) -> list[memoryview | None]:
+    """Return values without copying them, and ``None`` for each missing key, even if all are missing."""
+    try:
+        buffers = client.get_read_only_buffers(keys)
+    except RuntimeError as error:
+        if not str(error).startswith("code: [Key not found]"):
+            raise
+        return [None] * len(keys)
+    return [None if buffer is None else buffer.immutable_data() for buffer in buffers]

@@ -1,0 +1,270 @@
+"""Files and checkpoints as durable keys.
+
+A path has one small key, its entry, which names an upload. The upload's bytes are in immutable parts, which are
+durable before the entry is replaced with a compare-and-set. So a path shows one whole upload, whoever fails or writes
+meanwhile. A file has one stream of parts. A checkpoint has one for its metadata and one for each rank.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import json
+import logging
+import time
+import uuid
+from collections import defaultdict, deque
+from collections.abc import Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from functools import partial
+from typing import Any, Callable, NamedTuple
+from urllib.parse import quote, unquote
+
+from yr.datasystem.object_client import WriteMode
+
+from ._client import MAX_KEYS, connect, read
+
+FORMAT = 1
+ENTRY_PREFIX = "yr.file:"  # then PATH
+PART_PREFIX = "yr.part:"  # then UPLOAD:STREAM:NUMBER:PATH
+PART_BYTES = 8 << 20  # of every part but a stream's last; it belongs to the format
+MAIN_STREAM = "main"
+FILE, CHECKPOINT, DIRECTORY = "file", "checkpoint", "directory"
+
+MAX_PATH = 900  # characters after quoting, so that the key of a part has at most 1024
+PARTS_AT_ONCE = 4  # that one writer has in flight
+ABANDONED_SECONDS = 24 * 3600  # after its start, an upload without an entry counts as abandoned
+
+_DURABLE = WriteMode.WRITE_THROUGH_L2_CACHE
+_log = logging.getLogger(__name__)
+
+
+class Entry(NamedTuple):
+    """One version of a path."""
+
+    path: str
+    upload: str  # KIND-SECONDS-RANDOM
+    size: int = 0  # bytes of the main stream
+
+    @classmethod
+    def new(cls, path: str, kind: str) -> Entry:
+        """Begin a version. Nothing is stored yet."""
+        if not path:
+            raise IsADirectoryError(errno.EISDIR, "the root cannot be written; give a path", "yr://")
+        _quoted(path)
+        return cls(path, f"{kind}-{time.time():.6f}-{uuid.uuid4().hex}")
+
+    @property
+    def kind(self) -> str:
+        """FILE, CHECKPOINT or DIRECTORY."""
+        return self.upload.split("-")[0]
+
+    @property
+    def started(self) -> float:
+        """The Unix time at which the writer began."""
+        return float(self.upload.split("-")[1])
+
+    def part_key(self, stream: str, number: int) -> str:
+        """Return the key of a part. It has the path, so that the collector can find the entry without a listing."""
+        return f"{PART_PREFIX}{self.upload}:{stream}:{number}:{_quoted(self.path)}"
+
+    def part_keys(self, stream: str, size: int) -> list[str]:
+        """Return the keys of a stream of ``size`` bytes."""
+        return [self.part_key(stream, offset // PART_BYTES) for offset in range(0, size, PART_BYTES)]
+
+
+def normalize(path: str) -> str:
+    """Return a path without ``yr://``, empty segments and ``.``."""
+    return "/".join(segment for segment in path.removeprefix("yr://").split("/") if segment not in ("", "."))
+
+
+class Files:
+    """The files of one tenant. Threads may share it. Every failure is an ``OSError``."""
+
+    def __init__(self, **connection: Any) -> None:
+        with _os_errors("connect to", ""):
+            self._client = connect(**connection)
+
+    def entry(self, path: str) -> Entry | None:
+        """Return the current version of a path."""
+        with _os_errors("look up", path):
+            return _decode(path, read(self._client, [ENTRY_PREFIX + _quoted(path)])[0])
+
+    def paths_below(self, directory: str) -> list[str]:
+        """Return the paths below a directory, at any depth. This scans all keys of the cluster."""
+        with _os_errors("list", directory):
+            keys = self._client.list_keys(ENTRY_PREFIX + _quoted(directory) + (directory and _quoted("/")))
+        return [unquote(key[len(ENTRY_PREFIX) :]) for key in keys]
+
+    def read(self, entry: Entry, stream: str, start: int, end: int) -> Iterator[memoryview]:
+        """Yield the bytes from ``start`` to ``end`` in pieces. Each piece holds its part in shared memory."""
+        while start < end:
+            number, offset = divmod(start, PART_BYTES)
+            length = min(end - start, PART_BYTES - offset)
+            with _os_errors("read", entry.path):
+                [part] = read(self._client, [entry.part_key(stream, number)])
+            if part is None or len(part) < offset + length:
+                if self.entry(entry.path) != entry:
+                    raise OSError(errno.ESTALE, "replaced or removed during the read; open it again", entry.path)
+                raise OSError(errno.EIO, "a part is lost; see `yr health`, and write it again", entry.path)
+            yield part[offset : offset + length]
+            start += length
+
+    def read_into(self, entry: Entry, stream: str, start: int, target: memoryview) -> None:
+        """Fill ``target`` with the bytes from ``start``."""
+        for piece in self.read(entry, stream, start, start + len(target)):
+            target[: len(piece)] = piece
+            target = target[len(piece) :]
+
+    def read_bytes(self, entry: Entry, stream: str, start: int, end: int) -> bytes:
+        """Return a copy of the bytes from ``start`` to ``end``."""
+        return b"".join(map(bytes, self.read(entry, stream, start, end)))
+
+    def write_part(self, entry: Entry, stream: str, number: int, pieces: list[memoryview]) -> None:
+        """Store a part durably."""
+        with _os_errors("write", entry.path):
+            data = pieces[0] if len(pieces) == 1 else b"".join(pieces)
+            self._client.set(entry.part_key(stream, number), data, _DURABLE)
+
+    def commit(self, entry: Entry, exclusive: bool = False, streams: dict[str, int] | None = None) -> None:
+        """Make an upload the path's current version. ``streams`` has the sizes of those besides the main stream."""
+        sizes = {MAIN_STREAM: entry.size, **(streams or {})}
+        keys = [key for stream, size in sizes.items() for key in entry.part_keys(stream, size)]
+        value = json.dumps({"format": FORMAT, "upload": entry.upload, "size": entry.size})
+        # After a RuntimeError the entry may have been written, so the parts must stay.
+        with _os_errors("commit", entry.path):
+            if not all(all(self._client.exist(batch)) for batch in _batches(keys)):
+                self.discard(entry)
+                raise OSError(errno.EIO, "parts were lost or removed during the write; write it again", entry.path)
+            if self._client.set_if_absent(ENTRY_PREFIX + _quoted(entry.path), value, _DURABLE):
+                return
+            if exclusive:
+                self.discard(entry)
+                raise FileExistsError(errno.EEXIST, "the path exists; remove it or choose another", entry.path)
+            self._replace(entry.path, value)
+
+    def remove(self, path: str) -> bool:
+        """Remove a path, and return whether it existed."""
+        with _os_errors("remove", path):
+            return self._replace(path, None)
+
+    def discard(self, entry: Entry) -> None:
+        """Delete the parts of a version that is not current. After a failure they stay for :meth:`remove_abandoned`."""
+        try:
+            if entry.kind == CHECKPOINT:
+                self._delete(self._client.list_keys(f"{PART_PREFIX}{entry.upload}:"))
+            else:
+                self._delete(entry.part_keys(MAIN_STREAM, entry.size))
+        except RuntimeError as error:
+            _log.warning("unused parts of yr://%s stay until remove_abandoned() is called: %s", entry.path, str(error))
+
+    def remove_abandoned(self, older_than: float, kind: str = "") -> int:
+        """Delete the uploads that began over ``older_than`` seconds ago and are not current. Return their number."""
+        uploads = defaultdict(list)
+        removed = 0
+        with _os_errors("remove abandoned uploads of", ""):
+            for key in self._client.list_keys(PART_PREFIX + kind):
+                _, upload, _, _, path = key.split(":")
+                uploads[Entry(unquote(path), upload)].append(key)
+            for version, keys in uploads.items():
+                if time.time() - version.started <= older_than:
+                    continue
+                current = self.entry(version.path)
+                if current is None or current.upload != version.upload:
+                    self._delete(keys)
+                    removed += 1
+        return removed
+
+    def _replace(self, path: str, value: str | None) -> bool:
+        """Set or delete an entry, discard the version that it replaced, and return whether there was one."""
+        key = ENTRY_PREFIX + _quoted(path)
+        while True:  # it repeats only if another writer has succeeded
+            [stored] = read(self._client, [key])
+            previous = _decode(path, stored)
+            if previous is None and value is None:
+                return False
+            if self._client.compare_and_set(key, stored and bytes(stored), value, _DURABLE):
+                break
+        if previous:
+            self.discard(previous)
+        return previous is not None
+
+    def _delete(self, keys: list[str]) -> None:
+        for batch in _batches(keys):
+            if failed := self._client.delete(batch):
+                raise RuntimeError(f"{len(failed)} parts were not deleted; see `yr health`")
+
+
+class StreamWriter:
+    """Cuts a stream into parts and stores several at once. One thread uses it, and ends with finish or abort."""
+
+    def __init__(self, files: Files, entry: Entry, stream: str = MAIN_STREAM) -> None:
+        self.size = 0  # bytes so far
+        self._files, self._entry, self._stream = files, entry, stream
+        self._pieces: list[memoryview] = []  # of the part that is not full yet
+        self._pool = ThreadPoolExecutor(PARTS_AT_ONCE, "yr-write")
+        self._in_flight: deque[Future[None]] = deque()
+
+    def write(self, data: memoryview) -> None:
+        """Append bytes, which must not change before the writer has ended."""
+        while data:
+            piece = data[: PART_BYTES - self.size % PART_BYTES]
+            data = data[len(piece) :]
+            self._pieces.append(piece)
+            self.size += len(piece)
+            if self.size % PART_BYTES == 0:
+                self._start(self._take_part())
+
+    def finish(self) -> None:
+        """Return when all bytes are durable."""
+        if self._pieces:
+            self._take_part()()
+        self._pool.shutdown()
+        for part in self._in_flight:
+            part.result()
+
+    def abort(self) -> None:
+        """Delete the upload."""
+        self._pool.shutdown()
+        self._files.discard(self._entry._replace(size=self.size))
+
+    def _take_part(self) -> Callable[[], None]:
+        """Return the call that stores the collected pieces."""
+        pieces, self._pieces = self._pieces, []
+        return partial(self._files.write_part, self._entry, self._stream, (self.size - 1) // PART_BYTES, pieces)
+
+    def _start(self, store: Callable[[], None]) -> None:
+        if len(self._in_flight) == PARTS_AT_ONCE:
+            self._in_flight.popleft().result()
+        try:
+            self._in_flight.append(self._pool.submit(store))
+        except RuntimeError:  # the program is exiting during an asynchronous save, and pools take no more work
+            store()
+
+
+def _quoted(path: str) -> str:
+    quoted = quote(path, safe="").replace("~", "%7E")
+    if len(quoted) > MAX_PATH:
+        raise OSError(errno.ENAMETOOLONG, f"a path may have {MAX_PATH} characters after percent-encoding", path)
+    return quoted
+
+
+def _decode(path: str, stored: memoryview | None) -> Entry | None:
+    if stored is None:
+        return None
+    fields = json.loads(bytes(stored))
+    if fields["format"] != FORMAT:
+        raise OSError(errno.ENOTSUP, f"a newer yr wrote it in format {fields['format']}; upgrade this SDK", path)
+    return Entry(path, fields["upload"], fields["size"])
+
+
+def _batches(keys: list[str]) -> list[list[str]]:
+    return [keys[start : start + MAX_KEYS] for start in range(0, len(keys), MAX_KEYS)]
+
+
+@contextlib.contextmanager
+def _os_errors(operation: str, path: str) -> Iterator[None]:
+    try:
+        yield
+    except RuntimeError as error:
+        raise OSError(errno.EIO, f"cannot {operation} yr://{path}: {error}") from error

@@ -1,0 +1,246 @@
+"""An fsspec file system for ``yr://`` paths, whose files are durable keys. See docs/files.md."""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import os
+import shutil
+from datetime import datetime, timezone
+from typing import Any
+
+from fsspec import AbstractFileSystem, register_implementation
+from fsspec.spec import AbstractBufferedFile
+from fsspec.utils import stringify_path
+
+from ._files import ABANDONED_SECONDS, DIRECTORY, FILE, MAIN_STREAM, PART_BYTES, Entry, Files, StreamWriter, normalize
+
+
+class YrFileSystem(AbstractFileSystem):
+    """Files that appear whole when they are closed. The storage options are the arguments of ``KVClient``.
+
+    As in an object store, a directory exists if it was made or has files.
+    """
+
+    protocol = "yr"
+
+    def __init__(self, **options: Any) -> None:
+        super().__init__(**options)
+        for_fsspec = ("use_listings_cache", "listings_expiry_time", "max_paths", "asynchronous")
+        self._files = Files(**{name: value for name, value in options.items() if name not in for_fsspec})
+
+    @classmethod
+    def _strip_protocol(cls, path: Any) -> Any:
+        if isinstance(path, list):
+            return [cls._strip_protocol(each) for each in path]
+        return normalize(stringify_path(path))
+
+    def info(self, path: str, **kwargs: Any) -> dict[str, Any]:
+        """Describe a path. The ``kind`` of a file is "file" or "checkpoint"."""
+        path = self._strip_protocol(path)
+        entry = self._files.entry(path)
+        if path and not entry and not self._files.paths_below(path):
+            raise _error(errno.ENOENT, path)
+        return _describe(path, entry)
+
+    def exists(self, path: str, **kwargs: Any) -> bool:
+        """Return whether a path exists. Unlike fsspec's default, it raises if the cluster cannot tell."""
+        return self._type(path) is not None
+
+    def isfile(self, path: str) -> bool:
+        """Return whether a path is a file or a checkpoint."""
+        entry = self._files.entry(self._strip_protocol(path))
+        return entry is not None and entry.kind != DIRECTORY
+
+    def isdir(self, path: str) -> bool:
+        """Return whether a path is a directory."""
+        return self._type(path) == "directory"
+
+    def modified(self, path: str) -> datetime:
+        """Return when the last write of a file began."""
+        return datetime.fromtimestamp(self.info(path).get("mtime", 0), timezone.utc)
+
+    def ls(self, path: str, detail: bool = True, **kwargs: Any) -> list[Any]:
+        """List a directory, or one file."""
+        path = self._strip_protocol(path)
+        found = self._below(path, maxdepth=1)
+        if not found:
+            info = self.info(path)
+            found = {path: info} if info["type"] == "file" else {}
+        return list(found.values() if detail else found)
+
+    def find(
+        self, path: str, maxdepth: int | None = None, withdirs: bool = False, detail: bool = False, **kwargs: Any
+    ) -> Any:
+        """List a tree with one scan. Unlike fsspec's default, it raises if the cluster cannot tell."""
+        if maxdepth is not None and maxdepth < 1:
+            raise ValueError("maxdepth must be at least 1")
+        path = self._strip_protocol(path)
+        found, entry = self._below(path, maxdepth), self._files.entry(path)
+        if path and (found or entry):
+            found = {path: _describe(path, entry), **found}
+        found = {name: info for name, info in found.items() if withdirs or info["type"] == "file"}
+        return found if detail else list(found)
+
+    def mkdir(self, path: str, create_parents: bool = True, **kwargs: Any) -> None:
+        """Make a directory."""
+        if not create_parents and not self.isdir(self._parent(path)):
+            raise _error(errno.ENOENT, self._parent(path))
+        self.makedirs(path)
+
+    def makedirs(self, path: str, exist_ok: bool = False) -> None:
+        """Make a directory, which stays when it is empty."""
+        path = self._strip_protocol(path)
+        if not exist_ok and self.exists(path):
+            raise _error(errno.EEXIST, path)
+        try:
+            if path:
+                self._files.commit(Entry.new(path, DIRECTORY), exclusive=True)
+        except FileExistsError:
+            if not exist_ok or self.isfile(path):
+                raise
+
+    def rmdir(self, path: str) -> None:
+        """Remove an empty directory."""
+        if self.info(path)["type"] != "directory":
+            raise _error(errno.ENOTDIR, path)
+        self.rm_file(path)
+
+    def rm_file(self, path: str) -> None:
+        """Remove a file, a checkpoint or an empty directory."""
+        path = self._strip_protocol(path)
+        if not self.isfile(path) and self._files.paths_below(path):
+            raise _error(errno.ENOTEMPTY, path)
+        if not self._files.remove(path):
+            raise _error(errno.ENOENT, path)
+
+    def rm(self, path: Any, recursive: bool = False, maxdepth: int | None = None) -> None:
+        """Remove paths, each by itself."""
+        for each in reversed(self.expand_path(path, recursive=recursive, maxdepth=maxdepth)):
+            if recursive:
+                self._files.remove(each)
+            else:
+                self.rm_file(each)
+
+    def cp_file(self, path1: str, path2: str, **kwargs: Any) -> None:
+        """Copy a file, or make the copy of a directory."""
+        if self.isdir(path1):
+            self.makedirs(path2, exist_ok=True)
+            return
+        with self.open(path1, "rb") as source, self.open(path2, "wb") as target:
+            shutil.copyfileobj(source, target, PART_BYTES)
+
+    def mv(self, path1: Any, path2: Any, *args: Any, **kwargs: Any) -> None:
+        """Copy and then remove, unless both names mean the same path."""
+        if self._strip_protocol(path1) != self._strip_protocol(path2):
+            super().mv(path1, path2, *args, **kwargs)
+
+    def remove_abandoned(self, older_than: float = ABANDONED_SECONDS) -> int:
+        """Free the space of writes that never finished, and return their number.
+
+        Args:
+            older_than: seconds since the start of a write. No write that is still running may be older.
+        """
+        return self._files.remove_abandoned(older_than)
+
+    def _open(self, path: str, mode: str = "rb", **options: Any) -> AbstractBufferedFile:
+        entry = self._files.entry(path)
+        if entry and mode == "xb":
+            raise _error(errno.EEXIST, path)
+        if entry and entry.kind == DIRECTORY:
+            raise _error(errno.EISDIR, path)
+        if entry and entry.kind != FILE:
+            raise OSError(errno.EINVAL, "a checkpoint cannot be opened as a file; use CheckpointReader", path)
+        if mode == "rb":
+            if entry is None:
+                raise _error(errno.EISDIR if self.exists(path) else errno.ENOENT, path)
+            return _Reader(self, self._files, entry, **options)
+        if mode not in ("wb", "xb"):
+            raise NotImplementedError(f"yr:// has no mode {mode!r}, because files are written whole; use r, w or x")
+        return _Writer(self, self._files, Entry.new(path, FILE), mode=mode, **options)
+
+    def _type(self, path: str) -> Any:
+        with contextlib.suppress(FileNotFoundError):
+            return self.info(path)["type"]
+        return None
+
+    def _below(self, directory: str, maxdepth: int | None) -> dict[str, dict[str, Any]]:
+        """Describe the files and directories below a directory, sorted by path."""
+        found = {}
+        top = len(directory.split("/")) if directory else 0
+        for path in self._files.paths_below(directory):
+            segments = path.split("/")
+            for depth in range(top + 1, len(segments) + 1)[:maxdepth]:
+                name = "/".join(segments[:depth])
+                if name != path:
+                    found.setdefault(name, _describe(name, None))
+                elif entry := self._files.entry(path):
+                    found[name] = _describe(name, entry)
+        return dict(sorted(found.items()))
+
+
+class _Reader(AbstractBufferedFile):
+    """Reads the version that was current when the file was opened."""
+
+    def __init__(self, fs: YrFileSystem, files: Files, entry: Entry, **options: Any) -> None:
+        self._files, self._entry = files, entry
+        self.details = _describe(entry.path, entry)
+        # Parts are in shared memory, so a long read-ahead would only copy more.
+        options["block_size"] = options.get("block_size") or 64 << 10
+        super().__init__(fs, entry.path, **options)
+
+    def _fetch_range(self, start: int, end: int) -> bytes:
+        return self._files.read_bytes(self._entry, MAIN_STREAM, start, min(end, self._entry.size))
+
+
+class _Writer(AbstractBufferedFile):
+    """Writes a new version, which replaces the current one at the commit."""
+
+    def __init__(self, fs: YrFileSystem, files: Files, entry: Entry, **options: Any) -> None:
+        self._files, self._entry = files, entry
+        self._stream = StreamWriter(files, entry)
+        self._ended = False  # discarded, or a commit was tried
+        super().__init__(fs, entry.path, **options)
+
+    def __exit__(self, error_type: Any, *_: Any) -> None:
+        if error_type:
+            self.discard()
+        self.close()
+
+    def _upload_chunk(self, final: bool = False) -> None:
+        try:
+            self._stream.write(memoryview(self.buffer.getvalue()))
+            if final:
+                self._stream.finish()
+        except BaseException:
+            self.discard()
+            raise
+        if final and self.autocommit:
+            self.commit()
+
+    def commit(self) -> None:
+        if not self.forced:  # a transaction ends with the file still open
+            self.close()
+        if not self._ended:
+            self._ended = True
+            self._files.commit(self._entry._replace(size=self._stream.size), exclusive=self.mode == "xb")
+
+    def discard(self) -> None:
+        self.closed = True
+        if not self._ended:
+            self._ended = True
+            self._stream.abort()
+
+
+def _describe(path: str, entry: Entry | None) -> dict[str, Any]:
+    if entry is None or entry.kind == DIRECTORY:
+        return {"name": path, "type": "directory", "size": 0}
+    return {"name": path, "type": "file", "size": entry.size, "mtime": entry.started, "kind": entry.kind}
+
+
+def _error(code: int, path: str) -> OSError:
+    return OSError(code, os.strerror(code), path)
+
+
+# An installed SDK has an entry point. The copy that a node gives to its workers has none.
+register_implementation("yr", YrFileSystem, clobber=True)

@@ -1,0 +1,124 @@
+"""A real vLLM in a child process, for the tests and the benchmark. It is configured as the guide says."""
+
+import json
+import multiprocessing
+import os
+import random
+import re
+import time
+from typing import NamedTuple
+
+from node import ROOT
+
+MODEL = str(ROOT / "build/tools/llm/model")
+BLOCK = 128  # tokens; vLLM's default on CPUs
+TIMEOUT = 600  # seconds; it only ends a wait that hangs
+WORDS = ["river", "house", "green", "seven", "music", "stone", "light", "paper", "horse", "cloud"]  # one token each
+
+
+class Answer(NamedTuple):
+    text: str
+    logprob: float  # of the text; it shows wrong blocks that leave the likeliest tokens the same
+    cached: int  # tokens of the prompt that were not computed
+    seconds: float
+
+
+def address(node):
+    host, port = node.server_address.split(":")
+    return {"host": host, "port": int(port)}
+
+
+def documented(module):
+    """Returns the guide's configuration that names a module."""
+    configs = re.findall(r"'(\{.*?\})'", (ROOT / "docs/llm-cache.md").read_text(), re.DOTALL)
+    [config] = [each for each in configs if f'"{module}"' in each]
+    return json.loads(config)
+
+
+def assert_same(answer, expected, cached):
+    assert (answer.text, answer.cached) == (expected.text, cached), (answer, expected)
+    assert abs(answer.logprob - expected.logprob) < 1e-3, (answer, expected)
+
+
+def connector(node, **options):
+    config = documented("yr.adapters.vllm")
+    config["kv_connector_extra_config"] |= {"lookup_timeout_s": 60, "load_timeout_s": 60, **address(node), **options}
+    return config
+
+
+def prompt(seed, tokens=2 * BLOCK + 9):
+    return "".join(" " + word for word in random.Random(seed).choices(WORDS, k=tokens))
+
+
+class Engine:
+    """The arguments are those of `vllm.LLM`. vLLM's own prefix cache is off by default, so hits come from yr."""
+
+    def __init__(self, transfer=None, **arguments):
+        context = multiprocessing.get_context("spawn")
+        self._pipe, theirs = context.Pipe()
+        self._process = context.Process(target=_serve, args=(theirs, transfer, arguments))
+        self._process.start()
+        theirs.close()
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self._pipe.close()
+        self._process.join(60)
+        self._process.kill()
+
+    def call(self, function, *args, **options):
+        """Returns `function(llm, ...)`, run in the engine's process."""
+        self._pipe.send((function, args, options))
+        assert self._pipe.poll(TIMEOUT), "the engine hangs"
+        return self._pipe.recv()
+
+    def ask(self, text, **options):
+        return self.call(generate, [text], **options)[0]
+
+
+def generate(llm, texts, tokens=6, salt=None, lora=None):
+    from vllm import SamplingParams
+    from vllm.lora.request import LoRARequest
+
+    sampling = SamplingParams(temperature=0, max_tokens=tokens, ignore_eos=True, logprobs=0)
+    prompts = [{"prompt": text, **({"cache_salt": salt} if salt else {})} for text in texts]
+    began = time.perf_counter()
+    results = llm.generate(prompts, sampling, lora_request=lora and LoRARequest(*lora), use_tqdm=False)
+    seconds = time.perf_counter() - began
+    assert [each.outputs[0].finish_reason for each in results] == ["length"] * len(texts)
+    return [Answer(r.outputs[0].text, r.outputs[0].cumulative_logprob, r.num_cached_tokens, seconds) for r in results]
+
+
+def _serve(pipe, transfer, arguments):
+    os.environ.update(VLLM_ENABLE_V1_MULTIPROCESSING="0", VLLM_CPU_OMP_THREADS_BIND="nobind", TORCHDYNAMO_DISABLE="1")
+    os.environ.setdefault("OMP_NUM_THREADS", "1")
+    os.environ.setdefault("VLLM_LOGGING_LEVEL", "WARNING")
+    from vllm import LLM
+    from vllm.config import KVTransferConfig
+    from vllm.triton_utils import dispatcher
+
+    if transfer and "LMCache" in transfer["kv_connector"]:
+        # On CPUs vLLM scans all modules, and fails on an object that LMCache imports, whose `vars` is no mapping.
+        dispatcher.vars = lambda value: vars(value) if hasattr(vars(value), "get") else {}
+
+    defaults = {
+        "model": MODEL,
+        "dtype": "float32",
+        "enforce_eager": True,
+        "enable_prefix_caching": False,
+        "max_model_len": 1024,
+        "max_num_batched_tokens": 200,  # so that prompts take several steps, which end inside blocks
+        "max_num_seqs": 4,
+        "kv_cache_memory_bytes": 128 << 20,
+        "gpu_memory_utilization": 0.1,
+        "kv_transfer_config": transfer and KVTransferConfig(**transfer),
+    }
+    llm = LLM(**defaults | arguments)
+    try:
+        while True:
+            function, args, options = pipe.recv()
+            pipe.send(function(llm, *args, **options))
+    except EOFError:
+        llm.llm_engine.engine_core.shutdown()
