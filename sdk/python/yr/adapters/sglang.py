@@ -1,0 +1,127 @@
+"""Storage for SGLang's HiCache, as a back end of the type ``dynamic``. See docs/llm-cache.md."""
+
+from __future__ import annotations
+
+import uuid
+from typing import Any
+
+import sglang
+import torch
+from sglang.srt.mem_cache.hicache_storage import (
+    HiCacheStorage,
+    PoolHitPolicy,
+    PoolName,
+    PoolTransferResult,
+    l3_page_span,
+)
+from sglang.srt.runtime_context import get_lora, get_model, get_serving
+
+from ._blocks import BlockCache, leading_hits
+from ._identity import digest, weights_id
+from ._tensors import bytes_of
+
+
+class YrStorage(HiCacheStorage):
+    """Stores each page of each rank as a block. Its options are under ``"yr"`` in the back end's extra config."""
+
+    requires_rank_local_backup = True  # ranks share no entry, so each one saves, also for models with MLA
+
+    def __init__(self, config: Any, factory_arguments: Any = None) -> None:
+        if config.extra_config.get("interface_v1"):
+            raise ValueError("YrStorage does not support interface_v1; remove that setting")
+        options = dict(config.extra_config.get("yr", {}))
+        model = get_model()
+        self._identity = digest(
+            sglang.__version__,
+            options.pop("weights_id", None) or _weights(model),
+            config.model_name,  # SGLang adds the format and the data type of the pages
+            (model.dtype, model.quantization, model.load_format, model.json_model_override_args, model.context_length),
+            (config.tp_rank, config.tp_size, config.pp_rank, config.pp_size),
+            (config.attn_cp_rank, config.attn_cp_size, config.dcp_rank, config.dcp_size),
+        )
+        self._cache = BlockCache(**options)
+
+    def exists(self, key: str) -> bool:
+        """Return whether a page is cached."""
+        return self.batch_exists([key]) == 1
+
+    def get(self, key: str, target_location: Any = None, target_sizes: Any = None) -> torch.Tensor | None:
+        """Load one page, like :meth:`batch_get`."""
+        return self.batch_get([key], [target_location])[0]
+
+    def set(self, key: str, value: Any = None, target_location: Any = None, target_sizes: Any = None) -> bool:
+        """Store one page, like :meth:`batch_set`."""
+        return self.batch_set([key], [value])
+
+    def batch_exists(self, keys: list[str], extra_info: Any = None) -> int:
+        """Return the number of cached pages before the first miss."""
+        return leading_hits(self._cache.exist(self._names(keys)))
+
+    def batch_get(self, keys: list[str], target_locations: Any = None, target_sizes: Any = None) -> list[Any]:
+        """Fill flat pages of the host's memory. Return each page, or ``None`` for a miss."""
+        hits = self._cache.load(self._names(keys), list(map(bytes_of, target_locations)))
+        return [page if hit else None for page, hit in zip(target_locations, hits)]
+
+    def batch_set(
+        self, keys: list[str], values: Any = None, target_locations: Any = None, target_sizes: Any = None
+    ) -> bool:
+        """Store pages, and return whether all are cached now."""
+        return all(self._cache.store(self._names(keys), list(map(bytes_of, values))))
+
+    def batch_exists_v2(self, keys: list[str], pool_transfers: Any = None, extra_info: Any = None) -> Any:
+        """Return the lengths of the prefixes for which every pool of a hybrid model has the pages that it needs."""
+        count = self.batch_exists(keys)
+        lengths = list(range(1, count + 1))
+        longest = {PoolName.KV: count}
+        for transfer in pool_transfers or ():
+            if transfer.hit_policy == PoolHitPolicy.BLOCK_GROUPS:  # an optional second form of the same pages
+                continue
+            hits = self._cache.exist(self._names(keys[:count], transfer.name))
+            trailing = transfer.hit_policy == PoolHitPolicy.TRAILING_PAGES
+            window = max(len(transfer.keys or ()), 1) if trailing else count
+            lengths = [length for length in lengths if all(hits[max(length - window, 0) : length])]
+            longest[transfer.name] = max(lengths, default=0)
+        return PoolTransferResult(max(lengths, default=0), longest, lengths)
+
+    def batch_get_v2(self, transfers: list[Any], extra_info: Any = None) -> dict[str, list[bool]]:
+        """Load pages into the pools of a hybrid model."""
+        results = {}
+        for transfer in transfers:
+            pool, names, slots = self._locate(transfer)
+            pages = [pool.get_dummy_flat_data_page() for _ in slots]
+            results[transfer.name] = hits = self._cache.load(names, list(map(bytes_of, pages)))
+            for slot, page, hit in zip(slots, pages, hits):
+                if hit:
+                    pool.set_from_flat_data_page(slot, page)
+        return results
+
+    def batch_set_v2(self, transfers: list[Any], extra_info: Any = None) -> dict[str, list[bool]]:
+        """Store pages from the pools of a hybrid model."""
+        results = {}
+        for transfer in transfers:
+            pool, names, slots = self._locate(transfer)
+            results[transfer.name] = self._cache.store(names, [bytes_of(pool.get_data_page(slot)) for slot in slots])
+        return results
+
+    def clear(self) -> None:
+        """Stop sharing pages with other engines and earlier requests. Other engines keep their pages."""
+        self._identity = uuid.uuid4().hex
+
+    def _locate(self, transfer: Any) -> tuple[Any, list[str], list[int]]:
+        """Return a transfer's pool, and the name and the first slot of each page."""
+        pool = self.registered_pools[transfer.name]
+        slots = transfer.host_indices[:: l3_page_span(pool)].tolist() if transfer.keys else []
+        return pool, self._names(transfer.keys or [], transfer.name), slots
+
+    def _names(self, keys: list[str], pool_name: str = PoolName.KV) -> list[str]:
+        pool = self.mem_pool_host if pool_name == PoolName.KV else self.registered_pools[pool_name]
+        layout = [getattr(pool, name, None) for name in ("layout", "page_size", "dtype", "start_layer", "end_layer")]
+        # The version is read each time, because an update of the weights changes it.
+        prefix = digest(self._identity, get_serving().weight_version, pool_name, layout)
+        return [prefix + key for key in keys]
+
+
+def _weights(model: Any) -> list[str]:
+    # SGLang's keys have only the name and path of an adapter of --lora-paths. One that is loaded later has a random ID.
+    adapters = [weights_id(adapter.lora_path) for adapter in get_lora().lora_paths or ()]
+    return [weights_id(model.model_path, model.revision), *adapters]
