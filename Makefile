@@ -144,6 +144,11 @@ test-ml: build ## torch, polars, scikit-learn and Dask, which it installs
 	build/tools/ml/bin/python -m pytest -q --timeout 300 test/ml
 	build/yr bench --python build/tools/ml/bin/python -- get-tensor
 
+.PHONY: test-llm
+test-llm: build ## the adapters for vLLM, LMCache, SGLang, torch's checkpoints and fsspec, which it installs (ARGS="-k vllm")
+	@scripts/setup.sh llm
+	test/llm/run.sh -m pytest -q test/llm $(ARGS)
+
 .PHONY: test-devices
 test-devices: build cpp ## device objects; with DEVICE=cuda or DEVICE=ascend on two real cards
 	YR_LONG=1 YR_TEST_DEVICE=$(DEVICE) $(PYTHON) -m pytest -q test/devices
@@ -209,6 +214,12 @@ bench-cache: build ## keys over memory and disk, beside openYuanrong's data syst
 .PHONY: bench-through
 bench-through: build ## large keys written through and read after a restart, beside a write and fsync (ARGS="100 1000", in MB)
 	PYTHONPATH=sdk/python $(PYTHON) bench/write_through.py $(ARGS)
+
+.PHONY: bench-llm
+bench-llm: build ## vLLM's first token with a prefix on another node, and torch's checkpoints beside memcpy and files
+	@scripts/setup.sh llm
+	test/llm/run.sh bench/cache_first_token.py
+	test/llm/run.sh bench/cache_checkpoint.py
 
 .PHONY: bench-backup
 bench-backup: build ## backup and restore, beside a plain copy with fsync (ARGS="100 1000", in MB)
