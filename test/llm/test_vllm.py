@@ -194,16 +194,16 @@ def test_the_identity_has_the_weights_and_settings_but_not_the_path(node, plain,
     assert len(set(others)) == len(others)
 
 
-def refusal(_, transfer, groups=1, **parallel):
+def refusal(_, transfer, groups=1, non_causal=False, **parallel):
     from vllm.distributed.kv_transfer.kv_connector.v1 import KVConnectorRole
     from vllm.v1.kv_cache_interface import FullAttentionSpec, KVCacheConfig, KVCacheGroupSpec
     from yr.adapters.vllm import YrConnector
 
     config = config_of(transfer)
     vars(config.parallel_config).update(parallel)
-    group = KVCacheGroupSpec([], FullAttentionSpec(block_size=BLOCK, num_kv_heads=3, head_size=64, dtype=torch.float))
+    spec = FullAttentionSpec(block_size=BLOCK, num_kv_heads=3, head_size=64, dtype=torch.float, non_causal=non_causal)
     with pytest.raises((ValueError, TypeError)) as raised:
-        YrConnector(config, KVConnectorRole.SCHEDULER, KVCacheConfig(1, [], [group] * groups))
+        YrConnector(config, KVConnectorRole.SCHEDULER, KVCacheConfig(1, [], [KVCacheGroupSpec([], spec)] * groups))
     return str(raised.value)
 
 
@@ -211,6 +211,7 @@ def test_refusals(node, plain):
     assert "recompute" in plain.call(refusal, connector(node) | {"kv_load_failure_policy": "fail"})
     assert "prot" in plain.call(refusal, connector(node, prot=1))
     assert "of the kinds" in plain.call(refusal, connector(node), groups=2)
+    assert "cannot reuse" in plain.call(refusal, connector(node), non_causal=True)
     assert "context parallelism" in plain.call(refusal, connector(node), decode_context_parallel_size=2)
     assert "launcher" in plain.call(refusal, connector(node), distributed_executor_backend="external_launcher")
 

@@ -65,7 +65,7 @@ class YrConnector(KVConnectorBase_V1):
     def __init__(self, vllm_config: Any, role: Any, kv_cache_config: Any) -> None:
         super().__init__(vllm_config, role, kv_cache_config)
         require_recompute(vllm_config)
-        _check_supported(vllm_config.parallel_config, kv_cache_config.kv_cache_groups)
+        _check_supported(vllm_config, kv_cache_config.kv_cache_groups)
         options = dict(vllm_config.kv_transfer_config.kv_connector_extra_config)
         options.pop("weights_id", None)  # ModelIdentity reads it
         self._lookup_timeout_s = float(options.pop("lookup_timeout_s", 1))
@@ -234,10 +234,13 @@ def _cpu_features() -> list[str]:
     return sorted(name for name, present in torch.cpu.get_capabilities().items() if present is True)
 
 
-def _check_supported(parallel: Any, groups: list[Any]) -> None:
+def _check_supported(config: Any, groups: list[Any]) -> None:
+    parallel = config.parallel_config
     kinds = [type(group.kv_cache_spec) for group in groups]
     if kinds not in ([FullAttentionSpec], [MLAAttentionSpec]):
         unsupported = f"a KV cache of the kinds {[kind.__name__ for kind in kinds]}"
+    elif groups[0].kv_cache_spec.non_causal or not config.model_config.is_prefix_caching_supported:
+        unsupported = "a model that cannot reuse a prefix"
     elif parallel.decode_context_parallel_size > 1 or parallel.prefill_context_parallel_size > 1:
         unsupported = "context parallelism"
     elif parallel.distributed_executor_backend == "external_launcher":
