@@ -28,6 +28,12 @@ def main(folder: Path, rounds: int) -> None:
     source, target = memoryview(bytearray(b"1") * size), memoryview(bytearray(b"2") * size)
     seconds = defaultdict(list)
 
+    def copy_each():
+        offset = 0
+        for tensor in state.values():
+            target[offset : offset + tensor.nbytes] = source[offset : offset + tensor.nbytes]
+            offset += tensor.nbytes
+
     def measure(name, call, *args, **options):
         os.sync()
         began = time.perf_counter()
@@ -43,8 +49,11 @@ def main(folder: Path, rounds: int) -> None:
     ):
         for _ in range(1 + rounds):
             measure("memcpy", target.__setitem__, slice(None), source)
-            writer = CheckpointWriter("bench", **address(directory))
-            measure("async_save blocks", dcp.async_save, state, storage_writer=writer).result()
+            measure("memcpy of each tensor", copy_each)
+            for threads in (1, 2):  # torchrun gives a rank one thread by default
+                torch.set_num_threads(threads)
+                writer = CheckpointWriter("bench", **address(directory))
+                measure(f"blocked, threads={threads}", dcp.async_save, {"model": state}, storage_writer=writer).result()
             writer = dcp.FileSystemWriter(folder / "files", sync_files=True)
             measure("synced files", dcp.save, state, storage_writer=writer)
             shutil.rmtree(folder / "files")
@@ -60,14 +69,13 @@ def main(folder: Path, rounds: int) -> None:
     for name, (first, *later) in seconds.items():
         median = statistics.median(later)
         line = f"{name:24}{median:6.3f} s ({min(later):.3f} to {max(later):.3f}; first {first:.3f})"
-        if name not in ("memcpy", "synced files"):
-            floor, goal = ("memcpy", 2) if name == "async_save blocks" else ("synced files", 1.3)
+        if name.startswith(("blocked", "durable")):
+            floor, goal = ("memcpy", 2) if name.startswith("blocked") else ("synced files", 1.3)
             line += f"  {median / statistics.median(seconds[floor][1:]):.2f} times {floor} (goal: {goal})"
         print(line)
 
 
 if __name__ == "__main__":
     warnings.filterwarnings("ignore", "torch.distributed is disabled")
-    torch.set_num_threads(1)  # like the memcpy
     with tempfile.TemporaryDirectory(dir="/var/tmp") as temporary:  # /tmp may be in memory
         main(Path(temporary), int(sys.argv[1]) if sys.argv[1:] else 5)

@@ -1,6 +1,7 @@
 """The writer and the reader of torch.distributed.checkpoint."""
 
 import os
+import pickle
 import signal
 import sys
 import threading
@@ -93,6 +94,7 @@ def test_an_asynchronous_save_has_the_state_of_its_call(node):
         train(seed)
         writer = Delayed(f"async{seed}", **address(node))
         saves.append(dcp.async_save(state, storage_writer=writer))
+    assert len(pickle.dumps(CheckpointWriter.__getstate__(writer))) < 1000  # another process gets no buffers
     train(4)
     release_staging_memory()
     visible = CheckpointReader("async2", **address(node)).exists()
@@ -144,7 +146,8 @@ def sharded(rank, count, folder, placements):
 
 def save_twice_and_die(rank, folder, addresses):
     state = sharded(rank, 2, folder, [Shard(0), Shard(1), Shard(0), Replicate()])
-    dcp.async_save(state(1), storage_writer=CheckpointWriter("sharded", **addresses[rank])).result()
+    writer = CheckpointWriter("sharded", **addresses[rank])
+    dcp.async_save(state(1), storage_writer=writer).result()
     with pytest.raises(RuntimeError):
         dcp.save(state(2), storage_writer=KilledOnRankOne("sharded", **addresses[rank]))
 

@@ -174,3 +174,10 @@ def test_a_file_larger_than_memory_survives_a_power_failure(start):
     fs = YrFileSystem(**address(node.start(values=values)))
     assert fs.find("") == ["dir/file"]
     assert fs.cat("dir/file") == LARGE * 8
+
+
+def test_the_first_listing_after_a_restart_is_complete(start):
+    node, names = start(), sorted(map(str, range(200)))
+    YrFileSystem(**address(node)).pipe(dict.fromkeys(names, b""))
+    node.stop("--no-handover")
+    assert YrFileSystem(**address(node.start())).find("") == names

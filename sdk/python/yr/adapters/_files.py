@@ -32,7 +32,7 @@ MAIN_STREAM = "main"
 FILE, CHECKPOINT, DIRECTORY = "file", "checkpoint", "directory"
 
 MAX_PATH = 900  # characters after quoting, so that the key of a part has at most 1024
-PARTS_AT_ONCE = 4  # that one writer has in flight
+PARTS_AT_ONCE = 8  # that one writer has in flight, so that the disk is busy while some wait for their commit
 ABANDONED_SECONDS = 24 * 3600  # after its start, an upload without an entry counts as abandoned
 
 _DURABLE = WriteMode.WRITE_THROUGH_L2_CACHE

@@ -159,14 +159,14 @@ class YrFileSystem(AbstractFileSystem):
             raise NotImplementedError(f"yr:// has no mode {mode!r}, because files are written whole; use r, w or x")
         return _Writer(self, self._files, Entry.new(path, FILE), mode=mode, **options)
 
-    def _type(self, path: str) -> Any:
+    def _type(self, path: str) -> str | None:
         with contextlib.suppress(FileNotFoundError):
-            return self.info(path)["type"]
+            return str(self.info(path)["type"])
         return None
 
     def _below(self, directory: str, maxdepth: int | None) -> dict[str, dict[str, Any]]:
         """Describe the files and directories below a directory, sorted by path."""
-        found = {}
+        found: dict[str, dict[str, Any]] = {}
         top = len(directory.split("/")) if directory else 0
         for path in self._files.paths_below(directory):
             segments = path.split("/")
