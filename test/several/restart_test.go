@@ -79,7 +79,7 @@ func TestStopsAndRestarts(t *testing.T) {
 
 	t.Log("--no-handover skips the handover")
 	require.NoError(t, keysOf(t, agent).Set(t.Context(), "left", largeValue(0)))
-	require.Empty(t, agent.Yr("stop", "--no-handover").Err)
+	require.Regexp(t, `\d+ large values were discarded without a handover`, agent.Yr("stop", "--no-handover").Err)
 	log, err := os.ReadFile(agent.Session.Dir.DaemonLog())
 	require.NoError(t, err)
 	require.NotContains(t, string(log), "handover of keys")

@@ -210,7 +210,7 @@ func TestTheCacheNeverHasAnOutdatedValue(t *testing.T) {
 }
 
 func runCacheModel(t *testing.T, seed uint64) {
-	s := startCluster(t, seed, int(seed%2), 2-int(seed%2), withSettings( //nolint:gosec // 0 or 1
+	s := startCluster(t, seed, int(seed%2), 2-int(seed%2), withSettings(
 		"values.shared_memory_num=12", "values.ds_worker.spill_persist=true", "ds_worker.args.spill_size_limit=8000000",
 	))
 	m := &cacheModel{
