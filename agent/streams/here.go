@@ -30,6 +30,19 @@ func (c *Client) openHere(corr uint64, key stream.Key, e *wire.Endpoint) {
 	switch position, err := c.addEndpoint(key, e); {
 	case isReplicated(err) && c.peer == nil:
 		c.openReplicated(corr, key, e)
+	case yr.CodeOf(err) == yr.Internal && n.logs[key] != nil && n.Has(key):
+		// The subscription seems taken, but this node may have lost the stream during an outage.
+		n.logs[key].verifyHome(func(isHome bool) {
+			switch {
+			case c.closed:
+			case isHome:
+				c.Done(corr, 0, err)
+			case c.peer == nil:
+				c.openReplicated(corr, key, e)
+			default:
+				c.Done(corr, 0, errMoved(key))
+			}
+		})
 	case err != nil:
 		fail(err)
 	default:

@@ -291,14 +291,21 @@ func (n *Node) lookUpUntilKnown(k stream.Key) {
 }
 
 func (l *servedLog) checkHome() {
+	l.verifyHome(func(isHome bool) {
+		if isHome {
+			l.n.After(checkHomeEvery, l.checkHome)
+		}
+	})
+}
+
+// verifyHome unloads the stream if the records name another home.
+func (l *servedLog) verifyHome(then func(isHome bool)) {
 	n, k := l.n, l.log.Key()
 	n.withRecords(l.log.CheckHome, func(err error) {
-		switch {
-		case n.logs[k] != l || !n.Has(k):
-		case errors.Is(err, recordlog.ErrFenced):
+		serves, fenced := n.logs[k] == l && n.Has(k), errors.Is(err, recordlog.ErrFenced)
+		if serves && fenced {
 			n.Unload(k, err)
-		default:
-			n.After(checkHomeEvery, l.checkHome)
 		}
+		then(serves && !fenced)
 	})
 }
