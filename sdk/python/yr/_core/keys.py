@@ -140,9 +140,9 @@ class Keys:
                 first, size, batch = k + 1, 0, []
         return self._ask_all(frames, timeout, self._take_done)
 
-    def _set_in_parts(self, writes: list, starts: list[int], options: tuple) -> Answer:
+    def _set_in_parts(self, writes: list[keyframes.Write], starts: list[int], options: tuple[int, ...]) -> Answer:
         """Send each part before the next is placed, so that the node can spill or evict its values."""
-        items: list = []
+        items: list[Any] = []
         answers = []
         for first, end in zip(starts, [*starts[1:], len(writes)]):
             answer = self.set_all(writes[first:end], *options)
@@ -361,7 +361,7 @@ def _longer(timeout: int, place: Place) -> int:
     return min(timeout + place.length * 1000 // SLOWEST_RATE, 2**31 - 1) if timeout else 0
 
 
-def _part_starts(writes: list, inline_max: int) -> list[int]:
+def _part_starts(writes: list[keyframes.Write], inline_max: int) -> list[int]:
     """Return the indexes at which writes are split, so that a part fills at most ``PLACED_BYTES`` or has one value."""
     starts, placed = [0], 0
     for k, write in enumerate(writes):

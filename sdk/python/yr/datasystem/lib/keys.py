@@ -124,9 +124,9 @@ class Client:
             raise Failed(of_code(answer.code), text)
         return found
 
-    def _copies_in_parts(self, keys: list[str]) -> list:
+    def _copies_in_parts(self, keys: list[str]) -> list[bytes | None]:
         """Copy values that do not fit into shared memory together, a half at a time."""
-        found: list = []
+        found: list[bytes | None] = []
         for part in keys[: len(keys) // 2], keys[len(keys) // 2 :]:
             try:
                 found += self._found(part, 0, None, _copied)
