@@ -13,6 +13,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/klauspost/compress/zstd"
@@ -121,6 +122,7 @@ func (e *exporter) children(dir *os.File, path string, depth int) error {
 		return fmt.Errorf("the directories below /%.100s are nested too deeply; remove them", path)
 	}
 	names, err := dir.Readdirnames(0)
+	slices.Sort(names) // the same files give the same archive on any disk, which keeps stored copies incremental
 	for i := 0; i < len(names) && err == nil; i++ {
 		err = e.entry(dir, path+names[i], depth)
 	}

@@ -3,7 +3,6 @@ package layer
 // Kept layers are the disks of sandboxes. Each has a random name, and stays until Remove.
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -203,7 +202,7 @@ func (s *Store) Export(ctx context.Context, name string, consume func(io.Reader)
 	}
 	defer l.Release()
 	l.Started()
-	return piped(func(w *os.File) error {
+	return userns.Piped(func(w *os.File) error {
 		_, err := exportOp.Run(ctx, filepath.Join(l.root(), Upper), w)
 		return err
 	}, func(r *os.File) error { return consume(r) })
@@ -229,7 +228,7 @@ func (s *Store) Import(ctx context.Context, name string, produce func(io.Writer)
 				s.Rebalance()
 			}
 		})
-		return piped(func(w *os.File) error { return produce(w) }, func(r *os.File) error {
+		return userns.Piped(func(w *os.File) error { return produce(w) }, func(r *os.File) error {
 			defer context.AfterFunc(ctx, func() { _ = r.Close() })()
 			_, err := importOp.Run(ctx, filepath.Join(l.root(), Upper), r)
 			return err
@@ -244,20 +243,4 @@ func (l *Layer) setImporting(importing bool) {
 		l.store.mu.Unlock()
 		l.store.Rebalance()
 	}
-}
-
-// piped connects two functions with a pipe, and returns the error of the first that fails.
-func piped(write, read func(*os.File) error) error {
-	r, w, err := os.Pipe()
-	if err != nil {
-		return err
-	}
-	errs := make(chan error, 2)
-	go func() {
-		defer w.Close()
-		errs <- write(w)
-	}()
-	errs <- read(r)
-	_ = r.Close()
-	return cmp.Or(<-errs, <-errs)
 }
