@@ -29,6 +29,9 @@ type Containers struct {
 	DiskMB           int64
 	CacheBytes       int64
 	MaxImageBytes    int64
+
+	StoreIdleSandboxes  bool  // an idle pause stores a copy in the records
+	MaxStoredImageBytes int64 // of an image that is stored with such copies
 }
 
 // ForbidsNewPrivileges reports whether setuid programs, such as sudo, gain no rights in a container.
@@ -60,6 +63,8 @@ func (r *reader) containers() Containers {
 		CacheBytes:       int64(r.atLeast(0, key("cache_mb")...)) << 20,
 		MaxImageBytes:    int64(r.atLeast(1, key("max_image_mb")...)) << 20,
 	}
+	c.StoreIdleSandboxes = r.truth(key("store_idle_sandboxes")...)
+	c.MaxStoredImageBytes = int64(r.atLeast(0, key("max_stored_image_mb")...)) << 20
 	if r.truth(key("delete_idle_sandboxes")...) {
 		c.SandboxRetention = time.Nanosecond // the shortest retention, since 0 means no limit
 	}

@@ -7,6 +7,8 @@ type Registries struct {
 	Mirrors   []Mirror // tried in order, before the registry itself
 	PlainHTTP []string // hosts that need no TLS
 	CertsDir  string   // has a directory for each host with an authority of its own
+
+	PrivateHosts []string // private IP addresses to which registries may refer for blobs and tokens
 }
 
 // Mirror is a host that has the images of a registry.
@@ -26,6 +28,12 @@ func (r *reader) registries() Registries {
 	for _, host := range s.PlainHTTP {
 		if !isHost(host) {
 			r.fail(wrong(key("plain_http"), host, "HOST or HOST:PORT"))
+		}
+	}
+	s.PrivateHosts = r.texts(key("private_hosts")...)
+	for _, host := range s.PrivateHosts {
+		if !isHost(host) {
+			r.fail(wrong(key("private_hosts"), host, "IP or IP:PORT"))
 		}
 	}
 	return s
