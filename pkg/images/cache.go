@@ -45,6 +45,10 @@ type Image struct {
 	Layers map[string]int64  `json:"layers,omitempty"` // the sizes of its downloaded layers, by their files' names
 	Stamps map[string]string `json:"stamps,omitempty"` // the archiveStamp of each reference when it was read
 
+	DiffIDs []v1.Hash `json:"diff_ids,omitempty"` // of its layers, as its configuration claims
+	Base    string    `json:"base,omitempty"`     // the directory of the image with which it shares files
+	Shared  int64     `json:"shared,omitempty"`   // the part of Size that those files have
+
 	dir      string
 	users    int
 	lastUsed time.Time
@@ -107,8 +111,13 @@ func (c *Cache) Close() {
 // Get returns an image, which it pulls unless the cache has its current version. The image stays until Release.
 func (c *Cache) Get(ctx context.Context, reference string, report func(progress string)) (*Image, error) {
 	c.refresh(reference, report)
+	return c.get(ctx, reference, report, func(p *pull) error { return c.pull(reference, p) })
+}
+
+// get retains an image. If the cache lacks it, one call of fetch adds it for all who wait.
+func (c *Cache) get(ctx context.Context, reference string, report func(string), fetch func(*pull) error) (*Image, error) {
 	for {
-		image, p, progress := c.find(reference)
+		image, p, progress := c.find(reference, fetch)
 		if image != nil {
 			return image, nil
 		}
@@ -126,7 +135,7 @@ func (c *Cache) Get(ctx context.Context, reference string, report func(progress 
 }
 
 // find retains and returns a cached image, or else returns its pull.
-func (c *Cache) find(reference string) (_ *Image, _ *pull, progress string) {
+func (c *Cache) find(reference string, fetch func(*pull) error) (_ *Image, _ *pull, progress string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if image := c.lookUp(reference); image != nil {
@@ -138,7 +147,7 @@ func (c *Cache) find(reference string) (_ *Image, _ *pull, progress string) {
 		p = &pull{done: make(chan struct{})}
 		c.pulls[reference] = p
 		c.pulling.Go(func() {
-			p.err = c.pull(reference, p)
+			p.err = fetch(p)
 			c.evict()
 			c.mu.Lock()
 			defer c.mu.Unlock()
@@ -175,15 +184,21 @@ func (c *Cache) addUsers(digest string, n int) *Image {
 	return c.images[digest]
 }
 
-func (c *Cache) pull(reference string, p *pull) error {
+// newDirectory returns an empty image, which is not in the cache yet.
+func (c *Cache) newDirectory() (*Image, error) {
 	if err := os.MkdirAll(c.opt.Dir, 0o700); err != nil {
-		return err
+		return nil, err
 	}
 	dir, err := os.MkdirTemp(c.opt.Dir, "image-")
+	return newImage(dir), err
+}
+
+func (c *Cache) pull(reference string, p *pull) error {
+	fresh, err := c.newDirectory()
 	if err != nil {
 		return err
 	}
-	fresh, scratch := newImage(dir), filepath.Join(dir, "archive")
+	scratch := filepath.Join(fresh.dir, "archive")
 	defer func() { _ = userns.RemoveAll(scratch) }()
 	ctx, cancel := context.WithCancelCause(c.ctx)
 	defer cancel(nil)
@@ -208,13 +223,17 @@ func (c *Cache) pull(reference string, p *pull) error {
 			source = &download{Image: source, ctx: ctx, opt: &c.opt, from: from, files: fresh.Layers, progress: progress}
 		}
 		_ = userns.RemoveAll(fresh.Root()) // a mirror may have failed halfway
-		return c.fill(fresh, source, progress)
+		config, err := source.ConfigFile()
+		if err != nil {
+			return err
+		}
+		return c.fill(fresh, config, func(u *unpacker) error { return u.unpack(source, progress) })
 	})
 	if known != nil {
 		defer c.Release(known.Digest)
 	}
 	if err != nil {
-		scratch = dir
+		scratch = fresh.dir
 		if !errors.Is(err, errInterrupted) {
 			c.mu.Lock()
 			unused := c.unusedLayers(fresh.Layers)
@@ -225,25 +244,27 @@ func (c *Cache) pull(reference string, p *pull) error {
 	}
 	stored, err := c.add(fresh, reference, stamp)
 	if stored != fresh {
-		scratch = dir
+		scratch = fresh.dir
 	}
 	return err
 }
 
 // fill unpacks an image, and returns when its files are on the disk.
-func (c *Cache) fill(image *Image, source v1.Image, progress func(layer, layers int, bytes int64)) error {
-	config, err := source.ConfigFile()
-	if err != nil {
-		return err
-	}
+func (c *Cache) fill(image *Image, config *v1.ConfigFile, unpack func(*unpacker) error) error {
 	if config.OS != platform.OS || config.Architecture != platform.Architecture {
 		return fmt.Errorf("it is built for %s/%s, and this node is %s; build it for that platform", config.OS, config.Architecture, platform)
 	}
-	u := unpacker{opt: &c.opt, root: image.Root(), progress: progress}
-	if err := u.unpack(source); err != nil {
+	u := unpacker{opt: &c.opt, root: image.Root()}
+	if err := errors.Join(os.Mkdir(u.root, 0o700), os.Chmod(u.root, 0o755)); err != nil { //nolint:gosec // a container's root
 		return err
 	}
-	image.Config, image.Size = config.Config, u.size
+	if err := unpack(&u); err != nil {
+		return err
+	}
+	image.Config, image.Size, image.DiffIDs = config.Config, u.size, config.RootFS.DiffIDs
+	if err := c.share(c.ctx, image); err != nil {
+		return err
+	}
 	dir, err := os.Open(image.dir)
 	if err != nil {
 		return err

@@ -99,9 +99,17 @@ func (c *Cache) unusedLayers(layers map[string]int64) (paths []string) {
 // usage returns the bytes of all images and layers, and the layers.
 func (c *Cache) usage() (total int64, layers map[string]int64) {
 	layers = map[string]int64{}
+	inherited := map[string]int64{} // the shared bytes of each base, which stay after its removal
 	for _, image := range c.images {
-		total += image.Size
+		total += image.Size - image.Shared
+		inherited[image.Base] = max(inherited[image.Base], image.Shared)
 		maps.Copy(layers, image.Layers)
+	}
+	for _, image := range c.images {
+		delete(inherited, filepath.Base(image.dir))
+	}
+	for _, size := range inherited {
+		total += size
 	}
 	for _, size := range layers {
 		total += size

@@ -32,8 +32,10 @@ func Configure(r config.Registries) { registries.Store(&r) }
 
 // endpoint is an image at its registry, or at a mirror.
 type endpoint struct {
-	reference name.Reference
-	transport *http.Transport
+	reference     name.Reference
+	transport     *http.Transport
+	privateHosts  []string // see referrals
+	noCredentials error    // why the requests are anonymous, although a credential program is configured
 }
 
 // atRegistry calls use with each mirror of a reference and then with its registry, until use succeeds.
@@ -52,7 +54,11 @@ func atRegistry(reference string, use func(*endpoint) error) error {
 			return err
 		}
 		defer e.transport.CloseIdleConnections()
-		return use(e)
+		err = use(e)
+		if isDenied(err) && e.noCredentials != nil {
+			return fmt.Errorf("the registry denies access without credentials; install their program: %w", e.noCredentials)
+		}
+		return err
 	}
 	host, failures := parsed.Context().RegistryStr(), ""
 	for _, m := range settings.Mirrors {
@@ -91,7 +97,10 @@ func newEndpoint(settings *config.Registries, host string, image name.Reference)
 		return nil, err
 	}
 	repository := registry.Repo(image.Context().RepositoryStr())
-	e := &endpoint{repository.Tag(image.Identifier()), remote.DefaultTransport.(*http.Transport).Clone()}
+	e := &endpoint{
+		reference: repository.Tag(image.Identifier()), transport: remote.DefaultTransport.(*http.Transport).Clone(),
+		privateHosts: settings.PrivateHosts,
+	}
 	if _, pinned := image.(name.Digest); pinned {
 		e.reference = repository.Digest(image.Identifier())
 	}
@@ -126,20 +135,20 @@ func trusting(dir string) (*tls.Config, error) {
 
 func (e *endpoint) options(ctx context.Context) []remote.Option {
 	return []remote.Option{
-		remote.WithContext(ctx), remote.WithPlatform(platform), remote.WithTransport(e.transport),
-		remote.WithAuthFromKeychain(authn.DefaultKeychain),
+		remote.WithContext(ctx), remote.WithPlatform(platform), remote.WithTransport(referrals{e.transport, e.privateHosts}),
+		remote.WithAuthFromKeychain(e),
 	}
 }
 
 // client returns an HTTP client that may pull from the endpoint's repository.
 func (e *endpoint) client(ctx context.Context) (*http.Client, error) {
 	repository := e.reference.Context()
-	auth, err := authn.Resolve(ctx, authn.DefaultKeychain, repository)
+	auth, err := authn.Resolve(ctx, e, repository)
 	if err != nil {
 		return nil, err
 	}
 	scopes := []string{repository.Scope(transport.PullScope)}
-	authorized, err := transport.NewWithContext(ctx, repository.Registry, auth, e.transport, scopes)
+	authorized, err := transport.NewWithContext(ctx, repository.Registry, auth, referrals{e.transport, e.privateHosts}, scopes)
 	return &http.Client{Transport: authorized, CheckRedirect: checkRedirect}, err
 }
 
@@ -152,7 +161,7 @@ func checkRedirect(next *http.Request, via []*http.Request) error {
 	ip, _ := netip.ParseAddr(host) // invalid for a name
 	isInternal := ip.IsValid() && (ip.IsPrivate() || !ip.IsGlobalUnicast())
 	if isInternal && host != via[0].URL.Hostname() {
-		return fmt.Errorf("the registry redirects to the private address %s, which is not followed", host)
+		return fmt.Errorf("the registry redirects to the private or link-local address %s", next.URL.Host)
 	}
 	return nil
 }

@@ -115,16 +115,23 @@ func explain(reference string, err error) error {
 			"save that as HOST/ca.crt in values.registries.certs_dir")
 	case response != nil && response.StatusCode == http.StatusNotFound:
 		return yr.E(op, yr.UserCodeLoad, "the registry has no such image; check its name and tag")
-	case response != nil && (response.StatusCode == http.StatusUnauthorized || response.StatusCode == http.StatusForbidden):
+	case isDenied(err):
 		return yr.E(op, yr.UserCodeLoad, "the registry denies access; check the name, and the credentials in ~/.docker/config.json of the node's user")
 	case response != nil: // its body is left out, because a tenant can name any server that the node reaches
 		return yr.E(op, yr.UserCodeLoad, "the registry responded with status %d; try again later", response.StatusCode)
 	case lacksTLS, errors.Is(err, http.ErrSchemeMismatch):
 		return yr.E(op, yr.UserCodeLoad, "the registry has no TLS; to allow that, add it to values.registries.plain_http")
+	case strings.Contains(err.Error(), "link-local"): // the registry library has no type for these refusals
+		return yr.E(op, yr.UserCodeLoad, "%v; to allow that address, add it to values.registries.private_hosts", err)
 	case isUnreachable(err):
 		return yr.E(op, yr.UserCodeLoad, "the registry cannot be reached (%v); check its address, or try again later", err)
 	}
 	return yr.Wrap(op, yr.UserCodeLoad, err)
+}
+
+func isDenied(err error) bool {
+	response, ok := errors.AsType[*transport.Error](err)
+	return ok && (response.StatusCode == http.StatusUnauthorized || response.StatusCode == http.StatusForbidden)
 }
 
 func isUnreachable(err error) bool {

@@ -25,22 +25,19 @@ const entryBytes = 4096
 
 // unpacker applies the layers of one image to a directory.
 type unpacker struct {
-	opt      *Options
-	root     string
-	size     int64
-	progress func(layer, layers int, bytes int64) // called for every piece that was read
+	opt  *Options
+	root string
+	size int64
 }
 
-func (u *unpacker) unpack(image v1.Image) error {
+// unpack calls progress for every piece that it has read.
+func (u *unpacker) unpack(image v1.Image, progress func(layer, layers int, bytes int64)) error {
 	layers, err := image.Layers()
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(os.Mkdir(u.root, 0o700), os.Chmod(u.root, 0o755)); err != nil { //nolint:gosec // a container's root
-		return err
-	}
 	for i, layer := range layers {
-		if err := u.apply(layer, func(bytes int64) { u.progress(i+1, len(layers), bytes) }); err != nil {
+		if err := u.apply(layer, func(bytes int64) { progress(i+1, len(layers), bytes) }); err != nil {
 			return fmt.Errorf("layer %d cannot be unpacked: %w", i+1, err)
 		}
 	}
@@ -53,6 +50,10 @@ func (u *unpacker) apply(layer v1.Layer, progress func(int64)) error {
 		return err
 	}
 	defer content.Close()
+	return u.applyTar(content, progress)
+}
+
+func (u *unpacker) applyTar(content io.Reader, progress func(int64)) error {
 	filtered, pipe, err := os.Pipe()
 	if err != nil {
 		return err
