@@ -93,6 +93,8 @@ var rules = []rule{
 	{"packages/", Packages, never, nobody},
 	{"programs/", Programs, always, escapedSegment},
 	{"sandboxes/", Programs, onCreation, firstSegment},
+	{"sandbox-files/", Programs, always, firstSegment},
+	{"sandbox-sets/", Programs, never, firstSegment},
 	{"audit/", Audit, never, nobody},
 }
 
