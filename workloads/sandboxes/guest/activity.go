@@ -25,6 +25,7 @@ const (
 const (
 	quietAfter = 200 * time.Millisecond // without a request
 	maxSample  = 2 * time.Second
+	stopGrace  = 5 * time.Second // the node waits twice as long for Seal
 	// busyTick is the time in which a busy sandbox uses more than one tick of 10 ms.
 	busyTick = 200 * time.Millisecond
 	// commandsFile has the finished commands while an empty sandbox is stopped.
@@ -101,9 +102,26 @@ func (g *guest) seal(expected Activity, idleTimeout time.Duration) bool {
 		return expected != Expired || idle >= idleTimeout
 	})
 	if sealed {
+		g.askProcessesToEnd()
 		stopProcesses()
 	}
 	return sealed
+}
+
+// askProcessesToEnd gives all processes stopGrace to write what they have buffered.
+func (g *guest) askProcessesToEnd() {
+	g.ending.Store(true)
+	_ = unix.Kill(-1, unix.SIGTERM) // Main has checked that this is process 1 of a pid namespace
+	g.children.mu.Lock()
+	for _, p := range g.children.running {
+		if p.terminal { // an interactive shell ignores SIGTERM
+			_ = unix.Kill(p.pid, unix.SIGHUP)
+		}
+	}
+	g.children.mu.Unlock()
+	for deadline := time.Now().Add(stopGrace); len(otherProcesses()) > 0 && time.Now().Before(deadline); {
+		time.Sleep(10 * time.Millisecond)
+	}
 }
 
 func stopProcesses() {

@@ -77,6 +77,7 @@ func (g *guest) launch(a *arguments) (*command, error) {
 	if a.Argv == nil {
 		a.Argv = []string{"/bin/sh", "-c", c.text}
 	}
+	a.NoStdin = !a.WantStdin
 	var err error
 	if c.process, err = g.children.start(a, &c.stdout, &c.stderr); err != nil {
 		return nil, err
@@ -85,7 +86,7 @@ func (g *guest) launch(a *arguments) (*command, error) {
 		c.closeInput()
 	}
 	g.commands = append(withoutOldest(g.commands), c)
-	go c.supervise(a.timeout(), g.memoryMB)
+	go g.supervise(c, a.timeout())
 	return c, nil
 }
 
@@ -105,7 +106,7 @@ func withoutOldest(commands []*command) []*command {
 	return commands
 }
 
-func (c *command) supervise(timeout time.Duration, memoryMB string) {
+func (g *guest) supervise(c *command, timeout time.Duration) {
 	select {
 	case <-c.exited:
 	case <-c.cancel:
@@ -115,9 +116,13 @@ func (c *command) supervise(timeout time.Duration, memoryMB string) {
 		c.status, c.message = "TIMED_OUT", fmt.Sprintf("the command timed out after %v", timeout)
 		c.killAll()
 	}
+	wasStopped := g.ending.Load()
 	<-c.done
+	if c.status == "" && wasStopped { // a command that handles SIGTERM may exit with 0 halfway
+		c.code, c.message = cmp.Or(c.code, signaled+int(syscall.SIGTERM)), "the sandbox was stopped during the command"
+	}
 	if c.status == "" && c.code == signaled+int(syscall.SIGKILL) {
-		c.message = "the command was killed, most likely at the sandbox's memory limit of " + memoryMB + " MB"
+		c.message = "the command was killed, most likely at the sandbox's memory limit of " + g.memoryMB + " MB"
 	}
 	if c.code == 0 {
 		c.status = "SUCCEEDED"

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"syscall"
+	"time"
 
 	"github.com/moby/go-archive"
 	"github.com/moby/go-archive/compression"
@@ -27,7 +28,17 @@ func entry(path string) (result, error) {
 		return nil, err
 	}
 	kind := map[fs.FileMode]string{fs.ModeDir: "dir", fs.ModeSymlink: "symlink"}[info.Mode().Type()]
+	target, followed := "", info
+	if kind == "symlink" {
+		if target, err = os.Readlink(path); err != nil {
+			return nil, err
+		}
+		if found, err := os.Stat(path); err == nil {
+			followed = found
+		}
+	}
 	return result{
+		"mode": followed.Sys().(*syscall.Stat_t).Mode, "link": target,
 		"name": info.Name(), "path": path, "type": cmp.Or(kind, "file"), "size": info.Size(),
 		"permissions": info.Mode().Perm().String()[1:], "modified_time": float64(info.ModTime().UnixMilli()) / 1000,
 	}, nil
@@ -64,6 +75,22 @@ func fileExists(a *arguments) (result, error) { return result{"exists": exists(a
 
 func makeDir(a *arguments) (result, error) {
 	return result{"created": !exists(a.Path)}, makeDirs(a.Path)
+}
+
+// makeLink makes a symbolic link to a.Data.
+func makeLink(a *arguments) (result, error) {
+	err := os.Symlink(a.Data, a.Path)
+	if err == nil && imageUser != nil {
+		_ = os.Lchown(a.Path, int(imageUser.Uid), int(imageUser.Gid)) // see giveToUser
+	}
+	return nil, err
+}
+
+func setAttributes(a *arguments) (result, error) {
+	if err := os.Chmod(a.Path, a.Mode.Perm()); err != nil || a.Modified == 0 {
+		return nil, err
+	}
+	return nil, os.Chtimes(a.Path, time.Time{}, time.UnixMicro(int64(a.Modified*1e6)))
 }
 
 func renameFile(a *arguments) (result, error) {

@@ -54,6 +54,8 @@ type arguments struct {
 	CommandID   string  `json:"command_id"`
 	SessionID   string  `json:"session_id"`
 	WantStdin   bool    `json:"want_stdin"`
+	NoStdin     bool    `json:"no_stdin"`      // the input is /dev/null
+	Modified    float64 `json:"modified_time"` // in Unix seconds; 0: unchanged
 	WaitTimeout float64 `json:"wait_timeout"`
 	OldPath     string  `json:"old_path"`
 	NewPath     string  `json:"new_path"`
@@ -63,6 +65,7 @@ type arguments struct {
 	Envs                                           map[string]string
 	Timeout                                        float64 // seconds; 0: none
 	PID, Depth                                     int
+	Mode                                           os.FileMode
 	Rows, Columns                                  uint16
 	EOF, Close, Kill                               bool
 }
@@ -82,6 +85,7 @@ type guest struct {
 	shells, attached                   sync.Map    // *shell and *attachment, by ID
 	restored                           atomic.Bool // a snapshot has been applied
 	unsaved                            atomic.Bool // the results of commands could not be written to the disk
+	ending                             atomic.Bool // all processes have been asked to end
 	kept                               bool        // see KeptVariable
 	interrupted                        string      // see InterruptedVariable
 	resolver                           string      // resolverFiles at the start
@@ -146,9 +150,13 @@ func reserveThreads() {
 }
 
 func (g *guest) routes() http.Handler {
+	workDir, _ := os.Getwd() // the runtime has just entered it
 	g.actions = map[string]func(*arguments) (result, error){
 		"describe": func(*arguments) (result, error) {
-			return result{"ticket": g.ticket, "digest": g.digest, "node": os.Getenv("NODE_ID"), "restored": g.restored.Load(), "kept": g.kept}, nil
+			return result{
+				"ticket": g.ticket, "digest": g.digest, "node": os.Getenv("NODE_ID"), "restored": g.restored.Load(),
+				"kept": g.kept, "workdir": workDir,
+			}, nil
 		},
 		"keepalive": func(*arguments) (result, error) { return nil, nil },
 		"process.capabilities": func(*arguments) (result, error) {
@@ -160,6 +168,7 @@ func (g *guest) routes() http.Handler {
 		"shell.create": g.createShell, "shell.run": g.inShell((*shell).run), "shell.poll": g.inShell((*shell).poll), "shell.close": g.closeShell,
 		"attach.start": g.attach, "attach.input": g.attachedInput, "attach.output": g.attachedOutput,
 		"file.list": listFiles, "file.stat": statFile, "file.exists": fileExists, "file.make_dir": makeDir, "file.remove": removeFile, "file.rename": renameFile,
+		"file.link": makeLink, "file.set_attributes": setAttributes,
 	}
 	mux := http.NewServeMux()
 	mux.Handle("POST /invoke", jsonHandler(g.invoke))

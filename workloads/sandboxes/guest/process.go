@@ -93,6 +93,9 @@ func (c *children) start(a *arguments, stdout, stderr io.Writer) (*process, erro
 	if err == nil {
 		p.resize(a.Rows, a.Columns)
 		cmd.Stdin, cmd.Stdout, cmd.Stderr = theirs[0], theirs[1], theirs[2]
+		if a.NoStdin && !p.terminal { // programs such as rg would search an empty pipe instead of the directory
+			cmd.Stdin = nil
+		}
 		cmd.SysProcAttr.Credential = imageUser
 		for _, stream := range theirs {
 			giveToUser(stream) // so that /dev/stdout can be opened
