@@ -19,5 +19,6 @@ func (d *Daemon) newSandboxes(logs *telemetry.Logs, launcher Launcher) *sandboxe
 		Options: d.owner.Options, Agent: d.agent, Disks: processes.Layers(), Network: d.network("sandboxes"),
 		Client: clients.ForTenant, Draining: d.draining.Load, Cluster: d.membership.get().Cluster,
 		Retention: s.Containers.SandboxRetention, Secret: s.Token, Log: logs.For("frontend"),
+		Images: d.images, StoreIdle: s.Containers.StoreIdleSandboxes, MaxImageBytes: s.Containers.MaxStoredImageBytes,
 	})
 }

@@ -307,8 +307,8 @@ func (g *Gateway) apiOptions() api.Options {
 	}
 	return api.Options{
 		Source: o.Source, Functions: o.Functions, Services: served, Cluster: o.Cluster, Fan: g.fan, Jobs: o.Jobs, Endpoint: o.Endpoint, LogDir: o.LogDir, WorkerDir: o.WorkerDir, Config: o.Config, Log: o.Log,
-		StoppedSandboxes: o.Sandboxes.Stopped,
-		Devices:          o.Devices, MemoryUsed: o.MemoryUsed, FrontendURL: o.FrontendURL, PublicURL: o.PublicURL,
+		RecordedSandboxes: o.Sandboxes.Recorded,
+		Devices:           o.Devices, MemoryUsed: o.MemoryUsed, FrontendURL: o.FrontendURL, PublicURL: o.PublicURL,
 		Images: o.Images, Mover: o.Mover,
 	}
 }
@@ -340,7 +340,7 @@ func (g *Gateway) routes() *http.ServeMux {
 		}
 	}
 	views.FrontendURL, views.PublicURL = o.FrontendURL, o.PublicURL
-	views.NotReady, views.StoppedSandboxes, views.IsSandboxID = o.NotReady, o.Sandboxes.Stopped, contained.IsID
+	views.NotReady, views.RecordedSandboxes, views.IsSandboxID = o.NotReady, o.Sandboxes.Recorded, contained.IsID
 	views.Pools = o.Pools
 	views.Actors = spawn.Addresses(o.SpawnPorts)
 	scheduler.New(views).Register(mux)

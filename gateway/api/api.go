@@ -73,7 +73,7 @@ type Options struct {
 	Devices    func() []yr.DeviceView    // of the cluster, on the node that keeps their table; nil: none
 	MemoryUsed func() map[string]float64 // MB of each worker that runs here; nil: not known
 
-	StoppedSandboxes httpapi.StoppedSandboxes
+	RecordedSandboxes httpapi.RecordedSandboxes
 }
 
 // API answers the routes.

@@ -40,7 +40,7 @@ func (a *API) sandboxes(w http.ResponseWriter, r *http.Request) {
 	query, views := r.URL.Query(), a.placedInstances()
 	local, err := httpapi.Flag(query, "local")
 	if err == nil && !local {
-		views, err = a.options.StoppedSandboxes.AddTo(r.Context(), views, yr.Tenant(query.Get("tenant")), "")
+		views, err = a.options.RecordedSandboxes.AddTo(r.Context(), views, yr.Tenant(query.Get("tenant")), "", a.self())
 	}
 	if err != nil {
 		httpapi.Fail(w, err)

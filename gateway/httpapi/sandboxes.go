@@ -43,6 +43,10 @@ type SandboxSpec struct {
 	ScheduleTimeout   int32             `json:"scheduleTimeoutSeconds,omitempty"`
 	Affinities        []SandboxAffinity `json:"scheduleAffinities,omitempty"`
 
+	// Handle makes a new container temporary: it is deleted when this handle and all later ones are released.
+	Handle     string `json:"handle,omitempty"`
+	WorkingDir string `json:"workingDir,omitempty"` // is stored for the clients that add a handle
+
 	// These are rejected.
 	Mounts      []any          `json:"mounts,omitempty"`
 	XPU         string         `json:"xpu,omitempty"`
@@ -80,6 +84,13 @@ type SandboxCreated struct {
 	InstanceID string         `json:"instanceId"`
 	Status     string         `json:"status"`
 	URLs       map[int]string `json:"urls,omitempty"` // by port
+	Held       bool           `json:"held,omitempty"` // see SandboxHolding
+}
+
+// SandboxHolding is the response to a new handle.
+type SandboxHolding struct {
+	Held       bool   `json:"held"` // the sandbox is temporary, and the client must release its handle
+	WorkingDir string `json:"workingDir"`
 }
 
 // SandboxEnvelope is openYuanrong's response format. Data holds encoded JSON.
@@ -123,20 +134,33 @@ type CommandOutput struct {
 	ExitCode *int   `json:"exit_code,omitempty"` // set with the last output
 }
 
-// StoppedSandboxes lists the sandboxes without an instance: all, those of a tenant, or one of these. It may be nil.
-type StoppedSandboxes func(ctx context.Context, tenant yr.Tenant, id string) ([]yr.InstanceView, error)
+// RecordedSandboxes lists sandboxes by their records: all, those of a tenant, or one of these. It may be nil.
+type RecordedSandboxes func(ctx context.Context, tenant yr.Tenant, id string) ([]yr.InstanceView, error)
 
-// AddTo adds the stopped sandboxes to a list of instances, in place of their instances that are starting or have ended.
-func (list StoppedSandboxes) AddTo(ctx context.Context, views []yr.InstanceView, tenant yr.Tenant, id string) ([]yr.InstanceView, error) {
+// AddTo adds the recorded sandboxes to a list of instances, in place of their instances that are starting or have ended.
+// A sandbox whose record says that it runs is added too if the list lacks it, as while it is being paused. If the list
+// covers only one node, node names it.
+func (list RecordedSandboxes) AddTo(
+	ctx context.Context, views []yr.InstanceView, tenant yr.Tenant, id string, node yr.Node,
+) ([]yr.InstanceView, error) {
 	if list == nil {
 		return views, nil
 	}
-	stopped, err := list(ctx, tenant, id)
-	isStopped := map[[2]string]bool{}
-	for _, v := range stopped {
-		isStopped[[2]string{string(v.Tenant), v.Name}] = true
+	key := func(v yr.InstanceView) [2]string { return [2]string{string(v.Tenant), v.Name} }
+	runs, isReplaced := map[[2]string]bool{}, map[[2]string]bool{}
+	for _, v := range views {
+		if v.Class == yr.SandboxClass && v.State == SandboxRunning {
+			runs[key(v)] = true
+		}
 	}
-	return append(slices.DeleteFunc(views, func(v yr.InstanceView) bool {
-		return v.Class == yr.SandboxClass && isStopped[[2]string{string(v.Tenant), v.Name}]
-	}), stopped...), err
+	recorded, err := list(ctx, tenant, id)
+	recorded = slices.DeleteFunc(recorded, func(v yr.InstanceView) bool {
+		isElsewhere := node != "" && v.Node != node
+		return v.State == SandboxRunning && (runs[key(v)] || isElsewhere)
+	})
+	for _, v := range recorded {
+		isReplaced[key(v)] = true
+	}
+	views = slices.DeleteFunc(views, func(v yr.InstanceView) bool { return v.Class == yr.SandboxClass && isReplaced[key(v)] })
+	return append(views, recorded...), err
 }

@@ -21,6 +21,7 @@ const (
 	defaultCPU, defaultMemory = 1000, 2048
 	defaultPauseSeconds       = 90_000
 	alwaysReservedMB          = 256 // a disk up to this size is allocated in full
+	maxHandleBytes            = 64
 	requiredAffinity          = 2
 )
 
@@ -104,15 +105,39 @@ func (h Handler) createContained(ctx context.Context, r *http.Request, client *y
 		}
 		spec.Container = *child
 	}
-	box, err := h.service(r, client).Create(ctx, sandboxes.NewID(w.Namespace, w.Name, r.Header.Get("X-Request-Id")), spec, from)
+	if err := checkHandle(w.Handle); err != nil {
+		return nil, err
+	}
+	id := sandboxes.NewID(w.Namespace, w.Name, r.Header.Get("X-Request-Id"))
+	holding, err := h.service(r, client).Create(ctx, id, spec, from, sandboxes.Opener{Handle: w.Handle, WorkDir: w.WorkingDir})
 	if err != nil {
 		return nil, err
 	}
-	made := httpapi.SandboxCreated{SandboxID: box.ID, InstanceID: box.ID, Status: "running", URLs: map[int]string{}}
+	made := httpapi.SandboxCreated{SandboxID: id, InstanceID: id, Held: holding.Held, Status: "running", URLs: map[int]string{}}
 	for _, port := range spec.Ports {
-		made.URLs[int(port)] = fmt.Sprintf("/%s/%d/", box.ID, port)
+		made.URLs[int(port)] = fmt.Sprintf("/%s/%d/", id, port)
 	}
 	return enveloped(made)
+}
+
+func checkHandle(handle string) error {
+	if len(handle) > maxHandleBytes {
+		return invalid("the handle has more than %d bytes; choose a shorter one", maxHandleBytes)
+	}
+	return nil
+}
+
+func (h Handler) hold(r *http.Request, client *yr.Client) (any, error) {
+	if err := checkHandle(r.PathValue("handle")); err != nil {
+		return nil, err
+	}
+	holding, err := h.service(r, client).Hold(r.Context(), r.PathValue("id"), r.PathValue("handle"))
+	return httpapi.SandboxHolding{Held: holding.Held, WorkingDir: holding.WorkDir}, err
+}
+
+func (h Handler) release(r *http.Request, client *yr.Client) (any, error) {
+	err := h.service(r, client).Release(r.Context(), r.PathValue("id"), r.PathValue("handle"))
+	return httpapi.SandboxEnvelope{Code: http.StatusOK}, err
 }
 
 func (h Handler) pause(r *http.Request, client *yr.Client) (any, error) {
@@ -125,11 +150,20 @@ func (h Handler) pause(r *http.Request, client *yr.Client) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return enveloped(object{"sandboxId": id, "state": "paused", "size": n.Size, "expiresAt": n.Expires.Unix(), "snapshotId": cmp.Or(r.Header.Get("X-YR-Request-ID"), n.ID)})
+	return enveloped(object{
+		"sandboxId": id, "state": "paused", "size": n.Size, "addedBytes": n.Added, "warning": n.Warning,
+		"expiresAt": n.Expires.Unix(), "snapshotId": cmp.Or(r.Header.Get("X-YR-Request-ID"), n.ID),
+	})
 }
 
 func (h Handler) resume(r *http.Request, client *yr.Client) (any, error) {
-	box, err := h.service(r, client).Resume(r.Context(), r.PathValue("id"))
+	resume := h.service(r, client).Resume
+	if fromLastPause, err := httpapi.Flag(r.URL.Query(), "fromLastPause"); err != nil {
+		return nil, err
+	} else if fromLastPause {
+		resume = h.service(r, client).ResumeFromLastPause
+	}
+	box, err := resume(r.Context(), r.PathValue("id"))
 	if err != nil {
 		return nil, err
 	}
@@ -164,7 +198,7 @@ func snapshotView(n *sandboxes.Snapshot) object {
 	if n.Name != "" {
 		names = append(names, n.Name)
 	}
-	return object{"snapshotId": n.ID, "names": names, "size": n.Size}
+	return object{"snapshotId": n.ID, "names": names, "size": n.Size, "warning": n.Warning}
 }
 
 func envelopedSnapshot(n *sandboxes.Snapshot, err error) (any, error) {

@@ -42,6 +42,8 @@ func (h Handler) Register(mux *http.ServeMux) {
 		"POST " + httpapi.SandboxesPath + "/{id}/invoke":              h.invoke,
 		"POST " + httpapi.SandboxesPath + "/{id}/pause":               h.pause,
 		"POST " + httpapi.SandboxesPath + "/{id}/resume":              h.resume,
+		"PUT " + httpapi.SandboxesPath + "/{id}/handles/{handle}":     h.hold,
+		"DELETE " + httpapi.SandboxesPath + "/{id}/handles/{handle}":  h.release,
 		"POST " + httpapi.SandboxesPath + "/{id}/snapshots":           h.takeSnapshot,
 		"POST " + httpapi.SandboxesPath + "/{id}/reload":              notOffered("reload, which restores memory,"),
 		"PUT " + httpapi.SandboxesPath + "/{id}/network":              notOffered("changing the network policy"),
@@ -143,7 +145,8 @@ func optionsOf(w *httpapi.SandboxSpec) (o yr.InvokeOptions, _ error) {
 // sandboxes returns the sandboxes of the request's tenant, filtered by ?namespace=.
 func (h Handler) sandboxes(r *http.Request) (_ httpapi.Page[core.InstanceView], err error) {
 	all, namespace := h.Instances(r.Context(), maxInstances), r.URL.Query().Get("namespace")
-	all.Items, err = httpapi.StoppedSandboxes(h.Sandboxes.Stopped).AddTo(r.Context(), all.Items, httpapi.HeaderTenant(r), "")
+	recorded := httpapi.RecordedSandboxes(h.Sandboxes.Recorded)
+	all.Items, err = recorded.AddTo(r.Context(), all.Items, httpapi.HeaderTenant(r), "", "")
 	page := httpapi.Page[core.InstanceView]{Items: []core.InstanceView{}, Unreachable: all.Unreachable}
 	for _, v := range all.Items {
 		if core.IsSandboxClass(v.Class) && v.Tenant == httpapi.HeaderTenant(r) && (namespace == "" || namespace == v.Namespace) {

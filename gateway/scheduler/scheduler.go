@@ -42,8 +42,8 @@ type Options struct {
 
 	Now func() time.Time
 
-	StoppedSandboxes httpapi.StoppedSandboxes
-	IsSandboxID      func(string) bool // may be nil
+	RecordedSandboxes httpapi.RecordedSandboxes
+	IsSandboxID       func(string) bool // may be nil
 }
 
 // Scheduler answers the routes.

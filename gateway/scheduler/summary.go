@@ -28,7 +28,7 @@ func (s *Scheduler) summaries(w http.ResponseWriter, r *http.Request) {
 	isSandbox := s.options.IsSandboxID != nil && s.options.IsSandboxID(id)
 	if isSandbox && (len(views) != 1 || views[0].State != httpapi.SandboxRunning) {
 		var err error
-		if views, err = s.options.StoppedSandboxes.AddTo(r.Context(), views, yr.Tenant(tenant), id); err != nil {
+		if views, err = s.options.RecordedSandboxes.AddTo(r.Context(), views, yr.Tenant(tenant), id, ""); err != nil {
 			httpapi.Fail(w, err)
 			return
 		}

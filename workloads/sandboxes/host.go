@@ -6,7 +6,6 @@ package sandboxes
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -30,11 +29,13 @@ type slot struct {
 	// unrecorded is the last instance, until its end is in the record. It is guarded by lock.
 	unrecorded *run
 	copied     atomic.Bool // the records have all files
+	refusedAt  time.Time   // when they last had no room for the copy of an idle pause; guarded by lock
 
 	// Sandboxes.mu guards these.
 	users     int       // operations that run or wait
 	checkAt   time.Time // of the next comparison with the record
 	lastError string    // of that comparison
+	interrupt func()    // ends the copy of an idle pause; may be nil
 }
 
 // slotOf needs mu once the Sandboxes are open.
@@ -72,14 +73,17 @@ type operation struct {
 }
 
 func (s *Sandboxes) operate(ctx context.Context, owner string, do func(*operation) error) (err error) {
-	cut := strings.LastIndexByte(owner, '/')
-	o := &operation{Service: Service{all: s, tenant: core.Tenant(owner[:max(cut, 0)])}, id: owner[cut+1:]}
+	tenant, id := splitOwner(owner)
+	o := &operation{Service: Service{all: s, tenant: tenant}, id: id}
 	if o.client, err = s.opt.Client(ctx, o.tenant); err != nil {
 		return err
 	}
 	s.mu.Lock()
 	o.slot = s.slotOf(owner)
 	o.users++
+	if o.interrupt != nil {
+		o.interrupt()
+	}
 	s.mu.Unlock()
 	defer func() { s.finish(owner, o, err) }()
 	select {
@@ -138,7 +142,7 @@ func (s *Sandboxes) handle(ctx context.Context, q *request) (r *record, err erro
 			err = o.storeCopy(ctx)
 		case q.Op == opSnapshot:
 			r = &record{}
-			r.Copy, err = o.export(ctx, o.r, time.Time{})
+			r.Copy, err = o.snapshot(ctx)
 		default:
 			err = core.E("sandbox", core.VersionMismatch, "node %s cannot %s; upgrade it", s.opt.Node, q.Op)
 		}
@@ -150,12 +154,15 @@ func (s *Sandboxes) handle(ctx context.Context, q *request) (r *record, err erro
 
 func (o *operation) isHere() bool { return o.r != nil && o.disks[o.r.Disk] }
 
+// diskMissing identifies an error of errNotHere that has come from another node.
+const diskMissing = "its disk is missing from the data directory"
+
 func (o *operation) errNotHere() error {
 	if o.r.Node != o.all.opt.Node {
 		return errChanged
 	}
 	return core.E("sandbox "+o.id, core.DiskFailed,
-		"its disk is missing from the data directory of node %s; restore that directory, or delete the sandbox", o.r.Node)
+		"%s of node %s; restore that directory, or delete the sandbox", diskMissing, o.r.Node)
 }
 
 // reconcile reads the record, removes what the record does not name, and records the end of an instance.
@@ -174,6 +181,7 @@ func (o *operation) reconcile(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	hadDisk := len(o.disks) > 0
 	for name := range o.disks {
 		if o.r == nil || name != o.r.Disk {
 			if err := o.removeDisk(name); err != nil {
@@ -181,14 +189,22 @@ func (o *operation) reconcile(ctx context.Context) (err error) {
 			}
 		}
 	}
+	if o.r == nil && hadDisk {
+		o.trim(o.id)
+	}
 	if o.isHere() {
 		_ = o.all.opt.Disks.Claim(o.r.Disk, o.all.opt.Cluster) // on failure, a deletion sets the disk aside
 	}
 	if shouldRun && o.current.Load() == nil {
 		return o.recordEnd(ctx)
 	}
-	if o.isHere() && o.r.Node != o.all.opt.Node { // the node has a new name
-		o.r.Node = o.all.opt.Node
+	if !o.isHere() {
+		return nil
+	}
+	isRenamed, isRestored := o.r.Node != o.all.opt.Node, o.r.Earlier != nil && o.r.Cluster != o.all.opt.Cluster
+	if isRenamed || isRestored {
+		o.r.Node, o.r.Cluster = o.all.opt.Node, o.all.opt.Cluster
+		o.r.renewIfOverdue(time.Now())
 		return o.write(ctx, o.r)
 	}
 	return nil
@@ -265,6 +281,9 @@ func (o *operation) start(ctx context.Context, q *request) (err error) {
 	case o.r != nil && !o.isHere() && o.r.Copy == nil:
 		return o.errNotHere()
 	}
+	if q.Options != nil {
+		next.Spec.adopt(q.Options)
+	}
 	o.copied.Store(false)
 	instance, err := o.launch(ctx, &next, q)
 	if err != nil {
@@ -274,7 +293,10 @@ func (o *operation) start(ctx context.Context, q *request) (err error) {
 		return err
 	}
 	next.State, next.Reason, next.Since, next.Instance = Running, "", time.Now(), instance.ID()
-	next.Node, next.Digest, next.Copy = node, o.all.opt.Disks.Image(next.Disk), nil
+	if next.Copy != nil && next.Copy.Stream != nil {
+		next.Earlier = next.Copy
+	}
+	next.Node, next.Cluster, next.Digest, next.Copy = node, o.all.opt.Cluster, o.all.opt.Disks.Image(next.Disk), nil
 	if err := o.write(o.all.ctx, &next); err != nil {
 		_ = o.reconcile(o.all.ctx) // ends the instance, unless the write was applied after all
 		return err
@@ -286,7 +308,7 @@ func (o *operation) start(ctx context.Context, q *request) (err error) {
 	o.r, o.known = &next, true
 	o.supervise(instance)
 	err = (&Sandbox{ID: o.id, instance: instance}).startEntrypoint(ctx, next.Spec)
-	if err != nil && previous == nil && o.apply(o.all.ctx, o.r, durable.Write{Delete: true}) == nil {
+	if err != nil && previous == nil && o.apply(o.all.ctx, o.all.opt.Records, o.r, durable.Write{Delete: true}) == nil {
 		_ = o.reconcile(o.all.ctx) // or the next check does
 	}
 	return err
@@ -307,25 +329,40 @@ func (o *operation) launch(ctx context.Context, r *record, q *request) (_ *yr.In
 		return nil, err
 	}
 	if from != nil && from.Format != 0 {
-		if err := disks.Import(ctx, r.Disk, func(w io.Writer) error { return o.readChunks(ctx, from, w) }); err != nil {
+		if err := disks.Import(ctx, r.Disk, func(w io.Writer) error { return o.readArchive(ctx, from, w) }); err != nil {
 			return nil, core.Wrap("restore the files of sandbox "+o.id, core.DiskFailed, err)
 		}
 	}
 	options := o.instanceOptions(r)
 	options.Placement, options.ScheduleTimeout, o.known = q.Placement, q.Wait, false
-	instance, err := o.client.ClassIn(core.SandboxLanguage, module, class).With(options).Create(ctx)
+	instance, err := o.createInstance(ctx, r.pinnedSpec(), options)
 	if core.CodeOf(err) == core.InstanceDuplicated {
 		return nil, errChanged
 	} else if err != nil || from == nil {
 		return instance, err
 	}
 	if err = o.restoreLegacy(ctx, &Sandbox{ID: o.id, instance: instance}, from); err == nil {
-		err = disks.Sync(r.Disk) // the stored copy is about to be deleted
+		err = disks.Sync(r.Disk) // the record is about to name this disk
 	}
 	if err != nil {
 		_ = terminate(o.all.ctx, instance)
 	}
 	return instance, err
+}
+
+// createInstance falls back on the stored image if the registry or the archive no longer has the image.
+func (o *operation) createInstance(ctx context.Context, spec Spec, options yr.InvokeOptions) (*yr.Instance, error) {
+	guests, digest := o.client.ClassIn(core.SandboxLanguage, module, class), spec.digest()
+	instance, failure := guests.With(options).Create(ctx)
+	if code := core.CodeOf(failure); digest == "" || code != core.UserCodeLoad && code != core.ParamInvalid {
+		return instance, failure
+	}
+	if found, err := o.restoreImage(ctx, digest); !found {
+		return nil, cmp.Or(err, failure)
+	}
+	defer o.all.opt.Images.Release(digest)
+	options.RuntimeEnv["image"] = "stored@" + digest // the cache finds a digest under any name
+	return guests.With(options).Create(ctx)
 }
 
 func (b *Sandbox) startEntrypoint(ctx context.Context, spec Spec) error {
@@ -383,7 +420,7 @@ func (o *operation) recordEnd(ctx context.Context) error {
 	if err := o.all.opt.Disks.Sync(o.r.Disk); err != nil {
 		state, reason = Failed, "its disk could not be written: "+err.Error()
 	}
-	o.r.Node = o.all.opt.Node
+	o.r.Node, o.r.Cluster = o.all.opt.Node, o.all.opt.Cluster
 	o.r.stop(state, reason, time.Now(), o.all.opt.Retention)
 	err := o.write(ctx, o.r)
 	if err == nil {
@@ -405,21 +442,4 @@ func (o *operation) pause(ctx context.Context, ttl time.Duration) error {
 	}
 	o.discard(ctx, replaced)
 	return nil
-}
-
-// storeCopy lets any node resume a stopped sandbox.
-func (o *operation) storeCopy(ctx context.Context) (err error) {
-	if o.r.State == Running {
-		return errChanged
-	}
-	if o.r.Copy != nil {
-		return nil
-	}
-	if o.r.Copy, err = o.export(ctx, o.r, o.r.Expires); err != nil {
-		return err
-	}
-	if err = o.write(o.all.ctx, o.r); errors.Is(err, errChanged) {
-		o.discard(ctx, o.r.Copy)
-	}
-	return err
 }

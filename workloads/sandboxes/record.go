@@ -6,7 +6,9 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -52,12 +54,24 @@ type record struct {
 	Node core.Node `json:"node"`
 	Disk string    `json:"disk"`           // its name on Node
 	Copy *Snapshot `json:"copy,omitempty"` // has the same files as Disk; never while it runs
+	// Earlier is the last Copy, from the next start until another copy replaces it. Disk has newer files.
+	Earlier *Snapshot `json:"earlier,omitempty"`
+	// Cluster is the last cluster that had Disk. It is another cluster in a record from a backup.
+	Cluster core.ClusterID `json:"cluster,omitempty"`
+
+	Handles []string `json:"handles,omitempty"` // see handles.go
+	WorkDir string   `json:"workdir,omitempty"` // see Opener
 
 	revision durable.Revision // 0: not stored yet
 	stored   []byte           // the value at that revision
 }
 
 func ownerName(tenant core.Tenant, id string) string { return string(tenant) + "/" + id }
+
+func splitOwner(owner string) (_ core.Tenant, id string) {
+	cut := strings.LastIndexByte(owner, '/')
+	return core.Tenant(owner[:max(cut, 0)]), owner[cut+1:]
+}
 
 func ttlUntil(t time.Time) time.Duration {
 	return min(max(time.Until(t), durable.MinTTL), durable.MaxTTL)
@@ -89,6 +103,25 @@ func (r *record) sameOptions(asked Spec) bool {
 	return slices.Equal(a, b)
 }
 
+// adopt takes those options of a request that can change at a resume.
+func (s *Spec) adopt(asked *Spec) {
+	s.CPU, s.CPULimit, s.Memory, s.MemoryLimit = asked.CPU, asked.CPULimit, asked.Memory, asked.MemoryLimit
+	s.Env = asked.Env
+}
+
+// isOverdue is true for a record that outlives its expiry, because TTLs stand still while the cluster is down.
+// Writing it unchanged would delete it.
+func (r *record) isOverdue(now time.Time) bool {
+	return r.State != Running && !r.Expires.IsZero() && r.Expires.Before(now)
+}
+
+// renewIfOverdue lets the retention of such a record begin again.
+func (r *record) renewIfOverdue(now time.Time) {
+	if r.isOverdue(now) {
+		r.Expires = now.Add(r.Expires.Sub(r.Since))
+	}
+}
+
 // stop records the end of a run. Only a sandbox with an idle timeout expires by itself, and no earlier than promised.
 func (r *record) stop(state, reason string, now time.Time, retention time.Duration) {
 	r.State, r.Reason, r.Since = state, reason, now
@@ -117,7 +150,12 @@ func (r *record) view(now time.Time) core.InstanceView {
 	if r.State == Standby && r.Spec.IdleTimeout > 0 && now.Sub(r.Since) > r.Spec.IdleTimeout {
 		v.State, v.Reason = Paused, r.idleReason()
 	}
-	if !r.Expires.IsZero() {
+	if v.State == Paused && r.Copy == nil {
+		v.Reason += "; only its node has its latest files"
+	} else if r.Copy != nil && r.Copy.Warning != "" {
+		v.Reason += "; " + r.Copy.Warning
+	}
+	if r.State != Running && !r.Expires.IsZero() {
 		v.Reason += "; kept until " + r.Expires.UTC().Format(time.RFC3339)
 	}
 	return v
@@ -135,7 +173,39 @@ func (s Service) read(ctx context.Context, id string) (*record, error) {
 	return r, json.Unmarshal(stored.Value, r)
 }
 
+// applier is the records, or a chunks.Writer.
+type applier interface {
+	Apply(context.Context, durable.Txn) (durable.Result, error)
+}
+
 func (s Service) write(ctx context.Context, r *record) error {
+	return s.writeThrough(ctx, s.all.opt.Records, r)
+}
+
+// writeThrough stores a change of anything but the handles. Those come and go during an operation, without failing it.
+func (s Service) writeThrough(ctx context.Context, records applier, r *record) error {
+	for {
+		if err := s.replace(ctx, records, r); !errors.Is(err, errChanged) {
+			return err
+		}
+		current, err := s.read(ctx, r.ID)
+		if err != nil {
+			return err
+		}
+		var before record
+		if current == nil || json.Unmarshal(r.stored, &before) != nil {
+			return errChanged
+		}
+		before.Handles, before.revision, before.stored = current.Handles, current.revision, current.stored
+		if !reflect.DeepEqual(&before, current) {
+			return errChanged
+		}
+		r.Handles, r.revision, r.stored = current.Handles, current.revision, current.stored
+	}
+}
+
+// replace fails with errChanged after any concurrent change.
+func (s Service) replace(ctx context.Context, records applier, r *record) error {
 	text, err := json.Marshal(r)
 	if err != nil {
 		return err
@@ -144,14 +214,14 @@ func (s Service) write(ctx context.Context, r *record) error {
 	if r.State != Running && !r.Expires.IsZero() {
 		w.TTL = ttlUntil(r.Expires)
 	}
-	return s.apply(ctx, r, w)
+	return s.apply(ctx, records, r, w)
 }
 
-func (s Service) apply(ctx context.Context, r *record, w durable.Write) error {
+func (s Service) apply(ctx context.Context, records applier, r *record, w durable.Write) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	w.Key = recordPrefix + ownerName(r.Tenant, r.ID)
-	result, err := s.all.opt.Records.Apply(ctx, durable.Txn{
+	result, err := records.Apply(ctx, durable.Txn{
 		If: []durable.Condition{{Key: w.Key, Revision: r.revision}}, Do: []durable.Write{w},
 	})
 	if err == nil && !result.OK {
@@ -160,15 +230,15 @@ func (s Service) apply(ctx context.Context, r *record, w durable.Write) error {
 			return errChanged
 		}
 		r.revision = current.Revision // a master has only encrypted the record
-		return s.apply(ctx, r, w)
+		return s.apply(ctx, records, r, w)
 	}
 	r.revision, r.stored = result.Revision, w.Value
 	return err
 }
 
-// Stopped lists the sandboxes that have no running instance. A tenant, and then also an ID, narrow the list.
+// Recorded lists the sandboxes as their records describe them. A tenant, and then also an ID, narrow the list.
 // s may be nil.
-func (s *Sandboxes) Stopped(ctx context.Context, tenant core.Tenant, id string) (views []core.InstanceView, _ error) {
+func (s *Sandboxes) Recorded(ctx context.Context, tenant core.Tenant, id string) (views []core.InstanceView, _ error) {
 	if s == nil {
 		return nil, nil
 	}
@@ -191,9 +261,7 @@ func (s *Sandboxes) Stopped(ctx context.Context, tenant core.Tenant, id string) 
 		if _, up := findNode(nodes, r.Node); !up && r.Copy == nil {
 			v.State, v.Reason = Unreachable, "its files are on a node that is down"
 		}
-		if v.State != Running {
-			views = append(views, v)
-		}
+		views = append(views, v)
 	}
 	return views, nil
 }

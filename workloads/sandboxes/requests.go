@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -27,6 +28,7 @@ const (
 	// attemptTimeout is how long a sandbox waits for resources on one node before the others are considered.
 	attemptTimeout = 2 * time.Second
 	retryPause     = 50 * time.Millisecond
+	pauseAttempts  = 5
 )
 
 // The operations of a node on its sandboxes.
@@ -44,6 +46,7 @@ type request struct {
 	Tenant    core.Tenant
 	ID        string
 	New       *record       // opStart: the sandbox to create, unless it exists
+	Options   *Spec         // opStart: has the resources and variables of a resumed sandbox; nil: they stay
 	Placement string        // opStart: from Agent.Where
 	Wait      time.Duration // opStart: for resources
 	TTL       time.Duration // opPause
@@ -118,12 +121,31 @@ func (s Service) Find(ctx context.Context, id string) (*Sandbox, error) {
 
 // Resume starts a stopped sandbox. Repeating it is no error.
 func (s Service) Resume(ctx context.Context, id string) (*Sandbox, error) {
-	return s.open(ctx, id, nil)
+	return (&opening{Service: s, id: id}).open(ctx)
+}
+
+// ResumeFromLastPause is Resume, except that a sandbox whose disk is unavailable goes back to its last stored copy.
+func (s Service) ResumeFromLastPause(ctx context.Context, id string) (*Sandbox, error) {
+	return (&opening{Service: s, id: id, fromLastPause: true}).open(ctx)
 }
 
 // Create starts a sandbox, with the files of a snapshot unless that is nil. If the ID exists, it resumes that sandbox.
-func (s Service) Create(ctx context.Context, id string, spec Spec, from *Snapshot) (*Sandbox, error) {
-	return s.open(ctx, id, &record{Tenant: s.tenant, ID: id, Spec: spec, Copy: from})
+func (s Service) Create(ctx context.Context, id string, spec Spec, from *Snapshot, by Opener) (Holding, error) {
+	asked := &record{Tenant: s.tenant, ID: id, Spec: spec, Copy: from, WorkDir: by.WorkDir}
+	if by.Handle != "" {
+		asked.Handles = []string{by.Handle}
+	}
+	for attempt := 1; ; attempt++ {
+		var holding Holding
+		box, err := (&opening{Service: s, id: id, asked: asked, options: &spec}).open(ctx)
+		if err == nil && box.record != nil {
+			holding, err = s.Hold(ctx, id, by.Handle)
+		}
+		wasDeleted := core.CodeOf(err) == core.InstanceNotFound
+		if !wasDeleted || !retry.Sleep(ctx, retry.Delay(retryPause, time.Second, attempt)) {
+			return holding, err
+		}
+	}
 }
 
 // opening is the state of one request to create or resume a sandbox.
@@ -131,20 +153,23 @@ type opening struct {
 	Service
 	id       string
 	asked    *record // nil: the sandbox must exist
+	options  *Spec   // those of asked
 	deadline time.Time
 	oldNodes []string        // they run 0.2.0
 	unplaced *wirepb.Options // for which the last placement found no room; nil if it did
+
+	fromLastPause bool // the caller accepts an earlier copy
 }
 
-func (s Service) open(ctx context.Context, id string, asked *record) (*Sandbox, error) {
-	timeout := cmp.Or(cmp.Or(asked, &record{}).Spec.ScheduleTimeout, scheduleTimeout)
-	o := opening{Service: s, id: id, asked: asked, deadline: time.Now().Add(timeout)}
+func (o *opening) open(ctx context.Context) (*Sandbox, error) {
+	timeout := cmp.Or(cmp.Or(o.options, &Spec{}).ScheduleTimeout, scheduleTimeout)
+	o.deadline = time.Now().Add(timeout)
 	defer o.endShortage()
 	for attempt := 1; ; attempt++ {
 		box, err := o.attempt(ctx)
 		o.renewShortage(err)
-		if err == nil && asked != nil && box.record != nil && !box.record.sameOptions(asked.Spec) {
-			return nil, errOtherOptions(id) // a concurrent request has created it
+		if err == nil && o.asked != nil && box.record != nil && !box.record.sameOptions(o.asked.Spec) {
+			return nil, errOtherOptions(o.id) // it was running, or a concurrent request has created it
 		}
 		code := core.CodeOf(err)
 		transient := code == core.ResourceNotEnough || code == core.Communication && !errors.Is(err, errNodeDown)
@@ -155,7 +180,8 @@ func (s Service) open(ctx context.Context, id string, asked *record) (*Sandbox, 
 }
 
 func errOtherOptions(id string) error {
-	return core.E("sandbox", core.InstanceDuplicated, "%s exists with other options; delete it, or choose another name", id)
+	return core.E("sandbox", core.InstanceDuplicated, "%s exists with other options; to change its CPU, memory or "+
+		"variables, pause it first, on an upgraded node. For other changes, delete it or choose another name", id)
 }
 
 func (o *opening) attempt(ctx context.Context) (*Sandbox, error) {
@@ -166,17 +192,25 @@ func (o *opening) attempt(ctx context.Context) (*Sandbox, error) {
 	if r == nil {
 		return o.openUnrecorded(ctx)
 	}
-	if o.asked != nil && !r.sameOptions(o.asked.Spec) {
-		return nil, errOtherOptions(o.id)
+	wanted := *r
+	if o.asked != nil {
+		wanted.Spec.adopt(o.options)
+		if !wanted.sameOptions(o.asked.Spec) {
+			return nil, errOtherOptions(o.id)
+		}
 	}
 	started, err := o.startWithDisk(ctx, r)
 	if err == nil {
 		return o.handleOf(started)
 	}
+	lacksDisk := errors.Is(err, errNodeDown) || strings.Contains(err.Error(), diskMissing)
+	if lacksDisk && r.Earlier != nil {
+		return nil, o.rollBack(ctx, r, err)
+	}
 	if code := core.CodeOf(err); r.Copy == nil && code != core.ResourceNotEnough && code != core.ResourceConfigError {
 		return nil, err
 	}
-	place, nowhere := o.place(ctx, r, string(r.Node))
+	place, nowhere := o.place(ctx, &wanted, string(r.Node))
 	if nowhere != nil || place.Waits != "" {
 		if errors.Is(err, errNodeDown) {
 			err = cmp.Or(nowhere, noRoom(place.Waits))
@@ -200,7 +234,9 @@ func (o *opening) startWithDisk(ctx context.Context, r *record) (*record, error)
 	if view, _ := findNode(nodes, r.Node); view.State == "cordoned" && r.State != Running {
 		return nil, noRoom("its node " + string(r.Node) + " is cordoned, and no other has room")
 	}
-	return o.ask(ctx, r.Node, request{Op: opStart, ID: o.id, Placement: core.NewID().String(), Wait: attemptTimeout})
+	return o.ask(ctx, r.Node, request{
+		Op: opStart, ID: o.id, Options: o.options, Placement: core.NewID().String(), Wait: attemptTimeout,
+	})
 }
 
 func noRoom(why string) error { return core.E("start a sandbox", core.ResourceNotEnough, "%s", why) }
@@ -259,7 +295,9 @@ func (o *opening) create(ctx context.Context, r *record) (*Sandbox, error) {
 
 func (o *opening) startOn(ctx context.Context, place core.Placement, created *record) (*Sandbox, error) {
 	wait := min(max(time.Until(o.deadline), retryPause), attemptTimeout)
-	r, err := o.ask(ctx, place.Node, request{Op: opStart, ID: o.id, New: created, Placement: place.ID.String(), Wait: wait})
+	r, err := o.ask(ctx, place.Node, request{
+		Op: opStart, ID: o.id, New: created, Options: o.options, Placement: place.ID.String(), Wait: wait,
+	})
 	switch {
 	case errors.Is(err, peer.ErrProtocol):
 		o.oldNodes = append(o.oldNodes, string(place.Node))
@@ -274,6 +312,16 @@ func (o *opening) startOn(ctx context.Context, place core.Placement, created *re
 
 // Pause ends the processes of a sandbox, and stores a copy of its files for some time. Repeating it is no error.
 func (s Service) Pause(ctx context.Context, id string, ttl time.Duration) (*Snapshot, error) {
+	for attempt := 1; ; attempt++ {
+		n, err := s.pauseOnce(ctx, id, ttl)
+		mayHaveMoved := core.CodeOf(err) == core.Communication && !errors.Is(err, errNodeDown)
+		if !mayHaveMoved || attempt == pauseAttempts || !retry.Sleep(ctx, retryPause) {
+			return n, err
+		}
+	}
+}
+
+func (s Service) pauseOnce(ctx context.Context, id string, ttl time.Duration) (*Snapshot, error) {
 	r, err := s.read(ctx, id)
 	if err != nil {
 		return nil, err
@@ -281,12 +329,18 @@ func (s Service) Pause(ctx context.Context, id string, ttl time.Duration) (*Snap
 	if r == nil {
 		return s.pauseLegacy(ctx, id, ttl)
 	}
+	if _, err := s.Hold(ctx, id, ""); err != nil {
+		return nil, err
+	}
 	paused, err := s.ask(ctx, r.Node, request{Op: opPause, ID: id, TTL: ttl})
 	if errors.Is(err, errNodeDown) && r.Copy != nil { // only a node with the disk can store a copy for the new time
 		var box *Sandbox
 		if box, err = s.Resume(ctx, id); err == nil {
 			paused, err = s.ask(ctx, box.Node(), request{Op: opPause, ID: id, TTL: ttl})
 		}
+	}
+	if err == nil && len(paused.Handles) > 0 { // it was deleted and created again meanwhile
+		_, err = s.Hold(ctx, id, "")
 	}
 	if err != nil {
 		return nil, err
@@ -304,15 +358,23 @@ func (s Service) Delete(ctx context.Context, id string) error {
 		if r == nil {
 			return s.deleteLegacy(ctx, id)
 		}
-		if err := s.apply(ctx, r, durable.Write{Delete: true}); errors.Is(err, errChanged) {
-			continue
-		} else if err != nil {
+		if err := s.remove(ctx, r); !errors.Is(err, errChanged) {
 			return err
 		}
-		s.discard(ctx, r.Copy)
-		if _, err = s.ask(ctx, r.Node, request{Op: opCheck, ID: id}); errors.Is(err, errNodeDown) {
-			return nil
-		}
+	}
+}
+
+// remove deletes a sandbox. It fails with errChanged if the record has changed since it was read.
+func (s Service) remove(ctx context.Context, r *record) error {
+	if err := s.apply(ctx, s.all.opt.Records, r, durable.Write{Delete: true}); err != nil {
 		return err
 	}
+	s.discard(ctx, r.Copy)
+	switch _, err := s.ask(ctx, r.Node, request{Op: opCheck, ID: r.ID}); {
+	case errors.Is(err, errNodeDown):
+		s.trim(r.ID)
+	case !errors.Is(err, errChanged): // that would concern a new sandbox with the same name
+		return err
+	}
+	return nil
 }

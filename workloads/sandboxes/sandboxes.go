@@ -99,6 +99,10 @@ type Options struct {
 	Retention time.Duration // of the files of a sandbox whose idle timeout has passed; 0: no limit
 	Secret    string        // the same on all nodes
 	Log       zerolog.Logger
+
+	Images        Images
+	MaxImageBytes int64 // of an image that is stored with copies and snapshots
+	StoreIdle     bool  // an idle pause stores a copy
 }
 
 // Sandboxes serves requests for all sandboxes of the cluster, and runs those whose disks are on this node.
@@ -110,6 +114,9 @@ type Sandboxes struct {
 	running  sync.WaitGroup
 	stopping atomic.Bool // the node is shutting down
 
+	idleCopy      chan struct{} // full while the copy of an idle pause is stored
+	refusedImages sync.Map      // when the records last had no room for an image, by the name of its set
+
 	mu         sync.Mutex
 	local      map[string]*slot // by TENANT/ID
 	drainBegan time.Time        // zero outside a drain
@@ -117,7 +124,7 @@ type Sandboxes struct {
 
 // New returns closed Sandboxes.
 func New(o Options) *Sandboxes {
-	s := &Sandboxes{opt: o, local: map[string]*slot{}}
+	s := &Sandboxes{opt: o, local: map[string]*slot{}, idleCopy: make(chan struct{}, 1)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.peers = rpc.New(o.Network, s.handleEncoded)
 	for name, owner := range o.Disks.List() {
@@ -130,6 +137,9 @@ func New(o Options) *Sandboxes {
 func (s *Sandboxes) Open(context.Context) error {
 	s.running.Go(s.peers.Serve)
 	s.running.Go(s.maintain)
+	if s.opt.Master {
+		s.running.Go(s.collectRegularly)
+	}
 	return nil
 }
 

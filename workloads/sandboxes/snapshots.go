@@ -17,6 +17,7 @@ import (
 	"yr/pkg/durable"
 	core "yr/pkg/yr"
 	"yr/sdk/go/records"
+	"yr/workloads/sandboxes/chunks"
 )
 
 // Snapshots of a sandbox's files are in the tenant's records, so any node can restore them.
@@ -31,6 +32,8 @@ const (
 
 	// layerFormat is the archive of Disks.Export. Snapshots without a format are those of 0.2.0.
 	layerFormat = 2
+	// chunkedFormat is the content of that archive as a chunks.Stream. Only the copy in a sandbox's record has it.
+	chunkedFormat = 3
 )
 
 // Snapshot is the stored description of a snapshot.
@@ -41,6 +44,12 @@ type Snapshot struct {
 	Size    int64     `json:"size"`
 	Expires time.Time `json:"expires,omitzero"`
 	Format  int       `json:"format,omitempty"`
+	Warning string    `json:"warning,omitempty"` // why its image is not stored
+
+	// These belong to chunkedFormat.
+	Stream *chunks.Stream `json:"stream,omitempty"`
+	Added  int64          `json:"added,omitempty"` // the bytes that the previous copy did not have
+	Taken  time.Time      `json:"taken,omitzero"`  // when the sandbox was stopped
 }
 
 func (n *Snapshot) chunks() (keys []string) {
@@ -76,6 +85,22 @@ func (s Service) TakeSnapshot(ctx context.Context, id, name string) (*Snapshot, 
 	}
 	r.Copy.Name = name
 	return r.Copy, s.put(ctx, snapshotPrefix+r.Copy.ID, r.Copy)
+}
+
+// snapshot stores the files and the image of a sandbox of this node.
+func (o *operation) snapshot(ctx context.Context) (*Snapshot, error) {
+	n, err := o.export(ctx, o.r, time.Time{})
+	if err != nil {
+		return nil, err
+	}
+	upgraded, err := o.all.isUpgraded(ctx)
+	if upgraded {
+		n.Warning, err = o.keepImage(ctx, o.r.Digest)
+	}
+	if err != nil {
+		o.discard(ctx, n)
+	}
+	return n, err
 }
 
 // Snapshot finds a snapshot.
@@ -132,7 +157,7 @@ func (s Service) deleteKeys(ctx context.Context, keys []string) error {
 
 // discard deletes the chunks of a snapshot that nothing refers to, also after the end of ctx. n may be nil.
 func (s Service) discard(ctx context.Context, n *Snapshot) {
-	if n == nil {
+	if n == nil || n.Stream != nil { // trim deletes streams
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)

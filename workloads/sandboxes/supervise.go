@@ -70,7 +70,10 @@ func (s *Sandboxes) follow(ctx context.Context, current *run, activities <-chan 
 			if o.current.Load() != current {
 				return nil
 			}
-			return o.stop(expected, state, reason)
+			if err := o.stop(expected, state, reason); err != nil {
+				return err
+			}
+			return o.copyIfIdle()
 		})
 		retry.Sleep(ctx, retryPause) // returns at once if the sandbox was stopped
 	}
@@ -109,8 +112,11 @@ func (s *Sandboxes) maintain() {
 	for {
 		for _, owner := range s.due() {
 			s.operateLogged(s.ctx, owner, func(o *operation) error {
-				if !s.opt.Draining() || !o.isHere() {
+				if !o.isHere() {
 					return nil
+				}
+				if !s.opt.Draining() {
+					return o.copyIfIdle()
 				}
 				if err := o.stop(guest.Busy, Standby, "node "+string(s.opt.Node)+" was drained"); err != nil {
 					return err
