@@ -21,7 +21,7 @@ _SIGNALLED = 128  # plus the signal's number is the exit code, as in a shell
 class Attached:
     """The pipes or the terminal of one command. One thread may read while another writes."""
 
-    def __init__(self, argv: list[str], terminal: bool) -> None:
+    def __init__(self, argv: list[str], terminal: bool, no_stdin: bool = False) -> None:
         """Open the pipes or terminal. ``order`` is the request for the guard, and ``ended`` gets its response."""
         self._terminal = terminal
         self._open: list[int] = []
@@ -35,6 +35,7 @@ class Attached:
             stdout, stderr = self._pair(os.pipe()), self._pair(os.pipe())
             self._outputs = {"stdout": stdout[0], "stderr": stderr[0]}
             redirect, source, out, err = '<"$0"', _path(theirs), _path(stdout[1]), _path(stderr[1])
+            source = os.devnull if no_stdin else source
         for fd in (self._input, *self._outputs.values()):
             os.set_blocking(fd, False)
         # The shell leads a new session, so a terminal that it opens is the one that controls it.

@@ -6,7 +6,9 @@ import base64
 import contextlib
 import json
 import posixpath
+import secrets
 import threading
+import warnings
 from http import HTTPStatus
 from typing import Any
 from urllib.parse import quote, urlencode
@@ -15,7 +17,8 @@ from yr._core.http import Connection
 from yr.decorator.instance_proxy import instance
 from yr.exception import YRRuntimeError
 from yr.runtime_holder import global_runtime
-from yr.sandbox.instance import CHUNK, matches
+from yr.sandbox._files import CHUNK
+from yr.sandbox.instance import matches
 
 _SANDBOXES = "/api/sandbox/v1/sandboxes"
 _KEEP_ALIVE = 15  # seconds between two signs that a program still has a sandbox
@@ -24,6 +27,11 @@ _DELETE_TIMEOUT = 30
 _MAX_RESPONSE = 128 << 20
 _ANY_DEPTH = 4096
 
+IMAGE_WORKDIR = "$WORKDIR"  # as a working directory: that of the image
+PENDING = "pending"  # as a handle: an unpickled object adds its own at its first use
+_SOLE_OWNER = "owner"  # as a handle: a node up to 0.3.0 counts none, so the creator deletes the sandbox
+_holding = threading.Lock()
+
 
 class _Failed(YRRuntimeError, OSError):
     """An action has failed in the sandbox."""
@@ -31,6 +39,10 @@ class _Failed(YRRuntimeError, OSError):
 
 class _NotFound(_Failed, FileNotFoundError):
     """A file, or the sandbox, does not exist."""
+
+
+class _Forbidden(YRRuntimeError):
+    """The program may not use a route."""
 
 
 def _request(method: str, path: str, body: bytes = b"", **headers: str) -> bytes:
@@ -42,7 +54,8 @@ def _request(method: str, path: str, body: bytes = b"", **headers: str) -> bytes
     if response.status == HTTPStatus.REQUESTED_RANGE_NOT_SATISFIABLE:
         return b""
     if response.status >= HTTPStatus.BAD_REQUEST:
-        error = _NotFound if response.status == HTTPStatus.NOT_FOUND else YRRuntimeError
+        errors: dict[int, type[YRRuntimeError]] = {HTTPStatus.NOT_FOUND: _NotFound, HTTPStatus.FORBIDDEN: _Forbidden}
+        error = errors.get(response.status, YRRuntimeError)
         raise error(data[:2000].decode(errors="replace").strip())
     if len(data) > _MAX_RESPONSE:
         raise YRRuntimeError(f"the sandbox has sent more than {_MAX_RESPONSE >> 20} MiB; keep fewer files in it")
@@ -60,8 +73,22 @@ def find(name: str) -> dict[str, Any] | None:
     return view if view["class"] == "yr.sandbox.Container" else None
 
 
+def _open_envelope(response: bytes) -> Any:
+    return json.loads(base64.b64decode(json.loads(response)["data"]))
+
+
+def _hold(sandbox_id: str) -> tuple[str, str]:
+    """Return a new handle, or "" if the sandbox counts none, and the working directory that it was created with."""
+    handle = secrets.token_hex(12)
+    try:
+        holding = json.loads(_request("PUT", f"{_SANDBOXES}/{sandbox_id}/handles/{handle}"))
+    except (_NotFound, _Forbidden):  # a node up to 0.3.0 has no such route; the next request reports any other cause
+        return "", ""
+    return handle if holding["held"] else "", holding["workingDir"]
+
+
 class Lifetime:
-    """Deletes a sandbox when the program ends, and can keep its idle timeout from passing until then."""
+    """Releases a sandbox's handle when the program ends, and can keep its idle timeout from passing until then."""
 
     def __init__(self, container: Container, keep_alive: bool) -> None:
         self._container, self._over = container, threading.Event()
@@ -80,25 +107,52 @@ class Lifetime:
         global_runtime.before_end.discard(self.terminate)
 
     def terminate(self) -> None:
-        """Delete the sandbox, unless it was released or belongs to the parent of this process."""
+        """Release the handle, unless that is over or the handle belongs to the parent of this process."""
         if self.terminate in global_runtime.before_end:
             with contextlib.suppress(Exception):  # then its idle timeout and the retention apply
-                self._container.delete()
+                self._container.release_handle()
             self.release()
 
 
 class Container:
     """Has the methods of ``SandboxInstance`` that a ``Sandbox`` calls."""
 
-    def __init__(self, spec: dict[str, Any], working_dir: str | None, sandbox_id: str = "") -> None:
-        """Create a sandbox, unless an ID is given."""
-        self._spec, self._dir, self.id = spec, posixpath.join("/", working_dir or "/tmp/yr_sandbox"), sandbox_id
+    handle = ""  # that the node counts for this object, or _SOLE_OWNER or PENDING; empty: none
+
+    def __init__(
+        self, spec: dict[str, Any], working_dir: str | None, sandbox_id: str = "", temporary: bool = False
+    ) -> None:
+        """Create or open a sandbox, unless an ID is given. A temporary one is deleted with its last handle."""
+        self._spec, self.id = spec, sandbox_id
         if not sandbox_id:
-            created = _request("POST", _SANDBOXES, json.dumps(spec).encode())
-            self.id = json.loads(base64.b64decode(json.loads(created)["data"]))["sandboxId"]
+            handle = secrets.token_hex(12) if temporary else ""
+            body = json.dumps({**spec, "handle": handle, "workingDir": working_dir and str(working_dir)})
+            created = _open_envelope(_request("POST", _SANDBOXES, body.encode()))
+            self.id = created["sandboxId"]
+            if created.get("held"):
+                self.handle = handle
+            elif temporary and not spec.get("name"):
+                self.handle = _SOLE_OWNER
+        if working_dir == IMAGE_WORKDIR:
+            working_dir = self._invoke("describe").get("workdir")
+            if not working_dir:
+                self.release_handle()
+                raise YRRuntimeError("image_workdir needs a sandbox that an upgraded node has started")
+        self._dir = posixpath.join("/", working_dir or "/tmp/yr_sandbox")
         self.make_directory(".")
 
+    def release_handle(self) -> None:
+        handle, self.handle = self.handle, ""
+        if handle == _SOLE_OWNER:
+            self.delete()
+        elif handle not in ("", PENDING):
+            _request("DELETE", f"{_SANDBOXES}/{self.id}/handles/{handle}")
+
     def __call__(self, method: str, *args: Any) -> Any:
+        if self.handle == PENDING:
+            with _holding:
+                if self.handle == PENDING:
+                    self.handle, _ = _hold(self.id)
         return getattr(self, method)(*args)
 
     def arguments(self) -> tuple[dict[str, Any], str, str]:
@@ -110,14 +164,17 @@ class Container:
             _request("DELETE", f"{_SANDBOXES}/{self.id}")
 
     def pause(self, seconds: int) -> None:
-        _request("POST", f"{_SANDBOXES}/{self.id}/pause", json.dumps({"ttlSeconds": seconds}).encode())
+        paused = _request("POST", f"{_SANDBOXES}/{self.id}/pause", json.dumps({"ttlSeconds": seconds}).encode())
+        if warning := _open_envelope(paused).get("warning"):
+            warnings.warn(f"sandbox {self.id} is paused, but {warning}", stacklevel=3)
 
     def keep_alive(self) -> None:
         self._invoke("keepalive")
 
     def attach(self, argv: list[str], terminal: str, rows: int, columns: int, options: dict[str, Any]) -> str:
         cwd, env = self._at(options.get("cwd") or "."), options.get("env")
-        return str(self._invoke("attach.start", argv=argv, cwd=cwd, envs=env, timeout=options["timeout"])["number"])
+        passed = {key: options.get(key) for key in ("timeout", "no_stdin")}
+        return str(self._invoke("attach.start", argv=argv, cwd=cwd, envs=env, **passed)["number"])
 
     def tell(self, number: str, data: bytes, close: bool, kill: bool, rows: int, columns: int) -> int:
         encoded = base64.b64encode(data).decode()
@@ -173,6 +230,18 @@ class Container:
     def make_directory(self, path: str) -> None:
         self._invoke("file.make_dir", path=self._at(path))
 
+    def entry(self, path: str) -> Any:
+        return self._invoke("file.stat", path=self._at(path))
+
+    def entries(self, path: str) -> Any:
+        return self._invoke("file.list", path=self._at(path), depth=1)["entries"]
+
+    def make_link(self, path: str, target: str) -> None:
+        self._invoke("file.link", path=self._at(path), data=target)
+
+    def set_attributes(self, path: str, mode: int, modified: float) -> None:
+        self._invoke("file.set_attributes", path=self._at(path), mode=mode, modified_time=modified)
+
     def kind(self, path: str) -> str:
         for suffix, kind in ("/.", "directory"), ("", "file"):
             if self._invoke("file.exists", path=self._at(path) + suffix)["exists"]:
@@ -201,6 +270,24 @@ class Container:
         return {}
 
 
+def open_existing(sandbox_id: str, working_dir: str | None, from_last_pause: bool) -> Container:
+    """See ``yr.sandbox.connect``."""
+    if from_last_pause:
+        _request("POST", f"{_SANDBOXES}/{sandbox_id}/resume?fromLastPause=true")
+    handle, stored_dir = _hold(sandbox_id)
+    container = Container({}, working_dir or stored_dir, sandbox_id)
+    container.handle = handle
+    return container
+
+
+def take_over(spec: dict[str, Any], working_dir: str, sandbox_id: str) -> Container:
+    """Return the sandbox of ``ContainerProxy.hand_over``, with the proxy's handle."""
+    handle = spec.pop("handle", _SOLE_OWNER)
+    container = Container(spec, working_dir, sandbox_id)
+    container.handle = handle
+    return container
+
+
 @instance
 class ContainerProxy(Container):
     """A sandbox as an instance, for what needs one: references to results, checkpoints, and SDKs of 0.2.0."""
@@ -209,7 +296,8 @@ class ContainerProxy(Container):
         self._open(spec, working_dir, sandbox_id)
 
     def _open(self, spec: dict[str, Any], working_dir: str | None, sandbox_id: str = "") -> None:
-        Container.__init__(self, {**spec, "name": "", "idleTimeoutSeconds": _PROXY_IDLE}, working_dir, sandbox_id)
+        spec = {**spec, "name": "", "idleTimeoutSeconds": _PROXY_IDLE}
+        Container.__init__(self, spec, working_dir, sandbox_id, temporary=True)
         self._lifetime = None if sandbox_id else Lifetime(self, keep_alive=True)
 
     def __yr_shutdown__(self, grace_period_second: int) -> None:
@@ -220,7 +308,7 @@ class ContainerProxy(Container):
         """Leave the sandbox to the caller."""
         if self._lifetime:
             self._lifetime.release()
-        return self.arguments()
+        return {**self._spec, "handle": self.handle}, self._dir, self.id
 
     def __getstate__(self) -> dict[str, Any]:
         return {"spec": self._spec, "files": _request("GET", self._url("download", ".", type="tar"))}

@@ -1,18 +1,20 @@
 """A Python session inside a sandbox. This file's text runs there with ``python3 -c``, so it imports nothing of yr.
 
-    python3 -c TEXT SESSION MARKER TIMEOUT < code
+    python3 -c TEXT SESSION MARKER TIMEOUT CELLS IPYTHON < code
 
 Each such command is a client. It starts the session's process if there is none, passes it the code and its own output
-streams, and finally prints the marker and the outcome as JSON. The sandbox may have Python 3.7.
+streams, and finally prints the marker and the outcome as JSON. CELLS is the text of ``_cells``, and IPYTHON is ``True``
+or ``False``. The sandbox may have Python 3.7.
 """
 
 from __future__ import annotations
 
 import array
-import ast
+import atexit
 import contextlib
+import gc
+import io
 import json
-import linecache
 import os
 import resource
 import signal
@@ -26,6 +28,7 @@ import types
 from typing import Any
 
 _GRACE = 3.0  # seconds that interrupted code has to end
+_START = 60.0  # seconds that a new session has to import IPython
 _MAX_TEXT = 1 << 20  # characters of a value or a traceback
 _FIRST_MARK = 1 << 51  # the processes of one call inherit a value of RLIMIT_RSS, which the kernel does not enforce
 
@@ -60,16 +63,34 @@ def _kill_marked(mark: int, spared: int) -> None:
                     found = True
 
 
+def _flush_and_exit(number: int, _: object) -> None:
+    """End the session at a pause. Python's default would lose what open files have buffered."""
+    try:
+        atexit._run_exitfuncs()
+        for candidate in gc.get_objects():
+            with contextlib.suppress(Exception):  # it may be closed
+                if issubclass(type(candidate), io.IOBase):
+                    candidate.flush()
+    finally:
+        os._exit(128 + number)
+
+
 class _Session:
     """Runs the code of one client at a time."""
 
     def __init__(self) -> None:
         self._own_module = sys.modules["__main__"]
-        sys.modules["__main__"] = self._module = types.ModuleType("__main__")
+        sys.modules["__main__"] = module = types.ModuleType("__main__")
+        source, ipython = sys.argv[-2:]
+        self._library = types.ModuleType("_cells")
+        exec(source, vars(self._library))
+        self._cells = self._library.open_cells(module, ipython == "True")
         self._calls = 0
         self._running: socket.socket | None = None
         self._pid = os.getpid()
         signal.signal(signal.SIGINT, self._interrupt)
+        signal.signal(signal.SIGTERM, _flush_and_exit)
+        os.register_at_fork(after_in_child=lambda: signal.signal(signal.SIGTERM, signal.SIG_DFL))
 
     def _interrupt(self, *_: object) -> None:
         if self._running:
@@ -93,32 +114,23 @@ class _Session:
         with connection.makefile("rb") as lines:
             code = json.loads(lines.readline())["code"]
         outcome = {}
+        self._calls += 1
         try:
             try:
                 self._running = connection
                 threading.Thread(target=self._interrupt_at_hangup, args=(connection,), daemon=True).start()
-                outcome["result"] = self._evaluate(code)
+                result = self._cells.run(code)
+                outcome["result"] = result and _cut(result)
             finally:
                 self._running = None
         except BaseException as e:
             frames = e.__traceback__
-            while frames and frames.tb_frame.f_globals is globals():
+            while frames and (frames.tb_frame.f_globals is globals() or self._library.is_internal(frames.tb_frame)):
                 frames = frames.tb_next
             outcome["error"] = _cut("".join(traceback.format_exception(type(e), e, frames)))
         if os.getpid() != self._pid:  # the code has forked
             os._exit(0)
-        _send(connection, outcome)
-
-    def _evaluate(self, code: str) -> str | None:
-        """Run code, and return the repr of its last expression."""
-        self._calls += 1
-        name = f"<call {self._calls}>"
-        linecache.cache[name] = len(code), None, code.splitlines(True), name
-        tree: Any = compile(code, name, "exec", ast.PyCF_ONLY_AST, dont_inherit=True)
-        last = tree.body.pop() if tree.body and isinstance(tree.body[-1], ast.Expr) else None
-        exec(compile(tree, name, "exec", dont_inherit=True), vars(self._module))
-        value = last and eval(compile(ast.Expression(last.value), name, "eval", dont_inherit=True), vars(self._module))
-        return None if value is None else _cut(repr(value))
+        _send(connection, {**outcome, "outputs": self._cells.outputs})
 
 
 def _serve(listener: socket.socket) -> None:
@@ -134,11 +146,13 @@ def _serve(listener: socket.socket) -> None:
                 session.serve(connection)
 
 
-def _connect(address: str) -> socket.socket:
+def _connect(address: str) -> tuple[socket.socket, bool]:
+    """Return a connection to the session, and whether this call has started the session."""
+    started = False
     for _ in range(100):
         connection = socket.socket(socket.AF_UNIX)
         if connection.connect_ex(address) == 0 and _is_own_user(connection):
-            return connection
+            return connection, started
         connection.close()
         with socket.socket(socket.AF_UNIX) as listener:
             try:
@@ -147,6 +161,7 @@ def _connect(address: str) -> socket.socket:
                 time.sleep(0.05)
                 continue
             listener.listen()
+            started = True
             if os.fork() == 0:
                 try:
                     _serve(listener)
@@ -181,9 +196,10 @@ def _end_call(connection: socket.socket, session: dict[str, Any]) -> str:
 
 def _call(address: str, timeout: float | None) -> dict[str, Any]:
     code, session = sys.stdin.buffer.read().decode(), {}
-    with _connect(address) as connection:
+    connection, started = _connect(address)
+    with connection:
         try:
-            session = _receive(connection, timeout and timeout + _GRACE)
+            session = _receive(connection, timeout and timeout + (_START if started else _GRACE))
             connection.sendmsg([b"."], [(socket.SOL_SOCKET, socket.SCM_RIGHTS, array.array("i", [1, 2]))])
             _send(connection, {"code": code})
             outcome = _receive(connection, timeout)
@@ -196,7 +212,7 @@ def _call(address: str, timeout: float | None) -> dict[str, Any]:
 
 
 if __name__ == "__main__":
-    _name, _marker, _timeout = sys.argv[1:]
+    _name, _marker, _timeout = sys.argv[1:4]
     _outcome = _call(f"\0yr-python-{_name}", float(_timeout) or None)
     with open(1, "wb") as _stdout:
         _stdout.write(f"\0{_marker}{json.dumps(_outcome)}\n".encode())

@@ -14,9 +14,9 @@ from typing import Any, Callable, Optional
 OnOutput = Optional[Callable[[str], object]]
 
 _MAX_KEPT = 4 << 20  # characters of each stream
-_MAX_OUTCOME = 16 << 20
+_MAX_OUTCOME = 32 << 20
 _INPUT_CHUNK = 256 << 10
-_KERNEL_SLACK = 30  # seconds by which the session's client may be late with its own timeout
+_KERNEL_SLACK = 90  # seconds by which the session's client may be late with its own timeout
 # A file in the working directory must not replace a module that the session itself imports.
 _BOOTSTRAP = "import sys; sys.path = [p for p in sys.path if p]; exec(sys.argv.pop(1))"
 
@@ -72,7 +72,7 @@ def run(
     timeout, news = options.get("timeout"), {}
     deadline = time.monotonic() + (timeout or float("inf"))
     try:
-        number = call("attach", argv, "", 0, 0, options)
+        number = call("attach", argv, "", 0, 0, {**options, "no_stdin": not stdin})
     except OSError as e:
         return {"returncode": -1, "stdout": "", "stderr": str(e)}
     try:
@@ -100,12 +100,19 @@ def run(
 
 
 def run_code(
-    call: Callable[..., Any], session: str, code: str, timeout: float | None, on_stdout: OnOutput, on_stderr: OnOutput
+    call: Callable[..., Any],
+    session: str,
+    code: str,
+    timeout: float | None,
+    on_stdout: OnOutput,
+    on_stderr: OnOutput,
+    ipython: bool,
 ) -> dict[str, Any]:
     """See ``Sandbox.run_code``."""
-    marker, kernel = secrets.token_hex(16), Path(__file__).with_name("_kernel.py").read_text()
+    marker = secrets.token_hex(16)
+    kernel, cells = (Path(__file__).with_name(file).read_text() for file in ("_kernel.py", "_cells.py"))
     name = hashlib.sha256(session.encode()).hexdigest()
-    argv = ["python3", "-u", "-c", _BOOTSTRAP, kernel, name, marker, str(timeout or 0)]
+    argv = ["python3", "-u", "-c", _BOOTSTRAP, kernel, name, marker, str(timeout or 0), cells, str(ipython)]
     out = _MarkedStream(on_stdout, f"\0{marker}".encode())
     options = {"timeout": timeout and 2 * timeout + _KERNEL_SLACK}  # the code may wait as long as it may run
     done = run(call, argv, options, out, Stream(on_stderr), code.encode())
@@ -119,4 +126,5 @@ def run_code(
         "result": outcome.get("result"),
         "error": outcome.get("error"),
         "new_session": bool(outcome.get("new_session")),
+        **({"outputs": outcome["outputs"]} if outcome.get("outputs") else {}),
     }

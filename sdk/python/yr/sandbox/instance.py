@@ -6,7 +6,6 @@ import fnmatch
 import io
 import json
 import os
-import shutil
 import socket
 import subprocess
 import sys
@@ -20,14 +19,13 @@ from typing import Any, Callable
 
 from yr.decorator.instance_proxy import instance
 from yr.sandbox._attached import Attached
+from yr.sandbox._files import Files
 
 __all__ = ["SandboxInstance"]
 
-CHUNK = 8 << 20  # bytes of a file that travel at once
-
 
 @instance
-class SandboxInstance:
+class SandboxInstance(Files):
     """Runs commands and keeps files in a directory of its own. What it started ends with it.
 
     Commands are plain processes of the node's user: they are kept together, not locked in.
@@ -106,10 +104,10 @@ class SandboxInstance:
         self, argv: list[str], terminal: str, rows: int, columns: int, options: dict[str, Any] | None = None
     ) -> str:
         """Start a command, in a terminal of that kind if one is named. Return its number for ``tell`` and ``hear``."""
-        command = Attached(argv, bool(terminal))
+        options = options or {}
+        command = Attached(argv, bool(terminal), bool(options.get("no_stdin")))
         command.resize(rows, columns)
         env = {**os.environ, **self.env, **({"TERM": terminal} if terminal else {})}
-        options = options or {}
         env.update(options.get("env") or {})
         cwd = os.path.join(self.working_dir, options.get("cwd") or "")
         number = self._start({**command.order, "cwd": cwd, "env": env}, command.ended)
@@ -176,42 +174,6 @@ class SandboxInstance:
 
     # ---- files
 
-    def read(self, path: str, offset: int = 0, size: int = CHUNK) -> bytes:
-        """A part of a file."""
-        with open(self._at(path), "rb") as file:
-            file.seek(offset)
-            return file.read(size)
-
-    def write(self, path: str, data: bytes, append: bool = False, mode: int | None = None) -> None:
-        """Write or add to a file; directories above it are made."""
-        where = self._at(path)
-        where.parent.mkdir(parents=True, exist_ok=True)
-        with open(where, "ab" if append else "wb") as file:
-            file.write(data)
-        if mode is not None:
-            where.chmod(mode)
-
-    def make_directory(self, path: str) -> None:
-        """Make a directory, and those above it."""
-        self._at(path).mkdir(parents=True, exist_ok=True)
-
-    def remove(self, path: str) -> None:
-        """Remove a file, or a directory with its contents, if it exists."""
-        where = self._at(path)
-        if where.is_dir() and not where.is_symlink():
-            shutil.rmtree(where)
-        else:
-            where.unlink(missing_ok=True)
-
-    def rename(self, old: str, new: str) -> None:
-        """Rename a file or a directory."""
-        self._at(old).rename(self._at(new))
-
-    def kind(self, path: str) -> str:
-        """``"file"``, ``"directory"`` or, if there is nothing, the empty text."""
-        where = self._at(path)
-        return "directory" if where.is_dir() else "file" if where.exists() else ""
-
     def list_files(
         self,
         path: str = ".",
@@ -231,9 +193,6 @@ class SandboxInstance:
         top = self._at(path)
         found = (p for p in _walk(top, None) if matches(str(p.relative_to(top)), pattern, exclude_patterns))
         return {"items": [_describe(p) for p in found]}
-
-    def _at(self, path: str) -> Path:
-        return Path(self.working_dir, path)
 
     def get_working_dir(self) -> str:
         """Where commands run."""

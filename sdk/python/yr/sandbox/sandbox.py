@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import contextlib
+import copy
 import json
+import os
 import queue
 import threading
 from enum import Enum
-from pathlib import Path
 from typing import Any, Callable
 
 from yr import _units, apis
@@ -20,8 +21,18 @@ from yr.exception import YRRuntimeError
 from yr.object_ref import ObjectRef
 from yr.runtime_holder import global_runtime
 from yr.sandbox import _streams
-from yr.sandbox._container import Container, ContainerProxy, Lifetime, find
-from yr.sandbox.instance import CHUNK, SandboxInstance
+from yr.sandbox._container import (
+    IMAGE_WORKDIR,
+    PENDING,
+    Container,
+    ContainerProxy,
+    Lifetime,
+    find,
+    open_existing,
+    take_over,
+)
+from yr.sandbox._files import CHUNK, Copy
+from yr.sandbox.instance import SandboxInstance
 
 __all__ = ["CpDirection", "Sandbox", "SandboxInstance", "connect", "create", "restore"]
 
@@ -45,7 +56,8 @@ class Sandbox:
 
     Args:
         checkpoint_id: begin with the files of this checkpoint.
-        name: another program that gives the same name gets the same sandbox.
+        name: another program that gives the same name gets the same sandbox. A paused one resumes with the ``cpu``,
+            ``memory`` and ``env`` of this call.
         working_dir: a directory of the node; without it a new one, ``/tmp/yr_sandbox_...``, that goes with the sandbox.
         env: variables of all commands.
         idle_timeout: seconds without a call after which it ends, or with an image is paused. 300, the default,
@@ -63,6 +75,7 @@ class Sandbox:
         block_network: the container has only its own loopback.
         disk_mb: the size of its disk; by default the node's limit.
         detached: the container outlives this object and this program; see ``yr.sandbox.connect``.
+        image_workdir: without ``working_dir``, commands run in the image's ``WORKDIR``, not in ``/tmp/yr_sandbox``.
         extra_config: is refused.
         upstream, proxy_port: need a gateway.
 
@@ -73,7 +86,7 @@ class Sandbox:
 
     _instance: Any = None  # with a container, a proxy that is made when it is first needed
     _container: Container | None = None
-    _lifetime: Lifetime | None = None  # of a container that this object owns
+    _lifetime: Lifetime | None = None  # of a container that counts this object's handle
     _call: Callable[..., Any]
 
     def __init__(
@@ -104,11 +117,12 @@ class Sandbox:
         block_network: bool = False,
         disk_mb: int = 0,
         detached: bool = False,
+        image_workdir: bool = False,
     ) -> None:
         if extra_config:
             raise _missing("extra_config", "openYuanrong's executor; leave it out")
         contained = bool(image or rootfs or host_dir or workdir) or sandbox_type not in ("", "supervisor")
-        if mounts or runtime or block_network or disk_mb or detached:
+        if mounts or runtime or block_network or disk_mb or detached or image_workdir:
             require_new_node("these options of a sandbox", "")
             contained = True
         if sandbox_type and not contained:
@@ -139,8 +153,8 @@ class Sandbox:
                 spec["rootfs"]["runtime"] = runtime or spec["rootfs"].get("runtime")
                 spec.update(name=name, network={"blockNetwork": block_network}, storage_limit_mb=disk_mb)
                 spec["idleTimeoutSeconds"] = max(0, _units.whole(idle_timeout))
-                owned = not detached and not (name and find(name))
-                self._attach(Container(spec, directory), owned, idle_timeout == NEVER_IDLE)
+                directory = directory or (IMAGE_WORKDIR if image_workdir else None)
+                self._attach(Container(spec, directory, temporary=not detached), idle_timeout == NEVER_IDLE)
                 return
             self._instance = ContainerProxy.options(options).invoke(spec, directory)
         elif checkpoint_id is None:
@@ -161,11 +175,11 @@ class Sandbox:
             arguments = self._call("hand_over")
         if arguments:
             self._end_instance()
-            self._attach(Container(*arguments), owned=True, keep_alive=True)
+            self._attach(take_over(*arguments), keep_alive=True)
 
-    def _attach(self, container: Container, owned: bool, keep_alive: bool) -> None:
+    def _attach(self, container: Container, keep_alive: bool) -> None:
         self._call = self._container = container
-        self._lifetime = Lifetime(container, keep_alive) if owned else None
+        self._lifetime = Lifetime(container, keep_alive) if container.handle else None
         self.instance_id = container.id
         _begin_to_end_dropped()
 
@@ -185,6 +199,13 @@ class Sandbox:
 
     def __getstate__(self) -> dict[str, Any]:
         return {**vars(self), "_lifetime": None, "_instance": None} if self._container else vars(self)
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        vars(self).update(state)
+        if self._container and self._container.handle:
+            container = copy.copy(self._container)
+            container.handle = PENDING
+            self._attach(container, keep_alive=False)
 
     # ---- commands
 
@@ -227,25 +248,30 @@ class Sandbox:
         *,
         timeout: float | None = None,
         session: str = "",
+        ipython: bool = True,
         on_stdout: Callable[[str], object] | None = None,
         on_stderr: Callable[[str], object] | None = None,
     ) -> dict[str, Any]:
         """Run Python code in a session that keeps its variables between calls. The sandbox needs ``python3``.
 
         Args:
-            code: statements, as in the cell of a notebook.
+            code: statements, as in the cell of a notebook, with top-level ``await`` and ``!`` lines.
             timeout: seconds after which the code is interrupted, and the processes that it has started are killed.
             session: each name has its own variables, and runs one call at a time.
+            ipython: a new session uses IPython if the sandbox has it.
             on_stdout, on_stderr: called with each piece of output as it arrives.
 
         Returns:
             ``stdout`` and ``stderr``; ``result``, the ``repr`` of a last expression or None; ``error``, a traceback or
             another reason of failure, or None; and ``new_session``, which is true if there were no earlier variables.
+            If the cell has shown pictures or other rich results, ``outputs`` lists them, each as a dictionary by MIME
+            type, with binary data in base64.
         """
         require_new_node("run_code", "")
         if timeout is not None and timeout <= 0:
             raise ValueError(f"timeout is {timeout}; give seconds above 0, or None")
-        return _streams.run_code(self._call, f"{self.instance_id}/{session}", code, timeout, on_stdout, on_stderr)
+        name = f"{self.instance_id}/{session}"
+        return _streams.run_code(self._call, name, code, timeout, on_stdout, on_stderr, ipython)
 
     def exec_async(
         self,
@@ -379,7 +405,7 @@ class Sandbox:
         return {key: view.get(key, "") for key in ("state", "reason", "node")}
 
     def terminate(self) -> None:
-        """Delete the sandbox with its processes and files. Dropping the object that owns it does the same."""
+        """Delete the sandbox with its processes and files, even if other objects use it."""
         if not self._container:
             self._instance.terminate()
             return
@@ -420,58 +446,23 @@ class FileSystem:
             raise ValueError("the path is empty; name what to remove")
         self._call("remove", path)
 
-    def copy_from_local(self, src: str, dst: str) -> None:
-        """Copy a file or a directory of this machine into the sandbox.
+    def copy_from_local(self, src: str, dst: str, *, verbatim: bool = False) -> None:
+        """Copy a file or a directory of this machine into the sandbox; see ``copy_to_local``."""
+        Copy(self._call, upload=True, verbatim=verbatim).run(os.fspath(src), os.fspath(dst))
+
+    def copy_to_local(self, src: str, dst: str, *, verbatim: bool = False) -> None:
+        """Copy a file or a directory of the sandbox to this machine, with executable bits and the links within it.
+
+        Args:
+            src: what to copy.
+            dst: the copy's path, or a directory to put it in.
+            verbatim: as ``docker cp`` does, keep all links, modes and times, and take ``DIR/.`` for the contents of
+                ``DIR``. Otherwise a link that leaves the directory is replaced by its file.
 
         Raises:
             FileNotFoundError: there is no ``src``.
         """
-        source = Path(src)
-        if not source.exists():
-            raise FileNotFoundError(f"{src} does not exist on this machine")
-        if dst.endswith("/") or self._call("kind", dst) == "directory":
-            dst = f"{dst.rstrip('/')}/{source.name}"
-        self._send(source, dst)
-
-    def copy_to_local(self, src: str, dst: str) -> None:
-        """Copy a file or a directory of the sandbox to this machine.
-
-        Raises:
-            FileNotFoundError: there is no ``src``.
-        """
-        kind = self._call("kind", src)
-        if not kind:
-            raise FileNotFoundError(f"{src} does not exist in the sandbox")
-        target = Path(dst)
-        if dst.endswith("/") or target.is_dir():
-            target = target / Path(src).name
-        self._fetch(src, kind == "directory", target)
-
-    def _send(self, source: Path, target: str) -> None:
-        if source.is_dir():
-            self._call("make_directory", target)
-            for entry in source.iterdir():
-                self._send(entry, f"{target}/{entry.name}")
-            return
-        mode, begun = source.stat().st_mode & 0o777, False
-        with open(source, "rb") as file:
-            while (part := file.read(CHUNK)) or not begun:
-                self._call("write", target, part, begun, mode)
-                begun = True
-
-    def _fetch(self, source: str, directory: bool, target: Path) -> None:
-        if directory:
-            target.mkdir(parents=True, exist_ok=True)
-            for item in self._call("list_files", source)["items"]:
-                self._fetch(item["path"], item["is_directory"], target / item["name"])
-            return
-        target.parent.mkdir(parents=True, exist_ok=True)
-        with open(target, "wb") as file:
-            while True:
-                part = self._call("read", source, file.tell())
-                file.write(part)
-                if len(part) < CHUNK:
-                    return
+        Copy(self._call, upload=False, verbatim=verbatim).run(os.fspath(src), os.fspath(dst))
 
 
 class _Calls:
@@ -497,10 +488,15 @@ def create(*args: Any, **kwargs: Any) -> Sandbox | None:
         return None
 
 
-def connect(name: str, working_dir: str | None = None) -> Sandbox:
+def connect(name: str, working_dir: str | None = None, *, from_last_pause: bool = False) -> Sandbox:
     """Open a sandbox with an image by its name or its ``instance_id``, and resume it if necessary.
 
-    The sandbox outlives the result. ``working_dir`` is where commands run, by default ``/tmp/yr_sandbox``.
+    A sandbox that is neither detached nor was paused is deleted with its last object, which can be the result.
+
+    Args:
+        name: of the sandbox.
+        working_dir: where commands run; by default as at its creation.
+        from_last_pause: if its disk is unavailable, give that up, and continue with the files of its last pause.
 
     Raises:
         YRRuntimeError: there is no such sandbox, or it cannot be resumed.
@@ -510,7 +506,7 @@ def connect(name: str, working_dir: str | None = None) -> Sandbox:
         message = f"there is no sandbox {name!r} with an image; `yr list sandboxes` shows all"
         raise YRRuntimeError(code=ErrorCode.ERR_INSTANCE_NOT_FOUND, message=message)
     sandbox = Sandbox.__new__(Sandbox)
-    sandbox._attach(Container({}, working_dir, view["name"]), owned=False, keep_alive=False)
+    sandbox._attach(open_existing(view["name"], working_dir, from_last_pause), keep_alive=False)
     return sandbox
 
 
