@@ -20,6 +20,7 @@ import shlex
 import subprocess
 import sys
 import types
+import warnings
 from typing import Any
 
 _MAX_OUTPUTS = 8 << 20  # bytes of a cell's rich outputs as JSON
@@ -204,6 +205,7 @@ class _IPythonCells(Cells):
         config.HistoryManager.enabled = False
         shell_class = importlib.import_module("IPython.core.interactiveshell").InteractiveShell
         shell_class.init_virtualenv = shell_class.enable_gui = lambda *_, **__: None
+        warnings.filterwarnings("ignore", module="IPython.paths")  # an image's user may have no home
         shell = self._shell = shell_class.instance(config=config, user_module=module, cache_size=0, colors="nocolor")
         super().__init__(module)
         vars(builtins)["display"] = importlib.import_module("IPython.display").display
@@ -218,6 +220,7 @@ class _IPythonCells(Cells):
         png.for_type_by_name("matplotlib.figure", "Figure", lambda figure: _Charts.represent(figure)["image/png"])
         for name in "exit", "quit":  # IPython's need a terminal or a kernel
             shell.user_ns.pop(name, None)
+            shell.builtin_trap.auto_builtins.pop(name, None)
 
     def _represent(self, value: Any) -> dict[str, Any]:
         return dict(self._shell.display_formatter.format(value, exclude=["text/plain"])[0])
