@@ -10,13 +10,20 @@ import statistics
 import subprocess
 import tempfile
 import time
-from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
 from typing import Any, Callable
 
 import yr
-from container_lab import TOKEN, Node, Registry, busybox_layer, output, python_layer
+from container_lab import (
+    TOKEN,
+    Node,
+    Registry,
+    busybox_layer,
+    files_layer,
+    output,
+    python_layer,
+)
 from yr_sandbox import ConnectionConfig, NetworkPolicy, Sandbox
 
 ROUNDS, CALLS, IDLE = 15, 2000, 100
@@ -84,18 +91,30 @@ def bare_runc(bundle: Path) -> Callable[[], Any]:
     return partial(output, "runc", "--root", bundle / "state", "run", f"yr-bench-{os.getpid()}", cwd=bundle)
 
 
-@contextlib.contextmanager
-def driver(node: Node) -> Iterator[None]:
-    """Be a driver on a node."""
-    os.environ["YR_AGENT_SOCKET"] = node.socket
-    yr.init()
-    yield
-    yr.finalize()
+def second_pause(node: Node, image: str) -> None:
+    """Print what a pause stores after two bytes of a small file have changed."""
+    with node.driver():
+        box = yr.sandbox.Sandbox(image=image, cpu=2000, memory=1024)
+        box.exec("for i in $(seq 143); do head -c 1000000 /dev/urandom > $i; done; echo a > 70-notes")
+        first = node.pause(box.instance_id)
+        box.exec("echo b >> 70-notes")
+        second = node.pause(box.instance_id)
+        print(f"a pause stores {first / 1e6:.1f} MB, and after two changed bytes {second / 1e6:.2f} MB")
+        box.terminate()
+
+
+def second_tag(node: Node, registry: Registry) -> None:
+    """Print the disk space of two tags that differ by one small layer."""
+    base, sizes = python_layer(), []
+    for tag in "1", "2":
+        node.yr("images", "pull", registry.push(tag, base, files_layer({"version": tag})))
+        sizes.append(int(output("du", "-sB1", node.data / "images").split()[0]) / 1e6)
+    print(f"an image takes {sizes[0]:.1f} MB, and a tag with another small layer {sizes[1] - sizes[0]:.2f} MB more")
 
 
 def call_rate(node: Node, image: str = "") -> float:
     """Return the calls a second, one at a time."""
-    with driver(node):
+    with node.driver():
         echo = Echo.options(yr.InvokeOptions(image=image)).invoke()
         yr.get(echo.ping.invoke())
         return CALLS * 1000 / milliseconds(lambda: [yr.get(echo.ping.invoke()) for _ in range(CALLS)])
@@ -104,7 +123,7 @@ def call_rate(node: Node, image: str = "") -> float:
 def start_time(node: Node, count: int) -> float:
     """Return the milliseconds until new instances have responded."""
     options = yr.InvokeOptions(memory=128)
-    with driver(node):
+    with node.driver():
         return milliseconds(lambda: yr.get([Echo.options(options).invoke().ping.invoke() for _ in range(count)]))
 
 
@@ -129,6 +148,8 @@ def main() -> None:
             nodes.append(Node(Path(home, str(i)), f"127.0.0.{i + 2}", {**common, **settings}))
             stack.callback(nodes[-1].stop)
         node, no_quota, plain, small = nodes
+        second_tag(no_quota, registry)
+        second_pause(node, str(common["containers.default_image"]))
         warm = sandbox(node), sandbox(no_quota)  # the image is cached, and the client keeps its connections
         starts = {
             "runc run": bare_runc(Path(home, "bundle")),

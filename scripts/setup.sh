@@ -12,7 +12,7 @@
 #   - with `scripts/setup.sh multinode`: the client of durable tasks that the tests use, into build/tools
 #   - with `scripts/setup.sh task-libraries`: uvloop and MCP for the tests of tasks, into build/tools
 #   - with `scripts/setup.sh containers`: as root, Debian's runc, runsc, slirp4netns, passt, uidmap and busybox; the sandbox
-#     client and the files of Debian's nginx, sudo and ping, into build
+#     client, IPython, Matplotlib and the files of Debian's nginx, sudo and ping, into build
 #   - with `scripts/setup.sh qemu`: Debian's qemu and mmdebstrap; a disk with Debian, into build
 #   - with `scripts/setup.sh lint`: Debian's clang-format; golangci-lint, into build/tools
 #   - with `scripts/setup.sh docs`: Zensical and mkdocstrings, which need Python 3.11, into build/tools
@@ -223,6 +223,8 @@ case ${1:-} in
     fi
     [ -d "build/sandbox-client/openyuanrong_sandbox-$sandbox_client.dist-info" ] ||
       .venv/bin/python -m pip install -q --disable-pip-version-check --upgrade --target build/sandbox-client "openyuanrong-sandbox==$sandbox_client"
+    [ "$(id -u)" != 0 ] || [ -d build/notebook/IPython ] ||
+      .venv/bin/python -m pip install -q --disable-pip-version-check --upgrade --target build/notebook 'ipython<9.20' 'matplotlib<3.12'
     ;;
   qemu)
     need qemu-system-x86_64:qemu-system-x86 mmdebstrap:mmdebstrap

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import hashlib
 import io
 import json
@@ -175,11 +176,12 @@ class Node(harness.Node):
         join: Node | None = None,
         binary: str = BINARY,
         before: Sequence[str] = (),
+        options: Sequence[str] = (),
     ) -> None:
         super().__init__(home)
         self.home, self.ip, self.env, self.command = home, ip, dict(os.environ), [*before, binary]
         values = {"host_ip": ip, "node_id": ip, "data_dir": home / "data", **settings}
-        self.start(*([] if join else ["--token", TOKEN]), cpu=64000, memory=32000, values=values, join=join)
+        self.start(*options, *([] if join else ["--token", TOKEN]), cpu=64000, memory=32000, values=values, join=join)
         if not before:
             self.command = [BINARY]  # today's command also manages the node of a release
 
@@ -196,6 +198,11 @@ class Node(harness.Node):
     def token(self, tenant: str) -> str:
         """Create a developer's token."""
         return self.yr("token", "create", "--tenant", tenant, "--role", "developer").strip()
+
+    def pause(self, sandbox_id: str) -> int:
+        """Pause a sandbox, and return the bytes that its copy has added to the records."""
+        response = self.http(f"/api/sandbox/v1/sandboxes/{sandbox_id}/pause", "{}", headers={"X-Auth": TOKEN})
+        return int(json.loads(base64.b64decode(json.loads(response)["data"]))["addedBytes"])
 
     def cgroups(self) -> list[Path]:
         """List the cgroups of the node's workers."""

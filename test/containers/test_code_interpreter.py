@@ -1,5 +1,6 @@
 """``yr.sandbox`` as a code interpreter, and directories that containers write to."""
 
+import os
 import pickle
 import re
 from pathlib import Path
@@ -7,7 +8,7 @@ from pathlib import Path
 import httpx
 import pytest
 import yr
-from container_lab import until
+from container_lab import busybox_layer, until
 from yr_sandbox import Sandbox
 
 pytestmark = pytest.mark.usefixtures("driver")
@@ -43,6 +44,37 @@ def test_output_arrives_while_the_command_runs(box):
     assert [box.filesystem.exists(path) for path in ("go", "a/b/moved")] == [False, True]
     box.filesystem.remove("a")
     assert box.list_files() == {"items": []}
+
+
+def test_a_command_without_input_reads_no_pipe(box):
+    for options in {}, {"on_stdout": print}:
+        assert box.exec("test -c /proc/self/fd/0 && cat", **options)["returncode"] == 0
+
+
+def test_copies_keep_links_and_executable_bits(box, tmp_path):
+    box.exec("""mkdir -p env/lib; echo 'echo ran' > tool; chmod 750 tool; cp -p tool env/lib; ln -s lib env/lib64
+        ln -s "$PWD/tool" env/outer; touch -d @1000000000 env/lib/tool""")
+    for _ in range(2):
+        box.filesystem.copy_to_local("env", tmp_path)
+        box.filesystem.copy_from_local(tmp_path / "env", "back/")
+    assert box.exec("cd back/env; readlink lib64; readlink outer; lib64/tool; ./outer")["stdout"] == "lib\nran\nran\n"
+
+    box.exec("ln -s ../absent env/dangling")
+    with pytest.raises(RuntimeError, match="verbatim=True"):
+        box.filesystem.copy_to_local("env", tmp_path)
+    box.filesystem.copy_to_local("env/.", tmp_path / "env", verbatim=True)
+    box.filesystem.copy_from_local(tmp_path / "env", "same", verbatim=True)
+    assert box.exec("readlink same/dangling; stat -c '%a %Y' same/lib/tool")["stdout"] == "../absent\n750 1000000000\n"
+
+    box.exec("rm env/dangling; echo file > env/dangling")
+    box.filesystem.copy_to_local("env", tmp_path)
+    assert os.listdir(tmp_path) == ["env"], "nothing was written through the link"
+
+
+def test_commands_can_run_in_the_images_directory(registry):
+    image = registry.push("with-workdir", busybox_layer(), WorkingDir="/app")
+    box = yr.sandbox.Sandbox(image=image, image_workdir=True, block_network=True)
+    assert box.exec("pwd")["stdout"] == yr.sandbox.connect(box.instance_id).exec("pwd")["stdout"] == "/app\n"
 
 
 def test_a_python_session_keeps_its_variables(box):

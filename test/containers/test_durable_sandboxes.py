@@ -41,7 +41,7 @@ def test_a_paused_sandbox_resumes_once_for_any_requests(node, busybox):
         box.pause()
         assert listed(node, box)["state"] == "paused"
         with pytest.raises(Exception, match="other options"):
-            create(node, busybox, name="chat", memory=256)
+            create(node, busybox, name="chat", storage_limit_mb=32)
         create(node, busybox, name="chat", detached=True).pause()
         with ThreadPoolExecutor(6) as threads:
             assert set(threads.map(lambda _: sh(box, "echo again >> /notes"), range(6))) == {""}
