@@ -113,7 +113,7 @@ func TestBlobsAndTokensAtAnAllowedPrivateAddress(t *testing.T) {
 			w.Header().Set("WWW-Authenticate", `Bearer realm="http://`+host+`/token"`)
 			w.WriteHeader(http.StatusUnauthorized)
 		case atRegistry && strings.Contains(r.URL.Path, "/blobs/"):
-			http.Redirect(w, r, "http://"+host+r.URL.Path, http.StatusTemporaryRedirect)
+			http.Redirect(w, r, "http://"+host+r.URL.Path, http.StatusTemporaryRedirect) //nolint:gosec // the test's own server
 		default:
 			return w
 		}

@@ -52,7 +52,9 @@ func storedBytes(t *testing.T, s Set) (sum int) {
 	return sum
 }
 
-func keep(stream *Stream) func() (*Stream, error) { return func() (*Stream, error) { return stream, nil } }
+func keep(stream *Stream) func() (*Stream, error) {
+	return func() (*Stream, error) { return stream, nil }
+}
 
 func TestAnInsertionAddsLittleAndTrimKeepsOneStream(t *testing.T) {
 	s, first := newSet(t), noise(1, 6<<20)

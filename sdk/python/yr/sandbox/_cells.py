@@ -88,7 +88,8 @@ class _Charts:
 
     @staticmethod
     def represent(value: Any) -> dict[str, Any]:
-        if not isinstance(value, getattr(sys.modules.get("matplotlib.figure"), "Figure", ())):
+        figures = sys.modules.get("matplotlib.figure")
+        if not figures or not isinstance(value, figures.Figure):
             return {}
         picture = io.BytesIO()
         try:

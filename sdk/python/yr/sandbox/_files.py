@@ -98,7 +98,8 @@ class Copy:
     """One copy into a sandbox or out of it. Below its destination, a download never writes through a link."""
 
     def __init__(self, sandbox: Side, upload: bool, verbatim: bool) -> None:
-        self._source, self._target = (local, sandbox) if upload else (sandbox, local)
+        self._source: Side = local if upload else sandbox
+        self._target: Side = sandbox if upload else local
         self._upload, self._verbatim = upload, verbatim
         try:
             self._knows_links = "mode" in sandbox("entry", "/")
