@@ -3,6 +3,7 @@ package daemon
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"path/filepath"
 	"time"
 
@@ -22,8 +23,15 @@ func (d *Daemon) openSpill(ctx context.Context, logs *telemetry.Logs) (*store.Di
 		Dir:      filepath.Join(cmp.Or(s.Spill.Dir, s.DataDir), spillDir, string(s.NodeID)), // nodes of one machine may share the directory
 		Capacity: s.Spill.Limit, FileSize: s.Spill.FileSize, Log: logs.For("ds_worker"),
 	}
+	if s.Spill.SharedDir != "" {
+		shared, err := d.openSharedDisk(ctx, options)
+		if err == nil {
+			return shared, nil
+		}
+		d.warn("shared_disk_directory is not used: %v", err) // nodes up to 0.3.0 started with any value
+	}
 	options.Reserve = uint64(d.space.For(options.Dir).FilesLimit()) //nolint:gosec // not negative
-	if s.Spill.On || s.Spill.Dir != "" {
+	if s.Spill.On {
 		spill := store.NewDisk(options)
 		return spill, d.open(ctx, "spill directory", spill)
 	}
@@ -38,6 +46,17 @@ func (d *Daemon) openSpill(ctx context.Context, logs *telemetry.Logs) (*store.Di
 		return nil, nil //nolint:nilnil // nobody has asked for it, so the node starts without
 	}
 	return spill, nil
+}
+
+func (d *Daemon) openSharedDisk(ctx context.Context, options store.DiskOptions) (*store.Disk, error) {
+	s := &d.plan.Settings
+	if !filepath.IsAbs(s.Spill.SharedDir) {
+		return nil, fmt.Errorf("%q is relative; give an absolute path", s.Spill.SharedDir)
+	}
+	options.Dir, options.Capacity = filepath.Join(s.Spill.SharedDir, spillDir, string(s.NodeID)), s.Spill.SharedLimit
+	options.Reserve = uint64(d.space.For(options.Dir).FilesLimit()) //nolint:gosec // not negative
+	shared := store.NewDisk(options)
+	return shared, d.open(ctx, "shared disk directory", shared)
 }
 
 // persistence says where the keys outlive a stop. spill may be nil.

@@ -10,6 +10,10 @@ type Spill struct {
 	Dir      string // absolute; empty: in the data directory
 	Limit    uint64 // bytes; 0: as much as leaves a twentieth of the file system free
 	FileSize uint64 // bytes
+
+	// SharedDir and SharedLimit replace Dir and Limit if that directory is usable.
+	SharedDir   string
+	SharedLimit uint64
 }
 
 // spill reads values.ds_worker.spill and the arguments of ds_worker that the data
@@ -29,10 +33,7 @@ func (r *reader) spill() Spill {
 	}
 	dir, size := r.text("ds_worker", "args", "shared_disk_directory"), r.atLeast(0, "ds_worker", "args", "shared_disk_size_mb")
 	if dir != "" && size > 0 && !s.On { // a node has one disk tier, which then takes only the values of CacheType.DISK
-		s.Dir, s.Limit = dir, uint64(size)<<20
-		if !filepath.IsAbs(dir) {
-			r.fail(wrong([]string{"ds_worker", "args", "shared_disk_directory"}, dir, "an absolute path"))
-		}
+		s.SharedDir, s.SharedLimit = dir, uint64(size)<<20
 	}
 	return s
 }
