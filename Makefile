@@ -208,7 +208,7 @@ bench-keys: build ## keys beside Redis and openYuanrong's data system (ARGS="--q
 	bench/keys.sh $(ARGS)
 
 .PHONY: bench-cache
-bench-cache: build ## keys over memory and disk, beside openYuanrong's data system and Mooncake (ARGS="traces --without mooncake")
+bench-cache: build $(if $(ARGS),,bench-llm) ## keys over memory and disk, beside openYuanrong's data system and Mooncake (ARGS="traces --without mooncake")
 	bench/cache.sh $(ARGS)
 
 .PHONY: bench-through
