@@ -34,7 +34,7 @@ func (d *Daemon) openSpace(ctx context.Context) error {
 			"containers":      in("containers"),
 			"sandboxes":       in("sandboxes"),
 			"ballast":         in(space.BallastFile),
-			"spilled objects": filepath.Join(cmp.Or(s.Spill.Dir, s.DataDir), spillDir),
+			"spilled objects": filepath.Join(cmp.Or(s.Spill.Dir, s.Spill.SharedDir, s.DataDir), spillDir),
 			"environments":    s.Packages.Dir,
 			"logs":            p.Dir.Logs(),
 		},

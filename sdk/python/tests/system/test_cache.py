@@ -60,3 +60,12 @@ def test_only_values_of_cache_type_disk_go_to_the_shared_disk_and_a_stop_says_wh
         assert (tiers["memory"]["hits"], tiers["disk"]["hits"], tiers["disk"]["capacity"]) == (1, 1, 16 * MIB)
         assert sum(file.stat().st_size for file in (tmp_path / "ssd").rglob("spill-*")) // MIB == 1
         assert re.search("2 keys were discarded: .*spill_persist", warnings_of_stop(node))
+
+
+@pytest.mark.parametrize("directory", ["relative", "/dev/null/ssd"])
+def test_a_node_starts_with_an_unusable_shared_disk_as_in_0_3(tmp_path, directory):
+    disk = f'-sds_worker.args.shared_disk_directory="{directory}"', "-sds_worker.args.shared_disk_size_mb=16"
+    with Node(tmp_path).start(*disk) as node, node.driver():
+        yr.kv_write("disk", b"d" * MIB, cache_type=yr.CacheType.DISK)
+        assert yr.kv_read("disk") == b"d" * MIB
+    assert any("shared_disk_directory is not used" in log.read_text() for log in tmp_path.rglob("*.log"))
