@@ -17,6 +17,7 @@ const maxJoinRequest = 4 << 10
 func poolRows() []rule {
 	return []rule{
 		row("GET /yr/v1/pools", admin, clusterWide, "The work that waits for resources, and the node pools.").returns(yr.PoolStatus{}),
+		lists[yr.PoolOffer](row("GET /yr/v1/pools/offers", view, shared, "The nodes that pools can add.")),
 		row("POST "+credential.Path, everybody, shared, "Exchange the credential of a pool's new machine for the cluster's token.").
 			unaudited().takes(credential.Request{}).returns(credential.Response{}),
 	}
@@ -28,6 +29,7 @@ func (g *Gateway) registerPools(mux *http.ServeMux) {
 		return
 	}
 	mux.HandleFunc("GET /yr/v1/pools", httpapi.JSONHandler(func(r *http.Request) (any, error) { return o.Pools(r.Context()) }))
+	mux.HandleFunc("GET /yr/v1/pools/offers", httpapi.JSONHandler(g.poolOffers))
 	mux.HandleFunc("POST "+credential.Path, httpapi.JSONHandler(func(r *http.Request) (any, error) {
 		var request credential.Request
 		err := json.NewDecoder(io.LimitReader(r.Body, maxJoinRequest)).Decode(&request)
@@ -36,4 +38,14 @@ func (g *Gateway) registerPools(mux *http.ServeMux) {
 		}
 		return credential.Serve(r.Context(), o.Records, o.Token, request)
 	}))
+}
+
+func (g *Gateway) poolOffers(r *http.Request) (any, error) {
+	status, err := g.options.Pools(r.Context())
+	page := httpapi.Page[yr.PoolOffer]{Items: []yr.PoolOffer{}, Total: len(status.Pools)}
+	for _, p := range status.Pools {
+		offer := yr.PoolOffer{Name: p.Name, Resources: p.Resources, Max: p.Max, StartingSecondsAgo: p.StartingSecondsAgo}
+		page.Items = append(page.Items, offer)
+	}
+	return page, err
 }

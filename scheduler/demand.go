@@ -33,13 +33,6 @@ func (d *Demand) Need() yr.Resources {
 	return total
 }
 
-// Growth says what node pools can do for work that waits.
-type Growth struct {
-	Possible bool // a pool's nodes can hold the work
-	Required bool // and none of the present nodes can
-	Starting bool // a node of such a pool is starting
-}
-
 // InPool reports whether the node is removed when it is idle.
 func (n *Node) InPool() bool { return len(n.Labels[yr.PoolLabel]) > 0 }
 

@@ -41,7 +41,7 @@ type GroupPlan struct {
 	Bundles []Plan // if placed, in the order of Group.Bundles; of a range the first so many
 	Code    yr.Code
 	Reason  string
-	Growth  Growth // set by the leader
+	Growth  yr.Growth // set by the leader
 
 	// Candidates are nodes that may hand workers over to a group that must wait.
 	Candidates []yr.Node

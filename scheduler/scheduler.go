@@ -97,9 +97,9 @@ type Plan struct {
 	Bundle  int              // that it is taken from, if the request names a resource group
 	Labels  []Label          // the request's
 
-	Code   yr.Code // why it was not placed
-	Reason string  // the same for people
-	Growth Growth  // set by the leader
+	Code   yr.Code   // why it was not placed
+	Reason string    // the same for people
+	Growth yr.Growth // set by the leader
 
 	cards []Device // Free is the share that is taken
 }

@@ -123,6 +123,7 @@ func (l *Ledger) Place(ctx context.Context, tenant yr.Tenant, o *wirepb.Options)
 	case scheduler.Placed:
 		p.Node = plan.Node
 	case scheduler.Wait:
+		p.Growth = plan.Growth
 		l.loop.Do(func() {
 			p.Waits = l.describeHolders(tenant)
 			if c.Account != "" {

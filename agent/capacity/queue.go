@@ -62,7 +62,7 @@ type class struct {
 	listed  bool      // it is in its account's todo
 	handover
 
-	nodeStartingAt time.Time // see Ticket.NodeStartingAt
+	machine yr.MachineWait
 }
 
 // account is the classes of one program or workload, in the order in which they are served.

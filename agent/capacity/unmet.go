@@ -105,26 +105,21 @@ func (k *class) backlog() (sum Backlog) {
 }
 
 // reportIfGrowing keeps the leader's view of the demand fresh while that may start nodes. It needs no lock.
-func (l *Ledger) reportIfGrowing(g scheduler.Growth) {
+func (l *Ledger) reportIfGrowing(g yr.Growth) {
 	if g.Possible {
 		l.ReportSoon()
 	}
 }
 
-// SetNodeStarting records that a node is starting that could hold the ticket and its equals.
-func (t *Ticket) SetNodeStarting(now time.Time) {
+// ObserveGrowth records what the pools can do for the ticket and its equals.
+func (t *Ticket) ObserveGrowth(g yr.Growth) {
 	if t.class != nil {
-		t.class.nodeStartingAt = now
+		t.class.machine.Observe(g)
 	}
 }
 
-// NodeStartingAt returns when such a node was last known to be starting.
-func (t *Ticket) NodeStartingAt() time.Time {
-	if t.class == nil {
-		return time.Time{}
-	}
-	return t.class.nodeStartingAt
-}
+// MachineStarting reports whether a machine that could hold the ticket is starting.
+func (t *Ticket) MachineStarting() bool { return t.class != nil && t.class.machine.Starting() }
 
 // MarkBusy restarts the node's idle time.
 func (l *Ledger) MarkBusy() { l.busyAt = l.loop.Now() }

@@ -28,5 +28,5 @@ func (in *Instance) scheduleTimedOut(now time.Time) bool {
 		return false
 	}
 	isDefault := in.options.GetScheduleTimeoutMs() == defaultScheduleTimeout.Milliseconds()
-	return !isDefault || now.Sub(in.demand.NodeStartingAt()) > defaultScheduleTimeout
+	return !isDefault || !in.demand.MachineStarting()
 }

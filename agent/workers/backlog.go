@@ -19,8 +19,8 @@ func (d *Demand) Backlog() capacity.Backlog {
 	return capacity.Backlog{}
 }
 
-// NodeStartingAt returns when the leader last said that a node is starting that could hold the worker.
-func (d *Demand) NodeStartingAt() time.Time { return d.ticket.NodeStartingAt() }
+// MachineStarting reports whether a machine that could hold the worker is starting.
+func (d *Demand) MachineStarting() bool { return d.ticket.MachineStarting() }
 
 // Backlog implements capacity.Backlogger. Unlike WantsWorkers, it is not bounded by how many workers may start at once.
 func (p *pool) Backlog() capacity.Backlog {

@@ -147,8 +147,8 @@ func (d *Demand) queryLeader() bool {
 	t, w := d.table, d.newWorker()
 	return t.opt.Capacity.RequestNode(&d.inFlight, &w.Claim, func(plan scheduler.Plan, err error) {
 		d.queryAt = t.loop.Now().Add(leaderInterval)
+		d.ticket.ObserveGrowth(plan.Growth)
 		if plan.Growth.Starting {
-			d.ticket.SetNodeStarting(t.loop.Now())
 			d.queryAt = t.loop.Now().Add(joiningInterval)
 		}
 		switch wanted, caller := d.requester.WantsWorkers(); {

@@ -75,7 +75,7 @@ func (c *call) invocationResponse(v *tasks.Invocation, err error) (any, error) {
 	for i := range executions {
 		executions[i] = attemptJSON(v, i)
 	}
-	if reason := c.Controller.View(v).Reason; v.Ready() && yr.LacksNode(reason) {
+	if reason := c.Controller.View(v).Reason; c.Controller.LacksNode(v) {
 		executions = append(executions, pendingJSON(v, reason)) //nolint:makezero // the earlier elements are filled in
 	}
 	object := joined(fields{"input": textOf(v.Input), "executions": executions, "parent_invocation": nil}, namesJSON(c.f), specJSON(c.f), stateJSON(v))

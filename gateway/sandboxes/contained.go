@@ -72,6 +72,7 @@ func specOf(w *httpapi.SandboxSpec, o *yr.InvokeOptions, s sandboxes.Spec) (sand
 		return s, invalid("a limit is below its reservation; set cpu_limit and mem_limit to 0, or to at least cpu and memory")
 	}
 	s.Ports, s.IdleTimeout, s.ScheduleTimeout = o.Ports, o.IdleTimeout, cmp.Or(time.Duration(w.ScheduleTimeout)*time.Second, o.ScheduleTimeout)
+	s.DefaultTimeout = hasDefaultTimeout(w)
 	s.Env = maps.Collect(maps.All(s.Env))
 	maps.Copy(s.Env, w.Env)
 	for _, a := range w.Affinities {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"yr/gateway/httpapi"
+	"yr/pkg/retry"
 	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
 	"yr/workloads/sandboxes"
@@ -20,8 +21,9 @@ import (
 const (
 	module, class = "yr.sandbox.instance", "SandboxInstance"
 
-	maxConcurrency = 64 // calls of one sandbox; a command that is attached takes up to two
-	createTimeout  = 60 // seconds
+	maxConcurrency = 64        // calls of one sandbox; a command that is attached takes up to two
+	createTimeout  = 60        // seconds
+	longestBoot    = time.Hour // of a machine, for a sandbox without a timeout
 	maxInstances   = 100_000
 )
 
@@ -92,13 +94,17 @@ func (h Handler) create(r *http.Request, client *yr.Client) (any, error) {
 	if err := cmp.Or(err, refuseUnsupported(&w)); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), o.ScheduleTimeout+time.Second) // let the scheduler time out first, since its error has the reason
+	timeout := o.ScheduleTimeout + time.Second // let the scheduler time out first, since its error has the reason
+	if hasDefaultTimeout(&w) {
+		timeout += longestBoot
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
 	_, fromContainer := httpapi.CallerContainer(ctx)
 	if fromContainer || w.Image != "" || w.Rootfs != nil || w.SnapshotID != "" || len(w.Network) > 0 {
 		return h.createContained(ctx, r, client, &w, &o)
 	}
-	box, err := client.Class(module, class).With(o).Create(ctx, nil, w.Env)
+	box, err := createUncontained(ctx, client, &w, o)
 	if err != nil {
 		return nil, err
 	}
@@ -110,6 +116,24 @@ func (h Handler) create(r *http.Request, client *yr.Client) (any, error) {
 		return nil, err
 	}
 	return enveloped(made)
+}
+
+func hasDefaultTimeout(w *httpapi.SandboxSpec) bool {
+	return w.CreateTimeout == 0 && w.ScheduleTimeout == 0
+}
+
+// createUncontained spends a default timeout in those of instances, which do not run while a machine is starting.
+func createUncontained(ctx context.Context, client *yr.Client, w *httpapi.SandboxSpec, o yr.InvokeOptions) (*yr.Instance, error) {
+	deadline := time.Now()
+	if hasDefaultTimeout(w) {
+		deadline, o.ScheduleTimeout = deadline.Add(o.ScheduleTimeout), 0
+	}
+	for {
+		box, err := client.Class(module, class).With(o).Create(ctx, nil, w.Env)
+		if core.CodeOf(err) != core.ResourceNotEnough || time.Now().After(deadline) || !retry.Sleep(ctx, time.Second) {
+			return box, err
+		}
+	}
 }
 
 func optionsOf(w *httpapi.SandboxSpec) (o yr.InvokeOptions, _ error) {

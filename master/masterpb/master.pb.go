@@ -625,12 +625,13 @@ func (x *Demand) GetAgeMs() int64 {
 	return 0
 }
 
-// Growth is a scheduler.Growth.
+// Growth is a yr.Growth.
 type Growth struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Possible      bool                   `protobuf:"varint,1,opt,name=possible,proto3" json:"possible,omitempty"`
 	Required      bool                   `protobuf:"varint,2,opt,name=required,proto3" json:"required,omitempty"`
 	Starting      bool                   `protobuf:"varint,3,opt,name=starting,proto3" json:"starting,omitempty"`
+	Allowed       bool                   `protobuf:"varint,4,opt,name=allowed,proto3" json:"allowed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -682,6 +683,13 @@ func (x *Growth) GetRequired() bool {
 func (x *Growth) GetStarting() bool {
 	if x != nil {
 		return x.Starting
+	}
+	return false
+}
+
+func (x *Growth) GetAllowed() bool {
+	if x != nil {
+		return x.Allowed
 	}
 	return false
 }
@@ -3976,11 +3984,12 @@ const file_master_master_proto_rawDesc = "" +
 	"\x05shape\x18\x03 \x01(\v2\x1f.yr.master.ScheduleGroupRequestR\x05shape\x12\x14\n" +
 	"\x05count\x18\x04 \x01(\rR\x05count\x12\x18\n" +
 	"\awaiting\x18\x05 \x01(\rR\awaiting\x12\x15\n" +
-	"\x06age_ms\x18\x06 \x01(\x03R\x05ageMs\"\\\n" +
+	"\x06age_ms\x18\x06 \x01(\x03R\x05ageMs\"v\n" +
 	"\x06Growth\x12\x1a\n" +
 	"\bpossible\x18\x01 \x01(\bR\bpossible\x12\x1a\n" +
 	"\brequired\x18\x02 \x01(\bR\brequired\x12\x1a\n" +
-	"\bstarting\x18\x03 \x01(\bR\bstarting\"\x0e\n" +
+	"\bstarting\x18\x03 \x01(\bR\bstarting\x12\x18\n" +
+	"\aallowed\x18\x04 \x01(\bR\aallowed\"\x0e\n" +
 	"\fPoolsRequest\"'\n" +
 	"\rPoolsResponse\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\fR\x06status\"\xb1\x01\n" +

@@ -53,6 +53,8 @@ type machine struct {
 	changedAt time.Time // of State
 	neededAt  time.Time // when a decision last counted on it
 	aliveAt   time.Time // when its node was last alive
+	// unavailableAt is since when it drains, stops or is silent; zero while it starts, is ready or is only cordoned.
+	unavailableAt time.Time
 
 	unsent   bool      // this leader has added it, and has not asked the provider yet
 	busy     bool      // a request about it is in flight
@@ -104,6 +106,11 @@ func (t *term) observe(m *machine) {
 	p, u := t.pools[m.Pool], t.usage[m.name]
 	if u.Alive() {
 		m.aliveAt = time.Now()
+	}
+	if m.State == starting || m.State == running && u.Alive() && u.Status != "draining" {
+		m.unavailableAt = time.Time{}
+	} else if m.unavailableAt.IsZero() {
+		m.unavailableAt = time.Now()
 	}
 	switch {
 	case m.State == gone:

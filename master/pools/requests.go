@@ -36,6 +36,7 @@ type pool struct {
 	failures     int       // of starts, in a row
 	failedAt     time.Time // of the last of those
 	startProblem string
+	startingAt   time.Time // when a machine was last seen starting
 
 	listing      bool
 	listedAt     time.Time // when the last list ended

@@ -27,7 +27,7 @@ const (
 
 var reasons = map[autoscale.Outcome]string{
 	autoscale.HasRoom:   "a node has room for it, or will soon",
-	autoscale.NeedsNode: yr.NodeStarting,
+	autoscale.NeedsNode: "a node is starting",
 	autoscale.PoolFull:  "the pools that could hold it are at their maximum, or cannot start machines",
 	autoscale.NoPool:    "the nodes that can hold it are busy",
 	autoscale.OverQuota: "its tenant's quota allows no more",
@@ -40,12 +40,18 @@ type snapshot struct {
 	outcomes []autoscale.Outcome
 	pools    map[string]*yr.PoolView
 	failures map[string]int
+	growth   map[string]yr.Growth // Allowed and Starting of each pool
 }
 
 func (t *term) publish(demand []scheduler.Demand, outcomes []autoscale.Outcome) {
 	s := &snapshot{demand: demand, outcomes: outcomes, pools: t.emptyViews(), failures: map[string]int{}}
+	s.growth = map[string]yr.Growth{}
 	for name, p := range t.pools {
 		view := s.pools[name]
+		s.growth[name] = t.growthOf(p)
+		if !p.startingAt.IsZero() {
+			view.StartingSecondsAgo = new(time.Since(p.startingAt).Truncate(time.Second).Seconds())
+		}
 		s.failures[name], view.Problem = p.failures, p.startProblem
 		if p.listError != nil {
 			view.Problem = cmp.Or(view.Problem, "its machines cannot be listed: "+p.listError.Error())
@@ -65,6 +71,31 @@ func (t *term) publish(demand []scheduler.Demand, outcomes []autoscale.Outcome) 
 		view.Problem = cmp.Or(view.Problem, m.problem())
 	}
 	t.published.Store(s)
+}
+
+// growthOf says whether work should wait for a pool.
+func (t *term) growthOf(p *pool) (g yr.Growth) {
+	total, leaving := 0, 0
+	for _, m := range t.machines {
+		if m.Pool != p.Name {
+			continue
+		}
+		total++
+		if m.State == starting {
+			g.Starting, p.startingAt = true, time.Now()
+		} else if m.leavesSoon() {
+			leaving++
+		}
+	}
+	g.Allowed = total < p.Max
+	awaitsPlace := !g.Allowed && total-leaving < p.Max
+	g.Starting = p.failures < hopelessAfter && (g.Starting || awaitsPlace || p.backingOff())
+	return g
+}
+
+// leavesSoon reports whether a machine is about to free its place in the pool.
+func (m *machine) leavesSoon() bool {
+	return !m.unavailableAt.IsZero() && time.Since(m.unavailableAt) < stuckAfter && m.stopError == nil
 }
 
 func (m *machine) problem() string {
@@ -144,7 +175,7 @@ func emptyNodes(usage map[yr.Node]master.Usage) *scheduler.State {
 }
 
 // Advise says what the pools can do for work that has no room. never means that no present node can hold it.
-func (c *Controller) Advise(nodes master.Nodes, shape scheduler.Group, never bool) (growth scheduler.Growth, reason string) {
+func (c *Controller) Advise(nodes master.Nodes, shape scheduler.Group, never bool) (growth yr.Growth, reason string) {
 	if len(c.opt.Pools) == 0 {
 		return growth, ""
 	}
@@ -159,15 +190,17 @@ func (c *Controller) Advise(nodes master.Nodes, shape scheduler.Group, never boo
 	case never && !growth.Possible:
 		return growth, "no node pool can hold it either"
 	case s == nil:
+		growth.Allowed = growth.Possible
 		return growth, ""
 	}
 	var notes []string
 	for _, name := range candidates {
 		view := s.pools[name]
+		growth.Allowed = growth.Allowed || s.growth[name].Allowed
+		growth.Starting = growth.Starting || s.growth[name].Starting
 		switch {
 		case view.Count(starting) > 0:
-			growth.Starting = growth.Starting || s.failures[name] < hopelessAfter
-			notes = append(notes, yr.NodeStarting+" in pool "+name)
+			notes = append(notes, "a node is starting in pool "+name)
 		case s.failures[name] > 0: // the provider's output is not for tenants
 			notes = append(notes, "pool "+name+" has failed to start a machine and will try again, see `yr pools`")
 		case len(view.Machines)-view.Count("foreign") >= view.Max:

@@ -21,7 +21,7 @@ type Pools interface {
 	// Run manages the pools until ctx ends, which it does when this master stops leading.
 	Run(ctx context.Context, nodes master.Nodes)
 	// Advise says what the pools can do for work that has no room. never means that no present node can hold it.
-	Advise(nodes master.Nodes, shape scheduler.Group, never bool) (growth scheduler.Growth, reason string)
+	Advise(nodes master.Nodes, shape scheduler.Group, never bool) (growth yr.Growth, reason string)
 	Status(nodes master.Nodes) yr.PoolStatus
 }
 
@@ -37,14 +37,14 @@ func (s *Server) Pools(ctx context.Context, _ *masterpb.PoolsRequest) (*masterpb
 }
 
 // advise lets refused work wait if a pool could hold it, and adds the state of the pools to the reason.
-func (s *Server) advise(r *reign, shape scheduler.Group, verdict *scheduler.Verdict, code *yr.Code, reason *string) scheduler.Growth {
+func (s *Server) advise(r *reign, shape scheduler.Group, verdict *scheduler.Verdict, code *yr.Code, reason *string) yr.Growth {
 	if s.options.Pools == nil || *verdict == scheduler.Placed || *code == yr.ParamInvalid {
-		return scheduler.Growth{}
+		return yr.Growth{}
 	}
 	growth, advice := s.options.Pools.Advise(ledNodes{s, r}, shape, *verdict == scheduler.Never)
 	if growth.Required {
 		*verdict, *code = scheduler.Wait, yr.ResourceNotEnough
-		*reason = yr.NeedsNewNode + " for " + (&scheduler.Demand{Shape: shape}).Need().String()
+		*reason = "it needs a new node for " + (&scheduler.Demand{Shape: shape}).Need().String()
 	}
 	if advice != "" {
 		*reason = strings.TrimRight(*reason, ".\n") + "; " + advice

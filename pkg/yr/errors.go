@@ -106,6 +106,7 @@ type Error struct {
 	Err  error
 
 	Detail Detail `json:",omitempty"`
+	Growth Growth `json:"-"` // of work that has found no room
 }
 
 // E makes an *Error. It is the one way to give an error a public code, and it

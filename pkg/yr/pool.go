@@ -21,17 +21,6 @@ func (r Resources) GPUs() (count Milli) {
 	return count
 }
 
-// NeedsNewNode begins the reason of work that only a pool can give a node.
-const NeedsNewNode = "it needs a new node"
-
-// NodeStarting is in the reason of work that a starting node could hold.
-const NodeStarting = "a node is starting"
-
-// LacksNode reports whether the reason why work waits is that no present node could hold it even if it were empty.
-func LacksNode(reason string) bool {
-	return strings.Contains(reason, NeedsNewNode) || strings.Contains(reason, "invalid resource parameter")
-}
-
 // Pool is a set of equal nodes that the leader starts and stops as demand changes.
 type Pool struct {
 	Name      string
@@ -63,6 +52,8 @@ type PoolView struct {
 	Max       int                `json:"max"`
 	Machines  []MachineView      `json:"machines"`
 	Problem   string             `json:"problem,omitempty"`
+
+	StartingSecondsAgo *float64 `json:"starting_seconds_ago,omitempty"` // as in PoolOffer
 }
 
 // MachineStates are the states of a pool's machine, in the order in which it goes through them.
@@ -90,4 +81,13 @@ type MachineView struct {
 type PoolStatus struct {
 	Demand []DemandView `json:"demand"`
 	Pools  []PoolView   `json:"pools"`
+}
+
+// PoolOffer is what every tenant may know about a pool.
+type PoolOffer struct {
+	Name      string             `json:"name"`
+	Resources map[string]float64 `json:"resources"` // of each node
+	Max       int                `json:"max"`       // 0 while it is paused
+	// StartingSecondsAgo is 0 while a machine is starting, and nil if none has under the present leader.
+	StartingSecondsAgo *float64 `json:"starting_seconds_ago,omitempty"`
 }

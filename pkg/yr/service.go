@@ -152,9 +152,15 @@ func (d *Demand) Took(now time.Time, took time.Duration) {
 
 // Placement is where a worker is to start.
 type Placement struct {
-	ID    ID     // identifies the reservation
-	Node  Node   // empty if no node is available now
-	Waits string // the reason if no node has capacity now; the worker may then queue on Node
+	ID     ID     // identifies the reservation
+	Node   Node   // empty if no node is available now
+	Waits  string // the reason if no node has capacity now; the worker may then queue on Node
+	Growth Growth // with Waits
+}
+
+// NoRoom returns the error of work that cannot wait for this placement.
+func (p *Placement) NoRoom(op string) error {
+	return E(op, ResourceNotEnough, "%s", p.Waits).WithGrowth(p.Growth)
 }
 
 // Scaling is the scheduler's decision.

@@ -15,7 +15,8 @@ type activation struct {
 	activationKey
 	typeName string
 	mailbox
-	lease atomic.Uint64 // the lease in the stored head; 0 after a write with an unknown outcome
+	lease   atomic.Uint64  // the lease in the stored head; 0 after a write with an unknown outcome
+	machine yr.MachineWait // for a process of its class
 
 	// mu guards the fields below, and is taken before Actors.mu. It is held during I/O with the records, but not while a host runs an
 	// action, so a slow action does not delay snapshots.

@@ -128,6 +128,8 @@ func (a *Actors) route(ctx context.Context, r *request) (reply, error) {
 		case err == nil, r.forwarded:
 			return resp, err
 		case errors.Is(err, yr.InstanceNotFound) && r.Ack == nil && time.Since(begun) < min(timeout, registerGrace):
+		case r.waitsForMachine(err) && time.Since(begun)+timeout < MaxQueueTimeout && !a.Stopping():
+			r.deadline = time.Now().Add(timeout)
 		case !errors.Is(err, errMoved):
 			return resp, err
 		case a.Stopping():
@@ -139,6 +141,16 @@ func (a *Actors) route(ctx context.Context, r *request) (reply, error) {
 			return resp, Errorf(r.To, yr.Interrupted, "the caller has gone")
 		}
 	}
+}
+
+// waitsForMachine reports whether only the default timeout has ended a request whose machine is starting.
+func (r *request) waitsForMachine(err error) bool {
+	return r.QueueTimeout <= 0 && r.Ack == nil && yr.GrowthOf(err).Starting
+}
+
+func errMachineStarting(to yr.Actor, code yr.Code) error {
+	const text = "a machine is still starting for its class, so the action did not run; wait longer, or see `yr pools`"
+	return yr.E("actor "+to.String(), code, text).WithGrowth(yr.Growth{Possible: true, Starting: true})
 }
 
 func (a *Actors) routeOnce(ctx context.Context, r *request) (reply, error) {

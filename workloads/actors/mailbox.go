@@ -108,6 +108,9 @@ func (act *activation) await(ctx context.Context, r *request) (reply, error) {
 	if at >= 0 && cycle != nil {
 		return reply{}, cycle
 	}
+	if at >= 0 && act.machine.Starting() {
+		return reply{}, errMachineStarting(r.To, yr.GetTimeout)
+	}
 	if at >= 0 {
 		return reply{}, Errorf(r.To, yr.GetTimeout, "it was busy for as long as the call could wait; the action did not run. Do actors wait for each other in a circle?")
 	}
@@ -145,6 +148,10 @@ func (act *activation) oneWay(r *request) {
 	a := act.a
 	r.deadline = time.Now().Add(defaultQueueTimeout)
 	resp := act.turn(r)
+	for resp.err != nil && yr.GrowthOf(resp.err).Starting && !a.Stopping() { // later calls must not overtake it
+		r.deadline = time.Now().Add(defaultQueueTimeout)
+		resp = act.turn(r)
+	}
 	if r.Verb == verbInvoke && (errors.Is(resp.err, errMoved) || errors.Is(resp.err, yr.ResourceNotEnough)) {
 		_ = act.flush() // so that later requests are stored too, in order
 		writes, err := a.messageWrites(r.Message)

@@ -32,11 +32,12 @@ type peerRequest struct {
 }
 
 type peerResponse struct {
-	Reply   reply   `json:"reply,omitzero"`
-	Outcome Outcome `json:"outcome,omitzero"`
-	Refused bool    `json:"refused,omitempty"` // the request had no effect
-	Code    yr.Code `json:"code,omitempty"`
-	Error   string  `json:"error,omitempty"`
+	Reply   reply     `json:"reply,omitzero"`
+	Outcome Outcome   `json:"outcome,omitzero"`
+	Refused bool      `json:"refused,omitempty"` // the request had no effect
+	Code    yr.Code   `json:"code,omitempty"`
+	Error   string    `json:"error,omitempty"`
+	Growth  yr.Growth `json:"growth,omitzero"`
 }
 
 func newPeers(a *Actors) *peers {
@@ -94,7 +95,7 @@ func (p *peers) call(ctx context.Context, to *member, actor yr.Actor, timeout ti
 		return peerResponse{Refused: !connected}, Errorf(actor, yr.Communication, "node %s was lost while it had the message, which may have run (%v); call again if that does no harm", to.Node, err)
 	case resp.Code != yr.OK:
 		op, text, _ := strings.Cut(resp.Error, ": ")
-		return resp, yr.E(op, resp.Code, "%s", text)
+		return resp, yr.E(op, resp.Code, "%s", text).WithGrowth(resp.Growth)
 	}
 	return resp, nil
 }
@@ -141,6 +142,7 @@ func (p *peers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if err != nil {
 		resp = peerResponse{Refused: errors.Is(err, errMoved) || errors.Is(err, ErrBusy), Code: yr.CodeOf(err), Error: err.Error()}
+		resp.Growth = yr.GrowthOf(err)
 	}
 	_ = json.NewEncoder(w).Encode(resp) // fails only if the other node has gone
 }

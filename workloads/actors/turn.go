@@ -163,6 +163,9 @@ func (act *activation) run(m Message, t *Type, deadline time.Time) (Outcome, err
 	for {
 		act.mu.Unlock()
 		out, err := a.run(turn, true)
+		if err != nil {
+			act.machine.Observe(yr.GrowthOf(err))
+		}
 		again := errors.Is(err, ErrBusy) && time.Now().Before(deadline) && backoff.Sleep(a.accepting)
 		act.mu.Lock()
 		switch {
@@ -171,6 +174,8 @@ func (act *activation) run(m Message, t *Type, deadline time.Time) (Outcome, err
 				return out, err
 			}
 			continue
+		case errors.Is(err, ErrBusy) && act.machine.Starting():
+			return out, errMachineStarting(m.To, yr.ResourceNotEnough)
 		case errors.Is(err, ErrBusy) && t.Code != nil:
 			return out, Errorf(m.To, yr.ResourceNotEnough, "no process for its class is ready, so %s did not run; `yr list instances` shows whether it waits for room or for packages", m.Action)
 		case errors.Is(err, ErrBusy):

@@ -18,7 +18,7 @@ const (
 	driverModule, driverClass = "yr._job_driver", "Driver"
 	driverNamespace           = "yr-jobs"
 
-	// startTimeout is how long a job may wait for resources and for its environment.
+	// startTimeout is how long a job may wait for resources, unless a machine is starting for it.
 	startTimeout = 30 * time.Minute
 	// scheduleTimeout is how long a driver is queued on one node before all nodes are considered again.
 	scheduleTimeout = 2 * time.Second
@@ -44,8 +44,6 @@ func (item workItem) driverName() string { return fmt.Sprintf("job-driver-%d", i
 
 // createDriver creates a job's driver without starting the command.
 func (js *Jobs) createDriver(ctx context.Context, j job, item workItem) (*yr.Instance, error) {
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
-	defer cancel()
 	runtimeEnv := RuntimeEnv(&j.Submission)
 	if j.WorkingDir != "" {
 		runtimeEnv["copy_for"] = j.workItem().driverName() // not the job's ID, which can be reused
@@ -60,19 +58,19 @@ func (js *Jobs) createDriver(ctx context.Context, j job, item workItem) (*yr.Ins
 	}
 	o.Account = "job " + j.ID
 	spec := pool.Spec{Tenant: j.Tenant, Language: yr.Python, Module: driverModule, Class: driverClass, Args: []any{j.ID, j.Command, runtimeEnv}, Options: o}
-	_, err := js.opt.Workers.Launch(ctx, spec)
-	for errors.Is(err, core.ResourceNotEnough) && retry.Sleep(ctx, pollInterval) {
-		if reason := core.Reason(err); core.LacksNode(reason) && reason != j.Reason { // no instance exists that `yr why` could explain
-			j.Reason = reason
-			_, _ = js.update(ctx, item, func(v *core.SubmissionView) { v.Reason = reason }) // the reason is only shown
+	err := pool.AwaitRoom(ctx, startTimeout, func(ctx context.Context) error {
+		_, err := js.opt.Workers.Launch(ctx, spec)
+		if core.GrowthOf(err).Required && core.Reason(err) != j.Reason { // no instance exists that `yr why` could explain
+			j.Reason = core.Reason(err)
+			_, _ = js.update(ctx, item, func(v *core.SubmissionView) { v.Reason = j.Reason }) // the reason is only shown
 		}
-		_, err = js.opt.Workers.Launch(ctx, spec)
-	}
+		return err
+	})
 	switch {
 	case err == nil, errors.Is(err, core.InstanceDuplicated): // a duplicate means that an earlier response was lost
 		return js.findDriver(ctx, j.workItem())
-	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		return nil, core.E("start the job", core.DeadlineExceeded, "it had no room, or no environment, within %v; `yr list nodes` shows what is free", startTimeout)
+	case errors.Is(err, core.ResourceNotEnough) && ctx.Err() == nil:
+		return nil, core.E("start the job", core.DeadlineExceeded, "it had no room within %v; `yr list nodes` shows what is free", startTimeout)
 	}
 	why := core.Reason(err)
 	if raised, ok := errors.AsType[*yr.Exception](err); ok {

@@ -140,8 +140,9 @@ func (m *Member) retire(cause error) {
 
 // Pool is a set of interchangeable workers. Its methods and those of its members need the exclusive access that Workload.Do provides.
 type Pool[H Host] struct {
-	Ready, Starting []H   // oldest first, without retired workers
-	Failure         error // the error of the last start
+	Ready, Starting []H              // oldest first, without retired workers
+	Failure         error            // the error of the last start
+	Machine         core.MachineWait // for the workers that have found no room
 
 	workload     *Workload
 	newHost      func() H
@@ -337,6 +338,7 @@ func (p *Pool[H]) failed(h H, err error) {
 	}
 	m.Retire()
 	p.Failure = err
+	p.Machine.Observe(core.GrowthOf(err))
 	switch {
 	case p.OutOfCapacity():
 		p.Delay(scheduleTimeout - now.Sub(m.Created))

@@ -172,7 +172,7 @@ func (ws *Workers) Launch(ctx context.Context, s Spec) (r Record, err error) {
 		place.Node = s.Overcommit
 	}
 	if place.Node == "" {
-		return r, core.E("no room", core.ResourceNotEnough, "%s", place.Waits)
+		return r, place.NoRoom("no room")
 	}
 	r, o.Placement = Record{Tenant: s.Tenant, Language: s.Language, Node: place.Node}, place.ID.String()
 	if r.Address, err = ws.locate(ctx, r.Node); err != nil {
@@ -188,7 +188,7 @@ func (ws *Workers) Launch(ctx context.Context, s Spec) (r Record, err error) {
 	case ctx.Err() == nil && (errors.Is(err, rpc.ErrNoResponse) || errors.Is(err, core.Finalized)):
 		err = core.E("no room", core.ResourceNotEnough, "node %s has room, but does not answer", r.Node)
 	case place.Waits != "" && (errors.Is(err, core.ResourceNotEnough) || errors.Is(err, core.ResourceConfigError)):
-		err = core.E("no room", core.ResourceNotEnough, "%s", place.Waits)
+		err = place.NoRoom("no room")
 	}
 	return r, err
 }

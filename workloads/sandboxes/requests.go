@@ -158,7 +158,8 @@ type opening struct {
 	oldNodes []string        // they run 0.2.0
 	unplaced *wirepb.Options // for which the last placement found no room; nil if it did
 
-	fromLastPause bool // the caller accepts an earlier copy
+	machineStarting bool // by the last placement
+	fromLastPause   bool // the caller accepts an earlier copy
 }
 
 func (o *opening) open(ctx context.Context) (*Sandbox, error) {
@@ -166,7 +167,10 @@ func (o *opening) open(ctx context.Context) (*Sandbox, error) {
 	o.deadline = time.Now().Add(timeout)
 	defer o.endShortage()
 	for attempt := 1; ; attempt++ {
-		box, err := o.attempt(ctx)
+		box, err := o.attemptInTime(ctx)
+		if o.machineStarting && (o.options == nil || o.options.DefaultTimeout) {
+			o.deadline, o.machineStarting = time.Now().Add(timeout), false
+		}
 		o.renewShortage(err)
 		if err == nil && o.asked != nil && box.record != nil && !box.record.sameOptions(o.asked.Spec) {
 			return nil, errOtherOptions(o.id) // it was running, or a concurrent request has created it
@@ -177,6 +181,16 @@ func (o *opening) open(ctx context.Context) (*Sandbox, error) {
 			return box, err
 		}
 	}
+}
+
+// attemptInTime applies a default timeout. The caller's context has a timeout that the user gave.
+func (o *opening) attemptInTime(ctx context.Context) (*Sandbox, error) {
+	if o.options != nil && o.options.DefaultTimeout {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, o.deadline.Add(attemptTimeout))
+		defer cancel()
+	}
+	return o.attempt(ctx)
 }
 
 func errOtherOptions(id string) error {
@@ -213,7 +227,7 @@ func (o *opening) attempt(ctx context.Context) (*Sandbox, error) {
 	place, nowhere := o.place(ctx, &wanted, string(r.Node))
 	if nowhere != nil || place.Waits != "" {
 		if errors.Is(err, errNodeDown) {
-			err = cmp.Or(nowhere, noRoom(place.Waits))
+			err = cmp.Or(nowhere, place.NoRoom("start a sandbox"))
 		}
 		return nil, err
 	}
@@ -257,6 +271,7 @@ func (o *opening) place(ctx context.Context, r *record, avoid ...string) (core.P
 		return core.Placement{}, err
 	}
 	place, err := o.all.opt.Agent.Where(ctx, o.tenant, message)
+	o.machineStarting = place.Growth.Starting
 	if place.Waits == "" {
 		o.endShortage()
 	} else if o.unplaced == nil {
@@ -288,7 +303,7 @@ func (o *opening) create(ctx context.Context, r *record) (*Sandbox, error) {
 	case err != nil:
 		return nil, err
 	case place.Node == "":
-		return nil, noRoom(place.Waits)
+		return nil, place.NoRoom("start a sandbox")
 	}
 	return o.startOn(ctx, place, r)
 }

@@ -62,6 +62,7 @@ type Spec struct {
 	// These apply to the first start only.
 	Affinities      []yr.Affinity `json:"-"`
 	ScheduleTimeout time.Duration `json:"-"`
+	DefaultTimeout  bool          `json:"-"` // the user gave none, so ScheduleTimeout does not run while a machine is starting
 }
 
 // Agent is the local node.

@@ -101,7 +101,7 @@ func (rev *revision) create(ctx context.Context, spec pool.Spec) (*host, error) 
 	case core.OK:
 		return &host{Worker: w}, nil
 	case yr.ResourceNotEnough:
-		return nil, core.E("no room", yr.ResourceNotEnough, "%s", core.Reason(err))
+		return nil, core.E("no room", yr.ResourceNotEnough, "%s", core.Reason(err)).WithGrowth(core.GrowthOf(err))
 	case yr.ResourceConfigError:
 		return nil, BadResources.Errorf("no node can run %s: %s", rev.f.URN, core.Reason(err))
 	case yr.InstanceExited, yr.Communication, core.InstanceEvicted:

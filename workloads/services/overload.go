@@ -49,12 +49,13 @@ func (q *requestQueue) overloaded(kind Kind, format string, args ...any) error {
 }
 
 // expireQueue rejects requests that have waited too long. Without a queueTimeout, no request expires while the first instance is installing
-// packages or initializing, which has its own timeout.
+// packages or initializing, or while its machine is starting. Each of those has its own timeout.
 func (q *requestQueue) expireQueue(now time.Time) {
 	if len(q.waiting) == 0 {
 		return
 	}
 	starting := slices.ContainsFunc(q.Starting, func(in *instance) bool { return now.Sub(in.Created) > placeTimeout })
+	starting = starting || q.Machine.Starting()
 	if starting || q.finiteRequests > 0 {
 		q.lastProgress = now
 	}

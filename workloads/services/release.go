@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"yr/pkg/images"
-	"yr/pkg/retry"
 	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
 	"yr/workloads/pool"
@@ -131,11 +130,7 @@ func (s *Services) Serve(f *core.Function) {
 // inspect loads the code without the function's resources, which the running release may hold.
 func (s *Services) inspect(ctx context.Context, f core.Function) (loadResult, error) {
 	f.CPU, f.Memory, f.Resources = 0, 0, nil
-	rev, begun := s.newRevision(&f), time.Now()
-	h, _, err := rev.startTrialInstance(ctx, stalledTimeout, "inspect")
-	for err != nil && ctx.Err() == nil && time.Since(begun) < pool.TrialTimeout(0, err) {
-		h, _, err = rev.startTrialInstance(ctx, stalledTimeout, "inspect")
-	}
+	h, _, err := s.newRevision(&f).startTrialInstance(ctx, stalledTimeout, "inspect")
 	if err != nil {
 		return loadResult{}, err
 	}
@@ -165,6 +160,9 @@ func (s *Services) startTrial(ctx context.Context, f core.Function) (found loadR
 		switch err := <-errs; {
 		case first && (errors.Is(err, yr.ResourceNotEnough) || errors.Is(err, BadResources)): // a node may be added later
 			warning = "no instance can start now, so requests wait or fail until a node has its resources: " + core.Reason(err)
+		case errors.Is(err, pool.ErrNoMachine):
+			failure = core.E("try the new release", yr.ResourceNotEnough,
+				"%v. The old release keeps serving; to replace it without a trial, pause the pool first", err)
 		case errors.Is(err, yr.ResourceNotEnough): // the previous release may hold the accelerators until it stops
 			warning = "the new release found no room to start beside the old one, so requests wait while it starts, and `yr rollback` helps if it does not: " + core.Reason(err)
 		case err != nil:
@@ -185,17 +183,18 @@ func (s *Services) startTrial(ctx context.Context, f core.Function) (found loadR
 	return found, warning, failure
 }
 
-// startTrialInstance starts an instance outside any pool. It overcommits CPU and memory, and waits up to timeout for other resources.
+// startTrialInstance starts an instance outside any pool. It overcommits CPU and memory, and waits up to timeout for other resources,
+// or for as long as a machine is starting.
 func (rev *revision) startTrialInstance(ctx context.Context, timeout time.Duration, methods ...string) (*host, pool.Spec, error) {
 	spec, err := rev.spec(PoolKey{}, rev.f.Service.Instances.Min > 1)
 	if err != nil {
 		return nil, spec, err
 	}
 	spec.Overcommit = rev.s.opt.Member.Node
-	for begun := time.Now(); ; {
-		h, err := rev.load(ctx, spec, methods...)
-		if !errors.Is(err, yr.ResourceNotEnough) || time.Since(begun) > timeout || !retry.Sleep(ctx, reconcileInterval) {
-			return h, spec, err
-		}
-	}
+	var h *host
+	err = pool.AwaitRoom(ctx, timeout, func(ctx context.Context) error {
+		h, err = rev.load(ctx, spec, methods...)
+		return err
+	})
+	return h, spec, err
 }

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"yr/master/masterpb"
+	"yr/pkg/yr"
 	"yr/scheduler"
 )
 
@@ -48,13 +49,13 @@ func demandsOf(encoded []*masterpb.Demand) (list []scheduler.Demand) {
 	return list
 }
 
-func growth(g scheduler.Growth) *masterpb.Growth {
+func growth(g yr.Growth) *masterpb.Growth {
 	if !g.Possible {
 		return nil
 	}
-	return &masterpb.Growth{Possible: true, Required: g.Required, Starting: g.Starting}
+	return &masterpb.Growth{Possible: true, Required: g.Required, Allowed: g.Allowed, Starting: g.Starting}
 }
 
-func growthOf(m *masterpb.Growth) scheduler.Growth {
-	return scheduler.Growth{Possible: m.GetPossible(), Required: m.GetRequired(), Starting: m.GetStarting()}
+func growthOf(m *masterpb.Growth) yr.Growth {
+	return yr.Growth{Possible: m.GetPossible(), Required: m.GetRequired(), Allowed: m.GetAllowed(), Starting: m.GetStarting()}
 }

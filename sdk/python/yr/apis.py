@@ -11,7 +11,7 @@ import operator
 import sys
 from typing import TYPE_CHECKING, Any, Literal, overload
 
-from yr import _forked, _named, _options, _units
+from yr import _forked, _named, _options, _pools, _units
 from yr._core import runtime as core
 from yr._core.ending import at_exit
 from yr._core.generics import T
@@ -73,7 +73,7 @@ __all__ = [
     "wait",
 ]
 
-DEFAULT_GET_TIMEOUT = 300  # seconds
+DEFAULT_GET_TIMEOUT = _pools.DefaultTimeout(300)
 _DEFAULT_CREATE_PARAM = CreateParam()
 _id_of = operator.attrgetter("_id")
 
@@ -225,7 +225,7 @@ def get(
     Args:
         obj_refs: one reference, or a list of them. ``RgObjectRef``, alone or in a list of its kind,
             waits for its resource group.
-        timeout: seconds, above 0; -1 waits for ever.
+        timeout: seconds, above 0; -1 waits for ever. The default does not run while a pool starts a machine.
         allow_partial: give None for what is not ready in time, unless nothing is ready.
         fail_fast: raise a failed call's error without waiting for the rest of the list. Local mode and forked
             children still wait.
@@ -249,7 +249,10 @@ def get(
     read = _forked.get if core.forked_from else global_runtime.get_runtime().get
     seconds = limit(timeout)
     if isinstance(obj_refs, ObjectRef) and type(obj_refs) is not ObjectRefDirect:
-        return read([obj_refs], seconds, allow_partial)[0]
+        try:
+            return read([obj_refs], seconds, allow_partial)[0]
+        except YRTimeoutError as e:
+            return _pools.outlast_boot(timeout, e, read, [obj_refs], allow_partial)[0]
     if obj_refs == () and isinstance(obj_refs, tuple):
         return []
     if isinstance(obj_refs, RgObjectRef):
@@ -266,7 +269,7 @@ def get(
     except YRTimeoutError as e:
         if any(isinstance(ref, ObjectRefDirect) for ref in refs):
             raise direct_timeout(e) from None
-        raise
+        values = _pools.outlast_boot(timeout, e, read, refs, allow_partial)
     return values[0] if single else values
 
 

@@ -15,11 +15,11 @@ import functools
 import os
 import queue
 import threading
-from collections import deque
+from collections import Counter, deque
 from concurrent.futures import Future
 from typing import Any, Callable, NamedTuple
 
-from yr import apis
+from yr import _nodes, _pools, apis
 from yr._core.runtime import Runtime
 from yr._core.serialization import Faithful
 from yr._core.shared_buffers import SharedBuffers, WithSharedBuffers
@@ -54,7 +54,7 @@ class Executor(concurrent.futures.Executor):
     of its future. The program does not end before its calls have.
 
     Args:
-        max_workers: how many calls are under way at most. None is twice as many as the cluster has cores for now.
+        max_workers: how many calls are under way at most. None is twice the ``capacity``.
         options: of every call. None reserves one core, and waits for it as long as it takes.
 
     Raises:
@@ -82,12 +82,18 @@ class Executor(concurrent.futures.Executor):
 
     @property
     def capacity(self) -> int:
-        """How many of these calls the cores of the cluster can run at once now; at least 1."""
+        """How many of these calls the cores of the cluster can run at once, with its pools at their maximum."""
         if not isinstance(self._runtime, Runtime):
             return os.cpu_count() or 1  # local mode
         options = self._function.invoke_options
-        cores = [node["capacity"].get("CPU", 0) for node in apis.resources() if node["status"] == 0]
-        return max(1, sum(int(cpu // (options.cpu or 1000)) for cpu in cores)) * (options.concurrency or 1)
+        each = options.cpu or 1000
+        by_pool: Counter[str] = Counter()
+        for node in _nodes.nodes():
+            if node.state == "ready":
+                by_pool[node.labels.get(_pools.LABEL, "")] += int(node.capacity.get("CPU", 0) // each)
+        for pool in _pools.offers():
+            by_pool[pool["name"]] = max(by_pool[pool["name"]], pool["max"] * int(pool["resources"].get("CPU", 0) // each))
+        return max(1, sum(by_pool.values())) * (options.concurrency or 1)
 
     def submit(self, fn: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Future[Any]:
         """Have ``fn(*args, **kwargs)`` run in the cluster; raises ``RuntimeError`` after :meth:`shutdown`."""

@@ -119,10 +119,12 @@ func (h *Hosts) Run(ctx context.Context, t *actors.Turn) (out actors.Outcome, _ 
 	limit := time.Until(t.Deadline)
 	p, broken := h.acquire(t.Type), false
 	if p == nil {
-		return out, actors.ErrBusy
+		return out, h.busy(t.Type)
 	}
 	defer func() { h.release(p, broken) }()
-	if err := p.await(ctx, t); err != nil {
+	if err := p.await(ctx, t); errors.Is(err, actors.ErrBusy) {
+		return out, h.busy(t.Type)
+	} else if err != nil {
 		return out, err
 	}
 	defer p.worker.Unref()
@@ -159,6 +161,16 @@ func (h *Hosts) Run(ctx context.Context, t *actors.Turn) (out actors.Outcome, _ 
 		out.Effects = append(out.Effects, m)
 	}
 	return out, nil
+}
+
+// busy returns the error of a turn that has found no process.
+func (h *Hosts) busy(t *actors.Type) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if p := h.pools[t.CodeID]; p != nil && p.OutOfCapacity() {
+		return errors.Join(actors.ErrBusy, p.Failure)
+	}
+	return actors.ErrBusy
 }
 
 // call runs a turn. The outcome is valid until release is called. withOrigin also sends the message's identity and callers.

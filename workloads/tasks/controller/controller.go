@@ -193,3 +193,9 @@ func (c *Controller) View(v *tasks.Invocation) tasks.View {
 	view.Home = c.opt.Node
 	return view
 }
+
+// LacksNode reports whether an invocation waits for a worker that no present node could hold.
+func (c *Controller) LacksNode(v *tasks.Invocation) bool {
+	q := c.Catalog.queue(v.Queue())
+	return q != nil && v.Ready() && q.lacksNode.Load()
+}

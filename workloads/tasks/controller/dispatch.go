@@ -69,6 +69,7 @@ func (s slots) release(q *queue) {
 
 // workersNeeded returns how many workers to start for a queue, and whether any invocation is waiting for a worker.
 func (c *Controller) workersNeeded(q *queue) (start int, backlog bool) {
+	q.lacksNode.Store(q.pool.Failure != nil && yr.LacksNode(q.pool.Failure) && !errors.Is(q.pool.Failure, pool.ErrWrongPython))
 	switch {
 	case !q.fill():
 		return 0, false

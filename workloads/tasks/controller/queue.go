@@ -16,12 +16,13 @@ const (
 )
 
 // queue holds the ready invocations of a function in execution order. All entries are in the records, and head caches the first ones. Only
-// f, prefix and waitReason may be used outside the event loop.
+// f, prefix, waitReason and lacksNode may be used outside the event loop.
 type queue struct {
 	store      *store
 	function   *tasks.Function
 	prefix     string
 	waitReason atomic.Value // a string that explains why ready invocations are waiting
+	lacksNode  atomic.Bool  // they wait for a node that the cluster does not have
 	limit      concurrencyKey
 	stats      queueStats
 	meters     *meters

@@ -16,10 +16,8 @@ import (
 // Pausing, and moving invocations to corrected code.
 
 // How often the worker of a dry run is started while there is no room, and the delay between the starts.
-const (
-	dryRunStarts = 20
-	dryRunDelay  = 200 * time.Millisecond
-)
+// dryRunWait is how long a dry run waits for room, unless a machine is starting.
+const dryRunWait = 8 * time.Second
 
 // Pause pauses or resumes an invocation.
 func (c *Controller) Pause(ctx context.Context, id tasks.ID, paused bool) (*tasks.Invocation, error) {
@@ -132,11 +130,12 @@ func (c *Controller) dryRun(ctx context.Context, f *tasks.Function, work []Work)
 		f = withSecrets(f, current.Secrets)
 	}
 	launch := Launch{Function: f, Code: code.Value, Key: KeyPrefix + rand.Text(), Term: c.term, Overcommit: c.opt.Node}
-	host, err := c.opt.Hosts.Start(ctx, launch)
+	var host Host
 	// A start does not overcommit if the scheduler has seen room, and another worker may take that room first.
-	for try := 1; errors.Is(err, yr.ResourceNotEnough) && try < dryRunStarts && retry.Sleep(ctx, dryRunDelay); try++ {
+	err = pool.AwaitRoom(ctx, dryRunWait, func(ctx context.Context) error {
 		host, err = c.opt.Hosts.Start(ctx, launch)
-	}
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
