@@ -31,7 +31,7 @@ func (d *Daemon) newActors(logs *telemetry.Logs, tasks *controller.Elector) (*ac
 		Member: d.owner, Cipher: cipher,
 		Revisions: s.Actors.Revisions, HistoryBytes: s.Actors.HistoryBytes, HistoryAge: s.Actors.HistoryAge,
 		Attempts: s.Actors.Attempts, Timeout: s.Actors.Timeout,
-		Rebalance: s.Rebalance.Interval, Spare: s.Rebalance.Interval > 0 && len(s.Labels[yr.PoolLabel]) > 0,
+		Rebalance: s.Rebalance.Interval, Spare: yr.IsTemporary(s.Labels),
 		StartTask: gateway.TaskStarter(tasks, func(ctx context.Context, address string) (net.Conn, error) {
 			return d.peers.Dial(ctx, address, "http")
 		}),

@@ -3,7 +3,7 @@ package scheduler
 // Work that waits for resources, and how node pools affect its placement.
 
 import (
-	"cmp"
+	"slices"
 	"time"
 
 	"yr/pkg/yr"
@@ -34,25 +34,26 @@ func (d *Demand) Need() yr.Resources {
 }
 
 // InPool reports whether the node is removed when it is idle.
-func (n *Node) InPool() bool { return len(n.Labels[yr.PoolLabel]) > 0 }
+func (n *Node) InPool() bool { return yr.IsTemporary(n.Labels) }
 
 // pack chooses a node such that pools can shrink: the emptiest node outside the pools, or else the fullest pool node
-// among those with the fewest accelerators. Spreading a little work over all nodes would keep all of them running.
+// among the smallest. Spreading a little work over all nodes would keep all of them running.
 func (s *State) pack(choice set, n *need) (node int, its room) {
 	node = -1
-	bestRank, bestScore := 0, 0.0
+	var best [4]float64
 	for i := range choice.from(0) {
 		candidate := &s.Nodes[i]
 		room, ok := fits(candidate, n)
 		if !ok {
 			continue
 		}
-		rank, value := 0, -score(candidate, room)
+		rank := [4]float64{3: -score(candidate, room)}
 		if candidate.InPool() {
-			rank, value = 1+len(candidate.Devices), -value
+			size := candidate.Capacity
+			rank = [4]float64{float64(1 + len(candidate.Devices)), size[yr.CPU].Float(), size[yr.Memory].Float(), -rank[3]}
 		}
-		if node < 0 || cmp.Or(cmp.Compare(rank, bestRank), cmp.Compare(value, bestScore)) < 0 {
-			node, its, bestRank, bestScore = i, room, rank, value
+		if node < 0 || slices.Compare(rank[:], best[:]) < 0 {
+			node, its, best = i, room, rank
 		}
 	}
 	return node, its

@@ -56,6 +56,7 @@ type holderState struct {
 	generation uint64
 	eligible   []*peer // the members that take copies; none while the cluster has a node of version 0.3
 	draining   map[yr.Tag]bool
+	temporary  map[yr.Tag]bool
 	avoidUntil map[*peer]int64 // ms
 	rotation   int             // spreads the copies over the nodes
 
@@ -119,7 +120,9 @@ func (n *Node) updateHolders() {
 	h, nodes := &n.holders, n.seats.slots.Nodes
 	before, supported := h.generation, yr.KnowUnreachable(nodes)
 	h.generation, h.eligible, h.draining = 0, nil, map[yr.Tag]bool{}
+	h.temporary = map[yr.Tag]bool{}
 	for i, p := range n.seats.members {
+		h.temporary[nodes[i].Tag] = nodes[i].Temporary
 		h.generation = max(h.generation, nodes[i].Since)
 		switch {
 		case p == nil:
@@ -143,15 +146,18 @@ func (n *Node) candidates(first yr.ID) []*peer {
 	h := &n.holders
 	others := slices.DeleteFunc(slices.Clone(h.eligible), func(p *peer) bool { return p.tag == first.Tag() || p.dead })
 	h.rotation++
-	var preferred, avoided []*peer
+	var preferred, second, avoided []*peer
 	for i := range others {
-		if p := others[(h.rotation+i)%len(others)]; n.now < h.avoidUntil[p] {
+		switch p := others[(h.rotation+i)%len(others)]; {
+		case n.now < h.avoidUntil[p]:
 			avoided = append(avoided, p)
-		} else {
+		case h.temporary[p.tag] && h.temporary[first.Tag()]: // they may vanish together
+			second = append(second, p)
+		default:
 			preferred = append(preferred, p)
 		}
 	}
-	return append(preferred, avoided...)
+	return slices.Concat(preferred, second, avoided)
 }
 
 // copyToAny tries at least one node, and the others in turn until one has a copy. done is called later.

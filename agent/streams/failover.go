@@ -36,6 +36,7 @@ type sentBlock struct {
 // openReplicated opens an endpoint of a replicated stream for a session.
 func (c *Client) openReplicated(corr uint64, key stream.Key, open *wire.Endpoint) {
 	e := c.newRemoteEnd(key, open)
+	e.open.Replicated = open.Replicated || !open.Consumer // see mustReplicate
 	e.enableFailover()
 	stop := c.n.schedule(homeTimeout, func() { e.giveUp(e.errSilent()) })
 	e.failover.opened = func(err error) {

@@ -54,6 +54,9 @@ func (c *Client) openHere(corr uint64, key stream.Key, e *wire.Endpoint) {
 }
 
 func (c *Client) addEndpoint(key stream.Key, e *wire.Endpoint) (position uint64, err error) {
+	if c.n.mustReplicate(key, e) {
+		return 0, stream.ErrReplicated
+	}
 	if !e.Consumer {
 		producer, err := c.n.Produce(key, c, e)
 		if err == nil {

@@ -98,8 +98,9 @@ func (n *Node) home(k stream.Key, claim, durable bool, then func(p *Peer, err er
 		return
 	}
 	delete(n.homes, k)
+	first := n.firstHome(durable)
 	n.host.Background(func(ctx context.Context) func() {
-		at, record, err := n.find(ctx, k, claim, durable)
+		at, record, err := n.findOrName(ctx, k, claim, first)
 		return func() {
 			switch {
 			case n.busy(k) || n.IsReplicated(k):
@@ -110,7 +111,7 @@ func (n *Node) home(k stream.Key, claim, durable bool, then func(p *Peer, err er
 			case err == nil && at.isReplicated():
 				n.locate(k, at.Replicated, record, again)
 			case err != nil || at.Node == "" || at.Tag == n.opt.Tag:
-				if record != nil {
+				if record != nil && at.Tag == n.opt.Tag {
 					n.records[k] = record
 				}
 				then(nil, err)
@@ -143,7 +144,15 @@ func (n *Node) reach(k stream.Key, home yr.Tag, then func(*Peer, error)) {
 // find asks the registry, and takes over a stream whose node is gone. record is set when
 // the stream lives here or is replicated.
 func (n *Node) find(ctx context.Context, k stream.Key, claim, durable bool) (at homeRecord, record []byte, err error) {
-	own := homeRecord{V: 1, Node: n.opt.Node, Tag: n.opt.Tag, Durable: durable, Claim: n.opt.Tag.NewID()}
+	return n.findOrName(ctx, k, claim, n.ownRecord(durable))
+}
+
+func (n *Node) ownRecord(durable bool) homeRecord {
+	return homeRecord{V: 1, Node: n.opt.Node, Tag: n.opt.Tag, Durable: durable, Claim: n.opt.Tag.NewID()}
+}
+
+// findOrName is find with the record that a new stream gets.
+func (n *Node) findOrName(ctx context.Context, k stream.Key, claim bool, own homeRecord) (at homeRecord, record []byte, err error) {
 	record = own.encode()
 	registry, op, name := n.opt.Registry, "stream "+k.Name, registryName(k)
 	for range maxClaims {

@@ -126,6 +126,10 @@ func (n *Node) planMigration(k stream.Key, a *drain.Attempts) (d *migration, rea
 	if len(targets) == 0 {
 		return nil, "every other node " + old
 	}
+	targets = n.preferPermanent(k, targets)
+	if len(targets) == 0 {
+		return nil, "it is durable, and no permanent node responds yet"
+	}
 	n.moves.nextTarget++
 	d.to = targets[n.moves.nextTarget%len(targets)]
 	if used := slices.IndexFunc(targets, func(h Target) bool { return d.ends[h.Peer] != nil }); used >= 0 && a.Reason == "" {

@@ -23,6 +23,7 @@ const (
 
 // SetMembers applies the nodes of a new slot map.
 func (n *Node) SetMembers(members []yr.SlotNode) {
+	n.setPermanent(members)
 	n.hasOldNodes = !yr.KnowUnreachable(members)
 	reachable, unreachable := map[yr.Tag]bool{}, map[yr.Tag]yr.Node{}
 	down := map[yr.Node]bool{}

@@ -93,6 +93,8 @@ type Node struct {
 	down        map[yr.Node]bool // the same nodes by name
 	adopts      bool             // this is the first reachable node
 	hasOldNodes bool             // a node has a version before 0.4
+	temporary   bool             // this node is
+	permanent   []yr.SlotNode    // the permanent nodes that take streams
 }
 
 // New returns a node without streams.

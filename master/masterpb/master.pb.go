@@ -3469,6 +3469,7 @@ type SlotNode struct {
 	Timeouts      *Timeouts `protobuf:"bytes,9,opt,name=timeouts,proto3" json:"timeouts,omitempty"`
 	Outages       uint64    `protobuf:"varint,10,opt,name=outages,proto3" json:"outages,omitempty"`
 	Returned      uint64    `protobuf:"varint,11,opt,name=returned,proto3" json:"returned,omitempty"`
+	Temporary     bool      `protobuf:"varint,12,opt,name=temporary,proto3" json:"temporary,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3578,6 +3579,13 @@ func (x *SlotNode) GetReturned() uint64 {
 		return x.Returned
 	}
 	return 0
+}
+
+func (x *SlotNode) GetTemporary() bool {
+	if x != nil {
+		return x.Temporary
+	}
+	return false
 }
 
 // ReportSlotsRequest says of slots that are at home on a node whether their second is in sync. It is repeated until the
@@ -4197,7 +4205,7 @@ const file_master_master_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x14\n" +
 	"\x05since\x18\x03 \x01(\x04R\x05since\x12\x14\n" +
-	"\x05slots\x18\x04 \x03(\rR\x05slots\"\xaa\x02\n" +
+	"\x05slots\x18\x04 \x03(\rR\x05slots\"\xc8\x02\n" +
 	"\bSlotNode\x12\x14\n" +
 	"\x05place\x18\x01 \x01(\rR\x05place\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x10\n" +
@@ -4210,7 +4218,8 @@ const file_master_master_proto_rawDesc = "" +
 	"\btimeouts\x18\t \x01(\v2\x13.yr.master.TimeoutsR\btimeouts\x12\x18\n" +
 	"\aoutages\x18\n" +
 	" \x01(\x04R\aoutages\x12\x1a\n" +
-	"\breturned\x18\v \x01(\x04R\breturned\"\xe1\x01\n" +
+	"\breturned\x18\v \x01(\x04R\breturned\x12\x1c\n" +
+	"\ttemporary\x18\f \x01(\bR\ttemporary\"\xe1\x01\n" +
 	"\x12ReportSlotsRequest\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12 \n" +

@@ -9,8 +9,18 @@ import (
 
 // contender is a node that slots may go to.
 type contender struct {
-	index uint16 // in the map's Nodes
-	seed  uint64 // of its id
+	index     uint16 // in the map's Nodes
+	seed      uint64 // of its id
+	temporary bool
+}
+
+// score is the node's draw for a slot. Every permanent node beats every temporary one, so a temporary node is a
+// replica only beside a single permanent node, and a home only if there is none.
+func (c contender) score(slot int) uint64 {
+	if c.temporary {
+		return draw(c.seed, slot) >> 1
+	}
+	return draw(c.seed, slot)>>1 | 1<<63
 }
 
 // rank finds who should be home and replica of each slot: the two with the highest
@@ -29,7 +39,7 @@ func (p *Planner) rank(nodes []yr.SlotNode) {
 		var first, next uint64
 		home, replica := uint16(yr.NoNode), uint16(yr.NoNode)
 		for _, c := range field {
-			switch d := draw(c.seed, slot); {
+			switch d := c.score(slot); {
 			case home == yr.NoNode || d > first:
 				replica, next = home, first
 				home, first = c.index, d
@@ -45,7 +55,7 @@ func (p *Planner) rank(nodes []yr.SlotNode) {
 func (p *Planner) substitute(slot int, home, replica uint16) uint16 {
 	best, highest := uint16(yr.NoNode), uint64(0)
 	for _, c := range p.ranked {
-		if d := draw(c.seed, slot); c.index != home && c.index != replica && d >= highest {
+		if d := c.score(slot); c.index != home && c.index != replica && d >= highest {
 			best, highest = c.index, d
 		}
 	}
@@ -60,7 +70,7 @@ func contenders(nodes []yr.SlotNode, yielding bool) []contender {
 		}
 		h := fnv.New64a()
 		_, _ = h.Write([]byte(n.ID)) // never fails
-		field = append(field, contender{uint16(i), h.Sum64()})
+		field = append(field, contender{uint16(i), h.Sum64(), n.Temporary})
 	}
 	return field
 }

@@ -91,6 +91,7 @@ func (t *Table) Members() []yr.SlotNode {
 			continue
 		}
 		m := yr.SlotNode{ID: n.ID, Tag: yr.Tag(n.Tag), Address: n.Address, Incarnation: n.Incarnation, State: slots.Ready}
+		m.Temporary = yr.IsTemporary(n.Labels)
 		if ids := n.Labels[HostID]; len(ids) > 0 {
 			m.HostID = ids[0]
 		}

@@ -8,6 +8,10 @@ import (
 // PoolLabel is the label whose value is the name of a node's pool. Nodes that were started by hand lack it.
 const PoolLabel = "yr.pool"
 
+// IsTemporary reports whether a node with these labels is a machine of a pool. Such machines are removed when they are
+// idle, and may vanish together. All other nodes are permanent.
+func IsTemporary[V string | []string](labels map[string]V) bool { return len(labels[PoolLabel]) > 0 }
+
 // UnknownGPU stands for GPUs of an unknown model in the resources of a pool.
 const UnknownGPU = "GPU/unknown/count"
 

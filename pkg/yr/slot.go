@@ -119,6 +119,8 @@ type SlotNode struct {
 	// Returned is the version in which the node last came back from an outage, or 0. Frames about keys from or to
 	// this node are void if they were sent with an older map.
 	Returned uint64
+
+	Temporary bool // see IsTemporary
 }
 
 // Unreachable reports whether the node has no authority, although it is not dead.
