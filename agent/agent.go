@@ -16,6 +16,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -148,6 +149,8 @@ type Agent struct {
 	conns  map[*session.Conn]struct{}
 	closed bool
 	wg     sync.WaitGroup
+
+	drainsUntil atomic.Pointer[time.Time] // the deadline of the present drain
 }
 
 // New returns an agent that does nothing until Open.

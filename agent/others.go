@@ -157,10 +157,13 @@ func (a *Agent) Slots(m *yr.SlotMap) {
 // Load is what this node reports to the leader.
 func (a *Agent) Load() master.Load {
 	l := a.router.Load()
+	if until := a.drainsUntil.Load(); until != nil && time.Now().Before(*until) { // its replacement can boot meanwhile
+		l.Demand = append(l.Demand, a.router.Displaced()...)
+	}
 	return master.Load{
 		Available: l.Available, Devices: l.Devices, Workers: l.Workers, Pending: l.Pending, Store: a.router.Store(),
 		Taken: l.Taken, Empty: l.Empty, Running: l.Running, Bundles: l.Bundles,
-		IdleAvailable: l.Idle.Available, IdleDevices: l.Idle.Devices, Demand: l.Demand, IdleFor: l.IdleFor,
+		IdleAvailable: l.Idle.Available, IdleDevices: l.Idle.Devices, Demand: l.Demand, IdleFor: l.IdleFor, Held: l.Held,
 	}
 }
 
@@ -190,7 +193,10 @@ func (a *Agent) KeysHeld() (keys, values int) { return a.router.KeysHeld() }
 func (a *Agent) KeyLosses() yr.KeyLosses { return a.router.KeyLosses() }
 
 // Drain does what the leader asks of a node that is to get no new work, or is being emptied.
-func (a *Agent) Drain(d master.Drain) { a.router.Drain(d.Cordoned, d.Draining, d.End) }
+func (a *Agent) Drain(d master.Drain) {
+	a.drainsUntil.Store(&d.Until)
+	a.router.Drain(d.Cordoned, d.Draining, d.End)
+}
 
 // LendCPU lets other work use the CPU of an instance on this node, or takes the CPU back.
 func (a *Agent) LendCPU(instance yr.ID, lend bool) { a.router.LendCPU(instance, lend) }

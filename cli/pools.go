@@ -26,7 +26,7 @@ func Pools(ctx context.Context, c *client.Client, out *Output) error {
 		for _, p := range status.Pools {
 			pools = append(pools, []any{p.Name, p.Provider, shapeText(p.Resources), p.Min, p.Max, machineCounts(&p), p.Problem})
 			for _, m := range p.Machines {
-				machines = append(machines, []any{m.Name, m.State, elapsedText(m.Since), m.Reason})
+				machines = append(machines, []any{m.Name, m.State, elapsedText(m.Since), keptText(&m), m.Reason})
 			}
 		}
 		for _, d := range status.Demand {
@@ -39,7 +39,7 @@ func Pools(ctx context.Context, c *client.Client, out *Output) error {
 		}
 		if len(machines) > 0 {
 			out.Printf("\n")
-			out.Table([]any{"MACHINE", "STATE", "FOR", "REASON"}, machines)
+			out.Table([]any{"MACHINE", "STATE", "FOR", "KEPT BY", "REASON"}, machines)
 		}
 		if len(demand) > 0 {
 			out.Printf("\n")
@@ -79,6 +79,13 @@ func machineCounts(p *yr.PoolView) string {
 		}
 	}
 	return strings.Join(parts, ", ")
+}
+
+func keptText(m *yr.MachineView) string {
+	if m.KeptBy == "" {
+		return ""
+	}
+	return m.KeptBy + " (" + elapsedText(m.KeptSince) + ")"
 }
 
 func shapeText(amounts map[string]float64) string {

@@ -32,6 +32,9 @@ func (d *Daemon) runBalancers(memory *balance.Memory) {
 	}})
 	memory.Settings, memory.Peers = s.Rebalance, cluster
 	running.Go(func() { memory.Run(ctx) })
+	if yr.IsTemporary(s.Labels) {
+		running.Go(func() { memory.HandOver(ctx, d.draining.Load) })
+	}
 	if s.Rebalance.Overflow {
 		offloader := balance.NewOffloader(memory)
 		d.agent.SetOffload(offloader.Request)

@@ -19,6 +19,7 @@ type Usage struct {
 	Silent     bool      // it is unreachable, and sends no heartbeats
 	ReportedAt time.Time // zero until it has told this leader what it offers
 	IdleFor    time.Duration
+	Held       scheduler.Occupancy
 	Demand     []scheduler.Demand
 }
 

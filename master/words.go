@@ -99,6 +99,7 @@ type Load struct {
 
 	Demand  []scheduler.Demand // the work of this node that waits for resources, the oldest first
 	IdleFor time.Duration      // since work last used the node
+	Held    scheduler.Occupancy
 }
 
 // Neighbour is a node as the leader last described it. Its maps are shared: read

@@ -18,9 +18,6 @@ import (
 )
 
 const (
-	// maxUsage is the fraction of its memory up to which a node takes values. From three quarters on it would evict.
-	maxUsage = 0.7
-
 	// These two are fixed in openYuanrong's data system as well.
 	roundBytes     = 1 << 30
 	memoryCooldown = time.Minute
@@ -103,7 +100,7 @@ func (m *Memory) Run(ctx context.Context) {
 
 func (m *Memory) overflow(ctx context.Context, want uint64) (moved uint64) {
 	own := m.Store()
-	if float64(own.Live+want) <= float64(own.Capacity)*maxUsage { // the memory is in copies and unused slabs
+	if float64(own.Live+want) <= float64(own.Capacity)*yr.MaxReceiverUsage { // the memory is in copies and unused slabs
 		return 0
 	}
 	return m.give(ctx, notEvictable, func(_ yr.StoreView, moved uint64) uint64 { return want - min(want, moved) })
@@ -128,7 +125,7 @@ func usage(s yr.StoreView) float64 { return float64(s.Live) / float64(max(s.Capa
 
 // room is how many bytes a node would take.
 func room(s yr.StoreView) uint64 {
-	limit := uint64(float64(s.Capacity) * maxUsage)
+	limit := uint64(float64(s.Capacity) * yr.MaxReceiverUsage)
 	return limit - min(limit, s.Live)
 }
 
@@ -137,7 +134,8 @@ func (m *Memory) give(ctx context.Context, which selection, amount func(yr.Store
 	if which != onlyEvictable && len(m.Values.ColdestValues(roundValues, false)) == 0 {
 		return 0
 	}
-	for _, target := range m.targets(ctx) {
+	targets := m.targets(ctx)
+	for _, target := range targets[:min(len(targets), maxTargets)] {
 		if amount(yr.StoreView{Capacity: target.Store.Capacity}, moved) == 0 {
 			break
 		}
@@ -166,16 +164,13 @@ func (m *Memory) targets(ctx context.Context) []yr.NodeView {
 		byPool := cmp.Compare(a.Labels[yr.PoolLabel], b.Labels[yr.PoolLabel])
 		return cmp.Or(byPool, cmp.Compare(usage(a.Store), usage(b.Store)))
 	})
-	return nodes[:min(len(nodes), maxTargets)]
+	return nodes
 }
 
 func (m *Memory) giveTo(ctx context.Context, to yr.NodeView, want uint64, which selection) (moved uint64, _ error) {
 	tooLarge := func(v yr.LargeValue) bool { return !fits(to.Store, v.Size) }
 	for left := slices.DeleteFunc(m.Values.ColdestValues(roundValues, which == onlyEvictable), tooLarge); len(left) > 0 && moved < want; {
-		count := 0
-		for size := uint64(0); count < min(len(left), batchValues) && size < min(want-moved, batchBytes); count++ {
-			size += left[count].Size
-		}
+		count := batchLength(left, min(want-moved, batchBytes))
 		taken, refused, err := m.offer(ctx, to, left[:count], which != notEvictable)
 		moved, left = moved+taken, left[count:]
 		if refused || err != nil {
@@ -209,7 +204,7 @@ func (m *Memory) Take(ctx context.Context, list []yr.LargeValue) uint64 {
 	copies.SetLimit(takeAtOnce)
 	before, admitted := m.Store(), uint64(0)
 	for _, v := range list {
-		if !fits(before, m.incoming.Add(v.Size)) {
+		if incoming := m.incoming.Add(v.Size); !fits(before, incoming) && !(v.Leaving && incoming <= before.Room) {
 			m.incoming.Add(-v.Size)
 			continue
 		}

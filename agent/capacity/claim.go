@@ -231,7 +231,7 @@ func (l *Ledger) take(c *Claim, plan scheduler.Plan) {
 		id: c.ID, purpose: forWorker, owner: c.Owner, plan: plan, bundle: c.Bundle, created: l.loop.Now(), worker: c,
 	}
 	l.insert(&c.reservation)
-	l.MarkBusy()
+	l.used.record(l.loop.Now(), c.Account, c.movable())
 }
 
 // Overcommit takes CPU and memory that are not free, for work that everything else waits for. Accelerators and custom

@@ -6,7 +6,6 @@ package capacity
 
 import (
 	"context"
-	"time"
 
 	"yr/agent/groups"
 	"yr/agent/loop"
@@ -64,7 +63,7 @@ type Ledger struct {
 	turns      map[fair.Owner][]*contender // the same; only the first maxContenders of an account send demands
 
 	shortages map[classKey]shortage
-	busyAt    time.Time // when work was last seen on this node
+	used      lastUse
 }
 
 // New returns the ledger of an empty node.
@@ -73,7 +72,7 @@ func New(lp *loop.Loop, p *peers.Table, opt Options) *Ledger {
 		loop: lp, peers: p, opt: opt, table: newTable(lp.Node, &opt), queue: queue{classes: make(map[classKey]*class)},
 		offers: make(map[yr.ID]*offer), yielders: make(map[yr.ID]func()), restored: make(map[groups.Bundle][]scheduler.Device),
 		demands: make(map[classKey]demand), contenders: make(map[yr.ID]*contender), turns: make(map[fair.Owner][]*contender),
-		shortages: make(map[classKey]shortage), busyAt: lp.Now(),
+		shortages: make(map[classKey]shortage), used: lastUse{at: lp.Now(), immovable: lp.Now()},
 	}
 	l.groups = groups.New(groups.Options{
 		Host: opt.Groups, Node: lp.Node, NodeIP: opt.NodeIP, Tag: lp.Tag, Capacity: l, Alone: p.Standalone(),

@@ -1,6 +1,6 @@
 package capacity
 
-// What the leader needs to size node pools: the work that waits here for resources, and how long this node has been idle.
+// What the leader needs to size node pools: the work that waits here for resources.
 
 import (
 	"cmp"
@@ -120,27 +120,3 @@ func (t *Ticket) ObserveGrowth(g yr.Growth) {
 
 // MachineStarting reports whether a machine that could hold the ticket is starting.
 func (t *Ticket) MachineStarting() bool { return t.class != nil && t.class.machine.Starting() }
-
-// MarkBusy restarts the node's idle time.
-func (l *Ledger) MarkBusy() { l.busyAt = l.loop.Now() }
-
-// IdleFor returns for how long the node has had no reservations other than those of idle workers.
-func (l *Ledger) IdleFor() time.Duration {
-	for _, r := range l.rows {
-		if r.ending {
-			continue
-		}
-		since, idle := time.Time{}, false
-		if r.worker != nil {
-			since, idle = l.idleSince(r.worker)
-		}
-		if !idle {
-			l.MarkBusy()
-			return 0
-		}
-		if since.After(l.busyAt) {
-			l.busyAt = since
-		}
-	}
-	return max(0, l.loop.Since(l.busyAt))
-}

@@ -12,12 +12,14 @@ import (
 
 // Stray is a value whose bytes lie on a node that leaves.
 type Stray struct {
-	Key     []byte // internal name
-	Object  yr.ID
-	Size    uint64
-	Version uint64
-	Saved   bool // the second level has it too: it need not be copied
-	Rescued bool // its node has failed
+	Key        []byte // internal name
+	Object     yr.ID
+	Size       uint64
+	Version    uint64
+	Saved      bool // the second level has it too: it need not be copied
+	Rescued    bool // its node has failed
+	Pinned     bool // it is never evicted
+	Disposable bool // eviction deletes it
 }
 
 // Strays finds the values of a slot that is at home here whose bytes lie on certain nodes.
@@ -35,7 +37,10 @@ func (n *Node) Strays(slot yr.Slot, on func(yr.Tag) bool) (list []Stray, seen in
 		if n.needsCopy(r) && n.onMember(secondOf(r.Object, r.Value)) {
 			return // holderrepair.go moves it
 		}
-		list = append(list, Stray{Key: bytes.Clone(key), Object: r.Object, Size: r.Size, Version: r.Version, Saved: r.Flags&saved != 0})
+		list = append(list, Stray{
+			Key: bytes.Clone(key), Object: r.Object, Size: r.Size, Version: r.Version, Saved: r.Flags&saved != 0,
+			Pinned: yr.WriteMode(r.Mode) == yr.MemoryOnly, Disposable: yr.WriteMode(r.Mode) == yr.MemoryEvict,
+		})
 	})
 	return list, seen
 }

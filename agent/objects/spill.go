@@ -33,6 +33,7 @@ func (t *Table) Refused() <-chan uint64 { return t.refused }
 func (t *Table) StatsWithoutCopies() yr.StoreView {
 	stats := t.Stats()
 	stats.Live -= min(stats.Live, t.spill.Droppable())
+	_, stats.Room = t.room()
 	return stats
 }
 

@@ -8,6 +8,7 @@ import (
 	"yr/agent/jobs"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
+	"yr/scheduler"
 )
 
 // SetShortage is capacity.Ledger.SetShortage.
@@ -28,8 +29,32 @@ func (r *Router) QueueSize() (size int) {
 func (r *Router) markDrivers() {
 	for _, s := range r.sessions {
 		if s.role == yr.RoleDriver && !s.caller.Internal {
-			r.capacity.MarkBusy()
+			r.capacity.MarkBusy("a connected program")
 			return
 		}
 	}
+}
+
+// countLentAfter is how long a node must have run no call before it counts its objects, of which it may have very many.
+const countLentAfter = 500 * time.Millisecond
+
+func (r *Router) occupancy() (o scheduler.Occupancy) {
+	if r.capacity.Temporary() {
+		o = r.capacity.Occupancy()
+		o.Values = r.objects.LastingValues()
+		if o.MovableFor >= countLentAfter {
+			o.Objects = r.objects.Lent()
+		}
+	}
+	o.Room = r.objects.StatsWithoutCopies().Room
+	return o
+}
+
+// Displaced is capacity.Ledger.Displaced on a temporary node.
+func (r *Router) Displaced() []scheduler.Demand {
+	defer r.loop.View().Unlock()
+	if !r.capacity.Temporary() {
+		return nil
+	}
+	return r.capacity.Displaced()
 }

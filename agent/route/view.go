@@ -12,6 +12,7 @@ import (
 	"yr/agent/objects"
 	"yr/pkg/quota"
 	"yr/pkg/yr"
+	"yr/scheduler"
 )
 
 // Views for lists and `yr why`: plain copies, taken under the lock.
@@ -26,13 +27,14 @@ type Load struct {
 	Pending int  // pools and instances that wait for resources
 	Empty   bool // it has no drain blockers
 	IdleFor time.Duration
+	Held    scheduler.Occupancy
 }
 
 // Load returns the next report.
 func (r *Router) Load() Load {
 	lock := r.loop.View()
 	r.markDrivers()
-	l := Load{r.capacity.Report(), r.workers.Len(), r.capacity.Waiting(), len(r.workBlockers(1)) == 0, r.capacity.IdleFor()}
+	l := Load{r.capacity.Report(), r.workers.Len(), r.capacity.Waiting(), len(r.workBlockers(1)) == 0, r.capacity.IdleFor(), r.occupancy()}
 	lock.Unlock()
 	l.Empty = l.Empty && len(r.DrainBlockers()) == 0 // a busy node does not take the data system's lock
 	return l

@@ -17,19 +17,35 @@ const (
 	drainScanKeys = 512
 	// drainScanInterval separates the scans for values while a node is draining.
 	drainScanInterval = 200 * time.Millisecond
+	// handOverStall is how long a primary without room leaves values to a temporary node that gives none of them away.
+	handOverStall = 5 * time.Second
 )
 
 // drainState tracks the draining nodes, and the progress of moving their values here.
 type drainState struct {
 	tags       map[yr.Tag]bool
-	hasTargets bool // there are nodes that values can go to
-	requested  bool // this node is draining, even if the slot map does not show it yet
+	temporary  map[yr.Tag]bool // those of them that also give values away themselves; see agent/balance
+	hasTargets bool            // there are nodes that values can go to
+	requested  bool            // this node is draining, even if the slot map does not show it yet
 
 	active   bool         // scanning for values, or moving them
 	next     yr.Slot      // the next slot to scan; yr.Slots after the last
 	scanning bool         // a scan is scheduled
 	strays   []keys.Stray // to be moved
 	moving   int
+
+	skipped, lastSkipped int       // values that this scan and the one before have left for lack of room
+	progressAt           time.Time // when that number last changed
+	stalled              bool      // the values are taken without room, because they would be lost otherwise
+}
+
+// endScan notes whether the skipped values are finding other nodes.
+func (l *drainState) endScan(now time.Time) {
+	if l.skipped != l.lastSkipped || l.skipped == 0 {
+		l.progressAt = now
+	}
+	l.stalled = now.Sub(l.progressAt) > handOverStall
+	l.next, l.skipped, l.lastSkipped = 0, 0, l.skipped
 }
 
 // Map applies a new slot map, extending keys.Node.Map.
@@ -38,18 +54,18 @@ func (n *Node[W]) Map(m *yr.SlotMap, incarnation uint64) {
 	n.checkAfterLoss(m)
 	n.abandonUnreachable()
 	l := &n.drain
-	l.tags, l.hasTargets = make(map[yr.Tag]bool), false
+	l.tags, l.temporary, l.hasTargets = make(map[yr.Tag]bool), make(map[yr.Tag]bool), false
 	for i := range m.Nodes {
 		switch at := &m.Nodes[i]; {
 		case at.ID == "", at.Unreachable():
 		case at.State == "draining":
-			l.tags[at.Tag] = true
+			l.tags[at.Tag], l.temporary[at.Tag] = true, at.Temporary
 		case at.Tag != n.tag:
 			l.hasTargets = true
 		}
 	}
 	if !l.active && n.shouldTakeOver() {
-		l.active, l.next = true, 0
+		l.active, l.next, l.stalled, l.skipped, l.lastSkipped = true, 0, false, 0, 0
 		n.takeOver()
 	}
 }
@@ -85,7 +101,7 @@ func (n *Node[W]) takeOver() {
 		n.scanNextSlots(0)
 	case l.moving > 0:
 	case n.shouldTakeOver():
-		l.next = 0
+		l.endScan(n.host.Now())
 		n.scanNextSlots(drainScanInterval)
 	default:
 		l.active = false
@@ -113,6 +129,16 @@ func (n *Node[W]) move(s *keys.Stray) {
 		n.evict(s.Key)
 		return
 	}
+	if n.drain.temporary[s.Object.Tag()] {
+		switch free, afterEviction := n.Objects().host.Room(); {
+		case s.Disposable && s.Size > free:
+			n.evict(s.Key)
+			return
+		case s.Size > afterEviction && !n.drain.stalled:
+			n.drain.skipped++
+			return
+		}
+	}
 	n.drain.moving++
 	n.Objects().host.Copy(s.Object, func(place yr.Place, err error) {
 		if err == nil {
@@ -129,7 +155,11 @@ func (n *Node[W]) move(s *keys.Stray) {
 // moveTo rebinds a key to a copy of its value in this node's memory, unless the key has changed. It takes over the
 // place, and calls done unless it fails.
 func (n *Node[W]) moveTo(s *keys.Stray, place yr.Place, done func()) error {
-	object, err := n.Objects().Create("", s.Key, place, nil)
+	var hints Hints
+	if s.Pinned {
+		hints = Pinned
+	}
+	object, err := n.Objects().CreateWith(hints, "", s.Key, place, nil)
 	if err == nil {
 		n.rebind(s, object, func(bool) { done() })
 	}

@@ -127,6 +127,7 @@ func (n *node) Now() time.Time                           { return n.now }
 func (n *node) Placed(*store.Name[waiter], values.Hints) {}
 func (n *node) Capacity() uint64                         { return 1024 * size }
 func (n *node) Exhausted() bool                          { return false }
+func (n *node) Room() (uint64, uint64)                   { return 0, 0 }
 func (n *node) Spills() bool                             { return false }
 func (n *node) Offload(uint64) bool                      { return false }
 func (n *node) Write(value []byte) (yr.Place, error)     { return n.write(len(value)), nil }

@@ -24,10 +24,11 @@ type Objects[W any] struct {
 	prefix yr.Prefix        // of the objects' IDs
 	last   uint64
 
-	places     keys.Table // by object ID: the location (empty if on disk), and the key's full name as Extra
-	indexBytes uint64     // about the size of places
-	changes    int        // since places was last compacted
-	unrecorded bool       // a location could not be recorded for lack of memory
+	places             keys.Table // by object ID: the location (empty if on disk), and the key's full name as Extra
+	indexBytes         uint64     // about the size of places
+	lasting, evictable uint64     // bytes of the values, in memory and on disk
+	changes            int        // since places was last compacted
+	unrecorded         bool       // a location could not be recorded for lack of memory
 
 	staging     map[yr.ID]bool   // see Staging
 	generations map[yr.ID]uint64 // of the second copies that this daemon has made
@@ -57,6 +58,8 @@ type Memory[W any] interface {
 	Placed(n *store.Name[W], hints Hints)
 	// Capacity is the size of shared memory.
 	Capacity() uint64
+	// Room is how many bytes the node takes from other nodes: now, and after evicting all that it may.
+	Room() (free, afterEviction uint64)
 	// Write copies bytes into shared memory, if there is room.
 	Write(value []byte) (yr.Place, error)
 	// Exhausted reports whether reads wait for memory while nothing is leaving it.
@@ -124,6 +127,16 @@ func NewObjects[W any](o ObjectOptions[W]) *Objects[W] {
 // Kept returns the number of large values on this node.
 func (o *Objects[W]) Kept() int { return o.holder.Owned() }
 
+// Bytes returns the sizes of the values that a drain must move, and of the others.
+func (o *Objects[W]) Bytes() (lasting, evictable uint64) { return o.lasting, o.evictable }
+
+func (o *Objects[W]) bytesOf(hints Hints) *uint64 {
+	if hints&(Pinned|SecondCopy) != 0 {
+		return &o.lasting
+	}
+	return &o.evictable
+}
+
 // Compact compacts the location table, and releases unused remote references.
 func (o *Objects[W]) Compact() {
 	o.compact(compactAfter)
@@ -174,6 +187,7 @@ func (o *Objects[W]) CreateWith(hints Hints, tenant yr.Tenant, key []byte, place
 		return yr.ID{}, err
 	}
 	o.indexBytes += locationSize + uint64(len(o.record.Extra))
+	*o.bytesOf(hints) += name.Size()
 	return id, nil
 }
 
@@ -190,10 +204,19 @@ func (o *Objects[W]) Moved(name *store.Name[W]) {
 
 // drop releases the key's reference to an object. The bytes are freed after the last reader.
 func (o *Objects[W]) drop(object yr.ID) {
+	var size uint64
+	if name := o.names.Get(object); name != nil {
+		size = name.Size()
+	}
+	o.dropSized(object, size)
+}
+
+func (o *Objects[W]) dropSized(object yr.ID, size uint64) {
 	delete(o.generations, object)
 	o.id = object
 	r, recorded := o.places.Get(slotOf(object), o.id[:])
 	if recorded {
+		*o.bytesOf(Hints(r.Flags)) -= size
 		o.indexBytes -= locationSize + uint64(len(r.Extra))
 		o.places.Delete(slotOf(object), o.id[:])
 	} else if name := o.names.Get(object); name != nil && name.State == store.Failed {

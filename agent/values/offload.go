@@ -31,7 +31,7 @@ func (n *Node[W]) Confirm(v *yr.LargeValue, evictable bool, done func(worthMovin
 			done(false)
 			return
 		}
-		v.Version = s.Version
+		v.Version, v.Pinned = s.Version, s.Mode == yr.MemoryOnly
 		done(evictable || s.Mode != yr.MemoryEvict && s.Mode != yr.WriteBackEvict)
 	})
 }
@@ -40,7 +40,7 @@ func (n *Node[W]) Confirm(v *yr.LargeValue, evictable bool, done func(worthMovin
 func (n *Node[W]) Take(v *yr.LargeValue, done func(error)) {
 	n.Objects().host.Copy(v.Object, func(place yr.Place, err error) {
 		if err == nil {
-			s := &keys.Stray{Key: v.Key, Object: v.Object, Size: place.Length, Version: v.Version}
+			s := &keys.Stray{Key: v.Key, Object: v.Object, Size: place.Length, Version: v.Version, Pinned: v.Pinned}
 			err = n.moveTo(s, place, func() { done(nil) })
 		}
 		if err != nil {

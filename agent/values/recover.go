@@ -75,6 +75,7 @@ func (o *Objects[W]) restore(object yr.ID, place yr.Place) (found bool) {
 	}
 	r, _ := o.locationOf(name)
 	o.indexBytes += locationSize + uint64(len(r.Extra))
+	*o.bytesOf(Hints(r.Flags)) += name.Size()
 	o.host.Placed(name, Hints(r.Flags))
 	return true
 }

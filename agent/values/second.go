@@ -13,7 +13,7 @@ func (n *Node[W]) Replicate(c *keys.SecondCopy, done func(second yr.ID, err erro
 	n.Objects().host.Download(c, func(place yr.Place, err error) {
 		var second yr.ID
 		if err == nil {
-			second, err = n.Objects().Create("", c.Key, place, nil)
+			second, err = n.Objects().CreateWith(SecondCopy, "", c.Key, place, nil)
 		}
 		if err == nil {
 			n.objects.generations[second] = c.Generation

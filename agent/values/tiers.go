@@ -13,7 +13,7 @@ import (
 )
 
 // Hints are what a value's node knows about its key's write. They are the flags of the location record. A value that came
-// from another node or from the second level has none.
+// from another node keeps only Pinned, and one from the second level has none.
 type Hints uint8
 
 // The hints.
@@ -21,6 +21,7 @@ const (
 	Pinned     Hints = 1 << iota // it is never evicted
 	Disposable                   // eviction deletes it, and no second level has it
 	OnDisk                       // its cache type is DISK
+	SecondCopy                   // it was made for a second holder
 )
 
 // HintsOf returns the hints of a write.
@@ -83,8 +84,9 @@ func (o *Objects[W]) Keys(names []*store.Name[W]) (list [][]byte) {
 
 // Damaged gives up a held value whose bytes cannot be read from disk. Its readers report that to the key's primary.
 func (o *Objects[W]) Damaged(name *store.Name[W]) {
+	size := name.Size()
 	_ = o.names.Move(name, store.Value{Kind: store.Error, Code: yr.ObjectNotFound}) // cannot fail for a ready object
-	o.drop(name.ID)
+	o.dropSized(name.ID, size)
 }
 
 // EvictFromDisk requests the eviction of keys from their primaries, and calls done after the responses.

@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"yr/pkg/yr"
 	"yr/workloads/tasks"
 	"yr/workloads/tasks/controller"
 )

@@ -408,6 +408,7 @@ type Load struct {
 	DiskStalled   bool                   `protobuf:"varint,12,opt,name=disk_stalled,json=diskStalled,proto3" json:"disk_stalled,omitempty"`
 	Demand        []*Demand              `protobuf:"bytes,230,rep,name=demand,proto3" json:"demand,omitempty"`
 	IdleMs        int64                  `protobuf:"varint,231,opt,name=idle_ms,json=idleMs,proto3" json:"idle_ms,omitempty"` // since work last used the node
+	Held          *Occupancy             `protobuf:"bytes,232,opt,name=held,proto3" json:"held,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -540,6 +541,98 @@ func (x *Load) GetIdleMs() int64 {
 	return 0
 }
 
+func (x *Load) GetHeld() *Occupancy {
+	if x != nil {
+		return x.Held
+	}
+	return nil
+}
+
+// Occupancy is a scheduler.Occupancy.
+type Occupancy struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	UsedBy        string                 `protobuf:"bytes,1,opt,name=used_by,json=usedBy,proto3" json:"used_by,omitempty"`
+	Movable       []*Demand              `protobuf:"bytes,2,rep,name=movable,proto3" json:"movable,omitempty"`
+	MovableMs     int64                  `protobuf:"varint,3,opt,name=movable_ms,json=movableMs,proto3" json:"movable_ms,omitempty"`
+	Values        uint64                 `protobuf:"varint,4,opt,name=values,proto3" json:"values,omitempty"`
+	Objects       map[string]uint64      `protobuf:"bytes,5,rep,name=objects,proto3" json:"objects,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Room          uint64                 `protobuf:"varint,6,opt,name=room,proto3" json:"room,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Occupancy) Reset() {
+	*x = Occupancy{}
+	mi := &file_master_master_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Occupancy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Occupancy) ProtoMessage() {}
+
+func (x *Occupancy) ProtoReflect() protoreflect.Message {
+	mi := &file_master_master_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Occupancy.ProtoReflect.Descriptor instead.
+func (*Occupancy) Descriptor() ([]byte, []int) {
+	return file_master_master_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Occupancy) GetUsedBy() string {
+	if x != nil {
+		return x.UsedBy
+	}
+	return ""
+}
+
+func (x *Occupancy) GetMovable() []*Demand {
+	if x != nil {
+		return x.Movable
+	}
+	return nil
+}
+
+func (x *Occupancy) GetMovableMs() int64 {
+	if x != nil {
+		return x.MovableMs
+	}
+	return 0
+}
+
+func (x *Occupancy) GetValues() uint64 {
+	if x != nil {
+		return x.Values
+	}
+	return 0
+}
+
+func (x *Occupancy) GetObjects() map[string]uint64 {
+	if x != nil {
+		return x.Objects
+	}
+	return nil
+}
+
+func (x *Occupancy) GetRoom() uint64 {
+	if x != nil {
+		return x.Room
+	}
+	return 0
+}
+
 // Demand is a scheduler.Demand.
 type Demand struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -555,7 +648,7 @@ type Demand struct {
 
 func (x *Demand) Reset() {
 	*x = Demand{}
-	mi := &file_master_master_proto_msgTypes[6]
+	mi := &file_master_master_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -567,7 +660,7 @@ func (x *Demand) String() string {
 func (*Demand) ProtoMessage() {}
 
 func (x *Demand) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[6]
+	mi := &file_master_master_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -580,7 +673,7 @@ func (x *Demand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Demand.ProtoReflect.Descriptor instead.
 func (*Demand) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{6}
+	return file_master_master_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Demand) GetKind() string {
@@ -638,7 +731,7 @@ type Growth struct {
 
 func (x *Growth) Reset() {
 	*x = Growth{}
-	mi := &file_master_master_proto_msgTypes[7]
+	mi := &file_master_master_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -650,7 +743,7 @@ func (x *Growth) String() string {
 func (*Growth) ProtoMessage() {}
 
 func (x *Growth) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[7]
+	mi := &file_master_master_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -663,7 +756,7 @@ func (x *Growth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Growth.ProtoReflect.Descriptor instead.
 func (*Growth) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{7}
+	return file_master_master_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Growth) GetPossible() bool {
@@ -702,7 +795,7 @@ type PoolsRequest struct {
 
 func (x *PoolsRequest) Reset() {
 	*x = PoolsRequest{}
-	mi := &file_master_master_proto_msgTypes[8]
+	mi := &file_master_master_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -714,7 +807,7 @@ func (x *PoolsRequest) String() string {
 func (*PoolsRequest) ProtoMessage() {}
 
 func (x *PoolsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[8]
+	mi := &file_master_master_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -727,7 +820,7 @@ func (x *PoolsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolsRequest.ProtoReflect.Descriptor instead.
 func (*PoolsRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{8}
+	return file_master_master_proto_rawDescGZIP(), []int{9}
 }
 
 type PoolsResponse struct {
@@ -739,7 +832,7 @@ type PoolsResponse struct {
 
 func (x *PoolsResponse) Reset() {
 	*x = PoolsResponse{}
-	mi := &file_master_master_proto_msgTypes[9]
+	mi := &file_master_master_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -751,7 +844,7 @@ func (x *PoolsResponse) String() string {
 func (*PoolsResponse) ProtoMessage() {}
 
 func (x *PoolsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[9]
+	mi := &file_master_master_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -764,7 +857,7 @@ func (x *PoolsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolsResponse.ProtoReflect.Descriptor instead.
 func (*PoolsResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{9}
+	return file_master_master_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PoolsResponse) GetStatus() []byte {
@@ -789,7 +882,7 @@ type Store struct {
 
 func (x *Store) Reset() {
 	*x = Store{}
-	mi := &file_master_master_proto_msgTypes[10]
+	mi := &file_master_master_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -801,7 +894,7 @@ func (x *Store) String() string {
 func (*Store) ProtoMessage() {}
 
 func (x *Store) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[10]
+	mi := &file_master_master_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -814,7 +907,7 @@ func (x *Store) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Store.ProtoReflect.Descriptor instead.
 func (*Store) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{10}
+	return file_master_master_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Store) GetCapacity() uint64 {
@@ -884,7 +977,7 @@ type Neighbour struct {
 
 func (x *Neighbour) Reset() {
 	*x = Neighbour{}
-	mi := &file_master_master_proto_msgTypes[11]
+	mi := &file_master_master_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -896,7 +989,7 @@ func (x *Neighbour) String() string {
 func (*Neighbour) ProtoMessage() {}
 
 func (x *Neighbour) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[11]
+	mi := &file_master_master_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -909,7 +1002,7 @@ func (x *Neighbour) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Neighbour.ProtoReflect.Descriptor instead.
 func (*Neighbour) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{11}
+	return file_master_master_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Neighbour) GetId() string {
@@ -987,7 +1080,7 @@ type RegisterRequest struct {
 
 func (x *RegisterRequest) Reset() {
 	*x = RegisterRequest{}
-	mi := &file_master_master_proto_msgTypes[12]
+	mi := &file_master_master_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -999,7 +1092,7 @@ func (x *RegisterRequest) String() string {
 func (*RegisterRequest) ProtoMessage() {}
 
 func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[12]
+	mi := &file_master_master_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1012,7 +1105,7 @@ func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterRequest.ProtoReflect.Descriptor instead.
 func (*RegisterRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{12}
+	return file_master_master_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RegisterRequest) GetEpoch() uint64 {
@@ -1054,7 +1147,7 @@ type RegisterResponse struct {
 
 func (x *RegisterResponse) Reset() {
 	*x = RegisterResponse{}
-	mi := &file_master_master_proto_msgTypes[13]
+	mi := &file_master_master_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1066,7 +1159,7 @@ func (x *RegisterResponse) String() string {
 func (*RegisterResponse) ProtoMessage() {}
 
 func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[13]
+	mi := &file_master_master_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1079,7 +1172,7 @@ func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterResponse.ProtoReflect.Descriptor instead.
 func (*RegisterResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{13}
+	return file_master_master_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RegisterResponse) GetTag() string {
@@ -1116,7 +1209,7 @@ type ReportRequest struct {
 
 func (x *ReportRequest) Reset() {
 	*x = ReportRequest{}
-	mi := &file_master_master_proto_msgTypes[14]
+	mi := &file_master_master_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1128,7 +1221,7 @@ func (x *ReportRequest) String() string {
 func (*ReportRequest) ProtoMessage() {}
 
 func (x *ReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[14]
+	mi := &file_master_master_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1141,7 +1234,7 @@ func (x *ReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportRequest.ProtoReflect.Descriptor instead.
 func (*ReportRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{14}
+	return file_master_master_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ReportRequest) GetEpoch() uint64 {
@@ -1202,7 +1295,7 @@ type ReportResponse struct {
 
 func (x *ReportResponse) Reset() {
 	*x = ReportResponse{}
-	mi := &file_master_master_proto_msgTypes[15]
+	mi := &file_master_master_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1214,7 +1307,7 @@ func (x *ReportResponse) String() string {
 func (*ReportResponse) ProtoMessage() {}
 
 func (x *ReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[15]
+	mi := &file_master_master_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1227,7 +1320,7 @@ func (x *ReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportResponse.ProtoReflect.Descriptor instead.
 func (*ReportResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{15}
+	return file_master_master_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ReportResponse) GetEpoch() uint64 {
@@ -1345,7 +1438,7 @@ type Incarnation struct {
 
 func (x *Incarnation) Reset() {
 	*x = Incarnation{}
-	mi := &file_master_master_proto_msgTypes[16]
+	mi := &file_master_master_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1357,7 +1450,7 @@ func (x *Incarnation) String() string {
 func (*Incarnation) ProtoMessage() {}
 
 func (x *Incarnation) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[16]
+	mi := &file_master_master_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1370,7 +1463,7 @@ func (x *Incarnation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Incarnation.ProtoReflect.Descriptor instead.
 func (*Incarnation) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{16}
+	return file_master_master_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Incarnation) GetNode() string {
@@ -1397,7 +1490,7 @@ type Draining struct {
 
 func (x *Draining) Reset() {
 	*x = Draining{}
-	mi := &file_master_master_proto_msgTypes[17]
+	mi := &file_master_master_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1409,7 +1502,7 @@ func (x *Draining) String() string {
 func (*Draining) ProtoMessage() {}
 
 func (x *Draining) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[17]
+	mi := &file_master_master_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1422,7 +1515,7 @@ func (x *Draining) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Draining.ProtoReflect.Descriptor instead.
 func (*Draining) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{17}
+	return file_master_master_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Draining) GetLeftMs() int64 {
@@ -1449,7 +1542,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_master_master_proto_msgTypes[18]
+	mi := &file_master_master_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1461,7 +1554,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[18]
+	mi := &file_master_master_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1474,7 +1567,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{18}
+	return file_master_master_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *LeaveRequest) GetNode() string {
@@ -1499,7 +1592,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_master_master_proto_msgTypes[19]
+	mi := &file_master_master_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1511,7 +1604,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[19]
+	mi := &file_master_master_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1524,7 +1617,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{19}
+	return file_master_master_proto_rawDescGZIP(), []int{20}
 }
 
 type Condition struct {
@@ -1538,7 +1631,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_master_master_proto_msgTypes[20]
+	mi := &file_master_master_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1550,7 +1643,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[20]
+	mi := &file_master_master_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1563,7 +1656,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{20}
+	return file_master_master_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Condition) GetLabel() string {
@@ -1598,7 +1691,7 @@ type Affinity struct {
 
 func (x *Affinity) Reset() {
 	*x = Affinity{}
-	mi := &file_master_master_proto_msgTypes[21]
+	mi := &file_master_master_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1610,7 +1703,7 @@ func (x *Affinity) String() string {
 func (*Affinity) ProtoMessage() {}
 
 func (x *Affinity) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[21]
+	mi := &file_master_master_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1623,7 +1716,7 @@ func (x *Affinity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Affinity.ProtoReflect.Descriptor instead.
 func (*Affinity) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{21}
+	return file_master_master_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Affinity) GetKind() uint32 {
@@ -1657,7 +1750,7 @@ type ScheduleRequest struct {
 
 func (x *ScheduleRequest) Reset() {
 	*x = ScheduleRequest{}
-	mi := &file_master_master_proto_msgTypes[22]
+	mi := &file_master_master_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1669,7 +1762,7 @@ func (x *ScheduleRequest) String() string {
 func (*ScheduleRequest) ProtoMessage() {}
 
 func (x *ScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[22]
+	mi := &file_master_master_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1682,7 +1775,7 @@ func (x *ScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduleRequest.ProtoReflect.Descriptor instead.
 func (*ScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{22}
+	return file_master_master_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ScheduleRequest) GetLocal() string {
@@ -1720,7 +1813,7 @@ type Work struct {
 
 func (x *Work) Reset() {
 	*x = Work{}
-	mi := &file_master_master_proto_msgTypes[23]
+	mi := &file_master_master_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1732,7 +1825,7 @@ func (x *Work) String() string {
 func (*Work) ProtoMessage() {}
 
 func (x *Work) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[23]
+	mi := &file_master_master_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1745,7 +1838,7 @@ func (x *Work) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Work.ProtoReflect.Descriptor instead.
 func (*Work) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{23}
+	return file_master_master_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Work) GetId() []byte {
@@ -1844,7 +1937,7 @@ type Count struct {
 
 func (x *Count) Reset() {
 	*x = Count{}
-	mi := &file_master_master_proto_msgTypes[24]
+	mi := &file_master_master_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1856,7 +1949,7 @@ func (x *Count) String() string {
 func (*Count) ProtoMessage() {}
 
 func (x *Count) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[24]
+	mi := &file_master_master_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1869,7 +1962,7 @@ func (x *Count) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Count.ProtoReflect.Descriptor instead.
 func (*Count) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{24}
+	return file_master_master_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Count) GetKey() string {
@@ -1910,7 +2003,7 @@ type ScheduleResponse struct {
 
 func (x *ScheduleResponse) Reset() {
 	*x = ScheduleResponse{}
-	mi := &file_master_master_proto_msgTypes[25]
+	mi := &file_master_master_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1922,7 +2015,7 @@ func (x *ScheduleResponse) String() string {
 func (*ScheduleResponse) ProtoMessage() {}
 
 func (x *ScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[25]
+	mi := &file_master_master_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1935,7 +2028,7 @@ func (x *ScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduleResponse.ProtoReflect.Descriptor instead.
 func (*ScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{25}
+	return file_master_master_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ScheduleResponse) GetVerdict() uint32 {
@@ -2015,7 +2108,7 @@ type ScheduleGroupRequest struct {
 
 func (x *ScheduleGroupRequest) Reset() {
 	*x = ScheduleGroupRequest{}
-	mi := &file_master_master_proto_msgTypes[26]
+	mi := &file_master_master_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2027,7 +2120,7 @@ func (x *ScheduleGroupRequest) String() string {
 func (*ScheduleGroupRequest) ProtoMessage() {}
 
 func (x *ScheduleGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[26]
+	mi := &file_master_master_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2040,7 +2133,7 @@ func (x *ScheduleGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduleGroupRequest.ProtoReflect.Descriptor instead.
 func (*ScheduleGroupRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{26}
+	return file_master_master_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ScheduleGroupRequest) GetLocal() string {
@@ -2093,7 +2186,7 @@ type ScheduleGroupResponse struct {
 
 func (x *ScheduleGroupResponse) Reset() {
 	*x = ScheduleGroupResponse{}
-	mi := &file_master_master_proto_msgTypes[27]
+	mi := &file_master_master_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2105,7 +2198,7 @@ func (x *ScheduleGroupResponse) String() string {
 func (*ScheduleGroupResponse) ProtoMessage() {}
 
 func (x *ScheduleGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[27]
+	mi := &file_master_master_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2118,7 +2211,7 @@ func (x *ScheduleGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduleGroupResponse.ProtoReflect.Descriptor instead.
 func (*ScheduleGroupResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{27}
+	return file_master_master_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ScheduleGroupResponse) GetVerdict() uint32 {
@@ -2180,7 +2273,7 @@ type Cards struct {
 
 func (x *Cards) Reset() {
 	*x = Cards{}
-	mi := &file_master_master_proto_msgTypes[28]
+	mi := &file_master_master_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2192,7 +2285,7 @@ func (x *Cards) String() string {
 func (*Cards) ProtoMessage() {}
 
 func (x *Cards) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[28]
+	mi := &file_master_master_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2205,7 +2298,7 @@ func (x *Cards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cards.ProtoReflect.Descriptor instead.
 func (*Cards) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{28}
+	return file_master_master_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Cards) GetResource() string {
@@ -2232,7 +2325,7 @@ type LocateRequest struct {
 
 func (x *LocateRequest) Reset() {
 	*x = LocateRequest{}
-	mi := &file_master_master_proto_msgTypes[29]
+	mi := &file_master_master_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2244,7 +2337,7 @@ func (x *LocateRequest) String() string {
 func (*LocateRequest) ProtoMessage() {}
 
 func (x *LocateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[29]
+	mi := &file_master_master_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2257,7 +2350,7 @@ func (x *LocateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocateRequest.ProtoReflect.Descriptor instead.
 func (*LocateRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{29}
+	return file_master_master_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *LocateRequest) GetTag() string {
@@ -2284,7 +2377,7 @@ type LocateResponse struct {
 
 func (x *LocateResponse) Reset() {
 	*x = LocateResponse{}
-	mi := &file_master_master_proto_msgTypes[30]
+	mi := &file_master_master_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2296,7 +2389,7 @@ func (x *LocateResponse) String() string {
 func (*LocateResponse) ProtoMessage() {}
 
 func (x *LocateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[30]
+	mi := &file_master_master_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2309,7 +2402,7 @@ func (x *LocateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocateResponse.ProtoReflect.Descriptor instead.
 func (*LocateResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{30}
+	return file_master_master_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *LocateResponse) GetNeighbour() []byte {
@@ -2336,7 +2429,7 @@ type NodesRequest struct {
 
 func (x *NodesRequest) Reset() {
 	*x = NodesRequest{}
-	mi := &file_master_master_proto_msgTypes[31]
+	mi := &file_master_master_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2348,7 +2441,7 @@ func (x *NodesRequest) String() string {
 func (*NodesRequest) ProtoMessage() {}
 
 func (x *NodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[31]
+	mi := &file_master_master_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2361,7 +2454,7 @@ func (x *NodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodesRequest.ProtoReflect.Descriptor instead.
 func (*NodesRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{31}
+	return file_master_master_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *NodesRequest) GetAfter() string {
@@ -2388,7 +2481,7 @@ type NodesResponse struct {
 
 func (x *NodesResponse) Reset() {
 	*x = NodesResponse{}
-	mi := &file_master_master_proto_msgTypes[32]
+	mi := &file_master_master_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2400,7 +2493,7 @@ func (x *NodesResponse) String() string {
 func (*NodesResponse) ProtoMessage() {}
 
 func (x *NodesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[32]
+	mi := &file_master_master_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2413,7 +2506,7 @@ func (x *NodesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodesResponse.ProtoReflect.Descriptor instead.
 func (*NodesResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{32}
+	return file_master_master_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *NodesResponse) GetNodes() []*NodeState {
@@ -2445,7 +2538,7 @@ type NodeState struct {
 
 func (x *NodeState) Reset() {
 	*x = NodeState{}
-	mi := &file_master_master_proto_msgTypes[33]
+	mi := &file_master_master_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2457,7 +2550,7 @@ func (x *NodeState) String() string {
 func (*NodeState) ProtoMessage() {}
 
 func (x *NodeState) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[33]
+	mi := &file_master_master_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2470,7 +2563,7 @@ func (x *NodeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeState.ProtoReflect.Descriptor instead.
 func (*NodeState) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{33}
+	return file_master_master_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *NodeState) GetMachine() *Machine {
@@ -2533,7 +2626,7 @@ type Name struct {
 
 func (x *Name) Reset() {
 	*x = Name{}
-	mi := &file_master_master_proto_msgTypes[34]
+	mi := &file_master_master_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2545,7 +2638,7 @@ func (x *Name) String() string {
 func (*Name) ProtoMessage() {}
 
 func (x *Name) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[34]
+	mi := &file_master_master_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2558,7 +2651,7 @@ func (x *Name) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Name.ProtoReflect.Descriptor instead.
 func (*Name) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{34}
+	return file_master_master_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Name) GetTenant() string {
@@ -2595,7 +2688,7 @@ type ClaimRequest struct {
 
 func (x *ClaimRequest) Reset() {
 	*x = ClaimRequest{}
-	mi := &file_master_master_proto_msgTypes[35]
+	mi := &file_master_master_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2607,7 +2700,7 @@ func (x *ClaimRequest) String() string {
 func (*ClaimRequest) ProtoMessage() {}
 
 func (x *ClaimRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[35]
+	mi := &file_master_master_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2620,7 +2713,7 @@ func (x *ClaimRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimRequest.ProtoReflect.Descriptor instead.
 func (*ClaimRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{35}
+	return file_master_master_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ClaimRequest) GetName() *Name {
@@ -2668,7 +2761,7 @@ type ClaimResponse struct {
 
 func (x *ClaimResponse) Reset() {
 	*x = ClaimResponse{}
-	mi := &file_master_master_proto_msgTypes[36]
+	mi := &file_master_master_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2680,7 +2773,7 @@ func (x *ClaimResponse) String() string {
 func (*ClaimResponse) ProtoMessage() {}
 
 func (x *ClaimResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[36]
+	mi := &file_master_master_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2693,7 +2786,7 @@ func (x *ClaimResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimResponse.ProtoReflect.Descriptor instead.
 func (*ClaimResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{36}
+	return file_master_master_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ClaimResponse) GetClaimed() bool {
@@ -2719,7 +2812,7 @@ type FindRequest struct {
 
 func (x *FindRequest) Reset() {
 	*x = FindRequest{}
-	mi := &file_master_master_proto_msgTypes[37]
+	mi := &file_master_master_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2731,7 +2824,7 @@ func (x *FindRequest) String() string {
 func (*FindRequest) ProtoMessage() {}
 
 func (x *FindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[37]
+	mi := &file_master_master_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2744,7 +2837,7 @@ func (x *FindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindRequest.ProtoReflect.Descriptor instead.
 func (*FindRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{37}
+	return file_master_master_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *FindRequest) GetName() *Name {
@@ -2764,7 +2857,7 @@ type FindResponse struct {
 
 func (x *FindResponse) Reset() {
 	*x = FindResponse{}
-	mi := &file_master_master_proto_msgTypes[38]
+	mi := &file_master_master_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2776,7 +2869,7 @@ func (x *FindResponse) String() string {
 func (*FindResponse) ProtoMessage() {}
 
 func (x *FindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[38]
+	mi := &file_master_master_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2789,7 +2882,7 @@ func (x *FindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindResponse.ProtoReflect.Descriptor instead.
 func (*FindResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{38}
+	return file_master_master_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *FindResponse) GetFound() bool {
@@ -2816,7 +2909,7 @@ type DropRequest struct {
 
 func (x *DropRequest) Reset() {
 	*x = DropRequest{}
-	mi := &file_master_master_proto_msgTypes[39]
+	mi := &file_master_master_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2828,7 +2921,7 @@ func (x *DropRequest) String() string {
 func (*DropRequest) ProtoMessage() {}
 
 func (x *DropRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[39]
+	mi := &file_master_master_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2841,7 +2934,7 @@ func (x *DropRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropRequest.ProtoReflect.Descriptor instead.
 func (*DropRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{39}
+	return file_master_master_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *DropRequest) GetName() *Name {
@@ -2866,7 +2959,7 @@ type DropResponse struct {
 
 func (x *DropResponse) Reset() {
 	*x = DropResponse{}
-	mi := &file_master_master_proto_msgTypes[40]
+	mi := &file_master_master_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2878,7 +2971,7 @@ func (x *DropResponse) String() string {
 func (*DropResponse) ProtoMessage() {}
 
 func (x *DropResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[40]
+	mi := &file_master_master_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2891,7 +2984,7 @@ func (x *DropResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropResponse.ProtoReflect.Descriptor instead.
 func (*DropResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{40}
+	return file_master_master_proto_rawDescGZIP(), []int{41}
 }
 
 type CordonRequest struct {
@@ -2904,7 +2997,7 @@ type CordonRequest struct {
 
 func (x *CordonRequest) Reset() {
 	*x = CordonRequest{}
-	mi := &file_master_master_proto_msgTypes[41]
+	mi := &file_master_master_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2916,7 +3009,7 @@ func (x *CordonRequest) String() string {
 func (*CordonRequest) ProtoMessage() {}
 
 func (x *CordonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[41]
+	mi := &file_master_master_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2929,7 +3022,7 @@ func (x *CordonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CordonRequest.ProtoReflect.Descriptor instead.
 func (*CordonRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{41}
+	return file_master_master_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CordonRequest) GetNode() string {
@@ -2954,7 +3047,7 @@ type CordonResponse struct {
 
 func (x *CordonResponse) Reset() {
 	*x = CordonResponse{}
-	mi := &file_master_master_proto_msgTypes[42]
+	mi := &file_master_master_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2966,7 +3059,7 @@ func (x *CordonResponse) String() string {
 func (*CordonResponse) ProtoMessage() {}
 
 func (x *CordonResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[42]
+	mi := &file_master_master_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2979,7 +3072,7 @@ func (x *CordonResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CordonResponse.ProtoReflect.Descriptor instead.
 func (*CordonResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{42}
+	return file_master_master_proto_rawDescGZIP(), []int{43}
 }
 
 // GiveUpRequest declares an unreachable node dead.
@@ -2992,7 +3085,7 @@ type GiveUpRequest struct {
 
 func (x *GiveUpRequest) Reset() {
 	*x = GiveUpRequest{}
-	mi := &file_master_master_proto_msgTypes[43]
+	mi := &file_master_master_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3004,7 +3097,7 @@ func (x *GiveUpRequest) String() string {
 func (*GiveUpRequest) ProtoMessage() {}
 
 func (x *GiveUpRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[43]
+	mi := &file_master_master_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3017,7 +3110,7 @@ func (x *GiveUpRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveUpRequest.ProtoReflect.Descriptor instead.
 func (*GiveUpRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{43}
+	return file_master_master_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *GiveUpRequest) GetNode() string {
@@ -3035,7 +3128,7 @@ type GiveUpResponse struct {
 
 func (x *GiveUpResponse) Reset() {
 	*x = GiveUpResponse{}
-	mi := &file_master_master_proto_msgTypes[44]
+	mi := &file_master_master_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3047,7 +3140,7 @@ func (x *GiveUpResponse) String() string {
 func (*GiveUpResponse) ProtoMessage() {}
 
 func (x *GiveUpResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[44]
+	mi := &file_master_master_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3060,7 +3153,7 @@ func (x *GiveUpResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveUpResponse.ProtoReflect.Descriptor instead.
 func (*GiveUpResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{44}
+	return file_master_master_proto_rawDescGZIP(), []int{45}
 }
 
 // DrainRequest is repeated by whoever waits for the node to become empty: a new leader learns from it how long that is.
@@ -3076,7 +3169,7 @@ type DrainRequest struct {
 
 func (x *DrainRequest) Reset() {
 	*x = DrainRequest{}
-	mi := &file_master_master_proto_msgTypes[45]
+	mi := &file_master_master_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3088,7 +3181,7 @@ func (x *DrainRequest) String() string {
 func (*DrainRequest) ProtoMessage() {}
 
 func (x *DrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[45]
+	mi := &file_master_master_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3101,7 +3194,7 @@ func (x *DrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRequest.ProtoReflect.Descriptor instead.
 func (*DrainRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{45}
+	return file_master_master_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *DrainRequest) GetNode() string {
@@ -3141,7 +3234,7 @@ type DrainResponse struct {
 
 func (x *DrainResponse) Reset() {
 	*x = DrainResponse{}
-	mi := &file_master_master_proto_msgTypes[46]
+	mi := &file_master_master_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3153,7 +3246,7 @@ func (x *DrainResponse) String() string {
 func (*DrainResponse) ProtoMessage() {}
 
 func (x *DrainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[46]
+	mi := &file_master_master_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3166,7 +3259,7 @@ func (x *DrainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainResponse.ProtoReflect.Descriptor instead.
 func (*DrainResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{46}
+	return file_master_master_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *DrainResponse) GetDrained() bool {
@@ -3188,7 +3281,7 @@ type SlotsRequest struct {
 
 func (x *SlotsRequest) Reset() {
 	*x = SlotsRequest{}
-	mi := &file_master_master_proto_msgTypes[47]
+	mi := &file_master_master_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3200,7 +3293,7 @@ func (x *SlotsRequest) String() string {
 func (*SlotsRequest) ProtoMessage() {}
 
 func (x *SlotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[47]
+	mi := &file_master_master_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3213,7 +3306,7 @@ func (x *SlotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotsRequest.ProtoReflect.Descriptor instead.
 func (*SlotsRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{47}
+	return file_master_master_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *SlotsRequest) GetEpoch() uint64 {
@@ -3260,7 +3353,7 @@ type SlotsResponse struct {
 
 func (x *SlotsResponse) Reset() {
 	*x = SlotsResponse{}
-	mi := &file_master_master_proto_msgTypes[48]
+	mi := &file_master_master_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3272,7 +3365,7 @@ func (x *SlotsResponse) String() string {
 func (*SlotsResponse) ProtoMessage() {}
 
 func (x *SlotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[48]
+	mi := &file_master_master_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3285,7 +3378,7 @@ func (x *SlotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotsResponse.ProtoReflect.Descriptor instead.
 func (*SlotsResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{48}
+	return file_master_master_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SlotsResponse) GetVersion() uint64 {
@@ -3399,7 +3492,7 @@ type SlotFallback struct {
 
 func (x *SlotFallback) Reset() {
 	*x = SlotFallback{}
-	mi := &file_master_master_proto_msgTypes[49]
+	mi := &file_master_master_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3411,7 +3504,7 @@ func (x *SlotFallback) String() string {
 func (*SlotFallback) ProtoMessage() {}
 
 func (x *SlotFallback) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[49]
+	mi := &file_master_master_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3424,7 +3517,7 @@ func (x *SlotFallback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotFallback.ProtoReflect.Descriptor instead.
 func (*SlotFallback) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{49}
+	return file_master_master_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SlotFallback) GetNode() string {
@@ -3476,7 +3569,7 @@ type SlotNode struct {
 
 func (x *SlotNode) Reset() {
 	*x = SlotNode{}
-	mi := &file_master_master_proto_msgTypes[50]
+	mi := &file_master_master_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3488,7 +3581,7 @@ func (x *SlotNode) String() string {
 func (*SlotNode) ProtoMessage() {}
 
 func (x *SlotNode) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[50]
+	mi := &file_master_master_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3501,7 +3594,7 @@ func (x *SlotNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotNode.ProtoReflect.Descriptor instead.
 func (*SlotNode) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{50}
+	return file_master_master_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SlotNode) GetPlace() uint32 {
@@ -3606,7 +3699,7 @@ type ReportSlotsRequest struct {
 
 func (x *ReportSlotsRequest) Reset() {
 	*x = ReportSlotsRequest{}
-	mi := &file_master_master_proto_msgTypes[51]
+	mi := &file_master_master_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3618,7 +3711,7 @@ func (x *ReportSlotsRequest) String() string {
 func (*ReportSlotsRequest) ProtoMessage() {}
 
 func (x *ReportSlotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[51]
+	mi := &file_master_master_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3631,7 +3724,7 @@ func (x *ReportSlotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSlotsRequest.ProtoReflect.Descriptor instead.
 func (*ReportSlotsRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{51}
+	return file_master_master_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ReportSlotsRequest) GetEpoch() uint64 {
@@ -3698,7 +3791,7 @@ type ReportSlotsResponse struct {
 
 func (x *ReportSlotsResponse) Reset() {
 	*x = ReportSlotsResponse{}
-	mi := &file_master_master_proto_msgTypes[52]
+	mi := &file_master_master_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3710,7 +3803,7 @@ func (x *ReportSlotsResponse) String() string {
 func (*ReportSlotsResponse) ProtoMessage() {}
 
 func (x *ReportSlotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[52]
+	mi := &file_master_master_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3723,7 +3816,7 @@ func (x *ReportSlotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSlotsResponse.ProtoReflect.Descriptor instead.
 func (*ReportSlotsResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{52}
+	return file_master_master_proto_rawDescGZIP(), []int{53}
 }
 
 type MastersRequest struct {
@@ -3734,7 +3827,7 @@ type MastersRequest struct {
 
 func (x *MastersRequest) Reset() {
 	*x = MastersRequest{}
-	mi := &file_master_master_proto_msgTypes[53]
+	mi := &file_master_master_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3746,7 +3839,7 @@ func (x *MastersRequest) String() string {
 func (*MastersRequest) ProtoMessage() {}
 
 func (x *MastersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[53]
+	mi := &file_master_master_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3759,7 +3852,7 @@ func (x *MastersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MastersRequest.ProtoReflect.Descriptor instead.
 func (*MastersRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{53}
+	return file_master_master_proto_rawDescGZIP(), []int{54}
 }
 
 type MastersResponse struct {
@@ -3774,7 +3867,7 @@ type MastersResponse struct {
 
 func (x *MastersResponse) Reset() {
 	*x = MastersResponse{}
-	mi := &file_master_master_proto_msgTypes[54]
+	mi := &file_master_master_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3786,7 +3879,7 @@ func (x *MastersResponse) String() string {
 func (*MastersResponse) ProtoMessage() {}
 
 func (x *MastersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[54]
+	mi := &file_master_master_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3799,7 +3892,7 @@ func (x *MastersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MastersResponse.ProtoReflect.Descriptor instead.
 func (*MastersResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{54}
+	return file_master_master_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *MastersResponse) GetAddresses() []string {
@@ -3840,7 +3933,7 @@ type Redirect struct {
 
 func (x *Redirect) Reset() {
 	*x = Redirect{}
-	mi := &file_master_master_proto_msgTypes[55]
+	mi := &file_master_master_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3852,7 +3945,7 @@ func (x *Redirect) String() string {
 func (*Redirect) ProtoMessage() {}
 
 func (x *Redirect) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[55]
+	mi := &file_master_master_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3865,7 +3958,7 @@ func (x *Redirect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Redirect.ProtoReflect.Descriptor instead.
 func (*Redirect) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{55}
+	return file_master_master_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Redirect) GetLeader() string {
@@ -3887,7 +3980,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_master_master_proto_msgTypes[56]
+	mi := &file_master_master_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3899,7 +3992,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[56]
+	mi := &file_master_master_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3912,7 +4005,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{56}
+	return file_master_master_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Failure) GetCode() int32 {
@@ -3969,7 +4062,7 @@ const file_master_master_proto_rawDesc = "" +
 	"\btimeouts\x18\v \x01(\v2\x13.yr.master.TimeoutsR\btimeouts\"J\n" +
 	"\bTimeouts\x12%\n" +
 	"\x0eunreachable_ms\x18\x01 \x01(\x03R\runreachableMs\x12\x17\n" +
-	"\adead_ms\x18\x02 \x01(\x03R\x06deadMs\"\x9e\x04\n" +
+	"\adead_ms\x18\x02 \x01(\x03R\x06deadMs\"\xc9\x04\n" +
 	"\x04Load\x12/\n" +
 	"\tavailable\x18\x01 \x03(\v2\x11.yr.master.AmountR\tavailable\x12+\n" +
 	"\adevices\x18\x02 \x03(\v2\x11.yr.master.DeviceR\adevices\x12\x18\n" +
@@ -3985,7 +4078,19 @@ const file_master_master_proto_rawDesc = "" +
 	"\fidle_devices\x18\v \x03(\v2\x11.yr.master.DeviceR\vidleDevices\x12!\n" +
 	"\fdisk_stalled\x18\f \x01(\bR\vdiskStalled\x12*\n" +
 	"\x06demand\x18\xe6\x01 \x03(\v2\x11.yr.master.DemandR\x06demand\x12\x18\n" +
-	"\aidle_ms\x18\xe7\x01 \x01(\x03R\x06idleMs\"\xae\x01\n" +
+	"\aidle_ms\x18\xe7\x01 \x01(\x03R\x06idleMs\x12)\n" +
+	"\x04held\x18\xe8\x01 \x01(\v2\x14.yr.master.OccupancyR\x04held\"\x95\x02\n" +
+	"\tOccupancy\x12\x17\n" +
+	"\aused_by\x18\x01 \x01(\tR\x06usedBy\x12+\n" +
+	"\amovable\x18\x02 \x03(\v2\x11.yr.master.DemandR\amovable\x12\x1d\n" +
+	"\n" +
+	"movable_ms\x18\x03 \x01(\x03R\tmovableMs\x12\x16\n" +
+	"\x06values\x18\x04 \x01(\x04R\x06values\x12;\n" +
+	"\aobjects\x18\x05 \x03(\v2!.yr.master.Occupancy.ObjectsEntryR\aobjects\x12\x12\n" +
+	"\x04room\x18\x06 \x01(\x04R\x04room\x1a:\n" +
+	"\fObjectsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xae\x01\n" +
 	"\x06Demand\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x125\n" +
@@ -4273,7 +4378,7 @@ func file_master_master_proto_rawDescGZIP() []byte {
 	return file_master_master_proto_rawDescData
 }
 
-var file_master_master_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
+var file_master_master_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
 var file_master_master_proto_goTypes = []any{
 	(*Amount)(nil),                // 0: yr.master.Amount
 	(*Label)(nil),                 // 1: yr.master.Label
@@ -4281,57 +4386,59 @@ var file_master_master_proto_goTypes = []any{
 	(*Machine)(nil),               // 3: yr.master.Machine
 	(*Timeouts)(nil),              // 4: yr.master.Timeouts
 	(*Load)(nil),                  // 5: yr.master.Load
-	(*Demand)(nil),                // 6: yr.master.Demand
-	(*Growth)(nil),                // 7: yr.master.Growth
-	(*PoolsRequest)(nil),          // 8: yr.master.PoolsRequest
-	(*PoolsResponse)(nil),         // 9: yr.master.PoolsResponse
-	(*Store)(nil),                 // 10: yr.master.Store
-	(*Neighbour)(nil),             // 11: yr.master.Neighbour
-	(*RegisterRequest)(nil),       // 12: yr.master.RegisterRequest
-	(*RegisterResponse)(nil),      // 13: yr.master.RegisterResponse
-	(*ReportRequest)(nil),         // 14: yr.master.ReportRequest
-	(*ReportResponse)(nil),        // 15: yr.master.ReportResponse
-	(*Incarnation)(nil),           // 16: yr.master.Incarnation
-	(*Draining)(nil),              // 17: yr.master.Draining
-	(*LeaveRequest)(nil),          // 18: yr.master.LeaveRequest
-	(*LeaveResponse)(nil),         // 19: yr.master.LeaveResponse
-	(*Condition)(nil),             // 20: yr.master.Condition
-	(*Affinity)(nil),              // 21: yr.master.Affinity
-	(*ScheduleRequest)(nil),       // 22: yr.master.ScheduleRequest
-	(*Work)(nil),                  // 23: yr.master.Work
-	(*Count)(nil),                 // 24: yr.master.Count
-	(*ScheduleResponse)(nil),      // 25: yr.master.ScheduleResponse
-	(*ScheduleGroupRequest)(nil),  // 26: yr.master.ScheduleGroupRequest
-	(*ScheduleGroupResponse)(nil), // 27: yr.master.ScheduleGroupResponse
-	(*Cards)(nil),                 // 28: yr.master.Cards
-	(*LocateRequest)(nil),         // 29: yr.master.LocateRequest
-	(*LocateResponse)(nil),        // 30: yr.master.LocateResponse
-	(*NodesRequest)(nil),          // 31: yr.master.NodesRequest
-	(*NodesResponse)(nil),         // 32: yr.master.NodesResponse
-	(*NodeState)(nil),             // 33: yr.master.NodeState
-	(*Name)(nil),                  // 34: yr.master.Name
-	(*ClaimRequest)(nil),          // 35: yr.master.ClaimRequest
-	(*ClaimResponse)(nil),         // 36: yr.master.ClaimResponse
-	(*FindRequest)(nil),           // 37: yr.master.FindRequest
-	(*FindResponse)(nil),          // 38: yr.master.FindResponse
-	(*DropRequest)(nil),           // 39: yr.master.DropRequest
-	(*DropResponse)(nil),          // 40: yr.master.DropResponse
-	(*CordonRequest)(nil),         // 41: yr.master.CordonRequest
-	(*CordonResponse)(nil),        // 42: yr.master.CordonResponse
-	(*GiveUpRequest)(nil),         // 43: yr.master.GiveUpRequest
-	(*GiveUpResponse)(nil),        // 44: yr.master.GiveUpResponse
-	(*DrainRequest)(nil),          // 45: yr.master.DrainRequest
-	(*DrainResponse)(nil),         // 46: yr.master.DrainResponse
-	(*SlotsRequest)(nil),          // 47: yr.master.SlotsRequest
-	(*SlotsResponse)(nil),         // 48: yr.master.SlotsResponse
-	(*SlotFallback)(nil),          // 49: yr.master.SlotFallback
-	(*SlotNode)(nil),              // 50: yr.master.SlotNode
-	(*ReportSlotsRequest)(nil),    // 51: yr.master.ReportSlotsRequest
-	(*ReportSlotsResponse)(nil),   // 52: yr.master.ReportSlotsResponse
-	(*MastersRequest)(nil),        // 53: yr.master.MastersRequest
-	(*MastersResponse)(nil),       // 54: yr.master.MastersResponse
-	(*Redirect)(nil),              // 55: yr.master.Redirect
-	(*Failure)(nil),               // 56: yr.master.Failure
+	(*Occupancy)(nil),             // 6: yr.master.Occupancy
+	(*Demand)(nil),                // 7: yr.master.Demand
+	(*Growth)(nil),                // 8: yr.master.Growth
+	(*PoolsRequest)(nil),          // 9: yr.master.PoolsRequest
+	(*PoolsResponse)(nil),         // 10: yr.master.PoolsResponse
+	(*Store)(nil),                 // 11: yr.master.Store
+	(*Neighbour)(nil),             // 12: yr.master.Neighbour
+	(*RegisterRequest)(nil),       // 13: yr.master.RegisterRequest
+	(*RegisterResponse)(nil),      // 14: yr.master.RegisterResponse
+	(*ReportRequest)(nil),         // 15: yr.master.ReportRequest
+	(*ReportResponse)(nil),        // 16: yr.master.ReportResponse
+	(*Incarnation)(nil),           // 17: yr.master.Incarnation
+	(*Draining)(nil),              // 18: yr.master.Draining
+	(*LeaveRequest)(nil),          // 19: yr.master.LeaveRequest
+	(*LeaveResponse)(nil),         // 20: yr.master.LeaveResponse
+	(*Condition)(nil),             // 21: yr.master.Condition
+	(*Affinity)(nil),              // 22: yr.master.Affinity
+	(*ScheduleRequest)(nil),       // 23: yr.master.ScheduleRequest
+	(*Work)(nil),                  // 24: yr.master.Work
+	(*Count)(nil),                 // 25: yr.master.Count
+	(*ScheduleResponse)(nil),      // 26: yr.master.ScheduleResponse
+	(*ScheduleGroupRequest)(nil),  // 27: yr.master.ScheduleGroupRequest
+	(*ScheduleGroupResponse)(nil), // 28: yr.master.ScheduleGroupResponse
+	(*Cards)(nil),                 // 29: yr.master.Cards
+	(*LocateRequest)(nil),         // 30: yr.master.LocateRequest
+	(*LocateResponse)(nil),        // 31: yr.master.LocateResponse
+	(*NodesRequest)(nil),          // 32: yr.master.NodesRequest
+	(*NodesResponse)(nil),         // 33: yr.master.NodesResponse
+	(*NodeState)(nil),             // 34: yr.master.NodeState
+	(*Name)(nil),                  // 35: yr.master.Name
+	(*ClaimRequest)(nil),          // 36: yr.master.ClaimRequest
+	(*ClaimResponse)(nil),         // 37: yr.master.ClaimResponse
+	(*FindRequest)(nil),           // 38: yr.master.FindRequest
+	(*FindResponse)(nil),          // 39: yr.master.FindResponse
+	(*DropRequest)(nil),           // 40: yr.master.DropRequest
+	(*DropResponse)(nil),          // 41: yr.master.DropResponse
+	(*CordonRequest)(nil),         // 42: yr.master.CordonRequest
+	(*CordonResponse)(nil),        // 43: yr.master.CordonResponse
+	(*GiveUpRequest)(nil),         // 44: yr.master.GiveUpRequest
+	(*GiveUpResponse)(nil),        // 45: yr.master.GiveUpResponse
+	(*DrainRequest)(nil),          // 46: yr.master.DrainRequest
+	(*DrainResponse)(nil),         // 47: yr.master.DrainResponse
+	(*SlotsRequest)(nil),          // 48: yr.master.SlotsRequest
+	(*SlotsResponse)(nil),         // 49: yr.master.SlotsResponse
+	(*SlotFallback)(nil),          // 50: yr.master.SlotFallback
+	(*SlotNode)(nil),              // 51: yr.master.SlotNode
+	(*ReportSlotsRequest)(nil),    // 52: yr.master.ReportSlotsRequest
+	(*ReportSlotsResponse)(nil),   // 53: yr.master.ReportSlotsResponse
+	(*MastersRequest)(nil),        // 54: yr.master.MastersRequest
+	(*MastersResponse)(nil),       // 55: yr.master.MastersResponse
+	(*Redirect)(nil),              // 56: yr.master.Redirect
+	(*Failure)(nil),               // 57: yr.master.Failure
+	nil,                           // 58: yr.master.Occupancy.ObjectsEntry
 }
 var file_master_master_proto_depIdxs = []int32{
 	0,  // 0: yr.master.Machine.capacity:type_name -> yr.master.Amount
@@ -4339,82 +4446,85 @@ var file_master_master_proto_depIdxs = []int32{
 	4,  // 2: yr.master.Machine.timeouts:type_name -> yr.master.Timeouts
 	0,  // 3: yr.master.Load.available:type_name -> yr.master.Amount
 	2,  // 4: yr.master.Load.devices:type_name -> yr.master.Device
-	10, // 5: yr.master.Load.store:type_name -> yr.master.Store
-	24, // 6: yr.master.Load.running:type_name -> yr.master.Count
+	11, // 5: yr.master.Load.store:type_name -> yr.master.Store
+	25, // 6: yr.master.Load.running:type_name -> yr.master.Count
 	0,  // 7: yr.master.Load.bundles:type_name -> yr.master.Amount
 	0,  // 8: yr.master.Load.idle_available:type_name -> yr.master.Amount
 	2,  // 9: yr.master.Load.idle_devices:type_name -> yr.master.Device
-	6,  // 10: yr.master.Load.demand:type_name -> yr.master.Demand
-	26, // 11: yr.master.Demand.shape:type_name -> yr.master.ScheduleGroupRequest
-	0,  // 12: yr.master.Neighbour.capacity:type_name -> yr.master.Amount
-	0,  // 13: yr.master.Neighbour.available:type_name -> yr.master.Amount
-	1,  // 14: yr.master.Neighbour.labels:type_name -> yr.master.Label
-	3,  // 15: yr.master.RegisterRequest.machine:type_name -> yr.master.Machine
-	5,  // 16: yr.master.RegisterRequest.load:type_name -> yr.master.Load
-	15, // 17: yr.master.RegisterResponse.first:type_name -> yr.master.ReportResponse
-	5,  // 18: yr.master.ReportRequest.load:type_name -> yr.master.Load
-	16, // 19: yr.master.ReportResponse.dead:type_name -> yr.master.Incarnation
-	16, // 20: yr.master.ReportResponse.live:type_name -> yr.master.Incarnation
-	17, // 21: yr.master.ReportResponse.draining:type_name -> yr.master.Draining
-	20, // 22: yr.master.Affinity.conditions:type_name -> yr.master.Condition
-	23, // 23: yr.master.ScheduleRequest.work:type_name -> yr.master.Work
-	0,  // 24: yr.master.Work.need:type_name -> yr.master.Amount
-	21, // 25: yr.master.Work.affinities:type_name -> yr.master.Affinity
-	24, // 26: yr.master.Work.labels:type_name -> yr.master.Count
-	0,  // 27: yr.master.ScheduleResponse.take:type_name -> yr.master.Amount
-	28, // 28: yr.master.ScheduleResponse.cards:type_name -> yr.master.Cards
-	7,  // 29: yr.master.ScheduleResponse.growth:type_name -> yr.master.Growth
-	23, // 30: yr.master.ScheduleGroupRequest.bundles:type_name -> yr.master.Work
-	25, // 31: yr.master.ScheduleGroupResponse.bundles:type_name -> yr.master.ScheduleResponse
-	7,  // 32: yr.master.ScheduleGroupResponse.growth:type_name -> yr.master.Growth
-	33, // 33: yr.master.NodesResponse.nodes:type_name -> yr.master.NodeState
-	3,  // 34: yr.master.NodeState.machine:type_name -> yr.master.Machine
-	5,  // 35: yr.master.NodeState.load:type_name -> yr.master.Load
-	34, // 36: yr.master.ClaimRequest.name:type_name -> yr.master.Name
-	34, // 37: yr.master.FindRequest.name:type_name -> yr.master.Name
-	34, // 38: yr.master.DropRequest.name:type_name -> yr.master.Name
-	50, // 39: yr.master.SlotsResponse.nodes:type_name -> yr.master.SlotNode
-	49, // 40: yr.master.SlotsResponse.fallbacks:type_name -> yr.master.SlotFallback
-	4,  // 41: yr.master.SlotNode.timeouts:type_name -> yr.master.Timeouts
-	12, // 42: yr.master.Master.Register:input_type -> yr.master.RegisterRequest
-	14, // 43: yr.master.Master.Report:input_type -> yr.master.ReportRequest
-	18, // 44: yr.master.Master.Leave:input_type -> yr.master.LeaveRequest
-	22, // 45: yr.master.Master.Schedule:input_type -> yr.master.ScheduleRequest
-	26, // 46: yr.master.Master.ScheduleGroup:input_type -> yr.master.ScheduleGroupRequest
-	29, // 47: yr.master.Master.Locate:input_type -> yr.master.LocateRequest
-	31, // 48: yr.master.Master.Nodes:input_type -> yr.master.NodesRequest
-	8,  // 49: yr.master.Master.Pools:input_type -> yr.master.PoolsRequest
-	35, // 50: yr.master.Master.Claim:input_type -> yr.master.ClaimRequest
-	37, // 51: yr.master.Master.Find:input_type -> yr.master.FindRequest
-	39, // 52: yr.master.Master.Drop:input_type -> yr.master.DropRequest
-	41, // 53: yr.master.Master.Cordon:input_type -> yr.master.CordonRequest
-	45, // 54: yr.master.Master.Drain:input_type -> yr.master.DrainRequest
-	43, // 55: yr.master.Master.GiveUp:input_type -> yr.master.GiveUpRequest
-	47, // 56: yr.master.Master.Slots:input_type -> yr.master.SlotsRequest
-	51, // 57: yr.master.Master.ReportSlots:input_type -> yr.master.ReportSlotsRequest
-	53, // 58: yr.master.Master.Masters:input_type -> yr.master.MastersRequest
-	13, // 59: yr.master.Master.Register:output_type -> yr.master.RegisterResponse
-	15, // 60: yr.master.Master.Report:output_type -> yr.master.ReportResponse
-	19, // 61: yr.master.Master.Leave:output_type -> yr.master.LeaveResponse
-	25, // 62: yr.master.Master.Schedule:output_type -> yr.master.ScheduleResponse
-	27, // 63: yr.master.Master.ScheduleGroup:output_type -> yr.master.ScheduleGroupResponse
-	30, // 64: yr.master.Master.Locate:output_type -> yr.master.LocateResponse
-	32, // 65: yr.master.Master.Nodes:output_type -> yr.master.NodesResponse
-	9,  // 66: yr.master.Master.Pools:output_type -> yr.master.PoolsResponse
-	36, // 67: yr.master.Master.Claim:output_type -> yr.master.ClaimResponse
-	38, // 68: yr.master.Master.Find:output_type -> yr.master.FindResponse
-	40, // 69: yr.master.Master.Drop:output_type -> yr.master.DropResponse
-	42, // 70: yr.master.Master.Cordon:output_type -> yr.master.CordonResponse
-	46, // 71: yr.master.Master.Drain:output_type -> yr.master.DrainResponse
-	44, // 72: yr.master.Master.GiveUp:output_type -> yr.master.GiveUpResponse
-	48, // 73: yr.master.Master.Slots:output_type -> yr.master.SlotsResponse
-	52, // 74: yr.master.Master.ReportSlots:output_type -> yr.master.ReportSlotsResponse
-	54, // 75: yr.master.Master.Masters:output_type -> yr.master.MastersResponse
-	59, // [59:76] is the sub-list for method output_type
-	42, // [42:59] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	7,  // 10: yr.master.Load.demand:type_name -> yr.master.Demand
+	6,  // 11: yr.master.Load.held:type_name -> yr.master.Occupancy
+	7,  // 12: yr.master.Occupancy.movable:type_name -> yr.master.Demand
+	58, // 13: yr.master.Occupancy.objects:type_name -> yr.master.Occupancy.ObjectsEntry
+	27, // 14: yr.master.Demand.shape:type_name -> yr.master.ScheduleGroupRequest
+	0,  // 15: yr.master.Neighbour.capacity:type_name -> yr.master.Amount
+	0,  // 16: yr.master.Neighbour.available:type_name -> yr.master.Amount
+	1,  // 17: yr.master.Neighbour.labels:type_name -> yr.master.Label
+	3,  // 18: yr.master.RegisterRequest.machine:type_name -> yr.master.Machine
+	5,  // 19: yr.master.RegisterRequest.load:type_name -> yr.master.Load
+	16, // 20: yr.master.RegisterResponse.first:type_name -> yr.master.ReportResponse
+	5,  // 21: yr.master.ReportRequest.load:type_name -> yr.master.Load
+	17, // 22: yr.master.ReportResponse.dead:type_name -> yr.master.Incarnation
+	17, // 23: yr.master.ReportResponse.live:type_name -> yr.master.Incarnation
+	18, // 24: yr.master.ReportResponse.draining:type_name -> yr.master.Draining
+	21, // 25: yr.master.Affinity.conditions:type_name -> yr.master.Condition
+	24, // 26: yr.master.ScheduleRequest.work:type_name -> yr.master.Work
+	0,  // 27: yr.master.Work.need:type_name -> yr.master.Amount
+	22, // 28: yr.master.Work.affinities:type_name -> yr.master.Affinity
+	25, // 29: yr.master.Work.labels:type_name -> yr.master.Count
+	0,  // 30: yr.master.ScheduleResponse.take:type_name -> yr.master.Amount
+	29, // 31: yr.master.ScheduleResponse.cards:type_name -> yr.master.Cards
+	8,  // 32: yr.master.ScheduleResponse.growth:type_name -> yr.master.Growth
+	24, // 33: yr.master.ScheduleGroupRequest.bundles:type_name -> yr.master.Work
+	26, // 34: yr.master.ScheduleGroupResponse.bundles:type_name -> yr.master.ScheduleResponse
+	8,  // 35: yr.master.ScheduleGroupResponse.growth:type_name -> yr.master.Growth
+	34, // 36: yr.master.NodesResponse.nodes:type_name -> yr.master.NodeState
+	3,  // 37: yr.master.NodeState.machine:type_name -> yr.master.Machine
+	5,  // 38: yr.master.NodeState.load:type_name -> yr.master.Load
+	35, // 39: yr.master.ClaimRequest.name:type_name -> yr.master.Name
+	35, // 40: yr.master.FindRequest.name:type_name -> yr.master.Name
+	35, // 41: yr.master.DropRequest.name:type_name -> yr.master.Name
+	51, // 42: yr.master.SlotsResponse.nodes:type_name -> yr.master.SlotNode
+	50, // 43: yr.master.SlotsResponse.fallbacks:type_name -> yr.master.SlotFallback
+	4,  // 44: yr.master.SlotNode.timeouts:type_name -> yr.master.Timeouts
+	13, // 45: yr.master.Master.Register:input_type -> yr.master.RegisterRequest
+	15, // 46: yr.master.Master.Report:input_type -> yr.master.ReportRequest
+	19, // 47: yr.master.Master.Leave:input_type -> yr.master.LeaveRequest
+	23, // 48: yr.master.Master.Schedule:input_type -> yr.master.ScheduleRequest
+	27, // 49: yr.master.Master.ScheduleGroup:input_type -> yr.master.ScheduleGroupRequest
+	30, // 50: yr.master.Master.Locate:input_type -> yr.master.LocateRequest
+	32, // 51: yr.master.Master.Nodes:input_type -> yr.master.NodesRequest
+	9,  // 52: yr.master.Master.Pools:input_type -> yr.master.PoolsRequest
+	36, // 53: yr.master.Master.Claim:input_type -> yr.master.ClaimRequest
+	38, // 54: yr.master.Master.Find:input_type -> yr.master.FindRequest
+	40, // 55: yr.master.Master.Drop:input_type -> yr.master.DropRequest
+	42, // 56: yr.master.Master.Cordon:input_type -> yr.master.CordonRequest
+	46, // 57: yr.master.Master.Drain:input_type -> yr.master.DrainRequest
+	44, // 58: yr.master.Master.GiveUp:input_type -> yr.master.GiveUpRequest
+	48, // 59: yr.master.Master.Slots:input_type -> yr.master.SlotsRequest
+	52, // 60: yr.master.Master.ReportSlots:input_type -> yr.master.ReportSlotsRequest
+	54, // 61: yr.master.Master.Masters:input_type -> yr.master.MastersRequest
+	14, // 62: yr.master.Master.Register:output_type -> yr.master.RegisterResponse
+	16, // 63: yr.master.Master.Report:output_type -> yr.master.ReportResponse
+	20, // 64: yr.master.Master.Leave:output_type -> yr.master.LeaveResponse
+	26, // 65: yr.master.Master.Schedule:output_type -> yr.master.ScheduleResponse
+	28, // 66: yr.master.Master.ScheduleGroup:output_type -> yr.master.ScheduleGroupResponse
+	31, // 67: yr.master.Master.Locate:output_type -> yr.master.LocateResponse
+	33, // 68: yr.master.Master.Nodes:output_type -> yr.master.NodesResponse
+	10, // 69: yr.master.Master.Pools:output_type -> yr.master.PoolsResponse
+	37, // 70: yr.master.Master.Claim:output_type -> yr.master.ClaimResponse
+	39, // 71: yr.master.Master.Find:output_type -> yr.master.FindResponse
+	41, // 72: yr.master.Master.Drop:output_type -> yr.master.DropResponse
+	43, // 73: yr.master.Master.Cordon:output_type -> yr.master.CordonResponse
+	47, // 74: yr.master.Master.Drain:output_type -> yr.master.DrainResponse
+	45, // 75: yr.master.Master.GiveUp:output_type -> yr.master.GiveUpResponse
+	49, // 76: yr.master.Master.Slots:output_type -> yr.master.SlotsResponse
+	53, // 77: yr.master.Master.ReportSlots:output_type -> yr.master.ReportSlotsResponse
+	55, // 78: yr.master.Master.Masters:output_type -> yr.master.MastersResponse
+	62, // [62:79] is the sub-list for method output_type
+	45, // [45:62] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_master_master_proto_init() }
@@ -4428,7 +4538,7 @@ func file_master_master_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_master_master_proto_rawDesc), len(file_master_master_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   57,
+			NumMessages:   59,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

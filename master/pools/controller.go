@@ -70,7 +70,8 @@ type term struct {
 	machines map[yr.Node]*machine
 	usage    map[yr.Node]master.Usage // as of the present step
 	// shortSince is since when all decisions have wanted more nodes; zero if the last one did not.
-	shortSince time.Time
+	shortSince  time.Time
+	dataMovedAt time.Time // when the bytes on a draining machine last changed
 
 	results  chan func()
 	requests sync.WaitGroup
@@ -135,6 +136,7 @@ func (t *term) step(ctx context.Context) error {
 	}
 	in := t.input()
 	decision := autoscale.Decide(in)
+	t.explain(decision)
 	defer t.publish(in.Demand, decision.Outcomes)
 	if err := t.adopt(ctx, decision, len(in.Quotas) > 0); err != nil {
 		return err
@@ -155,7 +157,7 @@ func (t *term) step(ctx context.Context) error {
 
 func (t *term) input() autoscale.Input {
 	in := unmanagedInput(t.usage, t.machines)
-	in.Quotas = t.cluster.Quotas()
+	in.Quotas, in.DataMoving = t.cluster.Quotas(), time.Since(t.dataMovedAt) < maxConfirmDelay
 	for _, m := range t.sortedMachines() {
 		in.Nodes = append(in.Nodes, m.asNode(t.usage[m.name]))
 	}
@@ -177,7 +179,7 @@ func unmanagedInput(usage map[yr.Node]master.Usage, machines map[yr.Node]*machin
 		if u.ReportedAt.IsZero() { // it may have room, which its first report will tell
 			u.Node = autoscale.EmptyNode(&yr.Pool{Resources: u.Capacity, Labels: u.Labels}, id)
 		}
-		in.Nodes = append(in.Nodes, autoscale.Node{Node: u.Node})
+		in.Nodes = append(in.Nodes, autoscale.Node{Node: u.Node, Occupancy: u.Held})
 	}
 	return in
 }

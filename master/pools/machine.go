@@ -56,6 +56,10 @@ type machine struct {
 	// unavailableAt is since when it drains, stops or is silent; zero while it starts, is ready or is only cordoned.
 	unavailableAt time.Time
 
+	bytes     uint64 // of data, by its last report
+	keptBy    string // see yr.MachineView
+	keptSince time.Time
+
 	unsent   bool      // this leader has added it, and has not asked the provider yet
 	busy     bool      // a request about it is in flight
 	listedBy time.Time // a list that begins later must have it, if it exists
@@ -111,6 +115,12 @@ func (t *term) observe(m *machine) {
 		m.unavailableAt = time.Time{}
 	} else if m.unavailableAt.IsZero() {
 		m.unavailableAt = time.Now()
+	}
+	if bytes := u.Held.Bytes(); bytes != m.bytes {
+		m.bytes = bytes
+		if !m.unavailableAt.IsZero() {
+			t.dataMovedAt = time.Now()
+		}
 	}
 	switch {
 	case m.State == gone:
@@ -183,12 +193,15 @@ func (t *term) forget(m *machine, u *master.Usage) {
 // asNode describes the machine for a decision.
 func (m *machine) asNode(u master.Usage) autoscale.Node {
 	n := autoscale.Node{Node: u.Node, Pool: m.Pool, State: autoscale.Unavailable, IdleFor: min(u.IdleFor, time.Since(m.neededAt))}
-	n.ID = m.name
+	n.ID, n.Occupancy = m.name, u.Held
+	n.MovableFor = min(n.MovableFor, time.Since(m.neededAt))
 	switch {
 	case m.State == starting:
 		n.State, n.IdleFor = autoscale.Starting, time.Since(m.neededAt)
 	case m.State == draining && u.Alive():
 		n.State = autoscale.Draining
+	case u.Alive() && u.Status == "draining":
+		n.State = autoscale.Leaving
 	case m.State != running || u.Status != "ready":
 	case u.ReportedAt.IsZero(): // the leader or the node's daemon is new
 		n.State = autoscale.Starting

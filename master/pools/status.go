@@ -67,7 +67,9 @@ func (t *term) publish(demand []scheduler.Demand, outcomes []autoscale.Outcome) 
 			s.pools[m.Pool] = &yr.PoolView{Name: m.Pool, Resources: map[string]float64{}, Problem: problem}
 		}
 		view, reason := s.pools[m.Pool], cmp.Or(m.Reason, t.usage[m.name].Reason, m.status)
-		view.Machines = append(view.Machines, yr.MachineView{Name: m.name, State: m.State, Since: m.Since, Reason: reason})
+		view.Machines = append(view.Machines, yr.MachineView{
+			Name: m.name, State: m.State, Since: m.Since, Reason: reason, KeptBy: m.keptBy, KeptSince: m.keptSince,
+		})
 		view.Problem = cmp.Or(view.Problem, m.problem())
 	}
 	t.published.Store(s)

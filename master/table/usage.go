@@ -23,6 +23,7 @@ func (t *Table) Usage(now time.Time, m *yr.SlotMap) map[yr.Node]master.Usage {
 				Available: e.Load.Available, Devices: e.Load.Devices, Running: e.Load.Running,
 			},
 			Status: e.Status, Reason: e.Reason, Silent: e.Silent, Demand: e.Load.Demand, IdleFor: e.Load.IdleFor,
+			Held: e.Load.Held,
 		}
 		if len(e.Load.IdleAvailable) > 0 {
 			u.Available, u.Devices = e.Load.IdleAvailable, e.Load.IdleDevices

@@ -84,6 +84,7 @@ func (r *poolReader) read() Pool {
 	p.Max = r.integer("max", -1, 0, maxPoolNodes)
 	p.Min = r.integer("min", 0, 0, p.Max)
 	p.IdleTime = r.seconds("idle_seconds", 300, maxPoolSeconds)
+	p.KeepsWorkers = poolValue[bool](r, "keep_workers", "true or false")
 	p.ProviderTimeout = r.seconds("provider_timeout_seconds", 120, 3600)
 	p.DrainTimeout = r.seconds("drain_seconds", 90, 12*3600)
 	p.PreemptionCommand = poolValue[string](r, "preemption_command", "a shell command")

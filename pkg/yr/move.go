@@ -13,4 +13,9 @@ type LargeValue struct {
 	Object  ID     `json:"object"`
 	Size    uint64 `json:"size"`
 	Version uint64 `json:"version"`
+	Pinned  bool   `json:"pinned,omitempty"`  // it may not be evicted
+	Leaving bool   `json:"leaving,omitempty"` // its node drains, so the receiver may evict or spill to make room
 }
+
+// MaxReceiverUsage is the fraction of its memory up to which a node takes values. From three quarters on it would evict.
+const MaxReceiverUsage = 0.7

@@ -32,6 +32,8 @@ type Pool struct {
 	Labels    map[string][]string // of each node, including PoolLabel
 	Min, Max  int
 	IdleTime  time.Duration // after which an unused node is removed
+	// KeepsWorkers says that the workers of services and actors are not moved to free a machine.
+	KeepsWorkers bool
 }
 
 // DemandView is waiting work of one kind and shape.
@@ -79,6 +81,9 @@ type MachineView struct {
 	State  string    `json:"state"` // one of MachineStates, or "foreign" if another cluster has requested it
 	Since  time.Time `json:"since,omitzero"`
 	Reason string    `json:"reason,omitempty"`
+
+	KeptBy    string    `json:"kept_by,omitempty"` // why a running machine is not removed
+	KeptSince time.Time `json:"kept_since,omitzero"`
 }
 
 // PoolStatus is the unmet demand of a cluster, and its pools.

@@ -49,6 +49,8 @@ type StoreView struct {
 	Segments int    `json:"segments"`
 	Objects  int    `json:"objects"`
 	Inline   uint64 `json:"inline"` // bytes of small objects in the daemon's own memory
+	// Room is how many bytes the node would take from a node that leaves. Only the node itself knows it.
+	Room uint64 `json:"-"`
 }
 
 // LoadView shows what a node has counted until At. Two of them make rates.

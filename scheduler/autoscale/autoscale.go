@@ -20,7 +20,7 @@ import (
 // Pool is a node pool and the state of its provider.
 type Pool struct {
 	yr.Pool
-	Paused bool // it may not grow now, because its provider has failed
+	Paused bool // it may not grow now, because its provider has failed or a user has paused it
 }
 
 // State says whether a node can take work.
@@ -32,14 +32,16 @@ const (
 	Draining          // it is being removed, which can be cancelled
 	Starting          // it was requested, and has not reported yet
 	Unavailable       // it takes no work, but counts towards its pool's maximum
+	Leaving           // like Unavailable, but it drains after a notice or by hand
 )
 
 // Node is a node of the cluster, or a machine that will become one.
 type Node struct {
-	scheduler.Node        // of a starting node only the ID is read
-	Pool           string // empty outside the pools
-	State          State
-	IdleFor        time.Duration // since work last used it, or a decision last needed it
+	scheduler.Node // of a starting node only the ID is read
+	scheduler.Occupancy
+	Pool    string // empty outside the pools
+	State   State
+	IdleFor time.Duration // since work last used it, or a decision last needed it
 }
 
 // Input is what a decision is made on. Decide does not change it.
@@ -48,6 +50,8 @@ type Input struct {
 	Nodes  []Node // starting nodes in the order of their requests
 	Demand []scheduler.Demand
 	Quotas map[yr.Tenant]quota.Limits // what is left of them; other tenants have no limits
+	// DataMoving says that a drain has just moved data. Reports of different ages could then show more room than there is.
+	DataMoving bool
 }
 
 // Outcome says what stands between a demand and its resources.
@@ -69,6 +73,7 @@ type Decision struct {
 	Remove   []yr.Node // ready or starting nodes
 	Resume   []yr.Node // draining nodes that are needed again
 	Needed   []yr.Node // all pool nodes that the demand is packed onto
+	Full     []yr.Node // nodes that stay only because data would have no room
 	Outcomes []Outcome // of each demand
 }
 
@@ -81,6 +86,8 @@ func Decide(in Input) Decision {
 		d.Outcomes[i] = p.place(&in.Demand[i])
 	}
 	p.resumeForMinimums()
+	p.growForData(in.Nodes)
+	d.Remove = slices.Concat(d.Remove, p.removeIdle(), p.consolidate())
 	for _, b := range p.bins {
 		switch {
 		case b.pool == nil:
@@ -93,7 +100,7 @@ func Decide(in Input) Decision {
 			}
 		}
 	}
-	d.Remove = append(d.Remove, p.removeIdle()...)
+	d.Full = p.full
 	return d
 }
 

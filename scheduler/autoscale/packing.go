@@ -18,9 +18,12 @@ import (
 
 // packing is the state of one decision.
 type packing struct {
-	pools  []*pool // the smallest nodes first
-	bins   []*bin  // in the order in which work is packed onto them
-	quotas map[yr.Tenant]quota.Limits
+	pools   []*pool // the smallest nodes first
+	bins    []*bin  // in the order in which work is packed onto them
+	quotas  map[yr.Tenant]quota.Limits
+	byName  map[string]*pool
+	storage *storage
+	full    []yr.Node // see Decision
 }
 
 type pool struct {
@@ -36,6 +39,7 @@ type bin struct {
 	pool    *pool // nil outside the pools
 	state   State
 	idleFor time.Duration
+	held    scheduler.Occupancy
 	uses    int  // how many reasons this decision has to keep it
 	added   bool // by this decision
 	copied  bool // its maps and slices are no longer those of the input
@@ -52,12 +56,13 @@ type part struct {
 }
 
 func newPacking(in Input) *packing {
-	p, byName := &packing{quotas: maps.Clone(in.Quotas)}, map[string]*pool{}
+	byName := map[string]*pool{}
+	p := &packing{quotas: maps.Clone(in.Quotas), byName: byName, storage: newStorage(in)}
 	for _, given := range in.Pools {
 		byName[given.Name] = &pool{Pool: given, empty: EmptyNode(&given.Pool, "")}
 		p.pools = append(p.pools, byName[given.Name])
 	}
-	slices.SortStableFunc(p.pools, func(a, b *pool) int { return slices.Compare(sizeOf(a.Resources), sizeOf(b.Resources)) })
+	slices.SortStableFunc(p.pools, (*pool).compare)
 	for _, n := range in.Nodes {
 		owner := byName[n.Pool]
 		if owner != nil || n.State == Ready {
@@ -69,7 +74,7 @@ func newPacking(in Input) *packing {
 }
 
 func (p *packing) addBin(n Node, owner *pool) *bin {
-	b := &bin{Node: n.Node, pool: owner, state: n.State, idleFor: n.IdleFor}
+	b := &bin{Node: n.Node, pool: owner, state: n.State, idleFor: n.IdleFor, held: n.Occupancy}
 	if owner != nil {
 		owner.total++
 		if n.State == Ready || n.State == Starting {
@@ -80,7 +85,7 @@ func (p *packing) addBin(n Node, owner *pool) *bin {
 		}
 	}
 	b.ID, b.Cordoned, b.cpu, b.memory = n.ID, false, b.Available[yr.CPU], b.Available[yr.Memory]
-	if n.State != Unavailable {
+	if n.State != Unavailable && n.State != Leaving {
 		p.bins = append(p.bins, b)
 	}
 	return b
@@ -159,7 +164,12 @@ func (p *packing) truncate(count int) {
 // remove takes active pool nodes away, the most dispensable first.
 func (p *packing) remove(unwanted func(*bin) bool) (removed []yr.Node) {
 	for i, b := range slices.Backward(p.bins) {
-		if b.pool != nil && !b.added && b.state != Draining && unwanted(b) {
+		switch {
+		case b.pool == nil || b.added || b.state == Draining || !unwanted(b):
+		case b.state == Ready && !p.storage.allows(b):
+			p.full = append(p.full, b.ID)
+		default:
+			p.storage.remove(b.ID, &b.held)
 			b.pool.active--
 			removed, p.bins[i] = append(removed, b.ID), nil
 		}

@@ -233,7 +233,7 @@ func Load(l master.Load) *masterpb.Load {
 		Available: Amounts(l.Available), Devices: Devices(l.Devices),
 		Workers: count32(l.Workers), Pending: count32(l.Pending), Empty: l.Empty, Store: Store(l.Store),
 		DiskStalled: l.DiskStalled, Demand: demands(l.Demand), IdleMs: l.IdleFor.Milliseconds(),
-		Running: running(l.Running), Bundles: Amounts(l.Bundles),
+		Running: running(l.Running), Bundles: Amounts(l.Bundles), Held: occupancy(&l.Held),
 		IdleAvailable: Amounts(l.IdleAvailable), IdleDevices: Devices(l.IdleDevices),
 	}
 	for _, id := range l.Taken {
@@ -247,6 +247,7 @@ func LoadOf(p *masterpb.Load) (l master.Load, err error) {
 	l = master.Load{
 		Workers: int(p.GetWorkers()), Pending: int(p.GetPending()), Empty: p.GetEmpty(), Store: StoreView(p.GetStore()),
 		DiskStalled: p.GetDiskStalled(), Demand: demandsOf(p.GetDemand()), IdleFor: time.Duration(p.GetIdleMs()) * time.Millisecond,
+		Held: occupancyOf(p.GetHeld()),
 	}
 	if l.Available, err = resources(p.GetAvailable(), MaxOffers); err != nil {
 		return l, err

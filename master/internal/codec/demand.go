@@ -59,3 +59,32 @@ func growth(g yr.Growth) *masterpb.Growth {
 func growthOf(m *masterpb.Growth) yr.Growth {
 	return yr.Growth{Possible: m.GetPossible(), Required: m.GetRequired(), Allowed: m.GetAllowed(), Starting: m.GetStarting()}
 }
+
+func occupancy(o *scheduler.Occupancy) *masterpb.Occupancy {
+	m := &masterpb.Occupancy{
+		UsedBy: shortText(o.UsedBy), Movable: demands(o.Movable), MovableMs: o.MovableFor.Milliseconds(),
+		Values: o.Values, Objects: rekeyed[string](o.Objects), Room: o.Room,
+	}
+	if len(m.GetMovable()) < len(o.Movable) { // the leader would plan for only a part of them
+		m.Movable = nil
+	}
+	return m
+}
+
+func occupancyOf(m *masterpb.Occupancy) scheduler.Occupancy {
+	return scheduler.Occupancy{
+		UsedBy: m.GetUsedBy(), Movable: demandsOf(m.GetMovable()), MovableFor: time.Duration(m.GetMovableMs()) * time.Millisecond,
+		Values: m.GetValues(), Objects: rekeyed[yr.Node](m.GetObjects()), Room: m.GetRoom(),
+	}
+}
+
+func rekeyed[To, From ~string](sizes map[From]uint64) map[To]uint64 {
+	if len(sizes) == 0 {
+		return nil
+	}
+	converted := make(map[To]uint64, len(sizes))
+	for node, size := range sizes {
+		converted[To(node)] = size
+	}
+	return converted
+}

@@ -1,8 +1,10 @@
 package controller
 
 import (
+	"errors"
 	"time"
 
+	"yr/pkg/yr"
 	"yr/workloads/pool"
 	"yr/workloads/tasks"
 )

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"yr/pkg/retry"
 	"yr/pkg/yr"
+	"yr/workloads/pool"
 	"yr/workloads/tasks"
 )
 
