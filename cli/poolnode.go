@@ -38,8 +38,8 @@ const (
 	poolProbeTimeout = 10 * time.Second
 	// abandonedAfter is how long a node stays without a leader. No one else would stop its machine.
 	abandonedAfter = 15 * time.Minute
-	// evictTimeout is how long instances have to save their state after a drain has timed out.
-	evictTimeout = 10 * time.Second
+	// evictTimeout is how long instances and jobs have to save their state after a drain has timed out.
+	evictTimeout = 25 * time.Second
 )
 
 var errAbandoned = fmt.Errorf("no leader has responded for %v", abandonedAfter)

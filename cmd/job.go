@@ -99,6 +99,8 @@ func (a *app) jobSubmit() *cobra.Command {
 	flags.StringArrayVar(&opt.Labels, "label", nil, "run on a node that has a label with this `key`; if repeated, with one of them")
 	flags.Var(textPairs(&opt.Metadata), "metadata", "a note to keep with the job; may be repeated")
 	flags.IntVar(&priority, "priority", 0, "a `number` from -10 to 10; each step doubles the job's share of a full cluster")
+	flags.IntVar(&opt.Retries, "retries", 0, "start the command again up to this `number` of times if its node is lost or drained")
+	flags.BoolVar(&opt.StopOnDrain, "stop-on-drain", false, "send SIGTERM as soon as its node drains, such as on a notice of preemption")
 	flags.BoolVar(&ray, "ray", false, "serve \"import ray\" with yr in all Python programs of the job")
 	flags.BoolVar(&opt.NoWait, "no-wait", false, "print the job's ID and return")
 	return a.formatFlag(t.longFlags(c))

@@ -39,6 +39,9 @@ type Submission struct {
 	Function        string             `json:"function,omitempty"`         // URN of the function whose environment the command gets
 	Extensions      map[string]string  `json:"extensions,omitempty"`       // custom extensions of its instance
 
+	Retries     int  `json:"retries,omitempty"`       // further attempts after its node was lost or drained
+	StopOnDrain bool `json:"stop_on_drain,omitempty"` // its processes get SIGTERM as soon as its node drains
+
 	Metadata map[string]string `json:"metadata,omitempty"` // defined by the user
 	Via      string            `json:"via,omitempty"`      // the API through which the job was submitted
 }
@@ -51,6 +54,7 @@ type SubmissionView struct {
 	Code     Code            `json:"code,omitempty"`      // set on failure; UserException means that the command itself failed
 	ExitCode *int            `json:"exit_code,omitempty"` // 128 + N for signal N; nil: not known
 	Stopping bool            `json:"stopping,omitempty"`  // a stop has been requested
+	Retried  int             `json:"retried,omitempty"`   // how many of its retries it has used
 
 	Home     Node   `json:"home"`               // the node that supervises the job
 	Instance string `json:"instance,omitempty"` // runs the command; the next three fields describe its process

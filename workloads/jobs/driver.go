@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -35,9 +36,10 @@ type driverLocation struct {
 
 // driverUpdate is the result of the driver's method "follow".
 type driverUpdate struct {
-	At       int64  `yr:"at"` // the offset of Text in the output; beyond the requested offset if output was dropped
-	Text     []byte `yr:"text"`
-	ExitCode *int   `yr:"exit_code"` // set with the last Text, once all processes of the job have exited
+	At          int64  `yr:"at"` // the offset of Text in the output; beyond the requested offset if output was dropped
+	Text        []byte `yr:"text"`
+	ExitCode    *int   `yr:"exit_code"`   // set with the last Text, once all processes of the job have exited
+	Interrupted bool   `yr:"interrupted"` // a drain has signalled the command, so its exit code does not say that it is complete
 }
 
 func (item workItem) driverName() string { return fmt.Sprintf("job-driver-%d", item.Lease) }
@@ -56,7 +58,7 @@ func (js *Jobs) createDriver(ctx context.Context, j job, item workItem) (*yr.Ins
 	for _, key := range j.Labels {
 		o.Affinities = append(o.Affinities, yr.Affinity{Required: !j.LabelsPreferred, Tests: []yr.LabelTest{{Key: key}}})
 	}
-	o.Account = "job " + j.ID
+	o.Account, o.EnvVars = "job "+j.ID, map[string]string{attemptVariable: strconv.Itoa(j.Retried + 1)}
 	spec := pool.Spec{Tenant: j.Tenant, Language: yr.Python, Module: driverModule, Class: driverClass, Args: []any{j.ID, j.Command, runtimeEnv}, Options: o}
 	err := pool.AwaitRoom(ctx, startTimeout, func(ctx context.Context) error {
 		_, err := js.opt.Workers.Launch(ctx, spec)

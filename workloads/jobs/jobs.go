@@ -2,7 +2,7 @@
 //
 // A job's state and the tail of its output are records, so any node can serve requests about any job. The job's owner creates a detached
 // instance, the driver, which runs the command on a node with free capacity. The owner copies the driver's updates to the records, and a
-// later owner finds the driver by name. No command is started twice.
+// later owner finds the driver by name. No command is started twice, unless its job has retries.
 package jobs
 
 import (

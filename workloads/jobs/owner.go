@@ -17,7 +17,7 @@ import (
 )
 
 // The owner's side of a job. A daemon may crash between any two steps, and the next owner continues. A job is recorded as RUNNING before
-// its command starts, and no driver is created for it after that.
+// its command starts, and no driver is created for it in that state.
 
 // renewInterval is how often the lease of an unfinished job is renewed.
 const renewInterval = time.Hour
@@ -77,23 +77,13 @@ func (js *Jobs) run(ctx context.Context, item workItem) {
 		}
 		deactivate()
 	})
-	var exitCode *int
-	driver, cause := js.start(ctx, active, item)
-	if cause == nil {
-		exitCode, cause = js.follow(ctx, active, item, driver)
-	}
+	exitCode, cause := js.attempts(ctx, active, &item)
 	for _, step := range []func(context.Context) error{
 		func(ctx context.Context) error {
 			_, err := js.update(ctx, item, func(v *core.SubmissionView) { finish(v, exitCode, cause) })
 			return err
 		},
-		func(ctx context.Context) error {
-			driver, err := js.findDriver(ctx, item)
-			if err != nil {
-				return err
-			}
-			return driver.Terminate(ctx)
-		},
+		func(ctx context.Context) error { return js.endDriver(ctx, item) },
 		func(ctx context.Context) error { return durable.Delete(ctx, js.opt.Records, item.key) },
 	} {
 		if ctx.Err() == nil {
@@ -130,30 +120,29 @@ func (js *Jobs) waitWhileActive(ctx context.Context, item workItem) bool {
 }
 
 // start finds or creates a job's driver, and records the job as RUNNING.
-func (js *Jobs) start(ctx, active context.Context, item workItem) (driver *yr.Instance, err error) {
-	var j job
+func (js *Jobs) start(ctx, active context.Context, item workItem) (j job, driver *yr.Instance, err error) {
 	if err := js.retryStep(ctx, func(ctx context.Context) (err error) { j, err = js.readItem(ctx, item); return err }); err != nil {
-		return nil, err
+		return j, nil, err
 	}
 	find := func(ctx context.Context) (err error) { driver, err = js.findDriver(ctx, item); return err }
 	if j.State == core.SubmissionRunning {
 		if err = js.retryStep(ctx, find); errors.Is(err, core.InstanceNotFound) {
 			err = core.E("node "+string(j.Node), core.InstanceExited, "it is lost or was started anew, and the job's driver has not survived; submit the job again")
 		}
-		return driver, err
+		return j, driver, err
 	}
 	if j.State.Ended() || j.Stopping {
-		return nil, errStopped
+		return j, nil, errStopped
 	}
 	if err = js.retryStep(active, find); errors.Is(err, core.InstanceNotFound) { // otherwise a previous owner created it
 		driver, err = js.createDriver(active, j, item)
 	}
 	if err != nil {
-		return nil, err
+		return j, nil, err
 	}
 	at, err := callDriver[driverLocation](ctx, driver, "place")
 	if err != nil {
-		return nil, err
+		return j, nil, err
 	}
 	err = js.retryStep(ctx, func(ctx context.Context) (err error) {
 		j, err = js.update(ctx, item, func(v *core.SubmissionView) {
@@ -165,11 +154,13 @@ func (js *Jobs) start(ctx, active context.Context, item workItem) (driver *yr.In
 	if err == nil && (j.State.Ended() || j.Stopping) {
 		err = errStopped
 	}
-	return driver, err
+	return j, driver, err
 }
 
 // follow starts the command if necessary, and copies its output to the log until it exits.
-func (js *Jobs) follow(ctx, active context.Context, item workItem, driver *yr.Instance) (exitCode *int, err error) {
+func (js *Jobs) follow(
+	ctx, active context.Context, item *workItem, driver *yr.Instance, checkDrain func(context.Context),
+) (exitCode *int, err error) {
 	for exitCode == nil {
 		n, err := callDriver[driverUpdate](ctx, driver, "follow", item.Read, active.Err() != nil && ctx.Err() == nil)
 		if err != nil {
@@ -182,13 +173,17 @@ func (js *Jobs) follow(ctx, active context.Context, item workItem, driver *yr.In
 		if len(text) > 0 {
 			err := js.retryStep(ctx, func(ctx context.Context) error {
 				item.stopping = active.Err() != nil
-				return js.appendLog(ctx, &item, text, n.At+int64(len(n.Text)))
+				return js.appendLog(ctx, item, text, n.At+int64(len(n.Text)))
 			})
 			if err != nil {
 				return nil, err
 			}
 		}
+		if n.ExitCode != nil && n.Interrupted {
+			return nil, errDrained
+		}
 		exitCode = n.ExitCode
+		checkDrain(ctx)
 	}
 	return exitCode, nil
 }

@@ -56,6 +56,8 @@ func check(s *core.Submission) error {
 		return invalid("it asks for %g millicores; %d to %d are possible (1000 is one core)", s.CPU, MinCPU, MaxCPU)
 	case !(s.Memory >= MinMemory && s.Memory <= MaxMemory):
 		return invalid("it asks for %g MB of memory; %d to %d are possible", s.Memory, MinMemory, MaxMemory)
+	case s.Retries < 0 || s.Retries > MaxRetries:
+		return invalid("it asks for %d retries; 0 to %d are possible", s.Retries, MaxRetries)
 	case len(encode(s)) > MaxBytes:
 		return invalid("command, variables and metadata have more than %d KiB together; put what is long into a file of the working directory", MaxBytes>>10)
 	}

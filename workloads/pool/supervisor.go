@@ -32,12 +32,13 @@ const (
 type request struct {
 	Holder string
 
-	Start   *Spec
-	Take    *adoptRequest
-	Publish *publishRequest
-	Sync    *syncRequest
-	Release *releaseRequest
-	Stop    string
+	Start       *Spec
+	Take        *adoptRequest
+	Publish     *publishRequest
+	Sync        *syncRequest
+	Release     *releaseRequest
+	Stop        string
+	AskDraining bool
 }
 
 type (
@@ -61,9 +62,10 @@ type (
 )
 
 type response struct {
-	ID      string
-	Lease   durable.Lease
-	Notices map[string]Status
+	ID       string
+	Lease    durable.Lease
+	Notices  map[string]Status
+	Draining bool
 }
 
 type supervisor struct {
@@ -121,6 +123,8 @@ func (sv *supervisor) handle(ctx context.Context, req *request) (resp response, 
 		resp.Notices = sv.sync(ctx, req.Holder, req.Sync)
 	case req.Release != nil:
 		sv.release(req.Holder, req.Release)
+	case req.AskDraining:
+		resp.Draining = sv.opt.Member.Draining()
 	default:
 		err = sv.stop(ctx, req.Holder, req.Stop)
 	}

@@ -283,3 +283,15 @@ func (ws *Workers) Terminate(ctx context.Context, tenant core.Tenant, id string)
 		_ = client.Close()
 	}
 }
+
+// Draining reports whether a node says that it is draining. A node before version 0.4 never does.
+func (ws *Workers) Draining(ctx context.Context, node core.Node) bool {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	address, err := ws.locate(ctx, node)
+	if err != nil {
+		return false
+	}
+	resp, _ := ws.call(ctx, address, request{AskDraining: true})
+	return resp.Draining
+}

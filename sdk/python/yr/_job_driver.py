@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import math
 import os
 import shlex
 import shutil
@@ -26,6 +27,7 @@ _MAX_BUFFERED = 4 << 20  # bytes of output that wait to be fetched; the worker's
 _MAX_RESPONSE = 512 << 10  # bytes per response, which are stored in one transaction
 _GATHER = 0.25  # seconds that a response waits for more output, to limit writes on the masters
 _GRACE = 3.0  # seconds from SIGTERM to SIGKILL
+_EVICTION_GRACE = 20.0  # the same when the node evicts the job
 _SIGNALLED = 128  # plus the signal's number is the exit code, as in a shell
 _NOT_STARTED = 126
 
@@ -43,6 +45,8 @@ class Driver:
         self._has_dir = "working_dir" in runtime_env
         self._started = False
         self._stopping = threading.Event()
+        self._kill_at = math.inf  # by time.monotonic()
+        self._interrupted = False
         self._ended = threading.Event()  # no process is left, and the next three change no more
         self._exit_code = _SIGNALLED + signal.SIGKILL
         self._output = bytearray()
@@ -56,6 +60,7 @@ class Driver:
     def follow(self, at: int, stop: bool) -> dict[str, Any]:
         """Start or stop the command. Return its output from byte ``at``, and with the last output its exit code."""
         if stop:
+            self._kill_at = min(self._kill_at, time.monotonic() + _GRACE)
             self._stopping.set()
         if not self._started:
             self._started = True
@@ -64,7 +69,20 @@ class Driver:
         with self._lock:
             self._drop(at - self._dropped)
             exit_code = self._exit_code if ended and len(self._output) <= _MAX_RESPONSE else None
-            return {"at": self._dropped, "text": bytes(self._output[:_MAX_RESPONSE]), "exit_code": exit_code}
+            text = bytes(self._output[:_MAX_RESPONSE])
+            return {"at": self._dropped, "text": text, "exit_code": exit_code, "interrupted": self._interrupted}
+
+    def interrupt(self) -> None:
+        """Send SIGTERM because the node drains. The command may run for as long as the node does."""
+        if not self._ended.is_set() and not self._stopping.is_set():
+            self._interrupted = True
+            self._stopping.set()
+
+    def __yr_shutdown__(self, seconds: int) -> None:
+        """Give the command time to save its work."""
+        if self._started:
+            self.interrupt()
+            self._ended.wait(min(seconds, _EVICTION_GRACE))
 
     def _start(self) -> None:
         scratch = tempfile.mkdtemp(prefix="yr_job_")  # the guard removes it
@@ -119,11 +137,11 @@ class Driver:
         """Wait for a request to stop. Then send SIGTERM to the command's processes, and later SIGKILL."""
         self._stopping.wait()
         signaled: list[int] = []
-        deadline = time.monotonic() + _GRACE
+        began = time.monotonic()
         while not self._ended.is_set():
             left = [pid for pid in _guard.below(os.getpid()) if pid != guard]
-            late = time.monotonic() > deadline
-            if not left and (signaled or late):
+            late = time.monotonic() > self._kill_at
+            if not left and (signaled or late or time.monotonic() > began + _GRACE):
                 return
             if late or not signaled:
                 signaled = left
