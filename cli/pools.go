@@ -5,6 +5,8 @@ package cli
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -36,6 +38,11 @@ func Pools(ctx context.Context, c *client.Client, out *Output) error {
 			out.Printf("There are no node pools; docs/pools.md shows how to configure one.\n")
 		} else {
 			out.Table([]any{"POOL", "PROVIDER", "EACH NODE", "MIN", "MAX", "MACHINES", "PROBLEM"}, pools)
+		}
+		for _, p := range status.Pools {
+			if keys := slices.Sorted(maps.Keys(p.Changed)); len(keys) > 0 {
+				out.Printf("`yr pools set` overrides the configuration of %s in: %s\n", p.Name, strings.Join(keys, ", "))
+			}
 		}
 		if len(machines) > 0 {
 			out.Printf("\n")
@@ -77,6 +84,9 @@ func machineCounts(p *yr.PoolView) string {
 		if count := p.Count(state); count > 0 || state == "running" {
 			parts = append(parts, fmt.Sprintf("%d %s", count, state))
 		}
+	}
+	if p.State != "" {
+		parts = append(parts, p.State)
 	}
 	return strings.Join(parts, ", ")
 }

@@ -8,7 +8,7 @@ import (
 
 func (a *app) stop() *cobra.Command {
 	where := cli.Where{Own: true}
-	var force, noHandover bool
+	var force, noHandover, endMachines bool
 	c := &cobra.Command{
 		Use:   "stop [--force]",
 		Short: "End the node on this machine",
@@ -21,6 +21,11 @@ Without --force it waits up to 40 s plus values.stop_handover_seconds (30).`,
 			if err != nil {
 				return err
 			}
+			if !endMachines {
+				cli.WarnOfMachines(c.Context(), f, a.out)
+			} else if err := cli.EndMachines(c.Context(), f, a.out); err != nil {
+				return err
+			}
 			if noHandover && !force {
 				if err := cli.SkipHandover(f); err != nil {
 					return err
@@ -31,5 +36,6 @@ Without --force it waits up to 40 s plus values.stop_handover_seconds (30).`,
 	}
 	c.Flags().BoolVar(&force, "force", false, "kill instead of asking")
 	c.Flags().BoolVar(&noHandover, "no-handover", false, "do not give the keys to other nodes; for stopping a whole cluster")
+	c.Flags().BoolVar(&endMachines, "end-machines", false, "first end all machines of the cluster's pools, with the work on them")
 	return whereFlags(c, &where)
 }

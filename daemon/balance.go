@@ -44,14 +44,11 @@ func (d *Daemon) runBalancers(memory *balance.Memory) {
 		return
 	}
 	instances := balance.Instances{
-		Interval: s.Rebalance.Interval, Minimums: map[string]int{}, Nodes: d.client.Nodes, Cluster: cluster, Log: memory.Log,
+		Interval: s.Rebalance.Interval, Minimums: d.poolMinimums, Nodes: d.client.Nodes, Cluster: cluster, Log: memory.Log,
 		Leads: func() bool {
 			_, leads := leadership{d.masters}.Leading()
 			return leads
 		},
-	}
-	for i := range s.Pools {
-		instances.Minimums[s.Pools[i].Name] = s.Pools[i].Min
 	}
 	running.Go(func() { instances.Run(ctx) })
 }

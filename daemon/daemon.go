@@ -365,7 +365,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 			d.healthMetrics(), prometheus.GathererFunc(d.backups.metrics), prometheus.GathererFunc(d.spaceMetrics),
 			prometheus.GathererFunc(d.poolMetrics), telemetry.NewMetrics(d.agent, measures),
 		},
-		Health: d.health, NotReady: d.notReady, Pools: d.client.Pools,
+		Health: d.health, NotReady: d.notReady, Pools: d.client.Pools, ChangePool: d.client.ChangePool,
 		Storage: d.clusterStorage, Applications: released, Log: logs.For("frontend"),
 	})
 	if err := d.open(ctx, "gateway", front); err != nil {

@@ -97,3 +97,11 @@ func (d *Daemon) ledPools() (status yr.PoolStatus) {
 	}
 	return status
 }
+
+func (d *Daemon) poolMinimums() map[string]int {
+	minimums := map[string]int{}
+	for _, p := range d.masters.pools.Views() {
+		minimums[p.Name] = p.Min
+	}
+	return minimums
+}

@@ -146,6 +146,8 @@ type Options struct {
 	Storage func(context.Context) yr.Storage             // nil: not offered
 	Pools   func(context.Context) (yr.PoolStatus, error) // likewise
 
+	ChangePool func(context.Context, yr.PoolChange) error // set with Pools
+
 	Health func() yr.Health // nil: not offered
 
 	CheckContainers func(context.Context) []yr.Finding // nil: the node starts no workers

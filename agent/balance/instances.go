@@ -30,7 +30,7 @@ type Cluster interface {
 // Instances moves instances by load while this node is the leader. It keeps nothing that another leader would need.
 type Instances struct {
 	Interval time.Duration
-	Minimums map[string]int // of each pool's nodes
+	Minimums func() map[string]int // of each pool's nodes
 	Leads    func() bool
 	Nodes    func(context.Context) ([]yr.NodeView, error)
 	Cluster  Cluster
@@ -51,7 +51,7 @@ func (b *Instances) Run(ctx context.Context) {
 			instances[i].Movable = instances[i].Movable && restsUntil[instances[i].ID] == 0
 		}
 		var moving sync.WaitGroup
-		for _, move := range rebalance.Plan(nodes, instances, b.Minimums) {
+		for _, move := range rebalance.Plan(nodes, instances, b.Minimums()) {
 			restsUntil[move.Instance] = round + restRounds
 			moving.Go(func() {
 				if _, err := b.Cluster.MoveInstance(ctx, move.Instance, move.To, maxPause); err != nil {

@@ -205,6 +205,11 @@ func (c *Client) Pools(ctx context.Context) (s yr.PoolStatus, err error) {
 	return s, c.at.Get(ctx, "/yr/v1/pools", nil, &s)
 }
 
+// ChangePool changes a pool in the running cluster.
+func (c *Client) ChangePool(ctx context.Context, change yr.PoolChange) error {
+	return c.at.Exchange(ctx, http.MethodPost, "/yr/v1/pools", nil, change, &struct{}{})
+}
+
 // Healthy checks that the daemon serves.
 func (c *Client) Healthy(ctx context.Context) error {
 	return c.at.Get(ctx, "/global-scheduler/healthy", nil, nil)

@@ -31,3 +31,20 @@ func (c *Client) Pools(ctx context.Context) (yr.PoolStatus, error) {
 	}
 	return pools, err
 }
+
+// ChangePool has the leader apply a change. Repeating it has no further effect.
+func (c *Client) ChangePool(ctx context.Context, change yr.PoolChange) error {
+	encoded, err := json.Marshal(change)
+	if err != nil {
+		return yr.Wrap("change the pool", yr.ParamInvalid, err)
+	}
+	var response *masterpb.PoolsResponse
+	err = c.ask(ctx, func(ctx context.Context, leader masterpb.MasterClient) (err error) {
+		response, err = leader.Pools(ctx, &masterpb.PoolsRequest{Change: encoded})
+		return err
+	})
+	if err == nil && !response.GetChanged() {
+		return yr.E("change the pool", yr.VersionMismatch, "the leader is older than version 0.4; upgrade the masters first")
+	}
+	return err
+}

@@ -789,6 +789,7 @@ func (x *Growth) GetAllowed() bool {
 
 type PoolsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Change        []byte                 `protobuf:"bytes,1,opt,name=change,proto3" json:"change,omitempty"` // a yr.PoolChange as JSON, which is applied instead
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -823,9 +824,17 @@ func (*PoolsRequest) Descriptor() ([]byte, []int) {
 	return file_master_master_proto_rawDescGZIP(), []int{9}
 }
 
+func (x *PoolsRequest) GetChange() []byte {
+	if x != nil {
+		return x.Change
+	}
+	return nil
+}
+
 type PoolsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Status        []byte                 `protobuf:"bytes,1,opt,name=status,proto3" json:"status,omitempty"` // a yr.PoolStatus as JSON
+	Status        []byte                 `protobuf:"bytes,1,opt,name=status,proto3" json:"status,omitempty"`    // a yr.PoolStatus as JSON
+	Changed       bool                   `protobuf:"varint,2,opt,name=changed,proto3" json:"changed,omitempty"` // a leader before version 0.4 ignores changes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -865,6 +874,13 @@ func (x *PoolsResponse) GetStatus() []byte {
 		return x.Status
 	}
 	return nil
+}
+
+func (x *PoolsResponse) GetChanged() bool {
+	if x != nil {
+		return x.Changed
+	}
+	return false
 }
 
 type Store struct {
@@ -4102,10 +4118,12 @@ const file_master_master_proto_rawDesc = "" +
 	"\bpossible\x18\x01 \x01(\bR\bpossible\x12\x1a\n" +
 	"\brequired\x18\x02 \x01(\bR\brequired\x12\x1a\n" +
 	"\bstarting\x18\x03 \x01(\bR\bstarting\x12\x18\n" +
-	"\aallowed\x18\x04 \x01(\bR\aallowed\"\x0e\n" +
-	"\fPoolsRequest\"'\n" +
+	"\aallowed\x18\x04 \x01(\bR\aallowed\"&\n" +
+	"\fPoolsRequest\x12\x16\n" +
+	"\x06change\x18\x01 \x01(\fR\x06change\"A\n" +
 	"\rPoolsResponse\x12\x16\n" +
-	"\x06status\x18\x01 \x01(\fR\x06status\"\xb1\x01\n" +
+	"\x06status\x18\x01 \x01(\fR\x06status\x12\x18\n" +
+	"\achanged\x18\x02 \x01(\bR\achanged\"\xb1\x01\n" +
 	"\x05Store\x12\x1a\n" +
 	"\bcapacity\x18\x01 \x01(\x04R\bcapacity\x12\x16\n" +
 	"\x06leased\x18\x02 \x01(\x04R\x06leased\x12\x12\n" +

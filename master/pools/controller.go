@@ -57,6 +57,8 @@ type Cluster struct {
 type Controller struct {
 	opt       Options
 	published atomic.Pointer[snapshot] // nil unless it manages pools now
+	changes   chan changeRequest
+	loaded    atomic.Bool // this master leads, and knows which pools the records have
 }
 
 // term is the state of one time of leading. One goroutine owns it, and requests to providers send it their results.
@@ -66,6 +68,10 @@ type term struct {
 	nodes   master.Nodes
 	fence   durable.Revision // of fenceKey
 	pools   map[string]*pool
+
+	overrides  map[string]override
+	conflicts  map[string]error // why an override does not fit the configuration any more
+	shutdownAt time.Time        // see yr.PoolShutdown
 
 	machines map[yr.Node]*machine
 	usage    map[yr.Node]master.Usage // as of the present step
@@ -78,14 +84,15 @@ type term struct {
 }
 
 // New returns a Controller that does nothing until Run.
-func New(o Options) *Controller { return &Controller{opt: o} }
+func New(o Options) *Controller { return &Controller{opt: o, changes: make(chan changeRequest)} }
 
-// Run manages the pools until ctx ends. It returns at once if there are neither pools nor machines of former pools.
+// Run manages the pools until ctx ends.
 func (c *Controller) Run(ctx context.Context, nodes master.Nodes) {
 	defer c.published.Store(nil)
+	defer c.loaded.Store(false)
 	for {
 		err := c.lead(ctx, nodes)
-		if err == nil || !retry.Sleep(ctx, time.Second) {
+		if !retry.Sleep(ctx, time.Second) {
 			return
 		}
 		c.opt.Log.Warn().Err(err).Msg("the machines of the node pools are loaded again")
@@ -93,29 +100,38 @@ func (c *Controller) Run(ctx context.Context, nodes master.Nodes) {
 }
 
 func (c *Controller) lead(ctx context.Context, nodes master.Nodes) (err error) {
-	t := &term{Controller: c, nodes: nodes, pools: map[string]*pool{}, results: make(chan func())}
+	t := &term{Controller: c, nodes: nodes, results: make(chan func())}
 	ctx, cancel := context.WithCancel(ctx)
 	defer t.requests.Wait()
 	defer cancel()
 	if t.cluster, err = c.opt.Connect(ctx); err != nil {
 		return err
 	}
-	for i := range c.opt.Pools {
-		settings := &c.opt.Pools[i]
-		t.pools[settings.Name] = &pool{Pool: settings, provider: c.opt.NewProvider(settings), slots: make(chan struct{}, maxRequests)}
-	}
 	if err := t.load(ctx); err != nil {
 		return err
 	}
+	if !t.unused() {
+		t.publish(nil, nil)
+	}
+	c.loaded.Store(true)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	for len(t.pools)+len(t.machines) > 0 {
+	for {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case apply := <-t.results:
 			apply()
+		case request := <-t.changes:
+			if err := t.serveChange(ctx, request); err != nil {
+				return err
+			}
+			timer.Reset(stepInterval)
 		case <-timer.C:
+			if t.unused() {
+				t.published.Store(nil)
+				continue
+			}
 			timer.Reset(stepInterval)
 			if err := t.step(ctx); errors.Is(err, errDeposed) {
 				return err
@@ -125,7 +141,22 @@ func (c *Controller) lead(ctx context.Context, nodes master.Nodes) (err error) {
 			}
 		}
 	}
-	return nil
+}
+
+// unused reports whether the cluster has nothing to do with pools.
+func (t *term) unused() bool { return len(t.pools)+len(t.machines)+len(t.conflicts) == 0 }
+
+// serveChange returns an error if the records must be read again, because the change may or may not be stored.
+func (t *term) serveChange(ctx context.Context, request changeRequest) error {
+	err := t.applyChange(ctx, request.PoolChange)
+	if err == nil {
+		_ = t.step(ctx) // it shows the change; the next step repeats what has failed
+	}
+	request.done <- err
+	if errors.Is(err, yr.ParamInvalid) {
+		return nil
+	}
+	return err
 }
 
 // step observes, decides, records the result, and only then acts on it.
@@ -161,9 +192,13 @@ func (t *term) input() autoscale.Input {
 	for _, m := range t.sortedMachines() {
 		in.Nodes = append(in.Nodes, m.asNode(t.usage[m.name]))
 	}
-	for i := range t.opt.Pools {
-		p := t.pools[t.opt.Pools[i].Name]
-		in.Pools = append(in.Pools, autoscale.Pool{Pool: p.Pool.Pool, Paused: p.backingOff()})
+	for _, shape := range t.currentShapes() {
+		p := t.pools[shape.Name]
+		shape.Paused = p.backingOff() || t.paused(p)
+		if t.overrides[p.Name].Emptied {
+			shape.Min, shape.Max = 0, 0
+		}
+		in.Pools = append(in.Pools, shape)
 	}
 	return in
 }
@@ -233,8 +268,18 @@ func (c *Controller) mayGrowFor(d scheduler.Demand) bool {
 	return d.Count > 0 && len(autoscale.Candidates(c.shapes(), d.Shape)) > 0
 }
 
-// shapes returns the pools as they are configured.
+func (t *term) currentShapes() (pools []autoscale.Pool) {
+	for _, name := range slices.Sorted(maps.Keys(t.pools)) {
+		pools = append(pools, autoscale.Pool{Pool: t.pools[name].Pool.Pool})
+	}
+	return pools
+}
+
+// shapes returns the pools as of the last step, and before that as they are configured.
 func (c *Controller) shapes() (pools []autoscale.Pool) {
+	if s := c.published.Load(); s != nil {
+		return s.shapes
+	}
 	for i := range c.opt.Pools {
 		pools = append(pools, autoscale.Pool{Pool: c.opt.Pools[i].Pool})
 	}

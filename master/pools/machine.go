@@ -128,6 +128,8 @@ func (t *term) observe(m *machine) {
 		if u.Status == "" && time.Since(m.aliveAt) > lostTimeout {
 			t.change(m, gone, "its pool is not configured, and the cluster has forgotten its node")
 		}
+	case t.shuttingDown() && m.State != stopping:
+		t.change(m, stopping, "the cluster is being stopped")
 	case m.State == starting:
 		t.observeStart(p, m, &u)
 	case u.Status == "drained" && !m.Drained:
@@ -220,8 +222,8 @@ func (t *term) act(ctx context.Context, m *machine) error {
 		if m.unsent {
 			t.start(ctx, p, m)
 		}
-	case u.Status == "draining":
-	case u.Alive() && u.Status != "drained":
+	case u.Status == "draining" && !t.shuttingDown():
+	case u.Alive() && u.Status != "drained" && !t.shuttingDown():
 		return t.nodes.SetDraining(ctx, m.name, true)
 	case m.State == stopping && !m.busy && !time.Now().Before(m.stopAt):
 		t.stop(ctx, p, m)

@@ -52,19 +52,20 @@ func (p *pool) backingOff() bool {
 }
 
 // request runs call in the background, and then done in the term's goroutine.
-func (t *term) request(ctx context.Context, p *pool, call func(context.Context) error, done func(error)) {
+func (t *term) request(ctx context.Context, p *pool, call func(context.Context, provider.Provider) error, done func(error)) {
+	timeout, source := p.ProviderTimeout, p.provider // a change may replace them meanwhile
 	t.requests.Go(func() {
 		select {
 		case p.slots <- struct{}{}:
 		case <-ctx.Done():
 			return
 		}
-		attempt, cancel := context.WithTimeout(ctx, p.ProviderTimeout)
+		attempt, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
-		err := call(attempt)
+		err := call(attempt, source)
 		<-p.slots
 		if err != nil && attempt.Err() != nil {
-			err = fmt.Errorf("the provider did not respond within %v (provider_timeout_seconds): %w", p.ProviderTimeout, err)
+			err = fmt.Errorf("the provider did not respond within %v (provider_timeout_seconds): %w", timeout, err)
 		}
 		select {
 		case t.results <- func() { done(err) }:
@@ -79,7 +80,8 @@ func (t *term) start(ctx context.Context, p *pool, m *machine) {
 		DrainTimeout: p.DrainTimeout, PreemptionCommand: p.PreemptionCommand,
 	}.Sign(t.cluster.Token)
 	m.unsent, m.busy = false, true
-	t.request(ctx, p, func(ctx context.Context) error { return p.provider.Start(ctx, m.name, signed) }, func(err error) {
+	call := func(ctx context.Context, source provider.Provider) error { return source.Start(ctx, m.name, signed) }
+	t.request(ctx, p, call, func(err error) {
 		m.busy, m.listedBy = false, time.Now().Add(listDelay)
 		if err != nil && m.State == starting {
 			t.failStart(p, m, err.Error())
@@ -102,7 +104,8 @@ func (t *term) failStart(p *pool, m *machine, reason string) {
 
 func (t *term) stop(ctx context.Context, p *pool, m *machine) {
 	m.unsent, m.busy = false, true
-	t.request(ctx, p, func(ctx context.Context) error { return p.provider.Stop(ctx, m.name) }, func(err error) {
+	call := func(ctx context.Context, source provider.Provider) error { return source.Stop(ctx, m.name) }
+	t.request(ctx, p, call, func(err error) {
 		m.busy, m.stopError, m.listedBy, m.stopAt = false, err, time.Now(), time.Now().Add(stopAgainAfter)
 		if err == nil {
 			p.listedAt = time.Time{}
@@ -120,8 +123,8 @@ func (t *term) list(ctx context.Context, p *pool) {
 		return
 	}
 	var listed map[yr.Node]provider.Machine
-	call := func(ctx context.Context) (err error) {
-		listed, err = p.provider.List(ctx)
+	call := func(ctx context.Context, source provider.Provider) (err error) {
+		listed, err = source.List(ctx)
 		return err
 	}
 	began := time.Now()

@@ -23,12 +23,14 @@ const (
 	stuckAfter = 10 * time.Minute
 	// After hopelessAfter failed starts in a row, a starting machine no longer extends the timeouts of waiting work.
 	hopelessAfter = 3
+	// loadWait is how long a new leader delays a refusal until it has read the pools.
+	loadWait = time.Second
 )
 
 var reasons = map[autoscale.Outcome]string{
 	autoscale.HasRoom:   "a node has room for it, or will soon",
 	autoscale.NeedsNode: "a node is starting",
-	autoscale.PoolFull:  "the pools that could hold it are at their maximum, or cannot start machines",
+	autoscale.PoolFull:  "the pools that could hold it are at their maximum, are paused, or cannot start machines",
 	autoscale.NoPool:    "the nodes that can hold it are busy",
 	autoscale.OverQuota: "its tenant's quota allows no more",
 	autoscale.InBundle:  "it waits for room in its resource group",
@@ -38,6 +40,7 @@ var reasons = map[autoscale.Outcome]string{
 type snapshot struct {
 	demand   []scheduler.Demand
 	outcomes []autoscale.Outcome
+	shapes   []autoscale.Pool
 	pools    map[string]*yr.PoolView
 	failures map[string]int
 	growth   map[string]yr.Growth // Allowed and Starting of each pool
@@ -45,14 +48,14 @@ type snapshot struct {
 
 func (t *term) publish(demand []scheduler.Demand, outcomes []autoscale.Outcome) {
 	s := &snapshot{demand: demand, outcomes: outcomes, pools: t.emptyViews(), failures: map[string]int{}}
-	s.growth = map[string]yr.Growth{}
+	s.growth, s.shapes = map[string]yr.Growth{}, t.currentShapes()
 	for name, p := range t.pools {
 		view := s.pools[name]
 		s.growth[name] = t.growthOf(p)
 		if !p.startingAt.IsZero() {
 			view.StartingSecondsAgo = new(time.Since(p.startingAt).Truncate(time.Second).Seconds())
 		}
-		s.failures[name], view.Problem = p.failures, p.startProblem
+		s.failures[name], view.Problem = p.failures, cmp.Or(view.Problem, p.startProblem)
 		if p.listError != nil {
 			view.Problem = cmp.Or(view.Problem, "its machines cannot be listed: "+p.listError.Error())
 		}
@@ -89,6 +92,9 @@ func (t *term) growthOf(p *pool) (g yr.Growth) {
 			leaving++
 		}
 	}
+	if t.paused(p) {
+		return g
+	}
 	g.Allowed = total < p.Max
 	awaitsPlace := !g.Allowed && total-leaving < p.Max
 	g.Starting = p.failures < hopelessAfter && (g.Starting || awaitsPlace || p.backingOff())
@@ -110,12 +116,24 @@ func (m *machine) problem() string {
 	return ""
 }
 
-func (c *Controller) emptyViews() map[string]*yr.PoolView {
+func (t *term) emptyViews() map[string]*yr.PoolView {
 	views := map[string]*yr.PoolView{}
-	for _, p := range c.opt.Pools {
-		views[p.Name] = &yr.PoolView{
-			Name: p.Name, Provider: p.Provider, Resources: p.Resources.Floats(), Min: p.Min, Max: p.Max, Machines: []yr.MachineView{},
+	for name, p := range t.pools {
+		views[name] = &yr.PoolView{
+			Name: name, Provider: p.Provider, Resources: p.Resources.Floats(), Min: p.Min, Max: p.Max, Machines: []yr.MachineView{},
+			Changed: t.overrides[name].Settings,
 		}
+		if t.overrides[name].Emptied {
+			views[name].State = "emptied"
+		} else if t.paused(p) {
+			views[name].State = "paused"
+		}
+	}
+	for name, err := range t.conflicts {
+		if views[name] == nil {
+			views[name] = &yr.PoolView{Name: name, Resources: map[string]float64{}, Machines: []yr.MachineView{}}
+		}
+		views[name].Problem = "its stored changes do not fit the configuration; use `yr pools set` or `reset`: " + yr.Reason(err)
 	}
 	return views
 }
@@ -178,13 +196,17 @@ func emptyNodes(usage map[yr.Node]master.Usage) *scheduler.State {
 
 // Advise says what the pools can do for work that has no room. never means that no present node can hold it.
 func (c *Controller) Advise(nodes master.Nodes, shape scheduler.Group, never bool) (growth yr.Growth, reason string) {
-	if len(c.opt.Pools) == 0 {
+	for deadline := time.Now().Add(loadWait); never && !c.loaded.Load() && time.Now().Before(deadline); {
+		time.Sleep(loadWait / 100) // the work would fail, although the records may have a pool for it
+	}
+	shapes := c.shapes()
+	if len(shapes) == 0 {
 		return growth, ""
 	}
-	candidates := autoscale.Candidates(c.shapes(), shape)
+	candidates := autoscale.Candidates(shapes, shape)
 	growth.Possible = len(candidates) > 0
 	if never && growth.Possible && len(shape.Bundles) > 1 {
-		growth.Possible = autoscale.Feasible(c.shapes(), emptyNodes(nodes.Usage()).Nodes, shape)
+		growth.Possible = autoscale.Feasible(shapes, emptyNodes(nodes.Usage()).Nodes, shape)
 	}
 	growth.Required = never && growth.Possible
 	s := c.published.Load()
@@ -201,8 +223,11 @@ func (c *Controller) Advise(nodes master.Nodes, shape scheduler.Group, never boo
 		growth.Allowed = growth.Allowed || s.growth[name].Allowed
 		growth.Starting = growth.Starting || s.growth[name].Starting
 		switch {
+		case view == nil: // it has just been deleted
 		case view.Count(starting) > 0:
 			notes = append(notes, "a node is starting in pool "+name)
+		case view.State != "":
+			notes = append(notes, "pool "+name+" is paused")
 		case s.failures[name] > 0: // the provider's output is not for tenants
 			notes = append(notes, "pool "+name+" has failed to start a machine and will try again, see `yr pools`")
 		case len(view.Machines)-view.Count("foreign") >= view.Max:

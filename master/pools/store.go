@@ -35,8 +35,8 @@ func (t *term) prefix() string { return machinesPrefix + string(t.cluster.ID) + 
 func (t *term) load(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	if len(t.pools) == 0 {
-		if err := t.read(ctx); err != nil || len(t.machines) == 0 {
+	if len(t.opt.Pools) == 0 {
+		if err := t.read(ctx); err != nil || t.unused() {
 			return err
 		}
 	}
@@ -47,6 +47,9 @@ func (t *term) load(ctx context.Context) (err error) {
 }
 
 func (t *term) read(ctx context.Context) error {
+	if err := t.loadPools(ctx); err != nil {
+		return err
+	}
 	t.machines = map[yr.Node]*machine{}
 	for stored, err := range durable.All(ctx, t.cluster.Records, t.prefix()) {
 		if err != nil {

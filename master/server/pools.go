@@ -23,13 +23,21 @@ type Pools interface {
 	// Advise says what the pools can do for work that has no room. never means that no present node can hold it.
 	Advise(nodes master.Nodes, shape scheduler.Group, never bool) (growth yr.Growth, reason string)
 	Status(nodes master.Nodes) yr.PoolStatus
+	Change(ctx context.Context, change yr.PoolChange) error
 }
 
 // Pools implements masterpb.MasterServer.
-func (s *Server) Pools(ctx context.Context, _ *masterpb.PoolsRequest) (*masterpb.PoolsResponse, error) {
+func (s *Server) Pools(ctx context.Context, q *masterpb.PoolsRequest) (*masterpb.PoolsResponse, error) {
 	return decide(ctx, s, 0, func(r *reign) (*masterpb.PoolsResponse, error) {
 		if s.options.Pools == nil {
 			return &masterpb.PoolsResponse{}, nil
+		}
+		if len(q.GetChange()) > 0 {
+			var change yr.PoolChange
+			if err := json.Unmarshal(q.GetChange(), &change); err != nil {
+				return nil, yr.Wrap("change the pool", yr.ParamInvalid, err)
+			}
+			return &masterpb.PoolsResponse{Changed: true}, s.options.Pools.Change(ctx, change)
 		}
 		status, err := json.Marshal(s.options.Pools.Status(ledNodes{s, r}))
 		return &masterpb.PoolsResponse{Status: status}, err

@@ -8,6 +8,7 @@ import (
 	"math"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -17,7 +18,8 @@ import (
 // Pool is a node pool and the provider of its machines.
 type Pool struct {
 	yr.Pool
-	Provider string // "command", "slurm" or "kubernetes"
+	Provider string         // "command", "slurm" or "kubernetes"
+	Table    map[string]any // as it was written
 
 	StartTimeout    time.Duration // from the request for a machine to its node's first report
 	ProviderTimeout time.Duration // of one request to the provider
@@ -60,14 +62,25 @@ func (r *reader) pools() (pools []Pool) {
 		r.fail(wrong([]string{"pools"}, r.text("pools"), "a table for each pool, as in [pools.cpu]"))
 	}
 	for _, name := range slices.Sorted(maps.Keys(tables)) {
-		table, isTable := tables[name].(map[string]any)
-		if !isTable || !poolName.MatchString(name) {
-			r.fail(wrong([]string{"pools", "NAME"}, name, "a table whose name has up to 30 lowercase letters, digits and hyphens"))
-			continue
-		}
-		pools = append(pools, (&poolReader{parent: r, name: name, table: table}).read())
+		pools = append(pools, r.pool(name, tables[name]))
 	}
 	return pools
+}
+
+func (r *reader) pool(name string, value any) Pool {
+	table, isTable := value.(map[string]any)
+	if !isTable || !poolName.MatchString(name) {
+		r.fail(wrong([]string{"pools", "NAME"}, name, "a table whose name has up to 30 lowercase letters, digits and hyphens"))
+		return Pool{}
+	}
+	return (&poolReader{parent: r, name: name, table: table}).read()
+}
+
+// ReadPool reads the table of one pool.
+func ReadPool(name string, table map[string]any) (*Pool, error) {
+	r := &reader{}
+	pool := r.pool(name, table)
+	return &pool, r.err
 }
 
 // poolReader reads the table of one pool.
@@ -79,7 +92,7 @@ type poolReader struct {
 }
 
 func (r *poolReader) read() Pool {
-	p := Pool{Provider: poolValue[string](r, "provider", "a text")}
+	p := Pool{Provider: poolValue[string](r, "provider", "a text"), Table: r.table}
 	p.Name, p.Resources, p.Labels = r.name, r.resources(), r.labels()
 	p.Max = r.integer("max", -1, 0, maxPoolNodes)
 	p.Min = r.integer("min", 0, 0, p.Max)
@@ -133,7 +146,11 @@ func (r *poolReader) resources() yr.Resources {
 	if !(cpus >= 0.01 && cpus <= 1e6) {
 		r.refuse("cpus", "the cores of each node, such as 4 or 0.5")
 	}
-	memory, ok := yr.ParseMiB(fmt.Sprint(r.get("memory")))
+	given := r.get("memory")
+	if number, isNumber := given.(float64); isNumber { // a large one would be printed with an exponent
+		given = strconv.FormatFloat(number, 'f', -1, 64)
+	}
+	memory, ok := yr.ParseMiB(fmt.Sprint(given))
 	if !ok {
 		r.refuse("memory", `the memory that each node offers, such as "8G" or a number of MiB`)
 	}

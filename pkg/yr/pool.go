@@ -59,7 +59,9 @@ type PoolView struct {
 	Machines  []MachineView      `json:"machines"`
 	Problem   string             `json:"problem,omitempty"`
 
-	StartingSecondsAgo *float64 `json:"starting_seconds_ago,omitempty"` // as in PoolOffer
+	StartingSecondsAgo *float64       `json:"starting_seconds_ago,omitempty"` // as in PoolOffer
+	State              string         `json:"state,omitempty"`                // "paused" or "emptied"
+	Changed            map[string]any `json:"changed,omitempty"`              // the settings that replace those of the configuration
 }
 
 // MachineStates are the states of a pool's machine, in the order in which it goes through them.
@@ -99,4 +101,21 @@ type PoolOffer struct {
 	Max       int                `json:"max"`       // 0 while it is paused
 	// StartingSecondsAgo is 0 while a machine is starting, and nil if none has under the present leader.
 	StartingSecondsAgo *float64 `json:"starting_seconds_ago,omitempty"`
+}
+
+// The actions of a PoolChange.
+const (
+	PoolSet      = "set"      // replace some settings, or create the pool
+	PoolPause    = "pause"    // request no machines
+	PoolEmpty    = "empty"    // pause, and drain all machines
+	PoolResume   = "resume"   // undo both
+	PoolReset    = "reset"    // return to the configuration
+	PoolShutdown = "shutdown" // stop the machines of all pools without a drain, because the cluster is about to stop
+)
+
+// PoolChange changes a pool in a running cluster.
+type PoolChange struct {
+	Pool     string         `json:"pool,omitempty"`
+	Action   string         `json:"action"`
+	Settings map[string]any `json:"settings,omitempty"` // for PoolSet
 }

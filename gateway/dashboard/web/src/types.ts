@@ -231,7 +231,8 @@ export interface PoolStatus {
     resources: Amounts;
     min: number;
     max: number;
-    machines: { name: string; state: string; since?: string; reason?: string }[];
+    machines: { name: string; state: string; since?: string; reason?: string; kept_by?: string }[];
+    state?: string;
     problem?: string;
   }[];
 }

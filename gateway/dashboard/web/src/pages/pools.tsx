@@ -9,7 +9,7 @@ function Pool({ pool }: { pool: PoolStatus["pools"][number] }) {
   return (
     <>
       {pool.problem && <Notice tone="bad">{`Pool ${pool.name}: ${pool.problem}`}</Notice>}
-      <Card title={`Pool ${pool.name}`} tools={`${pool.provider}, ${pool.min} to ${pool.max} nodes with ${amounts(pool.resources)}`}>
+      <Card title={`Pool ${pool.name}${pool.state ? ` (${pool.state})` : ""}`} tools={`${pool.provider}, ${pool.min} to ${pool.max} nodes with ${amounts(pool.resources)}`}>
         <Table
           rows={pool.machines}
           id={(m) => m.name}
@@ -17,6 +17,7 @@ function Pool({ pool }: { pool: PoolStatus["pools"][number] }) {
           columns={[
             ["Machine", (m) => (["running", "draining"].includes(m.state) ? <NodeLink id={m.name} /> : m.name)],
             ["State", (m) => <State state={m.state} />],
+            ["Kept by", (m) => m.kept_by, "text"],
             ["Why", (m) => m.reason, "text"],
             ["Since", (m) => <Ago time={m.since} />, "number"],
           ]}
