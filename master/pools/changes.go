@@ -87,8 +87,7 @@ func (t *term) changed(change yr.PoolChange) (override, error) {
 	}
 	switch change.Action {
 	case yr.PoolSet:
-		o.Settings = maps.Collect(maps.All(o.Settings))
-		maps.Copy(o.Settings, change.Settings)
+		o.Settings = merged(o.Settings, change.Settings)
 	case yr.PoolPause:
 		o.Paused, o.Emptied = true, false
 	case yr.PoolEmpty:
@@ -105,16 +104,28 @@ func (t *term) changed(change yr.PoolChange) (override, error) {
 
 // settingsOf returns nil for a pool that is neither configured nor created by the override.
 func (c *Controller) settingsOf(name string, o override) (settings *config.Pool, _ error) {
-	table := map[string]any{}
+	var table map[string]any
 	if at := slices.IndexFunc(c.opt.Pools, func(p config.Pool) bool { return p.Name == name }); at >= 0 {
 		settings = &c.opt.Pools[at]
-		maps.Copy(table, settings.Table)
+		table = settings.Table
 	}
 	if len(o.Settings) == 0 {
 		return settings, nil
 	}
-	maps.Copy(table, o.Settings)
-	return config.ReadPool(name, table)
+	return config.ReadPool(name, merged(table, o.Settings))
+}
+
+// merged applies changes to a copy of a table. Setting one label or resource keeps the others.
+func merged(table, changes map[string]any) map[string]any {
+	result := maps.Collect(maps.All(table))
+	for key, value := range changes {
+		if inner, isTable := value.(map[string]any); isTable {
+			old, _ := table[key].(map[string]any)
+			value = merged(old, inner)
+		}
+		result[key] = value
+	}
+	return result
 }
 
 // install puts a pool's settings into effect. A failing pool tries again at once, since they may be the repair.

@@ -31,7 +31,7 @@ func TestAPoolIsRead(t *testing.T) {
 			Resources: yr.Resources{yr.CPU: 1500_000, yr.Memory: 2048_000, yr.UnknownGPU: 2000, "SSD": 1000},
 			Labels:    map[string][]string{yr.PoolLabel: {"big"}, "Zone": {"a", "b"}},
 		},
-		Provider: "command", Command: []string{"up", "-v"},
+		Table: pools[0].Table, Provider: "command", Command: []string{"up", "-v"},
 		StartTimeout: 10 * time.Minute, ProviderTimeout: 2 * time.Minute, DrainTimeout: 90 * time.Second,
 	}}, pools)
 }

@@ -1,6 +1,6 @@
 package autoscale
 
-// A day of steady work and bursts, placed by the real scheduler, beside an ideal pool.
+// A day of steady work, bursts, services, actors and stored data, placed by the real scheduler, beside an ideal pool.
 
 import (
 	"fmt"
@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
 	"yr/pkg/yr"
@@ -24,25 +25,35 @@ const (
 	startTicks = int(time.Minute / tick)
 	idleTicks  = int(idleTime / tick)
 	nodeCores  = 8
+
+	movable = 0 // the index in jobSizes of the workers of services and actors
+	// Each other job stores one value, which is deleted after valueTicks. A node has room for nodeValues of them.
+	valueTicks = int(time.Hour / tick)
+	nodeValues = 40
+	valueBytes = 1 << 30
 )
 
-var jobSizes = []int{4, 2, 1} // cores
+var jobSizes = []int{1, 4, 2, 1} // cores
 
 // arrivals has, for each tick and size of jobs, their durations in ticks.
-type arrivals [][3][]int
+type arrivals [][4][]int
 
 // newDay has steady work for 2 to 18 % of the pool, and about 24 bursts for 10 to 200 % of it. Durations vary by half
-// around a mean, which is 5 minutes for steady work and 2 to 10 minutes for a burst.
+// around a mean, which is 5 minutes for steady work and 2 to 10 minutes for a burst. Services and actors take about
+// 5 % of the pool, with workers that live for 10 minutes to 4 hours.
 func newDay(nodes int) arrivals {
 	r, day := rand.New(rand.NewPCG(1, 1)), make(arrivals, dayTicks)
 	for now := range day {
 		add := func(share float64, meanTicks int) {
 			for range int(share*float64(nodes*nodeCores)*3/7 + r.Float64()) {
-				size := r.IntN(len(jobSizes))
+				size := 1 + r.IntN(len(jobSizes)-1)
 				day[now][size] = append(day[now][size], meanTicks/2+r.IntN(meanTicks+1))
 			}
 		}
 		add((0.1-0.08*math.Cos(2*math.Pi*float64(now)/float64(dayTicks)))/30, 30)
+		for range int(0.05*float64(nodes*nodeCores)/750 + r.Float64()) {
+			day[now][movable] = append(day[now][movable], 60+r.IntN(1380))
+		}
 		if r.IntN(dayTicks/24) == 0 {
 			add(0.1+1.9*r.Float64(), 12+r.IntN(49))
 		}
@@ -50,13 +61,14 @@ func newDay(nodes int) arrivals {
 	return day
 }
 
-// idealTicks has the same start and idle times, but its jobs move freely and may span nodes, so no core is stranded.
+// idealTicks has the same start and idle times, but its jobs and values move freely, so nothing is stranded.
 func (day arrivals) idealTicks(nodes int) (nodeTicks int) {
-	var queues [3][]int
+	var queues [4][]int
 	var needs, sizes []int
 	freed, used, wanted := map[int]int{}, 0, 0
+	deleted, values := map[int]int{}, 0
 	for now := range day {
-		used, wanted = used-freed[now], wanted-freed[now]
+		used, wanted, values = used-freed[now], wanted-freed[now], values-deleted[now]
 		ready := 0
 		if now >= startTicks {
 			ready = slices.Min(sizes[now-startTicks:])
@@ -65,11 +77,18 @@ func (day arrivals) idealTicks(nodes int) (nodeTicks int) {
 			queues[i], wanted = append(queues[i], day[now][i]...), wanted+size*len(day[now][i])
 			for ; len(queues[i]) > 0 && used+size <= ready*nodeCores; queues[i] = queues[i][1:] {
 				used += size
+				if i != movable {
+					values++
+					deleted[now+valueTicks]++
+				}
 				freed[now+queues[i][0]] += size
 			}
 		}
 		needs = append(needs, min(nodes, (wanted+nodeCores-1)/nodeCores))
 		sizes = append(sizes, slices.Max(needs[max(0, now-idleTicks):]))
+		if now > 0 { // values keep nodes, but start none
+			sizes[now] = max(sizes[now], min(sizes[now-1], (values+nodeValues-1)/nodeValues))
+		}
 		nodeTicks += sizes[now]
 	}
 	return nodeTicks
@@ -81,61 +100,143 @@ func threadTime() time.Duration {
 	return time.Duration(t.Nano())
 }
 
-// run returns the node-ticks, the most nodes, and the CPU time of the slowest decision.
-func (day arrivals) run(nodes int) (nodeTicks, peak int, slowest time.Duration) {
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-	var queues [3][]int
-	var booting []yr.Node
-	p, cluster := poolOf("p", cores(nodeCores), 0, nodes), scheduler.NewCluster()
-	ending, readyAt, busyUntil := map[int][]scheduler.Plan{}, map[yr.Node]int{}, map[yr.Node]int{}
-	for now := range day {
-		for _, plan := range ending[now] {
-			cluster.Give(plan)
-		}
-		delete(ending, now)
-		for ; len(booting) > 0 && readyAt[booting[0]] == now; booting = booting[1:] {
-			cluster.Add(EmptyNode(&p.Pool, booting[0]))
-		}
-		in := Input{Pools: []Pool{p}}
-		for i, size := range jobSizes {
-			for queues[i] = append(queues[i], day[now][i]...); len(queues[i]) > 0; queues[i] = queues[i][1:] {
-				plan, end := cluster.Place("", scheduler.Request{Need: cores(size)}), now+queues[i][0]
-				if plan.Verdict != scheduler.Placed {
-					in.Demand = append(in.Demand, workers(len(queues[i]), cores(size)))
-					break
-				}
-				cluster.Take(plan)
-				ending[end], busyUntil[plan.Node] = append(ending[end], plan), max(busyUntil[plan.Node], end)
+// dayNode is what a node holds.
+type dayNode struct {
+	readyAt, usedAt, batchAt int // ticks: of its join, of its last work, and of its last work that cannot move
+	jobs                     []dayJob
+	values                   []int // when each is deleted
+}
+
+type dayJob struct {
+	scheduler.Plan
+	kind, end int
+}
+
+type dayPool struct {
+	Pool
+	cluster *scheduler.Cluster
+	nodes   map[yr.Node]*dayNode
+	booting []yr.Node
+	queues  [4][]int
+	now     int
+}
+
+// store puts a value on a node, or on another one if that node is full. It reports whether there was room.
+func (p *dayPool) store(n *dayNode, end int) bool {
+	for i := 0; i < p.cluster.Len() && (n == nil || len(n.values) >= nodeValues); i++ {
+		n = p.nodes[p.cluster.Node(i).ID]
+	}
+	n.values = append(n.values, end)
+	return len(n.values) <= nodeValues
+}
+
+// startJobs returns the demand that is left.
+func (p *dayPool) startJobs() (demand []scheduler.Demand) {
+	for i, size := range jobSizes {
+		for ; len(p.queues[i]) > 0; p.queues[i] = p.queues[i][1:] {
+			plan := p.cluster.Place("", scheduler.Request{Need: cores(size)})
+			if plan.Verdict != scheduler.Placed {
+				demand = append(demand, workers(len(p.queues[i]), cores(size)))
+				break
+			}
+			p.cluster.Take(plan)
+			n := p.nodes[plan.Node]
+			n.jobs = append(n.jobs, dayJob{plan, i, p.now + p.queues[i][0]})
+			if i != movable {
+				p.store(n, p.now+valueTicks)
 			}
 		}
-		for i := range cluster.Len() {
-			n := cluster.Node(i)
-			in.Nodes = append(in.Nodes, Node{Node: *n, Pool: p.Name, IdleFor: time.Duration(max(0, now-busyUntil[n.ID])) * tick})
+	}
+	return demand
+}
+
+func (p *dayPool) endJobs() {
+	for _, n := range p.nodes {
+		n.values = slices.DeleteFunc(n.values, func(end int) bool { return end <= p.now })
+		n.jobs = slices.DeleteFunc(n.jobs, func(j dayJob) bool {
+			if j.end <= p.now {
+				p.cluster.Give(j.Plan)
+			}
+			return j.end <= p.now
+		})
+	}
+}
+
+func (p *dayPool) report(node *scheduler.Node) Node {
+	n, r, count := p.nodes[node.ID], Node{Node: *node, Pool: p.Name}, 0
+	for _, j := range n.jobs {
+		n.usedAt = p.now + 1
+		if j.kind == movable {
+			count++
+		} else {
+			n.batchAt = p.now + 1
 		}
-		for _, id := range booting {
+	}
+	if count > 0 {
+		r.Movable = []scheduler.Demand{workers(count, cores(jobSizes[movable]))}
+	}
+	r.IdleFor, r.MovableFor = time.Duration(max(0, p.now-n.usedAt))*tick, time.Duration(max(0, p.now-n.batchAt))*tick
+	r.Values, r.Room = uint64(len(n.values))*valueBytes, uint64(max(0, nodeValues-len(n.values)))*valueBytes
+	return r
+}
+
+func (p *dayPool) drain(tb testing.TB, ids []yr.Node) {
+	for i := p.cluster.Len() - 1; i >= 0; i-- {
+		if slices.Contains(ids, p.cluster.Node(i).ID) {
+			p.cluster.Remove(i)
+		}
+	}
+	for _, id := range ids {
+		for _, j := range p.nodes[id].jobs {
+			require.Equal(tb, movable, j.kind)
+			p.queues[movable] = append(p.queues[movable], j.end-p.now)
+		}
+		for _, end := range p.nodes[id].values {
+			require.True(tb, p.store(nil, end), "a drained value has no room")
+		}
+		delete(p.nodes, id)
+	}
+}
+
+// run returns the node-ticks, the most nodes, and the CPU time of the slowest decision.
+func (day arrivals) run(tb testing.TB, nodes int) (nodeTicks, peak int, slowest time.Duration) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	p := &dayPool{Pool: poolOf("p", cores(nodeCores), 0, nodes), cluster: scheduler.NewCluster(), nodes: map[yr.Node]*dayNode{}}
+	for p.now = range day {
+		p.endJobs()
+		for ; len(p.booting) > 0 && p.nodes[p.booting[0]].readyAt == p.now; p.booting = p.booting[1:] {
+			p.cluster.Add(EmptyNode(&p.Pool.Pool, p.booting[0]))
+		}
+		for i := range jobSizes {
+			p.queues[i] = append(p.queues[i], day[p.now][i]...)
+		}
+		in := Input{Pools: []Pool{p.Pool}, Demand: p.startJobs()}
+		for i := range p.cluster.Len() {
+			in.Nodes = append(in.Nodes, p.report(p.cluster.Node(i)))
+		}
+		for _, id := range p.booting {
 			in.Nodes = append(in.Nodes, Node{Node: scheduler.Node{ID: id}, Pool: p.Name, State: Starting})
 		}
 		began := threadTime()
 		d := Decide(in)
 		slowest = max(slowest, threadTime()-began)
-		for i := cluster.Len() - 1; i >= 0; i-- {
-			if slices.Contains(d.Remove, cluster.Node(i).ID) {
-				cluster.Remove(i)
-			}
+		for _, id := range d.Needed {
+			p.nodes[id].batchAt = max(p.nodes[id].batchAt, p.now)
 		}
-		for range d.Add {
-			id := yr.Node(fmt.Sprint(len(readyAt)))
-			booting, readyAt[id], busyUntil[id] = append(booting, id), now+startTicks, now+startTicks
+		p.drain(tb, d.Remove)
+		for i := range d.Add {
+			id, ready := yr.Node(fmt.Sprint(p.now, "-", i)), p.now+startTicks
+			p.booting, p.nodes[id] = append(p.booting, id), &dayNode{readyAt: ready, usedAt: ready, batchAt: ready}
 		}
-		nodeTicks, peak = nodeTicks+cluster.Len()+len(booting), max(peak, cluster.Len())
+		nodeTicks, peak = nodeTicks+len(p.nodes), max(peak, p.cluster.Len())
 	}
 	return nodeTicks, peak, slowest
 }
 
 func TestADayCostsLittleMoreThanTheIdeal(t *testing.T) {
 	day := newDay(100)
-	used, peak, _ := day.run(100)
+	used, peak, _ := day.run(t, 100)
 	assert.Equal(t, 100, peak)
 	assert.InEpsilon(t, day.idealTicks(100), used, 0.15)
 }
@@ -143,7 +244,7 @@ func TestADayCostsLittleMoreThanTheIdeal(t *testing.T) {
 func BenchmarkDay(b *testing.B) {
 	day := newDay(1000)
 	for b.Loop() {
-		used, peak, slowest := day.run(1000)
+		used, peak, slowest := day.run(b, 1000)
 		b.ReportMetric(float64(used)*tick.Hours(), "node-hours")
 		b.ReportMetric(float64(day.idealTicks(1000))*tick.Hours(), "ideal-node-hours")
 		b.ReportMetric(float64(peak), "peak-nodes")

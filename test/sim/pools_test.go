@@ -23,17 +23,19 @@ import (
 // cloud is the provider. Only its nodes have the resource "pooled".
 type cloud struct {
 	*simulation
-	pool     config.Pool
-	bootTime time.Duration
-	quotas   map[yr.Tenant]quota.Limits // of the nodes that start from now on
+	pool   config.Pool
+	quotas map[yr.Tenant]quota.Limits // of the nodes that start from now on
+
+	noPermanentCores bool // likewise
 
 	lock     sync.Mutex
 	machines map[yr.Node]*node // nil while it boots
+	bootTime time.Duration
 	starts   int
 	mishaps  []string // of the next starts
 }
 
-func startCloud(t *testing.T, seed uint64, masters int, bootTime time.Duration) *cloud {
+func startCloud(t *testing.T, seed uint64, masters int, bootTime time.Duration, options ...func(*cloud)) *cloud {
 	c := &cloud{bootTime: bootTime, machines: map[yr.Node]*node{}, pool: config.Pool{
 		Pool: yr.Pool{
 			Name: "p", Max: 10, IdleTime: 8 * time.Second, Labels: map[string][]string{yr.PoolLabel: {"p"}},
@@ -41,13 +43,21 @@ func startCloud(t *testing.T, seed uint64, masters int, bootTime time.Duration) 
 		},
 		StartTimeout: bootTime + 25*time.Second, ProviderTimeout: 3 * time.Second,
 	}}
-	startCluster(t, seed, masters, 1, func(s *simulation) { c.simulation, s.cloud = s, c })
+	startCluster(t, seed, masters, 1, func(s *simulation) {
+		c.simulation, s.cloud = s, c
+		for _, apply := range options {
+			apply(c)
+		}
+	})
 	return c
 }
 
 // configure adds the pool to a master's settings, and its resource and label to those of its nodes.
 func (c *cloud) configure(n *node, s *config.Settings) {
 	s.Tenants.Quotas = c.quotas
+	if !n.pooled && c.noPermanentCores {
+		s.Resources[yr.CPU] = 0
+	}
 	if n.master {
 		s.Pools = []config.Pool{c.pool}
 	} else if n.pooled {
@@ -57,7 +67,7 @@ func (c *cloud) configure(n *node, s *config.Settings) {
 
 func (c *cloud) Start(ctx context.Context, name yr.Node, text string) error {
 	c.lock.Lock()
-	mishap := ""
+	mishap, bootTime := "", c.bootTime
 	if len(c.mishaps) > 0 {
 		mishap, c.mishaps = c.mishaps[0], c.mishaps[1:]
 	}
@@ -73,7 +83,7 @@ func (c *cloud) Start(ctx context.Context, name yr.Node, text string) error {
 	case "hang":
 		<-ctx.Done()
 	case "":
-		time.AfterFunc(c.bootTime, func() { c.boot(text) })
+		time.AfterFunc(bootTime, func() { c.boot(text) })
 	}
 	return ctx.Err()
 }
