@@ -191,6 +191,7 @@ def test_a_pool_scales_from_zero_and_back(cluster):
         "agents": {"replicas": 0},
         "pools": {"cpu": {"max": 3, "idleSeconds": 10, "resources": resources, "labels": {"zone": "a"}}},
     }
+    values["pools"]["cpu"] |= {"minAvailable": 2, "podAnnotations": {"team": "vision"}}
     try:
         release.helm("install", CODE, values)
         release.settle(1)
@@ -199,7 +200,14 @@ def test_a_pool_scales_from_zero_and_back(cluster):
             release.settle(4)
             described = json.dumps([pod for name, pod in release.pods.items() if name != master])
             assert not any(secret in described for secret in ("yrjoin1", "lean-token", "kube-api-access"))
-            run("kubectl", "delete", "pod", max(release.pods))  # its call has no retries, and must not fail
+            assert '"karpenter.sh/do-not-disrupt": "true"' in described and '"team": "vision"' in described
+            allowed = ["kubectl", "get", "pdb", "lean-pool-cpu", "-o=jsonpath={.status.disruptionsAllowed}"]
+            until("the budget allows one eviction", lambda: run(*allowed) == "1")
+            victim = max(release.pods)  # its call has no retries, and must not fail
+            machine = release.pods[victim]["spec"]["nodeName"]
+            run("kubectl", "label", "pod", victim, "victim=yes")
+            run("kubectl", "drain", machine, "--pod-selector=victim", "--delete-emptydir-data")
+            run("kubectl", "uncordon", machine)
             squares, nodes = zip(*json.loads(burst.result().splitlines()[-1]))
         assert list(squares) == [number * number for number in range(90)]
         assert len(set(nodes)) >= 2

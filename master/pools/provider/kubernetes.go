@@ -47,9 +47,9 @@ type metadata struct {
 	Owners      []object          `json:"ownerReferences,omitempty"`
 }
 
-// asOwner lets Kubernetes delete another object together with this one.
+// asOwner lets Kubernetes delete another object together with this one. `kubectl drain` refuses a pod without a controller.
 func (m *metadata) asOwner(kind string) []object {
-	return []object{{"apiVersion": "v1", "kind": kind, "name": m.Name, "uid": m.UID}}
+	return []object{{"apiVersion": "v1", "kind": kind, "name": m.Name, "uid": m.UID, "controller": true}}
 }
 
 type explanation struct{ Reason, Message string }

@@ -2,7 +2,7 @@
 {{- define "yr.poolRole" -}}
 {{- $chart := first . }}{{ $name := last . }}
 {{- $role := omit $chart.Values.agents "replicas" }}
-{{- $known := concat (keys $role) (list "min" "max" "idleSeconds" "startTimeoutSeconds" "preemptionCommand" "labels" "customResources") }}
+{{- $known := concat (keys $role) (list "min" "max" "idleSeconds" "startTimeoutSeconds" "preemptionCommand" "labels" "customResources" "podAnnotations" "minAvailable" "keepWorkers") }}
 {{- range $key, $value := get $chart.Values.pools $name }}
 {{- if not (has $key $known) }}
 {{- fail (printf "pools.%s.%s is unknown; a pool has %s" $name $key (sortAlpha $known | join ", ")) }}
@@ -29,6 +29,7 @@
   "max" (required (printf "set pools.%s.max" $name) $role.max)
   "idle_seconds" $role.idleSeconds
   "start_timeout_seconds" $role.startTimeoutSeconds
+  "keep_workers" $role.keepWorkers
   "drain_seconds" $role.drainSeconds
   "preemption_command" $role.preemptionCommand }}
 {{- range $key, $value := $role.labels }}

@@ -7,7 +7,11 @@ metadata:
   name: {{ $.Release.Name }}-pool-{{ $name }}
   labels: {{- include "yr.labels" $ | nindent 4 }}
 template:
-  metadata: {{- include "yr.podMetadata" (list $ "pool") | nindent 4 }}
+  {{- $metadata := include "yr.podMetadata" (list $ "pool") | fromYaml }}
+  {{- /* The leader removes idle pods itself, so a pod that an autoscaler would evict is a busy one. */}}
+  {{- $stay := dict "karpenter.sh/do-not-disrupt" "true" "cluster-autoscaler.kubernetes.io/safe-to-evict" "false" }}
+  {{- $annotations := mergeOverwrite $stay ($metadata.annotations | default dict) ($role.podAnnotations | default dict) }}
+  metadata: {{ set $metadata "annotations" $annotations | toJson }}
   spec: {{- include "yr.pod" (list $ $role) | nindent 4 }}
       - {name: data, emptyDir: {}}
       - {name: join, emptyDir: {}} # the leader replaces it by the Secret with the pod's credential
@@ -20,6 +24,20 @@ template:
           - --pool-credential=/etc/yuanrong/join/credential
           - --set=values.host_ip="$(POD_IP)"
         {{- include "yr.drainHook" (list $ $role) | nindent 8 }}
+{{- $available := ternary $role.minAvailable (sub (int $role.min) 1) (hasKey $role "minAvailable") | int }}
+{{- if gt $available 0 }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ $.Release.Name }}-pool-{{ $name }}
+  labels: {{- include "yr.labels" $ | nindent 4 }}
+spec:
+  minAvailable: {{ $available }} # maxUnavailable needs a controller whose size Kubernetes can read
+  selector:
+    matchLabels: {{- include "yr.labels" $ | nindent 6 }}
+      yr.pool: {{ $name }}
+{{- end }}
 {{- end }}
 {{- if .Values.pools }}
 ---
