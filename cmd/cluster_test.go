@@ -239,6 +239,9 @@ func TestPorts(t *testing.T) {
 		r := run(t, append(loopback, prefix)...)
 		require.Equal(t, 0, r.status, r.err)
 		require.Regexp(t, `warning: port 22773 \(values\.function_proxy\.grpc_listen_port\) is in use; \d+ is used instead`, r.err)
+		moved := regexp.MustCompile(`\d+ is used instead`).FindString(r.err)
+		require.Equal(t, 0, run(t, "stop", "--log-dir-prefix", prefix).status)
+		require.Contains(t, run(t, append(loopback, prefix)...).err, moved, "a restart keeps the port")
 	})
 	t.Run("a busy default port, FIX", func(t *testing.T) {
 		r := run(t, append(loopback, home(t), "--port-policy", "fix")...)

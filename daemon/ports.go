@@ -75,17 +75,16 @@ func (b *binder) listenTCP(p port) (net.Listener, error) {
 func (b *binder) listenOrMove(p port, fixed bool) (net.Listener, error) {
 	host := b.plan.Settings.HostIP
 	wanted := p.want.Number
-	ln, err := b.child.Listen(p.name, "tcp", net.JoinHostPort(host, strconv.Itoa(wanted)))
+	numbers := []int{wanted}
+	if !fixed {
+		numbers = b.candidates(p)
+	}
+	ln, err := b.listenFirstFree(p, numbers)
 	if err != nil {
 		if !errors.Is(err, unix.EADDRINUSE) {
 			return nil, yr.E("listen", yr.ParamInvalid, "%v; is values.host_ip=%q an address of this machine? set it with -s 'values.host_ip=\"ADDRESS\"'", err, host)
 		}
-		if fixed {
-			return nil, portInUse(p, host)
-		}
-		if ln, err = b.child.Listen(p.name, "tcp", net.JoinHostPort(host, "0")); err != nil {
-			return nil, yr.Wrap("listen", yr.ParamInvalid, err)
-		}
+		return nil, portInUse(p, host)
 	}
 	b.closeLater(p.name, ln)
 	address, ok := ln.Addr().(*net.TCPAddr)
@@ -97,7 +96,14 @@ func (b *binder) listenOrMove(p port, fixed bool) (net.Listener, error) {
 	}
 	p.want.Number = address.Port
 	if wanted != 0 && wanted != address.Port && b.child.Restarts() == 0 { // a restarted daemon has the port it had
-		b.warn("port %d (%s) is in use; %d is used instead", wanted, p.key, address.Port)
+		when := "is in use"
+		if address.Port == numbers[0] {
+			when = "was in use at an earlier start"
+		}
+		b.warn("port %d (%s) %s; %d is used instead", wanted, p.key, when, address.Port)
+	}
+	if b.child.Restarts() == 0 {
+		b.rememberPort(p, wanted != 0 && wanted != address.Port)
 	}
 	return ln, nil
 }
