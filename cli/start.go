@@ -75,6 +75,7 @@ func Start(ctx context.Context, opt StartOptions, out *Output) (*Started, error)
 	if err := descriptors.CheckStart(); err != nil {
 		return nil, err
 	}
+	defer opt.separateBatchJob()()
 	plan, undo, lock, err := opt.draft(ctx, out)
 	if err != nil {
 		return nil, err
@@ -154,7 +155,7 @@ func (opt *StartOptions) draft(ctx context.Context, out *Output) (plan *session.
 			Dir: dir, Master: opt.Master, Temporary: opt.Temporary, OwnerPID: opt.OwnerPID,
 			FixPorts: opt.FixPorts, Version: opt.Version, Begun: opt.Begun, Settings: settings,
 		}
-		err = errors.Join(opt.Config.Save(dir.Config()), plan.Write())
+		err = errors.Join(opt.Config.Save(dir.Config()), plan.Write(), noteBatchJob(dir))
 	}
 	if err != nil {
 		undo()

@@ -58,9 +58,20 @@ func ClaimPrefix() string {
 // The SDKs for Python and C++ follow the same rule.
 func MasterInfoPath() string { return cmp.Or(os.Getenv("YR_MASTER_INFO_PATH"), runningInfo()) }
 
-// runningInfo finds this user's node, else root's, else the service's. Only root accepts any user's node, because a program sends its node
-// its code, and unpickles the responses.
+// runningInfo is machineInfo, except that a batch job finds its own node and no other job's.
 func runningInfo() string {
+	if own, used := BatchPrefix(); used {
+		return filepath.Join(own, MasterInfo)
+	}
+	if info := machineInfo(); info != "" && !ofOtherJob(filepath.Dir(info)) {
+		return info
+	}
+	return ""
+}
+
+// machineInfo finds this user's node, else root's, else the service's. Only root accepts any user's node, because a program sends its node
+// its code, and unpickles the responses.
+func machineInfo() string {
 	me := os.Getuid()
 	if own := filepath.Join(NumberedPrefix(), MasterInfo); owner(own) == me {
 		return own
@@ -79,6 +90,9 @@ func runningInfo() string {
 func CurrentPrefix() string {
 	if info := runningInfo(); info != "" {
 		return filepath.Dir(info)
+	}
+	if own, _ := BatchPrefix(); ofOtherJob(OwnPrefix()) {
+		return own
 	}
 	return OwnPrefix()
 }

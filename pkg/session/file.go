@@ -127,7 +127,8 @@ func Load(path string) (*File, error) { return load(path, false) }
 // Visit reads the session.json of any user, to find the socket. Its permissions decide who may ask.
 // Anybody can make this user's numbered prefix first, so only the user's own session counts there.
 func Visit(path string) (*File, error) {
-	return load(path, !strings.HasPrefix(path, discovery.NumberedPrefix()+"/"))
+	ofJob, _ := discovery.BatchPrefix()
+	return load(path, !strings.HasPrefix(path, discovery.NumberedPrefix()+"/") && !strings.HasPrefix(path, ofJob+"/"))
 }
 
 func load(path string, anybodys bool) (*File, error) {

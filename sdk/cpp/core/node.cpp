@@ -12,7 +12,7 @@ namespace yr::core {
 namespace {
 
 // Empty if there is none to trust: anybody can make files in /tmp.
-std::string DefaultMasterInfo() {
+std::string MachineMasterInfo() {
     const uid_t user = geteuid();
     const std::string own = "/tmp/yr_sessions_" + std::to_string(user) + "/yr_current_master_info";
     const std::string common = "/tmp/yr_sessions/yr_current_master_info";
@@ -27,6 +27,18 @@ std::string FirstLine(const std::string &path) {
     std::string line;
     std::getline(std::ifstream(path), line);
     return line;
+}
+
+// A batch job finds its own node, and no other job's; see pkg/discovery/batch.go.
+std::string DefaultMasterInfo() {
+    std::string found = MachineMasterInfo();
+    const char *job = getenv("SLURM_JOB_ID");
+    if (job == nullptr || *job == 0) return found;
+    const std::string own = "/tmp/yr_sessions_" + std::to_string(geteuid()) + "_job" + job;
+    struct stat file;
+    if (lstat(own.c_str(), &file) == 0 && file.st_uid == geteuid()) return own + "/yr_current_master_info";
+    const std::string starter = FirstLine(found.substr(0, found.rfind('/')) + "/latest/batch_job");
+    return starter.empty() || starter == job ? found : "";
 }
 
 bool Exists(const std::string &path) { return access(path.c_str(), F_OK) == 0; }

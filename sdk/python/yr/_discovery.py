@@ -75,6 +75,20 @@ def master_info_path() -> str:
     """The file that names this user's node, else root's (root takes anybody's), else the service's. May be empty."""
     if chosen := os.environ.get("YR_MASTER_INFO_PATH"):
         return chosen
+    found, job = _machine_info_path(), os.environ.get("SLURM_JOB_ID", "")
+    if not job.isdigit():
+        return found
+    own = f"/tmp/yr_sessions_{os.getuid()}_job{job}"  # see pkg/discovery/batch.go
+    if _owner(own) == os.getuid():
+        return f"{own}/yr_current_master_info"
+    try:
+        with open(f"{os.path.dirname(found)}/latest/batch_job", encoding="ascii") as file:
+            return found if file.read() == job else ""
+    except OSError:
+        return found
+
+
+def _machine_info_path() -> str:
     me = os.getuid()
     own = f"/tmp/yr_sessions_{me}/yr_current_master_info"
     if _owner(own) == me:
