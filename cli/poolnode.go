@@ -190,6 +190,9 @@ func vacate(ctx context.Context, api *client.Client, c credential.Credential, ou
 		out.Warnf("%v", err)
 		err = api.Evict(ctx, c.Node, 0, tellProgress(out))
 	}
+	if err != nil { // a daemon that was signalled too has drained by itself, and is about to end
+		retry.Sleep(ctx, poolProbeTimeout)
+	}
 	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
 		out.Warnf("the node stops without being drained: %v", err)
 	}

@@ -80,6 +80,7 @@ func Main(planPath string) int {
 	case <-ended.Done():
 		logf("stopping: %v", context.Cause(ended))
 		if errors.Is(context.Cause(ended), errAsked) {
+			d.evacuateMachine()
 			d.PrepareStop()
 		}
 	case <-d.Failed():

@@ -105,3 +105,20 @@ func (d *Daemon) poolMinimums() map[string]int {
 	}
 	return minimums
 }
+
+// evacuateTimeout ends before the 30 s that Slurm and Kubernetes leave by default between SIGTERM and SIGKILL.
+const evacuateTimeout = 15 * time.Second
+
+// evacuateMachine moves the results and streams of a temporary node that is told to stop, because it will not return.
+// `scancel` and a shutdown signal the daemon itself, so no drain has come before.
+func (d *Daemon) evacuateMachine() {
+	s := &d.plan.Settings
+	if !yr.IsTemporary(s.Labels) || time.Now().After(d.client.Authority()) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), evacuateTimeout)
+	defer cancel()
+	if err := d.client.Evict(ctx, s.NodeID); err != nil {
+		logf("the node stops without being drained: %v", err)
+	}
+}

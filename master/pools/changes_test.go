@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"yr/master/pools/provider"
 	"yr/pkg/config"
 	"yr/pkg/yr"
 )
@@ -132,5 +133,19 @@ func TestAMachineShowsWhatKeepsIt(t *testing.T) {
 		w.nodes[name] = u
 		w.sleep(time.Second)
 		assert.Equal(t, "data for which the other nodes have no room", w.Views()[0].Machines[0].KeptBy)
+	})
+}
+
+func TestAQueuedRequestKeepsItsPlaceAndIsSeldomListed(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		w.pool.QueueTimeout, w.pool.ListInterval = time.Hour, time.Minute
+		w.reelect(t, w.pool)
+		w.machines[w.started[0]], w.lists = provider.Machine{Queued: true}, 0
+		w.sleep(10*time.Minute + 30*time.Second)
+		assert.Len(t, w.started, 1)
+		assert.Equal(t, 10, w.lists)
+		w.machines[w.started[0]] = provider.Machine{}
+		w.sleep(w.pool.StartTimeout)
+		assert.Len(t, w.started, 2, "it has run for the start timeout without joining")
 	})
 }

@@ -36,6 +36,7 @@ type world struct {
 	nodes    map[yr.Node]master.Usage
 	machines map[yr.Node]provider.Machine
 	started  []yr.Node
+	lists    int
 
 	hangs                            bool
 	startError, stopError, listError error
@@ -131,7 +132,7 @@ func (w *world) Stop(_ context.Context, name yr.Node) (err error) {
 }
 
 func (w *world) List(context.Context) (listed map[yr.Node]provider.Machine, err error) {
-	w.locked(func() { listed, err = maps.Clone(w.machines), w.listError })
+	w.locked(func() { listed, err, w.lists = maps.Clone(w.machines), w.listError, w.lists+1 })
 	return listed, err
 }
 

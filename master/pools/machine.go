@@ -60,12 +60,13 @@ type machine struct {
 	keptBy    string // see yr.MachineView
 	keptSince time.Time
 
-	unsent   bool      // this leader has added it, and has not asked the provider yet
-	busy     bool      // a request about it is in flight
-	listedBy time.Time // a list that begins later must have it, if it exists
-	absent   bool      // such a list lacked it
-	ended    bool      // see provider.Machine
-	status   string    // likewise
+	unsent    bool          // this leader has added it, and has not asked the provider yet
+	busy      bool          // a request about it is in flight
+	listedBy  time.Time     // a list that begins later must have it, if it exists
+	absent    bool          // such a list lacked it
+	ended     bool          // see provider.Machine
+	status    string        // likewise
+	queuedFor time.Duration // how long its request is known to have been queued
 
 	stopAt       time.Time // of the next request to stop it; zero before the first has ended
 	stopFailures int
@@ -162,7 +163,7 @@ func (t *term) observeStart(p *pool, m *machine, u *master.Usage) {
 		t.change(m, running, "")
 	case m.absent, m.ended:
 		t.failStart(p, m, "it ended before its node joined; see its log")
-	case time.Since(m.changedAt) > p.StartTimeout:
+	case time.Since(m.changedAt) > p.StartTimeout+min(m.queuedFor, p.QueueTimeout):
 		t.failStart(p, m, fmt.Sprintf("its node did not join within %v (start_timeout_seconds)", p.StartTimeout))
 	}
 }

@@ -108,7 +108,9 @@ func (t *term) stop(ctx context.Context, p *pool, m *machine) {
 	t.request(ctx, p, call, func(err error) {
 		m.busy, m.stopError, m.listedBy, m.stopAt = false, err, time.Now(), time.Now().Add(stopAgainAfter)
 		if err == nil {
-			p.listedAt = time.Time{}
+			if p.ListInterval == 0 {
+				p.listedAt = time.Time{}
+			}
 			return
 		}
 		m.stopFailures++
@@ -119,7 +121,7 @@ func (t *term) stop(ctx context.Context, p *pool, m *machine) {
 
 // list asks for the pool's machines if that is due.
 func (t *term) list(ctx context.Context, p *pool) {
-	if p.listing || time.Since(p.listedAt) < t.listInterval(p) {
+	if p.listing || time.Since(p.listedAt) < max(t.listInterval(p), p.ListInterval) {
 		return
 	}
 	var listed map[yr.Node]provider.Machine
@@ -178,6 +180,9 @@ func (t *term) applyList(p *pool, listed map[yr.Node]provider.Machine, began tim
 		m.absent = !exists && !began.Before(m.listedBy)
 		if exists {
 			m.status, m.ended, m.listedBy = found.Status, found.Ended, began
+			if found.Queued {
+				m.queuedFor = time.Since(m.changedAt)
+			}
 		}
 	}
 }

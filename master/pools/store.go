@@ -99,8 +99,8 @@ func (t *term) writesOf(m *machine) []durable.Write {
 	if !write.Delete {
 		write.Value, _ = json.Marshal(m.record) // it has only texts, numbers and a present time
 	}
-	if m.State == starting {
-		return []durable.Write{write, credential.Allow(m.name, t.pools[m.Pool].StartTimeout)}
+	if p := t.pools[m.Pool]; m.State == starting {
+		return []durable.Write{write, credential.Allow(m.name, p.QueueTimeout+p.StartTimeout)}
 	}
 	return []durable.Write{write, credential.Revoke(m.name)}
 }

@@ -22,6 +22,8 @@ type Pool struct {
 	Table    map[string]any // as it was written
 
 	StartTimeout    time.Duration // from the request for a machine to its node's first report
+	QueueTimeout    time.Duration // how long a request may be queued before StartTimeout begins
+	ListInterval    time.Duration // the least time between two lists of the machines; 0: as needed
 	ProviderTimeout time.Duration // of one request to the provider
 	DrainTimeout    time.Duration // of a node that has got a notice of preemption
 
@@ -34,11 +36,12 @@ type Pool struct {
 
 // Slurm describes the jobs of a pool.
 type Slurm struct {
-	Options   []string      // of sbatch
-	TimeLimit time.Duration // 0: the partition's
-	Setup     string        // shell commands that run before the node starts
-	Binary    string        // yr on the compute nodes; empty: the same path as on the master
-	StartArgs []string      // further arguments of `yr start`
+	Options    []string      // of sbatch
+	TimeLimit  time.Duration // 0: the partition's
+	Setup      string        // shell commands that run before the node starts
+	Binary     string        // yr on the compute nodes; empty: the same path as on the master
+	StartArgs  []string      // further arguments of `yr start`
+	OmitMemory bool          // jobs have no option for memory, which some sites refuse
 }
 
 const (
@@ -101,7 +104,7 @@ func (r *poolReader) read() Pool {
 	p.ProviderTimeout = r.seconds("provider_timeout_seconds", 120, 3600)
 	p.DrainTimeout = r.seconds("drain_seconds", 90, 12*3600)
 	p.PreemptionCommand = poolValue[string](r, "preemption_command", "a shell command")
-	startSeconds := 600
+	startSeconds, listSeconds := 600, 0
 	switch p.Provider {
 	case "command":
 		p.Command = r.texts("command")
@@ -109,7 +112,10 @@ func (r *poolReader) read() Pool {
 			r.refuse("command", `a program and its arguments, as in ["/etc/yuanrong/machines.sh"]`)
 		}
 	case "slurm":
-		p.Slurm, startSeconds = r.slurm(p.DrainTimeout), 3600 // jobs wait in Slurm's queue
+		p.Slurm, startSeconds, listSeconds = r.slurm(p.DrainTimeout), 3600, 60
+		if r.table["start_timeout_seconds"] == nil { // a new job would lose the place in the queue
+			p.QueueTimeout = maxPoolSeconds * time.Second
+		}
 	case "kubernetes":
 		p.PodTemplate = poolValue[string](r, "pod_template", "a text")
 		if p.PodTemplate == "" {
@@ -119,6 +125,7 @@ func (r *poolReader) read() Pool {
 		r.refuse("provider", "command, slurm or kubernetes")
 	}
 	p.StartTimeout = r.seconds("start_timeout_seconds", startSeconds, maxPoolSeconds)
+	p.ListInterval = time.Duration(r.integer("list_seconds", listSeconds, 0, 300)) * time.Second
 	slices.Sort(r.known)
 	for _, key := range slices.Sorted(maps.Keys(r.table)) {
 		if !slices.Contains(r.known, key) {
@@ -133,7 +140,8 @@ func (r *poolReader) slurm(drain time.Duration) Slurm {
 	s := Slurm{
 		Options: r.texts("sbatch_options"), StartArgs: r.texts("start_args"),
 		Setup: poolValue[string](r, "setup", "shell commands"), Binary: poolValue[string](r, "binary", "a path"),
-		TimeLimit: time.Duration(r.integer("time_limit_minutes", 0, 0, 366*24*60)) * time.Minute,
+		OmitMemory: poolValue[bool](r, "omit_memory", "true or false"),
+		TimeLimit:  time.Duration(r.integer("time_limit_minutes", 0, 0, 366*24*60)) * time.Minute,
 	}
 	if least := drain + SlurmStopTime + slurmSignalSlack; s.TimeLimit > 0 && s.TimeLimit <= least {
 		r.refuse("time_limit_minutes", "more than %v, or nodes would drain as soon as they start; see drain_seconds", least)

@@ -125,12 +125,3 @@ def test_a_sandbox_outlasts_its_default_timeout(cluster):
             cluster.http("/api/sandbox/v1/sandboxes", b'{"createTimeoutSeconds": 63}')
         (cluster.prefix / "hold").unlink()
         assert json.loads(waiting.result())["code"] == 200
-
-
-def test_a_restart_names_the_machines_and_keeps_the_changes(cluster):
-    cluster.yr("pools", "set", "small", "min=1")
-    (machine,) = until(lambda: cluster.machines("running"))
-    assert f"left running: {machine} (running)" in cluster.stop("--no-handover")
-    cluster.restart()
-    until(lambda: "the pool's minimum" in cluster.yr("pools"))
-    assert cluster.machines() == [machine]

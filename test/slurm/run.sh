@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# test/slurm/run.sh COMMAND...: runs the command beside a Slurm whose one compute node claims to have eight cores.
+# test/slurm/run.sh COMMAND...: runs the command beside a Slurm whose two compute nodes claim to have eight cores each.
 # Slurm has namespaces of its own, reaches no network, and ends with the command. Logs stay in build/test/slurm.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -19,14 +19,16 @@ ip link set lo up
 ip address add 192.0.2.1/32 dev lo # Slurm resolves no name on a machine that has only 127.0.0.1
 mount -t tmpfs -o mode=755 tmpfs /run
 mount -t overlay -o "lowerdir=$(realpath build/tools/slurm/usr):/usr" overlay /usr # Slurm has its paths compiled in
-mkdir /run/{munge,state,spool}
+mkdir -p /run/{munge,state,spool} /tmp/yr_sessions
+mount -t tmpfs -o mode=755 tmpfs /tmp/yr_sessions # jobs with default settings must not find a node of this machine
 export SLURM_CONF=/run/slurm.conf YR_SLURM_LOGS=$logs PATH=$PATH:/usr/sbin
 cat >$SLURM_CONF <<END
 ClusterName=test
 SlurmctldHost=localhost
 SlurmUser=root
 StateSaveLocation=/run/state
-SlurmdSpoolDir=/run/spool
+SlurmdSpoolDir=/run/spool/%n
+SlurmdPidFile=/run/%n.pid
 ProctrackType=proctrack/linuxproc
 TaskPlugin=task/none
 MpiDefault=none
@@ -36,8 +38,8 @@ SelectTypeParameters=CR_CPU_Memory
 SchedulerParameters=batch_sched_delay=0
 SlurmdParameters=config_overrides
 ReturnToService=2
-NodeName=localhost CPUs=8 RealMemory=32000
-PartitionName=main Nodes=localhost Default=YES State=UP
+NodeName=n[1-2] NodeHostname=localhost Port=[17001-17002] CPUs=8 RealMemory=32000
+PartitionName=main Nodes=ALL Default=YES State=UP
 END
 
 await() {
@@ -51,7 +53,7 @@ mungekey --keyfile=/run/munge/key
 munged --foreground --key-file=/run/munge/key --seed-file=/run/munge/seed &>"$logs/munged.log" &
 await munge --no-input
 slurmctld -D &>"$logs/slurmctld.log" &
-slurmd -D &>"$logs/slurmd.log" &
+for node in n1 n2; do slurmd -D -N $node &>"$logs/slurmd-$node.log" & done
 await is_idle
 "$@" &
 wait $!

@@ -55,7 +55,7 @@ func (q *requestQueue) expireQueue(now time.Time) {
 		return
 	}
 	starting := slices.ContainsFunc(q.Starting, func(in *instance) bool { return now.Sub(in.Created) > placeTimeout })
-	starting = starting || q.Machine.Starting()
+	starting = starting || q.Machine.Starting() && now.Sub(q.waiting[0].since) < AsyncQueueTimeout
 	if starting || q.finiteRequests > 0 {
 		q.lastProgress = now
 	}

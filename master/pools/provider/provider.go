@@ -22,6 +22,7 @@ type Provider interface {
 // Machine is what a provider knows about a machine.
 type Machine struct {
 	Status string // for people, such as why it is pending
+	Queued bool   // it waits for its turn in a batch system
 	Ended  bool   // it will not run again, and exists until it is stopped
 }
 

@@ -41,3 +41,13 @@ func TestSlurmOptionsReplaceTheDefaultsThatTheyConflictWith(t *testing.T) {
 	pool.Slurm.Options = []string{"--mem-per-cpu=1G", "--gpus=a100:2"}
 	assert.NotRegexp(t, "--mem=|--gres", strings.Join(slurm{pool}.sbatch("a"), " "))
 }
+
+func TestSlurmJobsAreListedInTheClusterThatHasThem(t *testing.T) {
+	for _, options := range []string{"--clusters=far", "--cluster far -p x", "-Mfar", "-M far --cluster-constraint=a"} {
+		s := slurm{&config.Pool{Slurm: config.Slurm{Options: strings.Fields(options), OmitMemory: true}}}
+		assert.Contains(t, s.onOwnJobs("squeue"), "--clusters=far", options)
+		assert.NotContains(t, strings.Join(s.sbatch("a"), " "), "--mem")
+	}
+	t.Setenv("SLURM_CLUSTERS", "far")
+	assert.Contains(t, slurmEnvironment(), "SLURM_CLUSTERS=far")
+}

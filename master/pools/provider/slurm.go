@@ -3,10 +3,12 @@ package provider
 // Each machine is a batch job of Slurm that has the machine's name.
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,6 +26,8 @@ set -e
 %s
 exec %s <<<"$yr_credential"
 `
+
+var clustersOption = regexp.MustCompile(`^(?:-M|--clusters?(?:=|$))(.*)`)
 
 type slurm struct{ pool *config.Pool }
 
@@ -55,7 +59,7 @@ func (s slurm) sbatch(name yr.Node) []string {
 	if home, err := os.UserHomeDir(); err == nil { // the daemon's directory does not exist on other machines
 		argv = append(argv, "--chdir="+home)
 	}
-	if !hasOption("--mem-per-") { // shared memory and the daemon count against the job's limit too
+	if !job.OmitMemory && !hasOption("--mem-per-") { // shared memory and the daemon count against the job's limit too
 		argv = append(argv, fmt.Sprintf("--mem=%.0fM", resources[yr.Memory].Float()*3/2))
 	}
 	if gpus := resources.GPUs(); gpus > 0 && !hasOption("--gres", "--gpus", "-G") {
@@ -69,15 +73,33 @@ func (s slurm) sbatch(name yr.Node) []string {
 	return slices.Concat(argv, job.Options, required)
 }
 
-func (slurm) Stop(ctx context.Context, name yr.Node) error {
-	_, err := run(ctx, slurmEnvironment(), "", "scancel", "--user="+strconv.Itoa(os.Getuid()), "--name="+string(name))
+func (s slurm) Stop(ctx context.Context, name yr.Node) error {
+	_, err := run(ctx, slurmEnvironment(), "", s.onOwnJobs("scancel", "--name="+string(name))...)
 	return err
 }
 
-func (slurm) List(ctx context.Context) (map[yr.Node]Machine, error) {
-	output, err := run(ctx, slurmEnvironment(), "",
-		"squeue", "--user="+strconv.Itoa(os.Getuid()), "--all", "--noheader", "--format=%j job %i is %T %R")
-	return parseList(output), err
+func (s slurm) List(ctx context.Context) (map[yr.Node]Machine, error) {
+	output, err := run(ctx, slurmEnvironment(), "", s.onOwnJobs("squeue", "--all", "--noheader", "--format=%j job %i is %T %R")...)
+	machines := parseList(output)
+	for name, m := range machines {
+		m.Queued = strings.Contains(m.Status, " is PENDING")
+		machines[name] = m
+	}
+	return machines, err
+}
+
+// onOwnJobs directs a command at this user's jobs in the cluster that sbatch submits to.
+func (s slurm) onOwnJobs(argv ...string) []string {
+	clusters, options := os.Getenv("SBATCH_CLUSTERS"), s.pool.Slurm.Options
+	for i, option := range options {
+		if match := clustersOption.FindStringSubmatch(option); match != nil {
+			clusters = cmp.Or(match[1], options[min(i+1, len(options)-1)])
+		}
+	}
+	if clusters != "" {
+		argv = append(argv, "--clusters="+clusters)
+	}
+	return append(argv, "--user="+strconv.Itoa(os.Getuid()))
 }
 
 // slurmEnvironment leaves out the filters of squeue and scancel, and the variables of a job that the master runs in.
@@ -85,7 +107,7 @@ func slurmEnvironment() []string {
 	return slices.DeleteFunc(environment(), func(pair string) bool {
 		name, _, _ := strings.Cut(pair, "=")
 		family, _, _ := strings.Cut(name, "_")
-		findsCluster := slices.Contains([]string{"SLURM_CONF", "SLURM_CONF_SERVER", "SLURM_JWT"}, name)
+		findsCluster := slices.Contains([]string{"SLURM_CONF", "SLURM_CONF_SERVER", "SLURM_JWT", "SLURM_CLUSTERS"}, name)
 		return !findsCluster && slices.Contains([]string{"SLURM", "SQUEUE", "SCANCEL"}, family)
 	})
 }
