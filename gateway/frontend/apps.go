@@ -32,6 +32,9 @@ func (h *Handler) serveApp(w http.ResponseWriter, r *http.Request) {
 		h.setClientHeaders(r)
 		setSiteHeader(r)
 	}
+	if r.Header[siteHeader] != nil { // log the path that the visitor has asked for
+		c.mount = prefix
+	}
 	responded, err := h.forward(w, r, c)
 	if responded {
 		return

@@ -32,6 +32,8 @@ type call struct {
 	status    int  // of a success
 
 	method, path string
+	client       string // its address
+	mount        string // the beginning of path that the gateway has added for a host name or a port
 }
 
 // headerValue is a faster Header.Get for a name in canonical form.

@@ -28,6 +28,7 @@ const (
 // forward admits a request, and proxies it to the node that owns the function's queue. If this node is the owner, it does not
 // respond.
 func (h *Handler) forward(w http.ResponseWriter, r *http.Request, c *call) (responded bool, err error) {
+	h.noteClient(r, c)
 	c.visitor = isVisitor(r, c.app)
 	delete(r.Header, visitorHeader)
 	if err := h.admit(r, c); err != nil {
@@ -73,6 +74,7 @@ func (h *Handler) proxyToOwner(w http.ResponseWriter, r *http.Request, c *call, 
 		}
 	}).Stop()
 	return h.proxy(ctx, w, r, upstream{transport: h.nodes.Transport, host: owner.Address, rewrite: func(out *http.Request) {
+		out.Header.Set(clientHeader, c.client)
 		out.Header.Set(forwardedHeader, fmt.Sprint(hops, h.Registry.LastChange()))
 		if c.visitor {
 			out.Header.Set(visitorHeader, "1")

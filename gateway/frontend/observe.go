@@ -53,6 +53,9 @@ func (h *Handler) observe(c *call, instance string, err error) {
 	text("session", c.Session.ID)
 	text("context", c.Pool.Context)
 	text("error", outcome.Message)
+	text("method", c.method)
+	text("path", strings.TrimPrefix(c.path, c.mount))
+	text("client", c.client)
 	line.Send()
 }
 
