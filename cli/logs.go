@@ -21,7 +21,7 @@ func Logs(ctx context.Context, w Where, id string, tenant yr.Tenant, opt client.
 }
 
 func copyLogs(ctx context.Context, w Where, id string, tenant yr.Tenant, opt client.LogOptions, out *Output) error {
-	if w.Address == "" {
+	if w.Address == "" && !opt.Timestamps {
 		f, err := w.Find()
 		if err != nil {
 			return err
@@ -35,10 +35,17 @@ func copyLogs(ctx context.Context, w Where, id string, tenant yr.Tenant, opt cli
 		return err
 	}
 	defer c.Close()
+	if opt.Timestamps {
+		d := findDeployed(ctx, c, id, tenant)
+		if len(d.functions) == 0 {
+			return yr.E("logs", yr.ParamInvalid, "--since and --timestamps need a name of `yr list services`, and %.80q is none", id)
+		}
+		return timedLogs(ctx, c, d, opt, out)
+	}
 	err = c.Logs(ctx, id, opt, out.Out)
 	if code := yr.CodeOf(err); code == yr.ObjectNotFound || code == yr.InstanceNotFound {
-		if u := findDeployed(ctx, c, id, tenant); u.Name != "" {
-			return serviceLogs(ctx, c, u, opt, out)
+		if d := findDeployed(ctx, c, id, tenant); len(d.functions) > 0 {
+			return serviceLogs(ctx, c, d, opt, out)
 		}
 	}
 	return err

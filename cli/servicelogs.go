@@ -20,31 +20,39 @@ import (
 // newInstancesEvery is the interval at which a followed function's instances are listed.
 const newInstancesEvery = time.Second
 
-// findDeployed resolves a name to a function, or else to a service. The result's Name is empty if neither exists.
-func findDeployed(ctx context.Context, c *client.Client, name string, tenant yr.Tenant) (none yr.URN) {
+// deployed is a function, or all functions of a service.
+type deployed struct {
+	yr.URN
+	functions []yr.URN
+}
+
+// findDeployed resolves a name to a function, or else to a service. The result has no functions if neither exists.
+func findDeployed(ctx context.Context, c *client.Client, name string, tenant yr.Tenant) (service deployed) {
 	function, err := FunctionName(name, tenant)
 	if err != nil {
-		return none
+		return service
 	}
-	service := yr.URN{Tenant: function.Tenant, Name: yr.ServiceName(name, "")}
+	service.URN = yr.URN{Tenant: function.Tenant, Name: yr.ServiceName(name, "")}
 	for offset := 0; ; {
 		page, err := c.Services(ctx, client.Filter{Tenant: function.Tenant, Offset: offset})
 		for _, v := range page.Items {
-			switch u, _ := yr.ParseURN(v.URN); {
-			case logs.MatchURN(function)(u):
-				return function
-			case logs.MatchURN(service)(u):
-				none = service
+			u, _ := yr.ParseURN(v.URN)
+			if logs.MatchURN(function)(u) {
+				return deployed{function, []yr.URN{function}}
+			}
+			u.Version = ""
+			if logs.MatchURN(service.URN)(u) && !slices.Contains(service.functions, u) {
+				service.functions = append(service.functions, u)
 			}
 		}
 		if offset += len(page.Items); err != nil || len(page.Items) == 0 || offset >= page.Total {
-			return none
+			return service
 		}
 	}
 }
 
 // serviceLogs prints the logs of instances, the most recently written log last. Each line starts with its worker's ID.
-func serviceLogs(ctx context.Context, c *client.Client, u yr.URN, opt client.LogOptions, out *Output) error {
+func serviceLogs(ctx context.Context, c *client.Client, d deployed, opt client.LogOptions, out *Output) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var following sync.WaitGroup
 	defer following.Wait()
@@ -59,13 +67,14 @@ func serviceLogs(ctx context.Context, c *client.Client, u yr.URN, opt client.Log
 			out.Warnf("%v", err)
 		}
 	}
-	seen := map[string]bool{}
+	u, seen, hasEarlier := d.URN, map[string]bool{}, false
 	for first := true; ; first = false {
 		page, err := c.ServiceLogs(ctx, u)
 		if err != nil && ctx.Err() == nil {
 			return err
 		}
 		if first {
+			hasEarlier = printEarlier(ctx, c, d, page.Items, opt, out)
 			for _, n := range page.Unreachable {
 				out.Warnf("the logs on node %s are missing: %s", n.Node, n.Reason)
 			}
@@ -82,7 +91,7 @@ func serviceLogs(ctx context.Context, c *client.Client, u yr.URN, opt client.Log
 			}
 		}
 		if !opt.Follow {
-			if len(seen) == 0 {
+			if len(seen) == 0 && !hasEarlier {
 				out.Warnf("no instance of %s in Python has printed anything; for Java and C++ name one of `yr list instances`", strings.TrimSuffix(shortName(u), "/"))
 			}
 			return nil

@@ -18,7 +18,8 @@ func (a *app) logs() *cobra.Command {
 		Short: "Show what an instance, call, worker or deployed function printed, on any node",
 		Example: `  yr logs -f ID               follow an instance until it ends or Ctrl-C
   yr logs --stream err ID     only its standard error
-  yr logs -f demo/hello       follow all instances of a function`,
+  yr logs -f demo/hello       follow all instances of a function
+  yr logs --since 1h shop     the last hour of an application, with times and releases`,
 		Args: oneArg("the ID of an instance, call or worker, or the name of a deployed function"),
 		RunE: func(c *cobra.Command, args []string) error {
 			switch opt.Stream {
@@ -39,6 +40,12 @@ func (a *app) logs() *cobra.Command {
 	c.Flags().BoolVarP(&opt.Follow, "follow", "f", false, "go on as it grows")
 	c.Flags().IntVarP(&opt.Tail, "tail", "n", -1, "only the last `N` lines (-1: all)")
 	c.Flags().StringVar(&opt.Stream, "stream", "", "`out` or err (default: both)")
+	c.Flags().BoolVarP(&opt.Timestamps, "timestamps", "t", false, "show a deployed function's stored lines in order, with times and releases")
+	c.Flags().Func("since", "like --timestamps, from a `time` such as 10m, 48h or \"2026-05-01 14:30\"", func(text string) (err error) {
+		opt.Timestamps = true
+		opt.Since, err = cli.ParseSince(text, time.Now())
+		return err
+	})
 	c.Flags().StringVar(&tenant, "tenant", "", "the `tenant` whose function it is")
 	return t.longFlags(c)
 }

@@ -221,6 +221,10 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	registered := functions.New(functions.Options{
 		Node: s.NodeID, Records: d.records, Own: s.Services.Functions, HasFile: s.Services.Given, Log: logs.For("function_master"),
 	})
+	storedLogs, err := d.openStoredLogs(ctx) // closed after the workers, whose last lines it stores
+	if err != nil {
+		return err
+	}
 	if err := d.open(ctx, "functions", registered); err != nil {
 		return err
 	}
@@ -344,7 +348,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		Endpoint:  api.Endpoint{Socket: p.Dir.Socket(), Node: s.NodeID, Version: p.Version, BootID: bootID()},
 		Jobs:      func(id yr.Job) (api.Job, bool) { return d.agent.WatchJob(id) },
 		LogDir:    p.Dir.Logs(),
-		WorkerDir: p.Dir.Workers(),
+		WorkerDir: p.Dir.Workers(), StoredLogs: storedLogs,
 		Tasks:     seat,
 		Mover:     d.mover(memory),
 		Images:    d.images,

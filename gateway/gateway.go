@@ -111,7 +111,9 @@ type Options struct {
 	Functions func() []yr.Function // registered ones; nil: there are none
 	// WorkerDir holds a file WORKER.json for each worker of this node that lives.
 	WorkerDir string
-	Config    func() any // the merged configuration without secrets, for GET /yr/v1/config
+
+	StoredLogs *logs.Collector // nil without records
+	Config     func() any      // the merged configuration without secrets, for GET /yr/v1/config
 
 	Devices    func() []yr.DeviceView // device objects; nil: none
 	Images     *images.Cache          // nil: this node runs no containers
@@ -308,7 +310,7 @@ func (g *Gateway) apiOptions() api.Options {
 		served = o.Services
 	}
 	return api.Options{
-		Source: o.Source, Functions: o.Functions, Services: served, Cluster: o.Cluster, Fan: g.fan, Jobs: o.Jobs, Endpoint: o.Endpoint, LogDir: o.LogDir, WorkerDir: o.WorkerDir, Config: o.Config, Log: o.Log,
+		Source: o.Source, Functions: o.Functions, Services: served, Cluster: o.Cluster, Fan: g.fan, Jobs: o.Jobs, Endpoint: o.Endpoint, LogDir: o.LogDir, WorkerDir: o.WorkerDir, StoredLogs: o.StoredLogs, Config: o.Config, Log: o.Log,
 		RecordedSandboxes: o.Sandboxes.Recorded,
 		Devices:           o.Devices, MemoryUsed: o.MemoryUsed, FrontendURL: o.FrontendURL, PublicURL: o.PublicURL,
 		Images: o.Images, Mover: o.Mover,

@@ -300,7 +300,7 @@ func (l *Launcher) registerServiceLog(w *worker) {
 		return
 	}
 	urn := fmt.Sprintf("sn:cn:yrk:%s:function:%s:%s", w.spec.Tenant, name, version)
-	entry := session.RollEntry{Worker: w.spec.Worker.String(), Class: urn}
+	entry := session.RollEntry{Worker: w.spec.Worker.String(), Class: urn, Release: w.spec.Env["YR_RELEASE"]}
 	if err := session.AddToRoll(l.opt.LogDir, session.ServicesRoll, entry); err != nil {
 		l.opt.Log.Warn().Err(err).Msg("the log of a service's instance will be found only by its ID")
 	}

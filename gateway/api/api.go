@@ -64,8 +64,10 @@ type Options struct {
 	// WorkerDir holds a file WORKER.json for each worker that lives; "": the ones
 	// that are listed live.
 	WorkerDir string
-	Config    func() any // the merged configuration, without secrets; nil: not offered
-	Log       zerolog.Logger
+
+	StoredLogs *logs.Collector // nil without records
+	Config     func() any      // the merged configuration, without secrets; nil: not offered
+	Log        zerolog.Logger
 
 	Images *images.Cache // nil: this node runs no containers
 	Mover  Mover
@@ -104,6 +106,7 @@ func (a *API) Register(mux *http.ServeMux) {
 	mux.HandleFunc("GET /yr/v1/functions", a.functions)
 	mux.HandleFunc("GET /yr/v1/services", a.services)
 	mux.HandleFunc("GET /yr/v1/services/logs", a.serviceLogs)
+	mux.HandleFunc("GET /yr/v1/services/logs/history", httpapi.JSONHandler(a.logHistory))
 	mux.HandleFunc("GET /yr/v1/groups", a.groups)
 	mux.HandleFunc("GET /yr/v1/devices", a.devices)
 	mux.HandleFunc("GET "+ImagesPath, a.images)

@@ -26,6 +26,9 @@ func (a *API) log(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	at, err := a.locate(r, r.PathValue("id"))
+	if a.serveStoredTail(w, r, request, at, err) {
+		return
+	}
 	if err != nil {
 		httpapi.Fail(w, err)
 		return
@@ -40,6 +43,25 @@ func (a *API) log(w http.ResponseWriter, r *http.Request) {
 	logHeader(w, at)
 	err = a.logs.Copy(r.Context(), w, request, func() { _ = controller.Flush() })
 	a.finishLog(r, at, err)
+}
+
+// serveStoredTail reports whether it has served the log of a worker whose temporary node is gone.
+func (a *API) serveStoredTail(w http.ResponseWriter, r *http.Request, request logs.Request, at place, notFound error) bool {
+	if a.options.StoredLogs == nil || at.Node == a.self() || r.URL.Query().Has("local") {
+		return false
+	}
+	if notFound != nil {
+		at.Worker = r.PathValue("id")
+	} else if n, known := a.options.Fan.Node(r.Context(), at.Node); known && !n.Down() {
+		return false
+	}
+	request.Worker = at.Worker
+	text, found := a.options.StoredLogs.StoredTail(r.Context(), request)
+	if found {
+		logHeader(w, at)
+		_, _ = w.Write(text) //nolint:gosec,nolintlint // it is served as plain text
+	}
+	return found
 }
 
 // passLog streams a log from the node where it lies.
@@ -153,8 +175,7 @@ func (a *API) placed(worker string, node yr.Node) place {
 // instance at its home, so the launcher's files know more of who runs here.
 func (a *API) alive(worker string) bool {
 	if a.options.WorkerDir != "" {
-		_, err := os.Lstat(filepath.Join(a.options.WorkerDir, worker+".json"))
-		return err == nil
+		return logs.HasRunFile(a.options.WorkerDir, worker)
 	}
 	for _, v := range a.options.Source.Instances() {
 		if workerOf(v) == worker {

@@ -61,9 +61,10 @@ func (a *API) services(w http.ResponseWriter, r *http.Request) {
 // serviceLogs lists the instances that have a log, the most recently written first. It filters by ?tenant= and
 // ?name=0@SERVICE@[FUNCTION][:VERSION].
 func (a *API) serviceLogs(w http.ResponseWriter, r *http.Request) {
-	u := yr.URN{Tenant: cmp.Or(yr.Tenant(r.URL.Query().Get("tenant")), yr.DefaultTenant)}
-	u.Name, u.Version, _ = strings.Cut(r.URL.Query().Get("name"), ":")
-	own, err := a.logs.Instances(logs.MatchURN(u))
+	if r.URL.Query().Has("flush") && a.options.StoredLogs != nil {
+		a.options.StoredLogs.Flush(r.Context())
+	}
+	own, err := a.logs.Instances(logs.MatchURN(namedFunction(r)))
 	if err != nil {
 		httpapi.Fail(w, err)
 		return
@@ -73,4 +74,22 @@ func (a *API) serviceLogs(w http.ResponseWriter, r *http.Request) {
 	}
 	slices.SortFunc(own, byTime)
 	serve(a, w, r, list[logs.Instance]{"/yr/v1/services/logs", own, byTime})
+}
+
+func namedFunction(r *http.Request) yr.URN {
+	u := yr.URN{Tenant: cmp.Or(yr.Tenant(r.URL.Query().Get("tenant")), yr.DefaultTenant)}
+	u.Name, u.Version, _ = strings.Cut(r.URL.Query().Get("name"), ":")
+	return u
+}
+
+// logHistory returns what the records have of a function's output, from ?since= on.
+func (a *API) logHistory(r *http.Request) (any, error) {
+	since, err := time.Parse(time.RFC3339, cmp.Or(r.URL.Query().Get("since"), "1970-01-01T00:00:00Z"))
+	switch {
+	case err != nil:
+		return nil, yr.E("logs", yr.ParamInvalid, "?since= is not a time such as 2026-05-01T14:30:00Z")
+	case a.options.StoredLogs == nil:
+		return []logs.Entry{}, nil
+	}
+	return logs.History(r.Context(), a.options.StoredLogs.Records, namedFunction(r), since)
 }

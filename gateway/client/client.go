@@ -231,6 +231,9 @@ type LogOptions struct {
 	Follow bool
 	Tail   int    // last lines of each file; negative: all
 	Stream string // "out", "err"; "": both
+
+	Timestamps bool      // for a deployed function: read its stored history
+	Since      time.Time // with Timestamps
 }
 
 // Logs copies what the worker of an instance, call or worker id printed to w.

@@ -175,6 +175,21 @@ func (c *Client) ServiceLogs(ctx context.Context, u yr.URN) (page httpapi.Page[l
 	return page, err
 }
 
+// FlushLogs has all nodes store what services have printed so far.
+func (c *Client) FlushLogs(ctx context.Context, u yr.URN) error {
+	q := Filter{Tenant: u.Tenant, Name: u.Name}.query()
+	q.Set("flush", "1")
+	return c.at.Get(ctx, "/yr/v1/services/logs", q, &struct{}{})
+}
+
+// LogHistory returns the output of a function that was stored at or after a time.
+func (c *Client) LogHistory(ctx context.Context, u yr.URN, since time.Time) (entries []logs.Entry, err error) {
+	q := Filter{Tenant: u.Tenant, Name: u.Name + ":" + u.Version}.query()
+	q.Set("since", since.UTC().Format(time.RFC3339Nano))
+	err = c.at.Get(ctx, "/yr/v1/services/logs/history", q, &entries)
+	return entries, err
+}
+
 // Publish publishes a function's draft as the version u. If u has no version, the cluster chooses one.
 func (c *Client) Publish(ctx context.Context, u yr.URN, note string) (Description, error) {
 	draft, err := c.Describe(ctx, u.Draft())

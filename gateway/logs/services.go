@@ -52,3 +52,9 @@ func MatchURN(name yr.URN) func(yr.URN) bool {
 		return u.Tenant == name.Tenant && (u.Name == name.Name || yr.ServiceName(service, "") == name.Name) && (name.Version == "" || u.Version == name.Version)
 	}
 }
+
+// HasRunFile reports whether the launcher's directory shows a worker as running.
+func HasRunFile(dir, worker string) bool {
+	_, err := os.Lstat(filepath.Join(dir, worker+".json"))
+	return err == nil
+}

@@ -75,6 +75,7 @@ var rules = []rule{
 	{"services/turns/", Services, always, urnTenant},
 	{"services/leases/", Cluster, never, nobody},
 	{"services/", Services, never, nobody},
+	{"logs/", Services, always, nobody},
 	{"functions/", Services, onCreation, firstSegment},
 	{"applications/data/heads/", Services, onCreation, firstSegment},
 	{"applications/data/releases/", Services, never, firstSegment}, // their number is bounded, and a rollback must work

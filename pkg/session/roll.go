@@ -20,9 +20,10 @@ import (
 // RollEntry is one worker. One that had to wait for its environment has an entry
 // without a pid, and another one when it has started.
 type RollEntry struct {
-	Worker string `json:"worker"`
-	PID    int    `json:"pid"`
-	Class  string `json:"class,omitempty"` // of an instance
+	Worker  string `json:"worker"`
+	PID     int    `json:"pid"`
+	Class   string `json:"class,omitempty"`   // of an instance
+	Release string `json:"release,omitempty"` // only in ServicesRoll
 }
 
 // Roll is the path of a job's roll among the logs in dir. A job's id is whatever

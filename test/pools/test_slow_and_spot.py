@@ -2,10 +2,12 @@
 
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
+from datetime import datetime
 
 import pytest
 import yr
@@ -125,3 +127,20 @@ def test_a_sandbox_outlasts_its_default_timeout(cluster):
             cluster.http("/api/sandbox/v1/sandboxes", b'{"createTimeoutSeconds": 63}')
         (cluster.prefix / "hold").unlink()
         assert json.loads(waiting.result())["code"] == 200
+
+
+def test_logs_outlive_their_machine(cluster, tmp_path):
+    (tmp_path / "pyproject.toml").write_text('[tool.yr]\nname = "shop"\n[tool.yr.services.web]\nentry = "shop:pay"\n')
+    for release in (1, 2):
+        (tmp_path / "shop.py").write_text(f"def pay(event, context):\n    print('payment {release}', flush=True)\n")
+        cluster.yr("deploy", tmp_path)
+        between = datetime.now().astimezone().isoformat()
+        cluster.yr("invoke", "shop/web")
+        assert f"payment {release}" in cluster.yr("logs", "shop", "--since=1h")
+    call = yr.invoke(lambda: print("from a call", flush=True)).invoke()
+    yr.get(call)
+    cluster.await_zero()
+    assert cluster.yr("logs", call.id) == "from a call\n"
+    assert re.fullmatch(r"\w+ \| payment 1\n\w+ \| payment 2\n", cluster.yr("logs", "shop/web"))
+    assert re.fullmatch(r"\S+T\S+ release=2 \w+ \| payment 2\n", cluster.yr("logs", "shop", "--since", between))
+    assert not cluster.yr("logs", "shop", "-t", "--stream=err")

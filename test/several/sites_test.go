@@ -28,6 +28,7 @@ func TestASiteIsReachedAndWatchedFromAnotherNode(t *testing.T) {
 		require.Equal(t, "|/cart|shop.example", public.Ask("GET /cart", nil, "Host: shop.example", "Connection: X-Yr-Site").OK())
 	}
 	require.Regexp(t, `^(\S+ \| visited\n){2}$`, a.MustYr("logs", "shop"))
+	require.Regexp(t, `^(\S+ version=latest \S+ \| visited\n){2}$`, a.MustYr("logs", "shop", "--since", "1h"))
 	require.Regexp(t, `on node b: \S+/scribble`, a.Yr(deploy...).Err)
 
 	require.Contains(t, b.MustYr(deploy[0], deploy[1], "--public"), "http://"+b.Host.Address+":18000/")

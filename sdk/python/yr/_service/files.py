@@ -27,6 +27,7 @@ def register_log() -> None:
     with suppress(OSError):
         logs, own = os.path.split(os.readlink("/proc/self/fd/1"))
         entry = {"worker": own.removeprefix("runtime-").removesuffix(".out"), "class": urn}
+        entry["release"] = env.get("YR_RELEASE", "")
         path = os.path.join(logs, LOG_INDEX)
         with open(path, "ab", buffering=0, opener=lambda file, flags: os.open(file, flags, 0o600)) as index:
             index.write(json.dumps(entry).encode() + b"\n")
