@@ -8,6 +8,11 @@ var httpsSuites = []uint16{
 	tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256, tls.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,
 }
 
+// WebServer returns the versions and cipher suites of HTTPS ports, without a certificate.
+func WebServer() *tls.Config {
+	return &tls.Config{MinVersion: tls.VersionTLS12, CipherSuites: httpsSuites}
+}
+
 // HTTPS returns a function that supplies a web server's TLS configuration for each connection. It reloads the
 // files as Live does. The authority is not read unless clients are asked for certificates.
 func HTTPS(files Files, clients tls.ClientAuthType) (func() *tls.Config, error) {

@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"yr/pkg/certs"
 	"yr/pkg/durable"
 	"yr/pkg/yr"
 )
@@ -43,6 +44,8 @@ type Credential struct {
 	Secret  []byte   `json:"secret"`
 	Masters []string `json:"masters"` // host:port
 	TLS     bool     `json:"tls,omitempty"`
+	// Authority is set if the certificates are made from the token. The machine then needs no files.
+	Authority certs.Pin `json:"authority,omitempty"`
 
 	Resources         yr.Resources        `json:"resources"`
 	Labels            map[string][]string `json:"labels"`

@@ -129,7 +129,7 @@ func (s *Store) cache(t Token) {
 	if s.byID[t.ID] != nil {
 		return
 	}
-	text := t.sign(s.key)
+	text := t.sign(s.key, s.pin)
 	ctx, end := context.WithCancelCause(context.Background())
 	g := &Grant{Issued: Issued{t, text}, ProofKey: ProofKey(text), Life: ctx, end: end}
 	if !t.Expires.IsZero() {

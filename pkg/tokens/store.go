@@ -15,6 +15,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
+	"yr/pkg/certs"
 	"yr/pkg/durable"
 	"yr/pkg/retry"
 	"yr/pkg/yr"
@@ -41,6 +42,7 @@ type Options struct {
 type Store struct {
 	opt     Options
 	key     []byte
+	pin     certs.Pin // see claimedAuthority
 	stop    context.CancelFunc
 	running sync.WaitGroup
 
@@ -54,7 +56,10 @@ type Store struct {
 // New makes a closed Store.
 func New(o Options) *Store {
 	o.Trust = cmp.Or(o.Trust, DefaultTrust)
-	return &Store{opt: o, key: derive(o.Secret, "yr tenant token 1"), byID: map[string]*Grant{}, byText: map[[sha256.Size]byte]*Grant{}}
+	return &Store{
+		opt: o, pin: claimedAuthority(o.Secret), key: derive(o.Secret, "yr tenant token 1"),
+		byID: map[string]*Grant{}, byText: map[[sha256.Size]byte]*Grant{},
+	}
 }
 
 // Open starts following the records. It does not wait for them.
@@ -97,7 +102,7 @@ func (s *Store) Create(ctx context.Context, r Request) (Issued, error) {
 	if _, err := s.opt.Records.Apply(ctx, durable.Txn{Do: []durable.Write{write, {Key: changedKey}}}); err != nil {
 		return Issued{}, unreachable(op, err)
 	}
-	return Issued{t, t.sign(s.key)}, nil
+	return Issued{t, t.sign(s.key, s.pin)}, nil
 }
 
 // Revoke invalidates a token on this node before it returns. Other nodes follow when their watch delivers the change.

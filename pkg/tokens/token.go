@@ -15,6 +15,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
+	"yr/pkg/certs"
 	"yr/pkg/yr"
 )
 
@@ -102,6 +103,8 @@ type claims struct {
 	jwt.RegisteredClaims
 	Tenant yr.Tenant `json:"tenant_id"`
 	Roles  []Role    `json:"roles"`
+
+	Authority certs.Pin `json:"ca,omitempty"` // of the nodes' certificates
 }
 
 const keyID = "yr"
@@ -122,8 +125,8 @@ func TenantOf(text string) yr.Tenant {
 }
 
 // sign gives the same text each time, so every node can rebuild a token from its record.
-func (t Token) sign(key []byte) string {
-	c := claims{jwt.RegisteredClaims{ID: t.ID, Subject: string(t.Tenant), IssuedAt: jwt.NewNumericDate(t.Created)}, t.Tenant, []Role{t.Role}}
+func (t Token) sign(key []byte, authority certs.Pin) string {
+	c := claims{jwt.RegisteredClaims{ID: t.ID, Subject: string(t.Tenant), IssuedAt: jwt.NewNumericDate(t.Created)}, t.Tenant, []Role{t.Role}, authority}
 	if !t.Expires.IsZero() {
 		c.ExpiresAt = jwt.NewNumericDate(t.Expires)
 	}

@@ -105,7 +105,7 @@ func TestATokenIsAJWTThatOnlyThisClusterAccepts(t *testing.T) {
 
 	promoted := base64.RawURLEncoding.EncodeToString([]byte(strings.Replace(string(payload), "user", "developer", 1)))
 	unsigned, _ := jwt.NewWithClaims(jwt.SigningMethodNone, jwt.MapClaims{"jti": issued.ID}).SignedString(jwt.UnsafeAllowNoneSignatureType)
-	for _, text := range []string{"", parts[0] + "." + promoted + "." + parts[2], parts[0] + "." + parts[1] + ".", unsigned, issued.sign([]byte("another cluster's"))} {
+	for _, text := range []string{"", parts[0] + "." + promoted + "." + parts[2], parts[0] + "." + parts[1] + ".", unsigned, issued.sign([]byte("another cluster's"), "")} {
 		_, err := s.Verify(t.Context(), text)
 		require.ErrorContains(t, err, "not issued by this cluster", text)
 	}
