@@ -60,6 +60,9 @@ type Settings struct {
 	TrustedProxies       []netip.Prefix
 	FrontendTLS, MetaTLS HTTPS // the public port speaks as the frontend does
 
+	TLSFromToken bool // the certificates of TLS are made from the token
+	ACME         ACME
+
 	Grace    time.Duration   // for shutdown hooks
 	Handover time.Duration   // for giving keys to other nodes at a stop; 0: they are not given
 	Timeouts yr.NodeTimeouts // of this node, and on the leader also of the nodes that set none
@@ -203,6 +206,8 @@ func (c *Config) Settings() (Settings, error) {
 	s.Registries, s.Rebalance = r.registries(), r.rebalance()
 	s.SecondLevel = r.secondLevel()
 	s.TLS = r.tls(r.truth("values", "fs", "tls", "enable"), "values", "fs", "tls")
+	s.TLSFromToken = r.truth("values", "fs", "tls", "from_token") && !s.TLS.Enabled
+	s.ACME = r.acme(&s.Ports.Public)
 	s.EtcdTLS = r.tls(strings.EqualFold(r.text("values", "etcd", "auth_type"), "TLS"), "values", "etcd", "auth")
 	s.Labels = r.labels()
 	s.Label()

@@ -77,3 +77,29 @@ func (r *reader) changedFiles(table ...string) []string {
 		return r.text(append(slices.Clone(table), name)...) == usual[name]
 	})
 }
+
+// UseTokenFiles turns TLS on in s with the files that were made from the token, and returns that configuration.
+func (c *Config) UseTokenFiles(s *Settings, files certs.Files) (*Config, error) {
+	before, err := c.Settings()
+	if err != nil {
+		return nil, err
+	}
+	keys := map[string]any{"enable": true, "ca_file": files.CA, "cert_file": files.Cert, "key_file": files.Key}
+	for key, value := range keys {
+		c = c.With(value, "values", "fs", "tls", key)
+	}
+	after, err := c.Settings()
+	s.TLSFromToken = true
+	s.TLS, s.FrontendTLS, s.MetaTLS, s.Dashboard = after.TLS, after.FrontendTLS, after.MetaTLS, after.Dashboard
+	s.Warnings = slices.DeleteFunc(s.Warnings, func(w string) bool { return slices.Contains(before.Warnings, w) })
+	s.Warnings = append(s.Warnings, after.Warnings...)
+	return c, err
+}
+
+// TokenAuthority is empty unless the node's certificate is made from the token.
+func (s *Settings) TokenAuthority() certs.Pin {
+	if !s.TLSFromToken {
+		return ""
+	}
+	return certs.PinOf(s.Token)
+}
