@@ -32,6 +32,8 @@ type kind struct {
 const checkpoints = "~00~24checkpoint~2f"
 
 var kinds = []kind{
+	{prefix: "acme/hosts/"}, // private keys
+	{prefix: "acme/files/"},
 	{prefix: "functions/"},
 	{prefix: "applications/data/"},
 	{prefix: "jobs/states/"},
