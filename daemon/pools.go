@@ -33,7 +33,7 @@ func (d *Daemon) newPools(log zerolog.Logger) *pools.Controller {
 		case <-d.agentOpen:
 		}
 		return pools.Cluster{
-			ID: d.membership.get().Cluster, Token: s.Token, TLS: s.TLS.Enabled, Records: d.records,
+			ID: d.membership.get().Cluster, Token: s.Token, TLS: s.TLS.Enabled, Authority: s.TokenAuthority(), Records: d.records,
 			Masters: func() []string { return *d.masters.list.Load() }, Quotas: d.quotas.Remaining,
 		}, nil
 	}

@@ -15,6 +15,7 @@ import (
 
 	"yr/master"
 	"yr/master/pools/provider"
+	"yr/pkg/certs"
 	"yr/pkg/config"
 	"yr/pkg/durable"
 	"yr/pkg/quota"
@@ -51,6 +52,8 @@ type Cluster struct {
 	Records durable.Store
 	Masters func() []string                   // their addresses
 	Quotas  func() map[yr.Tenant]quota.Limits // what is left of them
+
+	Authority certs.Pin // see credential.Credential
 }
 
 // Controller manages the pools while its master leads. It is safe for concurrent use.

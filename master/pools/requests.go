@@ -77,7 +77,7 @@ func (t *term) request(ctx context.Context, p *pool, call func(context.Context, 
 func (t *term) start(ctx context.Context, p *pool, m *machine) {
 	signed := credential.Credential{
 		Node: m.name, Masters: t.cluster.Masters(), TLS: t.cluster.TLS, Resources: p.Resources, Labels: p.Labels,
-		DrainTimeout: p.DrainTimeout, PreemptionCommand: p.PreemptionCommand,
+		DrainTimeout: p.DrainTimeout, PreemptionCommand: p.PreemptionCommand, Authority: t.cluster.Authority,
 	}.Sign(t.cluster.Token)
 	m.unsent, m.busy = false, true
 	call := func(ctx context.Context, source provider.Provider) error { return source.Start(ctx, m.name, signed) }
