@@ -26,6 +26,7 @@ import (
 	"yr/gateway/api"
 	"yr/master/client"
 	"yr/master/storage"
+	"yr/pkg/acme"
 	"yr/pkg/datadir"
 	"yr/pkg/devices"
 	"yr/pkg/durable"
@@ -104,6 +105,7 @@ type Daemon struct {
 	file      *session.File
 
 	services *services.Services // nil: the node has none
+	acme     *acme.Certificates // nil: ACME is off
 	stopping atomic.Bool        // SIGTERM or `yr stop` has come
 	draining atomic.Bool        // the agent and the workloads have been told to drain
 	stall    stallState
@@ -178,6 +180,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	keepLowPortsFromWorkers()
 	d.step("sockets")
 	if s.Data != nil && len(s.Data.Etcd.Endpoints) > 0 {
 		if err := d.openEtcd(ctx, logs); err != nil {
@@ -325,6 +328,9 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	}
 
 	// The front doors.
+	if err := d.openACME(ctx, logs, registered, &sockets); err != nil {
+		return err
+	}
 	appPorts := d.newAppPorts(logs, registered, sockets.frontend)
 	served := d.newServices(logs, registered, launcher, appPorts)
 	virtual, err := d.newActors(logs, seat)
@@ -367,9 +373,9 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		Dashboard: d.dashboardOptions(sockets.dashboard), Tracer: d.tracer, TrustedProxies: s.TrustedProxies, CodeStore: s.CodeStore,
 		Metrics: prometheus.Gatherers{
 			d.healthMetrics(), prometheus.GathererFunc(d.backups.metrics), prometheus.GathererFunc(d.spaceMetrics),
-			prometheus.GathererFunc(d.poolMetrics), telemetry.NewMetrics(d.agent, measures),
+			prometheus.GathererFunc(d.poolMetrics), prometheus.GathererFunc(d.acmeMetrics), telemetry.NewMetrics(d.agent, measures),
 		},
-		Health: d.health, NotReady: d.notReady, Pools: d.client.Pools, ChangePool: d.client.ChangePool,
+		Redirect: sockets.redirect, Health: d.health, NotReady: d.notReady, Pools: d.client.Pools, ChangePool: d.client.ChangePool,
 		Storage: d.clusterStorage, Applications: released, Log: logs.For("frontend"),
 	})
 	if err := d.open(ctx, "gateway", front); err != nil {
@@ -462,6 +468,7 @@ type listeners struct {
 	local    net.Listener   // that port of this machine's 127.0.0.1; nil: data has it, or somebody else
 
 	frontend, meta, public, dashboard httpPort
+	redirect                          gateway.Redirect
 	multinode                         net.Listener // for its workers; nil: they use the bus port
 }
 

@@ -72,12 +72,14 @@ func (d *Daemon) health() yr.Health {
 		h.Findings = append(h.Findings, *f)
 	}
 	h.Findings = append(h.Findings, outageFindings(d.client.Slots(), d.isMaster)...)
+	h.Findings = append(h.Findings, d.missingMasterFindings()...)
 	h.Findings = append(h.Findings, d.addressFindings()...)
 	h.Findings = append(h.Findings, keyFindings(d.agent.KeyLosses(), time.Now())...)
 	h.Findings = append(h.Findings, d.spaceFindings()...)
 	h.Findings = append(h.Findings, d.poolFindings()...)
 	h.Findings = append(h.Findings, d.backups.findings()...)
 	h.Findings = append(h.Findings, certs.Check(d.plan.Settings.Certificates(), time.Now())...)
+	h.Findings = append(h.Findings, d.acme.Findings()...)
 	return h
 }
 

@@ -42,6 +42,8 @@ type masters struct {
 	stop    context.CancelFunc
 	done    chan struct{} // nobody opens records any more
 
+	known atomic.Pointer[[]cluster.Master] // all masters, running or not; nil until the registry was read
+
 	wasEmpty bool // the data directory had no records at the start
 	isNew    bool // it lacked the records or the registry
 }

@@ -81,6 +81,9 @@ func (b *binder) listenOrMove(p port, fixed bool) (net.Listener, error) {
 	}
 	ln, err := b.listenFirstFree(p, numbers)
 	if err != nil {
+		if errors.Is(err, unix.EACCES) {
+			return nil, portForbidden(p)
+		}
 		if !errors.Is(err, unix.EADDRINUSE) {
 			return nil, yr.E("listen", yr.ParamInvalid, "%v; is values.host_ip=%q an address of this machine? set it with -s 'values.host_ip=\"ADDRESS\"'", err, host)
 		}
@@ -129,6 +132,12 @@ func portInUse(p port, host string) error {
 		advice += ", or leave it to --port-policy RANDOM"
 	}
 	return yr.E("listen", yr.ParamInvalid, "port %d of %s (%s) is in use by another program; %s", p.want.Number, host, p.key, advice)
+}
+
+func portForbidden(p port) error {
+	return yr.E("listen", yr.ParamInvalid, "this user may not open port %d (%s); run yr as the service of the deb or rpm, "+
+		"allow it with `sudo sysctl net.ipv4.ip_unprivileged_port_start=%d`, or choose a port above 1023",
+		p.want.Number, p.key, min(p.want.Number, 80))
 }
 
 // listenUnix opens a Unix socket. A stale file, left by a daemon that had no

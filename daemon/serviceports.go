@@ -23,10 +23,13 @@ func (b *binder) listenServices(l *listeners) (err error) {
 		return nil
 	}
 	s := &b.plan.Settings
-	if s.Ports.Public.Chosen {
-		if l.public, err = b.listenHTTP(port{"public", "values.frontend.public_port", &s.Ports.Public}, s.FrontendTLS, true); err != nil {
-			return err
-		}
+	if s.ACME.Enabled() {
+		err = b.listenACME(l)
+	} else if s.Ports.Public.Chosen {
+		l.public, err = b.listenHTTP(port{"public", "values.frontend.public_port", &s.Ports.Public}, s.FrontendTLS, true)
+	}
+	if err != nil {
+		return err
 	}
 	if l.frontend, err = b.listenHTTP(port{"frontend", "values.frontend.port", &s.Ports.Frontend}, s.FrontendTLS, false); err != nil {
 		return err

@@ -29,6 +29,7 @@ func (d *Daemon) reconcileMasters(ctx context.Context) {
 		if err != nil {
 			continue
 		}
+		m.known.Store(&known)
 		var all, others []string
 		for _, k := range known {
 			if all = append(all, k.Address); k.Node != d.plan.Settings.NodeID {

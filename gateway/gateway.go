@@ -77,6 +77,7 @@ type Options struct {
 	Unix      net.Listener   // api.sock; nil: none
 	TCP       []net.Listener // each serves everything but /debug/pprof
 	Public    []net.Listener // each serves nothing but calls
+	Redirect  Redirect       // sends visitors to Public
 	AppPorts  *ports.Ports   // each serves one web application; nil: none
 	Multinode net.Listener   // serves nothing but that door; nil: none
 
@@ -221,6 +222,9 @@ func (g *Gateway) Open(context.Context) error {
 	for _, l := range o.Public {
 		g.serveOnly(life, l, g.withTrace(g.publicRoutes()), false)
 	}
+	if o.Redirect.Listener != nil {
+		g.serveOnly(life, o.Redirect.Listener, withWriteTimeout(o.Redirect.Handler), false)
+	}
 	if o.AppPorts != nil {
 		o.AppPorts.Open()
 		g.serveOnly(life, o.AppPorts, g.appPortRoutes(), false)
@@ -296,7 +300,7 @@ func (g *Gateway) Close(ctx context.Context) error {
 
 func (g *Gateway) closeListeners() {
 	o := g.options
-	for _, l := range slices.Concat([]net.Listener{o.Unix, o.Peers, o.Multinode}, o.TCP, o.Public, o.Dashboard.Listeners) {
+	for _, l := range slices.Concat([]net.Listener{o.Unix, o.Peers, o.Multinode, o.Redirect.Listener}, o.TCP, o.Public, o.Dashboard.Listeners) {
 		if l != nil {
 			_ = l.Close()
 		}

@@ -1,12 +1,19 @@
 package gateway
 
 import (
+	"net"
 	"net/http"
 
 	"yr/gateway/frontend"
 	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
+
+// Redirect is the plain HTTP port beside a public port with ACME. The zero value means that there is none.
+type Redirect struct {
+	Listener net.Listener
+	Handler  http.Handler
+}
 
 // publicRoutes serves the public port: calls of functions and web applications, and with a token the results of asynchronous
 // calls. It bypasses the gateway's mux, so new routes are not exposed by accident. The socket's owner and Insecure grant nothing

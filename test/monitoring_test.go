@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -16,6 +17,9 @@ import (
 
 	"yr/test/harness"
 )
+
+// onlyWithTLS are the metrics that daemon/health_test.go and several/acme_long_test.go check.
+var onlyWithTLS = []string{"yr_certificate_expiry_timestamp_seconds", "yr_host_certificate_expiry_timestamp_seconds"}
 
 // monitoringExpressions are those of the Grafana dashboard, with its variables filled in, and those of the alerts.
 func monitoringExpressions(t *testing.T) (all []string) {
@@ -92,7 +96,7 @@ with yr.trace.SpanContext("unseen"):
 	words := regexp.MustCompile(`\b[a-z]+_\w+\b\(?`) // every metric has an underscore but up, which is Prometheus's own
 	for _, expression := range monitoringExpressions(t) {
 		for _, name := range words.FindAllString(labels.ReplaceAllString(expression, ""), -1) {
-			if !strings.HasSuffix(name, "(") && name != "yr_certificate_expiry_timestamp_seconds" { // only with TLS; daemon/health_test.go has it
+			if !strings.HasSuffix(name, "(") && !slices.Contains(onlyWithTLS, name) {
 				require.True(t, strings.Contains(page, "\n"+name+" ") || strings.Contains(page, "\n"+name+"{"), "no metric %s, of %s", name, expression)
 			}
 		}

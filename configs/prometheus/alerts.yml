@@ -98,6 +98,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.file }} on {{ $labels.instance }} expires within 14 days, or has expired. See `yr doctor` there."
+      - alert: YrHostCertificateExpiring
+        expr: yr_host_certificate_expiry_timestamp_seconds - time() < 7 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of {{ $labels.host }} is missing or expires within 7 days. See `yr doctor` on {{ $labels.instance }}."
       - alert: YrDaemonRestarting
         expr: changes(process_start_time_seconds{job="yr"}[15m]) > 2
         labels: {severity: warning}

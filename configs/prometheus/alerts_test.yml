@@ -67,6 +67,16 @@ tests:
             exp_annotations: {summary: "module.crt on a expires within 14 days, or has expired. See `yr doctor` there."}
   - interval: 1m
     input_series:
+      - {series: 'yr_host_certificate_expiry_timestamp_seconds{instance="a",host="shop.test"}', values: 605460x41}
+    alert_rule_test:
+      - {alertname: YrHostCertificateExpiring, eval_time: 10m}
+      - alertname: YrHostCertificateExpiring
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, host: shop.test}
+            exp_annotations: {summary: "The certificate of shop.test is missing or expires within 7 days. See `yr doctor` on a."}
+  - interval: 1m
+    input_series:
       - {series: 'process_start_time_seconds{job="yr",instance="a"}', values: 1x10 2+1x30}
     alert_rule_test:
       - {alertname: YrDaemonRestarting, eval_time: 10m}

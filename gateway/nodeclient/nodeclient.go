@@ -203,7 +203,11 @@ func (c *Client) unreachable(ctx context.Context, err error) error {
 	var unverified *tls.CertificateVerificationError
 	var alert *net.OpError
 	if errors.As(err, &unverified) || errors.As(err, &alert) && alert.Op == "remote error" {
-		msg = "TLS with " + c.where + " failed; values.fs.tls.base_path names the cluster's authority and this machine's certificate"
+		msg = "TLS with " + c.where + " failed; check that the token is this cluster's. With certificates of your own, " +
+			"values.fs.tls.base_path names the cluster's authority and this machine's certificate"
+	}
+	if errors.Is(err, http.ErrSchemeMismatch) {
+		msg = c.where + " does not speak TLS, which the token, the address or the configuration asks for"
 	}
 	if ctx.Err() != nil {
 		code, msg = yr.GetTimeout, "the daemon at "+c.where+" did not answer in time"

@@ -131,7 +131,10 @@ func explainTLS(err error) error {
 		e := refuse(refusedPlain, "the other end does not speak TLS; configure it on every node or on none (%v)", err)
 		return e
 	case errors.As(err, &invalid), errors.As(err, &unknown), errors.As(err, &alert):
-		return yr.Wrap("tls", yr.Unauthorized, err)
+		return &yr.Error{
+			Op: "tls", Code: yr.Unauthorized, Err: err,
+			Msg: "nodes need the same token, and valid certificates of the same authority",
+		}
 	}
 	return err
 }

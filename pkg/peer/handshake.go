@@ -223,7 +223,7 @@ func (p *Peers) examine(conn net.Conn) (*message, *transcript, error) {
 	}
 	t.add(raw)
 	if _, secured := conn.(*tls.Conn); p.opt.TLS != nil && !secured {
-		err := refuse(refusedPlain, "node %q speaks TLS only; configure certificates on every node or on none", p.opt.Node)
+		err := refuse(refusedPlain, "node %q speaks TLS only; use --tls, or certificates, on every node or on none", p.opt.Node)
 		p.turnAway(conn, err)
 		return nil, nil, err
 	}

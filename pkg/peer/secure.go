@@ -58,5 +58,9 @@ func (s tlsListener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	cfg := s.config()
-	return &Secured{Conn: tls.Server(conn, cfg), Certificate: cfg.Certificates[0].Certificate[0]}, nil
+	secured := &Secured{Conn: tls.Server(conn, cfg)}
+	if len(cfg.Certificates) > 0 { // the public port may choose one by host name; it opens no sessions, which need it
+		secured.Certificate = cfg.Certificates[0].Certificate[0]
+	}
+	return secured, nil
 }
