@@ -11,6 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"yr/pkg/certs"
+	"yr/pkg/config"
 	"yr/pkg/datadir"
 	"yr/pkg/session"
 )
@@ -55,7 +57,7 @@ func Announce(s *Started, out *Output) error {
 	case f.Mode == "agent":
 		out.Printf("\nNode %s has joined the cluster of %s. `yr nodes` lists its nodes.\n", f.Node, masterOf(join))
 	case !f.Temporary:
-		out.Printf("%s%s", reach(join)+services(f), joinHelp(f, s.madeToken, out.Verbose))
+		out.Printf("%s%s", reach(join)+services(f), joinHelp(f, s.tlsJoin, s.madeToken, out.Verbose))
 	}
 	out.Printf("\nData is in %s\n", f.DataDir)
 	if risk := datadir.Risk(f.DataDir); risk != "" && !f.Temporary {
@@ -100,7 +102,7 @@ func services(f *session.File) (text string) {
 // joinHelp says how another machine joins: in one line, and if verbose in the three ways
 // that scripts know from openYuanrong. The output may go to a log that others
 // can read, so it has the token only at the start that has made the token.
-func joinHelp(f *session.File, madeToken, verbose bool) string {
+func joinHelp(f *session.File, tls tlsJoin, madeToken, verbose bool) string {
 	j := f.ClusterInfo.ForJoin
 	token := "TOKEN"
 	option, hint := "--token-file FILE", "FILE is a copy of "+tokenFile(f)
@@ -110,7 +112,7 @@ func joinHelp(f *session.File, madeToken, verbose bool) string {
 	}
 	if !verbose {
 		return fmt.Sprintf("\nTo add a worker node, run this on it (%s):\n\n  yr start --join %s %s\n%s",
-			hint, masterOf(j), option, tlsHelp(f))
+			hint, masterOf(j), option+tls.option, tls.help)
 	}
 	return fmt.Sprintf(`
 To add a worker node, run one of these on it:
@@ -140,7 +142,7 @@ OR
 Merge your own settings (-s) into the command. Whoever has the token may do everything;
 it is kept in %[9]s, and --token-file FILE or YR_TOKEN keep it out of the command line.
 %[12]s`, j["etcd.ip"], j["etcd.peer_port"], j["etcd.port"], j["ds_master.ip"], j["ds_master.port"],
-		j["function_master.ip"], j["function_master.port"], token, tokenFile(f), masterOf(j), scheme(f), tlsHelp(f))
+		j["function_master.ip"], j["function_master.port"], token, tokenFile(f), masterOf(j), scheme(f), tls.help)
 }
 
 // masterOf is what --join is given: every master that is known.
@@ -151,13 +153,24 @@ func masterOf(join map[string]string) string {
 	return net.JoinHostPort(join["function_master.ip"], join["function_master.port"])
 }
 
-// tlsHelp says what a node needs besides where there is TLS.
-func tlsHelp(f *session.File) string {
-	if !f.TLS {
-		return ""
+// tlsJoin is what a joining node needs for TLS.
+type tlsJoin struct {
+	option string // ends the printed command
+	help   string // follows it
+}
+
+func tlsJoinOf(s *config.Settings) tlsJoin {
+	authority := " For curl and browsers, the authority is " + s.TLS.CAFile + "\n"
+	switch {
+	case !s.TLS.Enabled:
+		return tlsJoin{}
+	case !s.TLSFromToken:
+		return tlsJoin{help: "TLS is on: make the node a certificate with `yr cert issue`, and add\n" +
+			"-s 'values.fs.tls.enable=true' -s 'values.fs.tls.base_path=\"DIR\"'.\n"}
+	case certs.RequiresTLS(s.Token):
+		return tlsJoin{help: "\nTLS is on wherever this token is used." + authority}
 	}
-	return "TLS is on: make the node a certificate with `yr cert issue`, and add\n" +
-		"-s 'values.fs.tls.enable=true' -s 'values.fs.tls.base_path=\"DIR\"'.\n"
+	return tlsJoin{option: " --tls", help: "\nTLS is on, and every start of a node needs --tls." + authority}
 }
 
 func scheme(f *session.File) string {

@@ -34,6 +34,7 @@ type Where struct {
 	TokenFile string         // holds it
 	CA        string         // a file with an authority to trust; an address without a scheme then uses TLS
 	Config    *config.Config // the token and the certificates of this machine
+	Warnings  *Output        // is told when the token is sent unencrypted; may be nil
 
 	Own bool // the command ends the session, so it must be this user's
 }
@@ -50,8 +51,6 @@ func (w Where) Ask() (*client.Client, error) {
 		}
 		return client.Unix(f.APISocket), nil
 	}
-	scheme, _ := discovery.SplitScheme(w.Address)
-	https := scheme == "https"
 	address, err := nodeAddress(w.Address)
 	if err != nil {
 		return nil, err
@@ -62,28 +61,20 @@ func (w Where) Ask() (*client.Client, error) {
 			return nil, err
 		}
 	}
-	if w.Config == nil && https {
-		return client.TLS(address, token, webTLS(config.TLS{CAFile: w.CA})), nil
+	var s config.Settings
+	if w.Config != nil {
+		if s, err = w.Config.Settings(); err != nil {
+			return nil, err
+		}
 	}
-	if w.Config == nil {
-		return client.TCP(address, token), nil
-	}
-	s, err := w.Config.Settings()
+	token = cmp.Or(token, s.Token)
+	secure, err := w.chooseTLS(address, token, s.TLS)
 	if err != nil {
 		return nil, err
 	}
-	if token == "" {
-		token = s.Token
-	}
-	if https || scheme == "" && w.CA != "" && !s.TLS.Enabled {
-		return client.TLS(address, token, webTLS(w.localTLSFiles())), nil
-	}
-	if !s.TLS.Enabled || scheme == "http" {
+	if secure == nil {
+		WarnOfPlainToken(w.Warnings, address, token)
 		return client.TCP(address, token), nil
-	}
-	secure, err := clientTLS(s.TLS)
-	if err != nil {
-		return nil, err
 	}
 	return client.TLS(address, token, secure), nil
 }

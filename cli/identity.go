@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"yr/pkg/certs"
 	"yr/pkg/config"
 	"yr/pkg/datadir"
 	"yr/pkg/session"
@@ -41,9 +42,17 @@ func resolveIdentity(s *config.Settings) error {
 	}
 	if s.Token = cmp.Or(s.Token, token); s.Token == "" && len(s.Join) == 0 && len(s.Masters) == 0 {
 		s.Token, s.TokenIsNew = newToken(), true
+		if s.TLSFromToken {
+			s.Token = certs.TokenPrefix + s.Token
+		}
 	}
 	if err := needToken(s); err != nil {
 		return err
+	}
+	if s.TLSFromToken || certs.RequiresTLS(s.Token) { // before a short token is stored
+		if err := certs.CheckToken(s.Token); err != nil {
+			return err
+		}
 	}
 	if name == "" {
 		err = store(namePath(s), string(s.NodeID), 0o644)

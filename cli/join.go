@@ -78,11 +78,7 @@ func (opt *StartOptions) discover(ctx context.Context) ([]any, error) {
 	}
 	at := nodeclient.TCP(address, "", nil)
 	if u.Scheme == "https" {
-		files, err := opt.Config.TLSFiles()
-		if err != nil {
-			return nil, err
-		}
-		secure, err := clientTLS(files)
+		secure, err := masterTLS(opt.Config)
 		if err != nil {
 			return nil, err
 		}

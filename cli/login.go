@@ -51,7 +51,8 @@ func Login(ctx context.Context, w Where, out *Output) error {
 	if err != nil {
 		return err
 	}
-	if scheme, _ := discovery.SplitScheme(w.Address); scheme == "https" || scheme != "http" && w.CA != "" {
+	scheme, _ := discovery.SplitScheme(w.Address)
+	if scheme == "https" || scheme != "http" && (w.CA != "" || TokenUsesTLS(address, w.Token)) {
 		w.Address = "https://" + address
 	} else {
 		w.Address = "http://" + address

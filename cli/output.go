@@ -16,6 +16,8 @@ type Output struct {
 	Out, Err io.Writer
 	JSON     bool
 	Verbose  bool
+
+	warnedOfPlainToken bool
 }
 
 // Value prints v as JSON if scripts asked, else calls human.

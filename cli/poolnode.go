@@ -92,7 +92,9 @@ func readCredential(file string) (credential.Credential, error) {
 // redeem tries the masters in turn until one of them gives the token or refuses the credential.
 func redeem(ctx context.Context, c credential.Credential, settings *config.Config) (string, error) {
 	var secure *tls.Config
-	if c.TLS {
+	if c.Authority != "" {
+		secure = c.Authority.Client()
+	} else if c.TLS {
 		files, err := settings.TLSFiles()
 		if err == nil {
 			secure, err = clientTLS(files)
@@ -131,6 +133,9 @@ func configurePoolNode(settings *config.Config, c credential.Credential) (*confi
 	set := func(key string, value any) { settings = settings.With(value, strings.Split(key, ".")...) }
 	set("values.node_id", string(c.Node))
 	set("values.join", strings.Join(c.Masters, ","))
+	if c.Authority != "" {
+		set("values.fs.tls.from_token", true)
+	}
 	set("values.cpu_num", int64(c.Resources[yr.CPU].Float()))
 	set("values.memory_num", int64(c.Resources[yr.Memory].Float()))
 	if c.Resources.GPUs() > 0 {

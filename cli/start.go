@@ -64,6 +64,7 @@ type Started struct {
 	status  int           // of the parent, once it has ended
 
 	madeToken bool // the token was neither given nor stored
+	tlsJoin   tlsJoin
 }
 
 // Start starts a daemon and waits until it is ready. If it fails or ctx ends
@@ -109,6 +110,7 @@ func Start(ctx context.Context, opt StartOptions, out *Output) (*Started, error)
 		out.Warnf("%s", w)
 	}
 	s.Timing, s.madeToken = greeting.Timing, settings.TokenIsNew
+	s.tlsJoin = tlsJoinOf(settings)
 	if err := keepIdentity(settings); err != nil {
 		out.Warnf("the name and the token were not kept, so give them to the next start again: %v", err)
 	}
@@ -151,6 +153,9 @@ func (opt *StartOptions) draft(ctx context.Context, out *Output) (plan *session.
 		return nil, nil, nil, err
 	}
 	if err = resolveIdentity(&settings); err == nil {
+		err = opt.issueCertificate(&settings, out)
+	}
+	if err == nil {
 		plan = &session.Plan{
 			Dir: dir, Master: opt.Master, Temporary: opt.Temporary, OwnerPID: opt.OwnerPID,
 			FixPorts: opt.FixPorts, Version: opt.Version, Begun: opt.Begun, Settings: settings,

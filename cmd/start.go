@@ -17,15 +17,16 @@ import (
 
 // startFlags are the options of `yr start` that are not configuration keys.
 type startFlags struct {
-	master, temporary, insecure     bool
-	set                             []string
-	masterAddress, masterInfo, join string
-	masters, stateDir, credential   string
-	token                           tokenFlags
-	machine                         machineFlags
-	prefix, policy, block, output   string
-	owner                           int
-	logToStdout                     bool
+	master, temporary, insecure, tls bool
+	set                              []string
+	masterAddress, masterInfo, join  string
+	masters, stateDir, credential    string
+	token                            tokenFlags
+	machine                          machineFlags
+	prefix, policy, block, output    string
+	acmeEmail                        string
+	owner                            int
+	logToStdout                      bool
 }
 
 func (a *app) start() *cobra.Command {
@@ -43,6 +44,7 @@ that over the file, and that over the built-in values, which
 ` + "`yr config template`" + ` shows.`,
 		Example: `  yr start --master
   yr start --master --host 127.0.0.1          for this machine alone
+  yr start --master --tls                     for a network that others use too
   yr start --master --cpus 4 --memory 8G --gpus --resource ssd=1
   yr start --master -s 'values.log_level="DEBUG"'
   yr start --master --block true              stay until the cluster ends
@@ -61,6 +63,8 @@ that over the file, and that over the built-in values, which
 	flags.StringVar(&f.join, "join", "", "join the cluster of the master at `HOST:PORT`, as one of its masters with --master; several with commas")
 	flags.StringVar(&f.credential, "pool-credential", "", "be a node of a pool, with the credential in this `FILE` (- is standard input); stays until the node ends, and drains it on SIGTERM or SIGUSR1")
 	f.token.add(flags)
+	flags.BoolVar(&f.tls, "tls", false, "encrypt the cluster's connections, with certificates that are made from its token")
+	flags.StringVar(&f.acmeEmail, "acme-email", "", "serve applications' hosts at ports 80 and 443 with certificates from Let's Encrypt, whose terms you accept as this `ADDRESS`")
 	f.machine.add(flags)
 	flags.StringVar(&f.masterAddress, "master-address", "", "join the cluster of this `URL`, http(s)://HOST:PORT")
 	flags.StringVar(&f.masterInfo, "master-info", "", "join the cluster of this master info `line`")
@@ -78,6 +82,9 @@ that over the file, and that over the built-in values, which
 	_ = c.RegisterFlagCompletionFunc("port-policy", cobra.FixedCompletions([]string{"RANDOM", "FIX"}, cobra.ShellCompDirectiveNoFileComp))
 	legacyFlags(flags)
 	c.RunE = func(c *cobra.Command, _ []string) error {
+		if flags.Changed("acme-email") && f.acmeEmail == "" {
+			return usagef("--acme-email is empty; give it an address, or leave it out")
+		}
 		given := legacyTree(flags, f.master || f.temporary)
 		if err := f.machine.put(flags, given); err != nil {
 			return err
@@ -182,6 +189,12 @@ func (f *startFlags) consistent() error {
 func (f *startFlags) place(given map[string]any) error {
 	if f.insecure {
 		config.Put(given, []string{"values", "insecure"}, true)
+	}
+	if f.tls {
+		config.Put(given, []string{"values", "fs", "tls", "from_token"}, true)
+	}
+	if f.acmeEmail != "" {
+		config.Put(given, []string{"values", "acme", "email"}, f.acmeEmail)
 	}
 	token, err := f.token.read()
 	if err != nil {

@@ -99,6 +99,7 @@ func (t *target) withLogin() (where cli.Where, err error) {
 // resolve finds out what an address needs: the token and the certificates.
 func (a *app) resolve(t *target) (_ cli.Where, err error) {
 	if t.Where, err = t.withLogin(); err == nil && t.Address != "" {
+		t.Warnings = a.out
 		t.Config, err = a.loadConfig(nil, nil)
 	}
 	return t.Where, err

@@ -104,6 +104,7 @@ func (y *yrcliApp) connected(c *cobra.Command, do func(context.Context, yrcli.Us
 		c.Args = noArgs
 	}
 	c.RunE = func(c *cobra.Command, _ []string) error {
+		y.server.Warnings = y.out
 		at, err := y.server.Connect()
 		if err != nil {
 			return err

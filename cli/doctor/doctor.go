@@ -72,6 +72,7 @@ func Run(ctx context.Context, o Options, out *cli.Output) (healthy bool, err err
 		data(r.on("data"), s.DataDir, n.pid != 0)
 		secondLevel(r.on("second level"), n.second)
 		access(r.on("access"), s)
+		encryption(r.on("encryption"), s)
 		certificates(r.on("certificates"), s)
 		for _, w := range s.Warnings {
 			r.on("settings").add(warning, w, "change the setting, and start the node again")

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -177,6 +179,23 @@ func secondLevel(c check, v yr.SecondLevelView) {
 		c.add(warning, where+" may not last: "+datadir.Risk(v.Place), "name a lasting one in ds_worker.args.sfs_path")
 	default:
 		c.ok("write-through and write-back keys are kept in the %s", where)
+	}
+}
+
+func encryption(c check, s *config.Settings) {
+	token := s.Token
+	if token == "" { // the node does not run
+		token, _ = cli.ReadToken(filepath.Join(s.DataDir, "token"))
+	}
+	switch {
+	case s.Data != nil: // workers of dscli have no TLS to turn on
+	case s.TLS.Enabled || s.TLSFromToken || certs.RequiresTLS(token):
+		c.ok("the node's ports use TLS")
+	case net.ParseIP(s.HostIP).IsLoopback():
+		c.ok("none is needed, because the node listens only at %s", s.HostIP)
+	default:
+		c.add(warning, "TLS is off, so tokens, code and data travel to "+s.HostIP+" unencrypted",
+			"start every node with --tls, unless no one else can read this network")
 	}
 }
 

@@ -26,6 +26,8 @@ type Server struct {
 	CA, Cert, Key string // files
 	Insecure      bool   // use TLS without verifying the certificate
 	AuthType      string // "mutual", or "one-way": Cert is not presented
+
+	Warnings *cli.Output // is told when the token is sent unencrypted; may be nil
 }
 
 const connecting = "connect"
@@ -45,13 +47,16 @@ func (s Server) Connect() (*client.Client, error) {
 	if err != nil {
 		return nil, yr.E(connecting, yr.ParamInvalid, "--server-address %.80q is not HOST:PORT", s.Address)
 	}
-	if !secure && s.CA == "" && !s.Insecure && port != "443" {
+	secure = secure || s.CA != "" || s.Insecure || port == "443"
+	if !secure && (strings.HasPrefix(s.Address, "http://") || !cli.TokenUsesTLS(address, s.Token)) {
+		cli.WarnOfPlainToken(s.Warnings, address, s.Token)
 		return client.TCP(address, s.Token), nil
 	}
 	config, err := s.tls()
 	if err != nil {
 		return nil, err
 	}
+	cli.TrustTokenAuthority(config, address, s.Token)
 	return client.TLS(address, s.Token, config), nil
 }
 
