@@ -26,6 +26,7 @@
 #   - with `scripts/setup.sh browser`: Debian's headless Chromium; Playwright, into build/tools
 #   - with `scripts/setup.sh pyright`: Debian's Node.js and npm; pyright, into build/tools
 #   - with `scripts/setup.sh frameworks`: Gradio, Streamlit and the MCP SDK, into build/tools
+#   - with `scripts/setup.sh pebble`: Let's Encrypt's test server; with `caddy`: conda-forge's Caddy; both into build/tools
 #   - with `scripts/setup.sh seaweedfs`: an S3 server, into build/tools
 #   - with `scripts/setup.sh ray`: Ray, and Modin, Daft and Prefect with their tests, into build/tools
 #   - with `scripts/setup.sh ml`: conda-forge's torch for CPUs and the packages of test/ml/requirements.txt, into build/tools
@@ -34,7 +35,7 @@
 #   - with `scripts/setup.sh postgres`: Debian's PostgreSQL, for the tests of database steps
 #   - with `scripts/setup.sh redis`: Debian's Redis and hiredis, peers of benchmarks
 #   - with `scripts/setup.sh uvicorn`: Debian's wrk; nginx, FastAPI and uvicorn, into build/tools
-#   - with `scripts/setup.sh http`: those, vegeta and Ray Serve, into build/tools
+#   - with `scripts/setup.sh http`: those, Pebble, Caddy, vegeta and Ray Serve, into build/tools
 # `scripts/setup.sh demo` installs only Python, curl, ps and Go.
 # What conda-forge cannot deliver is skipped with a message. Its packages are cached in ~/.cache/rattler,
 # and compiled C++ in ~/.cache/ccache.
@@ -70,6 +71,7 @@ java=(javac:default-jdk-headless mvn:maven)
 gcc=8.5
 golangci_lint=v2.15.0
 nfpm=v2.48.0
+pebble=v2.10.3
 playwright=1.66.1
 pyright=1.1.414
 ray=2.61.0
@@ -310,6 +312,8 @@ case ${1:-} in
       touch "$tools/pyright/$pyright"
     fi
     ;;
+  pebble) go_tool pebble github.com/letsencrypt/pebble/v2/cmd/pebble "$pebble" ;;
+  caddy) conda_forge caddy "caddy 2.*" || die "conda-forge did not deliver Caddy, which this benchmark needs" ;;
   seaweedfs)
     conda_forge seaweedfs "seaweedfs 4.*" || die "conda-forge did not deliver SeaweedFS, which this test needs"
     ;;
@@ -370,7 +374,7 @@ case ${1:-} in
     "$tools/http/bin/python" -m pip install -q --disable-pip-version-check fastapi "uvicorn[standard]" cloudpickle msgpack
     ;;
   http)
-    scripts/setup.sh uvicorn
+    for part in uvicorn pebble caddy; do scripts/setup.sh $part; done
     go_tool vegeta github.com/tsenart/vegeta/v12 "$vegeta"
     "$tools/http/bin/python" -m pip install -q --disable-pip-version-check "ray[serve]==$ray"
     ;;
@@ -379,5 +383,5 @@ case ${1:-} in
     go_tool protoc-gen-go google.golang.org/protobuf/cmd/protoc-gen-go "$protoc_gen_go"
     go_tool protoc-gen-go-grpc google.golang.org/grpc/cmd/protoc-gen-go-grpc "$protoc_gen_go_grpc"
     ;;
-  *) die "usage: scripts/setup.sh [demo|cpp|java|pythons VERSION...|containers|qemu|postgres|redis|lint|docs|multinode|task-libraries|dashboard|browser|packages|image|test-packages|kubernetes|slurm|ray|ml|apps|llm|uvicorn|http|generate]" ;;
+  *) die "usage: scripts/setup.sh [demo|cpp|java|pythons VERSION...|containers|qemu|postgres|redis|lint|docs|multinode|task-libraries|dashboard|browser|packages|image|test-packages|kubernetes|slurm|ray|ml|apps|llm|uvicorn|pebble|caddy|http|generate]" ;;
 esac

@@ -190,6 +190,7 @@ def long_steps() -> list[Step]:
     # The soak targets of make choose other seeds.
     mixed = go_test("mixed", ["test/mixed"], variant="long").under("env", "YR_FAULT_SEED=1")
     faults = go_test("faults", ["test/several", "test"], "run=^TestLong", f"skip={UPGRADE}", variant="long")
+    faults = faults.needing(*setup("pebble"))
     return [
         faults.with_last_release(),
         python.with_last_release(),

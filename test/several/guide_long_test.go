@@ -18,6 +18,9 @@ func TestLongTheGuideSetsUpThreeMachines(t *testing.T) {
 	require.NoError(t, err)
 	m.page = string(page)
 	require.Len(t, consoleBlock.FindAllString(m.page, -1), 5, "each block is run below")
+	for _, n := range m.Nodes {
+		require.NoError(t, os.WriteFile(filepath.Join(n.Prefix, "token"), []byte(tlsToken), 0o600))
+	}
 
 	m.follow("Start the cluster", 0)
 	m.voters(m.m1, "m1", "m2", "m3")

@@ -1,0 +1,17 @@
+"""Machines of a pool need no certificate files if the master has --tls."""
+
+import pytest
+import yr
+from node import ROOT
+from pooled import master
+
+pytestmark = pytest.mark.long
+
+
+def test_a_machine_gets_its_certificate_through_the_credential(tmp_path):
+    options = ['--set=values.actors.ports=""', "--set=values.frontend.port=0"]
+    command = [f"{ROOT}/examples/pools/local.sh", f"{tmp_path}/m", *options]
+    with master(tmp_path, "values.fs.tls.from_token=true", provider="command", command=command, max=1) as cluster:
+        assert yr.get(yr.invoke(lambda: 7).invoke(), 90) == 7
+        assert list(tmp_path.rglob("tls/node.crt"))
+        cluster.await_zero()
