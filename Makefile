@@ -291,6 +291,11 @@ bench-serving: build ## FastAPI on yr beside uvicorn with and without nginx, and
 	@scripts/setup.sh uvicorn
 	bench/http.sh 'FastAPI|Watch'
 
+.PHONY: bench-https
+bench-https: build ## FastAPI on yr over HTTPS, beside uvicorn behind Caddy (YR_ROUNDS=5)
+	@scripts/setup.sh uvicorn && scripts/setup.sh pebble && scripts/setup.sh caddy
+	bench/http.sh HTTPS
+
 .PHONY: bench-releases
 bench-releases: build ## a release and a rollback of an application, under load
 	$(PYTHON) bench/releases.py $(ARGS)
@@ -335,6 +340,7 @@ bench-scale: build ## 8 and 64 nodes in network namespaces: joining, what an idl
 
 .PHONY: soak-nodes
 soak-nodes: build $(RELEASED) ## the tests of several nodes at full length, faults of all kinds for YR_SOAK_SECONDS (600), FAULTS (1000) under workloads, and an upgrade
+	@scripts/setup.sh pebble
 	YR_LONG=1 YR_FAULTS=$(FAULTS) YR_TEST_RELEASED=$(CURDIR)/$(RELEASED) YR_BIN=$(CURDIR)/build/yr go test -tags long -count=1 -timeout 8h -v ./test/several
 
 .PHONY: bench-durable

@@ -15,13 +15,17 @@ import (
 	"yr/test/harness"
 )
 
-// serveFastAPI runs the same application in two processes of uvicorn and in two instances, and returns their URLs.
-func serveFastAPI(b *testing.B, c *harness.Cluster, f *harness.Frontend) (onUvicorn, onYr string) {
+func serveUvicorn(b *testing.B, c *harness.Cluster) {
 	uvicorn := c.Command(harness.Python(b), "-m", "uvicorn", "--app-dir", here, "--port", uvicornPort, "--workers", "2", "--log-level", "critical", "--no-access-log", "peers:app")
 	b.Cleanup(func() {
 		uvicorn.Signal(syscall.SIGTERM)
 		uvicorn.Wait()
 	})
+}
+
+// serveFastAPI runs the same application in two processes of uvicorn and in two instances, and returns their URLs.
+func serveFastAPI(b *testing.B, c *harness.Cluster, f *harness.Frontend) (onUvicorn, onYr string) {
+	serveUvicorn(b, c)
 	app := f.Describe("app", harness.JSON{"handler": "peers.app", "minInstance": 2})
 	port := f.Ask("POST "+harness.FunctionsPath+"?check=1", app).Field("function", "port")
 	return answers(b, "http://127.0.0.1:"+uvicornPort+"/"), answers(b, "http://127.0.0.1:"+port+"/")
