@@ -63,7 +63,7 @@ type Started struct {
 	ended   chan struct{} // closed when the parent has
 	status  int           // of the parent, once it has ended
 
-	madeToken bool // the token was neither given nor stored
+	madeToken bool // the token was neither given nor stored, and the output is not a batch job's readable file
 	tlsJoin   tlsJoin
 }
 
@@ -109,7 +109,7 @@ func Start(ctx context.Context, opt StartOptions, out *Output) (*Started, error)
 	for _, w := range greeting.Warnings {
 		out.Warnf("%s", w)
 	}
-	s.Timing, s.madeToken = greeting.Timing, settings.TokenIsNew
+	s.Timing, s.madeToken = greeting.Timing, settings.TokenIsNew && discovery.BatchJob() == ""
 	s.tlsJoin = tlsJoinOf(settings)
 	if err := keepIdentity(settings); err != nil {
 		out.Warnf("the name and the token were not kept, so give them to the next start again: %v", err)

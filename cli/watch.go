@@ -95,7 +95,7 @@ func watch(ctx context.Context, w Where, u yr.URN, out *Output, files func() (pa
 // followLogs prints what instances print from now on, also over a restart of the node.
 func followLogs(ctx context.Context, c *client.Client, u yr.URN, out *Output) {
 	for ok := true; ok; ok = retry.Sleep(ctx, newInstancesEvery) {
-		if err := serviceLogs(ctx, c, u, client.LogOptions{Follow: true}, out); err != nil {
+		if err := serviceLogs(ctx, c, deployed{URN: u}, client.LogOptions{Follow: true}, out); err != nil {
 			out.Debugf("the logs cannot be read: %v", err)
 		}
 	}

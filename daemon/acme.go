@@ -9,6 +9,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"os"
 	"syscall"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -88,7 +89,11 @@ func (d *Daemon) acmeMetrics() ([]*dto.MetricFamily, error) {
 }
 
 // keepLowPortsFromWorkers stops the capability that the systemd unit grants from passing on to the daemon's children.
+// Other units may grant it for their workers.
 func keepLowPortsFromWorkers() {
+	if os.Getenv("YR_LOW_PORTS") != "daemon" {
+		return
+	}
 	if set, _ := unix.PrctlRetInt(unix.PR_CAP_AMBIENT, unix.PR_CAP_AMBIENT_IS_SET, unix.CAP_NET_BIND_SERVICE, 0, 0); set != 1 {
 		return
 	}

@@ -32,6 +32,7 @@ import (
 	"yr/gateway/httpapi"
 	"yr/gateway/iam"
 	jobsapi "yr/gateway/jobs"
+	"yr/gateway/logs"
 	"yr/gateway/meta"
 	packagesapi "yr/gateway/packages"
 	"yr/gateway/sandboxes"

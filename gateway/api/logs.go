@@ -7,8 +7,6 @@ import (
 	"math"
 	"net/http"
 	"net/url"
-	"os"
-	"path/filepath"
 
 	"yr/gateway/httpapi"
 	"yr/gateway/logs"

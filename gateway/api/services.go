@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"yr/gateway/httpapi"
 	"yr/gateway/logs"

@@ -14,6 +14,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"time"
 
 	"yr/gateway/api"
 	"yr/gateway/httpapi"

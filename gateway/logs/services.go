@@ -2,6 +2,7 @@ package logs
 
 import (
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 

@@ -29,6 +29,13 @@ func TestASiteIsReachedAndWatchedFromAnotherNode(t *testing.T) {
 	}
 	require.Regexp(t, `^(\S+ \| visited\n){2}$`, a.MustYr("logs", "shop"))
 	require.Regexp(t, `^(\S+ version=latest \S+ \| visited\n){2}$`, a.MustYr("logs", "shop", "--since", "1h"))
+	harness.Eventually(t, "the access log has both visitors", func() (bool, string) {
+		text, _ := os.ReadFile(filepath.Join(b.Session.Dir.Logs(), "b-access.log"))
+		has := func(n *harness.Node) bool {
+			return strings.Contains(string(text), `"method":"GET","path":"/cart","client":"`+n.Host.Address+`"`)
+		}
+		return has(a) && has(b), string(text)
+	})
 	require.Regexp(t, `on node b: \S+/scribble`, a.Yr(deploy...).Err)
 
 	require.Contains(t, b.MustYr(deploy[0], deploy[1], "--public"), "http://"+b.Host.Address+":18000/")

@@ -107,7 +107,7 @@ func TestLongOnlyTheDaemonMayOpenLowPorts(t *testing.T) {
 	const start = `yr start --master --acme-email ada@shop.test -s 'values.acme.directory="https://127.0.0.1:14000/dir"'`
 	require.Contains(t, m.Begin(harness.Ada, start).Wait().Err, "may not open port 443 (values.frontend.public_port)")
 
-	const likeTheUnit = "HOME=/home/4001 setpriv --reuid 4001 --regid 4001 --clear-groups " +
+	const likeTheUnit = "YR_LOW_PORTS=daemon HOME=/home/4001 setpriv --reuid 4001 --regid 4001 --clear-groups " +
 		"--inh-caps +net_bind_service --ambient-caps +net_bind_service "
 	require.Contains(t, m.Must(harness.Admin, likeTheUnit+start), "https://127.0.0.1:443")
 	require.Contains(t, m.Must(harness.Ada, "curl -si http://127.0.0.1/a?b"), "Location: https://127.0.0.1/a?b")

@@ -19,8 +19,10 @@ ip link set lo up
 ip address add 192.0.2.1/32 dev lo # Slurm resolves no name on a machine that has only 127.0.0.1
 mount -t tmpfs -o mode=755 tmpfs /run
 mount -t overlay -o "lowerdir=$(realpath build/tools/slurm/usr):/usr" overlay /usr # Slurm has its paths compiled in
-mkdir -p /run/{munge,state,spool} /tmp/yr_sessions
-mount -t tmpfs -o mode=755 tmpfs /tmp/yr_sessions # jobs with default settings must not find a node of this machine
+mkdir -p /run/{munge,state,spool}
+for own in /tmp/yr_sessions /var/lib/yr; do # jobs with default settings must not use the node or the data of this machine
+  mount --mkdir -t tmpfs -o mode=755 tmpfs $own
+done
 export SLURM_CONF=/run/slurm.conf YR_SLURM_LOGS=$logs PATH=$PATH:/usr/sbin
 cat >$SLURM_CONF <<END
 ClusterName=test

@@ -133,13 +133,15 @@ def test_two_jobs_on_one_host_are_separate_clusters(tmp_path, nodes):
     (tmp_path / "job.sh").write_text(script)
     (tmp_path / "train.py").write_text(PROGRAM)
     path = f"{Path(YR).parent}:{Path(sys.executable).parent}:{os.environ['PATH']}"
-    env = {"PATH": path, "HOME": str(tmp_path), "SLURM_CONF": os.environ["SLURM_CONF"]}
+    env = {"PATH": path, "HOME": str(tmp_path), **{name: os.environ[name] for name in ("SLURM_CONF", "PYTHONPATH")}}
     submit = ["sbatch", "--parsable", f"--nodes={nodes}", "--cpus-per-task=2", "--mem=4G", "job.sh"]
     ids = [subprocess.check_output(submit, text=True, cwd=tmp_path, env=env).strip() for _ in range(2)]
     until(lambda: len(list(tmp_path.glob("*.up"))) == 2)
     for job in reversed(ids):
         (tmp_path / f"{job}.go").touch()
         until(lambda job=job: job not in slurm("squeue", "--noheader", "--format=%i").split())
-        assert f"job {job} ran in {job} on {nodes} nodes" in (tmp_path / f"slurm-{job}.out").read_text()
+        output = (tmp_path / f"slurm-{job}.out").read_text()
+        assert f"job {job} ran in {job} on {nodes} nodes" in output
+        assert not re.search("[0-9a-f]{32}", output), "other users can read the token"
         shutil.rmtree(f"/tmp/yr_sessions_0_job{job}", ignore_errors=True)
         assert "JobState=COMPLETED" in slurm("scontrol", "show", "job", job)
