@@ -69,6 +69,9 @@ type failure struct {
 // applications always keep the status.
 func (c *call) failureOf(err error) failure {
 	f := failure{internalError, err.Error(), c.Trace, http.StatusInternalServerError}
+	if !errors.Is(err, services.Raised) {
+		f.Message = functions.WithNamesOf(c.Function, f.Message)
+	}
 	for _, known := range codes {
 		if errors.Is(err, known.kind) {
 			f.Code = known.code

@@ -40,6 +40,7 @@ func (h *Handler) observe(c *call, instance string, err error) {
 		}
 	}
 	if c.Function != nil {
+		h.Services.RecordStatus(&c.Request, outcome.status, c.begun.Add(took))
 		h.metrics.count(c.URN, outcome.status, took)
 		line.Str("function", c.Function.URN)
 	} else {

@@ -2,6 +2,7 @@ package functions
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"regexp"
@@ -102,6 +103,8 @@ func checkService(s yr.Service) error {
 		{"queueTimeout", s.QueueTimeout, 0, yr.MaxTimeout},
 		{"queueLength", s.QueueLength, 1, yr.MaxQueueLength},
 		{"the length of command", len(s.Command), 0, maxCommand},
+		{"the length of readyCommand", len(s.ReadyCommand), 0, maxCommand},
+		{"the length of readyEvent", len(s.ReadyEvent), 0, maxCommand},
 	} {
 		if n.value < n.least || n.value > n.most {
 			return fmt.Errorf("%s is %d; %d to %d are possible", n.name, n.value, n.least, n.most)
@@ -111,16 +114,34 @@ func checkService(s yr.Service) error {
 	switch {
 	case byHeader && !httpguts.ValidHeaderFieldName(header), !byHeader && !slices.Contains([]string{"", yr.AffinityCookie, yr.AffinityNone}, s.Affinity):
 		return fmt.Errorf("affinity is %.80q; cookie, header:NAME and none are possible", s.Affinity)
-	case s.Command == "" && (s.NoPort || s.ReadyPath != ""):
-		return errors.New("readyPath and noPort describe a command; give one, or leave them out")
-	case strings.ContainsRune(s.Command, 0):
+	case s.Command == "" && (s.NoPort || s.ReadyCommand != ""):
+		return errors.New("readyCommand and noPort describe a command; give one, or leave them out")
+	case strings.ContainsRune(s.Command+s.ReadyCommand, 0):
 		return errors.New("command has a NUL; remove it")
 	case s.Command != "" && (s.Initializer != "" || s.PreStop != ""):
 		return errors.New("a command has no initializer and no pre_stop; put them into the command, which gets SIGTERM before it ends")
-	case s.ReadyPath != "" && (s.NoPort || !readyPath.MatchString(s.ReadyPath)):
-		return fmt.Errorf("readyPath is %.80q; write a path such as /healthz, of a command that listens on $PORT", s.ReadyPath)
 	case s.NoPort && s.Instances.Min == 0:
 		return errors.New("no request starts a command without a port; set minInstance to the number of copies")
+	}
+	return checkHealth(s)
+}
+
+func checkHealth(s yr.Service) error {
+	switch {
+	case s.ReadyPath != "" && s.ReadyCommand+s.ReadyEvent != "":
+		return errors.New("a service has one health check; keep one of readyPath, readyCommand and readyEvent")
+	case s.ReadyPath != "" && s.NoPort:
+		return errors.New("a command without a port has no paths; replace readyPath with readyCommand")
+	case s.ReadyPath != "" && !readyPath.MatchString(s.ReadyPath):
+		return fmt.Errorf("readyPath is %.80q; write a path such as /healthz", s.ReadyPath)
+	case s.ReadyEvent != "" && s.Command != "":
+		return errors.New("a command takes no events; replace readyEvent with readyPath or readyCommand")
+	case s.ReadyEvent != "" && !json.Valid([]byte(s.ReadyEvent)):
+		return fmt.Errorf(`readyEvent is %.80q; write JSON, such as {"ping": true}`, s.ReadyEvent)
+	case s.MinUptime != 0 && !s.NoPort:
+		return errors.New("minUptime describes a command with noPort; leave it out")
+	case s.MinUptime < 0 || s.MinUptime >= s.InitTimeout:
+		return fmt.Errorf("minUptime is %d; it must be positive, and below the initializer's timeout of %d", s.MinUptime, s.InitTimeout)
 	}
 	return nil
 }

@@ -22,7 +22,7 @@ func previous(draft, next *yr.Function) *yr.Function {
 
 // declaredSettings returns the settings without the fields that were detected by loading the code.
 func declaredSettings(s yr.Service) yr.Service {
-	s.Interface, s.Runtime, s.Port = "", "", 0
+	s.Interface, s.Runtime, s.Port, s.UsesAppData = "", "", 0, false
 	return s.WithDefaults()
 }
 

@@ -23,6 +23,9 @@ const (
 	tempPrefix = ".tmp" // marks a copy that is being created or removed
 )
 
+// ForApplication begins the job of a copy that is private to an application. It is kept as long as a shared copy.
+const ForApplication = "application "
+
 // Dir returns the local folder with the files of a package, and unpacks the package if necessary.
 // If job is not empty, the copy is private to that job.
 //
@@ -62,6 +65,9 @@ func (s *Store) copyFolder(uri, version, job string) string {
 	prefix := ""
 	if job != "" {
 		prefix, version = jobPrefix, version+"\x00"+job
+	}
+	if strings.HasPrefix(job, ForApplication) {
+		prefix = ""
 	}
 	key := sha256.Sum256([]byte(s.opt.Boot + "\x00" + uri + "\x00" + version))
 	return filepath.Join(s.opt.Dir, prefix+hex.EncodeToString(key[:12]))

@@ -3,12 +3,15 @@ package packages
 import (
 	"archive/zip"
 	"bytes"
+	"context"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"yr/pkg/yr"
 )
 
 // Files that code writes into its own folder are lost with the copy of its package. This file detects them for a warning.
@@ -56,6 +59,27 @@ func Mentions(packed []byte, word string) bool {
 		text, _ := fs.ReadFile(z, f.Name)
 		return bytes.Contains(text, []byte(word))
 	})
+}
+
+// UsesAppData reports whether a Python file of a package names $YR_APP_DATA. If the package cannot be unpacked, the
+// result is false, and its first worker fails with the reason.
+func (s *Store) UsesAppData(ctx context.Context, tenant yr.Tenant, uri string) (found bool) {
+	if !IsStored(uri) {
+		return false
+	}
+	dir, err := s.DirFor(ctx, tenant, uri, "")
+	if err != nil {
+		return false
+	}
+	files := os.DirFS(dir)
+	_ = fs.WalkDir(files, ".", func(path string, e fs.DirEntry, _ error) error {
+		if !found && filepath.Ext(path) == ".py" && e.Type().IsRegular() {
+			text, _ := fs.ReadFile(files, path)
+			found = bytes.Contains(text, []byte(yr.AppDataVariable))
+		}
+		return nil
+	})
+	return found
 }
 
 // Databases returns the names of the first SQLite files in a zip.

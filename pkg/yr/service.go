@@ -35,13 +35,25 @@ type Service struct {
 	Affinity string `json:"affinity,omitempty"`
 
 	Command   string `json:"command,omitempty"`    // a shell command that runs in place of the handler
-	ReadyPath string `json:"ready_path,omitempty"` // responds once the command is ready; if empty, an open port means ready
 	NoPort    bool   `json:"no_port,omitempty"`    // the command takes no requests, and is only kept running
+	MinUptime int    `json:"min_uptime,omitempty"` // after which a command without a port has started; 0 means 5
+
+	// The health check is one of these. Without any, loaded code or an open port means ready.
+	ReadyPath    string `json:"ready_path,omitempty"`    // of a web application: answers with a status below 400
+	ReadyCommand string `json:"ready_command,omitempty"` // of a command: exits with 0
+	ReadyEvent   string `json:"ready_event,omitempty"`   // of a handler: JSON for which it returns a result
 
 	Sessions   bool `json:"sessions,omitempty"`   // sessions have histories, and the requests of a session run one at a time
 	Contexts   bool `json:"contexts,omitempty"`   // no instance serves two session contexts
 	Idempotent bool `json:"idempotent,omitempty"` // a request may run again when its instance died
 	Public     bool `json:"public,omitempty"`     // callers need no token; the draft's value applies to all versions
+
+	UsesAppData bool `json:"uses_app_data,omitempty"` // detected when the code is checked: it names $YR_APP_DATA
+}
+
+// HasHealthCheck reports whether the service declares a health check.
+func (s Service) HasHealthCheck() bool {
+	return s.ReadyPath != "" || s.ReadyCommand != "" || s.ReadyEvent != ""
 }
 
 // The values of Service.Interface.

@@ -4,6 +4,7 @@ package command
 // sdk/python/yr/_service/command.py is its plain counterpart.
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -19,13 +20,17 @@ import (
 )
 
 const (
-	loopback      = "127.0.0.1"
-	probeInterval = 20 * time.Millisecond
-	probeTimeout  = 5 * time.Second
-	settleTime    = time.Second // a command without a port counts as started once it has run this long
-	quotedBytes   = 1000        // of the command's error output in a failure
-	socketNameLen = 32
+	loopback         = "127.0.0.1"
+	probeInterval    = 20 * time.Millisecond
+	minProbeTimeout  = 200 * time.Millisecond
+	probeTimeout     = 5 * time.Second
+	maxCheckPause    = time.Second     // between two requests for the ready path
+	defaultMinUptime = 5 * time.Second // a command without a port counts as started once it has run this long
+	quotedBytes      = 1000            // of the command's error output in a failure
+	socketNameLen    = 32
 )
+
+var errNotListening = errors.New("nothing listens")
 
 type service struct {
 	command, readyPath string
@@ -41,7 +46,7 @@ func (s *service) construct(args arguments) error {
 	return args.decode(&s.command, &s.readyPath, &s.listens)
 }
 
-func (s *service) call(method string, _ arguments) (any, error) {
+func (s *service) call(method string, args arguments) (any, error) {
 	found := map[string]any{"interface": "background", "node": os.Getenv("NODE_ID"), "sticky": s.listens}
 	if s.listens {
 		found["interface"] = "http"
@@ -50,6 +55,13 @@ func (s *service) call(method string, _ arguments) (any, error) {
 	case "inspect":
 	case "start":
 		maps.Copy(found, s.startOnce())
+	case "check":
+		var command string
+		var seconds float64
+		if err := args.decode(&command, &seconds); err != nil {
+			return nil, err
+		}
+		return check(command, time.Duration(seconds)*time.Second)
 	default:
 		return nil, fmt.Errorf("a command's host has no method %.40q", method)
 	}
@@ -92,13 +104,18 @@ func exportFreePort() (string, error) {
 func (s *service) awaitReady(p *process, port string) map[string]any {
 	limit := secondsIn("RUNTIME_INITIALIZER_TIMEOUT")
 	patience := limit - min(time.Second/2, limit/4) // before the daemon gives up, with a better message
-	if !s.listens && !closedWithin(p.exited, min(settleTime, patience)) {
+	minUptime := cmp.Or(secondsIn("YR_MIN_UPTIME"), defaultMinUptime)
+	if !s.listens && !closedWithin(p.exited, min(minUptime, patience)) {
 		return nil
 	}
-	for deadline := time.Now().Add(patience); s.listens && !closedWithin(p.exited, probeInterval); {
-		problem := s.probe(port, min(probeTimeout, max(time.Until(deadline), probeInterval)))
+	pause := probeInterval
+	for deadline := time.Now().Add(patience); s.listens && !closedWithin(p.exited, pause); {
+		problem := s.probe(port, min(probeTimeout, max(time.Until(deadline), minProbeTimeout)))
 		if problem == nil {
 			return nil
+		}
+		if !errors.Is(problem, errNotListening) {
+			pause = min(2*pause, maxCheckPause, time.Until(deadline))
 		}
 		if time.Now().After(deadline) {
 			return s.failure("initializer", "the command was not ready within %.0f s: %v; "+
@@ -117,7 +134,7 @@ func (s *service) probe(port string, timeout time.Duration) error {
 	address := net.JoinHostPort(loopback, port)
 	conn, err := net.DialTimeout("tcp4", address, timeout)
 	if err != nil {
-		return errors.New("nothing listens on port " + port)
+		return fmt.Errorf("%w on port %s", errNotListening, port)
 	}
 	_ = conn.Close()
 	if s.readyPath == "" {
@@ -127,7 +144,16 @@ func (s *service) probe(port string, timeout time.Duration) error {
 		Timeout: timeout, Transport: &http.Transport{DisableKeepAlives: true},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
-	response, err := client.Get("http://" + address + s.readyPath)
+	request, err := http.NewRequest(http.MethodGet, "http://"+address+s.readyPath, nil)
+	if err != nil {
+		return err
+	}
+	request.Header.Set("User-Agent", "yr-health-check")
+	if name := os.Getenv("YR_READY_HOST"); name != "" {
+		request.Host = name
+		request.Header.Set("X-Forwarded-Proto", "https")
+	}
+	response, err := client.Do(request)
 	if err != nil {
 		return fmt.Errorf("%s gives no answer (%w)", s.readyPath, err)
 	}
@@ -158,7 +184,10 @@ func (s *service) exitWith(p *process) {
 
 func (s *service) shutdown() {
 	if p := s.running.Swap(nil); p != nil {
-		p.end(secondsIn("PRE_STOP_TIMEOUT"))
+		if grace := secondsIn("PRE_STOP_TIMEOUT"); !p.stopMainFirst(grace) {
+			fmt.Fprintf(os.Stderr, "the command is killed %.0f s after SIGTERM; raise pre-stop-timeout if its jobs need longer\n", grace.Seconds())
+		}
+		p.end(0)
 	}
 }
 

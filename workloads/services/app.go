@@ -107,16 +107,18 @@ func (a *App) TakesFrames() bool { return a.in.Frames != "" && a.IsLocal() }
 func (a *App) DialFrames(ctx context.Context) (net.Conn, error) { return a.s.dialApp(ctx, a.in.Frames) }
 
 // Dial connects to the application, on whichever node it runs.
-func (a *App) Dial(ctx context.Context) (net.Conn, error) {
-	if a.IsLocal() {
-		return a.s.dialApp(ctx, a.Socket)
+func (a *App) Dial(ctx context.Context) (net.Conn, error) { return a.s.dialHost(ctx, a.in.host) }
+
+func (s *Services) dialHost(ctx context.Context, h *host) (net.Conn, error) {
+	if h.Node == s.opt.Member.Node {
+		return s.dialApp(ctx, h.Socket)
 	}
-	conn, err := a.s.opt.Dial(ctx, a.in.address)
+	conn, err := s.opt.Dial(ctx, h.address)
 	if err != nil {
 		return nil, err
 	}
 	_ = conn.SetDeadline(time.Now().Add(tunnelTimeout))
-	if _, err = io.WriteString(conn, a.Socket); err == nil {
+	if _, err = io.WriteString(conn, h.Socket); err == nil {
 		_, err = io.ReadFull(conn, make([]byte, 1))
 	}
 	if err != nil {

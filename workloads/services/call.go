@@ -223,13 +223,20 @@ func stream(ctx, caller context.Context, r *Request, args []any, reply *Reply) (
 	}
 }
 
-func (s *Services) readReport(r *Request, reply *Reply) error {
-	if len(reply.Body) == 0 || reply.Body[0] != reportTag {
-		return nil
+// splitReport separates a host's response into its report, which may be zero, and its result.
+func splitReport(response []byte) (report, []byte, error) {
+	if len(response) == 0 || response[0] != reportTag {
+		return report{}, response, nil
 	}
 	var rep report
-	line, body, _ := bytes.Cut(reply.Body[1:], []byte("\n"))
-	if err := json.Unmarshal(line, &rep); err != nil {
+	line, result, _ := bytes.Cut(response[1:], []byte("\n"))
+	err := json.Unmarshal(line, &rep)
+	return rep, result, err
+}
+
+func (s *Services) readReport(r *Request, reply *Reply) error {
+	rep, body, err := splitReport(reply.Body)
+	if err != nil {
 		return fmt.Errorf("the report of instance %s cannot be read: %w", r.in.ID(), err)
 	}
 	reply.Body, reply.Log = body, rep.Log

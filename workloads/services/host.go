@@ -87,6 +87,9 @@ func (rev *revision) load(ctx context.Context, spec pool.Spec, methods ...string
 		default:
 			err = rev.s.locate(ctx, h)
 		}
+		if err == nil && method == "start" {
+			err = rev.awaitReady(ctx, h)
+		}
 		if err != nil {
 			rev.s.wg.Go(func() { h.Stop(rev.s.ctx) })
 			return nil, err

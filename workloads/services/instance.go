@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"yr/pkg/durable"
-	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
 	"yr/workloads/pool"
 )
@@ -29,6 +28,7 @@ type instance struct {
 
 	used      int         // slots held by requests and sessions
 	deadline  *time.Timer // limits how long a retired instance keeps running
+	started   bool        // it has become ready
 	broken    bool        // dead or stuck
 	readiness readiness
 
@@ -73,12 +73,12 @@ func (in *instance) Started(err error) {
 	}
 	switch {
 	case err == nil:
-		d.Failures = 0
+		d.Failures, in.started = 0, true
 		if in.Secret != "" {
 			in.token = tokenOf(in.host)
 			s.byToken[in.token] = in
 		}
-		if in.Interface == core.InterfaceHTTP && in.revision.f.Service.ReadyPath != "" {
+		if in.revision.f.Service.HasHealthCheck() {
 			s.wg.Go(in.watchReadiness)
 		}
 		d.Need(now, len(q.Ready))
@@ -101,6 +101,9 @@ func (in *instance) Retired() {
 	q := in.queue
 	q.v.instanceCount[q.key.Label]--
 	q.demand.Used -= in.used
+	if in.started && in.hasCrashed() {
+		q.v.s.recordOutcome(q.v.urn, in.revision.f.Revision, outcomes{crashes: 1}, time.Now())
+	}
 	for _, pin := range q.pins {
 		if pin.in == in && pin.running == 0 {
 			pin.drop()
@@ -109,6 +112,10 @@ func (in *instance) Retired() {
 	if in.Running() > 0 { // connections to a web application have no timeout, and may never end
 		in.deadline = time.AfterFunc(seconds(in.revision.f.Service.Timeout+1), in.Abandon)
 	}
+}
+
+func (in *instance) hasCrashed() bool {
+	return in.broken || in.Status() == pool.Exited || errors.Is(in.Err(), yr.InstanceExited)
 }
 
 // Gone implements pool.Host.

@@ -1,26 +1,26 @@
 package services
 
-// Keeps checking the ready path of a command after its start. An instance that is not ready gets no new requests.
+// When health checks are sent, and what their results mean. An instance that is not ready gets no new requests.
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
+	"regexp"
 	"slices"
-	"strings"
 	"time"
 
-	"yr/pkg/httpclient"
 	"yr/pkg/retry"
+	core "yr/pkg/yr"
 )
 
 const (
-	probeInterval = time.Second
-	probeTimeout  = 5 * time.Second
-	probeBody     = 64 << 10 // the most bytes that are read of a response
+	firstProbePause   = 100 * time.Millisecond // while an instance starts, the pause doubles up to probeInterval
+	probeInterval     = time.Second
+	slowProbeInterval = 10 * time.Second // for events and commands, which cost more
+	// errorTimeout is how long loaded code may answer its first checks with errors, other than 503 for "not yet".
+	errorTimeout = 10 * time.Second
 	// failedProbes in a row make an instance unready. A single failure should not cost visitors their sessions.
 	failedProbes = 2
 )
@@ -34,53 +34,104 @@ type readiness struct {
 
 func (in *instance) isUnready() bool { return in.readiness.failures >= failedProbes }
 
+// awaitReady waits until an instance that has just started passes its health check. ctx limits the start.
+func (rev *revision) awaitReady(ctx context.Context, h *host) error {
+	service := &rev.f.Service
+	switch {
+	case service.ReadyPath != "" && h.Interface == core.InterfaceEvent:
+		return LoadFailed.Errorf("%s is a handler, which has no paths; replace readyPath with readyEvent", rev.f.URN)
+	case service.ReadyEvent != "" && h.Interface != core.InterfaceEvent:
+		return LoadFailed.Errorf("%s is a web application, which takes no events; replace readyEvent with readyPath", rev.f.URN)
+	case !service.HasHealthCheck():
+		return nil
+	case service.ReadyPath != "" && service.Command != "": // its host has waited, and can quote the command's output
+		return nil
+	}
+	pause, begun := retry.Backoff{Min: firstProbePause, Max: probeInterval}, time.Now()
+	var reason error
+	for {
+		err := rev.probe(ctx, h)
+		if err == nil {
+			return nil
+		}
+		if reason == nil || ctx.Err() == nil {
+			reason = err
+		}
+		hopeless := h.Err() != nil || errors.Is(err, Lost) || isErrorResponse(err) && time.Since(begun) >= errorTimeout
+		if hopeless || !retry.Sleep(ctx, pause.Next()) {
+			return InitFailed.Errorf("%s has failed its health check for %v: %v; see `yr logs %s`",
+				rev.f.URN, time.Since(begun).Round(time.Second), reason, h.ID())
+		}
+	}
+}
+
+func isErrorResponse(err error) bool {
+	if response, ok := errors.AsType[*statusError](err); ok {
+		return response.status != http.StatusServiceUnavailable
+	}
+	_, fromHandler := errors.AsType[*Failure](err)
+	return fromHandler
+}
+
+var versionWithoutHealthChecks = regexp.MustCompile(`^v?0\.[0-3]\.`)
+
+// checkNodesKnow fails if a node would ignore a function's health check.
+func (s *Services) checkNodesKnow(ctx context.Context, service *core.Service) error {
+	isNew := service.ReadyCommand != "" || service.MinUptime != 0 || service.HasHealthCheck() && service.Command == ""
+	if !isNew || s.opt.Member.Nodes == nil {
+		return nil
+	}
+	nodes, err := s.opt.Member.Nodes(ctx)
+	for _, n := range nodes {
+		if n.State != core.NodeLost && versionWithoutHealthChecks.MatchString(n.Version) {
+			return LoadFailed.Errorf("node %s runs yr %s, and this health check needs 0.4.0 on all nodes; upgrade it", n.ID, n.Version)
+		}
+	}
+	return err
+}
+
 // watchReadiness probes an instance until it ends.
 func (in *instance) watchReadiness() {
-	s := in.revision.s
 	ctx, cancel := context.WithCancel(in.Ctx)
 	defer cancel()
-	defer context.AfterFunc(s.ctx, cancel)()
-	app := &App{Socket: in.Socket, s: s, in: in}
-	client := httpclient.New(httpclient.Options{
-		Dial: func(ctx context.Context, _ string) (net.Conn, error) { return app.Dial(ctx) },
-	})
-	url := "http://" + commandAddress(in.Socket) + in.revision.f.Service.ReadyPath
-	for retry.Sleep(ctx, probeInterval) {
-		err := probe(ctx, client.Transport, url)
-		s.mu.Lock()
-		if ctx.Err() == nil {
-			in.recordProbe(err, time.Now())
-		}
+	defer context.AfterFunc(in.revision.s.ctx, cancel)()
+	interval := slowProbeInterval
+	if in.revision.f.Service.ReadyPath != "" {
+		interval = probeInterval
+	}
+	for retry.Sleep(ctx, interval) {
+		in.probeOnce(ctx)
+	}
+}
+
+// probeOnce sends one health check. An event needs a free slot, so that a handler never exceeds its concurrency.
+func (in *instance) probeOnce(ctx context.Context) {
+	s, service := in.revision.s, &in.revision.f.Service
+	slots := 0
+	if service.ReadyEvent != "" {
+		slots = 1
+	}
+	s.mu.Lock()
+	if in.IsRetired() || in.used+slots > service.Concurrency || !in.Ref() {
 		s.mu.Unlock()
+		return
 	}
-}
+	in.addUsed(slots)
+	s.mu.Unlock()
 
-// commandAddress returns the address at which a command listens, as the command sees it.
-func commandAddress(socket string) string {
-	if strings.HasPrefix(socket, containerPrefix) && len(socket) == socketNameLen {
-		socket = socket[socketNameLen-innerNameLen:]
+	err := in.revision.probe(ctx, in.host)
+	in.Unref()
+	if errors.Is(err, Lost) && ctx.Err() == nil {
+		s.discard(in, nil)
 	}
-	_, address := appAddress(socket)
-	return address
-}
 
-func probe(ctx context.Context, transport http.RoundTripper, url string) error {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-	if err != nil {
-		return err
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	in.addUsed(-slots)
+	if ctx.Err() == nil {
+		in.recordProbe(err, time.Now())
+		in.queue.dispatch(time.Now())
 	}
-	resp, err := transport.RoundTrip(r)
-	if err != nil {
-		return fmt.Errorf("%s gives no answer: %w", r.URL.Path, err)
-	}
-	defer resp.Body.Close()
-	_, _ = io.CopyN(io.Discard, resp.Body, probeBody) // so that the command logs no broken pipe
-	if resp.StatusCode >= http.StatusBadRequest {
-		return fmt.Errorf("%s answers with status %d", r.URL.Path, resp.StatusCode)
-	}
-	return nil
 }
 
 // recordProbe applies the result of a probe. An instance that stays unready for as long as a start may take is replaced.
@@ -99,7 +150,7 @@ func (in *instance) recordProbe(err error, now time.Time) {
 	state.failures++
 	state.reason = err
 	if state.failures == failedProbes {
-		in.revision.s.opt.Log.Warn().Str("function", f.URN).Str("instance", in.ID()).Err(err).Msg("a command is no longer ready")
+		in.revision.s.opt.Log.Warn().Str("function", f.URN).Str("instance", in.ID()).Err(err).Msg("an instance is no longer ready")
 	}
 	if !in.IsRetired() && now.Sub(state.since) >= seconds(f.Service.InitTimeout) {
 		in.Retire()

@@ -73,6 +73,15 @@ func environment(u core.URN, f *core.Function) map[string]string {
 		"PRE_STOP_HANDLER": f.Service.PreStop, "PRE_STOP_TIMEOUT": strconv.Itoa(f.Service.PreStopTimeout),
 		"RUNTIME_MAX_RESP_BODY_SIZE": strconv.Itoa(MaxBody), "RUNTIME_CODE_ROOT": f.CodePath,
 	})
+	if name := siteName(f); name != "" && f.Service.ReadyPath != "" {
+		env["YR_READY_HOST"] = name
+	}
+	if f.Service.UsesAppData {
+		env[core.UsesAppDataVariable] = "1"
+	}
+	if f.Service.MinUptime != 0 {
+		env["YR_MIN_UPTIME"] = strconv.Itoa(f.Service.MinUptime)
+	}
 	return env
 }
 

@@ -57,6 +57,7 @@ func (q *requestQueue) scale(now time.Time) {
 	if d.Ready == 0 && d.Wanted > 0 && d.Max == 0 && v.retireSpare(q.key.Label) {
 		d.Max = 1
 	}
+	q.limitBackoff()
 	todo := s.opt.Scale(now, d)
 	if todo.Refuse {
 		q.rejectAll(q.Failure)
@@ -67,6 +68,18 @@ func (q *requestQueue) scale(now time.Time) {
 	}
 	lacking := max(0, min(max((d.Wanted+d.Concurrency-1)/d.Concurrency, d.Min-d.Ready), d.Max-d.Ready))
 	q.Reconcile(now, pool.Target{Start: todo.Start, Stop: todo.Stop, Min: d.Min, Backlog: len(q.waiting) > 0, Lacking: lacking})
+}
+
+// limitBackoff lets a site or a background command come back soon after the cause of its failed starts is gone.
+func (q *requestQueue) limitBackoff() {
+	const failuresFor4s, failuresFor16s = 2, 3 // see scheduler.Scale
+	d, service := &q.demand, &q.v.f.Service
+	switch {
+	case core.IsWebApp(service.Interface) && d.Ready == 0 && d.Wanted > 0:
+		d.Failures = min(d.Failures, failuresFor4s)
+	case service.NoPort:
+		d.Failures = min(d.Failures, failuresFor16s)
+	}
 }
 
 // reset disposes of all instances, and clears the scaling history.

@@ -61,6 +61,7 @@ type Services struct {
 	callers  sync.WaitGroup // requests that hold a slot
 	wake     chan struct{}  // a version has become active
 	acquired chan struct{}  // a function was handed to this node
+	outcomes sync.Map       // *recentOutcomes by core.URN
 
 	mu       sync.Mutex // guards the fields below, and everything reachable from them
 	closed   bool

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	core "yr/pkg/yr"
+	"yr/workloads/pool"
 )
 
 // Steps of an application's release, in which several functions must start before any of them is stored.
@@ -24,14 +25,20 @@ func (s *Services) Inspect(ctx context.Context, f *core.Function) error {
 
 // Discard stops the instances that Check has left for a function that will not be stored.
 func (s *Services) Discard(ctx context.Context, f *core.Function) {
-	trial := *f
-	trial.Service = f.Service.WithDefaults()
-	rev := s.newRevision(&trial)
-	spec, err := rev.spec(PoolKey{}, trial.Service.Instances.Min > 1)
+	rev, spec, err := s.trialOf(f)
 	if err != nil {
 		return
 	}
 	for h := rev.adopt(ctx, spec); h != nil; h = rev.adopt(ctx, spec) {
 		h.Stop(ctx)
 	}
+}
+
+// trialOf describes the instances that Check starts for a function.
+func (s *Services) trialOf(f *core.Function) (*revision, pool.Spec, error) {
+	trial := *f
+	trial.Service = f.Service.WithDefaults()
+	rev := s.newRevision(&trial)
+	spec, err := rev.spec(PoolKey{}, trial.Service.Instances.Min > 1)
+	return rev, spec, err
 }

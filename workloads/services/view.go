@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"yr/pkg/functions"
 	core "yr/pkg/yr"
 )
 
@@ -32,6 +33,7 @@ func (s *Services) Views() (views []core.ServiceView) {
 				view.Reason = unready
 			}
 		}
+		view.Reason = functions.WithNamesOf(v.f, view.Reason)
 		view.Failures = s.failuresOf(v.urn)
 		views = append(views, view)
 	}
@@ -59,7 +61,7 @@ func (s *Services) failuresOf(u core.URN) (list []core.ServiceFailure) {
 		if f.urn != u || errors.Is(f.err, CallerGone) || errors.Is(f.err, BadRequest) {
 			continue
 		}
-		shown := core.ServiceFailure{Request: f.id, At: f.at, Message: f.err.Error()}
+		shown := core.ServiceFailure{Request: f.id, At: f.at, Message: functions.WithNamesOf(s.opt.Registry.Get(u), f.err.Error())}
 		if failure, ok := errors.AsType[*Failure](f.err); ok {
 			shown.Traceback = failure.Traceback
 		}
@@ -93,6 +95,7 @@ func (s *Services) Why(id string) (e core.Explanation, ok bool) {
 	e = core.Explanation{ID: id, Kind: "request"}
 	for _, v := range s.versions {
 		if v.explainRequest(&e) {
+			e.Reason = functions.WithNamesOf(v.f, e.Reason)
 			return e, true
 		}
 		if id == v.f.URN || id == v.f.AtRest().Name {
@@ -103,7 +106,8 @@ func (s *Services) Why(id string) (e core.Explanation, ok bool) {
 		if f.id != id && f.trace != id {
 			continue
 		}
-		e.State, e.Reason, e.Trail = "failed", f.err.Error(), []string{fmt.Sprintf("it ended %v ago", age(f.at))}
+		e.State, e.Reason = "failed", functions.WithNamesOf(s.opt.Registry.Get(f.urn), f.err.Error())
+		e.Trail = []string{fmt.Sprintf("it ended %v ago", age(f.at))}
 		if f.instance != "" {
 			e.Trail = append(e.Trail, "`yr logs "+f.instance+"` shows what its instance has printed")
 		}
@@ -146,6 +150,9 @@ func (v *version) explain(e *core.Explanation) {
 		for _, in := range q.Ready {
 			e.Trail = append(e.Trail, fmt.Sprintf("instance %s on node %s runs %d", in.ID(), in.Node, in.Running()))
 		}
+	}
+	for i, line := range e.Trail {
+		e.Trail[i] = functions.WithNamesOf(v.f, line)
 	}
 }
 

@@ -8,19 +8,22 @@ import signal
 import socket
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 from contextlib import closing, suppress
-from pathlib import Path
 from typing import Any, BinaryIO
 
 from . import files
 from .failure import Failure, check_reachable
+from .stop import stop_main_first
 
 LOOPBACK = "127.0.0.1"
 PROBE_EVERY = 0.02
 PROBE_SECONDS = 5.0
-SETTLE_SECONDS = 1.0  # a command without a port counts as started once it has run this long
+MIN_PROBE_SECONDS = 0.2
+MAX_CHECK_PAUSE = 1.0  # seconds between two requests for the ready path
+DEFAULT_MIN_UPTIME = 5  # a command without a port counts as started once it has run this long
 DRAIN_SECONDS = 1.0  # the longest wait for the end of an output, which a child of the command may hold open
 LOG_TAIL = 1000  # bytes of the command's error output in a failure
 
@@ -32,6 +35,9 @@ class Host:
         self._command, self._ready_path, self._listens = command, ready_path, listens
         self._process: subprocess.Popen[bytes] | None = None
         self._stopping = False
+        self._pause = PROBE_EVERY  # between probes; it grows with each request that the command has to answer
+        self._env: dict[str, str] = {}  # of the command
+        self._checking = 0  # the process group of the running health check
         self._copiers: list[threading.Thread] = []
         files.register_log()
         files.make_data_folder()
@@ -44,7 +50,7 @@ class Host:
     def start(self) -> dict[str, Any]:
         """Start the command, and wait until it is ready."""
         found, port = self.inspect(), _free_port()
-        env = {**os.environ, "PORT": str(port), "HOST": LOOPBACK}
+        env = self._env = {**os.environ, "PORT": str(port), "HOST": LOOPBACK}
         env["PATH"] = os.pathsep.join(filter(None, (env.get("PATH"), os.path.dirname(sys.executable))))
         # It stays in the worker's process group, which the node kills when the worker ends.
         with self._pipe_to(1) as out, self._pipe_to(2) as err:
@@ -58,6 +64,29 @@ class Host:
         if self._listens:
             found.update(socket=f"port{port:05}{os.urandom(12).hex()}"[:32], secret=os.urandom(16).hex())
         return found
+
+    def check(self, command: str, seconds: float) -> str:
+        """Run a health check. Return the reason why it has failed, or an empty string."""
+        with tempfile.TemporaryFile() as output:
+            streams: dict[str, Any] = {"stdin": subprocess.DEVNULL, "stdout": output, "stderr": output}
+            process = subprocess.Popen(["/bin/sh", "-c", command], env=self._env, start_new_session=True, **streams)
+            self._checking = process.pid
+            try:
+                status = process.wait(seconds)
+            except subprocess.TimeoutExpired:
+                return f"the check did not end within {seconds:.0f} s"
+            finally:
+                self._kill_check()
+                process.wait()
+            output.seek(max(0, output.seek(0, os.SEEK_END) - LOG_TAIL))
+            printed = output.read().decode(errors="replace").strip()
+        return f"the check {_ending(status)}: {printed}".removesuffix(": ") if status else ""
+
+    def _kill_check(self) -> None:
+        group, self._checking = self._checking, 0
+        if group:
+            with suppress(ProcessLookupError):
+                os.killpg(group, signal.SIGKILL)
 
     def _pipe_to(self, log: int) -> BinaryIO:
         """Return a pipe that leads to a log. Given the file itself, `echo >/dev/stderr` would truncate it."""
@@ -76,13 +105,14 @@ class Host:
         if self._listens:
             check_reachable()
         began = time.monotonic()
+        min_uptime = int(os.environ.get("YR_MIN_UPTIME", DEFAULT_MIN_UPTIME))
         limit = int(os.environ["RUNTIME_INITIALIZER_TIMEOUT"])
         deadline = began + limit - min(0.5, limit / 4)  # before the daemon gives up, with a better message
         while (status := process.poll()) is None:
             if self._listens:
-                problem = self._probe(port, min(PROBE_SECONDS, max(deadline - time.monotonic(), PROBE_EVERY)))
+                problem = self._probe(port, min(PROBE_SECONDS, max(deadline - time.monotonic(), MIN_PROBE_SECONDS)))
             else:
-                problem = "" if time.monotonic() >= min(began + SETTLE_SECONDS, deadline) else "it has just begun"
+                problem = "" if time.monotonic() >= min(began + min_uptime, deadline) else "it has just begun"
             if not problem:
                 return
             if self._listens and time.monotonic() > deadline:
@@ -90,7 +120,7 @@ class Host:
                 raise Failure(
                     "initializer", f"the command was not ready within {limit} s: {problem}; {advice}{_tail()}"
                 )
-            time.sleep(PROBE_EVERY)
+            time.sleep(max(0, min(self._pause, deadline - time.monotonic())))
         self._drain()
         advice = "it must stay in the foreground" if status == 0 else "correct the command"
         raise Failure("load", f"the command {_ending(status)} before it was ready; {advice}{_tail()}")
@@ -104,8 +134,12 @@ class Host:
                 return f"nothing listens on port {port}"
             if not self._ready_path:
                 return ""
+            self._pause = min(2 * self._pause, MAX_CHECK_PAUSE)
+            headers = {"User-Agent": "yr-health-check"}
+            if name := os.environ.get("YR_READY_HOST"):
+                headers.update({"Host": name, "X-Forwarded-Proto": "https"})
             try:
-                connection.request("GET", self._ready_path)
+                connection.request("GET", self._ready_path, headers=headers)
                 status = connection.getresponse().status
             except (OSError, http.client.HTTPException) as e:
                 return f"{self._ready_path} gives no answer ({e!r})"
@@ -114,18 +148,18 @@ class Host:
     def _end_with(self, process: subprocess.Popen[bytes]) -> None:
         status = process.wait()
         if not self._stopping:
+            self._kill_check()
             self._drain()
             print(f"the command {_ending(status)}; its instance is replaced", file=sys.stderr, flush=True)
             os._exit(status if status > 0 else 1)
 
     def __yr_shutdown__(self, seconds: int) -> None:
         self._stopping = True
-        deadline = time.monotonic() + int(os.environ["PRE_STOP_TIMEOUT"])
-        for pid in _others_in_group():
-            with suppress(ProcessLookupError):
-                os.kill(pid, signal.SIGTERM)
-        while _others_in_group() and time.monotonic() < deadline:
-            time.sleep(PROBE_EVERY)
+        self._kill_check()
+        grace = int(os.environ["PRE_STOP_TIMEOUT"])
+        if not stop_main_first(grace):
+            advice = "raise pre-stop-timeout if its jobs need longer"
+            print(f"the command is killed {grace} s after SIGTERM; {advice}", file=sys.stderr, flush=True)
         self._drain()
 
 
@@ -145,18 +179,6 @@ def _free_port() -> int:
 
 def _ending(status: int) -> str:
     return f"exited with status {status}" if status >= 0 else f"was ended by signal {-status}"
-
-
-def _others_in_group() -> list[int]:
-    """Return the living processes of the command: the shell does not pass signals on to its children."""
-    found = []
-    leader = 1 if "YR_CONTAINER_RUNTIME" in os.environ else os.getpid()
-    for stat in Path("/proc").glob("[0-9]*/stat"):
-        with suppress(OSError):
-            state, _, group = stat.read_bytes().rpartition(b")")[2].split()[:3]
-            if int(group) == leader and state != b"Z" and int(stat.parent.name) not in (leader, os.getpid()):
-                found.append(int(stat.parent.name))
-    return found
 
 
 def _tail() -> str:
