@@ -129,6 +129,7 @@ func (l *Launcher) environment(ctx context.Context, w *worker) (packages *os.Fil
 	if err := l.followProgram(ctx, w, &want); err != nil {
 		return nil, err
 	}
+	l.isolateLasting(s, &want)
 	isolateTrial(s, &want)
 	dir, err := l.workingDir(ctx, w, &want)
 	if err != nil {
@@ -158,7 +159,7 @@ func (l *Launcher) environment(ctx context.Context, w *worker) (packages *os.Fil
 	if dir != "" {
 		s.Dir, s.CodePaths = dir, append([]string{dir}, s.CodePaths...)
 		s.Env["ENV_DELEGATE_DOWNLOAD"] = dir
-		if err := l.enterApplication(w, want.WorkingDir, dir); err != nil {
+		if err := l.enterApplication(ctx, w, want.WorkingDir, dir); err != nil {
 			return packages, err
 		}
 	}

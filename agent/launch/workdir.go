@@ -4,6 +4,7 @@ package launch
 
 import (
 	"cmp"
+	"context"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 	"strings"
 
 	"yr/agent/launch/checkout"
+	"yr/pkg/packages"
 	"yr/pkg/yr"
 )
 
@@ -22,7 +24,6 @@ const (
 	releasePathsVariable = "YR_RELEASE_PATHS"
 	packageVariable      = "YR_RELEASE_PACKAGE"
 	appsDirVariable      = "YR_APPS_DIR"
-	appDataVariable      = "YR_APP_DATA"
 )
 
 // lastingDir returns a path beside the data folders of a tenant's services, or "" if the node has none.
@@ -56,6 +57,14 @@ func isolateTrial(s *Spec, want *RuntimeEnv) {
 	}
 }
 
+// isolateLasting gives an application with lasting paths its own copy of the package, which will have links to them.
+// Another application, such as its staging copy, may have the same package.
+func (l *Launcher) isolateLasting(s *Spec, want *RuntimeEnv) {
+	if lasting := s.Env[yr.LastingVariable]; lasting != "" && s.Env[packageVariable] == want.WorkingDir {
+		want.CopyFor = packages.ForApplication + l.lastingDir(s.Tenant, s.Env[applicationVariable]) + ":" + lasting
+	}
+}
+
 // importPaths returns the folders of a package from which a worker imports.
 func importPaths(env map[string]string, root string) (paths []string) {
 	for _, path := range filepath.SplitList(env[releasePathsVariable]) {
@@ -67,14 +76,14 @@ func importPaths(env map[string]string, root string) (paths []string) {
 }
 
 // enterApplication gives a worker of a release its application's working directory. code is the unpacked package.
-func (l *Launcher) enterApplication(w *worker, uri, code string) error {
+func (l *Launcher) enterApplication(ctx context.Context, w *worker, uri, code string) error {
 	s := &w.spec
 	if s.Env[packageVariable] != uri { // a function that a release calls may have its own working_dir
 		return nil
 	}
 	sequence, _ := strconv.ParseInt(s.Env[sequenceVariable], 10, 64)
 	if dir := l.lastingDir(s.Tenant, "_applications", s.Env[applicationVariable]); dir != "" && sequence > 0 {
-		kept, err := checkout.Update(dir, code, sequence)
+		kept, err := l.checkOut(ctx, s, dir, code, sequence)
 		if err != nil {
 			return yr.Wrap("update the working directory", yr.DiskFailed, err)
 		}
@@ -82,7 +91,25 @@ func (l *Launcher) enterApplication(w *worker, uri, code string) error {
 			l.tellWaiting(w, "the application has changed "+filepath.Join(dir, path)+", so the release does not replace it")
 		}
 		s.Dir = dir
+	} else if err := checkout.MakeFolders(code, filepath.SplitList(s.Env[yr.LastingVariable])); err != nil {
+		return yr.Wrap("create the lasting folders", yr.DiskFailed, err)
 	}
-	s.Env[appDataVariable] = cmp.Or(s.Env[appDataVariable], s.Dir)
+	s.Env[yr.AppDataVariable] = cmp.Or(s.Env[yr.AppDataVariable], s.Dir)
 	return nil
+}
+
+// checkOut updates an application's working directory, and links the lasting paths of its code to that directory.
+func (l *Launcher) checkOut(ctx context.Context, s *Spec, dir, code string, sequence int64) (kept []string, _ error) {
+	lasting := filepath.SplitList(s.Env[yr.LastingVariable])
+	if len(lasting) == 0 || !packages.IsStored(s.Env[packageVariable]) {
+		return checkout.Update(dir, code, sequence)
+	}
+	withoutLinks, err := l.opt.Unpack(ctx, s.Tenant, s.Env[packageVariable], "")
+	if err != nil {
+		return nil, err
+	}
+	if kept, err = checkout.Update(dir, withoutLinks, sequence, lasting...); err != nil {
+		return nil, err
+	}
+	return kept, checkout.Link(dir, code, lasting)
 }

@@ -26,18 +26,13 @@ type manifest struct {
 // Update copies a release's files from source to dir, and deletes those that only earlier releases had. It does nothing
 // if dir has that release or a later one. It returns the paths at which the application's own files were kept instead.
 // Nodes that share dir may call it concurrently, and the next call completes an update that was interrupted.
-func Update(dir, source string, sequence int64) (kept []string, err error) {
-	if err := os.MkdirAll(filepath.Dir(dir), 0o700); err != nil {
-		return nil, err
-	}
-	lock, err := os.OpenFile(dir+".lock", os.O_CREATE|os.O_RDWR, 0o600)
+// At the lasting paths, it only adds missing files.
+func Update(dir, source string, sequence int64, lasting ...string) (kept []string, err error) {
+	lock, err := lockDir(dir)
 	if err != nil {
 		return nil, err
 	}
 	defer lock.Close()
-	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
-		return nil, err
-	}
 	old := readManifest(dir)
 	if old.Sequence >= sequence {
 		return nil, nil
@@ -53,11 +48,18 @@ func Update(dir, source string, sequence int64) (kept []string, err error) {
 		return nil, err
 	}
 	for path, sums := range old.Files {
-		if files[path] == nil {
+		if files[path] == nil && !isLasting(lasting, path) {
 			removeUnchanged(dir, path, sums)
 		}
 	}
 	for _, path := range slices.Sorted(maps.Keys(files)) {
+		if isLasting(lasting, path) {
+			delete(files, path) // it is the application's from now on
+			if err := seed(dir, source, path); err != nil {
+				return nil, err
+			}
+			continue
+		}
 		switch sum, err := digest(filepath.Join(dir, path)); {
 		case sum == files[path][0]:
 		case errors.Is(err, fs.ErrNotExist), slices.Contains(old.Files[path], sum):
@@ -69,6 +71,21 @@ func Update(dir, source string, sequence int64) (kept []string, err error) {
 		}
 	}
 	return kept, manifest{sequence, files}.write(dir)
+}
+
+// lockDir excludes other changes of a working directory until the result is closed.
+func lockDir(dir string) (*os.File, error) {
+	if err := os.MkdirAll(filepath.Dir(dir), 0o700); err != nil {
+		return nil, err
+	}
+	lock, err := os.OpenFile(dir+".lock", os.O_CREATE|os.O_RDWR, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+		return nil, errors.Join(err, lock.Close())
+	}
+	return lock, nil
 }
 
 // readManifest returns an empty manifest if the directory or the manifest is missing.
