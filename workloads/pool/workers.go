@@ -48,6 +48,9 @@ type Agent interface {
 
 // Options configure Workers.
 type Options struct {
+	// Restrict keeps a worker on the nodes that have its files. It may be nil.
+	Restrict func(context.Context, *Spec)
+
 	Member  *ownership.Member
 	Agent   Agent
 	Locate  func(context.Context, core.Node) (address string, _ error)
@@ -151,6 +154,9 @@ func (ws *Workers) Launch(ctx context.Context, s Spec) (r Record, err error) {
 	defer cancel()
 	if err := ws.addSecrets(ctx, &s); err != nil {
 		return r, err
+	}
+	if ws.opt.Restrict != nil {
+		ws.opt.Restrict(ctx, &s)
 	}
 	m, o := ws.opt.Member, &s.Options
 	o.ScheduleTimeout = cmp.Or(o.ScheduleTimeout, scheduleTimeout)
