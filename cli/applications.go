@@ -85,10 +85,14 @@ func (a Application) Show(ctx context.Context) error {
 		add("schedule", s.Task+" at "+s.Cron, s.Name)
 	}
 	add("actor", "", r.Actors...)
+	add("lasting", "on node "+string(r.LastingNode), r.Lasting...)
 	add("variable", "", r.Variables...)
 	add("secret", "", r.Secrets...)
 	return a.Out.Value(v, func() {
 		a.Out.Printf("%s: release %d, %s\n", v.Name, r.Number, v.State)
+		for _, problem := range v.Problems {
+			a.Out.Printf("%s\n", problem)
+		}
 		a.Out.Table([]any{"KIND", "NAME", "DETAIL"}, rows)
 		printRemaining(v, a.Out)
 	})

@@ -47,6 +47,7 @@ func Backup(ctx context.Context, c *client.Client, path string, local bool, out 
 		return yr.Wrap("backup", yr.DiskFailed, err)
 	}
 	out.Printf("%s written, %s; it holds the cluster's state, so keep it as carefully as the token.\n"+
+		"It does not hold the files of applications (lasting folders and $YR_APP_DATA) or your own databases.\n"+
 		"A restore needs the cluster's present token; keep that in another place.\n", path, size(uint64(n))) //nolint:gosec // a length
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"yr/gateway/client"
+	"yr/pkg/functions"
 	"yr/pkg/packages"
 	"yr/pkg/yr"
 )
@@ -31,6 +32,8 @@ type DeployOptions struct {
 	Variables   Variables
 	Description string
 	Hosts       []string
+
+	AllowServerErrors bool // see applications.Request
 }
 
 // Deploy uploads a function or a web application, registers or updates it, and prints its URL.
@@ -57,7 +60,7 @@ func Deploy(ctx context.Context, w Where, opt DeployOptions, out *Output) error 
 			out.Warnf("a database lies beside the code: %s. What is written to it is lost with the next release; keep it in the folder $YR_APP_DATA", strings.Join(names, ", "))
 		}
 		if nodes, err := c.Nodes(ctx); err == nil && len(nodes) > 1 && packages.Mentions(zip, "YR_APP_DATA") {
-			out.Warnf("each of the %d nodes has its own $YR_APP_DATA, unless their YR_APPS_DIR is a shared file system; instances that run on another node, or move there, do not find the files", len(nodes))
+			out.Warnf("each of the %d nodes has its own $YR_APP_DATA, unless their YR_APPS_DIR is a shared file system; instances that run on another node, or move there, do not find the files, and a pool deletes its machines with their files", len(nodes))
 		}
 	}
 	uri, pip, err := opt.Code.Upload(ctx, c, u.Tenant, out)
@@ -69,7 +72,10 @@ func Deploy(ctx context.Context, w Where, opt DeployOptions, out *Output) error 
 	}
 	d, err := c.Deploy(ctx, u, opt.describe(e, uri, pip, env), true)
 	if err != nil {
-		return err
+		return flagError{err}
+	}
+	if _, known := d["minUptime"]; !known && (opt.ReadyCommand+opt.ReadyEvent != "" || opt.MinUptime != 0) {
+		out.Warnf("the node runs an earlier version of yr, which ignores --ready-command, --ready-event and --min-uptime")
 	}
 	if _, known := d["affinity"]; !known && (opt.Affinity != "" || opt.QueueTimeout+opt.QueueLength != yr.DefaultQueueLength) {
 		out.Warnf("the node runs an earlier version of yr, which ignores --affinity, --queue-timeout and --queue-length")
@@ -90,6 +96,12 @@ func Deploy(ctx context.Context, w Where, opt DeployOptions, out *Output) error 
 	warn(d, out)
 	return out.Value(d, func() { out.Printf("%s is deployed; %s\n%s\n", shortName(u), callers(d), d["url"]) })
 }
+
+// flagError is an error of the HTTP API in the terms of `yr deploy`.
+type flagError struct{ error }
+
+func (e flagError) Error() string { return functions.WithFlagNames(e.error.Error()) }
+func (e flagError) Unwrap() error { return e.error }
 
 // target finds the code and the name of the function.
 func (opt *DeployOptions) target() (e entry, u yr.URN, err error) {
@@ -131,7 +143,7 @@ func isRuntime(used, requested string) bool {
 
 func warn(d client.Description, out *Output) {
 	for _, warning := range d.Warnings() {
-		out.Warnf("%s", Plain(warning))
+		out.Warnf("%s", Plain(functions.WithFlagNames(warning)))
 	}
 }
 
@@ -229,8 +241,10 @@ func (opt *DeployOptions) describe(e entry, uri string, pip []string, env map[st
 		"timeout": opt.Timeout, "idleTime": opt.IdleTime,
 		"queueTimeout": opt.QueueTimeout, "queueLength": opt.QueueLength, "affinity": opt.Affinity,
 		"command": opt.Command, "readyPath": opt.ReadyPath, "noPort": opt.NoPort,
-		"extendedHandler": map[string]string{"initializer": named(opt.Initializer), "pre_stop": named(opt.PreStop)},
-		"extendedTimeout": map[string]int{"initializer": opt.InitTimeout, "pre_stop": opt.PreStopTimeout},
-		"public":          opt.Public, "idempotent": opt.Idempotent, "enableAgentSession": opt.Sessions, "enableSessionCtx": opt.Contexts,
+		"readyCommand": opt.ReadyCommand, "readyEvent": opt.ReadyEvent, "minUptime": opt.MinUptime,
+		"allowServerErrors": opt.AllowServerErrors,
+		"extendedHandler":   map[string]string{"initializer": named(opt.Initializer), "pre_stop": named(opt.PreStop)},
+		"extendedTimeout":   map[string]int{"initializer": opt.InitTimeout, "pre_stop": opt.PreStopTimeout},
+		"public":            opt.Public, "idempotent": opt.Idempotent, "enableAgentSession": opt.Sessions, "enableSessionCtx": opt.Contexts,
 	}
 }

@@ -80,7 +80,7 @@ func (o *Output) Table(header []any, rows [][]any) {
 var stateColors = map[string]text.Color{
 	"RUNNING": text.FgGreen, "running": text.FgGreen, "ready": text.FgGreen, "READY": text.FgGreen,
 	"STOPPED": text.FgRed, "fatal": text.FgRed, "failed": text.FgRed, "lost": text.FgRed, "schedule_failed": text.FgRed,
-	"unreachable": text.FgRed, "stalled": text.FgRed,
+	"unreachable": text.FgRed, "stalled": text.FgRed, "degraded": text.FgRed,
 	"queued": text.FgYellow, "waiting": text.FgYellow, "pending": text.FgYellow, "scheduling": text.FgYellow,
 	"creating": text.FgYellow, "cordoned": text.FgYellow, "exiting": text.FgYellow,
 	"draining": text.FgYellow, "drained": text.FgYellow, "joining": text.FgYellow,

@@ -38,6 +38,8 @@ type ReleaseOptions struct {
 
 	StrictClasses bool // see applications.Request
 
+	AllowServerErrors bool // see applications.Request
+
 	omitted []string // paths of files that are not uploaded
 }
 
@@ -48,7 +50,7 @@ func Release(ctx context.Context, w Where, opt ReleaseOptions, out *Output) erro
 		return err
 	}
 	req := applications.Request{Manifest: p.Manifest, Description: opt.Description, DryRun: opt.DryRun}
-	req.StrictClasses = opt.StrictClasses
+	req.StrictClasses, req.AllowServerErrors = opt.StrictClasses, opt.AllowServerErrors
 	if req.Variables, err = opt.Variables.Read(); err != nil {
 		return err
 	}
@@ -57,6 +59,7 @@ func Release(ctx context.Context, w Where, opt ReleaseOptions, out *Output) erro
 		return err
 	}
 	warnOfUpload(packed, out)
+	warnOfDatabases(packed.Zip, &req.Manifest, out)
 	opt.warnOfDotenv(p, out)
 	c, err := w.Ask()
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 // functionFlags are the options of yr deploy that an application declares in pyproject.toml instead.
 var functionFlags = strings.Fields(`runtime working-dir pip requirements min max concurrency timeout idle-time queue-timeout
 	queue-length affinity ready-path no-port initializer initializer-timeout pre-stop pre-stop-timeout public idempotent
-	sessions session-contexts`)
+	sessions session-contexts ready-command ready-event min-uptime`)
 
 // isProjectFolder tells a folder from the name of a Python package, whose handler `yr deploy NAME` deploys.
 func isProjectFolder(arg, workingDir string) bool {
@@ -42,7 +42,7 @@ func (a *app) release(c *cobra.Command, where cli.Where, given cli.DeployOptions
 	}
 	opt := cli.ReleaseOptions{
 		Folder: given.Entry, Name: given.Name, Tenant: given.Tenant, Description: given.Description,
-		DryRun: checks.dryRun, StrictClasses: checks.strictClasses,
+		DryRun: checks.dryRun, StrictClasses: checks.strictClasses, AllowServerErrors: given.AllowServerErrors,
 		Variables: given.Variables, Exclude: given.Code.Exclude, Hosts: given.Hosts,
 		Overrides: parts.Options{CPU: given.CPU, Memory: given.Memory, Resources: given.Resources, Image: given.Image},
 	}

@@ -20,6 +20,7 @@ func (d *Daemon) openWorkloads(ctx context.Context) error {
 	}
 	d.workers = pool.New(pool.Options{
 		Member: d.owner, Agent: d.agent, Network: d.network("workers"), Secrets: (&applications.Snapshots{Records: d.records}).Values,
+		Restrict: applications.Placement{Member: d.owner, SharedDir: d.plan.Settings.WorkerEnv["YR_APPS_DIR"] != ""}.Restrict,
 		Locate: func(ctx context.Context, node yr.Node) (string, error) {
 			n, err := d.client.LocateNode(ctx, node)
 			return n.Address, err

@@ -336,7 +336,9 @@ func (g *Gateway) routes() *http.ServeMux {
 	packagesapi.Register(mux, o.Packages)
 	jobsapi.Register(mux, o.Submitted)
 	if o.Applications != nil {
-		applicationsapi.Handler{Applications: o.Applications, Packages: o.Packages}.Register(mux)
+		applicationsapi.Handler{
+			Applications: o.Applications, Packages: o.Packages, Node: o.Source.Node().ID, Fan: g.fan, Problems: o.Services.Problems,
+		}.Register(mux)
 	}
 	if o.Services != nil { // else the node runs nobody's code
 		sandboxes.Handler{Client: g.clients.ForTenant, Instances: own.AllInstances, Sandboxes: o.Sandboxes, Secret: o.Token}.Register(mux)
@@ -359,7 +361,10 @@ func (g *Gateway) routes() *http.ServeMux {
 	g.registerTasks(mux, ofServices)
 	ofServices.MustRegister(g.actorMetrics()...)
 	if o.Services != nil {
-		meta.Handler{Node: o.Source.Node().ID, Fan: g.fan, Registry: o.Registry, Packages: o.Packages, Check: o.Services.Check, Serve: o.Services.Serve, CodeStore: o.CodeStore, HasPython: o.HasPython}.Register(mux)
+		meta.Handler{
+			Node: o.Source.Node().ID, Fan: g.fan, Registry: o.Registry, Packages: o.Packages, CodeStore: o.CodeStore, HasPython: o.HasPython,
+			Check: o.Services.Check, CheckAndCompare: o.Services.CheckAndCompare, Serve: o.Services.Serve,
+		}.Register(mux)
 		ofServices.MustRegister(o.Services, g.frontend)
 	}
 	g.registerTraces(mux, ofServices)

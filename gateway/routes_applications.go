@@ -9,6 +9,8 @@ import (
 func applicationRows() []rule {
 	const one = applicationsapi.Path + "/{name}"
 	return []rule{
+		row("GET "+applicationsapi.ProblemsPath, admin, clusterWide, "Why services on this node are degraded, by URN.").
+			returns(map[string]string{}),
 		lists[applications.View](row("GET "+applicationsapi.Path, view, filtered, "Applications, with their current releases.")),
 		row("GET "+one, view, filtered, "Show an application.").returns(applications.View{}),
 		row("DELETE "+one, develop, filtered, "Remove an application. Without delete_data, the status is 409 if it has stored tasks or actors.").

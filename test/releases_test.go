@@ -53,7 +53,7 @@ func TestSitesAndTheirReleases(t *testing.T) {
 	require.Equal(t, 401, public.Ask("GET /apps/shop/", nil).Status, "a site is public only at its host")
 	require.Equal(t, 404, public.Ask("GET /", nil).Status)
 	require.Equal(t, 404, own.Ask("GET /", nil, shop, own.Token()).Status, "hosts are at the public port only")
-	yr(deploy+"create --name other --host shop.example", 1, "leads to .*0@default@shop")
+	yr(deploy+"create --name other --host shop.example", 1, "leads to default/shop;")
 	yr(deploy+"create --name other --host http://shop.example", 1, "without scheme")
 	yr(deploy+"handler --name other --host *", 1, "only a web application")
 	yr("rollback shop", 1, "no earlier release")

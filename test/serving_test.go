@@ -126,7 +126,7 @@ func TestServing(t *testing.T) {
 
 		require.Regexp(t, "status 7.*no configuration", deploy("echo no configuration >&2; exit 7").Err)
 		require.Contains(t, deploy("sleep 1000", "--initializer-timeout", "2").Err, "$PORT")
-		require.Contains(t, deploy("true", "--ready-path", "ready").Err, "readyPath")
+		require.Contains(t, deploy("true", "--ready-path", "ready").Err, "--ready-path is")
 		require.True(t, strings.HasPrefix(f.Ask("GET /apps/demo/command/", nil).OK(), pid+" "), "the release goes on")
 
 		require.Equal(t, 502, f.Ask("GET /apps/demo/command/exit", nil).Status)
@@ -170,8 +170,8 @@ func TestServing(t *testing.T) {
 
 	run("hosts of Spawn are kept running", func(t *testing.T, c *harness.Cluster, f *harness.Frontend) {
 		command := harness.Binary(t) + " actors run -- " + spawner.Counter(t)
-		require.Contains(t, c.Yr("deploy", "--name", "demo/hosts", "--working-dir", code, "--command", command, "--no-port").Err, "minInstance")
-		c.MustYr("deploy", "--name", "demo/hosts", "--working-dir", code, "--command", command, "--no-port", "--min", "2")
+		require.Contains(t, c.Yr("deploy", "--name", "demo/hosts", "--working-dir", code, "--command", command, "--no-port").Err, "set --min to")
+		c.MustYr("deploy", "--name", "demo/hosts", "--working-dir", code, "--command", command, "--no-port", "--min", "2", "--min-uptime", "1")
 		f.Until("hosts", func(v yr.ServiceView) bool { return v.Instances == 2 })
 		c.MustYr("actors", "call", "x", "get", "--parent", "counter")
 		f.Ask("GET /apps/demo/hosts/", nil).Fails(400, 200400, "takes no requests")

@@ -39,6 +39,7 @@ func readSettings(values map[string]any) (settings, error) {
 	} else if version != "" {
 		t.fail("python", `must be a minor version, such as "3.12"`)
 	}
+	m.Lasting, m.LastingNode = t.texts("lasting"), yr.Node(t.text("lasting-node"))
 	services, schedules := t.child("services"), t.child("schedules")
 	for _, name := range services.keys() {
 		m.Services = append(m.Services, readService(name, services.child(name)))
@@ -106,6 +107,7 @@ func readService(name string, t *table) applications.Service {
 	s := applications.Service{Name: name, Handler: strings.Replace(entry, ":", ".", 1), Options: readOptions(t), Hosts: t.texts("hosts")}
 	s.Settings = yr.Service{
 		Command: t.text("command"), ReadyPath: t.text("ready-path"), NoPort: t.flag("no-port"), Public: t.flag("public"),
+		ReadyCommand: t.text("ready-command"), ReadyEvent: t.text("ready-event"), MinUptime: t.seconds("min-uptime"),
 		Instances: yr.Bounds{Min: t.count("min"), Max: t.count("max")}, Concurrency: t.count("concurrency"),
 		Timeout: t.seconds("timeout"), IdleTime: t.seconds("idle-time"),
 		QueueTimeout: t.seconds("queue-timeout"), QueueLength: t.count("queue-length"), Affinity: t.text("affinity"),

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"yr/gateway/fanout"
 	"yr/gateway/httpapi"
 	"yr/pkg/packages"
 	"yr/pkg/yr"
@@ -29,10 +30,15 @@ type Rollback struct {
 type Handler struct {
 	Applications *applications.Applications
 	Packages     *packages.Store
+
+	Node     yr.Node
+	Fan      *fanout.Fan
+	Problems func() map[string]string // of the services on this node, by URN
 }
 
 // Register adds the routes to mux.
 func (h Handler) Register(mux *http.ServeMux) {
+	mux.HandleFunc("GET "+ProblemsPath, func(w http.ResponseWriter, _ *http.Request) { httpapi.JSON(w, h.Problems()) })
 	mux.Handle("GET "+Path, httpapi.JSONHandler(h.list))
 	for route, handle := range map[string]func(*http.Request, applications.ID) (any, error){
 		"GET ": h.get, "DELETE ": h.remove,
@@ -51,11 +57,17 @@ func (h Handler) Register(mux *http.ServeMux) {
 
 func (h Handler) list(r *http.Request) (any, error) {
 	all, err := h.Applications.List(r.Context(), tenantOf(r))
+	problems := h.problems(r.Context())
+	for i := range all {
+		all[i].AddProblems(problems)
+	}
 	return page(r, all, err)
 }
 
 func (h Handler) get(r *http.Request, id applications.ID) (any, error) {
-	return h.Applications.Get(r.Context(), id)
+	view, err := h.Applications.Get(r.Context(), id)
+	view.AddProblems(h.problems(r.Context()))
+	return view, err
 }
 
 func (h Handler) remove(r *http.Request, id applications.ID) (any, error) {
@@ -85,7 +97,9 @@ func (h Handler) deploy(r *http.Request, id applications.ID) (_ any, err error) 
 	if _, err := h.Packages.FindFor(r.Context(), httpapi.CallerTenant(r.Context()), req.Package); err != nil {
 		return nil, err
 	}
-	return h.Applications.Deploy(r.Context(), id, req)
+	req.UsesAppData = h.Packages.UsesAppData(r.Context(), id.Tenant, req.Package)
+	out, err := h.Applications.Deploy(r.Context(), id, req)
+	return h.withWrittenFiles(r.Context(), out), err
 }
 
 func (h Handler) rollback(r *http.Request, id applications.ID) (any, error) {
@@ -93,7 +107,8 @@ func (h Handler) rollback(r *http.Request, id applications.ID) (any, error) {
 	if err := read(r, &body); err != nil {
 		return nil, err
 	}
-	return h.Applications.Rollback(r.Context(), id, body.To, author(r))
+	out, err := h.Applications.Rollback(r.Context(), id, body.To, author(r))
+	return h.withWrittenFiles(r.Context(), out), err
 }
 
 func (h Handler) secrets(r *http.Request, id applications.ID) (any, error) {

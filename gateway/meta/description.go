@@ -31,6 +31,9 @@ type description struct {
 	Description, Handler, Image  *string
 	Command, ReadyPath, Affinity *string
 	QueueTimeout, QueueLength    *number
+	ReadyCommand, ReadyEvent     *string
+	MinUptime                    *number
+	AllowServerErrors            bool // with ?check=1: do not compare the answers at /
 	NoPort                       *bool
 	CPU, Memory                  *number
 	CustomResources              *map[string]float64
@@ -109,6 +112,7 @@ func (b *description) applyTo(f *yr.Function) error {
 
 	s := &f.Service
 	s.Interface, s.Runtime, s.Sticky = "", "", false
+	s.ReadyCommand, s.MinUptime = "", 0
 	if h := b.ExtendedHandler; h != nil {
 		s.Initializer, s.PreStop = h.Initializer, h.PreStop
 	}
@@ -128,11 +132,15 @@ func (b *description) applyTo(f *yr.Function) error {
 	setNumber(&s.QueueTimeout, b.QueueTimeout)
 	setNumber(&s.QueueLength, b.QueueLength)
 	set(&s.Affinity, b.Affinity)
-	if b.Handler != nil && b.Command == nil { // a client of an earlier version replaces a command with a handler
+	if b.Handler != nil && b.Command == nil && s.Command != "" { // a client of an earlier version replaces a command with a handler
 		s.Command, s.ReadyPath, s.NoPort = "", "", false
+		s.ReadyCommand, s.MinUptime = "", 0
 	}
 	set(&s.Command, b.Command)
 	set(&s.ReadyPath, b.ReadyPath)
+	set(&s.ReadyCommand, b.ReadyCommand)
+	set(&s.ReadyEvent, b.ReadyEvent)
+	setNumber(&s.MinUptime, b.MinUptime)
 	set(&s.NoPort, b.NoPort)
 	if s.Command != "" {
 		f.Runtime, f.Handler = cmp.Or(f.Runtime, "python3"), cmp.Or(f.Handler, "command")
@@ -222,6 +230,7 @@ func show(f *yr.Function) fields {
 		"kind": f.Kind, "interface": s.Interface, "runtimeUsed": s.Runtime, "storageType": storage, "codePath": cmp.Or(f.Package, f.CodePath), "image": f.Image, "pip": append([]string{}, yr.WithoutImageGuard(f.Pip)...),
 		"hosts": append([]string{}, f.Hosts...), "idleTime": s.IdleTime, "public": s.Public, "idempotent": s.Idempotent, "enableAgentSession": s.Sessions, "enableSessionCtx": s.Contexts,
 		"queueTimeout": s.QueueTimeout, "queueLength": s.QueueLength, "affinity": s.Affinity, "command": s.Command, "readyPath": s.ReadyPath, "noPort": s.NoPort,
+		"readyCommand": s.ReadyCommand, "readyEvent": s.ReadyEvent, "minUptime": s.MinUptime,
 		"port":            s.Port,
 		"extendedHandler": fields{"initializer": s.Initializer, "pre_stop": s.PreStop},
 		"extendedTimeout": fields{"initializer": s.InitTimeout, "pre_stop": s.PreStopTimeout},

@@ -68,7 +68,7 @@ func (h Handler) describe(r *http.Request, b *description, f *yr.Function) error
 	if err := functions.Check(f); err != nil || !check || f.Kind != yr.KindService {
 		return err
 	}
-	if b.warning, err = h.Check(r.Context(), f); err != nil || len(f.Hosts) == 0 || yr.IsWebApp(f.Service.Interface) {
+	if b.warning, err = h.checkRelease(r.Context(), f, b.AllowServerErrors); err != nil || len(f.Hosts) == 0 || yr.IsWebApp(f.Service.Interface) {
 		return err
 	}
 	return functions.Invalid.Errorf("%s is a handler or has no port, and only a web application can have a host; leave the host out", f.Handler)

@@ -31,6 +31,9 @@ type Handler struct {
 	CodeStore config.Bucket                                                 // for storageType s3; a Name is the only bucket that functions may use
 	Check     func(context.Context, *yr.Function) (warning string, _ error) // loads the code
 	Serve     func(*yr.Function)                                            // takes over the instances of Check, once the function is stored
+
+	// CheckAndCompare is like Check, and also refuses a web application that newly fails at /.
+	CheckAndCompare func(context.Context, *yr.Function) (warning string, _ error)
 }
 
 // fields is a JSON object.

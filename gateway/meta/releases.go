@@ -38,6 +38,16 @@ func (h Handler) rollback(r *http.Request) (fields, error) {
 	return success(fields{"function": show(f), "released": released, "warnings": h.warnings(r.Context(), f, old.Package, warning)}), nil
 }
 
+// checkRelease starts the instances of a release that is not stored yet.
+func (h Handler) checkRelease(ctx context.Context, f *yr.Function, allowServerErrors bool) (warning string, _ error) {
+	u, _ := yr.ParseURN(f.URN)
+	f.Service.UsesAppData = strings.Contains(f.Service.Command, yr.AppDataVariable) || h.Packages.UsesAppData(ctx, u.Tenant, f.Package)
+	if allowServerErrors {
+		return h.Check(ctx, f)
+	}
+	return h.CheckAndCompare(ctx, f)
+}
+
 // released is the response to a request that has registered or changed f.
 func (h Handler) released(r *http.Request, f *yr.Function, oldPackage, warning string) fields {
 	response := fields{"function": show(f)}

@@ -75,6 +75,7 @@ type Parts interface {
 
 // Services loads and starts services that are not registered yet. workloads/services implements it.
 type Services interface {
+	FrontPages
 	Inspect(context.Context, *yr.Function) error
 	Check(context.Context, *yr.Function) (warning string, _ error)
 	Serve(*yr.Function)
@@ -107,6 +108,7 @@ type Applications struct {
 func New(opt Options) *Applications {
 	a := &Applications{opt: opt, store: store{opt.Member.Records}}
 	a.ctx, a.cancel = context.WithCancel(context.Background())
+	a.keepNode()
 	return a
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"yr/pkg/durable"
+	"yr/pkg/functions"
 	"yr/pkg/yr"
 	"yr/workloads/parts"
 )
@@ -23,6 +24,10 @@ type Request struct {
 	Description string            `json:"description,omitempty"`
 	// StrictClasses refuses the release if stored values may not fit its classes. Otherwise that is a warning.
 	StrictClasses bool `json:"strict_classes,omitempty"`
+	// AllowServerErrors releases a web application that fails at /, although the running release does not.
+	AllowServerErrors bool `json:"allow_server_errors,omitempty"`
+	// UsesAppData says that a Python file of the package names $YR_APP_DATA.
+	UsesAppData bool `json:"-"`
 
 	By     string `json:"-"` // who asks
 	DryRun bool   `json:"-"` // load the release and compare it, and change nothing
@@ -33,6 +38,8 @@ type Outcome struct {
 	Application View         `json:"application"`
 	Changes     []Difference `json:"changes"`
 	Warnings    []string     `json:"warnings"`
+
+	PreviousPackage string `json:"-"` // empty for a first release
 }
 
 // rollout is the replacement of one release by the next.
@@ -44,6 +51,9 @@ type rollout struct {
 	warnings             []string          // of services
 	classWarnings        []string
 	switched             bool // false in a dry run
+
+	notes      []string   // see notef
+	frontPages frontPages // of the old release, in the order of the next one's services
 }
 
 // Deploy makes a new release. After an error the previous release runs, unless the error says that this is unknown.
@@ -55,7 +65,7 @@ func (a *Applications) Deploy(ctx context.Context, id ID, req Request) (Outcome,
 		return Outcome{}, err
 	}
 	return a.roll(ctx, id, func(ctx context.Context, r *rollout) error {
-		r.next = &release{ID: id, By: req.By, Description: req.Description, Manifest: req.Manifest}
+		r.next = &release{ID: id, By: req.By, Description: req.Description, Manifest: req.Manifest, UsesAppData: req.UsesAppData}
 		r.next.Given = slices.Sorted(maps.Keys(req.Variables))
 		if err := r.prepare(ctx, req.Variables); err != nil {
 			return err
@@ -68,6 +78,9 @@ func (a *Applications) Deploy(ctx context.Context, id ID, req Request) (Outcome,
 		}
 		if err := r.checkClasses(ctx, req.StrictClasses); err != nil || req.DryRun {
 			return err
+		}
+		if !req.AllowServerErrors {
+			r.askRunningRelease(ctx)
 		}
 		return r.switchOver(ctx)
 	})
@@ -126,15 +139,16 @@ func (a *Applications) roll(ctx context.Context, id ID, run func(context.Context
 		return run(ctx, r)
 	})
 	if err != nil {
-		return Outcome{}, id.errorf(codeOf(err), "%s", redact(id.reason(err), r.newValues))
+		return Outcome{}, id.errorf(codeOf(err), "%s", functions.WithProjectNames(redact(id.reason(err), r.newValues)))
 	}
 	out := Outcome{Application: a.view(r.next, StateReady), Changes: r.differences(), Warnings: []string{}}
+	out.PreviousPackage = r.old.Manifest.Package
 	if r.switched {
 		out.Application.Remaining = a.remaining(ctx, id)
 		out.Warnings = append(out.Warnings, r.outdatedSecrets(out.Application.Remaining)...)
 	}
-	for _, warning := range slices.Concat(r.next.warnings(), r.classWarnings, r.warnings) {
-		out.Warnings = append(out.Warnings, redact(warning, r.newValues))
+	for _, warning := range slices.Concat(r.next.warnings(), r.classWarnings, r.warnings, r.notes) {
+		out.Warnings = append(out.Warnings, functions.WithProjectNames(redact(warning, r.newValues)))
 	}
 	return out, nil
 }
@@ -160,6 +174,9 @@ func (a *Applications) refuseNodes(ctx context.Context, id ID, tooOld *regexp.Re
 
 // prepare numbers the next release, and makes its secrets available to workers. given has the values of next.Given.
 func (r *rollout) prepare(ctx context.Context, given map[string]string) (err error) {
+	if err := r.placeFiles(ctx); err != nil {
+		return err
+	}
 	r.next.Number, r.next.Created = r.old.Number+1, time.Now().UTC()
 	if r.newValues, err = r.store.resolveSecrets(ctx, r.next, given); err != nil {
 		return err
@@ -205,6 +222,9 @@ func (r *rollout) trySwitch(ctx context.Context, sequence int64, services []*yr.
 		}
 	}
 	if r.warnings, err = r.start(ctx, services); err != nil {
+		return err
+	}
+	if err := r.checkFrontPages(ctx, services); err != nil {
 		return err
 	}
 	undo.Parts = true

@@ -21,7 +21,7 @@ type Difference struct {
 }
 
 // kinds are the kinds of differences, in the order in which they are listed.
-var kinds = []string{"code", "environment", "package", "variable", "secret", "service", "task", "schedule", "actor"}
+var kinds = []string{"code", "environment", "package", "variable", "secret", "lasting", "service", "task", "schedule", "actor"}
 
 type (
 	item struct{ kind, name string }
@@ -71,6 +71,9 @@ func (r *release) inventory(secrets map[string]string) map[item]fields {
 	}
 	for name, value := range secrets {
 		all[item{"secret", name}] = fields{"": value}
+	}
+	for _, path := range m.Lasting {
+		all[item{"lasting", path}] = fields{"node": string(r.Node)}
 	}
 	for _, s := range m.Services {
 		entry := map[string]any{"entry": s.Handler, "hosts": s.Hosts}

@@ -30,6 +30,10 @@ type Manifest struct {
 	// CurrentSecrets gives the values of this release's secrets to the tasks of earlier releases too.
 	CurrentSecrets bool `json:"current_secrets,omitempty"`
 
+	// Lasting are the paths in the project whose files outlive releases. LastingNode has them; if empty, yr chooses.
+	Lasting     []string `json:"lasting,omitempty"`
+	LastingNode yr.Node  `json:"lasting_node,omitempty"`
+
 	Services  []Service        `json:"services,omitempty"`
 	Entries   []parts.Entry    `json:"entries,omitempty"`
 	Schedules []parts.Schedule `json:"schedules,omitempty"`

@@ -21,6 +21,9 @@ type release struct {
 	Description string    `json:"description,omitempty"`
 	RollbackOf  int       `json:"rollback_of,omitempty"`
 
+	Node        yr.Node `json:"node,omitempty"`          // has the lasting folders of this release or an earlier one
+	UsesAppData bool    `json:"uses_app_data,omitempty"` // the code names $YR_APP_DATA
+
 	Manifest Manifest          `json:"manifest"`
 	Parts    parts.Description `json:"parts"`
 	// ServerPackages are the requirements that web applications need in addition to Manifest.Pip, by service.
@@ -36,6 +39,7 @@ const checkSequence = 0
 func (r *release) source(sequence int64) parts.Source {
 	m := &r.Manifest
 	env := merged(m.Options.Env, map[string]string{tasks.ReleaseVariable: strconv.Itoa(r.Number)})
+	r.addFileVariables(env)
 	if r.Snapshot != "" {
 		env[pool.SecretsVariable] = r.Snapshot
 	}

@@ -25,6 +25,8 @@ type View struct {
 	State   string      `json:"state"`
 	Release ReleaseView `json:"release"`
 
+	Problems []string `json:"problems,omitempty"` // why it is degraded
+
 	Remaining *tasks.Remaining `json:"remaining,omitempty"` // not in lists and dry runs
 }
 
@@ -37,6 +39,9 @@ type ReleaseView struct {
 	RollbackOf  int       `json:"rollback_of,omitempty"` // the release that this one copies
 	Package     string    `json:"package"`
 	Image       string    `json:"image,omitempty"`
+
+	Lasting     []string `json:"lasting,omitempty"`
+	LastingNode yr.Node  `json:"lasting_node,omitempty"`
 
 	Variables []string       `json:"variables"`
 	Secrets   []string       `json:"secrets"`
@@ -129,7 +134,7 @@ func (a *Applications) view(r *release, state string) View {
 	m := &r.Manifest
 	v := ReleaseView{
 		Number: r.Number, Created: r.Created, By: r.By, Description: r.Description, RollbackOf: r.RollbackOf,
-		Package: m.Package, Image: m.Options.Image,
+		Package: m.Package, Image: m.Options.Image, Lasting: m.Lasting, LastingNode: r.Node,
 		Variables: sortedSet(slices.Collect(maps.Keys(m.Options.Env))), Secrets: sortedSet(slices.Concat(m.Secrets, r.Given)),
 		Services: []ServiceView{}, Tasks: []string{}, Schedules: []ScheduleView{}, Actors: []string{},
 	}

@@ -1,0 +1,145 @@
+package applications
+
+// Lasting folders: which paths a release may declare, which node has them, and why that node cannot be drained.
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"yr/pkg/yr"
+	"yr/workloads/parts"
+)
+
+// Limits of Manifest.Lasting.
+const (
+	MaxLasting     = 20
+	MaxLastingPath = 100 // bytes
+)
+
+func (m *Manifest) checkLasting() error {
+	switch {
+	case len(m.Lasting) == 0 && m.LastingNode != "":
+		return fmt.Errorf("lasting-node names the node of the lasting folders; add lasting, or leave it out")
+	case len(m.Lasting) == 0:
+		return nil
+	case len(m.Lasting) > MaxLasting:
+		return fmt.Errorf("lasting has %d paths, and at most %d are possible", len(m.Lasting), MaxLasting)
+	case len(m.Services) == 0:
+		return fmt.Errorf("lasting needs at least one service; tasks and actors can keep files in $YR_APP_DATA")
+	case slices.ContainsFunc(m.allOptions(), func(o *parts.Options) bool { return o.Image != "" }):
+		return fmt.Errorf("a container has no lasting folders; remove image or lasting")
+	}
+	for i, path := range m.Lasting {
+		name := strings.TrimSuffix(path, "/")
+		if !fs.ValidPath(name) || name == "." || len(path) > MaxLastingPath || strings.ContainsAny(path, ":*\x00") {
+			return fmt.Errorf(`lasting has %.100q; write a path inside the project, such as "media" or "data/db.sqlite3", `+
+				"with up to %d bytes and without : and *", path, MaxLastingPath)
+		}
+		if overlaps(m.Lasting[:i], path) {
+			return fmt.Errorf("lasting has %q and another path that overlaps with it; keep the outer one", path)
+		}
+	}
+	return nil
+}
+
+func overlaps(paths []string, path string) bool {
+	return slices.ContainsFunc(paths, func(other string) bool { return isWithin(other, path) || isWithin(path, other) })
+}
+
+func isWithin(path, outer string) bool {
+	return strings.HasPrefix(path+"/", strings.TrimSuffix(outer, "/")+"/")
+}
+
+// IsLasting reports whether a file of the upload outlives releases.
+func (m *Manifest) IsLasting(file string) bool { return overlaps(m.Lasting, file) }
+
+// placeFiles chooses the node of the next release's lasting folders, and warns of files that the release will not find.
+func (r *rollout) placeFiles(ctx context.Context) error {
+	m, old := &r.next.Manifest, &r.old.Manifest
+	if r.next.RollbackOf != 0 { // a rollback changes the code, and leaves the files where they are
+		m.LastingNode = ""
+		earlier := slices.DeleteFunc(m.Lasting, func(path string) bool { return overlaps(old.Lasting, path) })
+		m.Lasting = slices.Concat(old.Lasting, earlier)
+	}
+	if err := m.checkLasting(); err != nil {
+		return r.id.errorf(yr.ParamInvalid, "%v", err)
+	}
+	for _, path := range old.Lasting {
+		if !slices.ContainsFunc(m.Lasting, func(outer string) bool { return isWithin(path, outer) }) {
+			r.notef("%s is no longer lasting; its files remain in %s", path, r.old.filesPlace())
+		}
+	}
+	for _, s := range m.Services {
+		r.next.UsesAppData = r.next.UsesAppData || strings.Contains(s.Settings.Command, yr.AppDataVariable)
+	}
+	r.next.Node = cmp.Or(m.LastingNode, r.old.Node)
+	nodes, err := listNodes(ctx, r.opt.Member)
+	if err != nil {
+		return err
+	}
+	r.noteFullCluster(nodes)
+	if len(m.Lasting) > 0 {
+		return r.chooseNode(ctx, nodes)
+	}
+	if r.next.UsesAppData && len(nodes) > 1 {
+		r.notef("each of the %d nodes has its own $YR_APP_DATA, unless their YR_APPS_DIR is a shared file system, and a "+
+			"pool deletes its machines with their files; declare lasting in [tool.yr] to stay on one permanent node", len(nodes))
+	}
+	return nil
+}
+
+func (r *rollout) chooseNode(ctx context.Context, nodes []yr.NodeView) error {
+	if err := r.refuseNodes(ctx, r.id, versionWithoutUpgrades, "lasting folders need 0.4.0"); err != nil {
+		return err
+	}
+	permanent := permanentNodes(nodes)
+	if r.next.Node == "" {
+		ready := slices.DeleteFunc(slices.Clone(permanent), func(n yr.NodeView) bool { return n.State != "ready" })
+		if len(ready) == 0 {
+			return r.id.errorf(yr.ResourceConfigError, "lasting folders need a ready node that is in no pool; see `yr nodes`")
+		}
+		r.next.Node = slices.MaxFunc(ready, func(a, b yr.NodeView) int {
+			return cmp.Compare(a.Capacity[yr.CPU], b.Capacity[yr.CPU])
+		}).ID
+	}
+	switch {
+	case !slices.ContainsFunc(permanent, func(n yr.NodeView) bool { return n.ID == r.next.Node }):
+		return r.id.errorf(yr.ResourceConfigError, "its lasting folders are in %s, which is absent or a machine of a pool; "+
+			"start that node, or copy the files to a permanent node and set lasting-node in [tool.yr]", r.next.filesPlace())
+	case r.old.Node == "":
+		r.notef("the lasting folders are in %s, where all parts run. `yr backup` does not hold them", r.next.filesPlace())
+	case r.old.Node != r.next.Node:
+		r.notef("the application moves to node %s, and yr does not copy its files from %s", r.next.Node, r.old.filesPlace())
+	}
+	return nil
+}
+
+func (r *release) filesPlace() string {
+	return fmt.Sprintf("apps/%s/_applications/%s in the data directory of node %s", r.Tenant, r.Name, r.Node)
+}
+
+// addFileVariables tells the workers of a release about their files.
+func (r *release) addFileVariables(env map[string]string) {
+	if len(r.Manifest.Lasting) > 0 {
+		env[yr.LastingVariable], env[yr.LastingNodeVariable] = strings.Join(r.Manifest.Lasting, ":"), string(r.Node)
+	} else if r.UsesAppData {
+		env[yr.UsesAppDataVariable] = "1"
+	}
+}
+
+// keepNode makes a drain of this node wait for as long as the node has lasting folders.
+func (a *Applications) keepNode() {
+	blocker := yr.Remainder{
+		What:   "an application with lasting folders",
+		Reason: "copy its files to another node and deploy it with lasting-node, or remove it",
+	}
+	a.opt.Member.AddDrainBlocker(blocker, func() bool {
+		return slices.ContainsFunc(a.opt.Registry.All(), func(f *yr.Function) bool {
+			return f.Application != "" && f.Environment[yr.LastingNodeVariable] == string(a.opt.Member.Node)
+		})
+	})
+}

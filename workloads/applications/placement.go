@@ -1,0 +1,105 @@
+package applications
+
+// Keeps workers with their files: on the node of their lasting folders, or at least off the machines of pools.
+
+import (
+	"context"
+	"regexp"
+	"slices"
+	"strconv"
+	"time"
+
+	core "yr/pkg/yr"
+	"yr/sdk/go/yr"
+	"yr/workloads/ownership"
+	"yr/workloads/pool"
+	"yr/workloads/tasks"
+)
+
+// placementTimeout limits what a worker's start asks the masters, so that workers also start while there is no leader.
+const placementTimeout = time.Second
+
+// Placement restricts the nodes of workers that keep files.
+type Placement struct {
+	Member    *ownership.Member
+	SharedDir bool // YR_APPS_DIR is configured, so all nodes are taken to have the same $YR_APP_DATA
+}
+
+// Restrict adds a worker's requirements to its spec. It is pool.Options.Restrict.
+func (p Placement) Restrict(ctx context.Context, s *pool.Spec) {
+	ctx, cancel := context.WithTimeout(ctx, placementTimeout)
+	defer cancel()
+	switch {
+	case s.Env[core.LastingNodeVariable] != "":
+		node := p.lastingNode(ctx, s)
+		requireNode(s, yr.LabelTest{Key: "NODE_ID", Values: []string{string(node)}}, node)
+	case s.Env[core.UsesAppDataVariable] != "" && s.Env[core.AppDataVariable] == "" && !p.SharedDir:
+		inNoPool := yr.LabelTest{Key: core.PoolLabel, Not: true}
+		nodes, err := p.Member.Nodes(ctx)
+		able := slices.DeleteFunc(permanentNodes(nodes), func(n core.NodeView) bool { return !couldHold(n, &s.Options) })
+		if err != nil || slices.ContainsFunc(able, func(n core.NodeView) bool { return n.ID == s.Overcommit }) {
+			requireNode(s, inNoPool, s.Overcommit)
+		} else if len(able) > 0 { // otherwise only a pool can run the worker, and its deployment has warned of that
+			requireNode(s, inNoPool, able[0].ID)
+		}
+	}
+}
+
+// lastingNode returns the node of a worker's release, unless a later release has moved the application.
+func (p Placement) lastingNode(ctx context.Context, s *pool.Spec) core.Node {
+	own, _ := strconv.Atoi(s.Env[tasks.ReleaseVariable])
+	_, current, err := store{p.Member.Records}.current(ctx, ID{Tenant: s.Tenant, Name: s.Env["YR_APPLICATION"]})
+	if err == nil && current.Number > own && current.Node != "" {
+		return current.Node
+	}
+	return core.Node(s.Env[core.LastingNodeVariable])
+}
+
+// requireNode adds a test to each of the spec's required rules, which are alternatives. overcommit passes the test.
+func requireNode(s *pool.Spec, test yr.LabelTest, overcommit core.Node) {
+	rules, added := slices.Clone(s.Options.Affinities), false
+	for i, rule := range rules {
+		if rule.Required && !rule.OfInstances && !rule.Elsewhere {
+			rules[i].Tests, added = append(slices.Clip(rule.Tests), test), true
+		}
+	}
+	if !added {
+		rules = append(rules, yr.Affinity{Required: true, Tests: []yr.LabelTest{test}})
+	}
+	s.Options.Affinities = rules
+	if s.Overcommit != "" {
+		s.Overcommit = overcommit
+	}
+}
+
+// couldHold reports whether a node would have room for a worker if it were empty.
+func couldHold(n core.NodeView, o *yr.InvokeOptions) bool {
+	for wanted, amount := range o.CustomResources {
+		pattern, err := regexp.Compile("^(?:" + wanted + ")$") // the name of a device is a pattern
+		for name, has := range n.Capacity {
+			if name == wanted || err == nil && pattern.MatchString(name) {
+				amount -= has
+			}
+		}
+		if amount > 0 {
+			return false
+		}
+	}
+	return n.Capacity[core.CPU] >= max(o.CPU, pool.MinCPU) && n.Capacity[core.Memory] >= o.Memory
+}
+
+// permanentNodes returns the members of the cluster that are no machines of a pool.
+func permanentNodes(nodes []core.NodeView) []core.NodeView {
+	return slices.DeleteFunc(slices.Clone(nodes), func(n core.NodeView) bool {
+		return n.State == core.NodeLost || n.Labels[core.PoolLabel] != ""
+	})
+}
+
+// listNodes returns the nodes that are not lost.
+func listNodes(ctx context.Context, m *ownership.Member) ([]core.NodeView, error) {
+	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
+	defer cancel()
+	nodes, err := m.Nodes(ctx)
+	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n core.NodeView) bool { return n.State == core.NodeLost })
+	return nodes, core.Wrap("list the nodes", core.Communication, err)
+}
