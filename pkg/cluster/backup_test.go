@@ -69,6 +69,7 @@ func TestBackupAndRestore(t *testing.T) {
 	a, _, err := c.Nodes().Get(ctx, "a")
 	require.NoError(t, err)
 	require.Equal(t, cluster.NodeDead, a.State)
+	require.Contains(t, a.Labels, cluster.FormerLabel)
 	known, err := c.Facts().Masters(ctx)
 	require.NoError(t, err)
 	require.Empty(t, known)

@@ -109,6 +109,9 @@ func readLog(dir string, applied uint64) ([]*raftpb.Entry, error) {
 // bucket may have versions that the source wrote after its backup. Those versions can encode 2^20 epochs.
 const skippedEpochs = 256
 
+// FormerLabel marks a node from before a restore until it registers again. The dashboard does not report it as a loss.
+const FormerLabel = "yr.former"
+
 // BeginAnew turns a restored or recovered registry into a new cluster's registry. It declares all nodes dead and forgets the
 // masters, so that none of them is contacted. If a former node had this node's name, identity inherits its cordon. BeginAnew
 // runs before any master leads, and may be repeated.
@@ -130,6 +133,10 @@ func (c *Cluster) BeginAnew(ctx context.Context, id yr.ClusterID, identity strin
 				r.become(NodeDead, c.options.Now())
 			}
 			r.Master = false
+			if r.Labels == nil {
+				r.Labels = map[string][]string{}
+			}
+			r.Labels[FormerLabel] = []string{"true"}
 			return true, nil
 		})
 		if err != nil {

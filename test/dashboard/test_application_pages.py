@@ -46,7 +46,7 @@ class Reader(actors.Actor[Read]):
         self.state.articles += 1
 
 def web(environ, start_response):
-    start_response("200 OK", [("Content-Type", "text/plain")])
+    start_response("500 Error" if environ["PATH_INFO"] == "/broken" else "200 OK", [("Content-Type", "text/plain")])
     return [os.environ["EDITION"].encode()]
 """
 SECRET = "not-for-any-page"
@@ -119,3 +119,11 @@ def test_a_schedule_is_controlled_and_its_failures_form_one_row(tab: Page, news:
     tab.route("**/yr/v1/**", two_hours_later)
     shows(tab, "Nothing has failed in the last hour.")
     tab.unroute_all(behavior="ignoreErrors")
+
+
+def test_an_application_whose_requests_fail_is_degraded(tab: Page, news: Cluster) -> None:
+    url = news.get("/yr/v1/applications/news")["release"]["services"][0]["url"]
+    assert [tab.request.get(url + "broken").status for _ in range(3)] == [500] * 3
+    news.log_in(tab)
+    visit(tab, "applications/default/news")
+    shows(tab, "degraded", "requests have failed in the last 5 minutes")

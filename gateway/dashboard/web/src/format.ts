@@ -25,6 +25,9 @@ export function duration(seconds: number): string {
   return `${Math.floor(seconds / 86400)} days`;
 }
 
+/** Unlike duration, this does not round to minutes, so that the labels of an axis are in proportion. */
+export const latency = (seconds: number) => (seconds < 60 ? duration(seconds) : `${figure(seconds)} s`);
+
 /** Milliseconds since 1970, of an RFC 3339 time or of a task's microseconds. */
 export const millis = (time: string | number) => (typeof time === "number" ? time / 1000 : Date.parse(time));
 

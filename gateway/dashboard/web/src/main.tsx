@@ -12,7 +12,7 @@ import { Calls, Explained, Instances } from "./pages/instances";
 import { JobPage, Jobs } from "./pages/jobs";
 import { LogPage, Logs } from "./pages/logs";
 import { Memory, Objects } from "./pages/memory";
-import { NodePage, Nodes } from "./pages/nodes";
+import { isFormer, NodePage, Nodes } from "./pages/nodes";
 import { OverviewPage } from "./pages/overview";
 import { PoolsPage } from "./pages/pools";
 import { SchedulesPage } from "./pages/schedules";
@@ -88,7 +88,7 @@ function Health({ nodes, alive }: { nodes: Query<List<Node>>; alive: Query<unkno
   if (nodes.error && nodes.error.status !== 403) {
     return <Notice tone="bad">The cluster has no leader that answers; a majority of its masters must run. {nodes.error.message}</Notice>;
   }
-  const lost = nodes.data?.items.filter((n) => n.state === "lost") ?? [];
+  const lost = nodes.data?.items.filter((n) => n.state === "lost" && !isFormer(n)) ?? [];
   const silent = nodes.data?.items.filter((n) => n.silent) ?? [];
   return (
     <>

@@ -196,6 +196,8 @@ export interface Storage {
 }
 
 export type Release = {
+  lasting?: string[];
+  lasting_node?: string;
   number: number;
   created: string;
   by: string;
@@ -210,7 +212,7 @@ export type Release = {
   actors: string[];
 };
 
-export type Application = { name: string; tenant: string; state: string; release: Release };
+export type Application = { name: string; tenant: string; state: string; release: Release; problems?: string[] };
 
 export type Schedule = {
   project: string;

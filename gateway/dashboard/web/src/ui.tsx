@@ -53,7 +53,7 @@ export function Card(props: { title?: string; tools?: Children; children: Childr
 const TONES = {
   good: "ready running succeeded active ok",
   busy: "waiting pending queued new scheduling creating starting cordoned draining drained lagging sub_health stuck switching removing paused",
-  bad: "failed fatal lost timed_out schedule_failed evicted broken dead failing unreachable stalled",
+  bad: "failed fatal lost timed_out schedule_failed evicted broken dead failing unreachable stalled degraded",
 };
 
 export const toneOf = (state: string) =>

@@ -1,7 +1,7 @@
 import { useQuery } from "../api";
 import { path, withQuery } from "../route";
 import type { Application, List, Release } from "../types";
-import { Action, Ago, Begin, Card, Facts, Filter, Listing, Loaded, listURL, Page, State, Table } from "../ui";
+import { Action, Ago, Begin, Card, Facts, Filter, Listing, Loaded, listURL, Notice, Page, State, Table } from "../ui";
 import { Schedules } from "./schedules";
 
 /** A rollback starts the old release before it answers, and may have to install its packages. */
@@ -103,6 +103,11 @@ function Details({ application }: { application: Application }) {
   const { name, tenant, release } = application;
   return (
     <>
+      {application.problems?.map((problem) => (
+        <Notice key={problem} tone="bad">
+          {problem}
+        </Notice>
+      ))}
       <Card>
         <Facts
           facts={{
@@ -111,6 +116,7 @@ function Details({ application }: { application: Application }) {
             Image: release.image,
             Tasks: links(release.tasks, (task) => withQuery("#/tasks", { project: name, name: task })),
             Actors: links(release.actors, (actor) => path`#/actors/${name}.${actor}`),
+            "Lasting folders": release.lasting && `${release.lasting.join(", ")} on node ${release.lasting_node}`,
             Variables: release.variables.join(", "),
             Secrets: release.secrets.join(", "),
           }}

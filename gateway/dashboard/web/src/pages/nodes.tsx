@@ -18,6 +18,9 @@ export function reserved(nodes: Node[], resource: string): [number, number] {
 /** Whether the node sends heartbeats. */
 export const isUp = (node: Node) => node.state !== "lost" && !node.silent;
 
+/** A node of the cluster that this one was restored from. */
+export const isFormer = (node: Node) => Boolean(node.labels?.["yr.former"]);
+
 function Reserved({ node, resource }: { node: Node; resource: string }) {
   const [used, total] = reserved([node], resource);
   return !isUp(node) ? null : (

@@ -7,7 +7,7 @@ import { path } from "../route";
 import type { Call, Cursor, DeadLetter, Instance, Issue, Job, List, Machine, Node, Overview, Service, Task, Traffic } from "../types";
 import { Ago, Card, Empty, Meter, Missed, Page, Problem, State, Table, Tile } from "../ui";
 import { jobLink } from "./jobs";
-import { isUp, reserved, UsageCharts } from "./nodes";
+import { isFormer, isUp, reserved, UsageCharts } from "./nodes";
 import { loadOf, serviceColumns, serviceLink } from "./services";
 
 /** How many tasks, jobs and dead letters are named. */
@@ -153,7 +153,7 @@ export function OverviewPage() {
     ...items(waitingTasks).map(taskRow),
   ];
   const failed = [
-    ...(nodes ?? []).filter((n) => ["lost", "unreachable", "stalled"].includes(n.state)).map(nodeRow),
+    ...(nodes ?? []).filter((n) => ["lost", "unreachable", "stalled"].includes(n.state) && !isFormer(n)).map(nodeRow),
     ...serviceRows("failing", (s) => {
       const { errors, rate } = load(s);
       return (!s.queued && s.reason) || (errors > 0 && `${figure((100 * errors) / rate)} % of the last minute's requests failed`);

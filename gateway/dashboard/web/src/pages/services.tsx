@@ -1,6 +1,6 @@
 import { now, useQuery } from "../api";
 import { byTime, Chart, INTERVAL } from "../chart";
-import { count, duration, figure, percent, sum } from "../format";
+import { count, duration, figure, latency, percent, sum } from "../format";
 import { path, withQuery } from "../route";
 import type { List, Load, Service, ServiceLog, Traffic } from "../types";
 import {
@@ -108,7 +108,7 @@ function TrafficCharts({ traffic }: { traffic: Traffic[] }) {
       <Chart
         title="Latency"
         minutes={MINUTES}
-        format={duration}
+        format={latency}
         series={[
           { name: "p50", points: byTime(points, (l) => l.p50, Math.max) },
           { name: "p99", tone: "second", points: byTime(points, (l) => l.p99, Math.max) },
