@@ -158,3 +158,20 @@ def test_sudo_and_ping(node, registry):
     printed = node.job(registry.push("sudo", *layers, User="app"), f"sudo id; /{ping} -c1 127.0.0.1")
     assert "uid=0(root)" in printed
     assert "1 received" in printed
+
+
+@pytest.mark.long
+def test_a_command_is_checked_and_its_main_process_is_stopped_first(node, registry, tmp_path, monkeypatch):
+    image = registry.push("graceful", busybox_layer(), python_layer())
+    monkeypatch.chdir(tmp_path)
+    Path("main.py").write_text("""import signal, subprocess
+child = subprocess.Popen(["cat"], stdin=subprocess.PIPE)
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+open("/tmp/ready", "w")
+signal.sigwait([signal.SIGTERM])
+child.communicate(b"the job is finished\\n")""")
+    deploy = "deploy", "--name", "demo/calm", "--image", image, "--no-port", "--min=1", "--min-uptime=1"
+    node.yr(*deploy, "--command", "python3 main.py; true", "--ready-command", "test -e /tmp/ready")
+    node.yr(*deploy, "--command", "sleep 600")
+    until(lambda: "the job is finished" in node.yr("logs", "demo/calm"))
+    node.yr("undeploy", "demo/calm")
