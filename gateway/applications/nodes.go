@@ -16,7 +16,7 @@ import (
 )
 
 // ProblemsPath returns Handler.Problems of the node that is asked.
-const ProblemsPath = "/yr/v1/services/problems"
+const ProblemsPath = "/yr/v1/degraded"
 
 // problems asks all nodes. The services of a node that does not answer move to another one.
 func (h Handler) problems(ctx context.Context) map[string]string {

@@ -70,9 +70,12 @@ func (r *rollout) noteFullCluster(nodes []yr.NodeView) {
 		reserved += float64(f.Service.Instances.Min) * max(f.CPU, pool.MinCPU)
 	}
 	for _, n := range nodes {
+		if n.Labels[yr.PoolLabel] != "" { // its pool can add room
+			return
+		}
 		capacity += n.Capacity[yr.CPU]
 	}
-	if reserved > 0 && capacity-reserved < pool.MinCPU {
+	if reserved > 0 && capacity > 0 && capacity-reserved < pool.MinCPU {
 		r.notef("the min instances of all services reserve %.0f of the nodes' %.0f millicores even while they are idle, so tasks, "+
 			"actors and jobs will wait; lower min or cpu, add a node, or start the node with a larger values.cpu_num", reserved, capacity)
 	}

@@ -1,6 +1,6 @@
 """Stops the processes of a command, the main process first. workloads/command/stop.go does the same in containers.
 
-A server such as Celery or gunicorn lets its children finish their jobs, but the children die if they get the signal too.
+A server such as Celery or gunicorn lets its children finish their jobs, but they die if they get the signal too.
 """
 
 from __future__ import annotations
