@@ -33,6 +33,8 @@ type Nodes interface {
 	Usage() map[yr.Node]Usage
 	// SetDraining begins a drain without a deadline, or makes the node ready again.
 	SetDraining(ctx context.Context, node yr.Node, draining bool) error
+	// Evict begins a drain that ends the running work.
+	Evict(ctx context.Context, node yr.Node) error
 	// GiveUp declares a silent node dead.
 	GiveUp(node yr.Node) error
 	// Forget stops showing a dead node as lost.

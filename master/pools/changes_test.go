@@ -1,6 +1,7 @@
 package pools
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"time"
@@ -30,6 +31,8 @@ func (w *world) reelect(t *testing.T, pools ...config.Pool) {
 	w.sleep(time.Second)
 }
 
+func (w *world) Evict(ctx context.Context, node yr.Node) error { return w.SetDraining(ctx, node, true) }
+
 func (w *world) growth() yr.Growth {
 	growth, _ := w.Advise(w, w.demand[0].Shape, true)
 	return growth
@@ -57,6 +60,7 @@ func TestEmptyingDrainsAndAShutdownDoesNot(t *testing.T) {
 		assert.Equal(t, "draining", w.nodes[name].Status)
 		assert.Len(t, w.machines, 1)
 		require.NoError(t, w.change(t, yr.PoolShutdown, "", nil))
+		w.sleep(3 * time.Second)
 		assert.Empty(t, w.machines)
 		assert.Len(t, w.started, 1)
 	})

@@ -60,6 +60,7 @@ type machine struct {
 	keptBy    string // see yr.MachineView
 	keptSince time.Time
 
+	evicted   bool          // it is stopped without waiting for its drain
 	unsent    bool          // this leader has added it, and has not asked the provider yet
 	busy      bool          // a request about it is in flight
 	listedBy  time.Time     // a list that begins later must have it, if it exists
@@ -223,8 +224,12 @@ func (t *term) act(ctx context.Context, m *machine) error {
 		if m.unsent {
 			t.start(ctx, p, m)
 		}
-	case u.Status == "draining" && !t.shuttingDown():
-	case u.Alive() && u.Status != "drained" && !t.shuttingDown():
+	case t.shuttingDown() && u.Alive() && !m.evicted: // the provider's signal would only begin a drain
+		err := t.nodes.Evict(ctx, m.name)
+		m.evicted, m.stopAt = err == nil, time.Now().Add(2*master.ReportEvery)
+		return err
+	case u.Status == "draining" && !m.evicted:
+	case u.Alive() && u.Status != "drained" && !m.evicted:
 		return t.nodes.SetDraining(ctx, m.name, true)
 	case m.State == stopping && !m.busy && !time.Now().Before(m.stopAt):
 		t.stop(ctx, p, m)

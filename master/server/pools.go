@@ -81,6 +81,12 @@ func (n ledNodes) SetDraining(ctx context.Context, node yr.Node, draining bool) 
 	})
 }
 
+func (n ledNodes) Evict(ctx context.Context, node yr.Node) error {
+	return n.server.restrain(ctx, n.reign, node, func(cluster.Restraint) cluster.Restraint {
+		return cluster.Restraint{Cordoned: true, Drain: time.Second, Evicted: true}
+	})
+}
+
 func (n ledNodes) GiveUp(node yr.Node) error {
 	return n.server.giveUp(n.reign.life, n.reign, node, "its pool reports that its machine is gone")
 }

@@ -11,7 +11,7 @@ from datetime import datetime
 
 import pytest
 import yr
-from node import until
+from node import YR, until
 from pooled import master
 from test_command_provider import PROVIDER
 from yr import _pools
@@ -97,6 +97,12 @@ def test_a_release_is_tried_on_its_new_machine(cluster, tmp_path):
     assert "second" in cluster.yr("invoke", "demo/model")
 
 
+def test_a_deployment_warns_of_files_on_a_machine(cluster, tmp_path):
+    (tmp_path / "count.py").write_text("import os\ndef handler(event, context):\n    return os.environ['YR_APP_DATA']\n")
+    deploy = [YR, "deploy", f"{tmp_path}/count.py:handler", "--log-dir-prefix", cluster.prefix]
+    assert "is deleted when the pool shrinks" in cluster.run("sh", "-c", '"$@" 2>&1', "sh", *deploy)
+
+
 def test_the_executor_follows_the_changes_of_a_pool(cluster):
     assert Executor().capacity == 3
     assert "overrides the configuration of small in: cpus, max" in cluster.yr("pools", "set", "small", "max=5", "cpus=2")
@@ -137,10 +143,17 @@ def test_logs_outlive_their_machine(cluster, tmp_path):
         between = datetime.now().astimezone().isoformat()
         cluster.yr("invoke", "shop/web")
         assert f"payment {release}" in cluster.yr("logs", "shop", "--since=1h")
-    call = yr.invoke(lambda: print("from a call", flush=True)).invoke()
-    yr.get(call)
+
+    class Greeter:
+        def greet(self):
+            print("from an instance", flush=True)
+
+    greeter = yr.instance(Greeter).invoke()
+    yr.get(greeter.greet.invoke())
+    name = greeter.instance_id
+    greeter.terminate()
     cluster.await_zero()
-    assert cluster.yr("logs", call.id) == "from a call\n"
+    assert cluster.yr("logs", name) == "from an instance\n"
     assert re.fullmatch(r"\w+ \| payment 1\n\w+ \| payment 2\n", cluster.yr("logs", "shop/web"))
     assert re.fullmatch(r"\S+T\S+ release=2 \w+ \| payment 2\n", cluster.yr("logs", "shop", "--since", between))
     assert not cluster.yr("logs", "shop", "-t", "--stream=err")

@@ -91,7 +91,7 @@ func couldHold(n core.NodeView, o *yr.InvokeOptions) bool {
 // permanentNodes returns the members of the cluster that are no machines of a pool.
 func permanentNodes(nodes []core.NodeView) []core.NodeView {
 	return slices.DeleteFunc(slices.Clone(nodes), func(n core.NodeView) bool {
-		return n.State == core.NodeLost || n.Labels[core.PoolLabel] != ""
+		return n.State == core.NodeLost || core.IsTemporary(n.Labels)
 	})
 }
 

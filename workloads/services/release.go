@@ -93,8 +93,22 @@ func (s *Services) Check(ctx context.Context, f *core.Function) (warning string,
 	if err != nil {
 		return warning, err
 	}
+	warning = strings.Trim(warning+"; "+s.warnOfTemporaryFiles(ctx, f, found.Node), "; ")
 	ofPort, err := s.assignPort(ctx, f)
 	return strings.Trim(warning+"; "+ofPort, "; "), err
+}
+
+// warnOfTemporaryFiles returns a warning if code that uses $YR_APP_DATA was tried on a machine of a pool.
+func (s *Services) warnOfTemporaryFiles(ctx context.Context, f *core.Function, tried core.Node) string {
+	u, _ := core.ParseURN(f.URN)
+	if env := environment(u, f); env[core.UsesAppDataVariable] == "" || env[core.AppDataVariable] != "" {
+		return ""
+	}
+	nodes, _ := s.opt.Member.Nodes(ctx)
+	if slices.ContainsFunc(nodes, func(n core.NodeView) bool { return n.ID == tried && core.IsTemporary(n.Labels) }) {
+		return "it runs on a machine of a pool, whose $YR_APP_DATA is deleted when the pool shrinks, unless YR_APPS_DIR is shared"
+	}
+	return ""
 }
 
 // assignPort gives a port to a web application that has no host name.
