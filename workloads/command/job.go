@@ -22,6 +22,8 @@ const (
 )
 
 type job struct {
+	attached attached
+
 	command string
 	output  tail
 
@@ -51,6 +53,8 @@ func (j *job) call(method string, args arguments) (any, error) {
 		return map[string]any{"node": os.Getenv("NODE_ID"), "ip": os.Getenv("HOST_IP"), "pid": os.Getpid()}, nil
 	case "follow":
 		return j.follow(args)
+	case "attach", "read_output", "write_input":
+		return j.attached.call(method, args)
 	}
 	return nil, fmt.Errorf("a job's driver has no method %.40q", method)
 }

@@ -9,7 +9,6 @@ import contextlib
 import json
 import math
 import os
-import shlex
 import shutil
 import signal
 import socket
@@ -21,6 +20,7 @@ import time
 from typing import IO, Any
 
 from yr import _job
+from yr._job_attached import AttachedDriver, python_first
 from yr.sandbox import _guard
 
 _MAX_BUFFERED = 4 << 20  # bytes of output that wait to be fetched; the worker's own log has all
@@ -32,7 +32,7 @@ _SIGNALLED = 128  # plus the signal's number is the exit code, as in a shell
 _NOT_STARTED = 126
 
 
-class Driver:
+class Driver(AttachedDriver):
     """Runs one command, once. Every method may be called again with the same arguments."""
 
     def __init__(self, submission_id: str, command: str, runtime_env: dict[str, Any]) -> None:
@@ -86,7 +86,7 @@ class Driver:
 
     def _start(self) -> None:
         scratch = tempfile.mkdtemp(prefix="yr_job_")  # the guard removes it
-        self._env["PATH"] = os.pathsep.join([*_python_first(scratch), self._env.get("PATH", os.defpath)])
+        self._env["PATH"] = os.pathsep.join([*python_first(scratch), self._env.get("PATH", os.defpath)])
         order = {
             "id": 0,
             "argv": ["/bin/sh", "-c", self._command],
@@ -165,13 +165,3 @@ class Driver:
         if count > 0:
             del self._output[:count]
             self._dropped += count
-
-
-def _python_first(scratch: str) -> list[str]:
-    """Return PATH entries that make ``python`` this interpreter, and that hold its packages' scripts."""
-    for name in ("python", "python3"):
-        path = os.path.join(scratch, name)
-        with open(path, "w", encoding="utf-8") as script:
-            script.write(f'#!/bin/sh\nexec {shlex.quote(sys.executable)} "$@"\n')
-        os.chmod(path, 0o700)
-    return [scratch] if sys.prefix == sys.base_prefix else [scratch, os.path.dirname(sys.executable)]
