@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -23,6 +24,9 @@ import (
 
 // slowRelease is the time after which the command says what it waits for.
 const slowRelease = 3 * time.Second
+
+// terminalCodes matches the colors and carriage returns that some build tools print even into a pipe.
+var terminalCodes = regexp.MustCompile(`\x1b\[[\d;?]*[A-Za-z]|\r`)
 
 // ReleaseOptions add to what a project's pyproject.toml says.
 type ReleaseOptions struct {
@@ -76,6 +80,14 @@ func Release(ctx context.Context, w Where, opt ReleaseOptions, out *Output) erro
 		return err
 	}
 	notice := time.AfterFunc(slowRelease, func() { fmt.Fprintln(out.Err, "the cluster is installing packages and loading the code") })
+	hasOutput := false
+	req.Progress = func(text string) {
+		if hasOutput { // the first text names the command, which may still wait for its packages
+			notice.Stop()
+		}
+		hasOutput = true
+		fmt.Fprint(out.Err, Plain(terminalCodes.ReplaceAllString(text, "")))
+	}
 	outcome, err := apps.Of(c).Release(ctx, id, req)
 	notice.Stop()
 	if err != nil {

@@ -53,12 +53,27 @@ func (a *app) apps() *cobra.Command {
 		return target.Remove(ctx, yes)
 	})
 	remove.Flags().BoolVarP(&yes, "yes", "y", false, "delete stored tasks and actors without asking")
-	group := commandGroup("apps", "Show, roll back and remove applications", `  yr apps list
+	group := commandGroup("apps", "Show, roll back and remove applications, and run commands in them", `  yr apps list
   yr apps history             in the folder of the application
   yr apps rollback shop --to 3`)
 	group.AddCommand(a.appsList(), command("show", "Show the current release, with its URLs", cli.Application.Show),
-		command("history", "List the releases", cli.Application.History), rollback, move, remove)
+		command("history", "List the releases", cli.Application.History), a.appsRun(), rollback, move, remove)
 	return group
+}
+
+func (a *app) appsRun() *cobra.Command {
+	c := &cobra.Command{
+		Use: "run [COMMAND [ARGUMENT...]]", Short: "Run a command or a shell in the current release",
+		Example: `  yr apps run python manage.py createsuperuser
+  yr apps run --app shop                          a shell
+  yr apps run 'pg_dump "$DATABASE_URL"' > shop.sql`,
+	}
+	c.Flags().SetInterspersed(false) // later options are the command's
+	name := c.Flags().String("app", "", "the `application` (default: the one in the current folder)")
+	noTerminal := c.Flags().Bool("no-tty", false, "give the command pipes, even if this is a terminal")
+	return a.applicationCommand(c, func() string { return *name }, func(target cli.Application, ctx context.Context) error {
+		return exitStatus(target.Run(ctx, c.Flags().Args(), *noTerminal))
+	})
 }
 
 func (a *app) appsList() *cobra.Command {

@@ -338,6 +338,7 @@ func (g *Gateway) routes() *http.ServeMux {
 	if o.Applications != nil {
 		applicationsapi.Handler{
 			Applications: o.Applications, Packages: o.Packages, Node: o.Source.Node().ID, Fan: g.fan, Problems: o.Services.Problems,
+			Client: g.clients.ForTenant,
 		}.Register(mux)
 	}
 	if o.Services != nil { // else the node runs nobody's code

@@ -16,8 +16,12 @@ func applicationRows() []rule {
 		row("DELETE "+one, develop, filtered, "Remove an application. Without delete_data, the status is 409 if it has stored tasks or actors.").
 			query("delete_data").returns(applications.ID{}),
 		lists[applications.ReleaseView](row("GET "+one+"/releases", view, filtered, "The kept releases, the newest first.")),
-		row("POST "+one+"/releases", develop, filtered, "Make a release, and wait until it is current.").
-			query("dry_run").takes(applications.Request{}).returns(applications.Outcome{}),
+		row("POST "+one+"/releases", develop, filtered, "Make a release, and wait until it is current. With follow, the response is lines of JSON.").
+			query("dry_run follow").takes(applications.Request{}).returns(applications.Outcome{}),
+		row("POST "+one+"/commands", develop, filtered, "Run a command in the current release, and follow its output.").
+			takes(httpapi.SandboxCommand{}).returns(jsonLines),
+		row("POST "+one+"/commands/{id}/input", develop, filtered, "Send input to a command.").
+			unaudited().takes(httpapi.CommandInput{}).returns(0),
 		row("POST "+one+"/rollback", develop, filtered, "Release a copy of an earlier release.").
 			takes(applicationsapi.Rollback{}).returns(applications.Outcome{}),
 		lists[applications.SecretView](row("GET "+one+"/secrets", view, filtered, "The names of an application's secrets.")),

@@ -8,6 +8,7 @@ import (
 	"path"
 	"strings"
 
+	"yr/cli/attach"
 	"yr/pkg/yr"
 )
 
@@ -65,7 +66,7 @@ func (u User) script(ctx context.Context, at location, script, name string, in i
 	var output strings.Builder
 	argv := []string{"/bin/sh", "-c", script, at.path, name}
 	if at.sandbox != "" {
-		if status, err := u.Exec(ctx, ExecOptions{Sandbox: at.sandbox, Argv: argv, In: in, Out: out, Err: &output}); err != nil || status == 0 {
+		if status, err := u.Exec(ctx, ExecOptions{Sandbox: at.sandbox, Options: attach.Options{Argv: argv, In: in, Out: out, Err: &output}}); err != nil || status == 0 {
 			return err
 		}
 	} else {

@@ -1,9 +1,11 @@
-// Package applications serves the HTTP API of applications and their secrets. No response has the value of a variable.
+// Package applications serves the HTTP API of applications and their secrets. Only the output of a one-off command
+// can have the value of a variable.
 package applications
 
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"io"
 	"maps"
@@ -15,6 +17,7 @@ import (
 	"yr/gateway/httpapi"
 	"yr/pkg/packages"
 	"yr/pkg/yr"
+	sdk "yr/sdk/go/yr"
 	"yr/workloads/applications"
 )
 
@@ -23,13 +26,15 @@ const Path = "/yr/v1/applications"
 
 // Rollback is the body of a rollback.
 type Rollback struct {
-	To int `json:"to,omitempty"` // the default is the release before the current one
+	To          int  `json:"to,omitempty"`           // the default is the release before the current one
+	WithSecrets bool `json:"with_secrets,omitempty"` // also restore the secrets that the release had
 }
 
 // Handler serves the routes.
 type Handler struct {
 	Applications *applications.Applications
 	Packages     *packages.Store
+	Client       func(context.Context, yr.Tenant) (*sdk.Client, error) // returns a shared session with this node
 
 	Node     yr.Node
 	Fan      *fanout.Fan
@@ -40,14 +45,16 @@ type Handler struct {
 func (h Handler) Register(mux *http.ServeMux) {
 	mux.HandleFunc("GET "+ProblemsPath, func(w http.ResponseWriter, _ *http.Request) { httpapi.JSON(w, h.Problems()) })
 	mux.Handle("GET "+Path, httpapi.JSONHandler(h.list))
+	mux.Handle("POST "+Path+"/{name}/releases", streaming(h.deploy))
+	mux.Handle("POST "+Path+"/{name}/commands", streaming(h.run))
 	for route, handle := range map[string]func(*http.Request, applications.ID) (any, error){
 		"GET ": h.get, "DELETE ": h.remove,
-		"GET /releases": h.history, "POST /releases": h.deploy, "POST /rollback": h.rollback,
+		"GET /releases": h.history, "POST /commands/{id}/input": h.input, "POST /rollback": h.rollback,
 		"GET /secrets": h.secrets, "PATCH /secrets": h.changeSecrets,
 	} {
 		mux.Handle(strings.Replace(route, " ", " "+Path+"/{name}", 1), httpapi.JSONHandler(func(r *http.Request) (any, error) {
-			id := applications.ID{Tenant: cmp.Or(tenantOf(r), yr.DefaultTenant), Name: r.PathValue("name")}
-			if err := id.Check(); err != nil {
+			id, err := idOf(r)
+			if err != nil {
 				return nil, err
 			}
 			return handle(r, id)
@@ -83,23 +90,19 @@ func (h Handler) history(r *http.Request, id applications.ID) (any, error) {
 	return page(r, all, err)
 }
 
-func (h Handler) deploy(r *http.Request, id applications.ID) (_ any, err error) {
-	req := applications.Request{By: author(r)}
+func (h Handler) readRelease(r *http.Request) (req applications.Request, err error) {
+	req.By = author(r)
 	if req.DryRun, err = httpapi.Flag(r.URL.Query(), "dry_run"); err != nil {
-		return nil, err
+		return req, err
 	}
 	if err := read(r, &req); err != nil {
-		return nil, err
+		return req, err
 	}
 	if !packages.NamedByDigest(req.Package) { // the content behind any other URI can change
-		return nil, yr.E("release", yr.ParamInvalid, "package must be the URI of an upload that is named by its SHA-256; `yr deploy` makes one")
+		return req, yr.E("release", yr.ParamInvalid, "package must be the URI of an upload that is named by its SHA-256; `yr deploy` makes one")
 	}
-	if _, err := h.Packages.FindFor(r.Context(), httpapi.CallerTenant(r.Context()), req.Package); err != nil {
-		return nil, err
-	}
-	req.UsesAppData = h.Packages.UsesAppData(r.Context(), id.Tenant, req.Package)
-	out, err := h.Applications.Deploy(r.Context(), id, req)
-	return h.withWrittenFiles(r.Context(), out), err
+	_, err = h.Packages.FindFor(r.Context(), httpapi.CallerTenant(r.Context()), req.Package)
+	return req, err
 }
 
 func (h Handler) rollback(r *http.Request, id applications.ID) (any, error) {
@@ -107,7 +110,11 @@ func (h Handler) rollback(r *http.Request, id applications.ID) (any, error) {
 	if err := read(r, &body); err != nil {
 		return nil, err
 	}
-	out, err := h.Applications.Rollback(r.Context(), id, body.To, author(r))
+	rollback := h.Applications.Rollback
+	if body.WithSecrets {
+		rollback = h.Applications.RollbackWithSecrets
+	}
+	out, err := rollback(r.Context(), id, body.To, author(r))
 	return h.withWrittenFiles(r.Context(), out), err
 }
 
@@ -126,6 +133,11 @@ func (h Handler) changeSecrets(r *http.Request, id applications.ID) (any, error)
 	}
 	httpapi.SetAuditSubject(r.Context(), strings.Join(append(slices.Sorted(maps.Keys(changes.Set)), changes.Delete...), " "))
 	return h.secrets(r, id)
+}
+
+func idOf(r *http.Request) (applications.ID, error) {
+	id := applications.ID{Tenant: cmp.Or(tenantOf(r), yr.DefaultTenant), Name: r.PathValue("name")}
+	return id, id.Check()
 }
 
 func tenantOf(r *http.Request) yr.Tenant {

@@ -12,10 +12,12 @@ import (
 	"github.com/rs/zerolog"
 
 	"yr/pkg/functions"
+	"yr/pkg/packages"
 	"yr/pkg/retry"
 	"yr/pkg/yr"
 	"yr/workloads/ownership"
 	"yr/workloads/parts"
+	"yr/workloads/pool"
 	"yr/workloads/tasks"
 )
 
@@ -88,6 +90,8 @@ type Options struct {
 	Registry *functions.Registry
 	Services Services
 	Parts    Parts
+	Workers  *pool.Workers   // run commands
+	Packages *packages.Store // stores the results of builds
 	Log      zerolog.Logger
 
 	FrontendURL, PublicURL string // of this node, for the URLs of services

@@ -14,7 +14,8 @@ import (
 	"yr/workloads/parts"
 )
 
-// Makes a release current: load it, start its services, activate its other parts, and commit.
+// Makes a release current: build and load it, run its release command,
+// start its services, activate its other parts, and commit.
 
 // Request asks for a release.
 type Request struct {
@@ -31,6 +32,8 @@ type Request struct {
 
 	By     string `json:"-"` // who asks
 	DryRun bool   `json:"-"` // load the release and compare it, and change nothing
+	// Progress receives the output of the build and the release command. It may be nil.
+	Progress func(text string) `json:"-"`
 }
 
 // Outcome is the result of a release, a dry run or a rollback.
@@ -45,6 +48,7 @@ type Outcome struct {
 // rollout is the replacement of one release by the next.
 type rollout struct {
 	*change
+	progress             func(string) // see Request
 	head                 head
 	old, next            *release
 	oldValues, newValues map[string]string // of the releases' snapshots
@@ -61,6 +65,11 @@ func (a *Applications) Deploy(ctx context.Context, id ID, req Request) (Outcome,
 	if err := cmp.Or(req.check(), checkVariables(req.Variables)); err != nil {
 		return Outcome{}, id.errorf(yr.ParamInvalid, "%v", err)
 	}
+	if req.HasCommands() {
+		if err := a.refuseNodes(ctx, id, versionWithoutUpgrades, "build and release need 0.4.0"); err != nil {
+			return Outcome{}, err
+		}
+	}
 	if err := req.pinImages(ctx); err != nil {
 		return Outcome{}, err
 	}
@@ -68,6 +77,10 @@ func (a *Applications) Deploy(ctx context.Context, id ID, req Request) (Outcome,
 		r.next = &release{ID: id, By: req.By, Description: req.Description, Manifest: req.Manifest, UsesAppData: req.UsesAppData}
 		r.next.Given = slices.Sorted(maps.Keys(req.Variables))
 		if err := r.prepare(ctx, req.Variables); err != nil {
+			return err
+		}
+		r.progress = req.Progress
+		if err := r.build(ctx); err != nil {
 			return err
 		}
 		if err := r.load(ctx, req.DryRun); err != nil {
@@ -220,6 +233,9 @@ func (r *rollout) trySwitch(ctx context.Context, sequence int64, services []*yr.
 		if err := r.activateEarly(ctx, &undo); err != nil {
 			return err
 		}
+	}
+	if err := r.runReleaseCommand(ctx, sequence); err != nil {
+		return err
 	}
 	if r.warnings, err = r.start(ctx, services); err != nil {
 		return err

@@ -21,7 +21,7 @@ type Difference struct {
 }
 
 // kinds are the kinds of differences, in the order in which they are listed.
-var kinds = []string{"code", "environment", "package", "variable", "secret", "lasting", "service", "task", "schedule", "actor"}
+var kinds = []string{"code", "environment", "command", "package", "variable", "secret", "lasting", "service", "task", "schedule", "actor"}
 
 type (
 	item struct{ kind, name string }
@@ -61,6 +61,11 @@ func (r *release) inventory(secrets map[string]string) map[item]fields {
 	}
 	all[item{kind: "code"}] = fields{"": m.Package}
 	all[item{kind: "environment"}] = fieldsOf(map[string]any{"python": m.Runtime, "image": m.Options.Image, "paths": m.ImportPaths})
+	for name, line := range map[string]string{"build": m.Build, "release": m.Release} {
+		if line != "" {
+			all[item{"command", name}] = fields{"": line}
+		}
+	}
 	for _, line := range slices.Concat(m.Pip, m.Locked) {
 		if !strings.HasPrefix(line, packages.Locked) {
 			all[item{"package", hiddenInRequirement.ReplaceAllString(line, "$1")}] = fields{"": line}

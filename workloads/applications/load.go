@@ -32,7 +32,7 @@ func (r *rollout) load(ctx context.Context, dryRun bool) error {
 		return err
 	}
 	group, ctx := errgroup.WithContext(ctx)
-	if dryRun || !r.changesOnlyModules() {
+	if dryRun || m.Release != "" || !r.changesOnlyModules() { // no database is migrated for code that does not load
 		for _, f := range drafts {
 			group.Go(func() error { return aboutService(f, r.inspect(ctx, f)) })
 		}

@@ -25,6 +25,9 @@ type Manifest struct {
 	Pip         []string `json:"pip,omitempty"`
 	Locked      []string `json:"locked,omitempty"` // NAME==VERSION of the packages in Pip's locked files, for the differences
 
+	Build   string `json:"build,omitempty"`   // a line for the shell; its files replace Package
+	Release string `json:"release,omitempty"` // a line for the shell, which runs before the services start
+
 	Options parts.Options `json:"options,omitzero"`  // the image and variables of all parts, and their default resources
 	Secrets []string      `json:"secrets,omitempty"` // names
 	// CurrentSecrets gives the values of this release's secrets to the tasks of earlier releases too.
@@ -52,6 +55,9 @@ var (
 	variableName     = regexp.MustCompile(`^[A-Za-z_]\w*$`)
 	reservedVariable = regexp.MustCompile(`^YR_(APPLICATION$|RELEASE($|_)|SECRETS_ID$)`)
 )
+
+// HasCommands reports whether the release has a build or a release command.
+func (m *Manifest) HasCommands() bool { return m.Build != "" || m.Release != "" }
 
 func (m *Manifest) check() error {
 	switch {

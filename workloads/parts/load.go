@@ -62,6 +62,15 @@ func (s *Source) checkOwnEnvironment(ctx context.Context, workers *pool.Workers,
 	return err
 }
 
+// WorkerSpec returns the environment of a worker that belongs to no part. The caller adds the class.
+func (s *Source) WorkerSpec(d Description) pool.Spec {
+	o := s.complete(Options{}, d)
+	return pool.Spec{Tenant: s.Tenant, Env: o.Env, Options: yr.InvokeOptions{
+		Memory: o.Memory, CustomResources: o.Resources, Runtime: s.Runtime, RuntimeEnv: s.runtimeEnv(o.Image),
+		Grace: time.Second, Account: "application " + s.Application,
+	}}
+}
+
 // describe runs sdk/python/yr/_release/loader.py.
 func (s *Source) describe(ctx context.Context, workers *pool.Workers) (d Description, _ error) {
 	const op = "load the code"
@@ -69,14 +78,9 @@ func (s *Source) describe(ctx context.Context, workers *pool.Workers) (d Descrip
 	if err != nil {
 		return d, core.Wrap(op, core.ParamInvalid, err)
 	}
-	o := s.complete(Options{}, d)
-	w, err := workers.StartTrial(ctx, pool.Spec{
-		Tenant: s.Tenant, Env: o.Env, Language: yr.Python, Module: "yr._release.loader", Class: "Loader",
-		Options: yr.InvokeOptions{
-			Memory: o.Memory, CustomResources: o.Resources, Runtime: s.Runtime, RuntimeEnv: s.runtimeEnv(o.Image),
-			Grace: time.Second, Account: "application " + s.Application,
-		},
-	})
+	spec := s.WorkerSpec(d)
+	spec.Language, spec.Module, spec.Class = yr.Python, "yr._release.loader", "Loader"
+	w, err := workers.StartTrial(ctx, spec)
 	if err != nil {
 		return d, err
 	}

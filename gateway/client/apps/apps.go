@@ -18,6 +18,9 @@ import (
 	"yr/workloads/applications"
 )
 
+// unknownField is in the error of a node that is older than a field of the request.
+const unknownField = "read the request: json: unknown field"
+
 // Client sends requests about applications.
 type Client struct{ at *nodeclient.Client }
 
@@ -57,6 +60,9 @@ func (c *Client) Releases(ctx context.Context, id applications.ID) (page httpapi
 
 // Release makes a release of an uploaded package, and waits until it is current.
 func (c *Client) Release(ctx context.Context, id applications.ID, req applications.Request) (out applications.Outcome, err error) {
+	if req.Progress != nil && req.HasCommands() {
+		return c.followRelease(ctx, id, req)
+	}
 	return out, c.application(ctx, http.MethodPost, id, "/releases", flagQuery("dry_run", req.DryRun), req, &out)
 }
 
