@@ -10,6 +10,7 @@ import (
 
 	"yr/agent/launch/language"
 	"yr/pkg/packages"
+	"yr/pkg/pyversion"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )
@@ -143,7 +144,8 @@ func (l *Launcher) environment(ctx context.Context, w *worker) (packages *os.Fil
 		return nil, err
 	}
 	maps.Copy(s.Env, given)
-	if !want.None() {
+	needsPython := s.Env[pyversion.Variable] != "" && cmp.Or(s.Language, "python") == "python"
+	if !want.None() || needsPython {
 		speaks, err := l.language(s.Language)
 		if err != nil {
 			return nil, err

@@ -53,6 +53,9 @@ func (w *Want) key() (string, error) {
 		// Not resolved: a virtual environment is told by the link's own place. What the link leads to tells versions.
 		version, _ := filepath.EvalSymlinks(program)
 		say("pip", program, version)
+		if w.LacksSDKDependencies {
+			say(sdkDependencies...)
+		}
 		args, requirements, constraints := w.split()
 		say(slices.Concat(args, requirements)...)
 		for _, line := range constraints {

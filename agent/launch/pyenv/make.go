@@ -49,6 +49,9 @@ func (s *Store) makeVenv(ctx context.Context, dir string, want Want, tell func(s
 	if err != nil {
 		return a, err
 	}
+	if want.LacksSDKDependencies {
+		installs = append(installs, sdkDependencies)
+	}
 	placeholder, err := writePlaceholder(dir, version)
 	if err != nil {
 		return a, err

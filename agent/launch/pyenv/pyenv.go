@@ -68,6 +68,8 @@ type Want struct {
 	Dir         string            // relative paths in Pip begin here
 	Env         map[string]string // variables for pip and conda, beside Options.Env
 
+	LacksSDKDependencies bool // Interpreter cannot run workers, so these packages are installed after Pip
+
 	// Builder installs Pip in an image. Interpreter, Dir and Options.Env are unused then.
 	Builder *language.Builder
 }

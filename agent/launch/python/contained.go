@@ -8,6 +8,7 @@ import (
 
 	"yr/agent/launch/language"
 	"yr/agent/launch/pyenv"
+	"yr/pkg/pyversion"
 	"yr/pkg/yr"
 )
 
@@ -22,7 +23,8 @@ func (p *Python) OrderContained(ctx context.Context, c *language.Container, o *l
 		return orderCommand(class, dir, o) // which also runs if the node has no Python to export the SDK
 	}
 	o.Env["YR_CALLER_PYTHON"] = c.Spec.Version
-	o.Command = append([]string{"python3", "-c", strings.Replace(bootstrap, "template", "contained", 1)}, o.Paths...)
+	script := imageCheck(o.Env[pyversion.Variable]) + strings.Replace(bootstrap, "template", "contained", 1)
+	o.Command = append([]string{"python3", "-c", script}, o.Paths...)
 	return []yr.Mount{{Source: dir, Target: containedSDK}}, err
 }
 

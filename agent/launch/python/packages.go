@@ -7,16 +7,32 @@ import (
 
 	"yr/agent/launch/language"
 	"yr/agent/launch/pyenv"
+	"yr/pkg/pyversion"
 )
 
-// Install implements language.Installer: an environment with packages is another interpreter.
+// Install implements language.Installer: an environment with packages is another interpreter. It also chooses the
+// interpreter of a release without packages.
 func (p *Python) Install(ctx context.Context, spec *language.Spec, want language.Packages, tell func(line string)) (*os.File, error) {
 	w := pyenv.Want{Interpreter: spec.Interpreter, Pip: want.Pip, UV: want.UV, Dir: spec.Dir, Env: installerEnv(want.Pip, spec.Env)}
 	if c := want.Conda; c != nil {
 		w.Conda = &pyenv.Conda{Home: c.Home, Name: c.Name, File: c.File}
 	}
-	if w.Interpreter == "" && len(p.fallback) > 0 {
-		w.Interpreter = p.fallback[0]
+	if requirement := spec.Env[pyversion.Variable]; requirement != "" && w.Interpreter == "" && w.Conda == nil {
+		found, err := p.required(ctx, requirement)
+		if err != nil {
+			return nil, err
+		}
+		w.Interpreter, w.LacksSDKDependencies = found.Path, !found.RunsWorkers
+	}
+	if want.None() && !w.LacksSDKDependencies {
+		isUsual := p.named(spec.Runtime) == "" && w.Interpreter == p.usual(ctx).Path
+		if !isUsual { // the usual interpreter has a warm template
+			spec.Interpreter = w.Interpreter
+		}
+		return nil, nil //nolint:nilnil // there is no environment to hold
+	}
+	if w.Interpreter == "" {
+		w.Interpreter = p.baseFor(ctx, spec.Runtime)
 	}
 	found, err := p.packages.Get(ctx, w, tell)
 	if err != nil {
@@ -30,6 +46,19 @@ func (p *Python) Install(ctx context.Context, spec *language.Spec, want language
 		spec.Env[name] = value
 	}
 	return found.Use, nil
+}
+
+// baseFor returns the interpreter from which an environment is made for a runtime such as python3.12.
+func (p *Python) baseFor(ctx context.Context, runtime string) string {
+	if named := p.named(runtime); named != "" {
+		if found := p.describe(ctx, named); found.RunsWorkers && found.Version[1] != p.usual(ctx).Version[1] {
+			return found.Path
+		}
+	}
+	if len(p.fallback) == 0 {
+		return ""
+	}
+	return p.fallback[0]
 }
 
 // Tidy implements language.Installer.

@@ -58,11 +58,12 @@ type Options struct {
 
 // Python is a language.Forked.
 type Python struct {
-	opt      Options
-	env      map[string]string // what templates inherit
-	fallback []string          // interpreters for workers that name none, best first
-	packages *pyenv.Store
-	versions sync.Map // of interpreters that Match has asked, by path
+	opt       Options
+	env       map[string]string // what templates inherit
+	fallback  []string          // interpreters for workers that name none, best first
+	packages  *pyenv.Store
+	versions  sync.Map // of interpreters that Match has asked, by path
+	described sync.Map // the results of describe, by path
 
 	exporting sync.Mutex // held by exportSDK
 }
