@@ -133,7 +133,7 @@ func (f *Function) Check(name string) error {
 		return fmt.Errorf("codePath is %q, but must be absolute: every node looks for it", f.CodePath)
 	case len(f.Layers) > maxLayers:
 		return fmt.Errorf("it has %d layers, at most %d are possible", len(f.Layers), maxLayers)
-	case bytes > maxEnvironment:
+	case bytes > maxEnvironment && f.Application == "": // an application has its own limit
 		return fmt.Errorf("its environment has %d bytes, at most %d are possible", bytes, maxEnvironment)
 	}
 	for _, layer := range f.Layers {
