@@ -1,6 +1,8 @@
 package gateway
 
 import (
+	"strings"
+
 	applicationsapi "yr/gateway/applications"
 	"yr/gateway/httpapi"
 	"yr/workloads/applications"
@@ -8,6 +10,10 @@ import (
 
 func applicationRows() []rule {
 	const one = applicationsapi.Path + "/{name}"
+	byCommand := scope{byID.name, func(g *Gateway, r tenantRequest) error {
+		r.pattern = strings.Replace(r.pattern, "{name}", "name", 1) // so that the command's ID is the first wildcard
+		return g.checkOwner(r, "ID", r.wildcard())
+	}}
 	return []rule{
 		row("GET "+applicationsapi.ProblemsPath, admin, clusterWide, "Why services on this node are degraded, by URN.").
 			returns(map[string]string{}),
@@ -20,7 +26,7 @@ func applicationRows() []rule {
 			query("dry_run follow").takes(applications.Request{}).returns(applications.Outcome{}),
 		row("POST "+one+"/commands", develop, filtered, "Run a command in the current release, and follow its output.").
 			takes(httpapi.SandboxCommand{}).returns(jsonLines),
-		row("POST "+one+"/commands/{id}/input", develop, filtered, "Send input to a command.").
+		row("POST "+one+"/commands/{id}/input", develop, byCommand, "Send input to a command.").
 			unaudited().takes(httpapi.CommandInput{}).returns(0),
 		row("POST "+one+"/rollback", develop, filtered, "Release a copy of an earlier release.").
 			takes(applicationsapi.Rollback{}).returns(applications.Outcome{}),

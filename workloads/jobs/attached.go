@@ -79,6 +79,7 @@ func RunAttached(ctx context.Context, workers *pool.Workers, spec pool.Spec, c C
 }
 
 // WriteInput sends input to an attached command from any node. It returns the number of bytes that were accepted.
+// The caller must have checked that the driver is its tenant's.
 func WriteInput(ctx context.Context, client *yr.Client, driver string, in Input) (int, error) {
 	instance, err := client.InstanceWithID(yr.Python, driver)
 	if err != nil {
