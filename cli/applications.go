@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"yr/cli/pyproject"
+	applicationsapi "yr/gateway/applications"
 	"yr/gateway/client"
 	"yr/gateway/client/apps"
 	"yr/pkg/yr"
@@ -123,8 +124,9 @@ func (a Application) History(ctx context.Context) error {
 }
 
 // Rollback releases a copy of an earlier release. Number 0 is the release before the current one.
-func (a Application) Rollback(ctx context.Context, number int) error {
-	outcome, err := apps.Of(a.Client).RollbackApplication(ctx, a.ID, number)
+func (a Application) Rollback(ctx context.Context, number int, withSecrets bool) error {
+	to := applicationsapi.Rollback{To: number, WithSecrets: withSecrets}
+	outcome, err := apps.Of(a.Client).RollbackApplication(ctx, a.ID, to)
 	if err != nil {
 		return err
 	}

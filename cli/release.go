@@ -65,6 +65,9 @@ func Release(ctx context.Context, w Where, opt ReleaseOptions, out *Output) erro
 	warnOfUpload(packed, out)
 	warnOfDatabases(packed.Zip, &req.Manifest, out)
 	opt.warnOfDotenv(p, out)
+	for _, warning := range p.Warnings {
+		out.Warnf("%s", warning)
+	}
 	c, err := w.Ask()
 	if err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"strings"
 
+	"yr/cli/pyproject"
 	"yr/gateway/client"
 	"yr/pkg/yr"
 	"yr/workloads/tasks"
@@ -55,13 +56,19 @@ func StartTask(ctx context.Context, c *client.Client, s TaskStart, out *Output) 
 	return out.Value(map[string]any{"id": id, "result": result}, func() { out.Printf("%s\n", result) })
 }
 
-// findQueue finds a function in a project, or in the only project that has it.
+// findQueue finds a function in a project, or else in the current folder's application, or in the only
+// project that has it.
 func findQueue(ctx context.Context, c *client.Client, project, name string) (found tasks.Queue, _ error) {
 	if project == "" && strings.Contains(name, "/") {
 		project, name, _ = strings.Cut(name, "/")
 	}
 	if project != "" {
 		return c.TaskQueue(ctx, project, name)
+	}
+	if own, err := pyproject.Name("."); err == nil && own != "" {
+		if queue, err := c.TaskQueue(ctx, own, name); err == nil { // otherwise the search below finds it or says why not
+			return queue, nil
+		}
 	}
 	all, err := c.Projects(ctx)
 	if err != nil {

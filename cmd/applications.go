@@ -39,10 +39,12 @@ func (a *app) apps() *cobra.Command {
 		return a.applicationCommand(c, func() string { return c.Flags().Arg(0) }, do)
 	}
 	var number int
+	var withSecrets bool
 	rollback := command("rollback", "Release a copy of an earlier release", func(target cli.Application, ctx context.Context) error {
-		return target.Rollback(ctx, number)
+		return target.Rollback(ctx, number, withSecrets)
 	})
 	rollback.Flags().IntVar(&number, "to", 0, "the `number` of the release (default: the one before the current release)")
+	rollback.Flags().BoolVar(&withSecrets, "with-secrets", false, "also restore the values that its secrets had, for later releases too")
 	var dryRun bool
 	move := command("move", "Move the tasks of other releases to the current release", func(target cli.Application, ctx context.Context) error {
 		return target.Move(ctx, dryRun)

@@ -60,7 +60,7 @@ func (a *app) tasksStart() *cobra.Command {
 	}
 	c := a.tasksCommand("start [PROJECT/]NAME [[KEYWORD=]VALUE...]", "Start a deployed task; a value is JSON or a text", check, start)
 	flags := c.Flags()
-	flags.StringVar(&s.Project, "project", "", "its `project` or application, if several have that name")
+	flags.StringVar(&s.Project, "project", "", "its `project` or application, if several have that name (default: the one in the current folder)")
 	flags.StringVar(&s.Key, "key", "", "start nothing if a task of this function has this `key`")
 	flags.StringVar(&s.Group, "group", "", "the `group` whose limits it shares")
 	flags.IntVar(&s.Priority, "priority", 0, "a `number` from -100 to 100; higher ones run first")

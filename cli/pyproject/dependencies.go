@@ -12,37 +12,69 @@ import (
 	"yr/pkg/packages"
 )
 
-// Chooses where a release's packages come from: a requirements file, uv.lock, or the project's dependencies.
+// Chooses where a release's packages come from: a requirements file, a lock file, or the project's dependencies.
 
 // requirement matches the name, the extras and the version specifier of a requirement.
 var requirement = regexp.MustCompile(`^\s*([\w.-]*)\s*(?:\[([^\]]*)\])?([^;]*)`)
 
 func nameOf(line string) string { return normalize(requirement.FindStringSubmatch(line)[1]) }
 
-func (p *Project) addDependencies(doc *document, s settings) (err error) {
+func (p *Project) addDependencies(doc *document, s settings) error {
 	folder := p.Tree.Folder
 	if s.requirements != "" {
-		file := filepath.Join(folder, s.requirements)
-		p.Inputs = append(p.Inputs, file)
-		p.Manifest.Pip, err = packages.ReadRequirements(folder, file)
-		return err
-	}
-	if doc.Project == nil && doc.Tool.Poetry == nil {
-		return nil
+		return p.addNamedFile(filepath.Join(folder, s.requirements), doc, s.extras)
 	}
 	root, rootDoc, err := workspaceOf(folder, doc)
 	if err != nil {
 		return err
 	}
-	l := &lockFile{path: filepath.Join(root, "uv.lock"), root: rootDoc}
-	p.Inputs = append(p.Inputs, l.path)
-	switch err := readTOML(l.path, l); {
-	case errors.Is(err, os.ErrNotExist):
-		return p.addUnlocked(doc, rootDoc, s.extras)
-	case err != nil:
-		return err
+	isProject := doc.Project != nil || doc.Tool.Poetry != nil
+	uvLock, pylock := filepath.Join(root, "uv.lock"), filepath.Join(folder, "pylock.toml")
+	switch {
+	case isProject && p.hasInput(uvLock):
+		l := &lockFile{path: uvLock, root: rootDoc}
+		if err := readTOML(l.path, l); err != nil {
+			return err
+		}
+		return p.addLocked(l, doc, s.extras)
+	case isProject && p.hasInput(filepath.Join(folder, "poetry.lock")):
+		return p.addPoetryLock(s.extras)
+	case p.hasInput(pylock):
+		return p.addPylock(pylock, doc, s.extras)
 	}
-	return p.addLocked(l, doc, s.extras)
+	if file := filepath.Join(folder, "requirements.txt"); p.hasInput(file) {
+		if !doc.declaresDependencies() && len(s.extras) == 0 && !p.Manifest.HasImage() { // an image may be built from it
+			return p.addNamedFile(file, doc, nil)
+		}
+		if doc.Tool.Setuptools.Dynamic["dependencies"] == nil { // which usually names that file
+			p.warnf(`requirements.txt is not installed; to use it, set requirements = "requirements.txt" in [tool.yr]`)
+		}
+	}
+	if !isProject {
+		return nil
+	}
+	return p.addUnlocked(doc, rootDoc, s.extras)
+}
+
+// hasInput reports whether a file exists, and lets `yr deploy --watch` notice its changes.
+func (p *Project) hasInput(file string) bool {
+	p.Inputs = append(p.Inputs, file)
+	_, err := os.Stat(file)
+	return !errors.Is(err, os.ErrNotExist)
+}
+
+// declaresDependencies reports whether pyproject.toml has a list of dependencies, or names the files that have them.
+func (doc *document) declaresDependencies() bool {
+	return doc.Project != nil && (doc.Project.Dependencies != nil || doc.Tool.Setuptools.Dynamic["dependencies"] != nil)
+}
+
+func (p *Project) addNamedFile(file string, doc *document, extras []string) (err error) {
+	p.Inputs = append(p.Inputs, file)
+	if isPylock, _ := filepath.Match("pylock*.toml", filepath.Base(file)); isPylock {
+		return p.addPylock(file, doc, extras)
+	}
+	p.Manifest.Pip, err = packages.ReadRequirements(p.Tree.Folder, file)
+	return err
 }
 
 // workspaceOf returns the root of the uv workspace that has the project as a member, or else the project itself.

@@ -1,6 +1,7 @@
 package pyproject
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -39,7 +40,7 @@ func (p *Project) addLocked(l *lockFile, doc *document, extras []string) error {
 	if err != nil {
 		return err
 	}
-	files := map[string]string{} // requirements, by the lines that precede them
+	files := lockedFiles{}
 	for _, locked := range l.Packages {
 		when, ok := needed[feature{of: locked}]
 		switch {
@@ -47,18 +48,31 @@ func (p *Project) addLocked(l *lockFile, doc *document, extras []string) error {
 		case l.folderOf(locked) != "":
 			err = errors.Join(err, p.addSourceTree(l, locked))
 		default:
-			header, line := p.export(l, locked, when)
-			files[header] += line + "\n"
+			files.add(p.export(l, locked, when))
 			p.Manifest.Locked = append(p.Manifest.Locked, locked.Name+"=="+locked.Version)
 		}
 	}
+	p.addLockedFiles(files)
+	return err
+}
+
+// lockedFiles has the requirements of each file, by the lines that precede them.
+type lockedFiles map[string]string
+
+func (files lockedFiles) add(header, line string) {
+	if !strings.Contains(line, "--hash=") { // pip wants hashes for all lines of a file, or for none
+		header += "\n# without hashes"
+	}
+	files[header] += line + "\n"
+}
+
+func (p *Project) addLockedFiles(files lockedFiles) {
 	for _, header := range slices.Sorted(maps.Keys(files)) {
 		text := header + "\n" + files[header]
 		name := fmt.Sprintf("%s/locked-%.12x.txt", addedDir, sha256.Sum256([]byte(text)))
 		p.Tree.Generated[name] = text
 		p.Manifest.Pip = append(p.Manifest.Pip, packages.Locked+name)
 	}
-	return err
 }
 
 // addSourceTree makes a workspace member or a path dependency importable from the upload.
@@ -72,20 +86,39 @@ func (p *Project) addSourceTree(l *lockFile, locked *lockedPackage) error {
 			return err
 		}
 	}
+	p.addFolder(folder, locked.Name, locked.Version)
+	return nil
+}
+
+// addLocalProject is like addSourceTree, for a lock file that has only the path.
+func (p *Project) addLocalProject(folder string) error {
+	doc := new(document)
+	if err := readTOML(filepath.Join(folder, fileName), doc); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	name, _ := doc.Tool.Poetry["name"].(string)
+	version, _ := doc.Tool.Poetry["version"].(string)
+	if doc.Project != nil {
+		name, version = doc.Project.Name, doc.Project.Version
+	}
+	p.addFolder(folder, nameOf(cmp.Or(name, filepath.Base(folder))), version)
+	return nil
+}
+
+func (p *Project) addFolder(folder, distribution, version string) {
 	if folder == p.Tree.Folder {
-		return nil
+		return
 	}
 	name, _ := filepath.Rel(p.Tree.Folder, folder)
 	if !filepath.IsLocal(name) {
-		name = path.Join(addedDir, "local", locked.Name)
+		name = path.Join(addedDir, "local", distribution)
 		p.Tree.Attached[name] = folder
 	}
 	if isDir(filepath.Join(folder, "src")) {
 		name += "/src"
 	}
 	p.addImportPath(name)
-	p.addMetadata(locked.Name, locked.Version)
-	return nil
+	p.addMetadata(distribution, version)
 }
 
 // export returns the requirement of a package, and the lines with which its file begins.
@@ -99,9 +132,6 @@ func (p *Project) export(l *lockFile, locked *lockedPackage, when condition) (he
 		if strings.HasPrefix(file.Hash, "sha") {
 			hashes += " --hash=" + file.Hash
 		}
-	}
-	if hashes == "" { // pip wants hashes for all lines of a file, or for none
-		header += "\n# without hashes"
 	}
 	return header, line + hashes
 }

@@ -185,9 +185,13 @@ func decideExtras(marker, project string, extras []string) string {
 	return extraTest.ReplaceAllStringFunc(marker, func(test string) string {
 		match, own := extraTest.FindStringSubmatch(test), fmt.Sprintf("%d-%s", len(project), project)
 		chosen := match[2] == "project-"+own || slices.Contains(extras, strings.TrimPrefix(match[2], "extra-"+own+"-"))
-		if chosen == (match[1] == "==") {
-			return "python_version >= '0'"
-		}
-		return "python_version < '0'"
+		return constantMarker(chosen == (match[1] == "=="))
 	})
+}
+
+func constantMarker(holds bool) string {
+	if holds {
+		return "python_version >= '0'"
+	}
+	return "python_version < '0'"
 }

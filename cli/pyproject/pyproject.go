@@ -1,5 +1,5 @@
-// Package pyproject turns a project's pyproject.toml and uv.lock into the manifest and the upload of a release.
-// It runs no Python, so the deploying machine needs only the yr binary.
+// Package pyproject turns a project's pyproject.toml and lock file into the manifest and the upload of a release.
+// The deploying machine needs only the yr binary, and Poetry for a poetry.lock.
 package pyproject
 
 import (
@@ -37,19 +37,26 @@ type Project struct {
 	Manifest applications.Manifest // without Package
 	Tree     packages.Tree
 	Inputs   []string // files that were read, and that Tree may lack
+	Warnings []string
+}
+
+func (p *Project) warnf(format string, args ...any) {
+	p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...))
 }
 
 // document holds the parts of a pyproject.toml that a release needs.
 type document struct {
 	Project *struct {
-		Name, Version string
-		Dependencies  []string
-		Extras        map[string][]string `toml:"optional-dependencies"`
+		Name, Version  string
+		RequiresPython string `toml:"requires-python"`
+		Dependencies   []string
+		Extras         map[string][]string `toml:"optional-dependencies"`
 	}
 	Tool struct {
-		Yr     map[string]any
-		Poetry map[string]any
-		UV     struct {
+		Yr         map[string]any
+		Poetry     map[string]any
+		Setuptools struct{ Dynamic map[string]any }
+		UV         struct {
 			Sources   map[string]any
 			Workspace *struct{ Members, Exclude []string }
 			FindLinks []string `toml:"find-links"`
@@ -101,6 +108,9 @@ func read(folder string) (*Project, error) {
 	}
 	if doc.Project != nil {
 		p.addMetadata(doc.Project.Name, doc.Project.Version)
+	}
+	if err := p.addPython(doc); err != nil {
+		return nil, err
 	}
 	return p, p.addDependencies(doc, s)
 }

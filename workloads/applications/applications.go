@@ -28,6 +28,10 @@ const (
 	KeptReleases = 20
 	// MaxSecretBytes limits the names and values of all secrets together.
 	MaxSecretBytes = 96 << 10
+	// MaxVariableBytes limits the variables of a service, as JSON.
+	MaxVariableBytes = 96 << 10
+	// maxAllVariableBytes limits their sum, because one transaction stores all services.
+	maxAllVariableBytes = 512 << 10
 	// ChangeTimeout limits a release, including the wait for other releases and the installation of packages.
 	ChangeTimeout = 30 * time.Minute
 )

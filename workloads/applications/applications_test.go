@@ -272,7 +272,7 @@ func TestInvalidReleasesAreRefused(t *testing.T) {
 			"both in env":          func(r *Request) { r.Secrets, r.Options.Env = []string{"A"}, map[string]string{"A": ""} },
 			"yr sets the variable": func(r *Request) { r.Variables = map[string]string{pool.SecretsVariable: ""} },
 			"at most 98304":        func(r *Request) { r.Variables = map[string]string{"A": strings.Repeat("x", MaxSecretBytes)} },
-			"at most 4096":         func(r *Request) { r.Options.Env = map[string]string{"A": strings.Repeat("x", 4096)} },
+			"bytes as JSON":        func(r *Request) { r.Options.Env = map[string]string{"A": strings.Repeat("x", MaxVariableBytes)} },
 		} {
 			req := request("one")
 			edit(&req)

@@ -3,9 +3,11 @@ package applications
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"yr/pkg/durable"
@@ -54,6 +56,7 @@ type rollout struct {
 	oldValues, newValues map[string]string // of the releases' snapshots
 	warnings             []string          // of services
 	classWarnings        []string
+	restoresSecrets      bool // a rollback takes the values of its target
 	switched             bool // false in a dry run
 
 	notes      []string   // see notef
@@ -79,6 +82,10 @@ func (a *Applications) Deploy(ctx context.Context, id ID, req Request) (Outcome,
 		if err := r.prepare(ctx, req.Variables); err != nil {
 			return err
 		}
+		if err := r.noteUnlistedSecrets(ctx); err != nil {
+			return err
+		}
+		r.noteUncheckedPython(ctx)
 		r.progress = req.Progress
 		if err := r.build(ctx); err != nil {
 			return err
@@ -101,11 +108,20 @@ func (a *Applications) Deploy(ctx context.Context, id ID, req Request) (Outcome,
 
 // Rollback releases a copy of a kept release, with today's secrets. Number 0 is the release before the current one.
 func (a *Applications) Rollback(ctx context.Context, id ID, number int, by string) (Outcome, error) {
+	return a.rollback(ctx, id, number, by, false)
+}
+
+// RollbackWithSecrets is like Rollback, with the secrets that the release had. It stores them for later releases too.
+func (a *Applications) RollbackWithSecrets(ctx context.Context, id ID, number int, by string) (Outcome, error) {
+	return a.rollback(ctx, id, number, by, true)
+}
+
+func (a *Applications) rollback(ctx context.Context, id ID, number int, by string, withSecrets bool) (Outcome, error) {
 	return a.roll(ctx, id, func(ctx context.Context, r *rollout) error {
 		if r.old.Number == 0 {
 			return id.notFound()
 		}
-		r.next = new(release)
+		r.next, r.restoresSecrets = new(release), withSecrets
 		at, err := r.store.get(ctx, id.releaseKey(cmp.Or(number, r.old.Number-1)), r.next)
 		if err != nil {
 			return err
@@ -124,14 +140,18 @@ func (a *Applications) Rollback(ctx context.Context, id ID, number int, by strin
 			return err
 		}
 		if !maps.Equal(values, r.newValues) { // otherwise exactly this has been loaded before
+			r.noteChangedSecrets(values)
 			if err := r.load(ctx, false); err != nil {
-				return err
+				return fmt.Errorf("%w\n%s", err, strings.Join(r.notes, "\n"))
 			}
 		}
 		if err := r.checkClasses(ctx, false); err != nil {
 			return err
 		}
-		return r.switchOver(ctx)
+		if err := r.switchOver(ctx); err != nil || !withSecrets {
+			return err
+		}
+		return r.storeRestoredSecrets()
 	})
 }
 
@@ -191,7 +211,9 @@ func (r *rollout) prepare(ctx context.Context, given map[string]string) (err err
 		return err
 	}
 	r.next.Number, r.next.Created = r.old.Number+1, time.Now().UTC()
-	if r.newValues, err = r.store.resolveSecrets(ctx, r.next, given); err != nil {
+	if r.restoresSecrets {
+		r.newValues = given
+	} else if r.newValues, err = r.store.resolveSecrets(ctx, r.next, given); err != nil {
 		return err
 	}
 	if maps.Equal(r.oldValues, r.newValues) {
@@ -243,6 +265,7 @@ func (r *rollout) trySwitch(ctx context.Context, sequence int64, services []*yr.
 	if err := r.checkFrontPages(ctx, services); err != nil {
 		return err
 	}
+	r.notes = append(r.notes, r.next.Manifest.threadWarnings(services)...)
 	undo.Parts = true
 	writes := []durable.Write{put(intentKey, undo)}
 	if r.next.Snapshot != r.old.Snapshot { // from now on, tasks may start that need it for any length of time

@@ -19,7 +19,7 @@ import (
 // load imports the parts of the next release in workers, and completes the release with what the workers find.
 func (r *rollout) load(ctx context.Context, dryRun bool) error {
 	next, m := r.next, &r.next.Manifest
-	if r.next.RollbackOf == 0 && slices.Equal(r.old.Manifest.Pip, m.Pip) {
+	if r.next.RollbackOf == 0 && r.old.Manifest.hasSamePackages(m) {
 		next.ServerPackages = r.old.ServerPackages // saves the worker that would find them missing
 	}
 	drafts, source := next.functions(checkSequence), next.source(checkSequence)
@@ -44,6 +44,9 @@ func (r *rollout) load(ctx context.Context, dryRun bool) error {
 	if err := group.Wait(); err != nil {
 		return err
 	}
+	if dryRun {
+		r.notes = append(r.notes, m.threadWarnings(drafts)...)
+	}
 	next.ServerPackages = map[string][]string{}
 	for i, f := range drafts {
 		next.ServerPackages[m.Services[i].Name] = f.Pip[len(m.Pip):]
@@ -56,7 +59,11 @@ func (r *rollout) load(ctx context.Context, dryRun bool) error {
 func (r *rollout) changesOnlyModules() bool {
 	old, next := &r.old.Manifest, &r.next.Manifest
 	sameServices := slices.EqualFunc(old.Services, next.Services, func(a, b Service) bool { return a.Name == b.Name && a.Handler == b.Handler })
-	return sameServices && slices.Equal(old.Pip, next.Pip) && r.old.readsSameFiles(r.next)
+	return sameServices && old.hasSamePackages(next) && r.old.readsSameFiles(r.next)
+}
+
+func (m *Manifest) hasSamePackages(other *Manifest) bool {
+	return m.Python == other.Python && slices.Equal(m.Pip, other.Pip)
 }
 
 func (c *change) inspect(ctx context.Context, f *yr.Function) error {

@@ -3,6 +3,7 @@ package applications
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"strings"
 
 	"yr/pkg/images"
+	"yr/pkg/pyversion"
 	"yr/pkg/yr"
 	"yr/workloads/parts"
 )
@@ -22,6 +24,7 @@ type Manifest struct {
 	DataDigest  string   `json:"data_digest,omitempty"`
 	ImportPaths []string `json:"import_paths,omitempty"` // relative to the upload's root
 	Runtime     string   `json:"runtime,omitempty"`      // such as python3.12
+	Python      string   `json:"python,omitempty"`       // the allowed versions, such as >=3.11
 	Pip         []string `json:"pip,omitempty"`
 	Locked      []string `json:"locked,omitempty"` // NAME==VERSION of the packages in Pip's locked files, for the differences
 
@@ -59,6 +62,11 @@ var (
 // HasCommands reports whether the release has a build or a release command.
 func (m *Manifest) HasCommands() bool { return m.Build != "" || m.Release != "" }
 
+// HasImage reports whether any part runs in an image.
+func (m *Manifest) HasImage() bool {
+	return slices.ContainsFunc(m.allOptions(), func(o *parts.Options) bool { return o.Image != "" })
+}
+
 func (m *Manifest) check() error {
 	switch {
 	case len(m.Services)+len(m.Entries)+len(m.Schedules) == 0:
@@ -70,6 +78,12 @@ func (m *Manifest) check() error {
 		if slices.ContainsFunc(m.Services[:i], func(other Service) bool { return other.Name == s.Name }) {
 			return fmt.Errorf("two services are called %.60q; rename one", s.Name)
 		}
+	}
+	if _, err := pyversion.Parse(m.Python); err != nil {
+		return err
+	}
+	if err := m.checkVariableSizes(); err != nil {
+		return err
 	}
 	for _, dir := range m.ImportPaths {
 		if !filepath.IsLocal(dir) || strings.Contains(dir, ":") {
@@ -90,6 +104,28 @@ func (m *Manifest) check() error {
 				return fmt.Errorf("%s is both in env and in secrets; remove one", name)
 			}
 		}
+	}
+	return nil
+}
+
+// checkVariableSizes measures JSON, because a service also gets all its variables as JSON in a single variable.
+func (m *Manifest) checkVariableSizes() error {
+	size := func(o *parts.Options) int {
+		text, _ := json.Marshal(merged(m.Options.Env, o.Env))
+		return len(text)
+	}
+	const advice = "move long values to files or secrets"
+	total := 0
+	for _, s := range m.Services {
+		if size(&s.Options) > MaxVariableBytes {
+			return fmt.Errorf("env of service %s has %d bytes as JSON, and at most %d are possible; %s",
+				s.Name, size(&s.Options), MaxVariableBytes, advice)
+		}
+		total += size(&s.Options)
+	}
+	if total > maxAllVariableBytes {
+		return fmt.Errorf("env has %d bytes for all services together, and at most %d are possible; %s",
+			total, maxAllVariableBytes, advice)
 	}
 	return nil
 }

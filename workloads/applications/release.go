@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"yr/pkg/pyversion"
 	"yr/pkg/yr"
 	"yr/workloads/parts"
 	"yr/workloads/pool"
@@ -42,6 +43,9 @@ func (r *release) source(sequence int64) parts.Source {
 	r.addFileVariables(env)
 	if r.Snapshot != "" {
 		env[pool.SecretsVariable] = r.Snapshot
+	}
+	if m.Python != "" {
+		env[pyversion.Variable] = m.Python
 	}
 	return parts.Source{
 		Tenant: r.Tenant, Application: r.Name, Sequence: sequence, Package: m.Package, ImportPaths: m.ImportPaths,

@@ -125,6 +125,17 @@ func (s store) resolveSecrets(ctx context.Context, r *release, given map[string]
 	return values, r.checkSize(values)
 }
 
+// storeRestoredSecrets keeps the next deployment from bringing back the values that a rollback has replaced.
+func (r *rollout) storeRestoredSecrets() error {
+	restored := maps.Clone(r.newValues)
+	maps.DeleteFunc(restored, func(name, _ string) bool { return slices.Contains(r.next.Given, name) })
+	if err := r.ChangeSecrets(r.term, r.id, SecretChanges{Set: restored}); err != nil {
+		return r.id.errorf(codeOf(err), "release %d runs with the restored secrets, but they were not stored for later "+
+			"releases: %s; repeat the rollback with --to %[1]d", r.next.Number, r.id.reason(err))
+	}
+	return nil
+}
+
 func (id ID) newSnapshot() string { return id.Name + "/" + rand.Text() }
 
 func snapshotKey(tenant yr.Tenant, snapshot string) string {

@@ -63,12 +63,18 @@ func (c *Client) Release(ctx context.Context, id applications.ID, req applicatio
 	if req.Progress != nil && req.HasCommands() {
 		return c.followRelease(ctx, id, req)
 	}
-	return out, c.application(ctx, http.MethodPost, id, "/releases", flagQuery("dry_run", req.DryRun), req, &out)
+	err = c.application(ctx, http.MethodPost, id, "/releases", flagQuery("dry_run", req.DryRun), req, &out)
+	if required := req.Python; required != "" && err != nil && strings.Contains(err.Error(), unknownField+` "python"`) {
+		req.Python = "" // projects with requires-python must stay deployable on 0.3.0
+		out, err = c.Release(ctx, id, req)
+		out.Warnings = append(out.Warnings, "this node does not check for Python "+required+"; upgrade it to yr 0.4.0")
+	}
+	return out, err
 }
 
-// RollbackApplication releases a copy of an earlier release. Number 0 is the release before the current one.
-func (c *Client) RollbackApplication(ctx context.Context, id applications.ID, number int) (out applications.Outcome, err error) {
-	return out, c.application(ctx, http.MethodPost, id, "/rollback", nil, applicationsapi.Rollback{To: number}, &out)
+// RollbackApplication releases a copy of an earlier release.
+func (c *Client) RollbackApplication(ctx context.Context, id applications.ID, to applicationsapi.Rollback) (out applications.Outcome, err error) {
+	return out, c.application(ctx, http.MethodPost, id, "/rollback", nil, to, &out)
 }
 
 // RemoveApplication fails with KeyExists if the application has stored tasks or actors, unless deleteData is set.
