@@ -10,6 +10,8 @@
 #     libraries in ~/.m2; conda-forge's GCC 8 and glibc 2.17, into build/tools
 #   - with `scripts/setup.sh pythons VERSION...`: conda-forge's Pythons, into build/tools
 #   - with `scripts/setup.sh multinode`: the client of durable tasks that the tests use, into build/tools
+#   - with `scripts/setup.sh poetry`: Poetry for the test of poetry.lock, into build/tools
+#   - with `scripts/setup.sh guide`: PostgreSQL, Redis and the wheels for the test of docs/deploy-an-existing-project.md
 #   - with `scripts/setup.sh task-libraries`: uvloop and MCP for the tests of tasks, into build/tools
 #   - with `scripts/setup.sh containers`: as root, Debian's runc, runsc, slirp4netns, passt, uidmap and busybox; the sandbox
 #     client, IPython, Matplotlib and the files of Debian's nginx, sudo and ping, into build
@@ -238,10 +240,22 @@ case ${1:-} in
   pythons) pythons "${@:2}" ;;
   postgres) compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || command -v initdb >/dev/null || apt_install postgresql ;;
   redis) need redis-server:redis-server /usr/include/hiredis/hiredis.h:libhiredis-dev ;;
-  multinode | task-libraries | frameworks | docs)
+  guide)
+    scripts/setup.sh postgres
+    need redis-server:redis-server /usr/bin/python3:python3
+    if ! cmp -s test/tasks/guide.txt "$tools/guide/requirements.txt"; then
+      say "downloading the guide's wheels into build/tools"
+      version=$(/usr/bin/python3 -c 'import platform; print(platform.python_version())')
+      python3 -m pip download -q --disable-pip-version-check --only-binary :all: --python-version "$version" \
+        -d "$tools/guide" -r test/tasks/guide.txt
+      cp test/tasks/guide.txt "$tools/guide/requirements.txt"
+    fi
+    ;;
+  multinode | task-libraries | poetry | frameworks | docs)
     case $1 in
       multinode) requirements=test/tasks/requirements.txt ;;
       task-libraries) requirements=test/tasks/libraries.txt ;;
+      poetry) requirements=test/tasks/poetry.txt ;;
       frameworks) requirements=test/dashboard/frameworks.txt ;;
       docs) requirements=scripts/docs/requirements.txt ;;
     esac
@@ -383,5 +397,5 @@ case ${1:-} in
     go_tool protoc-gen-go google.golang.org/protobuf/cmd/protoc-gen-go "$protoc_gen_go"
     go_tool protoc-gen-go-grpc google.golang.org/grpc/cmd/protoc-gen-go-grpc "$protoc_gen_go_grpc"
     ;;
-  *) die "usage: scripts/setup.sh [demo|cpp|java|pythons VERSION...|containers|qemu|postgres|redis|lint|docs|multinode|task-libraries|dashboard|browser|packages|image|test-packages|kubernetes|slurm|ray|ml|apps|llm|uvicorn|pebble|caddy|http|generate]" ;;
+  *) die "usage: scripts/setup.sh [demo|cpp|java|pythons VERSION...|containers|qemu|postgres|redis|lint|docs|multinode|task-libraries|poetry|guide|dashboard|browser|packages|image|test-packages|kubernetes|slurm|ray|ml|apps|llm|uvicorn|pebble|caddy|http|generate]" ;;
 esac

@@ -185,7 +185,10 @@ def more_steps() -> list[Step]:
 def long_steps() -> list[Step]:
     python = pytest("python-long", "-m", "long", "--ignore=test/installs", "--ignore=test/released")
     python = python.needing(
-        *SDKS, "make -C test", *setup("browser", "frameworks", "postgres", "multinode", "task-libraries")
+        *SDKS,
+        "make -C test",
+        *setup("browser", "frameworks", "postgres", "multinode", "task-libraries"),
+        *setup("poetry", "guide", "pythons 3.9 3.14"),
     )
     # The soak targets of make choose other seeds.
     mixed = go_test("mixed", ["test/mixed"], variant="long").under("env", "YR_FAULT_SEED=1")
