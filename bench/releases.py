@@ -1,4 +1,4 @@
-"""The time of a release with unchanged packages and of a rollback, and the requests that fail meanwhile.
+"""The time of a release with unchanged packages and no build, of a rollback and of a one-off command.
 
     make bench-releases [ARGS=ROUNDS]
 
@@ -24,12 +24,13 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 BINARY = os.environ.get("YR_BIN") or str(Path(__file__).resolve().parents[1] / "build" / "yr")
-TARGETS = {"release": 2.0, "rollback": 1.0}  # seconds
+TARGETS = {"release": 2.0, "rollback": 1.0, "one-off command": 1.0}  # seconds
 CLIENTS = 4
 
 PYPROJECT = """
 [project]
 name = "shop"
+requires-python = ">=3.9"
 dependencies = ["fastapi"]
 
 [tool.yr]
@@ -61,7 +62,7 @@ async def version():
 def yr(prefix: Path, *words: str) -> str:
     """Run a command, and return its output."""
     env = {**os.environ, "YR_PYTHON": sys.executable, "PIP_NO_INDEX": "1"}
-    return subprocess.check_output([BINARY, *words, "--log-dir-prefix", str(prefix)], env=env, text=True)
+    return subprocess.check_output([BINARY, "--log-dir-prefix", str(prefix), *words], env=env, text=True, input="")
 
 
 def ask(connection: http.client.HTTPConnection) -> int | None:
@@ -99,6 +100,10 @@ def measure(prefix: Path, project: Path, address: str, rounds: int) -> dict[str,
             if ask(connection) != expected:
                 raise SystemExit(f"another version answers after the {name}")
             seconds[name].append(time.perf_counter() - began)
+        began = time.perf_counter()
+        if yr(prefix, "apps", "run", "--app", "shop", "python", "-c", "print(6 * 7)") != "42\n":
+            raise SystemExit("the one-off command has printed something else")
+        seconds["one-off command"].append(time.perf_counter() - began)
     return seconds
 
 
