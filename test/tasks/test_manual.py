@@ -25,8 +25,10 @@ pytestmark = pytest.mark.long
 PLUGIN = "yr._pytest_plugin"  # an installed yr registers it with pytest
 # Guides start and stop a cluster of their own. Walkthroughs share one node.
 GUIDES = ["getting-started.md", "process-a-dataset.md", "serve-a-model.md", "run-an-order-workflow.md", "use-gpus.md"]
+OWN_TEST = "deploy-an-existing-project.md"  # see test_existing_project.py
 WALKTHROUGHS = ["../README.md", "jobs.md", "schedules.md", "services.md"]
 FILE = re.compile(r"# ([\w/]+\.\w+)\n")
+APP_PORT = re.compile(r":(1800\d)")
 PRINTS = re.compile(r"# prints: (.*)")
 # Programs with these imports need another system, its client or an image.
 OTHER_SYSTEMS = re.compile(r"^(import|from) (ray|celery|modal|temporalio|multinode|yr_sandbox)\b", re.M)
@@ -76,10 +78,9 @@ def follow(node: Node, folder: Path, page: Path) -> None:
             for command, expected in re.findall(r"^\$ (.*)\n((?:[^$].*\n)*)", block, re.M):
                 output = run_command(node, folder, command, ports)
                 pattern = ".*".join(re.escape(part.strip()) for part in expected.split("..."))
-                found = re.search(pattern.replace(":18000", r":(\d+)"), output, re.S)
+                found = re.search(APP_PORT.sub(r":(\\d+)", pattern), output, re.S)
                 assert found, f"$ {command}\nThe page shows:\n{expected}The output is:\n{output}"
-                if found.groups():
-                    ports["18000"] = found[1]
+                ports.update(zip(APP_PORT.findall(expected), found.groups()))
 
 
 def run_command(node: Node, folder: Path, command: str, ports: dict[str, str]) -> str:
@@ -116,7 +117,7 @@ def test_a_walkthrough(node: Node, tmp_path: Path, name: str) -> None:
     follow(node, tmp_path, ROOT / "docs" / name)
 
 
-PAGES = [page for page in [ROOT / "README.md", *sorted(ROOT.glob("docs/*.md"))] if page.name not in GUIDES]
+PAGES = [page for page in [ROOT / "README.md", *sorted(ROOT.glob("docs/*.md"))] if page.name not in [*GUIDES, OWN_TEST]]
 
 
 @pytest.mark.parametrize("page", [page for page in PAGES if programs(page)], ids=lambda page: page.name)
