@@ -15,8 +15,8 @@ import (
 	"yr/pkg/yr"
 )
 
-// interpreter is what describeSelf prints.
-type interpreter struct {
+// installation is what describeSelf prints.
+type installation struct {
 	Path        string // the program itself, because a shim of pyenv would follow the upload's .python-version
 	Version     pyversion.Version
 	RunsWorkers bool // it has the SDK's dependencies
@@ -27,10 +27,10 @@ print(json.dumps({"Path": sys.executable, "Version": sys.version_info[:3],
     "RunsWorkers": all(map(u.find_spec, ["cloudpickle", "msgpack"]))}))`
 
 // describe returns the zero value for a program that does not run.
-func (p *Python) describe(ctx context.Context, path string) (found interpreter) {
+func (p *Python) describe(ctx context.Context, path string) (found installation) {
 	key := [2]string{path, resolved(path)}
-	if known, ok := p.described.Load(key); ok && resolved(known.(interpreter).Path) != "" {
-		return known.(interpreter)
+	if known, ok := p.described.Load(key); ok && resolved(known.(installation).Path) != "" {
+		return known.(installation)
 	}
 	ctx, cancel := context.WithTimeout(ctx, matchTimeout)
 	defer cancel()
@@ -48,23 +48,23 @@ func (p *Python) describe(ctx context.Context, path string) (found interpreter) 
 }
 
 // usual returns the interpreter of workers that ask for none, or the zero value.
-func (p *Python) usual(ctx context.Context) interpreter {
+func (p *Python) usual(ctx context.Context) installation {
 	for _, path := range p.fallback {
 		if found := p.describe(ctx, path); found.RunsWorkers {
 			return found
 		}
 	}
-	return interpreter{}
+	return installation{}
 }
 
 // required returns the usual interpreter if it meets a requirement. Otherwise it prefers the oldest version that does,
 // so that installing a newer Python moves no release.
-func (p *Python) required(ctx context.Context, text string) (interpreter, error) {
+func (p *Python) required(ctx context.Context, text string) (installation, error) {
 	const op = "find Python"
 	requirement, err := pyversion.Parse(text)
 	minors := requirement.Minors()
 	if err != nil || len(minors) == 0 {
-		return interpreter{}, yr.E(op, yr.ParamInvalid, "no Python from 3.9 on meets %.80q; correct the requirement", text)
+		return installation{}, yr.E(op, yr.ParamInvalid, "no Python from 3.9 on meets %.80q; correct the requirement", text)
 	}
 	if usual := p.usual(ctx); requirement.Allows(usual.Version) {
 		return usual, nil
@@ -76,7 +76,7 @@ func (p *Python) required(ctx context.Context, text string) (interpreter, error)
 			}
 		}
 	}
-	return interpreter{}, yr.E(op, yr.UserCodeLoad, "the project needs Python %s, which this node lacks; "+
+	return installation{}, yr.E(op, yr.UserCodeLoad, "the project needs Python %s, which this node lacks; "+
 		"put python%[2]s on the PATH of every node, for example with `uv python install %[2]s` as the node's user, "+
 		"or set image in [tool.yr]. The requirement is from python in [tool.yr], .python-version or requires-python",
 		text, minors[0])
