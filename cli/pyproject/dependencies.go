@@ -74,7 +74,31 @@ func (p *Project) addNamedFile(file string, doc *document, extras []string) (err
 		return p.addPylock(file, doc, extras)
 	}
 	p.Manifest.Pip, err = packages.ReadRequirements(p.Tree.Folder, file)
+	p.lockHashedRequirements()
 	return err
+}
+
+// lockHashedRequirements moves requirements that all have hashes to a locked file. Otherwise pip would refuse the web
+// server's packages, which yr adds without hashes.
+func (p *Project) lockHashedRequirements() {
+	var options, pinned, names []string
+	for _, line := range p.Manifest.Pip {
+		needsNode := strings.Contains(line, "${") || strings.HasPrefix(line, packages.Constraint)
+		switch {
+		case needsNode, nameOf(line) == packages.SDKName:
+			return
+		case strings.HasPrefix(line, "-"):
+			options = append(options, line)
+		case strings.Contains(line, "--hash"):
+			pinned, names = append(pinned, line), append(names, strings.Fields(line)[0])
+		default:
+			return
+		}
+	}
+	if len(pinned) > 0 {
+		p.Manifest.Pip, p.Manifest.Locked = nil, names
+		p.addLockedFiles(lockedFiles{strings.Join(options, "\n"): strings.Join(pinned, "\n") + "\n"})
+	}
 }
 
 // workspaceOf returns the root of the uv workspace that has the project as a member, or else the project itself.

@@ -35,7 +35,7 @@ def uv(shop: Shop, *args: str) -> str:
     return shop.node.run(sys.executable, "-m", "uv", *args, "--no-cache", "--python", sys.executable, cwd=shop.folder)
 
 
-def test_every_part_runs_on_the_named_python_although_it_lacks_cloudpickle(tmp_path_factory, tmp_path):
+def node_with_another_python(prefix: Path, tmp_path: Path) -> Node:
     wheels = tmp_path / "wheels"
     publish(wheels, "ledger", "1.0")
     for module in cloudpickle, msgpack:
@@ -44,9 +44,13 @@ def test_every_part_runs_on_the_named_python_although_it_lacks_cloudpickle(tmp_p
             for file in Path(module.__file__).parent.glob("*.py"):
                 wheel.write(file, f"{module.__name__}/{file.name}")
     path = f"{tmp_path}/bare/bin:{os.defpath}"
-    node = Node(tmp_path_factory.mktemp("yr"), YR_PYTHON=sys.executable, PIP_FIND_LINKS=str(wheels), PATH=path)
+    node = Node(prefix, YR_PYTHON=sys.executable, PIP_FIND_LINKS=str(wheels), PATH=path)
     node.run(TOOLS / f"python{OTHER}" / "bin" / "python", "-m", "venv", "--without-pip", tmp_path / "bare")
-    with node.start():
+    return node
+
+
+def test_every_part_runs_on_the_named_python_although_it_lacks_cloudpickle(tmp_path_factory, tmp_path):
+    with node_with_another_python(tmp_path_factory.mktemp("yr"), tmp_path).start() as node:
         shop = Shop(node, tmp_path / "shop")
         shop.yr("secrets", "set", f"PASSWORD={SECRET}")
         write(shop.folder, {"src/shop/__init__.py": "import sys; VERSION = '%d.%d' % sys.version_info[:2]"})
@@ -65,6 +69,19 @@ def test_every_part_runs_on_the_named_python_although_it_lacks_cloudpickle(tmp_p
         shop.assert_runs(OTHER)
 
 
+def test_a_single_service_with_packages_gets_its_runtime(tmp_path_factory, tmp_path):
+    node = node_with_another_python(tmp_path_factory.mktemp("yr"), tmp_path)
+    node.run(
+        sys.executable, "-m", "uv", "pip", "install", "--no-index", "-p", tmp_path / "bare", *tmp_path.glob("wheels/*")
+    )
+    del node.env["YR_PYTHON"]
+    node.env["PATH"] = f"{Path(sys.executable).parent}:{node.env['PATH']}"
+    write(tmp_path, {"code/one.py": "import sys\ndef handler(event, context): return sys.version"})
+    with node.start():
+        node.yr("deploy", tmp_path / "code/one.py", "--runtime", f"python{OTHER}", "--pip", "ledger")
+        assert node.yr("invoke", "one").strip('"').startswith(f"{OTHER}.")
+
+
 def selected(requirements: str, environment: dict[str, str]) -> set[tuple[str, ...]]:
     """Returns the pinned packages that apply in an environment, with their hashes."""
     found = set()
@@ -76,7 +93,7 @@ def selected(requirements: str, environment: dict[str, str]) -> set[tuple[str, .
     return found
 
 
-def test_uv_lock_and_pylock_select_what_uv_exports(shop, index, tmp_path):
+def test_each_lock_file_selects_what_uv_exports(shop, index, tmp_path):
     needs = ["array<2; python_version < '3.11'", "array>=2; python_version >= '3.11'", "loop; extra == 'fast'"]
     offer(tmp_path, "web", "1", "Provides-Extra: fast\n" + "".join(f"Requires-Dist: {line}\n" for line in needs))
     offer(tmp_path, "loop", "1", "Requires-Dist: web\nRequires-Dist: colors; sys_platform == 'win32'\n")
@@ -88,13 +105,17 @@ def test_uv_lock_and_pylock_select_what_uv_exports(shop, index, tmp_path):
     )
     project += '[project.optional-dependencies]\na = ["pdf"]\nb = ["linter"]\n[dependency-groups]\ndev = ["linter"]\n'
     project += f'[[tool.uv.index]]\nurl = "{index}"\ndefault = true\n'
-    write(shop.folder, {"pyproject.toml": project.replace("MODE", "PIP_NO_INDEX = 0, MODE")})
+    project = project.replace("MODE", "PIP_NO_INDEX = 0, MODE")
+    write(shop.folder, {"pyproject.toml": project})
     export = ["export", "--no-dev", "--extra", "a", "--no-emit-project"]
     theirs = uv(shop, *export)
     uv(shop, *export, "-o", "pylock.toml")
     assert "--hash=sha256:" in theirs
     offer(tmp_path, "pdf", "3")
-    for lock in "uv.lock", "pylock.toml":
+    for lock in "uv.lock", "pylock.toml", "requirements.txt":
+        if lock == "requirements.txt":
+            named = project.replace("[tool.yr]", f'[tool.yr]\nrequirements = "{lock}"')
+            write(shop.folder, {"pyproject.toml": named, lock: f"--index-url {index}\n{theirs}"})
         shop.yr("deploy", ".")
         assert shop.run("__import__('pdf').VERSION") == "2"
         ours = shop.yr("apps", "run", "cat .yr/locked-*")

@@ -146,3 +146,12 @@ def test_tasks_start_prefers_the_application_of_the_folder(shop):
     shop.yr("deploy", ".", "--name", "another", "-e", "PASSWORD=x", "-e", "MODE=other")
     shop.yr("deploy", ".")
     assert json.loads(shop.yr("tasks", "start", "order", "false", "--wait"))[1] == "live"
+
+
+def test_commands_and_services_share_a_lasting_file(shop):
+    declare(shop, lasting=["rows.db"], build="true", release="echo $YR_RELEASE >>rows.db")
+    shop.yr("deploy", ".")
+    shop.yr("apps", "run", "echo by hand >>rows.db")
+    shop.edit(2)
+    shop.yr("deploy", ".")
+    assert shop.run("(pathlib.Path(__file__).parents[2] / 'rows.db').read_text()") == "1\nby hand\n2\n"

@@ -50,8 +50,8 @@ func (p *Python) Install(ctx context.Context, spec *language.Spec, want language
 
 // baseFor returns the interpreter from which an environment is made for a runtime such as python3.12.
 func (p *Python) baseFor(ctx context.Context, runtime string) string {
-	if named := p.named(runtime); named != "" {
-		if found := p.describe(ctx, named); found.RunsWorkers && found.Version[1] != p.usual(ctx).Version[1] {
+	if named := p.named(runtime); named != "" && p.versionOf(ctx, named) != "" {
+		if found := p.describe(ctx, named); found.Path != "" && found.Version[1] != p.usual(ctx).Version[1] {
 			return found.Path
 		}
 	}
