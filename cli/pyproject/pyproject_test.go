@@ -142,3 +142,9 @@ func TestConflictingExtrasAreDecided(t *testing.T) {
 	got := decideExtras("extra == 'extra-4-shop-cpu' or extra == 'extra-4-shop-gpu'", "shop", []string{"cpu"})
 	require.Equal(t, "python_version >= '0' or python_version < '0'", got)
 }
+
+func TestAScriptSavedOnWindowsHasPlainLineEnds(t *testing.T) {
+	p, err := readFiles(t, "[tool.yr]\r\nbuild = '''a\r\nb'''\r\n", "")
+	require.NoError(t, err)
+	require.Equal(t, "a\nb", p.Manifest.Build)
+}

@@ -39,8 +39,8 @@ func readSettings(values map[string]any) (settings, error) {
 	} else if version != "" {
 		t.fail("python", `must be a minor version, such as "3.12"`)
 	}
+	m.Build, m.Release = t.script("build"), t.script("release")
 	m.Lasting, m.LastingNode = t.texts("lasting"), yr.Node(t.text("lasting-node"))
-	m.Build, m.Release = t.text("build"), t.text("release")
 	services, schedules := t.child("services"), t.child("schedules")
 	for _, name := range services.keys() {
 		m.Services = append(m.Services, readService(name, services.child(name)))

@@ -60,6 +60,9 @@ func (t *table) text(key string) string { return typed[string](t, key, "a string
 func (t *table) flag(key string) bool   { return typed[bool](t, key, "true or false") }
 func (t *table) count(key string) int   { return int(typed[int64](t, key, "a whole number")) }
 
+// script removes the carriage returns of Windows, which a shell would take for parts of words.
+func (t *table) script(key string) string { return strings.ReplaceAll(t.text(key), "\r\n", "\n") }
+
 func (t *table) child(key string) *table {
 	return &table{path: t.path + "." + key, values: typed[map[string]any](t, key, "a table"), mistakes: t.mistakes}
 }

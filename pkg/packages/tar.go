@@ -74,7 +74,7 @@ func spoolTar(ctx context.Context, archive *tar.Reader, spool io.Writer) (map[st
 		if file.size > MaxUnpacked-total || len(files) == MaxFiles || len(name) > maxPath {
 			return nil, errTooLarge
 		}
-		n, err := io.Copy(spool, archive) //nolint:gosec // bounded above
+		n, err := io.Copy(spool, archive)
 		if err != nil {
 			return nil, err
 		}
