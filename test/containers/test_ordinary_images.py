@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import re
 import subprocess
@@ -59,6 +60,18 @@ def test_a_jobs_output_exit_code_and_stop(node, app):
     until(lambda: "began" in node.yr("job", "logs", "stopped"))
     node.yr("job", "stop", "stopped")
     until(lambda: "saved" in node.yr("job", "logs", "stopped"))
+
+
+@pytest.mark.long
+def test_a_drain_signals_a_job_and_it_is_retried(node, app):
+    script = "trap 'echo saved; exit' TERM; echo try $YR_JOB_ATTEMPT; [ $YR_JOB_ATTEMPT = 2 ] || { sleep 600 & wait; }"
+    node.job(app, script, "--no-wait", "--id", "drained", "--stop-on-drain", "--retries=1")
+    until(lambda: "try 1" in node.yr("job", "logs", "drained"))
+    path = "/yr/v1/nodes/" + json.loads(node.yr("nodes", "-o", "json"))[0]["id"]
+    with node.request("POST", f"{path}/drain?timeout=90s"):
+        until(lambda: "saved\n[yr: its node was drained" in node.yr("job", "logs", "drained"))
+    node.ask("DELETE", f"{path}/cordon")
+    until(lambda: "try 2" in node.yr("job", "logs", "drained"))
 
 
 @pytest.mark.long

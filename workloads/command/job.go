@@ -6,19 +6,22 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 const (
-	maxBuffered = 4 << 20                // bytes of output that wait to be fetched; the worker's log has all
-	maxResponse = 512 << 10              // bytes, which are stored in one transaction
-	gatherTime  = 250 * time.Millisecond // that a response waits for more output, to limit writes on the masters
-	stopGrace   = 3 * time.Second
-	notStarted  = 126 // an exit code
+	maxBuffered   = 4 << 20                // bytes of output that wait to be fetched; the worker's log has all
+	maxResponse   = 512 << 10              // bytes, which are stored in one transaction
+	gatherTime    = 250 * time.Millisecond // that a response waits for more output, to limit writes on the masters
+	stopGrace     = 3 * time.Second
+	evictionGrace = 20 * time.Second
+	notStarted    = 126 // an exit code
 )
 
 type job struct {
@@ -31,6 +34,10 @@ type job struct {
 	stopping    chan struct{}
 	ended       chan struct{}
 	exitCode    int // set before ended is closed
+
+	started     atomic.Bool
+	draining    chan struct{} // gets an element when the node drains
+	interrupted bool          // the drain has signalled the command; set before ended is closed
 }
 
 func (j *job) construct(args arguments) error {
@@ -40,7 +47,7 @@ func (j *job) construct(args arguments) error {
 		return err
 	}
 	j.output.log, j.output.limit = os.Stdout, maxBuffered
-	j.stopping, j.ended = make(chan struct{}), make(chan struct{})
+	j.stopping, j.ended, j.draining = make(chan struct{}), make(chan struct{}), make(chan struct{}, 1)
 	j.start, j.stop = sync.OnceFunc(func() { go j.run() }), sync.OnceFunc(func() { close(j.stopping) })
 	dir, _ := os.Getwd()
 	submission, err := json.Marshal(map[string]any{"runtime_env": runtimeEnv, "dir": dir}) // for sdk/python/yr/_job.py
@@ -53,6 +60,9 @@ func (j *job) call(method string, args arguments) (any, error) {
 		return map[string]any{"node": os.Getenv("NODE_ID"), "ip": os.Getenv("HOST_IP"), "pid": os.Getpid()}, nil
 	case "follow":
 		return j.follow(args)
+	case "interrupt":
+		j.interrupt()
+		return true, nil
 	case "attach", "read_output", "write_input":
 		return j.attached.call(method, args)
 	}
@@ -70,11 +80,12 @@ func (j *job) follow(args arguments) (any, error) {
 		j.stop()
 	}
 	j.start()
+	j.started.Store(true)
 	ended := closedWithin(j.ended, gatherTime)
 	text, at := j.output.from(at)
 	update := map[string]any{"at": at, "text": text[:min(len(text), maxResponse)]}
 	if ended && len(text) <= maxResponse {
-		update["exit_code"] = j.exitCode
+		update["exit_code"], update["interrupted"] = j.exitCode, j.interrupted
 	}
 	return update, nil
 }
@@ -97,12 +108,31 @@ func (j *job) run() {
 		p.end(0)
 	case <-j.stopping:
 		p.end(stopGrace)
+	case <-j.draining:
+		j.interrupted = true
+		go func() {
+			<-j.stopping
+			p.end(stopGrace)
+		}()
+		p.end(math.MaxInt64) // the command may run for as long as the node does
 	}
 	j.exitCode = p.exitCode()
 }
 
-// shutdown has nothing to do, because the end of process 1 kills the command.
-func (*job) shutdown() {}
+func (j *job) interrupt() {
+	select {
+	case j.draining <- struct{}{}:
+	default:
+	}
+}
+
+// shutdown gives the command time to save its work. The end of process 1 then kills it.
+func (j *job) shutdown() {
+	if j.started.Load() {
+		j.interrupt()
+		closedWithin(j.ended, evictionGrace)
+	}
+}
 
 // providePython makes `python` the image's python3, if the image has one.
 func providePython() {
