@@ -98,14 +98,18 @@ def test_a_release_is_tried_on_its_new_machine(cluster, tmp_path):
 
 
 def test_a_deployment_warns_of_files_on_a_machine(cluster, tmp_path):
-    (tmp_path / "count.py").write_text("import os\ndef handler(event, context):\n    return os.environ['YR_APP_DATA']\n")
+    (tmp_path / "count.py").write_text(
+        "import os\ndef handler(event, context):\n    return os.environ['YR_APP_DATA']\n"
+    )
     deploy = [YR, "deploy", f"{tmp_path}/count.py:handler", "--log-dir-prefix", cluster.prefix]
     assert "is deleted when the pool shrinks" in cluster.run("sh", "-c", '"$@" 2>&1', "sh", *deploy)
 
 
 def test_the_executor_follows_the_changes_of_a_pool(cluster):
     assert Executor().capacity == 3
-    assert "overrides the configuration of small in: cpus, max" in cluster.yr("pools", "set", "small", "max=5", "cpus=2")
+    assert "overrides the configuration of small in: cpus, max" in cluster.yr(
+        "pools", "set", "small", "max=5", "cpus=2"
+    )
     assert Executor().capacity == 10
     assert "paused" in cluster.yr("pools", "pause", "small")
     assert Executor().capacity == 1

@@ -106,7 +106,9 @@ def test_a_stop_can_cancel_pending_jobs(tmp_path):
         assert not jobs()
     with pool(tmp_path, "--hold", min=1) as cluster:
         (name,) = until(jobs)
-        stop = subprocess.run([YR, "stop", "--log-dir-prefix", cluster.prefix], capture_output=True, text=True, check=True)
+        stop = subprocess.run(
+            [YR, "stop", "--log-dir-prefix", cluster.prefix], capture_output=True, text=True, check=True
+        )
         cluster.running = False
         assert f"left running: {name} (starting)" in stop.stderr
         slurm("scancel", jobs()[name])

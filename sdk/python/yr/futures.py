@@ -92,7 +92,9 @@ class Executor(concurrent.futures.Executor):
             if node.state == "ready":
                 by_pool[node.labels.get(_pools.LABEL, "")] += int(node.capacity.get("CPU", 0) // each)
         for pool in _pools.offers():
-            by_pool[pool["name"]] = max(by_pool[pool["name"]], pool["max"] * int(pool["resources"].get("CPU", 0) // each))
+            by_pool[pool["name"]] = max(
+                by_pool[pool["name"]], pool["max"] * int(pool["resources"].get("CPU", 0) // each)
+            )
         return max(1, sum(by_pool.values())) * (options.concurrency or 1)
 
     def submit(self, fn: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Future[Any]:
