@@ -275,8 +275,10 @@ func TestLogsOfOtherNodes(t *testing.T) {
 	require.NoError(t, os.WriteFile(lives, nil, 0o600), "the node where it runs does not list it")
 	file := filepath.Join(nodes[2].logs, "runtime-"+worker.String()+".out")
 	require.NoError(t, os.WriteFile(file, []byte("one\ntwo\n"), 0o600))
+	nodes[1].source.known = map[string]yr.Explanation{"ended": {Worker: worker.String()}, "deleted": {Worker: "w9"}}
 	for _, n := range nodes {
-		for _, id := range []string{born(1, 1).String(), "counter", worker.String()} {
+		require.ErrorContains(t, n.unix.Logs(ctx, "deleted", client.LogOptions{}, io.Discard), "no node has the log of worker w9")
+		for _, id := range []string{born(1, 1).String(), "counter", worker.String(), "ended"} {
 			var out bytes.Buffer
 			require.NoError(t, n.unix.Logs(ctx, id, client.LogOptions{Tail: 1}, &out), id)
 			require.Equal(t, "two\n", out.String(), id)

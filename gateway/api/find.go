@@ -75,7 +75,20 @@ func (a *API) workerOfID(w http.ResponseWriter, r *http.Request) {
 }
 
 func (a *API) locate(r *http.Request, id string) (place, error) {
-	return find(a, r, id, "/yr/v1/worker/", func() (place, error) { return a.worker(id) })
+	const route = "/yr/v1/worker/"
+	at, err := find(a, r, id, route, func() (place, error) { return a.worker(id) })
+	if err != nil || at.Node != "" || a.options.Fan.Alone() || r.URL.Query().Has("local") {
+		return at, err
+	}
+	// Only the node that has the worker's files still knows it.
+	files, err := find(a, r, at.Worker, route, func() (place, error) {
+		if a.logs.Exists(at.Worker) {
+			return place{at.Worker, a.self()}, nil
+		}
+		return place{}, yr.E("logs", yr.ObjectNotFound,
+			"no node has the log of worker %s: it was deleted, or its node has left or restarted", at.Worker)
+	})
+	return place{at.Worker, files.Node}, err
 }
 
 // find asks this node for something about an id, and if it has nothing the

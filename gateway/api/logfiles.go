@@ -103,5 +103,8 @@ func (a *API) CopyLogFile(ctx context.Context, w io.Writer, node yr.Node, name s
 // WorkerOf names the worker whose log files belong to an instance or a call.
 func (a *API) WorkerOf(r *http.Request, id string) (string, error) {
 	at, err := a.locate(r, id)
-	return at.Worker, err
+	if at.Worker != "" { // its files may be gone
+		return at.Worker, nil
+	}
+	return "", err
 }

@@ -49,7 +49,7 @@ func (a *API) serveStoredTail(w http.ResponseWriter, r *http.Request, request lo
 		return false
 	}
 	if notFound != nil {
-		at.Worker = r.PathValue("id")
+		at.Worker = cmp.Or(at.Worker, r.PathValue("id"))
 	} else if n, known := a.options.Fan.Node(r.Context(), at.Node); known && !n.Down() {
 		return false
 	}
@@ -155,6 +155,9 @@ func (a *API) worker(id string) (place, error) {
 		return place{id, a.self()}, nil // of a worker that has ended
 	}
 	if e, ok := a.options.Source.Why(id); ok && e.Worker != "" {
+		if e.Node == "" && !a.logs.Exists(e.Worker) && !a.options.Fan.Alone() {
+			return place{Worker: e.Worker}, nil // the history does not have the worker's node
+		}
 		return a.placed(e.Worker, e.Node), nil // of an instance or a call that has ended
 	}
 	return place{}, unknown("logs", id)

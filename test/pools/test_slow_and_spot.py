@@ -148,6 +148,8 @@ def test_logs_outlive_their_machine(cluster, tmp_path):
         cluster.yr("invoke", "shop/web")
         assert f"payment {release}" in cluster.yr("logs", "shop", "--since=1h")
 
+    cluster.await_zero()  # the next machine ends before it stores logs periodically
+
     class Greeter:
         def greet(self):
             print("from an instance", flush=True)
@@ -156,6 +158,7 @@ def test_logs_outlive_their_machine(cluster, tmp_path):
     yr.get(greeter.greet.invoke())
     name = greeter.instance_id
     greeter.terminate()
+    assert cluster.yr("logs", name) == "from an instance\n"
     cluster.await_zero()
     assert cluster.yr("logs", name) == "from an instance\n"
     assert re.fullmatch(r"\w+ \| payment 1\n\w+ \| payment 2\n", cluster.yr("logs", "shop/web"))
