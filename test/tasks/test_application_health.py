@@ -216,7 +216,7 @@ def test_written_files_are_named_unless_they_are_lasting(shop: Shop) -> None:
     assert shop.run("[order(),(BASE/'var/media/a').write_text('photo')]") == [1, 5]
     shop.node.yr("deploy", shop.folder, "--name", "staging")
     assert shop.run("[order(),os.listdir(BASE/'var/media')]", "staging") == [1, []]
-    assert "warning" not in shop.deploy(ENTRY, top=lasting)
+    assert "warning" not in shop.deploy(ENTRY + "concurrency = 8\nmax = 4\n", top=lasting)
     assert shop.run("[order(),open('var/media/a').read(),(BASE/'stray').touch()]") == [2, "photo", None]
     assert "/code/stray" in shop.deploy(COMMAND, top=lasting)
     assert shop.run("order()") == 3
