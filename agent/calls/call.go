@@ -171,6 +171,9 @@ func Decode(flags uint8, body []byte) (*Call, error) {
 	}
 	c.trace, c.attempt, c.expiry.deadline = tail.Trace, tail.Attempt, tail.Deadline
 	c.Group, c.MaxAttempts = tail.Group, tail.MaxAttempts
+	if c.items != nil {
+		c.items.window, c.items.retry = tail.Window, tail.RetryItems
+	}
 	if !tail.Span.IsZero() {
 		c.span = &span{id: tail.Span}
 	}
@@ -222,6 +225,9 @@ func (c *Call) Name() string {
 // MarkRunning records the delivery to a worker.
 func (c *Call) MarkRunning(w Worker, delivery uint64) {
 	c.state, c.worker, c.delivery = Running, w, delivery
+	if c.items != nil && delivery != 0 { // a new run
+		c.items.next, c.items.restarting = 0, false
+	}
 	c.leaveBacklog()
 }
 
@@ -244,6 +250,9 @@ func (c *Call) AppendTask(dst []byte, flags uint8, delivery uint64, function uin
 		c.span.sent = c.table.loop.Now()
 	}
 	tail := c.tail()
+	if c.items != nil {
+		tail.Window = c.items.window
+	}
 	return wire.EndTask(dst, at, &task, &tail)
 }
 

@@ -45,16 +45,23 @@ func (c *Call) Forward(home *peers.Peer, number uint32) {
 	}
 }
 
-// FailIfTooOld fails a call that has more results than a peer can decode. p may be nil.
+// FailIfTooOld fails a call that needs a feature which a peer lacks. p may be nil.
 //
 // hot: once per call.
 func (c *Call) FailIfTooOld(p *peers.Peer) (failed bool) {
-	if c.returns <= wire.MaxBasicReturns || p == nil || !p.LacksExtendedCalls() {
+	switch {
+	case p == nil:
+		return false
+	case c.returns > wire.MaxBasicReturns && p.LacksExtendedCalls():
+		c.state = Running // its target has taken it off the queue
+		c.Failf(yr.ParamInvalid, "it has %d results, and the version of yr on node %s allows %d; upgrade that node",
+			c.returns, p.Node, wire.MaxBasicReturns)
+	case c.HasWindow() && p.LacksCallControl():
+		c.state = Running
+		c.Failf(yr.ParamInvalid, "the version of yr on node %s does not support max_items_ahead; upgrade that node", p.Node)
+	default:
 		return false
 	}
-	c.state = Running // its target has taken it off the queue
-	c.Failf(yr.ParamInvalid, "it has %d results, and the version of yr on node %s allows %d; upgrade that node",
-		c.returns, p.Node, wire.MaxBasicReturns)
 	return true
 }
 
@@ -64,6 +71,9 @@ func (c *Call) sendToPeer(flags uint8) {
 	}
 	tail := c.tail()
 	tail.Group, tail.MaxAttempts = c.Group, c.MaxAttempts
+	if c.items != nil {
+		tail.Window, tail.RetryItems = c.items.window, c.items.retry
+	}
 	m := wire.Call{
 		ID: c.ID, Target: c.Number, Returns: c.returns, NVals: int(c.nvals), Deps: c.deps, Method: c.Method, Args: c.args,
 		Tail: wire.AppendTail(nil, &tail),

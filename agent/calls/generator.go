@@ -1,6 +1,7 @@
 package calls
 
 import (
+	"yr/agent/lineage"
 	"yr/agent/objects"
 	"yr/pkg/wire"
 	"yr/pkg/yr"
@@ -14,6 +15,14 @@ type items struct {
 	given  uint64 // the index of the next item
 	taken  uint64 // as the caller has last reported
 	failed bool   // an item was the call's error
+	window uint32 // as the caller has chosen; 0: the default
+
+	// See repeat.go.
+	retry      bool                // the call may run again after its first item
+	next       uint64              // the index of the present run's next item; below given while it repeats items
+	lostBelow  uint64              // the lost items have lower indexes; 0: none is lost
+	restarting bool                // the present run was told to end, because it has passed a lost item
+	kept       *lineage.Call[Call] // nil until an item could be lost
 }
 
 // ItemID names an item of a generator.
@@ -51,6 +60,13 @@ func (t *Table) handleItem(c *Call, id yr.ID, index uint64, v *wire.Value, maker
 func (c *Call) yield(index uint64, v *wire.Value, maker *objects.Client) {
 	t, s, id := c.table, c.Caller(), ItemID(c.ID, index)
 	fromPeer := maker != nil && maker.Peer != nil
+	if c.items.retry && c.items.next <= index && index < c.items.given {
+		c.handleRepeatedItem(index, v, maker)
+		return
+	}
+	if c.origin != nil && index == c.items.given { // the first run was stopped here
+		c.sendTaken(wire.TakesNone)
+	}
 	if s == nil || c.items.taken == wire.TakesNone {
 		t.objects.Discard(maker, id, *v)
 		return
@@ -61,13 +77,10 @@ func (c *Call) yield(index uint64, v *wire.Value, maker *objects.Client) {
 		}
 		return
 	}
-	c.items.given = index + 1
+	c.items.given, c.items.next = index+1, index+1
 	o, err := s.Claim(id)
 	if err == nil && o.State == store.Pending {
-		// Items keep their order, so nested references are not awaited. The peer holds the item until they are granted.
-		for i := 0; fromPeer && i < v.Contains.Len(); i++ {
-			t.objects.BorrowIfRemote(v.Contains.At(i))
-		}
+		t.borrowNested(v, maker)
 		err = t.objects.Set(maker, o, v)
 	}
 	if err != nil {
@@ -75,7 +88,17 @@ func (c *Call) yield(index uint64, v *wire.Value, maker *objects.Client) {
 		return
 	}
 	c.items.failed = c.items.failed || v.Kind == wire.Failed
+	if c.items.retry {
+		c.recordItem(id)
+	}
 	t.sendItem(s, c.ID, index, o)
+}
+
+// borrowNested does not await the references, because items keep their order. The peer holds the item until they are granted.
+func (t *Table) borrowNested(v *wire.Value, maker *objects.Client) {
+	for i := 0; maker != nil && maker.Peer != nil && i < v.Contains.Len(); i++ {
+		t.objects.BorrowIfRemote(v.Contains.At(i))
+	}
 }
 
 func (t *Table) sendItem(s *Caller, call yr.ID, index uint64, o *objects.Object) {
@@ -87,7 +110,13 @@ func (t *Table) sendItem(s *Caller, call yr.ID, index uint64, o *objects.Object)
 		})
 		return
 	}
-	switch v := t.objects.FullValue(o, s.Peer); {
+	var v wire.Value
+	if o.State == store.Pending { // it was lost while the connection was full
+		v = wire.AwayValue(wire.Source{ID: o.ID})
+	} else {
+		v = t.objects.FullValue(o, s.Peer)
+	}
+	switch {
 	case s.Peer == nil:
 		s.Queue(func(dst []byte) []byte { return wire.AppendItem(dst, 0, call, index, &v) })
 	case objects.StaysAtSender(&v):
@@ -99,7 +128,7 @@ func (t *Table) sendItem(s *Caller, call yr.ID, index uint64, o *objects.Object)
 
 // failNextItem makes a generator's error its next item, so that calls that depend on that item fail too.
 func (c *Call) failNextItem(v wire.Value) {
-	if c.items != nil && !c.items.failed {
+	if c.items != nil && !c.items.failed && c.origin == nil {
 		c.yield(c.items.given, &v, nil)
 	}
 }
@@ -129,9 +158,8 @@ func (t *Table) HandleRelease(s *Caller, id yr.ID) {
 
 // abandon ends a generator that nobody reads. A running one stops at its next item, so that it can clean up.
 func (c *Call) abandon() {
-	if c.state == Running {
-		c.StopGenerator()
-	} else {
+	c.StopGenerator()
+	if c.state != Running {
 		c.Failf(yr.Internal, "the obj has been cancelled: its generator was dropped while it was %s", c.state)
 	}
 }
@@ -144,6 +172,9 @@ func (c *Call) StopGenerator() {
 	}
 }
 
+// HasWindow reports whether the call is a generator whose caller has chosen its window.
+func (c *Call) HasWindow() bool { return c.items != nil && c.items.window > 0 }
+
 // LiftBackpressure lets a generator run to its end without waiting for its caller.
 func (c *Call) LiftBackpressure() {
 	if c.items != nil && c.items.taken < wire.TakesAll {
@@ -154,7 +185,11 @@ func (c *Call) LiftBackpressure() {
 
 // ResendTaken repeats the caller's progress to a generator whose worker has reconnected.
 func (c *Call) ResendTaken() {
-	if c.items != nil && c.items.taken > 0 {
+	switch {
+	case c.items == nil:
+	case c.items.restarting:
+		c.sendTaken(wire.TakesAgain)
+	case c.items.taken > 0:
 		c.sendTaken(c.items.taken)
 	}
 }

@@ -3,12 +3,23 @@ package calls
 import (
 	"yr/agent/lineage"
 	"yr/agent/objects"
+	"yr/pkg/wire"
 	"yr/pkg/yr"
 	"yr/store"
 )
 
 // A result that is lost with another node is reconstructed by running its call again, if the call has retry_times.
 // Package lineage decides which ended calls are kept for that.
+
+// Stateful is a Target that is an instance. Of its results, only the items of generators are reconstructed.
+type Stateful interface {
+	// Reruns is how often a call may run again.
+	Reruns(c *Call) uint32
+	// PrepareReruns keeps the instance's code, and returns the objects that are needed to create it again.
+	PrepareReruns() (needed wire.IDs)
+	// RerunTarget returns the instance, or a substitute if it has ended with its last handle.
+	RerunTarget() Target
+}
 
 type lineageObjects struct{ table *objects.Table }
 
@@ -36,16 +47,39 @@ func (t *Table) recordLineage(c *Call) {
 	if c.maxRetries == 0 || c.origin != nil || c.items != nil || t.peers.Standalone() || c.Job.Ended() {
 		return
 	}
-	kept := t.lineage.Keep(lineage.Ended{ID: c.ID, Returns: int(c.returns), Arguments: c.deps, Runs: c.maxRetries, Size: len(c.args) + len(c.deps)})
-	if kept == nil {
-		return
+	if kept := t.lineage.Keep(c.describeForLineage()); kept != nil {
+		c.copyTo(kept)
 	}
-	if !c.code.Object.IsZero() {
+}
+
+// reruns is how often the call may run again to reconstruct its results.
+func (c *Call) reruns() uint32 {
+	if c.stateless {
+		return c.maxRetries
+	}
+	if target, ok := c.Target.(Stateful); ok {
+		return target.Reruns(c)
+	}
+	return 0
+}
+
+func (c *Call) describeForLineage() lineage.Ended {
+	e := lineage.Ended{ID: c.ID, Returns: int(c.returns), Arguments: c.deps, Runs: c.reruns(), Size: len(c.args) + len(c.deps)}
+	if !c.stateless && e.Runs > 0 {
+		e.Arguments = append(c.Target.(Stateful).PrepareReruns(), c.deps...)
+	}
+	return e
+}
+
+// copyTo stores what a further run needs.
+func (c *Call) copyTo(kept *lineage.Call[Call]) {
+	if c.stateless && !c.code.Object.IsZero() {
 		c.code.Retain() // until the job ends
 	}
 	kept.Call = Call{
 		ID: c.ID, Job: c.Job, Target: c.Target, Method: c.Method, deps: c.deps, args: c.args, nvals: c.nvals,
 		returns: c.returns, flags: c.flags & passedFlags, depth: c.depth, trace: c.trace, origin: kept,
+		Group: c.Group, MaxAttempts: c.MaxAttempts,
 	}
 }
 
@@ -58,8 +92,16 @@ func (t *Table) Reconstruct(o *objects.Object, cause error) bool {
 	if kept == nil || o.State != store.Ready || o.Value.Kind != store.Away || kept.Call.Job.Ended() || t.loop.ShuttingDown() || !t.objects.Unset(o) {
 		return false
 	}
-	t.lineage.Again(kept, yr.Reason(cause))
+	t.runAgain(kept, o.ID, yr.Reason(cause))
 	return true
+}
+
+func (t *Table) runAgain(kept *lineage.Call[Call], lost yr.ID, cause string) {
+	if c := t.generators[kept.Call.ID]; c != nil && c.items.kept == kept {
+		kept.Cause = cause
+		c.itemLost(lost)
+	}
+	t.lineage.Again(kept, cause)
 }
 
 // CanReconstruct implements objects.Calls.
@@ -85,7 +127,7 @@ func (c *Call) reconstructArgument(id yr.ID) *objects.Object {
 	if c.origin == nil || kept == nil {
 		return nil
 	}
-	c.table.lineage.Again(kept, c.origin.Cause)
+	c.table.runAgain(kept, id, c.origin.Cause)
 	return c.table.objects.Expect(id)
 }
 
@@ -93,8 +135,13 @@ func (c *Call) reconstructArgument(id yr.ID) *objects.Object {
 func (t *Table) SubmitReruns() {
 	for kept := t.lineage.Due(); kept != nil; kept = t.lineage.Due() {
 		c := kept.Call
+		if target, ok := c.Target.(Stateful); ok {
+			c.Target = target.RerunTarget()
+		}
 		t.add(&c)
-		c.attempt, c.retries = c.maxRetries-kept.Left(), kept.Left()
+		if c.stateless {
+			c.attempt, c.retries = c.maxRetries-kept.Left(), kept.Left()
+		}
 		t.retries++
 		t.loop.Log.Info().Stringer("call", c.ID).Str("function", c.Name()).Str("cause", kept.Cause).Msg("a call runs again, for its result is lost")
 		c.Submit()

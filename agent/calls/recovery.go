@@ -67,6 +67,7 @@ func (t *Table) recover(c *Call) bool {
 	delete(t.reports, c.ID)
 	if c.items != nil {
 		c.items.given = max(c.items.given, r.taken)
+		c.items.next = c.items.given
 		c.items.taken = max(c.items.taken, r.taken)
 		for _, item := range r.items {
 			c.yield(item.index, &item.values[0], item.maker)
@@ -112,6 +113,7 @@ func (t *Table) EndRecovery(lost map[yr.Job]yr.ID) {
 	for c := range t.calls.Values() {
 		switch worker, unknown := lost[c.Job.ID]; {
 		case c.state == Running:
+		case c.hasYielded() && c.items.retry && c.reruns() > 0:
 		case c.hasYielded():
 			c.Failf(yr.WorkerLost, "its worker was lost after it had given %d items; a second run would repeat them", c.items.given)
 		case !c.resent() || t.finished.has(c.ID):

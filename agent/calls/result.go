@@ -40,6 +40,9 @@ func (c *Call) Complete(values []wire.Value, maker *objects.Client) {
 		c.Failf(yr.Internal, "the worker returned %d values, %d were asked for", len(values), c.returns)
 		return
 	}
+	if c.items != nil && c.items.retry && maker != nil && c.interceptResult(values) {
+		return
+	}
 	failed := IsFailure(values)
 	if failed {
 		c.failNextItem(values[0])
@@ -61,7 +64,9 @@ func (c *Call) Complete(values []wire.Value, maker *objects.Client) {
 	if c.span.recorded() {
 		t.recordSpan(c, values)
 	}
-	if c.origin != nil {
+	if c.items != nil && c.items.kept != nil {
+		c.endItemLineage(values)
+	} else if c.origin != nil {
 		c.origin.Ended()
 	}
 	if s := c.caller; s != nil && (!s.gone || s.Peer != nil) { // the programs of a lost peer may come back

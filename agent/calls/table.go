@@ -192,8 +192,8 @@ func (c *Call) Requeue() {
 		c.failCancelled()
 		return
 	}
-	if c.hasYielded() {
-		c.Failf(yr.WorkerLost, "its worker ended after it had given %d items; a second run would repeat them", c.items.given)
+	if c.cannotRepeat() {
+		c.Failf(yr.WorkerLost, "its worker ended after it had given %d items; a second run would repeat them (see retry_items)", c.items.given)
 		return
 	}
 	c.state, c.worker, c.delivery = Waiting, nil, 0
@@ -210,7 +210,7 @@ func (c *Call) Retry() bool {
 }
 
 func (c *Call) spendRetry() bool {
-	if c.retries == 0 || c.hasYielded() {
+	if c.retries == 0 || c.cannotRepeat() {
 		return false
 	}
 	c.retries--

@@ -75,6 +75,9 @@ func (in *Instance) endIfUnreachable() {
 	switch {
 	case in == nil || !in.unreachable():
 	case in.options.GetEndWithHandles():
+		if in.blueprint != nil && !in.stopping() {
+			in.blueprint.dropped = true
+		}
 		in.terminate(yr.InstanceExited, "its last handle was dropped")
 	default:
 		in.terminate(yr.InstanceExited, "the process that created it has ended, and no handle of it is left")

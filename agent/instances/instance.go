@@ -36,6 +36,7 @@ type Instance struct {
 	onEnded  []func()
 
 	constructor   *calls.Call // nil once it cannot run again
+	blueprint     *blueprint  // nil unless it could need a substitute
 	worker        *workers.Worker
 	lastWorker    yr.ID // names its log files after its end
 	unconstructed bool  // its recovered worker has not started the constructor

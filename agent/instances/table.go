@@ -150,6 +150,9 @@ func (t *Table) create(s *calls.Caller, id yr.ID, j *jobs.Job, code *jobs.Code, 
 	if err != nil {
 		return nil, err
 	}
+	if in.restartable() && in.options.GetEndWithHandles() {
+		in.blueprint = &blueprint{message: m, code: code}
+	}
 	if previous := t.instances[id]; previous != nil {
 		in.replace(previous)
 	} else {

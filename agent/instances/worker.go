@@ -93,11 +93,12 @@ func (o owner) WorkerAnswered(_ *workers.Worker, each time.Duration) {
 }
 
 // WorkerTick lets blocked generators run on if other calls wait behind them, because their consumer may wait for one of those.
+// A window that the caller has chosen is lifted only for the reconstruction of an item, which the caller cannot foresee.
 func (o owner) WorkerTick(w *workers.Worker) {
 	if load := w.Load(); w.Blocked() && (o.in.queue.pending > 0 || load.Len() > load.Concurrency) {
 		for _, task := range load.Tasks() {
-			if task.Call != nil {
-				task.Call.LiftBackpressure()
+			if c := task.Call; c != nil && (!c.HasWindow() || o.in.queue.all.OtherReconstructs(c)) {
+				c.LiftBackpressure()
 			}
 		}
 	}

@@ -50,7 +50,21 @@ type Call[C any] struct {
 	size       int
 	gone       bool // forgotten
 	running    bool
+
+	generator bool
+	items     []yr.ID // of a generator: its results
+	compactAt int     // the number of items at which the released ones are dropped
 }
+
+func (c *Call[C]) result(k int) yr.ID {
+	if c.generator {
+		return c.items[k]
+	}
+	return c.id.Return(k)
+}
+
+// heldArgument counts against the budget once, however many calls share it.
+type heldArgument struct{ calls, size int }
 
 // Left is how often the call may still run.
 func (c *Call[C]) Left() uint32 { return c.left }
@@ -66,13 +80,14 @@ type Calls[C any] struct {
 	objects Objects
 	of      map[yr.ID]*Call[C] // by result
 	order   []*Call[C]         // oldest first, forgotten ones among them
+	held    map[yr.ID]heldArgument
 	size    int
 	due     []*Call[C]
 }
 
 // New returns a lineage without calls.
 func New[C any](objects Objects) *Calls[C] {
-	return &Calls[C]{objects: objects, of: make(map[yr.ID]*Call[C])}
+	return &Calls[C]{objects: objects, of: make(map[yr.ID]*Call[C]), held: make(map[yr.ID]heldArgument)}
 }
 
 // Ended describes a call that has ended well.
@@ -98,27 +113,60 @@ func (l *Calls[C]) Keep(e Ended) *Call[C] {
 		}
 		l.of[id] = c
 	}
-	if c == nil {
-		return nil
+	if c != nil {
+		l.add(c, e.Arguments)
 	}
-	for i := range e.Arguments.Len() {
-		id := e.Arguments.At(i)
+	return c
+}
+
+func (l *Calls[C]) add(c *Call[C], arguments wire.IDs) {
+	for i := range arguments.Len() {
+		id := arguments.At(i)
 		if p := l.of[id]; p != nil {
 			p.needed++
 			c.parents = append(c.parents, p)
-		} else if size, ok := l.objects.Hold(id, MaxArgument); ok {
+		} else if l.hold(id) {
 			c.held = append(c.held, id)
-			c.size += int(size) //nolint:gosec // at most MaxArgument
 		}
 	}
 	l.order = append(l.order, c)
 	l.size += c.size
+	l.trim()
+}
+
+func (l *Calls[C]) hold(id yr.ID) bool {
+	h := l.held[id]
+	if h.calls == 0 {
+		size, ok := l.objects.Hold(id, MaxArgument)
+		if !ok {
+			return false
+		}
+		h.size = int(size) //nolint:gosec // at most MaxArgument
+		l.size += h.size
+	}
+	h.calls++
+	l.held[id] = h
+	return true
+}
+
+func (l *Calls[C]) release(id yr.ID) {
+	h := l.held[id]
+	h.calls--
+	l.held[id] = h
+	if h.calls == 0 {
+		delete(l.held, id)
+		l.size -= h.size
+		l.objects.LetGo(id)
+	}
+}
+
+// trim forgets the oldest calls until the rest fits the budget.
+func (l *Calls[C]) trim() {
 	for l.size > Budget {
 		oldest := l.order[0]
 		l.order = l.order[1:]
 		l.forget(oldest)
 	}
-	return c
 }
 
 // Freed is told of an object that nobody refers to any more.
@@ -138,8 +186,11 @@ func (l *Calls[C]) freed(object yr.ID) {
 
 // wanted reports whether somebody refers to a result of a call.
 func (l *Calls[C]) wanted(c *Call[C]) bool {
+	if c.generator && c.running { // it may yield more
+		return true
+	}
 	for range c.returns {
-		if l.objects.Exists(c.id.Return(c.lastWanted)) {
+		if l.objects.Exists(c.result(c.lastWanted)) {
 			return true
 		}
 		c.lastWanted = (c.lastWanted + 1) % c.returns
@@ -157,7 +208,7 @@ func (l *Calls[C]) forget(c *Call[C]) {
 		c.gone = true
 		l.size -= c.size
 		for k := range c.returns {
-			if id := c.id.Return(k); l.of[id] == c {
+			if id := c.result(k); l.of[id] == c {
 				delete(l.of, id)
 			}
 		}
@@ -169,7 +220,7 @@ func (l *Calls[C]) forget(c *Call[C]) {
 		held := c.held
 		c.held, c.parents = nil, nil
 		for _, id := range held {
-			l.objects.LetGo(id)
+			l.release(id)
 		}
 	}
 	if len(l.order) > 1024 && len(l.order) > 2*len(l.of) {

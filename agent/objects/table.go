@@ -95,6 +95,8 @@ type Table struct {
 	watched    map[*Object]func()    // see HoldAndWatch
 	recovered  *store.Holder[Waiter] // holds saved and reported objects until their users are back; nil outside recovery
 
+	freeRequests map[yr.ID][]freeRequest
+
 	places *placeTable
 	// inherited has the places that the previous daemon had handed out, by object. Recovery holds these objects.
 	// Afterwards only the places remain that did not become their object's value, and they are freed with the object.
@@ -119,6 +121,7 @@ type Table struct {
 // New returns an empty table. KeyValues and Attach complete it.
 func New(l *loop.Loop, p *peers.Table, opt Options) *Table {
 	t := &Table{loop: l, peers: p, opt: opt, clients: make(map[yr.Prefix]*Client)}
+	t.freeRequests = make(map[yr.ID][]freeRequest)
 	half := len(opt.Places) / 2
 	t.places, t.records = openPlaces(opt.Places[:half]), openRecords(opt.Places[half:])
 	t.refused, t.offload = make(chan uint64, 1), func(uint64) bool { return false }
@@ -326,6 +329,9 @@ func (t *Table) freed(o *Object) {
 	t.references.Freed(o.ID)
 	if o.Value.Kind == store.Shared && o.State == store.Ready {
 		t.freePlace(o.Value.Place)
+	}
+	if len(t.freeRequests) > 0 {
+		t.announceFreed(o.ID)
 	}
 	if len(t.inherited) > 0 {
 		t.freeInherited(o.ID)

@@ -83,6 +83,9 @@ func (p *Peer) IgnoresForce() bool { return p.Greeted() && !p.handshake.GetForce
 // LacksExtendedCalls reports whether the peer is known not to understand concurrency groups and more than 100 results.
 func (p *Peer) LacksExtendedCalls() bool { return p.Greeted() && !p.handshake.GetExtendedCalls() }
 
+// LacksCallControl reports whether the peer is known to ignore a generator's window, and the newer ways to cancel.
+func (p *Peer) LacksCallControl() bool { return p.Greeted() && !p.handshake.GetCallControl() }
+
 // TooOld is the reason why a peer that does not understand those frames blocks a drain.
 func (p *Peer) TooOld() string {
 	return fmt.Sprintf("node %s runs a version of yr that takes nothing over; upgrade it first", p.Node)

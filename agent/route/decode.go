@@ -100,6 +100,8 @@ func (b *batch) decode(f *frame) (err error) {
 		f.id, _, err = wire.DecodeObject(f.body, &b.values[first])
 	case wire.Retain, wire.Release, wire.Get, wire.Evicted, wire.Borrow, wire.Forget:
 		f.body, err = wire.DecodeIDs(f.body)
+	case wire.AwaitFree:
+		f.id, err = wire.DecodeID(f.body)
 	case wire.Taken:
 		f.id, f.number, err = wire.DecodeTaken(f.body)
 	case wire.Blocked:

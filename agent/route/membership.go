@@ -17,7 +17,7 @@ func (r *Router) Met(node yr.Node, incarnation uint64, fresh bool) {
 	r.data.Whole(func() {
 		r.peers.Connected(node, incarnation, fresh, &wirepb.Greet{
 			Tag: r.opt.Tag.String(), Version: r.opt.Version, Recovering: r.loop.Recovering(), Drains: true, Demands: true,
-			ExtendedCalls: true, ForcesKills: true, BorrowerSets: true, Heirs: r.objects.Successors(),
+			ExtendedCalls: true, CallControl: true, ForcesKills: true, BorrowerSets: true, Heirs: r.objects.Successors(),
 		})
 	})
 }

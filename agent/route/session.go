@@ -134,6 +134,8 @@ func (s *Session) handle(f *frame) error {
 		for i := range ids.Len() {
 			client.HandleGet(ids.At(i))
 		}
+	case wire.AwaitFree:
+		client.HandleAwaitFree(f.Corr, f.id)
 	case wire.Evicted:
 		client.HandleEvicted(f.Corr, ids)
 	case wire.Return:

@@ -288,7 +288,7 @@ func (w *Worker) Requeue(list []*calls.Call) {
 // failLost retries or fails a call that may have started on a worker which will not answer.
 func (w *Worker) failLost(c *calls.Call, e Exit) {
 	if c.RunsOn(w) && !c.Retry() {
-		option, _ := c.Job.RetryOptionNames()
+		option := c.RetryOption()
 		c.Fail(yr.E("call "+c.Name(), yr.WorkerLost,
 			"its worker ended while it ran (%s); see `yr logs %s`, or set %s if it may run twice", e.Text, w.ID, option).With(e.Detail))
 	}

@@ -270,6 +270,14 @@ func DecodeIDs(b []byte) (IDs, error) {
 	return IDs(b[4 : 4+n]), nil
 }
 
+// DecodeID reads the body of an AWAIT_FREE frame.
+func DecodeID(b []byte) (yr.ID, error) {
+	if len(b) < yr.IDLen {
+		return yr.ID{}, malformed("an ID has %d bytes, not %d", yr.IDLen, len(b))
+	}
+	return yr.ID(b[:yr.IDLen]), nil
+}
+
 // AppendFreed appends a FREED frame.
 func AppendFreed(dst []byte, places []yr.Place) []byte {
 	dst, at := begin(dst, Freed, 0, 0)

@@ -17,6 +17,8 @@ const (
 	tagSpan           = 8
 	tagGroup          = 9
 	tagMaxAttempts    = 10
+	tagWindow         = 11
+	tagRetryItems     = 12
 	tagMustKnow       = 128 // an unknown tag from here on is refused
 )
 
@@ -33,6 +35,8 @@ type Tail struct {
 	Span           tracectx.Span // CALL: the parent of its span; TASK: its span
 	Group          string        // CALL: the concurrency group that the caller has chosen
 	MaxAttempts    uint32        // CALL: how often a method's call may be started; 0: as its instance says
+	Window         uint32        // CALL, TASK: how many items a generator may be ahead of its caller; 0: the default
+	RetryItems     bool          // CALL: a generator may run again after its first item
 }
 
 // AppendTail appends the fields of t that are set, in tag order.
@@ -78,6 +82,12 @@ func AppendTail(dst []byte, t *Tail) []byte {
 		dst = appendTag(dst, tagMaxAttempts, 4)
 		dst = le.AppendUint32(dst, t.MaxAttempts)
 	}
+	if t.Window != 0 {
+		dst = le.AppendUint32(appendTag(dst, tagWindow, 4), t.Window)
+	}
+	if t.RetryItems {
+		dst = appendTag(dst, tagRetryItems, 0)
+	}
 	return dst
 }
 
@@ -105,18 +115,22 @@ func DecodeTail(b []byte, t *Tail) error {
 				return malformed("a deadline has 8 bytes, not %d", size)
 			}
 			t.Deadline = le.Uint64(v)
-		case tagAttempt, tagPriority, tagMaxAttempts:
+		case tagAttempt, tagPriority, tagMaxAttempts, tagWindow:
 			if size != 4 {
 				return malformed("field %d of the tail has 4 bytes, not %d", tag, size)
 			}
 			switch tag {
 			case tagAttempt:
 				t.Attempt = le.Uint32(v)
+			case tagWindow:
+				t.Window = le.Uint32(v)
 			case tagMaxAttempts:
 				t.MaxAttempts = le.Uint32(v)
 			default:
 				t.Priority = le.Uint32(v)
 			}
+		case tagRetryItems:
+			t.RetryItems = true
 		case tagTenant:
 			t.Tenant = string(v)
 		case tagTrace:

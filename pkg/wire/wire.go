@@ -76,6 +76,7 @@ const (
 	Shutdown   Type = 57
 	Locate     Type = 58
 	Located    Type = 59
+	AwaitFree  Type = 60 // DONE follows when the object is freed
 	Lease      Type = 64
 	Leased     Type = 65
 	Return     Type = 66
@@ -172,8 +173,9 @@ const (
 
 // What TAKEN says besides a number of items.
 const (
-	TakesAll  = 1 << 62    // the producer need not wait for its caller
-	TakesNone = ^uint64(0) // nobody wants another item
+	TakesAll   = 1 << 62       // the producer need not wait for its caller
+	TakesAgain = TakesNone - 1 // from a node: end this run with an error, because the generator will start again
+	TakesNone  = ^uint64(0)    // nobody wants another item
 )
 
 // Reasons of YIELD.

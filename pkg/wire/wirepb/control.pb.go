@@ -450,6 +450,7 @@ type Welcome struct {
 	KnowsImages     bool                   `protobuf:"varint,121,opt,name=knows_images,json=knowsImages,proto3" json:"knows_images,omitempty"`       // it runs a worker with an image in a container, or refuses it
 	SecondHolders   bool                   `protobuf:"varint,155,opt,name=second_holders,json=secondHolders,proto3" json:"second_holders,omitempty"` // it knows the flag of KEY_SET that asks for a second holder
 	ExtendedCalls   bool                   `protobuf:"varint,160,opt,name=extended_calls,json=extendedCalls,proto3" json:"extended_calls,omitempty"` // it knows more than 100 results, selective retries and concurrency groups
+	CallControl     bool                   `protobuf:"varint,170,opt,name=call_control,json=callControl,proto3" json:"call_control,omitempty"`       // it knows AWAIT_FREE, tags 11 and 12 of the tail, and the fields 170 and 171 of Cancel
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -655,6 +656,13 @@ func (x *Welcome) GetSecondHolders() bool {
 func (x *Welcome) GetExtendedCalls() bool {
 	if x != nil {
 		return x.ExtendedCalls
+	}
+	return false
+}
+
+func (x *Welcome) GetCallControl() bool {
+	if x != nil {
+		return x.CallControl
 	}
 	return false
 }
@@ -2789,6 +2797,8 @@ type Cancel struct {
 	Force         bool                   `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
 	Recursive     bool                   `protobuf:"varint,3,opt,name=recursive,proto3" json:"recursive,omitempty"`
 	Interrupt     bool                   `protobuf:"varint,160,opt,name=interrupt,proto3" json:"interrupt,omitempty"` // also calls that were sent to a worker, and calls of methods in spite of force
+	Raise         bool                   `protobuf:"varint,170,opt,name=raise,proto3" json:"raise,omitempty"`         // a running Python function gets KeyboardInterrupt
+	Job           string                 `protobuf:"bytes,171,opt,name=job,proto3" json:"job,omitempty"`              // between nodes: a process of this job cancels calls whose home is the receiver
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2849,6 +2859,20 @@ func (x *Cancel) GetInterrupt() bool {
 		return x.Interrupt
 	}
 	return false
+}
+
+func (x *Cancel) GetRaise() bool {
+	if x != nil {
+		return x.Raise
+	}
+	return false
+}
+
+func (x *Cancel) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
 }
 
 type Status struct {
@@ -4610,6 +4634,7 @@ type Greet struct {
 	Heirs         []string               `protobuf:"bytes,5,rep,name=heirs,proto3" json:"heirs,omitempty"`                                         // as in Heirs
 	Demands       bool                   `protobuf:"varint,110,opt,name=demands,proto3" json:"demands,omitempty"`                                  // it knows DEMAND
 	ExtendedCalls bool                   `protobuf:"varint,160,opt,name=extended_calls,json=extendedCalls,proto3" json:"extended_calls,omitempty"` // as in Welcome
+	CallControl   bool                   `protobuf:"varint,170,opt,name=call_control,json=callControl,proto3" json:"call_control,omitempty"`       // as in Welcome
 	ForcesKills   bool                   `protobuf:"varint,190,opt,name=forces_kills,json=forcesKills,proto3" json:"forces_kills,omitempty"`       // it knows Kill.force and Kill.restart
 	BorrowerSets  bool                   `protobuf:"varint,150,opt,name=borrower_sets,json=borrowerSets,proto3" json:"borrower_sets,omitempty"`    // a repeated BORROW adds no reference, if both nodes say so
 	unknownFields protoimpl.UnknownFields
@@ -4691,6 +4716,13 @@ func (x *Greet) GetDemands() bool {
 func (x *Greet) GetExtendedCalls() bool {
 	if x != nil {
 		return x.ExtendedCalls
+	}
+	return false
+}
+
+func (x *Greet) GetCallControl() bool {
+	if x != nil {
+		return x.CallControl
 	}
 	return false
 }
@@ -6424,7 +6456,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\arunning\x18\x02 \x03(\fR\arunning\x12#\n" +
 	"\rlast_delivery\x18\x03 \x01(\x04R\flastDelivery\x12%\n" +
 	"\x0einstance_state\x18\x04 \x01(\rR\rinstanceState\x12\x1a\n" +
-	"\bfinished\x18\x05 \x03(\fR\bfinished\"\x96\x06\n" +
+	"\bfinished\x18\x05 \x03(\fR\bfinished\"\xba\x06\n" +
 	"\aWelcome\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x12\n" +
@@ -6455,7 +6487,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x0ecounts_handles\x18\xbe\x01 \x01(\bR\rcountsHandles\x12!\n" +
 	"\fknows_images\x18y \x01(\bR\vknowsImages\x12&\n" +
 	"\x0esecond_holders\x18\x9b\x01 \x01(\bR\rsecondHolders\x12&\n" +
-	"\x0eextended_calls\x18\xa0\x01 \x01(\bR\rextendedCalls\"\xe0\x04\n" +
+	"\x0eextended_calls\x18\xa0\x01 \x01(\bR\rextendedCalls\x12\"\n" +
+	"\fcall_control\x18\xaa\x01 \x01(\bR\vcallControl\"\xe0\x04\n" +
 	"\x10WorkerAssignment\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x1f\n" +
@@ -6688,12 +6721,14 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"instanceId\x12\x12\n" +
 	"\x04wait\x18\x02 \x01(\bR\x04wait\x12\x15\n" +
 	"\x05force\x18\xbe\x01 \x01(\bR\x05force\x12\x19\n" +
-	"\arestart\x18\xbf\x01 \x01(\bR\arestart\"m\n" +
+	"\arestart\x18\xbf\x01 \x01(\bR\arestart\"\x97\x01\n" +
 	"\x06Cancel\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\fR\x03ids\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x12\x1c\n" +
 	"\trecursive\x18\x03 \x01(\bR\trecursive\x12\x1d\n" +
-	"\tinterrupt\x18\xa0\x01 \x01(\bR\tinterrupt\"N\n" +
+	"\tinterrupt\x18\xa0\x01 \x01(\bR\tinterrupt\x12\x15\n" +
+	"\x05raise\x18\xaa\x01 \x01(\bR\x05raise\x12\x11\n" +
+	"\x03job\x18\xab\x01 \x01(\tR\x03job\"N\n" +
 	"\x06Status\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x16\n" +
@@ -6841,7 +6876,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x04home\x18\t \x01(\tR\x04home\x12\x16\n" +
 	"\x06keeper\x18\n" +
 	" \x01(\tR\x06keeper\x12#\n" +
-	"\rsecond_holder\x18\v \x01(\tR\fsecondHolder\"\x8d\x02\n" +
+	"\rsecond_holder\x18\v \x01(\tR\fsecondHolder\"\xb1\x02\n" +
 	"\x05Greet\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\tR\x03tag\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x1e\n" +
@@ -6852,6 +6887,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x05heirs\x18\x05 \x03(\tR\x05heirs\x12\x18\n" +
 	"\ademands\x18n \x01(\bR\ademands\x12&\n" +
 	"\x0eextended_calls\x18\xa0\x01 \x01(\bR\rextendedCalls\x12\"\n" +
+	"\fcall_control\x18\xaa\x01 \x01(\bR\vcallControl\x12\"\n" +
 	"\fforces_kills\x18\xbe\x01 \x01(\bR\vforcesKills\x12$\n" +
 	"\rborrower_sets\x18\x96\x01 \x01(\bR\fborrowerSets\"i\n" +
 	"\vDeviceShare\x12\x12\n" +
