@@ -1,12 +1,14 @@
-"""Checks ``retry_on`` and ``concurrency_groups``, and converts them to fields of the wire's ``Options``."""
+"""Checks ``retry_on``, ``concurrency_groups`` and the options of generators, and converts them for the wire."""
 
 from __future__ import annotations
 
+import math
 from typing import Any
 
 from yr import _recipe
 from yr._core.current import current
 from yr._core.warn import no_effect
+from yr._core.wire import MAX_ITEMS, TAG_RETRY_ITEMS, TAG_WINDOW
 
 MAX_GROUP_CALLS = 1000  # that the named groups of an instance run at once, in total
 MAX_GROUP_NAME = 64  # bytes
@@ -23,6 +25,26 @@ def retry_fields(retry_on: Any) -> dict[str, Any]:
         raise TypeError(f"retry_on is {retry_on!r:.80}; give 'crash', an exception class, or a tuple of such classes")
     _require("retry_on")
     return {"selective_retries": True, "retry_exceptions": _recipe._dumps(classes) if classes else b""}
+
+
+def item_tail(is_generator: bool, retry_items: object, max_items_ahead: Any) -> dict[int, Any]:
+    """Return the fields of a CALL's tail for the options of a generator."""
+    if not isinstance(retry_items, (bool, type(None))):
+        raise TypeError(f"retry_items is {retry_items!r:.80}; give True or False")
+    tail: dict[int, Any] = {TAG_RETRY_ITEMS: b""} if retry_items else {}
+    if max_items_ahead is not None:
+        if not isinstance(max_items_ahead, int) and max_items_ahead != math.inf:
+            raise TypeError(f"max_items_ahead is {max_items_ahead!r:.80}; give an int or math.inf")
+        if max_items_ahead < 1:
+            raise ValueError(f"max_items_ahead is {max_items_ahead}; give 1 or more")
+        tail[TAG_WINDOW] = min(max_items_ahead, MAX_ITEMS + 1)
+    option = "max_items_ahead" if TAG_WINDOW in tail else "retry_items"
+    if tail and not is_generator:
+        no_effect(option, "only a function or method that yields has items")
+        return {}
+    if tail and (runtime := current()):
+        runtime.require_call_control(option)
+    return tail
 
 
 def group_fields(groups: Any, default_limit: int) -> dict[str, Any]:

@@ -413,6 +413,10 @@ class InvokeOptions:
         method_retry_times: how often a call that a crash has interrupted is repeated after the instance's restart;
             None has no limit. Calls that had not started always run.
         wait_for_node: work that fits on no node waits until such a node joins, and does not fail at once.
+        retry_items: ``retry_times`` also applies to a generator that has yielded, and to its items that are lost with
+            a node. The caller gets each item once. Every run must yield the same items.
+        max_items_ahead: a generator pauses when so many of its items are not taken, whatever their size; ``math.inf``
+            never pauses it. None is 64 items or 16 MiB.
     """
 
     cpu: int = 500
@@ -461,6 +465,8 @@ class InvokeOptions:
     wait_for_node: bool = False
     retry_on: str | type[BaseException] | tuple[type[BaseException], ...] | None = None
     concurrency_groups: dict[str, int] | None = None
+    retry_items: bool = False
+    max_items_ahead: float | None = None
 
     # Not constructor arguments, because they have no annotation: assign them afterwards.
     preferred_priority = True

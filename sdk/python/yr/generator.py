@@ -33,7 +33,7 @@ class ObjectRefGenerator(Generic[T_co]):
 
     ``next`` waits until an item is there. What the function raises is raised by the reference that
     would hold the next item; after it there are no more. A producer is ahead of its caller by 64
-    items or 16 MiB at most. Dropping the generator ends the function at its next ``yield``.
+    items or 16 MiB at most, or by ``max_items_ahead``. Dropping the generator ends the function at its next ``yield``.
     """
 
     __slots__ = ("__weakref__", "_id", "_items")
@@ -52,13 +52,13 @@ class ObjectRefGenerator(Generic[T_co]):
         """The identifier of the call."""
         return self._id.decode()
 
-    def completed(self) -> ObjectRef[None]:
+    def completed(self, *, keep_window: bool = False) -> ObjectRef[None]:
         """Return a reference that is ready when the call has ended. Reading it gives None, or raises the call's error.
 
-        From now on the function does not wait for its items to be taken. The reference is only for this process.
-        To wait for the next item instead, pass the generator to ``yr.wait``.
+        From now on the function does not wait for its items to be taken, unless ``keep_window`` is set.
+        The reference is only for this process. To wait for the next item instead, pass the generator to ``yr.wait``.
         """
-        return self._items.completed()
+        return self._items.completed(keep_window)
 
     def exhausted(self) -> bool:
         """Return whether the call is known to have ended, and every item was taken. It does not wait."""

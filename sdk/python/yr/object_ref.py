@@ -159,6 +159,17 @@ class ObjectRef(AnyArgument[T_co]):
 
         require().when_ready(self._id, lambda: require().run_callback(call))
 
+    def on_freed(self, callback: Callable[[], None]) -> None:
+        """Have ``callback()`` called once, on a thread of the runtime, when nothing refers to the object any more.
+
+        References in other processes, in unfinished calls and inside other objects count. So does one in the
+        callback itself, which would then never run. Nothing is called after ``yr.finalize``.
+
+        Raises:
+            ValueError: the object is not a put, a result or an item of this process.
+        """
+        require().when_freed(self._id, callback)
+
     def get_future(self) -> concurrent.futures.Future:
         """Return a future that other threads may wait for."""
         import concurrent.futures

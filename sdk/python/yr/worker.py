@@ -6,7 +6,7 @@ Only functions with equal environments share workers, so such a function is the 
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any, Callable
 
 from yr._core import serialization
 from yr._core.current import current
@@ -15,7 +15,7 @@ from yr.exception import YRRuntimeError
 if TYPE_CHECKING:
     from yr._worker.tasks import Tasks
 
-__all__ = ["call_id", "configure", "is_worker", "retire"]
+__all__ = ["call_id", "configure", "is_worker", "reply_to_yields", "resume", "retire"]
 
 
 def is_worker() -> bool:
@@ -38,6 +38,23 @@ def configure(*, exact_results: bool = False, reuse_after_error: bool = False, e
     tasks = _tasks("configure")
     tasks.runtime.encode_result = serialization.encode_exact if exact_results else serialization.encode
     tasks.reuse_after_error, tasks.exit_is_crash = reuse_after_error, exit_is_crash
+
+
+def reply_to_yields(reply: Callable[[float], Any]) -> None:
+    """Make ``reply(seconds)`` the value of each ``yield`` in this worker's calls, given the time to store the item.
+
+    Raises:
+        YRRuntimeError: this process is not a worker.
+    """
+    _tasks("reply_to_yields").yield_value = reply
+
+
+def resume(items: Any, reply: Any) -> Any:
+    """Return ``items.send(reply)``, or ``next(items)`` where nothing can be sent, as within ``yield from`` a list."""
+    innermost = items
+    while (inner := getattr(innermost, "gi_yieldfrom", None)) is not None:
+        innermost = inner
+    return items.send(reply) if hasattr(innermost, "send") else next(items)
 
 
 def retire() -> None:

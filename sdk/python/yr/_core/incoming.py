@@ -220,6 +220,9 @@ class Incoming:
             trace, span = decoded.tail.get(wire.TAG_TRACE, b""), decoded.tail.get(wire.TAG_SPAN, b"")
             if trace or span:
                 flags = wire.TracedFlags(flags, trace.decode(errors="replace"), span)
+            if wire.TAG_WINDOW in decoded.tail:
+                returns = wire.WindowedReturns(returns)
+                returns.window = decoded.tail[wire.TAG_WINDOW]
             task: tuple[Any, ...] = (delivery, id, target, decoded.method, decoded.args, decoded.values, returns, flags)
         elif nmethod + nargs > stop - at or nmethod > wire.MAX_METHOD or returns > wire.MAX_RETURNS:
             raise FrameError("method and arguments do not fit into the task")

@@ -29,8 +29,9 @@ _FOREVER = float("inf")
 class Items:
     """What one call has given. Any thread may take items, each is taken once."""
 
-    def __init__(self, runtime: Runtime, id: bytes) -> None:
+    def __init__(self, runtime: Runtime, id: bytes, window: int = 0) -> None:
         self.id = id
+        self._report_every = 1 if 0 < window <= WINDOW else WINDOW // 2  # items taken for each TAKEN
         self.received = 0
         self.unbounded = False  # the producer does not wait for items to be taken
         self._runtime = runtime
@@ -108,11 +109,11 @@ class Items:
                 session.watch_callbacks(-1)
                 runtime.awaiting(job, -1)
 
-    def completed(self) -> ObjectRef:
-        """Return the reference to the call's own result, and let the producer run to its end."""
-        if not self.unbounded:
+    def completed(self, keep_window: bool = False) -> ObjectRef:
+        """Return the reference to the call's own result. Without ``keep_window``, the producer runs to its end."""
+        completions[self.id] = self._marker
+        if not self.unbounded and not keep_window:
             self.unbounded = True
-            completions[self.id] = self._marker
             if self.id in self._session.calls:
                 self._session.send(wire.taken(self.id, wire.TAKES_ALL))
         return self._marker
@@ -132,7 +133,7 @@ class Items:
         value = self._values.get(ref._id)
         self._bytes += len(value) if type(value) is bytes else value.length if type(value) is Place else WINDOW_BYTES
         self._taken += 1
-        if 2 * (self._taken - self._told) >= WINDOW or 2 * self._bytes >= WINDOW_BYTES:
+        if self._taken - self._told >= self._report_every or 2 * self._bytes >= WINDOW_BYTES:
             self._told, self._bytes = self._taken, 0
             if self.id in self._session.calls:
                 self._session.send(wire.taken(self.id, self._taken))

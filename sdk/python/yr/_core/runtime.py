@@ -369,7 +369,7 @@ class Runtime(Values):
         """
         id = self._sequence.room(self._calls)
         frame, deps, _held = self._call(id, target, args, kwargs, 1, method, wire.FLAG_ITEMS, self._checked_tail(tail))
-        items = self.session.generators[id] = Items(self, id)
+        items = self.session.generators[id] = Items(self, id, (tail or {}).get(wire.TAG_WINDOW, 0))
         generator = ObjectRefGenerator(items)
         self._begin([id], id, frame, deps, lambda id: items)
         return generator

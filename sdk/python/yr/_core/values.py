@@ -445,6 +445,28 @@ class Values:
         self._objects.add_watch([id], Callback(once))
         session.flush()
 
+    def when_freed(self, id: bytes, call: Callable[[], None]) -> None:
+        """Have user code run once the node has freed an object that this session has made."""
+        self._check_open("failed to watch object")
+        self.require_call_control("on_freed")
+        if not id.startswith(self._prefix):
+            raise ValueError(f"object {id.decode()} was made by another process or session; call on_freed there")
+        session = self.session
+        corr = session.request(wire.AWAIT_FREE, id)
+
+        def freed() -> None:
+            if self._values.pop(corr, None) is not None:
+                self.run_callback(call)
+
+        self._objects.add_watch([corr], Callback(freed))
+        session.queued()
+
+    def require_call_control(self, feature: str) -> None:
+        """Refuse a feature that a node of version 0.3.0 would ignore or misread."""
+        if not self.session.welcome.get("call_control"):
+            text = f"the node's version of yr does not support {feature}, please upgrade it."
+            raise remote_error(1001, text.encode(), False, "failed to invoke instance")
+
     def run_callback(self, call: Callable[[], None]) -> None:
         """Run user code that waits for an object on a thread of its own kind."""
         self._callbacks.run(call)

@@ -31,7 +31,7 @@ CALL, TASK, RESULT, PUT, RETAIN, RELEASE, GET, OBJECT, FREED = 16, 17, 18, 19, 2
 BLOCKED, UNBLOCKED, RECALL, YIELD, YIELDED, CREDIT, TAKEN = range(32, 39)
 DEFINE, CREATE, BIND, LOOKUP, FOUND, KILL, DONE, CANCEL, INSTANCE, SHUTDOWN = range(48, 58)
 GROUP_ASK, GROUP_ANSWER, MEASURE, SPANS = 40, 41, 42, 45
-LOCATE, LOCATED = 58, 59
+LOCATE, LOCATED, AWAIT_FREE = 58, 59, 60
 LEASE, LEASED, RETURN, RECLAIM, MAP, MAPPED, ANNOUNCED, EVICT, EVICTED, READ, READ_DONE, WRITE = range(64, 76)
 KEY_SET, KEY_GET, KEY_VALUES, KEY_NAMES, KEY_DONE, KEY_ASK, KEY_ANSWER = range(96, 103)
 
@@ -45,7 +45,7 @@ NAMES = {
         "INSTANCE", "SHUTDOWN", "LEASE", "LEASED", "RETURN", "RECLAIM", "MAP", "MAPPED", "ANNOUNCED",
         "EVICT", "EVICTED", "KEY_SET", "KEY_GET", "KEY_VALUES", "KEY_NAMES", "KEY_DONE", "KEY_ASK",
         "KEY_ANSWER", "GROUP_ASK", "GROUP_ANSWER", "MEASURE", "READ", "READ_DONE", "WRITE", "SPANS",
-        "LOCATE", "LOCATED",
+        "LOCATE", "LOCATED", "AWAIT_FREE",
     }
 }  # fmt: skip
 
@@ -61,6 +61,7 @@ FLAG_TRACED = 128  # never on the wire: see TracedFlags
 FLAG_ITEM = 1  # RESULT: the next item; the call goes on
 TAKES_ALL = 1 << 62  # TAKEN: the generator need not wait for its caller
 TAKES_NONE = 0xFFFFFFFFFFFFFFFF  # TAKEN: nobody wants another item
+TAKES_AGAIN = TAKES_NONE - 1  # the node will start the generator again
 MAX_ITEMS = 1 << 26
 DIRECT_MAX = 100 << 20
 
@@ -71,7 +72,7 @@ ERROR_RETRYABLE = 16 << 1  # the detail in those flags
 YIELD_RECALLED, YIELD_RETIRING = 1, 2
 
 TAG_TENANT, TAG_DEADLINE, TAG_TRACE, TAG_ATTEMPT, TAG_KEY, TAG_JOB, TAG_PRIORITY, TAG_SPAN = range(1, 9)
-TAG_GROUP, TAG_MAX_ATTEMPTS = 9, 10
+TAG_GROUP, TAG_MAX_ATTEMPTS, TAG_WINDOW, TAG_RETRY_ITEMS = range(9, 13)
 
 HEADER = Struct("<IBBHQ")
 VALUE_HEAD = Struct("<BBHI")
@@ -98,7 +99,7 @@ HELLO_FIELDS = Struct("<IHH")
 HEADER_LEN = HEADER.size
 CALL_RETURNS = Struct("<50xH")  # the number of results in a CALL frame
 _TAIL_U64 = {TAG_DEADLINE}
-_TAIL_U32 = {TAG_ATTEMPT, TAG_PRIORITY}
+_TAIL_U32 = {TAG_ATTEMPT, TAG_PRIORITY, TAG_WINDOW}
 
 
 class FrameError(Exception):
@@ -141,6 +142,12 @@ class TracedFlags(int):
         self = super().__new__(cls, flags | FLAG_TRACED)
         self.trace, self.span = trace, span
         return self
+
+
+class WindowedReturns(int):
+    """The number of results of a TASK whose tail has a window. Other tasks need no room for one."""
+
+    window: int
 
 
 class Call(NamedTuple):

@@ -21,14 +21,14 @@ AHEAD = 64  # items that may wait to be taken, as in a cluster
 class Items:
     """What ``ObjectRefGenerator`` reads. ``_changed`` protects everything."""
 
-    def __init__(self, runtime: LocalRuntime, id: bytes) -> None:
+    def __init__(self, runtime: LocalRuntime, id: bytes, window: int = 0) -> None:
         self.id = id
         self._runtime = runtime
         self._changed = threading.Condition()
         self._ready: deque[Result] = deque()
         self._over = False  # there will be no more
         self._left = False  # nobody takes them any more
-        self._most: float = AHEAD
+        self._most: float = window or AHEAD
         self._arrival: Result | None = None  # is settled at the next item, or at the end
         self.result = Result()  # of the call
         self.result.add_done_callback(lambda result: self.end(result.result()))
@@ -57,10 +57,10 @@ class Items:
             self._arrival = self._arrival or Result()
             return self._arrival
 
-    def completed(self) -> ObjectRef:
-        """Return a reference to the call's own result, and let the function run to its end."""
+    def completed(self, keep_window: bool = False) -> ObjectRef:
+        """Return a reference to the call's own result. Without ``keep_window``, the function runs to its end."""
         with self._changed:
-            self._most = float("inf")
+            self._most = self._most if keep_window else float("inf")
             self._changed.notify_all()
         return self._runtime.refer(self.result)
 
@@ -77,7 +77,7 @@ class Items:
 
     def abandon(self) -> None:
         """Nobody takes items any more: the function ends at its next ``yield``. Takes no lock: a finalizer calls it."""
-        self._left = self._most == AHEAD  # after completed(), somebody may still wait for the end
+        self._left = self._most != float("inf")  # after completed(), somebody may still wait for the end
 
     # ---- the function's side
 

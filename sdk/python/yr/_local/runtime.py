@@ -21,6 +21,7 @@ from yr._core.ids import Sequence, new_prefix
 from yr._core.references import Local
 from yr._core.runtime import ROLE_DRIVER
 from yr._core.switching import Lock
+from yr._core.wire import TAG_WINDOW
 from yr.config import Config
 from yr.exception import remote_error
 from yr.generator import ObjectRefGenerator
@@ -120,6 +121,9 @@ class LocalRuntime:
         self.adopt(id)  # for the reference that is made here
         self._result(ObjectRef(id)).add_done_callback(lambda _: call())
 
+    def require_call_control(self, feature: str) -> None:
+        """Accept every feature, because there is no node that could be too old."""
+
     def run_callback(self, call: Callable[[], None]) -> None:
         """Run user code that waited for an object."""
         self._callbacks.run(call)
@@ -167,7 +171,7 @@ class LocalRuntime:
         self, target: int, args: tuple, kwargs: dict, returns: int = 1, method: bytes = b"", tail: dict | None = None
     ) -> ObjectRefGenerator:
         """Call a generator function or method; return its items as they come."""
-        items = Items(self, self._sequence.one())
+        items = Items(self, self._sequence.one(), (tail or {}).get(TAG_WINDOW, 0))
         self._call(target, method, args, kwargs, [items.result], items.draining)
         return ObjectRefGenerator(items)
 

@@ -1,17 +1,20 @@
 """Generators in a worker: items leave one after the other while user code runs.
 
-The producer waits when its caller has not taken the last 64 items, or 16 MiB: whoever reads slowly costs
+The producer waits when its caller has not taken a window of items: whoever reads slowly costs
 neither memory nor anybody else's time. A waiting producer gives its CPU share back like any task that waits.
 """
 
 from __future__ import annotations
 
+import time
 from collections import deque
 from collections.abc import AsyncIterator, Iterator
 from typing import TYPE_CHECKING, Any
 
 from yr._core import wire
-from yr._core.items import WINDOW, WINDOW_BYTES
+from yr._core.items import LOST, WINDOW, WINDOW_BYTES
+from yr.exception import YRRuntimeError
+from yr.worker import resume
 
 from .answers import encoder
 
@@ -34,6 +37,9 @@ class Giver:
         self._session = tasks.runtime.session
         self._delivery, self._id = task[:2]
         self._encode = encoder(task, tasks.runtime)
+        chosen = getattr(task[6], "window", 0)
+        self._window, self._window_bytes = (chosen, _FOREVER) if chosen else (WINDOW, WINDOW_BYTES)
+        self.reply: Any = None  # the value of the generator's present yield expression
         self._given = self._taken = 0
         self._ahead: deque = deque()  # sizes of the items that the caller has not taken
         self._bytes = 0  # their sum
@@ -53,34 +59,49 @@ class Giver:
             import asyncio
 
             return asyncio.run(self.run_async(generator))
-        items: Iterator = iter(generator)
-        for item in items:
+        for item in self._items(generator):
             self._give(item, generator)
             if not self._may_go_on():
                 with self._tasks.runtime.blocked():
                     self._session.wait(self._may_go_on, _FOREVER)
-            if self._taken == wire.TAKES_NONE:
+            if self._taken >= wire.TAKES_AGAIN:
                 _close(generator)
                 break
-        return self._given
+        return self._count()
 
     async def run_async(self, generator: Any) -> int:
         """Give the items of a generator of either kind, in this coroutine; return how many there were."""
-        items = generator if hasattr(generator, "__aiter__") else _in_turns(generator)
+        is_async = hasattr(generator, "__aiter__")
+        items = self._async_items(generator) if is_async else _in_turns(self._items(generator))
         async for item in items:
             self._give(item, generator)
             if not self._may_go_on():
                 await self._room()
-            if self._taken == wire.TAKES_NONE:
-                if items is generator:
+            if self._taken >= wire.TAKES_AGAIN:
+                if is_async:
                     await generator.aclose()
                 else:
                     _close(generator)
                 break
+        return self._count()
+
+    def _items(self, generator: Any) -> Iterator:
+        items = iter(generator)
+        return _Replying(self, items) if self._tasks.yield_value else items
+
+    def _async_items(self, generator: Any) -> AsyncIterator:
+        return _Replying(self, generator) if self._tasks.yield_value and hasattr(generator, "asend") else generator
+
+    def _count(self) -> int:
+        """Return the call's result. A run that the node has cut short must never pass for a complete one."""
+        if self._taken == wire.TAKES_AGAIN:
+            text = "an item was lost with its node, and the generator could not run again; allow it more retries"
+            raise Unsendable from YRRuntimeError(code=LOST, message=text)
         return self._given
 
     def _give(self, item: Any, generator: Any) -> None:
         tasks, session = self._tasks, self._session
+        began = time.perf_counter() if tasks.yield_value else 0.0
         try:
             if self._given == wire.MAX_ITEMS:
                 raise OverflowError(f"a generator gives at most {wire.MAX_ITEMS} items")
@@ -88,6 +109,8 @@ class Giver:
         except Exception as e:
             _close(generator)
             raise Unsendable from e
+        if tasks.yield_value:
+            self.reply = tasks.yield_value(time.perf_counter() - began)
         size = len(value) if type(value) is bytes else value.length
         self._ahead.append(size)
         self._bytes += size
@@ -103,7 +126,7 @@ class Giver:
         ahead, behind = self._ahead, self._given - self._taken
         while len(ahead) > max(0, behind):
             self._bytes -= ahead.popleft()
-        return len(ahead) < WINDOW and self._bytes < WINDOW_BYTES
+        return len(ahead) < self._window and self._bytes < self._window_bytes
 
     async def _room(self) -> None:
         """Wait until the caller has taken enough."""
@@ -125,6 +148,25 @@ class Giver:
             self._waiter = None
             session.watch_callbacks(-1)
             runtime.awaiting(job, -1)
+
+
+class _Replying:
+    """Iterates over a generator of either kind, and sends the giver's reply into each ``yield``."""
+
+    def __init__(self, giver: Giver, generator: Any) -> None:
+        self._giver, self._generator = giver, generator
+
+    def __iter__(self) -> _Replying:
+        return self
+
+    def __next__(self) -> Any:
+        return resume(self._generator, self._giver.reply)
+
+    def __aiter__(self) -> _Replying:
+        return self
+
+    def __anext__(self) -> Any:
+        return self._generator.asend(self._giver.reply)
 
 
 async def _in_turns(generator: Any) -> AsyncIterator:

@@ -54,6 +54,7 @@ class Tasks:
         self.failed = False  # stateless: user code raised, this worker takes no more work
         self._retired = False
         self.reuse_after_error = self.exit_is_crash = False  # see yr.worker.configure
+        self.yield_value: Callable[[float], Any] | None = None  # see yr.worker.reply_to_yields
         self.current_call: Callable[[], bytes | None] = lambda: None  # the executor replaces this
         runtime.tasks = self
         self.fatal = False  # an instance's code asked the process to end (SystemExit and the like)

@@ -16,7 +16,9 @@ _FIELDS = tuple(field.name for field in fields(InvokeOptions))
 _NAMES = {*_FIELDS, "lifetime", "resources", "preferred_priority", "required_priority", "preferred_anti_other_labels"}
 _DEFAULTS = vars(InvokeOptions())
 _NOT_FOR: dict[Kind, frozenset[str]] = {
-    "class": frozenset(("retry_times", "retry_on", "min_instances", "max_instances", "trace_id")),
+    "class": frozenset((
+        "retry_times", "retry_on", "min_instances", "max_instances", "trace_id", "retry_items", "max_items_ahead",
+    )),
     "function": frozenset((
         "name", "namespace", "lifetime", "get_if_exists", "recover_retry_times", "need_order", "idle_timeout",
         "group_name", "concurrency_groups", "end_with_handles", "method_retry_times",

@@ -45,6 +45,8 @@ if TYPE_CHECKING:
             *,
             concurrency_group: str | None = None,
             method_retry_times: float | None = None,
+            retry_items: bool | None = None,
+            max_items_ahead: float | None = None,
             bypass_datasystem: bool = False,
         ) -> Self: ...
         @overload

@@ -20,7 +20,7 @@ import types
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Callable, Literal, NamedTuple, NoReturn, Protocol, overload
 
-from yr import _code, _members, _options, _signature
+from yr import _call_options, _code, _members, _options, _signature
 from yr._core import deferred, runtime as core
 from yr._core.code import Code
 from yr._core.generics import Generic, P, T, T_co
@@ -343,8 +343,10 @@ class FunctionProxy(Generic[P, T_co]):
             code = global_runtime.code.encode(function, options.skip_serialize)
             known = self._codes[options.skip_serialize] = runtime, code, reads
         call = runtime.invoke
-        if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
-            call = runtime.generate
+        yields = inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function)
+        tail = _call_options.item_tail(yields, options.retry_items, options.max_items_ahead)
+        if yields:
+            call = functools.partial(runtime.generate, tail=tail)
         elif options.bypass_datasystem or global_runtime.bypasses():
             call = runtime.invoke_direct
         elif options.trace_id:

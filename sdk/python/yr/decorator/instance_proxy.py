@@ -30,7 +30,7 @@ from yr._core.code import Code
 from yr._core.references import nested
 from yr._core.runtime import Runtime
 from yr._core.serialization import stored
-from yr._core.wire import MAX_METHOD, TAG_GROUP, TAG_MAX_ATTEMPTS, U32
+from yr._core.wire import MAX_METHOD, TAG_GROUP, TAG_MAX_ATTEMPTS, TAG_RETRY_ITEMS, U32
 from yr._reads import Reads
 from yr.config import InvokeOptions, function_group_enabled
 from yr.decorator import _keywords
@@ -55,7 +55,7 @@ _BOUND_TIMEOUT = 0.5  # what terminate waits for the constructor of a named inst
 class MethodProxy:
     """A method of an instance; ``handle.name`` gives one."""
 
-    _tail: dict[int, bytes] | None = None  # what with_options has chosen, as fields of a CALL
+    _tail: dict[int, Any] | None = None  # what with_options has chosen, as fields of a CALL
 
     def __init__(self, handle: InstanceProxy, method: Method, direct: bool = False) -> None:
         self._handle = handle
@@ -111,6 +111,8 @@ class MethodProxy:
         return_nums: int | None = None,
         concurrency_group: str | None = None,
         method_retry_times: float | None = None,
+        retry_items: bool | None = None,
+        max_items_ahead: float | None = None,
         bypass_datasystem: bool = False,
     ) -> MethodProxy:
         """Return a copy of the method with other options. An instance's resources are fixed when it is created.
@@ -119,6 +121,8 @@ class MethodProxy:
             return_nums: how many values a call gives.
             concurrency_group: one of the instance's ``concurrency_groups``, instead of the method's own.
             method_retry_times: repeats after a crash, instead of the instance's number; ``math.inf`` has no limit.
+            retry_items: repeat a generator even after it has yielded; see ``InvokeOptions``.
+            max_items_ahead: the window of a generator; see ``InvokeOptions``.
             bypass_datasystem: make the calls direct ones.
         """
         other = MethodProxy(self._handle, self._method, self._direct or bool(bypass_datasystem))
@@ -129,6 +133,9 @@ class MethodProxy:
             other._tail[TAG_GROUP] = concurrency_group.encode()
         if method_retry_times is not None:
             other._tail[TAG_MAX_ATTEMPTS] = U32.pack(_options.method_attempts(method_retry_times, _options.CALL))
+        if retry_items is False:
+            other._tail.pop(TAG_RETRY_ITEMS, None)
+        other._tail.update(_call_options.item_tail(self._method.generator, retry_items, max_items_ahead))
         if other._tail and self._handle._descriptor.target_language != "python":
             raise TypeError("a call's method_retry_times or concurrency_group is only for methods of Python classes")
         other._special |= bool(other._tail)
