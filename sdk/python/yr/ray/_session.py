@@ -18,7 +18,7 @@ import cloudpickle
 
 import yr
 from yr import apis, worker
-from yr.ray import _importer
+from yr.ray import _importer, _streaming
 from yr.ray._ids import ActorID, NodeID
 from yr.ray._unsupported import refuse_arguments
 from yr.ray.runtime_env import inherit
@@ -84,6 +84,7 @@ def set_up_worker() -> None:
     """Prepare a worker, before it loads user code."""
     global current
     worker.configure(exact_results=True, reuse_after_error=True, exit_is_crash=True)
+    worker.reply_to_yields(_streaming.YieldStats)
     if os.environ.get(_HOOK_VARIABLE):
         _importer.install()
     current = Session(**json.loads(os.environ[_SESSION_VARIABLE], object_hook=_unpickled))

@@ -8,10 +8,10 @@ import types
 from typing import Any, Callable, NoReturn
 
 from yr import apis, worker
-from yr.ray import _options, _session
+from yr.ray import _options, _session, _streaming
 from yr.ray._errors import ConstructorError
 from yr.ray._objects import DynamicObjectRefGenerator
-from yr.ray._unsupported import message, refuse_arguments
+from yr.ray._unsupported import message
 
 METHOD_OPTIONS = "__ray_method_options__"  # the attribute in which @ray.method keeps its keywords
 # A handle from get_actor knows only the names of methods, so a method's defaults are kept in companion methods.
@@ -142,7 +142,6 @@ def needs_adapter(generator: bool, options: dict[str, Any]) -> bool:
     """Return whether a method with these options must be called through ``__ray_adapt__``."""
     num_returns = options.get("num_returns")
     if generator and num_returns in (None, "streaming"):
-        refuse_arguments("a generator method", {"retry_exceptions": options.get("retry_exceptions")})
         return False
     if num_returns == "streaming":
         raise ValueError('num_returns="streaming" needs a method that yields')
@@ -174,6 +173,8 @@ def actor_class(user_class: Any) -> type:
     for name in dir(user_class):
         method = inspect.getattr_static(user_class, name, None)
         options = vars(method).get(METHOD_OPTIONS) if inspect.isfunction(method) else None
+        if is_generator(function := getattr(method, "__func__", method)):
+            members.update(_streaming_companions(name, function))
         if options:
             with_defaults = apis.method(**method_fields(options))
             members[ADAPTER + name] = with_defaults(_adapter())
@@ -182,6 +183,13 @@ def actor_class(user_class: Any) -> type:
             if needs_adapter(is_generator(method), options):
                 members[ADAPTED + name] = with_defaults(_copy_interface(method, _adapter(name, {})))
     return types.new_class(user_class.__name__, (user_class, _ActorMethods), exec_body=lambda ns: ns.update(members))
+
+
+def _streaming_companions(name: str, method: Any) -> dict[str, Any]:
+    defaults = getattr(method, METHOD_OPTIONS, {})
+    retrying = _streaming.retrying(name, method, lambda given, n: _retried_errors({**defaults, **given}, n))
+    companions = dict.fromkeys(_streaming.declaring_names(name, defaults), _ActorMethods.__ray_ready__)
+    return {**companions, _streaming.RETRYING + name: apis.method(**method_fields(defaults))(retrying)}
 
 
 def declared_retries(method_names: list[str], name: str) -> dict[str, int]:

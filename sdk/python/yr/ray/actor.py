@@ -10,7 +10,7 @@ from typing import Any, Callable, NoReturn
 
 import yr
 from yr import apis, object_ref
-from yr.ray import _options, _placement, _session, _wrappers
+from yr.ray import _options, _placement, _session, _streaming, _wrappers
 from yr.ray._errors import translate
 from yr.ray._ids import ActorID
 from yr.ray._objects import ObjectRef, converted
@@ -37,7 +37,7 @@ class ActorMethod:
         own_adapter = _find_method(instance, _wrappers.ADAPTER + name)
         if own_adapter:
             options = {**_wrappers.declared_retries(dir(instance), name), **options}
-        if not options:
+        if not options and not target.is_generator:
             return
         fields = _wrappers.method_fields(options)
         if (retries := options.get("max_task_retries")) is not None:
@@ -47,6 +47,8 @@ class ActorMethod:
             adapter = own_adapter or _find_method(instance, _wrappers.ADAPTER)
             adapter = adapter.with_options(**fields)
             self._invoke = functools.partial(adapter.invoke, name, options)
+        elif own.is_generator:
+            self._invoke = _streaming.method_invoker(instance, name, options, fields)
         else:
             self._invoke = own.with_options(**fields).invoke
 

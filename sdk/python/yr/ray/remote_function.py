@@ -9,7 +9,7 @@ from typing import Any, Callable, NoReturn
 
 import yr
 from yr import object_ref
-from yr.ray import _options, _placement, _session, _wrappers
+from yr.ray import _options, _placement, _session, _streaming, _wrappers
 from yr.ray._objects import ObjectRef, converted
 from yr.ray._unsupported import message
 
@@ -65,12 +65,14 @@ class RemoteFunction:
         session, options = _session.ensure(), self._default_options
         num_returns = options.get("num_returns")
         retries = _DEFAULT_RETRIES if options.get("max_retries") is None else options["max_retries"]
+        streams = _wrappers.is_generator(self._function) and num_returns in (None, "streaming")
         calls = [
             self._proxy()
             .with_options(
                 return_nums=num_returns if isinstance(num_returns, int) else 1,
                 retry_times=math.inf if retries == -1 else retries,
                 retry_on=_options.retry_on(options),
+                **(_streaming.item_fields(options) if streams else {}),
                 **fields,
             )
             .invoke
