@@ -82,3 +82,9 @@ func (l *tenantLauncher) tenantOf(id string) yr.Tenant {
 	defer l.mu.Unlock()
 	return cmp.Or(l.recent[id], l.older[id])
 }
+
+// SetMemory implements workers.Resizer.
+func (l *tenantLauncher) SetMemory(worker yr.ID, memory yr.Milli) bool {
+	resizer, ok := l.Launcher.(workers.Resizer)
+	return ok && resizer.SetMemory(worker, memory)
+}

@@ -69,6 +69,8 @@ type Worker interface {
 	Abort(c *Call, cause error)
 	// Interrupt asks the worker to drop a call that has not started, or to cancel its coroutine.
 	Interrupt(c *Call)
+	// Raise asks the worker to raise an exception in a running function, and reports whether the worker can.
+	Raise(c *Call) bool
 	// Tasks is the number of calls that the worker has not answered.
 	Tasks() int
 	// Adopt takes a call that the worker has run since before the daemon's restart.

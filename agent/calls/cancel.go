@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"yr/agent/loop"
+	"yr/agent/peers"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
@@ -12,20 +13,57 @@ import (
 // Cancellation and deadlines, which end a call before its function returns.
 
 // cancelMode holds the flags of a CANCEL frame.
-type cancelMode struct{ force, recursive, interrupt bool }
+type cancelMode struct{ force, recursive, interrupt, raise bool }
+
+func (m cancelMode) message(ids ...[]byte) *wirepb.Cancel {
+	return &wirepb.Cancel{Ids: ids, Force: m.force, Recursive: m.recursive, Interrupt: m.interrupt, Raise: m.raise}
+}
 
 // HandleCancel cancels calls. It ignores calls that have ended and calls of other jobs.
 func (t *Table) HandleCancel(s *Caller, m *wirepb.Cancel) {
-	mode := cancelMode{force: m.GetForce(), recursive: m.GetRecursive(), interrupt: m.GetInterrupt()}
+	mode := cancelMode{force: m.GetForce(), recursive: m.GetRecursive(), interrupt: m.GetInterrupt(), raise: m.GetRaise()}
+	elsewhere := make(map[yr.Tag][][]byte)
 	for _, raw := range m.GetIds() {
 		id, err := yr.ParseID(string(raw))
 		switch c := t.Get(id); {
 		case err != nil:
+		case s.Peer != nil && m.GetJob() != "":
+			if c != nil && string(c.Job.ID) == m.GetJob() {
+				c.cancel(mode)
+			}
 		case c != nil && s.mayCancel(c):
 			c.cancel(mode)
+		case s.Peer == nil && t.peers.IsRemote(id):
+			elsewhere[id.Tag()] = append(elsewhere[id.Tag()], raw)
 		case s.Peer != nil && mode.recursive: // a worker runs the call here for the peer
 			t.cancelChildren(id, mode)
 		}
+	}
+	for home, ids := range elsewhere {
+		forwarded := mode.message(ids...)
+		forwarded.Job = string(s.Job.ID)
+		t.peers.Resolve(home, func(p *peers.Peer, err error) {
+			if err == nil { // otherwise the calls have ended with their node
+				t.cancelAtHome(p, forwarded, t.loop.Now().Add(greetTimeout))
+			}
+		})
+	}
+}
+
+// greetTimeout is how long a cancellation waits for a new link.
+const greetTimeout = 30 * time.Second
+
+// cancelAtHome passes a cancellation to the node of the process that has made the calls. It needs that node's
+// handshake, because an older node would not check the job.
+func (t *Table) cancelAtHome(p *peers.Peer, m *wirepb.Cancel, giveUp time.Time) {
+	switch {
+	case p.Greeted() && !p.LacksCallControl():
+		p.Send(wire.Cancel, 0, m)
+	case !p.Greeted() && t.loop.Now().Before(giveUp):
+		t.loop.After(loop.TickBusy, func() { t.cancelAtHome(p, m, giveUp) })
+	default:
+		t.loop.Log.Warn().Str("node", string(p.Node)).Str("job", m.GetJob()).
+			Msg("calls were not cancelled, because their node does not respond or needs an upgrade")
 	}
 }
 
@@ -64,6 +102,11 @@ func (c *Call) cancel(mode cancelMode) {
 			c.failCancelled()
 		}
 		return
+	case c.stateless && mode.raise && c.worker != nil && c.worker.Raise(c):
+		if c.items != nil {
+			c.failCancelled()
+			c.StopGenerator()
+		}
 	case c.stateless && mode.force:
 		c.abort(c.errCancelled())
 	case c.peer != nil:
@@ -95,9 +138,7 @@ func (c *Call) cancelOnPeer(mode cancelMode) {
 		_, _, p = c.worker.Identify()
 	}
 	if p != nil {
-		p.Send(wire.Cancel, 0, &wirepb.Cancel{
-			Ids: [][]byte{c.ID[:]}, Force: mode.force, Recursive: mode.recursive, Interrupt: mode.interrupt,
-		})
+		p.Send(wire.Cancel, 0, mode.message(c.ID[:]))
 	}
 }
 
@@ -162,6 +203,7 @@ func (d *deadlines) remove(c *Call) {
 
 // Tick ends the calls whose deadline has passed, and returns the time until the next tick.
 func (t *Table) Tick() time.Duration {
+	t.unblockReconstructions()
 	d := &t.deadlines
 	if now := t.loop.Now().UnixMicro() / bucketWidth; now > d.expired {
 		for bucket := range d.buckets {

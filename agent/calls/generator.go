@@ -21,6 +21,7 @@ type items struct {
 	retry      bool                // the call may run again after its first item
 	next       uint64              // the index of the present run's next item; below given while it repeats items
 	lostBelow  uint64              // the lost items have lower indexes; 0: none is lost
+	wasQueued  bool                // at the last search of unblockReconstructions
 	restarting bool                // the present run was told to end, because it has passed a lost item
 	kept       *lineage.Call[Call] // nil until an item could be lost
 }

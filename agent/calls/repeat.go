@@ -2,7 +2,9 @@ package calls
 
 import (
 	"slices"
+	"time"
 
+	"yr/agent/jobs"
 	"yr/agent/objects"
 	"yr/pkg/wire"
 	"yr/pkg/yr"
@@ -29,6 +31,31 @@ func (s *Set) OtherReconstructs(c *Call) bool {
 	return slices.ContainsFunc(s.calls, func(other *Call) bool {
 		return other != c && other.items != nil && other.items.lostBelow > 0
 	})
+}
+
+// stallInterval is the time between two searches for reconstructions that get no worker.
+const stallInterval = 15 * time.Second
+
+// unblockReconstructions lifts the windows of a job whose reconstruction was queued at two searches in a row. A paused
+// generator may hold the only GPU, while its caller waits for a lost item that needs this GPU.
+func (t *Table) unblockReconstructions() {
+	if len(t.generators) == 0 || t.loop.Since(t.stallSearchedAt) < stallInterval {
+		return
+	}
+	t.stallSearchedAt = t.loop.Now()
+	stalled := make(map[*jobs.Job]bool)
+	for _, c := range t.generators {
+		queued := c.items.lostBelow > 0 && c.state == Queued
+		if queued && c.items.wasQueued {
+			stalled[c.Job] = true
+		}
+		c.items.wasQueued = queued
+	}
+	for _, c := range t.generators {
+		if stalled[c.Job] && c.state == Running {
+			c.LiftBackpressure()
+		}
+	}
 }
 
 // handleRepeatedItem takes an item that an earlier run has yielded too.

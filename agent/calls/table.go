@@ -5,6 +5,8 @@
 package calls
 
 import (
+	"time"
+
 	"yr/agent/jobs"
 	"yr/agent/lineage"
 	"yr/agent/loop"
@@ -41,6 +43,8 @@ type Table struct {
 	reports    map[yr.ID]*report // during recovery
 	finished   *finishedSet
 	history    History
+
+	stallSearchedAt time.Time // see unblockReconstructions
 
 	accepted, retries, failures uint64
 }

@@ -67,6 +67,23 @@ func (l *Launcher) applyLimits(w *worker, limits cgroup.Limits) error {
 	return group.Add(w.pid)
 }
 
+// SetMemory changes the reservation by which a worker is judged when memory is short. It refuses a worker with limits.
+func (l *Launcher) SetMemory(id yr.ID, memory yr.Milli) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	w := l.workers[id]
+	if w == nil || w.pid == 0 || w.confinement != nil || w.isLimited() {
+		return false
+	}
+	w.addedMemory.Store(int64(memory - w.spec.Need[yr.Memory]))
+	return true
+}
+
+// reservedMemory is in MB.
+func (w *worker) reservedMemory() float64 {
+	return (w.spec.Need[yr.Memory] + yr.Milli(w.addedMemory.Load())).Float()
+}
+
 // ApplyWeight gives a worker that was started with DeferWeight the CPU weight of its reservation. It does not wait.
 func (l *Launcher) ApplyWeight(id yr.ID) {
 	l.mu.Lock()

@@ -9,7 +9,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"yr/agent/launch/memory"
-	"yr/pkg/yr"
 )
 
 // Measures the workers' memory, and kills a worker when the node is low on memory.
@@ -80,7 +79,7 @@ func (l *Launcher) checkMemory(pace *memory.Pace) time.Duration {
 	workers, families := l.families()
 	var suspects []memory.Worker
 	for pid, w := range workers {
-		s := memory.Worker{PID: pid, Used: families[pid].Resident(), Reserved: uint64(w.spec.Need[yr.Memory].Float() * memory.MB)}
+		s := memory.Worker{PID: pid, Used: families[pid].Resident(), Reserved: uint64(w.reservedMemory() * memory.MB)}
 		if s.Over() > 0 {
 			s.Used = families[pid].Used()
 			suspects = append(suspects, s)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -57,6 +58,8 @@ type worker struct {
 	packages     *os.File     // Confinement.Packages, locked
 	stopServing  func()       // closes its container's sockets
 	stopCopying  []func()     // for each pipe of its container's output
+
+	addedMemory atomic.Int64 // the yr.Milli that it reserves beyond spec.Need; see SetMemory
 }
 
 // open gets hold of the process: the descriptor stays true when the pid is used again.

@@ -121,7 +121,7 @@ func (w *Worker) Constructing() bool { return w.constructor != 0 }
 func (w *Worker) define(number uint32, code *jobs.Code, f *function) {
 	m := &wirepb.Function{Number: number, CodeId: code.ID, Name: code.Name, Code: code.Blob, Symbol: code.Symbol}
 	if f != nil {
-		m.Initializer, m.Options = f.initializer, f.selective
+		m.Initializer, m.Options = f.initializer, f.forWorkers
 	}
 	if o := w.table.opt.Objects.Get(code.Object); o != nil && !code.Object.IsZero() {
 		v := w.table.opt.Objects.Value(o, w.Host())
@@ -167,7 +167,7 @@ func isRetryable(c *calls.Call, values []wire.Value) bool {
 		return false
 	}
 	f, ok := c.Target.(*function)
-	return ok && (f.selective == nil || values[0].Detail == yr.Retryable)
+	return ok && (!f.forWorkers.GetSelectiveRetries() || values[0].Detail == yr.Retryable)
 }
 
 func (w *Worker) constructed(values []wire.Value) (expected bool) {

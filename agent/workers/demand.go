@@ -115,6 +115,9 @@ func (d *Demand) TryStart() {
 		d.requeue()
 		return
 	}
+	if p, ok := d.requester.(*pool); ok && p.hasSiblings && p.takeFromSibling() {
+		return
+	}
 	_, caller := d.requester.WantsWorkers()
 	w := d.newWorker()
 	err := t.start(w, caller)

@@ -22,6 +22,16 @@ func (w *Worker) Interrupt(c *calls.Call) {
 	}
 }
 
+// Raise implements calls.Worker. Only Python's main thread can be interrupted.
+func (w *Worker) Raise(c *calls.Call) bool {
+	tooOld := w.Host() != nil && w.Host().LacksCallControl()
+	if tooOld || !w.Connected() || w.load.Concurrency > 1 || w.Job.LanguageOf(w.Options) != "python" {
+		return false
+	}
+	w.sendMessage(wire.Cancel, &wirepb.Cancel{Ids: [][]byte{c.ID[:]}, Raise: true})
+	return true
+}
+
 // announceCancel makes the process read its connection before it starts another call. It reads nothing while native
 // code holds Python's interpreter lock, and would otherwise go straight on to the cancelled call.
 func (p *localProcess) announceCancel() {

@@ -78,6 +78,12 @@ func (t *Table) findNode(w *Worker, caller *calls.Caller) (yr.Node, error) {
 		if err := ledger.Admit(claim); err != nil {
 			return "", err
 		}
+		if !t.opt.Peers.Standalone() && w.spreads(caller) {
+			w.spreadTo = t.leastUsedNode(w)
+			if w.spreadTo != t.loop.Node {
+				return w.spreadTo, nil
+			}
+		}
 	}
 	node, err := t.loop.Node, t.acquire(w)
 	if err != nil && own && !t.opt.Peers.Standalone() {

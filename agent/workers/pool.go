@@ -31,7 +31,7 @@ type function struct {
 	name        string
 	initializer []byte
 	retries     uint32
-	selective   *wirepb.Options // tells workers which errors to mark as retryable; nil if all errors are
+	forWorkers  *wirepb.Options // which errors are retryable, and the memory; these differ between the functions of a worker
 	invalid     error           // why no call can run
 	pool        *pool
 	producer    bool          // its last result was large
@@ -45,9 +45,8 @@ func (t *Table) Define(j *jobs.Job, code *jobs.Code, m *wirepb.Function, invalid
 		number: t.function, code: code, name: cmp.Or(m.GetName(), code.Name), initializer: m.GetInitializer(),
 		retries: m.GetOptions().GetRetryTimes(), invalid: invalid, pool: t.newPool(j, m.GetOptions()),
 	}
-	if o := m.GetOptions(); o.GetSelectiveRetries() {
-		f.selective = &wirepb.Options{SelectiveRetries: true, RetryExceptions: o.GetRetryExceptions()}
-	}
+	o := m.GetOptions()
+	f.forWorkers = &wirepb.Options{SelectiveRetries: o.GetSelectiveRetries(), RetryExceptions: o.GetRetryExceptions(), Memory: o.GetMemory()}
 	return f
 }
 
@@ -155,25 +154,27 @@ func (t *Table) FailGroup(group groups.Key, cause error) {
 
 // pool is the workers with one key, and the calls that wait for them.
 type pool struct {
-	table *Table
-	key   poolKey
-	claim capacity.Claim // of each worker
+	table  *Table
+	key    poolKey
+	family poolKey        // see familyOf
+	claim  capacity.Claim // of each worker
 
-	active   bool
-	queue    dispatch.Queue[*calls.Call]
-	locality locality // further queued calls
-	starting []*Worker
-	workers  []*Worker // connected, and not being stopped
-	last     *Worker   // got the last call
-	demand   *Demand
-	fetching map[*calls.Call]bool // undelivered calls whose arguments this node fetches, or has fetched, from peers
+	active      bool
+	hasSiblings bool // another pool of its family was active at some time; it saves most pools the search
+	queue       dispatch.Queue[*calls.Call]
+	locality    locality // further queued calls
+	starting    []*Worker
+	workers     []*Worker // connected, and not being stopped
+	last        *Worker   // got the last call
+	demand      *Demand
+	fetching    map[*calls.Call]bool // undelivered calls whose arguments this node fetches, or has fetched, from peers
 
 	progressed bool      // a worker has got a call since stalled last looked
 	progressAt time.Time // when stalled last found that
 }
 
 func (t *Table) newPool(j *jobs.Job, o *wirepb.Options) *pool {
-	p := &pool{table: t, key: keyOf(j, o), fetching: make(map[*calls.Call]bool)}
+	p := &pool{table: t, key: keyOf(j, o), family: familyOf(j, o), fetching: make(map[*calls.Call]bool)}
 	p.claim, p.demand = capacity.NewClaim(j.Owner(o, p.key.options), o), t.NewDemand(p)
 	return p
 }
@@ -187,6 +188,7 @@ func (p *pool) activate() *pool {
 		return other
 	}
 	p.active, p.table.pools[p.key] = true, p
+	p.meetSiblings()
 	return p
 }
 
@@ -397,6 +399,9 @@ func (p *pool) WorkerAnswered(w *Worker, each time.Duration) {
 		f.estimate = dispatch.Average(f.estimate, each)
 	}
 	w.countCall(each)
+	if p.hasSiblings && w.idle() && p.maySkipFairShares(w) && p.giveToSibling(w) {
+		return
+	}
 	w.retiring = w.retiring || p.table.opt.Capacity.Yield(&w.Claim)
 	switch {
 	case w.retiring && w.idle():
@@ -408,6 +413,7 @@ func (p *pool) WorkerAnswered(w *Worker, each time.Duration) {
 		if w.idle() { // the calls wait for other nodes
 			p.offerIdle(w)
 		}
+	case w.idle() && p.hasSiblings && p.giveToSibling(w):
 	case w.idle():
 		p.offerIdle(w)
 	}

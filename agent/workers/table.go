@@ -89,7 +89,8 @@ type Table struct {
 	pools     map[poolKey]*pool // those that have workers or queued calls
 	woken     map[*pool]bool
 	throttled map[*pool]bool
-	delayed   map[*pool]bool // those with calls that wait for particular nodes
+	spread    map[yr.Node]int // the number of workers by spreadTo
+	delayed   map[*pool]bool  // those with calls that wait for particular nodes
 	sweptAt   time.Time
 	shared    peers.State[shared]
 	requests  requests
@@ -115,6 +116,7 @@ func New(l *loop.Loop, opt Options) *Table {
 	t.requests.table, t.delayed = t, make(map[*pool]bool)
 	t.fetches = relayFetches{loop: l, limit: t.fetchLimit}
 	t.shared = peers.NewState(opt.Peers, func(*peers.Peer) *shared { return &shared{relayed: make(map[uint32]*relayedProcess)} })
+	t.spread = make(map[yr.Node]int)
 	return t
 }
 

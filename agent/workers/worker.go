@@ -122,6 +122,7 @@ type Worker struct {
 	joined   bool    // it has connected at some time
 	waitsFor string  // before it can start
 	onlyOn   yr.Node // if set, it is wanted only on this node, which has the arguments of its calls
+	spreadTo yr.Node // see spread.go; empty if something else has chosen its node
 
 	load        dispatch.Load[*calls.Call]
 	adopted     []*calls.Call   // delivered by an earlier daemon
@@ -162,6 +163,7 @@ func (t *Table) NewWorker(owner Owner, j *jobs.Job, claim capacity.Claim) *Worke
 // add lists a worker that is started or recovered.
 func (t *Table) add(w *Worker) {
 	t.workers[w.ID] = w
+	t.countSpread(w, 1)
 	w.Born, w.idleSince, w.defined = t.loop.Now(), t.loop.Now(), make(map[uint32]bool)
 	if w.countsForJob() {
 		w.Job.Add(jobs.Worker, 1)
@@ -170,6 +172,7 @@ func (t *Table) add(w *Worker) {
 
 func (t *Table) remove(w *Worker) {
 	delete(t.workers, w.ID)
+	t.countSpread(w, -1)
 	if w.countsForJob() {
 		w.Job.Add(jobs.Worker, -1)
 	}
