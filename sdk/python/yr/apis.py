@@ -328,7 +328,7 @@ def wait(
     return ready, unready
 
 
-def cancel(obj_refs: Any, allow_force: bool = True, allow_recursive: bool = False) -> None:
+def cancel(obj_refs: Any, allow_force: bool = True, allow_recursive: bool = False, *, interrupt: bool = False) -> None:
     """Cancel calls; ``yr.get`` of their results then raises ``the obj has been cancelled``.
 
     A call that has not started is dropped. A running function is stopped by ending its
@@ -340,16 +340,22 @@ def cancel(obj_refs: Any, allow_force: bool = True, allow_recursive: bool = Fals
         obj_refs: one reference or generator, or a list of them.
         allow_force: whether a running function may be stopped. An instance is never ended.
         allow_recursive: cancel what the calls have called as well.
+        interrupt: raise ``KeyboardInterrupt`` in a running Python function, so that its ``finally`` blocks run.
+            ``allow_force`` then applies only to functions that cannot be interrupted.
 
     Raises:
         TypeError: not references, or a flag is not a bool.
     """
     runtime = global_runtime.get_runtime()
     refs, _ = _refs_and_generators(obj_refs)
-    for name, value in (("allow_force", allow_force), ("allow_recursive", allow_recursive)):
+    for name, value in (("allow_force", allow_force), ("allow_recursive", allow_recursive), ("interrupt", interrupt)):
         if not isinstance(value, bool):
             raise TypeError(f"invalid type for '{name}', actual: {type(value)}, expect: {bool}")
-    runtime.cancel(refs, allow_force, allow_recursive)
+    if interrupt:
+        runtime.require_call_control("interrupt")
+        runtime.cancel(refs, allow_force, allow_recursive, raises=True)
+    else:
+        runtime.cancel(refs, allow_force, allow_recursive)
 
 
 def _refs_and_generators(given: Any) -> tuple[list[Any], bool]:

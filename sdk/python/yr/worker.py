@@ -15,7 +15,7 @@ from yr.exception import YRRuntimeError
 if TYPE_CHECKING:
     from yr._worker.tasks import Tasks
 
-__all__ = ["call_id", "configure", "is_worker", "reply_to_yields", "resume", "retire"]
+__all__ = ["call_id", "configure", "is_worker", "reply_to_yields", "requested_memory", "resume", "retire"]
 
 
 def is_worker() -> bool:
@@ -70,6 +70,14 @@ def call_id() -> str | None:
     """Return the ID of the running call, which is also the ID of its first result, or None outside of a call."""
     running = _tasks("call_id").current_call() if is_worker() else None
     return running.decode() if running else None
+
+
+def requested_memory() -> float | None:
+    """Return the running function's ``memory`` in MB, which can differ between the calls of one worker.
+
+    It is None outside of a function, and with a ``concurrency`` above 1.
+    """
+    return _tasks("requested_memory").requested_memory() if is_worker() else None
 
 
 def _tasks(function: str) -> Tasks:

@@ -73,7 +73,7 @@ class Inbox:
         returns = wire.CALL_RETURNS.unpack_from(frame)[0] if frame is not None else len(results)
         failure = next((v for v, _ in results if isinstance(v, Failure)), None)
         if failure is not None and failure.serialized:
-            self._objects.unread.arrived(id, failure.payload)
+            self._objects.unread.arrived(id, failure.payload, _result_ids(id, returns))
         for k, result_id in enumerate(_result_ids(id, returns)):
             if failure is not None:
                 self._set(result_id, failure, [])

@@ -56,6 +56,8 @@ class Items:
         self._values[id] = AWAY if value is wire.ELSEWHERE else value
         if contains:
             self._session.objects.contains[id] = contains
+        if isinstance(value, Failure) and value.serialized:
+            self._session.objects.unread.arrived(self.id, value.payload, [id])
         ref = ObjectRef(id)
         if not self._failed:
             self._refs.append(ref)

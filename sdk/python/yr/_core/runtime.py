@@ -597,13 +597,13 @@ class Runtime(Values):
         if status["code"]:
             raise remote_error(status["code"], status["message"].encode(), False, "failed to kill instance")
 
-    def cancel(self, refs: list, force: bool, recursive: bool) -> None:
+    def cancel(self, refs: list, force: bool, recursive: bool, raises: bool = False) -> None:
         """Cancel the calls behind ``refs``; those that ended are left alone."""
         self._check_open("failed to cancel")
         ids = [ref._id for ref in refs]
         for at in range(0, len(ids), wire.MAX_IDS):
             message = {"ids": ids[at : at + wire.MAX_IDS], "force": force, "recursive": recursive, "interrupt": True}
-            frame = wire.frame(wire.CANCEL, control.encode(control.CANCEL, message))
+            frame = wire.frame(wire.CANCEL, control.encode(control.CANCEL, {**message, "raise": raises}))
             self._inbox.remember_cancel(ids[at : at + wire.MAX_IDS], frame)
             self.session.out.append(frame)
         self.session.flush()

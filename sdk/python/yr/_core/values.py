@@ -265,6 +265,7 @@ class Values:
         """Drop what is unused; true while there is more to do at once. For the background thread."""
         if self._wait_lists and any(last.expires < time.monotonic() for last in self._wait_lists):
             self.take_wait_list(None)
+        self._objects.unread.report_dropped(self._values)
         return self._memory.housekeeping()
 
     def _ready_among(self, ids: Iterable[bytes], num: int) -> list:

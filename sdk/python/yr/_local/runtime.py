@@ -222,7 +222,7 @@ class LocalRuntime:
                     text = f"instance {instance_id} still runs a method after {timeout:g} s; a thread cannot be ended"
                     raise remote_error(4005, text.encode(), False, "failed to kill instance")
 
-    def cancel(self, refs: list, force: bool, recursive: bool) -> None:
+    def cancel(self, refs: list, force: bool, recursive: bool, raises: bool = False) -> None:
         """Cancel calls that have not begun, coroutines and generators."""
         for ref in refs:
             if isinstance(ref, ObjectRefGenerator):

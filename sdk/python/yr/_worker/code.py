@@ -28,12 +28,13 @@ class LoadError(Exception):
 class Definition:
     """A function or class that the agent gave a number."""
 
-    __slots__ = ("_message", "_runtime", "code", "name", "retry_on")
+    __slots__ = ("_message", "_runtime", "code", "memory", "name", "retry_on")
 
     def __init__(self, message: dict, runtime: Runtime) -> None:
         self._message = message
         self._runtime = runtime
         self.name = message["name"]
+        self.memory: float | None = (message["options"] or {}).get("memory")  # MB that its calls reserve
         self.code: Callable[..., Any] | None = None
         self.retry_on: tuple[type[BaseException], ...] | None = None  # None unless retries are selective
 

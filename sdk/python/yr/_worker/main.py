@@ -25,6 +25,7 @@ from yr._core.session import Dismissed
 from . import program
 from .ending import THREAD_SECONDS, exit_now, flush_files, flush_stdio, leave
 from .executor import Pool, Serial
+from .interrupts import Interrupts
 from .tasks import Tasks
 
 ASYNC_CONCURRENCY = 1000
@@ -91,6 +92,7 @@ class Worker:
             self.tasks.code = under_debugger(self.tasks.code)  # type: ignore[method-assign]
             self.tasks.method = under_debugger(self.tasks.method)  # type: ignore[method-assign]
         self.executor = self._executor(assignment)
+        self._interrupts = Interrupts(self.executor.running)
         self.session.handlers[wire.RECALL] = self._on_recall
         self.session.handlers[wire.CANCEL] = self._on_cancel
         self.session.handlers[wire.YIELDED] = self._on_yielded
@@ -185,8 +187,11 @@ class Worker:
         self.tasks.give_back(wire.YIELD_RECALLED)
 
     def _on_cancel(self, buf: bytes, pos: int, end: int, flags: int, corr: int) -> None:
-        for id in control.decode(control.CANCEL, bytes(buf[pos:end]))["ids"]:
+        message = control.decode(control.CANCEL, bytes(buf[pos:end]))
+        for id in message["ids"]:
             self.executor.cancel(id)
+            if message["raise"]:
+                self._interrupts.interrupt(id)
 
     def _on_yielded(self, buf: bytes, pos: int, end: int, flags: int, corr: int) -> None:
         if self.session.yields_done < self.session.yields_asked:

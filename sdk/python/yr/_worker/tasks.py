@@ -24,6 +24,7 @@ from .answers import encoder, is_portable, user_exception
 from .code import Definition, LoadError, definition, show_program
 from .ending import exit_now
 from .giver import Giver, Unsendable
+from .interrupts import Cancelled
 from .program import note_differences
 from .state import State
 
@@ -98,6 +99,12 @@ class Tasks:
     def _load(self, found: Definition) -> Callable[..., Any]:
         with self._load_lock:
             return found.load(self._loaded)
+
+    def requested_memory(self) -> float | None:
+        """Return the option ``memory`` of the function that runs in the main thread."""
+        task = self.runtime.session.busy()
+        found = self._definitions.get(task[2]) if task and self.stateless else None
+        return found.memory if found else None
 
     def method(self, name: bytes) -> Callable[..., Any]:
         """Return a bound method of the instance."""
@@ -368,6 +375,9 @@ class Tasks:
             exit_now(e.code if isinstance(e.code, int) else 1)
         if not self.reuse_after_error:
             self.failed = True
+        if isinstance(e, Cancelled):
+            self.cancelled(task, "running")
+            return
         cancelled = getattr(sys.modules.get("asyncio"), "CancelledError", ())
         if not isinstance(e, Exception) and not self.stateless and not isinstance(e, cancelled):
             self.fatal = True
