@@ -182,10 +182,10 @@ def wait(
 
 
 def cancel(ray_waitable: ObjectRef | ObjectRefGenerator, *, force: bool = False, recursive: bool = True) -> None:
-    """Cancel a call, and with ``recursive`` the calls that it made. A running task loses its worker in either mode."""
+    """Cancel a call, and with ``recursive`` the calls that it made. With ``force`` a running task loses its worker."""
     _session.ensure()
     if not isinstance(ray_waitable, (ObjectRef, ObjectRefGenerator)):
         raise TypeError(f"ray.cancel takes one reference or generator, but got {type(ray_waitable)}")
     if force and isinstance(ray_waitable, ObjectRef):
         forced_cancels.append(ray_waitable.id)
-    apis.cancel(ray_waitable, True, bool(recursive))
+    apis.cancel(ray_waitable, True, bool(recursive), interrupt=not force)

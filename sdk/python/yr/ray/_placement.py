@@ -60,6 +60,9 @@ def alternatives(options: dict[str, Any], default_cpus: int, **actor: Any) -> li
     elif strategy == "SPREAD" and len(nodes := _cluster.live_nodes()) > 1:
         preferences = [[_on_nodes([node.id])] for node in nodes]
 
+    if not child.is_actor:  # Tasks that differ only in memory share workers, so their variables must be equal.
+        child.resources.pop("memory", None)
+
     # yr warns that a small `cpu` may be a number of cores, but takes the same amount as a named resource.
     cpu = amounts.pop("CPU") if amounts.get("CPU", 0) >= _SMALL_CPU else 0
     fields.update(cpu=cpu, memory=amounts.pop("Memory", 0), custom_resources=amounts)

@@ -115,7 +115,8 @@ class RuntimeContext:
 
     def get_assigned_resources(self) -> dict[str, float]:
         """Return the resources that are reserved for this task or actor."""
-        return dict(_session.ensure().resources)
+        memory = worker.requested_memory()
+        return {**_session.ensure().resources, **({"memory": memory * _session.MB} if memory else {})}
 
     def get_accelerator_ids(self) -> dict[str, list[str]]:
         """Return the devices of this worker, by their kind."""

@@ -1,0 +1,30 @@
+"""Tasks that differ only in memory."""
+
+import os
+
+import pytest
+from node import until
+
+from . import call, only_yr, ray
+
+pytestmark = [only_yr, pytest.mark.usefixtures("node")]
+
+MB = 1 << 20
+
+
+def test_one_worker_runs_them_and_reserves_what_each_asks_for():
+    def describe():
+        return os.getpid(), ray.get_runtime_context().get_assigned_resources()["memory"]
+
+    sizes = [5 * MB, 300 * MB, 7 * MB + 1, 100 * MB]
+    pids, assigned = zip(*(ray.get(call.options(memory=size).remote(describe)) for size in sizes))
+    assert (len(set(pids)), list(assigned)) == (1, sizes)
+
+    running = call.options(memory=200 * MB).remote(until, bool)
+    until(lambda: round((ray.cluster_resources()["memory"] - ray.available_resources()["memory"]) / MB) == 200)
+    ray.cancel(running)
+
+
+def test_waiting_tasks_get_the_workers_of_finished_ones():
+    pids = ray.get([call.options(memory=size * MB).remote(os.getpid) for size in range(1, 41)])
+    assert len(set(pids)) <= 20
