@@ -52,6 +52,7 @@ func startLoad(s *simulation, interval time.Duration) *load {
 			{name: "streams", workload: l.streams},
 			{name: "replicated streams", workload: newReplicatedStreamLoad(s)},
 			{name: "calls", workload: callLoad{s}},
+			{name: "generators", workload: generatorLoad{s}},
 			{name: "objects", workload: newObjectLoad(s)},
 			{name: "groups", workload: &groupLoad{simulation: s}},
 			{name: "instances", workload: newInstanceLoad(s)},

@@ -54,6 +54,7 @@ type worker struct {
 	running     [][]byte    // IDs
 	lastStarted uint64
 	yielding    bool
+	generators  map[yr.ID]chan uint64 // the TAKEN frames for each running one
 	slabs       []*wirepb.Lease
 	results     [][]byte // the last frames, which are sent again on resuming
 }
@@ -63,11 +64,13 @@ type delivery struct {
 	wire.Task
 	symbol *wirepb.Symbol
 	values []wire.Value // of the arguments that are objects
+	window uint32       // of a generator
 }
 
 func (w *worker) run() {
 	defer w.end()
 	w.symbols = map[uint32]*wirepb.Symbol{}
+	w.generators = map[yr.ID]chan uint64{}
 	w.leased = make(chan *wirepb.Lease, 16)
 	sleep(w.ctx, w.net.random.between(time.Millisecond, maxStartTime))
 	for lost := time.Now(); time.Since(lost) < resumeTimeout; {
@@ -159,12 +162,16 @@ func (w *worker) handle(h wire.Header, body []byte) {
 		check(wire.DecodeMessage(h.Type, body, &f))
 		w.symbols[f.GetNumber()] = f.GetSymbol()
 	case wire.TaskType:
-		task, values, _, err := wire.DecodeTask(body)
+		task, values, encodedTail, err := wire.DecodeTask(body)
 		check(err)
+		var tail wire.Tail
+		check(wire.DecodeTail(encodedTail, &tail))
 		if !w.yielding {
-			w.queue = append(w.queue, &delivery{h, task, w.symbols[task.Target], values})
+			w.queue = append(w.queue, &delivery{h, task, w.symbols[task.Target], values, tail.Window})
 			w.startNext()
 		}
+	case wire.Taken:
+		w.handleTaken(body)
 	case wire.Leased:
 		w.handleLeased(body)
 	case wire.Freed:
@@ -186,6 +193,11 @@ func (w *worker) send(frames []byte) {
 	if w.conn != nil {
 		_, _ = w.conn.Write(frames) // the reader notices a broken connection
 	}
+}
+
+func (w *worker) sendResult(frame []byte) {
+	w.results = append(w.results[max(0, len(w.results)-keptResults):], frame)
+	w.send(frame)
 }
 
 func (w *worker) startNext() {
@@ -216,9 +228,9 @@ func (w *worker) execute(d *delivery, instance object) {
 	defer w.mu.Unlock()
 	result := wire.AppendResult(nil, d.Corr, d.ID, values)
 	w.instance = instance
-	w.results = append(w.results[max(0, len(w.results)-keptResults):], result)
+	delete(w.generators, d.ID)
 	w.running = slices.DeleteFunc(w.running, func(id []byte) bool { return yr.ID(id) == d.ID })
-	w.send(result)
+	w.sendResult(result)
 	w.startNext()
 }
 
@@ -231,6 +243,9 @@ func (w *worker) invoke(d *delivery, target object, args arguments) (wire.Value,
 		}
 		content, _ := portable.Bytes(serialized) // the caller notices damage by the result
 		args = append(args, content)
+	}
+	if d.Flags&wire.Items != 0 {
+		return w.generate(d, args)
 	}
 	method := string(d.Method)
 	if target == nil {

@@ -111,6 +111,10 @@ func (c *Client) send(ctx context.Context, o *object, t target, method string, a
 	if err := p.add(args); err != nil {
 		return err
 	}
+	hasItemOptions := o.items != nil && o.items.options != ItemOptions{}
+	if hasItemOptions && !c.session.Welcome().GetCallControl() {
+		return core.E(o.name, core.ParamInvalid, "the node's version of yr does not support ItemOptions; upgrade it")
+	}
 	os := c.objects
 	if err := os.enter(ctx); err != nil {
 		return err
@@ -123,7 +127,10 @@ func (c *Client) send(ctx context.Context, o *object, t target, method string, a
 	if trace, ok := ctx.Value(traceKey{}).(string); ok {
 		tail.Trace = trace
 	}
-	if tail.Deadline != 0 || tail.Trace != "" || !tail.Span.IsZero() {
+	if hasItemOptions {
+		tail.Window, tail.RetryItems = o.items.options.MaxAhead, o.items.options.Retry
+	}
+	if hasItemOptions || tail.Deadline != 0 || tail.Trace != "" || !tail.Span.IsZero() {
 		call.Tail = wire.AppendTail(nil, &tail)
 	}
 	return p.post(ctx, c, func(dst []byte, a arguments) ([]byte, error) {

@@ -25,19 +25,38 @@ type Items struct {
 	cleanup runtime.Cleanup
 }
 
+// ItemOptions are the options of one call of a generator.
+type ItemOptions struct {
+	// Retry lets the retries of a function, or the restarts of an instance, also apply after the first item, and to items that are
+	// lost with a node. The caller gets each item once. Every run must yield the same items.
+	Retry bool
+	// MaxAhead is the number of unconsumed items at which the generator blocks, whatever their size; 0: the default.
+	MaxAhead uint32
+}
+
 // Items calls a generator; [Each] iterates over its items. See [Function.Call].
 func (f *Function) Items(ctx context.Context, args ...any) *Items {
+	return f.ItemsWith(ctx, ItemOptions{}, args...)
+}
+
+// ItemsWith is like [Function.Items], with options.
+func (f *Function) ItemsWith(ctx context.Context, options ItemOptions, args ...any) *Items {
 	t, err := f.target()
 	if err != nil {
 		return newItems(f.c, failed(f.name, err))
 	}
-	return newItems(f.c, f.c.start(ctx, t, "", args, new(itemQueue)))
+	return newItems(f.c, f.c.start(ctx, t, "", args, &itemQueue{options: options}))
 }
 
 // Items calls a method that is a generator. See [Instance.Call].
 func (i *Instance) Items(ctx context.Context, method string, args ...any) *Items {
+	return i.ItemsWith(ctx, ItemOptions{}, method, args...)
+}
+
+// ItemsWith is like [Instance.Items], with options.
+func (i *Instance) ItemsWith(ctx context.Context, options ItemOptions, method string, args ...any) *Items {
 	defer runtime.KeepAlive(i)
-	return newItems(i.c, i.c.start(ctx, i.target(method), method, args, new(itemQueue)))
+	return newItems(i.c, i.c.start(ctx, i.target(method), method, args, &itemQueue{options: options}))
 }
 
 func newItems(c *Client, o *object) *Items {
@@ -113,6 +132,7 @@ func (it *Items) Close() {
 
 // itemQueue holds the items received from a generator. objects.mu guards it.
 type itemQueue struct {
+	options  ItemOptions
 	queue    []*object // not taken yet, each with a reference of this program
 	received uint64
 	taken    uint64
@@ -139,7 +159,7 @@ func (os *objects) take(call *object) (o *object, acked uint64) {
 	g.queue = g.queue[1:]
 	g.taken++
 	g.bytes += len(o.value.Data) + int(o.value.Place.Length) //nolint:gosec // far below 2^63
-	if call.call != nil && (g.taken-g.acked >= window/2 || g.bytes >= windowBytes/2) {
+	if call.call != nil && (g.options.MaxAhead > 0 || g.taken-g.acked >= window/2 || g.bytes >= windowBytes/2) {
 		g.acked, g.bytes = g.taken, 0
 		return o, g.taken
 	}
