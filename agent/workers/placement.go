@@ -78,7 +78,7 @@ func (t *Table) findNode(w *Worker, caller *calls.Caller) (yr.Node, error) {
 		if err := ledger.Admit(claim); err != nil {
 			return "", err
 		}
-		if !t.opt.Peers.Standalone() && w.spreads(caller) {
+		if t.opt.Cluster != nil && w.spreads(caller) {
 			w.spreadTo = t.leastUsedNode(w)
 			if w.spreadTo != t.loop.Node {
 				return w.spreadTo, nil

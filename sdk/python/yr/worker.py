@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Callable
 
 from yr._core import serialization
 from yr._core.current import current
+from yr._core.execution import resume
 from yr.exception import YRRuntimeError
 
 if TYPE_CHECKING:
@@ -47,14 +48,6 @@ def reply_to_yields(reply: Callable[[float], Any]) -> None:
         YRRuntimeError: this process is not a worker.
     """
     _tasks("reply_to_yields").yield_value = reply
-
-
-def resume(items: Any, reply: Any) -> Any:
-    """Return ``items.send(reply)``, or ``next(items)`` where nothing can be sent, as within ``yield from`` a list."""
-    innermost = items
-    while (inner := getattr(innermost, "gi_yieldfrom", None)) is not None:
-        innermost = inner
-    return items.send(reply) if hasattr(innermost, "send") else next(items)
 
 
 def retire() -> None:

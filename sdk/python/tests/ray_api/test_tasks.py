@@ -270,7 +270,7 @@ def test_the_error_of_a_generator_is_its_last_item():
 
 
 @only_yr
-def test_a_generator_is_retried_only_before_its_first_item(attempt):
+def test_a_generator_fails_when_its_retries_are_used_up(attempt):
     @ray.remote
     def numbers():
         if attempt() > 1:
@@ -278,7 +278,7 @@ def test_a_generator_is_retried_only_before_its_first_item(attempt):
         sys.exit(1)
 
     first, last = numbers.remote()
-    assert (ray.get(first), attempt()) == (0, 3)
+    assert (ray.get(first), attempt()) == (0, 5)
     with pytest.raises(errors.WorkerCrashedError):
         ray.get(last)
 

@@ -40,3 +40,11 @@ def spread(value: Any, returns: int) -> list[Any]:
     if len(values) != returns:
         raise Mismatch(ValueError(f"not enough values to unpack (expected {returns}, got {len(values)})"))
     return values
+
+
+def resume(items: Any, reply: Any) -> Any:
+    """Return ``items.send(reply)``, or ``next(items)`` where nothing can be sent, as within ``yield from`` a list."""
+    innermost = items
+    while (inner := getattr(innermost, "gi_yieldfrom", None)) is not None:
+        innermost = inner
+    return items.send(reply) if hasattr(innermost, "send") else next(items)

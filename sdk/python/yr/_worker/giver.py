@@ -12,9 +12,9 @@ from collections.abc import AsyncIterator, Iterator
 from typing import TYPE_CHECKING, Any
 
 from yr._core import wire
+from yr._core.execution import resume
 from yr._core.items import LOST, WINDOW, WINDOW_BYTES
 from yr.exception import YRRuntimeError
-from yr.worker import resume
 
 from .answers import encoder
 
