@@ -51,7 +51,7 @@ class Unread:
         for payload, (call, objects) in self._calls.copy().items():
             while objects and objects[0] not in referenced:
                 objects.popleft()
-            if not objects and self._may_show() and self._calls.pop(payload, None):
+            if not objects and self._may_show() and self._calls.pop(payload, None) is not None:
                 self._shown += 1
                 self.read(payload)
                 _print([_describe(call, payload)])

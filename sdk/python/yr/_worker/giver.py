@@ -38,7 +38,8 @@ class Giver:
         self._delivery, self._id = task[:2]
         self._encode = encoder(task, tasks.runtime)
         chosen = getattr(task[6], "window", 0)
-        self._window, self._window_bytes = (chosen, _FOREVER) if chosen else (WINDOW, WINDOW_BYTES)
+        self._window: int = chosen or WINDOW
+        self._window_bytes: float = _FOREVER if chosen else WINDOW_BYTES
         self.reply: Any = None  # the value of the generator's present yield expression
         self._given = self._taken = 0
         self._ahead: deque = deque()  # sizes of the items that the caller has not taken
@@ -85,11 +86,11 @@ class Giver:
                 break
         return self._count()
 
-    def _items(self, generator: Any) -> Iterator:
+    def _items(self, generator: Any) -> Iterator[Any]:
         items = iter(generator)
         return _Replying(self, items) if self._tasks.yield_value else items
 
-    def _async_items(self, generator: Any) -> AsyncIterator:
+    def _async_items(self, generator: Any) -> AsyncIterator[Any]:
         return _Replying(self, generator) if self._tasks.yield_value and hasattr(generator, "asend") else generator
 
     def _count(self) -> int:

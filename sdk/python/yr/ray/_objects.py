@@ -84,9 +84,9 @@ class ObjectRefGenerator(generator.ObjectRefGenerator):
     async def __anext__(self) -> Any:
         return converted(await super().__anext__())
 
-    def completed(self) -> Any:
+    def completed(self, *, keep_window: bool = False) -> Any:
         """Return a reference that is ready when the call has ended. It holds None or the call's error."""
-        return converted(super().completed())
+        return converted(super().completed(keep_window=keep_window))
 
     def next_ready(self) -> bool:
         """Return whether ``next`` would return a reference at once."""
