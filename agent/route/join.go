@@ -195,6 +195,7 @@ func (s *Session) leave() {
 	if s.worker != nil {
 		s.worker.Disconnect(s.caller.Client)
 	}
+	s.endChildren()
 	s.releaseTargets()
 	s.data.End()
 	if s.records != nil {
