@@ -166,7 +166,8 @@ func (l *Launcher) prepareContainer(ctx context.Context, w *worker, want *Runtim
 	s.Owner, s.NoNewPrivileges = s.Account, l.opt.Containers.ForbidsNewPrivileges(s.Account.UID == 0)
 	s.MemoryMB, s.Subnet = w.limits.MemoryMB, l.opt.Containers.Subnet
 	s.Env = append([]string{"PATH=" + defaultPath, "HOME=" + s.Account.Home}, image.Config.Env...)
-	w.spec.Env = language.Overlay(language.ParseEnv(s.Env), language.Overlay(want.EnvVars, w.spec.Env))
+	ofImage := language.ParseEnv(s.Env)
+	w.spec.Env = language.Overlay(ofImage, expandVariables(ofImage, language.Overlay(want.EnvVars, w.spec.Env)))
 	s.Cards = containerCards(&w.spec)
 	w.order = l.order(&w.spec)
 	o := &w.order

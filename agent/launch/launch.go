@@ -217,6 +217,9 @@ func (l *Launcher) Start(spec Spec) {
 	want, _ := ParseRuntimeEnv(spec.RuntimeEnv) // prepare reports the error
 	w := &worker{spec: spec, limits: l.limitsOf(&spec, &want), grouped: make(chan struct{})}
 	contained := want.Contained() || l.opt.Containers.IsolateTenants
+	if !contained { // A container must not see the node's variables.
+		w.spec.Env = expandVariables(l.env, spec.Env)
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if _, twice := l.workers[spec.Worker]; twice {
