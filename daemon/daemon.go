@@ -428,7 +428,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 // findDevices adds the machine's accelerators to what this node offers.
 func (d *Daemon) findDevices(ctx context.Context) devices.Cards {
 	s := &d.plan.Settings
-	cards, err := devices.Find(ctx, devices.Local(), devices.Options{GPUs: s.GPUs, NPUs: s.NPUs})
+	cards, err := devices.Find(ctx, devices.Local(), devices.Options{GPUs: s.GPUs, GPUCount: s.GPUCount, NPUs: s.NPUs})
 	if err != nil {
 		d.warn("%v", err)
 	}

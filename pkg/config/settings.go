@@ -86,8 +86,9 @@ type Settings struct {
 
 	Warnings []string // of settings that do not give the protection or durability that they promise
 
-	GPUs bool   // look for NVIDIA cards
-	NPUs string // npu_collection_mode: all, count, hbm, sfmd, topo, off
+	GPUCount int    // GPUs to offer; 0 offers those that are found
+	GPUs     bool   // look for NVIDIA cards
+	NPUs     string // npu_collection_mode: all, count, hbm, sfmd, topo, off
 }
 
 // Log bounds the log files.
@@ -149,6 +150,7 @@ func (c *Config) Settings() (Settings, error) {
 		Grace:        r.duration(time.Second, "function_agent", "args", "kill_process_timeout_seconds"),
 		MaxPriority:  int(r.atLeast(0, "function_master", "args", "max_priority")),
 		Preemption:   r.truth("function_master", "args", "enable_preemption"),
+		GPUCount:     r.gpuCount(),
 		GPUs:         r.truth("function_agent", "args", "gpu_collection_enable"),
 		NPUs:         strings.ToLower(r.text("function_agent", "args", "npu_collection_mode")),
 		Log: Log{

@@ -43,8 +43,9 @@ type card struct {
 
 // Options say what to look for.
 type Options struct {
-	GPUs bool   // gpu_collection_enable
-	NPUs string // npu_collection_mode; "off" looks for none
+	GPUs     bool   // gpu_collection_enable
+	GPUCount int    // gpu_count; 0 offers the GPUs that are found
+	NPUs     string // npu_collection_mode; "off" looks for none
 }
 
 // Host is the machine that is looked at.
@@ -89,6 +90,9 @@ func Find(ctx context.Context, h Host, o Options) (Cards, error) {
 	var errs []error
 	if o.GPUs {
 		errs = append(errs, h.gpus(ctx, cards))
+	}
+	if o.GPUCount > 0 {
+		errs = append(errs, h.setGPUCount(cards, o.GPUCount))
 	}
 	if !strings.EqualFold(o.NPUs, "off") {
 		errs = append(errs, h.npus(ctx, cards))
