@@ -44,6 +44,9 @@ type driverUpdate struct {
 
 func (item workItem) driverName() string { return fmt.Sprintf("job-driver-%d", item.Lease) }
 
+// reservesCPUVariable is "0" in the environment of a job that leaves all cores to its functions.
+const reservesCPUVariable = "YR_JOB_RESERVES_CPU"
+
 // createDriver creates a job's driver without starting the command.
 func (js *Jobs) createDriver(ctx context.Context, j job, item workItem) (*yr.Instance, error) {
 	runtimeEnv := RuntimeEnv(&j.Submission)
@@ -52,7 +55,7 @@ func (js *Jobs) createDriver(ctx context.Context, j job, item workItem) (*yr.Ins
 	}
 	o := yr.InvokeOptions{
 		Name: j.workItem().driverName(), Namespace: driverNamespace, Detached: true, ScheduleTimeout: scheduleTimeout,
-		CPU: j.CPU, Memory: j.Memory, CustomResources: j.Resources,
+		CPU: j.CPU, NoCPU: j.Env[reservesCPUVariable] == "0", Memory: j.Memory, CustomResources: j.Resources,
 		RuntimeEnv: runtimeEnv, Registered: j.Function, CustomExtensions: j.Extensions,
 	}
 	for _, key := range j.Labels {

@@ -53,6 +53,7 @@ type InvokeOptions struct {
 	// Of the instances that a daemon makes for services, tasks, actors and jobs.
 
 	Placement  string // what has found room for it on the client's node, where it runs or nowhere
+	NoCPU      bool   // reserve no CPU, whatever the field CPU says
 	Overcommit bool   // with Placement: it starts also if CPU and memory are not free
 	Account    string // whose fair share the worker counts against; empty: the program's
 	Further    bool   // with Placement: others of its kind are at work, so it takes only room that has long been idle
@@ -122,7 +123,9 @@ func (o *InvokeOptions) common() (*wirepb.Options, error) {
 		EnvVars: o.EnvVars, Labels: o.Labels, Priority: int32(o.InstancePriority), Preemptible: o.PreemptedAllowed, //nolint:gosec // checked below
 		Runtime: o.Runtime, Handler: o.Handler, Function: o.Registered, ResourceGroup: o.ResourceGroup, Bundle: uint32(max(0, o.ResourceGroupBundle)), CustomExtensions: o.CustomExtensions, //nolint:gosec // not negative
 	}
-	if w.Cpu == 0 {
+	if o.NoCPU {
+		w.Cpu = 0
+	} else if w.Cpu == 0 {
 		w.Cpu = defaultCPU
 	}
 	if w.Memory == 0 {
@@ -137,7 +140,7 @@ func (o *InvokeOptions) common() (*wirepb.Options, error) {
 		w.ScheduleTimeoutMs = timeout.Milliseconds()
 	}
 	switch {
-	case w.Cpu < leastCPU || w.Cpu > mostCPU:
+	case !o.NoCPU && (w.Cpu < leastCPU || w.Cpu > mostCPU):
 		return nil, invalid("CPU is %v, and must be %d to %d (1000 is one core)", o.CPU, leastCPU, mostCPU)
 	case w.Memory < leastMemory:
 		return nil, invalid("Memory is %v, and must be at least %d (MB)", o.Memory, leastMemory)
