@@ -10,13 +10,14 @@ import (
 
 // packCommand lets the Python SDK pack a folder by the same rules as `yr job submit`.
 func packCommand() *cobra.Command {
-	return &cobra.Command{
+	var exclude []string
+	c := &cobra.Command{
 		Use:    "pack FOLDER",
 		Hidden: true,
 		Short:  "Write the zip of a folder to standard output (started by the Python SDK)",
 		Args:   oneArg("a folder"),
 		RunE: func(_ *cobra.Command, args []string) error {
-			packed, err := packages.Pack(args[0])
+			packed, err := packages.Pack(args[0], exclude...)
 			if err != nil {
 				return err
 			}
@@ -25,4 +26,6 @@ func packCommand() *cobra.Command {
 			return err
 		},
 	}
+	c.Flags().StringArrayVar(&exclude, "exclude", nil, "leave out what matches this `pattern` of gitignore; may be repeated")
+	return c
 }

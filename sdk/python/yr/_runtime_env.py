@@ -11,7 +11,7 @@ import os
 import re
 from typing import Any
 
-_KEYS = ("pip", "conda", "uv", "py_modules", "working_dir", "env_vars", "shared_dir", "image", "container")
+_KEYS = ("pip", "conda", "uv", "py_modules", "working_dir", "excludes", "env_vars", "shared_dir", "image", "container")
 _CONTAINER_KEYS = ("runtime", "readonly", "workdir", "user", "mounts", "block_network", "disk_mb")
 _SHARED_NAME = re.compile(r"[A-Za-z0-9_-]{1,64}")
 _TOP_LEVEL = re.compile(r"[A-Za-z_][\w-]*\s*:(\s|$)")  # a key of a YAML mapping
@@ -34,7 +34,7 @@ def on_wire(runtime_env: Any, extensions: dict[str, str] | None = None, working_
     given = checked(runtime_env)
     wire: dict[str, Any] = {}
     if given.get("pip"):
-        wire["pip"] = _requirements(given["pip"])
+        wire["pip"] = _strings("pip", given["pip"])
     if "conda" in given:
         wire["conda"] = _conda(given["conda"])
     if given.get("uv"):
@@ -46,6 +46,8 @@ def on_wire(runtime_env: Any, extensions: dict[str, str] | None = None, working_
         raise TypeError(f"invalid type for runtime_env['working_dir'], actual: {type(directory)}, expect: {str}")
     if directory:
         wire["working_dir"] = directory if is_package(directory) else os.path.abspath(directory)
+    if given.get("excludes"):
+        wire["excludes"] = _strings("excludes", given["excludes"])
     if given.get("env_vars"):
         wire["env_vars"] = _variables(given["env_vars"])
     if "shared_dir" in given:
@@ -113,10 +115,10 @@ def _py_modules(modules: Any) -> list[str]:
     return paths
 
 
-def _requirements(pip: Any) -> list[str]:
-    if not isinstance(pip, (list, tuple)) or not all(isinstance(one, str) for one in pip):
-        raise TypeError(f"invalid type for runtime_env['pip'], actual: {pip!r}, expect: a list of str")
-    return list(pip)
+def _strings(key: str, value: Any) -> list[str]:
+    if not isinstance(value, (list, tuple)) or not all(isinstance(one, str) for one in value):
+        raise TypeError(f"invalid type for runtime_env['{key}'], actual: {value!r}, expect: a list of str")
+    return list(value)
 
 
 def _conda(conda: Any) -> dict[str, str]:

@@ -39,7 +39,8 @@ class Description:
     def __init__(self, session: Session, tenant: str, inherited: str, automatic: bool) -> None:
         self._session, self._tenant, self._automatic = session, tenant, automatic
         self._inherited = json.loads(inherited or "{}")
-        self._uploads: dict[str, str] = self._inherited.get("uploads", {})  # URIs by path; "" after a failure
+        # URIs by a path and its excluded patterns; "" after a failure.
+        self._uploads: dict[tuple[str, ...], str] = {}
         self._program: dict[str, Any] = self._inherited.get("program", {})
         self._program.pop("imports", None)
         self._sources: imports.Sources = {}
@@ -78,8 +79,9 @@ class Description:
         paths = [(key, named.get(key)) for key in ("working_dir", "uv")]
         paths += [("py_modules", path) for path in named.get("py_modules", ())]
         stored = env.get("uploads", {})  # the options of a checkpoint name the paths of an earlier program
+        excludes = named.get("excludes", [])
         if uploads := {
-            path: uri for key, path in paths if path and (uri := stored.get(path) or self._upload(key, path))
+            path: uri for key, path in paths if path and (uri := stored.get(path) or self._upload(key, path, excludes))
         }:
             env["uploads"] = uploads
         return json.dumps(env, sort_keys=True) if env else ""
@@ -118,21 +120,25 @@ class Description:
             get_logger().warning("the program's modules were not uploaded, so other nodes need its folders: %s", e)
             return ""
 
-    def _upload(self, key: str, path: str) -> str:
+    def _upload(self, key: str, path: str, excludes: list[str]) -> str:
         """Return the URI for a path in a ``runtime_env``, or "" if nodes must have the path."""
+        if inherited := self._inherited.get("uploads", {}).get(path):
+            return str(inherited)
         optional = key == "working_dir"
-        if path in self._uploads or is_package(path) or (optional and not (self._automatic and os.path.isdir(path))):
-            return self._uploads.get(path, "")
+        source = (path,) if key == "uv" else (path, *excludes)
+        if source in self._uploads or is_package(path) or (optional and not (self._automatic and os.path.isdir(path))):
+            return self._uploads.get(source, "")
         from . import uploads
 
         try:
-            self._uploads[path] = uploads.store(self._session.node_path(), self._tenant, uploads.PACKERS[key](path))
+            packed = uploads.PACKERS[key](*source)
+            self._uploads[source] = uploads.store(self._session.node_path(), self._tenant, packed)
         except OSError as e:
             if not optional:
                 raise YRValueError(f"runtime_env['{key}']: {path} cannot be uploaded: {e}") from None
             get_logger().warning("working_dir %s was not uploaded, so other nodes need that folder: %s", path, e)
-            self._uploads[path] = ""
-        return self._uploads[path]
+            self._uploads[source] = ""
+        return self._uploads[source]
 
     def _has_other_nodes(self) -> bool:
         from yr._core import http

@@ -8,7 +8,7 @@ import os
 import subprocess
 import zipfile
 from pathlib import Path
-from typing import Any
+from typing import Any, Callable
 from urllib.parse import quote
 
 from yr._core.http import KeptConnection
@@ -44,9 +44,10 @@ def zip_files(files: dict[str, bytes]) -> bytes:
     return out.getvalue()
 
 
-def zip_folder(path: str) -> bytes:
-    """Return the zip of a folder's contents, without what its .yrignore lists."""
-    done = subprocess.run([find_program() or "yr", "pack", path], capture_output=True, check=False)
+def zip_folder(path: str, *excludes: str) -> bytes:
+    """Return the zip of a folder's contents, without what its .yrignore or the patterns list."""
+    command = [find_program() or "yr", "pack", *(f"--exclude={pattern}" for pattern in excludes), path]
+    done = subprocess.run(command, capture_output=True, check=False)
     message = done.stderr.decode(errors="replace").strip()
     if done.returncode:
         raise OSError(message)
@@ -55,13 +56,13 @@ def zip_folder(path: str) -> bytes:
     return done.stdout
 
 
-def zip_module(path: str) -> bytes:
+def zip_module(path: str, *excludes: str) -> bytes:
     """Return a zip from which a module, a package or the contents of a wheel can be imported."""
     name = os.path.basename(path)
     if not os.path.isdir(path):
         data = Path(path).read_bytes()
         return data if name.endswith((".whl", ".zip")) else zip_files({name: data})
-    with zipfile.ZipFile(io.BytesIO(zip_folder(path))) as folder:
+    with zipfile.ZipFile(io.BytesIO(zip_folder(path, *excludes))) as folder:
         return zip_files({f"{name}/{file}": folder.read(file) for file in folder.namelist() if file[-1] != "/"})
 
 
@@ -73,4 +74,5 @@ def zip_project(pyproject: str) -> bytes:
     return zip_files({file.name: file.read_bytes() for file in (project, *others)})
 
 
-PACKERS = {"working_dir": zip_folder, "py_modules": zip_module, "uv": zip_project}  # by key of runtime_env
+# By key of runtime_env.
+PACKERS: dict[str, Callable[..., bytes]] = {"working_dir": zip_folder, "py_modules": zip_module, "uv": zip_project}
