@@ -24,7 +24,14 @@ def is_worker() -> bool:
     return getattr(current(), "assignment", None) is not None
 
 
-def configure(*, exact_results: bool = False, reuse_after_error: bool = False, exit_is_crash: bool = False) -> None:
+def configure(
+    *,
+    exact_results: bool = False,
+    reuse_after_error: bool = False,
+    exit_is_crash: bool = False,
+    send_at_once: bool = False,
+    methods_of_class: bool = False,
+) -> None:
     """Change how this worker treats the outcome of all later calls.
 
     Args:
@@ -32,11 +39,15 @@ def configure(*, exact_results: bool = False, reuse_after_error: bool = False, e
         reuse_after_error: keep a function's worker after an exception. By default a new process replaces it.
         exit_is_crash: let ``SystemExit`` end the process without answering the call, so that retries and restarts
             apply as after a crash.
+        send_at_once: send each result before the next call starts, so that a crash in that call cannot lose it. By
+            default, a worker that runs one call at a time collects the results of short calls.
+        methods_of_class: call the class's method even if the instance has an attribute of the same name.
 
     Raises:
         YRRuntimeError: this process is not a worker.
     """
     tasks = _tasks("configure")
+    tasks.send_at_once, tasks.methods_of_class = send_at_once, methods_of_class
     tasks.runtime.encode_result = serialization.encode_exact if exact_results else serialization.encode
     tasks.reuse_after_error, tasks.exit_is_crash = reuse_after_error, exit_is_crash
 

@@ -75,7 +75,7 @@ class Serial:
                 return
             if out:
                 now = time.monotonic()
-                if not since:
+                if not since and not tasks.send_at_once:
                     since = now
                     session.arm()
                 elif now - since > FLUSH_AFTER:

@@ -110,6 +110,10 @@ class Worker:
         options = assignment["options"] or control.decode(control.OPTIONS, b"")
         concurrency = assignment["concurrency"] or options["concurrency"]
         if options["is_async"] and not self.tasks.stateless:
+            if options["method_groups"] and os.environ.get("YR_WORKER_LOOP_PER_GROUP") == "1":
+                from .group_loops import GroupLoops
+
+                return GroupLoops(self.runtime, self.tasks, self._page, concurrency, options["method_groups"])
             from .loop import Loop
 
             return Loop(self.runtime, self.tasks, self._page, concurrency or ASYNC_CONCURRENCY)

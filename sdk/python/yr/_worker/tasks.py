@@ -58,6 +58,7 @@ class Tasks:
         self.yield_value: Callable[[float], Any] | None = None  # see yr.worker.reply_to_yields
         self.current_call: Callable[[], bytes | None] = lambda: None  # the executor replaces this
         runtime.tasks = self
+        self.send_at_once = self.methods_of_class = False  # see yr.worker.configure
         self.fatal = False  # an instance's code asked the process to end (SystemExit and the like)
         self.interrupted = False  # the worker is ending, and has raised SystemExit in the running task
         self._definitions: dict = {}
@@ -113,7 +114,10 @@ class Tasks:
             raise LoadError("the instance was not constructed")
         if name in self._own_methods:
             return self._own_methods[name]
-        return bound_method(instance, name.decode())
+        text = name.decode()
+        if self.methods_of_class and text in getattr(instance, "__dict__", ()):
+            return inspect.getattr_static(type(instance), text).__get__(instance, type(instance))
+        return bound_method(instance, text)
 
     def arguments(self, task: tuple) -> tuple:
         """Return ``(args, kwargs)`` of a task. Views among them pin their blobs by themselves."""
