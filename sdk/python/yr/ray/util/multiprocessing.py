@@ -32,10 +32,11 @@ _ACTOR_CLASS = ActorClass(_PoolActor, {"num_cpus": 0})
 class _Actors:
     """One actor for each thread of a pool."""
 
-    def __init__(self, start: Callable[[], ActorHandle], max_tasks: int | None) -> None:
+    def __init__(self, start: Callable[[], ActorHandle], count: int, max_tasks: int | None) -> None:
         self._start, self._max_tasks = start, max_tasks
         self._lock = threading.Lock()  # protects the fields below
         self._by_thread: dict[int, tuple[ActorHandle, int]] = {}  # with the number of tasks that the actor was given
+        self._unused = [start() for _ in range(count)]  # started at once, so that their initializers run
         self._killed = False
 
     def run(self, function: Callable[..., Any], args: Any, kwargs: Any) -> Any:
@@ -44,7 +45,7 @@ class _Actors:
                 raise ValueError("the pool was terminated")
             actor, tasks = self._by_thread.get(threading.get_ident(), (None, 0))
             if actor is None or tasks == self._max_tasks:
-                actor, tasks = self._start(), 0
+                actor, tasks = self._unused.pop() if self._unused else self._start(), 0
             self._by_thread[threading.get_ident()] = actor, tasks + 1
         try:
             return get(actor.run.remote(function, args, kwargs))
@@ -54,11 +55,13 @@ class _Actors:
     def kill(self) -> None:
         with self._lock:
             self._killed = True
-        for actor, _ in self._by_thread.values() if _session.is_initialized() else ():
+        actors = [*self._unused, *(actor for actor, _ in self._by_thread.values())]
+        for actor in actors if _session.is_initialized() else ():
             kill(actor)
 
     def release(self) -> None:
         self._by_thread.clear()
+        self._unused.clear()
 
 
 class Pool(ThreadPool):
@@ -89,7 +92,7 @@ class Pool(ThreadPool):
             raise ValueError(f"a pool of {processes} processes is too large for a cluster with {cpus} CPUs")
         actor_class = _ACTOR_CLASS.options(**{"scheduling_strategy": "SPREAD", **(ray_remote_args or {})})
         arguments = tuple(initargs or ())
-        self._actors = _Actors(lambda: actor_class.remote(initializer, arguments), maxtasksperchild)
+        self._actors = _Actors(lambda: actor_class.remote(initializer, arguments), processes or cpus, maxtasksperchild)
         super().__init__(processes or cpus)
 
     def _setup_queues(self) -> None:
