@@ -135,9 +135,9 @@ def test_auto_needs_a_running_cluster(monkeypatch, tmp_path):
 @pytest.mark.parametrize(
     "use",
     [
-        "ray.timeline",
+        "ray.java_function",
         "ray.util.collective",
-        "ray.init(_system_config={'a': 1})",
+        "ray.init(local_mode=True)",
         "call.bind(1)",
         "call.options(fallback_strategy=[{}])",
         "call.options(runtime_env={'nsight': 'default'})",

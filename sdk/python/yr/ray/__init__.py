@@ -8,7 +8,7 @@ import functools
 import logging
 
 from yr.ray import _importer, actor, exceptions, remote_function, runtime_context, runtime_env, util
-from yr.ray._cluster import available_resources, cluster_resources, nodes
+from yr.ray._cluster import available_resources, cluster_resources, nodes, timeline
 from yr.ray._decorator import remote
 from yr.ray._ids import ActorID, JobID, NodeID, PlacementGroupID, TaskID, WorkerID
 from yr.ray._importer import install
@@ -26,6 +26,6 @@ __all__ = [
     "ObjectRefGenerator", "PlacementGroupID", "TaskID", "WorkerID", "actor", "available_resources", "cancel",
     "cluster_resources", "exceptions", "get", "get_actor", "get_gpu_ids", "get_runtime_context", "init", "install",
     "is_initialized", "kill", "method", "nodes", "put", "remote", "remote_function", "runtime_context", "runtime_env",
-    "shutdown", "util", "wait",
+    "shutdown", "timeline", "util", "wait",
 ]  # fmt: skip
 __getattr__ = functools.partial(_importer.missing_attribute, __name__)

@@ -10,7 +10,7 @@ from types import ModuleType
 
 from yr.ray._importer import install
 
-_USAGE = "usage: python -m yr.ray (PROGRAM | -m MODULE | -c CODE) [ARG...]"
+_USAGE = 'usage: python -m yr.ray (PROGRAM | -m MODULE | -c CODE) [ARG...]\n       eval "$(python -m yr.ray --env)"'
 _EXIT_USAGE = 2
 
 
@@ -18,6 +18,11 @@ def main(args: list[str]) -> int:
     """Run the program that the arguments name, and return the exit code."""
     if args[:1] in (["-h"], ["--help"]):
         print(_USAGE)
+        return 0
+    if args == ["--env"]:
+        from yr.ray._launch.commands import shell_lines
+
+        print(shell_lines())
         return 0
     if not args or (args[0].startswith("-") and (args[0] not in ("-m", "-c") or len(args) < 2)):
         print(_USAGE, file=sys.stderr)

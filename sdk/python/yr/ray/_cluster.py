@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from pathlib import Path
 from typing import Any
 
 import yr
 from yr.ray._ids import NodeID
 from yr.ray._session import MB, ensure
+from yr.ray._tuning import warn
 
 NODE_ID_LABEL = "ray.io/node-id"
 NODE_RESOURCE = "node:"  # followed by the node's address
@@ -21,7 +23,7 @@ def to_yr(resources: dict[str, float]) -> dict[str, float]:
     for name, amount in resources.items():
         yr_name, factor = _YR_UNITS.get(name, (name, 1))
         if name == "GPU" and any("GPU" in node.capacity for node in live_nodes()):
-            yr_name = name  # ray.init has declared GPUs on a machine that has none
+            yr_name = name  # a node offers GPUs as a plain resource
         converted[yr_name] = amount * factor
     return converted
 
@@ -99,3 +101,12 @@ def available_resources_per_node() -> dict[str, dict[str, float]]:
 def available_resources() -> dict[str, float]:
     """Return the unreserved resources of the cluster. A resource that is used up is left out."""
     return _total(available_resources_per_node().values())
+
+
+def timeline(filename: str | None = None) -> list[Any] | None:
+    """Warn, and return or write a trace without events."""
+    warn("ray.timeline", "yr's dashboard shows the calls")
+    if filename is None:
+        return []
+    Path(filename).write_text("[]", encoding="utf-8")
+    return None

@@ -28,6 +28,7 @@ _BY_CODE: dict[int, type[exceptions.RayError]] = {
 # The first pattern that matches decides, before the code does.
 _BY_TEXT: dict[str, type[exceptions.RayError]] = {
     "the obj has been cancelled": exceptions.TaskCancelledError,
+    r"call \S+: the process that created it": exceptions.OwnerDiedError,
     "out of memory: its node": exceptions.OutOfMemoryError,
     r"create \S+: .*(no node can ever|could not be made)": exceptions.ActorUnschedulableError,
     "no node can ever|could not be made": exceptions.TaskUnschedulableError,

@@ -13,12 +13,13 @@ from typing import TYPE_CHECKING, Any, Callable
 from yr import apis, generator, object_ref
 from yr.config import MAX_INT32
 from yr.exception import YRError, YRTypeError, YRValueError
-from yr.ray import _session
+from yr.ray import _session, cloudpickle
 from yr.ray._errors import forced_cancels, translate
 from yr.ray._ids import TaskID
 from yr.ray.exceptions import GetTimeoutError
 
 if TYPE_CHECKING:
+    import asyncio
     import concurrent.futures
 
 _NO_LIMIT = -1
@@ -56,6 +57,16 @@ class ObjectRef(object_ref.ObjectRef[Any]):
         """Return a future of the value."""
         return self.get_future()
 
+    def as_future(self) -> asyncio.Future[Any]:
+        """Return a future of this thread's event loop, which need not run yet."""
+        import asyncio
+
+        try:
+            asyncio.get_running_loop()
+        except RuntimeError:
+            return asyncio.wrap_future(self.future())
+        return super().as_future()
+
     def _on_completed(self, callback: Callable[[Any], None]) -> None:
         self.on_complete(callback)
 
@@ -65,6 +76,7 @@ class ObjectRef(object_ref.ObjectRef[Any]):
     __str__ = __repr__
 
     def __reduce__(self) -> tuple[Any, ...]:
+        cloudpickle.keep_if_pickling(self)
         return _restore, super().__reduce__()
 
 

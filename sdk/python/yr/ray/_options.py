@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+import re
 from numbers import Real
 from typing import Any
 
@@ -54,7 +55,7 @@ _TYPES = {
 }
 _MINIMUMS = {
     **dict.fromkeys(("num_cpus", "num_gpus", "memory", "num_returns", "max_calls"), 0),
-    **dict.fromkeys(("max_retries", "max_restarts", "max_task_retries"), -1),
+    **dict.fromkeys(("max_retries", "max_restarts", "max_task_retries", "max_pending_calls"), -1),
     "max_concurrency": 1,
 }
 _WORDS = {
@@ -62,6 +63,10 @@ _WORDS = {
     "lifetime": ("detached", "non_detached"),
     "scheduling_strategy": ("DEFAULT", "SPREAD"),
 }
+_SMALLEST_AMOUNT = 0.0001  # of a resource
+_LABEL = r"[A-Za-z0-9]([\w.-]{0,61}[A-Za-z0-9])?"
+_LABEL_KEY = rf"([A-Za-z0-9.-]{{1,253}}/)?{_LABEL}"
+_SELECTOR = rf"(!?({_LABEL}|in\({_LABEL}(, ?{_LABEL})*\)))?"
 _UNSUPPORTED = ("object_store_memory", "fallback_strategy", "enable_tensor_transport", "tensor_transport")
 
 
@@ -74,7 +79,9 @@ def checked(kind: str, options: dict[str, Any]) -> dict[str, Any]:
     """
     types = _TYPES[kind]
     for name, value in options.items():
-        if name in _UNSUPPORTED or (name == "max_pending_calls" and value != -1):
+        if name == "object_store_memory" and value is not None and kind != "actors":
+            raise ValueError(f"{kind} cannot reserve object_store_memory; leave the option out")
+        if name in _UNSUPPORTED or (name == "max_pending_calls" and isinstance(value, int) and value > 0):
             if value:
                 raise NotImplementedError(message(f"the option {name}"))
         elif name not in types:
@@ -92,15 +99,42 @@ def _check_value(name: str, value: Any) -> None:
             raise ValueError(f"the option {name} cannot be {value!r}; the words that it takes are {_WORDS[name]}")
     elif name in _MINIMUMS and value < _MINIMUMS[name]:
         raise ValueError(f"the option {name} must be at least {_MINIMUMS[name]}, but is {value}")
+    elif name in ("num_cpus", "num_gpus", "memory"):
+        _check_amount(name, value)
+    elif name == "label_selector":
+        _check_selector(value)
+    elif name == "placement_group" and not hasattr(value, "bundle_specs"):
+        raise TypeError(f"the option placement_group must be a PlacementGroup, but is {value!r}")
+    elif name == "_generator_backpressure_num_objects" and value == 0:
+        raise ValueError(f"the option {name} must be at least 1, or -1 for no limit")
     elif name == "resources":
         if "CPU" in value or "GPU" in value:
             raise ValueError("the option resources cannot hold CPU or GPU; use num_cpus and num_gpus")
-        if not all(isinstance(amount, Real) and float(amount) >= 0 for amount in value.values()):
-            raise ValueError(f"the amounts of resources must be numbers of at least 0, but are {value}")
+        for resource, amount in value.items():
+            _check_amount(resource, amount)
     elif name == "runtime_env":
         RuntimeEnv(**value)
     elif name == "retry_exceptions" and not isinstance(value, bool) and not all(map(_is_exception_class, value)):
         raise ValueError(f"the option retry_exceptions must be a bool or a list of exception classes, but is {value}")
+
+
+def _check_amount(name: str, amount: Any) -> None:
+    if not isinstance(amount, Real):
+        raise TypeError(f"the amount of {name} must be a number, but is {amount!r}")
+    number = float(amount)
+    if not (number == 0 or number >= _SMALLEST_AMOUNT):
+        raise ValueError(f"the amount of {name} must be 0 or at least {_SMALLEST_AMOUNT}, but is {amount}")
+    if name == "num_gpus" and number > 1 and not number.is_integer():
+        raise ValueError(f"a num_gpus above 1 must be a whole number, but is {amount}")
+
+
+def _check_selector(selector: dict[str, str]) -> None:
+    for key, text in selector.items():
+        if not re.fullmatch(_LABEL_KEY, key) or not re.fullmatch(_SELECTOR, text):
+            raise ValueError(
+                f"the label_selector {key!r}: {text!r} is malformed; write a, !a, in(a,b) or !in(a,b), "
+                "with labels of up to 63 letters, digits and the characters _.-"
+            )
 
 
 def _is_exception_class(value: Any) -> bool:

@@ -80,6 +80,8 @@ def _requested(options: dict[str, Any], default_cpus: int) -> dict[str, float]:
 def _strategy(options: dict[str, Any], parent: _session.Session) -> Any:
     """Return the given strategy, or one for the older placement group options, or for an inherited group."""
     if strategy := options.get("scheduling_strategy"):
+        if options.get("placement_group") not in ("default", None):
+            raise ValueError("placement_group and scheduling_strategy exclude each other; use only the strategy")
         return strategy
     group = options.get("placement_group", "default")
     if group == "default":

@@ -7,7 +7,6 @@ import importlib
 import json
 import math
 import os
-import shutil
 import sys
 import threading
 import uuid
@@ -20,8 +19,11 @@ import yr
 from yr import apis, worker
 from yr.ray import _importer, _streaming
 from yr.ray._ids import ActorID, NodeID
+from yr.ray._tuning import without_tuning
 from yr.ray._unsupported import refuse_arguments
-from yr.ray.runtime_env import inherit
+from yr.ray._variables import for_worker, gpu_args, select_devices
+from yr.ray.job_config import JobConfig
+from yr.ray.runtime_env import inherit, of_job
 
 RAY_VERSION = "2.61.0"  # the release whose behavior this package follows
 SCRIPT_MODE, WORKER_MODE, LOCAL_MODE = 0, 1, 2
@@ -55,6 +57,7 @@ class Session:
         text = json.dumps(vars(self), sort_keys=True, default=_pickled)
         hook = "1" if _importer.is_installed() else ""
         variables = {"YR_WORKER_SETUP": f"{__name__}:set_up_worker", _SESSION_VARIABLE: text, _HOOK_VARIABLE: hook}
+        variables.update(for_worker(self))
         if hook and (modules := self._preloaded()):
             variables["YR_PRELOAD"] = ",".join(["yr.ray._installed", *modules])
         return variables
@@ -83,7 +86,10 @@ def _unpickled(fields: dict[str, Any]) -> Any:
 def set_up_worker() -> None:
     """Prepare a worker, before it loads user code."""
     global current
-    worker.configure(exact_results=True, reuse_after_error=True, exit_is_crash=True)
+    select_devices()
+    worker.configure(
+        exact_results=True, reuse_after_error=True, exit_is_crash=True, send_at_once=True, methods_of_class=True
+    )
     worker.reply_to_yields(_streaming.YieldStats)
     if os.environ.get(_HOOK_VARIABLE):
         _importer.install()
@@ -155,6 +161,7 @@ def init(
     log_to_driver: bool | None = True,
     namespace: str | None = None,
     runtime_env: dict[str, Any] | None = None,
+    job_config: JobConfig | None = None,
     _memory: float | None = None,
     _temp_dir: str | None = None,
     **others: Any,
@@ -171,6 +178,7 @@ def init(
         log_to_driver: print the output of workers here.
         namespace: of named actors and placement groups. By default each program has its own.
         runtime_env: the environment that all tasks and actors inherit.
+        job_config: has defaults for ``namespace`` and ``runtime_env``.
 
     Raises:
         RuntimeError: the process is already connected.
@@ -178,16 +186,18 @@ def init(
         NotImplementedError: an argument is not supported.
     """
     global current
-    refuse_arguments("ray.init", others, _WITHOUT_EFFECT)
+    refuse_arguments("ray.init", without_tuning("ray.init", others), _WITHOUT_EFFECT)
+    if job_config:
+        namespace, runtime_env = namespace or job_config.ray_namespace, runtime_env or job_config.runtime_env
     with _lock:
         if apis.is_initialized():
             if not ignore_reinit_error:
                 raise RuntimeError("ray.init was called twice; call ray.shutdown, or pass ignore_reinit_error=True")
             return RayContext()
-        session = Session(inherit({}, runtime_env))
+        session = Session(inherit(of_job(), runtime_env))
         address = address or os.environ.get("RAY_ADDRESS", "")
         config = yr.Config(
-            server_address="" if address in ("auto", "local") else address.removeprefix("ray://"),
+            server_address="" if address in ("auto", "local") else address,
             temporary=address == "local" if address else None,
             start_args=start_args(num_cpus, num_gpus, resources, labels, object_store_memory, _memory, _temp_dir),
             ns=namespace or str(uuid.uuid4()),
@@ -198,13 +208,32 @@ def init(
         if config.temporary is False and (num_cpus is not None or num_gpus is not None or resources):
             raise ValueError(f"num_cpus, num_gpus and resources describe a new cluster, but the address is {address!r}")
         try:
-            apis.init(config)
+            _connect(config)
         except yr.YRError as e:
             raise ConnectionError(str(e)) from None
         current = session
         for hook in after_init:
             hook()
         return RayContext()
+
+
+def _connect(config: yr.Config) -> None:
+    """Call ``yr.init``. For an address, prefer a node of ``ray start`` on this machine, or send its token."""
+    from yr.ray._launch import machine  # workers do not need its imports
+
+    address, token = config.server_address, ""
+    if address and (node := machine.local_node(address)):
+        config.server_address = node.address
+    elif address:
+        config.server_address = machine.without_scheme(address)
+        token = "" if "YR_TOKEN" in os.environ else machine.token_for(address)
+    if token:
+        os.environ["YR_TOKEN"] = token  # Config.auth_token would also demand TLS
+    try:
+        apis.init(config)
+    finally:
+        if token:
+            del os.environ["YR_TOKEN"]
 
 
 def start_args(
@@ -220,10 +249,7 @@ def start_args(
     args = [f"--resource={name}={amount}" for name, amount in (resources or {}).items()]
     if cpus is not None:
         args.append(f"--cpus={cpus or 0.001}")  # a node must offer some CPU
-    if gpus != 0 and shutil.which("nvidia-smi"):
-        args.append("--gpus")
-    elif gpus:
-        args.append(f"--resource=GPU={gpus}")
+    args += gpu_args(gpus)
     if labels:
         args.append(f"--labels={json.dumps(labels)}")
     if shared_memory:

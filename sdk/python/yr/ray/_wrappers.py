@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import atexit
 import inspect
 import sys
 import types
@@ -10,6 +11,7 @@ from typing import Any, Callable, NoReturn
 from yr import apis, worker
 from yr.ray import _options, _session, _streaming
 from yr.ray._errors import ConstructorError
+from yr.ray._exit_hook import register_actor, run_exit_hook
 from yr.ray._objects import DynamicObjectRefGenerator
 from yr.ray._unsupported import message
 
@@ -88,6 +90,7 @@ def exit_actor() -> NoReturn:
     """End the actor that calls this, without a restart. Its unfinished calls fail with ``ActorDiedError``."""
     if not _session.ensure().is_actor:
         raise TypeError("exit_actor was called outside of an actor; a task ends by returning")
+    atexit.register(run_exit_hook)
     apis.exit()
     sys.exit(0)
 
@@ -107,12 +110,11 @@ class _ActorMethods:
         exit_actor()
 
     def __yr_shutdown__(self, grace_seconds: int) -> None:
-        if hasattr(type(self), "__ray_shutdown__"):
-            self.__ray_shutdown__()  # type: ignore[attr-defined]
+        run_exit_hook()
 
     def __ray_adapt__(self, name: str, options: dict[str, Any], /, *args: Any, **kwargs: Any) -> Any:
         """Call a method with options that yr's methods lack: retries after exceptions, and collected items."""
-        method = getattr(self, name)
+        method = inspect.getattr_static(type(self), name).__get__(self, type(self))  # an attribute may hide it
         options = {**getattr(method, METHOD_OPTIONS, {}), **options}
         if inspect.iscoroutinefunction(method):
             return _retry_coroutine(lambda: method(*args, **kwargs), options)
@@ -166,6 +168,7 @@ def actor_class(user_class: Any) -> type:
                 _finish_constructor(started)
         except Exception as e:
             raise ConstructorError(e) from e
+        register_actor(self)
 
     constructor = (lambda self: None) if user_class.__init__ is object.__init__ else user_class.__init__
     members = {name: getattr(user_class, name) for name in ("__module__", "__qualname__", "__doc__")}

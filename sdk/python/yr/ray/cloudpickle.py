@@ -1,13 +1,38 @@
-"""``ray.cloudpickle``: the installed cloudpickle, which yr itself uses."""
+"""``ray.cloudpickle``: the installed cloudpickle, but a pickled reference keeps its object while this process runs."""
 
 from __future__ import annotations
 
+import functools
 import pickle
-from typing import Any
+from contextvars import ContextVar
+from typing import Any, Callable
 
 import cloudpickle
 
-dumps_debug = cloudpickle.dumps
+_is_pickling = ContextVar("ray.cloudpickle", default=False)
+_kept: set[Any] = set()  # references that may be unpickled at any time
+
+
+def keep_if_pickling(reference: Any) -> None:
+    """Keep a reference if a function of this module is pickling it."""
+    if _is_pickling.get():
+        _kept.add(reference)
+
+
+def _keeping_references(function: Callable[..., Any]) -> Callable[..., Any]:
+    @functools.wraps(function, assigned=("__name__", "__qualname__", "__doc__"))
+    def call(*args: Any, **kwargs: Any) -> Any:
+        previous = _is_pickling.set(True)
+        try:
+            return function(*args, **kwargs)
+        finally:
+            _is_pickling.reset(previous)
+
+    return call
+
+
+dump = _keeping_references(cloudpickle.dump)
+dumps = dumps_debug = _keeping_references(cloudpickle.dumps)
 
 
 def __getattr__(name: str) -> Any:

@@ -6,14 +6,14 @@ import atexit
 import json
 import os
 import shutil
-import subprocess
-import sys
 import tempfile
 from dataclasses import dataclass
 from typing import Any
 
 from yr.ray import _session
 from yr.ray._ids import NodeID
+from yr.ray._launch.machine import run_yr
+from yr.ray._tuning import without_tuning
 from yr.ray._unsupported import refuse_arguments
 
 _STORE_BYTES = 150 * _session.MB
@@ -65,13 +65,13 @@ class Cluster:
         **others: Any,
     ) -> Node:
         """Start a node, and return it when it is ready. The first node is the head."""
-        refuse_arguments("Cluster.add_node", others, ("include_dashboard",))
+        refuse_arguments("Cluster.add_node", without_tuning("Cluster.add_node", others), ("include_dashboard",))
         folder, head = tempfile.mkdtemp(prefix="yr-node-"), self.head_node
         name = os.path.basename(folder)
         role = ["--join", self._master, "--token-file", f"{head.folder}/data/token"] if head else ["--master"]
         offers = _session.start_args(num_cpus, num_gpus, resources, labels, object_store_memory, None, folder)
         place = ["--host=127.0.0.1", f"--data-dir={folder}/data", f'--set=values.node_id="{name}"']
-        started = json.loads(_yr("start", "--output=json", *role, *place, *offers))
+        started = json.loads(run_yr("start", "--output=json", *role, *place, *offers))
         node = Node(NodeID.of(name).hex(), started["server_address"], folder)
         if head:
             self.worker_nodes.add(node)
@@ -82,7 +82,7 @@ class Cluster:
 
     def remove_node(self, node: Node, allow_graceful: bool = True) -> None:
         """Stop a node, and delete its files."""
-        _yr("stop", f"--log-dir-prefix={node.folder}", *([] if allow_graceful else ["--force"]))
+        run_yr("stop", f"--log-dir-prefix={node.folder}", *([] if allow_graceful else ["--force"]))
         shutil.rmtree(node.folder, ignore_errors=True)
         self.worker_nodes.discard(node)
         if node == self.head_node:
@@ -99,16 +99,3 @@ class Cluster:
         """Stop all nodes."""
         for node in reversed(self.list_all_nodes()):
             self.remove_node(node)
-
-
-def _yr(*arguments: str) -> str:
-    """Run the ``yr`` command, and return its output."""
-    program = shutil.which("yr") or os.path.join(os.path.dirname(sys.executable), "yr")
-    # These would name another cluster.
-    unset = ("YR_SERVER_ADDRESS", "YR_TOKEN", "YR_MASTER_INFO", "YR_MASTER_INFO_PATH")
-    environment = {name: value for name, value in os.environ.items() if name not in unset}
-    environment["YR_PYTHON"] = sys.executable
-    done = subprocess.run([program, *arguments], env=environment, capture_output=True, text=True, check=False)
-    if done.returncode:
-        raise RuntimeError(f"`yr {arguments[0]}` ended with exit code {done.returncode}: {done.stderr.strip()}")
-    return done.stdout

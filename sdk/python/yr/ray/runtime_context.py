@@ -9,7 +9,7 @@ import yr
 from yr import apis, worker
 from yr.ray import _session
 from yr.ray._cluster import nodes
-from yr.ray._ids import ActorID, JobID, NodeID, TaskID, WorkerID
+from yr.ray._ids import ActorID, JobID, NodeID, PlacementGroupID, TaskID, WorkerID
 from yr.ray._unsupported import message
 from yr.ray.actor import ActorHandle
 from yr.ray.runtime_env import RuntimeEnv
@@ -78,6 +78,17 @@ class RuntimeContext:
         """Whether new tasks and actors run in this worker's placement group by default."""
         return _session.ensure().captures_children
 
+    @property
+    def current_placement_group_id(self) -> PlacementGroupID:
+        """The ID of the placement group that this worker runs in, or the nil ID."""
+        group = self.get_placement_group_id()
+        return PlacementGroupID.from_hex(group) if group else PlacementGroupID.nil()
+
+    def get(self) -> dict[str, Any]:
+        """Return the namespace and the IDs that this process has."""
+        names = "job_id", "node_id", "namespace", "task_id", "actor_id"
+        return {name: value for name in names if (value := getattr(self, name)) is not None}
+
     def get_job_id(self) -> str:
         """Return the ID of the program."""
         return self.job_id.hex()
@@ -121,6 +132,8 @@ class RuntimeContext:
     def get_accelerator_ids(self) -> dict[str, list[str]]:
         """Return the devices of this worker, by their kind."""
         return {kind: os.environ.get(f"{kind}-DEVICE-IDS", "").replace(",", " ").split() for kind in ("GPU", "NPU")}
+
+    get_resource_ids = get_accelerator_ids
 
     def get_node_labels(self) -> dict[str, str]:
         """Return the labels of this node."""

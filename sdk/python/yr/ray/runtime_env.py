@@ -7,13 +7,21 @@ import os
 import warnings
 from typing import Any
 
+from yr.ray._tuning import warn
 from yr.ray._unsupported import message
 
-_KEYS = ("env_vars", "working_dir", "py_modules", "pip", "uv", "conda", "image_uri", "worker_process_setup_hook")
-# Ray's other keys. It keeps any further key without acting on it, and Prefect's tests pass one.
-_UNSUPPORTED_KEYS = (
-    "config", "container", "excludes", "java_jars", "nsight", "preload_modules", "py_executable", "rocprof_sys",
+JOB_VARIABLE = "YR_WORKER_RAY_JOB"  # the runtime_env of a submitted job, as JSON
+_KEYS = (
+    "env_vars", "working_dir", "excludes", "py_modules", "pip", "uv", "conda", "image_uri", "worker_process_setup_hook",
 )  # fmt: skip
+_TUNING_KEYS = ("config", "preload_modules")
+_INSTALLER_TUNING_KEYS = ("pip_check", "pip_version", "uv_check", "uv_version")
+# Ray's other keys. It keeps any further key without acting on it, and Prefect's tests pass one.
+_UNSUPPORTED_KEYS = ("container", "java_jars", "nsight", "py_executable", "rocprof_sys")
+
+
+class RuntimeEnvConfig(dict[str, Any]):
+    """The value of the key ``config``, which has no effect."""
 
 
 class RuntimeEnv(dict[str, Any]):
@@ -24,7 +32,9 @@ class RuntimeEnv(dict[str, Any]):
         for key, value in self.items():
             if value and key.lstrip("_") in _UNSUPPORTED_KEYS:
                 raise NotImplementedError(message(f"runtime_env[{key!r}]"))
-            if value and key not in _KEYS:
+            if value and key in _TUNING_KEYS:
+                warn(f"runtime_env[{key!r}]")
+            elif value and key not in _KEYS:
                 warnings.warn(f"runtime_env[{key!r}] is unknown, and has no effect", RuntimeWarning, stacklevel=1)
         if sum(key in self for key in ("pip", "uv", "conda")) > 1:
             raise ValueError("a runtime_env can have only one of 'pip', 'uv' and 'conda'")
@@ -56,6 +66,12 @@ class RuntimeEnv(dict[str, Any]):
     def deserialize(cls, serialized_runtime_env: str) -> RuntimeEnv:
         """Return the environment for a result of :meth:`serialize`."""
         return cls(**json.loads(serialized_runtime_env))
+
+
+def of_job() -> dict[str, Any]:
+    """Return what a program inherits from its submitted job. yr itself passes on the job's files and packages."""
+    env = json.loads(os.environ.get(JOB_VARIABLE, "{}"))
+    return {key: env[key] for key in env.keys() & {"env_vars", "worker_process_setup_hook"}}
 
 
 def inherit(parent: dict[str, Any], given: dict[str, Any] | None) -> dict[str, Any]:
@@ -94,7 +110,9 @@ def _absolute(key: str, location: Any) -> str:
 def _requirements(installer: str, given: Any) -> list[str]:
     if isinstance(given, dict):
         for key, value in given.items():
-            if value and key not in ("packages", "pip_install_options"):
+            if value and key in _INSTALLER_TUNING_KEYS:
+                warn(f"runtime_env[{installer!r}][{key!r}]", "yr installs with the node's own pip")
+            elif value and key not in ("packages", "pip_install_options"):
                 raise NotImplementedError(message(f"runtime_env[{installer!r}][{key!r}]"))
         return [*given.get("pip_install_options", ()), *_requirements(installer, given["packages"])]
     if isinstance(given, (str, os.PathLike)):

@@ -1,0 +1,189 @@
+"""What workers get, and what ends with them."""
+
+import asyncio
+import gc
+import os
+import threading
+import time
+
+import pytest
+from node import until
+
+from . import call, errors, module, only_yr, ray
+
+pytestmark = pytest.mark.usefixtures("node")
+
+
+def is_running(pid):
+    return os.path.exists(f"/proc/{pid}")
+
+
+def spin(path):
+    path.write_text(str(os.getpid()))
+    threading.Event().wait()
+
+
+def spinning_process(path):
+    until(lambda: path.exists() and path.read_text())
+    return int(path.read_text())
+
+
+@ray.remote
+class Runner:
+    def run(self, function, *args):
+        self.result = function(*args)
+        return self.result
+
+
+def start_children(folder):
+    busy, idle = Runner.remote(), Runner.remote()
+    detached = Runner.options(lifetime="detached", name=folder.name).remote()
+    return idle, detached, busy.run.remote(spin, folder / "actor"), call.remote(spin, folder / "task")
+
+
+@pytest.mark.parametrize("end", [ray.kill, lambda actor: actor.run.remote(os._exit, 1)], ids=["killed", "crashed"])
+def test_children_end_with_an_actor(tmp_path, end):
+    parent = Runner.remote()
+    idle, detached, _, task = ray.get(parent.run.remote(start_children, tmp_path))
+    idle_pid, detached_pid = ray.get([actor.run.remote(os.getpid) for actor in (idle, detached)])
+    pids = [idle_pid, spinning_process(tmp_path / "actor"), spinning_process(tmp_path / "task")]
+    end(parent)
+    until(lambda: not any(map(is_running, pids)))
+    with pytest.raises(errors.RayActorError):
+        ray.get(idle.run.remote(int))
+    with pytest.raises(errors.OwnerDiedError):
+        ray.get(task)
+    assert ray.get(detached.run.remote(os.getpid)) == detached_pid
+    ray.kill(detached)
+
+
+@only_yr
+def test_an_actor_can_keep_its_children():
+    parent = Runner.options(runtime_env={"env_vars": {"YR_KEEP_CHILDREN": "1"}}).remote()
+    pid, child = ray.get(parent.run.remote(lambda: (os.getpid(), Runner.remote())))
+    ray.kill(parent)
+    until(lambda: not is_running(pid))
+    assert ray.get(child.run.remote(int)) == 0
+
+
+@pytest.mark.parametrize("threads", [1, 2])
+def test_terminate_runs_the_shutdown_hook_once(attempt, threads):
+    @ray.remote(max_concurrency=threads)
+    class Tidy:
+        def __ray_shutdown__(self):
+            attempt()
+
+    actor = Tidy.remote()
+    pid = ray.get(actor.__ray_call__.remote(lambda _: os.getpid()))
+    actor.__ray_terminate__.remote()
+    until(lambda: not is_running(pid))
+    assert attempt() == 2
+
+
+@only_yr  # Ray sends results from another thread, so it can lose one too.
+def test_a_crash_does_not_fail_earlier_calls():
+    actor = Runner.remote()
+    *earlier, crash = [*(actor.run.remote(int, n) for n in range(20)), actor.run.remote(os._exit, 1)]
+    with pytest.raises(errors.ActorDiedError):
+        ray.get(crash)
+    assert ray.get(earlier) == list(range(20))
+
+
+def test_each_concurrency_group_has_its_own_event_loop(tmp_path):
+    @ray.remote(concurrency_groups={"io": 2})
+    class Server:
+        async def block(self):
+            (tmp_path / "blocked").touch()
+            while not (tmp_path / "released").exists():
+                time.sleep(0.01)
+
+        @ray.method(concurrency_group="io")
+        async def hang(self):
+            (tmp_path / "hangs").touch()
+            await asyncio.Event().wait()
+
+        @ray.method(concurrency_group="io")
+        async def count(self):
+            for n in range(100):
+                yield n
+
+        @ray.method(concurrency_group="io")
+        async def release(self):
+            await call.remote((tmp_path / "released").touch)
+            return ray.get_runtime_context().get_task_id()
+
+    server = Server.remote()
+    blocked = server.block.remote()
+    until((tmp_path / "blocked").exists)
+    hanging = server.hang.remote()
+    until((tmp_path / "hangs").exists)
+    ray.cancel(hanging)
+    with pytest.raises(errors.TaskCancelledError):
+        ray.get(hanging)
+    assert ray.get(list(server.count.remote())) == list(range(100))
+    released = server.release.remote()
+    assert ray.get([blocked, released]) == [None, released.task_id().hex()]
+
+
+def test_an_attribute_does_not_hide_a_method():
+    @ray.remote
+    class Box:
+        def __init__(self):
+            self.size = 3
+
+        def size(self):
+            return self.size
+
+    box = Box.remote()
+    assert ray.get([box.size.remote(), box.size.options(retry_exceptions=True).remote()]) == [3, 3]
+
+
+def test_variables_are_expanded():
+    variables = {"HOME": "${HOME}/sub", "UNSET": "a${NOT_SET}b", "PRICE": "$5 $not_set"}
+    read = call.options(runtime_env={"env_vars": variables})
+    assert ray.get([read.remote(os.getenv, name) for name in variables]) == [
+        os.environ["HOME"] + "/sub", "ab", "$5 $not_set",
+    ]  # fmt: skip
+
+
+def test_a_pickled_reference_keeps_its_object():
+    pickle = module("ray.cloudpickle")
+    data = pickle.dumps(ray.put(bytes(1 << 20)))
+    gc.collect()
+    assert ray.get(call.remote(lambda: len(ray.get(module("ray.cloudpickle").loads(data))))) == 1 << 20
+
+
+def test_a_future_of_a_loop_that_does_not_run_yet():
+    loop = asyncio.new_event_loop()
+    asyncio.set_event_loop(loop)
+    try:
+        assert loop.run_until_complete(call.remote(int, 4).as_future()) == 4
+    finally:
+        asyncio.set_event_loop(None)
+        loop.close()
+
+
+def test_a_pool_runs_its_initializers_at_once(tmp_path):
+    with module("ray.util.multiprocessing").Pool(2, lambda: (tmp_path / str(os.getpid())).touch()):
+        until(lambda: len(list(tmp_path.iterdir())) == 2)
+
+
+def test_the_context_as_a_dictionary():
+    assert set(ray.get_runtime_context().get()) == {"job_id", "node_id", "namespace"}
+    assert {"task_id", "actor_id"} < ray.get(Runner.remote().run.remote(lambda: set(ray.get_runtime_context().get())))
+    assert ray.get_runtime_context().current_placement_group_id.is_nil()
+
+
+@only_yr
+@pytest.mark.parametrize(
+    "use",
+    [
+        lambda: ray.init(_system_config={"a": 1}, ignore_reinit_error=True),
+        lambda: ray.init(_metrics_export_port=8080, ignore_reinit_error=True),
+        lambda: call.options(runtime_env={"config": {"setup_timeout_seconds": 5}}),
+        ray.timeline,
+    ],
+)
+def test_tuning_gives_a_warning(use):
+    with pytest.warns(RuntimeWarning, match="has no effect"):
+        use()

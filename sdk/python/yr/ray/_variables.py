@@ -1,0 +1,51 @@
+"""The environment variables that make yr's workers behave as Ray's do."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from yr.ray._session import Session
+
+EXPAND = {"YR_WORKER_EXPAND_VARIABLES": "1"}
+_VISIBLE_DEVICES = {"GPU": "CUDA_VISIBLE_DEVICES", "NPU": "ASCEND_RT_VISIBLE_DEVICES"}
+
+
+def for_worker(session: Session) -> dict[str, str]:
+    """Return the variables that select yr's optional behavior for a worker."""
+    variables = dict(EXPAND)
+    if session.is_actor:
+        variables["YR_WORKER_LOOP_PER_GROUP"] = "1"
+        if session.runtime_env.get("env_vars", {}).get("YR_KEEP_CHILDREN") != "1":
+            variables["YR_WORKER_END_CHILDREN"] = "1"
+    # Only the worker sees Ray's switches from all sources: the node, the job and the runtime_env.
+    variables.update({f"YR_NOSET_{name}": "1" for kind, name in _VISIBLE_DEVICES.items() if kind in session.resources})
+    return variables
+
+
+def select_devices() -> None:
+    """Hide the devices that this worker has not reserved, unless Ray's switches say otherwise."""
+    for kind, name in _VISIBLE_DEVICES.items():
+        reserved = os.environ.get(f"{kind}-DEVICE-IDS", "")
+        hides_others = reserved or _is_on("RAY_ACCEL_ENV_VAR_OVERRIDE_ON_ZERO")
+        if hides_others and not _is_on(f"RAY_EXPERIMENTAL_NOSET_{name}"):
+            os.environ[name] = reserved
+
+
+def gpu_args(count: int | None) -> list[str]:
+    """Return the options of ``yr start`` for ``num_gpus``."""
+    args = ["--gpus"] if count != 0 and shutil.which("nvidia-smi") else []
+    if not count:
+        return args
+    visible = os.environ.get("CUDA_VISIBLE_DEVICES")
+    if count != int(count) or count < 0:
+        raise ValueError(f"the num_gpus of a node must be a whole number of at least 0, but is {count}")
+    if visible is not None and len(visible.replace(",", " ").split()) < count:
+        raise ValueError(f"num_gpus is {count}, but CUDA_VISIBLE_DEVICES={visible} names fewer; change one of them")
+    return [*args, f"--set=function_agent.args.gpu_count={int(count)}"]
+
+
+def _is_on(name: str) -> bool:
+    return os.environ.get(name, "").lower() in ("1", "true")

@@ -1,0 +1,35 @@
+"""``ray.job_config``: another way to give ``init`` a namespace and a runtime environment."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from yr.ray._unsupported import refuse_arguments
+
+
+class JobConfig:
+    """Settings of a program. The arguments of ``init`` override them."""
+
+    def __init__(
+        self,
+        *,
+        runtime_env: dict[str, Any] | None = None,
+        metadata: dict[str, str] | None = None,
+        ray_namespace: str | None = None,
+        default_actor_lifetime: str = "non_detached",
+        **others: Any,
+    ) -> None:
+        refuse_arguments("JobConfig", {**others, "default_actor_lifetime": default_actor_lifetime != "non_detached"})
+        self.runtime_env, self.metadata, self.ray_namespace = runtime_env or {}, metadata or {}, ray_namespace
+
+    def set_runtime_env(self, runtime_env: dict[str, Any] | None, validate: bool = False) -> None:
+        """Replace the runtime environment, which ``init`` checks."""
+        self.runtime_env = runtime_env or {}
+
+    def set_ray_namespace(self, ray_namespace: str) -> None:
+        """Replace the namespace."""
+        self.ray_namespace = ray_namespace
+
+    def set_metadata(self, key: str, value: str) -> None:
+        """Keep a note in this object."""
+        self.metadata[key] = value
