@@ -162,6 +162,9 @@ class Program:
         self.refs = [ray.put(seed)]
         self.actor = self.new_actor()
 
+    def steps(self):
+        return self.random.choices([name for name in dir(self) if name.startswith("step_")], k=STEPS)
+
     def new_actor(self, *arguments, **options):
         kind, threads = self.choose([(Account, {}), (Account, {"max_concurrency": 3}), (AsyncAccount, {})])
         return ray.remote(kind).options(**threads, **options).remote(*arguments)
@@ -317,14 +320,18 @@ class Program:
         return [(name, outcome(mistakes[name])) for name in self.random.sample(list(mistakes), 5)]
 
 
-def main(output, first_seed, count):
+def main(*arguments):
     signal.signal(signal.SIGINT, signal.default_int_handler)  # Ray cannot cancel tasks if its workers inherit SIG_IGN
     ray.init(num_cpus=4, include_dashboard=False, object_store_memory=500 << 20)
-    kinds, seen = [name for name in vars(Program) if name.startswith("step_")], {}
+    run_programs(Program, *arguments)
+
+
+def run_programs(program_class, output, first_seed, count):
+    seen = {}
     for seed in range(int(first_seed), int(first_seed) + int(count)):
         with tempfile.TemporaryDirectory() as folder:
-            program = Program(seed, folder)
-            for number, kind in enumerate(program.random.choices(kinds, k=STEPS)):
+            program = program_class(seed, folder)
+            for number, kind in enumerate(program.steps()):
                 program.random.seed(f"{seed} {number}")
                 name = f"seed {seed}, step {number}, {kind}"
                 seen[name] = outcome(getattr(program, kind))
