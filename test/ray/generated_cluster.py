@@ -9,7 +9,7 @@ from pathlib import Path
 import generated
 import numpy as np
 import ray
-from generated import TIMEOUT, VALUES, Account, describe, get, identity, outcome
+from generated import TIMEOUT, VALUES, Account, get, identity, outcome
 from ray.cluster_utils import Cluster
 from ray.util import placement_group, placement_group_table, remove_placement_group
 from ray.util.scheduling_strategies import NodeAffinitySchedulingStrategy
@@ -166,7 +166,7 @@ class Program(generated.Program):
         running = run.options(**there).remote(hang_once)
         assert eventually(path.exists)
         self.nodes.replace(name)
-        return describe([stored, running, restarting.add.remote(2)]), eventually(lambda: has_died(plain))
+        return stored, running, restarting.add.remote(2), eventually(lambda: has_died(plain))
 
     def steps(self):
         own = [name for name in vars(Program) if name.startswith("step_")]

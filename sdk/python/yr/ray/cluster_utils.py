@@ -12,7 +12,7 @@ from typing import Any
 
 from yr.ray import _session
 from yr.ray._ids import NodeID
-from yr.ray._launch.machine import run_yr
+from yr.ray._launch.machine import DEAD_NODE_OPTION, run_yr
 from yr.ray._tuning import without_tuning
 from yr.ray._unsupported import refuse_arguments
 
@@ -71,7 +71,7 @@ class Cluster:
         role = ["--join", self._master, "--token-file", f"{head.folder}/data/token"] if head else ["--master"]
         offers = _session.start_args(num_cpus, num_gpus, resources, labels, object_store_memory, None, folder)
         place = ["--host=127.0.0.1", f"--data-dir={folder}/data", f'--set=values.node_id="{name}"']
-        started = json.loads(run_yr("start", "--output=json", *role, *place, *offers))
+        started = json.loads(run_yr("start", "--output=json", DEAD_NODE_OPTION, *role, *place, *offers))
         node = Node(NodeID.of(name).hex(), started["server_address"], folder)
         if head:
             self.worker_nodes.add(node)

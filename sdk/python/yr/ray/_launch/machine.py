@@ -13,6 +13,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 DEFAULT_PORTS = {"port": 6379, "dashboard-port": 8265, "ray-client-server-port": 10001}  # by option of `ray start`
+DEAD_NODE_OPTION = "--set=values.node_dead_timeout_s=30"  # Programs for Ray do not expect to wait yr's five minutes.
 _FOLDER_PREFIX = "yr-ray-node-"
 _THIS_MACHINE = ("127.0.0.1", "localhost", "0.0.0.0")
 # These would make `yr start` and `yr stop` act on another cluster.

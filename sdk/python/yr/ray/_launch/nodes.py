@@ -109,7 +109,7 @@ def _start_node(args: argparse.Namespace, folder: str) -> machine.Node:
     if args.node_name:
         options.append(f"--set=values.node_id={json.dumps(args.node_name)}")
     variables = {**machine.WITHOUT_CLUSTER, "YR_TOKEN": token, START_FOLDER_VARIABLE: os.getcwd()}
-    options += ["--output=json", f"--data-dir={folder}/data"]
+    options += ["--output=json", f"--data-dir={folder}/data", machine.DEAD_NODE_OPTION]
     started = json.loads(machine.run_yr("start", *options, variables=variables, quiet=False))
     master = started["master_address"] if args.head else args.address
     ports = [args.port, args.dashboard_port, args.ray_client_server_port] if args.head else []
