@@ -116,7 +116,9 @@ class Tasks:
             return self._own_methods[name]
         text = name.decode()
         if self.methods_of_class and text in getattr(instance, "__dict__", ()):
-            return inspect.getattr_static(type(instance), text).__get__(instance, type(instance))
+            cls = type(instance)
+            hidden: Callable[..., Any] = inspect.getattr_static(cls, text).__get__(instance, cls)
+            return hidden
         return bound_method(instance, text)
 
     def arguments(self, task: tuple) -> tuple:
