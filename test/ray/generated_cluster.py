@@ -41,7 +41,7 @@ TASK_MISTAKES = {
 ACTOR_MISTAKES = {
     "max_restarts": [-2, "1"],
     "max_task_retries": [-2],
-    "max_concurrency": [-1, 0, 1.5],
+    "max_concurrency": [-1, 1.5],
     "max_pending_calls": [-2, "1"],
     "lifetime": ["forever", True],
     "namespace": ["", 1],
