@@ -208,6 +208,8 @@ def _class(cls: type, reduced: tuple[Any, ...], placeholders: _Placeholders) -> 
         slots = {name: vars(member) for name, member in every.items()}
     else:
         for name, value in own.items():  # cloudpickle leaves out what a base has too
+            if name in ("__dict__", "__weakref__"):  # copied from a base; every class gets these when it is created
+                continue
             if name not in attributes and any(vars(base).get(name, _class) is value for base in cls.__mro__[1:]):
                 attributes[name] = value
     attributes = deferred.with_annotations(cls, attributes)
