@@ -62,6 +62,9 @@ class Items:
         if not self._failed:
             self._refs.append(ref)
             self._failed = isinstance(value, Failure)
+        if id in (objects := self._session.objects).watch:  # through a reference from peek
+            objects.news.append(id)
+            objects.tell()
         self._wake()
 
     def next(self) -> ObjectRef | None:
