@@ -14,15 +14,17 @@ from yr.ray import _wheel
 
 _YR_FOLDER = os.path.dirname(os.path.dirname(__file__))
 SHIM_FOLDER = os.path.join(os.path.dirname(__file__), "_path")  # holds a ray.py that installs the hook
+# The libraries use the submodules of these as attributes, because Ray's own core has always imported them.
+_LAZY_PACKAGES = ("ray._common", "ray._private.ray_logging")
 
 
 def _locate(ray_name: str) -> ModuleSpec | None:
     """Find the source of a module. The spec is named ``yr.ray.X`` for our own, and ``ray.X`` for an installed Ray's."""
-    installed = _wheel.find(ray_name) if is_installed() else None
-    if installed and _wheel.is_library(ray_name):
-        return installed
     parent = os.path.join(_YR_FOLDER, *ray_name.split(".")[:-1])
-    return PathFinder.find_spec(f"yr.{ray_name}", [parent]) or installed
+    own = PathFinder.find_spec(f"yr.{ray_name}", [parent])
+    if not is_installed() or (own and not _wheel.is_library(ray_name)):
+        return own
+    return _wheel.find(ray_name) or own
 
 
 class _LazyPackageLoader(SourceFileLoader):
@@ -43,8 +45,7 @@ class _Finder:
         source = _locate(ray_name)
         if source is None:
             raise ModuleNotFoundError(_wheel.why_missing(ray_name), name=ray_name)
-        if name == "ray._common":
-            # The libraries use its submodules as attributes, because Ray's own core has always imported them.
+        if name in _LAZY_PACKAGES:
             source.loader = _LazyPackageLoader(name, str(source.origin))
         if source.name == name:
             return source
@@ -89,7 +90,10 @@ def is_installed() -> bool:
 def missing_attribute(module: str, name: str) -> Any:
     """Implement ``__getattr__`` of a module: import a submodule on first use, or say that the name is not supported."""
     ray_name = f"{module.removeprefix('yr.')}.{name}"
-    if not name.startswith("__") and (source := _locate(ray_name)):
+    if ray_name == "ray.__version__":  # Programs choose by it how they call Ray's libraries.
+        wheel = _wheel.installed() if is_installed() else None
+        return wheel.version if wheel else importlib.import_module("yr.ray._session").RAY_VERSION
+    if not name.startswith("__") and (source := _locate(_wheel.RENAMED.get(ray_name, ray_name))):
         return importlib.import_module(source.name)
     if (helper := _wheel.REEXPORTED.get(ray_name)) and _locate(helper):
         return getattr(importlib.import_module(helper), name)

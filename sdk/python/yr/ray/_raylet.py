@@ -1,4 +1,4 @@
-"""The names that Ray's libraries import from Ray's native module."""
+"""The names that Ray's libraries import from Ray's native module. ``_private`` implements them."""
 
 from __future__ import annotations
 
@@ -7,19 +7,26 @@ import functools
 from yr.ray._cluster import NODE_ID_LABEL
 from yr.ray._ids import NodeID as NodeID
 from yr.ray._objects import ObjectRef as ObjectRef, ObjectRefGenerator as ObjectRefGenerator
+from yr.ray._private import time_series
+from yr.ray._private.gcs import GcsClient as GcsClient, node_labels_match_selector as node_labels_match_selector
+from yr.ray._private.network import (
+    AuthenticationMode as AuthenticationMode,
+    build_address as build_address,
+    get_all_interfaces_ip as get_all_interfaces_ip,
+    get_authentication_mode as get_authentication_mode,
+    get_localhost_ip as get_localhost_ip,
+    is_ipv6 as is_ipv6,
+    is_localhost as is_localhost,
+    parse_address as parse_address,
+)
+from yr.ray._streaming import YieldStats
 from yr.ray._unsupported import placeholder
 
 RAY_NODE_ID_KEY = NODE_ID_LABEL
 RAY_INTERNAL_NAMESPACE_PREFIX = "_ray_internal_"
 RESOURCE_UNIT_SCALING = 10_000
+IMPLICIT_RESOURCE_PREFIX = "node:__internal_implicit_resource_"
+StreamingGeneratorStats = YieldStats
+merge_instantaneous_total_cython = time_series.total
+time_weighted_average_cython = time_series.average
 __getattr__ = functools.partial(placeholder, __name__)
-
-
-def is_ipv6(host: str) -> bool:
-    """Return whether a host is an IPv6 address."""
-    return ":" in host
-
-
-def build_address(host: str, port: int | str) -> str:
-    """Return ``host:port``."""
-    return f"[{host}]:{port}" if is_ipv6(host) else f"{host}:{port}"

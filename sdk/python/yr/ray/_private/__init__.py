@@ -1,4 +1,4 @@
-"""The private names of Ray that Modin, Daft and Ray's libraries use."""
+"""The private names of Ray that its libraries and other frameworks use. Only this package implements them."""
 
 import functools
 

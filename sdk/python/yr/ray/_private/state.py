@@ -6,9 +6,13 @@ import sys
 from typing import Any
 
 import yr
-from yr.ray import _cluster, _session
-from yr.ray._cluster import available_resources_per_node as available_resources_per_node
-from yr.ray._ids import ActorID, JobID, NodeID
+from yr.ray import _cluster, _session, util
+from yr.ray._cluster import (
+    available_resources_per_node as available_resources_per_node,
+    cluster_resources as cluster_resources,
+)
+from yr.ray._ids import ActorID, JobID, NodeID, PlacementGroupID
+from yr.ray._private.listings import ActorState
 
 state = sys.modules[__name__]  # In Ray, the functions are also methods of an object with this name.
 
@@ -21,7 +25,6 @@ def actors(actor_id: str | None = None) -> dict[str, Any]:
 
 
 def _describe(instance: yr.InstanceInfo) -> dict[str, Any]:
-    starting = "RESTARTING" if instance.restarts else "PENDING_CREATION"
     return {
         "ActorID": ActorID.of(instance.id).hex(),
         "ActorClassName": instance.class_name.rpartition(".")[2],
@@ -31,8 +34,14 @@ def _describe(instance: yr.InstanceInfo) -> dict[str, Any]:
         "Name": instance.name,
         "NumRestarts": instance.restarts,
         "Pid": instance.pid,
-        "State": starting if instance.state in ("scheduling", "creating") else "ALIVE",
+        "State": ActorState.of(instance.state, instance.restarts).name,
     }
+
+
+def placement_group_table(placement_group_id: PlacementGroupID | None = None) -> dict[str, Any]:
+    """Describe one placement group, or all by their IDs. The description of a removed group is empty."""
+    table = util.placement_group_table()
+    return table if placement_group_id is None else table.get(placement_group_id.hex(), {})
 
 
 def total_resources_per_node() -> dict[str, dict[str, float]]:

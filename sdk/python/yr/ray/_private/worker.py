@@ -3,16 +3,24 @@
 from __future__ import annotations
 
 import copyreg
+import functools
 import os
 import tempfile
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any, Callable, NoReturn
 
+import yr
 from yr import apis, worker
+from yr._core.current import require
+from yr._core.references import AWAY
 from yr.ray import _session
 from yr.ray._ids import ActorID
-from yr.ray._session import SCRIPT_MODE, WORKER_MODE, actor_id
+from yr.ray._objects import ObjectRef
+from yr.ray._session import LOCAL_MODE as LOCAL_MODE, SCRIPT_MODE, WORKER_MODE, actor_id
 from yr.ray._unsupported import message, placeholder
+from yr.ray.util import register_serializer
+from yr.serialization import Serialization
 
 _post_init_hooks = _session.after_init
 
@@ -26,11 +34,45 @@ class _SerializationContext:
     def _unregister_cloudpickle_reducer(self, cls: type) -> None:
         copyreg.dispatch_table.pop(cls, None)
 
+    def _register_cloudpickle_serializer(
+        self, cls: type, custom_serializer: Callable[[Any], Any], custom_deserializer: Callable[[Any], Any]
+    ) -> None:
+        register_serializer(cls, serializer=custom_serializer, deserializer=custom_deserializer)
+
+    def serialize(self, value: Any) -> SimpleNamespace:
+        """Measure a value. Ray Data chooses the sizes of blocks with this."""
+        return SimpleNamespace(total_bytes=len(Serialization().serialize(value)))
+
+
+class _CoreWorker:
+    """What Ray Data asks about the objects of this process."""
+
+    def add_object_out_of_scope_callback(self, ref: ObjectRef, callback: Callable[[bytes], None]) -> bool:
+        """Call back with the object's ID when nothing refers to the object any more."""
+        ref.on_freed(functools.partial(callback, ref.binary()))
+        return True
+
+    def get_disable_job_level_lineage_reconstruction(self) -> bool:
+        """Return False, because a program cannot turn off the reconstruction of its lost objects."""
+        return False
+
+    def get_local_memory_store_bytes_used(self) -> int:
+        """Return the total size of the small values, which this process keeps outside of shared memory."""
+        return sum(len(value) for value in require().session.objects.values.copy().values() if type(value) is bytes)
+
+    def was_spilled(self, ref: ObjectRef, info: yr.ObjectInfo) -> bool:
+        """Return whether this node stores the object, and has told this process that it left shared memory."""
+        return require().session.objects.values.get(ref._id) is AWAY and info.nodes == [apis.get_node_id()]
+
+    def __getattr__(self, name: str) -> NoReturn:
+        raise AttributeError(message(f"ray._private.worker.global_worker.core_worker.{name}"))
+
 
 class _Worker:
     """This process, which may also be a driver."""
 
     get_serialization_context = _SerializationContext
+    core_worker = _CoreWorker()
 
     @property
     def connected(self) -> bool:
@@ -47,8 +89,8 @@ class _Worker:
         return actor_id() or ActorID.nil()
 
     @property
-    def core_worker(self) -> NoReturn:
-        raise NotImplementedError(message("Ray's core worker, which Ray Data needs to run a dataset,"))
+    def node(self) -> _Node | None:
+        return _Node() if self.connected else None
 
     def __getattr__(self, name: str) -> Any:
         raise AttributeError(message(f"ray._private.worker.global_worker.{name}"))
@@ -58,6 +100,20 @@ class _Node:
     """The folders in which Ray's libraries write a program's logs and stage its results."""
 
     cluster_id = "yr"
+
+    @property
+    def session_name(self) -> str:
+        return apis.get_job_id()
+
+    @property
+    def max_bytes(self) -> int:
+        """The size at which Serve rotates a log."""
+        return int(os.environ.get("RAY_ROTATION_MAX_BYTES", 512 * _session.MB))
+
+    @property
+    def backup_count(self) -> int:
+        """The number of rotated logs that Serve keeps."""
+        return int(os.environ.get("RAY_ROTATION_BACKUP_COUNT", "5"))
 
     def get_session_dir_path(self) -> str:
         own = Path(os.environ.get("RAY_TMPDIR") or tempfile.gettempdir(), f"yr-ray-{os.getuid()}")
@@ -75,7 +131,11 @@ class _Node:
 global_worker = _Worker()
 
 
+def _mode() -> int | None:
+    return global_worker.mode
+
+
 def __getattr__(name: str) -> Any:
     if name == "_global_node":
-        return _Node() if apis.is_initialized() else None
+        return global_worker.node
     return placeholder(__name__, name)

@@ -3,5 +3,9 @@
 from __future__ import annotations
 
 
-def request_resources(num_cpus: int | None = None, bundles: list[dict[str, float]] | None = None) -> None:
+def request_resources(
+    num_cpus: int | None = None,
+    bundles: list[dict[str, float]] | None = None,
+    bundle_label_selectors: list[dict[str, str]] | None = None,
+) -> None:
     """Do nothing, as Ray does on a cluster without an autoscaler."""

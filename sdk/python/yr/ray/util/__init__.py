@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import copyreg
 import functools
+import os
 from typing import Any, Callable
 
 from yr import apis
@@ -27,6 +28,11 @@ __getattr__ = functools.partial(_importer.missing_attribute, __name__)
 def get_node_ip_address() -> str:
     """Return the address of this node. Before ``ray.init`` it is the loopback address."""
     return apis.get_node_ip_address() if apis.is_initialized() else "127.0.0.1"
+
+
+def get_node_instance_id() -> str:
+    """Return the cloud's ID of this machine, if ``RAY_CLOUD_INSTANCE_ID`` has it."""
+    return os.environ.get("RAY_CLOUD_INSTANCE_ID", "")
 
 
 def list_named_actors(all_namespaces: bool = False) -> list[Any]:

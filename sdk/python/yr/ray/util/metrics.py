@@ -8,6 +8,8 @@ from typing import Any
 
 from yr import metrics, worker
 
+_LIBRARY_PREFIXES = ("data_", "rllib_", "serve_", "train_")  # A user cannot act on a warning about these metrics.
+
 
 class Metric:
     """A name with one series for each combination of tags."""
@@ -17,6 +19,12 @@ class Metric:
             raise ValueError("the name of a metric cannot be empty")
         self._name, self._description, self._tag_keys = name, description, tuple(tag_keys or ())
         self._default_tags: dict[str, str] = {}
+        self._series: dict[tuple[tuple[str, str], ...], Any] = {}  # yr's metrics, by their tags
+
+    @property
+    def info(self) -> dict[str, Any]:
+        """The name, the description and the tags."""
+        return {name: getattr(self, f"_{name}") for name in ("name", "description", "tag_keys", "default_tags")}
 
     def set_default_tags(self, default_tags: dict[str, str]) -> Metric:
         """Set the tags of values that are recorded without them."""
@@ -24,13 +32,21 @@ class Metric:
         return self
 
     def _record(self, kind: type, method: str, value: float, tags: dict[str, str] | None, **options: Any) -> None:
-        labels = {**self._default_tags, **(tags or {})}
-        if labels.keys() != set(self._tag_keys):
+        """hot: Serve records about ten values for each request."""
+        labels = {**self._default_tags, **tags} if tags else self._default_tags
+        key = tuple(labels.items())
+        if series := self._series.get(key):
+            getattr(series, method)(value)
+        elif labels.keys() != set(self._tag_keys):
             raise ValueError(f"the metric {self._name} has the tags {self._tag_keys}, but got {tuple(labels)}")
-        if worker.is_worker():
-            getattr(kind(f"ray_{self._name}", self._description, labels=labels, **options), method)(value)
-        else:
+        elif worker.is_worker():
+            series = self._series[key] = kind(f"ray_{self._name}", self._description, labels=labels, **options)
+            getattr(series, method)(value)
+        elif not self._name.startswith(_LIBRARY_PREFIXES):
             warnings.warn("yr exports only the metrics of tasks and actors, not those of a driver", stacklevel=3)
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {**vars(self), "_series": {}}
 
 
 class Counter(Metric):

@@ -16,6 +16,8 @@ from yr.ray._unsupported import refuse_arguments
 from yr.ray.actor import ActorClass, ActorHandle, kill
 from yr.ray.exceptions import RayTaskError
 
+__path__: list[str] = []  # Ray's back end for joblib needs the submodule ``pool`` of the installed Ray
+
 
 class _PoolActor:
     def __init__(self, initializer: Callable[..., Any] | None, initargs: tuple[Any, ...]) -> None:

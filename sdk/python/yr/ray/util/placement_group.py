@@ -77,11 +77,7 @@ def placement_group(
         ValueError: a bundle is empty, the strategy is unknown, or the name is taken.
         NotImplementedError: the group is detached, or a bundle selects a node.
     """
-    refuse_arguments("placement_group", {**others, "lifetime": lifetime})
-    if strategy not in VALID_PLACEMENT_GROUP_STRATEGIES:
-        raise ValueError(f"the strategy {strategy!r} is none of {VALID_PLACEMENT_GROUP_STRATEGIES}")
-    if not isinstance(bundles, list) or not bundles:
-        raise ValueError(f"bundles must be a list of one or more dicts, but is {bundles!r}")
+    validate_placement_group(bundles, strategy, lifetime, **others)
     bundles = list(map(_checked_bundle, bundles))
     _session.ensure()
     if name and _find(name):
@@ -89,6 +85,19 @@ def placement_group(
     yr_name = _PREFIX + PlacementGroupID.from_random().hex() + (_suffix(name) if name else "")
     amounts = [{"CPU": _NEGLIGIBLE, "Memory": _NEGLIGIBLE, **_cluster.to_yr(bundle)} for bundle in bundles]
     return PlacementGroup(yr.create_resource_group(amounts, yr_name, strategy), bundles, strategy)
+
+
+def validate_placement_group(
+    bundles: list[dict[str, float]], strategy: str = "PACK", lifetime: str | None = None, **others: Any
+) -> None:
+    """Raise what :func:`placement_group` would raise for these arguments, without a cluster."""
+    refuse_arguments("placement_group", {**others, "lifetime": lifetime})
+    if strategy not in VALID_PLACEMENT_GROUP_STRATEGIES:
+        raise ValueError(f"the strategy {strategy!r} is none of {VALID_PLACEMENT_GROUP_STRATEGIES}")
+    if not isinstance(bundles, list) or not bundles:
+        raise ValueError(f"bundles must be a list of one or more dicts, but is {bundles!r}")
+    for bundle in bundles:
+        _checked_bundle(bundle)
 
 
 def _valid_resource_shape(resources: dict[str, float], bundles: list[dict[str, float]]) -> bool:
