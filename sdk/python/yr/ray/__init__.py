@@ -13,13 +13,12 @@ from yr.ray._decorator import remote
 from yr.ray._ids import ActorID, JobID, NodeID, PlacementGroupID, TaskID, WorkerID
 from yr.ray._importer import install
 from yr.ray._objects import DynamicObjectRefGenerator, ObjectRef, ObjectRefGenerator, cancel, get, put, wait
-from yr.ray._session import LOCAL_MODE, RAY_VERSION, SCRIPT_MODE, WORKER_MODE, init, is_initialized, shutdown
+from yr.ray._session import LOCAL_MODE, SCRIPT_MODE, WORKER_MODE, init, is_initialized, shutdown
 from yr.ray.actor import get_actor, kill, method
 from yr.ray.runtime_context import get_gpu_ids, get_runtime_context
 
 logger = logging.getLogger("ray")
 ObjectID = ObjectRef  # the former name, which Modin still uses
-__version__ = RAY_VERSION
 __commit__ = "yr"
 __all__ = [
     "LOCAL_MODE", "SCRIPT_MODE", "WORKER_MODE", "ActorID", "DynamicObjectRefGenerator", "JobID", "NodeID", "ObjectRef",

@@ -16,6 +16,7 @@ from yr.exception import YRError, YRTypeError, YRValueError
 from yr.ray import _session, cloudpickle
 from yr.ray._errors import forced_cancels, translate
 from yr.ray._ids import TaskID
+from yr.ray._private.mixins import GeneratorMethods, ReferenceMethods
 from yr.ray.exceptions import GetTimeoutError
 
 if TYPE_CHECKING:
@@ -25,7 +26,7 @@ if TYPE_CHECKING:
 _NO_LIMIT = -1
 
 
-class ObjectRef(object_ref.ObjectRef[Any]):
+class ObjectRef(object_ref.ObjectRef[Any], ReferenceMethods):
     """A reference to a value that exists or is being computed. It can be awaited."""
 
     __slots__ = ()
@@ -44,10 +45,6 @@ class ObjectRef(object_ref.ObjectRef[Any]):
     def hex(self) -> str:
         """Return the object's identifier as hexadecimal digits."""
         return self.binary().hex()
-
-    def is_nil(self) -> bool:
-        """Return False, because every reference names an object."""
-        return False
 
     def task_id(self) -> TaskID:  # type: ignore[override]
         """Return the ID of the call whose first result this is."""
@@ -84,11 +81,12 @@ def _restore(restore: Callable[..., Any], args: tuple[Any, ...]) -> Any:
     return converted(restore(*args))
 
 
-class ObjectRefGenerator(generator.ObjectRefGenerator):
+class ObjectRefGenerator(generator.ObjectRefGenerator, GeneratorMethods):
     """The references of the values that a call yields, while the call still runs."""
 
     __slots__ = ()
     __class_getitem__: Any = classmethod(GenericAlias)
+    _reference_class = ObjectRef
 
     def __next__(self) -> Any:
         return converted(super().__next__())

@@ -44,6 +44,7 @@ _TYPES = {
         **_PLACEMENT,
         "namespace": str,
         "lifetime": str,
+        "_actor_generator_backpressure_num_objects": int,
         "get_if_exists": bool,
         "max_restarts": int,
         "max_task_retries": int,
@@ -112,6 +113,8 @@ def _check_value(name: str, value: Any) -> None:
             raise ValueError("the option resources cannot hold CPU or GPU; use num_cpus and num_gpus")
         for resource, amount in value.items():
             _check_amount(resource, amount)
+    elif name == "_actor_generator_backpressure_num_objects" and value != -1:  # Ray Data asks for no limit
+        raise NotImplementedError(message(f"the option {name}"))
     elif name == "runtime_env":
         RuntimeEnv(**value)
     elif name == "retry_exceptions" and not isinstance(value, bool) and not all(map(_is_exception_class, value)):

@@ -20,6 +20,7 @@ from yr import apis, worker
 from yr.ray import _importer, _streaming
 from yr.ray._ids import ActorID, NodeID
 from yr.ray._tuning import without_tuning
+from yr.ray._private import preload
 from yr.ray._unsupported import refuse_arguments
 from yr.ray._variables import for_worker, gpu_args, select_devices
 from yr.ray.job_config import JobConfig
@@ -30,8 +31,6 @@ SCRIPT_MODE, WORKER_MODE, LOCAL_MODE = 0, 1, 2
 MB = 1 << 20
 _IDLE_WORKER_SECONDS = 60  # Programs for Ray count on workers that keep their imports between calls.
 _SESSION_VARIABLE, _HOOK_VARIABLE = "YR_WORKER_RAY_SESSION", "YR_WORKER_RAY_HOOK"
-# Frameworks that start many actors, and the slow imports of those. Daft itself starts threads, and cannot be preloaded.
-_PRELOADED = {"ray.tune": ["ray.tune"], "ray.train": ["ray.train"], "daft": ["pyarrow", "pandas", "ray.data"]}
 # These configure processes that yr does not have.
 _WITHOUT_EFFECT = (
     "include_dashboard", "dashboard_host", "dashboard_port", "configure_logging", "logging_level", "logging_format",
@@ -63,11 +62,11 @@ class Session:
         return variables
 
     def _preloaded(self) -> list[str]:
-        """Return the slow modules that this process uses, if the worker is an actor that may start with them."""
+        """Return the slow modules that this process uses, if the worker may start with them."""
         changes_imports = self.runtime_env.keys() & {"py_modules", "worker_process_setup_hook"}
-        if not self.is_actor or changes_imports or "YR_PRELOAD" in self.runtime_env.get("env_vars", {}):
+        if changes_imports or "YR_PRELOAD" in self.runtime_env.get("env_vars", {}):
             return []
-        return [name for used in _PRELOADED if used in sys.modules for name in _PRELOADED[used] if name in sys.modules]
+        return preload.modules(self.is_actor)
 
 
 current: Session | None = None  # replaced by every init, so that callers can cache by its identity

@@ -14,6 +14,7 @@ from yr.ray import _options, _placement, _session, _streaming, _wrappers
 from yr.ray._errors import translate
 from yr.ray._ids import ActorID
 from yr.ray._objects import ObjectRef, converted
+from yr.ray._private.mixins import HandleMethods
 from yr.ray._unsupported import message
 from yr.ray._wrappers import exit_actor as exit_actor
 from yr.ray.exceptions import ActorAlreadyExistsError, ActorDiedError
@@ -86,7 +87,7 @@ def _find_method(instance: yr.InstanceProxy, name: str) -> Any:
         return None
 
 
-class ActorHandle:
+class ActorHandle(HandleMethods):
     """A handle of an actor, whose attributes are the actor's methods."""
 
     __class_getitem__ = classmethod(GenericAlias)  # type: ignore[var-annotated]
@@ -175,6 +176,9 @@ class ActorClass:
         member = getattr(self.__ray_actor_class__, name)
         # The class is pickled by value. A method that pickle found here would be imported, and belong to another class.
         return functools.wraps(member)(functools.partial(member)) if isinstance(member, FunctionType) else member
+
+    def __dir__(self) -> list[str]:
+        return sorted({*super().__dir__(), *(name for name in dir(self.__ray_actor_class__) if name[:2] != "__")})
 
     def __call__(self, *args: Any, **kwargs: Any) -> NoReturn:
         """Refuse a direct call."""

@@ -140,6 +140,18 @@ class RaySystemError(RayError):
     """The cluster failed for a reason that has no class of its own."""
 
 
+class AuthenticationError(RayError):
+    """Never raised by yr.ray. Serve catches it."""
+
+
+class ActorHandleNotFoundError(ValueError, RayError):
+    """Never raised by yr.ray. Serve catches it."""
+
+
+class OufOfBandObjectRefSerializationException(RayError):
+    """Never raised by yr.ray. Ray's libraries catch it, with this spelling."""
+
+
 class RpcError(RayError):
     """Never raised by yr.ray. Tune catches it."""
 
