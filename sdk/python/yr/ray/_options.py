@@ -11,6 +11,7 @@ from yr.ray import _strategies as strategies
 from yr.ray._unsupported import message
 from yr.ray.runtime_env import RuntimeEnv
 
+IMPLICIT_RESOURCE_PREFIX = "node:__internal_implicit_resource_"  # In Ray, every node has 1 of each such resource.
 # Each table maps the name of an option to the types of its values. None is always allowed.
 _FOR_DASHBOARD: dict[str, Any] = {"name": str, "enable_task_events": bool, "_labels": dict, "_metadata": dict}
 _PLACEMENT: dict[str, Any] = {
@@ -109,6 +110,8 @@ def _check_value(name: str, value: Any) -> None:
     elif name == "_generator_backpressure_num_objects" and value == 0:
         raise ValueError(f"the option {name} must be at least 1, or -1 for no limit")
     elif name == "resources":
+        if any(str(resource).startswith(IMPLICIT_RESOURCE_PREFIX) for resource in value):
+            raise NotImplementedError(message("an implicit node resource, such as Serve's max_replicas_per_node,"))
         if "CPU" in value or "GPU" in value:
             raise ValueError("the option resources cannot hold CPU or GPU; use num_cpus and num_gpus")
         for resource, amount in value.items():
