@@ -1,27 +1,8 @@
-"""Addresses and authentication of the servers that Ray's libraries start."""
+"""Addresses of the servers that Ray's libraries start."""
 
 from __future__ import annotations
 
-import enum
-import os
-
-from yr.ray._unsupported import message
 from yr.ray.util import get_node_ip_address
-
-
-class AuthenticationMode(enum.Enum):
-    """Whether those servers demand Ray's token."""
-
-    DISABLED = 0
-    TOKEN = 1
-
-
-def get_authentication_mode() -> AuthenticationMode:
-    """Return ``DISABLED``. If the user asks for tokens, raise, so that no server starts without the protection."""
-    mode = os.environ.get("RAY_AUTH_MODE") or "disabled"
-    if mode.lower() != "disabled":
-        raise NotImplementedError(message(f"RAY_AUTH_MODE={mode}"))
-    return AuthenticationMode.DISABLED
 
 
 def is_ipv6(host: str) -> bool:
