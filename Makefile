@@ -127,7 +127,7 @@ test-cgroup2: build ## as root: containers on Debian with systemd and cgroup v2,
 	test/cgroup2/run.sh -k '$(ONLY)'
 
 .PHONY: test-ray
-test-ray: build ## the suites of Modin, Daft and Prefect, Tune, and generated programs, beside Ray (ONLY, SEED)
+test-ray: build ## the suites of Modin, Daft and Prefect, Ray's libraries, and generated programs, beside Ray (ONLY, SEED)
 	@scripts/setup.sh ray
 	YR_TEST_RAY=$(CURDIR)/build/tools/ray/bin YR_BIN=$(CURDIR)/build/yr go test ./test -run TestRaysOwnClient -count=1
 	YR_SEED=$(SEED) build/tools/ray-suites/bin/python -m pytest -v -s --timeout 0 test/ray -k '$(ONLY)'
@@ -182,7 +182,7 @@ bench-peers: build ## the same workloads on yr and on Ray, side by side (ARGS as
 	bench/peers.sh $(ARGS)
 
 .PHONY: bench-apps
-bench-apps: build ## a sort, a shuffle on three nodes, a parameter server, inference and a search on yr and on Ray (ARGS="sort --scale 1 --only yr")
+bench-apps: build ## whole programs, such as sorts, inference, Ray Data, RLlib and Serve, on yr and on Ray (ARGS="sort --scale 1 --only yr")
 	@scripts/setup.sh apps
 	bench/apps.sh $(ARGS)
 

@@ -30,7 +30,7 @@
 #   - with `scripts/setup.sh frameworks`: Gradio, Streamlit and the MCP SDK, into build/tools
 #   - with `scripts/setup.sh pebble`: Let's Encrypt's test server; with `caddy`: conda-forge's Caddy; both into build/tools
 #   - with `scripts/setup.sh seaweedfs`: an S3 server, into build/tools
-#   - with `scripts/setup.sh ray`: Ray, and Modin, Daft and Prefect with their tests, into build/tools
+#   - with `scripts/setup.sh ray`: three releases of Ray, torch, and frameworks on Ray with their tests, into build/tools
 #   - with `scripts/setup.sh ml`: conda-forge's torch for CPUs and the packages of test/ml/requirements.txt, into build/tools
 #   - with `scripts/setup.sh apps`: those, Ray, Modin, Daft, transformers, and a model of 90 MB from Hugging Face, into build/tools
 #   - with `scripts/setup.sh llm`: torch for CPUs, vLLM, LMCache, SGLang, and a model of 270 MB from Hugging Face, into build/tools
@@ -77,6 +77,7 @@ pebble=v2.10.3
 playwright=1.66.1
 pyright=1.1.414
 ray=2.61.0
+older_rays=(2.57.1 2.53.0)
 model=sentence-transformers/all-MiniLM-L6-v2
 language_model=HuggingFaceTB/SmolLM2-135M-Instruct
 sandbox_client=0.10.3
@@ -333,6 +334,8 @@ case ${1:-} in
     ;;
   ray)
     test/ray/setup.sh "$ray"
+    scripts/setup.sh ml
+    test/ray/setup-libraries.sh "$ray" "${older_rays[@]}"
     [ -x "$tools/ray/bin/python" ] || python3 -m venv "$tools/ray"
     "$tools/ray/bin/python" -m pip install -q --disable-pip-version-check "ray[default]==$ray"
     ;;
@@ -347,14 +350,14 @@ case ${1:-} in
   apps)
     scripts/setup.sh ml
     mapfile -t frameworks < <(grep -E '^(modin|daft)==' test/ray/requirements.txt)
-    if [[ ! -f $tools/apps/specs || $(<"$tools/apps/specs") != "serve $ray $model ${frameworks[*]}" ]]; then
+    if [[ ! -f $tools/apps/specs || $(<"$tools/apps/specs") != "rllib $ray $model ${frameworks[*]}" ]]; then
       say "installing Ray, transformers and $model into build/tools"
       "$tools/ml/bin/python" -m venv --system-site-packages "$tools/apps"
-      "$tools/apps/bin/python" -m pip install -q --disable-pip-version-check "ray[serve,tune]==$ray" "transformers>=5" \
+      "$tools/apps/bin/python" -m pip install -q --disable-pip-version-check "ray[data,rllib,serve,tune]==$ray" "transformers>=5" \
         "${frameworks[@]}"
       "$tools/apps/bin/hf" download --quiet --local-dir "$tools/apps/model" "$model" \
         config.json model.safetensors tokenizer.json tokenizer_config.json
-      echo "serve $ray $model ${frameworks[*]}" >"$tools/apps/specs"
+      echo "rllib $ray $model ${frameworks[*]}" >"$tools/apps/specs"
     fi
     ;;
   llm)

@@ -1,20 +1,28 @@
-"""libraries.py PROGRAM FOLDER: uses one of Ray's libraries, and checks the results."""
+"""libraries.py PROGRAM FOLDER [ADDRESS]: uses one of Ray's libraries, and checks the results."""
 
+import asyncio
+import contextlib
 import os
+import signal
+import subprocess
 import sys
 import tempfile
+import time
 from pathlib import Path
 
 import ray
-from ray import train, tune
 
 
 def fit(trainable, space, folder, failures=0, **settings):
+    from ray import tune
+
     run = tune.RunConfig(storage_path=folder, failure_config=tune.FailureConfig(failures))
     return tune.Tuner(trainable, param_space=space, tune_config=tune.TuneConfig(**settings), run_config=run).fit()
 
 
 def tune_grid(folder):
+    from ray import tune
+
     def trial(config, offset):
         if config["x"] == 4:
             raise KeyError("planned")
@@ -28,6 +36,8 @@ def tune_grid(folder):
 
 
 def tune_early_stopping(folder):
+    from ray import tune
+
     def trial(config):
         for _ in range(100):
             tune.report({"loss": config["x"]})
@@ -39,6 +49,8 @@ def tune_early_stopping(folder):
 
 
 def tune_crash(folder):
+    from ray import tune
+
     def trial(config):
         if checkpoint := tune.get_checkpoint():
             tune.report({"restored": Path(checkpoint.to_directory(), "state").read_text()})
@@ -52,6 +64,7 @@ def tune_crash(folder):
 
 
 def train_two_workers(folder):
+    from ray import train
     from ray.train.collective import broadcast_from_rank_zero
     from ray.train.v2.api.data_parallel_trainer import DataParallelTrainer
 
@@ -67,11 +80,253 @@ def train_two_workers(folder):
     assert Path(result.checkpoint.path, "1").read_text() == "from 0"
 
 
+def train_with_a_dataset(folder):
+    from ray import train
+    from ray.train.v2.api.data_parallel_trainer import DataParallelTrainer
+
+    def work():
+        for epoch in range(2):
+            ids = [str(n) for batch in train.get_dataset_shard("train").iter_batches() for n in batch["id"]]
+            Path(folder, f"epoch{epoch}-{train.get_context().get_world_rank()}").write_text(" ".join(ids))
+
+    settings = {"scaling_config": train.ScalingConfig(num_workers=2), "run_config": train.RunConfig("run", folder)}
+    DataParallelTrainer(work, datasets={"train": ray.data.range(100)}, **settings).fit()
+    for epoch in range(2):
+        first, second = (path.read_text().split() for path in Path(folder).glob(f"epoch{epoch}-*"))
+        assert len(first) == 50
+        assert sorted(map(int, first + second)) == list(range(100))
+
+
 def data_batches(folder):
-    doubled = ray.data.range(100).map_batches(lambda batch: {"id": batch["id"] * 2})
-    assert sorted(row["id"] for row in doubled.take_all()) == list(range(0, 200, 2))
+    import pandas
+
+    class Double:
+        def __call__(self, batch):
+            return {"id": batch["id"] * 2, "key": batch["id"] % 2}
+
+    ray.data.from_pandas(pandas.DataFrame({"id": range(100)})).repartition(4).write_parquet(f"{folder}/rows")
+    pool = ray.data.ActorPoolStrategy(size=2)
+    doubled = ray.data.read_parquet(f"{folder}/rows").map_batches(Double, compute=pool).materialize()
+    assert [row["id"] for row in doubled.sort("id").take_all()] == list(range(0, 200, 2))
+    sums = doubled.groupby("key", num_partitions=2).sum("id").take_all()
+    assert {row["key"]: row["sum(id)"] for row in sums} == {0: 4900, 1: 5000}
+    assert "MapBatches(Double)" in doubled.stats()
+    assert ray.data.from_arrow_refs(doubled.to_arrow_refs()).count() == 100
+
+
+def rllib_ppo(folder):
+    from ray.rllib.algorithms.ppo import PPOConfig
+
+    config = PPOConfig().environment("CartPole-v1").env_runners(num_env_runners=2)
+    algorithm = config.training(train_batch_size_per_learner=256, num_epochs=1).build_algo()
+    steps = [algorithm.train()["env_runners"]["num_env_steps_sampled_lifetime"] for _ in range(2)]
+    assert steps == [256, 512], steps
+    saved = algorithm.save_to_path(f"{folder}/saved")
+    algorithm.train()
+    algorithm.restore_from_path(saved)
+    assert algorithm.iteration == 2
+    assert algorithm.env_runner_group.num_healthy_remote_workers() == 2
+    algorithm.stop()
+
+
+def until(condition):
+    deadline = time.monotonic() + 300
+    while not condition():
+        assert time.monotonic() < deadline, "the condition was never met"
+        time.sleep(0.1)
+
+
+def serve_two_stages(folder):
+    import pytest
+    import requests
+    from ray import serve
+
+    @serve.deployment(health_check_period_s=0.5)
+    class Model:
+        @serve.batch(max_batch_size=4)
+        async def __call__(self, numbers):
+            return [2 * n for n in numbers]
+
+        def count(self, n):
+            yield from range(n)
+
+        def run(self, function):
+            return function()
+
+    @serve.deployment
+    class Front:
+        def __init__(self, model):
+            self.model = model
+
+        async def __call__(self, request):
+            return await self.twice(int(request.url.path[1:]))
+
+        async def twice(self, n):
+            return await self.model.remote(self.model.remote(n))
+
+    def pid():
+        with contextlib.suppress(ray.exceptions.RayActorError):
+            return model.run.remote(os.getpid).result()
+
+    front = serve.run(Front.bind(Model.bind()))
+    model = serve.get_deployment_handle("Model", "default")
+    assert requests.get("http://127.0.0.1:8000/3", timeout=60).json() == 12
+    assert [response.result() for response in list(map(front.twice.remote, range(50)))] == list(range(0, 200, 4))
+    assert list(model.options(stream=True).count.remote(200)) == list(range(200))
+    assert model.run.remote(lambda: "x" * 5_000_000).result() == "x" * 5_000_000
+    with pytest.raises(ZeroDivisionError):
+        model.run.remote(lambda: 1 / 0).result()
+    first = pid()
+    with pytest.raises(ray.exceptions.RayActorError):
+        model.run.remote(lambda: os._exit(1)).result()
+    until(lambda: pid() not in (None, first))
+    serve.shutdown()
+
+
+def serve_outlives_its_program(folder):
+    import requests
+    from ray import serve
+
+    def answer():
+        with contextlib.suppress(requests.RequestException):
+            return requests.get("http://127.0.0.1:8000/pid", timeout=60).json()
+
+    address = ray.get_runtime_context().gcs_address
+    subprocess.run([sys.executable, __file__, "deploy_fastapi", folder, address], check=True)
+    first = answer()
+    ray.kill(ray.get_actor("SERVE_CONTROLLER_ACTOR", "serve"), no_restart=False)
+    os.kill(first, signal.SIGKILL)
+    until(lambda: answer() not in (None, first))
+    serve.shutdown()
+
+
+def serve_demands_a_token(folder):
+    import grpc
+    import psutil
+    import pytest
+    from ray import serve
+
+    @serve.deployment
+    def ports():
+        return [one.laddr.port for one in psutil.Process().net_connections() if one.status == "LISTEN"]
+
+    (port,) = serve.run(ports.bind()).options(_by_reference=False).remote().result()  # this call uses that port
+    with grpc.insecure_channel(f"127.0.0.1:{port}") as channel, pytest.raises(grpc.RpcError) as refusal:
+        channel.unary_unary("/ray.serve.ASGIService/HandleRequest")(b"", timeout=60)
+    assert refusal.value.code() == grpc.StatusCode.UNAUTHENTICATED
+    serve.shutdown()
+
+
+def deploy_fastapi(folder):
+    import fastapi
+    from ray import serve
+
+    api = fastapi.FastAPI()
+
+    @serve.deployment(health_check_period_s=0.5)
+    @serve.ingress(api)
+    class Front:
+        @api.get("/pid")
+        def pid(self):
+            return os.getpid()
+
+    serve.run(Front.bind())
+
+
+def serve_scales(folder):
+    from ray import serve
+
+    quickly = {"upscale_delay_s": 0, "downscale_delay_s": 1, "metrics_interval_s": 0.2, "look_back_period_s": 1}
+
+    @serve.deployment(autoscaling_config={"min_replicas": 0, "max_replicas": 2, **quickly})
+    async def held(n):
+        while not os.path.exists(f"{folder}/go"):
+            await asyncio.sleep(0.05)
+        return n
+
+    def replicas():
+        return serve.status().applications["default"].deployments["held"].replica_states
+
+    handle = serve.run(held.bind())
+    responses = [handle.remote(n) for n in range(12)]
+    until(lambda: replicas() == {"RUNNING": 2})
+    Path(folder, "go").touch()
+    assert [response.result() for response in responses] == list(range(12))
+    until(lambda: not replicas())
+    serve.shutdown()
+
+
+def util_joblib_and_dask(folder):
+    import dask.array
+    import joblib
+    from ray.util.dask import ray_dask_get
+    from ray.util.joblib import register_ray
+
+    register_ray()
+    with joblib.parallel_backend("ray"):
+        assert joblib.Parallel(n_jobs=-1)(joblib.delayed(abs)(-n) for n in range(50)) == list(range(50))
+    assert dask.array.arange(100, chunks=10).sum().compute(scheduler=ray_dask_get) == 4950
+
+
+def util_collective(folder):
+    @ray.remote
+    class Member:
+        def total(self, rank):
+            import torch
+            from ray.util import collective
+
+            collective.init_collective_group(2, rank, backend="gloo")
+            tensor = torch.full((2,), rank + 1.0)
+            collective.allreduce(tensor)
+            return tensor.tolist()
+
+    members = [Member.remote() for _ in range(2)]
+    assert ray.get([member.total.remote(rank) for rank, member in enumerate(members)]) == [[3, 3], [3, 3]]
+
+
+def fugue_transform(folder):
+    import fugue
+    import fugue_ray  # noqa: F401
+    import pandas
+
+    def total(rows: pandas.DataFrame) -> pandas.DataFrame:
+        return rows.groupby("key", as_index=False).sum()
+
+    rows = pandas.DataFrame({"key": [0, 1] * 5, "n": range(10)})
+    result = fugue.transform(rows, total, schema="*", partition={"by": "key"}, engine="ray")
+    assert sorted((row["key"], row["n"]) for row in result.take_all()) == [(0, 20), (1, 25)]
+
+
+def smallpond_query(folder):
+    import pandas
+    import smallpond
+
+    pandas.DataFrame({"key": [0, 1] * 5, "n": range(10)}).to_parquet(f"{folder}/rows.parquet")
+    ray.shutdown()  # smallpond starts its own cluster
+    session = smallpond.init(data_root=f"{folder}/pond")
+    rows = session.read_parquet(f"{folder}/rows.parquet").repartition(2, hash_by="key")
+    result = session.partial_sql("select key, sum(n) as n from {0} group by key", rows)
+    assert sorted((row["key"], row["n"]) for row in result.take_all()) == [(0, 20), (1, 25)]
+
+
+def verl_single_controller(folder):
+    from verl.single_controller.base import Worker
+    from verl.single_controller.base.decorator import Dispatch, register
+    from verl.single_controller.ray import RayClassWithInitArgs, RayResourcePool, RayWorkerGroup
+
+    @ray.remote
+    class Adder(Worker):
+        @register(Dispatch.ONE_TO_ALL)
+        def add(self, n):
+            return n + self.rank
+
+    group = RayWorkerGroup(RayResourcePool([2], use_gpu=False, max_colocate_count=1), RayClassWithInitArgs(Adder))
+    assert group.add(10) == [10, 11]
 
 
 if __name__ == "__main__":
-    ray.init(num_cpus=3, include_dashboard=False)
+    if sys.argv[3:]:
+        ray.init(sys.argv[3])
+    else:
+        ray.init(num_cpus=3, include_dashboard=False)
     globals()[sys.argv[1]](sys.argv[2])

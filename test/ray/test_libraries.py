@@ -1,21 +1,28 @@
-"""Ray Tune and Ray Train run on yr, from Ray's wheel. Ray Data says that it does not."""
+"""Ray's libraries, from three of its releases, and projects that build on them give the right results on both sides."""
 
 import pytest
 import sides
 
+IN_ALL_RELEASES = (
+    "data_batches", "rllib_ppo", "serve_scales", "serve_two_stages", "train_with_a_dataset", "tune_grid",
+    "util_collective", "util_joblib_and_dask",
+)  # fmt: skip
+IN_THE_NEWEST = (
+    "fugue_transform", "serve_outlives_its_program", "smallpond_query", "train_two_workers", "tune_crash",
+    "tune_early_stopping", "verl_single_controller",
+)  # fmt: skip
+CASES = [
+    ("serve_demands_a_token", "yr", sides.RELEASES[-1]),
+    *((program, "yr", release) for program in IN_ALL_RELEASES for release in sides.RELEASES[:-1]),
+    *((program, side, sides.RELEASES[-1]) for program in IN_ALL_RELEASES + IN_THE_NEWEST for side in ("ray", "yr")),
+]
 
-def run(side, program, folder):
-    return sides.run(side, program, [sides.HERE / "libraries.py", program, folder], folder, needs_wheel=True)
 
-
-@pytest.mark.parametrize("side", ["ray", "yr"])
-@pytest.mark.parametrize("program", ["tune_grid", "tune_early_stopping", "tune_crash", "train_two_workers"])
-def test_a_library_gives_the_right_results(program, side, tmp_path):
-    status, log = run(side, program, tmp_path)
+@pytest.mark.parametrize(("program", "side", "release"), CASES)
+def test_a_library_gives_the_right_results(program, side, release, tmp_path):
+    arguments = [sides.HERE / "libraries.py", program, tmp_path]
+    status, log = sides.run(side, f"{program}-{release}", arguments, tmp_path, release=release)
     assert status == 0, log
-
-
-def test_a_dataset_is_refused(tmp_path):
-    status, log = run("yr", "data_batches", tmp_path)
-    assert status == 1
-    assert "which Ray Data needs to run a dataset, is not supported" in log.read_text()
+    # The libraries log many errors and go on.
+    for complaint in ("not supported by yr.ray", "yr.ray is not tested", "those of a driver"):
+        assert complaint not in log.read_text(), log

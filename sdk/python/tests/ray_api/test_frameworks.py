@@ -74,14 +74,18 @@ def test_a_counter_has_a_series_for_each_tag(nodes):
     ("version", "code", "last_line"),
     [
         ("2.61.0", "from ray import tune; import ray.tune as t; print(t is tune, t.ray.__name__)", "True yr.ray"),
-        ("2.61.0", "import ray.serve", "ray.serve is not supported"),
-        ("2.61.0", "from ray._raylet import GcsClient; GcsClient()", "ray._raylet.GcsClient is not supported"),
-        ("2.40.0", "from ray import tune", "install 'ray[tune]==2.61.*'"),
-        ("2.40.0", "from ray.data import from_pandas_refs; from_pandas_refs([])", "NotImplementedError: ray.data"),
+        ("2.53.1", "import ray.serve; print(ray.__version__)", "2.53.1"),
+        ("2.61.0", "from ray.dag import InputNode", "ray.dag.InputNode is not supported"),
+        ("2.61.0", "import ray.serve.gone", "Ray 2.61.0 has no ray.serve.gone"),
+        ("2.61.0", "from ray._raylet import CoreWorker; CoreWorker()", "ray._raylet.CoreWorker is not supported"),
+        ("2.40.0", "from ray import tune; exit('loaded')", "loaded"),
+        (None, "from ray import tune", "install 'ray[tune]==2.61.*'"),
+        (None, "from ray.data import from_pandas_refs; from_pandas_refs([])", "NotImplementedError: ray.data"),
     ],
 )
-def test_only_the_libraries_of_the_supported_release_are_loaded(tmp_path, version, code, last_line):
-    (tmp_path / f"ray-{version}.dist-info").mkdir()
+def test_only_the_libraries_of_an_installed_ray_are_loaded(tmp_path, version, code, last_line):
+    if version:
+        (tmp_path / f"ray-{version}.dist-info").mkdir()
     for package, text in (("ray", "1 / 0"), ("ray/tune", "import ray"), ("ray/serve", "")):
         (tmp_path / package).mkdir()
         (tmp_path / package / "__init__.py").write_text(text)
@@ -89,6 +93,7 @@ def test_only_the_libraries_of_the_supported_release_are_loaded(tmp_path, versio
     command = [sys.executable, "-m", "yr.ray", "-c", code]
     done = subprocess.run(command, env={**os.environ, "PYTHONPATH": path}, capture_output=True, text=True, timeout=60)
     assert last_line in (done.stdout + done.stderr).splitlines()[-1]
+    assert done.stderr.count("is not tested with the libraries of Ray") == (version == "2.40.0")
 
 
 def test_a_key_of_runtime_env_that_ray_ignores_gives_a_warning(nodes):
