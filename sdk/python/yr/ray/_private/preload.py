@@ -4,19 +4,20 @@ from __future__ import annotations
 
 import sys
 
-# Each table maps a module that the caller has imported to the modules that its workers will need.
-_FOR_ALL = {"ray.data._internal.execution.streaming_executor": ["pandas", "pyarrow.dataset", "ray.data"]}
+_DATA = "yr.ray._private.preload_data"
+_EXECUTOR = "ray.data._internal.execution.streaming_executor"  # Modin and Tune import ray.data, but run no datasets
+# Frameworks that start many actors, and the slow imports of those. Daft itself starts threads, and cannot be preloaded.
 _FOR_ACTORS = {
     "ray.tune": ["ray.tune"],
     "ray.train": ["ray.train"],
     "ray.rllib": ["ray.rllib"],
     "ray.serve": ["ray.serve"],
-    "daft": ["pyarrow", "pandas", "ray.data"],  # Daft itself starts threads, and cannot be preloaded
+    "daft": ["pyarrow", "pandas", "ray.data"],
 }
 
 
 def modules(is_actor: bool) -> list[str]:
-    """Return the modules for a worker. Only those that this process has imported are known to be installed."""
-    table = {**_FOR_ALL, **_FOR_ACTORS} if is_actor else _FOR_ALL
-    needed = (name for used, names in table.items() if used in sys.modules for name in names)
-    return [name for name in dict.fromkeys(needed) if name in sys.modules]
+    """Return the modules for a worker, judging by what this process has imported. Each new list costs a process."""
+    for_all = [_DATA] if _EXECUTOR in sys.modules else []
+    for_actors = [name for used in _FOR_ACTORS if used in sys.modules for name in _FOR_ACTORS[used]]
+    return for_all + [name for name in for_actors if is_actor and name in sys.modules]
