@@ -26,6 +26,11 @@ func (p *Python) templateVariables(spec *language.Spec) map[string]string {
 	}
 	// A module can read any variable while it is imported, and its files can change between two jobs.
 	maps.DeleteFunc(variables, func(name, _ string) bool { return isWorkerVariable(name) })
+	if strings.HasPrefix(spec.Env[preloadVariable], "yr.") {
+		// The SDK chose the modules. They do not read an instance's settings, so instances and functions share a template.
+		delete(variables, "GRACEFUL_SHUTDOWN_TIME")
+		delete(variables, "YR_ASYNCIO_MAX_CONCURRENCY")
+	}
 	variables["YR_JOB_ID"] = string(spec.Job)
 	if threads := spec.Threads(p.env); threads > 0 {
 		variables[language.ThreadsVariable] = strconv.Itoa(threads)
