@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import importlib
-from typing import Any, NoReturn
+import time
+from typing import Any, Callable, NoReturn
 
 from yr.ray import _cluster, _placement, _session
 from yr.ray._ids import NodeID
@@ -12,6 +13,8 @@ from yr.ray._strategies import In
 from yr.ray._unsupported import message, refuse_arguments
 from yr.ray.experimental import internal_kv
 
+_MAX_AGE_SECONDS = 0.5  # of free resources and drains, which Serve asks for ten times a second
+
 
 class GcsClient:
     """A client of the cluster that this process is connected to. yr's own time limits replace each ``timeout``."""
@@ -19,6 +22,7 @@ class GcsClient:
     def __init__(self, address: str | None = None) -> None:
         _session.ensure()
         self.address = address or _session.node_address()
+        self._answers: dict[Callable[[], Any], tuple[float, Any]] = {}  # each with the time at which it expires
 
     def internal_kv_get(self, key: bytes, namespace: bytes | None = None, timeout: Any = None) -> bytes | None:
         """Return the value of a key, if it has one."""
@@ -55,13 +59,18 @@ class GcsClient:
     def get_all_resource_usage(self, timeout: Any = None) -> Any:
         """Return Ray's message with the unreserved resources of each live node."""
         reply = importlib.import_module("ray.core.generated.gcs_service_pb2").GetAllResourceUsageReply()
-        for node_id, resources in _cluster.available_resources_per_node().items():
+        for node_id, resources in self._recent(_cluster.available_resources_per_node).items():
             reply.resource_usage_data.batch.add(node_id=bytes.fromhex(node_id), resources_available=resources)
         return reply
 
     def get_draining_nodes(self, timeout: Any = None) -> dict[str, int]:
         """Return the deadlines of the nodes that are being drained, by their IDs."""
-        return state.get_draining_nodes()
+        return dict(self._recent(state.get_draining_nodes))
+
+    def _recent(self, ask: Callable[[], Any]) -> Any:
+        if ask not in self._answers or time.monotonic() > self._answers[ask][0]:
+            self._answers[ask] = time.monotonic() + _MAX_AGE_SECONDS, ask()
+        return self._answers[ask][1]
 
     def __getattr__(self, name: str) -> NoReturn:
         raise AttributeError(message(f"GcsClient.{name}"))
