@@ -15,15 +15,17 @@ from typing import Any
 from systems import SYSTEMS
 from yr._bench import processes, report
 
-PROGRAMS = ("sort", "shuffle", "parameters", "inference", "search", "frames", "pipeline", "trials")
+LIBRARIES = ("data_batches", "data_join", "data_sort", "sampling", "serving")  # Ray's own Data, RLlib and Serve
+PROGRAMS = ("sort", "shuffle", "parameters", "inference", "search", "frames", "pipeline", "trials", *LIBRARIES)
 FIGURES = {"warm": "s", "whole": "s", "peak": "MiB"}
-SAMPLE_SECONDS = 0.25
+SAMPLE_SECONDS = 0.5
 
 
 def main() -> None:
     arguments = _parse()
     systems = [arguments.only] if arguments.only else list(SYSTEMS)
     rows = [["program", "size", "figure", *systems, "unit", "" if arguments.only else "times better"]]
+    of_libraries: dict[tuple[int, str], list[float]] = {}  # how many times better yr is, by scale and figure
     for program in arguments.programs or PROGRAMS:
         for scale in arguments.scale or (1, 10):
             rounds = [[_run(system, program, scale) for system in systems] for _ in range(arguments.rounds)]
@@ -35,6 +37,11 @@ def main() -> None:
                 times = None if arguments.only else values[1] / values[0]
                 rows.append([*title, figure, *map(report.number, values), unit, report.number(times)])
                 title = ["", ""]
+                if times and program in LIBRARIES:
+                    of_libraries.setdefault((scale, figure), []).append(times)
+    for (scale, figure), ratios in of_libraries.items():
+        mean = report.number(statistics.geometric_mean(ratios))
+        rows.append([f"geometric mean of {len(ratios)}", f"scale {scale}", figure, "", "", "", mean])
     print(report.align(rows), flush=True)
     if not arguments.programs and "yr" in systems:
         subprocess.run([sys.executable, str(Path(__file__).with_name("layer.py"))], check=True)
@@ -47,7 +54,7 @@ def _run(system: str, program: str, scale: int) -> dict[str, Any]:
         before, peak = _mib("/proc/meminfo", "Shmem"), 0.0
         with subprocess.Popen(command) as process:
             while process.returncode is None:
-                own = sum(_mib(f"/proc/{pid}/status", "RssAnon") for pid in processes.descendants(process.pid))
+                own = sum(_mib(f"/proc/{pid}/smaps_rollup", "Pss_Anon") for pid in processes.descendants(process.pid))
                 peak = max(peak, own + _mib("/proc/meminfo", "Shmem") - before)
                 with contextlib.suppress(subprocess.TimeoutExpired):
                     process.wait(SAMPLE_SECONDS)
