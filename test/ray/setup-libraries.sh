@@ -21,4 +21,5 @@ build/tools/ml/bin/python -m venv --system-site-packages "$target"
 for version; do
   "${pip[@]}" install --no-deps --target "$target/ray-${version%.*}" "ray==$version"
 done
+"${pip[@]}" install --no-deps --target "$target/ray-2.53" 'protobuf<7' # its Serve reads an attribute that 7 has removed
 echo "$specs" >"$target/specs"
