@@ -54,6 +54,8 @@ def installed() -> Wheel | None:
 def _prepare(wheel: Wheel) -> None:
     """Run once, before the first module is loaded from the wheel."""
     sys.path.append(os.path.join(wheel.folder, "thirdparty_files"))  # Ray bundles psutil and colorama there
+    # Data would pass 1 GiB to each task of a shuffle, but in yr all arguments of a call must fit into shared memory.
+    os.environ.setdefault("RAY_DATA_SHUFFLE_INPUT_BATCH_BYTES", str(32 << 20))
     is_tested = ".".join(wheel.version.split(".")[:2]) in TESTED_RELEASES
     if not is_tested and "YR_RUNTIME_ID" not in os.environ:  # workers would repeat the driver's warning
         warnings.warn(
