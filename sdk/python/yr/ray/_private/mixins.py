@@ -5,11 +5,9 @@ from __future__ import annotations
 import threading
 from typing import Any, Callable
 
-from yr import apis
-from yr._core.current import require
-from yr._core.peek import peek
+from yr import apis, introspection
 from yr.generator import ObjectRefGenerator
-from yr.ray._private import listings
+from yr.ray._private import actor_states
 from yr.ray._unsupported import message
 
 _NIL_ID = b"0" * 20
@@ -27,17 +25,17 @@ class ReferenceMethods:
 
     def is_nil(self: Any) -> bool:
         """Return whether the reference names no object."""
-        return bool(self._id == _NIL_ID)
+        return bool(self.binary() == _NIL_ID)
 
     def _on_ready(self: Any, callback: Callable[[None], None]) -> Callable[[], None]:
         """Call ``callback(None)`` when the object has a value or an error. Return a function that cancels this."""
-        runtime, cancelled = require(), threading.Event()
+        cancelled = threading.Event()
 
-        def notify(keep_alive: Any = self) -> None:
+        def notify(ref: Any) -> None:
             if not cancelled.is_set():
                 callback(None)
 
-        runtime.when_ready(self._id, lambda: runtime.run_callback(notify))
+        introspection.on_ready(self, notify)
         return cancelled.set
 
     async def _ready(self) -> Any:
@@ -80,7 +78,7 @@ class GeneratorMethods:
         """Return the reference of the next item at once, without taking it."""
         if count != 1:
             raise NotImplementedError(message("looking more than one item ahead in a generator"))
-        ref = peek(self)
+        ref = introspection.peek(self)
         ref.__class__ = self._reference_class
         return [ref]
 
@@ -95,9 +93,9 @@ class HandleMethods:
     _was_created = False
 
     def _get_local_state(self: Any) -> int:
-        state = listings.actor_state(self._yr_instance.instance_id)
-        if state != listings.ActorState.PENDING_CREATION:
+        state = actor_states.actor_state(self._yr_instance.instance_id)
+        if state != actor_states.ActorState.PENDING_CREATION:
             self._was_created = True
         elif self._was_created:  # a drain moves the actor, which yr does not count as a restart
-            return listings.ActorState.RESTARTING
+            return actor_states.ActorState.RESTARTING
         return state

@@ -12,7 +12,7 @@ from yr.ray._cluster import (
     cluster_resources as cluster_resources,
 )
 from yr.ray._ids import ActorID, JobID, NodeID, PlacementGroupID
-from yr.ray._private.listings import ActorState
+from yr.ray._private.actor_states import ActorState
 
 state = sys.modules[__name__]  # In Ray, the functions are also methods of an object with this name.
 

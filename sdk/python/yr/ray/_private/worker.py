@@ -11,9 +11,7 @@ from types import SimpleNamespace
 from typing import Any, Callable, NoReturn
 
 import yr
-from yr import apis, worker
-from yr._core.current import require
-from yr._core.references import AWAY
+from yr import apis, introspection, worker
 from yr.ray import _session
 from yr.ray._ids import ActorID
 from yr.ray._objects import ObjectRef
@@ -58,11 +56,11 @@ class _CoreWorker:
 
     def get_local_memory_store_bytes_used(self) -> int:
         """Return the total size of the small values, which this process keeps outside of shared memory."""
-        return sum(len(value) for value in require().session.objects.values.copy().values() if type(value) is bytes)
+        return introspection.inline_bytes()
 
     def was_spilled(self, ref: ObjectRef, info: yr.ObjectInfo) -> bool:
         """Return whether this node stores the object, and has told this process that it left shared memory."""
-        return require().session.objects.values.get(ref._id) is AWAY and info.nodes == [apis.get_node_id()]
+        return introspection.is_away(ref) and info.nodes == [apis.get_node_id()]
 
     def __getattr__(self, name: str) -> NoReturn:
         raise AttributeError(message(f"ray._private.worker.global_worker.core_worker.{name}"))

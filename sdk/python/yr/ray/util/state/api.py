@@ -8,9 +8,10 @@ from collections.abc import Iterator
 from typing import Any, Callable
 
 import yr
+from yr.introspection import listing
 from yr.ray import _cluster, _session
 from yr.ray._ids import ActorID, JobID, NodeID, TaskID, WorkerID
-from yr.ray._private import listings
+from yr.ray._private import actor_states
 from yr.ray._unsupported import message
 from yr.ray.util.placement_group import placement_group_table
 from yr.ray.util.state import common
@@ -73,7 +74,7 @@ def _actors() -> Iterator[common.ActorState]:
         yield common.ActorState(
             actor_id=ActorID.of(instance.id).hex(),
             class_name=instance.class_name.rpartition(".")[2],
-            state=listings.ActorState.of(instance.state, instance.restarts).name,
+            state=actor_states.ActorState.of(instance.state, instance.restarts).name,
             job_id=JobID.of(instance.job).hex(),
             name=instance.name,
             node_id=NodeID.of(instance.node).hex(),
@@ -107,7 +108,7 @@ def _placement_groups() -> Iterator[common.PlacementGroupState]:
 
 
 def _tasks() -> Iterator[common.TaskState]:
-    calls = listings.rows("calls")
+    calls = listing("calls")
     workers = {worker["worker"]: worker for worker in _processes()}
     for call in calls:
         name, worker = call["function"].rpartition(".")[2], workers.get(call.get("worker"))
@@ -124,7 +125,7 @@ def _tasks() -> Iterator[common.TaskState]:
 
 
 def _objects() -> Iterator[common.ObjectState]:
-    sizes = {row["id"]: row["size"] for row in listings.rows("objects") if row["state"] == "ready"}
+    sizes = {row["id"]: row["size"] for row in listing("objects") if row["state"] == "ready"}
     return (common.ObjectState(id.encode().hex(), size) for id, size in sizes.items())
 
 
@@ -135,7 +136,7 @@ def _workers() -> Iterator[common.WorkerState]:
 
 
 def _processes() -> list[dict[str, Any]]:
-    rows = listings.rows("workers") + listings.rows("instances")
+    rows = listing("workers") + listing("instances")
     return list({row["worker"]: row for row in rows if row.get("pid")}.values())
 
 

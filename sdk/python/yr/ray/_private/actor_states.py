@@ -1,16 +1,13 @@
-"""The lists of yr's HTTP API, and the states of actors that Ray Data polls."""
+"""The states of actors, which Ray Data polls."""
 
 from __future__ import annotations
 
 import enum
 import time
-from typing import Any
 
 import yr
-from yr._core.current import require
-from yr.ray import _session
+from yr.introspection import listing
 
-_TIMEOUT_SECONDS = 30
 _MAX_AGE_SECONDS = 0.25  # Ray Data asks for each actor's state in each round of its scheduler
 
 
@@ -34,15 +31,6 @@ _states: dict[str, ActorState] = {}  # by instance ID
 _states_expire = 0.0
 
 
-def rows(kind: str, **query: str) -> list[dict[str, Any]]:
-    """Return a list such as "calls" or "objects". It includes what this process has just submitted."""
-    from yr._core import http  # its imports are slow
-
-    _session.ensure()
-    require().catch_up()
-    return http.items(require().session.path, f"/yr/v1/{kind}", _TIMEOUT_SECONDS, **query)
-
-
 def actor_state(instance_id: str) -> ActorState:
     """Return a recent state of an actor.
 
@@ -53,7 +41,7 @@ def actor_state(instance_id: str) -> ActorState:
     # An actor that has answered a call must not appear to be pending.
     may_have_started = states.get(instance_id) in (None, ActorState.PENDING_CREATION)
     if may_have_started or time.monotonic() > _states_expire:
-        states = {row["id"]: ActorState.of(row["state"], row["restarts"]) for row in rows("instances", local="1")}
+        states = {row["id"]: ActorState.of(row["state"], row["restarts"]) for row in listing("instances", local=True)}
         if instance_id not in states:
             states.update({one.id: ActorState.of(one.state, one.restarts) for one in yr.list_instances()})
         states.setdefault(instance_id, ActorState.DEAD)

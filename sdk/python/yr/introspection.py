@@ -1,0 +1,49 @@
+"""What a framework that schedules its own work can ask about the cluster and about this process's references.
+
+These functions need a cluster, and are not available in local mode.
+"""
+
+from __future__ import annotations
+
+from typing import Any, Callable
+
+from yr._core.current import require
+from yr._core.peek import peek
+from yr._core.references import AWAY
+from yr.object_ref import ObjectRef
+
+__all__ = ["inline_bytes", "is_away", "listing", "on_ready", "peek"]
+_TIMEOUT_SECONDS = 30
+
+
+def listing(kind: str, *, local: bool = False) -> list[dict[str, Any]]:
+    """Return the rows of ``yr list KIND -o json``, including what this process has just submitted.
+
+    Args:
+        kind: such as ``"calls"``, ``"instances"``, ``"objects"`` or ``"workers"``.
+        local: list only what this node owns, without asking other nodes.
+
+    Raises:
+        TimeoutError: the node did not answer within 30 s.
+    """
+    from yr._core import http  # its imports are slow
+
+    runtime = require()
+    runtime.catch_up()
+    return http.items(runtime.session.path, f"/yr/v1/{kind}", _TIMEOUT_SECONDS, **({"local": "1"} if local else {}))
+
+
+def on_ready(ref: ObjectRef, callback: Callable[[ObjectRef], None]) -> None:
+    """Call ``callback(ref)`` on a thread of the runtime once there is a value or an error, without unpickling it."""
+    runtime = require()
+    runtime.when_ready(ref._id, lambda: runtime.run_callback(lambda: callback(ref)))
+
+
+def inline_bytes() -> int:
+    """Return the total size of the small values, which this process keeps outside of shared memory."""
+    return sum(len(value) for value in require().session.objects.values.copy().values() if type(value) is bytes)
+
+
+def is_away(ref: ObjectRef) -> bool:
+    """Return whether this process was last told that the value is on disk or on another node."""
+    return require().session.objects.values.get(ref._id) is AWAY
