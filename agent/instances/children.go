@@ -2,11 +2,14 @@ package instances
 
 import "yr/pkg/yr"
 
-// KillCreatedBy kills the instances that a session has created, except detached ones. An idle instance gets to run its
-// shutdown hook.
-func (t *Table) KillCreatedBy(session yr.Prefix, reason string) {
+// KillCreatedBy kills the instances that an ended session has created, except detached ones. With onlyUnused, those
+// stay that have a handle or a call that anything waits for. An idle instance gets to run its shutdown hook.
+func (t *Table) KillCreatedBy(session yr.Prefix, onlyUnused bool, reason string) {
 	for id, in := range t.instances {
 		if id.Prefix() != session || in.options.GetDetached() || in.stopping() {
+			continue
+		}
+		if onlyUnused && (in.mayHaveHandle() || !in.queue.all.AllUnusedOf(session) || t.loop.Recovering()) {
 			continue
 		}
 		if in.worker != nil && in.worker.Tasks() > 0 {

@@ -56,11 +56,12 @@ func (in *Instance) AddUncountedHandle() {
 //
 // hot: once per call.
 func (in *Instance) unreachable() bool {
+	return !in.mayHaveHandle() && in.queue.all.Len() == 0 && in.state != yr.StateCreating && !in.table.loop.Recovering()
+}
+
+func (in *Instance) mayHaveHandle() bool {
 	h := &in.handles
-	if h.object == nil || h.uncounted || h.object.References() > 1 {
-		return false
-	}
-	return in.queue.all.Len() == 0 && in.state != yr.StateCreating && !in.table.loop.Recovering()
+	return h.object == nil || h.uncounted || h.object.References() > 1
 }
 
 // checkReachableSoon is for callers that are in the middle of changing the table of objects or calls.

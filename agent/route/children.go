@@ -1,14 +1,21 @@
 package route
 
-// endChildrenVariable is "1" in the options of a worker whose instances and function calls end with its process.
+// endChildrenVariable is in the options of a worker whose instances and function calls end with its process.
+// It is "1" for all of them, and "unused" for those that nothing else refers to.
 const endChildrenVariable = "YR_WORKER_END_CHILDREN"
 
-// endChildren ends the work that an ended session has started, if its worker has asked for that.
+// endChildren ends the work that a session has started, if its worker has asked for that. The session has released
+// its references.
 func (s *Session) endChildren() {
-	if s.worker == nil || s.r.loop.ShuttingDown() || s.worker.Options.GetEnvVars()[endChildrenVariable] != "1" {
+	if s.worker == nil || s.r.loop.ShuttingDown() {
+		return
+	}
+	which := s.worker.Options.GetEnvVars()[endChildrenVariable]
+	onlyUnused := which == "unused"
+	if which != "1" && !onlyUnused {
 		return
 	}
 	const reason = "the process that created it has ended"
-	s.r.calls.AbortFunctionsOf(&s.caller, reason)
-	s.r.instances.KillCreatedBy(s.ID().Prefix(), reason)
+	s.r.calls.AbortFunctionsOf(&s.caller, onlyUnused, reason)
+	s.r.instances.KillCreatedBy(s.ID().Prefix(), onlyUnused, reason)
 }

@@ -195,7 +195,6 @@ func (s *Session) leave() {
 	if s.worker != nil {
 		s.worker.Disconnect(s.caller.Client)
 	}
-	s.endChildren()
 	s.releaseTargets()
 	s.data.End()
 	if s.records != nil {
@@ -205,6 +204,7 @@ func (s *Session) leave() {
 	if outlivesNode := r.loop.ShuttingDown() && s.worker == nil; !outlivesNode {
 		s.caller.End()
 	}
+	s.endChildren()
 	if j := s.caller.Job; s.worker == nil {
 		j.Add(jobs.Driver, -1)
 		r.endJob(j, "its driver is gone")

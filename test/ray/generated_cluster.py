@@ -175,6 +175,7 @@ class Program(generated.Program):
 
 def main(*arguments):
     signal.signal(signal.SIGINT, signal.default_int_handler)
+    os.environ["YR_RAY_STRICT"] = "1"
     Program.nodes = Nodes()
     with ray.init(Program.nodes.cluster.address):
         generated.run_programs(Program, *arguments)

@@ -21,6 +21,7 @@ def test_num_gpus_limits_the_devices(tmp_path, monkeypatch, cards):
     tool.chmod(0o755)
     monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
     monkeypatch.setenv("CUDA_VISIBLE_DEVICES", "1,2,3")
+    monkeypatch.setenv("YR_RAY_STRICT", "1")
     with pytest.raises(ValueError, match="names fewer"):
         ray.init("local", num_gpus=4)
     with ray.init("local", num_gpus=2):

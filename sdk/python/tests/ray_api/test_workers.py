@@ -12,6 +12,7 @@ from node import until
 from . import call, errors, module, only_yr, ray
 
 pytestmark = pytest.mark.usefixtures("node")
+STRICT = {"env_vars": {"YR_RAY_STRICT": "1"}}
 
 
 def is_running(pid):
@@ -43,7 +44,7 @@ def start_children(folder):
 
 @pytest.mark.parametrize("end", [ray.kill, lambda actor: actor.run.remote(os._exit, 1)], ids=["killed", "crashed"])
 def test_children_end_with_an_actor(tmp_path, end):
-    parent = Runner.remote()
+    parent = Runner.options(runtime_env=STRICT).remote()
     idle, detached, _, task = ray.get(parent.run.remote(start_children, tmp_path))
     idle_pid, detached_pid = ray.get([actor.run.remote(os.getpid) for actor in (idle, detached)])
     pids = [idle_pid, spinning_process(tmp_path / "actor"), spinning_process(tmp_path / "task")]
@@ -58,8 +59,40 @@ def test_children_end_with_an_actor(tmp_path, end):
 
 
 @only_yr
+def test_by_default_only_unused_children_end(tmp_path):
+    def await_release():
+        while not (tmp_path / "released").exists():
+            time.sleep(0.01)
+        return 7
+
+    def start():
+        Runner.remote().run.remote(spin, tmp_path / "actor")
+        task = call.options(num_cpus=0)
+        task.remote(int, task.remote(spin, tmp_path / "task"))
+        return Runner.remote(), Runner.remote().run.remote(await_release), task.remote(await_release)
+
+    parent = Runner.remote()
+    held, *awaited = ray.get(parent.run.remote(start))
+    unused = [spinning_process(tmp_path / "actor"), spinning_process(tmp_path / "task")]
+    ray.kill(parent)
+    until(lambda: not any(map(is_running, unused)))
+    (tmp_path / "released").touch()
+    assert ray.get([held.run.remote(int), *awaited]) == [0, 7, 7]
+
+
+@only_yr
+@pytest.mark.parametrize("options", [{"num_gpus": 1.5}, {"num_cpus": 1e-6}, {"label_selector": {"a b": "c"}}])
+def test_options_that_0_3_0_accepted_are_refused_only_on_request(monkeypatch, options):
+    with pytest.warns(RuntimeWarning, match="Ray would refuse this"):
+        ray.remote(**options)(spin)
+    monkeypatch.setenv("YR_RAY_STRICT", "1")
+    with pytest.raises(ValueError, match=next(iter(options))):
+        ray.remote(**options)(spin)
+
+
+@only_yr
 def test_an_actor_can_keep_its_children():
-    parent = Runner.options(runtime_env={"env_vars": {"YR_KEEP_CHILDREN": "1"}}).remote()
+    parent = Runner.options(runtime_env={"env_vars": {"YR_RAY_STRICT": "1", "YR_KEEP_CHILDREN": "1"}}).remote()
     pid, child = ray.get(parent.run.remote(lambda: (os.getpid(), Runner.remote())))
     ray.kill(parent)
     until(lambda: not is_running(pid))
@@ -90,7 +123,7 @@ def test_a_crash_does_not_fail_earlier_calls():
 
 
 def test_each_concurrency_group_has_its_own_event_loop(tmp_path):
-    @ray.remote(concurrency_groups={"io": 2})
+    @ray.remote(concurrency_groups={"io": 2}, runtime_env=STRICT)
     class Server:
         async def block(self):
             (tmp_path / "blocked").touch()

@@ -8,6 +8,7 @@ from numbers import Real
 from typing import Any
 
 from yr.ray import _strategies as strategies
+from yr.ray._strict import reject
 from yr.ray._unsupported import message
 from yr.ray.runtime_env import RuntimeEnv
 
@@ -82,7 +83,7 @@ def checked(kind: str, options: dict[str, Any]) -> dict[str, Any]:
     types = _TYPES[kind]
     for name, value in options.items():
         if name == "object_store_memory" and value is not None and kind != "actors":
-            raise ValueError(f"{kind} cannot reserve object_store_memory; leave the option out")
+            reject(ValueError(f"{kind} cannot reserve object_store_memory; leave the option out"))
         if name in _UNSUPPORTED or (name == "max_pending_calls" and isinstance(value, int) and value > 0):
             if value:
                 raise NotImplementedError(message(f"the option {name}"))
@@ -106,9 +107,9 @@ def _check_value(name: str, value: Any) -> None:
     elif name == "label_selector":
         _check_selector(value)
     elif name == "placement_group" and not hasattr(value, "bundle_specs"):
-        raise TypeError(f"the option placement_group must be a PlacementGroup, but is {value!r}")
+        reject(TypeError(f"the option placement_group must be a PlacementGroup, but is {value!r}"))
     elif name == "_generator_backpressure_num_objects" and value == 0:
-        raise ValueError(f"the option {name} must be at least 1, or -1 for no limit")
+        reject(ValueError(f"the option {name} must be at least 1, or -1 for no limit"))
     elif name == "resources":
         if any(str(resource).startswith(IMPLICIT_RESOURCE_PREFIX) for resource in value):
             raise NotImplementedError(message("an implicit node resource, such as Serve's max_replicas_per_node,"))
@@ -128,19 +129,19 @@ def _check_amount(name: str, amount: Any) -> None:
     if not isinstance(amount, Real):
         raise TypeError(f"the amount of {name} must be a number, but is {amount!r}")
     number = float(amount)
-    if not (number == 0 or number >= _SMALLEST_AMOUNT):
-        raise ValueError(f"the amount of {name} must be 0 or at least {_SMALLEST_AMOUNT}, but is {amount}")
+    if not number >= 0:
+        raise ValueError(f"the amount of {name} must be at least 0, but is {amount}")
+    if 0 < number < _SMALLEST_AMOUNT:
+        reject(ValueError(f"the amount of {name} must be 0 or at least {_SMALLEST_AMOUNT}, but is {amount}"))
     if name == "num_gpus" and number > 1 and not number.is_integer():
-        raise ValueError(f"a num_gpus above 1 must be a whole number, but is {amount}")
+        reject(ValueError(f"a num_gpus above 1 must be a whole number, but is {amount}"))
 
 
 def _check_selector(selector: dict[str, str]) -> None:
     for key, text in selector.items():
         if not re.fullmatch(_LABEL_KEY, key) or not re.fullmatch(_SELECTOR, text):
-            raise ValueError(
-                f"the label_selector {key!r}: {text!r} is malformed; write a, !a, in(a,b) or !in(a,b), "
-                "with labels of up to 63 letters, digits and the characters _.-"
-            )
+            advice = "write a, !a, in(a,b) or !in(a,b), with labels of up to 63 letters, digits and the characters _.-"
+            reject(ValueError(f"the label_selector {key!r}: {text!r} is malformed; {advice}"))
 
 
 def _is_exception_class(value: Any) -> bool:

@@ -9,6 +9,7 @@ from typing import Any
 import yr
 from yr.ray import _cluster, _session, _strategies as strategies
 from yr.ray._ids import NodeID
+from yr.ray._strict import reject
 from yr.ray.runtime_env import for_yr, inherit
 
 _NO_TIME_LIMIT = -1
@@ -81,7 +82,7 @@ def _strategy(options: dict[str, Any], parent: _session.Session) -> Any:
     """Return the given strategy, or one for the older placement group options, or for an inherited group."""
     if strategy := options.get("scheduling_strategy"):
         if options.get("placement_group") not in ("default", None):
-            raise ValueError("placement_group and scheduling_strategy exclude each other; use only the strategy")
+            reject(ValueError("placement_group and scheduling_strategy exclude each other; use only the strategy"))
         return strategy
     group = options.get("placement_group", "default")
     if group == "default":

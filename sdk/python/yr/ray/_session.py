@@ -19,8 +19,8 @@ import yr
 from yr import apis, worker
 from yr.ray import _importer, _streaming
 from yr.ray._ids import ActorID, NodeID
-from yr.ray._tuning import without_tuning
 from yr.ray._private import preload
+from yr.ray._tuning import without_tuning
 from yr.ray._unsupported import refuse_arguments
 from yr.ray._variables import for_worker, gpu_args, select_devices
 from yr.ray.job_config import JobConfig

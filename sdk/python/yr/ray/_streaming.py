@@ -25,7 +25,7 @@ class YieldStats(NamedTuple):
 def item_fields(options: dict[str, Any]) -> dict[str, Any]:
     """Return the keywords of yr's ``with_options`` for a streaming task or method."""
     window = options.get(WINDOW)
-    return {"retry_items": True, "max_items_ahead": math.inf if window == -1 else window}
+    return {"retry_items": True, "max_items_ahead": math.inf if window == -1 else window or None}
 
 
 def declaring_names(name: str, options: dict[str, Any]) -> list[str]:

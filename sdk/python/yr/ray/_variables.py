@@ -6,6 +6,8 @@ import os
 import shutil
 from typing import TYPE_CHECKING
 
+from yr.ray import _strict
+
 if TYPE_CHECKING:
     from yr.ray._session import Session
 
@@ -16,10 +18,12 @@ _VISIBLE_DEVICES = {"GPU": "CUDA_VISIBLE_DEVICES", "NPU": "ASCEND_RT_VISIBLE_DEV
 def for_worker(session: Session) -> dict[str, str]:
     """Return the variables that select yr's optional behavior for a worker."""
     variables = dict(EXPAND)
-    if session.is_actor:
-        variables["YR_WORKER_LOOP_PER_GROUP"] = "1"
-        if session.runtime_env.get("env_vars", {}).get("YR_KEEP_CHILDREN") != "1":
-            variables["YR_WORKER_END_CHILDREN"] = "1"
+    given = session.runtime_env.get("env_vars", {})
+    strict = given[_strict.VARIABLE] == "1" if _strict.VARIABLE in given else _strict.is_strict()
+    if strict:
+        variables[_strict.VARIABLE] = variables["YR_WORKER_LOOP_PER_GROUP"] = "1"
+    if session.is_actor and given.get("YR_KEEP_CHILDREN") != "1":
+        variables["YR_WORKER_END_CHILDREN"] = "1" if strict else "unused"
     # Only the worker sees Ray's switches from all sources: the node, the job and the runtime_env.
     variables.update({f"YR_NOSET_{name}": "1" for kind, name in _VISIBLE_DEVICES.items() if kind in session.resources})
     return variables
@@ -41,10 +45,13 @@ def gpu_args(count: int | None) -> list[str]:
         return args
     visible = os.environ.get("CUDA_VISIBLE_DEVICES")
     if count != int(count) or count < 0:
-        raise ValueError(f"the num_gpus of a node must be a whole number of at least 0, but is {count}")
-    if visible is not None and len(visible.replace(",", " ").split()) < count:
-        raise ValueError(f"num_gpus is {count}, but CUDA_VISIBLE_DEVICES={visible} names fewer; change one of them")
-    return [*args, f"--set=function_agent.args.gpu_count={int(count)}"]
+        problem = f"the num_gpus of a node must be a whole number of at least 0, but is {count}"
+    elif visible is not None and len(visible.replace(",", " ").split()) < count:
+        problem = f"num_gpus is {count}, but CUDA_VISIBLE_DEVICES={visible} names fewer; change one of them"
+    else:
+        return [*args, f"--set=function_agent.args.gpu_count={int(count)}"]
+    _strict.reject(ValueError(problem))
+    return args or [f"--resource=GPU={count}"]
 
 
 def _is_on(name: str) -> bool:

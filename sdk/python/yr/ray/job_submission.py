@@ -14,7 +14,7 @@ from datetime import datetime
 from enum import Enum
 from typing import Any
 
-from yr.ray import _variables
+from yr.ray import _strict, _variables
 from yr.ray._ids import NodeID
 from yr.ray._launch import machine
 from yr.ray._session import MB
@@ -116,7 +116,8 @@ class JobSubmissionClient:
         refuse_arguments("submit_job", others)
         env = inherit({}, runtime_env)
         job = submission_id or job_id or f"raysubmit_{os.urandom(8).hex()}"
-        variables = {**env.get("env_vars", {}), **_variables.EXPAND, JOB_VARIABLE: json.dumps(env)}
+        variables = {_strict.VARIABLE: "1", **env.get("env_vars", {}), **_variables.EXPAND}
+        variables[JOB_VARIABLE] = json.dumps(env)
         # Other users can read a command line, so values go through the command's environment where they can.
         hidden = {name: value for name, value in variables.items() if not _AFFECTS_COMMAND.fullmatch(name)}
         options = [f"--id={job}", "--ray", "--no-wait", "--output=json", *_code_options(env)]

@@ -12,6 +12,7 @@ import tempfile
 from pathlib import Path
 
 import yr.ray
+from yr.ray import _strict
 from yr.ray._importer import SHIM_FOLDER
 from yr.ray._launch import jobs, nodes
 from yr.ray._unsupported import message
@@ -33,7 +34,8 @@ def shell_lines() -> str:
         os.chmod(draft.name, 0o755)
         os.replace(draft.name, folder / name)
     first = {"PATH": str(folder), "PYTHONPATH": SHIM_FOLDER}
-    return "\n".join(f'export {name}={shlex.quote(path)}"${{{name}:+:${name}}}"' for name, path in first.items())
+    lines = [f'export {name}={shlex.quote(path)}"${{{name}:+:${name}}}"' for name, path in first.items()]
+    return "\n".join([*lines, f"export {_strict.VARIABLE}=1"])
 
 
 def ray() -> int | str:

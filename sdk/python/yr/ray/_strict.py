@@ -1,0 +1,20 @@
+"""The switch for those rules of Ray that would break programs which ran on yr 0.3.0."""
+
+from __future__ import annotations
+
+import os
+import warnings
+
+VARIABLE = "YR_RAY_STRICT"
+
+
+def is_strict() -> bool:
+    """Return whether this process follows those rules."""
+    return os.environ.get(VARIABLE) == "1"
+
+
+def reject(error: Exception) -> None:
+    """Raise the error for an option that Ray refuses and 0.3.0 accepted, or only warn without the switch."""
+    if is_strict():
+        raise error
+    warnings.warn(f"Ray would refuse this: {error}", RuntimeWarning, stacklevel=1)
