@@ -9,7 +9,10 @@ function Pool({ pool }: { pool: PoolStatus["pools"][number] }) {
   return (
     <>
       {pool.problem && <Notice tone="bad">{`Pool ${pool.name}: ${pool.problem}`}</Notice>}
-      <Card title={`Pool ${pool.name}${pool.state ? ` (${pool.state})` : ""}`} tools={`${pool.provider}, ${pool.min} to ${pool.max} nodes with ${amounts(pool.resources)}`}>
+      <Card
+        title={`Pool ${pool.name}${pool.state ? ` (${pool.state})` : ""}`}
+        tools={`${pool.provider}, ${pool.min} to ${pool.max} nodes with ${amounts(pool.resources)}`}
+      >
         <Table
           rows={pool.machines}
           id={(m) => m.name}
