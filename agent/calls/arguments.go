@@ -114,7 +114,26 @@ func (c *Call) Fetch() (present bool) {
 			c.fetch(o)
 		}
 	}
+	if c.missing > 0 && c.nvals > 1 {
+		c.failIfArgumentsCannotFit()
+	}
 	return c.missing == 0
+}
+
+func (c *Call) failIfArgumentsCannotFit() {
+	t, sizes := c.table, make(map[yr.ID]uint64)
+	c.Arguments(func(id yr.ID) {
+		if o := t.objects.Get(id); o != nil && o.Value.Kind != store.Inline {
+			sizes[id] = o.Size()
+		}
+	})
+	if err := t.objects.CheckArguments(sizes); err != nil {
+		t.loop.After(0, func() { // its target is in the middle of a dispatch
+			if c.state == Waiting {
+				c.Fail(yr.Wrap("call "+c.Name(), yr.StoreFull, err))
+			}
+		})
+	}
 }
 
 // Input describes the objects that a call takes by value.

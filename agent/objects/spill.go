@@ -40,6 +40,19 @@ func (t *Table) StatsWithoutCopies() yr.StoreView {
 // Capacity is the size of shared memory.
 func (t *Table) Capacity() uint64 { return t.opt.Store.Capacity() }
 
+// CheckArguments fails if the arguments of one call can never be in this node's memory together.
+func (t *Table) CheckArguments(sizes map[yr.ID]uint64) error {
+	var total uint64
+	for _, size := range sizes {
+		total += size
+	}
+	if total <= t.Capacity() {
+		return nil
+	}
+	return yr.E("fetch arguments", yr.StoreFull, "they have %d MiB together, and node %s has %d MiB of shared memory; "+
+		"pass fewer at a time, or start it with a larger values.shared_memory_num", total>>20, t.loop.Node, t.Capacity()>>20)
+}
+
 // Spills reports whether the disk takes further values of keys.
 func (t *Table) Spills() bool { return !t.opt.KeysInMemory && t.spill.MayWrite() }
 

@@ -17,6 +17,8 @@ type Process[V comparable] interface {
 	// Value is what the process is given for an object: an error if it could not be brought here.
 	// call is the task that reads it, or zero for code.
 	Value(held V, call yr.ID) wire.Value
+	// Refusal returns the error that replaces a task's arguments if they can never be here together, or nil.
+	Refusal(values []wire.Value) *wire.Value
 	LetGo(held V)
 	// Send calls add synchronously with the process's output buffer.
 	Send(add func(dst []byte) []byte)
@@ -113,8 +115,11 @@ func (f *Frame[V]) fetch() (err error) {
 			return err
 		}
 		f.held = make([]V, len(f.values))
+		refusal := f.relay.process.Refusal(f.values)
 		for i := range f.values {
-			if v := &f.values[i]; v.Kind == wire.Away {
+			if v := &f.values[i]; refusal != nil {
+				*v = *refusal
+			} else if v.Kind == wire.Away {
 				f.held[i] = f.need(v.Source())
 			}
 		}

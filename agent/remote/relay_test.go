@@ -31,6 +31,8 @@ type object struct {
 	waiting []*remote.Frame[*object]
 }
 
+func (p *process) Refusal([]wire.Value) *wire.Value { return nil }
+
 func (p *process) Fetch(source wire.Source, f *remote.Frame[*object]) (*object, int) {
 	o := p.objects[source.ID]
 	o.held++

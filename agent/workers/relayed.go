@@ -351,6 +351,19 @@ func (h relayHost) Fetch(source wire.Source, frame *remote.Frame[*objects.Object
 	return o, 1
 }
 
+func (h relayHost) Refusal(values []wire.Value) *wire.Value {
+	sizes := make(map[yr.ID]uint64)
+	for i := range values {
+		if v := &values[i]; v.Kind == wire.Away {
+			sizes[v.Source().ID] = v.Source().Size
+		}
+	}
+	if err := h.w.table.opt.Objects.CheckArguments(sizes); err != nil {
+		return new(objects.ErrorValue(err))
+	}
+	return nil
+}
+
 func (h relayHost) Value(o *objects.Object, call yr.ID) wire.Value {
 	if o.State == store.Pending || o.Value.Kind == store.Away {
 		return objects.ErrorValue(yr.E("argument "+o.ID.String(), yr.ObjectNotFound, "its bytes could not be brought to the node that runs the call"))
