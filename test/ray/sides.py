@@ -3,6 +3,7 @@
 import os
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
@@ -32,6 +33,7 @@ def run(side, name, arguments, cwd, env=None, needs_wheel=False, release=None):
     LOGS.mkdir(parents=True, exist_ok=True)
     log = LOGS / f"{name}-{side}.log"
     command = [ROOT / "bench" / "offline.sh", prefix / "bin" / "python", *launcher, *arguments]
-    with log.open("w") as output:
+    with log.open("w") as output, tempfile.TemporaryDirectory(prefix="r", ignore_cleanup_errors=True) as folder:
+        environment.setdefault("RAY_TMPDIR", folder)  # Ray would join the last cluster that has left its address there
         status = subprocess.call(command, cwd=cwd, env=environment, stdout=output, stderr=output)
     return status, log
