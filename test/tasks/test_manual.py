@@ -25,7 +25,8 @@ pytestmark = pytest.mark.long
 PLUGIN = "yr._pytest_plugin"  # an installed yr registers it with pytest
 # Guides start and stop a cluster of their own. Walkthroughs share one node.
 GUIDES = ["getting-started.md", "process-a-dataset.md", "serve-a-model.md", "run-an-order-workflow.md", "use-gpus.md"]
-OWN_TESTS = ["deploy-an-existing-project.md", "files.md", "torch-checkpoints.md"]  # test_existing_project.py, test/llm
+OWN_TEST = "deploy-an-existing-project.md"  # see test_existing_project.py
+ELSEWHERE = [OWN_TEST, "files.md", "torch-checkpoints.md"]  # test/llm installs the packages of the last two
 WALKTHROUGHS = ["../README.md", "jobs.md", "schedules.md", "services.md"]
 FILE = re.compile(r"# ([\w/]+\.\w+)\n")
 APP_PORT = re.compile(r":(1800\d)")
@@ -117,7 +118,7 @@ def test_a_walkthrough(node: Node, tmp_path: Path, name: str) -> None:
     follow(node, tmp_path, ROOT / "docs" / name)
 
 
-PAGES = [page for page in [ROOT / "README.md", *sorted(ROOT.glob("docs/*.md"))] if page.name not in GUIDES + OWN_TESTS]
+PAGES = [page for page in [ROOT / "README.md", *sorted(ROOT.glob("docs/*.md"))] if page.name not in GUIDES + ELSEWHERE]
 
 
 @pytest.mark.parametrize("page", [page for page in PAGES if programs(page)], ids=lambda page: page.name)
