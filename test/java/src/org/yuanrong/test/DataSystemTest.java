@@ -116,7 +116,8 @@ public class DataSystemTest extends ClusterTest {
   public void aPersistentSubscriptionOfAReplicatedStreamOutlivesClose() {
     try (StreamClient client = new StreamClient(node());
         Producer producer = client.createProducer("invoices", StreamStorage.REPLICATED)) {
-      assertStatus(2, () -> client.createProducer("invoices", StreamStorage.DURABLE));
+      assertStatus(2, () -> client.createProducer("invoices", StreamStorage.MEMORY));
+      client.createProducer("invoices", StreamStorage.DURABLE).close(); // it joins the stream
       client.subscribePersistent("invoices", "billing", false).close();
       producer.send(bytes(3));
       producer.flush();
