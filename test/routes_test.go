@@ -89,6 +89,8 @@ func mayUse(role tokens.Role, route string) bool {
 	switch {
 	case role == tokens.Admin, openRoutes.MatchString(route):
 		return true
+	case route == "GET /yr/v1/pools/offers": // programs size themselves by it
+		return role == tokens.Viewer || role == tokens.Developer
 	case role == "", adminRoutes.MatchString(route):
 		return false
 	case role == tokens.User:

@@ -51,7 +51,7 @@ def pid(cost):
     return os.getpid()
 
 yr.init()
-costly, cheap = (yr.invoke(pid).options(yr.InvokeOptions(memory=memory)) for memory in (200, 300))
+costly, cheap = (yr.invoke(pid).options(yr.InvokeOptions(cpu=cpu)) for cpu in (300, 400))
 warm, cold = yr.get(costly.invoke(0.7)), yr.get(cheap.invoke(0))
 while os.path.exists(f"/proc/{cold}"):
     time.sleep(0.05)

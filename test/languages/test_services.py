@@ -77,7 +77,7 @@ def test_deploy_says_what_does_not_load(node):
     assert "ClassNotFoundException: peers.Nobody" in node.yr("deploy", f"{JAR}:peers.Nobody::serve", fails=True)
     assert "peers.Greeter.setup(event, Context)" in node.yr("deploy", f"{JAR}:peers.Greeter::setup", fails=True)
     assert "names no handler" in node.yr("deploy", JAR, fails=True)
-    assert "enableAgentSession" in node.yr("deploy", *ENTRIES["cpp"], "--sessions", fails=True)
+    assert "has --sessions, which only" in node.yr("deploy", *ENTRIES["cpp"], "--sessions", fails=True)
 
 
 def test_a_cpp_handler_chooses_its_code(node):
