@@ -118,7 +118,8 @@ func (c *Client) claim(ctx context.Context, key Key, id yr.ID, record []byte) (R
 			}
 			return holder, nil
 		}
-		if err := c.registry.Drop(ctx, key.Tenant, key.Namespace, key.Name, old); err != nil {
+		// In one step, because a lookup must never find the name of a recovered instance free.
+		if replaced, err := c.registry.Replace(ctx, key.Tenant, key.Namespace, key.Name, old, record); err != nil || replaced {
 			return Record{}, err
 		}
 	}
