@@ -33,7 +33,7 @@ type DiskOptions struct {
 	// Capacity bounds the space taken, in bytes. 0: what leaves a twentieth of the
 	// file system free.
 	Capacity uint64
-	// KeepFree leaves that twentieth free with a Capacity too.
+	// KeepFree leaves that twentieth free with a Capacity too, but no more than maxKeptFree.
 	KeepFree bool
 	// Reserve is a number of bytes that stay free on the file system in any case.
 	Reserve uint64
@@ -249,16 +249,28 @@ func (d *Disk) allocate(op string, span uint64, last bool) (file *spillFile, ind
 	}
 }
 
+// maxKeptFree lets a node spill to a large disk that is 95 % full, which still has plenty of space.
+const maxKeptFree = 2 << 30
+
+// keptFree returns how many bytes of a file system of this size are left to others.
+func (o *DiskOptions) keptFree(total uint64) uint64 {
+	switch {
+	case o.Capacity == 0:
+		return max(o.Reserve, total/20)
+	case o.KeepFree:
+		return max(o.Reserve, min(total/20, maxKeptFree))
+	}
+	return o.Reserve
+}
+
 // measure asks the file system for its space, without the lock.
 func (d *Disk) measure() error {
 	var fs unix.Statfs_t
 	if err := unix.Fstatfs(int(d.lock.Fd()), &fs); err != nil {
 		return os.NewSyscallError("fstatfs", err)
 	}
-	block, keep := uint64(fs.Bsize), d.opt.Reserve //nolint:gosec // positive
-	if d.opt.Capacity == 0 || d.opt.KeepFree {
-		keep = max(keep, fs.Blocks*block/20)
-	}
+	block := uint64(fs.Bsize) //nolint:gosec // positive
+	keep := d.opt.keptFree(fs.Blocks * block)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.space = fileSystem{available: min(fs.Bavail, fs.Bfree)*block + d.stats.Used, keepFree: keep}

@@ -440,3 +440,11 @@ func BenchmarkSpill(b *testing.B) {
 		})
 	}
 }
+
+func TestTheSpaceThatIsLeftToOthers(t *testing.T) {
+	byDefault := DiskOptions{Capacity: gib, KeepFree: true}
+	require.EqualValues(t, gib, byDefault.keptFree(20*gib))
+	require.EqualValues(t, 2*gib, byDefault.keptFree(4000*gib))
+	require.EqualValues(t, 200*gib, new(DiskOptions).keptFree(4000*gib))
+	require.EqualValues(t, mib, (&DiskOptions{Capacity: gib, Reserve: mib}).keptFree(4000*gib))
+}

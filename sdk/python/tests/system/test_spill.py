@@ -46,7 +46,8 @@ class Keeper:
 def node(tmp_path):
     """A function that starts a node with little memory and a disk, and connects to it."""
 
-    def start(*settings, spill=("values.ds_worker.spill=true",)):
+    # Without a limit, nothing is spilled to a file system that is 95 % full.
+    def start(*settings, spill=("values.ds_worker.spill=true", f"ds_worker.args.spill_size_limit={2 << 30}")):
         options = [f"-s{setting}" for setting in (f"values.shared_memory_num={MEMORY}", *spill, *settings)]
         connection.enter_context(own.start(*options, memory=32000).driver())
         return own
