@@ -75,6 +75,24 @@ func (w *Worker) SendTaken(call yr.ID, count uint64) {
 	}
 }
 
+// resendTaken repeats the progress of the generators' callers, which was not sent while the worker was disconnected.
+func (w *Worker) resendTaken() {
+	for _, c := range w.unanswered() {
+		if c.RunsOn(w) {
+			c.ResendTaken()
+		}
+	}
+}
+
+// unanswered returns the worker's calls in order. A constructor is nil.
+func (w *Worker) unanswered() []*calls.Call {
+	list := w.adoptedCalls()
+	for _, task := range w.load.Tasks() {
+		list = append(list, task.Call)
+	}
+	return list
+}
+
 // CanRead reports whether the worker can be given a call's arguments now, and otherwise has them fetched. The node of a
 // remote worker fetches them itself.
 func (w *Worker) CanRead(c *calls.Call) bool {

@@ -264,9 +264,7 @@ func (w *Worker) Connect(client *objects.Client, page *os.File) {
 	}
 	w.idleSince = w.table.loop.Now()
 	w.load.Begins(w.idleSince)
-	for _, c := range w.adopted {
-		c.ResendTaken()
-	}
+	w.resendTaken()
 	w.owner.WorkerResumed(w)
 }
 

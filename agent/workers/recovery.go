@@ -354,6 +354,7 @@ func (t *Table) HandleResumed(host *peers.Peer, m *wirepb.ResumedWorker) {
 		p.up, w.recalledAt, w.blockedAt = true, time.Time{}, time.Time{}
 		clear(w.defined)
 		w.reconcile(parseIDs(m.GetRunning()), m.GetStarted())
+		w.resendTaken()
 		w.owner.WorkerResumed(w)
 	}
 }
@@ -369,6 +370,7 @@ func (w *Worker) reconcile(running []yr.ID, started uint64) {
 			continue
 		}
 		w.load.Take(task.Number)
+		w.countInGroup(c, -1)
 		switch {
 		case c == nil:
 			w.constructor = 0

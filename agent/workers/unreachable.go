@@ -61,10 +61,7 @@ func (p *remoteProcess) failOver() {
 
 // retryCalls queues again those of a pool worker's calls that have a retry left, and reports whether all had one.
 func (w *Worker) retryCalls() (all bool) {
-	list := w.adoptedCalls()
-	for _, task := range w.load.Tasks() {
-		list = append(list, task.Call)
-	}
+	list := w.unanswered()
 	slices.Reverse(list) // each goes to the head of its queue
 	return len(slices.DeleteFunc(list, func(c *calls.Call) bool { return !c.RunsOn(w) || c.Retry() })) == 0
 }

@@ -198,6 +198,25 @@ func TestAGeneratorDeliversEachItemOnce(t *testing.T) {
 	}
 }
 
+func TestAPausedGeneratorLearnsOfItemsThatWereTakenWhileItsDaemonWasDown(t *testing.T) {
+	scenario(t, 1, 1, func(t *testing.T, l *load) {
+		g, producer := generatorLoad{l.simulation}, l.all()[1]
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		check(l.founder.inProgram(ctx, func(ctx context.Context, c *sdk.Client) error {
+			items := generateNear(ctx, c, producer, 1)
+			time.Sleep(time.Second)
+			producer.crashDaemon()
+			for range itemWindow {
+				ref, err := items.Next(ctx)
+				check(err)
+				ref.Release()
+			}
+			return g.expectItems(ctx, items, 1, itemWindow)
+		}))
+	})
+}
+
 func (l generatorLoad) expectObjects(ctx context.Context, want int) {
 	if counters, err := l.founder.counters(ctx); counters["objects"] != uint64(want) { //nolint:gosec // small
 		l.violationf("the caller's node has %d objects instead of %d: %v", counters["objects"], want, err)
