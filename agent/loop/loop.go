@@ -39,7 +39,7 @@ type Options struct {
 type Loop struct {
 	Options
 
-	mu         sync.Mutex
+	mu         timedMutex
 	now        time.Time
 	dirty      []*Output // have frames that were queued in this critical section
 	scratch    []byte
@@ -59,9 +59,6 @@ type Loop struct {
 
 // New returns a loop that has no goroutines yet.
 func New(opt Options) *Loop {
-	if opt.Clock == nil {
-		opt.Clock = time.Now
-	}
 	l := &Loop{Options: opt, wake: make(chan struct{}, 1)}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	return l
@@ -93,7 +90,10 @@ func (l *Loop) View() sync.Locker {
 // Lock begins a critical section.
 func (l *Loop) Lock() {
 	l.mu.Lock()
-	l.now = l.Clock()
+	l.now = l.mu.lockedAt
+	if l.Clock != nil {
+		l.now = l.Clock()
+	}
 }
 
 // Unlock ends a critical section, and appends the connections that the caller must flush.

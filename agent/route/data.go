@@ -2,6 +2,7 @@ package route
 
 import (
 	"context"
+	"time"
 
 	"yr/agent/data"
 	"yr/agent/loop"
@@ -38,7 +39,7 @@ func (r *Router) newData() *data.System[objects.Waiter] {
 		Node: r.opt.Node, Tag: r.opt.Tag, Router: dataHost{r.loop, r.objects, r.peers}, Store: r.opt.Store, Second: r.opt.Second,
 		StreamDir: r.opt.StreamDir, Space: r.opt.StreamSpace, Records: r.opt.StreamRecords, SecondHolder: r.opt.SecondHolder,
 		Persistence: r.opt.Persistence,
-		Log:         r.opt.Log, Now: r.loop.Clock, Objects: r.objects.KeyValues, Leader: r.opt.Cluster,
+		Log:         r.opt.Log, Now: time.Now, Objects: r.objects.KeyValues, Leader: r.opt.Cluster,
 	}
 	if !r.peers.Standalone() {
 		o.Registry = streamRegistry{r.opt.Registry, r.names}

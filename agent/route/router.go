@@ -95,9 +95,8 @@ type Options struct {
 	// StreamRecords holds replicated streams. It is nil in a cluster without masters.
 	StreamRecords durable.Store
 
-	MaxPriority int              // 0: priorities mean nothing
-	Preemption  bool             // work may be ended for what is more important, if it allows that
-	Now         func() time.Time // may be nil
+	MaxPriority int  // 0: priorities mean nothing
+	Preemption  bool // work may be ended for what is more important, if it allows that
 
 	// HandOverKeys runs in Close, when no session is left and other nodes can still read the values here. It may be nil.
 	HandOverKeys func(context.Context)
@@ -133,7 +132,7 @@ type Router struct {
 func New(opt Options) *Router {
 	r := &Router{opt: opt, sessions: make(map[yr.Prefix]*Session)}
 	r.loop = loop.New(loop.Options{
-		Node: opt.Node, Tag: opt.Tag, Log: opt.Log, Clock: opt.Now,
+		Node: opt.Node, Tag: opt.Tag, Log: opt.Log,
 		BeforeUnlock: func() {
 			r.calls.SubmitReruns()
 			r.capacity.Schedule(r.workers.Schedule)

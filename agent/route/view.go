@@ -173,6 +173,7 @@ func (w JobWatch) Over() bool { return read(w.r, w.j.Over) }
 func (r *Router) Counters() map[string]uint64 {
 	counters := r.data.Counters()
 	defer r.loop.View().Unlock()
+	maps.Copy(counters, r.loop.Counters())
 	maps.Copy(counters, r.objects.Counters())
 	maps.Copy(counters, r.workers.Counters())
 	counters["calls_total"], counters["retries_total"], counters["failures_total"] = r.calls.Totals()

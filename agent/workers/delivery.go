@@ -270,7 +270,7 @@ func (w *Worker) checkRecall() {
 	case p == nil || w.recalledAt.IsZero() || l.Since(w.recalledAt) < recallTimeout || w.Tasks() <= 1:
 	case w.fencedAt.IsZero():
 		if p.fence() {
-			w.fencedAt = l.Clock()
+			w.fencedAt = time.Now()
 		}
 	case l.Since(w.fencedAt) >= loop.TickBusy:
 		if started, known := p.progress(); known {
