@@ -119,8 +119,8 @@ func (l *Ledger) obtainableFor(c *Claim, k *class) (idle, obtainable *wirepb.Res
 		l.remove(k.held...)
 		defer l.insert(k.held...)
 	}
-	node, busy := l.survey(c, k)
-	busy = l.allowedInSequence(busy, func(other *Claim) bool {
+	node := l.withoutHandover(c, k)
+	busy := l.allowedInSequence(l.busyRivals(c, k), func(other *Claim) bool {
 		return l.usage.MayTake(c.Owner, nil, other.Owner, other.plan.Take, fair.Over)
 	})
 	emptied := withoutWorkers(node, busy)

@@ -18,6 +18,8 @@ import (
 type Holder interface {
 	// IdleSince returns since when a pool worker has had no work. It returns false for busy workers and for instances.
 	IdleSince() (time.Time, bool)
+	// Tasks is the number of its unfinished calls.
+	Tasks() int
 	// MayYield reports whether a pool worker may be stopped after its present call.
 	MayYield() bool
 	// SliceOver reports whether the worker has run for long enough to be worth its start.
@@ -229,8 +231,13 @@ func (l *Ledger) state(node scheduler.Node) *scheduler.State {
 func (l *Ledger) take(c *Claim, plan scheduler.Plan) {
 	c.reservation = reservation{
 		id: c.ID, purpose: forWorker, owner: c.Owner, plan: plan, bundle: c.Bundle, created: l.loop.Now(), worker: c,
+		running: true,
 	}
 	l.insert(&c.reservation)
+	l.addReclaimable(c)
+	if !c.Instance.IsZero() {
+		l.instances[c.Instance] = c
+	}
 	l.used.record(l.loop.Now(), c.Account, c.movable())
 }
 
@@ -276,25 +283,31 @@ func (l *Ledger) ReclaimCPU(c *Claim) { l.setLent(&c.reservation, false) }
 
 // LendInstanceCPU calls LendCPU or ReclaimCPU for the worker of an instance.
 func (l *Ledger) LendInstanceCPU(instance yr.ID, lend bool) {
-	for c := range l.workers {
-		switch {
-		case c.Instance != instance:
-		case lend:
-			l.LendCPU(c)
-		default:
-			l.ReclaimCPU(c)
-		}
+	switch c := l.instances[instance]; {
+	case c == nil:
+	case lend:
+		l.LendCPU(c)
+	default:
+		l.ReclaimCPU(c)
 	}
 	l.ReportSoon()
 }
 
 // MarkEnding records that a worker is being stopped. It no longer counts towards its owner's share and quota.
-func (l *Ledger) MarkEnding(c *Claim) { l.setEnding(&c.reservation) }
+func (l *Ledger) MarkEnding(c *Claim) {
+	l.setEnding(&c.reservation)
+	l.addReclaimable(c)
+}
 
 // Release frees the resources of a worker that has exited.
 func (l *Ledger) Release(c *Claim) {
 	l.MarkEnding(c)
 	l.remove(&c.reservation)
+	c.running = false
+	l.removeReclaimable(c)
+	if l.instances[c.Instance] == c {
+		delete(l.instances, c.Instance)
+	}
 	if k := c.yieldsTo; k != nil && k.planned && !k.collected {
 		l.hold(k, c.plan)
 	}

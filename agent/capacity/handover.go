@@ -21,6 +21,8 @@ import (
 const (
 	// maxHandovers bounds the classes for which workers are marked.
 	maxHandovers = 32
+	// maxCachedShares bounds table.atShare.
+	maxCachedShares = 4096
 	// demandTTL is how long the node remembers the need of a peer or a workload, and holds resources for it.
 	demandTTL = time.Second
 	// yieldTimeout is how long a workload may take to stop an instance before another is asked for.
@@ -51,11 +53,14 @@ func (l *Ledger) victims(k *class) (victims []*Claim, enough bool) {
 	if c.Options.GetResourceGroup() != "" || slices.Contains(c.Avoid, l.node.ID) || l.quotaRefusal(c, nil) != nil {
 		return nil, false
 	}
-	node, busy := l.survey(c, k)
-	fit := c.fit()
+	node, fit := l.withoutHandover(c, k), c.fit()
 	if fit(node) != nil {
 		return nil, true
 	}
+	if l.hasItsShare(k) {
+		return nil, false
+	}
+	busy := l.busyRivals(c, k)
 	need := resolve(node, fit, busy)
 	if need == nil {
 		return nil, false
@@ -80,20 +85,77 @@ func (l *Ledger) victims(k *class) (victims []*Claim, enough bool) {
 	return nil, false
 }
 
-// survey returns the node as a claim could have it without any busy worker giving way, and the busy workers that could
-// be stopped for it, from the largest share down. k is the claim's class, or nil.
-func (l *Ledger) survey(c *Claim, k *class) (node scheduler.Node, busy []*Claim) {
-	node = l.snapshot()
+// shareKey is equal for classes that may take the same workers.
+type shareKey struct {
+	owner fair.Owner
+	shape string
+	turn  fair.Turn
+}
+
+// hasItsShare reports true if the shares let no worker give way to a class. That is the usual state of a full node, and
+// it lasts until a worker starts or ends.
+func (l *Ledger) hasItsShare(k *class) bool {
+	c := k.claim
+	if c.forBundles() {
+		return false
+	}
+	key := shareKey{c.Owner, c.Shape, fair.Over}
+	if l.overdue(k) {
+		key.turn = fair.Overdue
+	}
+	if has, known := l.atShare[key]; known {
+		return has
+	}
+	if len(l.atShare) >= maxCachedShares {
+		clear(l.atShare)
+	}
+	l.atShare[key] = !l.mayTakeAny(c, key.turn)
+	return l.atShare[key]
+}
+
+func (l *Ledger) mayTakeAny(c *Claim, turn fair.Turn) bool {
+	namesPatterns := len(c.Options.GetCustomResources()) > 0 // of accelerators, which the shares do not recognize
+	examined := make(map[fair.Owner]yr.Resources)
+	l.queue.visits += len(l.rows)
 	for other := range l.workers {
-		switch {
-		case l.givesWayTo(other, k), l.leavesSoon(other), l.mayReclaim(c, other):
+		held := other.plan.Take
+		if previous, found := examined[other.Owner]; other.Owner == c.Owner || found && maps.Equal(previous, held) {
+			continue
+		}
+		examined[other.Owner] = held
+		if l.usage.MayTake(c.Owner, c.Need, other.Owner, held, turn) || l.usage.MayAlternate(c.Owner, c.Need, other.Owner, held) ||
+			namesPatterns && l.usage.Compare(c.Owner, other.Owner) < 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// withoutHandover returns the node as a claim could have it without any busy worker giving way. k is its class, or nil.
+func (l *Ledger) withoutHandover(c *Claim, k *class) scheduler.Node {
+	node := l.snapshot()
+	for _, other := range l.reclaimable() {
+		if l.becomesFree(other, c, k) {
 			node.Give(other.plan)
-		case other.Owner != c.Owner && l.mayYield(other, c):
+		}
+	}
+	return node
+}
+
+func (l *Ledger) becomesFree(worker, to *Claim, k *class) bool {
+	return l.givesWayTo(worker, k) || l.leavesSoon(worker) || l.mayReclaim(to, worker)
+}
+
+// busyRivals returns the busy workers that could be stopped for a claim, from the largest share down.
+func (l *Ledger) busyRivals(c *Claim, k *class) (busy []*Claim) {
+	l.queue.visits += len(l.rows)
+	for other := range l.workers {
+		if other.Owner != c.Owner && l.mayYield(other, c) && !l.becomesFree(other, c, k) {
 			busy = append(busy, other)
 		}
 	}
 	slices.SortFunc(busy, func(a, b *Claim) int { return cmp.Or(l.usage.Compare(b.Owner, a.Owner), a.Born.Compare(b.Born)) })
-	return node, busy
+	return busy
 }
 
 // givesWayTo reports whether a worker is exiting for a class, or its workload was recently asked to stop it for that class.
@@ -174,6 +236,7 @@ func (l *Ledger) planHandover(k *class) {
 	}
 	if len(victims) > 0 && !victims[0].Instance.IsZero() { // only its workload knows when it is between two requests
 		victims[0].yieldsTo, victims[0].yieldedAt = k, l.loop.Now()
+		l.addReclaimable(victims[0])
 		l.yielders[victims[0].Instance]()
 	}
 }

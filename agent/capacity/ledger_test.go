@@ -46,6 +46,7 @@ type worker struct {
 }
 
 func (w *worker) IdleSince() (time.Time, bool) { return w.Born, w.pool.calls == 0 && !w.stopped }
+func (w *worker) Tasks() int                   { return 0 } // so it need not report when it becomes idle
 func (w *worker) MayYield() bool               { return true }
 func (w *worker) SliceOver() bool              { return w.pool.n.now.Sub(w.Born) >= 2*time.Second }
 

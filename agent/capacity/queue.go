@@ -20,6 +20,9 @@ import (
 const (
 	// Each retryInterval, retriesPerTick classes are tried again in turn.
 	retryInterval, retriesPerTick = 50 * time.Millisecond, 2
+	// After retries that have failed, the next ones wait pausePerVisit for each worker that they have examined, up to
+	// maxRetryPause. So work that cannot start costs a large node no more than a small one.
+	pausePerVisit, maxRetryPause = 100 * time.Microsecond, demandTTL / 2
 	// maxFailures is how many classes of an account may fail again in one pass before the rest are left to the timer.
 	maxFailures = 32
 	// maxPasses bounds the passes in one critical section.
@@ -83,6 +86,7 @@ type queue struct {
 	scheduling bool       // a pass is running
 	cursor     int        // the account of the timer's last retry
 	retryAt    time.Time  // of the timer's next retries
+	visits     int        // the workers that searches have examined since the timer's last retries began
 
 	// arrivals is the classes that have got a new first waiter since resources last changed. They are numbered from
 	// firstArrival, and each worker remembers up to which number it has been offered.
@@ -169,7 +173,7 @@ func (l *Ledger) OfferIdle(c *Claim) {
 
 // offerLongIdle repeats the offer of workers that have stayed idle. Several of them may be enough together.
 func (l *Ledger) offerLongIdle() {
-	for c := range l.workers {
+	for _, c := range l.reclaimable() {
 		since, idle := l.idleSince(c)
 		if idle && l.loop.Since(since) >= reportIdleAfter && !c.longIdleSince.Equal(since) {
 			c.longIdleSince = since
@@ -355,7 +359,7 @@ func (k *class) wanted() int {
 // type, because requests name them by patterns.
 func (l *Ledger) obtainable() yr.Resources {
 	r, devices := l.Free().Clone(), yr.Resources{}
-	for c := range l.workers {
+	for _, c := range l.reclaimable() {
 		if _, idle := l.idleSince(c); idle {
 			r.Add(c.plan.Take)
 		}
@@ -400,7 +404,8 @@ func (l *Ledger) Tick() time.Duration {
 	if wait := q.retryAt.Sub(l.loop.Now()); wait > 0 {
 		return wait
 	}
-	q.retryAt = l.loop.Now().Add(retryInterval)
+	q.visits = 0
+	advanced := false
 	l.offerLongIdle()
 	for _, k := range slices.Clone(l.handovers) {
 		l.dropIfUnused(k)
@@ -415,8 +420,13 @@ func (l *Ledger) Tick() time.Duration {
 		k := a.classes[a.cursor%len(a.classes)]
 		k.fresh = true
 		if k.tickets.Len() > 0 && l.try(k) {
-			q.retryAt = l.loop.Now().Add(time.Millisecond) // another node may have resources for the next classes too
+			advanced = true
 		}
 	}
-	return q.retryAt.Sub(l.loop.Now())
+	pause := min(max(retryInterval, time.Duration(q.visits)*pausePerVisit), maxRetryPause)
+	if advanced { // another node may have resources for the next classes too
+		pause = time.Millisecond
+	}
+	q.retryAt = l.loop.Now().Add(pause)
+	return pause
 }

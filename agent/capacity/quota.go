@@ -26,6 +26,7 @@ func (l *Ledger) quotaRefusal(c *Claim, exited []*Claim) *quota.Refusal {
 		return nil
 	}
 	return l.opt.Quotas.Admit(c.Tenant, c.quotaNeed(), func() (used quota.Use) {
+		l.queue.visits += len(l.rows)
 		for _, r := range l.rows {
 			if r.owner.Tenant == c.Tenant && !slices.Contains(exited, r.worker) {
 				used = used.Plus(r.quotaUse())
@@ -38,7 +39,7 @@ func (l *Ledger) quotaRefusal(c *Claim, exited []*Claim) *quota.Refusal {
 // reclaimQuota stops the tenant's idle workers until a claim will be within the quota, if there are enough of them.
 func (l *Ledger) reclaimQuota(c *Claim) bool {
 	var leaving, idle []*Claim
-	for other := range l.workers {
+	for _, other := range l.reclaimable() {
 		if l.leavesSoon(other) {
 			leaving = append(leaving, other)
 		} else if other.Tenant == c.Tenant && l.mayReclaim(c, other) {

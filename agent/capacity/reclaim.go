@@ -45,18 +45,16 @@ func (l *Ledger) Offer(instance yr.ID, wanted func()) {
 		return
 	}
 	l.offers[instance] = &offer{l.loop.Now(), wanted}
-	if l.queue.waiting == 0 {
-		return
-	}
-	for c := range l.workers {
-		if c.Instance == instance {
+	if c := l.instances[instance]; c != nil {
+		l.addReclaimable(c)
+		if l.queue.waiting > 0 {
 			l.OfferIdle(c)
 		}
 	}
 }
 
 func (l *Ledger) withoutIdle() (node scheduler.Node) {
-	for c := range l.workers {
+	for _, c := range l.reclaimable() {
 		since, idle := c.Holder.IdleSince()
 		if !c.InGroup() && (idle && l.loop.Since(since) >= reportIdleAfter || l.offers[c.Instance] != nil) {
 			if node.ID == "" {
@@ -107,7 +105,7 @@ func (l *Ledger) mayReclaim(c, other *Claim) bool {
 func (l *Ledger) reclaim(c *Claim, acceptOffers bool) bool {
 	node, k, fit := l.snapshot(), l.queue.classes[c.key()], c.fit()
 	var idle []*Claim
-	for other := range l.workers {
+	for _, other := range l.reclaimable() {
 		if l.leavesSoon(other) || l.givesWayTo(other, k) && (other.ending || c.forBundles()) {
 			node.Give(other.plan)
 		} else if (acceptOffers || other.Instance.IsZero()) && l.mayReclaim(c, other) {
@@ -193,6 +191,7 @@ func (l *Ledger) Preempt(c *Claim) {
 	}
 	node := l.snapshot()
 	var running []scheduler.Running
+	l.queue.visits += len(l.rows)
 	for other := range l.workers {
 		if other.ending {
 			node.Give(other.plan)

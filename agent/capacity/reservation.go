@@ -38,6 +38,8 @@ type reservation struct {
 	worker    *Claim // nil unless the purpose is forWorker
 	lent      bool   // its worker is blocked, and others may use the CPU
 	ending    bool   // it will be released soon, and no longer counts towards shares and quotas
+	running   bool   // its worker has not exited
+	position  int    // the index of its worker in table.candidates plus one, or 0
 }
 
 // insideBundle reports whether the resources come out of a bundle, whose owner is charged for them already.
@@ -60,6 +62,9 @@ type table struct {
 	node       scheduler.Node                 // what is free
 	usage      *fair.Usage                    // the sum of the charged rows
 	holderText map[yr.Tenant]string           // a cache of describeHolders
+	atShare    map[shareKey]bool              // a cache of hasItsShare
+	instances  map[yr.ID]*Claim               // the newest worker of each instance
+	candidates []*Claim                       // see reclaimable.go
 }
 
 func newTable(id yr.Node, opt *Options) table {
@@ -73,6 +78,7 @@ func newTable(id yr.Node, opt *Options) table {
 	return table{
 		rows: make(map[yr.ID]*reservation), bundles: make(map[groups.Bundle]*reservation),
 		node: node, usage: fair.NewUsage(opt.Resources.Clone()), holderText: make(map[yr.Tenant]string),
+		atShare: make(map[shareKey]bool), instances: make(map[yr.ID]*Claim),
 	}
 }
 
@@ -98,7 +104,7 @@ func (t *table) insert(rows ...*reservation) {
 		if r.charged() {
 			t.usage.Add(r.owner, r.plan.Take)
 		}
-		clear(t.holderText)
+		t.sharesChanged()
 	}
 }
 
@@ -121,8 +127,13 @@ func (t *table) remove(rows ...*reservation) {
 		if r.charged() {
 			t.usage.Remove(r.owner, r.plan.Take)
 		}
-		clear(t.holderText)
+		t.sharesChanged()
 	}
+}
+
+func (t *table) sharesChanged() {
+	clear(t.holderText)
+	clear(t.atShare)
 }
 
 func (t *table) setLent(r *reservation, lent bool) {
@@ -137,7 +148,7 @@ func (t *table) setLent(r *reservation, lent bool) {
 func (t *table) setEnding(r *reservation) {
 	if t.rows[r.id] == r && r.charged() {
 		t.usage.Remove(r.owner, r.plan.Take)
-		clear(t.holderText)
+		t.sharesChanged()
 	}
 	r.ending = true
 }
@@ -167,6 +178,9 @@ func (l *Ledger) Check() error {
 	for _, r := range l.rows {
 		if r.purpose != forBundle {
 			want.insert(r)
+		}
+		if c := r.worker; c != nil && c.position == 0 && !c.ending && l.isReclaimable(c) {
+			return fmt.Errorf("worker %s is idle, and the ledger was not told", c.ID)
 		}
 		holds := func(k *class) bool { return slices.Contains(k.held, r) }
 		if r.purpose == forHandover && !slices.ContainsFunc(l.handovers, holds) {

@@ -174,7 +174,11 @@ func TestPick(t *testing.T) {
 				last = row.workers[row.last-1]
 			}
 			got := ""
-			if w := Pick(row.workers, last, row.estimate, now); w != nil {
+			var picker Picker[*call, *worker]
+			for _, w := range row.workers {
+				picker.Add(w, Local)
+			}
+			if w := picker.Pick(last, row.estimate, now); w != nil {
 				got = w.name
 			}
 			require.Equal(t, row.want, got)
@@ -198,9 +202,9 @@ func TestAverageFollowsSlowly(t *testing.T) {
 // BenchmarkCall is the way of one call: queued, given to one of eight workers, and answered.
 func BenchmarkCall(b *testing.B) {
 	now := time.Unix(1000, 0)
-	workers := make([]*worker, 8)
-	for i := range workers {
-		workers[i] = &worker{load: Load[*call]{Concurrency: 1}}
+	var picker Picker[*call, *worker]
+	for range 8 {
+		picker.Add(&worker{load: Load[*call]{Concurrency: 1}}, Local)
 	}
 	var q Queue[*call]
 	var last *worker
@@ -209,7 +213,7 @@ func BenchmarkCall(b *testing.B) {
 	for b.Loop() {
 		q.Push(c)
 		next := q.Peek()
-		last = Pick(workers, last, time.Microsecond, now)
+		last = picker.Pick(last, time.Microsecond, now)
 		q.Pop(next)
 		last.load.Take(last.load.Send(next, time.Microsecond, now))
 	}

@@ -83,6 +83,9 @@ type Line[C Call] struct {
 // sweepAt is how many ended calls are worth a sweep.
 const sweepAt = 256
 
+// Len is the number of calls, including ended ones that are not swept out yet.
+func (l *Line[C]) Len() int { return len(l.front) + len(l.list) - l.head }
+
 // Push adds a call at the end.
 func (l *Line[C]) Push(c C) { l.list = append(l.list, c) }
 
@@ -148,7 +151,7 @@ func (l *Line[C]) Remove(c C) {
 // Dropped is told that a call in the line has ended.
 func (l *Line[C]) Dropped() {
 	l.ended++
-	if l.ended < sweepAt || 2*l.ended < len(l.front)+len(l.list)-l.head {
+	if l.ended < sweepAt || 2*l.ended < l.Len() {
 		return
 	}
 	l.ended = 0

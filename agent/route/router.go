@@ -34,8 +34,11 @@ import (
 	"yr/store/secondlevel"
 )
 
-// DefaultMaxWorkers bounds the worker processes of a node. Calls past it wait.
-const DefaultMaxWorkers = 2000
+// DefaultMaxWorkers bounds the worker processes of a node with these resources. Calls past it wait.
+func DefaultMaxWorkers(resources yr.Resources) int {
+	const least, perCore, most = 2000, 32, 8000
+	return int(min(max(least, perCore*resources[yr.CPU].Float()/1000), most))
+}
 
 // Cluster is how the owners reach other nodes and the leader.
 type Cluster interface {
@@ -156,7 +159,7 @@ func New(opt Options) *Router {
 	r.workers = workers.New(r.loop, workers.Options{
 		Peers: r.peers, Objects: r.objects, Capacity: r.capacity, Jobs: r.jobs, Calls: r.calls,
 		Launcher: opt.Launcher, Cluster: opt.Cluster, Measures: opt.Measures, Log: opt.WorkerLog,
-		NodeIP: opt.NodeIP, LogDir: opt.LogDir, Grace: opt.Grace, MaxWorkers: cmp.Or(opt.MaxWorkers, DefaultMaxWorkers),
+		NodeIP: opt.NodeIP, LogDir: opt.LogDir, Grace: opt.Grace, MaxWorkers: cmp.Or(opt.MaxWorkers, DefaultMaxWorkers(opt.Resources)),
 	})
 	r.instances = instances.New(r.loop, instances.Options{
 		Peers: r.peers, Objects: r.objects, Capacity: r.capacity, Jobs: r.jobs, Calls: r.calls, Workers: r.workers,

@@ -34,7 +34,8 @@ type Load struct {
 func (r *Router) Load() Load {
 	lock := r.loop.View()
 	r.markDrivers()
-	l := Load{r.capacity.Report(), r.workers.Len(), r.capacity.Waiting(), len(r.workBlockers(1)) == 0, r.capacity.IdleFor(), r.occupancy()}
+	empty := r.workers.Len() == 0 && len(r.workBlockers(1)) == 0
+	l := Load{r.capacity.Report(), r.workers.Len(), r.capacity.Waiting(), empty, r.capacity.IdleFor(), r.occupancy()}
 	lock.Unlock()
 	l.Empty = l.Empty && len(r.DrainBlockers()) == 0 // a busy node does not take the data system's lock
 	return l
@@ -189,5 +190,6 @@ func (r *Router) Counters() map[string]uint64 {
 
 // Check verifies the owners' invariants; tests and `yr debug` call it.
 func (r *Router) Check() error {
-	return cmp.Or(r.data.Check(), read(r, r.objects.Check), read(r, r.capacity.Check), read(r, r.calls.Check))
+	return cmp.Or(r.data.Check(), read(r, r.objects.Check), read(r, r.capacity.Check), read(r, r.calls.Check),
+		read(r, r.workers.Check))
 }

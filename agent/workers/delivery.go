@@ -61,7 +61,10 @@ func (w *Worker) Current() (c *calls.Call, serial bool) {
 }
 
 // Adopt implements calls.Worker.
-func (w *Worker) Adopt(c *calls.Call) { w.adopted = append(w.adopted, c) }
+func (w *Worker) Adopt(c *calls.Call) {
+	w.adopted = append(w.adopted, c)
+	w.Changed()
+}
 
 // adoptedCalls returns the adopted calls in the order in which they were made.
 func (w *Worker) adoptedCalls() []*calls.Call {
@@ -111,6 +114,7 @@ func (w *Worker) Deliver(c *calls.Call, estimate time.Duration) {
 	}
 	w.countInGroup(c, 1)
 	delivery := w.load.Send(c, cmp.Or(estimate, dispatch.Window), w.table.loop.Now())
+	w.Changed()
 	c.MarkRunning(w, delivery)
 	var number uint32
 	if f, ok := c.Target.(*function); ok {
@@ -128,6 +132,7 @@ func (w *Worker) Construct(c *calls.Call) {
 	t := w.table
 	t.function++
 	w.constructor = w.load.Send(nil, 0, t.loop.Now())
+	w.Changed()
 	w.define(t.function, c.Code(), nil)
 	w.send(0, func(dst []byte) []byte { return c.AppendTask(dst, wire.Construct, w.constructor, t.function, w.Host()) })
 }
@@ -163,6 +168,7 @@ func (f ownFrames) Unblocked()           { f.w.unblock() }
 func (f ownFrames) Result(delivery uint64, id yr.ID, values []wire.Value, maker *objects.Client) {
 	w := f.w
 	c, delivered := w.load.Take(delivery)
+	w.Changed()
 	w.countInGroup(c, -1)
 	if c != nil {
 		w.lastTarget, w.lastLarge = c.Target, len(values) > 0 && (values[0].Kind == wire.Placed || values[0].Kind == wire.Away)
@@ -226,6 +232,7 @@ func (f ownFrames) EndOfResults(count int) {
 	if w.load.Len() == 0 {
 		w.idleSince = now
 	}
+	w.Changed()
 	w.owner.WorkerAnswered(w, w.load.Answered(count, now))
 }
 
@@ -256,6 +263,7 @@ func (f ownFrames) Yielded(after uint64, reason uint8) {
 func (w *Worker) recall() {
 	if w.recalledAt.IsZero() && w.load.Concurrency == 1 && w.Connected() {
 		w.recalledAt = w.table.loop.Now()
+		w.Changed()
 		w.sendEmpty(wire.Recall)
 	}
 }
@@ -287,6 +295,7 @@ func (w *Worker) takeBack(after uint64) {
 }
 
 func (w *Worker) takeAfter(delivery uint64) (list []*calls.Call) {
+	w.Changed()
 	for _, task := range w.load.After(delivery) {
 		w.countInGroup(task.Call, -1)
 		list = append(list, task.Call)
@@ -325,6 +334,7 @@ func (w *Worker) Abort(c *calls.Call, cause error) {
 	case w.load.Len() > 1 && w.Connected():
 		// The worker could start the next call before the kill arrives. Its response to RECALL shows what it runs.
 		w.aborted, w.abortBy = append(w.aborted, c.Delivery()), w.table.loop.Now().Add(abortTimeout)
+		w.Changed()
 		w.recall()
 	default:
 		w.Stop("its task was stopped: " + cause.Error())

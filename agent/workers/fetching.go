@@ -30,14 +30,15 @@ const (
 //
 // hot: once per call.
 func (p *pool) pick(c *calls.Call, estimate time.Duration) *Worker {
-	w := dispatch.Pick(p.workers, p.last, estimate, p.table.loop.Now())
+	now := p.table.loop.Now()
+	w := p.picker.Pick(p.last, estimate, now)
 	switch {
 	case w == nil:
 		return nil
 	case w.isRemote() && p.fetching[c]:
-		return cmp.Or(p.pickExcept((*Worker).isRemote, estimate), w)
+		return cmp.Or(p.picker.PickOn(dispatch.Local, estimate, now), w)
 	case p.mustNotFetch(w, c):
-		return p.pickExcept((*Worker).isLocal, estimate)
+		return p.picker.PickRemote(estimate, now)
 	}
 	return w
 }
@@ -50,10 +51,6 @@ func (p *pool) mustNotFetch(w *Worker, c *calls.Call) bool {
 func (w *Worker) isLocal() bool  { return w.Host() == nil }
 func (w *Worker) isRemote() bool { return w.Host() != nil }
 
-func (p *pool) pickExcept(excluded func(*Worker) bool, estimate time.Duration) *Worker {
-	return dispatch.Pick(slices.DeleteFunc(slices.Clone(p.workers), excluded), nil, estimate, p.table.loop.Now())
-}
-
 // mayFetchMore reports whether the pool may fetch the arguments of one more call.
 func (p *pool) mayFetchMore() bool {
 	count, slots, bytes := 0, 0, uint64(0)
@@ -64,9 +61,9 @@ func (p *pool) mayFetchMore() bool {
 			bytes += input.Bytes
 		}
 	}
-	for _, w := range p.workers {
-		if w.isLocal() {
-			slots += max(0, w.load.Concurrency-w.load.Len())
+	for w := range p.picker.AvailableHere(p.table.loop.Now()) {
+		if slots += max(0, w.load.Concurrency-w.load.Len()); slots > count {
+			break
 		}
 	}
 	small := bytes < fetchAheadBytes && count < fetchAheadCalls

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -102,11 +103,10 @@ func (p *localProcess) launch() {
 		spec.Interpreter, spec.Version = j.Interpreter, j.Version
 		spec.DriverElsewhere = j.Count(jobs.Driver) == 0
 	}
-	for _, other := range w.table.workers {
-		if other != w && other.Host() == nil && other.ending == "" && !other.Connected() {
-			spec.Connecting++
-		}
-	}
+	others := slices.DeleteFunc(w.table.launching, func(other *Worker) bool {
+		return other.joined || other.ending != "" || !other.ticks.inTable
+	})
+	spec.Connecting, w.table.launching = len(others), append(others, w)
 	w.table.opt.Launcher.Start(spec)
 }
 
@@ -264,6 +264,7 @@ func (w *Worker) Connect(client *objects.Client, page *os.File) {
 	}
 	w.idleSince = w.table.loop.Now()
 	w.load.Begins(w.idleSince)
+	w.Changed()
 	w.resendTaken()
 	w.owner.WorkerResumed(w)
 }
@@ -275,6 +276,7 @@ func (w *Worker) Disconnect(client *objects.Client) {
 		return
 	}
 	p.client, p.disconnectedAt = nil, w.table.loop.Now()
+	w.Changed()
 	switch owner := w.owner.(type) {
 	case *pool:
 		owner.remove(w)

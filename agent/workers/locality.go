@@ -102,15 +102,15 @@ func (p *pool) leaveQueue(c *calls.Call) *dispatch.Queue[*calls.Call] {
 // dispatchByLocality serves the queues of nodes, as far as their calls precede next, which may be nil.
 func (p *pool) dispatchByLocality(next *calls.Call) {
 	for _, q := range p.locality.queues {
-		if p.table.loop.Since(q.servedAt) > maxLocalityWait && !slices.ContainsFunc(p.workers, q.servedBy) {
-			q.serve(next, q.mayRunOn) // Otherwise it could starve behind the other nodes' own calls.
+		if p.table.loop.Since(q.servedAt) > maxLocalityWait && !q.hasWorker() {
+			q.serve(next, q.pickAnywhere) // Otherwise it could starve behind the other nodes' own calls.
 		}
 	}
 	for _, q := range p.locality.queues {
-		q.serve(next, func(_ *calls.Call, node yr.Node) bool { return node == q.node })
+		q.serve(next, q.pickOnOwnNode)
 	}
 	for _, q := range p.locality.queues {
-		q.serve(next, q.mayRunOn)
+		q.serve(next, q.pickAnywhere)
 		c := q.calls.Peek()
 		q.overdue = c != nil && q.mayRunOn(c, "")
 		if c == nil {
@@ -122,13 +122,10 @@ func (p *pool) dispatchByLocality(next *calls.Call) {
 	p.demand.Raise()
 }
 
-func (q *nodeQueue) serve(next *calls.Call, allowed func(*calls.Call, yr.Node) bool) {
+func (q *nodeQueue) serve(next *calls.Call, pick func(*calls.Call) *Worker) {
 	p := q.pool
 	for c := q.calls.Peek(); c != nil && (next == nil || c.Precedes(next)); c = q.calls.Peek() {
-		estimate := functionOf(c).estimate
-		w := p.pickExcept(func(w *Worker) bool {
-			return !w.load.Takes(estimate, true, p.table.loop.Now()) || !allowed(c, w.node()) || p.mustNotFetch(w, c)
-		}, estimate)
+		w := pick(c)
 		if w == nil {
 			return
 		}
@@ -140,6 +137,23 @@ func (q *nodeQueue) serve(next *calls.Call, allowed func(*calls.Call, yr.Node) b
 	}
 }
 
+func (q *nodeQueue) pickOnOwnNode(c *calls.Call) *Worker {
+	p := q.pool
+	w := p.picker.PickOn(p.pickerNode(q.node), functionOf(c).estimate, p.table.loop.Now())
+	if w == nil || p.mustNotFetch(w, c) {
+		return nil
+	}
+	return w
+}
+
+func (q *nodeQueue) pickAnywhere(c *calls.Call) *Worker {
+	p := q.pool
+	allowed := func(w *Worker) bool { return q.mayRunOn(c, w.node()) && !p.mustNotFetch(w, c) }
+	return p.picker.PickAllowed(allowed, functionOf(c).estimate, p.table.loop.Now())
+}
+
+func (q *nodeQueue) hasWorker() bool { return slices.ContainsFunc(q.pool.byNode[q.node], q.servedBy) }
+
 // mayRunOn reports whether the first call has waited long enough to run on another node. "" is a node without any of
 // its arguments.
 func (q *nodeQueue) mayRunOn(c *calls.Call, node yr.Node) bool {
@@ -147,7 +161,7 @@ func (q *nodeQueue) mayRunOn(c *calls.Call, node yr.Node) bool {
 	if there <= here {
 		return true
 	}
-	if !q.mayGetWorkers() && !slices.ContainsFunc(q.pool.workers, q.servedBy) {
+	if !q.mayGetWorkers() && !q.hasWorker() {
 		return true
 	}
 	transfer := min(time.Duration(there-here)*transferPerByte, maxLocalityWait) //nolint:gosec // below 2^46

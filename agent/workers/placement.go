@@ -108,11 +108,13 @@ func (t *Table) acquire(w *Worker) error {
 	if slices.Contains(w.Avoid, t.loop.Node) {
 		return yr.E("start worker", yr.ResourceNotEnough, "another node is being looked for")
 	}
-	if len(t.workers) >= t.opt.MaxWorkers {
+	if t.atWorkerLimit() {
 		return yr.E("start worker", yr.ResourceNotEnough, "this node runs %d worker processes, the most it may", t.opt.MaxWorkers)
 	}
 	return t.opt.Capacity.Acquire(&w.Claim)
 }
+
+func (t *Table) atWorkerLimit() bool { return len(t.workers)-t.remotes >= t.opt.MaxWorkers }
 
 // acquirePlaced takes the resources of an instance that capacity.Ledger.Place has assigned to this node.
 func (t *Table) acquirePlaced(w *Worker) error {
@@ -125,7 +127,7 @@ func (t *Table) acquirePlaced(w *Worker) error {
 	case err == nil:
 		ledger.Confirm(placement)
 	case yr.CodeOf(err) != yr.ResourceNotEnough, ledger.Cordoned(), ledger.AcceptOffers(&w.Claim):
-	case w.Options.GetOvercommit() && len(t.workers) < t.opt.MaxWorkers && ledger.Overcommit(&w.Claim):
+	case w.Options.GetOvercommit() && !t.atWorkerLimit() && ledger.Overcommit(&w.Claim):
 		return nil
 	}
 	return err

@@ -160,12 +160,15 @@ type pool struct {
 	claim  capacity.Claim // of each worker
 
 	active      bool
-	hasSiblings bool // another pool of its family was active at some time; it saves most pools the search
+	hasSiblings bool // another pool of its family was active at some time
 	queue       dispatch.Queue[*calls.Call]
 	locality    locality // further queued calls
 	starting    []*Worker
-	workers     []*Worker // connected, and not being stopped
-	last        *Worker   // got the last call
+	workers     []*Worker                             // connected, and not being stopped
+	byNode      map[yr.Node][]*Worker                 // the same
+	picker      dispatch.Picker[*calls.Call, *Worker] // the same
+	backlogged  bool                                  // it is in ticks.backlogged
+	last        *Worker                               // got the last call
 	demand      *Demand
 	fetching    map[*calls.Call]bool // undelivered calls whose arguments this node fetches, or has fetched, from peers
 
@@ -175,6 +178,7 @@ type pool struct {
 
 func (t *Table) newPool(j *jobs.Job, o *wirepb.Options) *pool {
 	p := &pool{table: t, key: keyOf(j, o), family: familyOf(j, o), fetching: make(map[*calls.Call]bool)}
+	p.byNode = make(map[yr.Node][]*Worker)
 	p.claim, p.demand = capacity.NewClaim(j.Owner(o, p.key.options), o), t.NewDemand(p)
 	return p
 }
@@ -196,6 +200,7 @@ func (p *pool) activate() *pool {
 func (p *pool) retire() bool {
 	if p.queued()+len(p.starting)+len(p.workers) == 0 && !p.demand.backingOff {
 		p.demand.Cancel()
+		p.leaveFamily()
 		p.active, p.queue = false, dispatch.Queue[*calls.Call]{}
 	}
 	return !p.active
@@ -231,6 +236,9 @@ func (p *pool) dispatchQueue() {
 		}
 		w := p.pick(c, f.estimate)
 		if w == nil {
+			if k := &p.table.ticks; !p.backlogged && len(p.workers) > 0 {
+				p.backlogged, k.backlogged = true, append(k.backlogged, p)
+			}
 			p.demand.Raise()
 			return
 		}
@@ -254,8 +262,8 @@ func (p *pool) assign(c *calls.Call, w *Worker) {
 func (p *pool) throttle() {
 	if !p.table.throttled[p] {
 		p.table.throttled[p] = true
-		for _, w := range p.workers {
-			if w.idle() {
+		for i := 0; i < len(p.workers) && p.table.contended(); i++ {
+			if w := p.workers[i]; w.idle() {
 				w.offerIdle()
 			}
 		}
@@ -310,8 +318,31 @@ func (p *pool) failQueue(cause error) {
 	}
 }
 
+func (p *pool) add(w *Worker) {
+	p.remove(w)
+	node := w.node()
+	w.owner, w.member = p, p.picker.Add(w, p.pickerNode(node))
+	p.workers, p.byNode[node] = append(p.workers, w), append(p.byNode[node], w)
+	w.Changed()
+}
+
+func (p *pool) pickerNode(node yr.Node) yr.Node {
+	if node == p.table.loop.Node {
+		return dispatch.Local
+	}
+	return node
+}
+
 func (p *pool) remove(w *Worker) {
-	p.workers = without(p.workers, w)
+	if w.member == nil {
+		return
+	}
+	w.member.Remove()
+	node := w.node()
+	w.member, p.workers, p.byNode[node] = nil, without(p.workers, w), without(p.byNode[node], w)
+	if len(p.byNode[node]) == 0 {
+		delete(p.byNode, node)
+	}
 	if p.last == w {
 		p.last = nil
 	}
@@ -388,7 +419,7 @@ func (p *pool) WorkerConnected(w *Worker) {
 
 func (p *pool) WorkerResumed(w *Worker) {
 	p = p.activate()
-	w.owner, p.workers = p, append(without(p.workers, w), w)
+	p.add(w)
 	p.log(w)
 	p.dispatch()
 }
@@ -421,14 +452,25 @@ func (p *pool) WorkerAnswered(w *Worker, each time.Duration) {
 
 func (p *pool) WorkerTick(w *Worker) {
 	w.weighIfComputing()
-	switch limit := max(w.idleTimeout, w.Job.Recycle); {
+	limit := max(w.idleTimeout, w.Job.Recycle)
+	switch {
 	case w.Blocked():
+		return
 	case w.IdleFor() >= limit && w.Open() && len(p.workers) > int(p.claim.Options.GetMinInstances()):
 		w.Stop(fmt.Sprintf("it was idle for %s", limit.Round(time.Millisecond)))
 	case w.load.Stuck(p.table.loop.Now()):
 		w.recall()
 	case p.queue.Len() > 0:
 		p.dispatch()
+	}
+	switch idleFor := w.IdleFor(); {
+	case w.load.Len() > 1 && w.load.Concurrency == 1 && w.recalledAt.IsZero():
+		w.TickIn(dispatch.MaxQueueDelay - w.load.Running(p.table.loop.Now()))
+	case !w.idle():
+	case idleFor < limit:
+		w.TickIn(limit - idleFor)
+	default: // the pool is at its minimum for now
+		w.TickIn(max(limit, jobs.DefaultRecycle))
 	}
 }
 

@@ -282,6 +282,7 @@ func (t *Table) HandleKept(host *peers.Peer, m *wirepb.KeptWorker, instances Ins
 	}
 	p := &remoteProcess{w: w, host: host, number: request.GetNumber(), up: m.GetJoined()}
 	w.process, w.joined, w.pid = p, p.up, int(m.GetPid())
+	t.remotes++
 	t.shared.Of(host).remote.Resume(p.number, p, w.Need, t.loop.Now())
 	t.recoverOwned(w, create, &wirepb.WorkerState{
 		Running: m.GetRunning(), Finished: m.GetFinished(), LastDelivery: m.GetLast(), InstanceState: m.GetInstanceState(),
@@ -294,9 +295,11 @@ func (t *Table) PeerSuspended(peer *peers.Peer) {
 	s := t.shared.Of(peer)
 	for _, p := range s.remote.All() {
 		p.up = false
+		p.w.Changed()
 	}
 	for _, p := range s.relayed {
 		p.relay.OwnerRestarted()
+		p.w.Changed()
 	}
 	s.drain = handover{}
 	t.requests.withdraw(peer)
@@ -309,6 +312,7 @@ func (t *Table) Resync(peer *peers.Peer, suspended, recovered bool) {
 	for _, p := range s.relayed {
 		if !suspended && !p.claimed { // the peer has ignored the frames of a worker that it did not know yet
 			p.relay.OwnerRestarted()
+			p.w.Changed()
 		}
 		if suspended || !p.claimed {
 			p.claimed = p.claimed || recovered
@@ -381,5 +385,6 @@ func (w *Worker) reconcile(running []yr.ID, started uint64) {
 		}
 	}
 	w.load.Begins(w.table.loop.Now())
+	w.Changed()
 	w.Requeue(unstarted)
 }

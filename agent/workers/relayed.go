@@ -167,6 +167,7 @@ func (t *Table) Relay(peer *peers.Peer, number uint32, h wire.Header, body []byt
 	case h.Type == wire.Recall:
 		p.w.recalledAt = t.loop.Now()
 	}
+	p.w.Changed()
 	return p.relay.Frame(h, body, depth)
 }
 
@@ -219,6 +220,7 @@ func (p *relayedProcess) current() *calls.Call {
 func (p *relayedProcess) Result(delivery uint64, id yr.ID, values []wire.Value, maker *objects.Client) {
 	t := p.w.table
 	arguments, known := p.relay.Answered(delivery, id)
+	p.w.Changed()
 	defer p.relay.LetGo(arguments)
 	if !known || p.peer == nil {
 		t.opt.Objects.Discard(maker, id, values...)
@@ -271,6 +273,7 @@ func (p *relayedProcess) Unblocked() {
 func (p *relayedProcess) Yielded(after uint64, reason uint8) {
 	p.w.recalledAt, p.w.fencedAt = time.Time{}, time.Time{}
 	p.relay.Stopped(after)
+	p.w.Changed()
 	p.forward(wire.AppendU64(nil, wire.Yield, after, int(reason)))
 }
 

@@ -44,6 +44,7 @@ func (p *remoteProcess) watch() {
 func (t *Table) requestRemote(host *peers.Peer, w *Worker) {
 	p := &remoteProcess{w: w, host: host}
 	w.process, p.number = p, t.shared.Of(host).remote.Add(p, w.Need, t.loop.Now())
+	t.remotes++
 	w.Job.Involve(host)
 	host.Send(wire.Hire, 0, w.request(p.number))
 }

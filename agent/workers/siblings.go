@@ -1,6 +1,8 @@
 package workers
 
 import (
+	"slices"
+
 	"google.golang.org/protobuf/proto"
 
 	"yr/agent/jobs"
@@ -31,24 +33,30 @@ func familyOf(j *jobs.Job, o *wirepb.Options) poolKey {
 	return keyOf(j, o)
 }
 
-func (p *pool) isSibling(other *pool) bool {
-	return p != other && p.family.job != nil && p.family == other.family
-}
-
 // meetSiblings is called when the pool becomes active.
 func (p *pool) meetSiblings() {
-	for _, other := range p.table.pools {
-		if p.isSibling(other) {
-			p.hasSiblings, other.hasSiblings = true, true
-			return // any further siblings have met each other
-		}
+	if p.family.job == nil {
+		return
+	}
+	siblings := p.table.families[p.family]
+	if len(siblings) > 0 { // any further siblings have met each other
+		p.hasSiblings, siblings[0].hasSiblings = true, true
+	}
+	p.table.families[p.family] = append(siblings, p)
+}
+
+func (p *pool) leaveFamily() {
+	families := p.table.families
+	families[p.family] = slices.DeleteFunc(families[p.family], func(other *pool) bool { return other == p })
+	if len(families[p.family]) == 0 {
+		delete(families, p.family)
 	}
 }
 
 // takeFromSibling reports whether the pool has got an idle worker.
 func (p *pool) takeFromSibling() bool {
-	for _, other := range p.table.pools {
-		if !p.isSibling(other) {
+	for _, other := range p.table.families[p.family] {
+		if other == p || other.queued() > 0 || other.picker.Pick(nil, 0, p.table.loop.Now()) == nil {
 			continue
 		}
 		for _, w := range other.workers {
@@ -63,8 +71,8 @@ func (p *pool) takeFromSibling() bool {
 // maySkipFairShares reports whether a sibling may get the worker even if it is marked to give way to waiting work.
 func (p *pool) maySkipFairShares(w *Worker) bool {
 	others := p.table.opt.Capacity.Waiting() + p.table.requests.queue.Len()
-	for _, other := range p.table.pools {
-		if p.family == other.family && other.demand.ticket.Queued() {
+	for _, other := range p.table.families[p.family] {
+		if other.demand.ticket.Queued() {
 			others--
 		}
 	}
@@ -73,8 +81,8 @@ func (p *pool) maySkipFairShares(w *Worker) bool {
 
 // giveToSibling reports whether a waiting pool has got the worker.
 func (p *pool) giveToSibling(w *Worker) bool {
-	for _, other := range p.table.pools {
-		if p.isSibling(other) && other.demand.ticket.Queued() && other.takeOver(w, p) {
+	for _, other := range p.table.families[p.family] {
+		if other != p && other.demand.ticket.Queued() && other.takeOver(w, p) {
 			return true
 		}
 	}
@@ -87,7 +95,7 @@ func (p *pool) takeOver(w *Worker, from *pool) bool {
 		return false
 	}
 	from.remove(w)
-	w.owner, p.workers = p, append(p.workers, w)
+	p.add(w)
 	p.dispatch()
 	p.demand.requeue()
 	return true

@@ -6,8 +6,6 @@
 package workers
 
 import (
-	"maps"
-	"slices"
 	"time"
 
 	"yr/agent/calls"
@@ -89,9 +87,12 @@ type Table struct {
 	pools     map[poolKey]*pool // those that have workers or queued calls
 	woken     map[*pool]bool
 	throttled map[*pool]bool
-	spread    map[yr.Node]int // the number of workers by spreadTo
-	delayed   map[*pool]bool  // those with calls that wait for particular nodes
-	sweptAt   time.Time
+	spread    map[yr.Node]int     // the number of workers by spreadTo
+	delayed   map[*pool]bool      // those with calls that wait for particular nodes
+	families  map[poolKey][]*pool // the active pools by their family
+	launching []*Worker           // the local workers that had not connected at the last launch
+	remotes   int                 // the number of workers that run on other nodes
+	ticks     ticks
 	shared    peers.State[shared]
 	requests  requests
 	fetches   relayFetches
@@ -116,7 +117,7 @@ func New(l *loop.Loop, opt Options) *Table {
 	t.requests.table, t.delayed = t, make(map[*pool]bool)
 	t.fetches = relayFetches{loop: l, limit: t.fetchLimit}
 	t.shared = peers.NewState(opt.Peers, func(*peers.Peer) *shared { return &shared{relayed: make(map[uint32]*relayedProcess)} })
-	t.spread = make(map[yr.Node]int)
+	t.spread, t.families = make(map[yr.Node]int), make(map[poolKey][]*pool)
 	return t
 }
 
@@ -145,36 +146,6 @@ func (t *Table) Grace(o *wirepb.Options) time.Duration {
 		return t.opt.Grace
 	}
 	return wire.Milliseconds(o.GetGraceMs())
-}
-
-// Tick does the periodic work, and returns the time until the next tick.
-func (t *Table) Tick() time.Duration {
-	t.fetches.tick(t.opt.Objects.ShortOfMemory())
-	next := loop.TickIdle
-	if len(t.throttled)+len(t.delayed)+t.requests.queue.Len() > 0 {
-		next = loop.TickBusy
-	}
-	t.requests.serve()
-	for _, p := range slices.Collect(maps.Keys(t.throttled)) {
-		delete(t.throttled, p)
-		p.dispatch()
-	}
-	for p := range t.delayed {
-		if len(p.locality.waiting) == 0 {
-			delete(t.delayed, p)
-			p.dispatchByLocality(nil) // withdraws the demands of the empty queues
-		} else {
-			p.dispatch()
-		}
-	}
-	for _, w := range t.workers {
-		next = min(next, w.tick())
-	}
-	if t.loop.Since(t.sweptAt) >= time.Duration(len(t.pools))*time.Millisecond { // the more pools, the less often
-		t.sweptAt = t.loop.Now()
-		maps.DeleteFunc(t.pools, func(_ poolKey, p *pool) bool { return p.retire() })
-	}
-	return next
 }
 
 // EndJob stops the pool workers of a job. The owner of an instance stops its worker, after the shutdown hook.

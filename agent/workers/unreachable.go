@@ -83,6 +83,7 @@ func (p *relayedProcess) WorkerTick(w *Worker) {
 		return
 	}
 	for o, since := range p.awaited {
+		w.TickIn(tickRunning)
 		if w.table.opt.Objects.Stalled(o) && w.table.loop.Since(since) > stallTimeout {
 			p.revoke(p.relay.Last())
 			return
@@ -95,4 +96,5 @@ func (p *relayedProcess) await(o *objects.Object) {
 		p.awaited = make(map[*objects.Object]time.Time)
 	}
 	p.awaited[o] = p.w.table.loop.Now()
+	p.w.Changed()
 }

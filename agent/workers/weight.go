@@ -28,8 +28,11 @@ func (w *Worker) weighIfComputing() {
 		return
 	}
 	runsSinceRestart := len(w.adopted) > 0
-	if runsSinceRestart || w.computed+w.load.Running(w.table.loop.Now()) >= weighAfter {
+	switch left := weighAfter - w.computed - w.load.Running(w.table.loop.Now()); {
+	case runsSinceRestart || left <= 0:
 		w.weighted = true
 		w.table.opt.Launcher.ApplyWeight(w.ID)
+	case w.load.Len() > 0:
+		w.TickIn(left)
 	}
 }

@@ -18,14 +18,8 @@ import (
 	"yr/pkg/yr"
 )
 
-const (
-	// lendAfter is how long a worker must be blocked before its CPU may go to a new process.
-	lendAfter = time.Millisecond
-	// minSlice is the least time for which a worker runs when accounts have to take turns.
-	minSlice = 2 * time.Second
-	// tickRunning is the interval of ticks for a worker that has no call waiting behind those that it runs.
-	tickRunning = 50 * time.Millisecond
-)
+// minSlice is the least time for which a worker runs when accounts have to take turns.
+const minSlice = 2 * time.Second
 
 // process is where a worker runs: a localProcess, a remoteProcess or a relayedProcess.
 type process interface {
@@ -71,7 +65,7 @@ type Owner interface {
 	WorkerResumed(w *Worker)
 	// WorkerAnswered reports results, and the average duration of their calls.
 	WorkerAnswered(w *Worker, each time.Duration)
-	// WorkerTick is called periodically while the worker is connected.
+	// WorkerTick is called for a connected worker after Changed and TickIn.
 	WorkerTick(w *Worker)
 	// WorkerRefused reports that a peer will not start the worker.
 	WorkerRefused(w *Worker, cause error)
@@ -124,6 +118,8 @@ type Worker struct {
 	onlyOn   yr.Node // if set, it is wanted only on this node, which has the arguments of its calls
 	spreadTo yr.Node // see spread.go; empty if something else has chosen its node
 
+	ticks       tickState
+	member      *dispatch.Member[*calls.Call, *Worker] // nil unless it is among the workers of a pool
 	load        dispatch.Load[*calls.Call]
 	adopted     []*calls.Call   // delivered by an earlier daemon
 	groupTasks  map[string]int  // the calls in load by concurrency group; nil if the instance has no groups
@@ -164,6 +160,7 @@ func (t *Table) NewWorker(owner Owner, j *jobs.Job, claim capacity.Claim) *Worke
 func (t *Table) add(w *Worker) {
 	t.workers[w.ID] = w
 	t.countSpread(w, 1)
+	w.startTicks()
 	w.Born, w.idleSince, w.defined = t.loop.Now(), t.loop.Now(), make(map[uint32]bool)
 	if w.countsForJob() {
 		w.Job.Add(jobs.Worker, 1)
@@ -173,6 +170,10 @@ func (t *Table) add(w *Worker) {
 func (t *Table) remove(w *Worker) {
 	delete(t.workers, w.ID)
 	t.countSpread(w, -1)
+	w.stopTicks()
+	if w.isRemote() {
+		t.remotes--
+	}
 	if w.countsForJob() {
 		w.Job.Add(jobs.Worker, -1)
 	}
@@ -244,6 +245,7 @@ func (w *Worker) Waits(reason string) {
 
 func (w *Worker) connect() {
 	w.joined, w.idleSince = true, w.table.loop.Now()
+	w.Changed()
 	w.owner.WorkerConnected(w)
 }
 
@@ -253,12 +255,14 @@ func (w *Worker) Blocked() bool { return !w.blockedAt.IsZero() }
 // block reports whether the worker has returned its unstarted calls.
 func (w *Worker) block(after uint64) (yielded bool) {
 	w.blockedAt, w.noYield = w.table.loop.Now(), after == wire.NoYield
+	w.Changed()
 	return !w.noYield
 }
 
 func (w *Worker) unblock() {
 	w.blockedAt, w.noYield = time.Time{}, false
 	w.load.Begins(w.table.loop.Now())
+	w.Changed()
 	w.table.opt.Capacity.ReclaimCPU(&w.Claim)
 }
 
@@ -349,6 +353,7 @@ func (w *Worker) stop(reason string, graceful bool) {
 
 func (w *Worker) markEnding(reason string) {
 	w.ending = reason
+	w.Changed()
 	w.table.opt.Capacity.MarkEnding(&w.Claim)
 }
 
@@ -383,32 +388,4 @@ func (w *Worker) StartError(op, subject string, e Exit) error {
 		return e.Cause
 	}
 	return yr.E(op, yr.WorkerLost, "%s ended before it could connect: %s; see %s/runtime-%s.err", subject, e.Text, w.table.opt.LogDir, w.ID)
-}
-
-// tick returns the time until the worker needs the next tick.
-func (w *Worker) tick() time.Duration {
-	t := w.table
-	if !w.killAt.IsZero() && t.loop.Now().After(w.killAt) {
-		w.killAt = time.Time{}
-		w.process.stop(false)
-	}
-	w.checkAborted()
-	w.checkRecall()
-	if !w.Connected() {
-		w.process.watch()
-		return loop.TickBusy
-	}
-	w.owner.WorkerTick(w)
-	switch {
-	case !w.Blocked() && w.Tasks() == 0:
-		return loop.TickIdle
-	case !w.Blocked() && w.Tasks() <= w.load.Concurrency:
-		return tickRunning
-	case !w.Blocked():
-	case t.loop.Since(w.blockedAt) >= lendAfter:
-		t.opt.Capacity.LendCPU(&w.Claim)
-	case t.contended():
-		return lendAfter
-	}
-	return loop.TickBusy
 }

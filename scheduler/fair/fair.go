@@ -103,6 +103,9 @@ func (u *Usage) share(o Owner, l level, gained, lost yr.Resources) (share float6
 
 // Compare is negative if a gets free resources before b, because it has the smaller share.
 func (u *Usage) Compare(a, b Owner) int {
+	if a == b {
+		return 0
+	}
 	l := competeAt(a, b)
 	return cmp.Compare(u.share(a, l, nil, nil), u.share(b, l, nil, nil))
 }
