@@ -9,6 +9,7 @@ import (
 	"yr/agent/calls"
 	"yr/agent/jobs"
 	"yr/agent/keys"
+	"yr/agent/loop"
 	"yr/agent/objects"
 	"yr/agent/workers"
 	"yr/pkg/wire"
@@ -47,6 +48,7 @@ type Instance struct {
 	restarts      uint32
 	moves         uint32 // the restarts that were due to moves
 
+	timer      loop.Timer
 	queue      queue
 	name       name
 	handles    handles
@@ -108,6 +110,7 @@ func (in *Instance) errorf(code yr.Code, format string, args ...any) error {
 
 func (in *Instance) setState(state yr.InstanceState, reason string) {
 	in.state, in.reason, in.since = state, reason, in.table.loop.Now()
+	in.tickIn(0)
 	if state != yr.StateScheduling {
 		in.demand.Cancel()
 	}

@@ -18,7 +18,15 @@ import (
 // maxIdleLanes bounds the lanes that an instance keeps for callers without calls.
 const maxIdleLanes = 256
 
-type lane = dispatch.Line[*calls.Call]
+type lane struct {
+	dispatch.Line[*calls.Call]
+	listed bool // it is in queue.turns
+}
+
+// A lane is a dispatch.Call, so that it can wait in a Line.
+
+func (*lane) Ended() bool { return false }
+func (*lane) Rank() int   { return 0 }
 
 type laneKey struct {
 	caller yr.Prefix // zero for an unordered instance
@@ -30,8 +38,10 @@ type queue struct {
 	all      calls.Set // unfinished calls, including those at the worker
 	pending  int       // calls that are not at the worker
 	lanes    map[laneKey]*lane
-	ready    lane          // of an unordered instance: the calls that have their arguments
-	estimate time.Duration // the moving average of a call's duration; 0: unknown
+	sweepAt  int                  // the number of lanes at which the empty ones are deleted
+	turns    dispatch.Line[*lane] // the lanes whose first call may wait only for the worker
+	ready    lane                 // of an unordered instance: the calls that have their arguments
+	estimate time.Duration        // the moving average of a call's duration; 0: unknown
 }
 
 // mailbox is an instance in its role as a calls.Target.
@@ -52,7 +62,7 @@ func (m mailbox) Submit(c *calls.Call) (remote bool) {
 	if m.in.proxy != nil {
 		return true
 	}
-	m.in.queue.enter(c)
+	m.in.enter(c)
 	if m.in.options.GetOrdered() {
 		m.in.laneOf(c).Push(c)
 	}
@@ -78,13 +88,15 @@ func (m mailbox) Ready(c *calls.Call) {
 }
 
 func (m mailbox) Requeue(c *calls.Call) {
-	m.in.queue.enter(c)
+	m.in.enter(c)
 	m.in.laneOf(c).PutBack(c)
+	m.in.queue.awaitTurn(m.in.laneOf(c))
 }
 
 func (m mailbox) Withdraw(c *calls.Call) {
 	m.in.queue.leave(c)
 	m.in.laneOf(c).Remove(c)
+	m.in.queue.awaitTurn(m.in.laneOf(c))
 }
 
 func (m mailbox) Detach(c *calls.Call, _ calls.State) {
@@ -118,7 +130,21 @@ func (m mailbox) DescribeSpan(c *calls.Call, s *telemetry.Span) {
 	}
 }
 
-func (q *queue) enter(c *calls.Call) { c.InMailbox, q.pending = true, q.pending+1 }
+func (in *Instance) enter(c *calls.Call) {
+	c.InMailbox = true
+	in.queue.pending++
+	if w := in.worker; w != nil && w.Blocked() { // see WorkerTick
+		w.Changed()
+	}
+}
+
+func (q *queue) awaitTurn(l *lane) {
+	if !l.listed {
+		l.listed = true
+		q.turns.Push(l)
+	}
+}
+
 func (q *queue) leave(c *calls.Call) { c.InMailbox, q.pending = false, q.pending-1 }
 
 func (in *Instance) laneOf(c *calls.Call) *lane {
@@ -133,8 +159,9 @@ func (in *Instance) laneOf(c *calls.Call) *lane {
 	if l == nil {
 		if q.lanes == nil {
 			q.lanes = make(map[laneKey]*lane)
-		} else if len(q.lanes) >= maxIdleLanes {
+		} else if len(q.lanes) >= max(maxIdleLanes, q.sweepAt) {
 			maps.DeleteFunc(q.lanes, func(_ laneKey, l *lane) bool { return l.Peek() == nil })
+			q.sweepAt = 2 * len(q.lanes)
 		}
 		l = &lane{}
 		q.lanes[key] = l
@@ -142,19 +169,23 @@ func (in *Instance) laneOf(c *calls.Call) *lane {
 	return l
 }
 
-// dispatch delivers as many calls as the worker takes now.
+// dispatch delivers as many calls as the worker takes now. The lanes take turns.
 func (in *Instance) dispatch() {
-	if in.queue.pending == 0 {
-		return
-	}
-	in.dispatchLane(&in.queue.ready)
-	for _, l := range in.queue.lanes {
+	turns := &in.queue.turns
+	for left := turns.Len(); left > 0 && turns.Len() > 0 && in.mayDeliver(); left-- {
+		l := turns.Peek()
+		turns.Pop()
+		l.listed = false
 		in.dispatchLane(l)
 	}
 }
 
 func (in *Instance) dispatchLane(l *lane) {
-	for c := l.Peek(); c != nil && c.HasArguments() && in.mayDeliver() && in.groupHasRoom(c.Group); c = l.Peek() {
+	for c := l.Peek(); c != nil && c.HasArguments(); c = l.Peek() {
+		if !in.mayDeliver() || !in.groupHasRoom(c.Group) {
+			in.queue.awaitTurn(l)
+			return
+		}
 		if in.worker.CanRead(c) {
 			l.Pop()
 			in.queue.leave(c)

@@ -53,7 +53,7 @@ type Table struct {
 	named     map[names.Key]*Instance
 	proxies   map[yr.ID]*Instance
 	bound     peers.State[bindings]
-	nextTick  time.Time
+	timers    loop.Timers[*Instance]
 	draining  bool
 	restarts  uint64
 }
@@ -74,6 +74,7 @@ func (t *Table) Get(id yr.ID) *Instance { return t.instances[id] }
 
 func (t *Table) add(in *Instance) {
 	t.instances[in.id] = in
+	in.tickIn(0)
 	in.job.Add(in.part(), 1)
 	in.holdHandleObject()
 }
@@ -84,6 +85,7 @@ func (t *Table) remove(in *Instance) bool {
 		return false
 	}
 	delete(t.instances, in.id)
+	t.timers.Stop(&in.timer)
 	in.demand.Cancel()
 	in.job.Add(in.part(), -1)
 	in.releaseHandleObject()
@@ -186,22 +188,6 @@ func (t *Table) enqueue(in *Instance) {
 		in.demand.TryStart()
 	}
 	in.demand.Raise()
-}
-
-// Tick applies the timeouts of instances. The more instances there are, the less often it looks.
-func (t *Table) Tick() {
-	if t.loop.Now().Before(t.nextTick) {
-		return
-	}
-	t.nextTick = t.loop.Now().Add(time.Duration(len(t.instances)/50) * time.Millisecond)
-	for _, in := range t.instances {
-		in.renewSavedState()
-		in.checkTimeouts()
-		in.endIfUnreachable()
-		if in.record != nil { // it leaves the queue while the node is isolated
-			in.demand.Raise()
-		}
-	}
 }
 
 // EndJob terminates the instances of a job that are not detached.

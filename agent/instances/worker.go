@@ -10,6 +10,7 @@ import (
 	"yr/agent/calls"
 	"yr/agent/capacity"
 	"yr/agent/dispatch"
+	"yr/agent/loop"
 	"yr/agent/objects"
 	"yr/agent/workers"
 	"yr/pkg/wire"
@@ -97,8 +98,12 @@ func (o owner) WorkerAnswered(_ *workers.Worker, each time.Duration) {
 func (o owner) WorkerTick(w *workers.Worker) {
 	if load := w.Load(); w.Blocked() && (o.in.queue.pending > 0 || load.Len() > load.Concurrency) {
 		for _, task := range load.Tasks() {
-			if c := task.Call; c != nil && (!c.HasWindow() || o.in.queue.all.OtherReconstructs(c)) {
+			switch c := task.Call; {
+			case c == nil:
+			case !c.HasWindow() || o.in.queue.all.OtherReconstructs(c):
 				c.LiftBackpressure()
+			default:
+				w.TickIn(loop.TickIdle) // an item may get lost later
 			}
 		}
 	}
@@ -191,5 +196,6 @@ func (in *Instance) countRestart() {
 	in.restarts++
 	if ms := in.options.GetRecoverTimeoutMs(); ms > 0 && in.recoverBy.IsZero() {
 		in.recoverBy = in.table.loop.Now().Add(wire.Milliseconds(ms))
+		in.tickIn(0)
 	}
 }
