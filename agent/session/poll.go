@@ -13,6 +13,8 @@ import (
 const (
 	// maxGuests bounds a poll group, because each guest adds a system call to every member's latency.
 	maxGuests = 7
+	// maxGroups bounds the cores that polling takes from the workers of a large machine.
+	maxGroups = 4
 	// afterHandOver is how many reads go without spinning after a write to a program in this process.
 	afterHandOver = 8
 )
@@ -80,7 +82,7 @@ func (r *reader) interrupted() bool {
 func (r *reader) join() (hosted *pollGroup, guest bool) {
 	pollGroups.Lock()
 	defer pollGroups.Unlock()
-	if len(pollGroups.all)+1 < runtime.GOMAXPROCS(0) {
+	if len(pollGroups.all) < min(maxGroups, runtime.GOMAXPROCS(0)-1) {
 		hosted = &pollGroup{}
 		pollGroups.all = append(pollGroups.all, hosted)
 		return hosted, false
