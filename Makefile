@@ -225,6 +225,10 @@ bench-llm: build ## vLLM's first token with a prefix on another node, and torch'
 bench-backup: build ## backup and restore, beside a plain copy with fsync (ARGS="100 1000", in MB)
 	PYTHONPATH=sdk/python $(PYTHON) bench/backup.py $(ARGS)
 
+.PHONY: bench-workers
+bench-workers: setup ## the daemon's CPU time and lock time for a call, with 16 to 4096 workers that only speak the protocol (ARGS="-only methods")
+	go run ./bench/workers $(ARGS)
+
 .PHONY: bench-room
 bench-room: build ## the wait for room that an idle worker of another kind holds, beside an empty node (ARGS=5 rounds)
 	PYTHONPATH=sdk/python $(PYTHON) bench/room.py $(ARGS)

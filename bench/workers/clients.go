@@ -9,7 +9,6 @@ import (
 	"net"
 	"os"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"yr/pkg/wire"
@@ -20,25 +19,22 @@ import (
 const (
 	socketVariable = "YR_BENCH_SOCKET"
 	workerCPU      = 500
-	// pacedRate is the number of calls that all workers together finish in a second.
-	pacedRate = 4000
-	// batchSize is the least number of unfinished calls of a program that sends batches.
-	batchSize = 512
+	// answerRate is how many times in a second all workers together send results.
+	answerRate = 3000
 )
 
-// load is how the calls behave. The programs always have at least two unfinished calls for each worker.
-type load int32
+// phase is a step of a measurement. From the first on, the programs have twice as many calls as the workers can run.
+type phase int
 
 const (
-	waitingCalls load = iota + 1 // no call ends
-	pacedCalls                   // every worker is busy, and the calls take as long as pacedRate requires
-	batchedCalls                 // the calls take no time
+	callsWait phase = iota + 1 // no call ends
+	callsEnd                   // the calls take as long as answerRate requires
 )
 
-// command is a message to the child process. It starts the programs, changes the load, or starts or kills a worker.
+// command is a message to the child process. It starts the programs, begins a phase, or starts or kills a worker.
 type command struct {
 	Shape  shape
-	Load   load
+	Phase  phase
 	Worker []byte
 	Token  string // empty if the worker is to be killed
 }
@@ -48,7 +44,6 @@ type clients struct {
 	socket   string
 	started  chan struct{} // is closed when all workers have started, and the programs may queue calls
 	released chan struct{} // is closed when the calls stop waiting
-	batched  atomic.Bool
 }
 
 func runClients(socket string) {
@@ -64,12 +59,10 @@ func runClients(socket string) {
 			for range c.Programs {
 				go c.runProgram()
 			}
-		case next.Load == waitingCalls:
+		case next.Phase == callsWait:
 			close(c.started)
-		case next.Load == pacedCalls:
+		case next.Phase == callsEnd:
 			close(c.released)
-		case next.Load == batchedCalls:
-			c.batched.Store(true)
 		case next.Token != "":
 			conn, _ := c.connect(&wirepb.Hello{Role: uint32(yr.RoleWorker), WorkerId: next.Worker, Token: next.Token})
 			workers[yr.ID(next.Worker)] = conn
@@ -107,10 +100,10 @@ func respond(conn net.Conn, bufferSize int, handle func(out []byte, h wire.Heade
 	}
 }
 
-// runWorker answers each call with its arguments.
+// runWorker answers each call with its arguments. The calls of a batch take their time together.
 func (c *clients) runWorker(conn net.Conn) {
 	var last uint64
-	recalled := false
+	recalled, answered := false, uint32(0)
 	respond(conn, 8<<10, func(out []byte, h wire.Header, body []byte) []byte {
 		switch {
 		case h.Type == wire.Recall:
@@ -121,12 +114,19 @@ func (c *clients) runWorker(conn net.Conn) {
 		case h.Type == wire.TaskType && !recalled:
 			task, _, _, err := wire.DecodeTask(body)
 			check(err)
-			if h.Flags&wire.Construct == 0 && !c.batched.Load() {
+			if len(out) == 0 {
+				answered = 0
+			}
+			if h.Flags&wire.Construct == 0 && answered%c.Batch == 0 {
+				if len(out) > 0 {
+					_, _ = conn.Write(out) // the next read fails too
+					out = out[:0]
+				}
 				<-c.released
-				mean := time.Duration(c.Workers) * time.Second / pacedRate
+				mean := time.Duration(c.Workers) * time.Second / answerRate
 				time.Sleep(mean/4 + rand.N(3*mean/2)) //nolint:gosec // no secret
 			}
-			last = h.Corr
+			last, answered = h.Corr, answered+1
 			return wire.AppendResult(out, h.Corr, task.ID, []wire.Value{{Data: task.Args}})
 		}
 		return out
@@ -149,8 +149,8 @@ func (c *clients) runProgram() {
 		return wire.AppendCall(out, 0, &wire.Call{ID: id, Target: target, Returns: 1, Args: id[:]})
 	}
 	callAll := func(out []byte) []byte {
-		for i := range share {
-			out = call(out, i+1)
+		for i := range share * c.Batch {
+			out = call(out, i/c.Batch+1)
 		}
 		return out
 	}
@@ -170,9 +170,6 @@ func (c *clients) runProgram() {
 			}
 			out = call(wire.AppendIDs(out, wire.Release, 0, []yr.ID{id}), targets[id])
 			delete(targets, id)
-			for c.batched.Load() && len(targets) < batchSize {
-				out = callAll(out)
-			}
 		}
 		return out
 	})
@@ -180,7 +177,7 @@ func (c *clients) runProgram() {
 
 // define returns the frames that create a program's instances, or define its function.
 func (c *clients) define(prefix yr.Prefix, instances uint32) (out []byte) {
-	code, options := []byte("code"), &wirepb.Options{Cpu: workerCPU, Ordered: true, ScheduleTimeoutMs: -1}
+	code, options := []byte("code"), &wirepb.Options{Cpu: workerCPU, Concurrency: c.Batch, ScheduleTimeoutMs: -1}
 	if !c.Instances {
 		return wire.AppendMessage(nil, wire.Define, 0, &wirepb.Function{Number: 1, CodeId: code, Code: code, Options: options})
 	}

@@ -9,6 +9,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"regexp"
 	"runtime"
 	"runtime/pprof"
 	"slices"
@@ -20,14 +21,15 @@ import (
 var (
 	rounds  = flag.Int("rounds", 3, "the number of measurements, of which the median is printed")
 	period  = flag.Duration("period", 2*time.Second, "the length of one measurement")
-	only    = flag.String("only", "", "measure the rows whose names contain this text")
-	profile = flag.String("profile", "", "a file for the CPU profile of the last row's paced calls")
+	only    = flag.String("only", "", "measure the rows that match this regular expression")
+	profile = flag.String("profile", "", "a file for the CPU profile of the last row")
 )
 
 // shape is one row of the table.
 type shape struct {
 	Workers, Programs int
-	Instances         bool // the calls are those of methods, and each worker has an instance
+	Instances         bool   // the calls are those of methods, and each worker has an instance
+	Batch             uint32 // how many calls a worker runs and answers together
 }
 
 func (s shape) String() string {
@@ -35,7 +37,7 @@ func (s shape) String() string {
 	if s.Instances {
 		kind = "methods"
 	}
-	return fmt.Sprintf("%s, %d workers, %d programs", kind, s.Workers, s.Programs)
+	return fmt.Sprintf("%s, batches of %d | %d | %d", kind, s.Batch, s.Workers, s.Programs)
 }
 
 // cost is what the daemon has used.
@@ -50,13 +52,14 @@ func main() {
 		return
 	}
 	flag.Parse()
-	fmt.Println("| | paced: calls/s | CPU, us/call | lock, us/call | waiting: % of a core " +
-		"| batched: calls/s | CPU, us/call | lock, us/call |\n" + strings.Repeat("|---", 8) + "|")
+	fmt.Println("| calls | workers | programs | calls/s | CPU, us/call | lock, us/call | all calls wait: % of a core |")
+	fmt.Println(strings.Repeat("|---", 7) + "|")
 	for _, s := range []shape{
-		{16, 1, false}, {256, 1, false}, {4096, 1, false}, {256, 16, false}, {4096, 256, false},
-		{16, 1, true}, {4096, 256, true},
+		{16, 1, false, 1}, {256, 16, false, 1}, {4096, 1, false, 1}, {4096, 256, false, 1},
+		{16, 1, true, 1}, {4096, 256, true, 1},
+		{16, 1, false, 16}, {4096, 256, false, 16},
 	} {
-		if strings.Contains(s.String(), *only) {
+		if regexp.MustCompile(*only).MatchString(s.String()) {
 			measureRow(s)
 		}
 	}
@@ -65,24 +68,19 @@ func main() {
 func measureRow(s shape) {
 	d := startDaemon(s)
 	defer d.stop()
-	waiting := d.measure(waitingCalls, "")
-	paced := d.measure(pacedCalls, *profile)
+	waiting, busy := d.measure(callsWait, ""), d.measure(callsEnd, *profile)
 	if workers := d.router.Workers(); workers != s.Workers {
 		panic(fmt.Sprintf("%s: the node has %d workers", s, workers))
 	}
-	batched := d.measure(batchedCalls, "")
-	fmt.Printf("| %s | %s | %.2f | %s |\n", s, paced.perCall(), 100*waiting.cpu/waiting.elapsed, batched.perCall())
-}
-
-func (c cost) perCall() string {
-	return fmt.Sprintf("%.0f | %.1f | %.2f", 1e6*c.calls/c.elapsed, c.cpu/c.calls, c.lock/c.calls)
+	fmt.Printf("| %s | %.0f | %.1f | %.1f | %.1f |\n",
+		s, 1e6*busy.calls/busy.elapsed, busy.cpu/busy.calls, busy.lock/busy.calls, 100*waiting.cpu/waiting.elapsed)
 }
 
 // measure returns the round with the median CPU time.
-func (d *daemon) measure(l load, profilePath string) cost {
-	d.send(command{Load: l})
+func (d *daemon) measure(p phase, profilePath string) cost {
+	d.send(command{Phase: p})
 	runtime.GC()
-	time.Sleep(2 * time.Second) // the calls of the previous load end
+	time.Sleep(2 * time.Second) // until the load is steady
 	if profilePath != "" {
 		check(pprof.StartCPUProfile(must(os.Create(profilePath))))
 		defer pprof.StopCPUProfile()
@@ -99,9 +97,9 @@ func (d *daemon) measure(l load, profilePath string) cost {
 }
 
 func (d *daemon) used() cost {
+	counters := d.router.Counters()
 	var usage syscall.Rusage
 	check(syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
-	counters := d.router.Counters()
 	return cost{
 		elapsed: float64(time.Now().UnixMicro()), cpu: float64(usage.Utime.Nano()+usage.Stime.Nano()) / 1000,
 		lock: float64(counters["lock_held_micros_total"]), calls: float64(counters["calls_total"]),
