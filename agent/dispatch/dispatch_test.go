@@ -194,9 +194,18 @@ func TestWanted(t *testing.T) {
 }
 
 func TestAverageFollowsSlowly(t *testing.T) {
-	require.Equal(t, time.Second, Average(0, time.Second))
-	require.Equal(t, 2*time.Second, Average(time.Second, 5*time.Second))
-	require.Positive(t, Average(0, 0), "0 is not known")
+	var single, instant, batched Average
+	single.Add(1, time.Second)
+	require.Equal(t, time.Second, single.Estimate)
+	single.Add(1, 5*time.Second)
+	require.Equal(t, 2*time.Second, single.Estimate)
+	instant.Add(1, 0)
+	require.Positive(t, instant.Estimate, "0 is not known")
+	batched.Add(100, 10*time.Microsecond)
+	batched.Add(1, 3*time.Millisecond)
+	require.Less(t, batched.Estimate, 20*time.Microsecond, "one slow wakeup does not spread short calls")
+	batched.Add(1, time.Second)
+	require.Greater(t, batched.Estimate, Window, "nothing is sent ahead after one long call")
 }
 
 // BenchmarkCall is the way of one call: queued, given to one of eight workers, and answered.

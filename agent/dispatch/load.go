@@ -178,11 +178,24 @@ func (l *Load[C]) Stuck(now time.Time) bool {
 	return l.n > l.Concurrency && now.Sub(l.since) > MaxQueueDelay
 }
 
-// Average is a moving average of how long a call takes; it trusts its first sample.
-func Average(old, sample time.Duration) time.Duration {
-	sample = max(sample, 100*time.Nanosecond)
-	if old == 0 {
-		return sample
+// Average is a moving average of a call's duration, in which a batch counts by its number of calls. The time of a
+// small batch is mostly that of waking its worker. If it counted as much as a large one, short calls would look long,
+// and would be spread over ever more workers in ever smaller batches.
+type Average struct {
+	Estimate time.Duration // 0: unknown
+	weight   float64
+}
+
+// Add takes a batch of calls and their mean duration. The first batch is trusted.
+//
+// hot: once per batch of results.
+func (a *Average) Add(calls int, each time.Duration) {
+	const kept = 0.75 // of the weight, with each batch
+	each = max(each, 100*time.Nanosecond)
+	if a.Estimate == 0 {
+		a.Estimate, a.weight = each, float64(calls)/(1-kept)
+		return
 	}
-	return (old*3 + sample) / 4
+	a.weight = a.weight*kept + float64(calls)
+	a.Estimate += time.Duration(float64(each-a.Estimate) * float64(calls) / a.weight)
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"go.opentelemetry.io/otel/attribute"
 
@@ -41,7 +40,7 @@ type queue struct {
 	sweepAt  int                  // the number of lanes at which the empty ones are deleted
 	turns    dispatch.Line[*lane] // the lanes whose first call may wait only for the worker
 	ready    lane                 // of an unordered instance: the calls that have their arguments
-	estimate time.Duration        // the moving average of a call's duration; 0: unknown
+	duration dispatch.Average     // of a call
 }
 
 // mailbox is an instance in its role as a calls.Target.
@@ -189,7 +188,7 @@ func (in *Instance) dispatchLane(l *lane) {
 		if in.worker.CanRead(c) {
 			l.Pop()
 			in.queue.leave(c)
-			in.worker.Deliver(c, in.queue.estimate)
+			in.worker.Deliver(c, in.queue.duration.Estimate)
 		} else if !in.options.GetOrdered() {
 			l.Pop() // Ready adds it again
 		}
@@ -199,7 +198,7 @@ func (in *Instance) dispatchLane(l *lane) {
 func (in *Instance) mayDeliver() bool {
 	w, l := in.worker, in.table.loop
 	return w != nil && in.state == yr.StateRunning && in.move.next == nil && !l.Recovering() &&
-		w.Open() && w.Load().Takes(cmp.Or(in.queue.estimate, dispatch.Window), false, l.Now())
+		w.Open() && w.Load().Takes(cmp.Or(in.queue.duration.Estimate, dispatch.Window), false, l.Now())
 }
 
 // transferCalls submits all calls to another instance, or again to this one, in their original order.

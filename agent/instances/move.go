@@ -175,7 +175,7 @@ func (in *Instance) callSave(done func(obstacle string)) {
 			done(string(result.Value.Bytes))
 		}
 	}))
-	in.worker.Deliver(c, in.queue.estimate)
+	in.worker.Deliver(c, in.queue.duration.Estimate)
 }
 
 func (in *Instance) checkHasSaved(done func(obstacle string)) {

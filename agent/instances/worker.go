@@ -9,7 +9,6 @@ import (
 
 	"yr/agent/calls"
 	"yr/agent/capacity"
-	"yr/agent/dispatch"
 	"yr/agent/loop"
 	"yr/agent/objects"
 	"yr/agent/workers"
@@ -87,8 +86,8 @@ func (o owner) Constructed(w *workers.Worker, values []wire.Value) bool {
 }
 
 // hot: once per batch of results.
-func (o owner) WorkerAnswered(_ *workers.Worker, each time.Duration) {
-	o.in.queue.estimate = dispatch.Average(o.in.queue.estimate, each)
+func (o owner) WorkerAnswered(_ *workers.Worker, count int, each time.Duration) {
+	o.in.queue.duration.Add(count, each)
 	o.in.saveIfPaused()
 	o.in.dispatch()
 }

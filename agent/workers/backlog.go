@@ -33,8 +33,8 @@ func (p *pool) Backlog() capacity.Backlog {
 	}
 	f, concurrency := functionOf(first), max(1, int(p.claim.Options.GetConcurrency()))
 	workers := (p.queued() + concurrency - 1) / concurrency
-	if f.estimate > 0 && f.estimate < minWorkPerWorker && !p.stalled() {
-		workers = int(time.Duration(workers) * f.estimate / minWorkPerWorker)
+	if f.duration.Estimate > 0 && f.duration.Estimate < minWorkPerWorker && !p.stalled() {
+		workers = int(time.Duration(workers) * f.duration.Estimate / minWorkPerWorker)
 		if len(p.workers) == 0 {
 			workers = max(1, workers)
 		}

@@ -233,7 +233,7 @@ func (f ownFrames) EndOfResults(count int) {
 		w.idleSince = now
 	}
 	w.Changed()
-	w.owner.WorkerAnswered(w, w.load.Answered(count, now))
+	w.owner.WorkerAnswered(w, count, w.load.Answered(count, now))
 }
 
 func (f ownFrames) Blocked(after uint64) {

@@ -139,7 +139,7 @@ func (q *nodeQueue) serve(next *calls.Call, pick func(*calls.Call) *Worker) {
 
 func (q *nodeQueue) pickOnOwnNode(c *calls.Call) *Worker {
 	p := q.pool
-	w := p.picker.PickOn(p.pickerNode(q.node), functionOf(c).estimate, p.table.loop.Now())
+	w := p.picker.PickOn(p.pickerNode(q.node), functionOf(c).duration.Estimate, p.table.loop.Now())
 	if w == nil || p.mustNotFetch(w, c) {
 		return nil
 	}
@@ -149,7 +149,7 @@ func (q *nodeQueue) pickOnOwnNode(c *calls.Call) *Worker {
 func (q *nodeQueue) pickAnywhere(c *calls.Call) *Worker {
 	p := q.pool
 	allowed := func(w *Worker) bool { return q.mayRunOn(c, w.node()) && !p.mustNotFetch(w, c) }
-	return p.picker.PickAllowed(allowed, functionOf(c).estimate, p.table.loop.Now())
+	return p.picker.PickAllowed(allowed, functionOf(c).duration.Estimate, p.table.loop.Now())
 }
 
 func (q *nodeQueue) hasWorker() bool { return slices.ContainsFunc(q.pool.byNode[q.node], q.servedBy) }

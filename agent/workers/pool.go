@@ -34,8 +34,8 @@ type function struct {
 	forWorkers  *wirepb.Options // which errors are retryable, and the memory; these differ between the functions of a worker
 	invalid     error           // why no call can run
 	pool        *pool
-	producer    bool          // its last result was large
-	estimate    time.Duration // the moving average of a call's duration; 0: unknown
+	producer    bool             // its last result was large
+	duration    dispatch.Average // of a call
 }
 
 // Define returns the target for calls of a function. If invalid is not nil, they fail with that error.
@@ -234,7 +234,7 @@ func (p *pool) dispatchQueue() {
 			p.throttle()
 			return
 		}
-		w := p.pick(c, f.estimate)
+		w := p.pick(c, f.duration.Estimate)
 		if w == nil {
 			if k := &p.table.ticks; !p.backlogged && len(p.workers) > 0 {
 				p.backlogged, k.backlogged = true, append(k.backlogged, p)
@@ -252,7 +252,7 @@ func (p *pool) assign(c *calls.Call, w *Worker) {
 	p.last, p.progressed = w, true
 	if w.CanRead(c) {
 		delete(p.fetching, c)
-		w.Deliver(c, functionOf(c).estimate)
+		w.Deliver(c, functionOf(c).duration.Estimate)
 	} else if w.isLocal() && c.Input().AtPeers {
 		p.fetching[c] = true
 	}
@@ -388,7 +388,7 @@ func (p *pool) WantsWorkers() (int, *calls.Caller) {
 
 // wanted returns how many more workers some queued calls need, beyond the starting workers that are useful to them.
 func (p *pool) wanted(first *calls.Call, queued int, useful func(*Worker) bool) int {
-	wanted := dispatch.Wanted(queued, max(1, int(p.claim.Options.GetConcurrency())), functionOf(first).estimate)
+	wanted := dispatch.Wanted(queued, max(1, int(p.claim.Options.GetConcurrency())), functionOf(first).duration.Estimate)
 	for _, w := range p.starting {
 		if useful(w) {
 			wanted--
@@ -424,10 +424,10 @@ func (p *pool) WorkerResumed(w *Worker) {
 	p.dispatch()
 }
 
-func (p *pool) WorkerAnswered(w *Worker, each time.Duration) {
+func (p *pool) WorkerAnswered(w *Worker, count int, each time.Duration) {
 	if f, ok := w.lastTarget.(*function); ok {
 		f.producer = w.lastLarge
-		f.estimate = dispatch.Average(f.estimate, each)
+		f.duration.Add(count, each)
 	}
 	w.countCall(each)
 	if p.hasSiblings && w.idle() && p.maySkipFairShares(w) && p.giveToSibling(w) {

@@ -279,8 +279,8 @@ func (p *relayedProcess) Yielded(after uint64, reason uint8) {
 
 // A relayedProcess implements Owner.
 
-func (p *relayedProcess) WorkerResumed(*Worker)                 {}
-func (p *relayedProcess) WorkerAnswered(*Worker, time.Duration) {}
+func (p *relayedProcess) WorkerResumed(*Worker)                      {}
+func (p *relayedProcess) WorkerAnswered(*Worker, int, time.Duration) {}
 func (p *relayedProcess) WorkerRefused(w *Worker, cause error) {
 	w.table.refuse(p.peer, p.number, cause)
 }

@@ -64,7 +64,7 @@ type Owner interface {
 	// WorkerResumed reports that the worker is reachable again after the restart of a daemon.
 	WorkerResumed(w *Worker)
 	// WorkerAnswered reports results, and the average duration of their calls.
-	WorkerAnswered(w *Worker, each time.Duration)
+	WorkerAnswered(w *Worker, count int, each time.Duration)
 	// WorkerTick is called for a connected worker after Changed and TickIn.
 	WorkerTick(w *Worker)
 	// WorkerRefused reports that a peer will not start the worker.
