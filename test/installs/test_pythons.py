@@ -36,7 +36,8 @@ def test_the_first_commands_of_the_readme(machine: Machine, python_wheel: Path) 
     folder = machine.install(sys.executable, python_wheel)
     readme = (ROOT / "README.md").read_text()
     commands, program = (re.findall(f"```{kind}\n(.*?)```", readme, re.DOTALL)[0] for kind in ("sh", "python"))
-    (machine.home / "first.py").write_text(program)
+    (machine.home / "examples").mkdir()
+    (machine.home / "examples/first.py").write_text(program)
     # The function keeps this cluster apart from others on the machine.
     script = f"""yr() {{
     case $1 in

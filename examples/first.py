@@ -1,0 +1,11 @@
+import yr
+
+yr.init()
+
+
+@yr.invoke
+def square(n: int) -> int:
+    return n * n
+
+
+print(yr.get([square.invoke(n) for n in range(5)]))  # prints: [0, 1, 4, 9, 16]
