@@ -51,8 +51,11 @@ func (l *Ledger) MarkBusy(by string) { l.used.record(l.loop.Now(), by, false) }
 // IdleFor returns for how long the node has had no reservations other than those of idle workers.
 func (l *Ledger) IdleFor() time.Duration {
 	now := l.loop.Now()
+	temporary := l.Temporary() // only such a node reports what uses it
 	for _, r := range l.rows {
 		switch {
+		case !temporary && l.used.at.Equal(now):
+			return 0
 		case r.ending:
 		case r.worker == nil:
 			l.used.record(now, r.owner.Account, false)

@@ -20,6 +20,8 @@ import (
 const (
 	// rotateEvery is how often sizes are checked. A log exceeds its limit by what its worker prints in that time.
 	rotateEvery = 2 * time.Second
+	// rotatePerWorker lengthens that interval on a node with many workers, each of which costs two system calls.
+	rotatePerWorker = 4 * time.Millisecond
 	// readGrace is how long an ended worker's log stays whatever the number and size of the others: its driver may still read it.
 	readGrace = time.Minute
 )
@@ -53,6 +55,7 @@ func (l *Launcher) tendLogs() {
 		case now := <-tick.C:
 			c.limits = l.logLimits()
 			c.rotate()
+			tick.Reset(max(rotateEvery, time.Duration(len(c.running))*rotatePerWorker))
 			if every := c.limits.CleanEvery; every > 0 && now.Sub(cleaned) >= every {
 				c.expire(now)
 				cleaned = now

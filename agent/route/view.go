@@ -33,7 +33,9 @@ type Load struct {
 // Load returns the next report.
 func (r *Router) Load() Load {
 	lock := r.loop.View()
-	r.markDrivers()
+	if r.capacity.Temporary() || r.capacity.IdleFor() > 0 {
+		r.markDrivers()
+	}
 	empty := r.workers.Len() == 0 && len(r.workBlockers(1)) == 0
 	l := Load{r.capacity.Report(), r.workers.Len(), r.capacity.Waiting(), empty, r.capacity.IdleFor(), r.occupancy()}
 	lock.Unlock()
