@@ -1,3 +1,5 @@
+//go:build linux && !client
+
 package cli
 
 import (
@@ -6,7 +8,6 @@ import (
 	"net"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -178,17 +179,6 @@ func scheme(f *session.File) string {
 		return "https"
 	}
 	return "http"
-}
-
-func tokenFile(f *session.File) string { return filepath.Join(f.DataDir, "token") }
-
-// readToken returns the cluster token, or how to get it if this user may not read it.
-func readToken(f *session.File) string {
-	token, err := os.ReadFile(tokenFile(f))
-	if err != nil {
-		return "TOKEN"
-	}
-	return strings.TrimSpace(string(token))
 }
 
 // Block stays until the cluster ends. Ctrl-C, or the end of the terminal, leaves

@@ -12,29 +12,28 @@ import (
 	"strings"
 
 	"yr/cli/pyproject"
-	applicationsapi "yr/gateway/applications"
 	"yr/gateway/client"
 	"yr/gateway/client/apps"
 	"yr/pkg/yr"
-	"yr/workloads/applications"
+	"yr/workloads/appspec"
 )
 
 // Application is the target of a command about one application.
 type Application struct {
-	applications.ID
+	appspec.ID
 	Where  Where
 	Client *client.Client
 	Out    *Output
 }
 
 // ApplicationID returns the ID of an application. Without a name, it is the application in the current folder.
-func ApplicationID(name string, tenant yr.Tenant) (id applications.ID, err error) {
+func ApplicationID(name string, tenant yr.Tenant) (id appspec.ID, err error) {
 	if name == "" || name == "." {
 		if name, err = pyproject.Name("."); err != nil {
 			return id, fmt.Errorf("name the application, or run this in its folder: %w", err)
 		}
 	}
-	id = applications.ID{Tenant: cmp.Or(tenant, yr.DefaultTenant), Name: name}
+	id = appspec.ID{Tenant: cmp.Or(tenant, yr.DefaultTenant), Name: name}
 	return id, id.Check()
 }
 
@@ -43,7 +42,7 @@ func SuggestApplication(ctx context.Context, c *client.Client, tenant yr.Tenant,
 	if !client.IsNoSuchFunction(failure) {
 		return failure
 	}
-	if _, err := apps.Of(c).Application(ctx, applications.ID{Tenant: tenant, Name: name}); err != nil {
+	if _, err := apps.Of(c).Application(ctx, appspec.ID{Tenant: tenant, Name: name}); err != nil {
 		return failure
 	}
 	return fmt.Errorf("%[1]s is an application; use `yr apps rollback %[1]s` or `yr apps remove %[1]s`, or name a service as %[1]s/NAME", name)
@@ -125,7 +124,7 @@ func (a Application) History(ctx context.Context) error {
 
 // Rollback releases a copy of an earlier release. Number 0 is the release before the current one.
 func (a Application) Rollback(ctx context.Context, number int, withSecrets bool) error {
-	to := applicationsapi.Rollback{To: number, WithSecrets: withSecrets}
+	to := appspec.Rollback{To: number, WithSecrets: withSecrets}
 	outcome, err := apps.Of(a.Client).RollbackApplication(ctx, a.ID, to)
 	if err != nil {
 		return err
@@ -180,7 +179,7 @@ func (a Application) SetSecrets(ctx context.Context, args, files []string) (err 
 	if len(values) == 0 {
 		return yr.E("set secrets", yr.ParamInvalid, "none are given; write NAME, NAME=VALUE or --env-file FILE")
 	}
-	if err := apps.Of(a.Client).ChangeSecrets(ctx, a.ID, applications.SecretChanges{Set: values}); err != nil {
+	if err := apps.Of(a.Client).ChangeSecrets(ctx, a.ID, appspec.SecretChanges{Set: values}); err != nil {
 		return err
 	}
 	names := slices.Sorted(maps.Keys(values))
@@ -191,7 +190,7 @@ func (a Application) SetSecrets(ctx context.Context, args, files []string) (err 
 
 // DeleteSecrets deletes all the named secrets, or none.
 func (a Application) DeleteSecrets(ctx context.Context, names []string) error {
-	if err := apps.Of(a.Client).ChangeSecrets(ctx, a.ID, applications.SecretChanges{Delete: names}); err != nil {
+	if err := apps.Of(a.Client).ChangeSecrets(ctx, a.ID, appspec.SecretChanges{Delete: names}); err != nil {
 		return err
 	}
 	return a.Out.Value(names, func() {

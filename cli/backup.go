@@ -4,15 +4,10 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"math"
-	"os"
 	"path/filepath"
-	"time"
 
 	"yr/gateway/client"
-	"yr/master/backup"
-	"yr/pkg/datadir"
-	"yr/pkg/session"
+	"yr/pkg/disk"
 	"yr/pkg/yr"
 )
 
@@ -29,7 +24,7 @@ func Backup(ctx context.Context, c *client.Client, path string, local bool, out 
 	}
 	var n int64
 	began := false
-	err = backup.WriteFile(path, func(w io.Writer) (err error) {
+	err = disk.WriteFile(path, func(w io.Writer) (err error) {
 		began = true
 		n, err = c.Backup(ctx, w, local)
 		switch {
@@ -49,86 +44,5 @@ func Backup(ctx context.Context, c *client.Client, path string, local bool, out 
 	out.Printf("%s written, %s; it holds the cluster's state, so keep it as carefully as the token.\n"+
 		"It does not hold the files of applications (lasting folders and $YR_APP_DATA) or your own databases.\n"+
 		"A restore needs the cluster's present token; keep that in another place.\n", path, size(uint64(n))) //nolint:gosec // a length
-	return nil
-}
-
-// VerifyBackup checks a backup and says what it holds. "-" is standard input.
-func VerifyBackup(ctx context.Context, path string, out *Output) error {
-	from := os.Stdin
-	if path != "-" {
-		var err error
-		if from, err = openBackup(path); err != nil {
-			return err
-		}
-		defer from.Close()
-	}
-	c, err := backup.Verify(ctx, from)
-	if err != nil {
-		return err
-	}
-	return out.Value(c, func() { out.Printf("%s is intact. %s", path, describeBackup(c)) })
-}
-
-func openBackup(path string) (*os.File, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, yr.E("read the backup", yr.ParamInvalid, "%v", err)
-	}
-	return f, nil
-}
-
-func describeBackup(c backup.Contents) string {
-	text := fmt.Sprintf("It has %s of records, and was taken at %s", size(uint64(c.RecordsBytes)), c.Taken.UTC().Format(time.RFC3339)) //nolint:gosec // a length
-	if c.Cluster != "" {
-		text += fmt.Sprintf(" by master %s of cluster %s", c.Node, c.Cluster)
-	}
-	if c.Local {
-		text += ", without a majority, so it may lack the last acknowledged writes"
-	}
-	return text + ".\n"
-}
-
-// Restore verifies a backup and unpacks it into an unused data directory, where the next `yr start --master` begins a
-// new cluster from it.
-func Restore(ctx context.Context, path string, place DataDirOptions, out *Output) error {
-	from, err := openBackup(path)
-	if err != nil {
-		return err
-	}
-	defer from.Close()
-	if st, err := from.Stat(); err != nil || !st.Mode().IsRegular() {
-		return yr.E("restore", yr.ParamInvalid, "%s is not a backup: it is no file", path)
-	}
-	c, err := backup.Verify(ctx, from)
-	if err != nil {
-		return err
-	}
-	dir, lock, err := place.lock(out)
-	if err != nil {
-		return err
-	}
-	defer lock.Close()
-	if err := checkUnused(dir); err != nil {
-		return err
-	}
-	if err := backup.Restore(ctx, io.NewSectionReader(from, 0, math.MaxInt64), dir); err != nil {
-		return err
-	}
-	out.Printf("%s is restored in %s. %s`yr start --master` on this data directory begins a new cluster from it.\n"+
-		"Give it the old token (--token-file): environments and code in the backup are encrypted with it.\n", path, dir, describeBackup(c))
-	return nil
-}
-
-// checkUnused refuses a data directory in which a node has run, or a backup has been restored.
-func checkUnused(dir string) error {
-	if m, err := datadir.ReadMembership(dir); err != nil || m.Unfinished == backup.Restoring {
-		return err
-	}
-	for _, name := range []string{datadir.RegistryDir, datadir.RecordsDir, datadir.IdentityFile, filepath.Base(session.RestoreFile(dir))} {
-		if exists(filepath.Join(dir, name)) {
-			return yr.E("restore", yr.KeyExists,
-				"the data directory %s is in use: it holds %s. Choose an empty one with %s, or set its contents aside with `yr reset-node`", dir, name, datadir.Option)
-		}
-	}
 	return nil
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/gateway"
-	"yr/gateway/api"
 	"yr/gateway/client"
 	"yr/gateway/httpapi"
 	"yr/pkg/session"
@@ -74,7 +73,7 @@ func TestBackupsAreWholeOrAbsent(t *testing.T) {
 func TestProgressIsToldWhenItChanges(t *testing.T) {
 	var b bytes.Buffer
 	tell := tellProgress(&Output{Out: &b})
-	for _, p := range []api.Progress{{Node: "n", Instances: 1, Calls: 2}, {Node: "n", Instances: 1, Calls: 2}, {Node: "n", Calls: 1}, {Node: "n"}, {Node: "n", Reason: "silent"}} {
+	for _, p := range []httpapi.DrainProgress{{Node: "n", Instances: 1, Calls: 2}, {Node: "n", Instances: 1, Calls: 2}, {Node: "n", Calls: 1}, {Node: "n"}, {Node: "n", Reason: "silent"}} {
 		tell(p)
 	}
 	require.Equal(t, "node n still runs 1 instance and 2 calls\nnode n still runs 0 instances and 1 call\nnode n still runs 0 instances and 0 calls, and perhaps more: silent\n", b.String())
@@ -87,7 +86,7 @@ func TestHowManyLossesTheMastersSurvive(t *testing.T) {
 		3: "the cluster has 3 masters and survives the loss of 1",
 		5: "the cluster has 5 masters and survives the loss of 2",
 	} {
-		require.Equal(t, want, survives(httpapi.Page[api.MasterView]{Total: n}))
+		require.Equal(t, want, survives(httpapi.Page[httpapi.MasterView]{Total: n}))
 	}
 }
 

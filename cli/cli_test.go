@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"yr/gateway/scheduler"
+	"yr/gateway/httpapi"
 	"yr/pkg/config"
 	"yr/pkg/yr"
 )
@@ -36,8 +36,8 @@ func TestStatusLeavesOutWhatItDoesNotKnow(t *testing.T) {
 	require.Equal(t, "Cluster Status:\n  ReadyAgentsCount: 0\n", statusView{}.String())
 	v := statusView{ReadyAgents: 2}
 	v.Resource.ID, v.Resource.OwnerID = "u", "o"
-	v.Resource.Capacity.Resources = map[string]scheduler.Amount{
-		"ssd": {Scalar: scheduler.Scalar{Value: 1}}, "CPU": {Scalar: scheduler.Scalar{Value: 3999.6}},
+	v.Resource.Capacity.Resources = map[string]httpapi.Amount{
+		"ssd": {Scalar: httpapi.Scalar{Value: 1}}, "CPU": {Scalar: httpapi.Scalar{Value: 3999.6}},
 	}
 	require.Equal(t, "Cluster Status:\n  ReadyAgentsCount: 2\n  Resource: id=u owner=o\n    capacity: CPU=4000 ssd=1\n", v.String())
 }

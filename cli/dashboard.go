@@ -5,8 +5,9 @@ import (
 	"context"
 	"os"
 	"os/exec"
+	"runtime"
 
-	"yr/gateway/dashboard"
+	"yr/gateway/httpapi"
 )
 
 // Dashboard prints a link that logs a browser in, and opens it if asked to.
@@ -29,11 +30,15 @@ func Dashboard(ctx context.Context, w Where, open bool, out *Output) error {
 		return err
 	}
 	if open {
-		if err := exec.Command("xdg-open", link.URL).Start(); err != nil {
+		opener := "xdg-open"
+		if runtime.GOOS == "darwin" {
+			opener = "open"
+		}
+		if err := exec.Command(opener, link.URL).Start(); err != nil {
 			out.Warnf("no browser could be started (%v); open the link yourself", err)
 		}
 	}
 	return out.Value(link, func() {
-		out.Printf("%s\nThis link logs in once, within %.0f minutes.\n", link.URL, dashboard.CodeLifetime.Minutes())
+		out.Printf("%s\nThis link logs in once, within %.0f minutes.\n", link.URL, httpapi.DashboardCodeLifetime.Minutes())
 	})
 }

@@ -9,8 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"yr/gateway/multinode"
-	"yr/gateway/scheduler"
+	"yr/gateway/httpapi"
 	"yr/pkg/certs"
 	"yr/pkg/config"
 	"yr/pkg/session"
@@ -54,11 +53,11 @@ func webTLS(own config.TLS) *tls.Config {
 }
 
 // multinodeURL is what `yr status` shows to users of multinode.
-func multinodeURL(info scheduler.MasterInfo) string {
+func multinodeURL(info httpapi.MasterInfo) string {
 	if info.Frontend == "" {
 		return ""
 	}
-	return cmp.Or(info.FrontendURL, "http://"+info.Frontend) + multinode.Path + " (log in with `yr multinode login`)"
+	return cmp.Or(info.FrontendURL, "http://"+info.Frontend) + httpapi.MultinodePath + " (log in with `yr multinode login`)"
 }
 
 // systemBundles are the paths of the CA bundles on Debian, Red Hat, SUSE and Alpine.
@@ -95,5 +94,5 @@ func dockerHost(u *url.URL) (string, error) {
 	if u.Port() != "" {
 		port = ""
 	}
-	return scheme + u.Host + port + u.Path + multinode.EnginePath, err
+	return scheme + u.Host + port + u.Path + httpapi.MultinodeEnginePath, err
 }

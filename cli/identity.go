@@ -1,3 +1,5 @@
+//go:build linux && !client
+
 package cli
 
 import (
@@ -5,7 +7,6 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -90,16 +91,6 @@ func store(path, value string, mode os.FileMode) error {
 		return os.Chmod(path, mode)
 	}
 	return session.WriteAtomic(path, []byte(value), mode)
-}
-
-// readSmall reads a file that a person wrote.
-func readSmall(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = f.Close() }()
-	return io.ReadAll(io.LimitReader(f, 64<<10))
 }
 
 // newToken returns 128 random bits.

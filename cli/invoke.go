@@ -15,8 +15,8 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"yr/gateway/client"
+	"yr/pkg/functions"
 	"yr/pkg/yr"
-	"yr/workloads/services/results"
 )
 
 // InvokeOptions say how a function is called.
@@ -134,9 +134,9 @@ func Result(ctx context.Context, c *client.Client, id string, wait bool, out *Ou
 	for {
 		raw, err := c.AsyncResult(ctx, id)
 		if errors.Is(err, yr.ObjectNotFound) {
-			return yr.E("result", yr.ObjectNotFound, "there is no asynchronous call %.80q; results are kept for %.0f minutes", id, results.Retention.Minutes())
+			return yr.E("result", yr.ObjectNotFound, "there is no asynchronous call %.80q; results are kept for %.0f minutes", id, functions.ResultRetention.Minutes())
 		}
-		var r results.Result
+		var r functions.AsyncResult
 		if err == nil {
 			err = json.Unmarshal(raw, &r)
 		}
@@ -145,9 +145,9 @@ func Result(ctx context.Context, c *client.Client, id string, wait bool, out *Ou
 			return err
 		case !wait:
 			return showJSON(raw, out)
-		case r.State == results.Completed:
+		case r.State == functions.ResultCompleted:
 			return showJSON(r.Body, out)
-		case r.State == results.Failed:
+		case r.State == functions.ResultFailed:
 			return responseError(r.Body, r.Error)
 		}
 		select {

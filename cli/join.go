@@ -1,21 +1,19 @@
+//go:build linux && !client
+
 package cli
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"net"
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
+	"yr/gateway/httpapi"
 	"yr/gateway/nodeclient"
-	"yr/gateway/scheduler"
-	"yr/pkg/certs"
 	"yr/pkg/config"
-	"yr/pkg/textfile"
 	"yr/pkg/yr"
 )
 
@@ -87,8 +85,8 @@ func (opt *StartOptions) discover(ctx context.Context) ([]any, error) {
 	defer at.Close()
 	ctx, cancel := context.WithTimeout(ctx, discoverTimeout)
 	defer cancel()
-	var info scheduler.MasterInfo
-	if err := at.Get(ctx, scheduler.PublicPath, nil, &info); err != nil {
+	var info httpapi.MasterInfo
+	if err := at.Get(ctx, httpapi.MasterInfoPath, nil, &info); err != nil {
 		code := yr.CodeOf(err)
 		if code == yr.Internal {
 			code = yr.InitConnection
@@ -112,17 +110,6 @@ func (opt *StartOptions) discover(ctx context.Context) ([]any, error) {
 		list[i] = m
 	}
 	return list, nil
-}
-
-// clientTLS is how a command asks a daemon over TLS. The other end must have a
-// certificate of the same authority; its name is not looked at, since nodes come
-// and go by address.
-func clientTLS(t config.TLS) (*tls.Config, error) {
-	live, err := certs.Open(certs.Files{CA: t.CAFile, Cert: t.CertFile, Key: t.KeyFile}, certs.LiveOptions{})
-	if err != nil {
-		return nil, err
-	}
-	return live.Client()
 }
 
 // cause is why a daemon was not reached, without the advice that is meant for
@@ -176,20 +163,4 @@ func needToken(s *config.Settings) error {
 	}
 	return yr.E("start", yr.Unauthorized,
 		"%s: give it with --token TOKEN, --token-file FILE or YR_TOKEN; a master keeps it in `token` of its data directory", what)
-}
-
-// ReadToken reads a token from a file; spaces around it do not count.
-func ReadToken(path string) (string, error) {
-	text, err := readSmall(path)
-	if err == nil {
-		text, err = textfile.Decode(path, text)
-	}
-	if err != nil {
-		return "", yr.E("read token", yr.ParamInvalid, "%v", err)
-	}
-	token := strings.TrimSpace(string(text))
-	if token == "" {
-		return "", yr.E("read token", yr.ParamInvalid, "%s is empty", path)
-	}
-	return token, nil
 }

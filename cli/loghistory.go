@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"yr/gateway/client"
-	"yr/gateway/logs"
+	"yr/gateway/httpapi"
 	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
@@ -33,7 +33,7 @@ func ParseSince(text string, now time.Time) (time.Time, error) {
 }
 
 // history returns the stored entries of some functions, the oldest first.
-func history(ctx context.Context, c *client.Client, functions []yr.URN, since time.Time) (all []logs.Entry, _ error) {
+func history(ctx context.Context, c *client.Client, functions []yr.URN, since time.Time) (all []httpapi.LogEntry, _ error) {
 	for _, u := range functions {
 		entries, err := c.LogHistory(ctx, u, since)
 		if err != nil {
@@ -41,11 +41,11 @@ func history(ctx context.Context, c *client.Client, functions []yr.URN, since ti
 		}
 		all = append(all, entries...)
 	}
-	slices.SortStableFunc(all, func(a, b logs.Entry) int { return a.Time.Compare(b.Time) })
+	slices.SortStableFunc(all, func(a, b httpapi.LogEntry) int { return a.Time.Compare(b.Time) })
 	return all, nil
 }
 
-func printEntries(entries []logs.Entry, opt client.LogOptions, out *Output) {
+func printEntries(entries []httpapi.LogEntry, opt client.LogOptions, out *Output) {
 	var lines []string
 	for _, e := range entries {
 		if e.Time.Before(opt.Since) {
@@ -63,22 +63,22 @@ func printEntries(entries []logs.Entry, opt client.LogOptions, out *Output) {
 			lines = append(lines, fmt.Sprintf("%s | [yr: %d bytes of output were not stored]\n", label, e.Skipped))
 		}
 		for line := range strings.Lines(e.Text) {
-			if cmp.Or(logs.Stream(opt.Stream), e.Stream) == e.Stream {
+			if cmp.Or(httpapi.LogStream(opt.Stream), e.Stream) == e.Stream {
 				lines = append(lines, label+" | "+strings.TrimSuffix(line, "\n")+"\n")
 			}
 		}
 	}
-	_, _ = fmt.Fprint(out.Out, strings.Join(logs.Last(lines, opt.Tail), ""))
+	_, _ = fmt.Fprint(out.Out, strings.Join(httpapi.LastLines(lines, opt.Tail), ""))
 }
 
 // printEarlier prints the stored output of the instances whose files are not among the listed ones.
-func printEarlier(ctx context.Context, c *client.Client, d deployed, listed []logs.Instance, opt client.LogOptions, out *Output) bool {
+func printEarlier(ctx context.Context, c *client.Client, d deployed, listed []httpapi.LogInstance, opt client.LogOptions, out *Output) bool {
 	entries, err := history(ctx, c, d.functions, time.Time{})
 	if code := yr.CodeOf(err); code == yr.Communication || code == yr.DeadlineExceeded { // an older node lacks the route
 		out.Warnf("earlier logs are missing: %v", err)
 	}
-	entries = slices.DeleteFunc(entries, func(e logs.Entry) bool {
-		return slices.ContainsFunc(listed, func(in logs.Instance) bool { return in.Worker == e.Worker })
+	entries = slices.DeleteFunc(entries, func(e httpapi.LogEntry) bool {
+		return slices.ContainsFunc(listed, func(in httpapi.LogInstance) bool { return in.Worker == e.Worker })
 	})
 	printEntries(entries, opt, out)
 	return len(entries) > 0
@@ -102,7 +102,7 @@ func timedLogs(ctx context.Context, c *client.Client, d deployed, opt client.Log
 				since = from
 			}
 		}
-		printEntries(slices.DeleteFunc(entries, func(e logs.Entry) bool { return before[e.ID] }), opt, out)
+		printEntries(slices.DeleteFunc(entries, func(e httpapi.LogEntry) bool { return before[e.ID] }), opt, out)
 		if !opt.Follow || !retry.Sleep(ctx, newInstancesEvery) {
 			return nil
 		}

@@ -102,7 +102,7 @@ func Logout(out *Output) error {
 	if err := os.Remove(discovery.LoginPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return yr.Wrap("log out", yr.DiskFailed, err)
 	}
-	out.Printf("No login is saved. Commands and programs use the node of this machine.\n")
+	out.Printf("No login is saved. %s\n", loggedOutAdvice)
 	return nil
 }
 

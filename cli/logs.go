@@ -5,7 +5,6 @@ import (
 	"io"
 
 	"yr/gateway/client"
-	"yr/gateway/logs"
 	"yr/pkg/yr"
 )
 
@@ -49,14 +48,4 @@ func copyLogs(ctx context.Context, w Where, id string, tenant yr.Tenant, opt cli
 		}
 	}
 	return err
-}
-
-func endedLogs(ctx context.Context, dir, id string, opt client.LogOptions, out *Output) error {
-	r := logs.Reader{Dir: dir, Alive: func(string) bool { return false }}
-	if !r.Exists(id) {
-		return yr.E("logs", yr.InstanceNotFound,
-			"the session has ended, and no worker %s left a log in %s; the files there are named runtime-WORKER.out and .err", id, dir)
-	}
-	req := logs.Request{Worker: id, Stream: logs.Stream(opt.Stream), Tail: opt.Tail}
-	return r.Copy(ctx, out.Out, req, func() {})
 }

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"syscall"
 
-	"yr/gateway/multinode"
+	"yr/gateway/httpapi"
 	"yr/pkg/session"
 	"yr/pkg/textfile"
 	"yr/pkg/yr"
@@ -48,7 +48,7 @@ func MultinodeLogin(ctx context.Context, w Where, out *Output) error {
 		s, _ := w.Config.Settings() // Ask has read them
 		w.Token = s.Token
 	}
-	login := multinodeLogin{base + multinode.Path, w.ClusterToken()}
+	login := multinodeLogin{base + httpapi.MultinodePath, w.ClusterToken()}
 	path, err := multinodeFile()
 	if err != nil {
 		return err
@@ -96,7 +96,7 @@ func RunMultinode(ctx context.Context, w Where, named bool, argv []string, out *
 		return err
 	}
 	u, err := url.Parse(strings.TrimRight(login.URL, "/"))
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || !strings.HasSuffix(u.Path, multinode.Path) {
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || !strings.HasSuffix(u.Path, httpapi.MultinodePath) {
 		return yr.E("multinode", yr.ParamInvalid, "it is logged in to %.100q, which is no node of yr; `yr multinode login` changes that", login.URL)
 	}
 	engine, err := dockerHost(u)

@@ -10,10 +10,8 @@ import (
 	"regexp"
 	"strings"
 
-	"yr/agent/launch/cpp"
-	"yr/agent/launch/java"
 	"yr/pkg/yr"
-	"yr/workloads/applications"
+	"yr/workloads/appspec"
 )
 
 //go:embed projects projects/app/src/app/__init__.py
@@ -28,8 +26,8 @@ type project struct {
 }
 
 var projects = map[string]project{
-	"cpp":  {cpp.InstalledSDK, "CMakeLists.txt", filepath.ToSlash, []string{"cmake -B build", "cmake --build build", "build/app"}},
-	"java": {java.InstalledSDK, "pom.xml", html.EscapeString, []string{"mvn -q install:install-file", "mvn -q package", "java -cp 'target/*' app.Main"}},
+	"cpp":  {cppSDK, "CMakeLists.txt", filepath.ToSlash, []string{"cmake -B build", "cmake --build build", "build/app"}},
+	"java": {javaSDK, "pom.xml", html.EscapeString, []string{"mvn -q install:install-file", "mvn -q package", "java -cp 'target/*' app.Main"}},
 
 	"app": {commands: []string{
 		"yr deploy .  # prints the URL; with --watch, it releases each change",
@@ -66,7 +64,7 @@ func NewProject(kind, dir, version string, out *Output) error {
 		if err != nil {
 			return yr.Wrap(op, yr.ParamInvalid, err)
 		}
-		out.Printf("With a cluster from `yr start --master --host 127.0.0.1`, run this in %s:\n  %s\n", dir, commands)
+		out.Printf("%s, run this in %s:\n  %s\n", clusterAdvice, dir, commands)
 		return nil
 	}
 	sdk, err := p.sdk()
@@ -103,7 +101,7 @@ func nameAfterFolder(dir string) error {
 		return err
 	}
 	words := regexp.MustCompile(`[a-z0-9]+`).FindAllString(strings.ToLower(filepath.Base(filepath.Dir(path))), -1)
-	if id := (applications.ID{Tenant: yr.DefaultTenant, Name: strings.Join(words, "-")}); id.Check() == nil {
+	if id := (appspec.ID{Tenant: yr.DefaultTenant, Name: strings.Join(words, "-")}); id.Check() == nil {
 		text = []byte(strings.Replace(string(text), "new-app", id.Name, 1))
 	}
 	return os.WriteFile(path, text, 0) //nolint:gosec // The user names the folder. The file exists, and keeps its mode.

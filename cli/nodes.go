@@ -7,11 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"yr/gateway/api"
 	"yr/gateway/client"
 	"yr/gateway/httpapi"
 	"yr/pkg/retry"
-	"yr/pkg/session"
 	"yr/pkg/yr"
 )
 
@@ -136,10 +134,10 @@ func Evict(ctx context.Context, c *client.Client, node yr.Node, grace time.Durat
 }
 
 // tellProgress prints what still runs, and what is left to move, whenever that has changed.
-func tellProgress(out *Output) func(api.Progress) {
+func tellProgress(out *Output) func(httpapi.DrainProgress) {
 	last := ""
 	var named []yr.Remainder
-	return func(p api.Progress) {
+	return func(p httpapi.DrainProgress) {
 		now := fmt.Sprintf("node %s still runs %s and %s", p.Node, count(p.Instances, "instance"), count(p.Calls, "call"))
 		if p.Reason != "" {
 			now += ", and perhaps more: " + p.Reason
@@ -163,34 +161,13 @@ func count(n int, what string) string {
 	return fmt.Sprintf("%d %ss", n, what)
 }
 
-// Leave takes this node out of its cluster in order: what runs here may end
-// first, the cluster is told, the daemon is stopped.
-func Leave(ctx context.Context, f *session.File, timeout time.Duration, out *Output) error {
-	if f.Mode != "agent" {
-		return yr.E("leave", yr.ParamInvalid,
-			"this node is a master, and the cluster needs it; `yr masters remove %s` takes its vote, and `yr stop` ends it then", f.Node)
-	}
-	c := client.Unix(f.APISocket)
-	defer c.Close()
-	if timeout > 0 {
-		err := drain(ctx, c, f.Node, timeout, out)
-		switch {
-		case yr.CodeOf(err) == yr.DeadlineExceeded:
-			return fmt.Errorf("%w\nThe node stays cordoned. `yr leave --timeout 0s` leaves and gives up what is there, `yr uncordon %s` stays", err, f.Node)
-		case err != nil:
-			return err
-		}
-	}
-	return Stop(f, false, out)
-}
-
 // Masters shows the masters.
 func Masters(ctx context.Context, c *client.Client, out *Output) error {
 	page, err := c.Masters(ctx)
 	return show(out, page, err, masterRow, "NODE", "ADDRESS", "ROLE", "STATE", "REASON")
 }
 
-func masterRow(m api.MasterView) []any {
+func masterRow(m httpapi.MasterView) []any {
 	role := "follower"
 	if m.Leader {
 		role = "leader"
@@ -242,7 +219,7 @@ func ReplaceMaster(ctx context.Context, c *client.Client, gone yr.Node, token st
 	return AddMaster(ctx, c, token, out)
 }
 
-func survives(page httpapi.Page[api.MasterView]) string {
+func survives(page httpapi.Page[httpapi.MasterView]) string {
 	n := page.Total
 	text := fmt.Sprintf("the cluster has %s and survives the loss of %d", count(n, "master"), (n-1)/2)
 	if n%2 == 0 {

@@ -1,3 +1,5 @@
+//go:build linux && !client
+
 package cli
 
 // Changes pools in a running cluster, and deals with their machines when a master stops.
@@ -20,14 +22,6 @@ const (
 	// listMachinesTimeout keeps a cluster without a leader from delaying `yr stop`.
 	listMachinesTimeout = time.Second
 )
-
-// ChangePool applies a change, and shows the pools.
-func ChangePool(ctx context.Context, c *client.Client, change yr.PoolChange, out *Output) error {
-	if err := c.ChangePool(ctx, change); err != nil {
-		return err
-	}
-	return Pools(ctx, c, out)
-}
 
 func machinesOf(status yr.PoolStatus) (names []string) {
 	for _, p := range status.Pools {

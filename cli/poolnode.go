@@ -1,3 +1,5 @@
+//go:build linux && !client
+
 package cli
 
 // `yr start --pool-credential`: the life of a pool's node, from its credential to its end.

@@ -112,3 +112,11 @@ func elapsedText(since time.Time) string {
 	}
 	return max(0, time.Since(since)).Round(time.Second).String()
 }
+
+// ChangePool applies a change, and shows the pools.
+func ChangePool(ctx context.Context, c *client.Client, change yr.PoolChange, out *Output) error {
+	if err := c.ChangePool(ctx, change); err != nil {
+		return err
+	}
+	return Pools(ctx, c, out)
+}

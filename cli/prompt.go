@@ -12,13 +12,14 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"yr/cli/attach"
 	"yr/pkg/yr"
-	"yr/workloads/applications"
+	"yr/workloads/appspec"
 )
 
 // askYesNo returns false without asking if standard input is not a terminal.
 func askYesNo(ctx context.Context, question string, out *Output) bool {
-	if _, err := unix.IoctlGetTermios(unix.Stdin, unix.TCGETS); err != nil {
+	if _, err := unix.IoctlGetTermios(unix.Stdin, attach.GetTermios); err != nil {
 		return false
 	}
 	fmt.Fprintf(out.Err, "%s [y/N] ", Plain(question))
@@ -28,15 +29,15 @@ func askYesNo(ctx context.Context, question string, out *Output) bool {
 
 // askSecret reads a line from a terminal without showing it, or else all of standard input without its last line end.
 func askSecret(ctx context.Context, name string, out *Output) (string, error) {
-	settings, err := unix.IoctlGetTermios(unix.Stdin, unix.TCGETS)
+	settings, err := unix.IoctlGetTermios(unix.Stdin, attach.GetTermios)
 	isTerminal := err == nil
 	if isTerminal {
 		hidden := *settings
 		hidden.Lflag = hidden.Lflag&^unix.ECHO | unix.ECHONL
-		if err := unix.IoctlSetTermios(unix.Stdin, unix.TCSETS, &hidden); err != nil {
+		if err := unix.IoctlSetTermios(unix.Stdin, attach.SetTermios, &hidden); err != nil {
 			return "", yr.Wrap("hide the input", yr.ParamInvalid, err)
 		}
-		defer func() { _ = unix.IoctlSetTermios(unix.Stdin, unix.TCSETS, settings) }()
+		defer func() { _ = unix.IoctlSetTermios(unix.Stdin, attach.SetTermios, settings) }()
 		fmt.Fprintf(out.Err, "%s: ", name)
 	}
 	value := strings.TrimSuffix(strings.TrimSuffix(readStdin(ctx, isTerminal), "\n"), "\r")
@@ -50,7 +51,7 @@ func askSecret(ctx context.Context, name string, out *Output) (string, error) {
 func readStdin(ctx context.Context, oneLine bool) string {
 	read := make(chan []byte, 1)
 	go func() {
-		in := bufio.NewReader(io.LimitReader(os.Stdin, applications.MaxSecretBytes+4)) // enough to be refused
+		in := bufio.NewReader(io.LimitReader(os.Stdin, appspec.MaxSecretBytes+4)) // enough to be refused
 		var text []byte
 		var err error
 		if oneLine {

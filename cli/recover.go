@@ -1,3 +1,5 @@
+//go:build linux && !client
+
 package cli
 
 // Commands that change the data directory of a stopped node.

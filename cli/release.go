@@ -18,8 +18,7 @@ import (
 	"yr/gateway/client/apps"
 	"yr/pkg/packages"
 	"yr/pkg/yr"
-	"yr/workloads/applications"
-	"yr/workloads/parts"
+	"yr/workloads/appspec"
 )
 
 // slowRelease is the time after which the command says what it waits for.
@@ -36,8 +35,8 @@ type ReleaseOptions struct {
 	Description string
 	Variables   Variables
 	Exclude     []string
-	Overrides   parts.Options // the resources and the image that replace those of [tool.yr], unless they are zero
-	Hosts       []string      // [SERVICE=]HOST; if there are any, they replace the hosts of all services
+	Overrides   appspec.Options // the resources and the image that replace those of [tool.yr], unless they are zero
+	Hosts       []string        // [SERVICE=]HOST; if there are any, they replace the hosts of all services
 	DryRun      bool
 
 	StrictClasses bool // see applications.Request
@@ -53,7 +52,7 @@ func Release(ctx context.Context, w Where, opt ReleaseOptions, out *Output) erro
 	if err != nil {
 		return err
 	}
-	req := applications.Request{Manifest: p.Manifest, Description: opt.Description, DryRun: opt.DryRun}
+	req := appspec.Request{Manifest: p.Manifest, Description: opt.Description, DryRun: opt.DryRun}
 	req.StrictClasses, req.AllowServerErrors = opt.StrictClasses, opt.AllowServerErrors
 	if req.Variables, err = opt.Variables.Read(); err != nil {
 		return err
@@ -100,10 +99,10 @@ func Release(ctx context.Context, w Where, opt ReleaseOptions, out *Output) erro
 }
 
 // project reads the folder, and applies the options to it.
-func (opt *ReleaseOptions) project() (*pyproject.Project, applications.ID, error) {
+func (opt *ReleaseOptions) project() (*pyproject.Project, appspec.ID, error) {
 	p, err := pyproject.Read(opt.Folder)
 	if err != nil {
-		return nil, applications.ID{}, err
+		return nil, appspec.ID{}, err
 	}
 	p.Tree.Exclude = slices.Concat(editorFiles, p.Tree.Exclude, opt.Exclude)
 	p.Tree.Omitted = slices.Concat(opt.Variables.Files, opt.omitted)
@@ -112,7 +111,7 @@ func (opt *ReleaseOptions) project() (*pyproject.Project, applications.ID, error
 	if given.Resources != nil {
 		o.Resources = given.Resources
 	}
-	id := applications.ID{Tenant: cmp.Or(opt.Tenant, yr.DefaultTenant), Name: cmp.Or(opt.Name, p.Name)}
+	id := appspec.ID{Tenant: cmp.Or(opt.Tenant, yr.DefaultTenant), Name: cmp.Or(opt.Name, p.Name)}
 	if err := id.Check(); err != nil {
 		return nil, id, err
 	}
@@ -120,7 +119,7 @@ func (opt *ReleaseOptions) project() (*pyproject.Project, applications.ID, error
 }
 
 // assignHosts lets a second copy of an application have other hosts than pyproject.toml names, or none.
-func (opt *ReleaseOptions) assignHosts(services []applications.Service) error {
+func (opt *ReleaseOptions) assignHosts(services []appspec.Service) error {
 	if len(opt.Hosts) == 0 {
 		return nil
 	}
@@ -132,7 +131,7 @@ func (opt *ReleaseOptions) assignHosts(services []applications.Service) error {
 		if !named && len(services) == 1 {
 			name, host = services[0].Name, pair
 		}
-		at := slices.IndexFunc(services, func(s applications.Service) bool { return s.Name == name })
+		at := slices.IndexFunc(services, func(s appspec.Service) bool { return s.Name == name })
 		if at < 0 {
 			return yr.E("deploy", yr.ParamInvalid, "--host %s names no service of [tool.yr.services]; write --host SERVICE=HOST", pair)
 		}
@@ -151,7 +150,7 @@ func (opt *ReleaseOptions) warnOfDotenv(p *pyproject.Project, out *Output) {
 	}
 }
 
-func printOutcome(ctx context.Context, w Where, c *client.Client, o applications.Outcome, dryRun bool, out *Output) error {
+func printOutcome(ctx context.Context, w Where, c *client.Client, o appspec.Outcome, dryRun bool, out *Output) error {
 	for _, warning := range o.Warnings {
 		out.Warnf("%s", Plain(warning))
 	}
@@ -178,12 +177,12 @@ func printOutcome(ctx context.Context, w Where, c *client.Client, o applications
 }
 
 // printDifferences counts the packages if there are many, unless all is set.
-func printDifferences(changes []applications.Difference, all bool, out *Output) {
+func printDifferences(changes []appspec.Difference, all bool, out *Output) {
 	const mostPackages = 6
 	if len(changes) == 0 {
 		out.Printf("no differences\n")
 	}
-	others := slices.DeleteFunc(slices.Clone(changes), func(d applications.Difference) bool { return d.Kind == "package" })
+	others := slices.DeleteFunc(slices.Clone(changes), func(d appspec.Difference) bool { return d.Kind == "package" })
 	if n := len(changes) - len(others); n > mostPackages && !all {
 		out.Printf("~ %d packages\n", n)
 		changes = others
@@ -196,7 +195,7 @@ func printDifferences(changes []applications.Difference, all bool, out *Output) 
 }
 
 // localizeURLs replaces the node's URLs by those that this machine uses. After an error the node's URL stays.
-func localizeURLs(ctx context.Context, w Where, c *client.Client, services []applications.ServiceView, out *Output) {
+func localizeURLs(ctx context.Context, w Where, c *client.Client, services []appspec.ServiceView, out *Output) {
 	for i, s := range services {
 		u, _ := yr.ParseURN(s.URN)
 		if url, err := serviceURL(ctx, w, c, u, out); err == nil {

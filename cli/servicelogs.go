@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"yr/gateway/client"
-	"yr/gateway/logs"
+	"yr/gateway/httpapi"
 	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
@@ -37,11 +37,11 @@ func findDeployed(ctx context.Context, c *client.Client, name string, tenant yr.
 		page, err := c.Services(ctx, client.Filter{Tenant: function.Tenant, Offset: offset})
 		for _, v := range page.Items {
 			u, _ := yr.ParseURN(v.URN)
-			if logs.MatchURN(function)(u) {
+			if httpapi.MatchURN(function)(u) {
 				return deployed{function, []yr.URN{function}}
 			}
 			u.Version = ""
-			if logs.MatchURN(service.URN)(u) && !slices.Contains(service.functions, u) {
+			if httpapi.MatchURN(service.URN)(u) && !slices.Contains(service.functions, u) {
 				service.functions = append(service.functions, u)
 			}
 		}

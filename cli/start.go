@@ -1,3 +1,5 @@
+//go:build linux && !client
+
 package cli
 
 import (
@@ -395,9 +397,4 @@ func greet(starter *os.File, notify func(notice string)) (*session.Greeting, err
 func (s *Started) Stop() {
 	_ = s.parent.Signal(unix.SIGTERM)
 	<-s.ended
-}
-
-func exists(path string) bool {
-	_, err := os.Lstat(path)
-	return err == nil
 }

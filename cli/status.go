@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"yr/gateway/client"
-	"yr/gateway/scheduler"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
 
@@ -45,14 +45,14 @@ func Status(ctx context.Context, c *client.Client, out *Output) error {
 }
 
 type statusView struct {
-	Master      scheduler.MasterInfo `json:"master"`
-	ReadyAgents int                  `json:"ready_agents"`
-	Endpoints   endpoints            `json:"endpoints"`
-	Storage     yr.Storage           `json:"storage,omitzero"`
-	Tiers       yr.Tiers             `json:"tiers,omitzero"`
-	Demand      []yr.DemandView      `json:"demand,omitempty"`
-	Pools       []yr.PoolView        `json:"pools,omitempty"`
-	scheduler.Resources
+	Master      httpapi.MasterInfo `json:"master"`
+	ReadyAgents int                `json:"ready_agents"`
+	Endpoints   endpoints          `json:"endpoints"`
+	Storage     yr.Storage         `json:"storage,omitzero"`
+	Tiers       yr.Tiers           `json:"tiers,omitzero"`
+	Demand      []yr.DemandView    `json:"demand,omitempty"`
+	Pools       []yr.PoolView      `json:"pools,omitempty"`
+	httpapi.Resources
 }
 
 // endpoints has the rows of the table, under the same names.
@@ -105,7 +105,7 @@ func (v statusView) String() string {
 	return b.String()
 }
 
-func unitLines(b *strings.Builder, indent int, u scheduler.Unit) {
+func unitLines(b *strings.Builder, indent int, u httpapi.ResourceUnit) {
 	line(b, indent, "capacity", amounts(u.Capacity))
 	line(b, indent, "allocatable", amounts(u.Allocatable))
 	line(b, indent, "actualUse", amounts(u.ActualUse))
@@ -118,7 +118,7 @@ func line(b *strings.Builder, indent int, key, value string) {
 }
 
 // amounts is "CPU=4000 Memory=8192": sorted by name, in whole numbers.
-func amounts(a scheduler.Amounts) string {
+func amounts(a httpapi.Amounts) string {
 	parts := make([]string, 0, len(a.Resources))
 	for _, name := range sortedKeys(a.Resources) {
 		parts = append(parts, fmt.Sprintf("%s=%d", name, int64(math.Round(a.Resources[name].Scalar.Value))))

@@ -11,7 +11,7 @@ import (
 	"yr/gateway/client"
 	"yr/gateway/client/apps"
 	"yr/pkg/yr"
-	"yr/workloads/applications"
+	"yr/workloads/appspec"
 	"yr/workloads/tasks"
 )
 
@@ -44,7 +44,7 @@ func (a Application) Move(ctx context.Context, dryRun bool) error {
 		return yr.E("move", yr.VersionMismatch, "the node is older than 0.4.0; upgrade it, or use `yr tasks move --version`")
 	case v.Remaining.Error != "":
 		return yr.E("move", yr.Communication, "%s", v.Remaining.Error)
-	case v.State != applications.StateReady:
+	case v.State != appspec.StateReady:
 		return yr.E("move", yr.AlreadyRunning, "application %s is %s; try again when it is ready", v.Name, v.State)
 	}
 	found, err := unfinishedTasks(ctx, a.Client, client.TaskFilter{Project: a.Name, Tenant: v.Tenant})
@@ -116,7 +116,7 @@ func printMoved(all []tasks.Moved, dryRun bool, out *Output) error {
 }
 
 // printRemaining says which open tasks do not run an application's current release.
-func printRemaining(v applications.View, out *Output) {
+func printRemaining(v appspec.View, out *Output) {
 	if v.Remaining == nil {
 		return
 	}

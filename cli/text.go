@@ -9,6 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 	"golang.org/x/text/runes"
 	"golang.org/x/text/transform"
+
+	"yr/cli/attach"
 )
 
 // Sanitizes untrusted text, so that the terminal does not interpret its control sequences.
@@ -43,7 +45,7 @@ func (o *Output) terminal() bool {
 	if !ok {
 		return false
 	}
-	_, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
+	_, err := unix.IoctlGetTermios(int(f.Fd()), attach.GetTermios)
 	return err == nil
 }
 

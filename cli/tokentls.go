@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"net"
 	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -14,7 +13,6 @@ import (
 	"yr/pkg/config"
 	"yr/pkg/discovery"
 	"yr/pkg/tokens"
-	"yr/pkg/yr"
 )
 
 const (
@@ -23,60 +21,6 @@ const (
 	// tlsProbeTimeout bounds the handshake that finds out whether a node has TLS.
 	tlsProbeTimeout = 3 * time.Second
 )
-
-// issueCertificate turns TLS on if --tls or the token asks for it. Configured certificates take precedence.
-func (opt *StartOptions) issueCertificate(s *config.Settings, out *Output) error {
-	dir := filepath.Join(s.DataDir, tlsDir)
-	tokenAsks := certs.RequiresTLS(s.Token) && !opt.Temporary && !opt.DataService
-	switch {
-	case s.TLS.Enabled:
-		return nil
-	case !s.TLSFromToken && !tokenAsks:
-		if exists(dir) {
-			out.Warnf("this node ran with --tls before, and now starts without encryption; add --tls, or delete %s", dir)
-		}
-		return nil
-	case s.TLS.Named:
-		return yr.E("start", yr.ParamInvalid, "--tls or the token asks for certificates from the token, but "+
-			"values.fs.tls names files; remove those keys, or set values.fs.tls.enable=true to use the files")
-	}
-	identity, err := certs.ForNode(s.Token, string(s.NodeID), ownHosts(s))
-	if err != nil {
-		return err
-	}
-	files, err := identity.Write(dir)
-	if err != nil {
-		return err
-	}
-	opt.Config, err = opt.Config.UseTokenFiles(s, files)
-	return err
-}
-
-// ownHosts lists the names by which clients that compare host names, such as curl, may reach this node.
-func ownHosts(s *config.Settings) []string {
-	hosts := []string{s.HostIP, s.LocalIP, "127.0.0.1", "localhost"}
-	if name, _ := os.Hostname(); name != "" {
-		hosts = append(hosts, name)
-	}
-	slices.Sort(hosts)
-	return slices.Compact(hosts)
-}
-
-// masterTLS is the configuration with which a node that has not started yet asks a master.
-func masterTLS(c *config.Config) (*tls.Config, error) {
-	s, err := c.Settings()
-	if err != nil {
-		return nil, err
-	}
-	if pin, required := tokens.Authority(s.Token); pin != "" && (required || s.TLSFromToken) && !s.TLS.Enabled {
-		return pin.Client(), nil
-	}
-	files, err := c.TLSFiles()
-	if err != nil {
-		return nil, err
-	}
-	return clientTLS(files)
-}
 
 // chooseTLS returns the configuration for sending a token to an address, or nil for plain HTTP.
 func (w Where) chooseTLS(address, token string, configured config.TLS) (*tls.Config, error) {
@@ -143,4 +87,15 @@ func isThisMachine(host string) bool {
 		network, ok := a.(*net.IPNet)
 		return ok && network.IP.Equal(ip)
 	})
+}
+
+// clientTLS is how a command asks a daemon over TLS. The other end must have a
+// certificate of the same authority; its name is not looked at, since nodes come
+// and go by address.
+func clientTLS(t config.TLS) (*tls.Config, error) {
+	live, err := certs.Open(certs.Files{CA: t.CAFile, Cert: t.CertFile, Key: t.KeyFile}, certs.LiveOptions{})
+	if err != nil {
+		return nil, err
+	}
+	return live.Client()
 }

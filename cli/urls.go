@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"yr/gateway/client"
-	"yr/gateway/scheduler"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
 
@@ -80,7 +80,7 @@ func describeRouting(ctx context.Context, c *client.Client, u yr.URN) (*yr.Funct
 }
 
 // isNodePort reports whether a port is one on which nodes take commands.
-func isNodePort(port string, info *scheduler.MasterInfo) bool {
+func isNodePort(port string, info *httpapi.MasterInfo) bool {
 	addresses := []string{info.MasterAddress, info.MetaService, ":" + strconv.Itoa(defaultBusPort)}
 	for _, node := range info.ScheduleTopo.Members {
 		addresses = append(addresses, node.Address)

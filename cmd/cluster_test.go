@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"yr/gateway/api"
+	"yr/gateway/httpapi"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )
@@ -43,7 +43,7 @@ func TestALifeOfACluster(t *testing.T) {
 	})
 	t.Run("an SDK may begin at the data system's port too", func(t *testing.T) {
 		for _, port := range []string{"function_proxy.grpc_port", "ds_worker.port"} {
-			require.Equal(t, f.Socket, get[api.Endpoint](t, "127.0.0.1:"+f.ClusterInfo.ForJoin[port], "/yr/v1/endpoint").Socket, port)
+			require.Equal(t, f.Socket, get[httpapi.Endpoint](t, "127.0.0.1:"+f.ClusterInfo.ForJoin[port], "/yr/v1/endpoint").Socket, port)
 		}
 	})
 	t.Run("private files", func(t *testing.T) {

@@ -3,6 +3,7 @@ package cmd
 import (
 	"encoding/json"
 	"fmt"
+	"os"
 
 	"github.com/spf13/cobra"
 
@@ -57,4 +58,14 @@ func (a *app) configTemplate() *cobra.Command {
 			return err
 		},
 	}
+}
+
+// loadConfig merges the configuration of this machine and this command line.
+func (a *app) loadConfig(set []string, given map[string]any) (*config.Config, error) {
+	if a.config != "" {
+		if _, err := os.Stat(a.config); err != nil {
+			return nil, usagef("-c %s: %v", a.config, err)
+		}
+	}
+	return config.Load(config.Sources{Host: config.Detect(), File: a.config, Set: set, Flags: given})
 }

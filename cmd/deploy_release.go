@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"yr/cli"
-	"yr/workloads/parts"
+	"yr/workloads/appspec"
 )
 
 // yr deploy FOLDER.
@@ -44,7 +44,7 @@ func (a *app) release(c *cobra.Command, where cli.Where, given cli.DeployOptions
 		Folder: given.Entry, Name: given.Name, Tenant: given.Tenant, Description: given.Description,
 		DryRun: checks.dryRun, StrictClasses: checks.strictClasses, AllowServerErrors: given.AllowServerErrors,
 		Variables: given.Variables, Exclude: given.Code.Exclude, Hosts: given.Hosts,
-		Overrides: parts.Options{CPU: given.CPU, Memory: given.Memory, Resources: given.Resources, Image: given.Image},
+		Overrides: appspec.Options{CPU: given.CPU, Memory: given.Memory, Resources: given.Resources, Image: given.Image},
 	}
 	if watch {
 		return cli.WatchRelease(c.Context(), where, opt, a.out)

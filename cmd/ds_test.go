@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"yr/gateway/api"
+	"yr/gateway/httpapi"
 	"yr/pkg/session"
 	"yr/pkg/supervise"
 )
@@ -140,7 +140,7 @@ func TestALifeOfTheDataSystem(t *testing.T) {
 		r := run(t, "list", "nodes", "-o", "json", "--log-dir-prefix", h.path("rocksdb/"+strings.ReplaceAll(worker, ":", "_")))
 		require.Contains(t, r.out, worker, r.err)
 		require.Contains(t, r.out, coordinator)
-		answer := get[api.Endpoint](t, worker, "/yr/v1/endpoint")
+		answer := get[httpapi.Endpoint](t, worker, "/yr/v1/endpoint")
 		require.FileExists(t, answer.Socket)
 		require.True(t, strings.HasPrefix(answer.Socket, h.path("uds")+"/"), answer.Socket)
 	})

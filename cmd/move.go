@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"yr/gateway/api"
 	"yr/gateway/client"
+	"yr/gateway/httpapi"
 )
 
 func (a *app) move() *cobra.Command {
@@ -29,6 +29,6 @@ state cannot be saved, the instance continues where it is.`,
 		return a.out.Value(moved, func() { a.out.Printf("instance %s runs on node %s\n", moved.Instance, moved.To) })
 	})
 	c.Flags().StringVar(&to, "to", "", "the `node` to move it to; default: any other node with room")
-	durationVar(c.Flags(), &maxPause, "timeout", api.DefaultMovePause, "how long to wait for its running calls")
+	durationVar(c.Flags(), &maxPause, "timeout", httpapi.DefaultMovePause, "how long to wait for its running calls")
 	return c
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"yr/cli"
-	"yr/gateway/api"
 	"yr/gateway/client"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
 
@@ -80,7 +80,7 @@ Ctrl-C, or the end of the time, ends the waiting; the node stays cordoned.`,
 			})
 		},
 	}
-	durationVar(c.Flags(), &timeout, "timeout", api.DefaultDrain, "how long it may take")
+	durationVar(c.Flags(), &timeout, "timeout", httpapi.DefaultDrain, "how long it may take")
 	return targetFlags(c, &t)
 }
 
@@ -99,27 +99,6 @@ that can be recovered come back on other nodes; the others are gone.`,
 			})
 		},
 	}
-	durationVar(c.Flags(), &grace, "grace", api.DefaultGrace, "the time before anything is ended")
+	durationVar(c.Flags(), &grace, "grace", httpapi.DefaultGrace, "the time before anything is ended")
 	return targetFlags(c, &t)
-}
-
-func (a *app) leave() *cobra.Command {
-	where := cli.Where{Own: true}
-	var timeout time.Duration
-	c := &cobra.Command{
-		Use:   "leave [--timeout TIME]",
-		Short: "Take this node out of its cluster in order, and stop it",
-		Long: `Drain this node, tell its cluster goodbye, and stop it. ` + "`yr stop`" + ` does the
-same without waiting for what runs here.`,
-		Args: noArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			f, err := where.FindAlive()
-			if err != nil {
-				return err
-			}
-			return cli.Leave(c.Context(), f, timeout, a.out)
-		},
-	}
-	durationVar(c.Flags(), &timeout, "timeout", api.DefaultDrain, "how long to wait for what runs here; 0s does not wait")
-	return whereFlags(c, &where)
 }

@@ -2,7 +2,6 @@ package cmd
 
 import (
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"yr/cli"
 	"yr/gateway/client"
@@ -51,16 +50,4 @@ func (a *app) changePool(action, short string) *cobra.Command {
 			return a.ask(&t, func(at *client.Client) error { return cli.ChangePool(c.Context(), at, change, a.out) })
 		},
 	}, &t))
-}
-
-// checkPoolFlags refuses the options of `yr start` that a pool's credential decides.
-func checkPoolFlags(flags *pflag.FlagSet) error {
-	for _, name := range []string{
-		"master", "temporary", "join", "master-address", "master-info", "token", "token-file", "cpus", "memory", "block",
-	} {
-		if flags.Changed(name) {
-			return usagef("--pool-credential and --%s exclude each other, because the pool decides that; leave --%[1]s out", name)
-		}
-	}
-	return nil
 }

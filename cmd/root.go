@@ -15,15 +15,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"yr/agent/launch/container"
-	"yr/agent/launch/ownerfs"
 	"yr/cli"
-	"yr/cli/dsbench"
 	"yr/pkg/discovery"
-	"yr/pkg/userns"
 	"yr/pkg/yr"
-	contained "yr/workloads/command"
-	"yr/workloads/sandboxes/guest"
 )
 
 // Exit statuses.
@@ -53,22 +47,8 @@ type app struct {
 
 // Main runs the program that name stands for and returns its exit status.
 func Main(name string, args []string, version string) int {
-	switch {
-	case name == yr.SandboxProgram:
-		return report(guest.Main(args))
-	case name == yr.CommandProgram:
-		return report(contained.Main(args))
-	case name == userns.Program:
-		return report(userns.Main())
-	case len(args) == 1 && args[0] == container.ProbeCommand:
-		return report(container.Probe())
-	case len(args) == 2 && args[0] == ownerfs.Argument:
-		return report(ownerfs.Serve(args[1]))
-	case len(args) == 2 && args[0] == container.SocketsCommand:
-		return report(container.SendSockets(args[1]))
-	}
-	if s := serviceOf(name); s != nil {
-		return s.Serve(args, version, &cli.Output{Out: os.Stdout, Err: os.Stderr})
+	if status, ok := runNodeProcess(name, args, version); ok {
+		return status
 	}
 	if what, ok := otherNames[name]; ok {
 		_, _ = fmt.Fprintf(os.Stderr, "%s (%s) is not part of yr %s yet; this binary answers to `yr` only\n", name, what, version)
@@ -80,15 +60,11 @@ func Main(name string, args []string, version string) int {
 		ctx, stop = signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	}
 	defer stop()
-	switch name {
-	case "yrcli":
+	if name == "yrcli" {
 		return a.runYrcli(ctx, args)
-	case dscli:
-		return a.runDscli(ctx, name, args)
-	case "dsbench", dsbench.NativeName:
-		root := a.dsbenchProgram(name)
-		root.SetArgs(args)
-		return report(root.ExecuteContext(ctx))
+	}
+	if status, ok := a.runDataProgram(ctx, name, args); ok {
+		return status
 	}
 	root := a.root()
 	root.SetArgs(a.normalize(root, args))
@@ -113,13 +89,7 @@ func (a *app) root() *cobra.Command {
 		Long: `yr runs your code on one machine or many: parallel functions, HTTP services,
 batch jobs, durable tasks and actors, with a cache and streams in shared memory.
 It needs no database or broker. Programs are in Python, C++, Java or Go.`,
-		Example: `  yr start --master --host 127.0.0.1  start a cluster for this machine alone
-  yr new task orders                  write a project to begin with
-  python program.py                   run a program (import yr; yr.init())
-  yr deploy app.py:handler            put a function behind a URL
-  yr dashboard                        see what runs
-  yr why ID                           ask why something waits, or why it ended
-  yr stop                             end the cluster`,
+		Example:           firstSteps,
 		SilenceErrors:     true,
 		SilenceUsage:      true,
 		Version:           a.version,

@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"yr/gateway/api"
+	"yr/gateway/httpapi"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )
@@ -307,7 +307,7 @@ func TestThreeMasters(t *testing.T) {
 				return false
 			}
 			leaders, list := 0, []string{}
-			for _, m := range decode[[]api.MasterView](t, r.out) {
+			for _, m := range decode[[]httpapi.MasterView](t, r.out) {
 				list = append(list, string(m.Node)+" "+m.State)
 				if m.Leader {
 					leaders++

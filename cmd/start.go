@@ -1,3 +1,5 @@
+//go:build linux && !client
+
 package cmd
 
 import (
@@ -232,14 +234,4 @@ func ownerAllowed(pid int) error {
 		return yr.E("start", yr.Unauthorized, "--owner-pid %d belongs to user %d, not to you", pid, sys.Uid)
 	}
 	return nil
-}
-
-// loadConfig merges the configuration of this machine and this command line.
-func (a *app) loadConfig(set []string, given map[string]any) (*config.Config, error) {
-	if a.config != "" {
-		if _, err := os.Stat(a.config); err != nil {
-			return nil, usagef("-c %s: %v", a.config, err)
-		}
-	}
-	return config.Load(config.Sources{Host: config.Detect(), File: a.config, Set: set, Flags: given})
 }

@@ -1,3 +1,5 @@
+//go:build linux && !client
+
 package cmd
 
 import (
@@ -100,4 +102,16 @@ func resourcesJSON(pairs []string) (string, error) {
 	}
 	text, err := json.Marshal(amounts)
 	return string(text), err
+}
+
+// checkPoolFlags refuses the options of `yr start` that a pool's credential decides.
+func checkPoolFlags(flags *pflag.FlagSet) error {
+	for _, name := range []string{
+		"master", "temporary", "join", "master-address", "master-info", "token", "token-file", "cpus", "memory", "block",
+	} {
+		if flags.Changed(name) {
+			return usagef("--pool-credential and --%s exclude each other, because the pool decides that; leave --%[1]s out", name)
+		}
+	}
+	return nil
 }

@@ -1,9 +1,14 @@
+//go:build linux && !client
+
 package cmd
 
 import (
+	"time"
+
 	"github.com/spf13/cobra"
 
 	"yr/cli"
+	"yr/gateway/httpapi"
 )
 
 func (a *app) stop() *cobra.Command {
@@ -37,5 +42,26 @@ Without --force it waits up to 40 s plus values.stop_handover_seconds (30).`,
 	c.Flags().BoolVar(&force, "force", false, "kill instead of asking")
 	c.Flags().BoolVar(&noHandover, "no-handover", false, "do not give the keys to other nodes; for stopping a whole cluster")
 	c.Flags().BoolVar(&endMachines, "end-machines", false, "first end all machines of the cluster's pools, with the work on them")
+	return whereFlags(c, &where)
+}
+
+func (a *app) leave() *cobra.Command {
+	where := cli.Where{Own: true}
+	var timeout time.Duration
+	c := &cobra.Command{
+		Use:   "leave [--timeout TIME]",
+		Short: "Take this node out of its cluster in order, and stop it",
+		Long: `Drain this node, tell its cluster goodbye, and stop it. ` + "`yr stop`" + ` does the
+same without waiting for what runs here.`,
+		Args: noArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			f, err := where.FindAlive()
+			if err != nil {
+				return err
+			}
+			return cli.Leave(c.Context(), f, timeout, a.out)
+		},
+	}
+	durationVar(c.Flags(), &timeout, "timeout", httpapi.DefaultDrain, "how long to wait for what runs here; 0s does not wait")
 	return whereFlags(c, &where)
 }

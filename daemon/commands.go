@@ -7,6 +7,7 @@ import (
 
 	"yr/agent"
 	"yr/gateway/api"
+	"yr/gateway/httpapi"
 	"yr/master/slots"
 	"yr/master/voters"
 	"yr/pkg/cluster"
@@ -55,10 +56,10 @@ func (c commands) master(op string) (*masters, error) {
 	return c.d.masters, nil
 }
 
-func (c commands) Masters(ctx context.Context) (list []api.MasterView, err error) {
+func (c commands) Masters(ctx context.Context) (list []httpapi.MasterView, err error) {
 	views, err := c.masterViews(ctx)
 	for _, v := range views {
-		list = append(list, api.MasterView(v))
+		list = append(list, httpapi.MasterView(v))
 	}
 	return list, err
 }

@@ -24,6 +24,7 @@ import (
 	agentobjects "yr/agent/objects"
 	"yr/gateway"
 	"yr/gateway/api"
+	"yr/gateway/httpapi"
 	"yr/master/client"
 	"yr/master/storage"
 	"yr/pkg/acme"
@@ -351,7 +352,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		},
 		CheckContainers: d.containerCheck(launcher),
 		Actors:          virtual, SpawnPorts: d.binder.listenSpawn(d.records != nil), MemoryUsed: launcher.MemoryUsed, Devices: located.Views,
-		Endpoint:  api.Endpoint{Socket: p.Dir.Socket(), Node: s.NodeID, Version: p.Version, BootID: bootID()},
+		Endpoint:  httpapi.Endpoint{Socket: p.Dir.Socket(), Node: s.NodeID, Version: p.Version, BootID: bootID()},
 		Jobs:      func(id yr.Job) (api.Job, bool) { return d.agent.WatchJob(id) },
 		LogDir:    p.Dir.Logs(),
 		WorkerDir: p.Dir.Workers(), StoredLogs: storedLogs,

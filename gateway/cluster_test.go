@@ -19,8 +19,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/gateway"
-	"yr/gateway/api"
 	"yr/gateway/client"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
 
@@ -78,8 +78,8 @@ func (m *members) RemoveMaster(_ context.Context, node yr.Node) error {
 	return m.note("remove", string(node))
 }
 func (m *members) Backup(_ context.Context, w io.Writer, _ bool) error { return m.backup(w) }
-func (m *members) Masters(context.Context) ([]api.MasterView, error) {
-	return []api.MasterView{{Node: "n1", Leader: true, State: "ready"}}, nil
+func (m *members) Masters(context.Context) ([]httpapi.MasterView, error) {
+	return []httpapi.MasterView{{Node: "n1", Leader: true, State: "ready"}}, nil
 }
 
 func (m *members) done() []string {
@@ -331,16 +331,16 @@ func TestDrainTellsWhatStillRuns(t *testing.T) {
 	nodes[2].source.set([]yr.InstanceView{{ID: born(2, 1), Class: "C", PID: 5, Node: "n2"}, {ID: born(2, 2), Class: "C", PID: 5}})
 	nodes[1].source.calls = []yr.CallView{{ID: born(1, 3)}, {ID: born(1, 4)}}
 	for _, n := range []*fixture{nodes[0], nodes[1]} {
-		var seen []api.Progress
-		err := n.unix.Drain(t.Context(), "n2", time.Minute, func(p api.Progress) {
+		var seen []httpapi.DrainProgress
+		err := n.unix.Drain(t.Context(), "n2", time.Minute, func(p httpapi.DrainProgress) {
 			if seen = append(seen, p); len(seen) == 1 {
 				m.drained <- nil
 			}
 		})
 		require.NoError(t, err)
-		require.Equal(t, api.Progress{Node: "n2", Instances: 2, Calls: 2}, seen[0])
+		require.Equal(t, httpapi.DrainProgress{Node: "n2", Instances: 2, Calls: 2}, seen[0])
 	}
-	err := nodes[0].unix.Drain(t.Context(), "n2", time.Minute, func(api.Progress) {
+	err := nodes[0].unix.Drain(t.Context(), "n2", time.Minute, func(httpapi.DrainProgress) {
 		select {
 		case m.drained <- yr.E("drain", yr.DeadlineExceeded, "n2 still runs 1 instance"):
 		default:
@@ -350,15 +350,15 @@ func TestDrainTellsWhatStillRuns(t *testing.T) {
 	require.ErrorContains(t, err, "n2 still runs")
 
 	m.drained <- yr.E("drain", yr.DeadlineExceeded, "something runs")
-	require.NoError(t, nodes[0].unix.Evict(t.Context(), "n3", time.Second, func(api.Progress) {}))
-	require.NoError(t, nodes[0].unix.Evict(t.Context(), "n3", 0, func(api.Progress) {}))
+	require.NoError(t, nodes[0].unix.Evict(t.Context(), "n3", time.Second, func(httpapi.DrainProgress) {}))
+	require.NoError(t, nodes[0].unix.Evict(t.Context(), "n3", 0, func(httpapi.DrainProgress) {}))
 	require.Equal(t, []string{"drain n2 1m0s", "drain n2 1m0s", "drain n2 1m0s", "drain n3 1s", "evict n3", "evict n3"}, m.done())
 
 	ctx, cancel := context.WithCancel(t.Context())
-	err = nodes[0].unix.Drain(ctx, "n2", time.Minute, func(api.Progress) { cancel() })
+	err = nodes[0].unix.Drain(ctx, "n2", time.Minute, func(httpapi.DrainProgress) { cancel() })
 	require.Equal(t, yr.Interrupted, yr.CodeOf(err))
 
-	err = nodes[0].unix.Drain(t.Context(), "n9", time.Minute, func(api.Progress) {})
+	err = nodes[0].unix.Drain(t.Context(), "n9", time.Minute, func(httpapi.DrainProgress) {})
 	require.ErrorContains(t, err, `no node "n9"`)
 	for _, q := range []string{"timeout=x", "timeout=-1s", "timeout=25h"} {
 		resp, body := nodes[0].get(t, "POST", "/yr/v1/nodes/n2/drain?"+q, "Authorization", "Bearer "+token)
@@ -410,7 +410,7 @@ func TestMastersAndBackupsAreTheLeadersBusiness(t *testing.T) {
 	n, ctx := nodes[2], t.Context()
 	page, err := n.unix.Masters(ctx)
 	require.NoError(t, err)
-	require.Equal(t, []api.MasterView{{Node: "n1", Leader: true, State: "ready"}}, page.Items)
+	require.Equal(t, []httpapi.MasterView{{Node: "n1", Leader: true, State: "ready"}}, page.Items)
 	require.NoError(t, n.unix.RemoveMaster(ctx, "n2"))
 	require.NoError(t, n.unix.Leave(ctx))
 	require.Equal(t, []string{"remove n2", "leave"}, m.done())

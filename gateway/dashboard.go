@@ -11,6 +11,7 @@ import (
 	"yr/gateway/dashboard"
 	"yr/gateway/dashboard/rest"
 	"yr/gateway/frontend"
+	"yr/gateway/httpapi"
 	"yr/gateway/usage"
 	"yr/pkg/yr"
 )
@@ -57,8 +58,8 @@ func (g *Gateway) registerDashboard(mux *http.ServeMux, own *api.API) {
 	handler.Register(mux)
 
 	d.site = dashboard.New(dashboard.Options{URL: d.URL, Insecure: o.Insecure, Fan: g.fan, IsCall: frontend.IsCall})
-	mux.HandleFunc("GET "+dashboard.Path, d.site.Locate)
-	mux.HandleFunc("POST "+dashboard.LinksPath, d.site.MakeLink)
+	mux.HandleFunc("GET "+httpapi.DashboardPath, d.site.Locate)
+	mux.HandleFunc("POST "+httpapi.DashboardLinksPath, d.site.MakeLink)
 }
 
 // openDashboard serves the dashboard. authorized has every route, behind the check of tokens.

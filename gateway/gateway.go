@@ -108,7 +108,7 @@ type Options struct {
 	Guests      bool // the permissions of the Unix socket say who may use it
 
 	Jobs      func(yr.Job) (api.Job, bool) // that have workers or a driver here
-	Endpoint  api.Endpoint
+	Endpoint  httpapi.Endpoint
 	LogDir    string
 	Functions func() []yr.Function // registered ones; nil: there are none
 	// WorkerDir holds a file WORKER.json for each worker of this node that lives.

@@ -19,7 +19,6 @@ import (
 	"go.uber.org/goleak"
 
 	"yr/gateway"
-	"yr/gateway/api"
 	"yr/gateway/client"
 	"yr/gateway/httpapi"
 	"yr/pkg/telemetry"
@@ -118,7 +117,7 @@ func open(t *testing.T, change func(*gateway.Options)) *fixture {
 	f.host = port.Addr().String()
 	options := gateway.Options{
 		Source: f.source, Unix: local, TCP: []net.Listener{port}, Token: token, TokenFile: "/data/token",
-		LogDir: f.logs, Endpoint: api.Endpoint{Socket: "/run/yr.sock", Node: "n1", Version: "1.0", BootID: "b"},
+		LogDir: f.logs, Endpoint: httpapi.Endpoint{Socket: "/run/yr.sock", Node: "n1", Version: "1.0", BootID: "b"},
 		MasterAddress: f.host, Metrics: telemetry.NewMetrics(f.source, nil),
 		Config: func() any { return map[string]string{"values.log_level": "INFO"} },
 	}

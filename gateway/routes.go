@@ -7,18 +7,17 @@ import (
 	"yr/gateway/api"
 	"yr/gateway/frontend"
 	"yr/gateway/httpapi"
-	"yr/gateway/iam"
 	"yr/gateway/logs"
 	"yr/gateway/openapi"
 	"yr/gateway/sandboxes"
 	"yr/gateway/scheduler"
 	"yr/pkg/audit"
+	"yr/pkg/functions"
 	"yr/pkg/packages"
 	"yr/pkg/tokens"
 	"yr/pkg/yr"
 	"yr/workloads/actors/workers"
 	contained "yr/workloads/sandboxes"
-	"yr/workloads/services/results"
 	"yr/workloads/tasks"
 	"yr/workloads/tasks/controller"
 )
@@ -50,14 +49,14 @@ func accessRows() []rule {
 	abandon.revokesToken = true
 	return []rule{
 		row("GET /yr/v1/openapi.json", everybody, shared, "This document.").returns(object{}),
-		row("GET /yr/v1/whoami", anyRole, filtered, "The tenant, role and expiry of the request's token.").returns(iam.Identity{}),
+		row("GET /yr/v1/whoami", anyRole, filtered, "The tenant, role and expiry of the request's token.").returns(httpapi.Identity{}),
 		row("POST /yr/v1/tokens", admin, clusterWide, "Create a token. The answer is the only place where its text appears.").takes(tokens.Request{}).returns(tokens.Issued{}),
 		lists[tokens.Token](row("GET /yr/v1/tokens", admin, clusterWide, "Valid tokens, the newest first.").query("tenant")),
 		row("DELETE /yr/v1/tokens/{id}", admin, clusterWide, "Revoke a token on all nodes.").returns(tokens.Token{}),
 		row("GET /yr/v1/audit", develop, filtered, "The audit log, the newest entry first.").query("limit from").returns(audit.Page{}),
 		row("GET /iam-server/v1/token/require, POST /iam-server/v1/token/require", admin, clusterWide,
 			"Create a token from the headers X-Tenant-Id, X-Role and X-TTL. Its text is in the header X-Auth of the answer.").audited().returns(tokens.Token{}),
-		row("GET /iam-server/v1/token/auth, POST /iam-server/v1/token/auth", anyRole, filtered, "Check the token in X-Auth.").returns(iam.Identity{}),
+		row("GET /iam-server/v1/token/auth, POST /iam-server/v1/token/auth", anyRole, filtered, "Check the token in X-Auth.").returns(httpapi.Identity{}),
 		abandon,
 		row("GET "+tenantLookupPath, admin, clusterWide, "What this node knows about the tenant of an ID or job. Nodes ask each other.").query("kind id").returns(tenantLookup{}),
 		row("GET "+sessionPath, develop, filtered, "Upgrade to a remote driver's session. The token is proved, not sent; see docs/http.md.").returns(rawBytes),
@@ -76,7 +75,7 @@ func clusterRows() []rule {
 		counters = map[string]uint64
 	)
 	return []rule{
-		row("GET /yr/v1/endpoint", everybody, shared, "Where this node's Unix socket is. An SDK uses it if boot_id is its own machine's.").returns(api.Endpoint{}),
+		row("GET /yr/v1/endpoint", everybody, shared, "Where this node's Unix socket is. An SDK uses it if boot_id is its own machine's.").returns(httpapi.Endpoint{}),
 		lists[yr.NodeView](row("GET /yr/v1/nodes", view, shared, "The machines of the cluster.")),
 		row("GET /yr/v1/slots", view, shared, "Which node holds which range of keys, as far as this node knows.").returns(yr.DataView{}),
 		row("POST /yr/v1/nodes/{node}/cordon", admin, clusterWide, "Give a node no new work.").returns(cordon{}),
@@ -87,16 +86,16 @@ func clusterRows() []rule {
 		lists[yr.Remainder](row("GET /yr/v1/remainders", admin, clusterWide, "The drain blockers of this node.")),
 		row("GET /yr/v1/nodes/{node}/blockers", admin, clusterWide, "The first ten drain blockers of a node.").returns(httpapi.Page[yr.Remainder]{}),
 		row("POST /yr/v1/leave", admin, clusterWide, "Take this node out of its cluster.").returns(done{}),
-		lists[api.MasterView](row("GET /yr/v1/masters", admin, clusterWide, "The masters.")),
+		lists[httpapi.MasterView](row("GET /yr/v1/masters", admin, clusterWide, "The masters.")),
 		row("DELETE /yr/v1/masters/{node}", admin, clusterWide, "Remove a master's vote.").returns(done{}),
 		row("GET /yr/v1/backup", admin, clusterWide, "The durable state of the cluster. A backup that fails breaks the connection.").audited().returns(rawBytes),
 		row("GET /yr/v1/backup/local", admin, clusterWide, "A backup of what this master has. It needs no majority, and may lack the last writes.").audited().returns(rawBytes),
-		lists[yr.ImageView](row("GET "+api.ImagesPath, admin, clusterWide, "The nodes' cached images.").query("node local")),
-		row("POST "+api.ImagesPath, admin, clusterWide, "Pull an image. Nodes that failed are listed as unreachable.").
+		lists[yr.ImageView](row("GET "+httpapi.ImagesPath, admin, clusterWide, "The nodes' cached images.").query("node local")),
+		row("POST "+httpapi.ImagesPath, admin, clusterWide, "Pull an image. Nodes that failed are listed as unreachable.").
 			query("name node local").returns(httpapi.Page[yr.ImageView]{}),
-		row("DELETE "+api.ImagesPath, admin, clusterWide, "Remove an image. Nodes that failed are listed as unreachable.").
+		row("DELETE "+httpapi.ImagesPath, admin, clusterWide, "Remove an image. Nodes that failed are listed as unreachable.").
 			query("name node local").returns(httpapi.Page[yr.ImageView]{}),
-		row("POST "+api.MovePath, admin, clusterWide, "Move an instance to another node.").
+		row("POST "+httpapi.MovePath, admin, clusterWide, "Move an instance to another node.").
 			query("instance to timeout local").returns(yr.Move{}),
 		row("GET "+api.ValuesPath, admin, clusterWide, "This node's shared memory without copies.").returns(yr.StoreView{}),
 		row("POST "+api.ValuesPath, admin, clusterWide, "A node offers large values, and learns how many bytes were taken.").
@@ -160,9 +159,9 @@ func serviceRows() []rule {
 		row("GET "+frontend.CapabilitiesPath, everybody, shared, "What the cluster offers to drivers.").returns(object{}),
 		lists[yr.Function](row("GET /yr/v1/functions", view, filtered, "Registered functions.")),
 		lists[yr.ServiceView](row("GET /yr/v1/services", view, filtered, "Versions of services, with their instances and queues.").query("node local")),
-		lists[logs.Instance](row("GET /yr/v1/services/logs", view, filtered, "The Python instances of 0@SERVICE@[FUNCTION][:VERSION] that have a log.").query("name flush")),
+		lists[httpapi.LogInstance](row("GET /yr/v1/services/logs", view, filtered, "The Python instances of 0@SERVICE@[FUNCTION][:VERSION] that have a log.").query("name flush")),
 		row("GET /yr/v1/services/logs/history", view, filtered, "The stored output of 0@SERVICE@FUNCTION[:VERSION].").
-			query("name since").returns([]logs.Entry{}),
+			query("name since").returns([]httpapi.LogEntry{}),
 
 		meta("POST", "", develop, filtered, "Register a function; see docs/http-workloads.md for the fields.").query("check").takes(object{}),
 		meta("GET", "", view, filtered, "List functions, and say whether the node has a Python runtime.").query("name versionNumber pageIndex pageSize hasRuntime"),
@@ -187,7 +186,7 @@ func serviceRows() []rule {
 		// Calls are not on the mux: serveCall applies these rules.
 		row("POST "+functionsPath+"/{urn}/invocations, POST /invocations/{tenant}/{service}/{function}/", call, byURN,
 			"Call a function; see docs/service-reference.md for the headers. A public function needs no token.").unaudited().takes(openapi.Any).returns(openapi.Any),
-		row(resultPattern, call, byRequest, "The state and result of an asynchronous call.").returns(results.Result{}),
+		row(resultPattern, call, byRequest, "The state and result of an asynchronous call.").returns(functions.AsyncResult{}),
 
 		row("POST "+session+"/interrupt", call, byURN, "Interrupt the request of a session.").unaudited().returns(object{}),
 		row("DELETE "+session, call, byURN, "End a session."),
@@ -358,9 +357,9 @@ func schedulerRows() []rule {
 	const global, manager, pages = "/global-scheduler/", "/instance-manager/", "page page_size"
 	return []rule{
 		row("GET "+strings.Join(scheduler.HealthPaths, ", GET "), everybody, shared, "Whether the daemon serves. /health/ready answers 503 while the node has no leader, is stopping, or is a master without a vote.").returns(map[string]string{}),
-		row("GET "+scheduler.PublicPath, everybody, shared, "Where the masters are. With a token, also the nodes and this node's ports.").returns(scheduler.MasterInfo{}),
+		row("GET "+httpapi.MasterInfoPath, everybody, shared, "Where the masters are. With a token, also the nodes and this node's ports.").returns(httpapi.MasterInfo{}),
 		row("GET "+global+"queryagentcount", view, shared, "The number of live nodes.").returns(0),
-		row("GET "+global+"resources, POST "+global+"resources", view, shared, "The resources of the cluster and of each node.").returns(scheduler.Resources{}),
+		row("GET "+global+"resources, POST "+global+"resources", view, shared, "The resources of the cluster and of each node.").returns(httpapi.Resources{}),
 		row("GET "+global+"queryagents", view, shared, "The nodes.").returns(object{}),
 		row("GET "+global+"scheduling_queue", admin, clusterWide, "Instances and other work that wait for resources.").returns(object{}),
 		row("POST "+global+"node/localschedulingstatus", admin, clusterWide, "Cordon a node.").query("node_id").returns(map[string]string{}),

@@ -6,10 +6,11 @@ import (
 	applicationsapi "yr/gateway/applications"
 	"yr/gateway/httpapi"
 	"yr/workloads/applications"
+	"yr/workloads/appspec"
 )
 
 func applicationRows() []rule {
-	const one = applicationsapi.Path + "/{name}"
+	const one = httpapi.ApplicationsPath + "/{name}"
 	byCommand := scope{byID.name, func(g *Gateway, r tenantRequest) error {
 		r.pattern = strings.Replace(r.pattern, "{name}", "name", 1) // so that the command's ID is the first wildcard
 		return g.checkOwner(r, "ID", r.wildcard())
@@ -17,21 +18,21 @@ func applicationRows() []rule {
 	return []rule{
 		row("GET "+applicationsapi.ProblemsPath, admin, clusterWide, "Why services on this node are degraded, by URN.").
 			returns(map[string]string{}),
-		lists[applications.View](row("GET "+applicationsapi.Path, view, filtered, "Applications, with their current releases.")),
-		row("GET "+one, view, filtered, "Show an application.").returns(applications.View{}),
+		lists[appspec.View](row("GET "+httpapi.ApplicationsPath, view, filtered, "Applications, with their current releases.")),
+		row("GET "+one, view, filtered, "Show an application.").returns(appspec.View{}),
 		row("DELETE "+one, develop, filtered, "Remove an application. Without delete_data, the status is 409 if it has stored tasks or actors.").
 			query("delete_data").returns(applications.ID{}),
-		lists[applications.ReleaseView](row("GET "+one+"/releases", view, filtered, "The kept releases, the newest first.")),
+		lists[appspec.ReleaseView](row("GET "+one+"/releases", view, filtered, "The kept releases, the newest first.")),
 		row("POST "+one+"/releases", develop, filtered, "Make a release, and wait until it is current. With follow, the response is lines of JSON.").
-			query("dry_run follow").takes(applications.Request{}).returns(applications.Outcome{}),
+			query("dry_run follow").takes(appspec.Request{}).returns(appspec.Outcome{}),
 		row("POST "+one+"/commands", develop, filtered, "Run a command in the current release, and follow its output.").
 			takes(httpapi.SandboxCommand{}).returns(jsonLines),
 		row("POST "+one+"/commands/{id}/input", develop, byCommand, "Send input to a command.").
 			unaudited().takes(httpapi.CommandInput{}).returns(0),
 		row("POST "+one+"/rollback", develop, filtered, "Release a copy of an earlier release.").
-			takes(applicationsapi.Rollback{}).returns(applications.Outcome{}),
-		lists[applications.SecretView](row("GET "+one+"/secrets", view, filtered, "The names of an application's secrets.")),
+			takes(appspec.Rollback{}).returns(appspec.Outcome{}),
+		lists[appspec.SecretView](row("GET "+one+"/secrets", view, filtered, "The names of an application's secrets.")),
 		row("PATCH "+one+"/secrets", develop, filtered, "Set and delete secrets for later releases.").
-			takes(applications.SecretChanges{}).returns(httpapi.Page[applications.SecretView]{}),
+			takes(appspec.SecretChanges{}).returns(httpapi.Page[appspec.SecretView]{}),
 	}
 }

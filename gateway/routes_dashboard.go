@@ -2,8 +2,8 @@ package gateway
 
 import (
 	"yr/gateway/api"
-	"yr/gateway/dashboard"
 	"yr/gateway/dashboard/rest"
+	"yr/gateway/httpapi"
 	"yr/gateway/logs"
 	"yr/gateway/openapi"
 	"yr/gateway/traces"
@@ -15,9 +15,9 @@ import (
 func dashboardRows() []rule {
 	const otlp = openapi.Media("application/x-protobuf")
 	return []rule{
-		row("GET "+dashboard.Path, anyRole, shared, "Where the dashboard is. The URL is empty if no master serves one.").returns(dashboard.Link{}),
-		row("POST "+dashboard.LinksPath, anyRole, shared, "Make a link that logs a browser in once, with the rights of the token in the body.").
-			takes(dashboard.Login{}).returns(dashboard.Link{}),
+		row("GET "+httpapi.DashboardPath, anyRole, shared, "Where the dashboard is. The URL is empty if no master serves one.").returns(httpapi.DashboardLink{}),
+		row("POST "+httpapi.DashboardLinksPath, anyRole, shared, "Make a link that logs a browser in once, with the rights of the token in the body.").
+			takes(httpapi.DashboardLogin{}).returns(httpapi.DashboardLink{}),
 		row("GET /yr/v1/overview", admin, clusterWide, "Counts of the cluster's work, and some that waits or has failed.").query("local").returns(api.Overview{}),
 		lists[usage.Machine](row("GET /yr/v1/usage", view, shared, "The CPU and memory that each machine has really used.").query("node samples local")),
 		lists[usage.Traffic](row("GET /yr/v1/services/traffic", view, filtered, "Rate, errors and latency of services; with a name, their history too.").query("name local")),

@@ -14,9 +14,9 @@ import (
 	"yr/gateway/fanout"
 	"yr/gateway/httpapi"
 	"yr/pkg/durable"
+	"yr/pkg/functions"
 	"yr/pkg/yr"
 	"yr/workloads/services"
-	"yr/workloads/services/results"
 )
 
 // Looks up the tenant of IDs, jobs and asynchronous calls, which do not contain it.
@@ -183,7 +183,7 @@ func (n tenantSource) functions(withSecrets bool) (own []yr.Function) {
 const (
 	resultTenantsPrefix = "access/results/" // ID: the tenant whose token made the asynchronous call
 	// resultTenantTTL is longer than any call and its result last.
-	resultTenantTTL = services.AsyncQueueTimeout + yr.MaxTimeout*time.Second + results.Retention
+	resultTenantTTL = services.AsyncQueueTimeout + yr.MaxTimeout*time.Second + functions.ResultRetention
 	recordsTimeout  = 10 * time.Second
 )
 

@@ -16,7 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"yr/gateway/scheduler"
+	"yr/gateway/httpapi"
 	"yr/pkg/certs"
 	"yr/sdk/go/datasystem"
 	"yr/test/harness"
@@ -29,7 +29,7 @@ func setAll(settings ...string) (args []string) {
 	return args
 }
 
-func endpointsOf(t *testing.T, c *harness.Cluster) scheduler.MasterInfo {
+func endpointsOf(t *testing.T, c *harness.Cluster) httpapi.MasterInfo {
 	api := c.API()
 	defer api.Close()
 	info, err := api.MasterInfo(t.Context())

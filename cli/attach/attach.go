@@ -37,8 +37,8 @@ const exitInterrupted = 130
 
 // HasTerminal reports whether standard input and output are terminals.
 func HasTerminal() bool {
-	_, in := unix.IoctlGetTermios(unix.Stdin, unix.TCGETS)
-	_, out := unix.IoctlGetTermios(unix.Stdout, unix.TCGETS)
+	_, in := unix.IoctlGetTermios(unix.Stdin, GetTermios)
+	_, out := unix.IoctlGetTermios(unix.Stdout, GetTermios)
 	return in == nil && out == nil
 }
 
@@ -132,7 +132,7 @@ func terminalSize() httpapi.TerminalSize {
 
 // rawTerminal passes every key, including Ctrl-C, to the command's terminal.
 func rawTerminal() (restore func()) {
-	was, err := unix.IoctlGetTermios(unix.Stdin, unix.TCGETS)
+	was, err := unix.IoctlGetTermios(unix.Stdin, GetTermios)
 	if err != nil {
 		return func() {}
 	}
@@ -141,6 +141,6 @@ func rawTerminal() (restore func()) {
 	raw.Oflag &^= unix.OPOST
 	raw.Lflag &^= unix.ECHO | unix.ICANON | unix.ISIG | unix.IEXTEN
 	raw.Cc[unix.VMIN], raw.Cc[unix.VTIME] = 1, 0
-	_ = unix.IoctlSetTermios(unix.Stdin, unix.TCSETS, &raw)
-	return func() { _ = unix.IoctlSetTermios(unix.Stdin, unix.TCSETS, was) }
+	_ = unix.IoctlSetTermios(unix.Stdin, SetTermios, &raw)
+	return func() { _ = unix.IoctlSetTermios(unix.Stdin, SetTermios, was) }
 }

@@ -18,7 +18,7 @@ import (
 	"yr/pkg/packages"
 	"yr/pkg/textfile"
 	"yr/pkg/yr"
-	"yr/workloads/applications"
+	"yr/workloads/appspec"
 )
 
 const (
@@ -34,7 +34,7 @@ var neverUploaded = []string{".env", ".env.*", ".envrc", "/" + addedDir}
 // Project is an application as its folder describes it.
 type Project struct {
 	Name     string
-	Manifest applications.Manifest // without Package
+	Manifest appspec.Manifest // without Package
 	Tree     packages.Tree
 	Inputs   []string // files that were read, and that Tree may lack
 	Warnings []string

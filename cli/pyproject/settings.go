@@ -7,13 +7,12 @@ import (
 	"strings"
 
 	"yr/pkg/yr"
-	"yr/workloads/applications"
-	"yr/workloads/parts"
+	"yr/workloads/appspec"
 )
 
 // settings are the table [tool.yr], which docs/applications.md describes.
 type settings struct {
-	manifest     applications.Manifest
+	manifest     appspec.Manifest
 	extras       []string
 	exclude      []string
 	requirements string // a file that replaces uv.lock and the dependencies
@@ -53,8 +52,8 @@ func readSettings(values map[string]any) (settings, error) {
 }
 
 // readOptions reads the keys that the application and each of its parts have.
-func readOptions(t *table) parts.Options {
-	o := parts.Options{CPU: t.amount("cpu"), Memory: t.size("memory"), Image: t.text("image"), Env: t.variables("env")}
+func readOptions(t *table) appspec.Options {
+	o := appspec.Options{CPU: t.amount("cpu"), Memory: t.size("memory"), Image: t.text("image"), Env: t.variables("env")}
 	resources, gpu := t.child("resources"), t.amount("gpu")
 	if resources.values == nil && t.values["gpu"] == nil {
 		return o
@@ -69,18 +68,18 @@ func readOptions(t *table) parts.Options {
 	return o
 }
 
-func readEntries(t *table) (entries []parts.Entry) {
+func readEntries(t *table) (entries []appspec.Entry) {
 	configured := t.child("parts")
 	for _, name := range t.texts("modules") {
 		checkImportName(t, "modules", name)
 		if !slices.Contains(configured.keys(), name) {
-			entries = append(entries, parts.Entry{Name: name})
+			entries = append(entries, appspec.Entry{Name: name})
 		}
 	}
 	for _, name := range configured.keys() {
 		checkImportName(t, "parts", name)
 		part := configured.child(name)
-		entry := parts.Entry{Name: name, Options: readOptions(part)}
+		entry := appspec.Entry{Name: name, Options: readOptions(part)}
 		entry.Processes = part.count("processes")
 		part.rejectUnknown()
 		entries = append(entries, entry)
@@ -95,7 +94,7 @@ func checkImportName(t *table, key, name string) {
 	}
 }
 
-func readService(name string, t *table) applications.Service {
+func readService(name string, t *table) appspec.Service {
 	entry := t.text("entry")
 	module, _, hasObject := strings.Cut(entry, ":")
 	function := func(key string) string {
@@ -105,7 +104,7 @@ func readService(name string, t *table) applications.Service {
 		}
 		return strings.Replace(name, ":", ".", 1)
 	}
-	s := applications.Service{Name: name, Handler: strings.Replace(entry, ":", ".", 1), Options: readOptions(t), Hosts: t.texts("hosts")}
+	s := appspec.Service{Name: name, Handler: strings.Replace(entry, ":", ".", 1), Options: readOptions(t), Hosts: t.texts("hosts")}
 	s.Settings = yr.Service{
 		Command: t.text("command"), ReadyPath: t.text("ready-path"), NoPort: t.flag("no-port"), Public: t.flag("public"),
 		ReadyCommand: t.text("ready-command"), ReadyEvent: t.text("ready-event"), MinUptime: t.seconds("min-uptime"),
@@ -128,8 +127,8 @@ func readService(name string, t *table) applications.Service {
 	return s
 }
 
-func readSchedule(name string, t *table) parts.Schedule {
-	s := parts.Schedule{
+func readSchedule(name string, t *table) appspec.Schedule {
+	s := appspec.Schedule{
 		Name: name, Task: t.text("task"), Cron: t.text("cron"),
 		Args: asJSON[[]any](t, "args", "a list"), Kwargs: asJSON[map[string]any](t, "kwargs", "a table"),
 	}

@@ -71,6 +71,7 @@ func (u User) script(ctx context.Context, at location, script, name string, in i
 		}
 	} else {
 		cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
+		cmd.Env = append(cmd.Environ(), "COPYFILE_DISABLE=1") // or the tar of macOS adds files named ._*
 		cmd.Stdin, cmd.Stdout, cmd.Stderr = in, out, &output
 		if cmd.Run() == nil {
 			return nil

@@ -40,15 +40,6 @@ type Job interface {
 	Over() bool       // nothing of it will print any more
 }
 
-// Endpoint tells an SDK that knows only host and port where this node's Unix
-// socket is. It uses the socket if boot_id is its own machine's.
-type Endpoint struct {
-	Socket  string  `json:"socket"`
-	Node    yr.Node `json:"node"`
-	Version string  `json:"version"`
-	BootID  string  `json:"boot_id"`
-}
-
 // Options of the API.
 type Options struct {
 	FrontendURL, PublicURL string // where this node serves functions; may be empty
@@ -59,7 +50,7 @@ type Options struct {
 	Cluster   Cluster              // nil: this node is alone
 	Fan       *fanout.Fan          // asks the other nodes
 	Jobs      func(yr.Job) (Job, bool)
-	Endpoint  Endpoint
+	Endpoint  httpapi.Endpoint
 	LogDir    string
 	// WorkerDir holds a file WORKER.json for each worker that lives; "": the ones
 	// that are listed live.
@@ -109,9 +100,9 @@ func (a *API) Register(mux *http.ServeMux) {
 	mux.HandleFunc("GET /yr/v1/services/logs/history", httpapi.JSONHandler(a.logHistory))
 	mux.HandleFunc("GET /yr/v1/groups", a.groups)
 	mux.HandleFunc("GET /yr/v1/devices", a.devices)
-	mux.HandleFunc("GET "+ImagesPath, a.images)
-	mux.HandleFunc("POST "+ImagesPath, httpapi.JSONHandler(a.changeImage))
-	mux.HandleFunc("DELETE "+ImagesPath, httpapi.JSONHandler(a.changeImage))
+	mux.HandleFunc("GET "+httpapi.ImagesPath, a.images)
+	mux.HandleFunc("POST "+httpapi.ImagesPath, httpapi.JSONHandler(a.changeImage))
+	mux.HandleFunc("DELETE "+httpapi.ImagesPath, httpapi.JSONHandler(a.changeImage))
 	mux.HandleFunc("GET /yr/v1/streams", a.streams)
 	mux.HandleFunc("DELETE /yr/v1/streams", httpapi.JSONHandler(a.deleteStream))
 	mux.HandleFunc("DELETE /yr/v1/streams/subscriptions", httpapi.JSONHandler(a.deleteSubscription))

@@ -37,28 +37,12 @@ type Cluster interface {
 	// The rest is called on the leader only.
 
 	// Masters lists the masters. One is added by starting it.
-	Masters(ctx context.Context) ([]MasterView, error)
+	Masters(ctx context.Context) ([]httpapi.MasterView, error)
 	// RemoveMaster takes a master's vote away, whether it lives or not.
 	RemoveMaster(ctx context.Context, node yr.Node) error
 	// Backup writes the durable state of the cluster. With local any master writes what it has, and needs no majority.
 	Backup(ctx context.Context, w io.Writer, local bool) error
 }
-
-// MasterView shows a master.
-type MasterView struct {
-	Node    yr.Node `json:"node"`
-	Address string  `json:"address"`
-	Leader  bool    `json:"leader"`
-	State   string  `json:"state"`            // "ready", "joining", "lost"
-	Reason  string  `json:"reason,omitempty"` // of a state other than ready
-}
-
-// The times that a caller may choose for draining and evicting.
-const (
-	DefaultDrain = 10 * time.Minute
-	DefaultGrace = 30 * time.Second
-	MaxDrain     = 24 * time.Hour
-)
 
 func (a *API) registerCluster(mux *http.ServeMux) {
 	mux.HandleFunc("GET /yr/v1/slots", a.several(a.slots))
@@ -238,8 +222,8 @@ func wait(query url.Values, name string, otherwise time.Duration) (time.Duration
 	if seconds, serr := strconv.ParseFloat(text, 64); serr == nil {
 		d, err = time.Duration(seconds*float64(time.Second)), nil
 	}
-	if err != nil || d < 0 || d > MaxDrain {
-		return 0, yr.E("request", yr.ParamInvalid, "?%s=%.40q is not a time from 0s to %v, such as 90s", name, text, MaxDrain)
+	if err != nil || d < 0 || d > httpapi.MaxDrain {
+		return 0, yr.E("request", yr.ParamInvalid, "?%s=%.40q is not a time from 0s to %v, such as 90s", name, text, httpapi.MaxDrain)
 	}
 	return d, nil
 }

@@ -15,19 +15,6 @@ import (
 	"yr/pkg/yr"
 )
 
-// Progress is a line of the answer of drain and evict, one each second: what
-// still runs on the node. The last line is Done, or has the error.
-type Progress struct {
-	Node      yr.Node        `json:"node"`
-	Instances int            `json:"instances"`
-	Calls     int            `json:"calls"`
-	Left      []yr.Remainder `json:"left,omitempty"`   // the first of what is still there, but for calls
-	More      int            `json:"more,omitempty"`   // how many others
-	Reason    string         `json:"reason,omitempty"` // why the numbers are too low
-	Done      bool           `json:"done,omitempty"`
-	Error     *httpapi.Error `json:"error,omitempty"`
-}
-
 // progressInterval is how often what still runs is counted.
 const progressInterval = time.Second
 
@@ -44,7 +31,7 @@ func Evict(ctx context.Context, c Cluster, node yr.Node, grace time.Duration) er
 
 // drain empties a node: ?timeout= is how long it may take.
 func (a *API) drain(w http.ResponseWriter, r *http.Request) {
-	timeout, err := wait(r.URL.Query(), "timeout", DefaultDrain)
+	timeout, err := wait(r.URL.Query(), "timeout", httpapi.DefaultDrain)
 	if err != nil {
 		httpapi.Fail(w, err)
 		return
@@ -56,7 +43,7 @@ func (a *API) drain(w http.ResponseWriter, r *http.Request) {
 
 // evict empties a node at once, after ?grace=.
 func (a *API) evict(w http.ResponseWriter, r *http.Request) {
-	grace, err := wait(r.URL.Query(), "grace", DefaultGrace)
+	grace, err := wait(r.URL.Query(), "grace", httpapi.DefaultGrace)
 	if err != nil {
 		httpapi.Fail(w, err)
 		return
@@ -81,7 +68,7 @@ func (a *API) whileEmptying(w http.ResponseWriter, r *http.Request, do func(cont
 	lines := json.NewEncoder(w)
 	lines.SetEscapeHTML(false)
 	begun := false
-	tell := func(p Progress) {
+	tell := func(p httpapi.DrainProgress) {
 		if !begun {
 			begun = true
 			w.Header().Set("Content-Type", "application/x-ndjson")
@@ -96,12 +83,12 @@ func (a *API) whileEmptying(w http.ResponseWriter, r *http.Request, do func(cont
 		case err := <-ended:
 			switch {
 			case err == nil:
-				tell(Progress{Node: node, Done: true})
+				tell(httpapi.DrainProgress{Node: node, Done: true})
 			case !begun && yr.CodeOf(err) != yr.DeadlineExceeded:
 				httpapi.Fail(w, err)
 			default:
 				left := a.running(r.Context(), view)
-				left.Error = &httpapi.Error{Code: yr.CodeOf(err), Message: err.Error() + left.named()}
+				left.Error = &httpapi.Error{Code: yr.CodeOf(err), Message: err.Error() + describeLeft(&left)}
 				tell(left)
 			}
 			return
@@ -128,8 +115,8 @@ const maxCounted = 1000
 
 // running counts what runs on a node: instances that have a process, and calls.
 // All nodes are asked, since an instance is listed by its home.
-func (a *API) running(ctx context.Context, n yr.NodeView) Progress {
-	p := Progress{Node: n.ID}
+func (a *API) running(ctx context.Context, n yr.NodeView) httpapi.DrainProgress {
+	p := httpapi.DrainProgress{Node: n.ID}
 	query := url.Values{"node": {string(n.ID)}}
 	others, missed := a.options.Fan.Others(ctx)
 	instances := gather(ctx, a.options.Fan, list[yr.InstanceView]{
@@ -178,8 +165,8 @@ func (a *API) left(ctx context.Context, n yr.NodeView) httpapi.Page[yr.Remainder
 	return gather(ctx, a.options.Fan, l, others, nil, nil, 0, maxNamed)
 }
 
-// named is what is left, as the end of an error's message.
-func (p *Progress) named() string {
+// describeLeft returns what is left, as the end of an error's message.
+func describeLeft(p *httpapi.DrainProgress) string {
 	var text strings.Builder
 	for _, left := range p.Left {
 		text.WriteString("\n  " + left.String())

@@ -9,20 +9,12 @@ import (
 	"net/url"
 	"slices"
 	"sync"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"yr/gateway/fanout"
 	"yr/gateway/httpapi"
 	"yr/pkg/yr"
-)
-
-const (
-	// ImagesPath is the path of the cached images.
-	ImagesPath = "/yr/v1/images"
-	// PullTimeout limits a request that pulls or removes an image. The pull itself continues.
-	PullTimeout = time.Hour
 )
 
 func byImage(a, b yr.ImageView) int {
@@ -42,7 +34,7 @@ func (a *API) images(w http.ResponseWriter, r *http.Request) {
 	if a.options.Images != nil && !differs(r.URL.Query().Get("node"), string(a.self())) {
 		own = a.withNode(a.options.Images.List())
 	}
-	serve(a, w, r, list[yr.ImageView]{ImagesPath, own, byImage})
+	serve(a, w, r, list[yr.ImageView]{httpapi.ImagesPath, own, byImage})
 }
 
 // changeImage pulls or removes ?name= on ?node=, or on all nodes that run containers. The page has the images, and
@@ -52,7 +44,7 @@ func (a *API) changeImage(r *http.Request) (any, error) {
 	if name == "" {
 		return nil, yr.E("images", yr.ParamInvalid, "name the image with ?name=")
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), PullTimeout)
+	ctx, cancel := context.WithTimeout(r.Context(), httpapi.PullTimeout)
 	defer cancel()
 	if r.URL.Query().Has("local") {
 		views, err := a.changeOwnImage(ctx, r.Method, name)
@@ -94,7 +86,7 @@ func (a *API) changeImageOn(ctx context.Context, n yr.NodeView, method, name str
 		return a.changeOwnImage(ctx, method, name)
 	}
 	var changed httpapi.Page[yr.ImageView]
-	err := a.options.Fan.At(n).Do(ctx, method, ImagesPath, url.Values{"name": {name}, "local": {"1"}}, &changed)
+	err := a.options.Fan.At(n).Do(ctx, method, httpapi.ImagesPath, url.Values{"name": {name}, "local": {"1"}}, &changed)
 	return changed.Items, err
 }
 

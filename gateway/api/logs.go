@@ -116,7 +116,7 @@ func (f flushing) Write(p []byte) (int, error) {
 
 func (a *API) logRequest(r *http.Request) (logs.Request, error) {
 	query := r.URL.Query()
-	request := logs.Request{Stream: logs.Stream(query.Get("stream"))}
+	request := logs.Request{Stream: httpapi.LogStream(query.Get("stream"))}
 	if request.Stream != logs.Both && request.Stream != logs.Out && request.Stream != logs.Err {
 		return request, yr.E("logs", yr.ParamInvalid, "?stream=%.40q is neither out nor err", string(request.Stream))
 	}

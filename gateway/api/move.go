@@ -16,14 +16,8 @@ import (
 )
 
 const (
-	// MovePath is the path that moves an instance.
-	MovePath = "/yr/v1/instances/move"
 	// ValuesPath is the path at which a node takes large values from another.
 	ValuesPath = "/yr/v1/values"
-	// DefaultMovePause is how long a move waits for running calls.
-	DefaultMovePause = 30 * time.Second
-	// MoveTimeout is how long a request waits beyond that for the instance to run again.
-	MoveTimeout = 5 * time.Minute
 
 	maxInstances = 100_000
 )
@@ -37,7 +31,7 @@ type Mover struct {
 
 func (a *API) registerMoves(mux *http.ServeMux) {
 	if a.options.Mover.Instance != nil {
-		mux.HandleFunc("POST "+MovePath, httpapi.JSONHandler(a.move))
+		mux.HandleFunc("POST "+httpapi.MovePath, httpapi.JSONHandler(a.move))
 		mux.HandleFunc("POST "+ValuesPath, httpapi.JSONHandler(a.takeValues))
 		mux.HandleFunc("GET "+ValuesPath, func(w http.ResponseWriter, _ *http.Request) {
 			httpapi.JSON(w, a.options.Mover.Store())
@@ -48,7 +42,7 @@ func (a *API) registerMoves(mux *http.ServeMux) {
 func (a *API) move(r *http.Request) (any, error) {
 	ctx, query := r.Context(), r.URL.Query()
 	to := yr.Node(query.Get("to"))
-	maxPause, err := wait(query, "timeout", DefaultMovePause)
+	maxPause, err := wait(query, "timeout", httpapi.DefaultMovePause)
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +82,7 @@ func noInstance(name string) error {
 
 // MoveInstance finds the home of an instance, and has it move the instance.
 func (a *API) MoveInstance(ctx context.Context, id yr.ID, to yr.Node, maxPause time.Duration) (yr.Move, error) {
-	ctx, cancel := context.WithTimeout(ctx, maxPause+MoveTimeout)
+	ctx, cancel := context.WithTimeout(ctx, maxPause+httpapi.MoveTimeout)
 	defer cancel()
 	moved, err := a.options.Mover.Instance(ctx, id, to, maxPause)
 	if yr.CodeOf(err) != yr.InstanceNotFound {
@@ -106,7 +100,7 @@ func (a *API) MoveInstance(ctx context.Context, id yr.ID, to yr.Node, maxPause t
 		return moved, withMissed(noInstance(id.String()), append(silent, missed...))
 	}
 	query := url.Values{"instance": {id.String()}, "to": {string(to)}, "timeout": {maxPause.String()}, "local": {"1"}}
-	err = a.options.Fan.At(*home).Do(ctx, http.MethodPost, MovePath, query, &moved)
+	err = a.options.Fan.At(*home).Do(ctx, http.MethodPost, httpapi.MovePath, query, &moved)
 	if err != nil {
 		return moved, yr.E("node "+string(home.ID), yr.CodeOf(err), "%s", yr.Reason(err))
 	}

@@ -13,7 +13,6 @@ import (
 
 	"yr/gateway/fanout"
 	"yr/gateway/httpapi"
-	"yr/gateway/logs"
 	"yr/gateway/usage"
 	"yr/pkg/yr"
 )
@@ -141,7 +140,7 @@ func (a Aggregates) traffic(w http.ResponseWriter, r *http.Request) {
 	if name != "" {
 		u := yr.URN{Tenant: cmp.Or(yr.Tenant(tenant), yr.DefaultTenant)}
 		u.Name, u.Version, _ = strings.Cut(name, ":")
-		wanted = logs.MatchURN(u)
+		wanted = httpapi.MatchURN(u)
 	}
 	byURN := func(a, b usage.Traffic) int { return cmp.Or(cmp.Compare(a.URN, b.URN), cmp.Compare(a.Node, b.Node)) }
 	serve(a.API, w, r, list[usage.Traffic]{trafficPath, a.Recorder.Traffic(wanted, name != ""), byURN})

@@ -65,16 +65,16 @@ func (a *API) serviceLogs(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Query().Has("flush") && a.options.StoredLogs != nil {
 		a.options.StoredLogs.Flush(r.Context())
 	}
-	own, err := a.logs.Instances(logs.MatchURN(namedFunction(r)))
+	own, err := a.logs.Instances(httpapi.MatchURN(namedFunction(r)))
 	if err != nil {
 		httpapi.Fail(w, err)
 		return
 	}
-	byTime := func(a, b logs.Instance) int {
+	byTime := func(a, b httpapi.LogInstance) int {
 		return cmp.Or(b.Printed.Compare(a.Printed), cmp.Compare(a.Worker, b.Worker))
 	}
 	slices.SortFunc(own, byTime)
-	serve(a, w, r, list[logs.Instance]{"/yr/v1/services/logs", own, byTime})
+	serve(a, w, r, list[httpapi.LogInstance]{"/yr/v1/services/logs", own, byTime})
 }
 
 func namedFunction(r *http.Request) yr.URN {
@@ -90,7 +90,7 @@ func (a *API) logHistory(r *http.Request) (any, error) {
 	case err != nil:
 		return nil, yr.E("logs", yr.ParamInvalid, "?since= is not a time such as 2026-05-01T14:30:00Z")
 	case a.options.StoredLogs == nil:
-		return []logs.Entry{}, nil
+		return []httpapi.LogEntry{}, nil
 	}
 	return logs.History(r.Context(), a.options.StoredLogs.Records, namedFunction(r), since)
 }

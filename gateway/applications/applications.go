@@ -19,16 +19,8 @@ import (
 	"yr/pkg/yr"
 	sdk "yr/sdk/go/yr"
 	"yr/workloads/applications"
+	"yr/workloads/appspec"
 )
-
-// Path begins all routes.
-const Path = "/yr/v1/applications"
-
-// Rollback is the body of a rollback.
-type Rollback struct {
-	To          int  `json:"to,omitempty"`           // the default is the release before the current one
-	WithSecrets bool `json:"with_secrets,omitempty"` // also restore the secrets that the release had
-}
 
 // Handler serves the routes.
 type Handler struct {
@@ -44,15 +36,15 @@ type Handler struct {
 // Register adds the routes to mux.
 func (h Handler) Register(mux *http.ServeMux) {
 	mux.HandleFunc("GET "+ProblemsPath, func(w http.ResponseWriter, _ *http.Request) { httpapi.JSON(w, h.Problems()) })
-	mux.Handle("GET "+Path, httpapi.JSONHandler(h.list))
-	mux.Handle("POST "+Path+"/{name}/releases", streaming(h.deploy))
-	mux.Handle("POST "+Path+"/{name}/commands", streaming(h.run))
+	mux.Handle("GET "+httpapi.ApplicationsPath, httpapi.JSONHandler(h.list))
+	mux.Handle("POST "+httpapi.ApplicationsPath+"/{name}/releases", streaming(h.deploy))
+	mux.Handle("POST "+httpapi.ApplicationsPath+"/{name}/commands", streaming(h.run))
 	for route, handle := range map[string]func(*http.Request, applications.ID) (any, error){
 		"GET ": h.get, "DELETE ": h.remove,
 		"GET /releases": h.history, "POST /commands/{id}/input": h.input, "POST /rollback": h.rollback,
 		"GET /secrets": h.secrets, "PATCH /secrets": h.changeSecrets,
 	} {
-		mux.Handle(strings.Replace(route, " ", " "+Path+"/{name}", 1), httpapi.JSONHandler(func(r *http.Request) (any, error) {
+		mux.Handle(strings.Replace(route, " ", " "+httpapi.ApplicationsPath+"/{name}", 1), httpapi.JSONHandler(func(r *http.Request) (any, error) {
 			id, err := idOf(r)
 			if err != nil {
 				return nil, err
@@ -90,7 +82,7 @@ func (h Handler) history(r *http.Request, id applications.ID) (any, error) {
 	return page(r, all, err)
 }
 
-func (h Handler) readRelease(r *http.Request) (req applications.Request, err error) {
+func (h Handler) readRelease(r *http.Request) (req appspec.Request, err error) {
 	req.By = author(r)
 	if req.DryRun, err = httpapi.Flag(r.URL.Query(), "dry_run"); err != nil {
 		return req, err
@@ -106,7 +98,7 @@ func (h Handler) readRelease(r *http.Request) (req applications.Request, err err
 }
 
 func (h Handler) rollback(r *http.Request, id applications.ID) (any, error) {
-	var body Rollback
+	var body appspec.Rollback
 	if err := read(r, &body); err != nil {
 		return nil, err
 	}
@@ -124,7 +116,7 @@ func (h Handler) secrets(r *http.Request, id applications.ID) (any, error) {
 }
 
 func (h Handler) changeSecrets(r *http.Request, id applications.ID) (any, error) {
-	var changes applications.SecretChanges
+	var changes appspec.SecretChanges
 	if err := read(r, &changes); err != nil {
 		return nil, err
 	}

@@ -13,21 +13,13 @@ import (
 	"yr/workloads/jobs"
 )
 
-// Event is a line of a streamed response. The last line has Outcome, ExitCode or Error. A line may have no output.
-type Event struct {
-	httpapi.CommandOutput
-	Command string                `json:"command,omitempty"` // the ID under which a one-off command takes input
-	Outcome *applications.Outcome `json:"outcome,omitempty"`
-	Error   *httpapi.Error        `json:"error,omitempty"`
-}
-
 // eventStream writes a response as lines of JSON.
 type eventStream struct {
 	w     http.ResponseWriter
 	begun bool // the status 200 is sent
 }
 
-func (s *eventStream) send(e Event) error {
+func (s *eventStream) send(e httpapi.ApplicationEvent) error {
 	s.begun = true
 	s.w.Header().Set("Content-Type", "application/x-ndjson")
 	s.w.Header().Set("X-Accel-Buffering", "no")
@@ -46,7 +38,7 @@ func streaming(handle func(*eventStream, *http.Request, applications.ID) error) 
 			err = handle(s, r, id)
 		}
 		if err != nil && s.begun {
-			_ = s.send(Event{Error: &httpapi.Error{Code: yr.CodeOf(err), Message: err.Error()}})
+			_ = s.send(httpapi.ApplicationEvent{Error: &httpapi.Error{Code: yr.CodeOf(err), Message: err.Error()}})
 		} else if err != nil {
 			httpapi.Fail(w, err)
 		}
@@ -64,7 +56,7 @@ func (h Handler) deploy(s *eventStream, r *http.Request, id applications.ID) err
 	}
 	if follow {
 		req.Progress = func(text string) { // a failed write cancels the request
-			_ = s.send(Event{CommandOutput: httpapi.CommandOutput{Stderr: []byte(text)}})
+			_ = s.send(httpapi.ApplicationEvent{CommandOutput: httpapi.CommandOutput{Stderr: []byte(text)}})
 		}
 	}
 	req.UsesAppData = h.Packages.UsesAppData(r.Context(), id.Tenant, req.Package)
@@ -74,7 +66,7 @@ func (h Handler) deploy(s *eventStream, r *http.Request, id applications.ID) err
 	case err != nil:
 		return err
 	case follow:
-		return s.send(Event{Outcome: &outcome})
+		return s.send(httpapi.ApplicationEvent{Outcome: &outcome})
 	}
 	httpapi.JSON(s.w, outcome)
 	return nil
@@ -88,7 +80,7 @@ func (h Handler) run(s *eventStream, r *http.Request, id applications.ID) error 
 	httpapi.SetAuditSubject(r.Context(), strings.Join(c.Argv[:min(1, len(c.Argv))], "")) // arguments may be passwords
 	command := jobs.Command{Argv: c.Argv, Terminal: c.Terminal, Rows: c.Rows, Columns: c.Columns}
 	_, err := h.Applications.Run(r.Context(), id, command, func(driver string, out jobs.Output) error {
-		return s.send(Event{Command: driver, CommandOutput: httpapi.CommandOutput(out)})
+		return s.send(httpapi.ApplicationEvent{Command: driver, CommandOutput: httpapi.CommandOutput(out)})
 	})
 	return err
 }

@@ -12,7 +12,7 @@ import (
 	"yr/gateway/fanout"
 	"yr/pkg/packages"
 	"yr/pkg/yr"
-	"yr/workloads/applications"
+	"yr/workloads/appspec"
 )
 
 // ProblemsPath returns Handler.Problems of the node that is asked.
@@ -27,7 +27,7 @@ func (h Handler) problems(ctx context.Context) map[string]string {
 }
 
 // withWrittenFiles names the files that the previous release has written into the nodes' copies of its code.
-func (h Handler) withWrittenFiles(ctx context.Context, out applications.Outcome) applications.Outcome {
+func (h Handler) withWrittenFiles(ctx context.Context, out appspec.Outcome) appspec.Outcome {
 	if out.PreviousPackage == "" {
 		return out
 	}

@@ -16,10 +16,8 @@ import (
 	"strconv"
 	"time"
 
-	"yr/gateway/api"
 	"yr/gateway/httpapi"
 	"yr/gateway/nodeclient"
-	"yr/gateway/scheduler"
 	"yr/pkg/yr"
 )
 
@@ -72,7 +70,7 @@ func (f Filter) query() url.Values {
 }
 
 // Endpoint says where the node's Unix socket is.
-func (c *Client) Endpoint(ctx context.Context) (e api.Endpoint, err error) {
+func (c *Client) Endpoint(ctx context.Context) (e httpapi.Endpoint, err error) {
 	return e, c.at.Get(ctx, "/yr/v1/endpoint", nil, &e)
 }
 
@@ -177,7 +175,7 @@ func (c *Client) SetLogLevel(ctx context.Context, level string) error {
 }
 
 // MasterInfo is what `yr status` shows of the master.
-func (c *Client) MasterInfo(ctx context.Context) (info scheduler.MasterInfo, err error) {
+func (c *Client) MasterInfo(ctx context.Context) (info httpapi.MasterInfo, err error) {
 	return info, c.at.Get(ctx, "/global-scheduler/masterinfo", nil, &info)
 }
 
@@ -187,7 +185,7 @@ func (c *Client) AgentCount(ctx context.Context) (n int, err error) {
 }
 
 // Resources is what the cluster and each node have to offer.
-func (c *Client) Resources(ctx context.Context) (r scheduler.Resources, err error) {
+func (c *Client) Resources(ctx context.Context) (r httpapi.Resources, err error) {
 	return r, c.at.Get(ctx, "/global-scheduler/resources", nil, &r)
 }
 

@@ -9,8 +9,6 @@ import (
 	"net/url"
 	"time"
 
-	"yr/gateway/api"
-	"yr/gateway/dashboard"
 	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
@@ -34,7 +32,7 @@ func (c *Client) GiveUp(ctx context.Context, node yr.Node) error {
 
 // Drain cordons a node and waits until nothing runs there. progress is told about
 // once a second what does.
-func (c *Client) Drain(ctx context.Context, node yr.Node, timeout time.Duration, progress func(api.Progress)) error {
+func (c *Client) Drain(ctx context.Context, node yr.Node, timeout time.Duration, progress func(httpapi.DrainProgress)) error {
 	return c.empty(ctx, ofNode("nodes", node)+"/drain", url.Values{"timeout": {timeout.String()}}, progress)
 }
 
@@ -44,19 +42,19 @@ func (c *Client) DrainBlockers(ctx context.Context, node yr.Node) (page httpapi.
 }
 
 // Evict cordons a node, waits for the grace, and ends what still runs there.
-func (c *Client) Evict(ctx context.Context, node yr.Node, grace time.Duration, progress func(api.Progress)) error {
+func (c *Client) Evict(ctx context.Context, node yr.Node, grace time.Duration, progress func(httpapi.DrainProgress)) error {
 	return c.empty(ctx, ofNode("nodes", node)+"/evict", url.Values{"grace": {grace.String()}}, progress)
 }
 
 // empty follows the lines of a node that is being emptied.
-func (c *Client) empty(ctx context.Context, path string, q url.Values, progress func(api.Progress)) error {
+func (c *Client) empty(ctx context.Context, path string, q url.Values, progress func(httpapi.DrainProgress)) error {
 	resp, err := c.at.Stream(ctx, http.MethodPost, path, q)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = resp.Body.Close() }()
 	for lines := json.NewDecoder(resp.Body); ; {
-		var p api.Progress
+		var p httpapi.DrainProgress
 		err := lines.Decode(&p)
 		switch {
 		case err != nil && ctx.Err() != nil:
@@ -85,7 +83,7 @@ func (c *Client) DataSystem(ctx context.Context) (view yr.DataView, err error) {
 }
 
 // Masters lists the masters.
-func (c *Client) Masters(ctx context.Context) (page httpapi.Page[api.MasterView], err error) {
+func (c *Client) Masters(ctx context.Context) (page httpapi.Page[httpapi.MasterView], err error) {
 	return page, c.at.Get(ctx, "/yr/v1/masters", nil, &page)
 }
 
@@ -116,13 +114,13 @@ func (c *Client) Backup(ctx context.Context, w io.Writer, local bool) (int64, er
 }
 
 // Dashboard says where the dashboard is. The URL is empty if no master serves one.
-func (c *Client) Dashboard(ctx context.Context) (link dashboard.Link, err error) {
-	return link, c.at.Get(ctx, dashboard.Path, nil, &link)
+func (c *Client) Dashboard(ctx context.Context) (link httpapi.DashboardLink, err error) {
+	return link, c.at.Get(ctx, httpapi.DashboardPath, nil, &link)
 }
 
 // DashboardLogin makes a link that logs a browser in once, with the rights of a token.
-func (c *Client) DashboardLogin(ctx context.Context, token string) (link dashboard.Link, err error) {
-	return link, c.at.Exchange(ctx, http.MethodPost, dashboard.LinksPath, nil, dashboard.Login{Token: token}, &link)
+func (c *Client) DashboardLogin(ctx context.Context, token string) (link httpapi.DashboardLink, err error) {
+	return link, c.at.Exchange(ctx, http.MethodPost, httpapi.DashboardLinksPath, nil, httpapi.DashboardLogin{Token: token}, &link)
 }
 
 func ofNode(what string, node yr.Node) string {

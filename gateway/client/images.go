@@ -5,14 +5,13 @@ import (
 	"net/http"
 	"net/url"
 
-	"yr/gateway/api"
 	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
 
 // Images lists the cached images.
 func (c *Client) Images(ctx context.Context, f Filter) (page httpapi.Page[yr.ImageView], err error) {
-	return page, c.at.Get(ctx, api.ImagesPath, f.query(), &page)
+	return page, c.at.Get(ctx, httpapi.ImagesPath, f.query(), &page)
 }
 
 // PullImage pulls an image on a node, or on all if node is empty. Nodes that failed are listed as unreachable.
@@ -26,7 +25,7 @@ func (c *Client) RemoveImage(ctx context.Context, name, node string) (httpapi.Pa
 }
 
 func (c *Client) changeImage(ctx context.Context, method string, q url.Values) (p httpapi.Page[yr.ImageView], _ error) {
-	ctx, cancel := context.WithTimeout(ctx, api.PullTimeout)
+	ctx, cancel := context.WithTimeout(ctx, httpapi.PullTimeout)
 	defer cancel()
-	return p, c.at.Do(ctx, method, api.ImagesPath, q, &p)
+	return p, c.at.Do(ctx, method, httpapi.ImagesPath, q, &p)
 }

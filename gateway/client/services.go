@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"yr/gateway/httpapi"
-	"yr/gateway/logs"
 	"yr/gateway/nodeclient"
 	"yr/pkg/yr"
 )
@@ -170,7 +169,7 @@ func (d Description) Warnings() []string {
 }
 
 // ServiceLogs lists the instances of a function that have a log, the most recently written first.
-func (c *Client) ServiceLogs(ctx context.Context, u yr.URN) (page httpapi.Page[logs.Instance], err error) {
+func (c *Client) ServiceLogs(ctx context.Context, u yr.URN) (page httpapi.Page[httpapi.LogInstance], err error) {
 	err = c.at.Get(ctx, "/yr/v1/services/logs", Filter{Tenant: u.Tenant, Name: u.Name + ":" + u.Version}.query(), &page)
 	return page, err
 }
@@ -183,7 +182,7 @@ func (c *Client) FlushLogs(ctx context.Context, u yr.URN) error {
 }
 
 // LogHistory returns the output of a function that was stored at or after a time.
-func (c *Client) LogHistory(ctx context.Context, u yr.URN, since time.Time) (entries []logs.Entry, err error) {
+func (c *Client) LogHistory(ctx context.Context, u yr.URN, since time.Time) (entries []httpapi.LogEntry, err error) {
 	q := Filter{Tenant: u.Tenant, Name: u.Name + ":" + u.Version}.query()
 	q.Set("since", since.UTC().Format(time.RFC3339Nano))
 	err = c.at.Get(ctx, "/yr/v1/services/logs/history", q, &entries)

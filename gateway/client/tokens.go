@@ -6,7 +6,6 @@ import (
 	"net/url"
 
 	"yr/gateway/httpapi"
-	"yr/gateway/iam"
 	"yr/pkg/audit"
 	"yr/pkg/tokens"
 	"yr/pkg/yr"
@@ -30,12 +29,12 @@ func (c *Client) RevokeToken(ctx context.Context, id string) (t tokens.Token, er
 }
 
 // WhoAmI shows the client's own tenant and role.
-func (c *Client) WhoAmI(ctx context.Context) (id iam.Identity, err error) {
+func (c *Client) WhoAmI(ctx context.Context) (id httpapi.Identity, err error) {
 	return id, c.at.Get(ctx, "/yr/v1/whoami", nil, &id)
 }
 
 // CheckToken returns a token's identity, or the reason why the token is invalid.
-func (c *Client) CheckToken(ctx context.Context, token string) (id iam.Identity, err error) {
+func (c *Client) CheckToken(ctx context.Context, token string) (id httpapi.Identity, err error) {
 	return id, c.at.With(http.Header{"X-Auth": {token}}).Do(ctx, http.MethodPost, "/iam-server/v1/token/auth", nil, &id)
 }
 

@@ -50,7 +50,7 @@ type Dashboard struct {
 
 // New returns a Dashboard.
 func New(o Options) *Dashboard {
-	return &Dashboard{options: o, codes: newGrants(CodeLifetime), sessions: newGrants(SessionLifetime), opened: make(chan struct{})}
+	return &Dashboard{options: o, codes: newGrants(httpapi.DashboardCodeLifetime), sessions: newGrants(SessionLifetime), opened: make(chan struct{})}
 }
 
 // Open sets the node's authenticated API handler. New cannot take that handler, because it includes Locate and MakeLink. Requests
@@ -67,12 +67,6 @@ func (d *Dashboard) serveAPI(w http.ResponseWriter, r *http.Request) {
 	case <-r.Context().Done():
 		httpapi.Fail(w, yr.E("dashboard", yr.Communication, "the node has not finished starting"))
 	}
-}
-
-// Login is what a browser or `yr dashboard` logs in with: a token, or the code of a link.
-type Login struct {
-	Token string `json:"token,omitempty"`
-	Code  string `json:"code,omitempty"`
 }
 
 // Session is a browser's bearer token. It is accepted only at the dashboard that issued it.
@@ -150,7 +144,7 @@ func (d *Dashboard) serveWithSession(w http.ResponseWriter, r *http.Request) {
 	d.serveAPI(w, r)
 }
 
-func (d *Dashboard) logIn(r *http.Request, l Login) (Session, error) {
+func (d *Dashboard) logIn(r *http.Request, l httpapi.DashboardLogin) (Session, error) {
 	if l.Code != "" {
 		g, ok := d.codes.take(l.Code)
 		if !ok {
@@ -188,10 +182,10 @@ func (d *Dashboard) verify(ctx context.Context, token string) error {
 }
 
 // withLogin returns a handler for requests whose body is a Login.
-func withLogin[T any](handle func(*http.Request, Login) (T, error)) http.Handler {
+func withLogin[T any](handle func(*http.Request, httpapi.DashboardLogin) (T, error)) http.Handler {
 	const maxLogin = 16 << 10
 	return http.MaxBytesHandler(httpapi.JSONHandler(func(r *http.Request) (any, error) {
-		var l Login
+		var l httpapi.DashboardLogin
 		if err := json.NewDecoder(r.Body).Decode(&l); err != nil {
 			return nil, yr.E("log in", yr.ParamInvalid, `the body is not {"token": TOKEN}: %v`, err)
 		}

@@ -13,10 +13,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"yr/gateway/frontend"
-
 	"yr/gateway/dashboard"
 	"yr/gateway/fanout"
+	"yr/gateway/frontend"
+	"yr/gateway/httpapi"
 )
 
 // site is a dashboard in front of an API that answers with the token it was given, if that is valid.
@@ -50,8 +50,8 @@ func ask(h http.Handler, method, path, body string, headers ...string) *httptest
 }
 
 func (s site) code(token string) string {
-	var link dashboard.Link
-	w := ask(http.HandlerFunc(s.MakeLink), "POST", dashboard.LinksPath, `{"token":"`+token+`"}`)
+	var link httpapi.DashboardLink
+	w := ask(http.HandlerFunc(s.MakeLink), "POST", httpapi.DashboardLinksPath, `{"token":"`+token+`"}`)
 	require.NoError(s.t, json.Unmarshal(w.Body.Bytes(), &link))
 	return strings.TrimPrefix(link.URL, "http://127.0.0.1:9080/#login=")
 }
@@ -87,9 +87,9 @@ func TestLinksAndSessionsExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := open(t, false)
 		code, session := s.code("ada"), s.logIn("token", "ada")
-		time.Sleep(dashboard.CodeLifetime)
+		time.Sleep(httpapi.DashboardCodeLifetime)
 		require.Empty(t, s.logIn("code", code))
-		time.Sleep(dashboard.SessionLifetime - dashboard.CodeLifetime - time.Second)
+		time.Sleep(dashboard.SessionLifetime - httpapi.DashboardCodeLifetime - time.Second)
 		require.Equal(t, "ada", s.who(session))
 		time.Sleep(time.Second)
 		require.Empty(t, s.who(session))

@@ -10,8 +10,6 @@ import (
 )
 
 const (
-	// CodeLifetime is how long the link of `yr dashboard` can be used.
-	CodeLifetime = 5 * time.Minute
 	// SessionLifetime is how long a browser stays logged in.
 	SessionLifetime = 12 * time.Hour
 

@@ -4,24 +4,11 @@ import (
 	"context"
 	"net/http"
 	"net/url"
-	"time"
 
 	"yr/gateway/fanout"
 	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 )
-
-// The routes that locate a dashboard. Every node serves them.
-const (
-	Path      = "/yr/v1/dashboard"
-	LinksPath = Path + "/links"
-)
-
-// Link is the URL of a dashboard. A link with an expiry also contains a login code.
-type Link struct {
-	URL     string    `json:"url"`
-	Expires time.Time `json:"expires,omitzero"`
-}
 
 // Locate serves GET Path. The URL is empty if no master serves a dashboard.
 func (d *Dashboard) Locate(w http.ResponseWriter, r *http.Request) {
@@ -34,39 +21,39 @@ func (d *Dashboard) MakeLink(w http.ResponseWriter, r *http.Request) {
 	withLogin(d.makeLink).ServeHTTP(w, r)
 }
 
-func (d *Dashboard) makeLink(r *http.Request, l Login) (Link, error) {
+func (d *Dashboard) makeLink(r *http.Request, l httpapi.DashboardLogin) (httpapi.DashboardLink, error) {
 	link, master := d.find(r)
 	switch {
 	case link.URL == "":
 		return link, yr.E("dashboard", yr.ObjectNotFound, "no reachable master serves a dashboard; temporary clusters have none, and mode.master.dashboard=false turns it off")
 	case d.options.URL == "":
-		err := d.options.Fan.At(master).Exchange(r.Context(), http.MethodPost, LinksPath, url.Values{"local": {"1"}}, l, &link)
+		err := d.options.Fan.At(master).Exchange(r.Context(), http.MethodPost, httpapi.DashboardLinksPath, url.Values{"local": {"1"}}, l, &link)
 		return link, err
 	}
 	if err := d.verify(r.Context(), l.Token); err != nil {
 		return link, err
 	}
 	code, expires, err := d.codes.add(l.Token)
-	return Link{link.URL + "/#login=" + code, expires}, err
+	return httpapi.DashboardLink{link.URL + "/#login=" + code, expires}, err
 }
 
 // find returns this node's dashboard, or else a master's dashboard and that master. With ?local=1 it queries no other node.
-func (d *Dashboard) find(r *http.Request) (Link, yr.NodeView) {
+func (d *Dashboard) find(r *http.Request) (httpapi.DashboardLink, yr.NodeView) {
 	if d.options.URL != "" || r.URL.Query().Has("local") {
-		return Link{URL: d.options.URL}, yr.NodeView{}
+		return httpapi.DashboardLink{URL: d.options.URL}, yr.NodeView{}
 	}
 	others, _ := d.options.Fan.Others(r.Context())
 	for _, n := range others {
 		if !n.Master {
 			continue
 		}
-		var link Link
+		var link httpapi.DashboardLink
 		ctx, cancel := context.WithTimeout(r.Context(), fanout.NodeTimeout)
-		err := d.options.Fan.At(n).Get(ctx, Path, url.Values{"local": {"1"}}, &link)
+		err := d.options.Fan.At(n).Get(ctx, httpapi.DashboardPath, url.Values{"local": {"1"}}, &link)
 		cancel()
 		if err == nil && link.URL != "" {
 			return link, n
 		}
 	}
-	return Link{}, yr.NodeView{}
+	return httpapi.DashboardLink{}, yr.NodeView{}
 }

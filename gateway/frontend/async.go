@@ -78,8 +78,8 @@ func (k *storedCall) write() durable.Write {
 	return durable.Write{Key: callsPrefix + k.ID, Value: value}
 }
 
-func (k *storedCall) result() *results.Result {
-	return &results.Result{ID: k.ID, State: results.Running, Created: k.Begun.UTC()}
+func (k *storedCall) result() *functions.AsyncResult {
+	return &functions.AsyncResult{ID: k.ID, State: functions.ResultRunning, Created: k.Begun.UTC()}
 }
 
 // mayHaveCalls reports whether this node scans for unclaimed calls. Masters always do, for functions without an owner.
@@ -108,7 +108,7 @@ func (h *Handler) runAsync(term context.Context, item durable.Record, fence dura
 	if err != nil {
 		return
 	}
-	if result == nil || result.State == results.Running {
+	if result == nil || result.State == functions.ResultRunning {
 		result = k.result()
 		if !h.complete(term, c, &k, fence, result) || !h.storeResult(result) {
 			return
@@ -123,9 +123,9 @@ func (h *Handler) runAsync(term context.Context, item durable.Record, fence dura
 }
 
 // complete runs a call and fills in its result. It returns false if the call did not run and is left for another node.
-func (h *Handler) complete(term context.Context, c *call, k *storedCall, fence durable.Condition, result *results.Result) bool {
+func (h *Handler) complete(term context.Context, c *call, k *storedCall, fence durable.Condition, result *functions.AsyncResult) bool {
 	if k.Handed {
-		result.State, result.Error, result.Completed = results.Failed, results.MayHaveRun, new(time.Now().UTC())
+		result.State, result.Error, result.Completed = functions.ResultFailed, results.MayHaveRun, new(time.Now().UTC())
 		return true
 	}
 	request, found, err := h.Records.Get(term, requestsPrefix+k.ID)
@@ -151,9 +151,9 @@ func (h *Handler) complete(term context.Context, c *call, k *storedCall, fence d
 		return false
 	}
 	h.observe(c, reply.Instance, err)
-	result.State, result.Completed, result.Headers = results.Completed, new(time.Now().UTC()), map[string]string{}
+	result.State, result.Completed, result.Headers = functions.ResultCompleted, new(time.Now().UTC()), map[string]string{}
 	if err != nil {
-		result.State, result.Error = results.Failed, err.Error()
+		result.State, result.Error = functions.ResultFailed, err.Error()
 	}
 	w := httpapi.NewRecorder()
 	c.respond(w, &reply, err)
@@ -179,7 +179,7 @@ func (h *Handler) markDispatched(k *storedCall, fence durable.Condition) error {
 }
 
 // storeResult stores a result, retrying until the node stops.
-func (h *Handler) storeResult(result *results.Result) bool {
+func (h *Handler) storeResult(result *functions.AsyncResult) bool {
 	for {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(h.ctx), recordsTimeout)
 		err := h.results.End(ctx, result)
@@ -194,7 +194,7 @@ func (h *Handler) storeResult(result *results.Result) bool {
 	}
 }
 
-func (h *Handler) notify(webhook string, c *call, result *results.Result) {
+func (h *Handler) notify(webhook string, c *call, result *functions.AsyncResult) {
 	body, _ := json.Marshal(result)
 	err := h.postWebhook(webhook, c, body)
 	backoff := retry.Backoff{Min: webhookBackoff, Max: webhookTimeout}

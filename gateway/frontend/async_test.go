@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/gateway/frontend"
+	"yr/pkg/functions"
 	"yr/pkg/yr"
 	"yr/test/inprocess/servicetest"
 	"yr/workloads/services/results"
@@ -24,9 +25,9 @@ func (n *node) submit(event string, headers ...string) string {
 	return decode[struct{ RequestID string }](n.t, got.body).RequestID
 }
 
-func (n *node) result(id string) results.Result {
+func (n *node) result(id string) functions.AsyncResult {
 	n.t.Helper()
-	return decode[results.Result](n.t, n.get(frontend.ResultsPath+id).ok())
+	return decode[functions.AsyncResult](n.t, n.get(frontend.ResultsPath+id).ok())
 }
 
 func TestEveryNodeHasTheResultOfAnAsynchronousCall(t *testing.T) {
@@ -36,12 +37,12 @@ func TestEveryNodeHasTheResultOfAnAsynchronousCall(t *testing.T) {
 		slow := n.submit("30s")
 		advance(time.Second)
 		raises := other.submit("raise") // waits longer than a synchronous request may
-		require.Equal(t, results.Running, other.result(slow).State)
+		require.Equal(t, functions.ResultRunning, other.result(slow).State)
 		advance(30 * time.Second)
 
 		completed, failed := other.result(slow), n.result(raises)
-		require.Equal(t, []any{results.Completed, 200, "30s"}, []any{completed.State, completed.Status, string(completed.Body)})
-		require.Equal(t, []any{results.Failed, 500, "4002"}, []any{failed.State, failed.Status, failed.Headers["X-Inner-Code"]})
+		require.Equal(t, []any{functions.ResultCompleted, 200, "30s"}, []any{completed.State, completed.Status, string(completed.Body)})
+		require.Equal(t, []any{functions.ResultFailed, 500, "4002"}, []any{failed.State, failed.Status, failed.Headers["X-Inner-Code"]})
 		require.Equal(t, http.StatusNotFound, n.get(frontend.ResultsPath+"unknown").StatusCode)
 	})
 }
@@ -71,7 +72,7 @@ func TestTheNextOwnerRunsTheCallsThatWaitedAndOnlyIdempotentOnesThatHadBegun(t *
 					require.EqualValues(t, 1, runs.Load())
 					return
 				}
-				require.Equal(t, results.Running, next.result(begun).State)
+				require.Equal(t, functions.ResultRunning, next.result(begun).State)
 				advance(30 * time.Second)
 				require.Equal(t, "20s", string(next.result(begun).Body))
 				require.Equal(t, "waited", string(next.result(waited).Body))
@@ -100,7 +101,7 @@ func TestAWebhookThatFailsIsSentTheResultAgain(t *testing.T) {
 	id := n.submit("event", "X-Webhook-Url", webhook.URL)
 	select {
 	case body := <-posted:
-		require.Equal(t, n.result(id), decode[results.Result](t, body))
+		require.Equal(t, n.result(id), decode[functions.AsyncResult](t, body))
 		require.Equal(t, "event", string(n.result(id).Body))
 	case <-time.After(time.Minute):
 		t.Fatalf("no result after %d attempts", attempts.Load())

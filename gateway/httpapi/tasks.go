@@ -55,3 +55,9 @@ type TaskValue struct {
 	Queue tasks.Queue `json:"queue"`
 	Value []byte      `json:"value"`
 }
+
+// MultinodePath is the prefix of multinode's routes. They limit the size of their own bodies.
+const MultinodePath = "/multinode"
+
+// MultinodeEnginePath follows MultinodePath in the routes of the Docker engine.
+const MultinodeEnginePath = "/docker"

@@ -8,22 +8,12 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"time"
 
 	"yr/gateway/httpapi"
 	"yr/pkg/audit"
 	"yr/pkg/tokens"
 	"yr/pkg/yr"
 )
-
-// Identity says who made a request. An administrator has no tenant.
-type Identity struct {
-	Tenant  yr.Tenant   `json:"tenant"`
-	Role    tokens.Role `json:"role"`
-	Expires *time.Time  `json:"expires"` // null: never
-	ID      string      `json:"id,omitempty"`
-	Name    string      `json:"name,omitempty"`
-}
 
 // Handler serves the routes. Its fields are nil in a cluster without masters.
 type Handler struct {
@@ -55,9 +45,9 @@ func (h Handler) Register(mux *http.ServeMux) {
 	mux.HandleFunc("GET /yr/v1/whoami", func(w http.ResponseWriter, r *http.Request) { httpapi.JSON(w, identity(r)) })
 }
 
-func identity(r *http.Request) Identity {
+func identity(r *http.Request) httpapi.Identity {
 	t := httpapi.Caller(r.Context())
-	id := Identity{Tenant: t.Tenant, Role: t.Role, ID: t.ID, Name: t.Name}
+	id := httpapi.Identity{Tenant: t.Tenant, Role: t.Role, ID: t.ID, Name: t.Name}
 	if !t.Expires.IsZero() {
 		id.Expires = &t.Expires
 	}

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"yr/gateway/httpapi"
 	"yr/pkg/durable"
 	"yr/pkg/retry"
 	"yr/pkg/session"
@@ -54,12 +55,12 @@ type Collector struct {
 
 // backlog is output that is not stored yet.
 type backlog struct {
-	entries []Entry
+	entries []httpapi.LogEntry
 	bytes   int
 	key     string // of a write that may have failed; the next attempt replaces it
 }
 
-func (b *backlog) add(e Entry) {
+func (b *backlog) add(e httpapi.LogEntry) {
 	if excess := len(e.Text) + entryOverhead - MaxPending; excess > 0 {
 		excess += strings.IndexByte(e.Text[excess:len(e.Text)-1], '\n') + 1
 		e.Text, e.Skipped = e.Text[excess:], excess
@@ -131,7 +132,7 @@ func (c *Collector) read() {
 		more = len(text) >= sweepBytes/2
 		for _, p := range pieces {
 			u, err := yr.ParseURN(p.Class)
-			e := Entry{Time: time.Now().UTC(), Worker: p.Worker, Version: u.Version, Release: p.Release, Stream: p.Stream}
+			e := httpapi.LogEntry{Time: time.Now().UTC(), Worker: p.Worker, Version: u.Version, Release: p.Release, Stream: p.Stream}
 			e.Text, text, u.Version = string(text[:p.Size]), text[p.Size:], ""
 			if err != nil {
 				continue

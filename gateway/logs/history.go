@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"yr/gateway/httpapi"
 	"yr/pkg/durable"
 	"yr/pkg/yr"
 )
@@ -22,18 +23,6 @@ const (
 	historyAge   = 30 * 24 * time.Hour
 )
 
-// Entry is some lines that an instance of a service has printed together.
-type Entry struct {
-	ID      string    `json:"id,omitempty"` // set when it is read
-	Time    time.Time `json:"time"`         // when its node has seen the lines
-	Worker  string    `json:"worker"`
-	Version string    `json:"version"`
-	Release string    `json:"release,omitempty"` // the number of its application's release
-	Stream  Stream    `json:"stream"`
-	Text    string    `json:"text"`
-	Skipped int       `json:"skipped,omitempty"` // bytes of the function's output before it that were not kept
-}
-
 func historyOf(u yr.URN) string {
 	return historyPrefix + url.PathEscape(string(u.Tenant)) + "/" + url.PathEscape(u.Name) + "/"
 }
@@ -41,15 +30,15 @@ func historyOf(u yr.URN) string {
 func timeKey(t time.Time) string { return fmt.Sprintf("%019d", max(0, t.UnixMicro())) }
 
 // History returns the entries of a function that were stored at or after a time. Without a version, it has all versions.
-func History(ctx context.Context, records durable.Store, u yr.URN, storedSince time.Time) ([]Entry, error) {
-	found, prefix := []Entry{}, historyOf(u)
+func History(ctx context.Context, records durable.Store, u yr.URN, storedSince time.Time) ([]httpapi.LogEntry, error) {
+	found, prefix := []httpapi.LogEntry{}, historyOf(u)
 	for from, more := prefix+timeKey(storedSince), true; more; {
 		page, err := records.Range(ctx, from, durable.PrefixEnd(prefix), 0)
 		if err != nil {
 			return nil, yr.Wrap("read the stored logs", yr.Communication, err)
 		}
 		for _, r := range page.Records {
-			var entries []Entry
+			var entries []httpapi.LogEntry
 			if err := json.Unmarshal(r.Value, &entries); err != nil {
 				return nil, yr.Wrap("read "+r.Key, yr.VersionMismatch, err)
 			}

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"yr/gateway/httpapi"
 	"yr/pkg/logfile"
 	"yr/pkg/yr"
 )
@@ -32,20 +33,17 @@ const (
 	block = 32 << 10
 )
 
-// Stream is one of the two files of a worker.
-type Stream string
-
 // The streams. Both is both, one after the other, or line by line when followed.
 const (
-	Out  Stream = "out"
-	Err  Stream = "err"
-	Both Stream = ""
+	Out  httpapi.LogStream = "out"
+	Err  httpapi.LogStream = "err"
+	Both httpapi.LogStream = ""
 )
 
 // Request says what to read.
 type Request struct {
 	Worker string
-	Stream Stream
+	Stream httpapi.LogStream
 	Tail   int   // only the last lines of each file; negative: all
 	Bytes  int64 // at most so many from the end of each file, however long its lines are; 0: no bound
 	Follow bool  // go on as the files grow
@@ -61,7 +59,7 @@ type Reader struct {
 
 // Exists reports whether a worker has left a log.
 func (r Reader) Exists(worker string) bool {
-	for _, s := range []Stream{Out, Err} {
+	for _, s := range []httpapi.LogStream{Out, Err} {
 		path, err := r.path(worker, s)
 		if err != nil {
 			return false
@@ -76,9 +74,9 @@ func (r Reader) Exists(worker string) bool {
 // Copy writes a worker's logs to w until their end, or until ctx ends if they
 // are followed. flush is called whenever everything that there is was written.
 func (r Reader) Copy(ctx context.Context, w io.Writer, req Request, flush func()) error {
-	streams := []Stream{Out, Err}
+	streams := []httpapi.LogStream{Out, Err}
 	if req.Stream != Both {
-		streams = []Stream{req.Stream}
+		streams = []httpapi.LogStream{req.Stream}
 	}
 	followers := make([]*follower, len(streams))
 	for i, s := range streams {
@@ -119,7 +117,7 @@ func follow(ctx context.Context, w io.Writer, followers []*follower, more bool, 
 }
 
 // path is the file of a worker, of which nothing but an identifier is accepted.
-func (r Reader) path(worker string, s Stream) (string, error) {
+func (r Reader) path(worker string, s httpapi.LogStream) (string, error) {
 	if s != Out && s != Err {
 		return "", yr.E("logs", yr.ParamInvalid, "?stream=%.40q is neither out nor err", string(s))
 	}

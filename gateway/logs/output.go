@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"yr/gateway/httpapi"
 	"yr/pkg/logfile"
 	"yr/pkg/session"
 	"yr/pkg/yr"
@@ -40,8 +41,8 @@ type Reading struct {
 // unless they are very long, or unfinished when the worker ended.
 type Piece struct {
 	session.RollEntry
-	Stream Stream `json:"stream"`
-	Size   int    `json:"size"`
+	Stream httpapi.LogStream `json:"stream"`
+	Size   int               `json:"size"`
 }
 
 // Sweep is what is new since the last one. The text of the pieces follows it, one
@@ -76,7 +77,7 @@ func (r Reader) Sweep(job yr.Job, at *Cursor) (pieces []Piece, text []byte, err 
 		done := !alive
 		w.waits = false
 		for _, f := range []struct {
-			stream Stream
+			stream httpapi.LogStream
 			offset *int64
 		}{{Out, &w.Out}, {Err, &w.Err}} {
 			if len(text) >= sweepBytes {

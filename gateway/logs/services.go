@@ -4,8 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"time"
 
+	"yr/gateway/httpapi"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )
@@ -13,23 +13,15 @@ import (
 // maxInstances limits the list to a node's most recently started instances.
 const maxInstances = 100
 
-// Instance is a service instance that has a log.
-type Instance struct {
-	Worker  string    `json:"worker"`
-	URN     string    `json:"urn"`
-	Printed time.Time `json:"printed"` // time of the last output
-	Alive   bool      `json:"alive"`
-}
-
 // Instances lists the instances of the wanted functions that are running or have printed something.
-func (r Reader) Instances(wanted func(yr.URN) bool) (found []Instance, err error) {
+func (r Reader) Instances(wanted func(yr.URN) bool) (found []httpapi.LogInstance, err error) {
 	entries, _, err := session.ReadRoll(r.Dir, session.ServicesRoll, 0)
 	for _, e := range slices.Backward(entries) {
 		if u, err := yr.ParseURN(e.Class); err != nil || !wanted(u) {
 			continue
 		}
-		in := Instance{Worker: e.Worker, URN: e.Class, Alive: validWorker(e.Worker) && r.Alive(e.Worker)}
-		for _, s := range []Stream{Out, Err} {
+		in := httpapi.LogInstance{Worker: e.Worker, URN: e.Class, Alive: validWorker(e.Worker) && r.Alive(e.Worker)}
+		for _, s := range []httpapi.LogStream{Out, Err} {
 			path, _ := r.path(e.Worker, s)
 			if info, err := os.Lstat(path); err == nil && info.Size() > 0 && info.ModTime().After(in.Printed) {
 				in.Printed = info.ModTime()
@@ -43,15 +35,6 @@ func (r Reader) Instances(wanted func(yr.URN) bool) (found []Instance, err error
 		}
 	}
 	return found, yr.Wrap("read the roll of services", yr.DiskFailed, err)
-}
-
-// MatchURN returns a filter for the functions that name selects. Without a version it selects all versions, and with a trailing @ a
-// whole service.
-func MatchURN(name yr.URN) func(yr.URN) bool {
-	return func(u yr.URN) bool {
-		service, _ := u.Service()
-		return u.Tenant == name.Tenant && (u.Name == name.Name || yr.ServiceName(service, "") == name.Name) && (name.Version == "" || u.Version == name.Version)
-	}
 }
 
 // HasRunFile reports whether the launcher's directory shows a worker as running.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"yr/gateway/httpapi"
 	"yr/pkg/durable"
 )
 
@@ -57,21 +58,13 @@ func (c *Collector) storeTails(ctx context.Context) {
 func (c *Collector) StoredTail(ctx context.Context, req Request) (text []byte, found bool) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	for _, s := range []Stream{Out, Err} {
+	for _, s := range []httpapi.LogStream{Out, Err} {
 		name, _ := Reader{}.path(req.Worker, s)
 		r, ok, _ := c.Records.Get(ctx, tailsPrefix+name)
 		found = found || ok
 		if req.Stream == Both || req.Stream == s {
-			text = append(text, bytes.Join(Last(slices.Collect(bytes.Lines(r.Value)), req.Tail), nil)...)
+			text = append(text, bytes.Join(httpapi.LastLines(slices.Collect(bytes.Lines(r.Value)), req.Tail), nil)...)
 		}
 	}
 	return text, found
-}
-
-// Last returns so many lines from the end, or all for a negative count.
-func Last[T any](lines []T, count int) []T {
-	if count < 0 {
-		return lines
-	}
-	return lines[max(0, len(lines)-count):]
 }

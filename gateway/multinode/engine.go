@@ -58,7 +58,7 @@ func (h *Handler) credentials(*call) (any, error) {
 }
 
 func (h *Handler) registerEngine() {
-	const engine, api = Path + EnginePath, Path + EnginePath + "/{api}"
+	const engine, api = httpapi.MultinodePath + httpapi.MultinodeEnginePath, httpapi.MultinodePath + httpapi.MultinodeEnginePath + "/{api}"
 	constant := func(v any) http.HandlerFunc {
 		return func(w http.ResponseWriter, _ *http.Request) { httpapi.JSON(w, v) }
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"yr/gateway/httpapi"
 	tasksapi "yr/gateway/tasks"
 	"yr/workloads/tasks"
 	"yr/workloads/tasks/controller"
@@ -53,7 +54,7 @@ func open(t *testing.T) *stage {
 func (s *stage) ask(request, body string) (status int, answer fields) {
 	s.t.Helper()
 	method, path, _ := strings.Cut(request, " ")
-	r, w := httptest.NewRequest(method, Path+path, strings.NewReader(body)), httptest.NewRecorder()
+	r, w := httptest.NewRequest(method, httpapi.MultinodePath+path, strings.NewReader(body)), httptest.NewRecorder()
 	r.Header.Set("Authorization", s.auth)
 	s.handler.ServeHTTP(w, r)
 	require.NoError(s.t, json.Unmarshal(w.Body.Bytes(), &answer), w.Body.String())

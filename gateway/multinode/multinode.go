@@ -19,11 +19,6 @@ import (
 )
 
 const (
-	// Path is the prefix of all routes. They limit the size of their own bodies.
-	Path = "/multinode"
-	// EnginePath follows Path in the routes of the Docker engine.
-	EnginePath = "/docker"
-
 	maxBody = 4 << 20 // the longest text, with every character escaped
 	runner  = "stock"
 )
@@ -74,13 +69,13 @@ func New(o Options) *Handler {
 		execution + "/finish":  {"PUT": {finishExecution, true}},
 		execution + "/logs":    {"GET": {getLogs, false}},
 	} {
-		h.mux.HandleFunc(Path+pattern, func(w http.ResponseWriter, r *http.Request) {
+		h.mux.HandleFunc(httpapi.MultinodePath+pattern, func(w http.ResponseWriter, r *http.Request) {
 			if err := h.serve(w, r, methods); err != nil {
 				fail(w, err)
 			}
 		})
 	}
-	h.mux.HandleFunc(Path, func(w http.ResponseWriter, _ *http.Request) { httpapi.JSON(w, fields{"status": "healthy"}) })
+	h.mux.HandleFunc(httpapi.MultinodePath, func(w http.ResponseWriter, _ *http.Request) { httpapi.JSON(w, fields{"status": "healthy"}) })
 	h.mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { fail(w, errNoRoute) })
 	h.registerEngine()
 	return h
@@ -88,12 +83,12 @@ func New(o Options) *Handler {
 
 // Matches reports whether a request is under Path.
 func Matches(r *http.Request) bool {
-	return r.URL.Path == Path || strings.HasPrefix(r.URL.Path, Path+"/")
+	return r.URL.Path == httpapi.MultinodePath || strings.HasPrefix(r.URL.Path, httpapi.MultinodePath+"/")
 }
 
 // Deploys reports whether a request is about a project or its versions, and not about an invocation.
 func Deploys(r *http.Request) bool {
-	rest, ok := strings.CutPrefix(path.Clean(r.URL.EscapedPath()), Path+"/projects/")
+	rest, ok := strings.CutPrefix(path.Clean(r.URL.EscapedPath()), httpapi.MultinodePath+"/projects/")
 	return ok && (!strings.Contains(rest, "/") || strings.Count(rest, "/") == 1 && strings.HasSuffix(rest, "/versions"))
 }
 
@@ -129,7 +124,7 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request, methods map[stri
 			return err
 		},
 	}
-	if r.URL.Path == Path+"/projects" {
+	if r.URL.Path == httpapi.MultinodePath+"/projects" {
 		route.Merge = mergeProjects
 	}
 	return h.Forwarder.Serve(w, r, maxBody, route)

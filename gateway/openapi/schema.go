@@ -83,6 +83,28 @@ var publishedNames = map[string]string{
 	"yr/gateway/httpapi.TaskPage":        "shapes.Page",
 	"yr/gateway/httpapi.TaskQueue":       "shapes.Queue",
 	"yr/gateway/httpapi.TaskResult":      "shapes.Result",
+
+	"yr/gateway/httpapi.Endpoint":       "api.Endpoint",
+	"yr/gateway/httpapi.MasterView":     "api.MasterView",
+	"yr/gateway/httpapi.MasterInfo":     "scheduler.MasterInfo",
+	"yr/gateway/httpapi.Topology":       "scheduler.Topology",
+	"yr/gateway/httpapi.TopologyMember": "scheduler.TopologyMember",
+	"yr/gateway/httpapi.Resources":      "scheduler.Resources",
+	"yr/gateway/httpapi.ResourceUnit":   "scheduler.Unit",
+	"yr/gateway/httpapi.Amounts":        "scheduler.Amounts",
+	"yr/gateway/httpapi.Amount":         "scheduler.Amount",
+	"yr/gateway/httpapi.Scalar":         "scheduler.Scalar",
+	"yr/gateway/httpapi.Identity":       "iam.Identity",
+	"yr/gateway/httpapi.DashboardLink":  "dashboard.Link",
+	"yr/gateway/httpapi.LogInstance":    "logs.Instance",
+	"yr/pkg/functions.AsyncResult":      "results.Result",
+	"yr/workloads/appspec.Outcome":      "applications.Outcome",
+	"yr/workloads/appspec.Difference":   "applications.Difference",
+	"yr/workloads/appspec.View":         "applications.View",
+	"yr/workloads/appspec.ReleaseView":  "applications.ReleaseView",
+	"yr/workloads/appspec.ServiceView":  "applications.ServiceView",
+	"yr/workloads/appspec.ScheduleView": "applications.ScheduleView",
+	"yr/workloads/appspec.SecretView":   "applications.SecretView",
 }
 
 // nameOf returns a type's name in the document: rest.Reply[[]rest.Unit] becomes rest.Reply.List.rest.Unit.

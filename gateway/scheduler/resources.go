@@ -8,38 +8,6 @@ import (
 	"yr/pkg/yr"
 )
 
-// Resources is the answer of /global-scheduler/resources.
-type Resources struct {
-	Resource Unit `json:"resource"`
-}
-
-// Unit is what the cluster, or one node as a fragment of it, has to offer.
-type Unit struct {
-	ID          string            `json:"id"`
-	OwnerID     string            `json:"ownerId"`
-	Capacity    Amounts           `json:"capacity"`
-	Allocatable Amounts           `json:"allocatable"`
-	ActualUse   Amounts           `json:"actualUse"`
-	NodeLabels  map[string]string `json:"nodeLabels"`
-	Fragment    map[string]Unit   `json:"fragment,omitempty"`
-}
-
-// Amounts are resources by name.
-type Amounts struct {
-	Resources map[string]Amount `json:"resources"`
-}
-
-// Amount is one scalar resource; limit is its capacity.
-type Amount struct {
-	Scalar Scalar `json:"scalar"`
-}
-
-// Scalar is a number of a resource's unit.
-type Scalar struct {
-	Value float64 `json:"value"`
-	Limit float64 `json:"limit"`
-}
-
 // clusterUnit names the unit that sums up all nodes.
 const clusterUnit = "InnerDomainScheduler"
 
@@ -55,12 +23,12 @@ func (s *Scheduler) resources(w http.ResponseWriter, r *http.Request) {
 		httpapi.Fail(w, err)
 		return
 	}
-	httpapi.JSON(w, Resources{clusterOf(nodes)})
+	httpapi.JSON(w, httpapi.Resources{clusterOf(nodes)})
 }
 
-func clusterOf(nodes []yr.NodeView) Unit {
+func clusterOf(nodes []yr.NodeView) httpapi.ResourceUnit {
 	capacity, available := map[string]float64{}, map[string]float64{}
-	all := Unit{ID: clusterUnit, OwnerID: clusterUnit, NodeLabels: map[string]string{}, Fragment: map[string]Unit{}}
+	all := httpapi.ResourceUnit{ID: clusterUnit, OwnerID: clusterUnit, NodeLabels: map[string]string{}, Fragment: map[string]httpapi.ResourceUnit{}}
 	for _, n := range nodes {
 		if n.Down() {
 			continue // nothing of it is to be had
@@ -71,20 +39,20 @@ func clusterOf(nodes []yr.NodeView) Unit {
 		for name, v := range n.Available {
 			available[name] += v
 		}
-		fragment := Unit{ID: string(n.ID), OwnerID: string(n.ID), NodeLabels: n.Labels}
+		fragment := httpapi.ResourceUnit{ID: string(n.ID), OwnerID: string(n.ID), NodeLabels: n.Labels}
 		if fragment.NodeLabels == nil {
 			fragment.NodeLabels = map[string]string{}
 		}
-		fragment.fill(n.Capacity, n.Available)
+		fill(&fragment, n.Capacity, n.Available)
 		all.Fragment[fragment.ID] = fragment
 	}
-	all.fill(capacity, available)
+	fill(&all, capacity, available)
 	return all
 }
 
 // fill sets the amounts. What a blocked worker has lent and not got back yet can
 // make available negative; nothing negative is shown.
-func (u *Unit) fill(capacity, available map[string]float64) {
+func fill(u *httpapi.ResourceUnit, capacity, available map[string]float64) {
 	used := make(map[string]float64, len(capacity))
 	shown := make(map[string]float64, len(capacity))
 	for name, whole := range capacity {
@@ -96,10 +64,10 @@ func (u *Unit) fill(capacity, available map[string]float64) {
 	u.ActualUse = amounts(used, capacity)
 }
 
-func amounts(values, limits map[string]float64) Amounts {
-	a := Amounts{Resources: make(map[string]Amount, len(values))}
+func amounts(values, limits map[string]float64) httpapi.Amounts {
+	a := httpapi.Amounts{Resources: make(map[string]httpapi.Amount, len(values))}
 	for name, v := range values {
-		a.Resources[name] = Amount{Scalar{Value: v, Limit: limits[name]}}
+		a.Resources[name] = httpapi.Amount{httpapi.Scalar{Value: v, Limit: limits[name]}}
 	}
 	return a
 }

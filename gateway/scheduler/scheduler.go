@@ -108,30 +108,6 @@ func (s *Scheduler) healthy(w http.ResponseWriter, r *http.Request) {
 	httpapi.JSON(w, map[string]string{"status": "ok", "node": string(node)})
 }
 
-// MasterInfo is what a joining node and `yr status` learn first.
-type MasterInfo struct {
-	MasterAddress    string   `json:"master_address"`
-	MetaStoreAddress string   `json:"meta_store_address"`
-	Frontend         string   `json:"frontend_address,omitempty"` // of the node that answers
-	FrontendURL      string   `json:"frontend_url,omitempty"`
-	PublicURL        string   `json:"public_url,omitempty"`
-	Actors           string   `json:"actors,omitempty"`
-	MetaService      string   `json:"meta_service_address,omitempty"`
-	Masters          []string `json:"masters"` // where to join: the leader first
-	ScheduleTopo     Topology `json:"schedule_topo"`
-}
-
-// Topology lists the nodes.
-type Topology struct {
-	Members []TopologyMember `json:"members"`
-}
-
-// TopologyMember is one node.
-type TopologyMember struct {
-	Name    string `json:"name"`
-	Address string `json:"address"`
-}
-
 type strangerKey struct{}
 
 // Stranger marks a request that has proved nothing: it learns where the masters
@@ -140,16 +116,13 @@ func Stranger(ctx context.Context) context.Context {
 	return context.WithValue(ctx, strangerKey{}, true)
 }
 
-// PublicPath is answered without a token, in part.
-const PublicPath = "/global-scheduler/masterinfo"
-
 func (s *Scheduler) masterInfo(w http.ResponseWriter, r *http.Request) {
 	nodes, err := s.nodes(r.Context())
 	if err != nil {
 		httpapi.Fail(w, err)
 		return
 	}
-	info := MasterInfo{MasterAddress: s.options.MasterAddress, MetaStoreAddress: s.options.MetaStore, Masters: []string{}}
+	info := httpapi.MasterInfo{MasterAddress: s.options.MasterAddress, MetaStoreAddress: s.options.MetaStore, Masters: []string{}}
 	for _, n := range nodes {
 		if n.Leader {
 			info.Masters = slices.Insert(info.Masters, 0, s.joinAddress(n))
@@ -165,7 +138,7 @@ func (s *Scheduler) masterInfo(w http.ResponseWriter, r *http.Request) {
 		info.FrontendURL, info.PublicURL = s.options.FrontendURL, s.options.PublicURL
 		info.Actors = s.options.Actors
 		for _, n := range nodes {
-			info.ScheduleTopo.Members = append(info.ScheduleTopo.Members, TopologyMember{string(n.ID), n.Address})
+			info.ScheduleTopo.Members = append(info.ScheduleTopo.Members, httpapi.TopologyMember{string(n.ID), n.Address})
 		}
 	}
 	httpapi.JSON(w, info)

@@ -18,23 +18,6 @@ import (
 	"yr/pkg/s3client"
 )
 
-// WriteFile makes a private file that appears when it is complete and on disk.
-func WriteFile(path string, write func(io.Writer) error) error {
-	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name())
-	defer f.Close()
-	if err := write(f); err != nil {
-		return err
-	}
-	if err := f.Sync(); err != nil {
-		return err
-	}
-	return errors.Join(os.Rename(f.Name(), path), disk.SyncDir(filepath.Dir(path)))
-}
-
 // Directory is a Storage. It is made at the first backup.
 type Directory string
 
@@ -43,7 +26,7 @@ func (d Directory) Put(_ context.Context, name string, write func(io.Writer) err
 	if err := disk.MakeDir(string(d)); err != nil {
 		return err
 	}
-	return WriteFile(filepath.Join(string(d), name), write)
+	return disk.WriteFile(filepath.Join(string(d), name), write)
 }
 
 // List implements Storage.

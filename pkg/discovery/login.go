@@ -22,8 +22,11 @@ type Login struct {
 
 // LoginPath is the file that `yr login` writes. It is empty if the user has no home directory.
 func LoginPath() string {
-	dir, err := os.UserConfigDir()
-	if err != nil {
+	// The Python SDK reads the same file. On macOS, os.UserConfigDir would name another folder.
+	dir := os.Getenv("XDG_CONFIG_HOME")
+	if home := os.Getenv("HOME"); dir == "" && home != "" {
+		dir = filepath.Join(home, ".config")
+	} else if !filepath.IsAbs(dir) {
 		return ""
 	}
 	return filepath.Join(dir, "yr", "login.json")

@@ -3,6 +3,7 @@ package disk
 
 import (
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -48,36 +49,6 @@ func existing(path string) string {
 	}
 }
 
-// Kind classifies file systems by how long their files last and which machines see them.
-type Kind int
-
-// The kinds of file systems.
-const (
-	Local     Kind = iota // or unknown
-	Memory                // files are lost at power-off
-	Container             // files are lost with the container
-	Network               // files are shared with other machines
-)
-
-// File systems of computing clusters, for which x/sys has no names.
-const lustre, gpfs, beegfs, panfs, weka = 0x0bd00bd0, 0x47504653, 0x19830326, 0xaad7aaea, 0x18031977
-
-// KindOf returns the kind of the file system that holds path, or would hold it.
-func KindOf(path string) Kind {
-	var st unix.Statfs_t
-	_ = unix.Statfs(existing(path), &st)
-	switch st.Type {
-	case unix.TMPFS_MAGIC, unix.RAMFS_MAGIC:
-		return Memory
-	case unix.OVERLAYFS_SUPER_MAGIC:
-		return Container
-	case unix.NFS_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.CEPH_SUPER_MAGIC, unix.AFS_SUPER_MAGIC,
-		lustre, gpfs, beegfs, panfs, weka:
-		return Network
-	}
-	return Local
-}
-
 // Free returns the bytes that this user can still write where path is, or would be made.
 func Free(path string) (uint64, error) {
 	var st unix.Statfs_t
@@ -85,8 +56,19 @@ func Free(path string) (uint64, error) {
 	return st.Bavail * uint64(st.Bsize), err //nolint:gosec // a block size is positive
 }
 
-// IsMount reports whether a file system, or a directory of one, is mounted at path.
-func IsMount(path string) bool {
-	var st unix.Statx_t
-	return unix.Statx(unix.AT_FDCWD, path, 0, 0, &st) == nil && st.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0
+// WriteFile makes a private file that appears when it is complete and on disk.
+func WriteFile(path string, write func(io.Writer) error) error {
+	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(f.Name())
+	defer f.Close()
+	if err := write(f); err != nil {
+		return err
+	}
+	if err := f.Sync(); err != nil {
+		return err
+	}
+	return errors.Join(os.Rename(f.Name(), path), SyncDir(filepath.Dir(path)))
 }

@@ -9,7 +9,7 @@ func Space(path string) (free, total int64) {
 	if unix.Statfs(existing(path), &st) != nil {
 		return 0, 0
 	}
-	return int64(st.Bavail) * st.Bsize, int64(st.Blocks) * st.Bsize //nolint:gosec // far below the limit
+	return int64(st.Bavail * uint64(st.Bsize)), int64(st.Blocks * uint64(st.Bsize)) //nolint:gosec // far below the limit
 }
 
 // SameFileSystem reports whether two paths are on one file system, or would be made there.

@@ -18,7 +18,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"yr/pkg/discovery"
-	"yr/pkg/userns"
 	"yr/pkg/yr"
 )
 
@@ -325,27 +324,4 @@ func (d Dir) Remove() {
 		_ = os.Remove(link)
 	}
 	_ = os.RemoveAll(d.Path)
-}
-
-// Clean removes what must not outlive the daemon: its sockets, session.json, the
-// master info line if it is this session's, and the data of a temporary cluster.
-// Logs stay. It is called by the daemon when it ends, and by whoever finds that
-// the daemon died without having done so.
-func (d Dir) Clean(f *File) {
-	_ = os.Remove(d.Socket())
-	_ = os.Remove(d.APISocket())
-	if d.SocketDir() != d.Run() {
-		_ = os.Remove(d.SocketDir())
-	}
-	_ = os.RemoveAll(d.Run())
-	_ = os.Remove(d.File())
-	if f != nil && f.MasterInfo != "" {
-		info := filepath.Join(d.Prefix, MasterInfo)
-		if line, err := os.ReadFile(info); err == nil && string(line) == f.MasterInfo {
-			_ = os.Remove(info)
-		}
-	}
-	if f != nil && f.Temporary {
-		_ = userns.RemoveAll(d.TemporaryData())
-	}
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"yr/gateway/api"
+	"yr/gateway/httpapi"
 	"yr/test/harness"
 )
 
@@ -55,7 +55,7 @@ func mastersAre(t *testing.T, at *harness.Node, want ...string) {
 	t.Helper()
 	harness.Eventually(t, fmt.Sprintf("masters %v", want), func() (bool, string) {
 		listed := at.Yr("masters", "list", "-o", "json")
-		var views []api.MasterView
+		var views []httpapi.MasterView
 		if err := json.Unmarshal([]byte(listed.Out), &views); err != nil {
 			return false, listed.String()
 		}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"yr/gateway/api"
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 	"yr/test/harness"
 )
@@ -113,7 +113,7 @@ func (m *manual) has(n *harness.Node, value string) {
 // voters does not wait: a start returns only when its master votes.
 func (m *manual) voters(at *harness.Node, want ...string) {
 	m.t.Helper()
-	var views []api.MasterView
+	var views []httpapi.MasterView
 	require.NoError(m.t, json.Unmarshal([]byte(at.MustYr("masters", "list", "-o", "json")), &views))
 	var ready []string
 	for _, v := range views {

@@ -17,7 +17,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"yr/gateway/api"
+	"yr/gateway/httpapi"
 	"yr/master"
 	"yr/pkg/cluster/inprocess"
 	"yr/pkg/yr"
@@ -212,11 +212,11 @@ func (s *simulation) health() error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	var masters struct{ Items []api.MasterView }
+	var masters struct{ Items []httpapi.MasterView }
 	if err := s.outside.request(ctx, leader, http.MethodGet, "/yr/v1/masters", nil, &masters); err != nil {
 		return err
 	}
-	if len(masters.Items) != len(s.masters()) || slices.ContainsFunc(masters.Items, func(m api.MasterView) bool { return m.State != "ready" }) {
+	if len(masters.Items) != len(s.masters()) || slices.ContainsFunc(masters.Items, func(m httpapi.MasterView) bool { return m.State != "ready" }) {
 		return fmt.Errorf("not all masters vote: %+v", masters.Items)
 	}
 	return nil

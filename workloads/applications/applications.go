@@ -5,7 +5,6 @@ package applications
 import (
 	"context"
 	"errors"
-	"regexp"
 	"sync"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 	"yr/pkg/packages"
 	"yr/pkg/retry"
 	"yr/pkg/yr"
+	"yr/workloads/appspec"
 	"yr/workloads/ownership"
 	"yr/workloads/parts"
 	"yr/workloads/pool"
@@ -23,17 +23,12 @@ import (
 
 // Limits of one application.
 const (
-	MaxName      = 40
 	MaxServices  = 50
 	KeptReleases = 20
-	// MaxSecretBytes limits the names and values of all secrets together.
-	MaxSecretBytes = 96 << 10
 	// MaxVariableBytes limits the variables of a service, as JSON.
 	MaxVariableBytes = 96 << 10
 	// maxAllVariableBytes limits their sum, because one transaction stores all services.
 	maxAllVariableBytes = 512 << 10
-	// ChangeTimeout limits a release, including the wait for other releases and the installation of packages.
-	ChangeTimeout = 30 * time.Minute
 )
 
 const (
@@ -43,28 +38,11 @@ const (
 	retryInterval  = time.Second
 )
 
-// ID names an application.
-type ID struct {
-	Tenant yr.Tenant `json:"tenant"`
-	Name   string    `json:"name"`
-}
-
-var (
-	applicationName = regexp.MustCompile(`^[a-z](-?[a-z0-9])*$`)
-	tenantName      = regexp.MustCompile(`^[A-Za-z0-9][\w.@-]*$`)
-)
+// ID is an appspec.ID with the methods that only a node needs.
+type ID appspec.ID
 
 // Check validates both names. The methods of Applications expect a valid ID.
-func (id ID) Check() error {
-	if len(id.Name) > MaxName || !applicationName.MatchString(id.Name) {
-		return yr.E("application", yr.ParamInvalid, "the name is %.60q; set name in [tool.yr], or give --name, "+
-			"with up to %d lowercase letters, digits and single hyphens, and a letter first", id.Name, MaxName)
-	}
-	if len(id.Tenant) > 128 || !tenantName.MatchString(string(id.Tenant)) {
-		return id.errorf(yr.ParamInvalid, "the tenant is %.40q; up to 128 letters, digits and _.@- are possible", id.Tenant)
-	}
-	return nil
-}
+func (id ID) Check() error { return appspec.ID(id).Check() }
 
 func (id ID) errorf(code yr.Code, format string, args ...any) error {
 	return yr.E("application "+id.Name, code, format, args...)
@@ -147,7 +125,7 @@ type change struct {
 
 // withLock waits for an application's lock, recovers an interrupted change, and calls run.
 func (a *Applications) withLock(ctx context.Context, id ID, run func(context.Context, *change) error) error {
-	ctx, cancel := context.WithTimeout(ctx, ChangeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, appspec.ChangeTimeout)
 	defer cancel()
 	for {
 		if held, err := a.tryLock(ctx, id, run); held || err != nil {

@@ -19,6 +19,7 @@ import (
 	"yr/pkg/durable/engine"
 	"yr/pkg/functions"
 	"yr/pkg/yr"
+	"yr/workloads/appspec"
 	"yr/workloads/ownership"
 	"yr/workloads/parts"
 	"yr/workloads/pool"
@@ -102,11 +103,11 @@ func withCluster(t *testing.T, test func(*testing.T, *cluster, *Applications)) {
 }
 
 // request declares the service web, and a service that has the name of the code.
-func request(code string) Request {
-	return Request{Manifest: Manifest{Package: code, Services: []Service{{Name: "web"}, {Name: code}}}}
+func request(code string) appspec.Request {
+	return appspec.Request{Manifest: appspec.Manifest{Package: code, Services: []appspec.Service{{Name: "web"}, {Name: code}}}}
 }
 
-func deploy(t *testing.T, a *Applications, req Request) Outcome {
+func deploy(t *testing.T, a *Applications, req appspec.Request) appspec.Outcome {
 	out, err := a.Deploy(t.Context(), shop, req)
 	assert.NoError(t, err)
 	return out
@@ -118,7 +119,7 @@ func (c *cluster) running(a *Applications) string {
 	v, err := a.Get(c.t.Context(), shop)
 	code, services := v.Release.Package, a.opt.Registry.All()
 	if !errors.Is(err, yr.InstanceNotFound) {
-		require.Equal(c.t, StateReady, v.State, err)
+		require.Equal(c.t, appspec.StateReady, v.State, err)
 	}
 	require.Equal(c.t, code, c.active.Load().Package)
 	require.Len(c.t, services, len(v.Release.Services))
@@ -233,7 +234,7 @@ func TestARollbackHasTodaysSecretsAndItsOwnVariables(t *testing.T) {
 		snapshot := func() string { return c.active.Load().Env[pool.SecretsVariable] }
 		var snapshots []string
 		for _, code := range []string{"one", "two"} {
-			require.NoError(t, a.ChangeSecrets(t.Context(), shop, SecretChanges{Set: map[string]string{"KEY": "hush " + code, "UNUSED": "x"}}))
+			require.NoError(t, a.ChangeSecrets(t.Context(), shop, appspec.SecretChanges{Set: map[string]string{"KEY": "hush " + code, "UNUSED": "x"}}))
 			req := request(code)
 			req.Secrets, req.Variables = []string{"KEY"}, map[string]string{"GIVEN": "hush " + code}
 			shown, _ := json.Marshal([]any{deploy(t, a, req), a.opt.Registry.All(), c.active.Load()})
@@ -261,18 +262,22 @@ func TestARollbackHasTodaysSecretsAndItsOwnVariables(t *testing.T) {
 
 func TestInvalidReleasesAreRefused(t *testing.T) {
 	withCluster(t, func(t *testing.T, c *cluster, a *Applications) {
-		for want, edit := range map[string]func(*Request){
-			"declares nothing":     func(r *Request) { r.Services = nil },
-			"at most 50":           func(r *Request) { r.Services = make([]Service, MaxServices+1) },
-			"two services":         func(r *Request) { r.Services[1].Name = "web" },
-			"small letters":        func(r *Request) { r.Services[1].Name = "My_Web" },
-			"give it to one":       func(r *Request) { r.Services[0].Hosts, r.Services[1].Hosts = []string{"a"}, []string{"a"} },
-			"inside the upload":    func(r *Request) { r.ImportPaths = []string{"../src"} },
-			"secrets set A B":      func(r *Request) { r.Secrets = []string{"A", "B"} },
-			"both in env":          func(r *Request) { r.Secrets, r.Options.Env = []string{"A"}, map[string]string{"A": ""} },
-			"yr sets the variable": func(r *Request) { r.Variables = map[string]string{pool.SecretsVariable: ""} },
-			"at most 98304":        func(r *Request) { r.Variables = map[string]string{"A": strings.Repeat("x", MaxSecretBytes)} },
-			"bytes as JSON":        func(r *Request) { r.Options.Env = map[string]string{"A": strings.Repeat("x", MaxVariableBytes)} },
+		for want, edit := range map[string]func(*appspec.Request){
+			"declares nothing":     func(r *appspec.Request) { r.Services = nil },
+			"at most 50":           func(r *appspec.Request) { r.Services = make([]appspec.Service, MaxServices+1) },
+			"two services":         func(r *appspec.Request) { r.Services[1].Name = "web" },
+			"small letters":        func(r *appspec.Request) { r.Services[1].Name = "My_Web" },
+			"give it to one":       func(r *appspec.Request) { r.Services[0].Hosts, r.Services[1].Hosts = []string{"a"}, []string{"a"} },
+			"inside the upload":    func(r *appspec.Request) { r.ImportPaths = []string{"../src"} },
+			"secrets set A B":      func(r *appspec.Request) { r.Secrets = []string{"A", "B"} },
+			"both in env":          func(r *appspec.Request) { r.Secrets, r.Options.Env = []string{"A"}, map[string]string{"A": ""} },
+			"yr sets the variable": func(r *appspec.Request) { r.Variables = map[string]string{pool.SecretsVariable: ""} },
+			"at most 98304": func(r *appspec.Request) {
+				r.Variables = map[string]string{"A": strings.Repeat("x", appspec.MaxSecretBytes)}
+			},
+			"bytes as JSON": func(r *appspec.Request) {
+				r.Options.Env = map[string]string{"A": strings.Repeat("x", MaxVariableBytes)}
+			},
 		} {
 			req := request("one")
 			edit(&req)
@@ -285,7 +290,7 @@ func TestInvalidReleasesAreRefused(t *testing.T) {
 		require.ErrorIs(t, err, yr.VersionMismatch)
 		require.Empty(t, c.running(a))
 	})
-	for _, name := range []string{"", "Shop", "a/b", "a--b", "a.b", strings.Repeat("a", MaxName+1)} {
+	for _, name := range []string{"", "Shop", "a/b", "a--b", "a.b", strings.Repeat("a", appspec.MaxName+1)} {
 		require.Error(t, ID{Tenant: "acme", Name: name}.Check(), name)
 	}
 }

@@ -13,39 +13,12 @@ import (
 	"yr/pkg/durable"
 	"yr/pkg/functions"
 	"yr/pkg/yr"
+	"yr/workloads/appspec"
 	"yr/workloads/parts"
 )
 
 // Makes a release current: build and load it, run its release command,
 // start its services, activate its other parts, and commit.
-
-// Request asks for a release.
-type Request struct {
-	Manifest
-	// Variables override those of the manifest and the stored secrets. They are treated like secrets.
-	Variables   map[string]string `json:"variables,omitempty"`
-	Description string            `json:"description,omitempty"`
-	// StrictClasses refuses the release if stored values may not fit its classes. Otherwise that is a warning.
-	StrictClasses bool `json:"strict_classes,omitempty"`
-	// AllowServerErrors releases a web application that fails at /, although the running release does not.
-	AllowServerErrors bool `json:"allow_server_errors,omitempty"`
-	// UsesAppData says that a Python file of the package names $YR_APP_DATA.
-	UsesAppData bool `json:"-"`
-
-	By     string `json:"-"` // who asks
-	DryRun bool   `json:"-"` // load the release and compare it, and change nothing
-	// Progress receives the output of the build and the release command. It may be nil.
-	Progress func(text string) `json:"-"`
-}
-
-// Outcome is the result of a release, a dry run or a rollback.
-type Outcome struct {
-	Application View         `json:"application"`
-	Changes     []Difference `json:"changes"`
-	Warnings    []string     `json:"warnings"`
-
-	PreviousPackage string `json:"-"` // empty for a first release
-}
 
 // rollout is the replacement of one release by the next.
 type rollout struct {
@@ -64,17 +37,17 @@ type rollout struct {
 }
 
 // Deploy makes a new release. After an error the previous release runs, unless the error says that this is unknown.
-func (a *Applications) Deploy(ctx context.Context, id ID, req Request) (Outcome, error) {
-	if err := cmp.Or(req.check(), checkVariables(req.Variables)); err != nil {
-		return Outcome{}, id.errorf(yr.ParamInvalid, "%v", err)
+func (a *Applications) Deploy(ctx context.Context, id ID, req appspec.Request) (appspec.Outcome, error) {
+	if err := cmp.Or(checkManifest(&req.Manifest), checkVariables(req.Variables)); err != nil {
+		return appspec.Outcome{}, id.errorf(yr.ParamInvalid, "%v", err)
 	}
 	if req.HasCommands() {
 		if err := a.refuseNodes(ctx, id, versionWithoutUpgrades, "build and release need 0.4.0"); err != nil {
-			return Outcome{}, err
+			return appspec.Outcome{}, err
 		}
 	}
-	if err := req.pinImages(ctx); err != nil {
-		return Outcome{}, err
+	if err := pinImages(ctx, &req.Manifest); err != nil {
+		return appspec.Outcome{}, err
 	}
 	return a.roll(ctx, id, func(ctx context.Context, r *rollout) error {
 		r.next = &release{ID: id, By: req.By, Description: req.Description, Manifest: req.Manifest, UsesAppData: req.UsesAppData}
@@ -107,16 +80,16 @@ func (a *Applications) Deploy(ctx context.Context, id ID, req Request) (Outcome,
 }
 
 // Rollback releases a copy of a kept release, with today's secrets. Number 0 is the release before the current one.
-func (a *Applications) Rollback(ctx context.Context, id ID, number int, by string) (Outcome, error) {
+func (a *Applications) Rollback(ctx context.Context, id ID, number int, by string) (appspec.Outcome, error) {
 	return a.rollback(ctx, id, number, by, false)
 }
 
 // RollbackWithSecrets is like Rollback, with the secrets that the release had. It stores them for later releases too.
-func (a *Applications) RollbackWithSecrets(ctx context.Context, id ID, number int, by string) (Outcome, error) {
+func (a *Applications) RollbackWithSecrets(ctx context.Context, id ID, number int, by string) (appspec.Outcome, error) {
 	return a.rollback(ctx, id, number, by, true)
 }
 
-func (a *Applications) rollback(ctx context.Context, id ID, number int, by string, withSecrets bool) (Outcome, error) {
+func (a *Applications) rollback(ctx context.Context, id ID, number int, by string, withSecrets bool) (appspec.Outcome, error) {
 	return a.roll(ctx, id, func(ctx context.Context, r *rollout) error {
 		if r.old.Number == 0 {
 			return id.notFound()
@@ -156,9 +129,9 @@ func (a *Applications) rollback(ctx context.Context, id ID, number int, by strin
 }
 
 // roll calls run under the application's lock, and removes secrets from the results.
-func (a *Applications) roll(ctx context.Context, id ID, run func(context.Context, *rollout) error) (Outcome, error) {
+func (a *Applications) roll(ctx context.Context, id ID, run func(context.Context, *rollout) error) (appspec.Outcome, error) {
 	if err := a.checkNodes(ctx, id); err != nil {
-		return Outcome{}, err
+		return appspec.Outcome{}, err
 	}
 	r := new(rollout)
 	err := a.withLock(ctx, id, func(ctx context.Context, c *change) (err error) {
@@ -172,9 +145,9 @@ func (a *Applications) roll(ctx context.Context, id ID, run func(context.Context
 		return run(ctx, r)
 	})
 	if err != nil {
-		return Outcome{}, id.errorf(codeOf(err), "%s", functions.WithProjectNames(redact(id.reason(err), r.newValues)))
+		return appspec.Outcome{}, id.errorf(codeOf(err), "%s", functions.WithProjectNames(redact(id.reason(err), r.newValues)))
 	}
-	out := Outcome{Application: a.view(r.next, StateReady), Changes: r.differences(), Warnings: []string{}}
+	out := appspec.Outcome{Application: a.view(r.next, appspec.StateReady), Changes: r.differences(), Warnings: []string{}}
 	out.PreviousPackage = r.old.Manifest.Package
 	if r.switched {
 		out.Application.Remaining = a.remaining(ctx, id)
@@ -222,7 +195,7 @@ func (r *rollout) prepare(ctx context.Context, given map[string]string) (err err
 	}
 	r.next.Snapshot = r.id.newSnapshot()
 	temporary := put(snapshotKey(r.id.Tenant, r.next.Snapshot), r.newValues)
-	temporary.TTL = 2 * ChangeTimeout
+	temporary.TTL = 2 * appspec.ChangeTimeout
 	return r.write(ctx, temporary)
 }
 
@@ -265,7 +238,7 @@ func (r *rollout) trySwitch(ctx context.Context, sequence int64, services []*yr.
 	if err := r.checkFrontPages(ctx, services); err != nil {
 		return err
 	}
-	r.notes = append(r.notes, r.next.Manifest.threadWarnings(services)...)
+	r.notes = append(r.notes, threadWarnings(&r.next.Manifest, services)...)
 	undo.Parts = true
 	writes := []durable.Write{put(intentKey, undo)}
 	if r.next.Snapshot != r.old.Snapshot { // from now on, tasks may start that need it for any length of time

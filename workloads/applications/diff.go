@@ -10,15 +10,8 @@ import (
 	"strings"
 
 	"yr/pkg/packages"
+	"yr/workloads/appspec"
 )
-
-// Difference is something that a release adds, changes or removes.
-type Difference struct {
-	Action string `json:"action"` // add, change or remove
-	Kind   string `json:"kind"`   // one of kinds
-	Name   string `json:"name,omitempty"`
-	Detail string `json:"detail,omitempty"` // the settings that change, without values of variables
-}
 
 // kinds are the kinds of differences, in the order in which they are listed.
 var kinds = []string{"code", "environment", "command", "package", "variable", "secret", "lasting", "service", "task", "schedule", "actor"}
@@ -29,23 +22,23 @@ type (
 	fields map[string]string
 )
 
-func (r *rollout) differences() []Difference {
+func (r *rollout) differences() []appspec.Difference {
 	before, after := r.old.inventory(r.oldValues), r.next.inventory(r.newValues)
-	all := []Difference{}
+	all := []appspec.Difference{}
 	for it, now := range after {
 		if was, existed := before[it]; !existed {
-			all = append(all, Difference{Action: "add", Kind: it.kind, Name: it.name})
+			all = append(all, appspec.Difference{Action: "add", Kind: it.kind, Name: it.name})
 		} else if !maps.Equal(was, now) {
 			detail := redact(redact(was.compare(now), r.newValues), r.oldValues)
-			all = append(all, Difference{Action: "change", Kind: it.kind, Name: it.name, Detail: detail})
+			all = append(all, appspec.Difference{Action: "change", Kind: it.kind, Name: it.name, Detail: detail})
 		}
 	}
 	for it := range before {
 		if _, stays := after[it]; !stays {
-			all = append(all, Difference{Action: "remove", Kind: it.kind, Name: it.name})
+			all = append(all, appspec.Difference{Action: "remove", Kind: it.kind, Name: it.name})
 		}
 	}
-	slices.SortFunc(all, func(a, b Difference) int {
+	slices.SortFunc(all, func(a, b appspec.Difference) int {
 		return cmp.Or(slices.Index(kinds, a.Kind)-slices.Index(kinds, b.Kind), cmp.Compare(a.Name, b.Name))
 	})
 	return all
@@ -82,17 +75,17 @@ func (r *release) inventory(secrets map[string]string) map[item]fields {
 	}
 	for _, s := range m.Services {
 		entry := map[string]any{"entry": s.Handler, "hosts": s.Hosts}
-		all[item{"service", s.Name}] = fieldsOf(entry, s.Settings.WithDefaults(), m.withDefaults(s.Options))
+		all[item{"service", s.Name}] = fieldsOf(entry, s.Settings.WithDefaults(), m.WithDefaults(s.Options))
 	}
 	for _, task := range r.Parts.Tasks {
-		all[item{"task", task.Name}] = fieldsOf(task, m.withDefaults(task.Options))
+		all[item{"task", task.Name}] = fieldsOf(task, m.WithDefaults(task.Options))
 	}
 	for _, s := range r.Parts.Schedules {
 		s.Input = nil // Arguments is its readable form
 		all[item{"schedule", s.Name}] = fieldsOf(s)
 	}
 	for _, actor := range r.Parts.Actors {
-		all[item{"actor", actor.Name}] = fieldsOf(actor, m.withDefaults(actor.Options))
+		all[item{"actor", actor.Name}] = fieldsOf(actor, m.WithDefaults(actor.Options))
 	}
 	return all
 }

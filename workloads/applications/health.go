@@ -15,9 +15,6 @@ import (
 	"yr/workloads/services"
 )
 
-// StateDegraded replaces StateReady while an application has problems.
-const StateDegraded = "degraded"
-
 // FrontPages compares how two releases of a web application answer at /. workloads/services implements it.
 type FrontPages interface {
 	RunningFrontPage(context.Context, *yr.Function) services.FrontPage
@@ -78,17 +75,5 @@ func (r *rollout) noteFullCluster(nodes []yr.NodeView) {
 	if reserved > 0 && capacity > 0 && capacity-reserved < pool.MinCPU {
 		r.notef("the min instances of all services reserve %.0f of the nodes' %.0f millicores even while they are idle, so tasks, "+
 			"actors and jobs will wait; lower min or cpu, add a node, or start the node with a larger values.cpu_num", reserved, capacity)
-	}
-}
-
-// AddProblems completes a view with what is wrong with services, by their URNs.
-func (v *View) AddProblems(problems map[string]string) {
-	for _, s := range v.Release.Services {
-		if problem := problems[s.URN]; problem != "" {
-			v.Problems = append(v.Problems, fmt.Sprintf("service %s: %s; see `yr logs %s/%s`", s.Name, problem, v.Name, s.Name))
-		}
-	}
-	if len(v.Problems) > 0 && v.State == StateReady {
-		v.State = StateDegraded
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"yr/pkg/yr"
-	"yr/workloads/parts"
+	"yr/workloads/appspec"
 )
 
 // Limits of Manifest.Lasting.
@@ -20,7 +20,7 @@ const (
 	MaxLastingPath = 100 // bytes
 )
 
-func (m *Manifest) checkLasting() error {
+func checkLasting(m *appspec.Manifest) error {
 	switch {
 	case len(m.Lasting) == 0 && m.LastingNode != "":
 		return fmt.Errorf("lasting-node names the node of the lasting folders; add lasting, or leave it out")
@@ -30,7 +30,7 @@ func (m *Manifest) checkLasting() error {
 		return fmt.Errorf("lasting has %d paths, and at most %d are possible", len(m.Lasting), MaxLasting)
 	case len(m.Services) == 0:
 		return fmt.Errorf("lasting needs at least one service; tasks and actors can keep files in $YR_APP_DATA")
-	case slices.ContainsFunc(m.allOptions(), func(o *parts.Options) bool { return o.Image != "" }):
+	case slices.ContainsFunc(m.AllOptions(), func(o *appspec.Options) bool { return o.Image != "" }):
 		return fmt.Errorf("a container has no lasting folders; remove image or lasting")
 	}
 	for i, path := range m.Lasting {
@@ -39,37 +39,26 @@ func (m *Manifest) checkLasting() error {
 			return fmt.Errorf(`lasting has %.100q; write a path inside the project, such as "media" or "data/db.sqlite3", `+
 				"with up to %d bytes and without : and *", path, MaxLastingPath)
 		}
-		if overlaps(m.Lasting[:i], path) {
+		if appspec.Overlaps(m.Lasting[:i], path) {
 			return fmt.Errorf("lasting has %q and another path that overlaps with it; keep the outer one", path)
 		}
 	}
 	return nil
 }
 
-func overlaps(paths []string, path string) bool {
-	return slices.ContainsFunc(paths, func(other string) bool { return isWithin(other, path) || isWithin(path, other) })
-}
-
-func isWithin(path, outer string) bool {
-	return strings.HasPrefix(path+"/", strings.TrimSuffix(outer, "/")+"/")
-}
-
-// IsLasting reports whether a file of the upload outlives releases.
-func (m *Manifest) IsLasting(file string) bool { return overlaps(m.Lasting, file) }
-
 // placeFiles chooses the node of the next release's lasting folders, and warns of files that the release will not find.
 func (r *rollout) placeFiles(ctx context.Context) error {
 	m, old := &r.next.Manifest, &r.old.Manifest
 	if r.next.RollbackOf != 0 { // a rollback changes the code, and leaves the files where they are
 		m.LastingNode = ""
-		earlier := slices.DeleteFunc(m.Lasting, func(path string) bool { return overlaps(old.Lasting, path) })
+		earlier := slices.DeleteFunc(m.Lasting, func(path string) bool { return appspec.Overlaps(old.Lasting, path) })
 		m.Lasting = slices.Concat(old.Lasting, earlier)
 	}
-	if err := m.checkLasting(); err != nil {
+	if err := checkLasting(m); err != nil {
 		return r.id.errorf(yr.ParamInvalid, "%v", err)
 	}
 	for _, path := range old.Lasting {
-		if !slices.ContainsFunc(m.Lasting, func(outer string) bool { return isWithin(path, outer) }) {
+		if !slices.ContainsFunc(m.Lasting, func(outer string) bool { return appspec.IsWithin(path, outer) }) {
 			r.notef("%s is no longer lasting; its files remain in %s", path, r.old.filesPlace())
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/yr"
+	"yr/workloads/appspec"
 	"yr/workloads/pool"
 	"yr/workloads/services"
 )
@@ -24,7 +25,7 @@ func TestWhichPathsMayBeLasting(t *testing.T) {
 	check := func(paths string) error {
 		m := request("one").Manifest
 		m.Lasting = strings.Split(paths, ",")
-		return m.checkLasting()
+		return checkLasting(m)
 	}
 	require.NoError(t, check("media/,media2,var/db.sqlite3,"+strings.Repeat("x", MaxLastingPath)))
 	for _, path := range []string{"", ".", "/srv", "../up", "a/../b", "a:b", "*.db", strings.Repeat("x", MaxLastingPath+1)} {
@@ -34,10 +35,10 @@ func TestWhichPathsMayBeLasting(t *testing.T) {
 		require.ErrorContains(t, check(paths), "overlaps", paths)
 	}
 	require.ErrorContains(t, check(strings.Repeat("a,", MaxLasting)), "at most 20")
-	m := Manifest{Lasting: []string{"media"}}
-	require.ErrorContains(t, m.checkLasting(), "at least one service")
-	m.Services, m.Options.Image = []Service{{}}, "python"
-	require.ErrorContains(t, m.checkLasting(), "remove image or lasting")
+	m := appspec.Manifest{Lasting: []string{"media"}}
+	require.ErrorContains(t, checkLasting(m), "at least one service")
+	m.Services, m.Options.Image = []appspec.Service{{}}, "python"
+	require.ErrorContains(t, checkLasting(m), "remove image or lasting")
 }
 
 func TestTheWorkersOfEarlierReleasesFollowTheLastingFolders(t *testing.T) {

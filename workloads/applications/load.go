@@ -11,6 +11,7 @@ import (
 
 	"yr/pkg/functions"
 	"yr/pkg/yr"
+	"yr/workloads/appspec"
 	"yr/workloads/services"
 )
 
@@ -19,7 +20,7 @@ import (
 // load imports the parts of the next release in workers, and completes the release with what the workers find.
 func (r *rollout) load(ctx context.Context, dryRun bool) error {
 	next, m := r.next, &r.next.Manifest
-	if r.next.RollbackOf == 0 && r.old.Manifest.hasSamePackages(m) {
+	if r.next.RollbackOf == 0 && r.old.Manifest.HasSamePackages(m) {
 		next.ServerPackages = r.old.ServerPackages // saves the worker that would find them missing
 	}
 	drafts, source := next.functions(checkSequence), next.source(checkSequence)
@@ -45,7 +46,7 @@ func (r *rollout) load(ctx context.Context, dryRun bool) error {
 		return err
 	}
 	if dryRun {
-		r.notes = append(r.notes, m.threadWarnings(drafts)...)
+		r.notes = append(r.notes, threadWarnings(m, drafts)...)
 	}
 	next.ServerPackages = map[string][]string{}
 	for i, f := range drafts {
@@ -58,12 +59,8 @@ func (r *rollout) load(ctx context.Context, dryRun bool) error {
 // services cannot disturb the old release then, so they need no import of their own first.
 func (r *rollout) changesOnlyModules() bool {
 	old, next := &r.old.Manifest, &r.next.Manifest
-	sameServices := slices.EqualFunc(old.Services, next.Services, func(a, b Service) bool { return a.Name == b.Name && a.Handler == b.Handler })
-	return sameServices && old.hasSamePackages(next) && r.old.readsSameFiles(r.next)
-}
-
-func (m *Manifest) hasSamePackages(other *Manifest) bool {
-	return m.Python == other.Python && slices.Equal(m.Pip, other.Pip)
+	sameServices := slices.EqualFunc(old.Services, next.Services, func(a, b appspec.Service) bool { return a.Name == b.Name && a.Handler == b.Handler })
+	return sameServices && old.HasSamePackages(next) && r.old.readsSameFiles(r.next)
 }
 
 func (c *change) inspect(ctx context.Context, f *yr.Function) error {

@@ -1,7 +1,6 @@
 package applications
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -13,61 +12,15 @@ import (
 
 	"yr/pkg/images"
 	"yr/pkg/pyversion"
-	"yr/pkg/yr"
-	"yr/workloads/parts"
+	"yr/workloads/appspec"
 )
-
-// Manifest declares a release.
-type Manifest struct {
-	Package string `json:"package"` // the URI of the upload
-	// DataDigest identifies the upload's files other than Python modules. If it is empty, they count as changed.
-	DataDigest  string   `json:"data_digest,omitempty"`
-	ImportPaths []string `json:"import_paths,omitempty"` // relative to the upload's root
-	Runtime     string   `json:"runtime,omitempty"`      // such as python3.12
-	Python      string   `json:"python,omitempty"`       // the allowed versions, such as >=3.11
-	Pip         []string `json:"pip,omitempty"`
-	Locked      []string `json:"locked,omitempty"` // NAME==VERSION of the packages in Pip's locked files, for the differences
-
-	Build   string `json:"build,omitempty"`   // a line for the shell; its files replace Package
-	Release string `json:"release,omitempty"` // a line for the shell, which runs before the services start
-
-	Options parts.Options `json:"options,omitzero"`  // the image and variables of all parts, and their default resources
-	Secrets []string      `json:"secrets,omitempty"` // names
-	// CurrentSecrets gives the values of this release's secrets to the tasks of earlier releases too.
-	CurrentSecrets bool `json:"current_secrets,omitempty"`
-
-	// Lasting are the paths in the project whose files outlive releases. LastingNode has them; if empty, yr chooses.
-	Lasting     []string `json:"lasting,omitempty"`
-	LastingNode yr.Node  `json:"lasting_node,omitempty"`
-
-	Services  []Service        `json:"services,omitempty"`
-	Entries   []parts.Entry    `json:"entries,omitempty"`
-	Schedules []parts.Schedule `json:"schedules,omitempty"`
-}
-
-// Service declares a handler, a web application or a command.
-type Service struct {
-	Name     string        `json:"name"`
-	Handler  string        `json:"handler,omitempty"` // MODULE.OBJECT
-	Hosts    []string      `json:"hosts,omitempty"`
-	Settings yr.Service    `json:"settings,omitzero"`
-	Options  parts.Options `json:"options,omitzero"`
-}
 
 var (
 	variableName     = regexp.MustCompile(`^[A-Za-z_]\w*$`)
 	reservedVariable = regexp.MustCompile(`^YR_(APPLICATION$|RELEASE($|_)|SECRETS_ID$)`)
 )
 
-// HasCommands reports whether the release has a build or a release command.
-func (m *Manifest) HasCommands() bool { return m.Build != "" || m.Release != "" }
-
-// HasImage reports whether any part runs in an image.
-func (m *Manifest) HasImage() bool {
-	return slices.ContainsFunc(m.allOptions(), func(o *parts.Options) bool { return o.Image != "" })
-}
-
-func (m *Manifest) check() error {
+func checkManifest(m *appspec.Manifest) error {
 	switch {
 	case len(m.Services)+len(m.Entries)+len(m.Schedules) == 0:
 		return fmt.Errorf("it declares nothing; add modules to [tool.yr], or a table [tool.yr.services.NAME]")
@@ -75,14 +28,14 @@ func (m *Manifest) check() error {
 		return fmt.Errorf("it has %d services, and at most %d are possible", len(m.Services), MaxServices)
 	}
 	for i, s := range m.Services {
-		if slices.ContainsFunc(m.Services[:i], func(other Service) bool { return other.Name == s.Name }) {
+		if slices.ContainsFunc(m.Services[:i], func(other appspec.Service) bool { return other.Name == s.Name }) {
 			return fmt.Errorf("two services are called %.60q; rename one", s.Name)
 		}
 	}
 	if _, err := pyversion.Parse(m.Python); err != nil {
 		return err
 	}
-	if err := m.checkVariableSizes(); err != nil {
+	if err := checkVariableSizes(m); err != nil {
 		return err
 	}
 	for _, dir := range m.ImportPaths {
@@ -95,7 +48,7 @@ func (m *Manifest) check() error {
 			return err
 		}
 	}
-	for _, o := range m.allOptions() {
+	for _, o := range m.AllOptions() {
 		if err := checkVariables(o.Env); err != nil {
 			return err
 		}
@@ -109,8 +62,8 @@ func (m *Manifest) check() error {
 }
 
 // checkVariableSizes measures JSON, because a service also gets all its variables as JSON in a single variable.
-func (m *Manifest) checkVariableSizes() error {
-	size := func(o *parts.Options) int {
+func checkVariableSizes(m *appspec.Manifest) error {
+	size := func(o *appspec.Options) int {
 		text, _ := json.Marshal(merged(m.Options.Env, o.Env))
 		return len(text)
 	}
@@ -145,35 +98,14 @@ func checkVariables(env map[string]string) error {
 	return nil
 }
 
-// allOptions returns the options of the application and of each part.
-func (m *Manifest) allOptions() []*parts.Options {
-	all := []*parts.Options{&m.Options}
-	for i := range m.Services {
-		all = append(all, &m.Services[i].Options)
-	}
-	for i := range m.Entries {
-		all = append(all, &m.Entries[i].Options)
-	}
-	return all
-}
-
 // pinImages adds digests to the images, so that a rollback gets the same ones.
-func (m *Manifest) pinImages(ctx context.Context) (err error) {
-	for _, o := range m.allOptions() {
+func pinImages(ctx context.Context, m *appspec.Manifest) (err error) {
+	for _, o := range m.AllOptions() {
 		if o.Image, err = images.Pin(ctx, o.Image); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// withDefaults fills in the resources that a part does not name.
-func (m *Manifest) withDefaults(o parts.Options) parts.Options {
-	o.CPU, o.Memory = cmp.Or(o.CPU, m.Options.CPU), cmp.Or(o.Memory, m.Options.Memory)
-	if o.Resources == nil {
-		o.Resources = m.Options.Resources
-	}
-	return o
 }
 
 // merged returns a new map, in which the entries of overrides replace those of base.

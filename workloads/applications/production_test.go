@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/yr"
+	"yr/workloads/appspec"
 	"yr/workloads/jobs"
 )
 
@@ -17,7 +18,7 @@ func TestAMistypedSecretIsRolledBack(t *testing.T) {
 		req.Secrets = []string{"URL"}
 		for _, value := range []string{"right", "rihgt"} {
 			set := map[string]string{"URL": value, "DEBUG": "False"}
-			require.NoError(t, a.ChangeSecrets(t.Context(), shop, SecretChanges{Set: set}))
+			require.NoError(t, a.ChangeSecrets(t.Context(), shop, appspec.SecretChanges{Set: set}))
 			require.Contains(t, deploy(t, a, req).Warnings[0], "does not get the stored secrets DEBUG;")
 		}
 		running := func() string {
@@ -58,13 +59,13 @@ func TestTheLimitsOfVariables(t *testing.T) {
 		req := request("one")
 		req.Options.Env = map[string]string{"A": strings.Repeat("a", 96<<10-len(`{"A":""}`))}
 		for i := range 3 {
-			req.Services = append(req.Services, Service{Name: fmt.Sprint("more", i)})
+			req.Services = append(req.Services, appspec.Service{Name: fmt.Sprint("more", i)})
 		}
 		deploy(t, a, req)
-		req.Services = append(req.Services, Service{Name: "sixth"})
-		require.ErrorContains(t, req.check(), "for all services together")
+		req.Services = append(req.Services, appspec.Service{Name: "sixth"})
+		require.ErrorContains(t, checkManifest(&req.Manifest), "for all services together")
 		req.Options.Env["A"] += "a"
-		require.ErrorContains(t, req.check(), "env of service web has 98305 bytes")
+		require.ErrorContains(t, checkManifest(&req.Manifest), "env of service web has 98305 bytes")
 	})
 }
 
@@ -78,8 +79,8 @@ func TestThreadsAboveAHundredGetAWarning(t *testing.T) {
 	} {
 		f := &yr.Function{URN: shop.urn("web").String()}
 		f.Service = yr.Service{Interface: c.kind, Concurrency: c.concurrency, Instances: yr.Bounds{Max: 2}}
-		m := Manifest{Pip: []string{c.requirement}}
-		require.Len(t, m.threadWarnings([]*yr.Function{f}), c.warnings, c)
+		m := appspec.Manifest{Pip: []string{c.requirement}}
+		require.Len(t, threadWarnings(m, []*yr.Function{f}), c.warnings, c)
 	}
 }
 

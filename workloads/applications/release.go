@@ -8,6 +8,7 @@ import (
 
 	"yr/pkg/pyversion"
 	"yr/pkg/yr"
+	"yr/workloads/appspec"
 	"yr/workloads/parts"
 	"yr/workloads/pool"
 	"yr/workloads/tasks"
@@ -25,7 +26,7 @@ type release struct {
 	Node        yr.Node `json:"node,omitempty"`          // has the lasting folders of this release or an earlier one
 	UsesAppData bool    `json:"uses_app_data,omitempty"` // the code names $YR_APP_DATA
 
-	Manifest Manifest          `json:"manifest"`
+	Manifest appspec.Manifest  `json:"manifest"`
 	Parts    parts.Description `json:"parts"`
 	// ServerPackages are the requirements that web applications need in addition to Manifest.Pip, by service.
 	ServerPackages map[string][]string `json:"server_packages,omitempty"`
@@ -50,7 +51,7 @@ func (r *release) source(sequence int64) parts.Source {
 	return parts.Source{
 		Tenant: r.Tenant, Application: r.Name, Sequence: sequence, Package: m.Package, ImportPaths: m.ImportPaths,
 		Runtime: m.Runtime, Pip: m.Pip, Image: m.Options.Image, Env: env, Entries: m.Entries, Schedules: m.Schedules,
-		Defaults: m.withDefaults(parts.Options{}), CurrentSecrets: m.CurrentSecrets,
+		Defaults: m.WithDefaults(appspec.Options{}), CurrentSecrets: m.CurrentSecrets,
 	}
 }
 
@@ -62,7 +63,7 @@ func (id ID) urn(service string) yr.URN {
 func (r *release) functions(sequence int64) (all []*yr.Function) {
 	m, source := &r.Manifest, r.source(sequence)
 	for _, s := range m.Services {
-		o := m.withDefaults(s.Options)
+		o := m.WithDefaults(s.Options)
 		all = append(all, &yr.Function{
 			URN: r.urn(s.Name).String(), Kind: yr.KindService, Application: r.Name,
 			Runtime: cmp.Or(m.Runtime, "python3"), Handler: cmp.Or(s.Handler, "command"), Service: s.Settings, Hosts: s.Hosts,
@@ -76,14 +77,14 @@ func (r *release) functions(sequence int64) (all []*yr.Function) {
 // readsSameFiles reports whether r's workers find what they need in a working directory that has the files of other.
 func (r *release) readsSameFiles(other *release) bool {
 	own := &r.Manifest
-	hasCommand := slices.ContainsFunc(own.Services, func(s Service) bool { return s.Settings.Command != "" })
+	hasCommand := slices.ContainsFunc(own.Services, func(s appspec.Service) bool { return s.Settings.Command != "" })
 	sameData := own.DataDigest != "" && own.DataDigest == other.Manifest.DataDigest
 	return own.Package == other.Manifest.Package || sameData && !hasCommand
 }
 
 func (r *release) warnings() []string {
 	all := slices.Clone(r.Parts.Warnings)
-	for _, o := range r.Manifest.allOptions() {
+	for _, o := range r.Manifest.AllOptions() {
 		if warning := yr.CPUWarning(o.CPU); warning != "" {
 			all = append(all, warning)
 		}

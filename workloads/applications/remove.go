@@ -6,6 +6,7 @@ import (
 
 	"yr/pkg/durable"
 	"yr/pkg/yr"
+	"yr/workloads/appspec"
 	"yr/workloads/parts"
 )
 
@@ -63,7 +64,7 @@ func (c *change) completeRemoval() error {
 
 // deleteData deletes the application's tasks, actors, snapshots and releases.
 func (c *change) deleteData() error {
-	ctx, cancel := context.WithTimeout(c.term, ChangeTimeout)
+	ctx, cancel := context.WithTimeout(c.term, appspec.ChangeTimeout)
 	defer cancel()
 	if err := c.opt.Parts.Remove(ctx, c.id.Tenant, c.id.Name); err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 
 	"yr/pkg/durable"
 	"yr/pkg/yr"
+	"yr/workloads/appspec"
 )
 
 // A release copies the secrets that it names into a snapshot. Its services, tasks and actors store only the snapshot's ID,
@@ -22,30 +23,18 @@ type secret struct {
 	Updated time.Time `json:"updated"`
 }
 
-// SecretView shows a secret without its value.
-type SecretView struct {
-	Name    string    `json:"name"`
-	Updated time.Time `json:"updated"`
-}
-
-// SecretChanges are applied together or not at all.
-type SecretChanges struct {
-	Set    map[string]string `json:"set,omitempty"`
-	Delete []string          `json:"delete,omitempty"`
-}
-
 // Secrets lists an application's secrets by name.
-func (a *Applications) Secrets(ctx context.Context, id ID) (views []SecretView, _ error) {
+func (a *Applications) Secrets(ctx context.Context, id ID) (views []appspec.SecretView, _ error) {
 	var stored map[string]secret
 	_, err := a.store.get(ctx, id.key(secretsPrefix), &stored)
 	for _, name := range slices.Sorted(maps.Keys(stored)) {
-		views = append(views, SecretView{Name: name, Updated: stored[name].Updated})
+		views = append(views, appspec.SecretView{Name: name, Updated: stored[name].Updated})
 	}
 	return views, err
 }
 
 // ChangeSecrets sets and deletes the secrets that later releases get. The application need not exist yet.
-func (a *Applications) ChangeSecrets(ctx context.Context, id ID, changes SecretChanges) error {
+func (a *Applications) ChangeSecrets(ctx context.Context, id ID, changes appspec.SecretChanges) error {
 	if err := checkVariables(changes.Set); err != nil {
 		return id.errorf(yr.ParamInvalid, "%v", err)
 	}
@@ -56,7 +45,7 @@ func (a *Applications) ChangeSecrets(ctx context.Context, id ID, changes SecretC
 		stored := map[string]secret{}
 		at, err := a.store.get(ctx, key, &stored)
 		if err == nil {
-			err = changes.apply(id, stored)
+			err = id.changeSecrets(changes, stored)
 		}
 		if err != nil {
 			return err
@@ -72,7 +61,7 @@ func (a *Applications) ChangeSecrets(ctx context.Context, id ID, changes SecretC
 	}
 }
 
-func (c SecretChanges) apply(id ID, stored map[string]secret) error {
+func (id ID) changeSecrets(c appspec.SecretChanges, stored map[string]secret) error {
 	for _, name := range c.Delete {
 		if _, ok := stored[name]; !ok {
 			return id.errorf(yr.InstanceNotFound, "it has no secret %.60q; `yr secrets list` shows the names", yr.VariableShown(name))
@@ -94,8 +83,8 @@ func (id ID) checkSize(values map[string]string) error {
 	for name, value := range values {
 		size += len(name) + len(value)
 	}
-	if size > MaxSecretBytes {
-		return id.errorf(yr.ParamInvalid, "its secrets would have %d bytes, and at most %d are possible", size, MaxSecretBytes)
+	if size > appspec.MaxSecretBytes {
+		return id.errorf(yr.ParamInvalid, "its secrets would have %d bytes, and at most %d are possible", size, appspec.MaxSecretBytes)
 	}
 	return nil
 }
@@ -129,7 +118,7 @@ func (s store) resolveSecrets(ctx context.Context, r *release, given map[string]
 func (r *rollout) storeRestoredSecrets() error {
 	restored := maps.Clone(r.newValues)
 	maps.DeleteFunc(restored, func(name, _ string) bool { return slices.Contains(r.next.Given, name) })
-	if err := r.ChangeSecrets(r.term, r.id, SecretChanges{Set: restored}); err != nil {
+	if err := r.ChangeSecrets(r.term, r.id, appspec.SecretChanges{Set: restored}); err != nil {
 		return r.id.errorf(codeOf(err), "release %d runs with the restored secrets, but they were not stored for later "+
 			"releases: %s; repeat the rollback with --to %[1]d", r.next.Number, r.id.reason(err))
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"yr/pkg/yr"
+	"yr/workloads/appspec"
 )
 
 // defaultConnections is max_connections of a new PostgreSQL server.
@@ -19,7 +20,7 @@ var postgresDriver = regexp.MustCompile(`(?i)^(psycopg|asyncpg|pg8000)`)
 
 // threadWarnings names the services that may exhaust a database. A WSGI application has a thread for each request.
 // Other services may hold many idle requests on purpose, so they count only if the release has a driver for PostgreSQL.
-func (m *Manifest) threadWarnings(services []*yr.Function) (warnings []string) {
+func threadWarnings(m *appspec.Manifest, services []*yr.Function) (warnings []string) {
 	usesPostgres := slices.ContainsFunc(slices.Concat(m.Pip, m.Locked), postgresDriver.MatchString)
 	for _, f := range services {
 		s := f.Service.WithDefaults()

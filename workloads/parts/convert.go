@@ -11,6 +11,7 @@ import (
 
 	"yr/workloads/actors"
 	"yr/workloads/actors/workers"
+	"yr/workloads/appspec"
 	"yr/workloads/pool"
 	"yr/workloads/tasks"
 	"yr/workloads/tasks/controller"
@@ -23,7 +24,7 @@ const defaultTaskCPU = 500
 func ActorPrefix(application string) string { return application + "." }
 
 // complete adds the release's defaults and variables to a part's options.
-func (s *Source) complete(o Options, d Description) Options {
+func (s *Source) complete(o appspec.Options, d Description) appspec.Options {
 	o.CPU, o.Memory = cmp.Or(o.CPU, s.Defaults.CPU), cmp.Or(o.Memory, s.Defaults.Memory, pool.MinMemory)
 	o.Image = cmp.Or(o.Image, s.Defaults.Image, s.Image)
 	if o.Resources == nil {

@@ -9,6 +9,7 @@ import (
 	"yr/pkg/images"
 	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
+	"yr/workloads/appspec"
 	"yr/workloads/pool"
 )
 
@@ -47,7 +48,7 @@ func Load(ctx context.Context, workers *pool.Workers, s Source) (Description, er
 }
 
 // checkOwnEnvironment loads a part again if it has its own image or variables, and pins that image.
-func (s *Source) checkOwnEnvironment(ctx context.Context, workers *pool.Workers, entry string, o *Options) (err error) {
+func (s *Source) checkOwnEnvironment(ctx context.Context, workers *pool.Workers, entry string, o *appspec.Options) (err error) {
 	if o.Image == "" && len(o.Env) == 0 {
 		return nil
 	}
@@ -57,14 +58,14 @@ func (s *Source) checkOwnEnvironment(ctx context.Context, workers *pool.Workers,
 		}
 	}
 	own := *s
-	own.Defaults, own.Entries, own.Schedules = s.complete(*o, Description{}), []Entry{{Name: entry}}, nil
+	own.Defaults, own.Entries, own.Schedules = s.complete(*o, Description{}), []appspec.Entry{{Name: entry}}, nil
 	_, err = own.describe(ctx, workers)
 	return err
 }
 
 // WorkerSpec returns the environment of a worker that belongs to no part. The caller adds the class.
 func (s *Source) WorkerSpec(d Description) pool.Spec {
-	o := s.complete(Options{}, d)
+	o := s.complete(appspec.Options{}, d)
 	return pool.Spec{Tenant: s.Tenant, Env: o.Env, Options: yr.InvokeOptions{
 		Memory: o.Memory, CustomResources: o.Resources, Runtime: s.Runtime, RuntimeEnv: s.runtimeEnv(o.Image),
 		Grace: time.Second, Account: "application " + s.Application,

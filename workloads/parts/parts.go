@@ -3,13 +3,13 @@
 package parts
 
 import (
-	"encoding/json"
 	"maps"
 	"strconv"
 	"strings"
 
 	"yr/pkg/yr"
 	"yr/workloads/actors/workers"
+	"yr/workloads/appspec"
 	"yr/workloads/tasks"
 )
 
@@ -31,46 +31,17 @@ type Source struct {
 
 	CurrentSecrets bool // the tasks of earlier releases get this release's secrets
 
-	Defaults  Options // for what neither a part's code nor its entry sets
-	Entries   []Entry
-	Schedules []Schedule // in addition to those of decorators
-}
-
-// Entry names tasks and actor classes. Its options, unless they are zero, replace those in the code.
-type Entry struct {
-	Name string `json:"name"` // "module" or "module:name"
-	Options
-}
-
-// Options are the requirements of a part's workers.
-type Options struct {
-	CPU       float64            `json:"cpu,omitempty"`      // millicores
-	Memory    float64            `json:"memory,omitempty"`   // MB
-	Resources map[string]float64 `json:"resources,omitzero"` // if empty and not nil, no default applies
-	Image     string             `json:"image,omitempty"`
-	Env       map[string]string  `json:"env,omitempty"`
-	Processes int                `json:"processes,omitempty"` // of an actor class, on each node
-}
-
-// Schedule starts a task at the times of a cron expression.
-type Schedule struct {
-	Name   string          `json:"name"`
-	Task   string          `json:"task"` // a task's name; in a Source also "module:name"
-	Cron   string          `json:"cron"`
-	Args   json.RawMessage `json:"args,omitempty"`   // a list
-	Kwargs json.RawMessage `json:"kwargs,omitempty"` // an object
-
-	// A Description has these instead of Args and Kwargs.
-	Input     []byte `json:"input,omitempty"`
-	Arguments string `json:"arguments,omitempty"` // Input in readable form
+	Defaults  appspec.Options // for what neither a part's code nor its entry sets
+	Entries   []appspec.Entry
+	Schedules []appspec.Schedule // in addition to those of decorators
 }
 
 // Description is what a release's modules declare, sorted by name. Store it encrypted, because Options.Env has values.
 type Description struct {
-	Tasks     []Task     `json:"tasks,omitempty"`
-	Schedules []Schedule `json:"schedules,omitempty"`
-	Actors    []Actor    `json:"actors,omitempty"`
-	Warnings  []string   `json:"warnings,omitempty"`
+	Tasks     []Task             `json:"tasks,omitempty"`
+	Schedules []appspec.Schedule `json:"schedules,omitempty"`
+	Actors    []Actor            `json:"actors,omitempty"`
+	Warnings  []string           `json:"warnings,omitempty"`
 
 	Classes Classes `json:"classes,omitzero"` // nil if 0.3.0 has loaded the release
 	// Renamed has the results of Classes.Renamed for all releases so far, and AnyField if a result is unknown.
@@ -88,14 +59,14 @@ type Task struct {
 	Name   string       `json:"name"`
 	Entry  string       `json:"entry"` // "module:name"
 	Policy tasks.Policy `json:"policy"`
-	Options
+	appspec.Options
 }
 
 // Actor is an actor class.
 type Actor struct {
 	workers.Class
 	Entry string `json:"entry"` // "module:name"
-	Options
+	appspec.Options
 }
 
 // Stored counts the data that is deleted with an application.

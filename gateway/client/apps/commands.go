@@ -11,11 +11,10 @@ import (
 	"strings"
 	"time"
 
-	applicationsapi "yr/gateway/applications"
 	"yr/gateway/httpapi"
 	"yr/gateway/nodeclient"
 	"yr/pkg/yr"
-	"yr/workloads/applications"
+	"yr/workloads/appspec"
 )
 
 // events reads a streamed response.
@@ -24,12 +23,12 @@ type events struct {
 	lines *json.Decoder
 }
 
-func (c *Client) stream(ctx context.Context, id applications.ID, path string, q url.Values, body any) (*events, error) {
+func (c *Client) stream(ctx context.Context, id appspec.ID, path string, q url.Values, body any) (*events, error) {
 	sent, err := json.Marshal(body)
 	if err != nil {
 		return nil, err
 	}
-	path = applicationsapi.Path + "/" + url.PathEscape(id.Name) + path
+	path = httpapi.ApplicationsPath + "/" + url.PathEscape(id.Name) + path
 	at := c.at.With(http.Header{"X-Tenant-Id": {string(id.Tenant)}})
 	resp, err := at.Send(ctx, http.MethodPost, path, q, sent) //nolint:bodyclose // the caller closes the events
 	if err != nil {
@@ -41,7 +40,7 @@ func (c *Client) stream(ctx context.Context, id applications.ID, path string, q 
 	return &events{resp.Body, json.NewDecoder(resp.Body)}, nil
 }
 
-func (s *events) next() (e applicationsapi.Event, _ error) {
+func (s *events) next() (e httpapi.ApplicationEvent, _ error) {
 	if err := s.lines.Decode(&e); err != nil {
 		return e, yr.E("read the output", yr.Communication, "the connection to the node has ended (%v), "+
 			"which kills a running command; `yr apps show` says which release runs", err)
@@ -53,8 +52,8 @@ func (s *events) next() (e applicationsapi.Event, _ error) {
 }
 
 // followRelease makes a release, and passes the output of its commands to req.Progress.
-func (c *Client) followRelease(ctx context.Context, id applications.ID, req applications.Request) (applications.Outcome, error) {
-	ctx, cancel := context.WithTimeout(ctx, applications.ChangeTimeout+time.Minute)
+func (c *Client) followRelease(ctx context.Context, id appspec.ID, req appspec.Request) (appspec.Outcome, error) {
+	ctx, cancel := context.WithTimeout(ctx, appspec.ChangeTimeout+time.Minute)
 	defer cancel()
 	query := url.Values{"follow": {"1"}}
 	if req.DryRun {
@@ -62,13 +61,13 @@ func (c *Client) followRelease(ctx context.Context, id applications.ID, req appl
 	}
 	s, err := c.stream(ctx, id, "/releases", query, req)
 	if err != nil {
-		return applications.Outcome{}, err
+		return appspec.Outcome{}, err
 	}
 	defer s.Close()
 	for {
 		e, err := s.next()
 		if err != nil {
-			return applications.Outcome{}, err
+			return appspec.Outcome{}, err
 		}
 		if e.Outcome != nil {
 			return *e.Outcome, nil
@@ -81,12 +80,12 @@ func (c *Client) followRelease(ctx context.Context, id applications.ID, req appl
 type Command struct {
 	*events
 	client      *Client
-	application applications.ID
+	application appspec.ID
 	id          string
 }
 
 // Run starts a command in the current release. The end of ctx kills the command.
-func (c *Client) Run(ctx context.Context, id applications.ID, want httpapi.SandboxCommand) (*Command, error) {
+func (c *Client) Run(ctx context.Context, id appspec.ID, want httpapi.SandboxCommand) (*Command, error) {
 	s, err := c.stream(ctx, id, "/commands", nil, want)
 	if err != nil {
 		return nil, err

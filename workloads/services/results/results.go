@@ -7,39 +7,19 @@ import (
 	"time"
 
 	"yr/pkg/durable"
+	"yr/pkg/functions"
 	"yr/workloads/ownership"
 )
 
 const (
 	prefix = "services/results/"
-	// Retention is how long a result is kept after the end of its call.
-	Retention = time.Hour
 )
 
 // MayHaveRun is the error of a call that was interrupted and is not safe to retry.
 const MayHaveRun = "the node that had the call was lost; the handler may have run. Call again if that does no harm"
 
-// The states of a call.
-const (
-	Running   = "running"
-	Completed = "completed"
-	Failed    = "failed"
-)
-
-// Result is the state of a call, and its response once there is one.
-type Result struct {
-	ID        string            `json:"requestId"`
-	State     string            `json:"status"`
-	Status    int               `json:"statusCode"`
-	Body      []byte            `json:"respBody"`
-	Headers   map[string]string `json:"respHeaders"`
-	Created   time.Time         `json:"createdAt"`
-	Completed *time.Time        `json:"completedAt"`
-	Error     string            `json:"error"`
-}
-
 type record struct {
-	Result
+	functions.AsyncResult
 	Lease     durable.Lease `json:"lease,omitempty"` // of the daemon that accepted the call
 	Resumable bool          `json:"kept,omitempty"`  // the request is stored, so another daemon can take over
 }
@@ -51,17 +31,17 @@ type Store struct {
 }
 
 // Begin records a running call, in one transaction with the writes that store its request. longest is the call's maximum duration.
-func (s Store) Begin(ctx context.Context, r *Result, longest time.Duration, request ...durable.Write) error {
+func (s Store) Begin(ctx context.Context, r *functions.AsyncResult, longest time.Duration, request ...durable.Write) error {
 	lease, err := s.Member.Lease(ctx)
 	if err != nil {
 		return err
 	}
-	return s.write(ctx, record{*r, lease, true}, longest+Retention, request...)
+	return s.write(ctx, record{*r, lease, true}, longest+functions.ResultRetention, request...)
 }
 
 // End stores the response.
-func (s Store) End(ctx context.Context, r *Result) error {
-	return s.write(ctx, record{Result: *r}, Retention)
+func (s Store) End(ctx context.Context, r *functions.AsyncResult) error {
+	return s.write(ctx, record{AsyncResult: *r}, functions.ResultRetention)
 }
 
 func (s Store) write(ctx context.Context, r record, ttl time.Duration, more ...durable.Write) error {
@@ -73,7 +53,7 @@ func (s Store) write(ctx context.Context, r record, ttl time.Duration, more ...d
 }
 
 // Get returns a result, or nil if there is none. A call accepted by an older release counts as failed once its node is gone.
-func (s Store) Get(ctx context.Context, id string) (*Result, error) {
+func (s Store) Get(ctx context.Context, id string) (*functions.AsyncResult, error) {
 	stored, found, err := s.Records.Get(ctx, prefix+id)
 	if !found || err != nil {
 		return nil, err
@@ -82,8 +62,8 @@ func (s Store) Get(ctx context.Context, id string) (*Result, error) {
 	if err := json.Unmarshal(stored.Value, &r); err != nil {
 		return nil, err
 	}
-	if r.State == Running && !r.Resumable && s.Member.LeaseExpired(ctx, r.Lease) {
-		r.State, r.Error = Failed, MayHaveRun
+	if r.State == functions.ResultRunning && !r.Resumable && s.Member.LeaseExpired(ctx, r.Lease) {
+		r.State, r.Error = functions.ResultFailed, MayHaveRun
 	}
-	return &r.Result, nil
+	return &r.AsyncResult, nil
 }

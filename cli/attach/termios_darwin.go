@@ -1,0 +1,9 @@
+package attach
+
+import "golang.org/x/sys/unix"
+
+// The ioctl requests that read and change the settings of a terminal.
+const (
+	GetTermios = unix.TIOCGETA
+	SetTermios = unix.TIOCSETA
+)

@@ -1,0 +1,71 @@
+//go:build linux && !client
+
+package cli
+
+// The certificates with which a node starts.
+
+import (
+	"crypto/tls"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"yr/pkg/certs"
+	"yr/pkg/config"
+	"yr/pkg/tokens"
+	"yr/pkg/yr"
+)
+
+// issueCertificate turns TLS on if --tls or the token asks for it. Configured certificates take precedence.
+func (opt *StartOptions) issueCertificate(s *config.Settings, out *Output) error {
+	dir := filepath.Join(s.DataDir, tlsDir)
+	tokenAsks := certs.RequiresTLS(s.Token) && !opt.Temporary && !opt.DataService
+	switch {
+	case s.TLS.Enabled:
+		return nil
+	case !s.TLSFromToken && !tokenAsks:
+		if exists(dir) {
+			out.Warnf("this node ran with --tls before, and now starts without encryption; add --tls, or delete %s", dir)
+		}
+		return nil
+	case s.TLS.Named:
+		return yr.E("start", yr.ParamInvalid, "--tls or the token asks for certificates from the token, but "+
+			"values.fs.tls names files; remove those keys, or set values.fs.tls.enable=true to use the files")
+	}
+	identity, err := certs.ForNode(s.Token, string(s.NodeID), ownHosts(s))
+	if err != nil {
+		return err
+	}
+	files, err := identity.Write(dir)
+	if err != nil {
+		return err
+	}
+	opt.Config, err = opt.Config.UseTokenFiles(s, files)
+	return err
+}
+
+// ownHosts lists the names by which clients that compare host names, such as curl, may reach this node.
+func ownHosts(s *config.Settings) []string {
+	hosts := []string{s.HostIP, s.LocalIP, "127.0.0.1", "localhost"}
+	if name, _ := os.Hostname(); name != "" {
+		hosts = append(hosts, name)
+	}
+	slices.Sort(hosts)
+	return slices.Compact(hosts)
+}
+
+// masterTLS is the configuration with which a node that has not started yet asks a master.
+func masterTLS(c *config.Config) (*tls.Config, error) {
+	s, err := c.Settings()
+	if err != nil {
+		return nil, err
+	}
+	if pin, required := tokens.Authority(s.Token); pin != "" && (required || s.TLSFromToken) && !s.TLS.Enabled {
+		return pin.Client(), nil
+	}
+	files, err := c.TLSFiles()
+	if err != nil {
+		return nil, err
+	}
+	return clientTLS(files)
+}

@@ -1,0 +1,88 @@
+//go:build linux && !client
+
+package cmd
+
+import (
+	"github.com/spf13/cobra"
+
+	"yr/cli"
+)
+
+func (a *app) verifyBackup() *cobra.Command {
+	verify := a.formatFlag(&cobra.Command{
+		Use:   "verify FILE",
+		Short: "Check that a backup is complete and undamaged",
+		Long: `Check that a backup is complete and undamaged, and show when it was taken.
+It needs no cluster and no token, and writes nothing. "-" is standard input.`,
+		Example: `  yr backup verify /backup/yr-2026-11-21`,
+		Args:    oneArg("the file that yr backup wrote"),
+		RunE:    func(c *cobra.Command, args []string) error { return cli.VerifyBackup(c.Context(), args[0], a.out) },
+	})
+	verify.Flags().String("log-dir-prefix", "", "") // scripts give it to every command
+	_ = verify.Flags().MarkHidden("log-dir-prefix")
+	return verify
+}
+
+func (a *app) restore() *cobra.Command {
+	return a.onDataDir(&cobra.Command{
+		Use:   "restore FILE",
+		Short: "Put a backup into an empty data directory, for the next start",
+		Long: `Verify a backup and unpack it into an empty data directory. The next
+` + "`yr start --master`" + ` on it begins a new cluster with the state of the backup, which
+never contacts the original. Other nodes and masters join it then. That start needs
+the token that the cluster had when the backup was made.`,
+		Example: `  yr restore /backup/yr-2026-11-21
+  yr start --master --token-file token`,
+		Args: oneArg("the file that yr backup wrote"),
+	}, func(c *cobra.Command, place cli.DataDirOptions) error {
+		return cli.Restore(c.Context(), c.Flags().Arg(0), place, a.out)
+	})
+}
+
+func (a *app) recover() *cobra.Command {
+	return a.onDataDir(&cobra.Command{
+		Use:   "recover",
+		Short: "Recover the cluster from this master alone",
+		Long: `Make this stopped master the only master of a new cluster, with all the data that it
+has. Use it when a majority of the masters is lost for good, or when all masters have
+new addresses. Writes that had not reached this master are missing. Then restart the
+agents, and run ` + "`yr reset-node`" + ` on the other former masters before they join.
+
+Do not use it while the other masters may come back: the cluster goes on by itself
+when a majority runs again.`,
+		Example: `  yr stop
+  yr recover
+  yr start --master`,
+		Args: noArgs,
+	}, func(_ *cobra.Command, place cli.DataDirOptions) error { return cli.Recover(place, a.out) })
+}
+
+func (a *app) resetNode() *cobra.Command {
+	return a.onDataDir(&cobra.Command{
+		Use:   "reset-node",
+		Short: "Make this stopped node a new node",
+		Long: `Make this stopped node a new node, which belongs to no cluster: after its machine was
+cloned, or before a former master joins again. Its name, its durable streams and a
+master's data move to a folder old-TIME in the data directory. The token and the files
+of services stay.`,
+		Example: `  yr reset-node
+  yr start --join 10.0.0.1`,
+		Args: noArgs,
+	}, func(_ *cobra.Command, place cli.DataDirOptions) error { return cli.ResetNode(place, a.out) })
+}
+
+// onDataDir gives a command the options of `yr start` that choose the data directory.
+func (a *app) onDataDir(c *cobra.Command, run func(*cobra.Command, cli.DataDirOptions) error) *cobra.Command {
+	var place cli.DataDirOptions
+	var set []string
+	c.Flags().StringVar(&place.Prefix, "log-dir-prefix", "", "`directory` of sessions, logs and data, as it is given to yr start")
+	c.Flags().StringVar(&place.StateDir, "state-dir", "", "`directory` of the data, as it is given to yr start")
+	c.Flags().StringArrayVarP(&set, "set", "s", nil, "set a configuration `KEY=VALUE` (TOML), as it is given to yr start")
+	c.RunE = func(c *cobra.Command, _ []string) (err error) {
+		if place.Config, err = a.loadConfig(set, nil); err != nil {
+			return err
+		}
+		return run(c, place)
+	}
+	return c
+}
