@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from yr._settings import Address, check_address
+from yr._system import NO_NODE, RUNS_NODES
 from yr.err_type import ErrorCode, ErrorInfo, ModuleCode
 from yr.exception import YRError, YRValueError
 
@@ -162,6 +163,8 @@ def ask(server: Address, timeout: float = _TIMEOUT) -> Endpoint:
         socket, boot = answer["socket"], answer["boot_id"]
     except (TypeError, KeyError):
         raise connection_error(f"what answers at {server} is no yr daemon; check the address") from None
+    if not RUNS_NODES:
+        raise connection_error(f"the daemon at {server} runs on another machine: {NO_NODE}", AnotherMachine)
     if boot == _boot_id() and _is_forbidden(socket):
         raise connection_error(
             f"the node at {server} belongs to another user, who can admit you (user {os.getuid()}) with "

@@ -23,6 +23,7 @@ from typing import IO, Any
 
 from yr import _discovery
 from yr._discovery import Endpoint
+from yr._system import NO_NODE, RUNS_NODES
 
 START_TIMEOUT = 10.0  # seconds until it must be ready
 _STOP_TIMEOUT = 10.0
@@ -50,6 +51,10 @@ class TemporaryCluster:
         Raises:
             YRValueError: (4002) it does not start; the text has the reason and its output.
         """
+        if not RUNS_NODES:
+            raise _discovery.connection_error(
+                f"no temporary cluster can start here: {NO_NODE}, or use yr.Config(local_mode=True)"
+            )
         program = find_program()
         if program is None:
             raise _discovery.connection_error(

@@ -11,6 +11,7 @@ from yr import _discovery, _job, _runtime_env, _settings
 from yr._core.runtime import Runtime
 from yr._core.warn import no_effect
 from yr._discovery import Endpoint
+from yr._system import NO_NODE, RUNS_NODES
 from yr._temporary import TemporaryCluster
 from yr.config import Config
 from yr.err_type import ErrorCode
@@ -87,7 +88,8 @@ def _find(conf: Config) -> tuple[Endpoint | Remote, TemporaryCluster | None]:
             get_logger().info("%s is stale: nobody answers at %s", path, info.server)
             print(f"yr: {path} is left from a cluster that is gone ({info.server})", file=sys.stderr)
     if conf.temporary is False:
-        raise _discovery.connection_error("there is no cluster on this machine; start one with `yr start --master`")
+        advice = "start one with `yr start --master`" if RUNS_NODES else NO_NODE
+        raise _discovery.connection_error(f"there is no cluster on this machine; {advice}")
     return _start_temporary(conf)
 
 

@@ -9,6 +9,8 @@ from collections import deque
 from struct import Struct
 from typing import Any
 
+from yr._system import NOWAIT
+
 from .origin import ours
 
 MAX_BLOCK = 256 << 10
@@ -47,7 +49,7 @@ class Checked:
 
     def unsent(self) -> bool:
         """Try again to write the last block, and return whether a part of it is left."""
-        return not self._flush(socket.MSG_DONTWAIT | socket.MSG_NOSIGNAL)
+        return not self._flush(NOWAIT)
 
     def _flush(self, flags: int) -> bool:
         try:

@@ -23,6 +23,8 @@ from collections import deque
 from types import MethodType
 from typing import Any, Callable
 
+from yr._system import RUNS_NODES
+
 from . import copying
 from .serialization import Serialized
 from .switching import RLock
@@ -113,7 +115,7 @@ class Copy(Mapping):
         if address == _MAP_FAILED:
             raise OSError(ctypes.get_errno(), f"there is no memory for {length} bytes")
         self.__del__ = functools.partial(_libc.munmap, address, length)
-        if length >= HUGE_FROM:
+        if length >= HUGE_FROM and RUNS_NODES:
             _libc.madvise(address, length, _MADV_HUGEPAGE)
         self.address = address - offset
         self.size = offset + length

@@ -17,6 +17,8 @@ import ssl
 from dataclasses import dataclass
 from typing import Any
 
+from yr._system import NOWAIT, configure_tcp
+
 from .checksums import Checked
 from .origin import ours
 from .switching import RLock
@@ -29,7 +31,6 @@ _SCHEME = "Yr-Proof"
 _NONCE_LEN = 32
 _MAX_HEAD = 32 << 10
 _RECORDS = 64 << 10  # bytes that are encrypted, or read from the network, at a time
-_KEEP_ALIVE = ((socket.TCP_KEEPIDLE, 5), (socket.TCP_KEEPINTVL, 3), (socket.TCP_KEEPCNT, 3))  # as the node does
 
 
 class Refused(Exception):
@@ -65,10 +66,7 @@ class Remote:
         try:
             sock.settimeout(CONNECT_SECONDS)
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, int(self.timeout * 1000))
-            for option, value in _KEEP_ALIVE:
-                sock.setsockopt(socket.IPPROTO_TCP, option, value)
+            configure_tcp(sock, self.timeout, is_session=protocol == PROTOCOL)
             carrier = self._secure(sock) if self.tls else Plain(sock)
             headers = self._prove(carrier, protocol)
             return Checked(sock) if not self.tls and "yr-checksum" in headers else carrier
@@ -249,7 +247,7 @@ class Secure:
 
     def unsent(self) -> bool:
         """Try again to write what was taken, and say whether something is left."""
-        self._drain(socket.MSG_DONTWAIT | socket.MSG_NOSIGNAL)
+        self._drain(NOWAIT)
         return bool(self._cipher)
 
     def recv(self, n: int, flags: int = 0) -> bytes:

@@ -25,6 +25,8 @@ from collections import deque
 from threading import get_ident
 from typing import Any, Callable
 
+from yr._system import NOWAIT
+
 from . import background, wire
 from .backoff import Backoff
 from .connection import (
@@ -49,7 +51,6 @@ RESUME_SECONDS = 30.0
 TURN_SECONDS = 2.0  # that a thread is given to notice that the connection is gone
 GONE_SECONDS = 5.0  # when nobody even listens: the daemon's parent is dead too
 _IDS_PER_FRAME = 50_000
-NOWAIT = socket.MSG_DONTWAIT | socket.MSG_NOSIGNAL
 READ, WRITE = "read", "write"  # the turns
 _FOREVER = float("inf")
 AT_ONCE, WITHIN_TICK = (NOWAIT,), (0,)  # flags for the next system call, and no other

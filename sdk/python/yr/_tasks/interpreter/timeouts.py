@@ -9,9 +9,9 @@ import threading
 from collections.abc import Awaitable
 from typing import Any, Callable
 
-from .. import errors
+from yr._system import STEP_TIMEOUT_SIGNAL
 
-_SIGNAL = signal.SIGRTMIN + 6  # a signal that programs do not use
+from .. import errors
 
 
 class _Expired(BaseException):
@@ -54,13 +54,13 @@ def call_within(function: Callable[[], Any], name: str, seconds: float) -> Any:
         with lock:
             due = True
             if armed and in_main:
-                signal.pthread_kill(thread, _SIGNAL)
+                signal.pthread_kill(thread, STEP_TIMEOUT_SIGNAL)
             elif armed:
                 ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread), ctypes.py_object(expired))
 
-    outer_handler: Any = signal.getsignal(_SIGNAL)
+    outer_handler: Any = signal.getsignal(STEP_TIMEOUT_SIGNAL)
     if in_main:
-        signal.signal(_SIGNAL, on_signal)
+        signal.signal(STEP_TIMEOUT_SIGNAL, on_signal)
     timer = threading.Timer(seconds, expire)
     timer.daemon = True
     try:
@@ -72,7 +72,7 @@ def call_within(function: Callable[[], Any], name: str, seconds: float) -> Any:
                 armed = False
             timer.cancel()
             if in_main:
-                signal.signal(_SIGNAL, outer_handler or signal.SIG_IGN)
+                signal.signal(STEP_TIMEOUT_SIGNAL, outer_handler or signal.SIG_IGN)
     except expired:
         raise _timed_out(name, seconds) from None
 

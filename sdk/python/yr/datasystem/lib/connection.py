@@ -23,6 +23,7 @@ from yr._core.switching import RLock
 from yr._core.warn import USE_TLS, no_effect
 from yr._core.wire import Place
 from yr._settings import DS_PORT_IN_CLUSTER, Address, _flag, _split_scheme, _tenant_of, check_address
+from yr._system import NO_NODE, RUNS_NODES
 from yr.exception import YRError, info_of
 
 from . import status
@@ -249,7 +250,7 @@ class Connection:
         known = _discovery.read_master_info(_discovery.master_info_path())
         if known is None:
             text = "no address: give host and port, set DATASYSTEM_HOST and DATASYSTEM_PORT, or start a node here"
-            raise Failed(status.INVALID, text)
+            raise Failed(status.INVALID, text if RUNS_NODES else f"no address: {NO_NODE}")
         return _discovery.ask(known.server)
 
 

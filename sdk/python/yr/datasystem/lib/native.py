@@ -17,6 +17,8 @@ from ctypes import POINTER, byref, c_char_p, c_int, c_int32, c_int64, c_size_t, 
 from pathlib import Path
 from typing import Any
 
+from yr._system import RUNS_NODES
+
 from . import status
 from .connection import Connection, program
 from .status import Failed, of_code
@@ -88,6 +90,9 @@ def _folders() -> Iterator[Path]:
 @functools.cache
 def library() -> Any:
     """Return the library; raises :class:`Failed` where there is none."""
+    if not RUNS_NODES:
+        text = "device objects need a node on this machine, and nodes run only on Linux; use them in a remote function"
+        raise Failed(status.RUNTIME_ERROR, text)
     path = next((str(folder / NAME) for folder in _folders() if os.path.exists(folder / NAME)), NAME)
     try:
         loaded = ctypes.CDLL(path)
