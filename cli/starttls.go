@@ -16,6 +16,9 @@ import (
 	"yr/pkg/yr"
 )
 
+// tlsDir is the folder of the data directory with the node's certificate. Each start writes it again.
+const tlsDir = "tls"
+
 // issueCertificate turns TLS on if --tls or the token asks for it. Configured certificates take precedence.
 func (opt *StartOptions) issueCertificate(s *config.Settings, out *Output) error {
 	dir := filepath.Join(s.DataDir, tlsDir)

@@ -1,6 +1,6 @@
 package cli
 
-// TLS from the cluster's token: the certificate of a starting node, and how a command connects to an address.
+// TLS from the cluster's token: how a command connects to an address.
 
 import (
 	"crypto/tls"
@@ -15,12 +15,8 @@ import (
 	"yr/pkg/tokens"
 )
 
-const (
-	// tlsDir is the folder of the data directory with the node's certificate. Each start writes it again.
-	tlsDir = "tls"
-	// tlsProbeTimeout bounds the handshake that finds out whether a node has TLS.
-	tlsProbeTimeout = 3 * time.Second
-)
+// tlsProbeTimeout bounds the handshake that finds out whether a node has TLS.
+const tlsProbeTimeout = 3 * time.Second
 
 // chooseTLS returns the configuration for sending a token to an address, or nil for plain HTTP.
 func (w Where) chooseTLS(address, token string, configured config.TLS) (*tls.Config, error) {

@@ -25,7 +25,7 @@ func TestWhichPathsMayBeLasting(t *testing.T) {
 	check := func(paths string) error {
 		m := request("one").Manifest
 		m.Lasting = strings.Split(paths, ",")
-		return checkLasting(m)
+		return checkLasting(&m)
 	}
 	require.NoError(t, check("media/,media2,var/db.sqlite3,"+strings.Repeat("x", MaxLastingPath)))
 	for _, path := range []string{"", ".", "/srv", "../up", "a/../b", "a:b", "*.db", strings.Repeat("x", MaxLastingPath+1)} {
@@ -36,9 +36,9 @@ func TestWhichPathsMayBeLasting(t *testing.T) {
 	}
 	require.ErrorContains(t, check(strings.Repeat("a,", MaxLasting)), "at most 20")
 	m := appspec.Manifest{Lasting: []string{"media"}}
-	require.ErrorContains(t, checkLasting(m), "at least one service")
+	require.ErrorContains(t, checkLasting(&m), "at least one service")
 	m.Services, m.Options.Image = []appspec.Service{{}}, "python"
-	require.ErrorContains(t, checkLasting(m), "remove image or lasting")
+	require.ErrorContains(t, checkLasting(&m), "remove image or lasting")
 }
 
 func TestTheWorkersOfEarlierReleasesFollowTheLastingFolders(t *testing.T) {

@@ -80,7 +80,7 @@ func TestThreadsAboveAHundredGetAWarning(t *testing.T) {
 		f := &yr.Function{URN: shop.urn("web").String()}
 		f.Service = yr.Service{Interface: c.kind, Concurrency: c.concurrency, Instances: yr.Bounds{Max: 2}}
 		m := appspec.Manifest{Pip: []string{c.requirement}}
-		require.Len(t, threadWarnings(m, []*yr.Function{f}), c.warnings, c)
+		require.Len(t, threadWarnings(&m, []*yr.Function{f}), c.warnings, c)
 	}
 }
 

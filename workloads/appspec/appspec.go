@@ -15,6 +15,7 @@ type ID struct {
 	Name   string    `json:"name"`
 }
 
+// MaxName limits the length of an application's name.
 const MaxName = 40
 
 // MaxSecretBytes limits the names and values of all secrets together.

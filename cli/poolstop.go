@@ -2,7 +2,7 @@
 
 package cli
 
-// Changes pools in a running cluster, and deals with their machines when a master stops.
+// Deals with the machines of pools when a master stops.
 
 import (
 	"context"
