@@ -174,6 +174,7 @@ def more_steps() -> list[Step]:
         go_test("go-sdk", below("sdk/go/")),
         *map(compiled_suite, ["cpp", "java", "languages", "devices"]),
         googletest("native", "test").needing("scripts/cpp.sh build all tests"),
+        pytest("client", "test/client").needing("scripts/client.sh"),
         pytest("pools", "test/pools"),
         go_test("sim", below("test/sim/")),
         race("race", outside(*GO_END_TO_END, "cli/", "scripts/")),

@@ -1,4 +1,4 @@
-"""make lint: checks the types of the Python source with mypy, strictly.
+"""make lint: checks the types of the Python source with mypy, strictly, for Linux and for macOS.
 
     scripts/typecheck.py
 
@@ -12,23 +12,43 @@ import re
 import subprocess
 import sys
 from collections import defaultdict
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 LIST = ROOT / "scripts" / "typecheck.txt"
 ERROR = re.compile(r"^(?P<file>[^:]+):\d+: error: .* \[(?P<kind>[a-z-]+)\]$")
+# The code in these files runs only on a node's machine, so it may use names that macOS lacks.
+NODE_ONLY = tuple(
+    f"sdk/python/yr/{path}"
+    for path in (
+        *("_worker/interrupts.py", "_tasks/runners/", "sandbox/_guard.py", "sandbox/_kernel.py", "adapters/lmcache.py"),
+        *("_core/copying.py", "_core/memfd.py", "_core/shm.py"),  # a remote driver maps no shared memory
+    )
+)
+
+
+def mypy(*options: str) -> list[str]:
+    """Return the lines of mypy's report, or exit if mypy itself fails."""
+    command = [sys.executable, "-m", "mypy", *options]
+    checked = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+    if checked.returncode not in (0, 1):
+        sys.exit(checked.stdout + checked.stderr)
+    return checked.stdout.splitlines()
 
 
 def main() -> int:
     """Run mypy; return 1 if it finds what the list does not have."""
-    checked = subprocess.run([sys.executable, "-m", "mypy"], cwd=ROOT, capture_output=True, text=True, check=False)
-    if checked.returncode not in (0, 1):
-        print(checked.stdout + checked.stderr, end="")
-        return 1
+    with ThreadPoolExecutor(1) as pool:
+        for_darwin = pool.submit(mypy, "--platform=darwin", "--cache-dir=.mypy_cache/darwin", "sdk/python/yr")
+        linux, darwin = mypy(), for_darwin.result()
     older = {file: set(kinds) for file, *kinds in map(str.split, LIST.read_text().splitlines())}
     left: dict[str, set[str]] = defaultdict(set)
-    failed = False
-    for line in checked.stdout.splitlines():
+    unportable = [line for line in darwin if ERROR.match(line) and line not in linux and not line.startswith(NODE_ONLY)]
+    for line in unportable:
+        print(f"{line} (on macOS; see sdk/python/yr/_system.py)")
+    failed = bool(unportable)
+    for line in linux:
         error = ERROR.match(line)
         if error and error["kind"] in older.get(error["file"], ()):
             left[error["file"]].add(error["kind"])
