@@ -34,7 +34,7 @@ func (d *Dashboard) makeLink(r *http.Request, l httpapi.DashboardLogin) (httpapi
 		return link, err
 	}
 	code, expires, err := d.codes.add(l.Token)
-	return httpapi.DashboardLink{link.URL + "/#login=" + code, expires}, err
+	return httpapi.DashboardLink{URL: link.URL + "/#login=" + code, Expires: expires}, err
 }
 
 // find returns this node's dashboard, or else a master's dashboard and that master. With ?local=1 it queries no other node.

@@ -23,7 +23,7 @@ func (s *Scheduler) resources(w http.ResponseWriter, r *http.Request) {
 		httpapi.Fail(w, err)
 		return
 	}
-	httpapi.JSON(w, httpapi.Resources{clusterOf(nodes)})
+	httpapi.JSON(w, httpapi.Resources{Resource: clusterOf(nodes)})
 }
 
 func clusterOf(nodes []yr.NodeView) httpapi.ResourceUnit {
@@ -67,7 +67,7 @@ func fill(u *httpapi.ResourceUnit, capacity, available map[string]float64) {
 func amounts(values, limits map[string]float64) httpapi.Amounts {
 	a := httpapi.Amounts{Resources: make(map[string]httpapi.Amount, len(values))}
 	for name, v := range values {
-		a.Resources[name] = httpapi.Amount{httpapi.Scalar{Value: v, Limit: limits[name]}}
+		a.Resources[name] = httpapi.Amount{Scalar: httpapi.Scalar{Value: v, Limit: limits[name]}}
 	}
 	return a
 }

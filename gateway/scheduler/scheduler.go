@@ -138,7 +138,8 @@ func (s *Scheduler) masterInfo(w http.ResponseWriter, r *http.Request) {
 		info.FrontendURL, info.PublicURL = s.options.FrontendURL, s.options.PublicURL
 		info.Actors = s.options.Actors
 		for _, n := range nodes {
-			info.ScheduleTopo.Members = append(info.ScheduleTopo.Members, httpapi.TopologyMember{string(n.ID), n.Address})
+			member := httpapi.TopologyMember{Name: string(n.ID), Address: n.Address}
+			info.ScheduleTopo.Members = append(info.ScheduleTopo.Members, member)
 		}
 	}
 	httpapi.JSON(w, info)
