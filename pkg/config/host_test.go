@@ -95,3 +95,12 @@ func TestANodeOffersItsWholeLimitAndKnowsWhatWouldFit(t *testing.T) {
 	require.EqualValues(t, 3484, Host{MemoryMB: 4096}.FittingMB(100))
 	require.Zero(t, Host{MemoryMB: 4096}.FittingMB(4096))
 }
+
+// Every remote command reads the settings, also on macOS.
+func TestSettingsOfAMachineWithoutProc(t *testing.T) {
+	host := Host{Name: "Adas-MacBook.local", IP: "127.0.0.1", CPUs: 8, MemoryMB: memoryMB(t.TempDir())}
+	c, err := Load(Sources{Host: host})
+	require.NoError(t, err)
+	_, err = c.Settings()
+	require.NoError(t, err)
+}

@@ -185,7 +185,11 @@ func (c *Config) Settings() (Settings, error) {
 		r.fail(wrong([]string{"values", "local_ip"}, s.LocalIP, "an IP address"))
 	}
 	s.Resources = r.resources()
-	if shared := r.atLeast(1, "values", "shared_memory_num"); c.SetByUser("values", "shared_memory_num") {
+	leastShared := 1.0
+	if c.get("values", "memory_num") == nil && !c.SetByUser("values", "shared_memory_num") {
+		leastShared = 0 // The machine's memory is unknown, as for a client on macOS.
+	}
+	if shared := r.atLeast(leastShared, "values", "shared_memory_num"); c.SetByUser("values", "shared_memory_num") {
 		s.StoreCapacity = uint64(shared * (1 << 20))
 	}
 	s.Timeouts = r.nodeTimeouts()
