@@ -46,7 +46,7 @@ def main() -> int:
     left: dict[str, set[str]] = defaultdict(set)
     unportable = [line for line in darwin if ERROR.match(line) and line not in linux and not line.startswith(NODE_ONLY)]
     for line in unportable:
-        print(f"{line} (on macOS; see sdk/python/yr/_system.py)")
+        print(f"{line} (on macOS; see sdk/python/yr/_core/system.py)")
     failed = bool(unportable)
     for line in linux:
         error = ERROR.match(line)

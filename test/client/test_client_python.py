@@ -11,13 +11,15 @@ DRIVER = Path(__file__).with_name("client_driver.py")
 
 def test_the_restrictions_apply(laptop):
     """Python only warns if sitecustomize fails."""
-    program = "import signal, yr._system as s; print(s.RUNS_NODES, hasattr(signal, 'SIGRTMIN')); open('/proc/stat')"
+    program = (
+        "import signal, yr._core.system as s; print(s.RUNS_NODES, hasattr(signal, 'SIGRTMIN')); open('/proc/stat')"
+    )
     assert re.match(r"(?s)False False\n.*macOS has no such file", laptop.python("-c", program, status=1))
 
 
 def test_one_module_asks_for_the_platform():
     files = (ROOT / "sdk/python/yr").rglob("*.py")
-    assert [file.name for file in files if "sys.platform" in file.read_text()] == ["_system.py"]
+    assert [file.name for file in files if "sys.platform" in file.read_text()] == ["system.py"]
 
 
 def test_the_public_names_can_be_imported(laptop):
@@ -57,7 +59,7 @@ def test_device_objects_say_that_they_need_a_node(logged_in, node):
 def test_a_session_does_not_block_on_a_full_connection(laptop):
     program = """
 import socket
-from yr._system import NOWAIT, configure_tcp
+from yr._core.system import NOWAIT, configure_tcp
 listener = socket.create_server(("127.0.0.1", 0))
 sock = socket.create_connection(listener.getsockname())
 configure_tcp(sock, 0, is_session=True)

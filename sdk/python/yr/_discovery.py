@@ -13,8 +13,8 @@ import os
 from dataclasses import dataclass
 from typing import Any
 
+from yr._core.system import NO_NODE, RUNS_NODES
 from yr._settings import Address, check_address
-from yr._system import NO_NODE, RUNS_NODES
 from yr.err_type import ErrorCode, ErrorInfo, ModuleCode
 from yr.exception import YRError, YRValueError
 

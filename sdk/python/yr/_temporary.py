@@ -22,8 +22,8 @@ from collections.abc import Sequence
 from typing import IO, Any
 
 from yr import _discovery
+from yr._core.system import NO_NODE, RUNS_NODES
 from yr._discovery import Endpoint
-from yr._system import NO_NODE, RUNS_NODES
 
 START_TIMEOUT = 10.0  # seconds until it must be ready
 _STOP_TIMEOUT = 10.0

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 
 from yr import _discovery, _job, _runtime_env, _settings
 from yr._core.runtime import Runtime
+from yr._core.system import NO_NODE, RUNS_NODES
 from yr._core.warn import no_effect
 from yr._discovery import Endpoint
-from yr._system import NO_NODE, RUNS_NODES
 from yr._temporary import TemporaryCluster
 from yr.config import Config
 from yr.err_type import ErrorCode

@@ -70,5 +70,5 @@ multiprocessing.set_start_method("spawn")
 # Only the SDK sees the other platform. The standard library would look for modules that this Python lacks.
 importlib.import_module("yr")
 sys.platform = "darwin"
-importlib.import_module("yr._system")
+importlib.import_module("yr._core.system")
 sys.platform = "linux"

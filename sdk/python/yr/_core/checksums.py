@@ -9,9 +9,8 @@ from collections import deque
 from struct import Struct
 from typing import Any
 
-from yr._system import NOWAIT
-
 from .origin import ours
+from .system import NOWAIT
 
 MAX_BLOCK = 256 << 10
 _HEADER = Struct("<III")  # the length, its complement, and the CRC-32 of all bytes so far

@@ -12,12 +12,11 @@ from collections import deque
 from struct import Struct
 from typing import Any
 
-from yr._system import NOWAIT
-
 from .checksums import Checked
 from .connection import HungUp
 from .origin import ours
 from .remote import CONNECT_SECONDS, Plain, Remote, Secure
+from .system import NOWAIT
 from .wire import FrameError
 
 MAGIC = b"YRL1"

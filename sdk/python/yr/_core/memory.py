@@ -23,11 +23,10 @@ from collections import deque
 from types import MethodType
 from typing import Any, Callable
 
-from yr._system import RUNS_NODES
-
 from . import copying
 from .serialization import Serialized
 from .switching import RLock
+from .system import RUNS_NODES
 from .wire import Place
 
 ALIGN = 64

@@ -17,11 +17,10 @@ import ssl
 from dataclasses import dataclass
 from typing import Any
 
-from yr._system import NOWAIT, configure_tcp
-
 from .checksums import Checked
 from .origin import ours
 from .switching import RLock
+from .system import NOWAIT, configure_tcp
 
 INIT_CONNECTION, UNAUTHORIZED = 4002, 1014
 CONNECT_SECONDS = 10.0

@@ -25,8 +25,6 @@ from collections import deque
 from threading import get_ident
 from typing import Any, Callable
 
-from yr._system import NOWAIT
-
 from . import background, wire
 from .backoff import Backoff
 from .connection import (
@@ -42,6 +40,7 @@ from .origin import ours
 from .references import Waiter
 from .spinner import Spinner
 from .switching import RLock, new_turns
+from .system import NOWAIT
 from .wire import FrameError
 
 ROLE_DRIVER, ROLE_WORKER, ROLE_DATA = 1, 2, 3

@@ -9,7 +9,7 @@ import threading
 from collections.abc import Awaitable
 from typing import Any, Callable
 
-from yr._system import STEP_TIMEOUT_SIGNAL
+from yr._core.system import STEP_TIMEOUT_SIGNAL
 
 from .. import errors
 

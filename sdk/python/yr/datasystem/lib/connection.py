@@ -20,10 +20,10 @@ from yr._core.runtime import Runtime, current, finish_leaving
 from yr._core.session import ROLE_DATA, SessionLost
 from yr._core.streams import Streams
 from yr._core.switching import RLock
+from yr._core.system import NO_NODE, RUNS_NODES
 from yr._core.warn import USE_TLS, no_effect
 from yr._core.wire import Place
 from yr._settings import DS_PORT_IN_CLUSTER, Address, _flag, _split_scheme, _tenant_of, check_address
-from yr._system import NO_NODE, RUNS_NODES
 from yr.exception import YRError, info_of
 
 from . import status

@@ -17,7 +17,7 @@ from ctypes import POINTER, byref, c_char_p, c_int, c_int32, c_int64, c_size_t, 
 from pathlib import Path
 from typing import Any
 
-from yr._system import RUNS_NODES
+from yr._core.system import RUNS_NODES
 
 from . import status
 from .connection import Connection, program
