@@ -170,6 +170,7 @@ def more_steps() -> list[Step]:
         containers("containers"),
         go_test("upgrade", ["test/several"], f"run={UPGRADE}", variant="long").with_last_release(),
         pytest("dashboard", "test/dashboard").needing(*setup("browser")),
+        pytest("client", "test/client").needing("scripts/client.sh"),
         go_test("commands", below("cmd/")),
         go_test("go-sdk", below("sdk/go/")),
         *map(compiled_suite, ["cpp", "java", "languages", "devices"]),

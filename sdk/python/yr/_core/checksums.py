@@ -10,6 +10,7 @@ from struct import Struct
 from typing import Any
 
 from .origin import ours
+from .system import NOWAIT
 
 MAX_BLOCK = 256 << 10
 _HEADER = Struct("<III")  # the length, its complement, and the CRC-32 of all bytes so far
@@ -47,7 +48,7 @@ class Checked:
 
     def unsent(self) -> bool:
         """Try again to write the last block, and return whether a part of it is left."""
-        return not self._flush(socket.MSG_DONTWAIT | socket.MSG_NOSIGNAL)
+        return not self._flush(NOWAIT)
 
     def _flush(self, flags: int) -> bool:
         try:

@@ -16,7 +16,7 @@ from .checksums import Checked
 from .connection import HungUp
 from .origin import ours
 from .remote import CONNECT_SECONDS, Plain, Remote, Secure
-from .session import NOWAIT
+from .system import NOWAIT
 from .wire import FrameError
 
 MAGIC = b"YRL1"

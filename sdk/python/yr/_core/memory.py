@@ -26,6 +26,7 @@ from typing import Any, Callable
 from . import copying
 from .serialization import Serialized
 from .switching import RLock
+from .system import RUNS_NODES
 from .wire import Place
 
 ALIGN = 64
@@ -113,7 +114,7 @@ class Copy(Mapping):
         if address == _MAP_FAILED:
             raise OSError(ctypes.get_errno(), f"there is no memory for {length} bytes")
         self.__del__ = functools.partial(_libc.munmap, address, length)
-        if length >= HUGE_FROM:
+        if length >= HUGE_FROM and RUNS_NODES:
             _libc.madvise(address, length, _MADV_HUGEPAGE)
         self.address = address - offset
         self.size = offset + length

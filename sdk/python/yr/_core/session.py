@@ -40,6 +40,7 @@ from .origin import ours
 from .references import Waiter
 from .spinner import Spinner
 from .switching import RLock, new_turns
+from .system import NOWAIT
 from .wire import FrameError
 
 ROLE_DRIVER, ROLE_WORKER, ROLE_DATA = 1, 2, 3
@@ -49,7 +50,6 @@ RESUME_SECONDS = 30.0
 TURN_SECONDS = 2.0  # that a thread is given to notice that the connection is gone
 GONE_SECONDS = 5.0  # when nobody even listens: the daemon's parent is dead too
 _IDS_PER_FRAME = 50_000
-NOWAIT = socket.MSG_DONTWAIT | socket.MSG_NOSIGNAL
 READ, WRITE = "read", "write"  # the turns
 _FOREVER = float("inf")
 AT_ONCE, WITHIN_TICK = (NOWAIT,), (0,)  # flags for the next system call, and no other
