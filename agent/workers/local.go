@@ -257,6 +257,7 @@ func (w *Worker) Connect(client *objects.Client, page *os.File) {
 	if page != nil {
 		_ = p.page.Close()
 		p.page = page
+		allowCopies(page)
 	}
 	if !w.joined {
 		w.connect()
@@ -283,6 +284,7 @@ func (w *Worker) Disconnect(client *objects.Client) {
 	case *relayedProcess:
 		owner.relay.Left()
 	}
+	p.takeUnsent(client)
 	if p.exit != nil {
 		p.exited(*p.exit)
 	} else {

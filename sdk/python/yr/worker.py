@@ -29,7 +29,7 @@ def configure(
     exact_results: bool = False,
     reuse_after_error: bool = False,
     exit_is_crash: bool = False,
-    send_at_once: bool = False,
+    keep_results: bool = False,
     methods_of_class: bool = False,
 ) -> None:
     """Change how this worker treats the outcome of all later calls.
@@ -39,15 +39,15 @@ def configure(
         reuse_after_error: keep a function's worker after an exception. By default a new process replaces it.
         exit_is_crash: let ``SystemExit`` end the process without answering the call, so that retries and restarts
             apply as after a crash.
-        send_at_once: send each result before the next call starts, so that a crash in that call cannot lose it. By
-            default, a worker that runs one call at a time collects the results of short calls.
+        keep_results: send each result or copy it to shared memory before the next call starts, so that a crash in
+            that call cannot lose it. This is for workers that run one call at a time, and send results in batches.
         methods_of_class: call the class's method even if the instance has an attribute of the same name.
 
     Raises:
         YRRuntimeError: this process is not a worker.
     """
     tasks = _tasks("configure")
-    tasks.send_at_once, tasks.methods_of_class = send_at_once, methods_of_class
+    tasks.keep_results, tasks.methods_of_class = keep_results, methods_of_class
     tasks.runtime.encode_result = serialization.encode_exact if exact_results else serialization.encode
     tasks.reuse_after_error, tasks.exit_is_crash = reuse_after_error, exit_is_crash
 

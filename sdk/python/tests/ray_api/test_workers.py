@@ -114,12 +114,13 @@ def test_terminate_runs_the_shutdown_hook_once(attempt, threads):
 
 
 @only_yr  # Ray sends results from another thread, so it can lose one too.
-def test_a_crash_does_not_fail_earlier_calls():
+@pytest.mark.parametrize("sizes", [[1] * 20, [*range(300)], [1, 5000, 1, 200_000, 1, 1]], ids=["few", "many", "large"])
+def test_a_crash_does_not_fail_earlier_calls(sizes):
     actor = Runner.remote()
-    *earlier, crash = [*(actor.run.remote(int, n) for n in range(20)), actor.run.remote(os._exit, 1)]
+    *earlier, crash = [*(actor.run.remote(bytes, size) for size in sizes), actor.run.remote(os._exit, 1)]
     with pytest.raises(errors.ActorDiedError):
         ray.get(crash)
-    assert ray.get(earlier) == list(range(20))
+    assert ray.get(earlier) == list(map(bytes, sizes))
 
 
 def test_each_concurrency_group_has_its_own_event_loop(tmp_path):

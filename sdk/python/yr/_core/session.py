@@ -212,6 +212,11 @@ class Session(Incoming):
                 if not inside and WRITE in turns and turns[WRITE] == me:
                     del turns[WRITE]
 
+    @property
+    def writing(self) -> bool:
+        """Whether frames have left ``out``, and may not have reached the socket."""
+        return bool(self._line)
+
     def _write(self) -> None:
         """hot: write what there is. The caller has the turn. Can be left anywhere, and called again."""
         out, line, sent = self.out, self._line, self._sent

@@ -20,6 +20,7 @@ from yr._core.session import Session
 from yr._core.switching import SWITCHES_ANYWHERE, RLock
 
 from .tasks import Tasks
+from .unsent import UnsentResults
 
 if TYPE_CHECKING:
     import asyncio
@@ -40,6 +41,7 @@ class Serial:
         self._session = runtime.session
         self._tasks = tasks
         self._page = page
+        self._unsent = UnsentResults(runtime.session, page)
         self._running: tuple | None = None  # the task
         self._last_cancelled = b""  # the ID of the last task that was marked as running when its CANCEL came
         self._lock = RLock()
@@ -73,9 +75,11 @@ class Serial:
             if page[FENCE]:
                 self._give_back(task)
                 return
+            if tasks.keep_results:
+                self._unsent.protect()
             if out:
                 now = time.monotonic()
-                if not since and not tasks.send_at_once:
+                if not since:
                     since = now
                     session.arm()
                 elif now - since > FLUSH_AFTER:

@@ -58,7 +58,7 @@ class Tasks:
         self.yield_value: Callable[[float], Any] | None = None  # see yr.worker.reply_to_yields
         self.current_call: Callable[[], bytes | None] = lambda: None  # the executor replaces this
         runtime.tasks = self
-        self.send_at_once = self.methods_of_class = False  # see yr.worker.configure
+        self.keep_results = self.methods_of_class = False  # see yr.worker.configure
         self.fatal = False  # an instance's code asked the process to end (SystemExit and the like)
         self.interrupted = False  # the worker is ending, and has raised SystemExit in the running task
         self._definitions: dict = {}

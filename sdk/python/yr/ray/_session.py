@@ -87,7 +87,7 @@ def set_up_worker() -> None:
     global current
     select_devices()
     worker.configure(
-        exact_results=True, reuse_after_error=True, exit_is_crash=True, send_at_once=True, methods_of_class=True
+        exact_results=True, reuse_after_error=True, exit_is_crash=True, keep_results=True, methods_of_class=True
     )
     worker.reply_to_yields(_streaming.YieldStats)
     if os.environ.get(_HOOK_VARIABLE):

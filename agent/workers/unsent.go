@@ -1,0 +1,60 @@
+package workers
+
+// A worker can copy the results that it holds back for a batch to its progress page, where they survive its crash.
+
+import (
+	"bytes"
+	"encoding/binary"
+	"os"
+
+	"yr/agent/objects"
+	"yr/pkg/wire"
+)
+
+// Positions on the progress page; see docs/wire.md.
+const (
+	readsCopiesOffset = 18
+	copiesEndOffset   = 24
+	copiesOffset      = 64
+	copiesLimit       = 4096
+)
+
+// allowCopies tells a worker that this daemon reads the copies. If the write fails, the worker sends each result at once.
+func allowCopies(page *os.File) { _, _ = page.WriteAt([]byte{1}, readsCopiesOffset) }
+
+// takeUnsent handles the results on the page of a worker whose session has ended. Those that were also sent are
+// repetitions, and have no effect.
+func (p *localProcess) takeUnsent(maker *objects.Client) {
+	isResult := func(t wire.Type) bool { return t == wire.ResultType }
+	// After a malformed copy, the remaining calls fail or are retried as if they had no copies.
+	_, _ = wire.While(readCopies(p.page), isResult, func(h wire.Header, body []byte) error {
+		id, values, _, err := wire.DecodeResult(body, nil)
+		if err == nil && h.Flags == 0 && isSelfContained(values) {
+			values[0].Data = bytes.Clone(values[0].Data) // so that an object does not keep the whole page
+			p.w.frames.Result(h.Corr, id, values, maker)
+		}
+		return err
+	})
+}
+
+// isSelfContained reports whether a result is one value that refers to no memory and no object.
+func isSelfContained(values []wire.Value) bool {
+	return len(values) == 1 && values[0].Kind == wire.Inline && len(values[0].Contains) == 0
+}
+
+// readCopies returns the frames on a page. It returns none while the page changes, because the process is then alive,
+// and repeats its results when it reconnects.
+func readCopies(page *os.File) []byte {
+	var first, second [copiesLimit]byte
+	if _, err := page.ReadAt(first[:], 0); err != nil {
+		return nil
+	}
+	end := binary.LittleEndian.Uint64(first[copiesEndOffset:])
+	if end <= copiesOffset || end > copiesLimit {
+		return nil
+	}
+	if _, err := page.ReadAt(second[:], 0); err != nil || first != second {
+		return nil
+	}
+	return first[copiesOffset:end]
+}
