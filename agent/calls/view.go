@@ -18,6 +18,7 @@ func (t *Table) List() []yr.CallView {
 	for c := range t.calls.Values() {
 		v := yr.CallView{ID: c.ID, Function: c.Name(), Job: c.Job.ID, State: c.state.String(), Attempt: int(c.attempt), Since: c.since, Reason: c.reason()}
 		v.Worker, v.Node = t.locate(c.worker)
+		v.Reconstructs = c.origin != nil
 		list = append(list, v)
 	}
 	return list

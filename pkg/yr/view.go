@@ -132,6 +132,8 @@ type CallView struct {
 	Attempt  int       `json:"attempt"`
 	Since    time.Time `json:"since"`
 	Reason   string    `json:"reason"`
+
+	Reconstructs bool `json:"reconstructs,omitempty"` // it has ended before, and runs again because a result was lost
 }
 
 // ObjectView shows an object that somebody refers to.
