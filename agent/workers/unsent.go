@@ -9,6 +9,7 @@ import (
 
 	"yr/agent/objects"
 	"yr/pkg/wire"
+	"yr/pkg/yr"
 )
 
 // Positions on the progress page; see docs/wire.md.
@@ -22,19 +23,33 @@ const (
 // allowCopies tells a worker that this daemon reads the copies. If the write fails, the worker sends each result at once.
 func allowCopies(page *os.File) { _, _ = page.WriteAt([]byte{1}, readsCopiesOffset) }
 
-// takeUnsent handles the results on the page of a worker whose session has ended. Those that were also sent are
-// repetitions, and have no effect.
+// takeUnsent handles the results on the page of a worker whose session has ended.
 func (p *localProcess) takeUnsent(maker *objects.Client) {
 	isResult := func(t wire.Type) bool { return t == wire.ResultType }
 	// After a malformed copy, the remaining calls fail or are retried as if they had no copies.
 	_, _ = wire.While(readCopies(p.page), isResult, func(h wire.Header, body []byte) error {
 		id, values, _, err := wire.DecodeResult(body, nil)
-		if err == nil && h.Flags == 0 && isSelfContained(values) {
+		if err == nil && h.Flags == 0 && isSelfContained(values) && p.w.owesResult(id) {
 			values[0].Data = bytes.Clone(values[0].Data) // so that an object does not keep the whole page
 			p.w.frames.Result(h.Corr, id, values, maker)
 		}
 		return err
 	})
+}
+
+// owesResult reports whether the worker has an unanswered call. This excludes copies of results that were also sent,
+// and the IDs of other tenants.
+func (w *Worker) owesResult(id yr.ID) bool {
+	p := w.relayed()
+	if p == nil {
+		return w.table.opt.Calls.Get(id).RunsOn(w)
+	}
+	for running := range p.relay.Running() {
+		if running == id {
+			return true
+		}
+	}
+	return false
 }
 
 // isSelfContained reports whether a result is one value that refers to no memory and no object.

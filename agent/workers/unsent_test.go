@@ -19,11 +19,13 @@ func TestResultsOnThePageOfALostWorkerEndTheirCalls(t *testing.T) {
 	for name, row := range map[string]struct {
 		last     wire.Value
 		endError int
+		otherID  bool
 		ended    []bool
 	}{
 		"whole copies":           {ended: []bool{true, true}},
 		"a partial copy":         {endError: -1, ended: []bool{true, false}},
 		"an end beyond the page": {endError: 4096, ended: []bool{false, false}},
+		"another call's ID":      {otherID: true, ended: []bool{true, false}},
 		"a value in memory":      {last: wire.Value{Kind: wire.Placed}, ended: []bool{true, false}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -40,7 +42,11 @@ func TestResultsOnThePageOfALostWorkerEndTheirCalls(t *testing.T) {
 
 			first, second, running := p.Call(f), p.Call(f), p.Call(f)
 			content = wire.AppendResult(content, first.Delivery(), first.ID, []wire.Value{{}})
-			content = wire.AppendResult(content, second.Delivery(), second.ID, []wire.Value{row.last})
+			id := second.ID
+			if row.otherID {
+				id = p.NewID()
+			}
+			content = wire.AppendResult(content, second.Delivery(), id, []wire.Value{row.last})
 			binary.LittleEndian.PutUint64(content[24:], uint64(len(content)+row.endError)) //nolint:gosec,nolintlint // positive
 			_, err = page.WriteAt(content, 0)
 			require.NoError(t, err)
