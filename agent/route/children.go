@@ -10,6 +10,9 @@ func (s *Session) endChildren() {
 	if s.worker == nil || s.r.loop.ShuttingDown() {
 		return
 	}
+	if s.worker.Instance.IsZero() && s.worker.Tasks() == 0 { // idle workers of functions are stopped at any time
+		return
+	}
 	which := s.worker.Options.GetEnvVars()[endChildrenVariable]
 	onlyUnused := which == "unused"
 	if which != "1" && !onlyUnused {

@@ -3,6 +3,7 @@
 import asyncio
 import gc
 import os
+import signal
 import threading
 import time
 
@@ -56,6 +57,28 @@ def test_children_end_with_an_actor(tmp_path, end):
         ray.get(task)
     assert ray.get(detached.run.remote(os.getpid)) == detached_pid
     ray.kill(detached)
+
+
+def test_children_end_with_a_crashed_task(tmp_path):
+    def parent():
+        children = Runner.remote().run.remote(spin, tmp_path / "actor"), call.remote(spin, tmp_path / "task")
+        spin(tmp_path / "parent")
+        return children
+
+    result = call.options(runtime_env=STRICT, max_retries=0).remote(parent)
+    pids = [spinning_process(tmp_path / name) for name in ("parent", "actor", "task")]
+    os.kill(pids[0], signal.SIGKILL)
+    with pytest.raises(errors.WorkerCrashedError):
+        ray.get(result)
+    until(lambda: not any(map(is_running, pids)))
+
+
+@only_yr
+def test_children_outlive_the_worker_of_a_finished_task():
+    parent = ray.remote(max_calls=1, runtime_env=STRICT)(lambda: (os.getpid(), Runner.remote()))
+    pid, child = ray.get(parent.remote())
+    until(lambda: not is_running(pid))
+    assert ray.get(child.run.remote(int)) == 0
 
 
 @only_yr

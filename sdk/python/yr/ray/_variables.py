@@ -22,7 +22,7 @@ def for_worker(session: Session) -> dict[str, str]:
     strict = given[_strict.VARIABLE] == "1" if _strict.VARIABLE in given else _strict.is_strict()
     if strict:
         variables[_strict.VARIABLE] = variables["YR_WORKER_LOOP_PER_GROUP"] = "1"
-    if session.is_actor and given.get("YR_KEEP_CHILDREN") != "1":
+    if (session.is_actor or strict) and given.get("YR_KEEP_CHILDREN") != "1":
         variables["YR_WORKER_END_CHILDREN"] = "1" if strict else "unused"
     # Only the worker sees Ray's switches from all sources: the node, the job and the runtime_env.
     variables.update({f"YR_NOSET_{name}": "1" for kind, name in _VISIBLE_DEVICES.items() if kind in session.resources})
