@@ -12,7 +12,7 @@ from yr._core.peek import peek
 from yr._core.references import AWAY
 from yr.object_ref import ObjectRef
 
-__all__ = ["inline_bytes", "is_away", "listing", "on_ready", "peek"]
+__all__ = ["check_arguments", "inline_bytes", "is_away", "listing", "on_ready", "peek", "reconstructions"]
 _TIMEOUT_SECONDS = 30
 
 
@@ -31,6 +31,22 @@ def listing(kind: str, *, local: bool = False) -> list[dict[str, Any]]:
     runtime = require()
     runtime.catch_up()
     return http.items(runtime.session.path, f"/yr/v1/{kind}", _TIMEOUT_SECONDS, **({"local": "1"} if local else {}))
+
+
+def reconstructions() -> list[dict[str, Any]]:
+    """Return the rows of this process's calls that run again for lost results. A node that is restarting has none."""
+    from yr._core import http
+
+    own = require()._prefix.decode()
+    try:
+        return [row for row in listing("calls", local=True) if row.get("reconstructs") and row["id"].startswith(own)]
+    except http.DaemonSilent:
+        return []
+
+
+def check_arguments(method: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
+    """Raise the ``TypeError`` that ``invoke`` of a handle's method would raise for these arguments."""
+    method._arguments.check(args, kwargs)
 
 
 def on_ready(ref: ObjectRef, callback: Callable[[ObjectRef], None]) -> None:

@@ -16,7 +16,10 @@ from yr.exception import YRRuntimeError
 if TYPE_CHECKING:
     from yr._worker.tasks import Tasks
 
-__all__ = ["call_id", "configure", "is_worker", "reply_to_yields", "requested_memory", "resume", "retire"]
+__all__ = [
+    "call_id", "call_target", "configure", "is_async", "is_cancelled", "is_worker", "reply_to_yields",
+    "requested_memory", "resume", "retire",
+]  # fmt: skip
 
 
 def is_worker() -> bool:
@@ -74,6 +77,33 @@ def call_id() -> str | None:
     """Return the ID of the running call, which is also the ID of its first result, or None outside of a call."""
     running = _tasks("call_id").current_call() if is_worker() else None
     return running.decode() if running else None
+
+
+def call_target() -> tuple[Any, str] | None:
+    """Return the running call's function and "", or its class and its method's name, or None outside of a call."""
+    return _tasks("call_target").call_target() if is_worker() else None
+
+
+def is_async() -> bool:
+    """Return whether this process is an instance whose methods run on an event loop."""
+    assignment = getattr(current(), "assignment", None)
+    return bool(assignment and assignment["instance_id"] and assignment["options"]["is_async"])
+
+
+def is_cancelled() -> bool:
+    """Return whether the running call was asked to stop. After True, it ends as cancelled even if it returns a value.
+
+    This is for methods that run in threads, which cannot be interrupted. A coroutine gets a ``CancelledError`` instead.
+
+    Raises:
+        YRRuntimeError: this process is not a worker.
+    """
+    tasks = _tasks("is_cancelled")
+    running = tasks.current_call()
+    if running is None or running not in tasks.cancel_requests:
+        return False
+    tasks.noticed_cancels.add(running)
+    return True
 
 
 def requested_memory() -> float | None:

@@ -48,6 +48,7 @@ class Serial:
         self._waiting = 0  # threads that wait
         tasks.serial = True
         tasks.current_call = lambda: next(iter(self.running()), None)
+        tasks.current_target = lambda: task[2:4] if (task := self._running) else None
         page[CHECKS_FENCE] = 0x101  # both bytes
         self._session.busy = lambda: self._running
         runtime.blocking = self._blocked
@@ -200,6 +201,7 @@ class Pool(Beside):
         self._told = False  # the agent knows that every running task waits
         self._mine = threading.local()
         tasks.current_call = lambda: getattr(self._mine, "call", None)
+        tasks.current_target = lambda: getattr(self._mine, "target", None)
         runtime.blocking = self._blocked
         while not lazy and self._add_thread():
             pass
@@ -273,7 +275,7 @@ class Pool(Beside):
                 return
             if done is not None:
                 session.arm()
-            done, self._mine.call = task[0], task[1]
+            done, self._mine.call, self._mine.target = task[0], task[1], task[2:4]
             tasks.run(task)
             del task
             if tasks.failed:

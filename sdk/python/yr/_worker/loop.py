@@ -16,6 +16,7 @@ from .tasks import Tasks
 
 # The task of an event loop that this code runs for; inherited by the asyncio tasks that it starts.
 _job: contextvars.ContextVar[Any] = contextvars.ContextVar("yr_job", default=None)
+_target: contextvars.ContextVar[Any] = contextvars.ContextVar("yr_target", default=None)  # see Tasks.current_target
 
 
 class Loop(Beside):
@@ -26,6 +27,7 @@ class Loop(Beside):
         self._tasks = tasks
         self._page = page
         self._free = n
+        self._withheld = 0  # the rest of _free while the constructor runs, which may await something
         self._start_scheduled = False
         self._loop = new_event_loop()
         self._running: dict[Any, Any] = {}  # future -> identifier of its task; also keeps the futures alive
@@ -33,6 +35,7 @@ class Loop(Beside):
         self._cancelled: set[bytes] = set()  # IDs of the running tasks that their callers have cancelled
         self._reported_blocked = False  # the agent knows that every running task waits
         tasks.current_call = lambda: self._running.get(_job.get())
+        tasks.current_target = _target.get
         runtime.awaiting = self._awaiting
         threading.Thread(target=self._serve, name="yr-loop", daemon=True).start()
 
@@ -103,6 +106,8 @@ class Loop(Beside):
                 break
             self._page[0] = max(self._page[0], task[0])
             self._free -= 1
+            if task[7] & wire.FLAG_CONSTRUCT:
+                self._withheld, self._free = self._free, 0
             # A future for every task, so that all of them start in the order of their delivery.
             job = asyncio.ensure_future(self._run(task), loop=self._loop)
             self._running[job] = task[1]
@@ -115,6 +120,7 @@ class Loop(Beside):
                 await self._run((*task[:7], task[7] & ~wire.FLAG_TRACED))
             return
         _job.set(asyncio.current_task())
+        _target.set(task[2:4])
         tasks = self._tasks
         if task[1] in self._cancelled:
             tasks.cancelled(task)
@@ -123,6 +129,8 @@ class Loop(Beside):
         try:
             if construct:
                 value = tasks.construct(task)
+                if finish := getattr(type(value), "__yr_async_init__", None):
+                    await finish(value)
             else:
                 function = tasks.method(task[3])
                 args, kwargs = tasks.arguments(task)
@@ -146,6 +154,7 @@ class Loop(Beside):
     def _ended(self, job: asyncio.Future[Any]) -> None:
         self._cancelled.discard(self._running.pop(job))
         self._waiting.pop(job, None)
-        self._free += 1
+        self._free += 1 + self._withheld
+        self._withheld = 0
         self._start()
         self._session.flush()

@@ -194,6 +194,7 @@ class Worker:
         message = control.decode(control.CANCEL, bytes(buf[pos:end]))
         for id in message["ids"]:
             self.executor.cancel(id)
+            self.tasks.note_cancel(id, self.executor.running())
             if message["raise"]:
                 self._interrupts.interrupt(id)
 

@@ -57,6 +57,9 @@ class Tasks:
         self.reuse_after_error = self.exit_is_crash = False  # see yr.worker.configure
         self.yield_value: Callable[[float], Any] | None = None  # see yr.worker.reply_to_yields
         self.current_call: Callable[[], bytes | None] = lambda: None  # the executor replaces this
+        self.current_target: Callable[[], tuple | None] = lambda: None  # and this: a function's number and a method
+        self.cancel_requests: set[bytes] = set()  # IDs of calls that were running when their CANCEL came
+        self.noticed_cancels: set[bytes] = set()  # of the running calls that know it; their results are dropped
         runtime.tasks = self
         self.keep_results = self.methods_of_class = False  # see yr.worker.configure
         self.fatal = False  # an instance's code asked the process to end (SystemExit and the like)
@@ -106,6 +109,18 @@ class Tasks:
         task = self.runtime.session.busy()
         found = self._definitions.get(task[2]) if task and self.stateless else None
         return found.memory if found else None
+
+    def call_target(self) -> tuple[Any, str] | None:
+        """Return the running call's function and "", or its class and the name of its method."""
+        target = self.current_target()
+        if target is None:
+            return None
+        if target[1]:
+            return type(self.instance), target[1].decode()
+        found = self._definitions.get(target[0])
+        if found is None or found.code is None:  # it is being loaded
+            return None
+        return found.code, "" if self.stateless else "__init__"
 
     def method(self, name: bytes) -> Callable[..., Any]:
         """Return a bound method of the instance."""
@@ -212,7 +227,9 @@ class Tasks:
         except BaseException as e:
             self.raised(task, e)
             return None
-        if value is None and returns == 1:
+        if self.noticed_cancels and id in self.noticed_cancels:
+            self.cancelled(task, "running")
+        elif value is None and returns == 1:
             frame = _PACK_RESULT(32 + _NONE_LEN, 18, 0, 0, delivery, id, 1, 0, 0, 0, _NONE_LEN) + _NONE_TAIL
             self.out.append(frame)
             self._kept.append(frame)
@@ -401,6 +418,11 @@ class Tasks:
         if found is None or found.retry_on is None:
             return False
         return isinstance(e, found.retry_on) or any(isinstance(value, Failure) for value in task[5])
+
+    def note_cancel(self, id: bytes, running: list[bytes]) -> None:
+        """Record a CANCEL for ``yr.worker.is_cancelled``, and forget those of calls that have ended."""
+        self.cancel_requests = {id, *self.cancel_requests}.intersection(running)
+        self.noticed_cancels.intersection_update(self.cancel_requests)
 
     def cancel_queued(self, queue: deque, id: bytes) -> bool:
         """Cancel a task if it is in a queue, from which other threads may take tasks meanwhile."""

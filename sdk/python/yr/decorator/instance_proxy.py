@@ -91,8 +91,8 @@ class InstanceProxy(Snapshots):
 
     def _shadow_members(self) -> None:
         """Let each method win over a member of the handle that has its name."""
-        for method in _HANDLE_METHODS.intersection(self._descriptor.methods or ()):
-            setattr(self, method, self._method(method))
+        for name in _HANDLE_METHODS.intersection(self._descriptor.methods or ()):
+            setattr(self, name, self._method(name))
 
     def _count(self, handle_object: ObjectRef) -> None:
         """Make a new handle a counted one."""
