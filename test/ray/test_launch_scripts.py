@@ -122,6 +122,22 @@ def test_jobs(shell):
     """)
 
 
+def test_the_py_modules_of_a_job(shell):
+    shell("""
+        mkdir ../kit && echo 'N = 1' >../kit/__init__.py && echo 'N = 2' >../single.py && echo 'N = 4' >../built.py
+        python -m zipfile -c ../built-1-py3-none-any.whl ../built.py
+        cat >uses.py <<END
+import os, ray
+total = lambda: sum(__import__(name).N for name in ("kit", "single", "built"))
+print("result", total(), ray.get(ray.remote(total).remote()), os.path.exists("big.csv"))
+END
+        echo '{py_modules: [../kit, ../single.py, ../built-1-py3-none-any.whl], excludes: ["*.csv"]}' >env.yaml
+        ray job submit --runtime-env env.yaml --working-dir . -- python uses.py | grep 'result 7 7 False'
+        ray job submit --runtime-env env.yaml -- python uses.py | grep 'result 7 7 True'
+        fails ray job submit --runtime-env-json '{"py_modules": ["ds://a.zip"]}' -- true | grep 'not supported'
+    """)
+
+
 def test_serve_run(shell):
     script = """
         serve run --non-blocking web:app

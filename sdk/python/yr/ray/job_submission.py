@@ -16,7 +16,7 @@ from typing import Any
 
 from yr.ray import _strict, _variables
 from yr.ray._ids import NodeID
-from yr.ray._launch import machine
+from yr.ray._launch import machine, modules
 from yr.ray._session import MB
 from yr.ray._unsupported import message, refuse_arguments
 from yr.ray.runtime_env import JOB_VARIABLE, for_yr, inherit
@@ -120,7 +120,7 @@ class JobSubmissionClient:
         variables[JOB_VARIABLE] = json.dumps(env)
         # Other users can read a command line, so values go through the command's environment where they can.
         hidden = {name: value for name, value in variables.items() if not _AFFECTS_COMMAND.fullmatch(name)}
-        options = [f"--id={job}", "--ray", "--no-wait", "--output=json", *_code_options(env)]
+        options = [f"--id={job}", "--ray", "--no-wait", "--output=json"]
         options += [f"--env={name}" if name in hidden else f"--env={name}={value}" for name, value in variables.items()]
         options += [f"--metadata={name}={value}" for name, value in (metadata or {}).items()]
         options += [f"--resource={name}={amount}" for name, amount in (entrypoint_resources or {}).items()]
@@ -133,8 +133,11 @@ class JobSubmissionClient:
         if entrypoint_memory:
             options.append(f"--memory={max(_MIN_MB, math.ceil(entrypoint_memory / MB))}")
         command = entrypoint if "working_dir" in env else _ENTER_START_FOLDER + entrypoint
-        arguments = "job", "submit", *self._target, *options, "--", command
-        machine.run_yr(*arguments, variables={**self._variables, **hidden}, quiet=False)
+        if env.get("py_modules"):
+            command = modules.EXPORT + command
+        with modules.packed(env) as uploaded:
+            arguments = "job", "submit", *self._target, *options, *_code_options(uploaded), "--", command
+            machine.run_yr(*arguments, variables={**self._variables, **hidden}, quiet=False)
         return job
 
     def get_job_info(self, job_id: str) -> JobDetails:
@@ -189,8 +192,8 @@ class JobSubmissionClient:
 
 def _code_options(env: dict[str, Any]) -> list[str]:
     converted = for_yr(env)
-    for key in converted.keys() & {"conda", "py_modules"}:
-        raise NotImplementedError(message(f"runtime_env[{key!r}] of a job, unlike that of ray.init,"))
+    if "conda" in converted:
+        raise NotImplementedError(message("runtime_env['conda'] of a job, unlike that of ray.init,"))
     return [
         *(f"--pip={requirement}" for requirement in converted.get("pip", ())),
         *(f"--exclude={pattern}" for pattern in converted.get("excludes", ()) if "working_dir" in env),
@@ -202,7 +205,7 @@ def _details(job: dict[str, Any]) -> JobDetails:
     return JobDetails(
         submission_id=job["id"],
         status=JobStatus(job["state"]),
-        entrypoint=job["command"].removeprefix(_ENTER_START_FOLDER),
+        entrypoint=job["command"].removeprefix(modules.EXPORT).removeprefix(_ENTER_START_FOLDER),
         message=job.get("reason"),
         metadata=job.get("metadata", {}),
         runtime_env=json.loads(job.get("env", {}).get(JOB_VARIABLE, "{}")),

@@ -11,6 +11,7 @@ from yr.ray._tuning import warn
 from yr.ray._unsupported import message
 
 JOB_VARIABLE = "YR_WORKER_RAY_JOB"  # the runtime_env of a submitted job, as JSON
+MODULES_VARIABLE = "YR_RAY_JOB_MODULES"  # the folder with its py_modules
 _KEYS = (
     "env_vars", "working_dir", "excludes", "py_modules", "pip", "uv", "conda", "image_uri", "worker_process_setup_hook",
 )  # fmt: skip
@@ -71,7 +72,10 @@ class RuntimeEnv(dict[str, Any]):
 def of_job() -> dict[str, Any]:
     """Return what a program inherits from its submitted job. yr itself passes on the job's files and packages."""
     env = json.loads(os.environ.get(JOB_VARIABLE, "{}"))
-    return {key: env[key] for key in env.keys() & {"env_vars", "worker_process_setup_hook"}}
+    inherited = {key: env[key] for key in env.keys() & {"env_vars", "worker_process_setup_hook"}}
+    if os.path.isdir(folder := os.environ.get(MODULES_VARIABLE, "")):
+        inherited["py_modules"] = sorted(entry.path for entry in os.scandir(folder) if entry.name != "__pycache__")
+    return inherited
 
 
 def inherit(parent: dict[str, Any], given: dict[str, Any] | None) -> dict[str, Any]:
