@@ -141,7 +141,6 @@ def test_auto_needs_a_running_cluster(monkeypatch, tmp_path):
         "call.bind(1)",
         "call.options(fallback_strategy=[{}])",
         "call.options(runtime_env={'nsight': 'default'})",
-        "ray.remote(max_pending_calls=1)(object)",
         "ray.util.placement_group([{'CPU': 1}], lifetime='detached')",
         "module('ray.util.multiprocessing').Pool(context='spawn')",
     ],

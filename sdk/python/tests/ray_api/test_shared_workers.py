@@ -28,3 +28,14 @@ def test_one_worker_runs_them_and_reserves_what_each_asks_for():
 def test_waiting_tasks_get_the_workers_of_finished_ones():
     pids = ray.get([call.options(memory=size * MB).remote(os.getpid) for size in range(1, 41)])
     assert len(set(pids)) <= 20
+
+
+@pytest.mark.parametrize(("origin", "shares"), [("ray.data._internal.shuffle", True), ("program", False)])
+def test_the_reducers_of_ray_data_have_the_environment_of_its_mappers(origin, shares):
+    def reduce():
+        return os.environ["POLARS_MAX_THREADS"], ray.get_runtime_context().runtime_env
+
+    reduce.__module__ = origin
+    threads, env = ray.get(ray.remote(runtime_env={"env_vars": {"POLARS_MAX_THREADS": "1"}})(reduce).remote())
+    assert threads == "1"
+    assert (env == ray.get_runtime_context().runtime_env) == shares

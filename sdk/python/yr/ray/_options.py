@@ -84,7 +84,7 @@ def checked(kind: str, options: dict[str, Any]) -> dict[str, Any]:
     for name, value in options.items():
         if name == "object_store_memory" and value is not None and kind != "actors":
             reject(ValueError(f"{kind} cannot reserve object_store_memory; leave the option out"))
-        if name in _UNSUPPORTED or (name == "max_pending_calls" and isinstance(value, int) and value > 0):
+        if name in _UNSUPPORTED:
             if value:
                 raise NotImplementedError(message(f"the option {name}"))
         elif name not in types:
@@ -157,7 +157,7 @@ def retry_on(options: dict[str, Any]) -> Any:
 
 
 def cache_key(options: dict[str, Any]) -> Any:
-    """Return a key that is equal for a call's options if they have the same effect. The call's name has none."""
+    """Return a key that is equal for a call's options if they differ at most in the call's name."""
     text = repr({**options, "name": None} if "name" in options else options)
     return (text, retry_on(options)) if "retry_exceptions" in options else text  # two classes may have one name
 

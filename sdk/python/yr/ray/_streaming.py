@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-import functools
 import inspect
 import itertools
 import math
 from typing import Any, Callable, NamedTuple
 
 import yr
-from yr import worker
+from yr import introspection, worker
+from yr.ray import _names
 
-RETRYING = "__ray_stream__"  # the prefix of a generator method's companion, which retries after exceptions
+RETRYING = "__ray_stream__"  # the prefix of a generator method's companion, for names and retries after exceptions
 _DECLARED = "__ray_streams__"  # never called; the name ends with the options of the method's decorator
 WINDOW = "_generator_backpressure_num_objects"
 
@@ -39,10 +39,22 @@ def method_invoker(instance: yr.InstanceProxy, name: str, options: dict[str, Any
     prefix = f"{_DECLARED}{name}="
     declared = (companion.split("=") for companion in dir(instance) if companion.startswith(prefix))
     effective = {**{option: int(value) for _, option, value in declared}, **options}
-    retries = effective.get("retry_exceptions")
-    method = yr.InstanceProxy.get_method(instance, RETRYING + name if retries else name)
-    invoke = method.with_options(**fields, **item_fields(effective)).invoke
-    return functools.partial(invoke, options) if retries else invoke
+    own = yr.InstanceProxy.get_method(instance, name)
+    is_named = options.get("name") and hasattr(instance, RETRYING + name)
+    if not is_named and not effective.get("retry_exceptions"):
+        return own.with_options(**fields, **item_fields(effective)).invoke
+    companion = yr.InstanceProxy.get_method(instance, RETRYING + name)
+    return through_companion(own, companion.with_options(**fields, **item_fields(effective)), options)
+
+
+def through_companion(own: Any, companion: Any, *first: Any) -> Callable[..., Any]:
+    """Return a function that checks its arguments for a method, and passes them to a companion after ``first``."""
+
+    def invoke(*args: Any, **kwargs: Any) -> Any:
+        introspection.check_arguments(own, args, kwargs)
+        return companion.invoke(*first, *args, **kwargs)
+
+    return invoke
 
 
 def retrying(name: str, method: Any, retried_errors: Callable[[dict[str, Any], int], Any]) -> Callable[..., Any]:
@@ -52,6 +64,7 @@ def retrying(name: str, method: Any, retried_errors: Callable[[dict[str, Any], i
     """
 
     def plain(self: Any, options: dict[str, Any], /, *args: Any, **kwargs: Any) -> Any:
+        _names.announce(options.get("name"), name)
         delivered, stats = 0, None
         for retries in itertools.count():
             items = getattr(self, name)(*args, **kwargs)
@@ -70,6 +83,7 @@ def retrying(name: str, method: Any, retried_errors: Callable[[dict[str, Any], i
         return None
 
     async def asynchronous(self: Any, options: dict[str, Any], /, *args: Any, **kwargs: Any) -> Any:
+        _names.announce(options.get("name"), name)
         delivered, stats = 0, None
         for retries in itertools.count():
             items = getattr(self, name)(*args, **kwargs)

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 import atexit
 import inspect
+import os
 import sys
 import types
 from typing import Any, Callable, NoReturn
 
 from yr import apis, worker
-from yr.ray import _options, _session, _streaming
+from yr.ray import _names, _options, _pending, _session, _streaming
 from yr.ray._errors import ConstructorError
 from yr.ray._exit_hook import register_actor, run_exit_hook
 from yr.ray._objects import DynamicObjectRefGenerator
-from yr.ray._unsupported import message
 
 METHOD_OPTIONS = "__ray_method_options__"  # the attribute in which @ray.method keeps its keywords
 # A handle from get_actor knows only the names of methods, so a method's defaults are kept in companion methods.
@@ -21,6 +21,9 @@ METHOD_OPTIONS = "__ray_method_options__"  # the attribute in which @ray.method 
 ADAPTER = "__ray_adapt__"  # __ray_adapt__ with the method's number of results and concurrency group
 ADAPTED = "__ray_adapted__"  # the method with its default options, if those need __ray_adapt__
 _RETRIES = "__ray_retries__"  # never called; the name ends with "=" and the method's max_task_retries
+CALL_SETTINGS = "_yr_settings"  # a further keyword of each task, with the arguments of _Task.prepare
+
+_constructors: list[Any] = []  # the coroutine of an `async def __init__`, until the actor's event loop awaits it
 
 
 def is_generator(function: Any) -> bool:
@@ -28,7 +31,7 @@ def is_generator(function: Any) -> bool:
     return inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function)
 
 
-def _copy_interface(source: Any, wrapper: Any) -> Any:
+def _copy_interface(source: Any, wrapper: Any, *keywords: str) -> Any:
     """Give a wrapper the source's name and parameters. Annotations and default values need not be picklable."""
     for name in ("__module__", "__name__", "__qualname__"):
         setattr(wrapper, name, getattr(source, name, None) or getattr(wrapper, name))
@@ -37,9 +40,9 @@ def _copy_interface(source: Any, wrapper: Any) -> Any:
         parameters = inspect.signature(source, follow_wrapped=False).parameters.values()
     except (TypeError, ValueError, NameError):  # a built-in, or an annotation that cannot be evaluated
         parameters = inspect.signature(lambda *args, **kwargs: None).parameters.values()
-    wrapper.__signature__ = inspect.Signature(
-        [p.replace(annotation=p.empty, default=p.empty if p.default is p.empty else None) for p in parameters]
-    )
+    plain = [p.replace(annotation=p.empty, default=p.empty if p.default is p.empty else None) for p in parameters]
+    plain += [inspect.Parameter(name, inspect.Parameter.KEYWORD_ONLY, default=None) for name in keywords]
+    wrapper.__signature__ = inspect.Signature(sorted(plain, key=lambda p: p.kind))
     return wrapper
 
 
@@ -61,6 +64,12 @@ class _Task:
         self._calls = 0
         self.run = self._run if collects or max_calls else function
 
+    def prepare(self, name: str | None, variables: dict[str, str]) -> None:
+        """Give the running call a name, and its process defaults for some environment variables."""
+        _names.announce(name)
+        for variable, value in variables.items():
+            os.environ.setdefault(variable, value)
+
     def _run(self, /, *args: Any, **kwargs: Any) -> Any:
         self._calls += 1
         if self._calls == self._max_calls:
@@ -77,13 +86,17 @@ def task_function(function: Callable[..., Any], collects: str, max_calls: int) -
     task = _Task(function, collects, max_calls)
 
     # These use no globals and no closure, which yr would check for changes at every call.
-    def call(*args: Any, _yr_task: _Task = task, **kwargs: Any) -> Any:
+    def call(*args: Any, _yr_task: _Task = task, _yr_settings: Any = None, **kwargs: Any) -> Any:
+        if _yr_settings:
+            _yr_task.prepare(*_yr_settings)
         return _yr_task.run(*args, **kwargs)
 
-    def stream(*args: Any, _yr_task: _Task = task, **kwargs: Any) -> Any:
+    def stream(*args: Any, _yr_task: _Task = task, _yr_settings: Any = None, **kwargs: Any) -> Any:
+        if _yr_settings:
+            _yr_task.prepare(*_yr_settings)
         yield from _yr_task.run(*args, **kwargs)
 
-    return _copy_interface(function, stream if is_generator(function) and not collects else call)
+    return _copy_interface(function, stream if is_generator(function) and not collects else call, CALL_SETTINGS)
 
 
 def exit_actor() -> NoReturn:
@@ -112,10 +125,16 @@ class _ActorMethods:
     def __yr_shutdown__(self, grace_seconds: int) -> None:
         run_exit_hook()
 
+    def __yr_async_init__(self) -> Any:  # `async def` would make every actor an async one
+        return _await_constructor(self)
+
     def __ray_adapt__(self, name: str, options: dict[str, Any], /, *args: Any, **kwargs: Any) -> Any:
-        """Call a method with options that yr's methods lack: retries after exceptions, and collected items."""
-        method = inspect.getattr_static(type(self), name).__get__(self, type(self))  # an attribute may hide it
+        """Call a method with options that yr's methods lack: a name, retries after exceptions, and collected items."""
+        method = inspect.getattr_static(type(self), name)  # an attribute of the actor may hide it
+        if hasattr(method, "__get__"):
+            method = method.__get__(self, type(self))
         options = {**getattr(method, METHOD_OPTIONS, {}), **options}
+        _names.announce(options.get("name"), name)
         if inspect.iscoroutinefunction(method):
             return _retry_coroutine(lambda: method(*args, **kwargs), options)
         retries = 0
@@ -158,14 +177,17 @@ def method_fields(options: dict[str, Any]) -> dict[str, Any]:
     return fields
 
 
-def actor_class(user_class: Any) -> type:
+def actor_class(user_class: Any, max_pending_calls: int) -> type:
     """Return the subclass whose instances are the actors of a class."""
 
     def construct(self: Any, /, *args: Any, **kwargs: Any) -> None:
         try:
             started = user_class.__init__(self, *args, **kwargs)
+            if started is not None and worker.is_async():
+                _constructors.append(started)
+                return
             if started is not None:
-                _finish_constructor(started)
+                _run_on_new_loop(started)
         except Exception as e:
             raise ConstructorError(e) from e
         register_actor(self)
@@ -173,6 +195,7 @@ def actor_class(user_class: Any) -> type:
     constructor = (lambda self: None) if user_class.__init__ is object.__init__ else user_class.__init__
     members = {name: getattr(user_class, name) for name in ("__module__", "__qualname__", "__doc__")}
     members.update(__init__=_copy_interface(constructor, construct))
+    members.update(dict.fromkeys(_pending.declaring_names(max_pending_calls), _ActorMethods.__ray_ready__))
     for name in dir(user_class):
         method = inspect.getattr_static(user_class, name, None)
         options = vars(method).get(METHOD_OPTIONS) if inspect.isfunction(method) else None
@@ -203,14 +226,22 @@ def declared_retries(method_names: list[str], name: str) -> dict[str, int]:
     return {}
 
 
-def _finish_constructor(coroutine: Any) -> None:
-    """Run an ``async def __init__``, which cannot wait because the event loop is inside the constructor."""
-    try:
-        coroutine.send(None)
-    except StopIteration:
-        return
-    coroutine.close()
-    raise NotImplementedError(message("an `async def __init__` that waits"))
+async def _await_constructor(actor: Any) -> None:
+    if _constructors:
+        try:
+            await _constructors.pop()
+        except Exception as e:
+            raise ConstructorError(e) from e
+        register_actor(actor)
+
+
+def _run_on_new_loop(constructor: Any) -> None:
+    """Run the ``async def __init__`` of an actor that has no other async method. Its methods may use the loop again."""
+    import asyncio
+
+    loop = asyncio.new_event_loop()
+    asyncio.set_event_loop(loop)
+    loop.run_until_complete(constructor)
 
 
 def _adapter(*first: Any) -> Callable[..., Any]:

@@ -10,10 +10,11 @@ from typing import Any, Callable, NoReturn
 
 import yr
 from yr import apis, object_ref
-from yr.ray import _options, _placement, _session, _streaming, _wrappers
+from yr.ray import _options, _pending, _placement, _session, _streaming, _wrappers
 from yr.ray._errors import translate
 from yr.ray._ids import ActorID
 from yr.ray._objects import ObjectRef, converted
+from yr.ray._private import reconstructions
 from yr.ray._private.mixins import HandleMethods
 from yr.ray._unsupported import message
 from yr.ray._wrappers import exit_actor as exit_actor
@@ -30,28 +31,15 @@ class ActorClassInheritanceException(TypeError):
 class ActorMethod:
     """A method of an actor. It keeps the actor alive, as a handle does."""
 
-    def __init__(self, instance: yr.InstanceProxy, name: str, options: dict[str, Any]) -> None:
-        self._instance, self._method_name, self._options = instance, name, options
-        own = yr.InstanceProxy.get_method(instance, name)
-        target = _find_method(instance, _wrappers.ADAPTED + name) or own
-        self._invoke: Callable[..., Any] = target.invoke
-        own_adapter = _find_method(instance, _wrappers.ADAPTER + name)
-        if own_adapter:
-            options = {**_wrappers.declared_retries(dir(instance), name), **options}
-        if not options and not target.is_generator:
-            return
-        fields = _wrappers.method_fields(options)
-        if (retries := options.get("max_task_retries")) is not None:
-            fields["method_retry_times"] = math.inf if retries == -1 else retries
-        adapted_by_default = target is not own and options.get("num_returns") != "streaming"
-        if adapted_by_default or _wrappers.needs_adapter(own.is_generator, options):
-            adapter = own_adapter or _find_method(instance, _wrappers.ADAPTER)
-            adapter = adapter.with_options(**fields)
-            self._invoke = functools.partial(adapter.invoke, name, options)
-        elif own.is_generator:
-            self._invoke = _streaming.method_invoker(instance, name, options, fields)
-        else:
-            self._invoke = own.with_options(**fields).invoke
+    def __init__(
+        self, instance: yr.InstanceProxy, name: str, options: dict[str, Any], labels: dict[str, str] | None = None
+    ) -> None:
+        self._instance, self._method_name, self._options, self._actor_labels = instance, name, options, labels
+        self._invoke = _invoker(instance, name, options)
+        if all_labels := {**(labels or {}), **options.get("_labels", {})}:
+            self._invoke = reconstructions.labeled(self._invoke, all_labels)
+        if _find_method(instance, _pending.MARK):
+            self._invoke = _pending.limited(instance, self._invoke)
 
     def remote(self, /, *args: Any, **kwargs: Any) -> Any:
         """hot: start a call, and return its reference, a list of references, or a generator."""
@@ -63,7 +51,8 @@ class ActorMethod:
 
     def options(self, **options: Any) -> ActorMethod:
         """Return the method with some options changed."""
-        return ActorMethod(self._instance, self._method_name, {**self._options, **_method_options(options)})
+        changed = {**self._options, **_method_options(options)}
+        return ActorMethod(self._instance, self._method_name, changed, self._actor_labels)
 
     def _remote(self, args: Any = None, kwargs: Any = None, **options: Any) -> Any:
         return self.options(**options).remote(*(args or ()), **(kwargs or {}))
@@ -80,6 +69,28 @@ class ActorMethod:
         return ActorMethod, (self._instance, self._method_name, self._options)
 
 
+def _invoker(instance: yr.InstanceProxy, name: str, options: dict[str, Any]) -> Any:
+    """Return the function that starts a call of a method with some options."""
+    own = yr.InstanceProxy.get_method(instance, name)
+    target = _find_method(instance, _wrappers.ADAPTED + name) or own
+    own_adapter = _find_method(instance, _wrappers.ADAPTER + name)
+    if own_adapter:
+        options = {**_wrappers.declared_retries(dir(instance), name), **options}
+    if not options and not target.is_generator:
+        return target.invoke
+    fields = _wrappers.method_fields(options)
+    if (retries := options.get("max_task_retries")) is not None:
+        fields["method_retry_times"] = math.inf if retries == -1 else retries
+    adapter = own_adapter or _find_method(instance, _wrappers.ADAPTER)
+    adapted_by_default = target is not own and options.get("num_returns") != "streaming"
+    carries_name = adapter and options.get("name") and not own.is_generator
+    if adapted_by_default or _wrappers.needs_adapter(own.is_generator, options) or carries_name:
+        return _streaming.through_companion(own, adapter.with_options(**fields), name, options)
+    if own.is_generator:
+        return _streaming.method_invoker(instance, name, options, fields)
+    return own.with_options(**fields).invoke
+
+
 def _find_method(instance: yr.InstanceProxy, name: str) -> Any:
     try:
         return yr.InstanceProxy.get_method(instance, name)
@@ -92,13 +103,14 @@ class ActorHandle(HandleMethods):
 
     __class_getitem__ = classmethod(GenericAlias)  # type: ignore[var-annotated]
 
-    def __init__(self, instance: yr.InstanceProxy) -> None:
+    def __init__(self, instance: yr.InstanceProxy, labels: dict[str, str] | None = None) -> None:
         self._yr_instance = instance
+        self._yr_labels = labels  # the option _labels, which only the creator's handle knows
 
     def __getattr__(self, name: str) -> ActorMethod:
         if name == "_yr_instance":
             raise AttributeError(name)
-        found = vars(self)[name] = ActorMethod(self._yr_instance, name, {})
+        found = vars(self)[name] = ActorMethod(self._yr_instance, name, {}, self._yr_labels)
         return found
 
     @property
@@ -149,9 +161,10 @@ class ActorClass:
                 raise ValueError("get_if_exists needs a name")
             with contextlib.suppress(ValueError):
                 return get_actor(name, namespace)
-        instance = self._yr_class().with_options(**_instance_fields(options)).invoke(*args, **kwargs)
+        yr_class = self._yr_class(max(0, options.get("max_pending_calls") or 0))
+        instance = yr_class.with_options(**_instance_fields(options)).invoke(*args, **kwargs)
         if name is None or not yr.InstanceProxy.existed(instance):
-            return ActorHandle(instance)
+            return ActorHandle(instance, options.get("_labels"))
         del instance  # a traceback must not keep the other actor alive
         if options.get("get_if_exists"):
             return get_actor(name, namespace)
@@ -193,7 +206,9 @@ class ActorClass:
     def __setstate__(self, state: tuple[type, dict[str, Any]]) -> None:
         self.__ray_actor_class__, self._default_options = state
         # This waits for the first actor, because a class is still empty while a cycle through it is unpickled.
-        self._yr_class: Callable[[], Any] = functools.cache(lambda: apis.instance(_wrappers.actor_class(state[0])))
+        self._yr_class: Callable[[int], Any] = functools.cache(
+            lambda max_pending_calls: apis.instance(_wrappers.actor_class(state[0], max_pending_calls))
+        )
 
 
 def _instance_fields(options: dict[str, Any]) -> dict[str, Any]:

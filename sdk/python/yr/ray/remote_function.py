@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import copy
+import functools
 import inspect
 import math
 from types import GenericAlias
@@ -11,10 +13,12 @@ import yr
 from yr import object_ref
 from yr.ray import _options, _placement, _session, _streaming, _wrappers
 from yr.ray._objects import ObjectRef, converted
+from yr.ray._private import reconstructions
 from yr.ray._unsupported import message
 
 _DEFAULT_RETRIES = 3
 _MAX_VARIANTS = 256  # results of options() that one function caches
+_ONE_POLARS_THREAD = {"POLARS_MAX_THREADS": "1"}
 _YrObjectRef = object_ref.ObjectRef
 
 
@@ -51,7 +55,12 @@ class RemoteFunction:
             if len(self._variants) >= _MAX_VARIANTS:
                 self._variants.clear()
             self._variants[key] = variant
-        return variant
+        if "name" not in options or options["name"] == variant._default_options["name"]:
+            return variant
+        renamed = copy.copy(variant)  # Some programs name each call, which must not cost a conversion of the options.
+        renamed._default_options = {**variant._default_options, **_options.checked("tasks", {"name": options["name"]})}
+        renamed._proxies, renamed._converter = self._proxies, variant
+        return renamed
 
     def _remote(self, args: Any = None, kwargs: Any = None, **options: Any) -> Any:
         return self.options(**options).remote(*(args or ()), **(kwargs or {}))
@@ -61,8 +70,33 @@ class RemoteFunction:
         raise NotImplementedError(message("ray.dag"))
 
     def _bind(self) -> None:
-        """Convert the options for the current session."""
+        """Make ``_invoke`` for the current session."""
         session, options = _session.ensure(), self._default_options
+        variables = self._variables_set_by_call(session)
+        converter = self._converter or self
+        if converter._converted[0] is not session:
+            converter._converted = session, self._convert({**options, "runtime_env": None} if variables else options)
+        invoke = converter._converted[1]
+        if options.get("name") or variables:
+            invoke = functools.partial(invoke, **{_wrappers.CALL_SETTINGS: (options.get("name"), variables)})
+        if labels := options.get("_labels"):
+            invoke = reconstructions.labeled(invoke, labels)
+        self._invoke = invoke
+        self._bound_to: object = session
+
+    def _variables_set_by_call(self, session: _session.Session) -> dict[str, str]:
+        """Return the variables that replace the ``runtime_env`` of Ray Data's reducers.
+
+        Data's mappers set the same variable in their shared workers. With an environment of their own, the reducers
+        would need a second template, and would replace the mappers' workers at each stage.
+        """
+        is_of_data = str(self._function.__module__).startswith("ray.data._internal.")
+        only_limits_threads = self._default_options.get("runtime_env") == {"env_vars": _ONE_POLARS_THREAD}
+        is_inherited = _ONE_POLARS_THREAD.keys() & session.runtime_env.get("env_vars", {})
+        return _ONE_POLARS_THREAD if is_of_data and only_limits_threads and not is_inherited else {}
+
+    def _convert(self, options: dict[str, Any]) -> Any:
+        """Return the ``invoke`` of yr's function with these options."""
         num_returns = options.get("num_returns")
         retries = _DEFAULT_RETRIES if options.get("max_retries") is None else options["max_retries"]
         streams = _wrappers.is_generator(self._function) and num_returns in (None, "streaming")
@@ -82,8 +116,7 @@ class RemoteFunction:
         def in_turns(*args: Any, **kwargs: Any) -> Any:
             return calls[next(_placement.turns) % len(calls)](*args, **kwargs)
 
-        self._invoke = calls[0] if len(calls) == 1 else in_turns
-        self._bound_to: object = session
+        return calls[0] if len(calls) == 1 else in_turns
 
     def _proxy(self) -> Any:
         """Return yr's function. Variants share it, so that the code is pickled and loaded once."""
@@ -111,3 +144,5 @@ class RemoteFunction:
         self.__name__, self.__doc__ = self._function.__name__, self._function.__doc__
         self._variants: dict[Any, RemoteFunction] = {}
         self._bound_to = False  # the session that _invoke was made for
+        self._converted: tuple[Any, Any] = None, None  # a session, and the result of _convert for it
+        self._converter: RemoteFunction | None = None  # a variant with another name, whose _converted this one uses

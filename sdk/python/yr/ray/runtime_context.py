@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import os
+import time
 from typing import Any
 
 import yr
 from yr import apis, worker
-from yr.ray import _session
+from yr.ray import _names, _session
 from yr.ray._cluster import nodes
 from yr.ray._ids import ActorID, JobID, NodeID, PlacementGroupID, TaskID, WorkerID
 from yr.ray._unsupported import message
@@ -105,10 +106,34 @@ class RuntimeContext:
         """Return the ID of the running call, if there is one."""
         return task.hex() if (task := self.task_id) else None
 
-    def get_task_name(self) -> None:
-        """Return None, because yr.ray keeps no names of calls. Ray Train asks for each record that it logs."""
+    def get_task_name(self) -> str | None:
+        """Return the running call's option ``name``, or else ``function`` or ``Class.method``."""
+        return _names.task_name()
 
-    get_task_function_name = get_task_name
+    def get_task_function_name(self) -> str | None:
+        """Return the running call's function or method, with its module."""
+        return _names.function_name()
+
+    def is_canceled(self) -> bool:
+        """Return whether the running call was cancelled. Raises ``RuntimeError`` in a driver or an async actor."""
+        if not worker.is_worker():
+            raise RuntimeError("is_canceled is only available in a worker; call it in a task or a method")
+        if worker.is_async():
+            raise RuntimeError("is_canceled is not supported in an async actor; catch asyncio.CancelledError")
+        return worker.is_cancelled()
+
+    def get_temp_dir(self) -> str:
+        """Return the folder under which Ray's libraries keep their files on this node."""
+        return str(self.worker.node.get_temp_dir_path())
+
+    def get_session_name(self) -> str:
+        """Return a name that all programs of this cluster share. The first one that asks chooses it."""
+        from yr.ray.experimental.internal_kv import _internal_kv_get, _internal_kv_put
+
+        while not (name := _internal_kv_get("session_name", namespace="session")):
+            new = time.strftime(f"session_%Y-%m-%d_%H-%M-%S_{os.urandom(4).hex()}")
+            _internal_kv_put("session_name", new, overwrite=False, namespace="session")
+        return name.decode()
 
     def get_actor_id(self) -> str | None:
         """Return the ID of this actor, if the process is one."""

@@ -113,12 +113,15 @@ class _Node:
         """The number of rotated logs that Serve keeps."""
         return int(os.environ.get("RAY_ROTATION_BACKUP_COUNT", "5"))
 
-    def get_session_dir_path(self) -> str:
+    def get_temp_dir_path(self) -> str:
         own = Path(os.environ.get("RAY_TMPDIR") or tempfile.gettempdir(), f"yr-ray-{os.getuid()}")
         own.mkdir(0o700, parents=True, exist_ok=True)
         if own.lstat().st_uid != os.getuid():
             raise PermissionError(f"{own} belongs to another user; set RAY_TMPDIR to a folder of your own")
-        session = own / apis.get_job_id()
+        return str(own)
+
+    def get_session_dir_path(self) -> str:
+        session = Path(self.get_temp_dir_path(), apis.get_job_id())
         (session / "logs").mkdir(parents=True, exist_ok=True)
         return str(session)
 
