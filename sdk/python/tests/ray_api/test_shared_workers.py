@@ -1,11 +1,11 @@
-"""Tasks that differ only in memory."""
+"""Tasks that share workers although their options differ."""
 
 import os
 
 import pytest
 from node import until
 
-from . import call, only_yr, ray
+from . import call, only_yr, ray, strategies
 
 pytestmark = [only_yr, pytest.mark.usefixtures("node")]
 
@@ -39,3 +39,9 @@ def test_the_reducers_of_ray_data_have_the_environment_of_its_mappers(origin, sh
     threads, env = ray.get(ray.remote(runtime_env={"env_vars": {"POLARS_MAX_THREADS": "1"}})(reduce).remote())
     assert threads == "1"
     assert (env == ray.get_runtime_context().runtime_env) == shares
+
+
+def test_a_preference_for_the_only_node_needs_no_other_worker():
+    task = call.options(resources={"ssd": 2})  # so that there is only one worker
+    here = strategies.NodeAffinitySchedulingStrategy(ray.get_runtime_context().get_node_id(), soft=True)
+    assert ray.get(task.remote(os.getpid)) == ray.get(task.options(scheduling_strategy=here).remote(os.getpid))

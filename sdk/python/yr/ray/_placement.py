@@ -53,7 +53,12 @@ def alternatives(options: dict[str, Any], default_cpus: int, **actor: Any) -> li
         child.captures_children = parent.captures_children if captures is None else captures
         fields["resource_group_options"] = group._options_for(strategy.placement_group_bundle_index, resources)
     elif isinstance(strategy, strategies.NodeAffinitySchedulingStrategy):
-        (preferences[0] if strategy.soft else required).append(_on_nodes([_node_name(strategy.node_id)]))
+        node_name = _node_name(strategy.node_id)
+        if not strategy.soft:
+            required.append(_on_nodes([node_name]))
+        elif child.is_actor or [node.id for node in _cluster.live_nodes()] != [node_name]:
+            # Tasks that prefer the only node get no rule, so they share the workers of other tasks.
+            preferences = [[_on_nodes([node_name])]]
         fields["wait_for_node"] = bool(strategy.soft)
     elif isinstance(strategy, strategies.NodeLabelSchedulingStrategy):
         required += _conditions(strategy.hard)
