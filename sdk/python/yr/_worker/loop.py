@@ -27,7 +27,6 @@ class Loop(Beside):
         self._tasks = tasks
         self._page = page
         self._free = n
-        self._withheld = 0  # the rest of _free while the constructor runs, which may await something
         self._start_scheduled = False
         self._loop = new_event_loop()
         self._running: dict[Any, Any] = {}  # future -> identifier of its task; also keeps the futures alive
@@ -106,8 +105,6 @@ class Loop(Beside):
                 break
             self._page[0] = max(self._page[0], task[0])
             self._free -= 1
-            if task[7] & wire.FLAG_CONSTRUCT:
-                self._withheld, self._free = self._free, 0
             # A future for every task, so that all of them start in the order of their delivery.
             job = asyncio.ensure_future(self._run(task), loop=self._loop)
             self._running[job] = task[1]
@@ -154,7 +151,6 @@ class Loop(Beside):
     def _ended(self, job: asyncio.Future[Any]) -> None:
         self._cancelled.discard(self._running.pop(job))
         self._waiting.pop(job, None)
-        self._free += 1 + self._withheld
-        self._withheld = 0
+        self._free += 1
         self._start()
         self._session.flush()

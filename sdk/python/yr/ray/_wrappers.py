@@ -184,7 +184,7 @@ def actor_class(user_class: Any, max_pending_calls: int) -> type:
         try:
             started = user_class.__init__(self, *args, **kwargs)
             if started is not None and worker.is_async():
-                _constructors.append(started)
+                _defer_constructor(started)
                 return
             if started is not None:
                 _run_on_new_loop(started)
@@ -224,6 +224,11 @@ def declared_retries(method_names: list[str], name: str) -> dict[str, int]:
         if companion.startswith(f"{_RETRIES}{name}="):
             return {"max_task_retries": int(companion.rpartition("=")[2])}
     return {}
+
+
+def _defer_constructor(constructor: Any) -> None:
+    """Keep a constructor for the event loop. The caller is pickled by value, and would get a copy of the list."""
+    _constructors.append(constructor)
 
 
 async def _await_constructor(actor: Any) -> None:
