@@ -256,6 +256,38 @@ def serve_scales(folder):
     serve.shutdown()
 
 
+def serve_loses_a_node(folder):
+    import requests
+    from ray import serve
+    from ray.cluster_utils import Cluster
+
+    @serve.deployment(num_replicas=2, health_check_period_s=1)
+    def where(request):
+        return ray.get_runtime_context().get_node_id()
+
+    def await_answers_from(*nodes):
+        missing = {node.node_id for node in nodes}
+
+        def ask():
+            with contextlib.suppress(ray.exceptions.RayActorError):  # a request may be sent to the lost replica
+                missing.discard(handle.remote(None).result())
+            return not missing
+
+        until(ask)
+        until(lambda: requests.get("http://127.0.0.1:8000", timeout=60).text in {node.node_id for node in nodes})
+
+    ray.shutdown()
+    cluster = Cluster(True, True, head_node_args={"num_cpus": 0, "include_dashboard": False})
+    kept, lost = cluster.add_node(num_cpus=1), cluster.add_node(num_cpus=1)
+    serve.start(proxy_location="HeadOnly")  # the nodes share one machine's ports
+    handle = serve.run(where.bind())
+    await_answers_from(kept, lost)
+    cluster.remove_node(lost, allow_graceful=False)
+    await_answers_from(kept, cluster.add_node(num_cpus=1))
+    serve.shutdown()
+    ray.shutdown()
+
+
 def util_joblib_and_dask(folder):
     import dask.array
     import joblib

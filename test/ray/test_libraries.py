@@ -8,8 +8,8 @@ IN_ALL_RELEASES = (
     "util_collective", "util_joblib_and_dask",
 )  # fmt: skip
 IN_THE_NEWEST = (
-    "fugue_transform", "serve_outlives_its_program", "smallpond_query", "train_two_workers", "tune_crash",
-    "tune_early_stopping", "verl_single_controller",
+    "fugue_transform", "serve_loses_a_node", "serve_outlives_its_program", "smallpond_query", "train_two_workers",
+    "tune_crash", "tune_early_stopping", "verl_single_controller",
 )  # fmt: skip
 CASES = [
     ("serve_demands_a_token", "yr", sides.RELEASES[-1]),
