@@ -14,8 +14,8 @@ import (
 
 // Positions on the progress page; see docs/wire.md.
 const (
-	readsCopiesOffset = 18
 	copiesEndOffset   = 24
+	readsCopiesOffset = 32
 	copiesOffset      = 64
 	copiesLimit       = 4096
 )

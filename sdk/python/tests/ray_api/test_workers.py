@@ -146,6 +146,26 @@ def test_a_crash_does_not_fail_earlier_calls(sizes):
     assert ray.get(earlier) == list(map(bytes, sizes))
 
 
+@only_yr
+def test_a_crash_does_not_lose_results_that_wait_for_a_batch(tmp_path):
+    def crash_if_results_are_unsent():
+        from yr._core.current import current
+
+        if current().session.out:
+            path.write_text(ray.get_runtime_context().get_task_id())
+            os._exit(1)
+
+    path = tmp_path / "crashed"
+    actor = Runner.remote()
+    actor.run.remote(until, (tmp_path / "submitted").exists)
+    refs = [actor.run.remote(crash_if_results_are_unsent) for _ in range(500)]
+    (tmp_path / "submitted").touch()
+    with pytest.raises(errors.ActorDiedError):
+        ray.get(refs[-1])
+    crashed = [ref.task_id().hex() for ref in refs].index(path.read_text())
+    assert ray.get(refs[:crashed]) == [None] * crashed
+
+
 def test_each_concurrency_group_has_its_own_event_loop(tmp_path):
     @ray.remote(concurrency_groups={"io": 2}, runtime_env=STRICT)
     class Server:

@@ -84,7 +84,7 @@ class Serial:
                     since = now
                     session.arm()
                 elif now - since > FLUSH_AFTER:
-                    session.flush()
+                    (self._unsent.send if tasks.keep_results else session.flush)()
                     since = 0.0
             run(task)
             self._running = None

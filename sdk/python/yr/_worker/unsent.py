@@ -11,7 +11,7 @@ from yr._core import wire
 from yr._core.session import Session
 
 # Positions on the page; see docs/wire.md.
-_DAEMON_READS, _END_WORD, _START, _LIMIT = 18, 3, 64, 4096
+_DAEMON_READS, _END_WORD, _START, _LIMIT = 32, 3, 64, 4096
 _KIND, _VALUES = slice(4, 6), slice(36, 44)  # of a frame: its type and flags, and the number and kind of its values
 _PLAIN = wire.result(bytes(20), [(b"", ())])  # one inline value without references
 _PLAIN_KIND, _PLAIN_VALUES = _PLAIN[_KIND], _PLAIN[_VALUES]
@@ -43,9 +43,9 @@ class UnsentResults:
                 self._last = frame
                 return
         if queued or session.writing:
-            self._send()
+            self.send()
 
-    def _send(self) -> None:
+    def send(self) -> None:
         """Write all queued frames to the socket, and empty the page."""
         session = self._session
         session.flush()
