@@ -16,7 +16,10 @@ from yr.exception import YRRuntimeError
 if TYPE_CHECKING:
     from yr._worker.tasks import Tasks
 
-__all__ = ["call_id", "configure", "is_worker", "reply_to_yields", "requested_memory", "resume", "retire"]
+__all__ = [
+    "call_id", "call_target", "configure", "is_async", "is_cancelled", "is_worker", "reply_to_yields",
+    "requested_memory", "resume", "retire",
+]  # fmt: skip
 
 
 def is_worker() -> bool:
@@ -29,7 +32,7 @@ def configure(
     exact_results: bool = False,
     reuse_after_error: bool = False,
     exit_is_crash: bool = False,
-    send_at_once: bool = False,
+    keep_results: bool = False,
     methods_of_class: bool = False,
 ) -> None:
     """Change how this worker treats the outcome of all later calls.
@@ -39,15 +42,15 @@ def configure(
         reuse_after_error: keep a function's worker after an exception. By default a new process replaces it.
         exit_is_crash: let ``SystemExit`` end the process without answering the call, so that retries and restarts
             apply as after a crash.
-        send_at_once: send each result before the next call starts, so that a crash in that call cannot lose it. By
-            default, a worker that runs one call at a time collects the results of short calls.
+        keep_results: send each result or copy it to shared memory before the next call starts, so that a crash in
+            that call cannot lose it. This is for workers that run one call at a time, and send results in batches.
         methods_of_class: call the class's method even if the instance has an attribute of the same name.
 
     Raises:
         YRRuntimeError: this process is not a worker.
     """
     tasks = _tasks("configure")
-    tasks.send_at_once, tasks.methods_of_class = send_at_once, methods_of_class
+    tasks.keep_results, tasks.methods_of_class = keep_results, methods_of_class
     tasks.runtime.encode_result = serialization.encode_exact if exact_results else serialization.encode
     tasks.reuse_after_error, tasks.exit_is_crash = reuse_after_error, exit_is_crash
 
@@ -74,6 +77,33 @@ def call_id() -> str | None:
     """Return the ID of the running call, which is also the ID of its first result, or None outside of a call."""
     running = _tasks("call_id").current_call() if is_worker() else None
     return running.decode() if running else None
+
+
+def call_target() -> tuple[Any, str] | None:
+    """Return the running call's function and "", or its class and its method's name, or None outside of a call."""
+    return _tasks("call_target").call_target() if is_worker() else None
+
+
+def is_async() -> bool:
+    """Return whether this process is an instance whose methods run on an event loop."""
+    assignment = getattr(current(), "assignment", None)
+    return bool(assignment and assignment["instance_id"] and assignment["options"]["is_async"])
+
+
+def is_cancelled() -> bool:
+    """Return whether the running call was asked to stop. After True, it ends as cancelled even if it returns a value.
+
+    This is for methods that run in threads, which cannot be interrupted. A coroutine gets a ``CancelledError`` instead.
+
+    Raises:
+        YRRuntimeError: this process is not a worker.
+    """
+    tasks = _tasks("is_cancelled")
+    running = tasks.current_call()
+    if running is None or running not in tasks.cancel_requests:
+        return False
+    tasks.noticed_cancels.add(running)
+    return True
 
 
 def requested_memory() -> float | None:

@@ -3,6 +3,7 @@
 import asyncio
 import gc
 import os
+import signal
 import threading
 import time
 
@@ -56,6 +57,28 @@ def test_children_end_with_an_actor(tmp_path, end):
         ray.get(task)
     assert ray.get(detached.run.remote(os.getpid)) == detached_pid
     ray.kill(detached)
+
+
+def test_children_end_with_a_crashed_task(tmp_path):
+    def parent():
+        children = Runner.remote().run.remote(spin, tmp_path / "actor"), call.remote(spin, tmp_path / "task")
+        spin(tmp_path / "parent")
+        return children
+
+    result = call.options(runtime_env=STRICT, max_retries=0).remote(parent)
+    pids = [spinning_process(tmp_path / name) for name in ("parent", "actor", "task")]
+    os.kill(pids[0], signal.SIGKILL)
+    with pytest.raises(errors.WorkerCrashedError):
+        ray.get(result)
+    until(lambda: not any(map(is_running, pids)))
+
+
+@only_yr
+def test_children_outlive_the_worker_of_a_finished_task():
+    parent = ray.remote(max_calls=1, runtime_env=STRICT)(lambda: (os.getpid(), Runner.remote()))
+    pid, child = ray.get(parent.remote())
+    until(lambda: not is_running(pid))
+    assert ray.get(child.run.remote(int)) == 0
 
 
 @only_yr
@@ -114,12 +137,33 @@ def test_terminate_runs_the_shutdown_hook_once(attempt, threads):
 
 
 @only_yr  # Ray sends results from another thread, so it can lose one too.
-def test_a_crash_does_not_fail_earlier_calls():
+@pytest.mark.parametrize("sizes", [[1] * 20, [*range(300)], [1, 5000, 1, 200_000, 1, 1]], ids=["few", "many", "large"])
+def test_a_crash_does_not_fail_earlier_calls(sizes):
     actor = Runner.remote()
-    *earlier, crash = [*(actor.run.remote(int, n) for n in range(20)), actor.run.remote(os._exit, 1)]
+    *earlier, crash = [*(actor.run.remote(bytes, size) for size in sizes), actor.run.remote(os._exit, 1)]
     with pytest.raises(errors.ActorDiedError):
         ray.get(crash)
-    assert ray.get(earlier) == list(range(20))
+    assert ray.get(earlier) == list(map(bytes, sizes))
+
+
+@only_yr
+def test_a_crash_does_not_lose_results_that_wait_for_a_batch(tmp_path):
+    def crash_if_results_are_unsent():
+        from yr._core.current import current
+
+        if current().session.out:
+            path.write_text(ray.get_runtime_context().get_task_id())
+            os._exit(1)
+
+    path = tmp_path / "crashed"
+    actor = Runner.remote()
+    actor.run.remote(until, (tmp_path / "submitted").exists)
+    refs = [actor.run.remote(crash_if_results_are_unsent) for _ in range(500)]
+    (tmp_path / "submitted").touch()
+    with pytest.raises(errors.ActorDiedError):
+        ray.get(refs[-1])
+    crashed = [ref.task_id().hex() for ref in refs].index(path.read_text())
+    assert ray.get(refs[:crashed]) == [None] * crashed
 
 
 def test_each_concurrency_group_has_its_own_event_loop(tmp_path):

@@ -20,6 +20,7 @@ from yr._core.session import Session
 from yr._core.switching import SWITCHES_ANYWHERE, RLock
 
 from .tasks import Tasks
+from .unsent import UnsentResults
 
 if TYPE_CHECKING:
     import asyncio
@@ -40,12 +41,14 @@ class Serial:
         self._session = runtime.session
         self._tasks = tasks
         self._page = page
+        self._unsent = UnsentResults(runtime.session, page)
         self._running: tuple | None = None  # the task
         self._last_cancelled = b""  # the ID of the last task that was marked as running when its CANCEL came
         self._lock = RLock()
         self._waiting = 0  # threads that wait
         tasks.serial = True
         tasks.current_call = lambda: next(iter(self.running()), None)
+        tasks.current_target = lambda: task[2:4] if (task := self._running) else None
         page[CHECKS_FENCE] = 0x101  # both bytes
         self._session.busy = lambda: self._running
         runtime.blocking = self._blocked
@@ -73,13 +76,15 @@ class Serial:
             if page[FENCE]:
                 self._give_back(task)
                 return
+            if tasks.keep_results:
+                self._unsent.protect()
             if out:
                 now = time.monotonic()
-                if not since and not tasks.send_at_once:
+                if not since:
                     since = now
                     session.arm()
                 elif now - since > FLUSH_AFTER:
-                    session.flush()
+                    (self._unsent.send if tasks.keep_results else session.flush)()
                     since = 0.0
             run(task)
             self._running = None
@@ -196,6 +201,7 @@ class Pool(Beside):
         self._told = False  # the agent knows that every running task waits
         self._mine = threading.local()
         tasks.current_call = lambda: getattr(self._mine, "call", None)
+        tasks.current_target = lambda: getattr(self._mine, "target", None)
         runtime.blocking = self._blocked
         while not lazy and self._add_thread():
             pass
@@ -269,7 +275,7 @@ class Pool(Beside):
                 return
             if done is not None:
                 session.arm()
-            done, self._mine.call = task[0], task[1]
+            done, self._mine.call, self._mine.target = task[0], task[1], task[2:4]
             tasks.run(task)
             del task
             if tasks.failed:

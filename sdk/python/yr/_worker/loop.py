@@ -16,6 +16,7 @@ from .tasks import Tasks
 
 # The task of an event loop that this code runs for; inherited by the asyncio tasks that it starts.
 _job: contextvars.ContextVar[Any] = contextvars.ContextVar("yr_job", default=None)
+_target: contextvars.ContextVar[Any] = contextvars.ContextVar("yr_target", default=None)  # see Tasks.current_target
 
 
 class Loop(Beside):
@@ -33,6 +34,7 @@ class Loop(Beside):
         self._cancelled: set[bytes] = set()  # IDs of the running tasks that their callers have cancelled
         self._reported_blocked = False  # the agent knows that every running task waits
         tasks.current_call = lambda: self._running.get(_job.get())
+        tasks.current_target = _target.get
         runtime.awaiting = self._awaiting
         threading.Thread(target=self._serve, name="yr-loop", daemon=True).start()
 
@@ -115,6 +117,7 @@ class Loop(Beside):
                 await self._run((*task[:7], task[7] & ~wire.FLAG_TRACED))
             return
         _job.set(asyncio.current_task())
+        _target.set(task[2:4])
         tasks = self._tasks
         if task[1] in self._cancelled:
             tasks.cancelled(task)
@@ -123,6 +126,8 @@ class Loop(Beside):
         try:
             if construct:
                 value = tasks.construct(task)
+                if finish := getattr(type(value), "__yr_async_init__", None):
+                    await finish(value)
             else:
                 function = tasks.method(task[3])
                 args, kwargs = tasks.arguments(task)
