@@ -159,7 +159,7 @@ func exhaust(t *testing.T, capacity uint64) uint64 {
 		require.NoError(t, err)
 		m, err := unix.Mmap(int(f.Fd()), 0, int(l.Size), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED) //nolint:gosec // a few MiB
 		require.NoError(t, err)
-		for i := 0; i < len(m); i += pageSize {
+		for i := 0; i < len(m); i += os.Getpagesize() {
 			m[i] = 1
 		}
 		require.NoError(t, unix.Munmap(m))

@@ -3,7 +3,10 @@ package store
 // Segment sizes. Few of them, so that a freed segment is likely to fit the next
 // lease and its warm pages are used again.
 
-import "math/bits"
+import (
+	"math/bits"
+	"os"
+)
 
 const (
 	kib = 1 << 10
@@ -18,9 +21,10 @@ const (
 	// MaxSlab is the largest segment that is leased ahead of need; a larger blob
 	// gets a segment of its own.
 	MaxSlab = 64 * mib
-
-	pageSize = 4 * kib
 )
+
+// pageSize is the unit in which the kernel maps and frees memory: 4, 16 or 64 KiB on arm64.
+var pageSize = uint64(os.Getpagesize()) //nolint:gosec // it is positive
 
 // class rounds size up to a segment size: from 1 MiB on four steps to each doubling
 // (1, 1.25, 1.5, 1.75, 2, 2.5 ... MiB), so that at most a fifth of a segment made

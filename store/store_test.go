@@ -233,13 +233,14 @@ func TestAnEndedSessionsBlobsLiveOnAndTheRestIsGivenBack(t *testing.T) {
 	require.Equal(t, uint64(32*mib), x.pages())
 	x.EndHolder(alice)
 	x.tick()
-	require.Equal(t, uint64(2*3*pageSize), x.pages(), "only the pages of the two blobs are left")
-	require.Equal(t, uint64(2*3*pageSize), x.charged, "and only they are counted")
+	perBlob := (p.Length/pageSize + 1) * pageSize
+	require.Equal(t, 2*perBlob, x.pages(), "only the pages of the two blobs are left")
+	require.Equal(t, 2*perBlob, x.charged, "and only they are counted")
 
 	_, ok := x.Free(p)
 	require.False(t, ok, "there is no lessee to tell")
 	x.tick()
-	require.Equal(t, uint64(3*pageSize), x.pages())
+	require.Equal(t, perBlob, x.pages())
 	b, err := x.Read(q)
 	require.NoError(t, err)
 	require.Equal(t, fill(10_000), string(b))
