@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"yr/agent/route"
+	"yr/pkg/kernel"
 	"yr/pkg/yr"
 )
 
@@ -21,29 +22,18 @@ func (a *Agent) watch(s *route.Session, pid int) (forget func()) {
 	if pid == 0 { // on another machine: its line tells
 		return func() { a.sessions.remove(s.ID(), pid) }
 	}
-	fd, err := unix.PidfdOpen(pid, unix.PIDFD_NONBLOCK)
+	process, err := kernel.OpenProcess(pid)
 	if err != nil { // another pid namespace: the connection alone tells
 		return func() { a.sessions.remove(s.ID(), pid) }
 	}
-	f := os.NewFile(uintptr(fd), "pidfd")
-	rc, err := f.SyscallConn()
-	if err != nil {
-		_ = f.Close()
-		return func() { a.sessions.remove(s.ID(), pid) }
-	}
 	a.wg.Go(func() {
-		err := rc.Read(func(fd uintptr) bool {
-			p := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}} //nolint:gosec // a descriptor
-			n, err := unix.Poll(p, 0)
-			return n > 0 || err != nil && !errors.Is(err, unix.EINTR)
-		})
-		if err == nil { // not closed by forget: the process is gone
+		if process.Wait() == nil { // not closed by forget: the process is gone
 			a.router.Leave(s, errors.New("its process died"))
 		}
 	})
 	return func() {
 		a.sessions.remove(s.ID(), pid)
-		_ = f.Close()
+		_ = process.Close()
 	}
 }
 

@@ -4,9 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 
-	"golang.org/x/sys/unix"
+	"yr/pkg/kernel"
 )
 
 // Why a daemon ends.
@@ -40,42 +39,32 @@ func (d *Daemon) ended(asked context.Context) context.Context {
 }
 
 // watchOwner returns a channel that is closed when the owner has ended, nil
-// without an owner. The parent keeps the pidfd, so that a restarted daemon does
+// without an owner. The parent keeps its descriptor, so that a restarted daemon does
 // not take a recycled PID for its owner.
 func (d *Daemon) watchOwner() (<-chan struct{}, error) {
 	pid := d.plan.OwnerPID
 	if pid == 0 {
 		return nil, nil
 	}
-	f, ok := d.child.File("owner")
-	if !ok {
-		fd, err := unix.PidfdOpen(pid, unix.PIDFD_NONBLOCK)
-		if err != nil {
+	var owner *kernel.Process
+	if f, ok := d.child.File("owner"); ok {
+		owner = kernel.ProcessFromFile(f)
+	} else {
+		var err error
+		if owner, err = kernel.OpenProcess(pid); err != nil {
 			return nil, fmt.Errorf("%w (pid %d: %w)", errOwnerGone, pid, err)
 		}
-		f = os.NewFile(uintptr(fd), "owner")
-		if err := d.child.Keep("owner", f); err != nil {
-			_ = f.Close()
+		if err := d.child.Keep("owner", owner.File()); err != nil {
+			_ = owner.Close()
 			return nil, err
 		}
 	}
-	raw, err := f.SyscallConn()
-	if err != nil {
-		_ = f.Close()
-		return nil, err
-	}
-	d.closers = append(d.closers, closer{"owner", func(context.Context) error { return f.Close() }})
+	d.closers = append(d.closers, closer{"owner", func(context.Context) error { return owner.Close() }})
 	gone := make(chan struct{})
 	d.running.Go(func() {
-		if raw.Read(hasEnded) == nil { // an error says that the file was closed
+		if owner.Wait() == nil { // an error says that the file was closed
 			close(gone)
 		}
 	})
 	return gone, nil
-}
-
-// hasEnded reports whether the process behind a pidfd has ended.
-func hasEnded(pidfd uintptr) bool {
-	n, err := unix.Poll([]unix.PollFd{{Fd: int32(pidfd), Events: unix.POLLIN}}, 0) //nolint:gosec // a descriptor
-	return n > 0 || err != nil && err != unix.EINTR
 }

@@ -12,6 +12,7 @@ import (
 
 	"yr/agent/launch/cgroup"
 	"yr/agent/launch/container"
+	"yr/pkg/kernel"
 	"yr/pkg/userns"
 	"yr/pkg/yr"
 )
@@ -88,12 +89,19 @@ func (l *Launcher) probe(ctx context.Context, options yr.Container) error {
 // FindContainment sets Cgroups, which the caller must close, and leaves only the usable ones in Containers.Runtimes.
 func (o *Options) FindContainment(dataDir string) {
 	c := &o.Containers
-	var err error
-	if o.Cgroups, err = openCgroups(dataDir, o.Limits.Cgroups); err != nil {
-		c.Runtimes, c.Unavailable = nil, fmt.Errorf("workers get no cgroups: %w", err)
-		return
+	var noCgroups error
+	o.Cgroups, noCgroups = openCgroups(dataDir, o.Limits.Cgroups)
+	oldKernel := kernel.CheckContainers(userns.Rootless())
+	switch {
+	case noCgroups != nil && oldKernel != nil:
+		c.Runtimes, c.Unavailable = nil, fmt.Errorf("workers get no cgroups: %w. Also, %w", noCgroups, oldKernel)
+	case noCgroups != nil:
+		c.Runtimes, c.Unavailable = nil, fmt.Errorf("workers get no cgroups: %w", noCgroups)
+	case oldKernel != nil:
+		c.Runtimes, c.Unavailable = nil, oldKernel
+	default:
+		c.Runtimes, c.Unavailable = container.Runtimes(c.Runtimes)
 	}
-	c.Runtimes, c.Unavailable = container.Runtimes(c.Runtimes)
 }
 
 func openCgroups(dataDir string, enabled bool) (*cgroup.Tree, error) {

@@ -14,6 +14,7 @@ import (
 	"yr/agent/launch/cgroup"
 	"yr/agent/launch/language"
 	"yr/agent/launch/layer"
+	"yr/pkg/kernel"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )
@@ -32,7 +33,7 @@ type Exit struct {
 }
 
 // A worker is a process that hosts user code, or will. Launcher.mu guards it;
-// pidfd is closed by the goroutine that watches it.
+// process is closed by the goroutine that watches it.
 type worker struct {
 	uploads  []string // the unpacked uploads that it uses
 	spec     Spec
@@ -40,7 +41,7 @@ type worker struct {
 	template *template          // nil if it is a program of its own, adopted, or while what it needs is being made
 	cancel   context.CancelFunc // of making that; nil: nothing is being made
 	pid      int                // 0 until it is forked
-	pidfd    *os.File
+	process  *kernel.Process
 	killed   bool      // by us: no out-of-memory killer is suspected
 	enrol    sync.Once // in the roll, before it has a process
 	why      string    // it was killed, for its exit
@@ -63,21 +64,17 @@ type worker struct {
 }
 
 // open gets hold of the process: the descriptor stays true when the pid is used again.
-func (w *worker) open() error {
-	fd, err := unix.PidfdOpen(w.pid, unix.PIDFD_NONBLOCK)
-	if err != nil {
-		return os.NewSyscallError("pidfd_open", err)
-	}
-	w.pidfd = os.NewFile(uintptr(fd), "pidfd")
-	return nil
+func (w *worker) open() (err error) {
+	w.process, err = kernel.OpenProcess(w.pid)
+	return err
 }
 
-func (w *worker) release() { _ = w.pidfd.Close() }
+func (w *worker) release() { _ = w.process.Close() }
 
 // kill ends the worker and all that it started. The pid cannot be another
-// process's: we reap it, or (adopted) pidfd tells that it has not ended.
+// process's: we reap it, or (adopted) its descriptor tells that it has not ended.
 func (w *worker) kill() {
-	if w.template == nil && w.ended() {
+	if w.template == nil && (w.process == nil || w.process.Ended()) {
 		return
 	}
 	killGroup(w.pid)
@@ -87,26 +84,6 @@ func (w *worker) kill() {
 func killGroup(pid int) {
 	_ = unix.Kill(-pid, unix.SIGKILL)
 	_ = unix.Kill(pid, unix.SIGKILL)
-}
-
-func (w *worker) ended() (yes bool) {
-	rc, err := w.pidfd.SyscallConn()
-	if err != nil {
-		return true
-	}
-	_ = rc.Control(func(fd uintptr) { yes = readable(fd) })
-	return yes
-}
-
-// readable reports whether the process of a pidfd has ended.
-func readable(fd uintptr) bool {
-	poll := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}} //nolint:gosec // a descriptor is an int
-	for {
-		n, err := unix.Poll(poll, 0)
-		if !errors.Is(err, unix.EINTR) {
-			return n > 0
-		}
-	}
 }
 
 // enter makes the forked workers of a batch known: pids are those of the first
@@ -169,9 +146,7 @@ func (l *Launcher) announce(w *worker, err error) {
 
 // watch waits for the end of w, kills what it left behind in its group, and tells.
 func (l *Launcher) watch(w *worker) {
-	if rc, err := w.pidfd.SyscallConn(); err == nil {
-		_ = rc.Read(readable)
-	}
+	_ = w.process.Wait() // only this goroutine closes it
 	l.mu.Lock()
 	killed := w.killed || l.closed
 	_ = unix.Kill(-w.pid, unix.SIGKILL) // its pid names this group until the next line reaps it
