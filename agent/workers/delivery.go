@@ -8,7 +8,6 @@ import (
 	"yr/agent/calls"
 	"yr/agent/dispatch"
 	"yr/agent/jobs"
-	"yr/agent/loop"
 	"yr/agent/objects"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
@@ -243,8 +242,8 @@ func (w *Worker) recall() {
 }
 
 // checkRecall takes the waiting calls from a worker that cannot answer RECALL, as when native code holds Python's
-// interpreter lock. The worker records each start on its page and then checks the fence. So once the fence has been
-// visible for a moment, no call beyond the recorded one can start.
+// interpreter lock. The worker records each start on its page and then checks the fence. So once the fence is
+// visible to the worker, no call beyond the recorded one can start.
 func (w *Worker) checkRecall() {
 	l := w.table.loop
 	p, _ := w.process.local()
@@ -254,7 +253,7 @@ func (w *Worker) checkRecall() {
 		if p.fence() {
 			w.fencedAt = l.Clock()
 		}
-	case l.Since(w.fencedAt) >= loop.TickBusy:
+	case p.fenceVisible.Load():
 		if started, known := p.progress(); known {
 			w.frames.revoke(started)
 		}

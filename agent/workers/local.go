@@ -8,6 +8,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -34,6 +35,7 @@ type localProcess struct {
 	session        yr.ID
 	client         *objects.Client // nil while it is not connected
 	page           *os.File        // shared memory in which it records its progress; may be nil
+	fenceVisible   *atomic.Bool    // a memory barrier has followed the last fence
 	disconnectedAt time.Time
 	exit           *Exit
 }
@@ -61,12 +63,6 @@ func (p *localProcess) progress() (uint64, bool) {
 	var b [8]byte
 	n, _ := p.page.ReadAt(b[:], 0) // a nil file reads nothing
 	return binary.LittleEndian.Uint64(b[:]), n == len(b)
-}
-
-// fence makes the process return its next call unstarted. It reports false if the SDK does not check the fence.
-func (p *localProcess) fence() bool {
-	const fenceOffset, checksOffset = 8, 16
-	return p.setFlag(fenceOffset, checksOffset)
 }
 
 // setFlag sets a byte of the progress page, provided that another byte says that the SDK checks it.
