@@ -174,6 +174,7 @@ def more_steps() -> list[Step]:
         go_test("go-sdk", below("sdk/go/")),
         *map(compiled_suite, ["cpp", "java", "languages", "devices"]),
         googletest("native", "test").needing("scripts/cpp.sh build all tests"),
+        pytest("kernels", "test/kernels"),
         pytest("pools", "test/pools"),
         go_test("sim", below("test/sim/")),
         race("race", outside(*GO_END_TO_END, "cli/", "scripts/")),
@@ -194,11 +195,14 @@ def long_steps() -> list[Step]:
     mixed = go_test("mixed", ["test/mixed"], variant="long").under("env", "YR_FAULT_SEED=1")
     faults = go_test("faults", ["test/several", "test"], "run=^TestLong", f"skip={UPGRADE}", variant="long")
     faults = faults.needing(*setup("pebble"))
+    old_kernel = pytest("linux-4.18", "examples/python", "test/languages")
+    old_kernel = old_kernel.under("python3", "test/kernels/old_kernel.py", "4.18")
     return [
         faults.with_last_release(),
         python.with_last_release(),
         mixed.needing(*setup("containers")).with_last_release(),
         containers("containers-long", "-m", "long").needing(*setup("postgres")).with_last_release(),
+        old_kernel.needing(*SDKS, "make -C test languages"),
         # cmd is left out, because its only goroutine calls os.Exit.
         race("race-long", below("test/sim/", "sdk/go/", "cli/", "scripts/")),
         pytest("released", "-m", "long", "test/released").needing(*setup("multinode")).alone(),
