@@ -69,6 +69,10 @@ wheel: sdks ## dist/*.whl with all SDKs, and dist/python-only/*.whl for any Linu
 	@$(WHEEL) dist ./sdk/python/alias
 	@ls -1sh dist/{,python-only/}openyuanrong-*.whl dist/openyuanrong_datasystem-*.whl
 
+.PHONY: release
+release: ## dist/: wheels, packages and archives for Linux and macOS on x86-64 and arm64, with SHA256SUMS
+	@scripts/release.sh
+
 .PHONY: docs
 docs: ## build/docs/site: the manual with search and the Python reference; works offline
 	@scripts/setup.sh docs
@@ -125,6 +129,11 @@ test-cgroup2: build ## as root: containers on Debian with systemd and cgroup v2,
 	@scripts/setup.sh containers
 	@scripts/setup.sh qemu
 	test/cgroup2/run.sh -k '$(ONLY)'
+
+.PHONY: test-arm64
+test-arm64: ## the demo and the store's tests on arm64 with Linux 5.10 and pages of 64 KiB, in qemu
+	@scripts/setup.sh test-arm64
+	test/arm64/run.sh
 
 .PHONY: test-ray
 test-ray: build ## the suites of Modin, Daft and Prefect, Ray's libraries, and generated programs, beside Ray (ONLY, SEED)

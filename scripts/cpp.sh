@@ -6,9 +6,11 @@
 #   sanitize [KIND...]  the core's under the sanitizers: address,undefined and thread
 #   fuzz [SECONDS]      the decoders under libFuzzer; needs clang
 #   lint | format
+# With YR_PLATFORM=linux-arm64, build and install cross-compile in build/linux-arm64/cpp.
 set -euo pipefail
 caller=$PWD
 cd "$(dirname "$0")/.."
+out=build/${YR_PLATFORM:+$YR_PLATFORM/}cpp
 # Checkouts share ccache's results, although each has its own path and its own copy of the compiler.
 export CCACHE_BASEDIR=$PWD CCACHE_NOHASHDIR=1 CCACHE_COMPILERCHECK=content
 
@@ -36,22 +38,30 @@ compile() {
 
 # Suites that run side by side all begin with this, hence the lock.
 build() {
-  mkdir -p build/cpp
+  local cross=()
+  mkdir -p "$out"
   (
     flock 9
-    if [[ -z ${CXX:-} && -f build/tools/gcc/specs ]]; then # from scripts/setup.sh; its output runs on old systems
+    if [[ ${YR_PLATFORM:-} == linux-arm64 ]]; then
+      scripts/setup.sh arm64
+      export CC=$PWD/build/tools/gcc-arm64/gcc CXX=$PWD/build/tools/gcc-arm64/g++
+      cross=(-DCMAKE_SYSTEM_NAME=Linux -DCMAKE_SYSTEM_PROCESSOR=aarch64)
+    elif [[ -n ${YR_PLATFORM:-} ]]; then
+      echo "cpp.sh: the SDK cross-compiles only for linux-arm64, not for $YR_PLATFORM; unset YR_PLATFORM" >&2
+      exit 2
+    elif [[ -z ${CXX:-} && -f build/tools/gcc/specs ]]; then # from scripts/setup.sh; its output runs on old systems
       prefix=$PWD/build/tools/gcc/bin/$(uname -m)-conda-linux-gnu
       export CC=$prefix-gcc CXX=$prefix-g++
     fi
-    configure build/cpp -DCMAKE_BUILD_TYPE="${YR_CPP_BUILD_TYPE:-Release}"
-    compile build/cpp "${@:-all}"
-  ) 9>build/cpp/lock
+    configure "$out" -DCMAKE_BUILD_TYPE="${YR_CPP_BUILD_TYPE:-Release}" "${cross[@]}"
+    compile "$out" "${@:-all}"
+  ) 9>"$out/lock"
 }
 
 copy_sdk() {
   build
   mkdir -p "$1"
-  cp -RL --remove-destination build/cpp/sdk/. "$1"
+  cp -RL --remove-destination "$out/sdk/." "$1"
 }
 
 run_tests() {
@@ -105,7 +115,7 @@ fuzz) fuzz "${2:-20}" ;;
 lint) sources | xargs -0 clang-format --dry-run -Werror ;;
 format) sources | xargs -0 clang-format -i ;;
 *)
-  sed -n '2,8s/^# //p' "$0" >&2
+  sed -n '2,9s/^# //p' "$0" >&2
   exit 2
   ;;
 esac

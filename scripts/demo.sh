@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # make demo: installs yr as a user would, starts a one-node cluster in build/demo, runs the Python examples on it,
 # stops it, and shows that nothing is left. `scripts/demo.sh all` (make demo-all) installs the wheel with all SDKs
-# from dist, and also runs the examples that need those.
+# from dist, and also runs the examples that need those. `scripts/demo.sh installed` uses the yr and Python in PATH.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -85,7 +85,7 @@ native_examples() {
 }
 
 heading "Install yr"
-install_yr
+[ "$tour" = installed ] || install_yr
 run yr version
 run dscli --version
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The Java SDK: scripts/java.sh build | package | install | copy DIRECTORY | test [PYTEST ARGUMENT...] | lint | format [PATH...]
-#   build    the jars and their pom in build/java, for this machine's architecture
-#   package  also arm64 if aarch64-linux-gnu-g++ is there, and the jars of sources and javadoc
+#   build    the jars and their pom in build/java, for this machine's architecture, and for arm64 with YR_PLATFORM=linux-arm64
+#   package  also arm64 after `scripts/setup.sh arm64`, and the jars of sources and javadoc
 #   install  into the local Maven repository, under every name and version that projects use
 #   copy     the jars and the pom, for a wheel or a package
 set -euo pipefail
@@ -56,15 +56,13 @@ classes() {
 }
 
 native() {
-  scripts/cpp.sh build yr-jni
+  YR_PLATFORM='' scripts/cpp.sh build yr-jni
   install -DC build/cpp/jni/libyr-jni.so "$out/resources/native/$(uname -m)/libyr-jni.so"
 }
 
 arm64() {
-  cmake -S sdk/cpp -B "$out/arm64" -G Ninja -DCMAKE_SYSTEM_NAME=Linux -DCMAKE_SYSTEM_PROCESSOR=aarch64 \
-    -DCMAKE_C_COMPILER=aarch64-linux-gnu-gcc -DCMAKE_CXX_COMPILER=aarch64-linux-gnu-g++ >/dev/null
-  ninja -C "$out/arm64" -j "$(nproc)" --quiet yr-jni
-  install -DC "$out/arm64/jni/libyr-jni.so" "$out/resources/native/aarch64/libyr-jni.so"
+  YR_PLATFORM=linux-arm64 scripts/cpp.sh build yr-jni
+  install -DC build/linux-arm64/cpp/jni/libyr-jni.so "$out/resources/native/aarch64/libyr-jni.so"
 }
 
 # Each jar takes its place by a rename: workers may have the old one open.
@@ -99,6 +97,7 @@ build() {
   step libraries sdk/java/pom.xml
   step classes sdk/java/pom.xml "$source"
   native
+  [[ ${YR_PLATFORM:-} != linux-arm64 ]] || arm64
   step jars VERSION "$out/steps/classes" "$out/resources"
 }
 
@@ -135,7 +134,7 @@ case ${1:-} in
 build) build ;;
 build-tests) build_tests ;;
 package)
-  if [[ $(uname -m) != aarch64 ]] && command -v aarch64-linux-gnu-g++ >/dev/null; then arm64; fi
+  [[ ! -x build/tools/gcc-arm64/g++ ]] || arm64
   build
   step documentation "$source"
   ;;

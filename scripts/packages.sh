@@ -5,6 +5,7 @@
 #   image      Debian with the deb, as an OCI archive; name it after deb
 # YR_SDKS=no leaves the SDKs for C++ and Java out of the deb, the rpm and the image.
 # YR_BIN is a binary to use instead of building one. YR_RELEASE orders packages of one version; by default it counts the commits.
+# YR_PLATFORM=linux-arm64 cross-builds all but the image.
 set -euo pipefail
 out=$(realpath -m "${1:?name a directory, and kinds of packages}")
 shift
@@ -16,12 +17,17 @@ trap 'rm -rf "$stage"' EXIT
 usr=$stage/usr
 version=$(<VERSION)
 release=${YR_RELEASE:-$(git rev-list --count HEAD)}
-arch=$(go env GOARCH)
-name=yr-$version-linux-$(uname -m)
+arch=$(go env GOARCH) machine=$(uname -m)
+case ${YR_PLATFORM:-} in
+'') ;;
+linux-arm64) arch=arm64 machine=aarch64 ;;
+*) echo "packages.sh: it cross-builds only for linux-arm64, not for $YR_PLATFORM; unset YR_PLATFORM" >&2 && exit 2 ;;
+esac
+name=yr-$version-linux-$machine
 
 programs() {
   [[ -n ${YR_BIN:-} ]] || scripts/build.sh
-  install -D "${YR_BIN:-build/yr}" "$usr/bin/yr"
+  install -D "${YR_BIN:-build/${YR_PLATFORM:-.}/yr}" "$usr/bin/yr"
   for other in yrcli dscli dsbench datasystem_worker datasystem_coordinator; do ln -s yr "$usr/bin/$other"; done
 }
 
@@ -30,7 +36,7 @@ native_sdks() {
   [[ ! -f build/java/pom.xml ]] || scripts/java.sh copy "$usr/lib/yr/java" # if the Java SDK was built here
   mkdir "$usr"/lib/{cmake,pkgconfig}
   for config in "$usr"/lib/yr/cpp/lib/cmake/*; do ln -sr "$config" "$usr/lib/cmake"; done
-  sed '/^prefix=/s|/\.\.$|/yr/cpp|' build/cpp/sdk/lib/pkgconfig/yr.pc >"$usr/lib/pkgconfig/yr.pc"
+  sed '/^prefix=/s|/\.\.$|/yr/cpp|' "$usr/lib/yr/cpp/lib/pkgconfig/yr.pc" >"$usr/lib/pkgconfig/yr.pc"
 }
 
 python_sdk() {
@@ -40,14 +46,19 @@ python_sdk() {
 }
 
 manuals() {
+  local yr=$usr/bin/yr
+  if [[ -n ${YR_PLATFORM:-} ]]; then # the packaged binary cannot run here
+    YR_PLATFORM='' scripts/build.sh
+    yr=build/yr
+  fi
   mkdir -p "$usr"/share/{man/man1,doc/yr,bash-completion/completions,zsh/site-functions,fish/vendor_completions.d}
   CGO_ENABLED=0 go run -trimpath ./packaging/manpages "$version" "$usr/share/man/man1"
   gzip -n "$usr"/share/man/man1/*
   cp configs/config.toml "$usr/share/doc/yr"
   cp LICENSE "$usr/share/doc/yr/copyright"
-  "$usr/bin/yr" completion bash >"$usr/share/bash-completion/completions/yr"
-  "$usr/bin/yr" completion zsh >"$usr/share/zsh/site-functions/_yr"
-  "$usr/bin/yr" completion fish >"$usr/share/fish/vendor_completions.d/yr.fish"
+  "$yr" completion bash >"$usr/share/bash-completion/completions/yr"
+  "$yr" completion zsh >"$usr/share/zsh/site-functions/_yr"
+  "$yr" completion fish >"$usr/share/fish/vendor_completions.d/yr.fish"
 }
 
 archive() {
@@ -71,6 +82,7 @@ system_package() {
 
 image() {
   local deb=$out/yr_$version-${release}_$arch.deb tag=$stage/oci:$version
+  [[ -z ${YR_PLATFORM:-} ]] || { echo "packages.sh: build the image on a machine of its architecture" >&2 && exit 2; }
   scripts/setup.sh image
   # The user has a fixed number, which volumes and the Helm chart rely on.
   # shellcheck disable=SC2016 # mmdebstrap passes the root to its hooks

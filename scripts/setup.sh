@@ -16,6 +16,8 @@
 #   - with `scripts/setup.sh containers`: as root, Debian's runc, runsc, slirp4netns, passt, uidmap and busybox; the sandbox
 #     client, IPython, Matplotlib and the files of Debian's nginx, sudo and ping, into build
 #   - with `scripts/setup.sh qemu`: Debian's qemu and mmdebstrap; a disk with Debian, into build
+#   - with `scripts/setup.sh arm64`: Debian's mmdebstrap; the files of Debian 11's cross compiler, into build/tools; with
+#     `test-arm64`: also Debian's qemu and the tools that compile a kernel
 #   - with `scripts/setup.sh lint`: Debian's clang-format; golangci-lint, into build/tools
 #   - with `scripts/setup.sh docs`: Zensical and mkdocstrings, which need Python 3.11, into build/tools
 #   - with `scripts/setup.sh generate`: protoc (Debian's protobuf-compiler) and protoc-gen-go and protoc-gen-go-grpc, into build/tools
@@ -191,6 +193,24 @@ portable_compiler() {
   fi
 }
 
+# cross_compiler: what Debian 11's GCC 10 builds for arm64 runs with glibc 2.31, whatever this machine has.
+cross_compiler() {
+  local directory=$tools/gcc-arm64 tool
+  [[ ! -x $directory/g++ ]] || return 0
+  say "unpacking the compiler for arm64 into build/tools"
+  mkdir -p "$directory"
+  mmdebstrap --quiet --variant=extract --include=g++-aarch64-linux-gnu bullseye - | tar -xC "$directory" ./usr ||
+    die "mmdebstrap could not download Debian 11's g++-aarch64-linux-gnu (is the network there?)"
+  for tool in gcc g++; do
+    cat >"$directory/$tool" <<'SCRIPT'
+#!/bin/sh
+root=$(realpath "${0%/*}")
+LD_LIBRARY_PATH=$root/usr/lib/x86_64-linux-gnu exec "$root/usr/bin/aarch64-linux-gnu-${0##*/}" --sysroot="$root" "$@"
+SCRIPT
+    chmod +x "$directory/$tool"
+  done
+}
+
 pythons() {
   local version
   for version; do
@@ -237,6 +257,15 @@ case ${1:-} in
       say "installing Debian into build/debian"
       unshare --mount test/cgroup2/disk.sh build/debian
     fi
+    ;;
+  arm64)
+    need "${cpp[@]}" mmdebstrap:mmdebstrap
+    cross_compiler
+    ;;
+  test-arm64)
+    scripts/setup.sh arm64
+    need qemu-system-aarch64:qemu-system-arm aarch64-linux-gnu-gcc:gcc-aarch64-linux-gnu flex:flex bison:bison bc:bc \
+      cpio:cpio xz:xz-utils
     ;;
   pythons) pythons "${@:2}" ;;
   postgres) compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || command -v initdb >/dev/null || apt_install postgresql ;;
@@ -400,5 +429,5 @@ case ${1:-} in
     go_tool protoc-gen-go google.golang.org/protobuf/cmd/protoc-gen-go "$protoc_gen_go"
     go_tool protoc-gen-go-grpc google.golang.org/grpc/cmd/protoc-gen-go-grpc "$protoc_gen_go_grpc"
     ;;
-  *) die "usage: scripts/setup.sh [demo|cpp|java|pythons VERSION...|containers|qemu|postgres|redis|lint|docs|multinode|task-libraries|poetry|guide|dashboard|browser|packages|image|test-packages|kubernetes|slurm|ray|ml|apps|llm|uvicorn|pebble|caddy|http|generate]" ;;
+  *) die "usage: scripts/setup.sh [demo|cpp|java|pythons VERSION...|containers|qemu|arm64|test-arm64|postgres|redis|lint|docs|multinode|task-libraries|poetry|guide|dashboard|browser|packages|image|test-packages|kubernetes|slurm|ray|ml|apps|llm|uvicorn|pebble|caddy|http|generate]" ;;
 esac

@@ -2,6 +2,7 @@
 
 The C++ SDK is left out where it cannot be built. YR_WHEEL_CPP=yes makes that an error; YR_WHEEL_CPP=no does not try.
 The jars come with it if they were built in this checkout, or with YR_WHEEL_JAVA=yes.
+YR_PLATFORM cross-builds for one of CROSS_PLATFORMS. A wheel for macOS has only the client and the Python SDK.
 """
 
 from __future__ import annotations
@@ -16,6 +17,12 @@ from typing import Any
 
 from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
+# The system and the machine of each, as Python names them.
+CROSS_PLATFORMS = {
+    "linux-arm64": ("linux", "aarch64"),
+    "darwin-arm64": ("darwin", "arm64"),
+    "darwin-amd64": ("darwin", "x86_64"),
+}
 # The other names of the binary. Each is a script that runs it by that name: the binary is in the wheel once.
 NAMES = ("yrcli", "dscli", "dsbench", "datasystem_worker", "datasystem_coordinator")
 BY_NAME = """#!python
@@ -36,10 +43,12 @@ class CarryBinary(BuildHookInterface):
         if version == "editable":
             return
         root = Path(self.root)
+        cross = os.environ.get("YR_PLATFORM", "")
+        system, machine = target_platform(cross)
         build(root)
         scripts = build_data["shared_scripts"]
-        scripts[str(root / "build" / "yr")] = "yr"
-        made = root / "build" / "wheel"
+        scripts[str(root / "build" / cross / "yr")] = "yr"
+        made = root / "build" / cross / "wheel"
         made.mkdir(exist_ok=True)
         for name in NAMES:
             (made / name).write_text(BY_NAME)
@@ -48,13 +57,15 @@ class CarryBinary(BuildHookInterface):
         self.describe(root, made, build_data["force_include"])
         # The binary is static: any libc will do. The Python code is the same for every version.
         systems = ["manylinux2014", "musllinux_1_1"]
-        if build_cpp(root, made / "cpp"):
+        if system == "darwin":
+            systems = ["macosx_12_0"]  # the oldest that Go supports
+        elif build_cpp(root, made / "cpp"):
             build_data["force_include"][str(made / "cpp")] = "yr/cpp"
             if (root / "build" / "java" / "pom.xml").exists() or os.environ.get("YR_WHEEL_JAVA") == "yes":
                 subprocess.run([root / "scripts" / "java.sh", "copy", made / "java"], check=True)
                 build_data["shared_data"][str(made / "java")] = "lib/yr/java"
-            systems = [native_system(root)]
-        platforms = ".".join(f"{name}_{platform.machine()}" for name in systems)
+            systems = ["manylinux_2_31" if cross else native_system(root)]  # the cross compiler is Debian 11's
+        platforms = ".".join(f"{name}_{machine}" for name in systems)
         build_data["pure_python"] = False
         build_data["tag"] = f"py3-none-{platforms}"
 
@@ -69,6 +80,15 @@ class CarryBinary(BuildHookInterface):
         include[str(root / "VERSION")] = "yr/datasystem/VERSION"
         for file in sorted((root / "configs" / "datasystem").glob("*.json")):
             include[str(file)] = f"yr/datasystem/{file.name}"
+
+
+def target_platform(cross: str) -> tuple[str, str]:
+    """Returns the system and the machine that the wheel is for."""
+    if sys.platform not in ("linux", "darwin"):
+        sys.exit(f"yr runs on Linux and has a client for macOS, and this is {sys.platform}; on Windows, use WSL")
+    if cross and cross not in CROSS_PLATFORMS:
+        sys.exit(f"YR_PLATFORM is {cross}; unset it, or choose one of {', '.join(CROSS_PLATFORMS)}")
+    return CROSS_PLATFORMS.get(cross, (sys.platform, platform.machine()))
 
 
 def native_system(root: Path) -> str:
@@ -96,8 +116,6 @@ def build_cpp(root: Path, target: Path) -> bool:
 
 def build(root: Path) -> None:
     """Builds build/yr. What is missing for it ends the process with one line, which is all that pip then shows."""
-    if sys.platform != "linux":
-        sys.exit(f"yr runs on Linux only, and this is {sys.platform}")
     wanted = next(line.split()[1] for line in (root / "go.mod").read_text().splitlines() if line.startswith("go "))
     needed = f"yr is built with Go {wanted} or newer (https://go.dev/dl)"
     if not shutil.which("go"):

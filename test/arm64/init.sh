@@ -1,0 +1,32 @@
+#!/bin/bash
+# Process 1 of the machine that run.sh boots.
+set -euo pipefail
+export PATH=/opt/test/site/bin:/usr/bin:/bin PYTHONPATH=/opt/test/site HOME=/root LANG=C.UTF-8
+
+finish() {
+  local status=$?
+  ((status == 0)) || tail -n 40 build/demo/sessions/latest/logs/yr_daemon.log || true
+  echo "exit status $status"
+  busybox poweroff -f
+}
+trap finish EXIT
+
+busybox mount -t proc proc /proc
+busybox mount -t sysfs sys /sys
+busybox mount -t devtmpfs dev /dev
+ln -s /proc/self/fd /dev/fd
+busybox ip link set lo up
+busybox hostname arm64
+date -s "@$NOW" >/dev/null
+ulimit -n 65536
+cd /opt/test
+
+uname -srm
+python -c 'import mmap; print("page size", mmap.PAGESIZE); assert mmap.PAGESIZE == 65536'
+scripts/demo.sh installed
+python test/kernels/memory.py
+./counter --codePath="$PWD/libcounter.so"
+for tests in ./*.test; do
+  echo "$tests"
+  "$tests" -test.short
+done
