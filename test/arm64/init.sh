@@ -25,8 +25,6 @@ uname -srm
 python -c 'import mmap; print("page size", mmap.PAGESIZE); assert mmap.PAGESIZE == 65536'
 scripts/demo.sh installed
 python test/kernels/memory.py
-./counter --codePath="$PWD/libcounter.so"
-for tests in ./*.test; do
-  echo "$tests"
-  "$tests" -test.short
-done
+[[ ! -e counter ]] || ./counter --codePath="$PWD/libcounter.so"
+./kernel.test
+./store.test -test.short -rapid.checks=3

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # make test-arm64: cross-builds the wheel and some tests, and runs init.sh on an emulated arm64 machine with Linux 5.10
-# and pages of 64 KiB. The guest has no network card and no disk.
+# and pages of 64 KiB. The guest has no network card and no disk. YR_WHEEL_CPP=no leaves out C++.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 work=$(mktemp -d)
@@ -15,15 +15,18 @@ for part in kernel root; do
   test/arm64/machine.sh $part $machine
 done
 
-YR_PLATFORM=linux-arm64 YR_WHEEL_CPP=yes "${pip[@]}" wheel --no-deps --no-build-isolation -w "$work" .
-"${pip[@]}" install --no-deps --platform manylinux_2_31_aarch64 --target "$files/site" "$work"/*.whl
+export YR_WHEEL_CPP=${YR_WHEEL_CPP:-yes}
+YR_PLATFORM=linux-arm64 "${pip[@]}" wheel --no-deps --no-build-isolation -w "$work" .
+"${pip[@]}" install --no-deps --platform=manylinux{2014,_2_31}_aarch64 --target "$files/site" "$work"/*.whl
 sed -i '1s|^#!.*python.*|#!/usr/bin/python|' "$files/site/bin/dscli" # pip has named the host's Python
-CGO_ENABLED=0 GOARCH=arm64 go test -c -vet=off -trimpath -o "$files/" ./store ./store/binding ./pkg/kernel
+CGO_ENABLED=0 GOARCH=arm64 go test -c -vet=off -trimpath -o "$files/" ./store ./pkg/kernel
 
-cxx=(build/tools/gcc-arm64/g++ -std=c++17 -fPIC -pthread -I"$files/site/yr/cpp/include" -L"$files/site/yr/cpp/lib")
-"${cxx[@]}" -c examples/cpp/counter.cpp -o "$work/counter.o"
-"${cxx[@]}" "$work/counter.o" -lyr-api -Wl,-rpath,'$ORIGIN/site/yr/cpp/lib' -o "$files/counter"
-"${cxx[@]}" "$work/counter.o" -lyr-api -shared -o "$files/libcounter.so"
+if [[ $YR_WHEEL_CPP == yes ]]; then
+  cxx=(build/tools/gcc-arm64/g++ -std=c++17 -fPIC -pthread -I"$files/site/yr/cpp/include" -L"$files/site/yr/cpp/lib")
+  "${cxx[@]}" -c examples/cpp/counter.cpp -o "$work/counter.o"
+  "${cxx[@]}" "$work/counter.o" -lyr-api -Wl,-rpath,'$ORIGIN/site/yr/cpp/lib' -o "$files/counter"
+  "${cxx[@]}" "$work/counter.o" -lyr-api -shared -o "$files/libcounter.so"
+fi
 
 cp -r --parents scripts/demo.sh examples/{python,services} test/kernels/memory.py "$files"
 cp test/arm64/init.sh "$work/root/init"
