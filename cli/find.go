@@ -14,6 +14,7 @@ import (
 
 	"yr/pkg/datadir"
 	"yr/pkg/discovery"
+	"yr/pkg/kernel"
 	"yr/pkg/session"
 	"yr/pkg/supervise"
 	"yr/pkg/yr"
@@ -101,27 +102,12 @@ func isDaemonOf(pid int, f *session.File) bool {
 
 // waitGone waits until a process has ended.
 func waitGone(pid int, timeout time.Duration) bool {
-	fd, err := unix.PidfdOpen(pid, 0)
+	process, err := kernel.OpenProcess(pid)
 	if err != nil {
-		return err == unix.ESRCH
+		return errors.Is(err, unix.ESRCH)
 	}
-	defer func() { _ = unix.Close(fd) }()
-	return pollReadable(fd, timeout)
-}
-
-func pollReadable(fd int, timeout time.Duration) bool {
-	deadline := time.Now().Add(timeout)
-	for {
-		left := time.Until(deadline)
-		if left < 0 {
-			return false
-		}
-		n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, int(left.Milliseconds())+1) //nolint:gosec // a descriptor
-		if n > 0 {
-			return true
-		}
-		if err != nil && err != unix.EINTR {
-			return false
-		}
-	}
+	defer func() { _ = process.Close() }()
+	timer := time.AfterFunc(timeout, func() { _ = process.Close() })
+	defer timer.Stop()
+	return process.Wait() == nil
 }

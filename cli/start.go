@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math"
 	"net"
 	"os"
 	"os/exec"
@@ -23,6 +22,7 @@ import (
 	"yr/pkg/datadir"
 	"yr/pkg/descriptors"
 	"yr/pkg/discovery"
+	"yr/pkg/kernel"
 	"yr/pkg/retry"
 	"yr/pkg/session"
 	"yr/pkg/space"
@@ -328,7 +328,7 @@ func launch(plan *session.Plan, lock *os.File) (*Started, *os.File, error) {
 	defer func() { _ = theirs.Close() }()
 	// What this command inherited from its caller (a script's pipe, say) must not
 	// live on in the daemon.
-	if err := unix.CloseRange(3, math.MaxInt32, unix.CLOSE_RANGE_CLOEXEC); err != nil {
+	if err := kernel.CloseAllOnExec(); err != nil {
 		_ = starter.Close()
 		return nil, nil, fmt.Errorf("close inherited descriptors: %w", err)
 	}

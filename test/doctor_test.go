@@ -37,7 +37,7 @@ func TestDoctor(t *testing.T) {
 	m.Must(admin, "rm -r /tmp/yr_sessions")
 	finds("YR_PYTHON=/bin/false", 1, "problem python: /bin/false")
 	finds("python3 -m venv --without-pip ~/bare; PYTHONPATH= YR_PYTHON=~/bare/bin/python", 1, "problem python: .*pip install cloudpickle msgpack")
-	finds("strace -f -o /dev/null -e inject=close_range:error=EPERM", 1, "problem kernel: .*close_range")
+	finds("strace -f -o /dev/null -e inject=memfd_create:error=EPERM", 1, "problem kernel: .*memfd_create")
 
 	finds(`prlimit --nofile=512 yr start --master -s 'values.data_dir="/tmp/data"' -s values.tls.enable=true -s values.memory_num=100000000;`, 0,
 		"ok node: .* runs as master", "warning limits: .*of 512 open files", "warning limits: .*values.memory_num", "warning data: /tmp/data may not last",

@@ -58,7 +58,7 @@ func (c check) add(s status, found, advice string) {
 // Run prints the findings, and reports whether none of them is a problem.
 func Run(ctx context.Context, o Options, out *cli.Output) (healthy bool, err error) {
 	r := &report{}
-	kernel(r.on("kernel"))
+	systemCalls(r.on("kernel"))
 	n := findNode(ctx, r.on("node"), o)
 	if n.health != nil {
 		r.addAll(n.health.Findings)

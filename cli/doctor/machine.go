@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"math"
 	"os"
 	"path/filepath"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"yr/pkg/datadir"
 	"yr/pkg/descriptors"
 	"yr/pkg/disk"
+	"yr/pkg/kernel"
 	"yr/pkg/yr"
 )
 
@@ -25,24 +25,22 @@ const (
 	minDisk      = 1 << 30
 )
 
-// kernel tries the system calls instead of trusting the version: vendors add them to old kernels, and sandboxes forbid them.
-func kernel(c check) {
+// systemCalls tries the system calls instead of trusting the version: vendors add them to old kernels,
+// and sandboxes forbid them.
+func systemCalls(c check) {
 	var name unix.Utsname
 	_ = unix.Uname(&name)
 	release := "Linux " + unix.ByteSliceToString(name.Release[:])
-	closed := func(fd int, err error) error {
-		if err == nil {
-			_ = unix.Close(fd)
-		}
-		return err
-	}
-	err := cmp.Or(
-		os.NewSyscallError("memfd_create", closed(unix.MemfdCreate("yr", unix.MFD_ALLOW_SEALING))),
-		os.NewSyscallError("pidfd_open", closed(unix.PidfdOpen(os.Getpid(), unix.PIDFD_NONBLOCK))),
-		os.NewSyscallError("close_range", unix.CloseRange(math.MaxInt32, math.MaxInt32, unix.CLOSE_RANGE_CLOEXEC)),
-	)
+	fd, err := unix.MemfdCreate("yr", unix.MFD_ALLOW_SEALING)
 	if err != nil {
-		c.add(problem, fmt.Sprintf("%s: %v", release, err), "use Linux 5.11 or newer; in a container, allow this call in the seccomp profile")
+		c.add(problem, fmt.Sprintf("%s: memfd_create: %v", release, err),
+			"use Linux 4.18 or newer; in a container, allow this call in the seccomp profile")
+		return
+	}
+	_ = unix.Close(fd)
+	if err := kernel.MemoryBarrier(); err != nil {
+		c.add(warning, fmt.Sprintf("%s: %v, so calls can wait behind a Python worker that runs native code", release, err),
+			"boot without nohz_full; in a container, allow this call in the seccomp profile")
 		return
 	}
 	c.ok("%s", release)

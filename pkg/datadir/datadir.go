@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"yr/pkg/disk"
+	"yr/pkg/kernel"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )
@@ -38,7 +39,7 @@ func Default(prefix string) (string, error) {
 	}
 	if old := In(prefix); !isLink(old) && disk.KindOf(old) != disk.Memory {
 		volume := disk.KindOf(dir) == disk.Container && disk.KindOf(old) != disk.Container
-		if volume || isLink(prefix) || disk.IsMount(prefix) || disk.IsMount(old) {
+		if volume || isLink(prefix) || kernel.IsMount(prefix) || kernel.IsMount(old) {
 			return old, nil
 		}
 	}
@@ -79,7 +80,7 @@ func Risk(dir string) string {
 		if dir == "/tmp" || dir == "/var/tmp" {
 			return "the system may empty " + dir
 		}
-		if disk.IsMount(dir) {
+		if kernel.IsMount(dir) {
 			break
 		}
 	}

@@ -31,9 +31,3 @@ func KindOf(path string) Kind {
 	}
 	return Local
 }
-
-// IsMount reports whether a file system, or a directory of one, is mounted at path.
-func IsMount(path string) bool {
-	var st unix.Statx_t
-	return unix.Statx(unix.AT_FDCWD, path, 0, 0, &st) == nil && st.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0
-}
