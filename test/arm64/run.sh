@@ -31,7 +31,8 @@ fi
 cp -r --parents scripts/demo.sh examples/{python,services} test/kernels/memory.py "$files"
 cp test/arm64/init.sh "$work/root/init"
 (cat $machine/root && cd "$work/root" && find . | cpio --quiet -o -H newc -R 0:0) >"$work/initrd"
-timeout 3600 qemu-system-aarch64 -machine virt -cpu cortex-a72 -smp 2 -m 8G -nic none -display none -serial stdio \
-  -no-reboot -kernel $machine/kernel -initrd "$work/initrd" -append "quiet panic=-1 NOW=$(date +%s)" </dev/null |
-  tee "$work/log"
+# With -icount, the guest's clock counts instructions, so a slow or busy host causes no timeouts there.
+timeout 3600 qemu-system-aarch64 -machine virt -cpu cortex-a72 -m 8G -icount shift=0,sleep=off -nic none \
+  -display none -serial stdio -no-reboot -kernel $machine/kernel -initrd "$work/initrd" \
+  -append "quiet panic=-1 NOW=$(date +%s)" </dev/null | tee "$work/log"
 grep -q '^exit status 0' "$work/log"
