@@ -24,7 +24,7 @@ const (
 )
 
 // pageSize is the unit in which the kernel maps and frees memory: 4, 16 or 64 KiB on arm64.
-var pageSize = uint64(os.Getpagesize()) //nolint:gosec // it is positive
+var pageSize = uint64(os.Getpagesize())
 
 // class rounds size up to a segment size: from 1 MiB on four steps to each doubling
 // (1, 1.25, 1.5, 1.75, 2, 2.5 ... MiB), so that at most a fifth of a segment made
