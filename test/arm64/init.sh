@@ -23,9 +23,13 @@ cd /opt/test
 
 uname -srm
 python -c 'import mmap; print("page size", mmap.PAGESIZE); assert mmap.PAGESIZE == 65536'
+if [[ -e counter ]]; then
+  yr start --master -s 'values.host_ip="127.0.0.1"' -s values.cpu_num=8000 -s values.memory_num=8192 >/dev/null
+  ./counter --codePath="$PWD/libcounter.so"
+  yr stop
+fi
 scripts/demo.sh installed
 python test/kernels/memory.py
-[[ ! -e counter ]] || ./counter --codePath="$PWD/libcounter.so"
 ./kernel.test
 # Two tests of spilling need a file system with blocks of 4 KiB, and the guest has only tmpfs. See docs/install.md.
 ./store.test -test.short -test.timeout=10m -rapid.checks=3 -test.skip='DeletedSpaceIsGivenBack|SmallBlobsArePacked'
