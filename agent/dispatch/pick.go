@@ -214,6 +214,17 @@ func (p *Picker[C, W]) AvailableHere(now time.Time) iter.Seq[W] {
 	}
 }
 
+// Discounted returns how much of a worker's Window a call takes. A large pool with a long queue sends up to four windows
+// ahead, which keeps no work from its other workers. When they outnumber the cores, they wait longer for a core than
+// one window lasts, and would otherwise wake for each call.
+func Discounted(estimate time.Duration, queued, workers int) time.Duration {
+	const largePool, longQueuePerWorker, windows = 16, 32, 4
+	if workers >= largePool && queued >= longQueuePerWorker*workers {
+		return estimate / windows
+	}
+	return estimate
+}
+
 // maxStarting is how many workers of one pool may be starting at once.
 const maxStarting = 100
 

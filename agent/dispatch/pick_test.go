@@ -104,3 +104,10 @@ func TestACallExaminesNoMoreWorkersInALargePool(t *testing.T) {
 	}
 	require.Equal(t, looksPerCall(16), looksPerCall(4096))
 }
+
+func TestOnlyALargePoolWithALongQueueSendsMoreAhead(t *testing.T) {
+	require.Equal(t, Window/4, Discounted(Window, 60_000, 64))
+	require.Equal(t, Window, Discounted(Window, 1000, 64), "the last calls are spread evenly")
+	require.Equal(t, Window, Discounted(Window, 60_000, 4))
+	require.Zero(t, Discounted(0, 60_000, 64), "an unknown duration stays unknown")
+}

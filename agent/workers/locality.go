@@ -133,7 +133,7 @@ func (q *nodeQueue) serve(next *calls.Call, pick func(*calls.Call) *Worker) {
 			q.servedAt = p.table.loop.Now()
 		}
 		p.leaveQueue(c).Pop(c)
-		p.assign(c, w)
+		p.assign(c, w, functionOf(c).duration.Estimate)
 	}
 }
 

@@ -234,7 +234,11 @@ func (p *pool) dispatchQueue() {
 			p.throttle()
 			return
 		}
-		w := p.pick(c, f.duration.Estimate)
+		estimate := f.duration.Estimate
+		if needsNoMemory := !f.producer && c.Dependencies().Len() == 0; needsNoMemory {
+			estimate = dispatch.Discounted(estimate, p.queue.Len(), len(p.workers))
+		}
+		w := p.pick(c, estimate)
 		if w == nil {
 			if k := &p.table.ticks; !p.backlogged && len(p.workers) > 0 {
 				p.backlogged, k.backlogged = true, append(k.backlogged, p)
@@ -243,16 +247,16 @@ func (p *pool) dispatchQueue() {
 			return
 		}
 		p.queue.Pop(c)
-		p.assign(c, w)
+		p.assign(c, w, estimate)
 	}
 }
 
 // assign delivers a call that has left its queue, or has its arguments fetched for the worker.
-func (p *pool) assign(c *calls.Call, w *Worker) {
+func (p *pool) assign(c *calls.Call, w *Worker, estimate time.Duration) {
 	p.last, p.progressed = w, true
 	if w.CanRead(c) {
 		delete(p.fetching, c)
-		w.Deliver(c, functionOf(c).duration.Estimate)
+		w.Deliver(c, estimate)
 	} else if w.isLocal() && c.Input().AtPeers {
 		p.fetching[c] = true
 	}
