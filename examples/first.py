@@ -1,3 +1,5 @@
+"""The first program of the README: five calls of a function run in parallel."""
+
 import yr
 
 yr.init()

@@ -70,7 +70,7 @@ def test_the_first_commands_of_the_readme(tmp_path_factory):
     commands, program = (re.search(f"```{kind}\n(.*?)```", readme, re.S)[1] for kind in ("sh", "python"))
     assert len(commands.splitlines()) <= 10 and " -s " not in commands
     node, folder = new_node(tmp_path_factory.mktemp("yr")), tmp_path_factory.mktemp("home")
-    assert program == (ROOT / "examples/first.py").read_text()
+    assert (ROOT / "examples/first.py").read_text().endswith(program)
     (folder / "examples").symlink_to(ROOT / "examples")
     output = run_commands(node, folder, f"trap 'yr stop || true' EXIT\n{commands}")
     for text in ("[0, 1, 4, 9, 16]", "/invocations/default/demo/hello/", '"hello Ada"', "order 7 shipped", " stopped"):
