@@ -6,8 +6,9 @@ import (
 	"yr/pkg/yr"
 )
 
-// recheckInterval is how often an instance is visited while it waits for a change that nothing reports to it.
-const recheckInterval = 50 * time.Millisecond
+// An instance that waits for a change which nothing reports to it is visited each recheckInterval, or less often
+// on a node with very many instances.
+const recheckInterval, recheckPerInstance = 50 * time.Millisecond, 20 * time.Microsecond
 
 // Tick applies the timeouts of the instances that have changed their state, or whose timer is due.
 func (t *Table) Tick() {
@@ -21,7 +22,7 @@ func (t *Table) Tick() {
 		if in.record != nil { // it leaves the queue while the node is isolated
 			in.demand.Raise()
 		}
-		in.tickIn(max(recheckInterval, in.untilNextTimeout()))
+		in.tickIn(max(recheckInterval, time.Duration(len(t.instances))*recheckPerInstance, in.untilNextTimeout()))
 	}
 }
 
@@ -37,12 +38,13 @@ func (in *Instance) untilNextTimeout() time.Duration {
 		return 0
 	}
 	delay := in.renewAt.Sub(now)
-	for _, deadline := range []time.Time{in.scheduleBy, in.recoverBy} {
-		if !deadline.IsZero() {
-			delay = min(delay, deadline.Sub(now))
-		}
+	if in.enqueued && !in.scheduleBy.IsZero() {
+		delay = min(delay, in.scheduleBy.Sub(now))
 	}
-	if limit := float64(in.options.GetIdleTimeoutS()); limit > 0 && in.state == yr.StateRunning {
+	if !in.recoverBy.IsZero() {
+		delay = min(delay, in.recoverBy.Sub(now))
+	}
+	if limit := float64(in.options.GetIdleTimeoutS()); limit > 0 && in.state == yr.StateRunning && in.worker != nil {
 		if left := limit - in.worker.IdleFor().Seconds(); left < delay.Seconds() {
 			return time.Duration(left * float64(time.Second))
 		}
