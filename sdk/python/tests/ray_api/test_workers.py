@@ -148,18 +148,26 @@ def test_a_crash_does_not_fail_earlier_calls(sizes):
 
 @only_yr
 def test_a_crash_does_not_lose_results_that_wait_for_a_batch(tmp_path):
-    def crash_if_results_are_unsent():
-        from yr._core.current import current
-
-        if current().session.out:
-            path.write_text(ray.get_runtime_context().get_task_id())
-            os._exit(1)
-
     path = tmp_path / "crashed"
-    actor = Runner.remote()
-    actor.run.remote(until, (tmp_path / "submitted").exists)
-    refs = [actor.run.remote(crash_if_results_are_unsent) for _ in range(500)]
-    (tmp_path / "submitted").touch()
+
+    @ray.remote
+    class Crasher:
+        def __init__(self):
+            from yr._core.current import current
+
+            self.unsent = current().session.out
+
+        def crash_if_results_are_unsent(self):
+            if self.unsent:
+                path.write_text(ray.get_runtime_context().get_task_id())
+                os._exit(1)
+
+    actor = Crasher.remote()
+    for _ in range(200):  # The node sends calls in batches only once it has seen them finish quickly.
+        refs = [actor.crash_if_results_are_unsent.remote() for _ in range(500)]
+        ray.wait(refs, num_returns=len(refs))
+        if path.exists():
+            break
     with pytest.raises(errors.ActorDiedError):
         ray.get(refs[-1])
     crashed = [ref.task_id().hex() for ref in refs].index(path.read_text())
