@@ -111,7 +111,7 @@ func (n *Node) home(k stream.Key, claim, durable bool, then func(p *Peer, err er
 			case err == nil && at.isReplicated():
 				n.locate(k, at.Replicated, record, again)
 			case err != nil || at.Node == "" || at.Tag == n.opt.Tag:
-				if record != nil && at.Tag == n.opt.Tag {
+				if err == nil && record != nil && at.Tag == n.opt.Tag {
 					n.records[k] = record
 				}
 				then(nil, err)

@@ -331,6 +331,7 @@ func (p *Peer) acceptMove(corr uint64, k stream.Key, m *wirepb.StreamMove) {
 	}
 	n.moves.active[k] = nil
 	delete(n.homes, k)
+	delete(n.records, k) // if its renewal failed, that would end the imported stream
 	end := func(err error) {
 		if err != nil {
 			n.Drop(k)

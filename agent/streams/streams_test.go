@@ -109,3 +109,16 @@ func TestASessionThatLeavesClosesWhatItHad(t *testing.T) {
 	require.Equal(t, 1, nodes[0].Producers(streamKey("s")))
 	require.Zero(t, nodes[0].Consumers(streamKey("s")))
 }
+
+func TestAFailedClaimDoesNotEndAStreamThatMovesToItsNode(t *testing.T) {
+	l, nodes := newLab(t, "a", "b")
+	a, b := nodes[0], nodes[1]
+	require.NoError(t, a.session().produce(1, "s", false))
+	l.giveUp(b)
+	require.Error(t, b.session().subscribe(1, "s"))
+	_, _, err := b.Import(streamKey("s"), a.Export(streamKey("s"), nil))
+	require.NoError(t, err)
+	l.goOn(b)
+	l.pass(5 * time.Second)
+	require.True(t, b.Has(streamKey("s")))
+}

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 
 	"yr/master/masterpb"
@@ -30,13 +31,20 @@ func (s *Server) Claim(ctx context.Context, q *masterpb.ClaimRequest) (*masterpb
 			return nil, err
 		}
 		if err := s.alive(node, incarnation); claimed && err != nil {
-			if dropped := s.options.Names.Drop(ctx, tenant, n.GetNamespace(), n.GetName(), q.GetRecord()); dropped != nil {
-				return nil, dropped
-			}
-			return nil, err
+			return nil, cmp.Or(s.undoClaim(ctx, q), err)
 		}
 		return &masterpb.ClaimResponse{Claimed: claimed, Existing: existing}, nil
 	})
+}
+
+// undoClaim brings a replaced record back. Without it, a node that gives a stream away would take the move for done.
+func (s *Server) undoClaim(ctx context.Context, q *masterpb.ClaimRequest) error {
+	n, tenant := q.GetName(), yr.Tenant(q.GetName().GetTenant())
+	if old := q.GetInstead(); len(old) > 0 {
+		_, err := s.options.Names.Replace(ctx, tenant, n.GetNamespace(), n.GetName(), q.GetRecord(), old)
+		return err
+	}
+	return s.options.Names.Drop(ctx, tenant, n.GetNamespace(), n.GetName(), q.GetRecord())
 }
 
 func (s *Server) alive(node yr.Node, incarnation uint64) error {
