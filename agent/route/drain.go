@@ -40,6 +40,7 @@ func (r *Router) Drain(cordoned, draining, evict bool) {
 			}
 		}
 		r.tickDrain()
+		r.capacity.ReportSoon() // a pool can then request a replacement
 	})
 }
 
