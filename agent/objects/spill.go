@@ -100,9 +100,15 @@ func (h spillHost) Free(p yr.Place) (leased bool) {
 	return leased
 }
 
-func (h spillHost) Reader(id yr.ID) (maps, responds bool) {
+func (h spillHost) Reader(id, object yr.ID) (maps, responds bool) {
 	c := h.t.clients[id.Prefix()]
-	return c != nil, c != nil && (c.Evicts || c.answersEvict) && !c.Full() && !c.Closed() && !c.Resuming
+	if c == nil {
+		return false, false
+	}
+	// Without Evicts, a process counts on its results to outlive the nodes that have made them.
+	o := h.t.Get(object)
+	isCopyOfOwnResult := object.Prefix() == id.Prefix() && o != nil && sourceNode(o) != ""
+	return true, (c.Evicts || c.answersEvict && !isCopyOfOwnResult) && !c.Full() && !c.Closed() && !c.Resuming
 }
 
 func (h spillHost) Ask(client yr.ID, round uint64, ids []yr.ID) {

@@ -174,7 +174,7 @@ func (m *Memory[W]) ask(moves []*move[W]) {
 func (m *Memory[W]) readers(n *store.Name[W]) (sessions []yr.ID, ok bool) {
 	ok = true
 	m.names.Holders(n, func(h *store.Holder[W]) {
-		maps, answers := m.host.Reader(h.ID)
+		maps, answers := m.host.Reader(h.ID, n.ID)
 		if maps {
 			sessions = append(sessions, h.ID)
 			ok = ok && answers

@@ -88,7 +88,7 @@ func (n *node) Reclaim()                    {}
 func (n *node) EvictKeys(want uint64)       { n.keys += want }
 func (n *node) Moved(*store.Name[*call])    {}
 func (n *node) Free(p yr.Place) (late bool) { n.used -= p.Length; return false }
-func (n *node) Reader(id yr.ID) (maps, ok bool) {
+func (n *node) Reader(id, _ yr.ID) (maps, ok bool) {
 	return n.sessions[id] != nil, n.sessions[id] != nil && !n.sessions[id].deaf
 }
 

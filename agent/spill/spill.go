@@ -62,8 +62,8 @@ type Host[W any] interface {
 	Damaged(n *store.Name[W], cause error)
 
 	// Reader reports whether a session may have objects mapped, and whether it can be
-	// asked to let them go.
-	Reader(session yr.ID) (maps, answers bool)
+	// asked to let one of them go.
+	Reader(session, object yr.ID) (maps, answers bool)
 	// Ask asks a session to let objects go; Answered is told what it says.
 	Ask(session yr.ID, round uint64, objects []yr.ID)
 	// Moved is told that an object is in memory no more.

@@ -299,3 +299,25 @@ func TestTheObjectsOfAGoProgramSpillAndSurviveACrash(t *testing.T) {
 		}))
 	})
 }
+
+func TestAResultOfAGoProgramOutlivesItsMakerOnAFullNode(t *testing.T) {
+	simulate(t, "go test ./test/sim -run "+t.Name(), func(t *testing.T) {
+		s := startCluster(t, 1, 1, 1, withSettings("values.shared_memory_num=16"))
+		maker := s.all()[1]
+		check(s.founder.inProgram(t.Context(), func(ctx context.Context, c *sdk.Client) error {
+			result := c.Function("work", "make").With(near(maker)).Call(ctx, 1)
+			check(result.Wait(ctx))
+			time.Sleep(2 * time.Second) // a new copy is not evicted
+			for i := range 40 {
+				ref, err := c.Put(ctx, cacheValue(i, 1_000_000))
+				check(err)
+				t.Cleanup(ref.Release)
+			}
+			maker.loseForGood()
+			if value, err := sdk.Get[[]byte](ctx, result); !bytes.Equal(value, objectBytes(1)) {
+				s.violationf("the result is lost: %v", err)
+			}
+			return nil
+		}))
+	})
+}
