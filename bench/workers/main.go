@@ -10,7 +10,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
-	"runtime"
+	"runtime/debug"
 	"runtime/pprof"
 	"slices"
 	"strings"
@@ -79,7 +79,7 @@ func measureRow(s shape) {
 // measure returns the round with the median CPU time.
 func (d *daemon) measure(p phase, profilePath string) cost {
 	d.send(command{Phase: p})
-	runtime.GC()
+	debug.FreeOSMemory()        // of the previous row
 	time.Sleep(2 * time.Second) // until the load is steady
 	if profilePath != "" {
 		check(pprof.StartCPUProfile(must(os.Create(profilePath))))
