@@ -100,7 +100,15 @@ func Deploy(ctx context.Context, w Where, opt DeployOptions, out *Output) error 
 // flagError is an error of the HTTP API in the terms of `yr deploy`.
 type flagError struct{ error }
 
-func (e flagError) Error() string { return functions.WithFlagNames(e.error.Error()) }
+// Error ends with the API's own terms, which scripts for releases up to 0.3.0 may look for.
+func (e flagError) Error() string {
+	message := e.error.Error()
+	if names := functions.APINames(message); len(names) > 0 {
+		return functions.WithFlagNames(message) + " [in the HTTP API: " + strings.Join(names, ", ") + "]"
+	}
+	return message
+}
+
 func (e flagError) Unwrap() error { return e.error }
 
 // target finds the code and the name of the function.

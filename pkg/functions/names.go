@@ -4,6 +4,7 @@ package functions
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 
 	"yr/pkg/yr"
@@ -42,6 +43,17 @@ func WithNamesOf(f *yr.Function, message string) string {
 		return message
 	}
 	return WithProjectNames(message)
+}
+
+// APINames returns the terms of a message that the functions above replace.
+func APINames(message string) []string {
+	found := slices.Compact(fullName.FindAllString(message, -1))
+	for _, names := range settingNames {
+		if strings.Contains(message, names[0]) {
+			found = append(found, names[0])
+		}
+	}
+	return found
 }
 
 func rename(message, prefix string) string {

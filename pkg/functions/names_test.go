@@ -13,6 +13,7 @@ func TestMessagesGetTheNamesThatTheUserTyped(t *testing.T) {
 	const message = "sn:cn:yrk:acme:function:0@my-shop@web:latest: raise maxInstance of 0@a@b:v1."
 	require.Equal(t, "my-shop/web: raise max of a/b:v1.", WithNamesOf(&yr.Function{Application: "my-shop"}, message))
 	require.Equal(t, "my-shop/web: raise --max of a/b:v1.", WithFlagNames(message))
+	require.Equal(t, []string{"sn:cn:yrk:acme:function:0@my-shop@web:latest", "0@a@b", "maxInstance"}, APINames(message))
 	require.Equal(t, message, WithNamesOf(&yr.Function{}, message))
 }
 
