@@ -19,6 +19,9 @@ type Worker[C any] interface {
 // Local stands for this node.
 const Local yr.Node = ""
 
+// sampledNodes bounds the work of PickAllowed.
+const sampledNodes = 8
+
 // noFreeSlot in a key puts a worker behind all that can start a call at once.
 const noFreeSlot = 1 << 62
 
@@ -190,7 +193,8 @@ func (p *Picker[C, W]) PickRemote(estimate time.Duration, now time.Time) W {
 	return p.first(&p.remote, estimate, now).workerOrZero()
 }
 
-// PickAllowed chooses among the workers on some nodes. allowed is asked about the best worker of each node.
+// PickAllowed chooses among the workers on some nodes. allowed is asked about the best local worker, the best remote
+// one, and the best of each node. In a large cluster, it gets another sample of the nodes each time.
 func (p *Picker[C, W]) PickAllowed(allowed func(W) bool, estimate time.Duration, now time.Time) W {
 	p.update(now)
 	var best *Member[C, W]
@@ -200,8 +204,13 @@ func (p *Picker[C, W]) PickAllowed(allowed func(W) bool, estimate time.Duration,
 		}
 	}
 	consider(p.first(&p.local, estimate, now))
+	consider(p.first(&p.remote, estimate, now))
+	left := sampledNodes
 	for _, heap := range p.byNode {
 		consider(p.first(heap, estimate, now))
+		if left--; left == 0 {
+			break
+		}
 	}
 	return best.workerOrZero()
 }

@@ -27,8 +27,13 @@ const (
 
 // locality is the calls of a pool that wait for particular nodes.
 type locality struct {
-	queues  []*nodeQueue
+	queues  map[yr.Node]*nodeQueue
+	inUse   dispatch.Rotation[*nodeQueue] // the queues that have calls or a demand
 	waiting map[*calls.Call]nodeWait
+
+	overdue      map[*nodeQueue]bool // the queues whose first call may run on any node
+	overdueCount int                 // of the calls in those
+	example      *nodeQueue          // the last choice of overdueCalls; a demand is renewed whenever its caller changes
 }
 
 type nodeWait struct {
@@ -45,7 +50,6 @@ type nodeQueue struct {
 	servedAt time.Time // when its own node last took a call, or the first call entered
 	askAt    time.Time // the earliest next request for a worker
 	unfit    bool      // the node's last refusal was not because it is busy
-	overdue  bool      // the first call may run on any node
 }
 
 func (w *Worker) node() yr.Node {
@@ -57,14 +61,29 @@ func (w *Worker) node() yr.Node {
 
 func (p *pool) queueFor(node yr.Node) *nodeQueue {
 	l := &p.locality
-	if i := slices.IndexFunc(l.queues, func(q *nodeQueue) bool { return q.node == node }); i >= 0 {
-		return l.queues[i]
+	if q := l.queues[node]; q != nil {
+		return q
+	}
+	if l.queues == nil {
+		l.queues, l.overdue = make(map[yr.Node]*nodeQueue), make(map[*nodeQueue]bool)
+		l.waiting = make(map[*calls.Call]nodeWait)
 	}
 	q := &nodeQueue{pool: p, node: node}
-	q.demand = p.table.NewDemand(q)
-	l.queues = append(l.queues, q)
+	q.demand, l.queues[node] = p.table.NewDemand(q), q
 	return q
 }
+
+// nodeChanged makes the next dispatch examine the calls that wait for a node.
+func (l *locality) nodeChanged(node yr.Node) {
+	if q := l.queues[node]; q != nil && q.hasCalls() {
+		l.inUse.Changed(q)
+	}
+}
+
+// nextQueues returns the queues for one dispatch. Their number does not grow with the cluster.
+func (l *locality) nextQueues() []*nodeQueue { return l.inUse.Turn((*nodeQueue).hasCalls) }
+
+func (q *nodeQueue) hasCalls() bool { return q.calls.Len() > 0 }
 
 // enterQueue returns the queue to which the caller must add a call.
 //
@@ -78,9 +97,10 @@ func (p *pool) enterQueue(c *calls.Call) *dispatch.Queue[*calls.Call] {
 	if q.calls.Len() == 0 {
 		q.servedAt = t.loop.Now()
 	}
-	if p.locality.waiting == nil {
-		p.locality.waiting = make(map[*calls.Call]nodeWait)
+	if p.locality.overdue[q] {
+		p.locality.overdueCount++
 	}
+	p.locality.inUse.Changed(q)
 	p.locality.waiting[c] = nodeWait{q, t.loop.Now()}
 	if !t.delayed[p] {
 		t.delayed[p] = true
@@ -96,23 +116,26 @@ func (p *pool) leaveQueue(c *calls.Call) *dispatch.Queue[*calls.Call] {
 		return &p.queue
 	}
 	delete(p.locality.waiting, c)
+	if p.locality.overdue[wait.queue] {
+		p.locality.overdueCount--
+	}
 	return &wait.queue.calls
 }
 
-// dispatchByLocality serves the queues of nodes, as far as their calls precede next, which may be nil.
-func (p *pool) dispatchByLocality(next *calls.Call) {
-	for _, q := range p.locality.queues {
+// dispatchByLocality serves some queues of nodes, as far as their calls precede next, which may be nil.
+func (p *pool) dispatchByLocality(queues []*nodeQueue, next *calls.Call) {
+	for _, q := range queues {
 		if p.table.loop.Since(q.servedAt) > maxLocalityWait && !q.hasWorker() {
 			q.serve(next, q.pickAnywhere) // Otherwise it could starve behind the other nodes' own calls.
 		}
 	}
-	for _, q := range p.locality.queues {
+	for _, q := range queues {
 		q.serve(next, q.pickOnOwnNode)
 	}
-	for _, q := range p.locality.queues {
+	for _, q := range queues {
 		q.serve(next, q.pickAnywhere)
 		c := q.calls.Peek()
-		q.overdue = c != nil && q.mayRunOn(c, "")
+		p.locality.setOverdue(q, c != nil && q.mayRunOn(c, ""))
 		if c == nil {
 			q.demand.Cancel()
 		} else {
@@ -201,19 +224,36 @@ func (q *nodeQueue) mayGetWorkers() bool {
 	return peer != nil && !peer.Silent()
 }
 
-// overdueCalls returns the number of calls in the queues that any node may serve, and the first of them.
+func (l *locality) setOverdue(q *nodeQueue, overdue bool) {
+	switch {
+	case overdue == l.overdue[q]:
+	case overdue:
+		l.overdue[q] = true
+		l.overdueCount += q.calls.Len()
+	default:
+		delete(l.overdue, q)
+		l.overdueCount -= q.calls.Len()
+	}
+}
+
+// overdueCalls returns the number of calls in the queues that any node may serve, and the first call of one of them.
 func (l *locality) overdueCalls() (count int, first *calls.Call) {
-	for _, q := range l.queues {
-		if q.overdue && q.calls.Len() > 0 {
-			count, first = count+q.calls.Len(), q.calls.Peek()
+	if l.overdue[l.example] && l.example.hasCalls() {
+		return l.overdueCount, l.example.calls.Peek()
+	}
+	for q := range l.overdue {
+		if q.hasCalls() {
+			l.example = q
+			return l.overdueCount, q.calls.Peek()
 		}
 	}
-	return count, first
+	return 0, nil
 }
 
 // refused records that the node has not started a worker. A busy node is still worth waiting for.
 func (q *nodeQueue) refused(busy bool) {
 	q.askAt, q.unfit = q.pool.table.loop.Now().Add(askAgainAfter), !busy
+	q.pool.locality.nodeChanged(q.node)
 	q.pool.wake()
 }
 

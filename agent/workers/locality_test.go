@@ -1,6 +1,8 @@
 package workers_test
 
 import (
+	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -145,6 +147,35 @@ func TestANodeTakesItsOwnCallsFirstAndSkipsEndedOnes(t *testing.T) {
 			n.Do(func() { remote.HandleRemoteResult(running.Delivery(), running.ID, []wire.Value{{}}) })
 			require.True(n.t, next.RunsOn(remote))
 			running = next
+		}
+	})
+}
+
+func TestEachOfManyNodesGetsItsNextCallAtOnce(t *testing.T) {
+	withTwoNodes(t, &wirepb.Options{}, func(n *twoNodes) {
+		queued := make(map[*workers.Worker][]*calls.Call)
+		for i := range 80 {
+			n.peer = n.PeerNamed(fmt.Sprintf("n%02d", i))
+			first := n.call(oneSecond)
+			queued[n.respond(&wirepb.Hired{})] = []*calls.Call{first, n.call(oneSecond), n.call(oneSecond)}
+			n.respond(&wirepb.Hired{Waits: "it is full"}, refusal())
+		}
+		n.pass(time.Second / 2)
+		var left []*calls.Call
+		for w, c := range queued {
+			n.Do(func() { w.HandleRemoteResult(c[0].Delivery(), c[0].ID, []wire.Value{{}}) })
+			require.True(n.t, c[1].RunsOn(w))
+			require.Equal(n.t, calls.Queued, c[2].State())
+			left = append(left, c[2])
+		}
+
+		n.pass(3 * time.Second) // longer than the transfer, and than a call waits for a starting worker
+		for len(left) > 0 {
+			i := slices.IndexFunc(left, func(c *calls.Call) bool { return c.State() == fetching })
+			require.NotEqual(n.t, -1, i, "the idle local worker takes none of %d overdue calls", len(left))
+			n.Do(func() { left[i].Failf(yr.Internal, "canceled") })
+			left = slices.Delete(left, i, i+1)
+			n.pass(10 * loop.TickBusy)
 		}
 	})
 }

@@ -217,13 +217,16 @@ func (p *pool) dispatch() {
 	if p.table.loop.Recovering() {
 		return
 	}
-	if len(p.locality.waiting) > 0 && p.queue.Len() > 0 {
-		p.dispatchByLocality(p.queue.Peek())
+	if len(p.locality.waiting) == 0 {
+		p.dispatchQueue()
+		return
+	}
+	queues := p.locality.nextQueues()
+	if p.queue.Len() > 0 {
+		p.dispatchByLocality(queues, p.queue.Peek())
 	}
 	p.dispatchQueue()
-	if len(p.locality.waiting) > 0 {
-		p.dispatchByLocality(nil)
-	}
+	p.dispatchByLocality(queues, nil)
 }
 
 // dispatchQueue serves the calls that prefer no node.
@@ -327,6 +330,7 @@ func (p *pool) add(w *Worker) {
 	node := w.node()
 	w.owner, w.member = p, p.picker.Add(w, p.pickerNode(node))
 	p.workers, p.byNode[node] = append(p.workers, w), append(p.byNode[node], w)
+	p.locality.nodeChanged(node)
 	w.Changed()
 }
 
@@ -434,6 +438,7 @@ func (p *pool) WorkerAnswered(w *Worker, count int, each time.Duration) {
 		f.duration.Add(count, each)
 	}
 	w.countCall(each)
+	p.locality.nodeChanged(w.node())
 	if p.hasSiblings && w.idle() && p.maySkipFairShares(w) && p.giveToSibling(w) {
 		return
 	}

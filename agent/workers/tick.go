@@ -76,11 +76,13 @@ func (t *Table) tickPools() {
 		p.dispatch()
 	}
 	for p := range t.delayed {
-		if len(p.locality.waiting) == 0 {
-			delete(t.delayed, p)
-			p.dispatchByLocality(nil) // withdraws the demands of the empty queues
-		} else {
+		switch {
+		case len(p.locality.waiting) > 0:
 			p.dispatch()
+		case p.locality.inUse.Len() > 0:
+			p.dispatchByLocality(p.locality.nextQueues(), nil) // withdraws the demands of the empty queues
+		default:
+			delete(t.delayed, p)
 		}
 	}
 	for range min(poolsPerTick, len(t.ticks.backlogged)) {

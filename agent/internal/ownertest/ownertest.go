@@ -163,10 +163,13 @@ func New(t testing.TB, options ...func(*Node)) *Node {
 }
 
 // Peer connects the other end of Link.
-func (n *Node) Peer() *peers.Peer {
-	n.Peers.Connected("far", 1, true, &wirepb.Greet{})
-	p := n.Peers.Get("far")
-	require.NoError(n.t, n.Peers.HandleGreet(p, &wirepb.Greet{Tag: "far", Drains: true, BorrowerSets: true}))
+func (n *Node) Peer() *peers.Peer { return n.PeerNamed("far") }
+
+// PeerNamed connects another peer. Its name is also its tag.
+func (n *Node) PeerNamed(name string) *peers.Peer {
+	n.Peers.Connected(yr.Node(name), 1, true, &wirepb.Greet{})
+	p := n.Peers.Get(yr.Node(name))
+	require.NoError(n.t, n.Peers.HandleGreet(p, &wirepb.Greet{Tag: name, Drains: true, BorrowerSets: true}))
 	return p
 }
 
