@@ -78,8 +78,9 @@ type DiskStats struct {
 
 // Disk is the spill directory of one node. Safe for concurrent use.
 type Disk struct {
-	opt  DiskOptions
-	lock *os.File // the directory, locked
+	opt       DiskOptions
+	lock      *os.File // the directory, locked
+	blockSize uint64   // the unit in which the file system takes and frees space
 
 	sweeping sync.Mutex // held while one piece of waste is given back; taken before mu
 
@@ -141,7 +142,7 @@ func (d *Disk) Open(context.Context) error {
 		_ = dir.Close()
 		return yr.E(op, yr.AlreadyRunning, "another daemon spills there")
 	}
-	d.lock = dir
+	d.lock, d.blockSize = dir, blockSizeOf(dir)
 	d.stats.Capacity = d.opt.Capacity
 	if err := errors.Join(d.scan(), d.measure()); err != nil {
 		_ = dir.Close()
@@ -196,7 +197,7 @@ func (d *Disk) Tight() bool {
 func (d *Disk) Shortfall(size uint64, swap bool) uint64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return less(less(d.stats.Used, d.reusable)+size+size/classSteps+2*blockSize, d.limit(swap))
+	return less(less(d.stats.Used, d.reusable)+size+size/classSteps+2*d.blockSize, d.limit(swap))
 }
 
 func (d *Disk) put(ctx context.Context, id yr.ID, inside []yr.ID, from *io.SectionReader, last bool) (Spot, error) {
@@ -238,7 +239,7 @@ func (d *Disk) allocate(op string, span uint64, last bool) (file *spillFile, ind
 	for swept := true; ; swept = d.sweepOne() { // the sweeper may have been faster, so one attempt follows the last
 		d.sweeping.Lock()
 		d.mu.Lock()
-		if err = d.checkRoom(op, d.stats.Used, roundUp(size, blockSize)+blockSize, last); err == nil {
+		if err = d.checkRoom(op, d.stats.Used, roundUp(size, d.blockSize)+d.blockSize, last); err == nil {
 			file, index = d.newSlot(class, size)
 		}
 		d.mu.Unlock()
@@ -261,6 +262,13 @@ func (o *DiskOptions) keptFree(total uint64) uint64 {
 		return max(o.Reserve, min(total/20, maxKeptFree))
 	}
 	return o.Reserve
+}
+
+// blockSizeOf returns a size between 4 KiB and a page. Network file systems report their much larger unit of transfer.
+func blockSizeOf(dir *os.File) uint64 {
+	var fs unix.Statfs_t
+	_ = unix.Fstatfs(int(dir.Fd()), &fs)                            // measure reports a failure
+	return uint64(min(max(int(fs.Bsize), 4*kib), os.Getpagesize())) //nolint:gosec // positive
 }
 
 // measure asks the file system for its space, without the lock.

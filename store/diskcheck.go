@@ -24,8 +24,8 @@ func (d *Disk) Check() error {
 				sum.Blobs++
 			}
 			if file.slots[index] != slotHole {
-				start := max(counted, roundDown(index*file.slotSize, blockSize))
-				counted = roundUp((index+1)*file.slotSize, blockSize)
+				start := max(counted, roundDown(index*file.slotSize, d.blockSize))
+				counted = roundUp((index+1)*file.slotSize, d.blockSize)
 				cost += counted - start
 			}
 		}

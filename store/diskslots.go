@@ -53,7 +53,7 @@ type spillFile struct {
 func (f *spillFile) class() slotClass { return slotClass(f.number >> classShift) }
 
 // ownBlocks returns the blocks of a slot that no other slot needs, as offsets.
-func (f *spillFile) ownBlocks(index uint64) (start, end uint64) {
+func (f *spillFile) ownBlocks(index, blockSize uint64) (start, end uint64) {
 	isShared := func(block uint64) bool {
 		for i := block / f.slotSize; i*f.slotSize < block+blockSize && i < uint64(len(f.slots)); i++ {
 			if i != index && f.slots[i] != slotHole {
@@ -132,7 +132,7 @@ func (d *Disk) addFile(number uint32, slotSize uint64) *spillFile {
 
 // occupy charges the blocks of a slot that was a hole.
 func (d *Disk) occupy(file *spillFile, index uint64) {
-	start, end := file.ownBlocks(index)
+	start, end := file.ownBlocks(index, d.blockSize)
 	file.slots[index] = slotTaken
 	file.inUse++
 	file.cost += end - start

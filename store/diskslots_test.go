@@ -2,6 +2,7 @@ package store
 
 import (
 	"math/rand/v2"
+	"os"
 	"slices"
 	"testing"
 
@@ -22,10 +23,11 @@ func TestASlotWastesAtMostASixteenth(t *testing.T) {
 
 func TestSmallBlobsArePacked(t *testing.T) {
 	d := openDisk(t, DiskOptions{Dir: t.TempDir()})
-	for k := range uint64(200) {
+	count := 50 * d.blockSize / kib
+	for k := range count {
 		spill(t, d, object(k), noise(1000, k))
 	}
-	require.Less(t, blocks(t, d.Dir()), uint64(200*1200))
+	require.Less(t, blocks(t, d.Dir()), count*1200)
 }
 
 // Slots are reused and punched beside live ones that share their blocks, and outdated spots are deleted again.
@@ -34,19 +36,20 @@ func TestBlobsKeepTheirBytesWhileAFullDiskTurnsOver(t *testing.T) {
 		spot    Spot
 		content string
 	}
-	const capacity = 256 * kib
+	scale := os.Getpagesize() / (4 * kib) // a block can be as large as a page
+	capacity := uint64(scale) * 256 * kib //nolint:gosec // positive
 	d, random := openDisk(t, DiskOptions{Dir: t.TempDir(), Capacity: capacity}), rand.New(rand.NewPCG(1, 1))
 	var live []blob
 	var deleted Spot
 	for k := range uint64(600) {
-		content := noise([]int{600, 1500, 5000, 20_000}[random.IntN(4)], k)
+		content := noise(scale*[]int{600, 1500, 5000, 20_000}[random.IntN(4)], k)
 		spot, err := d.Put(t.Context(), object(k), nil, section(content))
 		d.Delete(deleted)
 		if err == nil {
 			live = append(live, blob{spot, content})
 		} else {
 			code(t, yr.DiskFull, err)
-			require.Greater(t, d.Stats().Live, uint64(capacity/3))
+			require.Greater(t, d.Stats().Live, capacity/3)
 		}
 		if err != nil || k%4 == 3 {
 			i := random.IntN(len(live))
@@ -56,7 +59,7 @@ func TestBlobsKeepTheirBytesWhileAFullDiskTurnsOver(t *testing.T) {
 			d.Delete(deleted)
 		}
 		require.Equal(t, len(live), d.Stats().Blobs)
-		require.LessOrEqual(t, d.Stats().Used, uint64(capacity))
+		require.LessOrEqual(t, d.Stats().Used, capacity)
 		require.NoError(t, d.Check())
 	}
 }

@@ -73,7 +73,7 @@ func (d *Disk) punchOne() bool {
 		return false
 	}
 	index := pop(&file.freed)
-	start, end := file.ownBlocks(index)
+	start, end := file.ownBlocks(index, d.blockSize)
 	from, to := index*file.slotSize, (index+1)*file.slotSize // this erases the head even in a shared block
 	if start < end {
 		from, to = min(from, start), max(to, end)

@@ -21,7 +21,6 @@ import (
 const (
 	recordMagic = 0x31535259 // "YRS1"
 	recordFixed = 48
-	blockSize   = 4 * kib // what a file system gives back
 	// maxInside bounds the ids of a head, as the wire does.
 	maxInside = 65535
 )

@@ -31,5 +31,4 @@ fi
 scripts/demo.sh installed
 python test/kernels/memory.py
 ./kernel.test
-# Two tests of spilling need a file system with blocks of 4 KiB, and the guest has only tmpfs. See docs/install.md.
-./store.test -test.short -test.timeout=10m -rapid.checks=3 -test.skip='DeletedSpaceIsGivenBack|SmallBlobsArePacked'
+./store.test -test.short -test.timeout=10m -rapid.checks=3
