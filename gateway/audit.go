@@ -43,7 +43,8 @@ func (g *Gateway) audited(w http.ResponseWriter, r *http.Request, rule *rule, wh
 		}
 		return nil
 	}}
-	serve(auditing, r.WithContext(httpapi.WithAuditSubject(r.Context(), &e.Subject)))
+	ctx := httpapi.WithLateAudit(httpapi.WithAuditSubject(r.Context(), &e.Subject), auditing.before)
+	serve(auditing, r.WithContext(ctx))
 	auditing.WriteHeader(http.StatusOK)
 }
 

@@ -38,6 +38,7 @@ func streaming(handle func(*eventStream, *http.Request, applications.ID) error) 
 			err = handle(s, r, id)
 		}
 		if err != nil && s.begun {
+			httpapi.AuditLateFailure(r.Context(), err)
 			_ = s.send(httpapi.ApplicationEvent{Error: &httpapi.Error{Code: yr.CodeOf(err), Message: err.Error()}})
 		} else if err != nil {
 			httpapi.Fail(w, err)

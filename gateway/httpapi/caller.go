@@ -13,8 +13,9 @@ import (
 )
 
 type (
-	tokenKey   struct{}
-	subjectKey struct{}
+	tokenKey      struct{}
+	subjectKey    struct{}
+	lateStatusKey struct{}
 )
 
 // WithCaller marks a request as made with a tenant's token.
@@ -51,6 +52,18 @@ func WithAuditSubject(ctx context.Context, subject *string) context.Context {
 func SetAuditSubject(ctx context.Context, subject string) {
 	if into, ok := ctx.Value(subjectKey{}).(*string); ok {
 		*into = subject
+	}
+}
+
+// WithLateAudit returns a context in which AuditLateFailure calls record.
+func WithLateAudit(ctx context.Context, record func(status int) error) context.Context {
+	return context.WithValue(ctx, lateStatusKey{}, record)
+}
+
+// AuditLateFailure adds a second entry to the audit log, for a request that fails after it has sent the status 200.
+func AuditLateFailure(ctx context.Context, err error) {
+	if record, ok := ctx.Value(lateStatusKey{}).(func(int) error); ok {
+		_ = record(Status(yr.CodeOf(err)))
 	}
 }
 

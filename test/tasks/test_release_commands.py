@@ -64,6 +64,9 @@ def test_a_failed_or_interrupted_command_releases_nothing(shop):
         output = shop.yr("deploy", ".", status=1)
         assert "no table\n" in output and f"the {key} command failed with exit status 3" in output
         shop.assert_runs(1)
+    entries = json.loads(shop.yr("audit", "-o", "json"))["items"]
+    failure, start, *_ = [entry["status"] for entry in entries if "/releases" in entry["path"]]
+    assert start == 200 and failure >= 400
     declare(shop, build="truncate -s 2G large")
     assert "let the build delete" in shop.yr("deploy", ".", status=1)
 
