@@ -16,9 +16,13 @@ import (
 type electingKV struct {
 	cluster.KV
 	elections *atomic.Int32
+	afterNext *atomic.Pointer[func()] // runs once, between a commit and its response
 }
 
 func (kv electingKV) Commit(ctx context.Context, c []cluster.Condition, w []cluster.Write) (cluster.Outcome, error) {
+	if after := kv.afterNext.Swap(nil); after != nil {
+		defer (*after)()
+	}
 	if kv.elections.Load() == 0 {
 		return kv.KV.Commit(ctx, c, w)
 	}
@@ -48,5 +52,24 @@ func TestAnElectionInTheRegistryFailsNoChangeOfAName(t *testing.T) {
 		_, found, err := names.Find(ctx, "", "", "x")
 		require.NoError(t, err)
 		require.False(t, found)
+	})
+}
+
+func TestANodeThatLeavesWhileItReplacesARecordLeavesTheOldOne(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		staying, leaving, ctx := w.join("a"), w.join("b"), t.Context()
+		pass(5 * time.Second)
+		_, _, err := staying.Names().Claim(ctx, "", "", "x", []byte("old"))
+		require.NoError(t, err)
+
+		left := make(chan error, 1)
+		w.afterCommit.Store(new(func() { left <- leaving.Leave(ctx) }))
+		_, err = leaving.Names().Replace(ctx, "", "", "x", []byte("old"), []byte("new"))
+		require.Error(t, err)
+		require.NoError(t, <-left)
+
+		record, _, err := staying.Names().Find(ctx, "", "", "x")
+		require.NoError(t, err)
+		require.Equal(t, "old", string(record))
 	})
 }

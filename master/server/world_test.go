@@ -252,15 +252,16 @@ func (s seat) Changes() <-chan struct{} {
 
 // world has masters m0, m1, ... at the addresses of the same names.
 type world struct {
-	t         *testing.T
-	net       *network
-	kv        *inprocess.KV
-	elections atomic.Int32 // see electingKV
-	election  *election
-	masters   map[string]*masterNode
-	names     []string
-	dead      []string // what OnDead was told
-	deadMu    sync.Mutex
+	t           *testing.T
+	net         *network
+	kv          *inprocess.KV
+	elections   atomic.Int32 // see electingKV
+	afterCommit atomic.Pointer[func()]
+	election    *election
+	masters     map[string]*masterNode
+	names       []string
+	dead        []string // what OnDead was told
+	deadMu      sync.Mutex
 }
 
 type masterNode struct {
@@ -297,7 +298,7 @@ func inWorld(t *testing.T, masters int, test func(*testing.T, *world)) {
 
 func (w *world) start(name string) {
 	m := &masterNode{
-		cluster: cluster.New(cluster.Options{Node: yr.Node(name), KV: electingKV{w.kv, &w.elections}, Standby: true}),
+		cluster: cluster.New(cluster.Options{Node: yr.Node(name), KV: electingKV{w.kv, &w.elections, &w.afterCommit}, Standby: true}),
 		grpc:    grpc.NewServer(), served: make(chan struct{}),
 	}
 	require.NoError(w.t, m.cluster.Open(w.t.Context()))
