@@ -31,3 +31,8 @@ def attempt(tmp_path):
             return file.tell()
 
     return count
+
+
+@pytest.fixture
+def strict(monkeypatch):
+    monkeypatch.setenv("YR_RAY_STRICT", "1")

@@ -168,6 +168,6 @@ def test_the_package_uses_only_the_public_api():
     own |= {node.name for node in nodes if isinstance(node, (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef))}
     own |= {node.id for node in nodes if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store)}
     own |= {path.stem for path in package.rglob("*")}
-    of_the_standard_library = {"_inqueue"}
+    of_the_standard_library = {"_cache", "_event", "_inqueue"}
     foreign = {node.attr for node in attributes} - own - of_the_standard_library
     assert not foreign

@@ -2,21 +2,33 @@
 
 from __future__ import annotations
 
+import functools
+import itertools
 import os
 import threading
+from collections import deque
 from collections.abc import Iterable
 from multiprocessing import TimeoutError as TimeoutError  # noqa: A004
-from multiprocessing.pool import AsyncResult as AsyncResult, ThreadPool
+from multiprocessing.pool import AsyncResult as AsyncResult, IMapIterator, ThreadPool
 from typing import Any, Callable
 
 from yr.ray import _session
 from yr.ray._cluster import cluster_resources
 from yr.ray._objects import get
+from yr.ray._strict import is_strict
 from yr.ray._unsupported import refuse_arguments
 from yr.ray.actor import ActorClass, ActorHandle, kill
-from yr.ray.exceptions import RayTaskError
+from yr.ray.exceptions import ActorDiedError, RayTaskError
 
 __path__: list[str] = []  # Ray's back end for joblib needs the submodule ``pool`` of the installed Ray
+
+
+class PoolTaskError(Exception):
+    """In strict mode, ``imap`` gives this in place of the result of a call that has raised ``underlying``."""
+
+    def __init__(self, underlying: Exception) -> None:
+        super().__init__(underlying)
+        self.underlying = underlying
 
 
 class _PoolActor:
@@ -29,6 +41,7 @@ class _PoolActor:
 
 
 _ACTOR_CLASS = ActorClass(_PoolActor, {"num_cpus": 0})
+_TERMINATED = "the pool was terminated before this work had finished"
 
 
 class _Actors:
@@ -40,11 +53,13 @@ class _Actors:
         self._by_thread: dict[int, tuple[ActorHandle, int]] = {}  # with the number of tasks that the actor was given
         self._unused = [start() for _ in range(count)]  # started at once, so that their initializers run
         self._killed = False
+        if is_strict():
+            get([actor.__ray_ready__.remote() for actor in self._unused])
 
     def run(self, function: Callable[..., Any], args: Any, kwargs: Any) -> Any:
         with self._lock:
             if self._killed:
-                raise ValueError("the pool was terminated")
+                raise ActorDiedError(_TERMINATED)
             actor, tasks = self._by_thread.get(threading.get_ident(), (None, 0))
             if actor is None or tasks == self._max_tasks:
                 actor, tasks = self._unused.pop() if self._unused else self._start(), 0
@@ -64,6 +79,41 @@ class _Actors:
     def release(self) -> None:
         self._by_thread.clear()
         self._unused.clear()
+
+
+def _map_chunk(function: Callable[[Any], Any], returns_errors: bool, chunk: list[Any]) -> list[Any]:
+    results = []
+    for item in chunk:
+        try:
+            results.append(function(item))
+        except Exception as e:
+            if not returns_errors:
+                raise
+            results.append(PoolTaskError(e))
+    return results
+
+
+class _Results:
+    """The iterator of ``imap``. The standard library's has no ``next(timeout)`` if a chunk has several items."""
+
+    def __init__(self, imap: Any, function: Callable[[Any], Any], iterable: Iterable[Any], chunksize: int) -> None:
+        if chunksize < 1:
+            raise ValueError(f"chunksize must be at least 1, but is {chunksize}")
+        items = iter(iterable)
+        chunks = iter(lambda: list(itertools.islice(items, chunksize)), [])
+        self._chunks: IMapIterator[list[Any]] = imap(functools.partial(_map_chunk, function, is_strict()), chunks)
+        self._ready: deque[Any] = deque()
+
+    def __iter__(self) -> _Results:
+        return self
+
+    def __next__(self, timeout: float | None = None) -> Any:
+        """Return the next result, or raise ``TimeoutError`` after ``timeout`` seconds."""
+        if not self._ready:
+            self._ready.extend(self._chunks.next(timeout))
+        return self._ready.popleft()
+
+    next = __next__
 
 
 class Pool(ThreadPool):
@@ -103,10 +153,22 @@ class Pool(ThreadPool):
         # A task is (job, index, function, args, kwargs), and None stops a thread.
         self._quick_put = lambda task: put(task and (*task[:2], run, task[2:], {}))
 
+    def imap(self, func: Callable[[Any], Any], iterable: Iterable[Any], chunksize: int | None = 1) -> Any:
+        """Return an iterator of the results, in the order of the items."""
+        return _Results(super().imap, func, iterable, 1 if chunksize is None else chunksize)
+
+    def imap_unordered(self, func: Callable[[Any], Any], iterable: Iterable[Any], chunksize: int | None = 1) -> Any:
+        """Return an iterator of the results, in the order in which their chunks finish."""
+        return _Results(super().imap_unordered, func, iterable, 1 if chunksize is None else chunksize)
+
     def terminate(self) -> None:
-        """Kill the processes, and drop unfinished work."""
+        """Kill the processes. Each unfinished ``AsyncResult`` fails, without its callbacks."""
         super().terminate()
         self._actors.kill()
+        for result in list(self._cache.values()):  # type: ignore[attr-defined]
+            if isinstance(result, AsyncResult):
+                vars(result).update(_success=False, _value=ActorDiedError(_TERMINATED))
+                result._event.set()  # type: ignore[attr-defined]
 
     def join(self) -> None:
         """Wait for the work of a closed pool, and end its processes."""
