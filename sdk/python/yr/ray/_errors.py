@@ -49,16 +49,16 @@ class ConstructorError(Exception):
 def translate(error: YRError) -> exceptions.RayError:
     """Return the exception that Ray raises in the same situation."""
     if isinstance(error, YRInvokeError):
-        return _of_user_code(error.cause or error, re.sub(_WRAPPER_FRAME, "", error.traceback_str))
+        return of_user_code(error.cause or error, re.sub(_WRAPPER_FRAME, "", error.traceback_str))
     text = error.error_info.msg if error.error_info else str(error)
     if "the result cannot be serialised" in text:
-        return _of_user_code(TypeError(text), text)
+        return of_user_code(TypeError(text), text)
     if "cannot be loaded in the worker" in text:
-        return _of_user_code(RuntimeError(text), text)
+        return of_user_code(RuntimeError(text), text)
     matches = (cls for pattern, cls in _BY_TEXT.items() if re.search(pattern, text))
     translated = next(matches, _BY_CODE.get(error.code, exceptions.RaySystemError))(text)
     if error.code == ErrorCode.ERR_DEPENDENCY_FAILED or _was_interrupted(text):
-        return _of_user_code(translated, text)
+        return of_user_code(translated, text)
     return translated
 
 
@@ -67,7 +67,8 @@ def _was_interrupted(text: str) -> bool:
     return "cancelled while it was running" in text and not any(call in text for call in forced_cancels.copy())
 
 
-def _of_user_code(cause: BaseException, traceback: str) -> exceptions.RayError:
+def of_user_code(cause: BaseException, traceback: str) -> exceptions.RayError:
+    """Return the error for an exception of a task, a method or a constructor."""
     if isinstance(cause, ConstructorError):
         died = exceptions.ActorDiedError(f"the actor died because its constructor raised:\n{traceback}")
         died.cause, died.actor_init_failed = exceptions.RayTaskError("__init__", traceback, cause.args[0]), True

@@ -11,9 +11,9 @@ from typing import Any, Callable, NoReturn
 
 from yr import apis, worker
 from yr.ray import _names, _options, _pending, _session, _streaming
+from yr.ray._collected import collected
 from yr.ray._errors import ConstructorError
 from yr.ray._exit_hook import register_actor, run_exit_hook
-from yr.ray._objects import DynamicObjectRefGenerator
 
 METHOD_OPTIONS = "__ray_method_options__"  # the attribute in which @ray.method keeps its keywords
 # A handle from get_actor knows only the names of methods, so a method's defaults are kept in companion methods.
@@ -46,12 +46,6 @@ def _copy_interface(source: Any, wrapper: Any, *keywords: str) -> Any:
     return wrapper
 
 
-def _collected(result: Any, num_returns: Any) -> Any:
-    if num_returns == "dynamic":
-        return DynamicObjectRefGenerator(result)
-    return list(result) if inspect.isgenerator(result) else result
-
-
 class _Task:
     """Holds a task's function.
 
@@ -59,7 +53,7 @@ class _Task:
     So the function keeps the globals of its first call, as in Ray.
     """
 
-    def __init__(self, function: Callable[..., Any], collects: str, max_calls: int) -> None:
+    def __init__(self, function: Callable[..., Any], collects: tuple[Any, ...], max_calls: int) -> None:
         self._function, self._collects, self._max_calls = function, collects, max_calls
         self._calls = 0
         self.run = self._run if collects or max_calls else function
@@ -75,14 +69,14 @@ class _Task:
         if self._calls == self._max_calls:
             worker.retire()
         result = self._function(*args, **kwargs)
-        return _collected(result, self._collects) if self._collects else result
+        return collected(result, *self._collects) if self._collects else result
 
     def __reduce__(self) -> tuple[Any, ...]:
         return _Task, (self._function, self._collects, self._max_calls)
 
 
-def task_function(function: Callable[..., Any], collects: str, max_calls: int) -> Any:
-    """Wrap a task. A generator streams its items unless ``collects`` is "list" or "dynamic"."""
+def task_function(function: Callable[..., Any], collects: tuple[Any, ...], max_calls: int) -> Any:
+    """Wrap a task. A generator streams its items unless ``collects`` has the further arguments of ``collected``."""
     task = _Task(function, collects, max_calls)
 
     # These use no globals and no closure, which yr would check for changes at every call.
@@ -139,9 +133,10 @@ class _ActorMethods:
             return _retry_coroutine(lambda: method(*args, **kwargs), options)
         retries = 0
         while True:
+            retried = _retried_errors(options, retries)
             try:
-                return _collected(method(*args, **kwargs), options.get("num_returns"))
-            except _retried_errors(options, retries):
+                return collected(method(*args, **kwargs), options.get("num_returns"), bool(retried))
+            except retried:
                 retries += 1
 
 

@@ -126,8 +126,8 @@ class RemoteFunction:
             raise ValueError('num_returns="streaming" needs a function that yields')
         if max_calls is None:
             max_calls = 1 if options.get("num_gpus") else 0  # only the end of a process frees all of a GPU's memory
-        collects = "dynamic" if num_returns == "dynamic" else "list" if yields and isinstance(num_returns, int) else ""
-        key = collects, max_calls
+        collects = num_returns == "dynamic" or (yields and isinstance(num_returns, int))
+        key = (num_returns, bool(options.get("retry_exceptions"))) if collects else (), max_calls
         if key not in self._proxies:
             self._proxies[key] = yr.invoke(_wrappers.task_function(self._function, *key))
         return self._proxies[key]
@@ -139,7 +139,7 @@ class RemoteFunction:
     def __getstate__(self) -> tuple[Any, ...]:
         return self._function, self._default_options, dict(self._proxies)
 
-    def __setstate__(self, state: tuple[Any, dict[str, Any], dict[tuple[str, int], Any]]) -> None:
+    def __setstate__(self, state: tuple[Any, dict[str, Any], dict[tuple[Any, int], Any]]) -> None:
         self._function, self._default_options, self._proxies = state
         self.__name__, self.__doc__ = self._function.__name__, self._function.__doc__
         self._variants: dict[Any, RemoteFunction] = {}
