@@ -362,3 +362,19 @@ def test_maxtasksperchild():
     pool.join()
     first, second, third = (result.get() for result in results)
     assert first == second != third
+
+
+@pytest.mark.parametrize("end", ["kill", "crash", "constructor"])
+def test_an_error_has_the_id_of_its_actor(end):
+    @ray.remote
+    class Fragile:
+        def __init__(self):
+            if end == "constructor":
+                raise OSError
+
+    actor = Fragile.remote()
+    if end == "kill":
+        ray.kill(actor)
+    with pytest.raises(errors.RayActorError) as caught:
+        ray.get(actor.__ray_call__.remote(lambda _: os._exit(1)))
+    assert caught.value.actor_id == actor._actor_id.hex()

@@ -7,9 +7,11 @@ from collections import deque
 
 from yr.err_type import ErrorCode
 from yr.exception import YRError, YRInvokeError
-from yr.ray import exceptions
+from yr.ray import _session, exceptions
+from yr.ray._ids import ActorID
 
 _WRAPPER_FRAME = r'  File ".*/yr/ray/_wrappers.py".*\n(    .*\n)*'
+_INSTANCE_ID = r"instance (\w{20})\b"  # Messages have a quoted name there if the instance has one.
 _INSTANCE_EVICTED = 1013
 _BY_CODE: dict[int, type[exceptions.RayError]] = {
     ErrorCode.ERR_GET_OPERATION_FAILED: exceptions.GetTimeoutError,
@@ -43,7 +45,11 @@ forced_cancels: deque[str] = deque(maxlen=1000)  # the IDs of the latest calls t
 
 
 class ConstructorError(Exception):
-    """Wraps the exception of an actor's constructor, so that callers can tell it from a method's."""
+    """Has a constructor's exception and the actor's ID, so that callers can tell it from a method's exception."""
+
+    def __init__(self, *args: object) -> None:
+        super().__init__(*args)
+        self.actor_id = actor.hex() if (actor := _session.actor_id()) else None
 
 
 def translate(error: YRError) -> exceptions.RayError:
@@ -57,6 +63,8 @@ def translate(error: YRError) -> exceptions.RayError:
         return of_user_code(RuntimeError(text), text)
     matches = (cls for pattern, cls in _BY_TEXT.items() if re.search(pattern, text))
     translated = next(matches, _BY_CODE.get(error.code, exceptions.RaySystemError))(text)
+    if isinstance(translated, exceptions.RayActorError) and (instance := re.search(_INSTANCE_ID, text)):
+        translated.actor_id = ActorID.of(instance[1]).hex()
     if error.code == ErrorCode.ERR_DEPENDENCY_FAILED or _was_interrupted(text):
         return of_user_code(translated, text)
     return translated
@@ -72,6 +80,7 @@ def of_user_code(cause: BaseException, traceback: str) -> exceptions.RayError:
     if isinstance(cause, ConstructorError):
         died = exceptions.ActorDiedError(f"the actor died because its constructor raised:\n{traceback}")
         died.cause, died.actor_init_failed = exceptions.RayTaskError("__init__", traceback, cause.args[0]), True
+        died.actor_id = cause.actor_id
         return died
     if isinstance(cause, exceptions.RayTaskError):  # a nested call failed
         cause = cause.cause
