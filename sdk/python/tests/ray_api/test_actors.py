@@ -378,3 +378,23 @@ def test_an_error_has_the_id_of_its_actor(end):
     with pytest.raises(errors.RayActorError) as caught:
         ray.get(actor.__ray_call__.remote(lambda _: os._exit(1)))
     assert caught.value.actor_id == actor._actor_id.hex()
+
+
+def test_a_handle_lists_its_methods():
+    @ray.remote
+    class Reader:
+        @ray.method(retry_exceptions=True)
+        def lines(self):
+            yield ""
+
+        def terminate(self):
+            pass
+
+    assert [name for name in dir(Reader.remote()) if not name.endswith("__")] == ["lines", "terminate"]
+
+
+def test_the_actor_of_a_queue_tells_its_size():
+    queue = module("ray.util.queue").Queue(1)
+    queue.put("only")
+    actor = queue.actor
+    assert ray.get([actor.qsize.remote(), actor.empty.remote(), actor.full.remote()]) == [1, False, True]

@@ -21,6 +21,7 @@ from yr.ray._wrappers import exit_actor as exit_actor
 from yr.ray.exceptions import ActorAlreadyExistsError, ActorDiedError
 
 _MAX_CONCURRENCY = 1000  # of yr's instances
+_COMMON_METHODS = ("__init__", "__ray_call__", "__ray_ready__", "__ray_terminate__")
 _YrObjectRef = object_ref.ObjectRef
 
 
@@ -112,6 +113,10 @@ class ActorHandle(HandleMethods):
             raise AttributeError(name)
         found = vars(self)[name] = ActorMethod(self._yr_instance, name, {}, self._yr_labels)
         return found
+
+    def __dir__(self) -> list[str]:
+        names = (name for name in dir(self._yr_instance) if not name.startswith(("__ray_", "__yr_")))
+        return sorted({*_COMMON_METHODS, *(name for name in names if _find_method(self._yr_instance, name))})
 
     @property
     def _actor_id(self) -> ActorID:

@@ -32,6 +32,14 @@ class _QueueActor:
     def size(self) -> int:
         return len(self._items)
 
+    qsize = size
+
+    def empty(self) -> bool:
+        return not self._items
+
+    def full(self) -> bool:
+        return len(self._items) >= self._capacity
+
     async def add_one(self, item: Any, timeout: float | None) -> bool:
         """A reference that is an argument of its own arrives as its value."""
         return await self.add([item], timeout)
@@ -79,11 +87,11 @@ class Queue:
 
     def empty(self) -> bool:
         """Return whether the queue has no items."""
-        return self.size() == 0
+        return bool(get(self.actor.empty.remote()))
 
     def full(self) -> bool:
         """Return whether the queue has no room."""
-        return 0 < self.maxsize <= self.size()
+        return bool(get(self.actor.full.remote()))
 
     def put(self, item: Any, block: bool = True, timeout: float | None = None) -> None:
         """Add an item, or raise ``Full``."""
