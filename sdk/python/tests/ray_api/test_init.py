@@ -41,3 +41,22 @@ def test_a_job_config_with_excludes(tmp_path):
         assert ray.get_runtime_context().namespace == "mine"
         files = ray.get(call.remote(lambda: os.listdir(__import__("kit").__path__[0])))
         assert set(files) - {"__pycache__"} == {"__init__.py"}
+
+
+def test_a_default_lifetime_reaches_the_workers():
+    def is_detached(**options):
+        actor = ray.remote(type("Idle", (), {})).options(**options).remote()
+        ray.get(actor.__ray_ready__.remote())
+        return ray.util.state.get_actor(actor._actor_id.hex()).is_detached
+
+    with ray.init("local", job_config=module("ray.job_config").JobConfig(default_actor_lifetime="detached")):
+        assert ray.get(call.remote(is_detached))
+        assert not is_detached(lifetime="non_detached")
+
+
+@pytest.mark.parametrize(("namespace", "error"), [(7, TypeError), ("", ValueError)])
+def test_a_wrong_namespace(strict, namespace, error):
+    with pytest.raises(error, match="namespace"):
+        ray.init("local", namespace=namespace)
+    with pytest.raises(error, match="namespace"):
+        ray.get_actor("a", namespace)

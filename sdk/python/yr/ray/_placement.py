@@ -32,6 +32,7 @@ def alternatives(options: dict[str, Any], default_cpus: int, **actor: Any) -> li
     resources = _requested(options, default_cpus)
     strategy = _strategy(options, parent)
     child = _session.Session(inherit(parent.runtime_env, options.get("runtime_env")), resources, **actor)
+    child.default_lifetime = parent.default_lifetime
     amounts = _cluster.to_yr(resources)
     fields: dict[str, Any] = {"schedule_timeout_ms": _NO_TIME_LIMIT, "wait_for_node": True}
     required = _conditions({key: _parse_selector(text) for key, text in (options.get("label_selector") or {}).items()})

@@ -20,6 +20,7 @@ from yr import apis, worker
 from yr.ray import _importer, _streaming
 from yr.ray._ids import ActorID, NodeID
 from yr.ray._private import preload
+from yr.ray._strict import reject
 from yr.ray._tuning import without_tuning
 from yr.ray._unsupported import refuse_arguments
 from yr.ray._variables import for_worker, gpu_args, select_devices
@@ -49,6 +50,7 @@ class Session:
     is_actor: bool = False
     actor_name: str | None = None
     max_task_retries: int = 0  # the default of the actor's methods
+    default_lifetime: str = "non_detached"  # of the program's actors
 
     def worker_variables(self) -> dict[str, str]:
         """Return the environment variables that give a worker this session."""
@@ -177,7 +179,7 @@ def init(
         log_to_driver: print the output of workers here.
         namespace: of named actors and placement groups. By default each program has its own.
         runtime_env: the environment that all tasks and actors inherit.
-        job_config: has defaults for ``namespace`` and ``runtime_env``.
+        job_config: has defaults for ``namespace``, ``runtime_env`` and the lifetime of actors.
 
     Raises:
         RuntimeError: the process is already connected.
@@ -186,6 +188,9 @@ def init(
     """
     global current
     refuse_arguments("ray.init", without_tuning("ray.init", others), _WITHOUT_EFFECT)
+    check_namespace(namespace)
+    if namespace == "":
+        reject(ValueError("the namespace cannot be empty; leave it out for an anonymous one"))
     if job_config:
         namespace, runtime_env = namespace or job_config.ray_namespace, runtime_env or job_config.runtime_env
     with _lock:
@@ -194,6 +199,8 @@ def init(
                 raise RuntimeError("ray.init was called twice; call ray.shutdown, or pass ignore_reinit_error=True")
             return RayContext()
         session = Session(inherit(of_job(), runtime_env))
+        if job_config:
+            session.default_lifetime = job_config.default_actor_lifetime
         address = address or os.environ.get("RAY_ADDRESS", "")
         config = yr.Config(
             server_address="" if address in ("auto", "local") else address,
@@ -214,6 +221,12 @@ def init(
         for hook in after_init:
             hook()
         return RayContext()
+
+
+def check_namespace(namespace: object) -> None:
+    """Raise ``TypeError`` if a namespace is given, and is not a string."""
+    if namespace and not isinstance(namespace, str):
+        raise TypeError(f"the namespace must be a string, but is {namespace!r}")
 
 
 def _connect(config: yr.Config) -> None:

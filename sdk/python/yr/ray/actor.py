@@ -230,7 +230,7 @@ def _instance_fields(options: dict[str, Any]) -> dict[str, Any]:
         method_retry_times=None if retries == -1 else retries,
         custom_extensions={"RECOVER_RETRY_TIMEOUT": "0"},
     )
-    if options.get("lifetime") == "detached":
+    if (options.get("lifetime") or _session.ensure().default_lifetime) == "detached":
         fields["lifetime"] = "detached"
     else:
         fields["end_with_handles"] = True
@@ -258,6 +258,7 @@ def method(function: Any = None, /, **options: Any) -> Any:
 
 def get_actor(name: str, namespace: str | None = None) -> ActorHandle:
     """Return a handle of a named actor, or raise ``ValueError``. The default namespace is the program's."""
+    _session.check_namespace(namespace)
     if not name or namespace == "":
         raise ValueError("the name and the namespace of an actor cannot be empty")
     _session.ensure()
