@@ -3,6 +3,7 @@
 import os
 
 import pytest
+from node import until
 
 from . import call, module, only_yr, ray
 
@@ -60,3 +61,22 @@ def test_a_wrong_namespace(strict, namespace, error):
         ray.init("local", namespace=namespace)
     with pytest.raises(error, match="namespace"):
         ray.get_actor("a", namespace)
+
+
+def test_plain_actors_stay_off_a_head_without_cpus(strict, request):
+    @ray.remote
+    class Probe:
+        def node(self):
+            return ray.get_runtime_context().get_node_id()
+
+    cluster = module("ray.cluster_utils").Cluster()
+    request.addfinalizer(cluster.shutdown)
+    head = cluster.add_node(num_cpus=0)
+    with ray.init(cluster.address):
+        early = Probe.remote().node.remote()
+        assert ray.get(Probe.options(num_cpus=0).remote().node.remote()) == head.node_id
+        workers = {cluster.add_node().node_id for _ in range(2)}
+        assert ray.get(early) in workers
+        until(lambda: len(ray.nodes()) == 3)
+        actors = [Probe.remote() for _ in range(8)]
+        assert set(ray.get([actor.node.remote() for actor in actors])) == workers

@@ -144,3 +144,12 @@ def test_options_are_read_when_they_are_given():
     env["env_vars"]["LEVEL"] = "two"
     two = call.options(runtime_env=env)
     assert ray.get([variant.remote(os.getenv, "LEVEL") for variant in (one, two)]) == ["one", "two"]
+
+
+def test_a_plain_actor_needs_a_bundle_with_a_cpu(strict):
+    group = ray.util.placement_group([{"ssd": 1}])
+    idle = ray.remote(scheduling_strategy=strategies.PlacementGroupSchedulingStrategy(group))(type("Idle", (), {}))
+    with pytest.raises(ValueError):
+        idle.remote()
+    assert ray.get(idle.options(num_cpus=0).remote().__ray_ready__.remote())
+    ray.util.remove_placement_group(group)

@@ -9,7 +9,7 @@ from typing import Any
 import yr
 from yr.ray import _cluster, _session, _strategies as strategies
 from yr.ray._ids import NodeID
-from yr.ray._strict import reject
+from yr.ray._strict import is_strict, reject
 from yr.ray.runtime_env import for_yr, inherit
 
 _NO_TIME_LIMIT = -1
@@ -38,6 +38,9 @@ def alternatives(options: dict[str, Any], default_cpus: int, **actor: Any) -> li
     required = _conditions({key: _parse_selector(text) for key, text in (options.get("label_selector") or {}).items()})
     preferences: list[list[yr.LabelOperator]] = [[]]
 
+    # Ray places a plain actor only where there is a CPU, although the actor does not reserve it.
+    is_plain_actor = child.is_actor and options.get("num_cpus") is None and not resources
+
     for name in resources:
         if name.startswith(_cluster.NODE_RESOURCE):
             del amounts[name]
@@ -50,6 +53,8 @@ def alternatives(options: dict[str, Any], default_cpus: int, **actor: Any) -> li
 
     if isinstance(strategy, strategies.PlacementGroupSchedulingStrategy) and strategy.placement_group:
         group = child.placement_group = strategy.placement_group
+        if is_plain_actor and all(bundle.get("CPU", 0) < 1 for bundle in group.bundle_specs):
+            reject(ValueError("an actor without num_cpus needs a bundle with a CPU; set num_cpus=0"))
         captures = strategy.placement_group_capture_child_tasks
         child.captures_children = parent.captures_children if captures is None else captures
         fields["resource_group_options"] = group._options_for(strategy.placement_group_bundle_index, resources)
@@ -66,6 +71,13 @@ def alternatives(options: dict[str, Any], default_cpus: int, **actor: Any) -> li
         preferences = [_conditions(strategy.soft)]
     elif strategy == "SPREAD" and len(nodes := _cluster.live_nodes()) > 1:
         preferences = [[_on_nodes([node.id])] for node in nodes]
+
+    if is_plain_actor and is_strict() and not child.placement_group:
+        cpus = {node.id: _cluster.from_yr(node.capacity).get("CPU", 0) for node in _cluster.live_nodes()}
+        if avoided := [name for name, count in cpus.items() if count < 1]:
+            required.append(yr.LabelOperator(yr.OperatorType.LABEL_NOT_IN, "NODE_ID", avoided))
+            if strategy == "SPREAD" or not any(preferences):  # yr does not spread an instance that has rules
+                preferences = [[_on_nodes([name])] for name in cpus if name not in avoided] or [[]]
 
     if not child.is_actor:  # Tasks that differ only in memory share workers, so their variables must be equal.
         child.resources.pop("memory", None)
