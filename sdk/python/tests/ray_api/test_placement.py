@@ -153,3 +153,18 @@ def test_a_plain_actor_needs_a_bundle_with_a_cpu(strict):
         idle.remote()
     assert ray.get(idle.options(num_cpus=0).remote().__ray_ready__.remote())
     ray.util.remove_placement_group(group)
+
+
+@only_yr  # The removal of such a group crashes a node of Ray 2.61.
+def test_object_store_memory_only_gives_a_warning():
+    with pytest.warns(Warning, match="object_store_memory"):
+        actor = ray.remote(object_store_memory=1000)(type("Idle", (), {})).remote()
+    with pytest.warns(Warning, match="object_store_memory"):
+        group = ray.util.placement_group([{"CPU": 1, "object_store_memory": 1000}])
+    assert ray.get([actor.__ray_ready__.remote(), group.ready()]) == [True, group]
+    ray.util.remove_placement_group(group)
+
+
+def test_a_reserved_resource_name(strict):
+    with pytest.raises(errors.RaySystemError):
+        ray.util.placement_group([{"CPU": 1, "bundle": 2}])

@@ -9,6 +9,7 @@ from typing import Any
 
 from yr.ray import _strategies as strategies
 from yr.ray._strict import reject
+from yr.ray._tuning import warn
 from yr.ray._unsupported import message
 from yr.ray.runtime_env import RuntimeEnv
 
@@ -84,7 +85,9 @@ def checked(kind: str, options: dict[str, Any]) -> dict[str, Any]:
     for name, value in options.items():
         if name == "object_store_memory" and value is not None and kind != "actors":
             reject(ValueError(f"{kind} cannot reserve object_store_memory; leave the option out"))
-        if name in _UNSUPPORTED:
+        if name == "object_store_memory" and value and kind == "actors":
+            warn("the option object_store_memory", "objects go to disk when shared memory is full")
+        elif name in _UNSUPPORTED:
             if value:
                 raise NotImplementedError(message(f"the option {name}"))
         elif name not in types:

@@ -9,7 +9,10 @@ from yr import apis
 from yr.ray import _cluster, _session
 from yr.ray._ids import NodeID, PlacementGroupID
 from yr.ray._objects import ObjectRef
+from yr.ray._strict import reject
+from yr.ray._tuning import warn
 from yr.ray._unsupported import message, refuse_arguments
+from yr.ray.exceptions import RaySystemError
 from yr.ray.remote_function import RemoteFunction
 
 VALID_PLACEMENT_GROUP_STRATEGIES = ("PACK", "SPREAD", "STRICT_PACK", "STRICT_SPREAD")
@@ -111,7 +114,11 @@ def _checked_bundle(bundle: Any) -> dict[str, float]:
         raise ValueError(f"a bundle must map resources to amounts, at least one above 0, but is {bundle!r}")
     if any(name.startswith(_cluster.NODE_RESOURCE) for name in bundle):
         raise NotImplementedError(message("a `node:` resource in a bundle"))
-    return {name: float(amount) for name, amount in bundle.items() if amount}
+    if "bundle" in bundle:
+        reject(RaySystemError('the resource name "bundle" is reserved; choose another'))
+    if "object_store_memory" in bundle:
+        warn("object_store_memory in a bundle", "objects go to disk when shared memory is full")
+    return {name: float(amount) for name, amount in bundle.items() if amount and name != "object_store_memory"}
 
 
 def remove_placement_group(placement_group: PlacementGroup) -> None:
