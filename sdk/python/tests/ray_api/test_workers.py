@@ -272,3 +272,20 @@ def test_the_context_as_a_dictionary():
 def test_tuning_gives_a_warning(use):
     with pytest.warns(RuntimeWarning, match="has no effect"):
         use()
+
+
+def test_a_call_runs_on_the_loop_of_the_group_in_its_options():
+    @ray.remote(concurrency_groups={"health": 1, "disk": 1}, runtime_env=STRICT)
+    class Server:
+        async def thread(self):
+            return threading.get_ident()
+
+        @ray.method(concurrency_group="disk", num_returns=2)
+        async def pair(self):
+            return threading.get_ident(), None
+
+    server = Server.remote()
+    health, disk = (ray.get(server.thread.options(concurrency_group=group).remote()) for group in ("health", "disk"))
+    assert len({health, disk, ray.get(server.thread.remote())}) == 3
+    assert ray.get(server.pair.remote()[0]) == disk
+    assert ray.get(server.pair.options(concurrency_group="health").remote()[0]) == health

@@ -172,8 +172,8 @@ def method_fields(options: dict[str, Any]) -> dict[str, Any]:
     return fields
 
 
-def actor_class(user_class: Any, max_pending_calls: int) -> type:
-    """Return the subclass whose instances are the actors of a class."""
+def actor_class(user_class: Any, max_pending_calls: int, groups: tuple[str, ...]) -> type:
+    """Return the subclass whose instances are the actors of a class. ``groups`` have their own event loops."""
 
     def construct(self: Any, /, *args: Any, **kwargs: Any) -> None:
         try:
@@ -191,6 +191,7 @@ def actor_class(user_class: Any, max_pending_calls: int) -> type:
     members = {name: getattr(user_class, name) for name in ("__module__", "__qualname__", "__doc__")}
     members.update(__init__=_copy_interface(constructor, construct))
     members.update(dict.fromkeys(_pending.declaring_names(max_pending_calls), _ActorMethods.__ray_ready__))
+    members.update(_group_adapters("", {}, groups))
     for name in dir(user_class):
         method = inspect.getattr_static(user_class, name, None)
         options = vars(method).get(METHOD_OPTIONS) if inspect.isfunction(method) else None
@@ -199,11 +200,20 @@ def actor_class(user_class: Any, max_pending_calls: int) -> type:
         if options:
             with_defaults = apis.method(**method_fields(options))
             members[ADAPTER + name] = with_defaults(_adapter())
+            members.update(_group_adapters(name, options, groups))
             if "max_task_retries" in options:
                 members[f"{_RETRIES}{name}={options['max_task_retries']}"] = _ActorMethods.__ray_ready__
             if needs_adapter(is_generator(method), options):
                 members[ADAPTED + name] = with_defaults(_copy_interface(method, _adapter(name, {})))
     return types.new_class(user_class.__name__, (user_class, _ActorMethods), exec_body=lambda ns: ns.update(members))
+
+
+def _group_adapters(name: str, options: dict[str, Any], groups: tuple[str, ...]) -> dict[str, Any]:
+    """Return an adapter in each concurrency group, because a worker chooses the event loop by the method's name."""
+    return {
+        f"{ADAPTER}{name}@{group}": apis.method(**method_fields({**options, "concurrency_group": group}))(_adapter())
+        for group in groups
+    }
 
 
 def _streaming_companions(name: str, method: Any) -> dict[str, Any]:

@@ -10,7 +10,7 @@ from typing import Any, Callable, NoReturn
 
 import yr
 from yr import apis, object_ref
-from yr.ray import _options, _pending, _placement, _session, _streaming, _wrappers
+from yr.ray import _options, _pending, _placement, _session, _streaming, _strict, _wrappers
 from yr.ray._errors import translate
 from yr.ray._ids import ActorID
 from yr.ray._objects import ObjectRef, converted
@@ -83,6 +83,11 @@ def _invoker(instance: yr.InstanceProxy, name: str, options: dict[str, Any]) -> 
     if (retries := options.get("max_task_retries")) is not None:
         fields["method_retry_times"] = math.inf if retries == -1 else retries
     adapter = own_adapter or _find_method(instance, _wrappers.ADAPTER)
+    streams = own.is_generator and options.get("num_returns") in (None, "streaming")
+    if adapter and "concurrency_group" in options and not streams:
+        in_group = _find_method(instance, f"{adapter.__name__}@{options['concurrency_group']}")
+        if in_group:
+            return _streaming.through_companion(own, in_group.with_options(**fields), name, options)
     adapted_by_default = target is not own and options.get("num_returns") != "streaming"
     carries_name = adapter and options.get("name") and not own.is_generator
     if adapted_by_default or _wrappers.needs_adapter(own.is_generator, options) or carries_name:
@@ -166,8 +171,10 @@ class ActorClass:
                 raise ValueError("get_if_exists needs a name")
             with contextlib.suppress(ValueError):
                 return get_actor(name, namespace)
-        yr_class = self._yr_class(max(0, options.get("max_pending_calls") or 0))
-        instance = yr_class.with_options(**_instance_fields(options)).invoke(*args, **kwargs)
+        fields = _instance_fields(options)
+        groups = tuple(fields.get("concurrency_groups", ())) if _strict.VARIABLE in fields["env"] else ()
+        yr_class = self._yr_class(max(0, options.get("max_pending_calls") or 0), groups)
+        instance = yr_class.with_options(**fields).invoke(*args, **kwargs)
         if name is None or not yr.InstanceProxy.existed(instance):
             return ActorHandle(instance, options.get("_labels"))
         del instance  # a traceback must not keep the other actor alive
@@ -211,8 +218,8 @@ class ActorClass:
     def __setstate__(self, state: tuple[type, dict[str, Any]]) -> None:
         self.__ray_actor_class__, self._default_options = state
         # This waits for the first actor, because a class is still empty while a cycle through it is unpickled.
-        self._yr_class: Callable[[int], Any] = functools.cache(
-            lambda max_pending_calls: apis.instance(_wrappers.actor_class(state[0], max_pending_calls))
+        self._yr_class: Callable[[int, tuple[str, ...]], Any] = functools.cache(
+            lambda max_pending_calls, groups: apis.instance(_wrappers.actor_class(state[0], max_pending_calls, groups))
         )
 
 
