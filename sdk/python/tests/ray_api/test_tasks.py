@@ -9,7 +9,7 @@ import numpy
 import pytest
 from node import until
 
-from . import call, errors, gate, only_yr, ray
+from . import call, errors, gate, module, only_yr, ray
 
 pytestmark = pytest.mark.usefixtures("node")
 VALUES = [None, b"", b"x", b"y" * 200_000, {"a": (1, 2.0)}, "text", False]
@@ -301,3 +301,15 @@ def test_a_registered_serializer():
     ray.util.deregister_serializer(Locked)
     with pytest.raises(TypeError):
         ray.put(Locked(4))
+
+
+def test_a_program_can_forbid_captured_references():
+    def check():
+        ref = ray.put(5)
+        for use in ray.remote(lambda: ray.get(ref)).remote, lambda: module("ray.cloudpickle").dumps([ref]):
+            with pytest.raises(errors.OufOfBandObjectRefSerializationException):
+                use()
+        return ray.get(call.remote(len, [ref]))
+
+    variables = {"YR_RAY_STRICT": "1", "RAY_allow_out_of_band_object_ref_serialization": "0"}
+    assert ray.get(call.options(runtime_env={"env_vars": variables}).remote(check)) == 1

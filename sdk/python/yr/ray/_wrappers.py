@@ -10,7 +10,7 @@ import types
 from typing import Any, Callable, NoReturn
 
 from yr import apis, worker
-from yr.ray import _names, _options, _pending, _session, _streaming
+from yr.ray import _names, _options, _pending, _session, _streaming, cloudpickle
 from yr.ray._collected import collected
 from yr.ray._errors import ConstructorError
 from yr.ray._exit_hook import register_actor, run_exit_hook
@@ -77,6 +77,7 @@ class _Task:
 
 def task_function(function: Callable[..., Any], collects: tuple[Any, ...], max_calls: int) -> Any:
     """Wrap a task. A generator streams its items unless ``collects`` has the further arguments of ``collected``."""
+    cloudpickle.check_captured(function)
     task = _Task(function, collects, max_calls)
 
     # These use no globals and no closure, which yr would check for changes at every call.
@@ -174,6 +175,7 @@ def method_fields(options: dict[str, Any]) -> dict[str, Any]:
 
 def actor_class(user_class: Any, max_pending_calls: int, groups: tuple[str, ...]) -> type:
     """Return the subclass whose instances are the actors of a class. ``groups`` have their own event loops."""
+    cloudpickle.check_captured(user_class)
 
     def construct(self: Any, /, *args: Any, **kwargs: Any) -> None:
         try:

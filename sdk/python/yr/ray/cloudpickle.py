@@ -3,12 +3,17 @@
 from __future__ import annotations
 
 import functools
+import os
 import pickle
 from contextvars import ContextVar
 from typing import Any, Callable
 
 import cloudpickle
 
+from yr.ray._strict import is_strict
+from yr.ray.exceptions import OufOfBandObjectRefSerializationException
+
+_ALLOW_VARIABLE = "RAY_allow_out_of_band_object_ref_serialization"
 _is_pickling = ContextVar("ray.cloudpickle", default=False)
 _kept: set[Any] = set()  # references that may be unpickled at any time
 
@@ -16,7 +21,21 @@ _kept: set[Any] = set()  # references that may be unpickled at any time
 def keep_if_pickling(reference: Any) -> None:
     """Keep a reference if a function of this module is pickling it."""
     if _is_pickling.get():
+        if _forbids_references():
+            raise OufOfBandObjectRefSerializationException(
+                f"{_ALLOW_VARIABLE} forbids pickling or capturing {reference}; pass it as an argument"
+            )
         _kept.add(reference)
+
+
+def check_captured(code: Any) -> None:
+    """Raise an error if a function or a class has captured a reference, and the program forbids that."""
+    if _forbids_references():
+        dumps(code)
+
+
+def _forbids_references() -> bool:
+    return is_strict() and os.environ.get(_ALLOW_VARIABLE, "1").lower() not in ("1", "true")
 
 
 def _keeping_references(function: Callable[..., Any]) -> Callable[..., Any]:

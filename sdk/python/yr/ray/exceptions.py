@@ -149,7 +149,7 @@ class ActorHandleNotFoundError(ValueError, RayError):
 
 
 class OufOfBandObjectRefSerializationException(RayError):
-    """Never raised by yr.ray. Ray's libraries catch it, with this spelling."""
+    """A reference was pickled or captured, although the program forbids that. The spelling is Ray's."""
 
 
 class RpcError(RayError):
