@@ -168,3 +168,15 @@ def test_object_store_memory_only_gives_a_warning():
 def test_a_reserved_resource_name(strict):
     with pytest.raises(errors.RaySystemError):
         ray.util.placement_group([{"CPU": 1, "bundle": 2}])
+
+
+@pytest.mark.filterwarnings("error::DeprecationWarning")
+def test_only_deprecated_names_give_a_warning(strict):
+    context, group = ray.get_runtime_context(), ray.util.placement_group([{"CPU": 1}])
+    node_id = context.get_node_id()
+    ray.get(group.ready())
+    with pytest.warns(DeprecationWarning, match="get_node_id"):
+        assert context.node_id.hex() == node_id
+    with pytest.warns(DeprecationWarning, match="placement_group"):
+        ray.get(call.options(placement_group=group).remote(int))
+    ray.util.remove_placement_group(group)

@@ -9,7 +9,7 @@ from typing import Any
 import yr
 from yr.ray import _cluster, _session, _strategies as strategies
 from yr.ray._ids import NodeID
-from yr.ray._strict import is_strict, reject
+from yr.ray._strict import deprecated, is_strict, reject
 from yr.ray.runtime_env import for_yr, inherit
 
 _NO_TIME_LIMIT = -1
@@ -105,6 +105,8 @@ def _strategy(options: dict[str, Any], parent: _session.Session) -> Any:
     group = options.get("placement_group", "default")
     if group == "default":
         group = parent.placement_group if parent.captures_children else None
+    elif group:
+        deprecated("the option placement_group", "a PlacementGroupSchedulingStrategy")
     index, captures = (
         options.get("placement_group_bundle_index", -1),
         options.get("placement_group_capture_child_tasks"),

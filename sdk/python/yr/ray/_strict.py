@@ -18,3 +18,9 @@ def reject(error: Exception) -> None:
     if is_strict():
         raise error
     warnings.warn(f"Ray would refuse this: {error}", RuntimeWarning, stacklevel=1)
+
+
+def deprecated(old: str, new: str) -> None:
+    """Warn the caller's caller of a name that Ray has deprecated. Only with the switch, as warnings may be errors."""
+    if is_strict():
+        warnings.warn(f"Ray has deprecated {old}; use {new}", DeprecationWarning, stacklevel=3)

@@ -11,6 +11,7 @@ from yr import apis, worker
 from yr.ray import _names, _session
 from yr.ray._cluster import nodes
 from yr.ray._ids import ActorID, JobID, NodeID, PlacementGroupID, TaskID, WorkerID
+from yr.ray._strict import deprecated
 from yr.ray._unsupported import message
 from yr.ray.actor import ActorHandle
 from yr.ray.runtime_env import RuntimeEnv
@@ -22,22 +23,26 @@ class RuntimeContext:
     @property
     def job_id(self) -> JobID:
         """The ID of the program."""
+        deprecated("job_id", "get_job_id()")
         return JobID.of(apis.get_job_id())
 
     @property
     def node_id(self) -> NodeID:
         """The ID of this node."""
+        deprecated("node_id", "get_node_id()")
         return NodeID.of(apis.get_node_id())
 
     @property
     def task_id(self) -> TaskID | None:
         """The ID of the running call, if there is one."""
+        deprecated("task_id", "get_task_id()")
         call = worker.call_id()
         return TaskID.of(call) if call else None
 
     @property
     def actor_id(self) -> ActorID | None:
         """The ID of this actor, if the process is one."""
+        deprecated("actor_id", "get_actor_id()")
         return _session.actor_id()
 
     @property
@@ -82,6 +87,7 @@ class RuntimeContext:
     @property
     def current_placement_group_id(self) -> PlacementGroupID:
         """The ID of the placement group that this worker runs in, or the nil ID."""
+        deprecated("current_placement_group_id", "get_placement_group_id()")
         group = self.get_placement_group_id()
         return PlacementGroupID.from_hex(group) if group else PlacementGroupID.nil()
 
@@ -92,11 +98,11 @@ class RuntimeContext:
 
     def get_job_id(self) -> str:
         """Return the ID of the program."""
-        return self.job_id.hex()
+        return JobID.of(apis.get_job_id()).hex()
 
     def get_node_id(self) -> str:
         """Return the ID of this node."""
-        return self.node_id.hex()
+        return NodeID.of(apis.get_node_id()).hex()
 
     def get_worker_id(self) -> str:
         """Return the ID of this process."""
@@ -104,7 +110,7 @@ class RuntimeContext:
 
     def get_task_id(self) -> str | None:
         """Return the ID of the running call, if there is one."""
-        return task.hex() if (task := self.task_id) else None
+        return TaskID.of(call).hex() if (call := worker.call_id()) else None
 
     def get_task_name(self) -> str | None:
         """Return the running call's option ``name``, or else ``function`` or ``Class.method``."""
@@ -137,7 +143,7 @@ class RuntimeContext:
 
     def get_actor_id(self) -> str | None:
         """Return the ID of this actor, if the process is one."""
-        return actor.hex() if (actor := self.actor_id) else None
+        return actor.hex() if (actor := _session.actor_id()) else None
 
     def get_actor_name(self) -> str | None:
         """Return this actor's name, which may be empty, or None outside of an actor."""

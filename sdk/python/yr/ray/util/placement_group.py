@@ -9,6 +9,7 @@ from yr import apis
 from yr.ray import _cluster, _session
 from yr.ray._ids import NodeID, PlacementGroupID
 from yr.ray._objects import ObjectRef
+from yr.ray._strategies import PlacementGroupSchedulingStrategy
 from yr.ray._strict import reject
 from yr.ray._tuning import warn
 from yr.ray._unsupported import message, refuse_arguments
@@ -34,7 +35,7 @@ class PlacementGroup:
 
     def ready(self) -> ObjectRef:
         """Return a reference whose value is this handle, once all bundles are reserved."""
-        ref: ObjectRef = _ready.options(placement_group=self).remote(self)
+        ref: ObjectRef = _ready.options(scheduling_strategy=PlacementGroupSchedulingStrategy(self)).remote(self)
         return ref
 
     def wait(self, timeout_seconds: float = 30) -> bool:
