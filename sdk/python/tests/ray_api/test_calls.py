@@ -148,3 +148,14 @@ def test_workers_share_the_session_name_and_the_temporary_folder():
     assert name.startswith("session_")
     assert os.path.isdir(folder)
     assert ray.get(call.remote(describe)) == (name, folder)
+
+
+def test_a_decorator_runs_in_the_caller(strict):
+    def caller(*args, pid=None):
+        return pid
+
+    caller.__ray_invocation_decorator__ = lambda submit: lambda args, _: {"ref": submit(args, {"pid": os.getpid()})}
+    task, actor = ray.remote(caller), ray.remote(type("Traced", (), {"caller": caller})).remote()
+    passed = ray.get(ray.put(actor))
+    for target in task, task.options(name="a"), actor.caller, actor.caller.options(name="b"), passed.caller:
+        assert ray.get(target.remote()["ref"]) == os.getpid()

@@ -10,7 +10,7 @@ from typing import Any, Callable, NoReturn
 
 import yr
 from yr import apis, object_ref
-from yr.ray import _options, _pending, _placement, _session, _streaming, _strict, _wrappers
+from yr.ray import _invocation, _options, _pending, _placement, _session, _streaming, _strict, _wrappers
 from yr.ray._errors import translate
 from yr.ray._ids import ActorID
 from yr.ray._objects import ObjectRef, converted
@@ -41,6 +41,8 @@ class ActorMethod:
             self._invoke = reconstructions.labeled(self._invoke, all_labels)
         if _find_method(instance, _pending.MARK):
             self._invoke = _pending.limited(instance, self._invoke)
+        if decorator := options.get(_invocation.DECORATOR):
+            vars(self)["remote"] = _invocation.decorated(self._invoke, decorator)
 
     def remote(self, /, *args: Any, **kwargs: Any) -> Any:
         """hot: start a call, and return its reference, a list of references, or a generator."""
@@ -109,14 +111,18 @@ class ActorHandle(HandleMethods):
 
     __class_getitem__ = classmethod(GenericAlias)  # type: ignore[var-annotated]
 
-    def __init__(self, instance: yr.InstanceProxy, labels: dict[str, str] | None = None) -> None:
+    def __init__(
+        self, instance: yr.InstanceProxy, labels: dict[str, str] | None = None, decorators: dict[str, Any] | None = None
+    ) -> None:
         self._yr_instance = instance
         self._yr_labels = labels  # the option _labels, which only the creator's handle knows
+        self._yr_decorators = decorators or {}  # by method; see _invocation
 
     def __getattr__(self, name: str) -> ActorMethod:
-        if name == "_yr_instance":
+        if name in ("_yr_instance", "_yr_decorators"):
             raise AttributeError(name)
-        found = vars(self)[name] = ActorMethod(self._yr_instance, name, {}, self._yr_labels)
+        options = {_invocation.DECORATOR: self._yr_decorators[name]} if name in self._yr_decorators else {}
+        found = vars(self)[name] = ActorMethod(self._yr_instance, name, options, self._yr_labels)
         return found
 
     def __dir__(self) -> list[str]:
@@ -142,6 +148,8 @@ class ActorHandle(HandleMethods):
         return self
 
     def __reduce_ex__(self, protocol: Any) -> tuple[Any, ...]:
+        if self._yr_decorators:
+            return ActorHandle, (self._yr_instance, None, self._yr_decorators)
         return ActorHandle, (self._yr_instance,)
 
 
@@ -176,7 +184,7 @@ class ActorClass:
         yr_class = self._yr_class(max(0, options.get("max_pending_calls") or 0), groups)
         instance = yr_class.with_options(**fields).invoke(*args, **kwargs)
         if name is None or not yr.InstanceProxy.existed(instance):
-            return ActorHandle(instance, options.get("_labels"))
+            return ActorHandle(instance, options.get("_labels"), _invocation.of_methods(self.__ray_actor_class__))
         del instance  # a traceback must not keep the other actor alive
         if options.get("get_if_exists"):
             return get_actor(name, namespace)

@@ -11,7 +11,7 @@ from typing import Any, Callable, NoReturn
 
 import yr
 from yr import object_ref
-from yr.ray import _options, _placement, _session, _streaming, _wrappers
+from yr.ray import _invocation, _options, _placement, _session, _streaming, _wrappers
 from yr.ray._objects import ObjectRef, converted
 from yr.ray._private import reconstructions
 from yr.ray._unsupported import message
@@ -146,3 +146,5 @@ class RemoteFunction:
         self._bound_to = False  # the session that _invoke was made for
         self._converted: tuple[Any, Any] = None, None  # a session, and the result of _convert for it
         self._converter: RemoteFunction | None = None  # a variant with another name, whose _converted this one uses
+        if decorator := _invocation.of_function(self._function):
+            vars(self)["remote"] = _invocation.decorated(self.remote, decorator)
