@@ -63,7 +63,7 @@ def test_a_wrong_namespace(strict, namespace, error):
         ray.get_actor("a", namespace)
 
 
-def test_plain_actors_stay_off_a_head_without_cpus(strict, request):
+def test_plain_actors_stay_off_a_head_without_cpus(strict, request, monkeypatch):
     @ray.remote
     class Probe:
         def node(self):
@@ -80,3 +80,7 @@ def test_plain_actors_stay_off_a_head_without_cpus(strict, request):
         until(lambda: len(ray.nodes()) == 3)
         actors = [Probe.remote() for _ in range(8)]
         assert set(ray.get([actor.node.remote() for actor in actors])) == workers
+
+        monkeypatch.delenv("YR_RAY_STRICT")  # the node itself spreads them in the same way
+        actors = [Probe.remote() for _ in range(8)]
+        assert set(ray.get([actor.node.remote() for actor in actors])) <= workers
