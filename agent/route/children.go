@@ -4,16 +4,20 @@ package route
 // It is "1" for all of them, and "unused" for those that nothing else refers to.
 const endChildrenVariable = "YR_WORKER_END_CHILDREN"
 
-// endChildren ends the work that a session has started, if its worker has asked for that. The session has released
-// its references.
-func (s *Session) endChildren() {
+// childrenToEnd returns the value of endChildrenVariable if it applies. It must precede the worker's Disconnect, which
+// takes the tasks of a process that has already exited.
+func (s *Session) childrenToEnd() string {
 	if s.worker == nil || s.r.loop.ShuttingDown() {
-		return
+		return ""
 	}
 	if s.worker.Instance.IsZero() && s.worker.Tasks() == 0 { // idle workers of functions are stopped at any time
-		return
+		return ""
 	}
-	which := s.worker.Options.GetEnvVars()[endChildrenVariable]
+	return s.worker.Options.GetEnvVars()[endChildrenVariable]
+}
+
+// endChildren ends the work that a session has started. The session has released its references.
+func (s *Session) endChildren(which string) {
 	onlyUnused := which == "unused"
 	if which != "1" && !onlyUnused {
 		return

@@ -190,6 +190,7 @@ func (s *Session) leave() {
 		return
 	}
 	delete(r.sessions, s.ID().Prefix())
+	children := s.childrenToEnd()
 	s.caller.Close()
 	r.calls.CallerGone(&s.caller)
 	if s.worker != nil {
@@ -204,7 +205,7 @@ func (s *Session) leave() {
 	if outlivesNode := r.loop.ShuttingDown() && s.worker == nil; !outlivesNode {
 		s.caller.End()
 	}
-	s.endChildren()
+	s.endChildren(children)
 	if j := s.caller.Job; s.worker == nil {
 		j.Add(jobs.Driver, -1)
 		r.endJob(j, "its driver is gone")
