@@ -5,7 +5,6 @@ from __future__ import annotations
 import http.client
 import os
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
@@ -16,9 +15,9 @@ from typing import Any, BinaryIO
 
 from . import files
 from .failure import Failure, check_reachable
+from .ports import LOOPBACK, reserve
 from .stop import stop_main_first
 
-LOOPBACK = "127.0.0.1"
 PROBE_EVERY = 0.02
 PROBE_SECONDS = 5.0
 MIN_PROBE_SECONDS = 0.2
@@ -49,7 +48,8 @@ class Host:
 
     def start(self) -> dict[str, Any]:
         """Start the command, and wait until it is ready."""
-        found, port = self.inspect(), _free_port()
+        found = self.inspect()
+        port, self._port_reservation = reserve()
         env = self._env = {**os.environ, "PORT": str(port), "HOST": LOOPBACK}
         env["PATH"] = os.pathsep.join(filter(None, (env.get("PATH"), os.path.dirname(sys.executable))))
         # It stays in the worker's process group, which the node kills when the worker ends.
@@ -169,12 +169,6 @@ def _copy(pipe: int, log: int) -> None:
             while data:
                 data = data[os.write(log, data) :]
     os.close(pipe)
-
-
-def _free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind((LOOPBACK, 0))
-        return int(probe.getsockname()[1])
 
 
 def _ending(status: int) -> str:
