@@ -125,7 +125,7 @@ func (n *Node) continueRepairs() {
 
 // recordToRepair returns a key's record if it has twoHolders and this node may change it.
 func (n *Node) recordToRepair(at yr.Slot, key []byte) (Record, bool) {
-	if s := &n.slots[at]; !s.open || !n.mayServe(s) {
+	if s := &n.slots[at]; !s.open || !n.mayServeSlowWork(s) {
 		n.repairLater(at)
 		return Record{}, false
 	}

@@ -197,9 +197,6 @@ func New(opt Options) *Node {
 	n.seats.init(n.self)
 	n.turn()
 	n.started, n.seats.isMember = n.clock, n.cluster == nil
-	if n.cluster != nil {
-		n.renewReplicaLeases()
-	}
 	n.asking.order = uint64(n.now) << 20 //nolint:gosec // after 1970
 	n.asking.settled, n.holders.lastRequest = n.asking.order, n.asking.order
 	for i := range n.slots {

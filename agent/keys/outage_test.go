@@ -121,13 +121,80 @@ func TestKeysAreServedWithoutALeader(t *testing.T) {
 	require.Equal(t, yr.DeadlineExceeded, code, "a leader may have begun the slot anew by now")
 }
 
+func TestOnlySlotsInUseCostMessagesWithoutALeader(t *testing.T) {
+	w := withDefaultTimeouts(t, 1, 8)
+	home := w.homeOf("key")
+	w.write(home, "key", "value", yr.PRAM)
+	w.run(10 * time.Second)
+	w.partition(w.nodes, time.Hour)
+	w.frames = 0
+	w.run(30 * time.Second)
+	require.Zero(t, w.frames)
+
+	code, took := w.codeOfRead(home, "key")
+	require.Equal(t, yr.OK, code)
+	require.Less(t, took, 50*time.Millisecond)
+	w.run(30 * time.Second)
+	require.Equal(t, 2, w.frames, "one lease is requested and granted")
+
+	w.read(home, "key")
+	for range 50 {
+		w.run(100 * time.Millisecond)
+		code, took = w.codeOfRead(home, "key")
+		require.Equal(t, yr.OK, code)
+		require.Zero(t, took, "a lease in use is renewed before it expires")
+	}
+}
+
+func TestAListingGetsItsLeasesWithoutALeader(t *testing.T) {
+	w := withDefaultTimeouts(t, 1, 4)
+	names := []string{"a", "b", "c", "d"}
+	for _, name := range names {
+		w.write(w.nodes[0], name, "value", yr.PRAM)
+	}
+	w.partition(w.nodes, time.Hour)
+	w.run(30 * time.Second)
+	require.Equal(t, names, w.list(w.nodes[1], "", ""))
+}
+
+func TestARollbackThatOutlastsALeaseEndsWithoutALeader(t *testing.T) {
+	w := newWorld(1, 0)
+	w.shelf, w.leader.timeouts.Dead = newShelf(), yr.DefaultDeadTimeout
+	writer := w.add("n0")
+	w.add("n1")
+	require.True(t, w.until(time.Minute, w.settled))
+	w.partition(w.nodes, time.Hour)
+	w.run(10 * time.Second)
+
+	w.shelf.full, w.shelf.slowLoad = true, 1500*time.Millisecond
+	var failure error
+	set := &keys.Set{Mode: yr.WriteThrough, Writes: []keys.Write{{Key: []byte("key")}}}
+	writer.act(writer.life, func() { writer.Set(set, func(_ []keys.Outcome, err error) { failure = err }) })
+	w.run(6 * time.Second)
+	require.Equal(t, yr.DiskFull, yr.CodeOf(failure))
+	code, _ := w.codeOfRead(writer, "key")
+	require.Equal(t, yr.ObjectNotFound, code)
+}
+
 func TestAReplicaThatFindsTheLeaderKeepsItsPromise(t *testing.T) {
+	for phase := range 10 { // of the heartbeats
+		checkPromiseAfter(t, 10*time.Second+time.Duration(phase)*100*time.Millisecond)
+	}
+}
+
+func checkPromiseAfter(t *testing.T, outage time.Duration) {
+	t.Helper()
 	w := withDefaultTimeouts(t, 1, 3)
 	holders := w.holdersOf("key")
 	home, replica := holders[0], holders[1]
 	w.write(home, "key", "old", yr.PRAM)
-	home.mute, replica.mute = w.now.Add(time.Minute), w.now.Add(10*time.Second)
-	require.True(t, w.until(time.Minute, func() bool { return replica.slots.Member(home.id).Unreachable() && replica.until.After(replica.Now()) }))
+	home.mute, replica.mute = w.now.Add(time.Minute), w.now.Add(outage)
+	require.True(t, w.until(time.Minute, func() bool {
+		if replica.mute.Sub(w.now).Abs() < 100*time.Millisecond { // the home gets a lease just before the outage ends
+			home.Get(&keys.Get{Keys: list("key")}, func([]keys.Found) {})
+		}
+		return replica.slots.Member(home.id).Unreachable() && replica.until.After(replica.Now())
+	}))
 	written := w.write(replica, "key", "new", yr.PRAM)
 	require.True(t, w.until(2*time.Second, func() bool { return !written.IsZero() }))
 	code, _ := w.codeOfRead(home, "key")

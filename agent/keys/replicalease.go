@@ -1,7 +1,7 @@
 package keys
 
 // Serving without a leader, with the leases of PacificA. Only a complete copy of a slot can replace its home. So a home
-// whose authority runs out asks its replicas to promise that they will not take over for a while. That ends when the
+// without authority asks a slot's replicas to promise that they will not take over for a while. That ends when the
 // leader may have declared the home dead, because the slot could then begin anew on any node.
 
 import (
@@ -14,27 +14,57 @@ import (
 const (
 	// replicaLease is counted by the home from its request, and by the replica from its response.
 	replicaLease = time.Second
+	// leaseRenewal is the least time between two requests to one replica.
 	leaseRenewal = replicaLease / 4
-	// A home asks for leases when it has this much authority left. With a leader it always has about 3 s or more.
-	askForLeasesAt = 1500 * time.Millisecond
-	// A replica with more authority left has a leader. It grants no lease, which would only delay the failover.
-	grantLeasesAt = askForLeasesAt + 1200*time.Millisecond
+	// A replica with more authority left has a leader, with which it always has about 3 s or more. It grants no lease,
+	// which would only delay the failover.
+	grantLeasesAt = 2700 * time.Millisecond
 
 	leaseGranted = 1 << 0 // flag of a LEASE frame: it is the response
 )
 
-// mayServe reports whether no other node can be serving an open slot.
+// mayServe reports whether no other node can be serving an open slot. Without authority it requests the slot's leases,
+// so a caller that tries again within replicaLease finds them.
 //
 // hot: every key of every request.
-func (e *env) mayServe(s *slot) bool { return e.authority() || e.hasReplicaLeases(s) }
+func (n *Node) mayServe(s *slot) bool { return n.authority() || n.useReplicaLeases(s) }
 
-func (e *env) hasReplicaLeases(s *slot) bool {
+// mayServeSlowWork is mayServe for work whose next attempt may come after a lease has expired.
+func (n *Node) mayServeSlowWork(s *slot) bool {
+	if !s.renewsLeases {
+		n.renewLeasesUntilLeader(s)
+	}
+	return n.mayServe(s)
+}
+
+func (n *Node) renewLeasesUntilLeader(s *slot) {
+	s.renewsLeases = s.open && !n.authority() && n.mayUseReplicaLeases()
+	if s.renewsLeases {
+		n.useReplicaLeases(s)
+		n.late.add(n.now+leaseRenewal.Milliseconds(), func() { n.renewLeasesUntilLeader(s) })
+	}
+}
+
+// useReplicaLeases reports whether a slot has all its leases, and requests those that are missing or half over.
+// The number of a request is the time at which it was made.
+func (n *Node) useReplicaLeases(s *slot) bool {
+	if !n.mayUseReplicaLeases() {
+		return false
+	}
+	hasAll := true
 	for _, r := range s.replications() {
-		if r.copying == copyWaiting && !e.clock.Before(r.replica.leaseEnd) {
-			return false
+		if r.copying != copyWaiting {
+			continue
+		}
+		p := r.replica
+		left := p.leaseEnd.Sub(n.clock)
+		hasAll = hasAll && left > 0
+		if left <= replicaLease/2 && n.clock.Sub(p.leaseAsked) >= leaseRenewal {
+			p.leaseAsked = n.clock
+			n.sendLease(p, 0, uint64(n.clock.Sub(n.started))) //nolint:gosec // the clock is monotonic
 		}
 	}
-	return e.mayUseReplicaLeases()
+	return hasAll
 }
 
 func (e *env) mayUseReplicaLeases() bool {
@@ -48,21 +78,6 @@ func timeWithoutLeader(m *yr.SlotMap, self yr.Node) time.Duration {
 		return 0
 	}
 	return member.Timeouts.Dead - member.Timeouts.Unreachable
-}
-
-// renewReplicaLeases runs for as long as the node. The number of a request is the time at which it was made.
-func (n *Node) renewReplicaLeases() {
-	untilNeeded := n.seats.until.Add(-askForLeasesAt).Sub(n.clock)
-	n.late.add(n.now+max(untilNeeded, leaseRenewal).Milliseconds(), n.renewReplicaLeases)
-	if untilNeeded > 0 || !n.mayUseReplicaLeases() {
-		return
-	}
-	awaited := n.awaitedReplicas()
-	for _, p := range n.seats.known {
-		if awaited[p] {
-			n.sendLease(p, 0, uint64(n.clock.Sub(n.started))) //nolint:gosec // the clock is monotonic
-		}
-	}
 }
 
 func (n *Node) sendLease(to *peer, flags uint8, number uint64) {

@@ -84,7 +84,7 @@ func (n *Node) loadRollback(at yr.Slot, key []byte, back *rollback) {
 		r, ok := n.records.table.Get(at, key)
 		switch {
 		case !ok || r.Object != Withdrawn || !n.slots[at].open:
-		case err != nil || !n.mayServe(&n.slots[at]) || n.home.deletions[string(key)] != nil:
+		case err != nil || !n.mayServeSlowWork(&n.slots[at]) || n.home.deletions[string(key)] != nil:
 			n.late.add(n.now+saveAgain, func() { n.loadRollback(at, key, back) })
 			return
 		case back.stale:

@@ -62,6 +62,7 @@ type slot struct {
 	first   uint64 // lower versions of its keys were given out before this daemon opened it
 
 	promisedUntil time.Time // of a replica: it does not take over before (replicalease.go)
+	renewsLeases  bool      // of a home: see mayServeSlowWork
 	inherited     bool      // the records are those of the previous daemon, which alone knew what requests had taken effect
 	unsureUntil   int64     // ms: until then a repeated request may be one of those
 
@@ -107,6 +108,7 @@ type peer struct {
 
 	// As a replica of slots that are at home here.
 	leaseEnd    time.Time // it does not take over before
+	leaseAsked  time.Time // when it was last asked for a lease
 	restoration restoration
 	copies      []byte // items that it is to be told
 	sent, acked uint64 // numbers of COPY frames

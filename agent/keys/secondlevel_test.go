@@ -13,12 +13,13 @@ import (
 
 // shelf is a second level whose work is done when the test says so.
 type shelf struct {
-	kept    map[string]keys.Record // with the bytes, or the object
-	work    []func()
-	full    bool
-	broken  bool
-	slow    time.Duration // that a save takes in a simulated cluster
-	givenUp []string
+	kept     map[string]keys.Record // with the bytes, or the object
+	work     []func()
+	full     bool
+	broken   bool
+	slow     time.Duration // that a save takes in a simulated cluster
+	slowLoad time.Duration // the same for loading a slot
+	givenUp  []string
 }
 
 func newShelf() *shelf { return &shelf{kept: map[string]keys.Record{}} }
@@ -330,7 +331,7 @@ type reach struct {
 func (r *reach) soon(ask func(s *shelf)) {
 	w := r.m.w
 	w.after(w.delay(), func() {
-		s := &shelf{kept: w.shelf.kept}
+		s := &shelf{kept: w.shelf.kept, full: w.shelf.full}
 		ask(s)
 		w.after(w.delay(), func() { r.m.act(r.life, s.do) })
 	})
@@ -352,7 +353,7 @@ func (r *reach) Delete(key []byte, upTo uint64, done func()) {
 }
 
 func (r *reach) Load(slot yr.Slot, each func(key []byte, r *keys.Record), done func(error)) {
-	r.soon(func(s *shelf) { s.Load(slot, each, done) })
+	r.m.w.after(r.m.w.shelf.slowLoad, func() { r.soon(func(s *shelf) { s.Load(slot, each, done) }) })
 }
 
 func TestADeletionGoesOnAfterACrashOfItsHome(t *testing.T) {

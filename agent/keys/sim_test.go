@@ -24,6 +24,7 @@ type world struct {
 	events events
 	count  int // of events, to order those at the same time
 	faults int
+	frames int // that nodes have sent to each other
 	nodes  []*member
 	leader leader
 	shelf  *shelf // the second level, if there is one
@@ -275,6 +276,7 @@ func (m *member) Send(to yr.Node, add func([]byte) []byte) {
 	i := slices.IndexFunc(m.w.nodes, func(o *member) bool { return o.id == to })
 	o := m.w.nodes[i]
 	l, frame := m.link(o), add(nil)
+	m.w.frames++
 	if l.to == 0 {
 		l.early = append(l.early, frame)
 		return
