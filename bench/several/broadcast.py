@@ -32,4 +32,4 @@ readers = [Reader.options(yr.InvokeOptions(cpu=300, memory=128, custom_resources
 read_by(readers, 1)
 print("ready", flush=True)
 input()
-print(read_by(readers[:1], size), read_by(readers, size))
+print("seconds:", read_by(readers[:1], size), read_by(readers, size))

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/bench/figures"
+	"yr/pkg/yr"
 	"yr/test/harness"
 	"yr/test/harness/lab"
 )
@@ -36,7 +37,9 @@ func BenchmarkScale(b *testing.B) {
 	for _, n := range []int{8, 64} {
 		b.Run(strconv.Itoa(n), func(b *testing.B) {
 			c := harness.NewComputer(b, n)
-			for _, measure := range []func(*testing.B, *harness.Computer, figures.Table){measureJoining, measureIdling, measureBroadcast} {
+			for _, measure := range []func(*testing.B, *harness.Computer, figures.Table){
+				measureJoining, measureIdling, measureOutageOfMasters, measureBroadcast,
+			} {
 				t := figures.NewTable(os.Stdout)
 				measure(b, c, t)
 				t.Print()
@@ -96,7 +99,7 @@ func measureIdling(b *testing.B, c *harness.Computer, t figures.Table) {
 		what, unit string
 		of         func(was, is usage) float64
 	}{
-		{"CPU", "ms/s", func(was, is usage) float64 { return (is.cpu - was.cpu) / 1e6 / is.at.Sub(was.at).Seconds() }},
+		{"CPU", "ms/s", cpuRate},
 		{"memory", "MB", func(_, is usage) float64 { return is.memory / 1e6 }},
 		{"connections", "", func(_, is usage) float64 { return float64(is.connections) }},
 		{"sent", "kB/s", func(was, is usage) float64 { return float64(is.Sent-was.Sent) / 1e3 / is.at.Sub(was.at).Seconds() }},
@@ -108,6 +111,29 @@ func measureIdling(b *testing.B, c *harness.Computer, t figures.Table) {
 		t.Row("idle master, "+row.what, row.unit, all[:masters], nil, "")
 		t.Row("idle agent, "+row.what, row.unit, all[masters:], nil, "")
 	}
+}
+
+// cpuRate returns the CPU time between two readings, in ms/s.
+func cpuRate(was, is usage) float64 { return (is.cpu - was.cpu) / 1e6 / is.at.Sub(was.at).Seconds() }
+
+// measureOutageOfMasters shows whether the lack of a leader causes load, which would delay the leader's return.
+func measureOutageOfMasters(b *testing.B, c *harness.Computer, t figures.Table) {
+	for _, n := range c.Nodes[:masters] {
+		require.NoError(b, c.Lab.Isolate(n.Host))
+	}
+	<-time.After(yr.DefaultUnreachableTimeout)
+	before := usages(b, c)
+	<-time.After(idleWindow)
+	var cpu []float64
+	for i, is := range usages(b, c) {
+		cpu = append(cpu, cpuRate(before[i], is))
+	}
+	require.NoError(b, c.Lab.Heal())
+	ended := time.Now()
+	c.Whole()
+	t.Row("agent without a leader, CPU", "ms/s", cpu[masters:], nil, "")
+	t.Row("after the outage, every node has listed all as ready", "s", []float64{time.Since(ended).Seconds()}, nil, "")
+	slotsSettled(b, c.Nodes[0])
 }
 
 func measureBroadcast(b *testing.B, c *harness.Computer, t figures.Table) {
@@ -123,8 +149,10 @@ func measureBroadcast(b *testing.B, c *harness.Computer, t figures.Table) {
 	before := usages(b, c)
 	driver.Tell("go")
 	var one, all float64
-	_, err := fmt.Sscan(driver.MustEnd(), new(string), &one, &all)
-	require.NoError(b, err)
+	output := driver.MustEnd()
+	_, times, _ := strings.Cut(output, "seconds:") // warnings about long waits can come first
+	_, err := fmt.Sscan(times, &one, &all)
+	require.NoError(b, err, output)
 	var sent []float64
 	for i, is := range usages(b, c) {
 		sent = append(sent, float64(is.Sent-before[i].Sent)/objectSize)
