@@ -8,14 +8,23 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 )
 
 // system is where the kernel's files are; tests point it elsewhere.
-type system struct{ root string }
+type system struct {
+	root string
+	// cgroupMounts keeps the lines of mountinfo about cgroups, once there are any. A host of containers has thousands
+	// of other mounts, and memory is measured several times a second.
+	cgroupMounts *atomic.Pointer[[]string]
+}
 
-var host = system{root: "/"}
+func systemAt(root string) system { return system{root, new(atomic.Pointer[[]string])} }
+
+var host = systemAt("/")
 
 // DefaultCapacity is the size of the shared memory of a node with memoryMiB of
 // memory (values.memory_num): a third of it, and at most half of what the memory
@@ -144,7 +153,7 @@ func (y system) walk(fstype, controller, path string, read func(dir string) (cgr
 
 // mount finds where a cgroup hierarchy is mounted, and which cgroup is its root.
 func (y system) mount(fstype, controller string) (point, root string) {
-	for _, line := range y.lines("proc/self/mountinfo") {
+	for _, line := range y.mountLines() {
 		// 36 35 98:0 /root /point options shared:1 - type source superoptions
 		before, after, ok := strings.Cut(line, " - ")
 		left, right := strings.Fields(before), strings.Fields(after)
@@ -156,6 +165,18 @@ func (y system) mount(fstype, controller string) (point, root string) {
 		}
 	}
 	return "", ""
+}
+
+func (y system) mountLines() []string {
+	if known := y.cgroupMounts.Load(); known != nil {
+		return *known
+	}
+	isOther := func(line string) bool { return !strings.Contains(line, " - cgroup") }
+	lines := slices.DeleteFunc(y.lines("proc/self/mountinfo"), isOther)
+	if len(lines) > 0 {
+		y.cgroupMounts.Store(&lines)
+	}
+	return lines
 }
 
 func (y system) version1(dir string) (cgroup, bool) {

@@ -33,7 +33,7 @@ func machine(t *testing.T, files map[string]string) system {
 		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o750))
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 	}
-	return system{root}
+	return systemAt(root)
 }
 
 func TestMemoryOfTheMachine(t *testing.T) {
@@ -96,6 +96,19 @@ func TestMemoryOfTheMachine(t *testing.T) {
 			require.Equal(t, c.capacity, y.defaultCapacity(16384)/mib, "capacity")
 		})
 	}
+}
+
+func TestMountsAreReadUntilThereAreCgroupsAndLimitsEveryTime(t *testing.T) {
+	y := machine(t, map[string]string{"proc/self/cgroup": "0::/\n", "sys/fs/cgroup/memory.max": "1000\n"})
+	limitAfter := func(file, text string) uint64 {
+		require.NoError(t, os.WriteFile(filepath.Join(y.root, file), []byte(text), 0o600))
+		limit, _ := y.cgroupLimit()
+		return limit
+	}
+	require.Equal(t, ^uint64(0), limitAfter("proc/self/mountinfo", ""))
+	require.EqualValues(t, 1000, limitAfter("proc/self/mountinfo", v2mount))
+	require.EqualValues(t, 1000, limitAfter("proc/self/mountinfo", ""))
+	require.EqualValues(t, 2000, limitAfter("sys/fs/cgroup/memory.max", "2000\n"))
 }
 
 func TestDefaultCapacityIsAThird(t *testing.T) {
