@@ -12,7 +12,8 @@ import (
 )
 
 // List returns the instances whose home is this node.
-func (t *Table) List() (list []yr.InstanceView) {
+func (t *Table) List() []yr.InstanceView {
+	list := make([]yr.InstanceView, 0, len(t.instances))
 	for _, in := range t.instances {
 		list = append(list, in.view())
 	}

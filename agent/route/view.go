@@ -1,6 +1,7 @@
 package route
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"maps"
@@ -66,23 +67,34 @@ func (r *Router) Groups() []yr.GroupView { return read(r, r.capacity.Groups().Vi
 
 // Instances lists instances and the workers of stateless pools.
 func (r *Router) Instances() []yr.InstanceView {
-	list := append(read(r, r.instances.List), read(r, r.workers.List)...)
-	slices.SortFunc(list, func(a, b yr.InstanceView) int { return slices.Compare(a.ID[:], b.ID[:]) })
-	return list
+	id := func(v *yr.InstanceView) *yr.ID { return &v.ID }
+	return sortedByID(id, read(r, r.instances.List), read(r, r.workers.List))
 }
 
 // Calls lists the calls that have not ended.
 func (r *Router) Calls() []yr.CallView {
-	list := read(r, r.calls.List)
-	slices.SortFunc(list, func(a, b yr.CallView) int { return slices.Compare(a.ID[:], b.ID[:]) })
-	return list
+	return sortedByID(func(v *yr.CallView) *yr.ID { return &v.ID }, read(r, r.calls.List))
 }
 
 // Objects lists the objects that somebody refers to.
 func (r *Router) Objects() []yr.ObjectView {
-	list := read(r, r.objects.List)
-	slices.SortFunc(list, func(a, b yr.ObjectView) int { return slices.Compare(a.ID[:], b.ID[:]) })
-	return list
+	return sortedByID(func(v *yr.ObjectView) *yr.ID { return &v.ID }, read(r, r.objects.List))
+}
+
+// sortedByID joins lists of views. It sorts pointers, because a view has hundreds of bytes.
+func sortedByID[V any](id func(*V) *yr.ID, lists ...[]V) (sorted []V) {
+	var order []*V
+	for _, list := range lists {
+		for i := range list {
+			order = append(order, &list[i])
+		}
+	}
+	slices.SortFunc(order, func(a, b *V) int { return bytes.Compare(id(a)[:], id(b)[:]) })
+	sorted = slices.Grow(sorted, len(order))
+	for _, v := range order {
+		sorted = append(sorted, *v)
+	}
+	return sorted
 }
 
 func read[T any](r *Router, view func() T) T {
