@@ -22,7 +22,7 @@ const (
 	copyLatch // Value: a grant
 	copyUnlatch
 	copyBegin  // Index: a slot of which everything follows; Number: in which map it was born
-	copyEnd    // Index: a slot of which that was everything
+	copyEnd    // Index: a slot of which that was everything; Expires: the ms that are left until its unsureUntil
 	copyDone   // Index: a slot; Number: the index in a question (Asked) that took effect there
 	copyOrigin // Index: a slot; Key: an object that had the same bytes as Object (origins.go)
 
@@ -377,7 +377,11 @@ func (rp *replicator) introduce(p *peer) {
 			}
 		})
 		if s.cursor = cursor; !more {
-			rp.copy(&s.replication, &wire.KeyItem{Code: copyEnd, Index: uint32(at), Number: s.born})
+			end := wire.KeyItem{Code: copyEnd, Index: uint32(at), Number: s.born}
+			if left := s.unsureUntil - rp.now; left > 0 { // the copy lacks the same effects as this node
+				end.Record, end.Expires = true, left
+			}
+			rp.copy(&s.replication, &end)
 			s.copying = copyTold
 			p.whole = append(p.whole, whole{at, p.sent + 1, s.since})
 			p.strange = p.strange[1:]
@@ -561,6 +565,9 @@ func (rp *replicator) learnItem(s *slot, at yr.Slot, i *wire.KeyItem) error {
 		rp.once.forget(at)
 		rp.records.clear(at)
 	case copyEnd:
+		if i.Expires > 0 {
+			s.unsureUntil = rp.now + i.Expires
+		}
 		rp.records.dropUnconfirmed(at)
 		return rp.records.mark(at, i.Number)
 	case copyDone:
