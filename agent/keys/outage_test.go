@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/agent/keys"
+	"yr/pkg/wire"
 	"yr/pkg/yr"
 )
 
@@ -237,4 +238,42 @@ func TestARestartedDaemonKeepsItsSlotsAndTheirReferences(t *testing.T) {
 	require.True(t, w.settled())
 	require.Equal(t, "value", w.read(other, "key"))
 	require.Equal(t, []keys.Outcome{{Number: 1}}, ask(keys.References))
+}
+
+func TestAHomeThatIsCutOffEndsItsOwnRequestsInTime(t *testing.T) {
+	w := withDefaultTimeouts(t, 1, 3)
+	home := w.homeOf("key")
+	w.partition([]*member{home}, 30*time.Second)
+	var writes []yr.Code
+	home.Set(&keys.Set{Writes: []keys.Write{{Key: []byte("key")}}}, func(_ []keys.Outcome, err error) {
+		writes = append(writes, yr.CodeOf(err))
+	})
+	code, took := w.codeOfRead(home, "key") // it waits for the write's copy too
+	require.Equal(t, yr.Communication, code)
+	require.InDelta(t, keys.Patience, took, float64(10*time.Millisecond))
+	require.Equal(t, []yr.Code{yr.Communication}, writes)
+	w.run(time.Minute)
+	require.Len(t, writes, 1)
+}
+
+func TestARepeatedWriteIsNotAppliedAgainAfterARestartAndAHandover(t *testing.T) {
+	w := withDefaultTimeouts(t, 1, 4)
+	holders := w.holdersOf("key")
+	others := slices.DeleteFunc(w.alive(), func(m *member) bool { return slices.Contains(holders, m) })
+	writer, next := others[0], others[1]
+	holders[0].link(writer).lose = wire.KeyHomeAnswer
+	w.write(writer, "key", "old", yr.PRAM)
+	writer.pause(9 * time.Second)
+	w.run(100 * time.Millisecond)
+	require.Equal(t, "old", w.read(next, "key"))
+	w.write(next, "key", "new", yr.PRAM)
+	w.run(100 * time.Millisecond)
+	for _, m := range holders { // both forget the first write's effect, and give their slots up
+		m.crash()
+		m.leaving = true
+		w.after(100*time.Millisecond, m.start)
+	}
+	require.True(t, w.until(8*time.Second, func() bool { return w.homeOf("key") == next }))
+	w.run(15 * time.Second)
+	require.Equal(t, "new", w.read(next, "key"))
 }

@@ -73,14 +73,27 @@ func (n *Node) Set(s *Set, done func(failed []Outcome, err error)) {
 		n.asking.outcomes = failed
 	} else {
 		asked := len(s.Writes)
-		n.replicas.whenKnown(func(ok bool) {
+		n.whenKnownInTime(s.Deadline, func(ok bool) {
 			if !ok {
-				failed, err = unknown(asked, failed), yr.E("set", yr.Communication, "this node was replaced as the home of the keys; they may be set or not")
+				failed, err = unknown(asked, failed), yr.E("set", yr.Communication,
+					"this node was replaced as the home of the keys, or cannot reach their replica; they may be set or not")
 			}
 			done(failed, err)
 		})
 	}
 	n.settle()
+}
+
+// whenKnownInTime is whenKnown for a request that is no question, and so has no time limit yet. A node that reaches
+// neither its replica nor a leader would keep it waiting until the outage ends.
+func (n *Node) whenKnownInTime(deadline time.Time, then func(ok bool)) {
+	limit := n.late.add(max(deadline.UnixMilli(), n.now+Patience.Milliseconds()), func() { then(false) })
+	n.replicas.whenKnown(func(ok bool) {
+		if inTime := limit.pos >= 0; inTime {
+			n.late.remove(limit)
+			then(ok)
+		}
+	})
 }
 
 // canSet reports whether all keys of a write can be bound here and now.
@@ -178,7 +191,7 @@ func (n *Node) Get(g *Get, done func([]Found)) {
 	for i := range found {
 		found[i].Value = slices.Clone(found[i].Value)
 	}
-	n.replicas.whenKnown(func(ok bool) {
+	n.whenKnownInTime(g.Deadline, func(ok bool) {
 		for i := range found {
 			if !ok {
 				found[i] = Found{Code: yr.Communication}
