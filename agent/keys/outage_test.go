@@ -277,3 +277,16 @@ func TestARepeatedWriteIsNotAppliedAgainAfterARestartAndAHandover(t *testing.T) 
 	w.run(15 * time.Second)
 	require.Equal(t, "new", w.read(next, "key"))
 }
+
+func TestNXDoesNotReportAWriteThatTheReplicaNeverGot(t *testing.T) {
+	w := withDefaultTimeouts(t, 1, 3)
+	home := w.homeOf("key")
+	w.partition([]*member{home}, 8*time.Second)
+	w.write(home, "key", "unacknowledged", yr.PRAM)
+	var outcomes []keys.Outcome
+	nx := &keys.Set{Existence: yr.NewKey, Writes: []keys.Write{{Key: []byte("key")}}}
+	home.Set(nx, func(o []keys.Outcome, _ error) { outcomes = o })
+	w.run(15 * time.Second)
+	require.Empty(t, w.read(home, "key"))
+	require.Equal(t, []keys.Outcome{{Code: yr.Communication}}, outcomes)
+}

@@ -310,7 +310,9 @@ func unknown(asked int, failed []Outcome) []Outcome {
 		all[i] = Outcome{Index: i, Code: yr.Communication}
 	}
 	for _, f := range failed {
-		all[f.Index] = f
+		if showsAnotherWrite := f.Code == yr.KeyExists || f.Code == yr.AlreadySealed; !showsAnotherWrite {
+			all[f.Index] = f
+		}
 	}
 	return all
 }
