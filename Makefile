@@ -367,7 +367,7 @@ bench-disks: build ## records: disk use under overwriting and after deleting, re
 
 .PHONY: soak-keys
 soak-keys: ## keys, and homes of streams, simulated under 200 000 faults (FAULTS=n SEED=n): what was acknowledged stays
-	YR_FAULTS=$(or $(FAULTS),200000) YR_SEED=$(SEED) go test ./agent/keys ./agent/streams -run 'Linearizable|Nobody|OneHome' -count 1 -timeout 60m
+	YR_FAULTS=$(or $(FAULTS),200000) YR_SEED=$(SEED) go test ./agent/keys ./agent/streams -run 'Linearizable|Nobody|Overlapping|OneHome' -count 1 -timeout 60m
 
 .PHONY: soak-durable
 soak-durable: ## records: a history under 1000 faults (FAULTS=n SEED=n) must be linearizable

@@ -434,7 +434,7 @@ func (m *member) confirm(s *yr.SlotMap) bool {
 	if alive = alive && !m.unreachable; alive {
 		m.w.leader.planner.Fallbacks.Confirm(m.w.leader.slots, m.id, s.Version)
 	}
-	return alive
+	return alive && !slots.HadOutageAfter(m.w.leader.slots, m.id, s.Version)
 }
 
 // leader is the master: it knows who lives, and makes the slot maps.

@@ -14,12 +14,14 @@ import (
 type confirmations struct {
 	versions map[yr.Node]uint64 // of the newest map that each node has confirmed
 	stored   chan struct{}      // closed when the registry has their effect
+	latest   *yr.SlotMap        // when they took effect; it may be read once stored is closed
 }
 
 func (c *confirmations) apply(fallbacks *slots.Fallbacks, latest *yr.SlotMap) {
 	if c == nil {
 		return
 	}
+	c.latest = latest
 	for node, version := range c.versions {
 		fallbacks.Confirm(latest, node, version)
 	}
@@ -33,13 +35,16 @@ func (c *confirmations) acknowledge() {
 
 // confirmSlots returns when a node may act on a version of the map.
 func (s *Server) confirmSlots(ctx context.Context, r *reign, node yr.Node, incarnation, version uint64) error {
-	stored, err := s.addConfirmation(r, node, incarnation, version)
+	batch, err := s.addConfirmation(r, node, incarnation, version)
 	if err != nil {
 		return err
 	}
 	r.replanSlots(true)
 	select {
-	case <-stored:
+	case <-batch.stored:
+		if batch.latest != nil && slots.HadOutageAfter(batch.latest, node, version) {
+			return yr.E("confirm the slot map", yr.Communication, "node %s has been unreachable since that map", node)
+		}
 		return nil
 	case <-r.life.Done():
 		return s.redirect()
@@ -48,7 +53,7 @@ func (s *Server) confirmSlots(ctx context.Context, r *reign, node yr.Node, incar
 	}
 }
 
-func (s *Server) addConfirmation(r *reign, node yr.Node, incarnation, version uint64) (stored <-chan struct{}, err error) {
+func (s *Server) addConfirmation(r *reign, node yr.Node, incarnation, version uint64) (*confirmations, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.table.Alive(node, incarnation) {
@@ -58,5 +63,5 @@ func (s *Server) addConfirmation(r *reign, node yr.Node, incarnation, version ui
 		r.confirmations = &confirmations{versions: make(map[yr.Node]uint64), stored: make(chan struct{})}
 	}
 	r.confirmations.versions[node] = max(r.confirmations.versions[node], version)
-	return r.confirmations.stored, nil
+	return r.confirmations, nil
 }

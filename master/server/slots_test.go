@@ -15,6 +15,7 @@ import (
 
 	"yr/master"
 	"yr/master/client"
+	"yr/master/masterpb"
 	"yr/pkg/yr"
 )
 
@@ -337,6 +338,32 @@ func TestTheNextLeaderKnowsWhetherAMapWasConfirmed(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAMapFromBeforeAnOutageCannotBeConfirmed(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		withKeys := func(o *client.Options) {
+			o.OnSlots = func(*yr.SlotMap) {}
+			o.Machine.Timeouts = yr.NodeTimeouts{Unreachable: yr.DefaultUnreachableTimeout, Dead: yr.DefaultDeadTimeout}
+		}
+		a, b, leader := w.join("a", withKeys), w.join("b", withKeys), w.direct("m0")
+		pass(2 * time.Second)
+		before, incarnation := b.Slots().Version, b.Incarnation()
+		confirm := func(version uint64) error {
+			request := &masterpb.ReportSlotsRequest{Node: "b", Incarnation: incarnation, Confirms: version}
+			_, err := leader.ReportSlots(t.Context(), request)
+			return err
+		}
+		require.NoError(t, confirm(before))
+
+		w.net.cable("b", false)
+		pass(8 * time.Second)
+		require.True(t, a.Slots().Member("b").Unreachable())
+		w.net.cable("b", true)
+		pass(5 * time.Second)
+		require.ErrorContains(t, confirm(before), "unreachable since that map")
+		require.NoError(t, confirm(a.Slots().Version))
+	})
 }
 
 // Whatever is cut, killed, restarted, drained or elected: never do two nodes decide

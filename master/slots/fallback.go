@@ -34,6 +34,13 @@ func MustConfirm(m *yr.SlotMap, after uint64, node yr.Node) *yr.SlotNode {
 	return nil
 }
 
+// HadOutageAfter reports whether a node has been unreachable since a version of the map. It must not act on that version,
+// because its slots may have returned to their fallbacks. m is the latest map.
+func HadOutageAfter(m *yr.SlotMap, node yr.Node, version uint64) bool {
+	member := m.Member(node)
+	return member == nil || member.Unreachable() || member.Returned > version
+}
+
 // Confirm removes the fallbacks that become outdated when a node acts on a version of the map. m is the latest map.
 func (f *Fallbacks) Confirm(m *yr.SlotMap, node yr.Node, version uint64) {
 	for slot := range f {
