@@ -68,6 +68,7 @@ type member struct {
 	links        map[*member]*link
 	slots        *yr.SlotMap // the last that was given to Node
 	joined       uint64      // incarnation by the leader, 0: not a member
+	registered   uint64      // the last such incarnation, which the leader keeps while the daemon restarts
 	acked        time.Time   // when the last acknowledged report was asked
 	version      uint64      // that the leader had then
 	until        time.Time
@@ -452,7 +453,7 @@ type leader struct {
 func (l *leader) register(m *member) uint64 {
 	l.incarnation++
 	l.heard[m] = l.w.now
-	m.joined, m.unreachable, m.outages = l.incarnation, false, 0
+	m.joined, m.registered, m.unreachable, m.outages = l.incarnation, l.incarnation, false, 0
 	l.think()
 	if l.slots != nil {
 		m.give(l.slots)
@@ -559,7 +560,7 @@ func (l *leader) think() {
 		l.thinking = false
 		var living []yr.SlotNode
 		for _, m := range l.w.nodes {
-			if _, ok := l.heard[m]; ok && m.joined != 0 {
+			if _, ok := l.heard[m]; ok {
 				state := slots.Ready
 				if m.leaving {
 					state = slots.Draining
@@ -568,7 +569,7 @@ func (l *leader) think() {
 					state = yr.NodeUnreachable
 				}
 				living = append(living, yr.SlotNode{
-					ID: m.id, Tag: m.tag, Incarnation: m.joined, State: state, Outages: m.outages, Timeouts: l.timeouts,
+					ID: m.id, Tag: m.tag, Incarnation: m.registered, State: state, Outages: m.outages, Timeouts: l.timeouts,
 				})
 			}
 		}
