@@ -1,6 +1,6 @@
 // Keyboard shortcuts. Everything they do can also be reached with Tab and Enter.
 
-import { useLayoutEffect, useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { refresh } from "./api";
 import { Dialog } from "./ui";
 
@@ -27,8 +27,8 @@ function moveRow(by: number): void {
 
 export function Shortcuts({ pages }: { pages: { name: string; key: string; path: string }[] }) {
   const [help, setHelp] = useState(false);
+  const previous = useRef(""); // The page can render again between the two keys of a shortcut.
   useLayoutEffect(() => {
-    let previous = "";
     const actions: Record<string, () => void> = {
       j: () => moveRow(1),
       k: () => moveRow(-1),
@@ -43,9 +43,9 @@ export function Shortcuts({ pages }: { pages: { name: string; key: string; path:
         if (event.key === "Escape") event.target.blur();
         return;
       }
-      const page = previous === "g" && pages.find((p) => p.key === event.key);
+      const page = previous.current === "g" && pages.find((p) => p.key === event.key);
       const action = page ? () => location.assign(`#/${page.path}`) : actions[event.key];
-      previous = event.key;
+      previous.current = event.key;
       if (action) event.preventDefault();
       action?.();
     };
