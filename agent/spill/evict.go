@@ -60,6 +60,14 @@ type settling struct {
 	until time.Time
 }
 
+// selection is a search for objects that can leave memory.
+type selection[W any] struct {
+	want        uint64        // bytes that are still to be found
+	undelivered map[yr.ID]int // see choose
+	keepKeys    bool          // no key is evicted, and no copy of a key's value is dropped
+	moves       []*move[W]
+}
+
 // MakeRoom has unused memory returned and objects leave, so that size more bytes will
 // fit, and some more. It only starts that; whoever needs the room tries again.
 // It returns the bytes that only keys could free.
@@ -73,46 +81,48 @@ func (m *Memory[W]) MakeRoom(size uint64) (short uint64) {
 	if want <= l.bytes {
 		return 0
 	}
-	want -= l.bytes
-	moves := m.chooseAny(&want, nil, nil)
-	if now := m.host.Now(); want > 0 && now.Sub(l.lookedDeep) >= deepEvery {
-		l.lookedDeep = now
-		moves = m.chooseAny(&want, m.host.Undelivered(), moves)
+	// Leased slabs count as used even if they are mostly empty. That alone is no reason to give data up: a copy is
+	// the last one if its source has just failed.
+	s := selection[W]{want: want - l.bytes, keepKeys: size == 0 && m.host.Occupied() < m.host.Capacity()/2}
+	m.chooseAny(&s)
+	if now := m.host.Now(); s.want > 0 && now.Sub(l.lookedDeep) >= deepEvery {
+		l.lookedDeep, s.undelivered = now, m.host.Undelivered()
+		m.chooseAny(&s)
 		if size > 0 && l.bytes == 0 && !m.restores.pumping {
 			m.pins.yields = now.Add(yieldFor)
 		}
 	}
-	m.ask(moves)
-	if want > 0 {
-		m.host.EvictKeys(want)
+	m.ask(s.moves)
+	if s.want > 0 && !s.keepKeys {
+		m.host.EvictKeys(s.want)
 	}
-	return want
+	return s.want
 }
 
-func (m *Memory[W]) chooseAny(want *uint64, undelivered map[yr.ID]int, moves []*move[W]) []*move[W] {
-	moves = m.choose(&m.elsewhere, want, undelivered, moves)
-	if *want > 0 && m.MayWrite() && !m.offloads(*want) {
-		moves = m.choose(&m.onlyHere, want, undelivered, moves)
+func (m *Memory[W]) chooseAny(s *selection[W]) {
+	m.choose(&m.elsewhere, s)
+	if s.want > 0 && m.MayWrite() && !m.offloads(s.want) {
+		m.choose(&m.onlyHere, s)
 	}
-	return moves
 }
 
 // moveAhead has want bytes of a list leave memory, without asking processes for their slabs.
 func (m *Memory[W]) moveAhead(l *list.List, want uint64) {
-	moves := m.choose(l, &want, nil, nil)
-	for _, v := range moves {
+	s := selection[W]{want: want}
+	m.choose(l, &s)
+	for _, v := range s.moves {
 		v.ahead, v.swap = true, false
 	}
-	m.ask(moves)
+	m.ask(s.moves)
 }
 
 // choose adds moves of the least recently used objects of a list until want is met. What
 // is held stays: somebody reads it. An exception are the arguments of calls that were not
 // delivered, if these are counted: they are brought back before the calls are.
-func (m *Memory[W]) choose(l *list.List, want *uint64, undelivered map[yr.ID]int, moves []*move[W]) []*move[W] {
+func (m *Memory[W]) choose(l *list.List, s *selection[W]) {
 	now := m.host.Now()
 	for range min(l.Len(), lookAt) {
-		if *want == 0 {
+		if s.want == 0 {
 			break
 		}
 		e := residentAt[W](l.Back())
@@ -122,15 +132,17 @@ func (m *Memory[W]) choose(l *list.List, want *uint64, undelivered map[yr.ID]int
 			m.drop(e)
 			continue
 		}
-		if e.move != nil || now.Before(e.spared) || n.Holds() != undelivered[n.ID] || m.pins.objects[n.ID] > 0 {
+		if e.move != nil || now.Before(e.spared) || n.Holds() != s.undelivered[n.ID] || m.pins.objects[n.ID] > 0 {
+			continue
+		}
+		if isCopyOfValue := e.isValue && n.Value.Source != nil && n.Value.Source.Node != ""; isCopyOfValue && s.keepKeys {
 			continue
 		}
 		e.move = &move[W]{e: e, id: n.ID, place: n.Value.Place, used: e.used, swap: m.restores.pumping}
-		moves = append(moves, e.move)
+		s.moves = append(s.moves, e.move)
 		m.evictions.bytes += n.Size()
-		*want -= min(*want, n.Size())
+		s.want -= min(s.want, n.Size())
 	}
-	return moves
 }
 
 // ask asks every process that may read the objects.

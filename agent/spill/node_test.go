@@ -27,6 +27,7 @@ type node struct {
 	sessions map[yr.ID]*session
 	calls    []*call
 	used     uint64
+	unfilled uint64 // of used: the empty part of leased slabs
 	keys     uint64 // bytes that keys were asked for
 
 	keyHolder *store.Holder[*call] // of the values of keys
@@ -258,7 +259,7 @@ func (n *node) restore(name *store.Name[*call], then func(error)) {
 	})
 }
 
-func (n *node) Occupied() uint64                  { return n.used }
+func (n *node) Occupied() uint64                  { return n.used - n.unfilled }
 func (n *node) Offload(uint64) bool               { return false }
 func (n *node) IndexFull() bool                   { return false }
 func (n *node) Damaged(*store.Name[*call], error) { n.t.Fatal("nothing is damaged") }

@@ -100,3 +100,29 @@ func TestAValueForTheDiskGoesThereAtOnceAndStays(t *testing.T) {
 	}
 	require.True(t, n.names.Get(id).Value.OnDisk())
 }
+
+func TestKeysAndCopiesLeaveOnlyIfMemoryIsFilledOrRefused(t *testing.T) {
+	for name, c := range map[string]struct {
+		unfilled, refused uint64
+		leave             bool
+	}{
+		"mostly empty slabs":   {unfilled: 40 * mib},
+		"mostly filled slabs":  {unfilled: 20 * mib, leave: true},
+		"a refused allocation": {unfilled: 40 * mib, refused: 8 * mib, leave: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newNode(t)
+			s := n.session()
+			copied, _ := s.put(mib, &store.Source{Node: "b", Size: mib})
+			n.memory.PlacedValue(n.names.Get(copied), spill.Traits{})
+			object := s.mustPut(mib)
+			n.used, n.unfilled = 60*mib, c.unfilled
+
+			n.memory.MakeRoom(c.refused)
+			n.run()
+			require.False(t, n.here(object), "spilling loses nothing")
+			require.Equal(t, c.leave, !n.here(copied), "the copy is dropped")
+			require.Equal(t, c.leave, n.keys > 0, "keys are evicted")
+		})
+	}
+}

@@ -336,3 +336,25 @@ func TestAValueOutlivesTwoTakeovers(t *testing.T) {
 		})
 	}
 }
+
+// Results lease most of the holder's memory and fill little of it, before the writer's failure is noticed.
+func TestMostlyEmptySlabsDoNotDisplaceTheLastCopy(t *testing.T) {
+	scenario(t, 1, 2, func(t *testing.T, l *load) {
+		ctx, writer, holder := t.Context(), l.all()[1], l.all()[2]
+		writeLargeValues(ctx, writer)
+		readLargeValues(ctx, holder)
+		time.Sleep(3 * time.Second)
+
+		writer.powerOff()
+		l.quickWork.Store(true)
+		results := &objectLoad{simulation: l.simulation}
+		for number := range keptObjects {
+			check(results.create(ctx, number, l.founder, holder))
+		}
+		if counters, err := holder.counters(ctx); counters["spilled_bytes_total"] == 0 {
+			l.violationf("the results have not made the holder free memory: %v", err)
+		}
+		writer.restart()
+		readLargeValues(ctx, l.founder)
+	})
+}
