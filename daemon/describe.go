@@ -12,7 +12,6 @@ import (
 
 	"yr/pkg/config"
 	"yr/pkg/session"
-	"yr/workloads/actors"
 )
 
 // describe is session.json for this daemon.
@@ -95,7 +94,7 @@ func workerEnv(own []string, s *config.Settings) []string {
 		name, value, _ := strings.Cut(pair, "=")
 		configured, ok := env[name]
 		switch {
-		case name == actors.KeyVariable: // the daemon's alone
+		case s.HoldsCredential(name, value):
 		case !ok:
 			out = append(out, pair)
 		case value != "" && (name == "LD_LIBRARY_PATH" || name == "LD_PRELOAD"):

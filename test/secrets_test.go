@@ -5,11 +5,13 @@ import (
 	"crypto/rand"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"yr/test/harness"
+	"yr/workloads/actors"
 )
 
 func TestABackupHasNoSecretsAndNeedsItsToken(t *testing.T) {
@@ -64,6 +66,28 @@ actors.register(Teller, runtime_env=env)
 	successor.Stop()
 	successor.MustStart("--token", rand.Text())
 	yr("invoke app", 0, secret+`",\s*false,\s*true`)
+}
+
+func TestNoWorkerInheritsACredentialOfItsNode(t *testing.T) {
+	t.Parallel()
+	c, token, key := harness.New(t), rand.Text(), strings.Repeat("B", 42)+"A="
+	c.Env = []string{"YR_TOKEN=" + token, "YR_START=--token " + token, actors.KeyVariable + "=" + key, "COLOR=inherited"}
+	c.MustStart()
+	// The first environment of a process stays in /proc, whatever the process deletes later.
+	const variables = "str(os.environ) + open('/proc/self/environ').read()"
+	code := harness.Folder(t, map[string]string{"app.py": "import os\ndef handler(event, context): return " + variables})
+	c.MustYr("deploy", code+"/app.py")
+	const program = "yr.init()\ndef show(): return " + variables + "\n"
+	for kind, printed := range map[string]string{
+		"job":      c.MustYr("job", "submit", "--", "env"),
+		"service":  c.MustYr("invoke", "app"),
+		"function": c.Run(program + "print(yr.get(yr.invoke(show).invoke()))"),
+		"task":     c.Run(program + "print(yr.task(show).start().result())"),
+	} {
+		require.Contains(t, printed, "inherited", kind)
+		require.NotContains(t, printed, token, kind)
+		require.NotContains(t, printed, key, kind)
+	}
 }
 
 // showsPartOf looks for either half of a random text, since compression may break it up.

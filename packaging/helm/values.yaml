@@ -25,7 +25,7 @@ publicServiceAnnotations: {}
 settings: []
 
 # These are for the pods of masters and agents alike, in the form that Kubernetes has for them.
-# Workers inherit the variables, such as AWS_ACCESS_KEY_ID or OTEL_EXPORTER_OTLP_ENDPOINT.
+# Workers inherit the variables, such as AWS_ACCESS_KEY_ID or OTEL_EXPORTER_OTLP_ENDPOINT, but not the cluster's token.
 env: []
 envFrom: []
 volumes: []

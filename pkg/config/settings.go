@@ -224,6 +224,7 @@ func (c *Config) Settings() (Settings, error) {
 	r.warnOfTLS(&s)
 	r.warnOfAccess(&s)
 	r.warnOfStorage(&s)
+	r.warnOfSharedCredentials(&s)
 	s.Warnings = r.warnings
 	return s, r.err
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"yr/agent/launch/language"
 )
 
 // matchTimeout bounds how long an interpreter may take to say which one it is.
@@ -50,7 +52,9 @@ func (p *Python) versionOf(ctx context.Context, path string) string {
 	}
 	ctx, cancel := context.WithTimeout(ctx, matchTimeout)
 	defer cancel()
-	out, err := exec.CommandContext(ctx, path, "-c", whoAmI).Output()
+	cmd := exec.CommandContext(ctx, path, "-c", whoAmI)
+	cmd.Env = language.FormatEnv(p.env) // a program may have named the interpreter
+	out, err := cmd.Output()
 	version := strings.TrimSpace(string(out))
 	if err == nil && version != "" {
 		p.versions.Store(key, version)
