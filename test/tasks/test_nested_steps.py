@@ -315,6 +315,31 @@ def test_without_the_option_a_strict_task_stops_before_the_harm(book):
     assert strict.start(yr.step(undo=print)(call), charge, book, 1).result(TIMEOUT) == 1
 
 
+@pytest.mark.parametrize("options", [{"retries": 3}, {"timeout": 60}, {"no_retry": KeyError}], ids=str)
+def test_a_strict_task_is_told_which_option_an_inner_step_loses(options):
+    @yr.step(**options)
+    async def awaited():
+        return 0
+
+    for inner in yr.step(**options)(lambda: 0), lambda: asyncio.run(awaited()):
+        run = yr.task(name="strict", strict=True)(call).start(yr.step(call), inner)
+        assert run.result(TIMEOUT) == 0
+        (warning,) = run.status().warnings
+        assert f"without its {next(iter(options))}," in warning and "nested_steps=True" in warning
+
+
+@pytest.mark.parametrize(("option", "mails", "warnings"), [(True, 1, 0), (None, 2, 1), (False, 2, 0)])
+def test_a_finished_inner_step_is_never_repeated_unless_the_user_knows(book, option, mails, warnings):
+    @yr.step(retries=3, backoff=0.001)
+    def fails_once():
+        assert note(book, "try") > 1
+
+    task = yr.task(strict=True, nested_steps=option, retries=1, backoff=0.001)(call)
+    run = task.start(yr.step(lambda: (mail(book), fails_once())))
+    run.result(TIMEOUT)
+    assert (len(read(book, "mail")), len(run.status().warnings)) == (mails, warnings)
+
+
 @pytest.mark.parametrize(("option", "warnings"), [(None, {"NestedStep"}), (False, set())])
 def test_without_the_option_other_tasks_keep_their_keys(book, option, warnings):
     outer = yr.step(lambda: charge(book, 1) and charge(book, 2) and tasks.step_key())

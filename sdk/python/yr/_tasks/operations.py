@@ -7,7 +7,7 @@ import types
 from collections.abc import Awaitable, Hashable, Mapping
 from typing import Any, Callable
 
-from . import branches, modules, steps, streams
+from . import branches, modules, plain_steps, steps, streams
 from .calls import running_call
 
 
@@ -51,6 +51,9 @@ class Operation:
 
     async def run(self, body: Callable[[], Awaitable[Any]], options: Mapping[str, Any]) -> Any:
         """Run or replay the step, with options of ``yr.step``."""
+        if not are_recorded():
+            plain_steps.warn_of_ignored(self._name, {**options, "no_retry": ()})  # adapters set no_retry on every step
+            return await body()
 
         async def function() -> Any:
             call, (value, warning) = self._call, self.watched
@@ -64,7 +67,7 @@ class Operation:
 
         function.__module__, function.__qualname__ = self._module, self._name  # both are in the step's key
         steps.on_call(function, lambda call: setattr(self, "_call", call))
-        return await (steps.step(key=lambda: self._key, **options)(function) if are_recorded() else body)()
+        return await steps.step(key=lambda: self._key, **options)(function)()
 
     def repeat_after(self, error: BaseException) -> None:
         """Have a retry run the step again, if this exception ends the attempt or the step around it."""

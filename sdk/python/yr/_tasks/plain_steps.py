@@ -1,10 +1,10 @@
-"""Steps that run as plain functions inside of another step. Reports the calls that would lose an effect or an undo."""
+"""Steps that run as plain functions inside of another step. Reports the effects and options that they lose."""
 
 from __future__ import annotations
 
 import contextlib
 import contextvars
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
 from .calls import Call, running_call
 
@@ -13,13 +13,15 @@ _running: contextvars.ContextVar[tuple[str, object] | None] = contextvars.Contex
 
 
 @contextlib.contextmanager
-def running(name: str, has_undo: bool = False) -> Iterator[None]:
-    """Run a block as a step without a record."""
+def running(name: str, options: Mapping[str, object] | None = None) -> Iterator[None]:
+    """Run a block as a step without a record. The options are those of ``yr.step``."""
     if not (outer := running_call()):
         yield
         return
-    if has_undo and not (outer.record.undo or outer.undoes):
+    options = options or {}
+    if options.get("undo") and not (outer.record.undo or outer.undoes):
         _report(outer, name, "its undo function would never run")
+    warn_of_ignored(name, options)
     this = name, object()
     token = _running.set(this)
     try:
@@ -41,12 +43,22 @@ def check_key(outer: Call) -> None:
             _report(outer, this[0], f"it gets the same step_key() as an earlier call of {outer.key_user[0]}")
 
 
+def warn_of_ignored(name: str, options: Mapping[str, object]) -> None:
+    """Warn of the options that a plain step loses. A strict task goes on, because released tasks finish this way."""
+    outer = running_call()
+    ignored = " and ".join(option for option in ("retries", "timeout", "no_retry") if options.get(option))
+    if ignored and outer and outer.attempt.nested_steps is not False:
+        consequence = f"it runs without its {ignored}, and a retry of the outer step repeats all inner steps"
+        outer.attempt.warn(_message(outer, name, consequence))
+
+
 def _report(outer: Call, name: str, consequence: str) -> None:
-    option = outer.attempt.nested_steps
-    if option is not False:
-        remedy = "Declare the task with nested_steps=True, or with nested_steps=False to accept this."
-        remedy = "Call it outside of the transaction." if outer.in_transaction else remedy
-        outer.attempt.report(
-            f"NestedStep: {name} is a plain function inside of step {outer.record.function}, so {consequence}. {remedy}"
-        )
+    if outer.attempt.nested_steps is not False:
+        outer.attempt.report(_message(outer, name, consequence))
         outer.attempt.check()
+
+
+def _message(outer: Call, name: str, consequence: str) -> str:
+    remedy = "Declare the task with nested_steps=True, or with nested_steps=False to accept this."
+    remedy = "Call it outside of the transaction." if outer.in_transaction else remedy
+    return f"NestedStep: {name} is a plain function inside of step {outer.record.function}, so {consequence}. {remedy}"

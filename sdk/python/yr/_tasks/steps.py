@@ -158,7 +158,7 @@ class _Step:
 
     def run(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
         if not (branch := branches.recording()):
-            with plain_steps.running(self.name, bool(self.undo)):
+            with plain_steps.running(self.name, vars(self)):
                 return self._plain()(*args, **kwargs)
         with contextlib.closing(self._call(branch, args, kwargs)) as call:
             call.decide()
@@ -194,7 +194,7 @@ class _Step:
 
     async def run_async(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
         if not (branch := branches.recording()):
-            with plain_steps.running(self.name, bool(self.undo)):
+            with plain_steps.running(self.name, vars(self)):
                 return await self._plain()(*args, **kwargs)
         order = sequencer.for_step(branch)
         with contextlib.closing(self._call(branch, args, kwargs)) as call:
