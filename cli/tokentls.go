@@ -13,6 +13,7 @@ import (
 	"yr/pkg/config"
 	"yr/pkg/discovery"
 	"yr/pkg/tokens"
+	"yr/pkg/yr"
 )
 
 // tlsProbeTimeout bounds the handshake that finds out whether a node has TLS.
@@ -63,7 +64,7 @@ func TokenUsesTLS(address, token string) bool {
 // WarnOfPlainToken warns if a token is about to go to another machine in plain HTTP. out may be nil.
 func WarnOfPlainToken(out *Output, address, token string) {
 	host, _, _ := net.SplitHostPort(address)
-	if out == nil || token == "" || os.Getenv("YR_TRUSTED_NETWORK") == "1" || isThisMachine(host) {
+	if out == nil || token == "" || yr.VariableIsOn("YR_TRUSTED_NETWORK") || isThisMachine(host) {
 		return
 	}
 	if !out.warnedOfPlainToken { // a command may connect several times

@@ -6,7 +6,6 @@ import (
 	"os"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -68,7 +67,7 @@ func (y *yrcliApp) command() *cobra.Command {
 	text(&y.server.Cert, "client-cert", "YR_CERT_FILE", "a `file` with this client's certificate")
 	text(&y.server.Key, "client-key", "YR_PRIVATE_KEY_FILE", "a `file` with its key")
 	text(&y.server.AuthType, "client-auth-type", "YR_CLIENT_AUTH_TYPE", "`mutual`, or one-way to show no certificate")
-	insecure, _ := strconv.ParseBool(os.Getenv("YR_INSECURE"))
+	insecure := yr.VariableIsOn("YR_INSECURE")
 	flags.BoolVar(&y.server.Insecure, "insecure", insecure, "use TLS, and trust any certificate (default $YR_INSECURE)")
 	flags.StringVar((*string)(&y.tenant), "user", string(yr.DefaultTenant), "the `tenant`")
 	flags.String("ds-address", "", "has no effect: code goes to the server's `address`")

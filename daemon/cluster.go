@@ -129,7 +129,7 @@ func (d *Daemon) join(ctx context.Context, logs *telemetry.Logs) error {
 	}
 	encrypting := secrets.New(secrets.Options{
 		Records: records, Node: s.NodeID, Nodes: d.client.Nodes, Token: s.Token, KeyFile: filepath.Join(s.DataDir, datadir.SecretsKeyFile),
-		Master: p.Master, Discard: os.Getenv(secrets.DiscardVariable) == "1", Log: logs.For("function_master"),
+		Master: p.Master, Discard: yr.VariableIsOn(secrets.DiscardVariable), Log: logs.For("function_master"),
 	})
 	d.records = encrypting
 	return d.open(ctx, "secrets", encrypting)

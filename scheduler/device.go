@@ -186,7 +186,7 @@ func VisibleDevices(devices map[string][]int, env map[string]string) map[string]
 			visible["CUDA_DEVICE_ORDER"] = "PCI_BUS_ID" // as the node has numbered them
 		}
 		visible[typ+"-DEVICE-IDS"] = list
-		if env["YR_NOSET_"+variable] != "1" {
+		if !yr.IsOn(env["YR_NOSET_"+variable]) {
 			visible[variable] = list
 		}
 	}

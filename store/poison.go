@@ -1,7 +1,6 @@
 package store
 
 import (
-	"os"
 	"slices"
 	"sync"
 
@@ -16,7 +15,7 @@ const poisonByte = 0xdb
 
 var poisonBlock = sync.OnceValue(func() []byte { return slices.Repeat([]byte{poisonByte}, 256*kib) })
 
-func poisonWanted() bool { return os.Getenv(PoisonVariable) == "1" }
+func poisonWanted() bool { return yr.VariableIsOn(PoisonVariable) }
 
 // poison overwrites a blob before its place can be used again. During recovery it does not, because a session may
 // repeat a write from a place of which it has not been told that it is free.

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"regexp"
 	"strings"
+
+	"yr/pkg/yr"
 )
 
 // expandVariable is "1" if the values of a worker's variables may refer to other variables.
@@ -17,7 +19,7 @@ var (
 // expandVariables returns a worker's variables. On request it expands their references by Ray's rules: an unset ${NAME}
 // in capitals is empty, and any other unset reference stays as it is. The values of yr's own variables never change.
 func expandVariables(inherited, own map[string]string) map[string]string {
-	if own[expandVariable] != "1" {
+	if !yr.IsOn(own[expandVariable]) {
 		return own
 	}
 	expand := func(reference string) string {

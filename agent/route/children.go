@@ -1,5 +1,7 @@
 package route
 
+import "yr/pkg/yr"
+
 // endChildrenVariable is in the options of a worker whose instances and function calls end with its process.
 // It is "1" for all of them, and "unused" for those that nothing else refers to.
 const endChildrenVariable = "YR_WORKER_END_CHILDREN"
@@ -19,7 +21,7 @@ func (s *Session) childrenToEnd() string {
 // endChildren ends the work that a session has started. The session has released its references.
 func (s *Session) endChildren(which string) {
 	onlyUnused := which == "unused"
-	if which != "1" && !onlyUnused {
+	if !yr.IsOn(which) && !onlyUnused {
 		return
 	}
 	const reason = "the process that created it has ended"

@@ -25,7 +25,7 @@ func mustHidePrefix(r *http.Request, f *yr.Function) bool {
 	if f.Service.Command != "" { // the path that a command gets never has the prefix
 		return false
 	}
-	if f.Environment[showPrefixVariable] == "1" {
+	if yr.IsOn(f.Environment[showPrefixVariable]) {
 		return false
 	}
 	role := httpapi.Caller(r.Context()).Role

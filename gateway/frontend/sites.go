@@ -66,7 +66,7 @@ func isPublic(r *http.Request, f *yr.Function) bool {
 	if f == nil || !f.Service.Public {
 		return false
 	}
-	return len(f.Hosts) == 0 || r.Context().Value(siteKey{}) == atHost || f.Environment[publicBelowAppsVariable] == "1"
+	return len(f.Hosts) == 0 || r.Context().Value(siteKey{}) == atHost || yr.IsOn(f.Environment[publicBelowAppsVariable])
 }
 
 // namesFunction reports whether the path names a function that the caller may call. Private functions are not revealed to

@@ -55,7 +55,7 @@ func (js *Jobs) createDriver(ctx context.Context, j job, item workItem) (*yr.Ins
 	}
 	o := yr.InvokeOptions{
 		Name: j.workItem().driverName(), Namespace: driverNamespace, Detached: true, ScheduleTimeout: scheduleTimeout,
-		CPU: j.CPU, NoCPU: j.Env[reservesCPUVariable] == "0", Memory: j.Memory, CustomResources: j.Resources,
+		CPU: j.CPU, NoCPU: core.IsOff(j.Env[reservesCPUVariable]), Memory: j.Memory, CustomResources: j.Resources,
 		RuntimeEnv: runtimeEnv, Registered: j.Function, CustomExtensions: j.Extensions,
 	}
 	for _, key := range j.Labels {

@@ -9,6 +9,7 @@
 
 #include "api/errors.h"
 #include "api/text.h"
+#include "core/boolean.h"
 #include "core/warn.h"
 #include "json.hpp"
 
@@ -70,7 +71,7 @@ void ApplyEnvironment(Config &c) {
     Default(c.logDir, Variable(c.isDriver ? "YR_LOG_PATH" : "GLOG_log_dir"));
     if (c.maxLogSizeMb == 0) c.maxLogSizeMb = std::max(1, NumberVariable("YR_MAX_LOG_SIZE_MB", 500));
     if (c.maxLogFileNum == 0) c.maxLogFileNum = std::max(1, NumberVariable("YR_MAX_LOG_FILE_NUM", 10));
-    if (Variable("YR_LOG_COMPRESS") == "false") c.logCompress = false;
+    if (!yr::core::VariableIsOn("YR_LOG_COMPRESS", true)) c.logCompress = false;
     if (!c.isDriver) {
         c.threadPoolSize = NumberVariable(kPoolVariable, c.threadPoolSize);
         c.localThreadPoolSize = NumberVariable(kLocalPoolVariable, static_cast<int>(c.localThreadPoolSize));
@@ -188,7 +189,7 @@ void AddConnection(SettingList &s, const Config &c) {
     WarnOfUnusedProtection(c);
     s.Text("address", c.serverAddr);
     if (!c.inCluster && !c.serverAddr.empty() && !StartsWith(c.serverAddr, "grpc://")) s.Switch("remote", true);
-    if (c.enableMTLS || Variable("YR_SSL_ENABLE") == "true") s.Switch("tls", true);
+    if (c.enableMTLS || yr::core::VariableIsOn("YR_SSL_ENABLE")) s.Switch("tls", true);
     s.Text("tls.authorities", c.verifyFilePath);
     s.Text("tls.certificate", c.certificateFilePath);
     s.Text("tls.key", c.privateKeyPath);

@@ -8,6 +8,7 @@
 #include <filesystem>
 
 #include "api/text.h"
+#include "core/boolean.h"
 
 namespace YR::internal {
 namespace {
@@ -29,7 +30,7 @@ Log::Log(const Config &config, const std::string &job)
     : maxBytes_(static_cast<long>(config.maxLogSizeMb) << 20),
       maxFiles_(config.maxLogFileNum),
       compress_(config.logCompress),
-      utc_(Variable("YR_LOG_USE_UTC_TIME") == "true") {
+      utc_(yr::core::VariableIsOn("YR_LOG_USE_UTC_TIME")) {
     const std::string prefix = Variable("YR_LOG_PREFIX");
     const std::string name =
         (prefix.empty() ? "" : prefix + "_") + job + "-" + (config.isDriver ? "driver" : Variable("YR_RUNTIME_ID"));

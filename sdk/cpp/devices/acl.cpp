@@ -3,6 +3,7 @@
 #include <map>
 #include <optional>
 
+#include "core/boolean.h"
 #include "devices/acl_calls.h"
 #include "devices/driver.h"
 
@@ -18,7 +19,7 @@ public:
 #define YR_BIND(symbol, required, parameters) Bind(symbol, library, #symbol, required);
         YR_ACL_CALLS(YR_BIND)
 #undef YR_BIND
-        if (Env("YR_DEVICE_ACL_BATCH") != "1") aclrtMemcpyBatch = nullptr;  // CANN calls it experimental
+        if (!core::VariableIsOn("YR_DEVICE_ACL_BATCH")) aclrtMemcpyBatch = nullptr;  // CANN calls it experimental
     }
 
     const char *name() const override { return "ascend"; }

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "core/boolean.h"
+
 namespace yr::devices {
 namespace {
 
@@ -169,7 +171,7 @@ void Client::Overwrite(const std::vector<Range> &blobs) {
 }
 
 void Client::Read(const Item &from, int device, std::vector<Pull> &pulls, bool direct) {
-    static const bool allowed = Env("YR_DEVICE_DIRECT") != "0";
+    static const bool allowed = core::VariableIsOn("YR_DEVICE_DIRECT", true);
     std::unique_ptr<Source> source;
     Lock lock(mutex_);
     auto kept = std::find_if(idle_.begin(), idle_.end(), [&](const auto &one) { return one.first == from.member; });

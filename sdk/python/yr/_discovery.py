@@ -13,6 +13,7 @@ import os
 from dataclasses import dataclass
 from typing import Any
 
+from yr._booleans import variable_is_on
 from yr._core.system import NO_NODE, RUNS_NODES
 from yr._settings import Address, check_address
 from yr.err_type import ErrorCode, ErrorInfo, ModuleCode
@@ -250,7 +251,7 @@ def _request(server: Address, tls: bool, timeout: float) -> tuple[int, str, byte
 
 def proxy() -> tuple[str, int] | None:
     """The HTTP proxy of the environment, which is ignored unless asked for: a daemon is a neighbour."""
-    if os.environ.get("YR_ENABLE_HTTP_PROXY", "").lower() != "true":
+    if not variable_is_on("YR_ENABLE_HTTP_PROXY"):
         return None
     from urllib.parse import urlsplit
     from urllib.request import getproxies

@@ -17,6 +17,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from yr import _env_file, _login
+from yr._booleans import variable_is_on
 from yr._core.warn import USE_TLS, no_effect
 from yr._runtime_env import is_package
 from yr.config import Config
@@ -72,7 +73,7 @@ def fill(conf: Config) -> None:
     if conf.env_file:
         os.environ.update(_env_file.read(conf.env_file))
     if conf.bypass_datasystem is None:
-        conf.bypass_datasystem = _flag("YR_BYPASS_DATASYSTEM")
+        conf.bypass_datasystem = variable_is_on("YR_BYPASS_DATASYSTEM")
     if without_data_system() and not conf.bypass_datasystem:
         raise YRRuntimeError(
             code=ErrorCode.ERR_PARAM_INVALID,
@@ -93,7 +94,7 @@ def fill(conf: Config) -> None:
         conf.log_level = "WARNING"
     if conf.log_dir in ("", "./"):
         conf.log_dir = os.environ.get("YR_LOG_PATH") or "./"
-    if _flag("YR_APP_MODE"):
+    if variable_is_on("YR_APP_MODE"):
         conf.is_driver = False
     if not conf.tenant_id:
         conf.tenant_id = _tenant_of(conf.auth_token)
@@ -119,7 +120,7 @@ def _use_login(conf: Config) -> None:
 
 def without_data_system() -> bool:
     """Whether the environment says that the cluster has no data system."""
-    return not _flag("YR_DATASYSTEM_DEPLOYED", default=True)
+    return not variable_is_on("YR_DATASYSTEM_DEPLOYED", default=True)
 
 
 def locate(conf: Config) -> Address | None:
@@ -134,7 +135,7 @@ def locate(conf: Config) -> Address | None:
         conf.in_cluster = scheme == "grpc"
     elif conf.in_cluster is None:
         if os.environ.get("YR_IN_CLUSTER", "").strip():
-            conf.in_cluster = _flag("YR_IN_CLUSTER", default=True)
+            conf.in_cluster = variable_is_on("YR_IN_CLUSTER", default=True)
         else:
             _derive(conf, "in_cluster", not (address and not conf.ds_address))
     _settle_tls(conf, scheme)
@@ -234,10 +235,10 @@ def _split_scheme(address: str) -> tuple[str, str]:
 
 def _settle_tls(conf: Config, scheme: str) -> None:
     if conf.enable_mtls is None:
-        conf.enable_mtls = _flag("YR_ENABLE_MTLS")
+        conf.enable_mtls = variable_is_on("YR_ENABLE_MTLS")
     if conf.enable_tls is None:
         if scheme == "https" or os.environ.get("YR_ENABLE_TLS", "").strip():
-            conf.enable_tls = scheme == "https" or _flag("YR_ENABLE_TLS")
+            conf.enable_tls = scheme == "https" or variable_is_on("YR_ENABLE_TLS")
         else:
             # With YR_TOKEN, an address without a scheme means what it means to the command.
             secure = conf.auth_token if _is_meant(conf, "auth_token") else conf.verify_file_path
@@ -259,15 +260,6 @@ def wants_remote(conf: Config) -> bool:
     """Whether the program is to reach its server through the network, also if that runs on this machine."""
     outside = not conf.in_cluster and _is_meant(conf, "in_cluster")
     return outside or bool(conf.enable_mtls) or bool(conf.enable_tls and _is_meant(conf, "enable_tls"))
-
-
-def _flag(variable: str, default: bool = False) -> bool:
-    value = os.environ.get(variable, "").strip().lower()
-    if value in ("1", "true", "yes", "on"):
-        return True
-    if value in ("0", "false", "no", "off"):
-        return False
-    return default
 
 
 def _tenant_of(token: str) -> str:

@@ -15,12 +15,12 @@ import contextvars
 import functools
 import inspect
 import json
-import os
 import secrets
 import time
 from types import TracebackType
 from typing import Any, Callable, TypeVar
 
+from yr._booleans import variable_is_on
 from yr._core import tracing
 from yr._core.switching import RLock
 from yr.log import get_logger, get_trace_id
@@ -98,7 +98,7 @@ class Span:
             attributes=self.attributes,
             events=self.events,
         )
-        if os.environ.get("ENABLE_TRACE", "").lower() == "true":
+        if variable_is_on("ENABLE_TRACE"):
             told = {name: value for name, value in vars(self).items() if not name.startswith("_")}
             get_logger().warning("trace info %s", json.dumps(told, default=str))
 

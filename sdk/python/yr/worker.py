@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Callable
 
+from yr._booleans import variable_is_on
 from yr._core import serialization
 from yr._core.current import current
 from yr._core.execution import resume
@@ -18,7 +19,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "call_id", "call_target", "configure", "is_async", "is_cancelled", "is_worker", "reply_to_yields",
-    "requested_memory", "resume", "retire",
+    "requested_memory", "resume", "retire", "variable_is_on",
 ]  # fmt: skip
 
 

@@ -11,6 +11,7 @@ import sys
 from typing import Any, Callable
 
 from yr import _code, _options, _release
+from yr._booleans import variable_is_on
 from yr._core.current import require
 from yr._options import check_containers
 from yr._reads import Reads
@@ -107,7 +108,7 @@ class Origin:
         pickled, has_globals = self._pickle(what)
         code = values.bounded(pickled + own, what, values.MAX_VALUE)
         body = {"function": function, "code": code, "deploy": deploy, "by_task": bool(attempt.host), **schedule}
-        body["replaces_deployed"] = os.environ.get("YR_START_REPLACES_DEPLOYED") == "1"
+        body["replaces_deployed"] = variable_is_on("YR_START_REPLACES_DEPLOYED")
         if deploy:
             self._check_deployment(body)
         response: dict[str, Any] = client.post("/functions", body)
@@ -134,7 +135,7 @@ class Origin:
         return dumps(_Imported(self.function)), False
 
     def _check_deployment(self, declaration: dict[str, Any]) -> None:
-        if os.environ.get("YR_SKIP_CODE_CHECK") != "1":
+        if not variable_is_on("YR_SKIP_CODE_CHECK"):
             with contextlib.suppress(errors.NotFound):  # a node of 0.2.0 cannot check code
                 client.check_code(declaration)
         if declaration.get("cron_input"):

@@ -7,6 +7,7 @@ import sys
 from collections.abc import Iterable, Iterator
 from typing import Any
 
+from yr._booleans import variable_is_on
 from yr.exception import YRValueError
 
 from . import attempt as attempts, errors, modules
@@ -28,7 +29,8 @@ _read: dict[str, None] = {}
 def is_strict() -> bool:
     """Return whether this program starts strict tasks."""
     running = attempts.running()
-    return bool(running and running.work.get("strict")) or os.environ.get("YR_STRICT", "0") not in ("", "0")
+    has_value = bool(os.environ.get("YR_STRICT", "").strip())  # an unknown word must not take the checks away
+    return bool(running and running.work.get("strict")) or variable_is_on("YR_STRICT", default=has_value)
 
 
 def of_program() -> list[str]:

@@ -16,6 +16,7 @@ import time
 from typing import Any, Callable, NoReturn
 
 from yr import _code
+from yr._booleans import variable_is_on
 from yr._core import control, references, runtime as core, wire
 from yr._core.instances import RUNNING
 from yr._core.memfd import memfd
@@ -86,7 +87,7 @@ class Worker:
 
             _release.prepare_worker(assignment["options"] or {})
         self.tasks = Tasks(self.runtime, assignment)
-        if os.environ.get("YR_DEBUG"):  # InvokeOptions.debug
+        if variable_is_on("YR_DEBUG"):  # InvokeOptions.debug
             from yr.debugger import under_debugger
 
             self.tasks.code = under_debugger(self.tasks.code)  # type: ignore[method-assign]
@@ -110,7 +111,7 @@ class Worker:
         options = assignment["options"] or control.decode(control.OPTIONS, b"")
         concurrency = assignment["concurrency"] or options["concurrency"]
         if options["is_async"] and not self.tasks.stateless:
-            if options["method_groups"] and os.environ.get("YR_WORKER_LOOP_PER_GROUP") == "1":
+            if options["method_groups"] and variable_is_on("YR_WORKER_LOOP_PER_GROUP"):
                 from .group_loops import GroupLoops
 
                 return GroupLoops(self.runtime, self.tasks, self._page, concurrency, options["method_groups"])
@@ -118,7 +119,7 @@ class Worker:
 
             return Loop(self.runtime, self.tasks, self._page, concurrency or ASYNC_CONCURRENCY)
         if concurrency > 1:
-            return Pool(self.runtime, self.tasks, self._page, concurrency, lazy="YR_LAZY_THREADS" in os.environ)
+            return Pool(self.runtime, self.tasks, self._page, concurrency, lazy=variable_is_on("YR_LAZY_THREADS"))
         return Serial(self.runtime, self.tasks, self._page)
 
     def serve(self) -> int:

@@ -6,7 +6,6 @@ import base64
 import contextlib
 import inspect
 import json
-import os
 import sys
 import typing
 from collections.abc import Mapping
@@ -14,6 +13,7 @@ from datetime import timedelta
 from typing import Any, Callable, ClassVar, Generic, TypeVar, cast
 
 from yr import _code, _job, _needs, _options, _release, _runtime_env, _settings, _units
+from yr._booleans import variable_is_on
 from yr._core.code import Code
 from yr.config import Config
 
@@ -209,7 +209,7 @@ def register(
         "tenant": _node.runtime().tenant,
         **needs,
     }
-    query = {} if os.environ.get("YR_SKIP_CODE_CHECK") == "1" else {"check": 1}
+    query = {} if variable_is_on("YR_SKIP_CODE_CHECK") else {"check": 1}
     _node.actor_request("PUT", (), _encoding.as_json({"code": code, "classes": described}), **query)
 
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import os
 from typing import Any
 
+from yr._booleans import variable_is_on
 from yr._core.runtime import Runtime
 from yr.object_ref import ObjectRef
 
@@ -27,7 +27,7 @@ def _is_child_of_restartable(runtime: Runtime, options: dict[str, Any]) -> bool:
     """Return whether the instance could be left behind when this process is replaced."""
     if not isinstance(runtime, Runtime) or not runtime.assignment or not runtime.assignment["instance_id"]:
         return False
-    if os.environ.get("YR_KEEP_CHILDREN") == "1":
+    if variable_is_on("YR_KEEP_CHILDREN"):
         return False
     restartable = runtime.assignment["options"]["recover_retry_times"] > 0
     return restartable and not any(map(options.get, _WITHOUT_HANDLES))

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import copy
-import os
 from dataclasses import fields
 from typing import Any, Literal
 
+from yr._booleans import variable_is_on
 from yr._core.warn import no_effect, warn
 from yr.config import InvokeOptions
 
@@ -57,7 +57,7 @@ def applied_leniently(base: InvokeOptions, keywords: dict[str, Any], kind: Kind)
 
 def are_ignored() -> bool:
     """Return whether the program asks to ignore the keywords that 0.2.0 ignored."""
-    return os.environ.get("YR_IGNORE_KEYWORDS") == "1"
+    return variable_is_on("YR_IGNORE_KEYWORDS")
 
 
 def of_decorator(base: InvokeOptions, keywords: dict[str, Any], kind: Kind) -> InvokeOptions:

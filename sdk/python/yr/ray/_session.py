@@ -26,6 +26,7 @@ from yr.ray._unsupported import refuse_arguments
 from yr.ray._variables import for_worker, gpu_args, select_devices
 from yr.ray.job_config import JobConfig
 from yr.ray.runtime_env import inherit, of_job
+from yr.worker import variable_is_on
 
 RAY_VERSION = "2.61.0"  # the release whose behavior this package follows
 SCRIPT_MODE, WORKER_MODE, LOCAL_MODE = 0, 1, 2
@@ -208,7 +209,7 @@ def init(
             start_args=start_args(num_cpus, num_gpus, resources, labels, object_store_memory, _memory, _temp_dir),
             ns=namespace or str(uuid.uuid4()),
             log_to_driver=log_to_driver is not False,
-            dedup_logs=os.environ.get("RAY_DEDUP_LOGS") != "0",
+            dedup_logs=variable_is_on("RAY_DEDUP_LOGS", default=True),
             recycle_time=_IDLE_WORKER_SECONDS,
         )
         if config.temporary is False and (num_cpus is not None or num_gpus is not None or resources):

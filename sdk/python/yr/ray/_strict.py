@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-import os
 import warnings
+
+from yr.worker import variable_is_on
 
 VARIABLE = "YR_RAY_STRICT"
 
 
 def is_strict() -> bool:
     """Return whether this process follows those rules."""
-    return os.environ.get(VARIABLE) == "1"
+    return variable_is_on(VARIABLE)
 
 
 def reject(error: Exception) -> None:

@@ -7,6 +7,7 @@ import shutil
 from typing import TYPE_CHECKING
 
 from yr.ray import _strict
+from yr.worker import variable_is_on
 
 if TYPE_CHECKING:
     from yr.ray._session import Session
@@ -19,10 +20,10 @@ def for_worker(session: Session) -> dict[str, str]:
     """Return the variables that select yr's optional behavior for a worker."""
     variables = dict(EXPAND)
     given = session.runtime_env.get("env_vars", {})
-    strict = given[_strict.VARIABLE] == "1" if _strict.VARIABLE in given else _strict.is_strict()
+    strict = variable_is_on(_strict.VARIABLE, variables=given) if _strict.VARIABLE in given else _strict.is_strict()
     if strict:
         variables[_strict.VARIABLE] = variables["YR_WORKER_LOOP_PER_GROUP"] = "1"
-    if (session.is_actor or strict) and given.get("YR_KEEP_CHILDREN") != "1":
+    if (session.is_actor or strict) and not variable_is_on("YR_KEEP_CHILDREN", variables=given):
         variables["YR_WORKER_END_CHILDREN"] = "1" if strict else "unused"
     # Only the worker sees Ray's switches from all sources: the node, the job and the runtime_env.
     variables.update({f"YR_NOSET_{name}": "1" for kind, name in _VISIBLE_DEVICES.items() if kind in session.resources})
@@ -33,8 +34,8 @@ def select_devices() -> None:
     """Hide the devices that this worker has not reserved, unless Ray's switches say otherwise."""
     for kind, name in _VISIBLE_DEVICES.items():
         reserved = os.environ.get(f"{kind}-DEVICE-IDS", "")
-        hides_others = reserved or _is_on("RAY_ACCEL_ENV_VAR_OVERRIDE_ON_ZERO")
-        if hides_others and not _is_on(f"RAY_EXPERIMENTAL_NOSET_{name}"):
+        hides_others = reserved or variable_is_on("RAY_ACCEL_ENV_VAR_OVERRIDE_ON_ZERO")
+        if hides_others and not variable_is_on(f"RAY_EXPERIMENTAL_NOSET_{name}"):
             os.environ[name] = reserved
 
 
@@ -52,7 +53,3 @@ def gpu_args(count: int | None) -> list[str]:
         return [*args, f"--set=function_agent.args.gpu_count={int(count)}"]
     _strict.reject(ValueError(problem))
     return args or [f"--resource=GPU={count}"]
-
-
-def _is_on(name: str) -> bool:
-    return os.environ.get(name, "").lower() in ("1", "true")

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import functools
-import os
 import pickle
 from contextvars import ContextVar
 from typing import Any, Callable
@@ -12,6 +11,7 @@ import cloudpickle
 
 from yr.ray._strict import is_strict
 from yr.ray.exceptions import OufOfBandObjectRefSerializationException
+from yr.worker import variable_is_on
 
 _ALLOW_VARIABLE = "RAY_allow_out_of_band_object_ref_serialization"
 _is_pickling = ContextVar("ray.cloudpickle", default=False)
@@ -35,7 +35,7 @@ def check_captured(code: Any) -> None:
 
 
 def _forbids_references() -> bool:
-    return is_strict() and os.environ.get(_ALLOW_VARIABLE, "1").lower() not in ("1", "true")
+    return is_strict() and not variable_is_on(_ALLOW_VARIABLE, default=True)
 
 
 def _keeping_references(function: Callable[..., Any]) -> Callable[..., Any]:

@@ -14,6 +14,7 @@ import weakref
 from typing import TYPE_CHECKING, Any
 
 from yr import _discovery, _login
+from yr._booleans import variable_is_on
 from yr._core.ending import at_exit
 from yr._core.keys import Keys
 from yr._core.runtime import Runtime, current, finish_leaving
@@ -23,7 +24,7 @@ from yr._core.switching import RLock
 from yr._core.system import NO_NODE, RUNS_NODES
 from yr._core.warn import USE_TLS, no_effect
 from yr._core.wire import Place
-from yr._settings import DS_PORT_IN_CLUSTER, Address, _flag, _split_scheme, _tenant_of, check_address
+from yr._settings import DS_PORT_IN_CLUSTER, Address, _split_scheme, _tenant_of, check_address
 from yr.exception import YRError, info_of
 
 from . import status
@@ -205,7 +206,9 @@ class Connection:
             server.host,
             server.port,
             token=token,
-            tls=_flag("YR_ENABLE_TLS") or login.address.startswith("https:") or _discovery.speaks_tls(server, timeout),
+            tls=variable_is_on("YR_ENABLE_TLS")
+            or login.address.startswith("https:")
+            or _discovery.speaks_tls(server, timeout),
             authorities=login.ca,
             certificate=env.get("YR_CERT_FILE", ""),
             key=env.get("YR_PRIVATE_KEY_FILE", ""),
