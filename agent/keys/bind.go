@@ -50,7 +50,7 @@ func (n *Node) bind(slot yr.Slot, key []byte, t *terms, b *Binding, nested []byt
 		r.Extra = append(r.Extra, nested...)
 	}
 	if t.ttl > 0 {
-		r.Expires = n.now + t.ttl
+		r.Expires = n.wall + t.ttl
 	}
 	r.Version = n.records.nextVersion()
 	if !secondOf(b.Object, b.Value).IsZero() {
@@ -148,7 +148,7 @@ func (n *Node) lookup(slot yr.Slot, key []byte) (Record, bool) {
 // lapsed reports whether a key has expired; then it removes the key and empties r. The hot
 // paths call it instead of lookup, whose copy of the record costs as much as finding it.
 func (n *Node) lapsed(slot yr.Slot, key []byte, r *Record) bool {
-	if r.Expires == 0 || r.Expires > n.now {
+	if r.Expires == 0 || r.Expires > n.wall {
 		return false
 	}
 	n.remove(slot, key, r)
@@ -184,7 +184,7 @@ func (n *Node) rearm(slot yr.Slot, key []byte, old *Record, ttl int64) yr.Code {
 	r := &n.records.scratch
 	extra := append(r.Extra[:0], old.Extra...)
 	*r = *old
-	r.Value, r.Extra, r.Expires = bytes.Clone(old.Value), extra, n.now+ttl
+	r.Value, r.Extra, r.Expires = bytes.Clone(old.Value), extra, n.wall+ttl
 	if err := n.rebind(slot, key, r); err != nil {
 		return yr.CodeOf(err)
 	}
@@ -199,7 +199,7 @@ func (n *Node) rearm(slot yr.Slot, key []byte, old *Record, ttl int64) yr.Code {
 func (n *Node) expire() {
 	t := &n.home.timers
 	for count := 0; count < expiries; count++ {
-		e, ok := t.pop(n.now)
+		e, ok := t.pop(n.wall)
 		if !ok {
 			break
 		}
@@ -208,8 +208,8 @@ func (n *Node) expire() {
 		switch s := &n.slots[e.slot]; {
 		case !ok || r.Expires == 0 || s.role != roleHome:
 		case !s.open || !n.mayServe(s):
-			t.arm(e.slot, key, n.now+100)
-		case r.Expires <= n.now:
+			t.arm(e.slot, key, n.wall+100)
+		case r.Expires <= n.wall:
 			n.remove(e.slot, key, &r)
 		default:
 			t.arm(e.slot, key, r.Expires)

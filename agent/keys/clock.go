@@ -8,7 +8,7 @@ import (
 
 // deadline is something that happens at a time, unless it is removed before.
 type deadline struct {
-	at  int64 // unix ms
+	at  int64 // on the scale of env.now
 	pos int   // in the heap; -1: not there any more
 	run func()
 }

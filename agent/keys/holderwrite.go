@@ -65,7 +65,7 @@ func (n *Node) attemptWrite(w *holderWrite) {
 	for _, i := range w.unbound {
 		a.batch.Writes = append(a.batch.Writes, w.set.Writes[i])
 	}
-	a.timeout = n.late.add(w.set.Deadline.UnixMilli(), func() { n.abortAttempt(a, yr.DeadlineExceeded) })
+	a.timeout = n.late.add(n.millis(w.set.Deadline), func() { n.abortAttempt(a, yr.DeadlineExceeded) })
 	n.continueAttempt(a)
 }
 

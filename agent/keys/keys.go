@@ -11,6 +11,7 @@
 package keys
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -164,7 +165,8 @@ type env struct {
 
 	started time.Time // when this Node was made
 	clock   time.Time // of the current call
-	now     int64     // the same, unix ms
+	now     int64     // of the current call on the monotonic clock (see millis), for timeouts and leases
+	wall    int64     // of the current call in Unix milliseconds, only for Record.Expires
 	slots   []slot
 	seats   seats
 	self    *peer
@@ -195,8 +197,8 @@ func New(opt Options) *Node {
 	}
 	n.home.init()
 	n.seats.init(n.self)
+	n.started, n.seats.isMember = n.host.Now(), n.cluster == nil
 	n.turn()
-	n.started, n.seats.isMember = n.clock, n.cluster == nil
 	n.asking.order = uint64(n.now) << 20 //nolint:gosec // after 1970
 	n.asking.settled, n.holders.lastRequest = n.asking.order, n.asking.order
 	for i := range n.slots {
@@ -224,11 +226,14 @@ const cleaning = 64 << 10
 // turn notes the time at the beginning of a call.
 func (e *env) turn() {
 	e.clock = e.host.Now()
-	e.now = e.clock.UnixMilli()
+	e.now, e.wall = e.millis(e.clock), e.clock.UnixMilli()
 	if e.cluster != nil {
 		e.seats.until = e.cluster.Authority()
 	}
 }
+
+// millis converts a time to the scale of now, which begins at the daemon's Unix time and ignores later steps of the wall clock.
+func (e *env) millis(t time.Time) int64 { return e.started.Add(t.Sub(e.started)).UnixMilli() }
 
 // settle ends a call: whatever it led to on this node happens now.
 func (n *Node) settle() {
@@ -284,8 +289,9 @@ func (n *Node) Tick() time.Duration {
 	n.late.run(n.now)
 	n.settle()
 	next := n.late.next()
-	if t := n.home.timers.next(); t != 0 && (next == 0 || t < next) {
-		next = t
+	if t := n.home.timers.next(); t != 0 {
+		expiry := n.now + max(t-n.wall, 0)
+		next = min(cmp.Or(next, expiry), expiry)
 	}
 	if next == 0 {
 		return 0

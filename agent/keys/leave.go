@@ -31,7 +31,7 @@ func (n *Node) Strays(slot yr.Slot, on func(yr.Tag) bool) (list []Stray, seen in
 	}
 	n.records.each(slot, func(key []byte, r *Record) {
 		seen++
-		if !inMemory(r.Object) || !on(r.Object.Tag()) || r.Expires != 0 && r.Expires <= n.now {
+		if !inMemory(r.Object) || !on(r.Object.Tag()) || r.Expires != 0 && r.Expires <= n.wall {
 			return
 		}
 		if n.needsCopy(r) && n.onMember(secondOf(r.Object, r.Value)) {

@@ -68,7 +68,7 @@ func (n *Node) listPage(l *List, until time.Time, done func(keys []Listed, next 
 	}
 	homes := n.homes()
 	q := n.asking.ask(askList, yr.ID{}, len(homes), until, func(q *question) {
-		if q.lost && n.now+listRetry < until.UnixMilli() {
+		if q.lost && n.now+listRetry < n.millis(until) {
 			n.late.add(n.now+listRetry, func() { n.listPage(l, until, done) })
 			return
 		}
@@ -134,7 +134,7 @@ func (n *Node) runList(a *asked) {
 			n.replicas.promise.oweChanges(s)
 			cursor, more = n.records.table.Range(at, cursor, min(left, limit), func(key []byte, r Record) {
 				left--
-				if len(key) == 0 || key[0] == 0 || r.Expires != 0 && r.Expires <= n.now || !bytes.HasPrefix(key, q.Key) ||
+				if len(key) == 0 || key[0] == 0 || r.Expires != 0 && r.Expires <= n.wall || !bytes.HasPrefix(key, q.Key) ||
 					bytes.IndexByte(key, '$') != bytes.IndexByte(q.Key, '$') || n.unavailable(&r) == yr.ObjectNotFound {
 					return
 				}

@@ -40,6 +40,7 @@ func (o once) of(tag yr.Tag) *effects {
 // hot: every key that another node writes.
 func (o once) note(tag yr.Tag, what effect) {
 	e := o.of(tag)
+	e.settled = min(e.settled, what.order) // a daemon that restarts with an earlier wall clock has lower numbers
 	if e.done = append(e.done, what); len(e.done) <= e.limit {
 		return
 	}

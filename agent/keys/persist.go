@@ -48,7 +48,7 @@ func (n *Node) EachVolatile(f func(key []byte, r *Record)) {
 	for i := range n.slots {
 		if s := &n.slots[i]; s.open && s.replica == nil && s.standby.replica == nil {
 			n.records.each(yr.Slot(i), func(key []byte, r *Record) {
-				if !n.durable(r.Mode) && (r.Expires == 0 || r.Expires > n.now) {
+				if !n.durable(r.Mode) && (r.Expires == 0 || r.Expires > n.wall) {
 					f(key, r)
 				}
 			})

@@ -122,7 +122,7 @@ func (as *asking) ask(what uint8, s yr.ID, count int, limit time.Time, done func
 	}
 	q.until = as.now + Patience.Milliseconds()
 	if limit.After(as.clock) || what == askLatch { // a latch may be asked for without waiting
-		q.until = max(limit.UnixMilli(), as.now)
+		q.until = max(as.millis(limit), as.now)
 	}
 	return q
 }

@@ -35,7 +35,7 @@ func (n *Node) remove(slot yr.Slot, key []byte, r *Record) {
 		Version: max(r.Version, n.records.nextVersion()-1), // also covers versions that were rolled back but still saved
 		Expires: tombstoneExpiry, Mode: r.Mode, Consistency: r.Consistency, Flags: saved, Object: storedOnly,
 	}
-	expiredThereToo := r.Flags&saved != 0 && r.Expires != 0 && r.Expires <= n.now
+	expiredThereToo := r.Flags&saved != 0 && r.Expires != 0 && r.Expires <= n.wall
 	if !durable || expiredThereToo || n.rebind(slot, key, &tombstone) != nil {
 		n.records.table.Delete(slot, key)
 		n.replicas.tell(slot, copyDelete, key, nil)
@@ -77,7 +77,7 @@ func (n *Node) deleted(slot yr.Slot, key []byte, d *deletion) {
 		n.replicas.tell(slot, copyDelete, key, nil)
 		n.replicas.promise.forget() // a replica that misses this has the tombstone
 	default:
-		n.home.timers.arm(slot, key, n.now)
+		n.home.timers.arm(slot, key, n.wall)
 	}
 	n.markRollbackStale(key)
 	n.leases.settled(&d.recall)

@@ -87,7 +87,7 @@ func (n *Node) Set(s *Set, done func(failed []Outcome, err error)) {
 // whenKnownInTime is whenKnown for a request that is no question, and so has no time limit yet. A node that reaches
 // neither its replica nor a leader would keep it waiting until the outage ends.
 func (n *Node) whenKnownInTime(deadline time.Time, then func(ok bool)) {
-	limit := n.late.add(max(deadline.UnixMilli(), n.now+Patience.Milliseconds()), func() { then(false) })
+	limit := n.late.add(max(n.millis(deadline), n.now+Patience.Milliseconds()), func() { then(false) })
 	n.replicas.whenKnown(func(ok bool) {
 		if inTime := limit.pos >= 0; inTime {
 			n.late.remove(limit)

@@ -68,7 +68,7 @@ func (as *asking) save(q *question, i wire.KeyItem, version uint64) {
 		Value: i.Value, Object: i.Object, Size: i.Size, Extra: i.Nested,
 	}
 	if q.TTL > 0 {
-		r.Expires = as.now + q.TTL
+		r.Expires = as.wall + q.TTL
 	}
 	if r.Object.IsZero() {
 		r.Size = uint64(len(r.Value))

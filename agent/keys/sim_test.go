@@ -60,6 +60,7 @@ type member struct {
 	table        *keys.Memory
 	full         bool // see limitedTable
 	skew         time.Duration
+	wallStep     time.Duration // of the wall clock alone
 	up           bool
 	leaving      bool   // its slots go to others, and then it ends
 	life         uint64 // counts daemons and rejoinings
@@ -96,7 +97,7 @@ type parcel struct {
 }
 
 func newWorld(seed uint64, size int) *world {
-	w := &world{rand: rand.New(rand.NewPCG(seed, 1)), now: time.Unix(1_800_000_000, 0), log: func(string, ...any) {}}
+	w := &world{rand: rand.New(rand.NewPCG(seed, 1)), now: withMonotonicReading(time.Unix(1_800_000_000, 0)), log: func(string, ...any) {}}
 	w.leader = leader{w: w, heard: map[*member]time.Time{}, planner: &slots.Planner{NodesConfirm: true}}
 	w.leader.timeouts = yr.NodeTimeouts{Unreachable: 5 * time.Second, Dead: 12 * time.Second}
 	for i := range size {
@@ -267,7 +268,7 @@ func (m *member) plan() {
 
 // The Host and the Cluster of a Node.
 
-func (m *member) Now() time.Time       { return m.w.now.Add(m.skew) }
+func (m *member) Now() time.Time       { return stepWallClock(m.w.now.Add(m.skew), m.wallStep) }
 func (m *member) Drop(id yr.ID)        { m.dropped[id] = true }
 func (m *member) Authority() time.Time { return m.until }
 

@@ -109,7 +109,7 @@ func (as *asking) hearUpdate(q *question, key []byte, said *wire.KeyItem) {
 	if said.Record && as.durable(said.Mode) {
 		q.Consistency, q.Flags, q.TTL = said.Consistency, said.Flags, 0
 		if said.Expires != 0 {
-			q.TTL = max(said.Expires-as.now, 1)
+			q.TTL = max(said.Expires-as.wall, 1)
 		}
 		as.save(q, wire.KeyItem{Key: key, Value: said.Value, Nested: said.Nested}, said.Number)
 	}
@@ -185,7 +185,7 @@ func (n *Node) update(a *asked, slot yr.Slot, i, said *wire.KeyItem) yr.Code {
 		if value, code = addToCounter(current, amount); code != yr.OK {
 			return code
 		}
-		t.ttl = max(old.Expires-n.now, 0)
+		t.ttl = max(old.Expires-n.wall, 0)
 	case !bytes.Equal(current, expected):
 		return codeMismatch
 	case len(value) == 0:
