@@ -131,10 +131,10 @@ func (c *Client) locate(ctx context.Context, request *masterpb.LocateRequest) (m
 func (c *Client) locateInSlotMap(request *masterpb.LocateRequest) (master.Neighbour, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.joined || c.slots.given == nil {
+	if c.joined || c.slots.Map() == nil {
 		return master.Neighbour{}, false
 	}
-	for _, n := range c.slots.given.Nodes {
+	for _, n := range c.slots.Map().Nodes {
 		isWanted := string(n.ID) == request.GetNode() || n.Tag.String() == request.GetTag()
 		if isWanted && n.Incarnation > c.view.buried[n.ID] {
 			return master.Neighbour{ID: n.ID, Tag: n.Tag, Address: n.Address, Incarnation: n.Incarnation}, true
@@ -209,7 +209,7 @@ func (c *Client) Leave(ctx context.Context) error {
 	c.halt()
 	c.reporting.Wait() // a report after the word would be one of a dead node, which registers again
 	c.mu.Lock()
-	c.slots.lapse() // its slots are another's as soon as the leader knows
+	c.slots.EndAuthority() // its slots are another's as soon as the leader knows
 	c.mu.Unlock()
 	request := &masterpb.LeaveRequest{Node: string(c.options.Machine.ID), Incarnation: c.Incarnation()}
 	return c.ask(ctx, func(ctx context.Context, leader masterpb.MasterClient) error {

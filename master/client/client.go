@@ -18,6 +18,7 @@ import (
 
 	"yr/master"
 	"yr/master/internal/serial"
+	"yr/master/slots"
 	"yr/pkg/yr"
 )
 
@@ -84,7 +85,7 @@ type Client struct {
 	unreachable string // see Unreachable
 	drain       master.Drain
 	view        view
-	slots       slotView
+	slots       slots.Follower
 }
 
 // New makes a closed Client.
@@ -97,7 +98,6 @@ func New(o Options) *Client {
 		kick:    make(chan struct{}, 1),
 		tell:    make(chan struct{}, 1),
 		view:    newView(),
-		slots:   slotView{reports: make(map[yr.Slot]slotReport)},
 	}
 }
 
@@ -173,7 +173,7 @@ func (c *Client) Incarnation() uint64 {
 func (c *Client) Outages() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.slots.outages
+	return c.slots.Outages()
 }
 
 // Joined reports whether this node holds its place as far as it knows: false

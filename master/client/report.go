@@ -97,9 +97,8 @@ func (c *Client) register(ctx context.Context) (asked time.Time, err error) {
 	}
 	c.mu.Lock()
 	c.tag, c.incarnation, c.joined = tag, answer.GetIncarnation(), true
-	c.slots.lapse()
-	c.slots.sit(c.options.Machine.ID, c.incarnation) // the map may have been faster
-	c.slots.acknowledged(asked, answer.GetFirst())
+	c.slots.Registered(c.options.Machine.ID, c.incarnation)
+	c.slots.Acknowledged(asked, answer.GetFirst().GetSlots(), answer.GetFirst().GetOutages())
 	c.mu.Unlock()
 	c.absorb(answer.GetFirst())
 	return asked, nil
@@ -127,11 +126,11 @@ func (c *Client) report(ctx context.Context) (asked time.Time, err error) {
 	}
 	c.mu.Lock()
 	if answer.GetFenced() {
-		c.slots.lapse()
+		c.slots.EndAuthority()
 		c.mu.Unlock()
 		return asked, errFenced
 	}
-	c.slots.acknowledged(asked, answer)
+	c.slots.Acknowledged(asked, answer.GetSlots(), answer.GetOutages())
 	c.mu.Unlock()
 	c.absorb(answer)
 	return asked, nil
@@ -222,7 +221,7 @@ func (c *Client) hold(ctx context.Context, acked time.Time, outages uint64) erro
 	for c.due(ctx, asked) {
 		asked = time.Now()
 		c.mu.Lock()
-		lostAfter := c.slots.lostAfter()
+		lostAfter := c.slots.LostAfter()
 		c.mu.Unlock()
 		try, cancel := context.WithDeadline(ctx, acked.Add(lostAfter))
 		at, err := c.report(try)

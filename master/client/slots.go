@@ -20,32 +20,11 @@ import (
 // leader lets it.
 const slotsWait = 15 * time.Second
 
-// slotView is protected by the Client's mu.
-type slotView struct {
-	given *yr.SlotMap  // the last one that OnSlots has returned from
-	self  *yr.SlotNode // the entry of this incarnation in it, or nil
-
-	// The last acknowledged report was asked at acked, when the leader had the map
-	// of that version. It lengthens authority once that map is given.
-	acked   time.Time
-	version uint64
-	outages uint64    // of this incarnation, by the same response
-	lasting time.Time // what Authority returns
-
-	reports map[yr.Slot]slotReport // not seen in a map yet
-}
-
-type slotReport struct {
-	version uint64
-	inSync  bool
-	stalled bool
-}
-
 // Slots is the last slot map that was given to OnSlots, nil before the first.
 func (c *Client) Slots() *yr.SlotMap {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.slots.given
+	return c.slots.Map()
 }
 
 // Authority is until when this node may decide about the slots that are at home here
@@ -56,80 +35,34 @@ func (c *Client) Slots() *yr.SlotMap {
 func (c *Client) Authority() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.slots.lasting
+	return c.slots.Authority()
 }
 
 // SlotsInSync says that the replica of these slots, which are at home here by the map
 // of that version, has everything, and that nothing will be answered that it does
 // not have. That holds until a map changes the slot (SlotMap.Since).
-func (c *Client) SlotsInSync(version uint64, slots []yr.Slot) {
-	c.reportSlots(slots, slotReport{version: version, inSync: true})
+func (c *Client) SlotsInSync(version uint64, list []yr.Slot) {
+	c.reportSlots(list, slots.Report{Version: version, InSync: true})
 }
 
 // SlotsAlone says that the replica of these slots cannot be reached. The home may go
 // on without it when a map changes the slot and says SlotCopying, or names another.
-func (c *Client) SlotsAlone(version uint64, slots []yr.Slot) {
-	c.reportSlots(slots, slotReport{version: version})
+func (c *Client) SlotsAlone(version uint64, list []yr.Slot) {
+	c.reportSlots(list, slots.Report{Version: version})
 }
 
 // SlotsStalled asks for other replicas of these slots. The home waits for the present ones until a map releases them.
-func (c *Client) SlotsStalled(version uint64, slots []yr.Slot) {
-	c.reportSlots(slots, slotReport{version: version, stalled: true})
+func (c *Client) SlotsStalled(version uint64, list []yr.Slot) {
+	c.reportSlots(list, slots.Report{Version: version, Stalled: true})
 }
 
-func (c *Client) reportSlots(slots []yr.Slot, report slotReport) {
+func (c *Client) reportSlots(list []yr.Slot, report slots.Report) {
 	c.mu.Lock()
-	for _, slot := range slots {
-		c.slots.reports[slot] = report
-	}
+	c.slots.Report(list, report)
 	c.mu.Unlock()
 	select {
 	case c.tell <- struct{}{}:
 	default: // it is about to
-	}
-}
-
-// acknowledged takes in that the leader heard a report, and which map he had; mu is held.
-func (v *slotView) acknowledged(asked time.Time, answer *masterpb.ReportResponse) {
-	v.acked, v.version, v.outages = asked, answer.GetSlots(), answer.GetOutages()
-	v.extend()
-}
-
-// extend lengthens the authority, unless the leader has a map that this node does
-// not: its slots may be another's there. After an outage, the map that gives them away may still be in the making.
-func (v *slotView) extend() {
-	if v.self != nil && v.self.Outages >= v.outages && v.given.Version >= v.version && !v.acked.IsZero() {
-		v.lasting = v.acked.Add(v.lostAfter())
-	}
-}
-
-// lostAfter is how long an acknowledged report lets this node act; mu is held.
-func (v *slotView) lostAfter() time.Duration {
-	if v.self == nil {
-		return master.LostAfter
-	}
-	return max(v.self.Timeouts.Unreachable, master.Silence) - master.StopMargin
-}
-
-// lapse ends the authority: this life is over, or about to be; mu is held.
-func (v *slotView) lapse() { v.self, v.acked, v.lasting = nil, time.Time{}, time.Time{} }
-
-// sit looks for a life of this node in the map; mu is held.
-func (v *slotView) sit(self yr.Node, incarnation uint64) {
-	if v.self = v.given.Member(self); v.self == nil || v.self.Incarnation != incarnation || v.self.Unreachable() {
-		v.self, v.lasting = nil, time.Time{}
-	}
-}
-
-// give notes that this node acts by a map from now on; mu is held.
-func (v *slotView) give(m *yr.SlotMap, self yr.Node, incarnation uint64) {
-	v.given = m
-	v.sit(self, incarnation)
-	v.extend()
-	for slot, r := range v.reports {
-		if m.Since[slot] > r.version {
-			delete(v.reports, slot)
-		}
 	}
 }
 
@@ -169,7 +102,7 @@ func (c *Client) followSlots(ctx context.Context) {
 		}
 		c.options.OnSlots(m)
 		c.mu.Lock()
-		c.slots.give(m, c.options.Machine.ID, c.incarnation)
+		c.slots.Give(m, c.options.Machine.ID, c.incarnation)
 		c.mu.Unlock()
 	}
 }
@@ -206,10 +139,10 @@ func (c *Client) tellSlots(ctx context.Context) {
 		}
 		c.mu.Lock()
 		request := &masterpb.ReportSlotsRequest{Node: string(c.options.Machine.ID), Incarnation: c.incarnation, Epoch: c.leaders.seen()}
-		for slot, r := range c.slots.reports {
-			request.Slots = append(request.Slots, uint32(slot))
-			request.Versions, request.InSync = append(request.Versions, r.version), append(request.InSync, r.inSync)
-			request.Stalled = append(request.Stalled, r.stalled)
+		for _, r := range c.slots.Reports() {
+			request.Slots = append(request.Slots, uint32(r.Slot))
+			request.Versions, request.InSync = append(request.Versions, r.Version), append(request.InSync, r.InSync)
+			request.Stalled = append(request.Stalled, r.Stalled)
 		}
 		c.mu.Unlock()
 		if len(request.GetSlots()) > 0 {

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"yr/master/internal/serial"
-	"yr/master/slots"
 	"yr/master/table"
 	"yr/pkg/cluster"
 	"yr/pkg/yr"
@@ -51,10 +50,8 @@ type reign struct {
 	urgent chan struct{}         // capacity 1: and keys wait for it
 
 	// Protected by Server.mu:
-	doubted bool           // the table may lack what the registry has
-	reports []slots.Report // the next slot map considers them
-
-	confirmations *confirmations // that keepSlots has not taken yet; nil: none
+	doubted bool   // the table may lack what the registry has
+	round   *round // collects the inputs of the next slot map
 }
 
 // run waits for leadership and leads.
@@ -78,7 +75,7 @@ func (s *Server) lead(life context.Context, term uint64) error {
 	ctx, end := context.WithCancelCause(life)
 	defer end(nil)
 	r := &reign{
-		term: term, life: ctx, end: end, mourners: serial.New(),
+		term: term, life: ctx, end: end, mourners: serial.New(), round: newRound(),
 		replan: make(chan struct{}, 1), urgent: make(chan struct{}, 1),
 	}
 	r.board.Store(newBoard(nil))

@@ -27,9 +27,6 @@ const (
 	// that join are told to each other a few times, not a thousand. A tenth of it is
 	// enough where keys wait: a home has died, or cannot reach its replica.
 	betweenMaps = 2 * time.Millisecond
-	// maxSlotReports bounds what homes have said and the next map is to consider;
-	// they repeat what was not heard.
-	maxSlotReports = 64 << 10
 )
 
 // Slots keeps the slot map in the registry; cluster.Slots implements it.
@@ -101,17 +98,12 @@ func (s *Server) keepSlots(r *reign, inherited storedSlots) {
 	}
 	for {
 		s.mu.Lock()
-		living, reports, confirmed := s.table.Members(), r.reports, r.confirmations
-		r.reports, r.confirmations = nil, nil
-		s.informPlanner(&planner, living)
+		closed := r.round
+		r.round = newRound()
+		s.table.CloseRound(&closed.Round)
 		s.mu.Unlock()
 		storedFallbacks := planner.Fallbacks
-		confirmed.apply(&planner.Fallbacks, last)
-		version := r.epoch << slotEpoch
-		if last != nil {
-			version = max(version, last.Version+1)
-		}
-		next, changed := planner.Next(last, version, living, reports)
+		next, changed := closed.Plan(&planner, last, r.epoch<<slotEpoch)
 		isNew := changed || r.board.Load().slots == nil
 		if !isNew {
 			next = last
@@ -119,7 +111,7 @@ func (s *Server) keepSlots(r *reign, inherited storedSlots) {
 		if (isNew || planner.Fallbacks != storedFallbacks) && !s.storeSlots(r, next, &planner.Fallbacks) {
 			return
 		}
-		confirmed.acknowledge()
+		close(closed.stored)
 		if !isNew {
 			select {
 			case <-r.replan:
@@ -131,21 +123,9 @@ func (s *Server) keepSlots(r *reign, inherited storedSlots) {
 		s.warnOfLostSlots(last, next)
 		last = next
 		close(r.board.Swap(newBoard(next)).newer)
-		pace := time.Duration(len(living)) * betweenMaps
+		pace := time.Duration(closed.Members()) * betweenMaps
 		wait(r.life, nil, pace/10)
 		wait(r.life, r.urgent, pace-pace/10)
-	}
-}
-
-// informPlanner gives the planner the present facts about the members. s.mu is held.
-func (s *Server) informPlanner(p *slots.Planner, members []yr.SlotNode) {
-	p.NoStandby = s.table.HasVersion("0.1")
-	p.NodesConfirm = !p.NoStandby && !s.table.HasVersion("0.2")
-	p.Blank = make(map[yr.Node]bool)
-	for _, n := range members {
-		if record, _ := s.table.Record(n.ID); record.Blank {
-			p.Blank[n.ID] = true
-		}
 	}
 }
 
@@ -242,8 +222,8 @@ func (s *Server) ReportSlots(ctx context.Context, q *masterpb.ReportSlotsRequest
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		for i, slot := range q.GetSlots() {
-			if len(r.reports) < maxSlotReports && slot < yr.Slots {
-				r.reports = append(r.reports, slots.Report{
+			if slot < yr.Slots {
+				r.round.Report(slots.Report{
 					Node: yr.Node(q.GetNode()), Incarnation: q.GetIncarnation(),
 					Slot: yr.Slot(slot), Version: q.GetVersions()[i], InSync: q.GetInSync()[i],
 					Stalled: i < len(q.GetStalled()) && q.GetStalled()[i],
