@@ -240,6 +240,7 @@ func (w *world) trouble() {
 	case what == 0 && staying > 2:
 		w.log("%s dies", m.id)
 		m.kill()
+		w.after(30*time.Second, func() { w.leader.giveUp(m) })
 	case what <= 1:
 		w.log("the daemon of %s crashes", m.id)
 		m.crash()

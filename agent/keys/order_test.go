@@ -22,7 +22,7 @@ func (l *leader) handOver(key string) {
 	next.Sync[slot], next.Since[slot] = yr.SlotHandingOver, next.Version
 	l.slots = &next
 	for _, m := range l.w.nodes {
-		m.give(&next)
+		m.fetchMap()
 	}
 }
 
@@ -50,7 +50,7 @@ func moveAwayAndBack(t *testing.T, senderSeesReturn bool, first, second func(sen
 	if senderSeesReturn {
 		w.run(sender.mute.Sub(w.now) + 50*time.Millisecond)
 	}
-	want(t, "the sender has the newest map", sender.slots.Version == w.leader.slots.Version, senderSeesReturn)
+	want(t, "the sender has the newest map", sender.follower.Map().Version == w.leader.slots.Version, senderSeesReturn)
 	sender.act(sender.life, func() { second(sender) })
 	if !w.until(time.Minute, w.settled) {
 		t.Fatal("not settled", w.describe())

@@ -17,7 +17,7 @@ import (
 func withDefaultTimeouts(t *testing.T, seed uint64, size int) *world {
 	t.Helper()
 	w := newWorld(seed, size)
-	w.log, w.leader.timeouts.Dead = t.Logf, yr.DefaultDeadTimeout
+	w.log, w.leader.table.Timeouts.Dead = t.Logf, yr.DefaultDeadTimeout
 	require.True(t, w.until(time.Minute, w.settled))
 	return w
 }
@@ -160,7 +160,7 @@ func TestAListingGetsItsLeasesWithoutALeader(t *testing.T) {
 
 func TestARollbackThatOutlastsALeaseEndsWithoutALeader(t *testing.T) {
 	w := newWorld(1, 0)
-	w.shelf, w.leader.timeouts.Dead = newShelf(), yr.DefaultDeadTimeout
+	w.shelf, w.leader.table.Timeouts.Dead = newShelf(), yr.DefaultDeadTimeout
 	writer := w.add("n0")
 	w.add("n1")
 	require.True(t, w.until(time.Minute, w.settled))
@@ -194,7 +194,7 @@ func checkPromiseAfter(t *testing.T, outage time.Duration) {
 		if replica.mute.Sub(w.now).Abs() < 100*time.Millisecond { // the home gets a lease just before the outage ends
 			home.Get(&keys.Get{Keys: list("key")}, func([]keys.Found) {})
 		}
-		return replica.slots.Member(home.id).Unreachable() && replica.until.After(replica.Now())
+		return replica.follower.Map().Member(home.id).Unreachable() && replica.Authority().After(replica.Now())
 	}))
 	written := w.write(replica, "key", "new", yr.PRAM)
 	require.True(t, w.until(2*time.Second, func() bool { return !written.IsZero() }))
@@ -270,7 +270,7 @@ func TestARepeatedWriteIsNotAppliedAgainAfterARestartAndAHandover(t *testing.T) 
 	w.run(100 * time.Millisecond)
 	for _, m := range holders { // both forget the first write's effect, and give their slots up
 		m.crash()
-		m.leaving = true
+		w.leader.drain(m)
 		w.after(100*time.Millisecond, m.start)
 	}
 	require.True(t, w.until(8*time.Second, func() bool { return w.homeOf("key") == next }))

@@ -158,6 +158,9 @@ func TestWhatMayHaveHappenedIsNotDoneAgain(t *testing.T) {
 	want(t, "it has happened", w.read(home, "k"), "v")
 	home.kill()
 	next.kill()
+	w.run(12 * time.Second)
+	w.leader.giveUp(home)
+	w.leader.giveUp(next)
 	if !w.until(time.Minute, func() bool { return len(told) > 0 && w.settled() }) {
 		t.Fatal("the writer is not told", w.describe())
 	}
@@ -171,8 +174,7 @@ func TestAFormerHomeThatMissedWritesIsNotPromoted(t *testing.T) {
 	former, slot := w.homeOf("k"), yr.SlotOf("", []byte("k"))
 	first := w.write(former, "k", "old", yr.Causal)
 	w.until(time.Second, func() bool { return !first.IsZero() })
-	former.leaving = true
-	w.leader.think()
+	w.leader.drain(former)
 	for w.leader.slots.Sync[slot] != yr.SlotHandingOver {
 		w.run(10 * time.Microsecond)
 	}

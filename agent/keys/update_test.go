@@ -67,7 +67,7 @@ func TestALoserIsNotToldOfAWinnerThatOnlyTheHomeKnows(t *testing.T) {
 
 func TestUpdatesAreRefusedWhileANodeIsOld(t *testing.T) {
 	w := newWorld(1, 2)
-	w.leader.timeouts = yr.NodeTimeouts{}
+	w.version = "0.3.0"
 	w.run(time.Second)
 	var results increments
 	results.begin(w.nodes[0].Node, yr.MemoryOnly)
