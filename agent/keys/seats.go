@@ -494,7 +494,12 @@ func (n *Node) stop(at yr.Slot) {
 }
 
 // inOrder are the keys of a map in an order that does not change from run to run.
-func inOrder[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
+func inOrder[V any](m map[string]V) []string {
+	if len(m) == 0 { // as for most slots; the iterator would allocate
+		return nil
+	}
+	return slices.Sorted(maps.Keys(m))
+}
 
 // markKey is the key of the record that says in which map a slot began. It is no key
 // that anybody can use.
