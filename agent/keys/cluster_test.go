@@ -2,49 +2,14 @@ package keys_test
 
 import (
 	"fmt"
-	"os"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
+
+	"yr/test/harness/seeds"
 )
 
 // setting is a number from the environment.
-func setting(name string, otherwise int) int {
-	if n, err := strconv.Atoi(os.Getenv(name)); err == nil {
-		return n
-	}
-	return otherwise
-}
-
-// simulate runs a test with a few seeds, or with the one in YR_SEED, and names the one to repeat.
-func simulate(t *testing.T, f func(t *testing.T, seed uint64)) {
-	t.Helper()
-	left := 12
-	repeat(t, func() bool { left--; return left >= 0 }, f)
-}
-
-// storm runs a test with one seed after the other until YR_FAULTS (1200) things went wrong.
-func storm(t *testing.T, f func(t *testing.T, seed uint64) (faults int)) {
-	t.Helper()
-	left := setting("YR_FAULTS", 1200)
-	repeat(t, func() bool { return left > 0 }, func(t *testing.T, seed uint64) { left -= f(t, seed) })
-}
-
-func repeat(t *testing.T, more func() bool, f func(t *testing.T, seed uint64)) {
-	t.Helper()
-	only := setting("YR_SEED", 0)
-	for seed := max(1, only); more(); seed++ {
-		ok := t.Run(fmt.Sprint(seed), func(t *testing.T) { f(t, uint64(seed)) }) //nolint:gosec // positive
-		if !ok {
-			t.Fatalf("to see it again: YR_SEED=%d go test ./agent/keys -run %s", seed, t.Name())
-		}
-		if only != 0 {
-			return
-		}
-	}
-}
-
 // clients begin to use a few keys at all nodes, two at each.
 func (h *history) clients(stop *bool, names ...string) {
 	h.lastRead = map[string]string{}
@@ -61,7 +26,7 @@ func (h *history) clients(stop *bool, names ...string) {
 // TestKeysAreLinearizable lets one thing after the other happen to a cluster, while
 // clients at all nodes read and write a few keys.
 func TestKeysAreLinearizable(t *testing.T) {
-	storm(t, func(t *testing.T, seed uint64) int {
+	seeds.Run(t, 14, func(t *testing.T, seed uint64) {
 		w := newWorld(seed, 3)
 		w.log = t.Logf
 		h := &history{w: w, t: t, model: register, updates: seed%2 == 0}
@@ -88,13 +53,12 @@ func TestKeysAreLinearizable(t *testing.T) {
 		w.until(2*patience, func() bool { return h.open == 0 })
 		t.Logf("%d operations answered, %d unknown; %d faults, %d events", h.answered, h.unknown, w.faults, w.count)
 		h.check()
-		return w.faults
 	})
 }
 
 // Nodes join or leave, and at a random moment of the rebalancing one node fails.
 func TestOneFailureDuringRebalancingLosesNothing(t *testing.T) {
-	storm(t, func(t *testing.T, seed uint64) int {
+	seeds.Run(t, 24, func(t *testing.T, seed uint64) {
 		w := newWorld(seed, 4)
 		w.log = t.Logf
 		h := &history{w: w, t: t, model: register, updates: seed%2 == 0}
@@ -134,13 +98,12 @@ func TestOneFailureDuringRebalancingLosesNothing(t *testing.T) {
 		stop = true
 		w.until(2*patience, func() bool { return h.open == 0 })
 		h.check()
-		return 50 // a seed costs about as much as 50 faults of the other tests
 	})
 }
 
 // Nodes join and leave while links are slow, so that copies arrive after their slots have moved.
 func TestRebalancingFailsNoRequest(t *testing.T) {
-	storm(t, func(t *testing.T, seed uint64) int {
+	seeds.Run(t, 12, func(t *testing.T, seed uint64) {
 		w := quiet(t, seed, 2+int(seed%3))
 		h := &history{w: w, t: t, model: register, updates: seed%2 == 0}
 		stop := false
@@ -169,7 +132,6 @@ func TestRebalancingFailsNoRequest(t *testing.T) {
 			t.Errorf("%d of %d requests failed", h.unknown, len(h.operations))
 		}
 		h.check()
-		return 100 // a seed costs about as much as 100 faults of the other tests
 	})
 }
 
@@ -177,7 +139,7 @@ func TestRebalancingFailsNoRequest(t *testing.T) {
 // then, but none that is gone comes back. Answers may not be lost, and afterwards
 // everything works.
 func TestNobodyIsLeftWithoutAnAnswer(t *testing.T) {
-	storm(t, func(t *testing.T, seed uint64) int {
+	seeds.Run(t, 12, func(t *testing.T, seed uint64) {
 		w := newWorld(seed, 4)
 		w.log = t.Logf
 		h := &history{w: w, t: t, model: forgetful, updates: seed%2 == 0}
@@ -212,7 +174,6 @@ func TestNobodyIsLeftWithoutAnAnswer(t *testing.T) {
 			t.Errorf("%d operations failed when all was well again: %s", h.unknown-unknown, w.describe())
 		}
 		h.check()
-		return w.faults
 	})
 }
 
@@ -280,6 +241,7 @@ func (w *world) nuisance() {
 	}
 	w.faults++
 	m, o := alive[w.rand.IntN(len(alive))], alive[w.rand.IntN(len(alive))]
+	w.disturbLeaderOrClock(m)
 	switch w.rand.IntN(3) {
 	case 0:
 		m.pause(time.Duration(w.rand.IntN(1000)) * time.Millisecond)
@@ -291,6 +253,18 @@ func (w *world) nuisance() {
 		d := time.Duration(w.rand.IntN(5000)) * time.Millisecond
 		w.log("from %s to %s everything takes long for %v", m.id, o.id, d)
 		m.link(o).slow = w.now.Add(d)
+	}
+}
+
+// disturbLeaderOrClock sometimes replaces the leader, or steps a node's wall clock by hours.
+func (w *world) disturbLeaderOrClock(m *member) {
+	switch w.rand.IntN(12) {
+	case 0:
+		w.log("another master leads")
+		w.leader.takeOver()
+	case 1:
+		m.wallStep = time.Duration(w.rand.IntN(13)-6) * time.Hour
+		w.log("the wall clock of %s is off by %v", m.id, m.wallStep)
 	}
 }
 

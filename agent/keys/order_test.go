@@ -7,6 +7,7 @@ import (
 
 	"yr/agent/keys"
 	"yr/pkg/yr"
+	"yr/test/harness/seeds"
 )
 
 // The order of the requests that one node sends without waiting for their responses.
@@ -87,7 +88,7 @@ func TestAnEndedSessionKeepsNoLatchWhenASlotLeavesItsHomeAndReturns(t *testing.T
 
 // A writer does not wait for responses while slots move back and forth, links are slow, and daemons restart.
 func TestNoValueReplacesALaterOneOfItsWriter(t *testing.T) {
-	storm(t, func(t *testing.T, seed uint64) int {
+	seeds.Run(t, 6, func(t *testing.T, seed uint64) {
 		w := quiet(t, seed, 3)
 		writer, written, stop := w.nodes[0], 0, false
 		names := []string{fmt.Sprint(seed, "a"), fmt.Sprint(seed, "b"), fmt.Sprint(seed, "c")}
@@ -130,6 +131,5 @@ func TestNoValueReplacesALaterOneOfItsWriter(t *testing.T) {
 		}
 		stop = true
 		w.run(time.Second)
-		return 200 // a seed costs about as much as 200 faults of the other tests
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"yr/agent/keys"
 	"yr/pkg/wire"
 	"yr/pkg/yr"
+	"yr/test/harness/seeds"
 )
 
 // withDefaultTimeouts returns a settled cluster in which no test waits long enough for a node to be declared dead.
@@ -41,6 +42,7 @@ func (w *world) outage() {
 	some := slices.DeleteFunc(w.alive(), func(*member) bool { return w.rand.IntN(2) == 0 })
 	d := time.Duration(w.rand.IntN(12_000)) * time.Millisecond
 	w.faults++
+	w.disturbLeaderOrClock(w.nodes[w.rand.IntN(len(w.nodes))])
 	kind := w.rand.IntN(5)
 	if kind < 2 {
 		w.partition(some, d)
@@ -78,7 +80,7 @@ func (w *world) codeOfRead(m *member, key string) (code yr.Code, took time.Durat
 }
 
 func TestOverlappingOutagesLoseNothing(t *testing.T) {
-	storm(t, func(t *testing.T, seed uint64) int {
+	seeds.Run(t, 20, func(t *testing.T, seed uint64) {
 		w, stop := withDefaultTimeouts(t, seed, 2+int(seed%4)), false
 		const oldKeys = 100
 		for i := range oldKeys {
@@ -99,7 +101,6 @@ func TestOverlappingOutagesLoseNothing(t *testing.T) {
 		for i := range oldKeys {
 			require.Equal(t, "value", w.read(w.nodes[i%len(w.nodes)], fmt.Sprint("old", i)))
 		}
-		return 10 * w.faults // each takes as long as ten faults of the other tests
 	})
 }
 

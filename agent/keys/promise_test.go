@@ -9,6 +9,7 @@ import (
 
 	"yr/agent/keys"
 	"yr/pkg/yr"
+	"yr/test/harness/seeds"
 )
 
 // What is promised about keys beyond one copy of each: consistencies, latches, objects.
@@ -140,7 +141,7 @@ func TestAWriteThatIsAskedAgainHappensOnce(t *testing.T) {
 
 // TestReadersSeeTheWritesOfAWriterInOrder holds for PRAM keys too, whatever happens.
 func TestReadersSeeTheWritesOfAWriterInOrder(t *testing.T) {
-	simulate(t, func(t *testing.T, seed uint64) {
+	seeds.Run(t, 12, func(t *testing.T, seed uint64) {
 		w := quiet(t, seed, 3)
 		stop, reads := false, 0
 		var write func(m *member, life uint64, n int)
@@ -205,7 +206,7 @@ func TestReadersSeeTheWritesOfAWriterInOrder(t *testing.T) {
 
 // TestALatchHasOneOwner also when the node that grants it dies.
 func TestALatchHasOneOwner(t *testing.T) {
-	simulate(t, func(t *testing.T, seed uint64) {
+	seeds.Run(t, 12, func(t *testing.T, seed uint64) {
 		w := quiet(t, seed, 3)
 		stop, granted := false, 0
 		type owner struct {
@@ -266,7 +267,7 @@ func TestALatchHasOneOwner(t *testing.T) {
 
 // TestEveryObjectIsBoundOrDropped looks at all objects that were written, when all is quiet.
 func TestEveryObjectIsBoundOrDropped(t *testing.T) {
-	simulate(t, func(t *testing.T, seed uint64) {
+	seeds.Run(t, 12, func(t *testing.T, seed uint64) {
 		w := quiet(t, seed, 3)
 		objects := map[yr.ID]*member{}
 		open := 0

@@ -9,6 +9,7 @@ import (
 	"yr/agent/keys"
 	"yr/pkg/wire"
 	"yr/pkg/yr"
+	"yr/test/harness/seeds"
 )
 
 // limitedTable refuses all records while its member's memory is full.
@@ -26,7 +27,7 @@ func (t limitedTable) Put(slot yr.Slot, key []byte, r *keys.Record) error {
 
 // Until the copy is repeated, the keys are on one node, and its death would lose them.
 func TestACopyThatFoundNoMemoryIsRepeatedWithinSeconds(t *testing.T) {
-	simulate(t, func(t *testing.T, seed uint64) {
+	seeds.Run(t, 12, func(t *testing.T, seed uint64) {
 		w := quiet(t, seed, 3)
 		replica := w.nodes[0]
 		replica.crash()
@@ -40,7 +41,7 @@ func TestACopyThatFoundNoMemoryIsRepeatedWithinSeconds(t *testing.T) {
 }
 
 func TestACopyToARestartedNodeIsRepeatedIfItIsNotAcknowledged(t *testing.T) {
-	simulate(t, func(t *testing.T, seed uint64) {
+	seeds.Run(t, 12, func(t *testing.T, seed uint64) {
 		w := quiet(t, seed, 2) // With a third node, its copy would cause another map.
 		home, replica := w.nodes[0], w.nodes[1]
 		replica.crash()

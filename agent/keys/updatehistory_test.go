@@ -65,7 +65,7 @@ func (c *client) askState(m *member, a action, end func(output string, code yr.C
 		})
 	case "swap":
 		expected, value, _ := strings.Cut(a.value, ">")
-		swap := &keys.Update{Session: c.session, Key: key, Expected: []byte(expected), Value: []byte(value), TTL: time.Hour}
+		swap := &keys.Update{Session: c.session, Key: key, Expected: []byte(expected), Value: []byte(value), TTL: 24 * time.Hour}
 		m.Update(swap, func(u keys.Updated, err error) { end(fmt.Sprint(u.Applied), yr.CodeOf(err)) })
 	case "ttl":
 		m.Stat("", key, func(s *keys.Stat, err error) {

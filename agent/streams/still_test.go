@@ -3,8 +3,6 @@ package streams_test
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"strconv"
 	"testing"
 	"time"
 
@@ -12,6 +10,7 @@ import (
 
 	"yr/pkg/wire"
 	"yr/pkg/yr"
+	"yr/test/harness/seeds"
 )
 
 // Nodes that stand still for so long that they are given up, and go on as if nothing had been.
@@ -75,34 +74,15 @@ func TestAStreamGoesOnWhenNobodyHadItsName(t *testing.T) {
 }
 
 // TestAStreamHasOneHome lets programs open, close and delete streams while nodes stand
-// still, also while they ask the registry, are given up, and go on. YR_FAULTS says how often
-// (5000), YR_SEED chooses one schedule.
-func TestAStreamHasOneHome(t *testing.T) {
-	most, only := setting("YR_FAULTS", 5000), setting("YR_SEED", 0)
-	for seed, faults := max(1, only), 0; faults < most; seed++ {
-		if !t.Run(strconv.Itoa(seed), func(t *testing.T) { faults += oneHome(t, uint64(seed)) }) { //nolint:gosec // positive
-			t.Fatalf("to see it again: YR_SEED=%d go test ./agent/streams -run %s", seed, t.Name())
-		}
-		if only != 0 {
-			return
-		}
-	}
-}
+// still, also while they ask the registry, are given up, and go on.
+func TestAStreamHasOneHome(t *testing.T) { seeds.Run(t, 160, oneHome) }
 
-func setting(name string, otherwise int) int {
-	if n, err := strconv.Atoi(os.Getenv(name)); err == nil {
-		return n
-	}
-	return otherwise
-}
-
-func oneHome(t *testing.T, seed uint64) (faults int) {
+func oneHome(t *testing.T, seed uint64) {
 	random := rand.New(rand.NewPCG(seed, 1))
 	l, nodes := newLab(t, "a", "b", "c")
 	names := []string{"s", "t"}
 	sessions := []*session{nodes[0].session(), nodes[1].session(), nodes[2].session()}
 	fault := func(n *node) {
-		faults++
 		switch {
 		case !n.still:
 			n.still = true
@@ -173,5 +153,4 @@ func oneHome(t *testing.T, seed uint64) (faults int) {
 			require.NoError(t, s.close(1000+uint32(i)))
 		}
 	}
-	return faults
 }

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -14,30 +12,14 @@ import (
 
 	"yr/pkg/wire"
 	"yr/pkg/yr"
+	"yr/test/harness/seeds"
 )
 
 // One seed runs two nodes through faults: connections cut within frames, black
 // holes, restarts, renewals,
 // violations; some inside TLS. Each life of the link, each way, must bring frames
 // 0, 1, 2, ... and the last life all of them.
-//
-//	go test -run Faults ./pkg/peer -count 1            # a few seeds
-//	YR_SEED=17 go test -run Faults ./pkg/peer          # this one
-//	YR_LONG=1 go test -run Faults ./pkg/peer           # some hundred
-func TestExactlyOnceUnderFaults(t *testing.T) {
-	seeds := []uint64{1, 2, 3, 4, 5, 6, 7, 8}
-	if s, err := strconv.ParseUint(os.Getenv("YR_SEED"), 10, 64); err == nil {
-		seeds = []uint64{s}
-	} else if os.Getenv("YR_LONG") != "" {
-		seeds = nil
-		for s := range uint64(400) {
-			seeds = append(seeds, s+100)
-		}
-	}
-	for _, seed := range seeds {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { runFaults(t, seed) })
-	}
-}
+func TestExactlyOnceUnderFaults(t *testing.T) { seeds.Run(t, 8, runFaults) }
 
 // A side is one node of the pair with what it sent and what it heard. It stays
 // while the node is restarted.

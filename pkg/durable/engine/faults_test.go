@@ -18,16 +18,19 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/durable"
+	"yr/test/harness/seeds"
 )
 
 // TestLinearizableUnderFaults lets clients read, write and compare-and-set while
 // voters are killed, cut off, paused, lose their disks and have their clocks moved,
-// and then checks the whole history. YR_FAULTS says how many faults (50), YR_SEED
-// which ones.
+// and then checks the whole history. YR_FAULTS says how many faults each seed has (50).
 func TestLinearizableUnderFaults(t *testing.T) {
 	t.Parallel()
-	faults, seed := setting("YR_FAULTS", 50), uint64(setting("YR_SEED", int(time.Now().UnixNano()))) //nolint:gosec // a seed
-	t.Logf("seed %d: YR_SEED=%d YR_FAULTS=%d go test -run %s ./pkg/durable/engine", seed, seed, faults, t.Name())
+	seeds.Run(t, 1, runStorm)
+}
+
+func runStorm(t *testing.T, seed uint64) {
+	faults := setting("YR_FAULTS", 50)
 	c := openCluster(t, 3, func(c *testCluster) { c.lossy, c.keep, c.beat = true, 4, 100*time.Millisecond })
 	s := &storm{testCluster: c, t: t, random: rand.New(rand.NewPCG(seed, 1)), seen: make(map[string]int), counts: make(map[string]int)}
 	defer s.describeVotersIfFailed()
