@@ -197,16 +197,9 @@ func (m *cacheModel) readAll() {
 	}
 }
 
-// Each seed has every event once, in its own order. YR_SEED is the first of YR_SEEDS seeds.
+// Each seed has every event once, in its own order.
 func TestTheCacheNeverHasAnOutdatedValue(t *testing.T) {
-	for i := range setting("YR_SEEDS", 2) {
-		seed := setting("YR_SEED", 1) + i
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			simulate(t, fmt.Sprintf("YR_SEED=%d YR_SEEDS=1 go test ./test/sim -run TestTheCacheNever", seed), func(t *testing.T) {
-				runCacheModel(t, seed)
-			})
-		})
-	}
+	simulateSeeds(t, 2, runCacheModel)
 }
 
 func runCacheModel(t *testing.T, seed uint64) {

@@ -14,6 +14,7 @@ import (
 	"sync"
 
 	"yr/gateway/httpapi"
+	"yr/pkg/certs"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
 	sdk "yr/sdk/go/yr"
@@ -21,10 +22,12 @@ import (
 
 var errNoNode = errors.New("no node is open")
 
+var authority = certs.PinOf(token)
+
 type client struct{ http http.Transport }
 
 func newClient(p *process) *client {
-	return &client{http.Transport{DialContext: p.dial, MaxIdleConnsPerHost: 8}}
+	return &client{http.Transport{DialContext: p.dial, MaxIdleConnsPerHost: 8, TLSClientConfig: authority.Client()}}
 }
 
 // request sends and receives JSON. A header is "Name: value". An error that the node answers with has its code.
@@ -38,6 +41,9 @@ func (c *client) request(ctx context.Context, to *node, method, path string, bod
 	}
 	r, err := http.NewRequestWithContext(ctx, method, "http://"+to.address()+path, bytes.NewReader(text))
 	check(err)
+	if to.cluster.chosen.tls {
+		r.URL.Scheme = "https"
+	}
 	r.Header.Set("Authorization", "Bearer "+token)
 	for _, header := range headers {
 		name, value, _ := strings.Cut(header, ": ")

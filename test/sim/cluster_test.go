@@ -37,6 +37,7 @@ type simulation struct {
 	etcd      *machine // nil: the masters have the registry
 	cloud     *cloud   // nil: there is no node pool
 	settings  []string // of every node; they replace the defaults
+	chosen    choices  // zero outside of TestFaults
 	ledger    ledger
 	deaths    deaths
 	trace     *os.File

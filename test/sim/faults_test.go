@@ -280,7 +280,7 @@ func fillDisk(_ *load, n *node, _ *random) func() {
 }
 
 func jumpClock(l *load, n *node, r *random) func() {
-	by := r.between(-time.Minute, time.Minute)
+	by := r.between(-l.chosen.maxClockStep(), l.chosen.maxClockStep())
 	l.printf("  by %v", by.Round(time.Second))
 	n.skew.Add(int64(by))
 	return func() { n.skew.Add(-int64(by)) }

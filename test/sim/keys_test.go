@@ -177,7 +177,11 @@ func (l *keyLoad) writeOn(ctx context.Context, n *node, k *key) error {
 			k.mu.Unlock()
 			return c.Data().Delete(ctx, k.name)
 		}
-		return c.Data().Set(ctx, k.name, k.value(v.number), datasystem.Mode(k.mode))
+		options := []datasystem.SetOption{datasystem.Mode(k.mode)}
+		if l.chosen.recommended && k.mode == yr.MemoryOnly {
+			options = append(options, datasystem.SecondHolder())
+		}
+		return c.Data().Set(ctx, k.name, k.value(v.number), options...)
 	})
 	l.tracef("key %s: version %d: %v", k.name, v.number, err)
 	k.mu.Lock()
@@ -233,11 +237,25 @@ func (l *keyLoad) newestLost(k *key, v version, readBegan time.Time) (number uin
 		number = v.number
 	}
 	for _, h := range k.holders[v.index:] {
-		if isLarge := k.size > 4<<10; isLarge && h.died(readBegan) {
+		if isLarge := k.size > 4<<10; isLarge && h.died(readBegan) && l.lostSecondHolder(h) {
 			number = h.number
 		}
 	}
 	return number
+}
+
+// lostSecondHolder reports whether a value had no second holder, or a node besides its keeper has died.
+func (l *keyLoad) lostSecondHolder(h holders) bool {
+	if !l.chosen.recommended {
+		return true
+	}
+	lost := false
+	l.observe(func(d *deaths) {
+		for name, n := range d.nodes {
+			lost = lost || name != h.keeper.name && !n.died.Before(h.written)
+		}
+	})
+	return lost
 }
 
 // followMoves finds the new keepers of the values that a drained node had. A move invalidates all copies.

@@ -33,7 +33,7 @@ const (
 )
 
 // simulate runs f on virtual time. again is the command that repeats the test.
-func simulate(t *testing.T, again string, f func(t *testing.T)) {
+func simulate(t *testing.T, again string, f func(t *testing.T), variables ...string) {
 	if dir := os.Getenv(dirVariable); dir != "" {
 		runBubble(t, dir, f)
 	}
@@ -43,6 +43,7 @@ func simulate(t *testing.T, again string, f func(t *testing.T)) {
 	process := exec.Command(os.Args[0], "-test.run=^"+strings.ReplaceAll(t.Name(), "/", "$/^")+"$")
 	// With one thread, no time is lost in waking others, and runs of one seed differ less.
 	process.Env = append(os.Environ(), dirVariable+"="+dir, "GOMAXPROCS=1", "GOGC=400", store.PoisonVariable+"=1")
+	process.Env = append(process.Env, variables...)
 	output, err := process.CombinedOutput()
 	defer os.RemoveAll(dir)
 	if err == nil {

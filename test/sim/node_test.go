@@ -18,13 +18,14 @@ import (
 	"yr/agent/launch"
 	"yr/daemon"
 	"yr/master/pools/provider"
+	"yr/pkg/certs"
 	"yr/pkg/config"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )
 
 const (
-	token   = "simulated"
+	token   = "simulated-and-long-enough-for-tls"
 	busPort = 22772
 )
 
@@ -79,6 +80,9 @@ func (n *node) start(join []string) {
 	plan := &session.Plan{Master: n.master, Version: "0.5.0", Begun: time.Now()}
 	plan.Settings, err = c.Settings()
 	check(err)
+	if n.cluster.chosen.tls {
+		n.issueCertificate(c, &plan.Settings)
+	}
 	plan.Settings.Join = join
 	plan.Settings.Resources["license"] = yr.Amount(licenses)
 	if n.cluster.etcd != nil {
@@ -107,6 +111,16 @@ func (n *node) start(join []string) {
 		defer p.end()
 		n.supervise(p, first)
 	}()
+}
+
+// issueCertificate does what --tls does.
+func (n *node) issueCertificate(c *config.Config, s *config.Settings) {
+	identity, err := certs.ForNode(token, string(n.name), []string{n.ip.String()})
+	check(err)
+	files, err := identity.Write(n.dir + "-tls")
+	check(err)
+	_, err = c.UseTokenFiles(s, files)
+	check(err)
 }
 
 func (n *node) dataDir() string { return filepath.Join(n.dir, fmt.Sprint("data-", n.daemons)) }

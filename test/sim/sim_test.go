@@ -6,16 +6,15 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"yr/test/harness/seeds"
 )
 
 const (
 	faultsPerSeed = 25
-	defaultFaults = 200
+	fixedSeeds    = 8
 	defaultSeed   = 1
 )
-
-// shapes are the clusters that the seeds take in turn. One without masters has an outside etcd.
-var shapes = []struct{ masters, agents int }{{0, 3}, {3, 2}, {1, 4}, {3, 2}, {1, 1}, {3, 2}, {1, 2}, {0, 5}}
 
 func setting(name string, fallback uint64) uint64 {
 	if n, err := strconv.ParseUint(os.Getenv(name), 10, 64); err == nil {
@@ -24,26 +23,30 @@ func setting(name string, fallback uint64) uint64 {
 	return fallback
 }
 
-// YR_FAULTS faults happen, in one cluster for every 25. YR_SEED is the seed of the first cluster.
+// simulateSeeds runs a simulation for each seed that the package seeds chooses.
+func simulateSeeds(t *testing.T, fixed int, f func(t *testing.T, seed uint64)) {
+	name := t.Name()
+	seeds.Run(t, fixed, func(t *testing.T, seed uint64) {
+		variable := fmt.Sprint("YR_SEED=", seed)
+		simulate(t, variable+" go test ./test/sim -run "+name, func(t *testing.T) { f(t, seed) }, variable)
+	})
+}
+
 func TestFaults(t *testing.T) {
-	total, first := setting("YR_FAULTS", defaultFaults), setting("YR_SEED", defaultSeed)
-	if testing.Short() {
-		total = faultsPerSeed
-	}
-	for i := range (total + faultsPerSeed - 1) / faultsPerSeed {
-		seed := first + i
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			simulate(t, fmt.Sprintf("make soak-sim SEED=%d FAULTS=%d", seed, faultsPerSeed), func(t *testing.T) {
-				shape := shapes[seed%uint64(len(shapes))]
-				fmt.Printf("seed %d: %+v\n", seed, shape)
-				l := startLoad(startCluster(t, seed, shape.masters, shape.agents), time.Second)
-				l.inject(seed, faultsPerSeed)
-				l.beginCalm(operationTimeout, time.Second)
-				time.Sleep(5 * time.Second)
-				l.printf("%d faults; %s", faultsPerSeed, l.finish())
-			})
-		})
-	}
+	simulateSeeds(t, fixedSeeds, func(t *testing.T, seed uint64) {
+		c := choicesOf(seed)
+		fmt.Printf("seed %d: %+v\n", seed, c)
+		l := startLoad(startCluster(t, seed, c.masters, c.agents, c.apply), time.Second)
+		l.inject(seed, faultsPerSeed)
+		l.beginCalm(operationTimeout, time.Second)
+		time.Sleep(5 * time.Second)
+		if c.largeClockSteps { // a delay that began under a wrong clock keeps its date, so that date must come
+			for _, n := range l.all() {
+				n.skew.Add(int64(c.maxClockStep()))
+			}
+		}
+		l.printf("%d faults with %+v; %s", faultsPerSeed, c, l.finish())
+	})
 }
 
 // Every node in turn is drained, stopped and started. No operation may fail or wait for more than a second.

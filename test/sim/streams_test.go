@@ -93,7 +93,7 @@ func (l *streamLoad) produce(ctx context.Context, s *stream, element string) err
 	})
 }
 
-// consume reads what is there. Its program then exits without closing the consumer, which keeps the subscription.
+// consume reads what is there. It closes only a persistent consumer, because closing another ends the subscription.
 func (l *streamLoad) consume(ctx context.Context, s *stream) error {
 	n := l.anyNode()
 	l.mu.Lock()
@@ -112,9 +112,16 @@ func (l *streamLoad) consume(ctx context.Context, s *stream) error {
 		s.consuming = false
 	}()
 	return p.use(ctx, func(ctx context.Context, c *sdk.Client) error {
-		consumer, err := c.Data().Consumer(ctx, s.name, "reader")
+		subscribe := c.Data().Consumer
+		if l.chosen.recommended {
+			subscribe = c.Data().PersistentConsumer
+		}
+		consumer, err := subscribe(ctx, s.name, "reader")
 		if err != nil {
 			return err
+		}
+		if l.chosen.recommended {
+			defer consumer.Close()
 		}
 		ctx, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
 		defer cancel()
