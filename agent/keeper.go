@@ -97,7 +97,7 @@ func (a *Agent) Revive(ctx context.Context, lost cluster.NodeRecord) error {
 }
 
 func mayReturn(node cluster.NodeRecord) bool {
-	return node.Unreachable && node.State == cluster.NodeAlive
+	return node.Life() == yr.NodeUnreachable
 }
 
 // writtenBefore reports whether a node wrote an instance's record before the leader's verdict about that node.

@@ -144,7 +144,7 @@ func nodeRow(n yr.NodeView) []any {
 			other[name] = v
 		}
 	}
-	return []any{n.ID, n.Address, role, n.State, used(yr.CPU), used(yr.Memory), pairs(other), n.Workers,
+	return []any{n.ID, n.Address, role, n.State.String(), used(yr.CPU), used(yr.Memory), pairs(other), n.Workers,
 		size(n.Store.Live) + "/" + size(n.Store.Capacity), n.Version, n.Reason}
 }
 

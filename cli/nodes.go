@@ -29,7 +29,7 @@ func listNodes(ctx context.Context, c *client.Client, _ client.Filter, out *Outp
 	nodes, rows := make([]listedNode, len(views)), make([][]any, len(views))
 	for i, n := range views {
 		nodes[i].NodeView, rows[i] = n, nodeRow(n)
-		if n.State != "draining" {
+		if !n.State.IsDraining() {
 			continue
 		}
 		page, err := c.DrainBlockers(ctx, n.ID)
@@ -172,7 +172,7 @@ func masterRow(m httpapi.MasterView) []any {
 	if m.Leader {
 		role = "leader"
 	}
-	return []any{m.Node, m.Address, role, m.State, m.Reason}
+	return []any{m.Node, m.Address, role, m.State.String(), m.Reason}
 }
 
 // AddMaster says how another machine becomes a master: by starting as one.

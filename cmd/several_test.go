@@ -89,7 +89,7 @@ func names(t *testing.T, f *session.File) string {
 	}
 	var list []string
 	for _, n := range decode[[]yr.NodeView](t, r.out) {
-		list = append(list, string(n.ID)+" "+n.State)
+		list = append(list, string(n.ID)+" "+n.State.String())
 	}
 	slices.Sort(list)
 	return strings.Join(list, ", ")
@@ -308,7 +308,7 @@ func TestThreeMasters(t *testing.T) {
 			}
 			leaders, list := 0, []string{}
 			for _, m := range decode[[]httpapi.MasterView](t, r.out) {
-				list = append(list, string(m.Node)+" "+m.State)
+				list = append(list, string(m.Node)+" "+m.State.String())
 				if m.Leader {
 					leaders++
 				}

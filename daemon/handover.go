@@ -142,7 +142,7 @@ func (d *Daemon) confirmDrain(ctx context.Context, begun bool) error {
 	switch {
 	case len(nodes) == 0 && !begun:
 		return errLastNode
-	case !slices.ContainsFunc(nodes, func(n yr.NodeView) bool { return n.State == "ready" || n.State == "cordoned" }):
+	case !slices.ContainsFunc(nodes, func(n yr.NodeView) bool { return n.State.KeepsWork() }):
 		return errOthersStop
 	case begun || d.client.Draining().Draining:
 		return nil

@@ -55,7 +55,7 @@ func (d *Daemon) reconcileAsLeader(ctx context.Context, known []cluster.Master) 
 	nodes, err := m.voters.Reconcile(ctx, known)
 	var addresses []string
 	for _, n := range nodes {
-		if n.Master && n.State != cluster.NodeLeft {
+		if n.Master && n.Life() != yr.NodeLeft {
 			addresses = append(addresses, n.Address)
 		}
 	}
@@ -63,7 +63,7 @@ func (d *Daemon) reconcileAsLeader(ctx context.Context, known []cluster.Master) 
 		m.list.Store(&addresses)
 	}
 	for _, n := range nodes {
-		if n.State == cluster.NodeLeft && m.revived[n.ID] < n.Incarnation {
+		if n.Life() == yr.NodeLeft && m.revived[n.ID] < n.Incarnation {
 			m.revived[n.ID] = n.Incarnation
 			d.recover(ctx, n) // takes over the work that outlives the node
 		}

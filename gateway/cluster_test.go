@@ -79,7 +79,7 @@ func (m *members) RemoveMaster(_ context.Context, node yr.Node) error {
 }
 func (m *members) Backup(_ context.Context, w io.Writer, _ bool) error { return m.backup(w) }
 func (m *members) Masters(context.Context) ([]httpapi.MasterView, error) {
-	return []httpapi.MasterView{{Node: "n1", Leader: true, State: "ready"}}, nil
+	return []httpapi.MasterView{{Node: "n1", Leader: true, State: yr.NodeReady}}, nil
 }
 
 func (m *members) done() []string {
@@ -198,9 +198,9 @@ func TestNodesThatDoNotAnswerAreNamed(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = hangs.Close() })
 	m.nodes = append(m.nodes,
-		yr.NodeView{ID: "gone", Address: dead.Addr().String(), State: "ready", Tag: "ggg"},
-		yr.NodeView{ID: "hangs", Address: hangs.Addr().String(), State: "ready", Tag: "hhh"},
-		yr.NodeView{ID: "lost", Address: dead.Addr().String(), State: "lost", Reason: "it was not heard of for 5 s"})
+		yr.NodeView{ID: "gone", Address: dead.Addr().String(), State: yr.NodeReady, Tag: "ggg"},
+		yr.NodeView{ID: "hangs", Address: hangs.Addr().String(), State: yr.NodeReady, Tag: "hhh"},
+		yr.NodeView{ID: "lost", Address: dead.Addr().String(), State: yr.NodeLost, Reason: "it was not heard of for 5 s"})
 	require.NoError(t, dead.Close())
 	for i, n := range nodes {
 		n.source.instances = []yr.InstanceView{{ID: born(i, 1), Class: "C"}}
@@ -240,7 +240,7 @@ func TestNodesThatDoNotAnswerAreNamed(t *testing.T) {
 
 func TestWhyAsksTheNodeThatKnows(t *testing.T) {
 	nodes, m := several(t)
-	m.nodes[2].State, m.nodes[2].Reason = "cordoned", "it gets no new work"
+	m.nodes[2].State, m.nodes[2].Reason = yr.NodeCordoned, "it gets no new work"
 	for i, n := range nodes {
 		n.source.known = map[string]yr.Explanation{
 			born(i, 7).String():                {Kind: "call", State: "queued", Reason: "waits on " + string(n.source.view.ID)},
@@ -410,7 +410,7 @@ func TestMastersAndBackupsAreTheLeadersBusiness(t *testing.T) {
 	n, ctx := nodes[2], t.Context()
 	page, err := n.unix.Masters(ctx)
 	require.NoError(t, err)
-	require.Equal(t, []httpapi.MasterView{{Node: "n1", Leader: true, State: "ready"}}, page.Items)
+	require.Equal(t, []httpapi.MasterView{{Node: "n1", Leader: true, State: yr.NodeReady}}, page.Items)
 	require.NoError(t, n.unix.RemoveMaster(ctx, "n2"))
 	require.NoError(t, n.unix.Leave(ctx))
 	require.Equal(t, []string{"remove n2", "leave"}, m.done())
@@ -496,7 +496,7 @@ func TestPeersAskWithoutTheToken(t *testing.T) {
 			}
 			o.Source.(*node).view.ID = name
 		}))
-		m.nodes = append(m.nodes, yr.NodeView{ID: name, Address: "bus-of-" + string(name) + ":1", State: "ready"})
+		m.nodes = append(m.nodes, yr.NodeView{ID: name, Address: "bus-of-" + string(name) + ":1", State: yr.NodeReady})
 	}
 	nodes[1].source.instances = []yr.InstanceView{{ID: born(1, 1), Class: "C"}}
 	page, err := nodes[0].unix.Instances(t.Context(), client.Filter{})

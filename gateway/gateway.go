@@ -262,7 +262,7 @@ func (i informed) Nodes(ctx context.Context) ([]yr.NodeView, error) {
 	for at := range nodes {
 		if n := &nodes[at]; n.ID == own.ID {
 			n.Capacity, n.Available, n.Workers, n.Store = own.Capacity, own.Available, own.Workers, own.Store
-			if n.State == "ready" {
+			if n.State.AcceptsWork() {
 				n.Reason = ""
 			}
 		}

@@ -102,7 +102,7 @@ func open(t *testing.T, change func(*gateway.Options)) *fixture {
 	dir := t.TempDir()
 	f := &fixture{
 		source: &node{view: yr.NodeView{
-			ID: "n1", Address: "10.0.0.1", State: "ready", Workers: 2, Master: true,
+			ID: "n1", Address: "10.0.0.1", State: yr.NodeReady, Workers: 2, Master: true,
 			Capacity:  map[string]float64{yr.CPU: 4000, yr.Memory: 8192, "ssd": 1},
 			Available: map[string]float64{yr.CPU: 3500, yr.Memory: 8192, "ssd": 1},
 			Store:     yr.StoreView{Segments: 4, Objects: 9},

@@ -14,7 +14,7 @@ import (
 type Usage struct {
 	scheduler.Node // Available includes the resources of idle workers
 
-	Status     string // as in `yr nodes`, or "left"
+	Status     yr.NodeState
 	Reason     string
 	Silent     bool      // it is unreachable, and sends no heartbeats
 	ReportedAt time.Time // zero until it has told this leader what it offers
@@ -25,7 +25,7 @@ type Usage struct {
 
 // Alive is false for a node that is silent, is lost or has left, and for the zero value.
 func (u *Usage) Alive() bool {
-	return !u.Silent && u.Status != "" && u.Status != "lost" && u.Status != "left"
+	return !u.Silent && u.Status.IsMember()
 }
 
 // Nodes is the leader's table of nodes.

@@ -159,7 +159,7 @@ func (m *Memory) targets(ctx context.Context) []yr.NodeView {
 	ctx, cancel := context.WithTimeout(ctx, m.Settings.Timeout)
 	defer cancel()
 	nodes, _ := m.Nodes(ctx) // without a leader there are no targets
-	nodes = slices.DeleteFunc(nodes, func(n yr.NodeView) bool { return n.ID == m.Node || n.State != "ready" })
+	nodes = slices.DeleteFunc(nodes, func(n yr.NodeView) bool { return n.ID == m.Node || !n.State.AcceptsWork() })
 	slices.SortFunc(nodes, func(a, b yr.NodeView) int {
 		byPool := cmp.Compare(a.Labels[yr.PoolLabel], b.Labels[yr.PoolLabel])
 		return cmp.Or(byPool, cmp.Compare(usage(a.Store), usage(b.Store)))

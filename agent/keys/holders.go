@@ -126,9 +126,9 @@ func (n *Node) updateHolders() {
 		h.generation = max(h.generation, nodes[i].Since)
 		switch {
 		case p == nil:
-		case nodes[i].State == "draining":
+		case nodes[i].State.IsDraining():
 			h.draining[p.tag] = true
-		case supported && nodes[i].State != "keyless":
+		case supported && nodes[i].State != yr.NodeKeyless:
 			h.eligible = append(h.eligible, p)
 		}
 	}

@@ -268,7 +268,7 @@ func (t *Table) Staying() (nodes []yr.Node) {
 		return nil
 	}
 	for i := range t.slots.Nodes {
-		if node := &t.slots.Nodes[i]; node.ID != "" && node.ID != t.loop.Node && node.State != "draining" && !node.Unreachable() {
+		if node := &t.slots.Nodes[i]; node.ID != "" && node.ID != t.loop.Node && !node.State.IsDraining() && !node.Unreachable() {
 			nodes = append(nodes, node.ID)
 		}
 	}

@@ -89,9 +89,9 @@ func (l *lab) living() (list []yr.SlotNode) {
 	defer l.mu.Unlock()
 	for _, name := range []yr.Node{"a", "b", "c", "d", "e"} {
 		if n := l.nodes[name]; n != nil && !l.dead[name] {
-			state := slots.Ready
+			state := yr.NodeReady
 			if l.drained[name] {
-				state = slots.Draining
+				state = yr.NodeDraining
 			}
 			list = append(list, yr.SlotNode{ID: name, Tag: n.tag, Incarnation: 1 + l.life[name], State: state})
 		}

@@ -17,7 +17,7 @@ func (n *Node) setPermanent(members []yr.SlotNode) {
 		if m.Tag == n.opt.Tag {
 			n.temporary = m.Temporary
 		}
-		if m.State == "ready" && !m.Temporary {
+		if m.State.AcceptsWork() && !m.Temporary {
 			n.permanent = append(n.permanent, m)
 		}
 	}

@@ -58,7 +58,7 @@ func (n *Node[W]) Map(m *yr.SlotMap, incarnation uint64) {
 	for i := range m.Nodes {
 		switch at := &m.Nodes[i]; {
 		case at.ID == "", at.Unreachable():
-		case at.State == "draining":
+		case at.State.IsDraining():
 			l.tags[at.Tag], l.temporary[at.Tag] = true, at.Temporary
 		case at.Tag != n.tag:
 			l.hasTargets = true

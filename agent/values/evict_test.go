@@ -107,7 +107,7 @@ func TestValuesOfANodeThatLeavesAreTakenOver(t *testing.T) {
 	delete(n.copied, unread) // as long as the link is broken
 
 	leaves := both
-	leaves.Version, leaves.Nodes = 3, []yr.SlotNode{m.Nodes[0], {ID: "n2", Tag: other, Incarnation: 1, State: "draining"}}
+	leaves.Version, leaves.Nodes = 3, []yr.SlotNode{m.Nodes[0], {ID: "n2", Tag: other, Incarnation: 1, State: yr.NodeDraining}}
 	n.Map(&leaves, 1)
 	n.pass("all but one are here", func() bool { return n.Kept() == 20 })
 	require.Equal(t, unread, n.object("default", "k7"))

@@ -160,7 +160,7 @@ func workers(v yr.DataView, nodes []yr.NodeView) []nodeView {
 	}
 	for _, n := range nodes {
 		known := slices.ContainsFunc(v.Workers, func(w yr.DataWorkerView) bool { return w.Node == n.ID })
-		if n.State == "lost" && !known {
+		if n.State.HasEnded() && !known {
 			list = append(list, nodeView{n.Address, "UNHEALTHY", "FAILED", []string{}})
 		}
 	}

@@ -39,7 +39,7 @@ func TestWorkersAndRoutes(t *testing.T) {
 		{Node: "b", Address: "b:1", Health: "DRAINING", State: "LEAVING", Ranges: []string{"(4294967295,2147483647]"}},
 		{Node: "a", Address: "a:1", Health: "HEALTHY", State: "ACTIVE", Ranges: []string{"(2147483647,4294967295]"}},
 	}}
-	nodes := []yr.NodeView{{ID: "b", Address: "b:1", State: "lost"}, {ID: "a", Address: "a:1", State: "ready"}, {ID: "d", Address: "d:1", State: "lost"}}
+	nodes := []yr.NodeView{{ID: "b", Address: "b:1", State: yr.NodeLost}, {ID: "a", Address: "a:1", State: yr.NodeReady}, {ID: "d", Address: "d:1", State: yr.NodeLost}}
 	require.Equal(t, []nodeView{
 		{"a:1", "HEALTHY", "ACTIVE", []string{"(2147483647,4294967295]"}},
 		{"b:1", "DRAINING", "LEAVING", []string{"(4294967295,2147483647]"}},

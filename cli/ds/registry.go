@@ -25,7 +25,7 @@ func (q *Query) members(ctx context.Context) (addresses []string, token string, 
 	}
 	nodes, err := c.Nodes().List(ctx)
 	for _, n := range nodes {
-		if n.State == cluster.NodeAlive && !n.Unreachable {
+		if n.Life().IsReachable() {
 			addresses = append(addresses, n.Address)
 		}
 	}

@@ -123,7 +123,7 @@ func (a *API) giveUp(w http.ResponseWriter, r *http.Request) {
 		httpapi.Fail(w, err)
 		return
 	}
-	httpapi.JSON(w, map[string]string{"node": node, "state": yr.NodeLost})
+	httpapi.JSON(w, map[string]string{"node": node, "state": yr.NodeLost.String()})
 }
 
 func (a *API) cordon(cordoned bool) http.HandlerFunc {

@@ -46,7 +46,7 @@ func (a *API) why(w http.ResponseWriter, r *http.Request) {
 // explainNode joins what the cluster knows of a node, whether it gets work above
 // all, with what the node says of itself, if it answers.
 func explainNode(n yr.NodeView, own yr.Explanation, silent error) yr.Explanation {
-	e := yr.Explanation{ID: string(n.ID), Kind: "node", Node: own.Node, State: n.State, Reason: n.Reason, Trail: own.Trail}
+	e := yr.Explanation{ID: string(n.ID), Kind: "node", Node: own.Node, State: n.State.String(), Reason: n.Reason, Trail: own.Trail}
 	switch {
 	case silent != nil && e.Reason == "":
 		e.Reason = "it does not say more itself: " + silent.Error()

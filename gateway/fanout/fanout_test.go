@@ -35,7 +35,7 @@ func crowd(tb testing.TB, n int, answer http.HandlerFunc) (f *Fan, nodes []yr.No
 	}))
 	tb.Cleanup(server.Close)
 	for i := range n {
-		nodes = append(nodes, yr.NodeView{ID: yr.Node(fmt.Sprintf("n%04d", i)), Address: fmt.Sprintf("n%04d:1", i), State: "ready"})
+		nodes = append(nodes, yr.NodeView{ID: yr.Node(fmt.Sprintf("n%04d", i)), Address: fmt.Sprintf("n%04d:1", i), State: yr.NodeReady})
 	}
 	f = New(Options{
 		Self: "n0000", Nodes: func(context.Context) ([]yr.NodeView, error) { return nodes, nil },
@@ -105,7 +105,7 @@ func TestHowLongNodesThatHangDelayAnAnswer(t *testing.T) {
 }
 
 func TestNodesAreFound(t *testing.T) {
-	list := []yr.NodeView{{ID: "a", Tag: "aaa"}, {ID: "b", Tag: "bbb", State: "lost"}, {ID: "old"}}
+	list := []yr.NodeView{{ID: "a", Tag: "aaa"}, {ID: "b", Tag: "bbb", State: yr.NodeLost}, {ID: "old"}}
 	var broken error
 	f := New(Options{Self: "a", Nodes: func(context.Context) ([]yr.NodeView, error) { return list, broken }})
 	home, ok := f.Home(t.Context(), "bbbxxxxxx00000000001")

@@ -19,11 +19,11 @@ type Endpoint struct {
 
 // MasterView shows a master.
 type MasterView struct {
-	Node    yr.Node `json:"node"`
-	Address string  `json:"address"`
-	Leader  bool    `json:"leader"`
-	State   string  `json:"state"`            // "ready", "joining", "lost"
-	Reason  string  `json:"reason,omitempty"` // of a state other than ready
+	Node    yr.Node      `json:"node"`
+	Address string       `json:"address"`
+	Leader  bool         `json:"leader"`
+	State   yr.NodeState `json:"state"`
+	Reason  string       `json:"reason,omitempty"` // of a state other than ready
 }
 
 // The times that a caller may choose for draining and evicting.

@@ -89,7 +89,7 @@ func (s *Scheduler) agents(w http.ResponseWriter, r *http.Request) {
 	}
 	list := make([]agent, len(nodes))
 	for i, n := range nodes {
-		list[i] = agent{AgentID: string(n.ID), NodeID: string(n.ID), Address: n.Address, Status: n.State, Capacity: n.Capacity}
+		list[i] = agent{AgentID: string(n.ID), NodeID: string(n.ID), Address: n.Address, Status: n.State.String(), Capacity: n.Capacity}
 	}
 	httpapi.JSON(w, struct {
 		Count  int     `json:"count"`

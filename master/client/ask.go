@@ -182,7 +182,7 @@ func nodeView(m *masterpb.NodeState) (yr.NodeView, error) {
 	}
 	v := yr.NodeView{
 		ID: yr.Node(machine.GetId()), Tag: machine.GetTag(), Address: machine.GetAddress(), Version: machine.GetVersion(),
-		Master: machine.GetMaster(), Leader: m.GetLeader(), State: m.GetState(), Reason: m.GetReason(), Silent: m.GetSilent(),
+		Master: machine.GetMaster(), Leader: m.GetLeader(), State: yr.NodeStateNamed(m.GetState()), Reason: m.GetReason(), Silent: m.GetSilent(),
 		Capacity: capacity.Floats(), Available: available.Floats(), Labels: make(map[string]string),
 		Workers: int(load.GetWorkers()), Store: codec.StoreView(load.GetStore()), Started: codec.Time(machine.GetStartedUnixMs()),
 	}

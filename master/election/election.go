@@ -247,7 +247,7 @@ func MemberOf(nodes *cluster.Nodes, node yr.Node, identity string) func(context.
 		}
 		anyone := false
 		for _, r := range records {
-			if r.State == cluster.NodeAlive && !r.Unreachable {
+			if r.Life().IsReachable() {
 				if anyone = true; r.ID == node && r.Identity == identity {
 					return true, nil
 				}

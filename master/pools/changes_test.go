@@ -57,7 +57,7 @@ func TestEmptyingDrainsAndAShutdownDoesNot(t *testing.T) {
 		name := w.join()
 		w.want(1)
 		require.NoError(t, w.change(t, yr.PoolEmpty, "p", nil))
-		assert.Equal(t, "draining", w.nodes[name].Status)
+		assert.Equal(t, yr.NodeDraining, w.nodes[name].Status)
 		assert.Len(t, w.machines, 1)
 		require.NoError(t, w.change(t, yr.PoolShutdown, "", nil))
 		w.sleep(3 * time.Second)

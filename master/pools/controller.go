@@ -211,7 +211,7 @@ func unmanagedInput(usage map[yr.Node]master.Usage, machines map[yr.Node]*machin
 	for _, id := range slices.Sorted(maps.Keys(usage)) {
 		u := usage[id]
 		in.Demand = append(in.Demand, u.Demand...)
-		if machines[id] != nil || u.Status != "ready" {
+		if machines[id] != nil || !u.Status.AcceptsWork() {
 			continue
 		}
 		if u.ReportedAt.IsZero() { // it may have room, which its first report will tell

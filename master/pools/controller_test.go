@@ -88,7 +88,7 @@ func (w *world) want(workers int) {
 func (w *world) join() yr.Node {
 	w.sleep(time.Second)
 	name := w.started[0]
-	w.nodes[name] = master.Usage{Node: autoscale.EmptyNode(&w.pool.Pool, name), Status: "ready", ReportedAt: time.Now(), IdleFor: time.Hour}
+	w.nodes[name] = master.Usage{Node: autoscale.EmptyNode(&w.pool.Pool, name), Status: yr.NodeReady, ReportedAt: time.Now(), IdleFor: time.Hour}
 	w.want(0)
 	w.sleep(time.Second)
 	return name
@@ -96,7 +96,7 @@ func (w *world) join() yr.Node {
 
 func (w *world) setStatus(name yr.Node, status string) {
 	u := w.nodes[name]
-	u.Status = status
+	u.Status = yr.NodeStateNamed(status)
 	w.nodes[name] = u
 }
 
@@ -139,7 +139,7 @@ func (w *world) List(context.Context) (listed map[yr.Node]provider.Machine, err 
 func (w *world) Usage() (all map[yr.Node]master.Usage) {
 	w.locked(func() {
 		all = maps.Clone(w.nodes)
-		all["master"] = master.Usage{Status: "ready", ReportedAt: time.Now(), Demand: w.demand}
+		all["master"] = master.Usage{Status: yr.NodeReady, ReportedAt: time.Now(), Demand: w.demand}
 	})
 	return all
 }
@@ -226,7 +226,7 @@ func TestANodeWithoutItsPoolsResourcesIsAFailure(t *testing.T) {
 		w.pool.Resources = yr.Resources{yr.CPU: 500}
 		name := w.join()
 		assert.Contains(t, w.Views()[0].Problem, "joined without CPU=1")
-		assert.Equal(t, "draining", w.nodes[name].Status)
+		assert.Equal(t, yr.NodeDraining, w.nodes[name].Status)
 	})
 }
 
@@ -239,7 +239,7 @@ func TestAMachineStaysUntilItIsDrainedAndItsProviderHasStoppedIt(t *testing.T) {
 
 		w.want(1)
 		w.sleep(time.Second)
-		assert.Equal(t, "ready", w.nodes[name].Status)
+		assert.Equal(t, yr.NodeReady, w.nodes[name].Status)
 		assert.Len(t, w.started, 1)
 
 		w.want(0)

@@ -34,8 +34,8 @@ func (t *term) keptBy(m *machine, decided string) string {
 	switch {
 	case p == nil || m.State != running || !m.unavailableAt.IsZero():
 		return ""
-	case u.Status != "ready":
-		return "its state " + u.Status
+	case !u.Status.AcceptsWork():
+		return "its state " + u.Status.String()
 	case u.IdleFor < p.IdleTime && u.Held.UsedBy != "":
 		return u.Held.UsedBy
 	case min(u.IdleFor, time.Since(m.neededAt)) < p.IdleTime:

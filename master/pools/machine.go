@@ -113,7 +113,7 @@ func (t *term) observe(m *machine) {
 	if u.Alive() {
 		m.aliveAt = time.Now()
 	}
-	if m.State == starting || m.State == running && u.Alive() && u.Status != "draining" {
+	if m.State == starting || m.State == running && u.Alive() && !u.Status.IsDraining() {
 		m.unavailableAt = time.Time{}
 	} else if m.unavailableAt.IsZero() {
 		m.unavailableAt = time.Now()
@@ -127,14 +127,14 @@ func (t *term) observe(m *machine) {
 	switch {
 	case m.State == gone:
 	case p == nil:
-		if u.Status == "" && time.Since(m.aliveAt) > lostTimeout {
+		if !u.Status.IsKnown() && time.Since(m.aliveAt) > lostTimeout {
 			t.change(m, gone, "its pool is not configured, and the cluster has forgotten its node")
 		}
 	case t.shuttingDown() && m.State != stopping:
 		t.change(m, stopping, "the cluster is being stopped")
 	case m.State == starting:
 		t.observeStart(p, m, &u)
-	case u.Status == "drained" && !m.Drained:
+	case u.Status.IsDrained() && !m.Drained:
 		m.Drained = true
 		t.change(m, stopping, "it is drained")
 	case u.Alive():
@@ -146,7 +146,7 @@ func (t *term) observe(m *machine) {
 		if m.absent && !m.busy && !m.stopAt.IsZero() {
 			t.forget(m, &u)
 		}
-	case u.Status != "lost":
+	case u.Status != yr.NodeLost:
 		t.change(m, stopping, "its node has left")
 	case m.absent, m.ended, time.Since(m.aliveAt) > lostTimeout:
 		t.change(m, stopping, "its node is lost")
@@ -188,7 +188,7 @@ func (p *pool) lackingOn(u *master.Usage) string {
 
 // forget drops a machine that its provider no longer has. A drained node that was switched off is not shown as lost.
 func (t *term) forget(m *machine, u *master.Usage) {
-	if m.Drained && u.Status == "lost" && t.nodes.Forget(m.name) != nil {
+	if m.Drained && u.Status == yr.NodeLost && t.nodes.Forget(m.name) != nil {
 		return
 	}
 	t.change(m, gone, "")
@@ -204,9 +204,9 @@ func (m *machine) asNode(u master.Usage) autoscale.Node {
 		n.State, n.IdleFor = autoscale.Starting, time.Since(m.neededAt)
 	case m.State == draining && u.Alive():
 		n.State = autoscale.Draining
-	case u.Alive() && u.Status == "draining":
+	case u.Alive() && u.Status.IsDraining():
 		n.State = autoscale.Leaving
-	case m.State != running || u.Status != "ready":
+	case m.State != running || !u.Status.AcceptsWork():
 	case u.ReportedAt.IsZero(): // the leader or the node's daemon is new
 		n.State = autoscale.Starting
 	default:
@@ -228,8 +228,8 @@ func (t *term) act(ctx context.Context, m *machine) error {
 		err := t.nodes.Evict(ctx, m.name)
 		m.evicted, m.stopAt = err == nil, time.Now().Add(2*master.ReportEvery)
 		return err
-	case u.Status == "draining" && !m.evicted:
-	case u.Alive() && u.Status != "drained" && !m.evicted:
+	case u.Status.IsDraining() && !m.evicted:
+	case u.Alive() && !u.Status.IsDrained() && !m.evicted:
 		return t.nodes.SetDraining(ctx, m.name, true)
 	case m.State == stopping && !m.busy && !time.Now().Before(m.stopAt):
 		t.stop(ctx, p, m)

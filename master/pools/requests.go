@@ -149,7 +149,7 @@ func (t *term) listInterval(p *pool) time.Duration {
 		return retry.Delay(firstBackoff, lastBackoff, p.listFailures)
 	}
 	for _, m := range t.machines {
-		if m.Pool == p.Name && (m.State == starting || m.State == stopping || t.usage[m.name].Status == "lost" || t.usage[m.name].Silent) {
+		if m.Pool == p.Name && (m.State == starting || m.State == stopping || t.usage[m.name].Status == yr.NodeLost || t.usage[m.name].Silent) {
 			return quickList
 		}
 	}

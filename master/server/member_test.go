@@ -164,7 +164,7 @@ func TestCordonDrainEvict(t *testing.T) {
 		require.NoError(t, <-ended)
 		nodes, err := a.Nodes(t.Context())
 		require.NoError(t, err)
-		require.Equal(t, "drained", nodes[1].State)
+		require.Equal(t, yr.NodeDrained, nodes[1].State)
 
 		b.setLoad(master.Load{Available: cpus(3)})
 		pass(time.Second)
@@ -176,7 +176,7 @@ func TestCordonDrainEvict(t *testing.T) {
 		require.Equal(t, yr.DeadlineExceeded, yr.CodeOf(err), "%v", err)
 		nodes, err = a.Nodes(t.Context())
 		require.NoError(t, err)
-		require.Equal(t, "cordoned", nodes[1].State)
+		require.Equal(t, yr.NodeCordoned, nodes[1].State)
 
 		go func() { ended <- a.Evict(t.Context(), "b") }()
 		pass(2 * time.Second)

@@ -95,7 +95,7 @@ func (n ledNodes) Forget(node yr.Node) error {
 	n.server.mu.Lock()
 	record, _ := n.server.table.Record(node)
 	n.server.mu.Unlock()
-	if record.State == cluster.NodeAlive {
+	if record.Life().IsMember() {
 		return yr.E("forget node", yr.Communication, "node %s has not been declared dead yet", node)
 	}
 	return n.server.forget(n.reign, table.Overdue{ID: node, Incarnation: record.Incarnation})

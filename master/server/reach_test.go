@@ -9,7 +9,6 @@ import (
 
 	"yr/master"
 	"yr/master/client"
-	"yr/master/slots"
 	"yr/master/table"
 	"yr/pkg/yr"
 	"yr/scheduler"
@@ -30,7 +29,7 @@ func requireSecondNode(t *testing.T, a *node, state, reason string) {
 	t.Helper()
 	nodes, err := a.Nodes(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, state, nodes[1].State)
+	require.Equal(t, state, nodes[1].State.String())
 	require.Contains(t, nodes[1].Reason, reason)
 	require.Equal(t, state == "ready", len(a.Sample()) == 1)
 	plan, _, err := a.Schedule(t.Context(), scheduler.Request{ID: yr.NewID(), Need: yr.Resources{yr.CPU: yr.Amount(1000)}})
@@ -78,14 +77,14 @@ func TestAnUnreachableNodeGetsNoWorkAndKeepsRunning(t *testing.T) {
 			pass(untilNoticed)
 			requireSecondNode(t, a, "unreachable", "b:22773")
 			require.Contains(t, b.Unreachable(), "the leader at "+leader)
-			require.Equal(t, slots.Keyless, a.Slots().Nodes[1].State)
+			require.Equal(t, yr.NodeKeyless, a.Slots().Nodes[1].State)
 		}
 
 		w.firewall("b", false)
 		pass(3 * time.Second)
 		requireSecondNode(t, a, "ready", "")
 		require.Empty(t, b.Unreachable())
-		require.Equal(t, slots.Ready, a.Slots().Nodes[1].State)
+		require.Equal(t, yr.NodeReady, a.Slots().Nodes[1].State)
 		require.Empty(t, b.told())
 	})
 }

@@ -196,7 +196,7 @@ func (s *Server) takeOver(r *reign) (last storedSlots, err error) {
 	s.mu.Unlock()
 	s.options.Log.Info().Uint64("epoch", r.epoch).Int("nodes", len(records)).Msg("this master leads")
 	for _, record := range records {
-		if record.State == cluster.NodeDead || record.Unreachable {
+		if record.Life().HasFailed() {
 			s.mourn(r, record)
 		}
 	}
@@ -274,7 +274,7 @@ func (s *Server) write(ctx context.Context, r *reign, f func(context.Context) (c
 	defer s.mu.Unlock()
 	if s.reign == r {
 		s.table.Apply(time.Now(), record)
-		r.replanSlots(record.State != cluster.NodeAlive || record.Incarnation > 1 || record.Outages > 0)
+		r.replanSlots(!record.Life().IsMember() || record.Incarnation > 1 || record.Outages > 0)
 	}
 	return record, nil
 }

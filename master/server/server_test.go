@@ -79,7 +79,7 @@ func TestJoinAndAsk(t *testing.T) {
 		nodes, err := b.Nodes(t.Context())
 		require.NoError(t, err)
 		require.Len(t, nodes, 2)
-		require.Equal(t, "ready", nodes[0].State)
+		require.Equal(t, yr.NodeReady, nodes[0].State)
 		require.Equal(t, map[string]string{"NODE_ID": "a", master.LabelNoKeys: "true"}, nodes[0].Labels)
 	})
 }

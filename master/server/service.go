@@ -294,7 +294,7 @@ func (s *Server) Nodes(ctx context.Context, q *masterpb.NodesRequest) (*masterpb
 		for _, e := range page {
 			e.Load.Demand = nil // it could make a page too large
 			answer.Nodes = append(answer.Nodes, &masterpb.NodeState{
-				Machine: codec.Machine(machineOf(e.NodeRecord)), Incarnation: e.Incarnation, State: e.Status, Reason: e.Reason,
+				Machine: codec.Machine(machineOf(e.NodeRecord)), Incarnation: e.Incarnation, State: e.Status.String(), Reason: e.Reason,
 				Load: codec.Load(e.Load), Leader: e.ID == s.options.Node, Silent: e.Silent,
 			})
 		}
@@ -350,7 +350,7 @@ func (s *Server) gone(node yr.Node) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	record, known := s.table.Record(node)
-	return known && record.State != cluster.NodeAlive
+	return known && !record.Life().IsMember()
 }
 
 func (s *Server) restrain(ctx context.Context, r *reign, node yr.Node, change func(cluster.Restraint) cluster.Restraint) error {

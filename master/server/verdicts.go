@@ -69,7 +69,7 @@ func (s *Server) giveUp(ctx context.Context, r *reign, node yr.Node, reason stri
 	case reports:
 		return yr.E("give up", yr.ParamInvalid,
 			"node %q has sent a heartbeat in the last seconds; stop it there, or wait until it is unreachable", node)
-	case record.State != cluster.NodeAlive:
+	case !record.Life().IsMember():
 		return nil
 	}
 	return s.declare(ctx, r, table.Overdue{ID: node, Incarnation: record.Incarnation, Dead: true, Revision: record.Revision}, reason)

@@ -6,14 +6,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"yr/master/slots"
 	"yr/pkg/yr"
 )
 
 func (h *history) toggleReachable(id yr.Node) {
 	h.change(id, func(n *yr.SlotNode) {
 		if n.Unreachable() {
-			n.State = slots.Ready
+			n.State = yr.NodeReady
 		} else {
 			n.State, n.Outages = yr.NodeUnreachable, n.Outages+1
 		}

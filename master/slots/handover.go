@@ -9,7 +9,7 @@ import (
 // HasSuccessor reports whether another node could take the slots of this one.
 func HasSuccessor(m *yr.SlotMap, node yr.Node) bool {
 	return m != nil && slices.ContainsFunc(m.Nodes, func(n yr.SlotNode) bool {
-		return n.ID != "" && n.ID != node && !yields(n.State) && !n.Unreachable()
+		return n.ID != "" && n.ID != node && n.State.MayHoldKeys()
 	})
 }
 

@@ -150,9 +150,9 @@ func TestWhateverHappens(t *testing.T) {
 			case event == 1:
 				k.change(id, func(n *yr.SlotNode) { n.Incarnation++ })
 			case event == 2:
-				k.change(id, func(n *yr.SlotNode) { n.State = slots.Draining })
+				k.change(id, func(n *yr.SlotNode) { n.State = yr.NodeDraining })
 			case event == 3:
-				k.change(id, func(n *yr.SlotNode) { n.State = slots.Ready })
+				k.change(id, func(n *yr.SlotNode) { n.State = yr.NodeReady })
 			case event == 4 && k.m != nil:
 				k.report(some, false)
 			case k.m != nil:

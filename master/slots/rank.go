@@ -65,7 +65,7 @@ func (p *Planner) substitute(slot int, home, replica uint16) uint16 {
 func contenders(nodes []yr.SlotNode, yielding bool) []contender {
 	field := make([]contender, 0, len(nodes))
 	for i, n := range nodes {
-		if n.ID == "" || n.Unreachable() || yields(n.State) && !yielding {
+		if n.ID == "" || n.Unreachable() || n.State.YieldsKeys() && !yielding {
 			continue
 		}
 		h := fnv.New64a()

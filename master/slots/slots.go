@@ -11,17 +11,6 @@ import (
 	"yr/pkg/yr"
 )
 
-// The states of a node. All but one that drains may have slots.
-const (
-	Starting = "starting" // it takes no clients yet
-	Ready    = "ready"
-	Draining = "draining"
-	Keyless  = "keyless" // it serves the cluster and has no memory for keys
-)
-
-// yields reports whether a node in that state has slots only while nobody else can.
-func yields(state string) bool { return state == Draining || state == Keyless }
-
 // Moving bounds the slots that change their replica, or change their home, for no better
 // reason than that others would be the right ones: so many, or MovingEach for each
 // node if that is more. Copies that are missing altogether are made all at once.
@@ -190,8 +179,8 @@ func (s *step) seat(living []yr.SlotNode, blank map[yr.Node]bool) {
 		if n.Returned = s.Nodes[i].Returned; hasReturned(&s.Nodes[i], &n) {
 			n.Returned = s.Version
 		}
-		if s.fates[i] == same && n.State == Starting && s.Nodes[i].State == Ready {
-			n.State = Ready // a new leader has not heard of it yet
+		if s.fates[i] == same && n.State == yr.NodeStarting && s.Nodes[i].State == yr.NodeReady {
+			n.State = yr.NodeReady // a new leader has not heard of it yet
 		}
 		if n.Since = s.Nodes[i].Since; n != s.Nodes[i] {
 			s.occupy(i, n)
@@ -269,7 +258,7 @@ func (s *step) move(slot int, home, replica uint16) {
 	}
 }
 
-func (s *step) barred(i uint16) bool { return yields(s.Nodes[i].State) }
+func (s *step) barred(i uint16) bool { return s.Nodes[i].State.YieldsKeys() }
 
 // Released reports whether a node that is being emptied has given up its slots, as
 // far as there is anybody to take them.

@@ -22,7 +22,7 @@ type history struct {
 
 func (h *history) join(ids ...yr.Node) {
 	for _, id := range ids {
-		h.living = append(h.living, yr.SlotNode{ID: id, Incarnation: 1, State: slots.Ready})
+		h.living = append(h.living, yr.SlotNode{ID: id, Incarnation: 1, State: yr.NodeReady})
 	}
 }
 
@@ -234,15 +234,15 @@ func TestADrainingNodeGivesItsSlotsUp(t *testing.T) {
 	h.join("a", "b", "c")
 	h.settle()
 	before := h.m
-	h.change("b", func(n *yr.SlotNode) { n.State = "draining" })
+	h.change("b", func(n *yr.SlotNode) { n.State = yr.NodeDraining })
 	h.step()
 	require.False(t, slots.Released(h.m, "b"))
 	h.settle()
 	require.True(t, slots.Released(h.m, "b"))
 	require.Equal(t, before.Born, h.m.Born)
 
-	h.change("a", func(n *yr.SlotNode) { n.State = "draining" })
-	h.change("c", func(n *yr.SlotNode) { n.State = "draining" })
+	h.change("a", func(n *yr.SlotNode) { n.State = yr.NodeDraining })
+	h.change("c", func(n *yr.SlotNode) { n.State = yr.NodeDraining })
 	h.settle()
 	require.Equal(t, yr.Slots, h.homes()["a"]+h.homes()["b"]+h.homes()["c"], "a node that leaves is better than none")
 	require.True(t, slots.Released(h.m, "a"), "nobody is there to take them")
@@ -270,18 +270,18 @@ func BenchmarkNext(b *testing.B) {
 func TestARingAsToolsShowIt(t *testing.T) {
 	h := &history{t: t}
 	h.join("a")
-	h.change("a", func(n *yr.SlotNode) { n.Address, n.HostID, n.State = "h1:31501", "rack-7", slots.Starting })
+	h.change("a", func(n *yr.SlotNode) { n.Address, n.HostID, n.State = "h1:31501", "rack-7", yr.NodeStarting })
 	h.settle()
 	require.Equal(t, yr.DataView{Version: 1, Unreplicated: yr.Slots, Workers: []yr.DataWorkerView{{
 		Address: "h1:31501", Node: "a", HostID: "rack-7", Lifecycle: "start", Health: "STARTING", State: "JOINING", Ranges: []string{"[0,4294967295]"},
 	}}}, slots.View(h.m))
 
-	h.change("a", func(n *yr.SlotNode) { n.State = slots.Ready })
+	h.change("a", func(n *yr.SlotNode) { n.State = yr.NodeReady })
 	h.join("b")
 	h.settle()
 	require.Zero(t, slots.View(h.m).Unreplicated)
-	h.change("a", func(n *yr.SlotNode) { n.State = slots.Starting }) // as a new leader believes
-	h.change("b", func(n *yr.SlotNode) { n.State = slots.Draining })
+	h.change("a", func(n *yr.SlotNode) { n.State = yr.NodeStarting }) // as a new leader believes
+	h.change("b", func(n *yr.SlotNode) { n.State = yr.NodeDraining })
 	h.step()
 	v := slots.View(h.m)
 	require.Equal(t, []string{"exiting", "ready"}, []string{v.Workers[0].Lifecycle, v.Workers[1].Lifecycle})

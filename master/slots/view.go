@@ -31,7 +31,7 @@ func View(m *yr.SlotMap) yr.DataView {
 		}
 	}
 	for i, n := range m.Nodes {
-		if n.ID == "" || n.State == Keyless && ranges[i] == nil {
+		if n.ID == "" || n.State == yr.NodeKeyless && ranges[i] == nil {
 			continue
 		}
 		w := yr.DataWorkerView{Address: n.Address, Node: n.ID, HostID: n.HostID, Ranges: ranges[i], State: "ACTIVE"}
@@ -39,11 +39,11 @@ func View(m *yr.SlotMap) yr.DataView {
 			w.Ranges, w.State = []string{}, "JOINING"
 		}
 		switch n.State {
-		case Starting:
+		case yr.NodeStarting:
 			w.Lifecycle, w.Health, w.State = "start", "STARTING", "JOINING"
 		case yr.NodeUnreachable:
 			w.Lifecycle, w.Health = "timeout", "UNHEALTHY"
-		case Draining, Keyless:
+		case yr.NodeDraining, yr.NodeKeyless:
 			w.Lifecycle, w.Health, w.State = "exiting", "DRAINING", "LEAVING"
 		default:
 			w.Lifecycle, w.Health = "ready", "HEALTHY"

@@ -3,7 +3,6 @@ package table
 import (
 	"fmt"
 
-	"yr/pkg/cluster"
 	"yr/pkg/yr"
 )
 
@@ -16,7 +15,7 @@ func (t *Table) Check() error {
 		switch {
 		case !n.alive || n.index != i || t.cluster.Node(i).ID != n.ID || t.nodes[n.ID] != n:
 			return fmt.Errorf("node %s is at place %d of the living and says %d", n.ID, i, n.index)
-		case n.State != cluster.NodeAlive:
+		case !n.Life().IsMember():
 			return fmt.Errorf("node %s lives and the registry knows better", n.ID)
 		case t.cluster.Node(i).Cordoned != n.unschedulable():
 			return fmt.Errorf("the scheduler has another opinion about the cordon of node %s", n.ID)

@@ -22,7 +22,7 @@ const MaxPage = 500
 type Entry struct {
 	cluster.NodeRecord
 	Load   master.Load
-	Status string // "ready", "cordoned", "draining", "drained", "unreachable", "stalled", "lost"
+	Status yr.NodeState
 	Reason string // of a status other than "ready"
 	Silent bool   // see yr.NodeView
 }
@@ -32,7 +32,7 @@ type Entry struct {
 func (t *Table) List(now time.Time, m *yr.SlotMap, after yr.Node, limit int) (page []Entry, more bool) {
 	ids := make([]yr.Node, 0, len(t.nodes))
 	for id, n := range t.nodes {
-		if id > after && n.State != cluster.NodeLeft {
+		if id > after && n.Life() != yr.NodeLeft {
 			ids = append(ids, id)
 		}
 	}
@@ -57,27 +57,27 @@ func (t *Table) entry(now time.Time, m *yr.SlotMap, n *node) Entry {
 		e.Status, e.Reason = yr.NodeUnreachable, t.describeSilence(now, n)
 	case !n.alive:
 		e.Load = master.Load{}
-		e.Status, e.Reason = "lost", n.fate()
+		e.Status, e.Reason = yr.NodeLost, n.fate()
 	case t.Drained(n.ID, m):
-		e.Status, e.Reason = "drained", "nothing runs here; uncordon it, or take it away"
+		e.Status, e.Reason = yr.NodeDrained, "nothing runs here; uncordon it, or take it away"
 	case n.drain.empty:
-		e.Status, e.Reason = "draining", "its key slots are moving to other nodes"
+		e.Status, e.Reason = yr.NodeDraining, "its key slots are moving to other nodes"
 	case n.Restraint.Evicted:
-		e.Status, e.Reason = "draining", "what still runs here is being ended"
+		e.Status, e.Reason = yr.NodeDraining, "what still runs here is being ended"
 	case n.Restraint.Drain > 0 && left > 0:
-		e.Status, e.Reason = "draining", fmt.Sprintf("what runs here has %s to end", left)
+		e.Status, e.Reason = yr.NodeDraining, fmt.Sprintf("what runs here has %s to end", left)
 	case n.Restraint.Drain > 0:
-		e.Status, e.Reason = "draining", "it gets no new work and becomes empty"
+		e.Status, e.Reason = yr.NodeDraining, "it gets no new work and becomes empty"
 	case n.unreachable():
-		e.Status, e.Reason = "unreachable", n.reach.reason
+		e.Status, e.Reason = yr.NodeUnreachable, n.reach.reason
 	case n.load.DiskStalled:
-		e.Status, e.Reason = "stalled", "its disk does not respond; it gets no new work until the disk does"
+		e.Status, e.Reason = yr.NodeStalled, "its disk does not respond; it gets no new work until the disk does"
 	case n.Restraint.Cordoned:
-		e.Status, e.Reason = "cordoned", "it gets no new work until it is uncordoned"
+		e.Status, e.Reason = yr.NodeCordoned, "it gets no new work until it is uncordoned"
 	case !n.reported:
-		e.Status, e.Reason = "ready", "it has not reported to this leader yet"
+		e.Status, e.Reason = yr.NodeReady, "it has not reported to this leader yet"
 	default:
-		e.Status = "ready"
+		e.Status = yr.NodeReady
 	}
 	return e
 }
@@ -87,10 +87,10 @@ func (t *Table) entry(now time.Time, m *yr.SlotMap, n *node) Entry {
 func (t *Table) Members() []yr.SlotNode {
 	members := make([]yr.SlotNode, 0, len(t.live))
 	for _, n := range t.nodes {
-		if n.State != cluster.NodeAlive {
+		if !n.Life().IsMember() {
 			continue
 		}
-		m := yr.SlotNode{ID: n.ID, Tag: yr.Tag(n.Tag), Address: n.Address, Incarnation: n.Incarnation, State: slots.Ready}
+		m := yr.SlotNode{ID: n.ID, Tag: yr.Tag(n.Tag), Address: n.Address, Incarnation: n.Incarnation, State: yr.NodeReady}
 		m.Temporary = yr.IsTemporary(n.Labels)
 		if ids := n.Labels[HostID]; len(ids) > 0 {
 			m.HostID = ids[0]
@@ -102,13 +102,13 @@ func (t *Table) Members() []yr.SlotNode {
 		case n.Unreachable:
 			m.State = yr.NodeUnreachable
 		case len(n.Labels[master.LabelNoKeys]) > 0:
-			m.State = slots.Keyless
+			m.State = yr.NodeKeyless
 		case n.Restraint.Drain > 0:
-			m.State = slots.Draining
+			m.State = yr.NodeDraining
 		case n.unreachable(): // unlike in a drain, no node tries to fetch its large values
-			m.State = slots.Keyless
+			m.State = yr.NodeKeyless
 		case !n.reported:
-			m.State = slots.Starting
+			m.State = yr.NodeStarting
 		}
 		members = append(members, m)
 	}
@@ -119,7 +119,7 @@ func (t *Table) Members() []yr.SlotNode {
 // HasVersion reports whether a member runs a minor version, such as "0.1".
 func (t *Table) HasVersion(minor string) bool {
 	for _, n := range t.nodes {
-		if n.State == cluster.NodeAlive && strings.HasPrefix(strings.TrimPrefix(n.Version, "v"), minor+".") {
+		if n.Life().IsMember() && strings.HasPrefix(strings.TrimPrefix(n.Version, "v"), minor+".") {
 			return true
 		}
 	}
@@ -139,7 +139,7 @@ func (t *Table) Addresses(limit int) []string {
 // Member is the record of a node that belongs to the cluster now.
 func (t *Table) Member(id yr.Node) (cluster.NodeRecord, error) {
 	n := t.nodes[id]
-	if n == nil || n.State != cluster.NodeAlive {
+	if n == nil || !n.Life().IsMember() {
 		return cluster.NodeRecord{}, yr.E("node", yr.ParamInvalid, "there is no node %q in this cluster; `yr status` lists them", id)
 	}
 	return n.NodeRecord, nil
@@ -158,7 +158,7 @@ func (t *Table) Record(id yr.Node) (cluster.NodeRecord, bool) {
 // It checks the key slots again, because a node's map may be stale and nodes up to 0.1.0 do not count slots.
 func (t *Table) Drained(id yr.Node, m *yr.SlotMap) bool {
 	n := t.nodes[id]
-	return (n == nil || n.State != cluster.NodeAlive || n.drain.empty) && slots.Released(m, id)
+	return (n == nil || !n.Life().IsMember() || n.drain.empty) && slots.Released(m, id)
 }
 
 // SetDrainDeadline records until when a caller waits for the drain of a node.
@@ -171,7 +171,7 @@ func (t *Table) SetDrainDeadline(id yr.Node, until time.Time) {
 // WithIdentity returns the living nodes whose data directory has that identity.
 func (t *Table) WithIdentity(identity string) (records []cluster.NodeRecord) {
 	for _, n := range t.nodes {
-		if n.Identity == identity && n.State == cluster.NodeAlive {
+		if n.Identity == identity && n.Life().IsMember() {
 			records = append(records, n.NodeRecord)
 		}
 	}

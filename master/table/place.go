@@ -10,7 +10,6 @@ import (
 
 	"yr/master"
 	"yr/master/internal/codec"
-	"yr/pkg/cluster"
 	"yr/pkg/yr"
 	"yr/scheduler"
 )
@@ -199,7 +198,7 @@ func (t *Table) Locate(id yr.Node, tag yr.Tag) (encoded []byte, reason string) {
 	switch {
 	case n == nil:
 		return nil, what + " is not of this cluster, or was forgotten"
-	case n.State == cluster.NodeAlive:
+	case n.Life().IsMember():
 		return t.encode(n), ""
 	}
 	return nil, fmt.Sprintf("node %q (%s) %s", n.ID, yr.Tag(n.Tag), n.fate())
@@ -207,7 +206,7 @@ func (t *Table) Locate(id yr.Node, tag yr.Tag) (encoded []byte, reason string) {
 
 // fate says what became of a node that is no member.
 func (n *node) fate() string {
-	if n.State == cluster.NodeLeft {
+	if n.Life() == yr.NodeLeft {
 		return "left the cluster at " + n.Since.Format(time.RFC3339)
 	}
 	return "was declared dead at " + n.Since.Format(time.RFC3339)

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"yr/master"
-	"yr/pkg/cluster"
 	"yr/pkg/yr"
 )
 
@@ -29,7 +28,7 @@ const (
 func (t *Table) Report(now time.Time, id yr.Node, incarnation uint64, load master.Load) Standing {
 	n := t.nodes[id]
 	switch {
-	case n == nil || n.Incarnation != incarnation || n.State != cluster.NodeAlive:
+	case n == nil || n.Incarnation != incarnation || !n.Life().IsMember():
 		return Dead
 	case !n.alive:
 		return Dying
@@ -50,7 +49,7 @@ func (t *Table) Report(now time.Time, id yr.Node, incarnation uint64, load maste
 func (t *Table) Forgettable(now time.Time) []Overdue {
 	var old []Overdue
 	for _, n := range t.nodes {
-		if n.State != cluster.NodeAlive && now.Sub(n.heard) >= ForgetAfter {
+		if !n.Life().IsMember() && now.Sub(n.heard) >= ForgetAfter {
 			old = append(old, Overdue{ID: n.ID, Incarnation: n.Incarnation, Silent: now.Sub(n.heard)})
 		}
 	}
@@ -67,7 +66,7 @@ func (t *Table) Heard(id yr.Node) bool {
 // Followed reports whether every member has reported since, apart from those that were declared unreachable.
 func (t *Table) Followed(since time.Time) bool {
 	for _, n := range t.nodes {
-		if n.State == cluster.NodeAlive && !n.Unreachable && (!n.alive || n.spoke.Before(since)) {
+		if n.Life().IsReachable() && (!n.alive || n.spoke.Before(since)) {
 			return false
 		}
 	}

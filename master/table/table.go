@@ -166,7 +166,7 @@ func (t *Table) Apply(now time.Time, r cluster.NodeRecord) {
 		n.drain = drain{until: now.Add(r.Restraint.Drain)}
 	}
 	switch {
-	case r.State != cluster.NodeAlive:
+	case !r.Life().IsMember():
 		t.retire(n)
 		n.heard = now
 		t.mourn(r, r.Incarnation)
@@ -184,7 +184,7 @@ func (t *Table) Apply(now time.Time, r cluster.NodeRecord) {
 // Forget removes a node that is no member.
 func (t *Table) Forget(id yr.Node, incarnation uint64) {
 	n := t.nodes[id]
-	if n == nil || n.Incarnation != incarnation || n.State == cluster.NodeAlive {
+	if n == nil || n.Incarnation != incarnation || n.Life().IsMember() {
 		return
 	}
 	delete(t.nodes, id)

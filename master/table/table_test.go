@@ -11,7 +11,6 @@ import (
 
 	"yr/master"
 	"yr/master/internal/codec"
-	"yr/master/slots"
 	"yr/master/table"
 	"yr/pkg/cluster"
 	"yr/pkg/yr"
@@ -373,11 +372,11 @@ func TestLocalFirst(t *testing.T) {
 func TestCordonAndDrain(t *testing.T) {
 	w := newWorld(t)
 	r := w.join("a")
-	keys := &yr.SlotMap{Nodes: []yr.SlotNode{{ID: "b", State: slots.Ready}, {ID: "a", State: slots.Draining}}}
+	keys := &yr.SlotMap{Nodes: []yr.SlotNode{{ID: "b", State: yr.NodeReady}, {ID: "a", State: yr.NodeDraining}}}
 	keys.Replica[7] = 1
 	status := func() string {
 		page, _ := w.List(w.now, keys, "", 0)
-		return page[0].Status
+		return page[0].Status.String()
 	}
 	require.Equal(t, "ready", status())
 	r.Restraint = cluster.Restraint{Cordoned: true}
@@ -522,7 +521,7 @@ func TestListInPages(t *testing.T) {
 		var page []table.Entry
 		page, more = w.List(w.now, nil, after, 2)
 		for _, e := range page {
-			got = append(got, string(e.ID)+" "+e.Status)
+			got = append(got, string(e.ID)+" "+e.Status.String())
 			after = e.ID
 		}
 	}

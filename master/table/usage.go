@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"yr/master"
-	"yr/pkg/cluster"
 	"yr/pkg/yr"
 	"yr/scheduler"
 )
@@ -31,8 +30,8 @@ func (t *Table) Usage(now time.Time, m *yr.SlotMap) map[yr.Node]master.Usage {
 		if n.reported {
 			u.ReportedAt = n.spoke
 		}
-		if n.State == cluster.NodeLeft {
-			u.Status = "left"
+		if n.Life() == yr.NodeLeft {
+			u.Status = yr.NodeLeft
 		}
 		all[id] = u
 	}

@@ -58,7 +58,9 @@ func (t *Table) Expire(now time.Time) (overdue []Overdue) {
 	}
 	hasOneVerdict := len(silent) > 0 && t.hasMemberWithOneVerdict()
 	for _, n := range silent {
-		dead := !now.Before(t.deadAt(n)) || hasOneVerdict && !n.Unreachable || t.isReplaced(n)
+		timedOut := !now.Before(t.deadAt(n))
+		cannotBeUnreachable := hasOneVerdict && !n.Unreachable // a member of 0.3 would misread that state
+		dead := timedOut || cannotBeUnreachable || t.isReplaced(n)
 		if dead || !n.Unreachable {
 			overdue = append(overdue, Overdue{n.ID, n.Incarnation, now.Sub(n.heard), dead, n.Revision})
 		}
@@ -67,7 +69,7 @@ func (t *Table) Expire(now time.Time) (overdue []Overdue) {
 }
 
 // silent reports whether a node is a member that is unreachable, or is about to be declared so.
-func (n *node) silent() bool { return n.State == cluster.NodeAlive && !n.alive }
+func (n *node) silent() bool { return n.Life().IsMember() && !n.alive }
 
 func (t *Table) silentNodes() (silent []*node) {
 	for _, n := range t.nodes {
@@ -96,7 +98,7 @@ func (t *Table) isReplaced(silent *node) bool {
 
 func (t *Table) hasMemberWithOneVerdict() bool {
 	for _, n := range t.nodes {
-		if n.State == cluster.NodeAlive && !master.KnowsUnreachable(n.Version) {
+		if n.Life().IsMember() && !master.KnowsUnreachable(n.Version) {
 			return true
 		}
 	}

@@ -45,7 +45,7 @@ func (w *world) requireStates(want ...string) {
 	var states []string
 	page, _ := w.List(w.now, nil, "", 0)
 	for _, e := range page {
-		states = append(states, e.Status)
+		states = append(states, e.Status.String())
 	}
 	require.Equal(w.t, want, states)
 }

@@ -14,8 +14,8 @@ type View struct {
 	Node    yr.Node
 	Address string
 	Leader  bool
-	State   string // "ready", "joining", "stalled", "unreachable" or "lost"
-	Reason  string // explains a state other than "ready"
+	State   yr.NodeState // ready, joining, or one that has failed
+	Reason  string       // explains a state other than "ready"
 }
 
 // Count returns the number of members that vote.
@@ -41,21 +41,21 @@ func Find(members []engine.Member, node yr.Node) (engine.Member, bool) {
 func Views(nodes []yr.NodeView, members []engine.Member) (views []View) {
 	for _, m := range members {
 		if !slices.ContainsFunc(nodes, func(n yr.NodeView) bool { return n.ID == m.Node }) {
-			nodes = append(nodes, yr.NodeView{ID: m.Node, Address: m.Address, State: "lost", Reason: "it was stopped, or is long gone"})
+			nodes = append(nodes, yr.NodeView{ID: m.Node, Address: m.Address, State: yr.NodeLost, Reason: "it was stopped, or is long gone"})
 		}
 	}
 	for _, n := range nodes {
 		member, isMember := Find(members, n.ID)
-		v := View{Node: n.ID, Address: n.Address, Leader: n.Leader, State: "ready"}
+		v := View{Node: n.ID, Address: n.Address, Leader: n.Leader, State: yr.NodeReady}
 		switch {
 		case !isMember && (!n.Master || n.Down()):
 			continue
-		case n.State == "lost", n.State == "stalled", n.State == "unreachable":
+		case n.State.HasFailed():
 			v.State, v.Reason = n.State, n.Reason
 		case isMember && !member.Voter && IsSpare(nodes, members, n.ID):
-			v.State, v.Reason = "joining", "it has a copy of the data, and votes when one more master joins"
+			v.State, v.Reason = yr.NodeJoining, "it has a copy of the data, and votes when one more master joins"
 		case !member.Voter:
-			v.State, v.Reason = "joining", "it does not vote yet"
+			v.State, v.Reason = yr.NodeJoining, "it does not vote yet"
 		}
 		views = append(views, v)
 	}
@@ -77,7 +77,7 @@ func checkRemoval(masters []View, members []engine.Member, node yr.Node) error {
 	}
 	left, running := Count(members)-1, 0
 	for _, v := range masters {
-		if v.Node != node && v.State == "ready" {
+		if v.Node != node && v.State == yr.NodeReady {
 			running++
 		}
 	}

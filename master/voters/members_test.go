@@ -13,7 +13,7 @@ func TestRemovalMustLeaveARunningMajority(t *testing.T) {
 	members := []engine.Member{{Node: "a", Voter: true}, {Node: "b", Voter: true}, {Node: "lost", Voter: true}, {Node: "learner"}}
 	var nodes []yr.NodeView
 	for _, id := range []yr.Node{"a", "b", "learner"} {
-		nodes = append(nodes, yr.NodeView{ID: id, Master: true, State: "ready"})
+		nodes = append(nodes, yr.NodeView{ID: id, Master: true, State: yr.NodeReady})
 	}
 	views := Views(nodes, members)
 	require.True(t, IsSpare(nodes, members, "learner"))
@@ -25,9 +25,9 @@ func TestRemovalMustLeaveARunningMajority(t *testing.T) {
 
 func TestAStalledMasterDoesNotCountForARemoval(t *testing.T) {
 	members := []engine.Member{{Node: "a", Voter: true}, {Node: "b", Voter: true}, {Node: "c", Voter: true}}
-	nodes := []yr.NodeView{{ID: "a", State: "ready"}, {ID: "b", State: "ready"}, {ID: "c", State: "stalled"}}
+	nodes := []yr.NodeView{{ID: "a", State: yr.NodeReady}, {ID: "b", State: yr.NodeReady}, {ID: "c", State: yr.NodeStalled}}
 	views := Views(nodes, members)
-	require.Equal(t, "stalled", views[2].State)
+	require.Equal(t, yr.NodeStalled, views[2].State)
 	require.Error(t, checkRemoval(views, members, "a"))
 	require.NoError(t, checkRemoval(views, members, "c"))
 }

@@ -64,7 +64,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, known []cluster.Master) ([]c
 	var learners []cluster.NodeRecord
 	var errs []error
 	for _, n := range nodes {
-		if !n.Master || n.State != cluster.NodeAlive || n.Unreachable {
+		if !n.Master || !n.Life().IsReachable() {
 			continue
 		}
 		// The registry names a master before the records do, so a master that it does not name has never voted.

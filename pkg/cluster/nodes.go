@@ -11,14 +11,14 @@ import (
 	"yr/pkg/yr"
 )
 
-// A NodeState says whether a node counts.
-type NodeState string
+// A StoredState is the part of a yr.NodeState that the registry keeps. Other packages ask NodeRecord.Life.
+type StoredState string
 
 // The states of a node. Only the leader changes them.
 const (
-	NodeAlive NodeState = "alive"
-	NodeDead  NodeState = "dead" // fenced: not heard of for too long
-	NodeLeft  NodeState = "left" // said goodbye
+	NodeAlive StoredState = "alive"
+	NodeDead  StoredState = "dead" // fenced: not heard of for too long
+	NodeLeft  StoredState = "left" // said goodbye
 )
 
 // NodeRecord is what the cluster knows of a node for good. What changes by the
@@ -46,13 +46,28 @@ type NodeRecord struct {
 	Unreachable bool            `json:"unreachable,omitempty"` // only of NodeAlive: it is silent, and has no authority
 	Outages     uint64          `json:"outages,omitempty"`     // how often this incarnation was declared unreachable
 
-	State     NodeState `json:"state"`
-	Since     time.Time `json:"since"` // of State, by the leader's clock
-	Restraint Restraint `json:"restraint"`
+	State     StoredState `json:"state"`
+	Since     time.Time   `json:"since"` // of State, by the leader's clock
+	Restraint Restraint   `json:"restraint"`
 
 	// Revision is the registry's when the record was written: of two records, of
 	// the same node or not, the one with the higher is newer.
 	Revision int64 `json:"-"`
+}
+
+// Life returns what the record says of the node: ready, unreachable, lost or left. The leader's table knows more.
+func (r *NodeRecord) Life() yr.NodeState {
+	switch {
+	case r.State == NodeAlive && r.Unreachable:
+		return yr.NodeUnreachable
+	case r.State == NodeAlive:
+		return yr.NodeReady
+	case r.State == NodeDead:
+		return yr.NodeLost
+	case r.State == NodeLeft:
+		return yr.NodeLeft
+	}
+	return yr.NodeState{}
 }
 
 // Restraint keeps work away from a node. It outlives masters, and restarts and
@@ -304,7 +319,7 @@ func (n *Nodes) load(ctx context.Context, key string, into any) (revision int64,
 	return entry.Revision, decode(key, entry.Value, into)
 }
 
-func (r *NodeRecord) become(s NodeState, now time.Time) (changed bool) {
+func (r *NodeRecord) become(s StoredState, now time.Time) (changed bool) {
 	if r.State == s {
 		return false
 	}

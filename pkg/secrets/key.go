@@ -163,7 +163,7 @@ func (s *Store) awaitedNode(ctx context.Context, prefix string, nodes []yr.NodeV
 	last := s.renewed.Load()
 	renew := last == nil || time.Since(*last) > renewInterval
 	for _, n := range nodes {
-		if n.ID == s.opt.Node || n.State == "lost" || able[n.ID] || awaited[n.ID] && !renew {
+		if n.ID == s.opt.Node || n.State.HasEnded() || able[n.ID] || awaited[n.ID] && !renew {
 			continue
 		}
 		if _, err := s.Store.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: prefix + string(n.ID), TTL: awaitedTTL}}}); err != nil {

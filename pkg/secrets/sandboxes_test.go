@@ -21,7 +21,9 @@ var sandboxKeys = []string{
 func TestSandboxesAreEncryptedOnceNoNodeRuns030(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b atomic.Pointer[yr.NodeView]
-		setB := func(version, state string) { b.Store(&yr.NodeView{ID: "b", Version: version, State: state}) }
+		setB := func(version, state string) {
+			b.Store(&yr.NodeView{ID: "b", Version: version, State: yr.NodeStateNamed(state)})
+		}
 		setB("0.3.0", "ready")
 		o := nodeOf(t)
 		o.Nodes = func(context.Context) ([]yr.NodeView, error) { return []yr.NodeView{*b.Load()}, nil }

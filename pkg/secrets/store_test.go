@@ -77,7 +77,7 @@ func TestEveryWayOfReadingDecrypts(t *testing.T) {
 }
 
 func TestRecordsStayPlainUntilTheLastNodeIsUpgraded(t *testing.T) {
-	o := nodeOf(t, yr.NodeView{ID: "a"}, yr.NodeView{ID: "b"}, yr.NodeView{ID: "c", State: "lost"})
+	o := nodeOf(t, yr.NodeView{ID: "a"}, yr.NodeView{ID: "b"}, yr.NodeView{ID: "c", State: yr.NodeLost})
 	a := open(t, o)
 	lease, err := a.Grant(t.Context(), time.Hour)
 	require.NoError(t, err)
@@ -98,7 +98,7 @@ func TestAnOldNodeMayRestart(t *testing.T) {
 	o := nodeOf(t, nodes...)
 	put(t, open(t, o), function, password)
 
-	nodes[1].State = "lost"
+	nodes[1].State = yr.NodeLost
 	a := open(t, o)
 	require.Equal(t, password, get(t, o.Records, function))
 

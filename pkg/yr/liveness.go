@@ -28,12 +28,6 @@ func (t NodeTimeouts) Or(other NodeTimeouts) NodeTimeouts {
 	return t
 }
 
-// The states of a silent node, in a NodeView. A SlotNode can have the first.
-const (
-	NodeUnreachable = "unreachable"
-	NodeLost        = "lost" // it is dead
-)
-
 // Down reports whether a node is dead or sends no heartbeats, so that no request should wait for it.
 func (n *NodeView) Down() bool { return n.State == NodeLost || n.Silent }
 

@@ -110,9 +110,9 @@ type SlotNode struct {
 	Tag         Tag
 	Address     string
 	Incarnation uint64
-	State       string // "starting", "ready", "draining", "keyless", "unreachable"
-	HostID      string // of its machine, for clients that look for a worker beside them; often ""
-	Since       uint64 // the version in which anything of this changed
+	State       NodeState // starting, ready, draining, keyless or unreachable
+	HostID      string    // of its machine, for clients that look for a worker beside them; often ""
+	Since       uint64    // the version in which anything of this changed
 
 	Timeouts NodeTimeouts // zero if the node or the leader is older than version 0.4
 	Outages  uint64       // how often this incarnation was declared unreachable

@@ -85,7 +85,7 @@ func byPreference(a, b *node) int {
 }
 
 func readyNodes(views []yr.NodeView, instances []yr.InstanceView, minimums map[string]int) (nodes []*node) {
-	views = slices.DeleteFunc(slices.Clone(views), func(v yr.NodeView) bool { return v.State != "ready" })
+	views = slices.DeleteFunc(slices.Clone(views), func(v yr.NodeView) bool { return !v.State.AcceptsWork() })
 	movable, counted := map[yr.Node][]yr.InstanceView{}, map[string]int{}
 	for _, in := range instances {
 		if in.Movable {

@@ -20,7 +20,7 @@ type cluster struct {
 // with adds a node with instances of so many cores. Negative ones cannot move.
 func (c *cluster) with(pool string, cores ...float64) *cluster {
 	n := yr.NodeView{
-		ID: yr.Node(fmt.Sprint(len(c.nodes))), State: "ready", Labels: map[string]string{yr.PoolLabel: pool},
+		ID: yr.Node(fmt.Sprint(len(c.nodes))), State: yr.NodeReady, Labels: map[string]string{yr.PoolLabel: pool},
 		Capacity: map[string]float64{"CPU": 8}, Available: map[string]float64{"CPU": 8},
 	}
 	for _, size := range cores {
@@ -63,7 +63,7 @@ func (c *cluster) settle(t *testing.T) (used []float64) {
 func TestWhereInstancesEndUp(t *testing.T) {
 	of := func(pool string, cores ...float64) *cluster { return new(cluster).with(pool, cores...) }
 	cordoned := of("", 2, 2).with("")
-	cordoned.nodes[1].State = "cordoned"
+	cordoned.nodes[1].State = yr.NodeCordoned
 	for name, row := range map[string]struct {
 		*cluster
 		want []float64

@@ -274,7 +274,7 @@ func whole(nodes []*Node) (bool, string) {
 		for _, v := range views {
 			state += fmt.Sprintf(" %s=%s", v.ID, v.State)
 			leader = leader || v.Leader
-			if v.State == "ready" {
+			if v.State.AcceptsWork() {
 				ready = append(ready, string(v.ID))
 			}
 		}
@@ -297,7 +297,7 @@ func (c *Computer) Leader() *Node {
 				continue
 			}
 			for _, v := range views {
-				if v.Leader && v.State == "ready" {
+				if v.Leader && v.State.AcceptsWork() {
 					leader = c.Node(string(v.ID))
 					return leader != nil, "a leader that is none of the nodes: " + string(v.ID)
 				}
@@ -394,7 +394,7 @@ func (c *Computer) State(of *Node, state string) {
 			views, err := n.Views()
 			for _, v := range views {
 				if string(v.ID) == of.Name {
-					return v.State == state, fmt.Sprintf("%s sees it as %s %s", n.Name, v.State, v.Reason)
+					return v.State.String() == state, fmt.Sprintf("%s sees it as %s %s", n.Name, v.State, v.Reason)
 				}
 			}
 			return false, fmt.Sprintf("%s does not see it: %v", n.Name, err)

@@ -183,7 +183,7 @@ func (s *soak) giveUp() {
 		return down, fmt.Sprint(views, err)
 	})
 	s.operate(operator, "give-up", gone.Name)
-	s.State(gone, yr.NodeLost)
+	s.State(gone, "lost")
 	time.Sleep(s.seconds(2, 8))
 	s.start(gone)
 	s.settle()

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/gateway/httpapi"
+	"yr/pkg/yr"
 	"yr/test/harness"
 )
 
@@ -61,7 +62,7 @@ func mastersAre(t *testing.T, at *harness.Node, want ...string) {
 		}
 		var ready []string
 		for _, v := range views {
-			if v.State == "ready" {
+			if v.State == yr.NodeReady {
 				ready = append(ready, string(v.Node))
 			}
 		}

@@ -117,7 +117,7 @@ func (m *manual) voters(at *harness.Node, want ...string) {
 	require.NoError(m.t, json.Unmarshal([]byte(at.MustYr("masters", "list", "-o", "json")), &views))
 	var ready []string
 	for _, v := range views {
-		if v.State == "ready" {
+		if v.State == yr.NodeReady {
 			ready = append(ready, string(v.Node))
 		}
 	}

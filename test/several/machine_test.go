@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"yr/pkg/yr"
 	"yr/test/harness"
 	"yr/test/harness/fault"
 	"yr/test/harness/lab"
@@ -216,7 +217,7 @@ func cordoned(at, node *harness.Node) bool {
 	}
 	for _, v := range views {
 		if string(v.ID) == node.Name {
-			return v.State == "cordoned"
+			return v.State == yr.NodeCordoned
 		}
 	}
 	return false

@@ -176,7 +176,7 @@ func (s *simulation) leader() (*node, error) {
 	var leader *node
 	for _, n := range s.all() {
 		at := slices.IndexFunc(nodes.Items, func(v yr.NodeView) bool { return v.ID == n.name })
-		if at < 0 || nodes.Items[at].State != "ready" {
+		if at < 0 || nodes.Items[at].State != yr.NodeReady {
 			return nil, fmt.Errorf("node %s is not ready: %+v", n.name, nodes.Items[max(at, 0):at+1])
 		}
 		if nodes.Items[at].Leader {
@@ -217,7 +217,7 @@ func (s *simulation) health() error {
 	if err := s.outside.request(ctx, leader, http.MethodGet, "/yr/v1/masters", nil, &masters); err != nil {
 		return err
 	}
-	if len(masters.Items) != len(s.masters()) || slices.ContainsFunc(masters.Items, func(m httpapi.MasterView) bool { return m.State != "ready" }) {
+	if len(masters.Items) != len(s.masters()) || slices.ContainsFunc(masters.Items, func(m httpapi.MasterView) bool { return m.State != yr.NodeReady }) {
 		return fmt.Errorf("not all masters vote: %+v", masters.Items)
 	}
 	return nil

@@ -70,7 +70,7 @@ func (h *nodeHistory) die(incarnation uint64) {
 // inService reports whether a map has the daemon of a copy as a reachable member.
 func (c *slotCopy) inService(m *yr.SlotMap) bool {
 	return slices.ContainsFunc(m.Nodes, func(n yr.SlotNode) bool {
-		return n.ID == c.name && n.Incarnation == c.incarnation && n.State != "unreachable"
+		return n.ID == c.name && n.Incarnation == c.incarnation && n.State != yr.NodeUnreachable
 	})
 }
 

@@ -20,7 +20,7 @@ import (
 func (l *load) stateOf(n *node) string {
 	var nodes struct{ Items []yr.NodeView }
 	check(l.outside.request(context.Background(), n, http.MethodGet, "/yr/v1/nodes", nil, &nodes))
-	return nodes.Items[slices.IndexFunc(nodes.Items, func(v yr.NodeView) bool { return v.ID == n.name })].State
+	return nodes.Items[slices.IndexFunc(nodes.Items, func(v yr.NodeView) bool { return v.ID == n.name })].State.String()
 }
 
 func TestTheLeadersStalledDiskCostsOneMaster(t *testing.T) {

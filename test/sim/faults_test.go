@@ -229,7 +229,7 @@ func untilDead(begin func(*load, *node, *random) func()) func(*load, *node, *ran
 func (s *simulation) awaitUnreachable(n *node) *node {
 	for deadline := time.Now().Add(recoveryTimeout); time.Now().Before(deadline); time.Sleep(observeEvery) {
 		for _, other := range s.others(n) {
-			isUnreachable := func(member yr.SlotNode) bool { return member.ID == n.name && member.State == "unreachable" }
+			isUnreachable := func(member yr.SlotNode) bool { return member.ID == n.name && member.State == yr.NodeUnreachable }
 			if run := other.current().run; run.open.Load() && slices.ContainsFunc(run.Membership().Slots().Nodes, isUnreachable) {
 				return other
 			}

@@ -219,7 +219,7 @@ func TestKeySlotsAreDrainBlockers(t *testing.T) {
 			nodes, err := membership.Nodes(t.Context())
 			check(err)
 			got := nodes[slices.IndexFunc(nodes, func(n yr.NodeView) bool { return n.ID == draining.name })].State
-			if got != state || len(page.Items) != blockers || blockers > 0 && !strings.Contains(page.Items[0].What, "key slots") {
+			if got.String() != state || len(page.Items) != blockers || blockers > 0 && !strings.Contains(page.Items[0].What, "key slots") {
 				l.violationf("the node is %s with the blockers %v; want %s with %d for key slots", got, page.Items, state, blockers)
 			}
 		}

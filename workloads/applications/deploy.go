@@ -171,7 +171,7 @@ func (a *Applications) refuseNodes(ctx context.Context, id ID, tooOld *regexp.Re
 	defer cancel()
 	nodes, err := a.opt.Member.Nodes(ctx)
 	for _, n := range nodes {
-		if n.State != "lost" && tooOld.MatchString(n.Version) {
+		if !n.State.HasEnded() && tooOld.MatchString(n.Version) {
 			return id.errorf(yr.VersionMismatch, "node %s runs yr %s, and %s on all nodes; upgrade it", n.ID, n.Version, need)
 		}
 	}

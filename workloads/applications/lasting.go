@@ -87,7 +87,7 @@ func (r *rollout) chooseNode(ctx context.Context, nodes []yr.NodeView) error {
 	}
 	permanent := permanentNodes(nodes)
 	if r.next.Node == "" {
-		ready := slices.DeleteFunc(slices.Clone(permanent), func(n yr.NodeView) bool { return n.State != "ready" })
+		ready := slices.DeleteFunc(slices.Clone(permanent), func(n yr.NodeView) bool { return !n.State.AcceptsWork() })
 		if len(ready) == 0 {
 			return r.id.errorf(yr.ResourceConfigError, "lasting folders need a ready node that is in no pool; see `yr nodes`")
 		}

@@ -91,7 +91,7 @@ func couldHold(n core.NodeView, o *yr.InvokeOptions) bool {
 // permanentNodes returns the members of the cluster that are no machines of a pool.
 func permanentNodes(nodes []core.NodeView) []core.NodeView {
 	return slices.DeleteFunc(slices.Clone(nodes), func(n core.NodeView) bool {
-		return n.State == core.NodeLost || core.IsTemporary(n.Labels)
+		return n.State.HasEnded() || core.IsTemporary(n.Labels)
 	})
 }
 
@@ -100,6 +100,6 @@ func listNodes(ctx context.Context, m *ownership.Member) ([]core.NodeView, error
 	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
 	defer cancel()
 	nodes, err := m.Nodes(ctx)
-	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n core.NodeView) bool { return n.State == core.NodeLost })
+	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n core.NodeView) bool { return n.State.HasEnded() })
 	return nodes, core.Wrap("list the nodes", core.Communication, err)
 }

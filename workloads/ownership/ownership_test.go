@@ -130,7 +130,7 @@ func (h *history) nodes(context.Context) (views []yr.NodeView, _ error) {
 	defer h.mu.Unlock()
 	for _, m := range h.masters {
 		if m != nil && !m.Draining() {
-			views = append(views, yr.NodeView{ID: m.Node, Master: true, State: "ready"})
+			views = append(views, yr.NodeView{ID: m.Node, Master: true, State: yr.NodeReady})
 		}
 	}
 	return views, nil
@@ -202,7 +202,7 @@ func TestTheOnlyMasterKeepsItsKeysAndDelaysNoDrain(t *testing.T) {
 		require.NoError(t, records.Open(t.Context()))
 		defer records.Close(context.Background())
 		m := New(Options{Node: "a", Master: true, Records: records, Nodes: func(context.Context) ([]yr.NodeView, error) {
-			return []yr.NodeView{{ID: "b", State: "ready"}}, nil
+			return []yr.NodeView{{ID: "b", State: yr.NodeReady}}, nil
 		}})
 		require.NoError(t, m.Hold(t.Context(), Key{Name: "k"}, func(term context.Context, _ Owner) {
 			m.SetDraining(true)

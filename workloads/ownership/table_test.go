@@ -38,7 +38,7 @@ func testHandoverAtStop(t *testing.T, drained bool) {
 		tables, members := map[string]*ownership.Table[string]{}, map[string]*ownership.Member{}
 		for name, listener := range listeners {
 			m := ownership.New(ownership.Options{Node: yr.Node(name), Address: name, Records: records, Nodes: func(context.Context) ([]yr.NodeView, error) {
-				return []yr.NodeView{{ID: "new", Address: "new", State: "ready"}}, nil
+				return []yr.NodeView{{ID: "new", Address: "new", State: yr.NodeReady}}, nil
 			}})
 			require.NoError(t, m.Open(ctx))
 			defer m.Close(t.Context())

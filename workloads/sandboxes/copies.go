@@ -25,7 +25,7 @@ var versionWithoutChunks = regexp.MustCompile(`^v?0\.[0-3]\.`)
 // isUpgraded reports whether all nodes can read copies in chunkedFormat.
 func (s *Sandboxes) isUpgraded(ctx context.Context) (bool, error) {
 	nodes, err := s.opt.Nodes(ctx)
-	isOld := func(n core.NodeView) bool { return n.State != "lost" && versionWithoutChunks.MatchString(n.Version) }
+	isOld := func(n core.NodeView) bool { return !n.State.HasEnded() && versionWithoutChunks.MatchString(n.Version) }
 	return err == nil && !slices.ContainsFunc(nodes, isOld), err
 }
 

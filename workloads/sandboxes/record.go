@@ -269,7 +269,7 @@ func (s *Sandboxes) Recorded(ctx context.Context, tenant core.Tenant, id string)
 func findNode(nodes []core.NodeView, id core.Node) (_ core.NodeView, up bool) {
 	for _, n := range nodes {
 		if n.ID == id {
-			return n, n.State != "lost" && n.State != "unreachable"
+			return n, n.State.IsReachable()
 		}
 	}
 	return core.NodeView{}, false

@@ -245,7 +245,7 @@ func (o *opening) startWithDisk(ctx context.Context, r *record) (*record, error)
 	if err != nil {
 		return nil, err
 	}
-	if view, _ := findNode(nodes, r.Node); view.State == "cordoned" && r.State != Running {
+	if view, _ := findNode(nodes, r.Node); view.State == core.NodeCordoned && r.State != Running {
 		return nil, noRoom("its node " + string(r.Node) + " is cordoned, and no other has room")
 	}
 	return o.ask(ctx, r.Node, request{

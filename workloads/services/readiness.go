@@ -83,7 +83,7 @@ func (s *Services) checkNodesKnow(ctx context.Context, service *core.Service) er
 	}
 	nodes, err := s.opt.Member.Nodes(ctx)
 	for _, n := range nodes {
-		if n.State != core.NodeLost && versionWithoutHealthChecks.MatchString(n.Version) {
+		if !n.State.HasEnded() && versionWithoutHealthChecks.MatchString(n.Version) {
 			return LoadFailed.Errorf("node %s runs yr %s, and this health check needs 0.4.0 on all nodes; upgrade it", n.ID, n.Version)
 		}
 	}

@@ -118,7 +118,7 @@ func (h Handler) components(r *http.Request) (Components, error) {
 		u.add(n)
 		c.add(n)
 		if n.Down() {
-			u.Status = n.State
+			u.Status = n.State.String()
 		} else {
 			c.Components[u.Hostname] = []Unit{u}
 			u.Status = "healthy"

@@ -29,7 +29,7 @@ func Slots(m *yr.SlotMap, base uint64) *masterpb.SlotsResponse {
 		node := &masterpb.SlotNode{Place: uint32(i), Since: n.Since}
 		if n.ID != "" {
 			node.Id, node.Tag, node.Address, node.Incarnation = string(n.ID), n.Tag.String(), n.Address, n.Incarnation
-			node.State, node.HostId, node.Temporary = n.State, n.HostID, n.Temporary
+			node.State, node.HostId, node.Temporary = n.State.String(), n.HostID, n.Temporary
 			node.Timeouts, node.Outages, node.Returned = timeouts(n.Timeouts), n.Outages, n.Returned
 		}
 		p.Nodes = append(p.Nodes, node)
@@ -94,7 +94,7 @@ func slotNodes(m *yr.SlotMap, p *masterpb.SlotsResponse) error {
 		}
 		node := yr.SlotNode{
 			ID: yr.Node(n.GetId()), Address: n.GetAddress(), Incarnation: n.GetIncarnation(), Since: n.GetSince(),
-			State: n.GetState(), HostID: n.GetHostId(), Temporary: n.GetTemporary(),
+			State: yr.NodeStateNamed(n.GetState()), HostID: n.GetHostId(), Temporary: n.GetTemporary(),
 			Timeouts: timeoutsOf(n.GetTimeouts()), Outages: n.GetOutages(), Returned: n.GetReturned(),
 		}
 		if n.GetId() != "" {
@@ -154,7 +154,7 @@ func slotSum(m *yr.SlotMap) uint32 {
 	for _, n := range m.Nodes {
 		text(string(n.ID))
 		text(n.Address)
-		text(n.State)
+		text(n.State.String())
 		text(n.HostID)
 		text(string(n.Tag[:]))
 		mix(n.Incarnation)

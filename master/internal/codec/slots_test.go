@@ -39,7 +39,7 @@ func maps(nodes int) (all []*yr.SlotMap) {
 	}
 	for i := range nodes {
 		living = append(living, yr.SlotNode{
-			ID: yr.Node(fmt.Sprintf("node-%04d", i)), Tag: yr.Tag([]byte("a1B")), Address: "10.0.0.1:22773", Incarnation: uint64(i), State: slots.Ready,
+			ID: yr.Node(fmt.Sprintf("node-%04d", i)), Tag: yr.Tag([]byte("a1B")), Address: "10.0.0.1:22773", Incarnation: uint64(i), State: yr.NodeReady,
 		})
 		if i == 0 || i == nodes-1 {
 			settle()
