@@ -85,6 +85,7 @@ func runBubble(t *testing.T, dir string, f func(t *testing.T)) {
 		exitWithStacks(filepath.Join(dir, "logs"))
 	}()
 	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC))) // certificates are not yet valid in 2000
 		go func() {
 			for range time.Tick(time.Second) {
 				if seconds.Add(1) > maxVirtualSeconds {
