@@ -325,10 +325,18 @@ bench-actors: build ## virtual actors beside their hosts alone, and Proto.Actor 
 	bench/protoactor.sh
 
 .PHONY: soak
-soak: soak-$(or $(NAME),calls) ## one long test for leaks or faults (NAME=list prints the names)
+soak: soak-$(or $(NAME),faults) ## fault tests with seeds that have never run, or another long test (NAME=list prints the names)
+
+# These targets try new seeds, unless SEED=n names one. A seed that fails is added to test/failed-seeds.txt.
+# The argument is the number of new seeds, which SEEDS=n changes.
+seeded = YR_SEED=$(or $(SEED),new) YR_SEEDS=$(or $(SEEDS),$(if $(SEED),1,$(1))) CGO_ENABLED=0 go test -trimpath -count=1 -timeout 0
+
+.PHONY: soak-faults
+soak-faults: ## the default: keys, durable, sim and mixed, each also after a failure of the one before
+	$(MAKE) -k -j1 soak-keys soak-durable soak-sim soak-mixed
 
 .PHONY: soak-calls
-soak-calls: build ## the default: a million calls, 100 000 put and delete rounds: memory and descriptors must stay flat
+soak-calls: build ## a million calls, 100 000 put and delete rounds: memory and descriptors must stay flat
 	$(PYTHON) bench/soak.py
 
 .PHONY: soak-ds
@@ -366,16 +374,16 @@ bench-disks: build ## records: disk use under overwriting and after deleting, re
 	PYTHONPATH=sdk/python $(PYTHON) bench/disks.py $(ARGS)
 
 .PHONY: soak-keys
-soak-keys: ## keys, and homes of streams, simulated under 200 000 faults (FAULTS=n SEED=n): what was acknowledged stays
-	YR_FAULTS=$(or $(FAULTS),200000) YR_SEED=$(SEED) go test ./agent/keys ./agent/streams -run 'Linearizable|Nobody|Overlapping|OneHome' -count 1 -timeout 60m
+soak-keys: setup ## the simulations of keys, of the homes of streams and of links, each with 200 seeds (SEEDS=n SEED=n)
+	$(call seeded,200) ./agent/keys ./agent/streams ./pkg/peer
 
 .PHONY: soak-durable
-soak-durable: ## records: a history under 1000 faults (FAULTS=n SEED=n) must be linearizable
-	YR_FAULTS=$(or $(FAULTS),1000) YR_SEED=$(SEED) go test ./pkg/durable/engine -run TestLinearizableUnderFaults -count 1 -v -timeout 60m
+soak-durable: setup ## records: a history under 1000 faults (FAULTS=n SEED=n) must be linearizable
+	YR_FAULTS=$(or $(FAULTS),1000) $(call seeded,1) -v ./pkg/durable/engine -run TestLinearizableUnderFaults
 
 .PHONY: soak-sim
-soak-sim: ## a whole cluster, simulated in one process under 10 000 faults (FAULTS=n SEED=n)
-	YR_FAULTS=$(or $(FAULTS),10000) YR_SEED=$(SEED) go test ./test/sim -run TestFaults -count=1 -timeout 2h -v
+soak-sim: setup ## whole clusters, simulated under 2000 faults, 25 for each seed (FAULTS=n SEED=n)
+	$(call seeded,$$((($(or $(FAULTS),2000) + 24) / 25))) -v ./test/sim -run TestFaults
 
 .PHONY: soak-mixed
 soak-mixed: build $(RELEASED) ## generated programs that mix all features on real nodes under faults, for YR_SOAK_SECONDS (600); SEED=n repeats a run

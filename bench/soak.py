@@ -1,4 +1,4 @@
-"""make soak: a million calls and a hundred thousand objects, and nothing may grow.
+"""make soak-calls: a million calls and a hundred thousand objects, and nothing may grow.
 
     bench/soak.py [--calls 1000000] [--puts 100000] [--rounds 20]
 
