@@ -10,7 +10,6 @@ import (
 	"os/exec"
 	"os/signal"
 	"syscall"
-	"time"
 
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
@@ -24,7 +23,6 @@ const (
 	Device = "/dev/fuse"
 
 	deviceFD, directoryFD = 3, 4
-	lockPollInterval      = 10 * time.Millisecond
 	// A program with one of these bits would give the rights of the node's user to whoever runs it.
 	setIDBits = unix.S_ISUID | unix.S_ISGID
 )
@@ -63,6 +61,10 @@ func Serve(owner string) error {
 	}
 	signal.Ignore(unix.SIGTERM) // the container's processes may still write after theirs
 	unix.Umask(0)               // the kernel has applied the caller's
+	procFDs, err := unix.Open("/proc/self/fd", unix.O_PATH|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return &os.PathError{Op: "open", Path: "/proc/self/fd", Err: err}
+	}
 	// After the chroot no symbolic link leads out, even if another container replaces a directory during a request.
 	if err := cmp.Or(unix.Fchdir(directoryFD), unix.Chroot(".")); err != nil {
 		return err
@@ -71,7 +73,7 @@ func Serve(owner string) error {
 	if err != nil {
 		return err
 	}
-	files := ownedFS{fs.NewNodeFS(&node{root.(*fs.LoopbackNode)}, &options)}
+	files := ownedFS{fs.NewNodeFS(&node{root.(*fs.LoopbackNode), lockTable{procFDs: procFDs}}, &options)}
 	server, err := fuse.NewServer(files, fmt.Sprint("/dev/fd/", deviceFD), &options.MountOptions)
 	if err == nil {
 		server.Serve()
@@ -111,30 +113,19 @@ func (o ownedFS) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.A
 	return o.GetAttr(cancel, &fuse.GetAttrIn{InHeader: in.InHeader}, out) // which shows the container's owner
 }
 
-// SetLkw polls, so that a signal can interrupt the wait for a lock.
-func (o ownedFS) SetLkw(cancel <-chan struct{}, in *fuse.LkIn) fuse.Status {
-	for {
-		if status := o.SetLk(cancel, in); status != fuse.EAGAIN {
-			return status
-		}
-		select {
-		case <-cancel:
-			return fuse.EINTR
-		case <-time.After(lockPollInterval):
-		}
-	}
-}
-
 // Ioctl is refused, because the server would make the call with its own rights.
 func (ownedFS) Ioctl(<-chan struct{}, *fuse.IoctlIn, []byte, *fuse.IoctlOut, []byte) fuse.Status {
 	return fuse.Status(unix.ENOTTY)
 }
 
 // node keeps O_APPEND, which the library drops. Two containers that append would otherwise overwrite each other's data.
-type node struct{ *fs.LoopbackNode }
+type node struct {
+	*fs.LoopbackNode
+	lockTable
+}
 
-func (*node) WrapChild(_ context.Context, child fs.InodeEmbedder) fs.InodeEmbedder {
-	return &node{child.(*fs.LoopbackNode)}
+func (n *node) WrapChild(_ context.Context, child fs.InodeEmbedder) fs.InodeEmbedder {
+	return &node{child.(*fs.LoopbackNode), lockTable{procFDs: n.procFDs}}
 }
 
 func (n *node) Open(ctx context.Context, flags uint32) (file fs.FileHandle, reply uint32, errno syscall.Errno) {
