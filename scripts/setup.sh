@@ -15,6 +15,7 @@
 #   - with `scripts/setup.sh task-libraries`: uvloop and MCP for the tests of tasks, into build/tools
 #   - with `scripts/setup.sh containers`: as root, Debian's runc, runsc, slirp4netns, passt, uidmap and busybox; the sandbox
 #     client, IPython, Matplotlib and the files of Debian's nginx, sudo and ping, into build
+#   - with `scripts/setup.sh nvidia-hook`: NVIDIA's nvidia-cdi-hook, into build/tools
 #   - with `scripts/setup.sh qemu`: Debian's qemu and mmdebstrap; a disk with Debian, into build
 #   - with `scripts/setup.sh arm64`: Debian's mmdebstrap; the files of Debian 11's cross compiler, into build/tools; with
 #     `test-arm64`: also Debian's qemu and the tools that compile a kernel
@@ -75,6 +76,7 @@ java=(javac:default-jdk-headless mvn:maven)
 gcc=8.5
 golangci_lint=v2.15.0
 nfpm=v2.48.0
+nvidia_toolkit=v1.20.2
 pebble=v2.10.3
 playwright=1.66.1
 pyright=1.1.414
@@ -250,6 +252,9 @@ case ${1:-} in
       .venv/bin/python -m pip install -q --disable-pip-version-check --upgrade --target build/sandbox-client "openyuanrong-sandbox==$sandbox_client"
     [ "$(id -u)" != 0 ] || [ -d build/notebook/IPython ] ||
       .venv/bin/python -m pip install -q --disable-pip-version-check --upgrade --target build/notebook 'ipython<9.20' 'matplotlib<3.12'
+    ;;
+  nvidia-hook) # it loads the driver's library only when it needs a card
+    CGO_ENABLED=1 CGO_CFLAGS=-w go_tool nvidia-cdi-hook github.com/NVIDIA/nvidia-container-toolkit/cmd/nvidia-cdi-hook "$nvidia_toolkit"
     ;;
   qemu)
     need qemu-system-x86_64:qemu-system-x86 mmdebstrap:mmdebstrap
@@ -429,5 +434,5 @@ case ${1:-} in
     go_tool protoc-gen-go google.golang.org/protobuf/cmd/protoc-gen-go "$protoc_gen_go"
     go_tool protoc-gen-go-grpc google.golang.org/grpc/cmd/protoc-gen-go-grpc "$protoc_gen_go_grpc"
     ;;
-  *) die "usage: scripts/setup.sh [demo|cpp|java|pythons VERSION...|containers|qemu|arm64|test-arm64|postgres|redis|lint|docs|multinode|task-libraries|poetry|guide|dashboard|browser|packages|image|test-packages|kubernetes|slurm|ray|ml|apps|llm|uvicorn|pebble|caddy|http|generate]" ;;
+  *) die "usage: scripts/setup.sh [demo|cpp|java|pythons VERSION...|containers|nvidia-hook|qemu|arm64|test-arm64|postgres|redis|lint|docs|multinode|task-libraries|poetry|guide|dashboard|browser|packages|image|test-packages|kubernetes|slurm|ray|ml|apps|llm|uvicorn|pebble|caddy|http|generate]" ;;
 esac

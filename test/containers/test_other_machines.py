@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import ctypes
 import fcntl
 import json
 import os
@@ -17,6 +18,7 @@ from pathlib import Path
 
 import cloudpickle
 import msgpack
+import nvidia_driver
 import pytest
 import yr
 from container_lab import (
@@ -24,6 +26,7 @@ from container_lab import (
     HOST,
     Node,
     busybox_layer,
+    files_layer,
     find,
     output,
     packages_layer,
@@ -43,7 +46,7 @@ AS_ADA = ["setpriv", f"--reuid={ADA}", f"--regid={ADA}", "--clear-groups", "env"
 def start(home, busybox, monkeypatch):
     """Starts a node after a script, and points the sandbox client at it."""
 
-    def start(etc, script="true", user=(), settings=None):
+    def start(etc, script="true", user=(), settings=None, options=()):
         for name, text in etc.items():
             (folder / name).write_text(text)
             script += f"; mount --bind {folder}/{name} /etc/{name}"
@@ -59,7 +62,7 @@ def start(home, busybox, monkeypatch):
         settings["containers.host_dirs"] = [str(folder / "public")]
         settings["containers.writable_dirs"] = [str(folder / "work")]
         settings["registries.mirrors"] = [f"127.0.0.1:1={busybox.partition('/')[0]}"]
-        node = Node(folder / "node", IP, settings, binary=shutil.copy(BINARY, folder), before=before)
+        node = Node(folder / "node", IP, settings, binary=shutil.copy(BINARY, folder), before=before, options=options)
         stack.callback(node.stop)
         for name, value in {"YR_SERVER_ADDRESS": f"{IP}:8888", "YR_TOKEN": node.token("a"), "YR_TLS": "0"}.items():
             monkeypatch.setenv(name, value)
@@ -291,6 +294,44 @@ def test_a_container_gets_only_its_own_card(start, connect, python, user):
     models = [create(), create()]
     seen = sorted(yr.get([model.look.invoke() for model in models], 120), key=str)
     assert seen == [(files, ["0", "stand-in"], "1.2") for files in ({"davinci4": b"\0"}, {"davinci5": b""})]
+
+
+@pytest.mark.skipif(not nvidia_driver.HOOK.exists(), reason="run `scripts/setup.sh nvidia-hook`")
+@pytest.mark.parametrize("user", [(), AS_ADA], ids=["root", "ordinary"])
+def test_nvidias_hooks_prepare_a_container(start, connect, registry, user):
+    script = STAND_IN_CARDS + "; mkdir /dev/dri; for name in nvidia0 dri/card1; do cp -a /dev/zero /dev/$name; done"
+    one_card = "-s", "function_agent.args.gpu_count=1"
+    node = connect(start(accounts(f"ada:{FIRST_ID}:65536\n"), script, user, {"containers.disk_mb": 0}, one_card))
+    for module in cloudpickle, msgpack:
+        shutil.copytree(module.__path__[0], node.home.parent / module.__name__)
+    nvidia_driver.install(node.home.parent / "cdi")
+    newer_cuda = files_layer({"usr/local/cuda/compat/libcuda.so.600.1.1": ""})
+    image = registry.push("cuda", busybox_layer(), python_layer(), newer_cuda)
+
+    @yr.invoke
+    def look():
+        return {
+            "version": ctypes.CDLL("libcuda.so.1").version(),  # only ldconfig's cache has the library's folder
+            "link": os.readlink("/driver/libcuda.so"),
+            "compat": [file.read_text().strip("/\n") for file in Path("/etc/ld.so.conf.d").glob("00-compat-*")],
+            "params": Path("/proc/driver/nvidia/params").read_text(),
+            "config": Path("/config-access").read_text(),
+            "hook has the secret": "WORD" in Path("/hook-variables").read_text(),
+            "bundle is visible": os.path.exists("/dev/pts/yr-container"),
+        }
+
+    for container in {}, {"user": "7:8", "readonly": True, "block_network": True}:
+        env = {"image": image, "container": container, "env_vars": {"WORD": "secret"}}
+        assert yr.get(look.options(runtime_env=env, custom_resources={"GPU/.+/count": 1}).invoke(), 120) == {
+            "version": 550,
+            "link": "libcuda.so.1",
+            "compat": ["usr/local/cuda/compat"],
+            "params": "ModifyDeviceFiles: 0\n",
+            "config": "-rw-r----- 65534:0\n",  # its owner has no ID in the container
+            "hook has the secret": False,
+            "bundle is visible": False,
+        }
+        assert not os.path.exists(f"/proc/{node.daemon()}/root/dev/pts/yr-container")
 
 
 def answer_queries(server):

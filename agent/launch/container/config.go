@@ -1,7 +1,9 @@
 package container
 
 import (
+	"encoding/json"
 	"fmt"
+	"os"
 	"path/filepath"
 
 	"github.com/moby/profiles/seccomp"
@@ -15,6 +17,27 @@ import (
 var capabilities = []string{
 	"CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_FOWNER", "CAP_FSETID", "CAP_KILL", "CAP_SETGID", "CAP_SETUID", "CAP_NET_BIND_SERVICE", "CAP_SYS_CHROOT",
 	"CAP_AUDIT_WRITE", "CAP_NET_RAW", "CAP_SETFCAP", "CAP_SETPCAP",
+}
+
+// writeConfig writes the bundle's config.json, whose variables may be secrets. Hooks read it as the container's root.
+// Other containers have the same IDs, but the bundle is not in their mount namespaces.
+func (s *Spec) writeConfig() error {
+	config, err := s.config()
+	if err != nil {
+		return err
+	}
+	text, err := json.Marshal(config)
+	if err != nil {
+		return err
+	}
+	path := filepath.Join(bundle, "config.json")
+	if err := os.WriteFile(path, text, 0o600); err != nil || config.Hooks == nil {
+		return err
+	}
+	if err := os.Chown(path, -1, FirstID); err != nil {
+		return err
+	}
+	return unix.Chmod(path, 0o640)
 }
 
 // config returns the runtime's configuration. The container joins the network namespace of the calling thread.

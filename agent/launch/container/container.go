@@ -8,7 +8,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -150,12 +149,7 @@ func onDisposableThread(f func()) {
 }
 
 func (s *Spec) run(run func(*exec.Cmd) error) (int, error) {
-	config, err := s.config()
-	if err != nil {
-		return 0, err
-	}
-	text, err := json.Marshal(config)
-	if err := errors.Join(err, os.WriteFile(filepath.Join(bundle, "config.json"), text, 0o600)); err != nil {
+	if err := s.writeConfig(); err != nil {
 		return 0, err
 	}
 	pidFile := filepath.Join(bundle, "pid")
@@ -188,7 +182,8 @@ func (s *Spec) run(run func(*exec.Cmd) error) (int, error) {
 	if err := run(cmd); err != nil {
 		return 0, fmt.Errorf("%s: %w", s.Runtime, err)
 	}
-	if text, err = os.ReadFile(pidFile); err != nil {
+	text, err := os.ReadFile(pidFile)
+	if err != nil {
 		return 0, err
 	}
 	return strconv.Atoi(string(bytes.TrimSpace(text)))

@@ -62,6 +62,9 @@ func (s *Spec) addCards(c *specs.Spec) error {
 	for i, m := range c.Mounts {
 		c.Mounts[i].Options = slices.DeleteFunc(m.Options, func(o string) bool { return o == "idmap" || o == "ridmap" })
 	}
+	if c.Hooks != nil {
+		setHookVariables(c.Hooks.CreateContainer)
+	}
 	for _, device := range c.Linux.Devices {
 		// In a user namespace, the runtime mounts the node's file with its owner and mode. The files for displays are optional.
 		info, err := os.Stat(device.Path)
@@ -70,4 +73,14 @@ func (s *Spec) addCards(c *specs.Spec) error {
 		}
 	}
 	return nil
+}
+
+// setHookVariables keeps runc from passing the container's variables to hooks that have none. These hooks still see the
+// node's files, so an image's LD_PRELOAD must not reach them.
+func setHookVariables(hooks []specs.Hook) {
+	for i, hook := range hooks {
+		if len(hook.Env) == 0 {
+			hooks[i].Env = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}
+		}
+	}
 }
