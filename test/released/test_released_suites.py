@@ -1,6 +1,6 @@
 """Runs the last two releases' own end-to-end tests, taken from git, against today's binary and Python SDK.
 
-    pytest -m long test/released -k "0.2.0 and tasks"
+    pytest -m long test/released -k "0.4.0 and tasks"
 
 A released test that fails shows a break, unless differences.py lists it. A release's files and the whole output stay in
 pytest's temporary folder, where a failed test can be run again alone.
@@ -27,7 +27,7 @@ from differences import DIFFERENCES, SETTINGS, Difference, Setting
 pytestmark = [pytest.mark.long, pytest.mark.timeout(0)]
 
 ROOT = Path(__file__).resolve().parents[2]
-RELEASES = {"0.2.0": "5aa3c9e4", "0.3.0": "9f2d69f5"}
+RELEASES = {"0.3.0": "9f2d69f5", "0.4.0": "6a98b5f3"}
 PYTEST_SUITES = {
     # test_install.py builds a wheel from the release's sources, so it tests nothing of today.
     "sdk": ["sdk/python/tests/system", "--ignore=sdk/python/tests/system/test_install.py"],
@@ -35,7 +35,7 @@ PYTEST_SUITES = {
     "conformance": ["test/conformance"],
     "tasks": ["test/tasks"],
 }
-SERVICE_FILES = ["serv*_test.go", "deploy_test.go", "releases_test.go", "appports_test.go"]  # in test/
+SERVICE_FILES = ["serv*_test.go", "deploy_test.go", "releases_test.go", "app*_test.go"]  # in test/
 SHOWN = 3000  # characters of one failure
 
 

@@ -154,8 +154,7 @@ def test_code_of_another_python_waits_and_says_why(monkeypatch):
         run = yr.task(name="future")(int).start()
         with pytest.raises(actors.ActorError, match=r"stored by python3\.99"):
             actors.register(Future)
-        request = actors._node.actor_request
-        patch.setattr(actors._node, "actor_request", lambda *args, check: request(*args))  # as the SDK of 0.2.0
+        patch.setenv("YR_SKIP_CODE_CHECK", "1")
         actors.register(Future)
     until(lambda: "stored by python3.99" in run.status().reason)
     assert (run.status().state, run.status().attempts, run.cancel()) == ("waiting", 0, True)
