@@ -75,6 +75,10 @@ func TestStoredByReleasedVersions(t *testing.T) {
 			if _, err := os.Stat(filepath.Join(version, "applications.tar.gz")); err == nil { // since 0.3.0
 				t.Run("an application and a pool", func(t *testing.T) { t.Parallel(); readApplications(t, version) })
 			}
+			if _, err := os.Stat(filepath.Join(version, "depot.tar.gz")); err == nil { // since 0.4.0
+				t.Run("journals across releases", func(t *testing.T) { t.Parallel(); readJournals(t, version) })
+				t.Run("a node with TLS and saved keys", func(t *testing.T) { t.Parallel(); readDepot(t, version) })
+			}
 		})
 	}
 }

@@ -154,11 +154,13 @@ def test_stored_sandboxes_are_encrypted_and_keep_their_variables(home, tmp_path,
     assert not shows(backup(node, tmp_path / "backup"), stored_secret)
     client = {"YR_SERVER_ADDRESS": f"{node.ip}:8888", "YR_TLS": "0", "YR_TOKEN": TOKEN}
     output(sys.executable, STORED / "sandboxes.py", "read_disks", env={**os.environ, **client})
+    if archive.with_name("depot.tar.gz").exists():  # since 0.4.0
+        output(sys.executable, STORED / "sandboxes.py", "read_handles", env={**os.environ, **client})
 
 
 @pytest.mark.long
 @pytest.mark.skipif(not os.environ.get("YR_TEST_RELEASED"), reason="YR_TEST_RELEASED names no released version")
-def test_sandboxes_are_encrypted_after_an_upgrade_node_by_node(home, busybox, tmp_path, request):
+def test_sandboxes_stay_encrypted_during_an_upgrade_node_by_node(home, busybox, tmp_path, request):
     nodes: dict[int, Node] = {}
     request.addfinalizer(lambda: [nodes[number].stop() for number in sorted(nodes, reverse=True)])
 
@@ -177,7 +179,7 @@ def test_sandboxes_are_encrypted_after_an_upgrade_node_by_node(home, busybox, tm
     master = start(0, BINARY)
     during = Sandbox(busybox, node_id=master.ip, connection=access(master), **options)
     snapshot = during.create_snapshot()
-    assert shows(backup(master, tmp_path / "mixed"), secret), "the old node must be able to read the records"
+    assert not shows(backup(master, tmp_path / "mixed"), secret)
     clone = Sandbox.create(snapshot, runtime="runc", detached=True, connection=access(old))
     assert [sh(box, "echo -n $WORD") for box in (before, during, clone)] == [secret] * 3
     start(1, BINARY)

@@ -23,6 +23,8 @@ def test_they_start_with_their_files(home, tmp_path, request, backup):
     request.addfinalizer(node.stop)
     client = {"YR_SERVER_ADDRESS": f"{node.ip}:8888", "YR_TLS": "0", "YR_TOKEN": node.token("default")}
     output(sys.executable, STORED / "sandboxes.py", "read", env={**os.environ, **client})
+    if backup.with_name("depot.tar.gz").exists():  # since 0.4.0
+        output(sys.executable, STORED / "sandboxes.py", "read_copies", env={**os.environ, **client})
 
 
 @pytest.mark.long

@@ -7,6 +7,8 @@
 # A version that has sandboxes also gets COMMIT/sandboxes.gz, a backup with a paused sandbox and a snapshot.
 # A version that has applications also gets two data directories: COMMIT/sandboxes.tar.gz with the disks of sandboxes,
 # and COMMIT/applications.tar.gz with an application, its secrets, and a machine of a pool.
+# A version that has adapters (0.4.0) also gets the data directories COMMIT/journals.tar.gz and COMMIT/depot.tar.gz, which
+# journals.py and depot.py describe. The first also has a backup, in which the test looks for the new kinds of records.
 # Run it on an idle machine: running.gz must be taken within 5 s, and the test fails if its records are incomplete.
 set -euo pipefail
 cd "$(dirname "$0")"
@@ -21,8 +23,7 @@ if [ -z "${YR_STORED:-}" ]; then
   trap 'rm -rf "$YR_STORED"' EXIT
   git -C "$root" archive --prefix=source/ "$commit" | tar -xC "$YR_STORED"
   (cd "$YR_STORED/source" && CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -X main.version=$(cat VERSION)" -o "$YR_STORED/bin/yr" .)
-  "$root/scripts/setup.sh" multinode
-  "$root/scripts/setup.sh" containers
+  for part in multinode containers pebble llm; do "$root/scripts/setup.sh" $part; done
   unshare -n -u -m -p --kill-child --mount-proc "$here/make.sh" "$commit"
   exit
 fi
@@ -30,7 +31,7 @@ ip link set lo up
 hostname shop
 mount -t tmpfs none /srv
 mkdir /srv/share /srv/shop /srv/home
-cp ./*.py services.yaml pools.toml /srv/shop
+cp ./*.py ./*.toml services.yaml /srv/shop
 cp -r "$YR_STORED/bin" /srv/bin
 cp -r "$YR_STORED/source/sdk/python" /srv/sdk
 /usr/bin/python3 -m venv --without-pip /srv/python
@@ -39,6 +40,7 @@ python=/srv/python/bin/python
 spreads=$(find "$YR_STORED/source/workloads" -path '*/tasks/home/shares.go' -o -path '*/tasks/controller/shards.go' 2>/dev/null || true)
 sandboxes=$(find "$YR_STORED/source/workloads" -name sandboxes 2>/dev/null || true)
 applications=$(find "$YR_STORED/source/workloads" -name applications 2>/dev/null || true)
+adapters=$(find /srv/sdk/yr -name adapters)
 export -n $(compgen -e) # jobs and tasks store the variables of their program
 export PATH=/srv/bin:/usr/sbin:/usr/bin:/sbin:/bin PYTHONPATH=/srv/sdk:/srv/shop YR_MASTER_INFO_PATH=/srv/sessions/yr_current_master_info
 export HOME=/srv/home YR_PYTHON=$python PIP_NO_INDEX=1
@@ -123,7 +125,7 @@ pack interrupted.tar.gz copying copied founding ${sandboxes:+restored}
 
 start /srv/boxes --token the-token-of-the-test-cluster -s 'values.node_id="shop"'
 token=$(yr token create --tenant default --role developer --log-dir-prefix /srv/sessions)
-for part in write ${applications:+write_disks}; do
+for part in write ${applications:+write_disks} ${adapters:+write_copies}; do
   YR_SERVER_ADDRESS=127.0.0.1:8888 YR_TLS=0 YR_TOKEN=$token PYTHONPATH=$root/test/containers:$root/build/sandbox-client \
     "$root/.venv/bin/python" shop/sandboxes.py "$part"
 done
@@ -138,3 +140,32 @@ MACHINES=/srv/machines start /srv/bakery -c shop/pools.toml
 "$python" shop/applications.py write
 stop
 pack applications.tar.gz bakery machines
+[ -n "$adapters" ] || exit 0
+
+unset SPAWN_STATESTORE_KEY # the test searches the actors' records
+start /srv/inn -s 'values.node_id="inn"'
+"$python" shop/journals.py write
+yr backup /srv/inn.backup --log-dir-prefix /srv/sessions >&2
+stop
+pack journals.tar.gz inn inn.backup
+
+# Pebble issues certificates for 100 years without a challenge. Its second port makes the node's default port busy.
+yr cert init >&2
+yr cert issue --host 127.0.0.1 pebble >&2
+cat >pebble.json <<END
+{"pebble": {"listenAddress": "127.0.0.1:14000", "managementListenAddress": "127.0.0.1:22773",
+  "certificate": "certs/pebble/module.crt", "privateKey": "certs/pebble/module.key",
+  "profiles": {"default": {"validityPeriod": 3153600000}}}}
+END
+PEBBLE_VA_ALWAYS_VALID=1 PEBBLE_VA_NOSLEEP=1 "$root/build/tools/bin/pebble" -config pebble.json >&2 &
+curl -fsS -o /dev/null --retry 8 --retry-connrefused --cacert certs/ca.crt https://127.0.0.1:22773/roots/0
+rm -rf share/* # the areas of the earlier clusters
+cp "$YR_STORED/source/examples/pools/local.sh" .
+cp -r "$root"/.venv/lib/python*/site-packages/fsspec shop
+start /srv/depot --tls -c shop/depot.toml -s 'values.acme.ca_file="/srv/certs/ca.crt"'
+yr start --join 127.0.0.1:22770 --token-file depot/token --log-dir-prefix /srv/annex --host 127.0.0.2 \
+  -s 'values.node_id="annex"' -s values.node_dead_timeout_s=700 >&2
+"$python" shop/depot.py write
+"$root/build/tools/llm/bin/python" shop/depot.py write_checkpoint
+stop
+pack depot.tar.gz depot share

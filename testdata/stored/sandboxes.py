@@ -1,6 +1,6 @@
 """Stores a paused sandbox and a snapshot with a released version, and starts both with today's.
 
-python sandboxes.py write|read|write_disks|read_disks
+python sandboxes.py write|read|write_disks|read_disks|write_copies|read_copies|read_handles
 
 Run it in a private network namespace, with the variables of openyuanrong-sandbox.
 
@@ -13,9 +13,10 @@ import io
 import os
 import sys
 import tarfile
+from typing import Any
 
 import httpx
-from container_lab import Registry
+from container_lab import Registry, files_layer
 from yr_sandbox import Sandbox
 
 TEN_YEARS = 10 * 365 * 86400
@@ -75,6 +76,40 @@ def read_disks(image: str) -> None:
     for notes, box in boxes.items():
         assert box.files.read("/notes") == notes
         assert f"WORD={SECRET}" in box.files.read("/proc/self/environ")
+
+
+def request(method: str, path: str, body: Any = None) -> httpx.Response:
+    url = f"http://{os.environ['YR_SERVER_ADDRESS']}/api/sandbox/v1/sandboxes{path}"
+    return httpx.request(method, url, json=body, headers={"X-Auth": os.environ["YR_TOKEN"]}, timeout=60)
+
+
+def write_copies(image: str) -> None:
+    """Store what 0.4.0 has added: a copy that follows another, an image that no registry keeps, and a handle."""
+    box = named(Registry(PORT + 1).push("withdrawn", layer(), files_layer({"motto": "of the image"})), "copied")
+    for name in "first", "second":
+        box.files.write(f"/{name}", f"the {name} copy")
+        box.pause(ttl_seconds=TEN_YEARS)
+        box.resume()
+    box.files.write("/third", "only on the disk")
+    spec = {"image": image, "rootfs": {"runtime": "runc"}, "cpu": 300, "memory": 128, "storage_limit_mb": 16}
+    request("POST", "", {**spec, "name": "held", "handle": "first", "workingDir": "/desk"}).raise_for_status()
+
+
+def read_copies(_: str) -> None:
+    """Read a backup, which lacks the disk of the running sandbox and has its last copy."""
+    box = named(f"127.0.0.1:{PORT + 1}/test:withdrawn", "copied")
+    texts = [box.files.read(path) for path in ("/motto", "/first", "/second")]
+    assert texts == ["of the image", "the first copy", "the second copy"], texts
+    assert not box.files.exists("/third")
+
+
+def read_handles(_: str) -> None:
+    path = "/" + request("GET", "/held").json()["name"]
+    holding = request("PUT", f"{path}/handles/second").json()
+    assert holding == {"held": True, "workingDir": "/desk"}, holding
+    for handle, status in ("second", 200), ("first", 404):
+        request("DELETE", f"{path}/handles/{handle}").raise_for_status()
+        assert request("GET", path).status_code == status, handle
 
 
 globals()[sys.argv[1]](Registry(PORT).push("stored", layer()))

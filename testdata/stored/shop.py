@@ -37,11 +37,15 @@ class Till:
         self.town = town
         self.receipts: list[bytes] = []
 
-    def sell(self, receipt: bytes) -> int:
-        """Take a receipt and save the state, for good: it must outlive the 30 days that it is usually given."""
+    def __getstate__(self) -> dict[str, object]:
+        """Make every save last beyond the usual 30 days, also the one that a stopping node asks for."""
         from yr._worker import state
 
         state.TTL = 0
+        return vars(self)
+
+    def sell(self, receipt: bytes) -> int:
+        """Take a receipt and save the state."""
         self.receipts.append(receipt)
         yr.save_state()
         return len(self.receipts)
