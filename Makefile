@@ -122,6 +122,7 @@ test-containers: build ## as root: limits, images, isolation and sandboxes, unde
 	@scripts/setup.sh containers
 	@scripts/setup.sh multinode
 	@scripts/setup.sh postgres
+	@scripts/setup.sh nvidia-hook
 	YR_LONG=1 test/containers/run.sh $(PYTHON) -m pytest -q test/containers
 
 .PHONY: test-cgroup2

@@ -202,7 +202,7 @@ def long_steps() -> list[Step]:
         faults.with_last_release(),
         python.with_last_release(),
         mixed.needing(*setup("containers")).with_last_release(),
-        containers("containers-long", "-m", "long").needing(*setup("postgres")).with_last_release(),
+        containers("containers-long", "-m", "long").needing(*setup("postgres", "nvidia-hook")).with_last_release(),
         old_kernel.needing(*SDKS, "make -C test languages"),
         # cmd is left out, because its only goroutine calls os.Exit.
         race("race-long", below("test/sim/", "sdk/go/", "cli/", "scripts/")),
