@@ -3,6 +3,7 @@ package data_test
 import (
 	"context"
 	"io"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -215,5 +216,27 @@ func TestATTLOutlivesTheMemoryOfItsNode(t *testing.T) {
 		next.requireValue("key", []byte("value"))
 		advance(10 * time.Second)
 		next.requireNoValue("key")
+	})
+}
+
+func TestSavedStateDoesNotExpireWhileNoNodeRuns(t *testing.T) {
+	withStorage(t, func(t *testing.T, s *storage) {
+		const month = 30 * 24 * time.Hour
+		keyOf := func(name string) secondlevel.Key {
+			name = string(yr.DefaultTenant.Hidden()) + "$" + name
+			return secondlevel.Key{Name: name, Slot: yr.SlotOf("", []byte(name))}
+		}
+		for _, name := range []string{"state/a", "checkpoint/a"} {
+			meta := secondlevel.Meta{Version: 1, Size: 1, Mode: uint8(yr.WriteThrough), Expires: time.Now().Add(-month).UnixMilli()}
+			require.NoError(t, s.Put(t.Context(), keyOf(name), meta, strings.NewReader("v")))
+		}
+		s.node()
+		advance(time.Minute)
+		var left []secondlevel.Key
+		require.NoError(t, s.Load(t.Context(), 0, yr.Slots-1, func(k secondlevel.Key, _ secondlevel.Meta) error {
+			left = append(left, k)
+			return nil
+		}))
+		require.Equal(t, []secondlevel.Key{keyOf("state/a")}, left)
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -65,6 +66,10 @@ func (b secondLevel[W]) loadSlots(ctx context.Context) {
 	_ = ranges.Wait()
 }
 
+// savedStateGrace is how long an instance's saved state lives at least after it was loaded. Its home renews it daily,
+// but not while the cluster is stopped, and not in a backup.
+const savedStateGrace = 7 * 24 * time.Hour
+
 // loadRange reads slots that adjoin.
 func (b secondLevel[W]) loadRange(ctx context.Context, loads []slotLoad) error {
 	type found struct {
@@ -78,6 +83,9 @@ func (b secondLevel[W]) loadRange(ctx context.Context, loads []slotLoad) error {
 				k, m := &page[i].k, &page[i].m
 				r := keys.Record{
 					Version: m.Version, Expires: m.Expires, Mode: m.Mode, Consistency: m.Consistency, Flags: m.Flags, Size: m.Size, Extra: m.Extra,
+				}
+				if r.Expires != 0 && yr.IsSavedStateKey(k.Name) {
+					r.Expires = max(r.Expires, b.d.now.Add(savedStateGrace).UnixMilli())
 				}
 				at, _ := slices.BinarySearchFunc(loads, k.Slot, func(l slotLoad, slot yr.Slot) int { return cmp.Compare(l.slot, slot) })
 				for ; at < len(loads) && loads[at].slot == k.Slot; at++ {

@@ -132,7 +132,7 @@ func (in *Instance) yieldToSuccessor() {
 
 // stateKeys are the keys of the saved state. Large state alternates between the last two, so that one is always complete.
 func (in *Instance) stateKeys() [][]byte {
-	key := "state/" + in.id.String()
+	key := yr.SavedStatePrefix + in.id.String()
 	return [][]byte{[]byte(key), []byte(key + "/0"), []byte(key + "/1")}
 }
 

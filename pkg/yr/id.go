@@ -221,6 +221,12 @@ func (t Tenant) Hidden() Tenant {
 	return t + "\x00"
 }
 
+// SavedStatePrefix begins the hidden keys in which instances save their state.
+const SavedStatePrefix = "state/"
+
+// IsSavedStateKey reports whether a stored name, which has the form TENANT$KEY, is that of such a key.
+func IsSavedStateKey(name string) bool { return strings.Contains(name, "\x00$"+SavedStatePrefix) }
+
 var tenantName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.@-]{0,127}$`)
 
 // IsValid reports whether a token can be issued for t.
