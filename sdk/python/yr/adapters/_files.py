@@ -143,10 +143,10 @@ class Files:
                 raise FileExistsError(errno.EEXIST, "the path exists; remove it or choose another", entry.path)
             self._replace(entry.path, value)
 
-    def remove(self, path: str) -> bool:
-        """Remove a path, and return whether it existed."""
+    def remove(self, path: str, only: Entry | None = None) -> bool:
+        """Remove a path, and return whether this call did. With ``only``, any other version stays."""
         with _os_errors("remove", path):
-            return self._replace(path, None)
+            return self._replace(path, None, only)
 
     def discard(self, entry: Entry) -> None:
         """Delete the parts of a version that is not current. After a failure they stay for :meth:`remove_abandoned`."""
@@ -175,13 +175,15 @@ class Files:
                     removed += 1
         return removed
 
-    def _replace(self, path: str, value: str | None) -> bool:
+    def _replace(self, path: str, value: str | None, only: Entry | None = None) -> bool:
         """Set or delete an entry, discard the version that it replaced, and return whether there was one."""
         key = ENTRY_PREFIX + _quoted(path)
         while True:  # it repeats only if another writer has succeeded
             [stored] = read(self._client, [key])
             previous = _decode(path, stored)
             if previous is None and value is None:
+                return False
+            if only and previous != only:
                 return False
             if self._client.compare_and_set(key, stored and bytes(stored), value, _DURABLE):
                 break

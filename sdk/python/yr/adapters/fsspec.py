@@ -14,6 +14,7 @@ from fsspec.spec import AbstractBufferedFile
 from fsspec.utils import stringify_path
 
 from ._files import ABANDONED_SECONDS, DIRECTORY, FILE, MAIN_STREAM, PART_BYTES, Entry, Files, StreamWriter, normalize
+from ._moves import plan_copy, plan_move
 
 
 class YrFileSystem(AbstractFileSystem):
@@ -130,10 +131,33 @@ class YrFileSystem(AbstractFileSystem):
         with self.open(path1, "rb") as source, self.open(path2, "wb") as target:
             shutil.copyfileobj(source, target, PART_BYTES)
 
-    def mv(self, path1: Any, path2: Any, *args: Any, **kwargs: Any) -> None:
-        """Copy and then remove, unless both names mean the same path."""
-        if self._strip_protocol(path1) != self._strip_protocol(path2):
-            super().mv(path1, path2, *args, **kwargs)
+    def copy(
+        self,
+        path1: Any,
+        path2: Any,
+        recursive: bool = False,
+        maxdepth: int | None = None,
+        on_error: str | None = None,
+        **kwargs: Any,
+    ) -> None:
+        """Copy paths to the targets that they would have on a local disk."""
+        for source, target in plan_copy(self, path1, path2, recursive, maxdepth):
+            super().copy([source], [target], recursive=recursive, on_error=on_error, **kwargs)
+
+    def mv(self, path1: Any, path2: Any, recursive: bool = False, maxdepth: int | None = None, **kwargs: Any) -> None:
+        """Copy paths, and then remove the versions that were copied. A move that would lose a file is refused."""
+        if self._strip_protocol(path1) == self._strip_protocol(path2):
+            return
+        pairs = plan_move(self, path1, path2, recursive, maxdepth)
+        vacated = {source for source, _ in pairs} - {target for _, target in pairs}
+        removal = _Removal(self._files, sorted(vacated, reverse=True))
+        for source, target in pairs:
+            if source != target:
+                self.cp_file(source, target)
+        if self._intrans:  # the copies are not committed yet
+            self.transaction.files.append(removal)
+        else:
+            removal.commit()
 
     def remove_abandoned(self, older_than: float = ABANDONED_SECONDS) -> int:
         """Free the space of writes that never finished, and return their number.
@@ -230,6 +254,21 @@ class _Writer(AbstractBufferedFile):
         if not self._ended:
             self._ended = True
             self._stream.abort()
+
+
+class _Removal:
+    """Removes, at the commit, the versions that some paths have now. Later versions stay."""
+
+    def __init__(self, files: Files, paths: list[str]) -> None:
+        self._files = files
+        self._entries = [entry for entry in map(files.entry, paths) if entry]
+
+    def commit(self) -> None:
+        for entry in self._entries:
+            self._files.remove(entry.path, only=entry)
+
+    def discard(self) -> None:
+        self._entries.clear()
 
 
 def _describe(path: str, entry: Entry | None) -> dict[str, Any]:
