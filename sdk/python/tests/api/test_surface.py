@@ -1,7 +1,7 @@
 """The public names of ``yr``, as openYuanrong's interface lists them: what each is, what it takes, what it defaults to.
 
 A row is a name, its kind and its parameters. ``-`` in front says that ``from yr import *`` leaves it out. Functions and
-classes may take more than the row says, after it and optional.
+classes may take more than the row says, after it and optional. The names of ``yr.ray`` are compared with its releases.
 """
 
 from __future__ import annotations
@@ -9,7 +9,12 @@ from __future__ import annotations
 import enum
 import importlib
 import inspect
+import json
+import os
+import subprocess
+import sys
 import types
+from pathlib import Path
 
 import pytest
 import yr
@@ -281,7 +286,6 @@ def test_classes_have_the_members_of_the_interface(owner, member):
 
 def test_a_type_checker_sees_every_name():
     import ast
-    from pathlib import Path
 
     tree = ast.parse(Path(yr.__file__).read_text())
     seen = {
@@ -293,3 +297,47 @@ def test_a_type_checker_sees_every_name():
         for alias in node.names
     }
     assert seen == set(yr._LAZY_EXPORTS)
+
+
+ROOT = Path(__file__).resolve().parents[4]
+# By release: names that also accept that release's arguments, which their signatures cannot show. Each has a test.
+SECOND_FORMS = {"9f2d69f5": {"yr.ray.util.state.ActorState", "yr.ray.util.state.get_actor"}, "6a98b5f3": set()}
+
+
+def ray_names(sdk: Path) -> dict[str, list | None]:
+    program = [sys.executable, Path(__file__).with_name("ray_names.py")]
+    return json.loads(subprocess.check_output(program, env={**os.environ, "PYTHONPATH": str(sdk)}))
+
+
+def takes_the_same_calls(old: list, new: list) -> bool:
+    """Whether each old parameter keeps its place, name and default, and each added one is optional."""
+    places = {name: place for place, (name, _, _) in enumerate(new)}
+    for place, (name, kind, value) in enumerate(old):
+        if name not in places or ("POSITIONAL" in kind and places[name] != place):
+            return False
+        _, new_kind, new_value = new[places.pop(name)]
+        if new_kind != kind or value not in (None, new_value):
+            return False
+    return all(value is not None or kind.startswith("VAR_") for name, kind, value in new if name in places)
+
+
+@pytest.mark.parametrize("release", SECOND_FORMS)
+def test_yr_ray_has_the_names_and_signatures_of_its_releases(release: str, tmp_path: Path) -> None:
+    archive = subprocess.run(["git", "archive", release, "sdk/python/yr", "VERSION"], cwd=ROOT, capture_output=True)
+    if archive.returncode:
+        pytest.skip(f"git lacks the release {release}; run `git fetch --unshallow`")
+    subprocess.run(["tar", "-xC", tmp_path], input=archive.stdout, check=True)
+    old, new = ray_names(tmp_path / "sdk/python"), ray_names(Path(yr.__file__).parents[1])
+    assert old["yr.ray.util.queue.Queue.put"] and old.keys() - new.keys() == set()
+    changed = {name for name in old if not takes_the_same_calls(old[name] or [], new[name] or [])}
+    assert changed == SECOND_FORMS[release]
+
+
+def test_an_actor_state_takes_the_arguments_of_both_releases() -> None:
+    from yr.ray.util.state import ActorState
+
+    short = {"actor_id": "a1", "class_name": "Model", "name": "main", "state": "ALIVE", "node_id": "n1", "pid": 7}
+    full = ActorState("a1", "Model", "ALIVE", "", "main", "n1", 7, "", {}, False, 0)
+    mixed = ActorState("a1", "Model", "main", "ALIVE", pid=7, node_id="n1")
+    assert short.items() <= full.asdict().items()
+    assert {ActorState(*short.values()), ActorState(**short), mixed, ActorState(**full.asdict())} == {full}

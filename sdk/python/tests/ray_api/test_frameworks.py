@@ -41,6 +41,8 @@ def test_an_actor_is_listed_until_it_ends(nodes):
     pid = ray.get(actor.__ray_call__.remote(lambda self: os.getpid()), timeout=60)
     found = ray.util.state.get_actor(actor._actor_id.hex())
     assert (found.name, found.state, found.node_id, found.pid) == ("model", "ALIVE", nodes[1].node_id, pid)
+    for more in [(5,), (2.5,), (None, 5), ("auto", 5)]:  # the timeout came second in 0.3.0
+        assert ray.util.state.get_actor(found.actor_id, *more) == found
     ray.kill(actor)
     until(lambda: ray.util.state.get_actor(found.actor_id) is None)
 

@@ -55,8 +55,11 @@ class _Table:
             warnings.warn(f"only {limit} of {len(rows)} rows are returned; pass a higher limit", stacklevel=2)
         return rows[:limit]
 
-    def get(self, id: str, address: str | None = None, timeout: float | None = None, _explain: bool = False) -> Any:
-        """Return the row with an ID, or None."""
+    def get(
+        self, id: str, address: str | float | None = None, timeout: float | None = None, _explain: bool = False
+    ) -> Any:
+        """Return the row with an ID, or None. A number in the place of the address is the timeout, as in yr 0.3."""
+        address = address if isinstance(address, str) else None
         return next(iter(self.select(address, [(dataclasses.fields(self.schema)[0].name, "=", id)])), None)
 
     def _condition(self, field: str, operator: str, value: Any) -> Callable[[Any], bool]:

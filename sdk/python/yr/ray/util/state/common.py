@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import functools
 from dataclasses import asdict, dataclass
-from typing import Any, NoReturn
+from typing import Any, NoReturn, TypeVar
 
 from yr.ray._unsupported import message, placeholder
 
 DEFAULT_LIMIT = 100
 RAY_MAX_LIMIT_FROM_API_SERVER = 10_000
+_Row = TypeVar("_Row")
 __getattr__ = functools.partial(placeholder, __name__)
 
 
@@ -32,9 +33,31 @@ class StateSchema:
         raise AttributeError(message(f"{type(self).__name__}.{name}"))
 
 
+def _with_short_form(cls: type[_Row]) -> type[_Row]:
+    """Let the constructor also take exactly the arguments of ``_short_form``."""
+    full_form = cls.__init__
+
+    @functools.wraps(full_form)
+    def __init__(self: _Row, *args: Any, **kwargs: Any) -> None:
+        if len(args) + len(kwargs) == _short_form.__code__.co_argcount:
+            args, kwargs = _short_form(*args, **kwargs), {}
+        full_form(self, *args, **kwargs)
+
+    cls.__init__ = __init__  # type: ignore[method-assign,assignment]
+    return cls
+
+
+def _short_form(actor_id: str, class_name: str, name: str, state: str, node_id: str, pid: int) -> tuple[Any, ...]:
+    return actor_id, class_name, state, "", name, node_id, pid, "", {}, False, 0
+
+
+@_with_short_form
 @dataclass
 class ActorState(StateSchema):
-    """An actor that has not ended."""
+    """An actor that has not ended.
+
+    As in yr 0.3, ``ActorState(actor_id, class_name, name, state, node_id, pid)`` works too. Its other fields are empty.
+    """
 
     actor_id: str
     class_name: str
@@ -47,6 +70,9 @@ class ActorState(StateSchema):
     required_resources: dict[str, float]
     is_detached: bool
     num_restarts: int
+
+    def __hash__(self) -> int:
+        return hash(self.actor_id)
 
 
 @dataclass
