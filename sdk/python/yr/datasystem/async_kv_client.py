@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Callable, TypeVar
 
 from yr.datasystem.kv_client import ExistenceOpt, KVClient, _check_timeout
-from yr.datasystem.lib import status
+from yr.datasystem.lib import libds_client_py as ds
 from yr.datasystem.object_client import WriteMode
 from yr.datasystem.util import Status
 
@@ -131,7 +131,7 @@ class AsyncKVClient:
 
     def _check_open(self) -> None:
         if self._closed:
-            raise RuntimeError(status.Status(status.NOT_READY, "the client is closed; make a new one").to_string())
+            raise RuntimeError(ds.Status(ds.NOT_READY, "the client is closed; make a new one").to_string())
 
     def _disconnect(self) -> None:
         connection = self._client._client._connection

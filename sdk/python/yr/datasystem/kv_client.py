@@ -15,7 +15,7 @@ from enum import Enum
 from typing import Any, NamedTuple
 
 from yr._core.keyframes import SECOND_HOLDER
-from yr.datasystem.lib import libds_client_py as ds, state
+from yr.datasystem.lib import libds_client_py as ds
 from yr.datasystem.object_client import CacheType, WriteMode
 from yr.datasystem.util import Status, Validator, check
 
@@ -214,7 +214,10 @@ class KVClient:
         if write_mode is not _NONE_L2_CACHE or ttl_second != 0 or type(ttl_second) is not int:
             _check_options(write_mode, ttl_second)
             mode = write_mode.value
-        status = self._client.Set(key, val, mode, ttl_second, SECOND_HOLDER if second_holder else 0)
+        if second_holder:
+            status = self._client.Set(key, val, mode, ttl_second, SECOND_HOLDER)
+        else:
+            status = self._client.Set(key, val, mode, ttl_second)
         if status.is_error():
             raise RuntimeError(status.to_string())
 
@@ -227,7 +230,7 @@ class KVClient:
     ) -> str:
         """Bind a new key to ``val`` and return it, or the empty string if that failed."""
         _check_options(write_mode, ttl_second)
-        status, key = self._client.SetValue(_value(val), write_mode.value, ttl_second, _flags(second_holder))
+        status, key = self._client.SetValue(_value(val), write_mode.value, ttl_second, *_flags(second_holder))
         return key if status.is_ok() else ""
 
     def mcreate(
@@ -242,7 +245,7 @@ class KVClient:
         Validator.check_args_types([["keys", keys, list], ["sizes", sizes, list]])
         Validator.check_args_types([["an element of sizes", size, int] for size in sizes])
         _check_options(write_mode, ttl_second)
-        status, buffers = self._client.MCreate(keys, sizes, write_mode.value, ttl_second, _flags(second_holder))
+        status, buffers = self._client.MCreate(keys, sizes, write_mode.value, ttl_second, *_flags(second_holder))
         check(status)
         return buffers
 
@@ -273,7 +276,7 @@ class KVClient:
         _check_options(write_mode, ttl_second)
         values = vals if set(map(type, vals)) == {bytes} else [_value(val) for val in vals]
         status, failed = self._client.MSet(
-            keys, values, write_mode.value, ttl_second, existence_opt.value, _flags(second_holder)
+            keys, values, write_mode.value, ttl_second, existence_opt.value, *_flags(second_holder)
         )
         check(status)
         return failed
@@ -327,7 +330,7 @@ class KVClient:
     def _update(self, key: str, write_mode: WriteMode, ttl_second: int, **fields: Any) -> dict:
         Validator.check_args_types([["key", key, str]])
         _check_options(write_mode, ttl_second)
-        return state.update(self._client._connection, key, mode=write_mode.value, ttl_seconds=ttl_second, **fields)
+        return ds.update(self._client._connection, key, mode=write_mode.value, ttl_seconds=ttl_second, **fields)
 
     # ---- reading
 
@@ -418,7 +421,7 @@ class KVClient:
             RuntimeError: the key does not exist, or its node is unreachable.
         """
         Validator.check_args_types([["key", key, str]])
-        return state.time_to_live(self._client._connection, key)
+        return ds.time_to_live(self._client._connection, key)
 
     def list_keys(self, prefix: str = "") -> list[str]:
         """Return this tenant's keys that begin with ``prefix``, sorted. The call scans all keys of the cluster.
@@ -429,7 +432,7 @@ class KVClient:
             RuntimeError: a node with some of the keys is unreachable.
         """
         Validator.check_args_types([["prefix", prefix, str]])
-        return state.list_keys(self._client._connection, prefix)
+        return ds.list_keys(self._client._connection, prefix)
 
     def generate_key(self, prefix: str = "") -> str:
         """Return ``prefix``, or without one a key of 36 characters that nobody else has."""
@@ -448,8 +451,9 @@ def _native_discovery(discovery: Any, host: str, port: int, cross_node: bool) ->
     return discovery.native_discovery
 
 
-def _flags(second_holder: bool) -> int:
-    return SECOND_HOLDER if second_holder else 0
+def _flags(second_holder: bool) -> tuple[int, ...]:
+    """Return the last argument of a write, if it needs one. A replacement of ``libds_client_py`` may not take it."""
+    return (SECOND_HOLDER,) if second_holder else ()
 
 
 def _value(val: Any) -> Any:

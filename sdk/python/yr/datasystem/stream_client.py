@@ -209,7 +209,8 @@ class StreamClient:
                 ["persistent", persistent, bool],
             ]
         )
-        status, consumer = self._client.Subscribe(stream_name, sub_name, subscription_type, persistent)
+        options = (persistent,) if persistent else ()  # a replacement of libds_client_py may not take it
+        status, consumer = self._client.Subscribe(stream_name, sub_name, subscription_type, *options)
         check(status)
         return Consumer(consumer)
 

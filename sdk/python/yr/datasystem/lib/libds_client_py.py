@@ -11,7 +11,7 @@ from typing import Any
 
 # module beside this one -> names that it defines
 _MODULES: dict[str, tuple[str, ...]] = {
-    "status": ("Status", "Context"),
+    "status": ("Status", "Context", "NOT_READY"),
     "enums": (
         "CacheType",
         "ConsistencyType",
@@ -22,6 +22,7 @@ _MODULES: dict[str, tuple[str, ...]] = {
         "WriteMode",
     ),
     "keys": ("KVClient", "ReadParam", "SetParam"),
+    "state": ("list_keys", "time_to_live", "update"),
     "buffers": ("Buffer", "ReadOnlyBuffer", "StateValueBuffer"),
     "objects": ("ObjectClient",),
     "streams": ("StreamClient", "Producer", "Consumer", "Element"),
