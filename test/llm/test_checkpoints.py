@@ -3,6 +3,7 @@
 import os
 import pickle
 import signal
+import subprocess
 import sys
 import threading
 from unittest import mock
@@ -11,6 +12,7 @@ import pytest
 import torch
 import torch.distributed.checkpoint as dcp
 from engine import address
+from node import ROOT
 from torch.distributed.tensor import Replicate, Shard, distribute_tensor, init_device_mesh
 from yr.adapters import torch_checkpoint
 from yr.adapters.fsspec import YrFileSystem
@@ -142,6 +144,47 @@ def sharded(rank, count, folder, placements):
         return {str(n): distribute_tensor(tensors[n], mesh, [placement]) for n, placement in enumerate(placements)}
 
     return state
+
+
+def save_with_cached_plans(rank, folder, connection):
+    state = sharded(rank, 2, folder, [Shard(0), Shard(1), Replicate()])
+
+    def state_at(step):  # the fourth step changes the plan of one rank
+        return {**state(step), **({"added": torch.tensor(step)} if step >= 3 else {})}
+
+    paths = ["cached/a", "cached/b", "cached/b", "cached/c", "cached/d"]
+    for step, path in enumerate(paths):
+        planner = dcp.DefaultSavePlanner(enable_plan_caching=True)
+        dcp.save(state_at(step), storage_writer=CheckpointWriter(path, **connection), planner=planner)
+    with pytest.raises(dcp.CheckpointException, match="another writer"):  # rank 1 finds an earlier announcement
+        dcp.save(state_at(9), storage_writer=CheckpointWriter(paths[rank], **connection), planner=planner)
+    for step in (0, 2, 3, 4):
+        loaded = {name: torch.zeros_like(tensor) for name, tensor in state_at(step).items()}
+        dcp.load(loaded, storage_reader=CheckpointReader(paths[step], **connection))
+        assert all(torch.equal(loaded[name], tensor) for name, tensor in state_at(step).items()), step
+    torch.distributed.destroy_process_group()
+
+
+def test_saves_with_cached_plans_change_no_earlier_checkpoint(node, tmp_path):
+    torch.multiprocessing.spawn(save_with_cached_plans, (tmp_path, address(node)), 2)
+
+
+def test_this_sdk_and_that_of_0_4_read_each_others_checkpoints(node, tmp_path):
+    archive = subprocess.check_output(["git", "archive", "6a98b5f3", "sdk/python/yr", "VERSION"], cwd=ROOT)
+    subprocess.run(["tar", "-xC", tmp_path], input=archive, check=True)
+    program = f"""if True:
+        import sys
+        sys.path.insert(0, "{tmp_path}/sdk/python")
+        from test_checkpoints import *
+        assert torch_checkpoint.__file__.startswith(sys.path[0])
+        state = state_of(999)
+        dcp.load(state, storage_reader=CheckpointReader("new"))
+        dcp.save(state, storage_writer=CheckpointWriter("old"))
+        YrFileSystem().rm("new")"""
+    save(node, "new", state_of(1))
+    node.run(sys.executable, "-c", program, env=variables_of(node), cwd=os.path.dirname(__file__))
+    check(node, "old", 1)
+    assert uploads(node, "new") == 0
 
 
 def save_twice_and_die(rank, folder, addresses):

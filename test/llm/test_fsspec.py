@@ -11,6 +11,7 @@ import pandas
 import pytest
 from engine import address
 from fsspec.tests import abstract
+from yr.adapters._files import Files, StreamWriter
 from yr.adapters.fsspec import YrFileSystem
 from yr.datasystem import WriteMode
 
@@ -153,6 +154,17 @@ def test_abandoned_writes_are_removed_and_cannot_commit(fs):
     assert fs.remove_abandoned(older_than=0) == 1
     assert code_of(file.commit) == errno.EIO
     assert fs.cat("file") == b"old"
+
+
+def test_a_second_writer_of_a_version_changes_nothing(node, fs):
+    fs.pipe("file", b"first")
+    files = Files(**address(node))
+    writer = StreamWriter(files, files.entry("file"))
+    writer.write(memoryview(b"again"))
+    assert code_of(writer.finish) == errno.EBUSY
+    writer.abort()
+    files.commit(files.entry("file"))
+    assert fs.cat("file") == b"first"
 
 
 def test_the_stored_format(node, fs):

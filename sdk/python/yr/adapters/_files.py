@@ -20,6 +20,7 @@ from functools import partial
 from typing import Any, Callable, NamedTuple
 from urllib.parse import quote, unquote
 
+from yr.datasystem.kv_client import ExistenceOpt
 from yr.datasystem.object_client import WriteMode
 
 from ._client import MAX_KEYS, connect, read
@@ -27,6 +28,7 @@ from ._client import MAX_KEYS, connect, read
 FORMAT = 1
 ENTRY_PREFIX = "yr.file:"  # then PATH
 PART_PREFIX = "yr.part:"  # then UPLOAD:STREAM:NUMBER:PATH
+ANNOUNCEMENT_PREFIX = "yr.upload:"  # then COORDINATOR:PATH
 PART_BYTES = 8 << 20  # of every part but a stream's last; it belongs to the format
 MAIN_STREAM = "main"
 FILE, CHECKPOINT, DIRECTORY = "file", "checkpoint", "directory"
@@ -120,11 +122,34 @@ class Files:
         """Return a copy of the bytes from ``start`` to ``end``."""
         return b"".join(map(bytes, self.read(entry, stream, start, end)))
 
-    def write_part(self, entry: Entry, stream: str, number: int, pieces: list[memoryview]) -> None:
-        """Store a part durably."""
+    def announce(self, coordinator: str, entry: Entry) -> None:
+        """Tell other processes which upload a coordinator has begun for a path."""
         with _os_errors("write", entry.path):
+            self._client.set(_announcement_key(coordinator, entry.path), entry.upload, _DURABLE, ABANDONED_SECONDS)
+
+    def announced(self, coordinator: str, path: str) -> Entry:
+        """Return the last upload that a coordinator has announced for a path."""
+        with _os_errors("write", path):
+            [upload] = read(self._client, [_announcement_key(coordinator, path)])
+        if upload is None:
+            raise OSError(errno.ENOENT, "the coordinator saves to another path; give all ranks the same", path)
+        return Entry(path, str(upload, "ascii"))
+
+    def claim(self, entry: Entry, stream: str) -> None:
+        """Become the only writer of a checkpoint's stream. The claim has a part's key, and goes with the parts."""
+        with _os_errors("write", entry.path):
+            if not self._client.set_if_absent(entry.part_key(f"claim-{stream}", 0), "1", _DURABLE):
+                raise _written_twice(entry)
+
+    def write_part(self, entry: Entry, stream: str, number: int, pieces: list[memoryview]) -> None:
+        """Store a part durably. An existing part never changes."""
+        keys = [entry.part_key(stream, number)]
+        with _os_errors("write", entry.path):
+            if any(self._client.exist(keys)):  # NX keeps the old value, but does not report it
+                raise _written_twice(entry)
             data = pieces[0] if len(pieces) == 1 else b"".join(pieces)
-            self._client.set(entry.part_key(stream, number), data, _DURABLE)
+            if self._client.mset(keys, [data], _DURABLE, existence_opt=ExistenceOpt.NX):
+                raise RuntimeError("a part was not stored; see `yr health`")
 
     def commit(self, entry: Entry, exclusive: bool = False, streams: dict[str, int] | None = None) -> None:
         """Make an upload the path's current version. ``streams`` has the sizes of those besides the main stream."""
@@ -149,13 +174,15 @@ class Files:
             return self._replace(path, None, only)
 
     def discard(self, entry: Entry) -> None:
-        """Delete the parts of a version that is not current. After a failure they stay for :meth:`remove_abandoned`."""
+        """Delete the parts of a version, unless it is current. A failure leaves them to :meth:`remove_abandoned`."""
         try:
+            if self._is_current(entry):
+                return
             if entry.kind == CHECKPOINT:
                 self._delete(self._client.list_keys(f"{PART_PREFIX}{entry.upload}:"))
             else:
                 self._delete(entry.part_keys(MAIN_STREAM, entry.size))
-        except RuntimeError as error:
+        except (OSError, RuntimeError) as error:
             _log.warning("unused parts of yr://%s stay until remove_abandoned() is called: %s", entry.path, str(error))
 
     def remove_abandoned(self, older_than: float, kind: str = "") -> int:
@@ -169,11 +196,14 @@ class Files:
             for version, keys in uploads.items():
                 if time.time() - version.started <= older_than:
                     continue
-                current = self.entry(version.path)
-                if current is None or current.upload != version.upload:
+                if not self._is_current(version):
                     self._delete(keys)
                     removed += 1
         return removed
+
+    def _is_current(self, entry: Entry) -> bool:
+        current = self.entry(entry.path)
+        return current is not None and current.upload == entry.upload
 
     def _replace(self, path: str, value: str | None, only: Entry | None = None) -> bool:
         """Set or delete an entry, discard the version that it replaced, and return whether there was one."""
@@ -258,6 +288,14 @@ def _decode(path: str, stored: memoryview | None) -> Entry | None:
     if fields["format"] != FORMAT:
         raise OSError(errno.ENOTSUP, f"a newer yr wrote it in format {fields['format']}; upgrade this SDK", path)
     return Entry(path, fields["upload"], fields["size"])
+
+
+def _announcement_key(coordinator: str, path: str) -> str:
+    return f"{ANNOUNCEMENT_PREFIX}{coordinator}:{_quoted(path)}"
+
+
+def _written_twice(entry: Entry) -> OSError:
+    return OSError(errno.EBUSY, "another writer has this version's parts; write it again, one at a time", entry.path)
 
 
 def _batches(keys: list[str]) -> list[list[str]]:

@@ -7,14 +7,16 @@ the checkpoint with one key.
 from __future__ import annotations
 
 import contextlib
+import copy
 import errno
 import functools
 import io
 import logging
 import os
 import pickle
+import uuid
 from collections import OrderedDict, deque
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Any
 
 import torch
@@ -37,6 +39,15 @@ def release_staging_memory() -> None:
     with contextlib.suppress(IndexError):
         while True:
             _idle_stagers.pop().close()
+
+
+@dataclass
+class _Assignment:
+    """Where a rank writes. A planner that caches plans passes the same assignment to later saves too."""
+
+    coordinator: str
+    stream: str
+    entry: Entry | None  # None once a save has used it; later saves ask for the coordinator's announcement
 
 
 class _Storage:
@@ -102,6 +113,7 @@ class CheckpointWriter(_Storage, StorageWriter, AsyncStager):
         """Check that the save has a coordinator."""
         if not kwargs.get("use_collectives", True):
             raise ValueError("a checkpoint is committed only after all ranks report; remove use_collectives=False")
+        self._is_coordinator = is_coordinator
 
     def prepare_local_plan(self, plan: Any) -> Any:
         """Return the plan unchanged."""
@@ -114,11 +126,18 @@ class CheckpointWriter(_Storage, StorageWriter, AsyncStager):
         except OSError as error:
             _log.warning("the parts of failed checkpoints stay until the next save: %s", str(error))
         self._entry = Entry.new(self._path, CHECKPOINT)
-        return [replace(plan, storage_data=(self._entry, str(rank))) for rank, plan in enumerate(plans)]
+        coordinator = _process_id(os.getpid())
+        # A rank replaces an unusable plan with its cached one, so such a plan cannot deliver the upload's name.
+        if len(plans) > 1 and not all(plan.usable for plan in plans):
+            self._files.announce(coordinator, self._entry)
+        return [
+            replace(plan, storage_data=_Assignment(coordinator, str(rank), self._entry))
+            for rank, plan in enumerate(plans)
+        ]
 
     def write_data(self, plan: Any, planner: Any) -> Any:
         """Store this rank's items durably."""
-        entry, stream = plan.storage_data
+        entry, stream = self._claim_stream(plan.storage_data)
         writer = StreamWriter(self._files, entry, stream)
         results = []
         try:
@@ -145,7 +164,9 @@ class CheckpointWriter(_Storage, StorageWriter, AsyncStager):
 
     def finish(self, metadata: Any, results: list[list[Any]]) -> None:
         """Commit the checkpoint, after every rank has stored its items."""
-        metadata.storage_data = {item.index: item.storage_data for items in results for item in items}
+        metadata.storage_data = locations = {item.index: item.storage_data for items in results for item in items}
+        metadata = copy.copy(metadata)  # saves with cached plans share the original, also in other threads
+        metadata.storage_data = locations
         writer = StreamWriter(self._files, self._entry)
         try:
             writer.write(memoryview(pickle.dumps(metadata)))
@@ -155,6 +176,17 @@ class CheckpointWriter(_Storage, StorageWriter, AsyncStager):
             raise
         streams = {str(rank): sum(item.size_in_bytes for item in items) for rank, items in enumerate(results)}
         self._files.commit(self._entry._replace(size=writer.size), not self._overwrite, streams)
+
+    def _claim_stream(self, assignment: Any) -> tuple[Entry, str]:
+        if not isinstance(assignment, _Assignment):
+            raise ValueError("the planner has cached the plan of another kind of writer; remove enable_plan_caching")
+        entry, assignment.entry = assignment.entry, None
+        if self._is_coordinator:
+            entry = self._entry
+        elif entry is None:
+            entry = self._files.announced(assignment.coordinator, self._path)
+        self._files.claim(entry, assignment.stream)
+        return entry, assignment.stream
 
 
 class CheckpointReader(_Storage, StorageReader):
@@ -212,6 +244,12 @@ class CheckpointReader(_Storage, StorageReader):
             target.copy_(rows.reshape(target.shape))
             planner.commit_tensor(item, target)
         return _completed(None)
+
+
+@functools.cache
+def _process_id(pid: int) -> str:
+    """Return a name that no other process has. The argument gives a forked child its own."""
+    return uuid.uuid4().hex
 
 
 def _resolve_views(value: Any) -> Any:
