@@ -50,6 +50,17 @@ def prompt(seed, tokens=2 * BLOCK + 9):
     return "".join(" " + word for word in random.Random(seed).choices(WORDS, k=tokens))
 
 
+def small_model(folder, seed):
+    """Writes a random model and returns its arguments. Unlike the real model's 9 heads, its 4 can be split in two."""
+    import torch
+    from transformers import LlamaConfig, LlamaForCausalLM
+
+    torch.manual_seed(seed)
+    sizes = {"hidden_size": 256, "intermediate_size": 256, "num_hidden_layers": 2, "num_attention_heads": 4}
+    LlamaForCausalLM(LlamaConfig(vocab_size=49152, initializer_range=0.1, **sizes)).save_pretrained(folder)
+    return {"model": str(folder), "tokenizer": MODEL}
+
+
 class Engine:
     """The arguments are those of `vllm.LLM`. vLLM's own prefix cache is off by default, so hits come from yr."""
 
@@ -83,12 +94,24 @@ def generate(llm, texts, tokens=6, salt=None, lora=None):
     from vllm.lora.request import LoRARequest
 
     sampling = SamplingParams(temperature=0, max_tokens=tokens, ignore_eos=True, logprobs=0)
-    prompts = [{"prompt": text, **({"cache_salt": salt} if salt else {})} for text in texts]
+    prompts = [{"prompt" if isinstance(text, str) else "prompt_embeds": text} for text in texts]
+    prompts = [each | {"cache_salt": salt} if salt else each for each in prompts]
     began = time.perf_counter()
     results = llm.generate(prompts, sampling, lora_request=lora and LoRARequest(*lora), use_tqdm=False)
     seconds = time.perf_counter() - began
     assert [each.outputs[0].finish_reason for each in results] == ["length"] * len(texts)
     return [Answer(r.outputs[0].text, r.outputs[0].cumulative_logprob, r.num_cached_tokens, seconds) for r in results]
+
+
+def update_during(llm, text, model):
+    """Loads other weights after the first step of a request, and resets no cache."""
+    from vllm import SamplingParams
+
+    llm.llm_engine.add_request("running", text, SamplingParams(max_tokens=1))
+    llm.llm_engine.step()
+    llm.collective_rpc("reload_weights", kwargs={"weights_path": model})
+    while llm.llm_engine.has_unfinished_requests():
+        llm.llm_engine.step()
 
 
 def _serve(pipe, transfer, arguments):

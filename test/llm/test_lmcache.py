@@ -6,7 +6,9 @@ import socket
 import subprocess
 import sys
 
-from engine import Engine, address, assert_same, documented, prompt
+import torch
+from engine import Engine, address, assert_same, documented, prompt, small_model, update_during
+from lora import check_replaced_adapters
 from node import until
 
 from conftest import blocks_of
@@ -53,3 +55,35 @@ def test_servers_share_a_prefix_of_the_same_weights_and_outlive_a_killed_node(st
         config["kv_connector_extra_config"]["weights_id"] = "another revision"
         with Engine(config) as revised:
             assert_same(revised.ask(prompt(0)), computed[0], 0)
+
+
+def test_embeddings_and_updated_weights_have_their_own_blocks(start, tmp_path):
+    node, old, new = start(), small_model(tmp_path / "old", 1), small_model(tmp_path / "new", 2)
+    first, second = torch.randn(CHUNK + 1, 256), torch.randn(CHUNK + 1, 256)
+    with server(node, 5570) as config:
+        with Engine(config, enable_prompt_embeds=True, **old) as updated:
+            computed = updated.ask(first)
+            until(lambda: blocks_of(node))
+            assert updated.ask(second).cached == 0
+            updated.call(update_during, prompt(2), new["model"])
+            assert updated.ask(first).cached == 0
+            until(lambda: len(blocks_of(node)) == 4)
+        with Engine(config, enable_prompt_embeds=True, **old) as other:
+            assert_same(other.ask(first), computed, CHUNK)
+            assert other.ask(prompt(2)).cached == 0
+
+
+def test_an_adapter_is_shared_unless_it_was_replaced(node, tmp_path):
+    with server(node, 5590) as config:
+        check_replaced_adapters(config, tmp_path, CHUNK)
+
+
+def test_two_tensor_ranks_share_with_two_others_but_not_with_two_stages(start, tmp_path):
+    node, model = start(), small_model(tmp_path, 0)
+    with server(node, 5580) as config:
+        with Engine(config, tensor_parallel_size=2, **model) as writer:
+            computed = writer.ask(prompt(3))
+            until(lambda: len(blocks_of(node)) == 2)
+        for option, cached in [("tensor_parallel_size", CHUNK), ("pipeline_parallel_size", 0)]:
+            with Engine(config, **{option: 2}, **model) as reader:
+                assert_same(reader.ask(prompt(3)), computed, cached)

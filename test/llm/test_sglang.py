@@ -1,13 +1,21 @@
 """The back end under SGLang's own factory, settings and pools of host memory. No engine runs."""
 
+import dataclasses
+import inspect
+from unittest import mock
+
 import pytest
 import torch
 from engine import address, documented
+from sglang.srt.lora.lora_registry import LoRARef
+from sglang.srt.managers.scheduler_components.weight_updater import SchedulerWeightUpdaterManager
 from sglang.srt.mem_cache.device_pool_info import KVBufferLayout, KVBuffers, MHABufferInfo
 from sglang.srt.mem_cache.hicache_storage import HiCacheStorageConfig, PoolHitPolicy, PoolName, PoolTransfer
 from sglang.srt.mem_cache.pool_host.mha import MHATokenToKVPoolHost
 from sglang.srt.mem_cache.storage import StorageBackendFactory
 from sglang.srt.runtime_context import get_context
+from yr.adapters import _sglang_model
+from yr.adapters._sglang_fields import FIELDS
 
 PAGE = 16  # tokens
 KEYS = ["a", "b", "c", "d"]
@@ -86,6 +94,80 @@ def test_other_models_ranks_and_types_share_nothing(node, settings, tmp_path):
     assert not backend_of(node, pool).exists("a")
     with pytest.raises(ValueError, match="interface_v1"):
         backend_of(node, pool, {"interface_v1": 1})
+
+
+def test_every_field_of_the_installed_engine_has_one_kind():
+    assert {name: sorted(" ".join(fields).split()) for name, fields in FIELDS.items()} == {
+        "ServerArgs": sorted(get_context().resolved_server_args_dict()),
+        "HiCacheStorageConfig": sorted(field.name for field in dataclasses.fields(HiCacheStorageConfig)),
+    }
+
+
+def with_a_page(node, **options):
+    pool = pool_of()
+    backend = backend_of(node, pool, **options)
+    assert backend.set("a", pages_of(pool)[0]) and backend.exists("a")
+    return backend
+
+
+def test_only_harmless_settings_and_variables_may_differ(node, settings, monkeypatch):
+    with_a_page(node)
+    monkeypatch.setenv("SGLANG_PORT", "9000")
+    with settings(port=9001, random_seed=5, base_gpu_id=2, mem_fraction_static=0.5):
+        assert backend_of(node, pool_of(), dp_rank=1).exists("a")
+    for arguments in [{"training_free_loop": '{"start": 0, "end": 1}'}, {"mm_process_config": {"video": {"fps": 1}}}]:
+        with settings(**arguments):
+            assert not backend_of(node, pool_of()).exists("a"), arguments
+    monkeypatch.setenv("SGLANG_PP_LAYER_PARTITION", "1,3")
+    assert not backend_of(node, pool_of()).exists("a")
+
+
+def test_scales_and_adapters_count_by_their_contents_also_with_named_weights(node, settings, tmp_path):
+    file, named = tmp_path / "file", {"yr": {"weights_id": "one"}}
+    for arguments in [{"quantization_param_path": str(file)}, {"lora_paths": [LoRARef("id", "name", str(file))]}]:
+        with settings(**arguments):
+            file.write_text("0.5")
+            with_a_page(node, extra=named)
+            assert backend_of(node, pool_of(), named).exists("a")
+            file.write_text("0.7")
+            assert not backend_of(node, pool_of(), named).exists("a")
+
+
+@pytest.mark.parametrize(
+    "reason", ["server_args.port", "forward_hooks", "remote_instance", "attached", "changed while"]
+)
+def test_an_engine_that_cannot_be_identified_warns_and_keeps_its_pages(node, monkeypatch, caplog, reason):
+    known, override = FIELDS["ServerArgs"], get_context().override
+    older = known._replace(harmless=" ".join(set(known.harmless.split()) - {"port"}))
+    {
+        "server_args.port": lambda: monkeypatch.setitem(FIELDS, "ServerArgs", older),
+        "forward_hooks": lambda: override("test", forward_hooks=[{"name": "steer"}]),
+        "remote_instance": lambda: override("test", load_format="remote_instance"),
+        "attached": lambda: override("scheduler.attach_hicache", hicache_storage_backend="dynamic"),
+        "changed while": lambda: monkeypatch.setenv("SGLANG_RUN_ID", "sglang-run-86400.5-17"),
+    }[reason]()
+    with_a_page(node)
+    assert not backend_of(node, pool_of()).exists("a")
+    assert reason in caplog.text
+
+
+def test_runs_that_give_their_updates_one_version_share_nothing(node):
+    first, second = with_a_page(node), with_a_page(node)
+    get_context().override("scheduler.weight_version", weight_version="1")
+    assert not first.exists("a")
+    assert first.set("a", pages_of(pool_of())[0])
+    assert not second.exists("a")
+
+
+def test_an_update_without_a_version_is_noticed(node, monkeypatch):
+    monkeypatch.setattr(_sglang_model._weight_updates(), "count", 0)  # restored for the other tests
+    backend = with_a_page(node)
+    methods = vars(SchedulerWeightUpdaterManager)
+    for name in ["plugin_weight_update", *(name for name in methods if name.startswith("update_weights"))]:
+        assert "with self._observe_weight_load(" in inspect.getsource(methods[name])
+    with SchedulerWeightUpdaterManager._observe_weight_load(mock.Mock(), "tensor"):
+        assert not backend.exists("a")
+    assert not backend_of(node, pool_of()).exists("a")
 
 
 def test_the_second_pool_of_a_hybrid_model(node):

@@ -1,18 +1,23 @@
 """Real vLLM engines on two nodes. An engine without a connector gives the right answers."""
 
-import json
+import dataclasses
+import importlib
 import os
+import pkgutil
 import shutil
 import signal
+import time
+from pathlib import Path
 from types import SimpleNamespace
-from unittest import mock
+from unittest import TestCase, mock
 
 import pytest
 import torch
-from engine import BLOCK, MODEL, Engine, assert_same, connector, generate, prompt
+from engine import BLOCK, MODEL, Engine, assert_same, connector, generate, prompt, small_model, update_during
+from lora import check_replaced_adapters, write_adapter
 from node import Node, until
-from safetensors.torch import save_file
-from yr.adapters._identity import weights_id
+from yr.adapters._identity import changed_since, weights_id
+from yr.adapters._vllm_fields import FIELDS
 from yr.datasystem import WriteMode
 
 from conftest import blocks_of, client_of
@@ -126,14 +131,6 @@ def test_a_paused_node_and_a_full_save_buffer(start, plain):
             os.kill(daemon, signal.SIGCONT)
 
 
-def write_adapter(folder, seed):
-    torch.manual_seed(seed)
-    name = "base_model.model.model.layers.0.self_attn.v_proj.lora_{}.weight"
-    weights = {name.format("A"): torch.randn(8, 576) / 8, name.format("B"): torch.randn(192, 8) / 8}
-    save_file(weights, folder / "adapter_model.safetensors")
-    (folder / "adapter_config.json").write_text(json.dumps({"r": 8, "lora_alpha": 8, "target_modules": ["v_proj"]}))
-
-
 def test_data_types_adapters_and_updated_weights_share_nothing(node, engine, tmp_path):
     text = prompt(7, BLOCK + 1)
     fill(engine, node, text, count=1)
@@ -150,14 +147,25 @@ def test_data_types_adapters_and_updated_weights_share_nothing(node, engine, tmp
         fill(other, node, text, count=1)
 
 
-def test_each_parallel_rank_has_its_own_blocks(node, tmp_path):
-    from transformers import LlamaConfig, LlamaForCausalLM
+def test_an_adapter_is_shared_unless_it_was_replaced(node, tmp_path):
+    check_replaced_adapters(connector(node), tmp_path, BLOCK)
 
-    torch.manual_seed(0)  # the real model's 9 heads cannot be split in two
-    sizes = {"hidden_size": 256, "intermediate_size": 256, "num_hidden_layers": 2, "num_attention_heads": 4}
-    LlamaForCausalLM(LlamaConfig(vocab_size=49152, initializer_range=0.1, **sizes)).save_pretrained(tmp_path)
+
+def test_an_update_without_a_reset_spoils_no_engine(node, tmp_path):
+    old, new = small_model(tmp_path / "old", 1), small_model(tmp_path / "new", 2)
+    with Engine(connector(node), **old) as updated, Engine(connector(node), **old) as other:
+        computed, _ = fill(updated, node, prompt(10))
+        updated.call(update_during, prompt(11, 5 * BLOCK), new["model"])
+        assert updated.ask(prompt(10)).cached == 0
+        until(lambda: updated.ask(prompt(10)).cached)  # so all earlier saves are over
+        assert updated.ask(prompt(10)).text != computed.text
+        assert_same(other.ask(prompt(10)), computed, 2 * BLOCK)
+        assert other.ask(prompt(11, 5 * BLOCK)).cached <= BLOCK  # what one step computed before the update
+
+
+def test_each_parallel_rank_has_its_own_blocks(node, tmp_path):
     text = prompt(8, BLOCK + 1)
-    with Engine(connector(node), model=str(tmp_path), tokenizer=MODEL, tensor_parallel_size=2) as engine:
+    with Engine(connector(node), **small_model(tmp_path, 0), tensor_parallel_size=2) as engine:
         computed, keys = fill(engine, node, text, count=2)
         assert_same(engine.ask(text), computed, BLOCK)
         for key in keys:
@@ -192,6 +200,104 @@ def test_the_identity_has_the_weights_and_settings_but_not_the_path(node, plain,
     copy, *others = plain.call(identities, connector(node), variants)
     assert copy == others[0]
     assert len(set(others)) == len(others)
+
+
+def declared_fields(_):
+    import vllm.config
+
+    found = {}
+    for module in pkgutil.iter_modules(vllm.config.__path__, "vllm.config."):
+        for name, value in vars(importlib.import_module(module.name)).items():
+            if dataclasses.is_dataclass(value) and value.__module__ == module.name:
+                found[name] = sorted(field.name for field in dataclasses.fields(value))
+    return found
+
+
+def test_every_field_of_the_installed_engine_has_one_kind(plain):
+    never_read = {"ModelArchitectureConfig", "Range", "SpeechToTextConfig", "SpeechToTextParams"}  # in no field
+    never_read |= {f"{kind}DummyOptions" for kind in ("Base", "Audio", "Image", "Video")}  # only for profiling
+    never_read |= {"WeightTransferConfig"}  # prevents sharing as a whole
+    declared = {name: fields for name, fields in plain.call(declared_fields).items() if name not in never_read}
+    assert {name: sorted(" ".join(fields).split()) for name, fields in FIELDS.items()} == declared
+
+
+def touch_after(file, moment):
+    """The clock of files lags by up to a tick of the kernel."""
+    until(lambda: file.touch() or file.stat().st_ctime > moment)
+
+
+def check_which_settings_share(_, transfer, model):
+    from vllm.config import KVEventsConfig, MultiModalConfig, WeightTransferConfig
+    from yr.adapters._vllm_model import ModelIdentity
+
+    def identity(config=None, images=(), environment=(), **arguments):
+        with mock.patch.dict(os.environ, environment):
+            request = SimpleNamespace(lora_request=None, mm_features=images, resumable=False)
+            return ModelIdentity(config or config_of(transfer, **model, **arguments)).of(request)
+
+    usual = identity()
+    assert usual == identity(seed=7, max_num_seqs=3, served_model_name="chat", kv_events_config=KVEventsConfig())
+    assert usual == identity(environment={"VLLM_PORT": "9000", "VLLM_SERVICE_HOST": "127.0.0.2"})
+    variants = [
+        {"tensor_parallel_size": 2},
+        {"pipeline_parallel_size": 2},
+        {"model_impl": "vllm"},
+        {"enable_lora": True},
+        {"kv_cache_dtype_skip_layers": ["0"]},
+        {"additional_config": {"plugin": {"bits": 4}}},
+        {"speculative_config": {"method": "ngram", "num_speculative_tokens": 2}},
+        {"environment": {"VLLM_PP_LAYER_PARTITION": "2"}},
+        {"environment": {"VLLM_OF_A_PLUGIN": "1"}},
+    ]
+    found = [identity(**each) for each in variants]
+    assert len({usual, *found}) == 1 + len(variants)
+    assert found == [identity(**each) for each in variants]
+
+    newer = config_of(transfer, **model)
+    passes = type(newer.compilation_config.pass_config)
+    newer.compilation_config.pass_config = dataclasses.make_dataclass("Newer", [("novel", int, 0)], bases=(passes,))()
+    replaced = config_of(transfer, **model)
+    touch_after(Path(model["model"], "model.safetensors"), time.time())
+    for arguments, reason in [
+        ({"config": newer}, "config.compilation_config.pass_config.novel"),
+        ({"config": replaced}, "changed while the engine started"),
+        ({"weight_transfer_config": WeightTransferConfig()}, "weight_transfer_config"),
+        ({"load_format": "modelexpress"}, "the loader modelexpress"),
+        ({"additional_config": {"hook": print}}, "cannot compare"),
+    ]:
+        with TestCase().assertLogs("yr.adapters", "WARNING") as logs:
+            assert identity(**arguments) != identity(**arguments), reason
+        assert reason in logs.output[0]
+
+    for prefix_caching, gigabytes, hashed in [(False, 0, False), (True, 0, True), (False, 1, True)]:
+        config = config_of(transfer, **model, enable_prefix_caching=prefix_caching)
+        config.model_config.multimodal_config = MultiModalConfig(mm_processor_cache_gb=gigabytes)
+        assert identity(config) is not None
+        assert identity(config, images=["one"]) == (identity(config) if hashed else None)
+
+
+def test_which_settings_share(node, plain, tmp_path):
+    plain.call(check_which_settings_share, connector(node), small_model(tmp_path, 0))
+
+
+@pytest.mark.parametrize("change", ["none", "copy", "link", "rename"])
+def test_files_that_were_replaced_with_older_ones_have_changed(tmp_path, change):
+    for version in ("v1", "v2"):
+        (tmp_path / version / "adapter").mkdir(parents=True)
+        (tmp_path / version / "adapter/weights").write_text(version)
+    (tmp_path / "stable").symlink_to("v1")
+    (tmp_path / "current").symlink_to("stable")
+    started = time.time()
+    touch_after(tmp_path / "unrelated", started)
+    if change == "copy":
+        shutil.copy2(tmp_path / "v2/adapter/weights", tmp_path / "v1/adapter")
+    elif change == "link":
+        (tmp_path / "stable").unlink()
+        (tmp_path / "stable").symlink_to("v2")
+    elif change == "rename":
+        shutil.rmtree(tmp_path / "v1")
+        (tmp_path / "v2").rename(tmp_path / "v1")
+    assert changed_since(tmp_path / "current/adapter", started) == (change != "none")
 
 
 def refusal(_, transfer, groups=1, non_causal=False, **parallel):

@@ -44,6 +44,27 @@ def weights_id(model: str, revision: str | None = None) -> str:
     return f"{model}@{Path(config).parent.name}"
 
 
+def changed_since(path: Path, moment: float) -> bool:
+    """Return whether a local model's path may have led to other bytes at some time after a Unix time.
+
+    It uses the times of the last change of status, which copying a file with its times does not preserve.
+    """
+    files = model_files(path)
+    return any(file.stat().st_ctime > moment or _redirected_since(file.absolute(), moment) for file in files)
+
+
+def _redirected_since(path: Path, moment: float) -> bool:
+    """Return whether a link on the way to a file is newer than a time, or a folder on that way was renamed since."""
+    for step in (path, *path.parents):
+        status = step.lstat()
+        if step.is_symlink():
+            if status.st_ctime > moment or _redirected_since(step.parent / step.readlink(), moment):
+                return True
+        elif status.st_ctime > moment and status.st_ctime_ns != status.st_mtime_ns:  # a new entry sets both times
+            return True
+    return False
+
+
 def _hash_file(path: Path) -> str:
     hashed = hashlib.sha256()
     with path.open("rb") as file:

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import uuid
 from typing import Any
 
-import sglang
 import torch
 from sglang.srt.mem_cache.hicache_storage import (
     HiCacheStorage,
@@ -14,10 +12,10 @@ from sglang.srt.mem_cache.hicache_storage import (
     PoolTransferResult,
     l3_page_span,
 )
-from sglang.srt.runtime_context import get_lora, get_model, get_serving
 
 from ._blocks import BlockCache, leading_hits
-from ._identity import digest, weights_id
+from ._identity import digest
+from ._sglang_model import ModelIdentity
 from ._tensors import bytes_of
 
 
@@ -30,15 +28,7 @@ class YrStorage(HiCacheStorage):
         if config.extra_config.get("interface_v1"):
             raise ValueError("YrStorage does not support interface_v1; remove that setting")
         options = dict(config.extra_config.get("yr", {}))
-        model = get_model()
-        self._identity = digest(
-            sglang.__version__,
-            options.pop("weights_id", None) or _weights(model),
-            config.model_name,  # SGLang adds the format and the data type of the pages
-            (model.dtype, model.quantization, model.load_format, model.json_model_override_args, model.context_length),
-            (config.tp_rank, config.tp_size, config.pp_rank, config.pp_size),
-            (config.attn_cp_rank, config.attn_cp_size, config.dcp_rank, config.dcp_size),
-        )
+        self._identity = ModelIdentity(config, options.pop("weights_id", None))
         self._cache = BlockCache(**options)
 
     def exists(self, key: str) -> bool:
@@ -105,7 +95,7 @@ class YrStorage(HiCacheStorage):
 
     def clear(self) -> None:
         """Stop sharing pages with other engines and earlier requests. Other engines keep their pages."""
-        self._identity = uuid.uuid4().hex
+        self._identity.reset("its storage was cleared (restart it to share again)")
 
     def _locate(self, transfer: Any) -> tuple[Any, list[str], list[int]]:
         """Return a transfer's pool, and the name and the first slot of each page."""
@@ -116,12 +106,5 @@ class YrStorage(HiCacheStorage):
     def _names(self, keys: list[str], pool_name: str = PoolName.KV) -> list[str]:
         pool = self.mem_pool_host if pool_name == PoolName.KV else self.registered_pools[pool_name]
         layout = [getattr(pool, name, None) for name in ("layout", "page_size", "dtype", "start_layer", "end_layer")]
-        # The version is read each time, because an update of the weights changes it.
-        prefix = digest(self._identity, get_serving().weight_version, pool_name, layout)
+        prefix = digest(self._identity.current(), pool_name, layout)
         return [prefix + key for key in keys]
-
-
-def _weights(model: Any) -> list[str]:
-    # SGLang's keys have only the name and path of an adapter of --lora-paths. One that is loaded later has a random ID.
-    adapters = [weights_id(adapter.lora_path) for adapter in get_lora().lora_paths or ()]
-    return [weights_id(model.model_path, model.revision), *adapters]

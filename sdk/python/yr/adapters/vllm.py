@@ -13,19 +13,11 @@ from dataclasses import dataclass, field
 from typing import Any
 
 import torch
-from vllm.distributed import get_pp_group, get_tp_group
-from vllm.distributed.kv_transfer.kv_connector.v1.base import (
-    KVConnectorBase_V1,
-    KVConnectorHandshakeMetadata,
-    KVConnectorMetadata,
-    KVConnectorRole,
-)
-from vllm.platforms import current_platform
+from vllm.distributed.kv_transfer.kv_connector.v1.base import KVConnectorBase_V1, KVConnectorMetadata, KVConnectorRole
 from vllm.v1.kv_cache_interface import FullAttentionSpec, MLAAttentionSpec
 
 from ._blocks import BlockCache, leading_hits
-from ._identity import digest
-from ._vllm_model import ModelIdentity, require_recompute
+from ._vllm_model import ModelIdentity, Rank, SharedAdapter, require_recompute
 from ._vllm_worker import Transfer, Worker
 
 _log = logging.getLogger(__name__)
@@ -36,14 +28,7 @@ class _Step(KVConnectorMetadata):
     """The transfers of one step of the engine."""
 
     loads: dict[str, Transfer] = field(default_factory=dict)  # by request ID
-    saves: list[Transfer] = field(default_factory=list)
-
-
-@dataclass
-class _Rank(KVConnectorHandshakeMetadata):
-    """What a worker tells the scheduler at the start."""
-
-    id: str  # a digest of its position and memory layout, with which the names of its blocks begin
+    saves: list[tuple[Transfer, SharedAdapter | None]] = field(default_factory=list)
 
 
 @dataclass
@@ -51,6 +36,7 @@ class _Prompt:
     """The scheduler's state of one request. The lists have an element for each full block of the prompt."""
 
     request: Any
+    model: str | None  # the identity with which the names begin
     names: list[str]
     lookup: Future[list[bool]]
     deadline: float  # of the lookup; monotonic
@@ -96,7 +82,7 @@ class YrConnector(KVConnectorBase_V1):
 
     # ---- in the scheduler
 
-    def set_xfer_handshake_metadata_pp_aware(self, metadata: dict[Any, _Rank]) -> None:
+    def set_xfer_handshake_metadata_pp_aware(self, metadata: dict[Any, Rank]) -> None:
         """Learn the ranks, all of which need their part of a block for a hit."""
         self._rank_ids = [rank.id for rank in metadata.values()]
 
@@ -111,6 +97,8 @@ class YrConnector(KVConnectorBase_V1):
         prompt.local_blocks = num_computed_tokens // self._block_size
         loadable = (request.num_tokens - 1) // self._block_size  # vLLM must compute the last token
         hits = leading_hits(cached[prompt.local_blocks : loadable])
+        if hits and not self._is_current(prompt):
+            return 0, False
         return hits * self._block_size, hits > 0
 
     def update_state_after_alloc(self, request: Any, blocks: Any, num_external_tokens: int) -> None:
@@ -133,9 +121,10 @@ class YrConnector(KVConnectorBase_V1):
                 continue
             complete = (prompt.request.num_computed_tokens + tokens) // self._block_size
             new = [index for index, cached in enumerate(prompt.cached[:complete]) if not cached]
-            if new:
+            if new and self._is_current(prompt):
                 [block_ids] = scheduler_output.kv_connector_block_state.get_block_ids(request_id)
-                step.saves.append(Transfer([prompt.names[i] for i in new], [block_ids[i] for i in new]))
+                transfer = Transfer([prompt.names[i] for i in new], [block_ids[i] for i in new])
+                step.saves.append((transfer, self._identity.shared_adapter(prompt.request)))
             for index in new:
                 prompt.cached[index] = True
         return step
@@ -155,11 +144,15 @@ class YrConnector(KVConnectorBase_V1):
         # vLLM's hash of a block covers all tokens up to its end, their images, and the request's cache_salt.
         hashes = request.block_hashes[: request.num_prompt_tokens // self._block_size]
         model = self._identity.of(request)
-        names = [model + each.hex() for each in hashes]
+        names = [model + each.hex() for each in hashes] if model else []
         deadline = time.monotonic() + self._lookup_timeout_s
-        prompt = _Prompt(request, names, self._lookups.submit(self._look_up, names), deadline)
+        prompt = _Prompt(request, model, names, self._lookups.submit(self._look_up, names), deadline)
         self._prompts[request.request_id] = prompt
         return prompt
+
+    def _is_current(self, prompt: _Prompt) -> bool:
+        """Return whether the weights and the adapter are still those that the prompt's names stand for."""
+        return self._identity.of(prompt.request) == prompt.model
 
     def _look_up(self, names: list[str]) -> list[bool]:
         found = self._cache.exist([rank + name for rank in self._rank_ids for name in names])
@@ -181,20 +174,14 @@ class YrConnector(KVConnectorBase_V1):
     def register_kv_caches(self, kv_caches: dict[str, torch.Tensor]) -> None:
         """Take the layers' tensors. A kernel may split each block into several rows of their first dimension."""
         tensors = dict(sorted(kv_caches.items()))
-        attention = self._config.compilation_config.static_forward_context
-        self._rank_id = digest(
-            [(group.rank_in_group, group.world_size) for group in (get_pp_group(), get_tp_group())],
-            # Kernels arrange the bytes of a page to suit the hardware.
-            _cpu_features() if current_platform.is_cpu() else current_platform.get_device_name(),
-            [attention[name].get_attn_backend().get_name() for name in tensors],
-            [(name, tensor.dtype, tensor.shape[1:], tensor.dim_order()) for name, tensor in tensors.items()],
-        )
+        layout = [(name, tensor.dtype, tensor.shape[1:], tensor.dim_order()) for name, tensor in tensors.items()]
+        self._rank = Rank.of_this_worker(self._config, list(tensors), layout)
         layers = [tensor.view(torch.uint8).unflatten(0, (self._block_count, -1)) for tensor in tensors.values()]
-        self._worker = Worker(self._cache, self._rank_id, layers, self._load_timeout_s, self._save_buffer_mb)
+        self._worker = Worker(self._cache, self._rank.id, layers, self._load_timeout_s, self._save_buffer_mb)
 
-    def get_handshake_metadata(self) -> _Rank:
+    def get_handshake_metadata(self) -> Rank:
         """Describe this rank to the scheduler."""
-        return _Rank(self._rank_id)
+        return self._rank
 
     def bind_connector_metadata(self, connector_metadata: _Step) -> None:
         """Take the transfers of the step that begins."""
@@ -215,8 +202,9 @@ class YrConnector(KVConnectorBase_V1):
     def wait_for_save(self) -> None:
         """Copy the blocks that this step saves."""
         step, self._step = self._step, _Step()
-        for transfer in step.saves:
-            self._worker.save(transfer)
+        for transfer, adapter in step.saves:
+            if adapter is None or not adapter.changed():
+                self._worker.save(transfer)
 
     def get_finished(self, finished_req_ids: set[str]) -> tuple[None, set[str]]:
         """Return the requests whose load is over."""
@@ -228,10 +216,6 @@ class YrConnector(KVConnectorBase_V1):
         """Return the blocks that vLLM has to compute after all."""
         missed, self._missed_blocks = self._missed_blocks, set()
         return missed
-
-
-def _cpu_features() -> list[str]:
-    return sorted(name for name, present in torch.cpu.get_capabilities().items() if present is True)
 
 
 def _check_supported(config: Any, groups: list[Any]) -> None:
