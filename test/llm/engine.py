@@ -139,6 +139,8 @@ def _serve(pipe, transfer, arguments):
         "kv_transfer_config": transfer and KVTransferConfig(**transfer),
     }
     llm = LLM(**defaults | arguments)
+    if "pipeline_parallel_size" in arguments:  # on CPUs vLLM skips the warm-up that allocates the stages' buffers
+        llm.llm_engine.engine_core.execute_dummy_batch()
     try:
         while True:
             function, args, options = pipe.recv()
