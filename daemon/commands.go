@@ -28,6 +28,9 @@ func (c commands) DataSystem() (yr.DataView, error) {
 		return yr.DataView{}, yr.E("show the slots", yr.Communication, "this node has just started and has not heard of them; ask again in a second")
 	}
 	v := slots.View(m)
+	for i, w := range v.Workers {
+		v.Workers[i].SecondCopies = m.SecondCopiesOn(w.Node)
+	}
 	v.SecondLevel = c.d.second.View()
 	return v, nil
 }

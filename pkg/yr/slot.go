@@ -81,6 +81,16 @@ func (m *SlotMap) SecondCopy(slot int) uint16 {
 	return m.Replica[slot]
 }
 
+// SecondCopiesOn returns the slots whose SecondCopy is on a node.
+func (m *SlotMap) SecondCopiesOn(id Node) (slots []Slot) {
+	for slot := range Slot(Slots) {
+		if n := m.At(m.SecondCopy(int(slot))); n != nil && n.ID == id {
+			slots = append(slots, slot)
+		}
+	}
+	return slots
+}
+
 // SetStandby is for those who make or decode a map.
 func (m *SlotMap) SetStandby(slot int, node uint16) { m.standby[slot] = node + 1 }
 

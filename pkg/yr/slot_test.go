@@ -1,6 +1,9 @@
 package yr
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
 // The values are those of the reference implementation of MurmurHash3_x86_32.
 func TestMurmur3(t *testing.T) {
@@ -39,5 +42,17 @@ func TestSlotsCoverTheRing(t *testing.T) {
 	}
 	if next != 1<<32 {
 		t.Errorf("the slots end at %d, want 2^32", next)
+	}
+}
+
+func TestOnlyACompleteCopyIsASecondCopy(t *testing.T) {
+	m := &SlotMap{Nodes: []SlotNode{{ID: "a"}, {ID: "b"}, {ID: "c"}}}
+	m.Replica[7], m.Sync[7] = 1, SlotInSync
+	m.Replica[8], m.Sync[8] = 1, SlotCopying
+	m.SetStandby(8, 2)
+	for node, want := range map[Node][]Slot{"a": nil, "b": {7}, "c": {8}} {
+		if got := m.SecondCopiesOn(node); !slices.Equal(got, want) {
+			t.Errorf("node %s has the second copy of %v, want %v", node, got, want)
+		}
 	}
 }

@@ -92,6 +92,9 @@ type DataWorkerView struct {
 	Health    string   `json:"health"`      // "STARTING", "HEALTHY", "DRAINING"
 	State     string   `json:"state"`       // "JOINING", "ACTIVE", "LEAVING"
 	Ranges    []string `json:"hash_ranges"` // of the 32-bit ring that are at home here: "(start,end]", all: "[0,4294967295]"
+
+	// SecondCopies are the slots of other nodes of which this node has a complete copy.
+	SecondCopies []Slot `json:"second_copy_slots,omitempty"`
 }
 
 // InstanceView shows an instance, or a worker of a stateless pool (Function is then empty).
