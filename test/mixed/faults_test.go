@@ -144,28 +144,20 @@ func (s *soak) powerCycle(nodes ...*harness.Node) {
 }
 
 func (s *soak) powerOff(nodes ...*harness.Node) {
-	alone := len(nodes) == 1 && !slices.ContainsFunc(s.events, func(e event) bool { return e.ended == never })
-	if alone && s.claimsTwoCopies() {
-		s.begin(replicatedPowerOffName, dies, nodes...)
-	} else {
-		s.begin("power off", dies, nodes...)
+	s.begin("power off", dies, nodes...)
+	for _, n := range nodes {
+		n.Host.Pause()
 	}
+	// Slots may have moved since begin. The leader notices the pause only after seconds, so this map has no verdict.
+	latest := s.observeSlots()
+	s.mu.Lock()
+	for i := len(s.events) - len(nodes); i < len(s.events); i++ {
+		s.events[i].before.slots = slices.Concat(s.events[i].before.slots, latest)
+	}
+	s.mu.Unlock()
 	for _, n := range nodes {
 		n.PowerOff()
 	}
-}
-
-// claimsTwoCopies reports whether every node says that all keys have two copies. That only makes the judge stricter.
-func (s *soak) claimsTwoCopies() bool {
-	for _, n := range s.Alive() {
-		api := n.API()
-		view, err := api.DataSystem(s.t.Context())
-		api.Close()
-		if err != nil || view.Unreplicated > 0 {
-			return false
-		}
-	}
-	return true
 }
 
 // giveUp leaves a node switched off until an operator has given it up, which needs a leader.
@@ -243,10 +235,15 @@ func (s *soak) inject(name string, n *harness.Node, cost effect, cause func()) {
 
 // begin records a fault of nodes. No program starts on them until settle.
 func (s *soak) begin(name string, cost effect, nodes ...*harness.Node) {
+	var before placement
+	if cost != delays {
+		before = s.observe()
+	}
+	s.faultCount++
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, n := range nodes {
-		s.events = append(s.events, event{name: name, node: n.Name, effect: cost, began: now(), ended: never})
+		s.events = append(s.events, event{name, n.Name, cost, now(), never, before})
 	}
 	s.usable = slices.DeleteFunc(s.usable, func(n *harness.Node) bool { return slices.Contains(nodes, n) })
 }
@@ -324,7 +321,7 @@ func loggedOverflows(node string, log []byte) (events []event) {
 		}
 		if bytes.Contains(line, []byte("large values are offered to another node")) && json.Unmarshal(line, &entry) == nil {
 			at := instant(entry.Time.UnixMilli()) / 1000
-			events = append(events, event{overflowName + entry.To, node, overflows, at - 1, at})
+			events = append(events, event{overflowName + entry.To, node, overflows, at - 1, at, placement{}})
 		}
 	}
 	return events

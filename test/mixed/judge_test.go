@@ -6,11 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
-	"testing"
 	"time"
-
-	"github.com/stretchr/testify/require"
 )
 
 // An instant is in seconds since 1970, as Python's time.time returns it.
@@ -37,22 +33,24 @@ type event struct {
 	name, node   string
 	effect       effect
 	began, ended instant
+	before       placement // empty for a fault that explains nothing
 }
 
 const (
-	overflowName           = "logged: values offered to "
-	leaveName              = "leave"
-	replicatedPowerOffName = "power off while every key has two copies"
+	overflowName = "logged: values offered to "
+	leaveName    = "leave"
 )
 
 // aftermath is how many seconds after its end a fault still explains errors.
 // A restarted daemon waits that long for its sessions and its peers.
 const aftermath = 5
 
-// copyTime is how many seconds after a node's absence keys may still lack their second copy.
-const copyTime = 20
-
 func (e event) overlaps(from, to instant) bool { return e.began <= to && from <= e.ended+aftermath }
+
+// takesAway reports whether other nodes take over the node's keys.
+func (e event) takesAway() bool {
+	return e.effect == moves || e.effect == silences || e.effect >= stops
+}
 
 func (e event) String() string {
 	return fmt.Sprintf("%v %s: %s (%.1f s)", e.began, e.node, e.name, e.ended-e.began)
@@ -64,9 +62,25 @@ type report struct {
 	Outcome      string  // "ok", "error", "wrong", "lost" (a key that is only in memory) or "killed" (the program)
 	Code         int     // of an error; 0 if it is not a YRError
 	Text         string  // the traceback
-	Holder       string  // the node where a lost large value was written
-	Seen         instant // when a lost key was last read
 	Began, Ended instant // a lost value begins with its write
+
+	Nodes   []string // where the step has asked for workers, and where its code has run
+	Masters bool     // whether it has used what the masters store or own
+	Key     key      // the key that it was using, if any
+
+	// These describe the key's value.
+	Writer       string  // the node where it was written, if it is large
+	Acknowledged instant // when its write returned; 0 if the outcome is unknown
+	Seen         instant // when it was last read
+}
+
+// A judge decides about the reports of one program.
+type judge struct {
+	tenant        string
+	home          string   // the program's node
+	masters       []string // the nodes that store the records
+	secondHolders bool     // whether large values are written to two nodes
+	events        []event  // in the order in which they began
 }
 
 // Codes of docs/errors.md. Timeouts of get (4005) and a full store (4202) are not among them: no fault explains those.
@@ -115,14 +129,38 @@ var allowedInFailover = map[string][]int{
 	"keys": {3002}, "views": {3002}, "actors": {3001, 3002}, "services": {1007, 3002},
 }
 
-// explained reports whether a program on the node home may have this outcome.
-func explained(r report, home string, events []event) bool {
-	if r.Outcome == "lost" {
-		return lostWithItsBytes(r, events) || lostWithItsSlot(r, events)
+// explained reports whether the program may have this outcome.
+func (j judge) explained(r report) bool {
+	switch r.Outcome {
+	case "lost":
+		return j.explainsLoss(r)
+	case "killed":
+		return j.during(r, func(e event) bool { return e.node == j.home && e.effect >= stops })
+	case "error":
+		explains := func(e event) bool { return j.used(r, e) && e.explainsError(r, j.home) }
+		return j.during(r, explains) || j.lostWithItsLineage(r) || j.foundNoSecondHolder(r)
 	}
-	return r.Outcome == "ok" || lostWithItsLineage(r, home, events) || slices.ContainsFunc(events, func(e event) bool {
-		killed := r.Outcome == "killed" && e.node == home && e.effect >= stops
-		return e.overlaps(r.Began, r.Ended) && (killed || r.Outcome == "error" && e.explainsError(r, home))
+	return r.Outcome == "ok"
+}
+
+// during reports whether any fault at the time of the report matches.
+func (j judge) during(r report, matches func(event) bool) bool {
+	return slices.ContainsFunc(j.events, func(e event) bool { return e.overlaps(r.Began, r.Ended) && matches(e) })
+}
+
+// used reports whether the work has used the node that the fault has struck.
+func (j judge) used(r report, e event) bool {
+	nodes := slices.Concat([]string{j.home}, r.Nodes, e.before.hosts[workload{j.tenant, r.Kind}])
+	if r.Masters {
+		nodes = append(nodes, j.masters...)
+	}
+	if r.Key.Name != "" {
+		nodes = slices.Concat(nodes, slices.Concat(e.before.slotHolders(r.Key)...), j.valueHolders(r, e))
+	}
+	// The objects, instances and streams of a drained node go to nodes that the program does not learn.
+	return slices.Contains(nodes, e.node) || j.during(r, func(drain event) bool {
+		handsOver := drain.effect == moves || drain.effect == stops
+		return handsOver && r.Began < drain.ended && drain.began < e.began && slices.Contains(r.Nodes, drain.node)
 	})
 }
 
@@ -151,128 +189,19 @@ func (r report) missesObject() bool {
 
 // lostWithItsLineage reports whether the test has destroyed a node's results during a step, and also the daemon that
 // would have made them again.
-func lostWithItsLineage(r report, home string, events []event) bool {
-	var destroyed, crashed bool
-	for _, e := range events {
-		if e.overlaps(r.Began, r.Ended) {
-			destroyed = destroyed || e.effect == dies
-			crashed = crashed || e.effect == crashes && e.node == home
-		}
-	}
-	return r.Outcome == "error" && r.missesObject() && destroyed && crashed
+func (j judge) lostWithItsLineage(r report) bool {
+	destroyed := j.during(r, func(e event) bool { return e.effect == dies && j.used(r, e) })
+	crashed := j.during(r, func(e event) bool { return e.effect == crashes && e.node == j.home })
+	return r.missesObject() && destroyed && crashed
 }
 
-// destroyedSince reports whether the event has destroyed memory since a lost key was last written or read.
-func (e event) destroyedSince(r report) bool {
-	return e.effect == dies && e.overlaps(max(r.Began, r.Seen), r.Ended)
-}
-
-// lostWithItsBytes reports whether the test has destroyed a node that may have had the only bytes of a large value.
-func lostWithItsBytes(r report, events []event) bool {
-	moved := false // whether the value may be on any node
-	holders := map[string]bool{r.Holder: true}
-	for _, e := range events {
-		holds := holders[e.node] || moved
-		switch {
-		case !holds || !e.overlaps(r.Began, r.Ended):
-		case e.destroyedSince(r):
-			return true
-		case e.effect == overflows:
-			holders[strings.TrimPrefix(e.name, overflowName)] = true
-		case e.effect == moves || e.effect >= stops:
-			moved = true
-		}
+// foundNoSecondHolder reports whether a large value was refused while the test had taken all other nodes away.
+func (j judge) foundNoSecondHolder(r report) bool {
+	if !j.secondHolders || r.Writer != j.home || r.Acknowledged != 0 || r.Code != 1002 && r.Code != 421002 {
+		return false
 	}
-	return false
-}
-
-// lostWithItsSlot reports whether the test has destroyed a node while it may have had the only current copy of a key,
-// because the test had taken a second node away.
-func lostWithItsSlot(r report, events []event) bool {
-	for _, e := range events {
-		if !e.destroyedSince(r) || e.name == replicatedPowerOffName {
-			continue
-		}
-		for _, other := range events {
-			absent := other.effect == moves || other.effect == silences || other.effect >= stops
-			if absent && other.node != e.node && other.began <= e.ended && e.began <= other.ended+copyTime {
-				return true
-			}
-		}
+	available := func(node string) bool {
+		return node != j.home && !j.during(r, func(e event) bool { return e.node == node && e.takesAway() })
 	}
-	return false
-}
-
-func TestOnlyAMatchingFaultExplainsAnOutcome(t *testing.T) {
-	on := func(node string, e effect) []event { return []event{{node: node, effect: e, began: 100, ended: 110}} }
-	failed := func(kind string, code int) report {
-		return report{Kind: kind, Outcome: "error", Code: code, Began: 90, Ended: 105}
-	}
-	between := func(began, ended instant) report {
-		return report{Kind: "graph", Outcome: "error", Code: 3002, Began: began, Ended: ended}
-	}
-	lost := report{Outcome: "lost", Holder: "b", Ended: 500}
-	small := report{Outcome: "lost", Ended: 500}
-	both := func(b, c effect) []event { return append(on("b", b), on("c", c)...) }
-	earlier := func(ended instant, name string) []event {
-		return []event{{"", "b", dies, 0, ended}, {name, "c", dies, 100, 110}}
-	}
-	dependent := report{Kind: "shuffle", Outcome: "error", Code: 4306, Text: "no such object", Ended: 105}
-	overflow := event{overflowName + "c", "b", overflows, 50, 50}
-	leaves := func(node string) []event { return []event{{leaveName, node, moves, 100, 110}} }
-	for name, row := range map[string]struct {
-		report report
-		events []event
-		want   bool
-	}{
-		"an error at a death":                 {failed("graph", 3002), on("b", dies), true},
-		"an error without a fault":            {failed("graph", 3002), nil, false},
-		"an error at a short pause":           {failed("graph", 3002), on("b", delays), false},
-		"an actor's host at a stop":           {failed("actors", 3001), on("b", stops), true},
-		"an actor's host at a drain":          {failed("actors", 3001), on("b", moves), false},
-		"an error at a drain":                 {failed("graph", 3002), on("b", moves), false},
-		"no connection to a node that leaves": {failed("session", 4002), leaves("a"), true},
-		"the same when another node leaves":   {failed("session", 4002), leaves("b"), false},
-		"the same at a drain":                 {failed("session", 4002), on("a", moves), false},
-		"a connected program at a leave":      {failed("calls", 4002), leaves("a"), false},
-		"a write to a full disk":              {failed("keys", 4204), on("b", refuses), true},
-		"a call beside a full disk":           {failed("calls", 4204), on("b", refuses), false},
-		"an error before the fault":           {between(90, 99), on("b", dies), false},
-		"an error long after the fault":       {between(116, 120), on("b", dies), false},
-		"an error in spite of retries":        {failed("calls", 3002), on("b", dies), false},
-		"the same when its own daemon fails":  {failed("calls", 3002), on("a", crashes), true},
-		"a hang":                              {failed("graph", 4005), on("a", dies), false},
-		"an error without a code":             {failed("graph", 0), on("a", dies), false},
-		"wrong bytes":                         {report{Outcome: "wrong", Code: 3002, Ended: 105}, on("a", dies), false},
-		"a program killed with its node":      {report{Outcome: "killed", Ended: 105}, on("a", dies), true},
-		"a program killed on a healthy node":  {report{Outcome: "killed", Ended: 105}, on("b", dies), false},
-		"a value lost with its node":          {lost, on("b", dies), true},
-		"a value lost with another node":      {lost, on("c", dies), false},
-		"a value lost where it overflowed":    {lost, []event{overflow, on("c", dies)[0]}, true},
-		"a value lost beside an overflow":     {lost, []event{overflow, on("a", dies)[0]}, false},
-		"a value lost at a stop":              {lost, on("b", stops), false},
-		"a value lost where it may have gone": {lost, append(on("b", moves), on("c", dies)...), true},
-
-		"a request in an outage":            {failed("keys", 421002), on("b", silences), true},
-		"a request at a short pause":        {failed("keys", 421002), on("b", delays), false},
-		"a call in an outage":               {failed("graph", 3002), on("a", silences), false},
-		"an instance in an outage":          {failed("instances", 1007), on("b", silences), false},
-		"a stream in an outage":             {failed("streams", 423005), on("b", silences), false},
-		"a program killed in an outage":     {report{Outcome: "killed", Ended: 105}, on("a", silences), false},
-		"a value lost in an outage":         {lost, both(silences, silences), false},
-		"a value read after the death":      {report{Outcome: "lost", Holder: "b", Seen: 200, Ended: 500}, on("b", dies), false},
-		"an object lost at a crash":         {failed("shuffle", 4299), on("a", crashes), false},
-		"an argument lost at a crash":       {dependent, on("a", crashes), false},
-		"the same beside a death":           {dependent, append(on("b", dies), on("a", crashes)...), true},
-		"the same with its lineage intact":  {dependent, both(dies, crashes), false},
-		"a key lost with one node":          {small, on("b", dies), false},
-		"a key lost with two nodes":         {small, both(dies, dies), true},
-		"a key lost at a crash and a pause": {small, both(crashes, silences), false},
-		"a key lost at a crash and a death": {small, both(crashes, dies), false},
-		"a key lost before it was copied":   {small, earlier(95, ""), true},
-		"a key lost after it was copied":    {small, earlier(95, replicatedPowerOffName), false},
-		"a key that was never copied again": {small, earlier(50, ""), false},
-	} {
-		require.Equal(t, row.want, explained(row.report, "a", row.events), name)
-	}
+	return j.during(r, func(e event) bool { return e.takesAway() && !slices.ContainsFunc(e.before.members, available) })
 }

@@ -40,6 +40,7 @@ func (s *soak) run(of *tenant, mode string) {
 	description, _ := json.Marshal(harness.JSON{
 		"seed": of.seed, "tenant": of.name, "token": of.token, "folder": of.folder, "node": n.Name, "image": s.image,
 		"nodes": s.nodes, "frontend": n.Host.Address + ":" + n.Session.ClusterInfo.ForJoin["frontend.port"],
+		"usable": namesOf(s.usable),
 	})
 	// Without the socket's name, a program whose node has just stopped would start a temporary cluster.
 	program := n.Command("env", "YR_AGENT_SOCKET="+n.Session.Socket, "OPENBLAS_NUM_THREADS=1", harness.Python(s.t),
@@ -47,12 +48,13 @@ func (s *soak) run(of *tenant, mode string) {
 	s.mu.Unlock()
 
 	result := program.WaitFor(hang)
-	events := s.history()
+	j := judge{tenant: of.name, home: n.Name, masters: namesOf(s.Nodes[:s.masters]), events: s.history()}
 	var failures strings.Builder
 	for _, r := range reportsOf(result, began) {
 		s.count(of, r)
-		if !explained(r, n.Name, events) {
+		if !j.explained(r) {
 			fmt.Fprintf(&failures, "--- %s: %s %d, from %v to %v\n%s\n", r.Kind, r.Outcome, r.Code, r.Began, r.Ended, r.Text)
+			failures.WriteString(j.describeUse(r))
 			began = min(began, max(r.Began, r.Seen))
 			s.summarize(r)
 		}
@@ -63,6 +65,18 @@ func (s *soak) run(of *tenant, mode string) {
 	if failures.Len() > 0 {
 		s.fail(began, "program %d of %s on node %s\n%s--- its output\n%s", of.seed, of.name, n.Name, &failures, result.Err)
 	}
+}
+
+// describeUse says which nodes the judge has considered.
+func (j judge) describeUse(r report) string {
+	text := fmt.Sprintf("it used the nodes %v; masters: %t; key: %v\n", r.Nodes, r.Masters, r.Key)
+	for _, e := range j.events {
+		if e.before.at != 0 && e.overlaps(max(r.Began, r.Seen), r.Ended) {
+			text += fmt.Sprintf("before %v: slot on %v, value on %v, hosts on %v\n",
+				e, e.before.slotHolders(r.Key), j.valueHolders(r, e), e.before.hosts[workload{j.tenant, r.Kind}])
+		}
+	}
+	return text
 }
 
 // summarize keeps the last line of a report for the end of the test's output.

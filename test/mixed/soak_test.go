@@ -50,6 +50,10 @@ type soak struct {
 	auditor  *tenant               // checks its keys after every fault
 	volumes  []*fault.Volume       // of the masters' data directories
 	killed   map[*harness.Node]int // the daemons that the present fault has killed, by process ID
+	// faultCount counts a fault of several nodes once.
+	faultCount int
+	// usedDir has a file for each step, to which its workers append the names of their nodes.
+	usedDir string
 	// wrongFile has a line for each wrong result that any process has seen.
 	wrongFile string
 
@@ -102,7 +106,7 @@ func (s *soak) runFor(length time.Duration) {
 		t.Logf("steps of %s that succeeded: %v", of.name, of.succeeded)
 	})
 	s.run(s.auditor, "clean")
-	t.Logf("%d faults; other outcomes: %v", len(s.events), s.unsuccessful)
+	t.Logf("%d faults; other outcomes: %v", s.faultCount, s.unsuccessful)
 	// A worker whose start was slow, as on a busy machine, stays for up to five minutes.
 	for end := time.Now().Add(hang); len(s.stillHeld()) > 0 && time.Now().Before(end); {
 		time.Sleep(time.Second)
@@ -123,10 +127,10 @@ func startSoak(t *testing.T, seed uint64, shape shape) *soak {
 	t.Cleanup(s.unmountVolumes)
 	s.Computer = harness.NewComputer(t, s.nodes+1)
 	t.Run("with disk faults", s.mountVolumes)
-	s.wrongFile = filepath.Join(t.TempDir(), "wrong")
+	s.wrongFile, s.usedDir = filepath.Join(t.TempDir(), "wrong"), t.TempDir()
 	t.Cleanup(s.keepLogs)
 	for _, n := range s.Nodes {
-		n.Env = []string{store.PoisonVariable + "=1", "TEST_WRONG_RESULTS=" + s.wrongFile}
+		n.Env = []string{store.PoisonVariable + "=1", "TEST_WRONG_RESULTS=" + s.wrongFile, "TEST_USED_NODES=" + s.usedDir}
 	}
 	if s.dataOnly() {
 		s.released = ""

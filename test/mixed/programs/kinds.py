@@ -39,7 +39,7 @@ def _chain(step: Step, functions: list[Any]) -> None:
 
 @contextlib.contextmanager
 def _holder(step: Step, saves: bool = False, **options: Any) -> Iterator[Any]:
-    instance = yr.instance(remote.Holder).options(step.options(**options)).invoke(saves)
+    instance = yr.instance(remote.Holder).options(step.options(**options)).invoke(step.prefix, saves)
     try:
         yield instance
     finally:
@@ -121,7 +121,9 @@ def views(step: Step) -> None:
     """Hold views of shared memory after their object is released and their key is deleted."""
     of_object, of_key = step.label(MB, least=128 * KB), step.label(MB, least=128 * KB)
     array = yr.get(yr.put(np.frombuffer(make(of_object), np.uint8)), TIMEOUT)
+    step.uses.update(key={"tenant": step.program.tenant, "name": "view"}, writer=step.program.node)
     yr.kv_write("view", make(of_key))
+    step.uses["acknowledged"] = time.time()
     view = yr.kv_read("view", 0)
     yr.kv_del("view")
     step.idle(5)
@@ -152,6 +154,7 @@ def instances(step: Step) -> None:
 
 def recoverable(step: Step) -> None:
     """Call an instance that saves its state and is restarted, so each call runs at least once."""
+    step.uses["masters"] = True
     labels = [step.label(400 * KB) for _ in range(6)]
     with _holder(step, saves=True, recover_retry_times=RETRIES) as instance:
         for count, label in enumerate(labels, 1):
@@ -220,6 +223,7 @@ def containers(step: Step) -> None:
 
 def services(step: Step) -> None:
     """Send requests to the tenant's service."""
+    step.uses["masters"] = True
     program = step.program
     for _ in range(6):
         source, label = step.label(MB), step.label(MB)
@@ -241,6 +245,7 @@ def services(step: Step) -> None:
 
 def tasks(step: Step) -> None:
     """Start durable tasks, which must finish whatever happens."""
+    step.uses["masters"] = True
     task = yr.task(project="mixed", cpu=300, memory=128, concurrency=2)(remote.workflow)
     runs = {}
     for _ in range(3):
@@ -252,6 +257,7 @@ def tasks(step: Step) -> None:
 
 def actors(step: Step) -> None:
     """Call a virtual actor with keys, so each call takes effect once, however often it is sent."""
+    step.uses["masters"] = True
     ledger: Any = remote.Ledger.named(step.name)
     labels = [step.label(400 * KB) for _ in range(4)]
     for count, label in enumerate(labels, 1):

@@ -24,6 +24,18 @@ def expect(got: Any, wanted: Any) -> None:
         raise _wrong(f"got {got!r:.1000}, expected {wanted!r:.1000}")
 
 
+def used_nodes_file(label: str) -> str:
+    """Return the path of the file that names the nodes on which the label's step has run."""
+    return os.path.join(os.environ["TEST_USED_NODES"], "-".join(label.split("/")[:3]))
+
+
+def record_node(label: str) -> None:
+    """Tell the label's step that it uses this worker's node. A program or a contained worker records nothing."""
+    if "NODE_ID" in os.environ and "TEST_USED_NODES" in os.environ:
+        with open(used_nodes_file(label), "a") as file:
+            file.write(os.environ["NODE_ID"] + "\n")
+
+
 def size_of(label: str) -> int:
     """Return the length of a label's value."""
     return int(label.rpartition(":")[2])
@@ -31,6 +43,7 @@ def size_of(label: str) -> int:
 
 def make(label: str) -> bytes:
     """Return the value of a label. Each block repeats the label and its offset, so stray bytes show their origin."""
+    record_node(label)
     size = size_of(label)
     marks = (f"{label}@{offset} ".encode() for offset in range(0, size, BLOCK))
     return b"".join((mark * (BLOCK // len(mark) + 1))[:BLOCK] for mark in marks)[:size]

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from typing import Any, Callable
 
 import yr
-from labels import check, identify, make
+from labels import check, identify, make, record_node
 from yr import actors
 
 TIMEOUT = 120  # seconds after which a wait counts as a hang
@@ -28,6 +28,7 @@ def derive(label: str, inputs: list[str], *values: Any) -> bytes:
 def derive_slowly(label: str, inputs: list[str], *values: Any) -> bytes:
     """Like derive, but slow enough for faults to interrupt it."""
     assert "TEST_WRONG_RESULTS" in os.environ
+    record_node(label)
     time.sleep(0.2)
     return derive(label, inputs, *values)
 
@@ -40,11 +41,13 @@ def derive_contained(label: str, inputs: list[str], *values: Any) -> bytes:
 
 def derive_nested(label: str, inputs: list[str], refs: list[Any]) -> list[Any]:
     """Like derive, but the worker gets the inputs and puts the result itself."""
+    record_node(label)
     return [yr.put(derive(label, inputs, *[yr.get(ref, TIMEOUT) for ref in refs]))]
 
 
 def delegate(options: yr.InvokeOptions, label: str, inputs: list[str], refs: list[Any]) -> Any:
     """Have another worker derive the value."""
+    record_node(label)
     return yr.get(yr.invoke(derive).options(options).invoke(label, inputs, *refs), TIMEOUT)
 
 
@@ -60,8 +63,9 @@ def generate(labels: list[str]) -> Iterator[bytes]:
         yield make(label)
 
 
-def read_key(key: str, candidates: list[str]) -> str:
+def read_key(step: str, key: str, candidates: list[str]) -> str:
     """Return the label of a key's value, or ABSENT."""
+    record_node(step)
     try:
         return identify(yr.kv_read(key, 0), candidates)
     except yr.YRTimeoutError as error:
@@ -104,6 +108,7 @@ class Refusals:
 
 def produce(stream: str, config: yr.ProducerConfig, labels: list[str]) -> Refusals:
     """Send one element for each label."""
+    record_node(labels[0])
     refusals = Refusals()
     producer = refusals.repeat(yr.create_stream_producer, stream, config)
     try:
@@ -132,7 +137,8 @@ def workflow(label: str, source: str, value: bytes) -> bytes:
 class Holder:
     """An instance that holds the last value that it was given."""
 
-    def __init__(self, saves: bool) -> None:
+    def __init__(self, step: str, saves: bool) -> None:
+        record_node(step)
         self.saves = saves
         self.history: list[str] = []
         self.value = b""

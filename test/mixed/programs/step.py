@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any, Callable, TypeVar
 
 import yr
-from labels import WRONG
+from labels import WRONG, used_nodes_file
 from remote import TIMEOUT
 
 T = TypeVar("T")
@@ -35,6 +35,7 @@ class Program:
     tenant: str
     token: str  # empty for a client of the data system
     nodes: int  # how many the cluster has at least, between faults
+    usable: list[str]  # the nodes without a fault when the program starts
     node: str  # where the program runs
     frontend: str  # that node's HOST:PORT for services
     image: str  # empty if the machine cannot run containers
@@ -55,7 +56,25 @@ class Step:
         self.folder = Path(program.folder)
         self.random = random.Random(f"{program.tenant}/{self.name}")
         self._numbers = itertools.count()
+        self.prefix = f"{program.tenant}/{program.seed}/{kind}"  # of its labels
+        # Most steps keep away from some nodes, so that faults of those nodes must not affect them.
+        self._nodes = self.random.sample("abcd", self.random.choice([1, 1, 2, 4]))
+        self.begin()
+
+    def begin(self) -> None:
+        """Begin work that needs nothing of what the step has used so far."""
         self._began = time.time()
+        self.uses: dict[str, Any] = {}  # further fields of its reports
+        self._asked: set[str] = set()
+        Path(used_nodes_file(self.prefix)).write_text("")
+
+    def node(self, wanted: str = "") -> str:
+        """Return the node for a worker, by default a random one, and count it as used."""
+        node = wanted or self.random.choice(self._nodes)
+        if node not in self.program.usable:
+            node = self.program.node
+        self._asked.add(node)
+        return node
 
     def label(self, most: int = SIZES[-1], least: int = 0) -> str:
         """Return a new label with a size in about this range."""
@@ -64,13 +83,14 @@ class Step:
 
     def label_of_size(self, size: int) -> str:
         """Return a new label with exactly this size."""
-        return f"{self.program.tenant}/{self.program.seed}/{self.kind}/{next(self._numbers)}:{size}"
+        return f"{self.prefix}/{next(self._numbers)}:{size}"
 
     def options(self, node: str = "", **more: Any) -> yr.InvokeOptions:
-        """Return options that prefer a node, by default a random one. The work runs elsewhere if that node is away."""
-        wanted = yr.LabelOperator(yr.OperatorType.LABEL_IN, "node", [node or self.random.choice("abcd")])
-        rule = yr.Affinity(yr.AffinityKind.RESOURCE, yr.AffinityType.PREFERRED, [wanted])
-        defaults = {"schedule_affinities": [rule], "max_instances": 1}
+        """Return options that prefer a node, and the program's own if that node is away."""
+        nodes = [self.node(node), self.program.node]
+        tests = [yr.LabelOperator(yr.OperatorType.LABEL_IN, "node", [name]) for name in nodes]
+        rules = [yr.Affinity(yr.AffinityKind.RESOURCE, yr.AffinityType.PREFERRED, [test]) for test in tests]
+        defaults = {"schedule_affinities": rules, "max_instances": 1}
         return yr.InvokeOptions(cpu=100, memory=128, schedule_timeout_ms=TIMEOUT * 1000, **{**defaults, **more})
 
     def function(self, function: Callable[..., Any], node: str = "", **options: Any) -> Any:
@@ -106,7 +126,9 @@ class Step:
 
     def report(self, outcome: str, **fields: Any) -> None:
         """Print one line, which is a ``report`` of the Go test."""
-        line = {"kind": self.kind, "outcome": outcome, "began": self._began, "ended": time.time(), **fields}
+        line = {"kind": self.kind, "outcome": outcome, "began": self._began, "ended": time.time()}
+        nodes = self._asked.union(Path(used_nodes_file(self.prefix)).read_text().split())
+        line.update({"nodes": sorted(nodes), **self.uses, **fields})
         with _output:
             print(json.dumps(line), file=sys.__stdout__, flush=True)
 

@@ -1,0 +1,115 @@
+//go:build long
+
+// This file asks the nodes before each fault where keys and workers are.
+
+package mixed
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/stretchr/testify/require"
+
+	"yr/gateway/client"
+	"yr/pkg/yr"
+	"yr/sdk/go/datasystem"
+	"yr/test/harness"
+)
+
+func (s *soak) observe() placement {
+	// Lists need all nodes, so a fault during another one gets only a new slot map.
+	if last := len(s.events) - 1; last >= 0 && s.events[last].ended == never && s.events[last].effect != delays {
+		p := s.events[last].before
+		p.slots = s.observeSlots()
+		return p
+	}
+	p := placement{at: now(), members: namesOf(s.Alive()), values: map[key][]string{}, hosts: map[workload][]string{}}
+	ctx, cancel := context.WithTimeout(s.t.Context(), harness.Patience)
+	defer cancel()
+	require.NoError(s.t, s.observeValues(ctx, "", p))
+	if !s.dataOnly() {
+		require.NoError(s.t, s.observeHosts(ctx, p))
+		for _, of := range s.tenants {
+			require.NoError(s.t, s.observeValues(ctx, of.name, p))
+		}
+	}
+	p.slots = s.observeSlots()
+	return p
+}
+
+func (s *soak) observeValues(ctx context.Context, tenant string, p placement) error {
+	keys, err := datasystem.Dial(ctx, datasystem.Options{Socket: s.Nodes[0].Session.Socket, Tenant: tenant})
+	if err != nil {
+		return err
+	}
+	defer keys.Close()
+	for stat, err := range keys.List(ctx, "") {
+		if err != nil {
+			return err
+		}
+		p.values[key{yr.Tenant(tenant), stat.Key}] = strings.Fields(stat.Keeper + " " + stat.SecondHolder)
+	}
+	return nil
+}
+
+func (s *soak) observeHosts(ctx context.Context, p placement) error {
+	api := s.Nodes[0].API()
+	defer api.Close()
+	instances, err := api.Instances(ctx, client.Filter{})
+	for _, instance := range instances.Items {
+		for kind, module := range map[string]string{"services": "yr._service", "actors": "yr.actors"} {
+			if strings.HasPrefix(instance.Class, module) {
+				of := workload{string(instance.Tenant), kind}
+				p.hosts[of] = append(p.hosts[of], string(instance.Node))
+			}
+		}
+	}
+	return err
+}
+
+// observeSlots returns the newest slot map of the nodes that no fault has struck, if there are any.
+func (s *soak) observeSlots() []slotMap {
+	var newest yr.DataView
+	for _, n := range s.usable {
+		api := n.API()
+		view, err := api.DataSystem(s.t.Context())
+		api.Close()
+		require.NoError(s.t, err)
+		if view.Version > newest.Version {
+			newest = view
+		}
+	}
+	if newest.Version == 0 {
+		return nil
+	}
+	m := slotMap{}
+	for _, w := range newest.Workers {
+		for _, slot := range slices.Concat(s.slotsIn(w.Ranges), w.SecondCopies) {
+			m[slot] = append(m[slot], string(w.Node))
+		}
+	}
+	return []slotMap{m}
+}
+
+// slotsIn returns the slots of ranges of the ring, which are "(start,end]" or the whole ring.
+func (s *soak) slotsIn(ranges []string) (slots []yr.Slot) {
+	const width = 1 << 32 / yr.Slots
+	for _, text := range ranges {
+		var start, end uint32
+		_, err := fmt.Sscanf(text[1:], "%d,%d]", &start, &end)
+		require.NoError(s.t, err, text)
+		for slot := (start + 1) / width; slot <= end/width; slot++ {
+			slots = append(slots, yr.Slot(slot))
+		}
+	}
+	return slots
+}
+
+func namesOf(nodes []*harness.Node) (names []string) {
+	for _, n := range nodes {
+		names = append(names, n.Name)
+	}
+	return names
+}
