@@ -51,3 +51,29 @@ java:
 
 languages: cpp-sdk java-sdk
 	$(MAKE) -C languages CXX='$(ccache) $(CXX)'
+
+# The drivers of the mixed test, which `all` leaves out because that test is long. Go's driver has C++ workers.
+mixed := $(build)/mixed
+sdk := $(build)/cpp/sdk
+.PHONY: mixed-cpp mixed-java mixed-go
+
+mixed-cpp: cpp-sdk
+	$(MAKE) $(mixed)/driver
+
+mixed-java: java-sdk
+	$(MAKE) $(mixed)/driver.jar
+
+mixed-go: mixed-cpp
+	CGO_ENABLED=0 go build -trimpath -ldflags '-s -w' -o $(mixed)/godriver ./mixed/drivers/godriver
+
+$(mixed)/driver: link := -pthread -L$(sdk)/lib -Wl,-rpath,$(sdk)/lib -lyr-api -ldatasystem
+$(mixed)/driver: mixed/drivers/cpp/driver.cpp $(sdk)/lib/libyr-api.so $(sdk)/lib/libdatasystem.so
+	mkdir -p $(@D)
+	$(ccache) $(CXX) -std=c++17 -Wall -Werror -fPIC -isystem $(sdk)/include -c $< -o $@.o
+	$(CXX) -shared $@.o -o $(@D)/libdriver.so $(link)
+	$(CXX) $@.o -o $@ $(link)
+
+$(mixed)/driver.jar: $(build)/java/yr-runtime-1.0.0.jar $(wildcard mixed/drivers/java/*.java)
+	mkdir -p $(@D)/classes
+	javac -J-XX:TieredStopAtLevel=1 --release 8 -Xlint:all,-options,-classfile -Werror -d $(@D)/classes -cp $^
+	jar cf $@ -C $(@D)/classes .

@@ -75,6 +75,11 @@ func (s *soak) faults() map[string]func() {
 		"outage+crash":  func() { s.duringOutage(s.kill) },
 		"outage+power":  func() { s.duringOutage(s.powerOff) },
 	}
+	if s.setsClocks {
+		faults["clock-ahead"] = func() { s.wrongClock(1) }
+		faults["clock-back"] = func() { s.wrongClock(-1) }
+		faults["clock+crash"] = s.crashBesideWrongClock
+	}
 	if s.dataOnly() {
 		return faults
 	}

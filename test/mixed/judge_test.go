@@ -151,7 +151,8 @@ func (j judge) during(r report, matches func(event) bool) bool {
 // used reports whether the work has used the node that the fault has struck.
 func (j judge) used(r report, e event) bool {
 	nodes := slices.Concat([]string{j.home}, r.Nodes, e.before.hosts[workload{j.tenant, r.Kind}])
-	if r.Masters {
+	asksLeader := r.Kind == "streams" && r.Code == 421002 // The leader has the name of every stream.
+	if r.Masters || asksLeader {
 		nodes = append(nodes, j.masters...)
 	}
 	if r.Key.Name != "" {

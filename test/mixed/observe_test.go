@@ -45,13 +45,23 @@ func (s *soak) observeValues(ctx context.Context, tenant string, p placement) er
 		return err
 	}
 	defer keys.Close()
-	for stat, err := range keys.List(ctx, "") {
+	var names []string
+	for listed, err := range keys.List(ctx, "") {
 		if err != nil {
 			return err
 		}
+		if listed.Size > 4<<10 {
+			names = append(names, listed.Key)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	stats, err := keys.Stat(ctx, names...)
+	for _, stat := range stats {
 		p.values[key{yr.Tenant(tenant), stat.Key}] = strings.Fields(stat.Keeper + " " + stat.SecondHolder)
 	}
-	return nil
+	return err
 }
 
 func (s *soak) observeHosts(ctx context.Context, p placement) error {

@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -20,6 +21,7 @@ import (
 // A tenant runs one program at a time.
 type tenant struct {
 	name      string
+	language  string         // of its programs in the mode "work"
 	token     string         // empty: its programs are clients of the data system
 	folder    string         // where its programs record what they have written
 	seed      uint64         // of its last program
@@ -40,7 +42,8 @@ func (s *soak) run(of *tenant, mode string) {
 	description, _ := json.Marshal(harness.JSON{
 		"seed": of.seed, "tenant": of.name, "token": of.token, "folder": of.folder, "node": n.Name, "image": s.image,
 		"nodes": s.nodes, "frontend": n.Host.Address + ":" + n.Session.ClusterInfo.ForJoin["frontend.port"],
-		"usable": namesOf(s.usable),
+		"usable": namesOf(s.usable), "language": of.language, "options": s.options,
+		"authority": filepath.Join(n.Prefix, "data", "tls", "ca.crt"),
 	})
 	// Without the socket's name, a program whose node has just stopped would start a temporary cluster.
 	program := n.Command("env", "YR_AGENT_SOCKET="+n.Session.Socket, "OPENBLAS_NUM_THREADS=1", harness.Python(s.t),
@@ -48,7 +51,10 @@ func (s *soak) run(of *tenant, mode string) {
 	s.mu.Unlock()
 
 	result := program.WaitFor(hang)
-	j := judge{tenant: of.name, home: n.Name, masters: namesOf(s.Nodes[:s.masters]), events: s.history()}
+	j := judge{
+		tenant: of.name, home: n.Name, masters: namesOf(s.Nodes[:s.masters]),
+		secondHolders: s.has("second_holder"), events: s.history(),
+	}
 	var failures strings.Builder
 	for _, r := range reportsOf(result, began) {
 		s.count(of, r)
@@ -130,6 +136,9 @@ func (s *soak) count(of *tenant, r report) {
 	}
 }
 
+// nativeKinds are those of programs/native_kinds.py.
+var nativeKinds = []string{"calls", "objects", "instances", "streams", "keys", "clients"}
+
 // withoutProgress returns the kinds of work that have never succeeded for some tenant.
 func (s *soak) withoutProgress() (kinds []string) {
 	s.mu.Lock()
@@ -138,7 +147,8 @@ func (s *soak) withoutProgress() (kinds []string) {
 		for kind := range allowed {
 			skipped := kind == "containers" && s.image == ""
 			runs := (kind == "clients") == (of.token == "")
-			if of.succeeded[kind] == 0 && runs && !skipped {
+			inLanguage := of.language == "python" || slices.Contains(nativeKinds, kind)
+			if of.succeeded[kind] == 0 && runs && inLanguage && !skipped {
 				kinds = append(kinds, kind+" of "+of.name)
 			}
 		}

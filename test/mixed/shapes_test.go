@@ -1,6 +1,6 @@
 //go:build long
 
-// This file has the shapes of the cluster, and starts their nodes.
+// This file starts the nodes of each shape of the cluster.
 
 package mixed
 
@@ -17,21 +17,6 @@ import (
 	"yr/test/harness"
 )
 
-type shape struct {
-	name    string
-	masters int  // the first nodes; without any, the nodes are workers of dscli with an outside etcd
-	nodes   int  // including the masters
-	spare   bool // one more node joins and leaves
-}
-
-// The seed 1 of `make test-long` chooses three masters.
-var shapes = []shape{
-	{name: "one-master", masters: 1, nodes: 3, spare: true},
-	{name: "three-masters", masters: 3, nodes: 3, spare: true},
-	{name: "two-nodes", masters: 1, nodes: 2},
-	{name: "outside-etcd", nodes: 3},
-}
-
 // dataOnly reports whether the nodes run no user code.
 func (s shape) dataOnly() bool { return s.masters == 0 }
 
@@ -40,7 +25,7 @@ func chooseShapes(t *testing.T, seed uint64) (chosen []shape) {
 	names := os.Getenv("YR_SOAK_SHAPES")
 	switch names {
 	case "":
-		return []shape{shapes[seed%uint64(len(shapes))]}
+		return []shape{choose(seed).shape}
 	case "all":
 		return shapes
 	}
@@ -55,7 +40,14 @@ func chooseShapes(t *testing.T, seed uint64) (chosen []shape) {
 // extra returns the last machine, which is for the spare node or the outside etcd.
 func (s *soak) extra() *harness.Node { return s.Nodes[s.nodes] }
 
+const tlsToken = "yrtls1.0123456789abcdef0123456789abcdef"
+
 func (s *soak) startCluster() {
+	if s.has("tls") {
+		for _, n := range s.Nodes {
+			n.Token = tlsToken
+		}
+	}
 	if !s.dataOnly() {
 		s.StartMasters(s.masters, s.settings(s.Nodes[0])...)
 		for _, n := range s.Nodes[s.masters:s.nodes] {
@@ -85,7 +77,7 @@ func (s *soak) start(nodes ...*harness.Node) {
 		return
 	}
 	for _, n := range nodes {
-		n.Command(n.Binary, "ds", "start", "-w",
+		n.Command(n.Binary, "ds", "start", "-w", "--second_holder", fmt.Sprint(s.has("second_holder")),
 			"--worker_address", n.Host.Address+":"+dataPort, "--etcd_address", s.etcdAddress(),
 			"--rocksdb_store_dir", filepath.Dir(n.Prefix), "--log_dir", filepath.Join(n.Prefix, "worker", "logs"),
 			"--spill_directory", filepath.Join(n.Prefix, "spill"), "--shared_memory_size_mb", fmt.Sprint(2*storeMB)).MustEnd()

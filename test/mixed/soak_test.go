@@ -39,17 +39,18 @@ const (
 // A soak is the run of the test on one shape.
 type soak struct {
 	*harness.Computer
-	shape
-	t        *testing.T
-	seed     uint64
-	random   *rand.Rand // chooses the faults
-	released string     // the binary of the last release; empty: no upgrades
-	imageDir string
-	image    string // empty: no containers
-	tenants  []*tenant
-	auditor  *tenant               // checks its keys after every fault
-	volumes  []*fault.Volume       // of the masters' data directories
-	killed   map[*harness.Node]int // the daemons that the present fault has killed, by process ID
+	choices
+	t          *testing.T
+	seed       uint64
+	random     *rand.Rand // chooses the faults
+	released   string     // the binary of the last release; empty: no upgrades
+	imageDir   string
+	image      string // empty: no containers
+	tenants    []*tenant
+	auditor    *tenant               // checks its keys after every fault
+	volumes    []*fault.Volume       // of the masters' data directories
+	killed     map[*harness.Node]int // the daemons that the present fault has killed, by process ID
+	setsClocks bool
 	// faultCount counts a fault of several nodes once.
 	faultCount int
 	// usedDir has a file for each step, to which its workers append the names of their nodes.
@@ -74,7 +75,6 @@ func TestMixedProgramsUnderFaults(t *testing.T) {
 	length, err := time.ParseDuration(cmp.Or(os.Getenv("YR_SOAK_SECONDS"), "120") + "s")
 	require.NoError(t, err)
 	seed := fault.Seed()
-	t.Logf("SEED=%d", seed)
 	chosen := chooseShapes(t, seed)
 	for _, shape := range chosen {
 		t.Run(shape.name, func(t *testing.T) { startSoak(t, seed, shape).runFor(length / time.Duration(len(chosen))) })
@@ -121,8 +121,19 @@ func startSoak(t *testing.T, seed uint64, shape shape) *soak {
 	// lab.Enter has mounted a tmpfs there. On a disk that others keep busy, slow syncs would be faults of their own.
 	t.Setenv("TMPDIR", "/run")
 	s := &soak{
-		t: t, shape: shape, seed: seed, random: rand.New(rand.NewPCG(seed, 0)), released: os.Getenv("YR_TEST_RELEASED"),
+		t: t, choices: choose(seed), seed: seed, random: rand.New(rand.NewPCG(seed, 0)), released: os.Getenv("YR_TEST_RELEASED"),
 		imageDir: t.TempDir(), unsuccessful: map[string]int{}, killed: map[*harness.Node]int{},
+	}
+	s.shape = shape
+	if s.dataOnly() { // Workers of dscli have no TLS, and run no user code.
+		s.options = slices.DeleteFunc(s.options, func(o string) bool { return o != "clock" && o != "second_holder" })
+	}
+	t.Logf("SEED=%d: %s", seed, s.describe())
+	if s.language != "python" {
+		t.Run("in "+s.language, s.buildDriver)
+	}
+	if s.has("clock") {
+		t.Run("with clock steps", s.tryClock)
 	}
 	t.Cleanup(s.unmountVolumes)
 	s.Computer = harness.NewComputer(t, s.nodes+1)
@@ -141,6 +152,7 @@ func startSoak(t *testing.T, seed uint64, shape shape) *soak {
 	s.Whole()
 	s.usable = s.Alive()
 	s.tenants, s.auditor = []*tenant{s.newTenant("shop", 1), s.newTenant("bank", 2)}, s.newTenant("auditor", 3)
+	s.tenants[1].language = s.language
 	if !s.dataOnly() {
 		t.Run("with containers", s.buildImage)
 		for _, of := range s.tenants {
@@ -152,9 +164,22 @@ func startSoak(t *testing.T, seed uint64, shape shape) *soak {
 
 func (s *soak) newTenant(name string, number uint64) *tenant {
 	return &tenant{
-		name: name, folder: s.t.TempDir(), succeeded: map[string]int{},
+		name: name, language: "python", folder: s.t.TempDir(), succeeded: map[string]int{},
 		seed: s.seed * 10_000, random: rand.New(rand.NewPCG(s.seed, number)),
 	}
+}
+
+func (s *soak) buildDriver(t *testing.T) {
+	sdk := "cpp/sdk/lib/libyr-api.so"
+	if s.language == "java" {
+		sdk = "java/pom.xml"
+	}
+	if _, err := os.Stat(filepath.Join(harness.Root(), "build", sdk)); err != nil {
+		s.language = "python"
+		t.Skip("only Python in the mixed test: the other SDKs are not built; type `make sdks`")
+	}
+	out, err := exec.Command("make", "-C", filepath.Join(harness.Root(), "test"), "mixed-"+s.language).CombinedOutput()
+	require.NoError(t, err, string(out))
 }
 
 func (s *soak) useLastRelease(t *testing.T) {
@@ -172,6 +197,8 @@ func (s *soak) settings(n *harness.Node) []string {
 		"-s", fmt.Sprint("values.shared_memory_num=", storeMB),
 		"-s", "values.ds_worker.spill=true",
 		"-s", fmt.Sprintf("ds_worker.args.spill_directory=%q", filepath.Join(n.Prefix, "spill")),
+		"-s", fmt.Sprint("ds_worker.args.second_holder=", s.has("second_holder")),
+		"-s", fmt.Sprint("values.frontend.enable_function_token_auth=", s.has("token_auth")),
 		"-s", "values.containers.disk_mb=0",
 		"-s", fmt.Sprintf("values.containers.host_dirs=[%q]", s.imageDir),
 		"-s", fmt.Sprintf("values.packages.dir=%q", filepath.Join(n.Prefix, "packages")),

@@ -31,8 +31,8 @@ def _coded_errors() -> Iterator[None]:
 class ClientKey(Key):
     """A key in memory that a KVClient reads and writes."""
 
-    def __init__(self, step: Step, client: KVClient, number: int) -> None:
-        super().__init__(step, f"{step.program.tenant}-{number}")
+    def __init__(self, step: Step, client: KVClient, name: str) -> None:
+        super().__init__(step, name)
         self.client = client
 
     @_coded_errors()
@@ -52,14 +52,19 @@ class ClientKey(Key):
             return ABSENT
 
 
+def names(step: Step) -> list[str]:
+    """Return the names of the tenant's keys."""
+    return [f"{step.program.tenant}-{number}" for number in range(KEYS)]
+
+
 @_coded_errors()
-def _connect(step: Step) -> list[ClientKey]:
+def _connect(step: Step) -> list[Key]:
     client = KVClient(step.program.frontend.partition(":")[0], 31501)
     client.init()
-    return [ClientKey(step, client, number) for number in range(KEYS)]
+    return [ClientKey(step, client, name) for name in names(step)]
 
 
-def _check_and_change(step: Step, keys: list[ClientKey]) -> None:
+def _check_and_change(step: Step, keys: list[Key]) -> None:
     for key in keys:
         step.retry(key.read)
     for number, key in enumerate(keys):
@@ -74,7 +79,11 @@ def audit(step: Step) -> None:
 
 def work(step: Step) -> None:
     """Do the same repeatedly with one client, so that faults meet its requests."""
-    keys = _connect(step)
+    keep_checking(step, _connect(step))
+
+
+def keep_checking(step: Step, keys: list[Key]) -> None:
+    """Do the same as ``work`` in any language."""
     for _ in range(20):
         _check_and_change(step, keys)
         step.idle(1)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import time
-from typing import NamedTuple
+from typing import Callable, NamedTuple
 
 import yr
 from labels import make, size_of
@@ -92,8 +92,13 @@ class Key:
 
 def keys(step: Step) -> None:
     """Read keys that earlier programs wrote, change some, and read them on other nodes."""
+    read_and_change(step, Key)
+
+
+def read_and_change(step: Step, open_key: Callable[[Step, str], Key]) -> None:
+    """Do the work of ``keys`` in any language."""
     for name in step.random.sample(NAMES, 18):
-        key = Key(step, name)
+        key = open_key(step, name)
         key.read()
         action = step.random.random()
         if action < 0.4:

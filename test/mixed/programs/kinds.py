@@ -6,6 +6,7 @@ import contextlib
 import functools
 import http.client
 import json
+import ssl
 import time
 from collections.abc import Iterator
 from typing import Any
@@ -16,7 +17,7 @@ import yr
 from keys import keys
 from labels import check, expect, make
 from remote import TIMEOUT
-from step import KB, MB, Step
+from step import KB, MB, Program, Step
 
 RETRIES = 10
 
@@ -28,7 +29,7 @@ def _get(label: str, ref: Any) -> None:
 def _chain(step: Step, functions: list[Any]) -> None:
     """Pass each function's result to the next function, and then read all results."""
     label = step.label()
-    refs = {label: yr.put(make(label))}
+    refs = {label: step.put(label)}
     for function in functions:
         source, label = label, step.label()
         refs[label] = function.invoke(label, [source], refs[source])
@@ -39,11 +40,14 @@ def _chain(step: Step, functions: list[Any]) -> None:
 
 @contextlib.contextmanager
 def _holder(step: Step, saves: bool = False, **options: Any) -> Iterator[Any]:
-    instance = yr.instance(remote.Holder).options(step.options(**options)).invoke(step.prefix, saves)
+    counted = step.program.has("end_with_handles") and "name" not in options
+    holder = yr.instance(remote.Holder).options(step.options(end_with_handles=counted, **options))
+    instance = holder.invoke(step.prefix, saves)
     try:
         yield instance
     finally:
-        instance.terminate()
+        if not counted:
+            instance.terminate()
 
 
 def calls(step: Step) -> None:
@@ -61,7 +65,7 @@ def graph(step: Step) -> None:
             arguments = [refs[source] for source in inputs]
             way = step.random.choice(ways)
             if way == "put":
-                refs[label] = yr.put(make(label))
+                refs[label] = step.put(label)
             elif way == "call":
                 refs[label] = step.function(remote.derive).invoke(label, inputs, *arguments)
             elif way == "method":
@@ -86,7 +90,7 @@ def objects(step: Step) -> None:
     """Have other nodes read objects, while this program reads more than its store holds and so reuses their memory."""
     # With one size, an object that is read in place of another can still be decoded, so no retry hides it.
     sent, others = ([step.label_of_size(300 * KB) for _ in range(count)] for count in (140, 120))
-    refs = {label: yr.put(make(label)) for label in sent + others}
+    refs = {label: step.put(label) for label in sent + others}
     nodes = [node for node in "abc" if node != step.program.node]
     readers = [step.function(remote.derive, node, retry_times=RETRIES, max_instances=2) for node in nodes]
     results = {}
@@ -146,7 +150,7 @@ def instances(step: Step) -> None:
     with _holder(step, name=step.name) as instance:
         answers = []
         for label in labels:
-            answers.append(instance.add.invoke(label, yr.put(make(label))))
+            answers.append(instance.add.invoke(label, step.put(label)))
             step.idle(0.3)
         for count, answer in enumerate(answers, 1):
             expect(yr.get(answer, TIMEOUT), labels[:count])
@@ -166,15 +170,16 @@ def recoverable(step: Step) -> None:
 def streams(step: Step) -> None:
     """Receive each element of a worker once and in order, from a stream in memory or on disk."""
     labels = [step.label(256 * KB) for _ in range(40)]
-    durable = step.random.choice([{}, {"durable": "true"}])
-    config = yr.ProducerConfig(max_stream_size=MB, page_size=128 * KB, extend_config=durable)
+    storage = dict.fromkeys(step.stream_storage(), "true")
+    config = yr.ProducerConfig(max_stream_size=MB, page_size=128 * KB, extend_config=storage)
+    subscription = yr.SubscriptionConfig("reader", persistent=step.program.has("persistent"))
     undeleted = step.folder / step.name
     undeleted.touch()
     refusals = remote.Refusals()
     with contextlib.ExitStack() as stack:
         stack.callback(refusals.close, refusals.repeat(yr.create_stream_producer, step.name, config))
-        consumer = refusals.repeat(yr.create_stream_consumer, step.name, yr.SubscriptionConfig("reader"))
-        stack.callback(refusals.close, consumer)
+        consumer = refusals.repeat(yr.create_stream_consumer, step.name, subscription)
+        stack.callback(lambda: refusals.close(consumer))
         produced = step.function(remote.produce).invoke(step.name, config, labels)
         # If the consumer fails, a durable stream fills up. The blocked producer would keep a worker from other steps.
         stack.callback(yr.cancel, produced)
@@ -186,6 +191,9 @@ def streams(step: Step) -> None:
                 check(labels[count], element.data)
                 consumer.ack(element.id)
                 count += 1
+            if elements and subscription.persistent and count % 8 == 0:
+                consumer.close()  # The next consumer must continue with the next element.
+                consumer = refusals.repeat(yr.create_stream_consumer, step.name, subscription)
             if not elements and produced.done():
                 yr.get(produced)
         refusals.reports += yr.get(produced, TIMEOUT).reports
@@ -221,6 +229,13 @@ def containers(step: Step) -> None:
     _chain(step, [contained, step.function(remote.derive), contained])
 
 
+def _connection(program: Program) -> http.client.HTTPConnection:
+    if not program.has("tls"):
+        return http.client.HTTPConnection(program.frontend, timeout=TIMEOUT)
+    context = ssl.create_default_context(cafile=program.authority)
+    return http.client.HTTPSConnection(program.frontend, timeout=TIMEOUT, context=context)
+
+
 def services(step: Step) -> None:
     """Send requests to the tenant's service."""
     step.uses["masters"] = True
@@ -228,13 +243,13 @@ def services(step: Step) -> None:
     for _ in range(6):
         source, label = step.label(MB), step.label(MB)
         body = json.dumps({"label": label, "input": source, "value": make(source).decode()})
-        with contextlib.closing(http.client.HTTPConnection(program.frontend, timeout=TIMEOUT)) as connection:
+        with contextlib.closing(_connection(program)) as connection:
             try:
                 connection.request(
                     "POST", f"/invocations/{program.tenant}/mixed/derive/", body, {"X-Auth": program.token}
                 )
                 answer = json.load(connection.getresponse())
-            except (ConnectionError, http.client.IncompleteRead) as error:
+            except (ConnectionError, ssl.SSLEOFError, http.client.IncompleteRead) as error:
                 raise yr.YRRuntimeError(code=3002, message="the connection to the node broke") from error
         if isinstance(answer, dict):
             raise yr.YRRuntimeError(code=answer["code"], message=answer["message"])
@@ -246,13 +261,37 @@ def services(step: Step) -> None:
 def tasks(step: Step) -> None:
     """Start durable tasks, which must finish whatever happens."""
     step.uses["masters"] = True
-    task = yr.task(project="mixed", cpu=300, memory=128, concurrency=2)(remote.workflow)
+    strict = {"strict": True, "nested_steps": True} if step.program.has("strict") else {}
+    define = yr.task(project="mixed", cpu=300, memory=128, concurrency=2, **strict)
+    task = define(remote.workflow)
+    sleeps = not step.program.has("clock")  # A sleep keeps the time that a wrong clock has given it (docs/faults.md).
     runs = {}
     for _ in range(3):
         source, label = step.label(400 * KB), step.label(400 * KB)
-        runs[label] = step.retry(functools.partial(task.options(key=label).start, label, source, make(source)))
+        runs[label] = step.retry(functools.partial(task.options(key=label).start, label, source, make(source), sleeps))
     for label, run in runs.items():
         check(label, step.retry(functools.partial(run.result, TIMEOUT)))
+    if strict:
+        _undone_order(step, define(remote.failing_order))
+
+
+def _undone_order(step: Step, task: Any) -> None:
+    """Check that each nested step of a failed task had one key of its own, and was undone."""
+    labels, effects = [step.label(64 * KB) for _ in range(2)], step.folder / step.name
+    effects.mkdir()
+    run = step.retry(functools.partial(task.options(key=step.name).start, str(effects), labels))
+
+    def outcome() -> str:
+        try:
+            return str(run.result(TIMEOUT))
+        except yr.tasks.Failed as error:
+            return remote.SOLD_OUT if remote.SOLD_OUT in str(error) else str(error)
+
+    expect(step.retry(outcome), remote.SOLD_OUT)
+    charges = {tuple(line.split()) for line in (effects / "charged").read_text().splitlines()}
+    expect(sorted(label for label, _ in charges), sorted(labels))
+    expect(len({key for _, key in charges}), len(labels))
+    expect(list(dict.fromkeys((effects / "refunded").read_text().split())), labels[::-1])
 
 
 def actors(step: Step) -> None:

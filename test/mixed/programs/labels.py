@@ -24,6 +24,13 @@ def expect(got: Any, wanted: Any) -> None:
         raise _wrong(f"got {got!r:.1000}, expected {wanted!r:.1000}")
 
 
+def expect_among(label: str, candidates: list[str]) -> str:
+    """Fail the step with a wrong result unless the label is one of the candidates, and return the label."""
+    if label not in candidates:
+        raise _wrong(f"got {label!r}, expected one of {candidates}")
+    return label
+
+
 def used_nodes_file(label: str) -> str:
     """Return the path of the file that names the nodes on which the label's step has run."""
     return os.path.join(os.environ["TEST_USED_NODES"], "-".join(label.split("/")[:3]))
@@ -61,6 +68,4 @@ def check(label: str, value: Any) -> str:
 def identify(value: Any, candidates: list[str]) -> str:
     """Check that a value is one of the candidates, and return its label."""
     label = bytes(value[:128]).partition(b"@")[0].decode(errors="replace")
-    if label not in candidates:
-        raise _wrong(f"got {label!r}, expected one of {candidates}")
-    return check(label, value)
+    return check(expect_among(label, candidates), value)

@@ -6,18 +6,21 @@ The modes are deploy, work and clean, and for a client of the data system audit,
 from __future__ import annotations
 
 import faulthandler
+import functools
 import json
 import sys
 from concurrent.futures import ThreadPoolExecutor
+from typing import Callable
 
 import clients
 import keys
+import native_kinds
 import remote
 import yr
 from kinds import KINDS, containers
-from step import Program, Step
+from native import Driver
+from step import STEPS_AT_ONCE, Program, Step
 
-STEPS_AT_ONCE = 4
 STREAM_NOT_FOUND = 4299
 
 
@@ -30,12 +33,25 @@ def deploy(step: Step) -> None:
 
 def work(step: Step) -> None:
     """Run one step of every kind, in a random order and several at a time."""
-    program = step.program
-    kinds = [kind for kind in KINDS if program.image or kind is not containers]
-    step.random.shuffle(kinds)
-    print("steps:", *(kind.__name__ for kind in kinds), file=sys.stderr)
+    _run_all(step, {kind.__name__: kind for kind in KINDS if step.program.image or kind is not containers})
+
+
+def _run_all(step: Step, kinds: dict[str, Callable[[Step], None]]) -> None:
+    names = step.random.sample(list(kinds), len(kinds))
+    print("steps:", *names, file=sys.stderr)
     with ThreadPoolExecutor(STEPS_AT_ONCE) as pool:
-        list(pool.map(lambda kind: Step(program, kind.__name__).run(kind), kinds))
+        list(pool.map(lambda name: Step(step.program, name).run(kinds[name]), names))
+
+
+def work_natively(step: Step) -> None:
+    """Do the same in a driver of the program's language."""
+    program, driver = step.program, Driver(step.program)
+    if not program.token:
+        Step(program, "clients").run(functools.partial(native_kinds.clients, driver))
+    elif Step(program, "session").run(lambda _: driver("session open", program.tenant)):
+        _run_all(step, {kind.__name__: functools.partial(kind, driver) for kind in native_kinds.KINDS})
+        Step(program, "session").run(lambda _: driver("session close", program.tenant))
+    driver.close()
 
 
 def clean(step: Step) -> None:
@@ -57,7 +73,9 @@ def main() -> None:
     faulthandler.enable()  # The test aborts a program that hangs.
     sys.stdout = sys.stderr  # The SDK logs there, and the real output is for reports.
     mode, program = sys.argv[1], Program(**json.loads(sys.argv[2]))
-    if not program.token:
+    if mode == "work" and program.language != "python":
+        Step(program, mode).run(work_natively)
+    elif not program.token:
         Step(program, "clients").run({"audit": clients.audit, "work": clients.work, "clean": clients.clean}[mode])
     elif Step(program, "session").run(lambda _: yr.init(yr.Config(auth_token=program.token))):
         Step(program, mode).run({"deploy": deploy, "work": work, "clean": clean}[mode])

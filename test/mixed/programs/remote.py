@@ -15,6 +15,7 @@ from yr import actors
 
 TIMEOUT = 120  # seconds after which a wait counts as a hang
 UNAVAILABLE = 421002
+SOLD_OUT = "the order is sold out"
 ABSENT = "absent"  # in place of the label of a key that has no value
 
 
@@ -127,11 +128,39 @@ def handler(event: dict[str, str], context: Any) -> str:
     return os.environ["DEPLOYED_BY"] + " " + bytes(yr.get(yr.put(value), TIMEOUT)).decode()
 
 
-def workflow(label: str, source: str, value: bytes) -> bytes:
+def workflow(label: str, source: str, value: bytes, sleeps: bool) -> bytes:
     """Run as a task that is replayed after a sleep, and so reads a step's result from its journal."""
     result: bytes = yr.step(derive)(label, [source], value)
-    yr.tasks.sleep(0.5)
+    if sleeps:
+        yr.tasks.sleep(0.5)
     return result
+
+
+def refund(receipt: Any, effects: str, label: str) -> None:
+    """Undo a charge. The task fails only after its charges have finished, so the receipt is known."""
+    with open(f"{effects}/refunded", "a") as file:
+        file.write(check(label, receipt) + "\n")
+
+
+@yr.step(undo=refund, undo_interrupted=True)
+def charge(effects: str, label: str) -> bytes:
+    """Record an effect with its key, which must be the same if a fault repeats the step."""
+    with open(f"{effects}/charged", "a") as file:
+        file.write(f"{label} {yr.tasks.step_key()}\n")
+    return derive_slowly(label, [])
+
+
+@yr.step
+def charge_all(effects: str, labels: list[str]) -> None:
+    """Run a nested step for each label."""
+    for label in labels:
+        check(label, charge(effects, label))
+
+
+def failing_order(effects: str, labels: list[str]) -> None:
+    """Run as a task whose charges must be undone."""
+    charge_all(effects, labels)
+    raise yr.tasks.Fatal(SOLD_OUT)
 
 
 class Holder:

@@ -16,13 +16,14 @@ from pathlib import Path
 from typing import Any, Callable, TypeVar
 
 import yr
-from labels import WRONG, used_nodes_file
+from labels import WRONG, make, used_nodes_file
 from remote import TIMEOUT
 
 T = TypeVar("T")
 KB, MB = 1 << 10, 1 << 20
 # Values take another path from 4 KB, 64 KB, 128 KB, 256 KB and 1 MB on. A label's size is within 100 bytes of these.
 SIZES = [200, KB, 4 * KB, 20 * KB, 64 * KB, 128 * KB, 256 * KB, 400 * KB, MB, 3 * MB]
+STEPS_AT_ONCE = 4
 GET_TIMEOUT = 4005
 _output = threading.Lock()
 
@@ -40,6 +41,13 @@ class Program:
     frontend: str  # that node's HOST:PORT for services
     image: str  # empty if the machine cannot run containers
     folder: str  # for the files that a tenant's programs leave to each other
+    language: str
+    options: list[str]  # those of choices_test.go that are on
+    authority: str  # the file with the certificate of the cluster's authority, if it has TLS
+
+    def has(self, option: str) -> bool:
+        """Return whether the run's seed has chosen an option."""
+        return option in self.options
 
     def command(self, *arguments: str, check: bool = True) -> None:
         """Run a command of yr as the tenant. What it prints becomes part of the program's output."""
@@ -87,15 +95,30 @@ class Step:
 
     def options(self, node: str = "", **more: Any) -> yr.InvokeOptions:
         """Return options that prefer a node, and the program's own if that node is away."""
+        return yr.InvokeOptions(**self._keywords(node, **more))
+
+    def _keywords(self, node: str, **more: Any) -> dict[str, Any]:
         nodes = [self.node(node), self.program.node]
         tests = [yr.LabelOperator(yr.OperatorType.LABEL_IN, "node", [name]) for name in nodes]
         rules = [yr.Affinity(yr.AffinityKind.RESOURCE, yr.AffinityType.PREFERRED, [test]) for test in tests]
         defaults = {"schedule_affinities": rules, "max_instances": 1}
-        return yr.InvokeOptions(cpu=100, memory=128, schedule_timeout_ms=TIMEOUT * 1000, **{**defaults, **more})
+        return {"cpu": 100, "memory": 128, "schedule_timeout_ms": TIMEOUT * 1000, **defaults, **more}
 
     def function(self, function: Callable[..., Any], node: str = "", **options: Any) -> Any:
         """Return a remote function with such options."""
+        if self.program.has("with_options"):
+            return yr.invoke(function).with_options(**self._keywords(node, **options))
         return yr.invoke(function).options(self.options(node, **options))
+
+    def put(self, label: str) -> Any:
+        """Return a reference to the value of a label."""
+        return yr.put(make(label), exact=self.program.has("exact"))
+
+    def stream_storage(self) -> list[str]:
+        """Return the options that keep the step's stream on disk, or none."""
+        storage = self.random.choice([[], ["replicated" if self.program.has("replicated") else "durable"]])
+        self.uses["masters"] = "replicated" in storage
+        return storage
 
     def idle(self, most: float = 2) -> None:
         """Do nothing for up to so many seconds, so that faults and other steps meet what this step holds."""
