@@ -41,6 +41,10 @@ type Consumer struct {
 	gap   damage              // elements behind those that are ready; zero: none
 	late  chan session.Answer // to a question that was given up; nil: there is none
 
+	// unmapped are the elements behind those that are ready, if mapping their memory has failed.
+	// The daemon names each element only once, so the next Receive tries again.
+	unmapped wire.Elements
+
 	mu     sync.Mutex
 	end    error // why it gives no more elements
 	closed bool
@@ -111,6 +115,15 @@ func (r *Consumer) Receive(ctx context.Context, least, most int) ([]Element, err
 
 // fetch asks for the places of more elements.
 func (r *Consumer) fetch(ctx context.Context, least, most int) error {
+	if len(r.unmapped.Ranges) > 0 {
+		before := len(r.ready) - r.next
+		if err := r.mapElements(ctx); err != nil {
+			return err
+		}
+		if least -= len(r.ready) - before; least <= 0 {
+			return nil
+		}
+	}
 	a, err := r.ask(ctx, wire.Receive{
 		Number: r.number, Least: uint32(max(0, least)), Most: uint32(max(most, readAhead)), Timeout: patience(ctx), //nolint:gosec // checked by Receive
 	})
@@ -132,14 +145,19 @@ func (r *Consumer) fetch(ctx context.Context, least, most int) error {
 	if err != nil {
 		return err
 	}
+	r.unmapped = e
+	return r.mapElements(ctx)
+}
+
+// mapElements makes the unmapped elements ready. It goes on after the deadline, at which the daemon sends what it has.
+func (r *Consumer) mapElements(ctx context.Context) error {
 	r.ready = append(r.ready[:0], r.ready[r.next:]...)
 	r.next = 0
-	id := e.First
-	for _, place := range e.Ranges {
-		if err := r.open(ctx, id, place); err != nil {
+	for e := &r.unmapped; len(e.Ranges) > 0; e.Ranges = e.Ranges[1:] {
+		if err := r.open(context.WithoutCancel(ctx), e.First, e.Ranges[0]); err != nil {
 			return err
 		}
-		id += uint64(place.Count)
+		e.First += uint64(e.Ranges[0].Count)
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package datasystem
 import (
 	"context"
 	"fmt"
+	"os"
 	"testing"
 	"time"
 
@@ -72,6 +73,41 @@ func TestStreams(t *testing.T) {
 		require.Len(t, got, sent)
 		require.NoError(t, c.Ack(uint64(sent)))
 		require.NoError(t, <-done)
+	})
+
+	t.Run("a receive returns the elements that are there at its deadline", func(t *testing.T) {
+		p, err := one.Producer(t.Context(), "deadline", StreamOptions{})
+		require.NoError(t, err)
+		c, err := dial(t, cluster).Consumer(t.Context(), "deadline", "c") // This client has mapped no memory yet.
+		require.NoError(t, err)
+		require.NoError(t, p.Send(t.Context(), []byte("x")))
+		require.NoError(t, p.Flush(t.Context()))
+		expired, cancel := context.WithTimeout(t.Context(), 0)
+		defer cancel()
+		got, err := c.Receive(expired, 2, 2)
+		require.NoError(t, err)
+		require.Equal(t, []string{"1:x"}, text(got))
+	})
+
+	t.Run("a consumer that cannot map elements does not skip them", func(t *testing.T) {
+		p, err := one.Producer(t.Context(), "unmapped", StreamOptions{})
+		require.NoError(t, err)
+		c, err := dial(t, cluster).Consumer(t.Context(), "unmapped", "c")
+		require.NoError(t, err)
+		require.NoError(t, p.Send(t.Context(), []byte("x")))
+		require.NoError(t, p.Flush(t.Context()))
+		socket := cluster.Session.Socket // Mapping memory needs a new connection.
+		require.NoError(t, os.Rename(socket, socket+".away"))
+		_, err = c.Receive(t.Context(), 1, 1)
+		require.NoError(t, os.Rename(socket+".away", socket))
+		require.Error(t, err)
+		require.NoError(t, p.Send(t.Context(), []byte("y")))
+		got, err := c.Receive(t.Context(), 1, 1)
+		require.NoError(t, err)
+		require.Equal(t, []string{"1:x"}, text(got))
+		got, err = c.Receive(t.Context(), 1, 9)
+		require.NoError(t, err)
+		require.Equal(t, []string{"2:y"}, text(got))
 	})
 
 	t.Run("a question that was given up loses nothing", func(t *testing.T) {
