@@ -1,6 +1,7 @@
 package calls
 
 import (
+	"math"
 	"time"
 
 	"yr/agent/loop"
@@ -154,11 +155,13 @@ func (c *Call) abort(cause error) {
 	}
 }
 
-// bucketWidth, in microseconds, is how much later than its deadline a call may end, apart from the tick.
-const bucketWidth = 50_000
+// bucketWidth is how much later than its deadline a call may end, apart from the tick.
+const bucketWidth = 50 * time.Millisecond
 
 // deadlines keeps calls in buckets by deadline, so that adding and removing take constant time.
+// The buckets count monotonic time, so a step of the wall clock moves no deadline.
 type deadlines struct {
+	origin  time.Time       // where bucket 0 begins
 	buckets map[int64]*Call // the heads of doubly linked lists
 	expired int64           // the last bucket that was processed
 }
@@ -169,12 +172,18 @@ type expiry struct {
 	next, prev *Call
 }
 
+func (d *deadlines) bucketAt(t time.Time) int64 { return int64(t.Sub(d.origin) / bucketWidth) }
+
 func (d *deadlines) add(c *Call) {
 	e := &c.expiry
 	if e.deadline == 0 {
 		return
 	}
-	e.bucket = max(int64(e.deadline/bucketWidth), d.expired) + 1 //nolint:gosec // the quotient has fewer than 63 bits
+	if d.origin.IsZero() {
+		d.origin = c.since
+	}
+	left := time.UnixMicro(int64(min(e.deadline, math.MaxInt64))).Sub(c.since) //nolint:gosec // bounded
+	e.bucket = max(d.bucketAt(c.since.Add(left)), d.expired) + 1
 	e.next = d.buckets[e.bucket]
 	if e.next != nil {
 		e.next.expiry.prev = c
@@ -205,7 +214,7 @@ func (d *deadlines) remove(c *Call) {
 func (t *Table) Tick() time.Duration {
 	t.unblockReconstructions()
 	d := &t.deadlines
-	if now := t.loop.Now().UnixMicro() / bucketWidth; now > d.expired {
+	if now := d.bucketAt(t.loop.Now()); len(d.buckets) > 0 && now > d.expired {
 		for bucket := range d.buckets {
 			for c := d.buckets[bucket]; bucket <= now && c != nil; c = d.buckets[bucket] {
 				d.remove(c)
