@@ -29,6 +29,9 @@ var (
 	kept   sync.Map // see named
 )
 
+// unlimited is the context of calls. Their deadlines are dates, and the test steps only the daemon's clock.
+var unlimited = context.Background()
+
 // named returns what the commands keep under a name. Each name belongs to one step.
 func named[T any](name string) *T {
 	value, _ := kept.LoadOrStore(fmt.Sprintf("%T %s", new(T), name), new(T))
@@ -99,7 +102,7 @@ func onObject(ctx context.Context, verb, label string, args []string) (_ string,
 		*ref, err = client.Put(ctx, valueOf(label))
 	case "derive":
 		derive := client.FunctionIn(yr.Cpp, "", "Derive").With(preferring(args[0], 10))
-		*ref = derive.Call(context.WithoutCancel(ctx), label, args[1], *named[*yr.Ref](args[1]))
+		*ref = derive.Call(unlimited, label, args[1], *named[*yr.Ref](args[1]))
 	case "get":
 		return identify(yr.Get[[]byte](ctx, *ref))
 	case "drop":
@@ -113,11 +116,11 @@ func onInstance(ctx context.Context, verb, name string, args []string) (_ string
 	case "create":
 		*holder, err = client.ClassIn(yr.Cpp, "", "Holder::Create").With(preferring(args[0], 0)).Create(ctx, name)
 	case "add":
-		*named[*yr.Ref](args[0]) = (*holder).Call(context.WithoutCancel(ctx), "Add", args[0], valueOf(args[0]))
+		*named[*yr.Ref](args[0]) = (*holder).Call(unlimited, "Add", args[0], valueOf(args[0]))
 	case "answer":
 		return yr.Get[string](ctx, *named[*yr.Ref](args[0]))
 	case "run":
-		return yr.Get[string](ctx, (*holder).Call(ctx, "Run", args))
+		return yr.Get[string](ctx, (*holder).Call(unlimited, "Run", args))
 	case "terminate":
 		err = (*holder).Terminate(ctx)
 	}
@@ -126,7 +129,7 @@ func onInstance(ctx context.Context, verb, name string, args []string) (_ string
 
 func onWorker(ctx context.Context, node, step string, command []string) (string, error) {
 	worker := client.FunctionIn(yr.Cpp, "", "RespondInWorker").With(preferring(node, 0))
-	return yr.Get[string](ctx, worker.Call(ctx, step, command))
+	return yr.Get[string](ctx, worker.Call(unlimited, step, command))
 }
 
 func onKey(ctx context.Context, verb, name string, args []string) (_ string, err error) {
