@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import threading
 import time
+from unittest import mock
 
 import pytest
 import yr
@@ -40,6 +41,20 @@ def test_elements_have_their_bytes_and_an_id(connected):
     for call in (lambda: producer.send(b"x"), lambda: consumer.receive(1), lambda: yr.delete_stream("elements")):
         with pytest.raises(RuntimeError):
             call()
+
+
+def test_a_receive_that_is_interrupted_while_it_maps_memory_skips_nothing(connected, monkeypatch):
+    producer, consumer = opened("unmapped", auto_clean_up=True)
+    first, second = b"1" * 70_000, b"2" * 70_000  # Each large element has a place of its own.
+    producer.send(first)
+    producer.send(second)
+    producer.flush()
+    with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):
+        patch.setattr("yr._core.streams.Consumer._read", mock.Mock(side_effect=KeyboardInterrupt))
+        consumer.receive(60_000, 1)
+    received = consumer.receive(60_000, 1)
+    assert [(e.id, e.data == first) for e in received] == [(1, True)]
+    assert [e.data for e in consumer.receive(60_000, 1)] == [second]
 
 
 def test_finalize_ends_the_receive_of_another_thread(connected):

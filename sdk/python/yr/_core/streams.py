@@ -549,8 +549,9 @@ class Consumer(_Endpoint):
     def _split(self) -> None:
         """hot: once per block."""
         if self._at >= len(self._blocks):
-            self._next, r = self._ranges.popleft()
-            data = self._read(r.place)
+            self._next, r = self._ranges[0]
+            data = self._read(r.place)  # If this fails, the next receive must find the range again.
+            self._ranges.popleft()
             if r.single:
                 self._add([data])
                 return
