@@ -86,16 +86,11 @@ func (p *Producer) send(ctx context.Context, element []byte, wait bool) error {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for p.end == nil && p.position+n+4 > p.limit {
-		if err := p.await(ctx, wire.WaitRoom, p.position+n+4, wait); err != nil {
-			return err
-		}
-	}
-	if p.end != nil {
-		return p.end
+	if err := p.awaitCredit(ctx, n, wait); err != nil {
+		return err
 	}
 	if n >= placedFrom {
-		return p.place(ctx, element)
+		return p.place(ctx, element, wait)
 	}
 	first := len(p.sizes) == 0
 	p.sizes = binary.LittleEndian.AppendUint32(p.sizes, uint32(n))
@@ -113,14 +108,30 @@ func (p *Producer) send(ctx context.Context, element []byte, wait bool) error {
 	return nil
 }
 
-// place writes a large element to shared memory and sends its place. It may take a
-// while, in which the order of elements is kept by p.mu.
-func (p *Producer) place(ctx context.Context, element []byte) error {
+// awaitCredit returns when the producer may send an element of n bytes; mu is held, but not while it waits.
+func (p *Producer) awaitCredit(ctx context.Context, n uint64, wait bool) error {
+	for p.end == nil && p.position+n+4 > p.limit {
+		if err := p.await(ctx, wire.WaitRoom, p.position+n+4, wait); err != nil {
+			return err
+		}
+	}
+	return p.end
+}
+
+// place writes a large element to shared memory and sends its place. mu is held, except during Alloc, because the
+// goroutine that reads the daemon's response also delivers grants.
+func (p *Producer) place(ctx context.Context, element []byte, wait bool) error {
+	p.mu.Unlock()
 	room, err := p.c.session.Alloc(ctx, uint64(len(element)))
+	p.mu.Lock()
 	if err != nil {
 		return err
 	}
-	if err := room.Fill(element); err != nil {
+	err = p.awaitCredit(ctx, uint64(len(element)), wait) // Another goroutine may have used the credit meanwhile.
+	if err == nil {
+		err = room.Fill(element)
+	}
+	if err != nil {
 		room.Drop()
 		return err
 	}

@@ -110,6 +110,22 @@ func TestStreams(t *testing.T) {
 		require.Equal(t, []string{"2:y"}, text(got))
 	})
 
+	t.Run("credit arrives while a producer leases memory", func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
+		defer cancel()
+		c, err := other.Consumer(ctx, "leases", "c")
+		require.NoError(t, err)
+		p, err := dial(t, cluster).Producer(ctx, "leases", StreamOptions{})
+		require.NoError(t, err)
+		const count = 60 // Each element causes a grant, and several need a new slab.
+		for range count {
+			require.NoError(t, p.Send(ctx, make([]byte, 300<<10)))
+		}
+		got, err := c.Receive(ctx, count, count)
+		require.NoError(t, err)
+		require.Len(t, got, count)
+	})
+
 	t.Run("a question that was given up loses nothing", func(t *testing.T) {
 		p, err := one.Producer(t.Context(), "patience", StreamOptions{})
 		require.NoError(t, err)
