@@ -158,7 +158,7 @@ def instances(step: Step) -> None:
 
 def recoverable(step: Step) -> None:
     """Call an instance that saves its state and is restarted, so each call runs at least once."""
-    step.uses["masters"] = True
+    step.uses["nodes"] = list("abcd")  # Saved state consists of keys with random names, whose slots are on any node.
     labels = [step.label(400 * KB) for _ in range(6)]
     with _holder(step, saves=True, recover_retry_times=RETRIES) as instance:
         for count, label in enumerate(labels, 1):
