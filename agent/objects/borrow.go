@@ -280,6 +280,7 @@ func (t *Table) KeepFor(p *peers.Peer, maker *Client, id yr.ID, v *wire.Value) {
 
 // Unset makes a lost object pending again, for a call that will reconstruct it.
 func (t *Table) Unset(o *Object) bool {
+	t.save(rerunRecord, o.ID[:])
 	t.references.GiveBack(o.ID)
 	err := t.unsetValue(o)
 	t.logError(err, o.ID, "a lost object could not be made again")

@@ -192,3 +192,18 @@ func TestAnEvictedCopyLeavesTheCacheWhenItsValueIsLost(t *testing.T) {
 		})
 	}
 }
+
+func TestACrashDuringAReconstructionIsALostConnection(t *testing.T) {
+	kept := make([]byte, objects.PlacesSize)
+	crashed := ownertest.New(t, func(n *ownertest.Node) { n.Places = kept })
+	id, peer := crashed.Process().NewID(), crashed.Peer()
+	crashed.Objects.Cached(peer, wire.Source{ID: id, Tag: peer.Tag(), Size: size})
+	crashed.Do(func() { require.True(t, crashed.Objects.Unset(crashed.Objects.Get(id))) })
+
+	n := ownertest.New(t, func(n *ownertest.Node) { n.Places = kept })
+	n.BeginRecovery()
+	n.Objects.BeginRecovery()
+	require.NoError(t, n.Process().HandleReference(wire.Retain, id))
+	n.EndRecovery(n.Objects.EndRecovery)
+	require.Equal(t, yr.Communication, n.Objects.Value(n.Objects.Get(id), nil).Code)
+}

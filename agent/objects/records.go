@@ -27,6 +27,7 @@ const (
 	blockUsed          // it is free, or continues a record
 	valueRecord
 	lenderRecord
+	rerunRecord // the object was given up with its node, and its call was to run again
 )
 
 type recordKey struct {

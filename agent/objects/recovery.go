@@ -175,6 +175,9 @@ func (t *Table) EndRecovery() {
 		t.opt.Disk.EndRecovery()
 	}
 	t.names.EndRecovery(t.recoverUnclaimed)
+	for _, id := range t.savedObjects(rerunRecord) {
+		t.records.remove(recordKey{rerunRecord, id})
+	}
 	for _, id := range t.savedObjects(lenderRecord) {
 		if !t.references.Has(id) {
 			t.saveLender(id, nil)
@@ -197,6 +200,10 @@ func (t *Table) recoverUnclaimed(o *Object) {
 	}
 	op := "object " + o.ID.String()
 	cause := yr.E(op, yr.ObjectNotFound, "it was lost when the node's daemon was restarted; make it again")
+	if t.records.has(recordKey{rerunRecord, o.ID}) {
+		cause = yr.E(op, yr.Communication, "the node that had it was unreachable or dead, "+
+			"and this node's daemon was restarted before its call had run again; make it again")
+	}
 	if tag, borrowed := t.savedLender(o.ID); borrowed {
 		if p := t.peers.ByTag(tag); p != nil && p.Greeted() {
 			t.references.Borrow(o.ID)

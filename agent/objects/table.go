@@ -324,6 +324,7 @@ func (t *Table) Discard(maker *Client, id yr.ID, values ...wire.Value) {
 
 func (t *Table) freed(o *Object) {
 	t.records.remove(recordKey{valueRecord, o.ID})
+	t.records.remove(recordKey{rerunRecord, o.ID})
 	t.spill.Freed(o)
 	t.calls.ObjectFreed(o.ID)
 	t.references.Freed(o.ID)

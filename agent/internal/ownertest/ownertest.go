@@ -103,6 +103,7 @@ type Node struct {
 	Weighted []yr.ID
 	Memory   *store.Store
 	Disk     *store.Disk // nil without WithDisk
+	Places   []byte      // what survives a crash of the daemon; nil unless an option sets it
 
 	t testing.TB
 }
@@ -146,7 +147,7 @@ func New(t testing.TB, options ...func(*Node)) *Node {
 		n.Calls.PeerLost(loss)
 		n.Objects.PeerLost(loss)
 	}})
-	n.Objects = objects.New(n.Loop, n.Peers, objects.Options{Store: memory, Disk: n.Disk, Cluster: n.Link})
+	n.Objects = objects.New(n.Loop, n.Peers, objects.Options{Store: memory, Disk: n.Disk, Places: n.Places, Cluster: n.Link})
 	n.Objects.KeyValues(nil)
 	n.Capacity = capacity.New(n.Loop, n.Peers, capacity.Options{Resources: yr.Resources{}})
 	n.Jobs = jobs.New(n.Loop, n.Peers, n.Objects, nil)
