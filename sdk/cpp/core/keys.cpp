@@ -375,7 +375,8 @@ yr_code Keys::Get(const yr_bytes *keys, const yr_range *ranges, size_t count, in
                 } else if (value.kind != Value::kPlace) {
                     outcomes.Failed(next, keys[next], value.code, value.code == YR_NO_KEY ? Bytes() : value.data);
                 } else if (yr_code code = Guard([&] { views[next] = request.View(lock, value.place); })) {
-                    outcomes.Failed(next, keys[next], code, yr_error());
+                    // The key exists, but YR_STORE_ERROR has the number of YR_NO_KEY.
+                    outcomes.Failed(next, keys[next], code == YR_STORE_ERROR ? YR_INTERNAL : code, yr_error());
                 }
             }
         }

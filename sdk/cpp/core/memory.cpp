@@ -260,7 +260,7 @@ Mapped Memory::MapReadOnly(Lock &lock, const Place &place) {
 }
 
 Fd Memory::OpenSegment(Lock &lock, const Place &place, bool writable) {
-    for (const Time limit = Clock::now() + kMapTimeout;; Pause(session_, lock)) {
+    for (Time limit = kNever;; Pause(session_, lock)) {
         namespace F = pb::MapRequest;
         const uint64_t epoch = session_.epoch();
         ProtoWriter request;
@@ -270,6 +270,8 @@ Fd Memory::OpenSegment(Lock &lock, const Place &place, bool writable) {
             Unlocked unlocked(lock);
             return FetchSegment(session_.node().socket, request.bytes(), After(kRequestTimeoutMs));
         } catch (const Disconnected &e) {
+            // The time counts from the first failure, which may come from a long pause of this machine.
+            limit = std::min<Time>(limit, Clock::now() + kMapTimeout);
             if (Clock::now() > limit) throw Error(YR_STORE_ERROR, std::string("cannot map shared memory: ") + e.what());
         } catch (const Error &) {
             // A restarted daemon refuses until this session is back. A round trip tells whether that was the reason.

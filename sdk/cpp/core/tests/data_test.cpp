@@ -1,4 +1,7 @@
 // Keys, streams and saved state through the C interface. datasystem/tests has the rules of each call.
+#include <sys/resource.h>
+#include <unistd.h>
+
 #include <chrono>
 #include <csignal>
 #include <thread>
@@ -52,6 +55,26 @@ struct Pipe {
     yr_producer *producer = nullptr;
     yr_consumer *consumer = nullptr;
 };
+
+TEST(KeyValues, ThatCannotBeMappedAreNotMissing) {
+    Driver writer, reader;
+    const std::string value = Pattern(1 << 20);
+    yr_bytes key = Borrow("unmapped");
+    EXPECT_OK(Set(writer, Of(key), value));
+
+    // The socket gets the last descriptor, so none is left for the segment.
+    rlimit usual;
+    ASSERT_EQ(getrlimit(RLIMIT_NOFILE, &usual), 0);
+    const rlimit few{static_cast<rlim_t>(Fd(dup(STDERR_FILENO)).get()) + 1, usual.rlim_max};
+    ASSERT_EQ(setrlimit(RLIMIT_NOFILE, &few), 0);
+    yr_view view;
+    const yr_code code = yr_keys_get(reader, &key, nullptr, 1, 0, &view, nullptr);
+    ASSERT_EQ(setrlimit(RLIMIT_NOFILE, &usual), 0);
+    EXPECT_EQ(code, YR_INTERNAL);
+    EXPECT_HAS(yr_error(), "too many files are open");
+    EXPECT_TRUE(Get(reader, Of(key)) == value);
+    EXPECT_OK(yr_keys_delete(writer, &key, 1, kTimeoutMs, nullptr));
+}
 
 TEST(DataFrames, AreTheVectors) {
     const std::string vectors = ReadFile("testdata/wire/keys.json") + ReadFile("testdata/wire/streams.json");
