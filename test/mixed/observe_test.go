@@ -69,11 +69,9 @@ func (s *soak) observeHosts(ctx context.Context, p placement) error {
 	defer api.Close()
 	instances, err := api.Instances(ctx, client.Filter{})
 	for _, instance := range instances.Items {
-		for kind, module := range map[string]string{"services": "yr._service", "actors": "yr.actors"} {
-			if strings.HasPrefix(instance.Class, module) {
-				of := workload{string(instance.Tenant), kind}
-				p.hosts[of] = append(p.hosts[of], string(instance.Node))
-			}
+		if strings.HasPrefix(instance.Class, "yr._service") {
+			of := workload{string(instance.Tenant), "services"}
+			p.hosts[of] = append(p.hosts[of], string(instance.Node))
 		}
 	}
 	return err

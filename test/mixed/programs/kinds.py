@@ -296,7 +296,7 @@ def _undone_order(step: Step, task: Any) -> None:
 
 def actors(step: Step) -> None:
     """Call a virtual actor with keys, so each call takes effect once, however often it is sent."""
-    step.uses["masters"] = True
+    step.uses["nodes"] = list("abcd")  # A call activates the actor on a node that the program does not learn.
     ledger: Any = remote.Ledger.named(step.name)
     labels = [step.label(400 * KB) for _ in range(4)]
     for count, label in enumerate(labels, 1):
