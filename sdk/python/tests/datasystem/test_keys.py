@@ -47,6 +47,14 @@ def test_a_later_value_takes_the_place_of_the_first(client, name):
         assert client.get([key]) == [value]
 
 
+def test_a_value_that_cannot_be_mapped_is_not_a_missing_key(client, connect, name, monkeypatch):
+    key, reader = name(), connect(KVClient)
+    client.set(key, content(LARGE))
+    monkeypatch.setattr("socket.CMSG_SPACE", lambda _: 0)  # The kernel drops the descriptor, as at the limit of files.
+    with pytest.raises(RuntimeError, match=r"\[Runtime error\].*cannot be mapped"):
+        reader.get([key])
+
+
 def test_missing_keys_are_none_beside_others_and_an_error_alone(client, name):
     here, nowhere = name(), name()
     client.set(here, "x")

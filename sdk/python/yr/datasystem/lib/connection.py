@@ -133,7 +133,9 @@ class Connection:
             self.close()  # the next call opens another session
             return Status(status.UNAVAILABLE, str(e))
         if isinstance(e, YRError):
-            return Status(of_code(int(e.code)), info_of(e).msg)
+            # A missing key comes as Failed. Here the same code means that memory could not be mapped or read.
+            code = of_code(int(e.code))
+            return Status(status.RUNTIME_ERROR if code == status.NOT_FOUND else code, info_of(e).msg)
         raise e
 
     def view(self, id: bytes, place: Place) -> memoryview:
