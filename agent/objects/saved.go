@@ -60,6 +60,13 @@ func (t *Table) saveValue(o *Object) {
 	t.save(valueRecord, wire.AppendValue(o.ID[:], &v, false))
 }
 
+// savePlace records where this node has the primary copy of an object in memory.
+func (t *Table) savePlace(o *Object) {
+	if o.Value.Kind == store.Shared && sourceNode(o) == "" && !t.values.IsValue(o) {
+		t.places.add(o.ID, o.Value.Place)
+	}
+}
+
 func (t *Table) savedValue(id yr.ID) (v wire.Value, ok bool) {
 	record := t.records.get(recordKey{valueRecord, id})
 	if record == nil {

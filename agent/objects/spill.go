@@ -113,8 +113,12 @@ func (h spillHost) Reader(id, object yr.ID) (maps, responds bool) {
 
 func (h spillHost) Ask(client yr.ID, round uint64, ids []yr.ID) {
 	c := h.t.clients[client.Prefix()]
-	for _, id := range ids {
-		if o := h.t.Get(id); o != nil && !c.Evicts { // once it has agreed, it cannot tell a restarted daemon the place
+	for _, id := range ids { // once the process has agreed, it cannot tell a restarted daemon the place
+		switch o := h.t.Get(id); {
+		case o == nil:
+		case c.Evicts:
+			h.t.savePlace(o)
+		default:
 			h.t.saveValue(o)
 		}
 	}

@@ -55,6 +55,7 @@ func (h fetchHost) Arrived(o *Object) {
 	if sourceNode(o) != "" {
 		h.t.fetchedBytes += o.Value.Place.Length
 	}
+	h.t.savePlace(o) // a disk that is nearly full deletes its copy before any process has learned the place
 	h.t.values.Moved(o)
 	if sourceNode(o) != "" && hasKeyReader(o) {
 		h.t.spill.PlacedValue(o, spill.Traits{})

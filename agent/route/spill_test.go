@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -525,6 +526,24 @@ func TestAWriterThatHasMissedFreedReadsItsObjectFromDisk(t *testing.T) {
 		d.resume([]*wirepb.Lease{slab}, announcement)
 		d.reads(id, 4*mib)
 		d.wait("FREED", func() bool { return len(d.slabs) == 0 })
+	})
+}
+
+// A process forgets a place when it agrees to an eviction, and the write to disk begins only later.
+func TestAnObjectSurvivesACrashBetweenEvictAndItsWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, cores(1))
+		d := n.reader()
+		d.silent = true // The crash loses its response.
+		for len(d.asked) == 0 {
+			d.put(4 * mib)
+			d.pause()
+		}
+		id := d.asked[0]
+		require.NoError(t, n.disk.Close(context.Background()))
+		n.crash(d.driver)
+		d.resume(slices.Collect(maps.Values(d.slabs)), wire.AppendIDs(nil, wire.Retain, 0, []yr.ID{id}))
+		d.reads(id, 4*mib)
 	})
 }
 
