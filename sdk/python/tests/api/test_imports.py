@@ -18,6 +18,7 @@ MODULES = {
 # Outside of yr._core, what a worker loads before it has any user code.
 OF_BOTH = {
     "yr",
+    "yr._booleans",
     "yr._code",
     "yr._python_version",
     "yr._reads",
