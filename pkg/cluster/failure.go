@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 
@@ -111,12 +112,19 @@ func (m *Member) startError(p plan, err error) error {
 		return &yr.Error{Op: op, Code: yr.AlreadyRunning, Err: err, Msg: "another process listens at this master's peer address; stop it, or choose another peer_port in values.etcd.address"}
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
 		return &yr.Error{Op: op, Code: yr.ParamInvalid, Err: err, Msg: "this master's peer address is not of this machine; correct values.host_ip or values.etcd.address"}
+	case p.several && p.fresh && m.options.Peers.Join == nil && strings.Contains(err.Error(), "has already been bootstrapped"):
+		return m.lostDataError(m.options.Peers) // the others were too slow for this master's own probe
 	}
 	broken := m.broken(err)
 	if p.several && p.fresh && yr.CodeOf(broken) == yr.DiskFailed && !errors.Is(err, fs.ErrPermission) {
 		return &yr.Error{Op: op, Code: yr.Communication, Err: err, Msg: "this master could not begin with the others"}
 	}
 	return broken
+}
+
+func (m *Member) lostDataError(peers *Peers) error {
+	return yr.E("start etcd", yr.DiskFailed, "the other masters know %s (%s), but %s is empty; "+
+		"remove the old one from the cluster and let this one join, or restore the directory", peers.name(), peers.Address, m.options.Dir)
 }
 
 // ErrRemoved is why a member fails that the others have removed.

@@ -103,9 +103,7 @@ func (m *Member) enter(ctx context.Context, peers *Peers) (plan, error) {
 		}
 		ranBefore := started(a.members, peers.Address)
 		if ranBefore && peers.Join == nil {
-			return plan{}, yr.E("start etcd", yr.DiskFailed,
-				"the other masters know %s (%s), but %s is empty; remove the old one from the cluster and let this one join, or restore the directory",
-				peers.name(), peers.Address, m.options.Dir)
+			return plan{}, m.lostDataError(peers)
 		}
 		join, doubt = join || ranBefore || a.cluster != id, nil
 	}
