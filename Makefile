@@ -387,9 +387,9 @@ soak-sim: setup ## whole clusters, simulated under 2000 faults, 25 for each seed
 	$(call seeded,$$((($(or $(FAULTS),2000) + 24) / 25))) -v ./test/sim -run TestFaults
 
 .PHONY: soak-mixed
-soak-mixed: build $(RELEASED) ## generated programs that mix all features on real nodes under faults, for YR_SOAK_SECONDS (600); SEED=n repeats a run
+soak-mixed: build sdks $(RELEASED) ## programs that mix all features on real nodes under faults, with 4 seeds (SEEDS=n SEED=n YR_SOAK_SECONDS=120)
 	@scripts/setup.sh containers
-	YR_SOAK_SHAPES="$(or $(YR_SOAK_SHAPES),all)" YR_FAULT_SEED=$(SEED) YR_SOAK_SECONDS=$(or $(YR_SOAK_SECONDS),600) YR_TEST_RELEASED=$(CURDIR)/$(RELEASED) go test -tags long -count=1 -timeout 0 -v ./test/mixed
+	YR_TEST_RELEASED=$(CURDIR)/$(RELEASED) $(call seeded,4) -tags long -v ./test/mixed -run TestMixed
 
 FUZZTIME ?= 20s
 .PHONY: fuzz

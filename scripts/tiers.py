@@ -165,7 +165,7 @@ def more_steps() -> list[Step]:
         go_test("nodes", ["test/several"]),
         pytest("python-sdk", "sdk/python/tests", *(f"--ignore={folder}" for folder in PYTHON_UNITS)).needing(*SDKS),
         pytest("tasks", "test/tasks").needing(*setup("multinode")),
-        go_test("system", ["test", *below("test/harness/")]).needing(*setup("multinode")),
+        go_test("system", ["test", "test/mixed", *below("test/harness/")]).needing(*setup("multinode")),
         pytest("conformance", "test/conformance"),
         containers("containers"),
         go_test("upgrade", ["test/several"], f"run={UPGRADE}", variant="long").with_last_release(),
@@ -192,8 +192,9 @@ def long_steps() -> list[Step]:
         *setup("browser", "frameworks", "postgres", "multinode", "task-libraries"),
         *setup("poetry", "guide", "pythons 3.9 3.14"),
     )
-    # The soak targets of make choose other seeds.
-    mixed = go_test("mixed", ["test/mixed"], variant="long").under("env", "YR_FAULT_SEED=1")
+    mixed = go_test("mixed", ["test/mixed"], "run=^TestMixed", "timeout=0", variant="long")
+    mixed.commands[0].seconds = 4 * 3600  # each seed that has failed adds about ten minutes
+    mixed = mixed.needing(*SDKS, "make -C test mixed-go mixed-java")
     faults = go_test("faults", ["test/several", "test"], "run=^TestLong", f"skip={UPGRADE}", variant="long")
     faults = faults.needing(*setup("pebble"))
     old_kernel = pytest("linux-4.18", "examples/python", "test/languages")

@@ -28,6 +28,7 @@ import (
 	"yr/test/harness"
 	"yr/test/harness/fault"
 	"yr/test/harness/lab"
+	"yr/test/harness/seeds"
 )
 
 const (
@@ -74,11 +75,12 @@ func TestMain(m *testing.M) {
 func TestMixedProgramsUnderFaults(t *testing.T) {
 	length, err := time.ParseDuration(cmp.Or(os.Getenv("YR_SOAK_SECONDS"), "120") + "s")
 	require.NoError(t, err)
-	seed := fault.Seed()
-	chosen := chooseShapes(t, seed)
-	for _, shape := range chosen {
-		t.Run(shape.name, func(t *testing.T) { startSoak(t, seed, shape).runFor(length / time.Duration(len(chosen))) })
-	}
+	seeds.Run(t, 1, func(t *testing.T, seed uint64) {
+		chosen := chooseShapes(t, seed)
+		for _, shape := range chosen {
+			t.Run(shape.name, func(t *testing.T) { startSoak(t, seed, shape).runFor(length / time.Duration(len(chosen))) })
+		}
+	})
 }
 
 func (s *soak) runFor(length time.Duration) {
