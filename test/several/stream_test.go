@@ -96,6 +96,7 @@ func TestStreamsWhoseNodeLosesPower(t *testing.T) {
 	})
 
 	b.PowerOff()
+	c.GiveUp(b)
 	began := time.Now()
 	for _, s := range []stream{there, far} {
 		_, err := s.consumer.Receive(t.Context(), 1000, 1000)
