@@ -156,10 +156,17 @@ go_toolchain() {
     die "Go $wanted or newer is needed, and $(command -v go) is $have" "Install it and put it into PATH."
 }
 
+# base_python: the system's Python if it has the minor version of `python3`. Distributions build it with profile-guided
+# optimization, which pyenv leaves out, and the tests start thousands of interpreters.
+base_python() {
+  local version='import ensurepip, sys; print(sys.version_info[:2])' system=/usr/bin/python3
+  if [ "$($system -c "$version" 2>/dev/null)" = "$(python3 -c "$version")" ]; then echo $system; else echo python3; fi
+}
+
 python_packages() {
   cmp -s scripts/requirements.txt .venv/requirements.txt && return
   say "installing Python packages into .venv"
-  [ -x .venv/bin/python ] || python3 -m venv .venv
+  [ -x .venv/bin/python ] || "$(base_python)" -m venv .venv
   .venv/bin/python -m pip install -q --disable-pip-version-check -r scripts/requirements.txt ||
     die "pip could not install scripts/requirements.txt (is the network there?)"
   cp scripts/requirements.txt .venv/requirements.txt
