@@ -25,7 +25,7 @@ UPGRADE = "^TestLongAnUpgradeNodeByNodeLosesNothing$"
 LAST_RELEASE = f"YR_TEST_RELEASED={ROOT}/build/releases/last/build/yr"  # `make last-release` builds it
 SDKS = ["scripts/setup.sh java", "scripts/cpp.sh build", "scripts/java.sh build"]
 
-# `make test` runs these programs, and `make test-more` their whole suites.
+# `make test` runs these programs, and `make test-more` the rest of their suites.
 GO_PROGRAMS = [
     "TestServicesAnswer",
     "TestHostsOfActorsComeAndGo",
@@ -46,6 +46,35 @@ PYTEST_PROGRAMS = {
     ],
     "sdk/python/tests": ["datasystem/test_keys.py", "ray_api/test_programs.py::test_ways_to_run_a_program"],
 }
+FIRST_SEED = "^TestFaults$/^seed=1$"  # of the simulation; `make test` runs it
+
+# These tests handle so much data that each takes over 10 s under the race detector. `make test` runs them without the
+# detector, and `make test-long` with it.
+SLOW_UNDER_RACE = [
+    "TestABacklogBeyondMemoryRunsByPriorityAndAge",
+    "TestABacklogOfEventsKeepsItsOrderThroughRunsAndOwners",
+    "TestABackupOfSeveralTableFilesIsWhole",
+    "TestAFullCacheOfSeveralNodesTakesEveryBatch",
+    "TestAFullDiskAndAFullMemoryAreExchanged",
+    "TestAHistoryKeepsItsNewestPart",
+    "TestASecondProgramGetsItsShareOfEveryNode",
+    "TestAnOnlyMasterAndDamage",
+    "TestAnUnusedKeyExpires",
+    "TestAnotherNodeUnpacksOnceAndThenNeedsNoRecords",
+    "TestLimitsOfAFunction",
+    "TestMoreObjectsThanMemoryHolds",
+    "TestNeverTwoHomes",
+    "TestNoProgramStarvesAndNothingThatFitsWaits",
+    "TestReadsOfACopyKeepAValueFromEviction",
+    "TestSlowWatchReadsHistory",
+    "TestSmallEvictableValuesGoToDiskUntilTheirIndexIsFull",
+    "TestSmallValuesThatMayEndMakeRoom",
+    "TestSmallValuesThatMustStayAreRefusedInTheEnd",
+    "TestSpaceComesBackWithoutFurtherWrites",
+    "TestTheSurveyTellsWhetherAZipCanFit",
+    "TestWhoDoesNotAnswerKeepsWhatItHas",
+    "TestWritesGoOnWhileCompactionsHaveNoRoom",
+]
 
 
 @dataclass
@@ -85,6 +114,11 @@ def setup(*parts: str) -> list[str]:
     return [f"scripts/setup.sh {part}" for part in parts]
 
 
+def any_of(tests: Sequence[str]) -> str:
+    """Returns the pattern that matches these Go tests."""
+    return f"^({'|'.join(tests)})$"
+
+
 def go_test(name: str, packages: Sequence[str], *flags: str, variant: str = "plain") -> Step:
     """Returns a step with one command for each package. The flags are those of `go test`, without the hyphen."""
     options = [f"-test.{flag}" for flag in ("v=test2json", "paniconexit0", f"timeout={GO_SECONDS}s", *flags)]
@@ -100,9 +134,15 @@ def pytest(name: str, *arguments: str) -> Step:
     return Step(name, [Command(name, [*argv, *arguments], read_pytest)])
 
 
+def suite(name: str, folder: str, *arguments: str) -> Step:
+    """Returns the step of a pytest folder, without the programs that `make test` runs."""
+    programs = [f"--deselect={folder}/{test}" for test in PYTEST_PROGRAMS.get(folder, [])]
+    return pytest(name, folder, *programs, *arguments)
+
+
 def compiled_suite(name: str) -> Step:
     """Returns the step of a folder whose programs test/Makefile builds."""
-    return pytest(name, f"test/{name}").needing(*SDKS, f"make -C test {name}")
+    return suite(name, f"test/{name}").needing(*SDKS, f"make -C test {name}")
 
 
 def googletest(name: str, command: str) -> Step:
@@ -131,7 +171,7 @@ def mentions(package: str, pattern: str, in_tests: bool) -> bool:
     return any(re.search(pattern, file.read_text()) for file in files if file.name.endswith("_test.go") == in_tests)
 
 
-def race(name: str, packages: Sequence[str]) -> Step:
+def race(name: str, packages: Sequence[str], *flags: str) -> Step:
     """Returns a step that runs the race detector on those of the packages that start goroutines."""
     concurrent = [each for each in packages if each == "test/sim" or mentions(each, STARTS_GOROUTINES, in_tests=False)]
     virtual = [each for each in concurrent if mentions(each, r"\bsynctest\.", in_tests=True)]
@@ -140,32 +180,33 @@ def race(name: str, packages: Sequence[str]) -> Step:
     return joined(
         name,
         # With several threads, the detector itself can crash under synctest ("ThreadSanitizer: CHECK failed").
-        go_test(name, virtual, "short", "cpu=1", "parallel=2", variant="race"),
-        go_test(name, [each for each in concurrent if each not in virtual], "short", variant="race"),
+        go_test(name, virtual, "short", "cpu=1", "parallel=2", *flags, variant="race"),
+        go_test(name, [each for each in concurrent if each not in virtual], "short", *flags, variant="race"),
     )
 
 
 def quick_steps() -> list[Step]:
     programs = joined(
         "programs",
-        go_test("programs", ["test"], f"run=^({'|'.join(GO_PROGRAMS)})$"),
+        go_test("programs", ["test"], f"run={any_of(GO_PROGRAMS)}"),
         *(pytest(folder, *(f"{folder}/{test}" for test in tests)) for folder, tests in PYTEST_PROGRAMS.items()),
     )
     return [
         pytest("python", *PYTHON_UNITS, f"--deselect={TYPE_CHECKERS}"),
         programs.needing(*SDKS, "make -C test languages", *setup("multinode")),
         pytest("examples", "examples/python").needing(*SDKS),
-        go_test("sim-short", ["test/sim"], "short", "run=^TestFaults$"),
-        go_test("go", outside(*GO_END_TO_END)),
+        go_test("sim-short", ["test/sim"], f"run={FIRST_SEED}"),
+        go_test("go", outside(*GO_END_TO_END)).under("env", "GOGC=400"),  # more memory, and less time
     ]
 
 
 def more_steps() -> list[Step]:
+    system = go_test("system", ["test", "test/mixed", *below("test/harness/")], f"skip={any_of(GO_PROGRAMS)}")
     return [
+        system.needing(*setup("multinode")),
         go_test("nodes", ["test/several"]),
-        pytest("python-sdk", "sdk/python/tests", *(f"--ignore={folder}" for folder in PYTHON_UNITS)).needing(*SDKS),
-        pytest("tasks", "test/tasks").needing(*setup("multinode")),
-        go_test("system", ["test", "test/mixed", *below("test/harness/")]).needing(*setup("multinode")),
+        suite("python-sdk", "sdk/python/tests", *(f"--ignore={folder}" for folder in PYTHON_UNITS)).needing(*SDKS),
+        suite("tasks", "test/tasks").needing(*setup("multinode")),
         pytest("conformance", "test/conformance"),
         containers("containers"),
         go_test("upgrade", ["test/several"], f"run={UPGRADE}", variant="long").with_last_release(),
@@ -177,8 +218,8 @@ def more_steps() -> list[Step]:
         googletest("native", "test").needing("scripts/cpp.sh build all tests"),
         pytest("kernels", "test/kernels"),
         pytest("pools", "test/pools"),
-        go_test("sim", below("test/sim/")),
-        race("race", outside(*GO_END_TO_END, "cli/", "scripts/")),
+        go_test("sim", below("test/sim/"), f"skip={FIRST_SEED}"),
+        race("race", outside(*GO_END_TO_END, "cli/", "scripts/"), f"skip={any_of(SLOW_UNDER_RACE)}"),
         pytest("types", TYPE_CHECKERS).needing(*setup("pyright")),
         go_test("go-example", below("examples/")).alone(),
     ]
@@ -206,7 +247,7 @@ def long_steps() -> list[Step]:
         containers("containers-long", "-m", "long").needing(*setup("postgres", "nvidia-hook")).with_last_release(),
         old_kernel.needing(*SDKS, "make -C test languages"),
         # cmd is left out, because its only goroutine calls os.Exit.
-        race("race-long", below("test/sim/", "sdk/go/", "cli/", "scripts/")),
+        race("race-long", [*below("test/sim/", "sdk/go/"), *outside(*GO_END_TO_END)]),
         pytest("released", "-m", "long", "test/released").needing(*setup("multinode")).alone(),
         pytest("installs", "-m", "long", "test/installs").needing(*SDKS, *setup("pythons 3.9 3.14")).alone(),
         googletest("sanitizers", "sanitize").alone(),

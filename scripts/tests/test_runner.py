@@ -200,6 +200,7 @@ def test_every_go_package_with_tests_runs_whole_in_some_step():
 def test_the_go_tests_that_are_chosen_by_name_exist():
     """Go passes if a name matches no test. pytest fails."""
     assert set(tiers.GO_PROGRAMS) <= set(go_tests("test"))
+    assert set(tiers.SLOW_UNDER_RACE) <= {test for package in gotests.packages() for test in go_tests(package)}
     assert tiers.UPGRADE.strip("^$") in go_tests("test/several")
 
 
