@@ -182,7 +182,7 @@ func (d *deadlines) add(c *Call) {
 	if d.origin.IsZero() {
 		d.origin = c.since
 	}
-	left := time.UnixMicro(int64(min(e.deadline, math.MaxInt64))).Sub(c.since) //nolint:gosec // bounded
+	left := time.UnixMicro(int64(min(e.deadline, math.MaxInt64))).Sub(c.since)
 	e.bucket = max(d.bucketAt(c.since.Add(left)), d.expired) + 1
 	e.next = d.buckets[e.bucket]
 	if e.next != nil {

@@ -9,6 +9,6 @@ import (
 // t must have a monotonic reading, which stays. The package time has no function for that.
 func StepWallClock(t time.Time, by time.Duration) time.Time {
 	stepped := t.Add(by)
-	(*struct{ _, monotonic time.Duration })(unsafe.Pointer(&stepped)).monotonic -= by //nolint:gosec // see above
+	(*struct{ _, monotonic time.Duration })(unsafe.Pointer(&stepped)).monotonic -= by
 	return stepped
 }

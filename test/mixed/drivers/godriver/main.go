@@ -48,13 +48,13 @@ func main() {
 }
 
 func serve(paths []string) {
-	commands, err := os.Open(paths[0])
+	commands, err := os.Open(paths[0]) //nolint:gosec // the test names its pipes
 	if err != nil {
 		log.Fatal(err)
 	}
 	for lines := bufio.NewScanner(commands); lines.Scan(); {
 		response := strings.ReplaceAll(respond(strings.Fields(lines.Text())), "\n", " ")
-		if err := os.WriteFile(paths[1], []byte(response+"\n"), 0); err != nil {
+		if err := os.WriteFile(paths[1], []byte(response+"\n"), 0); err != nil { //nolint:gosec // likewise
 			log.Fatal(err)
 		}
 	}
