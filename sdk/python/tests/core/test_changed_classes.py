@@ -109,9 +109,12 @@ def test_a_record_in_a_set_is_complete_before_it_is_hashed(release):
 
 
 @without_slots
-def test_an_older_release_passes_on_fields_whose_classes_it_lacks(release):
+@pytest.mark.parametrize("by_name", [False, True], ids=["as this Python pickles enums", "as Python 3.11.2 does"])
+def test_an_older_release_passes_on_fields_whose_classes_it_lacks(release, by_name):
     def newer():
         new = release("tier: Tier = Tier.BASIC; card: Optional[Card] = None", NEW_CLASSES)
+        if by_name:
+            new.Tier.__reduce_ex__ = lambda member, _: (getattr, (new.Tier, member.name))
         return new.Cart(cents=5, tier=new.Tier.GOLD, card=new.Card(new.Tier.GOLD))
 
     stored, outside_a_field = dumps(newer()), dumps([carts().Cart(), carts().Tier.GOLD])

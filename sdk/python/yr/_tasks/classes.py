@@ -176,4 +176,14 @@ class _FittingUnpickler(_ScriptClasses, pickle._Unpickler):
         else:
             _OPCODES[pickle.BUILD[0]](self)
 
-    dispatch: ClassVar[Any] = {**_OPCODES, pickle.NEWOBJ[0]: _new_instance, pickle.BUILD[0]: _build}
+    def _reduce(self) -> None:
+        function, args = self.stack[-2:]
+        is_absent_member = function is getattr and isinstance(args[0], stored_fields.Absent)
+        self.stack[-2:] = [self._stored.absent_member(*args) if is_absent_member else function(*args)]
+
+    dispatch: ClassVar[Any] = {
+        **_OPCODES,
+        pickle.NEWOBJ[0]: _new_instance,
+        pickle.BUILD[0]: _build,
+        pickle.REDUCE[0]: _reduce,
+    }

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
+import enum
 import functools
 import io
 import json
@@ -47,9 +48,20 @@ def dumps(value: Any) -> tuple[bytes, tuple[bytes, ...]]:
     with stored():
         data, references = _code._dumps(value, classes=kinds)
     if described := {_records.name_of(kind): _records.describe(kind) for kind in kinds if is_own_record(kind)}:
-        text = json.dumps({"classes": described, "renamed": _records.renamed()}, separators=(",", ":")).encode()
+        description = {"classes": described, "renamed": _records.renamed()}
+        if enums := {_records.name_of(kind): members for kind in kinds if (members := _pickled_by_name(kind))}:
+            description["enums"] = enums
+        text = json.dumps(description, separators=(",", ":")).encode()
         data += text + len(text).to_bytes(_SIZE_BYTES, "big") + _MARK
     return data, references
+
+
+def _pickled_by_name(kind: type) -> dict[str, Any]:
+    """Return the values of a user's enum if its pickles have only the members' names, as with Python 3.11.2."""
+    if not issubclass(kind, enum.Enum) or not modules.is_own_class(kind):
+        return {}
+    scalars = [member for member in kind.__members__.values() if isinstance(member.value, (str, int, float))]
+    return {member.name: member.value for member in scalars if member.__reduce_ex__(5)[0] is getattr}
 
 
 def is_described(data: bytes) -> bool:
@@ -62,6 +74,7 @@ class Absent:
 
     def __init__(self, error: Exception, make: Callable[..., Any], *args: Any) -> None:
         self.error, self.make, self.args, self.state = error, make, args, None
+        self.value: Any = None  # of an enum member that was pickled by name
 
     @classmethod
     def named(cls, module: str, name: str, error: Exception) -> Absent:
@@ -79,6 +92,8 @@ class Absent:
 
     def content(self) -> Any:
         """Return an enum member's value, or a record's fields."""
+        if self.value is not None:
+            return self.value
         if isinstance(self.state, dict):
             return {name: part for name, part in self.state.get("__dict__", self.state).items() if name[0] != "_"}
         if isinstance(self.make, Absent) and len(self.args) == 1:
@@ -121,6 +136,12 @@ class StoredClasses:
     def has_records(self) -> bool:
         """Return whether the pickle describes any class."""
         return bool(self._written["classes"])
+
+    def absent_member(self, kind: Absent, name: str) -> Absent:
+        """Return the placeholder of an enum member that was pickled by name. Raise unless its value is described."""
+        member = Absent(kind.error, getattr, kind, name)
+        member.value = self._written["enums"][kind.args[0]][name]
+        return member
 
     def may_differ(self, kind: Any) -> bool:
         """Return whether the instances of a class need ``fit``."""
