@@ -203,10 +203,10 @@ def quick_steps() -> list[Step]:
 def more_steps() -> list[Step]:
     system = go_test("system", ["test", "test/mixed", *below("test/harness/")], f"skip={any_of(GO_PROGRAMS)}")
     return [
-        system.needing(*setup("multinode")),
         go_test("nodes", ["test/several"]),
         suite("python-sdk", "sdk/python/tests", *(f"--ignore={folder}" for folder in PYTHON_UNITS)).needing(*SDKS),
         suite("tasks", "test/tasks").needing(*setup("multinode")),
+        system.needing(*setup("multinode")),  # not beside `nodes`, because both run several tests at a time
         pytest("conformance", "test/conformance"),
         containers("containers"),
         go_test("upgrade", ["test/several"], f"run={UPGRADE}", variant="long").with_last_release(),

@@ -55,22 +55,11 @@ func TestStoredByReleasedVersions(t *testing.T) {
 					c.Command(harness.Python(t), filepath.Join(stored, "workloads.py"), "read_file").MustEnd()
 				}
 			})
-			t.Run("a backup", func(t *testing.T) {
-				t.Parallel()
-				dir := t.TempDir()
-				unpack(t, "tar", "-xzf", archive, "-C", dir, "share", "data/token")
-				backup := gunzip(t, version, "backup.gz")
-				harness.New(t).MustYr("restore", backup, "-s", "values.data_dir="+quoted(dir+"/data"))
-				readStored(t, version, dir, "records")
-				if spreadsTasks {
-					_, found, err := openRecords(t, backup).Get(t.Context(), "keys/cluster")
-					require.NoError(t, err)
-					require.True(t, found, "the ID under which the cluster owns its area")
-				}
-			})
 			if spreadsTasks {
 				t.Run("a backup of three masters at work", func(t *testing.T) { t.Parallel(); readRunning(t, version) })
 				t.Run("interrupted starts", func(t *testing.T) { t.Parallel(); finishInterrupted(t, version) })
+			} else {
+				t.Run("a backup", func(t *testing.T) { t.Parallel(); readBackup(t, version) })
 			}
 			if _, err := os.Stat(filepath.Join(version, "applications.tar.gz")); err == nil { // since 0.3.0
 				t.Run("an application and a pool", func(t *testing.T) { t.Parallel(); readApplications(t, version) })
@@ -81,6 +70,16 @@ func TestStoredByReleasedVersions(t *testing.T) {
 			}
 		})
 	}
+}
+
+// readBackup restores backup.gz, reads everything in it, and returns the unpacked file.
+func readBackup(t *testing.T, version string) string {
+	dir := t.TempDir()
+	unpack(t, "tar", "-xzf", filepath.Join(version, "data.tar.gz"), "-C", dir, "share", "data/token")
+	backup := gunzip(t, version, "backup.gz")
+	harness.New(t).MustYr("restore", backup, "-s", "values.data_dir="+quoted(dir+"/data"))
+	readStored(t, version, dir, "records")
+	return backup
 }
 
 // since020 reports whether a version is 0.2.0 or later. test/containers reads the sandboxes of those.
