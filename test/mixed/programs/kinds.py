@@ -249,7 +249,7 @@ def services(step: Step) -> None:
                     "POST", f"/invocations/{program.tenant}/mixed/derive/", body, {"X-Auth": program.token}
                 )
                 answer = json.load(connection.getresponse())
-            except (ConnectionError, ssl.SSLEOFError, http.client.IncompleteRead) as error:
+            except (ConnectionError, ssl.SSLEOFError, ssl.SSLZeroReturnError, http.client.IncompleteRead) as error:
                 raise yr.YRRuntimeError(code=3002, message="the connection to the node broke") from error
         if isinstance(answer, dict):
             raise yr.YRRuntimeError(code=answer["code"], message=answer["message"])
