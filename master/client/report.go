@@ -141,10 +141,12 @@ func (c *Client) absorb(answer *masterpb.ReportResponse) {
 	if answer.GetSampled() {
 		c.leaders.learn(answer.GetMasters())
 	}
+	oldest := c.oldestIn(answer)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.unreachable = answer.GetUnreachable()
 	v := &c.view
+	v.oldest = oldest
 	dead := answer.GetDead()
 	if answer.GetAll() {
 		dead = append(dead, v.missing(answer.GetLive())...)

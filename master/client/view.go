@@ -7,6 +7,7 @@ import (
 
 	"yr/master"
 	"yr/master/masterpb"
+	"yr/pkg/skew"
 	"yr/pkg/yr"
 )
 
@@ -17,6 +18,8 @@ const maxBuried = 4096
 // view is protected by the Client's mu.
 type view struct {
 	deaths int64 // revision of the registry up to which deaths are known
+
+	oldest skew.Member // the member with the lowest version
 
 	living int // nodes of the cluster, this one too
 	sample []master.Neighbour

@@ -834,7 +834,7 @@ func (x *PoolsRequest) GetChange() []byte {
 type PoolsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Status        []byte                 `protobuf:"bytes,1,opt,name=status,proto3" json:"status,omitempty"`    // a yr.PoolStatus as JSON
-	Changed       bool                   `protobuf:"varint,2,opt,name=changed,proto3" json:"changed,omitempty"` // a leader before version 0.4 ignores changes
+	Changed       bool                   `protobuf:"varint,2,opt,name=changed,proto3" json:"changed,omitempty"` // nodes of version 0.4 require it after a change
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1289,22 +1289,25 @@ func (x *ReportRequest) GetLoad() *Load {
 }
 
 type ReportResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Epoch         uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	Fenced        bool                   `protobuf:"varint,2,opt,name=fenced,proto3" json:"fenced,omitempty"` // this incarnation was declared dead: register again; nothing else is set
-	Deaths        int64                  `protobuf:"varint,3,opt,name=deaths,proto3" json:"deaths,omitempty"` // the registry's revision that dead or live goes up to; it means the same to every leader
-	Dead          []*Incarnation         `protobuf:"bytes,4,rep,name=dead,proto3" json:"dead,omitempty"`
-	All           bool                   `protobuf:"varint,5,opt,name=all,proto3" json:"all,omitempty"` // live lists every node: whoever is not in it is dead
-	Live          []*Incarnation         `protobuf:"bytes,6,rep,name=live,proto3" json:"live,omitempty"`
-	Sampled       bool                   `protobuf:"varint,7,opt,name=sampled,proto3" json:"sampled,omitempty"` // sample and masters replace the former ones
-	Sample        [][]byte               `protobuf:"bytes,8,rep,name=sample,proto3" json:"sample,omitempty"`    // each an encoded Neighbour: the leader encodes a node once, not once for each reader
-	Masters       []string               `protobuf:"bytes,9,rep,name=masters,proto3" json:"masters,omitempty"`
-	Draining      *Draining              `protobuf:"bytes,10,opt,name=draining,proto3" json:"draining,omitempty"`
-	Nodes         uint32                 `protobuf:"varint,11,opt,name=nodes,proto3" json:"nodes,omitempty"`            // how many live
-	Cordoned      bool                   `protobuf:"varint,12,opt,name=cordoned,proto3" json:"cordoned,omitempty"`      // this node gets no new work, and is to start none by itself
-	Slots         uint64                 `protobuf:"varint,13,opt,name=slots,proto3" json:"slots,omitempty"`            // the slot map's version: with an older one this answer does not lengthen a home's authority
-	Unreachable   string                 `protobuf:"bytes,14,opt,name=unreachable,proto3" json:"unreachable,omitempty"` // why the leader cannot connect to this node; empty if it can
-	Outages       uint64                 `protobuf:"varint,15,opt,name=outages,proto3" json:"outages,omitempty"`        // how often this incarnation was declared unreachable
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Epoch       uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Fenced      bool                   `protobuf:"varint,2,opt,name=fenced,proto3" json:"fenced,omitempty"` // this incarnation was declared dead: register again; nothing else is set
+	Deaths      int64                  `protobuf:"varint,3,opt,name=deaths,proto3" json:"deaths,omitempty"` // the registry's revision that dead or live goes up to; it means the same to every leader
+	Dead        []*Incarnation         `protobuf:"bytes,4,rep,name=dead,proto3" json:"dead,omitempty"`
+	All         bool                   `protobuf:"varint,5,opt,name=all,proto3" json:"all,omitempty"` // live lists every node: whoever is not in it is dead
+	Live        []*Incarnation         `protobuf:"bytes,6,rep,name=live,proto3" json:"live,omitempty"`
+	Sampled     bool                   `protobuf:"varint,7,opt,name=sampled,proto3" json:"sampled,omitempty"` // sample and masters replace the former ones
+	Sample      [][]byte               `protobuf:"bytes,8,rep,name=sample,proto3" json:"sample,omitempty"`    // each an encoded Neighbour: the leader encodes a node once, not once for each reader
+	Masters     []string               `protobuf:"bytes,9,rep,name=masters,proto3" json:"masters,omitempty"`
+	Draining    *Draining              `protobuf:"bytes,10,opt,name=draining,proto3" json:"draining,omitempty"`
+	Nodes       uint32                 `protobuf:"varint,11,opt,name=nodes,proto3" json:"nodes,omitempty"`            // how many live
+	Cordoned    bool                   `protobuf:"varint,12,opt,name=cordoned,proto3" json:"cordoned,omitempty"`      // this node gets no new work, and is to start none by itself
+	Slots       uint64                 `protobuf:"varint,13,opt,name=slots,proto3" json:"slots,omitempty"`            // the slot map's version: with an older one this answer does not lengthen a home's authority
+	Unreachable string                 `protobuf:"bytes,14,opt,name=unreachable,proto3" json:"unreachable,omitempty"` // why the leader cannot connect to this node; empty if it can
+	Outages     uint64                 `protobuf:"varint,15,opt,name=outages,proto3" json:"outages,omitempty"`        // how often this incarnation was declared unreachable
+	// The member with the lowest version of yr. A leader of version 0.4 sends neither field.
+	OldestNode    string `protobuf:"bytes,16,opt,name=oldest_node,json=oldestNode,proto3" json:"oldest_node,omitempty"`
+	OldestVersion string `protobuf:"bytes,17,opt,name=oldest_version,json=oldestVersion,proto3" json:"oldest_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1442,6 +1445,20 @@ func (x *ReportResponse) GetOutages() uint64 {
 		return x.Outages
 	}
 	return 0
+}
+
+func (x *ReportResponse) GetOldestNode() string {
+	if x != nil {
+		return x.OldestNode
+	}
+	return ""
+}
+
+func (x *ReportResponse) GetOldestVersion() string {
+	if x != nil {
+		return x.OldestVersion
+	}
+	return ""
 }
 
 type Incarnation struct {
@@ -2491,6 +2508,7 @@ type NodesResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Nodes         []*NodeState           `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
 	More          bool                   `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
+	ChecksMembers bool                   `protobuf:"varint,3,opt,name=checks_members,json=checksMembers,proto3" json:"checks_members,omitempty"` // the leader compares the version of a joining node with every member; false in version 0.4
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2535,6 +2553,13 @@ func (x *NodesResponse) GetNodes() []*NodeState {
 func (x *NodesResponse) GetMore() bool {
 	if x != nil {
 		return x.More
+	}
+	return false
+}
+
+func (x *NodesResponse) GetChecksMembers() bool {
+	if x != nil {
+		return x.ChecksMembers
 	}
 	return false
 }
@@ -3361,7 +3386,7 @@ type SlotsResponse struct {
 	Born          []uint64               `protobuf:"varint,10,rep,packed,name=born,proto3" json:"born,omitempty"`                                 // the same, before since
 	Sum           uint32                 `protobuf:"fixed32,11,opt,name=sum,proto3" json:"sum,omitempty"`                                         // of the whole map without standby, which version 0.1 does not know
 	Standby       []uint32               `protobuf:"varint,12,rep,packed,name=standby,proto3" json:"standby,omitempty"`                           // like home; empty if no slot has one
-	Fallbacks     []*SlotFallback        `protobuf:"bytes,13,rep,name=fallbacks,proto3" json:"fallbacks,omitempty"`                               // only in the registry; versions before 0.3 ignore them, and store none
+	Fallbacks     []*SlotFallback        `protobuf:"bytes,13,rep,name=fallbacks,proto3" json:"fallbacks,omitempty"`                               // only in the registry; versions before 0.3 stored none
 	PreviousBirth uint64                 `protobuf:"varint,24,opt,name=previous_birth,json=previousBirth,proto3" json:"previous_birth,omitempty"` // yr.SlotMap.PreviousBirth; not part of the sum
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3707,7 +3732,7 @@ type ReportSlotsRequest struct {
 	Slots         []uint32               `protobuf:"varint,4,rep,packed,name=slots,proto3" json:"slots,omitempty"`
 	Versions      []uint64               `protobuf:"varint,5,rep,packed,name=versions,proto3" json:"versions,omitempty"` // of the map that the home had, for each slot
 	InSync        []bool                 `protobuf:"varint,6,rep,packed,name=in_sync,json=inSync,proto3" json:"in_sync,omitempty"`
-	Stalled       []bool                 `protobuf:"varint,7,rep,packed,name=stalled,proto3" json:"stalled,omitempty"` // slots.Report.Stalled; empty before version 0.3
+	Stalled       []bool                 `protobuf:"varint,7,rep,packed,name=stalled,proto3" json:"stalled,omitempty"` // slots.Report.Stalled
 	Confirms      uint64                 `protobuf:"varint,8,opt,name=confirms,proto3" json:"confirms,omitempty"`      // the version of a map that the node will act on if this request succeeds; 0: none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4156,7 +4181,7 @@ const file_master_master_proto_rawDesc = "" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12 \n" +
 	"\vincarnation\x18\x03 \x01(\x04R\vincarnation\x12\x16\n" +
 	"\x06deaths\x18\x04 \x01(\x03R\x06deaths\x12#\n" +
-	"\x04load\x18\x05 \x01(\v2\x0f.yr.master.LoadR\x04load\"\xc1\x03\n" +
+	"\x04load\x18\x05 \x01(\v2\x0f.yr.master.LoadR\x04load\"\x89\x04\n" +
 	"\x0eReportResponse\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x16\n" +
 	"\x06fenced\x18\x02 \x01(\bR\x06fenced\x12\x16\n" +
@@ -4173,7 +4198,10 @@ const file_master_master_proto_rawDesc = "" +
 	"\bcordoned\x18\f \x01(\bR\bcordoned\x12\x14\n" +
 	"\x05slots\x18\r \x01(\x04R\x05slots\x12 \n" +
 	"\vunreachable\x18\x0e \x01(\tR\vunreachable\x12\x18\n" +
-	"\aoutages\x18\x0f \x01(\x04R\aoutages\"C\n" +
+	"\aoutages\x18\x0f \x01(\x04R\aoutages\x12\x1f\n" +
+	"\voldest_node\x18\x10 \x01(\tR\n" +
+	"oldestNode\x12%\n" +
+	"\x0eoldest_version\x18\x11 \x01(\tR\roldestVersion\"C\n" +
 	"\vIncarnation\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\"5\n" +
@@ -4256,10 +4284,11 @@ const file_master_master_proto_rawDesc = "" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\":\n" +
 	"\fNodesRequest\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\tR\x05after\x12\x14\n" +
-	"\x05limit\x18\x02 \x01(\rR\x05limit\"O\n" +
+	"\x05limit\x18\x02 \x01(\rR\x05limit\"v\n" +
 	"\rNodesResponse\x12*\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x14.yr.master.NodeStateR\x05nodes\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\"\xde\x01\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\x12%\n" +
+	"\x0echecks_members\x18\x03 \x01(\bR\rchecksMembers\"\xde\x01\n" +
 	"\tNodeState\x12,\n" +
 	"\amachine\x18\x01 \x01(\v2\x12.yr.master.MachineR\amachine\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x14\n" +

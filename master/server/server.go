@@ -19,6 +19,7 @@ import (
 	"yr/master/masterpb"
 	"yr/master/table"
 	"yr/pkg/cluster"
+	"yr/pkg/skew"
 	"yr/pkg/yr"
 )
 
@@ -128,6 +129,7 @@ func New(o Options) *Server {
 	}
 	s := &Server{options: o, writing: make(chan struct{}, 1), table: table.New(o.Random)}
 	s.table.Timeouts = o.Timeouts
+	s.table.Leader = skew.Member{Node: o.Node, Version: o.Version}
 	return s
 }
 

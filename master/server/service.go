@@ -195,6 +195,7 @@ func (s *Server) encode(r *reign, a table.Answer) *masterpb.ReportResponse {
 		Epoch: r.epoch, Deaths: a.Deaths, All: a.All, Dead: incarnations(a.Dead), Live: incarnations(a.Live),
 		Sampled: a.Sampled, Sample: a.Sample, Nodes: uint32(a.Nodes), //nolint:gosec // a length
 		Slots: r.board.Load().version(), Unreachable: a.Unreachable, Outages: a.Outages,
+		OldestNode: string(a.Oldest.Node), OldestVersion: a.Oldest.Version,
 	}
 	if a.Sampled {
 		p.Masters = s.masters()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"yr/master"
+	"yr/pkg/skew"
 	"yr/pkg/yr"
 )
 
@@ -89,8 +90,9 @@ type Answer struct {
 	Sampled bool
 	Sample  [][]byte // encoded neighbours
 
-	Drain master.Drain
-	Nodes int // how many live
+	Drain  master.Drain
+	Nodes  int // how many live
+	Oldest skew.Member
 
 	Unreachable string // why the leader cannot connect to the node; empty if it can
 	Outages     uint64 // how often it was declared unreachable for its silence
@@ -105,7 +107,7 @@ type Incarnation struct {
 // Answer makes the answer to a report that was Accepted. since is Answer.Deaths of
 // the last one that the node got, 0 for a node that knows nothing.
 func (t *Table) Answer(now time.Time, id yr.Node, since int64) Answer {
-	a := Answer{Deaths: t.revision, Nodes: len(t.live)}
+	a := Answer{Deaths: t.revision, Nodes: len(t.live), Oldest: t.Oldest()}
 	if since == 0 || since < t.forgotten || since > t.revision { // the last: the registry was restored
 		a.All, a.Live = true, t.living()
 	} else {

@@ -16,6 +16,7 @@ import (
 
 	"yr/master"
 	"yr/pkg/cluster"
+	"yr/pkg/skew"
 	"yr/pkg/yr"
 	"yr/scheduler"
 )
@@ -44,6 +45,8 @@ const (
 type Table struct {
 	// Timeouts apply to the nodes that set none. They must be set before Reset.
 	Timeouts yr.NodeTimeouts
+	// Leader is the master that owns the table. It must be set before Reset.
+	Leader skew.Member
 
 	random *rand.Rand
 
@@ -52,6 +55,7 @@ type Table struct {
 	cluster *scheduler.Cluster // the living nodes, each at its index
 	live    []*node            // parallel to cluster
 	roomy   []*node            // of live, those that others may be sent to
+	oldest  *skew.Member       // the result of Oldest; nil after a record has changed
 
 	// Deaths are numbered by the registry's revision at which they were written, so
 	// that the number means the same to every leader.
@@ -117,6 +121,7 @@ func (t *Table) clear() {
 	t.tags = make(map[yr.Tag]*node)
 	t.cluster, t.live, t.roomy = scheduler.NewCluster(), nil, nil
 	t.revision, t.deaths, t.forgotten = 0, nil, 0
+	t.oldest = nil
 }
 
 // Reset begins the reign of a new leader with what the registry has. Everyone
@@ -153,7 +158,7 @@ func (t *Table) Apply(now time.Time, r cluster.NodeRecord) {
 	if t.tags[yr.Tag(n.Tag)] == n {
 		delete(t.tags, yr.Tag(n.Tag))
 	}
-	n.NodeRecord = r
+	n.NodeRecord, t.oldest = r, nil
 	t.tags[yr.Tag(r.Tag)] = n
 
 	if fresh {
