@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import gc
 import os
+import runpy
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -13,6 +15,7 @@ ROOT = Path(__file__).resolve().parent
 BINARY = Path(os.environ.get("YR_BIN") or ROOT / "build" / "yr").resolve()
 os.environ["YR_BIN"] = str(BINARY)  # on import: the conftest.py files of the suites read it
 os.environ.setdefault("TEST_POISON_FREED_MEMORY", "1")  # see store/poison.go
+os.environ["YR_EDITION"] = runpy.run_path(str(ROOT / "sdk/python/yr/_edition_table.py"))["EDITIONS"][-1]
 HARNESS = ROOT / "test" / "harness"
 sys.path.append(str(HARNESS))  # not in the option `pythonpath`, which the tests of wheels clear
 
@@ -37,6 +40,26 @@ def pytest_collection_finish() -> None:
     """Many tests run the garbage collector, which should not walk pytest's own objects each time."""
     gc.collect()
     gc.freeze()
+
+
+@pytest.fixture(autouse=True, scope="module")
+def edition_of_module(request: pytest.FixtureRequest) -> Iterator[None]:
+    """Applies a module's mark `edition` before its own fixtures start programs."""
+    yield from marked_edition(request)
+
+
+@pytest.fixture(autouse=True)
+def edition_of_test(request: pytest.FixtureRequest) -> Iterator[None]:
+    """Applies a test's mark `edition`. A program that has called yr.init already keeps its edition."""
+    yield from marked_edition(request)
+
+
+def marked_edition(request: pytest.FixtureRequest) -> Iterator[None]:
+    """Sets YR_EDITION as the nearest mark says, until the generator is resumed."""
+    with pytest.MonkeyPatch.context() as patch:
+        if mark := request.node.get_closest_marker("edition"):
+            patch.setenv("YR_EDITION", mark.args[0])
+        yield
 
 
 @pytest.fixture(scope="session")

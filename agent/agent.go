@@ -37,6 +37,7 @@ import (
 	"yr/master/client"
 	"yr/pkg/descriptors"
 	"yr/pkg/durable"
+	"yr/pkg/edition"
 	"yr/pkg/functions"
 	"yr/pkg/peer"
 	"yr/pkg/quota"
@@ -115,6 +116,8 @@ type Options struct {
 	Tokens        *tokens.Store    // of tenants; nil: there are none
 	Quotas        *quota.Ledger    // likewise
 
+	OnOldRule func(edition.Encounter) // must not block; may be nil
+
 	Limiter        Limiter // nil: workers have no limits
 	IsolateTenants bool    // sessions with a tenant's token are not trusted
 
@@ -189,9 +192,14 @@ func New(opt Options) *Agent {
 		a.prefixes.inUse = func() map[yr.Prefix]bool { return a.router.PrefixesInUse() }
 		owners = a.prefixes
 	}
+	var requireRelease func(feature, release string) error
+	if opt.Client != nil {
+		requireRelease = opt.Client.Require
+	}
 	a.router = route.New(route.Options{
 		Prefixes:  owners,
 		Functions: registered, Measures: opt.Measures, Tracer: opt.Tracer, Quotas: opt.Quotas,
+		RequireRelease: requireRelease, OnOldRule: opt.OnOldRule,
 		Keeper:  kept,
 		Records: ofTenant, StreamRecords: opt.Records,
 		Cluster: cluster, Tag: tag, Node: opt.Node, NodeIP: opt.NodeIP, Version: opt.Version, LogDir: opt.LogDir,

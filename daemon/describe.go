@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"yr/pkg/config"
+	"yr/pkg/edition"
 	"yr/pkg/session"
 )
 
@@ -95,6 +96,7 @@ func workerEnv(own []string, s *config.Settings) []string {
 		configured, ok := env[name]
 		switch {
 		case s.HoldsCredential(name, value):
+		case name == edition.Variable: // the edition of a worker is that of its program
 		case !ok:
 			out = append(out, pair)
 		case value != "" && (name == "LD_LIBRARY_PATH" || name == "LD_PRELOAD"):

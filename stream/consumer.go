@@ -18,7 +18,8 @@ type Consumer struct {
 	number uint32
 	name   string
 
-	persistent bool // the subscription outlives Close
+	persistent       bool // the subscription outlives Close
+	persistIfDurable bool // the same, but only in a durable stream, which a later producer may create
 
 	acked uint64 // id up to which it needs nothing any more
 	sent  uint64 // id up to which it was told where elements are
@@ -68,7 +69,7 @@ func (b *Broker) Consume(k Key, peer Peer, e *wire.Endpoint) (c *Consumer, posit
 	s := b.stream(k)
 	c = &Consumer{
 		s: s, peer: peer, number: e.Number, name: string(e.Name), acked: s.given, sent: s.given,
-		persistent: e.Persistent, id: e.ID,
+		persistent: e.Persistent, persistIfDurable: e.Durable, id: e.ID,
 	}
 	if old := s.consumers[c.name]; old != nil { // the subscription goes on where it was
 		c.acked, c.sent, c.persistent = old.acked, old.acked, old.persistent || e.Persistent
@@ -163,6 +164,10 @@ func (c *Consumer) Ack(id uint64) {
 // Name returns the name of the subscription.
 func (c *Consumer) Name() string { return c.name }
 
+func (c *Consumer) isPersistent() bool {
+	return c.persistent || (c.persistIfDurable && c.s != nil && c.s.durable())
+}
+
 // Resumable reports whether the subscription stays if the consumer ends without Close.
 func (c *Consumer) Resumable() bool {
 	return c.s != nil && !c.s.gone && (c.persistent || c.s.durable())
@@ -171,10 +176,10 @@ func (c *Consumer) Resumable() bool {
 // Close ends the consumer, and its subscription unless that is persistent. It returns how many unacknowledged
 // elements of a durable stream the subscription has given up.
 func (c *Consumer) Close() (discarded uint64) {
-	if c.Resumable() && !c.persistent && !c.s.retains() {
+	if c.Resumable() && !c.isPersistent() && !c.s.retains() {
 		discarded = c.s.shown - c.acked
 	}
-	c.end(c.persistent && c.Resumable())
+	c.end(c.isPersistent() && c.Resumable())
 	return discarded
 }
 
@@ -194,6 +199,7 @@ func (c *Consumer) end(keepSubscription bool) {
 		return
 	}
 	c.interrupt(errClosed("consumer")) // the request of another thread
+	c.persistent = c.isPersistent()
 	c.s = nil
 	delete(s.consumers, c.name)
 	if keepSubscription {

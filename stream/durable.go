@@ -91,7 +91,7 @@ func (s *Stream) state() state {
 	}
 	for name, c := range s.consumers {
 		st.Subscriptions[name] = c.acked
-		if c.persistent {
+		if c.isPersistent() {
 			st.Persistent[name] = true
 		}
 		if c.id != 0 {

@@ -45,6 +45,8 @@ type consumerState struct {
 	Name        []byte // need not be text
 	Acked, Sent uint64
 	Persistent  bool
+
+	PersistIfDurable bool
 }
 
 // detached stands for the peer of an endpoint that has not attached yet.
@@ -106,6 +108,7 @@ func (b *Broker) Export(k Key, again error) []byte {
 	for _, c := range s.consumers {
 		c.interrupt(again)
 		state := consumerState{Number: c.number, Name: []byte(c.name), Acked: c.acked, Sent: c.sent, Persistent: c.persistent}
+		state.PersistIfDurable = c.persistIfDurable
 		if c.peer != nil {
 			state.Node = c.peer.Node()
 		}
@@ -164,6 +167,7 @@ func (b *Broker) Import(k Key, encoded []byte) (after, last uint64, err error) {
 	}
 	for _, state := range st.Consumers {
 		c := &Consumer{s: s, number: state.Number, name: string(state.Name), acked: state.Acked, sent: state.Sent, persistent: state.Persistent}
+		c.persistIfDurable = state.PersistIfDurable
 		if state.Node != "" {
 			c.peer = detached(state.Node)
 		}

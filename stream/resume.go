@@ -101,6 +101,7 @@ type Handover struct {
 func (c *Consumer) HandOver() Handover {
 	h := Handover{Endpoint: wire.Endpoint{
 		Number: c.number, Consumer: true, Stream: []byte(c.s.key.Name), Name: []byte(c.name), Persistent: c.persistent,
+		Durable: c.persistIfDurable,
 	}}
 	if a := c.asked; a != nil {
 		a.Timeout = uint32(max(0, a.timer.at.Sub(c.s.b.host.Now()).Milliseconds())) //nolint:gosec // it only shrinks

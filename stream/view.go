@@ -51,7 +51,7 @@ func (s *Stream) view() yr.StreamView {
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.consumers)) {
 		c := s.consumers[name]
-		u := yr.SubscriptionView{Name: name, Acked: c.acked, Lag: s.shown - c.acked, Unread: s.shown - c.sent, Persistent: c.persistent}
+		u := yr.SubscriptionView{Name: name, Acked: c.acked, Lag: s.shown - c.acked, Unread: s.shown - c.sent, Persistent: c.isPersistent()}
 		if c.peer != nil {
 			u.Node = c.peer.Node()
 		}

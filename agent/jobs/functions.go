@@ -7,6 +7,7 @@ import (
 
 	"yr/agent/launch"
 	"yr/agent/launch/language"
+	"yr/pkg/edition"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
 	"yr/scheduler/fair"
@@ -20,8 +21,10 @@ type Functions interface {
 	Find(urn string) (yr.Function, error)
 }
 
-// ResolveHello adds the code paths and the environment of the registered function that a driver names.
+// ResolveHello adds the code paths and the environment of the registered function that a driver names, and
+// its edition.
 func (t *Table) ResolveHello(h *wirepb.Hello) error {
+	h.EnvVars = WithEdition(h.GetEnvVars(), h.GetEdition())
 	if p := h.GetPriority(); p < -fair.MaxPriority || p > fair.MaxPriority {
 		return yr.E("hello", yr.ParamInvalid, "the program's priority %d is outside %d to %d", p, -fair.MaxPriority, fair.MaxPriority)
 	}
@@ -43,6 +46,14 @@ func (t *Table) ResolveHello(h *wirepb.Hello) error {
 	h.EnvVars = merge(h.GetEnvVars(), variables(&f))
 	h.RuntimeEnv = own.Over(runtimeEnvOf(&f)).String()
 	return nil
+}
+
+// WithEdition returns the variables of a job's workers with the program's edition, if it names one.
+func WithEdition(env map[string]string, name string) map[string]string {
+	if name == "" {
+		return env
+	}
+	return merge(map[string]string{edition.Variable: name}, env)
 }
 
 // runtimeEnvOf returns the code and the packages that a registered function needs on every node.

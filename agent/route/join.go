@@ -11,6 +11,7 @@ import (
 	"yr/agent/objects"
 	"yr/agent/session"
 	"yr/agent/workers"
+	"yr/pkg/edition"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
@@ -39,7 +40,10 @@ type Peer struct {
 // the connection and calls Leave at its end.
 func (r *Router) Join(p Peer, h *wirepb.Hello) (s *Session, err error) {
 	page := workers.OpenPage(p.Page)
-	if err := r.checkHello(&p, h); err != nil {
+	if err = r.checkHello(&p, h); err == nil {
+		err = r.checkEdition(h)
+	}
+	if err != nil {
 		_ = page.Close()
 		return nil, err
 	}
@@ -83,7 +87,7 @@ func (r *Router) openSession(p Peer, h *wirepb.Hello, page *os.File) (s *Session
 		old.leave()
 	}
 	s = &Session{r: r, sock: p.Conn, pid: p.PID, command: h.GetCommand(), role: yr.Role(h.GetRole())} //nolint:gosec // checked below
-	s.tenant, s.confinement = p.Tenant, p.Confinement
+	s.tenant, s.confinement, s.edition = p.Tenant, p.Confinement, edition.Edition(h.GetEdition())
 	if j := r.jobs.Get(yr.Job(h.GetJob())); j != nil && s.tenant != "" && j.Tenant != s.tenant {
 		return nil, errConfined("job %s belongs to another tenant", j.ID)
 	}
@@ -163,6 +167,7 @@ func (s *Session) welcome(p Peer, resumed bool) {
 		ExtendedCalls: true, CallControl: true, ServerVersion: r.opt.Version, Resumed: resumed, LogDir: r.opt.LogDir,
 		StoreCapacity: r.opt.Store.Stats().Capacity, Prefix: s.ID().Prefix().String(), ChecksKeys: p.ChecksKeys, Tls: p.TLS, MemoryOnly: r.opt.Second == nil,
 		Traces: r.opt.Tracer != nil, SampleRatio: r.opt.Tracer.Ratio(), Limits: p.Limits, KnowsImages: true,
+		Edition: s.edition.String(),
 	}
 	if s.worker != nil {
 		m.Credit = calls.WorkerCredit

@@ -25,6 +25,7 @@ import (
 	"yr/agent/peers"
 	"yr/agent/workers"
 	"yr/pkg/durable"
+	"yr/pkg/edition"
 	"yr/pkg/quota"
 	"yr/pkg/space"
 	"yr/pkg/telemetry"
@@ -52,6 +53,9 @@ type Cluster interface {
 
 // Options configure a Router.
 type Options struct {
+	RequireRelease func(feature, release string) error // fails while some node is older; nil: there are no other nodes
+	OnOldRule      func(edition.Encounter)             // must not block; may be nil
+
 	// FinishedCalls is calls.FinishedSize bytes that survive a crash of the daemon. It may be nil.
 	FinishedCalls []byte
 	// Places is objects.PlacesSize bytes of the same kind.

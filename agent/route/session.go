@@ -11,6 +11,7 @@ import (
 	"yr/agent/objects"
 	"yr/agent/session"
 	"yr/agent/workers"
+	"yr/pkg/edition"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
@@ -30,6 +31,7 @@ type Session struct {
 	sock    *session.Conn
 	pid     int
 	command string
+	edition edition.Edition
 	worker  *workers.Worker
 	data    *data.Session[objects.Waiter]
 	records Records // nil until it uses some
@@ -179,6 +181,10 @@ func (s *Session) handleMessage(f *frame) error {
 	case *wirepb.RecordAsk:
 		s.recordRequest(f.Corr, m)
 	case *wirepb.Measures:
+		if len(m.GetOldRules()) > 0 {
+			s.reportOldRules(m.GetOldRules())
+			return nil
+		}
 		if s.worker == nil {
 			return yr.E("measure", yr.FrameMalformed, "only workers report measures")
 		}

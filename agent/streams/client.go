@@ -133,7 +133,7 @@ func (c *Client) open(corr uint64, body []byte) error {
 
 // openAtHome opens an endpoint wherever its stream lives.
 func (c *Client) openAtHome(corr uint64, key stream.Key, e *wire.Endpoint, tries int) {
-	c.n.home(key, !e.Resumed, e.Durable && !e.Replicated, func(p *Peer, err error) {
+	c.n.home(key, !e.Resumed, e.Durable && !e.Consumer && !e.Replicated, func(p *Peer, err error) {
 		switch {
 		case c.closed:
 		case err != nil:

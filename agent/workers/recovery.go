@@ -158,7 +158,7 @@ func (t *Table) Resume(session yr.ID, h *wirepb.Hello, instances Instances) (*Wo
 	}
 	j := t.opt.Jobs.Ensure(&wirepb.JobInfo{
 		Job: a.GetJob(), Tenant: a.GetTenant(), Namespace: a.GetNamespace(), CodePaths: a.GetCodePaths(), Language: h.GetLanguage(), Interpreter: h.GetInterpreter(),
-		Priority: a.GetPriority(),
+		Priority: a.GetPriority(), EnvVars: jobs.WithEdition(nil, h.GetEdition()),
 	})
 	w, create, err := t.describedWorker(j, id[:], a, capacity.NeedOf(a.GetOptions()))
 	if err != nil {

@@ -38,7 +38,7 @@ type Endpoint struct {
 	Consumer  bool
 	CleanUp   bool   // producers: the stream goes when its last endpoint has closed
 	Encrypt   bool   // producers: between nodes, which always encrypt if they have certificates
-	Durable   bool   // producers: elements are on disk before they are taken
+	Durable   bool   // producers: elements are on disk before they are taken; consumers: Persistent if that is so
 	Resumed   bool   // between nodes: opened again after a failover
 	Kind      uint8  // producers: stream mode; consumers: subscription type
 	Retain    uint32 // producers: consumers that must have come before anything is given up

@@ -1,5 +1,5 @@
-// Command generate writes the files that are derived from the .proto files, the table of settings and the commands.
-// `make generate` runs it at the root of the repository, after protoc.
+// Command generate writes the files that are derived from the .proto files, the tables of settings and editions, and the
+// commands. `make generate` runs it at the root of the repository, after protoc.
 package main
 
 import (
@@ -13,6 +13,11 @@ var files = map[string]func() string{
 	"pkg/config/settings.md":        settingsPage,
 	"sdk/cpp/core/fields.h":         cppFields,
 	"sdk/python/yr/_core/fields.py": pythonFields,
+
+	"pkg/edition/table.go":                                      fromEditions("go.tmpl"),
+	"sdk/cpp/core/edition_table.h":                              fromEditions("cpp.tmpl"),
+	"sdk/python/yr/_edition_table.py":                           fromEditions("python.tmpl"),
+	"sdk/java/src/main/java/org/yuanrong/jni/EditionRules.java": fromEditions("java.tmpl"),
 }
 
 func main() {

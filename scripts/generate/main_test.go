@@ -8,8 +8,15 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+func TestMain(m *testing.M) {
+	if err := os.Chdir("../.."); err != nil { // the generator runs at the root of the repository
+		panic(err)
+	}
+	m.Run()
+}
+
 func read(t *testing.T, path string) string {
-	content, err := os.ReadFile("../../" + path)
+	content, err := os.ReadFile(path)
 	require.NoError(t, err)
 	return string(content)
 }

@@ -10,11 +10,12 @@
 package wirepb
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -110,6 +111,7 @@ type Hello struct {
 	Apart           bool                   `protobuf:"varint,26,opt,name=apart,proto3" json:"apart,omitempty"`                                                                                             // on another machine: it maps nothing, and reads and writes shared memory with READ and WRITE
 	AccessKey       string                 `protobuf:"bytes,27,opt,name=access_key,json=accessKey,proto3" json:"access_key,omitempty"`                                                                     // of the data system, for a node that has access keys; sent over Unix sockets only
 	SecretKey       []byte                 `protobuf:"bytes,28,opt,name=secret_key,json=secretKey,proto3" json:"secret_key,omitempty"`
+	Edition         string                 `protobuf:"bytes,29,opt,name=edition,proto3" json:"edition,omitempty"` // of the program; the workers of its job get it in YR_EDITION
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -347,6 +349,13 @@ func (x *Hello) GetSecretKey() []byte {
 	return nil
 }
 
+func (x *Hello) GetEdition() string {
+	if x != nil {
+		return x.Edition
+	}
+	return ""
+}
+
 type WorkerState struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Assignment    []byte                 `protobuf:"bytes,1,opt,name=assignment,proto3" json:"assignment,omitempty"` // WorkerAssignment as it was received in Welcome, unchanged
@@ -445,6 +454,7 @@ type Welcome struct {
 	MemoryOnly      bool                   `protobuf:"varint,18,opt,name=memory_only,json=memoryOnly,proto3" json:"memory_only,omitempty"`           // the node has no second level: write modes that ask for one have no effect
 	Traces          bool                   `protobuf:"varint,19,opt,name=traces,proto3" json:"traces,omitempty"`                                     // the node records traces, and takes SPANS
 	SampleRatio     float64                `protobuf:"fixed64,20,opt,name=sample_ratio,json=sampleRatio,proto3" json:"sample_ratio,omitempty"`       // the share of new traces that it records
+	Edition         string                 `protobuf:"bytes,21,opt,name=edition,proto3" json:"edition,omitempty"`                                    // that of the HELLO, or the oldest. Empty: the node knows no editions and no old_rules
 	Limits          bool                   `protobuf:"varint,120,opt,name=limits,proto3" json:"limits,omitempty"`                                    // the node enforces cpu_limit and mem_limit of a runtime_env
 	CountsHandles   bool                   `protobuf:"varint,190,opt,name=counts_handles,json=countsHandles,proto3" json:"counts_handles,omitempty"` // it knows LOCATE, and the fields from 190 to 199 of all messages
 	KnowsImages     bool                   `protobuf:"varint,121,opt,name=knows_images,json=knowsImages,proto3" json:"knows_images,omitempty"`       // it runs a worker with an image in a container, or refuses it
@@ -623,6 +633,13 @@ func (x *Welcome) GetSampleRatio() float64 {
 		return x.SampleRatio
 	}
 	return 0
+}
+
+func (x *Welcome) GetEdition() string {
+	if x != nil {
+		return x.Edition
+	}
+	return ""
 }
 
 func (x *Welcome) GetLimits() bool {
@@ -1796,6 +1813,7 @@ func (x *Bundle) GetNodeIp() string {
 type Measures struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Measures      []*Measure             `protobuf:"bytes,1,rep,name=measures,proto3" json:"measures,omitempty"`
+	OldRules      []string               `protobuf:"bytes,2,rep,name=old_rules,json=oldRules,proto3" json:"old_rules,omitempty"` // rules of editions whose old default the process has met; any session may send them
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1833,6 +1851,13 @@ func (*Measures) Descriptor() ([]byte, []int) {
 func (x *Measures) GetMeasures() []*Measure {
 	if x != nil {
 		return x.Measures
+	}
+	return nil
+}
+
+func (x *Measures) GetOldRules() []string {
+	if x != nil {
+		return x.OldRules
 	}
 	return nil
 }
@@ -6406,7 +6431,7 @@ var File_pkg_wire_control_proto protoreflect.FileDescriptor
 
 const file_pkg_wire_control_proto_rawDesc = "" +
 	"\n" +
-	"\x16pkg/wire/control.proto\x12\ayr.wire\"\xc2\a\n" +
+	"\x16pkg/wire/control.proto\x12\ayr.wire\"\xdc\a\n" +
 	"\x05Hello\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\rR\x04role\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x1a\n" +
@@ -6445,7 +6470,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\n" +
 	"access_key\x18\x1b \x01(\tR\taccessKey\x12\x1d\n" +
 	"\n" +
-	"secret_key\x18\x1c \x01(\fR\tsecretKey\x1a:\n" +
+	"secret_key\x18\x1c \x01(\fR\tsecretKey\x12\x18\n" +
+	"\aedition\x18\x1d \x01(\tR\aedition\x1a:\n" +
 	"\fEnvVarsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xaf\x01\n" +
@@ -6456,7 +6482,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\arunning\x18\x02 \x03(\fR\arunning\x12#\n" +
 	"\rlast_delivery\x18\x03 \x01(\x04R\flastDelivery\x12%\n" +
 	"\x0einstance_state\x18\x04 \x01(\rR\rinstanceState\x12\x1a\n" +
-	"\bfinished\x18\x05 \x03(\fR\bfinished\"\xba\x06\n" +
+	"\bfinished\x18\x05 \x03(\fR\bfinished\"\xd4\x06\n" +
 	"\aWelcome\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x12\n" +
@@ -6482,7 +6508,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\vmemory_only\x18\x12 \x01(\bR\n" +
 	"memoryOnly\x12\x16\n" +
 	"\x06traces\x18\x13 \x01(\bR\x06traces\x12!\n" +
-	"\fsample_ratio\x18\x14 \x01(\x01R\vsampleRatio\x12\x16\n" +
+	"\fsample_ratio\x18\x14 \x01(\x01R\vsampleRatio\x12\x18\n" +
+	"\aedition\x18\x15 \x01(\tR\aedition\x12\x16\n" +
 	"\x06limits\x18x \x01(\bR\x06limits\x12&\n" +
 	"\x0ecounts_handles\x18\xbe\x01 \x01(\bR\rcountsHandles\x12!\n" +
 	"\fknows_images\x18y \x01(\bR\vknowsImages\x12&\n" +
@@ -6623,9 +6650,10 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\anode_ip\x18\x03 \x01(\tR\x06nodeIp\x1a<\n" +
 	"\x0eResourcesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\"8\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\"U\n" +
 	"\bMeasures\x12,\n" +
-	"\bmeasures\x18\x01 \x03(\v2\x10.yr.wire.MeasureR\bmeasures\"\x90\x02\n" +
+	"\bmeasures\x18\x01 \x03(\v2\x10.yr.wire.MeasureR\bmeasures\x12\x1b\n" +
+	"\told_rules\x18\x02 \x03(\tR\boldRules\"\x90\x02\n" +
 	"\aMeasure\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\x12\x12\n" +

@@ -81,7 +81,7 @@ _id_of = operator.attrgetter("_id")
 # --- life ----------------------------------------------------------------------------------
 
 
-def init(conf: Config | None = None) -> ClientInfo:
+def init(conf: Config | None = None, *, edition: str = "") -> ClientInfo:
     """Connect this program to a cluster; call it once before anything else.
 
     Joins the cluster that ``conf`` or the environment names, else the one of this machine,
@@ -91,6 +91,7 @@ def init(conf: Config | None = None) -> ClientInfo:
 
     Args:
         conf: settings; unset fields are filled from the environment, in the object itself.
+        edition: which defaults the program gets, in place of ``Config.edition``. A worker keeps its program's.
 
     Returns:
         A ``ClientInfo`` with the id of this program's job.
@@ -101,7 +102,7 @@ def init(conf: Config | None = None) -> ClientInfo:
         YRValueError: (4002) no connection; the text says why and what to do.
 
     Example:
-        yr.init()
+        yr.init(edition="0.5")
         yr.init(yr.Config(num_cpus=4, log_level="INFO"))
     """
     conf = Config() if conf is None else conf
@@ -118,7 +119,7 @@ def init(conf: Config | None = None) -> ClientInfo:
                 _options.inherited["function"] = conf.function_id
             return ClientInfo(runtime.job)
 
-        runtime = global_runtime.begin(conf)
+        runtime = global_runtime.begin(conf, edition)
         at_exit(finalize)
     return ClientInfo(runtime.job)
 

@@ -124,6 +124,7 @@ class Config:
         log_to_driver: print here what the workers print, on all nodes.
         dedup_logs: with ``log_to_driver``, merge lines that several workers print within 5 s.
         auth_token: the cluster's token; ``YR_JWT_TOKEN``.
+        edition: which defaults the program gets; else ``YR_EDITION``, else that in its project's ``[tool.yr]``.
     """
 
     function_id: str = ""
@@ -182,6 +183,7 @@ class Config:
     priority: int | None = None
     temporary: bool | None = None
     start_args: list[str] = field(default_factory=list)
+    edition: str = ""
 
 
 class ConsistencyType(Enum):

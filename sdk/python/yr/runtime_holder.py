@@ -6,7 +6,7 @@ import logging
 import os
 from typing import TYPE_CHECKING, Any, Callable
 
-from yr import _code, _options, log
+from yr import _code, _edition, _options, log
 from yr._core import runtime as core
 from yr._core.switching import RLock
 from yr.exception import YRRuntimeError
@@ -62,13 +62,21 @@ class RuntimeHolder:
         """Whether every call of this program is a direct one (``Config.bypass_datasystem``)."""
         return self.config is not None and bool(self.config.bypass_datasystem)
 
-    def begin(self, conf: Config) -> Runtime:
+    def begin(self, conf: Config, edition: str = "") -> Runtime:
         """A round begins: in a cluster, or with ``local_mode`` in this process. The caller holds ``lock``.
 
         Raises:
             ValueError, TypeError: a setting is malformed.
             YRValueError: (4002) there is no connection; the text says why and what to do.
         """
+        _edition.choose(edition or conf.edition or _edition.current())
+        try:
+            return self._open(conf)
+        except BaseException:
+            _edition.choose("")
+            raise
+
+    def _open(self, conf: Config) -> Runtime:
         if conf.local_mode:
             from yr import _local
 
@@ -110,6 +118,7 @@ class RuntimeHolder:
             logging.getLogger("yr").warning("the connection ended before finalize: %s", e)
         finally:
             core.set_current(None)
+            _edition.choose("")
             if self._log_file is not None:
                 log.close_file(self._log_file)
                 self._log_file = None

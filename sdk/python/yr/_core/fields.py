@@ -17,14 +17,14 @@ HELLO: dict[int, Any] = {1: ("role", "u"), 2: ("prefix", "s"), 3: ("language", "
     14: ("working_dir", "s"), 15: ("namespace", "s"), 16: ("recycle_ms", "i"), 17: ("max_workers", "i"),
     18: ("command", "s"), 19: ("has_progress_page", "b"), 20: ("worker", WORKER_STATE), 21: ("env_vars", ("map", "s")),
     22: ("leases", [LEASE]), 23: ("evicts", "b"), 24: ("function", "s"), 25: ("runtime_env", "s"), 26: ("apart", "b"),
-    27: ("access_key", "s"), 28: ("secret_key", "y"), 110: ("priority", "i")}
+    27: ("access_key", "s"), 28: ("secret_key", "y"), 29: ("edition", "s"), 110: ("priority", "i")}
 WELCOME: dict[int, Any] = {1: ("version", "u"), 2: ("job", "s"), 3: ("node", "s"), 4: ("node_ip", "s"),
     5: ("resume_token", "s"), 6: ("credit", "u"), 7: ("inline_put_budget", "u"), 8: ("inline_put_max", "u"),
     9: ("inline_result_max", "u"), 10: ("server_version", "s"), 11: ("resumed", "b"), 12: ("log_dir", "s"),
     13: ("assignment", "y"), 14: ("store_capacity", "u"), 15: ("prefix", "s"), 16: ("checks_keys", "b"),
-    17: ("tls", "b"), 18: ("memory_only", "b"), 19: ("traces", "b"), 20: ("sample_ratio", "d"), 120: ("limits", "b"),
-    121: ("knows_images", "b"), 155: ("second_holders", "b"), 160: ("extended_calls", "b"), 170: ("call_control", "b"),
-    190: ("counts_handles", "b")}
+    17: ("tls", "b"), 18: ("memory_only", "b"), 19: ("traces", "b"), 20: ("sample_ratio", "d"), 21: ("edition", "s"),
+    120: ("limits", "b"), 121: ("knows_images", "b"), 155: ("second_holders", "b"), 160: ("extended_calls", "b"),
+    170: ("call_control", "b"), 190: ("counts_handles", "b")}
 LABEL_TEST: dict[int, Any] = {1: ("op", "u"), 2: ("key", "s"), 3: ("values", ["s"])}
 AFFINITY: dict[int, Any] = {1: ("kind", "u"), 2: ("type", "u"), 3: ("scope", "u"), 4: ("tests", [LABEL_TEST])}
 PORT: dict[int, Any] = {1: ("number", "u"), 2: ("protocol", "s")}
@@ -93,7 +93,7 @@ GROUP_ASK: dict[int, Any] = {1: ("create", RESOURCE_GROUP), 2: ("remove", "s"), 
 GROUP_ANSWER: dict[int, Any] = {1: ("status", STATUS), 2: ("groups", [RESOURCE_GROUP])}
 MEASURE: dict[int, Any] = {1: ("name", "s"), 2: ("kind", "u"), 3: ("help", "s"), 4: ("unit", "s"),
     5: ("labels", ("map", "s")), 6: ("value", "d"), 7: ("bounds", ["d"]), 8: ("counts", ["u"])}
-MEASURES: dict[int, Any] = {1: ("measures", [MEASURE])}
+MEASURES: dict[int, Any] = {1: ("measures", [MEASURE]), 2: ("old_rules", ["s"])}
 LOCATE: dict[int, Any] = {1: ("ids", "y"), 2: ("timeout_ms", "i")}
 LOCATION: dict[int, Any] = {1: ("size", "u"), 2: ("nodes", ["s"])}
 LOCATED: dict[int, Any] = {1: ("objects", [LOCATION])}

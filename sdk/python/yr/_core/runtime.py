@@ -11,11 +11,12 @@ import sys
 from types import MethodType
 from typing import TYPE_CHECKING, Any, Callable
 
+from yr import _edition
 from yr.exception import remote_error
 from yr.generator import ObjectRefGenerator
 from yr.object_ref import ObjectRef, ObjectRefDirect
 
-from . import control, references, serialization, shm, tracing, wire
+from . import control, old_rules, references, serialization, shm, tracing, wire
 from .code import LANGUAGE, Code, Codes, Symbol
 from .connection import ConnectError, SessionLost
 from .current import current as current, require as require, set_current as set_current
@@ -132,6 +133,7 @@ class Runtime(Requests):
             "env_vars": dict(env_vars or {}),
             "function": function,
             "runtime_env": runtime_env,
+            "edition": "" if _edition.current() == _edition.OLDEST else _edition.current(),
             "evicts": True,
             "apart": not isinstance(where, str),
         }
@@ -160,6 +162,12 @@ class Runtime(Requests):
             runtime.assignment = control.decode(control.WORKER_ASSIGNMENT, welcome["assignment"])
         if role != ROLE_WORKER:
             session.start_background()
+        if welcome["edition"]:
+            old_rules.report_through(session)
+        elif hello["edition"]:
+            runtime.close()
+            text = f"edition {hello['edition']} is newer than this node (yr {welcome['server_version']}); upgrade it"
+            raise remote_error(1001, text.encode(), False, "failed to init")
         return runtime
 
     def close(self) -> None:

@@ -15,7 +15,7 @@ import threading
 import time
 from typing import Any, Callable, NoReturn
 
-from yr import _code
+from yr import _code, _edition
 from yr._booleans import variable_is_on
 from yr._core import control, references, runtime as core, wire
 from yr._core.instances import RUNNING
@@ -42,6 +42,7 @@ _log = logging.getLogger("yr.worker")
 def run(worker_id: str, token: str, socket_path: str) -> NoReturn:
     """Serve as worker ``worker_id`` of the agent at ``socket_path``; ends the process."""
     os.environ["YR_AGENT_SOCKET"] = socket_path  # so that a program that user code starts finds this node
+    _edition.choose(_edition.of_variable() or _edition.OLDEST)  # never that of a project in its folder
     program.prepare()
     try:
         worker = Worker(worker_id, token, socket_path)
