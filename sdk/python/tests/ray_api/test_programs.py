@@ -54,19 +54,41 @@ def run(cluster, tmp_path):
 @pytest.mark.parametrize(
     "command",
     [
+        ["yr", "ray", "program.py"],
         [sys.executable, "-m", "yr.ray", "program.py"],
         [sys.executable, "-m", "yr.ray", "-m", "program"],
         [sys.executable, "-c", f"import yr.ray; yr.ray.install()\n{PROGRAM}"],
         ["yr", "job", "submit", "--ray", "--working-dir", ".", "--", "python", "program.py"],
     ],
-    ids=["file", "module", "install", "job"],
+    ids=["command", "file", "module", "install", "job"],
 )
 def test_ways_to_run_a_program(run, command, cluster):
-    if command[0] == "yr":
+    if command[1] == "job":
         command = [*command[:3], "--log-dir-prefix", cluster.prefix, *command[3:]]
     output = run(*command, "-x", status=3)
     assert "__main__ ['-x'] yr.ray yr.ray" in output
     assert ") from the worker" in output
+
+
+ONE_ITEM = """
+import ray
+@ray.remote(num_returns=1)
+def items():
+    yield 7
+print("result:", ray.get(items.remote()))
+"""
+
+
+@pytest.mark.parametrize("launcher", [["yr", "ray"], ["env", "YR_EDITION=0.5", sys.executable, "-m", "yr.ray"]])
+def test_the_command_and_the_edition_have_rays_rules(run, launcher):
+    assert run(*launcher, "-c", ONE_ITEM) == "result: 7\n"
+    assert run("env", "YR_RAY_STRICT=0", *launcher, "-c", ONE_ITEM) == "result: [7]\n"
+
+
+def test_the_older_launcher_keeps_its_rules_and_says_so(run):
+    output = run(sys.executable, "-m", "yr.ray", "-c", ONE_ITEM)
+    assert "result: [7]\n" in output
+    assert output.count("In edition 0.5, ") == 1 and "`yr ray`" in output
 
 
 def test_an_installed_ray_is_shadowed_only_on_request(run):
@@ -82,6 +104,8 @@ yr.ray.install()
 
 def test_mistakes_in_the_command(run):
     command = sys.executable, "-m", "yr.ray"
+    assert "name a program" in run("yr", "ray", status=2)
+    assert "set YR_PYTHON" in run("env", "YR_PYTHON=/missing", "yr", "ray", "program.py", status=1)
     assert "usage:" in run(*command, "-m", status=2)
     assert "missing.py: No such file" in run(*command, "missing.py", status=2)
     assert "ray.serve is not supported" in run(*command, "-c", "from ray import serve", status=1)

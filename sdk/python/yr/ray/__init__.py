@@ -1,6 +1,6 @@
 """Ray's core API on yr. docs/from-ray.md describes it, and the SDK's DESIGN.md explains how it is built.
 
-Run an unmodified program with ``python -m yr.ray program.py``, or call ``yr.ray.install()`` before ``import ray``.
+Run an unmodified program with ``yr ray program.py``.
 ``import yr.ray as ray`` leaves the name ``ray`` alone for other modules.
 """
 

@@ -14,7 +14,7 @@ import cloudpickle
 
 from yr.ray._errors import of_user_code
 from yr.ray._objects import DynamicObjectRefGenerator
-from yr.ray._strict import is_strict
+from yr.ray._strict import follows_ray
 
 
 class _Failed:
@@ -39,13 +39,13 @@ def _raise(cause: Exception, text: str) -> NoReturn:
 def collected(result: Any, num_returns: int | str | None, retries_errors: bool) -> Any:
     """Return the value of a call, given what its function returned. Only a call that fails whole can be retried."""
     yields = inspect.isgenerator(result)
-    if yields and is_strict() and num_returns:
+    if yields and num_returns and follows_ray("the items of a generator are collected in one list"):
         result = result if retries_errors else _until_failure(result)
         if isinstance(num_returns, int):
             return _exactly(num_returns, result)
     if num_returns != "dynamic":
         return list(result) if yields else result
-    if is_strict() and not yields:
+    if not yields and follows_ray('num_returns="dynamic" has accepted a result that is no generator'):
         raise ValueError(f'num_returns="dynamic" needs a generator, but the call returned {type(result)}')
     return DynamicObjectRefGenerator(result)
 

@@ -7,7 +7,7 @@ import shutil
 from typing import TYPE_CHECKING
 
 from yr.ray import _strict
-from yr.worker import variable_is_on
+from yr.worker import is_worker, variable_is_on
 
 if TYPE_CHECKING:
     from yr.ray._session import Session
@@ -20,9 +20,16 @@ def for_worker(session: Session) -> dict[str, str]:
     """Return the variables that select yr's optional behavior for a worker."""
     variables = dict(EXPAND)
     given = session.runtime_env.get("env_vars", {})
-    strict = variable_is_on(_strict.VARIABLE, variables=given) if _strict.VARIABLE in given else _strict.is_strict()
+    if _strict.VARIABLE in given:
+        strict = variable_is_on(_strict.VARIABLE, variables=given)
+    elif is_worker():
+        strict = _strict.follows_ray("the tasks and actors that a worker starts can go on after it has died")
+    else:
+        strict = _strict.is_strict()
     if strict:
         variables[_strict.VARIABLE] = variables["YR_WORKER_LOOP_PER_GROUP"] = "1"
+    elif _strict.VARIABLE not in given and os.environ.get(_strict.VARIABLE):  # the choice wins in workers too
+        variables[_strict.VARIABLE] = "0"
     if (session.is_actor or strict) and not variable_is_on("YR_KEEP_CHILDREN", variables=given):
         variables["YR_WORKER_END_CHILDREN"] = "1" if strict else "unused"
     # Only the worker sees Ray's switches from all sources: the node, the job and the runtime_env.

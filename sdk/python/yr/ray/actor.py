@@ -180,7 +180,10 @@ class ActorClass:
             with contextlib.suppress(ValueError):
                 return get_actor(name, namespace)
         fields = _instance_fields(options)
-        groups = tuple(fields.get("concurrency_groups", ())) if _strict.VARIABLE in fields["env"] else ()
+        groups = tuple(fields.get("concurrency_groups", ()))
+        if groups and "YR_WORKER_LOOP_PER_GROUP" not in fields["env"]:
+            _strict.follows_ray("the concurrency groups of an async actor share one event loop")
+            groups = ()
         yr_class = self._yr_class(max(0, options.get("max_pending_calls") or 0), groups)
         instance = yr_class.with_options(**fields).invoke(*args, **kwargs)
         if name is None or not yr.InstanceProxy.existed(instance):

@@ -9,7 +9,7 @@ from typing import Any, Callable
 
 import cloudpickle
 
-from yr.ray._strict import is_strict
+from yr.ray._strict import follows_ray
 from yr.ray.exceptions import OufOfBandObjectRefSerializationException
 from yr.worker import variable_is_on
 
@@ -35,7 +35,7 @@ def check_captured(code: Any) -> None:
 
 
 def _forbids_references() -> bool:
-    return is_strict() and not variable_is_on(_ALLOW_VARIABLE, default=True)
+    return not variable_is_on(_ALLOW_VARIABLE, default=True) and follows_ray(f"{_ALLOW_VARIABLE} has no effect")
 
 
 def _keeping_references(function: Callable[..., Any]) -> Callable[..., Any]:

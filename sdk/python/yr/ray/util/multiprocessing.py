@@ -15,7 +15,7 @@ from typing import Any, Callable
 from yr.ray import _session
 from yr.ray._cluster import cluster_resources
 from yr.ray._objects import get
-from yr.ray._strict import is_strict
+from yr.ray._strict import follows_ray, is_strict
 from yr.ray._unsupported import refuse_arguments
 from yr.ray.actor import ActorClass, ActorHandle, kill
 from yr.ray.exceptions import ActorDiedError, RayTaskError
@@ -53,7 +53,7 @@ class _Actors:
         self._by_thread: dict[int, tuple[ActorHandle, int]] = {}  # with the number of tasks that the actor was given
         self._unused = [start() for _ in range(count)]  # started at once, so that their initializers run
         self._killed = False
-        if is_strict():
+        if follows_ray("a pool does not wait for its initializers, and its `imap` raises the errors of items"):
             get([actor.__ray_ready__.remote() for actor in self._unused])
 
     def run(self, function: Callable[..., Any], args: Any, kwargs: Any) -> Any:
