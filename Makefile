@@ -201,6 +201,9 @@ build/releases/%/build/yr:
 	mkdir -p build/releases/$* && git archive $* | tar -xC build/releases/$*
 	cd build/releases/$* && CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -X main.version=$$(cat VERSION)" -o build/yr .
 
+# The programs of benchmarks and soak tests have the newest edition, unless YR_EDITION names another.
+bench-% soak-%: export YR_EDITION ?= $(shell sed -n 's/^editions = .*"\(.*\)"]/\1/p' pkg/edition/editions.toml)
+
 .PHONY: last-release
 last-release: $(RELEASED)
 	@ln -sfn $(LAST_RELEASE) build/releases/last

@@ -3,12 +3,14 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
 
+	"yr/pkg/edition"
 	"yr/pkg/yr"
 )
 
@@ -37,6 +39,7 @@ func Bench(ctx context.Context, opt BenchOptions, out *Output) (int, error) {
 		return 1, err
 	}
 	env := append(os.Environ(), "YR_BINARY="+self)
+	env = append(env, edition.Variable+"="+cmp.Or(os.Getenv(edition.Variable), string(edition.Newest)))
 	if dir := sdkBeside(self); dir != "" {
 		env = append(env, "PYTHONPATH="+dir+":"+os.Getenv("PYTHONPATH"))
 	}
