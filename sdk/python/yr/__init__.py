@@ -6,7 +6,7 @@
     def square(n):
         return n * n
 
-    yr.init()                                   # joins a cluster, or starts a temporary one
+    yr.init(edition="0.5")                      # joins a cluster, or starts a temporary one
     print(yr.get([square.invoke(n) for n in range(5)]))
 
 Where to begin, for example with ``help(yr.task)``:
@@ -23,7 +23,7 @@ Where to begin, for example with ``help(yr.task)``:
     yr.create_stream_producer   streams
     yr.sandbox                  commands in a sandbox
 
-In a shell, ``yr new app shop`` writes a project, ``yr deploy shop`` releases it, and ``python -m yr.ray program.py``
+In a shell, ``yr new app shop`` writes a project, ``yr deploy shop`` releases it, and ``yr ray program.py``
 runs a program that was written for Ray. The manual is in the folder docs of yr's repository.
 
 Importing this package does no work: every name is resolved when it is first used.

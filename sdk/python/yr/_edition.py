@@ -8,8 +8,7 @@ import os
 import sys
 from typing import Callable
 
-from yr._edition_table import CHANGES, EDITIONS
-from yr._edition_table import Rule as Rule
+from yr._edition_table import CHANGES, EDITIONS, Rule as Rule
 
 VARIABLE = "YR_EDITION"
 OLDEST, NEWEST = EDITIONS[0], EDITIONS[-1]
@@ -45,7 +44,7 @@ def current() -> str:
 
 
 def has(rule: str, edition: str | None = None) -> bool:
-    """hot: return whether an edition, by default this process's, has a rule's new default. "" is the oldest."""
+    """Return whether an edition, by default this process's, has a rule's new default. "" is the oldest."""
     if edition is None:
         return rule in _RULES[_chosen or current()]
     return rule in _RULES[check(edition or OLDEST)]

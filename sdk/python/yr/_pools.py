@@ -8,6 +8,7 @@ from collections.abc import Callable
 from typing import Any, TypeVar
 
 from yr.exception import YRTimeoutError
+from yr.object_ref import DefaultTimeout, notice_timeout
 from yr.runtime_holder import global_runtime
 
 T = TypeVar("T")
@@ -15,10 +16,6 @@ T = TypeVar("T")
 LABEL = "yr.pool"  # of the nodes of pools
 _REQUEST_TIMEOUT = 10.0  # seconds
 _LONGEST_BOOT = 3600.0  # seconds; in a busy cluster, some machine may always be starting for other work
-
-
-class DefaultTimeout(int):
-    """Seconds that the user has not chosen."""
 
 
 def offers() -> list[dict[str, Any]]:
@@ -44,4 +41,5 @@ def outlast_boot(timeout: Any, error: YRTimeoutError, read: Callable[..., T], re
         except YRTimeoutError:
             if time.monotonic() < deadline:  # the call itself has failed with this error
                 raise
+    notice_timeout(timeout, error)
     raise error

@@ -9,13 +9,14 @@ from __future__ import annotations
 import functools
 import operator
 import sys
-from typing import TYPE_CHECKING, Any, Literal, overload
+from typing import TYPE_CHECKING, Any, Literal, cast, overload
 
-from yr import _forked, _named, _options, _pools, _units
+from yr import _edition, _forked, _named, _options, _pools, _units
 from yr._core import runtime as core
 from yr._core.ending import at_exit
 from yr._core.generics import T
 from yr._core.values import Values
+from yr._edition import Rule
 from yr._foreign import (
     cpp_function,
     cpp_instance_class,
@@ -33,7 +34,7 @@ from yr.err_type import ErrorCode
 from yr.exception import YRRuntimeError, YRTimeoutError, YRTypeError, YRValueError, direct_timeout, info_of
 from yr.generator import ObjectRefGenerator
 from yr.log import init_logger
-from yr.object_ref import ObjectRef, ObjectRefDirect, limit
+from yr.object_ref import DEFAULT_GET_TIMEOUT, ObjectRef, ObjectRefDirect, limit, notice_timeout
 from yr.resource_group import create_resource_group, remove_resource_group, resource_group_table
 from yr.resource_group_ref import RgObjectRef
 from yr.runtime_holder import global_runtime
@@ -73,7 +74,6 @@ __all__ = [
     "wait",
 ]
 
-DEFAULT_GET_TIMEOUT = _pools.DefaultTimeout(300)
 _DEFAULT_CREATE_PARAM = CreateParam()
 _id_of = operator.attrgetter("_id")
 
@@ -160,19 +160,20 @@ def exit() -> None:  # noqa: A001  the interface's name
 # --- objects -------------------------------------------------------------------------------
 
 
-def put(obj: T, create_param: CreateParam = _DEFAULT_CREATE_PARAM, *, exact: bool = False) -> ObjectRef[T]:
+def put(obj: T, create_param: CreateParam = _DEFAULT_CREATE_PARAM, *, exact: bool | None = None) -> ObjectRef[T]:
     """Store a value in the cluster's shared memory.
 
     Args:
         obj: anything picklable. References inside a container live as long as it does.
         create_param: hints, see ``yr.CreateParam``.
         exact: accept None and empty bytes, and keep the types ``bytes`` and ``bytearray``, which readers then copy.
+            That is the default from edition 0.5 on. With False, readers get a ``memoryview`` of shared memory.
 
     Returns:
         A reference, to be passed to functions or to ``yr.get``.
 
     Raises:
-        YRValueError: None, or bytes of length zero.
+        YRValueError: None, or bytes of length zero, without ``exact``.
         YRTypeError: ``obj`` is itself an ``ObjectRef``.
         YRRuntimeError: (4202) the store is full, or not initialised.
 
@@ -183,14 +184,20 @@ def put(obj: T, create_param: CreateParam = _DEFAULT_CREATE_PARAM, *, exact: boo
     runtime = global_runtime.get_runtime()
     if exact and not isinstance(obj, ObjectRef):
         return runtime.put(obj, True)
-    if type(obj) is bytes and obj and create_param is _DEFAULT_CREATE_PARAM:
+    if type(obj) is bytes and obj and create_param is _DEFAULT_CREATE_PARAM and exact is None:
         return runtime.put(obj)
-    if obj is None or (isinstance(obj, (bytes, bytearray, memoryview)) and not memoryview(obj).nbytes):
+    is_empty = obj is None or (isinstance(obj, (bytes, bytearray, memoryview)) and not memoryview(obj).nbytes)
+    if is_empty and not (exact is None and _edition.has(Rule.EXACT_VALUES)):
+        if exact is None:
+            _edition.notice(Rule.EXACT_VALUES, "`put` has refused None or empty bytes")
         raise YRValueError("value is None or has zero length")
     if isinstance(obj, ObjectRef):
         raise YRTypeError("obj is an ObjectRef already; put it into a list to store the reference itself")
     if not isinstance(create_param, CreateParam):
         raise TypeError(f"invalid type for 'create_param', actual: {type(create_param)}, expect: {CreateParam}")
+    wants_view = exact is not None and type(obj) in (bytes, bytearray) and isinstance(runtime, Values)
+    if wants_view:
+        return runtime.put(memoryview(cast(bytes, obj)))
     return runtime.put(obj)
 
 
@@ -226,14 +233,15 @@ def get(
     Args:
         obj_refs: one reference, or a list of them. ``RgObjectRef``, alone or in a list of its kind,
             waits for its resource group.
-        timeout: seconds, above 0; -1 waits for ever. The default does not run while a pool starts a machine.
+        timeout: seconds, above 0; -1 waits for ever, which is the default from edition 0.5 on. The older default
+            of 300 does not run while a pool starts a machine.
         allow_partial: give None for what is not ready in time, unless nothing is ready.
         fail_fast: raise a failed call's error without waiting for the rest of the list. Local mode and forked
             children still wait.
 
     Returns:
-        The value, or a list of values in the same order. Top-level bytes come back as a
-        ``memoryview``, numpy arrays as read-only views of shared memory. Torch tensors are not copied
+        The value, or a list of values in the same order. A ``memoryview`` (before edition 0.5 also
+        bytes) and numpy arrays come back as read-only views of shared memory. Torch tensors are not copied
         either, and may be written to: that changes nothing but them.
 
     Raises:
@@ -269,6 +277,7 @@ def get(
         values = read(refs, seconds, allow_partial)
     except YRTimeoutError as e:
         if any(isinstance(ref, ObjectRefDirect) for ref in refs):
+            notice_timeout(timeout, e)
             raise direct_timeout(e) from None
         values = _pools.outlast_boot(timeout, e, read, refs, allow_partial)
     return values[0] if single else values

@@ -412,6 +412,7 @@ class InvokeOptions:
         image: run the worker in a container of this image. Short for ``runtime_env={"image": image}``.
         env: the worker's variables, as every kind of work calls them; wins over ``env_vars``.
         end_with_handles: the instance ends when its last handle is dropped and its calls have finished.
+            From edition 0.5 on, that is the default unless it is named, detached, in a group or has ports.
         method_retry_times: how often a call that a crash has interrupted is repeated after the instance's restart;
             None has no limit. Calls that had not started always run.
         wait_for_node: work that fits on no node waits until such a node joins, and does not fail at once.
@@ -462,7 +463,7 @@ class InvokeOptions:
     gpu: float = 0
     image: str = ""
     env: dict[str, str] | None = None
-    end_with_handles: bool = False
+    end_with_handles: bool | None = None
     method_retry_times: int | None = None
     wait_for_node: bool = False
     retry_on: str | type[BaseException] | tuple[type[BaseException], ...] | None = None

@@ -9,10 +9,12 @@ from collections.abc import Generator
 from types import MethodType
 from typing import TYPE_CHECKING, Any, Callable
 
+from yr import _edition
 from yr._core.current import current, require
 from yr._core.generics import AnyArgument, T_co
 from yr._core.references import Local, drop, nested
-from yr.exception import YRTimeoutError, direct_timeout, remote_error
+from yr._edition import Rule
+from yr.exception import YRInvokeError, YRTimeoutError, direct_timeout, remote_error
 from yr.generator import finished
 
 if TYPE_CHECKING:  # imported where they are used: they cost more than the rest of the start
@@ -23,6 +25,13 @@ __all__ = ["ObjectRef", "ObjectRefDirect"]
 
 _ID_LENGTH = 20
 _new = object.__new__
+
+
+class DefaultTimeout(int):
+    """Seconds that the user has not chosen."""
+
+
+DEFAULT_GET_TIMEOUT = DefaultTimeout(300)
 
 
 class ObjectRef(AnyArgument[T_co]):
@@ -89,11 +98,16 @@ class ObjectRef(AnyArgument[T_co]):
 
     # ---- the value
 
-    def get(self, timeout: float | None = 300) -> Any:
+    def get(self, timeout: float | None = DEFAULT_GET_TIMEOUT) -> Any:
         """Return the value, decoded as JSON if it is that: meant for results of function services."""
         import json
 
-        value = require().get([self], None if timeout in (None, -1) else timeout)[0]
+        seconds = limit(timeout) if type(timeout) is DefaultTimeout else timeout
+        try:
+            value = require().get([self], None if seconds == -1 else seconds)[0]
+        except YRTimeoutError as e:
+            notice_timeout(timeout, e)
+            raise
         if isinstance(value, memoryview):
             value = bytes(value)
         if isinstance(value, (str, bytes)):
@@ -230,16 +244,25 @@ class ObjectRefDirect(ObjectRef):
 
     __slots__ = ()
 
-    def get(self, timeout: float | None = 300) -> Any:
+    def get(self, timeout: float | None = DEFAULT_GET_TIMEOUT) -> Any:
         """Return the value."""
         try:
             return require().get([self], limit(-1 if timeout is None else timeout))[0]
         except YRTimeoutError as e:
+            notice_timeout(timeout, e)
             raise direct_timeout(e) from None
+
+
+def notice_timeout(timeout: Any, error: YRTimeoutError) -> None:
+    """Tell the user if the default timeout has caused an error, and not their own timeout or the call itself."""
+    if type(timeout) is DefaultTimeout and limit(timeout) and not isinstance(error, YRInvokeError):
+        _edition.notice(Rule.GET_WITHOUT_TIMEOUT)
 
 
 def limit(timeout: Any) -> float | None:
     """Return the seconds that a program is ready to wait for values; ``None`` is for ever."""
+    if type(timeout) is DefaultTimeout:
+        return None if _edition.has(Rule.GET_WITHOUT_TIMEOUT) else timeout
     if isinstance(timeout, bool) or not isinstance(timeout, (int, float)):
         if hasattr(timeout, "total_seconds"):
             return limit(max(0, timeout.total_seconds()))

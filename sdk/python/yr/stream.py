@@ -93,7 +93,8 @@ class SubscriptionConfig:
     subscriptionType: SubscriptionType = SubscriptionType.STREAM
     extend_config: dict[str, str] = field(default_factory=dict)
     #: The subscription outlives ``close``, and keeps its unacknowledged elements until ``delete_subscription``.
-    persistent: bool = False
+    #: From edition 0.5 on, that is the default for a durable stream.
+    persistent: bool | None = None
 
 
 class Element:
@@ -221,8 +222,11 @@ def create_stream_consumer(stream_name: str, config: SubscriptionConfig) -> Cons
     with _failing("failed to create stream consumer"):
         name = config.subscription_name
         _expect("subscription_name", name, str)
-        _expect("persistent", config.persistent, bool)
-        persistent = config.persistent or _is_set(config.extend_config, "persistent")  # as in C++ and Java
+        persistent = config.persistent
+        if persistent is not None:
+            _expect("persistent", persistent, bool)
+        if not persistent and "persistent" in (config.extend_config or {}):  # as in C++ and Java
+            persistent = _is_set(config.extend_config, "persistent")
         return Consumer(open_streams.subscribe(_checked(stream_name), name, int(config.subscriptionType), persistent))
 
 

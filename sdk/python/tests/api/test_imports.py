@@ -22,7 +22,6 @@ OF_BOTH = {
     "yr._code",
     "yr._edition",
     "yr._edition_table",
-    "yr._project",
     "yr._python_version",
     "yr._reads",
     "yr._recipe",

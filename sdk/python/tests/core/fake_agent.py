@@ -154,6 +154,7 @@ class FakeAgent:
             "version": 1,
             "job": "job-00000001",
             "node": "fake",
+            "edition": hello["edition"],
             "resume_token": hello["resume_token"] or f"resume-{hello['prefix']}",
             "credit": self.credit,
             "inline_put_max": self.put_max,

@@ -56,6 +56,7 @@ def test_each_get_of_an_own_object_is_a_fresh_one(runtime):
     assert runtime.get([ref], 1) == [[1]]
 
 
+@pytest.mark.edition("")
 def test_large_objects_are_written_to_shared_memory_and_read_as_a_view(runtime, peer, agent):
     data = os.urandom(3_000_000)
     ref = runtime.put(data)
@@ -241,6 +242,7 @@ def segment_with(agent, value):
     return Place(number, 1, 128, len(data))
 
 
+@pytest.mark.edition("")
 def test_a_view_keeps_its_object_alive(runtime, peer, agent):
     """The reference is dropped, the bytes are not: the agent must not reuse them."""
     runtime.adopt(FOREIGN[0])
@@ -268,6 +270,7 @@ def test_views_outlive_the_session(runtime, peer, agent):
     assert bytes(own) == b"o" * 50_000
 
 
+@pytest.mark.edition("")
 def test_shared_memory_cannot_be_written_through_a_view(runtime, peer, agent):
     runtime.adopt(FOREIGN[0])
     ref = ObjectRef(FOREIGN[0])

@@ -66,6 +66,7 @@ SHARED: list = [bytearray(b"s")]
         ([SHARED, SHARED], [[b"s"], [b"s"]]),
     ],
 )
+@pytest.mark.edition("")
 def test_a_bytearray_in_a_list_or_dict_comes_back_as_bytes(value, back):
     def types(v):
         return [type(v), *map(types, v.values() if isinstance(v, dict) else v if isinstance(v, (list, tuple)) else ())]
@@ -75,6 +76,7 @@ def test_a_bytearray_in_a_list_or_dict_comes_back_as_bytes(value, back):
     assert types(given) == types(back)
 
 
+@pytest.mark.edition("")
 def test_a_list_that_holds_itself_and_a_bytearray_comes_back():
     endless: list = [bytearray(b"a")]
     endless.append(endless)

@@ -18,7 +18,7 @@ def address(cluster):
 
 @pytest.fixture(autouse=True)
 def _no_environment(monkeypatch):
-    for variable in [v for v in os.environ if v.startswith(("YR_", "DATASYSTEM_"))]:
+    for variable in [v for v in os.environ if v.startswith(("YR_", "DATASYSTEM_")) and v != "YR_EDITION"]:
         monkeypatch.delenv(variable)
 
 

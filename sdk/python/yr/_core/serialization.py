@@ -18,6 +18,8 @@ from typing import Any, Callable, ClassVar
 
 import cloudpickle
 
+from yr import _edition
+from yr._edition import Rule
 from yr._recipe import reducer_override as reducer_override
 from yr.object_ref import ObjectRef, _restore
 
@@ -33,6 +35,7 @@ HEAD = Struct("<B3xIQ")
 HEAD_LEN = HEAD.size
 BUFFER_ENTRY = Struct("<QQ")
 PLAIN_PICKLE = b"\x02\0\0\0\0\0\0\0"  # a pickle without buffers: its body starts at 16
+PLAIN_BYTES, PLAIN_BYTEARRAY = b"\x03" + bytes(7), b"\x05" + bytes(7)
 
 JOINED = 64 << 10  # a smaller value is copied behind its head rather than kept apart
 NO_PORTABLE_ARGS = HEAD.pack(1, 0, 1) + b"\x90"
@@ -41,6 +44,7 @@ SCALARS = frozenset((int, float, str, bytes, bool, type(None)))
 _RAW_KINDS = {bytes: BYTES, memoryview: MEMORYVIEW, bytearray: BYTEARRAY}
 _ZEROS = bytes(ALIGN)
 
+_EXACT_VALUES, _met_rules = Rule.EXACT_VALUES, _edition.met
 _dumps = pickle.dumps
 _loads = pickle.loads
 _pack_head = HEAD.pack
@@ -182,7 +186,7 @@ def encode(obj: Any) -> bytes | Serialized:
     except Exception as e:
         add_location(e, [("the value", obj)], _pickle)
         raise
-    if (kind is list or kind is dict) and any(map(_A_BYTEARRAY, parts)):
+    if (kind is list or kind is dict) and any(map(_A_BYTEARRAY, parts)) and not _edition.has(Rule.EXACT_VALUES):
         parts, buffers, contains = _pickle(_with_bytes(obj, {}))
     return _assemble(parts, buffers, contains)
 
@@ -209,6 +213,7 @@ def _with_bytes(obj: Any, made: dict) -> Any:
     """Return ``obj`` with bytes for every bytearray that is reached through lists and dicts only."""
     kind = type(obj)
     if kind is bytearray:
+        _edition.notice(Rule.EXACT_VALUES, "a bytearray in a list or a dict was stored as bytes")
         return bytes(obj)
     if kind is not list and kind is not dict:
         return obj
@@ -244,14 +249,19 @@ def _encode_raw(kind: int, obj: Any) -> bytes | Serialized:
     return Serialized([(0, _pack_head(kind, 0, n)), (ALIGN, obj)], ALIGN + n, [])
 
 
-def decode(buf: bytes | memoryview) -> Any:
-    """hot: the inverse of :func:`encode`. ``buf`` is what views of the value will keep alive."""
+def decode(buf: bytes | memoryview, wants_view: bool = False) -> Any:
+    """hot: the inverse of :func:`encode`. ``buf`` is what views of the value will keep alive.
+
+    Bytes become a view. The user is told so once, unless the caller ``wants_view``.
+    """
     if buf[:8] == PLAIN_PICKLE:
         return _loads(buf[HEAD_LEN:])
     size = len(buf)
     if size < HEAD_LEN:
         raise ValueError(f"value of {size} bytes has no header")
     kind, nbuffers, nbody = _unpack_head(buf)
+    if _EXACT_VALUES not in _met_rules and not wants_view and kind in (BYTES, BYTEARRAY):
+        _edition.notice(Rule.EXACT_VALUES, "bytes have arrived as a memoryview")
     if kind == BYTES and size == HEAD_LEN + nbody and 1 < nbody < RAW_ALIGNED_FROM and type(buf) is bytes:
         return memoryview(buf[HEAD_LEN:])
     if kind == PICKLE:
@@ -271,6 +281,19 @@ def decode(buf: bytes | memoryview) -> Any:
     if kind == PORTABLE:
         return portable.loads(_split(memoryview(buf), nbuffers, nbody)[0])
     raise ValueError(f"value of unknown kind {kind}")
+
+
+def decode_exact(buf: bytes | memoryview) -> Any:
+    """hot: like :func:`decode`, except that ``bytes`` and ``bytearray`` keep their types, and are therefore copied."""
+    head = buf[:8]
+    if head == PLAIN_PICKLE:
+        return _loads(buf[HEAD_LEN:])
+    if head == PLAIN_BYTES:
+        size = len(buf) - HEAD_LEN
+        if type(buf) is bytes and 0 <= size < RAW_ALIGNED_FROM and _unpack_head(buf)[2] == size:
+            return buf[HEAD_LEN:]
+        return bytes(decode(buf, wants_view=True))
+    return bytearray(decode(buf, wants_view=True)) if head == PLAIN_BYTEARRAY else decode(buf)
 
 
 def _split(view: memoryview, nbuffers: int, nbody: int) -> tuple:

@@ -15,6 +15,9 @@ from contextlib import AbstractContextManager, nullcontext
 from typing import Any, Callable
 from weakref import WeakSet, WeakValueDictionary
 
+from yr import _edition
+from yr._edition import Rule
+
 from . import stream_frames as frames, wire
 from .connection import SessionLost
 from .ending import rest
@@ -97,11 +100,14 @@ class Streams:
         self._open(producer, frames.PRODUCER, flags, mode | frames.REPLICATED * replicated, _name(stream), **sizes)
         return producer
 
-    def subscribe(self, stream: str, name: str, kind: int = 0, persistent: bool = False) -> Consumer:
-        """Open a consumer."""
+    def subscribe(self, stream: str, name: str, kind: int = 0, persistent: bool | None = None) -> Consumer:
+        """Open a consumer. Without ``persistent``, the edition decides about a subscription of a durable stream."""
         consumer = Consumer(self, stream)
-        kind |= frames.PERSISTENT * persistent
-        consumer.fetched = consumer.given = self._open(consumer, frames.CONSUMER, 0, kind, _name(stream), _name(name))
+        consumer.follows_edition = persistent is None
+        flags = frames.DURABLE * (persistent is None and _edition.has(Rule.PERSISTENT_SUBSCRIPTIONS))
+        kind |= frames.PERSISTENT * bool(persistent)
+        position = self._open(consumer, frames.CONSUMER, flags, kind, _name(stream), _name(name))
+        consumer.fetched = consumer.given = position
         return consumer
 
     def ask(self, what: int, stream: str) -> int:
@@ -247,6 +253,7 @@ class _Endpoint:
         self.stream = stream
         self.number = 0
         self.open = False
+        self.follows_edition = False  # a consumer for which the program has not chosen ``persistent``
         self.lost: StreamFailure | None = None
         self._streams = streams
         self._busy = Lock()
@@ -282,9 +289,13 @@ class _Endpoint:
         if self.lost is None:
             discarded = self._streams.question(frames.CLOSE, body)
             if discarded:
+                advice = ""
+                if self.follows_edition:
+                    _edition.report(Rule.PERSISTENT_SUBSCRIPTIONS)
+                    advice = f". {_edition.advice(Rule.PERSISTENT_SUBSCRIPTIONS)}"
                 warn(
                     f"closing the consumer of durable stream {self.stream} has discarded {discarded} unacknowledged "
-                    "elements. Subscribe with persistent=True to keep them for the next consumer"
+                    f"elements. Subscribe with persistent=True to keep them for the next consumer{advice}"
                 )
         elif not self._streams.session.dead:  # the agent may still keep elements for it
             self._streams.session.send(wire.frame(frames.CLOSE, body))

@@ -13,6 +13,8 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from typing import Any, Callable
 
+from yr import _edition
+from yr._edition import Rule
 from yr.exception import remote_error
 from yr.log import get_logger
 from yr.object_ref import ObjectRef
@@ -66,6 +68,7 @@ class Values:
         self._put_max = 0
         self._put_budget = 0
         self._wait_lists: list[WaitList] = []  # at most one; the thread that pops it owns it
+        self.decode_value = serialization.decode_exact if _edition.has(Rule.EXACT_VALUES) else serialization.decode
 
     def put(self, value: Any, exact: bool = False) -> ObjectRef:
         """hot: make an object; small ones travel inline, others are written to shared memory here.
@@ -138,7 +141,7 @@ class Values:
                 self.session.wait(lambda: values.get(id, FOREIGN) is not None, soon, (id,))
             value = values.get(id)
             if type(value) is bytes and id not in self._objects.contains:
-                return [serialization.decode(value)]
+                return [self.decode_value(value)]
         ids = list(map(_id_of, refs))
         raw = list(map(values.get, ids, _OR_FOREIGN))
         kinds = set(map(type, raw))
@@ -154,7 +157,7 @@ class Values:
             missing = raw.count(None) if type(None) in kinds else 0
             if missing and (not allow_partial or missing == len(raw)):
                 raise _get_timeout(allow_partial)
-        decode, holding = serialization.decode, self._objects.contains
+        decode, holding = self.decode_value, self._objects.contains
         if holding and not holding.keys().isdisjoint(ids):
             decode = self._decode
         if kinds == _INLINE:
@@ -162,7 +165,7 @@ class Values:
         return [decode(v) if type(v) is bytes else self._open(id, v, deadline) for id, v in zip(ids, raw)]
 
     def _decode(self, data: Any) -> Any:
-        return self._loaded(serialization.decode, data)
+        return self._loaded(self.decode_value, data)
 
     def _loaded(self, load: Callable[..., Any], *args: Any) -> Any:
         """Load what may hold references: the agent is told of all of them in one frame."""
@@ -371,7 +374,7 @@ class Values:
             if value is None:
                 raise _get_timeout(False)
         if type(value) is bytes:
-            return serialization.decode(value)
+            return self.decode_value(value)
         if isinstance(value, Failure):
             if value.code == shm.STORE_FULL and self._values.get(id) is value:
                 self._values[id] = AWAY  # there was no room to read it; the next one to ask may be luckier

@@ -16,6 +16,8 @@ from types import CoroutineType, ModuleType
 from typing import Any, Callable
 
 from yr import _options, log
+from yr._core import serialization
+from yr._core.current import current
 from yr.functionsdk import _service
 from yr.functionsdk.context import Context
 from yr.functionsdk.function import MAX_BODY, Function, InvokeOptions
@@ -48,6 +50,8 @@ class Host:
         self._main = MainThread()
         _options.inherited.update(runtime=runtime, runtime_env=runtime_env)
         _service.invoke = relay.invoke
+        if tasks := getattr(current(), "tasks", None):  # The host reads a large body in place, in every edition.
+            tasks.decode_argument = lambda data: serialization.decode(data, wants_view=True)
         _prepare_process()
         files.register_log()
         files.make_data_folder()

@@ -98,8 +98,10 @@ class Definition:
             return message["code"]
         if value["length"]:
             place = Place(value["segment"], value["generation"], value["offset"], value["length"])
-            return serialization.decode(self._runtime.view(message["code_object"] or message["code_id"], place))
-        return serialization.decode(value["inline"])
+            return serialization.decode(
+                self._runtime.view(message["code_object"] or message["code_id"], place), wants_view=True
+            )
+        return serialization.decode(value["inline"], wants_view=True)
 
 
 def _run_setup() -> None:

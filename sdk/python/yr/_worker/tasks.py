@@ -49,6 +49,7 @@ class Tasks:
     def __init__(self, runtime: Runtime, assignment: dict) -> None:
         self.runtime = runtime
         self.out = runtime.session.out
+        self.decode_argument: Callable[[Any], Any] = runtime.decode_value  # for those that are objects
         self.instance: Any = None
         self.stateless = not assignment["instance_id"]
         self.serial = False  # one task runs at a time
@@ -153,10 +154,10 @@ class Tasks:
 
     def _value(self, id: bytes, value: Any) -> Any:
         if isinstance(value, Place):
-            return serialization.decode(self.runtime.view(id, value))
+            return self.decode_argument(self.runtime.view(id, value))
         if isinstance(value, Failure):
             raise self.runtime.failure(value)
-        return serialization.decode(value)
+        return self.decode_argument(value)
 
     # ---- giving tasks back
 

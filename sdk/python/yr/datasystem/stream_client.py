@@ -191,12 +191,13 @@ class StreamClient:
         return Producer(producer)
 
     def subscribe(
-        self, stream_name: str, sub_name: str, subscription_type: int, *, persistent: bool = False
+        self, stream_name: str, sub_name: str, subscription_type: int, *, persistent: bool | None = None
     ) -> Consumer:
         """Open the consumer of a subscription; ``subscription_type`` is ``SubconfigType.STREAM.value``.
 
         It receives what is sent from now on, and what other consumers have not acknowledged.
         A ``persistent`` subscription outlives ``close``, and keeps its elements until ``delete_subscription``.
+        From edition 0.5 on, that is the default for a durable stream.
 
         Raises:
             RuntimeError: the subscription has a consumer already, or another type.
@@ -206,10 +207,10 @@ class StreamClient:
                 ["stream_name", stream_name, str],
                 ["sub_name", sub_name, str],
                 ["subscription_type", subscription_type, int],
-                ["persistent", persistent, bool],
+                ["persistent", False if persistent is None else persistent, bool],
             ]
         )
-        options = (persistent,) if persistent else ()  # a replacement of libds_client_py may not take it
+        options = () if persistent is None else (persistent,)  # a replacement of libds_client_py may not take it
         status, consumer = self._client.Subscribe(stream_name, sub_name, subscription_type, *options)
         check(status)
         return Consumer(consumer)

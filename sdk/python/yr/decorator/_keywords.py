@@ -6,8 +6,10 @@ import copy
 from dataclasses import fields
 from typing import Any, Literal
 
+from yr import _edition
 from yr._booleans import variable_is_on
 from yr._core.warn import no_effect, warn
+from yr._edition import Rule
 from yr.config import InvokeOptions
 
 Kind = Literal["function", "class"]
@@ -33,7 +35,7 @@ def applied(base: InvokeOptions, keywords: dict[str, Any], kind: Kind) -> Invoke
     for name, value in keywords.items():
         if name not in _NAMES:
             raise TypeError(f"{name!r} is not an option; {_advice(name)}")
-        if name in _NOT_FOR[kind] and value != _DEFAULTS.get(name):
+        if name in _NOT_FOR[kind] and not _is_default(name, value):
             no_effect(name, f"a {kind} does not have this option; see help(yr.InvokeOptions)")
         if name != "lifetime":
             setattr(options, "custom_resources" if name == "resources" else name, copy.deepcopy(value))
@@ -68,9 +70,13 @@ def of_decorator(base: InvokeOptions, keywords: dict[str, Any], kind: Kind) -> I
 def check_for_method(options: InvokeOptions) -> None:
     """Warn about the fields that were set in the options of a method's call, where they mean nothing."""
     given = vars(options)
-    names = [name for name in _FIELDS if name in given and given[name] != _DEFAULTS[name]]
+    names = [name for name in _FIELDS if name in given and not _is_default(name, given[name])]
     if names := [name for name in names if name != "bypass_datasystem"]:
         no_effect(f"{', '.join(names)} of a method's call", "an instance gets its options when it is created")
+
+
+def _is_default(name: str, value: Any) -> bool:
+    return bool(value == _DEFAULTS.get(name)) or (name == "end_with_handles" and not value)
 
 
 def _advice(name: str) -> str:
@@ -118,7 +124,8 @@ class ClassOptions:
 def warn_inherited(class_name: str, inherited: dict[str, Any], options: InvokeOptions) -> None:
     """Warn that a new instance gets keywords of an earlier ``C.options(...)``."""
     if names := [name for name in inherited if name != "namespace" or options.name]:
+        _edition.report(Rule.OPTIONS_COPY)
         warn(
             f"this instance gets {', '.join(names)} from an earlier {class_name}.options(...), which changed the "
-            f"class; use {class_name}.with_options(...), which returns a copy"
+            f"class; use {class_name}.with_options(...), which returns a copy. {_edition.advice(Rule.OPTIONS_COPY)}"
         )

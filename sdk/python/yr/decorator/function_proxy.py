@@ -20,12 +20,13 @@ import types
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Callable, Literal, NamedTuple, NoReturn, Protocol, overload
 
-from yr import _call_options, _code, _members, _options, _signature
+from yr import _call_options, _code, _edition, _members, _options, _signature
 from yr._core import deferred, runtime as core
 from yr._core.code import Code
 from yr._core.generics import Generic, P, T, T_co
 from yr._core.runtime import Runtime
 from yr._core.wire import MAX_RETURNS
+from yr._edition import Rule
 from yr._reads import Reads
 from yr.config import InvokeOptions, function_group_enabled
 from yr.decorator import _keywords
@@ -98,6 +99,7 @@ class FunctionProxy(Generic[P, T_co]):
     """
 
     cross_language_info = None
+    _group_size = 0
     __name__: str
     __original_func__: Callable[..., Any]
     _reads: Reads | None  # as of the latest call of options
@@ -154,7 +156,7 @@ class FunctionProxy(Generic[P, T_co]):
         With keywords it is :meth:`with_options`; the copy begins with ``invoke_options`` if those are given.
         If the function reads a large global, each copy serializes it again.
 
-        An ``InvokeOptions`` alone sets the options of this and every later call of the function, for all callers.
+        Before edition 0.5, an ``InvokeOptions`` alone sets the options of this and every later call, for all callers.
 
         Raises:
             TypeError: a keyword is not an option.
@@ -171,12 +173,18 @@ class FunctionProxy(Generic[P, T_co]):
             other: FunctionProxy[Any, Any] = self._copy(base, changes)
             other._codes = {}  # Released programs rely on each copy seeing the current contents of large globals.
             return other
+        if _edition.has(Rule.OPTIONS_COPY):
+            copied = self._variant(_checked_options(invoke_options), {})
+            return copied.set_function_group_size(self._group_size) if self._group_size else copied
         if invoke_options is self.invoke_options and self._is_bound_to(invoke_options):
             return self
         checked = _checked_options(invoke_options)
         checked.check_options_range()
         if checked is self.invoke_options and _options.placement(checked) != self._placement:
             self._binding = _UNBOUND
+        if Rule.OPTIONS_COPY not in _edition.met and checked != self.invoke_options:
+            name = getattr(self, "__name__", "function")
+            _edition.notice(Rule.OPTIONS_COPY, f"{name}.options(...) has changed the function for all later calls")
         self.invoke_options = checked
         return self
 
@@ -263,6 +271,7 @@ class FunctionProxy(Generic[P, T_co]):
                 return single(*args, **kwargs)
             return _members.call(self, tuple(args or ()), group_size, options)
 
+        self._group_size = group_size
         self.__dict__["invoke"] = invoke if group_size else single
         return self
 

@@ -24,17 +24,18 @@ import inspect
 import types
 from typing import TYPE_CHECKING, Any, NoReturn, overload
 
-from yr import _call_options, _checkpoints, _code, _members, _named, _signature, group
+from yr import _call_options, _checkpoints, _code, _edition, _members, _named, _signature, group
 from yr._core import runtime as core
 from yr._core.code import Code
 from yr._core.references import nested
 from yr._core.runtime import Runtime
 from yr._core.serialization import stored
+from yr._edition import Rule
 from yr._reads import Reads
 from yr.config import InvokeOptions, function_group_enabled
 from yr.decorator import _keywords
 from yr.decorator._class_name import ClassName, accept_in_super, own_names
-from yr.decorator._counting import new_handle_object
+from yr.decorator._counting import edition_decides, new_handle_object, stop_watching, watch
 from yr.decorator._descriptor import ClassDescriptor, Method
 from yr.decorator._methods import MethodProxy as MethodProxy, method as method
 from yr.decorator._snapshots import Snapshots
@@ -57,11 +58,11 @@ class InstanceProxy(Snapshots):
 
     Every method of the class, inherited, static and class methods too, is an attribute of the
     handle and a ``MethodProxy``. A handle may be passed to functions and other instances.
-    Dropping the last handle ends the instance only with ``end_with_handles``; otherwise ``terminate`` does.
+    ``terminate`` ends the instance. So can dropping the last handle: see ``InvokeOptions.end_with_handles``.
     """
 
     _handle_object: ObjectRef | None = None  # its references count the handles
-    # The copy of a counted handle that its methods refer to. A cycle would keep the instance until a collection.
+    # The copy of a counted or watched handle that its methods refer to. A cycle would keep it until a collection.
     _callee: InstanceProxy | None = None
 
     def __init__(
@@ -94,13 +95,16 @@ class InstanceProxy(Snapshots):
         for name in _HANDLE_METHODS.intersection(self._descriptor.methods or ()):
             setattr(self, name, self._method(name))
 
-    def _count(self, handle_object: ObjectRef) -> None:
-        """Make a new handle a counted one."""
-        self._handle_object = handle_object
+    def _separate_callee(self) -> None:
         callee = object.__new__(InstanceProxy)
         vars(callee).update((name, value) for name, value in vars(self).items() if name not in _HANDLE_METHODS)
         self._callee = callee
         self._shadow_members()
+
+    def _count(self, handle_object: ObjectRef) -> None:
+        """Make a new handle a counted one."""
+        self._handle_object = handle_object
+        self._separate_callee()
         runtime = core.current()
         if isinstance(runtime, Runtime):
             runtime._instances.count(self._real_id.encode())
@@ -178,6 +182,7 @@ class InstanceProxy(Snapshots):
             return
         runtime = self._attached()
         self._active = (self._callee or self)._active = False
+        stop_watching(self._instance_id)
         try:
             runtime.kill(self._ended_id(runtime), wait=bool(is_sync), timeout=KILL_TIMEOUT)
         except YRError as e:
@@ -226,6 +231,7 @@ class InstanceProxy(Snapshots):
     def _exported_id(self) -> str:
         """Return the id for a copy of the handle that is not counted."""
         id, runtime = self._resolved_id(), core.current()
+        stop_watching(id)
         if isinstance(runtime, Runtime):
             runtime.export_handle(id)
         return id
@@ -341,18 +347,24 @@ class _Class(_keywords.ClassOptions):
             handle = InstanceProxy(descriptor, instance_id, wire["ordered"], name, None, direct=direct)
             group.register(options.group_name, handle, wire, start)
             return handle
+        follows_edition = options.end_with_handles is None and edition_decides(runtime, wire)
+        if follows_edition and _edition.has(Rule.END_WITH_HANDLES):
+            wire["end_with_handles"] = True
         handle_object = new_handle_object(runtime, wire)
         # The arguments of a detached instance go into its record, which cannot depend on objects.
         with stored() if wire.get("detached") else contextlib.nullcontext():
             target, instance_id = runtime.create(known[1], args, kwargs, wire, descriptor.to_bytes())
         handle = InstanceProxy(descriptor, instance_id, wire["ordered"], name, runtime, target, direct)
         if handle_object is None:
+            if follows_edition and Rule.END_WITH_HANDLES not in _edition.met:
+                handle._separate_callee()
+                watch(runtime.job, instance_id, handle._callee)
             return handle
         if name:  # If the name is taken, the handle has to count for the older instance.
             handle._real_id, of_holder = runtime.name_holder(instance_id, READY_TIMEOUT)
             if of_holder and handle._real_id != instance_id:
                 handle_object = ObjectRef(of_holder.decode())
-        elif not options.end_with_handles:
+        elif not wire.get("end_with_handles"):
             runtime._instances.children[instance_id] = handle_object
         handle._count(handle_object)
         return handle
@@ -418,8 +430,8 @@ class InstanceCreator(ClassName):
     ) -> _WithOptions:
         """Options for what is made through the result.
 
-        Prefer :meth:`with_options`. Without an ``InvokeOptions``, the keywords from ``name`` to ``resources`` also
-        change the class, and a later instance that inherits one gets a warning. A name is dropped once it was used.
+        Before edition 0.5 and without an ``InvokeOptions``, the keywords from ``name`` to ``resources`` also change
+        the class, and a later instance that inherits one gets a warning. A name is dropped once it was used.
 
         Args:
             invoke_options: see ``yr.InvokeOptions``.
@@ -451,7 +463,8 @@ class InstanceCreator(ClassName):
                 raise ValueError(f"invalid {key}: {value!r}, expect {'detached' if key == 'lifetime' else 'a name'}")
             sticky[key] = value
         if invoke_options is None:
-            base, inherited = self._yr.declared, self._yr.keep(sticky)
+            changes_class = not _edition.has(Rule.OPTIONS_COPY) or _keywords.are_ignored()
+            base, inherited = self._yr.declared, self._yr.keep(sticky) if changes_class else {}
         else:
             base, inherited = _checked_options(invoke_options), {}
         if _keywords.are_ignored():

@@ -148,7 +148,7 @@ class StreamClient(_Client):
         return self._give(None, create)
 
     def Subscribe(
-        self, stream_name: str, sub_name: str, subscription_type: int, persistent: bool = False
+        self, stream_name: str, sub_name: str, subscription_type: int, persistent: bool | None = None
     ) -> tuple[Status, Consumer | None]:
         """Open the consumer of a subscription."""
 
