@@ -278,6 +278,7 @@ def test_a_persistent_subscription_outlives_close_until_it_is_deleted(client, na
 
 
 @pytest.mark.parametrize("storage", ["durable", "replicated"])
+@pytest.mark.edition("")
 def test_a_close_that_discards_durable_elements_warns(client, name, storage):
     producer, consumer = client.create_producer(name, **{storage: True}), client.subscribe(name, "sub", STREAM)
     for element in (b"a", b"b", b"c"):

@@ -36,3 +36,9 @@ def attempt(tmp_path):
 @pytest.fixture
 def strict(monkeypatch):
     monkeypatch.setenv("YR_RAY_STRICT", "1")
+
+
+@pytest.fixture
+def lenient(monkeypatch):
+    """The rules of the older launchers without an edition, for a program that is already connected."""
+    monkeypatch.setenv("YR_RAY_STRICT", "0")

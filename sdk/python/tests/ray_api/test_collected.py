@@ -52,6 +52,7 @@ def test_dynamic_results_need_a_generator(strict):
 
 
 @only_yr
+@pytest.mark.usefixtures("lenient")
 def test_by_default_the_items_are_one_list():
     assert ray.get(ray.remote(num_returns=1)(parse).remote("78")) == [7, 8]
     with pytest.raises(ValueError):

@@ -81,6 +81,6 @@ def test_plain_actors_stay_off_a_head_without_cpus(strict, request, monkeypatch)
         actors = [Probe.remote() for _ in range(8)]
         assert set(ray.get([actor.node.remote() for actor in actors])) == workers
 
-        monkeypatch.delenv("YR_RAY_STRICT")  # the node itself spreads them in the same way
+        monkeypatch.setenv("YR_RAY_STRICT", "0")  # the node itself spreads them in the same way
         actors = [Probe.remote() for _ in range(8)]
         assert set(ray.get([actor.node.remote() for actor in actors])) <= workers

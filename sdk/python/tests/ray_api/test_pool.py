@@ -32,6 +32,7 @@ def test_a_failed_item_is_a_result(strict):
 
 
 @only_yr
+@pytest.mark.usefixtures("lenient")
 def test_a_failed_item_raises_by_default():
     with pools.Pool(1) as pool:
         results = pool.imap(int, "x2")

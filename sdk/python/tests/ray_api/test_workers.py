@@ -82,6 +82,7 @@ def test_children_outlive_the_worker_of_a_finished_task():
 
 
 @only_yr
+@pytest.mark.usefixtures("lenient")
 def test_by_default_only_unused_children_end(tmp_path):
     def await_release():
         while not (tmp_path / "released").exists():
@@ -105,6 +106,7 @@ def test_by_default_only_unused_children_end(tmp_path):
 
 @only_yr
 @pytest.mark.parametrize("options", [{"num_gpus": 1.5}, {"num_cpus": 1e-6}, {"label_selector": {"a b": "c"}}])
+@pytest.mark.usefixtures("lenient")
 def test_options_that_0_3_0_accepted_are_refused_only_on_request(monkeypatch, options):
     with pytest.warns(RuntimeWarning, match="Ray would refuse this"):
         ray.remote(**options)(spin)

@@ -140,6 +140,7 @@ def test_put_and_get(connected, value):
 
 @pytest.mark.parametrize("make", [bytes, bytearray, memoryview])
 @pytest.mark.parametrize("size", [3, 5000, 1 << 20])
+@pytest.mark.edition("")
 def test_bytes_come_back_as_a_memoryview(connected, make, size):
     value = make(b"x" * size)
     back = get(yr.put(value))

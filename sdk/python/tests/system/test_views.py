@@ -39,6 +39,7 @@ def client(cluster):
 
 
 @pytest.mark.parametrize("size", SIZES)
+@pytest.mark.edition("")
 def test_no_reader_sees_what_another_has_written(size):
     for ref in (yr.put(ones(size)), yr.put(b"\1" * size), yr.invoke(ones).invoke(size)):
         earlier, written = yr.get(ref), yr.get(ref)
