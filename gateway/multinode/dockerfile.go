@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strings"
 
+	"yr/pkg/edition"
 	"yr/pkg/packages"
 	"yr/workloads/tasks"
 )
@@ -31,6 +32,7 @@ func readDockerfile(text, requirements string) (tasks.Environment, error) {
 			e.Variables[pair[1]] = word(pair[2], e.Variables)
 		}
 	}
+	e.Variables[edition.Variable] = string(edition.Oldest) // Multinode's programs are not written for later defaults
 	return e, nil
 }
 

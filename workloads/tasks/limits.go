@@ -1,6 +1,10 @@
 package tasks
 
-import "unicode/utf8"
+import (
+	"unicode/utf8"
+
+	"yr/pkg/edition"
+)
 
 // Limits. Sizes are in bytes, and names in characters.
 const (
@@ -56,6 +60,9 @@ func checkRate(rate float64) error {
 
 // Check validates a function's names, policy and resources.
 func (f *Function) Check() error {
+	if _, err := edition.Parse(string(f.Edition())); err != nil {
+		return err
+	}
 	p := &f.Policy
 	for _, err := range []error{
 		CheckName("project", f.Project, MaxProjectName), CheckName("function", f.Name, MaxName),

@@ -51,10 +51,14 @@ func (v *Invocation) Move(to Queue) error {
 	return nil
 }
 
-// CheckStepKeys refuses a move after which the inner steps of an unfinished step would run again with other keys.
-func (v *Invocation) CheckStepKeys(from, to *Policy) error {
+// CheckUnfinishedSteps refuses a move after which an unfinished step would run again under other rules.
+func (v *Invocation) CheckUnfinishedSteps(from, to *Function) error {
 	mayBeInStep := len(v.Attempts) > 0 && !v.Asleep()
-	if to.NestedSteps && !from.NestedSteps && mayBeInStep {
+	if from.Edition() != to.Edition() && mayBeInStep {
+		return Invalid("the task has edition %s and the new code has %s, so the inner steps of an unfinished step may run "+
+			"again with new keys; check their effects, and then move the task with --force", from.Edition(), to.Edition())
+	}
+	if to.Policy.NestedSteps && !from.Policy.NestedSteps && mayBeInStep {
 		return Invalid("the new code has nested_steps, so the inner steps of an unfinished step would run again " +
 			"with new keys; check their effects, and then move the task with --force")
 	}

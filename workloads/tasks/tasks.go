@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"time"
 
+	"yr/pkg/edition"
 	"yr/pkg/telemetry/tracectx"
 	"yr/pkg/yr"
 )
@@ -79,6 +80,11 @@ type Function struct {
 	Queue       Queue       `json:"queue"`
 	Policy      Policy      `json:"policy"`
 	Environment Environment `json:"environment"`
+}
+
+// Edition returns the edition of the function's workers. The defaults that it chooses for Policy are already in Policy.
+func (f *Function) Edition() edition.Edition {
+	return edition.Edition(cmp.Or(f.Environment.Variables[edition.Variable], string(edition.Oldest)))
 }
 
 // Policy holds the limits, retries and timeouts of a function.

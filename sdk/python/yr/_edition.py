@@ -18,6 +18,7 @@ _RULES = {
     for position, name in enumerate(EDITIONS)
 }
 _chosen = ""  # from yr.init to yr.finalize, and in a worker
+_folder = ""  # see use_project_of
 met: set[str] = set()  # the rules whose old default this process has met
 on_met: Callable[[str], None] | None = None  # reports such a rule to the node
 
@@ -65,12 +66,20 @@ def of_project(folder: str | os.PathLike[str]) -> str:
     return "" if name is None else check(name, path)
 
 
+def use_project_of(folder: str) -> None:
+    """Look for the project from a folder instead of the main script, which for a test is only the test runner."""
+    global _folder
+    if folder != _folder:
+        _folder = folder
+        _of_program.cache_clear()
+
+
 @functools.cache
 def _of_program() -> str:
     from yr import _project
 
     try:
-        return of_project(_project.program_folder())
+        return of_project(_folder or _project.program_folder())
     except FileNotFoundError:  # the working directory was deleted
         return ""
 

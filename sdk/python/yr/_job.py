@@ -7,6 +7,8 @@ import os
 import sys
 from typing import Any
 
+from yr import _edition
+
 _VARIABLE = "YR_SUBMISSION"
 
 
@@ -24,6 +26,7 @@ def runtime_env(own: str) -> str:
     given = json.loads(own or "{}")
     if "conda" in given:
         job.pop("pip", None)
+    job.get("env_vars", {}).pop(_edition.VARIABLE, None)  # workers get the program's edition, which may be another
     both = {**job, **given, "env_vars": {**job.get("env_vars", {}), **given.get("env_vars", {})}}
     return json.dumps(both, sort_keys=True)
 

@@ -2,13 +2,23 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 import pytest
 
+from yr import _edition
+
 if TYPE_CHECKING:
     from yr.testing import Simulator
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    """Give a test the edition of its own project, wherever pytest was started."""
+    path = getattr(item, "path", None) or item.fspath  # pytest 6 has only the second
+    _edition.use_project_of(os.path.dirname(path))
 
 
 @pytest.fixture

@@ -54,12 +54,14 @@ func (c *Controller) Move(ctx context.Context, m tasks.Move) ([]tasks.Moved, err
 	var work []Work
 	for _, v := range all {
 		problems[v.ID] = v.Clone().Move(to.Queue)
+		strict := false // a task must not move to an edition that would stop it for what is only a warning now
 		if from := c.Catalog.queue(v.Queue()); from != nil && problems[v.ID] == nil && !m.Force {
-			problems[v.ID] = v.CheckStepKeys(&from.function.Policy, &to.Policy)
+			problems[v.ID] = v.CheckUnfinishedSteps(from.function, to)
+			strict = to.Policy.Strict && from.function.Edition() != to.Edition()
 		}
 		hasValues := len(v.Attempts) > 0 || len(v.Input) > 0 || v.Extras
 		if problems[v.ID] == nil && !m.Force && hasValues {
-			work = append(work, Work{ID: v.ID, Attempt: max(1, len(v.Attempts)), Input: v.Input, Round: v.Round})
+			work = append(work, Work{ID: v.ID, Attempt: max(1, len(v.Attempts)), Input: v.Input, Round: v.Round, Strict: strict})
 			problems[v.ID] = errors.New("the worker of the dry run did not answer")
 		}
 	}

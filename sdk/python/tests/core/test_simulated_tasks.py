@@ -119,7 +119,7 @@ def test_threads_and_async_tests_wait_on_the_simulated_clock():
 
 def test_a_task_times_out_on_the_simulated_clock():
     with pytest.raises(tasks.TimedOut):
-        start(yr.step(lambda: tasks.sleep(DAY)), timeout=60).result()
+        start(yr.step(lambda: tasks.sleep(DAY)), timeout=60, nested_steps=False).result()
 
 
 # Recorded decisions.
@@ -463,7 +463,7 @@ def release(receipt, what):
     done.append(f"undo {receipt}")
 
 
-@yr.step(undo=release)
+@yr.step(undo=release, undo_interrupted=False)
 def reserve(what):
     done.append(what)
     return what.upper()
@@ -509,7 +509,7 @@ def test_an_undo_that_keeps_failing_ends_with_a_warning(sim):
 
 
 def test_a_step_whose_undo_cannot_be_called_does_not_run():
-    assert "did not run" in failure(start(lambda: yr.step(undo=lambda: None)(done.append)(1)))
+    assert "did not run" in failure(start(lambda: yr.step(undo=lambda: None, undo_interrupted=False)(done.append)(1)))
     assert done == []
 
 

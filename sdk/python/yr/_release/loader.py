@@ -14,8 +14,8 @@ from collections.abc import Iterator
 from types import ModuleType
 from typing import Any
 
-from yr import _python_version, _records, _release
-from yr._tasks import modules, schedules
+from yr import _edition, _python_version, _records, _release
+from yr._tasks import modules, schedules, steps, undo
 from yr._tasks.task import Task
 from yr.actors import _classes
 from yr.exception import YRError
@@ -45,12 +45,15 @@ def describe(entries: list[dict[str, Any]], configured: list[dict[str, Any]]) ->
         found.add_listed(**entry)
     configured = [{**schedule, "task": found.task_name(schedule["task"])} for schedule in configured]
     for name in _project_modules():
+        if name in steps.without_undo_interrupted and _edition.has(_edition.Rule.EXPLICIT_UNDO):
+            raise ValueError(undo.missing_option(f"{name}:{steps.without_undo_interrupted[name]}"))
         for where, part in _parts_of(name):
             found.add(where, part)
     described: dict[str, list[Any]] = {"tasks": [], "actors": [], "schedules": [], "warnings": []}
     for name, (where, origin) in sorted(found.tasks.items()):
         options = _merged(_task_options(origin), found.listed.get(id(origin), {}))
-        described["tasks"].append({"name": name, "entry": where, "policy": origin.policy, **options})
+        policy = origin.policy_in_edition({**os.environ, **options["env"]})
+        described["tasks"].append({"name": name, "entry": where, "policy": policy, **options})
         if not origin.cron or any(schedule["name"] == name for schedule in configured):
             continue
         if id(origin) in found.listed:
@@ -159,4 +162,8 @@ def _task_options(origin: Any) -> dict[str, Any]:
 
 
 def _merged(options: dict[str, Any], overrides: dict[str, Any]) -> dict[str, Any]:
+    if _edition.VARIABLE in options.get("env", {}):
+        raise ValueError(
+            f"the env of a task or an actor class has {_edition.VARIABLE}; set edition in [tool.yr] instead"
+        )
     return {**options, **overrides, "env": {**options.get("env", {}), **overrides.get("env", {})}}

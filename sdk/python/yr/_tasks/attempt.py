@@ -10,6 +10,7 @@ import time
 from collections.abc import Coroutine
 from typing import Any, Callable, NoReturn, TypeVar
 
+from yr import _edition
 from yr._worker.ending import flush_stdio
 
 from . import errors, values
@@ -40,7 +41,8 @@ class Attempt:
 class RunningAttempt(Attempt):
     """An attempt as the SDK sees it. Higher layers keep their own state in its parts."""
 
-    nested_steps: bool | None = None  # the task's option
+    nested_steps: bool | None = None  # the task's option, or its edition's default
+    accepts_warnings = False  # the user has turned strictness off, so no edition would turn it on
     journal: Journal | None = None  # once it is loaded
     main: asyncio.Task[Any] | None = None  # the main asyncio task of a coroutine function
     has_leftovers = False  # the attempt has ended, but its threads or processes have not
@@ -88,12 +90,15 @@ class RunningAttempt(Attempt):
             return values.as_json(value, what, values.MAX_OUTPUT, values.plain_data)
         return values.dumps(value, what, values.MAX_OUTPUT)
 
-    def warn(self, text: str) -> None:
-        """Add a warning to the task's status and log, once."""
+    def warn(self, text: str, old_rule: str = "") -> None:
+        """Add a warning to the task's status and log, once. The log also names the old default that has caused it."""
         text, known = text.encode(errors="backslashreplace").decode()[:_MAX_TEXT], self.work.setdefault("warnings", [])
         if text not in known and len(known) < _MAX_WARNINGS:
             known.append(text)
             self.enqueue({"warning": text})
+            if old_rule and not _edition.has(old_rule) and not self.work.get("dry_run"):
+                _edition.report(old_rule)
+                text = f"{text} {_edition.advice(old_rule)}"
             self._unprinted += (text,)
             if not self.waking:
                 self.print_warnings()
@@ -104,11 +109,14 @@ class RunningAttempt(Attempt):
         for text in texts:
             print(f"yr: warning: {text}", file=sys.stderr)
 
-    def report(self, text: str) -> None:
+    def report(self, text: str, old_rule: str = "") -> None:
         """Warn that the task may not replay correctly, or fail a strict task without a retry."""
         if not self.work.get("strict"):
-            self.warn(text)
+            self.warn(text, old_rule or ("" if self.accepts_warnings else _edition.Rule.STRICT_TASKS))
         elif not self.fault:
+            if old_rule:
+                _edition.report(old_rule)
+                text = f"{text} {_edition.advice(old_rule)}"
             self.fault, self.final = text, True
 
     def fail(self, text: str) -> None:

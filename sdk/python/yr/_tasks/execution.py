@@ -25,6 +25,7 @@ class WithOptions:
     """The stored code of a task whose options hold classes, which only a worker can read."""
 
     nested_steps: bool | None = None
+    accepts_warnings = False
 
     def __init__(self, function: Callable[..., Any], no_retry: Any, nested_steps: bool | None) -> None:
         self.function, self.no_retry, self.nested_steps = function, no_retry, nested_steps
@@ -42,10 +43,10 @@ def install_hooks() -> None:
     _idempotency.step_scope = step_scope
 
 
-def enter(attempt: RunningAttempt, nested_steps: bool | None) -> None:
+def enter(attempt: RunningAttempt, nested_steps: bool | None, accepts_warnings: bool) -> None:
     """hot: give the current thread and context to an attempt."""
     attempt.thread, values.Stored.task = threading.get_ident(), attempt.id
-    attempt.nested_steps = nested_steps
+    attempt.nested_steps, attempt.accepts_warnings = nested_steps, accepts_warnings
     branches.enter(branches.of(attempt).root)
     variables.report_missing(attempt)
 

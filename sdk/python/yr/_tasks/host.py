@@ -114,7 +114,7 @@ class Host:
 
     def dry_run(self, work: list[Work]) -> list[Update]:
         """Replay the journals of tasks against this code. No step runs, and no update is sent."""
-        ends = [self._worker.run({**one, "dry_run": True, "wakes": 1, "strict": False}) for one in work]
+        ends = [self._worker.run({**one, "dry_run": True, "wakes": 1}) for one in work]
         self._outbox.take_all()
         return [{"id": one["id"], "outcome": one.get("outcome", ""), "error": one.get("error", "")} for one in ends]
 

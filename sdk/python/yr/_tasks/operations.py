@@ -25,7 +25,7 @@ def may_nest() -> bool:
 def warn_inside_step(text: str) -> None:
     """Warn if the caller is inside of a step, and the task has left ``nested_steps`` at its default."""
     if (call := running_call()) and call.attempt.nested_steps is None:
-        call.attempt.warn(text)
+        call.attempt.warn(text, plain_steps.old_rule(call))
 
 
 def emit_once(value: Any) -> None:

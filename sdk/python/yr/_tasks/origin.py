@@ -8,9 +8,10 @@ import importlib
 import json
 import os
 import sys
+from collections.abc import Mapping
 from typing import Any, Callable
 
-from yr import _code, _options, _release
+from yr import _code, _edition, _options, _release
 from yr._booleans import variable_is_on
 from yr._core.current import require
 from yr._options import check_containers
@@ -40,11 +41,23 @@ class Origin:
     cron_arguments: tuple[Any, Any] = ((), {})
     found: tuple[Any, dict[str, Any]] | None = None  # client.node(), and the cached response
     reads: Reads | None = None  # what the function's globals were when it was declared
-    nested_steps: bool | None = None
+    nested_steps: bool | None = None  # the option, which the edition completes
+    accepts_warnings: bool = False  # the task has an explicit strict=False
 
     def __getstate__(self) -> dict[str, Any]:
         needs = {**_DEFAULT_NEEDS, **self.needs}  # a worker of 0.2.0 adds no defaults
         return {**self.__dict__, "needs": needs, "found": None, "reads": None}
+
+    def policy_in_edition(self, worker_variables: Mapping[str, str]) -> dict[str, Any]:
+        """Return the policy with the edition's defaults. The decorator cannot add them: it runs before ``yr.init``."""
+        policy = {**self.policy, "nested_steps": bool(self.nested_steps_in_edition())}
+        if _edition.has(_edition.Rule.STRICT_TASKS) and not policy.get("strict"):
+            policy["strict"] = not (self.accepts_warnings or variables.accept_warnings(worker_variables))
+        return policy
+
+    def nested_steps_in_edition(self) -> bool | None:
+        """Return the option ``nested_steps``, or the edition's default. ``None`` is the old default, which warns."""
+        return True if self.nested_steps is None and _edition.has(_edition.Rule.NESTED_STEPS) else self.nested_steps
 
     def follows_latest(self) -> bool:
         """Return whether each start must get the version that is the latest then."""
@@ -98,9 +111,12 @@ class Origin:
         environment = {**_inherited(), **_DEFAULT_NEEDS, **self.needs}
         if environment.get("image"):
             check_containers({"image"})
-        environment["variables"] = {**environment.get("variables", {}), **variables.named(self.name, self.env)}
-        environment["variables"].update(self.env_values or {})
-        policy = {**self.policy, "strict": True} if variables.is_strict() else self.policy
+        own_variables = {**variables.named(self.name, self.env), **(self.env_values or {})}
+        inherited = {k: v for k, v in environment.get("variables", {}).items() if k != _edition.VARIABLE}
+        environment["variables"] = {**inherited, **variables.of_edition(own_variables), **own_variables}
+        policy = self.policy_in_edition(environment["variables"])
+        if variables.is_strict():
+            policy["strict"] = True
         names = {"project": self._project(), "name": self.name, "module": self.module}
         function, what = {**names, "policy": policy, "environment": environment}, f"the code of task {self.name}"
         uploaded = os.getcwd() if is_package(environment.get("working_dir", "")) else ""
@@ -121,9 +137,11 @@ class Origin:
 
         def dumps(function: Any) -> bytes:
             wrap = execution.NestedStepsNeedRelease040 if self.nested_steps else execution.WithOptions
-            has_options = self.no_retry or self.nested_steps is not None
-            stored = wrap(function, self.no_retry, self.nested_steps) if has_options else function
-            return values.dumps(stored, what, values.MAX_VALUE)
+            wrapped = wrap(function, self.no_retry, self.nested_steps_in_edition())
+            if self.accepts_warnings or variables.accept_warnings():
+                wrapped.accepts_warnings = True
+            has_options = self.no_retry or wrapped.nested_steps is not None or wrapped.accepts_warnings
+            return values.dumps(wrapped if has_options else function, what, values.MAX_VALUE)
 
         try:
             return dumps(self.function), True

@@ -6,6 +6,8 @@ import contextlib
 import contextvars
 from collections.abc import Iterator, Mapping
 
+from yr import _edition
+
 from .calls import Call, running_call
 
 # The name of the innermost plain step, and a token for its call.
@@ -22,6 +24,9 @@ def running(name: str, options: Mapping[str, object] | None = None) -> Iterator[
     if options.get("undo") and not (outer.record.undo or outer.undoes):
         _report(outer, name, "its undo function would never run")
     warn_of_ignored(name, options)
+    may_repeat = outer.record.tries or (outer.attempt.number > 1 and not outer.undoes)
+    if may_repeat and (rule := old_rule(outer)):
+        _edition.notice(rule, f"step {name} has no record inside of step {outer.record.function}, so retries repeat it")
     this = name, object()
     token = _running.set(this)
     try:
@@ -49,12 +54,17 @@ def warn_of_ignored(name: str, options: Mapping[str, object]) -> None:
     ignored = " and ".join(option for option in ("retries", "timeout", "no_retry") if options.get(option))
     if ignored and outer and outer.attempt.nested_steps is not False:
         consequence = f"it runs without its {ignored}, and a retry of the outer step repeats all inner steps"
-        outer.attempt.warn(_message(outer, name, consequence))
+        outer.attempt.warn(_message(outer, name, consequence), old_rule(outer))
+
+
+def old_rule(outer: Call) -> str:
+    """Return the rule with which a newer edition would record the calls inside of a step, or "" if none would."""
+    return _edition.Rule.NESTED_STEPS if outer.attempt.nested_steps is None and not outer.in_transaction else ""
 
 
 def _report(outer: Call, name: str, consequence: str) -> None:
     if outer.attempt.nested_steps is not False:
-        outer.attempt.report(_message(outer, name, consequence))
+        outer.attempt.report(_message(outer, name, consequence), old_rule(outer))
         outer.attempt.check()
 
 

@@ -12,7 +12,7 @@ import uuid as uuids
 from random import SystemRandom
 from typing import Any, Callable, TypeVar, Union, overload
 
-from yr import _units, trace
+from yr import _edition, _units, trace
 from yr._core import tracing
 from yr._core.backoff import exponential
 from yr.exception import YRTypeError, YRValueError
@@ -37,6 +37,9 @@ Exceptions = Union[type[BaseException], tuple[type[BaseException], ...]]
 _MAX_RETRIES, _MAX_BACKOFF = 100, 600.0
 _DATABASE_STEPS = "yr._tasks.database_steps"  # defines the functions of such steps, also in stored code
 _system_random = SystemRandom()
+
+# One such step of each module. The loader of a release refuses them before any task runs, if the edition says so.
+without_undo_interrupted: dict[str, str] = {}
 
 
 def _bare(cls: type[Exception], text: str) -> Exception:
@@ -119,6 +122,9 @@ class _Step:
     def __init__(self, function: Any, retries: int, backoff: float, key: Any) -> None:
         self.function, self.retries, self.backoff, self.key = function, retries, backoff, key
         self.name = getattr(function, "__qualname__", type(function).__name__)
+
+    def lacks_undo_interrupted(self) -> bool:
+        return self.undo is not None and self.undo_interrupted is None and not undoing.finds_outcome(self.undo)
 
     def _call(self, branch: Branch, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Call:
         given = self.key(*args, **kwargs) if self.key else (args, kwargs, fingerprint.captured(self.function))
@@ -252,6 +258,9 @@ class _Execution:
 
     def __init__(self, step: _Step, call: Call, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
         self._step, self._call = step, call
+        if step.lacks_undo_interrupted() and not call.undoes and _edition.has(_edition.Rule.EXPLICIT_UNDO):
+            call.attempt.final = True
+            call.attempt.halt(undoing.missing_option(step.name))
         self.function = functools.partial(call.steps.host.substitute(step.function), *args, **kwargs)
         self._undo = undoing.StoredUndo(call, step.undo, args, kwargs) if step.undo and not call.undoes else None
         self._given = None if fingerprint.is_immutable(args, kwargs) else (args, kwargs)
@@ -318,7 +327,7 @@ def step(
 ) -> Any:
     """Record the outcome of each call in a task. A later attempt gets that outcome, and does not repeat the call.
 
-    Outside of a task it is the plain function. So it is inside of a step, unless the task has ``nested_steps=True``.
+    Outside of a task it is the plain function. So it is inside of a step, if the task has no ``nested_steps``.
     Times are seconds or a ``timedelta``.
 
     Args:
@@ -330,7 +339,8 @@ def step(
         no_retry: exceptions after which neither the step nor, if they end it, the task is tried again.
         undo: called as ``undo(result, *args, **kwargs)`` if the task later fails for good or is cancelled.
         undo_interrupted: whether ``undo`` is also called for an interrupted call, with ``yr.tasks.UNKNOWN`` as the
-            result. By default it is if its code refers to ``UNKNOWN``. Otherwise a warning names the step.
+            result. If not, a warning names the step. It is required with ``undo``, except that edition 0.4 guesses it
+            from whether the code refers to ``UNKNOWN``.
     """
     backoff, timeout = _units.seconds(backoff), _units.seconds(timeout)
     if not (isinstance(retries, int) and 0 <= retries <= _MAX_RETRIES and 0 <= backoff < float("inf")):
@@ -350,6 +360,8 @@ def step(
             raise YRTypeError(errors.INVALID, message=f"yr.step takes a function, or options by name: {function!r:.80}")
         this = _Step(function, retries, backoff, key)
         this.timeout, this.no_retry, this.undo, this.undo_interrupted = timeout, no_retry, undo, undo_interrupted
+        if this.lacks_undo_interrupted():
+            without_undo_interrupted[getattr(function, "__module__", "")] = this.name
 
         def plain(*args: Any, **kwargs: Any) -> Any:
             return this.run(args, kwargs)

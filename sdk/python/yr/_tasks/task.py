@@ -276,7 +276,7 @@ def task(
     pip: Sequence[str] | None = ...,
     image: str | None = ...,
     env: Mapping[str, str] | Sequence[str] = ...,
-    strict: bool = ...,
+    strict: bool | None = ...,
     nested_steps: bool | None = ...,
     no_retry: Exceptions = ...,
     overlap: bool = ...,
@@ -310,7 +310,7 @@ def task(
     pip: Sequence[str] | None = None,
     image: str | None = None,
     env: Mapping[str, str] | Sequence[str] = (),
-    strict: bool = False,
+    strict: bool | None = None,
     nested_steps: bool | None = None,
     no_retry: Exceptions = (),
     overlap: bool = True,
@@ -344,9 +344,9 @@ def task(
         pip: packages to install for it.
         image: the image of the container in which it runs.
         env: variables of its workers, as a dict or as names of this program's variables. They are stored encrypted.
-        strict: it fails where it would otherwise warn that it may not replay correctly.
-        nested_steps: ``True`` records the steps and waits inside of steps and of agents' tools. Otherwise such steps
-            are plain functions, and a lost undo or a shared key is reported unless this is ``False``.
+        strict: it fails where it would otherwise warn that it may not replay correctly. On from edition 0.5.
+        nested_steps: records the steps and waits inside of steps and of agents' tools. On from edition 0.5. Without it
+            such steps are plain functions, and a lost undo or a shared key is reported unless this is ``False``.
         no_retry: exceptions that end it without a retry, as ``yr.tasks.Fatal`` does.
         overlap: ``False`` skips a time of ``cron`` while the last scheduled run has not ended.
         upgrade_on_restart: after ``yr.tasks.restart`` it continues with the current release, or the latest version.
@@ -396,7 +396,7 @@ def task(
         module = "" if name else module_of(function)
         origin = Origin(name or function.__name__, project, function, policy, needs, cron, module, names, no_retry)
         origin.env_values, origin.cron_arguments = env_values, (tuple(cron_args), dict(cron_kwargs or {}))
-        origin.nested_steps = nested_steps
+        origin.nested_steps, origin.accepts_warnings = nested_steps, strict is not None and not strict
         return Task(origin, {"priority": priority})
 
     return declare if function is None else declare(function)

@@ -10,6 +10,7 @@ import pickle
 from collections.abc import Iterable
 from typing import Any, Callable
 
+from yr import _edition
 from yr.exception import YRTypeError, YRValueError
 
 from . import branches, classes, client, errors, fingerprint, journal, references, values
@@ -43,6 +44,19 @@ def undone_step_key() -> str:
     if not (call and call.undoes):
         raise YRValueError(errors.INVALID, message="undone_step_key() is known only inside of an undo function")
     return call.undoes.key(call.attempt.id)
+
+
+def finds_outcome(undo: Callable[..., Any]) -> bool:
+    """Return whether yr itself learns the outcome of an interrupted step for this function, as from a database."""
+    return hasattr(type(undo), "_yr_takes_unknown")
+
+
+def missing_option(step: str) -> str:
+    """Return the error about a step that has ``undo`` without ``undo_interrupted``."""
+    return (
+        f"step {step} has undo, so edition {_edition.current()} needs undo_interrupted too. Give True if the undo"
+        " function can handle an interrupted step, whose result is yr.tasks.UNKNOWN, and otherwise False"
+    )
 
 
 class StoredUndo:
@@ -137,7 +151,8 @@ def run(attempt: RunningAttempt) -> None:
             f"{NOT_UNDONE} {_names(kept)}. An interrupted step may or may not have had its effect. If it had,"
             " `yr tasks undo ID` calls its undo function with yr.tasks.UNKNOWN as the result."
         )
-        attempt.warn(attempt.not_undone)
+        has_guessed = not all(record.if_interrupted for record in kept)
+        attempt.warn(attempt.not_undone, _edition.Rule.EXPLICIT_UNDO if has_guessed else "")
     if failures:
         left = _names([group[-1] for group in groups if group[-1].undo and group[-1] not in kept])
         raise RuntimeError(f"not undone: {left}; the first error is {fingerprint.show(failures[0])}") from failures[0]
@@ -156,7 +171,13 @@ def _may_undo(attempt: RunningAttempt, record: Record) -> bool:
     if record.if_interrupted:
         return record.if_interrupted == "undo"
     function = attempt.host.declared(classes.loads(_load(attempt, record)[0], strict=False)[0])
-    return hasattr(type(function), "_yr_takes_unknown") or references.refers_to(function, UNKNOWN)
+    if finds_outcome(function):
+        return True
+    expects_unknown = references.refers_to(function, UNKNOWN)  # also after a move: the old edition has stored the step
+    if expects_unknown and not _edition.has(_edition.Rule.EXPLICIT_UNDO):
+        what = f"the interrupted step {record.function} is undone, because its undo function refers to UNKNOWN"
+        _edition.notice(_edition.Rule.EXPLICIT_UNDO, what)
+    return expects_unknown
 
 
 def _undo(attempt: RunningAttempt, group: list[Record]) -> None:

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
+from yr import _edition
 from yr._booleans import variable_is_on
 from yr.exception import YRValueError
 
@@ -27,10 +28,29 @@ _read: dict[str, None] = {}
 
 
 def is_strict() -> bool:
-    """Return whether this program starts strict tasks."""
-    running = attempts.running()
+    """Return whether this program makes the tasks that it starts strict, whatever their options and editions are."""
+    running = None if _edition.has(_edition.Rule.STRICT_TASKS) else attempts.running()
     has_value = bool(os.environ.get("YR_STRICT", "").strip())  # an unknown word must not take the checks away
     return bool(running and running.work.get("strict")) or variable_is_on("YR_STRICT", default=has_value)
+
+
+def accept_warnings(given: Mapping[str, str] | None = None) -> bool:
+    """Return whether ``YR_STRICT`` is turned off in these variables, by default in this process's."""
+    return not variable_is_on("YR_STRICT", default=True, variables=given)
+
+
+def of_edition(own: Mapping[str, str]) -> dict[str, str]:
+    """Return what gives this program's edition to the workers of a task or an actor class with ``own`` variables."""
+    edition = _edition.current()
+    if own.get(_edition.VARIABLE, edition) != edition:
+        text = f"env has {_edition.VARIABLE}, but tasks and actors get their program's edition, {edition}; leave it out"
+        raise YRValueError(errors.INVALID, message=text)
+    added = {}
+    if edition != _edition.OLDEST:  # code without an edition keeps the ID of its stored version
+        added[_edition.VARIABLE] = edition
+    if _edition.has(_edition.Rule.STRICT_TASKS) and "YR_STRICT" in os.environ:  # for the tasks that they declare
+        added["YR_STRICT"] = os.environ["YR_STRICT"]
+    return added
 
 
 def of_program() -> list[str]:

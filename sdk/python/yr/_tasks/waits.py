@@ -12,6 +12,7 @@ import zlib
 from collections.abc import Iterable
 from typing import Any, NamedTuple, NoReturn
 
+from yr import _edition
 from yr.exception import YRTypeError, YRValueError
 
 from . import (
@@ -22,13 +23,14 @@ from . import (
     fingerprint,
     interpreter,
     modules,
+    plain_steps,
     sequencer,
     stops,
     undo,
     values,
 )
 from .branches import Branch
-from .calls import POLL_INTERVAL, Call
+from .calls import POLL_INTERVAL, Call, running_call
 from .journal import WAIT, WAITING, Record
 from .outputs import MAX_PER_REQUEST, Handle, Outputs, decode, poll
 
@@ -404,6 +406,9 @@ def _check_event(event: str) -> None:
 def _task_branch(to: str) -> Branch:
     if not (branch := branches.recording()):
         exception = "unless the task has nested_steps=True and the step is no transaction"
+        if (outer := running_call()) and (rule := plain_steps.old_rule(outer)):
+            _edition.report(rule)
+            exception += f". {_edition.advice(rule)}"
         raise YRValueError(errors.INVALID, message=f"only a task can {to}, and not inside of a step, {exception}")
     return branch
 

@@ -171,7 +171,7 @@ class ProcessWorker(Worker):
 
     async def _run(self, attempt: RunningAttempt) -> Update:
         value = error = None
-        execution.enter(attempt, self.runner.nested_steps)
+        execution.enter(attempt, self.runner.nested_steps, self.runner.accepts_warnings)
         try:
             if attempt.work.get("undo"):  # undo functions may block
                 undo = functools.partial(contextvars.copy_context().run, execution.call, attempt, self.runner.function)

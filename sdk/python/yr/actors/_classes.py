@@ -15,6 +15,7 @@ from typing import Any, Callable, ClassVar, Generic, TypeVar, cast
 from yr import _code, _job, _needs, _options, _release, _runtime_env, _settings, _units
 from yr._booleans import variable_is_on
 from yr._core.code import Code
+from yr._tasks import variables
 from yr.config import Config
 
 from . import _encoding, _hints, _node
@@ -193,6 +194,7 @@ def register(
         raise ValueError("classes with different options cannot share their processes; register each by itself")
     if env := needs.pop("env", None):
         runtime_env = {**(runtime_env or {}), "env_vars": {**(runtime_env or {}).get("env_vars", {}), **env}}
+    needs["env"] = variables.of_edition((runtime_env or {}).get("env_vars") or {})
     if image := needs.pop("image", None):
         runtime_env = {**(runtime_env or {}), "image": image}
     pickled = _pickle(classes, records)

@@ -134,6 +134,7 @@ class Sandbox:
         if upstream:
             raise _missing("upstream", "a gateway for its reverse tunnel")
         options = InvokeOptions(name=name or "", idle_timeout=idle_timeout, concurrency=_COMMANDS, skip_serialize=True)
+        options.end_with_handles = False  # a sandbox has its own rules for dropped handles, in every edition
         options.port_forwardings = [_port(text) for text in ports or ()]
         if cpu is not None:
             options.cpu = cpu
@@ -187,7 +188,11 @@ class Sandbox:
         with _making_proxy:
             if self._instance is None and self._container:
                 options = InvokeOptions(
-                    cpu=_PROXY_CPU, memory=_PROXY_MEMORY, concurrency=_COMMANDS, skip_serialize=True
+                    cpu=_PROXY_CPU,
+                    memory=_PROXY_MEMORY,
+                    concurrency=_COMMANDS,
+                    skip_serialize=True,
+                    end_with_handles=False,
                 )
                 self._instance = ContainerProxy.options(options).invoke(*self._container.arguments())
         return self._instance

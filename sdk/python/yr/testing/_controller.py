@@ -7,9 +7,11 @@ import dataclasses
 import hashlib
 import json
 import math
+import os
 from typing import TYPE_CHECKING, Any, Callable
 from urllib.parse import parse_qsl
 
+from yr import _edition
 from yr._core.backoff import exponential
 from yr._tasks import errors
 from yr._tasks.origin import Origin
@@ -80,7 +82,7 @@ class Controller:
     """Stores the simulated tasks. All methods but ``request`` need the scheduler's lock."""
 
     def __init__(
-        self, scheduler: Scheduler, execute: Callable[[Invocation, dict[str, Any]], None], strict: bool
+        self, scheduler: Scheduler, execute: Callable[[Invocation, dict[str, Any]], None], strict: bool | None
     ) -> None:
         self.tasks: dict[str, Invocation] = {}
         self.changes = 0  # counts events and ends of tasks
@@ -108,6 +110,12 @@ class Controller:
         if id not in self.tasks:
             raise errors.NotFound(errors.NOT_FOUND, message=f"{id}: no such task in this simulator")
         return self.tasks[id]
+
+    def _is_strict(self, origin: Origin) -> bool:
+        if self._strict is not None:
+            return self._strict or bool(origin.policy["strict"])
+        on_cluster = origin.policy_in_edition({**os.environ, **(origin.env_values or {})})
+        return bool(on_cluster["strict"]) or not _edition.has(_edition.Rule.STRICT_TASKS)
 
     # Routes.
 
@@ -141,7 +149,7 @@ class Controller:
             raise errors.NotFound(errors.NOT_FOUND, message="no such value is stored")
         ids = self._keys.get((origin.name, key), [])
         for given in () if ids else body["inputs"]:
-            strict = self._strict or body.get("strict") or origin.policy["strict"]
+            strict = body.get("strict") or self._is_strict(origin)
             task = Invocation(f"inv-{len(self.tasks):032x}", origin, given, self._scheduler.now, key, parent, strict)
             self.tasks[task.id] = task
             ids.append(task.id)

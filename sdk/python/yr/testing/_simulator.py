@@ -45,12 +45,15 @@ class Simulator:
     Tasks run while the test waits for a result, asks for a status, calls an actor or skips time.
 
     Args:
-        strict: tasks fail where they would otherwise warn.
+        strict: tasks fail where they would otherwise warn. ``False`` leaves only tasks with ``strict=True`` strict.
+            By default they are as strict as on a cluster, or in edition 0.4 all are.
         replay: a task gives its worker up at every wait, and is replayed. Otherwise it never does.
         start: the time at the beginning; by default now.
     """
 
-    def __init__(self, *, strict: bool = True, replay: bool = True, start: datetime.datetime | None = None) -> None:
+    def __init__(
+        self, *, strict: bool | None = None, replay: bool = True, start: datetime.datetime | None = None
+    ) -> None:
         self._scheduler = Scheduler(start.timestamp() if start else float(int(time.time())), self._explain)
         self._worker = SimulatedWorker(self._scheduler, replay)
         self._controller = self._worker.controller = Controller(self._scheduler, self._worker.execute, strict)

@@ -117,7 +117,7 @@ class SimulatedWorker(Worker):
     def _run(self, running: Execution) -> None:
         attempt, origin, value, error = running.attempt, running.task.origin, None, None
         assert origin.function
-        execution.enter(attempt, origin.nested_steps)
+        execution.enter(attempt, origin.nested_steps_in_edition(), accepts_warnings=True)  # or it would be strict
         try:
             value = execution.call(attempt, origin.function)
         except BaseException as e:

@@ -35,12 +35,14 @@ class Runner:
         legacy_steps.install()
         if entry:
             origin = _release.load(entry)._origin
-            self.function, self.no_retry, self.nested_steps = origin.function, origin.no_retry, origin.nested_steps
+            self.function, self.no_retry = origin.function, origin.no_retry
+            self.nested_steps = origin.nested_steps_in_edition()
+            self.accepts_warnings = origin.accepts_warnings or variables.accept_warnings()
         else:
-            self.function, self.no_retry, self.nested_steps = pickle.loads(code), (), None
+            self.function, self.no_retry, self.nested_steps, self.accepts_warnings = pickle.loads(code), (), None, False
             classes.note_code()
         if isinstance(self.function, execution.WithOptions):
-            self.nested_steps = self.function.nested_steps
+            self.nested_steps, self.accepts_warnings = self.function.nested_steps, self.function.accepts_warnings
             self.function, self.no_retry = self.function.function, self.function.no_retry
         self._interruptible: RunningAttempt | None = None  # the attempt in which the stop signal may raise now
         self._thread = threading.main_thread().ident or 0
@@ -49,7 +51,7 @@ class Runner:
     def run(self, attempt: RunningAttempt) -> Update:
         """hot: run an attempt, and return its final update."""
         value = error = None
-        execution.enter(attempt, self.nested_steps)
+        execution.enter(attempt, self.nested_steps, self.accepts_warnings)
         try:
             try:
                 self._interruptible = attempt
