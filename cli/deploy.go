@@ -20,6 +20,7 @@ import (
 // DeployOptions describe a function completely. A zero field selects the cluster's default, also in an update.
 type DeployOptions struct {
 	Image   string
+	Edition string // empty: see chooseEdition
 	Entry   string // FILE.py:OBJECT, MODULE:OBJECT, FILE.jar:CLASS::METHOD, or the path of a program
 	Runtime string // empty: derived from Entry
 	Name    string // empty: the module's name
@@ -53,6 +54,9 @@ func Deploy(ctx context.Context, w Where, opt DeployOptions, out *Output) error 
 	}
 	defer c.Close()
 	if err := checkPublicPort(ctx, c, opt.Hosts); err != nil {
+		return err
+	}
+	if err := addEdition(ctx, c, opt.Edition, e.folder, env); err != nil {
 		return err
 	}
 	opt.Code.packed = func(zip []byte) {

@@ -13,8 +13,9 @@ import (
 // SubmitOptions say what `yr job submit` runs.
 type SubmitOptions struct {
 	yr.Submission
-	Code   Code
-	NoWait bool
+	Code    Code
+	NoWait  bool
+	Edition string // empty: see chooseEdition
 }
 
 // exitInterrupted is the exit status after Ctrl-C.
@@ -23,6 +24,12 @@ const exitInterrupted = 130
 // SubmitJob uploads the code of a job and submits it. Unless told not to wait, it shows the job's
 // output and returns its exit status.
 func SubmitJob(ctx context.Context, c *client.Client, opt SubmitOptions, out *Output) (status int, err error) {
+	if opt.Env == nil {
+		opt.Env = map[string]string{}
+	}
+	if err := addEdition(ctx, c, opt.Edition, opt.Code.Source, opt.Env); err != nil {
+		return 0, err
+	}
 	if opt.WorkingDir, opt.Pip, err = opt.Code.Upload(ctx, c, opt.Tenant, out); err != nil {
 		return 0, err
 	}

@@ -39,7 +39,8 @@ type ReleaseOptions struct {
 	Hosts       []string        // [SERVICE=]HOST; if there are any, they replace the hosts of all services
 	DryRun      bool
 
-	StrictClasses bool // see applications.Request
+	Edition       string // empty: see chooseEdition
+	StrictClasses *bool  // see applications.Request
 
 	AllowServerErrors bool // see applications.Request
 
@@ -54,6 +55,12 @@ func Release(ctx context.Context, w Where, opt ReleaseOptions, out *Output) erro
 	}
 	req := appspec.Request{Manifest: p.Manifest, Description: opt.Description, DryRun: opt.DryRun}
 	req.StrictClasses, req.AllowServerErrors = opt.StrictClasses, opt.AllowServerErrors
+	if req.Edition, err = chooseEdition(opt.Edition, opt.Folder); err != nil {
+		return err
+	}
+	if opt.Edition == "" && req.Edition.String() != p.Manifest.Edition.String() && p.Manifest.Edition != "" {
+		out.Warnf("the release gets edition %s from YR_EDITION, although [tool.yr] says %s", req.Edition, p.Manifest.Edition)
+	}
 	if req.Variables, err = opt.Variables.Read(); err != nil {
 		return err
 	}
@@ -72,6 +79,9 @@ func Release(ctx context.Context, w Where, opt ReleaseOptions, out *Output) erro
 		return err
 	}
 	defer c.Close()
+	if err := requireEdition(ctx, c, req.Edition); err != nil {
+		return err
+	}
 	for _, s := range req.Services {
 		if err := checkPublicPort(ctx, c, s.Hosts); err != nil {
 			return err

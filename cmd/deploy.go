@@ -80,6 +80,7 @@ left out has its default again. Published versions do not change.`,
 	flags.StringVar(&opt.Runtime, "runtime", "", "its `runtime`, such as python3.12 or java21 (default: python3 or java8)")
 	flags.StringVar(&opt.Description, "description", "", "a `text` to keep with it")
 	flags.StringVar(&opt.Code.Source, "working-dir", "", "the `folder` or zip to upload, or the URI of a package (default: the file's folder)")
+	flags.StringVar(&opt.Edition, "edition", "", "its `edition` (default: $YR_EDITION, or that of the code's project)")
 	codeFlags(flags, &opt.Code)
 	flags.StringVar(&opt.Image, "image", "", "run in a container of this `image`")
 	envFlags(c, &opt.Variables, "a variable of its environment")
@@ -99,7 +100,8 @@ left out has its default again. Published versions do not change.`,
 	flags.Var((*wholeSeconds)(&opt.MinUptime), "min-uptime", "how long a command with --no-port must stay up to count as started (default: 5s)")
 	flags.BoolVar(&opt.AllowServerErrors, "allow-server-errors", false, "release a web application although it answers / with a server error")
 	flags.BoolVar(&opt.NoPort, "no-port", false, "the command takes no requests; --min copies of it are kept running")
-	flags.BoolVar(&checks.strictClasses, "strict-classes", false, "refuse a folder's release if stored values may not fit its classes")
+	flags.BoolVar(&checks.strictClasses, "strict-classes", false,
+		"refuse a folder's release if stored values may not fit its classes (default: true from edition 0.5)")
 	flags.BoolVar(&checks.dryRun, "dry-run", false, "load a folder's release and print the differences, but change nothing")
 	flags.BoolVar(&watch, "watch", false, "deploy again whenever a file is saved, and show the logs")
 	flags.StringVar(&opt.Initializer, "initializer", "", "a `function` that each instance calls before its first request")

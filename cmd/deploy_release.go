@@ -42,9 +42,12 @@ func (a *app) release(c *cobra.Command, where cli.Where, given cli.DeployOptions
 	}
 	opt := cli.ReleaseOptions{
 		Folder: given.Entry, Name: given.Name, Tenant: given.Tenant, Description: given.Description,
-		DryRun: checks.dryRun, StrictClasses: checks.strictClasses, AllowServerErrors: given.AllowServerErrors,
+		DryRun: checks.dryRun, Edition: given.Edition, AllowServerErrors: given.AllowServerErrors,
 		Variables: given.Variables, Exclude: given.Code.Exclude, Hosts: given.Hosts,
 		Overrides: appspec.Options{CPU: given.CPU, Memory: given.Memory, Resources: given.Resources, Image: given.Image},
+	}
+	if c.Flags().Changed("strict-classes") {
+		opt.StrictClasses = &checks.strictClasses
 	}
 	if watch {
 		return cli.WatchRelease(c.Context(), where, opt, a.out)

@@ -89,6 +89,7 @@ func (a *app) jobSubmit() *cobra.Command {
 	flags := c.Flags()
 	flags.SetInterspersed(false) // options after the command belong to the command
 	flags.StringVar(&opt.Code.Source, "working-dir", "", "a `folder` or zip to upload and run in, or the URI of a package")
+	flags.StringVar(&opt.Edition, "edition", "", "its `edition` (default: $YR_EDITION, or that of the uploaded folder's project)")
 	codeFlags(flags, &opt.Code)
 	flags.StringVar(&opt.Image, "image", "", "run in a container of this `image`")
 	flags.Func("mount", "with --image, mount a directory of the node, as `SOURCE:TARGET[:rw]`; may be repeated", addMount(&opt.Mounts))

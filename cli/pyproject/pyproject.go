@@ -118,7 +118,8 @@ func read(folder string) (*Project, error) {
 func readApplication(folder string) (*document, error) {
 	file, doc := filepath.Join(folder, fileName), new(document)
 	err := readTOML(file, doc)
-	if errors.Is(err, os.ErrNotExist) || err == nil && doc.Tool.Yr == nil {
+	onlyEdition := len(doc.Tool.Yr) == 1 && doc.Tool.Yr[editionKey] != nil // a project of scripts
+	if errors.Is(err, os.ErrNotExist) || err == nil && (doc.Tool.Yr == nil || onlyEdition) {
 		return nil, fmt.Errorf("there is no %s that declares anything in [tool.yr]; `yr new app` writes one, and docs/applications.md describes it", file)
 	}
 	return doc, err

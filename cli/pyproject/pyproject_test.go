@@ -148,3 +148,27 @@ func TestAScriptSavedOnWindowsHasPlainLineEnds(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "a\nb", p.Manifest.Build)
 }
+
+func TestTheNearestProjectGivesTheEditionWithoutBeingAnApplication(t *testing.T) {
+	for text, want := range map[string]string{
+		"[tool.yr]\nedition = '0.5'":    "0.5",
+		"[tool.other]\nedition = '0.5'": "",
+		"this is [not TOML":             "",
+	} {
+		folder := t.TempDir()
+		require.NoError(t, os.WriteFile(filepath.Join(folder, fileName), []byte(text), 0o600))
+		found, err := Edition(filepath.Join(folder, "src", "shop"))
+		require.NoError(t, err)
+		require.Equal(t, want, string(found))
+		_, err = Name(folder)
+		require.Error(t, err, text)
+	}
+}
+
+func TestCurrentSecretsOverridesTheEdition(t *testing.T) {
+	for line, want := range map[string]bool{"": true, "current_secrets = false": false} {
+		p, err := readFiles(t, "[tool.yr]\nname = 'shop'\nedition = '0.5'\n"+line, "")
+		require.NoError(t, err)
+		require.Equal(t, want, p.Manifest.HasCurrentSecrets())
+	}
+}

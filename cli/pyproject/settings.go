@@ -32,7 +32,10 @@ func readSettings(values map[string]any) (settings, error) {
 	}
 	m := &s.manifest
 	m.Options, m.Secrets, m.ImportPaths, m.Entries = readOptions(t), t.texts("secrets"), t.texts("paths"), readEntries(t)
-	m.CurrentSecrets = t.flag("current_secrets")
+	m.Edition = readEdition(t)
+	if current := t.flag("current_secrets"); t.values["current_secrets"] != nil {
+		m.CurrentSecrets = &current
+	}
 	if version := t.text("python"); pythonVersion.MatchString(version) {
 		m.Runtime = "python" + version
 	} else if version != "" {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"yr/gateway/httpapi"
+	"yr/pkg/edition"
 	"yr/pkg/functions"
 	"yr/pkg/yr"
 )
@@ -60,6 +61,9 @@ func (h Handler) update(r *http.Request) (fields, error) {
 func (h Handler) describe(r *http.Request, b *description, f *yr.Function) error {
 	check, err := httpapi.Flag(r.URL.Query(), "check")
 	if err = errors.Join(err, b.applyTo(f)); err != nil {
+		return functions.Invalid.Errorf("%v", err)
+	}
+	if err := h.CheckEdition(f.Environment[edition.Variable]); err != nil {
 		return functions.Invalid.Errorf("%v", err)
 	}
 	if err := h.locate(r, b, f); err != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"yr/pkg/durable"
+	"yr/pkg/edition"
 	"yr/pkg/functions"
 	"yr/pkg/yr"
 	"yr/workloads/appspec"
@@ -32,8 +33,9 @@ type rollout struct {
 	restoresSecrets      bool // a rollback takes the values of its target
 	switched             bool // false in a dry run
 
-	notes      []string   // see notef
-	frontPages frontPages // of the old release, in the order of the next one's services
+	oldRules   []edition.Rule // the old defaults that the release has met
+	notes      []string       // see notef
+	frontPages frontPages     // of the old release, in the order of the next one's services
 }
 
 // Deploy makes a new release. After an error the previous release runs, unless the error says that this is unknown.
@@ -102,8 +104,8 @@ func (a *Applications) rollback(ctx context.Context, id ID, number int, by strin
 			return id.errorf(yr.ParamInvalid, "there is no such release to go back to; `yr apps history %s` lists those that are kept", id.Name)
 		}
 		r.next.RollbackOf, r.next.By = r.next.Number, by
-		if r.old.Manifest.CurrentSecrets { // otherwise open tasks would go back to values that may be revoked
-			r.next.Manifest.CurrentSecrets = true
+		if r.old.Manifest.HasCurrentSecrets() { // otherwise open tasks would go back to values that may be revoked
+			r.next.Manifest.CurrentSecrets = new(true)
 		}
 		values, err := r.store.snapshot(ctx, id.Tenant, r.next.Snapshot)
 		if err != nil {
@@ -118,7 +120,7 @@ func (a *Applications) rollback(ctx context.Context, id ID, number int, by strin
 				return fmt.Errorf("%w\n%s", err, strings.Join(r.notes, "\n"))
 			}
 		}
-		if err := r.checkClasses(ctx, false); err != nil {
+		if err := r.checkClasses(ctx, new(false)); err != nil {
 			return err
 		}
 		if err := r.switchOver(ctx); err != nil || !withSecrets {
@@ -156,6 +158,7 @@ func (a *Applications) roll(ctx context.Context, id ID, run func(context.Context
 	for _, warning := range slices.Concat(r.next.warnings(), r.classWarnings, r.warnings, r.notes) {
 		out.Warnings = append(out.Warnings, functions.WithProjectNames(redact(warning, r.newValues)))
 	}
+	out.OldRules = r.oldRules
 	return out, nil
 }
 
@@ -180,6 +183,9 @@ func (a *Applications) refuseNodes(ctx context.Context, id ID, tooOld *regexp.Re
 
 // prepare numbers the next release, and makes its secrets available to workers. given has the values of next.Given.
 func (r *rollout) prepare(ctx context.Context, given map[string]string) (err error) {
+	if err := r.opt.Member.CheckEdition(string(r.next.Manifest.Edition)); err != nil {
+		return err
+	}
 	if err := r.placeFiles(ctx); err != nil {
 		return err
 	}

@@ -53,7 +53,9 @@ func (r *release) inventory(secrets map[string]string) map[item]fields {
 		return all
 	}
 	all[item{kind: "code"}] = fields{"": m.Package}
-	all[item{kind: "environment"}] = fieldsOf(map[string]any{"python": cmp.Or(m.Python, m.Runtime), "image": m.Options.Image, "paths": m.ImportPaths})
+	all[item{kind: "environment"}] = fieldsOf(map[string]any{
+		"python": cmp.Or(m.Python, m.Runtime), "image": m.Options.Image, "paths": m.ImportPaths, "edition": m.Edition.String(),
+	})
 	for name, line := range map[string]string{"build": m.Build, "release": m.Release} {
 		if line != "" {
 			all[item{"command", name}] = fields{"": line}

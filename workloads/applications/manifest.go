@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"yr/pkg/edition"
 	"yr/pkg/images"
 	"yr/pkg/pyversion"
 	"yr/workloads/appspec"
@@ -89,6 +90,8 @@ func checkVariables(env map[string]string) error {
 		switch {
 		case !variableName.MatchString(name):
 			return fmt.Errorf("the name of a variable or secret is invalid; use letters, digits and _, and no digit first")
+		case name == edition.Variable:
+			return fmt.Errorf("yr sets the variable %s itself; leave it out, and set edition in [tool.yr]", name)
 		case reservedVariable.MatchString(name):
 			return fmt.Errorf("yr sets the variable %s itself; leave it out", name)
 		case strings.ContainsRune(value, 0):

@@ -1,14 +1,18 @@
 package applications
 
 // Keeps workers with their files: on the node of their lasting folders, or at least off the machines of pools.
+// Also keeps them off the nodes that do not know their edition.
 
 import (
+	"cmp"
 	"context"
 	"regexp"
 	"slices"
 	"strconv"
 	"time"
 
+	"yr/pkg/edition"
+	"yr/pkg/skew"
 	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
 	"yr/workloads/ownership"
@@ -29,6 +33,7 @@ type Placement struct {
 func (p Placement) Restrict(ctx context.Context, s *pool.Spec) {
 	ctx, cancel := context.WithTimeout(ctx, placementTimeout)
 	defer cancel()
+	p.avoidOlderNodes(ctx, s)
 	switch {
 	case s.Env[core.LastingNodeVariable] != "":
 		node := p.lastingNode(ctx, s)
@@ -43,6 +48,23 @@ func (p Placement) Restrict(ctx context.Context, s *pool.Spec) {
 			requireNode(s, inNoPool, able[0].ID)
 		}
 	}
+}
+
+// avoidOlderNodes excludes the nodes that would ignore a worker's edition. They have joined after its deployment.
+func (p Placement) avoidOlderNodes(ctx context.Context, s *pool.Spec) {
+	ofJob, _ := s.Options.RuntimeEnv["env_vars"].(map[string]string)
+	name := cmp.Or(s.Env[edition.Variable], ofJob[edition.Variable])
+	if name == "" || p.Member.CheckEdition(name) == nil {
+		return
+	}
+	able := []string{string(p.Member.Node)}
+	nodes, _ := p.Member.Nodes(ctx) // without the list, only this node is known to be new enough
+	for _, n := range nodes {
+		if n.ID != p.Member.Node && skew.Compare(n.Version, name) >= 0 {
+			able = append(able, string(n.ID))
+		}
+	}
+	requireNode(s, yr.LabelTest{Key: "NODE_ID", Values: able}, p.Member.Node)
 }
 
 // lastingNode returns the node of a worker's release, unless a later release has moved the application.

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"yr/pkg/edition"
 	"yr/pkg/pyversion"
 	"yr/pkg/yr"
 	"yr/workloads/appspec"
@@ -45,13 +46,16 @@ func (r *release) source(sequence int64) parts.Source {
 	if r.Snapshot != "" {
 		env[pool.SecretsVariable] = r.Snapshot
 	}
+	if m.Edition != "" {
+		env[edition.Variable] = string(m.Edition)
+	}
 	if m.Python != "" {
 		env[pyversion.Variable] = m.Python
 	}
 	return parts.Source{
 		Tenant: r.Tenant, Application: r.Name, Sequence: sequence, Package: m.Package, ImportPaths: m.ImportPaths,
 		Runtime: m.Runtime, Pip: m.Pip, Image: m.Options.Image, Env: env, Entries: m.Entries, Schedules: m.Schedules,
-		Defaults: m.WithDefaults(appspec.Options{}), CurrentSecrets: m.CurrentSecrets,
+		Defaults: m.WithDefaults(appspec.Options{}), CurrentSecrets: m.HasCurrentSecrets(),
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"yr/pkg/edition"
 	"yr/pkg/yr"
 	"yr/workloads/parts"
 	"yr/workloads/tasks"
@@ -22,7 +23,7 @@ var versionWithoutUpgrades = regexp.MustCompile(`^v?0\.3\.`)
 
 // checkUpgrades refuses upgrade_on_restart and current_secrets until all nodes know these options.
 func (r *rollout) checkUpgrades(ctx context.Context) error {
-	if r.next.Manifest.CurrentSecrets {
+	if r.next.Manifest.HasCurrentSecrets() {
 		return r.refuseNodes(ctx, r.id, versionWithoutUpgrades, "current_secrets needs 0.4.0")
 	}
 	if !slices.ContainsFunc(r.next.Parts.Tasks, func(t parts.Task) bool { return t.Policy.UpgradeOnRestart }) {
@@ -32,7 +33,8 @@ func (r *rollout) checkUpgrades(ctx context.Context) error {
 }
 
 // checkClasses warns of the changes of classes that stored values may not survive. With strict, it fails instead.
-func (r *rollout) checkClasses(ctx context.Context, strict bool) error {
+// If strict is nil, the edition decides.
+func (r *rollout) checkClasses(ctx context.Context, strict *bool) error {
 	r.next.Parts.Renamed = r.old.Parts.Renamed
 	if r.old.Parts.IsEmpty() || r.next.Parts.IsEmpty() {
 		return nil
@@ -54,8 +56,17 @@ func (r *rollout) checkClasses(ctx context.Context, strict bool) error {
 	if stored, err := r.count(ctx); err == nil && stored.Tasks+stored.Actors == 0 {
 		return nil
 	}
-	const advice = "stored tasks and actors may have values that do not fit; see \"Changing classes\" in docs/releases.md"
-	if strict {
+	advice := "stored tasks and actors may have values that do not fit; see \"Changing classes\" in docs/releases.md"
+	refuses := r.next.Manifest.Edition.Has(edition.StrictClasses)
+	switch {
+	case strict != nil:
+		refuses = *strict
+	case refuses:
+		advice += ", or release anyway with --strict-classes=false"
+	default:
+		advice += r.meetOldRule(edition.StrictClasses)
+	}
+	if refuses {
 		return r.id.errorf(yr.ParamInvalid, "%s\nNothing was released, because %s", strings.Join(changes, "\n"), advice)
 	}
 	r.classWarnings = slices.Concat(changes, []string{advice})
@@ -75,15 +86,25 @@ func (r *rollout) classesOf(ctx context.Context, of *release) parts.Classes {
 func (r *rollout) outdatedSecrets(remaining *tasks.Remaining) []string {
 	var names []string
 	for name, value := range r.newValues {
-		if old, ok := r.oldValues[name]; ok && (old != value || r.old.Manifest.CurrentSecrets) {
+		if old, ok := r.oldValues[name]; ok && (old != value || r.old.Manifest.HasCurrentSecrets()) {
 			names = append(names, name)
 		}
 	}
-	if r.next.Manifest.CurrentSecrets || len(names) == 0 || len(remaining.Tasks) == 0 {
+	if r.next.Manifest.HasCurrentSecrets() || len(names) == 0 || len(remaining.Tasks) == 0 {
 		return nil
 	}
-	return []string{"open tasks of other releases use their own release's value of " + strings.Join(sortedSet(names), ", ") +
-		"; before you revoke an old value, move them, or deploy with `current_secrets = true` in [tool.yr]"}
+	warning := "open tasks of other releases use their own release's value of " + strings.Join(sortedSet(names), ", ") +
+		"; before you revoke an old value, move them, or deploy with `current_secrets = true` in [tool.yr]"
+	if r.next.Manifest.CurrentSecrets == nil {
+		warning += r.meetOldRule(edition.CurrentSecrets)
+	}
+	return []string{warning}
+}
+
+// meetOldRule records that an old default has caused a warning, and returns the end of that warning.
+func (r *rollout) meetOldRule(rule edition.Rule) string {
+	r.oldRules = append(r.oldRules, rule)
+	return ". " + rule.Advice()
 }
 
 // remaining reports a failure in its result, because the release or view that asks for it is still valid.

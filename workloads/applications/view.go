@@ -77,7 +77,7 @@ func (a *Applications) view(r *release, state string) appspec.View {
 	m := &r.Manifest
 	v := appspec.ReleaseView{
 		Number: r.Number, Created: r.Created, By: r.By, Description: r.Description, RollbackOf: r.RollbackOf,
-		Package: m.Package, Image: m.Options.Image, Lasting: m.Lasting, LastingNode: r.Node,
+		Package: m.Package, Image: m.Options.Image, Lasting: m.Lasting, LastingNode: r.Node, Edition: m.Edition,
 		Variables: sortedSet(slices.Collect(maps.Keys(m.Options.Env))), Secrets: sortedSet(slices.Concat(m.Secrets, r.Given)),
 		Services: []appspec.ServiceView{}, Tasks: []string{}, Schedules: []appspec.ScheduleView{}, Actors: []string{},
 	}
@@ -97,7 +97,7 @@ func (a *Applications) view(r *release, state string) appspec.View {
 	for _, actor := range r.Parts.Actors {
 		v.Actors = append(v.Actors, actor.Name)
 	}
-	return appspec.View{Name: r.Name, Tenant: r.Tenant, State: state, Release: v}
+	return appspec.View{Name: r.Name, Tenant: r.Tenant, State: state, Release: v, Edition: m.Edition}
 }
 
 // sortedSet never returns nil, which JSON would show as null.

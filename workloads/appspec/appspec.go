@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"time"
 
+	"yr/pkg/edition"
 	"yr/pkg/yr"
 )
 
@@ -49,7 +50,8 @@ type Request struct {
 	Variables   map[string]string `json:"variables,omitempty"`
 	Description string            `json:"description,omitempty"`
 	// StrictClasses refuses the release if stored values may not fit its classes. Otherwise that is a warning.
-	StrictClasses bool `json:"strict_classes,omitempty"`
+	// If it is nil, the edition decides.
+	StrictClasses *bool `json:"strict_classes,omitempty"`
 	// AllowServerErrors releases a web application that fails at /, although the running release does not.
 	AllowServerErrors bool `json:"allow_server_errors,omitempty"`
 	// UsesAppData says that a Python file of the package names $YR_APP_DATA.
@@ -67,7 +69,8 @@ type Outcome struct {
 	Changes     []Difference `json:"changes"`
 	Warnings    []string     `json:"warnings"`
 
-	PreviousPackage string `json:"-"` // empty for a first release
+	OldRules        []edition.Rule `json:"-"` // the old defaults that Warnings tell of
+	PreviousPackage string         `json:"-"` // empty for a first release
 }
 
 // Difference is something that a release adds, changes or removes.

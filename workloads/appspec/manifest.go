@@ -5,11 +5,15 @@ import (
 	"slices"
 	"strings"
 
+	"yr/pkg/edition"
 	"yr/pkg/yr"
 )
 
 // Manifest declares a release.
 type Manifest struct {
+	// Edition chooses the defaults of the release and of all its workers and commands.
+	Edition edition.Edition `json:"edition,omitempty"`
+
 	Package string `json:"package"` // the URI of the upload
 	// DataDigest identifies the upload's files other than Python modules. If it is empty, they count as changed.
 	DataDigest  string   `json:"data_digest,omitempty"`
@@ -25,7 +29,8 @@ type Manifest struct {
 	Options Options  `json:"options,omitzero"`  // the image and variables of all parts, and their default resources
 	Secrets []string `json:"secrets,omitempty"` // names
 	// CurrentSecrets gives the values of this release's secrets to the tasks of earlier releases too.
-	CurrentSecrets bool `json:"current_secrets,omitempty"`
+	// If it is nil, the edition decides.
+	CurrentSecrets *bool `json:"current_secrets,omitempty"`
 
 	// Lasting are the paths in the project whose files outlive releases. LastingNode has them; if empty, yr chooses.
 	Lasting     []string `json:"lasting,omitempty"`
@@ -43,6 +48,14 @@ type Service struct {
 	Hosts    []string   `json:"hosts,omitempty"`
 	Settings yr.Service `json:"settings,omitzero"`
 	Options  Options    `json:"options,omitzero"`
+}
+
+// HasCurrentSecrets returns CurrentSecrets, or the edition's default.
+func (m *Manifest) HasCurrentSecrets() bool {
+	if m.CurrentSecrets != nil {
+		return *m.CurrentSecrets
+	}
+	return m.Edition.Has(edition.CurrentSecrets)
 }
 
 // HasCommands reports whether the release has a build or a release command.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"yr/pkg/edition"
 	"yr/pkg/yr"
 	"yr/workloads/tasks"
 )
@@ -24,6 +25,8 @@ type View struct {
 	Tenant  yr.Tenant   `json:"tenant"`
 	State   string      `json:"state"`
 	Release ReleaseView `json:"release"`
+
+	Edition edition.Edition `json:"edition,omitempty"` // of the current release
 
 	Problems []string `json:"problems,omitempty"` // why it is degraded
 
@@ -51,6 +54,8 @@ type ReleaseView struct {
 	RollbackOf  int       `json:"rollback_of,omitempty"` // the release that this one copies
 	Package     string    `json:"package"`
 	Image       string    `json:"image,omitempty"`
+
+	Edition edition.Edition `json:"edition,omitempty"` // empty if the release names none
 
 	Lasting     []string `json:"lasting,omitempty"`
 	LastingNode yr.Node  `json:"lasting_node,omitempty"`

@@ -17,6 +17,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"yr/pkg/durable"
+	"yr/pkg/edition"
 	"yr/pkg/images"
 	"yr/pkg/packages"
 	"yr/pkg/retry"
@@ -106,6 +107,9 @@ func (js *Jobs) Submit(ctx context.Context, s core.Submission) (core.SubmissionV
 
 func (js *Jobs) admit(ctx context.Context, s *core.Submission) error {
 	if err := check(s); err != nil {
+		return err
+	}
+	if err := js.opt.CheckEdition(s.Env[edition.Variable]); err != nil {
 		return err
 	}
 	if active := js.owned.Load(); active >= MaxActive {

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"yr/pkg/durable"
+	"yr/pkg/edition"
 	"yr/pkg/retry"
 	"yr/pkg/yr"
 	"yr/workloads/internal/rpc"
@@ -43,6 +44,18 @@ type Options struct {
 	Records  durable.Store
 	Nodes    func(context.Context) ([]yr.NodeView, error)
 	LeaseTTL time.Duration // defaults to LeaseTTL
+
+	// Require fails if a member is older than the release that a feature came with. It may be nil.
+	Require func(feature, release string) error
+}
+
+// CheckEdition refuses an edition that is unknown, or that some node would ignore.
+func (o *Options) CheckEdition(name string) error {
+	e, err := edition.Parse(name)
+	if err != nil || o.Require == nil || !edition.Oldest.Before(e) {
+		return err
+	}
+	return o.Require("edition "+name, name)
 }
 
 // Member holds a daemon's lease and drain state, and acquires keys for it.

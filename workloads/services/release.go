@@ -215,3 +215,6 @@ func (rev *revision) startTrialInstance(ctx context.Context, timeout time.Durati
 	})
 	return h, spec, err
 }
+
+// CheckEdition refuses an edition that is unknown, or that some node would ignore.
+func (s *Services) CheckEdition(name string) error { return s.opt.Member.CheckEdition(name) }
