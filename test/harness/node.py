@@ -153,7 +153,8 @@ class Node:
 
     def run(self, *argv: object, env: Mapping[str, str] | None = None, **options: Any) -> str:
         """Runs a command with the node's variables and those of `env`. The options are those of the function `run`."""
-        return run(*argv, env={**self.env, **(env or {})}, **{"cwd": self.cwd, **options})
+        edition = {"YR_EDITION": os.environ.get("YR_EDITION", "")}  # that of the running test
+        return run(*argv, env={**edition, **self.env, **(env or {})}, **{"cwd": self.cwd, **options})
 
     def yr(self, *args: object, **options: Any) -> str:
         """Runs a command of yr on this node."""

@@ -11,12 +11,14 @@ import tempfile
 
 import pytest
 from node import Node, until
+from yr import _edition
 
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory):
     """One with room for four workers, and this process as its program."""
     with Node(tmp_path_factory.mktemp("yr"), YR_PYTHON=sys.executable).start(cpu=2000) as node, node.driver():
+        _edition.choose("")  # the tasks that a test declares follow its mark `edition`
         yield node
 
 

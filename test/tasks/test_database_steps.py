@@ -38,7 +38,7 @@ def execute(handle, sql):
     return handle.execute(sqlalchemy.text(sql) if "sqlalchemy" in type(handle).__module__ else sql)
 
 
-@yr.task(strict=True)
+@yr.task
 async def deposit(kind, url, sql=INSERT):
     """Returns the attempt whose transaction has committed."""
     declare = tasks.transaction(functools.partial(database, kind, url))

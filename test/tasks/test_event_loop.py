@@ -20,12 +20,12 @@ from yr._tasks import attempt, sequencer
 pytestmark = pytest.mark.usefixtures("node")
 
 
-@yr.task(strict=True, concurrency=1)
+@yr.task(concurrency=1)
 async def alone(body, *args):
     return await body(*args)
 
 
-@yr.task(strict=True, worker_concurrency=20, crashes=1)
+@yr.task(worker_concurrency=20, crashes=1)
 async def shared(body, *args):
     return await body(*args)
 
@@ -208,7 +208,7 @@ def test_an_async_undo_runs_on_the_workers_loop(task, tmp_path):
     async def refund(_):
         (tmp_path / "refund").write_text(str(of_worker("loop", asyncio.get_running_loop) is asyncio.get_running_loop()))
 
-    @yr.step(undo=refund)
+    @yr.step(undo=refund, undo_interrupted=True)
     async def charge():
         of_worker("loop", asyncio.get_running_loop)
 

@@ -9,7 +9,7 @@ from node import TIMEOUT, until
 from yr import tasks, testing
 
 
-@yr.task(strict=True)
+@yr.task
 def batch(label, size=2, held=False, fails=False):
     for _ in range(size):
         request = tasks.receive("item")

@@ -7,6 +7,8 @@ import yr
 import yr.testing
 from yr import tasks
 
+pytestmark = pytest.mark.edition("0.4")  # later editions have no steps without undo_interrupted
+
 
 @pytest.fixture(params=["simulator", "node"], autouse=True)
 def controller(request):

@@ -13,7 +13,7 @@ from node import TIMEOUT, until
 from test_rules import Ledger, asleep, ended
 from yr import actors, tasks
 
-PROJECT = '[tool.yr]\nname = "{}"\nmodules = ["shop"]\nsecrets = ["KEY"]\ncurrent_secrets = true\ncpu = 300\n'
+PROJECT = '[tool.yr]\nname = "{}"\nmodules = ["shop"]\nsecrets = ["KEY"]\nedition = "0.5"\ncpu = 300\n'
 SHOP = """
 import asyncio, dataclasses, enum, os, pydantic, yr
 from pathlib import Path
@@ -53,7 +53,7 @@ def charge(ledger, cart, earlier, fault):
         raise ConnectionError("the answer is lost")
     return total
 
-@yr.task(strict=True, retries=20, crashes=20, backoff=0.001, max_backoff=0.002)
+@yr.task(retries=20, crashes=20, backoff=0.001, max_backoff=0.002)
 def order(folder, name, faults):
     ledger, earlier = Ledger(Path(folder)), []
     for at, fault in enumerate(faults):
@@ -118,7 +118,7 @@ class Shop:
         head = ("Tier = enum.Enum('Tier', 'BASIC GOLD')\n" if FIELDS[2] in fields else "") + self.head
         text = source.format(ledger=inspect.getsource(Ledger), head=head, fields="; ".join(sorted(fields)))
         (self.code / "shop.py").write_text(text)
-        return self.node.yr("deploy", self.code, *options, status=status)
+        return self.node.yr("deploy", self.code, *options, env={"YR_EDITION": ""}, status=status)
 
     def apps(self, verb, *options, status=0):
         return self.node.yr("apps", verb, self.name, *options, status=status)
@@ -149,7 +149,7 @@ def test_each_charge_has_happened_once_or_was_undone_once(node, tmp_path, seed):
         until(lambda event=event: all(rests(run, event) for run in runs.values()))
         shop.rotate_key()
         history.append(history[-2] if at == rollback_at else history[-1] ^ {chance.choice(FIELDS)})
-        said = shop.apps("rollback") if at == rollback_at else shop.deploy(history[-1], "--strict-classes")
+        said = shop.apps("rollback") if at == rollback_at else shop.deploy(history[-1])
         assert sum(int(line.split()[0]) for line in said.splitlines() if " of order on release " in line) == len(runs)
         if chance.random() < 0.5:
             assert shop.apps("move").count("has moved") == len(runs)
@@ -177,8 +177,8 @@ def test_other_changes_are_named_and_each_task_that_stays_has_its_reason(node, t
         asleep(run)
 
     change, source = "field size was int, and is str", SHOP.replace("def order", "def purchase")
-    assert f"class shop:Cart: {change}" in shop.deploy(["size: str = ''"], "--strict-classes", status=1)
-    assert "3 of hold on release 1" in shop.deploy(["size: str = ''"], source=source)
+    assert f"class shop:Cart: {change}" in shop.deploy(["size: str = ''"], status=1)
+    assert "3 of hold on release 1" in shop.deploy(["size: str = ''"], "--strict-classes=false", source=source)
     for more in True, False:
         inbox.send("more", more)
     assert inbox.result(TIMEOUT) == ["1", "2"]
@@ -196,7 +196,8 @@ def test_other_changes_are_named_and_each_task_that_stays_has_its_reason(node, t
 def test_earlier_tasks_get_changed_secrets_only_with_the_option(node, tmp_path):
     shop = Shop(node, tmp_path, "keys", HEADS[1])
     settings = shop.code / "pyproject.toml"
-    settings.write_text(PROJECT.format(shop.name).replace("current_secrets = true", ""))
+    without_edition = PROJECT.format(shop.name).replace('edition = "0.5"', "")
+    settings.write_text(without_edition)
     shop.deploy([])
     runs = [shop.start("read_key") for _ in range(3)]
     for run in runs:
@@ -208,10 +209,10 @@ def test_earlier_tasks_get_changed_secrets_only_with_the_option(node, tmp_path):
 
     shop.rotate_key()
     (warning,) = json.loads(shop.deploy([], "-o", "json"))["warnings"]
-    assert "own release's value of KEY" in warning
+    assert "own release's value of KEY" in warning and "rule current-secrets" in warning
     assert key_of_next_run() == "key0"
 
-    settings.write_text(PROJECT.format(shop.name))
+    settings.write_text(without_edition + "current_secrets = true")
     assert json.loads(shop.deploy([], "-o", "json"))["warnings"] == []
     assert key_of_next_run() == "key1"
 
@@ -237,7 +238,7 @@ import dataclasses, pydantic, sys, yr
     cents: int = 0
     #tags: list = field(default_factory=list)
 
-@yr.task(strict=True)
+@yr.task
 def pack(given):
     built = yr.step(lambda cart: cart)(Cart(cents=2))
     yr.tasks.wait_for("go")

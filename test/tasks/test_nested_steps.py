@@ -61,7 +61,7 @@ def refund(_, book, cents):
     note(book, "refund", tasks.undone_step_key())
 
 
-@yr.step(undo=refund)
+@yr.step(undo=refund, undo_interrupted=True)
 def charge(book, cents):
     note(book, "charge", tasks.step_key())
     return cents
@@ -71,10 +71,10 @@ def call(body, *args):
     return body(*args)
 
 
-nested = yr.task(name="nested", strict=True, nested_steps=True, backoff=0.001)(call)
+nested = yr.task(name="nested", strict=True, backoff=0.001)(call)
 
 
-@yr.task(strict=True, nested_steps=True, worker_concurrency=4)
+@yr.task(strict=True, worker_concurrency=4)
 async def shared(body, *args):
     return await body(*args)
 
@@ -120,7 +120,7 @@ def test_a_retry_repeats_only_the_nested_steps_that_were_undone(book):
 
 
 def test_a_reopened_step_is_replayed_with_the_time_of_the_retry(book):
-    @yr.step(undo=print)
+    @yr.step(undo=print, undo_interrupted=True)
     def clock():
         return int(time.time() * 1000)
 
@@ -306,16 +306,18 @@ def test_a_transaction_refuses_a_step_whose_undo_it_would_lose(book):
     assert not read(book, "charge")
 
 
+@pytest.mark.edition("0.4")
 def test_without_the_option_a_strict_task_stops_before_the_harm(book):
     strict = yr.task(name="strict", strict=True)(call)
     fails(strict.start(yr.step(call), charge, book, 1), "NestedStep: charge .* undo")
     fails(strict.start(yr.step(lambda: (mail(book), mail(book)))), "NestedStep: mail .* same step_key")
     fails(strict.start(yr.step(lambda: tasks.wait_for("go"))), "nested_steps=True")
     assert (len(read(book, "charge")), len(read(book, "mail"))) == (0, 1)
-    assert strict.start(yr.step(undo=print)(call), charge, book, 1).result(TIMEOUT) == 1
+    assert strict.start(yr.step(undo=print, undo_interrupted=True)(call), charge, book, 1).result(TIMEOUT) == 1
 
 
 @pytest.mark.parametrize("options", [{"retries": 3}, {"timeout": 60}, {"no_retry": KeyError}], ids=str)
+@pytest.mark.edition("0.4")
 def test_a_strict_task_is_told_which_option_an_inner_step_loses(options):
     @yr.step(**options)
     async def awaited():
@@ -329,6 +331,7 @@ def test_a_strict_task_is_told_which_option_an_inner_step_loses(options):
 
 
 @pytest.mark.parametrize(("option", "mails", "warnings"), [(True, 1, 0), (None, 2, 1), (False, 2, 0)])
+@pytest.mark.edition("0.4")
 def test_a_finished_inner_step_is_never_repeated_unless_the_user_knows(book, option, mails, warnings):
     @yr.step(retries=3, backoff=0.001)
     def fails_once():
@@ -341,6 +344,7 @@ def test_a_finished_inner_step_is_never_repeated_unless_the_user_knows(book, opt
 
 
 @pytest.mark.parametrize(("option", "warnings"), [(None, {"NestedStep"}), (False, set())])
+@pytest.mark.edition("0.4")
 def test_without_the_option_other_tasks_keep_their_keys(book, option, warnings):
     outer = yr.step(lambda: charge(book, 1) and charge(book, 2) and tasks.step_key())
     run = yr.task(nested_steps=option)(call).start(outer)
@@ -349,6 +353,7 @@ def test_without_the_option_other_tasks_keep_their_keys(book, option, warnings):
 
 
 @pytest.mark.parametrize("controller", ["node"], indirect=True)
+@pytest.mark.edition("0.4")
 def test_a_move_never_repeats_an_inner_step_with_another_key(book):
     def release(**options):
         task = yr.task(name="moving", strict=True, **options)(call)

@@ -25,7 +25,7 @@ yr() {{
     esac
 }}
 {commands}"""
-    return node.run("sh", "-ec", script, "sh", folder, YR, node.prefix)
+    return node.run("sh", "-ec", script, "sh", folder, YR, node.prefix, env={"YR_EDITION": ""})
 
 
 @pytest.fixture(scope="module")

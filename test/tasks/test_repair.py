@@ -32,14 +32,16 @@ def asleep(run):
     return run
 
 
+@pytest.mark.edition("0.4")
 def test_a_warning_is_in_the_status_the_log_and_the_command_and_strict_makes_it_a_failure(node, monkeypatch):
     def body():
         os.urandom(1)
         return tasks.wait_for("go")
 
-    run = asleep(host.start(body))
+    task = yr.task(body)
+    run = asleep(task.start())
     monkeypatch.setenv("YR_STRICT", "1")
-    strict = asleep(host.start(body))
+    strict = asleep(task.start())
     for one in (run, strict):
         one.send("left over", {"n": 1})
         one.send("go", "on its way")
@@ -54,7 +56,7 @@ def test_a_warning_is_in_the_status_the_log_and_the_command_and_strict_makes_it_
 
 
 def test_undo_steps_run_after_a_failure_and_a_cancellation_and_a_retry_repeats_the_steps(tmp_path):
-    book = yr.step(undo=lambda line, path, _: append(path, f"un{line}"))(append)
+    book = yr.step(undo=lambda line, path, _: append(path, f"un{line}"), undo_interrupted=False)(append)
 
     def body(path):
         book(path, "a")
@@ -139,7 +141,7 @@ def test_tasks_move_to_corrected_code_only_if_their_journals_replay(node, tmp_pa
 def test_a_task_gets_the_variables_that_it_names_and_a_read_of_another_is_reported(monkeypatch):
     monkeypatch.setenv("SHOP_DATABASE", "production")
     monkeypatch.setenv("SHOP_REGION", "north")
-    run = yr.task(name="settings", env=["SHOP_DATABASE"])(
+    run = yr.task(name="settings", strict=False, env=["SHOP_DATABASE"])(
         lambda: [os.getenv(f"SHOP_{n}") for n in ("DATABASE", "REGION")]
     ).start()
     assert run.result(TIMEOUT) == ["production", None]

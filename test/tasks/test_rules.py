@@ -86,7 +86,7 @@ def refund(result, ledger, name, fault=""):
         raise ConnectionError("the answer is lost")
 
 
-@yr.step(undo=refund)
+@yr.step(undo=refund, undo_interrupted=True)
 def charge(ledger, name, fault=""):
     if fault == "declined" or (fault == "crashes, then declined" and ledger.lines("fault")):
         raise tasks.Fatal("declined")
@@ -108,7 +108,7 @@ async def charge_slowly(ledger, name):
     return name
 
 
-@yr.step(undo=refund, timeout=0.2)
+@yr.step(undo=refund, undo_interrupted=True, timeout=0.2)
 def time_out(ledger, name):
     while True:
         pass
@@ -123,15 +123,17 @@ async def fail_after(ledger, name):
 
 
 async def beside_a_failure(ledger, name):
-    await asyncio.gather(yr.step(undo=refund)(charge_slowly)(ledger, name), fail_after(ledger, name))
+    await asyncio.gather(
+        yr.step(undo=refund, undo_interrupted=True)(charge_slowly)(ledger, name), fail_after(ledger, name)
+    )
 
 
-@yr.task(strict=True, backoff=0.001, max_backoff=0.002)
+@yr.task(backoff=0.001, max_backoff=0.002)
 def once(body, *args):
     return body(*args)
 
 
-@yr.task(strict=True, retries=20, crashes=40, backoff=0.001, max_backoff=0.002)
+@yr.task(retries=20, crashes=40, backoff=0.001, max_backoff=0.002)
 def retried(body, *args):
     return body(*args)
 
@@ -295,7 +297,7 @@ def test_requests_inside_a_step_and_its_undo_take_effect_once(ledger):
             crash()
 
     def body():
-        yr.step(undo=lambda *_: send(100))(send)(1)
+        yr.step(undo=lambda *_: send(100), undo_interrupted=False)(send)(1)
         raise tasks.Fatal("no courier")
 
     actors.register(Till)
@@ -361,7 +363,7 @@ async def charge_around_a_wait(ledger, charges):
     await asyncio.gather(*(asyncio.to_thread(charge, ledger, *one) for one in charges[1:]))
 
 
-@yr.step(undo=lambda result, _, *args: refund(result, *args))
+@yr.step(undo=lambda result, _, *args: refund(result, *args), undo_interrupted=True)
 def charge_at(when, ledger, name, fault):
     return charge.__wrapped__(ledger, name, fault)
 
@@ -425,7 +427,7 @@ async def interpret(ledger, program):
         raise tasks.Fatal("rejected")
 
 
-NESTED = {"strict": True, "nested_steps": True, "crashes": 40, "backoff": 0.001, "max_backoff": 0.002, "memory": 512}
+NESTED = {"crashes": 40, "backoff": 0.001, "max_backoff": 0.002, "memory": 512}
 nested_once = yr.task(name="nested_once", **NESTED)(lambda body, *args: body(*args))
 nested_retried = yr.task(name="nested_retried", retries=20, **NESTED)(lambda body, *args: body(*args))
 

@@ -33,7 +33,7 @@ def spell(word, marker, fault):
         tasks.emit(letter)
 
 
-@yr.task(strict=True)
+@yr.task
 def speller(word, marker, fault="error"):
     tasks.emit("begin")
     spell(word, marker, fault)
@@ -41,7 +41,7 @@ def speller(word, marker, fault="error"):
     tasks.emit("end")
 
 
-@yr.task(strict=True)
+@yr.task
 async def adder(total):
     while (request := await tasks.receive("add")).value is not None:
         total += request.value

@@ -76,7 +76,7 @@ def test_a_moved_task_says_that_its_undo_is_outdated():
     def version(number):
         @yr.task(name="moving")
         def moving():
-            yr.step(undo=lambda *_: None)(abs)(1)
+            yr.step(undo=lambda *_: None, undo_interrupted=False)(abs)(1)
             tasks.wait_for("go")
             raise tasks.Fatal(f"version {number}")
 
