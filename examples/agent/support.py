@@ -24,7 +24,7 @@ async def refund(order: int) -> str:
     return f"Order {order} is refunded."
 
 
-@yr.task(retries=3, strict=True, nested_steps=True, memory=512)
+@yr.task(retries=3, memory=512)
 async def chat(history: list) -> None:
     message = await yr.tasks.wait_for("message")
     yr.tasks.emit({"type": "message", "text": message})

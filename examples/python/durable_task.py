@@ -21,7 +21,7 @@ def pack(box):
     print(f"packed {box} of 3")
 
 
-@yr.task(retries=3, strict=True)
+@yr.task(retries=3)
 def ship(order):
     receipt = pay()
     yr.tasks.progress(receipt)
@@ -30,7 +30,7 @@ def ship(order):
     return f"order {order}: {receipt}, sent in attempt {yr.tasks.current().number}"
 
 
-yr.init()
+yr.init(edition="0.5")
 run = ship.options(key="order 7").start(7)
 if "--leave" in sys.argv:
     print(run.id, next(run.progress(), "has ended"))

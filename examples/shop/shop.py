@@ -84,7 +84,7 @@ def ship(item: str, pieces: int) -> None:
     Courier.named("post").ship.options(key=yr.tasks.step_key())(item, pieces)
 
 
-@yr.task(retries=5, strict=True)
+@yr.task(retries=5)
 def order(customer: str, item: str, pieces: int) -> str:
     """Each step changes its actor once, whatever crashes. If the order is cancelled or fails, its steps are undone."""
     cents = pieces * PRICE

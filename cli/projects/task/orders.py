@@ -14,8 +14,7 @@ def charge(order: int) -> str:
     return f"receipt {order}"
 
 
-# strict stops at code that may not replay correctly, and nested_steps lets a step call other steps.
-@yr.task(retries=3, strict=True, nested_steps=True)
+@yr.task(retries=3)
 def ship(order: int) -> str:
     """Charges for an order, and waits up to three days for its approval. The wait needs no worker."""
     receipt = charge(order)

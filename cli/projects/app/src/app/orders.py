@@ -34,7 +34,7 @@ def charge(amount: int) -> str:
     return f"charged {amount} {CURRENCY}"
 
 
-@yr.task(retries=3, strict=True, nested_steps=True)
+@yr.task(retries=3)
 def order(amount: int) -> str:
     """Charges for an order, and counts it once."""
     receipt = charge(amount)
@@ -42,7 +42,7 @@ def order(amount: int) -> str:
     return receipt
 
 
-@yr.task(cron="0 6 * * *", strict=True, nested_steps=True)
+@yr.task(cron="0 6 * * *")
 def report() -> str:
     """Runs every day at 06:00 UTC."""
     return f"revenue: {Revenue.named('all').total()} {CURRENCY}"
