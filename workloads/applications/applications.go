@@ -10,6 +10,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"yr/pkg/edition"
 	"yr/pkg/functions"
 	"yr/pkg/packages"
 	"yr/pkg/retry"
@@ -75,6 +76,8 @@ type Options struct {
 	Workers  *pool.Workers   // run commands
 	Packages *packages.Store // stores the results of builds
 	Log      zerolog.Logger
+
+	ReportOldRule func(edition.Encounter) // is told of the old defaults that releases meet; may be nil
 
 	FrontendURL, PublicURL string // of this node, for the URLs of services
 }

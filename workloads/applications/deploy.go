@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"yr/pkg/durable"
-	"yr/pkg/edition"
 	"yr/pkg/functions"
 	"yr/pkg/yr"
 	"yr/workloads/appspec"
@@ -33,9 +32,8 @@ type rollout struct {
 	restoresSecrets      bool // a rollback takes the values of its target
 	switched             bool // false in a dry run
 
-	oldRules   []edition.Rule // the old defaults that the release has met
-	notes      []string       // see notef
-	frontPages frontPages     // of the old release, in the order of the next one's services
+	notes      []string   // see notef
+	frontPages frontPages // of the old release, in the order of the next one's services
 }
 
 // Deploy makes a new release. After an error the previous release runs, unless the error says that this is unknown.
@@ -158,7 +156,6 @@ func (a *Applications) roll(ctx context.Context, id ID, run func(context.Context
 	for _, warning := range slices.Concat(r.next.warnings(), r.classWarnings, r.warnings, r.notes) {
 		out.Warnings = append(out.Warnings, functions.WithProjectNames(redact(warning, r.newValues)))
 	}
-	out.OldRules = r.oldRules
 	return out, nil
 }
 

@@ -103,7 +103,9 @@ func (r *rollout) outdatedSecrets(remaining *tasks.Remaining) []string {
 
 // meetOldRule records that an old default has caused a warning, and returns the end of that warning.
 func (r *rollout) meetOldRule(rule edition.Rule) string {
-	r.oldRules = append(r.oldRules, rule)
+	if report := r.opt.ReportOldRule; report != nil {
+		report(edition.Encounter{Tenant: r.id.Tenant, Application: r.id.Name, Rule: rule})
+	}
 	return ". " + rule.Advice()
 }
 

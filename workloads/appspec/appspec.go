@@ -6,7 +6,6 @@ import (
 	"regexp"
 	"time"
 
-	"yr/pkg/edition"
 	"yr/pkg/yr"
 )
 
@@ -69,8 +68,7 @@ type Outcome struct {
 	Changes     []Difference `json:"changes"`
 	Warnings    []string     `json:"warnings"`
 
-	OldRules        []edition.Rule `json:"-"` // the old defaults that Warnings tell of
-	PreviousPackage string         `json:"-"` // empty for a first release
+	PreviousPackage string `json:"-"` // empty for a first release
 }
 
 // Difference is something that a release adds, changes or removes.
