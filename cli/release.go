@@ -16,6 +16,7 @@ import (
 	"yr/cli/pyproject"
 	"yr/gateway/client"
 	"yr/gateway/client/apps"
+	"yr/pkg/edition"
 	"yr/pkg/packages"
 	"yr/pkg/yr"
 	"yr/workloads/appspec"
@@ -81,6 +82,9 @@ func Release(ctx context.Context, w Where, opt ReleaseOptions, out *Output) erro
 	defer c.Close()
 	if err := requireEdition(ctx, c, req.Edition); err != nil {
 		return err
+	}
+	if req.Edition == edition.Oldest && requireEdition(ctx, c, edition.Newest) != nil {
+		req.Edition = "" // the same defaults, without the field that a node of 0.4.0 refuses
 	}
 	for _, s := range req.Services {
 		if err := checkPublicPort(ctx, c, s.Hosts); err != nil {
