@@ -52,6 +52,7 @@ def test_a_delegate_repeats_nothing_and_sleeps_for_its_approval(simulator, crash
     assert [item.value["type"] for item in run.stream()] == ["approval", "decision"]
 
 
+@pytest.mark.edition("0.4")
 def test_the_tools_of_a_delegate_have_their_own_keys_or_are_stopped():
     async def flight() -> None:
         keys.append(tasks.step_key())

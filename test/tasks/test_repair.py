@@ -38,10 +38,10 @@ def test_a_warning_is_in_the_status_the_log_and_the_command_and_strict_makes_it_
         os.urandom(1)
         return tasks.wait_for("go")
 
-    task = yr.task(body)
-    run = asleep(task.start())
+    task = yr.task(name="warned")(lambda function: function())
+    run = asleep(task.start(body))
     monkeypatch.setenv("YR_STRICT", "1")
-    strict = asleep(task.start())
+    strict = asleep(task.start(body))
     for one in (run, strict):
         one.send("left over", {"n": 1})
         one.send("go", "on its way")
