@@ -7,9 +7,6 @@
 package master
 
 import (
-	"fmt"
-	"strconv"
-	"strings"
 	"time"
 
 	"yr/pkg/yr"
@@ -123,52 +120,6 @@ type Drain struct {
 	Draining bool
 	Until    time.Time // until when whoever asked will wait, by this node's clock; zero: not known
 	End      bool      // end what still runs, or move what can be recovered: nobody waits any more
-}
-
-// Compatible reports whether two versions of yr work in one cluster: their major
-// numbers are equal and their minor ones at most one apart. The error has code
-// VersionMismatch.
-func Compatible(leader, node string) error {
-	a, err := parseVersion(leader)
-	if err != nil {
-		return err
-	}
-	b, err := parseVersion(node)
-	if err != nil {
-		return err
-	}
-	if d := a.minor - b.minor; a.major != b.major || d < -1 || d > 1 {
-		return yr.E("join", yr.VersionMismatch,
-			"the cluster runs yr %s and this node %s; they may be one minor version apart, install %d.%d here", leader, node, a.major, a.minor)
-	}
-	return nil
-}
-
-// KnowsUnreachable reports whether a version of yr tells unreachable nodes from dead ones. While the cluster has a member
-// that does not, a silent node is declared dead at once.
-func KnowsUnreachable(version string) bool {
-	v, err := parseVersion(version)
-	return err == nil && (v.major > 0 || v.minor >= 4)
-}
-
-type version struct{ major, minor int }
-
-func parseVersion(s string) (v version, err error) {
-	parts := strings.SplitN(strings.TrimPrefix(s, "v"), ".", 3)
-	if len(parts) < 2 {
-		return v, badVersion(s)
-	}
-	if v.major, err = strconv.Atoi(parts[0]); err != nil {
-		return v, badVersion(s)
-	}
-	if v.minor, err = strconv.Atoi(parts[1]); err != nil {
-		return v, badVersion(s)
-	}
-	return v, nil
-}
-
-func badVersion(s string) error {
-	return yr.E("join", yr.VersionMismatch, "%s is not a version of yr", fmt.Sprintf("%.40q", s))
 }
 
 // CloneError refuses a node whose data directory is a copy of that of a running node.

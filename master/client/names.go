@@ -31,13 +31,6 @@ func (n Names) Claim(ctx context.Context, tenant yr.Tenant, namespace, name stri
 // Replace binds a name to another record if it is still bound to old.
 func (n Names) Replace(ctx context.Context, tenant yr.Tenant, namespace, name string, old, record []byte) (bool, error) {
 	answer, asked, err := n.claim(ctx, &masterpb.ClaimRequest{Name: nameOf(tenant, namespace, name), Record: record, Instead: old})
-	if err == nil && bytes.Equal(answer.GetExisting(), old) { // the leader is of version 0.1, which replaces nothing
-		if err := n.Drop(ctx, tenant, namespace, name, old); err != nil {
-			return false, err
-		}
-		_, claimed, err := n.Claim(ctx, tenant, namespace, name, record)
-		return claimed, err
-	}
 	if err != nil || answer.GetClaimed() || asked == 1 {
 		return answer.GetClaimed(), err
 	}

@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"yr/master/masterpb"
 	"yr/pkg/yr"
@@ -15,14 +13,11 @@ import (
 // maxPoolStatus is enough for the machines of several pools of the largest size.
 const maxPoolStatus = 64 << 20
 
-// Pools returns the unmet demand and the node pools. A leader of an older release knows neither.
+// Pools returns the unmet demand and the node pools.
 func (c *Client) Pools(ctx context.Context) (yr.PoolStatus, error) {
 	var response *masterpb.PoolsResponse
 	err := c.ask(ctx, func(ctx context.Context, leader masterpb.MasterClient) (err error) {
 		response, err = leader.Pools(ctx, &masterpb.PoolsRequest{}, grpc.MaxCallRecvMsgSize(maxPoolStatus))
-		if status.Code(err) == codes.Unimplemented {
-			return nil
-		}
 		return err
 	})
 	pools := yr.PoolStatus{Demand: []yr.DemandView{}, Pools: []yr.PoolView{}}
@@ -38,13 +33,8 @@ func (c *Client) ChangePool(ctx context.Context, change yr.PoolChange) error {
 	if err != nil {
 		return yr.Wrap("change the pool", yr.ParamInvalid, err)
 	}
-	var response *masterpb.PoolsResponse
-	err = c.ask(ctx, func(ctx context.Context, leader masterpb.MasterClient) (err error) {
-		response, err = leader.Pools(ctx, &masterpb.PoolsRequest{Change: encoded})
+	return c.ask(ctx, func(ctx context.Context, leader masterpb.MasterClient) error {
+		_, err := leader.Pools(ctx, &masterpb.PoolsRequest{Change: encoded})
 		return err
 	})
-	if err == nil && !response.GetChanged() {
-		return yr.E("change the pool", yr.VersionMismatch, "the leader is older than version 0.4; upgrade the masters first")
-	}
-	return err
 }

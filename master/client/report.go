@@ -67,6 +67,9 @@ func (c *Client) join(ctx context.Context) error {
 func (c *Client) register(ctx context.Context) (asked time.Time, err error) {
 	var answer *masterpb.RegisterResponse
 	err = c.leaders.ask(ctx, func(ctx context.Context, leader masterpb.MasterClient) (err error) {
+		if err := c.checkMembers(ctx, leader); err != nil {
+			return err
+		}
 		machine := c.options.Machine
 		machine.Tag = c.Tag()
 		machine.Blank = machine.Blank && c.Incarnation() == 0

@@ -3,6 +3,9 @@ package client
 // What this node knows of the versions in its cluster.
 
 import (
+	"context"
+
+	"yr/master/internal/codec"
 	"yr/master/masterpb"
 	"yr/pkg/skew"
 	"yr/pkg/yr"
@@ -36,4 +39,31 @@ func (c *Client) oldestIn(answer *masterpb.ReportResponse) skew.Member {
 		return skew.Member{Node: yr.Node(address), Version: unreportedVersion}
 	}
 	return skew.Member{Node: yr.Node(answer.GetOldestNode()), Version: answer.GetOldestVersion()}
+}
+
+// checkMembers fails if a member's version is too far from this node's, and the leader would not notice.
+// A leader of version 0.4 compares a joining node only with itself.
+func (c *Client) checkMembers(ctx context.Context, leader masterpb.MasterClient) error {
+	self := skew.Member{Node: c.options.Machine.ID, Version: c.options.Machine.Version}
+	request := &masterpb.NodesRequest{Limit: 1}
+	for {
+		page, err := leader.Nodes(ctx, request)
+		if err != nil || page.GetChecksMembers() {
+			return err
+		}
+		for _, n := range page.GetNodes() {
+			other := skew.Member{Node: yr.Node(n.GetMachine().GetId()), Version: n.GetMachine().GetVersion()}
+			request = &masterpb.NodesRequest{After: string(other.Node)}
+			isSelf := other.Node == self.Node || n.GetMachine().GetIdentity() == c.options.Machine.Identity
+			if isSelf || yr.NodeStateNamed(n.GetState()).HasEnded() {
+				continue
+			}
+			if err := skew.Compatible(other, self); err != nil {
+				return codec.Status(err) // as a refusal by the leader, which is not retried
+			}
+		}
+		if !page.GetMore() {
+			return nil
+		}
+	}
 }

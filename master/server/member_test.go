@@ -24,8 +24,8 @@ func TestRefusals(t *testing.T) {
 		text   string
 	}{
 		{"another daemon with a live node's id", func(o *client.Options) { o.Machine.Identity = "another" }, yr.AlreadyRunning, `node "a" is already in this cluster (a:22773`},
-		{"two versions ahead", func(o *client.Options) { o.Machine.Version = "0.7.0" }, yr.VersionMismatch, "the cluster runs yr 0.5.0 and this node 0.7.0"},
-		{"two versions behind", func(o *client.Options) { o.Machine.Version = "0.3.9" }, yr.VersionMismatch, "install 0.5"},
+		{"two versions ahead", func(o *client.Options) { o.Machine.Version = "0.7.0" }, yr.VersionMismatch, "runs yr 0.5.0 and node a runs 0.7.0"},
+		{"two versions behind", func(o *client.Options) { o.Machine.Version = "0.3.9" }, yr.VersionMismatch, "upgrade a first"},
 		{"another major version", func(o *client.Options) { o.Machine.Version = "1.5.0" }, yr.VersionMismatch, ""},
 		{"no master", func(o *client.Options) { o.Masters = []string{"x1", "x2"} }, yr.InitConnection, "x1: connection refused, x2: connection refused"},
 		{"no address", func(o *client.Options) { o.Masters = nil }, yr.InitConnection, "no address of a master is configured"},
@@ -86,15 +86,6 @@ func TestANodeWaitsForALeaderUntilItsJoinTimeout(t *testing.T) {
 			require.NoError(t, n.Close(t.Context()))
 		})
 	}
-}
-
-func TestOneVersionApartWorksTogether(t *testing.T) {
-	inWorld(t, 1, func(t *testing.T, w *world) {
-		for _, version := range []string{"0.4.0", "0.6.3"} {
-			n := w.join(yr.Node("of "+version), func(o *client.Options) { o.Machine.Version = version })
-			require.Equal(t, uint64(1), n.Incarnation())
-		}
-	})
 }
 
 func TestNameOfADeadNodeMayBeTakenByAnother(t *testing.T) {

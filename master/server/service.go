@@ -82,7 +82,7 @@ func (s *Server) Register(ctx context.Context, q *masterpb.RegisterRequest) (*ma
 		if err != nil {
 			return nil, err
 		}
-		if err := master.Compatible(s.options.Version, machine.Version); err != nil {
+		if err := s.checkVersion(machine); err != nil {
 			return nil, err
 		}
 		if err := s.refuseClone(ctx, machine); err != nil {
@@ -95,6 +95,9 @@ func (s *Server) Register(ctx context.Context, q *masterpb.RegisterRequest) (*ma
 			return nil, err
 		}
 		record, err := s.write(ctx, r, func(ctx context.Context) (cluster.NodeRecord, error) {
+			if err := s.checkVersion(machine); err != nil { // another node may have joined meanwhile
+				return cluster.NodeRecord{}, err
+			}
 			return s.register(ctx, machine, q.GetIncarnation())
 		})
 		if err != nil {
@@ -111,6 +114,12 @@ func (s *Server) Register(ctx context.Context, q *masterpb.RegisterRequest) (*ma
 			Tag: yr.Tag(record.Tag).String(), Incarnation: record.Incarnation, First: s.encode(r, answer),
 		}, nil
 	})
+}
+
+func (s *Server) checkVersion(m master.Machine) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.table.CheckVersion(m)
 }
 
 // refuseClone fails if another running node has the machine's identity. A node that has only moved is not kept waiting.
@@ -291,7 +300,7 @@ func (s *Server) Nodes(ctx context.Context, q *masterpb.NodesRequest) (*masterpb
 		s.mu.Lock()
 		page, more := s.table.List(time.Now(), r.board.Load().slots, yr.Node(q.GetAfter()), int(q.GetLimit()))
 		s.mu.Unlock()
-		answer := &masterpb.NodesResponse{More: more}
+		answer := &masterpb.NodesResponse{More: more, ChecksMembers: true}
 		for _, e := range page {
 			e.Load.Demand = nil // it could make a page too large
 			answer.Nodes = append(answer.Nodes, &masterpb.NodeState{

@@ -83,20 +83,14 @@ func (s *Server) GiveUp(ctx context.Context, q *masterpb.GiveUpRequest) (*master
 }
 
 // admitBesideSilent prepares the registration of a machine while nodes are silent. A node whose name the machine takes
-// with a new data directory is dead. A machine of version 0.3 would misread the slot map, and is refused.
+// with a new data directory is dead.
 func (s *Server) admitBesideSilent(ctx context.Context, r *reign, m master.Machine) error {
 	s.mu.Lock()
 	silent := s.table.Silent()
 	s.mu.Unlock()
 	for _, n := range silent {
-		switch {
-		case n.ID == m.ID && n.Identity != m.Identity:
-			if err := s.giveUp(ctx, r, n.ID, "a new node has taken its name"); err != nil {
-				return err
-			}
-		case n.Unreachable && !master.KnowsUnreachable(m.Version):
-			return yr.E("join", yr.VersionMismatch,
-				"yr %s cannot join while node %q is unreachable; install %s here, or wait for that node", m.Version, n.ID, s.options.Version)
+		if n.ID == m.ID && n.Identity != m.Identity {
+			return s.giveUp(ctx, r, n.ID, "a new node has taken its name")
 		}
 	}
 	return nil

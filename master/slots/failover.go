@@ -53,7 +53,7 @@ func (s *step) failOver(slot int) {
 	homeHadOpened := sync == yr.SlotInSync || sync == yr.SlotRestoring
 	switch {
 	case home == yr.NoNode, isUnchanged:
-	case ofHome == restarted && ofReplica == same && homeHadOpened && s.knowUnreachable:
+	case ofHome == restarted && ofReplica == same && homeHadOpened:
 		s.line(slot, home, replica, yr.SlotRestoring)
 	case replicaIsComplete && ofReplica > ofHome:
 		s.line(slot, replica, s.ifReachable(home), yr.SlotCopying)

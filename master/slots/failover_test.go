@@ -28,6 +28,7 @@ func TestOutagesGiveNoSlotUp(t *testing.T) {
 		h.join(ids...)
 		h.settle()
 		for range 30 {
+			h.confirm()
 			before := h.m
 			for range random.IntN(4) {
 				h.toggleReachable(ids[random.IntN(len(ids))])

@@ -77,7 +77,7 @@ func (p *Planner) keepFallback(s *step, slot int) {
 // fallBack returns a slot to its fallback if its only holder is dead, or is unreachable while the fallback is not.
 func (p *Planner) fallBack(s *step, slot int) {
 	isOffline := s.Offline(slot)
-	if !p.NodesConfirm || s.Home[slot] != yr.NoNode && !isOffline {
+	if s.Home[slot] != yr.NoNode && !isOffline {
 		return
 	}
 	f := p.Fallbacks[slot]
@@ -89,7 +89,7 @@ func (p *Planner) fallBack(s *step, slot int) {
 // fallbackIn returns the fallback, if any, that a slot has in the next map.
 func (p *Planner) fallbackIn(last, next *yr.SlotMap, slot int) Fallback {
 	hasOneCopy := next.Home[slot] != yr.NoNode && next.SecondCopy(slot) == yr.NoNode
-	if last == nil || !p.NodesConfirm || !hasOneCopy || next.Born[slot] != last.Born[slot] {
+	if last == nil || !hasOneCopy || next.Born[slot] != last.Born[slot] {
 		return Fallback{}
 	}
 	dropped := last.SecondCopy(slot)

@@ -95,6 +95,7 @@ func (k *keepers) follow(t *rapid.T) {
 	if !k.step() {
 		return
 	}
+	k.confirm()
 	seats := k.seats()
 	for slot := range k.m.Home {
 		home, replica := seats(k.m.Home[slot]), seats(k.m.Replica[slot])

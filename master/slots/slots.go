@@ -33,13 +33,8 @@ type Report struct {
 // Planner makes maps. The zero value is ready to use. Each call of Next must be given the
 // latest map that the planner has made.
 type Planner struct {
-	// NoStandby is set while the cluster has a node of version 0.1, which would not keep a standby up to date.
-	NoStandby bool
 	// Blank has the nodes whose present incarnation began with empty memory.
 	Blank map[yr.Node]bool
-	// NodesConfirm is false while the cluster has a node before version 0.3, which acts on maps without confirming them
-	// (see MustConfirm). No slot has a fallback then.
-	NodesConfirm bool
 	// Fallbacks belong to the latest map. Next updates them.
 	Fallbacks Fallbacks
 
@@ -52,7 +47,7 @@ type Planner struct {
 // are all nodes that have not been declared dead. changed is false if the next map
 // says nothing new.
 func (p *Planner) Next(m *yr.SlotMap, version uint64, living []yr.SlotNode, reports []Report) (next *yr.SlotMap, changed bool) {
-	s := &step{SlotMap: begin(m), noStandby: p.NoStandby, knowUnreachable: yr.KnowUnreachable(living)}
+	s := &step{SlotMap: begin(m)}
 	s.Version = version
 	for _, r := range s.current(reports) {
 		s.hear(r)
@@ -102,9 +97,7 @@ type step struct {
 	left    int    // slots that may be set in motion yet
 	changed bool
 
-	noStandby       bool
-	knowUnreachable bool           // see yr.KnowUnreachable
-	stalled         [yr.Slots]bool // the home asks for another replica
+	stalled [yr.Slots]bool // the home asks for another replica
 }
 
 // current returns the last report about each slot, of those that its home has made since the slot last changed.
@@ -127,7 +120,7 @@ func (s *step) hear(r Report) {
 	switch {
 	case r.InSync:
 		s.line(slot, s.Home[slot], s.Replica[slot], yr.SlotInSync)
-	case !r.Stalled || s.noStandby || s.SecondCopy(slot) == yr.NoNode:
+	case !r.Stalled || s.SecondCopy(slot) == yr.NoNode:
 		s.line(slot, s.Home[slot], s.Replica[slot], yr.SlotCopying)
 	case s.Sync[slot] == yr.SlotCopying:
 		s.cancelCopy(slot)
@@ -169,7 +162,7 @@ func (s *step) seat(living []yr.SlotNode, blank map[yr.Node]bool) {
 	for _, n := range living {
 		i, known := places[n.ID]
 		if !known {
-			if n.Incarnation > 1 && s.knowUnreachable { // a node that skips maps may not have seen it leave
+			if n.Incarnation > 1 { // a node that skips maps may not have seen it leave
 				n.Returned = s.Version
 			}
 			fresh = append(fresh, n)
@@ -249,7 +242,7 @@ func (s *step) move(slot int, home, replica uint16) {
 		if s.left > 0 {
 			s.left--
 			s.line(slot, now, to, yr.SlotCopying)
-			if to != yr.NoNode && !s.noStandby {
+			if to != yr.NoNode {
 				s.SetStandby(slot, next)
 			}
 		}

@@ -59,6 +59,13 @@ func (h *history) step() bool {
 	return changed
 }
 
+// confirm has every node confirm the map, as it must before it acts on it.
+func (h *history) confirm() {
+	for _, n := range h.living {
+		h.Fallbacks.Confirm(h.m, n.ID, h.m.Version)
+	}
+}
+
 // sync has every home report that its replica has everything.
 func (h *history) sync() {
 	for slot, home := range h.m.Home {
@@ -194,6 +201,7 @@ func TestAHomeThatGoesOnAloneLeavesNoHeir(t *testing.T) {
 	require.Equal(t, yr.SlotCopying, h.m.Sync[slot])
 	h.reports = []slots.Report{late}
 	require.False(t, h.step(), "what was said before the slot changed counts no more")
+	h.confirm()
 	h.die("a")
 	h.step()
 	require.Equal(t, h.m.Version, h.m.Born[slot])
@@ -317,22 +325,10 @@ func TestAHomeMayDieWhileANewReplicaIsFilled(t *testing.T) {
 	require.True(t, born == h.m.Born, "a slot began from nothing")
 }
 
-func TestNodesOfTheFirstVersionGetNoStandby(t *testing.T) {
-	h := &history{t: t}
-	h.NoStandby = true
-	h.join("a", "b", "c")
-	h.settle()
-	h.join("d")
-	require.True(t, h.step())
-	for slot := range yr.Slots {
-		require.Nil(t, h.m.At(h.m.Standby(slot)))
-	}
-}
-
 // The slots of a restarted node go to their other node, which is already dead. Some of them were on their way to a new node.
 func TestARestartedNodeKeepsItsCopyWhileSlotsMoveToANewNode(t *testing.T) {
 	for maps := range 4 {
-		h := &history{t: t, Planner: slots.Planner{NodesConfirm: true}}
+		h := &history{t: t}
 		h.join("a", "b")
 		h.settle()
 		born := h.m.Born
@@ -353,7 +349,7 @@ func TestARestartedNodeKeepsItsCopyWhileSlotsMoveToANewNode(t *testing.T) {
 }
 
 func TestASlotDoesNotReturnToANodeThatHasLostItsMemory(t *testing.T) {
-	h := &history{t: t, Planner: slots.Planner{NodesConfirm: true}}
+	h := &history{t: t}
 	h.join("a", "b")
 	h.settle()
 	born := h.m.Born

@@ -95,9 +95,7 @@ func (t *Table) Members() []yr.SlotNode {
 		if ids := n.Labels[HostID]; len(ids) > 0 {
 			m.HostID = ids[0]
 		}
-		if m.Outages = n.Outages; master.KnowsUnreachable(n.Version) {
-			m.Timeouts = n.timeouts
-		}
+		m.Outages, m.Timeouts = n.Outages, n.timeouts
 		switch {
 		case n.Unreachable:
 			m.State = yr.NodeUnreachable
@@ -114,16 +112,6 @@ func (t *Table) Members() []yr.SlotNode {
 	}
 	slices.SortFunc(members, func(a, b yr.SlotNode) int { return strings.Compare(string(a.ID), string(b.ID)) })
 	return members
-}
-
-// HasVersion reports whether a member runs a minor version, such as "0.1".
-func (t *Table) HasVersion(minor string) bool {
-	for _, n := range t.nodes {
-		if n.Life().IsMember() && strings.HasPrefix(strings.TrimPrefix(n.Version, "v"), minor+".") {
-			return true
-		}
-	}
-	return false
 }
 
 // Addresses are where up to limit living nodes are reached, others each time.
@@ -155,7 +143,7 @@ func (t *Table) Record(id yr.Node) (cluster.NodeRecord, bool) {
 }
 
 // Drained reports whether a node is dead, or has reported since its drain began that it has no drain blockers.
-// It checks the key slots again, because a node's map may be stale and nodes up to 0.1.0 do not count slots.
+// It checks the key slots again, because a node's map may be stale.
 func (t *Table) Drained(id yr.Node, m *yr.SlotMap) bool {
 	n := t.nodes[id]
 	return (n == nil || !n.Life().IsMember() || n.drain.empty) && slots.Released(m, id)

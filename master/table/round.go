@@ -19,9 +19,8 @@ type Round struct {
 	confirmed map[yr.Node]uint64 // the version of the newest map that each node has confirmed
 
 	// CloseRound copies these from the table, so that Plan needs no lock. See slots.Planner.
-	members                 []yr.SlotNode
-	blank                   map[yr.Node]bool
-	noStandby, nodesConfirm bool
+	members []yr.SlotNode
+	blank   map[yr.Node]bool
 
 	previous *yr.SlotMap // the map on which the confirmations took effect
 }
@@ -48,8 +47,6 @@ func (t *Table) Confirm(r *Round, node yr.Node, incarnation, version uint64) err
 // CloseRound gives a round the present members. Later reports and confirmations belong to the next round.
 func (t *Table) CloseRound(r *Round) {
 	r.members, r.blank = t.Members(), make(map[yr.Node]bool)
-	r.noStandby = t.HasVersion("0.1")
-	r.nodesConfirm = !r.noStandby && !t.HasVersion("0.2")
 	for _, member := range r.members {
 		if t.nodes[member.ID].Blank {
 			r.blank[member.ID] = true
@@ -62,7 +59,7 @@ func (r *Round) Members() int { return len(r.members) }
 
 // Plan returns the map that follows last, which may be nil. changed is false if that map says nothing new.
 func (r *Round) Plan(p *slots.Planner, last *yr.SlotMap, minVersion uint64) (next *yr.SlotMap, changed bool) {
-	p.Blank, p.NoStandby, p.NodesConfirm = r.blank, r.noStandby, r.nodesConfirm
+	p.Blank = r.blank
 	r.previous = last
 	for node, version := range r.confirmed {
 		p.Fallbacks.Confirm(last, node, version)

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"yr/master"
 	"yr/pkg/cluster"
 	"yr/pkg/yr"
 )
@@ -56,11 +55,9 @@ func (t *Table) Expire(now time.Time) (overdue []Overdue) {
 	if t.suspectsItself = len(silent) > max(len(t.live), 1); t.suspectsItself {
 		t.suspectedAt = now
 	}
-	hasOneVerdict := len(silent) > 0 && t.hasMemberWithOneVerdict()
 	for _, n := range silent {
 		timedOut := !now.Before(t.deadAt(n))
-		cannotBeUnreachable := hasOneVerdict && !n.Unreachable // a member of 0.3 would misread that state
-		dead := timedOut || cannotBeUnreachable || t.isReplaced(n)
+		dead := timedOut || t.isIncompatible(n) || t.isReplaced(n)
 		if dead || !n.Unreachable {
 			overdue = append(overdue, Overdue{n.ID, n.Incarnation, now.Sub(n.heard), dead, n.Revision})
 		}
@@ -94,15 +91,6 @@ func (t *Table) isReplaced(silent *node) bool {
 	return slices.ContainsFunc(t.live, func(n *node) bool {
 		return !n.spoke.IsZero() && (n.Address == silent.Address || n.Identity == silent.Identity)
 	})
-}
-
-func (t *Table) hasMemberWithOneVerdict() bool {
-	for _, n := range t.nodes {
-		if n.Life().IsMember() && !master.KnowsUnreachable(n.Version) {
-			return true
-		}
-	}
-	return false
 }
 
 // deadAt returns when a silent node is declared dead. The time in which the fault may have been the leader's does not count.

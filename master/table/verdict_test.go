@@ -6,13 +6,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"yr/master"
 	"yr/master/table"
+	"yr/pkg/skew"
 	"yr/pkg/yr"
 )
 
 func withNodes(t *testing.T, ids ...yr.Node) *world {
 	w := newWorld(t)
-	w.version = "0.4.0"
+	w.version = "0.5.0"
 	for _, id := range ids {
 		w.join(id)
 	}
@@ -117,11 +119,13 @@ func TestANodeIsDeadWhenAnotherHasItsAddress(t *testing.T) {
 	w.requireStates("ready", "lost", "ready")
 }
 
-func TestBesideANodeOfVersion03ASilentNodeIsDeadAtOnce(t *testing.T) {
+func TestRecordsOfAnIncompatibleReleaseHoldNothingUp(t *testing.T) {
 	w := withNodes(t, "a", "b")
+	w.Leader = skew.Member{Node: "a", Version: "0.5.0"}
 	w.version = "0.3.0"
-	w.join("c")
-	require.False(t, yr.KnowUnreachable(w.Members()))
-	w.lead(5, "a", "c")
-	w.requireStates("ready", "lost", "ready")
+	w.join("c") // before the whole cluster was stopped
+	require.NoError(t, w.CheckVersion(master.Machine{ID: "d", Identity: "new", Version: "0.5.0"}))
+	require.Equal(t, w.Leader, w.Oldest())
+	w.lead(5, "a")
+	w.requireStates("ready", "unreachable", "lost")
 }

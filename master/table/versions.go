@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"slices"
 
+	"yr/master"
 	"yr/pkg/skew"
 )
 
@@ -20,6 +21,23 @@ func (t *Table) Oldest() skew.Member {
 		t.oldest = &oldest
 	}
 	return *t.oldest
+}
+
+// CheckVersion fails if a machine's version is too far from that of the leader or of any other member.
+func (t *Table) CheckVersion(m master.Machine) error {
+	joining := skew.Member{Node: m.ID, Version: m.Version}
+	if err := skew.Compatible(t.Leader, joining); err != nil {
+		return err
+	}
+	for _, n := range t.otherVersions() {
+		if n.ID == m.ID || n.Identity == m.Identity {
+			continue
+		}
+		if err := skew.Compatible(n.member(), joining); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // otherVersions returns the members that may be running another minor version than the leader, the oldest first.

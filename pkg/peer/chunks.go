@@ -119,16 +119,3 @@ func (t *transfer) receiveChunks(sock *socket) error {
 	}
 	return nil
 }
-
-// confirmedByRepetition is for a complete transfer from a node without checksums. Nodes up to 0.2.0 can reuse the memory
-// of a large answer while it is being read, so such an answer counts only when it has arrived twice with equal bytes.
-// If it returns false, the transfer is ready to start again.
-func (t *transfer) confirmedByRepetition() bool {
-	hash := xxh3.Hash(t.buf[:t.length])
-	if slices.Contains(t.earlier, hash) {
-		return true
-	}
-	t.earlier = append(t.earlier, hash)
-	t.done = 0
-	return false
-}

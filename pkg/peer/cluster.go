@@ -1,12 +1,12 @@
 package peer
 
-import "yr/pkg/yr"
+import (
+	"yr/pkg/skew"
+	"yr/pkg/yr"
+)
 
 // Both ends of a handshake name their cluster, because the token cannot tell a cluster from a restored copy of it.
-// A node that names none is accepted: it is new, or it runs a release without cluster IDs.
-
-// clusterVersion is the first version of the protocol in which nodes name their cluster.
-const clusterVersion = 2
+// A node that names none is accepted, because it is new.
 
 // SetCluster changes this node's cluster ID, and closes the connections that nodes of other clusters have made.
 func (p *Peers) SetCluster(id yr.ClusterID) {
@@ -23,21 +23,16 @@ func (p *Peers) Cluster() yr.ClusterID {
 	return p.cluster
 }
 
-// versions returns the protocol versions that this node accepts. A restored cluster refuses nodes that cannot name
-// their cluster, since they may belong to the original.
-func (p *Peers) versions(own yr.ClusterID) speaks {
-	v := p.speaks
-	if own.Restored() {
-		v.oldest = max(v.oldest, clusterVersion)
-	}
-	return v
-}
-
-// checkCluster refuses a node of another cluster, or with another setting for the isolation of tenants. mu is held.
+// checkCluster refuses a node of another cluster, of an incompatible version, or with another setting for the
+// isolation of tenants. mu is held.
 func (p *Peers) checkCluster(other identity) error {
+	if skew.TooFarApart(p.opt.Version, other.software) { // it may be a member that an earlier leader has admitted
+		own := skew.Member{Node: p.opt.Node, Version: p.opt.Version}
+		return refuse(refusedVersion, "%s", tellable(skew.Compatible(own, skew.Member{Node: other.node, Version: other.software})))
+	}
 	if other.isolates != p.opt.IsolateTenants { // released nodes would retry after a reason that they do not know
 		return refuse(refusedVersion, "values.containers.isolate_tenants is %t on node %q and %t on node %q, so tenants' code could run outside of "+
-			"containers; give all nodes the same value, and upgrade nodes that lack the setting", p.opt.IsolateTenants, p.opt.Node, other.isolates, other.node)
+			"containers; give all nodes the same value", p.opt.IsolateTenants, p.opt.Node, other.isolates, other.node)
 	}
 	if p.cluster == "" || other.cluster == "" || other.cluster == p.cluster {
 		return nil

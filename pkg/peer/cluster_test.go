@@ -23,9 +23,8 @@ func TestOnlyNodesOfOneClusterConnect(t *testing.T) {
 		{name: "both isolate tenants", isolating: 2},
 		{name: "only one isolates tenants", isolating: 1, err: ErrVersion},
 		{name: "a new node", a: restored},
-		{name: "a rolling upgrade", a: "one", released: true},
 		{name: "a restored cluster and its original", a: restored, b: "one", err: ErrOtherCluster},
-		{name: "an original of a released version", a: restored, released: true, err: ErrVersion},
+		{name: "an original that cannot name its cluster", a: restored, released: true, err: ErrVersion},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			a, b := prepare(t, "a"), prepare(t, "b")

@@ -82,15 +82,6 @@ func TestADamagedStreamIsAnError(t *testing.T) {
 	require.Empty(t, got)
 }
 
-func TestLinksWorkWithANodeWithoutChecksums(t *testing.T) {
-	a, b := start(t, "a"), startOlder(t, "b")
-	ab, ba := join(a, b)
-	say(ab, "there")
-	say(ba, "back")
-	b.expect("a", "there")
-	a.expect("b", "back")
-}
-
 func TestTheEndOfABlockDoesNotWaitForAPing(t *testing.T) {
 	x := newProxy(t, "")
 	a, b := prepare(t, "a"), prepare(t, "b", via(x))

@@ -21,10 +21,10 @@ import "time"
 const Preamble = "YRP1"
 
 // The versions of the protocol between nodes that this build speaks. A build
-// speaks its own and the one before it, so nodes one version apart work together.
+// speaks its own and that of the release before it, so nodes one version apart work together.
 const (
 	Version       = 2
-	OldestVersion = 1
+	OldestVersion = 2
 )
 
 // The stated limits.

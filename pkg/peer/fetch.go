@@ -35,7 +35,7 @@ const (
 	answerReferral = 2 // the text is a node's name
 )
 
-// A Referral is a Source's answer that another node is to be asked. Nodes of early 0.1.0 do not understand it.
+// A Referral is a Source's answer that another node is to be asked.
 type Referral struct{ Node yr.Node }
 
 func (r Referral) Error() string { return "ask node " + string(r.Node) }
@@ -46,9 +46,6 @@ const readWorth = 1 << 20
 
 // fetchAttempts is how many connections in a row may bring nothing.
 const fetchAttempts = 4
-
-// maxRepetitions is how many different answers to one request a node without checksums may send.
-const maxRepetitions = 8
 
 // Fetch asks node, at address, for the bytes that request means to its Source, and
 // reads them into the slice that room returns for their length. They arrive whole
@@ -72,13 +69,6 @@ func (p *Peers) Fetch(ctx context.Context, node yr.Node, address string, request
 		before := t.done
 		var again bool
 		again, err = po.once(ctx, t)
-		if err == nil && t.unverified && !t.confirmedByRepetition() {
-			if len(t.earlier) < maxRepetitions {
-				continue
-			}
-			err = errors.New("the node sends different bytes each time; upgrade it")
-			break
-		}
 		if err == nil || t.final {
 			return t.done, err
 		}
@@ -138,9 +128,6 @@ type transfer struct {
 	buf    []byte
 	done   int64
 	final  bool // its error is the answer, no fault of the connection
-
-	unverified bool     // some bytes came from a node up to 0.2.0, by sendfile and without a checksum
-	earlier    []uint64 // the hashes of such answers
 }
 
 // run asks for the rest on a connection. clean says that the connection can be used
@@ -177,7 +164,6 @@ func (t *transfer) run(ctx context.Context, sock *socket) (clean bool, err error
 		var n int
 		n, err = t.receive(sock, t.buf[t.done:t.length])
 		t.done += int64(n)
-		t.unverified = t.p.checksums && t.length > inlineMost
 	}
 	if err != nil {
 		return false, err

@@ -125,7 +125,7 @@ func (p *Peers) greet(conn net.Conn, own identity, protocol string, expect yr.No
 		return nil, err
 	}
 	own.cluster = p.Cluster()
-	ours := p.versions(own.cluster)
+	ours := p.speaks
 	hello := message{kind: kindHello, oldest: ours.oldest, newest: ours.newest, protocol: protocol, expect: expect, isolates: p.opt.IsolateTenants}
 	hello.checksums = p.checksums && !own.noChecksums
 	own.fill(&hello)
@@ -227,7 +227,7 @@ func (p *Peers) examine(conn net.Conn) (*message, *transcript, error) {
 		p.turnAway(conn, err)
 		return nil, nil, err
 	}
-	ours, theirs := p.versions(p.Cluster()), speaks{hello.oldest, hello.newest}
+	ours, theirs := p.speaks, speaks{hello.oldest, hello.newest}
 	version := ours.common(theirs)
 	if version == 0 {
 		err := refuse(refusedVersion, "node %q (yr %s) speaks versions %d to %d of the protocol between nodes, node %q (yr %s) speaks %d to %d; upgrade the older one, one version at a time",

@@ -40,6 +40,10 @@ func TestRefusalsAreTyped(t *testing.T) {
 	}{
 		{name: "another token", dials: []option{token("other")}, err: ErrToken, code: yr.Unauthorized, text: `does not accept the token of node "guest"`},
 		{name: "a later version", speak: speaks{Version + 1, Version + 2}, err: ErrVersion, code: yr.VersionMismatch, text: "speaks versions 3 to 4"},
+		{
+			name: "a release two versions later", dials: []option{func(s *setup) { s.Version = "0.3.0" }},
+			err: ErrVersion, code: yr.VersionMismatch, text: "upgrade host first",
+		},
 		{name: "the same node id", self: "host", err: ErrSameNode, code: yr.AlreadyRunning, text: "values.node_id"},
 		{name: "TLS to a node without", dials: []option{withTLS(secure)}, err: ErrTLS, code: yr.InitConnection},
 		{name: "no TLS to a node with", hosts: []option{withTLS(secure)}, err: ErrTLS, code: yr.InitConnection, text: "speaks TLS only"},

@@ -4,13 +4,10 @@ import (
 	"bytes"
 	"io"
 	"os"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"yr/pkg/yr"
 )
 
 // reusedMemory is a Source with one object, whose memory is overwritten as soon as the object is released.
@@ -32,30 +29,6 @@ func (m *reusedMemory) Open([]byte) (*os.File, int64, int64, func(), error) {
 	}
 	_, err := m.file.WriteAt(m.object, 0)
 	return m.file, 0, int64(len(m.object)), release, err
-}
-
-// startOlder runs a node that knows no checksums, like those up to 0.2.0.
-func startOlder(t testing.TB, id yr.Node, opts ...option) *node {
-	n := prepare(t, id, opts...)
-	n.checksums = false
-	n.open()
-	return n
-}
-
-func TestASlowReaderOfAnOlderVersionGetsTheObjectAfterItsMemoryIsReused(t *testing.T) {
-	memory := newReusedMemory(t, noise(1, inlineMost+4096)) // fits into the socket's buffers
-	reader, sender := startOlder(t, "a"), start(t, "b", source(memory))
-	sock, _, err := reader.dial(t.Context(), sender.address, protocolBulk, "b", reader.own(0))
-	require.NoError(t, err)
-	defer sock.drop()
-	_, err = sock.Write(make([]byte, requestHeader))
-	require.NoError(t, err)
-
-	<-memory.released
-	response := make([]byte, answerHeader+len(memory.object))
-	_, err = io.ReadFull(sock, response)
-	require.NoError(t, err)
-	require.True(t, bytes.Equal(memory.object, response[answerHeader:]), "the reader got bytes of the memory's next user")
 }
 
 func TestAnObjectIsHeldUntilTheReaderAcknowledgesIt(t *testing.T) {
@@ -89,34 +62,6 @@ func TestAReaderThatTheSenderHasGivenUpFetchesAgain(t *testing.T) {
 	})
 	require.NoError(t, err)
 	require.True(t, bytes.Equal(memory.object, got))
-}
-
-// changingSource gives each request the next of its versions, as an older node does that reuses memory too early.
-type changingSource struct {
-	file     *os.File
-	versions []int64 // the offset of the bytes for each request
-	requests atomic.Int32
-}
-
-// Open implements Source.
-func (s *changingSource) Open([]byte) (*os.File, int64, int64, func(), error) {
-	return s.file, s.versions[int(s.requests.Add(1)-1)%len(s.versions)], 2 * inlineMost, nil, nil
-}
-
-func TestALargeAnswerOfAnOlderNodeCountsWhenItHasArrivedTwice(t *testing.T) {
-	content := noise(1, 3*inlineMost)
-	read := func(versions ...int64) ([]byte, error) {
-		s := &changingSource{file: newMemory(t, content).f, versions: versions}
-		return fetch(start(t, "a"), startOlder(t, "b", source(s)), "x")
-	}
-	for _, versions := range [][]int64{{0, 0}, {1, 0, 0}, {0, 1, 2, 0}} {
-		got, err := read(versions...)
-		require.NoError(t, err)
-		require.True(t, bytes.Equal(content[:2*inlineMost], got), "%v", versions)
-	}
-	_, err := read(0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11)
-	require.Equal(t, yr.Communication, yr.CodeOf(err))
-	require.ErrorContains(t, err, "upgrade it")
 }
 
 func TestAnObjectInAFileOnDiskIsSentWithoutAMapping(t *testing.T) {

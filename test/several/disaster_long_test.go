@@ -318,10 +318,6 @@ func TestLongARestoreLeavesAReleasedOriginalAlone(t *testing.T) {
 	m.spare.StartMaster()
 	m.has(m.spare, "12")
 	m.set(m.spare, "5")
-	if strings.Contains(m.a1.Command(released, "version").MustEnd(), "0.1.0") { // which cannot name its cluster
-		refused := m.a1.Command(released, "--log-dir-prefix", m.a1.Prefix, "start", "--join", m.spare.Scheduler(), "--token", harness.Token).Wait()
-		require.Contains(t, refused.Err, "VERSION_MISMATCH", refused)
-	}
 
 	m.WholeFor(m.spare)
 	m.WholeFor(m.m1, m.m2, m.m3)

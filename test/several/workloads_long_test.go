@@ -250,8 +250,6 @@ func TestLongAnUpgradeNodeByNodeLosesNothing(t *testing.T) {
 			harness.Eventually(t, "tasks are spread", func() (bool, string) { return len(homesOfProjects(c.Nodes[0])) > 1, "" })
 			require.Equal(t, "1", hold(t, n, n.Name).end(n))
 			require.Contains(t, n.MustYr("tasks", "list"), "held")
-		} else if i > 0 && strings.Contains(released, "d82a33a") { // later releases spread tasks too
-			require.LessOrEqual(t, len(homesOfProjects(c.Nodes[0])), 1, "while a master is old")
 		}
 		underLoad(t, c.Others(n)[0], "warm", false, func() {
 			n.MustYr("stop")

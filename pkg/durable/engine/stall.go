@@ -182,12 +182,8 @@ func (s *streams) hasWorkingDisk(ctx context.Context, address string) bool {
 	}
 	defer done()
 	var status [1]byte
-	if _, err := io.ReadFull(conn, status[:]); err == nil || ctx.Err() != nil {
-		return err == nil && status[0] == statusOK
-	}
-	// Release 0.2.0 closes the connection. Such a voter counts as healthy if it responds to a request that it knows.
-	_, err = s.progress(ctx, address)
-	return err == nil
+	_, err = io.ReadFull(conn, status[:])
+	return err == nil && status[0] == statusOK
 }
 
 // setDisconnected closes all connections with other voters and refuses new ones, or admits them again.

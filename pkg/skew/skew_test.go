@@ -1,11 +1,11 @@
-package master_test
+package skew_test
 
 import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"yr/master"
+	"yr/pkg/skew"
 	"yr/pkg/yr"
 )
 
@@ -27,11 +27,22 @@ func TestCompatible(t *testing.T) {
 		{"0.5.0", "0.x", false},
 		{"dev", "0.5.0", false},
 	} {
-		err := master.Compatible(row.leader, row.node)
+		err := skew.Compatible(skew.Member{Version: row.leader}, skew.Member{Version: row.node})
 		if row.works {
 			require.NoError(t, err, "%s and %s", row.leader, row.node)
 		} else {
 			require.Equal(t, yr.VersionMismatch, yr.CodeOf(err), "%s and %s", row.leader, row.node)
 		}
+	}
+}
+
+func TestRequire(t *testing.T) {
+	for _, version := range []string{"0.5.0", "0.5.0-dev", "v0.6.1", "0.10.0", "1.0.0"} {
+		require.NoError(t, skew.Require(skew.Member{Node: "a", Version: version}, "edition 0.5", "0.5"), version)
+	}
+	for _, version := range []string{"0.4.9", "0.4", ""} {
+		err := skew.Require(skew.Member{Node: "a", Version: version}, "edition 0.5", "0.5")
+		require.ErrorIs(t, err, yr.VersionMismatch, version)
+		require.ErrorContains(t, err, "edition 0.5 needs yr 0.5 on every node, but node a runs "+version)
 	}
 }
