@@ -15,8 +15,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// Both sides of object transfers between nodes. A request is an object ID with one of these optional suffixes. Older nodes reject a
-// suffix with ParamInvalid, and the request is repeated without it.
+// Both sides of object transfers between nodes. A request is an object ID with one of these optional suffixes.
 const (
 	askOrRefer = "r" // followed by the reader's name; allows a referral to an earlier reader
 	askCopy    = "c" // follows a referral; the node refers to itself until its copy is complete
@@ -40,11 +39,11 @@ type allocator = func(size int64) ([]byte, error)
 // Fetch reads an object from a node and follows a referral. If the referral fails, it reads from the original node.
 func (o *others) Fetch(ctx context.Context, node yr.Node, id yr.ID, alloc allocator) error {
 	err := o.fetchWithRetry(ctx, node, id.String()+askOrRefer+string(o.own), alloc)
-	if to, referred := errors.AsType[peer.Referral](err); referred {
-		if err = o.fetchCopy(ctx, to.Node, id, alloc); err == nil || yr.CodeOf(err) == yr.StoreFull { // this node's store
-			return err
-		}
-	} else if yr.CodeOf(err) != yr.ParamInvalid {
+	to, referred := errors.AsType[peer.Referral](err)
+	if !referred {
+		return err
+	}
+	if err = o.fetchCopy(ctx, to.Node, id, alloc); err == nil || yr.CodeOf(err) == yr.StoreFull { // this node's store
 		return err
 	}
 	return o.fetchWithRetry(ctx, node, id.String(), alloc)

@@ -54,17 +54,17 @@ func (t *Table) HandleCancel(s *Caller, m *wirepb.Cancel) {
 // greetTimeout is how long a cancellation waits for a new link.
 const greetTimeout = 30 * time.Second
 
-// cancelAtHome passes a cancellation to the node of the process that has made the calls. It needs that node's
-// handshake, because an older node would not check the job.
+// cancelAtHome passes a cancellation to the node of the process that has made the calls. It waits for that
+// node's handshake.
 func (t *Table) cancelAtHome(p *peers.Peer, m *wirepb.Cancel, giveUp time.Time) {
 	switch {
-	case p.Greeted() && !p.LacksCallControl():
+	case p.Greeted():
 		p.Send(wire.Cancel, 0, m)
-	case !p.Greeted() && t.loop.Now().Before(giveUp):
+	case t.loop.Now().Before(giveUp):
 		t.loop.After(loop.TickBusy, func() { t.cancelAtHome(p, m, giveUp) })
 	default:
 		t.loop.Log.Warn().Str("node", string(p.Node)).Str("job", m.GetJob()).
-			Msg("calls were not cancelled, because their node does not respond or needs an upgrade")
+			Msg("calls were not cancelled, because their node does not respond")
 	}
 }
 

@@ -35,34 +35,11 @@ func (c *Call) Forward(home *peers.Peer, number uint32) {
 		c.failCancelled()
 		return
 	}
-	if c.FailIfTooOld(home) {
-		return
-	}
 	c.state, c.missing, c.peer, c.Number = Running, 0, home, number
 	c.table.forwarded.Of(home).calls[c.ID] = c
 	if !home.Suspended() { // otherwise Resync sends it, and the peer would get it twice
 		c.sendToPeer(c.flags & wire.Resent)
 	}
-}
-
-// FailIfTooOld fails a call that needs a feature which a peer lacks. p may be nil.
-//
-// hot: once per call.
-func (c *Call) FailIfTooOld(p *peers.Peer) (failed bool) {
-	switch {
-	case p == nil:
-		return false
-	case c.returns > wire.MaxBasicReturns && p.LacksExtendedCalls():
-		c.state = Running // its target has taken it off the queue
-		c.Failf(yr.ParamInvalid, "it has %d results, and the version of yr on node %s allows %d; upgrade that node",
-			c.returns, p.Node, wire.MaxBasicReturns)
-	case c.HasWindow() && p.LacksCallControl():
-		c.state = Running
-		c.Failf(yr.ParamInvalid, "the version of yr on node %s does not support max_items_ahead; upgrade that node", p.Node)
-	default:
-		return false
-	}
-	return true
 }
 
 func (c *Call) sendToPeer(flags uint8) {

@@ -94,16 +94,16 @@ func (l *Ledger) DemandNext(c *Claim) {
 	}
 }
 
-// sendDemand waits briefly for the handshake of a new link, which shows whether the node knows the frame.
+// sendDemand waits briefly for the handshake of a new link.
 func (l *Ledger) sendDemand(node yr.Node, c *Claim, attempts int) {
 	if node == "" || node == l.node.ID || slices.Contains(c.Avoid, node) {
 		return
 	}
-	if p := l.peers.Connect(node); p.SharesFairly() {
+	if p := l.peers.Connect(node); p.Greeted() {
 		p.Send(wire.Demand, 0, &wirepb.Demand{
 			Tenant: string(c.Tenant), Account: c.Account, Priority: int64(c.Priority), Queue: []byte(c.Queue), Options: placementOptions(c.Options),
 		})
-	} else if !p.Greeted() && attempts > 0 {
+	} else if attempts > 0 {
 		l.loop.After(loop.TickBusy, func() { l.sendDemand(node, c, attempts-1) })
 	}
 }

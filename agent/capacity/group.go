@@ -128,7 +128,7 @@ func (l *Ledger) sendGroupDemands(w *contender, plans []scheduler.Plan) {
 		}
 		if node == l.node.ID {
 			l.handleGroupDemand(node, m, func() { l.handleGroupDemand(node, m, nil) })
-		} else if p := l.peers.Connect(node); p.SharesFairly() {
+		} else if p := l.peers.Connect(node); p.Greeted() {
 			w.awaited[node] = true
 			p.Send(wire.Demand, 0, m)
 		}

@@ -85,7 +85,7 @@ func FromPeer(t wire.Type) bool {
 
 func isKeyMessage(t wire.Type) bool {
 	return t == wire.KeyHomeAsk || t == wire.KeyHomeAnswer || t == wire.KeyCopy || t == wire.KeyCopied || t == wire.KeyStopped ||
-		t == wire.KeyStale || t == wire.KeyForgotten || t == wire.KeyKept || t == wire.KeyDrop ||
+		t == wire.KeyStale || t == wire.KeyForgotten || t == wire.KeyDrop ||
 		t == wire.KeyLease || t == wire.KeyRestore || t == wire.KeyHolder
 }
 

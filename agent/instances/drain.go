@@ -67,8 +67,8 @@ func (in *Instance) pinnedBecause() string {
 		return "it moves when the program that made it here has ended"
 	}
 	for s := range in.watchers {
-		if s.Peer != nil && !s.Peer.HandsOver() {
-			return s.Peer.TooOld()
+		if s.Peer != nil && !s.Peer.Greeted() {
+			return "node " + string(s.Peer.Node) + " uses it, and does not answer yet"
 		}
 	}
 	return ""
@@ -80,7 +80,7 @@ func (in *Instance) handOver() {
 		return
 	}
 	home := in.table.opt.Peers.Connect(in.move.home)
-	if !home.HandsOver() { // its daemon is being restarted
+	if !home.Greeted() { // its daemon is being restarted
 		in.table.loop.After(10*handOverRetry, in.checkHandOver)
 		return
 	}
@@ -181,7 +181,7 @@ func (in *Instance) leaveHome() {
 
 // Redirects reports whether the session is a peer that will resend its calls to the instance's new home.
 func (in *Instance) Redirects(s *calls.Caller) bool {
-	return in.rehomed && s.Peer != nil && s.Peer.HandsOver()
+	return in.rehomed && s.Peer != nil && s.Peer.Greeted()
 }
 
 // redirect informs a peer of the move, after the results of the calls that have run.

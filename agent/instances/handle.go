@@ -46,7 +46,7 @@ func (t *Table) Bind(s *calls.Caller, id yr.ID) *Instance {
 		in = t.proxyByTag(id, j)
 	case mayHaveMoved && s.Peer == nil:
 		in = t.proxyByRecord(id, j)
-	case mayHaveMoved && s.Peer.HandsOver():
+	case mayHaveMoved && s.Peer.Greeted():
 		in = t.tombstone(id, j)
 		in.rehomed = true
 		in.redirect(s)
@@ -177,10 +177,6 @@ func (t *Table) forwardKill(id yr.ID, m *wirepb.Kill, done func(error)) {
 		home = cmp.Or(t.proxies[id].home(), home) // it may have moved
 		if home == nil {
 			done(yr.E("kill", yr.InstanceNotFound, "there is no instance %s: %s", id, yr.Reason(err)))
-			return
-		}
-		if m.GetForce() && home.IgnoresForce() {
-			done(yr.E("kill", yr.ParamInvalid, "node %s runs a version of yr that cannot force a kill; upgrade it", home.Node))
 			return
 		}
 		status := &wirepb.Status{}

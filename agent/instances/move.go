@@ -72,7 +72,7 @@ func (in *Instance) beginMove() (obstacle string) {
 // planMove finds the node for the instance's next worker.
 func (in *Instance) planMove(next *workers.Worker, done func(obstacle string)) {
 	t, m, w := in.table, &in.move, in.worker
-	if host := w.Host(); host != nil && host.HandsOver() && in.changesHome() && slices.Contains(t.opt.Peers.Staying(), host.Node) {
+	if host := w.Host(); host != nil && host.Greeted() && in.changesHome() && slices.Contains(t.opt.Peers.Staying(), host.Node) {
 		m.plan, m.plannedAt = scheduler.Plan{Node: host.Node}, t.loop.Now() // it reuses its present resources
 		done("")
 		return
@@ -84,8 +84,8 @@ func (in *Instance) planMove(next *workers.Worker, done func(obstacle string)) {
 			done("the leader could not be asked for another node: " + yr.Reason(err))
 		case plan.Verdict != scheduler.Placed:
 			done("no other node has room for it: " + strings.Join(strings.Fields(plan.Reason), " "))
-		case in.changesHome() && !t.opt.Peers.Connect(plan.Node).HandsOver():
-			done("node " + string(plan.Node) + " has room for it, but does not answer yet, or runs a version of yr that takes nothing over")
+		case in.changesHome() && !t.opt.Peers.Connect(plan.Node).Greeted():
+			done("node " + string(plan.Node) + " has room for it, but does not answer yet")
 		default:
 			m.plan, m.plannedAt = plan, t.loop.Now()
 			done("")
@@ -193,7 +193,7 @@ func (in *Instance) continueMove() {
 	t, next, plan := in.table, in.move.next, in.move.plan
 	t.loop.Log.Info().Stringer("instance", in.id).Str("to", string(plan.Node)).Msg("an instance moves")
 	in.move = move{saved: in.move.saved} // held until the instance is constructed
-	if in.changesHome() && t.opt.Peers.Connect(plan.Node).HandsOver() {
+	if in.changesHome() && t.opt.Peers.Connect(plan.Node).Greeted() {
 		in.move.home = plan.Node
 		in.setState(yr.StateSuspend, "it moves to node "+string(plan.Node))
 		in.handOver()

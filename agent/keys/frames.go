@@ -105,6 +105,5 @@ func (n *Node) handle(p *peer, h wire.Header, version uint64, body, items []byte
 			n.countLoss(&n.losses.Values, h.Corr)
 		}
 		n.letGo(items)
-	case wire.KeyKept: // only version 0.1 sends it
 	}
 }

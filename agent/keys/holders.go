@@ -54,7 +54,7 @@ func (c *SecondCopy) Timeout() time.Duration {
 // holderState is what a node knows about second copies.
 type holderState struct {
 	generation uint64
-	eligible   []*peer // the members that take copies; none while the cluster has a node of version 0.3
+	eligible   []*peer // the members that take copies
 	draining   map[yr.Tag]bool
 	temporary  map[yr.Tag]bool
 	avoidUntil map[*peer]int64 // ms
@@ -118,7 +118,7 @@ func (n *Node) NodeOf(object yr.ID) yr.Node {
 // updateHolders applies the present map.
 func (n *Node) updateHolders() {
 	h, nodes := &n.holders, n.seats.slots.Nodes
-	before, supported := h.generation, yr.KnowUnreachable(nodes)
+	before := h.generation
 	h.generation, h.eligible, h.draining = 0, nil, map[yr.Tag]bool{}
 	h.temporary = map[yr.Tag]bool{}
 	for i, p := range n.seats.members {
@@ -128,7 +128,7 @@ func (n *Node) updateHolders() {
 		case p == nil:
 		case nodes[i].State.IsDraining():
 			h.draining[p.tag] = true
-		case supported && nodes[i].State != yr.NodeKeyless:
+		case nodes[i].State != yr.NodeKeyless:
 			h.eligible = append(h.eligible, p)
 		}
 	}

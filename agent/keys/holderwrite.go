@@ -111,10 +111,7 @@ func (n *Node) copyWrite(a *writeAttempt, write *Write, nodes []*peer) {
 }
 
 func (n *Node) whyNoCandidate() yr.Code {
-	switch {
-	case n.cluster != nil && !yr.KnowUnreachable(n.seats.slots.Nodes):
-		return yr.VersionMismatch
-	case len(n.seats.unreachable) > 0:
+	if len(n.seats.unreachable) > 0 {
 		return yr.Unavailable
 	}
 	return yr.ResourceNotEnough
@@ -160,8 +157,6 @@ func (n *Node) failWrite(w *holderWrite, code yr.Code) {
 	switch code { //nolint:exhaustive // all others are failures of the transfer
 	case yr.ResourceNotEnough:
 		reason = "the cluster has no other node that takes keys; add one, or write without a second holder"
-	case yr.VersionMismatch:
-		reason = "the cluster has a node of version 0.3 or older; upgrade all nodes first"
 	case yr.StoreFull:
 		reason = "no other node has memory left for it; delete keys, or add memory"
 	case yr.DeadlineExceeded:

@@ -68,7 +68,7 @@ func (l *leader) isMember(m *member) bool { return l.record(m).State == cluster.
 
 func (l *leader) register(m *member) (incarnation uint64) {
 	l.apply(l.registry.Register(context.Background(), cluster.NodeRecord{
-		ID: m.id, Identity: string(m.id), Address: string(m.id), Tag: cluster.NodeTag(m.tag), Version: l.w.version, Blank: m.blank,
+		ID: m.id, Identity: string(m.id), Address: string(m.id), Tag: cluster.NodeTag(m.tag), Blank: m.blank,
 	}))
 	if m.leaving {
 		l.drain(m)

@@ -111,7 +111,7 @@ func (n *Node) move(a *asked, at yr.Slot, i, said *wire.KeyItem) yr.Code {
 // mayHaveSurvived reports whether an object's node is in an outage, or has returned from one.
 func (n *Node) mayHaveSurvived(object yr.ID) bool {
 	node := n.NodeOf(object)
-	return node != "" && validFrom(n.seats.slots.Member(node)) != 0 && yr.KnowUnreachable(n.seats.slots.Nodes)
+	return node != "" && validFrom(n.seats.slots.Member(node)) != 0
 }
 
 // saveMoved saves a value that has moved to this node, if its mode asks for that. said is its new record.

@@ -74,7 +74,7 @@ func (e *env) mayUseReplicaLeases() bool {
 // timeWithoutLeader returns how long a node may serve after its authority has ended.
 func timeWithoutLeader(m *yr.SlotMap, self yr.Node) time.Duration {
 	member := m.Member(self)
-	if member == nil || !yr.KnowUnreachable(m.Nodes) {
+	if member == nil {
 		return 0
 	}
 	return member.Timeouts.Dead - member.Timeouts.Unreachable

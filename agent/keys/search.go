@@ -1,8 +1,7 @@
 package keys
 
 // Large values whose node has failed. Before a home gives such a value up, it asks every member for a copy. A node that
-// has one rebinds the key to it before it responds. The request is a STALE frame with a flag, to which nodes before
-// version 0.3 respond at once.
+// has one rebinds the key to it before it responds. The request is a STALE frame with a flag.
 
 import (
 	"bytes"

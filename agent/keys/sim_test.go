@@ -17,17 +17,16 @@ import (
 
 // world is where it happens.
 type world struct {
-	rand    *rand.Rand
-	now     time.Time
-	events  events
-	count   int // of events, to order those at the same time
-	faults  int
-	frames  int // that nodes have sent to each other
-	nodes   []*member
-	leader  *leader
-	version string // with which the nodes register
-	shelf   *shelf // the second level, if there is one
-	log     func(format string, args ...any)
+	rand   *rand.Rand
+	now    time.Time
+	events events
+	count  int // of events, to order those at the same time
+	faults int
+	frames int // that nodes have sent to each other
+	nodes  []*member
+	leader *leader
+	shelf  *shelf // the second level, if there is one
+	log    func(format string, args ...any)
 }
 
 type event struct {
@@ -94,7 +93,7 @@ type parcel struct {
 func newWorld(seed uint64, size int) *world {
 	w := &world{
 		rand: rand.New(rand.NewPCG(seed, 1)), now: withMonotonicReading(time.Unix(1_800_000_000, 0)),
-		log: func(string, ...any) {}, version: "0.5.0",
+		log: func(string, ...any) {},
 	}
 	w.leader = newLeader(w)
 	for i := range size {

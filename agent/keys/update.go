@@ -84,8 +84,6 @@ func (n *Node) checkUpdate(op string, u *Update) error {
 			"and use that key's name as the value", size, wire.MaxInlinePut)
 	case u.Mode > yr.WriteBackEvict:
 		return yr.E(op, yr.ParamInvalid, "there is no write mode %d", u.Mode)
-	case n.seats.slots != nil && !yr.KnowUnreachable(n.seats.slots.Nodes):
-		return errOldNode(op)
 	case !writes:
 	case u.Mode != yr.WriteThrough && n.durable(uint8(u.Mode)) && n.asking.saving >= maxSaving:
 		return yr.E(op, yr.WriteBackFull, "%d values wait for the second level; try again later", maxSaving)
@@ -93,10 +91,6 @@ func (n *Node) checkUpdate(op string, u *Update) error {
 		return Explain(op, u.Key, yr.DiskFull)
 	}
 	return nil
-}
-
-func errOldNode(op string) error {
-	return yr.E(op, yr.VersionMismatch, "the cluster has a node of version 0.3 or older; upgrade all nodes first")
 }
 
 // hearUpdate takes the home's response, and has a durable value saved.
@@ -121,8 +115,6 @@ func resultOfUpdate(op string, q *question) (Updated, error) {
 		code = q.outcomes[0].Code
 	}
 	switch {
-	case code == yr.OK && q.updated == nil: // an old node has become the home meanwhile, and ignored the request
-		return Updated{}, errOldNode(op)
 	case code == yr.OK:
 		sum, _ := strconv.ParseInt(string(q.updated), 10, 64)
 		return Updated{Applied: true, Sum: sum}, nil

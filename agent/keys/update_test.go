@@ -65,15 +65,6 @@ func TestALoserIsNotToldOfAWinnerThatOnlyTheHomeKnows(t *testing.T) {
 	want(t, "afterwards", fmt.Sprint(won), "[true false]")
 }
 
-func TestUpdatesAreRefusedWhileANodeIsOld(t *testing.T) {
-	w := newWorld(1, 2)
-	w.version = "0.3.0"
-	w.run(time.Second)
-	var results increments
-	results.begin(w.nodes[0].Node, yr.MemoryOnly)
-	results.want(t, "response", yr.VersionMismatch)
-}
-
 func TestADurableCounterContinuesAfterARestart(t *testing.T) {
 	for _, mode := range []yr.WriteMode{yr.WriteThrough, yr.WriteBack} {
 		s, results := newShelf(), increments{}

@@ -143,7 +143,7 @@ func (c *Client) HandleBorrow(ids wire.IDs) {
 
 // addBorrower adds the peer to an object's borrowers. They are a set, so a request may be repeated.
 func (c *Client) addBorrower(id yr.ID) error {
-	if c.refersTo(c.table.Get(id)) && !c.Peer.CountsBorrows() {
+	if c.refersTo(c.table.Get(id)) {
 		return nil
 	}
 	return c.retain(id)
@@ -158,7 +158,6 @@ func (c *Client) HandleLent(granted, refused wire.IDs) {
 			if !t.values.Copied(id) {
 				t.uncache(id) // the copy now lives as long as its references
 			}
-		case t.loop.Recovering() && c.Peer.CountsBorrows(): // the count is unknown, and one RELEASE too many loses the object
 		default:
 			t.loop.AfterRecovery(func() { t.references.Release(c.Peer, id) })
 		}

@@ -8,7 +8,6 @@ import (
 	"yr/agent/internal/ownertest"
 	"yr/agent/objects"
 	"yr/pkg/wire"
-	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
 	"yr/store"
 )
@@ -146,27 +145,22 @@ func TestACachedArgumentEndsWithTheDaemonThatSentIt(t *testing.T) {
 	}
 }
 
-// A node repeats its BORROW when the object's home has restarted. Release 0.3.0 pairs each BORROW with a RELEASE.
-func TestARepeatedBorrowCountsOnlyWithAnOldPeer(t *testing.T) {
-	for sets, releases := range map[bool]int{true: 1, false: 2} {
-		n := ownertest.New(t)
-		peer, p := n.Objects.PeerClient(n.Peer()), n.Process()
-		require.NoError(t, n.Peers.HandleGreet(peer.Peer, &wirepb.Greet{Tag: "far", BorrowerSets: sets}))
-		lent, borrowed := p.Put(1), peer.Peer.Tag().NewID()
-		require.NoError(t, p.HandleReference(wire.Retain, borrowed))
-		n.Objects.ResyncBorrowed(peer.Peer)
-		for range 2 {
-			peer.HandleBorrow(lent[:])
-			peer.HandleLent(borrowed[:], nil)
-		}
-		require.Len(t, n.Link.Take(wire.Release), releases-1)
-		p.End()
-		require.Len(t, n.Link.Take(wire.Release), 1)
-		for range releases {
-			require.NoError(t, peer.Release(lent))
-		}
-		require.Nil(t, n.Objects.Get(lent))
+// A node repeats its BORROW when the object's home has restarted.
+func TestARepeatedBorrowCountsOnce(t *testing.T) {
+	n := ownertest.New(t)
+	peer, p := n.Objects.PeerClient(n.Peer()), n.Process()
+	lent, borrowed := p.Put(1), peer.Peer.Tag().NewID()
+	require.NoError(t, p.HandleReference(wire.Retain, borrowed))
+	n.Objects.ResyncBorrowed(peer.Peer)
+	for range 2 {
+		peer.HandleBorrow(lent[:])
+		peer.HandleLent(borrowed[:], nil)
 	}
+	require.Empty(t, n.Link.Take(wire.Release))
+	p.End()
+	require.Len(t, n.Link.Take(wire.Release), 1)
+	require.NoError(t, peer.Release(lent))
+	require.Nil(t, n.Objects.Get(lent))
 }
 
 // The cache keeps the entry of a copy whose bytes were evicted. With an error, it would fail every later read of the key.

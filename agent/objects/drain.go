@@ -41,7 +41,7 @@ func (t *Table) HandOver(p *peers.Peer, m *wirepb.HandOver, done func(*wirepb.Ha
 		}
 	})
 	t.AfterBorrows(func() {
-		if p.HandsOver() { // otherwise its daemon was restarted meanwhile
+		if p.Greeted() { // otherwise its daemon was restarted meanwhile
 			p.Send(wire.HandOver, corr, m)
 		}
 	})
@@ -126,9 +126,6 @@ func (t *Table) DrainBlockers() (list []yr.Remainder) {
 			blocker.What += fmt.Sprintf(" and %d more", count-1)
 		}
 		blocker.What += fmt.Sprintf(" (%d bytes) for node %s", size, p.Node)
-		if p.Greeted() && !p.HandsOver() {
-			blocker.Reason = p.TooOld()
-		}
 		list = append(list, blocker)
 	}
 	return list
@@ -231,9 +228,9 @@ func (t *Table) announceSuccessor(home, successor yr.Tag) {
 	}
 }
 
-// SendSuccessors sends pairs of tags to a peer that understands them.
+// SendSuccessors sends pairs of tags to a peer that has sent its handshake.
 func SendSuccessors(p *peers.Peer, pairs ...string) {
-	if p.HandsOver() && len(pairs) > 0 {
+	if p.Greeted() && len(pairs) > 0 {
 		p.Send(wire.Heirs, 0, &wirepb.Heirs{Heirs: pairs})
 	}
 }

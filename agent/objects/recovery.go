@@ -327,7 +327,7 @@ func (t *Table) ResyncLent(p *peers.Peer) {
 		case o.State != store.Pending:
 			c.sendObject(o.ID, t.FullValue(o, p))
 		case o.Owner() == c.ID: // the peer's call has not ended, and its result will follow
-		case !p.CountsBorrows():
+		default:
 			c.Queue(func(dst []byte) []byte { return wire.AppendLent(dst, []yr.ID{o.ID}, nil) })
 		}
 	}

@@ -2,7 +2,6 @@ package peers
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"sync/atomic"
 	"time"
@@ -67,29 +66,6 @@ func (p *Peer) Suspended() bool { return p.suspended }
 
 // Greeted reports whether the peer's present daemon has sent its handshake.
 func (p *Peer) Greeted() bool { return p.handshake != nil }
-
-// CountsBorrows reports whether the peer is known to pair each BORROW with a RELEASE, as releases up to 0.3.0 do.
-func (p *Peer) CountsBorrows() bool { return p.Greeted() && !p.handshake.GetBorrowerSets() }
-
-// HandsOver reports whether the peer is known to understand the frames of a drain.
-func (p *Peer) HandsOver() bool { return p.handshake.GetDrains() }
-
-// SharesFairly reports whether the peer is known to understand DEMAND.
-func (p *Peer) SharesFairly() bool { return p.handshake.GetDemands() }
-
-// IgnoresForce reports whether the peer is known to treat a forced KILL like a plain one.
-func (p *Peer) IgnoresForce() bool { return p.Greeted() && !p.handshake.GetForcesKills() }
-
-// LacksExtendedCalls reports whether the peer is known not to understand concurrency groups and more than 100 results.
-func (p *Peer) LacksExtendedCalls() bool { return p.Greeted() && !p.handshake.GetExtendedCalls() }
-
-// LacksCallControl reports whether the peer is known to ignore a generator's window, and the newer ways to cancel.
-func (p *Peer) LacksCallControl() bool { return p.Greeted() && !p.handshake.GetCallControl() }
-
-// TooOld is the reason why a peer that does not understand those frames blocks a drain.
-func (p *Peer) TooOld() string {
-	return fmt.Sprintf("node %s runs a version of yr that takes nothing over; upgrade it first", p.Node)
-}
 
 // SilentFor is the time since the last frame or heartbeat of the peer.
 func (p *Peer) SilentFor() time.Duration { return p.table.loop.Since(p.link.current().Heard()) }

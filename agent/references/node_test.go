@@ -101,7 +101,7 @@ func (p *peer) Borrow(object yr.ID) {
 	p.from.w.send(p.from, p.to, func() {
 		from, home := p.from, p.to
 		exists := home.exists(object)
-		if exists && (home.others[object][from] == 0 || p.CountsBorrows()) {
+		if exists && home.others[object][from] == 0 {
 			home.count(object, from, 1)
 		}
 		home.w.send(home, from, func() {
@@ -116,14 +116,11 @@ func (p *peer) Borrow(object yr.ID) {
 
 func (p *peer) Release(object yr.ID) {
 	p.from.w.send(p.from, p.to, func() {
-		if p.to.others[object][p.from] > 0 || p.CountsBorrows() {
+		if p.to.others[object][p.from] > 0 {
 			p.to.count(object, p.from, -1)
 		}
 	})
 }
-
-// CountsBorrows makes the fourth node one of release 0.3.0.
-func (p *peer) CountsBorrows() bool { return p.from.name == 3 || p.to.name == 3 }
 
 func (p *peer) Forget(object yr.ID) {
 	p.from.w.send(p.from, p.to, func() { delete(p.to.copies, object) })

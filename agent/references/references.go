@@ -23,8 +23,6 @@ type Peer interface {
 	Borrow(object yr.ID)
 	// Release gives a reference back.
 	Release(object yr.ID)
-	// CountsBorrows reports whether the node keeps a count in place of a set, and so needs a Release for each grant.
-	CountsBorrows() bool
 	// Forget says that an object is gone of which the node may have a copy.
 	Forget(object yr.ID)
 }
@@ -217,7 +215,7 @@ func (t *Table[P]) GiveBack(object yr.ID) {
 // if this node borrows the object there by then.
 func (t *Table[P]) Release(at P, object yr.ID) {
 	t.WhenAnswered(func() {
-		if from, _ := t.From(object); from != at || at.CountsBorrows() {
+		if from, _ := t.From(object); from != at {
 			at.Release(object)
 		}
 	})

@@ -53,7 +53,7 @@ func (r *Router) tickDrain() {
 	r.instances.Drain()
 	r.capacity.Groups().Empty(r.drain.evict)
 	for p := range r.peers.All() {
-		if p.HandsOver() {
+		if p.Greeted() {
 			r.workers.RequestVacate(p)
 			r.offerObjects(p)
 		}

@@ -15,6 +15,7 @@ import (
 // Met takes a new connection to a node. fresh means that its daemon has received none of the earlier frames.
 func (r *Router) Met(node yr.Node, incarnation uint64, fresh bool) {
 	r.data.Whole(func() {
+		// Nodes of version 0.4 use a feature only with the peers that set its flag here.
 		r.peers.Connected(node, incarnation, fresh, &wirepb.Greet{
 			Tag: r.opt.Tag.String(), Version: r.opt.Version, Recovering: r.loop.Recovering(), Drains: true, Demands: true,
 			ExtendedCalls: true, CallControl: true, ForcesKills: true, BorrowerSets: true, Heirs: r.objects.Successors(),

@@ -172,8 +172,6 @@ func (r *Router) handleJobEnd(p *peers.Peer, t wire.Type, m *wirepb.JobEnd) {
 		}
 	case j == nil || j.Home() == nil:
 		confirm()
-	case p != j.Home() && m.GetReason() == shutdownReason:
-		confirm() // A node up to 0.2.0 sends this at its own stop. If the home has stopped, its loss ends the job.
 	default:
 		j.WhenOver(confirm)
 		r.endJob(j, m.GetReason())

@@ -193,12 +193,9 @@ func (r *Router) Open(context.Context) error {
 	return nil
 }
 
-// shutdownReason also travels in JOB_END, where handleJobEnd recognizes it.
-const shutdownReason = "the node is shutting down"
-
 // Close ends every job, and waits until the workers have run their shutdown hooks or ctx ends. The launcher kills what is left.
 func (r *Router) Close(ctx context.Context) error {
-	const reason = shutdownReason
+	const reason = "the node is shutting down"
 	r.loop.Do(func() {
 		r.loop.BeginShutdown()
 		r.workers.StopRelayed(reason)

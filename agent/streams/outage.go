@@ -24,7 +24,6 @@ const (
 // SetMembers applies the nodes of a new slot map.
 func (n *Node) SetMembers(members []yr.SlotNode) {
 	n.setPermanent(members)
-	n.hasOldNodes = !yr.KnowUnreachable(members)
 	reachable, unreachable := map[yr.Tag]bool{}, map[yr.Tag]yr.Node{}
 	down := map[yr.Node]bool{}
 	for i := range members {
@@ -130,12 +129,8 @@ func (n *Node) freeSubscription(k stream.Key, e *wire.Endpoint) error {
 // checkSupported refuses the options that this cluster cannot honor.
 func (n *Node) checkSupported(k stream.Key, e *wire.Endpoint) error {
 	op := "open stream " + k.Name
-	switch {
-	case e.Replicated && (n.opt.Records == nil || n.opt.Registry == nil):
+	if e.Replicated && (n.opt.Records == nil || n.opt.Registry == nil) {
 		return yr.E(op, yr.ParamInvalid, "replicated streams are kept by masters, and this cluster has none; leave the option out")
-	case (e.Replicated || e.Persistent) && n.hasOldNodes:
-		return yr.E(op, yr.VersionMismatch,
-			"replicated streams and persistent subscriptions need version 0.4 on every node; finish the upgrade first")
 	}
 	return nil
 }

@@ -39,7 +39,7 @@ func (n *Node) mustReplicate(k stream.Key, e *wire.Endpoint) bool {
 	if e.Consumer || !e.Durable || e.Replicated {
 		return false
 	}
-	return n.IsReplicated(k) || n.temporary && !n.IsConfigured(k) && n.opt.Records != nil && !n.hasOldNodes
+	return n.IsReplicated(k) || n.temporary && !n.IsConfigured(k) && n.opt.Records != nil
 }
 
 // preferPermanent narrows the targets of a durable stream's move, unless no other permanent node is ready.

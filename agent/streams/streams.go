@@ -92,7 +92,6 @@ type Node struct {
 	unreachable map[yr.Tag]yr.Node
 	down        map[yr.Node]bool // the same nodes by name
 	adopts      bool             // this is the first reachable node
-	hasOldNodes bool             // a node has a version before 0.4
 	temporary   bool             // this node is
 	permanent   []yr.SlotNode    // the permanent nodes that take streams
 }

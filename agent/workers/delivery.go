@@ -108,9 +108,6 @@ func (w *Worker) CanRead(c *calls.Call) bool {
 //
 // hot: once per call.
 func (w *Worker) Deliver(c *calls.Call, estimate time.Duration) {
-	if c.FailIfTooOld(w.Host()) {
-		return
-	}
 	w.countInGroup(c, 1)
 	delivery := w.load.Send(c, cmp.Or(estimate, dispatch.Window), w.table.loop.Now())
 	w.Changed()

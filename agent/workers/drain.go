@@ -94,11 +94,7 @@ func (t *Table) DrainBlockers(yield func(yr.Remainder) bool) {
 
 func (p *relayedProcess) drainBlocker() yr.Remainder {
 	blocker := yr.Remainder{What: "instance " + p.w.Instance.String() + " (" + ShortName(p.w.Class) + ")"}
-	switch {
-	case p.peer == nil:
-	case p.peer.Greeted() && !p.peer.HandsOver():
-		blocker.Reason = p.peer.TooOld()
-	default:
+	if p.peer != nil {
 		blocker.Reason = p.w.table.shared.Of(p.peer).drain.obstacles[p.number]
 	}
 	return blocker

@@ -24,8 +24,7 @@ func (w *Worker) Interrupt(c *calls.Call) {
 
 // Raise implements calls.Worker. Only Python's main thread can be interrupted.
 func (w *Worker) Raise(c *calls.Call) bool {
-	tooOld := w.Host() != nil && w.Host().LacksCallControl()
-	if tooOld || !w.Connected() || w.load.Concurrency > 1 || w.Job.LanguageOf(w.Options) != "python" {
+	if !w.Connected() || w.load.Concurrency > 1 || w.Job.LanguageOf(w.Options) != "python" {
 		return false
 	}
 	w.sendMessage(wire.Cancel, &wirepb.Cancel{Ids: [][]byte{c.ID[:]}, Raise: true})

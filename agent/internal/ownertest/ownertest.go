@@ -170,7 +170,7 @@ func (n *Node) Peer() *peers.Peer { return n.PeerNamed("far") }
 func (n *Node) PeerNamed(name string) *peers.Peer {
 	n.Peers.Connected(yr.Node(name), 1, true, &wirepb.Greet{})
 	p := n.Peers.Get(yr.Node(name))
-	require.NoError(n.t, n.Peers.HandleGreet(p, &wirepb.Greet{Tag: name, Drains: true, BorrowerSets: true}))
+	require.NoError(n.t, n.Peers.HandleGreet(p, &wirepb.Greet{Tag: name}))
 	return p
 }
 
