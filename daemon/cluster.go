@@ -128,7 +128,7 @@ func (d *Daemon) join(ctx context.Context, logs *telemetry.Logs) error {
 		return err
 	}
 	encrypting := secrets.New(secrets.Options{
-		Records: records, Node: s.NodeID, Nodes: d.client.Nodes, Token: s.Token, KeyFile: filepath.Join(s.DataDir, datadir.SecretsKeyFile),
+		Records: records, Token: s.Token, KeyFile: filepath.Join(s.DataDir, datadir.SecretsKeyFile),
 		Master: p.Master, Discard: yr.VariableIsOn(secrets.DiscardVariable), Log: logs.For("function_master"),
 	})
 	d.records = encrypting

@@ -20,7 +20,6 @@ import (
 	"yr/pkg/durable"
 	"yr/pkg/durable/engine"
 	"yr/pkg/secrets"
-	"yr/pkg/yr"
 )
 
 const shop = "shop.test"
@@ -44,10 +43,7 @@ func simulate(t *testing.T, test func(*testing.T, *cluster)) {
 		raw := engine.NewMemory()
 		require.NoError(t, raw.Open(t.Context()))
 		t.Cleanup(func() { _ = raw.Close(context.Background()) })
-		records := secrets.New(secrets.Options{
-			Records: raw, Node: "a", Token: "token", KeyFile: t.TempDir() + "/key",
-			Nodes: func(context.Context) ([]yr.NodeView, error) { return nil, nil },
-		})
+		records := secrets.New(secrets.Options{Records: raw, Token: "token", KeyFile: t.TempDir() + "/key"})
 		ca, err := certs.NewAuthority(t.TempDir(), time.Now())
 		require.NoError(t, err)
 		test(t, &cluster{

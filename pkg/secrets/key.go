@@ -10,7 +10,6 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"os"
-	"time"
 
 	"yr/pkg/durable"
 	"yr/pkg/session"
@@ -19,13 +18,8 @@ import (
 
 // The cluster has one random key. The records hold it encrypted with the token, which is in no backup.
 const (
-	keyRecord     = "secrets/key"      // a wrappedKey as JSON
-	nodesPrefix   = "secrets/nodes/"   // followed by the name of a node that can decrypt; the value is empty
-	awaitedPrefix = "secrets/awaited/" // the same for a node that ran recently and has not announced that it can decrypt
-	keyBytes      = 32
-
-	awaitedTTL    = time.Hour // long enough for a reboot or a repair
-	renewInterval = time.Minute
+	keyRecord = "secrets/key" // a wrappedKey as JSON
+	keyBytes  = 32
 )
 
 // DiscardVariable is the environment variable that sets Options.Discard.
@@ -115,79 +109,20 @@ func (s *Store) unwrap(ctx context.Context, r durable.Record) ([]byte, error) {
 	return remembered, s.publish(ctx, remembered, r.Revision)
 }
 
-// loadOrCreate is like load, but creates a missing key if every running node can decrypt.
+// loadOrCreate is like load, but creates a missing key.
 func (s *Store) loadOrCreate(ctx context.Context) (cipher.AEAD, error) {
-	if key, err := s.load(ctx); key != nil || err != nil {
-		return key, err
+	for {
+		if key, err := s.load(ctx); key != nil || err != nil {
+			return key, err
+		}
+		if err := s.publish(ctx, newKey(), 0); err != nil {
+			return nil, err
+		}
 	}
-	if able, err := s.allCanDecrypt(ctx); !able {
-		return nil, err
-	}
-	if err := s.publish(ctx, newKey(), 0); err != nil {
-		return nil, err
-	}
-	return s.load(ctx)
 }
 
 func newKey() []byte {
 	key := make([]byte, keyBytes)
 	_, _ = rand.Read(key) // never fails
 	return key
-}
-
-// allCanDecrypt reports whether all other nodes have announced that they can decrypt. If not, this node makes its own announcement.
-func (s *Store) allCanDecrypt(ctx context.Context) (bool, error) {
-	nodes, err := s.opt.Nodes(ctx)
-	if err != nil {
-		return false, err
-	}
-	able, err := s.nodesUnder(ctx, nodesPrefix)
-	if err != nil {
-		return false, err
-	}
-	old, err := s.awaitedNode(ctx, awaitedPrefix, nodes, able)
-	if old != "" && !able[s.opt.Node] {
-		s.opt.Log.Warn().Str("node", string(old)).Msg("environments are not encrypted until this node runs a version that can decrypt them")
-		_, err = durable.Put(ctx, s.Store, nodesPrefix+string(s.opt.Node), nil)
-	}
-	return old == "" && err == nil, err
-}
-
-// awaitedNode returns another node that is not able to decrypt, or "". A record under prefix makes such a node count
-// for awaitedTTL after it was last seen, because it may only be restarting.
-func (s *Store) awaitedNode(ctx context.Context, prefix string, nodes []yr.NodeView, able map[yr.Node]bool) (yr.Node, error) {
-	awaited, err := s.nodesUnder(ctx, prefix)
-	if err != nil {
-		return "", err
-	}
-	last := s.renewed.Load()
-	renew := last == nil || time.Since(*last) > renewInterval
-	for _, n := range nodes {
-		if n.ID == s.opt.Node || n.State.HasEnded() || able[n.ID] || awaited[n.ID] && !renew {
-			continue
-		}
-		if _, err := s.Store.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: prefix + string(n.ID), TTL: awaitedTTL}}}); err != nil {
-			return "", err
-		}
-		awaited[n.ID] = true
-		s.renewed.Store(new(time.Now()))
-	}
-	for node := range awaited {
-		if node != s.opt.Node && !able[node] {
-			return node, nil
-		}
-	}
-	return "", nil
-}
-
-// nodesUnder returns the nodes that have a record under a prefix.
-func (s *Store) nodesUnder(ctx context.Context, prefix string) (map[yr.Node]bool, error) {
-	nodes := map[yr.Node]bool{}
-	for r, err := range durable.All(ctx, s.Store, prefix) {
-		if err != nil {
-			return nil, err
-		}
-		nodes[yr.Node(r.Key[len(prefix):])] = true
-	}
-	return nodes, nil
 }

@@ -78,30 +78,20 @@ func (s *Store) replaceKey(ctx context.Context) error {
 func (s *Store) upgrade(ctx context.Context) (complete bool) {
 	var err error
 	if s.opt.Master {
-		complete, err = s.encryptStored(ctx)
+		err = s.Settle(ctx)
 	} else {
 		_, err = s.loadOrCreate(ctx)
-		complete = err == nil
 	}
 	if err != nil && ctx.Err() == nil {
 		s.opt.Log.Warn().Err(err).Msg("environments in the records could not be encrypted; it is tried again")
 	}
-	return complete
+	return err == nil
 }
 
-// Settle encrypts the remaining plaintext records, if all nodes can decrypt. A backup calls it first.
+// Settle encrypts the records that earlier releases have stored as plaintext. A backup calls it first.
 func (s *Store) Settle(ctx context.Context) error {
-	complete, err := s.encryptStored(ctx)
-	if !complete && err == nil {
-		s.opt.Log.Warn().Msg("a backup is made with plain environments, because a node of an older version runs or has run within the last hour")
-	}
-	return err
-}
-
-// encryptStored encrypts the plaintext records that all nodes could decrypt, and reports whether none is left.
-func (s *Store) encryptStored(ctx context.Context) (bool, error) {
-	if key, err := s.loadOrCreate(ctx); key == nil {
-		return false, err
+	if _, err := s.loadOrCreate(ctx); err != nil {
+		return err
 	}
 	rewrite := func(r durable.Record, ttl time.Duration) error {
 		if isEncrypted(&r) {
@@ -116,14 +106,16 @@ func (s *Store) encryptStored(ctx context.Context) (bool, error) {
 		return err
 	}
 	if err := s.eachOnce(ctx, rewrite); err != nil {
-		return false, err
+		return err
 	}
-	// Sandboxes have no doneRecord, because a node of 0.3.0 may join later and write plaintext.
-	if able, err := s.enableSandboxes(ctx); !able {
-		return false, err
+	_, found, err := s.Store.Get(ctx, sandboxesRecord)
+	if err == nil && !found {
+		_, err = durable.Put(ctx, s.Store, sandboxesRecord, nil)
 	}
-	err := s.eachSandbox(ctx, rewrite)
-	return err == nil, err
+	if err != nil {
+		return err
+	}
+	return s.eachSandbox(ctx, rewrite) // doneRecord does not cover them
 }
 
 // visitor gets a record as it is stored, and the TTL with which to write it again.

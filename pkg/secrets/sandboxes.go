@@ -1,22 +1,18 @@
 package secrets
 
-// The records of sandboxes and of their snapshots. Nodes up to 0.3.0 have the key, but read these records only as
-// plaintext, so their encryption begins separately.
+// The records of sandboxes and of their snapshots. Releases up to 0.3.0 stored them as plaintext.
 
 import (
 	"context"
 	"encoding/json"
-	"regexp"
 	"strings"
 	"time"
 
 	"yr/pkg/durable"
-	"yr/pkg/yr"
 )
 
 const (
-	sandboxesRecord  = "secrets/sandboxes"          // exists once writes of these records are encrypted
-	sandboxesAwaited = "secrets/sandboxes-awaited/" // like awaitedPrefix
+	sandboxesRecord = "secrets/sandboxes" // makes nodes of version 0.4 encrypt these records
 
 	sandboxesPrefix = "sandboxes/"
 	programsPrefix  = "programs/" // followed by TENANT/, and then by the next two
@@ -24,50 +20,12 @@ const (
 	pausedPrefix    = "yr.sandbox/paused/" // sandboxes of 0.2.0
 )
 
-var versionWithPlainSandboxes = regexp.MustCompile(`^v?0\.[0-3]\.`)
-
 func isSandbox(key string) bool {
 	if rest, ok := strings.CutPrefix(key, programsPrefix); ok {
 		_, name, _ := strings.Cut(rest, "/")
 		return strings.HasPrefix(name, snapshotsPrefix) || strings.HasPrefix(name, pausedPrefix)
 	}
 	return strings.HasPrefix(key, sandboxesPrefix)
-}
-
-// sandboxesEnabled reports whether writes of sandboxes are encrypted. Once they are, they stay so.
-func (s *Store) sandboxesEnabled(ctx context.Context) (bool, error) {
-	if s.encryptsSandboxes.Load() {
-		return true, nil
-	}
-	_, found, err := s.Store.Get(ctx, sandboxesRecord)
-	if err != nil {
-		return false, err
-	}
-	if !found {
-		return s.enableSandboxes(ctx)
-	}
-	s.encryptsSandboxes.Store(true)
-	return true, nil
-}
-
-// enableSandboxes reports whether all nodes can decrypt sandboxes, and if so creates sandboxesRecord.
-func (s *Store) enableSandboxes(ctx context.Context) (bool, error) {
-	nodes, err := s.opt.Nodes(ctx)
-	if err != nil {
-		return false, err
-	}
-	able := map[yr.Node]bool{}
-	for _, n := range nodes {
-		able[n.ID] = !versionWithPlainSandboxes.MatchString(n.Version)
-	}
-	if old, err := s.awaitedNode(ctx, sandboxesAwaited, nodes, able); old != "" || err != nil {
-		return false, err
-	}
-	if _, found, err := s.Store.Get(ctx, sandboxesRecord); found || err != nil {
-		return found, err
-	}
-	_, err = durable.Put(ctx, s.Store, sandboxesRecord, nil)
-	return err == nil, err
 }
 
 // eachSandbox visits the records for which isSandbox holds. It skips the other records of programs, which include

@@ -2,7 +2,6 @@ package secrets
 
 import (
 	"context"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/durable"
-	"yr/pkg/yr"
 )
 
 var sandboxKeys = []string{
@@ -18,46 +16,23 @@ var sandboxKeys = []string{
 	"programs/b/yr.sandbox/paused/sb-1",
 }
 
-func TestSandboxesAreEncryptedOnceNoNodeRuns030(t *testing.T) {
+func TestAMasterEncryptsTheSandboxesOf030(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var b atomic.Pointer[yr.NodeView]
-		setB := func(version, state string) {
-			b.Store(&yr.NodeView{ID: "b", Version: version, State: yr.NodeStateNamed(state)})
-		}
-		setB("0.3.0", "ready")
 		o := nodeOf(t)
-		o.Nodes = func(context.Context) ([]yr.NodeView, error) { return []yr.NodeView{*b.Load()}, nil }
 		o.Master = true
-		s := New(o)
-		require.NoError(t, s.publish(t.Context(), newKey(), 0))
 		put(t, o.Records, doneRecord, "")
+		for _, key := range append([]string{"programs/a/own"}, sandboxKeys...) {
+			put(t, o.Records, key, password)
+		}
+		s := New(o)
 		require.NoError(t, s.Open(t.Context()))
 		defer s.Close(t.Context())
-		check := func(plain bool, why string) {
-			time.Sleep(time.Minute) // virtual
-			for _, key := range sandboxKeys {
-				require.Equal(t, plain, get(t, o.Records, key) == password, "%s: %s", key, why)
-				require.Equal(t, password, get(t, s, key))
-			}
+		time.Sleep(time.Minute) // virtual
+		for _, key := range sandboxKeys {
+			require.NotContains(t, get(t, o.Records, key), password, key)
+			require.Equal(t, password, get(t, s, key))
 		}
-		for _, key := range append([]string{function, "programs/a/own"}, sandboxKeys...) {
-			put(t, s, key, password)
-		}
-		require.NotContains(t, get(t, o.Records, function), password)
-		check(true, "b could not read it")
-		setB("0.3.0", "lost")
-		check(true, "b may only be restarting")
-		setB("0.4.0", "ready")
-		check(false, "b is upgraded")
 		require.Equal(t, password, get(t, o.Records, "programs/a/own"))
-
-		setB("0.3.0", "ready")
-		put(t, o.Records, sandboxKeys[0], password)
-		require.NoError(t, s.Settle(t.Context()))
-		require.Equal(t, password, get(t, o.Records, sandboxKeys[0]), "an old node that joins later keeps its sandboxes")
-		setB("0.4.0", "ready")
-		require.NoError(t, s.Settle(t.Context()))
-		check(false, "a backup encrypts what that node has left")
 	})
 }
 

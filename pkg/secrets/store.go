@@ -1,8 +1,6 @@
 // Package secrets encrypts the records that may hold environment variables, so that a backup does not reveal them.
 //
-// Store wraps the cluster's records, and its callers see plaintext. A record is
-// encrypted as a whole: a node of a version without this package cannot read it at all, and so never
-// runs a function with an incomplete definition.
+// Store wraps the cluster's records, and its callers see plaintext. A record is encrypted as a whole.
 package secrets
 
 import (
@@ -66,8 +64,6 @@ func isEncrypted(r *durable.Record) bool {
 // Options configure a Store.
 type Options struct {
 	Records durable.Store
-	Node    yr.Node
-	Nodes   func(context.Context) ([]yr.NodeView, error) // of the cluster
 	Token   string
 	KeyFile string // where this node remembers the cluster's key, so that the token can be changed
 	Master  bool   // this node encrypts the records of earlier versions; at least one node must
@@ -81,10 +77,6 @@ type Store struct {
 	opt Options
 	key atomic.Pointer[cipher.AEAD] // nil until the cluster's key is loaded
 
-	encryptsSandboxes atomic.Bool // sandboxesRecord is known to exist
-
-	renewed atomic.Pointer[time.Time] // when this node last wrote the record of an awaited node
-
 	stop    context.CancelFunc
 	running sync.WaitGroup
 }
@@ -92,59 +84,36 @@ type Store struct {
 // New makes a closed Store.
 func New(o Options) *Store { return &Store{Store: o.Records, opt: o, stop: func() {}} }
 
-// Apply implements durable.Store. Values stay plaintext while any node of the cluster cannot decrypt.
+// Apply implements durable.Store.
 func (s *Store) Apply(ctx context.Context, t durable.Txn) (durable.Result, error) {
-	for {
-		sealed, missing, err := s.encrypt(ctx, t)
-		if err != nil {
-			return durable.Result{}, err
-		}
-		if missing != "" && len(t.If)+len(t.Do) < durable.MaxTxn {
-			// The write must fail if encryption has begun by now, because a master could miss the new plaintext record.
-			sealed.If = append(slices.Clip(t.If), durable.Condition{Key: missing})
-		}
-		result, err := s.Store.Apply(ctx, sealed)
-		if err != nil {
-			return result, err
-		}
-		if len(result.Current) > len(t.If) {
-			if result.Current[len(t.If)].Revision != 0 {
-				continue
-			}
-			result.Current = result.Current[:len(t.If)]
-		}
-		return result, s.decryptAll(ctx, result.Current)
+	sealed, err := s.encrypt(ctx, t)
+	if err != nil {
+		return durable.Result{}, err
 	}
+	result, err := s.Store.Apply(ctx, sealed)
+	if err != nil {
+		return result, err
+	}
+	return result, s.decryptAll(ctx, result.Current)
 }
 
-// encrypt encrypts the secret values of t. If some must stay plaintext, missing is the record whose creation ends that.
-func (s *Store) encrypt(ctx context.Context, t durable.Txn) (_ durable.Txn, missing string, _ error) {
+// encrypt encrypts the secret values of t.
+func (s *Store) encrypt(ctx context.Context, t durable.Txn) (durable.Txn, error) {
 	secret := func(w durable.Write) bool { return !w.Delete && isSecret(w.Key) }
 	if !slices.ContainsFunc(t.Do, secret) {
-		return t, "", nil
+		return t, nil
 	}
 	key, err := s.loadOrCreate(ctx)
-	if key == nil {
-		return t, keyRecord, err
+	if err != nil {
+		return t, err
 	}
 	t.Do = slices.Clone(t.Do)
 	for i, w := range t.Do {
-		if !secret(w) {
-			continue
+		if secret(w) {
+			t.Do[i].Value = key.Seal([]byte(magic), nil, w.Value, []byte(w.Key)) //nolint:gosec // this cipher draws its own nonce
 		}
-		if isSandbox(w.Key) {
-			enabled, err := s.sandboxesEnabled(ctx)
-			if err != nil {
-				return t, "", err
-			}
-			if !enabled {
-				missing = sandboxesRecord
-				continue
-			}
-		}
-		t.Do[i].Value = key.Seal([]byte(magic), nil, w.Value, []byte(w.Key)) //nolint:gosec // this cipher draws its own nonce
 	}
-	return t, missing, nil
+	return t, nil
 }
 
 // Get implements durable.Store.

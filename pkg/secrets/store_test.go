@@ -19,11 +19,11 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 const function, password = "functions/f", "hunter2"
 
 // nodeOf gives the options of the first node of a new cluster.
-func nodeOf(t *testing.T, nodes ...yr.NodeView) Options {
+func nodeOf(t *testing.T) Options {
 	records := engine.NewMemory()
 	require.NoError(t, records.Open(t.Context()))
 	t.Cleanup(func() { require.NoError(t, records.Close(context.Background())) })
-	return elsewhere(t, Options{Records: records, Node: "a", Nodes: func(context.Context) ([]yr.NodeView, error) { return nodes, nil }}, "token")
+	return elsewhere(t, Options{Records: records}, "token")
 }
 
 // elsewhere gives the options of a node with the same records and a new data directory.
@@ -76,35 +76,20 @@ func TestEveryWayOfReadingDecrypts(t *testing.T) {
 	require.ErrorIs(t, err, yr.Deserialization, "a value belongs to its key")
 }
 
-func TestRecordsStayPlainUntilTheLastNodeIsUpgraded(t *testing.T) {
-	o := nodeOf(t, yr.NodeView{ID: "a"}, yr.NodeView{ID: "b"}, yr.NodeView{ID: "c", State: yr.NodeLost})
-	a := open(t, o)
+func TestAPlainRecordIsEncryptedAndKeepsItsLease(t *testing.T) {
+	o := nodeOf(t)
+	a := New(o)
 	lease, err := a.Grant(t.Context(), time.Hour)
 	require.NoError(t, err)
-	_, err = a.Apply(t.Context(), durable.Txn{Do: []durable.Write{{Key: function, Value: []byte(password), Lease: lease}}})
+	_, err = o.Records.Apply(t.Context(), durable.Txn{Do: []durable.Write{{Key: function, Value: []byte(password), Lease: lease}}})
 	require.NoError(t, err)
 	require.Equal(t, password, get(t, o.Records, function))
 
-	o.Node = "b"
 	open(t, elsewhere(t, o, o.Token))
 	require.NotContains(t, get(t, o.Records, function), password)
 	require.Equal(t, password, get(t, a, function))
 	require.NoError(t, a.Revoke(t.Context(), lease))
 	require.Empty(t, get(t, a, function))
-}
-
-func TestAnOldNodeMayRestart(t *testing.T) {
-	nodes := []yr.NodeView{{ID: "a"}, {ID: "old"}}
-	o := nodeOf(t, nodes...)
-	put(t, open(t, o), function, password)
-
-	nodes[1].State = yr.NodeLost
-	a := open(t, o)
-	require.Equal(t, password, get(t, o.Records, function))
-
-	require.NoError(t, durable.Delete(t.Context(), o.Records, awaitedPrefix+"old")) // its time is over
-	require.NoError(t, a.Settle(t.Context()))
-	require.NotContains(t, get(t, o.Records, function), password)
 }
 
 func TestAnotherToken(t *testing.T) {
