@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"yr/pkg/edition"
 	"yr/pkg/tokens"
 	"yr/pkg/yr"
 	"yr/sdk/go/datasystem"
@@ -36,6 +37,7 @@ func (w Where) Keys(ctx context.Context, tenant string) (*datasystem.Client, err
 		}
 		o.Socket = f.Socket
 	}
+	o.Edition = string(edition.Oldest) // YR_EDITION is for programs, and a node of 0.4.0 knows no other
 	return datasystem.Dial(ctx, o)
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"yr/pkg/edition"
 	"yr/sdk/go/datasystem"
 )
 
@@ -83,7 +84,7 @@ func (w Worker) row() []string {
 
 // AskWorker asks the daemon at an address of this machine what it has.
 func AskWorker(ctx context.Context, address string) (w Worker, err error) {
-	c, err := datasystem.Dial(ctx, datasystem.Options{Address: address})
+	c, err := datasystem.Dial(ctx, datasystem.Options{Address: address, Edition: string(edition.Oldest)})
 	if err != nil {
 		return w, err
 	}

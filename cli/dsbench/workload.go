@@ -18,6 +18,7 @@ import (
 	"sync"
 	"time"
 
+	"yr/pkg/edition"
 	"yr/pkg/yr"
 	"yr/sdk/go/datasystem"
 )
@@ -80,7 +81,8 @@ func (w *Workload) Run(ctx context.Context) (*Result, error) {
 	}
 	clients := make([]*datasystem.Client, w.Clients)
 	for i := range clients {
-		if clients[i], err = datasystem.Dial(ctx, datasystem.Options{Address: w.Worker}); err != nil {
+		options := datasystem.Options{Address: w.Worker, Edition: string(edition.Oldest)}
+		if clients[i], err = datasystem.Dial(ctx, options); err != nil {
 			return nil, err
 		}
 		defer func() { _ = clients[i].Close() }()

@@ -36,7 +36,7 @@ func (h *Handler) subscribe(w http.ResponseWriter, r *http.Request) {
 	var consumer *datasystem.Consumer
 	client, err := h.Client(r.Context(), httpapi.HeaderTenant(r))
 	if err == nil {
-		consumer, err = client.Data().Consumer(r.Context(), name, "http-"+c.ID)
+		consumer, err = client.Data().TransientConsumer(r.Context(), name, "http-"+c.ID)
 	}
 	if err != nil {
 		c.fail(w, noStream.Errorf("subscribe to %.80q: %v", name, err))

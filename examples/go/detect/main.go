@@ -70,7 +70,7 @@ func run(ctx context.Context, texts []string) error {
 	if err := os.WriteFile(filepath.Join(code, "detect.py"), model, 0o600); err != nil {
 		return err
 	}
-	client, err := yr.Open(ctx, yr.Options{CodePaths: []string{code}})
+	client, err := yr.Open(ctx, yr.Options{Edition: "0.5", CodePaths: []string{code}})
 	if err != nil {
 		return err
 	}

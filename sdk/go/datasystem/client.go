@@ -6,7 +6,7 @@
 // by every process of the machine without a copy. Other machines fetch what is read
 // there.
 //
-//	c, err := datasystem.Dial(ctx, datasystem.Options{})
+//	c, err := datasystem.Dial(ctx, datasystem.Options{Edition: "0.5"})
 //	if err != nil { ... }
 //	defer c.Close()
 //
@@ -65,6 +65,8 @@ type Options struct {
 	// AccessKey and SecretKey admit the client to a node that has access keys. Empty:
 	// DATASYSTEM_ACCESS_KEY and DATASYSTEM_SECRET_KEY. If the node has none, Dial logs a warning.
 	AccessKey, SecretKey string
+	// Edition, such as "0.5", chooses the client's defaults. Empty: $YR_EDITION, else the oldest edition.
+	Edition string
 }
 
 // Client is one session with the daemon of this machine. All methods may be called
@@ -81,6 +83,9 @@ func Dial(ctx context.Context, o Options) (*Client, error) {
 	hello := session.Hello(yr.RoleData, cmp.Or(o.Tenant, os.Getenv("DATASYSTEM_TENANT_ID")), o.Token)
 	hello.AccessKey = cmp.Or(o.AccessKey, os.Getenv(yr.AccessKeyVariable))
 	hello.SecretKey = []byte(cmp.Or(o.SecretKey, os.Getenv(yr.SecretKeyVariable)))
+	if err := session.ChooseEdition(hello, o.Edition); err != nil {
+		return nil, err
+	}
 	local := &session.Local{Address: o.Address, Socket: o.Socket}
 	if err := local.UseLogin(hello); err != nil {
 		return nil, err

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"yr/pkg/edition"
 	"yr/pkg/wire"
 	"yr/pkg/yr"
 	"yr/sdk/go/session"
@@ -33,6 +34,8 @@ type Consumer struct {
 	c      *Client
 	stream string
 	number uint32
+
+	hasOldDefault bool // the edition has made the subscription transient, and not the program
 
 	given uint64              // id of the last element that was handed out
 	ready []Element           // what we know the place of; those before next were handed out
@@ -64,19 +67,30 @@ type lent struct {
 
 // Consumer opens the consumer of a subscription; a subscription has one at a time. It
 // receives what is sent from now on, and what other consumers have not acknowledged.
+// From edition 0.5 on, a subscription of a durable stream is persistent, as with [Client.PersistentConsumer].
 func (c *Client) Consumer(ctx context.Context, stream, subscription string) (*Consumer, error) {
-	return c.subscribe(ctx, stream, subscription, false)
+	persistsIfDurable := c.session.Edition().Has(edition.PersistentSubscriptions)
+	r, err := c.subscribe(ctx, stream, subscription, &wire.Endpoint{Durable: persistsIfDurable})
+	if err == nil {
+		r.hasOldDefault = !persistsIfDurable
+	}
+	return r, err
+}
+
+// TransientConsumer is [Client.Consumer] for a subscription that ends with Close, unless it is persistent already.
+func (c *Client) TransientConsumer(ctx context.Context, stream, subscription string) (*Consumer, error) {
+	return c.subscribe(ctx, stream, subscription, &wire.Endpoint{})
 }
 
 // PersistentConsumer is [Client.Consumer] for a subscription that outlives Close. The stream keeps its unacknowledged
 // elements for the next consumer, until [Client.DeleteSubscription].
 func (c *Client) PersistentConsumer(ctx context.Context, stream, subscription string) (*Consumer, error) {
-	return c.subscribe(ctx, stream, subscription, true)
+	return c.subscribe(ctx, stream, subscription, &wire.Endpoint{Persistent: true})
 }
 
-func (c *Client) subscribe(ctx context.Context, stream, subscription string, persistent bool) (*Consumer, error) {
+func (c *Client) subscribe(ctx context.Context, stream, subscription string, e *wire.Endpoint) (*Consumer, error) {
 	r := &Consumer{c: c, stream: stream}
-	e := &wire.Endpoint{Consumer: true, Stream: []byte(stream), Name: []byte(subscription), Persistent: persistent}
+	e.Consumer, e.Stream, e.Name = true, []byte(stream), []byte(subscription)
 	position, err := c.streams.begin(ctx, r, e)
 	if err != nil {
 		return nil, err
@@ -266,8 +280,12 @@ func (r *Consumer) Close() error {
 	}
 	discarded, err := r.c.streams.end(r.number)
 	if discarded > 0 {
+		details := []any{"stream", r.stream, "elements", discarded}
+		if rule := edition.PersistentSubscriptions; r.hasOldDefault && r.c.session.ReportOldRule(rule) {
+			details = append(details, "advice", rule.Advice())
+		}
 		slog.Warn("yr: closing a consumer has discarded unacknowledged durable elements; PersistentConsumer keeps them",
-			"stream", r.stream, "elements", discarded)
+			details...)
 	}
 	return err
 }

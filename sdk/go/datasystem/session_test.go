@@ -9,12 +9,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"yr/pkg/edition"
 	"yr/test/harness"
 )
 
 func dial(t testing.TB, c *harness.Cluster) *Client {
 	t.Helper()
-	client, err := Dial(t.Context(), Options{Socket: c.Session.Socket})
+	client, err := Dial(t.Context(), Options{Socket: c.Session.Socket, Edition: string(edition.Newest)})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = client.Close() })
 	return client

@@ -76,6 +76,9 @@ func (s *Session) connect(ctx context.Context, resume *wirepb.Welcome) (stream, 
 	if !stop() && err == nil {
 		err = Ended(ctx)
 	}
+	if err == nil {
+		err = s.checkEdition(welcome)
+	}
 	if err != nil {
 		_ = conn.Close()
 		return nil, err

@@ -65,6 +65,8 @@ type Session struct {
 
 	questions sync.Pool // not shared between sessions: a channel must not pass from one synctest bubble to another
 
+	oldRules sync.Map // the edition.Rule values that were reported
+
 	// Set before Open, called by the reader.
 	handlers [256]func(h wire.Header, body []byte)
 	joined   []func(resumed bool)

@@ -2,7 +2,7 @@
 // Python, C++ or Java, makes and calls instances of their classes, shares objects, and keeps
 // keys, streams and records.
 //
-//	client, err := yr.Open(ctx, yr.Options{CodePaths: []string{"/srv/shop"}})
+//	client, err := yr.Open(ctx, yr.Options{Edition: "0.5", CodePaths: []string{"/srv/shop"}})
 //	if err != nil { ... }
 //	defer client.Close()
 //
@@ -89,6 +89,10 @@ type Options struct {
 
 	// Node is another way to a daemon than its socket; it wins over Address and Socket.
 	Node session.Node
+
+	// Edition, such as "0.5", chooses the defaults of this program and of its workers. Empty: $YR_EDITION, else the
+	// oldest edition. With Node the variable is ignored, because the daemon's own clients must not depend on it.
+	Edition string
 }
 
 // Client is one session with the daemon of this machine. What it made ends with it: objects,
@@ -132,8 +136,12 @@ func Open(ctx context.Context, o Options) (*Client, error) {
 		env, _ := json.Marshal(map[string]string{"working_dir": o.Package})
 		hello.RuntimeEnv = string(env)
 	}
+	hello.Edition = o.Edition
 	node := o.Node
 	if node == nil {
+		if err := session.ChooseEdition(hello, o.Edition); err != nil {
+			return nil, err
+		}
 		local := &session.Local{Address: o.Address, Socket: o.Socket}
 		if err := local.UseLogin(hello); err != nil {
 			return nil, err

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"yr/pkg/edition"
 	"yr/sdk/go/yr"
 	"yr/test/harness"
 )
@@ -23,6 +24,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv(examplesEnv) == "" { // TestExamples runs them
 		_ = flag.Set("test.skip", "^Example")
 	}
+	_ = os.Setenv(edition.Variable, string(edition.Newest))
 	m.Run()
 }
 
