@@ -8,6 +8,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Properties;
 import java.util.concurrent.Callable;
+import org.yuanrong.Config;
 import org.yuanrong.api.YR;
 import org.yuanrong.call.InstanceHandler;
 import org.yuanrong.runtime.client.ObjectRef;
@@ -39,7 +40,9 @@ public class Calls {
     double hop = Echo.measure(1) - floor;
     report("echo", floor, "the floor");
     report("hop", hop, "what a process in between adds to it");
-    YR.init();
+    Config config = new Config();
+    config.setEdition("0.5");
+    YR.init(config);
     starts();
     InstanceHandler instance = YR.instance(Calls::new).invoke();
     Callable<ObjectRef> method = () -> instance.function(Calls::method).invoke();

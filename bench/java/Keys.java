@@ -6,6 +6,7 @@ import java.util.Arrays;
 import java.util.List;
 import org.newsclub.net.unix.AFUNIXSocket;
 import org.newsclub.net.unix.AFUNIXSocketAddress;
+import org.yuanrong.Config;
 import org.yuanrong.ExistenceOpt;
 import org.yuanrong.api.YR;
 import org.yuanrong.datasystem.kv.KVClient;
@@ -22,7 +23,9 @@ final class Keys {
   public static void main(String[] args) throws Exception {
     Socket socket =
         AFUNIXSocket.connectTo(AFUNIXSocketAddress.of(new File(System.getenv("REDIS_SOCKET"))));
-    YR.init();
+    Config config = new Config();
+    config.setEdition("0.5");
+    YR.init(config);
     try (Jedis redis = new Jedis(() -> socket);
         KVClient client = new KVClient()) {
       byte[] value = new byte[64];

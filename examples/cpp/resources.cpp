@@ -8,6 +8,7 @@
 YR_INVOKE(Counter::Create, &Counter::Add)
 
 int main(int argc, char **argv) try {
+    YR::SetEdition("0.5");
     YR::Init(YR::Config{}, argc, argv);
 
     YR::InvokeOptions options;

@@ -1,5 +1,6 @@
 import java.util.ArrayList;
 import java.util.List;
+import org.yuanrong.Config;
 import org.yuanrong.api.YR;
 import org.yuanrong.exception.YRException;
 import org.yuanrong.runtime.client.ObjectRef;
@@ -11,7 +12,9 @@ public class FunctionsExample {
   }
 
   public static void main(String[] args) throws YRException {
-    YR.init();
+    Config config = new Config();
+    config.setEdition("0.5");
+    YR.init(config);
     List<ObjectRef> squares = new ArrayList<>();
     ObjectRef sum = YR.put(0);
     for (int n = 1; n <= 4; n++) {

@@ -1,4 +1,5 @@
 import java.util.Arrays;
+import org.yuanrong.Config;
 import org.yuanrong.api.YR;
 import org.yuanrong.call.InstanceHandler;
 import org.yuanrong.exception.YRException;
@@ -15,7 +16,9 @@ public class HandleExample {
   }
 
   public static void main(String[] args) throws YRException {
-    YR.init();
+    Config config = new Config();
+    config.setEdition("0.5");
+    YR.init(config);
     InstanceHandler counter = YR.instance(Counter::new).invoke();
     ObjectRef ones = YR.function(HandleExample::addFiveTimes).invoke(counter, 1);
     ObjectRef tens = YR.function(HandleExample::addFiveTimes).invoke(counter, 10);

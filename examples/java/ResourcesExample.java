@@ -1,4 +1,5 @@
 import java.util.Collections;
+import org.yuanrong.Config;
 import org.yuanrong.InvokeOptions;
 import org.yuanrong.api.YR;
 import org.yuanrong.call.InstanceHandler;
@@ -8,7 +9,9 @@ import org.yuanrong.runtime.client.ObjectRef;
 /** An instance holds its resources while it lives. The node must have one "ssd": see README.md. */
 public class ResourcesExample {
   public static void main(String[] args) throws YRException {
-    YR.init();
+    Config config = new Config();
+    config.setEdition("0.5");
+    YR.init(config);
     InvokeOptions options =
         new InvokeOptions.Builder().cpu(1000).memory(1024).addCustomResource("ssd", 1f).build();
 

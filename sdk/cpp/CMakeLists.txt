@@ -51,6 +51,7 @@ function(yr_test name)
   target_link_libraries(${name} PRIVATE GTest::gtest_main)
   add_dependencies(tests ${name})
   add_test(NAME ${name} COMMAND ${name} --gtest_brief=1 WORKING_DIRECTORY ${YR_ROOT})
+  set_tests_properties(${name} PROPERTIES ENVIRONMENT YR_EDITION=0.5)
 endfunction()
 
 # Without GoogleTest there is no target `tests`. A compiler with a glibc of its own cannot link the system's build.

@@ -23,6 +23,7 @@ int main(int argc, char **argv) {
     YR::Config config;
     // Every node needs the library at this path.
     config.loadPaths = {std::filesystem::canonical("/proc/self/exe").replace_filename("libfunctions.so")};
+    YR::SetEdition("0.5");
     YR::Init(config, argc, argv);
 
     auto sum = YR::Instance(Sum::Create).Invoke();

@@ -1,6 +1,7 @@
 #include "api/cluster.h"
 
 #include "api/config.h"
+#include "api/edition.h"
 #include "api/errors.h"
 #include "api/options.h"
 #include "core/base.h"
@@ -16,7 +17,8 @@ constexpr size_t kIdPrefixSize = 9;
 
 yr_session *OpenSession(const Config &config) {
     const internal::SettingList settings = internal::SessionSettings(config);
-    const auto view = settings.View();
+    auto view = settings.View();
+    view.push_back({"edition", yr_program_edition()});
     yr_session *session = nullptr;
     internal::Require(yr_open(view.data(), view.size(), &session));
     return session;

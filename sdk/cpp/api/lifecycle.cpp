@@ -5,6 +5,7 @@
 
 #include "api/cluster.h"
 #include "api/config.h"
+#include "api/edition.h"
 #include "api/errors.h"
 #include "api/local.h"
 #include "yr/api/kv_manager.h"
@@ -26,6 +27,7 @@ struct Process {
     std::atomic<bool> worker{false};
     std::atomic<bool> ending{false};
     std::atomic<int> threadPoolSize{0};
+    std::atomic<const char *> edition{""};  // of the running job
 
     std::mutex mutex;  // guards the pointers
     std::shared_ptr<Runtime> cluster;
@@ -37,6 +39,18 @@ struct Process {
 Process *&Self() {
     static Process *process = new Process;
     return process;
+}
+
+std::atomic<const char *> namedEdition{""};  // by SetEdition; the child of a fork keeps it
+
+// Returns the named edition or that of the environment, as a text that is never freed.
+const char *ResolveEdition(const std::string &named) {
+    std::string name;
+    internal::Require(yr::core::Guard([&] { name = internal::edition::Resolve(named); }));
+    for (const char *known : internal::edition::kEditions) {
+        if (name == known) return known;
+    }
+    return "";
 }
 
 Exception NotInitialized() {
@@ -67,6 +81,18 @@ void AtExit() {
 
 }  // namespace
 
+void SetEdition(const std::string &edition) {
+    Process &p = *Self();
+    const char *resolved = ResolveEdition(edition);
+    if (p.worker) return;
+    std::lock_guard changing(p.changing);
+    if (IsInitialized() && std::string_view(resolved) != p.edition.load()) {
+        throw Exception(internal::kInitUsage,
+                        "the edition of a running job cannot change; call SetEdition before Init");
+    }
+    namedEdition = edition.empty() ? "" : resolved;
+}
+
 ClientInfo Init(const Config &conf, int argc, char **argv) {
     Process &p = *Self();
     std::lock_guard changing(p.changing);
@@ -76,6 +102,8 @@ ClientInfo Init(const Config &conf, int argc, char **argv) {
     if (config.mode == Config::INVALID) config.mode = p.lastMode;
     if (config.mode == Config::PERF_LOCAL_MODE) config.mode = Config::LOCAL_MODE;
     config = internal::Resolve(std::move(config), argc, argv);
+    if (!config.isDriver) namedEdition = "";
+    p.edition = ResolveEdition(namedEdition.load());
 
     std::shared_ptr<Runtime> cluster;
     if (config.mode == Config::CLUSTER_MODE) {
@@ -134,6 +162,12 @@ namespace internal {
 
 bool IsLocalMode() { return Self()->mode == Config::LOCAL_MODE; }
 
+bool EditionHas(const edition::Rule &rule) { return edition::Has(Self()->edition.load(), rule); }
+
+void NoticeOldRule(const edition::Rule &rule, const char *what) {
+    yr_edition_notice(IsLocalMode() ? nullptr : GetSession().get(), rule.name, what);
+}
+
 bool ProcessIsEnding() { return Self()->ending; }
 
 int ThreadPoolSize() { return Self()->threadPoolSize; }
@@ -172,3 +206,5 @@ void RuntimeManager::Stop() {
 
 }  // namespace internal
 }  // namespace YR
+
+const char *yr_program_edition() { return YR::namedEdition; }

@@ -5,6 +5,7 @@
 #include <chrono>
 
 #include "api/cluster.h"
+#include "api/edition.h"
 #include "api/errors.h"
 #include "api/local.h"
 #include "api/text.h"
@@ -45,13 +46,19 @@ private:
     std::shared_ptr<const yr_view> shared_;
 };
 
-// The parameters of one Get, for error messages.
+// The parameters of one Get.
 struct Reading {
-    int timeoutSec;
+    int requestedSec;  // may be EDITION_GET_TIMEOUT
     bool allowPartial = false;
     size_t count = 1;
+    int timeoutSec = requestedSec == EDITION_GET_TIMEOUT ? DefaultTimeout() : requestedSec;
+
+    static int DefaultTimeout() {
+        return EditionHas(edition::kGetWithoutTimeout) ? NO_TIMEOUT : DEFAULT_GET_TIMEOUT_SEC;
+    }
 
     Exception Late(const std::vector<Ref> &refs) const {
+        if (requestedSec == EDITION_GET_TIMEOUT) NoticeOldRule(edition::kGetWithoutTimeout);
         if (refs[0]->local) return {YR_TIMEOUT, "WaitFor wait result timeout -- " + std::to_string(timeoutSec)};
         return {YR_TIMEOUT, "Get object timeout. allowPartial = " + std::to_string(allowPartial) + " " + Listed(refs)};
     }
@@ -140,7 +147,10 @@ void WarnIfDurable(const CreateParam &param) {
 
 Ref PutObject(const Output &value) {
     auto runtime = GetRuntime();
-    if (value.raw && value.borrowed.GetSize() == 0) throw Exception(YR_INVALID, "Put val is nullptr");
+    if (value.raw && value.borrowed.GetSize() == 0 && !EditionHas(edition::kExactValues)) {
+        NoticeOldRule(edition::kExactValues, "`Put` refuses empty buffers");
+        throw Exception(YR_INVALID, "Put val is nullptr");
+    }
     yr_id id;
     Require(yr_put(runtime->session(), OutputValue(value).get(), &id));
     return Adopt(std::move(runtime), id);
@@ -148,7 +158,8 @@ Ref PutObject(const Output &value) {
 
 std::shared_ptr<void> GetObject(const Ref &ref, int timeoutSec, Decoder decode) {
     CheckGetTimeout(timeoutSec);
-    return Fetch(ref, ToMilliseconds(timeoutSec), decode, {timeoutSec});
+    const Reading reading{timeoutSec};
+    return Fetch(ref, ToMilliseconds(reading.timeoutSec), decode, reading);
 }
 
 std::vector<std::shared_ptr<void>> GetObjects(const std::vector<Ref> &refs, int timeoutSec, bool allowPartial,
@@ -157,7 +168,7 @@ std::vector<std::shared_ptr<void>> GetObjects(const std::vector<Ref> &refs, int 
     if (refs.empty()) throw Exception(YR_INVALID, "Get does not accept empty object list");
     const Reading reading{timeoutSec, allowPartial, refs.size()};
     const auto states = Await(refs, refs.size(), YR_WAIT_FETCH | (allowPartial ? 0 : YR_WAIT_UNTIL_FAILURE),
-                              ToMilliseconds(timeoutSec));
+                              ToMilliseconds(reading.timeoutSec));
     std::vector<Ref> failed, late;
     for (size_t i = 0; i < refs.size(); ++i) {
         if (states[i] != YR_READY) (states[i] == YR_FAILED ? failed : late).push_back(refs[i]);

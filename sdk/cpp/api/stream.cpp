@@ -103,8 +103,10 @@ std::shared_ptr<Consumer> Subscribe(const std::string &streamName, const Subscri
     internal::CheckTraceId(config.traceId);
     if (config.subscriptionType != STREAM) RefuseStreamArgument("only the subscription type STREAM is supported");
     auto option = config.extendConfig.find("persistent");
-    bool persistent = option != config.extendConfig.end() && option->second == "true";
-    auto open = persistent ? yr_consumer_open_persistent : yr_consumer_open;
+    auto open = yr_consumer_open;
+    if (option != config.extendConfig.end()) {
+        open = option->second == "true" ? yr_consumer_open_persistent : yr_consumer_open_transient;
+    }
     yr_consumer *consumer;
     CheckStore(open(session.get(), AsBytes(streamName), AsBytes(config.subscriptionName), autoAck, &consumer));
     return std::make_shared<CoreConsumer>(consumer);

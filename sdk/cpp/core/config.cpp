@@ -7,6 +7,7 @@
 #include <cmath>
 #include <fstream>
 
+#include "core/edition.h"
 #include "core/json.h"
 
 namespace yr::core {
@@ -136,6 +137,7 @@ void Config::Apply(const Setting &setting) {
                                                      {"access_key", &access_key},
                                                      {"secret_key", &secret_key},
                                                      {"job", &job},
+                                                     {"edition", &edition},
                                                      {"tenant", &tenant},
                                                      {"namespace", &name_space},
                                                      {"command", &command},
@@ -179,6 +181,7 @@ void Config::FillDefaults() {
     char directory[PATH_MAX];
     Default(working_dir, Of(getcwd(directory, sizeof directory)));
     Default(command, program_invocation_short_name);
+    edition = core::edition::Resolve(role == kWorker ? Bytes() : edition);
     if (role == kWorker) {
         Default(socket, Env("YR_AGENT_SOCKET"));
         Default(worker_id, Env("YR_WORKER_ID"));

@@ -53,6 +53,7 @@ struct Config {
     Role role = kDriver;
     std::string language, language_version, socket, address, token, worker_id;
     std::string job, tenant, name_space, command, function, interpreter, runtime_env, working_dir;
+    std::string edition;                 // empty: none is named
     std::string access_key, secret_key;  // guarded by the lock of the session
     bool remote = false, temporary = true, failover = false;
     int64_t connect_timeout_ms = 10'000, memory_timeout_ms = 60'000, recycle_ms = 2000, max_workers = 0;

@@ -1,9 +1,11 @@
 // A consumer receives the locations of elements, thousands in one response, and returns pointers to them.
 #include <deque>
 
+#include "core/edition.h"
 #include "core/memory.h"
 #include "core/streams.h"
 #include "core/timeout.h"
+#include "yr/core/session.h"
 
 struct yr_consumer {};
 
@@ -15,8 +17,8 @@ public:
     Consumer(Session &session, Bytes stream, bool auto_ack)
         : Endpoint(session, "consumer", stream), auto_ack_(auto_ack) {}
 
-    void Open(Bytes subscription, bool persistent) {
-        acked_ = given_ = fetched_ = newest_ = Endpoint::Open(nullptr, subscription, persistent);
+    void Open(Bytes subscription, Persistence persistence) {
+        acked_ = given_ = fetched_ = newest_ = Endpoint::Open(nullptr, subscription, persistence);
     }
 
     template <typename Take>
@@ -163,6 +165,14 @@ private:
     std::vector<yr_element> elements_;
 };
 
+yr_code OpenConsumer(yr_session *session, yr_bytes stream, yr_bytes subscription, int auto_ack, Persistence persistence,
+                     yr_consumer **consumer) {
+    return Guard([&] {
+        *consumer = Opened(new Consumer(From(session), Of(stream), auto_ack),
+                           [&](Consumer &c) { c.Open(Of(subscription), persistence); });
+    });
+}
+
 }  // namespace
 }  // namespace yr::core
 
@@ -170,18 +180,19 @@ using namespace yr::core;
 
 yr_code yr_consumer_open(yr_session *session, yr_bytes stream, yr_bytes subscription, int auto_ack,
                          yr_consumer **consumer) {
-    return Guard([&] {
-        *consumer = Opened(new Consumer(From(session), Of(stream), auto_ack),
-                           [&](Consumer &c) { c.Open(Of(subscription), false); });
-    });
+    const bool persists = yr_edition_has(session, edition::kPersistentSubscriptions.name);
+    return OpenConsumer(session, stream, subscription, auto_ack,
+                        persists ? Persistence::kIfDurable : Persistence::kOldDefault, consumer);
 }
 
 yr_code yr_consumer_open_persistent(yr_session *session, yr_bytes stream, yr_bytes subscription, int auto_ack,
                                     yr_consumer **consumer) {
-    return Guard([&] {
-        *consumer = Opened(new Consumer(From(session), Of(stream), auto_ack),
-                           [&](Consumer &c) { c.Open(Of(subscription), true); });
-    });
+    return OpenConsumer(session, stream, subscription, auto_ack, Persistence::kAlways, consumer);
+}
+
+yr_code yr_consumer_open_transient(yr_session *session, yr_bytes stream, yr_bytes subscription, int auto_ack,
+                                   yr_consumer **consumer) {
+    return OpenConsumer(session, stream, subscription, auto_ack, Persistence::kNever, consumer);
 }
 
 yr_code yr_consumer_receive(yr_consumer *consumer, uint32_t count, int64_t timeout_ms,

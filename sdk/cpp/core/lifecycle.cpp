@@ -7,6 +7,7 @@
 
 #include "core/calls.h"
 #include "core/config.h"
+#include "core/edition.h"
 #include "core/fields.h"
 #include "core/json.h"
 #include "core/node.h"
@@ -45,6 +46,7 @@ Welcome ReadWelcome(const ProtoReader &message) {
     welcome.node_ip = message.Text(F::kNodeIp);
     welcome.prefix = message.Text(F::kPrefix);
     welcome.server_version = message.Text(F::kServerVersion);
+    welcome.edition = message.Text(F::kEdition);
     welcome.log_dir = message.Text(F::kLogDir);
     welcome.assignment = message.Text(F::kAssignment);
     welcome.inline_put_budget = message.Int(F::kInlinePutBudget);
@@ -58,6 +60,13 @@ Welcome ReadWelcome(const ProtoReader &message) {
     welcome.tls = message.Int(F::kTls);
     if (welcome.prefix.size() != kPrefixSize) Malformed("the node gave the session no prefix");
     return welcome;
+}
+
+void CheckEdition(const Config &config, const Welcome &welcome) {
+    constexpr yr_code kVersionMismatch = 9012;
+    if (!welcome.edition.empty() || edition::IsOldest(config.edition)) return;
+    throw Error(kVersionMismatch, "node " + welcome.node + " runs yr " + welcome.server_version +
+                                      ", which does not know edition " + config.edition + "; upgrade all nodes");
 }
 
 void WarnOfUncheckedKeys(const Config &config, const Welcome &welcome) {
@@ -128,7 +137,7 @@ std::string Session::Hello() {
     hello.Text(F::kInterpreter, config.interpreter).Text(F::kWorkingDir, config.working_dir);
     hello.Text(F::kFunction, config.function).Text(F::kRuntimeEnv, config.runtime_env);
     hello.Int(F::kRecycleMs, config.recycle_ms).Int(F::kMaxWorkers, config.max_workers);
-    hello.Int(F::kPriority, config.priority);
+    hello.Int(F::kPriority, config.priority).Text(F::kEdition, config.edition);
     if (!node_->remote()) {  // over the network the token is proved, and no secret is sent
         hello.Text(F::kToken, config.token);
         hello.Text(F::kAccessKey, config.access_key).Text(F::kSecretKey, config.secret_key);
@@ -152,6 +161,7 @@ void Session::Greet(Lock &lock) {
     }
     ProtoReader welcome(response);
     if (!epoch_) welcome_ = ReadWelcome(welcome);
+    CheckEdition(*config_, welcome_);
     resume_token_ = welcome.Text(pb::Welcome::kResumeToken);
     credit_ = std::max<uint32_t>(1, welcome.Int(pb::Welcome::kCredit));
     connection_ = std::move(connection);
@@ -161,6 +171,7 @@ void Session::Greet(Lock &lock) {
 void Session::Describe() {
     auto add = [this](Bytes name, Bytes value) { info_[std::string(name)].emplace_back(value); };
     add("job", welcome_.job);
+    add("edition", config_->edition);
     add("node", welcome_.node);
     add("node_ip", welcome_.node_ip);
     add("server_version", welcome_.server_version);

@@ -116,6 +116,7 @@ private:
 // The contents of the first WELCOME.
 struct Welcome {
     std::string job, node, node_ip, prefix, server_version, log_dir, assignment;
+    std::string edition;  // empty: the node knows no editions
     uint64_t inline_put_budget = 0, inline_put_max = 0, inline_result_max = 0, store_capacity = 0;
     bool checks_keys = false, tls = false, memory_only = false, limits = false, second_holders = false;
 };

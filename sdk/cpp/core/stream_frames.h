@@ -28,6 +28,9 @@ constexpr size_t kMaxStreamName = 1024;
 enum class StreamVerb : uint8_t { kDelete = 1, kProducers, kConsumers, kUnsubscribe };
 enum class StreamGoal : uint8_t { kCapacity = 1, kTaken };
 
+// Whether a subscription outlives its consumer. kOldDefault is like kNever, but the program has not asked for it.
+enum class Persistence { kNever, kAlways, kIfDurable, kOldDefault };
+
 struct StreamDone {
     yr_code code;
     uint64_t number;
@@ -50,9 +53,11 @@ inline StreamDone ReadStreamDone(Bytes body) {
 
 // Without options it opens a consumer.
 inline void WriteStreamOpen(Writer &out, uint32_t endpoint, const yr_stream_options *options, Bytes stream,
-                            Bytes subscription, bool persistent = false) {
+                            Bytes subscription, Persistence persistence = Persistence::kNever) {
     const yr_stream_options o = options ? *options : yr_stream_options{};
-    out.U32(endpoint).U8(!options).U8((o.clean_up ? 1 : 0) | (o.encrypt ? 2 : 0) | (o.durable ? 4 : 0));
+    const bool persistent = persistence == Persistence::kAlways;
+    const bool durable = o.durable || persistence == Persistence::kIfDurable;
+    out.U32(endpoint).U8(!options).U8((o.clean_up ? 1 : 0) | (o.encrypt ? 2 : 0) | (durable ? 4 : 0));
     out.U16(o.mode | (persistent || o.durable == YR_STREAM_REPLICATED ? kKindOption : 0));
     out.U64(std::min<uint64_t>(o.retain, UINT32_MAX)).U64(o.page_size).U64(o.max_size).U64(o.reserve).U64(0);
     out.U16(stream.size()).U16(subscription.size()).Append(stream).Append(subscription);

@@ -7,6 +7,8 @@
 
 #include "core/timeout.h"
 
+#include "core/edition.h"
+
 namespace yr::core {
 namespace {
 
@@ -151,7 +153,7 @@ Endpoint::Use::Use(Endpoint &endpoint) : lock(endpoint.session_->EnterAnyway()),
 Endpoint::Endpoint(Session &session, const char *kind, Bytes stream)
     : session_(session.shared_from_this()), kind_(kind), stream_(stream) {}
 
-uint64_t Endpoint::Open(const yr_stream_options *options, Bytes subscription, bool persistent) {
+uint64_t Endpoint::Open(const yr_stream_options *options, Bytes subscription, Persistence persistence) {
     // A restart before the response loses nothing, because the request is resent.
     struct OpenRequest : Request {
         explicit OpenRequest(Endpoint &endpoint) : Request(*endpoint.session_), endpoint(endpoint) {}
@@ -169,7 +171,8 @@ uint64_t Endpoint::Open(const yr_stream_options *options, Bytes subscription, bo
     number_ = ++streams_->last_number_;
     streams_->endpoints_[number_] = this;
     OpenRequest request(*this);
-    WriteStreamOpen(request.Begin(kStreamOpen), number_, options, stream_, subscription, persistent);
+    WriteStreamOpen(request.Begin(kStreamOpen), number_, options, stream_, subscription, persistence);
+    persistence_ = persistence;
     uint64_t position = streams_->QueryNumber(lock, request);
     open_ = true;
     replicated_ = options && options->durable == YR_STREAM_REPLICATED;
@@ -210,10 +213,14 @@ void Endpoint::Close() {
     if (done.code && !lost_) throw Error(done.code, std::string(done.text));
     if (lost_ && replicated_) throw *lost_;
     if (done.number > 0) {
+        lock.unlock();
+        const edition::Rule &rule = edition::kPersistentSubscriptions;
+        const bool advises = persistence_ == Persistence::kOldDefault && edition::Report(session_.get(), rule);
+        const std::string advice = advises ? ". " + edition::Advice(rule) : "";
         std::fprintf(
             stderr,
-            "yr: closing %s has discarded %s unacknowledged durable elements; a persistent subscription keeps them\n",
-            Name().c_str(), std::to_string(done.number).c_str());
+            "yr: closing %s has discarded %s unacknowledged durable elements; a persistent subscription keeps them%s\n",
+            Name().c_str(), std::to_string(done.number).c_str(), advice.c_str());
     }
 }
 

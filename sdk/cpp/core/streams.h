@@ -68,7 +68,7 @@ protected:
     virtual ~Endpoint() = default;
 
     // Returns the number in the response. After a failure only Free may follow.
-    uint64_t Open(const yr_stream_options *options, Bytes subscription, bool persistent = false);
+    uint64_t Open(const yr_stream_options *options, Bytes subscription, Persistence persistence = Persistence::kNever);
     // Locked: throws unless it is open.
     void Check() const;
     // Notes that Pack has data. The data is sent at once if `now` or after idle time, else within a millisecond.
@@ -92,6 +92,7 @@ private:
     std::string stream_;
     bool open_ = false, in_use_ = false, holding_ = false;
     bool replicated_ = false;  // a producer whose Close confirms its elements, as a flush does
+    Persistence persistence_ = Persistence::kNever;
     std::optional<Error> lost_;
     Time last_write_;
 };

@@ -1,5 +1,7 @@
 #include "datasystem/client.h"
 
+#include <dlfcn.h>
+
 #include <algorithm>
 #include <array>
 #include <chrono>
@@ -8,6 +10,7 @@
 #include <set>
 #include <thread>
 
+#include "core/edition.h"
 #include "core/warn.h"
 #include "datasystem/context/context.h"
 
@@ -17,7 +20,17 @@ namespace {
 // Points into a set that is never freed, so that static destructors can still use a client.
 thread_local std::string_view threadTenant;
 
+std::atomic<const char *> namedEdition{nullptr};  // by SetEdition
+
 }  // namespace
+
+Status SetEdition(const std::string &edition) {
+    namespace editions = yr::core::edition;
+    DS_TRY(detail::StatusOf(yr::core::Guard([&] { editions::Resolve(edition); })));
+    const auto known = std::find(std::begin(editions::kEditions), std::end(editions::kEditions), edition);
+    namedEdition = edition.empty() ? nullptr : *known;
+    return Status::OK();
+}
 
 void Context::SetTenantId(const std::string &tenantId) {
     static std::mutex mutex;
@@ -27,6 +40,9 @@ void Context::SetTenantId(const std::string &tenantId) {
 }
 
 namespace detail {
+
+thread_local std::string_view threadEdition;
+
 namespace {
 
 constexpr int kRestartMs = 3000;  // a node that is starting or restarting listens by then
@@ -71,6 +87,13 @@ void WarnOfCurveKeys(const ConnectOptions &options) {
     if (!options.serverPublicKey.empty()) NoEffect("serverPublicKey", kUseTls);
 }
 
+std::string EditionOfNewClient() {
+    if (!threadEdition.empty()) return std::string(threadEdition);
+    if (const char *named = namedEdition) return named;
+    const auto ofProgram = reinterpret_cast<const char *(*)()>(dlsym(RTLD_DEFAULT, "yr_program_edition"));
+    return ofProgram ? ofProgram() : "";  // see api/edition.h
+}
+
 // One attempt to reach a node.
 struct Attempt {
     bool failover;
@@ -78,7 +101,8 @@ struct Attempt {
     std::string standby;  // empty: the client's own node
 };
 
-Status OpenLink(const ConnectOptions &options, std::string tenant, const Attempt &attempt, Link &link) {
+Status OpenLink(const ConnectOptions &options, const std::string &edition, std::string tenant, const Attempt &attempt,
+                Link &link) {
     WarnOfCurveKeys(options);
     int connectMs = NumberVariable("DATASYSTEM_CONNECT_TIME_MS", options.connectTimeoutMs);
     if (connectMs <= 0) return {K_INVALID, "connectTimeoutMs, or DATASYSTEM_CONNECT_TIME_MS, must be above 0"};
@@ -91,6 +115,7 @@ Status OpenLink(const ConnectOptions &options, std::string tenant, const Attempt
     const yr_setting settings[] = {
         {"role", "data"},
         {"language", "cpp"},
+        {"edition", edition.c_str()},
         {"address", address.c_str()},
         {"tenant", tenant.c_str()},
         {"token", options.token.GetData()},
@@ -109,13 +134,13 @@ Status OpenLink(const ConnectOptions &options, std::string tenant, const Attempt
 }
 
 // Connects to the client's own node, or else to a standby.
-Status OpenAnyLink(const ConnectOptions &options, const std::string &tenant, bool failover,
+Status OpenAnyLink(const ConnectOptions &options, const std::string &edition, const std::string &tenant, bool failover,
                    const std::vector<std::string> &standbys, Link &link) {
-    Status own = OpenLink(options, tenant, {failover, !standbys.empty(), ""}, link);
+    Status own = OpenLink(options, edition, tenant, {failover, !standbys.empty(), ""}, link);
     if (own.IsOk() || standbys.empty()) return own;
     Status last;
     for (const std::string &standby : standbys) {
-        last = OpenLink(options, tenant, {failover, true, standby}, link);
+        last = OpenLink(options, edition, tenant, {failover, true, standby}, link);
         if (last.IsOk()) return last;
     }
     return {own.GetCode(), own.GetMsg() + "; no other node took the client either: " + last.GetMsg()};
@@ -178,6 +203,7 @@ Link::~Link() {
 
 Status Client::Init() {
     std::unique_lock lock(mutex_);
+    if (!initialized_) edition_ = EditionOfNewClient();
     initialized_ = true;
     lock.unlock();
     LinkPtr link;
@@ -256,10 +282,11 @@ Status Client::Connect(LinkPtr &link, std::string_view remoteClientId, std::stri
     if (!initialized_) return NotReady();
     if (usable()) return Status::OK();
     ConnectOptions options = options_;
+    const std::string edition = edition_;
     std::vector<std::string> standbys = standbys_;
     lock.unlock();
     other = std::make_shared<Link>();
-    DS_TRY(OpenAnyLink(options, identity.first, failover_, standbys, *other));
+    DS_TRY(OpenAnyLink(options, edition, identity.first, failover_, standbys, *other));
     standbys = StandbysOf(*other);
     lock.lock();
     if (!standbys.empty()) standbys_ = std::move(standbys);

@@ -25,6 +25,9 @@ using Keys = std::vector<std::string>;
 
 constexpr size_t kMaxKeys = 10'000;
 
+// If not empty, the edition of the clients that this thread initializes. Java's clients each have their own.
+extern thread_local std::string_view threadEdition;
+
 // A session. Buffers, producers and consumers share it with their client, so their memory outlives the client.
 struct Link {
     Link() = default;
@@ -84,6 +87,7 @@ private:
 
     std::mutex mutex_;  // guards all below; never held during a request
     ConnectOptions options_;
+    std::string edition_;                // as of Init; empty: that of the environment
     std::vector<std::string> standbys_;  // the addresses of other nodes, as of the last connection
     bool initialized_ = false;
     std::map<Identity, LinkPtr> links_;

@@ -127,23 +127,28 @@ Status StreamClient::CreateProducer(const std::string &streamName, std::shared_p
 
 Status StreamClient::Subscribe(const std::string &streamName, const SubscriptionConfig &config,
                                std::shared_ptr<Consumer> &outConsumer, bool autoAck) {
-    return OpenConsumer(streamName, config, outConsumer, autoAck, false);
+    return OpenConsumer(streamName, config, outConsumer, autoAck, yr_consumer_open);
 }
 
 Status StreamClient::SubscribePersistent(const std::string &streamName, const SubscriptionConfig &config,
                                          std::shared_ptr<Consumer> &outConsumer, bool autoAck) {
-    return OpenConsumer(streamName, config, outConsumer, autoAck, true);
+    return OpenConsumer(streamName, config, outConsumer, autoAck, yr_consumer_open_persistent);
 }
 
+Status StreamClient::SubscribeTransient(const std::string &streamName, const SubscriptionConfig &config,
+                                        std::shared_ptr<Consumer> &outConsumer, bool autoAck) {
+    return OpenConsumer(streamName, config, outConsumer, autoAck, yr_consumer_open_transient);
+}
+
+template <typename Open>
 Status StreamClient::OpenConsumer(const std::string &streamName, const SubscriptionConfig &config,
-                                  std::shared_ptr<Consumer> &outConsumer, bool autoAck, bool persistent) {
+                                  std::shared_ptr<Consumer> &outConsumer, bool autoAck, Open open) {
     Origin origin;
     DS_TRY(FindOrigin(*client_, reportWorkerLost_, origin));
     if (config.subscriptionType != STREAM) return {K_INVALID, "only the subscription type STREAM is supported"};
     if (config.cacheCapacity < 64 || config.cacheCapacity > 1 << 20 || config.cachePrefetchLWM > 100) {
         return {K_INVALID, "cacheCapacity is 64 to 1048576 elements, and cachePrefetchLWM 0 to 100 percent"};
     }
-    auto open = persistent ? yr_consumer_open_persistent : yr_consumer_open;
     yr_consumer *opened;
     DS_TRY(StatusOf(open(origin.link->session, Borrow(streamName), Borrow(config.subscriptionName), autoAck, &opened)));
     auto consumer = std::make_shared<StreamConsumer>(opened, origin);

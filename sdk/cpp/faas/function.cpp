@@ -6,6 +6,7 @@
 #include <cctype>
 #include <thread>
 
+#include "api/edition.h"
 #include "core/steady.h"
 #include "json_text.h"
 #include "request_context.h"
@@ -123,7 +124,9 @@ const std::string ObjectRef::Get() {
     if (!result_.valid()) {
         throw FunctionError(INVALID_PARAMETER, "the reference " + id_ + " does not come from Function::Invoke");
     }
-    if (!yr::core::ReadyWithin(result_, kGetTimeout)) {
+    const auto &rule = yr::core::edition::kGetWithoutTimeout;
+    if (!YR::internal::EditionHas(rule) && !yr::core::ReadyWithin(result_, kGetTimeout)) {
+        YR::internal::NoticeOldRule(rule);
         throw FunctionError(FUNCTION_EXCEPTION, "the called function has not answered within 300 s");
     }
     const std::string &result = result_.get();

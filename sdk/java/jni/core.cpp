@@ -45,6 +45,14 @@ YR_JNI(jstring, Core, info)(JNIEnv *env, jclass, jlong session, jstring name) {
     });
 }
 
+YR_JNI(jboolean, Core, editionHas)(JNIEnv *env, jclass, jlong session, jstring rule) {
+    return Guard(env, [&] { return yr_edition_has(Session(session), Text(env, rule).c_str()) != 0; });
+}
+
+YR_JNI(void, Core, editionNotice)(JNIEnv *env, jclass, jlong session, jstring rule, jstring what) {
+    Guard(env, [&] { yr_edition_notice(Session(session), Text(env, rule).c_str(), Text(env, what).c_str()); });
+}
+
 YR_JNI(jstring, Core, nodes)(JNIEnv *env, jclass, jlong session, jlong timeout) {
     return Guard(env, [&] {
         View json;

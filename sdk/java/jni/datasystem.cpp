@@ -1,4 +1,6 @@
 // The native methods of org.yuanrong.jni.DataSystem.
+#include <array>
+
 #include "data.h"
 #include "datasystem/endpoints.h"
 #include "datasystem/kv_client.h"
@@ -34,9 +36,13 @@ void WithClient(JNIEnv *env, jint kind, jobject owner, Call call) {
 }
 
 template <typename Client, typename... Args>
-jlong Connected(JNIEnv *env, const ds::ConnectOptions &options, Args... args) {
+jlong Connected(JNIEnv *env, const ds::ConnectOptions &options, jstring edition, Args... args) {
     auto client = std::make_shared<Client>(options);
-    Check(env, client->Init(args...));
+    const std::string name = Text(env, edition);
+    ds::detail::threadEdition = name;
+    const ds::Status status = client->Init(args...);
+    ds::detail::threadEdition = {};
+    Check(env, status);
     return Own(client);
 }
 
@@ -65,14 +71,15 @@ jobject CopyOrView(JNIEnv *env, ds::detail::Found &found, size_t i) {
 
 YR_JNI(jlong, DataSystem, open)
 (JNIEnv *env, jclass, jint kind, jstring host, jint port, jint connectMs, jint requestMs, jbyteArray token,
- jstring accessKey, jbyteArray secretKey, jstring tenant, jboolean reportWorkerLost, jboolean failover) {
+ jstring accessKey, jbyteArray secretKey, jstring tenant, jboolean reportWorkerLost, jboolean failover,
+ jstring edition) {
     return GuardStatus(env, [&] {
         ds::ConnectOptions options{Text(env, host), port, connectMs, requestMs, Secret(env, token)};
         options.SetAkSkAuth(Text(env, accessKey), Secret(env, secretKey), Text(env, tenant));
         options.enableCrossNodeConnection = failover;
-        if (kind == kKVClient) return Connected<ds::KVClient>(env, options);
-        if (kind == kObjectClient) return Connected<ds::ObjectClient>(env, options);
-        return Connected<ds::StreamClient>(env, options, reportWorkerLost);
+        if (kind == kKVClient) return Connected<ds::KVClient>(env, options, edition);
+        if (kind == kObjectClient) return Connected<ds::ObjectClient>(env, options, edition);
+        return Connected<ds::StreamClient>(env, options, edition, reportWorkerLost);
     });
 }
 
@@ -286,11 +293,13 @@ YR_JNI(jlong, DataSystem, createProducer)
 
 YR_JNI(jlong, DataSystem, subscribe)
 (JNIEnv *env, jclass, jobject client, jstring stream, jstring subscription, jint type, jboolean autoAck,
- jboolean persistent) {
+ jint persistence) {
     return GuardStatus(env, [&] {
         ds::SubscriptionConfig config(Text(env, subscription), ds::SubscriptionType(type));
         std::shared_ptr<ds::Consumer> consumer;
-        auto open = persistent ? &ds::StreamClient::SubscribePersistent : &ds::StreamClient::Subscribe;
+        using Client = ds::StreamClient;
+        const auto open =
+            std::array{&Client::Subscribe, &Client::SubscribePersistent, &Client::SubscribeTransient}.at(persistence);
         Check(env, (*StreamClientOf(env, client).*open)(Text(env, stream), config, consumer, autoAck));
         return Own(std::static_pointer_cast<ds::detail::StreamConsumer>(consumer));
     });

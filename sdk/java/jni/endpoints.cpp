@@ -1,4 +1,6 @@
 // The native methods of org.yuanrong.jni.Endpoints.
+#include <array>
+
 #include "datasystem/endpoints.h"
 
 #include "data.h"
@@ -47,9 +49,10 @@ YR_JNI(jlong, Endpoints, openProducer)
 }
 
 YR_JNI(jlong, Endpoints, openConsumer)
-(JNIEnv *env, jclass, jlong session, jstring stream, jstring subscription, jboolean autoAck, jboolean persistent) {
+(JNIEnv *env, jclass, jlong session, jstring stream, jstring subscription, jboolean autoAck, jint persistence) {
     return GuardStatus(env, [&] {
-        auto open = persistent ? yr_consumer_open_persistent : yr_consumer_open;
+        const auto open =
+            std::array{yr_consumer_open, yr_consumer_open_persistent, yr_consumer_open_transient}.at(persistence);
         yr_consumer *consumer;
         Check(env, StatusOf(open(Session(session), Borrow(Text(env, stream)), Borrow(Text(env, subscription)), autoAck,
                                  &consumer)));

@@ -73,7 +73,6 @@ TEST_F(Cluster, GetAndWaitRefuseBadArguments) {
     EXPECT_YR_ERROR(YR::Wait(Refs{}, 1), 1001, "Wait does not accept empty object list");
     EXPECT_YR_ERROR(YR::Wait(Refs{one}, 0), 1001, "waitNum cannot be 0");
     EXPECT_YR_ERROR(YR::Wait(Refs{one, one}, 1), 1001, "duplicate objectRef exists in objs vector");
-    EXPECT_YR_ERROR(YR::Put(YR::Buffer()), 1001, "Put val is nullptr");
 }
 
 YR::Buffer SameBuffer(YR::Buffer buffer) { return buffer; }

@@ -32,6 +32,24 @@ protected:
     std::vector<Element> got;
 };
 
+TEST_F(Stream, TheEditionDecidesWhetherADurableSubscriptionPersists) {
+    EXPECT_CODE(SetEdition("0.3"), K_INVALID);
+    for (const std::string edition : {"0.4", "0.5"}) {
+        const std::string stream = name + edition.back();
+        ASSERT_DONE(SetEdition(edition));
+        Connected<StreamClient> client;
+        ASSERT_DONE(SetEdition(""));
+        ASSERT_DONE(client.CreateProducer(stream, producer, conf, StreamStorage::DURABLE));
+        ASSERT_DONE(client.Subscribe(stream, {"billing", STREAM}, consumer));
+        EXPECT_DONE(Send("a"));
+        EXPECT_DONE(consumer->Receive(1, kTimeoutMs, got));
+        EXPECT_DONE(consumer->Close());
+        ASSERT_DONE(client.Subscribe(stream, {"billing", STREAM}, consumer));
+        EXPECT_DONE(consumer->Receive(1, 0, got));
+        EXPECT_EQ(Got(), edition == "0.5" ? "1a" : "");
+    }
+}
+
 TEST_F(Stream, ALateSubscriberBeginsBehindWhatIsAcknowledged) {
     for (const char *text : {"a", "b", "c", "d"}) EXPECT_DONE(Send(text));
     EXPECT_DONE(consumer->Receive(3, 0, got));

@@ -28,11 +28,15 @@ public:
     Status CreateProducer(const std::string &streamName, std::shared_ptr<Producer> &outProducer,
                           ProducerConf producerConf, StreamStorage storage);
     /// With autoAck each Receive acknowledges the elements of the previous Receive.
+    /// From edition 0.5 on, a subscription of a durable stream is persistent.
     Status Subscribe(const std::string &streamName, const SubscriptionConfig &config,
                      std::shared_ptr<Consumer> &outConsumer, bool autoAck = false);
     /// The same for a subscription that keeps its elements after Close, until DeleteSubscription.
     Status SubscribePersistent(const std::string &streamName, const SubscriptionConfig &config,
                                std::shared_ptr<Consumer> &outConsumer, bool autoAck = false);
+    /// The same for a subscription that ends with Close, unless it is persistent already.
+    Status SubscribeTransient(const std::string &streamName, const SubscriptionConfig &config,
+                              std::shared_ptr<Consumer> &outConsumer, bool autoAck = false);
     /// Deletes a subscription that has no consumer.
     Status DeleteSubscription(const std::string &streamName, const std::string &subscriptionName);
     /// Deletes a stream that nobody has open.
@@ -45,8 +49,9 @@ public:
     Status UpdateAkSk(const std::string accessKey, SensitiveValue secretKey);
 
 private:
+    template <typename Open>
     Status OpenConsumer(const std::string &streamName, const SubscriptionConfig &config,
-                        std::shared_ptr<Consumer> &outConsumer, bool autoAck, bool persistent);
+                        std::shared_ptr<Consumer> &outConsumer, bool autoAck, Open open);
 
     std::shared_ptr<detail::Client> client_;
     bool reportWorkerLost_ = false;

@@ -11,7 +11,8 @@ public:
     /// A reference without a call. Function::Invoke returns usable references.
     ObjectRef(std::string &futureId, std::string & /*instanceId*/) : id_(futureId) {}
 
-    /// Waits up to 300 s. A result that is a JSON string is returned without its quotes, any other as JSON.
+    /// Waits for the result; before edition 0.5, for up to 300 s.
+    /// A result that is a JSON string is returned without its quotes, any other as JSON.
     /// Throws FunctionError with the code of the failure.
     const std::string Get();
 

@@ -14,6 +14,10 @@ namespace detail {
 class Client;
 }
 
+/// Names the edition, such as "0.5", whose defaults the clients get that call Init afterwards.
+/// Without it, they have the edition of YR::SetEdition, or else that of $YR_EDITION.
+Status SetEdition(const std::string &edition);
+
 enum class DataPlacementPolicy : int { PREFERRED_SAME_NODE = 0, REQUIRED_SAME_NODE = 1, PREFERRED_META_OWNER = 2 };
 
 /// An aggregate. A client reaches the node of its machine through a Unix socket, so the fields without a comment,

@@ -12,6 +12,9 @@ const int NO_TIMEOUT = -1;
 const int S_TO_MS = 1000;
 const int TIMEOUT_MAX = INT_MAX / S_TO_MS;  // seconds
 const int DEFAULT_GET_TIMEOUT_SEC = 300;
+/// Stands for the edition's timeout in YR::Get: none from 0.5 on, and DEFAULT_GET_TIMEOUT_SEC before.
+/// It is positive, because the library of a 0.4.0 worker refuses negative timeouts.
+const int EDITION_GET_TIMEOUT = 2000000300;
 const int DEFAULT_SAVE_LOAD_STATE_TIMEOUT = 30;  // seconds
 const int DEFAULT_TIMEOUT_MS = 600000;
 const int DEFAULT_RECYCLETIME = 2;  // seconds

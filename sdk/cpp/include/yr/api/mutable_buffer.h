@@ -25,7 +25,7 @@ public:
 std::shared_ptr<MutableBuffer> CreateBuffer(uint64_t size);
 
 std::vector<std::shared_ptr<MutableBuffer>> Get(const std::vector<ObjectRef<MutableBuffer>> &objs,
-                                                int timeoutSec = DEFAULT_GET_TIMEOUT_SEC);
+                                                int timeoutSec = EDITION_GET_TIMEOUT);
 
 /// A reference as bytes, for a channel of the program's own. The sender keeps its reference until they are read.
 std::string Serialize(ObjectRef<MutableBuffer> &obj);

@@ -60,13 +60,13 @@ ObjectRef<T> Put(const T &val, const CreateParam &param) {
 /// Waits for the value. It is a copy, except that a Buffer is a view and a local object is shared. Throws the error of
 /// the call that was to make it, 4005 after the timeout, or 4003 if it is not a T.
 template <typename T>
-std::shared_ptr<T> Get(const ObjectRef<T> &obj, int timeout = DEFAULT_GET_TIMEOUT_SEC) {
+std::shared_ptr<T> Get(const ObjectRef<T> &obj, int timeout = EDITION_GET_TIMEOUT) {
     return std::static_pointer_cast<T>(internal::GetObject(obj.Untyped(), timeout, &internal::Decode<T>));
 }
 
 /// The values in the same order. With allowPartial, failed and late values are null, as long as one value arrives.
 template <typename T>
-std::vector<std::shared_ptr<T>> Get(const std::vector<ObjectRef<T>> &objs, int timeout = DEFAULT_GET_TIMEOUT_SEC,
+std::vector<std::shared_ptr<T>> Get(const std::vector<ObjectRef<T>> &objs, int timeout = EDITION_GET_TIMEOUT,
                                     bool allowPartial = false) {
     std::vector<std::shared_ptr<T>> values;
     values.reserve(objs.size());

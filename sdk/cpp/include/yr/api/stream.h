@@ -52,6 +52,7 @@ struct SubscriptionConfig {
     std::string subscriptionName;  ///< has one consumer at a time
     SubscriptionType subscriptionType = STREAM;
     /// "persistent": "true" keeps the subscription and its elements after Close, until DeleteSubscription.
+    /// From edition 0.5 on, that is the default for a durable stream, and "false" turns it off.
     std::unordered_map<std::string, std::string> extendConfig;
     std::string traceId;
 };

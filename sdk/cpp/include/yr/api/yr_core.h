@@ -6,6 +6,11 @@
 
 namespace YR {
 
+/// Names the edition, such as "0.5", whose defaults this program, its workers and its clients of the data system get.
+/// It wins over $YR_EDITION. Throws 1001 for an unknown edition, and 4001 for a change between Init and Finalize.
+/// A worker keeps the edition of its job.
+void SetEdition(const std::string &edition);
+
 /// Begins a job: on the node that is named, else on the one of this machine, else on a temporary one.
 /// Unknown flags are ignored. A second call changes nothing and returns the same.
 ClientInfo Init(const Config &conf, int argc, char **argv);

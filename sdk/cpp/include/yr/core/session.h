@@ -16,6 +16,7 @@
  *   role               "driver" (default): begins a job; "worker": see worker.h; "data": keys and streams only
  *   language           required: "cpp", "java"; the default for functions
  *   language_version
+ *   edition            such as "0.5", which chooses defaults here and in the job's workers; $YR_EDITION
  *   socket             the node's Unix socket; of a worker: $YR_AGENT_SOCKET
  *   address            host:port. "grpc://" may precede it; "http://" sets `remote`, "https://" also `tls`
  *   remote             use TCP even if the node is on this machine
@@ -61,6 +62,7 @@ YR_C_API yr_code yr_check(yr_session *session);
 /* A fact about the session, valid until yr_free; NULL if there is none. `index` counts those marked *, else it is 0.
  *
  *   job, tenant, namespace, node, node_ip, server_version, log_dir, remote
+ *   edition            empty if none is named
  *   address            host:port of the node
  *   cluster_tls        "true" if the nodes talk TLS to each other
  *   prefix             of every id that this session makes
@@ -73,6 +75,13 @@ YR_C_API yr_code yr_check(yr_session *session);
  *                      its options
  */
 YR_C_API const char *yr_info(yr_session *session, const char *name, size_t index);
+
+/* Whether the session's edition has the new default of a rule, such as "get-without-timeout" (docs/editions.md). */
+YR_C_API int yr_edition_has(yr_session *session, const char *rule);
+
+/* Says that the program has met a rule's old default: to the node and on standard error, once for each rule. `what`
+ * describes what has happened. It and the session may be NULL. */
+YR_C_API void yr_edition_notice(yr_session *session, const char *rule, const char *what);
 
 /* Sends what is queued now. Otherwise it leaves with the next wait, or within about a millisecond. */
 YR_C_API yr_code yr_flush(yr_session *session);

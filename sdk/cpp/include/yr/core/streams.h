@@ -54,13 +54,18 @@ YR_C_API yr_code yr_producer_flush(yr_producer *producer, int64_t timeout_ms);
 YR_C_API yr_code yr_producer_close(yr_producer *producer);
 YR_C_API void yr_producer_free(yr_producer *producer);
 
-/* With auto_ack each receive acknowledges the elements of the previous receive. */
+/* With auto_ack each receive acknowledges the elements of the previous receive. From edition 0.5 on, a subscription
+ * of a durable stream is persistent. */
 YR_C_API yr_code yr_consumer_open(yr_session *session, yr_bytes stream, yr_bytes subscription, int auto_ack,
                                   yr_consumer **consumer);
 
 /* The same for a subscription that outlives yr_consumer_close, until yr_subscription_delete. */
 YR_C_API yr_code yr_consumer_open_persistent(yr_session *session, yr_bytes stream, yr_bytes subscription, int auto_ack,
                                              yr_consumer **consumer);
+
+/* The same for a subscription that ends with yr_consumer_close, unless it is persistent already. */
+YR_C_API yr_code yr_consumer_open_transient(yr_session *session, yr_bytes stream, yr_bytes subscription, int auto_ack,
+                                            yr_consumer **consumer);
 
 /* Calls `take` once, in this thread, with `count` elements or those that are there after timeout_ms, maybe none.
  * With count 0 it waits for one, and gives all that are there, up to about 32768. */

@@ -220,7 +220,6 @@ public class ValuesTest extends ClusterTest {
     assertFails(1001, "ValuesTest$Ring", () -> YR.put(new Ring()));
     assertFails(
         3003, "cannot serialize the value, a java.lang.Object", YR.function(Object::new).invoke());
-    assertFails(1001, "null", () -> YR.put(null));
     assertThrows(IllegalArgumentException.class, () -> YR.put(YR.put(1)));
     assertEquals("still", get(YR.function(ValuesTest::echo).invoke("still")));
   }

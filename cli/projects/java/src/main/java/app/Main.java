@@ -26,6 +26,7 @@ public class Main {
     File jar = new File(Main.class.getProtectionDomain().getCodeSource().getLocation().toURI());
     Config config = new Config();
     config.getLoadPaths().add(jar.getParent());
+    config.setEdition("0.5");
     YR.init(config);
 
     InstanceHandler sum = YR.instance(Sum::new).invoke();

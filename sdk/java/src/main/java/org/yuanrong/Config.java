@@ -25,6 +25,12 @@ public class Config {
       "sn:cn:yrk:default:function:0-defaultservice-java:$latest";
   private static final int DEFAULT_PORT = 31222;
 
+  /**
+   * Chooses the defaults of the program and its workers, such as "0.5"; if empty, {@code
+   * YR_EDITION} does.
+   */
+  private String edition = "";
+
   /** The registered function whose code path and environment Java workers have. */
   private String functionURN = System.getenv().getOrDefault("YRFUNCID", DEFAULT_URN);
 
@@ -277,6 +283,11 @@ public class Config {
 
     private final Config config = new Config(DEFAULT_URN, "", "", "", "", true);
 
+    public Builder edition(String edition) {
+      config.setEdition(edition);
+      return this;
+    }
+
     public Builder functionURN(String functionURN) {
       config.setFunctionURN(functionURN);
       return this;
@@ -374,6 +385,7 @@ public class Config {
 
     public Config build() {
       Config built = new Config();
+      built.edition = config.edition;
       built.functionURN = config.functionURN;
       built.cppFunctionURN = config.cppFunctionURN;
       built.goFunctionURN = config.goFunctionURN;

@@ -116,7 +116,7 @@ public class YR extends YRCall {
   /**
    * Creates an object. A heap buffer is stored entirely, and a direct buffer up to its limit.
    *
-   * @throws YRException 1001 for null, and for a value that cannot be serialized
+   * @throws YRException 1001 for a value that cannot be serialized, and before edition 0.5 for null
    */
   public static <T> ObjectRef put(T value) throws YRException {
     return Session.current().objects().put(value);
@@ -127,9 +127,9 @@ public class YR extends YRCall {
     return put(value);
   }
 
-  /** Waits up to 300 seconds for a value. */
+  /** Waits for a value; before edition 0.5, for up to 300 seconds. */
   public static Object get(ObjectRef ref) throws YRException {
-    return get(ref, Constants.DEFAULT_GET_TIMEOUT_SEC);
+    return Session.current().objects().getByEdition(ref, Constants.DEFAULT_GET_TIMEOUT_SEC);
   }
 
   /**

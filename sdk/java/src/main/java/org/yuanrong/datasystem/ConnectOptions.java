@@ -38,6 +38,9 @@ public class ConnectOptions {
   /** Whether a {@code KVClient} continues on another node when its own is lost. */
   private boolean enableCrossNodeConnection;
 
+  /** Chooses defaults; if empty, the edition of {@code YR.init} or {@code YR_EDITION}. */
+  private String edition = "";
+
   /** Takes the address from {@code DATASYSTEM_HOST} and {@code DATASYSTEM_PORT}. */
   public ConnectOptions() {}
 

@@ -33,6 +33,10 @@ public final class Core {
 
   public static native String info(long session, String name);
 
+  public static native boolean editionHas(long session, String rule);
+
+  public static native void editionNotice(long session, String rule, String what);
+
   public static native String nodes(long session, long timeout) throws YRException;
 
   public static native void put(long session, OutgoingValue value, byte[] id) throws YRException;

@@ -4,6 +4,7 @@ import java.nio.ByteBuffer;
 import java.util.List;
 import org.yuanrong.datasystem.ConnectOptions;
 import org.yuanrong.datasystem.DataSystemException;
+import org.yuanrong.runtime.Session;
 import org.yuanrong.runtime.Warnings;
 
 /**
@@ -15,6 +16,9 @@ import org.yuanrong.runtime.Warnings;
 public final class DataSystem {
   /** Kinds of clients. */
   public static final int KV = 0, OBJECT = 1, STREAM = 2;
+
+  /** Whether a subscription outlives its consumer. */
+  public static final int BY_EDITION = 0, PERSISTENT = 1, TRANSIENT = 2;
 
   /** Status codes. */
   public static final int INVALID = 2, OUT_OF_MEMORY = 6, ALREADY_CLOSED = 3009;
@@ -61,7 +65,17 @@ public final class DataSystem {
             options.getSecretKey(),
             options.getTenantId(),
             reportWorkerLost,
-            options.isEnableCrossNodeConnection()));
+            options.isEnableCrossNodeConnection(),
+            editionOf(options)));
+  }
+
+  private static String editionOf(ConnectOptions options) {
+    String edition = options.getEdition();
+    Session program = Session.find();
+    if ((edition == null || edition.isEmpty()) && program != null) {
+      edition = Core.info(program.handle(), "edition");
+    }
+    return edition == null ? "" : edition;
   }
 
   private static native long open(
@@ -75,7 +89,8 @@ public final class DataSystem {
       byte[] secretKey,
       String tenant,
       boolean reportWorkerLost,
-      boolean failover);
+      boolean failover,
+      String edition);
 
   static native void release(long number);
 
@@ -160,7 +175,7 @@ public final class DataSystem {
       String subscription,
       int type,
       boolean autoAck,
-      boolean persistent);
+      int persistence);
 
   public static native long countEndpoints(NativeObject client, String stream, boolean producers);
 

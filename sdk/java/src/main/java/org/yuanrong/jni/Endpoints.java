@@ -62,7 +62,7 @@ public final class Endpoints {
       int storage);
 
   public static native long openConsumer(
-      long session, String stream, String subscription, boolean autoAck, boolean persistent);
+      long session, String stream, String subscription, boolean autoAck, int persistence);
 
   public static native long count(long session, String stream, boolean producers);
 

@@ -84,6 +84,7 @@ final class Driver {
             .add("language_version", System.getProperty("java.version"))
             .add("interpreter", Paths.get(System.getProperty("java.home"), "bin", "java"))
             .add("command", System.getProperty("sun.java.command", "java").split(" ", 2)[0])
+            .add("edition", config.getEdition())
             .add("tenant", config.getTenantId())
             .add("namespace", config.getNs())
             .add("token", config.getIamAuthToken())

@@ -17,7 +17,9 @@ import org.yuanrong.errorcode.ErrorCode;
 import org.yuanrong.errorcode.ModuleCode;
 import org.yuanrong.exception.YRException;
 import org.yuanrong.jni.Core;
+import org.yuanrong.jni.EditionRules;
 import org.yuanrong.runtime.client.ObjectRef;
+import org.yuanrong.runtime.util.Constants;
 import org.yuanrong.serialization.Decoder;
 import org.yuanrong.serialization.Encoder;
 import org.yuanrong.storage.WaitResult;
@@ -32,7 +34,8 @@ public final class ObjectStore {
       throw new IllegalArgumentException(
           "cannot put an ObjectRef; pass it as it is, or put a List that has it");
     }
-    if (value == null) {
+    if (value == null && !Core.editionHas(session.handle(), EditionRules.EXACT_VALUES)) {
+      Core.editionNotice(session.handle(), EditionRules.EXACT_VALUES, "`put` refuses null values");
       throw Errors.invalid("cannot put null");
     }
     if (!(value instanceof ByteBuffer)) {
@@ -61,7 +64,7 @@ public final class ObjectStore {
       Cleaner.weigh(encoder.value(value).size());
       Core.put(session.handle(), encoder, id);
     }
-    Class<?> type = readableAs(value);
+    Class<?> type = value == null ? Object.class : readableAs(value);
     return ObjectRef.adopt(session, id, type, type);
   }
 
@@ -70,6 +73,29 @@ public final class ObjectStore {
       throw Errors.invalid("ObjectRef cannot be null");
     }
     return read(ref, Session.millis(timeoutSec, "get"), timeoutSec);
+  }
+
+  /** Waits as long as the edition says: without a limit, or for the timeout of the old default. */
+  public Object getByEdition(ObjectRef ref, int oldTimeoutSec) throws YRException {
+    String rule = EditionRules.GET_WITHOUT_TIMEOUT;
+    if (Core.editionHas(session.handle(), rule)) {
+      return get(ref, Constants.NO_TIMEOUT);
+    }
+    try {
+      return get(ref, oldTimeoutSec);
+    } catch (YRException e) {
+      if (ErrorCode.ERR_GET_OPERATION_FAILED.equals(e.getErrorCode()) && isPending(ref)) {
+        Core.editionNotice(
+            session.handle(),
+            rule,
+            "`get` has stopped waiting after " + oldTimeoutSec + " seconds");
+      }
+      throw e;
+    }
+  }
+
+  private boolean isPending(ObjectRef ref) throws YRException {
+    return Core.await(session.handle(), ref.idIn(session), 1, 0, 0)[0] == Core.PENDING;
   }
 
   public List<Object> get(List<ObjectRef> refs, int timeoutSec, boolean allowPartial)

@@ -10,6 +10,7 @@ import org.yuanrong.datasystem.stream.StreamStorage;
 import org.yuanrong.errorcode.ErrorCode;
 import org.yuanrong.errorcode.ModuleCode;
 import org.yuanrong.exception.YRException;
+import org.yuanrong.jni.DataSystem;
 import org.yuanrong.jni.Endpoints;
 import org.yuanrong.jni.NativeObject;
 import org.yuanrong.runtime.Errors;
@@ -66,11 +67,18 @@ public final class Streams {
     if (config == null || config.getSubscriptionType() != SubscriptionType.STREAM) {
       throw Errors.invalid("only the subscription type STREAM is supported: " + config);
     }
-    Map<String, String> more = config.getExtendConfig();
-    boolean persistent = more != null && "true".equals(more.get("persistent"));
+    int persistence = persistenceOf(config.getExtendConfig());
     String name = config.getSubscriptionName();
     return new ConsumerImpl(
-        call(() -> Endpoints.openConsumer(session, stream, name, autoAck, persistent)));
+        call(() -> Endpoints.openConsumer(session, stream, name, autoAck, persistence)));
+  }
+
+  private static int persistenceOf(Map<String, String> options) {
+    String persistent = options == null ? null : options.get("persistent");
+    if (persistent == null) {
+      return DataSystem.BY_EDITION;
+    }
+    return "true".equals(persistent) ? DataSystem.PERSISTENT : DataSystem.TRANSIENT;
   }
 
   public static void delete(String stream) throws YRException {

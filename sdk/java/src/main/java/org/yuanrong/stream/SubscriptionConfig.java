@@ -15,7 +15,8 @@ public class SubscriptionConfig {
 
   /**
    * {@code persistent}: true keeps the subscription and its elements after its consumer is closed,
-   * until {@code YR.deleteSubscription}.
+   * until {@code YR.deleteSubscription}. From edition 0.5 on, that is the default for a durable
+   * stream, and false turns it off.
    */
   private Map<String, String> extendConfig = new HashMap<>();
 

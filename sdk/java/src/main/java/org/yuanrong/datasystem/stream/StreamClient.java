@@ -128,13 +128,13 @@ public class StreamClient implements AutoCloseable {
 
   /**
    * Opens a consumer. With {@code autoAck} each receive acknowledges the elements of the previous
-   * receive.
+   * receive. From edition 0.5 on, a subscription of a durable stream is persistent.
    */
   public Consumer subscribe(
       String name, String subscription, SubscriptionType type, boolean autoAck) {
     int ordinal = DataSystem.given(type, "SubscriptionType").ordinal();
     return new ConsumerImpl(
-        DataSystem.subscribe(client, name, subscription, ordinal, autoAck, false));
+        DataSystem.subscribe(client, name, subscription, ordinal, autoAck, DataSystem.BY_EDITION));
   }
 
   /**
@@ -143,7 +143,15 @@ public class StreamClient implements AutoCloseable {
    */
   public Consumer subscribePersistent(String name, String subscription, boolean autoAck) {
     int type = SubscriptionType.STREAM.ordinal();
-    return new ConsumerImpl(DataSystem.subscribe(client, name, subscription, type, autoAck, true));
+    return new ConsumerImpl(
+        DataSystem.subscribe(client, name, subscription, type, autoAck, DataSystem.PERSISTENT));
+  }
+
+  /** Opens a consumer whose subscription ends with it, unless that is persistent already. */
+  public Consumer subscribeTransient(String name, String subscription, boolean autoAck) {
+    int type = SubscriptionType.STREAM.ordinal();
+    return new ConsumerImpl(
+        DataSystem.subscribe(client, name, subscription, type, autoAck, DataSystem.TRANSIENT));
   }
 
   /** Deletes a subscription that has no consumer. */

@@ -62,9 +62,9 @@ public class ObjectRef {
     genericType = type;
   }
 
-  /** Waits up to 5 seconds for the value. */
+  /** Waits for the value; before edition 0.5, for up to 5 seconds. */
   public Object get() throws YRException, LibRuntimeException {
-    return get(Constants.DEFAULT_GET_DATA_TIMEOUT_SEC);
+    return Session.current().objects().getByEdition(this, Constants.DEFAULT_GET_DATA_TIMEOUT_SEC);
   }
 
   /** Waits so many seconds for the value; -1 is no limit. */
