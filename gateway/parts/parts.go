@@ -96,9 +96,6 @@ func (d *Deployer) Count(ctx context.Context, tenant yr.Tenant, application stri
 // Remaining counts the open tasks that do not run the current release.
 func (d *Deployer) Remaining(ctx context.Context, tenant yr.Tenant, application string) (r tasks.Remaining, err error) {
 	err = d.request(ctx, tenant, http.MethodGet, "/releases?"+projectQuery(tenant, application).Encode(), nil, &r)
-	if errors.Is(err, yr.ObjectNotFound) { // a master of 0.3.0 takes "releases" for the ID of a task
-		err = yr.E("tasks", yr.VersionMismatch, "the project is being removed, or its master is older than 0.4.0")
-	}
 	return r, err
 }
 
@@ -148,7 +145,7 @@ func (d *Deployer) request(ctx context.Context, tenant yr.Tenant, method, target
 	}
 	var failure httpapi.Error
 	if json.Unmarshal(w.Bytes(), &failure) != nil {
-		return yr.E("tasks", yr.VersionMismatch, "the project's master has no applications; upgrade all nodes")
+		return yr.E("tasks", yr.Communication, "the project's master responded with status %d; try again", w.Status)
 	}
 	return yr.E("tasks", failure.Code, "%s", failure.Message)
 }

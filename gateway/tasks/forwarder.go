@@ -28,8 +28,7 @@ import (
 
 const (
 	// forwardedHeader marks a request that another node has forwarded. Its value names the only ownership term in which the
-	// request may be served: the network may deliver it long after it was retried, to a master that owns the shard again. A node
-	// of early 0.1.0 sends "1" and knows nothing of shards, so its requests may be forwarded once more.
+	// request may be served: the network may deliver it long after it was retried, to a master that owns the shard again.
 	forwardedHeader = "X-Yr-Tasks-Forwarded"
 	termPrefix      = "term "
 	// shardHeader selects the shard for one part of a list.

@@ -161,34 +161,3 @@ def where(): return os.environ["IMAGE"]""")
     call = "import multinode; print(multinode.get_deployed_function('boxed', 'where').call_remote())"
     assert node.run(MULTINODE / "bin" / "python", "-c", call) == "tools\n"
     assert tools in images(node, "yr._tasks.host.Host")
-
-
-@pytest.mark.skipif(not os.environ.get("YR_TEST_0_1_0"), reason="YR_TEST_0_1_0 names no binary of 0.1.0")
-def test_a_released_master_runs_nothing_without_its_image(
-    home: Path, python: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, request: pytest.FixtureRequest
-) -> None:
-    class Boxed(actors.Actor[dict]):
-        def image(self) -> str:
-            return os.environ.get("IMAGE", "plain")
-
-    yr.finalize()
-    monkeypatch.chdir(tmp_path)
-    Path("app.py").write_text(HANDLER)
-    old = Node(home / "old", "127.0.0.6", {}, binary=os.environ["YR_TEST_0_1_0"])
-    request.addfinalizer(old.stop)
-    new = Node(home / "new", "127.0.0.7", {}, join=old)
-    try:
-        monkeypatch.setenv("YR_AGENT_SOCKET", new.socket)
-        yr.init()
-        with pytest.raises(Exception, match="upgrade all nodes"):
-            yr.task(image=python, retries=0, name="boxed")(lambda: 1).start().result(60)
-        actors.register(Boxed, image=python)
-        new.yr("deploy", "app.py:handler", "--name", "demo/where", "--image", python)
-    finally:
-        yr.finalize()
-        new.stop()
-    for command in ["invoke", "demo/where"], ["job", "submit", "--image", python, "--", "true"]:
-        with pytest.raises(AssertionError, match="image-needs-all-nodes-upgraded"):
-            old.yr(*command)
-    with pytest.raises(AssertionError, match=r"(?i)conda"):
-        old.yr("actors", "call", "Boxed/one", "image")

@@ -17,8 +17,8 @@ import (
 
 // This node's member record in the catalog, and the handover of its actors during a drain.
 
-// memberVersion is this node's protocol version. From version 1 on, members start tasks and sweep histories.
-const memberVersion = spareVersion
+// memberVersion tells nodes of version 0.4 that this member starts tasks, sweeps histories and knows member.Spare.
+const memberVersion = 2
 
 // member is a node that runs actors. Its record is attached to its lease, and is older than every head that names the lease.
 type member struct {

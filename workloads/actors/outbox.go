@@ -58,10 +58,7 @@ func queueKeyOf(key string) queueKey {
 
 // sender returns the member that delivers a queue, or nil.
 func (c *catalog) sender(to queueKey) *member {
-	if to.starts {
-		return c.pickMember(to.String(), 1)
-	}
-	return c.pickMember(to.String(), 0)
+	return c.pickMember(to.String())
 }
 
 // deliveryQueue is a heap of stored messages that are delivered one at a time.

@@ -129,11 +129,11 @@ func (c *catalog) choose(id yr.Actor, t *Type) (chosen *member) {
 	return chosen
 }
 
-// pickMember picks a member with at least the given version, by rendezvous hashing.
-func (c *catalog) pickMember(name string, version int) (chosen *member) {
+// pickMember picks a member by rendezvous hashing.
+func (c *catalog) pickMember(name string) (chosen *member) {
 	var best uint64
 	for node, m := range c.nodes {
-		if score := rank(name, string(node)); m.Version >= version && m.beats(chosen, score, best) {
+		if score := rank(name, string(node)); m.beats(chosen, score, best) {
 			chosen, best = m, score
 		}
 	}

@@ -12,8 +12,6 @@ import (
 const (
 	// A round releases a tenth of those actors, within these bounds.
 	minReleases, maxReleases = 16, 1024
-	// spareVersion is the first memberVersion that knows member.Spare.
-	spareVersion = 2
 )
 
 func (a *Actors) rebalanceLoop() {
@@ -35,19 +33,15 @@ func (act *activation) releaseWhenIdle() {
 	act.onTimer()
 }
 
-// chooseForClass picks the node of an actor that any node can run. It avoids spare nodes, unless a member is too old to
-// do the same: nodes that disagree would pass the actor's calls to each other.
+// chooseForClass picks the node of an actor that any node can run. It avoids spare nodes.
 func (c *catalog) chooseForClass(id yr.Actor) *member {
-	first := c.pickMember(id.String(), 0)
+	first := c.pickMember(id.String())
 	if first == nil || !first.Spare {
 		return first
 	}
 	var chosen *member
 	var best uint64
 	for node, m := range c.nodes {
-		if m.Version < spareVersion {
-			return first
-		}
 		if score := rank(id.String(), string(node)); !m.Spare && !m.Draining && m.beats(chosen, score, best) {
 			chosen, best = m, score
 		}

@@ -25,7 +25,7 @@ func (a *Actors) revisionLimit(size int) uint64 {
 // sweep periodically prunes all histories, if this node is the member chosen for that.
 func (a *Actors) sweep() {
 	for wait := firstSweep; retry.Sleep(a.accepting, min(wait, max(a.opt.HistoryAge/4, time.Second))); wait = sweepInterval {
-		if m := a.catalog.Load().pickMember(statesPrefix, 1); m == nil || m.Node != a.opt.Node {
+		if m := a.catalog.Load().pickMember(statesPrefix); m == nil || m.Node != a.opt.Node {
 			continue
 		}
 		if err := a.prune(time.Now()); err != nil && !a.Stopping() {

@@ -34,7 +34,6 @@ var shop = ID{Tenant: "acme", Name: "shop"}
 type cluster struct {
 	t       *testing.T
 	records *engine.Memory
-	version string // of its nodes
 	active  atomic.Pointer[parts.Source]
 }
 
@@ -82,7 +81,7 @@ func (c *cluster) open(component interface {
 
 func (c *cluster) node(name yr.Node, records durable.Store) *Applications {
 	nodes := func(context.Context) ([]yr.NodeView, error) {
-		return []yr.NodeView{{ID: name, Version: c.version}}, nil
+		return []yr.NodeView{{ID: name}}, nil
 	}
 	member := ownership.New(ownership.Options{Node: name, Master: name == "master", Records: records, Nodes: nodes})
 	registry := functions.New(functions.Options{Records: records})
@@ -95,7 +94,7 @@ func (c *cluster) node(name yr.Node, records durable.Store) *Applications {
 
 func withCluster(t *testing.T, test func(*testing.T, *cluster, *Applications)) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &cluster{t: t, records: engine.NewMemory(), version: "0.3.0"}
+		c := &cluster{t: t, records: engine.NewMemory()}
 		c.active.Store(&parts.Source{})
 		c.open(c.records)
 		test(t, c, c.node("master", c.records))
@@ -285,9 +284,6 @@ func TestInvalidReleasesAreRefused(t *testing.T) {
 			require.ErrorContains(t, err, want)
 			require.ErrorIs(t, err, yr.ParamInvalid)
 		}
-		c.version = "0.2.0"
-		_, err := a.Deploy(t.Context(), shop, request("one"))
-		require.ErrorIs(t, err, yr.VersionMismatch)
 		require.Empty(t, c.running(a))
 	})
 	for _, name := range []string{"", "Shop", "a/b", "a--b", "a.b", strings.Repeat("a", appspec.MaxName+1)} {

@@ -39,9 +39,6 @@ func (a *Applications) Run(ctx context.Context, id ID, c jobs.Command, receive j
 	if len(c.Argv) == 0 {
 		return 0, id.errorf(yr.ParamInvalid, "argv is empty; name a program")
 	}
-	if err := a.refuseNodes(ctx, id, versionWithoutUpgrades, "one-off commands need 0.4.0"); err != nil {
-		return 0, err
-	}
 	h, current, err := a.store.current(ctx, id)
 	if err != nil {
 		return 0, err

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -41,11 +40,6 @@ func (a *Applications) Deploy(ctx context.Context, id ID, req appspec.Request) (
 	if err := cmp.Or(checkManifest(&req.Manifest), checkVariables(req.Variables)); err != nil {
 		return appspec.Outcome{}, id.errorf(yr.ParamInvalid, "%v", err)
 	}
-	if req.HasCommands() {
-		if err := a.refuseNodes(ctx, id, versionWithoutUpgrades, "build and release need 0.4.0"); err != nil {
-			return appspec.Outcome{}, err
-		}
-	}
 	if err := pinImages(ctx, &req.Manifest); err != nil {
 		return appspec.Outcome{}, err
 	}
@@ -58,15 +52,11 @@ func (a *Applications) Deploy(ctx context.Context, id ID, req appspec.Request) (
 		if err := r.noteUnlistedSecrets(ctx); err != nil {
 			return err
 		}
-		r.noteUncheckedPython(ctx)
 		r.progress = req.Progress
 		if err := r.build(ctx); err != nil {
 			return err
 		}
 		if err := r.load(ctx, req.DryRun); err != nil {
-			return err
-		}
-		if err := r.checkUpgrades(ctx); err != nil {
 			return err
 		}
 		if err := r.checkClasses(ctx, req.StrictClasses); err != nil || req.DryRun {
@@ -130,9 +120,6 @@ func (a *Applications) rollback(ctx context.Context, id ID, number int, by strin
 
 // roll calls run under the application's lock, and removes secrets from the results.
 func (a *Applications) roll(ctx context.Context, id ID, run func(context.Context, *rollout) error) (appspec.Outcome, error) {
-	if err := a.checkNodes(ctx, id); err != nil {
-		return appspec.Outcome{}, err
-	}
 	r := new(rollout)
 	err := a.withLock(ctx, id, func(ctx context.Context, c *change) (err error) {
 		r.change = c
@@ -157,25 +144,6 @@ func (a *Applications) roll(ctx context.Context, id ID, run func(context.Context
 		out.Warnings = append(out.Warnings, functions.WithProjectNames(redact(warning, r.newValues)))
 	}
 	return out, nil
-}
-
-// versionWithoutApplications matches the versions whose nodes can neither run a release nor decrypt its records.
-var versionWithoutApplications = regexp.MustCompile(`^v?0\.[012]\.`)
-
-func (a *Applications) checkNodes(ctx context.Context, id ID) error {
-	return a.refuseNodes(ctx, id, versionWithoutApplications, "applications need 0.3.0")
-}
-
-func (a *Applications) refuseNodes(ctx context.Context, id ID, tooOld *regexp.Regexp, need string) error {
-	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
-	defer cancel()
-	nodes, err := a.opt.Member.Nodes(ctx)
-	for _, n := range nodes {
-		if !n.State.HasEnded() && tooOld.MatchString(n.Version) {
-			return id.errorf(yr.VersionMismatch, "node %s runs yr %s, and %s on all nodes; upgrade it", n.ID, n.Version, need)
-		}
-	}
-	return yr.Wrap("list the nodes", yr.Communication, err)
 }
 
 // prepare numbers the next release, and makes its secrets available to workers. given has the values of next.Given.

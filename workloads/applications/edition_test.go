@@ -19,7 +19,6 @@ func requireBesideOldNode(feature, release string) error {
 
 func TestAnOlderNodePreventsAReleaseAndARollbackWithAnEdition(t *testing.T) {
 	withCluster(t, func(t *testing.T, c *cluster, master *Applications) {
-		c.version = "0.5.0"
 		req := request("one")
 		req.Edition = "0.5"
 		deploy(t, master, req)

@@ -72,7 +72,7 @@ func (r *rollout) placeFiles(ctx context.Context) error {
 	}
 	r.noteFullCluster(nodes)
 	if len(m.Lasting) > 0 {
-		return r.chooseNode(ctx, nodes)
+		return r.chooseNode(nodes)
 	}
 	if r.next.UsesAppData && len(nodes) > 1 {
 		r.notef("each of the %d nodes has its own $YR_APP_DATA, unless their YR_APPS_DIR is a shared file system, and a "+
@@ -81,10 +81,7 @@ func (r *rollout) placeFiles(ctx context.Context) error {
 	return nil
 }
 
-func (r *rollout) chooseNode(ctx context.Context, nodes []yr.NodeView) error {
-	if err := r.refuseNodes(ctx, r.id, versionWithoutUpgrades, "lasting folders need 0.4.0"); err != nil {
-		return err
-	}
+func (r *rollout) chooseNode(nodes []yr.NodeView) error {
 	permanent := permanentNodes(nodes)
 	if r.next.Node == "" {
 		ready := slices.DeleteFunc(slices.Clone(permanent), func(n yr.NodeView) bool { return !n.State.AcceptsWork() })

@@ -45,16 +45,13 @@ func TestTheWorkersOfEarlierReleasesFollowTheLastingFolders(t *testing.T) {
 	withCluster(t, func(t *testing.T, c *cluster, master *Applications) {
 		req := request("one")
 		req.Lasting, req.LastingNode = []string{"media"}, "master"
-		_, err := master.Deploy(t.Context(), shop, req)
-		require.ErrorIs(t, err, yr.VersionMismatch)
-		c.version = "0.4.0"
 		deploy(t, master, req)
 		first := pool.Spec{Tenant: shop.Tenant, Env: master.opt.Registry.All()[0].Environment, Overcommit: "elsewhere"}
 		require.Len(t, master.opt.Member.DrainBlockers(), 1)
 
 		other := c.node("other", c.records) // it knows no other node
 		req.LastingNode = ""
-		_, err = other.Deploy(t.Context(), shop, req)
+		_, err := other.Deploy(t.Context(), shop, req)
 		require.ErrorContains(t, err, "node master, which is absent")
 		req.LastingNode = "other"
 		deploy(t, other, req)

@@ -9,7 +9,6 @@ import (
 
 	"yr/pkg/yr"
 	"yr/workloads/appspec"
-	"yr/workloads/jobs"
 )
 
 func TestAMistypedSecretIsRolledBack(t *testing.T) {
@@ -38,19 +37,6 @@ func TestAMistypedSecretIsRolledBack(t *testing.T) {
 		require.Equal(t, "right", running())
 		deploy(t, a, req)
 		require.Equal(t, "right", running())
-	})
-}
-
-func TestOldNodesRefuseCommandsAndWarnOfPython(t *testing.T) {
-	withCluster(t, func(t *testing.T, _ *cluster, a *Applications) {
-		req := request("one")
-		req.Python = ">=3.9"
-		require.Contains(t, deploy(t, a, req).Warnings[0], "Python needs 0.4.0")
-		req.Release = "true"
-		_, err := a.Deploy(t.Context(), shop, req)
-		require.ErrorIs(t, err, yr.VersionMismatch)
-		_, err = a.Run(t.Context(), shop, jobs.Command{Argv: []string{"true"}}, nil)
-		require.ErrorIs(t, err, yr.VersionMismatch)
 	})
 }
 

@@ -38,9 +38,6 @@ func (a *Applications) ChangeSecrets(ctx context.Context, id ID, changes appspec
 	if err := checkVariables(changes.Set); err != nil {
 		return id.errorf(yr.ParamInvalid, "%v", err)
 	}
-	if err := a.checkNodes(ctx, id); err != nil {
-		return err
-	}
 	for key := id.key(secretsPrefix); ; {
 		stored := map[string]secret{}
 		at, err := a.store.get(ctx, key, &stored)

@@ -4,7 +4,6 @@ package applications
 
 import (
 	"context"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -17,20 +16,6 @@ import (
 
 // remainingTimeout keeps an election among the masters from delaying a view for long.
 const remainingTimeout = 10 * time.Second
-
-// versionWithoutUpgrades matches the versions whose masters would drop upgrade_on_restart and current_secrets.
-var versionWithoutUpgrades = regexp.MustCompile(`^v?0\.3\.`)
-
-// checkUpgrades refuses upgrade_on_restart and current_secrets until all nodes know these options.
-func (r *rollout) checkUpgrades(ctx context.Context) error {
-	if r.next.Manifest.HasCurrentSecrets() {
-		return r.refuseNodes(ctx, r.id, versionWithoutUpgrades, "current_secrets needs 0.4.0")
-	}
-	if !slices.ContainsFunc(r.next.Parts.Tasks, func(t parts.Task) bool { return t.Policy.UpgradeOnRestart }) {
-		return nil
-	}
-	return r.refuseNodes(ctx, r.id, versionWithoutUpgrades, "upgrade_on_restart needs 0.4.0")
-}
 
 // checkClasses warns of the changes of classes that stored values may not survive. With strict, it fails instead.
 // If strict is nil, the edition decides.

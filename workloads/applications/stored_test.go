@@ -9,18 +9,16 @@ import (
 
 	"yr/pkg/yr"
 	"yr/workloads/parts"
-	"yr/workloads/tasks"
 )
 
 // withClass has stored tasks. Its releases have a class with a field for each letter of their code.
 type withClass struct {
 	*cluster
-	policy tasks.Policy
-	isOld  bool // it describes no classes, as 0.3.0 does
+	isOld bool // it describes no classes, as 0.3.0 does
 }
 
 func (c withClass) Load(_ context.Context, s parts.Source) (parts.Description, error) {
-	d := parts.Description{Tasks: []parts.Task{{Name: "f", Policy: c.policy}}}
+	d := parts.Description{Tasks: []parts.Task{{Name: "f"}}}
 	if !c.isOld {
 		d.Classes = parts.Classes{"m:C": {}}
 		for name := range strings.SplitSeq(s.Package, "") {
@@ -46,13 +44,5 @@ func TestARenamedFieldIsReportedAndRemembered(t *testing.T) {
 		_, current, err := a.store.current(t.Context(), shop)
 		require.NoError(t, err)
 		require.Equal(t, []string{"b", "c"}, current.Parts.Renamed)
-	})
-}
-
-func TestUpgradesOnRestartNeedUpgradedNodes(t *testing.T) {
-	withCluster(t, func(t *testing.T, c *cluster, a *Applications) {
-		a.opt.Parts = withClass{cluster: c, policy: tasks.Policy{UpgradeOnRestart: true}}
-		_, err := a.Deploy(t.Context(), shop, request("a"))
-		require.ErrorIs(t, err, yr.VersionMismatch)
 	})
 }

@@ -62,13 +62,3 @@ func (r *rollout) noteChangedSecrets(earlier map[string]string) {
 		"`yr apps rollback %s --to %[1]d --with-secrets` restores that too",
 		r.next.RollbackOf, strings.Join(sortedSet(names), ", "), r.id.Name))
 }
-
-// noteUncheckedPython warns of nodes that ignore the requirement. A refusal would stop projects that those nodes run.
-func (r *rollout) noteUncheckedPython(ctx context.Context) {
-	if r.next.Manifest.Python == "" {
-		return
-	}
-	if err := r.refuseNodes(ctx, r.id, versionWithoutUpgrades, "choosing the project's Python needs 0.4.0"); err != nil {
-		r.notes = append(r.notes, yr.Reason(err))
-	}
-}

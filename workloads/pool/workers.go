@@ -33,8 +33,6 @@ const (
 	scheduleTimeout = 200 * time.Millisecond // the default of Spec.Options.ScheduleTimeout
 	startTimeout    = 30 * time.Minute       // includes installing packages
 	requestTimeout  = 2 * time.Second
-	// legacyScheduleTimeout outlasts the leader's reservation for a placement that is not used.
-	legacyScheduleTimeout = 3 * time.Second
 )
 
 // Agent is the local node. agent/route implements the methods that session.Node lacks.
@@ -158,7 +156,7 @@ func (ws *Workers) Launch(ctx context.Context, s Spec) (r Record, err error) {
 	if ws.opt.Restrict != nil {
 		ws.opt.Restrict(ctx, &s)
 	}
-	m, o := ws.opt.Member, &s.Options
+	o := &s.Options
 	o.ScheduleTimeout = cmp.Or(o.ScheduleTimeout, scheduleTimeout)
 	o.Further, _ = ctx.Value(optionalKey{}).(bool)
 	options, err := o.Message()
@@ -185,13 +183,10 @@ func (ws *Workers) Launch(ctx context.Context, s Spec) (r Record, err error) {
 		return r, core.E("no room", core.ResourceNotEnough, "node %s has room, and is not found: %v", r.Node, err)
 	}
 	resp, err := ws.call(ctx, r.Address, request{Start: &s})
-	if errors.Is(err, peer.ErrProtocol) { // an older node has no supervisor, so the local one creates the instance remotely
-		r.Node, r.Address, o.Placement, o.ScheduleTimeout = m.Node, m.Address, "", legacyScheduleTimeout
-		resp, err = ws.call(ctx, r.Address, request{Start: &s})
-	}
 	r.ID = resp.ID
+	startsOrStops := errors.Is(err, peer.ErrProtocol) || errors.Is(err, core.Finalized)
 	switch {
-	case ctx.Err() == nil && (errors.Is(err, rpc.ErrNoResponse) || errors.Is(err, core.Finalized)):
+	case ctx.Err() == nil && (errors.Is(err, rpc.ErrNoResponse) || startsOrStops):
 		err = core.E("no room", core.ResourceNotEnough, "node %s has room, but does not answer", r.Node)
 	case place.Waits != "" && (errors.Is(err, core.ResourceNotEnough) || errors.Is(err, core.ResourceConfigError)):
 		err = place.NoRoom("no room")
@@ -290,7 +285,7 @@ func (ws *Workers) Terminate(ctx context.Context, tenant core.Tenant, id string)
 	}
 }
 
-// Draining reports whether a node says that it is draining. A node before version 0.4 never does.
+// Draining reports whether a node says that it is draining.
 func (ws *Workers) Draining(ctx context.Context, node core.Node) bool {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"regexp"
 	"slices"
 	"time"
 
@@ -19,15 +18,6 @@ import (
 
 // refusalPause is the time between two attempts to store an idle sandbox, or an image, for which there was no room.
 const refusalPause = time.Hour
-
-var versionWithoutChunks = regexp.MustCompile(`^v?0\.[0-3]\.`)
-
-// isUpgraded reports whether all nodes can read copies in chunkedFormat.
-func (s *Sandboxes) isUpgraded(ctx context.Context) (bool, error) {
-	nodes, err := s.opt.Nodes(ctx)
-	isOld := func(n core.NodeView) bool { return !n.State.HasEnded() && versionWithoutChunks.MatchString(n.Version) }
-	return err == nil && !slices.ContainsFunc(nodes, isOld), err
-}
 
 // set returns the chunks of a sandbox by its ID, or those of an image by its digest.
 func (s Service) set(name string) chunks.Set {
@@ -47,33 +37,14 @@ func (o *operation) storeCopy(ctx context.Context) error {
 	if o.r.Copy != nil {
 		return nil
 	}
-	upgraded, err := o.all.isUpgraded(ctx)
-	if err != nil {
-		return err
-	}
 	next := *o.r
 	next.Earlier = nil
-	if upgraded {
-		err = o.storeChanges(ctx, &next)
-	} else {
-		err = o.storeWhole(ctx, &next)
-	}
+	err := o.storeChanges(ctx, &next)
 	if err == nil {
 		o.r = &next
 	}
 	if err == nil || isRefusal(err) { // after another failure, the next attempt continues with the stored chunks
 		o.trim(o.id)
-	}
-	return err
-}
-
-// storeWhole stores a copy that nodes of 0.3.0 can read.
-func (o *operation) storeWhole(ctx context.Context, r *record) (err error) {
-	if r.Copy, err = o.export(ctx, r, r.Expires); err != nil {
-		return err
-	}
-	if err = o.write(o.all.ctx, r); errors.Is(err, errChanged) {
-		o.discard(ctx, r.Copy)
 	}
 	return err
 }
@@ -142,9 +113,6 @@ func (o *operation) copyIfIdle() error {
 	}
 	ctx, cancel := context.WithCancel(o.all.ctx)
 	defer cancel()
-	if upgraded, err := o.all.isUpgraded(ctx); !upgraded {
-		return err
-	}
 	o.all.mu.Lock()
 	o.interrupt = cancel
 	if o.users > 1 {

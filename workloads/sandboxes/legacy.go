@@ -1,7 +1,8 @@
 package sandboxes
 
 // Sandboxes of 0.2.0. A running one is only an instance, and a paused one only a snapshot that its guest has written.
-// They get a record when an upgraded node resumes them.
+// They get a record when an upgraded node resumes them. A node of 0.4.0 may still start one, if it takes a node that
+// is starting for one of 0.2.0.
 
 import (
 	"context"
@@ -107,27 +108,6 @@ func (s Service) confineLegacy(r *record) error {
 		r.Spec.Container = *child
 	}
 	return err
-}
-
-// createLegacy starts a sandbox without a record, while only nodes of 0.2.0 can run it.
-func (s Service) createLegacy(ctx context.Context, r *record) (*Sandbox, error) {
-	if r.Copy != nil && r.Copy.Format != 0 {
-		return nil, core.E("sandbox", core.VersionMismatch, "only nodes of 0.2.0 could start this snapshot; upgrade one")
-	}
-	options := s.instanceOptions(r)
-	options.Affinities, options.IdleTimeout, options.ScheduleTimeout = r.Spec.Affinities, r.Spec.IdleTimeout, r.Spec.ScheduleTimeout
-	instance, err := s.client.ClassIn(core.SandboxLanguage, module, class).With(options).Create(ctx)
-	if err != nil {
-		return nil, err
-	}
-	box := &Sandbox{ID: r.ID, service: s, instance: instance}
-	if err = s.restoreLegacy(ctx, box, r.Copy); err == nil {
-		err = box.startEntrypoint(ctx, r.Spec)
-	}
-	if err != nil {
-		_ = instance.Terminate(context.WithoutCancel(ctx))
-	}
-	return box, err
 }
 
 // restoreLegacy does nothing unless n is a snapshot of 0.2.0.

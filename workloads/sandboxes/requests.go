@@ -155,7 +155,6 @@ type opening struct {
 	asked    *record // nil: the sandbox must exist
 	options  *Spec   // those of asked
 	deadline time.Time
-	oldNodes []string        // they run 0.2.0
 	unplaced *wirepb.Options // for which the last placement found no room; nil if it did
 
 	machineStarting bool // by the last placement
@@ -258,7 +257,7 @@ func noRoom(why string) error { return core.E("start a sandbox", core.ResourceNo
 func (o *opening) place(ctx context.Context, r *record, avoid ...string) (core.Placement, error) {
 	options := o.instanceOptions(r)
 	options.Affinities = slices.Clone(r.Spec.Affinities)
-	if avoid = append(avoid, o.oldNodes...); len(avoid) > 0 {
+	if len(avoid) > 0 {
 		if len(options.Affinities) == 0 {
 			options.Affinities = []yr.Affinity{{Required: true}}
 		}
@@ -298,8 +297,6 @@ func (o *opening) endShortage() {
 func (o *opening) create(ctx context.Context, r *record) (*Sandbox, error) {
 	place, err := o.place(ctx, r)
 	switch {
-	case err != nil && len(o.oldNodes) > 0:
-		return o.createLegacy(ctx, r)
 	case err != nil:
 		return nil, err
 	case place.Node == "":
@@ -314,10 +311,7 @@ func (o *opening) startOn(ctx context.Context, place core.Placement, created *re
 		Op: opStart, ID: o.id, New: created, Options: o.options, Placement: place.ID.String(), Wait: wait,
 	})
 	switch {
-	case errors.Is(err, peer.ErrProtocol):
-		o.oldNodes = append(o.oldNodes, string(place.Node))
-		return nil, noRoom("node " + string(place.Node) + " has not been upgraded")
-	case errors.Is(err, errNodeDown):
+	case errors.Is(err, errNodeDown), errors.Is(err, peer.ErrProtocol): // the latter while the node starts
 		return nil, noRoom("node " + string(place.Node) + " has room, but does not answer")
 	case err != nil:
 		return nil, err

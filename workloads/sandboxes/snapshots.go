@@ -89,14 +89,11 @@ func (s Service) TakeSnapshot(ctx context.Context, id, name string) (*Snapshot, 
 
 // snapshot stores the files and the image of a sandbox of this node.
 func (o *operation) snapshot(ctx context.Context) (*Snapshot, error) {
-	n, err := o.export(ctx, o.r, time.Time{})
+	n, err := o.export(ctx, o.r)
 	if err != nil {
 		return nil, err
 	}
-	upgraded, err := o.all.isUpgraded(ctx)
-	if upgraded {
-		n.Warning, err = o.keepImage(ctx, o.r.Digest)
-	}
+	n.Warning, err = o.keepImage(ctx, o.r.Digest)
 	if err != nil {
 		o.discard(ctx, n)
 	}
@@ -176,14 +173,10 @@ func (s Service) put(ctx context.Context, key string, n *Snapshot, options ...re
 }
 
 // export stores the chunks of a disk of this node.
-func (s Service) export(ctx context.Context, r *record, expires time.Time) (*Snapshot, error) {
+func (s Service) export(ctx context.Context, r *record) (*Snapshot, error) {
 	n := newSnapshot()
-	n.Spec, n.Format, n.Expires = r.pinnedSpec(), layerFormat, expires
-	var options []records.WriteOption
-	if !expires.IsZero() {
-		options = append(options, records.TTL(ttlUntil(expires.Add(time.Hour)))) // they must outlive the sandbox's record
-	}
-	err := s.all.opt.Disks.Export(ctx, r.Disk, func(archive io.Reader) error { return s.storeChunks(ctx, archive, n, options) })
+	n.Spec, n.Format = r.pinnedSpec(), layerFormat
+	err := s.all.opt.Disks.Export(ctx, r.Disk, func(archive io.Reader) error { return s.storeChunks(ctx, archive, n, nil) })
 	if err != nil {
 		s.discard(ctx, n)
 		return nil, err

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"regexp"
 	"slices"
 	"time"
 
@@ -71,23 +70,6 @@ func isErrorResponse(err error) bool {
 	}
 	_, fromHandler := errors.AsType[*Failure](err)
 	return fromHandler
-}
-
-var versionWithoutHealthChecks = regexp.MustCompile(`^v?0\.[0-3]\.`)
-
-// checkNodesKnow fails if a node would ignore a function's health check.
-func (s *Services) checkNodesKnow(ctx context.Context, service *core.Service) error {
-	isNew := service.ReadyCommand != "" || service.MinUptime != 0 || service.HasHealthCheck() && service.Command == ""
-	if !isNew || s.opt.Member.Nodes == nil {
-		return nil
-	}
-	nodes, err := s.opt.Member.Nodes(ctx)
-	for _, n := range nodes {
-		if !n.State.HasEnded() && versionWithoutHealthChecks.MatchString(n.Version) {
-			return LoadFailed.Errorf("node %s runs yr %s, and this health check needs 0.4.0 on all nodes; upgrade it", n.ID, n.Version)
-		}
-	}
-	return err
 }
 
 // watchReadiness probes an instance until it ends.

@@ -76,9 +76,6 @@ func (s *Services) Check(ctx context.Context, f *core.Function) (warning string,
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
-	if err := s.checkNodesKnow(ctx, &f.Service); err != nil {
-		return "", err
-	}
 	pinned, err := images.Pin(ctx, f.Image)
 	if err != nil {
 		return "", err

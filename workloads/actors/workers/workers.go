@@ -133,11 +133,7 @@ func (h *Hosts) Run(ctx context.Context, t *actors.Turn) (out actors.Outcome, _ 
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit) // the process's startup does not count against the action's timeout
 	defer cancel()
-	o, release, err := p.call(ctx, t, t.Identity != "" || t.Key != "" || len(t.Callers) > 0)
-	if raised, ok := errors.AsType[*yr.Exception](err); ok && strings.HasSuffix(raised.Class, "TypeError") { // a host of release 0.1.0 rejected the extra arguments
-		release()
-		o, release, err = p.call(ctx, t, false)
-	}
+	o, release, err := p.call(ctx, t)
 	defer release()
 	broken = err != nil
 	switch {
@@ -173,11 +169,11 @@ func (h *Hosts) busy(t *actors.Type) error {
 	return actors.ErrBusy
 }
 
-// call runs a turn. The outcome is valid until release is called. withOrigin also sends the message's identity and callers.
-func (p *process) call(ctx context.Context, t *actors.Turn, withOrigin bool) (_ outcome, release func(), _ error) {
+// call runs a turn. The outcome is valid until release is called.
+func (p *process) call(ctx context.Context, t *actors.Turn) (_ outcome, release func(), _ error) {
 	suffix := tenancy.Qualified(t.Type.Tenant(), "") // the host knows classes by their declared names
 	args := []any{strings.TrimSuffix(t.Type.Name, suffix), t.To.Name, t.Action, t.State.Data, []byte(t.State.Notes), t.Payload.Data, []byte(t.Payload.Notes), t.Topic != ""}
-	if withOrigin {
+	if t.Identity != "" || t.Key != "" || len(t.Callers) > 0 {
 		callers := make([]string, len(t.Callers))
 		for i, caller := range t.Callers {
 			system, name, _ := strings.Cut(caller, "/")
