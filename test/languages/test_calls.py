@@ -67,7 +67,7 @@ def test_a_group_has_instances_of_several_languages():
 def test_large_arrays_are_read_where_they_lie(call):
     size = 8 << 20
     array = np.full(size, 7, np.uint8).view(np.float64).reshape(1024, -1)
-    for ref in (yr.put(array), yr.put(array.tobytes()), call.start("block", size)):
+    for ref in (yr.put(array), yr.put(memoryview(array.tobytes())), call.start("block", size)):
         view = yr.get(ref)
         assert bytes(view) == array.tobytes()
         assert call("where", ref) == peer.where(view)

@@ -9,7 +9,7 @@ namespace {
 class WritableBuffer final : public MutableBuffer {
 public:
     explicit WritableBuffer(uint64_t size) : runtime_(internal::GetRuntime()) {
-        internal::Require(yr_buffer_create(runtime_->session(), YR_KIND_BYTES, size, &buffer_));
+        internal::Require(yr_buffer_create(runtime_->session(), YR_KIND_VIEW, size, &buffer_));
     }
     ~WritableBuffer() override { yr_buffer_release(&buffer_); }
 

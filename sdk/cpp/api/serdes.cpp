@@ -199,7 +199,7 @@ OutputValue::OutputValue(const Output &output)
     : parts_{{output.packed.data(), output.packed.size()},
              {output.borrowed.ImmutableData(), output.borrowed.GetSize()}},
       contains_(IdsOf(output.nested)) {
-    value_.kind = output.raw ? YR_KIND_BYTES : YR_KIND_MSGPACK;
+    value_.kind = output.raw ? YR_KIND_VIEW : YR_KIND_MSGPACK;
     value_.parts = parts_;
     value_.nparts = parts_[1].size == 0 ? 1 : 2;
     value_.contains = contains_.data();

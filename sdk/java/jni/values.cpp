@@ -91,7 +91,7 @@ Encoded::Encoded(JNIEnv *env, jobject encoder) : env_(env) {
     const auto &fields = FieldsOfEncoder(env, encoder);
     array_ = static_cast<jbyteArray>(env->GetObjectField(encoder, fields.data));
     offset_ = env->GetIntField(encoder, fields.offset);
-    kind_ = env->GetBooleanField(encoder, fields.raw) ? YR_KIND_BYTES : YR_KIND_MSGPACK;
+    kind_ = env->GetBooleanField(encoder, fields.raw) ? YR_KIND_VIEW : YR_KIND_MSGPACK;
     body_.size = env->GetIntField(encoder, fields.size);
     ids_ = Ids(env, static_cast<jbyteArray>(env->GetObjectField(encoder, fields.ids)));
     byValue_ = env->GetIntField(encoder, fields.byValue);

@@ -75,7 +75,8 @@ enum {
     YR_KIND_NONE = 0,    /* plain bytes that were stored without an envelope */
     YR_KIND_MSGPACK = 1, /* "Values between languages" in docs/wire.md */
     YR_KIND_PICKLE = 2,  /* only Python reads it */
-    YR_KIND_BYTES = 3    /* Python's memoryview and bytearray are read as this too */
+    YR_KIND_BYTES = 3,   /* Python's memoryview and bytearray are read as this too */
+    YR_KIND_VIEW = 4     /* for writing: bytes that Python reads in place, as a memoryview */
 };
 
 /* A value to be written. The core adds the envelope and copies each byte once, into a frame or shared memory. */
