@@ -117,7 +117,7 @@ const (
 	KeyStopped    Type = 107 // the sender does not decide about these slots any more
 	KeyStale      Type = 108 // forget what these keys were bound to
 	KeyForgotten  Type = 109
-	KeyKept       Type = 110 // sent by version 0.1, and ignored
+	KeyKept       Type = 110 // no longer used
 	KeyDrop       Type = 111 // objects that no key is bound to any more
 
 	// Between nodes.

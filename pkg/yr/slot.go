@@ -124,7 +124,7 @@ type SlotNode struct {
 	HostID      string    // of its machine, for clients that look for a worker beside them; often ""
 	Since       uint64    // the version in which anything of this changed
 
-	Timeouts NodeTimeouts // zero if the node or the leader is older than version 0.4
+	Timeouts NodeTimeouts // zero in a map that a release before 0.4 has stored
 	Outages  uint64       // how often this incarnation was declared unreachable
 	// Returned is the version in which the node last came back from an outage, or 0. Frames about keys from or to
 	// this node are void if they were sent with an older map.
@@ -135,11 +135,6 @@ type SlotNode struct {
 
 // Unreachable reports whether the node has no authority, although it is not dead.
 func (n *SlotNode) Unreachable() bool { return n.State == NodeUnreachable }
-
-// KnowUnreachable reports whether the leader and all these members have at least version 0.4.
-func KnowUnreachable(members []SlotNode) bool {
-	return !slices.ContainsFunc(members, func(n SlotNode) bool { return n.ID != "" && n.Timeouts == NodeTimeouts{} })
-}
 
 // Offline reports whether all nodes with a complete copy of a slot are unreachable.
 func (m *SlotMap) Offline(slot int) bool {
