@@ -171,6 +171,9 @@ func tlsJoinOf(s *config.Settings) tlsJoin {
 	case certs.RequiresTLS(s.Token):
 		return tlsJoin{help: "\nTLS is on wherever this token is used." + authority}
 	}
+	if m, _ := datadir.ReadMembership(s.DataDir); m.TLS {
+		return tlsJoin{help: "\nTLS is on, and nodes that join follow the masters." + authority}
+	}
 	return tlsJoin{option: " --tls", help: "\nTLS is on, and every start of a node needs --tls." + authority}
 }
 

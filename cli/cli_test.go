@@ -60,7 +60,7 @@ func TestANodeStaysItself(t *testing.T) {
 		return config.Settings{DataDir: dir, NodeID: yr.Node(id), NodeIDChosen: chosen, Token: token, Labels: map[string][]string{}}
 	}
 	first := settings("host-1", false, "")
-	require.NoError(t, resolveIdentity(&first))
+	require.NoError(t, resolveIdentity(t.Context(), &first))
 	require.Equal(t, yr.Node("host-1"), first.NodeID)
 	require.Len(t, first.Token, 32)
 	require.True(t, first.TokenIsNew)
@@ -68,19 +68,19 @@ func TestANodeStaysItself(t *testing.T) {
 	require.Equal(t, []string{"host-1"}, first.Labels["NODE_ID"])
 
 	second := settings("host-2", false, "")
-	require.NoError(t, resolveIdentity(&second))
+	require.NoError(t, resolveIdentity(t.Context(), &second))
 	require.Equal(t, first.NodeID, second.NodeID, "another PID does not make another node")
 	require.Equal(t, first.Token, second.Token)
 
 	third := settings("chosen", true, "mine")
-	require.NoError(t, resolveIdentity(&third))
+	require.NoError(t, resolveIdentity(t.Context(), &third))
 	afterFailure := settings("host-3", false, "")
-	require.NoError(t, resolveIdentity(&afterFailure))
+	require.NoError(t, resolveIdentity(t.Context(), &afterFailure))
 	require.Equal(t, first, afterFailure, "a start that has failed replaces neither the name nor the token")
 
 	require.NoError(t, keepIdentity(&third))
 	fourth := settings("host-4", false, "")
-	require.NoError(t, resolveIdentity(&fourth))
+	require.NoError(t, resolveIdentity(t.Context(), &fourth))
 	require.Equal(t, yr.Node("chosen"), fourth.NodeID, "what was chosen is remembered")
 	require.Equal(t, "mine", fourth.Token)
 	st, err := os.Stat(filepath.Join(dir, "token"))
@@ -89,8 +89,8 @@ func TestANodeStaysItself(t *testing.T) {
 
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "token"), []byte("\n"), 0o600))
 	emptied := settings("host-5", false, "")
-	require.ErrorContains(t, resolveIdentity(&emptied), "token is empty")
-	require.NoError(t, resolveIdentity(&third), "the token is given")
+	require.ErrorContains(t, resolveIdentity(t.Context(), &emptied), "token is empty")
+	require.NoError(t, resolveIdentity(t.Context(), &third), "the token is given")
 }
 
 func TestEndedTemporarySessionsAreBounded(t *testing.T) {

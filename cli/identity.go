@@ -4,9 +4,11 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -22,7 +24,7 @@ import (
 // resolveIdentity makes a node the same node, with the same token, whenever it starts on the same data directory. The
 // configuration wins, but replaces what is stored only after a successful start (keepIdentity). Only the first master
 // of a cluster makes a token.
-func resolveIdentity(s *config.Settings) error {
+func resolveIdentity(ctx context.Context, s *config.Settings) error {
 	if _, err := datadir.Name(s.DataDir); err != nil && !errors.Is(err, fs.ErrNotExist) { // it repairs a damaged name
 		return err
 	}
@@ -41,7 +43,10 @@ func resolveIdentity(s *config.Settings) error {
 	if token == "\ufeff"+s.Token { // released versions took a token file's byte order mark for a part of the token
 		s.Token = token
 	}
-	if s.Token = cmp.Or(s.Token, token); s.Token == "" && len(s.Join) == 0 && len(s.Masters) == 0 {
+	s.Token = cmp.Or(s.Token, token)
+	byEdition := editionAsksForTLS(ctx, s)
+	s.TLSFromToken = s.TLSFromToken || byEdition
+	if s.Token == "" && len(s.Join) == 0 && len(s.Masters) == 0 {
 		s.Token, s.TokenIsNew = newToken(), true
 		if s.TLSFromToken {
 			s.Token = certs.TokenPrefix + s.Token
@@ -51,7 +56,9 @@ func resolveIdentity(s *config.Settings) error {
 		return err
 	}
 	if s.TLSFromToken || certs.RequiresTLS(s.Token) { // before a short token is stored
-		if err := certs.CheckToken(s.Token); err != nil {
+		if err := certs.CheckToken(s.Token); err != nil && byEdition {
+			return fmt.Errorf("%w\nThe edition turns TLS on; --tls=false starts without it", err)
+		} else if err != nil {
 			return err
 		}
 	}

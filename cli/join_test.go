@@ -160,20 +160,20 @@ func TestOnlyAClusterOfItsOwnMakesAToken(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s.DataDir, s.NodeID, s.Labels = t.TempDir(), "n", map[string][]string{}
 			none := s
-			err := resolveIdentity(&none)
+			err := resolveIdentity(t.Context(), &none)
 			require.Equal(t, yr.Unauthorized, yr.CodeOf(err))
 			require.ErrorContains(t, err, "--token-file FILE")
 			require.NoFileExists(t, filepath.Join(s.DataDir, "token"))
 
 			given := s
 			given.Token = "secret"
-			require.NoError(t, resolveIdentity(&given))
+			require.NoError(t, resolveIdentity(t.Context(), &given))
 			if len(s.Join) > 0 {
 				require.NoFileExists(t, filepath.Join(s.DataDir, "token"), "it may be wrong")
 			}
 			require.NoError(t, keepIdentity(&given))
 			again := s
-			require.NoError(t, resolveIdentity(&again), "it is kept")
+			require.NoError(t, resolveIdentity(t.Context(), &again), "it is kept")
 			require.Equal(t, "secret", again.Token)
 		})
 	}

@@ -20,6 +20,6 @@ func TestATokenFileAsWindowsSavesIt(t *testing.T) {
 func TestAStoredTokenKeepsItsByteOrderMark(t *testing.T) {
 	s := config.Settings{DataDir: t.TempDir(), NodeID: "a", Token: "secret", Labels: map[string][]string{}}
 	require.NoError(t, store(tokenPath(&s), "\ufeffsecret", 0o600))
-	require.NoError(t, resolveIdentity(&s))
+	require.NoError(t, resolveIdentity(t.Context(), &s))
 	require.Equal(t, "\ufeffsecret", s.Token, "the data is encrypted with it")
 }

@@ -154,7 +154,7 @@ func (opt *StartOptions) draft(ctx context.Context, out *Output) (plan *session.
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	if err = resolveIdentity(&settings); err == nil {
+	if err = resolveIdentity(ctx, &settings); err == nil {
 		err = opt.issueCertificate(&settings, out)
 	}
 	if err == nil {

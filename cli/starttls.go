@@ -19,7 +19,8 @@ import (
 // tlsDir is the folder of the data directory with the node's certificate. Each start writes it again.
 const tlsDir = "tls"
 
-// issueCertificate turns TLS on if --tls or the token asks for it. Configured certificates take precedence.
+// issueCertificate turns TLS on if --tls, the token or the edition asks for it.
+// Configured certificates take precedence.
 func (opt *StartOptions) issueCertificate(s *config.Settings, out *Output) error {
 	dir := filepath.Join(s.DataDir, tlsDir)
 	tokenAsks := certs.RequiresTLS(s.Token) && !opt.Temporary && !opt.DataService
@@ -32,7 +33,7 @@ func (opt *StartOptions) issueCertificate(s *config.Settings, out *Output) error
 		}
 		return nil
 	case s.TLS.Named:
-		return yr.E("start", yr.ParamInvalid, "--tls or the token asks for certificates from the token, but "+
+		return yr.E("start", yr.ParamInvalid, "the edition, --tls or the token asks for certificates from the token, but "+
 			"values.fs.tls names files; remove those keys, or set values.fs.tls.enable=true to use the files")
 	}
 	identity, err := certs.ForNode(s.Token, string(s.NodeID), ownHosts(s))
@@ -63,10 +64,14 @@ func masterTLS(c *config.Config) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	if pin, required := tokens.Authority(s.Token); pin != "" && (required || s.TLSFromToken) && !s.TLS.Enabled {
+	pin, required := tokens.Authority(s.Token)
+	if pin != "" && (required || s.TLSFromToken) && !s.TLS.Enabled {
 		return pin.Client(), nil
 	}
 	files, err := c.TLSFiles()
+	if hasNoFiles := err != nil && !s.TLS.Named; hasNoFiles && pin != "" { // the cluster's edition may have brought TLS
+		return pin.Client(), nil
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 	"yr/pkg/certs"
 	"yr/pkg/config"
 	"yr/pkg/discovery"
+	"yr/pkg/edition"
 	"yr/pkg/tokens"
 	"yr/pkg/yr"
 )
@@ -70,7 +71,7 @@ func WarnOfPlainToken(out *Output, address, token string) {
 	if !out.warnedOfPlainToken { // a command may connect several times
 		out.warnedOfPlainToken = true
 		out.Warnf("the token goes to %s unencrypted; start the cluster with --tls, "+
-			"or set YR_TRUSTED_NETWORK=1 if no one else can read this network", address)
+			"or set YR_TRUSTED_NETWORK=1 if no one else can read this network. %s", address, edition.TLS.Advice())
 	}
 }
 

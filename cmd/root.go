@@ -109,7 +109,7 @@ It needs no database or broker. Programs are in Python, C++, Java or Go.`,
 	addGroup(root, "Keys and streams", a.dataSystem(), a.stream())
 	addGroup(root, "Inspect", a.list(), a.why(), a.logs(), a.top(), a.status(), a.health(), a.bench())
 	addGroup(root, "Manage nodes", a.nodes(), a.pools(), a.cordon(), a.uncordon(), a.drain(), a.evict(), a.giveUp(),
-		a.move(), a.leave(), a.masters(), a.images(), a.configCommand())
+		a.move(), a.leave(), a.masters(), a.edition(), a.images(), a.configCommand())
 	addGroup(root, "Backup and recovery", a.backup(), a.restore(), a.recover(), a.resetNode())
 	addGroup(root, "Security", a.login(), a.logout(), a.token(), a.cert(), a.audit())
 	root.AddCommand(a.versionCommand(), superviseCommand(), daemonCommand(), packCommand())

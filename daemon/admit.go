@@ -14,9 +14,11 @@ import (
 	"strings"
 	"time"
 
+	"yr/master"
 	"yr/pkg/cluster"
 	"yr/pkg/datadir"
 	"yr/pkg/peer"
+	"yr/pkg/skew"
 	"yr/pkg/yr"
 )
 
@@ -42,6 +44,8 @@ type admission struct {
 	// The new master and its bus address. Releases before 0.3.0 send neither.
 	Node yr.Node `json:"node,omitempty"`
 	Bus  string  `json:"bus,omitempty"`
+
+	Version string `json:"version,omitempty"` // of its yr; release 0.4.0 sends none
 }
 
 type admitted struct {
@@ -155,12 +159,19 @@ func (d *Daemon) otherMasters() []string {
 // askAdmission implements cluster.Peers.Join.
 func (d *Daemon) askAdmission(ctx context.Context, name, address string) (string, error) {
 	var answer admitted
-	request := admission{Name: name, Address: address, Node: d.plan.Settings.NodeID, Bus: d.address()}
+	request := admission{Name: name, Address: address, Node: d.plan.Settings.NodeID, Bus: d.address(), Version: d.plan.Version}
 	err := d.caller.askAnyMaster(ctx, d.otherMasters(), admitProtocol, request, &answer)
 	return answer.Cluster, err
 }
 
 func (d *Daemon) admit(ctx context.Context, a admission) (answer admitted, err error) {
+	e, err := d.masters.cluster.Facts().Edition(ctx)
+	if err != nil {
+		return answer, err
+	}
+	if err := master.CheckEdition(e, skew.Member{Node: a.Node, Version: a.Version}); err != nil {
+		return answer, err
+	}
 	if err := d.probeNewMaster(ctx, a); err != nil {
 		return answer, err
 	}

@@ -24,7 +24,10 @@ func (d *Daemon) writeBackup(ctx context.Context, w io.Writer, local bool) error
 		}
 	}
 	return backup.Write(ctx, w, backup.Source{
-		Manifest: backup.Manifest{Cluster: d.peers.Cluster(), Node: s.NodeID, Version: d.plan.Version, Taken: d.host.WallClock().UTC(), Local: local},
+		Manifest: backup.Manifest{
+			Cluster: d.peers.Cluster(), Node: s.NodeID, Version: d.plan.Version, Taken: d.host.WallClock().UTC(), Local: local,
+			Edition: d.edition.Current(), TLS: d.edition.keepsTLS(),
+		},
 		Identity: d.identity, Records: m.records, Registry: m.cluster.Member(), TempDir: s.DataDir,
 	})
 }

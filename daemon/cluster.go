@@ -106,7 +106,7 @@ func (d *Daemon) join(ctx context.Context, logs *telemetry.Logs) error {
 			}
 			d.whenReady(func(a *agent.Agent) { a.NodeDead(node, incarnation) })
 		},
-		OnSlots: d.applySlots, OnDrain: d.applyDrain,
+		OnSlots: d.applySlots, OnDrain: d.applyDrain, OnEdition: d.edition.adopt,
 		Log: logs.For("function_master"),
 	})
 	if d.elected != nil {

@@ -25,6 +25,7 @@ func (d *Daemon) openContainment(o *launch.Options) error {
 	s := &d.plan.Settings
 	c := &o.Containers
 	o.Limits, *c = s.Limits, launch.Containers{Containers: s.Containers, Dir: filepath.Join(s.DataDir, "containers"), Serve: d.serveContainer}
+	c.OwnNewDir = d.edition.ownNewDir
 	o.FindContainment(s.DataDir)
 	if tree := o.Cgroups; tree != nil {
 		d.hasCgroups = true

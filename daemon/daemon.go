@@ -74,6 +74,7 @@ type Daemon struct {
 
 	identity   string // of the data directory
 	membership membershipFile
+	edition    clusterEdition
 	waiting    startWait
 	binder     binder
 
@@ -135,6 +136,7 @@ func New(o Options) *Daemon {
 	}
 	d := &Daemon{plan: o.Plan, host: o.Host, child: o.Host.Parent, born: time.Now(), done: make(chan struct{}), agentOpen: make(chan struct{}), gatewayOpen: make(chan struct{}), failed: make(chan struct{})}
 	d.membership = membershipFile{plan: o.Plan}
+	d.edition.d = d
 	d.waiting = startWait{plan: o.Plan, notify: o.Notify}
 	d.binder = binder{plan: o.Plan, child: d.child, warn: d.warn, onClose: func(c closer) { d.closers = append(d.closers, c) }}
 	return d
@@ -213,6 +215,9 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		return err
 	}
 	if err := d.join(ctx, logs); err != nil {
+		return err
+	}
+	if err := d.edition.open(); err != nil {
 		return err
 	}
 	d.rememberSelf()
@@ -345,7 +350,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	front := gateway.New(gateway.Options{
 		Source: gatewaySource{d.agent, d}, Node: d.agent, Functions: registered.List, Cluster: commands{d}, Unix: sockets.api, TCP: sockets.tcp(),
 		Token: s.Token, TokenFile: filepath.Join(s.DataDir, "token"), Insecure: s.Insecure, TokenAlways: s.TokenAlways,
-		Tokens: tenants.tokens, Audit: tenants.audit, Owners: d.agent,
+		Tokens: tenants.tokens, Audit: tenants.audit, Owners: d.agent, Edition: &d.edition,
 		Sessions: d.agent.Accept, SessionsAs: d.agent.AcceptAs, Guests: s.HasGuests() && s.Data == nil,
 		HasPython: func(ctx context.Context, version string) bool {
 			return launcher.Match(ctx, "python", "", version) != "python"+version

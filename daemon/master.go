@@ -81,8 +81,8 @@ func (d *Daemon) openMaster(ctx context.Context, logs *telemetry.Logs) error {
 	m.service = server.New(server.Options{
 		Node: s.NodeID, Address: d.address(), Version: d.plan.Version, Leadership: leadership{m}, Pools: m.pools,
 		Leader: m.cluster.Leader(), Nodes: m.cluster.Nodes(), Names: m.cluster.Names(), Slots: m.cluster.Slots(),
-		Timeouts: d.plan.Settings.Timeouts,
-		Masters:  func() []string { return *m.list.Load() }, OnDead: d.recover, Runs: d.runs, Probe: d.peers.Probe, Log: log,
+		Timeouts: d.plan.Settings.Timeouts, Facts: m.cluster.Facts(),
+		Masters: func() []string { return *m.list.Load() }, OnDead: d.recover, Runs: d.runs, Probe: d.peers.Probe, Log: log,
 	})
 	m.rpc, m.store = grpc.NewServer(grpc.StaticStreamWindowSize(master.Window), grpc.StaticConnWindowSize(master.Window)), grpc.NewServer(grpc.MaxRecvMsgSize(durable.MaxMessage))
 	m.service.Attach(m.rpc)
@@ -215,6 +215,9 @@ func (d *Daemon) openRecords(ctx context.Context, voter engine.Options) error {
 	m, restored := d.masters, d.membership.get().NewCluster
 	defer close(m.done)
 	if err := m.cluster.WaitReady(ctx); err != nil {
+		return err
+	}
+	if err := d.edition.propose(ctx); err != nil {
 		return err
 	}
 	if restored {

@@ -43,7 +43,7 @@ func (g *Gateway) withToken(trustLocal bool, next http.Handler) http.Handler {
 			g.serveTenant(w, r, token, next)
 		case isAdmin:
 			g.serveAdmin(w, r, clusterToken, next)
-		case trustLocal && (forServices(r) || forActors(r)) && fromLocalUser(r):
+		case trustLocal && g.admitsWithoutToken(r):
 			g.serveAdmin(w, r, localUser, next)
 		case o.Insecure:
 			g.serveAdmin(w, r, anonymous, next)

@@ -107,6 +107,8 @@ type Options struct {
 	ClusterTLS  bool // clients' certificates are from the cluster's authority, so a driver with one needs no token
 	Guests      bool // the permissions of the Unix socket say who may use it
 
+	Edition Edition // nil: the node has the oldest defaults, and no routes about editions
+
 	Jobs      func(yr.Job) (api.Job, bool) // that have workers or a driver here
 	Endpoint  httpapi.Endpoint
 	LogDir    string
@@ -355,8 +357,12 @@ func (g *Gateway) routes() *http.ServeMux {
 	views.NotReady, views.RecordedSandboxes, views.IsSandboxID = o.NotReady, o.Sandboxes.Recorded, contained.IsID
 	views.Pools = o.Pools
 	views.Actors = spawn.Addresses(o.SpawnPorts)
+	if o.Edition != nil {
+		views.Edition = o.Edition.Current
+	}
 	scheduler.New(views).Register(mux)
 	g.registerPools(mux)
+	g.registerEdition(mux)
 	g.frontend.Register(mux)
 	ofServices := prometheus.NewRegistry()
 	g.registerTasks(mux, ofServices)

@@ -38,6 +38,9 @@ type Containers struct {
 	Dir         string // has a directory for each container
 	Images      *images.Cache
 
+	// OwnNewDir is asked when a node without root creates a writable directory: does it stay the user's?
+	OwnNewDir func() bool
+
 	// Serve listens on a container's sockets in dir, until stop is called.
 	Serve func(dir string, c *Confinement) (stop func(), err error)
 }

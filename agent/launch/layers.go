@@ -170,7 +170,7 @@ func (o *Containers) prepareWritable(top, relative string) error {
 	creatingWritable.Lock()
 	defer creatingWritable.Unlock()
 	info, err := root.Stat(relative)
-	if os.IsNotExist(err) && o.OwnNewDirs && userns.Rootless() {
+	if os.IsNotExist(err) && userns.Rootless() && o.OwnNewDir() {
 		return cmp.Or(ownerfs.Check(), root.MkdirAll(relative, 0o755))
 	} else if os.IsNotExist(err) {
 		return cmp.Or(root.MkdirAll(relative, 0o755), root.Chmod(relative, 0o777))

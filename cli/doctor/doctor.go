@@ -64,6 +64,7 @@ func Run(ctx context.Context, o Options, out *cli.Output) (healthy bool, err err
 		r.addAll(n.health.Findings)
 		r.on("cluster").okUnlessFound("the node reaches the leader")
 	}
+	cluster := clusterEdition(ctx, r.on("edition"), n)
 	python(ctx, r, n)
 	openFiles(r.on("limits"), n.pid)
 	if s := n.settings; s != nil {
@@ -71,8 +72,8 @@ func Run(ctx context.Context, o Options, out *cli.Output) (healthy bool, err err
 		containers(ctx, r.on("containers"), n)
 		data(r.on("data"), s.DataDir, n.pid != 0)
 		secondLevel(r.on("second level"), n.second)
-		access(r.on("access"), s)
-		encryption(r.on("encryption"), s)
+		access(r.on("access"), s, cluster)
+		encryption(r.on("encryption"), n, cluster)
 		certificates(r.on("certificates"), s)
 		for _, w := range s.Warnings {
 			r.on("settings").add(warning, w, "change the setting, and start the node again")

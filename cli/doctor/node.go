@@ -18,6 +18,7 @@ import (
 	"yr/pkg/certs"
 	"yr/pkg/config"
 	"yr/pkg/datadir"
+	"yr/pkg/edition"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )
@@ -30,7 +31,8 @@ type node struct {
 	health   *yr.Health // nil if the node does not run or does not report its health
 	foreign  bool       // the node belongs to another user
 
-	apiSocket string // empty if no node runs
+	name      yr.Node // empty if no node runs
+	apiSocket string  // empty if no node runs
 }
 
 func findNode(ctx context.Context, c check, o Options) node {
@@ -94,7 +96,7 @@ func running(ctx context.Context, c check, f *session.File, version string) (n n
 	defer api.Close()
 	health, healthErr := api.Health(ctx) // first, because it waits for no other node
 	view, err := api.DataSystem(ctx)
-	n.second, n.apiSocket = view.SecondLevel, f.APISocket
+	n.second, n.apiSocket, n.name = view.SecondLevel, f.APISocket, f.Node
 	if healthErr == nil {
 		n.health = &health
 	} else if err == nil {
@@ -182,32 +184,34 @@ func secondLevel(c check, v yr.SecondLevelView) {
 	}
 }
 
-func encryption(c check, s *config.Settings) {
+func encryption(c check, n node, cluster edition.Edition) {
+	s := n.settings
 	token := s.Token
 	if token == "" { // the node does not run
 		token, _ = cli.ReadToken(filepath.Join(s.DataDir, "token"))
 	}
 	switch {
 	case s.Data != nil: // workers of dscli have no TLS to turn on
-	case s.TLS.Enabled || s.TLSFromToken || certs.RequiresTLS(token):
+	case s.TLS.Enabled || s.TLSFromToken || certs.RequiresTLS(token), n.pid == 0 && editionBringsTLS(s):
 		c.ok("the node's ports use TLS")
 	case net.ParseIP(s.HostIP).IsLoopback():
 		c.ok("none is needed, because the node listens only at %s", s.HostIP)
 	default:
 		c.add(warning, "TLS is off, so tokens, code and data travel to "+s.HostIP+" unencrypted",
-			"start every node with --tls, unless no one else can read this network")
+			"start every node with --tls, unless no one else can read this network"+editionAdvice(s, cluster, edition.TLS))
 	}
 }
 
-func access(c check, s *config.Settings) {
+func access(c check, s *config.Settings, cluster edition.Edition) {
 	switch {
 	case s.Insecure:
 		c.add(warning, "no token is asked for: whoever reaches "+s.HostIP+" may do everything", "start without --insecure; give a worker of the data system --system_secret_key")
-	case s.TokenAlways || s.Data != nil:
+	case s.AsksLocalUsersForToken(cluster) || s.Data != nil:
 		c.ok("requests over TCP need the token, except health checks and public functions")
 	default:
 		c.add(warning, "the node's user and root may run jobs without the token, and so may the clients of a tunnel or proxy that they start here",
-			"on a server set values.frontend.enable_function_token_auth=true, and publish only values.frontend.public_port")
+			"on a server set values.frontend.enable_function_token_auth=true, and publish only values.frontend.public_port"+
+				editionAdvice(s, cluster, edition.LocalToken))
 	}
 	if s.Ports.Public.Chosen {
 		c.ok("values.frontend.public_port is open, and is the only port to publish")

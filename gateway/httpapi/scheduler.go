@@ -15,6 +15,7 @@ type MasterInfo struct {
 	Actors           string   `json:"actors,omitempty"`
 	MetaService      string   `json:"meta_service_address,omitempty"`
 	Masters          []string `json:"masters"` // where to join: the leader first
+	Edition          string   `json:"edition,omitempty"`
 	ScheduleTopo     Topology `json:"schedule_topo"`
 }
 

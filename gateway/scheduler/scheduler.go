@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"yr/gateway/httpapi"
+	"yr/pkg/edition"
 	"yr/pkg/yr"
 )
 
@@ -30,6 +31,8 @@ type Options struct {
 	Frontend, MetaService  string // ip:port; "" where there is none
 	Actors                 string // where Spawn's SDKs connect
 	MetaStore              string // ip:port[,...] of etcd; "" while it listens on no port
+
+	Edition func() edition.Edition // of the cluster; may be nil
 
 	// Of several nodes; nil: there is only this one.
 	Nodes     func(context.Context) ([]yr.NodeView, error)
@@ -132,6 +135,9 @@ func (s *Scheduler) masterInfo(w http.ResponseWriter, r *http.Request) {
 	}
 	if info.MasterAddress == "" && len(info.Masters) > 0 {
 		info.MasterAddress = info.Masters[0]
+	}
+	if s.options.Edition != nil {
+		info.Edition = string(s.options.Edition())
 	}
 	if r.Context().Value(strangerKey{}) == nil {
 		info.Frontend, info.MetaService = s.options.Frontend, s.options.MetaService

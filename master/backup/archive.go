@@ -18,6 +18,7 @@ import (
 
 	"yr/pkg/cluster"
 	"yr/pkg/durable/engine"
+	"yr/pkg/edition"
 	"yr/pkg/yr"
 )
 
@@ -44,6 +45,9 @@ type Manifest struct {
 	Local bool `json:"local,omitempty"`
 	// ExternalRegistry says that the master had no embedded etcd, so the backup has no registry.
 	ExternalRegistry bool `json:"external_registry,omitempty"`
+	// Edition and TLS are those of datadir.Membership. A start needs them before it opens the registry.
+	Edition edition.Edition `json:"edition,omitempty"`
+	TLS     bool            `json:"tls,omitempty"`
 }
 
 // Source is the master that takes a backup.

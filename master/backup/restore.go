@@ -51,7 +51,7 @@ func Restore(ctx context.Context, r io.Reader, dir string) error {
 	if _, err := datadir.NewIdentity(dir, prefix); err != nil {
 		return yr.Wrap(op, yr.DiskFailed, err)
 	}
-	return datadir.Membership{NewCluster: true, Backup: c.Checksum}.Write(dir)
+	return datadir.Membership{NewCluster: true, Backup: c.Checksum, Edition: c.Edition, TLS: c.TLS}.Write(dir)
 }
 
 // recoveredRegistry holds the new registry until it replaces the old one.
@@ -68,7 +68,8 @@ func Recover(dir string, voter engine.Options) (r engine.Recovered, err error) {
 	if err := datadir.MarkVersion(dir); err != nil {
 		return r, err
 	}
-	if err := (datadir.Membership{Unfinished: Recovering}).Write(dir); err != nil {
+	former, _ := datadir.ReadMembership(dir) // a damaged file is replaced
+	if err := (datadir.Membership{Unfinished: Recovering, Edition: former.Edition, TLS: former.TLS}).Write(dir); err != nil {
 		return r, err
 	}
 	if err := recoverRegistry(dir); err != nil {
@@ -77,7 +78,7 @@ func Recover(dir string, voter engine.Options) (r engine.Recovered, err error) {
 	if r, err = engine.Recover(voter); err != nil {
 		return r, err
 	}
-	return r, datadir.Membership{NewCluster: true}.Write(dir)
+	return r, datadir.Membership{NewCluster: true, Edition: former.Edition, TLS: former.TLS}.Write(dir)
 }
 
 // recoverRegistry keeps the old registry aside. A directory without a registry gets an empty one at its start.

@@ -19,6 +19,7 @@ import (
 	"yr/master"
 	"yr/master/internal/serial"
 	"yr/master/slots"
+	"yr/pkg/edition"
 	"yr/pkg/yr"
 )
 
@@ -47,6 +48,8 @@ type Options struct {
 	OnDeath func(node yr.Node, incarnation uint64)
 	// OnDrain: what is asked of this node has changed.
 	OnDrain func(master.Drain)
+	// OnEdition: the leader has named another edition of the cluster.
+	OnEdition func(edition.Edition)
 	// OnSlots: there is a new slot map. It has a goroutine of its own and may come while
 	// another of these functions runs. Once it has returned, this node decides by that
 	// map, as long as Authority says. nil: this node keeps no keys and hears of no map.
@@ -84,6 +87,7 @@ type Client struct {
 	joined      bool   // not lost, as far as this node knows
 	unreachable string // see Unreachable
 	drain       master.Drain
+	edition     edition.Edition
 	view        view
 	slots       slots.Follower
 }

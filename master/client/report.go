@@ -13,6 +13,7 @@ import (
 	"yr/master"
 	"yr/master/internal/codec"
 	"yr/master/masterpb"
+	"yr/pkg/edition"
 	"yr/pkg/peer"
 	"yr/pkg/retry"
 	"yr/pkg/yr"
@@ -174,6 +175,7 @@ func (c *Client) absorb(answer *masterpb.ReportResponse) {
 			}
 		}
 	}
+	c.noteEdition(edition.Edition(answer.GetEdition()))
 	c.drained(answer.GetDraining(), answer.GetCordoned())
 }
 

@@ -883,6 +883,102 @@ func (x *PoolsResponse) GetChanged() bool {
 	return false
 }
 
+type EditionRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	RaiseTo       string                 `protobuf:"bytes,1,opt,name=raise_to,json=raiseTo,proto3" json:"raise_to,omitempty"` // empty: only ask
+	DryRun        bool                   `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EditionRequest) Reset() {
+	*x = EditionRequest{}
+	mi := &file_master_master_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EditionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EditionRequest) ProtoMessage() {}
+
+func (x *EditionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_master_master_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EditionRequest.ProtoReflect.Descriptor instead.
+func (*EditionRequest) Descriptor() ([]byte, []int) {
+	return file_master_master_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *EditionRequest) GetRaiseTo() string {
+	if x != nil {
+		return x.RaiseTo
+	}
+	return ""
+}
+
+func (x *EditionRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type EditionResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Edition       string                 `protobuf:"bytes,1,opt,name=edition,proto3" json:"edition,omitempty"` // of the cluster, after the request
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EditionResponse) Reset() {
+	*x = EditionResponse{}
+	mi := &file_master_master_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EditionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EditionResponse) ProtoMessage() {}
+
+func (x *EditionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_master_master_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EditionResponse.ProtoReflect.Descriptor instead.
+func (*EditionResponse) Descriptor() ([]byte, []int) {
+	return file_master_master_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *EditionResponse) GetEdition() string {
+	if x != nil {
+		return x.Edition
+	}
+	return ""
+}
+
 type Store struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Capacity      uint64                 `protobuf:"varint,1,opt,name=capacity,proto3" json:"capacity,omitempty"`
@@ -898,7 +994,7 @@ type Store struct {
 
 func (x *Store) Reset() {
 	*x = Store{}
-	mi := &file_master_master_proto_msgTypes[11]
+	mi := &file_master_master_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -910,7 +1006,7 @@ func (x *Store) String() string {
 func (*Store) ProtoMessage() {}
 
 func (x *Store) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[11]
+	mi := &file_master_master_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -923,7 +1019,7 @@ func (x *Store) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Store.ProtoReflect.Descriptor instead.
 func (*Store) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{11}
+	return file_master_master_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Store) GetCapacity() uint64 {
@@ -993,7 +1089,7 @@ type Neighbour struct {
 
 func (x *Neighbour) Reset() {
 	*x = Neighbour{}
-	mi := &file_master_master_proto_msgTypes[12]
+	mi := &file_master_master_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1005,7 +1101,7 @@ func (x *Neighbour) String() string {
 func (*Neighbour) ProtoMessage() {}
 
 func (x *Neighbour) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[12]
+	mi := &file_master_master_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1018,7 +1114,7 @@ func (x *Neighbour) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Neighbour.ProtoReflect.Descriptor instead.
 func (*Neighbour) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{12}
+	return file_master_master_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Neighbour) GetId() string {
@@ -1096,7 +1192,7 @@ type RegisterRequest struct {
 
 func (x *RegisterRequest) Reset() {
 	*x = RegisterRequest{}
-	mi := &file_master_master_proto_msgTypes[13]
+	mi := &file_master_master_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1108,7 +1204,7 @@ func (x *RegisterRequest) String() string {
 func (*RegisterRequest) ProtoMessage() {}
 
 func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[13]
+	mi := &file_master_master_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1121,7 +1217,7 @@ func (x *RegisterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterRequest.ProtoReflect.Descriptor instead.
 func (*RegisterRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{13}
+	return file_master_master_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RegisterRequest) GetEpoch() uint64 {
@@ -1163,7 +1259,7 @@ type RegisterResponse struct {
 
 func (x *RegisterResponse) Reset() {
 	*x = RegisterResponse{}
-	mi := &file_master_master_proto_msgTypes[14]
+	mi := &file_master_master_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1175,7 +1271,7 @@ func (x *RegisterResponse) String() string {
 func (*RegisterResponse) ProtoMessage() {}
 
 func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[14]
+	mi := &file_master_master_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1188,7 +1284,7 @@ func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterResponse.ProtoReflect.Descriptor instead.
 func (*RegisterResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{14}
+	return file_master_master_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RegisterResponse) GetTag() string {
@@ -1225,7 +1321,7 @@ type ReportRequest struct {
 
 func (x *ReportRequest) Reset() {
 	*x = ReportRequest{}
-	mi := &file_master_master_proto_msgTypes[15]
+	mi := &file_master_master_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1237,7 +1333,7 @@ func (x *ReportRequest) String() string {
 func (*ReportRequest) ProtoMessage() {}
 
 func (x *ReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[15]
+	mi := &file_master_master_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1250,7 +1346,7 @@ func (x *ReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportRequest.ProtoReflect.Descriptor instead.
 func (*ReportRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{15}
+	return file_master_master_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReportRequest) GetEpoch() uint64 {
@@ -1308,13 +1404,14 @@ type ReportResponse struct {
 	// The member with the lowest version of yr. A leader of version 0.4 sends neither field.
 	OldestNode    string `protobuf:"bytes,16,opt,name=oldest_node,json=oldestNode,proto3" json:"oldest_node,omitempty"`
 	OldestVersion string `protobuf:"bytes,17,opt,name=oldest_version,json=oldestVersion,proto3" json:"oldest_version,omitempty"`
+	Edition       string `protobuf:"bytes,18,opt,name=edition,proto3" json:"edition,omitempty"` // of the cluster; empty if it never named one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReportResponse) Reset() {
 	*x = ReportResponse{}
-	mi := &file_master_master_proto_msgTypes[16]
+	mi := &file_master_master_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1326,7 +1423,7 @@ func (x *ReportResponse) String() string {
 func (*ReportResponse) ProtoMessage() {}
 
 func (x *ReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[16]
+	mi := &file_master_master_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1339,7 +1436,7 @@ func (x *ReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportResponse.ProtoReflect.Descriptor instead.
 func (*ReportResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{16}
+	return file_master_master_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ReportResponse) GetEpoch() uint64 {
@@ -1461,6 +1558,13 @@ func (x *ReportResponse) GetOldestVersion() string {
 	return ""
 }
 
+func (x *ReportResponse) GetEdition() string {
+	if x != nil {
+		return x.Edition
+	}
+	return ""
+}
+
 type Incarnation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -1471,7 +1575,7 @@ type Incarnation struct {
 
 func (x *Incarnation) Reset() {
 	*x = Incarnation{}
-	mi := &file_master_master_proto_msgTypes[17]
+	mi := &file_master_master_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1483,7 +1587,7 @@ func (x *Incarnation) String() string {
 func (*Incarnation) ProtoMessage() {}
 
 func (x *Incarnation) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[17]
+	mi := &file_master_master_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1496,7 +1600,7 @@ func (x *Incarnation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Incarnation.ProtoReflect.Descriptor instead.
 func (*Incarnation) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{17}
+	return file_master_master_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Incarnation) GetNode() string {
@@ -1523,7 +1627,7 @@ type Draining struct {
 
 func (x *Draining) Reset() {
 	*x = Draining{}
-	mi := &file_master_master_proto_msgTypes[18]
+	mi := &file_master_master_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1535,7 +1639,7 @@ func (x *Draining) String() string {
 func (*Draining) ProtoMessage() {}
 
 func (x *Draining) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[18]
+	mi := &file_master_master_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1548,7 +1652,7 @@ func (x *Draining) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Draining.ProtoReflect.Descriptor instead.
 func (*Draining) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{18}
+	return file_master_master_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Draining) GetLeftMs() int64 {
@@ -1575,7 +1679,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_master_master_proto_msgTypes[19]
+	mi := &file_master_master_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1587,7 +1691,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[19]
+	mi := &file_master_master_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1600,7 +1704,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{19}
+	return file_master_master_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *LeaveRequest) GetNode() string {
@@ -1625,7 +1729,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_master_master_proto_msgTypes[20]
+	mi := &file_master_master_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1637,7 +1741,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[20]
+	mi := &file_master_master_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1650,7 +1754,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{20}
+	return file_master_master_proto_rawDescGZIP(), []int{22}
 }
 
 type Condition struct {
@@ -1664,7 +1768,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_master_master_proto_msgTypes[21]
+	mi := &file_master_master_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1676,7 +1780,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[21]
+	mi := &file_master_master_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1689,7 +1793,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{21}
+	return file_master_master_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Condition) GetLabel() string {
@@ -1724,7 +1828,7 @@ type Affinity struct {
 
 func (x *Affinity) Reset() {
 	*x = Affinity{}
-	mi := &file_master_master_proto_msgTypes[22]
+	mi := &file_master_master_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1736,7 +1840,7 @@ func (x *Affinity) String() string {
 func (*Affinity) ProtoMessage() {}
 
 func (x *Affinity) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[22]
+	mi := &file_master_master_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1749,7 +1853,7 @@ func (x *Affinity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Affinity.ProtoReflect.Descriptor instead.
 func (*Affinity) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{22}
+	return file_master_master_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Affinity) GetKind() uint32 {
@@ -1783,7 +1887,7 @@ type ScheduleRequest struct {
 
 func (x *ScheduleRequest) Reset() {
 	*x = ScheduleRequest{}
-	mi := &file_master_master_proto_msgTypes[23]
+	mi := &file_master_master_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1795,7 +1899,7 @@ func (x *ScheduleRequest) String() string {
 func (*ScheduleRequest) ProtoMessage() {}
 
 func (x *ScheduleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[23]
+	mi := &file_master_master_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1808,7 +1912,7 @@ func (x *ScheduleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduleRequest.ProtoReflect.Descriptor instead.
 func (*ScheduleRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{23}
+	return file_master_master_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ScheduleRequest) GetLocal() string {
@@ -1846,7 +1950,7 @@ type Work struct {
 
 func (x *Work) Reset() {
 	*x = Work{}
-	mi := &file_master_master_proto_msgTypes[24]
+	mi := &file_master_master_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1858,7 +1962,7 @@ func (x *Work) String() string {
 func (*Work) ProtoMessage() {}
 
 func (x *Work) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[24]
+	mi := &file_master_master_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1871,7 +1975,7 @@ func (x *Work) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Work.ProtoReflect.Descriptor instead.
 func (*Work) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{24}
+	return file_master_master_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Work) GetId() []byte {
@@ -1970,7 +2074,7 @@ type Count struct {
 
 func (x *Count) Reset() {
 	*x = Count{}
-	mi := &file_master_master_proto_msgTypes[25]
+	mi := &file_master_master_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1982,7 +2086,7 @@ func (x *Count) String() string {
 func (*Count) ProtoMessage() {}
 
 func (x *Count) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[25]
+	mi := &file_master_master_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1995,7 +2099,7 @@ func (x *Count) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Count.ProtoReflect.Descriptor instead.
 func (*Count) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{25}
+	return file_master_master_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Count) GetKey() string {
@@ -2036,7 +2140,7 @@ type ScheduleResponse struct {
 
 func (x *ScheduleResponse) Reset() {
 	*x = ScheduleResponse{}
-	mi := &file_master_master_proto_msgTypes[26]
+	mi := &file_master_master_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2048,7 +2152,7 @@ func (x *ScheduleResponse) String() string {
 func (*ScheduleResponse) ProtoMessage() {}
 
 func (x *ScheduleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[26]
+	mi := &file_master_master_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2061,7 +2165,7 @@ func (x *ScheduleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduleResponse.ProtoReflect.Descriptor instead.
 func (*ScheduleResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{26}
+	return file_master_master_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ScheduleResponse) GetVerdict() uint32 {
@@ -2141,7 +2245,7 @@ type ScheduleGroupRequest struct {
 
 func (x *ScheduleGroupRequest) Reset() {
 	*x = ScheduleGroupRequest{}
-	mi := &file_master_master_proto_msgTypes[27]
+	mi := &file_master_master_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2153,7 +2257,7 @@ func (x *ScheduleGroupRequest) String() string {
 func (*ScheduleGroupRequest) ProtoMessage() {}
 
 func (x *ScheduleGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[27]
+	mi := &file_master_master_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2166,7 +2270,7 @@ func (x *ScheduleGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduleGroupRequest.ProtoReflect.Descriptor instead.
 func (*ScheduleGroupRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{27}
+	return file_master_master_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ScheduleGroupRequest) GetLocal() string {
@@ -2219,7 +2323,7 @@ type ScheduleGroupResponse struct {
 
 func (x *ScheduleGroupResponse) Reset() {
 	*x = ScheduleGroupResponse{}
-	mi := &file_master_master_proto_msgTypes[28]
+	mi := &file_master_master_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2231,7 +2335,7 @@ func (x *ScheduleGroupResponse) String() string {
 func (*ScheduleGroupResponse) ProtoMessage() {}
 
 func (x *ScheduleGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[28]
+	mi := &file_master_master_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2244,7 +2348,7 @@ func (x *ScheduleGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScheduleGroupResponse.ProtoReflect.Descriptor instead.
 func (*ScheduleGroupResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{28}
+	return file_master_master_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ScheduleGroupResponse) GetVerdict() uint32 {
@@ -2306,7 +2410,7 @@ type Cards struct {
 
 func (x *Cards) Reset() {
 	*x = Cards{}
-	mi := &file_master_master_proto_msgTypes[29]
+	mi := &file_master_master_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2318,7 +2422,7 @@ func (x *Cards) String() string {
 func (*Cards) ProtoMessage() {}
 
 func (x *Cards) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[29]
+	mi := &file_master_master_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2331,7 +2435,7 @@ func (x *Cards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cards.ProtoReflect.Descriptor instead.
 func (*Cards) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{29}
+	return file_master_master_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Cards) GetResource() string {
@@ -2358,7 +2462,7 @@ type LocateRequest struct {
 
 func (x *LocateRequest) Reset() {
 	*x = LocateRequest{}
-	mi := &file_master_master_proto_msgTypes[30]
+	mi := &file_master_master_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2370,7 +2474,7 @@ func (x *LocateRequest) String() string {
 func (*LocateRequest) ProtoMessage() {}
 
 func (x *LocateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[30]
+	mi := &file_master_master_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2383,7 +2487,7 @@ func (x *LocateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocateRequest.ProtoReflect.Descriptor instead.
 func (*LocateRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{30}
+	return file_master_master_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *LocateRequest) GetTag() string {
@@ -2410,7 +2514,7 @@ type LocateResponse struct {
 
 func (x *LocateResponse) Reset() {
 	*x = LocateResponse{}
-	mi := &file_master_master_proto_msgTypes[31]
+	mi := &file_master_master_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2422,7 +2526,7 @@ func (x *LocateResponse) String() string {
 func (*LocateResponse) ProtoMessage() {}
 
 func (x *LocateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[31]
+	mi := &file_master_master_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2435,7 +2539,7 @@ func (x *LocateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocateResponse.ProtoReflect.Descriptor instead.
 func (*LocateResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{31}
+	return file_master_master_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *LocateResponse) GetNeighbour() []byte {
@@ -2462,7 +2566,7 @@ type NodesRequest struct {
 
 func (x *NodesRequest) Reset() {
 	*x = NodesRequest{}
-	mi := &file_master_master_proto_msgTypes[32]
+	mi := &file_master_master_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2474,7 +2578,7 @@ func (x *NodesRequest) String() string {
 func (*NodesRequest) ProtoMessage() {}
 
 func (x *NodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[32]
+	mi := &file_master_master_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2487,7 +2591,7 @@ func (x *NodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodesRequest.ProtoReflect.Descriptor instead.
 func (*NodesRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{32}
+	return file_master_master_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *NodesRequest) GetAfter() string {
@@ -2515,7 +2619,7 @@ type NodesResponse struct {
 
 func (x *NodesResponse) Reset() {
 	*x = NodesResponse{}
-	mi := &file_master_master_proto_msgTypes[33]
+	mi := &file_master_master_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2527,7 +2631,7 @@ func (x *NodesResponse) String() string {
 func (*NodesResponse) ProtoMessage() {}
 
 func (x *NodesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[33]
+	mi := &file_master_master_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2540,7 +2644,7 @@ func (x *NodesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodesResponse.ProtoReflect.Descriptor instead.
 func (*NodesResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{33}
+	return file_master_master_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *NodesResponse) GetNodes() []*NodeState {
@@ -2579,7 +2683,7 @@ type NodeState struct {
 
 func (x *NodeState) Reset() {
 	*x = NodeState{}
-	mi := &file_master_master_proto_msgTypes[34]
+	mi := &file_master_master_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2591,7 +2695,7 @@ func (x *NodeState) String() string {
 func (*NodeState) ProtoMessage() {}
 
 func (x *NodeState) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[34]
+	mi := &file_master_master_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2604,7 +2708,7 @@ func (x *NodeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeState.ProtoReflect.Descriptor instead.
 func (*NodeState) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{34}
+	return file_master_master_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *NodeState) GetMachine() *Machine {
@@ -2667,7 +2771,7 @@ type Name struct {
 
 func (x *Name) Reset() {
 	*x = Name{}
-	mi := &file_master_master_proto_msgTypes[35]
+	mi := &file_master_master_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2679,7 +2783,7 @@ func (x *Name) String() string {
 func (*Name) ProtoMessage() {}
 
 func (x *Name) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[35]
+	mi := &file_master_master_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2692,7 +2796,7 @@ func (x *Name) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Name.ProtoReflect.Descriptor instead.
 func (*Name) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{35}
+	return file_master_master_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Name) GetTenant() string {
@@ -2729,7 +2833,7 @@ type ClaimRequest struct {
 
 func (x *ClaimRequest) Reset() {
 	*x = ClaimRequest{}
-	mi := &file_master_master_proto_msgTypes[36]
+	mi := &file_master_master_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2741,7 +2845,7 @@ func (x *ClaimRequest) String() string {
 func (*ClaimRequest) ProtoMessage() {}
 
 func (x *ClaimRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[36]
+	mi := &file_master_master_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2754,7 +2858,7 @@ func (x *ClaimRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimRequest.ProtoReflect.Descriptor instead.
 func (*ClaimRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{36}
+	return file_master_master_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ClaimRequest) GetName() *Name {
@@ -2802,7 +2906,7 @@ type ClaimResponse struct {
 
 func (x *ClaimResponse) Reset() {
 	*x = ClaimResponse{}
-	mi := &file_master_master_proto_msgTypes[37]
+	mi := &file_master_master_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2814,7 +2918,7 @@ func (x *ClaimResponse) String() string {
 func (*ClaimResponse) ProtoMessage() {}
 
 func (x *ClaimResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[37]
+	mi := &file_master_master_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2827,7 +2931,7 @@ func (x *ClaimResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimResponse.ProtoReflect.Descriptor instead.
 func (*ClaimResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{37}
+	return file_master_master_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ClaimResponse) GetClaimed() bool {
@@ -2853,7 +2957,7 @@ type FindRequest struct {
 
 func (x *FindRequest) Reset() {
 	*x = FindRequest{}
-	mi := &file_master_master_proto_msgTypes[38]
+	mi := &file_master_master_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2865,7 +2969,7 @@ func (x *FindRequest) String() string {
 func (*FindRequest) ProtoMessage() {}
 
 func (x *FindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[38]
+	mi := &file_master_master_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2878,7 +2982,7 @@ func (x *FindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindRequest.ProtoReflect.Descriptor instead.
 func (*FindRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{38}
+	return file_master_master_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *FindRequest) GetName() *Name {
@@ -2898,7 +3002,7 @@ type FindResponse struct {
 
 func (x *FindResponse) Reset() {
 	*x = FindResponse{}
-	mi := &file_master_master_proto_msgTypes[39]
+	mi := &file_master_master_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2910,7 +3014,7 @@ func (x *FindResponse) String() string {
 func (*FindResponse) ProtoMessage() {}
 
 func (x *FindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[39]
+	mi := &file_master_master_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2923,7 +3027,7 @@ func (x *FindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindResponse.ProtoReflect.Descriptor instead.
 func (*FindResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{39}
+	return file_master_master_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *FindResponse) GetFound() bool {
@@ -2950,7 +3054,7 @@ type DropRequest struct {
 
 func (x *DropRequest) Reset() {
 	*x = DropRequest{}
-	mi := &file_master_master_proto_msgTypes[40]
+	mi := &file_master_master_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2962,7 +3066,7 @@ func (x *DropRequest) String() string {
 func (*DropRequest) ProtoMessage() {}
 
 func (x *DropRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[40]
+	mi := &file_master_master_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2975,7 +3079,7 @@ func (x *DropRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropRequest.ProtoReflect.Descriptor instead.
 func (*DropRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{40}
+	return file_master_master_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *DropRequest) GetName() *Name {
@@ -3000,7 +3104,7 @@ type DropResponse struct {
 
 func (x *DropResponse) Reset() {
 	*x = DropResponse{}
-	mi := &file_master_master_proto_msgTypes[41]
+	mi := &file_master_master_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3012,7 +3116,7 @@ func (x *DropResponse) String() string {
 func (*DropResponse) ProtoMessage() {}
 
 func (x *DropResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[41]
+	mi := &file_master_master_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3025,7 +3129,7 @@ func (x *DropResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropResponse.ProtoReflect.Descriptor instead.
 func (*DropResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{41}
+	return file_master_master_proto_rawDescGZIP(), []int{43}
 }
 
 type CordonRequest struct {
@@ -3038,7 +3142,7 @@ type CordonRequest struct {
 
 func (x *CordonRequest) Reset() {
 	*x = CordonRequest{}
-	mi := &file_master_master_proto_msgTypes[42]
+	mi := &file_master_master_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3050,7 +3154,7 @@ func (x *CordonRequest) String() string {
 func (*CordonRequest) ProtoMessage() {}
 
 func (x *CordonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[42]
+	mi := &file_master_master_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3063,7 +3167,7 @@ func (x *CordonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CordonRequest.ProtoReflect.Descriptor instead.
 func (*CordonRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{42}
+	return file_master_master_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *CordonRequest) GetNode() string {
@@ -3088,7 +3192,7 @@ type CordonResponse struct {
 
 func (x *CordonResponse) Reset() {
 	*x = CordonResponse{}
-	mi := &file_master_master_proto_msgTypes[43]
+	mi := &file_master_master_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3100,7 +3204,7 @@ func (x *CordonResponse) String() string {
 func (*CordonResponse) ProtoMessage() {}
 
 func (x *CordonResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[43]
+	mi := &file_master_master_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3113,7 +3217,7 @@ func (x *CordonResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CordonResponse.ProtoReflect.Descriptor instead.
 func (*CordonResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{43}
+	return file_master_master_proto_rawDescGZIP(), []int{45}
 }
 
 // GiveUpRequest declares an unreachable node dead.
@@ -3126,7 +3230,7 @@ type GiveUpRequest struct {
 
 func (x *GiveUpRequest) Reset() {
 	*x = GiveUpRequest{}
-	mi := &file_master_master_proto_msgTypes[44]
+	mi := &file_master_master_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3138,7 +3242,7 @@ func (x *GiveUpRequest) String() string {
 func (*GiveUpRequest) ProtoMessage() {}
 
 func (x *GiveUpRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[44]
+	mi := &file_master_master_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3151,7 +3255,7 @@ func (x *GiveUpRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveUpRequest.ProtoReflect.Descriptor instead.
 func (*GiveUpRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{44}
+	return file_master_master_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *GiveUpRequest) GetNode() string {
@@ -3169,7 +3273,7 @@ type GiveUpResponse struct {
 
 func (x *GiveUpResponse) Reset() {
 	*x = GiveUpResponse{}
-	mi := &file_master_master_proto_msgTypes[45]
+	mi := &file_master_master_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3181,7 +3285,7 @@ func (x *GiveUpResponse) String() string {
 func (*GiveUpResponse) ProtoMessage() {}
 
 func (x *GiveUpResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[45]
+	mi := &file_master_master_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3194,7 +3298,7 @@ func (x *GiveUpResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveUpResponse.ProtoReflect.Descriptor instead.
 func (*GiveUpResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{45}
+	return file_master_master_proto_rawDescGZIP(), []int{47}
 }
 
 // DrainRequest is repeated by whoever waits for the node to become empty: a new leader learns from it how long that is.
@@ -3210,7 +3314,7 @@ type DrainRequest struct {
 
 func (x *DrainRequest) Reset() {
 	*x = DrainRequest{}
-	mi := &file_master_master_proto_msgTypes[46]
+	mi := &file_master_master_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3222,7 +3326,7 @@ func (x *DrainRequest) String() string {
 func (*DrainRequest) ProtoMessage() {}
 
 func (x *DrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[46]
+	mi := &file_master_master_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3235,7 +3339,7 @@ func (x *DrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRequest.ProtoReflect.Descriptor instead.
 func (*DrainRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{46}
+	return file_master_master_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *DrainRequest) GetNode() string {
@@ -3275,7 +3379,7 @@ type DrainResponse struct {
 
 func (x *DrainResponse) Reset() {
 	*x = DrainResponse{}
-	mi := &file_master_master_proto_msgTypes[47]
+	mi := &file_master_master_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3287,7 +3391,7 @@ func (x *DrainResponse) String() string {
 func (*DrainResponse) ProtoMessage() {}
 
 func (x *DrainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[47]
+	mi := &file_master_master_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3300,7 +3404,7 @@ func (x *DrainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainResponse.ProtoReflect.Descriptor instead.
 func (*DrainResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{47}
+	return file_master_master_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *DrainResponse) GetDrained() bool {
@@ -3322,7 +3426,7 @@ type SlotsRequest struct {
 
 func (x *SlotsRequest) Reset() {
 	*x = SlotsRequest{}
-	mi := &file_master_master_proto_msgTypes[48]
+	mi := &file_master_master_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3334,7 +3438,7 @@ func (x *SlotsRequest) String() string {
 func (*SlotsRequest) ProtoMessage() {}
 
 func (x *SlotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[48]
+	mi := &file_master_master_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3347,7 +3451,7 @@ func (x *SlotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotsRequest.ProtoReflect.Descriptor instead.
 func (*SlotsRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{48}
+	return file_master_master_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SlotsRequest) GetEpoch() uint64 {
@@ -3394,7 +3498,7 @@ type SlotsResponse struct {
 
 func (x *SlotsResponse) Reset() {
 	*x = SlotsResponse{}
-	mi := &file_master_master_proto_msgTypes[49]
+	mi := &file_master_master_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3406,7 +3510,7 @@ func (x *SlotsResponse) String() string {
 func (*SlotsResponse) ProtoMessage() {}
 
 func (x *SlotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[49]
+	mi := &file_master_master_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3419,7 +3523,7 @@ func (x *SlotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotsResponse.ProtoReflect.Descriptor instead.
 func (*SlotsResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{49}
+	return file_master_master_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SlotsResponse) GetVersion() uint64 {
@@ -3533,7 +3637,7 @@ type SlotFallback struct {
 
 func (x *SlotFallback) Reset() {
 	*x = SlotFallback{}
-	mi := &file_master_master_proto_msgTypes[50]
+	mi := &file_master_master_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3545,7 +3649,7 @@ func (x *SlotFallback) String() string {
 func (*SlotFallback) ProtoMessage() {}
 
 func (x *SlotFallback) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[50]
+	mi := &file_master_master_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3558,7 +3662,7 @@ func (x *SlotFallback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotFallback.ProtoReflect.Descriptor instead.
 func (*SlotFallback) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{50}
+	return file_master_master_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *SlotFallback) GetNode() string {
@@ -3610,7 +3714,7 @@ type SlotNode struct {
 
 func (x *SlotNode) Reset() {
 	*x = SlotNode{}
-	mi := &file_master_master_proto_msgTypes[51]
+	mi := &file_master_master_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3622,7 +3726,7 @@ func (x *SlotNode) String() string {
 func (*SlotNode) ProtoMessage() {}
 
 func (x *SlotNode) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[51]
+	mi := &file_master_master_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3635,7 +3739,7 @@ func (x *SlotNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotNode.ProtoReflect.Descriptor instead.
 func (*SlotNode) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{51}
+	return file_master_master_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SlotNode) GetPlace() uint32 {
@@ -3740,7 +3844,7 @@ type ReportSlotsRequest struct {
 
 func (x *ReportSlotsRequest) Reset() {
 	*x = ReportSlotsRequest{}
-	mi := &file_master_master_proto_msgTypes[52]
+	mi := &file_master_master_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3752,7 +3856,7 @@ func (x *ReportSlotsRequest) String() string {
 func (*ReportSlotsRequest) ProtoMessage() {}
 
 func (x *ReportSlotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[52]
+	mi := &file_master_master_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3765,7 +3869,7 @@ func (x *ReportSlotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSlotsRequest.ProtoReflect.Descriptor instead.
 func (*ReportSlotsRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{52}
+	return file_master_master_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ReportSlotsRequest) GetEpoch() uint64 {
@@ -3832,7 +3936,7 @@ type ReportSlotsResponse struct {
 
 func (x *ReportSlotsResponse) Reset() {
 	*x = ReportSlotsResponse{}
-	mi := &file_master_master_proto_msgTypes[53]
+	mi := &file_master_master_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3844,7 +3948,7 @@ func (x *ReportSlotsResponse) String() string {
 func (*ReportSlotsResponse) ProtoMessage() {}
 
 func (x *ReportSlotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[53]
+	mi := &file_master_master_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3857,7 +3961,7 @@ func (x *ReportSlotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSlotsResponse.ProtoReflect.Descriptor instead.
 func (*ReportSlotsResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{53}
+	return file_master_master_proto_rawDescGZIP(), []int{55}
 }
 
 type MastersRequest struct {
@@ -3868,7 +3972,7 @@ type MastersRequest struct {
 
 func (x *MastersRequest) Reset() {
 	*x = MastersRequest{}
-	mi := &file_master_master_proto_msgTypes[54]
+	mi := &file_master_master_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3880,7 +3984,7 @@ func (x *MastersRequest) String() string {
 func (*MastersRequest) ProtoMessage() {}
 
 func (x *MastersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[54]
+	mi := &file_master_master_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3893,7 +3997,7 @@ func (x *MastersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MastersRequest.ProtoReflect.Descriptor instead.
 func (*MastersRequest) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{54}
+	return file_master_master_proto_rawDescGZIP(), []int{56}
 }
 
 type MastersResponse struct {
@@ -3908,7 +4012,7 @@ type MastersResponse struct {
 
 func (x *MastersResponse) Reset() {
 	*x = MastersResponse{}
-	mi := &file_master_master_proto_msgTypes[55]
+	mi := &file_master_master_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3920,7 +4024,7 @@ func (x *MastersResponse) String() string {
 func (*MastersResponse) ProtoMessage() {}
 
 func (x *MastersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[55]
+	mi := &file_master_master_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3933,7 +4037,7 @@ func (x *MastersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MastersResponse.ProtoReflect.Descriptor instead.
 func (*MastersResponse) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{55}
+	return file_master_master_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *MastersResponse) GetAddresses() []string {
@@ -3974,7 +4078,7 @@ type Redirect struct {
 
 func (x *Redirect) Reset() {
 	*x = Redirect{}
-	mi := &file_master_master_proto_msgTypes[56]
+	mi := &file_master_master_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3986,7 +4090,7 @@ func (x *Redirect) String() string {
 func (*Redirect) ProtoMessage() {}
 
 func (x *Redirect) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[56]
+	mi := &file_master_master_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3999,7 +4103,7 @@ func (x *Redirect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Redirect.ProtoReflect.Descriptor instead.
 func (*Redirect) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{56}
+	return file_master_master_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Redirect) GetLeader() string {
@@ -4021,7 +4125,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_master_master_proto_msgTypes[57]
+	mi := &file_master_master_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4033,7 +4137,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_master_master_proto_msgTypes[57]
+	mi := &file_master_master_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4046,7 +4150,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_master_master_proto_rawDescGZIP(), []int{57}
+	return file_master_master_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Failure) GetCode() int32 {
@@ -4148,7 +4252,12 @@ const file_master_master_proto_rawDesc = "" +
 	"\x06change\x18\x01 \x01(\fR\x06change\"A\n" +
 	"\rPoolsResponse\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\fR\x06status\x12\x18\n" +
-	"\achanged\x18\x02 \x01(\bR\achanged\"\xb1\x01\n" +
+	"\achanged\x18\x02 \x01(\bR\achanged\"D\n" +
+	"\x0eEditionRequest\x12\x19\n" +
+	"\braise_to\x18\x01 \x01(\tR\araiseTo\x12\x17\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"+\n" +
+	"\x0fEditionResponse\x12\x18\n" +
+	"\aedition\x18\x01 \x01(\tR\aedition\"\xb1\x01\n" +
 	"\x05Store\x12\x1a\n" +
 	"\bcapacity\x18\x01 \x01(\x04R\bcapacity\x12\x16\n" +
 	"\x06leased\x18\x02 \x01(\x04R\x06leased\x12\x12\n" +
@@ -4181,7 +4290,7 @@ const file_master_master_proto_rawDesc = "" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12 \n" +
 	"\vincarnation\x18\x03 \x01(\x04R\vincarnation\x12\x16\n" +
 	"\x06deaths\x18\x04 \x01(\x03R\x06deaths\x12#\n" +
-	"\x04load\x18\x05 \x01(\v2\x0f.yr.master.LoadR\x04load\"\x89\x04\n" +
+	"\x04load\x18\x05 \x01(\v2\x0f.yr.master.LoadR\x04load\"\xa3\x04\n" +
 	"\x0eReportResponse\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x16\n" +
 	"\x06fenced\x18\x02 \x01(\bR\x06fenced\x12\x16\n" +
@@ -4201,7 +4310,8 @@ const file_master_master_proto_rawDesc = "" +
 	"\aoutages\x18\x0f \x01(\x04R\aoutages\x12\x1f\n" +
 	"\voldest_node\x18\x10 \x01(\tR\n" +
 	"oldestNode\x12%\n" +
-	"\x0eoldest_version\x18\x11 \x01(\tR\roldestVersion\"C\n" +
+	"\x0eoldest_version\x18\x11 \x01(\tR\roldestVersion\x12\x18\n" +
+	"\aedition\x18\x12 \x01(\tR\aedition\"C\n" +
 	"\vIncarnation\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\"5\n" +
@@ -4393,7 +4503,7 @@ const file_master_master_proto_rawDesc = "" +
 	"\aFailure\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x0e\n" +
 	"\x02op\x18\x02 \x01(\tR\x02op\x12\x18\n" +
-	"\amessage\x18\x03 \x01(\tR\amessage2\xcc\b\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage2\x8e\t\n" +
 	"\x06Master\x12C\n" +
 	"\bRegister\x12\x1a.yr.master.RegisterRequest\x1a\x1b.yr.master.RegisterResponse\x12=\n" +
 	"\x06Report\x12\x18.yr.master.ReportRequest\x1a\x19.yr.master.ReportResponse\x12:\n" +
@@ -4402,7 +4512,8 @@ const file_master_master_proto_rawDesc = "" +
 	"\rScheduleGroup\x12\x1f.yr.master.ScheduleGroupRequest\x1a .yr.master.ScheduleGroupResponse\x12=\n" +
 	"\x06Locate\x12\x18.yr.master.LocateRequest\x1a\x19.yr.master.LocateResponse\x12:\n" +
 	"\x05Nodes\x12\x17.yr.master.NodesRequest\x1a\x18.yr.master.NodesResponse\x12:\n" +
-	"\x05Pools\x12\x17.yr.master.PoolsRequest\x1a\x18.yr.master.PoolsResponse\x12:\n" +
+	"\x05Pools\x12\x17.yr.master.PoolsRequest\x1a\x18.yr.master.PoolsResponse\x12@\n" +
+	"\aEdition\x12\x19.yr.master.EditionRequest\x1a\x1a.yr.master.EditionResponse\x12:\n" +
 	"\x05Claim\x12\x17.yr.master.ClaimRequest\x1a\x18.yr.master.ClaimResponse\x127\n" +
 	"\x04Find\x12\x16.yr.master.FindRequest\x1a\x17.yr.master.FindResponse\x127\n" +
 	"\x04Drop\x12\x16.yr.master.DropRequest\x1a\x17.yr.master.DropResponse\x12=\n" +
@@ -4425,7 +4536,7 @@ func file_master_master_proto_rawDescGZIP() []byte {
 	return file_master_master_proto_rawDescData
 }
 
-var file_master_master_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
+var file_master_master_proto_msgTypes = make([]protoimpl.MessageInfo, 61)
 var file_master_master_proto_goTypes = []any{
 	(*Amount)(nil),                // 0: yr.master.Amount
 	(*Label)(nil),                 // 1: yr.master.Label
@@ -4438,54 +4549,56 @@ var file_master_master_proto_goTypes = []any{
 	(*Growth)(nil),                // 8: yr.master.Growth
 	(*PoolsRequest)(nil),          // 9: yr.master.PoolsRequest
 	(*PoolsResponse)(nil),         // 10: yr.master.PoolsResponse
-	(*Store)(nil),                 // 11: yr.master.Store
-	(*Neighbour)(nil),             // 12: yr.master.Neighbour
-	(*RegisterRequest)(nil),       // 13: yr.master.RegisterRequest
-	(*RegisterResponse)(nil),      // 14: yr.master.RegisterResponse
-	(*ReportRequest)(nil),         // 15: yr.master.ReportRequest
-	(*ReportResponse)(nil),        // 16: yr.master.ReportResponse
-	(*Incarnation)(nil),           // 17: yr.master.Incarnation
-	(*Draining)(nil),              // 18: yr.master.Draining
-	(*LeaveRequest)(nil),          // 19: yr.master.LeaveRequest
-	(*LeaveResponse)(nil),         // 20: yr.master.LeaveResponse
-	(*Condition)(nil),             // 21: yr.master.Condition
-	(*Affinity)(nil),              // 22: yr.master.Affinity
-	(*ScheduleRequest)(nil),       // 23: yr.master.ScheduleRequest
-	(*Work)(nil),                  // 24: yr.master.Work
-	(*Count)(nil),                 // 25: yr.master.Count
-	(*ScheduleResponse)(nil),      // 26: yr.master.ScheduleResponse
-	(*ScheduleGroupRequest)(nil),  // 27: yr.master.ScheduleGroupRequest
-	(*ScheduleGroupResponse)(nil), // 28: yr.master.ScheduleGroupResponse
-	(*Cards)(nil),                 // 29: yr.master.Cards
-	(*LocateRequest)(nil),         // 30: yr.master.LocateRequest
-	(*LocateResponse)(nil),        // 31: yr.master.LocateResponse
-	(*NodesRequest)(nil),          // 32: yr.master.NodesRequest
-	(*NodesResponse)(nil),         // 33: yr.master.NodesResponse
-	(*NodeState)(nil),             // 34: yr.master.NodeState
-	(*Name)(nil),                  // 35: yr.master.Name
-	(*ClaimRequest)(nil),          // 36: yr.master.ClaimRequest
-	(*ClaimResponse)(nil),         // 37: yr.master.ClaimResponse
-	(*FindRequest)(nil),           // 38: yr.master.FindRequest
-	(*FindResponse)(nil),          // 39: yr.master.FindResponse
-	(*DropRequest)(nil),           // 40: yr.master.DropRequest
-	(*DropResponse)(nil),          // 41: yr.master.DropResponse
-	(*CordonRequest)(nil),         // 42: yr.master.CordonRequest
-	(*CordonResponse)(nil),        // 43: yr.master.CordonResponse
-	(*GiveUpRequest)(nil),         // 44: yr.master.GiveUpRequest
-	(*GiveUpResponse)(nil),        // 45: yr.master.GiveUpResponse
-	(*DrainRequest)(nil),          // 46: yr.master.DrainRequest
-	(*DrainResponse)(nil),         // 47: yr.master.DrainResponse
-	(*SlotsRequest)(nil),          // 48: yr.master.SlotsRequest
-	(*SlotsResponse)(nil),         // 49: yr.master.SlotsResponse
-	(*SlotFallback)(nil),          // 50: yr.master.SlotFallback
-	(*SlotNode)(nil),              // 51: yr.master.SlotNode
-	(*ReportSlotsRequest)(nil),    // 52: yr.master.ReportSlotsRequest
-	(*ReportSlotsResponse)(nil),   // 53: yr.master.ReportSlotsResponse
-	(*MastersRequest)(nil),        // 54: yr.master.MastersRequest
-	(*MastersResponse)(nil),       // 55: yr.master.MastersResponse
-	(*Redirect)(nil),              // 56: yr.master.Redirect
-	(*Failure)(nil),               // 57: yr.master.Failure
-	nil,                           // 58: yr.master.Occupancy.ObjectsEntry
+	(*EditionRequest)(nil),        // 11: yr.master.EditionRequest
+	(*EditionResponse)(nil),       // 12: yr.master.EditionResponse
+	(*Store)(nil),                 // 13: yr.master.Store
+	(*Neighbour)(nil),             // 14: yr.master.Neighbour
+	(*RegisterRequest)(nil),       // 15: yr.master.RegisterRequest
+	(*RegisterResponse)(nil),      // 16: yr.master.RegisterResponse
+	(*ReportRequest)(nil),         // 17: yr.master.ReportRequest
+	(*ReportResponse)(nil),        // 18: yr.master.ReportResponse
+	(*Incarnation)(nil),           // 19: yr.master.Incarnation
+	(*Draining)(nil),              // 20: yr.master.Draining
+	(*LeaveRequest)(nil),          // 21: yr.master.LeaveRequest
+	(*LeaveResponse)(nil),         // 22: yr.master.LeaveResponse
+	(*Condition)(nil),             // 23: yr.master.Condition
+	(*Affinity)(nil),              // 24: yr.master.Affinity
+	(*ScheduleRequest)(nil),       // 25: yr.master.ScheduleRequest
+	(*Work)(nil),                  // 26: yr.master.Work
+	(*Count)(nil),                 // 27: yr.master.Count
+	(*ScheduleResponse)(nil),      // 28: yr.master.ScheduleResponse
+	(*ScheduleGroupRequest)(nil),  // 29: yr.master.ScheduleGroupRequest
+	(*ScheduleGroupResponse)(nil), // 30: yr.master.ScheduleGroupResponse
+	(*Cards)(nil),                 // 31: yr.master.Cards
+	(*LocateRequest)(nil),         // 32: yr.master.LocateRequest
+	(*LocateResponse)(nil),        // 33: yr.master.LocateResponse
+	(*NodesRequest)(nil),          // 34: yr.master.NodesRequest
+	(*NodesResponse)(nil),         // 35: yr.master.NodesResponse
+	(*NodeState)(nil),             // 36: yr.master.NodeState
+	(*Name)(nil),                  // 37: yr.master.Name
+	(*ClaimRequest)(nil),          // 38: yr.master.ClaimRequest
+	(*ClaimResponse)(nil),         // 39: yr.master.ClaimResponse
+	(*FindRequest)(nil),           // 40: yr.master.FindRequest
+	(*FindResponse)(nil),          // 41: yr.master.FindResponse
+	(*DropRequest)(nil),           // 42: yr.master.DropRequest
+	(*DropResponse)(nil),          // 43: yr.master.DropResponse
+	(*CordonRequest)(nil),         // 44: yr.master.CordonRequest
+	(*CordonResponse)(nil),        // 45: yr.master.CordonResponse
+	(*GiveUpRequest)(nil),         // 46: yr.master.GiveUpRequest
+	(*GiveUpResponse)(nil),        // 47: yr.master.GiveUpResponse
+	(*DrainRequest)(nil),          // 48: yr.master.DrainRequest
+	(*DrainResponse)(nil),         // 49: yr.master.DrainResponse
+	(*SlotsRequest)(nil),          // 50: yr.master.SlotsRequest
+	(*SlotsResponse)(nil),         // 51: yr.master.SlotsResponse
+	(*SlotFallback)(nil),          // 52: yr.master.SlotFallback
+	(*SlotNode)(nil),              // 53: yr.master.SlotNode
+	(*ReportSlotsRequest)(nil),    // 54: yr.master.ReportSlotsRequest
+	(*ReportSlotsResponse)(nil),   // 55: yr.master.ReportSlotsResponse
+	(*MastersRequest)(nil),        // 56: yr.master.MastersRequest
+	(*MastersResponse)(nil),       // 57: yr.master.MastersResponse
+	(*Redirect)(nil),              // 58: yr.master.Redirect
+	(*Failure)(nil),               // 59: yr.master.Failure
+	nil,                           // 60: yr.master.Occupancy.ObjectsEntry
 }
 var file_master_master_proto_depIdxs = []int32{
 	0,  // 0: yr.master.Machine.capacity:type_name -> yr.master.Amount
@@ -4493,82 +4606,84 @@ var file_master_master_proto_depIdxs = []int32{
 	4,  // 2: yr.master.Machine.timeouts:type_name -> yr.master.Timeouts
 	0,  // 3: yr.master.Load.available:type_name -> yr.master.Amount
 	2,  // 4: yr.master.Load.devices:type_name -> yr.master.Device
-	11, // 5: yr.master.Load.store:type_name -> yr.master.Store
-	25, // 6: yr.master.Load.running:type_name -> yr.master.Count
+	13, // 5: yr.master.Load.store:type_name -> yr.master.Store
+	27, // 6: yr.master.Load.running:type_name -> yr.master.Count
 	0,  // 7: yr.master.Load.bundles:type_name -> yr.master.Amount
 	0,  // 8: yr.master.Load.idle_available:type_name -> yr.master.Amount
 	2,  // 9: yr.master.Load.idle_devices:type_name -> yr.master.Device
 	7,  // 10: yr.master.Load.demand:type_name -> yr.master.Demand
 	6,  // 11: yr.master.Load.held:type_name -> yr.master.Occupancy
 	7,  // 12: yr.master.Occupancy.movable:type_name -> yr.master.Demand
-	58, // 13: yr.master.Occupancy.objects:type_name -> yr.master.Occupancy.ObjectsEntry
-	27, // 14: yr.master.Demand.shape:type_name -> yr.master.ScheduleGroupRequest
+	60, // 13: yr.master.Occupancy.objects:type_name -> yr.master.Occupancy.ObjectsEntry
+	29, // 14: yr.master.Demand.shape:type_name -> yr.master.ScheduleGroupRequest
 	0,  // 15: yr.master.Neighbour.capacity:type_name -> yr.master.Amount
 	0,  // 16: yr.master.Neighbour.available:type_name -> yr.master.Amount
 	1,  // 17: yr.master.Neighbour.labels:type_name -> yr.master.Label
 	3,  // 18: yr.master.RegisterRequest.machine:type_name -> yr.master.Machine
 	5,  // 19: yr.master.RegisterRequest.load:type_name -> yr.master.Load
-	16, // 20: yr.master.RegisterResponse.first:type_name -> yr.master.ReportResponse
+	18, // 20: yr.master.RegisterResponse.first:type_name -> yr.master.ReportResponse
 	5,  // 21: yr.master.ReportRequest.load:type_name -> yr.master.Load
-	17, // 22: yr.master.ReportResponse.dead:type_name -> yr.master.Incarnation
-	17, // 23: yr.master.ReportResponse.live:type_name -> yr.master.Incarnation
-	18, // 24: yr.master.ReportResponse.draining:type_name -> yr.master.Draining
-	21, // 25: yr.master.Affinity.conditions:type_name -> yr.master.Condition
-	24, // 26: yr.master.ScheduleRequest.work:type_name -> yr.master.Work
+	19, // 22: yr.master.ReportResponse.dead:type_name -> yr.master.Incarnation
+	19, // 23: yr.master.ReportResponse.live:type_name -> yr.master.Incarnation
+	20, // 24: yr.master.ReportResponse.draining:type_name -> yr.master.Draining
+	23, // 25: yr.master.Affinity.conditions:type_name -> yr.master.Condition
+	26, // 26: yr.master.ScheduleRequest.work:type_name -> yr.master.Work
 	0,  // 27: yr.master.Work.need:type_name -> yr.master.Amount
-	22, // 28: yr.master.Work.affinities:type_name -> yr.master.Affinity
-	25, // 29: yr.master.Work.labels:type_name -> yr.master.Count
+	24, // 28: yr.master.Work.affinities:type_name -> yr.master.Affinity
+	27, // 29: yr.master.Work.labels:type_name -> yr.master.Count
 	0,  // 30: yr.master.ScheduleResponse.take:type_name -> yr.master.Amount
-	29, // 31: yr.master.ScheduleResponse.cards:type_name -> yr.master.Cards
+	31, // 31: yr.master.ScheduleResponse.cards:type_name -> yr.master.Cards
 	8,  // 32: yr.master.ScheduleResponse.growth:type_name -> yr.master.Growth
-	24, // 33: yr.master.ScheduleGroupRequest.bundles:type_name -> yr.master.Work
-	26, // 34: yr.master.ScheduleGroupResponse.bundles:type_name -> yr.master.ScheduleResponse
+	26, // 33: yr.master.ScheduleGroupRequest.bundles:type_name -> yr.master.Work
+	28, // 34: yr.master.ScheduleGroupResponse.bundles:type_name -> yr.master.ScheduleResponse
 	8,  // 35: yr.master.ScheduleGroupResponse.growth:type_name -> yr.master.Growth
-	34, // 36: yr.master.NodesResponse.nodes:type_name -> yr.master.NodeState
+	36, // 36: yr.master.NodesResponse.nodes:type_name -> yr.master.NodeState
 	3,  // 37: yr.master.NodeState.machine:type_name -> yr.master.Machine
 	5,  // 38: yr.master.NodeState.load:type_name -> yr.master.Load
-	35, // 39: yr.master.ClaimRequest.name:type_name -> yr.master.Name
-	35, // 40: yr.master.FindRequest.name:type_name -> yr.master.Name
-	35, // 41: yr.master.DropRequest.name:type_name -> yr.master.Name
-	51, // 42: yr.master.SlotsResponse.nodes:type_name -> yr.master.SlotNode
-	50, // 43: yr.master.SlotsResponse.fallbacks:type_name -> yr.master.SlotFallback
+	37, // 39: yr.master.ClaimRequest.name:type_name -> yr.master.Name
+	37, // 40: yr.master.FindRequest.name:type_name -> yr.master.Name
+	37, // 41: yr.master.DropRequest.name:type_name -> yr.master.Name
+	53, // 42: yr.master.SlotsResponse.nodes:type_name -> yr.master.SlotNode
+	52, // 43: yr.master.SlotsResponse.fallbacks:type_name -> yr.master.SlotFallback
 	4,  // 44: yr.master.SlotNode.timeouts:type_name -> yr.master.Timeouts
-	13, // 45: yr.master.Master.Register:input_type -> yr.master.RegisterRequest
-	15, // 46: yr.master.Master.Report:input_type -> yr.master.ReportRequest
-	19, // 47: yr.master.Master.Leave:input_type -> yr.master.LeaveRequest
-	23, // 48: yr.master.Master.Schedule:input_type -> yr.master.ScheduleRequest
-	27, // 49: yr.master.Master.ScheduleGroup:input_type -> yr.master.ScheduleGroupRequest
-	30, // 50: yr.master.Master.Locate:input_type -> yr.master.LocateRequest
-	32, // 51: yr.master.Master.Nodes:input_type -> yr.master.NodesRequest
+	15, // 45: yr.master.Master.Register:input_type -> yr.master.RegisterRequest
+	17, // 46: yr.master.Master.Report:input_type -> yr.master.ReportRequest
+	21, // 47: yr.master.Master.Leave:input_type -> yr.master.LeaveRequest
+	25, // 48: yr.master.Master.Schedule:input_type -> yr.master.ScheduleRequest
+	29, // 49: yr.master.Master.ScheduleGroup:input_type -> yr.master.ScheduleGroupRequest
+	32, // 50: yr.master.Master.Locate:input_type -> yr.master.LocateRequest
+	34, // 51: yr.master.Master.Nodes:input_type -> yr.master.NodesRequest
 	9,  // 52: yr.master.Master.Pools:input_type -> yr.master.PoolsRequest
-	36, // 53: yr.master.Master.Claim:input_type -> yr.master.ClaimRequest
-	38, // 54: yr.master.Master.Find:input_type -> yr.master.FindRequest
-	40, // 55: yr.master.Master.Drop:input_type -> yr.master.DropRequest
-	42, // 56: yr.master.Master.Cordon:input_type -> yr.master.CordonRequest
-	46, // 57: yr.master.Master.Drain:input_type -> yr.master.DrainRequest
-	44, // 58: yr.master.Master.GiveUp:input_type -> yr.master.GiveUpRequest
-	48, // 59: yr.master.Master.Slots:input_type -> yr.master.SlotsRequest
-	52, // 60: yr.master.Master.ReportSlots:input_type -> yr.master.ReportSlotsRequest
-	54, // 61: yr.master.Master.Masters:input_type -> yr.master.MastersRequest
-	14, // 62: yr.master.Master.Register:output_type -> yr.master.RegisterResponse
-	16, // 63: yr.master.Master.Report:output_type -> yr.master.ReportResponse
-	20, // 64: yr.master.Master.Leave:output_type -> yr.master.LeaveResponse
-	26, // 65: yr.master.Master.Schedule:output_type -> yr.master.ScheduleResponse
-	28, // 66: yr.master.Master.ScheduleGroup:output_type -> yr.master.ScheduleGroupResponse
-	31, // 67: yr.master.Master.Locate:output_type -> yr.master.LocateResponse
-	33, // 68: yr.master.Master.Nodes:output_type -> yr.master.NodesResponse
-	10, // 69: yr.master.Master.Pools:output_type -> yr.master.PoolsResponse
-	37, // 70: yr.master.Master.Claim:output_type -> yr.master.ClaimResponse
-	39, // 71: yr.master.Master.Find:output_type -> yr.master.FindResponse
-	41, // 72: yr.master.Master.Drop:output_type -> yr.master.DropResponse
-	43, // 73: yr.master.Master.Cordon:output_type -> yr.master.CordonResponse
-	47, // 74: yr.master.Master.Drain:output_type -> yr.master.DrainResponse
-	45, // 75: yr.master.Master.GiveUp:output_type -> yr.master.GiveUpResponse
-	49, // 76: yr.master.Master.Slots:output_type -> yr.master.SlotsResponse
-	53, // 77: yr.master.Master.ReportSlots:output_type -> yr.master.ReportSlotsResponse
-	55, // 78: yr.master.Master.Masters:output_type -> yr.master.MastersResponse
-	62, // [62:79] is the sub-list for method output_type
-	45, // [45:62] is the sub-list for method input_type
+	11, // 53: yr.master.Master.Edition:input_type -> yr.master.EditionRequest
+	38, // 54: yr.master.Master.Claim:input_type -> yr.master.ClaimRequest
+	40, // 55: yr.master.Master.Find:input_type -> yr.master.FindRequest
+	42, // 56: yr.master.Master.Drop:input_type -> yr.master.DropRequest
+	44, // 57: yr.master.Master.Cordon:input_type -> yr.master.CordonRequest
+	48, // 58: yr.master.Master.Drain:input_type -> yr.master.DrainRequest
+	46, // 59: yr.master.Master.GiveUp:input_type -> yr.master.GiveUpRequest
+	50, // 60: yr.master.Master.Slots:input_type -> yr.master.SlotsRequest
+	54, // 61: yr.master.Master.ReportSlots:input_type -> yr.master.ReportSlotsRequest
+	56, // 62: yr.master.Master.Masters:input_type -> yr.master.MastersRequest
+	16, // 63: yr.master.Master.Register:output_type -> yr.master.RegisterResponse
+	18, // 64: yr.master.Master.Report:output_type -> yr.master.ReportResponse
+	22, // 65: yr.master.Master.Leave:output_type -> yr.master.LeaveResponse
+	28, // 66: yr.master.Master.Schedule:output_type -> yr.master.ScheduleResponse
+	30, // 67: yr.master.Master.ScheduleGroup:output_type -> yr.master.ScheduleGroupResponse
+	33, // 68: yr.master.Master.Locate:output_type -> yr.master.LocateResponse
+	35, // 69: yr.master.Master.Nodes:output_type -> yr.master.NodesResponse
+	10, // 70: yr.master.Master.Pools:output_type -> yr.master.PoolsResponse
+	12, // 71: yr.master.Master.Edition:output_type -> yr.master.EditionResponse
+	39, // 72: yr.master.Master.Claim:output_type -> yr.master.ClaimResponse
+	41, // 73: yr.master.Master.Find:output_type -> yr.master.FindResponse
+	43, // 74: yr.master.Master.Drop:output_type -> yr.master.DropResponse
+	45, // 75: yr.master.Master.Cordon:output_type -> yr.master.CordonResponse
+	49, // 76: yr.master.Master.Drain:output_type -> yr.master.DrainResponse
+	47, // 77: yr.master.Master.GiveUp:output_type -> yr.master.GiveUpResponse
+	51, // 78: yr.master.Master.Slots:output_type -> yr.master.SlotsResponse
+	55, // 79: yr.master.Master.ReportSlots:output_type -> yr.master.ReportSlotsResponse
+	57, // 80: yr.master.Master.Masters:output_type -> yr.master.MastersResponse
+	63, // [63:81] is the sub-list for method output_type
+	45, // [45:63] is the sub-list for method input_type
 	45, // [45:45] is the sub-list for extension type_name
 	45, // [45:45] is the sub-list for extension extendee
 	0,  // [0:45] is the sub-list for field type_name
@@ -4585,7 +4700,7 @@ func file_master_master_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_master_master_proto_rawDesc), len(file_master_master_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   59,
+			NumMessages:   61,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -31,6 +31,7 @@ const (
 	Master_Locate_FullMethodName        = "/yr.master.Master/Locate"
 	Master_Nodes_FullMethodName         = "/yr.master.Master/Nodes"
 	Master_Pools_FullMethodName         = "/yr.master.Master/Pools"
+	Master_Edition_FullMethodName       = "/yr.master.Master/Edition"
 	Master_Claim_FullMethodName         = "/yr.master.Master/Claim"
 	Master_Find_FullMethodName          = "/yr.master.Master/Find"
 	Master_Drop_FullMethodName          = "/yr.master.Master/Drop"
@@ -57,6 +58,7 @@ type MasterClient interface {
 	Locate(ctx context.Context, in *LocateRequest, opts ...grpc.CallOption) (*LocateResponse, error)
 	Nodes(ctx context.Context, in *NodesRequest, opts ...grpc.CallOption) (*NodesResponse, error)
 	Pools(ctx context.Context, in *PoolsRequest, opts ...grpc.CallOption) (*PoolsResponse, error)
+	Edition(ctx context.Context, in *EditionRequest, opts ...grpc.CallOption) (*EditionResponse, error)
 	Claim(ctx context.Context, in *ClaimRequest, opts ...grpc.CallOption) (*ClaimResponse, error)
 	Find(ctx context.Context, in *FindRequest, opts ...grpc.CallOption) (*FindResponse, error)
 	Drop(ctx context.Context, in *DropRequest, opts ...grpc.CallOption) (*DropResponse, error)
@@ -150,6 +152,16 @@ func (c *masterClient) Pools(ctx context.Context, in *PoolsRequest, opts ...grpc
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(PoolsResponse)
 	err := c.cc.Invoke(ctx, Master_Pools_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *masterClient) Edition(ctx context.Context, in *EditionRequest, opts ...grpc.CallOption) (*EditionResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(EditionResponse)
+	err := c.cc.Invoke(ctx, Master_Edition_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -261,6 +273,7 @@ type MasterServer interface {
 	Locate(context.Context, *LocateRequest) (*LocateResponse, error)
 	Nodes(context.Context, *NodesRequest) (*NodesResponse, error)
 	Pools(context.Context, *PoolsRequest) (*PoolsResponse, error)
+	Edition(context.Context, *EditionRequest) (*EditionResponse, error)
 	Claim(context.Context, *ClaimRequest) (*ClaimResponse, error)
 	Find(context.Context, *FindRequest) (*FindResponse, error)
 	Drop(context.Context, *DropRequest) (*DropResponse, error)
@@ -303,6 +316,9 @@ func (UnimplementedMasterServer) Nodes(context.Context, *NodesRequest) (*NodesRe
 }
 func (UnimplementedMasterServer) Pools(context.Context, *PoolsRequest) (*PoolsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Pools not implemented")
+}
+func (UnimplementedMasterServer) Edition(context.Context, *EditionRequest) (*EditionResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Edition not implemented")
 }
 func (UnimplementedMasterServer) Claim(context.Context, *ClaimRequest) (*ClaimResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Claim not implemented")
@@ -492,6 +508,24 @@ func _Master_Pools_Handler(srv interface{}, ctx context.Context, dec func(interf
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(MasterServer).Pools(ctx, req.(*PoolsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Master_Edition_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(EditionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(MasterServer).Edition(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Master_Edition_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(MasterServer).Edition(ctx, req.(*EditionRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -696,6 +730,10 @@ var Master_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Pools",
 			Handler:    _Master_Pools_Handler,
+		},
+		{
+			MethodName: "Edition",
+			Handler:    _Master_Edition_Handler,
 		},
 		{
 			MethodName: "Claim",

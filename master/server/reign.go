@@ -49,6 +49,8 @@ type reign struct {
 	replan chan struct{}         // capacity 1: the map may have to change
 	urgent chan struct{}         // capacity 1: and keys wait for it
 
+	storedEdition atomic.Value // an edition.Edition; changed under Server.writing
+
 	// Protected by Server.mu:
 	doubted bool   // the table may lack what the registry has
 	round   *round // collects the inputs of the next slot map
@@ -175,6 +177,9 @@ func (s *Server) takeOver(r *reign) (last storedSlots, err error) {
 		}
 		if err == nil {
 			last, err = s.loadSlots(try)
+		}
+		if err == nil {
+			err = s.loadEdition(try, r)
 		}
 		cancel()
 		if err == nil {

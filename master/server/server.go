@@ -50,6 +50,7 @@ type Options struct {
 	// Probe fails if this master cannot connect to the node at that address. nil: every node counts as reachable.
 	Probe func(ctx context.Context, node yr.Node, address string) error
 
+	Facts Facts // nil: the cluster has no edition
 	Pools Pools // nil: the cluster has none, and shows no demand
 
 	// Overlap is how much longer than Leadership promises the former leader may go on

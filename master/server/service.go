@@ -17,6 +17,7 @@ import (
 	"yr/master/masterpb"
 	"yr/master/table"
 	"yr/pkg/cluster"
+	"yr/pkg/skew"
 	"yr/pkg/yr"
 	"yr/scheduler"
 )
@@ -95,6 +96,9 @@ func (s *Server) Register(ctx context.Context, q *masterpb.RegisterRequest) (*ma
 			return nil, err
 		}
 		record, err := s.write(ctx, r, func(ctx context.Context) (cluster.NodeRecord, error) {
+			if err := master.CheckEdition(r.edition(), skew.Member{Node: machine.ID, Version: machine.Version}); err != nil {
+				return cluster.NodeRecord{}, err
+			}
 			return s.register(ctx, machine, q.GetIncarnation())
 		})
 		if err != nil {
@@ -195,7 +199,7 @@ func (s *Server) encode(r *reign, a table.Answer) *masterpb.ReportResponse {
 		Epoch: r.epoch, Deaths: a.Deaths, All: a.All, Dead: incarnations(a.Dead), Live: incarnations(a.Live),
 		Sampled: a.Sampled, Sample: a.Sample, Nodes: uint32(a.Nodes), //nolint:gosec // a length
 		Slots: r.board.Load().version(), Unreachable: a.Unreachable, Outages: a.Outages,
-		OldestNode: string(a.Oldest.Node), OldestVersion: a.Oldest.Version,
+		OldestNode: string(a.Oldest.Node), OldestVersion: a.Oldest.Version, Edition: string(r.edition()),
 	}
 	if a.Sampled {
 		p.Masters = s.masters()

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"yr/pkg/edition"
 	"yr/pkg/yr"
 )
 
@@ -48,6 +49,9 @@ type Settings struct {
 	Fsync         bool // etcd waits for the disk
 	Registry      Registry
 	TablePrefix   string // before every key in etcd
+
+	Edition    edition.Edition // values.edition; a cluster that exists keeps its own
+	Overridden []edition.Rule  // the rules about which a setting decides, and not the edition
 
 	Join        []string // masters' host:port, of the cluster that this node joins
 	Masters     []Master // of a master that is one of several; nil: the only one
@@ -192,6 +196,7 @@ func (c *Config) Settings() (Settings, error) {
 	if shared := r.atLeast(leastShared, "values", "shared_memory_num"); c.SetByUser("values", "shared_memory_num") {
 		s.StoreCapacity = uint64(shared * (1 << 20))
 	}
+	s.Edition, s.Overridden = r.edition()
 	s.Timeouts = r.nodeTimeouts()
 	s.Handover = time.Duration(min(r.atLeast(0, "values", "stop_handover_seconds"), maxHandoverSeconds) * float64(time.Second))
 	s.StartTimeout = time.Duration(min(r.atLeast(1, "values", "start_timeout_seconds"), maxStartSeconds) * float64(time.Second))

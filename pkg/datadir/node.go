@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"yr/pkg/disk"
+	"yr/pkg/edition"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )
@@ -82,6 +83,11 @@ type Membership struct {
 	// Address is this master's last address, and Masters holds the last addresses of the other masters.
 	Address string   `json:"address,omitempty"`
 	Masters []string `json:"masters,omitempty"`
+
+	// Edition is the cluster's when the node last ran. TLS says that the node then had certificates from the token, in
+	// an edition with the rule tls, so that the next start needs no option for them.
+	Edition edition.Edition `json:"edition,omitempty"`
+	TLS     bool            `json:"tls,omitempty"`
 
 	// Unfinished names the command, "restore" or "recover", that is changing the directory or was interrupted.
 	Unfinished string `json:"unfinished,omitempty"`

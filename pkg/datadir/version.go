@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 
 	"yr/pkg/disk"
+	"yr/pkg/edition"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )
@@ -25,6 +26,12 @@ type version struct {
 
 // current gets the next number with each release that stores something which the release before it would misread.
 var current = version{Format: 2, Since: "0.4.0"}
+
+// withEdition is the format of a master whose cluster has edition 0.5 or later. Release 0.4.0 would ignore the edition.
+var withEdition = version{Format: 3, Since: "0.5.0"}
+
+// newestFormat is the highest format that this release reads.
+var newestFormat = max(current.Format, withEdition.Format)
 
 // readVersion fails with the code VersionMismatch if dir belongs to a newer release. It changes nothing.
 func readVersion(dir string) (v version, err error) {
@@ -42,9 +49,9 @@ func readVersion(dir string) (v version, err error) {
 	switch {
 	case err != nil:
 		return v, yr.E(op, yr.DiskFailed, "%v; remove the file, and start the newest release that has run on this directory", err)
-	case v.Format > current.Format:
+	case v.Format > newestFormat:
 		return v, yr.E(op, yr.VersionMismatch, "%s has data of format %d, and this release reads formats up to %d. Nothing was "+
-			"changed. Run yr %s or later, or restore an earlier backup into an empty directory", dir, v.Format, current.Format, v.Since)
+			"changed. Run yr %s or later, or restore an earlier backup into an empty directory", dir, v.Format, newestFormat, v.Since)
 	}
 	return v, nil
 }
@@ -59,11 +66,21 @@ func CheckVersion(dir string) error {
 }
 
 // MarkVersion records in a locked directory that this release is about to write to it.
-func MarkVersion(dir string) error {
-	if v, err := readVersion(dir); err != nil || v.Format == current.Format {
+func MarkVersion(dir string) error { return mark(dir, current) }
+
+// MarkEdition keeps releases that know no editions from opening the locked directory of a master that has one.
+func MarkEdition(dir string, e edition.Edition) error {
+	if !edition.Oldest.Before(e) {
+		return nil
+	}
+	return mark(dir, withEdition)
+}
+
+func mark(dir string, least version) error {
+	if v, err := readVersion(dir); err != nil || v.Format >= least.Format {
 		return err
 	}
-	text, err := json.Marshal(current)
+	text, err := json.Marshal(least)
 	if err == nil {
 		err = session.WriteAtomic(filepath.Join(dir, VersionFile), disk.WithChecksum(text), 0o600)
 	}

@@ -13,6 +13,7 @@ import (
 	"yr/pkg/config"
 	"yr/pkg/discovery"
 	"yr/pkg/disk"
+	"yr/pkg/edition"
 	"yr/pkg/yr"
 )
 
@@ -210,15 +211,23 @@ type Plan struct {
 	Version   string          `json:"version"`
 	Begun     time.Time       `json:"begun"` // when the person pressed enter
 	Settings  config.Settings `json:"settings"`
+
+	// JoinedEdition is the cluster's when the session first joined. The daemon adds it if a setting depends on it.
+	JoinedEdition edition.Edition `json:"joined_edition,omitempty"`
 }
 
 // Write stores the plan, which may hold the token.
-func (p *Plan) Write() error {
+func (p *Plan) Write() error { return p.store(os.WriteFile) }
+
+// Rewrite replaces the stored plan of a running session atomically.
+func (p *Plan) Rewrite() error { return p.store(WriteAtomic) }
+
+func (p *Plan) store(write func(path string, content []byte, mode os.FileMode) error) error {
 	text, err := json.Marshal(p)
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(p.Dir.Plan(), text, 0o600)
+	return write(p.Dir.Plan(), text, 0o600)
 }
 
 // ReadPlan reads it back.
