@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"time"
 
 	"yr/gateway/httpapi"
 	"yr/gateway/nodeclient"
@@ -21,6 +22,12 @@ import (
 	"yr/pkg/datadir"
 	"yr/pkg/edition"
 )
+
+// askEditionTimeout allows for a master that has opened its ports and is still starting.
+const askEditionTimeout = 30 * time.Second
+
+// errMastersUseTLS makes a start repeat itself with TLS.
+var errMastersUseTLS = errors.New("the cluster's edition has turned TLS on")
 
 // editionAsksForTLS reports whether the edition makes this start use certificates from the token.
 func editionAsksForTLS(ctx context.Context, s *config.Settings) bool {
@@ -59,6 +66,19 @@ func editionOfFirstExposure(s *config.Settings, m datadir.Membership) edition.Ed
 	return s.Edition
 }
 
+// mastersStartedWithTLS reports whether a node without TLS has failed to join because it started before its masters,
+// and so could not learn that their edition turns TLS on.
+func mastersStartedWithTLS(ctx context.Context, s *config.Settings) bool {
+	if s.TLS.Enabled || s.Overrides(edition.TLS) || s.Data != nil || certs.CheckToken(s.Token) != nil {
+		return false
+	}
+	trust := certs.PinOf(s.Token).Client()
+	return slices.ContainsFunc(slices.Concat(s.Join, others(s.Masters, s.MasterIndex)), func(address string) bool {
+		master, _ := probeMasters(ctx, []string{address}, trust)
+		return master.usesTLS && askEdition(ctx, address, trust).Has(edition.TLS)
+	})
+}
+
 type probedMaster struct {
 	address string
 	usesTLS bool
@@ -88,9 +108,9 @@ func probeMasters(ctx context.Context, addresses []string, trust *tls.Config) (f
 	return first, ok
 }
 
-// askEdition returns no edition if the master cannot tell. The master then refuses the node, and names --tls.
+// askEdition returns no edition if the master cannot tell.
 func askEdition(ctx context.Context, address string, trust *tls.Config) edition.Edition {
-	ctx, cancel := context.WithTimeout(ctx, discoverTimeout)
+	ctx, cancel := context.WithTimeout(ctx, askEditionTimeout)
 	defer cancel()
 	master := nodeclient.TCP(address, "", trust)
 	defer master.Close()

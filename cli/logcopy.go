@@ -30,6 +30,7 @@ func (c *LogCopy) begin(dir session.Dir) {
 	if c == nil {
 		return
 	}
+	c.Close() // a repeated start has another session
 	ctx, stop := context.WithCancel(context.Background())
 	c.stop = stop
 	log, err := logfile.Open(dir.DaemonLog())

@@ -72,6 +72,15 @@ type Started struct {
 // Start starts a daemon and waits until it is ready. If it fails or ctx ends
 // first, nothing of it is left but, after a failure, its logs.
 func Start(ctx context.Context, opt StartOptions, out *Output) (*Started, error) {
+	s, err := startOnce(ctx, opt, out)
+	if errors.Is(err, errMastersUseTLS) {
+		opt.Config = opt.Config.With(true, "values", "fs", "tls", "from_token")
+		return startOnce(ctx, opt, out)
+	}
+	return s, err
+}
+
+func startOnce(ctx context.Context, opt StartOptions, out *Output) (*Started, error) {
 	if err := loopbackIsUp(); err != nil {
 		return nil, err
 	}
@@ -105,6 +114,9 @@ func Start(ctx context.Context, opt StartOptions, out *Output) (*Started, error)
 		if ctx.Err() != nil {
 			undo()
 			return nil, yr.E("start", yr.Interrupted, "interrupted; nothing was left running")
+		}
+		if yr.CodeOf(err) == yr.InitConnection && mastersStartedWithTLS(ctx, settings) {
+			return nil, errMastersUseTLS
 		}
 		return nil, fmt.Errorf("%w\nThe log is %s", err, dir.DaemonLog())
 	}

@@ -4,9 +4,11 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"fmt"
 	"strings"
 
 	"yr/pkg/datadir"
+	"yr/pkg/edition"
 	"yr/store/secondlevel"
 )
 
@@ -30,5 +32,9 @@ func (d *Daemon) openSecondLevel(ctx context.Context) (secondlevel.Level, error)
 	if d.second == nil {
 		return nil, err
 	}
-	return d.second, d.open(ctx, "second level", d.second)
+	err = d.open(ctx, "second level", d.second)
+	if err != nil && s.SecondLevel.Bucket.HTTPS && s.LeavesToEdition(edition.BucketHTTPS) {
+		err = fmt.Errorf("%w\nThe edition turns HTTPS on; if the bucket has none, set ds_worker.args.obs_https_enabled=false", err)
+	}
+	return d.second, err
 }

@@ -62,14 +62,14 @@ func storedEdition(c check, n node) edition.Edition {
 }
 
 func reportEdition(c check, e edition.Edition, met []string) {
-	found, advice := "the cluster has edition "+e.String(), ""
+	found := "the cluster has edition " + e.String()
 	if len(met) > 0 {
 		found += ", and this node has used the old defaults of " + strings.Join(met, ", ")
 	}
 	if e.Before(edition.Newest) {
-		advice = fmt.Sprintf("`yr edition` shows what edition %s would change", edition.Newest)
+		found += fmt.Sprintf("; `yr edition` shows what edition %s would change", edition.Newest)
 	}
-	c.add(fine, found, advice)
+	c.ok("%s", found)
 }
 
 func hasRun(s *config.Settings) bool {
