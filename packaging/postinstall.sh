@@ -36,12 +36,12 @@ echo /usr/lib/yr/python >"$site/yr.pth"
 chmod 644 "$site/yr.pth"
 /usr/bin/python3 -Im compileall -q /usr/lib/yr/python
 
-# An upgrade does not change who needs a token.
+# An upgrade does not add the edition, so the node keeps its defaults.
 if [ -n "$first" ]; then
   if [ ! -e /etc/yuanrong/config.toml ]; then
     install -m 644 /usr/share/yr/config.toml /etc/yuanrong/config.toml
-  elif ! grep -qi '^[^#]*enable_function_token_auth *= *true' /etc/yuanrong/config.toml; then
-    echo "yr: /etc/yuanrong/config.toml was kept. Set values.frontend.enable_function_token_auth = true there to require a token from local clients too." >&2
+  elif ! grep -qi '^[^#]*edition *=' /etc/yuanrong/config.toml; then
+    echo "yr: /etc/yuanrong/config.toml was kept. For TLS and the other recommended defaults, add edition = \"0.5\" to its [values] before the first start." >&2
   fi
   echo "yr: to run a node, check /etc/yuanrong/service.env, then: systemctl enable --now yuanrong"
 fi

@@ -3,12 +3,16 @@ image: ""
 imagePullPolicy: IfNotPresent
 imagePullSecrets: []
 
+# The edition of a new cluster. Empty: a first `helm install` takes 0.5, with which all ports speak TLS, and an upgrade
+# keeps what the cluster began with. Name it for a new cluster if you deploy with `helm template`, which cannot tell the two apart.
+edition: ""
+
 # The name of a Secret whose key `token` is the cluster's token. Empty: the chart makes one, and keeps it when
 # the release is removed, because the volumes cannot be read without it. Name one if you deploy with `helm template`,
-# which would make a new token each time.
+# which would make a new token each time. TLS needs at least 32 random characters.
 tokenSecret: ""
 
-# The name of a Secret with ca.crt, tls.crt and tls.key, as cert-manager makes them. All ports then speak TLS.
+# The name of a Secret with ca.crt, tls.crt and tls.key, as cert-manager makes them. They replace the certificates from the token.
 # The certificate must allow both server and client authentication. A renewed one is used without a restart.
 # Nodes with and without TLS refuse each other, so a change needs all pods to be restarted together.
 tlsSecret: ""

@@ -126,6 +126,11 @@ class Release:
         secret = run("kubectl", "get", "secret", f"{self.name}-token", "-o", "jsonpath={.data.token}")
         return base64.b64decode(secret).decode()
 
+    def trust(self):
+        """Returns a TLS context that trusts the cluster's authority."""
+        authority = self.exec(f"{self.name}-master-0", "cat", "/var/lib/yuanrong/state/tls/ca.crt")
+        return ssl.create_default_context(cadata=authority)
+
     def uninstall(self):
         (LOGS / f"{self.name}-events.txt").write_text(run("kubectl", "get", "events"))
         run("helm", "uninstall", self.name, "--ignore-not-found")

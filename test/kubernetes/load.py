@@ -16,7 +16,7 @@ class Load:
     """Each kind of request has a thread. None is repeated, so every failure is seen."""
 
     def __init__(self, release):
-        self._release, self._token = release, release.token()
+        self._release, self._token, self._trust = release, release.token(), release.trust()
         self._ended = threading.Event()
         self.keys, self.tasks, self.entries = [], {}, []  # that were acknowledged
         self._failures, self._slowest = [], {}
@@ -40,9 +40,9 @@ class Load:
         port = PUBLIC_PORT if path == SERVICE else 8888
         pod = random.choice([name for name in ready if port == PUBLIC_PORT or "-master-" in name])
         headers = {"Authorization": f"Bearer {self._token}"}
-        request = urllib.request.Request(f"http://{ready[pod]}:{port}{path}", json.dumps(body).encode(), headers)
+        request = urllib.request.Request(f"https://{ready[pod]}:{port}{path}", json.dumps(body).encode(), headers)
         try:
-            with urllib.request.urlopen(request, timeout=60) as answer:
+            with urllib.request.urlopen(request, timeout=60, context=self._trust) as answer:
                 return json.loads(answer.read() or "null")
         except OSError as e:
             raise AssertionError(f"{pod}: {e} {getattr(e, 'read', bytes)()}") from None

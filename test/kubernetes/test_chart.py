@@ -48,11 +48,11 @@ class Shop:
         release.exec(MASTERS[0], "python", "/srv/shop/shop.py")
         function = {"name": "0@shop@front", "runtime": "python3", "handler": "shop.handler", "codePath": "/srv/shop"}
         request = urllib.request.Request(
-            f"http://{release.ready()[MASTERS[0]]}:8888/serverless/v1/functions",
+            f"https://{release.ready()[MASTERS[0]]}:8888/serverless/v1/functions",
             json.dumps({**function, "public": True}).encode(),
             {"Authorization": f"Bearer {release.token()}"},
         )
-        urllib.request.urlopen(request, timeout=60).close()
+        urllib.request.urlopen(request, timeout=60, context=release.trust()).close()
         self.load = Load(release)
 
     def write_on_every_pod(self):

@@ -1,5 +1,6 @@
 """What the Helm chart renders, also in a namespace that has the remains of an earlier release."""
 
+import base64
 import http.server
 import json
 import subprocess
@@ -12,7 +13,7 @@ from shell import ROOT
 HELM = ROOT / "build" / "tools" / "helm" / "bin" / "helm"
 CHART = ROOT / "packaging" / "helm"
 KINDS = {
-    "/api/v1": ("Secret", "Service", "PersistentVolumeClaim"),
+    "/api/v1": ("Secret", "ConfigMap", "Service", "PersistentVolumeClaim"),
     "/apis/apps/v1": ("StatefulSet", "Deployment"),
     "/apis/policy/v1": ("PodDisruptionBudget",),
 }
@@ -112,3 +113,50 @@ def test_an_install_notices_the_volumes_of_an_earlier_release(api, volumes, toke
     done = subprocess.run(command, capture_output=True, text=True, env={"HOME": str(config.parent)})
     assert (done.returncode == 0) == installs, done.stderr
     assert said in done.stdout + done.stderr
+
+
+TOKEN = ("/api/v1", "Secret", "shop-token", {"data": {"token": base64.b64encode(b"earlier").decode()}})
+VOLUME = ("/api/v1", "PersistentVolumeClaim", "data-shop-master-0", {})
+MASTERS = ("/apis/apps/v1", "StatefulSet", "shop-master", {"spec": {"replicas": 1}})
+EDITION = ("/api/v1", "ConfigMap", "shop-edition", {"data": {"edition": "0.5"}})
+
+
+def render(api, present, options):
+    objects, config = api
+    for path, kind, name, fields in present:
+        found = {"apiVersion": path.split("/", 2)[2], "kind": kind, "metadata": {"name": name}, **fields}
+        objects[f"{path}/namespaces/default/{kind.lower()}s/{name}"] = found
+    command = [HELM, "template", "shop", CHART, "--dry-run=server", "--disable-openapi-validation", "--take-ownership"]
+    command += [f"--kubeconfig={config}", "--set=image=yr,masters.replicas=1", *options.split()]
+    return subprocess.run(command, capture_output=True, text=True, env={"HOME": str(config.parent)})
+
+
+@pytest.mark.parametrize(
+    ("present", "options", "has_edition", "scheme"),
+    [
+        pytest.param([], "", True, "HTTPS", id="a first install"),
+        pytest.param([TOKEN], "--set=tokenSecret=shop-token", True, "HTTPS", id="with the user's token"),
+        pytest.param([], "--set=settings[0]=values.fs.tls.from_token=false", True, "HTTP", id="without TLS"),
+        pytest.param([], "--set=tokenSecret=unseen", False, "HTTP", id="a template that sees nothing"),
+        pytest.param([], "--set=tokenSecret=unseen,edition=0.5", True, "HTTPS", id="a template with the line"),
+        pytest.param([TOKEN, MASTERS], "--is-upgrade", False, "HTTP", id="an upgrade from 0.4.0"),
+        pytest.param([TOKEN, MASTERS, EDITION], "--is-upgrade", True, "HTTPS", id="a later upgrade"),
+        pytest.param([TOKEN, VOLUME], "", False, "HTTP", id="volumes of 0.4.0"),
+        pytest.param([TOKEN, VOLUME, EDITION], "", True, "HTTPS", id="later volumes"),
+    ],
+)
+def test_only_a_new_cluster_gets_the_edition(api, present, options, has_edition, scheme):
+    done = render(api, present, options)
+    assert done.returncode == 0, done.stderr
+    rendered = {one["kind"]: one for one in yaml.safe_load_all(done.stdout)}
+    assert ("ConfigMap" in rendered) == has_edition
+    for kind in "StatefulSet", "Deployment":
+        node = rendered[kind]["spec"]["template"]["spec"]["containers"][0]
+        assert ("--edition=0.5" in node["args"], node["readinessProbe"]["httpGet"]["scheme"]) == (has_edition, scheme)
+    if "Secret" in rendered:
+        token = base64.b64decode(rendered["Secret"]["data"]["token"])
+        assert token.startswith(b"yrtls1.") == (scheme == "HTTPS" and not present)
+
+
+def test_an_upgrade_cannot_change_the_edition(api):
+    assert "run `yr edition set 0.5`" in render(api, [TOKEN, MASTERS], "--is-upgrade --set=edition=0.5").stderr

@@ -107,7 +107,9 @@ def containers(bundle, tmp_path):
 
 
 def status_of(url):
-    client = f"import urllib.request as r\ntry: print(r.urlopen({url!r}).status)\n"
+    """Like a probe of Kubernetes, it accepts any certificate."""
+    client = "import ssl, urllib.request as r\n"
+    client += f"try: print(r.urlopen({url!r}, context=ssl._create_unverified_context()).status)\n"
     return "python", "-c", client + "except r.HTTPError as e: print(e.code)"
 
 
@@ -168,7 +170,7 @@ class Release:
             self.containers.start(pod, args, env)
         for pod in pods:
             probe = self.container(pod)["readinessProbe"]["httpGet"]
-            ask = status_of(f"http://{addresses[pod]}:{probe['port']}{probe['path']}")
+            ask = status_of(f"{probe['scheme'].lower()}://{addresses[pod]}:{probe['port']}{probe['path']}")
             until(lambda pod=pod, ask=ask: self.containers.run(pod, *ask) == "200\n")
 
     def ready_nodes(self):

@@ -68,9 +68,11 @@ def test_install_run_upgrade_and_remove(sh, kind):
     assert "--join" in sh("man yr-start")
     assert "__start_yr" in sh("cat /usr/share/bash-completion/completions/yr")
 
+    sh("echo 'frontend.public_port = 8080' >>/etc/yuanrong/config.toml")  # this machine has only loopback
     sh("systemctl enable --now yuanrong")
     first = ready()
     assert sh(f"stat -c %U /proc/{first}") == "yuanrong\n"
+    assert "has edition 0.5" in sh("yr edition")
     assert sh(JOBS) == "401"
     assert sh(JOBS + ' -H "Authorization: Bearer $(cat /var/lib/yuanrong/token)"') == "200"
     assert sh("cat /var/lib/yuanrong/token").strip() not in sh("journalctl -u yuanrong")
@@ -79,7 +81,9 @@ def test_install_run_upgrade_and_remove(sh, kind):
 
     sh("sed -i 's/^# allowed_groups/allowed_groups/' /etc/yuanrong/config.toml; usermod -aG yuanrong ada")
     sh("echo '# mine' >>/etc/yuanrong/service.env")
+    sh("sed -i '/^edition/d' /etc/yuanrong/config.toml")
     sh(upgrade)
+    assert "edition" not in sh("cat /etc/yuanrong/config.toml"), "an upgrade does not add the line"
     assert ready() != first
     assert "# mine" in sh("cat /etc/yuanrong/service.env")
     assert "invoice for 7" in python(result_of(task), "ada")

@@ -97,7 +97,7 @@ volumeMounts:
   - {{ toJson . }}
   {{- end }}
 readinessProbe:
-  httpGet: {path: /health/ready, port: 22773, scheme: {{ if $chart.Values.tlsSecret }}HTTPS{{ else }}HTTP{{ end }}}
+  httpGet: {path: /health/ready, port: 22773, scheme: {{ include "yr.scheme" $chart }}}
   periodSeconds: 2
   timeoutSeconds: 2
 terminationMessagePolicy: FallbackToLogsOnError
@@ -113,6 +113,9 @@ args:
   - --state-dir=/var/lib/yuanrong/state
   - --set=values.node_id="$(POD_NAME)"
   - --set=values.local_ip="$(POD_IP)"
+  {{- with include "yr.edition" $chart }}
+  - --edition={{ . }}
+  {{- end }}
   {{- with $chart.Values.publicPort }}
   - --set=values.frontend.public_port={{ int . }}
   {{- end }}

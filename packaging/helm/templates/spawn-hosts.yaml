@@ -33,7 +33,7 @@ spec:
             - --set=values.actors.ports="9001:{{ $port }}"
           restartPolicy: Always
           startupProbe:
-            httpGet: {path: /health/ready, port: 22773, scheme: {{ if $.Values.tlsSecret }}HTTPS{{ else }}HTTP{{ end }}}
+            httpGet: {path: /health/ready, port: 22773, scheme: {{ include "yr.scheme" $ }}}
             periodSeconds: 1
             failureThreshold: 600
           lifecycle:
