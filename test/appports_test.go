@@ -28,7 +28,7 @@ func TestAWebApplicationIsAtTheRootOfItsOwnPort(t *testing.T) {
 	t.Parallel()
 	// The range is this test's alone, so that no other cluster takes the port during the restart.
 	settings := []string{"-s", "values.frontend.public_port=0", "-s", `values.frontend.app_ports="19100-19199"`}
-	c := harness.Start(t, settings...)
+	c := harness.StartWithoutEdition(t, settings...) // so that it trusts local users beside a public port
 	frontend, public := c.Frontend(), gatewayAt(c, endpointsOf(t, c).PublicURL, nil)
 	yr := commandLine(t, c.Yr)
 	deploy := "deploy " + harness.Folder(t, map[string]string{"shop.py": guardedApp}) + "/shop.py:"

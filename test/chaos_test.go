@@ -31,8 +31,8 @@ class Tally:
         self.n += k
         return self.n
 
-double.options(yr.InvokeOptions(retry_times=20))
-size.options(yr.InvokeOptions(retry_times=20))
+double = double.options(yr.InvokeOptions(retry_times=20))
+size = size.options(yr.InvokeOptions(retry_times=20))
 LOST = ("3001", "3002", "1007", "1003", "4299", "4306")
 done, lost, wrong, why = [0], [0], [], {}
 end = threading.Event()

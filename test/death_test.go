@@ -202,7 +202,7 @@ func TestWorkersKilledWhileTheyWork(t *testing.T) {
 def f(x):
     return os.getpid()
 
-f.options(yr.InvokeOptions(retry_times=100))
+f = f.options(yr.InvokeOptions(retry_times=100))
 yr.init()
 pids = set()
 while len(pids) < 20:

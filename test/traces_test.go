@@ -143,7 +143,8 @@ func TestOneTraceGoesThroughEverything(t *testing.T) {
 	a.Run(importShop + `yr.actors.register(shop.Stock)`)
 	f, other := a.Frontend(), b.Frontend()
 	f.Register("checkout", harness.JSON{"handler": "shop.checkout", "codePath": tracedShop, "timeout": 120})
-	other.Ask(harness.Invocation("checkout"), harness.JSON{"node": "http://" + other.Address, "token": harness.Token}, "Traceparent: 00-"+id+"-"+caller+"-01").OK()
+	event := harness.JSON{"node": other.URL(), "token": harness.Token, "authority": b.Session.DataDir + "/tls/ca.crt"}
+	other.Ask(harness.Invocation("checkout"), event, "Traceparent: 00-"+id+"-"+caller+"-01").OK()
 
 	const want = `
 POST demo/checkout

@@ -253,8 +253,8 @@ def f(x):
     return yr.get(g.invoke(x)) + 1
 
 whole = yr.InvokeOptions(cpu=4000, memory=128)
-g.options(whole)
-f.options(whole)
+g = g.options(whole)
+f = f.options(whole)
 assert yr.get(f.invoke(1)) == 3
 `},
 	{"recursive Fibonacci deeper than the cores", `

@@ -44,6 +44,7 @@ func BenchmarkChecksums(b *testing.B) {
 	var senders []*harness.Node
 	for _, binary := range []string{harness.Binary(b), unchecked} {
 		c := harness.NewComputer(b, 2)
+		c.SetEdition("") // checksums are for connections without TLS
 		c.Nodes[0].Binary, c.Nodes[1].Binary = binary, binary
 		c.StartMasters(1)
 		c.Nodes[1].Join()

@@ -50,6 +50,7 @@ func BenchmarkKeyRates(b *testing.B) {
 	var writers, readers [2]*datasystem.Client
 	for side, binary := range []string{harness.Binary(b), released} {
 		c := harness.NewComputer(b, 3)
+		c.SetEdition("") // as the release has none
 		for _, n := range c.Nodes {
 			n.Binary = binary
 		}

@@ -196,8 +196,24 @@ def succeeds(box, script):
     return result["stdout"]
 
 
+@pytest.mark.edition("0.4")
+def test_new_folders_belong_to_the_container_until_the_edition_is_raised(start, connect, busybox):
+    node = connect(start(accounts(f"ada:{FIRST_ID}:65536\n"), user=AS_ADA))
+    work = node.home.parent / "work"
+    output(*AS_ADA, "mkdir", "-p", work)
+
+    def owner_of_a_result(name):
+        succeeds(mounted(busybox, work / name, True), "touch result")
+        return (work / name / "result").stat().st_uid
+
+    assert owner_of_a_result("before") >= FIRST_ID
+    assert "old defaults of own-new-dirs" in node.run("sh", "-c", f"{BINARY} doctor --log-dir-prefix {node.home}; true")
+    node.yr("edition", "set", "0.5")
+    assert owner_of_a_result("after") == ADA
+
+
 def test_mounted_folders_stay_the_users(start, connect, registry, busybox, python):
-    node = connect(start(accounts(f"ada:{FIRST_ID}:65536\n"), user=AS_ADA, settings={"containers.own_new_dirs": True}))
+    node = connect(start(accounts(f"ada:{FIRST_ID}:65536\n"), user=AS_ADA))
     repository = node.home.parent / "work" / "repository"
 
     def as_ada(script):

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"yr/gateway/client"
+	"yr/pkg/edition"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 	"yr/test/harness/lab"
@@ -32,6 +33,9 @@ type Cluster struct {
 	Env     []string      // NAME=VALUE for all its programs; these win
 	Session *session.File // of the last Start
 
+	// Edition is that of its starts and its programs. A test of old defaults or of released binaries clears it.
+	Edition edition.Edition
+
 	ruins    map[string]bool // what was left when it could not tidy up
 	shm      map[string]bool // files of /dev/shm that its processes had mapped when it was stopped
 	host     *lab.Host       // where everything of it runs; nil: in the machine's own network
@@ -44,6 +48,7 @@ func New(t testing.TB) *Cluster {
 	t.Helper()
 	tellHowToRerun(t)
 	c := &Cluster{t: t, name: fmt.Sprintf("%d-%d", os.Getpid(), clusters.Add(1)), Prefix: t.TempDir(), shm: map[string]bool{}, ruins: map[string]bool{}}
+	c.Edition = edition.Newest
 	t.Cleanup(c.mustVanish)
 	return c
 }
@@ -52,6 +57,15 @@ func New(t testing.TB) *Cluster {
 func Start(t testing.TB, args ...string) *Cluster {
 	t.Helper()
 	c := New(t)
+	c.MustStart(args...)
+	return c
+}
+
+// StartWithoutEdition is Start for a test of old defaults.
+func StartWithoutEdition(t testing.TB, args ...string) *Cluster {
+	t.Helper()
+	c := New(t)
+	c.Edition = ""
 	c.MustStart(args...)
 	return c
 }
@@ -71,7 +85,8 @@ func (c *Cluster) reporting(t testing.TB) *Cluster {
 // MustStart runs `yr start --master` and waits until it returns.
 func (c *Cluster) MustStart(args ...string) {
 	c.t.Helper()
-	all := append([]string{"start", "--master", "-s", "values.cpu_num=4000", "-s", "values.memory_num=4096"}, args...)
+	all := []string{"start", "--master", "-s", "values.cpu_num=4000", "-s", "values.memory_num=4096"}
+	all = slices.Concat(all, c.editionOption(), args)
 	// Spawn's ports are fixed, so they would go to whichever daemon of the parallel tests starts while they are free.
 	if !strings.Contains(strings.Join(args, " "), "values.actors.ports") {
 		all = append(all, "-s", `values.actors.ports=""`)
@@ -80,6 +95,13 @@ func (c *Cluster) MustStart(args ...string) {
 		c.t.Fatalf("yr start: %s", r)
 	}
 	c.Attach()
+}
+
+func (c *Cluster) editionOption() []string {
+	if c.Edition == "" {
+		return nil
+	}
+	return []string{"--edition", string(c.Edition)}
 }
 
 // Attach finds the session that something else than MustStart has started in Prefix.
@@ -295,6 +317,9 @@ func (c *Cluster) environ() []string {
 		if !slices.Contains([]string{"PATH", "PYTHONPATH", "TMPDIR", "PYTHONDONTWRITEBYTECODE"}, name) && !strings.HasPrefix(name, "YR_") {
 			env = append(env, pair)
 		}
+	}
+	if c.Edition != "" {
+		env = append(env, edition.Variable+"="+string(c.Edition))
 	}
 	if c.host == nil {
 		env = append(env, "YR_IP_ADDRESS=127.0.0.1") // a test listens where nobody else gets to

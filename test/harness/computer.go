@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"yr/pkg/edition"
 	"yr/pkg/yr"
 	"yr/test/harness/lab"
 )
@@ -23,8 +24,8 @@ const (
 	Far        = "far"
 )
 
-// Token is what the nodes of a Computer prove to each other that they know.
-const Token = "the-token-of-a-test-computer"
+// Token is what the nodes of a Computer prove to each other that they know. It is long enough for TLS.
+const Token = "the-token-of-the-nodes-of-a-test-computer"
 
 // A Computer is several nodes, each on a host of a lab of its own.
 type Computer struct {
@@ -102,6 +103,13 @@ func (c *Computer) For(t testing.TB) *Computer {
 		of.Nodes = append(of.Nodes, &node)
 	}
 	return &of
+}
+
+// SetEdition sets the Edition of every node, for later starts and programs.
+func (c *Computer) SetEdition(e edition.Edition) {
+	for _, n := range c.Nodes {
+		n.Edition = e
+	}
 }
 
 // T is the test that the computer reports to.
@@ -215,7 +223,7 @@ func (n *Node) arguments(args ...string) []string {
 	if n.Token != "" {
 		all = append(all, "-s", fmt.Sprintf("values.token=%q", n.Token))
 	}
-	return append(all, args...)
+	return slices.Concat(all, n.editionOption(), args)
 }
 
 // Scheduler is where a node that joins finds a master.

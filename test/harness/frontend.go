@@ -11,11 +11,14 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"yr/pkg/certs"
+	"yr/pkg/edition"
 	"yr/pkg/yr"
 )
 
@@ -32,13 +35,16 @@ const FunctionsPath = "/serverless/v1/functions"
 // JSON is an object.
 type JSON = map[string]any
 
-// A Frontend asks a node's port for services as curl does on that machine.
+// A Frontend asks a node's port for services as curl does on that machine. It uses HTTPS and sends the token where
+// the edition requires them.
 type Frontend struct {
 	Address string
 	Code    string // the folder with handlers.py and webapps.py, where handlers leave their marks
 	Client  *http.Client
 
-	c *Cluster
+	c      *Cluster
+	scheme string
+	own    []string // addresses of the frontend and the meta service; tests also set Address to other ports
 }
 
 // Frontend returns a client of the node.
@@ -49,10 +55,26 @@ func (c *Cluster) Frontend() *Frontend {
 		transport.DialContext = func(ctx context.Context, _, address string) (net.Conn, error) { return c.host.Dial(ctx, address) }
 	}
 	c.t.Cleanup(transport.CloseIdleConnections)
-	return &Frontend{
+	f := &Frontend{
 		c: c, Address: net.JoinHostPort(join["agent.ip"], join["frontend.port"]), Client: &http.Client{Transport: transport, Timeout: 2 * Patience},
 		Code: Folder(c.t, map[string]string{"handlers.py": handlers, "webapps.py": webapps}),
 	}
+	f.scheme, f.own = "http", []string{f.Address, net.JoinHostPort(join["agent.ip"], join["meta_service.port"])}
+	if c.host != nil && c.Session.TLS {
+		f.scheme, transport.TLSClientConfig = "https", certs.PinOf(c.StoredToken()).Client()
+	}
+	return f
+}
+
+// URL returns the URL of Address.
+func (f *Frontend) URL() string { return f.scheme + "://" + f.Address }
+
+// needsToken reports whether the edition would refuse a local user's request as it is.
+func (f *Frontend) needsToken(r *http.Request) bool {
+	isExposed := f.c.host != nil || f.c.Session.PublicURL != ""
+	hasToken := r.Header.Get("Authorization")+r.Header.Get("X-Auth")+r.URL.Query().Get("token") != "" ||
+		len(r.CookiesNamed("iam_token")) > 0
+	return slices.Contains(f.own, f.Address) && isExposed && f.c.Edition.Has(edition.LocalToken) && !hasToken
 }
 
 // An Answer has the status 0, and the error as its body, if there was none.
@@ -74,7 +96,7 @@ func (f *Frontend) Open(ctx context.Context, request string, body any, headers .
 		reader = strings.NewReader(string(text))
 	}
 	method, path, _ := strings.Cut(request, " ")
-	r, err := http.NewRequestWithContext(ctx, method, "http://"+f.Address+path, reader)
+	r, err := http.NewRequestWithContext(ctx, method, f.URL()+path, reader)
 	if err != nil {
 		return nil, err
 	}
@@ -83,6 +105,9 @@ func (f *Frontend) Open(ctx context.Context, request string, body any, headers .
 		if r.Header.Set(name, value); name == "Host" {
 			r.Host = value
 		}
+	}
+	if f.needsToken(r) {
+		r.Header.Set("X-Auth", f.c.StoredToken())
 	}
 	return f.Client.Do(r)
 }
@@ -173,12 +198,12 @@ func (f *Frontend) Result(id string) (a Answer) {
 }
 
 // Token is the header with the cluster's token.
-func (f *Frontend) Token() string {
-	token := []byte(Token)
-	if f.c.host == nil {
-		token, _ = os.ReadFile(filepath.Join(f.c.Session.DataDir, "token"))
-	}
-	return "Authorization: Bearer " + strings.TrimSpace(string(token))
+func (f *Frontend) Token() string { return "Authorization: Bearer " + f.c.StoredToken() }
+
+// StoredToken returns the token in the node's data directory.
+func (c *Cluster) StoredToken() string {
+	token, _ := os.ReadFile(filepath.Join(c.Session.DataDir, "token"))
+	return strings.TrimSpace(string(token))
 }
 
 // OK returns the body of a success.

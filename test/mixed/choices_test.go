@@ -35,6 +35,14 @@ var options = []string{
 	"strict", "persistent", "replicated", "exact", "end_with_handles", "with_options",
 }
 
+// editionOption stands for the newest edition, which three seeds in four choose in place of replacedByEdition.
+const editionOption = "edition"
+
+var replacedByEdition = []string{"tls", "token_auth", "strict", "persistent", "exact", "end_with_handles", "with_options"}
+
+// failedWithoutEdition are the seeds in failed-seeds.txt that ran with the old defaults, and must keep them.
+var failedWithoutEdition = []uint64{173, 1006, 1013, 1016, 1017, 1047}
+
 type choices struct {
 	shape
 	language string   // of the second tenant
@@ -46,11 +54,16 @@ func choose(seed uint64) choices {
 	draw := func(name string, among int) int {
 		return rand.New(rand.NewPCG(seed, uint64(crc32.ChecksumIEEE([]byte(name))))).IntN(among)
 	}
-	return choices{
+	c := choices{
 		shape:    shapes[draw("shape", len(shapes))],
 		language: languages[draw("language", len(languages))],
 		options:  slices.DeleteFunc(slices.Clone(options), func(name string) bool { return draw(name, 2) == 0 }),
 	}
+	if draw(editionOption, 4) > 0 && !slices.Contains(failedWithoutEdition, seed) {
+		c.options = slices.DeleteFunc(c.options, func(name string) bool { return slices.Contains(replacedByEdition, name) })
+		c.options = append(c.options, editionOption)
+	}
+	return c
 }
 
 func (c choices) has(option string) bool { return slices.Contains(c.options, option) }
@@ -60,7 +73,7 @@ func (c choices) describe() string { return fmt.Sprint(c.name, " ", c.language, 
 func TestSeedsCombineEveryTwoChoices(t *testing.T) {
 	sizes := append([]int{len(shapes), len(languages)}, slices.Repeat([]int{2}, len(options))...)
 	var runs [][]any
-	for i := range uint64(200) {
+	for i := range uint64(800) {
 		c := choose(math.MaxUint64 - i)
 		run := []any{c.name, c.language}
 		for _, option := range options {
@@ -78,3 +91,5 @@ func TestSeedsCombineEveryTwoChoices(t *testing.T) {
 		}
 	}
 }
+
+func TestTheFixedSeedNamesTheEdition(t *testing.T) { require.True(t, choose(1).has(editionOption)) }

@@ -145,6 +145,9 @@ func startSoak(t *testing.T, seed uint64, shape shape) *soak {
 	for _, n := range s.Nodes {
 		n.Env = []string{store.PoisonVariable + "=1", "TEST_WRONG_RESULTS=" + s.wrongFile, "TEST_USED_NODES=" + s.usedDir}
 	}
+	if !s.has(editionOption) {
+		s.SetEdition("")
+	}
 	if s.dataOnly() {
 		s.released = ""
 	} else {
@@ -189,22 +192,29 @@ func (s *soak) useLastRelease(t *testing.T) {
 		t.Skip("no upgrades in the mixed test: YR_TEST_RELEASED does not name the binary of the last release")
 	}
 	require.FileExists(t, s.released)
+	if s.has(editionOption) { // The last release cannot join. Today's binary takes its place in the schedule.
+		s.released = filepath.Join(s.t.TempDir(), "yr")
+		require.NoError(t, os.Symlink(harness.Binary(t), s.released))
+	}
 	for _, n := range s.Nodes[:s.nodes] {
 		n.Binary = s.released
 	}
 }
 
 func (s *soak) settings(n *harness.Node) []string {
-	return []string{
+	all := []string{
 		"-s", fmt.Sprint("values.shared_memory_num=", storeMB),
 		"-s", "values.ds_worker.spill=true",
 		"-s", fmt.Sprintf("ds_worker.args.spill_directory=%q", filepath.Join(n.Prefix, "spill")),
 		"-s", fmt.Sprint("ds_worker.args.second_holder=", s.has("second_holder")),
-		"-s", fmt.Sprint("values.frontend.enable_function_token_auth=", s.has("token_auth")),
 		"-s", "values.containers.disk_mb=0",
 		"-s", fmt.Sprintf("values.containers.host_dirs=[%q]", s.imageDir),
 		"-s", fmt.Sprintf("values.packages.dir=%q", filepath.Join(n.Prefix, "packages")),
 	}
+	if s.has("token_auth") {
+		all = append(all, "-s", "values.frontend.enable_function_token_auth=true")
+	}
+	return all
 }
 
 func (s *soak) buildImage(t *testing.T) {

@@ -14,4 +14,5 @@ def test_a_machine_gets_its_certificate_through_the_credential(tmp_path):
     with master(tmp_path, "values.fs.tls.from_token=true", provider="command", command=command, max=1) as cluster:
         assert yr.get(yr.invoke(lambda: 7).invoke(), 90) == 7
         assert list(tmp_path.rglob("tls/node.crt"))
+        assert ['"edition":"0.5"' in file.read_text() for file in tmp_path.rglob("membership")] == [True, True]
         cluster.await_zero()

@@ -36,7 +36,7 @@ func TestLongBackupAndRestore(t *testing.T) {
 	successor.MustYr("uncordon", "b")
 	run(successor, `
 yr.init()
-where.options(on("b"))
+where = where.options(on("b"))
 assert yr.get(where.invoke()) == "b"
 `)
 }

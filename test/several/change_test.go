@@ -40,7 +40,7 @@ func TestMastersChange(t *testing.T) {
 	c.WholeFor(third, d)
 	run(d, `
 yr.init()
-where.options(on("c"))
+where = where.options(on("c"))
 assert yr.get(where.invoke()) == "c"
 `)
 	c.Again(b)

@@ -305,6 +305,7 @@ func TestLongARestoreLeavesAReleasedOriginalAlone(t *testing.T) {
 		t.Skip("the steps upgrade and faults build the last release and run it")
 	}
 	m := newManual(t)
+	m.SetEdition("")
 	for _, n := range m.Nodes[:4] {
 		n.Binary = released
 	}

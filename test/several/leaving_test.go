@@ -20,7 +20,7 @@ func TestCordonDrainLeave(t *testing.T) {
 		c.State(b, "cordoned")
 		run(a, `
 yr.init()
-where.options(on(FAR))
+where = where.options(on(FAR))
 assert set(yr.get([where.invoke() for _ in range(50)])) == {"c"}
 seats = [Seat.options(on(FAR)).invoke() for _ in range(4)]
 assert yr.get([s.node.invoke() for s in seats]) == ["c"] * 4
@@ -39,7 +39,7 @@ def slow():
     return yr.apis.get_node_id()
 
 yr.init()
-slow.options(on("b"))
+slow = slow.options(on("b"))
 running = slow.invoke()
 seat = Seat.options(on("b")).invoke()
 assert yr.get(seat.count.invoke()) == 1
@@ -103,9 +103,9 @@ say("moved")
 		})
 		run(a, `
 yr.init()
-where.options(on("c"))
+where = where.options(on("c"))
 assert yr.get(where.invoke()) == "c"
-where.options(on("b"))
+where = where.options(on("b"))
 with fails(yr.YRError, "1006"):
     yr.get(where.invoke(), timeout=60)
 `)

@@ -112,13 +112,13 @@ def equal(want):
 
 
 def calls():
-    double.options(options(retry_times=retries, max_instances=workers))
+    doubling = double.options(options(retry_times=retries, max_instances=workers))
     number = 0
     while not stop.is_set():
         began, batch = time.monotonic(), []
         for _ in range(8):
             number += 1
-            batch.append((number, double.invoke(number)))
+            batch.append((number, doubling.invoke(number)))
         for n, ref in batch:
             ask("call", began, lambda ref=ref: yr.get(ref, timeout=patience), equal(2 * n))
         time.sleep(pause)
@@ -202,7 +202,7 @@ def names():
 
 
 def objects():
-    size.options(options(retry_times=retries, max_instances=workers))
+    sizing = size.options(options(retry_times=retries, max_instances=workers))
     number = 0
     while not stop.is_set():
         began, number = time.monotonic(), number + 1
@@ -212,14 +212,14 @@ def objects():
         except yr.YRError as e:
             notes.add("object", began, "failed", text(e))
             continue
-        result = size.invoke(ref)
+        result = sizing.invoke(ref)
         ask("object", began, lambda ref=result: yr.get(ref, timeout=patience), equal((len(data), data[:16])))
         ask("object", began, lambda ref=ref: yr.get(ref, timeout=patience), equal(data))
         time.sleep(pause)
 
 
 def results():
-    size.options(options(retry_times=retries, max_instances=workers))
+    sizing = size.options(options(retry_times=retries, max_instances=workers))
     maker = Maker.options(options(recover_retry_times=retries)).invoke()
     number, made = 0, collections.deque()
     while not stop.is_set():
@@ -227,7 +227,7 @@ def results():
         made.append((number.to_bytes(16, "little"), maker.large.invoke(number)))
         if len(made) > 8:
             head, ref = made.popleft()
-            ask("result", began, lambda ref=ref: yr.get(size.invoke(ref), timeout=patience), equal((300_016, head)))
+            ask("result", began, lambda ref=ref: yr.get(sizing.invoke(ref), timeout=patience), equal((300_016, head)))
             ask("result", began, lambda ref=ref: yr.get(ref, timeout=patience)[:16], equal(head))
         time.sleep(pause)
     maker.terminate()

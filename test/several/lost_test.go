@@ -42,15 +42,15 @@ def grow(seed):
     return yr.apis.get_node_id(), bytes(seed) * 3
 
 make_again = yr.invoke(made).options(on(FAR, retry_times=3))
-grow.options(on(FAR, retry_times=3))
+grow = grow.options(on(FAR, retry_times=3))
 grown = []
 while home not in [yr.get(where) for where, _ in grown]:  # what they are made of is released at once
     grown += [grow.invoke(make_again.invoke(1_000_000)) for _ in range(6)]
     yr.wait([value for _, value in grown], timeout=60)
 
-slow.options(on(home))
+slow = slow.options(on(home))
 once = slow.invoke(600)
-slow.options(on(FAR, retry_times=5))
+slow = slow.options(on(FAR, retry_times=5))
 again = [slow.invoke(2) for _ in range(8)]
 time.sleep(0.5)
 say("lives on", home)

@@ -141,7 +141,7 @@ func TestLongMasterWithAFullDisk(t *testing.T) {
 	c.Whole()
 	run(a, `
 yr.init()
-where.options(on("b"))
+where = where.options(on("b"))
 assert yr.get(where.invoke()) == "b"
 `)
 }

@@ -44,7 +44,7 @@ func TestLongWhoMayJoin(t *testing.T) {
 	}
 
 	t.Run("a wrong token", func(*testing.T) {
-		stranger.Token = "another-token"
+		stranger.Token = "another-" + harness.Token[1:]
 		refused("AUTHORIZATION", "1014")
 		stranger.Token = harness.Token
 	})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"yr/pkg/certs"
 	"yr/sdk/go/datasystem"
 	"yr/test/harness"
 )
@@ -41,11 +42,12 @@ func restartsLoseNoKey(t *testing.T, c *harness.Computer) {
 func readiness(t *testing.T, n *harness.Node, status int) {
 	t.Helper()
 	client := &http.Client{Transport: &http.Transport{
+		TLSClientConfig:   certs.PinOf(n.Token).Client(),
 		DisableKeepAlives: true,
 		DialContext:       func(ctx context.Context, _, address string) (net.Conn, error) { return n.Host.Dial(ctx, address) },
 	}}
 	harness.Eventually(t, fmt.Sprint("the status ", status), func() (bool, string) {
-		answer, err := client.Get("http://" + n.Bus() + "/health/ready")
+		answer, err := client.Get("https://" + n.Bus() + "/health/ready")
 		if err != nil {
 			return false, err.Error()
 		}

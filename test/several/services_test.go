@@ -46,8 +46,9 @@ func TestServicesOnSeveralNodes(t *testing.T) {
 	}
 	a.Register("web", harness.JSON{"handler": "webapps.fast", "customResources": harness.JSON{"c": 1}})
 	a.Ask("GET /apps/demo/web/docs", nil).OK()
-	dialer := websocket.Dialer{NetDialContext: b.Client.Transport.(*http.Transport).DialContext}
-	socket, _, err := dialer.Dial("ws://"+b.Address+"/apps/demo/web/talk", nil)
+	transport := b.Client.Transport.(*http.Transport)
+	dialer := websocket.Dialer{NetDialContext: transport.DialContext, TLSClientConfig: transport.TLSClientConfig}
+	socket, _, err := dialer.Dial("wss://"+b.Address+"/apps/demo/web/talk", http.Header{"X-Auth": {harness.Token}})
 	require.NoError(t, err)
 	defer socket.Close()
 	require.NoError(t, socket.WriteMessage(websocket.TextMessage, []byte("ping")))

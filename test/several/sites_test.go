@@ -41,7 +41,7 @@ func TestASiteIsReachedAndWatchedFromAnotherNode(t *testing.T) {
 	})
 	require.Regexp(t, `on node b: \S+/scribble`, a.Yr(deploy...).Err)
 
-	require.Contains(t, b.MustYr(deploy[0], deploy[1], "--public"), "http://"+b.Host.Address+":18000/")
+	require.Contains(t, b.MustYr(deploy[0], deploy[1], "--public"), "https://"+b.Host.Address+":18000/")
 	fromB := b.Frontend()
 	fromB.Address = a.Host.Address + ":18000"
 	harness.Eventually(t, "without a host, the application has the same port on every node", func() (bool, string) {

@@ -15,7 +15,7 @@ def head(data):
     return bytes(data[:100_000])
 
 yr.init()
-head.options(on("b", retry_times=1))
+head = head.options(on("b", retry_times=1))
 results = []
 for k in range(32):
     results.append(head.invoke(yr.put(bytes([k]) * 1_000_000)))
@@ -37,7 +37,7 @@ def hold(k, data):
     return data == bytes([k]) * 6_000_000
 
 yr.init()
-hold.options(on("b"))
+hold = hold.options(on("b"))
 results = []
 for k in range(4):
     results.append(hold.invoke(k, yr.put(bytes([k]) * 6_000_000)))

@@ -27,7 +27,7 @@ func TestLongTheTokenBringsTLSToNodesMastersAndUsers(t *testing.T) {
 	c := harness.NewComputer(t, 5)
 	a, worker, laptop := c.Nodes[0], c.Nodes[3], c.Nodes[4]
 	a.Token = ""
-	a.StartMaster("--tls")
+	a.StartMaster()
 	token, err := os.ReadFile(data(a, "token"))
 	require.NoError(t, err)
 	require.Regexp(t, `^yrtls1\.[0-9a-f]{32}$`, string(token))
@@ -75,6 +75,7 @@ func TestLongTheTokenBringsTLSToNodesMastersAndUsers(t *testing.T) {
 func TestLongAClusterWarnsUntilItTurnsTLSOn(t *testing.T) {
 	t.Parallel()
 	c := harness.NewComputer(t, 2)
+	c.SetEdition("")
 	a, b := c.Nodes[0], c.Nodes[1]
 	require.Contains(t, a.Yr("start", "--master", "--tls", "--token", "short").Err, "needs 32 random")
 	a.Token, b.Token = longToken, longToken

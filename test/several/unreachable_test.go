@@ -39,7 +39,7 @@ say("cut off", away)
 input()
 
 counted = counter.count.invoke()
-total.options(on(other))
+total = total.options(on(other))
 waiting = total.invoke(only)
 assert yr.get(total.invoke(repeatable), timeout=60) == 1_000_000
 _, needs_the_node = maker(away).invoke(3)

@@ -49,7 +49,7 @@ func TestOneComputer(t *testing.T) {
 const warmUp = `
 yr.init()
 for node in "abc":
-    where.options(on(node))
+    where = where.options(on(node))
     assert yr.get([where.invoke() for _ in range(3)]) == [node] * 3
     seat = Seat.options(on(node)).invoke()
     assert yr.get(seat.node.invoke()) == node
@@ -89,7 +89,7 @@ def rest():
     time.sleep(0.1)
     return yr.apis.get_node_id()
 
-rest.options(on(cpu=1000))
+rest = rest.options(on(cpu=1000))
 yr.init()
 nodes = set(yr.get([rest.invoke() for _ in range(40)], timeout=60))
 assert nodes == set("abc"), nodes
@@ -248,7 +248,7 @@ yr.init()
 for options in on(custom_resources={"b": 101}), on(custom_resources={"ssd": 1}), on("a", cpu=16000):
     with fails(yr.YRError, "1006"):
         yr.get(Seat.options(options).invoke().node.invoke())
-    where.options(options)
+    where = where.options(options)
     with fails(yr.YRError, "1006"):
         yr.get(where.invoke())
 `)
@@ -274,7 +274,7 @@ kept = [h.hold.invoke(shared) for h in holders]
 yr.get(kept)
 calls = []
 for node in "abc":
-    forever.options(on(node))
+    forever = forever.options(on(node))
     calls.append(forever.invoke(shared))
 queued = [forever.options(on("c", cpu=2000)).invoke(k) for k in range(10)]
 say("busy")
@@ -306,7 +306,7 @@ def busy(name):
 
 yr.init()
 for node in "abc":
-    busy.options(on(node))
+    busy = busy.options(on(node))
     busy.invoke(f"{sys.argv[1]}/{node}")
 while len(os.listdir(sys.argv[1])) < 3:
     time.sleep(0.01)

@@ -1,6 +1,7 @@
 """A load of every kind of work on one node, until a file says stop; then it checks all that was acknowledged.
 
-Arguments: a folder, a name, the port for services, a function there, and "calm" if nothing may fail.
+Arguments: a folder, a name, the URL for services, a function there, "calm" if nothing may fail, and the node's data
+directory.
 """
 
 import collections
@@ -8,18 +9,22 @@ import faulthandler
 import itertools
 import json
 import os
+import ssl
 import sys
 import threading
 import time
 import urllib.request
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Any
 
 import yr
 from yr import actors
 from yr._tasks import client
 
-folder, name, frontend, function, mood = sys.argv[1:]
+folder, name, frontend, function, mood, data_dir = sys.argv[1:]
+TOKEN = Path(data_dir, "token").read_text()
+TRUST = ssl.create_default_context(cafile=f"{data_dir}/tls/ca.crt") if frontend.startswith("https") else None
 TIMEOUT = 120
 
 
@@ -58,8 +63,8 @@ def same(number):
 
 
 def http(path, body=None, **headers):
-    request = urllib.request.Request(f"http://{frontend}{path}", body and json.dumps(body).encode(), headers)
-    with urllib.request.urlopen(request, timeout=TIMEOUT) as answer:
+    request = urllib.request.Request(frontend + path, body and json.dumps(body).encode(), {"X-Auth": TOKEN, **headers})
+    with urllib.request.urlopen(request, timeout=TIMEOUT, context=TRUST) as answer:
         return json.load(answer)
 
 

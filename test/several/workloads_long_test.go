@@ -5,6 +5,7 @@ package several
 import (
 	_ "embed" // workloads.py
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -16,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/datadir"
+	"yr/pkg/edition"
 	"yr/pkg/yr"
 	"yr/test/harness"
 	"yr/test/harness/fault"
@@ -29,7 +31,7 @@ func underLoad(t *testing.T, on *harness.Node, function string, calm bool, happe
 	t.Helper()
 	folder, mood := t.TempDir(), map[bool]string{true: "calm", false: "rough"}[calm]
 	name := fmt.Sprint("round", time.Now().UnixNano())
-	load := on.Python(workloadsProgram, folder, name, on.Frontend().Address, function, mood)
+	load := on.Python(workloadsProgram, folder, name, on.Frontend().URL(), function, mood, on.Session.DataDir)
 	load.SaysWithin(5*time.Minute, "working") // it first starts a process of every kind, also on a machine that is overloaded
 	happen()
 	require.NoError(t, os.WriteFile(filepath.Join(folder, name+".stop"), nil, 0o600))
@@ -237,10 +239,13 @@ func TestLongAnUpgradeNodeByNodeLosesNothing(t *testing.T) {
 	if released == "" {
 		t.Skip("the steps upgrade and faults build the last release and run it")
 	}
-	c := harness.NewComputer(t, 4)
+	c := harness.NewComputer(t, 5)
+	c.SetEdition("")
 	for _, n := range c.Nodes {
 		n.Binary = released
 	}
+	late := c.Nodes[4]
+	c.Nodes = c.Nodes[:4]
 	c.StartMasters(3)
 	c.Nodes[3].Join()
 	c.Whole()
@@ -254,6 +259,9 @@ func TestLongAnUpgradeNodeByNodeLosesNothing(t *testing.T) {
 			require.LessOrEqual(t, len(homesOfProjects(c.Nodes[0])), 1, "while a master is old")
 		}
 		underLoad(t, c.Others(n)[0], "warm", false, func() {
+			if i > 0 {
+				refusesNewEdition(t, c.Nodes[0], `needs yr 0\.5 on every node, but node \S+ runs 0\.4`)
+			}
 			n.MustYr("stop")
 			n.Binary = harness.Binary(t)
 			c.Again(n)
@@ -268,6 +276,31 @@ func TestLongAnUpgradeNodeByNodeLosesNothing(t *testing.T) {
 		ids[m.Cluster] = true
 	}
 	require.Len(t, ids, 1, "the cluster has got one ID")
+
+	underLoad(t, c.Nodes[3], "warm", true, func() {
+		require.Contains(t, c.Nodes[3].MustYr("edition", "set", "0.5"), "tls is pending on a, b, c, d")
+		for _, n := range c.Nodes {
+			require.Equal(t, http.StatusUnauthorized, statusWithoutToken(n), n.Name)
+		}
+		require.Contains(t, late.TryJoin().Err, "the cluster has edition 0.5")
+		require.Contains(t, late.TryJoin("--master").Err, "the cluster has edition 0.5")
+	})
+	mastersAre(t, c.Nodes[0], "a", "b", "c")
+	c.SetEdition(edition.Newest)
+	run(c.Nodes[0], warmUp)
+
+	master := c.Nodes[2]
+	master.Stop()
+	downgraded := master.Command(released, "--log-dir-prefix", master.Prefix, "start", "--master").Wait()
+	require.Contains(t, downgraded.Err, "Run yr 0.5.0 or later")
+}
+
+func refusesNewEdition(t *testing.T, asked *harness.Node, why string) {
+	t.Helper()
+	for _, option := range []string{"--dry-run", "--dry-run=false"} {
+		require.Regexp(t, why, asked.Yr("edition", "set", "0.5", option).Err)
+	}
+	require.Contains(t, asked.MustYr("edition"), "has edition 0.4")
 }
 
 func TestLongLargeObjectsPassToAndFromAReleasedNode(t *testing.T) {
@@ -276,6 +309,7 @@ func TestLongLargeObjectsPassToAndFromAReleasedNode(t *testing.T) {
 		t.Skip("the steps upgrade and faults build the last release and run it")
 	}
 	c := harness.NewComputer(t, 2)
+	c.SetEdition("")
 	c.Nodes[1].Binary = released
 	c.StartMasters(1)
 	c.Nodes[1].Join()
@@ -289,4 +323,23 @@ data = os.urandom(4_000_000)
 there = reverse.options(yr.InvokeOptions(custom_resources={"b": 1}))
 assert yr.get(there.invoke(yr.put(data)), timeout=60) == data[::-1]
 `)
+}
+
+// Such a master could be elected before the leader sees its version.
+func TestLongAnUpgradeIsNotDoneWhileAnOldMasterIsStopped(t *testing.T) {
+	released := os.Getenv("YR_TEST_RELEASED")
+	if released == "" {
+		t.Skip("the steps upgrade and faults build the last release and run it")
+	}
+	c := harness.NewComputer(t, 3)
+	c.SetEdition("")
+	a, old := c.Nodes[0], c.Nodes[2]
+	old.Binary = released
+	c.StartMasters(3)
+	old.Stop()
+	c.Whole()
+	refusesNewEdition(t, a, "master c is down")
+	old.Binary = harness.Binary(t)
+	c.Again(old)
+	require.Contains(t, a.MustYr("edition", "set", "0.5"), "has edition 0.5")
 }

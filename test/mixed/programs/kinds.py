@@ -40,8 +40,10 @@ def _chain(step: Step, functions: list[Any]) -> None:
 
 @contextlib.contextmanager
 def _holder(step: Step, saves: bool = False, **options: Any) -> Iterator[Any]:
-    counted = step.program.has("end_with_handles") and "name" not in options
-    holder = yr.instance(remote.Holder).options(step.options(end_with_handles=counted, **options))
+    counted = step.program.behaves_as("end_with_handles") and "name" not in options
+    if counted:
+        options |= step.program.switch("end_with_handles")
+    holder = yr.instance(remote.Holder).options(step.options(**options))
     instance = holder.invoke(step.prefix, saves)
     try:
         yield instance
@@ -172,7 +174,8 @@ def streams(step: Step) -> None:
     labels = [step.label(256 * KB) for _ in range(40)]
     storage = dict.fromkeys(step.stream_storage(), "true")
     config = yr.ProducerConfig(max_stream_size=MB, page_size=128 * KB, extend_config=storage)
-    subscription = yr.SubscriptionConfig("reader", persistent=step.program.has("persistent"))
+    subscription = yr.SubscriptionConfig("reader", **step.program.switch("persistent"))
+    is_persistent = step.program.behaves_as("persistent") if storage else step.program.has("persistent")
     undeleted = step.folder / step.name
     undeleted.touch()
     refusals = remote.Refusals()
@@ -191,7 +194,7 @@ def streams(step: Step) -> None:
                 check(labels[count], element.data)
                 consumer.ack(element.id)
                 count += 1
-            if elements and subscription.persistent and count % 8 == 0:
+            if elements and is_persistent and count % 8 == 0:
                 consumer.close()  # The next consumer must continue with the next element.
                 consumer = refusals.repeat(yr.create_stream_consumer, step.name, subscription)
             if not elements and produced.done():
@@ -230,7 +233,7 @@ def containers(step: Step) -> None:
 
 
 def _connection(program: Program) -> http.client.HTTPConnection:
-    if not program.has("tls"):
+    if not program.behaves_as("tls"):
         return http.client.HTTPConnection(program.frontend, timeout=TIMEOUT)
     context = ssl.create_default_context(cafile=program.authority)
     return http.client.HTTPSConnection(program.frontend, timeout=TIMEOUT, context=context)
@@ -271,7 +274,7 @@ def tasks(step: Step) -> None:
         runs[label] = step.retry(functools.partial(task.options(key=label).start, label, source, make(source), sleeps))
     for label, run in runs.items():
         check(label, step.retry(functools.partial(run.result, TIMEOUT)))
-    if strict:
+    if step.program.behaves_as("strict"):
         _undone_order(step, define(remote.failing_order))
 
 

@@ -45,6 +45,14 @@ class Program:
     options: list[str]  # those of choices_test.go that are on
     authority: str  # the file with the certificate of the cluster's authority, if it has TLS
 
+    def switch(self, option: str) -> dict[str, Any]:
+        """Return the keyword argument that turns an option on, or none, so that the edition decides."""
+        return {option: True} if self.has(option) else {}
+
+    def behaves_as(self, option: str) -> bool:
+        """Report whether an option is on, or the edition that replaces it."""
+        return self.has(option) or self.has("edition")
+
     def has(self, option: str) -> bool:
         """Return whether the run's seed has chosen an option."""
         return option in self.options
@@ -112,7 +120,7 @@ class Step:
 
     def put(self, label: str) -> Any:
         """Return a reference to the value of a label."""
-        return yr.put(make(label), exact=self.program.has("exact"))
+        return yr.put(make(label), **self.program.switch("exact"))
 
     def stream_storage(self) -> list[str]:
         """Return the options that keep the step's stream on disk, or none."""
