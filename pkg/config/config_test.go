@@ -10,6 +10,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 	"github.com/stretchr/testify/require"
 
+	"yr/pkg/edition"
 	"yr/pkg/yr"
 )
 
@@ -231,7 +232,8 @@ func TestTheSampleFileIsRight(t *testing.T) {
 	s := settings(t, Sources{File: "../../configs/config.toml"})
 	require.Equal(t, "/var/lib/yuanrong", s.DataDir)
 	require.True(t, s.Fsync)
-	require.True(t, s.TokenAlways)
+	require.Equal(t, edition.Newest, s.Edition)
+	require.Empty(t, s.Overridden)
 	require.Empty(t, s.Warnings)
 	require.Equal(t, 22773, s.Ports.Bus.Number)
 }

@@ -59,7 +59,7 @@ func choose(seed uint64) choices {
 		language: languages[draw("language", len(languages))],
 		options:  slices.DeleteFunc(slices.Clone(options), func(name string) bool { return draw(name, 2) == 0 }),
 	}
-	if draw(editionOption, 4) > 0 && !slices.Contains(failedWithoutEdition, seed) {
+	if draw(editionOption, 4) < 3 && !slices.Contains(failedWithoutEdition, seed) {
 		c.options = slices.DeleteFunc(c.options, func(name string) bool { return slices.Contains(replacedByEdition, name) })
 		c.options = append(c.options, editionOption)
 	}

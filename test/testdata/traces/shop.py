@@ -81,6 +81,7 @@ def checkout(event, context):
         "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT": event["node"] + "/yr/v1/traces",
         "OTEL_EXPORTER_OTLP_TRACES_HEADERS": "authorization=Bearer%20" + event["token"],
         "OTEL_EXPORTER_OTLP_TRACES_CERTIFICATE": event["authority"],
+        "REQUESTS_CA_BUNDLE": event["authority"],  # the machine's would override the line above
         "NO_PROXY": "*",
     }
     far = {"custom_resources": {"far": 1}, "cpu": 100, "memory": 128}
