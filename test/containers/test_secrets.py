@@ -159,6 +159,7 @@ def test_stored_sandboxes_are_encrypted_and_keep_their_variables(home, tmp_path,
 
 
 @pytest.mark.long
+@pytest.mark.edition("")
 @pytest.mark.skipif(not os.environ.get("YR_TEST_RELEASED"), reason="YR_TEST_RELEASED names no released version")
 def test_sandboxes_stay_encrypted_during_an_upgrade_node_by_node(home, busybox, tmp_path, request):
     nodes: dict[int, Node] = {}

@@ -28,6 +28,7 @@ def test_they_start_with_their_files(home, tmp_path, request, backup):
 
 
 @pytest.mark.long
+@pytest.mark.edition("")
 @pytest.mark.skipif(not os.environ.get("YR_TEST_RELEASED"), reason="YR_TEST_RELEASED names no released version")
 def test_sandboxes_during_an_upgrade(home, busybox, request):
     new = Node(home / "upgraded", "127.0.0.14", {})

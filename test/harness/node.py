@@ -94,8 +94,6 @@ class Node:
         self.running = False
         foreign = ("YR", "DATASYSTEM_", "MULTINODE_", "DOCKER_")
         self.env = {name: value for name, value in os.environ.items() if not name.startswith(foreign)}
-        if edition := os.environ.get("YR_EDITION"):  # conftest.py sets it
-            self.env["YR_EDITION"] = edition
         self.env.setdefault("XDG_CACHE_HOME", os.path.expanduser("~/.cache"))  # or each node would compile the SDK
         self.env.update(HOME=str(prefix), TMPDIR=str(prefix), PIP_NO_INDEX="1", YR_MASTER_INFO_PATH=self.master_info)
         self.env.update({"YR_JAVA_OPTIONS": BRIEF_JVM[0], **env})
@@ -121,11 +119,12 @@ class Node:
         """Starts a master on loopback, or a node that joins another. A stopped node starts with its data.
 
         The options are those of `yr start`, `cpu` is in millicores, `memory` in MiB, and `values` has the settings
-        below "values.". A new cluster gets the edition that its programs have in `env`.
+        below "values.". A new cluster gets the edition of its programs.
         """
         settings = {"host_ip": "127.0.0.1", "cpu_num": cpu, "memory_num": memory, "packages.dir": self.prefix / "envs"}
-        if self.env.get("YR_EDITION") and not join:
-            settings["edition"] = self.env["YR_EDITION"]
+        edition = self.env.get("YR_EDITION", os.environ.get("YR_EDITION"))
+        if edition and not join:
+            settings["edition"] = edition
         settings |= {**dict.fromkeys(self.free_ports, 0), **(values or {})}
         options += tuple(f"-svalues.{key}={json.dumps(value, default=str)}" for key, value in settings.items())
         role = ("--join", join.bus, "--token-file", join.data / "token") if join else ("--master",)

@@ -40,5 +40,5 @@ class Machine:
     def node(self, yr: Path, *settings: str) -> Node:
         """Starts a cluster of one node."""
         node = Node(self.home / "node")
-        node.command, node.env, node.cwd = [yr], self.env, self.home
+        node.command, node.env, node.cwd = [yr], {**self.env, "YR_EDITION": ""}, self.home  # it may be a release
         return node.start(*(f"-svalues.{setting}" for setting in settings), cpu=8000)

@@ -48,7 +48,7 @@ sys.stdin.readline()
 func TestLongARemoteDriver(t *testing.T) {
 	t.Parallel()
 	c := harness.NewComputer(t, 2)
-	c.StartMasters(1)
+	c.StartMasters(1, "--tls=false") // the driver connects without TLS
 	node, elsewhere := c.Nodes[0], c.Nodes[1]
 	p := driver(elsewhere, remoteDriver, node.Bus(), harness.Token)
 	p.Says("done 1")
