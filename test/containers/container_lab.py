@@ -181,6 +181,7 @@ class Node(harness.Node):
         super().__init__(home)
         self.home, self.ip, self.env, self.command = home, ip, dict(os.environ), [*before, binary]
         values = {"host_ip": ip, "node_id": ip, "data_dir": home / "data", **settings}
+        values.setdefault("fs.tls.from_token", False)  # the clients in these tests use plain HTTP at every address
         self.start(*options, *([] if join else ["--token", TOKEN]), cpu=64000, memory=32000, values=values, join=join)
         if not before:
             self.command = [BINARY]  # today's command also manages the node of a release

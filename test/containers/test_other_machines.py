@@ -207,7 +207,8 @@ def test_new_folders_belong_to_the_container_until_the_edition_is_raised(start, 
         return (work / name / "result").stat().st_uid
 
     assert owner_of_a_result("before") >= FIRST_ID
-    assert "old defaults of own-new-dirs" in node.run("sh", "-c", f"{BINARY} doctor --log-dir-prefix {node.home}; true")
+    (state,) = json.loads(node.yr("edition", "-o", "json"))["nodes"]
+    assert {"rule": "own-new-dirs", "met": True, "pending": False} in state["old"]
     node.yr("edition", "set", "0.5")
     assert owner_of_a_result("after") == ADA
 
