@@ -221,7 +221,7 @@ with fails((RuntimeError, ZeroDivisionError)):
 `},
 	{"put of nothing and of a reference", `
 with fails(ValueError):
-    yr.put(None)
+    yr.put(None, exact=False)
 with fails(TypeError):
     yr.put(yr.put(1))
 `},

@@ -182,6 +182,8 @@ class Node(harness.Node):
         self.home, self.ip, self.env, self.command = home, ip, dict(os.environ), [*before, binary]
         values = {"host_ip": ip, "node_id": ip, "data_dir": home / "data", **settings}
         values.setdefault("fs.tls.from_token", False)  # the clients in these tests use plain HTTP at every address
+        # Local users are trusted, so that the tests can see that a container does not count as one.
+        values.setdefault("frontend.enable_function_token_auth", False)
         self.start(*options, *([] if join else ["--token", TOKEN]), cpu=64000, memory=32000, values=values, join=join)
         if not before:
             self.command = [BINARY]  # today's command also manages the node of a release
