@@ -119,9 +119,12 @@ class Node:
         """Starts a master on loopback, or a node that joins another. A stopped node starts with its data.
 
         The options are those of `yr start`, `cpu` is in millicores, `memory` in MiB, and `values` has the settings
-        below "values.".
+        below "values.". A new cluster gets the edition of its programs.
         """
         settings = {"host_ip": "127.0.0.1", "cpu_num": cpu, "memory_num": memory, "packages.dir": self.prefix / "envs"}
+        edition = self.env.get("YR_EDITION", os.environ.get("YR_EDITION"))
+        if edition and not join:
+            settings["edition"] = edition
         settings |= {**dict.fromkeys(self.free_ports, 0), **(values or {})}
         options += tuple(f"-svalues.{key}={json.dumps(value, default=str)}" for key, value in settings.items())
         role = ("--join", join.bus, "--token-file", join.data / "token") if join else ("--master",)
