@@ -14,6 +14,7 @@ import (
 	"yr/cli/pyproject"
 	"yr/gateway/client"
 	"yr/gateway/client/apps"
+	"yr/pkg/edition"
 	"yr/pkg/yr"
 	"yr/workloads/appspec"
 )
@@ -88,13 +89,19 @@ func (a Application) Show(ctx context.Context) error {
 	add("lasting", "on node "+string(r.LastingNode), r.Lasting...)
 	add("variable", "", r.Variables...)
 	add("secret", "", r.Secrets...)
-	return a.Out.Value(v, func() {
+	shown := struct {
+		appspec.View
+		Met []edition.Encounter `json:"met,omitempty"`
+	}{v, a.oldRules(ctx)}
+	return a.Out.Value(shown, func() {
 		a.Out.Printf("%s: release %d, %s\n", v.Name, r.Number, v.State)
 		for _, problem := range v.Problems {
 			a.Out.Printf("%s\n", problem)
 		}
 		a.Out.Table([]any{"KIND", "NAME", "DETAIL"}, rows)
 		printRemaining(v, a.Out)
+		a.Out.Printf("Edition %s\n", v.Edition)
+		printEncounters(shown.Met, a.Out)
 	})
 }
 

@@ -12,15 +12,6 @@ import (
 	"yr/pkg/edition"
 )
 
-// ShowClusterEdition prints the cluster's edition, and what the newest edition would change.
-func ShowClusterEdition(ctx context.Context, at *client.Client, out *Output) error {
-	view, err := at.Edition(ctx)
-	if err != nil {
-		return err
-	}
-	return out.Value(view, func() { PrintClusterEdition(view, edition.Newest, out) })
-}
-
 // RaiseClusterEdition raises the cluster's edition, and prints what is pending. A dry run fails where the raise would.
 func RaiseClusterEdition(ctx context.Context, at *client.Client, change httpapi.EditionChange, out *Output) error {
 	view, err := at.RaiseEdition(ctx, change)
@@ -42,7 +33,7 @@ func PrintClusterEdition(view httpapi.ClusterEdition, target edition.Edition, ou
 		out.Printf("`yr edition set %s` would change these defaults, and keep older nodes from joining:\n", target)
 	}
 	for _, change := range edition.Changes(view.Edition, target, edition.Cluster) {
-		out.Printf("\n%s (%s overrides it)\n  Now: %s.\n  Then: %s.\n", change.Rule, change.Option, change.Old, change.New)
+		printChange(change, out)
 		printEffect(nodesWithOldDefault(view, change.Rule), out)
 	}
 	for _, n := range view.Nodes {

@@ -13,10 +13,11 @@ func (a *app) edition() *cobra.Command {
 	var t target
 	c := a.formatFlag(targetFlags(&cobra.Command{
 		Use:   "edition",
-		Short: "Show the cluster's edition, and what the newest edition would change",
+		Short: "Show the project's and the cluster's edition, and what raising them would change",
 		Args:  noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return a.ask(&t, func(at *client.Client) error { return cli.ShowClusterEdition(c.Context(), at, a.out) })
+			ask := func(command func(*client.Client) error) error { return a.ask(&t, command) }
+			return cli.ShowEditions(c.Context(), ask, a.out)
 		},
 	}, &t))
 	c.AddCommand(a.setEdition())

@@ -285,6 +285,10 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	if err := d.open(ctx, "device objects", located); err != nil {
 		return err
 	}
+	reportOldRule, err := d.openEncounters(ctx, logs.For("function_proxy"))
+	if err != nil {
+		return err
+	}
 	measures := telemetry.NewMeasures(time.Now)
 	var limiter agent.Limiter
 	if d.hasCgroups {
@@ -296,7 +300,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		LogDir: p.Dir.Logs(), RunDir: p.Dir.Run(), Listener: sockets.sessions,
 		StreamDir: filepath.Join(s.DataDir, datadir.StreamsDir), StreamSpace: d.space.For(filepath.Join(s.DataDir, datadir.StreamsDir)),
 		Store: objects, Disk: disk, KeysInMemory: !s.Spill.On, Second: beyond, Registry: d.client.Names(), Launcher: launcher, Functions: registered,
-		SecondHolder: s.SecondHolder, Persistence: d.persistence(disk),
+		SecondHolder: s.SecondHolder, Persistence: d.persistence(disk), OnOldRule: reportOldRule,
 		Client: d.client, Peers: d.peers, Records: d.records, DeviceObjects: located, Tokens: tenants.tokens, Quotas: tenants.quotas,
 		Resources: s.Resources, Labels: s.Labels, Devices: cards, Measures: measures, Tracer: d.tracer,
 		Grace: s.Grace, MaxPriority: s.MaxPriority, Preemption: s.Preemption, Restarted: d.child.Restarts() > 0,
@@ -345,6 +349,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	}
 	released := d.newApplications(applications.Options{
 		Registry: registered, Services: served, Log: logs.For("frontend"), FrontendURL: sockets.frontend.url, PublicURL: sockets.public.url,
+		ReportOldRule: reportOldRule,
 	}, seat)
 	memory := d.agent.NewMemoryBalancer()
 	front := gateway.New(gateway.Options{

@@ -9,10 +9,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/rs/zerolog"
 	"golang.org/x/sync/errgroup"
 
 	"yr/gateway/httpapi"
 	"yr/pkg/edition"
+	"yr/pkg/edition/encounters"
 	"yr/pkg/peer"
 	"yr/pkg/yr"
 )
@@ -77,4 +79,13 @@ func (c *clusterEdition) askNode(ctx context.Context, n yr.NodeView, current edi
 		state.Unknown = "it does not respond at " + n.Address
 	}
 	return state
+}
+
+// openEncounters returns the function that stores the old defaults which programs meet, or nil without records.
+func (d *Daemon) openEncounters(ctx context.Context, log zerolog.Logger) (report func(edition.Encounter), err error) {
+	if d.records != nil {
+		recorder := encounters.New(d.records, log)
+		report, err = recorder.Report, d.open(ctx, "old defaults", recorder)
+	}
+	return report, err
 }

@@ -1,6 +1,6 @@
 package gateway
 
-// The routes of the cluster's edition.
+// The routes of the cluster's edition, and of the old defaults that programs have met.
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 
 	"yr/gateway/httpapi"
 	"yr/pkg/edition"
+	"yr/pkg/edition/encounters"
 	"yr/pkg/yr"
 )
 
@@ -26,6 +27,8 @@ type Edition interface {
 
 func editionRows() []rule {
 	return []rule{
+		row("GET "+httpapi.OldRulesPath, view, filtered, "The old defaults that programs have met.").
+			returns(httpapi.OldRules{}),
 		row("GET "+httpapi.EditionPath, admin, clusterWide, "The cluster's edition, and the old defaults on each node.").
 			returns(httpapi.ClusterEdition{}),
 		row("POST "+httpapi.EditionPath, admin, clusterWide, "Raise the cluster's edition.").
@@ -41,6 +44,7 @@ func (g *Gateway) registerEdition(mux *http.ServeMux) {
 	mux.HandleFunc("GET "+httpapi.EditionPath, httpapi.JSONHandler(func(r *http.Request) (any, error) {
 		return e.View(r.Context())
 	}))
+	mux.HandleFunc("GET "+httpapi.OldRulesPath, httpapi.JSONHandler(g.oldRules))
 	mux.HandleFunc("POST "+httpapi.EditionPath, httpapi.JSONHandler(func(r *http.Request) (any, error) {
 		var change httpapi.EditionChange
 		body := json.NewDecoder(io.LimitReader(r.Body, maxEditionChange))
@@ -51,6 +55,16 @@ func (g *Gateway) registerEdition(mux *http.ServeMux) {
 		}
 		return e.Raise(r.Context(), change)
 	}))
+}
+
+func (g *Gateway) oldRules(r *http.Request) (any, error) {
+	met := httpapi.OldRules{Items: []edition.Encounter{}}
+	if g.options.Records == nil {
+		return met, nil
+	}
+	list, err := encounters.List(r.Context(), g.options.Records, yr.Tenant(r.URL.Query().Get("tenant")))
+	met.Items = append(met.Items, list...)
+	return met, err
 }
 
 // admitsWithoutToken reports whether a request is a local user's that needs no token.

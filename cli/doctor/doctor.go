@@ -65,6 +65,7 @@ func Run(ctx context.Context, o Options, out *cli.Output) (healthy bool, err err
 		r.on("cluster").okUnlessFound("the node reaches the leader")
 	}
 	cluster := clusterEdition(ctx, r.on("edition"), n)
+	projectEdition(r.on("edition"))
 	python(ctx, r, n)
 	openFiles(r.on("limits"), n.pid)
 	if s := n.settings; s != nil {

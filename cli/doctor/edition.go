@@ -1,14 +1,16 @@
 package doctor
 
-// The cluster's edition, and the old defaults on this node.
+// The editions of the cluster and of the project, and the old defaults that this node and programs have met.
 
 import (
 	"context"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
+	"yr/cli"
 	"yr/gateway/client"
 	"yr/pkg/config"
 	"yr/pkg/datadir"
@@ -42,7 +44,29 @@ func clusterEdition(ctx context.Context, c check, n node) edition.Edition {
 		}
 	}
 	reportEdition(c, view.Edition, met)
+	if list, err := api.OldRules(ctx, ""); err == nil && len(list) > 0 {
+		reportEncounters(c, list)
+	}
 	return view.Edition
+}
+
+func reportEncounters(c check, list []edition.Encounter) {
+	var rules []string
+	for _, met := range list {
+		rules = append(rules, string(met.Rule))
+	}
+	slices.Sort(rules)
+	found := "programs have met the old defaults of " + strings.Join(slices.Compact(rules), ", ")
+	c.add(fine, found, "`yr edition` names the programs")
+}
+
+// projectEdition reports the edition of the working directory, if that belongs to a project or the variable is set.
+func projectEdition(c check) {
+	if project, err := cli.FindProjectEdition(); err != nil {
+		c.add(warning, err.Error(), "correct the edition, or programs in this folder do not start")
+	} else if project.Source != "" {
+		c.ok("programs in this folder have edition %s (%s)", project.Edition, project.Source)
+	}
 }
 
 // storedEdition reports the edition that the node had last, or else the edition that its first start would get.

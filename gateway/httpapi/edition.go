@@ -34,3 +34,11 @@ type EditionChange struct {
 	Edition edition.Edition `json:"edition"`
 	DryRun  bool            `json:"dry_run,omitempty"` // only check that the edition could be raised
 }
+
+// OldRulesPath is the route that lists the old defaults which programs have met.
+const OldRulesPath = EditionPath + "/met"
+
+// OldRules has no pages, because each tenant's list is bounded.
+type OldRules struct {
+	Items []edition.Encounter `json:"items"`
+}

@@ -3,6 +3,7 @@ package applications
 // What a release means for the tasks and actors that earlier releases have stored.
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -89,7 +90,10 @@ func (r *rollout) outdatedSecrets(remaining *tasks.Remaining) []string {
 // meetOldRule records that an old default has caused a warning, and returns the end of that warning.
 func (r *rollout) meetOldRule(rule edition.Rule) string {
 	if report := r.opt.ReportOldRule; report != nil {
-		report(edition.Encounter{Tenant: r.id.Tenant, Application: r.id.Name, Rule: rule})
+		report(edition.Encounter{
+			Tenant: r.id.Tenant, Application: r.id.Name, Program: "a release", Rule: rule,
+			Edition: cmp.Or(r.next.Manifest.Edition, edition.Oldest),
+		})
 	}
 	return ". " + rule.Advice()
 }

@@ -1,6 +1,7 @@
 package encounters
 
 import (
+	"encoding/json"
 	"strconv"
 	"testing"
 	"testing/synctest"
@@ -9,6 +10,7 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/stretchr/testify/require"
 
+	"yr/pkg/durable"
 	"yr/pkg/durable/engine"
 	"yr/pkg/edition"
 	"yr/pkg/yr"
@@ -47,17 +49,22 @@ func TestEncountersAreMergedBoundedAndForgotten(t *testing.T) {
 		require.Equal(t, []string{"second", "first"}, programs("red"))
 		require.Equal(t, []string{"second", "first", "other"}, programs(""))
 
-		<-time.After(29 * 24 * time.Hour)
-		report("red", "first", edition.ExactValues)
-		require.Equal(t, []string{"first", "second"}, programs("red"))
-		<-time.After(2 * 24 * time.Hour)
-		require.Equal(t, []string{"first"}, programs(""))
+		daysAgo := func(program string, days int) edition.Encounter {
+			last := time.Now().AddDate(0, 0, -days)
+			return edition.Encounter{Tenant: "red", Program: program, Rule: edition.OptionsCopy, Last: last}
+		}
+		aged, err := json.Marshal([]edition.Encounter{daysAgo("kept", 28), daysAgo("again", 29), daysAgo("gone", 31)})
+		require.NoError(t, err)
+		_, err = durable.Put(t.Context(), records, "old-rules/red", aged)
+		require.NoError(t, err)
+		require.Equal(t, []string{"kept", "again"}, programs("red"))
+		report("red", "again", edition.OptionsCopy)
 
 		for i := range 201 {
 			report("blue", strconv.Itoa(i), edition.OptionsCopy)
 		}
 		require.Len(t, programs("blue"), 200)
 		require.NotContains(t, programs("blue"), "0")
-		require.Equal(t, []string{"first"}, programs("red"))
+		require.Equal(t, []string{"again", "kept"}, programs("red"))
 	})
 }

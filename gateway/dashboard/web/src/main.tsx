@@ -8,6 +8,7 @@ import { applyTheme, Shortcuts, toggleTheme } from "./keys";
 import { Login } from "./login";
 import { ActorPage, Actors, DeadLetters, System } from "./pages/actors";
 import { ApplicationPage, Applications } from "./pages/applications";
+import { EditionsPage } from "./pages/editions";
 import { Calls, Explained, Instances } from "./pages/instances";
 import { JobPage, Jobs } from "./pages/jobs";
 import { LogPage, Logs } from "./pages/logs";
@@ -39,6 +40,7 @@ const PAGES = [
   { name: "Pools", key: "w", path: "pools", adminOnly: true },
   { name: "Storage", key: "d", path: "storage", adminOnly: true },
   { name: "Streams", key: "e", path: "streams" },
+  { name: "Editions", key: "v", path: "editions" },
   { name: "Logs", key: "l", path: "logs", group: "Debugging" },
   { name: "Traces", key: "r", path: "traces" },
 ];
@@ -59,6 +61,7 @@ function view([page = "", a, b]: string[]): ComponentChildren {
     why: a && <Explained id={a} />,
     memory: a ? <Objects job={a} /> : <Memory />,
     pools: <PoolsPage />,
+    editions: <EditionsPage />,
     storage: <StoragePage />,
     streams: a && b ? <StreamPage tenant={a} name={b} /> : <Streams />,
     logs: a && b ? <LogPage node={a} name={b} /> : <Logs />,

@@ -195,7 +195,15 @@ export interface Storage {
   partial?: boolean;
 }
 
+export type Encounter = { tenant: string; application?: string; program: string; edition: string; rule: string; last: string };
+
+export type ClusterEdition = {
+  edition: string;
+  nodes: { node: string; unknown?: string; old?: { rule: string; met: boolean; pending: boolean; step?: string }[] }[];
+};
+
 export type Release = {
+  edition?: string;
   lasting?: string[];
   lasting_node?: string;
   number: number;

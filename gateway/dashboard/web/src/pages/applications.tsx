@@ -112,6 +112,7 @@ function Details({ application }: { application: Application }) {
         <Facts
           facts={{
             Release: release.number,
+            Edition: <a href="#/editions">{release.edition ?? "none named"}</a>,
             Tenant: tenant,
             Image: release.image,
             Tasks: links(release.tasks, (task) => withQuery("#/tasks", { project: name, name: task })),

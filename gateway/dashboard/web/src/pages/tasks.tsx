@@ -29,7 +29,9 @@ import {
 const FILTERS = ["state", "name", "search", "project", "parent"];
 const STATES = ["waiting", "running", "succeeded", "failed", "cancelled", "timed_out"];
 
-const EXAMPLE = `@yr.task(retries=3, strict=True)
+const EXAMPLE = `yr.init(edition="0.5")
+
+@yr.task(retries=3)
 def greet(name): ...
 
 greet.start("Ada")`;
