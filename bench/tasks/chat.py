@@ -18,7 +18,7 @@ def answer(history):
     return f"answer {len(history)} ".ljust(ANSWER_BYTES, "x")
 
 
-@yr.task(concurrency=1, strict=True)
+@yr.task(concurrency=1)
 def chat():
     history = []
     while True:

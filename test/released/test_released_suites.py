@@ -76,6 +76,7 @@ def allow_ctrl_c() -> None:
 def run(tree: Path, *command: str) -> str:
     """Run a suite at its everyday length, and return its output. The status 1 means that tests have failed."""
     env = {name: value for name, value in os.environ.items() if name not in ("YR_LONG", "PYTHONPATH", "PYTEST_ADDOPTS")}
+    env.pop("YR_EDITION", None)  # released programs have no edition
     env.update(YR_BIN=str(tree / "build/yr"), YR_TEST_PYTHON=sys.executable, CGO_ENABLED="0")
     with open(tree / "output.log", "w") as log:
         status = subprocess.run(command, cwd=tree, env=env, stdout=log, stderr=log, preexec_fn=allow_ctrl_c).returncode

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import codecs
+import contextlib
 import os
 import re
 import sys
@@ -43,14 +44,12 @@ def read_edition(path: str) -> object:
     text = data.decode("utf-16" if is_utf16 else "utf-8-sig", "replace")
     if "edition" not in text:
         return None
-    if sys.version_info < (3, 11):
-        return scan_edition(text)
-    import tomllib
+    if sys.version_info >= (3, 11):
+        import tomllib
 
-    try:
-        return tomllib.loads(text).get("tool", {}).get("yr", {}).get("edition")
-    except (tomllib.TOMLDecodeError, AttributeError):  # a fault elsewhere in the file, or a newer syntax
-        return scan_edition(text)
+        with contextlib.suppress(tomllib.TOMLDecodeError, AttributeError):  # a fault elsewhere, or a newer syntax
+            return tomllib.loads(text).get("tool", {}).get("yr", {}).get("edition")
+    return scan_edition(text)
 
 
 def scan_edition(text: str) -> object:

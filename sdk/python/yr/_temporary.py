@@ -21,7 +21,7 @@ import time
 from collections.abc import Sequence
 from typing import IO, Any
 
-from yr import _discovery
+from yr import _discovery, _edition
 from yr._core.system import NO_NODE, RUNS_NODES
 from yr._discovery import Endpoint
 
@@ -94,6 +94,8 @@ class TemporaryCluster:
     def _launch(self, program: str, errors: IO[bytes]) -> dict[str, Any]:
         """Run the command; return what it says of the cluster once that is ready."""
         command = [program, "start", "--master", "--block", "true", "--temporary", "--owner-pid", str(self._owner)]
+        if _edition.current() != _edition.OLDEST:  # the cluster is this program's own
+            command += ["--edition", _edition.current()]
         command += ["-o", "json", *self._start_args]
         if self._num_cpus is not None:
             command += ["--cpu_num", str(self._num_cpus * 1000)]

@@ -175,7 +175,9 @@ class FunctionProxy(Generic[P, T_co]):
             return other
         if _edition.has(Rule.OPTIONS_COPY):
             copied = self._variant(_checked_options(invoke_options), {})
-            return copied.set_function_group_size(self._group_size) if self._group_size else copied
+            if self._group_size:
+                copied.set_function_group_size(self._group_size)
+            return copied
         if invoke_options is self.invoke_options and self._is_bound_to(invoke_options):
             return self
         checked = _checked_options(invoke_options)
