@@ -2,7 +2,7 @@
 
 import yr
 
-yr.init()
+yr.init(edition="0.5")
 
 
 @yr.invoke

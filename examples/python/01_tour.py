@@ -66,7 +66,7 @@ def shared_object() -> None:
 
 
 def main() -> None:
-    yr.init()
+    yr.init(edition="0.5")
     stateful_instance()
     parallel_functions()
     chained_by_reference()

@@ -41,7 +41,7 @@ def count() -> None:
 
 
 def main() -> None:
-    yr.init()
+    yr.init(edition="0.5")
     try:
         count()
     except yr.YRError as error:

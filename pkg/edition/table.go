@@ -58,7 +58,7 @@ var table = []Change{
 	{
 		Rule: RayRules, Scope: Program, Since: "0.5", Option: "`YR_RAY_STRICT`",
 		Old: "some calls of Ray's API behave differently from Ray",
-		New: "they follow Ray's rules, as they do under `yr ray`",
+		New: "Ray's rules apply, as they do under `yr ray`",
 	},
 	{
 		Rule: PersistentSubscriptions, Scope: Program, Since: "0.5", Option: "`persistent`",
@@ -67,8 +67,8 @@ var table = []Change{
 	},
 	{
 		Rule: ExactValues, Scope: Program, Since: "0.5", Option: "`exact`",
-		Old: "Python's bytes come back as a `memoryview`, and `put` refuses `None` and empty bytes",
-		New: "these values come back unchanged",
+		Old: "Python's bytes come back as a `memoryview`, and `put` refuses `None`, `null` and empty bytes",
+		New: "bytes and empty values come back unchanged",
 	},
 	{
 		Rule: GetWithoutTimeout, Scope: Program, Since: "0.5", Option: "`timeout`",
@@ -77,12 +77,12 @@ var table = []Change{
 	},
 	{
 		Rule: EndWithHandles, Scope: Program, Since: "0.5", Option: "`end_with_handles`",
-		Old: "an unnamed instance keeps running after its last handle is dropped",
+		Old: "an unnamed instance that Python creates of a Python class keeps running after its last handle is dropped",
 		New: "it ends with its last handle",
 	},
 	{
 		Rule: OptionsCopy, Scope: Program, Since: "0.5", Option: "`with_options`",
-		Old: "`options` can change a function or class for all later calls",
+		Old: "Python's `options` can change a function or class for all later calls",
 		New: "`options` returns a copy",
 	},
 	{

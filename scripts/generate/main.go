@@ -14,6 +14,7 @@ var files = map[string]func() string{
 	"sdk/cpp/core/fields.h":         cppFields,
 	"sdk/python/yr/_core/fields.py": pythonFields,
 
+	"docs/editions.md":                                          fromEditions("manual.tmpl"),
 	"pkg/edition/table.go":                                      fromEditions("go.tmpl"),
 	"sdk/cpp/core/edition_table.h":                              fromEditions("cpp.tmpl"),
 	"sdk/python/yr/_edition_table.py":                           fromEditions("python.tmpl"),

@@ -30,21 +30,21 @@ constexpr Rule kStrictClasses{"strict-classes", "0.5",
     "such a release is refused"};
 constexpr Rule kRayRules{"ray-rules", "0.5",
     "some calls of Ray's API behave differently from Ray",
-    "they follow Ray's rules, as they do under `yr ray`"};
+    "Ray's rules apply, as they do under `yr ray`"};
 constexpr Rule kPersistentSubscriptions{"persistent-subscriptions", "0.5",
     "closing a consumer of a durable stream discards its unacknowledged elements",
     "the subscription keeps them until it is deleted"};
 constexpr Rule kExactValues{"exact-values", "0.5",
-    "Python's bytes come back as a `memoryview`, and `put` refuses `None` and empty bytes",
-    "these values come back unchanged"};
+    "Python's bytes come back as a `memoryview`, and `put` refuses `None`, `null` and empty bytes",
+    "bytes and empty values come back unchanged"};
 constexpr Rule kGetWithoutTimeout{"get-without-timeout", "0.5",
     "`get` stops waiting for an object after 300 seconds",
     "`get` waits until the object is ready"};
 constexpr Rule kEndWithHandles{"end-with-handles", "0.5",
-    "an unnamed instance keeps running after its last handle is dropped",
+    "an unnamed instance that Python creates of a Python class keeps running after its last handle is dropped",
     "it ends with its last handle"};
 constexpr Rule kOptionsCopy{"options-copy", "0.5",
-    "`options` can change a function or class for all later calls",
+    "Python's `options` can change a function or class for all later calls",
     "`options` returns a copy"};
 
 constexpr Rule kRules[] = {

@@ -52,7 +52,7 @@ CHANGES = {
     Rule.RAY_RULES: (
         "0.5",
         "some calls of Ray's API behave differently from Ray",
-        "they follow Ray's rules, as they do under `yr ray`",
+        "Ray's rules apply, as they do under `yr ray`",
     ),
     Rule.PERSISTENT_SUBSCRIPTIONS: (
         "0.5",
@@ -61,8 +61,8 @@ CHANGES = {
     ),
     Rule.EXACT_VALUES: (
         "0.5",
-        "Python's bytes come back as a `memoryview`, and `put` refuses `None` and empty bytes",
-        "these values come back unchanged",
+        "Python's bytes come back as a `memoryview`, and `put` refuses `None`, `null` and empty bytes",
+        "bytes and empty values come back unchanged",
     ),
     Rule.GET_WITHOUT_TIMEOUT: (
         "0.5",
@@ -71,12 +71,12 @@ CHANGES = {
     ),
     Rule.END_WITH_HANDLES: (
         "0.5",
-        "an unnamed instance keeps running after its last handle is dropped",
+        "an unnamed instance that Python creates of a Python class keeps running after its last handle is dropped",
         "it ends with its last handle",
     ),
     Rule.OPTIONS_COPY: (
         "0.5",
-        "`options` can change a function or class for all later calls",
+        "Python's `options` can change a function or class for all later calls",
         "`options` returns a copy",
     ),
 }
