@@ -43,7 +43,7 @@ func (s *soak) extra() *harness.Node { return s.Nodes[s.nodes] }
 const tlsToken = "yrtls1.0123456789abcdef0123456789abcdef"
 
 func (s *soak) startCluster() {
-	if s.has("tls") {
+	if s.has("tls") || s.has(editionOption) { // Only then do tenants' tokens name the cluster's authority.
 		for _, n := range s.Nodes {
 			n.Token = tlsToken
 		}
