@@ -48,3 +48,9 @@ func TestPublishedProgramsNameTheNewestEdition(t *testing.T) {
 		require.NoError(t, filepath.WalkDir(root, check))
 	}
 }
+
+func TestFirstInstallationsNameTheNewestEdition(t *testing.T) {
+	newest := `"` + readEditions().Newest() + `"`
+	require.Contains(t, read(t, "packaging/config.toml"), "\nedition = "+newest+"\n")
+	require.Contains(t, read(t, "packaging/helm/templates/_edition.tpl"), "$named | default "+newest)
+}

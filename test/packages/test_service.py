@@ -68,7 +68,6 @@ def test_install_run_upgrade_and_remove(sh, kind):
     assert "--join" in sh("man yr-start")
     assert "__start_yr" in sh("cat /usr/share/bash-completion/completions/yr")
 
-    sh("echo 'frontend.public_port = 8080' >>/etc/yuanrong/config.toml")  # this machine has only loopback
     sh("systemctl enable --now yuanrong")
     first = ready()
     assert sh(f"stat -c %U /proc/{first}") == "yuanrong\n"

@@ -2,6 +2,7 @@
 
 import sys
 import uuid
+from pathlib import Path
 
 import cloudpickle
 import pytest
@@ -62,7 +63,7 @@ def test_workers_and_their_workers_have_the_programs_edition():
 
 @without_the_line
 def test_workers_do_not_take_the_edition_of_their_node(cluster):
-    assert cluster.env["YR_EDITION"] == "0.5"
+    assert b"YR_EDITION=0.5" in Path(f"/proc/{cluster.daemon()}/environ").read_bytes()
     assert yr.get(run.invoke(edition.current)) == "0.4"
 
 
