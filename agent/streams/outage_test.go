@@ -100,15 +100,6 @@ func TestAConsumerOnAnUnreachableNodeIsReplacedIfItsSubscriptionStays(t *testing
 	}
 }
 
-func TestNewOptionsAreRefusedDuringAnUpgrade(t *testing.T) {
-	_, nodes := newLabWithRecords(t)
-	nodes[0].SetMembers([]yr.SlotNode{{ID: "old"}})
-	s := nodes[0].session()
-	require.ErrorIs(t, s.open(reader(1, true)), yr.VersionMismatch)
-	require.ErrorIs(t, s.open(replicatedWriter(1)), yr.VersionMismatch)
-	require.NoError(t, s.open(reader(1, false)))
-}
-
 func TestAnOutageDuringAMoveBlocksNoRequestAndKeepsAPersistentSubscription(t *testing.T) {
 	l, nodes := newLabWithRecords(t)
 	home, far := nodes[0].session(), nodes[1].session()

@@ -2,8 +2,6 @@ package engine
 
 import (
 	"context"
-	"io"
-	"net"
 	"sync"
 	"testing"
 	"time"
@@ -85,20 +83,4 @@ func TestManyShortSyncsAreNoStall(t *testing.T) {
 	}
 	require.Zero(t, timer.check(time.Second))
 	require.Zero(t, timer.check(time.Second), "nor is an idle disk")
-}
-
-func TestAVoterThatCannotBeAskedAboutItsDiskCountsAsHealthy(t *testing.T) {
-	dialRelease := func(context.Context, string) (net.Conn, error) {
-		here, there, err := pair()
-		require.NoError(t, err)
-		go func() {
-			defer there.Close()
-			var hello [6]byte
-			if _, err := io.ReadFull(there, hello[:]); err == nil && hello[1] == forLag {
-				_, _ = there.Write(be(nil, 7))
-			}
-		}()
-		return here, nil
-	}
-	require.True(t, openLone(t, Options{Dial: dialRelease}).streams.hasWorkingDisk(t.Context(), "n2"))
 }

@@ -71,6 +71,7 @@ def test_an_object_that_nobody_looks_at_may_go_and_is_asked_for_again(runtime, p
     assert runtime.get([other], 1) == [b"x" * len(BIG)]
 
 
+@pytest.mark.edition("")
 def test_an_object_with_a_view_stays(runtime, peer, agent):
     np = pytest.importorskip("numpy")
     plain, array = runtime.put(BIG), runtime.put({"x": np.arange(100_000)})
@@ -88,6 +89,7 @@ def test_an_object_with_a_view_stays(runtime, peer, agent):
     assert evict(agent, peer, plain._id, array._id) == [plain._id, array._id]
 
 
+@pytest.mark.edition("")
 def test_two_views_are_two(runtime, peer, agent):
     ref = runtime.put(BIG)
     runtime.session.flush()
