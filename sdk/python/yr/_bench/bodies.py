@@ -24,11 +24,6 @@ def blob(size: int) -> bytearray:
     return bytearray(size)
 
 
-def shared_blob(size: int) -> memoryview:
-    """A large result in the type that yr's readers do not copy, in any edition. Peers cannot store it."""
-    return memoryview(bytearray(size))
-
-
 def numbers(library: str, size: int) -> Any:
     """An array of numpy, or a tensor of torch, with ``size`` bytes."""
     module = importlib.import_module(library)

@@ -224,7 +224,8 @@ def put_large(target: Target, size: Size) -> Iterator[Round]:
 
 def get_large(target: Target, size: Size) -> Iterator[Round]:
     """Values of 1 MB and 100 MB made by a worker and ready on the node: how long ``get`` takes to show them."""
-    make = target.function(bodies.shared_blob if target.name == "yr" else bodies.blob)
+    # A memoryview is what yr's readers do not copy in any edition. Peers cannot store one.
+    make = target.function((lambda n: memoryview(bytearray(n))) if target.name == "yr" else bodies.blob)
     settle = target.function(bodies.length)
     while True:
         values = {}
