@@ -12,6 +12,7 @@ import (
 	"yr/gateway/client"
 	"yr/gateway/httpapi"
 	"yr/gateway/logs"
+	"yr/pkg/edition"
 	"yr/pkg/yr"
 )
 
@@ -30,6 +31,6 @@ var cppSDK, javaSDK = cpp.InstalledSDK, java.InstalledSDK
 
 // Sentences that depend on whether this machine can run a node.
 const (
-	clusterAdvice   = "With a cluster from `yr start --master --host 127.0.0.1`"
+	clusterAdvice   = "With a cluster from `yr start --master --host 127.0.0.1 --edition " + string(edition.Newest) + "`"
 	loggedOutAdvice = "Commands and programs use the node of this machine."
 )

@@ -54,7 +54,8 @@ func (a *app) runDataProgram(ctx context.Context, name string, args []string) (s
 }
 
 // firstSteps are the examples of `yr --help`.
-const firstSteps = `  yr start --master --host 127.0.0.1  start a cluster for this machine alone
+const firstSteps = `  yr start --master --host 127.0.0.1 --edition 0.5
+                                      start a cluster for this machine alone
   yr new task orders                  write a project to begin with
   python program.py                   run a program (import yr; yr.init())
   yr deploy app.py:handler            put a function behind a URL

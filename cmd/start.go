@@ -47,7 +47,7 @@ that over the file, and that over the built-in values, which
 ` + "`yr config template`" + ` shows.`,
 		Example: `  yr start --master --edition 0.5             with TLS, and the other recommended defaults
   yr start --master --edition 0.5 --host 127.0.0.1    for this machine alone
-  yr start --master --cpus 4 --memory 8G --gpus --resource ssd=1
+  yr start --master --edition 0.5 --cpus 4 --memory 8G --gpus --resource ssd=1
   yr start --master -s 'values.log_level="DEBUG"'
   yr start --master --block true              stay until the cluster ends
   yr start --join 10.0.0.1:22770 --token-file token

@@ -1,6 +1,6 @@
 // An instance says what it needs, and is placed on a node that has it. Start one that has an "ssd":
 //
-//     yr start --master -s 'function_agent.args.custom_resources="{\"ssd\":1}"'
+//     yr start --master --edition 0.5 -s 'function_agent.args.custom_resources="{\"ssd\":1}"'
 #include <iostream>
 
 #include "counter.h"

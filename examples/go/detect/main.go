@@ -1,6 +1,6 @@
 // Detect is a Go program whose model is written in Python: it says in which language texts are.
 //
-//	yr start --master
+//	yr start --master --edition 0.5
 //	go run ./examples/go/detect
 //	go run ./examples/go/detect 'Wie geht es dir?' 'And how are you?'
 //
