@@ -22,7 +22,7 @@ func haveNewDefaults(t *testing.T, nodes ...*harness.Node) {
 	for _, n := range nodes {
 		require.True(t, n.Session.TLS, n.Name)
 		require.Equal(t, http.StatusUnauthorized, statusWithoutToken(n), n.Name)
-		require.Equal(t, "The cluster has edition 0.5.\n", n.MustYr("edition"))
+		require.Regexp(t, `\nThe cluster has edition 0\.5\.\n$`, n.MustYr("edition"), "nothing is pending")
 	}
 }
 
@@ -62,7 +62,7 @@ func TestSettingsWinOverTheClustersEdition(t *testing.T) {
 	a.StartMaster("--edition", "0.5", "--tls=false", "-s", "values.frontend.enable_function_token_auth=false")
 	require.False(t, a.Session.TLS)
 	require.Equal(t, http.StatusOK, statusWithoutToken(a))
-	require.Equal(t, "The cluster has edition 0.5.\n", a.MustYr("edition"))
+	require.Regexp(t, `\nThe cluster has edition 0\.5\.\n$`, a.MustYr("edition"), "nothing is pending")
 }
 
 func TestAClusterHasOldDefaultsUntilItIsRaised(t *testing.T) {

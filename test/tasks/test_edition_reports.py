@@ -33,7 +33,7 @@ def test_old_defaults_are_shown_to_their_tenant_and_survive_a_restart(tmp_path):
         node.start()
 
         assert met(node.yr("edition", "-ojson")) == [of_shop, of_script]
-        token = node.yr("token", "create", "--tenant", "red").split()[0]
+        token = node.yr("token", "create", "--tenant", "red", "--role", "viewer").split()[0]
         assert met(node.run(YR, "edition", "-ojson", "--address", node.address, "--token", token)) == [of_script]
         assert met(node.yr("apps", "show", "-ojson")) == [of_shop]
         shown = node.yr("apps", "show")

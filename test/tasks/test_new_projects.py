@@ -19,7 +19,7 @@ def run_commands(node, folder, commands):
     script = f"""cd "$1"; binary=$2; prefix=$3
 yr() {{
     case $1 in
-    new) "$binary" "$@" ;;
+    new | ray) "$binary" "$@" ;;
     start) "$binary" "$@" --log-dir-prefix "$prefix" -s {ANY_PORT} ;;
     *) "$binary" --log-dir-prefix "$prefix" "$@" ;;
     esac
