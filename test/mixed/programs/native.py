@@ -40,6 +40,7 @@ PYTHON_CODES = {
     rf"4005 .*Get timeout {TIMEOUT}000ms\. all failed": 4299,
     r"2002 .*SIG(KILL|TERM)": 3001,
     r"4298 ": 423009,
+    r"4299 .*stream: the daemon of node \w+ was restarted": 423005,
     r"420013 ": 4204,
     r"421001 ": 9010,
 }
