@@ -48,6 +48,8 @@ type Options[W any] struct {
 	Persistence  Persistence
 	SecondHolder bool // every large value that a program writes here gets a second holder
 
+	RequireRelease func(feature, release string) error // fails while some node is older; nil: there are no other nodes
+
 	// Objects creates the router's side of large values. Open calls it once, under the router's lock.
 	Objects func(places keys.Table) *values.Objects[W]
 }

@@ -20,6 +20,11 @@ func (s *Session[W]) keySet(flags uint8, corr uint64, body []byte) error {
 	}
 	d := s.d
 	k := &d.keyState
+	if h.Mode.IsPromise() {
+		h.Consistency = yr.Causal
+	}
+	var refusal error
+	h.Mode, refusal = d.storedMode(h.Mode)
 	writes := k.writes[:0]
 	k.writes = nil // the response may reenter this function
 	var w wire.KeyWrite
@@ -58,6 +63,8 @@ func (s *Session[W]) keySet(flags uint8, corr uint64, body []byte) error {
 	writesThrough := h.Mode == yr.WriteThrough && d.opt.Second != nil
 	wantsSecondHolder := h.Flags&wire.SetSecondHolder != 0 || d.opt.SecondHolder && flags&wire.KeyHidden == 0
 	switch {
+	case refusal != nil:
+		s.refuseWrites(corr, writes, refusal)
 	case large && writesThrough && slices.ContainsFunc(writes, needsStaging):
 		s.stageSet(corr, set)
 	case large && !writesThrough && wantsSecondHolder:

@@ -31,7 +31,7 @@ type evictingTable[W any] struct {
 // hot: every key that is written.
 func (t *evictingTable[W]) Put(slot yr.Slot, key []byte, r *binding.Record) error {
 	err := t.Table.Put(slot, key, r)
-	if yr.WriteMode(r.Mode) != yr.MemoryOnly {
+	if !yr.WriteMode(r.Mode).IsPinned() {
 		t.written += len(key) + len(r.Value)
 	}
 	t.full = t.full || err != nil

@@ -31,10 +31,15 @@ func (s *Session[W]) updateKey(flags uint8, corr uint64, ask *wirepb.KeyAsk, ans
 			"the connection to the node broke before the response; it may have been applied or not"))
 		return
 	}
+	mode, err := s.d.storedMode(yr.WriteMode(min(m.GetMode(), math.MaxUint8)))
+	if err != nil {
+		answer(&wirepb.KeyAnswer{}, err)
+		return
+	}
 	r := &updateRequest[W]{keyCaller: keyCaller[W]{s, corr}, answer: answer}
 	r.update = keys.Update{
 		Tenant: s.namespace(flags), Session: s.id, Key: m.GetKey(), Caller: &r.keyCaller,
-		Mode: yr.WriteMode(min(m.GetMode(), math.MaxUint8)), TTL: time.Duration(m.GetTtlSeconds()) * time.Second,
+		Mode: mode, TTL: time.Duration(m.GetTtlSeconds()) * time.Second,
 		Deadline:  s.d.now.Add(keyTimeout(ask.GetTimeoutMs())),
 		Increment: m.GetIncrement(), Amount: m.GetAmount(), Expected: m.GetExpected(), Value: m.GetValue(),
 	}
@@ -72,7 +77,7 @@ func (r *updateRequest[W]) respond(result keys.Updated, err error) {
 		r.session.d.keyState.counts.written++
 	}
 	r.session.keysAnswered(r.corr)
-	r.answer(&wirepb.KeyAnswer{Applied: result.Applied, Number: result.Sum}, err)
+	r.answer(&wirepb.KeyAnswer{Applied: result.Applied, Number: result.Sum, Version: result.Version}, err)
 }
 
 // Answer implements values.Reader.
@@ -110,8 +115,8 @@ func (r *updateRequest[W]) Slow() {}
 func (s *Session[W]) timeToLive(tenant yr.Tenant, key []byte, answer func(*wirepb.KeyAnswer, error)) {
 	s.d.keyState.Stat(tenant, key, func(known *keys.Stat, err error) {
 		a := &wirepb.KeyAnswer{}
-		if err == nil && !known.Expires.IsZero() {
-			a.Number = max(known.Expires.Sub(s.d.now).Milliseconds(), 1)
+		if err == nil {
+			a.Number = known.TimeToLive.Milliseconds()
 		}
 		answer(a, err)
 	})

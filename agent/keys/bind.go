@@ -30,6 +30,8 @@ func (n *Node) bind(slot yr.Slot, key []byte, t *terms, b *Binding, nested []byt
 		old, exists = Record{}, false
 	case code != yr.OK && t.absent:
 		return code
+	case !exists && t.absent && n.isLostFor(t.mode, slot, key):
+		return yr.KeyLost
 	}
 	r := &n.records.scratch
 	r.Version, r.Expires, r.Mode, r.Consistency, r.Flags = 0, 0, t.mode, t.consistency, t.flags
@@ -165,7 +167,7 @@ func (n *Node) read(slot yr.Slot, key []byte, f *Found) {
 	n.leases.look(slot, key)
 	switch {
 	case !ok:
-		f.Code = yr.ObjectNotFound
+		f.Code = n.absence(slot, key)
 	case r.Object == yr.ID{}:
 		f.Value, f.Size, f.Version, f.expires = r.Value, uint64(len(r.Value)), r.Version, r.Expires
 	case n.unavailable(&r) != yr.OK:

@@ -285,11 +285,15 @@ func (n *Node) do(a *asked, t *terms, slot yr.Slot, i, said *wire.KeyItem) yr.Co
 	n.leases.look(slot, i.Key) // also "it is not there" is news
 	switch what := What(a.What); {
 	case !ok && what == Expire:
-		return yr.ObjectNotFound
+		return n.absence(slot, i.Key)
+	case !ok && what == Exist && n.absence(slot, i.Key) == yr.KeyLost:
+		return yr.KeyLost
+	case what == Expire && n.unavailable(&r) == yr.KeyLost:
+		return yr.KeyLost
 	case !ok:
 	case what == Exist && n.unavailable(&r) == yr.ObjectNotFound:
 	case what == Exist && n.unavailable(&r) != yr.OK:
-		return yr.Unavailable
+		return n.unavailable(&r)
 	case what == Exist:
 		said.Number = max(bindingOf(&r).Size, 1) // an empty value exists too
 	case what == Expire:
@@ -334,7 +338,7 @@ func (n *Node) serve(r *reader, last bool) {
 	if !last {
 		for _, key := range r.keys {
 			at := yr.SlotOf("", key)
-			if _, ok := n.lookup(at, key); ok {
+			if _, ok := n.lookup(at, key); ok || n.absence(at, key) == yr.KeyLost {
 				continue
 			}
 			s := &n.slots[at]

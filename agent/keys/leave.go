@@ -39,7 +39,7 @@ func (n *Node) Strays(slot yr.Slot, on func(yr.Tag) bool) (list []Stray, seen in
 		}
 		list = append(list, Stray{
 			Key: bytes.Clone(key), Object: r.Object, Size: r.Size, Version: r.Version, Saved: r.Flags&saved != 0,
-			Pinned: yr.WriteMode(r.Mode) == yr.MemoryOnly, Disposable: yr.WriteMode(r.Mode) == yr.MemoryEvict,
+			Pinned: yr.WriteMode(r.Mode).IsPinned(), Disposable: yr.WriteMode(r.Mode) == yr.MemoryEvict,
 		})
 	})
 	return list, seen

@@ -66,6 +66,10 @@ func (n *Node) listPage(l *List, until time.Time, done func(keys []Listed, next 
 			return
 		}
 	}
+	if n.mayHaveLost(prefix) {
+		done(nil, 0, Explain("list", l.Prefix, yr.KeyLost))
+		return
+	}
 	homes := n.homes()
 	q := n.asking.ask(askList, yr.ID{}, len(homes), until, func(q *question) {
 		if q.lost && n.now+listRetry < n.millis(until) {
@@ -185,7 +189,8 @@ type Stat struct {
 	Consistency yr.Consistency
 	Disk        bool
 	Sealed      bool
-	Expires     time.Time // zero: never
+	Expires     time.Time     // zero: never
+	TimeToLive  time.Duration // until then; 0: it never expires
 	References  uint64
 	NeedsCopy   bool  // the value is an object, and would be lost with its bytes
 	TwoHolders  bool  // the value is to have a second copy
@@ -199,7 +204,7 @@ func (n *Node) stat(at yr.Slot, i, said *wire.KeyItem) yr.Code {
 	r, ok := n.lookup(at, key)
 	n.leases.look(at, key)
 	if !ok {
-		return yr.ObjectNotFound
+		return n.absence(at, key)
 	}
 	fill(said, &r)
 	said.Asked, said.Order = true, n.references(at, key)
@@ -245,7 +250,8 @@ func (n *Node) askStat(tenant yr.Tenant, name, copied []byte, done func(*Stat, e
 			s.Home = n.slots[at].home.node
 		}
 		if r.Expires != 0 {
-			s.Expires = time.UnixMilli(r.Expires)
+			s.TimeToLive = time.Duration(max(r.Expires-n.wall, 1)) * time.Millisecond
+			s.Expires = time.UnixMilli(n.clock.UnixMilli() + r.Expires - n.wall)
 		}
 		done(s, nil)
 	})

@@ -59,6 +59,7 @@ type question struct {
 	found    []Found
 	outcomes []Outcome
 	updated  []byte // the value after an update; nil until the home has applied it
+	version  uint64 // of that value
 	listed   []Listed
 	next     uint64          // of a list
 	lost     bool            // a home of a list did not answer, or may have left keys out

@@ -283,7 +283,7 @@ func (n *Node) Names(r *Names, done func(outcomes []Outcome, err error)) {
 // Undecided reports whether a code leaves open if a key exists. It fails a whole read, whose caller would otherwise
 // take the key for absent.
 func Undecided(code yr.Code) bool {
-	return code == yr.Unavailable || code == yr.DeadlineExceeded || code == yr.Communication
+	return code == yr.Unavailable || code == yr.DeadlineExceeded || code == yr.Communication || code == yr.KeyLost
 }
 
 func tooMany(op string, count, limit int) error {

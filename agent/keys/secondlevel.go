@@ -52,12 +52,8 @@ const saved = 1 << 2
 
 // durable reports whether values of that mode are written to the second level.
 func (e *env) durable(mode uint8) bool {
-	switch yr.WriteMode(mode) {
-	case yr.WriteThrough, yr.WriteBack, yr.WriteBackEvict:
-		return e.secondLevel != nil
-	case yr.MemoryOnly, yr.MemoryEvict:
-	}
-	return false
+	m := yr.WriteMode(mode)
+	return (m == yr.WriteThrough || m == yr.WriteBack || m == yr.WriteBackEvict) && e.secondLevel != nil
 }
 
 // save has a value of this node saved that its home has bound just now. i is in memory

@@ -36,8 +36,9 @@ type Update struct {
 // Updated is the result of an Update.
 type Updated struct {
 	Applied   bool
-	Sum       int64 // after an increment
-	NeedsRead bool  // nothing was changed: read the key, which brings its value to memory, and repeat the update
+	Sum       int64  // after an increment
+	Version   uint64 // of the new value; 0 after a deletion
+	NeedsRead bool   // nothing was changed: read the key, which brings its value to memory, and repeat the update
 }
 
 // Results of an update that no session sees.
@@ -82,7 +83,7 @@ func (n *Node) checkUpdate(op string, u *Update) error {
 	case size > wire.MaxInlinePut:
 		return yr.E(op, yr.ParamInvalid, "a value of %d bytes is over the limit of %d; store it under another key, "+
 			"and use that key's name as the value", size, wire.MaxInlinePut)
-	case u.Mode > yr.WriteBackEvict:
+	case u.Mode > yr.Replicated:
 		return yr.E(op, yr.ParamInvalid, "there is no write mode %d", u.Mode)
 	case !writes:
 	case u.Mode != yr.WriteThrough && n.durable(uint8(u.Mode)) && n.asking.saving >= maxSaving:
@@ -99,7 +100,7 @@ func (as *asking) hearUpdate(q *question, key []byte, said *wire.KeyItem) {
 		q.outcomes = append(q.outcomes, Outcome{Code: yr.Code(said.Code)})
 		return
 	}
-	q.updated = said.Value
+	q.updated, q.version = said.Value, said.Number
 	if said.Record && as.durable(said.Mode) {
 		q.Consistency, q.Flags, q.TTL = said.Consistency, said.Flags, 0
 		if said.Expires != 0 {
@@ -117,7 +118,7 @@ func resultOfUpdate(op string, q *question) (Updated, error) {
 	switch {
 	case code == yr.OK:
 		sum, _ := strconv.ParseInt(string(q.updated), 10, 64)
-		return Updated{Applied: true, Sum: sum}, nil
+		return Updated{Applied: true, Sum: sum, Version: q.version}, nil
 	case q.updated != nil: // another node may have saved the value before its rollback
 		return Updated{}, yr.E(subject, yr.Communication,
 			"the second level did not confirm the new value (%v; see `yr health`); it may have been applied or not", code)
@@ -148,6 +149,9 @@ func (n *Node) update(a *asked, slot yr.Slot, i, said *wire.KeyItem) yr.Code {
 		old, exists = Record{}, false
 	} else if code != yr.OK {
 		return code
+	}
+	if !exists && n.isLostFor(a.Mode, slot, i.Key) {
+		return yr.KeyLost
 	}
 	current := old.Value
 	switch {

@@ -91,7 +91,7 @@ func (n *Node[W]) cold(want uint64, isCandidate func(*keys.Record) bool) (list [
 		return nil
 	}
 	n.bound.Cold(evictScanLimit, func(_ yr.Slot, full []byte, r keys.Record) {
-		if want > 0 && yr.WriteMode(r.Mode) != yr.MemoryOnly && len(full) >= 2 && isCandidate(&r) {
+		if want > 0 && !yr.WriteMode(r.Mode).IsPinned() && len(full) >= 2 && isCandidate(&r) {
 			want -= min(want, uint64(len(full)+len(r.Value)))
 			list = append(list, bytes.Clone(full))
 		}

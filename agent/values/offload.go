@@ -31,7 +31,7 @@ func (n *Node[W]) Confirm(v *yr.LargeValue, evictable bool, done func(worthMovin
 			done(false)
 			return
 		}
-		v.Version, v.Pinned = s.Version, s.Mode == yr.MemoryOnly
+		v.Version, v.Pinned = s.Version, s.Mode.IsPinned()
 		done(evictable || s.Mode != yr.MemoryEvict && s.Mode != yr.WriteBackEvict)
 	})
 }

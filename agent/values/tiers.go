@@ -26,7 +26,7 @@ const (
 
 // HintsOf returns the hints of a write.
 func HintsOf(mode yr.WriteMode, onDisk bool) (h Hints) {
-	if mode == yr.MemoryOnly {
+	if mode.IsPinned() {
 		h |= Pinned
 	}
 	if mode == yr.MemoryEvict {

@@ -27,6 +27,7 @@ const (
 	LocalToken              Rule = "local-token"
 	BucketHTTPS             Rule = "bucket-https"
 	OwnNewDirs              Rule = "own-new-dirs"
+	DurableUpdates          Rule = "durable-updates"
 )
 
 var table = []Change{
@@ -104,5 +105,10 @@ var table = []Change{
 		Rule: OwnNewDirs, Scope: Cluster, Since: "0.5", Option: "`own_new_dirs`",
 		Old: "without root, new directories of containers belong to other user IDs",
 		New: "they belong to the node's user",
+	},
+	{
+		Rule: DurableUpdates, Scope: Program, Since: "0.5", Option: "`write_mode`",
+		Old: "counters and conditional writes of keys are only in memory, and begin anew after a loss",
+		New: "they are durable",
 	},
 }

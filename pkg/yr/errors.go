@@ -60,6 +60,7 @@ const (
 	AlreadySealed Code = 422000 // the key takes no more writes
 	WriteBackFull Code = 422003 // too much waits to be written to the second level
 	BufferLost    Code = 422006 // the room for a value went with a daemon that was restarted
+	KeyLost       Code = 422900 // a replicated key may be lost with its nodes; openYuanrong has no such status
 )
 
 var codeNames = map[Code]string{
@@ -80,6 +81,7 @@ var codeNames = map[Code]string{
 	Finalized: "FINALIZED", Interrupted: "CLIENT_TERMINAL_KILLED",
 	DeadlineExceeded: "REQ_TIMEOUT", VersionMismatch: "VERSION_MISMATCH",
 	FrameMalformed: "FRAME_MALFORMED", AlreadyRunning: "ALREADY_RUNNING",
+	KeyLost:    "KEY_LOST",
 	SelfNested: "SELF_NESTED", OutOfRange: "OUT_OF_RANGE", AlreadySealed: "ALREADY_SEALED", WriteBackFull: "WRITE_BACK_QUEUE_FULL",
 	BufferLost: "BUFFER_DEPRECATED", Unavailable: "RPC_UNAVAILABLE",
 	StreamDamaged: "DATA_INCONSISTENCY", StreamNotFound: "STREAM_NOT_FOUND", StreamWorkerLost: "WORKER_WAS_LOST",

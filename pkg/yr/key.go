@@ -22,9 +22,24 @@ const (
 	WriteBackEvict WriteMode = 4 // the second level has it soon after; the key may end before
 )
 
-// writeModes are their names in openYuanrong.
+// The three promises, for values of any size. A node stores a Durable key as WriteThrough, and one of a Cache as
+// MemoryEvict. Unlike those, a promise is always Causal, and is refused by a cluster that cannot keep it.
+const (
+	Replicated WriteMode = 5 // in the memory of two nodes; after a loss, calls fail with KeyLost
+	Durable    WriteMode = 6 // every change is on disk before anybody can see it
+	Cache      WriteMode = 7 // may be missing at any time, and is never outdated
+)
+
+// IsPromise reports whether a mode is Replicated, Durable or Cache.
+func (m WriteMode) IsPromise() bool { return m >= Replicated && m <= Cache }
+
+// IsPinned reports whether the values of a mode are never evicted.
+func (m WriteMode) IsPinned() bool { return m == MemoryOnly || m == Replicated }
+
+// writeModes are the names of the modes. The first five are those of openYuanrong.
 var writeModes = [...]string{
 	"NONE_L2_CACHE", "WRITE_THROUGH_L2_CACHE", "WRITE_BACK_L2_CACHE", "NONE_L2_CACHE_EVICT", "WRITE_BACK_L2_CACHE_EVICT",
+	"REPLICATED", "DURABLE", "CACHE",
 }
 
 func (m WriteMode) String() string {
@@ -37,7 +52,7 @@ func (m WriteMode) String() string {
 // ParseWriteMode reads the name of a write mode; _L2_CACHE may be left out.
 func ParseWriteMode(name string) (WriteMode, error) {
 	for i, full := range writeModes {
-		if name == full || name == strings.Replace(full, "_L2_CACHE", "", 1) {
+		if strings.EqualFold(name, full) || strings.EqualFold(name, strings.Replace(full, "_L2_CACHE", "", 1)) {
 			return WriteMode(i), nil
 		}
 	}

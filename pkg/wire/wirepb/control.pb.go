@@ -455,6 +455,7 @@ type Welcome struct {
 	Traces          bool                   `protobuf:"varint,19,opt,name=traces,proto3" json:"traces,omitempty"`                                     // the node records traces, and takes SPANS
 	SampleRatio     float64                `protobuf:"fixed64,20,opt,name=sample_ratio,json=sampleRatio,proto3" json:"sample_ratio,omitempty"`       // the share of new traces that it records
 	Edition         string                 `protobuf:"bytes,21,opt,name=edition,proto3" json:"edition,omitempty"`                                    // that of the HELLO, or the oldest. Empty: the node knows no editions and no old_rules
+	KeyPromises     bool                   `protobuf:"varint,22,opt,name=key_promises,json=keyPromises,proto3" json:"key_promises,omitempty"`        // it knows the write modes 5 to 7, accept_loss, KeyUpdate.caller and KeyAnswer.version
 	Limits          bool                   `protobuf:"varint,120,opt,name=limits,proto3" json:"limits,omitempty"`                                    // the node enforces cpu_limit and mem_limit of a runtime_env
 	CountsHandles   bool                   `protobuf:"varint,190,opt,name=counts_handles,json=countsHandles,proto3" json:"counts_handles,omitempty"` // it knows LOCATE, and the fields from 190 to 199 of all messages
 	KnowsImages     bool                   `protobuf:"varint,121,opt,name=knows_images,json=knowsImages,proto3" json:"knows_images,omitempty"`       // it runs a worker with an image in a container, or refuses it
@@ -640,6 +641,13 @@ func (x *Welcome) GetEdition() string {
 		return x.Edition
 	}
 	return ""
+}
+
+func (x *Welcome) GetKeyPromises() bool {
+	if x != nil {
+		return x.KeyPromises
+	}
+	return false
 }
 
 func (x *Welcome) GetLimits() bool {
@@ -4028,6 +4036,7 @@ type KeyAsk struct {
 	//	*KeyAsk_Invalidate
 	//	*KeyAsk_Update
 	//	*KeyAsk_TimeToLive
+	//	*KeyAsk_AcceptLoss
 	Ask           isKeyAsk_Ask `protobuf_oneof:"ask"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4131,6 +4140,15 @@ func (x *KeyAsk) GetTimeToLive() []byte {
 	return nil
 }
 
+func (x *KeyAsk) GetAcceptLoss() bool {
+	if x != nil {
+		if x, ok := x.Ask.(*KeyAsk_AcceptLoss); ok {
+			return x.AcceptLoss
+		}
+	}
+	return false
+}
+
 type isKeyAsk_Ask interface {
 	isKeyAsk_Ask()
 }
@@ -4159,6 +4177,10 @@ type KeyAsk_TimeToLive struct {
 	TimeToLive []byte `protobuf:"bytes,7,opt,name=time_to_live,json=timeToLive,proto3,oneof"` // a key
 }
 
+type KeyAsk_AcceptLoss struct {
+	AcceptLoss bool `protobuf:"varint,8,opt,name=accept_loss,json=acceptLoss,proto3,oneof"` // the tenant's replicated keys that were lost until now count as missing
+}
+
 func (*KeyAsk_Latch) isKeyAsk_Ask() {}
 
 func (*KeyAsk_List) isKeyAsk_Ask() {}
@@ -4171,17 +4193,23 @@ func (*KeyAsk_Update) isKeyAsk_Ask() {}
 
 func (*KeyAsk_TimeToLive) isKeyAsk_Ask() {}
 
-// KeyUpdate is an atomic increment or compare-and-set. An SDK never sends one twice.
+func (*KeyAsk_AcceptLoss) isKeyAsk_Ask() {}
+
+// KeyUpdate is an atomic increment or compare-and-set. An SDK sends one twice only if it has a caller.
 type KeyUpdate struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	Mode          uint32                 `protobuf:"varint,2,opt,name=mode,proto3" json:"mode,omitempty"`                               // yr.WriteMode
-	TtlSeconds    uint32                 `protobuf:"varint,3,opt,name=ttl_seconds,json=ttlSeconds,proto3" json:"ttl_seconds,omitempty"` // 0: none. An increment keeps the expiry of an existing key
-	Increment     bool                   `protobuf:"varint,4,opt,name=increment,proto3" json:"increment,omitempty"`                     // add amount; otherwise replace expected with value
-	Amount        int64                  `protobuf:"varint,5,opt,name=amount,proto3" json:"amount,omitempty"`
-	Expected      []byte                 `protobuf:"bytes,6,opt,name=expected,proto3" json:"expected,omitempty"`        // empty: the key must not exist
-	Value         []byte                 `protobuf:"bytes,7,opt,name=value,proto3" json:"value,omitempty"`              // empty: delete the key
-	Interrupted   bool                   `protobuf:"varint,8,opt,name=interrupted,proto3" json:"interrupted,omitempty"` // a resumed session sends only this for an unanswered update, which then fails
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Key         []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Mode        uint32                 `protobuf:"varint,2,opt,name=mode,proto3" json:"mode,omitempty"`                               // yr.WriteMode
+	TtlSeconds  uint32                 `protobuf:"varint,3,opt,name=ttl_seconds,json=ttlSeconds,proto3" json:"ttl_seconds,omitempty"` // 0: none. An increment keeps the expiry of an existing key
+	Increment   bool                   `protobuf:"varint,4,opt,name=increment,proto3" json:"increment,omitempty"`                     // add amount; otherwise replace expected with value
+	Amount      int64                  `protobuf:"varint,5,opt,name=amount,proto3" json:"amount,omitempty"`
+	Expected    []byte                 `protobuf:"bytes,6,opt,name=expected,proto3" json:"expected,omitempty"`        // empty: the key must not exist
+	Value       []byte                 `protobuf:"bytes,7,opt,name=value,proto3" json:"value,omitempty"`              // empty: delete the key
+	Interrupted bool                   `protobuf:"varint,8,opt,name=interrupted,proto3" json:"interrupted,omitempty"` // a resumed session sends only this for an unanswered update, which then fails
+	// An increment with a caller may be repeated, on any node. It counts once, and each response has the same sum.
+	Caller        uint64 `protobuf:"varint,9,opt,name=caller,proto3" json:"caller,omitempty"`             // random, and not 0. It has one increment under way at a time
+	Sequence      uint64 `protobuf:"varint,10,opt,name=sequence,proto3" json:"sequence,omitempty"`        // grows with each new increment of the caller
+	AgeMs         uint64 `protobuf:"varint,11,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"` // since the first attempt began: 0 for that one, and at least 1 for a repetition
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4270,6 +4298,27 @@ func (x *KeyUpdate) GetInterrupted() bool {
 		return x.Interrupted
 	}
 	return false
+}
+
+func (x *KeyUpdate) GetCaller() uint64 {
+	if x != nil {
+		return x.Caller
+	}
+	return 0
+}
+
+func (x *KeyUpdate) GetSequence() uint64 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
+func (x *KeyUpdate) GetAgeMs() uint64 {
+	if x != nil {
+		return x.AgeMs
+	}
+	return 0
 }
 
 // KeyLatch takes or gives back a reader's or the writer's latch of a key. Latches are
@@ -4455,6 +4504,7 @@ type KeyAnswer struct {
 	Cursor        []byte                 `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	Applied       bool                   `protobuf:"varint,4,opt,name=applied,proto3" json:"applied,omitempty"` // to update
 	Number        int64                  `protobuf:"varint,5,opt,name=number,proto3" json:"number,omitempty"`   // to an increment: the sum. To time_to_live: milliseconds, or 0 for never
+	Version       uint64                 `protobuf:"varint,6,opt,name=version,proto3" json:"version,omitempty"` // to an update that has written a value. It grows, also over a deletion of the key
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4520,6 +4570,13 @@ func (x *KeyAnswer) GetApplied() bool {
 func (x *KeyAnswer) GetNumber() int64 {
 	if x != nil {
 		return x.Number
+	}
+	return 0
+}
+
+func (x *KeyAnswer) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
 	}
 	return 0
 }
@@ -6482,7 +6539,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\arunning\x18\x02 \x03(\fR\arunning\x12#\n" +
 	"\rlast_delivery\x18\x03 \x01(\x04R\flastDelivery\x12%\n" +
 	"\x0einstance_state\x18\x04 \x01(\rR\rinstanceState\x12\x1a\n" +
-	"\bfinished\x18\x05 \x03(\fR\bfinished\"\xd4\x06\n" +
+	"\bfinished\x18\x05 \x03(\fR\bfinished\"\xf7\x06\n" +
 	"\aWelcome\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x12\n" +
@@ -6509,7 +6566,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"memoryOnly\x12\x16\n" +
 	"\x06traces\x18\x13 \x01(\bR\x06traces\x12!\n" +
 	"\fsample_ratio\x18\x14 \x01(\x01R\vsampleRatio\x12\x18\n" +
-	"\aedition\x18\x15 \x01(\tR\aedition\x12\x16\n" +
+	"\aedition\x18\x15 \x01(\tR\aedition\x12!\n" +
+	"\fkey_promises\x18\x16 \x01(\bR\vkeyPromises\x12\x16\n" +
 	"\x06limits\x18x \x01(\bR\x06limits\x12&\n" +
 	"\x0ecounts_handles\x18\xbe\x01 \x01(\bR\rcountsHandles\x12!\n" +
 	"\fknows_images\x18y \x01(\bR\vknowsImages\x12&\n" +
@@ -6848,7 +6906,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\brevision\x18\x04 \x01(\x04R\brevision\x12\x18\n" +
 	"\acreated\x18\x05 \x01(\x04R\acreated\x12\x14\n" +
 	"\x05lease\x18\x06 \x01(\x04R\x05lease\x12\x18\n" +
-	"\adeleted\x18\a \x01(\bR\adeleted\"\x9e\x02\n" +
+	"\adeleted\x18\a \x01(\bR\adeleted\"\xc1\x02\n" +
 	"\x06KeyAsk\x12\x1d\n" +
 	"\n" +
 	"timeout_ms\x18\x01 \x01(\rR\ttimeoutMs\x12)\n" +
@@ -6860,8 +6918,10 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"invalidate\x12,\n" +
 	"\x06update\x18\x06 \x01(\v2\x12.yr.wire.KeyUpdateH\x00R\x06update\x12\"\n" +
 	"\ftime_to_live\x18\a \x01(\fH\x00R\n" +
-	"timeToLiveB\x05\n" +
-	"\x03ask\"\xdc\x01\n" +
+	"timeToLive\x12!\n" +
+	"\vaccept_loss\x18\b \x01(\bH\x00R\n" +
+	"acceptLossB\x05\n" +
+	"\x03ask\"\xa7\x02\n" +
 	"\tKeyUpdate\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x1f\n" +
@@ -6871,7 +6931,11 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x06amount\x18\x05 \x01(\x03R\x06amount\x12\x1a\n" +
 	"\bexpected\x18\x06 \x01(\fR\bexpected\x12\x14\n" +
 	"\x05value\x18\a \x01(\fR\x05value\x12 \n" +
-	"\vinterrupted\x18\b \x01(\bR\vinterrupted\"b\n" +
+	"\vinterrupted\x18\b \x01(\bR\vinterrupted\x12\x16\n" +
+	"\x06caller\x18\t \x01(\x04R\x06caller\x12\x1a\n" +
+	"\bsequence\x18\n" +
+	" \x01(\x04R\bsequence\x12\x15\n" +
+	"\x06age_ms\x18\v \x01(\x04R\x05ageMs\"b\n" +
 	"\bKeyLatch\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05write\x18\x02 \x01(\bR\x05write\x12\x18\n" +
@@ -6882,13 +6946,14 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x16\n" +
 	"\x06cursor\x18\x03 \x01(\fR\x06cursor\"\x1e\n" +
 	"\bKeyStats\x12\x12\n" +
-	"\x04keys\x18\x01 \x03(\fR\x04keys\"\xa4\x01\n" +
+	"\x04keys\x18\x01 \x03(\fR\x04keys\"\xbe\x01\n" +
 	"\tKeyAnswer\x12'\n" +
 	"\x06status\x18\x01 \x01(\v2\x0f.yr.wire.StatusR\x06status\x12$\n" +
 	"\x04keys\x18\x02 \x03(\v2\x10.yr.wire.KeyStatR\x04keys\x12\x16\n" +
 	"\x06cursor\x18\x03 \x01(\fR\x06cursor\x12\x18\n" +
 	"\aapplied\x18\x04 \x01(\bR\aapplied\x12\x16\n" +
-	"\x06number\x18\x05 \x01(\x03R\x06number\"\xa7\x02\n" +
+	"\x06number\x18\x05 \x01(\x03R\x06number\x12\x18\n" +
+	"\aversion\x18\x06 \x01(\x04R\aversion\"\xa7\x02\n" +
 	"\aKeyStat\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x18\n" +
@@ -7306,6 +7371,7 @@ func file_pkg_wire_control_proto_init() {
 		(*KeyAsk_Invalidate)(nil),
 		(*KeyAsk_Update)(nil),
 		(*KeyAsk_TimeToLive)(nil),
+		(*KeyAsk_AcceptLoss)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

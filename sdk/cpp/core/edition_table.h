@@ -46,6 +46,9 @@ constexpr Rule kEndWithHandles{"end-with-handles", "0.5",
 constexpr Rule kOptionsCopy{"options-copy", "0.5",
     "Python's `options` can change a function or class for all later calls",
     "`options` returns a copy"};
+constexpr Rule kDurableUpdates{"durable-updates", "0.5",
+    "counters and conditional writes of keys are only in memory, and begin anew after a loss",
+    "they are durable"};
 
 constexpr Rule kRules[] = {
     kStrictTasks,
@@ -59,6 +62,7 @@ constexpr Rule kRules[] = {
     kGetWithoutTimeout,
     kEndWithHandles,
     kOptionsCopy,
+    kDurableUpdates,
 };
 // clang-format on
 

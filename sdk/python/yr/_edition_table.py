@@ -20,6 +20,7 @@ class Rule:
     GET_WITHOUT_TIMEOUT = "get-without-timeout"
     END_WITH_HANDLES = "end-with-handles"
     OPTIONS_COPY = "options-copy"
+    DURABLE_UPDATES = "durable-updates"
 
 
 # For each rule: the first edition with the new default, the old default, and the new default.
@@ -78,5 +79,10 @@ CHANGES = {
         "0.5",
         "Python's `options` can change a function or class for all later calls",
         "`options` returns a copy",
+    ),
+    Rule.DURABLE_UPDATES: (
+        "0.5",
+        "counters and conditional writes of keys are only in memory, and begin anew after a loss",
+        "they are durable",
     ),
 }
