@@ -13,7 +13,8 @@ import "math/bits"
 type index struct {
 	entries []uint64
 	keys    int
-	shift   uint8 // 64 less the binary logarithm of len(entries)
+	shift   uint8  // 64 less the binary logarithm of len(entries)
+	order   *order // nil: the keys are not sorted
 }
 
 const (
@@ -41,6 +42,7 @@ func (x *index) insert(e uint64) {
 	}
 	x.place(e)
 	x.keys++
+	x.noteChange(e & tagMask)
 }
 
 func (x *index) place(e uint64) {
@@ -55,6 +57,7 @@ func (x *index) place(e uint64) {
 // remove clears position i and moves back what was displaced because of it.
 func (x *index) remove(i int) {
 	x.keys--
+	x.noteChange(x.entries[i] & tagMask)
 	if x.keys == 0 {
 		*x = index{}
 		return

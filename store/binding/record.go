@@ -32,6 +32,7 @@ const (
 	offSum      = 8
 	offSlot     = 12
 	offExpires  = 24
+	offFlags    = 34
 	headSize    = 40
 
 	objectSize = yr.IDLen + 8

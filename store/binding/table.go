@@ -190,6 +190,9 @@ func (t *Table) find(x *index, tag uint64, key []byte) int {
 // Len is the number of records of a slot.
 func (t *Table) Len(slot yr.Slot) int { return t.slots[slot].keys }
 
+// Live is Stats().Live in constant time.
+func (t *Table) Live() uint64 { return t.live }
+
 // Stats are sizes in bytes, and the number of keys.
 type Stats struct {
 	Keys     int
