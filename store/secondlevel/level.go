@@ -48,6 +48,12 @@ type Level interface {
 	// are left out and are the error at the end; an error of f ends it.
 	Load(ctx context.Context, first, last yr.Slot, f func(k Key, m Meta) error) error
 
+	// List is Load for the keys of one slot that begin with a prefix. It reads the heads of those keys only.
+	List(ctx context.Context, slot yr.Slot, prefix string, f func(k Key, m Meta) error) error
+
+	// Stat describes the latest version of a key, without reading a large value.
+	Stat(ctx context.Context, k Key) (Meta, error)
+
 	// Close ends what goes on in the background.
 	Close(ctx context.Context) error
 }

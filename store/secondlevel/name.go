@@ -30,7 +30,26 @@ func fold(name string) string {
 		return b.String()
 	}
 	sum := sha256.Sum256([]byte(name))
-	return b.String()[:longest-2-2*16] + "~~" + hex.EncodeToString(sum[:16])
+	return b.String()[:beforeHash] + "~~" + hex.EncodeToString(sum[:16])
+}
+
+// beforeHash is how much of a long folded name stands before its hash.
+const beforeHash = longest - 2 - 2*16
+
+// foldPrefix returns the beginning of the folded names of all keys with a prefix.
+func foldPrefix(prefix string) string {
+	folded := fold(prefix)
+	return folded[:min(len(folded), beforeHash)]
+}
+
+// onlyWith limits the visitor of a listing to a prefix, which may be longer than its folded form shows.
+func onlyWith(prefix string, f func(Key, Meta) error) func(Key, Meta) error {
+	return func(k Key, m Meta) error {
+		if !strings.HasPrefix(k.Name, prefix) {
+			return nil
+		}
+		return f(k, m)
+	}
 }
 
 func slotName(slot yr.Slot) string { return fmt.Sprintf("%03x", uint16(slot)) }

@@ -314,8 +314,21 @@ func (r *records) Delete(ctx context.Context, k Key, upTo uint64) error {
 }
 
 func (r *records) Load(ctx context.Context, first, last yr.Slot, f func(k Key, m Meta) error) error {
-	op := loading(first, last)
 	from, to := headsPrefix+slotName(first)+"/", durable.PrefixEnd(headsPrefix+slotName(last)+"/")
+	return r.loadHeads(ctx, loading(first, last), from, to, f)
+}
+
+func (r *records) List(ctx context.Context, slot yr.Slot, prefix string, f func(k Key, m Meta) error) error {
+	from := headsPrefix + slotName(slot) + "/" + foldPrefix(prefix)
+	return r.loadHeads(ctx, loading(slot, slot), from, durable.PrefixEnd(from), onlyWith(prefix, f))
+}
+
+func (r *records) Stat(ctx context.Context, k Key) (Meta, error) {
+	h, _, _, err := r.head(ctx, k)
+	return h.Meta, failed(ctx, "find "+k.String(), err)
+}
+
+func (r *records) loadHeads(ctx context.Context, op, from, to string, f func(k Key, m Meta) error) error {
 	damaged := 0
 	for {
 		page, err := r.store.Range(ctx, from, to, 0)

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"math"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -214,14 +215,42 @@ func (v *versions) Delete(ctx context.Context, k Key, upTo uint64) error {
 }
 
 func (v *versions) Load(ctx context.Context, first, last yr.Slot, f func(k Key, m Meta) error) error {
+	return v.loadHeads(ctx, first, last, "", f)
+}
+
+func (v *versions) List(ctx context.Context, slot yr.Slot, prefix string, f func(k Key, m Meta) error) error {
+	return v.loadHeads(ctx, slot, slot, foldPrefix(prefix), onlyWith(prefix, f))
+}
+
+func (v *versions) Stat(ctx context.Context, k Key) (Meta, error) {
+	f, h, _, err := v.find(ctx, k, 0)
+	if err != nil {
+		return Meta{}, failed(ctx, "find "+k.String(), err)
+	}
+	defer f.Close()
+	return h.Meta, nil
+}
+
+// loadHeads visits the keys whose folded names have a prefix.
+func (v *versions) loadHeads(ctx context.Context, first, last yr.Slot, folded string, f func(Key, Meta) error) error {
 	op := loading(first, last)
 	group, inner := errgroup.WithContext(ctx)
 	group.SetLimit(loaders)
 	var mu sync.Mutex // f, damaged
 	var damaged []error
 	err := v.all(inner, first, last, func(slot yr.Slot, name string, found []uint64) {
+		if !strings.HasPrefix(name, folded) {
+			return
+		}
 		group.Go(func() error {
 			h, err := v.latest(inner, slot, name, found)
+			for errors.Is(err, fs.ErrNotExist) && len(found) > 0 { // it may have been replaced meanwhile
+				before := found
+				if found, err = v.list(inner, slot, name); err != nil || slices.Equal(found, before) {
+					return err
+				}
+				h, err = v.latest(inner, slot, name, found)
+			}
 			if errors.Is(err, fs.ErrNotExist) {
 				return nil // deleted meanwhile
 			}
