@@ -24,8 +24,9 @@ type secondLevel[W any] struct {
 	level    secondlevel.Level
 	busy     chan struct{} // a semaphore for requests to the second level
 	bulk     chan struct{} // a separate semaphore for saving large values, so that they do not block other requests
-	deleting chan struct{} // likewise for deletions, which come by the thousand
+	deleting chan struct{} // likewise for deletions and expiries, which come by the thousand
 
+	opened time.Time
 	staged map[yr.ID]secondlevel.Staged // by object, until its key is bound; guarded by System.mu
 }
 
@@ -41,7 +42,7 @@ const (
 func newSecondLevel[W any](d *System[W], level secondlevel.Level) secondLevel[W] {
 	return secondLevel[W]{
 		d: d, level: level, busy: make(chan struct{}, levelThreads), bulk: make(chan struct{}, largeThreads),
-		deleting: make(chan struct{}, deleteThreads), staged: map[yr.ID]secondlevel.Staged{},
+		deleting: make(chan struct{}, deleteThreads), staged: map[yr.ID]secondlevel.Staged{}, opened: d.now,
 	}
 }
 
@@ -148,12 +149,11 @@ func (b secondLevel[W]) GaveUp(key []byte, cause error) {
 }
 
 // Expire implements keys.SecondLevel.
-func (b secondLevel[W]) Expire(key []byte, version uint64, expires int64) {
+func (b secondLevel[W]) Expire(key []byte, version uint64, expires int64, done func(error)) {
 	k := secondKey(key)
-	b.work(func(ctx context.Context) {
-		if err := b.level.Expire(ctx, k, version, expires); err != nil {
-			b.d.opt.Log.Warn().Err(err).Msg("the second level does not know when a key expires")
-		}
+	b.workIn(b.deleting, func(ctx context.Context) {
+		err := b.level.Expire(ctx, k, version, expires)
+		b.d.withLock(func() { done(err) })
 	})
 }
 

@@ -55,9 +55,11 @@ func (b secondLevel[W]) loadSlots(ctx context.Context) {
 		ranges.Go(func() error {
 			if b.retryUntilDone(ctx, func() error { return b.loadRange(ctx, adjoining) }) {
 				b.d.withLock(func() {
-					for _, l := range adjoining {
-						l.done(nil)
-					}
+					b.d.keyState.Together(func() {
+						for _, l := range adjoining {
+							l.done(nil)
+						}
+					})
 				})
 			}
 			return nil
@@ -70,8 +72,22 @@ func (b secondLevel[W]) loadSlots(ctx context.Context) {
 // but not while the cluster is stopped, and not in a backup.
 const savedStateGrace = 7 * 24 * time.Hour
 
-// loadRange reads slots that adjoin.
-func (b secondLevel[W]) loadRange(ctx context.Context, loads []slotLoad) error {
+// recordOf returns the record of a stored key. The grace of saved state begins at loaded.
+func recordOf(k secondlevel.Key, m *secondlevel.Meta, loaded time.Time) *keys.Record {
+	r := &keys.Record{
+		Version: m.Version, Expires: m.Expires, Mode: m.Mode, Consistency: m.Consistency, Flags: m.Flags, Size: m.Size, Extra: m.Extra,
+	}
+	if r.Expires != 0 && yr.IsSavedStateKey(k.Name) {
+		r.Expires = max(r.Expires, loaded.Add(savedStateGrace).UnixMilli())
+	}
+	return r
+}
+
+// visitor receives the keys of a read of the second level.
+type visitor = func(secondlevel.Key, secondlevel.Meta) error
+
+// inPages calls each under the lock for the keys that read finds. Damaged ones are left out.
+func (b secondLevel[W]) inPages(read func(visitor) error, each func(secondlevel.Key, *secondlevel.Meta)) error {
 	type found struct {
 		k secondlevel.Key
 		m secondlevel.Meta
@@ -80,31 +96,78 @@ func (b secondLevel[W]) loadRange(ctx context.Context, loads []slotLoad) error {
 	tell := func() {
 		b.d.withLock(func() {
 			for i := range page {
-				k, m := &page[i].k, &page[i].m
-				r := keys.Record{
-					Version: m.Version, Expires: m.Expires, Mode: m.Mode, Consistency: m.Consistency, Flags: m.Flags, Size: m.Size, Extra: m.Extra,
-				}
-				if r.Expires != 0 && yr.IsSavedStateKey(k.Name) {
-					r.Expires = max(r.Expires, b.d.now.Add(savedStateGrace).UnixMilli())
-				}
-				at, _ := slices.BinarySearchFunc(loads, k.Slot, func(l slotLoad, slot yr.Slot) int { return cmp.Compare(l.slot, slot) })
-				for ; at < len(loads) && loads[at].slot == k.Slot; at++ {
-					loads[at].each([]byte(k.Name), &r)
-				}
+				each(page[i].k, &page[i].m)
 			}
 		})
 		page = page[:0]
 	}
-	err := b.level.Load(ctx, loads[0].slot, loads[len(loads)-1].slot, func(k secondlevel.Key, m secondlevel.Meta) error {
+	err := read(func(k secondlevel.Key, m secondlevel.Meta) error {
 		if page = append(page, found{k, m}); len(page) == loadPage {
 			tell()
 		}
 		return nil
 	})
 	tell()
+	return b.unlessDamaged(err)
+}
+
+func (b secondLevel[W]) unlessDamaged(err error) error {
 	if errors.Is(err, secondlevel.ErrDamaged) {
 		b.d.opt.Log.Error().Err(err).Msg("some values in the second level of keys are lost")
 		return nil
 	}
 	return err
+}
+
+// loadRange reads slots that adjoin.
+func (b secondLevel[W]) loadRange(ctx context.Context, loads []slotLoad) error {
+	read := func(visit visitor) error { return b.level.Load(ctx, loads[0].slot, loads[len(loads)-1].slot, visit) }
+	return b.inPages(read, func(k secondlevel.Key, m *secondlevel.Meta) {
+		at, _ := slices.BinarySearchFunc(loads, k.Slot, func(l slotLoad, slot yr.Slot) int { return cmp.Compare(l.slot, slot) })
+		for ; at < len(loads) && loads[at].slot == k.Slot; at++ {
+			loads[at].each([]byte(k.Name), recordOf(k, m, b.d.now))
+		}
+	})
+}
+
+// List implements keys.SecondLevel.
+func (b secondLevel[W]) List(slot yr.Slot, prefix []byte, each func(key []byte, r *keys.Record), done func(error)) {
+	text := string(prefix)
+	b.work(func(ctx context.Context) {
+		read := func(visit visitor) error { return b.level.List(ctx, slot, text, visit) }
+		err := b.inPages(read, func(k secondlevel.Key, m *secondlevel.Meta) {
+			each([]byte(k.Name), recordOf(k, m, b.opened))
+		})
+		b.d.withLock(func() { done(err) })
+	})
+}
+
+// Find implements keys.SecondLevel.
+func (b secondLevel[W]) Find(key []byte, done func(*keys.Record, error)) {
+	k := secondKey(key)
+	b.work(func(ctx context.Context) {
+		ctx, stop := context.WithTimeout(ctx, defaultKeyTimeout)
+		defer stop()
+		m, err := b.level.Stat(ctx, k)
+		b.d.withLock(func() {
+			switch {
+			case err == nil:
+				done(recordOf(k, &m, b.opened), nil)
+			case yr.CodeOf(err) == yr.ObjectNotFound:
+				done(nil, nil)
+			case b.unlessDamaged(err) == nil: // reading its value fails, and it can be written or deleted
+				done(&keys.Record{Version: 1, Mode: uint8(yr.WriteThrough), Consistency: uint8(yr.Causal)}, nil)
+			default:
+				done(nil, err)
+			}
+		})
+	})
+}
+
+// MayPageOut implements keys.SecondLevel.
+func (b secondLevel[W]) MayPageOut() bool { return b.d.requirePromises("paging keys out") == nil }
+
+// HasLoadedEnough implements keys.SecondLevel. The rest of the table's share is for replicas and for new keys.
+func (b secondLevel[W]) HasLoadedEnough() bool {
+	return b.d.keyState.table.Live() > b.d.opt.Store.Capacity()/4
 }

@@ -28,6 +28,8 @@ type keyState[W any] struct {
 	slots       *yr.SlotMap        // the latest slot map
 	counts      keyCounts
 
+	lastWithoutReceipt time.Time // when an older node last kept an increment from getting a receipt
+
 	// Scratch buffers, so that large batches do not allocate per key.
 	writes []keys.Write
 	names  [][]byte

@@ -11,6 +11,9 @@ import (
 // checkBytes is how much is written between two checks of the table's size, and the least that a failed write frees.
 const checkBytes = 1 << 20
 
+// recordBytes is about what a record needs besides its key and value.
+const recordBytes = 64
+
 // evictRounds bounds the rounds of eviction after a write, because the remaining keys may not be evictable.
 const evictRounds = 16
 
@@ -32,7 +35,7 @@ type evictingTable[W any] struct {
 func (t *evictingTable[W]) Put(slot yr.Slot, key []byte, r *binding.Record) error {
 	err := t.Table.Put(slot, key, r)
 	if !yr.WriteMode(r.Mode).IsPinned() {
-		t.written += len(key) + len(r.Value)
+		t.written += len(key) + len(r.Value) + len(r.Extra) + recordBytes
 	}
 	t.full = t.full || err != nil
 	if (t.full || t.written >= checkBytes) && !t.scheduled {
@@ -63,7 +66,7 @@ func (t *evictingTable[W]) evictForSpace() {
 // shrink runs one round of demotion or eviction, and reports whether the table needed it.
 func (t *evictingTable[W]) shrink() bool {
 	d := t.d
-	live, third := t.Stats().Live, d.opt.Store.Capacity()/3
+	live, third := t.Live(), d.opt.Store.Capacity()/3
 	if live <= third {
 		return false
 	}

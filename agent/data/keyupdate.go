@@ -44,6 +44,26 @@ func (s *Session[W]) updateKey(flags uint8, corr uint64, ask *wirepb.KeyAsk, ans
 		Increment: m.GetIncrement(), Amount: m.GetAmount(), Expected: m.GetExpected(), Value: m.GetValue(),
 	}
 	s.keysPending(corr, keyQuestion{since: s.d.now})
+	if m.GetIncrement() && m.GetCaller() != 0 {
+		age := time.Duration(min(m.GetAgeMs(), math.MaxUint32)) * time.Millisecond //nolint:gosec // bounded
+		r.update.Attempt = keys.Attempt{Caller: m.GetCaller(), Sequence: m.GetSequence(), Age: age}
+		firstHadNone := age > 0 && s.d.keyState.lastWithoutReceipt.After(s.d.now.Add(-age-time.Second))
+		if firstHadNone || s.d.requirePromises("repeating an increment") != nil {
+			r.attemptWithoutReceipt()
+			return
+		}
+	}
+	r.attempt()
+}
+
+// attemptWithoutReceipt is for a cluster with older nodes, in which an increment must not be repeated.
+func (r *updateRequest[W]) attemptWithoutReceipt() {
+	if r.update.Attempt.Age > 0 {
+		r.respond(keys.Updated{}, yr.E("increment", yr.VersionMismatch,
+			"it cannot be repeated, because a node was older than yr %s; read the counter", promisesRelease))
+		return
+	}
+	r.update.Attempt, r.session.d.keyState.lastWithoutReceipt = keys.Attempt{}, r.session.d.now
 	r.attempt()
 }
 
@@ -53,6 +73,8 @@ func (r *updateRequest[W]) attempt() {
 		switch {
 		case result.NeedsRead:
 			d.keyState.Read(&values.Read[W]{Tenant: u.Tenant, Session: u.Session, Keys: [][]byte{u.Key}, Reader: r})
+		case yr.CodeOf(err) == yr.FrameMalformed && u.Attempt.Caller != 0: // an older home has just joined
+			r.attemptWithoutReceipt()
 		case yr.CodeOf(err) == yr.StoreFull: // the home's table is freeing memory
 			r.retry(err)
 		default:

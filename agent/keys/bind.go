@@ -16,6 +16,7 @@ type terms struct {
 	absent                   bool   // NX
 	ttl                      int64  // ms, 0: none
 	first                    uint64 // version with which the request began
+	receipts                 []byte // of a counter; nil: the key keeps those that it has
 }
 
 // bind binds one key. A key that exists and is not to be overwritten is KeyExists.
@@ -42,14 +43,18 @@ func (n *Node) bind(slot yr.Slot, key []byte, t *terms, b *Binding, nested []byt
 			return code
 		}
 	}
-	if len(nested) > 0 || len(old.Extra) > 0 {
-		if code := nests(key, nested, old.Extra, exists); code != yr.OK {
+	if len(nested) > 0 || len(old.Extra) > 0 || t.receipts != nil {
+		oldNested, receipts := splitExtra(old.Extra)
+		if code := nests(key, nested, oldNested, exists); code != yr.OK {
 			return code
 		}
 		if len(nested) == 0 {
-			nested = old.Extra
+			nested = oldNested
 		}
-		r.Extra = append(r.Extra, nested...)
+		if t.receipts != nil {
+			receipts = t.receipts
+		}
+		r.Extra = append(append(r.Extra, nested...), receipts...)
 	}
 	if t.ttl > 0 {
 		r.Expires = n.wall + t.ttl
@@ -158,10 +163,10 @@ func (n *Node) lapsed(slot yr.Slot, key []byte, r *Record) bool {
 	return true
 }
 
-// read fills an empty f with the binding of a key.
+// read fills an empty f with the binding of a key, and reports whether it may be shown already.
 //
 // hot: every key that is read.
-func (n *Node) read(slot yr.Slot, key []byte, f *Found) {
+func (n *Node) read(slot yr.Slot, key []byte, f *Found) (confirmed bool) {
 	r, ok := n.records.table.Get(slot, key)
 	ok = ok && !n.lapsed(slot, key, &r)
 	n.leases.look(slot, key)
@@ -176,25 +181,7 @@ func (n *Node) read(slot yr.Slot, key []byte, f *Found) {
 		f.Binding, f.expires = bindingOf(&r), r.Expires
 		n.home.reads.note(key, r.Size)
 	}
-}
-
-// rearm makes a key expire that long from now. 0 leaves a timer that runs as it is.
-func (n *Node) rearm(slot yr.Slot, key []byte, old *Record, ttl int64) yr.Code {
-	if ttl <= 0 {
-		return yr.OK
-	}
-	r := &n.records.scratch
-	extra := append(r.Extra[:0], old.Extra...)
-	*r = *old
-	r.Value, r.Extra, r.Expires = bytes.Clone(old.Value), extra, n.wall+ttl
-	if err := n.rebind(slot, key, r); err != nil {
-		return yr.CodeOf(err)
-	}
-	n.home.timers.arm(slot, key, r.Expires)
-	if r.Flags&saved != 0 {
-		n.secondLevel.Expire(key, r.Version, r.Expires)
-	}
-	return yr.OK
+	return !n.isUnconfirmed(&r)
 }
 
 // expire deletes keys whose time is over.

@@ -2,6 +2,7 @@ package keys
 
 import (
 	"container/heap"
+	"slices"
 
 	"yr/pkg/yr"
 )
@@ -90,6 +91,15 @@ func (t *timers) arm(slot yr.Slot, key []byte, at int64) {
 	name := string(key)
 	t.due[name] = at
 	heap.Push(t, timer{at, slot, name})
+}
+
+// disarm forgets the timer of a key, and frees the memory of such entries once they are the majority.
+func (t *timers) disarm(key []byte) {
+	delete(t.due, string(key))
+	if len(t.heap) > 2*len(t.due)+expiries {
+		t.heap = slices.DeleteFunc(t.heap, func(e timer) bool { return t.due[e.key] != e.at })
+		heap.Init(t)
+	}
 }
 
 func (t *timers) next() int64 {

@@ -15,3 +15,6 @@ func (n *Node) Describe() string {
 	}
 	return s
 }
+
+// ForgetSaves makes the pending saves look like those of a writer that is gone.
+func (n *Node) ForgetSaves() { clear(n.asking.saves) }

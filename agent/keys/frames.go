@@ -92,9 +92,12 @@ func (n *Node) handle(p *peer, h wire.Header, version uint64, body, items []byte
 	case wire.KeyStopped:
 		n.stoppedBy(p, version, items)
 	case wire.KeyStale:
-		if h.Flags&staleSearch != 0 && n.values != nil {
+		switch {
+		case h.Flags&staleSave != 0:
+			n.handleSaveRequest(items)
+		case h.Flags&staleSearch != 0 && n.values != nil:
 			n.handleSearch(p, h.Corr, items)
-		} else {
+		default:
 			n.hot.forgetLent(p, h.Corr, items)
 		}
 	case wire.KeyForgotten:

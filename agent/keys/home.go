@@ -18,15 +18,19 @@ type homeState struct {
 	items  []byte
 	reads  recentReads
 
-	saveWaits map[string]*saveWait
-	rollbacks map[string]*rollback
-	deletions map[string]*deletion
-	emptied   map[string]uint64 // keys that a rollback has left without a value, and from which version
+	sweep *deadline // the next scan for paged-out keys that have expired
+	swept yr.Slot   // the last slot that it has examined
+
+	unsavedExpiries map[string]bool   // keys whose expiry is being written back
+	rolledBack      map[string]uint64 // keys that were rolled back, and from which version
+	rollbacks       map[string]*rollback
+	deletions       map[string]*deletion
+	emptied         map[string]uint64 // keys that a rollback has left without a value, and from which version
 }
 
 func (h *homeState) init() {
 	h.rollbacks, h.deletions, h.emptied = make(map[string]*rollback), make(map[string]*deletion), make(map[string]uint64)
-	h.saveWaits = make(map[string]*saveWait)
+	h.unsavedExpiries, h.rolledBack = make(map[string]bool), make(map[string]uint64)
 	h.timers.init()
 }
 
@@ -39,6 +43,8 @@ type asked struct {
 	count  int
 	at     int64  // ms, when it came: Wait counts from then
 	epoch  uint64 // of from, when it came
+
+	saved savedExpiry // of an Expire that has waited for the second level
 }
 
 // here reports whether this node decides about the keys of a slot, and nothing that
@@ -66,15 +72,21 @@ func (n *Node) admit(a *asked) {
 		from := rest
 		rest = next(rest, &i)
 		raw := from[:len(from)-len(rest)]
-		switch s := &n.slots[yr.SlotOf("", i.Key)]; {
+		at := yr.SlotOf("", i.Key)
+		switch s := &n.slots[at]; {
 		case s.role != roleHome || a.Map < s.order.oldestMap:
 			s.order.returned = s.order.returned || s.role != roleHome
 			moved = wire.AppendKeyItem(moved, &wire.KeyItem{Index: i.Index, Code: codeMoved})
 			returned++
+		case s.loading && !s.open && a.What == uint8(Evict): // the next round of eviction asks again
+			moved = wire.AppendKeyItem(moved, &wire.KeyItem{Index: i.Index, Code: int32(yr.ResourceNotEnough)})
+			returned++
 		case !s.open || s.queued > 0 || !n.mayServe(s):
-			n.hurry(yr.SlotOf("", i.Key))
+			n.hurry(at)
 			s.queued++
 			later = append(later, raw...)
+		case n.mustWait(a, at, &i):
+			n.wait(a, at, i.Key, raw)
 		default:
 			items = append(items, raw...)
 			count++
@@ -156,10 +168,6 @@ func (n *Node) run(a *asked) {
 	case askLatch:
 		n.runLatch(a)
 		return
-	case askIncrement, askSwap:
-		if n.awaitSave(a) {
-			return
-		}
 	}
 	n.replicas.promise.forget()
 	remembered := n.cluster != nil
@@ -242,7 +250,7 @@ func (n *Node) do(a *asked, t *terms, slot yr.Slot, i, said *wire.KeyItem) yr.Co
 		code := n.bind(slot, i.Key, t, &Binding{Value: i.Value, Object: i.Object, Size: i.Size}, i.Nested)
 		if code == yr.OK && (!i.Object.IsZero() || n.durable(t.mode)) {
 			said.Number = n.records.version
-			if r, _ := n.records.table.Get(slot, i.Key); len(i.Nested) == 0 {
+			if r, _ := n.records.table.Get(slot, i.Key); len(i.Nested) != len(r.Extra) {
 				said.Nested = r.Extra // those of an earlier write stay, and are saved with this one
 			}
 		}
@@ -276,7 +284,7 @@ func (n *Node) do(a *asked, t *terms, slot yr.Slot, i, said *wire.KeyItem) yr.Co
 	case askMove:
 		return n.move(a, slot, i, said)
 	case askSaved:
-		n.resumeUpdates(i.Key)
+		n.resume(slot, i.Key)
 		return n.markSaved(slot, i)
 	case askStat:
 		return n.stat(slot, i, said)
@@ -297,9 +305,11 @@ func (n *Node) do(a *asked, t *terms, slot yr.Slot, i, said *wire.KeyItem) yr.Co
 	case what == Exist:
 		said.Number = max(bindingOf(&r).Size, 1) // an empty value exists too
 	case what == Expire:
-		return n.rearm(slot, i.Key, &r, a.TTL)
+		return n.rearm(slot, i.Key, &r, a)
 	case what == Evict && a.from != n.self && n.home.reads.take(i.Key):
 		return yr.ResourceNotEnough
+	case what == Evict && r.Object == storedOnly:
+		return n.pageOut(slot, i.Key, &r)
 	case what == Evict:
 		return n.evict(slot, i.Key, &r)
 	case i.Number != 0 && i.Number != r.Version:
@@ -328,9 +338,20 @@ func (n *Node) runGet(a *asked) {
 	}
 	left := a.at + int64(a.Wait) - n.now
 	if a.Wait > 0 && left > 0 {
-		r.limit = n.late.add(n.now+left, func() { n.serve(r, true) })
+		r.limit = n.late.add(n.now+left, func() { n.serveAgain(r, true) })
 	}
 	n.serve(r, r.limit == nil)
+}
+
+// serveAgain is serve for a reader that has waited. Its keys may have been written or paged out meanwhile.
+func (n *Node) serveAgain(r *reader, last bool) {
+	if !slices.ContainsFunc(r.keys, func(key []byte) bool { return !n.isReadable(yr.SlotOf("", key), key) }) {
+		n.serve(r, last)
+		return
+	}
+	n.late.remove(r.limit)
+	n.stopWaiting(r)
+	n.admit(r.asked)
 }
 
 // serve answers a reader with what there is now, if that is all or the last moment.
@@ -399,7 +420,7 @@ func (n *Node) wakeReaders(at yr.Slot, key []byte) {
 		if r.missing--; r.missing == 0 {
 			n.then(func() {
 				if r.missing == 0 && r.limit.pos >= 0 {
-					n.serve(r, false)
+					n.serveAgain(r, false)
 				}
 			})
 		}

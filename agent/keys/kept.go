@@ -108,6 +108,7 @@ func (n *Node) Unbound(key []byte, object yr.ID) {
 func (rs *records) clear(at yr.Slot) {
 	s := &rs.slots[at]
 	s.born, s.holders, s.latches, s.unconfirmed, s.inherited = 0, nil, nil, nil, false
+	s.paged = pagedOut{}
 	kept := rs.ownValues(at)
 	rs.table.Clear(at)
 	for len(kept) > 0 && s.role != roleHome {

@@ -189,7 +189,7 @@ func New(opt Options) *Node {
 	n.hot = hot{env: &n.env, bindings: map[string]leasedBinding{}}
 	n.asking = asking{
 		env: &n.env, records: &n.records, hot: &n.hot, admit: n.admit, settle: n.settle,
-		open: map[uint64]bool{}, parts: map[uint64]*part{}, sessions: map[yr.ID]*session{},
+		open: map[uint64]bool{}, parts: map[uint64]*part{}, sessions: map[yr.ID]*session{}, saves: map[string]int{},
 	}
 	n.values, n.searches.requests = opt.Values, map[uint64]*searchRequest{}
 	n.holders = holderState{
@@ -205,6 +205,7 @@ func New(opt Options) *Node {
 		at, s := yr.Slot(i), &n.slots[i]
 		if r, ok := opt.Table.Get(at, markKey); ok {
 			s.born, s.inherited, n.countsSlots = r.Version, true, true
+			s.paged.incomplete = r.Flags&hasPagedOut != 0
 		}
 		if n.cluster != nil {
 			continue

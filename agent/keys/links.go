@@ -69,7 +69,11 @@ func (n *Node) references(slot yr.Slot, key []byte) (count uint64) {
 
 // embrace tells nested keys that their parent holds them, or does not any more. What
 // is answered because of the parent waits until they know.
-func (n *Node) embrace(what uint8, parent, nested []byte) {
+func (n *Node) embrace(what uint8, parent, extra []byte) {
+	nested, _ := splitExtra(extra)
+	if len(nested) == 0 {
+		return
+	}
 	q := n.asking.ask(what, yr.ID{}, 0, n.clock.Add(forever), nil)
 	holder := append([]byte{byKey}, parent...)
 	wire.KeyNames(nested).Each(func(key []byte) {

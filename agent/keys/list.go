@@ -3,7 +3,6 @@ package keys
 import (
 	"bytes"
 	"slices"
-	"strings"
 	"time"
 
 	"yr/pkg/wire"
@@ -118,53 +117,6 @@ func (n *Node) homes() (list []*peer) {
 	return list
 }
 
-// runList lists keys of the slots that are at home here.
-func (n *Node) runList(a *asked) {
-	var q wire.KeyItem
-	next(a.items, &q)
-	var items []byte
-	left, limit := visits, int(q.Index)
-	slot, cursor := q.Number>>48, q.Number<<16
-	complete := n.seats.isMember && a.Map == n.seats.version() // otherwise the homes may disagree about their slots
-	n.replicas.promise.forget()
-	for slot < yr.Slots && left > 0 && limit > 0 {
-		at := yr.Slot(slot)
-		more := false
-		s := &n.slots[at]
-		if s.role == roleHome && (!s.open || !n.mayServe(s)) {
-			complete = false
-		}
-		if s.open {
-			n.replicas.promise.oweChanges(s)
-			cursor, more = n.records.table.Range(at, cursor, min(left, limit), func(key []byte, r Record) {
-				left--
-				if len(key) == 0 || key[0] == 0 || r.Expires != 0 && r.Expires <= n.wall || !bytes.HasPrefix(key, q.Key) ||
-					bytes.IndexByte(key, '$') != bytes.IndexByte(q.Key, '$') || n.unavailable(&r) == yr.ObjectNotFound {
-					return
-				}
-				limit--
-				items = wire.AppendKeyItem(items, &wire.KeyItem{Key: key, Index: uint32(slot), Number: r.Version, Expires: int64(bindingOf(&r).Size), Record: true}) //nolint:gosec // sizes
-			})
-		}
-		if !more {
-			slot, cursor = slot+1, 0
-		}
-	}
-	for key, r := range n.leases.recalls {
-		if strings.HasPrefix(key, string(q.Key)) {
-			n.replicas.promise.recalls = append(n.replicas.promise.recalls, r)
-		}
-	}
-	n.replicas.whenKnown(func(ok bool) {
-		end := wire.KeyItem{Code: codeNext, Number: slot<<48 | cursor>>16}
-		if !ok || !complete {
-			end.Index = listIncomplete
-		}
-		n.reply(a, 1, wire.AppendKeyItem(items, &end))
-	})
-	n.replicas.promise.forget()
-}
-
 // heardList takes the answer of one home.
 func (q *question) heardList(items []byte) {
 	for len(items) > 0 {
@@ -173,11 +125,11 @@ func (q *question) heardList(items []byte) {
 		if i.Code == codeNext {
 			q.next = min(q.next, i.Number)
 			q.lost = q.lost || i.Index == listIncomplete
+			q.left--
 			continue
 		}
 		q.listed = append(q.listed, Listed{Key: i.Key, Version: i.Number, Size: uint64(i.Expires), at: uint64(i.Index)}) //nolint:gosec // never negative
 	}
-	q.left--
 }
 
 // Stat is all that is known of a key.
@@ -269,7 +221,7 @@ func (n *Node) AtHome(records func(yr.Slot) int) (keys int) {
 		if !s.open {
 			continue
 		}
-		keys += records(yr.Slot(i))
+		keys += records(yr.Slot(i)) + len(s.paged.fingerprints)
 		if s.born != 0 && n.cluster != nil {
 			keys-- // its mark
 		}

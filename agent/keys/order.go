@@ -27,7 +27,16 @@ func (o *requestOrder) becomeHome(since uint64) {
 
 // holdsLaterRequests is false for a request whose response may depend on later ones: a read that waits for a key, a
 // latch, and a report of lost bytes, which waits until the nodes with copies have rebound their keys.
-func (q *question) holdsLaterRequests() bool { return !q.waits && q.What != uint8(Lost) }
+func (q *question) holdsLaterRequests() bool { return !q.waits && !q.endsSave() }
+
+// endsSave reports whether a request can end the wait for a write-through. It names a version, so it needs no order.
+func (q *question) endsSave() bool { return q.What == uint8(Lost) || q.What == askSaved }
+
+// mayOvertake reports whether a request can go ahead of earlier ones, which may be waiting for it at the home.
+func (as *asking) mayOvertake(q *question, at yr.Slot) bool {
+	s := &as.slots[at]
+	return q.endsSave() && s.home != nil && !s.home.dead && as.seats.isMember && s.toward == s.home
+}
 
 // mustPark reports whether a request for a slot has to wait for earlier requests, or for another home.
 func (as *asking) mustPark(at yr.Slot) bool {

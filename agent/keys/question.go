@@ -31,7 +31,7 @@ const (
 	askStat
 	askMove // the bytes of the version in Number lie elsewhere now
 
-	// Updates. Nested has the expected value, an object's ID and that object's bytes. Wait is the time that is left.
+	// Updates. Nested has the expected value, an object's ID and that object's bytes. A receipt may follow.
 	askIncrement // Number: the amount
 	askSwap      // Value: the new value
 )
@@ -83,6 +83,7 @@ type part struct {
 	left   int   // those without an answer
 	sent   int64 // ms
 	said   map[uint32]wire.KeyItem
+	early  *deadline // see saveEarly
 }
 
 // asking sends this node's requests to the homes of their keys, and saves the values that were written here.
@@ -99,7 +100,8 @@ type asking struct {
 	settled uint64
 	parts   map[uint64]*part
 	parked  []*part
-	saving  int // values that wait to be saved
+	saving  int            // values that wait to be saved
+	saves   map[string]int // by key: the saves that the second level is working on
 
 	// refusals has, by the tenant in the keys' names, the write-backs that wait for space.
 	refusals map[string]*refusal
@@ -204,7 +206,7 @@ func (as *asking) route(p *part) {
 			continue
 		}
 		to := s.home
-		if as.mustPark(slot) {
+		if as.mustPark(slot) && !as.mayOvertake(p.question, slot) {
 			to = nil
 		}
 		if to == nil {
@@ -268,14 +270,15 @@ func (as *asking) send(p *part) {
 	h := p.HomeAsk
 	h.Map, h.Settled = as.seats.version(), as.settled
 	h.Wait = uint32(min(max(p.until-as.now, 0), 1<<32-1))
-	if !p.waits && !isUpdate(p.What) {
+	if !p.waits && !p.changes() {
 		h.Wait = 0
 	}
 	if p.again {
 		h.Flags |= askedBefore
 	}
 	if p.to == as.self {
-		as.then(func() { as.admit(&asked{HomeAsk: h, from: as.self, number: p.number, items: p.items, at: as.now}) })
+		a := &asked{HomeAsk: h, from: as.self, number: p.number, items: p.items, at: as.now, epoch: as.self.epoch}
+		as.then(func() { as.admit(a) })
 		return
 	}
 	as.cluster.Send(p.to.node, func(dst []byte) []byte { return wire.AppendHomeAsk(dst, p.number, &h, p.items) })
@@ -289,7 +292,9 @@ func (as *asking) answered(from *peer, number uint64, count int, items []byte) {
 	}
 	items = bytes.Clone(items)
 	if p.What == askList {
-		delete(as.parts, number)
+		if count > 0 {
+			delete(as.parts, number)
+		}
 		if p.heardList(items); p.question.left == 0 {
 			as.finish(p.question)
 		}
@@ -304,6 +309,7 @@ func (as *asking) answered(from *peer, number uint64, count int, items []byte) {
 		p.said[i.Index] = i
 	}
 	if p.left -= count; p.left > 0 {
+		as.saveEarly(p)
 		return
 	}
 	delete(as.parts, number)
@@ -314,6 +320,43 @@ func (as *asking) answered(from *peer, number uint64, count int, items []byte) {
 			return true
 		}
 		as.hear(p, i, &said, ok)
+		return false
+	})
+}
+
+// saveEarly saves the writes that a home has bound while others of the part still wait. Two batches could otherwise
+// wait for each other's saves. It goes through all items, so a few responses wait for more.
+func (as *asking) saveEarly(p *part) {
+	switch {
+	case p.What != askSet || !as.isWriteThrough(p.Mode):
+	case 8*len(p.said) >= p.count:
+		as.landAnswered(p)
+	case p.early == nil || p.early.pos < 0:
+		p.early = as.late.add(as.now+1, func() { as.landAnswered(p) })
+	}
+}
+
+// landAnswered takes the items with a final response out of a part.
+func (as *asking) landAnswered(p *part) {
+	if as.parts[p.number] != p {
+		return
+	}
+	answered, all := &part{question: p.question}, p.items
+	p.items = nil
+	for len(all) > 0 {
+		var i wire.KeyItem
+		rest := next(all, &i)
+		to := p
+		if said, ok := p.said[i.Index]; ok && said.Code != codeMoved {
+			to = answered
+			p.count--
+		}
+		to.items, all = append(to.items, all[:len(all)-len(rest)]...), rest
+	}
+	as.land(answered, func(i *wire.KeyItem) bool {
+		said := p.said[i.Index]
+		delete(p.said, i.Index)
+		as.hear(p, i, &said, true)
 		return false
 	})
 }

@@ -42,6 +42,9 @@ func (rs *records) put(slot yr.Slot, key []byte, r *Record) error {
 	for tries := 0; err != nil && tries < 4 && rs.table.Step(1<<20); tries++ {
 		err = rs.table.Put(slot, key, r)
 	}
+	if err == nil {
+		rs.slots[slot].paged.remove(key)
+	}
 	return err
 }
 
@@ -50,7 +53,11 @@ func (rs *records) mark(at yr.Slot, born uint64) error {
 	if rs.slots[at].born = born; rs.cluster == nil && rs.secondLevel == nil {
 		return nil
 	}
-	return rs.put(at, markKey, &Record{Version: born})
+	mark := Record{Version: born}
+	if !rs.slots[at].paged.isEmpty() {
+		mark.Flags = hasPagedOut
+	}
+	return rs.put(at, markKey, &mark)
 }
 
 // versionBound is the version that a write was given which is asked for again; 0 if it has been replaced since.

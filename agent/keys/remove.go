@@ -29,6 +29,8 @@ func (n *Node) remove(slot yr.Slot, key []byte, r *Record) {
 		}
 		return
 	}
+	n.replicas.noteDeletedReceipts(slot, r)
+	n.resume(slot, key)
 	object, nested, durable := r.Object, bytes.Clone(r.Extra), n.durable(r.Mode)
 	second := secondOf(r.Object, r.Value)
 	tombstone := Record{
@@ -80,6 +82,7 @@ func (n *Node) deleted(slot yr.Slot, key []byte, d *deletion) {
 		n.home.timers.arm(slot, key, n.wall)
 	}
 	n.markRollbackStale(key)
+	n.resume(slot, key)
 	n.leases.settled(&d.recall)
 	n.settle()
 }

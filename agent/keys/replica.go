@@ -30,6 +30,13 @@ const (
 	copyRestore  // its holders, latches and effects follow
 	copyReplace  // all its records follow
 	copyRestored // that was everything
+
+	// Index: a slot.
+	copyPageOut         // the record of Key leaves the table (pagedout.go)
+	copyFingerprints    // Value: fingerprints of paged-out keys; Number: their groups
+	copyIncomplete      // fingerprints are missing
+	copyComplete        // none are missing
+	copyDeletedReceipts // Expires: the slot's deletedReceipts
 )
 
 // How a home stands to the replica of a slot.
@@ -476,6 +483,8 @@ func (rp *replicator) introduceLinks(s *slot, at yr.Slot) {
 		}
 	}
 	rp.tellEffects(s, at)
+	rp.tellFingerprints(s, at)
+	rp.tellDeletedReceipts(s, at)
 }
 
 // learn takes a COPY frame: this node is to know what the sender knows.
@@ -572,6 +581,10 @@ func (rp *replicator) learnItem(s *slot, at yr.Slot, i *wire.KeyItem) error {
 		return rp.records.mark(at, i.Number)
 	case copyDone:
 		rp.once.note(i.Tag, effect{i.Order, uint32(i.Number), at}) //nolint:gosec // it was one
+	case copyPageOut, copyFingerprints, copyIncomplete, copyComplete:
+		return rp.records.learnPaging(at, i)
+	case copyDeletedReceipts:
+		s.deletedReceipts = max(s.deletedReceipts, i.Expires)
 	case copyOrigin:
 		if len(i.Key) == yr.IDLen {
 			rp.noteOrigin(i.Object, yr.ID(i.Key))

@@ -108,7 +108,7 @@ func (n *Node) canSet(s *Set) bool {
 		if len(w.Nested) > 0 {
 			return false
 		}
-		if _, slot := n.key(s.Tenant, w.Key); !n.here(slot) {
+		if key, slot := n.key(s.Tenant, w.Key); !n.here(slot) || !n.isAtHand(slot, key) {
 			return false
 		}
 	}
@@ -208,8 +208,7 @@ func (n *Node) Get(g *Get, done func([]Found)) {
 // hot: every key that is read.
 func (n *Node) readHere(slot yr.Slot, key []byte, f *Found) (ok bool) {
 	if n.here(slot) {
-		n.read(slot, key, f)
-		return true
+		return n.isAtHand(slot, key) && n.read(slot, key, f)
 	}
 	*f, ok = n.hot.leased(slot, key)
 	return ok
@@ -283,7 +282,11 @@ func (n *Node) Names(r *Names, done func(outcomes []Outcome, err error)) {
 // Undecided reports whether a code leaves open if a key exists. It fails a whole read, whose caller would otherwise
 // take the key for absent.
 func Undecided(code yr.Code) bool {
-	return code == yr.Unavailable || code == yr.DeadlineExceeded || code == yr.Communication || code == yr.KeyLost
+	switch code { //nolint:exhaustive // all others decide it
+	case yr.Unavailable, yr.DeadlineExceeded, yr.Communication, yr.KeyLost, yr.DiskFailed, yr.StoreFull:
+		return true
+	}
+	return false
 }
 
 func tooMany(op string, count, limit int) error {

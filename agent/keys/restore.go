@@ -103,6 +103,9 @@ func (rp *replicator) handleRestore(home *peer, items []byte) {
 				}
 			})
 		}
+		if !s.paged.incomplete {
+			rp.copy(&s.replication, &wire.KeyItem{Code: copyComplete, Index: uint32(at)})
+		}
 		rp.copy(&s.replication, &wire.KeyItem{Code: copyRestored, Index: uint32(at)})
 		s.replication = replication{}
 	}

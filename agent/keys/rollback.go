@@ -3,12 +3,13 @@ package keys
 import (
 	"bytes"
 
+	"yr/pkg/wire"
 	"yr/pkg/yr"
 )
 
 // A write-through is rolled back if it fails, or if its bytes are lost with their node before they are saved. The key returns to the value
-// in the second level, which is the last acknowledged one. The record is withdrawn until the primary has loaded that value. A reader that
-// finds a withdrawn record sends Lost, which resumes the rollback on the current primary and waits for its end.
+// in the second level, which is the last acknowledged one. The record is withdrawn until the primary has loaded that value. A request that
+// finds a withdrawn record resumes the rollback on the current primary and waits for its end.
 
 // Withdrawn is the placeholder object of a key that is being rolled back.
 var Withdrawn = yr.ID([]byte("~~withdrawn~~~~~~~~~"))
@@ -72,13 +73,11 @@ func (n *Node) markRollbackStale(key []byte) {
 }
 
 func (n *Node) loadRollback(at yr.Slot, key []byte, back *rollback) {
-	var stored *Record
 	back.stale = false
-	n.secondLevel.Load(at, func(name []byte, r *Record) {
-		if bytes.Equal(name, key) && n.isWriteThrough(r.Mode) {
-			stored = new(ownRecord(r))
+	n.secondLevel.Find(key, func(stored *Record, err error) {
+		if stored != nil && !n.isWriteThrough(stored.Mode) {
+			stored = nil
 		}
-	}, func(err error) {
 		n.turn()
 		defer n.settle()
 		r, ok := n.records.table.Get(at, key)
@@ -95,29 +94,38 @@ func (n *Node) loadRollback(at yr.Slot, key []byte, back *rollback) {
 		}
 		delete(n.home.rollbacks, string(key))
 		n.replicas.promise.forget() // a replica that misses this has the withdrawn record
+		n.resume(at, key)
 		n.leases.settled(&back.recall)
 	})
 }
 
 // finishRollback restores the stored record, or deletes the key if stored is nil.
 func (n *Node) finishRollback(at yr.Slot, key []byte, r, stored *Record) {
+	n.rememberVersion(n.home.rolledBack, string(key), r.Version)
 	if stored == nil {
-		name, version := string(key), r.Version
+		n.rememberVersion(n.home.emptied, string(key), r.Version)
 		n.remove(at, key, r)
-		n.home.emptied[name] = version
-		n.late.add(n.now+emptiedTTL, func() {
-			if n.home.emptied[name] == version {
-				delete(n.home.emptied, name)
-			}
-		})
 		return
 	}
 	stored.Object, stored.Flags = storedOnly, stored.Flags|saved
-	if r.Expires != 0 { // set during the rollback
-		stored.Expires = r.Expires
-		n.secondLevel.Expire(key, stored.Version, stored.Expires)
-	}
 	if n.rebind(at, key, stored) == nil && stored.Expires != 0 { // if memory is full, the next reader tries again
 		n.home.timers.arm(at, key, stored.Expires)
 	}
+}
+
+// rememberVersion notes a version for as long as a late save of it may be reported.
+func (n *Node) rememberVersion(versions map[string]uint64, key string, version uint64) {
+	versions[key] = max(versions[key], version)
+	n.late.add(n.now+emptiedTTL, func() {
+		if versions[key] == version {
+			delete(versions, key)
+		}
+	})
+}
+
+// rollBack asks the home of a key to roll a version back.
+func (as *asking) rollBack(key []byte, version uint64, done func()) {
+	q := as.ask(uint8(Lost), yr.ID{}, 1, as.clock.Add(forever), func(*question) { done() })
+	q.add(&wire.KeyItem{Key: key, Number: version})
+	as.pose(q)
 }

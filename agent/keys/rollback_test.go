@@ -54,7 +54,7 @@ func TestAWriteThroughWhoseBytesAreLostLeavesThePreviousValue(t *testing.T) {
 	large := keys.Write{Key: []byte("k"), Binding: keys.Binding{Object: yr.NewID(), Size: 1 << 30}}
 	n.Set(&keys.Set{Mode: yr.WriteThrough, Writes: []keys.Write{large}}, func([]keys.Outcome, error) {})
 	s.work = nil // its node has died
-	n.Get(&keys.Get{Keys: list("k")}, func(f []keys.Found) { n.names(keys.Names{What: keys.Lost, Versions: []uint64{f[0].Version}}, "k") })
+	n.names(keys.Names{What: keys.Lost}, "k")
 	s.do()
 	want(t, "value", n.fetch(s, "k"), "old")
 }

@@ -83,6 +83,10 @@ type slot struct {
 	toward                 *peer
 	order                  requestOrder
 
+	waits           map[string]*keyWait // of a home: requests that wait for the second level; nil if there are none
+	paged           pagedOut
+	deletedReceipts int64 // the time of the newest receipt that was deleted with its counter
+
 	waiting map[string][]*reader // by key
 	holders map[string]holders   // of keys, which need not exist
 	latches map[string]*latch
@@ -426,6 +430,9 @@ func (n *Node) accompany(s *slot, at yr.Slot, replica *peer) {
 // open begins to decide about a slot.
 func (n *Node) open(at yr.Slot) {
 	s := &n.slots[at]
+	if s.inherited || s.gather != 0 {
+		n.assumeDeletedReceipts(s)
+	}
 	s.open, s.gather, s.unconfirmed = true, 0, nil
 	if s.inherited {
 		s.inherited, s.unsureUntil = false, n.now+Patience.Milliseconds()
@@ -450,6 +457,9 @@ func (n *Node) open(at yr.Slot) {
 		}
 	})
 	s.first = n.records.nextVersion()
+	if !s.paged.isEmpty() {
+		n.startSweeping()
+	}
 	n.startAudit(0)
 	if n.cluster != nil {
 		n.releaseOf(at, n.isDead)
@@ -471,6 +481,8 @@ func (n *Node) stop(at yr.Slot) {
 		*r = replication{}
 	}
 	s.open, s.order.returned = false, true
+	s.paged.scan, s.paged.nextExpiry = nil, 0
+	n.returnWaiting(s)
 	for _, key := range inOrder(s.waiting) {
 		for _, r := range s.waiting[key] {
 			if r.missing > 0 {

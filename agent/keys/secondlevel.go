@@ -22,12 +22,20 @@ type SecondLevel interface {
 	// GaveUp is told of a value that was written with WriteBack, and is not tried again.
 	GaveUp(key []byte, cause error)
 	// Expire changes when a version ends. It is tried once.
-	Expire(key []byte, version uint64, expires int64)
+	Expire(key []byte, version uint64, expires int64, done func(error))
 	// Delete removes what is kept of a key up to a version, trying until it succeeds.
 	Delete(key []byte, upTo uint64, done func())
 	// Load calls each for everything that is kept of a slot (without Value and Object,
 	// which nobody has in memory), then done.
 	Load(slot yr.Slot, each func(key []byte, r *Record), done func(error))
+	// List is Load for the keys with a prefix. It is tried once, and each may keep its arguments.
+	List(slot yr.Slot, prefix []byte, each func(key []byte, r *Record), done func(error))
+	// Find is List for one key. The record is nil if there is none.
+	Find(key []byte, done func(*Record, error))
+	// MayPageOut reports whether all nodes know that a saved key may have no record in the table.
+	MayPageOut() bool
+	// HasLoadedEnough reports whether the table is so large that further keys should begin paged out.
+	HasLoadedEnough() bool
 }
 
 const (
@@ -103,8 +111,8 @@ func (as *asking) postpone(q *question, index uint32) (end func(yr.Code)) {
 	}
 }
 
-// Unsaved is how many values of this node wait to be written back.
-func (n *Node) Unsaved() int { return n.asking.saving }
+// Unsaved is how many values and expiries of this node wait to be written back.
+func (n *Node) Unsaved() int { return n.asking.saving + len(n.home.unsavedExpiries) }
 
 // SaveAgain has the large value of a key saved, unless that is known to be done: whoever was to
 // do it is gone. key is an internal name, and the bytes lie on this node.
@@ -117,29 +125,38 @@ func (n *Node) SaveAgain(key []byte) {
 	}
 }
 
+// store makes one attempt to save a record.
+func (as *asking) store(key []byte, r *Record, done func(error)) {
+	name := string(key)
+	as.saves[name]++
+	as.secondLevel.Save(key, r, func(err error) {
+		as.turn()
+		as.saves[name]--
+		if as.saves[name] == 0 {
+			delete(as.saves, name)
+		}
+		done(err)
+		as.settle()
+	})
+}
+
 func (as *asking) saveThrough(q *question, i wire.KeyItem, r *Record) {
 	end := as.postpone(q, i.Index)
-	as.secondLevel.Save(i.Key, r, func(err error) {
-		as.turn()
+	as.store(i.Key, r, func(err error) {
 		if err == nil {
-			as.tellSaved(i.Key, r, end)
-			as.settle()
+			as.tellSaved(i.Key, r, isUpdate(q.What) || q.Existence == uint8(yr.NewKey), end)
 			return
 		}
 		if yr.CodeOf(err) == yr.DiskFull {
 			q.noSpace = err
 		}
-		undo := as.ask(uint8(Lost), q.Session, 1, as.clock.Add(forever), func(*question) { end(yr.CodeOf(err)) })
-		undo.add(&wire.KeyItem{Key: i.Key, Number: r.Version})
-		as.pose(undo)
-		as.settle()
+		as.rollBack(i.Key, r.Version, func() { end(yr.CodeOf(err)) })
 	})
 }
 
 func (as *asking) saveBack(key []byte, r *Record, tries int) {
 	r.Size = bindingOf(r).Size // the table keeps no size for a small value
-	as.secondLevel.Save(key, r, func(err error) {
-		as.turn()
+	as.store(key, r, func(err error) {
 		if err != nil && tries == saveTries && !as.isWriteThrough(r.Mode) { // this may last, and the value that it replaces must not come back
 			as.secondLevel.Delete(key, r.Version-1, func() {})
 		}
@@ -152,17 +169,17 @@ func (as *asking) saveBack(key []byte, r *Record, tries int) {
 			return
 		}
 		if as.saving--; err == nil {
-			as.tellSaved(key, r, func(yr.Code) {})
+			as.tellSaved(key, r, false, func(yr.Code) {})
 		} else {
 			as.secondLevel.GaveUp(key, err)
 		}
-		as.settle()
 	})
 }
 
 // tellSaved tells the home of a key that the second level has a version. If that is not
 // the key's any more, it goes. then is told what the writer is to hear.
-func (as *asking) tellSaved(key []byte, r *Record, then func(yr.Code)) {
+// A conditional write depends on the value before it.
+func (as *asking) tellSaved(key []byte, r *Record, conditional bool, then func(yr.Code)) {
 	at, version := yr.SlotOf("", key), r.Version
 	if note, ok := as.records.table.Get(at, key); ok && note.Version == version && as.slots[at].role == roleNone {
 		note = ownRecord(&note)
@@ -179,7 +196,7 @@ func (as *asking) tellSaved(key []byte, r *Record, then func(yr.Code)) {
 			then(q.outcomes[0].Code)
 		}
 	})
-	q.add(&wire.KeyItem{Key: key, Number: version, Record: true, Expires: r.Expires})
+	q.add(&wire.KeyItem{Key: key, Number: version, Record: true, Expires: r.Expires, Asked: conditional})
 	as.pose(q)
 }
 
@@ -191,6 +208,9 @@ func (n *Node) markSaved(at yr.Slot, i *wire.KeyItem) yr.Code {
 	case n.home.emptied[string(key)] >= version: // that rollback came too early to find it
 		n.deleteStored(at, key, version)
 		return yr.DiskFailed
+	case ok && old.Version > version && i.Asked && n.mayHaveSkipped(at, key, version):
+		n.markRollbackStale(key)
+		return yr.Communication
 	case ok && n.isWriteThrough(old.Mode) && (old.Version > version || old.Object == Withdrawn):
 		n.markRollbackStale(key)
 		return yr.OK // its writer is told that it is safe, so it stays until the later one is
@@ -205,16 +225,24 @@ func (n *Node) markSaved(at yr.Slot, i *wire.KeyItem) yr.Code {
 		return yr.OK
 	case old.Version != version:
 		return yr.ObjectNotFound
-	case i.Record && max(old.Expires-i.Expires, i.Expires-old.Expires) > expirySlack: // changed while it was saved
-		n.secondLevel.Expire(key, version, old.Expires)
 	}
 	r := ownRecord(&old)
 	r.Flags |= saved
 	if err := n.records.put(at, key, &r); err != nil {
-		return yr.OK // it is saved all the same: it stays in memory longer than it would have to
+		return yr.OK // it is saved all the same, and is saved again for the next reader
 	}
 	n.replicas.tell(at, copyPut, key, &r)
+	if i.Record && max(r.Expires-i.Expires, i.Expires-r.Expires) > expirySlack { // changed while it was saved
+		n.writeExpiryBack(at, key)
+	}
 	return yr.OK
+}
+
+// mayHaveSkipped reports whether the later versions of a key may derive from the value before a version, because that
+// version was rolled back or lost.
+func (n *Node) mayHaveSkipped(at yr.Slot, key []byte, version uint64) bool {
+	beganLater := n.cluster != nil && version < n.slots[at].born<<32
+	return n.home.rolledBack[string(key)] >= version || beganLater
 }
 
 // ownRecord is a record that does not lie in the table.
@@ -235,10 +263,11 @@ func (n *Node) evict(at yr.Slot, key []byte, r *Record) yr.Code {
 		own, second := ownRecord(r), secondOf(r.Object, r.Value)
 		own.Flags &^= twoHolders | keepsOriginal
 		own.Object, own.Size, own.Value = storedOnly, bindingOf(r).Size, nil
-		if err := n.records.put(at, key, &own); err != nil {
+		if err := n.records.put(at, key, &own); err == nil {
+			n.replicas.tell(at, copyPut, key, &own)
+		} else if n.pageOut(at, key, &own) != yr.OK {
 			return yr.CodeOf(err)
 		}
-		n.replicas.tell(at, copyPut, key, &own)
 		n.records.release(r.Object, key)
 		n.records.release(second, key)
 		return yr.OK
@@ -295,11 +324,16 @@ func (n *Node) load(at yr.Slot) {
 		if !current() {
 			return
 		}
-		if old, ok := n.records.table.Get(at, key); ok && old.Version >= r.Version {
+		old, inTable := n.records.table.Get(at, key)
+		if inTable && old.Version >= r.Version {
 			return
 		}
 		r.Object, r.Flags = storedOnly, r.Flags|saved
-		_ = n.records.put(at, key, r) // what there is no room for is found again when there is
+		n.records.version = max(n.records.version, r.Version)
+		staysOut := IsPageable(r) && n.secondLevel.HasLoadedEnough() && n.secondLevel.MayPageOut()
+		if staysOut || n.records.put(at, key, r) != nil {
+			_ = n.records.pageOut(at, key, r.Expires) // the slot has no mark yet, so this needs no memory
+		}
 	}, func(err error) {
 		n.turn()
 		switch {
@@ -316,4 +350,11 @@ func (n *Node) load(at yr.Slot) {
 		}
 		n.settle()
 	})
+}
+
+// Together runs many callbacks of the second level as one call, so that the waiting requests are examined once.
+func (n *Node) Together(callbacks func()) {
+	n.turn()
+	n.then(callbacks)
+	n.settle()
 }

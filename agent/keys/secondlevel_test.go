@@ -19,6 +19,8 @@ type shelf struct {
 	broken   bool
 	slow     time.Duration // that a save takes in a simulated cluster
 	slowLoad time.Duration // the same for loading a slot
+	away     time.Time     // until then it does nothing in a simulated cluster
+	crowded  bool          // loaded keys begin paged out
 	givenUp  []string
 }
 
@@ -34,7 +36,7 @@ func (s *shelf) Save(key []byte, r *keys.Record, done func(error)) {
 			done(yr.E("save", yr.DiskFull, "it is full"))
 			return
 		}
-		if s.kept[string(key)].Version < r.Version {
+		if s.kept[string(key)].Version <= r.Version {
 			s.kept[string(key)] = *r
 		}
 		done(nil)
@@ -43,11 +45,33 @@ func (s *shelf) Save(key []byte, r *keys.Record, done func(error)) {
 
 func (s *shelf) GaveUp(key []byte, _ error) { s.givenUp = append(s.givenUp, string(key)) }
 
-func (s *shelf) Expire(key []byte, version uint64, expires int64) {
-	if r := s.kept[string(key)]; r.Version == version {
-		r.Expires = expires
-		s.kept[string(key)] = r
+func (s *shelf) MayPageOut() bool      { return true }
+func (s *shelf) HasLoadedEnough() bool { return s.crowded }
+
+func (s *shelf) failure() error {
+	if s.broken {
+		return yr.E("use the second level", yr.DiskFailed, "it is broken")
 	}
+	return nil
+}
+
+func (s *shelf) Expire(key []byte, version uint64, expires int64, done func(error)) {
+	s.work = append(s.work, func() {
+		if r := s.kept[string(key)]; r.Version == version && !s.broken {
+			r.Expires = expires
+			s.kept[string(key)] = r
+		}
+		done(s.failure())
+	})
+}
+
+func (s *shelf) Find(key []byte, done func(*keys.Record, error)) {
+	var found *keys.Record
+	s.List(yr.SlotOf("", key), key, func(name []byte, r *keys.Record) {
+		if len(name) == len(key) {
+			found = r
+		}
+	}, func(err error) { done(found, err) })
 }
 
 func (s *shelf) Delete(key []byte, upTo uint64, done func()) {
@@ -60,14 +84,18 @@ func (s *shelf) Delete(key []byte, upTo uint64, done func()) {
 }
 
 func (s *shelf) Load(slot yr.Slot, each func(key []byte, r *keys.Record), done func(error)) {
+	s.List(slot, nil, each, done)
+}
+
+func (s *shelf) List(slot yr.Slot, prefix []byte, each func(key []byte, r *keys.Record), done func(error)) {
 	s.work = append(s.work, func() {
 		for key, r := range s.kept {
-			if yr.SlotOf("", []byte(key)) == slot {
+			if yr.SlotOf("", []byte(key)) == slot && strings.HasPrefix(key, string(prefix)) {
 				r.Size, r.Value, r.Object = max(r.Size, uint64(len(r.Value))), nil, yr.ID{}
 				each([]byte(key), &r)
 			}
 		}
-		s.work = append(s.work, func() { done(nil) })
+		s.work = append(s.work, func() { done(s.failure()) })
 	})
 }
 
@@ -150,11 +178,16 @@ func TestAWriteBackThatFailsTakesTheOldValueAway(t *testing.T) {
 func TestAnAnsweredWriteThroughStaysUntilTheNextIsSafe(t *testing.T) {
 	s := newShelf()
 	n := onShelf(t, s)
-	answer := n.begin("k", "first", yr.WriteThrough)
-	n.begin("k", "second", yr.WriteThrough)
+	var answer []yr.Code
+	for size := range uint64(2) {
+		large := keys.Write{Key: []byte("k"), Binding: keys.Binding{Object: yr.NewID(), Size: 5000 + size}}
+		n.Set(&keys.Set{Mode: yr.WriteThrough, Writes: []keys.Write{large}}, func(_ []keys.Outcome, err error) {
+			answer = append(answer, yr.CodeOf(err))
+		})
+	}
 	s.work = s.work[:1] // the second one is never saved
 	s.do()
-	want(t, "answer and what is kept", fmt.Sprint(*answer, string(s.kept["k"].Value)), "[OK]first")
+	want(t, "answer and what is kept", fmt.Sprint(answer, s.kept["k"].Size), "[OK] 5000")
 }
 
 func TestAnExpiryThatChangesDuringTheSaveIsKept(t *testing.T) {
@@ -323,28 +356,57 @@ func TestEviction(t *testing.T) {
 
 // reach is the second level as a member of a simulated cluster has it: it takes a while.
 type reach struct {
-	m    *member
-	life uint64
+	m      *member
+	daemon *keys.Node // it stays the same when the member joins again
 }
+
+// deliver runs f once the daemon is not paused, unless it has ended.
+func (r *reach) deliver(f func()) {
+	if m := r.m; m.paused.After(m.w.now) {
+		m.w.after(m.paused.Sub(m.w.now), func() { r.deliver(f) })
+	} else if m.Node == r.daemon {
+		m.act(m.life, f)
+	}
+}
+
+const saveTimeout = 30 * time.Second
 
 // soon does what is asked of the shelf, and tells the daemon if it still lives.
 func (r *reach) soon(ask func(s *shelf)) {
 	w := r.m.w
-	w.after(w.delay(), func() {
+	w.after(max(w.shelf.away.Sub(w.now), 0)+w.delay(), func() {
 		s := &shelf{kept: w.shelf.kept, full: w.shelf.full}
 		ask(s)
-		w.after(w.delay(), func() { r.m.act(r.life, s.do) })
+		w.after(w.delay(), func() { r.deliver(s.do) })
 	})
 }
 
 func (r *reach) Save(key []byte, v *keys.Record, done func(error)) {
+	if w := r.m.w; w.shelf.away.Sub(w.now) > saveTimeout { // the caller gives up, and the save may still happen
+		w.after(saveTimeout, func() { r.deliver(func() { done(yr.E("save", yr.DeadlineExceeded, "no response")) }) })
+		if w.rand.IntN(2) == 0 {
+			r.soon(func(s *shelf) { s.Save(key, v, func(error) {}) })
+		}
+		return
+	}
 	r.m.w.after(r.m.w.shelf.slow, func() { r.soon(func(s *shelf) { s.Save(key, v, done) }) })
 }
 
 func (r *reach) GaveUp([]byte, error) {}
 
-func (r *reach) Expire(key []byte, version uint64, expires int64) {
-	r.m.w.shelf.Expire(key, version, expires)
+func (r *reach) MayPageOut() bool      { return true }
+func (r *reach) HasLoadedEnough() bool { return r.m.w.shelf.crowded }
+
+func (r *reach) Expire(key []byte, version uint64, expires int64, done func(error)) {
+	r.soon(func(s *shelf) { s.Expire(key, version, expires, done) })
+}
+
+func (r *reach) Find(key []byte, done func(*keys.Record, error)) {
+	r.soon(func(s *shelf) { s.Find(key, done) })
+}
+
+func (r *reach) List(slot yr.Slot, prefix []byte, each func(key []byte, r *keys.Record), done func(error)) {
+	r.soon(func(s *shelf) { s.List(slot, prefix, each, done) })
 }
 
 func (r *reach) Delete(key []byte, upTo uint64, done func()) {

@@ -155,10 +155,12 @@ func (m *member) start() {
 	m.up, m.follower = true, slots.Follower{}
 	m.links = map[*member]*link{}
 	o := keys.Options{Host: m, Table: limitedTable{m.table, m}, Cluster: m, Node: m.id, Tag: m.tag}
+	storage := &reach{m: m}
 	if m.w.shelf != nil {
-		o.SecondLevel = &reach{m, m.life}
+		o.SecondLevel = storage
 	}
 	m.Node = keys.New(o)
+	storage.daemon = m.Node
 	m.join()
 }
 

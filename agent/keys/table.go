@@ -1,11 +1,13 @@
 package keys
 
 import (
+	"strings"
+
 	"yr/pkg/yr"
 	"yr/store/binding"
 )
 
-// Record is what the table keeps for a key: in Extra, the keys nested in it.
+// Record is what the table keeps for a key: in Extra, the keys nested in it and a counter's receipts.
 type Record = binding.Record
 
 // bindingOf is what a record says that its key stands for.
@@ -39,6 +41,7 @@ type Table interface {
 	Put(slot yr.Slot, key []byte, r *Record) error
 	Delete(slot yr.Slot, key []byte) bool
 	Range(slot yr.Slot, cursor uint64, limit int, f func(key []byte, r Record)) (next uint64, more bool)
+	Prefix(slot yr.Slot, prefix []byte, f func(key []byte, r Record)) (sorted int)
 	Clear(slot yr.Slot)
 	Step(budget int) (more bool)
 }
@@ -110,14 +113,24 @@ func (t *Memory) Delete(slot yr.Slot, key []byte) bool {
 // Range visits the records of a slot.
 func (t *Memory) Range(slot yr.Slot, cursor uint64, limit int, f func(key []byte, r Record)) (next uint64, more bool) {
 	list := t.slots[slot].list
-	i := cursor >> cursorShift
+	i := cursor
 	for ; i < uint64(len(list)) && limit > 0; i++ {
 		if m := &list[i]; m.key != "" {
 			f([]byte(m.key), m.Record)
 			limit--
 		}
 	}
-	return i << cursorShift, i < uint64(len(list))
+	return i, i < uint64(len(list))
+}
+
+// Prefix visits the records of a slot whose keys begin with prefix.
+func (t *Memory) Prefix(slot yr.Slot, prefix []byte, f func(key []byte, r Record)) (sorted int) {
+	for i := range t.slots[slot].list {
+		if m := &t.slots[slot].list[i]; m.key != "" && strings.HasPrefix(m.key, string(prefix)) {
+			f([]byte(m.key), m.Record)
+		}
+	}
+	return 0
 }
 
 // Clear removes all records of a slot.
@@ -125,7 +138,3 @@ func (t *Memory) Clear(slot yr.Slot) { t.slots[slot] = memorySlot{} }
 
 // Step has nothing to clean.
 func (t *Memory) Step(int) bool { return false }
-
-// cursorShift leaves only the upper 24 bits of a cursor in use, as binding.Table does:
-// together with a slot they fit into a cursor over all slots.
-const cursorShift = 40

@@ -3,6 +3,7 @@ package keys
 // Atomic updates: the home reads a key and changes it in one step.
 //
 // An update that may have reached a home is never sent again (see route), so it takes effect at most once.
+// Its caller may repeat an increment (receipts.go).
 
 import (
 	"bytes"
@@ -25,6 +26,7 @@ type Update struct {
 
 	Increment bool // add Amount to a decimal number. Otherwise replace Expected with Value
 	Amount    int64
+	Attempt   Attempt
 	Expected  []byte // empty: the key must not exist
 	Value     []byte // empty: delete the key
 
@@ -46,6 +48,7 @@ const (
 	codeMismatch  = -10 - iota // the key does not have the expected value
 	codeNeedsRead              // see Updated.NeedsRead
 	codeNoCounter              // the value is not a decimal number
+	codeNoReceipt              // an increment is repeated, and its receipt may be gone
 )
 
 // Update changes a key atomically. done is called once. After yr.Communication or yr.DeadlineExceeded, the update may
@@ -65,6 +68,13 @@ func (n *Node) Update(u *Update, done func(Updated, error)) {
 	item := wire.KeyItem{Number: uint64(u.Amount), Value: u.Value} //nolint:gosec // two's complement
 	for _, operand := range [][]byte{u.Expected, u.Object[:], u.ObjectBytes} {
 		item.Nested = wire.AppendKey(item.Nested, operand)
+	}
+	if u.Attempt.Caller != 0 {
+		request := receipt{caller: u.Attempt.Caller, sequence: u.Attempt.Sequence}
+		if u.Attempt.Age > 0 {
+			request.time = max(n.wall-u.Attempt.Age.Milliseconds(), 1)
+		}
+		item.Nested = wire.AppendKey(item.Nested, request.append(nil))
 	}
 	item.Key, _ = n.key(u.Tenant, u.Key)
 	q.add(&item)
@@ -126,6 +136,9 @@ func resultOfUpdate(op string, q *question) (Updated, error) {
 		return Updated{}, nil
 	case code == codeNeedsRead:
 		return Updated{NeedsRead: true}, nil
+	case code == codeNoReceipt:
+		return Updated{}, yr.E(subject, yr.Communication, "it may have been applied or not: a counter remembers "+
+			"only its last %d callers, for ten minutes and until it is deleted; read the counter", maxReceipts)
 	case code == codeNoCounter:
 		return Updated{}, yr.E(subject, yr.ParamInvalid, "its value is not a decimal integer of 64 bits; use another key")
 	case code == yr.OutOfRange:
@@ -138,7 +151,10 @@ func resultOfUpdate(op string, q *question) (Updated, error) {
 func (n *Node) update(a *asked, slot yr.Slot, i, said *wire.KeyItem) yr.Code {
 	var operands [][]byte
 	wire.KeyNames(i.Nested).Each(func(operand []byte) { operands = append(operands, operand) })
-	if len(operands) != 3 {
+	var request receipt
+	if len(operands) == 4 && len(operands[3]) == receiptBytes {
+		request = decodeReceipt(operands[3])
+	} else if len(operands) != 3 {
 		return yr.FrameMalformed
 	}
 	expected, object, objectBytes := operands[0], operands[1], operands[2]
@@ -153,10 +169,21 @@ func (n *Node) update(a *asked, slot yr.Slot, i, said *wire.KeyItem) yr.Code {
 	if !exists && n.isLostFor(a.Mode, slot, i.Key) {
 		return yr.KeyLost
 	}
+	var all receipts
+	if request.caller != 0 {
+		all = receiptsOf(&old)
+	}
+	if len(all.list) == 0 { // an earlier counter of this name may have had receipts
+		all.forgotten = n.slots[slot].deletedReceipts
+	}
+	if earlier, code := all.find(request); code != yr.OK {
+		return code
+	} else if earlier != nil {
+		said.Value = strconv.AppendInt(nil, earlier.sum, 10)
+		return yr.OK
+	}
 	current := old.Value
 	switch {
-	case old.Object == Withdrawn:
-		return codeNeedsRead
 	case a.What == askSwap && exists != (len(expected) > 0):
 		return codeMismatch
 	case old.Object.IsZero():
@@ -191,6 +218,11 @@ func (n *Node) update(a *asked, slot yr.Slot, i, said *wire.KeyItem) yr.Code {
 		said.Value = []byte{}
 		return yr.OK
 	}
+	if request.caller != 0 {
+		request.time = n.wall
+		request.sum, _ = strconv.ParseInt(string(value), 10, 64)
+		t.receipts = all.with(request)
+	}
 	if code := n.bind(slot, i.Key, &t, &Binding{Value: value}, nil); code != yr.OK {
 		return code
 	}
@@ -209,54 +241,4 @@ func addToCounter(counter []byte, amount int64) ([]byte, yr.Code) {
 		return nil, yr.OutOfRange
 	}
 	return strconv.AppendInt(nil, sum, 10), yr.OK
-}
-
-// saveWait has the updates of one key that wait until its value is saved, in their order of arrival.
-type saveWait struct {
-	updates []*asked
-	timeout *deadline
-}
-
-// awaitSave holds an update back while the key has a write-through that may still be rolled back, and reports whether
-// it did. An update that was computed from such a value could be acknowledged and then be lost.
-func (n *Node) awaitSave(a *asked) bool {
-	var i wire.KeyItem
-	next(a.items, &i)
-	slot := yr.SlotOf("", i.Key)
-	r, ok := n.records.table.Get(slot, i.Key)
-	if isUnsaved := ok && n.isWriteThrough(r.Mode) && r.Flags&saved == 0 && r.Object.IsZero(); !isUnsaved {
-		return false
-	}
-	wait := n.home.saveWaits[string(i.Key)]
-	if wait == nil {
-		wait = &saveWait{}
-		n.home.saveWaits[string(i.Key)] = wait
-		wait.timeout = n.late.add(n.now+saveAgain, func() {
-			if latest, _ := n.records.table.Get(slot, i.Key); latest.Version == r.Version && latest.Object.IsZero() {
-				n.SaveAgain(i.Key) // the writer's node may be gone
-			}
-			n.resumeUpdates(i.Key)
-		})
-	}
-	wait.updates = append(wait.updates, a)
-	return true
-}
-
-// resumeUpdates admits the updates that awaitSave has held back, unless their time is over.
-func (n *Node) resumeUpdates(key []byte) {
-	wait := n.home.saveWaits[string(key)]
-	if wait == nil {
-		return
-	}
-	delete(n.home.saveWaits, string(key))
-	n.late.remove(wait.timeout)
-	n.then(func() {
-		for _, a := range wait.updates {
-			if a.epoch == a.from.epoch && n.now < a.at+int64(a.Wait) {
-				n.admit(a)
-			} else {
-				n.reply(a, 1, wire.AppendKeyItem(nil, &wire.KeyItem{Code: int32(yr.DeadlineExceeded)}))
-			}
-		}
-	})
 }

@@ -102,6 +102,7 @@ func TestAHomeSavesTheValueOfAWriterThatIsGone(t *testing.T) {
 	n := onShelf(t, s)
 	n.begin("k", "41", yr.WriteThrough)
 	s.work = nil
+	n.ForgetSaves()
 	results.begin(n.Node, yr.WriteThrough)
 	n.after(time.Second)
 	s.do()

@@ -37,13 +37,13 @@ func (n *Node[W]) Evict(want uint64) {
 	if !n.Objects().host.Spills() { // otherwise they leave by way of the disk
 		list, want = n.objects.oldest(want)
 	}
-	n.evictCold(list, want, func(r *keys.Record) bool { return r.Object.IsZero() })
+	n.evictCold(list, want, func(r *keys.Record) bool { return r.Object.IsZero() || keys.IsPageable(r) })
 }
 
 // ShrinkTable is Evict for a table of keys that is too large. The keys of small objects are candidates too.
 func (n *Node[W]) ShrinkTable(want uint64) {
 	n.bound.Step(evictCompactBytes)
-	n.evictCold(nil, want, func(r *keys.Record) bool { return r.Size < spill.MinSize })
+	n.evictCold(nil, want, func(r *keys.Record) bool { return r.Size < spill.MinSize || keys.IsPageable(r) })
 }
 
 // oldest returns the keys of the least recently used large values, and how many bytes are still wanted after them.
