@@ -1,0 +1,53 @@
+"""Durable keys on a real node whose memory is much smaller than they are."""
+
+import random
+import re
+from pathlib import Path
+
+import pytest
+from node import Node
+from yr.datasystem import KVClient, WriteMode
+
+DURABLE = WriteMode.WRITE_THROUGH_L2_CACHE
+BATCH = 500
+
+
+def client_of(node):
+    client = KVClient("127.0.0.1", int(re.search(r"ds-worker:(\d+)", Path(node.master_info).read_text())[1]))
+    client.init()
+    return client
+
+
+def name(number):
+    return f"order:{number:06}:" + "x" * 1000
+
+
+def value(number):
+    return b"%08d" % number * 375
+
+
+# Each key has 4 kB, of which its name is a quarter. The node has 8 MB.
+@pytest.mark.parametrize("count", [10_000, pytest.param(210_000, marks=[pytest.mark.long, pytest.mark.timeout(1200)])])
+def test_durable_keys_are_limited_by_disk(tmp_path, count):
+    settings, sample = {"shared_memory_num": 8}, random.Random(1).sample(range(100, count), BATCH)
+
+    def check(client):
+        assert client.get([name(i) for i in sample]) == [value(i) for i in sample]
+        assert client.exist([name(i) for i in (0, 1, count)]) == [False, True, False]
+        assert not client.set_if_absent(name(2), "other", DURABLE)
+        assert 3000 < client.ttl(name(3)) <= 3600
+        assert client.list_keys("order:0000") == [name(i) for i in range(1, 100)]
+
+    with Node(tmp_path) as node:
+        client = client_of(node.start(values=settings))
+        assert client.increment("orders", 41, write_mode=DURABLE) == 41
+        for first in range(0, count, BATCH):
+            numbers = range(first, first + BATCH)
+            assert client.mset([name(i) for i in numbers], [value(i) for i in numbers], DURABLE) == []
+        assert client.delete([name(0)]) == client.expire([name(3)], 3600) == []
+        check(client)
+        node.stop()
+        client = client_of(node.start(values=settings))
+        check(client)
+        assert client.increment("orders", write_mode=DURABLE) == 42
+        assert len(client.list_keys("order:")) == count - 1
