@@ -95,6 +95,11 @@ func (o *others) SlotsStalled(version uint64, slots []yr.Slot) { o.client.SlotsS
 // SlotsAlone is documented at Authority.
 func (o *others) SlotsAlone(version uint64, slots []yr.Slot) { o.client.SlotsAlone(version, slots) }
 
+// ChangeKeyGroups is the client's.
+func (o *others) ChangeKeyGroups(ctx context.Context, change yr.KeyGroupChange) (uint64, error) {
+	return o.client.ChangeKeyGroups(ctx, change)
+}
+
 // Link knows the address of any node that the leader named or that has connected
 // here; for another one it is asked for.
 func (o *others) Link(node yr.Node) peers.Link {

@@ -58,3 +58,24 @@ func outageFindings(m *yr.SlotMap, isMaster func(*yr.SlotNode) bool) (findings [
 func (d *Daemon) isMaster(n *yr.SlotNode) bool {
 	return slices.Contains(d.client.MasterAddresses(), n.Address)
 }
+
+// maxNamedTenants is how many tenants a finding names.
+const maxNamedTenants = 10
+
+// lostGroupFindings names the tenants that may have lost replicated keys with a slot, until they accept that.
+func lostGroupFindings(m *yr.SlotMap) []yr.Finding {
+	var tenants []yr.Tenant
+	for _, group := range m.LostGroups() {
+		tenants = append(tenants, group.Tenant)
+	}
+	if len(tenants) == 0 {
+		return nil
+	}
+	slices.Sort(tenants)
+	tenants = slices.Compact(tenants)
+	return []yr.Finding{{
+		Check:  "keys",
+		Found:  fmt.Sprintf("replicated keys may be lost with their nodes (tenants: %q)", tenants[:min(len(tenants), maxNamedTenants)]),
+		Advice: "write them again, and run `yr ds accept-loss` as each tenant; until then, missing keys with such names fail",
+	}}
+}

@@ -70,6 +70,9 @@ func (s *Session[W]) keyAsk(flags uint8, corr uint64, m *wirepb.KeyAsk) {
 		s.updateKey(flags, corr, m, answer)
 	case *wirepb.KeyAsk_TimeToLive:
 		s.timeToLive(s.namespace(flags), ask.TimeToLive, answer)
+	case *wirepb.KeyAsk_AcceptLoss:
+		deadline := s.d.now.Add(keyTimeout(m.GetTimeoutMs()))
+		s.d.keyState.AcceptLoss(s.tenant, deadline, func(err error) { answer(&wirepb.KeyAnswer{}, err) })
 	case *wirepb.KeyAsk_Invalidate:
 		deadline := s.d.now.Add(max(keyTimeout(m.GetTimeoutMs()), keys.Patience))
 		q := &keys.Names{What: keys.Delete, Tenant: s.tenant, Session: s.id, Keys: [][]byte{ask.Invalidate}, Deadline: deadline}

@@ -50,7 +50,8 @@ func (d *System[W]) openKeys() (err error) {
 	}
 	o := keys.Options{Node: d.opt.Node, Tag: d.opt.Tag}
 	if d.opt.Leader != nil {
-		o.Cluster = keyCluster[W]{d.opt.Leader, d}
+		cluster := keyCluster[W]{d.opt.Leader, d}
+		o.Cluster, o.Groups = cluster, cluster
 	}
 	if d.opt.Second != nil {
 		k.second = newSecondLevel(d, d.opt.Second)

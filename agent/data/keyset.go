@@ -62,18 +62,19 @@ func (s *Session[W]) keySet(flags uint8, corr uint64, body []byte) error {
 	}
 	writesThrough := h.Mode == yr.WriteThrough && d.opt.Second != nil
 	wantsSecondHolder := h.Flags&wire.SetSecondHolder != 0 || d.opt.SecondHolder && flags&wire.KeyHidden == 0
+	set.MayStayAlone = h.Mode == yr.Replicated && h.Flags&wire.SetSecondHolder == 0
 	switch {
 	case refusal != nil:
 		s.refuseWrites(corr, writes, refusal)
 	case large && writesThrough && slices.ContainsFunc(writes, needsStaging):
 		s.stageSet(corr, set)
-	case large && !writesThrough && wantsSecondHolder:
+	case large && !writesThrough && wantsSecondHolder, h.Mode == yr.Replicated && (large || k.NeedsGroups(set)):
 		request.set = cloneSet(set)
 		k.SetWithSecondHolder(request.set, func(failed []keys.Outcome, err error) {
-			if err != nil { // no small value is retried, because the error says that nothing was changed
+			if err != nil && large { // no small value is retried, because the error says that nothing was changed
 				s.keyDone(corr, failed, err)
 			} else {
-				request.respond(failed, nil)
+				request.respond(failed, err)
 			}
 		})
 	default:

@@ -1,6 +1,7 @@
 package data
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -19,6 +20,8 @@ type Leader interface {
 	SlotsInSync(version uint64, slots []yr.Slot)
 	SlotsStalled(version uint64, slots []yr.Slot)
 	SlotsAlone(version uint64, slots []yr.Slot)
+	// ChangeKeyGroups waits for the leader; see keys.Groups.
+	ChangeKeyGroups(ctx context.Context, change yr.KeyGroupChange) (version uint64, err error)
 }
 
 // Link is an ordered stream of frames to another node. It has a lock of its own.
@@ -197,3 +200,11 @@ type keyCluster[W any] struct {
 
 func (c keyCluster[W]) Send(to yr.Node, add func(dst []byte) []byte) { c.d.peer(to).queue(add) }
 func (c keyCluster[W]) Met(node yr.Node) bool                        { return c.d.everLinked[node] }
+
+// ChangeGroups implements keys.Groups.
+func (c keyCluster[W]) ChangeGroups(change yr.KeyGroupChange, done func(version uint64, err error)) {
+	c.d.background(func(ctx context.Context) {
+		version, err := c.ChangeKeyGroups(ctx, change)
+		c.d.withLock(func() { done(version, err) })
+	})
+}

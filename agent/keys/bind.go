@@ -33,6 +33,8 @@ func (n *Node) bind(slot yr.Slot, key []byte, t *terms, b *Binding, nested []byt
 		return code
 	case !exists && t.absent && n.isLostFor(t.mode, slot, key):
 		return yr.KeyLost
+	case isReplicated(t.mode) && !n.isRecorded(key, slot): // the slot has begun anew since the writer looked
+		return yr.Unavailable
 	}
 	r := &n.records.scratch
 	r.Version, r.Expires, r.Mode, r.Consistency, r.Flags = 0, 0, t.mode, t.consistency, t.flags
@@ -66,6 +68,10 @@ func (n *Node) bind(slot yr.Slot, key []byte, t *terms, b *Binding, nested []byt
 		if n.holders.draining[b.Object.Tag()] {
 			n.checkHoldersOf(slot)
 		}
+	} else if isReplicated(t.mode) && !b.Object.IsZero() {
+		r.Flags |= twoHolders
+		n.slots[slot].seconds.inUse = true
+		n.repairLater(slot)
 	}
 	unbound, unboundSecond := old.Object, secondOf(old.Object, old.Value) // old is of the table, which now changes
 	if err := n.records.put(slot, key, r); err != nil {
@@ -155,7 +161,7 @@ func (n *Node) lookup(slot yr.Slot, key []byte) (Record, bool) {
 // lapsed reports whether a key has expired; then it removes the key and empties r. The hot
 // paths call it instead of lookup, whose copy of the record costs as much as finding it.
 func (n *Node) lapsed(slot yr.Slot, key []byte, r *Record) bool {
-	if r.Expires == 0 || r.Expires > n.wall {
+	if (r.Expires == 0 || r.Expires > n.wall) && !n.isAcceptedLoss(key, r) {
 		return false
 	}
 	n.remove(slot, key, r)
@@ -195,10 +201,10 @@ func (n *Node) expire() {
 		key := []byte(e.key)
 		r, ok := n.records.table.Get(e.slot, key)
 		switch s := &n.slots[e.slot]; {
-		case !ok || r.Expires == 0 || s.role != roleHome:
+		case !ok || r.Expires == 0 && !n.isAcceptedLoss(key, &r) || s.role != roleHome:
 		case !s.open || !n.mayServe(s):
 			t.arm(e.slot, key, n.wall+100)
-		case r.Expires <= n.wall:
+		case r.Expires <= n.wall || n.isAcceptedLoss(key, &r):
 			n.remove(e.slot, key, &r)
 		default:
 			t.arm(e.slot, key, r.Expires)

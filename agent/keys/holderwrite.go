@@ -27,6 +27,7 @@ type holderWrite struct {
 
 // SetWithSecondHolder is Set, but a large value is bound only after another node has a copy. If no node takes one of
 // the copies, no further key is changed. The request's slices must stay valid until done is called.
+// A replicated write also waits until its groups are recorded.
 func (n *Node) SetWithSecondHolder(s *Set, done func(failed []Outcome, err error)) {
 	n.turn()
 	w := &holderWrite{set: *s, done: done}
@@ -60,6 +61,9 @@ func (n *Node) attemptWrite(w *holderWrite) {
 		n.late.add(n.now+membershipRetry, func() { n.then(func() { n.attemptWrite(w) }) })
 		return
 	}
+	if n.awaitGroups(&w.set, func() { n.attemptWrite(w) }, func(err error) { n.failUnbound(w, err) }) {
+		return
+	}
 	a := &writeAttempt{holderWrite: w, batch: w.set}
 	a.batch.Writes, a.batch.generation = nil, n.holders.generation
 	for _, i := range w.unbound {
@@ -76,6 +80,9 @@ func (n *Node) continueAttempt(a *writeAttempt) {
 			continue
 		}
 		nodes := n.candidates(write.Object)
+		if len(nodes) == 0 && a.set.MayStayAlone {
+			continue
+		}
 		if len(nodes) == 0 {
 			n.abortAttempt(a, n.whyNoCandidate())
 			return
@@ -164,11 +171,15 @@ func (n *Node) failWrite(w *holderWrite, code yr.Code) {
 	default:
 		code, reason = yr.Unavailable, "no other node can be reached (see `yr nodes`); try again"
 	}
+	n.failUnbound(w, yr.E("set", code, "nothing was changed, because a value got no second holder: %s", reason))
+}
+
+func (n *Node) failUnbound(w *holderWrite, err error) {
 	for _, i := range w.unbound {
 		n.drop(w.set.Writes[i].Object)
-		w.outcomes = append(w.outcomes, Outcome{Index: i, Code: code})
+		w.outcomes = append(w.outcomes, Outcome{Index: i, Code: yr.CodeOf(err)})
 	}
-	n.finishWrite(w, yr.E("set", code, "nothing was changed, because a value got no second holder: %s", reason))
+	n.finishWrite(w, err)
 }
 
 // finishWrite responds. As for Set, there is an error only if no key has succeeded.

@@ -50,6 +50,8 @@ type Set struct {
 	Caller      Caller    // may be nil
 	Writes      []Write
 
+	MayStayAlone bool // SetWithSecondHolder: while there is no other node, a value is bound with one copy
+
 	generation uint64 // of the second copies (holders.go); 0: there are none
 }
 
@@ -129,6 +131,7 @@ type Options struct {
 	Table       Table       // nil: a map that dies with the process
 	SecondLevel SecondLevel // nil: there is no second level
 	Cluster     Cluster     // nil: this node is alone, and home of all keys
+	Groups      Groups      // for a Cluster with replicated keys
 	Values      Values      // nil: there are no copies of large values
 	Node        yr.Node     // who this is; for a Cluster
 	Tag         yr.Tag
@@ -152,6 +155,7 @@ type Node struct {
 	values      Values
 	searches    searchState
 	holders     holderState
+	groups      groupState
 	losses      yr.KeyLosses
 	persisted   *Persisted // nil once this node has been a member
 	countsSlots bool       // see countLostSlots
@@ -195,6 +199,7 @@ func New(opt Options) *Node {
 	n.holders = holderState{
 		avoidUntil: map[*peer]int64{}, requests: map[uint64]*copyRequest{}, writes: map[*holderWrite]bool{},
 	}
+	n.groups = groupState{leader: opt.Groups, restored: map[yr.KeyGroup]bool{}}
 	n.home.init()
 	n.seats.init(n.self)
 	n.started, n.seats.isMember = n.host.Now(), n.cluster == nil
@@ -307,10 +312,15 @@ func Explain(op string, key []byte, code yr.Code) error {
 	case yr.ObjectNotFound:
 		text = "no such key: it was never set, was deleted, or has expired"
 	case yr.ParamInvalid:
-		text = "it exists, and keeps its write mode, consistency and cache type until it is deleted; or it stands twice in one request"
+		text = "it exists, and keeps its write mode, consistency and cache type until it is deleted: " +
+			"give the same write mode as its first write (in edition 0.5, counters and conditional writes are DURABLE " +
+			"by default, and a set is not); or it stands twice in one request"
 		if err := yr.CheckKey(key); err != nil {
 			return yr.Wrap(op, code, err)
 		}
+	case yr.KeyLost:
+		text = "replicated keys with such names may be lost, because their nodes have stopped or failed; " +
+			"set the key again, or let the lost keys count as missing with `yr ds accept-loss`"
 	case yr.AlreadySealed:
 		text = "it is sealed: it can be read and deleted, not written"
 	case yr.SelfNested:

@@ -158,6 +158,9 @@ func (n *Node) stat(at yr.Slot, i, said *wire.KeyItem) yr.Code {
 	if !ok {
 		return n.absence(at, key)
 	}
+	if isLostValue(&r) {
+		return yr.KeyLost
+	}
 	fill(said, &r)
 	said.Asked, said.Order = true, n.references(at, key)
 	for origin := range n.replicas.originsOf(r.Object) {

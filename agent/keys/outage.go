@@ -118,11 +118,16 @@ func (p *part) failOffline(index uint32) {
 
 // unavailable returns the code with which reads, Exist and NX treat a value that only unreachable nodes may have, and
 // otherwise OK. A value that may be evicted counts as absent, so that a cache sees a miss and can write it again.
+// A replicated value that no node has is KeyLost.
 //
 // hot: every key that is read.
 func (e *env) unavailable(r *Record) yr.Code {
 	switch mode := yr.WriteMode(r.Mode); {
-	case r.Flags&(missing|saved) != missing || len(e.seats.unreachable) == 0:
+	case r.Flags&(missing|saved) != missing:
+		return yr.OK
+	case isLostValue(r):
+		return yr.KeyLost
+	case len(e.seats.unreachable) == 0:
 		return yr.OK
 	case mode == yr.MemoryEvict, mode == yr.WriteBackEvict:
 		return yr.ObjectNotFound

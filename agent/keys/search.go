@@ -50,7 +50,7 @@ type searchState struct {
 	reported []Stray                   // values that readers did not find, for the next search
 	readers  *recall                   // the responses to those readers
 
-	changed  uint64 // the last map in which a member has appeared or disappeared
+	changed  uint64 // the last map in which a member has appeared or disappeared, or a loss was accepted
 	auditing bool
 }
 
@@ -109,8 +109,11 @@ func (n *Node) searchCopies(list []Stray, done func()) {
 					n.setMissing(v.Key, true)
 					continue
 				}
-				lost++
-				n.remove(at, v.Key, &r)
+				if n.giveUpValue(at, v.Key, &r) {
+					lost++
+				} else {
+					n.slots[at].audited = 0
+				}
 			}
 		}
 		n.replicas.promise.forget()
@@ -283,6 +286,9 @@ func (n *Node) nextSuspects() (suspects []Stray, progressed bool) {
 		}
 		n.records.each(yr.Slot(i), func(key []byte, r *Record) {
 			seen++
+			if n.isAcceptedLoss(key, r) {
+				n.home.timers.arm(yr.Slot(i), key, n.wall)
+			}
 			if !n.needsCopy(r) {
 				return
 			}
@@ -299,7 +305,7 @@ func (n *Node) nextSuspects() (suspects []Stray, progressed bool) {
 func (n *Node) setMissing(key []byte, is bool) {
 	at := yr.SlotOf("", key)
 	old, ok := n.records.table.Get(at, key)
-	if was := old.Flags&missing != 0; !ok || !n.slots[at].open || was == is {
+	if was := old.Flags&missing != 0; !ok || !n.slots[at].open || was == is || isLostValue(&old) {
 		return
 	}
 	r := ownRecord(&old)

@@ -205,6 +205,9 @@ func (n *Node) Map(m *yr.SlotMap, incarnation uint64) {
 		return
 	}
 	n.countLostSlots(m)
+	if t.slots != nil && hasAcceptedLoss(t.slots, m) {
+		n.searches.changed = m.Version // the audit removes the marks of lost values
+	}
 	before, ended, reset := t.members, n.endedSessions(m), n.resetAfterOutages(m)
 	t.slots, t.hadOutage, t.withoutLeader = m, hadOutage(m), timeWithoutLeader(m, n.self.node)
 	n.noteUnreachable()
@@ -255,6 +258,7 @@ func (n *Node) Map(m *yr.SlotMap, incarnation uint64) {
 		n.resumeSlots()
 	}
 	n.relieveSeconds()
+	n.finishGroupRequests()
 	for _, tag := range ended {
 		n.releaseAll(tag)
 	}
@@ -444,6 +448,9 @@ func (n *Node) open(at yr.Slot) {
 		}
 		if r.Flags&twoHolders != 0 {
 			n.checkHoldersOf(at)
+		}
+		if isReplicated(r.Mode) && !n.isRecorded(key, at) {
+			n.recordRestored(key)
 		}
 		if len(r.Extra) > 0 {
 			n.embrace(askHold, key, r.Extra) // the home of a nested key may have forgotten it

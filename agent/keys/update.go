@@ -63,6 +63,9 @@ func (n *Node) Update(u *Update, done func(Updated, error)) {
 		done(Updated{}, err)
 		return
 	}
+	if n.awaitGroupOf(u, done) {
+		return
+	}
 	q := n.asking.ask(what, u.Session, 1, u.Deadline, func(q *question) { done(resultOfUpdate(op, q)) })
 	q.Mode, q.TTL, q.caller = uint8(u.Mode), u.TTL.Milliseconds(), u.Caller
 	item := wire.KeyItem{Number: uint64(u.Amount), Value: u.Value} //nolint:gosec // two's complement

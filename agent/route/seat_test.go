@@ -1,6 +1,7 @@
 package route_test
 
 import (
+	"context"
 	"sync"
 	"time"
 
@@ -164,6 +165,10 @@ func (p *place) SlotsStalled(version uint64, list []yr.Slot) {
 
 func (p *place) SlotsAlone(version uint64, list []yr.Slot) {
 	p.report(list, slots.Report{Version: version})
+}
+
+func (p *place) ChangeKeyGroups(context.Context, yr.KeyGroupChange) (uint64, error) {
+	return 0, yr.E("change groups", yr.Internal, "these tests write no replicated keys")
 }
 
 func (p *place) report(list []yr.Slot, r slots.Report) {

@@ -82,7 +82,7 @@ func (n *Node[W]) checkOrphans() (more bool) {
 		n.Stat(tenant, key, func(s *keys.Stat, err error) {
 			c.inFlight--
 			switch {
-			case err != nil && yr.CodeOf(err) != yr.ObjectNotFound:
+			case err != nil && !hasNoValue(err):
 				c.suspects = append(c.suspects, o)
 			case err != nil || s.Object != o.object && s.Second != o.object:
 				n.Unbound(o.key, o.object)
@@ -90,6 +90,11 @@ func (n *Node[W]) checkOrphans() (more bool) {
 		})
 	}
 	return c.slotsLeft > 0 || len(c.suspects) > 0
+}
+
+// hasNoValue reports whether the error of a lookup proves that the key is bound to no object.
+func hasNoValue(err error) bool {
+	return yr.CodeOf(err) == yr.ObjectNotFound || yr.CodeOf(err) == yr.KeyLost
 }
 
 // Staging sets whether a value is exempt from the check, because its key is yet to be bound to it.

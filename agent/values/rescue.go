@@ -127,7 +127,7 @@ func (n *Node[W]) lookUp(r *rescue[W]) {
 	earlierSearches := len(r.searches)
 	n.StatCopy(tenant, key, r.id, func(s *keys.Stat, err error) {
 		switch {
-		case err != nil && yr.CodeOf(err) != yr.ObjectNotFound:
+		case err != nil && !hasNoValue(err):
 			r.state = rescueIdle
 		case err != nil || !s.NeedsCopy || s.Object.Tag() == n.tag:
 			n.discard(r)

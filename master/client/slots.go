@@ -66,6 +66,20 @@ func (c *Client) reportSlots(list []yr.Slot, report slots.Report) {
 	}
 }
 
+// ChangeKeyGroups returns the version of a stored slot map that has the change.
+func (c *Client) ChangeKeyGroups(ctx context.Context, change yr.KeyGroupChange) (version uint64, err error) {
+	groups := &masterpb.KeyGroupChange{Tenant: string(change.Tenant), Names: change.Names, AcceptLoss: change.AcceptLoss}
+	err = c.ask(ctx, func(ctx context.Context, leader masterpb.MasterClient) error {
+		answer, err := leader.ReportSlots(ctx, &masterpb.ReportSlotsRequest{Epoch: c.leaders.seen(), Groups: groups})
+		version = answer.GetVersion()
+		return err
+	})
+	if err == nil && version == 0 && len(change.Names) > 0 {
+		return 0, yr.E("record replicated keys", yr.VersionMismatch, "the leader runs yr %s; upgrade it", unreportedVersion)
+	}
+	return version, err
+}
+
 // followSlots asks for one map after the other.
 func (c *Client) followSlots(ctx context.Context) {
 	for whole := false; ctx.Err() == nil; {

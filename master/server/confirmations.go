@@ -13,7 +13,8 @@ import (
 // round is a table.Round for whose end requests can wait.
 type round struct {
 	table.Round
-	stored chan struct{} // closed when the registry has its effect
+	stored  chan struct{} // closed when the registry has its effect
+	version uint64        // of the map with that effect; set before stored is closed
 }
 
 func newRound() *round { return &round{stored: make(chan struct{})} }

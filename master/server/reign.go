@@ -50,6 +50,7 @@ type reign struct {
 	urgent chan struct{}         // capacity 1: and keys wait for it
 
 	storedEdition atomic.Value // an edition.Edition; changed under Server.writing
+	hasGroups     atomic.Bool  // the stored slot map has groups of replicated keys
 
 	// Protected by Server.mu:
 	doubted bool   // the table may lack what the registry has
@@ -191,6 +192,7 @@ func (s *Server) takeOver(r *reign) (last storedSlots, err error) {
 		s.options.Log.Warn().Err(err).Msg("the registry cannot be taken over yet")
 		wait(r.life, nil, retryAfter)
 	}
+	r.hasGroups.Store(last.slots != nil && len(last.slots.Groups.Uses) > 0)
 	if f := s.options.Begun; f != nil {
 		f(r.epoch)
 	}

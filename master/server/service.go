@@ -102,6 +102,9 @@ func (s *Server) Register(ctx context.Context, q *masterpb.RegisterRequest) (*ma
 			if err := master.CheckEdition(r.edition(), skew.Member{Node: machine.ID, Version: machine.Version}); err != nil {
 				return cluster.NodeRecord{}, err
 			}
+			if err := r.checkKnowsGroups(machine); err != nil {
+				return cluster.NodeRecord{}, err
+			}
 			return s.register(ctx, machine, q.GetIncarnation())
 		})
 		if err != nil {

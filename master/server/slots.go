@@ -111,6 +111,8 @@ func (s *Server) keepSlots(r *reign, inherited storedSlots) {
 		if (isNew || planner.Fallbacks != storedFallbacks) && !s.storeSlots(r, next, &planner.Fallbacks) {
 			return
 		}
+		r.hasGroups.Store(len(next.Groups.Uses) > 0)
+		closed.version = next.Version
 		close(closed.stored)
 		if !isNew {
 			select {
@@ -215,6 +217,10 @@ func (s *Server) ReportSlots(ctx context.Context, q *masterpb.ReportSlotsRequest
 		count := len(q.GetSlots())
 		if count > yr.Slots || len(q.GetVersions()) != count || len(q.GetInSync()) != count {
 			return nil, yr.E("report slots", yr.ParamInvalid, "%d slots came with %d versions and %d states", count, len(q.GetVersions()), len(q.GetInSync()))
+		}
+		if q.GetGroups() != nil {
+			version, err := s.changeGroups(ctx, r, q.GetGroups())
+			return &masterpb.ReportSlotsResponse{Version: version}, err
 		}
 		if version := q.GetConfirms(); version != 0 {
 			return &masterpb.ReportSlotsResponse{}, s.confirmSlots(ctx, r, yr.Node(q.GetNode()), q.GetIncarnation(), version)

@@ -16,6 +16,7 @@ const maxSlotReports = 64 << 10
 // fallbacks. Only then may nodes get the map, and the answers to their confirmations.
 type Round struct {
 	reports   []slots.Report
+	groups    []yr.KeyGroupChange
 	confirmed map[yr.Node]uint64 // the version of the newest map that each node has confirmed
 
 	// CloseRound copies these from the table, so that Plan needs no lock. See slots.Planner.
@@ -31,6 +32,9 @@ func (r *Round) Report(report slots.Report) {
 		r.reports = append(r.reports, report)
 	}
 }
+
+// ChangeGroups adds a request about the groups of replicated keys.
+func (r *Round) ChangeGroups(change yr.KeyGroupChange) { r.groups = append(r.groups, change) }
 
 // Confirm adds that a node is about to act on a map that leaves it the only copy of a slot (see slots.MustConfirm).
 func (t *Table) Confirm(r *Round, node yr.Node, incarnation, version uint64) error {
@@ -67,7 +71,9 @@ func (r *Round) Plan(p *slots.Planner, last *yr.SlotMap, minVersion uint64) (nex
 	if last != nil {
 		minVersion = max(minVersion, last.Version+1)
 	}
-	return p.Next(last, minVersion, r.members, r.reports)
+	next, changed = p.Next(last, minVersion, r.members, r.reports)
+	groupsChanged := slots.ChangeGroups(next, r.groups)
+	return next, changed || groupsChanged
 }
 
 // MayAct is the answer to a confirmation in a round that has been planned and stored.

@@ -62,6 +62,8 @@ type SlotMap struct {
 	Born [Slots]uint64
 	// PreviousBirth is what LastBirth was before it last changed; 0 if a leader before version 0.4 has made a map since.
 	PreviousBirth uint64
+	// Groups say which keys count as lost with a slot. A leader before version 0.5 drops them.
+	Groups KeyGroups
 
 	standby [Slots]uint16 // index in Nodes plus one
 }

@@ -22,6 +22,7 @@ const (
 func Slots(m *yr.SlotMap, base uint64) *masterpb.SlotsResponse {
 	p := &masterpb.SlotsResponse{Version: m.Version, Base: base, Places: uint32(len(m.Nodes)), Sum: slotSum(m)} //nolint:gosec // below NoNode
 	p.PreviousBirth = m.PreviousBirth
+	encodeGroups(p, m.Groups)
 	for i, n := range m.Nodes {
 		if n.Since <= base {
 			continue
@@ -70,6 +71,7 @@ func SlotMap(old *yr.SlotMap, p *masterpb.SlotsResponse) (*yr.SlotMap, error) {
 		}
 	}
 	m.Version, m.PreviousBirth = p.GetVersion(), p.GetPreviousBirth()
+	decodeGroups(m, p)
 	if err := slotNodes(m, p); err != nil {
 		return nil, err
 	}
