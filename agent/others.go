@@ -95,6 +95,9 @@ func (o *others) SlotsStalled(version uint64, slots []yr.Slot) { o.client.SlotsS
 // SlotsAlone is documented at Authority.
 func (o *others) SlotsAlone(version uint64, slots []yr.Slot) { o.client.SlotsAlone(version, slots) }
 
+// ClusterTime reads the client's clock.
+func (o *others) ClusterTime(now time.Time) time.Time { return o.client.Clock().At(now) }
+
 // ChangeKeyGroups is the client's.
 func (o *others) ChangeKeyGroups(ctx context.Context, change yr.KeyGroupChange) (uint64, error) {
 	return o.client.ChangeKeyGroups(ctx, change)

@@ -28,6 +28,7 @@ import (
 	"yr/master/client"
 	"yr/master/storage"
 	"yr/pkg/acme"
+	"yr/pkg/clustertime"
 	"yr/pkg/datadir"
 	"yr/pkg/devices"
 	"yr/pkg/durable"
@@ -64,6 +65,7 @@ type Options struct {
 type Daemon struct {
 	plan  *session.Plan
 	host  Host
+	clock *clustertime.Clock
 	child Parent // of host
 	born  time.Time
 
@@ -131,10 +133,14 @@ func New(o Options) *Daemon {
 	if o.Host.WallClock == nil {
 		o.Host.WallClock = time.Now
 	}
+	if o.Host.Uptime == nil {
+		o.Host.Uptime = machineUptime
+	}
 	if o.Notify == nil {
 		o.Notify = func(string) {}
 	}
 	d := &Daemon{plan: o.Plan, host: o.Host, child: o.Host.Parent, born: time.Now(), done: make(chan struct{}), agentOpen: make(chan struct{}), gatewayOpen: make(chan struct{}), failed: make(chan struct{})}
+	d.clock = &clustertime.Clock{Wall: o.Host.WallClock, Uptime: o.Host.Uptime}
 	d.membership = membershipFile{plan: o.Plan}
 	d.edition.d = d
 	d.waiting = startWait{plan: o.Plan, notify: o.Notify}

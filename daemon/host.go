@@ -7,11 +7,13 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft-wal/types"
+	"golang.org/x/sys/unix"
 
 	"yr/agent"
 	"yr/agent/launch"
 	"yr/master/pools/provider"
 	"yr/pkg/cluster"
+	"yr/pkg/clustertime"
 	"yr/pkg/config"
 	"yr/pkg/durable/engine"
 )
@@ -27,7 +29,8 @@ type Host struct {
 	DiskFault engine.Fault                                                         // may delay or fail the other writes of the records
 	DiskSpace func() (free, total int64)                                           // measures the disk of the data directory
 	Launcher  func(launch.Options) Launcher                                        // makes the launcher of workers
-	WallClock func() time.Time                                                     // is the source of the times that tasks store
+	WallClock func() time.Time                                                     // dates tasks, and begins the cluster time
+	Uptime    func() clustertime.Uptime                                            // measures how long a cluster was stopped
 	Provider  func(*config.Pool) provider.Provider                                 // makes the provider of a pool's machines
 }
 
@@ -52,4 +55,13 @@ type Launcher interface {
 	component
 	MemoryUsed() map[string]float64
 	Unpacked() (dirs []string)
+}
+
+// machineUptime reads the monotonic clock that all processes of this machine share.
+func machineUptime() clustertime.Uptime {
+	var now unix.Timespec
+	if unix.ClockGettime(unix.CLOCK_MONOTONIC, &now) != nil {
+		return clustertime.Uptime{}
+	}
+	return clustertime.Uptime{Boot: bootID(), Elapsed: time.Duration(now.Nano())}
 }

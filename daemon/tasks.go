@@ -22,7 +22,7 @@ func (d *Daemon) openTasks(ctx context.Context, logs *telemetry.Logs) (*controll
 			return len(*d.masters.list.Load())
 		},
 		Admit: d.budget.AdmitTenant,
-		Now:   d.host.WallClock, Tracer: d.tracer, Log: logs.For("function_master"),
+		Now:   d.host.WallClock, ClusterTime: d.clock.Now, Tracer: d.tracer, Log: logs.For("function_master"),
 	})
 	return elector, d.open(ctx, "tasks", elector)
 }

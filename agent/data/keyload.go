@@ -73,12 +73,12 @@ func (b secondLevel[W]) loadSlots(ctx context.Context) {
 const savedStateGrace = 7 * 24 * time.Hour
 
 // recordOf returns the record of a stored key. The grace of saved state begins at loaded.
-func recordOf(k secondlevel.Key, m *secondlevel.Meta, loaded time.Time) *keys.Record {
+func (b secondLevel[W]) recordOf(k secondlevel.Key, m *secondlevel.Meta, loaded time.Time) *keys.Record {
 	r := &keys.Record{
 		Version: m.Version, Expires: m.Expires, Mode: m.Mode, Consistency: m.Consistency, Flags: m.Flags, Size: m.Size, Extra: m.Extra,
 	}
 	if r.Expires != 0 && yr.IsSavedStateKey(k.Name) {
-		r.Expires = max(r.Expires, loaded.Add(savedStateGrace).UnixMilli())
+		r.Expires = max(r.Expires, b.d.clusterTime(loaded).Add(savedStateGrace).UnixMilli())
 	}
 	return r
 }
@@ -125,7 +125,7 @@ func (b secondLevel[W]) loadRange(ctx context.Context, loads []slotLoad) error {
 	return b.inPages(read, func(k secondlevel.Key, m *secondlevel.Meta) {
 		at, _ := slices.BinarySearchFunc(loads, k.Slot, func(l slotLoad, slot yr.Slot) int { return cmp.Compare(l.slot, slot) })
 		for ; at < len(loads) && loads[at].slot == k.Slot; at++ {
-			loads[at].each([]byte(k.Name), recordOf(k, m, b.d.now))
+			loads[at].each([]byte(k.Name), b.recordOf(k, m, b.d.now))
 		}
 	})
 }
@@ -136,7 +136,7 @@ func (b secondLevel[W]) List(slot yr.Slot, prefix []byte, each func(key []byte, 
 	b.work(func(ctx context.Context) {
 		read := func(visit visitor) error { return b.level.List(ctx, slot, text, visit) }
 		err := b.inPages(read, func(k secondlevel.Key, m *secondlevel.Meta) {
-			each([]byte(k.Name), recordOf(k, m, b.opened))
+			each([]byte(k.Name), b.recordOf(k, m, b.opened))
 		})
 		b.d.withLock(func() { done(err) })
 	})
@@ -152,7 +152,7 @@ func (b secondLevel[W]) Find(key []byte, done func(*keys.Record, error)) {
 		b.d.withLock(func() {
 			switch {
 			case err == nil:
-				done(recordOf(k, &m, b.opened), nil)
+				done(b.recordOf(k, &m, b.opened), nil)
 			case yr.CodeOf(err) == yr.ObjectNotFound:
 				done(nil, nil)
 			case b.unlessDamaged(err) == nil: // reading its value fails, and it can be written or deleted

@@ -51,7 +51,7 @@ func (d *System[W]) openKeys() (err error) {
 	o := keys.Options{Node: d.opt.Node, Tag: d.opt.Tag}
 	if d.opt.Leader != nil {
 		cluster := keyCluster[W]{d.opt.Leader, d}
-		o.Cluster, o.Groups = cluster, cluster
+		o.Cluster, o.Groups, o.ClusterTime = cluster, cluster, cluster.ClusterTime
 	}
 	if d.opt.Second != nil {
 		k.second = newSecondLevel(d, d.opt.Second)

@@ -17,6 +17,7 @@ import (
 // Leader connects this node's key slots with the cluster's leader. keys.Cluster documents the methods.
 type Leader interface {
 	Authority() time.Time
+	ClusterTime(now time.Time) time.Time // see keys.Options
 	SlotsInSync(version uint64, slots []yr.Slot)
 	SlotsStalled(version uint64, slots []yr.Slot)
 	SlotsAlone(version uint64, slots []yr.Slot)
@@ -190,6 +191,14 @@ func (d *System[W]) Slots(m *yr.SlotMap, incarnation uint64) {
 		d.streams.SetMembers(m.Nodes)
 		d.tickBy(d.now)
 	})
+}
+
+// clusterTime converts a result of Options.Now to the time by which keys expire.
+func (d *System[W]) clusterTime(t time.Time) time.Time {
+	if d.opt.Leader == nil {
+		return t
+	}
+	return d.opt.Leader.ClusterTime(t)
 }
 
 // keyCluster implements keys.Cluster.

@@ -135,6 +135,9 @@ type Options struct {
 	Values      Values      // nil: there are no copies of large values
 	Node        yr.Node     // who this is; for a Cluster
 	Tag         yr.Tag
+
+	// ClusterTime converts a result of Host.Now to the time by which keys expire. nil: this node's monotonic clock.
+	ClusterTime func(now time.Time) time.Time
 }
 
 // Node is what one node knows and decides about keys: those that are at home here,
@@ -166,11 +169,12 @@ type env struct {
 	host        Host
 	secondLevel SecondLevel
 	cluster     Cluster
+	clusterTime func(now time.Time) time.Time
 
 	started time.Time // when this Node was made
 	clock   time.Time // of the current call
 	now     int64     // of the current call on the monotonic clock (see millis), for timeouts and leases
-	wall    int64     // of the current call in Unix milliseconds, only for Record.Expires
+	wall    int64     // of the current call in Unix milliseconds of the cluster time, only for Record.Expires
 	slots   []slot
 	seats   seats
 	self    *peer
@@ -186,6 +190,7 @@ func New(opt Options) *Node {
 		opt.Table = NewMemory()
 	}
 	n := &Node{env: env{host: opt.Host, secondLevel: opt.SecondLevel, cluster: opt.Cluster, slots: make([]slot, yr.Slots)}}
+	n.clusterTime = opt.ClusterTime
 	n.self = &peer{node: opt.Node, tag: opt.Tag}
 	n.records = records{env: &n.env, table: opt.Table}
 	n.replicas = replicator{env: &n.env, records: &n.records, once: once{}, origins: map[yr.ID]yr.ID{}}
@@ -232,7 +237,11 @@ const cleaning = 64 << 10
 // turn notes the time at the beginning of a call.
 func (e *env) turn() {
 	e.clock = e.host.Now()
-	e.now, e.wall = e.millis(e.clock), e.clock.UnixMilli()
+	e.now = e.millis(e.clock)
+	e.wall = e.now
+	if e.clusterTime != nil {
+		e.wall = e.clusterTime(e.clock).UnixMilli()
+	}
 	if e.cluster != nil {
 		e.seats.until = e.cluster.Authority()
 	}

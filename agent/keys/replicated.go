@@ -60,11 +60,13 @@ func (n *Node) giveUpValue(at yr.Slot, key []byte, old *Record) bool {
 	}
 	first, second := old.Object, secondOf(old.Object, old.Value)
 	mark := ownRecord(old)
-	mark.Object, mark.Value, mark.Flags, mark.Version = Withdrawn, nil, old.Flags&onDisk|missing, n.records.nextVersion()
+	mark.Object, mark.Value, mark.Flags = Withdrawn, nil, old.Flags&onDisk|missing
+	// The version names the present map, even if the second level has brought higher ones from an earlier cluster.
+	mark.Version = min(n.records.nextVersion(), (n.seats.version()+1)<<32-1)
 	if n.rebind(at, key, &mark) != nil {
 		return false
 	}
-	n.records.version = mark.Version
+	n.records.version = max(n.records.version, mark.Version)
 	n.records.release(first, key)
 	n.records.release(second, key)
 	return true

@@ -167,6 +167,8 @@ func (p *place) SlotsAlone(version uint64, list []yr.Slot) {
 	p.report(list, slots.Report{Version: version})
 }
 
+func (p *place) ClusterTime(now time.Time) time.Time { return now }
+
 func (p *place) ChangeKeyGroups(context.Context, yr.KeyGroupChange) (uint64, error) {
 	return 0, yr.E("change groups", yr.Internal, "these tests write no replicated keys")
 }

@@ -127,6 +127,10 @@ func (c *call) search() (s controller.Search, err error) {
 	possible := of.ID == "" || known
 	s.Of = func(f *tasks.Function) bool { return possible && f.Queue == c.f.Queue }
 	s.Match = func(v *tasks.Invocation) bool {
+		// The cluster time in IDs may be behind the wall clock, so a position that was made from a date is too early.
+		if fromDate := s.From != "" && s.From.Queue() == 0; fromDate && v.Created > s.From.Sequence() {
+			return false
+		}
 		return (status == "" || status == statusOf(v)) && (of.ID == "" || of.ID == v.Parent)
 	}
 	return s, cmp.Or(err, readErr)

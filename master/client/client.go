@@ -19,6 +19,7 @@ import (
 	"yr/master"
 	"yr/master/internal/serial"
 	"yr/master/slots"
+	"yr/pkg/clustertime"
 	"yr/pkg/edition"
 	"yr/pkg/yr"
 )
@@ -34,6 +35,7 @@ type Options struct {
 
 	Machine master.Machine
 	Load    func() master.Load // called for each report; must not block
+	Clock   *clustertime.Clock // follows the leader; nil: one of its own
 
 	// OnLost: no report was acknowledged for master.LostAfter, or this incarnation was
 	// declared dead. What must not run twice in the cluster is stopped before OnLost
@@ -94,6 +96,9 @@ type Client struct {
 
 // New makes a closed Client.
 func New(o Options) *Client {
+	if o.Clock == nil {
+		o.Clock = new(clustertime.Clock)
+	}
 	return &Client{
 		options: o,
 		leaders: newLeaders(o.Masters, o.Dial, o.Log),
@@ -156,6 +161,9 @@ func (c *Client) Kick() {
 // LeaderBegun says that a leader of that epoch has begun, on this node perhaps: an
 // older one hears of it with the next question, and answers no more.
 func (c *Client) LeaderBegun(epoch uint64) { c.leaders.newest(epoch) }
+
+// Clock returns this node's reading of the cluster time.
+func (c *Client) Clock() *clustertime.Clock { return c.options.Clock }
 
 // Tag is what the IDs made on this node begin with. It belongs to
 // Machine.Identity for ever; kept in the data directory and given as Machine.Tag

@@ -84,7 +84,7 @@ func (c *Client) register(ctx context.Context) (asked time.Time, err error) {
 		asked = time.Now()
 		answer, err = leader.Register(ctx, &masterpb.RegisterRequest{
 			Epoch: c.leaders.seen(), Machine: codec.Machine(machine), Load: codec.Load(c.options.Load()),
-			Incarnation: c.Incarnation(),
+			Incarnation: c.Incarnation(), TimeUs: c.Clock().Micros(asked),
 		})
 		return err
 	})
@@ -99,6 +99,7 @@ func (c *Client) register(ctx context.Context) (asked time.Time, err error) {
 	if err != nil {
 		return asked, yr.Wrap("join", yr.FrameMalformed, err)
 	}
+	c.Clock().Follow(answer.GetFirst().GetTimeUs(), asked, time.Now())
 	c.mu.Lock()
 	c.tag, c.incarnation, c.joined = tag, answer.GetIncarnation(), true
 	c.slots.Registered(c.options.Machine.ID, c.incarnation)
@@ -119,6 +120,7 @@ func (c *Client) report(ctx context.Context) (asked time.Time, err error) {
 		request.Incarnation, request.Deaths = c.incarnation, c.view.deaths
 		c.mu.Unlock()
 		asked = time.Now()
+		request.TimeUs = c.Clock().Micros(asked)
 		answer, err = leader.Report(ctx, request)
 		return err
 	})
@@ -134,6 +136,7 @@ func (c *Client) report(ctx context.Context) (asked time.Time, err error) {
 		c.mu.Unlock()
 		return asked, errFenced
 	}
+	c.Clock().Follow(answer.GetTimeUs(), asked, time.Now())
 	c.slots.Acknowledged(asked, answer.GetSlots(), answer.GetOutages())
 	c.mu.Unlock()
 	c.absorb(answer)

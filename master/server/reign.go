@@ -55,6 +55,9 @@ type reign struct {
 	// Protected by Server.mu:
 	doubted bool   // the table may lack what the registry has
 	round   *round // collects the inputs of the next slot map
+
+	catchUpUntil time.Time     // until then a node's later cluster time is adopted
+	caughtUp     chan struct{} // closed when that has happened
 }
 
 // run waits for leadership and leads.
@@ -79,7 +82,7 @@ func (s *Server) lead(life context.Context, term uint64) error {
 	defer end(nil)
 	r := &reign{
 		term: term, life: ctx, end: end, mourners: serial.New(), round: newRound(),
-		replan: make(chan struct{}, 1), urgent: make(chan struct{}, 1),
+		replan: make(chan struct{}, 1), urgent: make(chan struct{}, 1), caughtUp: make(chan struct{}),
 	}
 	r.board.Store(newBoard(nil))
 
@@ -95,6 +98,7 @@ func (s *Server) lead(life context.Context, term uint64) error {
 	}
 	wg.Go(func() { r.mourners.Run(ctx) })
 	wg.Go(func() { s.keepSlots(r, last) })
+	wg.Go(func() { s.keepTime(r) })
 	if pools := s.options.Pools; pools != nil {
 		wg.Go(func() { pools.Run(ctx, ledNodes{s, r}) })
 	}
@@ -182,6 +186,9 @@ func (s *Server) takeOver(r *reign) (last storedSlots, err error) {
 		if err == nil {
 			err = s.loadEdition(try, r)
 		}
+		if err == nil {
+			err = s.resumeTime(try, r, records)
+		}
 		cancel()
 		if err == nil {
 			break
@@ -197,7 +204,7 @@ func (s *Server) takeOver(r *reign) (last storedSlots, err error) {
 		f(r.epoch)
 	}
 	s.mu.Lock()
-	s.table.Reset(time.Now().Add(s.options.Overlap), records)
+	s.table.Reset(time.Now().Add(max(s.options.Overlap, time.Until(r.catchUpUntil))), records)
 	s.table.InheritTimeouts(last.slots)
 	s.reign = r
 	s.mu.Unlock()

@@ -19,6 +19,7 @@ import (
 	"yr/master/masterpb"
 	"yr/master/table"
 	"yr/pkg/cluster"
+	"yr/pkg/clustertime"
 	"yr/pkg/skew"
 	"yr/pkg/yr"
 )
@@ -49,6 +50,9 @@ type Options struct {
 
 	// Probe fails if this master cannot connect to the node at that address. nil: every node counts as reachable.
 	Probe func(ctx context.Context, node yr.Node, address string) error
+
+	Clock       *clustertime.Clock // shared with this node's client; nil: one of its own
+	Checkpoints Checkpoints        // nil: a leader that was never told the time begins at its wall clock
 
 	Facts Facts // nil: the cluster has no edition
 	Pools Pools // nil: the cluster has none, and shows no demand
@@ -127,6 +131,9 @@ type Server struct {
 func New(o Options) *Server {
 	if o.Random == nil {
 		o.Random = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())) //nolint:gosec // samples are no secret
+	}
+	if o.Clock == nil {
+		o.Clock = new(clustertime.Clock)
 	}
 	s := &Server{options: o, writing: make(chan struct{}, 1), table: table.New(o.Random)}
 	s.table.Timeouts = o.Timeouts

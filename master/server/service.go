@@ -86,6 +86,9 @@ func (s *Server) Register(ctx context.Context, q *masterpb.RegisterRequest) (*ma
 		if err := s.checkVersion(machine); err != nil {
 			return nil, err
 		}
+		if err := s.awaitFinalTime(ctx, r, q.GetTimeUs()); err != nil {
+			return nil, err
+		}
 		if err := s.refuseClone(ctx, machine); err != nil {
 			return nil, err
 		}
@@ -180,6 +183,9 @@ func (s *Server) Report(ctx context.Context, q *masterpb.ReportRequest) (*master
 		if err != nil {
 			return nil, err
 		}
+		if err := s.awaitFinalTime(ctx, r, q.GetTimeUs()); err != nil {
+			return nil, err
+		}
 		id := yr.Node(q.GetNode())
 		if err := s.readmit(ctx, r, id, q.GetIncarnation()); err != nil {
 			return nil, err
@@ -212,6 +218,7 @@ func (s *Server) encode(r *reign, a table.Answer) *masterpb.ReportResponse {
 		Sampled: a.Sampled, Sample: a.Sample, Nodes: uint32(a.Nodes), //nolint:gosec // a length
 		Slots: r.board.Load().version(), Unreachable: a.Unreachable, Outages: a.Outages,
 		OldestNode: string(a.Oldest.Node), OldestVersion: a.Oldest.Version, Edition: string(r.edition()),
+		TimeUs: s.options.Clock.Micros(time.Now()),
 	}
 	if a.Sampled {
 		p.Masters = s.masters()

@@ -41,6 +41,7 @@ func (k keyspace) tag(tag yr.Tag) string { return k.part("tags/") + tag.String()
 func (k keyspace) masters() string       { return k.part("masters") }
 func (k keyspace) slots() string         { return k.part("slots") }
 func (k keyspace) clusterID() string     { return k.part("id") }
+func (k keyspace) time() string          { return k.part("time") }
 func (k keyspace) edition() string       { return k.part("edition") }
 
 func (k keyspace) name(t yr.Tenant, namespace, name string) string {

@@ -19,6 +19,7 @@ import (
 	"yr/daemon"
 	"yr/master/pools/provider"
 	"yr/pkg/certs"
+	"yr/pkg/clustertime"
 	"yr/pkg/config"
 	"yr/pkg/session"
 	"yr/pkg/yr"
@@ -38,6 +39,7 @@ type node struct {
 	dir     string
 	disk    disk
 	skew    atomic.Int64 // of the wall clock, in nanoseconds
+	boots   atomic.Int64 // counts the losses of power
 	log     *logFiles    // for the next daemon
 	daemons int          // how many were started
 
@@ -142,6 +144,9 @@ func (n *node) newDaemon(p *parent, restarts int) *daemonRun {
 		Launcher:  func(o launch.Options) daemon.Launcher { return &launcher{child: c, node: n, options: o} },
 		Provider:  func(*config.Pool) provider.Provider { return n.cluster.cloud },
 		WallClock: func() time.Time { return time.Now().Add(time.Duration(n.skew.Load())) },
+		Uptime: func() clustertime.Uptime {
+			return clustertime.Uptime{Boot: fmt.Sprint(n.name, "/", n.boots.Load()), Elapsed: time.Since(n.cluster.began)}
+		},
 	}})
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -217,6 +222,7 @@ func (n *node) kill(run *daemonRun, powerLost bool) {
 		})
 		if powerLost {
 			n.setPower(false)
+			n.boots.Add(1)
 			n.current().parent.end()
 		}
 		run.open.Store(false)

@@ -14,7 +14,7 @@ type Queue uint32
 // a function therefore sort together, newest first, and listing them needs no index.
 type ID string
 
-// NewID builds an ID. The sequence is roughly the creation time, but increases even when the clock does not.
+// NewID builds an ID. The sequence is roughly the cluster time of the creation, but always increases.
 func NewID(q Queue, sequence Time, random uint32) ID {
 	var b [16]byte
 	binary.BigEndian.PutUint32(b[:], uint32(q))

@@ -43,6 +43,7 @@ func (v *Invocation) Pack(dst []byte) ([]byte, error) {
 		Group: v.Group, Turn: string(v.Admission), Events: v.Events, Missing: int64(v.Missing), Awaited: v.Awaited, Caller: v.Caller.Append(nil),
 		Call: v.Call, Result: v.Result, Strict: v.Strict, Warnings: v.Warnings, Paused: v.Paused, Moved: uint32(v.Moved),
 		Round: int64(v.Round), CanUndo: v.CanUndo, Undoing: string(v.Undoing), UndoInterrupted: v.UndoInterrupted,
+		RetainedFrom: t(v.RetainedFrom),
 	}
 	for _, a := range v.Attempts {
 		m.Attempts = append(m.Attempts, &pb.Attempt{
@@ -68,6 +69,7 @@ func Unpack(id ID, packed []byte) (*Invocation, error) {
 		Group: m.Group, Admission: Admission(m.Turn), Events: m.Events, Missing: int(m.Missing), Awaited: m.Awaited, Caller: tracectx.Decode(m.Caller),
 		Call: m.Call, Result: m.Result, Strict: m.Strict, Warnings: m.Warnings, Paused: m.Paused, Moved: Queue(m.Moved),
 		Round: int(m.Round), CanUndo: m.CanUndo, Undoing: State(m.Undoing), UndoInterrupted: m.UndoInterrupted,
+		RetainedFrom: t(m.RetainedFrom),
 	}
 	for _, a := range m.Attempts {
 		v.Attempts = append(v.Attempts, Attempt{

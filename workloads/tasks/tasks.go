@@ -202,6 +202,8 @@ type Invocation struct {
 
 	UndoInterrupted bool `json:"undo_interrupted,omitempty"` // a user has asked to undo all interrupted steps
 
+	RetainedFrom Time `json:"-"` // Ended in cluster time; 0 if a release before 0.5 has stored the invocation
+
 	Caller tracectx.Span `json:"-"` // the parent span; zero if not traced
 }
 

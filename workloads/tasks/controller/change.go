@@ -55,6 +55,11 @@ func (c *Controller) save(old, v *tasks.Invocation) {
 	if v.Group != "" {
 		c.updateGroup(q, old, v)
 	}
+	if v.Ended == 0 {
+		v.RetainedFrom = 0
+	} else if v.Ended != old.Ended {
+		v.RetainedFrom = c.clusterNow
+	}
 	encoded, err := v.Pack([]byte{format})
 	c.store.check(err)
 	c.store.put(taskKey(v.ID), encoded)

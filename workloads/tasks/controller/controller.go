@@ -45,6 +45,7 @@ type Controller struct {
 
 	// Only the event loop uses the fields below.
 	now        tasks.Time
+	clusterNow tasks.Time // the same moment in cluster time
 	store      *store
 	active     map[*queue]bool // queues that have workers or ready invocations
 	running    map[tasks.ID]*tasks.Invocation
@@ -92,17 +93,18 @@ func (c *Controller) run() {
 			return
 		case f := <-c.inbox:
 			queued := len(c.inbox) // counted first, so that no request gets a time before its arrival
-			c.now = tasks.TimeOf(c.opt.Now())
+			c.readClocks()
 			f()
 			for range queued {
 				c.store.reserve()
 				(<-c.inbox)()
 			}
 		case <-c.store.applied:
-			c.now = tasks.TimeOf(c.opt.Now())
+			c.readClocks()
 			c.store.finish()
 		case <-tick.C:
-			c.now, wake = tasks.TimeOf(c.opt.Now()), time.Time{}
+			c.readClocks()
+			wake = time.Time{}
 			c.fireSchedules()
 			c.enforceTimeouts()
 		}
@@ -117,6 +119,10 @@ func (c *Controller) run() {
 			tick.Reset(delay)
 		}
 	}
+}
+
+func (c *Controller) readClocks() {
+	c.now, c.clusterNow = tasks.TimeOf(c.opt.Now()), tasks.TimeOf(c.opt.ClusterTime())
 }
 
 func (c *Controller) nextTick() time.Duration {

@@ -48,6 +48,9 @@ type Options struct {
 	Tracer   *telemetry.Tracer // nil disables tracing
 	Log      zerolog.Logger
 
+	// ClusterTime never follows a step of the wall clock. IDs and retention use it.
+	ClusterTime func() time.Time
+
 	// Admit returns an error if a tenant may not store size more bytes. Only masters call it. It may be nil.
 	Admit func(tenant yr.Tenant, size int64) error
 }

@@ -74,7 +74,7 @@ func (c *Controller) SendOrStart(ctx context.Context, s Start) ([]tasks.ID, erro
 		case v != nil && c.store.exists(eventNumberKey(v.ID, m.Name, m.Key)):
 			return []tasks.ID{c.store.originOfEvent(v.ID, m.Name, m.Key)}, nil
 		case isOpen(v):
-			ids, err = []tasks.ID{v.ID}, q.useValues(s.Values, c.now) // a successor may need the values
+			ids, err = []tasks.ID{v.ID}, q.useValues(s.Values, c.clusterNow) // a successor may need the values
 		default:
 			ids, err = c.start(s, s.caller(ctx))
 		}

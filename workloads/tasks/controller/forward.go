@@ -139,7 +139,7 @@ func (c *Controller) successor(ended *tasks.Invocation, f *tasks.Function, e tas
 		}
 		q = c.Catalog.queues[latest.Queue]
 	}
-	if err := q.useValues(s.Values, c.now); err != nil {
+	if err := q.useValues(s.Values, c.clusterNow); err != nil {
 		return nil, err
 	}
 	template := s.template(c.now, s.caller(c.ctx))

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -41,7 +42,7 @@ func (c *Controller) gcLoop() {
 			for _, v := range c.Catalog.Versions(p.Name) {
 				for _, f := range v.Functions {
 					c.walk(f.Queue, (*queue).indexPage)
-					c.walk(f.Queue, c.sweepPage)
+					c.walk(f.Queue, func(q *queue, from string) string { return c.sweepPage(q, from, renew) })
 					if renew {
 						c.renewPackages(&f.Environment)
 					}
@@ -73,10 +74,14 @@ func (c *Controller) walk(number tasks.Queue, page func(q *queue, from string) (
 }
 
 // sweepPage collects one page of a queue's invocations. It returns the start of the next page, or "".
-func (c *Controller) sweepPage(q *queue, from string) string {
+//
+// It skips the IDs that are too young. A release before 0.5 under a wrong clock may have left a queue's IDs in the
+// future, where they say nothing about age. The hourly pass reads all invocations of such a queue.
+func (c *Controller) sweepPage(q *queue, from string, hourly bool) string {
 	p := c.Catalog.projects[q.function.Project]
-	old, purge := c.now.Add(-p.Retention), c.Catalog.readyToPurge(p)
-	if p.Deleted == 0 {
+	old, purge := c.clusterNow.Add(-p.Retention), c.Catalog.readyToPurge(p)
+	readsAll := hourly && q.stats.Sequence > c.clusterNow.Add(unusedTTL)
+	if p.Deleted == 0 && !readsAll {
 		from = max(from, taskKey(tasks.NewID(q.function.Queue, old, 0)))
 	}
 	page := c.store.page(taskPrefix+q.function.Queue.Prefix(), from, pageSize)
@@ -88,7 +93,7 @@ func (c *Controller) sweepPage(q *queue, from string) string {
 		case v.Ended != 0 && v.Awaited:
 			c.wakeWaiters(v)
 			c.triggerGC()
-		case v.Ended != 0 && (purge || v.Ended < old && !c.parentNeedsResult(v)):
+		case v.Ended != 0 && (purge || cmp.Or(v.RetainedFrom, v.Ended) < old && !c.parentNeedsResult(v)):
 			c.deleteInvocation(q, v)
 		case v.Ended == 0 && (v.Cancelled == 0 || v.Asleep() || v.CanUndo) && p.Deleted != 0:
 			c.change(v, c.cancel)
@@ -97,7 +102,7 @@ func (c *Controller) sweepPage(q *queue, from string) string {
 	if page.More {
 		return from
 	}
-	q.dropValues(purge, c.now)
+	q.dropValues(purge, c.clusterNow)
 	return ""
 }
 

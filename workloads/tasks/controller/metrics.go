@@ -108,7 +108,7 @@ func (c *Controller) loads() (map[[2]string]*load, error) {
 		l := of(q)
 		l.open += q.stats.Open
 		if !c.Catalog.isPaused(q) && q.fill() {
-			l.oldest = max(l.oldest, c.now.Since(q.oldest().Sequence()))
+			l.oldest = max(l.oldest, c.clusterNow.Since(q.oldest().Sequence()))
 		}
 	}
 	for id := range c.running {

@@ -128,7 +128,7 @@ func (c *Controller) start(s Start, caller tracectx.Span) (ids []tasks.ID, err e
 		return nil, err
 	}
 	template := s.template(c.now, caller)
-	if err := cmp.Or(q.useValues(s.Values, c.now), c.linkParent(&template)); err != nil {
+	if err := cmp.Or(q.useValues(s.Values, c.clusterNow), c.linkParent(&template)); err != nil {
 		return nil, err
 	}
 	c.store.reserveFor(len(s.Inputs))
@@ -195,7 +195,7 @@ func (c *Controller) linkParent(child *tasks.Invocation) error {
 }
 
 func (c *Controller) begin(q *queue, v tasks.Invocation) *tasks.Invocation {
-	q.stats.Sequence = max(q.stats.Sequence+1, c.now)
+	q.stats.Sequence = max(q.stats.Sequence+1, c.clusterNow)
 	v.ID, v.Created = tasks.NewID(q.function.Queue, q.stats.Sequence, rand.Uint32()), c.now //nolint:gosec // no secret
 	v.Caller = c.callerOf(&v)
 	v.Begin(&q.function.Policy, c.now)

@@ -28,7 +28,7 @@ func (c *Controller) PutValue(ctx context.Context, number tasks.Queue, value []b
 			return err
 		}
 		c.store.put(valuePrefix+name, value)
-		q.markUsed(name, c.now)
+		q.markUsed(name, c.clusterNow)
 		return nil
 	})
 }

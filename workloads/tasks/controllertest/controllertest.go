@@ -27,6 +27,7 @@ type Fixture struct {
 	NoRoom  atomic.Bool // the next start of a worker fails for lack of resources
 	t       *testing.T
 	now     atomic.Int64
+	step    atomic.Int64 // of the wall clock against the cluster time
 	batches chan Batch
 }
 
@@ -49,11 +50,16 @@ func New(t *testing.T) *Fixture {
 // Advance moves the clock.
 func (f *Fixture) Advance(d time.Duration) { f.now.Add(int64(d)) }
 
+// StepWallClock moves the wall clock, and not the cluster time.
+func (f *Fixture) StepWallClock(d time.Duration) { f.step.Add(int64(d)) }
+
 // Elector opens the elector of one master in a cluster with the given number of masters.
 func (f *Fixture) Elector(node yr.Node, masters int) *controller.Elector {
 	elector := controller.NewElector(controller.Options{
 		Member:  ownership.New(ownership.Options{Node: node, Address: string(node), Master: true, Records: f.Records, LeaseTTL: time.Hour}),
-		Masters: func() int { return masters }, Arbiter: new(pool.Arbiter), Hosts: f, Now: func() time.Time { return time.Unix(0, f.now.Load()) },
+		Masters: func() int { return masters }, Arbiter: new(pool.Arbiter), Hosts: f,
+		Now:         func() time.Time { return time.Unix(0, f.now.Load()+f.step.Load()) },
+		ClusterTime: func() time.Time { return time.Unix(0, f.now.Load()) },
 	})
 	require.NoError(f.t, elector.Open(f.t.Context()))
 	f.t.Cleanup(func() { require.NoError(f.t, elector.Close(context.Background())) })

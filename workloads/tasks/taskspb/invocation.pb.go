@@ -57,6 +57,7 @@ type Invocation struct {
 	CanUndo         bool                   `protobuf:"varint,29,opt,name=can_undo,json=canUndo,proto3" json:"can_undo,omitempty"`
 	Undoing         string                 `protobuf:"bytes,30,opt,name=undoing,proto3" json:"undoing,omitempty"`
 	UndoInterrupted bool                   `protobuf:"varint,31,opt,name=undo_interrupted,json=undoInterrupted,proto3" json:"undo_interrupted,omitempty"`
+	RetainedFrom    int64                  `protobuf:"zigzag64,32,opt,name=retained_from,json=retainedFrom,proto3" json:"retained_from,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -308,6 +309,13 @@ func (x *Invocation) GetUndoInterrupted() bool {
 	return false
 }
 
+func (x *Invocation) GetRetainedFrom() int64 {
+	if x != nil {
+		return x.RetainedFrom
+	}
+	return 0
+}
+
 type Attempt struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Worker        string                 `protobuf:"bytes,1,opt,name=worker,proto3" json:"worker,omitempty"`
@@ -460,7 +468,7 @@ var File_workloads_tasks_invocation_proto protoreflect.FileDescriptor
 
 const file_workloads_tasks_invocation_proto_rawDesc = "" +
 	"\n" +
-	" workloads/tasks/invocation.proto\x12\byr.tasks\"\xb2\x06\n" +
+	" workloads/tasks/invocation.proto\x12\byr.tasks\"\xd7\x06\n" +
 	"\n" +
 	"Invocation\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\tR\x05state\x12\x14\n" +
@@ -495,7 +503,8 @@ const file_workloads_tasks_invocation_proto_rawDesc = "" +
 	"\x05round\x18\x1c \x01(\x03R\x05round\x12\x19\n" +
 	"\bcan_undo\x18\x1d \x01(\bR\acanUndo\x12\x18\n" +
 	"\aundoing\x18\x1e \x01(\tR\aundoing\x12)\n" +
-	"\x10undo_interrupted\x18\x1f \x01(\bR\x0fundoInterrupted\"\xda\x02\n" +
+	"\x10undo_interrupted\x18\x1f \x01(\bR\x0fundoInterrupted\x12#\n" +
+	"\rretained_from\x18  \x01(\x12R\fretainedFrom\"\xda\x02\n" +
 	"\aAttempt\x12\x16\n" +
 	"\x06worker\x18\x01 \x01(\tR\x06worker\x12\x18\n" +
 	"\acreated\x18\x02 \x01(\x12R\acreated\x12\x18\n" +

@@ -1,0 +1,118 @@
+// Package clustertime is the time by which keys expire and ended tasks are deleted.
+//
+// It begins at the wall clock of a cluster's first leader, and then advances with monotonic clocks only. Each response
+// to a heartbeat carries the leader's reading, and a new leader continues with its own. Where nobody can measure how
+// long a cluster was stopped, the stop does not count: a wall clock that is ahead would delete data.
+package clustertime
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// Clock is a daemon's reading of the cluster time. It is safe for concurrent use. Parameters named now, sent and
+// received are results of time.Now, of which only the monotonic reading is used.
+type Clock struct {
+	Wall   func() time.Time // read while no leader has told the time; nil: time.Now
+	Uptime func() Uptime    // nil: it is unknown
+
+	base atomic.Pointer[reading] // nil while no leader has told the time
+}
+
+// reading is the cluster time at one moment of this process.
+type reading struct{ cluster, at time.Time }
+
+// Uptime is a reading of a machine's monotonic clock, which outlives its daemons.
+type Uptime struct {
+	Boot    string        `json:"boot"` // differs between machines, and after each reboot; empty if unknown
+	Elapsed time.Duration `json:"elapsed_ns"`
+}
+
+// Checkpoint is what a leader stores for a successor that has never been told the time.
+type Checkpoint struct {
+	Micros int64 `json:"time_us"` // 0: there is no checkpoint
+	Uptime
+}
+
+// Now returns the cluster time.
+func (c *Clock) Now() time.Time { return c.At(time.Now()) }
+
+// At is Now for a caller that has read the clock already.
+//
+// hot: every request for keys.
+func (c *Clock) At(now time.Time) time.Time {
+	switch base := c.base.Load(); {
+	case base != nil:
+		return base.cluster.Add(now.Sub(base.at))
+	case c.Wall != nil:
+		return c.Wall().Round(0)
+	}
+	return now.Round(0)
+}
+
+// Micros returns the cluster time for a message, or 0 if no leader has told it.
+func (c *Clock) Micros(now time.Time) int64 {
+	if c.base.Load() == nil {
+		return 0
+	}
+	return c.At(now).UnixMicro()
+}
+
+// Follow takes a reading that the leader has made between sent and received. The clock changes only as far as that
+// proves it wrong, so a slow response does no harm. A leader of version 0.4 sends 0.
+func (c *Clock) Follow(micros int64, sent, received time.Time) {
+	if micros == 0 {
+		return
+	}
+	own, earliest := c.At(received), time.UnixMicro(micros)
+	latest := earliest.Add(received.Sub(sent) + time.Microsecond) // the reading is rounded down
+	switch isFirst := c.base.Load() == nil; {
+	case own.Before(earliest), isFirst && own.After(latest):
+		c.base.Store(&reading{earliest, received})
+	case own.After(latest):
+		c.base.Store(&reading{latest, received})
+	case isFirst:
+		c.base.Store(&reading{own, received})
+	}
+}
+
+// Lead makes this clock the cluster's. It reports whether it has resumed at the checkpoint without knowing its age.
+// A node that has kept running then has a later time; see CatchUp.
+func (c *Clock) Lead(last Checkpoint, now time.Time) (mayBeBehind bool) {
+	if c.base.Load() != nil {
+		return false
+	}
+	resumed, up := time.UnixMicro(last.Micros), c.uptime()
+	switch {
+	case last.Micros == 0:
+		resumed = c.At(now)
+	case up.Boot != "" && up.Boot == last.Boot && up.Elapsed >= last.Elapsed:
+		resumed = resumed.Add(up.Elapsed - last.Elapsed)
+	default:
+		mayBeBehind = true
+	}
+	c.base.Store(&reading{resumed, now})
+	return mayBeBehind
+}
+
+// agreement is how far apart two readings may be and still count as the same time.
+const agreement = 100 * time.Millisecond
+
+// CatchUp advances a leader's clock to a node's reading, and reports whether that was ahead.
+func (c *Clock) CatchUp(micros int64, now time.Time) bool {
+	isAhead := time.UnixMicro(micros).Sub(c.At(now)) > agreement
+	if isAhead {
+		c.base.Store(&reading{time.UnixMicro(micros), now})
+	}
+	return isAhead
+}
+
+// Checkpoint returns what a leader stores.
+func (c *Clock) Checkpoint(now time.Time) Checkpoint { return Checkpoint{c.Micros(now), c.uptime()} }
+
+func (c *Clock) uptime() Uptime {
+	if c.Uptime == nil {
+		return Uptime{}
+	}
+	return c.Uptime()
+}
