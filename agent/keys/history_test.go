@@ -18,7 +18,13 @@ import (
 // Clients of a simulated cluster, what they did and saw, and what follows from it.
 
 // action is what a client asks of one key.
-type action struct{ op, key, value string }
+type action struct {
+	op, key, value string
+	span           *span
+}
+
+// span is when an action began and ended, in true time. answered is zero if its outcome is unknown.
+type span struct{ asked, answered time.Time }
 
 // register is one key, whose values are all different.
 var register = model(false)
@@ -94,6 +100,10 @@ type history struct {
 
 	updates  bool              // clients also use the operations of updatehistory_test.go
 	lastRead map[string]string // by key: what a compare-and-set expects
+
+	mode     yr.WriteMode  // of all writes
+	lost     int           // actions that failed with KeyLost
+	lockTime time.Duration // if set, clients only read, and write absent keys with this time to live
 }
 
 // client does one thing after the other at one node.
@@ -128,6 +138,10 @@ func (c *client) act() {
 	if c.updates {
 		a = c.withUpdates(a)
 	}
+	if c.lockTime > 0 && a.op != "get" {
+		a.op = "nx"
+	}
+	a.span = &span{asked: w.now}
 	c.tick++
 	o := porcupine.Operation{ClientId: c.id, Input: a, Call: c.tick, Return: math.MaxInt64}
 	index := len(c.operations)
@@ -148,11 +162,18 @@ func (c *client) act() {
 		case yr.OK:
 			c.operations[index].Output, c.operations[index].Return = output, c.tick
 			c.answered++
+			a.span.answered = w.now
 			if c.updates && (a.op == "get" || a.op == "increment") {
 				c.lastRead[a.key] = output
 			}
 		case yr.DeadlineExceeded, yr.Communication:
 			c.unknown++
+		case yr.KeyLost:
+			if c.mode != yr.Replicated {
+				c.t.Errorf("%v: a key that is not replicated is reported as lost", a)
+			}
+			c.lost++
+			fallthrough
 		case yr.Unavailable: // it had no effect, like a read without a response
 			c.operations[index].Input = action{op: "get", key: a.key}
 			c.unknown++
@@ -205,7 +226,8 @@ func (c *client) ask(m *member, a action, end func(output string, code yr.Code))
 		if a.op == "nx" {
 			s.Existence = yr.NewKey
 		}
-		m.Set(s, func(o []keys.Outcome, _ error) {
+		s.Mode, s.TTL = c.mode, c.lockTime
+		m.set(s, func(o []keys.Outcome, _ error) {
 			said := written
 			if len(o) > 0 && o[0].Code == yr.KeyExists {
 				said = exists

@@ -4,6 +4,7 @@ package keys_test
 // simulated times, as master/server does at real ones.
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"yr/master/table"
 	"yr/pkg/cluster"
 	"yr/pkg/cluster/inprocess"
+	"yr/pkg/clustertime"
 	"yr/pkg/yr"
 )
 
@@ -25,6 +27,8 @@ type leader struct {
 	round    *table.Round
 	waiting  []func(stored bool) // confirmations in round
 	thinking bool                // the round is about to be planned
+	clock    *clustertime.Clock
+	terms    int
 }
 
 func newLeader(w *world) *leader {
@@ -46,11 +50,24 @@ func must[T any](value T, err error) T {
 
 // takeOver begins the term of a new leader, which knows only what is stored.
 func (l *leader) takeOver() {
+	l.takeOverClock()
 	l.table.Reset(l.w.now, must(l.registry.List(context.Background())))
 	l.table.InheritTimeouts(l.slots)
 	l.planner = &slots.Planner{Fallbacks: l.planner.Fallbacks}
 	l.endRound(false)
 	l.think()
+}
+
+// takeOverClock continues with the reading of each machine in turn, as if the new leader ran there.
+func (l *leader) takeOverClock() {
+	var last clustertime.Checkpoint
+	if l.terms > 0 {
+		m := l.w.nodes[l.terms%len(l.w.nodes)]
+		last.Micros = cmp.Or(m.clock.Micros(m.Now()), l.clock.Micros(l.w.now))
+	}
+	l.terms++
+	l.clock = new(clustertime.Clock)
+	l.clock.Lead(last, l.w.now)
 }
 
 // apply takes the result of a write to the registry.
@@ -150,11 +167,13 @@ func (l *leader) think() {
 		l.thinking = false
 		l.table.CloseRound(l.round)
 		next, changed := l.round.Plan(l.planner, l.slots, 1)
+		if changed {
+			l.slots = next
+		}
 		l.endRound(true)
 		if !changed {
 			return
 		}
-		l.slots = next
 		for _, m := range l.w.nodes {
 			m.fetchMap()
 		}

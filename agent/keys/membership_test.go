@@ -43,7 +43,9 @@ func (m *member) join() {
 	m.carry(life, func() {
 		incarnation, version := l.register(m), versionOf(l.slots)
 		l.heartbeat(m, incarnation)
+		micros := l.clock.Micros(m.w.now)
 		m.respond(life, func() {
+			m.clock.Follow(micros, sent, m.Now())
 			m.joined, m.blank = incarnation, false
 			m.follower.Registered(m.id, incarnation)
 			m.follower.Acknowledged(sent, version, 0)
@@ -86,7 +88,11 @@ func (m *member) sendHeartbeat() {
 		switch l.heartbeat(m, m.joined) {
 		case table.Accepted:
 			version, outages := versionOf(l.slots), l.record(m).Outages
-			m.respond(life, func() { m.follower.Acknowledged(sent, version, outages) })
+			micros := l.clock.Micros(m.w.now)
+			m.respond(life, func() {
+				m.clock.Follow(micros, sent, m.Now())
+				m.follower.Acknowledged(sent, version, outages)
+			})
 		case table.Dead:
 			m.respond(life, m.rejoin)
 		}
@@ -135,6 +141,25 @@ func (m *member) SlotsStalled(version uint64, list []yr.Slot) {
 func (m *member) SlotsAlone(version uint64, list []yr.Slot) {
 	m.follower.Report(list, slots.Report{Version: version})
 	m.sendReports()
+}
+
+// ChangeGroups asks again if the leader changes, as the real client does.
+func (m *member) ChangeGroups(change yr.KeyGroupChange, done func(uint64, error)) {
+	life, l := m.life, m.w.leader
+	m.carry(life, func() {
+		l.round.ChangeGroups(change)
+		l.waiting = append(l.waiting, func(stored bool) {
+			version := versionOf(l.slots)
+			m.respond(life, func() {
+				if stored {
+					done(version, nil)
+				} else {
+					m.ChangeGroups(change, done)
+				}
+			})
+		})
+		l.think()
+	})
 }
 
 func (m *member) sendReports() {

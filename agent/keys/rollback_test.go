@@ -94,11 +94,11 @@ func TestRefusedWritesChangeNothing(t *testing.T) {
 		for round := range 30 {
 			for k := range 1 + random.IntN(4) {
 				if value := fmt.Sprint(round, ".", k); random.IntN(5) > 0 {
-					end := begin(action{"set", "k", value})
+					end := begin(action{op: "set", key: "k", value: value})
 					writes := []keys.Write{{Key: []byte("k"), Binding: keys.Binding{Value: []byte(value)}}}
 					n.Set(&keys.Set{Mode: yr.WriteThrough, Writes: writes}, func(_ []keys.Outcome, err error) { end("", err == nil) })
 				} else {
-					end := begin(action{"delete", "k", ""})
+					end := begin(action{op: "delete", key: "k", value: ""})
 					n.Names(&keys.Names{What: keys.Delete, Keys: list("k")}, func([]keys.Outcome, error) { end("", true) })
 				}
 				for len(s.work) > 0 && random.IntN(2) == 0 {
@@ -115,7 +115,7 @@ func TestRefusedWritesChangeNothing(t *testing.T) {
 			value := n.fetch(s, "k")
 			want(t, "it exists", n.names(keys.Names{What: keys.Exist}, "k") != "", value != "")
 			want(t, "on the second level", string(s.kept["k"].Value), value)
-			begin(action{"get", "k", ""})(value, true)
+			begin(action{op: "get", key: "k", value: ""})(value, true)
 		}
 		if !porcupine.CheckOperations(register, operations) || t.Failed() {
 			t.Fatalf("seed %d:\n%s", seed, shortest(register, operations))

@@ -8,6 +8,7 @@ import (
 
 	"yr/agent/keys"
 	"yr/master/slots"
+	"yr/pkg/clustertime"
 	"yr/pkg/wire"
 	"yr/pkg/yr"
 )
@@ -59,6 +60,7 @@ type member struct {
 	full     bool // see limitedTable
 	skew     time.Duration
 	wallStep time.Duration // of the wall clock alone
+	clock    *clustertime.Clock
 	up       bool
 	leaving  bool   // its slots go to others, and then it ends
 	life     uint64 // counts daemons and rejoinings
@@ -156,6 +158,8 @@ func (m *member) start() {
 	m.links = map[*member]*link{}
 	o := keys.Options{Host: m, Table: limitedTable{m.table, m}, Cluster: m, Node: m.id, Tag: m.tag}
 	storage := &reach{m: m}
+	m.clock = new(clustertime.Clock)
+	o.Groups, o.ClusterTime = m, m.clock.At
 	if m.w.shelf != nil {
 		o.SecondLevel = storage
 	}

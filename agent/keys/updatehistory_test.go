@@ -60,12 +60,13 @@ func (c *client) askState(m *member, a action, end func(output string, code yr.C
 	key := []byte(a.key)
 	switch a.op {
 	case "increment":
-		m.Update(&keys.Update{Session: c.session, Key: key, Increment: true, Amount: 1}, func(u keys.Updated, err error) {
+		m.Update(&keys.Update{Session: c.session, Key: key, Mode: c.mode, Increment: true, Amount: 1}, func(u keys.Updated, err error) {
 			end(fmt.Sprint(u.Sum), yr.CodeOf(err))
 		})
 	case "swap":
 		expected, value, _ := strings.Cut(a.value, ">")
-		swap := &keys.Update{Session: c.session, Key: key, Expected: []byte(expected), Value: []byte(value), TTL: 24 * time.Hour}
+		swap := &keys.Update{Session: c.session, Key: key, Expected: []byte(expected), Value: []byte(value), Mode: c.mode}
+		swap.TTL = time.Hour // longer than any history, and shorter than most steps of the wall clock
 		m.Update(swap, func(u keys.Updated, err error) { end(fmt.Sprint(u.Applied), yr.CodeOf(err)) })
 	case "ttl":
 		m.Stat("", key, func(s *keys.Stat, err error) {

@@ -7,9 +7,11 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/anishathalye/porcupine"
 	"github.com/stretchr/testify/require"
 
 	"yr/pkg/yr"
+	"yr/test/harness/seeds"
 )
 
 func withMonotonicReading(t time.Time) time.Time {
@@ -46,4 +48,55 @@ func TestALeaseEndsAlthoughItsHoldersClockIsSetBack(t *testing.T) {
 	w.write(holders[0], "k", "new", yr.Causal)
 	w.run(time.Second)
 	require.Equal(t, "new", w.read(reader, "k"))
+}
+
+// lockModel is a key that is written only while it is absent, and expires after ttl, give or take slack.
+func lockModel(ttl, slack time.Duration) porcupine.Model {
+	m := porcupine.NondeterministicModel{
+		Partition: byKey,
+		Init:      func() []any { return []any{action{}} }, // the state is the write that holds the lock
+		Step: func(state, input, output any) (next []any) {
+			holder, in := state.(action), input.(action) //nolint:forcetypeassert // nothing else is put there
+			mayBeHeld, mayBeFree := false, true
+			if taken := holder.span; taken != nil {
+				mayBeHeld = taken.answered.IsZero() || in.span.asked.Sub(taken.answered) < ttl+slack
+				mayBeFree = output == nil || in.span.answered.Sub(taken.asked) > ttl-slack
+			}
+			if mayBeHeld && (output == nil || output == exists || output == holder.value) {
+				next = append(next, holder)
+			}
+			if mayBeFree && output == "" {
+				next = append(next, action{})
+			}
+			if mayBeFree && (output == nil || output == written) {
+				next = append(next, in)
+			}
+			return next
+		},
+	}
+	return m.ToModel()
+}
+
+func TestLocksExpireOnTimeWhateverTheWallClocksSay(t *testing.T) {
+	seeds.Run(t, 4, func(t *testing.T, seed uint64) {
+		const ttl = 3 * time.Second
+		w, stop := quiet(t, seed, 3), false
+		h := &history{w: w, t: t, model: lockModel(ttl, 50*time.Millisecond), lockTime: ttl}
+		h.clients(&stop)
+		for range 3 {
+			w.nuisances(10)
+			require.True(t, w.until(time.Minute, w.settled))
+			w.trouble()
+			for _, m := range w.nodes { // a node that is joining or restarting registers with this clock
+				m.wallStep = time.Duration(w.rand.IntN(600)-300) * time.Minute
+			}
+			w.leader.takeOver()
+			require.True(t, w.until(time.Minute, w.settled))
+		}
+		w.run(2 * ttl)
+		stop = true
+		w.until(2*patience, func() bool { return h.open == 0 })
+		require.Greater(t, h.answered, 10*h.unknown)
+		h.check()
+	})
 }

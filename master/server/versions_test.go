@@ -49,3 +49,11 @@ func TestAFeatureWaitsForTheOldestMember(t *testing.T) {
 		require.ErrorIs(t, a.Require("a feature", "0.6"), yr.VersionMismatch)
 	})
 }
+
+func TestAnOldNodeCannotJoinAClusterWithReplicatedKeys(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		_, err := w.join("a").ChangeKeyGroups(t.Context(), yr.KeyGroupChange{Names: []string{"lock:"}})
+		require.NoError(t, err)
+		require.ErrorContains(t, w.node("old", runs("0.4.0")).Open(t.Context()), "the cluster has REPLICATED keys")
+	})
+}

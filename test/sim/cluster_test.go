@@ -202,7 +202,7 @@ func (s *simulation) health() error {
 		}
 		m := run.Membership().Slots() // it has one, because it has authority
 		for slot, state := range m.Sync {
-			if state == yr.SlotCopying && m.Standby(slot) == yr.NoNode {
+			if state == yr.SlotCopying && m.Standby(slot) == yr.NoNode && len(nodes) > 1 {
 				return fmt.Errorf("node %s knows slots with only one copy", n.name)
 			}
 		}
