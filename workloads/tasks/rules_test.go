@@ -114,7 +114,7 @@ func TestAnEndIsFinalWhateverHappensAndWhateverTheClockSays(t *testing.T) {
 func TestEveryFieldIsStored(t *testing.T) {
 	v := &Invocation{NewID(1, 3, 1), Failed, []byte("in"), "key", -1, "parent", 1, 2, 3, 4, 5, []Attempt{
 		{"worker", 6, 7, 8, 9, TimedOut, 10, 11, Stopped, []byte("out"), "error", 14, 15, true}, {},
-	}, 12, 13, true, true, "group", Held, []string{"event"}, 16, true, "call", "result", true, []string{"warning"}, true, 7, 8, true, Failed, true, tracectx.Span{TraceID: tracectx.NewTraceID(), Sampled: true}.Child()}
+	}, 12, 13, true, true, "group", Held, []string{"event"}, 16, true, "call", "result", true, []string{"warning"}, true, 7, 8, true, Failed, true, 77, tracectx.Span{TraceID: tracectx.NewTraceID(), Sampled: true}.Child()}
 	packed, err := v.Pack(nil)
 	require.NoError(t, err)
 	back, err := Unpack(v.ID, packed)
