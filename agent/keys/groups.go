@@ -85,7 +85,14 @@ func (n *Node) awaitGroupOf(u *Update, done func(Updated, error)) bool {
 		return false
 	}
 	s := &Set{Tenant: u.Tenant, Mode: u.Mode, Deadline: u.Deadline, Writes: []Write{{Key: u.Key}}}
-	return n.awaitGroups(s, func() { n.Update(u, done) }, func(err error) { done(Updated{}, err) })
+	began := n.clock
+	retry := func() {
+		if u.Attempt.Age > 0 {
+			u.Attempt.Age += n.clock.Sub(began)
+		}
+		n.Update(u, done)
+	}
+	return n.awaitGroups(s, retry, func(err error) { done(Updated{}, err) })
 }
 
 // AcceptLoss lets the tenant's replicated keys that were lost until now count as missing. done is called once.

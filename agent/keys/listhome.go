@@ -109,7 +109,7 @@ func (n *Node) listKey(l *listing, at yr.Slot, key []byte, r *Record, unsure boo
 	listed := Listed{Key: bytes.Clone(key), Size: bindingOf(r).Size, Version: r.Version, at: uint64(at)}
 	if unsure {
 		l.unsure = append(l.unsure, listed)
-	} else if !n.hasExpired(r) && n.unavailable(r) != yr.ObjectNotFound {
+	} else if !n.hasExpired(r) && n.unavailable(r) != yr.ObjectNotFound && !n.isAcceptedLoss(key, r) {
 		l.found = append(l.found, listed)
 	}
 }
