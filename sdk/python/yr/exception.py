@@ -28,6 +28,7 @@ __all__ = [
     "CancelError",
     "GeneratorFinished",
     "GetTimeoutError",
+    "KeyLostError",
     "YRCgraphCapacityExceeded",
     "YRChannelError",
     "YRChannelTimeoutError",
@@ -138,6 +139,10 @@ class YRTypeError(YRError, TypeError):
 
 class GetTimeoutError(YRTimeoutError):
     """An object was not ready in time."""
+
+
+class KeyLostError(YRRuntimeError):
+    """A replicated key may be lost with its nodes. Write it again, or call ``KVClient.accept_loss``."""
 
 
 class CancelError(YRError):
@@ -439,6 +444,7 @@ def _safe_repr(exc: BaseException) -> str:
 
 
 _DEADLINE_EXCEEDED = 9010
+_KEY_LOST = 422900
 _TIMEOUTS = frozenset((int(ErrorCode.ERR_GET_OPERATION_FAILED), _DEADLINE_EXCEEDED))
 _REFUSALS = frozenset(
     int(c)
@@ -455,6 +461,8 @@ _REFUSALS = frozenset(
 def _class_of(code: int, prefix: str) -> type[YRError]:
     if prefix == "failed to init":
         return YRValueError
+    if code == _KEY_LOST:
+        return KeyLostError
     if code in _TIMEOUTS:
         return YRTimeoutError
     if code in _REFUSALS and prefix in ("failed to invoke instance", "failed to create instance"):

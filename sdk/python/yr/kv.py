@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any
 
 from yr._core import keyframes
 from yr._core.keyframes import Write
-from yr._core.keys import COMMUNICATION, NOT_FOUND, PARAM_INVALID, UNAVAILABLE, UNAVAILABLE_REASON
+from yr._core.keys import COMMUNICATION, NOT_FOUND, PARAM_INVALID, REASONS
 from yr._core.session import SessionLost
 from yr._core.wire import Failure, Place
 from yr.config import CacheType
@@ -45,12 +45,25 @@ class ExistenceOpt(Enum):
 
 
 class WriteMode(Enum):
-    """Whether a value has a second level beside memory, and whether it may be dropped when memory is short."""
+    """What a write promises. The modes with ``L2_CACHE`` in their names are those of openYuanrong.
+
+    Attributes:
+        CACHE: the value may be missing at any time, and is never outdated.
+        REPLICATED: it is in the memory of two nodes. After a loss, calls raise ``KeyLostError``.
+        DURABLE: every change is on disk before anybody can see it.
+    """
 
     NONE_L2_CACHE = 0
     WRITE_THROUGH_L2_CACHE = 1
     WRITE_BACK_L2_CACHE = 2
     NONE_L2_CACHE_EVICT = 3
+    REPLICATED = 5
+    DURABLE = 6
+    CACHE = 7
+
+
+# Released programs iterate over exactly four modes. Like aliases, the promises are found only by name and by value.
+del WriteMode._member_names_[4:]
 
 
 @dataclass
@@ -182,6 +195,7 @@ def kv_read(key: Any, timeout: float = DEFAULT_TIMEOUT) -> Any:
 
     Raises:
         YRTimeoutError: (4005) a key does not exist; the text names it.
+        KeyLostError: (422900) a replicated key may be lost.
         YRRuntimeError: not initialised, or a value cannot be had; (421002) its node is unreachable, so try again.
 
     Example:
@@ -332,7 +346,7 @@ def _asked(prefix: str, question: Any, *args: Any, **options: Any) -> Answer:
 
 
 def _reason(code: int) -> str:
-    return f": {UNAVAILABLE_REASON}" if code == UNAVAILABLE else ""
+    return f": {REASONS[code]}" if code in REASONS else ""
 
 
 def _error(code: int, text: str, prefix: str) -> Exception:

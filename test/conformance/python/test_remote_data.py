@@ -48,6 +48,7 @@ def test_keys_objects_and_streams(cluster: Any) -> None:
 
 
 @pytest.mark.long
+@pytest.mark.edition("")
 def test_a_client_continues_on_another_node(fragile: Any) -> None:
     client = connect(KVClient, fragile, 2, enable_cross_node_connection=True)
     client.set("kept", "value", WriteMode.WRITE_THROUGH_L2_CACHE)

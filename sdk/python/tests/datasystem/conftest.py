@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import itertools
 import os
+import threading
 
 import pytest
+from yr._core.keys import Keys
 from yr.datasystem import KVClient, ObjectClient
 
 
@@ -51,3 +53,17 @@ _numbers = itertools.count()
 def name():
     """Return a function that gives a key which no other test has."""
     return lambda: f"key-{os.getpid()}-{next(_numbers)}"
+
+
+@pytest.fixture
+def replace_responses(monkeypatch):
+    """Return a function that takes error codes. The node applies the next updates, but the SDK gets those errors."""
+    codes, update = [], Keys.update
+
+    def replaced(*arguments):
+        answer = update(*arguments)
+        is_background = threading.current_thread().name == "yr-lock"
+        return {"status": {"code": codes.pop(0), "message": "replaced"}} if codes and not is_background else answer
+
+    monkeypatch.setattr(Keys, "update", replaced)
+    return lambda *more: codes.extend(more)

@@ -81,6 +81,7 @@ def test_closing_ends_a_waiting_read(run, name):
             await client.increment(name())
 
 
+@pytest.mark.edition("")
 def test_a_restarted_daemon_gets_no_increment_again_and_a_canceled_one_is_not_sent(run, cluster, name):
     key, daemon, limit = name(), cluster.daemon(), async_kv_client.MAX_CALLS
 

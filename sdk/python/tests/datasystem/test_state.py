@@ -74,7 +74,7 @@ def test_a_counter_in_shared_memory_is_read_first(client, name):
     key, keys = name(), client._client._connection.ready()
     assert not keys.set(key.encode(), keys.place(b"41"), 10_000).code
     assert not client.compare_and_set(key, "40", "0")
-    assert client.increment(key) == 42
+    assert client.increment(key, write_mode=WriteMode.NONE_L2_CACHE) == 42
 
 
 def test_an_increment_keeps_the_time_to_live_and_a_new_value_replaces_it(client, name):

@@ -17,6 +17,8 @@ from .wire import FrameError
 _DOUBLE = Struct("<d")
 
 _VARINT, _FIXED64, _BYTES, _FIXED32 = 0, 1, 2, 5
+_ONE_BYTE = [bytes((n,)) for n in range(0x80)]
+_DEFAULTS = {"u": 0, "i": 0, "b": False, "d": 0.0, "s": "", "y": b""}
 
 
 def encode(table: dict, message: dict) -> bytes:
@@ -84,10 +86,12 @@ def _default(kind: Any) -> Any:
         return {}
     if isinstance(kind, dict):
         return None
-    return {"u": 0, "i": 0, "b": False, "d": 0.0, "s": "", "y": b""}[kind]
+    return _DEFAULTS[kind]
 
 
 def _varint(n: int) -> bytes:
+    if 0 <= n < 0x80:
+        return _ONE_BYTE[n]
     if not -1 << 63 <= n < 1 << 64:
         raise OverflowError(f"{n} does not fit into 64 bits")
     if n < 0:

@@ -23,9 +23,13 @@ from .warn import no_effect
 from .wire import Failure, Place
 
 PARAM_INVALID, NOT_FOUND, KEY_EXISTS, TIMEOUT, COMMUNICATION = 1001, 4299, 4206, 9010, 3002
-UNAVAILABLE, VERSION_MISMATCH = 421002, 9012
-UNAVAILABLE_REASON = "the node that has it is unreachable (see `yr nodes` and `yr give-up`); try again"
-_UNDECIDED = (UNAVAILABLE, TIMEOUT, COMMUNICATION, STORE_FULL)  # these codes leave open whether a key exists
+UNAVAILABLE, VERSION_MISMATCH, KEY_LOST = 421002, 9012, 422900
+REASONS = {  # for a key of a batch, whose code comes without a text
+    UNAVAILABLE: "the node that has it is unreachable (see `yr nodes` and `yr give-up`); try again",
+    KEY_LOST: "it may be lost with its nodes; write it again, or run `yr ds accept-loss`",
+}
+NO_PROMISES = "this node is too old for CACHE, REPLICATED and DURABLE keys; upgrade all nodes to 0.5"
+_UNDECIDED = (UNAVAILABLE, TIMEOUT, COMMUNICATION, STORE_FULL, KEY_LOST)  # these codes leave open whether a key exists
 _SECOND_LEVEL = {1: "WRITE_THROUGH_L2_CACHE", 2: "WRITE_BACK_L2_CACHE", 4: "WRITE_BACK_L2_CACHE_EVICT"}  # write modes
 BATCH_BYTES = 4 << 20  # a longer list of keys and values travels in several frames
 PLACED_BYTES = 16 << 20  # of shared memory that a batch fills before it is sent
@@ -35,11 +39,13 @@ MAX_KEY = 1024
 # agent/keys), so a shorter wait would fail requests that are about to succeed.
 GRACE = 12.0
 RETRY_MS = 10_000  # the part of GRACE in which the daemon may still apply a change
-WRITE_THROUGH = 1
+WRITE_THROUGH, REPLICATED, DURABLE, CACHE = 1, 5, 6, 7
+_COPIED_FIRST = (WRITE_THROUGH, REPLICATED, DURABLE)  # a write in these modes waits for a disk or another node
 SLOWEST_RATE = 10_000_000  # bytes a second: the time that writing through takes at this rate is added to a timeout
 
 DONE = Answer(0, "", [])
 _NO_SECOND_HOLDERS = Answer(VERSION_MISMATCH, "this node is too old for a second holder; upgrade all nodes", [])
+_NO_PROMISES = Answer(VERSION_MISMATCH, NO_PROMISES, [])
 _INTERRUPTED = control.encode(control.KEY_ASK, {"update": {"interrupted": True}})
 _PACK_SET = keyframes.SET_HEAD.pack
 _PACK_GET = keyframes.GET_HEAD.pack
@@ -81,14 +87,14 @@ class Keys:
         flags: int = 0,
     ) -> Answer:
         """hot: bind ``key`` to bytes, or to a :class:`Place` that was written before; ``timeout`` in milliseconds."""
-        if mode:
-            self._check_mode(mode)
+        if mode and not self._check_mode(mode):
+            return _NO_PROMISES
         if flags and self._lacks_second_holders(flags):
             return _NO_SECOND_HOLDERS
         if type(value) is not Place and len(value) > self.inline_max:
             value = self.place(value)
         if type(value) is Place:
-            if mode == WRITE_THROUGH or flags & keyframes.SECOND_HOLDER:
+            if mode in _COPIED_FIRST or flags & keyframes.SECOND_HOLDER:
                 timeout = _longer(timeout, value)
             size, value, bound = 24, b"", _PACK_PLACE(wire.PLACE, 0, 0, 0, *value)
         else:
@@ -110,8 +116,8 @@ class Keys:
         flags: int = 0,
     ) -> Answer:
         """Bind many keys, each :class:`Write` by itself; the answer names those that failed."""
-        if mode:
-            self._check_mode(mode)
+        if mode and not self._check_mode(mode):
+            return _NO_PROMISES
         if flags and self._lacks_second_holders(flags):
             return _NO_SECOND_HOLDERS
         for names in (write.nested for write in writes if write.nested):
@@ -128,7 +134,7 @@ class Keys:
             if type(value) is not Place and len(value) > self.inline_max:
                 value = self.place(value)
                 write = write._replace(value=value)
-            if type(value) is Place and (mode == WRITE_THROUGH or flags & keyframes.SECOND_HOLDER):
+            if type(value) is Place and (mode in _COPIED_FIRST or flags & keyframes.SECOND_HOLDER):
                 timeout = _longer(timeout, value)
             size += len(write.key) + (48 if type(value) is Place else 16 + len(value))
             size += sum(len(name) + 2 for name in write.nested or ())
@@ -159,8 +165,8 @@ class Keys:
         size = sum(map(len, values)) + sum(map(len, keys)) + 16 * len(keys)
         if size > BATCH_BYTES or len(keys) > BATCH_KEYS or max(map(len, values)) > self.inline_max:
             return None
-        if mode:
-            self._check_mode(mode)
+        if mode and not self._check_mode(mode):
+            return _NO_PROMISES
         corr = self._number()
         frame = keyframes.key_set_small(corr, keys, values, ttl, timeout, mode, existence, 1)
         return self._ask(corr, frame, timeout, self._take_done)
@@ -168,9 +174,15 @@ class Keys:
     def _lacks_second_holders(self, flags: int) -> bool:
         return bool(flags & keyframes.SECOND_HOLDER) and not self._session.welcome.get("second_holders")
 
-    def _check_mode(self, mode: int) -> None:
+    def has_promises(self) -> bool:
+        """Return whether the node knows the three promises, accepted losses and repeated increments."""
+        return bool(self._session.welcome.get("key_promises"))
+
+    def _check_mode(self, mode: int) -> bool:
+        """Warn of a mode without effect. Return false for a promise that the node would ignore."""
         if self._session.welcome["memory_only"] and mode in _SECOND_LEVEL:
             no_effect(_SECOND_LEVEL[mode], "the node keeps values in memory only; give it an l2_cache_type such as sfs")
+        return not REPLICATED <= mode <= CACHE or self.has_promises()
 
     def get(self, key: bytes, timeout: int) -> Answer:
         """hot: ask for one value; wait ``timeout`` milliseconds if the key is missing."""
@@ -204,7 +216,8 @@ class Keys:
 
     def update(self, update: dict, timeout: int) -> dict:
         """Send a ``KeyUpdate``, which a resumed session does not repeat; return the ``KeyAnswer``."""
-        self._check_mode(update["mode"])
+        if not self._check_mode(update["mode"]):
+            return {"status": {"code": VERSION_MISMATCH, "message": NO_PROMISES}}
         return self.ask({"update": update}, timeout, _INTERRUPTED)
 
     def ask(self, question: dict, timeout: int, on_resume: bytes = b"") -> dict:

@@ -7,7 +7,8 @@ from typing import Any
 
 from yr._core import keyframes
 from yr._core.keyframes import Answer
-from yr._core.keys import NOT_FOUND
+from yr._core.keys import DURABLE, NOT_FOUND
+from yr._core.warn import no_effect
 from yr._core.wire import Failure
 
 _MISSING = Failure(NOT_FOUND, False, b"")
@@ -20,8 +21,10 @@ class Keys:
         self._changed = threading.Condition()
         self._values: dict[bytes, bytes] = {}
 
-    def set_all(self, writes: list, timeout: int, *options: Any, **flags: Any) -> Answer:
+    def set_all(self, writes: list, timeout: int, mode: int = 0, *options: Any, **flags: Any) -> Answer:
         """Bind keys to copies of bytes."""
+        if mode == DURABLE:
+            no_effect("DURABLE", "in local mode, keys end with the program; connect to a node to keep them")
         with self._changed:
             self._values.update((write.key, bytes(write.value)) for write in writes)
             self._changed.notify_all()

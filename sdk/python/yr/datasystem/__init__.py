@@ -20,7 +20,11 @@ _LAZY_EXPORTS: dict[str, str] = {
     # Keys
     "KVClient": "kv_client",
     "AsyncKVClient": "async_kv_client",
-    "OutcomeUnknownError": "lib.state",
+    "OutcomeUnknownError": "errors",
+    "KeyLostError": "errors",
+    "Lock": "lock",
+    "LockLostError": "errors",
+    "LockTimeoutError": "errors",
     # Objects
     "ObjectClient": "object_client",
     "Buffer": "object_client",

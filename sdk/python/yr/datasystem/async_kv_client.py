@@ -7,6 +7,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Callable, TypeVar
 
+from yr.datasystem.async_lock import Lock
+from yr.datasystem.errors import OutcomeUnknownError
 from yr.datasystem.kv_client import ExistenceOpt, KVClient, _check_timeout
 from yr.datasystem.lib import libds_client_py as ds
 from yr.datasystem.object_client import WriteMode
@@ -48,7 +50,7 @@ class AsyncKVClient:
         await self._run(self._client.init)
 
     async def close(self) -> None:
-        """Disconnect for good. Unfinished and later calls raise ``RuntimeError``."""
+        """Disconnect for good. Unfinished and later calls raise ``RuntimeError``, and held locks expire."""
         self._closed = True
         await asyncio.shield(asyncio.to_thread(self._disconnect))
 
@@ -86,19 +88,39 @@ class AsyncKVClient:
 
         return await self._run(read, waits=sub_timeout_ms > 0)
 
-    async def increment(self, key: str, amount: int = 1, write_mode: WriteMode = _MEMORY, ttl_second: int = 0) -> int:
-        """Add to a counter atomically, and return the sum."""
-        return await self._run(lambda: self._client.increment(key, amount, write_mode, ttl_second))
+    async def increment(
+        self, key: str, amount: int = 1, write_mode: WriteMode | None = None, ttl_second: int = 0
+    ) -> int:
+        """Add to a counter atomically, and return the sum. After an unknown outcome, await the error's ``retry()``."""
+        return await self._increment(lambda: self._client.increment(key, amount, write_mode, ttl_second))
+
+    async def _increment(self, call: Callable[[], int]) -> int:
+        try:
+            return await self._run(call)
+        except OutcomeUnknownError as e:
+            if repeat := e._repeat:
+                e._repeat = lambda: self._increment(repeat)
+            raise
 
     async def compare_and_set(
-        self, key: str, expected: Any, val: Any, write_mode: WriteMode = _MEMORY, ttl_second: int = 0
+        self, key: str, expected: Any, val: Any, write_mode: WriteMode | None = None, ttl_second: int = 0
     ) -> bool:
         """Write ``val`` only if the key has the value ``expected``, and return whether it had."""
         return await self._run(lambda: self._client.compare_and_set(key, expected, val, write_mode, ttl_second))
 
-    async def set_if_absent(self, key: str, val: Any, write_mode: WriteMode = _MEMORY, ttl_second: int = 0) -> bool:
+    async def set_if_absent(self, key: str, val: Any, write_mode: WriteMode | None = None, ttl_second: int = 0) -> bool:
         """Create a key, and return whether this call did."""
         return await self._run(lambda: self._client.set_if_absent(key, val, write_mode, ttl_second))
+
+    def lock(
+        self, key: str, ttl_second: int = 30, timeout: float = 60, on_lost: Callable[[], object] | None = None
+    ) -> Lock:
+        """Return a lock to take with ``async with`` or ``await``. ``on_lost`` is called in the event loop."""
+        return Lock(self._client._claim(key, ttl_second, timeout, on_lost), self._run)
+
+    async def accept_loss(self) -> None:
+        """Let the replicated keys that were lost until now count as missing."""
+        await self._run(self._client.accept_loss)
 
     async def delete(self, keys: list[str]) -> list[str]:
         """Delete keys, and return those that failed."""
@@ -135,7 +157,7 @@ class AsyncKVClient:
 
     def _disconnect(self) -> None:
         connection = self._client._client._connection
-        connection.close()  # this ends the calls that wait
+        connection.disconnect()  # this ends the calls that wait
         self._calls.shutdown()
         self._waiting_reads.shutdown()
-        connection.close()  # a call that had just begun may have connected again
+        connection.disconnect()  # an init that had just begun may have connected again

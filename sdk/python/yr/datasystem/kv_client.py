@@ -10,12 +10,17 @@ Values that are large lie in shared memory: ``mcreate`` gives it out to be fille
 
 from __future__ import annotations
 
+import inspect
+import time
 import warnings
 from enum import Enum
-from typing import Any, NamedTuple
+from typing import Any, Callable, NamedTuple
 
+from yr import _edition
 from yr._core.keyframes import SECOND_HOLDER
+from yr.datasystem.errors import error_of
 from yr.datasystem.lib import libds_client_py as ds
+from yr.datasystem.lock import Lock
 from yr.datasystem.object_client import CacheType, WriteMode
 from yr.datasystem.util import Status, Validator, check
 
@@ -219,7 +224,7 @@ class KVClient:
         else:
             status = self._client.Set(key, val, mode, ttl_second)
         if status.is_error():
-            raise RuntimeError(status.to_string())
+            raise error_of(status)
 
     def set_value(
         self,
@@ -287,25 +292,29 @@ class KVClient:
 
     # ---- atomic updates
 
-    def increment(self, key: str, amount: int = 1, write_mode: WriteMode = _NONE_L2_CACHE, ttl_second: int = 0) -> int:
+    def increment(self, key: str, amount: int = 1, write_mode: WriteMode | None = None, ttl_second: int = 0) -> int:
         """Add to a counter atomically, and return the sum. A missing key counts as 0.
+
+        In edition 0.5, an increment without a response is repeated until the client's timeout, and counts once.
 
         Args:
             key: its value is a signed integer of 64 bits in decimal digits.
             amount: may be negative.
-            write_mode: stays the same until the key is deleted.
+            write_mode: must be that of an existing key. The default is ``DURABLE`` in edition 0.5, and
+                ``NONE_L2_CACHE`` before.
             ttl_second: applies only if this call creates the key.
 
         Raises:
-            OutcomeUnknownError: the amount was added once or not at all.
+            OutcomeUnknownError: the amount was added once or not at all. The error's ``retry()`` makes it once.
+            KeyLostError: the counter is replicated, and may be lost.
             RuntimeError: nothing was changed, for example because the value is no number or the sum overflows.
         """
-        Validator.check_args_types([["amount", amount, int]])
+        Validator.check_args_types([["key", key, str], ["amount", amount, int]])
         Validator.check_param_range("amount", amount, -(1 << 63), (1 << 63) - 1)
-        return self._update(key, write_mode, ttl_second, increment=True, amount=amount)["number"]
+        return ds.increment(self._client._connection, key, amount, _update_mode(write_mode, ttl_second), ttl_second)
 
     def compare_and_set(
-        self, key: str, expected: Any, val: Any, write_mode: WriteMode = _NONE_L2_CACHE, ttl_second: int = 0
+        self, key: str, expected: Any, val: Any, write_mode: WriteMode | None = None, ttl_second: int = 0
     ) -> bool:
         """Write ``val`` only if the key has the value ``expected``, and return whether it had.
 
@@ -313,7 +322,7 @@ class KVClient:
             key: as for :meth:`set`.
             expected: 1 to 4096 bytes, or ``None`` for a key that must not exist.
             val: 1 to 4096 bytes, or ``None`` to delete the key.
-            write_mode: stays the same until the key is deleted.
+            write_mode: as for :meth:`increment`.
             ttl_second: seconds until the new value expires; 0 is never.
 
         Raises:
@@ -321,16 +330,50 @@ class KVClient:
             RuntimeError: nothing was changed; the text says why.
         """
         old, new = (None if value is None else _value(value) for value in (expected, val))
-        return self._update(key, write_mode, ttl_second, expected=old, value=new)["applied"]
+        Validator.check_args_types([["key", key, str]])
+        mode = _update_mode(write_mode, ttl_second)
+        return ds.compare_and_set(self._client._connection, key, old, new, mode, ttl_second)
 
-    def set_if_absent(self, key: str, val: Any, write_mode: WriteMode = _NONE_L2_CACHE, ttl_second: int = 0) -> bool:
+    def set_if_absent(self, key: str, val: Any, write_mode: WriteMode | None = None, ttl_second: int = 0) -> bool:
         """Create a key, and return whether this call did. It is :meth:`compare_and_set` with ``expected=None``."""
         return self.compare_and_set(key, None, _value(val), write_mode, ttl_second)
 
-    def _update(self, key: str, write_mode: WriteMode, ttl_second: int, **fields: Any) -> dict:
+    def lock(
+        self, key: str, ttl_second: int = 30, timeout: float = 60, on_lost: Callable[[], object] | None = None
+    ) -> Lock:
+        """Wait for a durable lock and return it. It renews itself until it is released, and is not reentrant.
+
+        Args:
+            key: as for :meth:`set`.
+            ttl_second: how long the lock outlasts a holder that has died; at least 1.
+            timeout: seconds to wait for another holder. 0 tries once, and ``math.inf`` waits without a limit.
+            on_lost: called once, on another thread, if the lock is lost before its release.
+
+        Raises:
+            LockTimeoutError: somebody else still has the lock.
+            RuntimeError: the lock could not be taken; the text says why.
+
+        Example:
+            with client.lock("report") as lock:
+                store.write(report, fence=lock.fence)
+        """
+        claim = self._claim(key, ttl_second, timeout, on_lost)
+        try:
+            while (pause := claim.attempt()) is not None:
+                time.sleep(pause)
+            return Lock(claim)
+        except BaseException:
+            claim.abandon()
+            raise
+
+    def _claim(self, key: str, ttl_second: int, timeout: float, on_lost: Callable[[], object] | None) -> Any:
         Validator.check_args_types([["key", key, str]])
-        _check_options(write_mode, ttl_second)
-        return ds.update(self._client._connection, key, mode=write_mode.value, ttl_seconds=ttl_second, **fields)
+        _check_ttl(ttl_second)
+        if not ttl_second or not timeout >= 0:
+            raise ValueError(f"a lock needs ttl_second >= 1 and timeout >= 0, not {ttl_second} and {timeout}")
+        if on_lost is not None and (not callable(on_lost) or inspect.iscoroutinefunction(on_lost)):
+            raise TypeError(f"on_lost must be a plain function, such as an event's set, not {on_lost!r}")
+        return ds.Claim(self._client._connection, key, ttl_second, timeout, on_lost)
 
     # ---- reading
 
@@ -343,6 +386,7 @@ class KVClient:
             sub_timeout_ms: how long to wait for keys that do not exist yet.
 
         Raises:
+            KeyLostError: one of the keys may be lost.
             RuntimeError: none of the keys exists, or the node of any key is unreachable.
         """
         if type(keys) is not list or type(convert_to_str) is not bool or sub_timeout_ms != 0:
@@ -350,7 +394,7 @@ class KVClient:
             _check_timeout("sub_timeout_ms", sub_timeout_ms)
         status, values = self._client.Get(keys, sub_timeout_ms)
         if status.is_error():
-            raise RuntimeError(status.to_string())
+            raise error_of(status)
         if convert_to_str:
             return [None if value is None else value.decode() for value in values]
         return values
@@ -406,6 +450,7 @@ class KVClient:
         0 changes nothing.
 
         Raises:
+            KeyLostError: one of the keys may be lost.
             RuntimeError: none of the keys exists, or the node of any key is unreachable.
         """
         Validator.check_args_types([["keys", keys, list]])
@@ -424,7 +469,7 @@ class KVClient:
         return ds.time_to_live(self._client._connection, key)
 
     def list_keys(self, prefix: str = "") -> list[str]:
-        """Return this tenant's keys that begin with ``prefix``, sorted. The call scans all keys of the cluster.
+        """Return this tenant's keys that begin with ``prefix``, sorted.
 
         A key that is created or deleted during the call may be listed or not.
 
@@ -433,6 +478,10 @@ class KVClient:
         """
         Validator.check_args_types([["prefix", prefix, str]])
         return ds.list_keys(self._client._connection, prefix)
+
+    def accept_loss(self) -> None:
+        """Let all of this tenant's replicated keys that were lost until now count as missing."""
+        ds.accept_loss(self._client._connection)
 
     def generate_key(self, prefix: str = "") -> str:
         """Return ``prefix``, or without one a key of 36 characters that nobody else has."""
@@ -468,6 +517,17 @@ def _bytes_of(view: memoryview) -> Any:
     if view.format == "B" and view.ndim == 1 and view.contiguous:
         return view
     return view.cast("B") if view.c_contiguous and view.nbytes else view.tobytes()
+
+
+def _update_mode(write_mode: WriteMode | None, ttl_second: int) -> int:
+    """Check the options of an increment or a conditional write, and return the number of its mode."""
+    if write_mode is None and _edition.has(_edition.Rule.DURABLE_UPDATES):
+        write_mode = WriteMode.DURABLE
+    elif write_mode is None:
+        _edition.notice(_edition.Rule.DURABLE_UPDATES)
+        write_mode = _NONE_L2_CACHE
+    _check_options(write_mode, ttl_second)
+    return int(write_mode.value)
 
 
 def _check_options(write_mode: Any, ttl_second: Any) -> None:

@@ -18,13 +18,23 @@ from yr.datasystem.util import Validator, check
 
 
 class WriteMode(Enum):
-    """Whether a value has a second level beside memory, and whether it may be dropped when memory is short."""
+    """What a write promises. The modes with ``L2_CACHE`` in their names are those of openYuanrong.
+
+    Attributes:
+        CACHE: the value may be missing at any time, and is never outdated.
+        REPLICATED: it is in the memory of two nodes. After a loss, calls raise ``KeyLostError``.
+        DURABLE: every change is on disk before anybody can see it.
+    """
 
     NONE_L2_CACHE = ds.WriteMode.NONE_L2_CACHE
     WRITE_THROUGH_L2_CACHE = ds.WriteMode.WRITE_THROUGH_L2_CACHE
     WRITE_BACK_L2_CACHE = ds.WriteMode.WRITE_BACK_L2_CACHE
     NONE_L2_CACHE_EVICT = ds.WriteMode.NONE_L2_CACHE_EVICT
     WRITE_BACK_L2_CACHE_EVICT = ds.WriteMode.WRITE_BACK_L2_CACHE_EVICT
+    # A replacement of libds_client_py may lack these names.
+    REPLICATED = 5
+    DURABLE = 6
+    CACHE = 7
 
 
 class ConsistencyType(Enum):

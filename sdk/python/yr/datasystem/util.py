@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from yr.datasystem.errors import error_of
 from yr.datasystem.lib import libds_client_py as ds
 
 
@@ -44,7 +45,7 @@ class Status:
 def check(status: Any) -> None:
     """Raise ``RuntimeError`` with the status's text if it is an error."""
     if status is not None and status.is_error():
-        raise RuntimeError(status.to_string())
+        raise error_of(status)
 
 
 class Validator:

@@ -13,6 +13,7 @@ from yr._core import keyframes
 from yr._core.keyframes import Write
 from yr._core.memory import OWN_SLAB_FROM, Room
 from yr._core.wire import Place
+from yr.datasystem.errors import error_of
 
 from . import status
 from .enums import ConsistencyType, WriteMode
@@ -240,7 +241,7 @@ class StateValueBuffer:
         try:
             self._latch.take(False, timeout)
         except Failed as e:
-            raise RuntimeError(e.status.to_string()) from None
+            raise error_of(e.status) from None
 
     def UnRLatch(self) -> None:
         """End :meth:`RLatch`."""

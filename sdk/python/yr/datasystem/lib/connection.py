@@ -101,11 +101,13 @@ class Connection:
 
     def ready(self) -> Keys:
         """Return the keys of an open connection, opening it again if it was lost."""
-        if not self._wanted:
-            raise Failed(status.NOT_READY, "the client is not connected; call init() first")
-        self.open()
-        assert self.keys is not None
-        return self.keys
+        with self.lock:  # another thread may close the connection
+            if not self._wanted:
+                raise Failed(status.NOT_READY, "the client is not connected; call init() first")
+            if self.keys is None:
+                self.open()
+            assert self.keys is not None
+            return self.keys
 
     def streams(self) -> Streams:
         """Return the streams of an open connection, opening it again if it was lost."""
@@ -149,6 +151,12 @@ class Connection:
             runtime, self._runtime, self.keys = self._runtime, None, None
         if runtime is not None:
             runtime.close()
+
+    def disconnect(self) -> None:
+        """End the session, and keep repeated increments and renewals of locks from opening another."""
+        with self.lock:
+            self._wanted = False
+        self.close()
 
     def __del__(self) -> None:
         # Maybe inside a garbage collection, in any thread and under any lock: the session's own thread ends it.

@@ -13,6 +13,9 @@ class WriteMode(IntEnum):
     WRITE_BACK_L2_CACHE = 2
     NONE_L2_CACHE_EVICT = 3
     WRITE_BACK_L2_CACHE_EVICT = 4
+    REPLICATED = 5
+    DURABLE = 6
+    CACHE = 7
 
 
 class ConsistencyType(IntEnum):

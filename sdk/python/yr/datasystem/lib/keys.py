@@ -6,7 +6,7 @@ import uuid
 from typing import Any, Callable
 
 from yr._core import keyframes
-from yr._core.keys import KEY_EXISTS, NOT_FOUND, UNAVAILABLE, UNAVAILABLE_REASON
+from yr._core.keys import KEY_EXISTS, KEY_LOST, NOT_FOUND, REASONS, UNAVAILABLE
 from yr._core.shm import STORE_FULL
 from yr._core.wire import Failure, Place
 
@@ -88,12 +88,12 @@ class Client:
         """Ask about keys; return those that failed. Raises if all did."""
         names = encoded(keys)
         answer = self._connection.ready().names(what, names, self._timeout, argument)
-        if answer.code:
-            raise Failed(of_code(answer.code), answer.text)
         if what == keyframes.EXPIRE:  # its result means that the keys do not exist
             for item in answer.items:
-                if item.code == UNAVAILABLE:
-                    raise Failed(status.UNAVAILABLE, f"expire {keys[item.index]}: {UNAVAILABLE_REASON}")
+                if item.code in REASONS:
+                    raise Failed(of_code(item.code), f"expire {keys[item.index]}: {REASONS[item.code]}")
+        if answer.code:
+            raise Failed(of_code(answer.code), answer.text)
         return [keys[item.index] for item in answer.items if item.code]
 
     def _found(
@@ -171,7 +171,7 @@ class KVClient(Client):
 
     def _check_health(self) -> None:
         answer = self._connection.ready().names(keyframes.EXIST, [b"health"], self._timeout)
-        if answer.code not in (0, UNAVAILABLE):  # that code is about other nodes
+        if answer.code not in (0, UNAVAILABLE, KEY_LOST):  # these codes are about other nodes
             raise Failed(of_code(answer.code), answer.text)
 
     # ---- writing

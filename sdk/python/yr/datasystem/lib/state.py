@@ -1,13 +1,16 @@
-"""The requests behind counters, conditional writes, times to live and listings."""
+"""The requests behind conditional writes, times to live and listings, and what counters and locks share."""
 
 from __future__ import annotations
 
+import random
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from yr._core.keys import COMMUNICATION, MAX_KEY, TIMEOUT
+from yr._core.keys import COMMUNICATION, MAX_KEY, NO_PROMISES, TIMEOUT, Keys
 from yr._core.session import SessionLost
+from yr.datasystem.errors import OutcomeUnknownError, error_of
 
 from . import status
 from .connection import Connection
@@ -15,33 +18,69 @@ from .keys import NO_VALUE, encoded
 from .status import Failed, Status, of_code
 
 MAX_VALUE = 4096  # bytes that a conditional write compares or stores
+FIRST_PAUSE, LONGEST_PAUSE = 0.002, 0.1  # seconds
+
+_jitter = random.SystemRandom().uniform  # the program's seeded generator is left alone
 
 
-class OutcomeUnknownError(RuntimeError):
-    """An increment or a conditional write got no response. It was applied once or not at all, and is not repeated."""
+class NoResponse(Failed):
+    """An update may have been applied or not."""
 
 
-def update(connection: Connection, key: str, **fields: Any) -> dict[str, Any]:
-    """Send a ``KeyUpdate`` at most once, and return its ``KeyAnswer``."""
+def update(connection: Connection, keys: Keys, fields: dict[str, Any], timeout_ms: int) -> dict[str, Any]:
+    """hot: send a ``KeyUpdate`` once, and return its ``KeyAnswer``. Raises ``NoResponse`` or another ``Failed``."""
+    try:
+        answer = keys.update(fields, timeout_ms)
+    except SessionLost as e:
+        if connection.keys is keys:  # otherwise another thread has connected again
+            connection.close()
+        raise NoResponse(status.UNAVAILABLE, str(e)) from None
+    result = answer["status"]
+    if result and result["code"] in (COMMUNICATION, TIMEOUT):
+        raise NoResponse(of_code(result["code"]), result["message"])
+    return _checked(answer)
+
+
+def may_pass(failure: Failed) -> bool:
+    """Return whether a failure can end by itself, so that a later attempt may succeed."""
+    return failure.status.code in (status.UNAVAILABLE, status.DEADLINE_EXCEEDED)
+
+
+def pauses(deadline: float) -> Iterator[float]:
+    """Yield the growing pauses between attempts, in seconds, until a time on the monotonic clock."""
+    longest = FIRST_PAUSE
+    while (left := deadline - time.monotonic()) > 0:
+        yield min(_jitter(longest / 2, longest), left)
+        longest = min(2 * longest, LONGEST_PAUSE)
+
+
+def compare_and_set(
+    connection: Connection, key: str, expected: bytes | None, value: bytes | None, mode: int, ttl_second: int
+) -> bool:
+    """Send a conditional write at most once, and return whether it was applied."""
     with _public_errors(connection):
-        fields["key"] = _name(key)
-        _check_value(fields.get("expected"))
-        _check_value(fields.get("value"))
-        keys = connection.ready()
+        fields = {"key": key_name(key), "mode": mode, "ttl_seconds": ttl_second, "expected": expected, "value": value}
+        _check_value(expected)
+        _check_value(value)
         try:
-            answer = keys.update(fields, connection.options.request_ms)
-        except SessionLost as e:
-            raise _unknown(key, connection.status_of(e)) from None
-        result = answer["status"]
-        if result and result["code"] in (COMMUNICATION, TIMEOUT):
-            raise _unknown(key, Status(of_code(result["code"]), result["message"]))
-        return _checked(answer)
+            return bool(update(connection, connection.ready(), fields, connection.options.request_ms)["applied"])
+        except NoResponse as e:
+            raise unknown_outcome(key, e.status) from None
+
+
+def accept_loss(connection: Connection) -> None:
+    """Let the tenant's lost keys count as missing."""
+    with _public_errors(connection):
+        keys = connection.ready()
+        if not keys.has_promises():
+            raise Failed(status.RUNTIME_ERROR, NO_PROMISES)
+        _checked(keys.ask({"accept_loss": True}, connection.options.request_ms))
 
 
 def time_to_live(connection: Connection, key: str) -> float | None:
     """Return the seconds until a key expires, or ``None`` if it never does."""
     with _public_errors(connection):
-        answer = connection.ready().ask({"time_to_live": _name(key)}, connection.options.request_ms)
+        answer = connection.ready().ask({"time_to_live": key_name(key)}, connection.options.request_ms)
         return _checked(answer)["number"] / 1000 or None
 
 
@@ -63,10 +102,11 @@ def _public_errors(connection: Connection) -> Iterator[None]:
     try:
         yield
     except Exception as e:
-        raise RuntimeError(connection.status_of(e).to_string()) from None
+        raise error_of(connection.status_of(e)) from None
 
 
-def _unknown(key: str, cause: Status) -> OutcomeUnknownError:
+def unknown_outcome(key: str, cause: Status) -> OutcomeUnknownError:
+    """Return the error for an update that cannot be repeated safely."""
     return OutcomeUnknownError(f"{cause}; the outcome is unknown, so read {key!r} before you repeat the call")
 
 
@@ -77,7 +117,8 @@ def _checked(answer: dict[str, Any]) -> dict[str, Any]:
     return answer
 
 
-def _name(key: str) -> bytes:
+def key_name(key: str) -> bytes:
+    """Return a key as it is sent, or raise ``Failed``."""
     return _short(encoded([key])[0])
 
 

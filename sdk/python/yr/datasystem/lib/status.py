@@ -13,6 +13,7 @@ RUNTIME_ERROR, OUT_OF_MEMORY, IO_ERROR, NOT_READY, NOT_AUTHORIZED, UNKNOWN_ERROR
 NO_SPACE, TRY_AGAIN, NOT_SUPPORTED = 13, 19, 36
 DEADLINE_EXCEEDED, UNAVAILABLE = 1001, 1002
 ALREADY_SEALED, KEY_EXISTS, BUFFER_DEPRECATED = 2000, 2004, 2006
+KEY_LOST = 2900
 FUTURE_TIMEOUT = 5002
 
 _NAMES = {
@@ -66,6 +67,7 @@ _NAMES = {
     2004: "Object already exist error",
     2005: "Worker pull object not found error",
     2006: "Buffer deprecated",
+    2900: "Key lost",
     3000: "Stream name not found",
     3001: "Producer not found",
     3002: "Consumer not found",

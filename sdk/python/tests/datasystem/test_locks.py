@@ -1,0 +1,142 @@
+"""Locks that renew themselves."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import signal
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from node import until
+from yr._core.keys import COMMUNICATION
+from yr.datasystem import AsyncKVClient, KVClient, LockLostError, LockTimeoutError
+from yr.datasystem.lib import locks
+
+
+@pytest.fixture(scope="module")
+def cluster(own_cluster):
+    return own_cluster
+
+
+@pytest.fixture
+def frequent_renewals(monkeypatch):
+    monkeypatch.setattr(locks, "RENEW_AFTER", 0)
+
+
+def test_holders_take_turns_and_their_fences_grow(client, name):
+    key, fences = name(), []
+
+    def work(_: int) -> None:
+        with client.lock(key) as lock:
+            fences.append(lock.fence)
+            assert client.exist([key]) == [True]
+            assert lock.held() and fences[-1] == lock.fence
+        assert not lock.held()
+
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(work, range(40)))
+    assert fences == sorted(set(fences))
+    assert client.exist([key]) == [False]
+
+
+@pytest.mark.parametrize("timeout", [0, 0.05])
+def test_a_wait_ends(client, name, timeout):
+    with client.lock(key := name()), pytest.raises(LockTimeoutError, match="another holder"):
+        client.lock(key, timeout=timeout)
+
+
+@pytest.mark.parametrize("options", [{"ttl_second": 0}, {"timeout": -1}, {"on_lost": 1}, {"on_lost": asyncio.sleep}])
+def test_bad_options_are_refused(client, name, options):
+    with pytest.raises((TypeError, ValueError), match=next(iter(options))):
+        client.lock(name(), **options)
+
+
+def test_a_lock_renews_itself_also_after_a_crash(cluster, client, name, frequent_renewals):
+    with client.lock(key := name(), ttl_second=1000) as lock:
+        fence = lock.fence
+        cluster.crash()
+        for _ in range(2):
+            client.expire([key], 500)
+            until(lambda: client.ttl(key) > 500)
+        assert lock.held() and lock.fence == fence
+
+
+def test_a_holder_is_told_of_a_deleted_key_and_leaves_the_next_holder_alone(client, name, frequent_renewals):
+    lost = threading.Event()
+    lock = client.lock(key := name(), ttl_second=1000, on_lost=lost.set)
+    client.delete([key])
+    with client.lock(key):
+        assert lost.wait(60) and not lock.held()
+        with pytest.raises(LockLostError, match="deleted"):
+            lock.release()
+        lock.release()
+
+
+def test_a_block_ends_with_the_loss_unless_it_has_its_own_exception(client, name):
+    with pytest.raises(LockLostError), client.lock(key := name()):
+        client.delete([key])
+    with pytest.raises(KeyError), client.lock(key):
+        client.delete([key])
+        raise KeyError
+
+
+def test_a_holder_is_told_while_its_renewal_hangs(cluster, connect, name):
+    client, daemon, lost = connect(KVClient, req_timeout_ms=600_000), cluster.daemon(), threading.Event()
+    lock = client.lock(name(), ttl_second=1, on_lost=lost.set)
+    os.kill(daemon, signal.SIGSTOP)
+    try:
+        assert lost.wait(60) and not lock.held()
+        with pytest.raises(LockLostError, match="not renewed in time"):
+            lock.release()
+    finally:
+        os.kill(daemon, signal.SIGCONT)
+
+
+def test_unknown_outcomes_are_settled(client, name, replace_responses):
+    replace_responses(COMMUNICATION)
+    with client.lock(key := name(), timeout=0):
+        replace_responses(COMMUNICATION)
+        with pytest.raises(LockTimeoutError):
+            client.lock(key, timeout=0)
+        replace_responses(COMMUNICATION)
+    assert client.exist([key]) == [False]
+
+
+def test_the_child_of_a_fork_does_not_have_the_lock(client, name):
+    with client.lock(name()) as lock:
+        if not (child := os.fork()):
+            held = lock.held()
+            lock.release()
+            os._exit(held)
+        assert os.waitpid(child, 0)[1] == 0
+
+
+def test_with_asyncio(address, name, frequent_renewals):
+    key, fences = name(), []
+
+    async def work(client):
+        async with client.lock(key) as lock:
+            fences.append(lock.fence)
+            await client.exist([key])
+            assert fences[-1] == lock.fence
+
+    async def main():
+        async with AsyncKVClient(*address) as client:
+            await asyncio.gather(*(work(client) for _ in range(40)))  # more than the client has threads
+            assert fences == sorted(set(fences))
+
+            canceled = asyncio.ensure_future(client.lock(key, ttl_second=1000))
+            await asyncio.sleep(0)
+            until(lambda: client._client.exist([key])[0])  # blocks the loop, so the task cannot see its success
+            canceled.cancel()
+
+            lost = asyncio.Event()
+            lock = await client.lock(key, on_lost=lost.set)
+            await client.delete([key])
+            await asyncio.wait_for(lost.wait(), 60)
+            with pytest.raises(LockLostError):
+                await lock.release()
+
+    asyncio.run(main())

@@ -1,0 +1,233 @@
+"""Locks: a durable key with a time to live, whose value is its holder's random name.
+
+One thread of the process watches the clock for all locks. It never sends a request or calls the program, so a renewal
+that hangs cannot delay the notice of a loss.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import math
+import os
+import threading
+import time
+from collections.abc import Iterator
+from typing import Any, Callable
+
+from yr._core.keys import DURABLE
+from yr.datasystem.errors import LockLostError, LockTimeoutError, error_of
+
+from . import status
+from .connection import Connection
+from .state import LONGEST_PAUSE, NoResponse, key_name, may_pass, pauses, update
+from .status import Failed
+
+# Shares of the time to live, counted from before the last successful request was sent.
+RENEW_AFTER = 1 / 3
+TRUST_FOR = 0.9  # the rest is a margin for clocks that run at different rates
+
+_SHORTEST_SLEEP, _LONGEST_SLEEP = 0.02, 60  # of the watcher, in seconds; it looks at all locks each time
+_LATE = "it was not renewed in time (see `yr health`, or raise ttl_second)"
+_REPLACED = "its key has expired, or was deleted or overwritten"
+
+
+class Claim:
+    """One use of a lock, from the first attempt to the release. The watcher's mutex protects what changes."""
+
+    def __init__(
+        self, connection: Connection, key: str, ttl_second: int, timeout: float, on_lost: Callable[[], object] | None
+    ) -> None:
+        self.fence = 0
+        self.on_lost = on_lost
+        self._connection, self._key, self._ttl, self._timeout = connection, key, ttl_second, timeout
+        self._watcher = _watcher  # the child of a fork has another, and holds none of its parent's locks
+        self._name = os.urandom(16).hex().encode()
+        self._pauses: Iterator[float] | None = None  # of the wait, from the first attempt on
+        self._may_own = False  # the key may have this claim's name, now or later
+        self._renew_at = math.inf  # infinite during a renewal
+        self._valid_until = -math.inf
+        self._loss = _LATE  # the reason, once _valid_until has passed
+        self._ended = False  # released or abandoned
+
+    def attempt(self) -> float | None:
+        """Try to take the lock. Return ``None`` if it is taken, or else the seconds until the next attempt."""
+        self._pauses = self._pauses or pauses(time.monotonic() + self._timeout)
+        failure = None
+        try:
+            with contextlib.suppress(NoResponse):
+                if self._take(None):
+                    return None
+            if self._may_own and (self._take(self._name) or self._take(None)):
+                return None
+        except Failed as e:
+            failure = e
+        pause = next(self._pauses, None)
+        if failure and (pause is None or not may_pass(failure)):
+            raise error_of(failure.status)
+        if pause is None:
+            text = f"the lock {self._key!r} still has another holder after {self._timeout:g} s"
+            raise LockTimeoutError(f"{text}; try again, or raise the timeout")
+        return pause
+
+    def held(self) -> bool:
+        """Return whether the lock is taken, and neither lost nor released."""
+        if self._watcher is not _watcher:
+            return False
+        with self._watcher.mutex:
+            return not self._ended and time.monotonic() < self._valid_until
+
+    def release(self) -> None:
+        """Stop the renewals and delete the key, or raise ``LockLostError``."""
+        was_held = self.held()
+        if not self._end():
+            return
+        if not was_held:
+            _spawn(self._discard)
+            raise self._lost(self._loss)
+        try:
+            if not self._delete():
+                raise self._lost(_REPLACED)
+        except Failed as e:
+            raise RuntimeError(f"{e.status}; the lock {self._key!r} expires within {self._ttl} s") from None
+
+    def abandon(self) -> None:
+        """Release in the background whatever this claim has, or gets from an attempt that is under way."""
+        if self._end() and self._may_own:
+            _spawn(self._discard)
+
+    def tick(self, now: float) -> float:
+        """Start what is due, and return when to look again. The watcher calls it with its mutex held."""
+        if now >= self._valid_until:
+            if self.on_lost:
+                _spawn(self.on_lost)
+            self._watcher.claims.discard(self)
+            return math.inf
+        if now >= self._renew_at:
+            _spawn(self._renew)
+            self._renew_at = math.inf
+        return min(self._renew_at, self._valid_until)
+
+    def _take(self, expected: bytes | None) -> bool:
+        sent, may_have_owned = time.monotonic(), self._may_own
+        self._may_own = True  # unless a response says otherwise
+        try:
+            answer = self._swap(expected, self._name)
+        except Failed as e:
+            self._may_own = may_have_owned or isinstance(e, NoResponse)
+            raise
+        if not answer["applied"]:
+            self._may_own = may_have_owned
+            return False
+        if time.monotonic() >= sent + self._ttl * TRUST_FOR:
+            raise NoResponse(status.DEADLINE_EXCEEDED, f"the lock {self._key!r} came too late to use; raise ttl_second")
+        with self._watcher.mutex:
+            if self._ended:
+                _spawn(self._discard)
+            else:
+                self.fence = answer["version"]
+                self._watcher.claims.add(self)
+                self._extend(sent)
+        return True
+
+    def _extend(self, sent: float) -> None:
+        self._renew_at, self._valid_until = sent + self._ttl * RENEW_AFTER, sent + self._ttl * TRUST_FOR
+        self._watcher.wake_by(self._renew_at)
+
+    def _renew(self) -> None:
+        while self.held():
+            sent = time.monotonic()
+            try:
+                renewed = self._swap(self._name, self._name)["applied"]
+            except Failed:
+                time.sleep(LONGEST_PAUSE)
+                continue
+            with self._watcher.mutex:
+                if not self.held():
+                    return
+                if renewed:
+                    self._extend(sent)
+                else:
+                    self._valid_until, self._loss = -math.inf, _REPLACED
+                    self._watcher.wake_by(0)
+            return
+
+    def _end(self) -> bool:
+        """Stop the renewals, and return whether this call did."""
+        if self._watcher is not _watcher:
+            return False
+        with self._watcher.mutex:
+            ended, self._ended = self._ended, True
+            if time.monotonic() < self._valid_until:  # otherwise on_lost may still be due
+                self._watcher.claims.discard(self)
+        return not ended
+
+    def _delete(self) -> bool:
+        """Delete the key. Return false if it certainly was not this claim's any more."""
+        may_be_deleted = False
+        waits = pauses(time.monotonic() + self._connection.options.request_ms / 1000)
+        while True:
+            try:
+                deleted: bool = self._swap(self._name, None)["applied"]
+                may_have_expired_since = time.monotonic() >= self._valid_until
+                return deleted or may_be_deleted or may_have_expired_since
+            except Failed as e:
+                may_be_deleted = may_be_deleted or isinstance(e, NoResponse)
+                if not may_pass(e) or (pause := next(waits, None)) is None:
+                    raise
+                time.sleep(pause)
+
+    def _discard(self) -> None:
+        with contextlib.suppress(Failed):  # the key expires anyway
+            self._delete()
+
+    def _swap(self, expected: bytes | None, value: bytes | None) -> dict[str, Any]:
+        connection = self._connection
+        key = key_name(self._key)
+        fields = {"key": key, "mode": DURABLE, "ttl_seconds": self._ttl, "expected": expected, "value": value}
+        return update(connection, connection.keys or connection.ready(), fields, connection.options.request_ms)
+
+    def _lost(self, reason: str) -> LockLostError:
+        return LockLostError(f"the lock {self._key!r} was lost: {reason}; check the work that it protected")
+
+
+class _Watcher:
+    """The held locks of the process. Its thread ends when it wakes and finds none."""
+
+    def __init__(self) -> None:
+        self.mutex = threading.RLock()
+        self.claims: set[Claim] = set()
+        self._changed = threading.Condition(self.mutex)
+        self._wakes_at = math.inf  # infinite while there is no thread
+
+    def wake_by(self, moment: float) -> None:
+        """Have the thread look at the claims by some time. The caller holds the mutex."""
+        if self._wakes_at == math.inf:
+            _spawn(self._run)
+        if moment < self._wakes_at:
+            self._wakes_at = moment
+            self._changed.notify()
+
+    def _run(self) -> None:
+        with self.mutex:
+            while self._wakes_at != math.inf:
+                now = time.monotonic()
+                if now < self._wakes_at:
+                    self._changed.wait(min(self._wakes_at - now, _LONGEST_SLEEP))
+                    continue
+                due = now
+                with contextlib.suppress(RuntimeError):  # no thread can be started at the moment
+                    due = min([claim.tick(now) for claim in tuple(self.claims)], default=math.inf)
+                self._wakes_at = max(due, now + _SHORTEST_SLEEP)
+
+
+def _spawn(work: Callable[[], object]) -> None:
+    threading.Thread(target=work, name="yr-lock", daemon=True).start()
+
+
+def _after_fork_in_child() -> None:
+    global _watcher
+    _watcher = _Watcher()
+
+
+_watcher = _Watcher()
+os.register_at_fork(after_in_child=_after_fork_in_child)
