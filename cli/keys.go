@@ -201,3 +201,11 @@ func DeleteKeys(ctx context.Context, c *datasystem.Client, names []string, prefi
 	}
 	return out.Value(map[string]int{"deleted": n}, func() { out.Printf("%d deleted\n", n) })
 }
+
+// AcceptLoss lets the lost keys of the client's tenant count as missing.
+func AcceptLoss(ctx context.Context, c *datasystem.Client, out *Output) error {
+	if err := c.AcceptLoss(ctx); err != nil {
+		return err
+	}
+	return out.Value(map[string]bool{"accepted": true}, func() { out.Printf("lost keys now count as missing\n") })
+}

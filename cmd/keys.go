@@ -14,9 +14,9 @@ import (
 	"yr/sdk/go/datasystem"
 )
 
-// keyCommands look at keys and change them: `yr ds keys`, get, set, del, stat.
+// keyCommands look at keys and change them: `yr ds keys`, get, set, del, stat, accept-loss.
 func (a *app) keyCommands() []*cobra.Command {
-	return []*cobra.Command{a.keysList(), a.keysGet(), a.keysSet(), a.keysDelete(), a.keysStat()}
+	return []*cobra.Command{a.keysList(), a.keysGet(), a.keysSet(), a.keysDelete(), a.keysStat(), a.keysAcceptLoss()}
 }
 
 // keyTarget is whose keys a command is about, and which daemon it asks.
@@ -128,7 +128,8 @@ func (a *app) keysSet() *cobra.Command {
 	c.Flags().StringVar(&file, "from", "-", "take the value from a `file`; - is standard input")
 	c.Flags().BoolVar(&secondHolder, "second-holder", false, "store a value above 4 KiB on a second node too")
 	durationVar(c.Flags(), &ttl, "ttl", 0, "end the key after that `time`")
-	c.Flags().StringVar(&mode, "mode", yr.MemoryOnly.String(), "write `mode`: NONE, WRITE_THROUGH, WRITE_BACK, NONE_EVICT, WRITE_BACK_EVICT")
+	c.Flags().StringVar(&mode, "mode", yr.MemoryOnly.String(),
+		"write `mode`: CACHE, REPLICATED, DURABLE, or openYuanrong's NONE, WRITE_THROUGH, WRITE_BACK, NONE_EVICT, WRITE_BACK_EVICT")
 	c.Flags().BoolVar(&absent, "if-absent", false, "fail if the key exists")
 	return a.keyFlags(c, &t)
 }
@@ -158,6 +159,19 @@ func (a *app) keysStat() *cobra.Command {
 		Use: "stat KEY...", Short: "Show what is known of keys: size, mode, end, and where they are", Args: usageArgs(cobra.MinimumNArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
 			return a.useKeys(c, &t, func(at *datasystem.Client) error { return cli.StatKeys(c.Context(), at, args, a.out) })
+		},
+	}
+	return a.keyFlags(c, &t)
+}
+
+func (a *app) keysAcceptLoss() *cobra.Command {
+	var t keyTarget
+	c := &cobra.Command{
+		Use: "accept-loss", Short: "Let a tenant's lost replicated keys count as missing", Args: usageArgs(cobra.NoArgs),
+		Long: `After replicated keys were lost with their nodes, calls about them fail with KEY_LOST.
+This command ends that for all of one tenant's losses until now. Lost counters then begin at 0.`,
+		RunE: func(c *cobra.Command, _ []string) error {
+			return a.useKeys(c, &t, func(at *datasystem.Client) error { return cli.AcceptLoss(c.Context(), at, a.out) })
 		},
 	}
 	return a.keyFlags(c, &t)

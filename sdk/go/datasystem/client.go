@@ -41,6 +41,8 @@ var (
 	ErrExists = errors.New("the key exists already")
 	// ErrUnavailable is the cause of an error about a key whose nodes are unreachable. The call can be repeated.
 	ErrUnavailable = errors.New("the key is unavailable")
+	// ErrKeyLost is the cause of an error about a replicated key that may be lost with its nodes. See [Client.AcceptLoss].
+	ErrKeyLost = errors.New("the key may be lost")
 	// ErrClosed is the cause of every error after Close.
 	ErrClosed = session.ErrClosed
 )
@@ -75,6 +77,7 @@ type Client struct {
 	session *session.Session
 	views   *views
 	streams *streams
+	callers callers
 	warned  atomic.Bool // of a write mode without effect
 }
 

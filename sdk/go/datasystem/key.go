@@ -433,6 +433,8 @@ func keyError(code yr.Code, text string) error {
 		e.Err = ErrNotFound
 	case yr.KeyExists:
 		e.Err = ErrExists
+	case yr.KeyLost:
+		e.Err, e.Msg = ErrKeyLost, cmp.Or(text, "write the key again, or run `yr ds accept-loss`")
 	case yr.Unavailable:
 		e.Err, e.Msg = ErrUnavailable, cmp.Or(text, yr.UnavailableReason())
 	}
@@ -444,7 +446,8 @@ func keyError(code yr.Code, text string) error {
 
 // writeTimeout is timeout, with a second more for each 10 MB that are written through if ctx has no deadline.
 func writeTimeout(ctx context.Context, mode yr.WriteMode, pairs []Pair) uint32 {
-	if _, bounded := ctx.Deadline(); bounded || mode != yr.WriteThrough {
+	waitsForCopy := mode == WriteThrough || mode == Durable || mode == Replicated
+	if _, bounded := ctx.Deadline(); bounded || !waitsForCopy {
 		return timeout(ctx)
 	}
 	left := defaultTimeout

@@ -19,18 +19,37 @@ const (
 	WriteBackEvict = yr.WriteBackEvict // as WriteBack, and the key may end before
 )
 
+// The modes that are promises, for values of any size. Nodes before 0.5 are refused.
+const (
+	Cache      = yr.Cache      // may be missing at any time, and is never outdated
+	Replicated = yr.Replicated // in the memory of two nodes; after a loss, calls fail with [ErrKeyLost]
+	Durable    = yr.Durable    // every change is on disk before anybody can see it
+)
+
 // SetOption says how a write differs from the usual one.
 type SetOption func(*setting)
 
 type setting struct {
 	wire.KeySet
-	err error // of an option that cannot be
+	err     error // of an option that cannot be
+	hasMode bool  // the caller chose one
 }
 
 func (c *Client) settings(options []SetOption) (wire.KeySet, error) {
+	return c.checked(settingOf(options))
+}
+
+func settingOf(options []SetOption) *setting {
 	s := setting{KeySet: wire.KeySet{Consistency: yr.Causal}}
 	for _, option := range options {
 		option(&s)
+	}
+	return &s
+}
+
+func (c *Client) checked(s *setting) (wire.KeySet, error) {
+	if s.err == nil && s.Mode.IsPromise() {
+		return s.KeySet, c.requirePromises()
 	}
 	if s.Mode != MemoryOnly && s.Mode != MemoryEvict && c.session.Welcome().GetMemoryOnly() && !c.warned.Swap(true) {
 		slog.Warn(s.Mode.String() + " has no effect: the node keeps values in memory only; give it an l2_cache_type such as sfs")
@@ -39,6 +58,15 @@ func (c *Client) settings(options []SetOption) (wire.KeySet, error) {
 		return s.KeySet, yr.E("set", yr.VersionMismatch, "this node is too old for a second holder; upgrade all nodes")
 	}
 	return s.KeySet, s.err
+}
+
+// requirePromises fails on a node that would ignore a promise, an accepted loss or the caller of an increment.
+func (c *Client) requirePromises() error {
+	if c.session.Welcome().GetKeyPromises() {
+		return nil
+	}
+	return yr.E("datasystem", yr.VersionMismatch,
+		"this node is too old for CACHE, REPLICATED and DURABLE keys; upgrade all nodes to 0.5")
 }
 
 // TTL ends the keys after that time. It counts in whole seconds, rounded up; 0 keeps
@@ -56,7 +84,7 @@ func badTTL(op string, d time.Duration) error {
 }
 
 // Mode says what else happens to a value, and what may happen to it when memory is short.
-func Mode(m yr.WriteMode) SetOption { return func(s *setting) { s.Mode = m } }
+func Mode(m yr.WriteMode) SetOption { return func(s *setting) { s.Mode, s.hasMode = m, true } }
 
 // IfAbsent leaves keys as they are that exist; those fail with [ErrExists].
 func IfAbsent() SetOption { return func(s *setting) { s.Existence = yr.NewKey } }

@@ -69,6 +69,15 @@ func (c *Client) List(ctx context.Context, prefix string) iter.Seq2[Stat, error]
 	}
 }
 
+// AcceptLoss lets all of the tenant's replicated keys that were lost until now count as missing.
+func (c *Client) AcceptLoss(ctx context.Context) error {
+	if err := c.requirePromises(); err != nil {
+		return err
+	}
+	_, err := c.askRare(ctx, &wirepb.KeyAsk{Ask: &wirepb.KeyAsk_AcceptLoss{AcceptLoss: true}})
+	return err
+}
+
 func statOf(m *wirepb.KeyStat) Stat {
 	s := Stat{
 		Key: string(m.GetKey()), Size: m.GetSize(), Version: m.GetVersion(),

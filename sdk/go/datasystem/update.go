@@ -1,38 +1,39 @@
 package datasystem
 
-// Counters, conditional writes and times to live.
+// Conditional writes and times to live, and what counters and locks share.
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"time"
 
+	"yr/pkg/edition"
+	"yr/pkg/retry"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
 )
 
 // ErrOutcomeUnknown is the cause of an error about an increment or a conditional write that got no response. It was
-// applied once or not at all, and is not repeated. After any other error, nothing was changed.
+// applied once or not at all. After any other error, nothing was changed.
 var ErrOutcomeUnknown = errors.New("the outcome is unknown, so read the key before you repeat the call")
-
-// Increment adds to a counter atomically, and returns the sum. The value is a decimal int64, and a missing key counts
-// as 0. The options are [Mode] and [TTL], which applies only if this call creates the key.
-func (c *Client) Increment(ctx context.Context, key string, amount int64, options ...SetOption) (int64, error) {
-	answer, err := c.update(ctx, &wirepb.KeyUpdate{Key: raw(key), Increment: true, Amount: amount}, options)
-	return answer.GetNumber(), err
-}
 
 // CompareAndSet writes value only if the key has the expected one, and reports whether it had. Each has 1 to 4096
 // bytes, or is nil for a key that does not exist, so a nil value deletes the key. The options are [Mode] and [TTL].
+// In edition 0.5 the default mode is [Durable].
 func (c *Client) CompareAndSet(ctx context.Context, key string, expected, value []byte, options ...SetOption) (bool, error) {
 	for _, v := range [][]byte{expected, value} {
 		if v != nil && (len(v) == 0 || len(v) > wire.MaxInlinePut) {
 			return false, badConditionalValue(v)
 		}
 	}
-	answer, err := c.update(ctx, &wirepb.KeyUpdate{Key: raw(key), Expected: expected, Value: value}, options)
+	u := &wirepb.KeyUpdate{Key: raw(key), Expected: expected, Value: value}
+	if err := c.prepare(ctx, u, options); err != nil {
+		return false, err
+	}
+	answer, err := c.update(ctx, u)
 	return answer.GetApplied(), err
 }
 
@@ -58,19 +59,42 @@ func badConditionalValue(value []byte) error {
 	return yr.E("compare and set", yr.ParamInvalid, "a value has %d bytes; give 1 to %d", len(value), wire.MaxInlinePut)
 }
 
-// update sends a request at most once.
-func (c *Client) update(ctx context.Context, u *wirepb.KeyUpdate, options []SetOption) (*wirepb.KeyAnswer, error) {
+// prepare checks an update, and gives it its mode and time to live.
+func (c *Client) prepare(ctx context.Context, u *wirepb.KeyUpdate, options []SetOption) error {
 	if err := yr.CheckKey(u.GetKey()); err != nil {
-		return nil, err
+		return err
 	}
-	set, err := c.settings(options)
+	chosen := settingOf(options)
+	switch rule := edition.DurableUpdates; {
+	case chosen.hasMode:
+	case c.session.Edition().Has(rule):
+		chosen.Mode = Durable
+	case c.session.ReportOldRule(rule):
+		slog.WarnContext(ctx, "yr: "+rule.Notice())
+	}
+	set, err := c.checked(chosen)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if set != (wire.KeySet{Mode: set.Mode, TTL: set.TTL, Consistency: yr.Causal}) {
-		return nil, yr.E("update", yr.ParamInvalid, "an option does not apply to it; give only Mode and TTL")
+		return yr.E("update", yr.ParamInvalid, "an option does not apply to it; give only Mode and TTL")
 	}
 	u.Mode, u.TtlSeconds = uint32(set.Mode), set.TTL
+	return nil
+}
+
+// mayPass reports whether an update's failure can end by itself, so that a later attempt may succeed.
+func mayPass(err error) bool {
+	return errors.Is(err, ErrOutcomeUnknown) || errors.Is(err, ErrUnavailable)
+}
+
+// newBackoff returns the pauses between attempts at an update.
+func newBackoff() *retry.Backoff {
+	return &retry.Backoff{Min: 2 * time.Millisecond, Max: 100 * time.Millisecond}
+}
+
+// update sends a request at most once.
+func (c *Client) update(ctx context.Context, u *wirepb.KeyUpdate) (*wirepb.KeyAnswer, error) {
 	sent := false
 	response, err := c.session.Ask(ctx, 0, func(dst []byte, corr uint64) []byte {
 		sent = true

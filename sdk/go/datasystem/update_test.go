@@ -1,12 +1,13 @@
 package datasystem_test
 
 import (
-	"errors"
+	"context"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
@@ -17,7 +18,10 @@ import (
 
 func TestUpdates(t *testing.T) {
 	cluster := harness.Start(t)
-	c, ctx := connect(t, cluster, ""), t.Context()
+	ctx := t.Context()
+	c, err := datasystem.Dial(ctx, datasystem.Options{Socket: cluster.Session.Socket, Edition: "0.5"})
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = c.Close() })
 
 	t.Run("a lock is taken, renewed and released", func(t *testing.T) {
 		applied := func(ok bool, err error) bool {
@@ -48,19 +52,33 @@ func TestUpdates(t *testing.T) {
 		}
 	})
 
-	t.Run("a crash of the daemon repeats no increment", func(t *testing.T) {
+	t.Run("updates are durable unless a mode is given", func(t *testing.T) {
+		for key, options := range map[string][]datasystem.SetOption{
+			"WRITE_THROUGH_L2_CACHE": {datasystem.TTL(time.Hour)},
+			"NONE_L2_CACHE":          {datasystem.Mode(datasystem.MemoryOnly)},
+			"NONE_L2_CACHE_EVICT":    {datasystem.Mode(datasystem.Cache)},
+			"REPLICATED":             {datasystem.Mode(datasystem.Replicated)},
+		} {
+			_, err := c.Increment(ctx, key, 1, options...)
+			require.NoError(t, err)
+			stats, err := c.Stat(ctx, key)
+			require.NoError(t, err)
+			require.Equal(t, key, stats[0].Mode.String())
+		}
+	})
+
+	t.Run("the count is exact after a crash of the daemon", func(t *testing.T) {
 		const writers, each = 8, 25
-		daemon, durable := cluster.Child(), datasystem.Mode(datasystem.WriteThrough)
-		var acknowledged atomic.Int64
+		daemon := cluster.Child()
 		var group errgroup.Group
 		for range writers {
 			group.Go(func() error {
 				for range each {
-					_, err := c.Increment(ctx, "counter", 1, durable)
-					if err == nil && acknowledged.Add(1) == each {
+					sum, err := c.Increment(ctx, "counter", 1)
+					if sum == each {
 						err = syscall.Kill(daemon, syscall.SIGKILL)
 					}
-					if err != nil && !errors.Is(err, datasystem.ErrOutcomeUnknown) {
+					if err != nil {
 						return err
 					}
 				}
@@ -69,9 +87,62 @@ func TestUpdates(t *testing.T) {
 		}
 		require.NoError(t, group.Wait())
 		cluster.Restarted(daemon)
-		sum, err := c.Increment(ctx, "counter", 0, durable)
+		sum, err := c.Increment(ctx, "counter", 0)
 		require.NoError(t, err)
-		require.GreaterOrEqual(t, sum, acknowledged.Load())
-		require.LessOrEqual(t, sum, int64(writers*each))
+		require.EqualValues(t, writers*each, sum)
+	})
+
+	t.Run("holders of a lock take turns, and their fences grow", func(t *testing.T) {
+		var last atomic.Uint64
+		var group errgroup.Group
+		for range 8 {
+			group.Go(func() error {
+				lock, err := c.Lock(ctx, "turns", time.Hour, time.Minute)
+				if err != nil {
+					return err
+				}
+				assert.Less(t, last.Swap(lock.Fence()), lock.Fence())
+				_, err = c.Lock(ctx, "turns", time.Hour, 0)
+				assert.ErrorIs(t, err, datasystem.ErrLockTaken)
+				assert.Equal(t, lock.Fence(), last.Load())
+				return lock.Release()
+			})
+		}
+		require.NoError(t, group.Wait())
+	})
+
+	t.Run("a lock renews itself until its key is deleted", func(t *testing.T) {
+		lock, err := c.Lock(ctx, "renewed", 9*time.Second, 0)
+		require.NoError(t, err)
+		require.Eventually(t, func() bool {
+			stats, err := c.Stat(ctx, "renewed")
+			return err == nil && stats[0].Version > lock.Fence()
+		}, time.Minute, 20*time.Millisecond)
+		require.NoError(t, c.Delete(ctx, "renewed"))
+		require.ErrorIs(t, lock.Release(), datasystem.ErrLockLost)
+		require.NoError(t, lock.Release())
+	})
+
+	t.Run("a paused daemon costs a lock, and leaves an increment to retry", func(t *testing.T) {
+		daemon := cluster.Child()
+		lock, err := c.Lock(ctx, "paused", time.Second, time.Minute)
+		require.NoError(t, err)
+		require.NoError(t, syscall.Kill(daemon, syscall.SIGSTOP))
+		defer func() { _ = syscall.Kill(daemon, syscall.SIGCONT) }()
+		<-lock.Context().Done()
+		require.ErrorIs(t, context.Cause(lock.Context()), datasystem.ErrLockLost)
+		require.ErrorIs(t, lock.Release(), datasystem.ErrLockLost)
+
+		brief, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		_, err = c.Increment(brief, "pending", 5)
+		var pending *datasystem.PendingIncrementError
+		require.ErrorAs(t, err, &pending)
+		require.NoError(t, syscall.Kill(daemon, syscall.SIGCONT))
+		for range 2 {
+			sum, err := pending.Retry(ctx)
+			require.NoError(t, err)
+			require.EqualValues(t, 5, sum)
+		}
 	})
 }
