@@ -5,6 +5,7 @@
 #include <unordered_map>
 
 #include "core/steady.h"
+#include "core/warn.h"
 #include "yr/api/kv_manager.h"
 #include "yr/api/runtime_manager.h"
 #include "yr/core/streams.h"
@@ -85,6 +86,9 @@ public:
     }
 
     void Set(const yr_key_write *writes, size_t count, const yr_key_options &options) override {
+        if ((options.write_mode & ~YR_SECOND_HOLDER) == YR_DURABLE) {
+            yr::core::NoEffect("DURABLE", "in local mode, keys end with the program; connect to a node to keep them");
+        }
         std::lock_guard lock(mutex_);
         for (const yr_key_write *write = writes; write < writes + count; write++) {
             if (write->key.size == 0 || write->value.size == 0) {
@@ -179,7 +183,8 @@ void CheckStore(yr_code code, const char *prefix) {
     if (code == YR_OK) return;
     if (code == YR_STREAM_CLOSED) code = kClientClosed;
     if (code == YR_TIMEOUT || code == kDeadlineExceeded) code = ERR_INNER_COMMUNICATION;
-    if (code == YR_INTERNAL || (code > kStoreCodes && code != YR_UNAVAILABLE)) code = ERR_DATASYSTEM_FAILED;
+    const bool mayExist = code == YR_UNAVAILABLE || code == YR_KEY_LOST;
+    if (code == YR_INTERNAL || (code > kStoreCodes && !mayExist)) code = ERR_DATASYSTEM_FAILED;
     throw Exception(code, DATASYSTEM_, std::string(prefix) + yr_error());
 }
 

@@ -139,8 +139,8 @@ Exception BadWaitTimeout() { return {YR_INVALID, "timeout should be larger than 
 }  // namespace
 
 void WarnIfDurable(const CreateParam &param) {
-    if (param.writeMode == WithSecondHolder(param.writeMode) || param.writeMode == WriteMode::WRITE_THROUGH_L2_CACHE ||
-        param.writeMode == WriteMode::WRITE_BACK_L2_CACHE) {
+    const WriteMode mode = param.writeMode;
+    if (mode != WriteMode::NONE_L2_CACHE && mode != WriteMode::NONE_L2_CACHE_EVICT && mode != WriteMode::CACHE) {
         yr::core::NoEffect("CreateParam.writeMode", "objects end with their node; set a key with SetParam.writeMode");
     }
 }

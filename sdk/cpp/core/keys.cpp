@@ -43,6 +43,8 @@ std::string Explain(yr_code code, yr_bytes key) {
             return text + " is sealed: it can be read and deleted, not written";
         case YR_UNAVAILABLE:
             return text + ": the node that has it is unreachable (see `yr nodes` and `yr give-up`); try again";
+        case YR_KEY_LOST:
+            return text + " may be lost with its nodes; write it again, or run `yr ds accept-loss`";
         case YR_NO_MEMORY:
             return text + ": there is no memory left for it; delete keys, or give the node more";
         case YR_INVALID:
@@ -63,7 +65,8 @@ public:
     void Failed(size_t index, yr_bytes key, yr_code code, Bytes text) {
         if (codes_) codes_[index] = code;
         const bool replaces_miss = code_ == YR_NO_KEY && code != YR_NO_KEY && code != YR_OUT_OF_RANGE;
-        if (index >= first_ && !replaces_miss) return;
+        if (code_ == YR_KEY_LOST) return;
+        if (index >= first_ && !replaces_miss && code != YR_KEY_LOST) return;
         first_ = index;
         code_ = code;
         text_ = text.empty() ? Explain(code, key) : std::string(text);
@@ -260,9 +263,19 @@ void CheckWrite(const yr_key_write &write) {
     std::for_each(write.nested, write.nested + write.nnested, CheckKey);
 }
 
+void RequirePromises(const Session &session) {
+    if (session.welcome().key_promises) return;
+    throw Error(kVersionMismatch,
+                "this node is too old for CACHE, REPLICATED and DURABLE keys; upgrade all nodes to 0.5");
+}
+
 int CheckedMode(const Session &session, const yr_key_options &options) {
     const int mode = options.write_mode & ~YR_SECOND_HOLDER;
-    if (mode > YR_WRITE_BACK_EVICT) throw Error(YR_INVALID, "a write mode is between 0 and 4");
+    if (mode > YR_CACHE) throw Error(YR_INVALID, "a write mode is between 0 and 7");
+    if (mode >= YR_REPLICATED) {
+        RequirePromises(session);
+        return mode;
+    }
     const bool durable = mode != YR_MEMORY_ONLY && mode != YR_MEMORY_EVICT;
     if (durable && session.welcome().memory_only) {
         NoEffect("writeMode", "the node keeps values in memory only; give it an l2_cache_type such as sfs");
@@ -283,17 +296,22 @@ private:
     }
 };
 
-// Sends a KeyAsk whose oneof has this field, and returns the KeyAnswer.
+// Adds the timeout to a KeyAsk, sends it, and returns the KeyAnswer.
 template <typename Kind = Request>
-std::string QueryKey(yr_session *handle, uint32_t field, Bytes query, int64_t timeout_ms, bool waits = false) {
+std::string SendKeyAsk(yr_session *handle, ProtoWriter &ask, int64_t timeout_ms, bool waits = false) {
     Session &session = From(handle);
     Lock lock = session.Enter();
     Kind request(session);
-    request.Begin(kKeyAsk).Append(
-        ProtoWriter().Int(pb::KeyAsk::kTimeoutMs, WireMs(timeout_ms)).Item(field, query).bytes());
+    request.Begin(kKeyAsk).Append(ask.Int(pb::KeyAsk::kTimeoutMs, WireMs(timeout_ms)).bytes());
     Exchange(session, lock, request, timeout_ms, waits);
     CheckStatus(ProtoReader(request.response).Text(pb::KeyAnswer::kStatus));
     return request.response;
+}
+
+// Sends a KeyAsk whose oneof has this field, and returns the KeyAnswer.
+template <typename Kind = Request>
+std::string QueryKey(yr_session *handle, uint32_t field, Bytes query, int64_t timeout_ms, bool waits = false) {
+    return SendKeyAsk<Kind>(handle, ProtoWriter().Item(field, query), timeout_ms, waits);
 }
 
 // Completes and sends a KeyUpdate, and returns the KeyAnswer.
@@ -331,8 +349,8 @@ yr_code Keys::Set(const yr_key_write *writes, size_t count, const yr_key_options
         const int mode = CheckedMode(session, options);
         Staged staged(session, writes + first, count - first);
         int64_t batch_ms = WireMs(timeout_ms);
-        if ((mode == YR_WRITE_THROUGH || second_holder) && batch_ms > 0)
-            batch_ms += staged.LargeBytes() / kSlowestBytesPerMs;
+        const bool waits_for_copy = mode == YR_WRITE_THROUGH || mode == YR_DURABLE || mode == YR_REPLICATED;
+        if ((waits_for_copy || second_holder) && batch_ms > 0) batch_ms += staged.LargeBytes() / kSlowestBytesPerMs;
         Lock lock = session.Enter();
         Request request(session);
         WriteKeySet(request.Begin(kKeySet, flags_), writes + first, staged.count, options, WireMs(batch_ms),
@@ -495,10 +513,20 @@ yr_code yr_key_stat(yr_session *session, yr_bytes key, int64_t timeout_ms, yr_ke
 
 yr_code yr_key_increment(yr_session *session, yr_bytes key, int64_t amount, const yr_key_options *options,
                          int64_t timeout_ms, int64_t *sum) {
+    return yr_key_increment_once(session, key, amount, options, {}, timeout_ms, sum);
+}
+
+yr_code yr_key_increment_once(yr_session *session, yr_bytes key, int64_t amount, const yr_key_options *options,
+                              yr_attempt attempt, int64_t timeout_ms, int64_t *sum) {
+    namespace F = pb::KeyUpdate;
     return Guard([&] {
         Required(sum, "sum");
         ProtoWriter update;
-        update.Int(pb::KeyUpdate::kIncrement, true).Int(pb::KeyUpdate::kAmount, amount);
+        update.Int(F::kIncrement, true).Int(F::kAmount, amount);
+        if (attempt.caller) {
+            RequirePromises(From(session));
+            update.Int(F::kCaller, attempt.caller).Int(F::kSequence, attempt.sequence).Int(F::kAgeMs, attempt.age_ms);
+        }
         const std::string response = UpdateKey(session, key, update, options, timeout_ms);
         *sum = ProtoReader(response).Int(pb::KeyAnswer::kNumber);
     });
@@ -506,6 +534,11 @@ yr_code yr_key_increment(yr_session *session, yr_bytes key, int64_t amount, cons
 
 yr_code yr_key_compare_and_set(yr_session *session, yr_bytes key, yr_bytes expected, yr_bytes value,
                                const yr_key_options *options, int64_t timeout_ms, int *applied) {
+    return yr_key_swap(session, key, expected, value, options, timeout_ms, applied, nullptr);
+}
+
+yr_code yr_key_swap(yr_session *session, yr_bytes key, yr_bytes expected, yr_bytes value, const yr_key_options *options,
+                    int64_t timeout_ms, int *applied, uint64_t *version) {
     return Guard([&] {
         Required(applied, "applied");
         if (const size_t size = std::max(expected.size, value.size); size > kMaxConditionalValue) {
@@ -516,7 +549,21 @@ yr_code yr_key_compare_and_set(yr_session *session, yr_bytes key, yr_bytes expec
         update.Text(pb::KeyUpdate::kExpected, Of(expected)).Text(pb::KeyUpdate::kValue, Of(value));
         const std::string response = UpdateKey(session, key, update, options, timeout_ms);
         *applied = ProtoReader(response).Int(pb::KeyAnswer::kApplied);
+        if (version) *version = ProtoReader(response).Int(pb::KeyAnswer::kVersion);
     });
+}
+
+yr_code yr_keys_accept_loss(yr_session *session, int64_t timeout_ms) {
+    return Guard([&] {
+        RequirePromises(From(session));
+        SendKeyAsk(session, ProtoWriter().Int(pb::KeyAsk::kAcceptLoss, true), timeout_ms);
+    });
+}
+
+int yr_keys_have_promises(yr_session *session) {
+    bool known = false;
+    Guard([&] { known = From(session).welcome().key_promises; });
+    return known;
 }
 
 yr_code yr_key_time_to_live(yr_session *session, yr_bytes key, int64_t timeout_ms, int64_t *milliseconds) {

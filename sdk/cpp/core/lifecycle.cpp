@@ -56,6 +56,7 @@ Welcome ReadWelcome(const ProtoReader &message) {
     welcome.checks_keys = message.Int(F::kChecksKeys);
     welcome.memory_only = message.Int(F::kMemoryOnly);
     welcome.second_holders = message.Int(F::kSecondHolders);
+    welcome.key_promises = message.Int(F::kKeyPromises);
     welcome.limits = message.Int(F::kLimits);
     welcome.tls = message.Int(F::kTls);
     if (welcome.prefix.size() != kPrefixSize) Malformed("the node gave the session no prefix");

@@ -1,6 +1,6 @@
 # The data system's clients. yr-datasystem has those that Java's wrap; libdatasystem.so adds the others.
-set(clients buffer.cpp client.cpp kv_client.cpp kv_state.cpp object_client.cpp sensitive_value.cpp status.cpp
-  stream_client.cpp)
+set(clients buffer.cpp client.cpp kv_client.cpp kv_lock.cpp kv_state.cpp object_client.cpp sensitive_value.cpp
+  status.cpp stream_client.cpp)
 add_library(yr-datasystem STATIC ${clients})
 target_include_directories(yr-datasystem PUBLIC ../include ..)
 set_target_properties(yr-datasystem PROPERTIES UNITY_BUILD ON VISIBILITY_INLINES_HIDDEN ON)

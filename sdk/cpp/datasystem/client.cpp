@@ -201,6 +201,12 @@ Link::~Link() {
     if (session) yr_free(session);
 }
 
+Client::~Client() {
+    DropLinks();
+    std::lock_guard lock(self_->mutex);
+    self_->client = nullptr;
+}
+
 Status Client::Init() {
     std::unique_lock lock(mutex_);
     if (!initialized_) edition_ = EditionOfNewClient();
@@ -240,7 +246,7 @@ Status Client::HealthCheck() {
     yr_bytes any = Borrow("health");
     uint64_t size;
     const yr_code code = yr_keys_sizes(link->session, &any, 1, link->timeoutMs, &size);
-    return code == YR_UNAVAILABLE ? Status() : StatusOf(code);  // that code is about other nodes
+    return code == YR_UNAVAILABLE || code == YR_KEY_LOST ? Status() : StatusOf(code);  // these are about other nodes
 }
 
 void Client::Configure(ConnectOptions options) {
@@ -270,7 +276,17 @@ Status Client::UpdateAkSk(const std::string &accessKey, const SensitiveValue &se
 
 // hot: every call.
 Status Client::Connect(LinkPtr &link, std::string_view remoteClientId, std::string_view tenant) {
-    Identity identity(tenant.empty() ? threadTenant : tenant, remoteClientId);
+    return ConnectAs(Identity(tenant.empty() ? threadTenant : tenant, remoteClientId), link);
+}
+
+Connector Client::ConnectorOfThread() {
+    return [self = self_, identity = Identity(threadTenant, "")](LinkPtr &link) {
+        std::lock_guard lock(self->mutex);
+        return self->client ? self->client->ConnectAs(identity, link) : NotReady();
+    };
+}
+
+Status Client::ConnectAs(const Identity &identity, LinkPtr &link) {
     LinkPtr other;  // is closed without the lock
     std::unique_lock lock(mutex_);
     auto usable = [&] {

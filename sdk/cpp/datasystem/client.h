@@ -40,9 +40,13 @@ struct Link {
     std::mutex referring;                                // held during requests, so that they arrive in order
     std::unordered_map<std::string, size_t> references;  // the node counts a session once
     std::shared_ptr<yr_devices> devices;                 // made by the first call that needs it; under `referring` too
+
+    std::mutex counting;                  // guards idleCallers
+    std::vector<yr_attempt> idleCallers;  // those whose last increment got a response; the child of a fork has none
 };
 
 using LinkPtr = std::shared_ptr<Link>;
+using Connector = std::function<Status(LinkPtr &)>;
 
 // Closed by ShutDown of the client that opened it.
 class Closable {
@@ -59,7 +63,7 @@ public:
     // With failover, another node replaces one that is lost.
     explicit Client(ConnectOptions options, bool failover = false)
         : failover_(failover), options_(std::move(options)) {}
-    ~Client() { DropLinks(); }
+    ~Client();
 
     Status Init();
     Status ShutDown();
@@ -71,6 +75,8 @@ public:
 
     // The session of a tenant (empty: this thread's), opened anew if it was lost or belongs to the parent process.
     Status Connect(LinkPtr &link, std::string_view remoteClientId = {}, std::string_view tenant = {});
+    // Connect for this thread's tenant, to be called on any thread. It gives K_NOT_READY once the client is destroyed.
+    Connector ConnectorOfThread();
     // Ends the session of a remote client, and with it its references.
     Status Disconnect(const std::string &remoteClientId);
     void Adopt(const std::shared_ptr<Closable> &endpoint);
@@ -81,8 +87,16 @@ public:
 private:
     using Identity = std::pair<std::string, std::string>;  // tenant, remote client
 
+    // What connectors know of the client.
+    struct Self {
+        std::mutex mutex;  // held while one connects
+        Client *client;    // null after its destruction
+    };
+
+    Status ConnectAs(const Identity &identity, LinkPtr &link);
     void DropLinks();
 
+    const std::shared_ptr<Self> self_{new Self{{}, this}};
     const bool failover_;
 
     std::mutex mutex_;  // guards all below; never held during a request

@@ -250,7 +250,8 @@ Status KVClient::Expire(const Keys &keys, uint32_t ttlSeconds, Keys &failedKeys)
     DS_TRY(client_->Connect(link));
     std::vector<yr_code> codes(keys.size());
     yr_code code = yr_keys_expire(link->session, names.data(), names.size(), ttlSeconds, link->timeoutMs, codes.data());
-    return Partly(code, codes, keys, failedKeys);
+    const Status status = Partly(code, codes, keys, failedKeys);
+    return code == YR_KEY_LOST ? Failure(code) : status;  // OK would say that the failed keys do not exist
 }
 
 Status KVClient::Exist(const Keys &keys, std::vector<bool> &exists) {

@@ -1,4 +1,6 @@
 // KVClient's counters, conditional writes, times to live and listings.
+#include "core/edition_table.h"
+#include "datasystem/attempts.h"
 #include "datasystem/client.h"
 #include "datasystem/kv_client.h"
 
@@ -8,12 +10,66 @@ using namespace detail;
 
 namespace {
 
-Status UpdateOptions(const SetParam &param, yr_key_options &options) {
+using Wall = std::chrono::system_clock;
+
+constexpr const char *kUpdatesRule = yr::core::edition::kDurableUpdates.name;
+
+// An increment that got no response. Its caller is never used for another, because it may be repeated at any time.
+struct Unanswered {
+    Status cause;  // of the first attempt
+    Connector connect;
+    std::string key;
+    int64_t amount;
+    yr_key_options options;
+    yr_attempt first;
+    Steady::time_point began;
+    Wall::time_point beganOnWall;  // too low an age could count twice, and Steady stops while the machine is suspended
+
+    Status Repeat(Steady::time_point deadline, int64_t &sum) const {
+        Status last = cause;
+        for (Pauses pauses(deadline); pauses.Sleep();) {
+            last = Send(deadline, sum);
+            if (last.IsOk()) return last;
+            if (!MayPass(last)) break;
+        }
+        return {MayPass(last) ? last.GetCode() : K_RPC_UNAVAILABLE,
+                last.GetMsg() + "; the outcome is unknown, so use this increment's retry, or read the key"};
+    }
+
+    Status Send(Steady::time_point deadline, int64_t &sum) const {
+        LinkPtr link;
+        DS_TRY(connect(link));
+        yr_attempt attempt = first;
+        attempt.age_ms = std::max((Steady::now() - began) / Millis(1), (Wall::now() - beganOnWall) / Millis(1)) + 1;
+        const int64_t leftMs = std::max<int64_t>((deadline - Steady::now()) / Millis(1), 1);
+        return StatusOf(yr_key_increment_once(link->session, Borrow(key), amount, &options, attempt, leftMs, &sum));
+    }
+};
+
+// A counter remembers only its recent callers, so a session reuses as few as it can.
+yr_attempt NextAttempt(Link &link) {
+    std::lock_guard lock(link.counting);
+    if (link.idleCallers.empty()) {
+        std::random_device random;
+        return {uint64_t{random()} << 32 | random() | 1, 1, 0};
+    }
+    const yr_attempt last = link.idleCallers.back();
+    link.idleCallers.pop_back();
+    return {last.caller, last.sequence + 1, 0};
+}
+
+Status UpdateOptions(const Link &link, const SetParam &param, yr_key_options &options) {
     if (param.existence != ExistenceOpt::NONE || param.cacheType != CacheType::MEMORY) {
         return {K_INVALID, "existence and cacheType do not apply to an atomic update; leave them at their defaults"};
     }
     options.ttl_s = param.ttlSecond;
     options.write_mode = static_cast<uint8_t>(param.writeMode);
+    if (param.writeMode != WriteMode::NONE_L2_CACHE) return Status::OK();
+    if (yr_edition_has(link.session, kUpdatesRule)) {
+        options.write_mode = YR_DURABLE;
+    } else {
+        yr_edition_notice(link.session, kUpdatesRule, nullptr);
+    }
     return Status::OK();
 }
 
@@ -27,8 +83,8 @@ Status ConditionalWrite(Client &client, const std::string &key, const StringView
     for (const StringView *given : {expected, value}) {
         if (given) DS_TRY(CheckValue(given->data(), given->size()));
     }
-    DS_TRY(UpdateOptions(param, options));
     DS_TRY(client.Connect(link));
+    DS_TRY(UpdateOptions(*link, param, options));
     auto bytes = [](const StringView *given) { return given ? yr_bytes{given->data(), given->size()} : yr_bytes{}; };
     int matched = 0;
     const yr_code code = yr_key_compare_and_set(link->session, Borrow(key), bytes(expected), bytes(value), &options,
@@ -40,12 +96,45 @@ Status ConditionalWrite(Client &client, const std::string &key, const StringView
 }  // namespace
 
 Status KVClient::Increment(const std::string &key, int64_t amount, int64_t &sum, const SetParam &param) {
+    IncrementRetry unused;
+    return Increment(key, amount, sum, param, unused);
+}
+
+Status KVClient::Increment(const std::string &key, int64_t amount, int64_t &sum, const SetParam &param,
+                           IncrementRetry &retry) {
+    retry = nullptr;
     LinkPtr link;
     yr_key_options options{};
     DS_TRY(CheckKey(key));
-    DS_TRY(UpdateOptions(param, options));
     DS_TRY(client_->Connect(link));
-    return StatusOf(yr_key_increment(link->session, Borrow(key), amount, &options, link->timeoutMs, &sum));
+    DS_TRY(UpdateOptions(*link, param, options));
+    if (!yr_keys_have_promises(link->session)) {
+        return StatusOf(yr_key_increment(link->session, Borrow(key), amount, &options, link->timeoutMs, &sum));
+    }
+    const yr_attempt attempt = NextAttempt(*link);
+    const auto began = Steady::now();
+    const auto beganOnWall = Wall::now();
+    const yr_code code =
+        yr_key_increment_once(link->session, Borrow(key), amount, &options, attempt, link->timeoutMs, &sum);
+    if (!IsUnanswered(code)) {
+        std::lock_guard lock(link->counting);
+        link->idleCallers.push_back(attempt);
+        return StatusOf(code);
+    }
+
+    const Unanswered increment{Failure(code), client_->ConnectorOfThread(), key, amount, options, attempt, began,
+                               beganOnWall};
+    const Millis timeout(link->timeoutMs);
+    const Status status =
+        yr_edition_has(link->session, kUpdatesRule) ? increment.Repeat(began + timeout, sum) : increment.cause;
+    if (status.IsError()) retry = [=](int64_t &total) { return increment.Repeat(Steady::now() + timeout, total); };
+    return status;
+}
+
+Status KVClient::AcceptLoss() {
+    LinkPtr link;
+    DS_TRY(client_->Connect(link));
+    return StatusOf(yr_keys_accept_loss(link->session, link->timeoutMs));
 }
 
 Status KVClient::SetIfAbsent(const std::string &key, const StringView &val, bool &applied, const SetParam &param) {
@@ -58,7 +147,8 @@ Status KVClient::CompareAndSet(const std::string &key, const StringView &expecte
 }
 
 Status KVClient::CompareAndDelete(const std::string &key, const StringView &expected, bool &applied) {
-    return ConditionalWrite(*client_, key, &expected, nullptr, applied, {});
+    return ConditionalWrite(*client_, key, &expected, nullptr, applied,
+                            {WriteMode::MEMORY_ONLY});  // it deletes a key of any mode
 }
 
 Status KVClient::TimeToLive(const std::string &key, int64_t &milliseconds) {

@@ -78,6 +78,8 @@ constexpr struct {
     {K_URMA_WORKER_UNAVAILABLE, "K_URMA_WORKER_UNAVAILABLE", kUnnamed},
     {K_URMA_DATA_WORKER_UNAVAILABLE, "K_URMA_DATA_WORKER_UNAVAILABLE", kUnnamed},
     {K_URMA_READ_SOURCE_DENIED, "K_URMA_READ_SOURCE_DENIED", kUnnamed},
+    {K_KEY_LOST, "K_KEY_LOST", "Key lost"},
+    {K_LOCK_LOST, "K_LOCK_LOST", "Lock lost"},
     {K_SC_STREAM_NOT_FOUND, "K_SC_STREAM_NOT_FOUND", "Stream name not found"},
     {K_SC_PRODUCER_NOT_FOUND, "K_SC_PRODUCER_NOT_FOUND", "Producer not found"},
     {K_SC_CONSUMER_NOT_FOUND, "K_SC_CONSUMER_NOT_FOUND", "Consumer not found"},

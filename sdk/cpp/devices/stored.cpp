@@ -159,14 +159,15 @@ private:
 
 void Store(yr_session *session, const Batch &batch, yr_key_options options, int64_t timeout_ms, Outcomes &outcomes) {
     const int mode = options.write_mode & ~YR_SECOND_HOLDER;
-    if (mode != YR_MEMORY_ONLY && mode != YR_MEMORY_EVICT) {
+    if (mode != YR_MEMORY_ONLY && mode != YR_MEMORY_EVICT && mode != YR_CACHE && mode != YR_REPLICATED) {
         throw Error(YR_INVALID,
                     "device memory is not written to the second level; use NONE_L2_CACHE or NONE_L2_CACHE_EVICT");
     }
     options.only_new = true;
     const std::vector<yr_bytes> names = Borrowed(batch.keys);
     std::vector<uint64_t> sizes(names.size());
-    if (yr_code code = yr_keys_sizes(session, names.data(), names.size(), timeout_ms, sizes.data())) {
+    if (yr_code code = yr_keys_sizes(session, names.data(), names.size(), timeout_ms, sizes.data());
+        code && code != YR_KEY_LOST) {  // the write decides about a key that may be lost
         throw Error(code, yr_error());
     }
     std::optional<Error> store_full;  // waiting for it once is enough

@@ -1,6 +1,7 @@
 // Counters, conditional writes, times to live and listings.
 #include <atomic>
 #include <csignal>
+#include <future>
 
 #include "datasystem/tests/clients.h"
 
@@ -51,29 +52,86 @@ TEST(State, AListingHasAllPages) {
     EXPECT_EQ(listed, Strings());
 }
 
-TEST(State, ACrashOfTheDaemonRepeatsNoIncrement) {
-    Cluster cluster;
-    Connected<KVClient> client(At(cluster));
-    const SetParam durable{WriteMode::WRITE_THROUGH_L2_CACHE};
-    std::atomic<int> acknowledged{0}, unknown{0};
-    std::atomic<bool> killed{false};
+TEST(State, UpdatesAreDurableUnlessAModeIsChosen) {
+    Connected<KVClient> client;
+    int64_t sum;
+    SetParam expiring;
+    expiring.ttlSecond = 1000;
+    EXPECT_DONE(client.Increment("state-default", 1, sum, expiring));
+    EXPECT_DONE(client.Set("state-default", "0", {WriteMode::DURABLE}));
+    EXPECT_DONE(client.Set("state-plain", "0"));
+    EXPECT_CODE(client.Increment("state-plain", 1, sum), K_INVALID);
+    EXPECT_DONE(client.Increment("state-plain", 1, sum, {WriteMode::MEMORY_ONLY}));
+    for (WriteMode mode : {WriteMode::CACHE, WriteMode::REPLICATED, WriteMode::DURABLE}) {
+        const std::string large(300'000, 'v'), key = client.Set("small", SetParam{WithSecondHolder(mode)});
+        EXPECT_DONE(client.Set(key, large, {mode}));
+        EXPECT_CODE(client.Set(key, "other"), K_INVALID);
+        EXPECT_EQ(ValueOf(client, key), large);
+    }
+}
+
+TEST(State, TheCountIsExactAfterACrashOfTheDaemon) {
+    for (const std::string edition : {"0.5", "0.4"}) {
+        Cluster cluster;
+        ASSERT_DONE(SetEdition(edition));
+        Connected<KVClient> client(At(cluster));
+        ASSERT_DONE(SetEdition(""));
+        InThreads(8, [&](int) {
+            for (int64_t i = 0, sum = 0; i < 20; i++) {
+                IncrementRetry retry;
+                if (Status status = client.Increment("counter", 1, sum, {WriteMode::DURABLE}, retry);
+                    status.IsError()) {
+                    ASSERT_TRUE(retry && edition == "0.4") << status;
+                    ASSERT_DONE(retry(sum));
+                }
+                if (sum == 20) cluster.Signal(SIGKILL);
+            }
+        });
+        EXPECT_EQ(ValueOf(client, "counter"), "160");
+    }
+}
+
+TEST(KeyLock, HoldersTakeTurnsAndTheirFencesGrow) {
+    Connected<KVClient> client;
+    std::atomic<uint64_t> last{0};
     InThreads(8, [&](int) {
-        for (int64_t sum; !killed;) {
-            const Status status = client.Increment("counter", 1, sum, durable);
-            if (status.IsError()) {
-                ASSERT_EQ(status.GetCode(), K_RPC_UNAVAILABLE) << status;
-                unknown++;
-                return;
-            }
-            if (++acknowledged == 20) {
-                cluster.Signal(SIGKILL);
-                killed = true;
-            }
-        }
+        KeyLock lock, second;
+        ASSERT_DONE(client.Lock("lock-turns", lock));
+        EXPECT_LT(last.exchange(lock.Fence()), lock.Fence());
+        EXPECT_CODE(client.Lock("lock-turns", second, {30, 0}), K_TRY_AGAIN);
+        EXPECT_TRUE(lock.Held() && !second.Held());
+        EXPECT_EQ(last, lock.Fence());
     });
-    const int value = std::stoi(ValueOf(client, "counter"));
-    EXPECT_GE(value, acknowledged);
-    EXPECT_LE(value, acknowledged + unknown);
+    EXPECT_EQ(ValueOf(client, "lock-turns"), "K_NOT_FOUND");
+}
+
+TEST(KeyLock, ItRenewsItselfUntilItsKeyIsDeleted) {
+    Connected<KVClient> client;
+    KeyLock lock;
+    Strings failed;
+    ASSERT_DONE(client.Lock("lock-renewed", lock, {9}));
+    InChild([&] { EXPECT_TRUE(!lock.Held() && lock.Release().IsOk()); });
+    ASSERT_DONE(client.Expire({"lock-renewed"}, 1000, failed));
+    for (int64_t left = INT64_MAX; left > 9000; usleep(20'000)) {
+        ASSERT_TRUE(lock.Held());
+        ASSERT_DONE(client.TimeToLive("lock-renewed", left));
+    }
+    ASSERT_DONE(client.Del("lock-renewed"));
+    EXPECT_CODE(lock.Release(), K_LOCK_LOST);
+    EXPECT_DONE(lock.Release());
+}
+
+TEST(KeyLock, AHolderIsToldWhileItsRenewalHangs) {
+    Cluster cluster;
+    std::promise<void> lost;
+    KeyLock lock;  // outlives its client
+    Connected<KVClient> client(At(cluster, 600'000));
+    ASSERT_DONE(client.Lock("lock", lock, {1, 60'000, [&] { lost.set_value(); }}));
+    cluster.Signal(SIGSTOP);
+    EXPECT_EQ(lost.get_future().wait_for(std::chrono::minutes(1)), std::future_status::ready);
+    EXPECT_FALSE(lock.Held());
+    EXPECT_CODE(lock.Release(), K_LOCK_LOST);
+    cluster.Signal(SIGCONT);
 }
 
 }  // namespace

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "datasystem/context/context.h"
+#include "datasystem/kv/key_lock.h"
 #include "datasystem/kv/read_only_buffer.h"
 #include "datasystem/object/buffer.h"
 #include "datasystem/utils/connection.h"
@@ -51,6 +52,9 @@ struct ReadParam {
     uint64_t offset = 0;
     uint64_t size = 0;
 };
+
+/// Repeats an increment so that it counts once in all. After an error the outcome is still unknown; call it again.
+using IncrementRetry = std::function<Status(int64_t &sum)>;
 
 /// Any number of threads may share a client. It outlives a restart of the daemon, and a fork.
 ///
@@ -120,18 +124,28 @@ public:
     /// Adds to a counter atomically. Its value is a decimal int64_t, and a missing key counts as 0. ttlSecond applies
     /// only if this call creates the key.
     ///
-    /// This call and the next three are never repeated. After K_RPC_UNAVAILABLE or K_RPC_DEADLINE_EXCEEDED the change
-    /// was applied once or not at all. After any other error nothing was changed.
+    /// In edition 0.5, this call and the conditional writes are DURABLE if writeMode is NONE_L2_CACHE, its default. An
+    /// increment without a response is then repeated until the request's timeout, and counts once.
+    ///
+    /// After K_RPC_UNAVAILABLE or K_RPC_DEADLINE_EXCEEDED any of them was applied once or not at all. After any other
+    /// error nothing was changed.
     Status Increment(const std::string &key, int64_t amount, int64_t &sum, const SetParam &param = {});
+    /// The same. It sets `retry` if the outcome is unknown and the node has 0.5 or later, and clears it otherwise.
+    Status Increment(const std::string &key, int64_t amount, int64_t &sum, const SetParam &param,
+                     IncrementRetry &retry);
     /// Conditional writes of values of 1 to 4096 bytes. If the condition does not hold, the status is OK and `applied`
     /// is false.
     Status SetIfAbsent(const std::string &key, const StringView &val, bool &applied, const SetParam &param = {});
     Status CompareAndSet(const std::string &key, const StringView &expected, const StringView &val, bool &applied,
                          const SetParam &param = {});
     Status CompareAndDelete(const std::string &key, const StringView &expected, bool &applied);
+    /// Waits for a durable lock, which is not reentrant. K_TRY_AGAIN if somebody else still has it at the timeout.
+    Status Lock(const std::string &key, KeyLock &lock, const LockParam &param = {});
+    /// Lets all of the tenant's replicated keys that were lost until now count as missing.
+    Status AcceptLoss();
     /// The time until a key expires, or 0 if it never does. K_NOT_FOUND for a missing key.
     Status TimeToLive(const std::string &key, int64_t &milliseconds);
-    /// The tenant's keys that begin with a prefix, sorted. The call scans all keys of the cluster.
+    /// The tenant's keys that begin with a prefix, sorted.
     Status ListKeys(const std::string &prefix, std::vector<std::string> &keys);
 
     /// The prefix itself, or without one a random UUID.

@@ -10,6 +10,11 @@ enum class WriteMode : int {
     WRITE_BACK_L2_CACHE = 2,
     NONE_L2_CACHE_EVICT = 3,
     WRITE_BACK_L2_CACHE_EVICT = 4,
+    REPLICATED = 5,  ///< in the memory of two nodes; after a loss, calls fail with K_KEY_LOST
+    DURABLE = 6,     ///< every change is on disk before anybody can see it
+    CACHE = 7,       ///< may be missing at any time, and is never outdated
+    /// Chooses NONE_L2_CACHE for a counter or a conditional write, which take that default of SetParam as no choice.
+    MEMORY_ONLY = 0x100,
 };
 
 /// Returns a mode that stores a key's value above 4 KiB on a second node too, so that it survives the loss of any node.

@@ -70,6 +70,8 @@ enum StatusCode : uint32_t {
     K_URMA_WORKER_UNAVAILABLE = 2007,
     K_URMA_DATA_WORKER_UNAVAILABLE = 2008,
     K_URMA_READ_SOURCE_DENIED = 2009,
+    K_KEY_LOST = 2900,   ///< a replicated key may be lost with its nodes
+    K_LOCK_LOST = 2901,  ///< a lock was lost before its release
     K_SC_STREAM_NOT_FOUND = 3000,
     K_SC_PRODUCER_NOT_FOUND = 3001,
     K_SC_CONSUMER_NOT_FOUND = 3002,

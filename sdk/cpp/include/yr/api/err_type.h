@@ -25,6 +25,7 @@ enum ErrorCode : int {
     ERR_CONNECTION_FAILED = 4205,
     ERR_KEY_ALREADY_EXIST = 4206,
     ERR_DATASYSTEM_FAILED = 4299,
+    ERR_KEY_LOST = 422900,
 };
 
 /// The part of the system that reports an error.

@@ -17,6 +17,9 @@ enum class WriteMode : int {
     WRITE_THROUGH_L2_CACHE = 1,
     WRITE_BACK_L2_CACHE = 2,
     NONE_L2_CACHE_EVICT = 3,
+    REPLICATED = 5,  ///< in the memory of two nodes; after a loss, calls fail with ERR_KEY_LOST
+    DURABLE = 6,     ///< every change is on disk before anybody can see it
+    CACHE = 7,       ///< may be missing at any time, and is never outdated
 };
 
 /// Returns a mode that stores a key's value above 4 KiB on a second node too, so that it survives the loss of any node.

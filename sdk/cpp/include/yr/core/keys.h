@@ -16,8 +16,14 @@ enum { YR_KEY_EXISTS = 4206, YR_NO_KEY = 4299, YR_OUT_OF_RANGE = 420012, YR_SEAL
 /* Only unreachable nodes have a key or its value; try again. A batch returns it in preference to YR_NO_KEY. */
 enum { YR_UNAVAILABLE = 421002 };
 
+/* A replicated key may be lost with its nodes. A batch returns it in preference to other codes. */
+enum { YR_KEY_LOST = 422900 };
+
 /* Write modes: whether a value also goes to the second level, and whether it may be evicted. */
 enum { YR_MEMORY_ONLY, YR_WRITE_THROUGH, YR_WRITE_BACK, YR_MEMORY_EVICT, YR_WRITE_BACK_EVICT };
+
+/* The write modes that are promises (docs/datasystem.md). They fail with 9012 on a node before 0.5. */
+enum { YR_REPLICATED = 5, YR_DURABLE, YR_CACHE };
 
 /* A flag of write_mode, for one write: values above 4 KiB are stored on a second node too, or the write fails. */
 enum { YR_SECOND_HOLDER = 0x80 };
@@ -99,6 +105,26 @@ YR_C_API yr_code yr_key_increment(yr_session *session, yr_bytes key, int64_t amo
  * that does not exist, so an empty `value` deletes the key. */
 YR_C_API yr_code yr_key_compare_and_set(yr_session *session, yr_bytes key, yr_bytes expected, yr_bytes value,
                                         const yr_key_options *options, int64_t timeout_ms, int *applied);
+
+/* The same, with the version of the new value, which grows also over a deletion of the key. `version` may be NULL. */
+YR_C_API yr_code yr_key_swap(yr_session *session, yr_bytes key, yr_bytes expected, yr_bytes value,
+                             const yr_key_options *options, int64_t timeout_ms, int *applied, uint64_t *version);
+
+/* An attempt at an increment. All attempts with one caller and sequence count once together (docs/wire.md). */
+typedef struct yr_attempt {
+    uint64_t caller;   /* random; 0: the increment is never repeated */
+    uint64_t sequence; /* grows with each new increment of the caller */
+    uint64_t age_ms;   /* since the first attempt began: 0 for that one, and at least 1 for a repetition */
+} yr_attempt;
+
+YR_C_API yr_code yr_key_increment_once(yr_session *session, yr_bytes key, int64_t amount, const yr_key_options *options,
+                                       yr_attempt attempt, int64_t timeout_ms, int64_t *sum);
+
+/* Lets the tenant's replicated keys that were lost until now count as missing. */
+YR_C_API yr_code yr_keys_accept_loss(yr_session *session, int64_t timeout_ms);
+
+/* Whether the node knows the promises, versions, callers and accepted losses. */
+YR_C_API int yr_keys_have_promises(yr_session *session);
 
 /* The time until a key expires, or 0 if it never does. */
 YR_C_API yr_code yr_key_time_to_live(yr_session *session, yr_bytes key, int64_t timeout_ms, int64_t *milliseconds);
