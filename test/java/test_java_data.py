@@ -41,7 +41,7 @@ def test_access_keys_are_sent_and_options_without_effect_are_named(node):
     ]
 
 
-def test_a_client_continues_on_another_node_and_repeats_no_increment(node, tmp_path_factory):
+def test_a_client_continues_on_another_node_and_counts_each_increment_once(node, tmp_path_factory):
     """Java's client wraps that of C++, so this tests the failover of both."""
     tls = tls_values(tmp_path_factory.mktemp("tls"))
     master, lost = Node(tmp_path_factory.mktemp("yr")), Node(tmp_path_factory.mktemp("yr"))
@@ -60,5 +60,12 @@ def test_a_client_continues_on_another_node_and_repeats_no_increment(node, tmp_p
             during = add(10)
             assert during in ("status 1001", "status 1002", "11")
             until(lambda: add(0).isdigit())
-            assert add(100) in (["111"] if during == "11" else ["101", "111"])
+            assert add(100) == ("111" if during == "11" else "101")
         assert client.returncode == 0
+
+
+def test_a_lost_key_has_its_own_exception(node, tmp_path_factory):
+    with Node(tmp_path_factory.mktemp("yr")).start() as lost:
+        lost.yr("ds", "set", "cart:1", "v", "--mode", "replicated")
+        lost.power_off()
+        lost.start().run(*node.java("org.yuanrong.test.LostKeys", *lost.server_address.split(":")))

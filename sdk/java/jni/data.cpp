@@ -32,8 +32,13 @@ struct OwnedTable {
 }  // namespace
 
 void Fail(JNIEnv *env, const datasystem::Status &status) {
-    static jclass type = KeepClass(env, "org/yuanrong/datasystem/DataSystemException");
-    static jmethodID make = Made(env->GetMethodID(type, "<init>", "(ILjava/lang/String;)V"));
+    static jclass plain = KeepClass(env, "org/yuanrong/datasystem/DataSystemException");
+    static jclass keyLost = KeepClass(env, "org/yuanrong/datasystem/KeyLostException");
+    static jclass lockLost = KeepClass(env, "org/yuanrong/datasystem/LockLostException");
+    jclass type = plain;
+    if (status.GetCode() == datasystem::K_KEY_LOST) type = keyLost;
+    if (status.GetCode() == datasystem::K_LOCK_LOST) type = lockLost;
+    jmethodID make = Made(env->GetMethodID(type, "<init>", "(ILjava/lang/String;)V"));
     jobject error =
         Made(env->NewObject(type, make, static_cast<jint>(status.GetCode()), NewText(env, status.ToString())));
     env->Throw(static_cast<jthrowable>(error));

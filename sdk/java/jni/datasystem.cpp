@@ -19,6 +19,7 @@ enum ClientKind { kKVClient, kObjectClient, kStreamClient };
 auto KVClientOf(JNIEnv *env, jobject owner) { return Owned<ds::KVClient>(env, owner, "client"); }
 auto ObjectClientOf(JNIEnv *env, jobject owner) { return Owned<ds::ObjectClient>(env, owner, "client"); }
 auto StreamClientOf(JNIEnv *env, jobject owner) { return Owned<ds::StreamClient>(env, owner, "client"); }
+auto LockOf(JNIEnv *env, jobject owner) { return Owned<ds::KeyLock>(env, owner, "lock"); }
 auto BufferOf(JNIEnv *env, jobject owner) { return Owned<ds::Buffer>(env, owner, "buffer"); }
 
 // Runs a method whose outcome is a Status.
@@ -141,13 +142,55 @@ YR_JNI(jobjectArray, DataSystem, delete)(JNIEnv *env, jclass, jobject client, jo
 }
 
 YR_JNI(jlong, DataSystem, increment)
-(JNIEnv *env, jclass, jobject client, jstring key, jlong amount, jint writeMode, jlong ttl) {
+(JNIEnv *env, jclass, jobject client, jstring key, jlong amount, jint writeMode, jlong ttl, jlongArray retryNumber) {
     return GuardStatus(env, [&] {
         int64_t sum = 0;
         ds::SetParam param{ds::WriteMode(writeMode), uint32_t(ttl)};
-        Check(env, KVClientOf(env, client)->Increment(Text(env, key), amount, sum, param));
+        ds::IncrementRetry retry;
+        const ds::Status status = KVClientOf(env, client)->Increment(Text(env, key), amount, sum, param, retry);
+        if (retry) {
+            const jlong number = Own(std::make_shared<ds::IncrementRetry>(std::move(retry)));
+            env->SetLongArrayRegion(retryNumber, 0, 1, &number);
+        }
+        Check(env, status);
         return sum;
     });
+}
+
+YR_JNI(jlong, DataSystem, retryIncrement)(JNIEnv *env, jclass, jobject retry) {
+    return GuardStatus(env, [&] {
+        int64_t sum = 0;
+        Check(env, (*Owned<ds::IncrementRetry>(env, retry, "increment"))(sum));
+        return sum;
+    });
+}
+
+YR_JNI(void, DataSystem, acceptLoss)(JNIEnv *env, jclass, jobject client) {
+    RunChecked(env, [&] { return KVClientOf(env, client)->AcceptLoss(); });
+}
+
+YR_JNI(jlong, DataSystem, lock)(JNIEnv *env, jclass, jobject client, jstring key, jlong ttl, jlong timeoutMs) {
+    return GuardStatus(env, [&] {
+        auto lock = std::make_shared<ds::KeyLock>();
+        Check(env, KVClientOf(env, client)->Lock(Text(env, key), *lock, {uint32_t(ttl), timeoutMs}));
+        return Own(lock);
+    });
+}
+
+YR_JNI(jlong, DataSystem, lockFence)(JNIEnv *env, jclass, jobject lock) {
+    return GuardStatus(env, [&] { return LockOf(env, lock)->Fence(); });
+}
+
+YR_JNI(jboolean, DataSystem, lockHeld)(JNIEnv *env, jclass, jobject lock) {
+    return GuardStatus(env, [&] { return LockOf(env, lock)->Held(); });
+}
+
+YR_JNI(jboolean, DataSystem, awaitLockLoss)(JNIEnv *env, jclass, jobject lock) {
+    return GuardStatus(env, [&] { return LockOf(env, lock)->AwaitLoss(); });
+}
+
+YR_JNI(void, DataSystem, unlock)(JNIEnv *env, jclass, jobject lock) {
+    RunChecked(env, [&] { return LockOf(env, lock)->Release(); });
 }
 
 YR_JNI(jboolean, DataSystem, compareAndSet)

@@ -11,13 +11,18 @@ import java.nio.ByteBuffer;
 import java.nio.ReadOnlyBufferException;
 import java.util.List;
 import java.util.Random;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.Test;
 import org.junit.function.ThrowingRunnable;
 import org.yuanrong.datasystem.ConnectOptions;
 import org.yuanrong.datasystem.Context;
 import org.yuanrong.datasystem.DataSystemException;
+import org.yuanrong.datasystem.LockLostException;
+import org.yuanrong.datasystem.WriteMode;
 import org.yuanrong.datasystem.kv.KVClient;
+import org.yuanrong.datasystem.kv.KeyLock;
 import org.yuanrong.datasystem.kv.SetParam;
 import org.yuanrong.datasystem.object.Buffer;
 import org.yuanrong.datasystem.object.CreateParam;
@@ -72,6 +77,45 @@ public class DataSystemTest extends ClusterTest {
       assertFalse(client.compareAndDelete("state:lock", me));
       assertTrue(client.compareAndDelete("state:lock", bytes(2)));
       assertStatus(3, () -> client.timeToLive("state:lock"));
+    }
+  }
+
+  @Test
+  public void updatesAreDurableUnlessAModeIsSet() {
+    try (KVClient client = new KVClient(node())) {
+      SetParam param = new SetParam();
+      param.setTtlSecond(3600);
+      client.increment("promise:n", 1, param);
+      for (WriteMode mode : WriteMode.values()) {
+        param.setWriteMode(mode);
+        assertEquals(1, client.increment("promise:" + mode, 1, param));
+        if (mode == WriteMode.DURABLE || mode == WriteMode.WRITE_THROUGH_L2_CACHE) {
+          client.increment("promise:n", 1, param);
+        } else {
+          assertStatus(2, () -> client.increment("promise:n", 1, param));
+        }
+      }
+    }
+  }
+
+  @Test
+  public void aLockHasOneHolderWhoIsToldOfItsLoss() throws InterruptedException {
+    try (KVClient client = new KVClient(node())) {
+      long fence;
+      try (KeyLock lock = client.lock("turns")) {
+        fence = lock.fence();
+        assertStatus(19, () -> client.lock("turns", 30, 10));
+        assertTrue(lock.isHeld());
+      }
+      assertStatus(2, () -> client.lock("turns", -1, 0));
+      KeyLock next = client.lock("turns", 1, Long.MAX_VALUE);
+      assertTrue(next.fence() > fence);
+      CountDownLatch lost = new CountDownLatch(1);
+      next.onLost(lost::countDown);
+      client.del("turns");
+      assertTrue(lost.await(1, TimeUnit.MINUTES));
+      assertThrows(LockLostException.class, next::close);
+      assertFalse(next.isHeld());
     }
   }
 

@@ -112,8 +112,26 @@ public final class DataSystem {
 
   public static native String[] delete(NativeObject client, String[] keys);
 
+  /**
+   * Before it throws for an increment that can be repeated, it stores a native object's number in
+   * {@code retry}.
+   */
   public static native long increment(
-      NativeObject client, String key, long amount, int writeMode, long ttlSecond);
+      NativeObject client, String key, long amount, int writeMode, long ttlSecond, long[] retry);
+
+  public static native long retryIncrement(NativeObject retry);
+
+  public static native void acceptLoss(NativeObject client);
+
+  public static native long lock(NativeObject client, String key, long ttlSecond, long timeoutMs);
+
+  public static native long lockFence(NativeObject lock);
+
+  public static native boolean lockHeld(NativeObject lock);
+
+  public static native boolean awaitLockLoss(NativeObject lock);
+
+  public static native void unlock(NativeObject lock);
 
   /** Either value may be null, which stands for a key that does not exist. */
   public static native boolean compareAndSet(

@@ -38,7 +38,7 @@ public final class KeyStore {
         key,
         value,
         param.getTtlSecond(),
-        param.getWriteMode().ordinal() | (param.isSecondHolder() ? SECOND_HOLDER : 0),
+        param.getWriteMode().number() | (param.isSecondHolder() ? SECOND_HOLDER : 0),
         param.getCacheType() == CacheType.DISK,
         param.getExistence() == ExistenceOpt.NX);
   }
@@ -58,7 +58,7 @@ public final class KeyStore {
         notEmpty(keys).toArray(new String[0]),
         values.toArray(new byte[0][]),
         param.getTtlSecond(),
-        param.getWriteMode().ordinal() | (param.isSecondHolder() ? SECOND_HOLDER : 0),
+        param.getWriteMode().number() | (param.isSecondHolder() ? SECOND_HOLDER : 0),
         param.getCacheType() == CacheType.DISK);
   }
 

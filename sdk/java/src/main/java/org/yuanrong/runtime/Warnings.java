@@ -46,7 +46,10 @@ public final class Warnings {
   /** Checks the options of an object, which may be null. */
   public static void check(CreateParam param) {
     WriteMode mode = param == null ? null : param.getWriteMode();
-    if (mode == WriteMode.WRITE_THROUGH_L2_CACHE || mode == WriteMode.WRITE_BACK_L2_CACHE) {
+    if (mode == WriteMode.WRITE_THROUGH_L2_CACHE
+        || mode == WriteMode.WRITE_BACK_L2_CACHE
+        || mode == WriteMode.REPLICATED
+        || mode == WriteMode.DURABLE) {
       noEffect(
           "CreateParam.writeMode",
           "objects end with their node; set a key with SetParam.writeMode");

@@ -7,6 +7,7 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
 import org.yuanrong.datasystem.ConnectOptions;
+import org.yuanrong.datasystem.DataSystemException;
 import org.yuanrong.jni.Batch;
 import org.yuanrong.jni.DataSystem;
 import org.yuanrong.jni.NativeObject;
@@ -20,8 +21,9 @@ import org.yuanrong.jni.Views;
  * A call takes up to 10 000 keys, and throws {@code DataSystemException} if it fails for all of
  * them.
  *
- * <p>Increments and conditional writes are never repeated. After the status 1001 or 1002 the change
- * was applied once or not at all. After any other status nothing was changed.
+ * <p>In edition 0.5, increments and conditional writes are durable unless a write mode is set.
+ * After the status 1001 or 1002 the change was applied once or not at all. After any other status
+ * nothing was changed.
  */
 public class KVClient implements AutoCloseable {
   private static final SetParam DEFAULTS = new SetParam();
@@ -97,10 +99,41 @@ public class KVClient implements AutoCloseable {
 
   /**
    * Adds to a counter atomically, and returns the sum. The value is a decimal {@code long}, and a
-   * missing key counts as 0. The time to live applies only if this call creates the key.
+   * missing key counts as 0. The time to live applies only if this call creates the key. In edition
+   * 0.5, an increment without a response is repeated until the request's timeout, and counts once.
+   *
+   * @throws PendingIncrementException if the outcome is unknown
    */
   public long increment(String key, long amount, SetParam param) {
-    return DataSystem.increment(client, key, amount, writeMode(param), param.getTtlSecond());
+    long[] retry = {0};
+    try {
+      return DataSystem.increment(
+          client, key, amount, writeMode(param), param.getTtlSecond(), retry);
+    } catch (DataSystemException e) {
+      throw retry[0] == 0 ? e : new PendingIncrementException(e, this, new NativeObject(retry[0]));
+    }
+  }
+
+  /** Waits up to a minute for a lock with a time to live of 30 seconds. */
+  public KeyLock lock(String key) {
+    return lock(key, 30, 60_000);
+  }
+
+  /**
+   * Waits for a durable lock, which is not reentrant. The status is 19 (try again) if somebody else
+   * still has it at the timeout.
+   *
+   * @param ttlSecond how long the lock outlasts a holder that has died; at least 1
+   * @param timeoutMs how long to wait for another holder; 0 tries once
+   */
+  public KeyLock lock(String key, int ttlSecond, long timeoutMs) {
+    return new KeyLock(
+        this, new NativeObject(DataSystem.lock(client, key, Math.max(ttlSecond, 0), timeoutMs)));
+  }
+
+  /** Lets all of the tenant's replicated keys that were lost until now count as missing. */
+  public void acceptLoss() {
+    DataSystem.acceptLoss(client);
   }
 
   public boolean setIfAbsent(String key, ByteBuffer value) {
@@ -154,16 +187,14 @@ public class KVClient implements AutoCloseable {
     return milliseconds == 0 ? Optional.empty() : Optional.of(Duration.ofMillis(milliseconds));
   }
 
-  /**
-   * Returns the tenant's keys that begin with a prefix, sorted. It scans all keys of the cluster.
-   */
+  /** Returns the tenant's keys that begin with a prefix, sorted. */
   public List<String> listKeys(String prefix) {
     return new ArrayList<>(
         Arrays.asList(DataSystem.listKeys(client, DataSystem.given(prefix, "the prefix"))));
   }
 
   private static int writeMode(SetParam param) {
-    return DataSystem.given(param, "SetParam").getWriteMode().ordinal();
+    return DataSystem.given(param, "SetParam").nativeWriteMode();
   }
 
   /** Returns a random UUID. */

@@ -7,8 +7,18 @@ import org.yuanrong.jni.DataSystem;
 /** How a key is written. */
 @Getter
 public class SetParam {
-  private WriteMode writeMode = WriteMode.NONE_L2_CACHE;
+  private static final int MEMORY_ONLY = 0x100; // C++'s number for a NONE_L2_CACHE that was chosen
+
+  private WriteMode writeMode; // null: none was chosen
   private long ttlSecond;
+
+  public WriteMode getWriteMode() {
+    return writeMode == null ? WriteMode.NONE_L2_CACHE : writeMode;
+  }
+
+  int nativeWriteMode() {
+    return writeMode == WriteMode.NONE_L2_CACHE ? MEMORY_ONLY : getWriteMode().number();
+  }
 
   public void setWriteMode(WriteMode writeMode) {
     this.writeMode = DataSystem.given(writeMode, "writeMode");
