@@ -12,7 +12,7 @@ import yr
 from node import Node
 from yr import _edition
 from yr._core.keys import COMMUNICATION
-from yr.datasystem import AsyncKVClient, KVClient, OutcomeUnknownError, WriteMode
+from yr.datasystem import AsyncKVClient, KeyLostError, KVClient, OutcomeUnknownError, WriteMode
 
 PROMISES = [WriteMode.CACHE, WriteMode.REPLICATED, WriteMode.DURABLE]
 
@@ -54,6 +54,38 @@ def test_without_an_edition_a_counter_is_only_in_memory(tmp_path, capsys, monkey
     assert capsys.readouterr().err.count("rule durable-updates") == 1
 
 
+def test_a_lost_key_never_looks_missing_until_the_loss_is_accepted(tmp_path):
+    replicated, batch = WriteMode.REPLICATED, ["missing", "kept", "cart:1"]
+    with Node(tmp_path) as node:
+        client = client_of(node.start())
+        for accept in (KVClient.accept_loss, lambda _: node.yr("ds", "accept-loss")):
+            client.set("cart:1", "41", replicated)
+            node.power_off()
+            client = client_of(node.start())
+            client.set("kept", "v")
+            with node.driver():
+                for call, *arguments in (
+                    (client.get, ["cart:1"]),
+                    (client.get, batch),
+                    (client.get_buffers, batch),
+                    (client.exist, batch),
+                    (client.expire, batch, 1000),
+                    (client.expire, ["missing", "cart:1"], 1000),
+                    (client.ttl, "cart:1"),
+                    (client.list_keys, "cart:"),
+                    (client.increment, "cart:1", 1, replicated),
+                    (client.set_if_absent, "cart:1", "v", replicated),
+                    (yr.kv_read, batch),
+                    (yr.kv_write, "cart:1", b"v", yr.ExistenceOpt.NX, yr.WriteMode.REPLICATED),
+                ):
+                    with pytest.raises(KeyLostError, match="accept-loss"):
+                        call(*arguments)
+            for command in ("get", "stat"):
+                assert "accept-loss" in node.yr("ds", command, "cart:1", status=1)
+            accept(client)
+            assert client.get(batch) == [None, b"v", None]
+
+
 def test_both_interfaces_write_each_promise_at_any_size(cluster, client, name):
     with cluster.driver():
         for mode in PROMISES:
@@ -83,7 +115,7 @@ def test_a_node_that_knows_no_promises_is_refused(client, name, mode):
     assert client.exist([key]) == [False]
 
 
-def test_the_count_is_exact_after_crashes_of_the_daemon(cluster, connect, name):
+def test_the_count_is_exact_after_a_crash_of_the_daemon(cluster, connect, name):
     key, client = name(), connect(KVClient, req_timeout_ms=120_000)
 
     def count(_: int) -> int:
