@@ -28,7 +28,6 @@ __all__ = [
     "CancelError",
     "GeneratorFinished",
     "GetTimeoutError",
-    "KeyLostError",
     "YRCgraphCapacityExceeded",
     "YRChannelError",
     "YRChannelTimeoutError",

@@ -102,7 +102,7 @@ TEST(KeyLock, HoldersTakeTurnsAndTheirFencesGrow) {
         EXPECT_TRUE(lock.Held() && !second.Held());
         EXPECT_EQ(last, lock.Fence());
     });
-    EXPECT_EQ(ValueOf(client, "lock-turns"), "K_NOT_FOUND");
+    EXPECT_EQ(ValueOf(client, "lock-turns"), "Key not found");
 }
 
 TEST(KeyLock, ItRenewsItselfUntilItsKeyIsDeleted) {

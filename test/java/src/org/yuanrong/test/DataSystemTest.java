@@ -82,7 +82,9 @@ public class DataSystemTest extends ClusterTest {
 
   @Test
   public void updatesAreDurableUnlessAModeIsSet() {
-    try (KVClient client = new KVClient(node())) {
+    ConnectOptions options = node();
+    options.setEdition("0.5");
+    try (KVClient client = new KVClient(options)) {
       SetParam param = new SetParam();
       param.setTtlSecond(3600);
       client.increment("promise:n", 1, param);
