@@ -109,6 +109,6 @@ var table = []Change{
 	{
 		Rule: DurableUpdates, Scope: Program, Since: "0.5", Option: "`write_mode`",
 		Old: "counters and conditional writes of keys are only in memory, and begin anew after a loss",
-		New: "they are durable",
+		New: "they are durable, and an increment without a response is repeated",
 	},
 }

@@ -48,7 +48,7 @@ constexpr Rule kOptionsCopy{"options-copy", "0.5",
     "`options` returns a copy"};
 constexpr Rule kDurableUpdates{"durable-updates", "0.5",
     "counters and conditional writes of keys are only in memory, and begin anew after a loss",
-    "they are durable"};
+    "they are durable, and an increment without a response is repeated"};
 
 constexpr Rule kRules[] = {
     kStrictTasks,

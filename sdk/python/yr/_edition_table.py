@@ -83,6 +83,6 @@ CHANGES = {
     Rule.DURABLE_UPDATES: (
         "0.5",
         "counters and conditional writes of keys are only in memory, and begin anew after a loss",
-        "they are durable",
+        "they are durable, and an increment without a response is repeated",
     ),
 }
