@@ -24,7 +24,7 @@ import pyetcd
 from pyetcd import etcdrpc
 from yr.datasystem import KVClient, WriteMode
 
-HOSTS = ["127.0.0.1", "127.0.0.2", "127.0.0.3"]
+HOSTS = ["127.0.0.2", "127.0.0.3", "127.0.0.4"]
 WORKLOADS = ["own-counters", "shared-counter", "own-locks"]
 OWN_KEYS = 12  # that a client uses in turn, so that no figure depends on the node of one key
 START_SECONDS = 60
@@ -47,7 +47,7 @@ class Yr:
         for host in HOSTS:
             yr = [os.environ["YR_BINARY"], f"--log-dir-prefix={work / host}"]
             stack.callback(subprocess.run, [*yr, "stop", "--force"], capture_output=True)
-            command = [*yr, "start", *options, f"--host={host}", "--shared-memory=200M"]
+            command = [*yr, "start", *options, f"--host={host}", "--shared-memory=200M", "--port-policy=FIX"]
             starts.append(subprocess.Popen(command, stdout=subprocess.DEVNULL))
         if [start.wait() for start in starts] != [0, 0, 0]:
             raise SystemExit("a master did not start")
@@ -74,7 +74,8 @@ class Etcd:
 
     @staticmethod
     def _is_follower(member: Any) -> bool:
-        status = member.maintenancestub.Status(etcdrpc.StatusRequest(), START_SECONDS, wait_for_ready=True)
+        member.kvstub.Put(etcdrpc.PutRequest(key=b"elected"), START_SECONDS, wait_for_ready=True)  # waits for a leader
+        status = member.maintenancestub.Status(etcdrpc.StatusRequest())
         return bool(status.leader != status.header.member_id)
 
     @staticmethod
