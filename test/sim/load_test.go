@@ -49,6 +49,7 @@ func startLoad(s *simulation, interval time.Duration) *load {
 		l.kinds = []*kind{
 			{name: "records", workload: newRecordLoad(s)},
 			{name: "keys", workload: l.keys},
+			{name: "locks", workload: newLockLoad(s)},
 			{name: "streams", workload: l.streams},
 			{name: "replicated streams", workload: newReplicatedStreamLoad(s)},
 			{name: "calls", workload: callLoad{s}},
