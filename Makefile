@@ -216,6 +216,10 @@ bench-against: build ## the workloads of bench on this checkout and on another c
 	cp sdk/python/yr/_bench/*.py $(RELEASE)/sdk/python/yr/_bench/ # both sides run today's workloads
 	PYTHONPATH=$(CURDIR)/sdk/python YR_BINARY=$(CURDIR)/build/yr $(PYTHON) bench/peers/compare.py --against $(CURDIR)/$(RELEASE) $(ARGS)
 
+.PHONY: bench-counters
+bench-counters: build ## durable counters and locks from Python, beside etcd (ARGS="own-locks --only yr --clients 1")
+	bench/counters.sh $(ARGS)
+
 .PHONY: bench-keys
 bench-keys: build ## keys beside Redis and openYuanrong's data system (ARGS="--quick")
 	bench/keys.sh $(ARGS)

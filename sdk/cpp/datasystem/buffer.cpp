@@ -196,9 +196,9 @@ Status Found::Fetch(Client &client, const yr_bytes *names, const yr_range *range
     views_.resize(count);
     yr_code code =
         yr_keys_get(link_->session, names, ranges, count, std::min(waitMs, link_->timeoutMs), views_.data(), nullptr);
-    constexpr yr_code kDeadlineExceeded = 9010;
-    const bool undecided =
-        code == YR_UNAVAILABLE || code == YR_KEY_LOST || code == YR_LOST || code == kDeadlineExceeded;
+    constexpr yr_code kDeadlineExceeded = 9010, kDiskFailed = 4203;
+    const bool undecided = code == YR_UNAVAILABLE || code == YR_KEY_LOST || code == YR_LOST ||
+                           code == kDeadlineExceeded || code == kDiskFailed || code == YR_NO_MEMORY;
     if (undecided) return Failure(code);  // an empty result would say that the key does not exist
     if (std::any_of(views_.begin(), views_.end(), [](const yr_view &view) { return view.data; })) return Status::OK();
     if (code == YR_NO_KEY) return {K_NOT_FOUND, std::string("Cannot get objects from worker: ") + yr_error()};

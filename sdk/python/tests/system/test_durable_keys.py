@@ -8,7 +8,7 @@ import pytest
 from node import Node
 from yr.datasystem import KVClient, WriteMode
 
-DURABLE = WriteMode.WRITE_THROUGH_L2_CACHE
+DURABLE = WriteMode.DURABLE
 BATCH = 500
 
 

@@ -29,7 +29,9 @@ REASONS = {  # for a key of a batch, whose code comes without a text
     KEY_LOST: "it may be lost with its nodes; write it again, or run `yr ds accept-loss`",
 }
 NO_PROMISES = "this node is too old for CACHE, REPLICATED and DURABLE keys; upgrade all nodes to 0.5"
-_UNDECIDED = (UNAVAILABLE, TIMEOUT, COMMUNICATION, STORE_FULL, KEY_LOST)  # these codes leave open whether a key exists
+_DISK_FAILED = 4203
+# These codes leave open whether a key exists.
+_UNDECIDED = (UNAVAILABLE, TIMEOUT, COMMUNICATION, STORE_FULL, KEY_LOST, _DISK_FAILED)
 _SECOND_LEVEL = {1: "WRITE_THROUGH_L2_CACHE", 2: "WRITE_BACK_L2_CACHE", 4: "WRITE_BACK_L2_CACHE_EVICT"}  # write modes
 BATCH_BYTES = 4 << 20  # a longer list of keys and values travels in several frames
 PLACED_BYTES = 16 << 20  # of shared memory that a batch fills before it is sent
