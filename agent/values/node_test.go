@@ -190,7 +190,19 @@ func (s *second) Save(key []byte, r *keys.Record, done func(error)) {
 	s.values[string(key)] = s.n.value(r.Object)
 	s.n.later = append(s.n.later, func() { done(nil) })
 }
-func (s *second) Expire([]byte, uint64, int64) {}
+
+func (s *second) Expire([]byte, uint64, int64, func(error)) {}
+func (s *second) MayPageOut() bool                          { return false }
+func (s *second) HasLoadedEnough() bool                     { return false }
+
+func (s *second) Find(_ []byte, done func(*keys.Record, error)) {
+	s.n.later = append(s.n.later, func() { done(nil, nil) })
+}
+
+func (s *second) List(slot yr.Slot, _ []byte, each func([]byte, *keys.Record), done func(error)) {
+	s.Load(slot, each, done)
+}
+
 func (s *second) Delete(key []byte, _ uint64, done func()) {
 	delete(s.values, string(key))
 	s.n.later = append(s.n.later, done)
