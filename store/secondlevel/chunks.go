@@ -8,6 +8,7 @@ import (
 	"hash/crc32"
 	"io"
 	"io/fs"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -36,6 +37,8 @@ const (
 )
 
 var errAbandoned = errors.New("the write stood still for so long that its parts were removed; write it again")
+
+var chunkBuffers = sync.Pool{New: func() any { return new([chunkBytes]byte) }}
 
 // manifest says what an upload is for.
 type manifest struct {
@@ -95,7 +98,8 @@ func (u *upload) write(ctx context.Context, size uint64, value io.Reader) error 
 	}
 	u.intact = durable.Condition{Key: uploadsPrefix + u.id, Revision: begun.Revision}
 	return u.r.eachChunk(ctx, size, func(ctx context.Context, from, to uint64) func() error {
-		chunk := make([]byte, to-from)
+		buffer := chunkBuffers.Get().(*[chunkBytes]byte) //nolint:forcetypeassert // nothing else is put there
+		chunk := buffer[:to-from]
 		if _, err := io.ReadFull(value, chunk); err != nil {
 			return func() error { return yr.Wrap("read its value", yr.Internal, err) }
 		}
@@ -105,10 +109,14 @@ func (u *upload) write(ctx context.Context, size uint64, value io.Reader) error 
 				If: []durable.Condition{u.intact},
 				Do: []durable.Write{{Key: chunkKey(u.id, from), Value: chunk}, active},
 			})
-			if err == nil && !result.OK {
+			if err != nil {
+				return err // the request may still use the buffer
+			}
+			chunkBuffers.Put(buffer)
+			if !result.OK {
 				return errAbandoned
 			}
-			return err
+			return nil
 		}
 	})
 }

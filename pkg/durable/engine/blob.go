@@ -82,10 +82,7 @@ func (b *blobs) put(of sum, value []byte, p pin) error {
 	if err := b.roomFor(len(value)); err != nil {
 		return diskError("write a large value", err)
 	}
-	err := writeDurably(b.path(of), b.fault, func(w io.Writer) error {
-		_, err := w.Write(value)
-		return err
-	})
+	err := writeDurably(b.path(of), b.fault, func(w io.Writer) error { return writeUncached(w, value) })
 	if err != nil {
 		return diskError("write a large value", err)
 	}
