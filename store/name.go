@@ -18,7 +18,6 @@ import (
 	"fmt"
 	"math"
 
-	"yr/pkg/idmap"
 	"yr/pkg/yr"
 )
 
@@ -121,7 +120,7 @@ type Names[W any] struct {
 	// OnLeftDisk is told of each spot that no value refers to any more. It must not call the table.
 	OnLeftDisk func(Spot)
 
-	names   idmap.Map[Name[W]]
+	names   nameIndex[W]
 	holders map[yr.ID]*Holder[W]
 	stats   NameStats
 
