@@ -25,6 +25,13 @@ func (s *Store) Occupied() uint64 {
 	return s.live + s.tables
 }
 
+// Overdrawn reports whether more than the capacity is in use.
+func (s *Store) Overdrawn() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.used() > s.limit()
+}
+
 // ReserveForRead is Reserve for a copy that can be dropped after it was read. If the machine has the memory, it may
 // exceed the capacity by a quarter, up to maxReadExcess, so that a store from which nothing can leave still serves reads.
 func (s *Store) ReserveForRead(size uint64) (*Reservation, error) {

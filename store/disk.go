@@ -92,7 +92,8 @@ type Disk struct {
 	punches bool                // the file system gives back parts of files
 	found   map[yr.ID]foundBlob // of an earlier daemon, until EndRecovery
 	pinned  map[Spot]*openBlob
-	waste   []*spillFile // empty files
+	readers map[uint32]*os.File // open files for TryGet, by number
+	waste   []*spillFile        // empty files
 	closed  bool
 
 	serial   uint32     // of the last blob
@@ -123,6 +124,7 @@ func NewDisk(opt DiskOptions) *Disk {
 		classes: make(map[slotClass][]*spillFile),
 		found:   make(map[yr.ID]foundBlob),
 		pinned:  make(map[Spot]*openBlob),
+		readers: make(map[uint32]*os.File),
 		punches: true,
 		kick:    make(chan struct{}, 1),
 	}
@@ -160,6 +162,9 @@ func (d *Disk) Close(context.Context) error {
 	d.mu.Lock()
 	opened := d.stop != nil && !d.closed
 	d.closed = true
+	for number := range d.readers {
+		_ = d.takeReader(number).Close()
+	}
 	d.mu.Unlock()
 	if !opened {
 		return nil
@@ -374,7 +379,7 @@ func (d *Disk) Get(ctx context.Context, spot Spot, dst []byte) error {
 	if err != nil {
 		return yr.Wrap(d.readOp(spot), yr.DiskFailed, err)
 	}
-	defer f.Close()
+	defer d.keepReader(spot, f)
 	return d.read(ctx, f, spot, func(at, length uint64) []byte { return dst[at : at+length] })
 }
 

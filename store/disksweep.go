@@ -51,7 +51,9 @@ func (d *Disk) unlinkOne() bool {
 		return false
 	}
 	file := pop(&d.waste)
+	reader := d.takeReader(file.number)
 	d.mu.Unlock()
+	_ = reader.Close() // it may be nil
 	if err := os.Remove(d.path(file.number)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		d.opt.Log.Warn().Err(err).Msg("a spill file is not removed")
 	}

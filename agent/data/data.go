@@ -139,6 +139,14 @@ func (d *System[W]) Post(f func()) {
 	d.postMu.Unlock()
 }
 
+// PostWhole is Post for a function that also needs the router's lock.
+func (d *System[W]) PostWhole(f func()) {
+	d.Post(func() {
+		d.lockRouter()
+		f()
+	})
+}
+
 // RunPosted runs the functions that Post has queued.
 //
 // hot: once per critical section of the router.

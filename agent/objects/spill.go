@@ -16,6 +16,9 @@ import (
 // reclaimInterval limits how often spilling asks processes for their unused slabs.
 const reclaimInterval = 20 * time.Millisecond
 
+// maxReadUnderLock bounds the bytes that one critical section copies from the page cache.
+const maxReadUnderLock = 1 << 20
+
 // FreeMemory starts to evict or spill objects, so that size more bytes will fit.
 func (t *Table) FreeMemory(size uint64) {
 	if short := t.spill.MakeRoom(size); short > 0 && size > 0 && size <= t.Capacity() {
@@ -72,7 +75,8 @@ func (t *Table) ReclaimSlabs() {
 // Tick does the periodic work, and returns the time until the next tick.
 func (t *Table) Tick() time.Duration {
 	t.values.Compact()
-	if t.spill.Tick() {
+	withholds := t.releaseWithheld()
+	if t.spill.Tick() || withholds {
 		return loop.TickBusy
 	}
 	return loop.TickIdle
@@ -96,7 +100,7 @@ func (h spillHost) Reclaim() {
 
 func (h spillHost) Free(p yr.Place) (leased bool) {
 	leased = h.t.opt.Store.Leased(p)
-	h.t.freePlace(p)
+	h.t.freeSpilled(p)
 	return leased
 }
 
@@ -161,7 +165,7 @@ func (d spillDisk) write(ctx context.Context, id yr.ID, place yr.Place, nested [
 	return put(ctx, id, nested, from)
 }
 
-func (d spillDisk) Read(_ yr.ID, spot store.Spot, urgency spill.Urgency, done func(yr.Place, error)) bool {
+func (d spillDisk) Read(id yr.ID, spot store.Spot, urgency spill.Urgency, done func(yr.Place, error)) bool {
 	reserve := d.t.opt.Store.Reserve
 	if urgency == spill.Exceed {
 		reserve = d.t.opt.Store.ReserveForRead
@@ -169,6 +173,11 @@ func (d spillDisk) Read(_ yr.ID, spot store.Spot, urgency spill.Urgency, done fu
 	space, err := reserve(spot.Length)
 	if yr.CodeOf(err) == yr.StoreFull && urgency != spill.Fail {
 		return false
+	}
+	if err == nil && d.tryRead(id, spot, space.Bytes()) {
+		place, err := publish(space, nil)
+		d.t.keys.PostWhole(func() { done(place, err) })
+		return true
 	}
 	d.t.loop.Go(func(ctx context.Context) {
 		if err == nil {
@@ -178,6 +187,19 @@ func (d spillDisk) Read(_ yr.ID, spot store.Spot, urgency spill.Urgency, done fu
 		d.t.loop.Do(func() { done(place, err) })
 	})
 	return true
+}
+
+// tryRead reads the value of a key under the lock, if it is small and in the page cache.
+func (d spillDisk) tryRead(id yr.ID, spot store.Spot, dst []byte) bool {
+	t := d.t
+	if o := t.Get(id); o == nil || !t.values.IsValue(o) {
+		return false
+	}
+	if now := t.loop.Now(); !now.Equal(t.triedAt) {
+		t.triedAt, t.triedBytes = now, 0
+	}
+	t.triedBytes += spot.Length
+	return t.triedBytes <= maxReadUnderLock && d.TryGet(spot, dst)
 }
 
 func spilledValue(spot store.Spot) store.Value {

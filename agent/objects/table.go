@@ -58,6 +58,7 @@ type Keys interface {
 	Trim()
 	ReportUsers(objects map[string]uint64)
 	Post(f func())
+	PostWhole(f func())
 	Whole(f func())
 }
 
@@ -114,6 +115,9 @@ type Table struct {
 	reclaimedAt time.Time
 	shortAt     time.Time // when Reserve last found no space
 	reportedAt  time.Time
+	withheld    withheld
+	triedAt     time.Time // the critical section that triedBytes belongs to
+	triedBytes  uint64    // see spillDisk.tryRead
 
 	puts, fetchedBytes uint64
 }

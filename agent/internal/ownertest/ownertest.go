@@ -123,6 +123,7 @@ func (noKeys) Evict(uint64)                   {}
 func (noKeys) EvictFromDisk([][]byte, func()) {}
 func (noKeys) Trim()                          {}
 func (noKeys) ReportUsers(map[string]uint64)  {}
+func (noKeys) PostWhole(f func())             { f() }
 func (noKeys) Post(f func())                  { f() }
 func (noKeys) Whole(f func())                 { f() }
 

@@ -48,6 +48,14 @@ def test_batches_larger_than_memory_are_served_in_parts_and_outlive_a_stop(tmp_p
             client.get_buffers(keys)
 
 
+@pytest.mark.long
+def test_a_writer_that_outruns_the_disk_leaves_room_for_its_keys(tmp_path):
+    with Node(tmp_path).start(values={"shared_memory_num": 128, "ds_worker.spill_persist": True}) as node:
+        client, values = client_of(node), [bytes(32 << 10)] * 200
+        for first in range(0, 20_000, 200):
+            assert client.mset([f"{first + i:0600}" for i in range(200)], values) == []
+
+
 def test_only_values_of_cache_type_disk_go_to_the_shared_disk_and_a_stop_says_what_it_discards(tmp_path):
     disk = f'-sds_worker.args.shared_disk_directory="{tmp_path}/ssd"', "-sds_worker.args.shared_disk_size_mb=16"
     with Node(tmp_path) as node:
