@@ -24,6 +24,9 @@ func (a *Agent) NewMemoryBalancer() *balance.Memory {
 // SetOffload is objects.Table.SetOffload.
 func (a *Agent) SetOffload(offload func(bytes uint64) bool) { a.router.SetOffload(offload) }
 
+// AwaitSuccessor is data.System.AwaitSuccessor.
+func (a *Agent) AwaitSuccessor(ctx context.Context) { a.router.AwaitSuccessor(ctx) }
+
 // SaveKeys is data.System.SaveKeys. Call it after Close.
 func (a *Agent) SaveKeys(ctx context.Context) (discarded int, why error) {
 	return a.router.SaveKeys(ctx)

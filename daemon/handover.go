@@ -71,15 +71,19 @@ func (d *Daemon) handOverKeys(ctx context.Context) {
 		}
 		return
 	}
-	if keys+values == 0 && (!slots.HasSuccessor(m, node) || slots.Replicated(m, node) || !d.client.Joined()) {
+	persists := d.plan.Settings.Spill.Persist // then the last node needs all slots, also the empty ones
+	if keys+values == 0 && (!slots.HasSuccessor(m, node) || slots.Replicated(m, node) && !persists || !d.client.Joined()) {
 		return
 	}
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	err := d.drainKeys(ctx)
-	if errors.Is(err, errLastNode) {
-		return
+	if errors.Is(err, errLastNode) || persists && slots.HasAll(d.client.Slots(), node) {
+		return // saveKeys says what is discarded
+	}
+	if err == nil && persists { // the last master saves only if it knows that it is alone, and soon no leader can tell it
+		d.agent.AwaitSuccessor(ctx)
 	}
 	if keys, values = d.agent.KeysHeld(); err == nil || keys+values == 0 {
 		logf("the handover of keys ended after %v", time.Since(began).Round(time.Millisecond))

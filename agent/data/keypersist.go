@@ -51,6 +51,17 @@ func (k *savedKey) evictable() bool {
 
 func (d *System[W]) fileOwner() string { return d.opt.Persistence.Cluster + "/" + d.opt.Tag.String() }
 
+// AwaitSuccessor returns when a node that has taken over all slots has this node's map, or ctx ends. It is called
+// without the lock. Any question will do, because a primary responds only once it has the map of the asker.
+func (d *System[W]) AwaitSuccessor(ctx context.Context) {
+	responded := make(chan struct{})
+	d.Whole(func() { d.keyState.Stat("", []byte("any"), func(*keys.Stat, error) { close(responded) }) })
+	select {
+	case <-responded:
+	case <-ctx.Done():
+	}
+}
+
 // SaveKeys saves the keys that would end with this node. It returns how many end all the same, and why. Call it after
 // Rest, when no key can change any more.
 func (d *System[W]) SaveKeys(ctx context.Context, large StoppedValues) (discarded int, why error) {

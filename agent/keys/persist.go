@@ -3,11 +3,7 @@ package keys
 // Keys that outlive the stop of a cluster's last node. Their slots begin anew at the next start. The saved records are
 // current if no slot has begun anew in between: no other node had a copy, so none can have served these slots.
 
-import (
-	"slices"
-
-	"yr/pkg/yr"
-)
+import "yr/pkg/yr"
 
 // Persisted are the records that this node saved when it stopped.
 type Persisted struct {
@@ -56,11 +52,17 @@ func (n *Node) EachVolatile(f func(key []byte, r *Record)) {
 	}
 }
 
-// StopIfAlone returns the present Stop, or zero if the cluster has other nodes, which will take the slots over.
+// StopIfAlone returns the present Stop, or zero if another node may have a copy of a slot, and could take it over.
+// The map may still have other nodes, because the last of several masters has no leader to remove them.
 func (n *Node) StopIfAlone() Stop {
 	m := n.seats.slots
-	if m == nil || slices.ContainsFunc(m.Nodes, func(o yr.SlotNode) bool { return o.ID != "" && o.ID != n.self.node }) {
+	if m == nil {
 		return Stop{}
+	}
+	for i := range n.slots {
+		if n.slots[i].role != roleHome || m.Replica[i] != yr.NoNode {
+			return Stop{}
+		}
 	}
 	return Stop{m.LastBirth(), n.seats.life}
 }

@@ -24,6 +24,9 @@ func (r *Router) KeysHeld() (keys, values int) {
 // KeyLosses returns the losses of keys and values that this daemon has learned of.
 func (r *Router) KeyLosses() yr.KeyLosses { return r.data.KeyLosses() }
 
+// AwaitSuccessor is data.System.AwaitSuccessor.
+func (r *Router) AwaitSuccessor(ctx context.Context) { r.data.AwaitSuccessor(ctx) }
+
 // SaveKeys is data.System.SaveKeys. Call it after Rest.
 func (r *Router) SaveKeys(ctx context.Context) (discarded int, why error) {
 	return r.data.SaveKeys(ctx, r.objects)

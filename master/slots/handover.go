@@ -22,3 +22,32 @@ func Replicated(m *yr.SlotMap, node yr.Node) bool {
 	}
 	return true
 }
+
+// HasAll reports whether the node has the only complete copy of every slot.
+func HasAll(m *yr.SlotMap, node yr.Node) bool {
+	holder := m.At(onlyHolder(m))
+	return holder != nil && holder.ID == node
+}
+
+// onlyHolder returns the index of the node for which HasAll is true, or yr.NoNode.
+func onlyHolder(m *yr.SlotMap) uint16 {
+	for slot, home := range &m.Home {
+		if home != m.Home[0] || m.SecondCopy(slot) != yr.NoNode {
+			return yr.NoNode
+		}
+	}
+	return m.Home[0]
+}
+
+// birthplace returns the node on which lost slots begin whatever their rank, or yr.NoNode. That is a node which had
+// all slots in the last map and has restarted, because it may have saved their keys when it stopped.
+func (s *step) birthplace(last *yr.SlotMap) uint16 {
+	if last == nil {
+		return yr.NoNode
+	}
+	at := onlyHolder(last)
+	if n := s.At(at); n == nil || n.ID == "" || !n.State.MayHoldKeys() {
+		return yr.NoNode
+	}
+	return at
+}

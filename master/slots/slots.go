@@ -60,9 +60,12 @@ func (p *Planner) Next(m *yr.SlotMap, version uint64, living []yr.SlotNode, repo
 	}
 	p.rank(s.Nodes)
 	s.left = max(Moving, MovingEach*len(living)) - s.unsettled()
+	birthplace := s.birthplace(m)
 	for slot := range s.Home {
 		switch {
 		case s.Offline(slot):
+		case s.Home[slot] == yr.NoNode && birthplace != yr.NoNode && birthplace != p.home[slot]:
+			s.move(slot, birthplace, p.home[slot])
 		case s.stalled[slot] && s.Sync[slot] == yr.SlotInSync:
 			s.replaceReplica(slot, p.substitute(slot, s.Home[slot], s.Replica[slot]))
 		case p.replicaIsFallback(m, s.SlotMap, slot): // it would delete its copy if it were replaced
