@@ -27,6 +27,7 @@ const (
 	LocalToken              Rule = "local-token"
 	BucketHTTPS             Rule = "bucket-https"
 	OwnNewDirs              Rule = "own-new-dirs"
+	ClosedFiles             Rule = "closed-files"
 	DurableUpdates          Rule = "durable-updates"
 )
 
@@ -105,6 +106,11 @@ var table = []Change{
 		Rule: OwnNewDirs, Scope: Cluster, Since: "0.5", Option: "`own_new_dirs`",
 		Old: "without root, new directories of containers belong to other user IDs",
 		New: "they belong to the node's user",
+	},
+	{
+		Rule: ClosedFiles, Scope: Program, Since: "0.5", Option: "`close()`, `discard()`",
+		Old: "a `yr://` file that is never closed is committed by the garbage collector, even if it is incomplete",
+		New: "such a file is discarded with a warning",
 	},
 	{
 		Rule: DurableUpdates, Scope: Program, Since: "0.5", Option: "`write_mode`",

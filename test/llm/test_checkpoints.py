@@ -14,7 +14,6 @@ import torch.distributed.checkpoint as dcp
 from engine import address
 from node import ROOT
 from torch.distributed.tensor import Replicate, Shard, distribute_tensor, init_device_mesh
-from yr.adapters import torch_checkpoint
 from yr.adapters.fsspec import YrFileSystem
 from yr.adapters.torch_checkpoint import CheckpointReader, CheckpointWriter, release_staging_memory
 
@@ -176,7 +175,7 @@ def test_this_sdk_and_that_of_0_4_read_each_others_checkpoints(node, tmp_path):
         import sys
         sys.path.insert(0, "{tmp_path}/sdk/python")
         from test_checkpoints import *
-        assert torch_checkpoint.__file__.startswith(sys.path[0])
+        assert sys.modules[CheckpointWriter.__module__].__file__.startswith(sys.path[0])
         state = state_of(999)
         dcp.load(state, storage_reader=CheckpointReader("new"))
         dcp.save(state, storage_writer=CheckpointWriter("old"))
@@ -211,7 +210,7 @@ def test_three_ranks_load_the_last_whole_save_of_two_after_a_power_failure(start
         torch.multiprocessing.spawn(save_twice_and_die, (tmp_path, [address(first), address(second)]), 2)
     save(first, "next", {"step": 1})
     assert uploads(first, "sharded") == 2
-    with mock.patch.object(torch_checkpoint, "ABANDONED_SECONDS", 0):
+    with mock.patch.multiple("yr.adapters._files", LEASE_SECONDS=0, COLLECT_SECONDS=0):
         save(first, "next", {"step": 2})
     assert uploads(first, "sharded") == 1
     second.stop("--no-handover")

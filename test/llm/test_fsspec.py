@@ -1,6 +1,7 @@
 """The file system: fsspec's own tests, the guide, and failures."""
 
 import errno
+import gc
 import pickle
 import random
 import re
@@ -74,6 +75,26 @@ def test_partitioned_parquet_and_csv(node, fs):
     assert pandas.read_parquet("yr://table", **options).to_dict() == frame.to_dict()
     frame.to_csv("yr://table.csv.gz", index=False, **options)
     assert pandas.read_csv("yr://table.csv.gz", **options).equals(frame)
+
+
+class Unprintable:
+    def __str__(self):
+        raise ValueError("no text")
+
+
+@pytest.mark.parametrize("edition", ["0.4", "0.5"])
+@pytest.mark.parametrize("path", ["t.csv", "t.csv.gz", "t.csv.zip", "t.parquet"])
+def test_a_failed_write_of_pandas_keeps_the_file(node, fs, monkeypatch, path, edition):
+    monkeypatch.setenv("YR_EDITION", edition)
+    kind, options = path.split(".")[1], {"storage_options": address(node)}
+    good, bad = pandas.DataFrame({"n": [1, 2]}), pandas.DataFrame({"n": [3, 4, Unprintable()]})
+    getattr(good, f"to_{kind}")(f"yr://{path}", index=False, **options)
+    attempts = {"csv": [(bad, {"chunksize": 1})], "parquet": [(good, {"version": "0"}), (good, {"row_group_size": 0})]}
+    for frame, arguments in attempts[kind]:
+        with pytest.raises(ValueError):
+            getattr(frame, f"to_{kind}")(f"yr://{path}", **arguments, **options)
+        gc.collect()
+        assert getattr(pandas, f"read_{kind}")(f"yr://{path}", **options).equals(good)
 
 
 @pytest.mark.parametrize("size", [0, 1, PART - 1, PART, PART + 1, len(LARGE)])
@@ -163,7 +184,7 @@ def test_a_second_writer_of_a_version_changes_nothing(node, fs):
     writer.write(memoryview(b"again"))
     assert code_of(writer.finish) == errno.EBUSY
     writer.abort()
-    files.commit(files.entry("file"))
+    files.commit(files.entry("file"), files.begin(files.entry("file")))
     assert fs.cat("file") == b"first"
 
 

@@ -46,6 +46,9 @@ constexpr Rule kEndWithHandles{"end-with-handles", "0.5",
 constexpr Rule kOptionsCopy{"options-copy", "0.5",
     "Python's `options` can change a function or class for all later calls",
     "`options` returns a copy"};
+constexpr Rule kClosedFiles{"closed-files", "0.5",
+    "a `yr://` file that is never closed is committed by the garbage collector, even if it is incomplete",
+    "such a file is discarded with a warning"};
 constexpr Rule kDurableUpdates{"durable-updates", "0.5",
     "counters and conditional writes of keys are only in memory, and begin anew after a loss",
     "they are durable, and an increment without a response is repeated"};
@@ -62,6 +65,7 @@ constexpr Rule kRules[] = {
     kGetWithoutTimeout,
     kEndWithHandles,
     kOptionsCopy,
+    kClosedFiles,
     kDurableUpdates,
 };
 // clang-format on

@@ -20,6 +20,7 @@ class Rule:
     GET_WITHOUT_TIMEOUT = "get-without-timeout"
     END_WITH_HANDLES = "end-with-handles"
     OPTIONS_COPY = "options-copy"
+    CLOSED_FILES = "closed-files"
     DURABLE_UPDATES = "durable-updates"
 
 
@@ -79,6 +80,11 @@ CHANGES = {
         "0.5",
         "Python's `options` can change a function or class for all later calls",
         "`options` returns a copy",
+    ),
+    Rule.CLOSED_FILES: (
+        "0.5",
+        "a `yr://` file that is never closed is committed by the garbage collector, even if it is incomplete",
+        "such a file is discarded with a warning",
     ),
     Rule.DURABLE_UPDATES: (
         "0.5",

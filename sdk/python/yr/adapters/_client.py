@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from yr.datasystem.kv_client import KVClient
+from yr.datasystem.lib import state
 
 MAX_KEYS = 10_000  # in one call of KVClient
 
@@ -14,6 +15,11 @@ def connect(**options: Any) -> KVClient:
     client = KVClient(**options)
     client.init()
     return client
+
+
+def has_keys(client: KVClient, prefix: str) -> bool:
+    """Return whether any key has a prefix, without listing them all."""
+    return state.has_keys(client._client._connection, prefix)
 
 
 def read(client: KVClient, keys: list[str]) -> list[memoryview | None]:

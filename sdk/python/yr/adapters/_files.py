@@ -23,12 +23,14 @@ from urllib.parse import quote, unquote
 from yr.datasystem.kv_client import ExistenceOpt
 from yr.datasystem.object_client import WriteMode
 
-from ._client import MAX_KEYS, connect, read
+from ._client import MAX_KEYS, connect, has_keys, read
+from ._leases import COMMITTING, REVOKED, Lease, State
 
 FORMAT = 1
 ENTRY_PREFIX = "yr.file:"  # then PATH
 PART_PREFIX = "yr.part:"  # then UPLOAD:STREAM:NUMBER:PATH
 ANNOUNCEMENT_PREFIX = "yr.upload:"  # then COORDINATOR:PATH
+LEASE_PREFIX = "yr.lease:"  # then UPLOAD:PATH
 PART_BYTES = 8 << 20  # of every part but a stream's last; it belongs to the format
 MAIN_STREAM = "main"
 FILE, CHECKPOINT, DIRECTORY = "file", "checkpoint", "directory"
@@ -36,6 +38,9 @@ FILE, CHECKPOINT, DIRECTORY = "file", "checkpoint", "directory"
 MAX_PATH = 900  # characters after quoting, so that the key of a part has at most 1024
 PARTS_AT_ONCE = 8  # that one writer has in flight, so that the disk is busy while some wait for their commit
 ABANDONED_SECONDS = 24 * 3600  # after its start, an upload without an entry counts as abandoned
+LEASE_SECONDS = 3600.0  # without a renewal, after which a writer counts as dead
+COLLECT_SECONDS = 600.0  # between a client's searches for the uploads of dead writers
+ENTRIES_AT_ONCE = 1000  # in one read of a listing
 
 _DURABLE = WriteMode.WRITE_THROUGH_L2_CACHE
 _log = logging.getLogger(__name__)
@@ -86,16 +91,31 @@ class Files:
     def __init__(self, **connection: Any) -> None:
         with _os_errors("connect to", ""):
             self._client = connect(**connection)
+        self._collected_at = float("-inf")  # by the monotonic clock
 
     def entry(self, path: str) -> Entry | None:
         """Return the current version of a path."""
         with _os_errors("look up", path):
-            return _decode(path, read(self._client, [ENTRY_PREFIX + _quoted(path)])[0])
+            return self._stored(path)[1]
+
+    def entries(self, paths: list[str]) -> Iterator[Entry]:
+        """Yield the current versions of those paths that exist."""
+        for batch in _batches(paths, ENTRIES_AT_ONCE):
+            with _os_errors("look up", batch[0]):
+                values = read(self._client, [ENTRY_PREFIX + _quoted(path) for path in batch])
+            for path, stored in zip(batch, values):
+                if entry := _decode(path, stored) or self.entry(path):  # a batch does not say why a value is missing
+                    yield entry
+
+    def has_paths_below(self, directory: str) -> bool:
+        """Return whether a directory has any contents."""
+        with _os_errors("look up", directory):
+            return has_keys(self._client, _prefix_below(directory))
 
     def paths_below(self, directory: str) -> list[str]:
-        """Return the paths below a directory, at any depth. This scans all keys of the cluster."""
+        """Return the paths below a directory, at any depth."""
         with _os_errors("list", directory):
-            keys = self._client.list_keys(ENTRY_PREFIX + _quoted(directory) + (directory and _quoted("/")))
+            keys = self._client.list_keys(_prefix_below(directory))
         return [unquote(key[len(ENTRY_PREFIX) :]) for key in keys]
 
     def read(self, entry: Entry, stream: str, start: int, end: int) -> Iterator[memoryview]:
@@ -121,6 +141,16 @@ class Files:
     def read_bytes(self, entry: Entry, stream: str, start: int, end: int) -> bytes:
         """Return a copy of the bytes from ``start`` to ``end``."""
         return b"".join(map(bytes, self.read(entry, stream, start, end)))
+
+    def begin(self, entry: Entry) -> Lease:
+        """Take the lease of an upload, before its first part is written. The commit ends it."""
+        if time.monotonic() - self._collected_at >= COLLECT_SECONDS:
+            self._collected_at = time.monotonic()
+            self._collect()
+        lease = Lease(self._client, f"{LEASE_PREFIX}{entry.upload}:{_quoted(entry.path)}")
+        with _os_errors("write", entry.path):
+            lease.acquire()
+        return lease
 
     def announce(self, coordinator: str, entry: Entry) -> None:
         """Tell other processes which upload a coordinator has begun for a path."""
@@ -151,46 +181,63 @@ class Files:
             if self._client.mset(keys, [data], _DURABLE, existence_opt=ExistenceOpt.NX):
                 raise RuntimeError("a part was not stored; see `yr health`")
 
-    def commit(self, entry: Entry, exclusive: bool = False, streams: dict[str, int] | None = None) -> None:
+    def make_directory(self, path: str) -> None:
+        """Make the entry of a directory, unless the path has one."""
+        with _os_errors("commit", path):
+            if not self._swap(path, None, Entry.new(path, DIRECTORY)):
+                raise _exists(path)
+
+    def commit(
+        self, entry: Entry, lease: Lease, exclusive: bool = False, streams: dict[str, int] | None = None
+    ) -> None:
         """Make an upload the path's current version. ``streams`` has the sizes of those besides the main stream."""
         sizes = {MAIN_STREAM: entry.size, **(streams or {})}
         keys = [key for stream, size in sizes.items() for key in entry.part_keys(stream, size)]
-        value = json.dumps({"format": FORMAT, "upload": entry.upload, "size": entry.size})
-        # After a RuntimeError the entry may have been written, so the parts must stay.
+        tidy = False  # after a RuntimeError the entry may have been written, so the parts must stay
         with _os_errors("commit", entry.path):
-            if not all(all(self._client.exist(batch)) for batch in _batches(keys)):
-                self.discard(entry)
-                raise OSError(errno.EIO, "parts were lost or removed during the write; write it again", entry.path)
-            if self._client.set_if_absent(ENTRY_PREFIX + _quoted(entry.path), value, _DURABLE):
-                return
-            if exclusive:
-                self.discard(entry)
-                raise FileExistsError(errno.EEXIST, "the path exists; remove it or choose another", entry.path)
-            self._replace(entry.path, value)
+            try:
+                if not all(all(self._client.exist(batch)) for batch in _batches(keys)):
+                    raise _parts_removed(entry)
+                previous = self._publish(entry, lease, exclusive)
+                tidy = previous is None or self.discard(previous)
+            except OSError:
+                tidy = self.discard(entry)
+                raise
+            finally:
+                lease.end(tidy)
 
     def remove(self, path: str, only: Entry | None = None) -> bool:
         """Remove a path, and return whether this call did. With ``only``, any other version stays."""
         with _os_errors("remove", path):
-            return self._replace(path, None, only)
+            while True:  # it repeats only if another writer has succeeded
+                stored, previous = self._stored(path)
+                if previous is None or (only and previous != only):
+                    return False
+                if self._swap(path, stored, None):
+                    self.discard(previous)
+                    return True
 
-    def discard(self, entry: Entry) -> None:
-        """Delete the parts of a version, unless it is current. A failure leaves them to :meth:`remove_abandoned`."""
+    def discard(self, entry: Entry, size_is_known: bool = True) -> bool:
+        """Delete the parts of a version, unless it is current. Return false if unused parts may remain."""
         try:
             if self._is_current(entry):
-                return
-            if entry.kind == CHECKPOINT:
+                return True
+            if entry.kind == CHECKPOINT or not size_is_known:
                 self._delete(self._client.list_keys(f"{PART_PREFIX}{entry.upload}:"))
             else:
                 self._delete(entry.part_keys(MAIN_STREAM, entry.size))
         except (OSError, RuntimeError) as error:
-            _log.warning("unused parts of yr://%s stay until remove_abandoned() is called: %s", entry.path, str(error))
+            _log.warning("unused parts of yr://%s stay; remove_abandoned() deletes them: %s", entry.path, str(error))
+            return False
+        return True
 
-    def remove_abandoned(self, older_than: float, kind: str = "") -> int:
+    def remove_abandoned(self, older_than: float) -> int:
         """Delete the uploads that began over ``older_than`` seconds ago and are not current. Return their number."""
         uploads = defaultdict(list)
         removed = 0
         with _os_errors("remove abandoned uploads of", ""):
-            for key in self._client.list_keys(PART_PREFIX + kind):
+            self._delete(list(self._leases(older_than)))
+            for key in self._client.list_keys(PART_PREFIX):
                 _, upload, _, _, path = key.split(":")
                 uploads[Entry(unquote(path), upload)].append(key)
             for version, keys in uploads.items():
@@ -205,21 +252,54 @@ class Files:
         current = self.entry(entry.path)
         return current is not None and current.upload == entry.upload
 
-    def _replace(self, path: str, value: str | None, only: Entry | None = None) -> bool:
-        """Set or delete an entry, discard the version that it replaced, and return whether there was one."""
-        key = ENTRY_PREFIX + _quoted(path)
+    def _stored(self, path: str) -> tuple[memoryview | None, Entry | None]:
+        [stored] = read(self._client, [ENTRY_PREFIX + _quoted(path)])
+        return stored, _decode(path, stored)
+
+    def _swap(self, path: str, stored: memoryview | None, entry: Entry | None) -> bool:
+        value = entry and json.dumps({"format": FORMAT, "upload": entry.upload, "size": entry.size})
+        return self._client.compare_and_set(ENTRY_PREFIX + _quoted(path), stored and bytes(stored), value, _DURABLE)
+
+    def _publish(self, entry: Entry, lease: Lease, exclusive: bool) -> Entry | None:
+        """Write an entry, and return the version that it replaced."""
         while True:  # it repeats only if another writer has succeeded
-            [stored] = read(self._client, [key])
-            previous = _decode(path, stored)
-            if previous is None and value is None:
-                return False
-            if only and previous != only:
-                return False
-            if self._client.compare_and_set(key, stored and bytes(stored), value, _DURABLE):
-                break
-        if previous:
-            self.discard(previous)
-        return previous is not None
+            stored, previous = self._stored(entry.path)
+            if previous and exclusive:
+                raise _exists(entry.path)
+            if not lease.change(State(COMMITTING, previous.upload if previous else "")):
+                raise _parts_removed(entry)
+            if self._swap(entry.path, stored, entry):
+                return previous
+
+    def _leases(self, older_than: float) -> dict[str, Entry]:
+        """Return the uploads that began over ``older_than`` seconds ago, by the keys of their leases."""
+        found = {}
+        for key in self._client.list_keys(LEASE_PREFIX):
+            _, upload, path = key.split(":")
+            found[key] = Entry(unquote(path), upload)
+        return {key: entry for key, entry in found.items() if time.time() - entry.started > older_than}
+
+    def _collect(self) -> None:
+        """Delete what dead writers have left: their own parts, or those of the version that they replaced."""
+        try:
+            for key, entry in self._leases(LEASE_SECONDS).items():
+                lease = Lease(self._client, key)
+                state = lease.load()
+                if state is None or lease.idle_seconds() < LEASE_SECONDS or self._may_still_commit(entry, state):
+                    continue
+                if lease.change(state._replace(phase=REVOKED)):
+                    versions = [Entry(entry.path, upload) for upload in (entry.upload, state.replaces) if upload]
+                    lease.end(all(self.discard(version, size_is_known=False) for version in versions))
+        except (OSError, RuntimeError) as error:
+            _log.warning("the parts of killed writers stay until a later write: %s", str(error))
+
+    def _may_still_commit(self, entry: Entry, state: State) -> bool:
+        """Return whether a writer that is only paused could write its entry without another look at its lease."""
+        if state.phase != COMMITTING:
+            return False
+        if state.replaces:  # a replaced version never returns
+            return self._is_current(Entry(entry.path, state.replaces))
+        return not self._is_current(entry)  # the path may be missing again later
 
     def _delete(self, keys: list[str]) -> None:
         for batch in _batches(keys):
@@ -255,10 +335,10 @@ class StreamWriter:
         for part in self._in_flight:
             part.result()
 
-    def abort(self) -> None:
-        """Delete the upload."""
+    def abort(self) -> bool:
+        """Delete the upload, and return whether that has succeeded."""
         self._pool.shutdown()
-        self._files.discard(self._entry._replace(size=self.size))
+        return self._files.discard(self._entry._replace(size=self.size))
 
     def _take_part(self) -> Callable[[], None]:
         """Return the call that stores the collected pieces."""
@@ -281,6 +361,10 @@ def _quoted(path: str) -> str:
     return quoted
 
 
+def _prefix_below(directory: str) -> str:
+    return ENTRY_PREFIX + _quoted(directory) + (directory and _quoted("/"))
+
+
 def _decode(path: str, stored: memoryview | None) -> Entry | None:
     if stored is None:
         return None
@@ -298,8 +382,16 @@ def _written_twice(entry: Entry) -> OSError:
     return OSError(errno.EBUSY, "another writer has this version's parts; write it again, one at a time", entry.path)
 
 
-def _batches(keys: list[str]) -> list[list[str]]:
-    return [keys[start : start + MAX_KEYS] for start in range(0, len(keys), MAX_KEYS)]
+def _exists(path: str) -> OSError:
+    return FileExistsError(errno.EEXIST, "the path exists; remove it or choose another", path)
+
+
+def _parts_removed(entry: Entry) -> OSError:
+    return OSError(errno.EIO, "parts were lost, or removed while the writer stood still; write it again", entry.path)
+
+
+def _batches(keys: list[str], size: int = MAX_KEYS) -> list[list[str]]:
+    return [keys[start : start + size] for start in range(0, len(keys), size)]
 
 
 @contextlib.contextmanager

@@ -4,17 +4,28 @@ from __future__ import annotations
 
 import contextlib
 import errno
+import io
+import logging
 import os
 import shutil
+import sys
 from datetime import datetime, timezone
 from typing import Any
 
 from fsspec import AbstractFileSystem, register_implementation
+from fsspec.compression import compr
+from fsspec.core import get_compression
 from fsspec.spec import AbstractBufferedFile
 from fsspec.utils import stringify_path
 
+from yr import _edition
+
 from ._files import ABANDONED_SECONDS, DIRECTORY, FILE, MAIN_STREAM, PART_BYTES, Entry, Files, StreamWriter, normalize
+from ._leases import Lease
 from ._moves import plan_copy, plan_move
+from ._unwinding import propagating_failure
+
+_log = logging.getLogger(__name__)
 
 
 class YrFileSystem(AbstractFileSystem):
@@ -40,7 +51,7 @@ class YrFileSystem(AbstractFileSystem):
         """Describe a path. The ``kind`` of a file is "file" or "checkpoint"."""
         path = self._strip_protocol(path)
         entry = self._files.entry(path)
-        if path and not entry and not self._files.paths_below(path):
+        if path and not entry and not self._files.has_paths_below(path):
             raise _error(errno.ENOENT, path)
         return _describe(path, entry)
 
@@ -73,7 +84,7 @@ class YrFileSystem(AbstractFileSystem):
     def find(
         self, path: str, maxdepth: int | None = None, withdirs: bool = False, detail: bool = False, **kwargs: Any
     ) -> Any:
-        """List a tree with one scan. Unlike fsspec's default, it raises if the cluster cannot tell."""
+        """List a tree with one listing. Unlike fsspec's default, it raises if the cluster cannot tell."""
         if maxdepth is not None and maxdepth < 1:
             raise ValueError("maxdepth must be at least 1")
         path = self._strip_protocol(path)
@@ -96,7 +107,7 @@ class YrFileSystem(AbstractFileSystem):
             raise _error(errno.EEXIST, path)
         try:
             if path:
-                self._files.commit(Entry.new(path, DIRECTORY), exclusive=True)
+                self._files.make_directory(path)
         except FileExistsError:
             if not exist_ok or self.isfile(path):
                 raise
@@ -110,7 +121,7 @@ class YrFileSystem(AbstractFileSystem):
     def rm_file(self, path: str) -> None:
         """Remove a file, a checkpoint or an empty directory."""
         path = self._strip_protocol(path)
-        if not self.isfile(path) and self._files.paths_below(path):
+        if not self.isfile(path) and self._files.has_paths_below(path):
             raise _error(errno.ENOTEMPTY, path)
         if not self._files.remove(path):
             raise _error(errno.ENOENT, path)
@@ -167,6 +178,21 @@ class YrFileSystem(AbstractFileSystem):
         """
         return self._files.remove_abandoned(older_than)
 
+    def open(
+        self,
+        path: str,
+        mode: str = "rb",
+        block_size: int | None = None,
+        cache_options: Any = None,
+        compression: str | None = None,
+        **kwargs: Any,
+    ) -> Any:
+        """Open a file. Unlike with fsspec's default, closing a compressed file also closes the file below it."""
+        if mode in ("wb", "xb") and (method := get_compression(self._strip_protocol(path), compression)):
+            file = super().open(path, mode, block_size, cache_options, **kwargs)
+            return _CompressedWriter(compr[method](file, mode=mode[0]), file)
+        return super().open(path, mode, block_size, cache_options, compression, **kwargs)
+
     def _open(self, path: str, mode: str = "rb", **options: Any) -> AbstractBufferedFile:
         entry = self._files.entry(path)
         if entry and mode == "xb":
@@ -181,7 +207,7 @@ class YrFileSystem(AbstractFileSystem):
             return _Reader(self, self._files, entry, **options)
         if mode not in ("wb", "xb"):
             raise NotImplementedError(f"yr:// has no mode {mode!r}, because files are written whole; use r, w or x")
-        return _Writer(self, self._files, Entry.new(path, FILE), mode=mode, **options)
+        return _Writer(self, self._files, Entry.new(path, FILE), entry is not None, mode=mode, **options)
 
     def _type(self, path: str) -> str | None:
         with contextlib.suppress(FileNotFoundError):
@@ -191,6 +217,7 @@ class YrFileSystem(AbstractFileSystem):
     def _below(self, directory: str, maxdepth: int | None) -> dict[str, dict[str, Any]]:
         """Describe the files and directories below a directory, sorted by path."""
         found: dict[str, dict[str, Any]] = {}
+        paths = []
         top = len(directory.split("/")) if directory else 0
         for path in self._files.paths_below(directory):
             segments = path.split("/")
@@ -198,8 +225,9 @@ class YrFileSystem(AbstractFileSystem):
                 name = "/".join(segments[:depth])
                 if name != path:
                     found.setdefault(name, _describe(name, None))
-                elif entry := self._files.entry(path):
-                    found[name] = _describe(name, entry)
+                else:
+                    paths.append(path)
+        found.update((entry.path, _describe(entry.path, entry)) for entry in self._files.entries(paths))
         return dict(sorted(found.items()))
 
 
@@ -220,10 +248,15 @@ class _Reader(AbstractBufferedFile):
 class _Writer(AbstractBufferedFile):
     """Writes a new version, which replaces the current one at the commit."""
 
-    def __init__(self, fs: YrFileSystem, files: Files, entry: Entry, **options: Any) -> None:
+    def __init__(self, fs: YrFileSystem, files: Files, entry: Entry, replaces: bool, **options: Any) -> None:
         self._files, self._entry = files, entry
+        self._replaces = replaces  # the path had a file when this one was opened
         self._stream = StreamWriter(files, entry)
+        self._lease: Lease | None = None  # taken before anything is stored
         self._ended = False  # discarded, or a commit was tried
+        self._is_garbage = False  # the program has dropped the file without closing it
+        self._must_be_closed = _edition.has(_edition.Rule.CLOSED_FILES)
+        self._earlier_error = sys.exc_info()[1]  # is no failure of this write
         super().__init__(fs, entry.path, **options)
 
     def __exit__(self, error_type: Any, *_: Any) -> None:
@@ -231,8 +264,34 @@ class _Writer(AbstractBufferedFile):
             self.discard()
         self.close()
 
+    def __del__(self) -> None:
+        self._is_garbage = True
+        self.close()
+
+    def _dealloc_warn(self, wrapper: object) -> None:
+        """Note that a wrapper is garbage. The wrappers of ``io`` call this before they close their file."""
+        self._is_garbage = True
+
+    def close(self) -> None:
+        if not self.closed and not self.forced and (reason := self._why_incomplete()):
+            _log.warning("yr://%s is unchanged, because %s", self.path, reason)
+            self.discard()
+        self._earlier_error = None
+        super().close()
+
+    def _why_incomplete(self) -> str:
+        if failure := propagating_failure(self._earlier_error):
+            return f"its write was interrupted by {type(failure).__name__}"
+        if self._is_garbage and self.autocommit:
+            would_empty_a_file = self._replaces and self.loc == 0  # as after pyarrow has rejected its arguments
+            if self._must_be_closed or would_empty_a_file:
+                return "the new file was never closed; open it in a `with` statement"
+            _edition.notice(_edition.Rule.CLOSED_FILES, f"yr://{self.path} was never closed, and may be incomplete")
+        return ""
+
     def _upload_chunk(self, final: bool = False) -> None:
         try:
+            self._lease = self._lease or self._files.begin(self._entry)
             self._stream.write(memoryview(self.buffer.getvalue()))
             if final:
                 self._stream.finish()
@@ -244,16 +303,55 @@ class _Writer(AbstractBufferedFile):
 
     def commit(self) -> None:
         if not self.forced:  # a transaction ends with the file still open
-            self.close()
-        if not self._ended:
+            super().close()
+        if self._lease and not self._ended:
             self._ended = True
-            self._files.commit(self._entry._replace(size=self._stream.size), exclusive=self.mode == "xb")
+            self._files.commit(self._entry._replace(size=self._stream.size), self._lease, exclusive=self.mode == "xb")
 
     def discard(self) -> None:
         self.closed = True
-        if not self._ended:
+        if self._lease and not self._ended:
             self._ended = True
-            self._stream.abort()
+            self._lease.end(tidy=self._stream.abort())
+
+
+class _CompressedWriter(io.BufferedIOBase):
+    """Closes a file after its compressor, which would leave that to the garbage collector."""
+
+    def __init__(self, compressor: Any, file: _Writer) -> None:
+        self._compressor, self._file = compressor, file
+        self._dealloc_warn = file._dealloc_warn
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._compressor, name)
+
+    def __del__(self) -> None:
+        self._dealloc_warn(self)
+        self.close()
+
+    @property
+    def closed(self) -> bool:
+        return bool(self._file.closed)
+
+    def writable(self) -> bool:
+        return True
+
+    def seekable(self) -> bool:
+        return bool(self._compressor.seekable())
+
+    def seek(self, offset: int, whence: int = os.SEEK_SET) -> Any:
+        return self._compressor.seek(offset, whence)
+
+    def tell(self) -> Any:
+        return self._compressor.tell()
+
+    def write(self, data: Any) -> Any:
+        return self._compressor.write(data)
+
+    def close(self) -> None:
+        if not self.closed:
+            with self._file:
+                self._compressor.close()
 
 
 class _Removal:
@@ -261,7 +359,7 @@ class _Removal:
 
     def __init__(self, files: Files, paths: list[str]) -> None:
         self._files = files
-        self._entries = [entry for entry in map(files.entry, paths) if entry]
+        self._entries = list(files.entries(paths))
 
     def commit(self) -> None:
         for entry in self._entries:

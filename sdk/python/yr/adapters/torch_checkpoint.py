@@ -11,7 +11,6 @@ import copy
 import errno
 import functools
 import io
-import logging
 import os
 import pickle
 import uuid
@@ -25,10 +24,9 @@ from torch.distributed.checkpoint.planner import LoadItemType
 from torch.distributed.checkpoint.staging import AsyncStager, DefaultStager, StagingOptions
 from torch.distributed.checkpoint.storage import WriteResult
 
-from ._files import ABANDONED_SECONDS, CHECKPOINT, MAIN_STREAM, Entry, Files, StreamWriter, normalize
+from ._files import CHECKPOINT, MAIN_STREAM, Entry, Files, StreamWriter, normalize
 from ._tensors import bytes_of
 
-_log = logging.getLogger(__name__)
 _connect = functools.lru_cache(maxsize=8)(Files)
 # The buffers of the last asynchronous save. Reusing them avoids page faults, which take longer than the copy.
 _idle_stagers: deque[Any] = deque()
@@ -90,7 +88,7 @@ class CheckpointWriter(_Storage, StorageWriter, AsyncStager):
         self._staged = False
 
     def __getstate__(self) -> dict[str, Any]:
-        return {**vars(self), "_stager": None}  # torch pickles the writer for a save in another process
+        return {**vars(self), "_stager": None, "_lease": None}  # torch pickles the writer for a save in another process
 
     def stage(self, state_dict: dict[str, Any]) -> Any:
         """Copy the state for an asynchronous save. Training waits only for this."""
@@ -121,11 +119,8 @@ class CheckpointWriter(_Storage, StorageWriter, AsyncStager):
 
     def prepare_global_plan(self, plans: list[Any]) -> list[Any]:
         """Begin an upload, and give each rank a stream in it."""
-        try:
-            self._files.remove_abandoned(ABANDONED_SECONDS, CHECKPOINT)
-        except OSError as error:
-            _log.warning("the parts of failed checkpoints stay until the next save: %s", str(error))
         self._entry = Entry.new(self._path, CHECKPOINT)
+        self._lease = self._files.begin(self._entry)
         coordinator = _process_id(os.getpid())
         # A rank replaces an unusable plan with its cached one, so such a plan cannot deliver the upload's name.
         if len(plans) > 1 and not all(plan.usable for plan in plans):
@@ -175,7 +170,7 @@ class CheckpointWriter(_Storage, StorageWriter, AsyncStager):
             writer.abort()
             raise
         streams = {str(rank): sum(item.size_in_bytes for item in items) for rank, items in enumerate(results)}
-        self._files.commit(self._entry._replace(size=writer.size), not self._overwrite, streams)
+        self._files.commit(self._entry._replace(size=writer.size), self._lease, not self._overwrite, streams)
 
     def _claim_stream(self, assignment: Any) -> tuple[Entry, str]:
         if not isinstance(assignment, _Assignment):

@@ -97,6 +97,17 @@ def list_keys(connection: Connection, prefix: str) -> list[str]:
             page["cursor"] = answer["cursor"]
 
 
+def has_keys(connection: Connection, prefix: str) -> bool:
+    """Return whether any key has a prefix. A page may be empty without being the last."""
+    with _public_errors(connection):
+        page = {"prefix": _short(prefix.encode()), "limit": 16}
+        while True:
+            answer = _checked(connection.ready().ask({"list": page}, connection.options.request_ms))
+            if answer["keys"] or not answer["cursor"]:
+                return bool(answer["keys"])
+            page["cursor"] = answer["cursor"]
+
+
 @contextmanager
 def _public_errors(connection: Connection) -> Iterator[None]:
     try:

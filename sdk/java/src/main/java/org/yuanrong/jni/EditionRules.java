@@ -14,6 +14,7 @@ public final class EditionRules {
   public static final String GET_WITHOUT_TIMEOUT = "get-without-timeout";
   public static final String END_WITH_HANDLES = "end-with-handles";
   public static final String OPTIONS_COPY = "options-copy";
+  public static final String CLOSED_FILES = "closed-files";
   public static final String DURABLE_UPDATES = "durable-updates";
 
   private EditionRules() {}
