@@ -84,7 +84,9 @@ func TestANewNodeDiesOnlyWithTheValuesThatWereHandedOverToIt(t *testing.T) {
 					return err
 				}))
 			}
-			t.Logf("%d values have moved to the new node", len(moved))
+			if len(moved) == 0 {
+				s.violationf("no value has moved to the new node")
+			}
 		}
 		fourth.powerOffAndWait()
 		s.giveUp(fourth)
