@@ -123,6 +123,13 @@ func (n *Nodes) Register(ctx context.Context, r NodeRecord) (NodeRecord, error) 
 	return NodeRecord{}, yr.E("register", yr.ResourceNotEnough, "no tag was found for node %q in %d tries; nearly all of the %d have been given out", r.ID, tagTries, tags)
 }
 
+// repeats reports whether a daemon sends its first registration again, because it missed the response. Another
+// incarnation with empty memory would make its slots begin anew twice, and its saved keys would count as outdated.
+func (r *NodeRecord) repeats(last *NodeRecord) bool {
+	isSameDaemon := last.Identity == r.Identity && !r.Started.IsZero() && last.Started.Equal(r.Started)
+	return isSameDaemon && last.State == NodeAlive && last.Blank && r.Blank
+}
+
 // register tries once; done is false if another registration came between, or if
 // the tag is taken.
 func (n *Nodes) register(ctx context.Context, r NodeRecord) (registered NodeRecord, done bool, err error) {
@@ -134,6 +141,9 @@ func (n *Nodes) register(ctx context.Context, r NodeRecord) (registered NodeReco
 		return r, false, yr.E("register", yr.AlreadyRunning,
 			"node %q is already in this cluster (%s, since %s); give this one another values.node_id, or wait until that one is unreachable if it was just killed",
 			r.ID, last.Address, last.Started.Format(time.RFC3339))
+	}
+	if r.repeats(&last) {
+		return last, true, nil
 	}
 	var count incarnationRecord
 	counted, err := n.load(ctx, n.keys.incarnation(r.ID), &count)

@@ -22,6 +22,18 @@ func node(id, identity string) cluster.NodeRecord {
 	}
 }
 
+func TestARepeatedFirstRegistrationKeepsItsIncarnation(t *testing.T) {
+	nodes := openCluster(t, inprocess.New(), "m").Nodes()
+	register := func(started int64, blank bool) uint64 {
+		r := node("a", "ia")
+		r.Started, r.Blank = time.Unix(started, 0), blank
+		r, err := nodes.Register(t.Context(), r)
+		require.NoError(t, err)
+		return r.Incarnation
+	}
+	require.Equal(t, []uint64{1, 1, 2, 3}, []uint64{register(1, true), register(1, true), register(2, true), register(2, false)})
+}
+
 func TestNodesRegister(t *testing.T) {
 	onEvery(t, func(t *testing.T, kv cluster.KV) {
 		ctx := t.Context()
