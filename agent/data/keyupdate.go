@@ -45,7 +45,7 @@ func (s *Session[W]) updateKey(flags uint8, corr uint64, ask *wirepb.KeyAsk, ans
 	}
 	s.keysPending(corr, keyQuestion{since: s.d.now})
 	if m.GetIncrement() && m.GetCaller() != 0 {
-		age := time.Duration(min(m.GetAgeMs(), math.MaxUint32)) * time.Millisecond //nolint:gosec // bounded
+		age := time.Duration(min(m.GetAgeMs(), math.MaxUint32)) * time.Millisecond
 		r.update.Attempt = keys.Attempt{Caller: m.GetCaller(), Sequence: m.GetSequence(), Age: age}
 		firstHadNone := age > 0 && s.d.keyState.lastWithoutReceipt.After(s.d.now.Add(-age-time.Second))
 		if firstHadNone || s.d.requirePromises("repeating an increment") != nil {

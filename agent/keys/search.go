@@ -279,15 +279,15 @@ func (n *Node) auditStep() {
 // nextSuspects scans some slots for values whose node has left or restarted since the slot's last audit.
 func (n *Node) nextSuspects() (suspects []Stray, progressed bool) {
 	seen := 0
-	for i := 0; i < len(n.slots) && len(suspects) < auditValues && seen < auditRecords; i++ {
+	for i := yr.Slot(0); i < yr.Slots && len(suspects) < auditValues && seen < auditRecords; i++ {
 		s := &n.slots[i]
 		if !s.open || s.audited >= n.searches.changed {
 			continue
 		}
-		n.records.each(yr.Slot(i), func(key []byte, r *Record) {
+		n.records.each(i, func(key []byte, r *Record) {
 			seen++
 			if n.isAcceptedLoss(key, r) {
-				n.home.timers.arm(yr.Slot(i), key, n.wall)
+				n.home.timers.arm(i, key, n.wall)
 			}
 			if !n.needsCopy(r) {
 				return

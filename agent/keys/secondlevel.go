@@ -234,7 +234,7 @@ func (n *Node) markSaved(at yr.Slot, i *wire.KeyItem) yr.Code {
 	response := n.replicas.promise
 	n.replicas.promise = promises{}
 	n.replicas.tell(at, copyPut, key, &r)
-	n.replicas.promise = response // the writer need not wait: a replica that misses this saves the value again
+	n.replicas.promise = response                                                // the writer need not wait: a replica that misses this saves the value again
 	if i.Record && max(r.Expires-i.Expires, i.Expires-r.Expires) > expirySlack { // changed while it was saved
 		n.writeExpiryBack(at, key)
 	}
