@@ -64,7 +64,7 @@ func (d *Daemon) persistence(spill *store.Disk) data.Persistence {
 	if !d.plan.Settings.Spill.Persist {
 		return data.Persistence{}
 	}
-	return data.Persistence{File: filepath.Join(spill.Dir(), "keys"), Cluster: string(d.peers.Cluster())}
+	return data.Persistence{File: filepath.Join(spill.Dir(), "keys"), Cluster: d.peers.Cluster}
 }
 
 // saveKeys saves the keys that no other node has taken, and tells `yr stop` how many are discarded.

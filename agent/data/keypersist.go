@@ -20,8 +20,9 @@ import (
 
 // Persistence says where keys outlive a stop.
 type Persistence struct {
-	File    string // empty: nowhere
-	Cluster string // the ID of the cluster
+	File string // empty: nowhere
+	// Cluster returns the ID of the cluster. A master of a new cluster may learn it only after its agent has opened.
+	Cluster func() yr.ClusterID
 }
 
 // StoppedValues are the large values of a node that has stopped. objects.Table documents the methods.
@@ -49,7 +50,9 @@ func (k *savedKey) evictable() bool {
 	return yr.WriteMode(k.Mode) == yr.MemoryEvict || yr.WriteMode(k.Mode) == yr.WriteBackEvict
 }
 
-func (d *System[W]) fileOwner() string { return d.opt.Persistence.Cluster + "/" + d.opt.Tag.String() }
+func (d *System[W]) fileOwner() string {
+	return string(d.opt.Persistence.Cluster()) + "/" + d.opt.Tag.String()
+}
 
 // AwaitSuccessor returns when a node that has taken over all slots has this node's map, or ctx ends. It is called
 // without the lock. Any question will do, because a primary responds only once it has the map of the asker.
@@ -68,7 +71,7 @@ func (d *System[W]) SaveKeys(ctx context.Context, large StoppedValues) (discarde
 	if d.keyState.Node == nil {
 		return 0, nil
 	}
-	file := keyFile{owner: d.fileOwner(), stop: d.keyState.StopIfAlone()}
+	file := keyFile{stop: d.keyState.StopIfAlone()}
 	if d.opt.Persistence.File == "" {
 		why = errNotPersistent
 	} else if file.stop.Birth == 0 {
@@ -99,6 +102,7 @@ func (d *System[W]) SaveKeys(ctx context.Context, large StoppedValues) (discarde
 				file.records = append(file.records, list[i].KeyRecord)
 			}
 		}
+		file.owner = d.fileOwner()
 		if err := os.WriteFile(d.opt.Persistence.File, file.encode(), 0o600); err != nil {
 			return total, err
 		}
