@@ -209,6 +209,10 @@ func (n *Node) run(a *asked) {
 				n.replicas.once.note(a.from.tag, effect{a.Order, i.Index, slot})
 			}
 		}
+		if isUpdate(a.What) && said.Record && n.isWriteThrough(said.Mode) {
+			n.saveUpdate(a, slot, i.Key, wire.AppendKeyItem(nil, &said))
+			return // an update has one key
+		}
 		if n.hidesSecond(a.from, &said) {
 			said.Value = nil
 		}

@@ -245,3 +245,34 @@ func addToCounter(counter []byte, amount int64) ([]byte, yr.Code) {
 	}
 	return strconv.AppendInt(nil, sum, 10), yr.OK
 }
+
+// saveUpdate saves the result of a durable update once the replica has it, and then responds. All changes of a counter
+// or lock so reach the second level from one node, which knows the stored revision and needs one commit instead of two.
+// If the save fails or the slot moves, the response keeps the record, and its receiver saves it like any other write.
+func (n *Node) saveUpdate(a *asked, at yr.Slot, key, response []byte) {
+	var said wire.KeyItem
+	next(response, &said)
+	r := recordOf(&said)
+	r.Size = uint64(len(r.Value))
+	respond := func(err error) {
+		s := &n.slots[at]
+		latest, _ := n.records.table.Get(at, key)
+		isCurrent := s.open && n.mayServe(s) && latest.Version == r.Version && latest.Object.IsZero()
+		if err == nil && isCurrent {
+			said.Record, said.Nested = false, nil
+			n.markSaved(at, &wire.KeyItem{Key: key, Number: r.Version})
+			n.replicas.promise.forget()
+			n.resume(at, key)
+		} else if err == nil { // the key may have been deleted, and the receiver may be gone
+			n.asking.tellSaved(key, &r, false, func(yr.Code) {})
+		}
+		n.reply(a, 1, wire.AppendKeyItem(nil, &said))
+	}
+	n.replicas.whenKnown(func(ok bool) {
+		if ok {
+			n.asking.store(key, &r, respond)
+		} else {
+			n.returned(a, true)
+		}
+	})
+}

@@ -88,7 +88,8 @@ func TestNoIncrementBuildsOnAWriteThatIsRolledBack(t *testing.T) {
 	results.begin(n.Node, yr.WriteThrough)
 	results.begin(n.Node, yr.WriteThrough)
 	s.full = true
-	s.step()
+	s.step() // the home tries
+	s.step() // and then the writer
 	s.full = false
 	s.do()
 	n.after(time.Second)
