@@ -220,6 +220,10 @@ bench-against: build ## the workloads of bench on this checkout and on another c
 bench-counters: build ## durable counters and locks from Python, beside etcd (ARGS="own-locks --only yr --clients 1")
 	bench/counters.sh $(ARGS)
 
+.PHONY: bench-promises
+bench-promises: build $(RELEASED) ## cached and replicated keys on two nodes, beside the last release
+	YR_EDITION=0.4 PYTHONPATH=sdk/python bench/offline.sh $(PYTHON) bench/promises.py build/yr $(RELEASED)
+
 .PHONY: bench-keys
 bench-keys: build ## keys beside Redis and openYuanrong's data system (ARGS="--quick")
 	bench/keys.sh $(ARGS)
