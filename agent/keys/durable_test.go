@@ -119,7 +119,7 @@ func TestAPagedOutKeyIsFoundAfterACrashAndARestart(t *testing.T) {
 	start(memory.open())
 	n.begin("k", "v", yr.WriteThrough)
 	s.do()
-	s.crowded = true
+	s.loadsNone = true
 	for _, event := range []func(){func() {}, func() { start(memory.crash()) }, func() { start(keys.NewMemory()) }} {
 		n.pageOut("k")
 		event()

@@ -267,7 +267,7 @@ func TestDurableKeysAreLinearizable(t *testing.T) {
 	seeds.Run(t, 6, func(t *testing.T, seed uint64) {
 		w, stop := newWorld(seed, 0), false
 		w.shelf = newShelf()
-		w.shelf.crowded = seed%2 == 0
+		w.shelf.loadsNone = seed%2 == 0
 		for i := range 3 {
 			w.add(fmt.Sprint("n", i))
 		}

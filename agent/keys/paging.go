@@ -1,6 +1,6 @@
 package keys
 
-// A home pages the records of saved keys out of a crowded table, and back in when they are requested. So the number of
+// A home pages the records of saved keys out of a nearly full table, and back in when they are requested. So the number of
 // durable keys does not depend on shared memory.
 
 import (

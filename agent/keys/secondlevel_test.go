@@ -13,15 +13,15 @@ import (
 
 // shelf is a second level whose work is done when the test says so.
 type shelf struct {
-	kept     map[string]keys.Record // with the bytes, or the object
-	work     []func()
-	full     bool
-	broken   bool
-	slow     time.Duration // that a save takes in a simulated cluster
-	slowLoad time.Duration // the same for loading a slot
-	away     time.Time     // until then it does nothing in a simulated cluster
-	crowded  bool          // loaded keys begin paged out
-	givenUp  []string
+	kept      map[string]keys.Record // with the bytes, or the object
+	work      []func()
+	full      bool
+	broken    bool
+	slow      time.Duration // that a save takes in a simulated cluster
+	slowLoad  time.Duration // the same for loading a slot
+	away      time.Time     // until then it does nothing in a simulated cluster
+	loadsNone bool          // loaded keys begin paged out
+	givenUp   []string
 }
 
 func newShelf() *shelf { return &shelf{kept: map[string]keys.Record{}} }
@@ -46,7 +46,7 @@ func (s *shelf) Save(key []byte, r *keys.Record, done func(error)) {
 func (s *shelf) GaveUp(key []byte, _ error) { s.givenUp = append(s.givenUp, string(key)) }
 
 func (s *shelf) MayPageOut() bool      { return true }
-func (s *shelf) HasLoadedEnough() bool { return s.crowded }
+func (s *shelf) HasLoadedEnough() bool { return s.loadsNone }
 
 func (s *shelf) failure() error {
 	if s.broken {
@@ -395,7 +395,7 @@ func (r *reach) Save(key []byte, v *keys.Record, done func(error)) {
 func (r *reach) GaveUp([]byte, error) {}
 
 func (r *reach) MayPageOut() bool      { return true }
-func (r *reach) HasLoadedEnough() bool { return r.m.w.shelf.crowded }
+func (r *reach) HasLoadedEnough() bool { return r.m.w.shelf.loadsNone }
 
 func (r *reach) Expire(key []byte, version uint64, expires int64, done func(error)) {
 	r.soon(func(s *shelf) { s.Expire(key, version, expires, done) })

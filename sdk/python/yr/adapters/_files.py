@@ -193,18 +193,18 @@ class Files:
         """Make an upload the path's current version. ``streams`` has the sizes of those besides the main stream."""
         sizes = {MAIN_STREAM: entry.size, **(streams or {})}
         keys = [key for stream, size in sizes.items() for key in entry.part_keys(stream, size)]
-        tidy = False  # after a RuntimeError the entry may have been written, so the parts must stay
+        cleaned_up = False  # after a RuntimeError the entry may have been written, so the parts must stay
         with _os_errors("commit", entry.path):
             try:
                 if not all(all(self._client.exist(batch)) for batch in _batches(keys)):
                     raise _parts_removed(entry)
                 previous = self._publish(entry, lease, exclusive)
-                tidy = previous is None or self.discard(previous)
+                cleaned_up = previous is None or self.discard(previous)
             except OSError:
-                tidy = self.discard(entry)
+                cleaned_up = self.discard(entry)
                 raise
             finally:
-                lease.end(tidy)
+                lease.end(cleaned_up)
 
     def remove(self, path: str, only: Entry | None = None) -> bool:
         """Remove a path, and return whether this call did. With ``only``, any other version stays."""

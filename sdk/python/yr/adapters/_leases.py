@@ -70,10 +70,10 @@ class Lease:
         with contextlib.suppress(RuntimeError):  # a program that is exiting starts no threads
             threading.Thread(target=_renew, args=arguments, name="yr-lease", daemon=True).start()
 
-    def end(self, tidy: bool) -> None:
-        """Stop renewing. ``tidy`` says that no unused parts remain; otherwise the key stays for a collector."""
+    def end(self, cleaned_up: bool) -> None:
+        """Stop renewing. ``cleaned_up`` says that no unused parts remain; otherwise the key stays for a collector."""
         self._stopped.set()
-        if tidy and self.state:
+        if cleaned_up and self.state:
             with contextlib.suppress(RuntimeError):
                 self._client.delete([self._key])
 

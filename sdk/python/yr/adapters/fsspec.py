@@ -312,7 +312,7 @@ class _Writer(AbstractBufferedFile):
         self.closed = True
         if self._lease and not self._ended:
             self._ended = True
-            self._lease.end(tidy=self._stream.abort())
+            self._lease.end(cleaned_up=self._stream.abort())
 
 
 class _CompressedWriter(io.BufferedIOBase):
