@@ -29,6 +29,8 @@ const (
 	OwnNewDirs              Rule = "own-new-dirs"
 	ClosedFiles             Rule = "closed-files"
 	DurableUpdates          Rule = "durable-updates"
+	JavaClasses             Rule = "java-classes"
+	CodeFollows             Rule = "code-follows"
 )
 
 var table = []Change{
@@ -116,5 +118,15 @@ var table = []Change{
 		Rule: DurableUpdates, Scope: Program, Since: "0.5", Option: "`write_mode`",
 		Old: "counters and conditional writes of keys are only in memory, and begin anew after a loss",
 		New: "they are durable, and an increment without a response is repeated",
+	},
+	{
+		Rule: JavaClasses, Scope: Program, Since: "0.5", Option: "",
+		Old: "a Java value is converted to the type that its receiver declares",
+		New: "from Java to Java, a value keeps its class",
+	},
+	{
+		Rule: CodeFollows, Scope: Program, Since: "0.5", Option: "`YR_UPLOAD_CODE`",
+		Old: "if the code of a Java, C++ or Go program cannot be uploaded, it warns, and workers load what their node has at the same path",
+		New: "the program fails to connect",
 	},
 }

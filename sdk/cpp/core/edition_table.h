@@ -52,6 +52,12 @@ constexpr Rule kClosedFiles{"closed-files", "0.5",
 constexpr Rule kDurableUpdates{"durable-updates", "0.5",
     "counters and conditional writes of keys are only in memory, and begin anew after a loss",
     "they are durable, and an increment without a response is repeated"};
+constexpr Rule kJavaClasses{"java-classes", "0.5",
+    "a Java value is converted to the type that its receiver declares",
+    "from Java to Java, a value keeps its class"};
+constexpr Rule kCodeFollows{"code-follows", "0.5",
+    "if the code of a Java, C++ or Go program cannot be uploaded, it warns, and workers load what their node has at the same path",
+    "the program fails to connect"};
 
 constexpr Rule kRules[] = {
     kStrictTasks,
@@ -67,6 +73,8 @@ constexpr Rule kRules[] = {
     kOptionsCopy,
     kClosedFiles,
     kDurableUpdates,
+    kJavaClasses,
+    kCodeFollows,
 };
 // clang-format on
 

@@ -22,6 +22,8 @@ class Rule:
     OPTIONS_COPY = "options-copy"
     CLOSED_FILES = "closed-files"
     DURABLE_UPDATES = "durable-updates"
+    JAVA_CLASSES = "java-classes"
+    CODE_FOLLOWS = "code-follows"
 
 
 # For each rule: the first edition with the new default, the old default, and the new default.
@@ -90,5 +92,15 @@ CHANGES = {
         "0.5",
         "counters and conditional writes of keys are only in memory, and begin anew after a loss",
         "they are durable, and an increment without a response is repeated",
+    ),
+    Rule.JAVA_CLASSES: (
+        "0.5",
+        "a Java value is converted to the type that its receiver declares",
+        "from Java to Java, a value keeps its class",
+    ),
+    Rule.CODE_FOLLOWS: (
+        "0.5",
+        "if the code of a Java, C++ or Go program cannot be uploaded, it warns, and workers load what their node has at the same path",
+        "the program fails to connect",
     ),
 }

@@ -16,6 +16,8 @@ public final class EditionRules {
   public static final String OPTIONS_COPY = "options-copy";
   public static final String CLOSED_FILES = "closed-files";
   public static final String DURABLE_UPDATES = "durable-updates";
+  public static final String JAVA_CLASSES = "java-classes";
+  public static final String CODE_FOLLOWS = "code-follows";
 
   private EditionRules() {}
 }
