@@ -9,6 +9,7 @@ package session
 import (
 	"context"
 	"errors"
+	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -61,6 +62,7 @@ type Session struct {
 	options Options
 	arena   *arena
 	maps    *segments
+	api     *http.Client
 	reader  atomic.Pointer[reader] // of the last connection
 
 	questions sync.Pool // not shared between sessions: a channel must not pass from one synctest bubble to another
@@ -101,6 +103,7 @@ func New(o Options) *Session {
 	s.questions.New = newQuestion
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.handlers[wire.Reject], s.handlers[wire.Ping] = s.rejected, s.pinged
+	s.api = newAPIClient(o.Node)
 	s.maps = newSegments(s)
 	s.arena = newArena(s, s.maps)
 	s.joined = append(s.joined, s.arena.joined)
@@ -152,6 +155,7 @@ func (s *Session) Close() {
 	}
 	s.mu.Unlock()
 	s.wg.Wait()
+	s.api.CloseIdleConnections()
 	s.arena.joined(false)
 	s.maps.trim(true)
 }

@@ -195,3 +195,6 @@ func (c *Client) Records() *records.Client { return c.records }
 
 // Job is what lists and logs call everything that this client does.
 func (c *Client) Job() string { return c.session.Welcome().GetJob() }
+
+// Session is the client's session, for the other packages of this SDK. It ends with the client.
+func (c *Client) Session() *session.Session { return c.session }
