@@ -4,6 +4,7 @@
 
 #include "core/json.h"
 #include "core/node.h"
+#include "core/unread.h"
 #include "yr/core/objects.h"
 
 namespace yr::core {
@@ -154,6 +155,7 @@ void Objects::PutCopy(Lock &lock, const Id &id, Bytes serialised, Bytes contains
 void Objects::Publish(const Id &id, const Value &value) {
     session_.Check();
     WritePut(session_.out(), id, value, value.kind == Value::kError ? kFlagAnnounce : 0);
+    KeepUntilRead(session_, value);
     Entry &entry = Add(id, kPromised);
     Settle(id, entry, value);
     entry.budgeted = value.kind == Value::kInline;

@@ -6,6 +6,7 @@
 
 #include "core/fields.h"
 #include "core/json.h"
+#include "core/unread.h"
 
 namespace yr::core {
 namespace {
@@ -196,6 +197,7 @@ void Worker::Encode(Task &task, const yr_value *values, size_t count, size_t inl
 void Worker::Finish(Lock &lock, Task &task, const Value *values, size_t count) {
     kept_.AddFinished(task.frame.id);
     kept_.Keep(WriteResult(session_.out(), task.delivery, task.frame.id, values, count), values, count);
+    for (size_t i = 0; i < count; i++) KeepUntilRead(session_, values[i]);
     if (task.flags & kFlagConstruct) {
         constructing_ = false;
         constructed_ = count == 0;
@@ -222,6 +224,7 @@ bool Worker::Give(Lock &lock, Task &task) {
     const Value &item = task.results[0];
     if (task.given == kMaxItems) throw Error(YR_INVALID, "a call gives at most 67108864 items");
     kept_.Keep(WriteItem(session_.out(), task.delivery, task.id, task.given++, item), &item, 1);
+    KeepUntilRead(session_, item);
     if (task.ahead.size() == kItemsAhead) task.ahead.erase(task.ahead.begin());
     task.ahead.push_back(item.data.size() + item.place.length);
     session_.Send(lock);
