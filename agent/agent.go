@@ -279,6 +279,9 @@ func (a *Agent) WorkerWaits(worker yr.ID, why string) { a.router.WorkerWaits(wor
 // WorkerExited is documented at WorkerStarted.
 func (a *Agent) WorkerExited(e launch.Exit) { a.router.WorkerExited(e) }
 
+// Packages returns the URIs of the code of running programs.
+func (a *Agent) Packages() []string { return a.router.Packages() }
+
 // sign proves that a text comes from this node; the proof outlives the daemon.
 func (a *Agent) sign(text string) string {
 	m := hmac.New(sha256.New, []byte(a.opt.Token))

@@ -96,6 +96,7 @@ func (t *Table) ResolveOptions(j *Job, o *wirepb.Options, c *Code) error {
 		requireRuntime(o, cmp.Or(want.Container, &yr.Container{}).Runtime)
 	}
 	o.RuntimeEnv = want.String()
+	j.notePackages(o.GetRuntimeEnv())
 	return nil
 }
 

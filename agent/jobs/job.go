@@ -68,6 +68,8 @@ type Job struct {
 	ended  bool
 	over   bool
 	onOver []func()
+
+	packages map[string]bool // URIs that its functions and instances name
 }
 
 // Table is the set of jobs.

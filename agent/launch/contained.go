@@ -172,6 +172,10 @@ func (l *Launcher) prepareContainer(ctx context.Context, w *worker, want *Runtim
 	ofImage := language.ParseEnv(s.Env)
 	w.spec.Env = language.Overlay(ofImage, expandVariables(ofImage, language.Overlay(want.EnvVars, w.spec.Env)))
 	s.Cards = containerCards(&w.spec)
+	copies, err := l.followCodeContained(ctx, w, want)
+	if err != nil {
+		return nil, err
+	}
 	w.order = l.order(&w.spec)
 	o := &w.order
 	o.Socket, o.QuoteOutput = socketDir+"/yr.sock", true
@@ -182,6 +186,7 @@ func (l *Launcher) prepareContainer(ctx context.Context, w *worker, want *Runtim
 	if err := l.mountCode(ctx, w, want, s); err != nil {
 		return nil, err
 	}
+	s.Mounts = append(s.Mounts, copies...)
 	s.WorkDir = filepath.Join("/", cmp.Or(s.WorkDir, image.Config.WorkingDir))
 	if len(want.Pip) > 0 {
 		if err := l.mountPackages(ctx, w, lang, want.Pip, s); err != nil {

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"yr/agent/launch/cgroup"
+	"yr/agent/launch/codecopy"
 	"yr/agent/launch/language"
 	"yr/agent/launch/layer"
 	"yr/agent/launch/memory"
@@ -120,6 +121,8 @@ type Launcher struct {
 	byPID     map[int]*worker      // those that run
 	unnamed   int                  // children being made whose pid is not known here yet
 	spares    []*spare             // the oldest first
+
+	comparer codecopy.Comparer
 
 	refilling sync.Mutex // held from counting spares until a new one is among them; before mu
 

@@ -27,7 +27,8 @@ func (l *Launcher) order(spec *Spec) language.Order {
 		Worker: id, Token: spec.Token, Socket: l.opt.Socket,
 		Out: log + ".out", Err: log + ".err",
 		Title: strings.TrimSpace(fmt.Sprintf("yr-worker %s %s %s", id, spec.Job, spec.Note)),
-		Env:   env, Dir: spec.Dir, FallbackDir: l.fallbackDir(spec.Tenant), Paths: searchPath(slices.Concat(spec.CodePaths, spec.JobPaths), env),
+		Env:   env, Dir: spec.Dir, FallbackDir: l.fallbackDir(spec.Tenant),
+		Paths: spec.Replacements.Apply(searchPath(slices.Concat(spec.CodePaths, spec.JobPaths), env)...),
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"os"
 
 	"yr/agent/launch/language"
+	"yr/pkg/code"
 	"yr/pkg/packages"
 	"yr/pkg/pyversion"
 	"yr/pkg/session"
@@ -27,6 +28,7 @@ type RuntimeEnv struct {
 	PyModules []string          `json:"py_modules,omitempty"` // paths of modules on the program's machine, or URIs of packages
 	Uploads   map[string]string `json:"uploads,omitempty"`    // the packages for paths in the other fields
 	Program   *Program          `json:"program,omitempty"`
+	Code      []code.Part       `json:"code,omitempty"` // the uploads of the code that a program names by its paths
 
 	CPULimit    float64       `json:"cpu_limit,omitempty"` // millicores
 	MemoryLimit float64       `json:"mem_limit,omitempty"` // MB
@@ -128,6 +130,9 @@ func (l *Launcher) environment(ctx context.Context, w *worker) (packages *os.Fil
 	}
 	s.Env = language.Overlay(want.EnvVars, s.Env)
 	if err := l.followProgram(ctx, w, &want); err != nil {
+		return nil, err
+	}
+	if err := l.followCode(ctx, w, &want); err != nil {
 		return nil, err
 	}
 	l.isolateLasting(s, &want)

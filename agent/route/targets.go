@@ -77,6 +77,7 @@ func (s *Session) resolveOptions(m jobs.CodeMessage, code *jobs.Code) error {
 	o.Language = cmp.Or(m.GetLanguage(), j.Language)
 	if s.worker != nil {
 		j.InheritFunction(o, s.worker.Options)
+		jobs.InheritCode(o, s.worker.Options)
 	}
 	return cmp.Or(s.r.opt.Launcher.Knows(o.GetLanguage()), jobs.NormalizeContainer(o), s.confineOptions(o), s.r.jobs.ResolveOptions(j, o, code))
 }
@@ -104,4 +105,10 @@ func (s *Session) releaseTargets() {
 		}
 	}
 	s.targets = nil
+}
+
+// Packages returns the URIs of the code of running programs.
+func (r *Router) Packages() []string {
+	defer r.loop.View().Unlock()
+	return r.jobs.Packages()
 }

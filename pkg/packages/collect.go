@@ -62,9 +62,12 @@ func (s *Store) Close(ctx context.Context) error {
 	return nil
 }
 
-// collect removes expired copies, and renews the packages of the remaining copies and of registered functions.
+// collect removes expired copies, and renews the packages of the remaining copies, of programs and of functions.
 func (s *Store) collect(ctx context.Context) {
 	uris := s.collectCopies()
+	if s.opt.OfPrograms != nil {
+		uris = append(uris, s.opt.OfPrograms()...)
+	}
 	if s.opt.RenewNeeded {
 		uris = append(uris, s.opt.Needed()...)
 	}

@@ -52,6 +52,8 @@ type Options struct {
 
 	Needed func() []string // URIs that registered functions name; may be nil
 	InUse  func() []string // the results of Dir for running workers; may be nil
+	// OfPrograms returns the URIs with which this node's programs can start workers. It may be nil.
+	OfPrograms func() []string
 	// RenewNeeded makes this node renew the Needed packages. At least one node of the cluster must set it.
 	RenewNeeded bool
 

@@ -16,7 +16,7 @@ func (c *Cpp) OrderContained(_ context.Context, in *language.Container, o *langu
 	if runtime == "" {
 		return nil, c.Explain(language.Failure{})
 	}
-	o.Env[functionPaths], o.Env[jobPaths] = joinList(spec.CodePaths), joinList(spec.JobPaths)
+	setCodePaths(spec, o)
 	o.Env["FUNCTION_LIB_PATH"] = o.Env["YR_FUNCTION_LIB_PATH"]
 	o.Env["LD_LIBRARY_PATH"] = new(Cpp).libraryPath(spec, containedRuntime) // without the node's own variables
 	o.Command = []string{containedRuntime}

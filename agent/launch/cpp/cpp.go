@@ -53,7 +53,7 @@ func (c *Cpp) Open(h language.Host) {
 func (c *Cpp) Order(spec *language.Spec, o *language.Order) error {
 	o.QuoteOutput = true
 	o.Title = "cppruntime " + o.Title // scripts find C++ workers by this word
-	o.Env[functionPaths], o.Env[jobPaths] = joinList(spec.CodePaths), joinList(spec.JobPaths)
+	setCodePaths(spec, o)
 	o.Env["FUNCTION_LIB_PATH"] = o.Env["YR_FUNCTION_LIB_PATH"]
 	o.Env["GLOG_log_dir"] = cmp.Or(o.Env["GLOG_log_dir"], filepath.Dir(o.Out))
 	o.Env["YR_SERVER_ADDRESS"], o.Env["YR_DS_ADDRESS"] = c.env["POSIX_LISTEN_ADDR"], c.env["DATASYSTEM_ADDR"]
@@ -71,6 +71,12 @@ func (c *Cpp) Order(spec *language.Spec, o *language.Order) error {
 			"put it there, with permission to execute it", spec.Handler, strings.Join(o.Paths, ", "))
 	}
 	return nil
+}
+
+// setCodePaths sets the variables that say where a worker looks for libraries.
+func setCodePaths(spec *language.Spec, o *language.Order) {
+	o.Env[loadPaths] = joinList(spec.Replacements.Apply(filepath.SplitList(spec.Env[loadPaths])...))
+	o.Env[functionPaths], o.Env[jobPaths] = joinList(spec.CodePaths), joinList(spec.Replacements.Apply(spec.JobPaths...))
 }
 
 // ownBinary is the command line that a handler stands for, or nil if it names no program.
@@ -121,10 +127,10 @@ func isExecVariable(name string) bool {
 		strings.HasSuffix(name, "SAN_OPTIONS")
 }
 
-// libraryPath is where the loader finds what users' libraries need: where the user said, beside
-// the code, in the SDK, and where the node finds its own.
+// libraryPath is where the loader finds what users' libraries need: in the uploads, where the user said,
+// beside the code, in the SDK, and where the node finds its own.
 func (c *Cpp) libraryPath(spec *language.Spec, runtime string) string {
-	dirs := filepath.SplitList(spec.Env["LD_LIBRARY_PATH"])
+	dirs := slices.Concat(spec.Replacements.LibraryDirs, filepath.SplitList(spec.Env["LD_LIBRARY_PATH"]))
 	for _, dir := range codeDirs(spec) {
 		dirs = append(dirs, dir, filepath.Join(dir, "lib"))
 	}

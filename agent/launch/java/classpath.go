@@ -38,7 +38,15 @@ func classPathIn(dirFS func(path string) fs.FS, spec *language.Spec, paths []str
 		})
 		entries = append(entries, path)
 	}
-	return append(entries, filepath.SplitList(spec.Env[programVariable])...)
+	program := filepath.SplitList(spec.Env[programVariable])
+	entries = append(entries, spec.Replacements.Apply(program...)...)
+	for _, path := range slices.Concat(spec.JobPaths, program) {
+		resourcesStayed := !javaDriver || strings.HasPrefix(spec.Dir+"/", path+"/")
+		if _, isReplaced := spec.Replacements.Paths[path]; isReplaced && resourcesStayed && filepath.Ext(path) != ".jar" {
+			entries = append(entries, path)
+		}
+	}
+	return entries
 }
 
 // workerJars takes $YR_JAVA_RUNTIME, else the first of: the jar that is installed with the

@@ -90,6 +90,7 @@ func (j *Java) Program(ctx context.Context, spec *language.Spec, o *language.Ord
 	if err != nil {
 		return p, err
 	}
+	env[sdkVariable] = strings.Join(spec.Replacements.Apply(filepath.SplitList(env[sdkVariable])...), ":")
 	user := userClassPath(spec, o.Paths)
 	jars, err := j.workerJars(env, user)
 	if err != nil {

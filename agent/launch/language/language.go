@@ -98,6 +98,8 @@ type Spec struct {
 	Version         string  // of the driver's language, such as "3.12.1"; may be empty
 	DriverElsewhere bool    // Interpreter is a path of another machine
 
+	Replacements Replacements // the launcher sets them
+
 	// DeferWeight leaves a plain worker without limits an ordinary process for the CPU, until ApplyWeight.
 	DeferWeight bool
 }
