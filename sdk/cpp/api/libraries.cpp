@@ -50,13 +50,14 @@ std::vector<std::string> LibrariesIn(const std::vector<std::string> &paths, Log 
             log.Write(Log::kWarn, "code path " + path + ": " + error.message());
         std::sort(files.begin(), files.end());
         for (const std::string &file : files) {
-            if (EndsWith(file, ".so") && fs::is_regular_file(file, error)) libraries.push_back(file);
+            const bool isSoname = file == path && Contains(fs::path(file).filename().string(), ".so.");  // of an upload
+            if ((isSoname || EndsWith(file, ".so")) && fs::is_regular_file(file, error)) libraries.push_back(file);
         }
     }
     return libraries;
 }
 
-void LoadLibrary(const std::string &path) {
+void LoadLibrary(const std::string &path, const std::string &node) {
     std::string error;
     registrationError = &error;
     if (!dlopen(path.c_str(), RTLD_LAZY | RTLD_GLOBAL)) error = dlerror();
@@ -65,6 +66,9 @@ void LoadLibrary(const std::string &path) {
         error +=
             "; it was built for another ABI: compile it with this SDK's headers and libstdc++, without "
             "_GLIBCXX_USE_CXX11_ABI=0 and _GLIBCXX_DEBUG";
+    }
+    if (Contains(error, "version `") || Contains(error, "cannot open shared object file")) {
+        error += "; install that library on node " + node + ", or build on a system like the node's";
     }
     if (!error.empty()) throw Exception(YR_CODE_LOAD, "path: " + path + ", error: " + error);
 }
@@ -93,7 +97,7 @@ void LoadLibraries(Runtime &runtime) {
                                           "]; build the functions as a shared library, and name its directory with "
                                           "--codePath, Config::loadPaths or codePath in services.yaml");
     }
-    for (const std::string &library : libraries) LoadLibrary(library);
+    for (const std::string &library : libraries) LoadLibrary(library, runtime.Info("node"));
 }
 
 }  // namespace YR::internal

@@ -1,6 +1,7 @@
 // The functions of yr/core/calls.h.
 #include <set>
 
+#include "core/code.h"
 #include "core/fields.h"
 #include "core/groups.h"
 #include "core/warn.h"
@@ -51,9 +52,10 @@ std::string Find(Session &session, Lock &lock, Bytes name, Bytes name_space, Tim
 
 yr_code yr_define(yr_session *session, const yr_setting *options, size_t count, yr_target *target) {
     return Guard([&] {
-        const Options parsed(Options::kFunction, options, count);
+        Options parsed(Options::kFunction, options, count);
         TableLock lock = EnterCaller(session);
         WarnOfLimits(From(session), parsed);
+        AddUploads(From(session), parsed);
         Required(target, "target") = From(session).calls().Define(parsed);
     });
 }
@@ -83,6 +85,7 @@ yr_code yr_create(yr_session *handle, const yr_setting *options, size_t count, c
         Session &session = From(handle);
         Calls &calls = session.calls();
         WarnOfLimits(session, parsed);
+        AddUploads(session, parsed);
         InstanceSpec spec = calls.Prepare(lock, std::move(parsed), arguments ? *arguments : yr_arguments{});
         Defer unpin([&] { calls.Unpin(spec.deps); });
         session.Check();

@@ -38,6 +38,14 @@ Json Describe(Json &view) {
 
 std::string JsonText(Bytes json, const char *member) { return TextOf(ParseObject(json)[member]); }
 
+std::string JsonOfTexts(const std::vector<std::pair<const char *, std::string>> &members) {
+    Json json = Json::object();
+    for (const auto &[name, text] : members) {
+        if (!text.empty()) json[name] = text;
+    }
+    return json.dump();
+}
+
 Error ApiError(int status, Bytes body) {
     Json json = ParseObject(body);
     if (yr_code code = json["code"].is_number_integer() ? json["code"].get<yr_code>() : 0) {

@@ -11,6 +11,9 @@ namespace yr::core {
 // A string member of an object; empty if this is no object or has none.
 std::string JsonText(Bytes json, const char *member);
 
+// An object with those of the members that are not empty.
+std::string JsonOfTexts(const std::vector<std::pair<const char *, std::string>> &members);
+
 // The error in a response of the HTTP API.
 Error ApiError(int status, Bytes body);
 

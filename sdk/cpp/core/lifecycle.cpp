@@ -6,6 +6,7 @@
 #include <set>
 
 #include "core/calls.h"
+#include "core/code.h"
 #include "core/config.h"
 #include "core/edition.h"
 #include "core/fields.h"
@@ -335,7 +336,9 @@ using namespace yr::core;
 yr_code yr_open(const yr_setting *settings, size_t count, yr_session **session) {
     return Guard([&] {
         yr_session *&opened = Required(session, "session");
-        opened = Session::Open(Config(settings, count));
+        std::unique_ptr<Session, void (*)(yr_session *)> started(Session::Open(Config(settings, count)), yr_free);
+        UploadCodePaths(*started);
+        opened = started.release();
     });
 }
 

@@ -72,10 +72,16 @@ public:
     }
 
     void Apply(const Setting &setting) {
-        const std::pair<Bytes, std::string *> kept[] = {
-            {"language", &options_.language}, {"title", &options_.title}, {"descriptor", &options_.descriptor},
-            {"group", &options_.group},       {"name", &options_.name},   {"namespace", &options_.name_space},
-            {"runtime_env", &runtime_env_},   {"module", &module_},       {"symbol", &symbol_}};
+        const std::pair<Bytes, std::string *> kept[] = {{"language", &options_.language},
+                                                        {"title", &options_.title},
+                                                        {"descriptor", &options_.descriptor},
+                                                        {"group", &options_.group},
+                                                        {"name", &options_.name},
+                                                        {"namespace", &options_.name_space},
+                                                        {"runtime_env", &options_.runtime_env},
+                                                        {"module", &module_},
+                                                        {"symbol", &symbol_},
+                                                        {"code", &options_.code}};
         if (auto text = Lookup(kept, setting.name)) {
             **text = setting.value;
         } else if (auto field = Lookup(kTexts, setting.name)) {
@@ -110,8 +116,8 @@ public:
             options_.title = module_ + (module_.empty() || symbol_.empty() ? "" : ".") + symbol_;
 
         ProtoWriter &wire = options_.wire;
-        if (own_directory_) runtime_env_ = WithOwnDirectory(runtime_env_, *own_directory_, quota_mib_);
-        wire.Text(F::kRuntimeEnv, runtime_env_);
+        if (own_directory_) options_.runtime_env = WithOwnDirectory(options_.runtime_env, *own_directory_, quota_mib_);
+        wire.Text(F::kRuntimeEnv, options_.runtime_env);
         options_.concurrency = numbers_[F::kConcurrency];
         if (scope_ == kInstances) {
             options_.ordered = numbers_.emplace(F::kOrdered, options_.concurrency == 1).first->second;
@@ -195,7 +201,7 @@ private:
 
     Options &options_;
     const Scope scope_;
-    std::string module_, symbol_, runtime_env_;
+    std::string module_, symbol_;
     std::optional<std::string> own_directory_;
     int64_t quota_mib_ = kDefaultQuotaMiB;
     double cpu_ = kDefaultAmount, memory_ = kDefaultAmount;

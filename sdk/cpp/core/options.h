@@ -13,6 +13,7 @@ struct Options {
     Options(For what, const yr_setting *settings, size_t count);
 
     std::string language, title, descriptor, group, name, name_space;
+    std::string runtime_env, code;            // for AddUploads
     std::string symbol;                       // a Symbol
     ProtoWriter wire;                         // an Options; a field that is added again replaces the earlier one
     std::map<std::string, double> resources;  // with CPU and Memory

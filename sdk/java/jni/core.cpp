@@ -34,6 +34,17 @@ YR_JNI(jlong, Core, open)(JNIEnv *env, jclass, jobjectArray pairs) {
     });
 }
 
+YR_JNI(jstring, Core, uploadClassPath)(JNIEnv *env, jclass, jlong session, jobjectArray pairs) {
+    return Guard(env, [&] {
+        Settings entries(env, pairs);
+        yr_view view{};
+        Check(env, yr_upload_class_path(Session(session), entries.list.data(), entries.list.size(), &view));
+        const std::string code(static_cast<const char *>(view.data), view.size);
+        yr_view_release(&view);
+        return NewText(env, code);
+    });
+}
+
 YR_JNI(void, Core, close)(JNIEnv *, jclass, jlong session) { yr_close(Session(session)); }
 
 YR_JNI(void, Core, flush)(JNIEnv *, jclass, jlong session) { yr_flush(Session(session)); }

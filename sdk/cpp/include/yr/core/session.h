@@ -35,7 +35,7 @@
  *   tenant, namespace  whose names the session sees; the namespace of instances that give none
  *   command            the program's name in lists; the name of the process
  * For the workers of a driver's job:
- *   code_path *        where they look for code
+ *   code_path *        where they look for code; what it has is uploaded (docs/languages.md)
  *   env.NAME           a variable of their environment
  *   function           URN of the registered function whose code and environment they have
  *   interpreter        the program that runs the language
@@ -52,6 +52,10 @@ YR_C_API void yr_close(yr_session *session);
 
 /* Closes the session and frees it. No thread may use it any more; views and buffers may still be released. */
 YR_C_API void yr_free(yr_session *session);
+
+/* Uploads jars and folders of classes. An entry's name is the path by which workers know it, and its value is the path
+ * that is read. `code` gets the value of the option "code" of yr_define and yr_create. */
+YR_C_API yr_code yr_upload_class_path(yr_session *session, const yr_setting *entries, size_t count, yr_view *code);
 
 /* Replaces the keys that the session shows when it resumes after a restart of the daemon. */
 YR_C_API yr_code yr_set_access_key(yr_session *session, const char *access_key, yr_bytes secret_key);

@@ -35,6 +35,9 @@ public final class Core {
 
   public static native boolean editionHas(long session, String rule);
 
+  /** Takes each entry, followed by the file or folder that is read for it. */
+  public static native String uploadClassPath(long session, String[] entries) throws YRException;
+
   public static native void editionNotice(long session, String rule, String what);
 
   public static native String nodes(long session, long timeout) throws YRException;

@@ -156,7 +156,7 @@ public final class Callee {
     if (function.isEmpty() && session.isWorker()) {
       settings.add("env." + ClassPath.PROGRAM_VARIABLE, System.getenv(ClassPath.PROGRAM_VARIABLE));
     } else if (function.isEmpty() && local != null && !session.config().hasCodePath()) {
-      settings.add("env." + ClassPath.PROGRAM_VARIABLE, ClassPath.ofProgram(local));
+      session.programCode.addTo(settings, local);
     }
     return settings;
   }

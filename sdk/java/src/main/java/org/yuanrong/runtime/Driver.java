@@ -90,8 +90,9 @@ final class Driver {
             .add("token", config.getIamAuthToken())
             .add("recycle_ms", config.getRecycleTime() * 1000L)
             .add("max_workers", Math.max(0, config.getMaxTaskInstanceNum()))
-            .addEach("code_path", ClassPath.absolute(config.getLoadPaths()))
-            .addEach("code_path", ClassPath.absolute(config.getCodePath()))
+            .addEach(
+                "code_path", ClassPath.withManifests(ClassPath.absolute(config.getLoadPaths())))
+            .addEach("code_path", ClassPath.withManifests(ClassPath.absolute(config.getCodePath())))
             .put("env." + ClassPath.SDK_VARIABLE, ClassPath.ofSdk())
             .addAll("env.", config.getCustomEnvs());
     if (config.isEnableMTLS() || config.isEnableFrontendTLS()) {

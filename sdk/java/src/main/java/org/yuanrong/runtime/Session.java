@@ -35,6 +35,7 @@ public final class Session {
   @Getter private final ConfigManager config = new ConfigManager();
   @Getter private final ObjectStore objects = new ObjectStore(this);
   @Getter private final Instances instances = new Instances(this);
+  final ProgramCode programCode = new ProgramCode(this);
 
   static {
     ConfigManager.setLookup(
