@@ -45,6 +45,7 @@ import (
 	"slices"
 	"time"
 
+	"yr/pkg/code"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	core "yr/pkg/yr"
@@ -68,8 +69,8 @@ type Options struct {
 	// Namespace of named instances. Empty: the default one.
 	Namespace string
 
-	// CodePaths are the directories where workers look for modules, in this order. They exist
-	// on every node. A relative path starts at this program's working directory.
+	// CodePaths are the directories where workers look for modules, in this order. Their code
+	// is uploaded. A relative path starts at this program's working directory.
 	CodePaths []string
 	// Package, ds://NAME, is code that the cluster keeps and unpacks for the workers.
 	Package string
@@ -103,7 +104,8 @@ type Client struct {
 	records *records.Client
 	objects *objects
 
-	failsFast bool // Options.FailIfUnreachable
+	failsFast bool        // Options.FailIfUnreachable
+	code      []code.Part // the uploads of a program
 
 	numbers   numbers
 	functions functions
@@ -161,6 +163,12 @@ func Open(ctx context.Context, o Options) (*Client, error) {
 	s.Joined(c.objects.joined) // last: calls name functions and instances
 	if err := s.Open(ctx); err != nil {
 		return nil, err
+	}
+	if o.Node == nil { // The daemon's own clients name paths of the nodes.
+		if err := c.uploadCode(ctx, hello.GetCodePaths(), hello.GetEnvVars()["YR_GO_PROGRAM"]); err != nil {
+			_ = c.Close()
+			return nil, err
+		}
 	}
 	return c, nil
 }

@@ -71,7 +71,7 @@ func (c *Client) handle(m *made) *Instance {
 
 // begin sends what makes an instance.
 func (k *Class) begin(ctx context.Context, m *made, args []any) error {
-	options, err := k.options.Message()
+	options, err := k.c.withCode(k.options).Message()
 	if err != nil {
 		return err
 	}

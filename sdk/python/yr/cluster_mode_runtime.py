@@ -50,6 +50,7 @@ def open_driver(conf: Config) -> tuple[Runtime, TemporaryCluster | None]:
         raise
     conf.private_key_paaswd = ""
     runtime.uploads_code = temporary is None
+    runtime.load_paths = [os.path.abspath(path) for path in (*conf.load_paths, conf.code_dir) if path]
     if temporary is None and isinstance(endpoint, Endpoint) and endpoint.node:
         runtime.session.find_again = lambda: _discovery.again(endpoint).socket
     return runtime, temporary

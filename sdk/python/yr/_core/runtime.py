@@ -56,6 +56,7 @@ class Runtime(Requests):
         self.assignment: dict | None = None
         self.pid = os.getpid()
         self.uploads_code = False  # set for a driver whose cluster may have other machines
+        self.load_paths: list[str] = []  # the code paths that such a driver has named itself
         self._description: Description | None = None
         self._calls = session.calls
         self._streams: Streams | None = None
@@ -471,6 +472,8 @@ class Runtime(Requests):
     def with_uploads(self, code: Code | Symbol, options: dict) -> dict:
         """Return a copy of the options whose ``runtime_env`` lets other machines load the code."""
         own = options.get("runtime_env", "")
+        if isinstance(code, Symbol) and self.uploads_code:
+            return {**options, "runtime_env": self.description.with_native_code(own, self.load_paths)}
         if isinstance(code, Symbol) or not (own or self.uploads_code or self._runtime_env()):
             return dict(options)
         return {**options, "runtime_env": self.description.complete(own, code.imports)}

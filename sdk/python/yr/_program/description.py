@@ -48,6 +48,7 @@ class Description:
         self._reloads: dict[str, int] = {}
         self._several_nodes, self._nodes_expire = session.hello["apart"], 0.0
         self._completed: dict[tuple[Any, ...], str] = {}
+        self._native_code: list[dict[str, Any]] | None = None
 
     def complete(self, runtime_env: str, imported: frozenset[str]) -> str:
         """Return an encoded ``runtime_env`` with what other nodes need for code that imports some modules."""
@@ -66,6 +67,16 @@ class Description:
             if self._automatic and (required := imports.required(imported, self._sources)) and self._has_other_nodes():
                 env["program"]["imports"] = required
         return self._with_uploads(env)
+
+    def with_native_code(self, runtime_env: str, load_paths: list[str]) -> str:
+        """Return an encoded ``runtime_env`` with the uploads for a call to Java or C++."""
+        if self._native_code is None:
+            from . import native
+
+            self._native_code = native.upload(self._session, self._tenant, load_paths)
+        if not self._native_code:
+            return runtime_env
+        return json.dumps({**json.loads(runtime_env or "{}"), "code": self._native_code})
 
     def for_tasks(self) -> str:
         """Return what a durable task keeps of the job's ``runtime_env``. Its version holds the program's modules."""
