@@ -21,7 +21,7 @@ YR_INVOKE(Square, Sum::Create, &Sum::Add);
 
 int main(int argc, char **argv) {
     YR::Config config;
-    // Every node needs the library at this path.
+    // Workers load this library, which is uploaded for other nodes.
     config.loadPaths = {std::filesystem::canonical("/proc/self/exe").replace_filename("libfunctions.so")};
     YR::SetEdition("0.5");
     YR::Init(config, argc, argv);

@@ -44,7 +44,7 @@ public class Config {
   private String dataSystemAddress = "";
   private int dataSystemAddressPort = DEFAULT_PORT;
 
-  /** Jars and directories for workers, at the same place on every node. */
+  /** Jars and directories for workers. Their code is uploaded. */
   private ArrayList<String> loadPaths = new ArrayList<>();
 
   /** More jars and directories. {@code -Dyr.codePath=a,b} replaces this list. */
