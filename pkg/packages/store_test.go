@@ -181,6 +181,8 @@ func TestWhatNobodyNeedsGoes(t *testing.T) {
 	function, running, once := put(t, s, "", folderOf(t, "f")), put(t, s, "", folderOf(t, "r")), put(t, s, "", folderOf(t, "o"))
 	used, unused := dir(t, s, running), dir(t, s, once)
 	s.opt.Needed = func() []string { return []string{function, "/a/path"} }
+	idle := put(t, s, "", folderOf(t, "i"))
+	s.opt.OfPrograms = func() []string { return []string{idle} }
 	s.opt.InUse = func() []string { return []string{used} }
 	require.ErrorIs(t, s.Delete(t.Context(), function), yr.KeyExists)
 
@@ -193,8 +195,8 @@ func TestWhatNobodyNeedsGoes(t *testing.T) {
 	require.NoDirExists(t, unused)
 
 	clock.passed.Add(int64(2 * day))
-	require.Eventually(t, func() bool { return len(stored(t, s)) == 4 }, 30*time.Second, time.Millisecond, "two heads and two chunks")
-	for uri, want := range map[string]yr.Code{function: yr.OK, running: yr.OK, once: yr.ObjectNotFound} {
+	require.Eventually(t, func() bool { return len(stored(t, s)) == 6 }, 30*time.Second, time.Millisecond, "three heads and three chunks")
+	for uri, want := range map[string]yr.Code{function: yr.OK, running: yr.OK, idle: yr.OK, once: yr.ObjectNotFound} {
 		_, err := s.Find(t.Context(), uri)
 		require.Equal(t, want, yr.CodeOf(err))
 	}
