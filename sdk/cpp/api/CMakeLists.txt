@@ -16,5 +16,5 @@ set_source_files_properties(buffers.cpp calls.cpp crash.cpp exception.cpp group.
   libraries.cpp local.cpp objects.cpp registry.cpp serdes.cpp task.cpp worker.cpp PROPERTIES UNITY_GROUP calls)
 set_source_files_properties(collective.cpp collective_group.cpp collective_mesh.cpp parallel_for.cpp
   PROPERTIES UNITY_GROUP parallel)
-set_source_files_properties(cluster.cpp config.cpp lifecycle.cpp log.cpp options.cpp runtime_env.cpp
+set_source_files_properties(cluster.cpp config.cpp lifecycle.cpp log.cpp options.cpp output.cpp runtime_env.cpp
   PROPERTIES UNITY_GROUP settings)

@@ -2,6 +2,8 @@
 #include "api/cluster.h"
 #include "api/errors.h"
 #include "api/values.h"
+#include "yr/api/generator.h"
+#include "yr/core/items.h"
 
 namespace YR::internal {
 namespace {
@@ -27,9 +29,9 @@ int CallRetryChecker(void *checker, yr_code code, const char *text) {
     return MayRetry(code) && reinterpret_cast<decltype(InvokeOptions::retryChecker)>(checker)(Translate(code, text));
 }
 
-// hot
-Ref Start(std::shared_ptr<Runtime> runtime, yr_invocation &call, const std::string &name, const SharedOptions &options,
-          const Arguments &args) {
+// hot. With a window, it calls a generator.
+yr_id Start(Runtime &runtime, yr_invocation call, const std::string &name, const SharedOptions &options,
+            const Arguments &args, std::optional<uint32_t> window = {}) {
     const ArgumentsValue value(args);
     call.arguments = *value.get();
     if (options) {
@@ -43,10 +45,25 @@ Ref Start(std::shared_ptr<Runtime> runtime, yr_invocation &call, const std::stri
         }
     }
     yr_id result;
-    Require(yr_call(runtime->session(), &call, &result));
-    if (runtime->log().Wants(Log::kDebug))
-        runtime->log().Write(Log::kDebug, "call " + FormatId(result) + " of " + name);
-    return Adopt(std::move(runtime), result);
+    Require(window ? yr_items_call(runtime.session(), &call, *window, &result)
+                   : yr_call(runtime.session(), &call, &result));
+    if (runtime.log().Wants(Log::kDebug)) runtime.log().Write(Log::kDebug, "call " + FormatId(result) + " of " + name);
+    return result;
+}
+
+yr_invocation FunctionCall(Runtime &runtime, const FuncMeta &meta, const SharedOptions &options) {
+    yr_invocation call{};
+    call.target = runtime.Define(meta, options);
+    return call;
+}
+
+yr_invocation MemberCall(Runtime &runtime, const std::string &instance, const std::string &method) {
+    if (method.empty()) throw Exception(YR_INVALID, FUNCTION_NOT_REGISTERED_ERROR_MSG);
+    const yr_id id = runtime.InstanceId(instance);
+    yr_invocation call{};
+    Require(yr_bind(runtime.session(), &id, &call.target));
+    call.method = {method.data(), method.size()};
+    return call;
 }
 
 }  // namespace
@@ -70,21 +87,45 @@ FuncMeta Describe(const CrossLangClass &cls) {
 
 Ref InvokeFunction(const FuncMeta &meta, const SharedOptions &options, const Arguments &args) {
     auto runtime = GetRuntime();
-    yr_invocation call{};
-    call.target = runtime->Define(meta, options);
-    return Start(std::move(runtime), call, meta.funcName, options, args);
+    const yr_id id = Start(*runtime, FunctionCall(*runtime, meta, options), meta.funcName, options, args);
+    return Adopt(std::move(runtime), id);
 }
 
 Ref InvokeMember(const std::string &instance, const std::string &method, const SharedOptions &options,
                  const Arguments &args) {
     auto runtime = GetRuntime();
-    if (method.empty()) throw Exception(YR_INVALID, FUNCTION_NOT_REGISTERED_ERROR_MSG);
-    const yr_id id = runtime->InstanceId(instance);
-    yr_invocation call{};
-    Require(yr_bind(runtime->session(), &id, &call.target));
-    call.method = {method.data(), method.size()};
-    return Start(std::move(runtime), call, method, options, args);
+    const yr_id id = Start(*runtime, MemberCall(*runtime, instance, method), method, options, args);
+    return Adopt(std::move(runtime), id);
 }
+
+struct ItemSource {
+    ~ItemSource() { CloseItems(*this); }
+
+    const std::shared_ptr<Runtime> runtime;
+    const yr_id id;
+};
+
+Source FunctionItems(const FuncMeta &meta, const SharedOptions &options, uint32_t window, const Arguments &args) {
+    const auto runtime = GetRuntime();
+    const yr_id id = Start(*runtime, FunctionCall(*runtime, meta, options), meta.funcName, options, args, window);
+    return Source(new ItemSource{runtime, id});
+}
+
+Source MemberItems(const std::string &instance, const std::string &method, const SharedOptions &options,
+                   uint32_t window, const Arguments &args) {
+    const auto runtime = GetRuntime();
+    const yr_id id = Start(*runtime, MemberCall(*runtime, instance, method), method, options, args, window);
+    return Source(new ItemSource{runtime, id});
+}
+
+std::shared_ptr<void> NextItem(ItemSource &source, int timeoutSec, Decoder decode) {
+    yr_id item;
+    uint8_t found = 0;
+    Require(yr_items_next(source.runtime->session(), &source.id, ToMilliseconds(timeoutSec), &item, &found));
+    return found ? GetObject(Adopt(source.runtime, item), NO_TIMEOUT, decode) : nullptr;
+}
+
+void CloseItems(ItemSource &source) { yr_items_close(source.runtime->session(), &source.id); }
 
 void CancelCalls(const std::vector<Ref> &refs, bool isForce, bool isRecursive) {
     CheckInitialized();

@@ -60,7 +60,10 @@ HostedInstance::Method HostedInstance::Find(const std::string &name) {
 void HostedInstance::Save(int timeoutSec) {
     const Object object = Existing("SaveState");
     const auto checkpoint = FunctionManager::Singleton().GetCheckpointFunction(object.type->type);
-    if (!checkpoint) throw NotRegistered(TypeName(object.type->type) + " checkpoint func");
+    if (!checkpoint) {
+        throw Exception::UserCodeException(NotRegistered(TypeName(object.type->type) + " checkpoint func").Msg() +
+                                           "; to be saved, a class needs a default constructor and a public YR_STATE");
+    }
     Output state = checkpoint(object.pointer);
     Require(yr_state_save(runtime_.session(), runtime_.Info("instance").c_str(), state.packed.data(),
                           state.packed.size(), ToMilliseconds(timeoutSec)));

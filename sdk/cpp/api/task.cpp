@@ -1,5 +1,7 @@
 #include "api/task.h"
 
+#include <cxxabi.h>
+
 #include <algorithm>
 #include <future>
 
@@ -7,6 +9,42 @@
 #include "core/steady.h"
 
 namespace YR::internal {
+namespace {
+
+constexpr int kMaxCauses = 10;
+
+std::string ThrownType() {
+    const std::type_info *type = abi::__cxa_current_exception_type();
+    const std::string name = type ? TypeName(*type) : "unknown";
+    constexpr std::string_view wrapper = "std::_Nested_exception<";  // of std::throw_with_nested
+    return name.rfind(wrapper, 0) == 0 ? name.substr(wrapper.size(), name.size() - wrapper.size() - 1) : name;
+}
+
+std::exception_ptr ThrownCause() try { throw; } catch (const std::nested_exception &e) {
+    return e.nested_ptr();
+} catch (...) {
+    return nullptr;
+}
+
+// Lines with the type of the exception that is being handled, and with its nested causes.
+std::string TypeAndCauses() {
+    std::string text = "\nexception type: " + ThrownType();
+    std::exception_ptr cause = ThrownCause();
+    for (int depth = 0; cause && depth < kMaxCauses; ++depth) {
+        try {
+            std::rethrow_exception(cause);
+        } catch (const std::exception &e) {
+            text += "\ncaused by " + ThrownType() + ": " + e.what();
+            cause = ThrownCause();
+        } catch (...) {
+            text += "\ncaused by " + ThrownType();
+            cause = ThrownCause();
+        }
+    }
+    return text;
+}
+
+}  // namespace
 
 Task::Task(Runtime &runtime, const yr_task &task)
     : runtime_(runtime),
@@ -65,12 +103,13 @@ void Task::Invoke(const RegisteredFunction &function, void *self) try {
 
 Exception Task::UserFailure(const RegisteredFunction &function, const char *what) const {
     if (!function.owner) {
-        return Exception::UserCodeException(what ? kUserFunctionFailed + std::string(what)
-                                                 : "unknown exception happens when executing user function");
+        const std::string text =
+            what ? kUserFunctionFailed + std::string(what) : "unknown exception happens when executing user function";
+        return Exception::UserCodeException(text + TypeAndCauses());
     }
     const std::string cause = what ? ", exception: " + std::string(what) : " with unknown exception,";
     return Exception::UserCodeException("failed to invoke " + function.name + cause +
-                                        " return obj id is: " + FormatId(id_));
+                                        " return obj id is: " + FormatId(id_) + TypeAndCauses());
 }
 
 Input &Task::Argument(size_t index, bool reference) {
@@ -97,7 +136,32 @@ std::shared_ptr<const yr_view> Task::Dependency::Keep() {
 
 size_t Task::Size() const { return Serialize(arguments_.ptr[index_]).size(); }
 
+void RunGenerator(Call &call, const std::function<void(const GiveItem &)> &body) {
+    static_cast<Task &>(call).Generate(body);
+}
+
+void Task::Generate(const std::function<void(const GiveItem &)> &body) {
+    if (!task_.items) throw Exception(YR_MISUSE, "the function is a generator; call it with Items instead of Invoke");
+    uint64_t count = 0;
+    yr_code code = YR_OK;
+    std::string error;
+    body([&](const Output &item) {
+        // This ends a body that would otherwise run forever.
+        if (code != YR_OK) throw Exception(code, "the generator went on after yield had returned false. " + error);
+        code = yr_task_give(runtime_.session(), &task_, OutputValue(item).get());
+        if (code != YR_OK) error = yr_error();
+        ++count;
+        return code == YR_OK;
+    });
+    code == YR_OK || code == YR_CLOSED ? Succeed(Output(count)) : Fail(code, error);
+}
+
+// For a caller that wants items, an ordinary result is the only item.
 void Task::Return(const Output &value) {
+    task_.items ? Generate([&](const GiveItem &give) { give(value); }) : Succeed(value);
+}
+
+void Task::Succeed(const Output &value) {
     const OutputValue result(value);
     if (!ended_.exchange(true)) yr_task_return(runtime_.session(), &task_, result.get(), 1);
 }

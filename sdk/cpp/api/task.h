@@ -21,6 +21,8 @@ public:
     void Fail(int code, const std::string &text);
 
 private:
+    friend void RunGenerator(Call &call, const std::function<void(const GiveItem &)> &body);
+
     /// The value of an argument that is a reference.
     class Dependency final : public ViewInput {
     public:
@@ -36,6 +38,9 @@ private:
 
     void Construct(const RegisteredFunction &factory, HostedInstance &instance);
     void Invoke(const RegisteredFunction &function, void *self);
+    void Generate(const std::function<void(const GiveItem &)> &body);
+    void Succeed(const Output &value);
+    /// For the exception that is being handled.
     Exception UserFailure(const RegisteredFunction &function, const char *what) const;
 
     Input &Argument(size_t index, bool reference) override;

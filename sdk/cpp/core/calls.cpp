@@ -26,7 +26,7 @@ uint64_t DeadlineUs(int64_t timeout_ms) {
 
 }  // namespace
 
-Calls::Calls(Session &session) : session_(session), objects_(session.objects()) {
+Calls::Calls(Session &session) : session_(session), objects_(session.objects()), items_(session) {
     session.On(kResult, [this](const Frame &frame) { OnResult(frame); });
     session.On(kInstance, [this](const Frame &frame) { OnInstance(frame); });
 }
@@ -44,7 +44,7 @@ yr_target Calls::Define(const Options &options) {
 }
 
 // hot: once per call.
-Id Calls::Call(Lock &lock, const yr_invocation &call) {
+Id Calls::Call(Lock &lock, const yr_invocation &call, std::optional<uint32_t> window) {
     if (call.target == 0 || call.target >= targets_.size()) {
         throw Error(YR_INVALID, "this session has no function or instance number " + std::to_string(call.target));
     }
@@ -55,14 +55,19 @@ Id Calls::Call(Lock &lock, const yr_invocation &call) {
     Arguments arguments = Pack(lock, call.arguments, call.direct);
 
     CallFrame frame;
-    frame.id = session_.NewId();
+    try {
+        frame.id = window ? items_.Open(*window) : session_.NewId();
+    } catch (const Error &) {
+        Unpin(arguments.deps);
+        throw;
+    }
     frame.target = call.target;
-    frame.flags = (arguments.blob ? kFlagArgsBlob : 0) | (call.direct ? kFlagDirect : 0);
+    frame.flags = (arguments.blob ? kFlagArgsBlob : 0) | (call.direct ? kFlagDirect : 0) | (window ? kFlagItems : 0);
     frame.nvals = arguments.nvals;
     frame.deps = Of(arguments.deps.data(), arguments.deps.size());
     frame.method = Of(call.method);
     frame.args = arguments.bytes;
-    frame.tail = {DeadlineUs(call.timeout_ms), Of(call.trace)};
+    frame.tail = {DeadlineUs(call.timeout_ms), Of(call.trace), {}, window.value_or(0)};
     if (const Worker *worker = session_.worker()) frame.tail.span = worker->Span();
     frame_.Clear();
     Blob::Ptr bytes = Blob::Copy(WriteCall(frame_, frame));
@@ -181,12 +186,17 @@ void Calls::OnResult(const Frame &frame) {
     Reader in(frame.body);
     const Id id = in.Read<Id>();
     const bool empty = (in.U32() & 0xff) == 0;
+    if (frame.flags & kFlagItem) {
+        const uint64_t index = in.U64();
+        return items_.OnItem(id, index, in.ReadValue());
+    }
     Objects::Entry *call = objects_.Find(id);
-    if (!call || call->state != Objects::kCalled || (frame.flags & kFlagItem)) return;
+    if (!call || call->state != Objects::kCalled) return;
     Finish(id, *call, empty ? Value::Failure(YR_INTERNAL, "the worker sent no value") : in.ReadValue());
 }
 
-void Calls::Finish(const Id &id, Objects::Entry &call, const Value &result) {
+void Calls::Finish(const Id &id, Objects::Entry &call, Value result) {
+    if (items_.Has(id)) result = items_.OnResult(id, result);
     if (call.state == Objects::kCalled) {
         unfinished_--;
         objects_.Settle(id, call, result);
@@ -271,6 +281,7 @@ void Calls::Clear() {
     instances_.clear();
     deferred_.clear();
     retries_.clear();
+    items_.Clear();
     arguments_ = Writer();
     frame_ = Writer();
 }
@@ -278,10 +289,17 @@ void Calls::Clear() {
 void Calls::Resume(Writer &out) {
     for (const auto &[function, number] : functions_) WriteDefine(out, number, function);
     ResumeInstances(out);
-    for (Bytes bytes : objects_.Unfinished()) {
+    const auto id_of = [](Bytes call) { return ParseId(call.substr(kHeaderSize, sizeof(Id))); };
+    std::vector<Bytes> unfinished = objects_.Unfinished();
+    std::sort(unfinished.begin(), unfinished.end(),
+              [&](Bytes a, Bytes b) { return Of(items_.Order(id_of(a))) < Of(items_.Order(id_of(b))); });
+    for (Bytes bytes : unfinished) {
+        const Id id = id_of(bytes);
         Frame call;
         NextFrame(bytes, call);
+        items_.BeforeResend(id);
         out.Begin(kCall, call.flags | kFlagResent).Append(call.body).End();
+        items_.AfterResend(id);
     }
 }
 

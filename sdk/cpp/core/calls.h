@@ -5,6 +5,7 @@
 #include <list>
 #include <optional>
 
+#include "core/items.h"
 #include "core/objects.h"
 #include "core/options.h"
 #include "yr/core/calls.h"
@@ -48,7 +49,9 @@ public:
 
     // calls.cpp
     yr_target Define(const Options &options);
-    Id Call(Lock &lock, const yr_invocation &call);
+    // With a window, it calls a generator.
+    Id Call(Lock &lock, const yr_invocation &call, std::optional<uint32_t> window = {});
+    Items &items() { return items_; }
     void Cancel(const Id *ids, size_t count, uint32_t flags);
     void Pin(const std::vector<Id> &ids);
     void Unpin(std::vector<Id> &ids);
@@ -81,7 +84,7 @@ private:
     bool MustWait(const Objects::Entry &call, const Instance *instance);
     void Start(const Id &id, Objects::Entry &call, const Instance *instance);
     void StartDeferred();
-    void Finish(const Id &id, Objects::Entry &call, const Value &result);
+    void Finish(const Id &id, Objects::Entry &call, Value result);
     void Attempt(const Id &id, Retry &retry);
     void Attempted(const Id &id);
     void OnResult(const Frame &frame);
@@ -93,6 +96,7 @@ private:
 
     Session &session_;
     Objects &objects_;
+    Items items_;
     std::vector<Instance *> targets_{nullptr};              // by number; null for a function
     std::unordered_map<std::string, yr_target> functions_;  // by their Function message without the number
     std::unordered_map<Id, Instance, IdHash> instances_;

@@ -46,6 +46,24 @@ std::string JsonOfTexts(const std::vector<std::pair<const char *, std::string>> 
     return json.dump();
 }
 
+OutputPart ParseOutputPart(Bytes line, Bytes earlier_cursors, const std::string &own_node) {
+    Json json = ParseObject(line), cursors = ParseObject(earlier_cursors);
+    const std::string node = TextOf(json.at("node"));
+    cursors[node] = json["cursor"];
+    // The daemon forgets the job's other nodes when the job is over.
+    for (const Json &other : json["nodes"]) cursors.emplace(TextOf(other), nullptr);
+    OutputPart part{{}, cursors.dump()};
+    for (Json &piece : json["pieces"]) {
+        const std::string type = TextOf(piece["class"]);
+        const int pid = piece.value("pid", 0);
+        std::string prefix = type.empty() ? "(" : "(" + type + " ";
+        prefix += pid ? "pid=" + std::to_string(pid) : "starting";
+        prefix += node == own_node ? ") " : ", node=" + node + ") ";
+        part.pieces.push_back({prefix, TextOf(piece["stream"]) == "err" ? 2 : 1, piece["size"].get<size_t>()});
+    }
+    return part;
+}
+
 Error ApiError(int status, Bytes body) {
     Json json = ParseObject(body);
     if (yr_code code = json["code"].is_number_integer() ? json["code"].get<yr_code>() : 0) {

@@ -14,6 +14,18 @@ std::string JsonText(Bytes json, const char *member);
 // An object with those of the members that are not empty.
 std::string JsonOfTexts(const std::vector<std::pair<const char *, std::string>> &members);
 
+// The first line of one part of /yr/v1/output.
+struct OutputPart {
+    struct Piece {
+        std::string prefix;  // for each line; it names the worker, and its node unless that is `own_node`
+        int stream;          // 1 or 2
+        size_t size;
+    };
+    std::vector<Piece> pieces;
+    std::string cursors;  // the body of a request that continues after this part
+};
+OutputPart ParseOutputPart(Bytes line, Bytes earlier_cursors, const std::string &own_node);
+
 // The error in a response of the HTTP API.
 Error ApiError(int status, Bytes body);
 

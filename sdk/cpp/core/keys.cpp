@@ -23,7 +23,6 @@ constexpr int64_t kRetryMs = 10'000;  // the part of kGraceMs in which the daemo
 // The time that writing through takes at this rate is added to a timeout.
 constexpr int64_t kSlowestBytesPerMs = 10'000;
 constexpr size_t kMaxConditionalValue = 4096;
-constexpr yr_code kVersionMismatch = 9012;
 
 void CheckKey(yr_bytes key) {
     if (key.size == 0 || key.size > kMaxKey) {

@@ -58,6 +58,7 @@ Welcome ReadWelcome(const ProtoReader &message) {
     welcome.memory_only = message.Int(F::kMemoryOnly);
     welcome.second_holders = message.Int(F::kSecondHolders);
     welcome.key_promises = message.Int(F::kKeyPromises);
+    welcome.call_control = message.Int(F::kCallControl);
     welcome.limits = message.Int(F::kLimits);
     welcome.tls = message.Int(F::kTls);
     if (welcome.prefix.size() != kPrefixSize) Malformed("the node gave the session no prefix");
@@ -65,7 +66,6 @@ Welcome ReadWelcome(const ProtoReader &message) {
 }
 
 void CheckEdition(const Config &config, const Welcome &welcome) {
-    constexpr yr_code kVersionMismatch = 9012;
     if (!welcome.edition.empty() || edition::IsOldest(config.edition)) return;
     throw Error(kVersionMismatch, "node " + welcome.node + " runs yr " + welcome.server_version +
                                       ", which does not know edition " + config.edition + "; upgrade all nodes");

@@ -147,11 +147,14 @@ std::unique_ptr<Connection> Node::Dial() const {
     }
 }
 
+std::unique_ptr<Connection> Node::DialApi(Time deadline) const {
+    return remote() ? DialRemote(address, config, "yr-http")
+                    : DialUnix(socket.substr(0, socket.rfind('/') + 1) + "api.sock", deadline);
+}
+
 HttpResponse Node::Http(const HttpRequest &request, Time deadline) const {
     try {
-        auto connection = remote() ? DialRemote(address, config, "yr-http")
-                                   : DialUnix(socket.substr(0, socket.rfind('/') + 1) + "api.sock", deadline);
-        return Exchange(*connection, "yr", request, deadline);
+        return Exchange(*DialApi(deadline), "yr", request, deadline);
     } catch (const Disconnected &e) {
         throw Error(Clock::now() < deadline ? YR_LOST : YR_TIMEOUT, e.what());
     }

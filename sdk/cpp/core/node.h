@@ -30,6 +30,8 @@ struct Node {
     std::string Name() const { return remote() ? address.Text() : socket; }
     // A connection for frames.
     std::unique_ptr<Connection> Dial() const;
+    // A connection to the HTTP API.
+    std::unique_ptr<Connection> DialApi(Time deadline) const;
     // Sends a request to the HTTP API. Api returns the body, and throws for an error status.
     HttpResponse Http(const HttpRequest &request, Time deadline) const;
     std::string Api(const HttpRequest &request, Time deadline) const;

@@ -115,8 +115,9 @@ void Objects::Settle(const Id &id, Entry &entry, const Value &value) {
             entry.extra->detail = value.detail;
     }
     if (!entry.extra || entry.extra->watchers.empty()) return;
-    if (entry.state == kAway) return Want(id, entry, true);
-    for (Watcher *watcher : std::exchange(entry.extra->watchers, {})) watcher->Settled();
+    for (Watcher *watcher : std::exchange(entry.extra->watchers, {})) {
+        if (!Watch(id, entry, *watcher)) watcher->Settled();
+    }
 }
 
 bool Objects::FitsInline(size_t size) const {
@@ -181,8 +182,8 @@ void Objects::Want(const Id &id, Entry &entry, bool fetch) {
 }
 
 bool Objects::Watch(const Id &id, Entry &entry, Watcher &watcher) {
-    if (entry.state >= kInline) return false;
-    Want(id, entry, true);
+    if (StateOf(entry, watcher.fetch) != YR_PENDING) return false;
+    Want(id, entry, watcher.fetch);
     entry.More().watchers.push_back(&watcher);
     return true;
 }
@@ -208,6 +209,10 @@ bool Objects::Await(Lock &lock, Time deadline, const Id &id, const Done &done) {
     }
     Blocked blocked(session_);
     return session_.Wait(lock, deadline, done);
+}
+
+bool Objects::AwaitCondition(Lock &lock, Time deadline, const Id &id, const std::function<bool()> &done) {
+    return Await(lock, deadline, id, done);
 }
 
 // hot: once per result.
@@ -357,8 +362,6 @@ std::vector<Bytes> Objects::Unfinished() {
     for (auto &[id, entry] : table_) {
         if (entry.state == kCalled) calls.push_back(entry.bytes->bytes());
     }
-    std::sort(calls.begin(), calls.end(),
-              [](Bytes a, Bytes b) { return a.substr(kHeaderSize) < b.substr(kHeaderSize); });
     return calls;
 }
 

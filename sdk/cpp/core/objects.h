@@ -14,6 +14,8 @@ namespace yr::core {
 struct Watcher {
     virtual void Settled() = 0;
 
+    bool fetch = true;  // false: it is enough that the object is ready somewhere
+
 protected:
     ~Watcher() = default;
 };
@@ -87,6 +89,8 @@ public:
 
     yr_code Get(Lock &lock, const Id &id, int64_t timeout_ms, yr_view &view);
     void Wait(Lock &lock, const Id *ids, size_t count, size_t least, uint32_t flags, Time deadline, uint8_t *states);
+    // Waits as Get does: a worker counts as blocked, and a driver explains a long delay of the call `id`.
+    bool AwaitCondition(Lock &lock, Time deadline, const Id &id, const std::function<bool()> &done);
     // Registers a watcher for one notification. Returns false instead if the object is already settled.
     bool Watch(const Id &id, Entry &entry, Watcher &watcher);
     // A view that counts as a reference, and keeps the object at its place.
@@ -97,7 +101,7 @@ public:
     // GET and RELEASE are batched and written last, so a RELEASE never overtakes a frame that names its id.
     bool gathered() const { return !wanted_.empty() || !released_.empty(); }
     void WriteGathered(Writer &out);
-    // The CALLs that have no result yet, oldest first.
+    // The CALLs that have no result yet.
     std::vector<Bytes> Unfinished();
 
     void Resume(Writer &out) override;

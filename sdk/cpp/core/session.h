@@ -119,7 +119,7 @@ struct Welcome {
     std::string edition;  // empty: the node knows no editions
     uint64_t inline_put_budget = 0, inline_put_max = 0, inline_result_max = 0, store_capacity = 0;
     bool checks_keys = false, tls = false, memory_only = false, limits = false, second_holders = false;
-    bool key_promises = false;
+    bool key_promises = false, call_control = false;
 };
 
 class Session : public yr_session, public std::enable_shared_from_this<Session> {

@@ -7,7 +7,7 @@ namespace {
 
 constexpr uint32_t kMagic = 0x31575259;
 constexpr uint16_t kVersion = 1;
-constexpr uint8_t kTagDeadline = 2, kTagTrace = 3, kTagSpan = 8, kFirstMandatoryTag = 128;
+constexpr uint8_t kTagDeadline = 2, kTagTrace = 3, kTagSpan = 8, kTagWindow = 11, kFirstMandatoryTag = 128;
 constexpr size_t kIdsPerFrame = 500'000;
 
 template <typename T>
@@ -127,6 +127,7 @@ Tail ReadTail(Bytes bytes) {
         if (tag == kTagDeadline) tail.deadline_us = Reader(field).U64();
         if (tag == kTagTrace) tail.trace = field;
         if (tag == kTagSpan) tail.span = field;
+        if (tag == kTagWindow) tail.window = Reader(field).U32();
     }
     return tail;
 }
@@ -162,6 +163,7 @@ Bytes WriteCall(Writer &out, const CallFrame &call) {
     Bytes trace = call.tail.trace.substr(0, UINT16_MAX);
     if (!trace.empty()) out.U8(kTagTrace).U16(trace.size()).Append(trace);
     if (!call.tail.span.empty()) out.U8(kTagSpan).U16(call.tail.span.size()).Append(call.tail.span);
+    if (call.tail.window) out.U8(kTagWindow).U16(4).U32(call.tail.window);
     return out.End();
 }
 

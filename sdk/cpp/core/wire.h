@@ -80,6 +80,11 @@ constexpr size_t kMaxReferences = 65535;
 constexpr size_t kMaxPiece = 256 << 10;
 constexpr size_t kMaxDirect = 100 << 20;
 
+constexpr size_t kMaxItems = 1 << 26;
+constexpr size_t kItemsAhead = 64, kItemBytesAhead = 16 << 20;             // a generator's default window
+constexpr uint64_t kTakesNone = UINT64_MAX, kTakesAgain = UINT64_MAX - 1;  // in TAKEN
+
+constexpr yr_code kVersionMismatch = 9012;
 constexpr int64_t kStateRunning = 3;  // of an instance
 
 using Id = yr_id;
@@ -226,7 +231,8 @@ bool NextFrame(Bytes &bytes, Frame &frame);
 struct Tail {
     uint64_t deadline_us = 0;
     Bytes trace;
-    Bytes span{};  // the trace context, which the core only passes on
+    Bytes span{};         // the trace context, which the core only passes on
+    uint32_t window = 0;  // items that a generator may be ahead; 0: the default
 };
 
 struct CallFrame {

@@ -12,12 +12,11 @@ namespace yr::core {
 namespace {
 
 constexpr size_t kProgressSize = 4096;
-constexpr uint64_t kNoYield = UINT64_MAX, kTakesNone = UINT64_MAX;
+constexpr uint64_t kNoYield = UINT64_MAX;
 constexpr uint8_t kRecalled = 1, kRetiring = 2;
 constexpr auto kResultLinger = 100us;  // while other tasks run
 constexpr auto kLastTasks = 1s;
 constexpr int64_t kDefaultGraceMs = 30'000, kLostGraceMs = 10'000;
-constexpr size_t kItemsAhead = 64, kItemBytesAhead = 16 << 20, kMaxItems = 1 << 26;
 constexpr size_t kSpareBytes = 8 << 10;  // a task with larger buffers is not used again
 
 }  // namespace
@@ -230,6 +229,7 @@ bool Worker::Give(Lock &lock, Task &task) {
     session_.Send(lock);
     auto may_go_on = [&] {
         const size_t behind = task.given - std::min(task.taken, task.given);
+        if (const uint32_t window = task.frame.tail.window) return stop_ || behind < window;
         return stop_ || (behind < kItemsAhead &&
                          std::accumulate(task.ahead.end() - behind, task.ahead.end(), size_t{0}) < kItemBytesAhead);
     };
@@ -237,7 +237,12 @@ bool Worker::Give(Lock &lock, Task &task) {
         Blocked blocked(session_);
         session_.Wait(lock, kNever, may_go_on);
     }
-    return task.taken != kTakesNone && !stop_;
+    if (task.taken == kTakesNone) return false;
+    // The caller must not take a run that was cut short for a complete one.
+    if (stop_) throw Error(YR_EXITED, "the generator's worker was stopped before the last item: " + stop_reason_);
+    if (task.taken == kTakesAgain)
+        throw Error(YR_LOST, "an item was lost with its node, and the generator did not run again; allow more retries");
+    return true;
 }
 
 void Worker::OnTaken(const Frame &frame) {

@@ -32,6 +32,20 @@ public:
         return ObjectRef<R>(internal::InvokeFunction(meta_, options_, internal::Arguments(args...)));
     }
 
+    /// Starts a call of a generator, which pauses while 64 items or 16 MiB have not been taken.
+    template <typename... Args>
+    auto Items(const Args &...args) {
+        return ItemsAhead(0, args...);
+    }
+
+    /// The same, but the generator pauses while `window` items have not been taken.
+    template <typename... Args>
+    typename internal::ItemsOf<ReturnType<F>>::Type ItemsAhead(uint32_t window, const Args &...args) {
+        internal::CheckGenerators(internal::RunsLocally(options_));
+        return typename internal::ItemsOf<ReturnType<F>>::Type(
+            internal::FunctionItems(meta_, options_, window, internal::Arguments(args...)));
+    }
+
     /// Names the registered function that has the code.
     FunctionHandler<F> &SetUrn(const std::string &urn) {
         meta_.funcUrn = urn;

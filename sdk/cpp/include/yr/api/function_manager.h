@@ -5,6 +5,7 @@
 #include <typeinfo>
 
 #include "yr/api/args_check.h"
+#include "yr/api/generator.h"
 #include "yr/api/invoke_arg.h"
 
 namespace YR {
@@ -93,6 +94,24 @@ struct IsObjectRef : std::false_type {};
 template <typename T>
 struct IsObjectRef<ObjectRef<T>> : std::true_type {};
 
+/// Whether the program has specialized msgpack's adaptor for C. The general adaptor derives from that of version 1.
+template <typename C>
+struct HasAdaptor
+    : std::integral_constant<bool,
+                             MSGPACK_DEFAULT_API_VERSION == 1 ||
+                                 !std::is_base_of<msgpack::v1::adaptor::pack<C>, msgpack::adaptor::pack<C>>::value> {};
+
+/// Whether C has YR_STATE, or another way to be packed.
+template <typename C, typename = void>
+struct HasState : HasAdaptor<C> {};
+template <typename C>
+struct HasState<C,
+                decltype(void(std::declval<const C &>().msgpack_pack(std::declval<msgpack::packer<PackBuffer> &>())))>
+    : std::true_type {};
+
+template <typename C>
+using CanBeSaved = std::conditional_t<std::is_default_constructible<C>::value, HasState<C>, std::false_type>;
+
 template <typename T>
 T ReadArgument(Call &call, size_t index) {
     return Read<T>(call.Argument(index, IsObjectRef<T>::value));
@@ -129,6 +148,13 @@ private:
         call.ReturnObject(object);
     }
 
+    template <typename T>
+    static void Give(Call &call, const Generator<T> &generator) {
+        CheckGenerators(false);
+        RunGenerator(call,
+                     [&](const GiveItem &give) { generator.Run([&](const T &item) { return give(Output(item)); }); });
+    }
+
     static void Give(Call &call, const char *text) { call.Return(Output(text)); }
 };
 
@@ -144,7 +170,7 @@ public:
         using Class = typename SignatureOf<F>::Class;
         Add({name, Address::Of(f), std::is_void<Class>::value ? nullptr : &TypeOf<Class>(),
              ProductOf(Types<ReturnType<F>>()), SignatureOf<F>::Indices::size(), &Runner<F>::Run});
-        RegisterState<Class>(std::is_default_constructible<Class>());
+        RegisterState<Class>(CanBeSaved<Class>());
         return true;
     }
 

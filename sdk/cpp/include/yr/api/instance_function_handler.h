@@ -32,6 +32,20 @@ public:
         return ObjectRef<R>(internal::InvokeMember(instance_, method_, options_, internal::Arguments(args...)));
     }
 
+    /// As FunctionHandler::Items.
+    template <typename... Args>
+    auto Items(const Args &...args) {
+        return ItemsAhead(0, args...);
+    }
+
+    /// As FunctionHandler::ItemsAhead.
+    template <typename... Args>
+    typename internal::ItemsOf<ReturnType<F>>::Type ItemsAhead(uint32_t window, const Args &...args) {
+        internal::CheckGenerators(local_ || internal::IsLocalMode());
+        return typename internal::ItemsOf<ReturnType<F>>::Type(
+            internal::MemberItems(instance_, method_, options_, window, internal::Arguments(args...)));
+    }
+
     /// Only timeout, traceId and bypassDatasystem apply.
     InstanceFunctionHandler &Options(InvokeOptions &&opts) {
         options_ = internal::CheckOptions(std::move(opts), true);

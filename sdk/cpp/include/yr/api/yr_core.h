@@ -21,6 +21,9 @@ ClientInfo Init(int argc, char **argv);
 /// the process does the same. Throws 4006 in a worker.
 void Finalize();
 
+/// Prints here what the job's workers print, on all nodes; Finalize waits for the last lines. Call it once after Init.
+void LogToDriver();
+
 /// Throws 4001 before Init.
 bool IsLocalMode();
 

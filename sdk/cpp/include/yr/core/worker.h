@@ -49,7 +49,7 @@ YR_C_API yr_code yr_task_return(yr_session *session, const yr_task *task, const 
 YR_C_API void yr_task_fail(yr_session *session, const yr_task *task, yr_code code, const char *text);
 
 /* Sends the next item of a task with `items`, whose result is to be their number. Waits while the caller is far behind.
- * YR_CLOSED if it wants no more. */
+ * YR_CLOSED if it wants no more. After any other error the task must fail. */
 YR_C_API yr_code yr_task_give(yr_session *session, const yr_task *task, const yr_value *item);
 
 /* Gives a view that outlives the task: of one of its `values`, whose reference is `id`, or of its `arguments`, with
