@@ -200,6 +200,7 @@ OutputValue::OutputValue(const Output &output)
              {output.borrowed.ImmutableData(), output.borrowed.GetSize()}},
       contains_(IdsOf(output.nested)) {
     value_.kind = output.raw ? YR_KIND_VIEW : YR_KIND_MSGPACK;
+    if (output.raw && output.packed.size() != 0) value_.kind = YR_KIND_NUMBERS;
     value_.parts = parts_;
     value_.nparts = parts_[1].size == 0 ? 1 : 2;
     value_.contains = contains_.data();

@@ -17,6 +17,7 @@ public:
     const msgpack::object &Object() override;
     Buffer Bytes() override;
     size_t Size() const override { return view_.size; }
+    const yr_view &view() const { return view_; }
 
 protected:
     /// The same value in a view that lasts as long as the pointer.

@@ -1,6 +1,7 @@
 #include "core/envelope.h"
 
 #include "core/memory.h"
+#include "core/numbers.h"
 
 namespace yr::core {
 namespace {
@@ -17,6 +18,7 @@ struct Extent {
 constexpr size_t kAlign = 64;
 constexpr size_t kAlignedBytesFrom = 2048;
 constexpr uint32_t kLastKind = 5;
+constexpr size_t kArrayHead = 5;  // of MessagePack's array 32
 constexpr size_t kLargest = size_t{1} << 60;
 
 size_t Aligned(size_t offset) { return (offset + kAlign - 1) & ~(kAlign - 1); }
@@ -45,22 +47,35 @@ Bytes BufferOf(Bytes whole, size_t index) {
 }  // namespace
 
 Envelope::Envelope(const yr_value &value, const Id *name)
-    : value_(value), name_(name), nbuffers_(value.nbuffers + (name ? 1 : 0)) {
-    if (value.kind == YR_KIND_NONE || value.kind > kLastKind) {
+    : value_(value),
+      name_(name),
+      kind_(value.kind == YR_KIND_NUMBERS ? uint32_t{YR_KIND_MSGPACK} : value.kind),
+      nbuffers_(value.nbuffers + (name ? 1 : 0)) {
+    if (kind_ == YR_KIND_NONE || kind_ > kLastKind) {
         throw Error(YR_INVALID, "a value cannot be of kind " + std::to_string(value.kind));
     }
-    if (value.kind >= YR_KIND_BYTES && nbuffers_) throw Error(YR_INVALID, "a value of plain bytes has no buffers");
+    if (kind_ >= YR_KIND_BYTES && nbuffers_) throw Error(YR_INVALID, "a value of plain bytes has no buffers");
     if (value.ncontains > kMaxReferences) {
         throw Error(YR_INVALID, "a value may hold 65535 references, this one has " + std::to_string(value.ncontains));
     }
     for (size_t i = 0; i < value.nparts; i++) body_size_ = Sum(body_size_, value.parts[i].size);
-    body_offset_ = BodyOffset(value.kind, nbuffers_, body_size_);
+    if (value.kind == YR_KIND_NUMBERS) body_size_ = NumbersSize();
+    body_offset_ = BodyOffset(kind_, nbuffers_, body_size_);
     size_ = body_offset_ + body_size_;
     for (size_t i = 0; i < nbuffers_; i++) size_ = Sum(Aligned(size_), Buffer(i).size());
 }
 
+size_t Envelope::NumbersSize() const {
+    const size_t width = value_.nparts == 2 && value_.parts[0].size == 1 ? NumberWidth(Of(value_.parts[0])[0]) : 0;
+    if (width == 0 || value_.parts[1].size % width)
+        throw Error(YR_INVALID, "numbers are a tag and an array of its type");
+    const size_t count = value_.parts[1].size / width;
+    if (count > UINT32_MAX) throw Error(YR_INVALID, "an array must have fewer than 2^32 numbers; pass a buffer");
+    return kArrayHead + count * (1 + width);
+}
+
 void Envelope::WriteHead(char *to) const {
-    ValueHead head{value_.kind, static_cast<uint32_t>(nbuffers_), body_size_};
+    ValueHead head{kind_, static_cast<uint32_t>(nbuffers_), body_size_};
     std::memcpy(to, &head, sizeof head);
     if (body_offset_ == sizeof head) return;
     std::memset(to + sizeof head, 0, body_offset_ - sizeof head);
@@ -71,15 +86,26 @@ void Envelope::WriteHead(char *to) const {
     }
 }
 
-template <typename Put>
-void Envelope::WriteRest(const Put &put) const {
+template <typename Put, typename Fill>
+void Envelope::WriteRest(const Put &put, const Fill &fill) const {
     static constexpr char kPadding[kAlign] = {};
     size_t offset = body_offset_;
     auto append = [&](Bytes bytes) {
         put(offset, bytes);
         offset += bytes.size();
     };
-    for (size_t i = 0; i < value_.nparts; i++) append(Of(value_.parts[i]));
+    if (value_.kind == YR_KIND_NUMBERS) {
+        const uint8_t tag = Of(value_.parts[0])[0];
+        const Bytes numbers = Of(value_.parts[1]);
+        const size_t width = NumberWidth(tag);
+        const uint32_t count = numbers.size() / width;
+        append(Writer().U8(0xdd).U32(SwapBytes(count)).bytes());
+        fill(offset, count, 1 + width,
+             [&](char *to, size_t first, size_t some) { PackNumbers(tag, &numbers.data()[first * width], some, to); });
+        offset += count * (1 + width);
+    } else {
+        for (size_t i = 0; i < value_.nparts; i++) append(Of(value_.parts[i]));
+    }
     for (size_t i = 0; i < nbuffers_; i++) {
         append({kPadding, Aligned(offset) - offset});
         append(Buffer(i));
@@ -88,14 +114,16 @@ void Envelope::WriteRest(const Put &put) const {
 
 void Envelope::WriteTo(char *to) const {
     WriteHead(to);
-    WriteRest([to](size_t offset, Bytes bytes) { bytes.copy(to + offset, bytes.size()); });
+    WriteRest([to](size_t offset, Bytes bytes) { bytes.copy(to + offset, bytes.size()); },
+              [to](size_t offset, size_t count, size_t, const auto &write) { write(to + offset, 0, count); });
 }
 
 void Envelope::WriteTo(Space &space) const {
     std::string head(body_offset_, '\0');
     WriteHead(head.data());
     space.Write(0, head);
-    WriteRest([&](size_t offset, Bytes bytes) { space.Write(offset, bytes); });
+    WriteRest([&](size_t offset, Bytes bytes) { space.Write(offset, bytes); },
+              [&](const auto &...elements) { space.Fill(elements...); });
 }
 
 yr_view OpenEnvelope(Bytes whole) {

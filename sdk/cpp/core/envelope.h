@@ -22,11 +22,13 @@ public:
 
 private:
     Bytes Buffer(size_t index) const { return index < value_.nbuffers ? Of(value_.buffers[index]) : Of(*name_); }
-    template <typename Put>
-    void WriteRest(const Put &put) const;
+    size_t NumbersSize() const;
+    template <typename Put, typename Fill>
+    void WriteRest(const Put &put, const Fill &fill) const;
 
     const yr_value &value_;
     const Id *name_;
+    uint32_t kind_;  // as readers see it
     size_t nbuffers_, body_offset_, body_size_ = 0, size_;
 };
 

@@ -54,27 +54,24 @@ void Populate(char *data, size_t size) {
 }
 
 // Cold pages go in steps, so that what the kernel has zeroed is still in the cache.
-void Copy(char *to, Bytes from, bool cold) {
-    size_t step = cold ? 256 << 10 : from.size();
-    for (size_t at = 0; at < from.size(); at += step) {
-        if (cold) Populate(to + at, std::min(step, from.size() - at));
-        from.copy(to + at, step, at);
-    }
-}
+constexpr size_t kColdStep = 256 << 10;
 
-void CopyOnSeveralCores(char *to, Bytes from, bool cold) {
+// Calls run(begin, end) for ranges that make up `count` elements of `size` bytes.
+template <typename Run>
+void OnSeveralCores(size_t count, size_t size, const Run &run) {
     static const size_t cores = std::max(1u, std::thread::hardware_concurrency());
-    size_t count = std::min({from.size() / kBytesPerThread, kCopyThreads, cores}), share = from.size() / count;
+    const size_t parts = std::min({count * size / kBytesPerThread, kCopyThreads, cores});
     std::vector<std::thread> threads;
-    threads.reserve(count);
+    threads.reserve(parts);
+    size_t begin = 0;
     try {
-        for (; threads.size() + 1 < count; to += share, from.remove_prefix(share)) {
-            threads.push_back(StartThread("yr.copy", [=] { Copy(to, from.substr(0, share), cold); }));
+        for (; threads.size() + 1 < parts; begin += count / parts) {
+            threads.push_back(StartThread("yr.copy", [=] { run(begin, begin + count / parts); }));
         }
     } catch (const std::exception &) {
         // The process may have no more threads: this one does the rest.
     }
-    Copy(to, from, cold);
+    run(begin, count);
     for (std::thread &thread : threads) thread.join();
 }
 
@@ -129,7 +126,19 @@ Space::~Space() {
 }
 
 void Space::Write(size_t offset, Bytes bytes) {
-    (bytes.size() < 2 * kBytesPerThread ? Copy : CopyOnSeveralCores)(data_ + offset, bytes, cold_);
+    Fill(offset, bytes.size(), 1, [&](char *to, size_t first, size_t count) { bytes.copy(to, count, first); });
+}
+
+void Space::Fill(size_t offset, size_t count, size_t size, const WriteElements &write) {
+    const size_t step = cold_ ? kColdStep / size : count;
+    OnSeveralCores(count, size, [&](size_t begin, size_t end) {
+        for (; begin < end; begin += step) {
+            char *to = data_ + offset + begin * size;
+            const size_t some = std::min(step, end - begin);
+            if (cold_) Populate(to, some * size);
+            write(to, begin, some);
+        }
+    });
 }
 
 char *Space::data() {
@@ -295,7 +304,9 @@ Mapped Memory::Download(Lock &lock, const Place &place) {
     InPieces(session_, lock, place, send, [&](Bytes response, size_t at) {
         Reader in(response);
         if (auto code = in.Read<yr_code>()) throw Error(code, std::string(in.rest()));
-        Copy(copy->data() + at, in.Take(std::min(kMaxPiece, place.length - at)), true);
+        const Bytes bytes = in.Take(std::min(kMaxPiece, place.length - at));
+        Populate(copy->data() + at, bytes.size());
+        bytes.copy(copy->data() + at, bytes.size());
     });
     return {{copy->data(), place.length}, copy};
 }

@@ -25,6 +25,9 @@ public:
     // Fill it with Write, which knows the fastest way for the size, or through data().
     void Write(size_t offset, Bytes bytes);
     char *data();
+    // Like Write, for `count` elements of `size` bytes. Several threads may call `write`, each for some of them.
+    using WriteElements = std::function<void(char *to, size_t first, size_t count)>;
+    void Fill(size_t offset, size_t count, size_t size, const WriteElements &write);
     // The bytes are final, and the node has them when this returns. The caller must name the place in a frame.
     Place Publish();
 

@@ -22,12 +22,21 @@ private:
     std::vector<Ref> *outer_;
 };
 
-/// A packed value. It borrows the bytes of a string, a byte vector or a Buffer, so that they are copied only once.
+/// A packed value. It borrows the bytes of a string, a Buffer or a vector of numbers, which are then copied once.
 struct Output {
     template <typename T>
     explicit Output(const T &value) {
         NestedScope scope(nested);
         msgpack::pack(packed, value);
+    }
+    template <typename N, typename Allocator, typename = std::enable_if_t<NumberTag<N>() != 0>>
+    explicit Output(const std::vector<N, Allocator> &numbers) {
+        NestedScope scope(nested);
+        if (internal::GoesAsBlock(numbers)) {
+            BorrowNumbers(*this, NumberTag<N>(), numbers.data(), numbers.size());
+        } else {
+            msgpack::pack(packed, numbers);
+        }
     }
     explicit Output(const std::string &text);
     explicit Output(const std::vector<char> &bytes);
@@ -36,9 +45,11 @@ struct Output {
 
     PackBuffer packed;
     Buffer borrowed;   // follows what is packed
-    bool raw = false;  // bytes, not MessagePack
+    bool raw = false;  // not MessagePack: bytes, or numbers if `packed` has their tag
     std::vector<Ref> nested;
 };
+
+Ref PutObject(const Output &value);
 
 /// The arguments of a call, as one array.
 struct Arguments {
@@ -61,6 +72,14 @@ private:
     template <typename T>
     void Add(const ObjectRef<T> &obj) {
         AddReference(obj.Untyped());
+    }
+    template <typename N, typename Allocator, typename = std::enable_if_t<NumberTag<N>() != 0>>
+    void Add(const std::vector<N, Allocator> &numbers) {
+        if (internal::GoesAsBlock(numbers)) {
+            AddReference(PutObject(Output(numbers)));
+        } else {
+            msgpack::pack(packed, numbers);
+        }
     }
     void Add(const Buffer &buffer);
     void AddReference(const Ref &ref);

@@ -31,7 +31,6 @@ std::shared_ptr<void> Decode(Input &input) {
 }
 
 void WarnIfDurable(const CreateParam &param);
-Ref PutObject(const Output &value);
 std::shared_ptr<void> GetObject(const Ref &ref, int timeoutSec, Decoder decode);
 std::vector<std::shared_ptr<void>> GetObjects(const std::vector<Ref> &refs, int timeoutSec, bool allowPartial,
                                               Decoder decode);

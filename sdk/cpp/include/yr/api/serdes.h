@@ -10,6 +10,7 @@
 
 #include "yr/api/buffer.h"
 #include "yr/api/exception.h"
+#include "yr/api/numbers.h"
 
 namespace YR {
 namespace internal {
@@ -121,11 +122,23 @@ private:
     msgpack::object object_;
 };
 
+template <typename T>
+T Convert(Input &input, std::false_type /*numbers*/) {
+    return input.Object().as<T>();
+}
+
+template <typename T>
+T Convert(Input &input, std::true_type /*numbers*/) {
+    T numbers;
+    if (!&ReadNumbers || !ReadNumbers(input, NumberSink(numbers))) input.Object().convert(numbers);
+    return numbers;
+}
+
 /// Throws 4003 if the value is not a T.
 template <typename T>
 T Read(Input &input) {
     try {
-        return input.Object().as<T>();
+        return internal::Convert<T>(input, IsNumbers<T>());
     } catch (const std::exception &cause) {
         input.Mismatch(typeid(T), cause);
     }

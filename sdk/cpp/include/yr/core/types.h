@@ -81,6 +81,10 @@ enum {
     YR_KIND_VIEW = 4     /* for writing: bytes that Python reads in place, as a memoryview */
 };
 
+/* For writing, with two parts: MessagePack's tag for numbers of 2, 4 or 8 bytes, and an array of such numbers in the
+ * machine's order. Readers get YR_KIND_MSGPACK: an array whose elements all have that tag. */
+enum { YR_KIND_NUMBERS = 0x100 };
+
 /* A value to be written. The core adds the envelope and copies each byte once, into a frame or shared memory. */
 typedef struct yr_value {
     uint32_t kind;
