@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ctypes
 import os
+import re
 import select
 import shutil
 import subprocess
@@ -57,3 +58,30 @@ def test_a_killed_driver_leaves_no_worker(node):
     ended, _, _ = select.select([worker], [], [], 120)
     os.close(worker)
     assert ended
+
+
+def run_waiters(node, threads: str, interrupts: str) -> None:
+    command = node.java("-Djdk.virtualThreadScheduler.maxPoolSize=1", "org.yuanrong.test.Waiters", threads, interrupts)
+    if threads == "virtual":
+        command[0] = java_with_virtual_threads(command[0])
+    assert re.search(r"^\(pid=\d+\) the worker waits$", node.run(*command), re.MULTILINE)
+
+
+def java_with_virtual_threads(default: str) -> Path:
+    for java in (Path(shutil.which(default) or default).resolve(), *sorted(Path("/usr/lib/jvm").glob("*/bin/java"))):
+        release = java.parents[1] / "release"
+        version = release.exists() and re.search(r'JAVA_VERSION="(\d+)', release.read_text())
+        if version and int(version[1]) >= 21:
+            return java
+    pytest.skip("virtual threads need Java 21; name one with YR_TEST_JAVA")
+
+
+@pytest.mark.parametrize("threads", ["platform", "virtual"])
+def test_a_wait_frees_its_carrier_and_obeys_interrupts(node, threads):
+    run_waiters(node, threads, "obeys")
+
+
+@pytest.mark.edition("")
+@pytest.mark.parametrize("threads", ["platform", "virtual"])
+def test_without_an_edition_a_wait_ignores_interrupts(node, threads):
+    run_waiters(node, threads, "ignores")

@@ -85,7 +85,7 @@ Id Calls::Call(Lock &lock, const yr_invocation &call, std::optional<uint32_t> wi
 // Waits until an eighth of the credit is free: with less there would be a read for each call.
 void Calls::AwaitCredit(Lock &lock) {
     Blocked blocked(session_);
-    session_.Wait(lock, kNever, [this] {
+    session_.WaitInterruptibly(lock, kNever, [this] {
         return unfinished_ + deferred_.size() < session_.credit() - session_.credit() / 8 ||
                (!unfinished_ && retries_.empty());
     });

@@ -29,7 +29,8 @@ public:
         if (count == 0 || have < count) {
             if (count == 0 || timeout_ms == 0) streams_->SettleOthers(use.lock);
             uint32_t least = count ? count - have : have == 0;
-            Fetch(use.lock, least, count ? std::max(least, kReadAhead) : kEverything, least ? timeout_ms : 0);
+            FetchInterruptibly(use.lock, least, count ? std::max(least, kReadAhead) : kEverything,
+                               least ? timeout_ms : 0);
         }
         if (gap_ && given_ == fetched_) SkipGap();
         Split(use.lock, count ? std::min(fetched_, given_ + count) : fetched_);
@@ -85,6 +86,19 @@ private:
         uint64_t last;
         Error why;
     };
+
+    // A request cannot be given up without losing its elements, so a long wait consists of several requests.
+    void FetchInterruptibly(Lock &lock, uint32_t least, uint32_t most, int64_t timeout_ms) {
+        constexpr int64_t kStepMs = 500;
+        const uint64_t wanted = fetched_ + least;
+        while (session_->obeys_interrupts() && (timeout_ms < 0 || timeout_ms > kStepMs)) {
+            Fetch(lock, wanted - fetched_, most, kStepMs);
+            if (gap_ || fetched_ >= wanted) return;
+            session_->CheckInterrupt(lock);
+            if (timeout_ms > 0) timeout_ms -= kStepMs;
+        }
+        Fetch(lock, wanted - fetched_, most, timeout_ms);
+    }
 
     void Fetch(Lock &lock, uint32_t least, uint32_t most, int64_t timeout_ms) {
         Check();

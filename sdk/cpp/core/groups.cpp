@@ -137,7 +137,7 @@ std::vector<Id> Groups::Wait(Lock &lock, const std::string &name, Time deadline)
     const std::shared_ptr<Group> group = found->second;
     if (group->corr) {
         Blocked blocked(session_);
-        if (!session_.Wait(lock, deadline, [&] { return group->corr == 0; })) {
+        if (!session_.WaitInterruptibly(lock, deadline, [&] { return group->corr == 0; })) {
             throw Error(YR_TIMEOUT, "group \"" + name + "\" has found no room yet; see `yr status`");
         }
     }

@@ -102,7 +102,7 @@ Instance &Calls::Bind(const Id &id) {
 void Calls::Await(Lock &lock, const Instance &instance, Time deadline) {
     if (instance.state < Instance::kRunning) {
         Blocked blocked(session_);
-        if (!session_.Wait(lock, deadline, [&] { return instance.state >= Instance::kRunning; })) {
+        if (!session_.WaitInterruptibly(lock, deadline, [&] { return instance.state >= Instance::kRunning; })) {
             std::string why = instance.state == Instance::kHeld ? "its group has no room or was not started"
                                                                 : "see `yr why " + Text(instance.real) + "`";
             throw Error(YR_TIMEOUT, "instance " + Text(instance.id) + " does not run yet; " + why);

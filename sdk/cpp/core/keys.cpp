@@ -134,7 +134,10 @@ private:
 // A KEY_GET. Small values stay in the frames that brought them; large ones are lent until they have a view.
 class GetRequest : public Request {
 public:
-    explicit GetRequest(Session &session) : Request(session), objects_(session.objects()) { session.Get<KeysPart>(); }
+    explicit GetRequest(Session &session) : Request(session), objects_(session.objects()) {
+        session.Get<KeysPart>();
+        interruptible = true;
+    }
     ~GetRequest() override { GetRequest::OnResume(); }
 
     // Call it for each place, in the order of the frames.

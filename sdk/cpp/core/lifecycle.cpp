@@ -354,6 +354,14 @@ yr_code yr_set_access_key(yr_session *session, const char *access_key, yr_bytes 
     return Guard([&] { From(session).SetAccessKey(Of(access_key), Of(secret_key)); });
 }
 
+void yr_obey_interrupts(yr_session *session, int (*interrupted)(void *), void *context) {
+    Guard([&] {
+        Required(interrupted, "interrupted");
+        Lock lock = From(session).Enter();
+        From(session).ObeyInterrupts([=] { return interrupted(context) != 0; });
+    });
+}
+
 yr_code yr_check(yr_session *session) {
     return Guard([&] { From(session).Enter(); });
 }

@@ -200,7 +200,7 @@ bool Objects::Await(Lock &lock, Time deadline, const Id &id, const Done &done) {
         return session_.Wait(lock, deadline, done);
     }
     if (!session_.worker() && deadline > now + 2 * kExplainAfter) {
-        if (session_.Wait(lock, now + kExplainAfter, done)) return true;
+        if (session_.WaitInterruptibly(lock, now + kExplainAfter, done)) return true;
         if (now >= silent_until_) {
             silent_until_ = now + kExplainAgainAfter;
             Unlocked unlocked(lock);
@@ -208,7 +208,7 @@ bool Objects::Await(Lock &lock, Time deadline, const Id &id, const Done &done) {
         }
     }
     Blocked blocked(session_);
-    return session_.Wait(lock, deadline, done);
+    return session_.WaitInterruptibly(lock, deadline, done);
 }
 
 bool Objects::AwaitCondition(Lock &lock, Time deadline, const Id &id, const std::function<bool()> &done) {

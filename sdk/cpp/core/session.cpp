@@ -30,7 +30,8 @@ void Request::Send() {
 }
 
 bool Request::Wait(Lock &lock, Time deadline) {
-    return session_.Wait(lock, deadline, [this] { return completed_; });
+    const auto done = [this] { return completed_; };
+    return interruptible ? session_.WaitInterruptibly(lock, deadline, done) : session_.Wait(lock, deadline, done);
 }
 
 void Request::GiveUp(Lock &lock) {
@@ -153,6 +154,12 @@ bool Session::Await(Lock &lock, Time deadline, Condition done) {
         waited_ = true;
     }
     return true;
+}
+
+void Session::CheckInterrupt(Lock &lock) {
+    const auto interrupted = thread_interrupted_;
+    Unlocked unlocked(lock);
+    if (interrupted()) throw Error(YR_INTERRUPTED, "the thread was interrupted while it waited");
 }
 
 void Session::Sleep(Lock &lock, Time deadline, Condition done) {

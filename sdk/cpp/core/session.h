@@ -67,6 +67,9 @@ public:
     // Tells the node that nobody waits any more, so that it does not apply a change of keys later.
     void GiveUp(Lock &lock);
 
+    // Whether Wait may throw YR_INTERRUPTED, because the request changes nothing.
+    bool interruptible = false;
+
     bool completed() const { return completed_; }
     uint8_t response_type = 0;
     std::string response;
@@ -163,6 +166,20 @@ public:
     bool Wait(Lock &lock, Time deadline, const Done &done) {
         return Await(lock, deadline, {&done, [](const void *f) -> bool { return (*static_cast<const Done *>(f))(); }});
     }
+    // Like Wait, but it may throw YR_INTERRUPTED. It is for waits that can be given up at any time.
+    template <typename Done>
+    bool WaitInterruptibly(Lock &lock, Time deadline, const Done &done) {
+        for (; obeys_interrupts(); CheckInterrupt(lock)) {
+            const Time check = Clock::now() + 100ms;
+            if (check >= deadline) break;
+            if (Wait(lock, check, done)) return true;
+        }
+        return Wait(lock, deadline, done);
+    }
+    // Locked. See yr_obey_interrupts.
+    void ObeyInterrupts(std::function<bool()> interrupted) { thread_interrupted_ = std::move(interrupted); }
+    bool obeys_interrupts() const { return bool(thread_interrupted_); }
+    void CheckInterrupt(Lock &lock);
     // Locked: something other than a frame has changed what a thread may be waiting for.
     void Notify();
     // Handles what has arrived, without waiting.
@@ -293,6 +310,7 @@ private:
     yr_code end_code_ = YR_OK;
     std::string end_text_;
     int visitors_ = 0;
+    std::function<bool()> thread_interrupted_;
     std::map<std::string, std::vector<std::string>, std::less<>> info_;
 
     Writer out_;

@@ -188,6 +188,8 @@ StatusCode CodeOf(yr_code code) {
             return K_OC_KEY_ALREADY_EXIST;
         case YR_NO_KEY:
             return K_NOT_FOUND;
+        case YR_INTERRUPTED:
+            return K_INTERRUPTED;
         case YR_CLOSED:
             return K_NOT_READY;
         default:

@@ -1,6 +1,7 @@
 // org.yuanrong.jni.Core: sessions, objects and calls.
 #include "values.h"
 #include "yr/core/calls.h"
+#include "yr/core/items.h"
 #include "yr/core/objects.h"
 #include "yr/core/session.h"
 
@@ -121,7 +122,7 @@ YR_JNI(jint, Core, define)(JNIEnv *env, jclass, jlong session, jobjectArray pair
 }
 
 YR_JNI(void, Core, call)
-(JNIEnv *env, jclass, jlong session, jint target, jbyteArray method, jobject encoder, jstring trace,
+(JNIEnv *env, jclass, jlong session, jint target, jbyteArray method, jobject encoder, jstring trace, jint window,
  jbyteArray result) {
     Guard(env, [&] {
         Encoded arguments(env, encoder);
@@ -139,7 +140,8 @@ YR_JNI(void, Core, call)
             env->GetByteArrayRegion(method, 0, static_cast<jsize>(call.method.size), name);
         }
         yr_id id;
-        Check(env, yr_call(Session(session), &call, &id));
+        Check(env,
+              window < 0 ? yr_call(Session(session), &call, &id) : yr_items_call(Session(session), &call, window, &id));
         SetId(env, result, id);
     });
 }

@@ -60,6 +60,11 @@ YR_C_API yr_code yr_upload_class_path(yr_session *session, const yr_setting *ent
 /* Replaces the keys that the session shows when it resumes after a restart of the daemon. */
 YR_C_API yr_code yr_set_access_key(yr_session *session, const char *access_key, yr_bytes secret_key);
 
+/* From now on, a thread that waits for objects, items, instances, groups, keys or elements of a stream calls
+ * `interrupted` about twice a second or more often. If that is not 0, the wait fails with YR_INTERRUPTED and nothing is
+ * lost. */
+YR_C_API void yr_obey_interrupts(yr_session *session, int (*interrupted)(void *context), void *context);
+
 /* YR_OK while the session can be used; else YR_CLOSED or YR_LOST. */
 YR_C_API yr_code yr_check(yr_session *session);
 

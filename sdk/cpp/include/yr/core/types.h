@@ -47,7 +47,8 @@ enum {
     YR_MISUSE = 4006,      /* not in this role */
     YR_NO_MEMORY = 4202,   /* shared memory is full, or the process's own */
     YR_STORE_ERROR = 4299, /* such as an object that does not exist */
-    YR_CLOSED = 9000       /* the session is closed or belongs to the parent process; the worker is to stop */
+    YR_CLOSED = 9000,      /* the session is closed or belongs to the parent process; the worker is to stop */
+    YR_INTERRUPTED = 9008  /* see yr_obey_interrupts */
 };
 
 /* A connection to a node, and all that the process holds through it. */

@@ -31,6 +31,11 @@ public class Config {
    */
   private String edition = "";
 
+  /**
+   * Prints here what the workers print, on all nodes. {@code YR.Finalize} waits for the last lines.
+   */
+  private boolean logToDriver;
+
   /** The registered function whose code path and environment Java workers have. */
   private String functionURN = System.getenv().getOrDefault("YRFUNCID", DEFAULT_URN);
 
@@ -283,6 +288,11 @@ public class Config {
 
     private final Config config = new Config(DEFAULT_URN, "", "", "", "", true);
 
+    public Builder logToDriver(boolean logToDriver) {
+      config.setLogToDriver(logToDriver);
+      return this;
+    }
+
     public Builder edition(String edition) {
       config.setEdition(edition);
       return this;
@@ -386,6 +396,7 @@ public class Config {
     public Config build() {
       Config built = new Config();
       built.edition = config.edition;
+      built.logToDriver = config.logToDriver;
       built.functionURN = config.functionURN;
       built.cppFunctionURN = config.cppFunctionURN;
       built.goFunctionURN = config.goFunctionURN;

@@ -143,7 +143,8 @@ public class YR extends YRCall {
   }
 
   /** Waits for all values, or for the first failure. */
-  public static List<Object> get(List<ObjectRef> refs, int timeoutSec) throws YRException {
+  public static List<Object> get(List<? extends ObjectRef> refs, int timeoutSec)
+      throws YRException {
     return get(refs, timeoutSec, false);
   }
 
@@ -151,8 +152,8 @@ public class YR extends YRCall {
    * Waits for all values. With {@code allowPartial} those that fail or are late are null, if any
    * succeeds.
    */
-  public static List<Object> get(List<ObjectRef> refs, int timeoutSec, boolean allowPartial)
-      throws YRException {
+  public static List<Object> get(
+      List<? extends ObjectRef> refs, int timeoutSec, boolean allowPartial) throws YRException {
     return Session.current().objects().get(refs, timeoutSec, allowPartial);
   }
 
@@ -161,7 +162,7 @@ public class YR extends YRCall {
    *
    * @throws YRException the error of a failed object
    */
-  public static WaitResult wait(List<ObjectRef> refs, int waitNum, int timeoutSec)
+  public static WaitResult wait(List<? extends ObjectRef> refs, int waitNum, int timeoutSec)
       throws YRException {
     return Session.current().objects().await(refs, waitNum, timeoutSec);
   }

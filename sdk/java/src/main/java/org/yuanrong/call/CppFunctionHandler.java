@@ -7,10 +7,9 @@ import org.yuanrong.runtime.Callee;
 import org.yuanrong.runtime.client.ObjectRef;
 
 /** Calls a C++ function by its name. */
-public class CppFunctionHandler<R> {
+public class CppFunctionHandler<R> extends ResultHandler<R> {
   private final CppFunction<R> function;
   private Callee callee;
-  private InvokeOptions options; // null: the defaults
 
   public CppFunctionHandler(CppFunction<R> function) {
     this.function = function;
@@ -22,7 +21,7 @@ public class CppFunctionHandler<R> {
    * as its value.
    */
   public ObjectRef invoke(Object... args) throws YRException {
-    return callee.call(options, args);
+    return start(options, args);
   }
 
   /** Names the registered function that has the code. */
@@ -39,5 +38,10 @@ public class CppFunctionHandler<R> {
 
   private Callee callee(String urn) {
     return new Callee("cpp", "", function.functionName, urn, function.returnType);
+  }
+
+  @Override
+  ObjectRef start(InvokeOptions options, Object[] args) throws YRException {
+    return callee.call(options, args);
   }
 }

@@ -10,16 +10,15 @@ import org.yuanrong.runtime.client.ObjectRef;
 
 /** Calls a function. */
 @RequiredArgsConstructor
-public class FunctionHandler<R> extends Handler {
+public class FunctionHandler<R> extends ResultHandler<R> {
   @Getter private final YRFuncR<R> func;
-  private InvokeOptions options; // null: the defaults
 
   /**
    * Starts the call, and returns a reference to its result. An argument that is a reference arrives
    * as its value.
    */
   public ObjectRef invoke(Object... args) throws YRException {
-    return MethodReference.of(func).call(func, options, args);
+    return start(options, args);
   }
 
   /** Takes a copy of the options. */
@@ -33,5 +32,10 @@ public class FunctionHandler<R> extends Handler {
       options = new InvokeOptions();
     }
     return options;
+  }
+
+  @Override
+  ObjectRef start(InvokeOptions options, Object[] args) throws YRException {
+    return MethodReference.of(func).call(func, options, args);
   }
 }

@@ -7,10 +7,9 @@ import org.yuanrong.runtime.Callee;
 import org.yuanrong.runtime.client.ObjectRef;
 
 /** Calls a Go function by its name. */
-public class GoFunctionHandler<R> {
+public class GoFunctionHandler<R> extends ResultHandler<R> {
   private final GoFunction<R> function;
   private Callee callee;
-  private InvokeOptions options; // null: the defaults
 
   public GoFunctionHandler(GoFunction<R> function) {
     this.function = function;
@@ -22,7 +21,7 @@ public class GoFunctionHandler<R> {
    * as its value.
    */
   public ObjectRef invoke(Object... args) throws YRException {
-    return callee.call(options, args);
+    return start(options, args);
   }
 
   /** Names the registered function that has the code. */
@@ -39,5 +38,10 @@ public class GoFunctionHandler<R> {
 
   private Callee callee(String urn) {
     return new Callee("go", "", function.functionName, urn, function.returnType);
+  }
+
+  @Override
+  ObjectRef start(InvokeOptions options, Object[] args) throws YRException {
+    return callee.call(options, args);
   }
 }

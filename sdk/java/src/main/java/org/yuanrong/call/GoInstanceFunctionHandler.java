@@ -10,13 +10,12 @@ import org.yuanrong.runtime.Callee;
 import org.yuanrong.runtime.client.ObjectRef;
 
 /** Calls a method of a Go instance by its name. */
-public class GoInstanceFunctionHandler<R> {
+public class GoInstanceFunctionHandler<R> extends ResultHandler<R> {
   @Getter private final GoInstanceMethod<R> goInstanceMethod;
   @Getter private final String instanceId;
   @Getter private final String functionId;
   @Getter private final String className;
   private final Callee callee;
-  private InvokeOptions options; // null: the defaults
 
   GoInstanceFunctionHandler(GoInstanceMethod<R> method, Handle instance) {
     goInstanceMethod = method;
@@ -31,7 +30,7 @@ public class GoInstanceFunctionHandler<R> {
    * as its value.
    */
   public List<ObjectRef> invoke(Object... args) throws YRException {
-    return Collections.singletonList(callee.callOn(instanceId, options, args));
+    return Collections.singletonList(start(options, args));
   }
 
   /** Takes a copy of the options. */
@@ -45,5 +44,10 @@ public class GoInstanceFunctionHandler<R> {
       options = new InvokeOptions();
     }
     return options;
+  }
+
+  @Override
+  ObjectRef start(InvokeOptions options, Object[] args) throws YRException {
+    return callee.callOn(instanceId, options, args);
   }
 }

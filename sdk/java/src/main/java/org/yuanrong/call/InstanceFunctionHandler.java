@@ -11,13 +11,12 @@ import org.yuanrong.runtime.client.ObjectRef;
 
 /** Calls a method of an instance. */
 @Getter
-public class InstanceFunctionHandler<R> extends Handler {
+public class InstanceFunctionHandler<R> extends ResultHandler<R> {
   private final YRFunc func;
   private final String instanceId;
   private final ApiType apiType;
   private final String name;
   private final String ns;
-  private InvokeOptions options; // null: the defaults
 
   public InstanceFunctionHandler(YRFuncR<R> func, String instanceId, ApiType apiType) {
     this(func, new InstanceHandler(instanceId, apiType));
@@ -36,7 +35,7 @@ public class InstanceFunctionHandler<R> extends Handler {
    * as its value.
    */
   public ObjectRef invoke(Object... args) throws YRException {
-    return MethodReference.of(func).callOn(instanceId, func, options, args);
+    return start(options, args);
   }
 
   /** Takes a copy of the options. */
@@ -50,5 +49,10 @@ public class InstanceFunctionHandler<R> extends Handler {
       options = new InvokeOptions();
     }
     return options;
+  }
+
+  @Override
+  ObjectRef start(InvokeOptions options, Object[] args) throws YRException {
+    return MethodReference.of(func).callOn(instanceId, func, options, args);
   }
 }

@@ -7,10 +7,9 @@ import org.yuanrong.runtime.Callee;
 import org.yuanrong.runtime.client.ObjectRef;
 
 /** Calls a Java function by its name. */
-public class JavaFunctionHandler<R> {
+public class JavaFunctionHandler<R> extends ResultHandler<R> {
   private final JavaFunction<R> function;
   private Callee callee;
-  private InvokeOptions options; // null: the defaults
 
   public JavaFunctionHandler(JavaFunction<R> function) {
     this.function = function;
@@ -22,7 +21,7 @@ public class JavaFunctionHandler<R> {
    * as its value.
    */
   public ObjectRef invoke(Object... args) throws YRException {
-    return callee.call(options, args);
+    return start(options, args);
   }
 
   /** Names the registered function that has the code. */
@@ -39,5 +38,10 @@ public class JavaFunctionHandler<R> {
 
   private Callee callee(String urn) {
     return new Callee("java", function.className, function.functionName, urn, function.returnType);
+  }
+
+  @Override
+  ObjectRef start(InvokeOptions options, Object[] args) throws YRException {
+    return callee.call(options, args);
   }
 }

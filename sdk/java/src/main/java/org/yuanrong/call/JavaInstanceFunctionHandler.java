@@ -8,13 +8,12 @@ import org.yuanrong.runtime.Callee;
 import org.yuanrong.runtime.client.ObjectRef;
 
 /** Calls a method of a Java instance by its name. */
-public class JavaInstanceFunctionHandler<R> {
+public class JavaInstanceFunctionHandler<R> extends ResultHandler<R> {
   @Getter private final JavaInstanceMethod<R> javaInstanceMethod;
   @Getter private final String instanceId;
   @Getter private final String functionId;
   @Getter private final String className;
   private final Callee callee;
-  private InvokeOptions options; // null: the defaults
 
   JavaInstanceFunctionHandler(JavaInstanceMethod<R> method, Handle instance) {
     javaInstanceMethod = method;
@@ -29,7 +28,7 @@ public class JavaInstanceFunctionHandler<R> {
    * as its value.
    */
   public ObjectRef invoke(Object... args) throws YRException {
-    return callee.callOn(instanceId, options, args);
+    return start(options, args);
   }
 
   /** Takes a copy of the options. */
@@ -43,5 +42,10 @@ public class JavaInstanceFunctionHandler<R> {
       options = new InvokeOptions();
     }
     return options;
+  }
+
+  @Override
+  ObjectRef start(InvokeOptions options, Object[] args) throws YRException {
+    return callee.callOn(instanceId, options, args);
   }
 }

@@ -7,10 +7,9 @@ import org.yuanrong.runtime.Callee;
 import org.yuanrong.runtime.client.ObjectRef;
 
 /** Calls a Python function by its name. */
-public class PyFunctionHandler<R> {
+public class PyFunctionHandler<R> extends ResultHandler<R> {
   private final PyFunction<R> function;
   private Callee callee;
-  private InvokeOptions options; // null: the defaults
 
   public PyFunctionHandler(PyFunction<R> function) {
     this.function = function;
@@ -22,7 +21,7 @@ public class PyFunctionHandler<R> {
    * as its value.
    */
   public ObjectRef invoke(Object... args) throws YRException {
-    return callee.call(options, args);
+    return start(options, args);
   }
 
   /** Names the registered function that has the code. */
@@ -40,5 +39,10 @@ public class PyFunctionHandler<R> {
   private Callee callee(String urn) {
     return new Callee(
         "python", function.moduleName, function.functionName, urn, function.returnType);
+  }
+
+  @Override
+  ObjectRef start(InvokeOptions options, Object[] args) throws YRException {
+    return callee.call(options, args);
   }
 }

@@ -52,6 +52,7 @@ public class ErrorCode implements Serializable {
   public static final ErrorCode ERR_KEY_ALREADY_EXIST = constant(4206);
   public static final ErrorCode ERR_DATASYSTEM_FAILED = constant(4299);
   public static final ErrorCode ERR_KEY_LOST = constant(422900);
+  public static final ErrorCode ERR_INTERRUPTED = constant(9008);
   public static final ErrorCode ERR_DEPENDENCY_FAILED = constant(4306);
   public static final ErrorCode ERR_SESSION_TIMEOUT = constant(5001);
   public static final ErrorCode ERR_SESSION_INTERRUPTED = constant(5002);

@@ -58,8 +58,15 @@ public final class Core {
 
   public static native int define(long session, String[] options) throws YRException;
 
+  /** Unless the window is negative, it calls a generator. */
   public static native void call(
-      long session, int target, byte[] method, OutgoingValue arguments, String trace, byte[] id)
+      long session,
+      int target,
+      byte[] method,
+      OutgoingValue arguments,
+      String trace,
+      int window,
+      byte[] id)
       throws YRException;
 
   public static native void cancel(long session, byte[] id) throws YRException;

@@ -73,7 +73,7 @@ public final class DataSystem {
     String edition = options.getEdition();
     Session program = Session.find();
     if ((edition == null || edition.isEmpty()) && program != null) {
-      edition = Core.info(program.handle(), "edition");
+      edition = program.info("edition");
     }
     return edition == null ? "" : edition;
   }

@@ -18,6 +18,9 @@ public final class EditionRules {
   public static final String DURABLE_UPDATES = "durable-updates";
   public static final String JAVA_CLASSES = "java-classes";
   public static final String CODE_FOLLOWS = "code-follows";
+  public static final String JAVA_INTERRUPTS = "java-interrupts";
+  public static final String CPP_LOG_FILE = "cpp-log-file";
+  public static final String STREAM_NODE_LOST = "stream-node-lost";
 
   private EditionRules() {}
 }

@@ -114,17 +114,16 @@ public final class Callee {
       Session session, int target, byte[] name, InvokeOptions options, Object[] arguments)
       throws YRException {
     byte[] id = new byte[Core.ID_SIZE];
+    int window = options instanceof ItemOptions ? ((ItemOptions) options).window : -1;
     try (Encoder encoder = Encoder.open(session)) {
       encoder.arguments(orNull(arguments), isJava());
-      Core.call(
-          session.handle(),
-          target,
-          name,
-          encoder,
-          options == null ? null : options.getTraceId(),
-          id);
+      session
+          .engine()
+          .call(target, name, encoder, options == null ? null : options.getTraceId(), window, id);
     }
-    return ObjectRef.adopt(session, id, resultClass, resultType);
+    return window < 0
+        ? ObjectRef.adopt(session, id, resultClass, resultType)
+        : ObjectRef.uncounted(id, resultType);
   }
 
   private int define(Session session, InvokeOptions options) throws YRException {
@@ -132,7 +131,7 @@ public final class Callee {
     if (known != null && known.session == session && known.options.equals(options)) {
       return known.target;
     }
-    int target = Core.define(session.handle(), settings(session, options).toArray());
+    int target = session.engine().define(settings(session, options).toArray());
     InvokeOptions copy = options == DEFAULTS ? options : new InvokeOptions(options);
     if (copy.getScheduleAffinities().isEmpty()) { // a copy shares them, and would miss a change
       last = new Definition(session, copy, target);

@@ -7,6 +7,7 @@ import java.util.List;
 import org.yuanrong.Config;
 import org.yuanrong.exception.YRException;
 import org.yuanrong.jni.Core;
+import org.yuanrong.jni.Waiting;
 
 /** Connects a program as its {@link Config} says. Its caller has the lock of {@link Session}. */
 final class Driver {
@@ -38,7 +39,20 @@ final class Driver {
       completed = address.isEmpty() ? config : null;
       completedWith = config.buildClusterAccessInfo().getServerAddr();
     }
+    if (config.isLogToDriver()) {
+      printOutput(session);
+    }
     return session;
+  }
+
+  private static void printOutput(long session) throws YRException {
+    try {
+      Waiting.openOutput(session);
+    } catch (YRException e) {
+      Core.close(session);
+      throw Errors.in("logToDriver cannot follow the workers' output", e);
+    }
+    Waits.daemon("yr-output", () -> Waiting.followOutput(session)).start();
   }
 
   private static Config withoutAddresses(Config config) {

@@ -51,7 +51,7 @@ public final class Instances {
       }
       settings.add("name", name).add("namespace", space).add("get_if_exists", true);
     }
-    String id = Core.create(session.handle(), settings.add("group", group).toArray(), arguments);
+    String id = session.engine().create(settings.add("group", group).toArray(), arguments);
     startingUntil = System.nanoTime() + TimeUnit.SECONDS.toNanos(START_SEC);
     if (group != null && !group.isEmpty()) {
       synchronized (this) {
@@ -62,12 +62,12 @@ public final class Instances {
   }
 
   int bind(String id) throws YRException {
-    return Core.bind(session.handle(), checked(id));
+    return session.engine().bind(checked(id));
   }
 
   /** Waits until an instance runs, and returns the ID by which other processes know it. */
   public String realId(String id) throws YRException {
-    return Core.awaitInstance(session.handle(), checked(id), session.requestTimeout());
+    return session.engine().awaitInstance(checked(id), session.requestTimeout());
   }
 
   /**
@@ -78,13 +78,12 @@ public final class Instances {
     long startupWait = TimeUnit.NANOSECONDS.toMillis(startingUntil - System.nanoTime());
     if (startupWait > 0) {
       try {
-        Core.awaitInstance(session.handle(), checked(id), startupWait);
+        session.engine().awaitInstance(checked(id), startupWait);
       } catch (YRException ignored) {
         // The instance has failed or is not scheduled yet. Terminate it anyway.
       }
     }
-    Core.kill(
-        session.handle(), checked(id), wait, wait ? session.requestTimeout() : KILL_TIMEOUT_MS);
+    session.engine().kill(checked(id), wait, wait ? session.requestTimeout() : KILL_TIMEOUT_MS);
   }
 
   public synchronized void startGroup(String name, GroupOptions options) throws YRException {
@@ -116,7 +115,7 @@ public final class Instances {
       throw noGroup(name + " was not invoked");
     }
     try {
-      Core.awaitGroup(session.handle(), name, timeout);
+      Waits.run(() -> Core.awaitGroup(session.handle(), name, timeout));
     } catch (YRException e) {
       if (e.getErrorCode() != ErrorCode.ERR_GET_OPERATION_FAILED) {
         throw e;

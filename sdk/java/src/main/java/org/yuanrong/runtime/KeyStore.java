@@ -63,7 +63,8 @@ public final class KeyStore {
   }
 
   public static byte[] get(String key, long waitMs) throws YRException {
-    byte[] value = Keys.get(session(), key, waitMs);
+    long session = session();
+    byte[] value = Waits.call(() -> Keys.get(session, key, waitMs));
     if (value == null) {
       throw timeout(Collections.singletonList(key), 1, waitMs);
     }
@@ -111,7 +112,8 @@ public final class KeyStore {
   private static List<byte[]> read(
       List<String> keys, long[] ranges, long waitMs, boolean allowPartial) throws YRException {
     Batch batch = new Batch(notEmpty(keys));
-    Keys.getAll(session(), batch, ranges, waitMs);
+    long session = session();
+    Waits.run(() -> Keys.getAll(session, batch, ranges, waitMs));
     List<byte[]> values = new ArrayList<>(keys.size());
     List<String> missing = new ArrayList<>();
     for (String key : keys) {

@@ -34,7 +34,7 @@ public final class ObjectStore {
       throw new IllegalArgumentException(
           "cannot put an ObjectRef; pass it as it is, or put a List that has it");
     }
-    if (value == null && !Core.editionHas(session.handle(), EditionRules.EXACT_VALUES)) {
+    if (value == null && !session.engine().editionHas(EditionRules.EXACT_VALUES)) {
       Core.editionNotice(session.handle(), EditionRules.EXACT_VALUES, "`put` refuses null values");
       throw Errors.invalid("cannot put null");
     }
@@ -54,7 +54,7 @@ public final class ObjectStore {
 
   /** Cancels the call with this result, and the calls that it made. */
   public void cancel(ObjectRef result) throws YRException {
-    Core.cancel(session.handle(), ObjectRef.idsOf(Collections.singletonList(result), session));
+    session.engine().cancel(ObjectRef.idsOf(Collections.singletonList(result), session));
   }
 
   /** Makes an object of anything that a function could return. */
@@ -62,7 +62,7 @@ public final class ObjectStore {
     byte[] id = new byte[Core.ID_SIZE];
     try (Encoder encoder = Encoder.open(session)) {
       Cleaner.weigh(encoder.value(value).size());
-      Core.put(session.handle(), encoder, id);
+      session.engine().put(encoder, id);
     }
     Class<?> type = value == null ? Object.class : readableAs(value);
     return ObjectRef.adopt(session, id, type, type);
@@ -78,7 +78,7 @@ public final class ObjectStore {
   /** Waits as long as the edition says: without a limit, or for the timeout of the old default. */
   public Object getByEdition(ObjectRef ref, int oldTimeoutSec) throws YRException {
     String rule = EditionRules.GET_WITHOUT_TIMEOUT;
-    if (Core.editionHas(session.handle(), rule)) {
+    if (session.engine().editionHas(rule)) {
       return get(ref, Constants.NO_TIMEOUT);
     }
     try {
@@ -95,10 +95,10 @@ public final class ObjectStore {
   }
 
   private boolean isPending(ObjectRef ref) throws YRException {
-    return Core.await(session.handle(), ref.idIn(session), 1, 0, 0)[0] == Core.PENDING;
+    return session.engine().await(ref.idIn(session), 1, 0, 0)[0] == Core.PENDING;
   }
 
-  public List<Object> get(List<ObjectRef> refs, int timeoutSec, boolean allowPartial)
+  public List<Object> get(List<? extends ObjectRef> refs, int timeoutSec, boolean allowPartial)
       throws YRException {
     long timeout = Session.millis(timeoutSec, "get");
     if (refs == null) {
@@ -111,7 +111,7 @@ public final class ObjectStore {
     }
     int flags = allowPartial ? Core.FETCH : Core.FETCH | Core.UNTIL_FAILURE;
     byte[] states =
-        Core.await(session.handle(), ObjectRef.idsOf(all, session), all.size(), flags, timeout);
+        session.engine().await(ObjectRef.idsOf(all, session), all.size(), flags, timeout);
     if (!allowPartial || indexOf(states, Core.READY) < 0) {
       throwFailure(all, states);
       int late = indexOf(states, Core.PENDING);
@@ -125,7 +125,8 @@ public final class ObjectStore {
     return values;
   }
 
-  public WaitResult await(List<ObjectRef> refs, int waitNum, int timeoutSec) throws YRException {
+  public WaitResult await(List<? extends ObjectRef> refs, int waitNum, int timeoutSec)
+      throws YRException {
     long timeout = Session.millis(timeoutSec, "wait");
     if (refs == null || refs.isEmpty()) {
       throw Errors.invalid("wait needs at least one ObjectRef");
@@ -138,8 +139,7 @@ public final class ObjectStore {
     }
     List<ObjectRef> all = new ArrayList<>(refs);
     byte[] states =
-        Core.await(
-            session.handle(), ObjectRef.idsOf(all, session), waitNum, Core.UNTIL_FAILURE, timeout);
+        session.engine().await(ObjectRef.idsOf(all, session), waitNum, Core.UNTIL_FAILURE, timeout);
     throwFailure(all, states);
     WaitResult result = new WaitResult(new ArrayList<>(), new ArrayList<>());
     for (int i = 0; i < states.length; i++) {
@@ -153,7 +153,7 @@ public final class ObjectStore {
     Type type = ref.valueType();
     byte[] id = ref.idIn(session);
     try (Decoder decoder = Decoder.open(type, !ref.isByteBuffer())) {
-      Core.get(session.handle(), id, timeout, decoder);
+      session.engine().get(id, timeout, decoder);
       return decoder.read(type);
     } catch (IOException e) {
       throw new YRException(

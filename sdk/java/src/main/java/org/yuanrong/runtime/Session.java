@@ -31,6 +31,7 @@ public final class Session {
   /** Stays valid forever. Calls on a closed session fail with 9000. */
   @Getter private final long handle;
 
+  @Getter private final Engine engine;
   @Getter private final boolean isWorker;
   @Getter private final ConfigManager config = new ConfigManager();
   @Getter private final ObjectStore objects = new ObjectStore(this);
@@ -50,6 +51,7 @@ public final class Session {
 
   private Session(long handle, Config given, boolean isWorker) {
     this.handle = handle;
+    engine = new ClusterEngine(handle);
     this.isWorker = isWorker;
     config.init(given);
     config.setJobId(info("job"));
@@ -115,7 +117,7 @@ public final class Session {
   /** Ends a driver's session and its job. A worker's session ends with the worker. */
   public void close() {
     if (!isWorker && OPEN.values().remove(this)) {
-      Core.close(handle);
+      engine.close();
     }
   }
 
@@ -151,7 +153,7 @@ public final class Session {
 
   /** Returns a fact that {@code yr_info} knows, or the empty text. */
   public String info(String name) {
-    return Core.info(handle, name);
+    return engine.info(name);
   }
 
   /** Returns the milliseconds that a request to the node may take. */

@@ -35,11 +35,8 @@ public class ProducerImpl implements Producer {
   @Override
   public void send(Element element, int timeoutMs) throws YRException {
     ByteBuffer buffer = bufferOf(element);
-    try {
-      Endpoints.sendWithin(producer, Views.source(buffer), buffer.limit(), timeoutMs);
-    } catch (DataSystemException e) {
-      throw Streams.error(e);
-    }
+    Streams.run(
+        () -> Endpoints.sendWithin(producer, Views.source(buffer), buffer.limit(), timeoutMs));
   }
 
   @Override

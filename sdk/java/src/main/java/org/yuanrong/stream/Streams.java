@@ -15,6 +15,7 @@ import org.yuanrong.jni.Endpoints;
 import org.yuanrong.jni.NativeObject;
 import org.yuanrong.runtime.Errors;
 import org.yuanrong.runtime.Session;
+import org.yuanrong.runtime.Waits;
 
 /** The streams of this thread's session. Programs use the methods of {@code YR}. */
 public final class Streams {
@@ -110,7 +111,7 @@ public final class Streams {
 
   static <T> T call(Supplier<T> call) throws YRException {
     try {
-      return call.get();
+      return Waits.call(call::get);
     } catch (DataSystemException e) {
       throw error(e);
     }
@@ -118,7 +119,7 @@ public final class Streams {
 
   static void run(Runnable call) throws YRException {
     try {
-      call.run();
+      Waits.run(call::run);
     } catch (DataSystemException e) {
       throw error(e);
     }
@@ -137,6 +138,8 @@ public final class Streams {
         return 4202;
       case 7: // the disk failed
         return 4203;
+      case 11: // interrupted
+        return 9008;
       case 13: // the disk is full
         return 4204;
       case 1001: // timeout

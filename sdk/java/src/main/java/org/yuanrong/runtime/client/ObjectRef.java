@@ -5,6 +5,7 @@ import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import lombok.Getter;
 import lombok.Setter;
 import org.yuanrong.errorcode.ErrorCode;
@@ -43,7 +44,7 @@ public class ObjectRef {
     this(String.valueOf(objectID).getBytes(StandardCharsets.UTF_8), type, type);
   }
 
-  private ObjectRef(byte[] id, Class<?> type, Type genericType) {
+  ObjectRef(byte[] id, Class<?> type, Type genericType) {
     this.id = id;
     this.type = type;
     this.genericType = genericType;
@@ -80,6 +81,28 @@ public class ObjectRef {
     return get(Constants.NO_TIMEOUT);
   }
 
+  /** Returns another reference to the object, which reads the value as this type. */
+  public <T> TypedRef<T> as(Class<T> type) throws YRException {
+    return copy(Session.current(), type, type == this.type ? genericType : type);
+  }
+
+  /**
+   * Returns a future of the value, or of the {@link YRException} that {@code get} would throw. It
+   * needs no thread of its own. Canceling it leaves the call running; {@code YR.cancel} ends the
+   * call.
+   */
+  public CompletableFuture<?> future() {
+    return Futures.of(this);
+  }
+
+  synchronized <T> TypedRef<T> copy(Session session, Class<?> type, Type genericType)
+      throws YRException {
+    session.engine().retain(idIn(session));
+    TypedRef<T> copy = adopt(session, id, type, genericType);
+    copy.setByteBuffer(isByteBuffer && genericType == ByteBuffer.class);
+    return copy;
+  }
+
   /** Drops the reference now, without waiting for the garbage collector. */
   public synchronized void release() {
     isReleased = true;
@@ -104,19 +127,24 @@ public class ObjectRef {
   }
 
   /** For the SDK: takes over a reference that the core has handed out. */
-  public static ObjectRef adopt(Session session, byte[] id, Class<?> type, Type genericType) {
-    ObjectRef ref = new ObjectRef(id, type, genericType);
-    ref.hold = new Hold(ref, session);
+  public static <T> TypedRef<T> adopt(Session session, byte[] id, Class<?> type, Type genericType) {
+    TypedRef<T> ref = new TypedRef<>(id, type, genericType);
+    ((ObjectRef) ref).hold = new Hold(ref, session);
     return ref;
+  }
+
+  /** For the SDK: an ID and a type, which keep nothing alive. */
+  public static ObjectRef uncounted(byte[] id, Type genericType) {
+    return new TypedRef<>(id, null, genericType);
   }
 
   /** For the SDK: a reference that was found in a value. */
   public static ObjectRef received(byte[] id) {
     Session session = Session.find();
     if (session == null || id.length != Core.ID_SIZE) {
-      return new ObjectRef(id, null, null);
+      return uncounted(id, null);
     }
-    Core.retain(session.handle(), id);
+    session.engine().retain(id);
     return adopt(session, id, null, null);
   }
 
@@ -147,7 +175,7 @@ public class ObjectRef {
     if (!getObjId().matches("[\\w-]{9}[0-9a-f]{11}")) {
       throw Errors.invalid("\"" + getObjId() + "\" is not the ID of an object");
     }
-    Core.retain(session.handle(), id);
+    session.engine().retain(id);
     hold = new Hold(this, session);
     return id;
   }
@@ -175,7 +203,7 @@ public class ObjectRef {
 
     @Override
     protected void release() {
-      Core.release(session.handle(), id);
+      session.engine().release(id);
     }
   }
 }
