@@ -31,6 +31,9 @@ const (
 	DurableUpdates          Rule = "durable-updates"
 	JavaClasses             Rule = "java-classes"
 	CodeFollows             Rule = "code-follows"
+	JavaInterrupts          Rule = "java-interrupts"
+	CppLogFile              Rule = "cpp-log-file"
+	StreamNodeLost          Rule = "stream-node-lost"
 )
 
 var table = []Change{
@@ -128,5 +131,20 @@ var table = []Change{
 		Rule: CodeFollows, Scope: Program, Since: "0.5", Option: "`YR_UPLOAD_CODE`",
 		Old: "if the code of a Java, C++ or Go program cannot be uploaded, it warns, and workers load what their node has at the same path",
 		New: "the program fails to connect",
+	},
+	{
+		Rule: JavaInterrupts, Scope: Program, Since: "0.5", Option: "`ObjectRef.future()`",
+		Old: "`Thread.interrupt` does not end a wait in Java",
+		New: "the wait fails, and the thread stays interrupted",
+	},
+	{
+		Rule: CppLogFile, Scope: Program, Since: "0.5", Option: "`Config::logDir`",
+		Old: "a C++ program that names no log directory writes a log into its working directory",
+		New: "it writes no file, and warnings go to standard error",
+	},
+	{
+		Rule: StreamNodeLost, Scope: Program, Since: "0.5", Option: "",
+		Old: "`YR` in C++ reports a stream's lost or restarted node as error 4299",
+		New: "the error is 423005, as in Python",
 	},
 }

@@ -4,6 +4,7 @@
 #include <mutex>
 #include <unordered_map>
 
+#include "api/edition.h"
 #include "core/steady.h"
 #include "core/warn.h"
 #include "yr/api/kv_manager.h"
@@ -183,6 +184,8 @@ void CheckStore(yr_code code, const char *prefix) {
     if (code == YR_OK) return;
     if (code == YR_STREAM_CLOSED) code = kClientClosed;
     if (code == YR_TIMEOUT || code == kDeadlineExceeded) code = ERR_INNER_COMMUNICATION;
+    if (code == YR_STREAM_NODE_LOST && EditionHas(edition::kStreamNodeLost))
+        throw Exception(code, DATASYSTEM_, std::string(prefix) + yr_error());
     const bool mayExist = code == YR_UNAVAILABLE || code == YR_KEY_LOST;
     if (code == YR_INTERNAL || (code > kStoreCodes && !mayExist)) code = ERR_DATASYSTEM_FAILED;
     throw Exception(code, DATASYSTEM_, std::string(prefix) + yr_error());

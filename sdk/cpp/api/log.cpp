@@ -7,6 +7,7 @@
 #include <ctime>
 #include <filesystem>
 
+#include "api/edition.h"
 #include "api/text.h"
 #include "core/boolean.h"
 
@@ -36,7 +37,11 @@ Log::Log(const Config &config, const std::string &job)
         (prefix.empty() ? "" : prefix + "_") + job + "-" + (config.isDriver ? "driver" : Variable("YR_RUNTIME_ID"));
     std::error_code ignored;
     stem_ = std::filesystem::absolute(config.logDir.empty() ? "." : config.logDir, ignored) / name;
-    for (Level level : {kDebug, kWarn, kError}) {
+    if (config.logDir.empty() && EditionHas(edition::kCppLogFile)) {
+        stem_.clear();
+        level_ = kWarn;
+    }
+    for (Level level : {kDebug, kInfo, kWarn, kError}) {
         if (config.logLevel == kLevelNames[level]) level_ = level;
     }
 }
@@ -53,6 +58,10 @@ void Log::Write(Level level, const std::string &text) {
     char time[32];
     std::strftime(time, sizeof time, "%F %T", (utc_ ? gmtime_r : localtime_r)(&now.tv_sec, &parts));
 
+    if (stem_.empty()) {
+        std::fprintf(stderr, "yr: %s %s %s\n", time, kLevelNames[level], text.c_str());
+        return;
+    }
     std::lock_guard lock(mutex_);
     if (!file_) {
         std::error_code ignored;

@@ -24,7 +24,7 @@ private:
     void Rotate();
     std::string Path(uint32_t age) const;
 
-    std::string stem_;
+    std::string stem_;  // empty: lines go to standard error
     Level level_ = kInfo;
     const long maxBytes_;
     const uint32_t maxFiles_;

@@ -58,6 +58,15 @@ constexpr Rule kJavaClasses{"java-classes", "0.5",
 constexpr Rule kCodeFollows{"code-follows", "0.5",
     "if the code of a Java, C++ or Go program cannot be uploaded, it warns, and workers load what their node has at the same path",
     "the program fails to connect"};
+constexpr Rule kJavaInterrupts{"java-interrupts", "0.5",
+    "`Thread.interrupt` does not end a wait in Java",
+    "the wait fails, and the thread stays interrupted"};
+constexpr Rule kCppLogFile{"cpp-log-file", "0.5",
+    "a C++ program that names no log directory writes a log into its working directory",
+    "it writes no file, and warnings go to standard error"};
+constexpr Rule kStreamNodeLost{"stream-node-lost", "0.5",
+    "`YR` in C++ reports a stream's lost or restarted node as error 4299",
+    "the error is 423005, as in Python"};
 
 constexpr Rule kRules[] = {
     kStrictTasks,
@@ -75,6 +84,9 @@ constexpr Rule kRules[] = {
     kDurableUpdates,
     kJavaClasses,
     kCodeFollows,
+    kJavaInterrupts,
+    kCppLogFile,
+    kStreamNodeLost,
 };
 // clang-format on
 

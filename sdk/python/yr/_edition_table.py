@@ -24,6 +24,9 @@ class Rule:
     DURABLE_UPDATES = "durable-updates"
     JAVA_CLASSES = "java-classes"
     CODE_FOLLOWS = "code-follows"
+    JAVA_INTERRUPTS = "java-interrupts"
+    CPP_LOG_FILE = "cpp-log-file"
+    STREAM_NODE_LOST = "stream-node-lost"
 
 
 # For each rule: the first edition with the new default, the old default, and the new default.
@@ -102,5 +105,20 @@ CHANGES = {
         "0.5",
         "if the code of a Java, C++ or Go program cannot be uploaded, it warns, and workers load what their node has at the same path",
         "the program fails to connect",
+    ),
+    Rule.JAVA_INTERRUPTS: (
+        "0.5",
+        "`Thread.interrupt` does not end a wait in Java",
+        "the wait fails, and the thread stays interrupted",
+    ),
+    Rule.CPP_LOG_FILE: (
+        "0.5",
+        "a C++ program that names no log directory writes a log into its working directory",
+        "it writes no file, and warnings go to standard error",
+    ),
+    Rule.STREAM_NODE_LOST: (
+        "0.5",
+        "`YR` in C++ reports a stream's lost or restarted node as error 4299",
+        "the error is 423005, as in Python",
     ),
 }

@@ -57,7 +57,7 @@ struct Config {
     bool logCompress = true;            // gzip rotated logs; $YR_LOG_COMPRESS
     std::string logLevel{};             // DEBUG, INFO, WARN or ERROR; $YR_LOG_LEVEL; --logLevel
     int32_t rpcTimeout = 1800;
-    std::string logDir{};                                       // $YR_LOG_PATH; --logDir; the working directory
+    std::string logDir{};                                       // $YR_LOG_PATH; --logDir; else no file
     std::string logPath{};                                      // older name of logDir
     std::string workingDir{};                                   // of workers
     std::string ns{};                                           // namespace of named instances

@@ -26,6 +26,7 @@ enum ErrorCode : int {
     ERR_KEY_ALREADY_EXIST = 4206,
     ERR_DATASYSTEM_FAILED = 4299,
     ERR_KEY_LOST = 422900,
+    ERR_STREAM_NODE_LOST = 423005,
 };
 
 /// The part of the system that reports an error.
