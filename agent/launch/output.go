@@ -1,6 +1,7 @@
 package launch
 
 import (
+	"cmp"
 	"os"
 	"strings"
 
@@ -17,7 +18,7 @@ const (
 
 // lastOutput continues the text of an exit; it is empty if the worker wrote nothing.
 func lastOutput(o *language.Order) string {
-	lines := lastLines(o.Out) + lastLines(o.Err)
+	lines := lastLines(o.Out) + cmp.Or(sanitizerReport(logEnd(o.Err, reportSearchBytes)), lastLines(o.Err))
 	if lines == "" {
 		return ""
 	}
@@ -26,6 +27,16 @@ func lastOutput(o *language.Order) string {
 
 // lastLines is the end of a log as valid UTF-8 without NUL, each line with its newline.
 func lastLines(path string) string {
+	end := logEnd(path, quotedBytes)
+	if end == "" {
+		return ""
+	}
+	lines := strings.Split(strings.TrimRight(end, "\n"), "\n")
+	return strings.Join(lines[max(0, len(lines)-quotedLines):], "\n") + "\n"
+}
+
+// logEnd is the last bytes of a log as valid UTF-8 without NUL.
+func logEnd(path string, size int64) string {
 	f, err := os.Open(path)
 	if err != nil {
 		return ""
@@ -35,9 +46,7 @@ func lastLines(path string) string {
 	if err != nil || info.Size() == 0 {
 		return ""
 	}
-	end := make([]byte, min(info.Size(), quotedBytes))
+	end := make([]byte, min(info.Size(), size))
 	n, _ := f.ReadAt(end, info.Size()-int64(len(end)))
-	lines := strings.Split(strings.TrimRight(string(end[:n]), "\n"), "\n")
-	lines = lines[max(0, len(lines)-quotedLines):]
-	return strings.ToValidUTF8(strings.ReplaceAll(strings.Join(lines, "\n"), "\x00", "?"), "?") + "\n"
+	return strings.ToValidUTF8(strings.ReplaceAll(string(end[:n]), "\x00", "?"), "?")
 }

@@ -9,6 +9,7 @@
 
 #include "api/errors.h"
 #include "api/task.h"
+#include "api/text.h"
 #include "yr/api/yr_core.h"
 #include "yr/core/session.h"
 
@@ -19,6 +20,9 @@ namespace {
 constexpr std::chrono::milliseconds kHookReserve{2000};  // of the grace period, which running calls cannot use up
 constexpr std::chrono::milliseconds kIdlePoll{5};
 constexpr int64_t kExitTimeoutMs = 5000;
+constexpr char kPreloadAsan[] =
+    "; it was built with AddressSanitizer, so set LD_PRELOAD in Config::customEnvs to the compiler's libasan.so or "
+    "libclang_rt.asan.so";
 
 class Worker {
 public:
@@ -88,7 +92,7 @@ private:
             try {
                 if (!runtime_->config().launchUserBinary) LoadLibraries(*runtime_);
             } catch (const Exception &e) {
-                loadError_ = e;
+                loadError_ = Contains(e.Msg(), "symbol: __asan_") ? Exception(e.Code(), e.Msg() + kPreloadAsan) : e;
             }
         });
         if (!loadError_) return;
