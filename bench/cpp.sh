@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Calls, instances and objects from C++, beside the machine's floors and Ray's C++ API; then the scripts in bench/cpp.
 #
-#   bench/cpp.sh [build] [yr] [ray] [report] [profile] [more]      all of them by default; YR_ROUNDS=3
+#   bench/cpp.sh [build] [yr] [ray] [report] [vectors] [profile] [more]      all of them by default; YR_ROUNDS=3
 #
 # Ray is installed in build/venv-ray on the first run. The whole needs 5 GiB of memory.
 set -euo pipefail
@@ -49,6 +49,11 @@ on_yr() {
   done 3>"$out/floor.tsv" >"$out/yr.tsv"
 }
 
+vectors() {
+  both vectors "$sdk/include" "$sdk/lib/libyr-api.so"
+  "$out/on_vectors" --codePath="$out/vectors"
+}
+
 # Where the node's time goes while one driver calls as fast as it can.
 profile() {
   "$out/on_yr" --codePath="$out/yr" flood &
@@ -74,11 +79,12 @@ END
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 shopt -s nullglob
-(($#)) || set -- build yr ray report profile more
+(($#)) || set -- build yr ray report vectors profile more
 for step; do
   case $step in
   build) build ;;
   yr) with_node on_yr ;;
+  vectors) with_node vectors ;;
   profile) with_node profile ;;
   ray) on_ray 2>"$out/ray.log" || echo "Ray did not run to its end; see $out/ray.log" >&2 ;;
   report) python3 bench/cpp/report.py "$out" ;;
