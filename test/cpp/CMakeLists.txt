@@ -24,6 +24,14 @@ set_target_properties(plugin PROPERTIES LIBRARY_OUTPUT_DIRECTORY plugin)
 add_executable(own-worker programs/own_worker.cpp $<TARGET_OBJECTS:plugin-code>)
 add_library(old-abi SHARED programs/plugin.cpp)
 target_compile_definitions(old-abi PRIVATE _GLIBCXX_USE_CXX11_ABI=0)
+if(NOT CMAKE_CXX_FLAGS MATCHES sanitize)
+  add_library(sanitized SHARED programs/sanitized.cpp)
+  target_compile_options(sanitized PRIVATE -fsanitize=address)
+  target_link_options(sanitized PRIVATE -fsanitize=address)
+  execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=libasan.so
+    OUTPUT_VARIABLE asan OUTPUT_STRIP_TRAILING_WHITESPACE)
+  target_compile_definitions(suite PRIVATE ASAN_LIBRARY="${asan}")
+endif()
 
 # The suite has these forms in C++17. Here they are only compiled, with MessagePack as users have it.
 foreach(standard 14 20)

@@ -20,9 +20,9 @@ def urn(name: str) -> str:
     return f"sn:cn:yrk:default:function:0-test-{name}:$latest"
 
 
-def start_case(node: Node, name: str, cwd: Path) -> subprocess.Popen:
+def start_case(node: Node, name: str, cwd: Path, **variables: str) -> subprocess.Popen:
     """Starts one test of the driver."""
-    command, env = [BUILD / "driver", f"--gtest_filter={name}"], {**node.env, "YRFUNCID": urn("cpp")}
+    command, env = [BUILD / "driver", f"--gtest_filter={name}"], {**node.env, "YRFUNCID": urn("cpp"), **variables}
     return subprocess.Popen(command, env=env, cwd=cwd, stdout=PIPE, stderr=STDOUT, errors="replace")
 
 

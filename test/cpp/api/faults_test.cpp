@@ -32,7 +32,7 @@ YR_INVOKE(Misbehave, Deadlock, NestedDeadlock)
 
 TEST_F(Cluster, ACrashNamesItsCauseAndTheLastOutput) {
     const auto crash = [](const std::string &how) { Remote(Misbehave, how); };
-    EXPECT_YR_ERROR(crash("segfault"), 2002, "SIGSEGV", "about to segfault", "calls9Misbehave");
+    EXPECT_YR_ERROR(crash("segfault"), 2002, "SIGSEGV", "about to segfault", "calls::Misbehave(");
 
 #ifndef __SANITIZE_THREAD__  // its own record of the stack overflows first
     EXPECT_YR_ERROR(crash("overflow"), 2002, "SIGSEGV", "Descend");

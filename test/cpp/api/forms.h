@@ -76,6 +76,13 @@ YR_INVOKE(forms::Side, Halved<int>, static_cast<int (*)(int)>(Overloaded), Lengt
 YR_INVOKE(NewSquare, &Shape::Corners, &Square::Side, &Square::Grow)
 YR_INVOKE(Guarded::New, &Guarded::Corners)
 
+inline YR::Generator<double> Each(std::vector<double> numbers) {
+    return YR::Generator<double>([numbers](auto &yield) {
+        for (double number : numbers) yield(number);
+    });
+}
+YR_INVOKE(Each)
+
 /// Returns 0, 1, 2, ... 9.
 inline std::vector<int> CallAll() {
     std::string text = "a";
@@ -93,6 +100,8 @@ inline std::vector<int> CallAll() {
     const YR::InstanceHandler<Square> square = YR::Instance(NewSquare).Invoke(YR::Put(5));
     YR::ObjectRef<void> grown = square.Function(&Square::Grow).Invoke();
     YR::Wait(grown);
+    int seven = 0;
+    for (double part : YR::Function(Each).Items(std::vector<double>{3, 4})) seven += static_cast<int>(part);
     return {
         *YR::Get(YR::Instance(Guarded::New).Invoke().Function(&Guarded::Corners).Invoke()),
         *YR::Get(YR::Function(Side).Invoke()),
@@ -101,7 +110,7 @@ inline std::vector<int> CallAll() {
         *YR::Get(square.Function(&Shape::Corners).Invoke()),
         *YR::Get(YR::Function(Lengths).Invoke(pointer, text, YR::Put(text), std::string("d"))),
         *YR::Get(square.Function(&Square::Side).Invoke()),
-        *YR::Get(YR::Function(negated).Invoke(-7)),
+        *YR::Get(YR::Function(negated).Invoke(-seven)),
         painted.colour == Colour::kBlue ? painted.tags.at("n")[0] : -1,
         *YR::Get(YR::Function(negated).Options({.alwaysLocalMode = true}).Invoke(-9)),
     };

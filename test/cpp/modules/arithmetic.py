@@ -15,3 +15,14 @@ class Scale:
 
     def times(self, x):
         return self.factor * x
+
+
+def squares(count, fail):
+    yield from (n * n for n in range(count))
+    if fail:
+        raise ValueError("no more squares")
+
+
+def reverse(numbers):
+    assert type(numbers) is list
+    return numbers[::-1]
