@@ -7,6 +7,7 @@
 #include "core/config.h"
 #include "core/fields.h"
 #include "core/session.h"
+#include "yr/core/local.h"
 #include "yr/core/session.h"
 
 namespace yr::core::edition {
@@ -72,4 +73,9 @@ void yr_edition_notice(yr_session *session, const char *rule, const char *what) 
         if (!edition::Report(session ? &From(session) : nullptr, met)) return;
         std::fprintf(stderr, "yr: %s. %s\n", what ? what : met.oldDefault, edition::Advice(met).c_str());
     });
+}
+
+yr_code yr_local_edition_has(const char *named, const char *rule, int *has) {
+    using namespace yr::core;
+    return Guard([&] { Required(has, "has") = edition::Has(edition::Resolve(Of(named)), edition::Named(Of(rule))); });
 }

@@ -1,7 +1,8 @@
-// org.yuanrong.jni.Core: sessions, objects and calls.
+// org.yuanrong.jni.Core: sessions, objects and calls. At the end is org.yuanrong.jni.Local.
 #include "values.h"
 #include "yr/core/calls.h"
 #include "yr/core/items.h"
+#include "yr/core/local.h"
 #include "yr/core/objects.h"
 #include "yr/core/session.h"
 
@@ -203,6 +204,43 @@ YR_JNI(void, Core, awaitGroup)(JNIEnv *env, jclass, jlong session, jstring group
 
 YR_JNI(void, Core, endGroup)(JNIEnv *env, jclass, jlong session, jstring group) {
     Guard(env, [&] { Check(env, yr_group_end(Session(session), Text(env, group).c_str())); });
+}
+
+YR_JNI(jbyteArray, Local, write)(JNIEnv *env, jclass, jobject encoder) {
+    return Guard(env, [&] {
+        Encoded encoded(env, encoder);
+        const yr_value value = encoded.Value();
+        View view;
+        Check(env, yr_local_write(&value, &view));
+        return NewBytes(env, view.whole.data, view.whole.size);
+    });
+}
+
+YR_JNI(void, Local, read)(JNIEnv *env, jclass, jbyteArray whole, jobject decoder) {
+    Guard(env, [&] {
+        std::vector<jbyte> bytes(env->GetArrayLength(whole));
+        env->GetByteArrayRegion(whole, 0, static_cast<jsize>(bytes.size()), bytes.data());
+        View view;
+        Check(env, yr_local_read({bytes.data(), bytes.size()}, &view));
+        Shares(env, decoder, view) ? Share(env, decoder, view) : Copy(env, decoder, view);
+    });
+}
+
+YR_JNI(jint, Local, checkOptions)(JNIEnv *env, jclass, jobjectArray pairs, jboolean instance) {
+    return Guard(env, [&] {
+        Settings options(env, pairs);
+        uint32_t concurrency = 0;
+        Check(env, yr_local_options(options.list.data(), options.list.size(), instance, &concurrency));
+        return static_cast<jint>(concurrency);
+    });
+}
+
+YR_JNI(jboolean, Local, editionHas)(JNIEnv *env, jclass, jstring edition, jstring rule) {
+    return Guard(env, [&] {
+        int has = 0;
+        Check(env, yr_local_edition_has(Text(env, edition).c_str(), Text(env, rule).c_str(), &has));
+        return has != 0;
+    });
 }
 
 }  // namespace yr::jni

@@ -3,7 +3,7 @@
  *   session.h   finding a node, opening and closing     calls.h    functions, instances, groups
  *   objects.h   values, references, waiting             worker.h   running calls
  *   items.h     calling generators                      output.h   what workers print
- *   watches.h   many waits on one thread
+ *   watches.h   many waits on one thread                local.h    values without a node
  *
  * Errors      A function that can fail returns a yr_code: 0, or a code of docs/errors.md. yr_error() has the text.
  *             Output parameters are written on success only. Nothing throws, and no signal handler is installed.

@@ -36,6 +36,9 @@ public class Config {
    */
   private boolean logToDriver;
 
+  /** For tests: calls run on threads of this process, with no node. Values are still serialized. */
+  private boolean localMode;
+
   /** The registered function whose code path and environment Java workers have. */
   private String functionURN = System.getenv().getOrDefault("YRFUNCID", DEFAULT_URN);
 
@@ -293,6 +296,11 @@ public class Config {
       return this;
     }
 
+    public Builder localMode(boolean localMode) {
+      config.setLocalMode(localMode);
+      return this;
+    }
+
     public Builder edition(String edition) {
       config.setEdition(edition);
       return this;
@@ -396,6 +404,7 @@ public class Config {
     public Config build() {
       Config built = new Config();
       built.edition = config.edition;
+      built.localMode = config.localMode;
       built.logToDriver = config.logToDriver;
       built.functionURN = config.functionURN;
       built.cppFunctionURN = config.cppFunctionURN;

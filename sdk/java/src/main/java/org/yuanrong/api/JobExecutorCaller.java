@@ -32,6 +32,7 @@ public class JobExecutorCaller {
       if (param.getRuntimeEnv() != null) {
         param.getRuntimeEnv().toCommand();
       }
+      Session.current().handleFor("jobs");
       InstanceHandler executor =
           YR.instance(JobExecutor::new).options(param.extractInvokeOptions()).invoke(param);
       jobs().put(executor.getInstanceId(), new Job(executor));

@@ -147,7 +147,7 @@ public final class Callee {
             .add("module", module)
             .add("symbol", symbol)
             .add("function", function);
-    if (!isJava()) {
+    if (!isJava() || session.isLocal()) {
       return settings;
     }
     String name = symbol.split("\\(", 2)[0];

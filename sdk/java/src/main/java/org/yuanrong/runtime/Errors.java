@@ -20,6 +20,15 @@ public final class Errors {
     return of(ErrorCode.ERR_PARAM_INVALID, message);
   }
 
+  /** Returns error 4006, for something that local mode cannot do. */
+  public static YRException needsCluster(String feature) {
+    return of(
+        ErrorCode.ERR_INCORRECT_FUNCTION_USAGE,
+        "local mode does not support "
+            + feature
+            + "; without Config.localMode, YR.init starts a temporary node");
+  }
+
   /** Returns an error that the SDK itself has found. */
   public static YRException of(ErrorCode code, String message) {
     return new YRException(code, ModuleCode.RUNTIME, message);

@@ -163,6 +163,6 @@ public final class KeyStore {
   }
 
   private static long session() throws YRException {
-    return Session.current().handle();
+    return Session.current().handleFor("keys");
   }
 }

@@ -18,6 +18,7 @@ import org.yuanrong.exception.YRException;
 import org.yuanrong.jni.Core;
 import org.yuanrong.jni.Tasks;
 import org.yuanrong.runtime.config.RuntimeContext;
+import org.yuanrong.runtime.server.LocalEngine;
 import org.yuanrong.runtime.util.Constants;
 
 /** A session of the core, and the table of this process's sessions. Not for programs. */
@@ -28,7 +29,7 @@ public final class Session {
 
   private static boolean flushesAtExit;
 
-  /** Stays valid forever. Calls on a closed session fail with 9000. */
+  /** Stays valid forever. Calls on a closed session fail with 9000. It is 0 in local mode. */
   @Getter private final long handle;
 
   @Getter private final Engine engine;
@@ -49,9 +50,9 @@ public final class Session {
         });
   }
 
-  private Session(long handle, Config given, boolean isWorker) {
+  private Session(long handle, Config given, boolean isWorker) throws YRException {
     this.handle = handle;
-    engine = new ClusterEngine(handle);
+    engine = isLocal() ? new LocalEngine(given) : new ClusterEngine(handle);
     this.isWorker = isWorker;
     config.init(given);
     config.setJobId(info("job"));
@@ -84,7 +85,7 @@ public final class Session {
     String context = contextFor(config);
     Session session = OPEN.get(context);
     if (session == null) {
-      session = new Session(Driver.connect(config), config, false);
+      session = new Session(config.isLocalMode() ? 0 : Driver.connect(config), config, false);
       OPEN.put(context, session);
       flushAtExit();
     } else if (!session.isWorker) {
@@ -134,6 +135,9 @@ public final class Session {
 
   /** Asks the node to stop this worker. Does nothing in a driver. */
   public void exit() throws YRException {
+    if (isLocal()) {
+      throw Errors.needsCluster("YR.exit");
+    }
     if (!config.isInCluster()) {
       throw Errors.of(ErrorCode.ERR_INCORRECT_FUNCTION_USAGE, "Not support exit out of cluster");
     }
@@ -145,9 +149,22 @@ public final class Session {
     }
   }
 
+  /** Returns whether calls run on threads of this process. */
+  public boolean isLocal() {
+    return handle == 0;
+  }
+
+  /** Returns the handle for a feature that needs a node, or throws 4006 in local mode. */
+  public long handleFor(String feature) throws YRException {
+    if (isLocal()) {
+      throw Errors.needsCluster(feature);
+    }
+    return handle;
+  }
+
   /** Returns the nodes of the cluster. */
   public List<Node> nodes() throws YRException {
-    String json = Core.nodes(handle, requestTimeout());
+    String json = Core.nodes(handleFor("YR.nodes"), requestTimeout());
     return new ArrayList<>(Arrays.asList(new Gson().fromJson(json, Node[].class)));
   }
 

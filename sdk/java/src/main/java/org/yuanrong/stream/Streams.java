@@ -24,7 +24,7 @@ public final class Streams {
   private Streams() {}
 
   public static Producer createProducer(String stream, ProducerConfig config) throws YRException {
-    long session = Session.current().handle();
+    long session = Session.current().handleFor("streams");
     if (config == null
         || config.getMaxStreamSize() < 0
         || config.getRetainForNumConsumers() < 0
@@ -64,7 +64,7 @@ public final class Streams {
 
   public static Consumer subscribe(String stream, SubscriptionConfig config, boolean autoAck)
       throws YRException {
-    long session = Session.current().handle();
+    long session = Session.current().handleFor("streams");
     if (config == null || config.getSubscriptionType() != SubscriptionType.STREAM) {
       throw Errors.invalid("only the subscription type STREAM is supported: " + config);
     }
@@ -83,23 +83,23 @@ public final class Streams {
   }
 
   public static void delete(String stream) throws YRException {
-    long session = Session.current().handle();
+    long session = Session.current().handleFor("streams");
     run(() -> Endpoints.delete(session, stream));
   }
 
   public static void deleteSubscription(String stream, String subscription) throws YRException {
-    long session = Session.current().handle();
+    long session = Session.current().handleFor("streams");
     run(() -> Endpoints.deleteSubscription(session, stream, subscription));
   }
 
   /** Returns on how many nodes a stream has producers. */
   public static long producers(String stream) throws YRException {
-    long session = Session.current().handle();
+    long session = Session.current().handleFor("streams");
     return call(() -> Endpoints.count(session, stream, true));
   }
 
   public static long consumers(String stream) throws YRException {
-    long session = Session.current().handle();
+    long session = Session.current().handleFor("streams");
     return call(() -> Endpoints.count(session, stream, false));
   }
 

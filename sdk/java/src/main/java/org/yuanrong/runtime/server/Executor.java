@@ -21,15 +21,16 @@ final class Executor extends Thread {
   /** Released when the heap is full, so that the error can still be reported. */
   private static volatile byte[] reserve = new byte[512 << 10];
 
-  private final Worker worker;
-  private final long session;
+  final Worker worker;
+  private final TaskSource tasks;
   private final ByteBuffer name = ByteBuffer.allocate(MAX_NAME);
   private final Decoder arguments = new Decoder();
 
   Executor(Worker worker, int number) {
     super("yr-task-" + number);
     this.worker = worker;
-    session = worker.session.handle();
+    tasks = worker.tasks;
+    setDaemon(worker.session.isLocal());
     setContextClassLoader(worker.loader);
   }
 
@@ -37,7 +38,7 @@ final class Executor extends Thread {
   public void run() {
     Runtime jvm = Runtime.getRuntime();
     try {
-      for (long task = Tasks.next(session); task != 0; task = Tasks.next(session)) {
+      for (long task = tasks.next(); task != 0; task = tasks.next()) {
         worker.begin();
         execute(task);
         worker.end();
@@ -55,7 +56,7 @@ final class Executor extends Thread {
   // hot
   private void execute(long task) {
     try (Encoder result = Encoder.open(worker.session)) {
-      Tasks.succeed(session, task, result.value(call(task)));
+      tasks.succeed(task, result.value(call(task)));
     } catch (InvocationTargetException e) {
       fail(task, USER_ERROR, e.getCause());
     } catch (ExceptionInInitializerError | OutOfMemoryError e) {
@@ -68,7 +69,7 @@ final class Executor extends Thread {
   private Object call(long task) throws ReflectiveOperationException, IOException, YRException {
     try {
       name.put(0, Tasks.FUNCTION); // for constructs(), if the name cannot be read
-      name.limit(Tasks.read(task, name.array(), arguments));
+      name.limit(tasks.read(task, name.array(), arguments));
       if (constructs()) {
         if (!worker.instance.restore()) {
           worker.instance.begin(worker.routine(name).run(task, arguments));
@@ -76,7 +77,7 @@ final class Executor extends Thread {
         return null;
       }
       Object result = worker.routine(name).run(task, arguments);
-      return Tasks.wantsItems(task) ? give(task, result) : result;
+      return tasks.wantsItems(task) ? give(task, result) : result;
     } finally {
       arguments.close();
     }
@@ -96,7 +97,7 @@ final class Executor extends Thread {
       try {
         for (; items.hasNext(); count++) {
           try (Encoder item = Encoder.open(worker.session)) {
-            if (!Tasks.give(session, task, item.value(items.next()))) {
+            if (!tasks.give(task, item.value(items.next()))) {
               break;
             }
           }
@@ -115,13 +116,13 @@ final class Executor extends Thread {
   private void fail(long task, ErrorCode code, Throwable thrown) {
     if (thrown instanceof OutOfMemoryError || thrown instanceof ExceptionInInitializerError) {
       reserve = null;
-      Tasks.retire(session);
+      tasks.retire();
     }
     String text = RemoteThrowable.format(thrown);
     if (constructs()) {
-      Tasks.fail(session, task, USER_ERROR.getValue(), Errors.CREATION + text);
+      tasks.fail(task, USER_ERROR.getValue(), Errors.CREATION + text);
     } else {
-      Tasks.fail(session, task, code.getValue(), text);
+      tasks.fail(task, code.getValue(), text);
     }
   }
 

@@ -6,7 +6,6 @@ import java.util.Objects;
 import org.yuanrong.errorcode.ErrorCode;
 import org.yuanrong.errorcode.ModuleCode;
 import org.yuanrong.exception.YRException;
-import org.yuanrong.jni.Tasks;
 import org.yuanrong.runtime.Errors;
 import org.yuanrong.runtime.Session;
 import org.yuanrong.serialization.Decoder;
@@ -24,24 +23,28 @@ public final class Instance {
 
   private final Session session;
   private final UserLoader loader;
+  private final TaskSource tasks;
   private final String id;
   private volatile Object object; // null in a worker of functions
 
-  Instance(Session session, UserLoader loader) {
+  Instance(Session session, UserLoader loader, TaskSource tasks) {
     this.session = session;
     this.loader = loader;
+    this.tasks = tasks;
     id = session.info("instance");
   }
 
-  /** Returns the instance of this process, or throws 4006. */
+  /** Returns the instance of this process, or in local mode that of this thread, or throws 4006. */
   public static Instance current(String operation) throws YRException {
     Session.current();
-    if (current == null) {
+    Thread thread = Thread.currentThread();
+    Instance found = thread instanceof Executor ? ((Executor) thread).worker.instance : current;
+    if (found == null || found.object == null) {
       throw Errors.of(
           ErrorCode.ERR_INCORRECT_FUNCTION_USAGE,
           operation + " can only be called in a method of an instance");
     }
-    return current;
+    return found;
   }
 
   public void save(long timeoutMs) throws YRException {
@@ -109,14 +112,15 @@ public final class Instance {
 
   private void set(Object value) {
     object = value;
-    current = this;
+    if (!session.isLocal()) {
+      current = this;
+    }
   }
 
   private void save(boolean initial, long timeoutMs) throws YRException {
     Object value = object;
     try (Encoder state = Encoder.open(session)) {
-      Tasks.saveState(
-          session.handle(),
+      tasks.saveState(
           id,
           state.arguments(new Object[] {initial, value.getClass().getName(), value}, true),
           timeoutMs);
@@ -132,7 +136,7 @@ public final class Instance {
   private Object read(long timeoutMs) throws YRException {
     boolean initial = false;
     try (Decoder state = Decoder.open(Object.class, false)) {
-      Tasks.loadState(session.handle(), id, state, timeoutMs);
+      tasks.loadState(id, state, timeoutMs);
       if (state.elements() == 0) {
         return null;
       }

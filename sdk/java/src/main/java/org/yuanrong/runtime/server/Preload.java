@@ -44,6 +44,7 @@ final class Preload {
             Worker.class,
             Executor.class,
             Routine.class,
+            NodeTasks.class,
             Instance.class)) {
       type.getDeclaredConstructors(); // links it
     }

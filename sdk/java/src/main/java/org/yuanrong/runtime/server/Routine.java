@@ -115,7 +115,7 @@ final class Routine {
         continue;
       }
       try (Decoder value = Decoder.open(types[i], true)) {
-        Tasks.value(worker.session.handle(), task, index, id, value);
+        worker.tasks.value(task, index, id, value);
         values[i] = read(value, i, types[i], exact);
       }
     }

@@ -32,6 +32,11 @@ final class UserLoader extends URLClassLoader {
     super(urls, WORKER.getParent());
   }
 
+  /** For local mode, in which the program has loaded the classes. */
+  UserLoader(ClassLoader program) {
+    super(new URL[0], program);
+  }
+
   static UserLoader of(String classPath) throws MalformedURLException {
     List<URL> urls = new ArrayList<>();
     for (String path : classPath.split(":")) {

@@ -18,6 +18,7 @@ final class Worker {
 
   final Session session;
   final UserLoader loader;
+  final TaskSource tasks;
   final Instance instance;
 
   /** By the name that {@link Tasks#read} gives. */
@@ -29,10 +30,19 @@ final class Worker {
   private final CountDownLatch ended = new CountDownLatch(1);
 
   Worker(Session session, UserLoader loader) {
+    this(
+        session,
+        loader,
+        new NodeTasks(session.handle()),
+        Integer.parseInt(session.info("concurrency")));
+  }
+
+  Worker(Session session, UserLoader loader, TaskSource tasks, int concurrency) {
     this.session = session;
     this.loader = loader;
-    instance = new Instance(session, loader);
-    concurrency = Integer.parseInt(session.info("concurrency"));
+    this.tasks = tasks;
+    this.concurrency = concurrency;
+    instance = new Instance(session, loader, tasks);
   }
 
   /**
@@ -83,7 +93,7 @@ final class Worker {
     return routine;
   }
 
-  private synchronized void addThread() {
+  synchronized void addThread() {
     if (threads.get() < concurrency) {
       new Executor(this, threads.incrementAndGet()).start();
     }
