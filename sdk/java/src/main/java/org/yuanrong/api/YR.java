@@ -238,7 +238,7 @@ public class YR extends YRCall {
 
   /** Returns the cluster's keys. */
   public static KVManager kv() throws YRException {
-    Session.current();
+    Session.current().handleFor("keys");
     return KVManager.getSingleton();
   }
 
