@@ -86,6 +86,7 @@ func (c *Call) adopt(w Worker) {
 	c.stopWaiting() // the worker has the arguments, even if this daemon has not found them yet
 	c.MarkRunning(w, 0)
 	w.Adopt(c)
+	c.ResendTaken() // a generator may wait for a report that was lost with the daemon
 }
 
 // ReportRunning takes a call that a worker has run since before the restart.

@@ -125,6 +125,24 @@ func TestItemsGoOnAfterACrashOfTheDaemon(t *testing.T) {
 	})
 }
 
+func TestAProducerLearnsWhatWasTakenDuringACrash(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, cores(2))
+		d := n.driver(&wirepb.Hello{})
+		f := d.define(half)
+		id := d.generate(f, "items 5?")
+		d.untilItems(id, 5)
+		w := n.heldWorker()
+		n.crash(d)
+		time.Sleep(100 * time.Millisecond) // the worker is back first
+		again := wire.AppendTaken(defineFrame(f, half), id, 5)
+		d.resume(nil, append(again, d.generatorFrame(id, f, "items 5?", wire.Resent)...))
+		require.Eventually(t, func() bool { return w.taken.Load() == 5 }, 5*time.Second, time.Millisecond)
+		n.release("done")
+		require.Equal(t, "done", d.result(id).text)
+	})
+}
+
 func TestItemsAreNotRepeatedWhenWorkerAndDaemonDie(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t, cores(2))
