@@ -193,7 +193,7 @@ def _become(order: dict[str, Any]) -> None:
     os.environ.update(order["env"])
     _widen_numpy()
     _enter(order["dir"], order["fallback_dir"])
-    sys.path[:0] = order["paths"]
+    sys.path[:0] = order["paths"] or []
     sys.argv[:] = ["yr-worker", order["worker"]]
 
     # The module random seeds itself after a fork.
