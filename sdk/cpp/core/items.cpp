@@ -130,8 +130,11 @@ void Items::BeforeResend(const Id &call) {
     if (Has(call)) WriteTaken(call, generators_.at(call).received);
 }
 
+// A node of 0.4.0 does not pass the first TAKEN on to a worker that has come back before this session.
 void Items::AfterResend(const Id &call) {
-    if (Has(call) && generators_.at(call).closed) WriteTaken(call, kTakesNone);
+    if (!Has(call)) return;
+    const Generator &generator = generators_.at(call);
+    WriteTaken(call, generator.closed ? kTakesNone : generator.received);
 }
 
 void Items::WriteTaken(const Id &call, uint64_t count) { session_.out().Begin(kTaken).Write(call).U64(count).End(); }

@@ -64,6 +64,14 @@ OutputPart ParseOutputPart(Bytes line, Bytes earlier_cursors, const std::string 
     return part;
 }
 
+std::string WithReadyNodes(Bytes cursors, Bytes page) {
+    Json all = ParseObject(cursors), response = ParseObject(page);
+    for (Json &view : response["items"]) {
+        if (TextOf(view["state"]) == "ready") all.emplace(TextOf(view["id"]), nullptr);
+    }
+    return all.dump();
+}
+
 Error ApiError(int status, Bytes body) {
     Json json = ParseObject(body);
     if (yr_code code = json["code"].is_number_integer() ? json["code"].get<yr_code>() : 0) {

@@ -26,6 +26,9 @@ struct OutputPart {
 };
 OutputPart ParseOutputPart(Bytes line, Bytes earlier_cursors, const std::string &own_node);
 
+// Such cursors, which also ask for the output of each ready node in a page of /yr/v1/nodes.
+std::string WithReadyNodes(Bytes cursors, Bytes page);
+
 // The error in a response of the HTTP API.
 Error ApiError(int status, Bytes body);
 

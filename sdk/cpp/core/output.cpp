@@ -82,13 +82,18 @@ public:
 
     // The job may end between two requests, so one more follows its end.
     void Follow(Lock &lock, yr_print print, void *context) {
+        int requests = 0;
         for (bool last = false;; last = changed_.wait_for(lock, kOutputRetry, [this] { return session_.ended(); })) {
+            // While no request was open, the job may have used nodes that the daemon no longer associates with it.
+            const bool ask_all = last && (session_.epoch() > 0 || requests > 1);
+            requests++;
             lock.unlock();
+            const yr_code listed = ask_all ? Guard([this] { AddReadyNodes(); }) : YR_OK;
             const yr_code code = Guard([&] { PrintResponse(print, context); });
             response_.reset();
             lock.lock();
             if (!last) continue;
-            incomplete_ = code != YR_OK;
+            incomplete_ = listed != YR_OK || code != YR_OK;
             following_ = false;
             return changed_.notify_all();
         }
@@ -108,6 +113,11 @@ public:
     }
 
 private:
+    void AddReadyNodes() {
+        const Time deadline = Clock::now() + kOutputSilence / 2;
+        cursors_ = WithReadyNodes(cursors_, session_.node().Api({"GET", "/yr/v1/nodes?limit=1000"}, deadline));
+    }
+
     // A part that is cut off is not printed, because the node sends it again as a whole.
     void PrintResponse(yr_print print, void *context) {
         if (!response_) response_ = std::make_unique<OutputResponse>(session_, cursors_, abandoned_);

@@ -83,6 +83,12 @@ inline YR::Generator<double> Each(std::vector<double> numbers) {
 }
 YR_INVOKE(Each)
 
+inline double SumOfItems() {
+    double sum = 0;
+    for (double part : YR::Function(Each).Items(std::vector<double>{3, 4})) sum += part;
+    return sum;
+}
+
 /// Returns 0, 1, 2, ... 9.
 inline std::vector<int> CallAll() {
     std::string text = "a";
@@ -100,8 +106,6 @@ inline std::vector<int> CallAll() {
     const YR::InstanceHandler<Square> square = YR::Instance(NewSquare).Invoke(YR::Put(5));
     YR::ObjectRef<void> grown = square.Function(&Square::Grow).Invoke();
     YR::Wait(grown);
-    int seven = 0;
-    for (double part : YR::Function(Each).Items(std::vector<double>{3, 4})) seven += static_cast<int>(part);
     return {
         *YR::Get(YR::Instance(Guarded::New).Invoke().Function(&Guarded::Corners).Invoke()),
         *YR::Get(YR::Function(Side).Invoke()),
@@ -110,7 +114,7 @@ inline std::vector<int> CallAll() {
         *YR::Get(square.Function(&Shape::Corners).Invoke()),
         *YR::Get(YR::Function(Lengths).Invoke(pointer, text, YR::Put(text), std::string("d"))),
         *YR::Get(square.Function(&Square::Side).Invoke()),
-        *YR::Get(YR::Function(negated).Invoke(-seven)),
+        *YR::Get(YR::Function(negated).Invoke(-7)),
         painted.colour == Colour::kBlue ? painted.tags.at("n")[0] : -1,
         *YR::Get(YR::Function(negated).Options({.alwaysLocalMode = true}).Invoke(-9)),
     };

@@ -1,3 +1,4 @@
+#include "forms.h"
 #include "functions.h"
 
 namespace calls {
@@ -42,9 +43,12 @@ std::vector<int> Between(int first, int end) {
 
 TEST_F(Cluster, GeneratorsGiveAllItemsInOrder) {
     for (int count : {0, 1, 500}) EXPECT_EQ(Rest(YR::Function(CountUp).Items(count, Here("made"))), Between(0, count));
+    EXPECT_EQ(forms::SumOfItems(), 7);
     EXPECT_EQ(Rest(YR::Function(Plus).Items(1, 2)), std::vector{3});
     EXPECT_YR_ERROR(YR::Wait(YR::Function(Pages).Invoke(1, 1)), 2002, "call it with Items");
 }
+
+TEST_F(Local, GeneratorsAreRefused) { EXPECT_YR_ERROR(forms::SumOfItems(), 4006, "local mode"); }
 
 TEST_F(Cluster, TheErrorOfAGeneratorFollowsItsItems) {
     const auto pages = YR::Function(Pages).Items(20, 1 << 20);  // more than the window's bytes

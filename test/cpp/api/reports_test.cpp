@@ -59,7 +59,7 @@ TEST(Scenario, StreamHomeIsRestarted) {
     const auto consumer = YR::Subscribe("events", YR::SubscriptionConfig(EnvOf("CODE"), YR::SubscriptionType::STREAM));
     Mark(EnvOf("CODE"));
     std::vector<YR::Element> elements;
-    EXPECT_YR_ERROR(consumer->Receive(kPatience * 1000, elements), std::stoi(EnvOf("CODE")), "events");
+    EXPECT_YR_ERROR(consumer->Receive(kPatience * 1000, elements), std::stoi(EnvOf("CODE")), "was restarted");
 }
 
 }  // namespace calls
