@@ -1,7 +1,7 @@
 package calls
 
 import (
-	"bytes"
+	"cmp"
 	"slices"
 	"time"
 
@@ -121,6 +121,7 @@ type Call struct {
 	maxRetries uint32
 	parent     yr.ID
 	input      uint64 // its part of the job's backlog
+	arrival    uint64 // its position among all calls that the table has had
 
 	table  *Table
 	caller *Caller
@@ -292,5 +293,6 @@ func (s *Set) InOrder(yield func(*Call) bool) {
 	}
 }
 
-// Compare orders the calls of each caller as they were made.
-func Compare(a, b *Call) int { return bytes.Compare(a.ID[:], b.ID[:]) }
+// Compare orders the calls of each caller as they were made. IDs cannot tell that, because SDKs number generators
+// and calls with several results apart from other calls.
+func Compare(a, b *Call) int { return cmp.Compare(a.arrival, b.arrival) }

@@ -43,6 +43,7 @@ type Table struct {
 	reports    map[yr.ID]*report // during recovery
 	finished   *finishedSet
 	history    History
+	arrivals   uint64 // calls that were added
 
 	stallSearchedAt time.Time // see unblockReconstructions
 
@@ -117,7 +118,8 @@ func (t *Table) Accept(s *Caller, c *Call) error {
 }
 
 func (t *Table) add(c *Call) {
-	c.table, c.since = t, t.loop.Now()
+	t.arrivals++
+	c.table, c.since, c.arrival = t, t.loop.Now(), t.arrivals
 	t.calls.Set(c.ID, c)
 	t.byJob.add(c)
 	if c.items != nil {
