@@ -126,12 +126,7 @@ public class LocalModeTest extends ClusterTest {
     assertFails(4306, "by zero", YR.function(LocalModeTest::clear).invoke(failed));
     InvokeOptions retry = new InvokeOptions();
     retry.setRetryTimes(1);
-    assertEquals(
-        1,
-        get(
-            YR.function(LocalModeTest::thirdTime)
-                .options(retry)
-                .invoke()));
+    assertEquals(1, get(YR.function(LocalModeTest::thirdTime).options(retry).invoke()));
     YR.function(LocalModeTest::late).invoke(); // Finalize ends it
   }
 
