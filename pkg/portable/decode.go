@@ -16,7 +16,11 @@ import (
 //
 // hot: once per result.
 func Decode(b []byte, into any, refer func(yr.ID) any) error {
-	d := decoder{b: b, refer: refer}
+	return Reader{Refer: refer}.decode(b, into)
+}
+
+func (r Reader) decode(b []byte, into any) error {
+	d := decoder{Reader: r, b: b}
 	var err error
 	switch p := into.(type) {
 	case *any:
@@ -35,8 +39,8 @@ func Decode(b []byte, into any, refer func(yr.ID) any) error {
 }
 
 type decoder struct {
-	b     []byte
-	refer func(yr.ID) any
+	Reader
+	b []byte
 }
 
 // kind says what a value is; its parts, or bytes, follow.
@@ -289,8 +293,8 @@ func (d *decoder) special(t token) (any, error) {
 	switch {
 	case t.code == timestamp:
 		return timeOf(t.data)
-	case t.code == reference && len(t.data) == yr.IDLen && d.refer != nil:
-		return d.refer(yr.ID(t.data)), nil
+	case t.code == reference && len(t.data) == yr.IDLen && d.Refer != nil:
+		return d.Refer(yr.ID(t.data)), nil
 	}
 	return nil, unreadable("an extension of type %d with %d bytes is not known", t.code, len(t.data))
 }
@@ -331,6 +335,9 @@ func (d *decoder) set(v reflect.Value, t token, depth int) error {
 		v.SetZero()
 		return nil
 	}
+	if v.Kind() == reflect.Struct && fieldsOf(v.Type()).isScanner {
+		return d.scan(v, t, depth)
+	}
 	if t.kind == isExtension || v.Kind() == reflect.Interface {
 		found, err := d.anyOf(t, depth)
 		if err != nil {
@@ -341,6 +348,9 @@ func (d *decoder) set(v reflect.Value, t token, depth int) error {
 			v = v.Elem()
 		}
 		if !reflect.TypeOf(found).AssignableTo(v.Type()) {
+			if scanner, ok := v.Addr().Interface().(Scanner); ok {
+				return scanner.ScanPortable(found, d.Owner)
+			}
 			return mismatch(t, v)
 		}
 		v.Set(reflect.ValueOf(found))
@@ -441,10 +451,18 @@ func (d *decoder) setList(v reflect.Value, t token, depth int) error {
 		if v.Len() != t.n {
 			return unreadable("a list of %d does not fit into a Go %s", t.n, v.Type())
 		}
+	case reflect.Struct:
+		return d.setByPosition(v, t, depth)
 	default:
 		return mismatch(t, v)
 	}
-	for i := range t.n {
+	first := 0
+	if codec, ok := numberCodecOf(v); ok {
+		escaping := decoder{b: d.b} // so that d stays on the stack
+		first = codec.read(&escaping, v)
+		d.b = escaping.b
+	}
+	for i := first; i < t.n; i++ {
 		if err := d.into(v.Index(i), depth); err != nil {
 			return err
 		}

@@ -155,6 +155,12 @@ func (e *encoder) container(v reflect.Value, depth int) error {
 		return nil
 	}
 	e.head(v.Len(), fixArray, 15, 0, array16, array32)
+	if codec, ok := numberCodecOf(v); ok {
+		escaping := encoder{dst: e.dst} // so that e stays on the stack
+		codec.write(&escaping, v)
+		e.dst = escaping.dst
+		return nil
+	}
 	for i := range v.Len() {
 		if err := e.reflected(v.Index(i), depth); err != nil {
 			return err
@@ -191,7 +197,7 @@ func (e *encoder) fields(v reflect.Value, depth int) error {
 }
 
 func (e *encoder) reference(v reflect.Value) error {
-	if v.Kind() == reflect.Pointer && v.IsNil() {
+	if v.IsZero() {
 		e.dst = append(e.dst, nothing)
 		return nil
 	}

@@ -10,6 +10,8 @@ import (
 type fields struct {
 	list []field
 	by   map[string]*field
+
+	isScanner bool // a pointer to the struct is a Scanner
 }
 
 type field struct {
@@ -43,7 +45,7 @@ func fieldsOf(t reflect.Type) *fields {
 	if found, ok := known.Load(t); ok {
 		return found.(*fields)
 	}
-	fs := &fields{by: make(map[string]*field)}
+	fs := &fields{by: make(map[string]*field), isScanner: reflect.PointerTo(t).Implements(scannerType)}
 	for _, f := range reflect.VisibleFields(t) {
 		name, options, tagged := tagOf(f)
 		if !f.IsExported() || name == "-" || f.Anonymous && !tagged && isStruct(f.Type) {

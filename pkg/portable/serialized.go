@@ -60,18 +60,23 @@ func Named(serialized []byte, id yr.ID) [][]byte {
 //
 // hot: once per result.
 func DecodeSerialized(b []byte, into any, refer func(yr.ID) any) error {
+	return Reader{Refer: refer}.Serialized(b, into)
+}
+
+// Serialized is DecodeSerialized for the reader's session.
+func (r Reader) Serialized(b []byte, into any) error {
 	kind, body, err := split(b)
 	switch {
 	case err != nil:
 		return err
 	case kind == kindPortable:
-		return Decode(body, into, refer)
+		return r.decode(body, into)
 	}
 	if p, ok := into.(*[]byte); ok {
 		*p = append(make([]byte, 0, len(body)), body...)
 		return nil
 	}
-	return Decode(appendBin(body), into, refer)
+	return r.decode(appendBin(body), into)
 }
 
 func appendBin(body []byte) []byte {
