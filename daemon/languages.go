@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 
 	"yr/agent/launch/cpp"
+	"yr/agent/launch/golang"
 	"yr/agent/launch/java"
 	"yr/agent/launch/language"
 	"yr/agent/launch/program"
@@ -30,6 +31,6 @@ func languages(s *config.Settings, pythonSDK, version string, disk *space.Disk) 
 		java.New(java.Options{CacheDir: filepath.Join(s.DataDir, "java")}),
 		sandbox.Sandbox{Binary: binary},
 		program.New("program"),
-		program.New("go"),
+		golang.New(),
 	}
 }

@@ -10,11 +10,11 @@ import (
 
 // Interrupt implements calls.Worker.
 func (w *Worker) Interrupt(c *calls.Call) {
-	switch {
+	switch language := w.Job.LanguageOf(w.Options); {
 	case !w.Connected() || w.ending != "":
 	case w.Instance.IsZero() && w.load.Concurrency == 1:
 		w.recall() // a cancelled call fails when it is returned
-	case w.Job.LanguageOf(w.Options) == "python": // other workers do not know CANCEL
+	case language == "python", language == "go": // other workers do not know CANCEL
 		w.sendMessage(wire.Cancel, &wirepb.Cancel{Ids: [][]byte{c.ID[:]}})
 		if p, _ := w.process.local(); p != nil {
 			p.announceCancel()

@@ -185,6 +185,8 @@ func builtIn(urn string) (yr.Function, bool) {
 	switch {
 	case name == "cpp":
 		f.Runtime = "cpp11"
+	case name == "go":
+		f.Runtime = "go1.x"
 	case name == "java":
 		f.Runtime = "java1.8"
 	case name == "py", name == "default":
