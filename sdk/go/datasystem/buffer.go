@@ -64,6 +64,10 @@ func (b *Buffer) Publish(ctx context.Context) error {
 	b.over = true
 	life, value := uint64(0), wire.Value{Kind: wire.Inline, Data: b.small}
 	if b.room != nil {
+		if err := b.room.Flush(ctx); err != nil {
+			b.room.Drop()
+			return err
+		}
 		life, value = b.room.Life(), wire.Value{Kind: wire.Placed, Place: b.room.Place()}
 		defer b.room.Published()
 	}

@@ -25,6 +25,7 @@ package datasystem
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"log/slog"
 	"os"
@@ -54,16 +55,19 @@ type Error = yr.Error
 // Options say which daemon to talk to. The zero value is the one of this machine
 // that was started last.
 type Options struct {
-	// Address, HOST:PORT, is any port of a daemon of this machine that speaks HTTP:
+	// Address, [https://]HOST:PORT, is any port of a daemon that speaks HTTP:
 	// its bus port, or that of its data system.
 	Address string
 	// Socket is the path of the daemon's Unix socket; it wins over Address.
 	Socket string
 	// Tenant is whose keys are meant: the same key of two tenants is two keys. Empty: $DATASYSTEM_TENANT_ID, else the default one.
 	Tenant string
-	// Token of the cluster. The daemon knows its own user without one; it is there to
-	// notice a wrong cluster.
+	// Token of the cluster or of a tenant. A node of this machine needs none. Empty: $YR_TOKEN, else that of the login.
 	Token string
+	// Remote connects through the network, also to a node of this machine.
+	Remote bool
+	// TLS is used for the network, with a client's certificate for example. Nil: TLS is used for an https:// address.
+	TLS *tls.Config
 	// AccessKey and SecretKey admit the client to a node that has access keys. Empty:
 	// DATASYSTEM_ACCESS_KEY and DATASYSTEM_SECRET_KEY. If the node has none, Dial logs a warning.
 	AccessKey, SecretKey string
@@ -71,7 +75,7 @@ type Options struct {
 	Edition string
 }
 
-// Client is one session with the daemon of this machine. All methods may be called
+// Client is one session with a node's daemon. All methods may be called
 // by many goroutines at once; their requests travel together.
 type Client struct {
 	session *session.Session
@@ -79,6 +83,8 @@ type Client struct {
 	streams *streams
 	callers callers
 	warned  atomic.Bool // of a write mode without effect
+
+	keyFlags uint8 // of the headers of KEY_SET and KEY_GET
 }
 
 // Dial opens a session. ctx bounds the opening only.
@@ -89,11 +95,11 @@ func Dial(ctx context.Context, o Options) (*Client, error) {
 	if err := session.ChooseEdition(hello, o.Edition); err != nil {
 		return nil, err
 	}
-	local := &session.Local{Address: o.Address, Socket: o.Socket}
-	if err := local.UseLogin(hello); err != nil {
+	node, err := session.Find(ctx, session.Target{Address: o.Address, Socket: o.Socket, Remote: o.Remote, TLS: o.TLS}, hello)
+	if err != nil {
 		return nil, err
 	}
-	s := session.New(session.Options{Node: local, Hello: hello})
+	s := session.New(session.Options{Node: node, Hello: hello})
 	c := Over(s)
 	if err := s.Open(ctx); err != nil {
 		return nil, err

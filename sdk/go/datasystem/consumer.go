@@ -220,6 +220,10 @@ func (r *Consumer) open(ctx context.Context, id uint64, place wire.Range) error 
 	if err != nil {
 		return err
 	}
+	if err := r.ended(); err != nil { // a restarted daemon has other bytes at that place
+		g.Release()
+		return err
+	}
 	r.lent = append(r.lent, lent{id + uint64(place.Count) - 1, g})
 	b := g.At(place.Place)
 	if place.Single {

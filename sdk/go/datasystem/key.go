@@ -104,7 +104,7 @@ func (c *Client) setBatch(ctx context.Context, head wire.KeySet, pairs []Pair, s
 				}
 				dst = wire.AppendKeyWrite(dst, raw(pairs[i].Key), &v, 0, nil)
 			}
-			return wire.EndKeys(dst, at)
+			return c.endKeys(dst, at)
 		}, nil)
 		for i := range rooms {
 			rooms[i].Published()
@@ -201,6 +201,7 @@ func (c *Client) getBatch(ctx context.Context, keys []string, part wire.KeyPart,
 	if part != (wire.KeyPart{}) {
 		flags = wire.KeyParts
 	}
+	life := c.session.Life()
 	a, err := c.session.AskAgain(ctx, func(dst []byte, corr uint64) []byte {
 		wait := uint32(0)
 		if left := time.Until(end); !end.IsZero() && left > 0 {
@@ -212,7 +213,7 @@ func (c *Client) getBatch(ctx context.Context, keys []string, part wire.KeyPart,
 				dst = wire.AppendKeyPart(dst, part)
 			}
 		}
-		return wire.EndKeys(dst, at)
+		return c.endKeys(dst, at)
 	}, c.unread)
 	if err != nil {
 		return found, err
@@ -221,6 +222,10 @@ func (c *Client) getBatch(ctx context.Context, keys []string, part wire.KeyPart,
 	err = values(a, func(id yr.ID, v *wire.Value) {
 		found = append(found, c.views.of(ctx, id, v, flags != 0))
 	})
+	if c.session.Life() != life { // a restarted daemon may have reused the places before they were read
+		found[want-len(keys):].Release()
+		return c.getBatch(ctx, keys, part, end, found[:want-len(keys)])
+	}
 	if err == nil && len(found) != want {
 		err = yr.E("datasystem", yr.FrameMalformed, "%d values came for %d keys", len(found)+len(keys)-want, len(keys))
 	}

@@ -118,18 +118,19 @@ func (p *Producer) awaitCredit(ctx context.Context, n uint64, wait bool) error {
 	return p.end
 }
 
-// place writes a large element to shared memory and sends its place. mu is held, except during Alloc, because the
-// goroutine that reads the daemon's response also delivers grants.
+// place writes a large element to shared memory and sends its place. mu is held, except during Alloc and Fill, because
+// the goroutine that reads the daemon's response also delivers grants.
 func (p *Producer) place(ctx context.Context, element []byte, wait bool) error {
 	p.mu.Unlock()
 	room, err := p.c.session.Alloc(ctx, uint64(len(element)))
-	p.mu.Lock()
 	if err != nil {
+		p.mu.Lock()
 		return err
 	}
-	err = p.awaitCredit(ctx, uint64(len(element)), wait) // Another goroutine may have used the credit meanwhile.
+	err = room.Fill(element)
+	p.mu.Lock()
 	if err == nil {
-		err = room.Fill(element)
+		err = p.awaitCredit(ctx, uint64(len(element)), wait) // Another goroutine may have used the credit meanwhile.
 	}
 	if err != nil {
 		room.Drop()

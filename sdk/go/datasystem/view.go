@@ -69,6 +69,9 @@ func (vs *views) of(ctx context.Context, id yr.ID, value *wire.Value, part bool)
 	case wire.Inline:
 		return View{bytes: value.Data}
 	case wire.Placed:
+		if vs.c.session.IsRemote() {
+			return vs.copyOf(ctx, id, value.Place)
+		}
 		h, err := vs.hold(ctx, id, value.Place, part)
 		if err != nil {
 			return View{Err: err}
@@ -78,6 +81,17 @@ func (vs *views) of(ctx context.Context, id yr.ID, value *wire.Value, part bool)
 		return View{Err: keyError(value.Code, string(bytes.ToValidUTF8(value.Data, []byte("?"))))}
 	}
 	return View{Err: yr.E("datasystem", yr.FrameMalformed, "a value of kind %d", value.Kind)}
+}
+
+// copyOf reads a value from a node on another machine, which need not keep it afterwards.
+func (vs *views) copyOf(ctx context.Context, id yr.ID, p yr.Place) View {
+	defer vs.giveBack(id)
+	segment, err := vs.c.session.Look(ctx, p)
+	if err != nil {
+		return View{Err: err}
+	}
+	defer segment.Release()
+	return View{bytes: segment.At(p)}
 }
 
 func (vs *views) hold(ctx context.Context, id yr.ID, p yr.Place, part bool) (*held, error) {

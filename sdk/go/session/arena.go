@@ -44,10 +44,13 @@ type arena struct {
 	current *slab
 	free    map[uint64][]spot // by the space that they have
 	wish    uint64
+
+	isListed bool // a worker is resuming, and its HELLO has named the slabs that it keeps
 }
 
 type slab struct {
 	*Segment
+	size  uint64
 	own   bool // for one value at a time, at offset 0
 	bump  uint64
 	high  uint64            // bytes from the start that were written before: their pages exist
@@ -72,6 +75,10 @@ type Room struct {
 	place yr.Place
 	life  uint64
 	cold  bool // never written before
+
+	// For a node on another machine.
+	ctx    context.Context // of Alloc; it also bounds Fill
+	staged []byte          // what Bytes has returned
 }
 
 func newArena(s *Session, maps *segments) *arena {
@@ -93,7 +100,11 @@ func spaceOf(n uint64) uint64 {
 
 // Alloc finds room for a value of n bytes, leasing shared memory if there is none. The
 // caller ends it with Published or Drop.
-func (s *Session) Alloc(ctx context.Context, n uint64) (Room, error) { return s.arena.alloc(ctx, n) }
+func (s *Session) Alloc(ctx context.Context, n uint64) (Room, error) {
+	room, err := s.arena.alloc(ctx, n)
+	room.ctx = ctx
+	return room, err
+}
 
 // alloc finds room for n bytes, leasing a slab if there is none.
 func (a *arena) alloc(ctx context.Context, n uint64) (Room, error) {
@@ -109,7 +120,7 @@ func (a *arena) alloc(ctx context.Context, n uint64) (Room, error) {
 	// What was let go of may be free already, and the news on its way. To ask costs
 	// less than pages that were never touched.
 	if a.inUse() {
-		if _, err := a.s.AskAgain(ctx, func(dst []byte, corr uint64) []byte { return wire.AppendEmpty(dst, wire.Ping, corr) }, nil); err != nil {
+		if err := a.s.Sync(ctx); err != nil {
 			return Room{}, err
 		}
 	}
@@ -145,7 +156,7 @@ func (a *arena) take(n uint64) (Room, bool) {
 	if space >= ownSlab {
 		var best *slab
 		for _, s := range a.slabs {
-			if s.own && len(s.live) == 0 && uint64(len(s.bytes)) >= space && uint64(len(s.bytes)) <= 2*space && (best == nil || len(s.bytes) < len(best.bytes)) {
+			if s.own && len(s.live) == 0 && s.size >= space && s.size <= 2*space && (best == nil || s.size < best.size) {
 				best = s
 			}
 		}
@@ -162,10 +173,10 @@ func (a *arena) take(n uint64) (Room, bool) {
 			return a.place(last.slab, last.offset, n, space), true
 		}
 	}
-	if a.current == nil || a.current.bump+space > uint64(len(a.current.bytes)) {
+	if a.current == nil || a.current.bump+space > a.current.size {
 		a.current = nil
 		for _, s := range a.slabs {
-			if !s.own && s.bump+space <= uint64(len(s.bytes)) {
+			if !s.own && s.bump+space <= s.size {
 				a.current = s
 				break
 			}
@@ -213,7 +224,13 @@ func (a *arena) lease(ctx context.Context, space uint64) error {
 		return &yr.Error{Op: "lease shared memory", Code: yr.Code(st.GetCode()), Msg: st.GetMessage()}
 	}
 	id := segmentID{l.GetSegment(), l.GetGeneration()}
-	g, err := a.s.mapSegment(ctx, id, true)
+	g := &Segment{maps: a.maps, id: id, isCopy: true}
+	if !a.s.IsRemote() {
+		g, err = a.s.mapSegment(ctx, life, id, true)
+	}
+	if errors.Is(err, ErrBroken) {
+		return nil
+	}
 	if err != nil {
 		a.giveBack(life, id)
 		return err
@@ -221,11 +238,11 @@ func (a *arena) lease(ctx context.Context, space uint64) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.maps.use(g)
-	if life != a.life { // the connection broke in between, and the lease went with it
+	if life != a.life || a.isListed { // the connection broke in between, and the lease went with it
 		a.maps.release(g)
 		return nil
 	}
-	s := &slab{Segment: g, own: own, live: make(map[uint64]uint64), empty: time.Now()}
+	s := &slab{Segment: g, size: l.GetSize(), own: own, live: make(map[uint64]uint64), empty: time.Now()}
 	a.slabs[id] = s
 	if !own {
 		a.current, a.wish = s, min(2*max(a.wish, 1<<(bits.Len64(space)-1)), maxSlab)
@@ -244,8 +261,16 @@ func (a *arena) giveBack(life uint64, id segmentID) {
 	a.s.SendSoon(life, func(dst []byte) []byte { return wire.AppendReturn(dst, id.number, id.generation) })
 }
 
-// Bytes is the room itself.
-func (r *Room) Bytes() []byte { return r.slab.At(r.place) }
+// Bytes is the room itself. Whoever writes to it calls Flush.
+func (r *Room) Bytes() []byte {
+	if !r.slab.isCopy {
+		return r.slab.At(r.place)
+	}
+	if r.staged == nil {
+		r.staged = make([]byte, r.place.Length)
+	}
+	return r.staged
+}
 
 // Place is where the room is, for the frame that publishes the value.
 func (r *Room) Place() yr.Place { return r.place }
@@ -260,7 +285,7 @@ func (r *Room) Published() { r.slab.Release() }
 func (r *Room) Drop() {
 	r.slab.Release()
 	r.arena.mu.Lock()
-	if r.life == r.arena.life {
+	if r.arena.slabs[r.slab.id] == r.slab {
 		r.arena.release(r.place)
 	}
 	r.arena.mu.Unlock()
@@ -287,6 +312,7 @@ func (a *arena) release(p yr.Place) {
 	}
 	space := s.live[p.Offset]
 	delete(s.live, p.Offset)
+	a.reportFreed(s, p.Offset)
 	switch {
 	case len(s.live) == 0:
 		s.bump, s.empty = 0, time.Now()
@@ -307,7 +333,7 @@ func (a *arena) sparse(s *slab) bool {
 	for _, space := range s.live {
 		live += space
 	}
-	return live < uint64(len(s.bytes))/2 && a.maps.unused(s.Segment)
+	return live < s.size/2 && a.maps.unused(s.Segment)
 }
 
 // trim returns slabs that hold nothing: the old ones and what exceeds spareBytes,
@@ -316,14 +342,14 @@ func (a *arena) trim(everything bool) {
 	a.mu.Lock()
 	var empty []*slab
 	for _, s := range a.slabs {
-		if len(s.live) == 0 || (everything && a.sparse(s)) {
+		if !a.isListed && (len(s.live) == 0 || everything && a.sparse(s)) {
 			empty = append(empty, s)
 		}
 	}
 	slices.SortFunc(empty, func(x, y *slab) int { return cmp.Compare(y.empty.UnixNano(), x.empty.UnixNano()) })
-	spare, life := 0, a.life
+	spare, life := uint64(0), a.life
 	for _, s := range empty {
-		spare += len(s.bytes)
+		spare += s.size
 		if !everything && (spare <= firstSlab || (spare <= spareBytes && time.Since(s.empty) < spareTime)) {
 			continue
 		}
@@ -340,6 +366,9 @@ func (a *arena) trim(everything bool) {
 // forget drops a slab, which stays mapped while views of it are left; mu is held.
 func (a *arena) forget(s *slab) {
 	delete(a.slabs, s.id)
+	for offset := range s.live {
+		a.reportFreed(s, offset)
+	}
 	if a.current == s {
 		a.current = nil
 	}
@@ -351,17 +380,22 @@ func (a *arena) holding(id segmentID) *Segment {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	s := a.slabs[id]
-	if s == nil {
+	if s == nil || s.isCopy {
 		return nil
 	}
 	a.maps.use(s.Segment)
 	return s.Segment
 }
 
-// joined forgets every slab: leases end with their connection.
-func (a *arena) joined(bool) {
+// joined forgets every slab: leases end with their connection. A worker keeps them, because its results lie there.
+func (a *arena) joined(resumed bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	a.isListed = false
+	if resumed && a.s.options.Worker != nil {
+		a.life = a.s.Life()
+		return
+	}
 	for _, s := range a.slabs {
 		a.forget(s)
 	}

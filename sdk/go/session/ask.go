@@ -102,6 +102,12 @@ func (s *Session) AskAgain(ctx context.Context, add func(dst []byte, corr uint64
 	}
 }
 
+// Sync returns when the daemon has read everything that was sent before, or has been told it again after a restart.
+func (s *Session) Sync(ctx context.Context) error {
+	_, err := s.AskAgain(ctx, func(dst []byte, corr uint64) []byte { return wire.AppendEmpty(dst, wire.Ping, corr) }, nil)
+	return err
+}
+
 // Post sends frames that are answered in ways of their own. It waits while there is no
 // connection, and then for nothing. The frames belong to one life of the connection, as in Ask.
 // add is called once at most, with the session's lock held: what it notes is known to whom Joined

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -39,12 +40,19 @@ func (patient) TryWrite([]byte) (int, error) { return 0, nil }
 
 // reconnect makes a new connection; nil once the session is closed.
 func (s *Session) reconnect() stream {
-	resume := s.Welcome()
+	resume, broke := s.Welcome(), time.Now()
 	backoff := retry.Backoff{Min: firstDelay, Max: longestDelay}
 	for s.ctx.Err() == nil {
 		conn, err := s.connect(s.ctx, resume)
 		if err == nil {
 			return conn
+		}
+		if resume != nil && s.givesUp(err, time.Since(broke)) {
+			s.onLost(&yr.Error{Op: op, Code: yr.Communication, Msg: "the session was lost", Err: errors.Join(s.Parted(), err)})
+			if s.options.Worker != nil {
+				return nil
+			}
+			resume = nil
 		}
 		var refused *refusal
 		if errors.As(err, &refused) && resume != nil {
@@ -72,7 +80,7 @@ func (s *Session) connect(ctx context.Context, resume *wirepb.Welcome) (stream, 
 		conn = patient{made}
 	}
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
-	welcome, err := greet(conn, s.hello(resume))
+	welcome, err := s.greet(conn, s.hello(resume))
 	if !stop() && err == nil {
 		err = Ended(ctx)
 	}
@@ -112,6 +120,9 @@ func (s *Session) hello(resume *wirepb.Welcome) *wirepb.Hello {
 	h := proto.CloneOf(s.options.Hello)
 	if resume != nil {
 		h.Prefix, h.ResumeToken, h.Job = resume.GetPrefix(), resume.GetResumeToken(), resume.GetJob()
+		if w := s.options.Worker; w != nil {
+			h.Worker, h.Leases = w.State(), s.arena.leases()
+		}
 	}
 	return h
 }
@@ -122,8 +133,14 @@ type refusal struct{ error }
 func (r *refusal) Unwrap() error { return r.error }
 
 // greet says HELLO and reads the answer.
-func greet(conn stream, h *wirepb.Hello) (*wirepb.Welcome, error) {
-	if _, err := conn.Write(wire.AppendHello(nil, wire.OldestVersion, wire.Version, h)); err != nil {
+func (s *Session) greet(conn stream, h *wirepb.Hello) (_ *wirepb.Welcome, err error) {
+	frame := wire.AppendHello(nil, wire.OldestVersion, wire.Version, h)
+	if sock, ok := conn.(localSocket); ok && h.GetHasProgressPage() {
+		err = sock.WriteWithDescriptor(frame, int(s.options.Worker.Page.Fd()))
+	} else {
+		_, err = conn.Write(frame)
+	}
+	if err != nil {
 		return nil, yr.Wrap(op, yr.Communication, err)
 	}
 	head, body, err := readFrame(conn)

@@ -2,9 +2,6 @@ package session
 
 import (
 	"context"
-	"unsafe"
-
-	"golang.org/x/sys/unix"
 
 	"yr/pkg/yr"
 )
@@ -17,7 +14,7 @@ func (s *Session) detachViews() {
 	s.maps.mu.Lock()
 	defer s.maps.mu.Unlock()
 	for _, slab := range s.arena.slabs {
-		if slab.uses > 1 { // the slab itself is one use
+		if slab.uses > 1 && !slab.isCopy { // the slab itself is one use
 			slab.detach()
 		}
 	}
@@ -46,18 +43,5 @@ func (m *segments) detachElements() {
 			g.detach()
 			delete(m.mapped, id)
 		}
-	}
-}
-
-func (g *Segment) detach() {
-	size := uintptr(len(g.bytes))
-	private, err := unix.MmapPtr(-1, 0, nil, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
-	if err == nil {
-		copy(unsafe.Slice((*byte)(private), size), g.bytes)
-		at := unsafe.Pointer(unsafe.SliceData(g.bytes))
-		_, err = unix.MremapPtr(private, size, at, size, unix.MREMAP_MAYMOVE|unix.MREMAP_FIXED)
-	}
-	if err != nil {
-		_ = unix.Mprotect(g.bytes, unix.PROT_NONE) // a fault is better than another object's bytes
 	}
 }

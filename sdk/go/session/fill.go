@@ -2,7 +2,6 @@ package session
 
 import (
 	"cmp"
-	"os"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -55,7 +54,11 @@ func FillAll(rooms []Room, values [][]byte) error {
 func (r *Room) Fill(parts ...[]byte) error {
 	at := uint64(0)
 	for _, part := range parts {
-		if !r.cold || r.place.Length < coldWrite {
+		if r.slab.isCopy {
+			if err := r.upload(r.ctx, part, at); err != nil {
+				return err
+			}
+		} else if !r.cold || r.place.Length < coldWrite {
 			copy(r.Bytes()[at:], part)
 		} else if err := r.slab.write(part, r.place.Offset+at); err != nil {
 			return err
@@ -83,11 +86,4 @@ func (s *slab) write(part []byte, at uint64) error {
 		part, at = part[n:], at+uint64(n)
 	}
 	return nil
-}
-
-// populate prefaults the pages of a range, which needs Linux 5.14. A read prefault maps sixteen pages at a time, and pages of shared memory
-// are still writable afterward.
-func (s *slab) populate(at, n uint64) bool {
-	page := uint64(os.Getpagesize()) //nolint:gosec // positive
-	return unix.Madvise(s.bytes[at-at%page:at+n], unix.MADV_POPULATE_READ) == nil
 }

@@ -4,6 +4,7 @@ package session
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -12,6 +13,8 @@ import (
 	"strings"
 
 	"yr/pkg/httpclient"
+	"yr/pkg/wire"
+	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
 )
 
@@ -58,8 +61,12 @@ func (s *Session) HTTP(ctx context.Context, method, path string, header http.Hea
 	return nil, yr.Wrap(op, yr.Communication, err)
 }
 
-// Tenant returns the tenant that the session has named. It is empty for the default one.
-func (s *Session) Tenant() string { return s.options.Hello.GetTenant() }
+// Tenant returns the tenant that the session has named, or that of a worker's job. Empty means the default one.
+func (s *Session) Tenant() string {
+	assignment := &wirepb.WorkerAssignment{} // empty unless this is a worker
+	_ = wire.DecodeMessage(wire.Welcome, s.Welcome().GetAssignment(), assignment)
+	return cmp.Or(s.options.Hello.GetTenant(), assignment.GetTenant())
+}
 
 func newAPIClient(node Node) *http.Client {
 	dial := func(ctx context.Context, _ string) (net.Conn, error) {

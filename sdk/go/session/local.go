@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -17,7 +18,6 @@ import (
 
 	"yr/pkg/discovery"
 	"yr/pkg/httpclient"
-	"yr/pkg/socket"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
@@ -25,6 +25,12 @@ import (
 
 // bootID tells machines apart, and containers are told by the socket.
 const bootID = "/proc/sys/kernel/random/boot_id"
+
+// The reasons why a node's socket cannot be used.
+var (
+	errElsewhere   = errors.New("runs on another machine, or in another container")
+	errNotAdmitted = errors.New(discovery.NotAdmitted)
+)
 
 // Local is the daemon of this machine. The zero value is the one that was started last.
 type Local struct {
@@ -47,11 +53,7 @@ func (l *Local) Connect(ctx context.Context) (io.ReadWriteCloser, error) {
 		return nil, err
 	}
 	defer conn.Close()
-	raw, err := conn.SyscallConn()
-	if err != nil {
-		return nil, err
-	}
-	sock, err := socket.New(raw)
+	sock, err := newSocket(conn)
 	if err != nil {
 		return nil, yr.Wrap(op, yr.InitConnection, err)
 	}
@@ -206,11 +208,10 @@ func askEndpoint(ctx context.Context, address string) (string, error) {
 	boot, _ := os.ReadFile(bootID)
 	here := strings.TrimSpace(string(boot)) == endpoint.BootID
 	if _, err = os.Stat(endpoint.Socket); here && errors.Is(err, os.ErrPermission) {
-		return "", yr.E(op, yr.InitConnection, "the node at %s %s", address, discovery.NotAdmitted)
+		return "", yr.Wrap(op, yr.InitConnection, fmt.Errorf("the node at %s %w", address, errNotAdmitted))
 	}
 	if err != nil || !here {
-		return "", yr.E(op, yr.InitConnection,
-			"the daemon at %s runs on another machine, or in another container; start one here with `yr start --join`", address)
+		return "", yr.Wrap(op, yr.InitConnection, fmt.Errorf("the daemon at %s %w", address, errElsewhere))
 	}
 	return endpoint.Socket, nil
 }

@@ -5,20 +5,28 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
-	"yr/pkg/socket"
 	"yr/pkg/wire"
 )
+
+// localSocket is the Socket of yr/pkg/socket, which only Linux has.
+type localSocket interface {
+	Wait()
+	TryRead(b []byte) (int, error)
+	Mute()
+	Unmute()
+	WakeIfReadable()
+	WriteWithDescriptor(b []byte, fd int) error
+}
 
 // reader turns the bytes of one connection into frames.
 type reader struct {
 	s    *Session
 	conn stream
-	sock *socket.Socket // conn, if that leads to another process of this machine; else nil
+	sock localSocket // conn, if that leads to another process of this machine; else nil
 
 	mu      sync.Mutex // who has it reads: the session's goroutine, or one that waits for an answer
-	spinner socket.Spinner
+	spinner spinner
 	buf     []byte
 	end     int    // of the bytes in buf, which are the beginning of a frame
 	long    []byte // the beginning of a frame that is longer than buf, with room for the rest
@@ -29,7 +37,7 @@ type reader struct {
 func (s *Session) run(conn stream) {
 	for {
 		r := &reader{s: s, conn: conn, buf: make([]byte, readBuffer)}
-		r.sock, _ = conn.(*socket.Socket)
+		r.sock, _ = conn.(localSocket)
 		s.reader.Store(r)
 		for r.next() { // whatever ends it, the next connection tells more
 		}
@@ -54,36 +62,6 @@ func (r *reader) next() bool {
 	defer r.mu.Unlock()
 	r.read(read)
 	return r.err == nil
-}
-
-// Spin is called before sleeping for an answer. While that pays, the caller reads for a moment itself, until done
-// reports true: then no thread has to be woken. It holds no lock that a handler takes.
-//
-// hot: once per wait.
-func (s *Session) Spin(done func() bool) {
-	r := s.reader.Load()
-	if r == nil || r.sock == nil || !r.mu.TryLock() {
-		return
-	}
-	defer r.mu.Unlock()
-	if done() || !r.spinner.ShouldSpin() {
-		return
-	}
-	r.sock.Mute()
-	defer r.sock.WakeIfReadable()
-	defer r.sock.Unmute()
-	for began := time.Now(); r.err == nil && time.Since(began) < socket.SpinDuration; {
-		socket.Yield()
-		woke := r.read(r.sock.TryRead)
-		if done() {
-			r.spinner.Hit()
-			return
-		}
-		if woke { // another goroutine, which needs the processor more
-			break
-		}
-	}
-	r.spinner.Miss()
 }
 
 // read reads once and dispatches the frames that are whole. It reports whether one was the result or the answer of somebody.

@@ -26,13 +26,17 @@ type Segment struct {
 	bytes []byte
 	fd    int // of a slab, for writing pages that are not mapped; else -1
 
+	isCopy bool   // the node is on another machine, so nothing is mapped
+	start  uint64 // the offset of bytes in the segment
+
 	uses  int // slab, rooms and views; segments.mu guards it
 	since time.Time
 
 	hasElements atomic.Bool // of a stream
 }
 
-// Look maps the segment in which a place lies. The caller releases it.
+// Look maps the segment in which a place lies. The caller releases it. ErrBroken means that the daemon was
+// restarted meanwhile.
 func (s *Session) Look(ctx context.Context, p yr.Place) (*Segment, error) {
 	if g := s.arena.holding(segmentID{p.Segment, p.Generation}); g != nil {
 		return g, nil
@@ -42,8 +46,7 @@ func (s *Session) Look(ctx context.Context, p yr.Place) (*Segment, error) {
 
 // At is what lies at a place of the segment. It is good until Release, and others may read it too.
 func (g *Segment) At(p yr.Place) []byte {
-	end := p.Offset + p.Length
-	return g.bytes[p.Offset:end:end]
+	return g.bytes[p.Offset-g.start:][:p.Length:p.Length]
 }
 
 // Release lets go of the segment once.
@@ -65,6 +68,9 @@ func newSegments(s *Session) *segments {
 // acquire returns the segment in which a place lies, mapping it if need be. Whoever
 // gets it calls release.
 func (m *segments) acquire(ctx context.Context, p yr.Place) (*Segment, error) {
+	if m.s.IsRemote() {
+		return m.s.download(ctx, p)
+	}
 	id := segmentID{p.Segment, p.Generation}
 	m.acquiring.Lock()
 	defer m.acquiring.Unlock()
@@ -74,7 +80,7 @@ func (m *segments) acquire(ctx context.Context, p yr.Place) (*Segment, error) {
 	if g == nil {
 		var err error
 		m.mu.Unlock() // a restarted daemon answers only after the session has resumed, which needs the lock
-		g, err = m.s.mapSegment(ctx, id, false)
+		g, err = m.s.mapSegment(ctx, m.s.Life(), id, false)
 		m.mu.Lock()
 		if err != nil {
 			return nil, err
@@ -105,7 +111,7 @@ func (m *segments) release(g *Segment) {
 	m.mu.Lock()
 	if g.uses--; g.uses == 0 {
 		g.since = time.Now()
-		if m.mapped[g.id] != g {
+		if m.mapped[g.id] != g && !g.isCopy {
 			g.unmap()
 		}
 	}
@@ -133,11 +139,14 @@ func (g *Segment) unmap() {
 }
 
 // mapSegment maps a segment; the lessee of a slab may write to it.
-func (s *Session) mapSegment(ctx context.Context, id segmentID, writable bool) (*Segment, error) {
+func (s *Session) mapSegment(ctx context.Context, life uint64, id segmentID, writable bool) (*Segment, error) {
 	fd, err := s.options.Node.Map(ctx, &wirepb.MapRequest{
 		ResumeToken: s.Welcome().GetResumeToken(), Segment: id.number, Generation: id.generation, Writable: writable,
 	})
 	if err != nil {
+		if s.Sync(ctx) == nil && s.Life() != life {
+			err = ErrBroken
+		}
 		return nil, err
 	}
 	g := &Segment{maps: s.maps, id: id, fd: -1}

@@ -47,6 +47,8 @@ var (
 type Options struct {
 	Node  Node
 	Hello *wirepb.Hello
+
+	Worker *Worker // nil unless this process is one
 }
 
 // Session is one session with a node's daemon. It outlives the daemon: when the
@@ -72,6 +74,7 @@ type Session struct {
 	// Set before Open, called by the reader.
 	handlers [256]func(h wire.Header, body []byte)
 	joined   []func(resumed bool)
+	onLost   func(cause error)
 	gather   func(dst []byte) []byte
 
 	mu      sync.Mutex
@@ -103,6 +106,7 @@ func New(o Options) *Session {
 	s.questions.New = newQuestion
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.handlers[wire.Reject], s.handlers[wire.Ping] = s.rejected, s.pinged
+	s.onLost = func(error) {}
 	s.api = newAPIClient(o.Node)
 	s.maps = newSegments(s)
 	s.arena = newArena(s, s.maps)

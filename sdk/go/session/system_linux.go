@@ -1,0 +1,86 @@
+package session
+
+// The parts of a session that need Linux.
+
+import (
+	"errors"
+	"io"
+	"net"
+	"os"
+	"syscall"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+
+	"yr/pkg/socket"
+)
+
+type spinner = socket.Spinner
+
+// newSocket returns a localSocket. The caller closes conn.
+func newSocket(conn *net.UnixConn) (io.ReadWriteCloser, error) {
+	raw, err := conn.SyscallConn()
+	if err != nil {
+		return nil, err
+	}
+	return socket.New(raw)
+}
+
+// limitSilence breaks a TCP connection whose bytes are not acknowledged. Linux would wait for 15 minutes.
+func limitSilence(_, _ string, conn syscall.RawConn) (err error) {
+	closed := conn.Control(func(fd uintptr) {
+		err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(lineTimeout.Milliseconds()))
+	})
+	return errors.Join(closed, err)
+}
+
+// Spin is called before sleeping for an answer. While that pays, the caller reads for a moment itself, until done
+// reports true: then no thread has to be woken. It holds no lock that a handler takes.
+//
+// hot: once per wait.
+func (s *Session) Spin(done func() bool) {
+	r := s.reader.Load()
+	if r == nil || r.sock == nil || !r.mu.TryLock() {
+		return
+	}
+	defer r.mu.Unlock()
+	if done() || !r.spinner.ShouldSpin() {
+		return
+	}
+	r.sock.Mute()
+	defer r.sock.WakeIfReadable()
+	defer r.sock.Unmute()
+	for began := time.Now(); r.err == nil && time.Since(began) < socket.SpinDuration; {
+		socket.Yield()
+		woke := r.read(r.sock.TryRead)
+		if done() {
+			r.spinner.Hit()
+			return
+		}
+		if woke { // another goroutine, which needs the processor more
+			break
+		}
+	}
+	r.spinner.Miss()
+}
+
+func (g *Segment) detach() {
+	size := uintptr(len(g.bytes))
+	private, err := unix.MmapPtr(-1, 0, nil, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
+	if err == nil {
+		copy(unsafe.Slice((*byte)(private), size), g.bytes)
+		at := unsafe.Pointer(unsafe.SliceData(g.bytes))
+		_, err = unix.MremapPtr(private, size, at, size, unix.MREMAP_MAYMOVE|unix.MREMAP_FIXED)
+	}
+	if err != nil {
+		_ = unix.Mprotect(g.bytes, unix.PROT_NONE) // a fault is better than another object's bytes
+	}
+}
+
+// populate prefaults the pages of a range, which needs Linux 5.14. A read prefault maps sixteen pages at a time, and pages of shared memory
+// are still writable afterward.
+func (s *slab) populate(at, n uint64) bool {
+	page := uint64(os.Getpagesize()) //nolint:gosec // positive
+	return unix.Madvise(s.bytes[at-at%page:at+n], unix.MADV_POPULATE_READ) == nil
+}
