@@ -1,4 +1,4 @@
-// Package yr lets a Go program use a yr cluster: it calls functions written in
+// Package yr lets a Go program use a yr cluster: it calls functions written in Go,
 // Python, C++ or Java, makes and calls instances of their classes, shares objects, and keeps
 // keys, streams and records.
 //
@@ -13,6 +13,11 @@
 // function will return. Start as many calls as you like before you read the first
 // one, and pass a Ref to another call instead of its value: the value then goes from
 // worker to worker and never comes here.
+//
+// # Functions in Go
+//
+// A program passes its own functions to [Register] and its logic to [Main]. Its executable is then also the worker, and
+// [Func1], [Create1] and [Method1] make calls whose types the compiler checks.
 //
 // # Values
 //
@@ -38,6 +43,7 @@ package yr
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"os"
@@ -46,6 +52,7 @@ import (
 	"time"
 
 	"yr/pkg/code"
+	"yr/pkg/portable"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	core "yr/pkg/yr"
@@ -57,13 +64,16 @@ import (
 // Options say which cluster to use, and how the functions run that this program calls. The zero
 // value is the cluster of this machine that was started last.
 type Options struct {
-	// Address, HOST:PORT, is any port of a daemon of this machine that speaks HTTP.
+	// Address, [https://]HOST:PORT, is any port of a daemon that speaks HTTP.
 	Address string
 	// Socket is the path of the daemon's Unix socket; it wins over Address.
 	Socket string
-	// Token of the cluster. The daemon knows its own user without one; it is there to
-	// notice a wrong cluster.
+	// Token of the cluster or of a tenant. A node of this machine needs none. Empty: $YR_TOKEN, else that of the login.
 	Token string
+	// Remote connects through the network, also to a node of this machine.
+	Remote bool
+	// TLS is used for the network, with a client's certificate for example. Nil: TLS is used for an https:// address.
+	TLS *tls.Config
 	// Tenant is whose instances, keys and records are meant. Empty: the default one.
 	Tenant string
 	// Namespace of named instances. Empty: the default one.
@@ -72,6 +82,9 @@ type Options struct {
 	// CodePaths are the directories where workers look for modules, in this order. Their code
 	// is uploaded. A relative path starts at this program's working directory.
 	CodePaths []string
+	// Program is the executable of Go workers, such as a Linux build for a driver on macOS. Empty: this program's own,
+	// if it has registered functions.
+	Program string
 	// Package, ds://NAME, is code that the cluster keeps and unpacks for the workers.
 	Package string
 	// Python is the path of the interpreter of workers. Empty: the node's.
@@ -96,13 +109,16 @@ type Options struct {
 	Edition string
 }
 
-// Client is one session with the daemon of this machine. What it made ends with it: objects,
+// Client is one session with a node's daemon. What it made ends with it: objects,
 // calls, and instances that are not detached.
 type Client struct {
 	session *session.Session
 	data    *datasystem.Client
 	records *records.Client
 	objects *objects
+	reader  portable.Reader
+	worker  *worker // nil in a driver
+	own     ownCode
 
 	failsFast bool        // Options.FailIfUnreachable
 	code      []code.Part // the uploads of a program
@@ -128,6 +144,7 @@ func absolutePaths(paths []string) []string {
 
 // Open opens a session. ctx bounds the opening only.
 func Open(ctx context.Context, o Options) (*Client, error) {
+	exitIfStrayWorker()
 	hello := session.Hello(core.RoleDriver, o.Tenant, o.Token)
 	hello.Namespace, hello.CodePaths, hello.EnvVars = o.Namespace, absolutePaths(o.CodePaths), o.Env
 	hello.RecycleMs, hello.MaxWorkers, hello.Priority = o.IdleTime.Milliseconds(), int64(o.MaxWorkers), int64(o.Priority)
@@ -138,20 +155,40 @@ func Open(ctx context.Context, o Options) (*Client, error) {
 		env, _ := json.Marshal(map[string]string{"working_dir": o.Package})
 		hello.RuntimeEnv = string(env)
 	}
+	err := nameProgram(hello, o.Program)
+	if err != nil {
+		return nil, err
+	}
 	hello.Edition = o.Edition
 	node := o.Node
 	if node == nil {
 		if err := session.ChooseEdition(hello, o.Edition); err != nil {
 			return nil, err
 		}
-		local := &session.Local{Address: o.Address, Socket: o.Socket}
-		if err := local.UseLogin(hello); err != nil {
+		target := session.Target{Address: o.Address, Socket: o.Socket, Remote: o.Remote, TLS: o.TLS}
+		if node, err = session.Find(ctx, target, hello); err != nil {
 			return nil, err
 		}
-		node = local
 	}
-	s := session.New(session.Options{Node: node, Hello: hello})
-	c := &Client{session: s, data: datasystem.Over(s), records: records.Over(s), failsFast: o.FailIfUnreachable}
+	c := newClient(session.Options{Node: node, Hello: hello})
+	c.failsFast, c.own.program = o.FailIfUnreachable, hello.GetEnvVars()[programVariable]
+	if err := c.session.Open(ctx); err != nil {
+		return nil, err
+	}
+	if o.Node == nil { // The daemon's own clients name paths of the nodes.
+		if err := c.uploadCode(ctx, hello.GetCodePaths(), c.own.program); err != nil {
+			_ = c.Close()
+			return nil, err
+		}
+	}
+	return c, nil
+}
+
+// newClient makes the client of a driver or a worker. Its session is not open yet.
+func newClient(o session.Options) *Client {
+	s := session.New(o)
+	c := &Client{session: s, data: datasystem.Over(s), records: records.Over(s)}
+	c.reader = portable.Reader{Refer: func(id core.ID) any { return c.objects.adopt(id) }, Owner: c}
 	c.objects = newObjects(c)
 	c.functions = functions{c: c, numbers: make(map[string]uint32)}
 	c.instances = instances{c: c, known: make(map[core.ID][]*made), waiting: make(map[core.ID][]*made)}
@@ -161,16 +198,11 @@ func Open(ctx context.Context, o Options) (*Client, error) {
 	s.Joined(c.groups.joined)
 	s.Joined(c.instances.joined)
 	s.Joined(c.objects.joined) // last: calls name functions and instances
-	if err := s.Open(ctx); err != nil {
-		return nil, err
-	}
-	if o.Node == nil { // The daemon's own clients name paths of the nodes.
-		if err := c.uploadCode(ctx, hello.GetCodePaths(), hello.GetEnvVars()["YR_GO_PROGRAM"]); err != nil {
-			_ = c.Close()
-			return nil, err
-		}
-	}
-	return c, nil
+	s.Lost(func(cause error) {
+		c.objects.end(cause)
+		c.instances.joined(false)
+	})
+	return c
 }
 
 // farewell bounds how long Close waits for instances to end.
@@ -179,6 +211,9 @@ const farewell = 10 * time.Second
 // Close ends the session and everything that it made. It returns when the instances have
 // ended, or after 10 s. It may be called again.
 func (c *Client) Close() error {
+	if c.worker != nil {
+		return core.E("close", core.ParamInvalid, "the client of a worker ends with its process; leave it open")
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), farewell)
 	defer cancel()
 	a, err := c.session.Ask(ctx, 0, func(dst []byte, corr uint64) []byte { return wire.AppendEmpty(dst, wire.Goodbye, corr) }, nil)

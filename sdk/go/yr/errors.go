@@ -40,9 +40,9 @@ const (
 
 // Exception is what a function raised; errors.As finds it.
 type Exception struct {
-	Class     string // "ValueError"
+	Class     string // "ValueError"; from Go the type of the error, or "panic"
 	Message   string
-	Traceback string // as Python prints it
+	Traceback string // as its language prints it
 }
 
 func (e *Exception) Error() string {

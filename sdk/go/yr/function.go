@@ -21,6 +21,7 @@ const (
 	Python Language = "python" // a module as it is imported, and a name in it
 	Cpp    Language = "cpp"    // no module; the function, or the factory of a class, as YR_INVOKE has it
 	Java   Language = "java"   // the full name of a class, and its static method; no name for the class itself
+	Go     Language = "go"     // an import path, or none; a function or a constructor that was passed to Register
 )
 
 // qualified is what errors call a function or class.
@@ -70,6 +71,8 @@ func (f *Function) Call(ctx context.Context, args ...any) *Ref {
 
 func (f *Function) target() (t target, err error) {
 	t = target{number: f.number.Load(), name: f.name}
+	isGo := f.language == Go
+	t.cancel = cancelMode{force: true, interrupt: isGo, recursive: isGo && f.options.Concurrency <= 1}
 	if t.number == 0 {
 		t.number, err = f.c.functions.number(f)
 	}
@@ -89,18 +92,33 @@ type target struct {
 	number   uint32
 	name     string
 	instance *made // nil: it is a function, whose worker can be ended without harm to others
+	cancel   cancelMode
+}
+
+// cancelMode is what happens to a running call whose context ends.
+type cancelMode struct {
+	force     bool // a worker that runs nothing else is ended
+	interrupt bool // any other worker is told
+	recursive bool // the daemon cancels the calls that it has made, because an ended worker cannot
+}
+
+// appendCancel appends the CANCEL frame of a call.
+func (o *object) appendCancel(dst []byte) []byte {
+	return wire.AppendMessage(dst, wire.Cancel, 0, &wirepb.Cancel{
+		Ids: [][]byte{o.id[:]}, Force: o.cancel.force, Interrupt: o.cancel.interrupt, Recursive: o.cancel.recursive,
+	})
 }
 
 // start is the way of every call. items is where those of a generator go.
 //
 // hot: once per call.
 func (c *Client) start(ctx context.Context, t target, method string, args []any, items *itemQueue) *object {
-	o := &object{name: t.name, ready: make(chan struct{}), refs: 1, asked: true, items: items}
+	o := &object{name: t.name, ready: make(chan struct{}), refs: 1, asked: true, items: items, cancel: t.cancel}
 	if err := c.send(ctx, o, t, method, args); err != nil {
 		return failed(o.name, core.Wrap(o.name, core.CodeOf(err), err))
 	}
 	if ctx.Done() != nil {
-		c.objects.bindTo(ctx, o, t.instance == nil)
+		c.objects.bindTo(ctx, o)
 	}
 	return o
 }
@@ -155,8 +173,8 @@ func (c *Client) send(ctx context.Context, o *object, t target, method string, a
 	})
 }
 
-// bindTo cancels a call when a context ends. force ends the worker that runs it.
-func (os *objects) bindTo(ctx context.Context, o *object, force bool) {
+// bindTo cancels a call when a context ends.
+func (os *objects) bindTo(ctx context.Context, o *object) {
 	stop := context.AfterFunc(ctx, func() {
 		os.mu.Lock()
 		over := o.call == nil
@@ -165,9 +183,7 @@ func (os *objects) bindTo(ctx context.Context, o *object, force bool) {
 		if over {
 			return
 		}
-		os.c.session.Send(0, func(dst []byte) []byte {
-			return wire.AppendMessage(dst, wire.Cancel, 0, &wirepb.Cancel{Ids: [][]byte{o.id[:]}, Force: force})
-		})
+		os.c.session.Send(0, o.appendCancel) // if the connection is broken, sayAgain cancels
 	})
 	os.mu.Lock()
 	over := o.call == nil

@@ -25,6 +25,9 @@ type functions struct {
 // number gives a function its number; the same function and options have the same one.
 func (fs *functions) number(f *Function) (uint32, error) {
 	options, err := f.c.withCode(f.options).function()
+	if err == nil {
+		err = fs.c.locate(f.language, options)
+	}
 	if err != nil {
 		return 0, err
 	}

@@ -51,6 +51,8 @@ func (k *Class) Create(ctx context.Context, args ...any) (*Instance, error) {
 	if err := k.begin(ctx, m, args); err != nil {
 		return nil, core.Wrap("create "+m.name, core.CodeOf(err), err)
 	}
+	k.c.worker.countWaiting(1)
+	defer k.c.worker.countWaiting(-1)
 	select {
 	case <-m.ready:
 	case <-ctx.Done():
@@ -72,6 +74,9 @@ func (c *Client) handle(m *made) *Instance {
 // begin sends what makes an instance.
 func (k *Class) begin(ctx context.Context, m *made, args []any) error {
 	options, err := k.c.withCode(k.options).Message()
+	if err == nil {
+		err = k.c.locate(k.language, options)
+	}
 	if err != nil {
 		return err
 	}
@@ -170,6 +175,9 @@ func (i *Instance) Err() error {
 
 // PortableValue is the handle that other languages make of an instance in a value.
 func (i *Instance) PortableValue() any {
+	if i == nil { // in a zero Handle
+		return nil
+	}
 	return map[string]any{
 		"instanceKey": i.ID(), "instanceID": i.ID(), "className": i.name, "functionUrn": "", "needOrder": "true",
 		"targetLanguage": string(i.language),
@@ -177,14 +185,15 @@ func (i *Instance) PortableValue() any {
 }
 
 // Call starts a method. Calls of one client run in the order in which they are made. For the rest see
-// [Function.Call]; a method that runs goes on when ctx ends, and only its result is lost.
+// [Function.Call]; a method that runs goes on when ctx ends, and only its result is lost. The context of a
+// method in Go ends too.
 func (i *Instance) Call(ctx context.Context, method string, args ...any) *Ref {
 	defer runtime.KeepAlive(i)
 	return newRef(i.c, i.c.start(ctx, i.target(method), method, args, nil))
 }
 
 func (i *Instance) target(method string) target {
-	return target{number: i.number, name: i.name + "." + method, instance: i.made}
+	return target{number: i.number, name: i.name + "." + method, instance: i.made, cancel: cancelMode{interrupt: i.language == Go}}
 }
 
 // Terminate ends the instance and returns when its process has ended, having run its shutdown hook.

@@ -8,7 +8,6 @@ import (
 
 	"yr/pkg/wire"
 	core "yr/pkg/yr"
-	"yr/sdk/go/session"
 )
 
 // A generator may run this far ahead of its consumer, as in every SDK.
@@ -115,11 +114,8 @@ func (it *Items) Next(ctx context.Context) (*Ref, error) {
 			}
 			return nil, io.EOF
 		}
-		select {
-		case <-more:
-		case <-it.o.ready:
-		case <-ctx.Done():
-			return nil, session.Ended(ctx)
+		if err := it.c.awaitEither(ctx, more, it.o.ready); err != nil {
+			return nil, err
 		}
 	}
 }

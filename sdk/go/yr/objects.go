@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"yr/pkg/wire"
 	core "yr/pkg/yr"
@@ -17,6 +18,9 @@ type object struct {
 	id    core.ID
 	name  string // of the function, or what else it is, for errors
 	epoch uint64 // of objects, when it was made
+
+	cancel    cancelMode  // of a call
+	isWatched atomic.Bool // a worker counts as waiting for it, because Done was called
 
 	// ready is closed when value is known, which does not change after that.
 	ready chan struct{}
@@ -56,6 +60,7 @@ type objects struct {
 	epoch   uint64        // counts sessions: what was made in one is unknown in the next
 	inline  uint64        // bytes of live values that were put in their frames
 	dropped []core.ID     // references to give back with the next frames
+	unread  []*object     // inside values that the daemon may not have read yet, each with a reference
 
 	results []wire.Value // scratch of the goroutine that reads
 }
@@ -210,10 +215,8 @@ func (os *objects) enter(ctx context.Context) error {
 		}
 		room := os.room
 		os.mu.Unlock()
-		select {
-		case <-room:
-		case <-ctx.Done():
-			return session.Ended(ctx)
+		if err := os.c.awaitEither(ctx, room, nil); err != nil {
+			return err
 		}
 		os.mu.Lock()
 	}
@@ -301,12 +304,23 @@ func (os *objects) await(ctx context.Context, o *object) error {
 		}
 	}
 	os.c.session.Spin(func() bool { return isClosed(o.ready) })
-	select {
-	case <-o.ready:
+	return os.c.awaitEither(ctx, o.ready, nil)
+}
+
+// awaitEither waits for the progress of other calls. A worker lends its CPU to them meanwhile.
+func (c *Client) awaitEither(ctx context.Context, first, second chan struct{}) error {
+	if isClosed(first) {
 		return nil
+	}
+	c.worker.countWaiting(1)
+	defer c.worker.countWaiting(-1)
+	select {
+	case <-first:
+	case <-second:
 	case <-ctx.Done():
 		return session.Ended(ctx)
 	}
+	return nil
 }
 
 // ---- another connection
@@ -355,6 +369,9 @@ func (os *objects) sayAgain(dst []byte) []byte {
 			dst = wire.AppendTaken(dst, id, o.items.received)
 		}
 		dst = wire.AppendAgain(dst, o.call, wire.Resent)
+		if o.cause != nil {
+			dst = o.appendCancel(dst)
+		}
 		if o.refs == 0 {
 			dst = wire.AppendIDs(dst, wire.Release, 0, []core.ID{id})
 		}

@@ -40,7 +40,7 @@ func (p *pack) free() {
 // add serialises the arguments of a call.
 func (p *pack) add(args []any) (err error) {
 	for _, arg := range args {
-		if r, ok := arg.(*Ref); ok && r != nil {
+		if r := asRef(arg); r != nil {
 			p.refs = append(p.refs, r)
 		}
 	}
@@ -54,7 +54,7 @@ func (p *pack) add(args []any) (err error) {
 
 // note is told of every reference in what is serialised.
 func (p *pack) note(found portable.Reference) {
-	if r, ok := found.(*Ref); ok && !slices.Contains(p.refs, r) {
+	if r := asRef(found); r != nil && !slices.Contains(p.refs, r) {
 		p.refs = append(p.refs, r)
 	}
 }

@@ -2,7 +2,6 @@ package yr
 
 import (
 	"context"
-	"runtime"
 	"slices"
 
 	"yr/pkg/portable"
@@ -31,17 +30,11 @@ func (c *Client) put(ctx context.Context, value any) (*object, error) {
 	if p.bytes, err = portable.AppendSerialized(p.bytes, value, p.note); err != nil {
 		return nil, err
 	}
-	if len(p.refs) > wire.MaxRefs {
-		return nil, core.E("value", core.ParamInvalid, "a value holds at most %d references", wire.MaxRefs)
+	contains, err := p.contained(c.objects)
+	if err != nil {
+		return nil, err
 	}
-	var contains wire.IDs
-	for _, r := range p.refs {
-		if err := c.objects.known(r.o); err != nil {
-			return nil, err
-		}
-		contains = append(contains, r.o.id[:]...)
-	}
-	defer runtime.KeepAlive(p.refs)
+	defer c.objects.keepUntilRead(p.refs)
 	if len(p.bytes) <= wire.MaxInlinePut {
 		if o, err := c.objects.putInline(ctx, p.bytes, contains); o != nil || err != nil {
 			return o, err

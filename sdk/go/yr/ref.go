@@ -2,7 +2,10 @@ package yr
 
 import (
 	"context"
+	"errors"
+	"reflect"
 	"runtime"
+	"sync/atomic"
 	"unsafe"
 
 	"yr/pkg/portable"
@@ -20,6 +23,7 @@ type Ref struct {
 	c       *Client
 	o       *object
 	cleanup runtime.Cleanup
+	items   atomic.Pointer[Items] // of a typed call of a generator, until Range takes them
 }
 
 // newRef makes the Ref of a reference that was counted.
@@ -38,6 +42,9 @@ func (r *Ref) String() string { return r.o.name }
 func (r *Ref) Release() {
 	r.cleanup.Stop()
 	r.c.objects.drop(r.o)
+	if items := r.items.Swap(nil); items != nil {
+		items.Close()
+	}
 }
 
 // Wait waits until the object has a value, and returns why there will be none.
@@ -50,7 +57,23 @@ func (r *Ref) Wait(ctx context.Context) error {
 }
 
 // Done is closed when a call has ended, well or not. To wait for a Ref that came in a value, use Wait.
-func (r *Ref) Done() <-chan struct{} { return r.o.ready }
+func (r *Ref) Done() <-chan struct{} {
+	if o, c := r.o, r.c; c.worker != nil && !isClosed(o.ready) && !o.isWatched.Swap(true) {
+		go func() { _ = r.Wait(context.Background()) }() // the worker cannot see a wait for the channel
+	}
+	return r.o.ready
+}
+
+// asRef returns the reference that a value is or embeds, as a Future does, or else nil.
+func asRef(value any) *Ref {
+	r, ok := value.(interface{ ref() *Ref })
+	if !ok || reflect.ValueOf(value).IsZero() {
+		return nil
+	}
+	return r.ref()
+}
+
+func (r *Ref) ref() *Ref { return r }
 
 // Get waits for an object and returns its value as a T. With any, it has the types that
 // the package's comment lists, integers being int64.
@@ -78,7 +101,7 @@ func (r *Ref) read(ctx context.Context, into any) error {
 	}
 	data, segment, err := r.look(ctx)
 	if err == nil {
-		err = portable.DecodeSerialized(data, into, func(id core.ID) any { return r.c.objects.adopt(id) })
+		err = r.c.reader.Serialized(data, into)
 		r.endLook(segment)
 	}
 	runtime.KeepAlive(r) // whatever lies in it lives as long
@@ -100,6 +123,9 @@ func (r *Ref) look(ctx context.Context) ([]byte, *session.Segment, error) {
 	}
 	if err != nil || segment == nil {
 		r.c.objects.unpin(r.o)
+		if errors.Is(err, session.ErrBroken) {
+			return r.look(ctx)
+		}
 		return v.Data, nil, err
 	}
 	return segment.At(v.Place), segment, nil

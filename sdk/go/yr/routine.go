@@ -1,0 +1,138 @@
+package yr
+
+// Calling a user's function by reflection, and describing how it has failed.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"runtime/debug"
+	"slices"
+	"strings"
+
+	"yr/pkg/portable"
+	core "yr/pkg/yr"
+)
+
+const (
+	// tracebackHead ends the message in the text of an exception.
+	tracebackHead = "\n\nTraceback (Go):\n"
+	maxMessage    = 32 << 10 // bytes of an error's message that reach the caller
+)
+
+var contextType, errorType = reflect.TypeFor[context.Context](), reflect.TypeFor[error]()
+
+// routine is a function, a constructor, or a method that is bound to its instance.
+type routine struct {
+	pkg, name    string
+	function     reflect.Value
+	takesContext bool
+	parameters   []reflect.Type // without the context
+	result       reflect.Type   // nil: it returns no value
+	returnsError bool
+	isGenerator  bool
+
+	uncallable error // what is wrong with its signature
+	badResult  error // why its result cannot travel, which does not matter for a constructor
+}
+
+func newRoutine(pkg, name string, function reflect.Value) *routine {
+	r := &routine{pkg: pkg, name: name, function: function, parameters: slices.Collect(function.Type().Ins())}
+	if len(r.parameters) > 0 && r.parameters[0] == contextType {
+		r.takesContext, r.parameters = true, r.parameters[1:]
+	}
+	for _, parameter := range r.parameters {
+		r.uncallable = errors.Join(r.uncallable, portable.CheckType(parameter))
+	}
+	results := slices.Collect(function.Type().Outs())
+	if last := len(results) - 1; last >= 0 && results[last] == errorType {
+		r.returnsError, results = true, results[:last]
+	}
+	if len(results) > 1 || function.Type().IsVariadic() {
+		r.uncallable = core.E(name, core.ParamInvalid, "it is variadic or returns several values; use a slice or a struct")
+	}
+	if len(results) == 1 {
+		item := itemType(results[0])
+		r.result, r.isGenerator = results[0], item != nil
+		r.badResult = portable.CheckType(cmp.Or(item, r.result))
+	}
+	return r
+}
+
+// itemType returns T for an iter.Seq2[T, error], and otherwise nil.
+func itemType(t reflect.Type) reflect.Type {
+	if t.Kind() != reflect.Func || !t.CanSeq2() || t.In(0).In(1) != errorType {
+		return nil
+	}
+	return t.In(0).In(0)
+}
+
+// call returns the routine's value, if it has one. The first of the arguments is the context.
+//
+// hot: once per call.
+func (r *routine) call(arguments []reflect.Value) (value reflect.Value, err error) {
+	if !r.takesContext {
+		arguments = arguments[1:]
+	}
+	results := r.function.Call(arguments)
+	if r.result != nil {
+		value = results[0]
+	}
+	if r.returnsError {
+		err = r.raised(results[len(results)-1])
+	}
+	return value, err
+}
+
+// raised turns an error that the routine has returned or yielded into an exception. Nil stays nil.
+func (r *routine) raised(returned reflect.Value) error {
+	if returned.IsNil() {
+		return nil
+	}
+	err := returned.Interface().(error)
+	traceback := "returned by " + qualified(r.pkg, r.name) + "\n" + causes(err)
+	if detailed := fmt.Sprintf("%+v", err); detailed != err.Error() { // some packages record a stack in their errors
+		traceback += detailed
+	}
+	return &Exception{Class: fmt.Sprintf("%T", err), Message: err.Error(), Traceback: traceback}
+}
+
+// causes lists the innermost errors of err, which are those that [Exception.Is] finds.
+func causes(err error) (lines string) {
+	switch e := err.(type) { //nolint:errorlint // it walks the chain itself
+	case *Exception:
+		return e.Traceback + "\n"
+	case interface{ Unwrap() []error }:
+		for _, inner := range e.Unwrap() {
+			lines += causes(inner)
+		}
+		return lines
+	}
+	if inner := errors.Unwrap(err); inner != nil {
+		return causes(inner)
+	}
+	return causeLine(err)
+}
+
+func causeLine(err error) string { return fmt.Sprintf("caused by %T %.1000q\n", err, err) }
+
+// Is reports whether a Go function has returned or wrapped an error with the type and the text of target, such as
+// io.EOF or a variable that was made by errors.New.
+func (e *Exception) Is(target error) bool {
+	return strings.Contains(e.Traceback, "\n"+causeLine(target))
+}
+
+// panicked describes a recovered panic, or with nil a call of runtime.Goexit. It is called by the deferred function.
+func panicked(recovered any) *Exception {
+	if recovered == nil {
+		recovered = "the function called runtime.Goexit"
+	}
+	return &Exception{Class: "panic", Message: fmt.Sprint(recovered), Traceback: string(debug.Stack())}
+}
+
+// text is the inverse of the function exception.
+func (e *Exception) text() string {
+	return fmt.Sprintf("%s: %.*s%s%.*s", e.Class, maxMessage, e.Message, tracebackHead, maxMessage, e.Traceback)
+}
