@@ -160,12 +160,12 @@ bool IsOrdered(const InvokeOptions &o) {
 }
 
 const char *LanguageName(FunctionLanguage language) {
-    constexpr const char *names[] = {"cpp", "python", "java"};
+    constexpr const char *names[] = {"cpp", "python", "java", "go"};
     return names[language];
 }
 
 const std::string &UrnOf(const Config &config, const FuncMeta &meta) {
-    if (!meta.funcUrn.empty()) return meta.funcUrn;
+    if (!meta.funcUrn.empty() || meta.language == FUNC_LANG_GO) return meta.funcUrn;
     if (meta.language == FUNC_LANG_PYTHON) return config.pythonFunctionUrn;
     return meta.language == FUNC_LANG_JAVA ? config.javaFunctionUrn : config.functionUrn;
 }
@@ -181,6 +181,7 @@ SettingList FunctionSettings(const Config &config, const FuncMeta &meta, const I
 SettingList InstanceSettings(const Config &config, const FuncMeta &meta, const InvokeOptions &o) {
     SettingList s = CommonSettings(config, meta, o);
     if (meta.language == FUNC_LANG_PYTHON) s.Add("symbol", meta.className);
+    if (meta.language == FUNC_LANG_GO) s.Add("symbol", meta.funcName);
     if (meta.language == FUNC_LANG_CPP) {
         s.Add("symbol", meta.funcName);
         s.Text("title", meta.className);

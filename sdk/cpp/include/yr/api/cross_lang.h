@@ -1,4 +1,4 @@
-// Classes and functions that are known by name only: in Python, in Java, or in C++ that the caller is not linked with.
+// Classes and functions known by name only: in Python, Java or Go, or in C++ that the caller is not linked with.
 #pragma once
 
 #include <string>
@@ -7,7 +7,7 @@
 namespace YR {
 namespace internal {
 
-enum FunctionLanguage { FUNC_LANG_CPP, FUNC_LANG_PYTHON, FUNC_LANG_JAVA };
+enum FunctionLanguage { FUNC_LANG_CPP, FUNC_LANG_PYTHON, FUNC_LANG_JAVA, FUNC_LANG_GO };
 
 class CrossLangBaseType {
 public:
@@ -71,6 +71,13 @@ public:
     explicit JavaInstanceClass(std::string className)
         : CrossLangClass(internal::FUNC_LANG_JAVA, "", std::move(className), "<init>") {}
     static JavaInstanceClass FactoryCreate(const std::string &className) { return JavaInstanceClass(className); }
+};
+
+class GoInstanceClass : public internal::CrossLangClass {
+public:
+    /// The registered function that makes the instance, such as "NewCounter".
+    explicit GoInstanceClass(std::string constructorName)
+        : CrossLangClass(internal::FUNC_LANG_GO, "", "", std::move(constructorName)) {}
 };
 
 template <typename R>

@@ -89,4 +89,10 @@ FunctionHandler<JavaFunctionHandler<R>> JavaFunction(const std::string &classNam
     return {internal::Describe(internal::FUNC_LANG_JAVA, className, functionName), JavaFunctionHandler<R>()};
 }
 
+template <typename R>
+FunctionHandler<internal::CrossLangFunction<R>> GoFunction(const std::string &functionName) {
+    CheckInitialized();
+    return {internal::Describe(internal::FUNC_LANG_GO, "", functionName), internal::CrossLangFunction<R>()};
+}
+
 }  // namespace YR

@@ -115,6 +115,11 @@ public:
         return {internal::Describe(internal::FUNC_LANG_JAVA, "", name), Callee(), nullptr};
     }
 
+    template <typename R>
+    InstanceFunctionHandler<internal::CrossLangFunction<R>, InstanceType> GoFunction(const std::string &name) const {
+        return {internal::Describe(internal::FUNC_LANG_GO, "", name), Callee(), nullptr};
+    }
+
     /// Waits for the instances of a range. Throws 4006 for another handle, 4005 after the timeout.
     std::vector<NamedInstance<InstanceType>> GetInstances(int timeoutSec = NO_TIMEOUT) const {
         const std::vector<Handle> members = Members(timeoutSec);
