@@ -197,7 +197,7 @@ func (e *encoder) fields(v reflect.Value, depth int) error {
 }
 
 func (e *encoder) reference(v reflect.Value) error {
-	if v.IsZero() {
+	if (v.Kind() == reflect.Pointer || v.Kind() == reflect.Struct) && v.IsZero() { // a struct may embed the pointer
 		e.dst = append(e.dst, nothing)
 		return nil
 	}

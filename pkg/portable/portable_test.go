@@ -183,7 +183,7 @@ func TestWhatDoesNotFit(t *testing.T) {
 		{"a float into an int", 1.5, new(int), "a float does not fit into a Go int"},
 		{"a large int", 300, new(uint8), "300 does not fit into a Go uint8"},
 		{"a negative int", -1, new(uint), "an int does not fit into a Go uint"},
-		{"a list into a struct", []int{1}, new(address), "a list does not fit"},
+		{"a list into a struct", []int{1}, new(address), "a list of 1 does not fit"},
 		{"a field", map[string]any{"No": "x"}, new(address), "No: "},
 		{"a time into a text", time.Unix(0, 0), new(string), "a datetime does not fit into a Go string"},
 		{"four bytes into three", []byte("1234"), new([3]byte), "4 bytes do not fit"},

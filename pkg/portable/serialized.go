@@ -65,6 +65,13 @@ func DecodeSerialized(b []byte, into any, refer func(yr.ID) any) error {
 
 // Serialized is DecodeSerialized for the reader's session.
 func (r Reader) Serialized(b []byte, into any) error {
+	if r.ReadsPickles && len(b) > 0 && b[0] == kindPickle {
+		plain, err := unpickle(b)
+		if err != nil {
+			return err
+		}
+		return r.decode(plain, into)
+	}
 	kind, body, err := split(b)
 	switch {
 	case err != nil:

@@ -19,6 +19,8 @@ var scannerType = reflect.TypeFor[Scanner]()
 type Reader struct {
 	Refer func(yr.ID) any // as for Decode
 	Owner any             // is passed to every Scanner
+
+	ReadsPickles bool // of plain data; a daemon does not, because a small pickle can take much memory
 }
 
 // Arguments reads the serialized arguments of a call into settable values. Each argument that is a reference has its

@@ -1,0 +1,83 @@
+package portable_test
+
+import (
+	"io"
+	"math"
+	"math/big"
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
+
+	"yr/pkg/portable"
+)
+
+// checkNumbers compares a []T with a []*T, which does not take the fast path.
+func checkNumbers[T any](t *rapid.T, encoded []byte) {
+	var fast []T
+	var general []*T
+	err := portable.Decode(encoded, &general, nil)
+	require.Equal(t, err, portable.Decode(encoded, &fast, nil))
+	if err == nil {
+		want, _ := portable.Append(nil, general, nil)
+		got, _ := portable.Append(nil, fast, nil)
+		require.Equal(t, want, got)
+	}
+}
+
+func TestSlicesOfNumbersAreLikeOtherLists(t *testing.T) {
+	edges := rapid.SampledFrom([]any{-1, 128, -129, 1 << 32, math.MinInt64, uint64(math.MaxUint64), 0.1, "1"})
+	numbers := rapid.SliceOfN(rapid.OneOf(edges, rapid.Int64().AsAny(), rapid.Uint64().AsAny(), rapid.Float64().AsAny()), 1, 2)
+	rapid.Check(t, func(t *rapid.T) {
+		encoded, err := portable.Append(nil, append(numbers.Draw(t, "numbers"), slices.Repeat([]any{1}, 10)...), nil)
+		require.NoError(t, err)
+		for _, check := range []func(*rapid.T, []byte){
+			checkNumbers[int8], checkNumbers[int32], checkNumbers[int64], checkNumbers[uint16], checkNumbers[uint64],
+			checkNumbers[float32], checkNumbers[float64],
+		} {
+			check(t, encoded)
+			check(t, encoded[:len(encoded)-11])
+		}
+	})
+}
+
+type Tree struct {
+	Name     string
+	Cache    chan int `yr:"-"`
+	Children []Tree
+}
+
+func TestAListFillsAStructByPosition(t *testing.T) {
+	var tree Tree
+	encoded, _ := portable.Append(nil, []any{"root", []any{[]any{"leaf", nil}}}, nil)
+	require.NoError(t, portable.Decode(encoded, &tree, nil))
+	require.Equal(t, Tree{Name: "root", Children: []Tree{{Name: "leaf"}}}, tree)
+	encoded, _ = portable.Append(nil, []any{"root"}, nil)
+	require.ErrorContains(t, portable.Decode(encoded, &tree, nil), "which has 2 fields")
+}
+
+func TestTypesThatWouldLoseSomethingAreRefused(t *testing.T) {
+	type dated struct {
+		time.Time
+		N int
+	}
+	type shadowing struct {
+		Tree
+		Name string
+	}
+	for text, value := range map[string]any{
+		"the field n":       map[string][]*struct{ M, n int }{},
+		"its methods":       []io.Reader{},
+		"only the embedded": dated{},
+		"the same name":     shadowing{},
+		"plain data":        1i,
+	} {
+		require.ErrorContains(t, portable.CheckType(reflect.TypeOf(value)), text)
+	}
+	for _, value := range []any{struct{ *Tree }{}, big.NewInt(1), map[time.Time]any{}} {
+		require.NoError(t, portable.CheckType(reflect.TypeOf(value)))
+	}
+}
