@@ -15,6 +15,9 @@ import (
 // ProgramVariable has the path of the workers' executable. A Go driver that defines functions sets it for its job.
 const ProgramVariable = "YR_GO_PROGRAM"
 
+// workerVariable makes the SDK refuse to open a driver's session before the process has become a worker.
+const workerVariable = "YR_GO_WORKER"
+
 const op = "start Go worker"
 
 // Go is a language.Contained. The embedded language starts handlers, which win over the variable.
@@ -47,12 +50,12 @@ func (g Go) OrderContained(ctx context.Context, c *language.Container, o *langua
 }
 
 func setCommand(spec *language.Spec, o *language.Order) error {
-	path := spec.Env[ProgramVariable]
+	path := spec.Replacements.Apply(spec.Env[ProgramVariable])[0]
 	if !filepath.IsAbs(path) {
 		return yr.E(op, yr.ParamInvalid, "the function does not say which program its workers are; call yr.Register and "+
 			"yr.Main in a Go program, set %s to the absolute path of such a program, "+
 			"or name a registered function with a handler (services.yaml)", ProgramVariable)
 	}
-	o.Command = []string{path}
+	o.Command, o.Env[workerVariable] = []string{path}, "1"
 	return nil
 }

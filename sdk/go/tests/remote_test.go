@@ -49,6 +49,7 @@ func breakingProxy(t *testing.T, target string) (address string, connections *at
 
 func TestADriverOnABreakingNetwork(t *testing.T) {
 	c := start(t, "--tls=false")
+	open(t, yr.Options{Socket: c.Session.Socket}) // uploads this binary, which is more than a connection carries
 	address, connections := breakingProxy(t, c.Address())
 	ctx, client := open(t, yr.Options{Address: address, Remote: true, Token: c.StoredToken()})
 	data, large := client.Data(), pattern(5<<20)

@@ -18,9 +18,10 @@ import (
 )
 
 const (
-	programVariable = "YR_GO_PROGRAM"
-	workerVariable  = "YR_WORKER_ID"
-	tokenVariable   = "YR_WORKER_TOKEN" //nolint:gosec // its name
+	programVariable   = "YR_GO_PROGRAM"
+	ownWorkerVariable = "YR_GO_WORKER" // the node has started the executable that programVariable names
+	workerVariable    = "YR_WORKER_ID"
+	tokenVariable     = "YR_WORKER_TOKEN" //nolint:gosec // its name
 )
 
 var (
@@ -110,7 +111,7 @@ func findRoutine(pkg, name string) (*routine, error) {
 
 // exitIfStrayWorker ends a worker that has run into the program's own logic.
 func exitIfStrayWorker() {
-	if os.Getenv(tokenVariable) != "" && os.Getenv(programVariable) == os.Args[0] {
+	if os.Getenv(tokenVariable) != "" && os.Getenv(ownWorkerVariable) != "" {
 		exit(core.E("open", core.UserCodeLoad, "the program calls yr.Open before yr.Main; move its logic into the argument of yr.Main"))
 	}
 }
