@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"yr/cli"
 	"yr/cmd"
 )
 
@@ -14,5 +15,6 @@ import (
 var version = "0.5.0-dev"
 
 func main() {
+	cli.GoSources = goSources
 	os.Exit(cmd.Main(filepath.Base(os.Args[0]), os.Args[1:], version))
 }

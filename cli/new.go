@@ -42,15 +42,21 @@ var projects = map[string]project{
 // NewProject writes a small program, and its build file if it needs one, into a folder that is new or empty.
 func NewProject(kind, dir, version string, out *Output) error {
 	const op = "new project"
+	if kind == "go-sdk" {
+		return yr.Wrap("write the Go SDK", yr.ParamInvalid, newGoSDK(dir, version, out))
+	}
 	p, ok := projects[kind]
-	if !ok {
-		return yr.E(op, yr.ParamInvalid, "there is none for %q; app, service, task, actor, cpp and java are possible", kind)
+	if !ok && kind != "go" {
+		return yr.E(op, yr.ParamInvalid, "there is none for %q; app, service, task, actor, go, go-sdk, cpp and java are possible", kind)
 	}
 	switch entries, err := os.ReadDir(dir); {
 	case len(entries) > 0:
 		return yr.E(op, yr.ParamInvalid, "%s is not empty; name a new folder", dir)
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return yr.Wrap(op, yr.ParamInvalid, err)
+	}
+	if kind == "go" {
+		return yr.Wrap(op, yr.ParamInvalid, newGoProject(dir, version, out))
 	}
 	files, err := fs.Sub(projectFiles, "projects/"+kind)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -51,4 +52,32 @@ func build(t *testing.T, name string) string {
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, string(out))
 	return program
+}
+
+// The example squares is the program that `yr new go` writes.
+func TestANewProjectRunsWithoutTheRepository(t *testing.T) {
+	cluster, dir := harness.Start(t), filepath.Join(t.TempDir(), "my project")
+	inProject := func(commands string) string {
+		const settings = "export CGO_ENABLED=0 GOPROXY=off GOFLAGS='-trimpath -ldflags=-s' GOCACHE=$1 GOMODCACHE=$2; cd \"$3\"\n"
+		caches, err := exec.Command("go", "env", "GOCACHE", "GOMODCACHE").Output()
+		require.NoError(t, err)
+		build, modules, _ := strings.Cut(strings.TrimSpace(string(caches)), "\n")
+		r := cluster.Command("sh", "-ec", settings+commands, "sh", build, modules, dir).WaitFor(10 * time.Minute)
+		require.Zero(t, r.Code, r)
+		return r.Out
+	}
+	_, commands, _ := strings.Cut(cluster.Command(harness.Binary(t), "new", "go", dir).MustEnd(), "\n")
+	require.Equal(t, "1 + 4 + 9 + 16 = 30\n", inProject(commands))
+
+	inProject("touch yrsdk/outdated.go")
+	cluster.Command(harness.Binary(t), "new", "go-sdk", dir).MustEnd()
+	require.NoFileExists(t, filepath.Join(dir, "yrsdk/outdated.go"))
+	inProject("go list -deps yr/...") // every import of the SDK is in the copy
+	if harness.Soak() { // it compiles the standard library once more
+		inProject("GOOS=darwin GOARCH=arm64 go build . yr/sdk/...")
+	}
+
+	inProject("echo module mine > yrsdk/go.mod")
+	require.Contains(t, cluster.Command(harness.Binary(t), "new", "go-sdk", dir).Wait().Err, "was not written by yr")
+	require.FileExists(t, filepath.Join(dir, "yrsdk/LICENSE"))
 }
