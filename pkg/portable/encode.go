@@ -21,6 +21,9 @@ func Append(dst []byte, v any, note func(Reference)) ([]byte, error) {
 type encoder struct {
 	dst  []byte
 	note func(Reference)
+
+	leavesGaps bool // it writes a Draft
+	gaps       []gap
 }
 
 // value is for what is known by its type alone; reflection does the rest.
@@ -156,9 +159,7 @@ func (e *encoder) container(v reflect.Value, depth int) error {
 	}
 	e.head(v.Len(), fixArray, 15, 0, array16, array32)
 	if codec, ok := numberCodecOf(v); ok {
-		escaping := encoder{dst: e.dst} // so that e stays on the stack
-		codec.write(&escaping, v)
-		e.dst = escaping.dst
+		e.numbers(codec, v)
 		return nil
 	}
 	for i := range v.Len() {
@@ -267,7 +268,7 @@ func (e *encoder) text(v string) error {
 
 func (e *encoder) bytes(v []byte) {
 	e.head(len(v), 0, -1, bin8, bin16, bin32)
-	e.dst = append(e.dst, v...)
+	e.raw(v)
 }
 
 // head appends a length in the shortest form: within fix up to most, then in 8 bits if there is

@@ -1,6 +1,6 @@
 package portable
 
-// Slices of numbers, without reflection for each element. The bytes are those of any other list.
+// Slices of numbers, without reflection for each element. They are written as ordinary lists.
 
 import (
 	"math"
@@ -17,24 +17,34 @@ type integer interface {
 
 // numberCodec handles the elements of slices of one type.
 type numberCodec struct {
-	write func(e *encoder, slice reflect.Value)
+	write      func(dst []byte, slice reflect.Value) []byte // in the shortest form
+	writeFixed func(dst []byte, slice reflect.Value) []byte // with width bytes for each
+	width      int
 	// read fills the slice up to the first unusual element, and returns its index. The general decoder goes on there.
 	read func(d *decoder, slice reflect.Value) int
 }
 
 // numberCodecs are found by the element's type. Named types are left out, because they may have a text form.
 var numberCodecs = map[reflect.Type]numberCodec{
-	reflect.TypeFor[float64](): {writeFloats[float64], readFloats[float64]},
-	reflect.TypeFor[float32](): {writeFloats[float32], readFloats[float32]},
-	reflect.TypeFor[int]():     {writeIntegers[int], readIntegers[int]},
-	reflect.TypeFor[int8]():    {writeIntegers[int8], readIntegers[int8]},
-	reflect.TypeFor[int16]():   {writeIntegers[int16], readIntegers[int16]},
-	reflect.TypeFor[int32]():   {writeIntegers[int32], readIntegers[int32]},
-	reflect.TypeFor[int64]():   {writeIntegers[int64], readIntegers[int64]},
-	reflect.TypeFor[uint]():    {writeIntegers[uint], readIntegers[uint]},
-	reflect.TypeFor[uint16]():  {writeIntegers[uint16], readIntegers[uint16]},
-	reflect.TypeFor[uint32]():  {writeIntegers[uint32], readIntegers[uint32]},
-	reflect.TypeFor[uint64]():  {writeIntegers[uint64], readIntegers[uint64]},
+	reflect.TypeFor[float64](): floatCodec[float64](),
+	reflect.TypeFor[float32](): floatCodec[float32](),
+	reflect.TypeFor[int]():     integerCodec[int](),
+	reflect.TypeFor[int8]():    integerCodec[int8](),
+	reflect.TypeFor[int16]():   integerCodec[int16](),
+	reflect.TypeFor[int32]():   integerCodec[int32](),
+	reflect.TypeFor[int64]():   integerCodec[int64](),
+	reflect.TypeFor[uint]():    integerCodec[uint](),
+	reflect.TypeFor[uint16]():  integerCodec[uint16](),
+	reflect.TypeFor[uint32]():  integerCodec[uint32](),
+	reflect.TypeFor[uint64]():  integerCodec[uint64](),
+}
+
+func floatCodec[T float32 | float64]() numberCodec {
+	return numberCodec{writeFloats[T], writeFloats[T], float64Len, readFloats[T]}
+}
+
+func integerCodec[T integer]() numberCodec {
+	return numberCodec{writeIntegers[T], writeFixedIntegers[T], 1 + int(unsafe.Sizeof(T(0))), readIntegers[T]}
 }
 
 func numberCodecOf(list reflect.Value) (numberCodec, bool) {
@@ -46,14 +56,18 @@ func elements[T any](slice reflect.Value) []T {
 	return unsafe.Slice((*T)(slice.UnsafePointer()), slice.Len())
 }
 
-func writeFloats[T float32 | float64](e *encoder, slice reflect.Value) {
-	start, size := len(e.dst), slice.Len()*float64Len
-	e.dst = slices.Grow(e.dst, size)[:start+size]
-	rest := e.dst[start:]
-	for _, x := range elements[T](slice) {
-		be.PutUint64(rest[1:float64Len], math.Float64bits(float64(x)))
-		rest[0], rest = float64_, rest[float64Len:]
+func writeFloats[T float32 | float64](dst []byte, slice reflect.Value) []byte {
+	start, size := len(dst), slice.Len()*float64Len
+	dst = slices.Grow(dst, size)[:start+size]
+	if size == 0 {
+		return dst
 	}
+	out := unsafe.Slice((*[float64Len]byte)(unsafe.Pointer(unsafe.SliceData(dst[start:]))), slice.Len())
+	for i, x := range elements[T](slice) {
+		out[i][0] = float64_
+		be.PutUint64(out[i][1:], math.Float64bits(float64(x)))
+	}
+	return dst
 }
 
 func readFloats[T float32 | float64](d *decoder, slice reflect.Value) int {
@@ -73,8 +87,8 @@ func readFloats[T float32 | float64](d *decoder, slice reflect.Value) int {
 	return len(numbers)
 }
 
-func writeIntegers[T integer](e *encoder, slice reflect.Value) {
-	e.dst = slices.Grow(e.dst, slice.Len()*(1+int(unsafe.Sizeof(T(0)))))
+func writeIntegers[T integer](dst []byte, slice reflect.Value) []byte {
+	e := encoder{dst: dst}
 	for _, n := range elements[T](slice) {
 		if n < 0 {
 			e.int(int64(n))
@@ -82,6 +96,20 @@ func writeIntegers[T integer](e *encoder, slice reflect.Value) {
 			e.uint(uint64(n))
 		}
 	}
+	return e.dst
+}
+
+func writeFixedIntegers[T integer](dst []byte, slice reflect.Value) []byte {
+	size := int(unsafe.Sizeof(T(0)))
+	first := [...]byte{1: uint8_, 2: uint16_, 4: uint32_, 8: uint64_}[size]
+	if isSigned := ^T(0) < 0; isSigned {
+		first += int8_ - uint8_
+	}
+	dst = slices.Grow(dst, slice.Len()*(1+size)+8)
+	for _, n := range elements[T](slice) {
+		dst = be.AppendUint64(append(dst, first), uint64(n)<<(64-8*size))[:len(dst)+1+size]
+	}
+	return dst
 }
 
 func readIntegers[T integer](d *decoder, slice reflect.Value) (i int) {

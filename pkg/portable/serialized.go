@@ -48,7 +48,7 @@ func Named(serialized []byte, id yr.ID) [][]byte {
 	body := serialized[headLen:]
 	head := append(make([]byte, 0, headLen+bufferEntry), serialized[:headLen]...)
 	le.PutUint32(head[4:], 1)
-	end := headLen + bufferEntry + len(body)
+	end := headLen + bufferEntry + int(le.Uint64(head[8:])) //nolint:gosec // the length of the body, also with a Draft's gaps
 	at := (end + alignment - 1) / alignment * alignment
 	head = le.AppendUint64(head, uint64(at)) //nolint:gosec // a length
 	head = le.AppendUint64(head, yr.IDLen)

@@ -81,3 +81,31 @@ func TestTypesThatWouldLoseSomethingAreRefused(t *testing.T) {
 		require.NoError(t, portable.CheckType(reflect.TypeOf(value)))
 	}
 }
+
+func TestADraftWritesItsLargeSlicesInParts(t *testing.T) {
+	type large struct {
+		Bytes    []byte
+		Floats   []float32
+		Text     string
+		Small    []int8
+		Signed   []int
+		Unsigned []uint32
+	}
+	const n = 30_001
+	value := large{
+		slices.Repeat([]byte{1, 2, 3}, n), slices.Repeat([]float32{0.1, -2, 3}, n), "between",
+		slices.Repeat([]int8{-128, 0, 127}, n), slices.Repeat([]int{math.MinInt64, -1, math.MaxInt64}, n),
+		slices.Repeat([]uint32{0, 1, math.MaxUint32}, n),
+	}
+	var draft portable.Draft
+	require.NoError(t, draft.Set(value, nil))
+	require.Less(t, len(draft.Bytes), 200)
+	for _, d := range []*portable.Draft{&draft, draft.Named([20]byte{})} {
+		var whole []byte
+		require.NoError(t, d.Write(1000, func(part []byte) error { whole = append(whole, part...); return nil }))
+		require.EqualValues(t, len(whole), d.Size())
+		var got large
+		require.NoError(t, portable.DecodeSerialized(whole, &got, nil))
+		require.True(t, reflect.DeepEqual(value, got))
+	}
+}

@@ -70,11 +70,12 @@ type spot struct {
 // Room is a place for one value, not published yet. It keeps its slab mapped until
 // Published or Drop.
 type Room struct {
-	arena *arena
-	slab  *slab
-	place yr.Place
-	life  uint64
-	cold  bool // never written before
+	arena  *arena
+	slab   *slab
+	place  yr.Place
+	life   uint64
+	cold   bool   // never written before
+	filled uint64 // bytes that Fill has written
 
 	// For a node on another machine.
 	ctx    context.Context // of Alloc; it also bounds Fill

@@ -50,10 +50,10 @@ func FillAll(rooms []Room, values [][]byte) error {
 	return cmp.Or(failed[:]...)
 }
 
-// Fill writes the concatenated parts of a value into r.
+// Fill writes the concatenated parts of a value into r. A further call continues the value.
 func (r *Room) Fill(parts ...[]byte) error {
-	at := uint64(0)
 	for _, part := range parts {
+		at := r.filled
 		if r.slab.isCopy {
 			if err := r.upload(r.ctx, part, at); err != nil {
 				return err
@@ -63,7 +63,7 @@ func (r *Room) Fill(parts ...[]byte) error {
 		} else if err := r.slab.write(part, r.place.Offset+at); err != nil {
 			return err
 		}
-		at += uint64(len(part))
+		r.filled += uint64(len(part))
 	}
 	return nil
 }

@@ -8,15 +8,12 @@ import (
 	"net"
 	"os"
 	"syscall"
-	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
 
 	"yr/pkg/socket"
 )
-
-type spinner = socket.Spinner
 
 // newSocket returns a localSocket. The caller closes conn.
 func newSocket(conn *net.UnixConn) (io.ReadWriteCloser, error) {
@@ -33,36 +30,6 @@ func limitSilence(_, _ string, conn syscall.RawConn) (err error) {
 		err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(lineTimeout.Milliseconds()))
 	})
 	return errors.Join(closed, err)
-}
-
-// Spin is called before sleeping for an answer. While that pays, the caller reads for a moment itself, until done
-// reports true: then no thread has to be woken. It holds no lock that a handler takes.
-//
-// hot: once per wait.
-func (s *Session) Spin(done func() bool) {
-	r := s.reader.Load()
-	if r == nil || r.sock == nil || !r.mu.TryLock() {
-		return
-	}
-	defer r.mu.Unlock()
-	if done() || !r.spinner.ShouldSpin() {
-		return
-	}
-	r.sock.Mute()
-	defer r.sock.WakeIfReadable()
-	defer r.sock.Unmute()
-	for began := time.Now(); r.err == nil && time.Since(began) < socket.SpinDuration; {
-		socket.Yield()
-		woke := r.read(r.sock.TryRead)
-		if done() {
-			r.spinner.Hit()
-			return
-		}
-		if woke { // another goroutine, which needs the processor more
-			break
-		}
-	}
-	r.spinner.Miss()
 }
 
 func (g *Segment) detach() {

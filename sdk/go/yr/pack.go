@@ -21,7 +21,7 @@ const (
 
 // pack is what a call or a creation takes along: arguments, and the objects that they refer to.
 type pack struct {
-	bytes  []byte // serialised
+	draft  portable.Draft
 	refs   []*Ref // in the arguments: those that are arguments themselves, then the others
 	values int    // how many are: workers get their values
 }
@@ -29,16 +29,16 @@ type pack struct {
 var packs = sync.Pool{New: func() any { return new(pack) }}
 
 func (p *pack) free() {
-	if cap(p.bytes) > keepPack {
-		p.bytes = nil
+	if cap(p.draft.Bytes) > keepPack || p.draft.Size() > keepPack {
+		p.draft = portable.Draft{}
 	}
 	clear(p.refs)
-	p.bytes, p.refs, p.values = p.bytes[:0], p.refs[:0], 0
+	p.refs, p.values = p.refs[:0], 0
 	packs.Put(p)
 }
 
 // add serialises the arguments of a call.
-func (p *pack) add(args []any) (err error) {
+func (p *pack) add(args []any) error {
 	for _, arg := range args {
 		if r := asRef(arg); r != nil {
 			p.refs = append(p.refs, r)
@@ -48,8 +48,7 @@ func (p *pack) add(args []any) (err error) {
 	if args == nil {
 		args = []any{}
 	}
-	p.bytes, err = portable.AppendSerialized(p.bytes, args, p.note)
-	return err
+	return p.draft.Set(args, p.note)
 }
 
 // note is told of every reference in what is serialised.
@@ -72,7 +71,7 @@ type arguments struct {
 // with the locks of the session and the objects held.
 func (p *pack) post(ctx context.Context, c *Client, add func(dst []byte, a arguments) ([]byte, error)) error {
 	defer runtime.KeepAlive(p.refs)
-	if len(p.bytes) <= inlineArguments {
+	if p.draft.Size() <= inlineArguments {
 		var failure error
 		err := c.session.Post(ctx, 0, func(dst []byte) []byte {
 			c.objects.mu.Lock()
@@ -85,14 +84,14 @@ func (p *pack) post(ctx context.Context, c *Client, add func(dst []byte, a argum
 		}
 		return err
 	}
-	_, err := c.objects.publish(ctx, func(id core.ID) [][]byte { return portable.Named(p.bytes, id) }, nil,
+	_, err := c.objects.publish(ctx, p.draft.Named, nil,
 		func(dst []byte, blob *object) ([]byte, error) { return p.hand(c.objects, dst, blob, add) })
 	return err
 }
 
 // hand gives add what it needs; the objects' lock is held.
 func (p *pack) hand(os *objects, dst []byte, blob *object, add func(dst []byte, a arguments) ([]byte, error)) ([]byte, error) {
-	a := arguments{inline: p.bytes, values: p.values}
+	a := arguments{inline: p.draft.Bytes, values: p.values}
 	if len(p.refs) > 0 || blob != nil {
 		a.held = make([]*object, 0, len(p.refs)+1)
 	}
@@ -145,26 +144,33 @@ func (os *objects) known(o *object) error {
 	return os.current(o)
 }
 
-// publish writes the parts of a value to shared memory and makes an object of it, with one reference. then
+// place writes a value to shared memory. The caller publishes or drops the room.
+func (c *Client) place(ctx context.Context, draft *portable.Draft) (session.Room, error) {
+	bufferSize := 64 << 10 // it stays in the processor's cache
+	if c.session.IsRemote() {
+		bufferSize = 4 << 20 // each part takes a round trip
+	}
+	room, err := c.session.Alloc(ctx, draft.Size())
+	if err != nil {
+		return room, err
+	}
+	if err = draft.Write(bufferSize, func(part []byte) error { return room.Fill(part) }); err != nil {
+		room.Drop()
+	}
+	return room, err
+}
+
+// publish writes a value to shared memory and makes an object of it, with one reference. then
 // adds frames behind the one that says so, in the same turn and with the lock held.
 func (os *objects) publish(
-	ctx context.Context, parts func(core.ID) [][]byte, contains wire.IDs, then func(dst []byte, o *object) ([]byte, error),
+	ctx context.Context, draft func(core.ID) *portable.Draft, contains wire.IDs, then func(dst []byte, o *object) ([]byte, error),
 ) (*object, error) {
 	for {
 		os.mu.Lock()
 		o := os.fresh()
 		os.mu.Unlock()
-		value := parts(o.id)
-		size := uint64(0)
-		for _, part := range value {
-			size += uint64(len(part))
-		}
-		room, err := os.c.session.Alloc(ctx, size)
+		room, err := os.c.place(ctx, draft(o.id))
 		if err != nil {
-			return nil, err
-		}
-		if err := room.Fill(value...); err != nil {
-			room.Drop()
 			return nil, err
 		}
 		o.value = wire.Value{Kind: wire.Placed, Place: room.Place(), Contains: contains}

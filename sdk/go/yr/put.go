@@ -20,14 +20,9 @@ func (c *Client) Put(ctx context.Context, value any) (*Ref, error) {
 }
 
 func (c *Client) put(ctx context.Context, value any) (*object, error) {
-	if raw, ok := value.([]byte); ok && len(raw) > wire.MaxInlinePut {
-		parts := [][]byte{portable.AppendBytesHead(nil, len(raw)), raw}
-		return c.objects.publish(ctx, func(core.ID) [][]byte { return parts }, nil, nil)
-	}
 	p := packs.Get().(*pack)
 	defer p.free()
-	var err error
-	if p.bytes, err = portable.AppendSerialized(p.bytes, value, p.note); err != nil {
+	if err := p.draft.Set(value, p.note); err != nil {
 		return nil, err
 	}
 	contains, err := p.contained(c.objects)
@@ -35,12 +30,12 @@ func (c *Client) put(ctx context.Context, value any) (*object, error) {
 		return nil, err
 	}
 	defer c.objects.keepUntilRead(p.refs)
-	if len(p.bytes) <= wire.MaxInlinePut {
-		if o, err := c.objects.putInline(ctx, p.bytes, contains); o != nil || err != nil {
+	if p.draft.Size() <= wire.MaxInlinePut {
+		if o, err := c.objects.putInline(ctx, p.draft.Bytes, contains); o != nil || err != nil {
 			return o, err
 		}
 	}
-	return c.objects.publish(ctx, func(core.ID) [][]byte { return [][]byte{p.bytes} }, contains, nil)
+	return c.objects.publish(ctx, func(core.ID) *portable.Draft { return &p.draft }, contains, nil)
 }
 
 // putInline makes an object of a small value. There is none if the daemon holds as many of them

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"yr/pkg/portable"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	core "yr/pkg/yr"
@@ -193,13 +192,10 @@ func (t *task) arguments(r *routine) ([]reflect.Value, error) {
 }
 
 // encode serializes a result or an item, and passes it to send unless that fails.
-func (t *task) encode(result any, send func(wire.Value)) (err error) {
+func (t *task) encode(result any, send func(wire.Value)) error {
 	p, c := packs.Get().(*pack), t.w.c
 	defer p.free()
-	var uncopied []byte // follows p.bytes
-	if raw, ok := result.([]byte); ok && len(raw) > wire.MaxInlineResult {
-		p.bytes, uncopied = portable.AppendBytesHead(p.bytes, len(raw)), raw
-	} else if p.bytes, err = portable.AppendSerialized(p.bytes, result, p.note); err != nil {
+	if err := p.draft.Set(result, p.note); err != nil {
 		return err
 	}
 	contains, err := p.contained(c.objects)
@@ -207,20 +203,16 @@ func (t *task) encode(result any, send func(wire.Value)) (err error) {
 		return err
 	}
 	defer c.objects.keepUntilRead(p.refs)
-	size := uint64(len(p.bytes)) + uint64(len(uncopied))
+	size := p.draft.Size()
 	if size <= wire.MaxInlineResult {
-		send(wire.Value{Kind: wire.Inline, Data: p.bytes, Contains: contains})
+		send(wire.Value{Kind: wire.Inline, Data: p.draft.Bytes, Contains: contains})
 		return nil
 	}
 	if t.flags&wire.Direct != 0 && size > maxDirect {
 		return core.E("result", core.ParamInvalid, "it has %d bytes, and that of a direct call at most 100 MiB", size)
 	}
-	room, err := c.session.Alloc(t.w.ctx, size)
+	room, err := c.place(t.w.ctx, &p.draft)
 	if err != nil {
-		return err
-	}
-	if err := room.Fill(p.bytes, uncopied); err != nil {
-		room.Drop()
 		return err
 	}
 	send(wire.Value{Kind: wire.Placed, Place: room.Place(), Contains: contains})
