@@ -293,7 +293,7 @@ bench-traces: build ## the rate of calls with tracing off, at 1 % and at 100 % (
 	YR_BIN=$(CURDIR)/build/yr go test -run '^$$' -bench . -benchtime 1x ./bench/traces
 
 .PHONY: bench-go
-bench-go: build ## calls of Python functions from a Go program, beside an echo between two (YR_ROUNDS=5)
+bench-go: build cpp ## calls from Go to Go and to Python, beside an echo and beside C++ (YR_ROUNDS=5)
 	YR_BIN=$(CURDIR)/build/yr go test -run '^$$' -bench . -benchtime 1x ./bench/client
 
 .PHONY: bench-cpp

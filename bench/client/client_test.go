@@ -43,7 +43,8 @@ func TestMain(m *testing.M) {
 		echo(connection(3))
 		return
 	}
-	m.Run()
+	yr.Register(One, NewThing)
+	yr.Main(func() { m.Run() })
 }
 
 // side is what is measured of one way to call: in us, and calls a second.
