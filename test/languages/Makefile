@@ -4,12 +4,12 @@ out := $(build)/languages
 sdk := $(build)/cpp/sdk
 link := -pthread -L$(sdk)/lib -Wl,-rpath,$(sdk)/lib
 
-all: $(out)/peer $(out)/lib/libpeer.so $(out)/service/greeter $(out)/jars/peers.jar $(out)/caller $(out)/holders
+all: $(out)/peer $(out)/lib/libpeer.so $(out)/service/greeter $(out)/jars/peers.jar $(out)/caller $(out)/gopeer $(out)/holders
 
 # Go knows what is out of date. With the flags of scripts/build.sh it reuses that build's packages.
-.PHONY: $(out)/caller
-$(out)/caller:
-	CGO_ENABLED=0 go build -trimpath -ldflags '-s -w' -o $@ ./caller
+.PHONY: $(out)/caller $(out)/gopeer
+$(out)/caller $(out)/gopeer:
+	CGO_ENABLED=0 go build -trimpath -ldflags '-s -w' -o $@ ./$(@F)
 
 $(out)/%.o: cpp/%.cpp
 	mkdir -p $(out)/lib $(out)/service

@@ -20,6 +20,7 @@ def services():
     python = {"runtime": "python3", "codePath": HERE / "python"}
     java = {"runtime": "java1.8", "codePath": BUILT / "jars"}
     cpp = {"runtime": "cpp11", "codePath": BUILT / "lib"}
+    go = {"runtime": "go1.x", "codePath": BUILT, "handler": "gopeer"}
     greeter = {"memory": 256, "environment": {"GREETING": "hello"}}
     greeters = {
         "python": {**python, "handler": "peer.serve"},
@@ -35,7 +36,7 @@ def services():
         "untyped": {**java, "handler": "peers.Greeter.untyped"},
     }
     return [
-        {"service": "peers", "kind": "yrlib", "functions": {"python": python, "cpp": cpp, "java": java}},
+        {"service": "peers", "kind": "yrlib", "functions": {"python": python, "cpp": cpp, "java": java, "go": go}},
         {"service": "greeters", "kind": "faas", "functions": greeters},
     ]
 

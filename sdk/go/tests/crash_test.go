@@ -6,6 +6,7 @@ import (
 	"iter"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -96,4 +97,25 @@ func TestCallsRunOnceThroughCrashes(t *testing.T) {
 	c := start(t)
 	ctx, client := open(t, yr.Options{Socket: c.Session.Socket})
 	countThrough(ctx, t, client, 2, func() { crash(t, c) })
+}
+
+func TestNothingWaitsForANodeThatIsGone(t *testing.T) {
+	if !harness.Soak() {
+		t.Skip("a remote driver waits for 45 s; set YR_LONG=1")
+	}
+	c, j := start(t, "--tls=false"), newJournal(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	client, err := yr.Open(ctx, yr.Options{Address: c.Address(), Remote: true, Token: c.StoredToken()})
+	require.NoError(t, err)
+	defer client.Close()
+	counter, err := yr.Create2(ctx, client, NewCounter, j, 0)
+	require.NoError(t, err)
+	held := yr.Method0(counter, (*Counter).Hold).Call(ctx)
+	defer c.PowerOff()
+	for _, pid := range []int{c.Parent(), c.Child()} {
+		_ = syscall.Kill(pid, syscall.SIGKILL) // the child may have ended with its parent
+	}
+	require.NoError(t, j.await(ctx, "shut down", 1))
+	require.ErrorIs(t, held.Wait(ctx), yr.Communication)
 }

@@ -182,8 +182,14 @@ void check(std::string language, std::string topic) {
     (Caller(language).*topics.at(topic))();
 }
 
+int count_in_go(std::string urn, Point point) {
+    auto x = YR::GoFunction<int>("abscissa").SetUrn(urn).Invoke(point);
+    auto counter = YR::Instance(YR::GoInstanceClass("newCounter")).SetUrn(urn).Invoke(x);
+    return *YR::Get(counter.GoFunction<int>("Add").Invoke(1));
+}
+
 YR_INVOKE(add, half, greet, reverse, lengths, flip, shift, total, boxed, fail, block, where, bump_python, bump_java,
-          check, Counter::create, &Counter::add, &Counter::hold);
+          check, count_in_go, Counter::create, &Counter::add, &Counter::hold);
 
 }  // namespace
 
