@@ -8,7 +8,21 @@ from peers import BUILT, Callee, urn
 pytestmark = pytest.mark.usefixtures("driver")
 
 SHARED = ["shared"]
-PLAIN = [None, True, 0, 255, 256, -1, 2**31, -(2**63), 2**64 - 1, 0.1, "é" * 300, b"x" * 300, {1: {}, "a": [SHARED] * 2}]
+PLAIN = [
+    None,
+    True,
+    0,
+    255,
+    256,
+    -1,
+    2**31,
+    -(2**63),
+    2**64 - 1,
+    0.1,
+    "é" * 300,
+    b"x" * 300,
+    {1: {}, "a": [SHARED] * 2},
+]
 
 
 def call(name, *args):
