@@ -186,7 +186,7 @@ func builtIn(urn string) (yr.Function, bool) {
 	case name == "cpp":
 		f.Runtime = "cpp11"
 	case name == "go":
-		f.Runtime = "go1.13"
+		f.Runtime = "go1.26"
 	case name == "java":
 		f.Runtime = "java1.8"
 	case name == "py", name == "default":

@@ -20,7 +20,7 @@ def services():
     python = {"runtime": "python3", "codePath": HERE / "python"}
     java = {"runtime": "java1.8", "codePath": BUILT / "jars"}
     cpp = {"runtime": "cpp11", "codePath": BUILT / "lib"}
-    go = {"runtime": "go1.13", "codePath": BUILT, "handler": "gopeer"}
+    go = {"runtime": "go1.26", "codePath": BUILT, "handler": "gopeer"}
     greeter = {"memory": 256, "environment": {"GREETING": "hello"}}
     greeters = {
         "python": {**python, "handler": "peer.serve"},
