@@ -73,6 +73,14 @@ func (s *Socket) Wait() {
 	_ = s.rawEpoll.Read(func(uintptr) bool { return s.readable() }) // TryRead reports any error
 }
 
+// Await is like Wait, but blocks the calling thread, for at most a time, and also works while the socket is muted.
+func (s *Socket) Await(most time.Duration) {
+	_ = s.raw.Control(func(fd uintptr) {
+		timeout := unix.NsecToTimespec(most.Nanoseconds())
+		_, _ = unix.Ppoll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, &timeout, nil) //nolint:gosec // descriptors are small
+	})
+}
+
 func (s *Socket) readable() bool {
 	var b [1]byte
 	n, err := s.receive(b[:], unix.MSG_PEEK)

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"yr/pkg/wire"
 )
@@ -12,6 +13,7 @@ import (
 // localSocket is the Socket of yr/pkg/socket, which only Linux has.
 type localSocket interface {
 	Wait()
+	Await(most time.Duration)
 	TryRead(b []byte) (int, error)
 	Mute()
 	Unmute()

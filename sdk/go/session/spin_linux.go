@@ -1,7 +1,8 @@
 package session
 
 // A goroutine that waits for a response polls the socket for a moment, so that no thread has to be woken. The socket
-// is muted meanwhile, which hides its data from the session's reader.
+// is muted meanwhile, which hides its data from the session's reader. On a busy machine, where polling fails, the
+// goroutine's thread sleeps on the socket instead, which costs half as much as a hand-over by Go's scheduler.
 //
 // Muting and unmuting take three system calls. In a run of quick responses the socket therefore stays muted, until a
 // timer finds that nobody polls any more. If data has waited for that timer, the following waits unmute at once again.
@@ -13,13 +14,15 @@ import (
 )
 
 const (
+	maxSleep  = time.Millisecond // of a thread, which cannot see its context end
 	muteCheck = time.Millisecond // data waits for at most two of these periods
 	longRun   = 500              // successful polls after which the socket stays muted
 )
 
 // spinner is guarded by reader.mu.
 type spinner struct {
-	socket.Spinner
+	polling, sleeping socket.Spinner // whether each way to wait pays
+
 	isMuted     bool
 	hits        int  // since data last waited for the timer
 	checkedHits int  // when the timer was last set
@@ -39,7 +42,7 @@ func (s *Session) Spin(done func() bool) {
 	if done() {
 		return
 	}
-	isHit := r.spinner.ShouldSpin() && r.poll(done)
+	isHit := r.readUntil(done)
 	if !isHit || r.spinner.hits < longRun {
 		r.unmute()
 	} else if !r.spinner.isTimerSet {
@@ -47,24 +50,34 @@ func (s *Session) Spin(done func() bool) {
 	}
 }
 
-func (r *reader) poll(done func() bool) bool {
+// readUntil reports whether done has become true.
+func (r *reader) readUntil(done func() bool) bool {
+	way, limit, isPolling := &r.spinner.polling, socket.SpinDuration, r.spinner.polling.ShouldSpin()
+	if !isPolling {
+		way, limit = &r.spinner.sleeping, maxSleep
+	}
+	if !isPolling && !way.ShouldSpin() {
+		return false
+	}
 	if !r.spinner.isMuted {
 		r.spinner.isMuted = true
 		r.sock.Mute()
 	}
-	for began := time.Now(); r.err == nil && time.Since(began) < socket.SpinDuration; {
-		socket.Yield()
-		woke := r.read(r.sock.TryRead)
+	wokeAnother := false // goroutine, which needs the processor more
+	for began := time.Now(); r.err == nil && !wokeAnother && time.Since(began) < limit; {
+		if isPolling {
+			socket.Yield()
+		} else {
+			r.sock.Await(limit)
+		}
+		wokeAnother = r.read(r.sock.TryRead)
 		if done() {
-			r.spinner.Hit()
+			way.Hit()
 			r.spinner.hits++
 			return true
 		}
-		if woke { // another goroutine, which needs the processor more
-			break
-		}
 	}
-	r.spinner.Miss()
+	way.Miss()
 	return false
 }
 
