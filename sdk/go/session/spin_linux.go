@@ -14,6 +14,7 @@ import (
 )
 
 const (
+	maxPoll   = 200 * time.Microsecond
 	maxSleep  = time.Millisecond // of a thread, which cannot see its context end
 	muteCheck = time.Millisecond // data waits for at most two of these periods
 	longRun   = 500              // successful polls after which the socket stays muted
@@ -52,7 +53,7 @@ func (s *Session) Spin(done func() bool) {
 
 // readUntil reports whether done has become true.
 func (r *reader) readUntil(done func() bool) bool {
-	way, limit, isPolling := &r.spinner.polling, socket.SpinDuration, r.spinner.polling.ShouldSpin()
+	way, limit, isPolling := &r.spinner.polling, maxPoll, r.spinner.polling.ShouldSpin()
 	if !isPolling {
 		way, limit = &r.spinner.sleeping, maxSleep
 	}
@@ -72,7 +73,11 @@ func (r *reader) readUntil(done func() bool) bool {
 		}
 		wokeAnother = r.read(r.sock.TryRead)
 		if done() {
-			way.Hit()
+			if isPolling && time.Since(began) > limit { // other processes have taken the core
+				way.Miss()
+			} else {
+				way.Hit()
+			}
 			r.spinner.hits++
 			return true
 		}
