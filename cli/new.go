@@ -47,7 +47,8 @@ func NewProject(kind, dir, version string, out *Output) error {
 	}
 	p, ok := projects[kind]
 	if !ok && kind != "go" {
-		return yr.E(op, yr.ParamInvalid, "there is none for %q; app, service, task, actor, go, go-sdk, cpp and java are possible", kind)
+		return yr.E(op, yr.ParamInvalid,
+			"there is none for %q; app, service, task, actor, go, go-sdk, cpp and java are possible", kind)
 	}
 	switch entries, err := os.ReadDir(dir); {
 	case len(entries) > 0:

@@ -64,7 +64,7 @@ func (r *reader) readUntil(done func() bool) bool {
 		r.spinner.isMuted = true
 		r.sock.Mute()
 	}
-	wokeAnother := false // goroutine, which needs the processor more
+	wokeAnother := false // such a goroutine needs the processor more
 	for began := time.Now(); r.err == nil && !wokeAnother && time.Since(began) < limit; {
 		if isPolling {
 			socket.Yield()

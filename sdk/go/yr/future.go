@@ -43,7 +43,8 @@ func Range[T any](ctx context.Context, call Future[iter.Seq2[T, error]]) iter.Se
 	return func(yield func(T, error) bool) {
 		items := call.items.Swap(nil)
 		if items == nil {
-			items = newItems(call.c, failed("range", core.E("range", core.ParamInvalid, "only the caller can read a generator, and only once")))
+			err := core.E("range", core.ParamInvalid, "only the caller can read a generator, and only once")
+			items = newItems(call.c, failed("range", err))
 		}
 		Each[T](ctx, items)(yield)
 	}

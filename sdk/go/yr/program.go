@@ -98,7 +98,8 @@ func findRoutine(pkg, name string) (*routine, error) {
 	}
 	candidates := registered[name]
 	if pkg == "" && len(candidates) > 1 {
-		return nil, core.E(name, core.UserCodeLoad, "several packages have this function; write %s.%s, for example", candidates[0].pkg, name)
+		return nil, core.E(name, core.UserCodeLoad,
+			"several packages have this function; write %s.%s, for example", candidates[0].pkg, name)
 	}
 	for _, r := range candidates {
 		if pkg == "" || r.pkg == pkg {
@@ -112,7 +113,8 @@ func findRoutine(pkg, name string) (*routine, error) {
 // exitIfStrayWorker ends a worker that has run into the program's own logic.
 func exitIfStrayWorker() {
 	if os.Getenv(tokenVariable) != "" && os.Getenv(ownWorkerVariable) != "" {
-		exit(core.E("open", core.UserCodeLoad, "the program calls yr.Open before yr.Main; move its logic into the argument of yr.Main"))
+		exit(core.E("open", core.UserCodeLoad,
+			"the program calls yr.Open before yr.Main; move its logic into the argument of yr.Main"))
 	}
 }
 
@@ -163,7 +165,8 @@ func (c *Client) locate(language Language, o *wirepb.Options) error {
 	o.Function, o.Handler = c.own.function, c.own.handler
 	switch welcome := c.session.Welcome(); {
 	case c.own.program == "" && runtime.GOOS != "linux":
-		return core.E("call", core.UserCodeLoad, "workers run on Linux; build the program with GOOS=linux, and name that file in Options.Program")
+		return core.E("call", core.UserCodeLoad,
+			"workers run on Linux; build the program with GOOS=linux, and name that file in Options.Program")
 	case c.own.program == "":
 		return nil
 	case welcome.GetEdition() == "":

@@ -58,7 +58,7 @@ func (r *Ref) Wait(ctx context.Context) error {
 
 // Done is closed when a call has ended, well or not. To wait for a Ref that came in a value, use Wait.
 func (r *Ref) Done() <-chan struct{} {
-	if o, c := r.o, r.c; c.worker != nil && !isClosed(o.ready) && !o.isWatched.Swap(true) {
+	if r.c.worker != nil && !isClosed(r.o.ready) && !r.o.isWatched.Swap(true) {
 		go func() { _ = r.Wait(context.Background()) }() // the worker cannot see a wait for the channel
 	}
 	return r.o.ready
