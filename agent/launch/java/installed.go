@@ -8,7 +8,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// InstalledSDK returns the jar, with the SDK and its dependencies, that a node started by this process would use.
+// InstalledSDK returns the folder of the jar that a node started by this process would use. The SDK and its pom are there too.
 func InstalledSDK() (string, error) {
 	binary, err := os.Executable()
 	if err != nil {
@@ -19,5 +19,5 @@ func InstalledSDK() (string, error) {
 		return "", yr.E("find the Java SDK", yr.UserCodeLoad, "there is no %s for %s; %s, or set %s to its path",
 			runtimeJar, binary, language.InstallNativeSDKs, runtimeVariable)
 	}
-	return filepath.Abs(jars[0])
+	return filepath.Abs(filepath.Dir(jars[0]))
 }

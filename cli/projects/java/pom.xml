@@ -6,14 +6,16 @@
   <version>0.1.0</version>
 
   <properties>
-    <!-- The SDK with its dependencies. On another machine: mvn install:install-file -Dyr.jar=PATH -->
-    <yr.jar>@SDK@</yr.jar>
+    <!-- The SDK's folder. On another machine: mvn install:install-file -Dyr.sdk=FOLDER -->
+    <yr.sdk>@SDK@</yr.sdk>
+    <yr.jar>${yr.sdk}/yr-api-sdk-1.0.0.jar</yr.jar>
     <maven.compiler.source>8</maven.compiler.source>
     <maven.compiler.target>8</maven.compiler.target>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
   </properties>
 
   <dependencies>
+    <!-- Add your dependencies here, so that they come before the SDK's on the class path. -->
     <dependency>
       <groupId>org.yuanrong</groupId>
       <artifactId>yr-api-sdk</artifactId>
@@ -39,6 +41,22 @@
           <scope>system</scope>
           <systemPath>${yr.jar}</systemPath>
         </dependency>
+        <!-- Maven reads no pom for a jar by path. -->
+        <dependency>
+          <groupId>org.msgpack</groupId>
+          <artifactId>jackson-dataformat-msgpack</artifactId>
+          <version>0.9.12</version>
+        </dependency>
+        <dependency>
+          <groupId>com.esotericsoftware.kryo</groupId>
+          <artifactId>kryo5</artifactId>
+          <version>5.6.2</version>
+        </dependency>
+        <dependency>
+          <groupId>com.google.code.gson</groupId>
+          <artifactId>gson</artifactId>
+          <version>2.13.2</version>
+        </dependency>
       </dependencies>
     </profile>
   </profiles>
@@ -55,7 +73,7 @@
           <artifactId>yr-api-sdk</artifactId>
           <version>@VERSION@</version>
           <packaging>jar</packaging>
-          <generatePom>true</generatePom>
+          <pomFile>${yr.sdk}/pom.xml</pomFile>
         </configuration>
       </plugin>
       <plugin>
