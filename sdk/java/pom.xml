@@ -25,6 +25,12 @@
       <version>0.9.12</version>
     </dependency>
     <dependency>
+      <!-- Kryo's build for libraries: its packages differ from those of a program's com.esotericsoftware:kryo. -->
+      <groupId>com.esotericsoftware.kryo</groupId>
+      <artifactId>kryo5</artifactId>
+      <version>5.6.2</version>
+    </dependency>
+    <dependency>
       <groupId>com.google.code.gson</groupId>
       <artifactId>gson</artifactId>
       <version>2.13.2</version>

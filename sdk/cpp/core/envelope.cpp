@@ -2,6 +2,7 @@
 
 #include "core/memory.h"
 #include "core/numbers.h"
+#include "yr/core/movable.h"
 
 namespace yr::core {
 namespace {
@@ -44,6 +45,15 @@ Bytes BufferOf(Bytes whole, size_t index) {
                  Reader(Range(whole, {sizeof(ValueHead) + index * sizeof(Extent), sizeof(Extent)})).Read<Extent>());
 }
 
+// Keeps the array of a value of YR_KIND_NUMBERS at its address.
+std::shared_ptr<const void> PinNumbers(const yr_value &value) {
+    if (value.nparts == 2) return {value.parts[1].data, [](const void *) {}};
+    const auto *movable = static_cast<const yr_movable *>(value.parts[2].data);
+    void *address = movable->pin(movable->context);
+    if (address == nullptr) throw Error(YR_NO_MEMORY, "there is no memory to read an array of numbers");
+    return {address, [movable](void *pinned) { movable->unpin(movable->context, pinned); }};
+}
+
 }  // namespace
 
 Envelope::Envelope(const yr_value &value, const Id *name)
@@ -66,7 +76,9 @@ Envelope::Envelope(const yr_value &value, const Id *name)
 }
 
 size_t Envelope::NumbersSize() const {
-    const size_t width = value_.nparts == 2 && value_.parts[0].size == 1 ? NumberWidth(Of(value_.parts[0])[0]) : 0;
+    const bool movable = value_.nparts == 3 && value_.parts[2].size == sizeof(yr_movable);
+    const size_t width =
+        (value_.nparts == 2 || movable) && value_.parts[0].size == 1 ? NumberWidth(Of(value_.parts[0])[0]) : 0;
     if (width == 0 || value_.parts[1].size % width)
         throw Error(YR_INVALID, "numbers are a tag and an array of its type");
     const size_t count = value_.parts[1].size / width;
@@ -96,7 +108,8 @@ void Envelope::WriteRest(const Put &put, const Fill &fill) const {
     };
     if (value_.kind == YR_KIND_NUMBERS) {
         const uint8_t tag = Of(value_.parts[0])[0];
-        const Bytes numbers = Of(value_.parts[1]);
+        const auto pinned = PinNumbers(value_);
+        const Bytes numbers(static_cast<const char *>(pinned.get()), value_.parts[1].size);
         const size_t width = NumberWidth(tag);
         const uint32_t count = numbers.size() / width;
         append(Writer().U8(0xdd).U32(SwapBytes(count)).bytes());

@@ -175,6 +175,8 @@ private:
             Tag(0xc7, kIdSize, 1);
             Tag(1);
             out_ += node[1][0].text;
+        } else if (Calls(node, "yr.", "value_that_needs_java_with_yr_0_5")) {
+            throw Unreadable("only Java reads it: " + std::string(node[1][0].text));
         } else if (Calls(node, "yr.", "_handle_from")) {
             Handle(node[1][1].text, node[1][2].text, node[1][3].bits != 0);
         } else if ((Calls(node, "collections", "OrderedDict") || Calls(node, "collections", "defaultdict")) &&

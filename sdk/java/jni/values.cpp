@@ -11,22 +11,30 @@ namespace {
 // Below this a copy is cheaper than a view that the collector has to find.
 constexpr size_t kLeastShared = 1 << 20;
 
+// The layout of JavaForm.java.
+constexpr jbyte kJavaFormMagic = static_cast<jbyte>(0xc1);
+constexpr size_t kJavaFormHead = 2;
+
+// Shorter MessagePack is not examined for an array of numbers.
+constexpr size_t kLeastNumbers = 4096;
+
 struct EncoderFields {
-    jfieldID data, direct, offset, size, raw, ids, byValue;
+    jfieldID data, direct, offset, size, raw, ids, byValue, javaForm, standIn, numbers;
 };
 
 struct DecoderFields {
-    jfieldID data, size, raw, wantsBytes, wantsView, view, hold;
+    jfieldID data, size, raw, wantsBytes, wantsView, view, hold, javaForm, wantsNumbers, numbers;
 };
 
 const EncoderFields &FieldsOfEncoder(JNIEnv *env, jobject encoder) {
     auto field = [&](const char *name, const char *type) {
         return Made(env->GetFieldID(env->GetObjectClass(encoder), name, type));
     };
-    static const EncoderFields fields{field("data", "[B"),  field("direct", "Ljava/nio/ByteBuffer;"),
-                                      field("offset", "I"), field("size", "I"),
-                                      field("raw", "Z"),    field("ids", "[B"),
-                                      field("byValue", "I")};
+    static const EncoderFields fields{field("data", "[B"),    field("direct", "Ljava/nio/ByteBuffer;"),
+                                      field("offset", "I"),   field("size", "I"),
+                                      field("raw", "Z"),      field("ids", "[B"),
+                                      field("byValue", "I"),  field("javaForm", "[B"),
+                                      field("standIn", "[B"), field("numbers", "Ljava/lang/Object;")};
     return fields;
 }
 
@@ -34,10 +42,11 @@ const DecoderFields &FieldsOfDecoder(JNIEnv *env, jobject decoder) {
     auto field = [&](const char *name, const char *type) {
         return Made(env->GetFieldID(env->GetObjectClass(decoder), name, type));
     };
-    static const DecoderFields fields{field("data", "[B"),     field("size", "I"),
-                                      field("raw", "Z"),       field("wantsBytes", "Z"),
-                                      field("wantsView", "Z"), field("view", "Ljava/nio/ByteBuffer;"),
-                                      field("hold", "J")};
+    static const DecoderFields fields{field("data", "[B"),        field("size", "I"),
+                                      field("raw", "Z"),          field("wantsBytes", "Z"),
+                                      field("wantsView", "Z"),    field("view", "Ljava/nio/ByteBuffer;"),
+                                      field("hold", "J"),         field("javaForm", "[B"),
+                                      field("wantsNumbers", "B"), field("numbers", "Ljava/lang/Object;")};
     return fields;
 }
 
@@ -58,6 +67,37 @@ void Fill(JNIEnv *env, jobject decoder, yr_bytes bytes, bool raw) {
         env->SetByteArrayRegion(array, 0, size, static_cast<const jbyte *>(bytes.data));
     }
     env->SetIntField(decoder, fields.size, size);
+}
+
+// Gives a Decoder MessagePack, or the array of numbers that it stands for. `sent` is the tag in the Java form, or 0.
+void FillPacked(JNIEnv *env, jobject decoder, yr_bytes packed, jbyte sent) {
+    const auto &fields = FieldsOfDecoder(env, decoder);
+    const jbyte wanted = packed.size < kLeastNumbers ? -1 : env->GetByteField(decoder, fields.wantsNumbers);
+    if (jarray numbers = wanted < 0 ? nullptr : ReadNumbers(env, packed, wanted ? wanted : sent)) {
+        return env->SetObjectField(decoder, fields.numbers, numbers);
+    }
+    Fill(env, decoder, packed, false);
+}
+
+// Gives a Decoder a value that has a Java form, and returns false for any other value.
+bool FillFromJava(JNIEnv *env, jobject decoder, const yr_view &view) {
+    // A pickle of Python's own begins with its protocol, 0x80, and may have any buffers.
+    const bool standsIn =
+        view.kind == YR_KIND_PICKLE && view.size > 0 && *static_cast<const uint8_t *>(view.data) != 0x80;
+    if (view.nbuffers == 0 || (view.kind != YR_KIND_MSGPACK && !standsIn)) return false;
+    const yr_bytes form = yr_view_buffer(&view, 0);
+    const auto *bytes = static_cast<const jbyte *>(form.data);
+    if (form.size < kJavaFormHead || bytes[0] != kJavaFormMagic) return false;
+    env->SetObjectField(decoder, FieldsOfDecoder(env, decoder).javaForm, NewBytes(env, form.data, form.size));
+    const yr_bytes packed = standsIn ? yr_view_buffer(&view, 1) : yr_bytes{view.data, view.size};
+    FillPacked(env, decoder, packed, form.size > kJavaFormHead ? bytes[kJavaFormHead] : 0);
+    return true;
+}
+
+yr_bytes CopyOf(JNIEnv *env, jbyteArray array, std::string &copy) {
+    copy.resize(env->GetArrayLength(array));
+    env->GetByteArrayRegion(array, 0, static_cast<jsize>(copy.size()), reinterpret_cast<jbyte *>(copy.data()));
+    return {copy.data(), copy.size()};
 }
 
 }  // namespace
@@ -95,6 +135,14 @@ Encoded::Encoded(JNIEnv *env, jobject encoder) : env_(env) {
     body_.size = env->GetIntField(encoder, fields.size);
     ids_ = Ids(env, static_cast<jbyteArray>(env->GetObjectField(encoder, fields.ids)));
     byValue_ = env->GetIntField(encoder, fields.byValue);
+    javaForm_ = static_cast<jbyteArray>(env->GetObjectField(encoder, fields.javaForm));
+    if (javaForm_ != nullptr) {
+        buffers_[0] = CopyOf(env, javaForm_, javaFormCopy_);
+        standIn_ = static_cast<jbyteArray>(env->GetObjectField(encoder, fields.standIn));
+        if (auto numbers = static_cast<jarray>(env->GetObjectField(encoder, fields.numbers))) {
+            numbers_.emplace(env, numbers, javaFormCopy_[kJavaFormHead]);
+        }
+    }
     if (array_ == nullptr) {
         body_.data =
             static_cast<char *>(env->GetDirectBufferAddress(env->GetObjectField(encoder, fields.direct))) + offset_;
@@ -116,14 +164,31 @@ yr_value Encoded::Value() {
     value.nparts = 1;
     value.contains = ids_.data() + byValue_;
     value.ncontains = ids_.size() - byValue_;
+    if (javaForm_ != nullptr) {
+        AddJavaForm(value);
+    }
     return value;
+}
+
+void Encoded::AddJavaForm(yr_value &value) {
+    value.buffers = buffers_;
+    value.nbuffers = 1;
+    if (numbers_) {
+        value.kind = YR_KIND_NUMBERS;
+        value.parts = numbers_->parts;
+        value.nparts = std::size(numbers_->parts);
+    } else if (standIn_ != nullptr) {
+        value.kind = YR_KIND_PICKLE;
+        buffers_[value.nbuffers++] = body_;
+        body_ = CopyOf(env_, standIn_, standInCopy_);
+    }
 }
 
 yr_arguments Encoded::Arguments() { return {Value(), ids_.data(), byValue_}; }
 
 yr_id Encoded::Put(yr_session *session) {
     yr_id id;
-    if (array_ == nullptr || body_.size <= sizeof small_) {
+    if (array_ == nullptr || javaForm_ != nullptr || body_.size <= sizeof small_) {
         yr_value value = Value();
         Check(env_, yr_put(session, &value, &id));
         return id;
@@ -158,8 +223,11 @@ void Copy(JNIEnv *env, jobject decoder, const yr_view &view) {
     if ((wantsBytes || view.kind == YR_KIND_BYTES) && FindBytes(view, bytes)) {
         return Fill(env, decoder, bytes, true);
     }
+    if (FillFromJava(env, decoder, view)) {
+        return;
+    }
     if (view.kind == YR_KIND_MSGPACK || view.size == 0) {
-        return Fill(env, decoder, {view.data, view.size}, false);
+        return FillPacked(env, decoder, {view.data, view.size}, 0);
     }
     char *packed = nullptr;
     size_t size = 0;
@@ -171,7 +239,7 @@ void Copy(JNIEnv *env, jobject decoder, const yr_view &view) {
     if (code != YR_OK) {
         Fail(env, code, {packed, size});
     }
-    Fill(env, decoder, {packed, size}, false);
+    FillPacked(env, decoder, {packed, size}, 0);
 }
 
 }  // namespace yr::jni

@@ -3,8 +3,10 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 
 #include "bridge.h"
+#include "numbers.h"
 #include "yr/core/calls.h"
 
 namespace yr::jni {
@@ -20,7 +22,7 @@ public:
     Encoded(const Encoded &) = delete;
     Encoded &operator=(const Encoded &) = delete;
 
-    // Both point into this object.
+    // Both point into this object, and only one call is possible.
     yr_value Value();
     yr_arguments Arguments();
 
@@ -28,8 +30,15 @@ public:
     yr_id Put(yr_session *session);
 
 private:
+    void AddJavaForm(yr_value &value);
+
     JNIEnv *env_;
-    jbyteArray array_;  // null: body_ is in a direct buffer
+    jbyteArray array_;                        // null: body_ is in a direct buffer
+    jbyteArray javaForm_;                     // may be null
+    jbyteArray standIn_ = nullptr;            // may be null
+    std::optional<OutgoingNumbers> numbers_;  // instead of the body
+    std::string javaFormCopy_, standInCopy_;
+    yr_bytes buffers_[2];
     jint offset_;
     uint32_t kind_;
     yr_bytes body_{};

@@ -73,6 +73,11 @@ def _refuse(obj: Any) -> NoReturn:
     )
 
 
+def value_that_needs_java_with_yr_0_5(reason: str) -> NoReturn:
+    """Refuse a Java value that has no MessagePack. Its pickle calls this, and older SDKs quote the name."""
+    raise ValueError(f"only Java reads this value: {reason}")
+
+
 def loads(data: Any, reference: Callable[[bytes], Any] = _restore) -> Any:
     """The inverse of dumps. ``reference(id)`` makes what a reference becomes.
 

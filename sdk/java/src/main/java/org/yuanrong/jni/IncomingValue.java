@@ -10,10 +10,15 @@ public abstract class IncomingValue {
   protected boolean wantsBytes;
   protected boolean wantsView;
 
+  /** The JavaForm's tag of the wanted array of numbers; 0: the sender's tag; -1: no such array. */
+  protected byte wantsNumbers = -1;
+
   // Native code writes these fields.
   protected byte[] data = small;
   protected int size;
   protected boolean raw;
   protected ByteBuffer view;
   protected long hold;
+  protected byte[] javaForm;
+  protected Object numbers; // instead of data
 }

@@ -12,4 +12,13 @@ public abstract class OutgoingValue {
   protected boolean raw;
   protected byte[] ids;
   protected int byValue;
+
+  /** The bytes of a JavaForm, or null. The fields below count only with it. */
+  protected byte[] javaForm;
+
+  /** If only Java can read the value: the pickle that makes other readers fail. */
+  protected byte[] standIn;
+
+  /** A large array of numbers, instead of data. */
+  protected Object numbers;
 }

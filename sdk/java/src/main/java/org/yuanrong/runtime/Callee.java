@@ -93,12 +93,7 @@ public final class Callee {
       }
       return session
           .instances()
-          .create(
-              settings,
-              name,
-              namespace,
-              given.getGroupName(),
-              encoder.arguments(orNull(arguments), isJava()));
+          .create(settings, name, namespace, given.getGroupName(), encode(encoder, arguments));
     } catch (YRException e) {
       throw Errors.in("failed to CreateInstance", e);
     }
@@ -116,7 +111,7 @@ public final class Callee {
     byte[] id = new byte[Core.ID_SIZE];
     int window = options instanceof ItemOptions ? ((ItemOptions) options).window : -1;
     try (Encoder encoder = Encoder.open(session)) {
-      encoder.arguments(orNull(arguments), isJava());
+      encode(encoder, arguments);
       session
           .engine()
           .call(target, name, encoder, options == null ? null : options.getTraceId(), window, id);
@@ -124,6 +119,12 @@ public final class Callee {
     return window < 0
         ? ObjectRef.adopt(session, id, resultClass, resultType)
         : ObjectRef.uncounted(id, resultType);
+  }
+
+  private Encoder encode(Encoder encoder, Object[] arguments) throws YRException {
+    encoder.arguments(orNull(arguments), isJava());
+    boolean byName = local == null; // otherwise the descriptor shows that the caller is Java
+    return byName && isJava() ? encoder.fromJava() : encoder;
   }
 
   private int define(Session session, InvokeOptions options) throws YRException {

@@ -28,6 +28,7 @@ final class ClassPath {
   /** One class of each jar that a worker needs. */
   private static final String[] SDK_CLASSES = {
     "org.yuanrong.runtime.Session",
+    "com.esotericsoftware.kryo.kryo5.KryoSerializable",
     "com.fasterxml.jackson.annotation.JsonValue",
     "com.fasterxml.jackson.core.JsonToken",
     "com.fasterxml.jackson.databind.JsonSerializable",

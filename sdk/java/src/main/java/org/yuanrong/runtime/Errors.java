@@ -42,7 +42,7 @@ public final class Errors {
     return new YRException(
         ErrorCode.of(code),
         moduleOf(code, detail, message),
-        message,
+        RemoteThrowable.readable(message),
         RemoteThrowable.parse(message));
   }
 

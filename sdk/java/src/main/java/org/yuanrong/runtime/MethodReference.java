@@ -15,6 +15,7 @@ import org.yuanrong.function.YRFunc;
 import org.yuanrong.libruntime.generated.Libruntime.FunctionMeta;
 import org.yuanrong.libruntime.generated.Libruntime.LanguageType;
 import org.yuanrong.runtime.client.ObjectRef;
+import org.yuanrong.serialization.ProgramClasses;
 
 /**
  * The target of a method reference or a lambda, resolved once for each place in the source. Not for
@@ -40,8 +41,11 @@ public final class MethodReference {
 
   private final Class<?>[] boxed;
 
-  /** It is a lambda that captures, or is bound to an object that has fields. */
-  private final boolean sendsCaptured;
+  /** It is a lambda that captures, or is bound to an object. */
+  private final boolean captures;
+
+  /** The class of a bound object that the worker makes itself, since it has no fields; or null. */
+  private final Class<?> stateless;
 
   /** It has the form {@code Counter::add}. */
   private final boolean unbound;
@@ -74,7 +78,9 @@ public final class MethodReference {
     boolean receiver = Members.hasReceiver(member);
     lambda = name.startsWith("lambda$");
     unbound = receiver && captured == 0;
-    sendsCaptured = captured > 0 && (lambda || hasFields(form.getCapturedArg(0).getClass()));
+    captures = captured > 0;
+    stateless = lambda || hasFields(owner) ? null : owner;
+    ProgramClasses.use(func.getClass().getClassLoader());
     parameters =
         Arrays.copyOfRange(
             member.getParameterTypes(),
@@ -174,11 +180,14 @@ public final class MethodReference {
   }
 
   private Object[] withCaptured(YRFunc func, Object[] arguments) throws YRException {
-    if (!sendsCaptured) {
+    if (!captures) {
       return arguments;
     }
     try {
       SerializedLambda form = (SerializedLambda) writeReplace.invoke(func);
+      if (stateless != null && form.getCapturedArg(0).getClass() == stateless) {
+        return arguments;
+      }
       int count = form.getCapturedArgCount();
       Object[] all = new Object[count + arguments.length];
       Arrays.setAll(all, i -> i < count ? form.getCapturedArg(i) : arguments[i - count]);

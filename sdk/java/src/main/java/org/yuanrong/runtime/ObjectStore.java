@@ -1,6 +1,7 @@
 package org.yuanrong.runtime;
 
 import java.io.IOException;
+import java.io.Serializable;
 import java.lang.reflect.Modifier;
 import java.lang.reflect.Type;
 import java.nio.ByteBuffer;
@@ -61,7 +62,7 @@ public final class ObjectStore {
   public ObjectRef store(Object value) throws YRException {
     byte[] id = new byte[Core.ID_SIZE];
     try (Encoder encoder = Encoder.open(session)) {
-      Cleaner.weigh(encoder.value(value).size());
+      Cleaner.weigh(encoder.value(value).weight());
       session.engine().put(encoder, id);
     }
     Class<?> type = value == null ? Object.class : readableAs(value);
@@ -208,6 +209,9 @@ public final class ObjectStore {
 
   /** Hidden classes, such as that of {@code Arrays.asList}, cannot be made again. */
   private static Class<?> readableAs(Object value) {
+    if (value.getClass().isSynthetic()) { // a lambda
+      return Serializable.class;
+    }
     if (!Modifier.isPublic(value.getClass().getModifiers())) {
       for (Class<?> type :
           new Class<?>[] {ByteBuffer.class, Set.class, Collection.class, Map.class}) {

@@ -27,6 +27,11 @@ public final class Decoder extends IncomingValue implements AutoCloseable {
   private boolean inUse;
   private int position;
 
+  /** The number of the next value in the Java form. */
+  private int index;
+
+  private JavaFormReader formReader; // made on demand
+
   /** Returns this thread's decoder, or a new one if that is in use, for a value of this type. */
   public static Decoder open(Type type, boolean inPlace) {
     Decoder decoder = OWN.get();
@@ -37,6 +42,7 @@ public final class Decoder extends IncomingValue implements AutoCloseable {
     decoder.inUse = true;
     decoder.wantsBytes = type == ByteBuffer.class || type == byte[].class;
     decoder.wantsView = type == ByteBuffer.class && inPlace;
+    decoder.wantsNumbers = JavaForm.tagOfNumbers(type);
     return decoder;
   }
 
@@ -45,6 +51,10 @@ public final class Decoder extends IncomingValue implements AutoCloseable {
     inUse = false;
     data = small;
     view = null;
+    javaForm = null;
+    formReader = null;
+    numbers = null;
+    index = 0;
     raw = false;
     size = 0;
     position = 0;
@@ -55,6 +65,7 @@ public final class Decoder extends IncomingValue implements AutoCloseable {
    */
   public int elements() throws IOException {
     position = 0;
+    index = 0;
     if (size == 0) {
       return 0;
     }
@@ -77,6 +88,7 @@ public final class Decoder extends IncomingValue implements AutoCloseable {
       return null;
     }
     position += 3;
+    index++;
     return take(Core.ID_SIZE);
   }
 
@@ -84,6 +96,9 @@ public final class Decoder extends IncomingValue implements AutoCloseable {
   public String kind() {
     if (raw || view != null) {
       return "bytes";
+    }
+    if (numbers != null) {
+      return "list";
     }
     if (position >= size) {
       return "nothing";
@@ -112,6 +127,41 @@ public final class Decoder extends IncomingValue implements AutoCloseable {
     }
   }
 
+  /** Returns whether the values came with a Java form. */
+  public boolean isFromJava() {
+    return javaForm != null;
+  }
+
+  /** Returns whether the next value has a class that its MessagePack does not tell. */
+  public boolean hasClass() {
+    return javaForm != null
+        && index < (javaForm[1] & 0xff)
+        && javaForm[JavaForm.HEAD + index] != JavaForm.PLAIN;
+  }
+
+  /** Returns whether the next value, which {@link #hasClass}, needs no conversion to this type. */
+  public boolean fits(Type type) {
+    return formReader().fits(index, type);
+  }
+
+  /**
+   * Reads the object of a saved state, which its Java form follows.
+   *
+   * @param initial whether it must also be readable as a bean, like that of older releases
+   */
+  public Object readState(Class<?> type, boolean initial) throws IOException {
+    int start = position;
+    if (initial) {
+      convert(type);
+    } else {
+      skipValue();
+    }
+    javaForm = (byte[]) convert(byte[].class);
+    position = start;
+    index = 0;
+    return read(type);
+  }
+
   /**
    * Reads the next value.
    *
@@ -122,10 +172,37 @@ public final class Decoder extends IncomingValue implements AutoCloseable {
       return shared();
     }
     if (type == void.class || type == Void.class) {
+      index++;
+      if (!raw) {
+        skipValue();
+      }
       return null;
     }
     if (raw) {
       return bytes(type);
+    }
+    boolean hasClass = hasClass();
+    int at = index++;
+    boolean isLong =
+        hasClass && type == long.class && javaForm[JavaForm.HEAD + at] < JavaForm.GRAPH; // hot
+    return hasClass && !isLong ? formReader().read(at, type) : convert(type);
+  }
+
+  void skipValue() throws IOException {
+    if (position > 0) { // at 0 it is the only value
+      position += data[position] == Code.NIL ? 1 : lengthOfNext();
+    }
+  }
+
+  /** Reads the next MessagePack as a type. */
+  Object convert(Type type) throws IOException {
+    if (numbers != null) {
+      if (numbers.getClass() == type) {
+        return numbers;
+      }
+      data = Serializer.serialize(numbers);
+      size = data.length;
+      numbers = null;
     }
     int start = position;
     Object value = scalar(type);
@@ -141,6 +218,13 @@ public final class Decoder extends IncomingValue implements AutoCloseable {
     } catch (IOException e) {
       throw mismatch(type, ": " + Errors.shorten(e.getMessage()), e);
     }
+  }
+
+  private JavaFormReader formReader() {
+    if (formReader == null) {
+      formReader = new JavaFormReader(javaForm, this);
+    }
+    return formReader;
   }
 
   private IOException mismatch(Type type, String detail, Exception cause) {

@@ -69,6 +69,7 @@ public class Serializer {
             .setExtTypeCustomDesers(extensions);
     SimpleModule types =
         new SimpleModule()
+            .setDeserializerModifier(new BeansFromMaps())
             .addSerializer(ObjectRef.class, new ObjectRefSerializer())
             .addDeserializer(ObjectRef.class, new ObjectRefDeserializer())
             .addDeserializer(Instant.class, new ExtensionDeserializer<>(Instant.class));

@@ -12,6 +12,7 @@ import org.yuanrong.runtime.Errors;
 import org.yuanrong.runtime.RemoteThrowable;
 import org.yuanrong.serialization.Decoder;
 import org.yuanrong.serialization.Encoder;
+import org.yuanrong.serialization.ProgramClasses;
 
 /** A thread that runs tasks. Each task gets a result or an error, or else the process ends. */
 final class Executor extends Thread {
@@ -26,12 +27,16 @@ final class Executor extends Thread {
   private final ByteBuffer name = ByteBuffer.allocate(MAX_NAME);
   private final Decoder arguments = new Decoder();
 
+  /** Of the current task. */
+  private boolean callerIsJava;
+
   Executor(Worker worker, int number) {
     super("yr-task-" + number);
     this.worker = worker;
     tasks = worker.tasks;
     setDaemon(worker.session.isLocal());
     setContextClassLoader(worker.loader);
+    ProgramClasses.use(worker.loader);
   }
 
   @Override
@@ -56,7 +61,7 @@ final class Executor extends Thread {
   // hot
   private void execute(long task) {
     try (Encoder result = Encoder.open(worker.session)) {
-      tasks.succeed(task, result.value(call(task)));
+      tasks.succeed(task, result.value(call(task), callerIsJava));
     } catch (InvocationTargetException e) {
       fail(task, USER_ERROR, e.getCause());
     } catch (ExceptionInInitializerError | OutOfMemoryError e) {
@@ -70,17 +75,25 @@ final class Executor extends Thread {
     try {
       name.put(0, Tasks.FUNCTION); // for constructs(), if the name cannot be read
       name.limit(tasks.read(task, name.array(), arguments));
+      callerIsJava = arguments.isFromJava();
       if (constructs()) {
         if (!worker.instance.restore()) {
-          worker.instance.begin(worker.routine(name).run(task, arguments));
+          worker.instance.begin(runRoutine(task));
         }
         return null;
       }
-      Object result = worker.routine(name).run(task, arguments);
+      Object result = runRoutine(task);
       return tasks.wantsItems(task) ? give(task, result) : result;
     } finally {
       arguments.close();
     }
+  }
+
+  private Object runRoutine(long task)
+      throws ReflectiveOperationException, IOException, YRException {
+    Routine routine = worker.routine(name);
+    callerIsJava |= routine.hasDescriptor;
+    return routine.run(task, arguments);
   }
 
   /**
@@ -97,7 +110,7 @@ final class Executor extends Thread {
       try {
         for (; items.hasNext(); count++) {
           try (Encoder item = Encoder.open(worker.session)) {
-            if (!tasks.give(task, item.value(items.next()))) {
+            if (!tasks.give(task, item.value(items.next(), callerIsJava))) {
               break;
             }
           }
@@ -118,7 +131,7 @@ final class Executor extends Thread {
       reserve = null;
       tasks.retire();
     }
-    String text = RemoteThrowable.format(thrown);
+    String text = RemoteThrowable.format(thrown, callerIsJava && code == USER_ERROR);
     if (constructs()) {
       tasks.fail(task, USER_ERROR.getValue(), Errors.CREATION + text);
     } else {

@@ -14,7 +14,8 @@ import org.yuanrong.serialization.Encoder;
 /**
  * The user's object in a worker, its saved state and its hooks. Not for programs.
  *
- * <p>State is an array: whether it is what the constructor made, the name of the class, the object.
+ * <p>State is an array: whether it is what the constructor made, the name of the class, the object
+ * as a bean, and since 0.5 the object's Java form, which older workers ignore.
  */
 public final class Instance {
   private static final long TIMEOUT_MS = 30_000;
@@ -120,10 +121,7 @@ public final class Instance {
   private void save(boolean initial, long timeoutMs) throws YRException {
     Object value = object;
     try (Encoder state = Encoder.open(session)) {
-      tasks.saveState(
-          id,
-          state.arguments(new Object[] {initial, value.getClass().getName(), value}, true),
-          timeoutMs);
+      tasks.saveState(id, state.state(initial, value), timeoutMs);
     } catch (YRException e) {
       throw Errors.in("Failed to save state", e);
     }
@@ -137,18 +135,26 @@ public final class Instance {
     boolean initial = false;
     try (Decoder state = Decoder.open(Object.class, false)) {
       tasks.loadState(id, state, timeoutMs);
-      if (state.elements() == 0) {
+      int elements = state.elements();
+      if (elements == 0) {
         return null;
       }
       initial = (Boolean) state.read(boolean.class);
-      return state.read(loader.require((String) state.read(String.class)));
+      String name = (String) state.read(String.class);
+      Class<?> type =
+          loader.require(name.split(" ", 2)[0]); // a remark for older workers may follow
+      return elements > 3 ? state.readState(type, initial) : state.read(type);
     } catch (YRException e) {
       throw Errors.in("Failed to load state", e);
     } catch (IOException | ClassNotFoundException e) {
       if (initial) {
         return null;
       }
-      Throwable cause = e.getCause() == null ? e : e.getCause();
+      Throwable cause = e.getCause();
+      if (cause == null) { // not a failure of Jackson
+        throw Errors.of(
+            ErrorCode.ERR_INNER_SYSTEM_ERROR, "Failed to load state: " + e.getMessage());
+      }
       throw Errors.of(
           ErrorCode.ERR_INNER_SYSTEM_ERROR,
           "Failed to load state: Catch "

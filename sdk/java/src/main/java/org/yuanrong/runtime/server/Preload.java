@@ -21,6 +21,8 @@ import org.yuanrong.runtime.RemoteThrowable;
 import org.yuanrong.runtime.Session;
 import org.yuanrong.serialization.Decoder;
 import org.yuanrong.serialization.Encoder;
+import org.yuanrong.serialization.JavaForm;
+import org.yuanrong.serialization.ProgramClasses;
 import org.yuanrong.serialization.Serializer;
 
 /** Loads classes while the JVM is idle. */
@@ -41,6 +43,8 @@ final class Preload {
             Tasks.class,
             Encoder.class,
             Decoder.class,
+            JavaForm.class,
+            ProgramClasses.class,
             Worker.class,
             Executor.class,
             Routine.class,
@@ -57,6 +61,7 @@ final class Preload {
     byte[] bytes = Serializer.serialize(new Bean());
     Serializer.deserialize(bytes, Bean.class);
     Serializer.deserialize(bytes, Object.class);
+    JavaForm.preload(Collections.singletonList(new Bean()));
     new Gson().toJson(new Gson().fromJson("{\"a\": [1]}", JsonObject.class));
     RemoteThrowable.format(new Exception("message"));
   }

@@ -23,6 +23,14 @@ import org.yuanrong.serialization.Decoder;
 final class Routine {
   private static final Object[] NONE = {};
 
+  // The passes over the overloads: what an argument must have in common with its parameter.
+  private static final int SAME_CLASS = 0;
+  private static final int SAME_KIND = 1;
+  private static final int CONVERTIBLE = 2;
+
+  /** Whether the name has a descriptor, as that of every method reference and lambda does. */
+  final boolean hasDescriptor;
+
   private final Worker worker;
   private final Class<?> owner;
   private final String title;
@@ -47,6 +55,7 @@ final class Routine {
     String[] parts = text.substring(onInstance ? 0 : colons + 2).split("#", 2);
     instancePosition = parts.length > 1 ? Integer.parseInt(parts[1]) : -1;
     String name = parts[0].split("\\(", 2)[0];
+    hasDescriptor = name.length() < parts[0].length();
     title = owner.getName() + "." + (name.isEmpty() ? "<init>" : name);
     for (Executable member : Members.find(owner, name, parts[0].substring(name.length()))) {
       if (!Modifier.isPublic(member.getModifiers() & member.getDeclaringClass().getModifiers())) {
@@ -75,7 +84,7 @@ final class Routine {
       throws ReflectiveOperationException, IOException, YRException {
     int count = arguments.elements() + (instancePosition < 0 ? 0 : 1);
     IOException mismatch = null;
-    for (int pass = forms.size() > 1 ? 0 : 1; pass < 2; pass++) {
+    for (int pass = forms.size() > 1 ? SAME_CLASS : CONVERTIBLE; pass <= CONVERTIBLE; pass++) {
       for (int i = 0; i < forms.size(); i++) {
         Form form = forms.get(i);
         boolean surplus = constructs && forms.size() == 1 && count > form.types.length;
@@ -83,7 +92,7 @@ final class Routine {
           continue;
         }
         try {
-          return invoke(form, read(task, arguments, form.types, pass == 0));
+          return invoke(form, read(task, arguments, form.types, pass));
         } catch (IOException e) {
           mismatch = e;
         }
@@ -95,7 +104,7 @@ final class Routine {
             title + " takes " + forms.get(0).types.length + " argument(s), and got " + count);
   }
 
-  private Object[] read(long task, Decoder arguments, Type[] types, boolean exact)
+  private Object[] read(long task, Decoder arguments, Type[] types, int pass)
       throws IOException, YRException {
     Object[] values = types.length == 0 ? NONE : new Object[types.length];
     arguments.elements();
@@ -106,7 +115,7 @@ final class Routine {
       }
       byte[] id = arguments.reference();
       if (id == null) {
-        values[i] = read(arguments, i, types[i], exact);
+        values[i] = read(arguments, i, types[i], pass);
         continue;
       }
       int index = references++;
@@ -116,22 +125,29 @@ final class Routine {
       }
       try (Decoder value = Decoder.open(types[i], true)) {
         worker.tasks.value(task, index, id, value);
-        values[i] = read(value, i, types[i], exact);
+        values[i] = read(value, i, types[i], pass);
       }
     }
     return values;
   }
 
-  private Object read(Decoder decoder, int index, Type type, boolean exact) throws IOException {
+  private Object read(Decoder decoder, int index, Type type, int pass) throws IOException {
     try {
-      String kind = exact ? scalarKind(type) : null;
-      if (kind != null && !kind.equals(decoder.kind())) {
+      if (pass != CONVERTIBLE && !matches(decoder, type, pass)) {
         throw new IOException("it needs a conversion");
       }
       return decoder.read(type);
     } catch (IOException e) {
       throw new IOException("argument " + (index + 1) + " of " + title + ": " + e.getMessage());
     }
+  }
+
+  private static boolean matches(Decoder decoder, Type type, int pass) {
+    if (pass == SAME_CLASS && decoder.hasClass()) {
+      return decoder.fits(type);
+    }
+    String kind = scalarKind(type);
+    return kind == null || kind.equals(decoder.kind());
   }
 
   /**

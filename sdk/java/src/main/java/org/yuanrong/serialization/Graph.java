@@ -1,0 +1,271 @@
+package org.yuanrong.serialization;
+
+import com.esotericsoftware.kryo.kryo5.Kryo;
+import com.esotericsoftware.kryo.kryo5.Serializer;
+import com.esotericsoftware.kryo.kryo5.io.Input;
+import com.esotericsoftware.kryo.kryo5.io.Output;
+import com.esotericsoftware.kryo.kryo5.objenesis.instantiator.ObjectInstantiator;
+import com.esotericsoftware.kryo.kryo5.objenesis.strategy.StdInstantiatorStrategy;
+import com.esotericsoftware.kryo.kryo5.serializers.ClosureSerializer;
+import com.esotericsoftware.kryo.kryo5.serializers.EnumNameSerializer;
+import com.esotericsoftware.kryo.kryo5.serializers.FieldSerializer;
+import com.esotericsoftware.kryo.kryo5.util.DefaultClassResolver;
+import java.lang.reflect.Modifier;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.PriorityQueue;
+import java.util.Queue;
+import java.util.Set;
+import java.util.concurrent.ArrayBlockingQueue;
+import org.yuanrong.runtime.client.ObjectRef;
+
+/**
+ * Kryo, set up to write or read one object graph at a time. {@link GraphSerializers} chooses how
+ * each class is written. Every failure is a {@link Refusal}.
+ */
+@SuppressWarnings("rawtypes") // as in Kryo's interface
+final class Graph extends Kryo {
+  /** A pool, because a virtual thread would not reuse its own. */
+  private static final Queue<Graph> IDLE = new ArrayBlockingQueue<>(16);
+
+  /** Whether the rule java-classes applies. */
+  boolean keepsClasses;
+
+  /** While reading: finds classes by name. */
+  ProgramClasses classes;
+
+  /** While reading: the next object may be a stand-in that {@code writeReplace} returned. */
+  boolean nextMayResolve;
+
+  /** While writing: what has been found so far. */
+  Written written;
+
+  private final GraphReferences references = (GraphReferences) getReferenceResolver();
+
+  /** While reading a cyclic graph: the checks to run at its end. */
+  private List<Runnable> deferred;
+
+  /** A serialized graph. */
+  static final class Written {
+    byte[] bytes;
+    final List<ObjectRef> refs = new ArrayList<>();
+
+    /** False if Jackson would only run out of stack or memory. */
+    boolean suitsJackson;
+  }
+
+  private Graph() {
+    super(new Classes(), new GraphReferences());
+    setRegistrationRequired(false);
+    setAutoReset(false);
+    setOptimizedGenerics(false); // a collection may hold other elements than its field declares
+    // Numbers are shorter than names. Saved state has them, so only append to this list.
+    for (Class<?> type :
+        new Class<?>[] {
+          Object[].class,
+          ArrayList.class,
+          HashMap.class,
+          HashSet.class,
+          ClosureSerializer.Closure.class
+        }) {
+      register(type);
+    }
+  }
+
+  static Written write(Object root, boolean keepsClasses) {
+    Graph graph = take(keepsClasses);
+    Written written = new Written();
+    graph.written = written;
+    try {
+      Output out = new Output(256, -1);
+      graph.writeClassAndObject(out, root);
+      out.writeBoolean(graph.references.cyclic);
+      written.bytes = out.toBytes();
+      written.suitsJackson |= graph.references.fitsInTree();
+      return written;
+    } catch (RuntimeException | LinkageError | StackOverflowError | OutOfMemoryError e) {
+      throw Refusal.of(e);
+    } finally {
+      graph.release();
+    }
+  }
+
+  /** Reads the graph that fills an array from an offset to its end. */
+  static Object read(byte[] bytes, int offset, ClassLoader declared, boolean keepsClasses) {
+    Graph graph = take(keepsClasses);
+    graph.classes = new ProgramClasses(declared);
+    try {
+      boolean cyclic = bytes[bytes.length - 1] != 0;
+      graph.deferred = cyclic ? new ArrayList<>() : null;
+      Object root = graph.readClassAndObject(new Input(bytes, offset, bytes.length - offset));
+      if (cyclic) {
+        graph.deferred.forEach(Runnable::run);
+      }
+      graph.release(); // not after a failure, which leaves references pending in Kryo
+      return root;
+    } catch (RuntimeException | LinkageError | StackOverflowError e) {
+      throw Refusal.of(e);
+    }
+  }
+
+  @Override
+  @SuppressWarnings("unchecked")
+  public Serializer getDefaultSerializer(Class type) {
+    if (type.isEnum()) {
+      return new EnumNameSerializer(type);
+    }
+    ClassLayout layout = new ClassLayout(type);
+    Serializer chosen =
+        GraphSerializers.kryoIsExact(type)
+            ? super.getDefaultSerializer(type)
+            : GraphSerializers.choose(this, layout);
+    return new Checked(layout, chosen);
+  }
+
+  /** The collections that Kryo fills need their constructors. No other class's constructor runs. */
+  @Override
+  @SuppressWarnings("unchecked")
+  protected ObjectInstantiator newInstantiator(Class type) {
+    return GraphSerializers.kryoIsExact(type)
+        ? super.newInstantiator(type)
+        : new StdInstantiatorStrategy().newInstantiatorOf(type);
+  }
+
+  /**
+   * Runs a check of what has been read. In a cyclic graph it waits until all objects are complete.
+   */
+  void check(Runnable check) {
+    if (deferred == null) {
+      check.run();
+    } else {
+      deferred.add(check);
+    }
+  }
+
+  private static Graph take(boolean keepsClasses) {
+    Graph idle = IDLE.poll();
+    Graph graph = idle == null ? new Graph() : idle;
+    graph.keepsClasses = keepsClasses;
+    return graph;
+  }
+
+  private void release() {
+    reset();
+    written = null;
+    deferred = null;
+    nextMayResolve = false;
+    IDLE.offer(this);
+  }
+
+  /** In a cycle, an element may have been hashed or compared before its fields were read. */
+  private static void requireIntact(Object container, int size) {
+    Collection<?> keys = keysOf(container);
+    boolean intact = keys.size() == size;
+    if (keys instanceof Set) {
+      intact &= keys.containsAll(new ArrayList<>(keys));
+    } else if (keys instanceof PriorityQueue) {
+      intact &= isHeap((PriorityQueue<?>) keys);
+    }
+    if (!intact) {
+      throw new Refusal(
+          Refusal.Fallback.NONE,
+          "a "
+              + container.getClass().getName()
+              + " is in a cycle with a key whose hash or order"
+              + " depends on other objects; use a list there, or base them on numbers and text");
+    }
+  }
+
+  private static <T> boolean isHeap(PriorityQueue<T> queue) {
+    PriorityQueue<T> refilled = new PriorityQueue<>(queue.comparator());
+    refilled.addAll(queue);
+    return Arrays.equals(queue.toArray(), refilled.toArray());
+  }
+
+  private static Collection<?> keysOf(Object container) {
+    return container instanceof Map ? ((Map<?, ?>) container).keySet() : (Collection<?>) container;
+  }
+
+  /** Surrounds each serializer with the checks that turn a changed value into a refusal. */
+  private final class Checked extends Serializer<Object> {
+    private final ClassLayout layout;
+    private final Serializer<Object> inner;
+    private final boolean isContainer;
+    private final boolean byFields;
+    private final boolean reliesOnJackson;
+
+    Checked(ClassLayout layout, Serializer<Object> inner) {
+      this.layout = layout;
+      this.inner = inner;
+      isContainer =
+          Map.class.isAssignableFrom(layout.type) || Collection.class.isAssignableFrom(layout.type);
+      byFields = inner instanceof FieldSerializer || layout.isRecord();
+      reliesOnJackson = layout.reliesOnJackson && !GraphSerializers.isHandle(layout.type);
+    }
+
+    @Override
+    public void write(Kryo kryo, Output out, Object value) {
+      if (reliesOnJackson && !keepsClasses) {
+        throw new Refusal(
+            layout.type.getName()
+                + " has Jackson's annotations, or transient fields and accessors");
+      }
+      written.suitsJackson |= reliesOnJackson || layout.hasSyntheticFields;
+      if (byFields) {
+        out.writeInt(layout.fingerprint);
+      }
+      if (isContainer) {
+        out.writeVarInt(keysOf(value).size(), true);
+      }
+      int id = references.enter();
+      inner.write(kryo, out, value);
+      references.leave(id);
+    }
+
+    @Override
+    public Object read(Kryo kryo, Input in, Class<?> type) {
+      if (byFields && in.readInt() != layout.fingerprint) {
+        throw new Refusal(
+            type.getName()
+                + " had other fields where it was written; use the same build on both sides");
+      }
+      int size = isContainer ? in.readVarInt(true) : 0;
+      boolean mayResolve = nextMayResolve;
+      nextMayResolve = false;
+      Object value = inner.read(kryo, in, type);
+      if (!mayResolve && !canReplace(value, type)) {
+        throw new Refusal(
+            type.getName() + " becomes another class through its writeReplace or readResolve");
+      }
+      if (deferred != null && (value instanceof Map || value instanceof Collection)) {
+        deferred.add(() -> requireIntact(value, isContainer ? size : keysOf(value).size()));
+      }
+      return value;
+    }
+
+    /** Libraries choose among their hidden implementations, so only the visible class must stay. */
+    private boolean canReplace(Object value, Class<?> type) {
+      if (layout.hooks.isEmpty() || type.isInstance(value)) {
+        return true;
+      }
+      return isContainer && !Modifier.isPublic(type.getModifiers());
+    }
+  }
+
+  /** Looks names up for each graph, because a pooled Kryo serves several class loaders. */
+  private static final class Classes extends DefaultClassResolver {
+    @Override
+    protected Class getTypeByName(String name) {
+      try {
+        return ((Graph) kryo).classes.find(name);
+      } catch (ClassNotFoundException e) {
+        throw new Refusal("the receiver has no class " + name + "; add it to its class path");
+      }
+    }
+  }
+}
