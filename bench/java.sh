@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # Java's calls beside a Unix socket echo and Ray's Java API, then its keys beside Redis. Needs JDK 17.
 #
-#   bench/java.sh [calls] [ray] [keys]      all three by default; ray includes calls
+#   bench/java.sh [calls] [ray] [values] [keys]      all four by default; ray includes calls
 #
 # Ray's jar is that of its wheel, in the virtual environment $RAY_VENV (build/venv-ray, made on the first run).
 set -euo pipefail
 cd "$(dirname "$0")/.."
-parts=" ${*:-calls ray keys} "
+parts=" ${*:-calls ray values keys} "
 venv=${RAY_VENV:-$PWD/build/venv-ray}
 sdk=$PWD/build/java/yr-api-sdk-1.0.0.jar
 work=$(mktemp -d)
@@ -34,5 +34,9 @@ if [[ $parts == *" calls "* || $parts == *" ray "* ]]; then
   javac -cp "$sdk" -d "$work/ours" bench/java/{Timing,Echo,Allocations,Calls}.java
   # No node is found there, so the program starts a temporary one.
   PATH=$PWD/build:$PATH YR_MASTER_INFO_PATH=$work/none java -cp "$sdk:$work/ours" Calls "$work/ray.figures"
+fi
+if [[ $parts == *" values "* ]]; then
+  javac -cp "$sdk" -d "$work/values" bench/java/{Timing,Values}.java
+  PATH=$PWD/build:$PATH YR_MASTER_INFO_PATH=$work/none java -cp "$sdk:$work/values" Values
 fi
 [[ $parts != *" keys "* ]] || bench/java/keys.sh

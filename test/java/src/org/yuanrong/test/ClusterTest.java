@@ -13,6 +13,7 @@ import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import org.junit.Before;
 import org.junit.function.ThrowingRunnable;
+import org.yuanrong.Config;
 import org.yuanrong.api.YR;
 import org.yuanrong.exception.YRException;
 import org.yuanrong.runtime.Session;
@@ -34,9 +35,13 @@ public abstract class ClusterTest {
 
   @Before
   public void join() throws YRException {
+    join(new Config());
+  }
+
+  protected void join(Config config) throws YRException {
     if (joined != getClass() || Session.find() == null) {
       leave();
-      YR.init();
+      YR.init(config);
       joined = getClass();
     }
   }

@@ -5,6 +5,7 @@ import static org.junit.Assert.assertFalse;
 import static org.junit.Assert.assertThrows;
 import static org.junit.Assert.assertTrue;
 
+import com.fasterxml.jackson.annotation.JsonIgnore;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
@@ -41,6 +42,8 @@ public class InstancesTest extends ClusterTest {
   }
 
   public static class Lopsided extends Tally {
+    @JsonIgnore int scratch; // leaves the class to Jackson
+
     public int getExtra() {
       return 1;
     }

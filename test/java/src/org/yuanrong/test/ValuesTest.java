@@ -28,6 +28,7 @@ import org.yuanrong.api.YR;
 import org.yuanrong.call.InstanceHandler;
 import org.yuanrong.exception.YRException;
 import org.yuanrong.function.JavaFunction;
+import org.yuanrong.function.PyFunction;
 import org.yuanrong.function.YRFunc0;
 import org.yuanrong.runtime.Session;
 import org.yuanrong.runtime.client.ObjectRef;
@@ -217,7 +218,10 @@ public class ValuesTest extends ClusterTest {
         1001,
         "cannot serialize argument 1, a java.lang.Object",
         () -> YR.function(ValuesTest::echo).invoke(new Object()));
-    assertFails(1001, "ValuesTest$Ring", () -> YR.put(new Ring()));
+    assertFails(
+        1001,
+        "ValuesTest$Ring",
+        () -> YR.function(PyFunction.of("builtins", "len", int.class)).invoke(new Ring()));
     assertFails(
         3003, "cannot serialize the value, a java.lang.Object", YR.function(Object::new).invoke());
     assertThrows(IllegalArgumentException.class, () -> YR.put(YR.put(1)));
