@@ -33,4 +33,9 @@ $(out)/jars/peers.jar: $(build)/java/yr-runtime-1.0.0.jar $(wildcard java/peers/
 	javac -J-XX:TieredStopAtLevel=1 --release 8 -encoding UTF-8 -Xlint:all,-options,-classfile -Werror -d $(out)/classes -cp $^
 	jar cf $@ -C $(out)/classes .
 
+.PHONY: $(out)/clients
+all: $(out)/clients
+$(out)/clients:
+	CGO_ENABLED=0 go build -trimpath -ldflags '-s -w' -o $@ ./clients
+
 -include $(out)/*.d
