@@ -18,10 +18,10 @@ def test_a_new_project_runs(node, language, tmp_path):
 @pytest.mark.parametrize("installed", [True, False])
 def test_a_java_project_keeps_its_jackson(node, installed, tmp_path):
     _, commands = node.run(YR, "new", "java", tmp_path).split("\n", 1)
-    own = "<groupId>com.fasterxml.jackson.core</groupId><artifactId>jackson-databind</artifactId><version>2.18.3</version>"
-    pom = (
-        (tmp_path / "pom.xml").read_text().replace("<dependencies>", f"<dependencies><dependency>{own}</dependency>", 1)
-    )
+    own = """<dependencies><dependency>
+        <groupId>com.fasterxml.jackson.core</groupId><artifactId>jackson-databind</artifactId><version>2.18.3</version>
+    </dependency>"""
+    pom = (tmp_path / "pom.xml").read_text().replace("<dependencies>", own, 1)
     (tmp_path / "pom.xml").write_text(pom if installed else pom.replace("<missing>", "<missing>/nowhere"))
     (tmp_path / "src/main/java/app/Main.java").write_text("""
         package app;

@@ -1,5 +1,7 @@
 #include "numbers.h"
 
+#include <future>
+
 #include "../../cpp/core/numbers.h"
 
 namespace yr::jni {
@@ -15,6 +17,16 @@ jarray NewArray(JNIEnv *env, jbyte type, jsize count) {
     if (type == kLongs) return env->NewLongArray(count);
     if (type == kInts) return env->NewIntArray(count);
     return env->NewShortArray(count);
+}
+
+// A second thread, if one can be started, takes half of a large array.
+bool Unpack(uint8_t tag, const char *packed, size_t count, char *numbers) noexcept {
+    constexpr size_t kLeastSplit = 16 << 20;
+    const size_t width = core::NumberWidth(tag), half = count / 2;
+    if (count * width < kLeastSplit) return core::UnpackNumbers(tag, packed, count, numbers);
+    auto first = std::async(core::UnpackNumbers, tag, packed, half, numbers);
+    const bool second = core::UnpackNumbers(tag, packed + half * (1 + width), count - half, numbers + half * width);
+    return first.get() && second;
 }
 
 }  // namespace
@@ -46,7 +58,7 @@ jarray ReadNumbers(JNIEnv *env, yr_bytes packed, jbyte type) {
 
     jarray array = Made(NewArray(env, type, Length(env, count)));
     auto *numbers = static_cast<char *>(Made(env->GetPrimitiveArrayCritical(array, nullptr)));
-    const bool uniform = core::UnpackNumbers(tag, static_cast<const char *>(packed.data) + head, count, numbers);
+    const bool uniform = Unpack(tag, static_cast<const char *>(packed.data) + head, count, numbers);
     env->ReleasePrimitiveArrayCritical(array, numbers, 0);
     return uniform ? array : nullptr;
 }

@@ -5,6 +5,7 @@ import java.util.Optional;
 import java.util.Set;
 import org.yuanrong.api.YR;
 import org.yuanrong.exception.YRException;
+import org.yuanrong.function.YRFunc1;
 import org.yuanrong.serialization.Serializer;
 
 /**
@@ -41,7 +42,7 @@ public class Records {
     Payment card = new Card(new BigDecimal("1.50"), List.of(4L), Optional.of(new Cash(250, "EUR")));
     for (Object value : List.of(card, Map.of(card, Set.of(1L)), new Percent(2))) {
       try {
-        Object back = YR.get(YR.function(Records::same).invoke(value));
+        Object back = YR.get(YR.function((YRFunc1<Object, Object>) Records::same).invoke(value));
         System.out.println(value.equals(back) + " " + (value.getClass() == back.getClass()));
       } catch (YRException e) {
         System.out.println("refused " + e.getMessage().contains("changes its component value"));

@@ -81,6 +81,20 @@ public class KeptClassesTest extends ClusterTest {
     transient List<String> cache = new ArrayList<>();
   }
 
+  static class Versioned {
+    transient int version;
+
+    @Override
+    public boolean equals(Object other) {
+      return other instanceof Versioned && ((Versioned) other).version == version;
+    }
+
+    @Override
+    public int hashCode() {
+      return version;
+    }
+  }
+
   static class Connected {
     transient String connection;
 
@@ -218,6 +232,10 @@ public class KeptClassesTest extends ClusterTest {
     }
     assertFails(1001, "nested too deeply", () -> echo(node));
 
+    Versioned versioned = echo(new Versioned());
+    versioned.version++;
+    assertFails(1001, "would not arrive equal", () -> echo(versioned));
+
     Tagged tagged = new Tagged();
     tagged.peers.add(tagged);
     assertFails(3003, "is in a cycle", () -> echo(tagged));
@@ -276,7 +294,7 @@ public class KeptClassesTest extends ClusterTest {
       }
     }
     double[] large = new double[10 << 20]; // element by element, it would exhaust the worker's heap
-    large[large.length - 1] = 7;
+    Arrays.setAll(large, i -> i);
     assertTrue(Arrays.equals(large, echo(large)));
   }
 }

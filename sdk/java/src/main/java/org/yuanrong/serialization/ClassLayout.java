@@ -49,6 +49,7 @@ final class ClassLayout {
 
   ClassLayout(Class<?> type) {
     this.type = type;
+    boolean exposesTransient = false;
     for (Class<?> c = type; c != null; c = c.getSuperclass()) {
       for (Field field : c.getDeclaredFields()) {
         if (!Modifier.isStatic(field.getModifiers())) {
@@ -59,15 +60,25 @@ final class ClassLayout {
         if (isSerializable() && HOOKS.contains(method.getName())) {
           hooks.add(method.getName());
         }
-        reliesOnJackson |= !isJdk(c) && (isCustomized(method) || exposesTransient(method));
+        reliesOnJackson |= !isJdk(c) && isCustomized(method);
+        exposesTransient |= !isJdk(c) && exposesTransient(method);
       }
       reliesOnJackson |= !isJdk(c) && isCustomized(c);
     }
+    reliesOnJackson |= exposesTransient && hooks.isEmpty();
   }
 
   static boolean isJdk(Class<?> type) {
     ClassLoader loader = type.getClassLoader();
     return loader == null || loader == ClassLoader.getSystemClassLoader().getParent();
+  }
+
+  static boolean definesEquals(Class<?> type) {
+    try {
+      return type.getMethod("equals", Object.class).getDeclaringClass() != Object.class;
+    } catch (NoSuchMethodException e) {
+      throw new AssertionError(e);
+    }
   }
 
   boolean isSerializable() {
@@ -108,8 +119,10 @@ final class ClassLayout {
   /** Jackson sends a transient field that has a getter, and any setter may compute one. */
   private boolean exposesTransient(Method method) {
     for (Field field : transients) {
-      if (method.getName().startsWith("set")
-          || method.getName().equalsIgnoreCase("get" + field.getName())) {
+      boolean maySet =
+          method.getName().matches("set[A-Z].*") && !Modifier.isFinal(field.getModifiers());
+      if (maySet
+          || method.getName().replaceFirst("^(get|is)", "").equalsIgnoreCase(field.getName())) {
         return true;
       }
     }

@@ -249,6 +249,9 @@ public final class Encoder extends OutgoingValue implements AutoCloseable {
       String missing =
           graphOnly ? "it is an argument for Java" : tryMessagePack(values[i], form, i);
       if (missing == null) {
+        if (readers == Readers.JAVA && form.tags[i] == JavaForm.REFUSED) {
+          JavaClassesRule.notice("an argument will be converted (" + form.reason(i) + ")");
+        }
         continue;
       }
       if (readers == Readers.OTHERS_FIRST) {

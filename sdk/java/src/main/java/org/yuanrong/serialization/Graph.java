@@ -10,6 +10,7 @@ import com.esotericsoftware.kryo.kryo5.serializers.ClosureSerializer;
 import com.esotericsoftware.kryo.kryo5.serializers.EnumNameSerializer;
 import com.esotericsoftware.kryo.kryo5.serializers.FieldSerializer;
 import com.esotericsoftware.kryo.kryo5.util.DefaultClassResolver;
+import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.Modifier;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -71,7 +72,8 @@ final class Graph extends Kryo {
           ArrayList.class,
           HashMap.class,
           HashSet.class,
-          ClosureSerializer.Closure.class
+          ClosureSerializer.Closure.class,
+          InvocationHandler.class
         }) {
       register(type);
     }

@@ -42,6 +42,7 @@ import java.util.OptionalInt;
 import java.util.OptionalLong;
 import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.regex.Pattern;
 import org.yuanrong.call.InstanceHandler;
 import org.yuanrong.runtime.client.ObjectRef;
 
@@ -73,6 +74,10 @@ final class GraphSerializers {
           OptionalLong.class,
           OptionalDouble.class);
 
+  /** These would replace themselves by other classes, so their hooks are ignored. */
+  private static final Pattern JSON_TREES =
+      Pattern.compile("com.fasterxml.jackson.databind.node.|com.google.gson.internal.Lazily");
+
   private GraphSerializers() {}
 
   static boolean kryoIsExact(Class<?> type) {
@@ -103,10 +108,7 @@ final class GraphSerializers {
     if (type == UUID.class) {
       return new DefaultSerializers.UUIDSerializer();
     }
-    // Jackson's trees would replace themselves by JSON text, which has no Long or BigDecimal.
-    boolean hasHooks =
-        !layout.hooks.isEmpty()
-            && !type.getName().startsWith("com.fasterxml.jackson.databind.node.");
+    boolean hasHooks = !layout.hooks.isEmpty() && !JSON_TREES.matcher(type.getName()).lookingAt();
     boolean isClosed = layout.hasJdkFields || ClassLayout.isJdk(type) && type != Object.class;
     if (hasHooks || isClosed || type == ClosureSerializer.Closure.class) {
       return new JdkSerializer(layout);
@@ -117,6 +119,9 @@ final class GraphSerializers {
   /** Writes fields. A constructor runs only to give transient fields their initial values. */
   private static final class Fields extends FieldSerializer<Object> {
     private Constructor<?> constructor;
+
+    /** Null unless {@code equals} may depend on transient fields. */
+    private ClassLayout compared;
 
     /** Transient fields that nothing would restore. */
     private final List<Field> unrestored = new ArrayList<>();
@@ -129,13 +134,15 @@ final class GraphSerializers {
       if (layout.transients.isEmpty()) {
         return;
       }
+      layout.fields.forEach(field -> field.setAccessible(true));
+      layout.transients.forEach(field -> field.setAccessible(true));
+      compared = ClassLayout.definesEquals(layout.type) ? layout : null;
       try {
         constructor = layout.type.getDeclaredConstructor();
         constructor.setAccessible(true);
       } catch (NoSuchMethodException e) {
         if (!layout.isSerializable()) { // a Serializable class expects them to be cleared
           unrestored.addAll(layout.transients);
-          unrestored.forEach(field -> field.setAccessible(true));
         }
       }
     }
@@ -154,7 +161,28 @@ final class GraphSerializers {
                   + " add a constructor without arguments, or implement Serializable");
         }
       }
+      if (compared != null) {
+        Object copy = create(kryo, null, compared.type);
+        if (!equalsAfterCopying(compared.fields, value, copy)
+            && equalsAfterCopying(compared.transients, value, copy)) {
+          throw new Refusal(
+              "a "
+                  + getType().getName()
+                  + " would not arrive equal without its transient fields; remove that modifier");
+        }
+      }
       super.write(kryo, out, value);
+    }
+
+    private static boolean equalsAfterCopying(List<Field> fields, Object value, Object copy) {
+      try {
+        for (Field field : fields) {
+          field.set(copy, field.get(value));
+        }
+        return value.equals(copy);
+      } catch (IllegalAccessException e) {
+        throw Refusal.of(e);
+      }
     }
 
     @Override

@@ -2,6 +2,7 @@ package org.yuanrong.serialization;
 
 import java.io.IOException;
 import java.lang.reflect.Type;
+import java.lang.reflect.TypeVariable;
 import java.util.Arrays;
 import java.util.Collection;
 import java.util.List;
@@ -104,7 +105,8 @@ final class JavaFormReader {
             ? UNSORTED.contains(DeclaredTypes.erase(type))
             : refusal.fallback == Refusal.Fallback.ALLOWED;
     boolean hasMessagePack = form[JavaForm.HEAD + index] != JavaForm.GRAPH_ONLY;
-    if (allowed && hasMessagePack && !JavaClassesRule.applies()) {
+    boolean unbounded = type instanceof TypeVariable && DeclaredTypes.erase(type) == Object.class;
+    if (allowed && !unbounded && hasMessagePack && !JavaClassesRule.applies()) {
       Object converted = decoder.convert(type);
       if (!lostItsSubclass(index, converted)) {
         JavaClassesRule.notice(

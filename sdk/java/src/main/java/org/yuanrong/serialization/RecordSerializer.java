@@ -91,10 +91,6 @@ final class RecordSerializer extends Serializer<Object> {
     if (sent == null || kept == null || kept.getClass().isArray()) {
       return true;
     }
-    try {
-      return kept.getClass().getMethod("equals", Object.class).getDeclaringClass() != Object.class;
-    } catch (NoSuchMethodException e) {
-      throw new AssertionError(e);
-    }
+    return ClassLayout.definesEquals(kept.getClass());
   }
 }
