@@ -35,13 +35,13 @@ def count(label: str) -> str:
     return label
 
 
-def release(folder: str, *_: object) -> None:
+def release(_: object, folder: str) -> None:
     Path(folder, "releasing").touch()
     while not Path(folder, "canceled twice").exists():
         time.sleep(0.01)
 
 
-@yr.step(undo=release)
+@yr.step(undo=release, undo_interrupted=True)
 def reserve(folder: str) -> str:
     return folder
 

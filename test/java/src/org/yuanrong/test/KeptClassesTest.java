@@ -9,14 +9,17 @@ import com.fasterxml.jackson.databind.ObjectMapper;
 import com.google.gson.JsonParser;
 import java.io.ObjectInputStream;
 import java.io.Serializable;
+import java.math.BigDecimal;
 import java.sql.SQLException;
 import java.time.LocalDate;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
 import java.util.Comparator;
+import java.util.EnumSet;
 import java.util.HashMap;
 import java.util.HashSet;
+import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -34,8 +37,11 @@ import org.yuanrong.call.InstanceHandler;
 import org.yuanrong.exception.YRException;
 import org.yuanrong.function.JavaFunction;
 import org.yuanrong.function.YRFunc0;
+import org.yuanrong.function.YRFunc1;
 import org.yuanrong.runtime.RemoteThrowable;
+import org.yuanrong.runtime.client.Items;
 import org.yuanrong.runtime.client.ObjectRef;
+import org.yuanrong.runtime.client.TypedRef;
 
 /** With edition 0.5, a value arrives equal and of the same class, or the call says why not. */
 public class KeptClassesTest extends ClusterTest {
@@ -150,6 +156,17 @@ public class KeptClassesTest extends ClusterTest {
   }
 
   @Test
+  public void itemsKeepTheirClasses() throws Exception {
+    List<Object> sent = Arrays.asList(5L, new BigDecimal("1.0"), EnumSet.of(Graphs.Level.LOW));
+    YRFunc0<Iterator<Object>> generator = () -> sent.iterator();
+    List<Object> received = new ArrayList<>();
+    try (Items<Object> items = YR.function(generator).items(Object.class)) {
+      items.forEach(received::add);
+    }
+    assertEquals(sent, received);
+  }
+
+  @Test
   public void collectionsKeepTheirBehavior() throws Exception {
     Map<Integer, String> recent = echo(new LinkedHashMap<>(4, 1, true));
     recent.put(1, "");
@@ -204,6 +221,8 @@ public class KeptClassesTest extends ClusterTest {
     inner.release();
     List<?> parts = (List<?>) ((Optional<?>) echo((Object) outer)).get();
     assertEquals(LocalDate.of(2020, 2, 29), get((ObjectRef) parts.get(0)));
+    assertEquals(
+        7L, get(YR.function((YRFunc1<TypedRef<Long>, Long>) ref -> ref.get()).invoke(YR.put(7L))));
     assertEquals(3, get(((InstanceHandler) parts.get(1)).function(Tally::add).invoke(3)));
   }
 

@@ -44,6 +44,7 @@ public final class JsonApi {
   /** Uses this thread's session. */
   public JsonApi() throws YRException {
     session = Session.current();
+    session.handleFor("a client of tasks or actors");
   }
 
   /** Sends one POST, or without a body a GET, and returns the response's body. */

@@ -235,7 +235,7 @@ final class GraphSerializers {
 
     @Override
     public ObjectRef read(Kryo kryo, Input in, Class<? extends ObjectRef> type) {
-      return ObjectRef.received(in.readString().getBytes(StandardCharsets.UTF_8));
+      return type.cast(ObjectRef.received(in.readString().getBytes(StandardCharsets.UTF_8)));
     }
   }
 

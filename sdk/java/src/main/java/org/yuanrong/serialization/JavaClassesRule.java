@@ -11,7 +11,7 @@ public final class JavaClassesRule {
   /** Returns whether a value that cannot keep its class is an error, instead of being converted. */
   public static boolean applies() {
     Session session = Session.find();
-    return session != null && Core.editionHas(session.handle(), EditionRules.JAVA_CLASSES);
+    return session != null && session.engine().editionHas(EditionRules.JAVA_CLASSES);
   }
 
   /** Warns, once in a process, that the old rule has converted a value. */

@@ -19,6 +19,7 @@ import org.msgpack.jackson.dataformat.JsonArrayFormat;
 import org.msgpack.jackson.dataformat.MessagePackFactory;
 import org.msgpack.jackson.dataformat.TimestampExtensionModule;
 import org.yuanrong.runtime.client.ObjectRef;
+import org.yuanrong.runtime.client.TypedRef;
 
 /**
  * Values as MessagePack, through Jackson. A bean is the array of its fields in their order, as in
@@ -72,6 +73,7 @@ public class Serializer {
             .setDeserializerModifier(new BeansFromMaps())
             .addSerializer(ObjectRef.class, new ObjectRefSerializer())
             .addDeserializer(ObjectRef.class, new ObjectRefDeserializer())
+            .addDeserializer(TypedRef.class, new ExtensionDeserializer<>(TypedRef.class))
             .addDeserializer(Instant.class, new ExtensionDeserializer<>(Instant.class));
     return new ObjectMapper(factory)
         .setAnnotationIntrospector(new JsonArrayFormat())

@@ -5,6 +5,7 @@ import java.lang.reflect.Constructor;
 import java.lang.reflect.Executable;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
+import java.lang.reflect.ParameterizedType;
 import java.lang.reflect.Type;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -13,6 +14,7 @@ import org.yuanrong.exception.YRException;
 import org.yuanrong.jni.Tasks;
 import org.yuanrong.runtime.Members;
 import org.yuanrong.runtime.client.ObjectRef;
+import org.yuanrong.runtime.client.TypedRef;
 import org.yuanrong.serialization.Decoder;
 
 /**
@@ -119,7 +121,7 @@ final class Routine {
         continue;
       }
       int index = references++;
-      if (types[i] == ObjectRef.class) {
+      if (types[i] == ObjectRef.class || isTypedRef(types[i])) {
         values[i] = ObjectRef.received(id);
         continue;
       }
@@ -140,6 +142,11 @@ final class Routine {
     } catch (IOException e) {
       throw new IOException("argument " + (index + 1) + " of " + title + ": " + e.getMessage());
     }
+  }
+
+  private static boolean isTypedRef(Type type) {
+    return (type instanceof ParameterizedType ? ((ParameterizedType) type).getRawType() : type)
+        == TypedRef.class;
   }
 
   private static boolean matches(Decoder decoder, Type type, int pass) {
