@@ -20,9 +20,10 @@ class Stay:
 
 
 @yr.task(project="hotel")
-def extend(stay: Stay) -> Stay:
+def extend(stay: dict[str, str]) -> Stay:
     nights = yr.tasks.wait_for("nights") + yr.tasks.wait_for("nights")
-    return Stay(stay.guest, stay.price * nights, stay.until + timedelta(days=nights))
+    until = datetime.fromisoformat(stay["until"].replace("Z", "+00:00"))
+    return Stay(stay["guest"], Decimal(stay["price"]) * nights, until + timedelta(days=nights))
 
 
 @yr.task(project="hotel", retries=0)

@@ -74,11 +74,15 @@ final class Graphs {
   }
 
   static final class Page extends ArrayList<Object> {
+    private static final long serialVersionUID = 1L;
+
     int number;
   }
 
   /** Only its hooks know its contents. */
   static final class Hooked implements Serializable {
+    private static final long serialVersionUID = 1L;
+
     transient Object contents;
 
     private void writeObject(ObjectOutputStream out) throws IOException {
@@ -160,7 +164,9 @@ final class Graphs {
                 new PriorityQueue<>(order),
                 new LinkedHashSet<>(),
                 new ArrayDeque<>());
-        random.longs(5, 0, 100).forEach(ordered::add);
+        for (int i = 0; i < 5; i++) {
+          ordered.add((long) random.nextInt(100));
+        }
         return ordered;
       case 8:
         Map<Level, Object> levels =

@@ -10,6 +10,8 @@ import com.google.gson.JsonParser;
 import java.io.ObjectInputStream;
 import java.io.Serializable;
 import java.math.BigDecimal;
+import java.nio.file.Files;
+import java.nio.file.Paths;
 import java.sql.SQLException;
 import java.time.LocalDate;
 import java.util.ArrayList;
@@ -34,14 +36,16 @@ import org.junit.Test;
 import org.yuanrong.Config;
 import org.yuanrong.api.YR;
 import org.yuanrong.call.InstanceHandler;
+import org.yuanrong.call.Items;
 import org.yuanrong.exception.YRException;
 import org.yuanrong.function.JavaFunction;
 import org.yuanrong.function.YRFunc0;
 import org.yuanrong.function.YRFunc1;
+import org.yuanrong.jni.Local;
 import org.yuanrong.runtime.RemoteThrowable;
-import org.yuanrong.runtime.client.Items;
 import org.yuanrong.runtime.client.ObjectRef;
 import org.yuanrong.runtime.client.TypedRef;
+import org.yuanrong.serialization.Decoder;
 
 /** With edition 0.5, a value arrives equal and of the same class, or the call says why not. */
 public class KeptClassesTest extends ClusterTest {
@@ -152,6 +156,23 @@ public class KeptClassesTest extends ClusterTest {
       assertEquals("captured, seed " + seed, expected, get(YR.function(captured).invoke()));
       assertEquals("returned, seed " + seed, expected, Graphs.describe(echo(graph)));
       assertEquals("put, seed " + seed, expected, Graphs.describe(get(YR.put(graph))));
+    }
+  }
+
+  /** yr 0.5 wrote the file on Java 8. Its state is the list of the graphs of the first 60 seeds. */
+  @Test
+  public void storedStateStaysReadable() throws Exception {
+    try (Decoder state = Decoder.open(Object.class, false)) {
+      Local.read(
+          Files.readAllBytes(Paths.get(System.getProperty("testdata"), "values", "java-state.bin")),
+          state);
+      assertEquals(4, state.elements());
+      assertEquals(false, state.read(boolean.class));
+      assertTrue(((String) state.read(String.class)).startsWith("java.util.ArrayList"));
+      List<?> graphs = (List<?>) state.readState(ArrayList.class, false);
+      for (int seed = 0; seed < 60; seed++) {
+        assertEquals(Graphs.describe(Graphs.generate(seed)), Graphs.describe(graphs.get(seed)));
+      }
     }
   }
 
