@@ -100,7 +100,7 @@ final class Graph extends Kryo {
   /** Reads the graph that fills an array from an offset to its end. */
   static Object read(byte[] bytes, int offset, ClassLoader declared, boolean keepsClasses) {
     Graph graph = take(keepsClasses);
-    graph.classes = new ProgramClasses(declared);
+    graph.classes = ProgramClasses.of(declared, graph.classes);
     try {
       boolean cyclic = bytes[bytes.length - 1] != 0;
       graph.deferred = cyclic ? new ArrayList<>() : null;

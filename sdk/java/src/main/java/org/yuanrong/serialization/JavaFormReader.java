@@ -125,7 +125,7 @@ final class JavaFormReader {
     Class<?> received = converted.getClass();
     try {
       Class<?> sent =
-          new ProgramClasses(received.getClassLoader()).find(((String[]) elements[index])[0]);
+          ProgramClasses.of(received.getClassLoader(), null).find(((String[]) elements[index])[0]);
       return sent != received && received.isAssignableFrom(sent);
     } catch (ClassNotFoundException e) {
       return false; // the receiver has a class of its own for these fields
