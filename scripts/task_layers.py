@@ -14,7 +14,7 @@ PACKAGE = Path(__file__).resolve().parent.parent / "sdk/python/yr/_tasks"
 LAYERS = {
     "data": """
         __init__ client door errors journal nesting outbox output protocol references schedules step_keys
-        classes exceptions fingerprint histories modules values
+        classes exceptions fingerprint histories json_arguments modules values
         move_check rematch shapes stored_fields
         databases transactions
         database_nesting database_results database_slots

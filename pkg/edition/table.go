@@ -34,6 +34,7 @@ const (
 	JavaInterrupts          Rule = "java-interrupts"
 	CppLogFile              Rule = "cpp-log-file"
 	StreamNodeLost          Rule = "stream-node-lost"
+	TaskArguments           Rule = "task-arguments"
 )
 
 var table = []Change{
@@ -129,8 +130,8 @@ var table = []Change{
 	},
 	{
 		Rule: CodeFollows, Scope: Program, Since: "0.5", Option: "`YR_UPLOAD_CODE`",
-		Old: "if the code of a Java, C++ or Go program cannot be uploaded, it warns, and workers load what their node has at the same path",
-		New: "the program fails to connect",
+		Old: "containers load their node's build of Java or C++ code, as do other workers if an upload cannot be used",
+		New: "every worker loads the program's build, or fails",
 	},
 	{
 		Rule: JavaInterrupts, Scope: Program, Since: "0.5", Option: "`ObjectRef.future()`",
@@ -146,5 +147,10 @@ var table = []Change{
 		Rule: StreamNodeLost, Scope: Program, Since: "0.5", Option: "",
 		Old: "`YR` in C++ reports a stream's lost or restarted node as error 4299",
 		New: "the error is 423005, as in Python",
+	},
+	{
+		Rule: TaskArguments, Scope: Program, Since: "0.5", Option: "no annotation",
+		Old: "a task that Java, Go or an HTTP client starts gets dicts and text, whatever its annotations say",
+		New: "its arguments are converted to their annotated types",
 	},
 }

@@ -56,8 +56,8 @@ constexpr Rule kJavaClasses{"java-classes", "0.5",
     "a Java value is converted to the type that its receiver declares",
     "from Java to Java, a value keeps its class"};
 constexpr Rule kCodeFollows{"code-follows", "0.5",
-    "if the code of a Java, C++ or Go program cannot be uploaded, it warns, and workers load what their node has at the same path",
-    "the program fails to connect"};
+    "containers load their node's build of Java or C++ code, as do other workers if an upload cannot be used",
+    "every worker loads the program's build, or fails"};
 constexpr Rule kJavaInterrupts{"java-interrupts", "0.5",
     "`Thread.interrupt` does not end a wait in Java",
     "the wait fails, and the thread stays interrupted"};
@@ -67,6 +67,9 @@ constexpr Rule kCppLogFile{"cpp-log-file", "0.5",
 constexpr Rule kStreamNodeLost{"stream-node-lost", "0.5",
     "`YR` in C++ reports a stream's lost or restarted node as error 4299",
     "the error is 423005, as in Python"};
+constexpr Rule kTaskArguments{"task-arguments", "0.5",
+    "a task that Java, Go or an HTTP client starts gets dicts and text, whatever its annotations say",
+    "its arguments are converted to their annotated types"};
 
 constexpr Rule kRules[] = {
     kStrictTasks,
@@ -87,6 +90,7 @@ constexpr Rule kRules[] = {
     kJavaInterrupts,
     kCppLogFile,
     kStreamNodeLost,
+    kTaskArguments,
 };
 // clang-format on
 

@@ -27,6 +27,7 @@ class Rule:
     JAVA_INTERRUPTS = "java-interrupts"
     CPP_LOG_FILE = "cpp-log-file"
     STREAM_NODE_LOST = "stream-node-lost"
+    TASK_ARGUMENTS = "task-arguments"
 
 
 # For each rule: the first edition with the new default, the old default, and the new default.
@@ -103,8 +104,8 @@ CHANGES = {
     ),
     Rule.CODE_FOLLOWS: (
         "0.5",
-        "if the code of a Java, C++ or Go program cannot be uploaded, it warns, and workers load what their node has at the same path",
-        "the program fails to connect",
+        "containers load their node's build of Java or C++ code, as do other workers if an upload cannot be used",
+        "every worker loads the program's build, or fails",
     ),
     Rule.JAVA_INTERRUPTS: (
         "0.5",
@@ -120,5 +121,10 @@ CHANGES = {
         "0.5",
         "`YR` in C++ reports a stream's lost or restarted node as error 4299",
         "the error is 423005, as in Python",
+    ),
+    Rule.TASK_ARGUMENTS: (
+        "0.5",
+        "a task that Java, Go or an HTTP client starts gets dicts and text, whatever its annotations say",
+        "its arguments are converted to their annotated types",
     ),
 }

@@ -20,10 +20,9 @@ class Stay:
 
 
 @yr.task(project="hotel")
-def extend(stay: dict[str, str]) -> Stay:
+def extend(stay: Stay) -> Stay:
     nights = yr.tasks.wait_for("nights") + yr.tasks.wait_for("nights")
-    until = datetime.fromisoformat(stay["until"].replace("Z", "+00:00"))
-    return Stay(stay["guest"], Decimal(stay["price"]) * nights, until + timedelta(days=nights))
+    return Stay(stay.guest, stay.price * nights, stay.until + timedelta(days=nights))
 
 
 @yr.task(project="hotel", retries=0)

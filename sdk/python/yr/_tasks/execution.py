@@ -10,10 +10,22 @@ import types
 from collections.abc import AsyncGenerator, Coroutine, Generator
 from typing import Any, Callable
 
-from yr import _idempotency
+from yr import _edition, _idempotency
 from yr.exception import describe_user_exception
 
-from . import branches, errors, fingerprint, interpreter, move_check, nondeterminism, sequencer, undo, values, variables
+from . import (
+    branches,
+    errors,
+    fingerprint,
+    interpreter,
+    json_arguments,
+    move_check,
+    nondeterminism,
+    sequencer,
+    undo,
+    values,
+    variables,
+)
 from .attempt import RunningAttempt, progress
 from .calls import DRY_RUN_PASSED, LONG_JOURNAL, Steps, step_scope, steps_of
 from .protocol import Update
@@ -81,6 +93,8 @@ def _begin(attempt: RunningAttempt, function: Callable[..., Any]) -> Any:
     if attempt.waking:
         _prepare_replay(attempt)
     args, kwargs = values.loads(work["input"]) if work["input"] else ((), {})
+    if not values.is_pickle(work["input"] or b"") and _edition.has(_edition.Rule.TASK_ARGUMENTS):
+        args, kwargs = json_arguments.convert(function, args, kwargs, attempt.warn)
     nondeterminism.watch(attempt)
     value = function(*args, **kwargs)
     if isinstance(value, types.GeneratorType):

@@ -147,7 +147,8 @@ def _scalar(kind: Any, plain: Any, note: Note, where: str) -> Any:
         number = float(plain) if plain in ("NaN", "Infinity", "-Infinity") else _expect(plain, where, float, int)
         return number if kind is float else kind(number)
     if issubclass(kind, (datetime.datetime, datetime.time)):
-        moment = kind.fromisoformat(plain).replace(fold=note.get("fold", 0))
+        text = plain.replace("Z", "+00:00")  # Java and Go write that, and Python reads it only from 3.11 on
+        moment = kind.fromisoformat(text).replace(fold=note.get("fold", 0))
         if "zone_name" in note:
             return moment.replace(tzinfo=datetime.timezone(moment.utcoffset(), note["zone_name"]))
         if "zone" not in note:

@@ -21,6 +21,7 @@ public final class EditionRules {
   public static final String JAVA_INTERRUPTS = "java-interrupts";
   public static final String CPP_LOG_FILE = "cpp-log-file";
   public static final String STREAM_NODE_LOST = "stream-node-lost";
+  public static final String TASK_ARGUMENTS = "task-arguments";
 
   private EditionRules() {}
 }
