@@ -1,7 +1,7 @@
 package yr
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -15,6 +15,8 @@ import (
 // object is what this program knows of one that it refers to: a result that is still to come,
 // a value, or the reason why there is none. A call is known by its result.
 type object struct {
+	position uint64 // among the calls of the client; the ID of a generator does not tell it
+
 	id    core.ID
 	name  string // of the function, or what else it is, for errors
 	epoch uint64 // of objects, when it was made
@@ -84,10 +86,11 @@ func (os *objects) fresh() *object {
 
 // callID names a call, and its result; mu is held.
 func (os *objects) callID(o *object) core.ID {
+	os.seq++
+	o.position = os.seq
 	if o.items != nil {
 		return os.prefix.ID(os.rooms.acquire())
 	}
-	os.seq++
 	return os.prefix.ID(os.seq)
 }
 
@@ -362,7 +365,7 @@ func (os *objects) sayAgain(dst []byte) []byte {
 	if len(wanted) > 0 {
 		dst = wire.AppendIDs(dst, wire.Get, 0, wanted)
 	}
-	slices.SortFunc(calls, func(a, b core.ID) int { return bytes.Compare(a[:], b[:]) }) // the order in which they were made
+	slices.SortFunc(calls, func(a, b core.ID) int { return cmp.Compare(os.held[a].position, os.held[b].position) })
 	for _, id := range calls {
 		o := os.held[id]
 		if o.items != nil {
