@@ -68,12 +68,14 @@ func TestANewProjectRunsWithoutTheRepository(t *testing.T) {
 	}
 	_, commands, _ := strings.Cut(cluster.Command(harness.Binary(t), "new", "go", dir).MustEnd(), "\n")
 	require.Equal(t, "1 + 4 + 9 + 16 = 30\n", inProject(commands))
+	withoutCluster := "unset YR_SERVER_ADDRESS; export YR_MASTER_INFO_PATH=none PATH=" + filepath.Dir(harness.Binary(t)) + ":$PATH"
+	require.Regexp(t, "starting a temporary one.*\n.* = 30\n$", inProject(withoutCluster+"; go run . 2>&1"))
 
 	inProject("touch yrsdk/outdated.go")
 	cluster.Command(harness.Binary(t), "new", "go-sdk", dir).MustEnd()
 	require.NoFileExists(t, filepath.Join(dir, "yrsdk/outdated.go"))
 	inProject("go list -deps yr/...") // every import of the SDK is in the copy
-	if harness.Soak() { // it compiles the standard library once more
+	if harness.Soak() {               // it compiles the standard library once more
 		inProject("GOOS=darwin GOARCH=arm64 go build . yr/sdk/...")
 	}
 

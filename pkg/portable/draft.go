@@ -51,7 +51,7 @@ func (d *Draft) Size() uint64 {
 	for _, g := range d.gaps {
 		size += g.size
 	}
-	return uint64(size) //nolint:gosec // a length
+	return uint64(size)
 }
 
 // Named is the function Named for a draft.

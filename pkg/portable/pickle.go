@@ -14,7 +14,7 @@ import (
 // maxGrowth bounds the bytes that are added when the shared parts of a pickle are repeated.
 const maxGrowth = 1 << 30
 
-var errPythonOnly = unreadable("it is no plain data but an object of Python, which only Python reads; " +
+var errPythonOnly = unreadable("it is no plain data but an object of Python, which only Python reads, or one of Java; " +
 	"use None, bool, int, float, str, bytes, lists, dicts or contiguous NumPy arrays of numbers")
 
 // pickled is a list, a dict with alternating keys and values, or with isExtension a call: a function and its arguments.
@@ -225,7 +225,7 @@ func (e *encoder) array(data []byte, dtype, shape []any, depth int) error {
 		return errPythonOnly
 	}
 	if len(shape) <= 1 {
-		n := len(data) / int(slice.Elem().Size()) //nolint:gosec // at most 8
+		n := len(data) / int(slice.Elem().Size())
 		numbers := reflect.MakeSlice(slice, n, n)
 		_, _ = binary.Decode(data, le, numbers.Interface()) // data is long enough
 		if len(shape) == 0 {

@@ -115,7 +115,7 @@ func split(b []byte) (kind byte, body []byte, err error) {
 	start := headLen + buffers*bufferEntry
 	switch {
 	case kind == kindPickle:
-		return 0, nil, unreadable("it is no plain data but an object of Python, which only Python reads; return None, bool, int, float, str, bytes, lists, dicts or datetimes")
+		return 0, nil, unreadable("it is no plain data but an object of Python, which only Python reads, or one of Java; return None, bool, int, float, str, bytes, lists, dicts or datetimes")
 	case kind == 0 || kind > kindLast:
 		return 0, nil, unreadable("a value of kind %d is not known", kind)
 	case kind >= kindBytes && n >= alignedFrom:

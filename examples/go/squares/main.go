@@ -1,4 +1,4 @@
-// Squares numbers in workers, and adds them up in an instance. With a cluster running: go run .
+// Squares numbers in workers, and adds them up in an instance. Start it with: go run .
 package main
 
 import (

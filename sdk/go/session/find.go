@@ -21,6 +21,7 @@ type Target struct {
 	Address, Socket string
 	Remote          bool
 	TLS             *tls.Config
+	MayStart        bool // a temporary cluster, if no node is named and this machine has none
 }
 
 // Find returns the way to a node, and completes or removes the credentials in hello accordingly.
@@ -51,6 +52,9 @@ func Find(ctx context.Context, t Target, hello *wirepb.Hello) (Node, error) {
 	if !isRemote {
 		if t.Address == "" {
 			hello.Token = token
+		}
+		if address == "" && t.MayStart && token == "" {
+			return localOrTemporary(ctx)
 		}
 		return &Local{Address: address}, nil
 	}

@@ -63,7 +63,7 @@ func newJournal(t *testing.T) Journal { return Journal(t.TempDir() + "/journal")
 func (j Journal) note(event string) {
 	f, _ := os.OpenFile(string(j), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
 	defer f.Close()
-	f.WriteString(event + "\n")
+	_, _ = f.WriteString(event + "\n")
 }
 
 func (j Journal) count(event string) int {

@@ -22,12 +22,12 @@ import (
 func breakingProxy(t *testing.T, target string) (address string, connections *atomic.Int64) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	t.Cleanup(func() { listener.Close() })
+	t.Cleanup(func() { _ = listener.Close() })
 	connections = new(atomic.Int64)
 	forward := func(to, from net.Conn) {
-		io.CopyN(to, from, 3_000_001)
-		to.Close()
-		from.Close()
+		_, _ = io.CopyN(to, from, 3_000_001)
+		_ = to.Close()
+		_ = from.Close()
 	}
 	go func() {
 		for {
@@ -40,7 +40,7 @@ func breakingProxy(t *testing.T, target string) (address string, connections *at
 				go forward(node, driver)
 				go forward(driver, node)
 			} else {
-				driver.Close()
+				_ = driver.Close()
 			}
 		}
 	}()

@@ -166,6 +166,7 @@ func Open(ctx context.Context, o Options) (*Client, error) {
 			return nil, err
 		}
 		target := session.Target{Address: o.Address, Socket: o.Socket, Remote: o.Remote, TLS: o.TLS}
+		target.MayStart = mainCalled.Load() // Released programs expect an error.
 		if node, err = session.Find(ctx, target, hello); err != nil {
 			return nil, err
 		}

@@ -15,6 +15,7 @@ import (
 
 	"yr/pkg/wire/wirepb"
 	core "yr/pkg/yr"
+	"yr/sdk/go/session"
 )
 
 const (
@@ -67,6 +68,7 @@ func Main(logic func()) {
 	if os.Getenv(tokenVariable) != "" {
 		exit(runWorker())
 	}
+	defer session.StopTemporary()
 	logic()
 }
 
