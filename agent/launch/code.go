@@ -72,8 +72,9 @@ func setReplacements(spec *Spec, used, all []codecopy.Copy) {
 	}
 }
 
+// needsExactCode holds for Go in every edition, because no released program has uploaded an executable.
 func needsExactCode(spec *Spec) bool {
-	return edition.Edition(spec.Env[edition.Variable]).Has(edition.CodeFollows)
+	return spec.Language == code.Go || edition.Edition(spec.Env[edition.Variable]).Has(edition.CodeFollows)
 }
 
 // partsFor returns the parts that a worker loads. The code path of a registered function is the node's own.

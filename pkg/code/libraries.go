@@ -70,7 +70,7 @@ func (f *finder) addNeeded(file, codeFolder string) {
 			if filepath.IsAbs(name) {
 				found = name
 			}
-			info, err := os.Stat(found)
+			info, err := os.Stat(found) //nolint:gosec // the program names its own folders
 			if err != nil || !filepath.IsAbs(found) {
 				continue
 			}

@@ -8,7 +8,8 @@ type Replacements struct {
 }
 
 // Apply returns the paths from which a worker loads the code that the program has named.
-func (r Replacements) Apply(named ...string) (paths []string) {
+func (r Replacements) Apply(named ...string) []string {
+	paths := make([]string, 0, len(named)) // an order has a list, never null
 	for _, path := range named {
 		if others, isReplaced := r.Paths[path]; isReplaced {
 			paths = append(paths, others...)

@@ -11,6 +11,7 @@
  *   cpu, memory         millicores, MiB; 500 each
  *   resource.NAME       an amount
  *   env.NAME, runtime_env (JSON), label *, priority, preemptible, schedule_timeout_ms (30000; -1: no limit)
+ *   code                the result of yr_upload_class_path
  *   concurrency         calls that a worker runs at a time; 1
  *   pod_label.NAME      only checked: a node has no pods
  *   extension.NAME      passed on. The core checks and applies Concurrency, lifecycle, idle_timeout,

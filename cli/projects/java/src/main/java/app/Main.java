@@ -1,6 +1,5 @@
 package app;
 
-import java.io.File;
 import org.yuanrong.Config;
 import org.yuanrong.api.YR;
 import org.yuanrong.call.InstanceHandler;
@@ -22,10 +21,7 @@ public class Main {
   }
 
   public static void main(String[] args) throws Exception {
-    // Every node needs the jars of this folder at the same path.
-    File jar = new File(Main.class.getProtectionDomain().getCodeSource().getLocation().toURI());
     Config config = new Config();
-    config.getLoadPaths().add(jar.getParent());
     config.setEdition("0.5");
     YR.init(config);
 

@@ -47,7 +47,8 @@ final class ProgramCode {
     String source = ClassPath.sourceOf(member);
     File file = new File(NestedEntries.outerJar(source));
     if (file.isDirectory()) {
-      file = new File(file, member.getName().replace('.', '/') + ".class");
+      String declaring = member.getName().split("\\$\\$Lambda")[0];
+      file = new File(file, declaring.replace('.', '/') + ".class");
     }
     long modified = file.lastModified();
     boolean isRebuilt = modified > connectedAtMillis && modified <= System.currentTimeMillis();

@@ -10,6 +10,8 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Properties;
 import java.util.StringJoiner;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import org.yuanrong.runtime.Errors;
 
 /**
@@ -20,6 +22,7 @@ final class UserLoader extends URLClassLoader {
   private static final String JACKSON = "com.fasterxml.jackson.";
   private static final String JACKSON_VERSION =
       "META-INF/maven/com.fasterxml.jackson.core/jackson-databind/pom.properties";
+  private static final int FORMAT_OF_JAVA_0 = 44;
   private static final ClassLoader WORKER = UserLoader.class.getClassLoader();
 
   static {
@@ -71,7 +74,25 @@ final class UserLoader extends URLClassLoader {
       return shared ? WORKER.loadClass(name) : super.findClass(name);
     } catch (ClassNotFoundException e) {
       return shared ? super.findClass(name) : WORKER.loadClass(name);
+    } catch (UnsupportedClassVersionError e) {
+      throw withJavaVersions(name, e);
     }
+  }
+
+  /** The JVM's message has only the versions of the class file format. */
+  private static Error withJavaVersions(String name, UnsupportedClassVersionError error) {
+    Matcher format = Pattern.compile("class file version (\\d+)\\.0").matcher(error.getMessage());
+    if (!format.find()) {
+      return error;
+    }
+    return new UnsupportedClassVersionError(
+        String.format(
+            "%s was compiled for Java %d, and node %s runs Java %s;"
+                + " name a newer java in YR_JAVA, or compile with --release",
+            name,
+            Integer.parseInt(format.group(1)) - FORMAT_OF_JAVA_0,
+            System.getenv("NODE_ID"),
+            System.getProperty("java.specification.version")));
   }
 
   private boolean isShared(String name) {
