@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import shutil
 import subprocess
 import urllib.request
 from pathlib import Path
@@ -53,6 +54,21 @@ def test_cpp_and_java_in_an_image(registry: Registry, code: Path, tmp_path: Path
     )
     for function in yr.cpp_function("image", register("cpp11")), yr.java_function("Where", "image", register("java17")):
         assert yr.get(function.options(options).invoke(), 60) == "native"
+
+
+def test_uploaded_code_runs_in_an_image(
+    node: Node, registry: Registry, code: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    private = shutil.copytree(code, tmp_path / "private")  # containers may not read this folder
+    image = registry.push("uploads", java_layer(tmp_path / "jre", SDK / "lib" / "libyr-core.so"))
+    urn = "sn:cn:yrk:default:function:0-defaultservice-%s:$latest"
+    monkeypatch.setenv("YR_AGENT_SOCKET", node.socket)
+    yr.init(yr.Config(load_paths=[str(private)]))
+    try:
+        for function in yr.cpp_function("image", urn % "cpp"), yr.java_function("Where", "image", urn % "java"):
+            assert yr.get(function.options(yr.InvokeOptions(image=image)).invoke(), 60) == "uploads"
+    finally:
+        yr.finalize()
 
 
 def test_cpp_warns_of_limits_without_cgroups(

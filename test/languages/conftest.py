@@ -1,10 +1,12 @@
-"""The SDKs under test are those of this tree, and all tests share one node."""
+"""The SDKs under test are those of this tree, and most tests share one node."""
 
 import ctypes
+import subprocess
 import sys
 
 import pytest
 import yr
+from machines import UNSHARE, Machines
 from node import build
 from peers import CPP_SDK, HERE, PeerNode
 
@@ -30,3 +32,14 @@ def driver(node):
     yr.init(yr.Config(server_address=node.bus, load_paths=[str(HERE / "python")], recycle_time=10))
     yield
     yr.finalize()
+
+
+@pytest.fixture(scope="module")
+def machines(java_sdk, tmp_path_factory):
+    if subprocess.run([*UNSHARE, "true"], check=False).returncode:
+        pytest.skip("this user may not make mount namespaces")
+    build("behaviors")
+    with Machines(tmp_path_factory.mktemp("m")) as machines:
+        for place in "home", "stale", "bare":
+            machines.start(place)
+        yield machines
