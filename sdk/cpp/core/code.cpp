@@ -42,6 +42,12 @@ std::string StorePackage(Session &session, const std::string &zip) {
     }
 }
 
+// Whether a part is a jar of the SDK that a worker on this machine can read in place.
+bool IsInstalledSdk(const CodePart &part) {
+    const bool has_its_name = part.name.rfind("yr-runtime-", 0) == 0 || part.name.rfind("yr-api-sdk-", 0) == 0;
+    return has_its_name && part.files.at(part.name) == part.path;
+}
+
 // Uploads what `add` gives to a finder, and returns the parts.
 std::string UploadParts(Session &session, const std::function<void(CodeFinder &)> &add) try {
     const bool node_ignores_uploads = session.welcome().edition.empty();
@@ -50,6 +56,7 @@ std::string UploadParts(Session &session, const std::function<void(CodeFinder &)
     add(finder);
     std::string parts;
     for (const CodePart &part : finder.Finish()) {
+        if (session.node().temporary.running() && IsInstalledSdk(part)) continue;  // it would slow down every run
         parts = JoinParts(parts, JsonOfTexts({{"language", part.language},
                                               {"path", part.path},
                                               {"file", std::string(Utf8(part.file, "a file name in " + part.path))},

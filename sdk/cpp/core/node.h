@@ -15,6 +15,7 @@ public:
     // Returns the JSON that the command prints when the cluster is ready.
     std::string Start();
     void Stop() noexcept;
+    bool running() const { return pid_ != 0; }
 
 private:
     pid_t pid_ = 0;
