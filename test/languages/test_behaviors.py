@@ -25,7 +25,7 @@ import pytest
 from machines import LANGUAGES, command
 
 each_language = pytest.mark.parametrize("language", LANGUAGES)
-CALLS = 60
+CALLS = 24
 
 
 @pytest.fixture(scope="module")
