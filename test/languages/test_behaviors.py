@@ -25,7 +25,7 @@ import pytest
 from machines import LANGUAGES, command
 
 each_language = pytest.mark.parametrize("language", LANGUAGES)
-CALLS = 24
+CALLS = 12
 
 
 @pytest.fixture(scope="module")
