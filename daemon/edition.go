@@ -139,6 +139,20 @@ func (c *clusterEdition) ownNewDir() bool {
 	return c.Current().Has(edition.OwnNewDirs)
 }
 
+// applies returns a function that reports whether the cluster has a rule now. Callers ask it only where the answer makes
+// a difference, because the first use of the old default is logged and reported.
+func (c *clusterEdition) applies(rule edition.Rule) func() bool {
+	return func() bool {
+		if c.Current().Has(rule) {
+			return true
+		}
+		if _, logged := c.met.LoadOrStore(rule, true); !logged {
+			logf("%s", rule.Notice())
+		}
+		return false
+	}
+}
+
 // meet logs the first use of a rule's old default. It does nothing if that default is not in effect.
 func (c *clusterEdition) meet(rule edition.Rule) {
 	if !c.hasOldDefault(rule) {
@@ -151,6 +165,11 @@ func (c *clusterEdition) meet(rule edition.Rule) {
 
 // hasOldDefault reports whether the node does something that it would not do in a new cluster of the newest edition.
 func (c *clusterEdition) hasOldDefault(rule edition.Rule) bool {
+	switch rule {
+	case edition.TenantIdentity, edition.TenantFiles, edition.TenantHosts, edition.TenantShares:
+		_, met := c.met.Load(rule) // these do not concern a cluster without tenants
+		return met && !c.Current().Has(rule)
+	}
 	s := &c.d.plan.Settings
 	if !s.LeavesToEdition(rule) {
 		return false

@@ -30,6 +30,9 @@ func TestRaisingAClusterChangesOnlyItsOwnRules(t *testing.T) {
 	for _, change := range Changes("", "0.5", Cluster) {
 		rules = append(rules, change.Rule)
 	}
-	require.Equal(t, []Rule{"tls", "local-token", "bucket-https", "own-new-dirs"}, rules)
+	require.Equal(t, []Rule{
+		"tls", "local-token", "bucket-https", "own-new-dirs",
+		"tenant-identity", "tenant-files", "tenant-hosts", "tenant-shares", "node-credentials",
+	}, rules)
 	require.Empty(t, Changes("0.5", "0.5", Program))
 }

@@ -116,6 +116,16 @@ func (l *Ledger) Admit(tenant yr.Tenant, need Use, localUse func() Use) *Refusal
 	return a.limits.Admit(tenant, used, need, time.Until(a.cooling))
 }
 
+// Limits returns a tenant's present limits. It does not block, and a nil Ledger limits nothing.
+func (l *Ledger) Limits(tenant yr.Tenant) Limits {
+	if l != nil {
+		if a := (*l.snapshot.Load())[tenant]; a != nil {
+			return a.limits
+		}
+	}
+	return unlimited
+}
+
 // StoredLimits returns the bytes that tenants may store. The caller must not modify the map.
 func (l *Ledger) StoredLimits() map[yr.Tenant]int64 { return *l.stored.Load() }
 
