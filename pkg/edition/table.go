@@ -35,6 +35,11 @@ const (
 	CppLogFile              Rule = "cpp-log-file"
 	StreamNodeLost          Rule = "stream-node-lost"
 	TaskArguments           Rule = "task-arguments"
+	TenantIdentity          Rule = "tenant-identity"
+	TenantFiles             Rule = "tenant-files"
+	TenantHosts             Rule = "tenant-hosts"
+	TenantShares            Rule = "tenant-shares"
+	NodeCredentials         Rule = "node-credentials"
 )
 
 var table = []Change{
@@ -152,5 +157,30 @@ var table = []Change{
 		Rule: TaskArguments, Scope: Program, Since: "0.5", Option: "no annotation",
 		Old: "a task that Java, Go or an HTTP client starts gets dicts and text, whatever its annotations say",
 		New: "its arguments are converted to their annotated types",
+	},
+	{
+		Rule: TenantIdentity, Scope: Cluster, Since: "0.5", Option: "",
+		Old: "a tenant's plain worker is an administrator at its node, and a session can use any ID",
+		New: "workers and sessions act only as their tenant",
+	},
+	{
+		Rule: TenantFiles, Scope: Cluster, Since: "0.5", Option: "`values.tenants.protection`",
+		Old: "a tenant's plain worker can read the node's credentials and other tenants' files",
+		New: "it has its own user ID or Landlock rules, and its own folders",
+	},
+	{
+		Rule: TenantHosts, Scope: Cluster, Since: "0.5", Option: "",
+		Old: "any tenant can take a wildcard host",
+		New: "a wildcard host needs an administrator",
+	},
+	{
+		Rule: TenantShares, Scope: Cluster, Since: "0.5", Option: "`yr tenants quota`",
+		Old: "a tenant without a quota can fill shared memory, disks and queues",
+		New: "it gets a share of each",
+	},
+	{
+		Rule: NodeCredentials, Scope: Cluster, Since: "0.5", Option: "",
+		Old: "every node keeps the cluster's token, and a removed node can join again",
+		New: "each node has its own credential, which its removal revokes",
 	},
 }
