@@ -143,7 +143,9 @@ func (a *API) groups(w http.ResponseWriter, r *http.Request) {
 
 // load shows what every node has counted until now.
 func (a *API) load(w http.ResponseWriter, r *http.Request) {
-	own := yr.LoadView{Node: a.self(), At: time.Now(), Store: a.options.Source.Node().Store, Counters: a.options.Source.Counters(), Holders: a.options.Source.Holders()}
+	node := a.options.Source.Node()
+	own := yr.LoadView{Node: a.self(), At: time.Now(), Store: node.Store, Counters: a.options.Source.Counters(), Holders: a.options.Source.Holders()}
+	own.Shares = node.Shares
 	byNode := func(a, b yr.LoadView) int { return cmp.Compare(a.Node, b.Node) }
 	serve(a, w, r, list[yr.LoadView]{"/yr/v1/load", []yr.LoadView{own}, byNode})
 }

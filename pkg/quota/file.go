@@ -8,6 +8,7 @@ import (
 	"io"
 	"math"
 	"slices"
+	"strings"
 
 	"yr/pkg/yr"
 )
@@ -46,7 +47,7 @@ func readLimits(d *json.Decoder) (Limits, error) {
 	err := readObject(d, func(name string) error {
 		i := slices.Index(names[:], name)
 		if i < 0 {
-			return fmt.Errorf("%.60q is not a quota; use max_instances, max_cpu, max_memory_mb or max_stored_mb", name)
+			return fmt.Errorf("%.60q is not a quota; use %s", name, strings.Join(names[:], ", "))
 		}
 		value, err := d.Token()
 		n, ok := value.(float64)

@@ -21,25 +21,48 @@ const (
 	CPU              // millicores
 	Memory           // MB
 	Stored           // MB of records; no worker uses any, and the masters enforce it
+
+	// Package share enforces the following amounts. All but ActorMessages apply to each node.
+	SharedMemory  // MB
+	Spilled       // MB of objects and values in the disk tier
+	Jobs          // submitted jobs that have not ended
+	AsyncCalls    // asynchronous calls of services that have not ended
+	ActorMessages // stored messages, timers and dead letters
+	Sessions      // of programs and of clients of the data system
+	Requests      // HTTP requests in progress
+	WriteBacks    // values of keys that wait for the second level
 )
 
 // names are the keys of the quota file.
-var names = [...]string{"max_instances", "max_cpu", "max_memory_mb", "max_stored_mb"}
+var names = [...]string{
+	"max_instances", "max_cpu", "max_memory_mb", "max_stored_mb", "max_shared_memory_mb", "max_spilled_mb",
+	"max_jobs", "max_async_calls", "max_actor_messages", "max_sessions", "max_requests", "max_write_backs",
+}
+
+// NameOf returns the name of an amount, such as "max_cpu".
+func NameOf(amount int) string { return names[amount] }
 
 // Use is the sum of the resources that workers have requested.
 type Use [len(names)]float64
 
-// Limits is the quota of one tenant. A negative amount is no limit.
+// Limits is the quota of one tenant. A negative amount is not set.
 type Limits [len(names)]float64
 
-var unlimited = Limits{-1, -1, -1, -1}
+var unlimited = LimitsOf()
+
+// LimitsOf returns limits that begin with the given amounts. The others are not set.
+func LimitsOf(amounts ...float64) (l Limits) {
+	for i := copy(l[:], amounts); i < len(l); i++ {
+		l[i] = -1
+	}
+	return l
+}
 
 // UnmarshalJSON leaves the amounts unlimited that a node of an older release does not report.
 func (l *Limits) UnmarshalJSON(text []byte) error {
 	var amounts []float64
 	err := json.Unmarshal(text, &amounts)
-	*l = unlimited
-	copy(l[:], amounts)
+	*l = LimitsOf(amounts...)
 	return err
 }
 

@@ -18,7 +18,7 @@ import (
 func TestParse(t *testing.T) {
 	all, err := Parse([]byte(`{"quotas": {"a": {"max_instances": 100, "max_cpu": 1000, "max_memory_mb": 102400, "max_stored_mb": 5}, "b": {"max_cpu": 0, "max_instances": -1}}}`))
 	require.NoError(t, err)
-	require.Equal(t, map[yr.Tenant]Limits{"a": {100, 1000, 102400, 5}, "b": {-1, 0, -1, -1}}, all)
+	require.Equal(t, map[yr.Tenant]Limits{"a": LimitsOf(100, 1000, 102400, 5), "b": LimitsOf(-1, 0)}, all)
 
 	const head = "{\"quotas\": {\n\"a\": {\n"
 	for text, want := range map[string]string{

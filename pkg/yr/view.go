@@ -30,6 +30,9 @@ type NodeView struct {
 
 	// Obtainable is Available plus the resources of idle workers. It is empty if no worker is idle.
 	Obtainable map[string]float64 `json:"obtainable,omitempty"`
+
+	// Shares is known only to the node itself. Others read it from the node's LoadView.
+	Shares []TenantShare `json:"-"`
 }
 
 // Holding is what one program or workload holds of a node.
@@ -38,6 +41,16 @@ type Holding struct {
 	Account   string             `json:"account"` // a job's ID, or the name of a service, task or actor class
 	Share     float64            `json:"share"`   // the largest fraction of any resource
 	Resources map[string]float64 `json:"resources"`
+}
+
+// TenantShare is what a tenant uses of one limit of a node.
+type TenantShare struct {
+	Tenant      Tenant `json:"tenant"`
+	Quota       string `json:"quota"`                  // the name of the quota that sets Limit, such as "max_jobs"
+	Used        int64  `json:"used"`                   // in bytes if Quota ends in "_mb"
+	Limit       int64  `json:"limit"`                  // the quota, or else the default share, in the unit of Used; -1 if there is neither
+	Reached     bool   `json:"reached,omitempty"`      // the tenant has no room left, or was refused within the last minute
+	ClusterWide bool   `json:"cluster_wide,omitempty"` // every node reports the same use, so it must not be summed
 }
 
 // StoreView shows a node's shared memory, in bytes.
@@ -60,6 +73,7 @@ type LoadView struct {
 	Store    StoreView         `json:"store"`
 	Counters map[string]uint64 `json:"counters"`
 	Holders  []Holding         `json:"holders,omitempty"`
+	Shares   []TenantShare     `json:"shares,omitempty"`
 }
 
 // DataView shows the data system's ring of keys.
