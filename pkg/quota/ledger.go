@@ -11,13 +11,13 @@ import (
 	"time"
 
 	"yr/pkg/durable"
-	"yr/pkg/retry"
+	"yr/pkg/tenants"
 	"yr/pkg/yr"
 )
 
 // Each node publishes one record with its configured limits and its workers of limited tenants, and
 // watches the records of the other nodes. A node admits workers by that snapshot, which may be slightly stale. When two nodes
-// exceed a quota together, the newest workers are evicted. A cluster without a quota file writes nothing.
+// exceed a quota together, the newest workers are evicted. A cluster without quotas writes nothing.
 
 const (
 	prefix = "quota/" // NODE: a report as JSON
@@ -53,9 +53,10 @@ type Ledger struct {
 	running  sync.WaitGroup
 
 	mu      sync.Mutex
-	others  map[string]report       // reports of other nodes, by record key
-	cooling map[yr.Tenant]time.Time // the end of each cool-down after evictions on this node
-	written []byte                  // the last published report, or nil; owned by the enforce goroutine
+	others  map[string]report            // reports of other nodes, by record key
+	cooling map[yr.Tenant]time.Time      // the end of each cool-down after evictions on this node
+	decided map[yr.Tenant]tenants.Record // see Apply
+	written []byte                       // the last published report, or nil; owned by the enforce goroutine
 }
 
 type report struct {
@@ -71,6 +72,7 @@ type account struct {
 	limits        Limits
 	remoteWorkers []Worker
 	cooling       time.Time
+	suspended     bool
 }
 
 // New makes a Ledger that knows this node's limits.
@@ -108,6 +110,9 @@ func (l *Ledger) Admit(tenant yr.Tenant, need Use, localUse func() Use) *Refusal
 	a := (*l.snapshot.Load())[tenant]
 	if a == nil {
 		return nil
+	}
+	if a.suspended {
+		return &Refusal{Reason: yr.Reason(tenants.ErrSuspended(tenant))}
 	}
 	used := localUse()
 	for _, w := range a.remoteWorkers {
@@ -157,6 +162,7 @@ func (l *Ledger) update(change func()) {
 			p[tenant].limits = p[tenant].limits.stricter(limits)
 		}
 	}
+	p.override(l.decided)
 	for _, r := range reports {
 		for _, w := range r.Workers {
 			if a := p[w.Tenant]; a != nil {
@@ -179,45 +185,7 @@ func (l *Ledger) update(change func()) {
 
 // follow tracks the reports of the other nodes. While the records are unreachable, the last known reports apply.
 func (l *Ledger) follow(ctx context.Context) {
-	for {
-		attempt, cancel := context.WithCancel(ctx)
-		_ = l.watch(attempt) // the loop retries
-		cancel()
-		if !retry.Sleep(ctx, tick) {
-			return
-		}
-	}
-}
-
-func (l *Ledger) watch(ctx context.Context) error {
-	var first durable.Changes
-	for from, more := prefix, true; more; {
-		page, err := l.opt.Records.Range(ctx, from, durable.PrefixEnd(prefix), 0)
-		if err != nil {
-			return err
-		}
-		more = page.More
-		if first.Revision == 0 {
-			first.Revision = page.Revision
-		}
-		for _, r := range page.Records {
-			from, first.Events = r.Key+"\x00", append(first.Events, durable.Event{Record: r})
-		}
-	}
-	l.applyEvents(ctx, first.Events, true)
-	changes, err := l.opt.Records.Watch(ctx, prefix, first.Revision)
-	if err != nil {
-		return err
-	}
-	for step := range changes {
-		if step.Err != nil {
-			return step.Err
-		}
-		if len(step.Events) > 0 {
-			l.applyEvents(ctx, step.Events, false)
-		}
-	}
-	return nil
+	durable.Follow(ctx, l.opt.Records, prefix, func(events []durable.Event, replaceAll bool) { l.applyEvents(ctx, events, replaceAll) })
 }
 
 func (l *Ledger) applyEvents(ctx context.Context, events []durable.Event, replaceAll bool) {
@@ -279,7 +247,9 @@ func (l *Ledger) evict(p snapshot) report {
 	for tenant, workers := range local {
 		victims := p[tenant].limits.Evict(slices.Concat(workers, p[tenant].remoteWorkers))
 		for _, w := range workers {
-			if why, over := victims[w.ID]; over {
+			if p[tenant].suspended {
+				l.opt.Node.EvictWorker(w.ID, "evicted: "+yr.Reason(tenants.ErrSuspended(tenant)))
+			} else if why, over := victims[w.ID]; over {
 				l.update(func() { l.cooling[tenant] = time.Now().Add(CoolDown) }) // before the eviction, or a new worker would start at once
 				l.opt.Node.EvictWorker(w.ID, why)
 			} else {
