@@ -43,6 +43,7 @@ import (
 	"yr/pkg/quota"
 	"yr/pkg/space"
 	"yr/pkg/telemetry"
+	"yr/pkg/tenants"
 	"yr/pkg/tokens"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
@@ -116,6 +117,10 @@ type Options struct {
 	Tokens        *tokens.Store    // of tenants; nil: there are none
 	Quotas        *quota.Ledger    // likewise
 
+	Tenants      *tenants.Registry // nil: no tenant is suspended
+	BindsTenants func() bool       // whether the cluster has the rule tenant-identity; nil: it has not
+	Temporary    bool              // a program has started this cluster for itself
+
 	OnOldRule func(edition.Encounter) // must not block; may be nil
 
 	Limiter        Limiter // nil: workers have no limits
@@ -143,7 +148,7 @@ type Agent struct {
 	router   *route.Router
 	launched *tenantLauncher
 	sessions sessionFiles
-	prefixes *prefixes   // nil unless tenants are isolated
+	prefixes *prefixes
 	lines    *line.Lines // of drivers on other machines
 	started  time.Time
 	end      context.CancelFunc // of what Open began in the background; nil: nothing
@@ -154,6 +159,8 @@ type Agent struct {
 	wg     sync.WaitGroup
 
 	drainsUntil atomic.Pointer[time.Time] // the deadline of the present drain
+	draining    atomic.Bool
+	drainBegun  chan struct{} // wakes storeWhileDraining
 }
 
 // New returns an agent that does nothing until Open.
@@ -166,6 +173,9 @@ func New(opt Options) *Agent {
 	}
 	if opt.MaxSessions == 0 {
 		opt.MaxSessions = DefaultMaxSessions
+	}
+	if opt.BindsTenants == nil {
+		opt.BindsTenants = func() bool { return false }
 	}
 	a := &Agent{reviveAgain: make(chan struct{}, 1), opt: opt, conns: make(map[*session.Conn]struct{}), lines: line.New(line.Options{Log: opt.Log})}
 	a.launched = &tenantLauncher{Launcher: opt.Launcher}
@@ -185,19 +195,16 @@ func New(opt Options) *Agent {
 	if opt.Functions != nil {
 		registered = opt.Functions
 	}
-	var owners route.Prefixes
-	if opt.IsolateTenants {
-		a.prefixes = &prefixes{tag: tag, log: opt.Log}
-		a.prefixes.others, _ = cluster.(*others)
-		a.prefixes.inUse = func() map[yr.Prefix]bool { return a.router.PrefixesInUse() }
-		owners = a.prefixes
-	}
+	a.drainBegun = make(chan struct{}, 1)
+	a.prefixes = &prefixes{tag: tag, log: opt.Log, records: opt.Records, strict: opt.IsolateTenants}
+	a.prefixes.others, _ = cluster.(*others)
+	a.prefixes.inUse = func() map[yr.Prefix]bool { return a.router.PrefixesInUse() }
 	var requireRelease func(feature, release string) error
 	if opt.Client != nil {
 		requireRelease = opt.Client.Require
 	}
 	a.router = route.New(route.Options{
-		Prefixes:  owners,
+		Prefixes: a.prefixes, IsolateTenants: opt.IsolateTenants,
 		Functions: registered, Measures: opt.Measures, Tracer: opt.Tracer, Quotas: opt.Quotas,
 		RequireRelease: requireRelease, OnOldRule: opt.OnOldRule,
 		Keeper:  kept,
@@ -221,9 +228,7 @@ func (a *Agent) Open(ctx context.Context) error {
 	if err := a.sessions.open(a.opt.RunDir); err != nil {
 		return err
 	}
-	if a.prefixes != nil {
-		a.prefixes.load(a.opt.RunDir)
-	}
+	a.prefixes.load(a.opt.RunDir)
 	survivors := a.opt.Launcher.Survivors()
 	if a.opt.Restarted {
 		a.router.Recover(survivors, a.sessions.alive(), a.sessions.nodes()) // first, so that it misses no exit
@@ -242,6 +247,7 @@ func (a *Agent) Open(ctx context.Context) error {
 		life, end := context.WithCancel(context.Background())
 		a.end = end
 		a.wg.Go(func() { a.reviveOwn(life) })
+		a.wg.Go(func() { a.storeWhileDraining(life) })
 	}
 	return nil
 }
@@ -354,8 +360,9 @@ func (a *Agent) Map(_ context.Context, m *wirepb.MapRequest) (int, error) {
 	return fd, yr.Wrap("map", yr.Internal, err)
 }
 
-// origin is what is known of a connection before its first frame. All fields may be nil.
+// origin is what is known of a connection before its first frame. All fields may be zero.
 type origin struct {
+	tenant    yr.Tenant // whose socket it has come to
 	grant     *tokens.Grant
 	container *launch.Confinement
 	closed    func() // is called when the connection has ended
@@ -396,7 +403,6 @@ func (a *Agent) refuse(c *session.Conn, err error) {
 // serve takes one connection from its first frame to its end. A node that is full
 // reads that frame too: a peer that is cut off while it writes would miss the reason.
 func (a *Agent) serve(c *session.Conn, from origin, full bool, opened func()) {
-	grant := from.grant
 	h, body, fd, err := c.ReadFirst()
 	if err != nil {
 		closeFD(fd)
@@ -410,6 +416,8 @@ func (a *Agent) serve(c *session.Conn, from origin, full bool, opened func()) {
 	pid := 0
 	if from.container != nil {
 		pid, err = admitContained(c, h.Type, from.container)
+	} else if from.tenant != "" { // the socket's permissions decide
+		pid, _, err = c.Peer()
 	} else if c.Local() {
 		pid, err = a.admit(c)
 	}
@@ -428,7 +436,7 @@ func (a *Agent) serve(c *session.Conn, from origin, full bool, opened func()) {
 	}
 	if h.Type == wire.Devices && c.Local() && a.opt.DeviceObjects != nil {
 		closeFD(fd)
-		a.serveDevices(c, body, pid, opened)
+		a.serveDevices(c, from, body, pid, opened)
 		return
 	}
 	if h.Type != wire.Hello {
@@ -437,10 +445,9 @@ func (a *Agent) serve(c *session.Conn, from origin, full bool, opened func()) {
 		return
 	}
 	version, hello, err := wire.DecodeHello(body)
-	if err == nil && from.container != nil {
-		err = bindContained(hello, from.container)
-	} else if err == nil {
-		grant, err = a.bind(hello, grant)
+	var who identity
+	if err == nil {
+		who, err = a.identify(hello, from)
 	}
 	if err == nil {
 		err = a.opt.Access.check(c, hello)
@@ -459,9 +466,7 @@ func (a *Agent) serve(c *session.Conn, from origin, full bool, opened func()) {
 	a.awaitFunction(hello.GetFunction())
 	opened()
 	p := route.Peer{Conn: c, Version: version, PID: pid, Page: fd, ChecksKeys: len(a.opt.Access.Keys) > 0, TLS: a.opt.TLS, Limits: a.opt.Limiter != nil}
-	if from.container != nil || grant != nil && a.opt.IsolateTenants {
-		p.Tenant, p.Confinement = yr.Tenant(hello.GetTenant()), from.container
-	}
+	p.Tenant, p.ChecksIDs, p.Confinement = who.tenant, who.checksIDs, from.container
 	if id := hello.GetWorkerId(); p.Limits && len(id) == yr.IDLen {
 		a.opt.Limiter.AwaitLimits(yr.ID(id))
 	}
@@ -477,9 +482,7 @@ func (a *Agent) serve(c *session.Conn, from origin, full bool, opened func()) {
 		a.refuse(c, err)
 		return
 	}
-	if grant != nil {
-		defer context.AfterFunc(grant.Life, func() { a.refuse(c, context.Cause(grant.Life)) })()
-	}
+	defer who.whenEnded(func(cause error) { a.refuse(c, cause) })()
 	var forget func()
 	if role := yr.Role(hello.GetRole()); role != yr.RoleWorker && !c.IsWithin() { //nolint:gosec // Join checked it
 		forget = a.watch(s, pid)

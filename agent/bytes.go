@@ -115,8 +115,8 @@ func (a *Agent) Source(request []byte) (f *os.File, offset, length int64, releas
 	if how == askCopy {
 		return a.sourceOfCopy(id)
 	}
-	if tenant, ok := strings.CutPrefix(how, askTenant); ok && a.prefixes != nil {
-		return nil, 0, 0, nil, cmp.Or[error](a.prefixes.Check(id, yr.Tenant(tenant)), peer.Referral{Node: a.opt.Node})
+	if tenant, ok := strings.CutPrefix(how, askTenant); ok {
+		return nil, 0, 0, nil, cmp.Or[error](a.prefixes.checkHere(id, yr.Tenant(tenant)), peer.Referral{Node: a.opt.Node})
 	}
 	reader, mayRefer := strings.CutPrefix(how, askOrRefer)
 	if how != "" && !mayRefer {

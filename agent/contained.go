@@ -7,7 +7,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"yr/agent/launch"
-	"yr/agent/route"
 	"yr/agent/session"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
@@ -33,7 +32,7 @@ func (a *Agent) ServeContainer(l net.Listener, from *launch.Confinement) {
 	slots := make(chan struct{}, maxContainerConnections)
 	a.accept(l, func(c *session.Conn) {
 		slots <- struct{}{}
-		a.host(c, origin{container: from, closed: func() { <-slots }})
+		a.host(c, origin{tenant: from.Tenant, container: from, closed: func() { <-slots }})
 	})
 }
 
@@ -49,21 +48,18 @@ func admitContained(c *session.Conn, first wire.Type, from *launch.Confinement) 
 	return pid, err
 }
 
-// bindContained confines a HELLO to the container's tenant and worker.
-func bindContained(h *wirepb.Hello, from *launch.Confinement) error {
+// checkContained confines a HELLO to the container's worker.
+func checkContained(h *wirepb.Hello, from *launch.Confinement) error {
 	isWorker := h.GetRole() == uint32(yr.RoleWorker)
-	switch named := yr.Tenant(h.GetTenant()); {
+	switch {
 	case isWorker && string(h.GetWorkerId()) != from.Worker.String():
 		return yr.E("hello", yr.Unauthorized, "this socket is for worker %s only", from.Worker)
 	case !isWorker && from.Sandbox:
 		return yr.E("hello", yr.Unauthorized, "programs in a sandbox cannot open sessions")
-	case named != "" && named != yr.DefaultTenant && named != from.Tenant: // SDKs send the default when the user names none
-		return yr.E("hello", yr.Unauthorized, "this container is bound to tenant %s, not to %.140q; leave the tenant out", from.Tenant, named)
 	case from.Sandbox:
 		h.Leases = nil
 	}
-	h.Tenant = string(from.Tenant)
-	return route.CheckFunction(h.GetFunction(), from.Tenant)
+	return nil
 }
 
 // chargeToNode allocates the pages of a slab before a worker with a memory limit writes to it. The kernel charges each

@@ -203,6 +203,12 @@ func (a *Agent) KeyLosses() yr.KeyLosses { return a.router.KeyLosses() }
 // Drain does what the leader asks of a node that is to get no new work, or is being emptied.
 func (a *Agent) Drain(d master.Drain) {
 	a.drainsUntil.Store(&d.Until)
+	if wasDraining := a.draining.Swap(d.Draining); d.Draining && !wasDraining {
+		select {
+		case a.drainBegun <- struct{}{}:
+		default:
+		}
+	}
 	a.router.Drain(d.Cordoned, d.Draining, d.End)
 }
 

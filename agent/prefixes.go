@@ -1,23 +1,19 @@
 package agent
 
 import (
-	"context"
-	"errors"
 	"fmt"
+	"iter"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 
 	"github.com/rs/zerolog"
 
-	"yr/pkg/peer"
+	"yr/pkg/durable"
 	"yr/pkg/yr"
 )
-
-// askTenant and a tenant's name follow the ID in a bulk request. The ID's home responds with a referral to itself if the
-// ID is that tenant's, and with an error if not.
-const askTenant = "t"
 
 // recentPrefixes is how many of the latest prefixes stay known although nothing on this node has them. A program can
 // still name an instance that has ended, and should be told so instead of being refused.
@@ -26,17 +22,21 @@ const recentPrefixes = 20_000
 // prefixes implements route.Prefixes. Objects and instances outlive their sessions and the daemon, so the tenants of
 // the node's sessions are also in a file.
 type prefixes struct {
-	others *others // nil on a standalone node
-	tag    yr.Tag
-	path   string
-	log    zerolog.Logger
-	inUse  func() map[yr.Prefix]bool // takes the router's lock; returns nil while the node recovers
+	others  *others       // nil on a standalone node
+	records durable.Store // may be nil
+	strict  bool          // an ID whose tenant nobody knows is refused
+	tag     yr.Tag
+	path    string
+	log     zerolog.Logger
+	inUse   func() map[yr.Prefix]bool // takes the router's lock; returns nil while the node recovers
 
 	tenants sync.Map // yr.Prefix -> yr.Tenant; also what other nodes have confirmed
 
 	mu    sync.Mutex  // guards changes of tenants and the file, and the fields below
 	order []yr.Prefix // the keys of tenants, the oldest first
 	added int         // since the last Trim
+
+	verdicts map[question]verdict // recent answers that have confirmed nothing
 }
 
 func (p *prefixes) load(dir string) {
@@ -44,11 +44,20 @@ func (p *prefixes) load(dir string) {
 	defer p.mu.Unlock()
 	p.path = filepath.Join(dir, "tenants")
 	text, _ := os.ReadFile(p.path)
-	for line := range strings.Lines(string(text)) {
-		var name, tenant string
-		_, malformed := fmt.Sscanf(line, "%s %q", &name, &tenant)
-		if prefix, err := yr.ParsePrefix(name); err == nil && malformed == nil {
-			p.add(prefix, yr.Tenant(tenant))
+	for prefix, tenant := range parsePrefixes(text) {
+		p.add(prefix, tenant)
+	}
+}
+
+// parsePrefixes is the inverse of prefixes.lines.
+func parsePrefixes(text []byte) iter.Seq2[yr.Prefix, yr.Tenant] {
+	return func(yield func(yr.Prefix, yr.Tenant) bool) {
+		for line := range strings.Lines(string(text)) {
+			name, quoted, _ := strings.Cut(strings.TrimSpace(line), " ")
+			tenant, malformed := strconv.Unquote(quoted)
+			if prefix, err := yr.ParsePrefix(name); err == nil && malformed == nil && !yield(prefix, yr.Tenant(tenant)) {
+				return
+			}
 		}
 	}
 }
@@ -119,29 +128,4 @@ func (p *prefixes) forgetOld(used map[yr.Prefix]bool) {
 	if err != nil {
 		p.log.Warn().Err(err).Msg("the file of the sessions' tenants could not be shortened")
 	}
-}
-
-func (p *prefixes) Check(id yr.ID, tenant yr.Tenant) error {
-	owner, known := p.tenants.Load(id.Prefix())
-	if owner == tenant {
-		return nil
-	}
-	if !known && p.others != nil && id.Tag() != p.tag && p.homeConfirms(id, tenant) {
-		p.Record(id.Prefix(), tenant)
-		p.Trim()
-		return nil
-	}
-	return yr.E("session", yr.Unauthorized,
-		"%s does not belong to tenant %s, has ended long ago, or the node that made it is gone or does not isolate tenants", id, tenant)
-}
-
-func (p *prefixes) homeConfirms(id yr.ID, tenant yr.Tenant) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), restoreTimeout)
-	defer cancel()
-	home, err := p.others.Locate(ctx, id.Tag())
-	if err == nil {
-		err = p.others.fetchWithRetry(ctx, home, id.String()+askTenant+string(tenant), func(int64) ([]byte, error) { return nil, errors.ErrUnsupported })
-	}
-	_, confirmed := errors.AsType[peer.Referral](err)
-	return confirmed
 }

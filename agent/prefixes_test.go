@@ -10,7 +10,7 @@ import (
 
 func TestTheTenantsOfOldSessionsAreForgottenUnlessTheirIDsAreInUse(t *testing.T) {
 	dir, used, ended, recent := t.TempDir(), yr.NewID(), yr.NewID(), yr.NewID()
-	p := &prefixes{inUse: func() map[yr.Prefix]bool { return map[yr.Prefix]bool{used.Prefix(): true} }}
+	p := &prefixes{strict: true, inUse: func() map[yr.Prefix]bool { return map[yr.Prefix]bool{used.Prefix(): true} }}
 	p.load(dir)
 	p.Record(used.Prefix(), "shop")
 	p.Record(ended.Prefix(), "shop")
@@ -22,13 +22,13 @@ func TestTheTenantsOfOldSessionsAreForgottenUnlessTheirIDsAreInUse(t *testing.T)
 		p.Trim()
 	}
 
-	restarted := &prefixes{}
+	restarted := &prefixes{strict: true}
 	restarted.load(dir)
 	for _, p := range []*prefixes{p, restarted} {
 		require.Less(t, len(p.order), recentPrefixes+10)
-		require.NoError(t, p.Check(used, "shop"))
-		require.NoError(t, p.Check(recent, "shop"))
-		require.ErrorIs(t, p.Check(used, "bank"), yr.Unauthorized)
-		require.ErrorContains(t, p.Check(ended, "shop"), "has ended long ago")
+		require.NoError(t, p.Check(used, "shop", false))
+		require.NoError(t, p.Check(recent, "shop", false))
+		require.ErrorIs(t, p.Check(used, "bank", false), yr.Unauthorized)
+		require.ErrorContains(t, p.Check(ended, "shop", false), "has ended long ago")
 	}
 }

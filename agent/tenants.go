@@ -2,44 +2,15 @@ package agent
 
 import (
 	"cmp"
-	"context"
-	"strings"
 	"sync"
 
 	"yr/agent/launch"
 	"yr/agent/workers"
 	"yr/pkg/quota"
-	"yr/pkg/tokens"
-	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
 )
 
-// Tenants on a node: sessions that are bound to one, their quotas, and whose workers have run here.
-
-// bind confines a session to the tenant of its token. A token is in the HELLO of a local program; the
-// gateway has checked that of a remote one. It returns nil for a session without such a token.
-func (a *Agent) bind(h *wirepb.Hello, grant *tokens.Grant) (_ *tokens.Grant, err error) {
-	if grant == nil && tokens.Is(h.GetToken()) {
-		if grant, err = a.opt.Tokens.Verify(context.Background(), h.GetToken()); err != nil {
-			return nil, err
-		}
-	}
-	if grant == nil {
-		return nil, a.authorize(h)
-	}
-	named := cmp.Or(yr.Tenant(h.GetTenant()), grant.Tenant)
-	if u, err := yr.ParseURN(h.GetFunction()); err == nil && named == grant.Tenant && !strings.HasPrefix(u.Name, "0-defaultservice-") {
-		named = u.Tenant
-	}
-	switch {
-	case grant.Role != tokens.Developer:
-		return nil, yr.E("hello", yr.Unauthorized, "a session can run code, so it needs a token with the role developer; this one has the role %s", grant.Role)
-	case named != grant.Tenant:
-		return nil, yr.E("hello", yr.Unauthorized, "the token is for tenant %s, not for %.140q; leave the tenant out, or use a token of that tenant", grant.Tenant, named)
-	}
-	h.Tenant = string(grant.Tenant)
-	return grant, nil
-}
+// Tenants on a node: their quotas, and whose workers have run here.
 
 // Running implements quota.Node.
 func (a *Agent) Running() []quota.Worker { return a.router.Running() }

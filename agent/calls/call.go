@@ -146,6 +146,9 @@ type Call struct {
 // Dependencies returns the objects that the call waits for.
 func (c *Call) Dependencies() wire.IDs { return c.deps }
 
+// DropDependencies keeps a refused call from holding its arguments, or learning anything about them.
+func (c *Call) DropDependencies() { c.deps, c.nvals = nil, 0 }
+
 // passedFlags are the flags of a CALL that a worker or a peer gets.
 const passedFlags = wire.ArgsBlob | wire.Direct | wire.Items
 

@@ -63,6 +63,20 @@ func (t *Table) Bind(s *calls.Caller, id yr.ID) *Instance {
 	return in
 }
 
+// Refuse is Bind for a session that may not use the instance.
+func (t *Table) Refuse(s *calls.Caller, id yr.ID, why error) *Instance {
+	in := t.Failing(s.Job, id, why)
+	in.sendState(s)
+	return in
+}
+
+// Failing returns an unlisted instance whose calls all fail with one error.
+func (t *Table) Failing(j *jobs.Job, id yr.ID, why error) *Instance {
+	in := t.newInstance(id, j)
+	in.state, in.reason, in.failure = yr.StateExited, yr.Reason(why), objects.ErrorValue(why)
+	return in
+}
+
 // tombstone stands for an instance that does not exist.
 func (t *Table) tombstone(id yr.ID, j *jobs.Job) *Instance {
 	in, code := t.newInstance(id, j), yr.InstanceNotFound

@@ -55,6 +55,9 @@ type Options struct {
 	Log    zerolog.Logger
 	Logs   config.WorkerLogs // zero: workers' logs have no limit
 
+	// SocketOf returns the socket of a tenant's plain workers, or "" if they use Socket. It may be nil.
+	SocketOf func(yr.Tenant) (string, error)
+
 	// Env is what templates inherit, as in os.Environ; nil means the daemon's own.
 	Env []string
 
@@ -266,6 +269,9 @@ func (l *Launcher) make(w *worker, packages *os.File) error {
 	}
 	l.expandPaths(&w.spec)
 	o := l.order(&w.spec)
+	if err := l.useTenantSocket(w.spec.Tenant, &o); err != nil {
+		return err
+	}
 	if err := speaks.Order(&w.spec, &o); err != nil {
 		return err
 	}

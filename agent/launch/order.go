@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"yr/agent/launch/language"
+	"yr/pkg/discovery"
+	"yr/pkg/yr"
 )
 
 // What every worker is told, whatever its language.
@@ -30,6 +32,18 @@ func (l *Launcher) order(spec *Spec) language.Order {
 		Env:   env, Dir: spec.Dir, FallbackDir: l.fallbackDir(spec.Tenant),
 		Paths: spec.Replacements.Apply(searchPath(slices.Concat(spec.CodePaths, spec.JobPaths), env)...),
 	}
+}
+
+// useTenantSocket gives a plain worker its tenant's socket, and tells it which socket that replaces.
+func (l *Launcher) useTenantSocket(tenant yr.Tenant, o *language.Order) error {
+	if l.opt.SocketOf == nil {
+		return nil
+	}
+	socket, err := l.opt.SocketOf(tenant)
+	if socket != "" {
+		o.Socket, o.Env[discovery.NodeSocketVariable] = socket, l.opt.Socket
+	}
+	return err
 }
 
 // logPath is the name of a worker's log files without .out and .err.

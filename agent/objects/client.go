@@ -147,6 +147,9 @@ func (c *Client) HandlePut(id yr.ID, v *wire.Value) error {
 	return c.table.Set(c, o, v)
 }
 
+// RefuseGet responds with an error instead of an object.
+func (c *Client) RefuseGet(id yr.ID, why error) { c.sendObject(id, ErrorValue(why)) }
+
 // HandleGet sends an object when it has its value.
 func (c *Client) HandleGet(id yr.ID) {
 	switch o := c.table.Get(id); {

@@ -15,8 +15,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// The checks of sessions that the node does not trust: those from containers, and on a node that isolates tenants also
-// those with a tenant's token.
+// The checks of sessions that are bound to a tenant. Those of their IDs are in foreign.go.
 
 // signatureField is the number of WorkerAssignment.signature.
 const signatureField = 120
@@ -24,8 +23,8 @@ const signatureField = 120
 // Prefixes knows the tenant of the session that has made an ID.
 type Prefixes interface {
 	Record(prefix yr.Prefix, tenant yr.Tenant)
-	// Check fails unless the ID is the tenant's. It may ask another node, so the caller must not hold the lock.
-	Check(id yr.ID, tenant yr.Tenant) error
+	// Check fails if the tenant may not use the ID. It may ask another node, so the caller must not hold the lock.
+	Check(id yr.ID, tenant yr.Tenant, isInstance bool) error
 	// Trim forgets old prefixes that are not in use, if there are many. The caller must not hold the lock.
 	Trim()
 }
@@ -67,8 +66,14 @@ func (r *Router) checkHello(p *Peer, h *wirepb.Hello) error {
 	if subtle.ConstantTimeCompare(signed, r.signAssignment(h.GetWorkerId(), plain)) != 1 {
 		return errConfined("the assignment is not the one that this worker was given")
 	}
-	h.Interpreter = "" // it would become that of the job's plain workers
-	h.Worker.Running = slices.DeleteFunc(h.Worker.Running, func(id []byte) bool { return r.checkIDs(p.Tenant, id) != nil })
+	if p.Confinement != nil {
+		h.Interpreter = "" // it would become that of the job's plain workers
+	}
+	if r.opt.IsolateTenants {
+		h.Worker.Running = slices.DeleteFunc(h.Worker.Running, func(id []byte) bool {
+			return len(id) >= yr.IDLen && r.opt.Prefixes.Check(yr.ID(id), p.Tenant, false) != nil
+		})
+	}
 	return nil
 }
 
@@ -89,53 +94,6 @@ func checkSandboxFrames(frames []byte) error {
 	return err
 }
 
-// checkFrames fails if a frame uses an object, a call or an instance of another tenant. References are not checked,
-// because they give no access.
-func (s *Session) checkFrames(frames []frame) (err error) {
-	if s.tenant == "" || s.r.opt.Prefixes == nil {
-		return nil
-	}
-	check := func(ids ...[]byte) { err = cmp.Or(err, s.r.checkIDs(s.tenant, ids...)) }
-	for i := 0; i < len(frames) && err == nil; i++ {
-		f := &frames[i]
-		switch {
-		case f.call != nil:
-			check(f.call.ID[:], f.call.Dependencies())
-		case f.Type == wire.Get:
-			check(f.body)
-		case f.Type == wire.PutType && f.Flags&wire.Announce != 0 && s.r.checkIDs(s.tenant, f.id[:]) != nil:
-			f.Type, f.body = wire.Retain, f.id[:] // the value of a key has an ID of the daemon's
-		case f.Type == wire.PutType, f.Type == wire.Taken, f.Type == wire.ResultType && (s.worker == nil || f.id != s.worker.Instance):
-			check(f.id[:])
-		}
-		switch m := f.message.(type) {
-		case *wirepb.Function:
-			check(m.GetCodeObject())
-			m.CodeValue = nil
-		case *wirepb.Create:
-			check(m.GetCodeObject(), m.GetInstanceId(), bytes.Join(m.GetDeps(), nil))
-		case *wirepb.Bind:
-			check(m.GetInstanceId())
-		case *wirepb.Locate:
-			check(m.GetIds())
-		case *wirepb.Kill:
-			check(m.GetInstanceId())
-		}
-	}
-	return err
-}
-
-func (r *Router) checkIDs(tenant yr.Tenant, lists ...[]byte) error {
-	for _, list := range lists {
-		for i, ids := 0, wire.IDs(list); r.opt.Prefixes != nil && i < ids.Len(); i++ {
-			if err := r.opt.Prefixes.Check(ids.At(i), tenant); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
 // confineOptions keeps an untrusted session from using another tenant's function, from bypassing fair shares, and from
 // starting workers outside of its own kind of container.
 func (s *Session) confineOptions(o *wirepb.Options) error {
@@ -143,7 +101,7 @@ func (s *Session) confineOptions(o *wirepb.Options) error {
 		return nil
 	}
 	if o.GetAccount() != "" || o.GetPriority() > 0 {
-		return errConfined("code in a container or of an isolated tenant cannot choose an account or an instance priority; leave them out")
+		return errConfined("code in a container or of a tenant cannot choose an account or an instance priority; leave them out")
 	}
 	if err := CheckFunction(o.GetFunction(), s.tenant); err != nil || s.confinement == nil {
 		return err
@@ -158,13 +116,16 @@ func (s *Session) confineOptions(o *wirepb.Options) error {
 	return err
 }
 
+// IsDefaultFunction reports whether a URN is the one that SDKs send when the user names no function.
+func IsDefaultFunction(u yr.URN) bool { return strings.HasPrefix(u.Name, "0-defaultservice-") }
+
 // CheckFunction fails if a URN names a function of another tenant, whose environment may hold secrets.
 func CheckFunction(urn string, tenant yr.Tenant) error {
 	if urn == "" {
 		return nil
 	}
 	u, err := yr.ParseURN(urn)
-	if err == nil && u.Tenant != tenant && (u.Tenant != yr.DefaultTenant || !strings.HasPrefix(u.Name, "0-defaultservice-")) {
+	if err == nil && u.Tenant != tenant && (u.Tenant != yr.DefaultTenant || !IsDefaultFunction(u)) {
 		return errConfined("it is bound to tenant %s, and the function belongs to tenant %s", tenant, u.Tenant)
 	}
 	return err

@@ -24,6 +24,7 @@ type frame struct {
 	number  uint64 // the index of an item, a count of items, or a delivery
 	id      yr.ID
 	reason  uint8
+	refused *refusal // nil unless it uses IDs of another tenant
 
 	relay         direction // if set, the other fields describe the frame inside a RELAY
 	worker, depth uint32

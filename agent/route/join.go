@@ -32,7 +32,8 @@ type Peer struct {
 
 	ChecksKeys, TLS, Limits bool // for its WELCOME
 
-	Tenant      yr.Tenant           // to which an untrusted session is bound; empty: the session is trusted
+	Tenant      yr.Tenant           // to which the session is bound; empty: it is an administrator's
+	ChecksIDs   bool                // it may use only that tenant's objects and instances
 	Confinement *launch.Confinement // nil unless it comes from a container
 }
 
@@ -87,7 +88,7 @@ func (r *Router) openSession(p Peer, h *wirepb.Hello, page *os.File) (s *Session
 		old.leave()
 	}
 	s = &Session{r: r, sock: p.Conn, pid: p.PID, command: h.GetCommand(), role: yr.Role(h.GetRole())} //nolint:gosec // checked below
-	s.tenant, s.confinement, s.edition = p.Tenant, p.Confinement, edition.Edition(h.GetEdition())
+	s.tenant, s.checksIDs, s.confinement, s.edition = p.Tenant, p.ChecksIDs, p.Confinement, edition.Edition(h.GetEdition())
 	if j := r.jobs.Get(yr.Job(h.GetJob())); j != nil && s.tenant != "" && j.Tenant != s.tenant {
 		return nil, errConfined("job %s belongs to another tenant", j.ID)
 	}
@@ -168,13 +169,13 @@ func (s *Session) welcome(p Peer, resumed bool) {
 		StoreCapacity: r.opt.Store.Stats().Capacity, Prefix: s.ID().Prefix().String(), ChecksKeys: p.ChecksKeys, Tls: p.TLS, MemoryOnly: r.opt.Second == nil,
 		KeyPromises: true,
 		Traces:      r.opt.Tracer != nil, SampleRatio: r.opt.Tracer.Ratio(), Limits: p.Limits, KnowsImages: true,
-		Edition: s.edition.String(),
+		Edition: s.edition.String(), Tenant: string(s.tenant),
 	}
 	if s.worker != nil {
 		m.Credit = calls.WorkerCredit
 		if !resumed {
 			m.Assignment = []byte(wire.Canonical(s.worker.Assignment()))
-			if s.confinement != nil {
+			if s.tenant != "" {
 				m.Assignment = r.signAssignment(s.worker.ID[:], m.GetAssignment())
 			}
 		}

@@ -61,7 +61,8 @@ type Options struct {
 	// Places is objects.PlacesSize bytes of the same kind.
 	Places []byte
 
-	Prefixes Prefixes // nil unless the node isolates tenants
+	Prefixes       Prefixes // nil if no session checks IDs
+	IsolateTenants bool     // bound sessions may send forged frames
 
 	Node      yr.Node
 	Tag       yr.Tag // of this node, in the IDs that are made here

@@ -38,6 +38,7 @@ type Session struct {
 	piece   []byte  // of shared memory on its way to a remote driver; of the goroutine that reads the connection
 
 	tenant      yr.Tenant // as in Peer
+	checksIDs   bool
 	confinement *launch.Confinement
 }
 
@@ -113,6 +114,9 @@ func (s *Session) handle(f *frame) error {
 	if f.relay != 0 {
 		return s.errForbidden(wire.Relay)
 	}
+	if f.refused != nil {
+		return s.handleRefused(f)
+	}
 	switch f.Type {
 	case wire.CallType:
 		return s.call(f.call)
@@ -163,7 +167,7 @@ func (s *Session) handleMessage(f *frame) error {
 	case *wirepb.Function:
 		return s.define(m)
 	case *wirepb.Create:
-		return s.create(m)
+		return s.create(m, nil)
 	case *wirepb.Bind:
 		return s.bind(m)
 	case *wirepb.Locate:

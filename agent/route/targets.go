@@ -26,7 +26,8 @@ func (s *Session) define(m *wirepb.Function) error {
 	return nil
 }
 
-func (s *Session) create(m *wirepb.Create) error {
+// create makes an instance, which fails at once if refused is set.
+func (s *Session) create(m *wirepb.Create, refused error) error {
 	slot, err := s.slot(m.GetNumber())
 	if err != nil {
 		return err
@@ -48,7 +49,7 @@ func (s *Session) create(m *wirepb.Create) error {
 	}
 	defer code.Release()
 	m.Options = cmp.Or(m.GetOptions(), &wirepb.Options{})
-	in, err = s.r.instances.Create(&s.caller, id, code, m, s.resolveOptions(m, code))
+	in, err = s.r.instances.Create(&s.caller, id, code, m, cmp.Or(refused, s.resolveOptions(m, code)))
 	slot.set(target{instance: in})
 	return err
 }

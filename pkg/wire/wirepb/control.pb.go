@@ -111,7 +111,8 @@ type Hello struct {
 	Apart           bool                   `protobuf:"varint,26,opt,name=apart,proto3" json:"apart,omitempty"`                                                                                             // on another machine: it maps nothing, and reads and writes shared memory with READ and WRITE
 	AccessKey       string                 `protobuf:"bytes,27,opt,name=access_key,json=accessKey,proto3" json:"access_key,omitempty"`                                                                     // of the data system, for a node that has access keys; sent over Unix sockets only
 	SecretKey       []byte                 `protobuf:"bytes,28,opt,name=secret_key,json=secretKey,proto3" json:"secret_key,omitempty"`
-	Edition         string                 `protobuf:"bytes,29,opt,name=edition,proto3" json:"edition,omitempty"` // of the program; the workers of its job get it in YR_EDITION
+	Edition         string                 `protobuf:"bytes,29,opt,name=edition,proto3" json:"edition,omitempty"`                               // of the program; the workers of its job get it in YR_EDITION
+	AmbientToken    string                 `protobuf:"bytes,30,opt,name=ambient_token,json=ambientToken,proto3" json:"ambient_token,omitempty"` // a tenant's token from the environment; it counts as `token` under the rule tenant-identity
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -356,6 +357,13 @@ func (x *Hello) GetEdition() string {
 	return ""
 }
 
+func (x *Hello) GetAmbientToken() string {
+	if x != nil {
+		return x.AmbientToken
+	}
+	return ""
+}
+
 type WorkerState struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Assignment    []byte                 `protobuf:"bytes,1,opt,name=assignment,proto3" json:"assignment,omitempty"` // WorkerAssignment as it was received in Welcome, unchanged
@@ -456,6 +464,7 @@ type Welcome struct {
 	SampleRatio     float64                `protobuf:"fixed64,20,opt,name=sample_ratio,json=sampleRatio,proto3" json:"sample_ratio,omitempty"`       // the share of new traces that it records
 	Edition         string                 `protobuf:"bytes,21,opt,name=edition,proto3" json:"edition,omitempty"`                                    // that of the HELLO, or the oldest. Empty: the node knows no editions and no old_rules
 	KeyPromises     bool                   `protobuf:"varint,22,opt,name=key_promises,json=keyPromises,proto3" json:"key_promises,omitempty"`        // it knows the write modes 5 to 7, accept_loss, KeyUpdate.caller and KeyAnswer.version
+	Tenant          string                 `protobuf:"bytes,23,opt,name=tenant,proto3" json:"tenant,omitempty"`                                      // to which the session is bound; its HTTP requests then carry its token. Empty: to none
 	Limits          bool                   `protobuf:"varint,120,opt,name=limits,proto3" json:"limits,omitempty"`                                    // the node enforces cpu_limit and mem_limit of a runtime_env
 	CountsHandles   bool                   `protobuf:"varint,190,opt,name=counts_handles,json=countsHandles,proto3" json:"counts_handles,omitempty"` // it knows LOCATE, and the fields from 190 to 199 of all messages
 	KnowsImages     bool                   `protobuf:"varint,121,opt,name=knows_images,json=knowsImages,proto3" json:"knows_images,omitempty"`       // it runs a worker with an image in a container, or refuses it
@@ -648,6 +657,13 @@ func (x *Welcome) GetKeyPromises() bool {
 		return x.KeyPromises
 	}
 	return false
+}
+
+func (x *Welcome) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
 }
 
 func (x *Welcome) GetLimits() bool {
@@ -6488,7 +6504,7 @@ var File_pkg_wire_control_proto protoreflect.FileDescriptor
 
 const file_pkg_wire_control_proto_rawDesc = "" +
 	"\n" +
-	"\x16pkg/wire/control.proto\x12\ayr.wire\"\xdc\a\n" +
+	"\x16pkg/wire/control.proto\x12\ayr.wire\"\x81\b\n" +
 	"\x05Hello\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\rR\x04role\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x1a\n" +
@@ -6528,7 +6544,8 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"access_key\x18\x1b \x01(\tR\taccessKey\x12\x1d\n" +
 	"\n" +
 	"secret_key\x18\x1c \x01(\fR\tsecretKey\x12\x18\n" +
-	"\aedition\x18\x1d \x01(\tR\aedition\x1a:\n" +
+	"\aedition\x18\x1d \x01(\tR\aedition\x12#\n" +
+	"\rambient_token\x18\x1e \x01(\tR\fambientToken\x1a:\n" +
 	"\fEnvVarsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xaf\x01\n" +
@@ -6539,7 +6556,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\arunning\x18\x02 \x03(\fR\arunning\x12#\n" +
 	"\rlast_delivery\x18\x03 \x01(\x04R\flastDelivery\x12%\n" +
 	"\x0einstance_state\x18\x04 \x01(\rR\rinstanceState\x12\x1a\n" +
-	"\bfinished\x18\x05 \x03(\fR\bfinished\"\xf7\x06\n" +
+	"\bfinished\x18\x05 \x03(\fR\bfinished\"\x8f\a\n" +
 	"\aWelcome\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x12\n" +
@@ -6568,6 +6585,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\fsample_ratio\x18\x14 \x01(\x01R\vsampleRatio\x12\x18\n" +
 	"\aedition\x18\x15 \x01(\tR\aedition\x12!\n" +
 	"\fkey_promises\x18\x16 \x01(\bR\vkeyPromises\x12\x16\n" +
+	"\x06tenant\x18\x17 \x01(\tR\x06tenant\x12\x16\n" +
 	"\x06limits\x18x \x01(\bR\x06limits\x12&\n" +
 	"\x0ecounts_handles\x18\xbe\x01 \x01(\bR\rcountsHandles\x12!\n" +
 	"\fknows_images\x18y \x01(\bR\vknowsImages\x12&\n" +

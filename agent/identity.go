@@ -1,0 +1,122 @@
+package agent
+
+// Who a session is: an administrator, or one tenant. Its socket or its token decides.
+
+import (
+	"cmp"
+	"context"
+	"net"
+
+	"yr/agent/route"
+	"yr/agent/session"
+	"yr/pkg/tokens"
+	"yr/pkg/wire/wirepb"
+	"yr/pkg/yr"
+)
+
+// identity is the zero value for an administrator, who may name any tenant.
+type identity struct {
+	tenant    yr.Tenant         // see route.Peer
+	checksIDs bool              // likewise
+	lives     []context.Context // the end of any of them ends the session, and its cause says why
+}
+
+// ServeTenant serves the socket of a tenant's plain workers, until the listener is closed.
+func (a *Agent) ServeTenant(l net.Listener, tenant yr.Tenant) {
+	a.accept(l, func(c *session.Conn) { a.host(c, origin{tenant: tenant}) })
+}
+
+// identify checks the credentials of a HELLO, and sets its tenant.
+func (a *Agent) identify(h *wirepb.Hello, from origin) (who identity, _ error) {
+	tenant := from.tenant
+	grant, err := a.grantOf(h, from)
+	switch {
+	case err != nil:
+	case grant != nil:
+		tenant, who.lives, err = grant.Tenant, []context.Context{grant.Life}, checkGrant(h, grant)
+	case from.container != nil:
+		err = cmp.Or(checkContained(h, from.container), checkNamedTenant(h, tenant))
+	case tenant != "":
+		err = checkNamedTenant(h, tenant)
+	default:
+		return who, a.authorize(h)
+	}
+	if err != nil {
+		return who, err
+	}
+	h.Tenant = string(tenant)
+	isOperators := grant == nil && tenant == yr.DefaultTenant
+	who.checksIDs = a.opt.IsolateTenants || !isOperators && a.opt.BindsTenants()
+	if who.checksIDs || from.tenant != "" {
+		who.tenant = tenant
+	}
+	if h.GetRole() == uint32(yr.RoleWorker) { // a suspension evicts it, so that its callers learn why
+		return who, nil
+	}
+	life, err := a.opt.Tenants.Admit(tenant)
+	who.lives = append(who.lives, life)
+	return who, err
+}
+
+// grantOf returns the grant of a session's token, or nil if that is no tenant's. The gateway has checked the token of a
+// remote program.
+func (a *Agent) grantOf(h *wirepb.Hello, from origin) (*tokens.Grant, error) {
+	token := h.GetToken()
+	if token == "" && from.grant == nil && from.container == nil && a.takesAmbientToken(h) {
+		token = h.GetAmbientToken()
+		if yr.Tenant(h.GetTenant()) == yr.DefaultTenant { // SDKs send the default when the user names none
+			h.Tenant = ""
+		}
+	}
+	if from.grant != nil || from.container != nil || !tokens.Is(token) {
+		return from.grant, nil
+	}
+	return a.opt.Tokens.Verify(context.Background(), token)
+}
+
+// takesAmbientToken reports whether the token in a program's environment applies. It is never meant for a temporary
+// cluster, and a session that began before the edition was raised keeps its tenant.
+func (a *Agent) takesAmbientToken(h *wirepb.Hello) bool {
+	token := h.GetAmbientToken()
+	if !tokens.Is(token) || a.opt.Temporary || !a.opt.BindsTenants() {
+		return false
+	}
+	prefix, _ := yr.ParsePrefix(h.GetPrefix()) // Join checks it
+	return h.GetResumeToken() == "" || yr.CodeOf(a.prefixes.checkHere(prefix.ID(0), tokens.TenantOf(token))) != yr.Unauthorized
+}
+
+func checkGrant(h *wirepb.Hello, grant *tokens.Grant) error {
+	named := cmp.Or(yr.Tenant(h.GetTenant()), grant.Tenant)
+	if u, err := yr.ParseURN(h.GetFunction()); err == nil && named == grant.Tenant && !route.IsDefaultFunction(u) {
+		named = u.Tenant
+	}
+	switch {
+	case grant.Role != tokens.Developer:
+		return yr.E("hello", yr.Unauthorized, "a session can run code, so it needs a token with the role developer; this one has the role %s", grant.Role)
+	case named != grant.Tenant:
+		return yr.E("hello", yr.Unauthorized, "the token is for tenant %s, not for %.140q; leave the tenant out, or use a token of that tenant", grant.Tenant, named)
+	}
+	return nil
+}
+
+// checkNamedTenant refuses a HELLO from a worker's socket that names another tenant.
+func checkNamedTenant(h *wirepb.Hello, own yr.Tenant) error {
+	// SDKs send the default when the user names none.
+	if named := yr.Tenant(h.GetTenant()); named != "" && named != yr.DefaultTenant && named != own {
+		return yr.E("hello", yr.Unauthorized, "this worker is bound to tenant %s, not to %.140q; leave the tenant out", own, named)
+	}
+	return route.CheckFunction(h.GetFunction(), own)
+}
+
+// whenEnded calls end if the identity is revoked or suspended, until stop is called.
+func (who identity) whenEnded(end func(cause error)) (stop func()) {
+	var stops []func() bool
+	for _, life := range who.lives {
+		stops = append(stops, context.AfterFunc(life, func() { end(context.Cause(life)) }))
+	}
+	return func() {
+		for _, stop := range stops {
+			stop()
+		}
+	}
+}
