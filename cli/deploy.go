@@ -163,7 +163,7 @@ func callers(d client.Description) string {
 	if public, _ := d["public"].(bool); public {
 		return "everybody who reaches the cluster may call it"
 	}
-	return "callers on other machines need the cluster's token"
+	return "callers on other machines need a token"
 }
 
 // entry is code to deploy.

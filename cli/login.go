@@ -31,6 +31,9 @@ func (w *Where) UseLogin() error {
 
 // isLocalNode reports whether an address is one of the running node that w finds without an address.
 func (w *Where) isLocalNode(address string) bool {
+	if w.AsWorker() && address == os.Getenv("POSIX_LISTEN_ADDR") {
+		return true
+	}
 	f, err := w.FindAlive()
 	if err != nil {
 		return false

@@ -39,14 +39,14 @@ type Where struct {
 // Ask returns a client of the daemon. The caller closes it.
 func (w Where) Ask() (*client.Client, error) {
 	if w.Address == "" {
-		f, err := w.FindAlive()
+		socket, err := w.apiSocket()
 		if err != nil {
 			return nil, err
 		}
 		if token := cmp.Or(w.Token, os.Getenv("YR_TOKEN")); tokens.Is(token) { // it reduces the local user's rights
-			return client.Unix(f.APISocket).As(token), nil
+			return client.Unix(socket).As(token), nil
 		}
-		return client.Unix(f.APISocket), nil
+		return client.Unix(socket), nil
 	}
 	address, err := nodeAddress(w.Address)
 	if err != nil {
@@ -74,6 +74,30 @@ func (w Where) Ask() (*client.Client, error) {
 		return client.TCP(address, token), nil
 	}
 	return client.TLS(address, token, secure), nil
+}
+
+// apiSocket returns the socket of the node's API. In a tenant's worker that is the tenant's, unless w names another node.
+func (w Where) apiSocket() (string, error) {
+	if w.AsWorker() {
+		own, _ := discovery.TenantSocket()
+		return filepath.Join(filepath.Dir(own), "api.sock"), nil
+	}
+	f, err := w.FindAlive()
+	if err != nil {
+		return "", err
+	}
+	return f.APISocket, nil
+}
+
+// AsWorker reports whether the command runs in a tenant's worker, and asks that worker's node.
+func (w Where) AsWorker() bool {
+	_, replaced := discovery.TenantSocket()
+	if replaced == "" || w.Address != "" {
+		return false
+	}
+	f, err := w.Find() // a protected worker cannot read its node's session
+	namesSession := w.File != "" || w.Prefix != discovery.CurrentPrefix()
+	return err != nil || !namesSession || f.Socket == replaced
 }
 
 // ClusterToken is the token of the cluster that is asked, or a word in its place

@@ -80,6 +80,8 @@ func (t *target) defaultTenant(flag *pflag.Flag) {
 	where, _ := t.withLogin() // resolve reports the error
 	if tenant := tokens.TenantOf(cmp.Or(where.Token, os.Getenv("YR_TOKEN"))); tenant != "" {
 		_ = flag.Value.Set(string(tenant))
+	} else if where.AsWorker() {
+		_ = flag.Value.Set(os.Getenv("YR_TENANT_ID"))
 	}
 }
 

@@ -28,7 +28,8 @@ std::string JoinParts(const std::string &first, const std::string &second) {
 std::string StorePackage(Session &session, const std::string &zip) {
     const std::string name = "code-" + Hex(Sha256(zip)).substr(0, 32) + ".zip";
     std::string path = "/api/packages/ds/" + name + "?tenant=";
-    for (const char &c : session.config().tenant) path += "%" + Hex({&c, 1});
+    const std::string &bound = session.welcome().tenant;
+    for (const char &c : bound.empty() ? session.config().tenant : bound) path += "%" + Hex({&c, 1});
     const Time give_up = Clock::now() + kUploadRetryTime;
     for (Backoff backoff(20ms, 500ms);; std::this_thread::sleep_until(backoff.Next())) {
         try {

@@ -48,6 +48,7 @@ Welcome ReadWelcome(const ProtoReader &message) {
     welcome.prefix = message.Text(F::kPrefix);
     welcome.server_version = message.Text(F::kServerVersion);
     welcome.edition = message.Text(F::kEdition);
+    welcome.tenant = message.Text(F::kTenant);
     welcome.log_dir = message.Text(F::kLogDir);
     welcome.assignment = message.Text(F::kAssignment);
     welcome.inline_put_budget = message.Int(F::kInlinePutBudget);
@@ -141,7 +142,7 @@ std::string Session::Hello() {
     hello.Int(F::kRecycleMs, config.recycle_ms).Int(F::kMaxWorkers, config.max_workers);
     hello.Int(F::kPriority, config.priority).Text(F::kEdition, config.edition);
     if (!node_->remote()) {  // over the network the token is proved, and no secret is sent
-        hello.Text(F::kToken, config.token);
+        hello.Text(F::kToken, config.token).Text(F::kAmbientToken, Env("YR_TOKEN"));
         hello.Text(F::kAccessKey, config.access_key).Text(F::kSecretKey, config.secret_key);
     }
     for (const std::string &path : config.code_paths) hello.Item(F::kCodePaths, path);
@@ -162,7 +163,12 @@ void Session::Greet(Lock &lock) {
             Handshake(*connection, hello, worker_ ? worker_->progress_fd() : -1, After(config_->connect_timeout_ms));
     }
     ProtoReader welcome(response);
-    if (!epoch_) welcome_ = ReadWelcome(welcome);
+    if (!epoch_) {
+        welcome_ = ReadWelcome(welcome);
+        const std::string token = config_->token.empty() ? Env("YR_TOKEN") : config_->token;
+        const bool bound_by_token = !welcome_.tenant.empty() && !token.empty() && !worker_ && !node_->remote();
+        if (bound_by_token) node_->authorization = "Authorization: Bearer " + token + "\r\n";
+    }
     CheckEdition(*config_, welcome_);
     resume_token_ = welcome.Text(pb::Welcome::kResumeToken);
     credit_ = std::max<uint32_t>(1, welcome.Int(pb::Welcome::kCredit));
@@ -187,6 +193,7 @@ void Session::Describe() {
     namespace O = pb::Options;
     ProtoReader assignment(welcome_.assignment), options(assignment.Text(A::kOptions));
     Bytes tenant = worker_ ? assignment.Text(A::kTenant) : config_->tenant;
+    if (!welcome_.tenant.empty()) tenant = welcome_.tenant;
     add("tenant", tenant.empty() ? "default" : tenant);
     add("namespace", worker_ ? assignment.Text(A::kNamespace) : config_->name_space);
     if (!worker_) return;

@@ -124,6 +124,7 @@ void Node::Locate(Bytes where) {
         throw Error(YR_UNREACHABLE, "what answers at " + address.Text() + " is no yr daemon; check the address");
     }
     if (JsonText(response.body, "boot_id") != FirstLine("/proc/sys/kernel/random/boot_id")) return;
+    if (path == Env("YR_NODE_SOCKET")) path = Env("YR_AGENT_SOCKET");  // a tenant's worker has a socket of its own
     if (access(path.c_str(), W_OK) == 0) {
         socket = path;
     } else {
@@ -154,7 +155,9 @@ std::unique_ptr<Connection> Node::DialApi(Time deadline) const {
 
 HttpResponse Node::Http(const HttpRequest &request, Time deadline) const {
     try {
-        return Exchange(*DialApi(deadline), "yr", request, deadline);
+        HttpRequest authorized = request;
+        authorized.headers += authorization;
+        return Exchange(*DialApi(deadline), "yr", authorized, deadline);
     } catch (const Disconnected &e) {
         throw Error(Clock::now() < deadline ? YR_LOST : YR_TIMEOUT, e.what());
     }

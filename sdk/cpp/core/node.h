@@ -41,6 +41,7 @@ struct Node {
     std::string socket;
     Address address;            // empty if only the socket was known
     bool requires_tls = false;  // its port has refused plain HTTP
+    std::string authorization;  // the header line of HTTP requests, if a token has bound the session to a tenant
     TemporaryCluster temporary;
 
 private:

@@ -21,7 +21,8 @@ public:
         : abandoned_(abandoned), deadline_(After(session.config().connect_timeout_ms)) {
         std::string request = "POST /yr/v1/output/";
         for (const char &c : session.welcome().job) request += "%" + Hex({&c, 1});
-        request += " HTTP/1.0\r\nHost: yr\r\nContent-Length: " + std::to_string(cursors.size()) + "\r\n\r\n" + cursors;
+        request += " HTTP/1.0\r\nHost: yr\r\n" + session.node().authorization;
+        request += "Content-Length: " + std::to_string(cursors.size()) + "\r\n\r\n" + cursors;
         connection_ = session.node().DialApi(deadline_);
         connection_->SendAll(request, deadline_);
         const std::string head = Through("\r\n\r\n");

@@ -120,6 +120,7 @@ private:
 struct Welcome {
     std::string job, node, node_ip, prefix, server_version, log_dir, assignment;
     std::string edition;  // empty: the node knows no editions
+    std::string tenant;   // to which the session is bound; empty: to none
     uint64_t inline_put_budget = 0, inline_put_max = 0, inline_result_max = 0, store_capacity = 0;
     bool checks_keys = false, tls = false, memory_only = false, limits = false, second_holders = false;
     bool key_promises = false, call_control = false;

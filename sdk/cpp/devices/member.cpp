@@ -65,7 +65,7 @@ std::shared_ptr<Channel> Member::Connect() {
         Lock lock = session_.EnterAnyway();
         const Config &config = session_.config();
         hello.Text(F::kPrefix, id_).Text(F::kTenant, config.tenant).Text(F::kCommand, config.command);
-        if (config.role != Config::kWorker) hello.Text(F::kToken, config.token);
+        if (config.role != Config::kWorker) hello.Text(F::kToken, config.token).Text(F::kAmbientToken, Env("YR_TOKEN"));
         hello.Text(F::kAccessKey, config.access_key).Text(F::kSecretKey, config.secret_key);
     }
     const Time deadline = After(timeout_ms_);

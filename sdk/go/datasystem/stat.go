@@ -92,7 +92,11 @@ func statOf(m *wirepb.KeyStat) Stat {
 
 func (c *Client) askRare(ctx context.Context, q *wirepb.KeyAsk) (*wirepb.KeyAnswer, error) {
 	q.TimeoutMs = timeout(ctx)
-	a, err := c.session.AskAgain(ctx, func(dst []byte, corr uint64) []byte { return wire.AppendMessage(dst, wire.KeyAskType, corr, q) }, nil)
+	a, err := c.session.AskAgain(ctx, func(dst []byte, corr uint64) []byte {
+		framed := wire.AppendMessage(dst, wire.KeyAskType, corr, q)
+		framed[len(dst)+flagsOffset] |= c.keyFlags
+		return framed
+	}, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -50,9 +50,11 @@ func (c *Client) LoadState(ctx context.Context, instance yr.ID) ([]byte, error) 
 	return value[stateHeadLen:], nil
 }
 
+// flagsOffset is the place of the flags in a frame.
+const flagsOffset = 5
+
 // endKeys completes a request about the client's keys.
 func (c *Client) endKeys(dst []byte, at int) []byte {
-	const flagsOffset = 5
 	dst[at+flagsOffset] |= c.keyFlags
 	return wire.EndKeys(dst, at)
 }

@@ -26,6 +26,7 @@ type Target struct {
 
 // Find returns the way to a node, and completes or removes the credentials in hello accordingly.
 func Find(ctx context.Context, t Target, hello *wirepb.Hello) (Node, error) {
+	hello.AmbientToken = cmp.Or(os.Getenv("YR_TOKEN"), os.Getenv("YR_JWT_TOKEN"))
 	isInsideWorker := t.Address == "" && os.Getenv("YR_AGENT_SOCKET") != ""
 	if t.Socket != "" || isInsideWorker {
 		return &Local{Socket: t.Socket}, nil
@@ -58,7 +59,8 @@ func Find(ctx context.Context, t Target, hello *wirepb.Hello) (Node, error) {
 		}
 		return &Local{Address: address}, nil
 	}
-	hello.Apart, hello.Token, hello.AccessKey, hello.SecretKey = true, "", "", nil // no secret crosses the network
+	hello.Apart = true
+	hello.Token, hello.AmbientToken, hello.AccessKey, hello.SecretKey = "", "", "", nil // no secret crosses the network
 	node := &remote{address: address, token: token, tls: t.TLS}
 	if t.TLS == nil && (scheme == "https" || scheme == "" && login.CA != "") {
 		node.tls, err = defaultTLS(login.CA, token)

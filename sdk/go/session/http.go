@@ -48,6 +48,11 @@ func (s *Session) HTTP(ctx context.Context, method, path string, header http.Hea
 	if tenant := s.Tenant(); tenant != "" && request.Header.Get(tenantHeader) == "" {
 		request.Header.Set(tenantHeader, tenant)
 	}
+	hello := s.options.Hello
+	token := cmp.Or(hello.GetToken(), hello.GetAmbientToken())
+	if isBound := s.Welcome().GetTenant() != ""; isBound && token != "" && s.options.Worker == nil {
+		request.Header.Set("Authorization", "Bearer "+token)
+	}
 	response, err := s.api.Transport.RoundTrip(request)
 	if err == nil {
 		return response, nil
@@ -61,11 +66,11 @@ func (s *Session) HTTP(ctx context.Context, method, path string, header http.Hea
 	return nil, yr.Wrap(op, yr.Communication, err)
 }
 
-// Tenant returns the tenant that the session has named, or that of a worker's job. Empty means the default one.
+// Tenant returns the tenant that the session is bound to or has named, or that of a worker's job. Empty means the default one.
 func (s *Session) Tenant() string {
 	assignment := &wirepb.WorkerAssignment{} // empty unless this is a worker
 	_ = wire.DecodeMessage(wire.Welcome, s.Welcome().GetAssignment(), assignment)
-	return cmp.Or(s.options.Hello.GetTenant(), assignment.GetTenant())
+	return cmp.Or(s.Welcome().GetTenant(), s.options.Hello.GetTenant(), assignment.GetTenant())
 }
 
 func newAPIClient(node Node) *http.Client {

@@ -207,6 +207,9 @@ func askEndpoint(ctx context.Context, address string) (string, error) {
 	}
 	boot, _ := os.ReadFile(bootID)
 	here := strings.TrimSpace(string(boot)) == endpoint.BootID
+	if own, replaced := discovery.TenantSocket(); here && endpoint.Socket == replaced {
+		return own, nil
+	}
 	if _, err = os.Stat(endpoint.Socket); here && errors.Is(err, os.ErrPermission) {
 		return "", yr.Wrap(op, yr.InitConnection, fmt.Errorf("the node at %s %w", address, errNotAdmitted))
 	}

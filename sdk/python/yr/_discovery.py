@@ -166,6 +166,8 @@ def ask(server: Address, timeout: float = _TIMEOUT) -> Endpoint:
         raise connection_error(f"what answers at {server} is no yr daemon; check the address") from None
     if not RUNS_NODES:
         raise connection_error(f"the daemon at {server} runs on another machine: {NO_NODE}", AnotherMachine)
+    if boot == _boot_id() and socket == os.environ.get("YR_NODE_SOCKET") and (endpoint := inherited()):
+        return endpoint  # a tenant's worker has a socket of its own
     if boot == _boot_id() and _is_forbidden(socket):
         raise connection_error(
             f"the node at {server} belongs to another user, who can admit you (user {os.getuid()}) with "

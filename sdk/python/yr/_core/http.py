@@ -12,6 +12,8 @@ import socket
 from typing import Any
 from urllib.parse import urlencode
 
+from .identity import token_of
+
 PAGE = 1000
 
 
@@ -37,6 +39,11 @@ class Connection(http.client.HTTPConnection):
         super().__init__("yr", timeout=timeout)
         self._where = where
 
+    def putrequest(self, *args: Any, **options: Any) -> None:
+        super().putrequest(*args, **options)
+        if token := token_of(self._where):
+            self.putheader("Authorization", f"Bearer {token}")
+
     def connect(self) -> None:
         if isinstance(self._where, str):
             self.sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
@@ -59,6 +66,7 @@ class KeptConnection:
     def __init__(self, where: Any) -> None:
         self._connection: Any = Connection(where, None)
         self._answers: Any = None
+        self._authorization = f"Authorization: Bearer {token}\r\n" if (token := token_of(where)) else ""
 
     def exchange(self, method: str, target: str, headers: str, body: bytes, timeout: float) -> tuple[int, bytes]:
         """hot: return status and body of the answer. After ``OSError`` it is to be closed."""
@@ -69,6 +77,7 @@ class KeptConnection:
         if connection.sock is None:
             self._connection.connect()
             self._answers = self._connection.sock.makefile("rb")
+        headers += self._authorization
         # With 1.0 no answer comes in chunks: it has a length, or ends with the connection.
         head = f"{method} {target} HTTP/1.0\r\nConnection: keep-alive\r\n{headers}Content-Length: {len(body)}\r\n\r\n"
         with contextlib.suppress(BrokenPipeError):  # a body that is too large is answered before its end

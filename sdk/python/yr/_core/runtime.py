@@ -16,7 +16,7 @@ from yr.exception import remote_error
 from yr.generator import ObjectRefGenerator
 from yr.object_ref import ObjectRef, ObjectRefDirect
 
-from . import control, old_rules, references, serialization, shm, tracing, wire
+from . import control, identity, old_rules, references, serialization, shm, tracing, wire
 from .code import LANGUAGE, Code, Codes, Symbol
 from .connection import ConnectError, SessionLost
 from .current import current as current, require as require, set_current as set_current
@@ -34,6 +34,7 @@ from .serialization import SCALARS
 from .session import ROLE_DRIVER, ROLE_WORKER, Session
 from .switching import RLock
 from .values import FINALIZED
+from .warn import no_effect
 
 if TYPE_CHECKING:
     from yr._program.description import Description
@@ -109,6 +110,7 @@ class Runtime(Requests):
         Raises ``YRValueError`` (code 4002 or the agent's) if there is none or it refuses.
         """
         sequence = Sequence(new_prefix())
+        ambient = identity.ambient_token(where) if isinstance(where, str) and not token else ""
         hello = {
             "role": role,
             "prefix": "",  # the agent gives one that says on which node its things are at home
@@ -119,6 +121,7 @@ class Runtime(Requests):
             "tenant": tenant,
             "job": job,
             "token": token,
+            "ambient_token": ambient,
             "access_key": access_key,
             "secret_key": os.fsencode(secret_key),
             "worker_id": worker_id,
@@ -150,6 +153,14 @@ class Runtime(Requests):
         if welcome["prefix"]:
             runtime._prefix = sequence.prefix = welcome["prefix"].encode()
         session.hello["prefix"] = sequence.prefix.decode()  # the same when it resumes
+        if welcome["tenant"] and role != ROLE_WORKER:
+            session.hello["tenant"] = welcome["tenant"]
+            if isinstance(where, str) and identity.is_tenants(token or ambient):
+                session.path = identity.with_token(where, token or ambient)
+        elif ambient and role == ROLE_DRIVER:
+            no_effect(
+                "YR_TOKEN", "this cluster is temporary or has no edition 0.5; to act as its tenant, set YR_JWT_TOKEN"
+            )
         runtime.job = welcome["job"]
         runtime.node = welcome["node"]
         runtime.node_ip = welcome["node_ip"]

@@ -35,6 +35,7 @@ from .connection import (
     connect_socket,
     handshake,
 )
+from .identity import token_of, with_token
 from .incoming import Incoming
 from .origin import ours
 from .references import Waiter
@@ -573,7 +574,7 @@ class Session(Incoming):
         try:
             connect_socket(self._found_again).close()
         except OSError:
-            self._found_again = self.find_again()
+            self._found_again = with_token(self.find_again(), token_of(self.path))
         return self._found_again
 
     def give_up(self, text: str) -> None:

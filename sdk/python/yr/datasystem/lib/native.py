@@ -17,6 +17,7 @@ from ctypes import POINTER, byref, c_char_p, c_int, c_int32, c_int64, c_size_t, 
 from pathlib import Path
 from typing import Any
 
+from yr._core.identity import token_of
 from yr._core.system import RUNS_NODES
 
 from . import status
@@ -202,7 +203,7 @@ class Holder:
             "socket": connection.socket(),
             "command": program(),
             "tenant": options.tenant,
-            "token": options.token,
+            "token": options.token or token_of(connection.socket()),
             "access_key": options.access_key,
             "secret_key": options.secret_key,
             "connect_timeout_ms": str(options.connect_ms),
