@@ -76,14 +76,7 @@ func (d *Daemon) serveContainer(dir string, c *launch.Confinement) (stop func(),
 		if err != nil {
 			return err
 		}
-		context.AfterFunc(ctx, func() { _ = l.Close() })
-		serving.Go(func() {
-			select {
-			case <-open:
-				serve(l)
-			case <-ctx.Done():
-			}
-		})
+		serving.Go(func() { serveWhenOpen(ctx, l, open, serve) })
 		return nil
 	}
 	err = listen("yr.sock", d.agentOpen, func(l net.Listener) { d.agent.ServeContainer(l, c) })

@@ -32,6 +32,7 @@ import (
 	"yr/pkg/datadir"
 	"yr/pkg/devices"
 	"yr/pkg/durable"
+	"yr/pkg/edition"
 	"yr/pkg/functions"
 	"yr/pkg/images"
 	"yr/pkg/packages"
@@ -79,6 +80,8 @@ type Daemon struct {
 	edition    clusterEdition
 	waiting    startWait
 	binder     binder
+
+	tenantSockets tenantSockets
 
 	warnings     []string
 	stopWarnings []string // see warnAtStop
@@ -308,6 +311,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		Store: objects, Disk: disk, KeysInMemory: !s.Spill.On, Second: beyond, Registry: d.client.Names(), Launcher: launcher, Functions: registered,
 		SecondHolder: s.SecondHolder, Persistence: d.persistence(disk), OnOldRule: reportOldRule,
 		Client: d.client, Peers: d.peers, Records: d.records, DeviceObjects: located, Tokens: tenants.tokens, Quotas: tenants.quotas,
+		Tenants: tenants.registry, BindsTenants: d.edition.applies(edition.TenantIdentity), Temporary: p.Temporary,
 		Resources: s.Resources, Labels: s.Labels, Devices: cards, Measures: measures, Tracer: d.tracer,
 		Grace: s.Grace, MaxPriority: s.MaxPriority, Preemption: s.Preemption, Restarted: d.child.Restarts() > 0,
 		Access: access(s), Guests: s.HasGuests(), TLS: s.TLS.Enabled, HandOverKeys: d.handOverKeys,
@@ -372,7 +376,8 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		Jobs:      func(id yr.Job) (api.Job, bool) { return d.agent.WatchJob(id) },
 		LogDir:    p.Dir.Logs(),
 		WorkerDir: p.Dir.Workers(), StoredLogs: storedLogs,
-		Tasks:     seat,
+		Tasks:   seat,
+		Tenants: tenants.registry, TenantsNode: d.tenantsNode(),
 		Mover:     d.mover(memory),
 		Images:    d.images,
 		Packages:  d.packages,

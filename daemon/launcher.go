@@ -14,8 +14,12 @@ import (
 // openLauncher opens the launcher of workers. Its callbacks use the agent and the packages, which are opened later.
 func (d *Daemon) openLauncher(ctx context.Context, logs *telemetry.Logs) (Launcher, error) {
 	p, s := d.plan, &d.plan.Settings
+	d.tenantSockets.d = d
+	if err := d.open(ctx, "sockets of tenants", &d.tenantSockets); err != nil {
+		return nil, err
+	}
 	launcher, err := d.newLauncher(launch.Options{
-		Socket: p.Dir.Socket(), LogDir: p.Dir.Logs(), RunDir: p.Dir.Workers(),
+		Socket: p.Dir.Socket(), SocketOf: d.tenantSockets.socketOf, LogDir: p.Dir.Logs(), RunDir: p.Dir.Workers(),
 		Env: workerEnv(os.Environ(), s), Log: logs.For("function_agent"), Logs: s.WorkerLogs,
 		SharedDirs: filepath.Join(s.DataDir, "shared"), Space: d.space,
 		Unpack: func(ctx context.Context, t yr.Tenant, uri, job string) (string, error) {

@@ -143,20 +143,22 @@ func portForbidden(p port) error {
 // listenUnix opens a Unix socket. A stale file, left by a daemon that had no
 // time to remove it, is replaced: the session directory is ours alone.
 func (b *binder) listenUnix(name, path string) (net.Listener, error) {
-	ln, inherited, err := b.child.Listener(name)
-	if err != nil {
-		return nil, err
+	ln, err := b.keptUnix(name, path)
+	if err == nil {
+		b.closeLater(name, ln)
 	}
-	if !inherited {
-		if err := unix.Unlink(path); err != nil && err != unix.ENOENT {
-			return nil, fmt.Errorf("remove stale socket %s: %w", path, err)
-		}
-		if ln, err = b.child.Listen(name, "unix", path); err != nil {
-			return nil, err
-		}
+	return ln, err
+}
+
+// keptUnix returns the socket that the parent keeps under a name, or gives it a new one.
+func (b *binder) keptUnix(name, path string) (net.Listener, error) {
+	if ln, inherited, err := b.child.Listener(name); inherited || err != nil {
+		return ln, err
 	}
-	b.closeLater(name, ln)
-	return ln, nil
+	if err := unix.Unlink(path); err != nil && err != unix.ENOENT {
+		return nil, fmt.Errorf("remove stale socket %s: %w", path, err)
+	}
+	return b.child.Listen(name, "unix", path)
 }
 
 // closeLater closes a listener after everything that uses it. Most have been

@@ -3,9 +3,11 @@ package daemon
 import (
 	"context"
 
+	tenantsapi "yr/gateway/tenants"
 	"yr/pkg/audit"
 	"yr/pkg/quota"
 	"yr/pkg/telemetry"
+	"yr/pkg/tenants"
 	"yr/pkg/tokens"
 	"yr/pkg/yr"
 )
@@ -15,6 +17,8 @@ type tenancy struct {
 	tokens *tokens.Store
 	audit  *audit.Log
 	quotas *quota.Ledger // opened after the agent, whose workers it counts
+
+	registry *tenants.Registry
 }
 
 func (d *Daemon) openTenancy(ctx context.Context, logs *telemetry.Logs) (t tenancy, _ error) {
@@ -28,7 +32,18 @@ func (d *Daemon) openTenancy(ctx context.Context, logs *telemetry.Logs) (t tenan
 	if err := d.open(ctx, "tokens", t.tokens); err != nil {
 		return t, err
 	}
+	t.registry = tenants.New(d.records, t.quotas.Apply)
+	if err := d.open(ctx, "tenants", t.registry); err != nil {
+		return t, err
+	}
 	return t, d.open(ctx, "audit log", t.audit)
+}
+
+func (d *Daemon) tenantsNode() tenantsapi.Node {
+	removeFiles := func(ctx context.Context, tenant yr.Tenant) error {
+		return d.tenantSockets.remove(tenant)
+	}
+	return tenantsapi.Node{Quotas: d.quotas, RequireRelease: d.client.Require, RemoveFiles: removeFiles}
 }
 
 // quotaNode adapts the agent to quota.Node. The agent is created after the quotas, so it is looked up on each call.

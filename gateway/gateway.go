@@ -38,6 +38,7 @@ import (
 	"yr/gateway/sandboxes"
 	"yr/gateway/scheduler"
 	"yr/gateway/spawn"
+	tenantsapi "yr/gateway/tenants"
 	"yr/pkg/audit"
 	"yr/pkg/config"
 	"yr/pkg/durable"
@@ -45,6 +46,7 @@ import (
 	"yr/pkg/images"
 	"yr/pkg/packages"
 	"yr/pkg/telemetry"
+	"yr/pkg/tenants"
 	"yr/pkg/tokens"
 	"yr/pkg/yr"
 	"yr/sdk/go/session"
@@ -71,6 +73,9 @@ const (
 
 // Options of a Gateway.
 type Options struct {
+	Tenants     *tenants.Registry // nil: no tenant is suspended
+	TenantsNode tenantsapi.Node   // set with Tenants
+
 	Sandboxes *contained.Sandboxes // nil only in tests and simulations that use no sandbox with an image
 
 	Source    api.Source     // what lists show of the agent
@@ -334,6 +339,7 @@ func (g *Gateway) routes() *http.ServeMux {
 	own := api.New(g.apiOptions())
 	own.Register(mux)
 	g.registerOwn(mux)
+	g.registerTenants(mux)
 	iam.Handler{Tokens: o.Tokens, Audit: o.Audit}.Register(mux)
 	packagesapi.Register(mux, o.Packages)
 	jobsapi.Register(mux, o.Submitted)

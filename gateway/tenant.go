@@ -32,6 +32,9 @@ var tenantParameters = [...]string{"tenant", "tenant_id"}
 // serveTenant serves a request with a tenant's token. The request is aborted if the token expires or is revoked.
 func (g *Gateway) serveTenant(w http.ResponseWriter, r *http.Request, token string, next http.Handler) {
 	grant, err := g.options.Tokens.Verify(r.Context(), token)
+	if err == nil {
+		err = g.options.Tenants.AwaitLoaded(r.Context())
+	}
 	if err != nil {
 		g.serveAnonymous(w, r, err, next)
 		return
@@ -40,9 +43,15 @@ func (g *Gateway) serveTenant(w http.ResponseWriter, r *http.Request, token stri
 }
 
 func (g *Gateway) serveGrant(w http.ResponseWriter, r *http.Request, grant *tokens.Grant, next http.Handler) {
+	active, err := g.options.Tenants.Admit(grant.Tenant)
+	if err != nil {
+		g.serveAnonymous(w, r, err, next)
+		return
+	}
 	ctx, cancel := context.WithCancel(httpapi.WithCaller(r.Context(), &grant.Token))
 	defer cancel()
 	defer context.AfterFunc(grant.Life, cancel)()
+	defer context.AfterFunc(active, cancel)()
 	r = r.WithContext(ctx)
 	if frontend.IsCall(r) {
 		g.serveCall(w, r, grant, next)
@@ -59,7 +68,7 @@ func (g *Gateway) serveGrant(w http.ResponseWriter, r *http.Request, grant *toke
 			return
 		}
 	}
-	if grant.Life.Err() != nil {
+	if grant.Life.Err() != nil || active.Err() != nil {
 		panic(http.ErrAbortHandler) // so that the client sees that the response is incomplete
 	}
 }

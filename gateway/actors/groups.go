@@ -105,6 +105,24 @@ func (g Group) Delete(ctx context.Context) error {
 	return g.Replace(ctx, nil)
 }
 
+// DeleteTenant deletes all classes of a tenant with their actors.
+func DeleteTenant(ctx context.Context, all *actors.Actors, records durable.Store, tenant yr.Tenant) error {
+	g, o := Group{Actors: all, Records: records, Tenant: tenant}, owners{all, records}
+	if err := g.Replace(ctx, nil); err != nil {
+		return err
+	}
+	// Delete finds classes by their claims, which early releases did not store.
+	for former, err := range durable.All(ctx, records, formerOwners) {
+		if err == nil && yr.Tenant(former.Value) == tenant {
+			err = o.claim(ctx, tenant, &actors.Type{System: former.Key[len(formerOwners):]})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return g.Delete(ctx)
+}
+
 func (g Group) deleteActors(ctx context.Context, system string) error {
 	for after := ""; ; {
 		page, more, err := g.Actors.List(system, after, durable.MaxPage)

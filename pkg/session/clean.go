@@ -16,6 +16,7 @@ import (
 func (d Dir) Clean(f *File) {
 	_ = os.Remove(d.Socket())
 	_ = os.Remove(d.APISocket())
+	_ = os.RemoveAll(d.tenantSockets())
 	if d.SocketDir() != d.Run() {
 		_ = os.Remove(d.SocketDir())
 	}
