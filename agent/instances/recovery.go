@@ -48,24 +48,42 @@ func (t *Table) Recover(w *workers.Worker, m *wirepb.Create, stage workers.Stage
 		in.transferCalls(in)
 	}
 	if in.durable() {
-		t.loop.Serial(in.recoverRecord)
+		in.recoverRecord(m)
 	}
 	in.notifyWatchers()
 	return owner{in}
 }
 
-func (in *Instance) recoverRecord(ctx context.Context) {
+// recoverRecord reads the instance's record. The crash may have come before it was written, and the masters may be
+// restarting too. m is what its worker has kept.
+func (in *Instance) recoverRecord(m *wirepb.Create) {
 	t := in.table
-	record, err := t.readRecord(ctx, in.id)
-	t.loop.Do(func() {
-		switch {
-		case err != nil || record == nil || in.state.Ended():
-		case yr.Node(record.GetNode()) == t.loop.Node:
-			in.record, in.stored = record, true
-		default: // this node was declared dead before its daemon was back
-			in.yieldToSuccessor()
-		}
+	t.loop.Serial(func(ctx context.Context) {
+		record, err := t.readRecord(ctx, in.id)
+		t.loop.Do(func() {
+			switch {
+			case in.state.Ended():
+			case err != nil:
+				t.loop.After(recordInterval, func() { in.recoverRecord(m) })
+			case record == nil:
+				in.rewriteRecord(m)
+			case yr.Node(record.GetNode()) == t.loop.Node:
+				in.record, in.stored = record, true
+			default: // this node was declared dead before its daemon was back
+				in.yieldToSuccessor()
+			}
+		})
 	})
+}
+
+func (in *Instance) rewriteRecord(m *wirepb.Create) {
+	hasCode := len(m.GetCode()) > 0 || m.GetSymbol() != nil
+	if in.record == nil && in.constructor != nil && hasCode && !in.stopping() {
+		in.prepareRecord(m)
+	}
+	if in.state == yr.StateRunning { // otherwise the end of its constructor writes it
+		in.writeRecord("")
+	}
 }
 
 func (o owner) WorkerAnnounced() { o.in.resumeConstruction() }
