@@ -217,6 +217,7 @@ def more_steps() -> list[Step]:
         *map(compiled_suite, ["cpp", "java", "devices"]),
         compiled_suite("languages").needing("make -C test behaviors"),
         googletest("native", "test").needing("scripts/cpp.sh build all tests"),
+        pytest("tenants", "test/tenants"),
         pytest("kernels", "test/kernels"),
         pytest("pools", "test/pools"),
         go_test("sim", below("test/sim/"), f"skip={FIRST_SEED}"),

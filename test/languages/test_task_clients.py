@@ -35,7 +35,7 @@ succeeded 4206
 
 def deploy(node: PeerNode) -> str:
     """Returns the ID of a task whose result is a pickle."""
-    yr.init(yr.Config(server_address=node.bus, load_paths=[str(HERE / "python")]))
+    yr.init(yr.Config(server_address=node.bus, tenant_id="hotel", load_paths=[str(HERE / "python")]))
     try:
         for task in bookings.extend, bookings.divide, bookings.count, bookings.hold:
             task.deploy()
@@ -59,12 +59,13 @@ def test_each_request_takes_effect_once(tmp_path: Path) -> None:
     """The four programs run together, so that one crash serves all."""
     with PeerNode(tmp_path) as own, contextlib.ExitStack() as stack:
         pickled = deploy(own)
+        token = own.yr("token", "create", "--tenant", "hotel", "--role", "developer").strip()
         programs = {}
         for language, command in COMMANDS.items():
             for place, address in ("local", own.bus), ("remote", f"http://{own.bus}"):
                 folder = tmp_path / f"{language}-{place}"
                 folder.mkdir()
-                env = {**own.env, "YR_TOKEN": own.token}
+                env = {**own.env, "YR_TOKEN": token}
                 program = subprocess.Popen(
                     [*command, address, pickled], cwd=folder, env=env, stdout=subprocess.PIPE, text=True
                 )

@@ -1,0 +1,107 @@
+"""`yr tenants` shows, limits, suspends and removes a tenant, and leaves the others alone."""
+
+import json
+import re
+
+import pytest
+from node import Node, until
+from teams import Team
+
+
+def shown(node, tenant):
+    return json.loads(node.yr("tenants", "show", tenant, "-o", "json"))
+
+
+def test_a_quota_changes_on_every_node_while_it_runs(shared_nodes):
+    first, second = shared_nodes.values()
+    team, create = Team("limited", first), "yr.get(({} := Box.options(on('second')).invoke()).add.invoke(1))".format
+    with team.python("console.py", node=second) as program:
+        assert program(create("one")) == [1]
+        first.yr("tenants", "quota", "limited", "max_instances=1")
+        until(lambda: shown(second, "limited")["quota"] == {"max_instances": 1})
+        assert "tenant limited has the quota max_instances=1" in program(create("two"))
+        assert re.search(r"max_instances +all +1 +1\n", team.yr("tenants", "show", "limited"))
+        assert re.fullmatch(r"TENANT.*\nlimited +active +1 +1 +300 +128MiB .*\n", team.yr("tenants"))
+        assert "cluster's token" in team.yr("tenants", "quota", "limited", "max_instances=9", fails=True)
+        second.yr("tenants", "quota", "limited", "max_instances=default")
+        assert program(create("three")) == [1]
+
+
+def test_changes_override_the_quota_file_and_survive_a_restart(tmp_path):
+    file = tmp_path / "quotas.json"
+    file.write_text(json.dumps({"quotas": {"lab": {"max_cpu": 1000, "max_instances": 2, "max_memory_mb": 500}}}))
+    with Node(tmp_path).start("--quota_config_file", file) as node:
+        lab = Team("lab", node)
+        node.yr("tenants", "quota", "lab", "max_cpu=9000", "max_instances=-1")
+        node.yr("tenants", "suspend", "lab")
+        node.stop()
+        node.start("--quota_config_file", file)
+        assert "tenant lab is suspended" in lab.yr("job", "list", fails=True)
+        assert shown(node, "lab")["quota"] == {"max_cpu": 9000, "max_memory_mb": 500}
+
+
+@pytest.mark.parametrize(
+    ("command", "error"),
+    [
+        ("quota lab max_gpu=1", 'there is no quota "max_gpu"'),
+        ("quota lab max_cpu=-2", "from -1 to"),
+        ("quota lab max_cpu=many", "is not NAME=NUMBER"),
+        ("quota a/b max_cpu=1", "is not a tenant's name"),
+        ("suspend misspelled", "has no token, quota, worker or data"),
+        ("suspend default", "cannot be suspended or removed"),
+        ("remove default --yes", "cannot be suspended or removed"),
+        ("remove lab", "add --yes"),
+    ],
+)
+def test_mistakes_are_refused(shared_nodes, command, error):
+    assert error in shared_nodes["first"].yr("tenants", *command.split(), fails=True)
+
+
+def test_a_tenant_is_suspended_resumed_and_removed(shared_nodes, settled_shop, tmp_path):
+    first, second = shared_nodes.values()
+    secret = "secret-of-sho"  # the other tenant's name begins with this one's
+    before = unowned_records(first)
+    with Team("sho", first).settled(tmp_path / "code") as team, team.python("console.py", node=second) as program:
+        assert program("keys.set('a', '1')") == [None]
+        first.yr("tenants", "suspend", "sho")
+        assert "tenant sho is suspended" in team.yr("job", "list", fails=True)
+        until(lambda: "suspended" in program("keys.set('a', '1')"), 30)
+        until(lambda: shown(second, "sho")["workers"] == 0, 30)
+        settled_shop.check_intact()
+
+        first.yr("tenants", "resume", "sho")
+        assert team.json("POST", "/invocations/sho/app-sho/web/", "{}") == secret
+        assert secret in team.ask("POST", "/actors/Till-sho/one/read")[1]
+        assert until(lambda: program("keys.get(['key-sho'], True)") == [[secret]], 30)
+        team.yr("job", "submit", "--no-wait", "--", f"echo {secret}; sleep 3600")
+
+        assert files_with(shared_nodes, secret)
+        assert second.yr("tenants", "remove", "sho", "--yes") == "tenant sho is removed\n"
+    assert "revoked" in team.yr("job", "list", fails=True)
+    after = unowned_records(first)
+    assert not re.search(r"\bsho\b", first.yr("tenants")), first.yr("tenants", "show", "sho")
+    settled_shop.check_intact()
+
+    with Team("sho", first).python("console.py") as successor:
+        assert successor("keys.list_keys(''), listing('instances'), double.start(2).result(60)") == [[[], [], 4]]
+    print(before, after)
+    assert files_with(shared_nodes, secret) == []
+
+
+def files_with(nodes, secret):
+    """Leaves out the files of the records, which keep deleted values until a compaction, and the daemons' logs."""
+    pattern = re.compile(secret.encode() + b"(?!p)")
+    files = [file for node in nodes.values() for file in node.prefix.rglob("*") if "records" not in file.parts]
+    return [
+        str(file) for file in files if file.is_file() and file.suffix != ".log" and pattern.search(file.read_bytes())
+    ]
+
+
+def unowned_records(node):
+    """Counts the records of each kind that count for no tenant, as those do whose project or class is gone."""
+    usage = json.loads(node.http("/yr/v1/storage"))["records"]
+    return {
+        row["kind"]: row["records"]
+        for row in usage
+        if not row.get("tenant") and row["kind"] not in ("audit", "cluster")
+    }
