@@ -18,6 +18,9 @@ func CreateToken(ctx context.Context, c *client.Client, r tokens.Request, out *O
 	if err != nil {
 		return err
 	}
+	if r.Tenant == yr.DefaultTenant && r.Role == tokens.Developer {
+		out.Warnf("the plain workers of the tenant default are administrators; give each team another tenant")
+	}
 	return out.Value(issued, func() {
 		fmt.Fprintf(out.Err, "token %s: %s of tenant %s, expires %s. It is not shown again.\n", issued.ID, issued.Role, issued.Tenant, expiry(issued.Expires))
 		out.Printf("%s\n", issued.Text)

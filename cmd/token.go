@@ -21,8 +21,8 @@ func (a *app) token() *cobra.Command {
 		Short: "Create, list and revoke the tokens of tenants",
 		Long: `A tenant's token reaches only that tenant's services, jobs, tasks, actors and keys.
 Its role says what it may do there: a viewer reads, a user calls, and a developer
-does both, deploys and runs code. Code in workers is not isolated, so give the role
-developer only to people whom you trust with the cluster's machines.`,
+does both, deploys and runs code. yr doctor says what keeps that code from a node's
+files. Code that you distrust needs containers.`,
 		Example: `  export YR_TOKEN=$(yr token create --tenant shop --role developer --ttl 8h)
   yr deploy app.py:handler --name shop/price --address 10.0.0.1
   yr token list
