@@ -104,7 +104,7 @@ def requests(document, things):
             json.loads(filled[1])
             is_report = path in (f"{TASKS}/news", f"{TASKS}/pulse")  # a worker may send it, with its attempt's key
             if row.statuses and not is_report:
-                found[method.upper(), *filled] = row.statuses
+                found[(method.upper(), *filled)] = row.statuses
     return found
 
 
