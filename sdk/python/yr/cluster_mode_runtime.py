@@ -48,6 +48,8 @@ def open_driver(conf: Config) -> tuple[Runtime, TemporaryCluster | None]:
         if temporary is not None:
             temporary.stop()
         raise
+    if conf.job_id and runtime.session.welcome["tenant"]:
+        no_effect("Config.job_id", f"the node has named this program of a tenant {runtime.job}")
     conf.private_key_paaswd = ""
     runtime.uploads_code = temporary is None
     runtime.load_paths = [os.path.abspath(path) for path in (*conf.load_paths, conf.code_dir) if path]
