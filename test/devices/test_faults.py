@@ -164,6 +164,15 @@ def test_inside_tls(start_own, start, key, tmp_path):
     assert receiver.result() == ([], True)
 
 
+def test_a_tenants_token_reaches_its_own_objects(nodes, start, key):
+    token = nodes[0].yr("token", "create", "--tenant", "shop", "--role", "developer").strip()
+    offer(start(nodes[0], token=token), key)
+    receiver = start(nodes[1], env={"YR_TOKEN": token})
+    begin_get(receiver, key)
+    assert receiver.result() == ([], True)
+    assert {view["tenant"] for view in listed(nodes[0], key)} == {"shop"}
+
+
 def test_another_tenant_sees_nothing(nodes, start, key):
     sender, stranger = start(nodes[0]), start(nodes[0], env={**SOON, "DATASYSTEM_TENANT_ID": "other"})
     offer(sender, key)

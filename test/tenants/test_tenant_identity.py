@@ -1,6 +1,8 @@
 """A tenant's programs and workers act as that tenant, also after faults."""
 
 import json
+import os
+import signal
 import sys
 
 import pytest
@@ -84,3 +86,17 @@ def test_ids_keep_their_tenant_through_crashes_and_the_departure_of_their_node(t
             assert FOREIGN in stranger(f"yr.get(unpack({handle!r}).add.invoke(3))")
             assert colleague(f"yr.get(unpack({handle!r}).tenants.invoke()), yr.get(held)") == [[["shop"], "order"]]
         assert [row["tenant"] for row in json.loads(first.yr("list", "instances", "-o", "json"))] == ["shop"]
+
+
+def test_an_id_of_a_silent_node_is_an_error_that_the_session_survives(tmp_path):
+    with two_nodes(tmp_path) as nodes:
+        shop = Team("shop", nodes["first"])
+        with shop.python("console.py", node=nodes["second"]) as maker, shop.python("console.py") as reader:
+            [id] = maker("(kept := yr.put('order')).id")
+            daemon = nodes["second"].daemon()
+            os.kill(daemon, signal.SIGSTOP)
+            try:
+                assert "is not known whether" in reader(f"read({id!r})")
+            finally:
+                os.kill(daemon, signal.SIGCONT)
+            until(lambda: reader(f"read({id!r})") == ["order"], 60)
