@@ -15,7 +15,7 @@ func (a *Agent) Node() yr.NodeView {
 	v := yr.NodeView{
 		ID: a.opt.Node, Address: a.opt.Address, Master: a.opt.Master, State: yr.NodeReady,
 		Capacity: map[string]float64{}, Available: map[string]float64{}, Labels: map[string]string{},
-		Workers: a.router.Workers(), Store: a.router.Store(), Started: a.started,
+		Workers: a.router.Workers(), Store: a.router.Store(), Started: a.started, Shares: a.opt.Store.Shares().Views(),
 	}
 	for k, n := range capacity {
 		v.Capacity[k], v.Available[k] = n.Float(), available[k].Float()

@@ -41,7 +41,10 @@ func Status(ctx context.Context, c *client.Client, out *Output) error {
 	pools, _ := c.Pools(ctx)      // only for administrators, and not on older daemons
 	v.Storage, _ = c.Storage(ctx) // likewise
 	v.Demand, v.Pools, v.Tiers = pools.Demand, pools.Pools, tiersOf(ctx, c)
-	return out.Value(v, func() { out.Printf("%s%s%s%s", v, formatPools(pools), formatStorage(v.Storage), formatTiers(v.Tiers)) })
+	v.Reached = reachedShares(ctx, c)
+	return out.Value(v, func() {
+		out.Printf("%s%s%s%s%s", v, formatPools(pools), formatStorage(v.Storage), formatTiers(v.Tiers), formatShares(v.Reached))
+	})
 }
 
 type statusView struct {
@@ -53,6 +56,8 @@ type statusView struct {
 	Demand      []yr.DemandView    `json:"demand,omitempty"`
 	Pools       []yr.PoolView      `json:"pools,omitempty"`
 	httpapi.Resources
+
+	Reached map[yr.Node][]yr.TenantShare `json:"reached_shares,omitempty"`
 }
 
 // endpoints has the rows of the table, under the same names.

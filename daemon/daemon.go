@@ -39,6 +39,7 @@ import (
 	"yr/pkg/peer"
 	"yr/pkg/quota"
 	"yr/pkg/session"
+	"yr/pkg/share"
 	"yr/pkg/space"
 	"yr/pkg/telemetry"
 	"yr/pkg/yr"
@@ -98,6 +99,7 @@ type Daemon struct {
 	elected   *elected // nil: masters lead
 	client    *client.Client
 	records   durable.Store // nil: nothing outlives this node
+	shares    *share.Shares
 	quotas    *quota.Ledger // nil without records
 	packages  *packages.Store
 	actors    atomic.Pointer[actors.Actors] // set after packages, which read it, were opened
@@ -254,6 +256,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		return err
 	}
 	d.quotas = tenants.quotas
+	d.shares = &share.Shares{Quotas: d.quotas, ByDefault: d.edition.applies(edition.TenantShares)}
 	d.runBudget(tenants.quotas)
 	d.step("cluster")
 
@@ -263,7 +266,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	}
 	objects := store.New(store.Options{
 		Capacity: s.StoreCapacity, Private: s.Containers.IsolateTenants, Keep: d.child.Keep, Drop: d.drop, Log: logs.For("ds_worker"),
-		RandomNames: len(s.Labels[yr.RuntimeLabel]) > 0, Cache: s.Spill.On,
+		RandomNames: len(s.Labels[yr.RuntimeLabel]) > 0, Cache: s.Spill.On, Shares: d.shares,
 	})
 	if err := d.open(ctx, "store", objects); err != nil {
 		return err

@@ -77,6 +77,7 @@ func (d *Daemon) health() yr.Health {
 	h.Findings = append(h.Findings, keyFindings(d.agent.KeyLosses(), time.Now())...)
 	h.Findings = append(h.Findings, lostGroupFindings(d.client.Slots())...)
 	h.Findings = append(h.Findings, d.spaceFindings()...)
+	h.Findings = append(h.Findings, d.shareFindings()...)
 	h.Findings = append(h.Findings, d.poolFindings()...)
 	h.Findings = append(h.Findings, d.backups.findings()...)
 	h.Findings = append(h.Findings, certs.Check(d.plan.Settings.Certificates(), time.Now())...)

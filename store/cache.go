@@ -34,9 +34,9 @@ func (s *Store) Overdrawn() bool {
 
 // ReserveForRead is Reserve for a copy that can be dropped after it was read. If the machine has the memory, it may
 // exceed the capacity by a quarter, up to maxReadExcess, so that a store from which nothing can leave still serves reads.
-func (s *Store) ReserveForRead(size uint64) (*Reservation, error) {
-	return s.reserve(size, func(size uint64) (*segment, uint64, error) {
-		if g, offset, err := s.gap(size); g != nil || err != nil {
+func (s *Store) ReserveForRead(payer Payer, size uint64) (*Reservation, error) {
+	return s.reserve(payer, size, func(payer Payer, size uint64) (*segment, uint64, error) {
+		if g, offset, err := s.gap(payer, size); g != nil || err != nil {
 			return g, offset, err
 		}
 		span, excess := roundUp(max(size, MinSlab), 64*kib), min(s.opt.Capacity/4, maxReadExcess)
@@ -49,7 +49,7 @@ func (s *Store) ReserveForRead(size uint64) (*Reservation, error) {
 		for len(s.free) > 0 {
 			s.doom(s.unfree(0))
 		}
-		g, err := s.create(span, "")
+		g, err := s.create(payer.Tenant, span, "")
 		if err != nil {
 			return nil, 0, err
 		}

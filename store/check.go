@@ -57,6 +57,8 @@ func (s *Store) checkSegment(g *segment) error {
 		return fmt.Errorf("its writer %s is gone", g.writer.id)
 	case free != (g.lessee == nil && !g.adopted && !g.punching && g.live == 0):
 		return fmt.Errorf("in the free list: %v, leased %v, adopted %v, live %d", free, g.lessee != nil, g.adopted, g.live)
+	case g.billed != g.owed():
+		return fmt.Errorf("its tenant pays for %d bytes, and owes %d", g.billed, g.owed())
 	case free && g.charge != g.size:
 		return fmt.Errorf("free and not whole: charge %d", g.charge)
 	case len(g.reserved) > 0 && g.lessee != s.own:

@@ -62,7 +62,7 @@ func TestSessionsInParallel(t *testing.T) {
 // oneSession lives, and leaves some blobs behind.
 func oneSession(t *testing.T, x *rig, id yr.ID, rng *rand.Rand) (left []yr.Place) {
 	for range 3 {
-		l, err := x.Lease(id, 1+rng.Uint64N(3*mib), 0)
+		l, err := x.Lease("", id, 1+rng.Uint64N(3*mib), 0)
 		if err != nil {
 			require.Equal(t, yr.StoreFull, yr.CodeOf(err))
 			continue
@@ -114,7 +114,7 @@ func TestStoreKeepsItsPromises(t *testing.T) {
 			"lease": func(rt *rapid.T) {
 				id := session(rapid.IntRange(0, 2).Draw(rt, "session"))
 				size := rapid.Uint64Range(1, 5*mib).Draw(rt, "size")
-				l, err := s.Lease(id, size, rapid.Uint64Range(0, 8*mib).Draw(rt, "wish"))
+				l, err := s.Lease("", id, size, rapid.Uint64Range(0, 8*mib).Draw(rt, "wish"))
 				if err != nil {
 					require.Equal(rt, yr.StoreFull, yr.CodeOf(err))
 					return
@@ -171,7 +171,7 @@ func TestStoreKeepsItsPromises(t *testing.T) {
 func BenchmarkPublishFree(b *testing.B) {
 	s := New(Options{Capacity: gib})
 	defer s.Close(b.Context())
-	l, err := s.Lease(alice, 1, 64*mib)
+	l, err := s.Lease("", alice, 1, 64*mib)
 	require.NoError(b, err)
 	const window = 32 << 10 // live at a time
 	place := func(i int) yr.Place {
@@ -199,7 +199,7 @@ func BenchmarkLease(b *testing.B) {
 			defer s.Close(b.Context())
 			b.ReportAllocs()
 			for range b.N {
-				l, err := s.Lease(alice, 1, 0)
+				l, err := s.Lease("", alice, 1, 0)
 				if err != nil {
 					b.Fatal(err)
 				}

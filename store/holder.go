@@ -11,6 +11,9 @@ type Holder[W any] struct {
 	ID  yr.ID
 	Job yr.Job
 
+	// Tenant is assigned to the objects that the holder owns. It may be empty.
+	Tenant yr.Tenant
+
 	table    *Names[W]
 	first    *Name[W] // names with owned > 0, newest first
 	owned    int
@@ -191,6 +194,7 @@ func (h *Holder[W]) End() {
 
 // own makes h the owner of n and puts it on the list.
 func (h *Holder[W]) own(n *Name[W]) {
+	h.table.Assign(n, h.Tenant)
 	n.owner = h
 	h.link(n)
 }

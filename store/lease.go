@@ -27,7 +27,7 @@ const largest = 1 << 46
 //
 // It may make a memfd and call Keep (some 20 us). When memory is tight it gives
 // back pages of free segments first: 30 us a megabyte beyond the overdraft.
-func (s *Store) Lease(id yr.ID, size, wish uint64) (Lease, error) {
+func (s *Store) Lease(tenant yr.Tenant, id yr.ID, size, wish uint64) (Lease, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
@@ -46,8 +46,13 @@ func (s *Store) Lease(id yr.ID, size, wish uint64) (Lease, error) {
 	if s.opt.Cache {
 		wish = min(cmp.Or(wish, defaultWish(h)), s.cacheSlab())
 	}
-	for _, want := range wants(h, size, wish) {
-		g, err := s.segment(h, want)
+	sizes, err := s.affordable(Payer{Tenant: tenant}, wants(h, size, wish))
+	if err != nil {
+		s.forget(h)
+		return Lease{}, err
+	}
+	for _, want := range sizes {
+		g, err := s.segment(tenant, h, want)
 		if err != nil {
 			s.forget(h)
 			return Lease{}, err
@@ -85,22 +90,22 @@ func wants(h *holder, size, wish uint64) []uint64 {
 }
 
 // segment finds or makes one of exactly this size; nil if there is no room.
-func (s *Store) segment(h *holder, size uint64) (*segment, error) {
+func (s *Store) segment(tenant yr.Tenant, h *holder, size uint64) (*segment, error) {
 	for i := len(s.free) - 1; i >= 0; i-- { // the youngest is the warmest
 		g := s.free[i]
 		if g.size == size && (g.writer == nil || g.writer == h) {
-			return s.reuse(i), nil
+			return s.reuse(tenant, i), nil
 		}
 	}
 	if !s.makeRoom(size) {
 		return nil, nil // no room
 	}
-	return s.create(size, "")
+	return s.create(tenant, size, "")
 }
 
-func (s *Store) create(size uint64, purpose string) (*segment, error) {
+func (s *Store) create(tenant yr.Tenant, size uint64, purpose string) (*segment, error) {
 	number, generation := s.nextName()
-	g := &segment{number: number, generation: generation, size: size, charge: size, purpose: purpose}
+	g := &segment{number: number, generation: generation, size: size, charge: size, purpose: purpose, tenant: tenant}
 	f, err := NewMemfd(g.name(), size)
 	if err != nil {
 		if errors.Is(err, unix.EMFILE) || errors.Is(err, unix.ENFILE) {
@@ -120,9 +125,10 @@ func (s *Store) create(size uint64, purpose string) (*segment, error) {
 }
 
 // reuse takes a free segment for its next lessee, under a new generation.
-func (s *Store) reuse(i int) *segment {
+func (s *Store) reuse(tenant yr.Tenant, i int) *segment {
 	g := s.unfree(i)
 	old := g.name()
+	g.tenant = tenant
 	g.generation++
 	if g.generation == 0 {
 		g.generation = 1
@@ -157,6 +163,7 @@ func (s *Store) let(g *segment, h *holder) {
 	h.segments[g] = struct{}{}
 	h.leased += g.size
 	s.leased += g.size
+	s.bill(g)
 }
 
 // unlet takes the lease away; h stays the writer until it ends.
@@ -197,6 +204,7 @@ func (s *Store) Shrink(id yr.ID, number, generation uint32, kept uint64) error {
 		freed := less(g.charge, max(kept, resident(g.file)))
 		g.charge -= freed
 		s.charged -= freed
+		s.bill(g)
 	}
 	return err
 }
@@ -281,6 +289,7 @@ func (s *Store) adopt(name string, f *os.File) error {
 	s.last = max(s.last, g.number)
 	s.charged += g.size
 	s.inherited += g.size
+	s.bill(g)
 	return nil
 }
 
@@ -316,6 +325,7 @@ func (s *Store) forget(h *holder) {
 
 // settle finds the place of a segment whose lease or whose last blob went.
 func (s *Store) settle(g *segment) {
+	s.bill(g)
 	switch {
 	case g.lessee != nil || g.adopted || g.punching:
 	case g.live > 0:

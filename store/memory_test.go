@@ -161,7 +161,7 @@ func exhaust(t *testing.T, capacity uint64) uint64 {
 	defer func() { require.NoError(t, s.Close(context.Background())) }()
 	var got uint64
 	for {
-		l, err := s.Lease(alice, 8*mib, 0)
+		l, err := s.Lease("", alice, 8*mib, 0)
 		if err != nil {
 			code(t, yr.StoreFull, err)
 			t.Log(err)

@@ -18,6 +18,7 @@ import (
 	"fmt"
 	"math"
 
+	"yr/pkg/share"
 	"yr/pkg/yr"
 )
 
@@ -42,6 +43,9 @@ type Name[W any] struct {
 	ID    yr.ID
 	State State
 	Value Value
+
+	// Tenant pays for its bytes in memory and on disk. It is empty until Names.Assign.
+	Tenant yr.Tenant
 
 	// Contains are the objects referred to inside the value, as far as they
 	// existed when it was set.
@@ -119,6 +123,8 @@ type Names[W any] struct {
 	OnLast func(*Name[W])
 	// OnLeftDisk is told of each spot that no value refers to any more. It must not call the table.
 	OnLeftDisk func(Spot)
+	// Spilled counts the bytes on disk by tenant. It may be nil.
+	Spilled *share.Meter
 
 	names   nameIndex[W]
 	holders map[yr.ID]*Holder[W]

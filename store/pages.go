@@ -43,7 +43,7 @@ func (s *Store) EssentialPages(purpose string, size, excess uint64) (*Pages, err
 		}
 		s.excess = max(s.excess, excess)
 	}
-	g, err := s.create(size, purpose)
+	g, err := s.create("", size, purpose)
 	if err != nil {
 		return nil, err
 	}

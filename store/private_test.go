@@ -20,17 +20,17 @@ func TestPrivateSegmentsAreNeitherSharedNorPredictable(t *testing.T) {
 		}
 	}
 	earlier := yr.NewID()
-	used, err := s.Lease(earlier, 100, 0)
+	used, err := s.Lease("", earlier, 100, 0)
 	require.NoError(t, err)
 	s.EndHolder(earlier)
 	fresh(0, used.Segment)
 	s.MakePrivate()
 	for range 3 {
 		session := yr.NewID()
-		lease, err := s.Lease(session, 100, 0)
+		lease, err := s.Lease("", session, 100, 0)
 		require.NoError(t, err)
 		s.EndHolder(session)
-		blob, err := s.Reserve(100)
+		blob, err := s.Reserve(Payer{}, 100)
 		require.NoError(t, err)
 		require.NoError(t, blob.Publish())
 		fresh(lease.Segment, lease.Generation, blob.Place.Segment, blob.Place.Generation)
@@ -45,10 +45,10 @@ func TestSmallBlobsOfManySessionsFitAPrivateStore(t *testing.T) {
 	require.NoError(t, s.Open(t.Context()))
 	defer s.Close(t.Context())
 	for range 16 {
-		_, err := s.Lease(yr.NewID(), 100*kib, MaxSlab)
+		_, err := s.Lease("", yr.NewID(), 100*kib, MaxSlab)
 		require.NoError(t, err)
 	}
-	large, err := s.Lease(yr.NewID(), 32*mib, 0)
+	large, err := s.Lease("", yr.NewID(), 32*mib, 0)
 	require.NoError(t, err)
 	require.EqualValues(t, 32*mib, large.Size)
 }

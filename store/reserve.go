@@ -44,10 +44,12 @@ type Reservation struct {
 // Reserve makes room for a blob of size bytes that the daemon will write. Like
 // Lease it never waits for anybody, and fails with code StoreFull; whoever tries
 // again sees to it that there will be room.
-func (s *Store) Reserve(size uint64) (*Reservation, error) { return s.reserve(size, s.gap) }
+func (s *Store) Reserve(payer Payer, size uint64) (*Reservation, error) {
+	return s.reserve(payer, size, s.gap)
+}
 
 // reserve is Reserve with the function that finds the room.
-func (s *Store) reserve(size uint64, gap func(size uint64) (*segment, uint64, error)) (*Reservation, error) {
+func (s *Store) reserve(payer Payer, size uint64, gap func(Payer, uint64) (*segment, uint64, error)) (*Reservation, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	op := func() string { return "reserve " + bytes(size) + " of shared memory" }
@@ -57,7 +59,7 @@ func (s *Store) reserve(size uint64, gap func(size uint64) (*segment, uint64, er
 	if size == 0 || size > 1<<46 {
 		return nil, yr.E(op(), yr.ParamInvalid, "a blob has at least one byte, and at most 64 TiB")
 	}
-	g, offset, err := gap(size)
+	g, offset, err := gap(payer, size)
 	if err == nil && g == nil {
 		err = s.full(op(), size)
 		s.giveUpSlabs()
@@ -131,9 +133,9 @@ func (s *Store) Section(p yr.Place) (f *os.File, offset int64, err error) {
 
 // gap finds room in a segment of the daemon's, leasing one if need be; nil if
 // there is none.
-func (s *Store) gap(size uint64) (*segment, uint64, error) {
+func (s *Store) gap(payer Payer, size uint64) (*segment, uint64, error) {
 	if s.opt.Private {
-		g, err := s.take([]uint64{roundUp(size, 64*kib)})
+		g, err := s.take(payer, []uint64{roundUp(size, 64*kib)})
 		return g, 0, err
 	}
 	largest := s.cacheSlab()
@@ -141,17 +143,20 @@ func (s *Store) gap(size uint64) (*segment, uint64, error) {
 		largest = min(largest, ownSlab)
 	}
 	if sharesSlab := size < ownFrom || s.opt.Cache && size <= largest/4; !sharesSlab {
-		g, err := s.take(wants(s.own, size, size))
+		g, err := s.take(payer, wants(s.own, size, size))
 		return g, 0, err
 	}
 	slabs := uint64(0)
 	for _, g := range s.slabs {
+		if g.tenant != payer.Tenant {
+			continue
+		}
 		if offset, ok := g.fit(size); ok {
 			return g, offset, nil
 		}
 		slabs += g.size
 	}
-	g, err := s.take(wants(s.own, size, min(max(slabs, MinSlab), largest))) // as much again as there is
+	g, err := s.take(payer, wants(s.own, size, min(max(slabs, MinSlab), largest))) // as much again as there is
 	if g != nil {
 		s.slabs = append(s.slabs, g)
 	}
@@ -159,9 +164,13 @@ func (s *Store) gap(size uint64) (*segment, uint64, error) {
 }
 
 // take leases the first segment that can be had to the daemon.
-func (s *Store) take(sizes []uint64) (*segment, error) {
+func (s *Store) take(payer Payer, sizes []uint64) (*segment, error) {
+	sizes, err := s.affordable(payer, sizes)
+	if err != nil {
+		return nil, err
+	}
 	for _, size := range sizes {
-		g, err := s.segment(s.own, size)
+		g, err := s.segment(payer.Tenant, s.own, size)
 		if err != nil || g == nil {
 			if err != nil {
 				return nil, err
@@ -188,11 +197,13 @@ func (s *Store) vacate(g *segment) {
 // it costs only their pages.
 func (s *Store) giveUpSlabs() {
 	for _, g := range slices.Clone(s.slabs) {
-		if len(g.reserved) == 0 && g.live <= g.size/4*3 {
+		if g.isSparse() {
 			s.giveUp(g)
 		}
 	}
 }
+
+func (g *segment) isSparse() bool { return len(g.reserved) == 0 && g.live <= g.size/4*3 }
 
 // giveUp ends a lease of the daemon's.
 func (s *Store) giveUp(g *segment) {

@@ -17,7 +17,7 @@ import (
 // bring makes a live blob of n bytes, each k, the way the daemon does.
 func (x *rig) bring(n uint64, k byte) yr.Place {
 	x.t.Helper()
-	r, err := x.Reserve(n)
+	r, err := x.Reserve(Payer{}, n)
 	require.NoError(x.t, err)
 	require.Len(x.t, r.Bytes(), int(n))               //nolint:gosec // small
 	copy(r.Bytes(), slices.Repeat([]byte{k}, int(n))) //nolint:gosec // small
@@ -36,7 +36,7 @@ func TestReservedBlobLivesFromPublishToFree(t *testing.T) {
 	for _, n := range []uint64{1, 100, 64 * kib, mib - 1, mib, 5*mib + 1} {
 		t.Run(bytes(n), func(t *testing.T) {
 			x := open(t, Options{Capacity: 64 * mib})
-			r, err := x.Reserve(n)
+			r, err := x.Reserve(Payer{}, n)
 			require.NoError(t, err)
 			_, err = x.Read(r.Place)
 			code(t, yr.ObjectNotFound, err)
@@ -64,7 +64,7 @@ func TestDiscardGivesTheRoomBack(t *testing.T) {
 	x := open(t, Options{Capacity: 4 * mib})
 	keep := x.bring(100, 1)
 	for range 100 {
-		r, err := x.Reserve(600 * kib)
+		r, err := x.Reserve(Payer{}, 600*kib)
 		require.NoError(t, err)
 		r.Discard()
 		r.Discard()
@@ -100,11 +100,11 @@ func TestReserveFindsWhatWasFreed(t *testing.T) {
 func TestReserveInAFullStore(t *testing.T) {
 	x := open(t, Options{Capacity: 8 * mib})
 	p := x.bring(5*mib, 1)
-	_, err := x.Reserve(5 * mib)
+	_, err := x.Reserve(Payer{}, 5*mib)
 	code(t, yr.StoreFull, err)
-	_, err = x.Reserve(0)
+	_, err = x.Reserve(Payer{}, 0)
 	code(t, yr.ParamInvalid, err)
-	_, err = x.Reserve(1 << 50)
+	_, err = x.Reserve(Payer{}, 1<<50)
 	code(t, yr.ParamInvalid, err)
 	x.Free(p)
 	x.bring(7*mib, 2)
@@ -193,12 +193,12 @@ func TestReservedBlobSurvivesARestart(t *testing.T) {
 
 func TestClosingUnderAReservation(t *testing.T) {
 	s := New(Options{Capacity: 64 * mib})
-	r, err := s.Reserve(8 * mib)
+	r, err := s.Reserve(Payer{}, 8*mib)
 	require.NoError(t, err)
 	require.NoError(t, s.Close(context.Background()))
 	clear(r.Bytes()) // still mapped
 	code(t, yr.Finalized, r.Publish())
-	_, err = s.Reserve(1)
+	_, err = s.Reserve(Payer{}, 1)
 	code(t, yr.Finalized, err)
 }
 
@@ -214,7 +214,7 @@ func TestReserveAgainstModel(t *testing.T) {
 		size := rapid.OneOf(rapid.Uint64Range(1, 300), rapid.Uint64Range(1, 400*kib), rapid.Uint64Range(mib, 3*mib))
 		rt.Repeat(map[string]func(*rapid.T){
 			"reserve": func(rt *rapid.T) {
-				r, err := x.Reserve(size.Draw(rt, "size"))
+				r, err := x.Reserve(Payer{}, size.Draw(rt, "size"))
 				if err != nil {
 					require.Equal(t, yr.StoreFull, yr.CodeOf(err))
 					return
@@ -275,7 +275,7 @@ func BenchmarkReserve(b *testing.B) {
 			for i := range b.N {
 				at := rand.IntN(len(live))
 				s.Free(live[at])
-				r, err := s.Reserve(c.size)
+				r, err := s.Reserve(Payer{}, c.size)
 				if err != nil {
 					b.Fatal(err)
 				}
@@ -312,7 +312,7 @@ func TestAFewSmallBlobsDoNotKeepTheDaemonsSlabsFromOthers(t *testing.T) {
 		}
 	}
 	writer := yr.NewID()
-	_, err := x.Lease(writer, 8*mib, 0)
+	_, err := x.Lease("", writer, 8*mib, 0)
 	code(t, yr.StoreFull, err)
 	x.tick()
 	x.lease(writer, 8*mib, 0)

@@ -23,6 +23,9 @@ type segment struct {
 	file       *os.File
 	purpose    string // of the daemon's pages, see pages.go; "" for blobs
 
+	tenant yr.Tenant // of its blobs
+	billed uint64    // bytes that Store.meter counts for it
+
 	lessee  *holder
 	adopted bool
 
@@ -64,20 +67,24 @@ func (g *segment) name() string {
 	if g.purpose != "" {
 		name += "-" + g.purpose
 	}
+	if g.tenant.IsValid() {
+		name += "+" + string(g.tenant)
+	}
 	return name
 }
 
 // parseName is the inverse of name: a segment without a file.
 func parseName(name string) (*segment, error) {
-	g := &segment{}
+	rest, tenant, _ := strings.Cut(name, "+")
+	g := &segment{tenant: yr.Tenant(tenant)}
 	if _, err := fmt.Sscanf(name, "seg-%d-%d-%d", &g.number, &g.generation, &g.size); err != nil {
 		return nil, fmt.Errorf("segment name %q: %w", name, err)
 	}
-	if parts := strings.SplitN(name, "-", 5); len(parts) == 5 {
+	if parts := strings.SplitN(rest, "-", 5); len(parts) == 5 {
 		g.purpose = parts[4]
 	}
 	if g.name() != name || g.size == 0 || g.size > 1<<47 || g.generation == 0 {
-		return nil, fmt.Errorf("segment name %q is not seg-<number>-<generation>-<size>[-<purpose>]", name)
+		return nil, fmt.Errorf("segment name %q is not seg-<number>-<generation>-<size>[-<purpose>][+<tenant>]", name)
 	}
 	return g, nil
 }

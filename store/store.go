@@ -15,6 +15,8 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"yr/pkg/quota"
+	"yr/pkg/share"
 	"yr/pkg/yr"
 )
 
@@ -51,6 +53,9 @@ type Options struct {
 	// Ticks paces trimming and measuring. nil: a ticker of TrimEvery.
 	Ticks <-chan time.Time
 
+	// Shares divides the capacity among tenants; see shares.go. It may be nil.
+	Shares *share.Shares
+
 	Log zerolog.Logger
 }
 
@@ -69,6 +74,7 @@ const (
 // Store is the shared memory of one node. Safe for concurrent use.
 type Store struct {
 	opt     Options
+	meter   *share.Meter
 	poisons bool // see PoisonVariable
 
 	// mu protects everything down to the channels. It is held for microseconds,
@@ -124,6 +130,7 @@ func New(opt Options) *Store {
 	}
 	return &Store{
 		opt:      opt,
+		meter:    opt.Shares.Meter(quota.SharedMemory, share.Fixed(int64(opt.Capacity))), //nolint:gosec // below 2^63
 		poisons:  poisonWanted(),
 		segments: make(map[uint32]*segment),
 		holders:  make(map[yr.ID]*holder),

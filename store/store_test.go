@@ -57,7 +57,7 @@ func (x *rig) tick() {
 
 func (x *rig) lease(h yr.ID, size, wish uint64) Lease {
 	x.t.Helper()
-	l, err := x.Lease(h, size, wish)
+	l, err := x.Lease("", h, size, wish)
 	require.NoError(x.t, err)
 	return l
 }
@@ -183,12 +183,12 @@ func TestStoreFullSaysWhatToDo(t *testing.T) {
 		x.put(alice, l, 0, 1000)
 	}
 	require.Equal(t, uint64(1), x.lease(alice, 1, 0).Size/mib, "little room makes small slabs")
-	_, err := x.Lease(bob, 2*mib, 0)
+	_, err := x.Lease("", bob, 2*mib, 0)
 	code(t, yr.StoreFull, err)
 	require.EqualError(t, err, "lease 2.0 MiB of shared memory: the capacity is 8.0 MiB, 8.0 MiB are in use by 3 objects "+
 		"(3000 bytes) in 4 segments; release references, or start with a larger values.shared_memory_num")
 	<-x.Short()
-	_, err = x.Lease(bob, 9*mib, 0)
+	_, err = x.Lease("", bob, 9*mib, 0)
 	code(t, yr.StoreFull, err)
 	require.ErrorContains(t, err, "can never fit")
 	require.NotContains(t, x.holders, bob, "a failed lease leaves no trace")
@@ -334,7 +334,7 @@ func TestGrowthStopsBelowTheMemoryLimit(t *testing.T) {
 	l := x.lease(alice, 16*mib, 0)
 	x.write(alice, l, 0, 8*mib)
 	x.free.Store(12 * mib) // as the kernel would say now: 8 MiB are used, 8 of the 12 are promised
-	_, err := x.Lease(bob, 8*mib, 0)
+	_, err := x.Lease("", bob, 8*mib, 0)
 	code(t, yr.StoreFull, err)
 	require.ErrorContains(t, err, "the capacity is 20.0 MiB (of 1024.0 MiB configured; the memory limit of this machine or container leaves no more)")
 	x.lease(bob, 4*mib, 0)
@@ -513,7 +513,7 @@ func TestOutOfDescriptorsIsATypedError(t *testing.T) {
 	var was unix.Rlimit
 	require.NoError(t, unix.Getrlimit(unix.RLIMIT_NOFILE, &was))
 	require.NoError(t, unix.Setrlimit(unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 3, Max: was.Max}))
-	_, err := x.Lease(alice, 1, 0)
+	_, err := x.Lease("", alice, 1, 0)
 	require.NoError(t, unix.Setrlimit(unix.RLIMIT_NOFILE, &was))
 	code(t, yr.StoreFull, err)
 	require.ErrorContains(t, err, "ulimit -n")

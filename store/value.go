@@ -116,6 +116,7 @@ func (t *Names[W]) become(n *Name[W], v Value) {
 		t.stats.Away++
 	case Inline:
 	}
+	t.countOnDisk(n, 1)
 	t.countInline(n, int64(len(v.Bytes)))
 }
 
@@ -128,5 +129,6 @@ func (t *Names[W]) unbecome(n *Name[W]) {
 		t.stats.Away--
 	case Inline, Error:
 	}
+	t.countOnDisk(n, -1)
 	t.countInline(n, -int64(len(n.Value.Bytes)))
 }

@@ -14,6 +14,7 @@ import (
 
 	"yr/pkg/wire"
 	"yr/pkg/yr"
+	"yr/store"
 )
 
 // Key names a stream.
@@ -28,7 +29,7 @@ func (k Key) String() string { return k.Name }
 type Host interface {
 	Now() time.Time
 	// Page makes room in shared memory. The error has code StoreFull if there is none now.
-	Page(size uint64) (Page, error)
+	Page(payer store.Payer, size uint64) (Page, error)
 	// Free gives back a page, or the place of an element that a producer wrote.
 	Free(yr.Place)
 	// Capacity is all the shared memory that there is.
@@ -59,6 +60,8 @@ type Record struct {
 type Page struct {
 	Place yr.Place
 	Bytes []byte
+
+	tenant yr.Tenant // who pays for it
 }
 
 // Peer is the process, or the node, that has an endpoint. Its methods must not call

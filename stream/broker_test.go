@@ -9,6 +9,7 @@ import (
 
 	"yr/pkg/wire"
 	"yr/pkg/yr"
+	"yr/store"
 )
 
 // node is a host in memory whose clock a test moves.
@@ -31,7 +32,7 @@ func (n *node) Capacity() uint64 { return n.total }
 func (n *node) Journal() Journal { return n.journal }
 func (n *node) Removed(k Key)    { n.removed = append(n.removed, k.Name) }
 
-func (n *node) Page(size uint64) (Page, error) {
+func (n *node) Page(_ store.Payer, size uint64) (Page, error) {
 	if size > n.room {
 		return Page{}, yr.E("page", yr.StoreFull, "no room")
 	}

@@ -9,6 +9,7 @@ import (
 
 	"yr/pkg/wire"
 	"yr/pkg/yr"
+	"yr/store"
 )
 
 // Durable streams. Their elements are in memory like those of every other stream, and in
@@ -241,7 +242,7 @@ func (s *Stream) finishReplay(op string) error {
 // keep puts a block that has its ids behind the others; false if there is no memory.
 func (s *Stream) keep(r Record) bool {
 	block := wire.Block(r.Body)
-	p := s.room(uint64(len(block)))
+	p := s.room(store.ToKeep, uint64(len(block)))
 	if p == nil {
 		return false
 	}

@@ -4,8 +4,10 @@ import (
 	"slices"
 	"time"
 
+	"yr/pkg/share"
 	"yr/pkg/wire"
 	"yr/pkg/yr"
+	"yr/store"
 )
 
 const (
@@ -114,7 +116,7 @@ func (b *Broker) Produce(k Key, peer Peer, e *wire.Endpoint) (*Producer, error) 
 		return nil, yr.E(op, yr.ParamInvalid, "this node keeps no streams on disk; leave durable out")
 	}
 	if e.Reserve > 0 && !c.Replicated {
-		p, err := b.page(e.Reserve)
+		p, err := b.page(store.Payer{Tenant: k.Tenant}, e.Reserve)
 		if err != nil {
 			return nil, yr.E(op, yr.StreamResource, "its reserve of %d bytes is not free now: %v", e.Reserve, err)
 		}
@@ -319,6 +321,9 @@ func (s *Stream) full() error {
 	}
 	if s.replication != nil {
 		return yr.E(op, yr.StoreFull, "%d bytes are waiting to be stored by the masters; try again, or see `yr health`", s.used)
+	}
+	if len(s.backlog) > 0 && share.IsRefusal(s.noPage) {
+		return yr.Wrap(op, yr.StoreFull, s.noPage)
 	}
 	if len(s.backlog) > 0 {
 		return yr.E(op, yr.StoreFull, "this node's shared memory is full; release objects, or start with a larger shared memory")

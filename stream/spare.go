@@ -3,6 +3,10 @@ package stream
 import (
 	"slices"
 	"time"
+
+	"yr/pkg/share"
+	"yr/pkg/yr"
+	"yr/store"
 )
 
 // Pages that became empty are kept for a while: writing one again costs a copy, while a
@@ -21,18 +25,19 @@ type spare struct {
 }
 
 // page finds or makes memory of size bytes.
-func (b *Broker) page(size uint64) (Page, error) {
+func (b *Broker) page(payer store.Payer, size uint64) (Page, error) {
 	for i, p := range slices.Backward(b.spares) {
-		if p.Place.Length == size {
+		if p.Place.Length == size && p.tenant == payer.Tenant {
 			b.spares = slices.Delete(b.spares, i, i+1)
 			return p.Page, nil
 		}
 	}
-	p, err := b.host.Page(size)
-	if err != nil && len(b.spares) > 0 {
+	p, err := b.host.Page(payer, size)
+	if err != nil && len(b.spares) > 0 && !share.IsRefusal(err) {
 		b.Trim()
-		return b.host.Page(size)
+		p, err = b.host.Page(payer, size)
 	}
+	p.tenant = payer.Tenant
 	return p, err
 }
 
@@ -77,6 +82,21 @@ func (b *Broker) Trim() {
 		}
 	}
 	b.drop(len(b.spares))
+}
+
+// TrimOf is Trim for the streams of one tenant.
+func (b *Broker) TrimOf(tenant yr.Tenant) {
+	for k, s := range b.streams {
+		if k.Tenant == tenant {
+			s.freeEmptyPage()
+		}
+	}
+	b.spares = slices.DeleteFunc(b.spares, func(p spare) bool {
+		if p.tenant == tenant {
+			b.host.Free(p.Place)
+		}
+		return p.tenant == tenant
+	})
 }
 
 func (b *Broker) drop(n int) {

@@ -7,6 +7,7 @@ import (
 
 	"yr/pkg/wire"
 	"yr/pkg/yr"
+	"yr/store"
 )
 
 // Config is what the producers of a stream agree on.
@@ -61,6 +62,8 @@ type Stream struct {
 	stuck    error      // why the disk takes nothing now
 	noting   bool       // the state will be written soon
 	holes    []hole     // elements that the disk lost
+
+	noPage error // why the last page was refused; nil if it was not
 }
 
 // page is a piece of shared memory with blocks in it, one behind the other, or the
@@ -170,7 +173,7 @@ func (s *Stream) store(t *taken) bool {
 	if t.block == nil {
 		s.add(&page{Page: Page{Place: t.place}, blocks: []mark{m}, single: true, weight: t.weight})
 	} else {
-		p := s.room(uint64(len(t.block)))
+		p := s.room(store.ToWrite, uint64(len(t.block)))
 		if p == nil {
 			return false
 		}
@@ -210,7 +213,7 @@ func elements(count uint32, weight uint64) yr.Elements {
 }
 
 // room finds the page for a block of size bytes; nil if memory is short.
-func (s *Stream) room(size uint64) *page {
+func (s *Stream) room(need store.Need, size uint64) *page {
 	if n := len(s.pages); n > 0 {
 		if p := s.pages[n-1]; !p.single && uint64(len(p.Bytes))-uint64(p.used) >= size {
 			return p
@@ -218,7 +221,8 @@ func (s *Stream) room(size uint64) *page {
 	}
 	s.freeEmptyPage()
 	pageSize := min(s.config.Page, max(MinPage, 4*s.pageSize, size))
-	m, err := s.b.page(max(size, pageSize))
+	m, err := s.b.page(store.Payer{Tenant: s.key.Tenant, Need: need}, max(size, pageSize))
+	s.noPage = err
 	if err != nil {
 		return nil
 	}

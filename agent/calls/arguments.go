@@ -169,6 +169,9 @@ func (c *Call) AwaitReconstructed() (present bool) {
 }
 
 func (c *Call) fetch(o *objects.Object) {
+	if c.Job != nil {
+		c.table.objects.Assign(o, c.Job.Tenant)
+	}
 	if c.table.objects.Fetch(o, c) > 0 {
 		c.state = Waiting
 		c.missing++

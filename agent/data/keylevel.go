@@ -193,7 +193,8 @@ func (b secondLevel[W]) load(ctx context.Context, k secondlevel.Key, version uin
 			l.Value = make([]byte, size)
 			return l.Value, nil
 		}
-		if reservation, err = b.d.opt.Router.Reserve(ctx, size); err != nil {
+		payer := store.Payer{Tenant: keys.TenantOf([]byte(k.Name)), Need: store.ToRead}
+		if reservation, err = b.d.opt.Router.Reserve(ctx, payer, size); err != nil {
 			return nil, err
 		}
 		return reservation.Bytes(), nil

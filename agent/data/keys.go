@@ -27,6 +27,7 @@ type keyState[W any] struct {
 	incarnation uint64             // of this node; 0 until known
 	slots       *yr.SlotMap        // the latest slot map
 	counts      keyCounts
+	shares      tableShares[W]
 
 	lastWithoutReceipt time.Time // when an older node last kept an increment from getting a receipt
 
@@ -48,7 +49,9 @@ func (d *System[W]) openKeys() (err error) {
 	if k.table, err = binding.Open(d.opt.Store, "keys"); err != nil {
 		return err
 	}
-	o := keys.Options{Node: d.opt.Node, Tag: d.opt.Tag}
+	k.shares = tableShares[W]{d: d, accounts: map[string]*tableAccount{}}
+	k.table.Observe(k.shares.count)
+	o := keys.Options{Node: d.opt.Node, Tag: d.opt.Tag, Shares: d.opt.Store.Shares(), MayGrow: k.shares.mayGrow}
 	if d.opt.Leader != nil {
 		cluster := keyCluster[W]{d.opt.Leader, d}
 		o.Cluster, o.Groups, o.ClusterTime = cluster, cluster, cluster.ClusterTime
@@ -59,7 +62,10 @@ func (d *System[W]) openKeys() (err error) {
 	}
 	d.lockRouter()
 	k.large = d.opt.Objects(k.places) // before values.New, which resumes the previous daemon's saves
-	k.Node = values.New(values.Options[W]{Host: valuesHost[W]{d}, Objects: k.large, Bound: &evictingTable[W]{Table: k.table, d: d}, Keys: o, Log: d.opt.Log})
+	k.Node = values.New(values.Options[W]{
+		Host: valuesHost[W]{d}, Objects: k.large, Bound: &evictingTable[W]{Table: k.table, d: d}, Keys: o, Log: d.opt.Log,
+		Memory: d.opt.Store.Meter(),
+	})
 	return d.loadKeys()
 }
 

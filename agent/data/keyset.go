@@ -144,7 +144,7 @@ func (s *Session[W]) keyDone(corr uint64, outcomes []keys.Outcome, err error) {
 	s.keysAnswered(corr)
 	h := wire.KeyHead{Code: yr.CodeOf(err), N: len(outcomes)}
 	if err != nil {
-		h.Text = []byte(err.Error())
+		h.Text = []byte(s.explainFull(err).Error())
 	}
 	s.queue(func(dst []byte) []byte {
 		dst, at := wire.AppendKeyDone(dst, corr, &h)

@@ -73,7 +73,8 @@ func (t *evictingTable[W]) shrink() bool {
 	d.lockRouter()
 	switch {
 	case live > 2*third:
-		d.keyState.ShrinkTable(live - 2*third)
+		want := live - 2*third
+		d.keyState.ShrinkTable(want - d.opt.Router.FreeExcess(want))
 	case d.opt.Router.Spills():
 		d.keyState.Demote(live - third)
 	default:
@@ -90,6 +91,7 @@ func (d *System[W]) makeRoomEarly() {
 	d.lockRouter()
 	d.opt.Router.BalanceTiers()
 	if !d.opt.Router.Spills() {
-		d.keyState.Evict(d.opt.Store.Crowded())
+		want := d.opt.Store.Crowded()
+		d.keyState.Evict(want - d.opt.Router.FreeExcess(want))
 	}
 }

@@ -76,7 +76,7 @@ func (r *updateRequest[W]) attempt() {
 		case yr.CodeOf(err) == yr.FrameMalformed && u.Attempt.Caller != 0: // an older home has just joined
 			r.attemptWithoutReceipt()
 		case yr.CodeOf(err) == yr.StoreFull: // the home's table is freeing memory
-			r.retry(err)
+			r.retry(r.session.explainFull(err))
 		default:
 			r.respond(result, err)
 		}

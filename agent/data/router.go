@@ -33,6 +33,12 @@ type Router interface {
 	Freed(lessee yr.ID, p yr.Place)
 	// FreeMemory frees shared memory by eviction, if possible.
 	FreeMemory(size uint64)
+	// FreeShare is FreeMemory within the share of one tenant.
+	FreeShare(payer store.Payer, size uint64)
+	// FreeAfter is FreeShare or FreeMemory, whichever helps against the store's error.
+	FreeAfter(err error, payer store.Payer, size uint64)
+	// FreeExcess frees memory of a tenant that is over its share, and returns how much of want is leaving.
+	FreeExcess(want uint64) uint64
 	// Spills reports whether objects spill to disk when memory is full.
 	Spills() bool
 	// BalanceTiers spills ahead of need after values were written.
@@ -43,7 +49,7 @@ type Router interface {
 	// Bytes opens an object in place. It may wait for the disk.
 	Bytes(ctx context.Context, object yr.ID) (f *os.File, offset, length int64, release func(), err error)
 	// Reserve waits for free space in shared memory.
-	Reserve(ctx context.Context, size uint64) (*store.Reservation, error)
+	Reserve(ctx context.Context, payer store.Payer, size uint64) (*store.Reservation, error)
 	// InOrder runs f in the background, after all earlier requests to the registry.
 	InOrder(f func(ctx context.Context))
 }

@@ -6,6 +6,7 @@ import (
 
 	"yr/agent/streams"
 	"yr/pkg/yr"
+	"yr/store"
 	"yr/stream"
 	"yr/stream/journal"
 )
@@ -91,11 +92,11 @@ func (h streamHost[W]) Publish(session yr.ID, p yr.Place) error {
 }
 func (h streamHost[W]) Read(p yr.Place) ([]byte, error) { return h.d.opt.Store.Read(p) }
 
-func (h streamHost[W]) Page(size uint64) (stream.Page, error) {
-	reservation, err := h.d.opt.Store.Reserve(size)
+func (h streamHost[W]) Page(payer store.Payer, size uint64) (stream.Page, error) {
+	reservation, err := h.d.opt.Store.Reserve(payer, size)
 	if err != nil {
 		h.d.lockRouter()
-		h.d.opt.Router.FreeMemory(size)
+		h.d.opt.Router.FreeAfter(err, payer, size)
 		return stream.Page{}, err
 	}
 	p := stream.Page{Place: reservation.Place, Bytes: reservation.Bytes()}

@@ -58,6 +58,9 @@ func (n *Node) bind(slot yr.Slot, key []byte, t *terms, b *Binding, nested []byt
 		}
 		r.Extra = append(append(r.Extra, nested...), receipts...)
 	}
+	if n.exceedsShare(key, r, &old, exists) {
+		return yr.StoreFull
+	}
 	if t.ttl > 0 {
 		r.Expires = n.wall + t.ttl
 	}

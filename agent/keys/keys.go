@@ -15,6 +15,8 @@ import (
 	"strings"
 	"time"
 
+	"yr/pkg/quota"
+	"yr/pkg/share"
 	"yr/pkg/yr"
 )
 
@@ -136,6 +138,10 @@ type Options struct {
 	Node        yr.Node     // who this is; for a Cluster
 	Tag         yr.Tag
 
+	Shares *share.Shares // may be nil
+	// MayGrow reports whether the tenant of a key has room for its record. It may be nil.
+	MayGrow func(key []byte, isLarge bool) bool
+
 	// ClusterTime converts a result of Host.Now to the time by which keys expire. nil: this node's monotonic clock.
 	ClusterTime func(now time.Time) time.Time
 }
@@ -154,6 +160,7 @@ type Node struct {
 
 	home     homeState
 	settling bool
+	mayGrow  func(key []byte, isLarge bool) bool
 
 	values      Values
 	searches    searchState
@@ -200,6 +207,7 @@ func New(opt Options) *Node {
 		env: &n.env, records: &n.records, hot: &n.hot, admit: n.admit, settle: n.settle,
 		open: map[uint64]bool{}, parts: map[uint64]*part{}, sessions: map[yr.ID]*session{}, saves: map[string]int{},
 	}
+	n.mayGrow, n.asking.writeBacks = opt.MayGrow, opt.Shares.Meter(quota.WriteBacks, share.Fixed(maxSaving))
 	n.values, n.searches.requests = opt.Values, map[uint64]*searchRequest{}
 	n.holders = holderState{
 		avoidUntil: map[*peer]int64{}, requests: map[uint64]*copyRequest{}, writes: map[*holderWrite]bool{},

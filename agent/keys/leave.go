@@ -124,6 +124,6 @@ func (as *asking) saveMoved(key []byte, said *wire.KeyItem) {
 	if at := yr.SlotOf("", key); as.slots[at].role == roleNone {
 		_ = as.records.put(at, key, &r) // without it the write-back is not resumed after a crash
 	}
-	as.saving++
+	as.countSaving(key, 1)
 	as.saveBack(key, &r, saveTries)
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"yr/pkg/share"
 	"yr/pkg/wire"
 	"yr/pkg/yr"
 )
@@ -102,6 +103,8 @@ type asking struct {
 	parked  []*part
 	saving  int            // values that wait to be saved
 	saves   map[string]int // by key: the saves that the second level is working on
+
+	writeBacks *share.Meter // saving, by tenant
 
 	// refusals has, by the tenant in the keys' names, the write-backs that wait for space.
 	refusals map[string]*refusal

@@ -42,6 +42,9 @@ func (n *Node) Set(s *Set, done func(failed []Outcome, err error)) {
 			if q.noSpace != nil && yr.CodeOf(err) == yr.DiskFull {
 				err = &yr.Error{Op: "set", Code: yr.DiskFull, Msg: "the second level is full", Err: q.noSpace}
 			}
+			if q.noSpace != nil && yr.CodeOf(err) == yr.WriteBackFull {
+				err = q.noSpace
+			}
 			done(q.outcomes, err)
 		})
 		q.Mode, q.Consistency, q.Existence = t.mode, t.consistency, uint8(s.Existence)
@@ -117,7 +120,7 @@ func (n *Node) canSet(s *Set) bool {
 
 // askWrites puts the writes into a question.
 func (as *asking) askWrites(q *question, s *Set) {
-	noSpace := as.writeBackRefusal(s)
+	noSpace, noShare := as.writeBackRefusal(s), as.admitWriteBack("set", s.Tenant, s.Mode)
 	for i := range s.Writes {
 		w := &s.Writes[i]
 		item := wire.KeyItem{Index: uint32(i), Value: w.Value, Object: w.Object, Size: w.Size, Number: s.generation}
@@ -132,6 +135,8 @@ func (as *asking) askWrites(q *question, s *Set) {
 		switch {
 		case !valid:
 			code = yr.ParamInvalid
+		case noShare != nil:
+			code, q.noSpace = yr.WriteBackFull, noShare
 		case s.Mode != yr.WriteThrough && as.saving >= maxSaving && as.durable(uint8(s.Mode)):
 			code = yr.WriteBackFull
 		case noSpace != nil:

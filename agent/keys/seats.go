@@ -458,7 +458,7 @@ func (n *Node) open(at yr.Slot) {
 		if r.Flags&saved == 0 && r.Object.IsZero() && n.durable(r.Mode) { // who was to save it may be gone
 			own, name := ownRecord(r), bytes.Clone(key)
 			n.then(func() {
-				n.asking.saving++
+				n.asking.countSaving(name, 1)
 				n.asking.saveBack(name, &own, saveTries)
 			})
 		}

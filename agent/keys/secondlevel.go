@@ -89,7 +89,7 @@ func (as *asking) save(q *question, i wire.KeyItem, version uint64) {
 			as.settle()
 		})
 	}
-	as.saving++
+	as.countSaving(i.Key, 1)
 	as.saveBack(i.Key, r, saveTries)
 }
 
@@ -120,7 +120,7 @@ func (n *Node) SaveAgain(key []byte) {
 	r, ok := n.records.table.Get(yr.SlotOf("", key), key)
 	if ok && r.Version != 0 && r.Flags&saved == 0 && n.durable(r.Mode) {
 		own := ownRecord(&r)
-		n.asking.saving++
+		n.asking.countSaving(key, 1)
 		n.asking.saveBack(bytes.Clone(key), &own, saveTries)
 	}
 }
@@ -168,7 +168,8 @@ func (as *asking) saveBack(key []byte, r *Record, tries int) {
 			as.late.add(as.now+saveAgain, func() { as.saveBack(key, r, tries-1) })
 			return
 		}
-		if as.saving--; err == nil {
+		as.countSaving(key, -1)
+		if err == nil {
 			as.tellSaved(key, r, false, func(yr.Code) {})
 		} else {
 			as.secondLevel.GaveUp(key, err)

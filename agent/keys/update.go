@@ -103,6 +103,8 @@ func (n *Node) checkUpdate(op string, u *Update) error {
 		return yr.E(op, yr.WriteBackFull, "%d values wait for the second level; try again later", maxSaving)
 	case n.asking.writeBackRefusal(&Set{Tenant: u.Tenant, Mode: u.Mode}) != nil:
 		return Explain(op, u.Key, yr.DiskFull)
+	default:
+		return n.asking.admitWriteBack(op, u.Tenant, u.Mode)
 	}
 	return nil
 }

@@ -35,8 +35,8 @@ func (h valuesHost) Exhausted() bool {
 	return h.t.spill.Leaving() == 0 && (h.t.spill.ValuesWait() || h.t.ShortOfMemory())
 }
 
-func (h valuesHost) Write(value []byte) (yr.Place, error) {
-	space, err := h.t.opt.Store.Reserve(uint64(len(value)))
+func (h valuesHost) Write(tenant yr.Tenant, value []byte) (yr.Place, error) {
+	space, err := h.t.opt.Store.Reserve(store.Payer{Tenant: tenant, Need: store.ToRead}, uint64(len(value)))
 	if err == nil {
 		copy(space.Bytes(), value)
 	}

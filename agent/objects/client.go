@@ -7,6 +7,7 @@ import (
 
 	"yr/agent/loop"
 	"yr/agent/peers"
+	"yr/pkg/share"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
@@ -22,6 +23,7 @@ var errClientClosed = errors.New("the session has ended")
 type ClientOptions struct {
 	ID       yr.ID
 	Job      yr.Job
+	Tenant   yr.Tenant
 	Evicts   bool // it answers EVICT, and knows that a value may be outside this node's memory
 	Remote   bool // it runs on another machine, and maps no shared memory
 	Resuming bool // it has not yet announced all that it held before the daemon's restart
@@ -48,6 +50,7 @@ type Client struct {
 // NewClient adds a process.
 func (t *Table) NewClient(out *loop.Output, opt ClientOptions) *Client {
 	c := &Client{Output: out, ClientOptions: opt, table: t, holder: t.names.Join(opt.ID, opt.Job)}
+	c.holder.Tenant = opt.Tenant
 	t.clients[opt.ID.Prefix()] = c
 	return c
 }
@@ -167,6 +170,7 @@ func (c *Client) HandleGet(id yr.ID) {
 
 // ObjectReady implements Waiter. A process gets the value only when the bytes are in this node's memory.
 func (c *Client) ObjectReady(o *Object) {
+	c.table.Assign(o, c.Tenant)
 	switch {
 	case c.Full():
 		c.HandleGet(o.ID)
@@ -187,8 +191,14 @@ func (c *Client) sendObject(id yr.ID, v wire.Value) {
 // HandleLease leases a slab. If the store is full, it refuses at once and frees memory for the SDK's next attempt.
 func (c *Client) HandleLease(corr uint64, m *wirepb.LeaseRequest) {
 	t := c.table
-	lease, err := t.opt.Store.Lease(c.ID, m.GetSize(), m.GetWish())
-	if err != nil {
+	lease, err := t.opt.Store.Lease(c.Tenant, c.ID, m.GetSize(), m.GetWish())
+	if share.IsRefusal(err) {
+		t.FreeShare(store.Payer{Tenant: c.Tenant}, m.GetSize())
+		lease.Size = t.Capacity()
+		if onDisk := t.names.Spilled.Admit(c.Tenant, int64(m.GetSize())); onDisk != nil { //nolint:gosec // Lease has checked it
+			err = fmt.Errorf("%w. Nothing can be moved to disk: %w", err, onDisk)
+		}
+	} else if err != nil {
 		t.ReclaimSlabs()
 		t.FreeMemory(m.GetSize())
 		err = t.spill.Explain(err)

@@ -93,9 +93,9 @@ func (h valuesHost) Fill(o *Object, place yr.Place) bool {
 	return true
 }
 
-func (h valuesHost) Copy(id yr.ID, done func(yr.Place, error)) {
+func (h valuesHost) Copy(payer store.Payer, id yr.ID, done func(yr.Place, error)) {
 	h.t.loop.Go(func(ctx context.Context) {
-		place, err := h.copy(ctx, id)
+		place, err := h.copy(ctx, payer, id)
 		if ctx.Err() == nil {
 			h.t.keys.Whole(func() { done(place, err) })
 		}
@@ -116,7 +116,7 @@ func (h valuesHost) download(ctx context.Context, c *keys.SecondCopy) (yr.Place,
 	defer cancel()
 	reserving, stop := context.WithTimeout(ctx, c.Timeout()/3) // the writer needs time to try other nodes
 	defer stop()
-	space, err := h.t.Reserve(reserving, c.Size)
+	space, err := h.t.Reserve(reserving, store.Payer{Tenant: keys.TenantOf(c.Key)}, c.Size)
 	if err != nil {
 		return yr.Place{}, err
 	}
@@ -128,7 +128,7 @@ func (h valuesHost) download(ctx context.Context, c *keys.SecondCopy) (yr.Place,
 	}))
 }
 
-func (h valuesHost) copy(ctx context.Context, id yr.ID) (yr.Place, error) {
+func (h valuesHost) copy(ctx context.Context, payer store.Payer, id yr.ID) (yr.Place, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	f, offset, size, release, err := h.t.open(ctx, id, h.t.Borrow)
@@ -137,7 +137,7 @@ func (h valuesHost) copy(ctx context.Context, id yr.ID) (yr.Place, error) {
 	}
 	defer release()
 	defer f.Close()
-	space, err := h.t.Reserve(ctx, uint64(size)) //nolint:gosec // not negative
+	space, err := h.t.Reserve(ctx, payer, uint64(size)) //nolint:gosec // not negative
 	if err == nil {
 		_, err = f.ReadAt(space.Bytes(), offset)
 	}
@@ -173,7 +173,7 @@ func (c *Client) duplicate(p yr.Place) (yr.Place, error) {
 		return yr.Place{}, err
 	}
 	defer f.Close()
-	space, err := memory.Reserve(p.Length)
+	space, err := memory.Reserve(store.Payer{Tenant: c.Tenant, Need: store.ToKeep}, p.Length)
 	if err == nil {
 		_, err = f.ReadAt(space.Bytes(), offset)
 	}

@@ -170,7 +170,7 @@ func (d spillDisk) Read(id yr.ID, spot store.Spot, urgency spill.Urgency, done f
 	if urgency == spill.Exceed {
 		reserve = d.t.opt.Store.ReserveForRead
 	}
-	space, err := reserve(spot.Length)
+	space, err := reserve(d.t.readerOf(id), spot.Length)
 	if yr.CodeOf(err) == yr.StoreFull && urgency != spill.Fail {
 		return false
 	}

@@ -22,7 +22,7 @@ func spilledResult(t *testing.T) (n *ownertest.Node, home *objects.Client, reade
 	n = ownertest.New(t, ownertest.WithDisk)
 	home, reader = n.Objects.PeerClient(n.Peer()), n.Process()
 	worker, id := n.Process(), home.Peer.Tag().NewID()
-	lease, err := n.Memory.Lease(worker.ID, size, 0)
+	lease, err := n.Memory.Lease("", worker.ID, size, 0)
 	require.NoError(t, err)
 	slab, err := n.Memory.File(lease.Segment, lease.Generation, true, worker.ID)
 	require.NoError(t, err)

@@ -15,6 +15,8 @@ import (
 	"yr/agent/references"
 	"yr/agent/spill"
 	"yr/agent/values"
+	"yr/pkg/quota"
+	"yr/pkg/share"
 	"yr/pkg/wire"
 	"yr/pkg/yr"
 	"yr/store"
@@ -54,6 +56,7 @@ type Calls interface {
 // Keys is the data system, which keeps its large values in objects and has a lock of its own.
 type Keys interface {
 	Evict(bytes uint64)
+	EvictOf(tenant yr.Tenant, bytes uint64)
 	EvictFromDisk(keys [][]byte, done func())
 	Trim()
 	ReportUsers(objects map[string]uint64)
@@ -119,6 +122,9 @@ type Table struct {
 	triedAt     time.Time // the critical section that triedBytes belongs to
 	triedBytes  uint64    // see spillDisk.tryRead
 
+	freedAt map[yr.Tenant]time.Time // see freeOf
+	excess  excess
+
 	puts, fetchedBytes uint64
 }
 
@@ -139,8 +145,10 @@ func New(l *loop.Loop, p *peers.Table, opt Options) *Table {
 	var disk spill.Disk
 	if opt.Disk != nil {
 		disk = spillDisk{opt.Disk, t}
+		t.names.Spilled = opt.Store.Shares().Meter(quota.Spilled, func() int64 { return int64(min(opt.Disk.Limit(), share.Unlimited)) })
 	}
 	t.spill = spill.New(t.names, spillHost{t}, disk)
+	t.spill.Shares, t.freedAt = spillHost{t}, map[yr.Tenant]time.Time{}
 	t.transfers = fetch.New(t.names, fetchHost{t})
 	return t
 }
@@ -231,6 +239,7 @@ func (t *Table) Set(maker *Client, o *Object, v *wire.Value) error {
 		if err := t.opt.Store.Publish(maker.ID, v.Place); err != nil {
 			return err
 		}
+		t.Assign(o, maker.Tenant)
 	}
 	return t.set(o, v)
 }

@@ -8,6 +8,7 @@ import (
 	"yr/agent/peers"
 	"yr/agent/spill"
 	"yr/pkg/retry"
+	"yr/pkg/share"
 	"yr/pkg/wire"
 	"yr/pkg/yr"
 	"yr/store"
@@ -72,7 +73,9 @@ func (t *Table) download(ctx context.Context, id yr.ID, source store.Source) (yr
 			return nil, yr.E(op, yr.FrameMalformed, "node %s has %d bytes of it, %d were announced", source.Node, size, source.Size)
 		}
 		if space == nil { // a second attempt uses the same space
-			space, err = t.reserve(ctx, source.Size, id)
+			var payer store.Payer
+			t.loop.Do(func() { payer = t.readerOf(id) })
+			space, err = t.reserve(ctx, payer, source.Size, id)
 			if err != nil {
 				return nil, err
 			}
@@ -100,24 +103,26 @@ func publish(space *store.Reservation, err error) (yr.Place, error) {
 }
 
 // Reserve waits for space in shared memory, without the lock.
-func (t *Table) Reserve(ctx context.Context, size uint64) (*store.Reservation, error) {
-	return t.reserve(ctx, size, yr.ID{})
+func (t *Table) Reserve(ctx context.Context, payer store.Payer, size uint64) (*store.Reservation, error) {
+	return t.reserve(ctx, payer, size, yr.ID{})
 }
 
 // reserve is Reserve for the copy of an object, if that is not zero. The read of a key may exceed the capacity.
-func (t *Table) reserve(ctx context.Context, size uint64, object yr.ID) (*store.Reservation, error) {
+func (t *Table) reserve(ctx context.Context, payer store.Payer, size uint64, object yr.ID) (*store.Reservation, error) {
 	reserve, began := t.opt.Store.Reserve, time.Now()
 	ctx, cancel := context.WithTimeout(ctx, reserveLimit)
 	defer cancel()
 	spilled, spilledAt := uint64(0), time.Now()
 	for pause := (retry.Backoff{Min: 200 * time.Microsecond, Max: 20 * time.Millisecond}); ; {
-		space, err := reserve(size)
+		space, err := reserve(payer, size)
 		if yr.CodeOf(err) != yr.StoreFull {
 			return space, err
 		}
 		t.loop.Do(func() {
-			t.FreeMemory(size)
-			t.shortAt = t.loop.Now()
+			t.FreeAfter(err, payer, size)
+			if !share.IsRefusal(err) {
+				t.shortAt = t.loop.Now()
+			}
 			if !object.IsZero() && time.Since(began) >= spill.ExceedAfter && hasKeyReader(t.Get(object)) {
 				reserve = t.opt.Store.ReserveForRead
 			}

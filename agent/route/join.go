@@ -107,7 +107,7 @@ func (r *Router) openSession(p Peer, h *wirepb.Hello, page *os.File) (s *Session
 	if r.opt.Prefixes != nil {
 		r.opt.Prefixes.Record(prefix, j.Tenant)
 	}
-	client := r.objects.NewClient(r.loop.SocketOutput(p.Conn), objects.ClientOptions{ID: id, Job: j.ID, Evicts: h.GetEvicts(), Remote: h.GetApart(), Resuming: resumed})
+	client := r.objects.NewClient(r.loop.SocketOutput(p.Conn), objects.ClientOptions{ID: id, Job: j.ID, Tenant: j.Tenant, Evicts: h.GetEvicts(), Remote: h.GetApart(), Resuming: resumed})
 	s.caller.Client, s.caller.Internal = client, p.Conn.IsWithin()
 	s.data = r.data.NewSession(p.Conn, id, j.Tenant, client)
 	r.sessions[prefix] = s

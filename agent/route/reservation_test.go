@@ -22,7 +22,7 @@ func withFourGPUs(n *node) {
 }
 
 func withQuotaOfTwoCores(n *node) {
-	limits := quota.Limits{quota.Instances: -1, quota.CPU: 2000, quota.Memory: -1}
+	limits := quota.LimitsOf(-1, 2000)
 	n.quotas = quota.New(quota.Options{Limits: map[yr.Tenant]quota.Limits{yr.DefaultTenant: limits}})
 }
 

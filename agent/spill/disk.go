@@ -53,6 +53,8 @@ type restore[W any] struct {
 	spot  store.Spot
 	until time.Time // zero: its turn has not come
 	done  func(place yr.Place, err error)
+
+	atShare bool // its last attempt found the share of its tenant full
 }
 
 // MayWrite reports whether objects can leave memory for the disk now.
@@ -75,6 +77,7 @@ func (m *Memory[W]) toDisk(v *move[W]) {
 	m.names.Hold(v.e.n)
 	m.writes.queue = append(m.writes.queue, v)
 	m.writes.bytes += v.place.Length
+	v.e.account.writing += v.place.Length
 	m.write()
 }
 
@@ -93,6 +96,7 @@ func (m *Memory[W]) write() {
 		n := v.e.n
 		if v.over { // wanted again before it was begun
 			v.e.move, w.bytes = nil, w.bytes-v.place.Length
+			v.e.account.writing -= v.place.Length
 			m.names.Unhold(n)
 			continue
 		}
@@ -101,7 +105,9 @@ func (m *Memory[W]) write() {
 		m.disk.Write(v.id, v.place, slices.Clone(n.Contains), v.usesSpare(), func(spot store.Spot, err error) {
 			w.running--
 			w.bytes, w.runningBytes = w.bytes-v.place.Length, w.runningBytes-v.place.Length
+			v.e.account.writing -= v.place.Length
 			m.written(v, spot, err)
+			m.keepDiskShare(v.e.account)
 			m.write()
 		})
 	}
@@ -243,7 +249,8 @@ func (m *Memory[W]) pump() {
 	defer func() { q.pumping = false }()
 	m.readValues()
 	m.admit()
-	for q.running < threads && len(q.queue) > 0 {
+	var waiting []yr.Tenant // for their shares
+	for q.running < threads && m.promoteRestore(waiting) {
 		t := q.queue[0]
 		now := m.host.Now()
 		if t.until.IsZero() {
@@ -254,7 +261,12 @@ func (m *Memory[W]) pump() {
 			m.restored(t, place, err)
 		}
 		if !m.disk.Read(t.id, t.spot, Wait, done) {
-			m.MakeRoom(t.spot.Length)
+			if !m.awaitsShare(t) {
+				m.MakeRoom(t.spot.Length)
+			} else if now.Before(t.until) {
+				waiting = append(waiting, t.n.Tenant)
+				continue
+			}
 			urgency := Wait
 			if !now.Before(t.until) {
 				urgency = Fail

@@ -66,6 +66,8 @@ type selection[W any] struct {
 	undelivered map[yr.ID]int // see choose
 	keepKeys    bool          // no key is evicted, and no copy of a key's value is dropped
 	moves       []*move[W]
+
+	toWrite map[*account[W]]uint64 // bytes of the moves that need the disk, for tenants with a share of it
 }
 
 // MakeRoom has unused memory returned and objects leave, so that size more bytes will
@@ -84,6 +86,9 @@ func (m *Memory[W]) MakeRoom(size uint64) (short uint64) {
 	// Leased slabs count as used even if they are mostly empty. That alone is no reason to give data up: a copy is
 	// the last one if its source has just failed.
 	s := selection[W]{want: want - l.bytes, keepKeys: size == 0 && m.host.Occupied() < m.host.Capacity()/2}
+	if m.Shares != nil && !s.keepKeys {
+		s.want -= m.Shares.FreeExcess(s.want)
+	}
 	m.chooseAny(&s)
 	if now := m.host.Now(); s.want > 0 && now.Sub(l.lookedDeep) >= deepEvery {
 		l.lookedDeep, s.undelivered = now, m.host.Undelivered()
@@ -120,29 +125,36 @@ func (m *Memory[W]) moveAhead(l *list.List, want uint64) {
 // is held stays: somebody reads it. An exception are the arguments of calls that were not
 // delivered, if these are counted: they are brought back before the calls are.
 func (m *Memory[W]) choose(l *list.List, s *selection[W]) {
-	now := m.host.Now()
 	for range min(l.Len(), lookAt) {
 		if s.want == 0 {
 			break
 		}
 		e := residentAt[W](l.Back())
 		l.MoveToFront(e.at)
-		n := e.n
-		if n.State != store.Ready || n.Value.Kind != store.Shared { // it was lost
-			m.drop(e)
-			continue
-		}
-		if e.move != nil || now.Before(e.spared) || n.Holds() != s.undelivered[n.ID] || m.pins.objects[n.ID] > 0 {
-			continue
-		}
-		if isCopyOfValue := e.isValue && n.Value.Source != nil && n.Value.Source.Node != ""; isCopyOfValue && s.keepKeys {
-			continue
-		}
-		e.move = &move[W]{e: e, id: n.ID, place: n.Value.Place, used: e.used, swap: m.restores.pumping}
-		s.moves = append(s.moves, e.move)
-		m.evictions.bytes += n.Size()
-		s.want -= min(s.want, n.Size())
+		m.consider(e, s)
 	}
+}
+
+// consider adds a move of an object, if it can leave now.
+func (m *Memory[W]) consider(e *resident[W], s *selection[W]) {
+	n, now := e.n, m.host.Now()
+	if n.State != store.Ready || n.Value.Kind != store.Shared { // it was lost
+		m.drop(e)
+		return
+	}
+	if e.move != nil || now.Before(e.spared) || n.Holds() != s.undelivered[n.ID] || m.pins.objects[n.ID] > 0 {
+		return
+	}
+	if isCopyOfValue := e.isValue && n.Value.Source != nil && n.Value.Source.Node != ""; isCopyOfValue && s.keepKeys {
+		return
+	}
+	if n.Value.Source == nil && !m.claimDisk(e, s) {
+		return
+	}
+	e.move = &move[W]{e: e, id: n.ID, place: n.Value.Place, used: e.used, swap: m.restores.pumping}
+	s.moves = append(s.moves, e.move)
+	m.evictions.bytes += n.Size()
+	s.want -= min(s.want, n.Size())
 }
 
 // ask asks every process that may read the objects.

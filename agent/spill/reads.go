@@ -28,7 +28,9 @@ const (
 )
 
 // ValuesWait reports whether all reads of values from disk wait for memory.
-func (m *Memory[W]) ValuesWait() bool { return len(m.restores.values) > 0 && m.restores.reading == 0 }
+func (m *Memory[W]) ValuesWait() bool {
+	return m.restores.reading == 0 && slices.ContainsFunc(m.restores.values, func(t *restore[W]) bool { return !t.atShare })
+}
 
 // Leaving returns the bytes that are on their way out of memory.
 func (m *Memory[W]) Leaving() uint64 { return m.evictions.bytes }
@@ -57,6 +59,9 @@ func (m *Memory[W]) readValue(t *restore[W]) (started bool) {
 	}
 	if read(Wait) {
 		return true
+	}
+	if m.awaitsShare(t) {
+		return read(Wait) || !now.Before(t.until) && read(Fail)
 	}
 	m.moveAhead(&m.elsewhere, size)
 	if read(Wait) {

@@ -102,6 +102,8 @@ type Disk interface {
 // Memory is what this node knows of objects that could leave shared memory, and of those
 // that are to come back.
 type Memory[W any] struct {
+	Shares Shares // nil: tenants have none
+
 	host  Host[W]
 	disk  Disk // nil: none
 	names *store.Names[W]
@@ -114,6 +116,7 @@ type Memory[W any] struct {
 	copyBytes           uint64    // of elsewhere
 	uses                uint64    // counts placements and uses
 
+	accounts  map[yr.Tenant]*account[W]
 	onDisk    diskTier[W]
 	evictions evictions[W]
 	writes    writes[W]
@@ -133,6 +136,9 @@ type resident[W any] struct {
 	gone   bool      // the name was freed
 	size   uint64
 
+	account      *account[W]
+	older, newer *resident[W] // in account.ring
+
 	isValue      bool // of a key; only a value has the fields below
 	traits       Traits
 	justRestored bool // the read that brought it from disk has not used it yet
@@ -151,6 +157,7 @@ func New[W any](names *store.Names[W], host Host[W], disk Disk) *Memory[W] {
 	if disk != nil {
 		names.OnLeftDisk = disk.Delete
 	}
+	m.accounts = make(map[yr.Tenant]*account[W])
 	m.evictions.rounds = make(map[uint64]*round[W])
 	m.onDisk.values = make(map[*store.Name[W]]*stored[W])
 	m.pins.calls = make(map[Call]pinnedCall)
@@ -177,7 +184,7 @@ func (m *Memory[W]) Placed(n *store.Name[W]) {
 func (m *Memory[W]) placed(n *store.Name[W]) *resident[W] {
 	e := m.in[n]
 	if e == nil {
-		e = &resident[W]{n: n, size: n.Size()}
+		e = &resident[W]{n: n, size: n.Size(), account: m.accountOf(n.Tenant)}
 		m.in[n] = e
 	}
 	if n.Value.Source != nil {
@@ -187,6 +194,7 @@ func (m *Memory[W]) placed(n *store.Name[W]) *resident[W] {
 	}
 	m.uses++
 	e.used = m.uses
+	e.makeNewest()
 	if len(n.Waiters) > 0 {
 		e.spared = m.host.Now().Add(spareFresh)
 	}
@@ -208,6 +216,7 @@ func (m *Memory[W]) used(n *store.Name[W]) {
 	if e != nil {
 		e.list.MoveToFront(e.at)
 		e.used = m.uses
+		e.makeNewest()
 		if e.move != nil {
 			m.stay(e.move)
 		}
@@ -239,6 +248,7 @@ func (m *Memory[W]) freed(n *store.Name[W]) {
 
 func (m *Memory[W]) drop(e *resident[W]) {
 	delete(m.in, e.n)
+	e.leaveRing()
 	m.delist(e)
 }
 

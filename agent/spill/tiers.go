@@ -30,18 +30,18 @@ const (
 
 // stored is the value of a key that is on disk. Memory may have a copy.
 type stored[W any] struct {
-	n      *store.Name[W]
-	used   uint64 // Memory.uses when it was written or read last
-	index  int32  // in diskTier.victims, or -1
-	traits Traits
-	hot    bool // its last read would have found it in an LRU cache of the size of memory
+	n       *store.Name[W]
+	account *account[W]
+	used    uint64 // Memory.uses when it was written or read last
+	index   int32  // in account.victims, or -1
+	traits  Traits
+	hot     bool // its last read would have found it in an LRU cache of the size of memory
 }
 
 // diskTier is the order in which values leave the disk.
 type diskTier[W any] struct {
 	values    map[*store.Name[W]]*stored[W]
-	victims   victimHeap[W]
-	evictable uint64 // bytes of the victims
+	evictable uint64 // bytes of all accounts' victims
 	evicting  uint64 // bytes whose primaries have not responded
 	declined  []declined[W]
 }
@@ -108,7 +108,7 @@ func (m *Memory[W]) offloads(more uint64) bool {
 }
 
 func (m *Memory[W]) addStored(n *store.Name[W], traits Traits, used uint64) {
-	s := &stored[W]{n: n, used: used, index: -1, traits: traits}
+	s := &stored[W]{n: n, account: m.accountOf(n.Tenant), used: used, index: -1, traits: traits}
 	m.onDisk.values[n] = s
 	if traits.Evictable {
 		m.onDisk.offer(s)
@@ -116,13 +116,15 @@ func (m *Memory[W]) addStored(n *store.Name[W], traits Traits, used uint64) {
 }
 
 func (t *diskTier[W]) offer(s *stored[W]) {
-	heap.Push(&t.victims, s)
+	heap.Push(&s.account.victims, s)
+	s.account.evictable += s.n.Size()
 	t.evictable += s.n.Size()
 }
 
 func (t *diskTier[W]) withdraw(s *stored[W]) {
 	if s.index >= 0 {
-		heap.Remove(&t.victims, int(s.index))
+		heap.Remove(&s.account.victims, int(s.index))
+		s.account.evictable -= s.n.Size()
 		t.evictable -= s.n.Size()
 	}
 }
@@ -137,7 +139,7 @@ func (t *diskTier[W]) remove(n *store.Name[W]) {
 func (t *diskTier[W]) check() error {
 	evictable := uint64(0)
 	for n, s := range t.values {
-		if !n.Value.OnDisk() || s.index >= 0 && t.victims[s.index] != s {
+		if !n.Value.OnDisk() || s.index >= 0 && s.account.victims[s.index] != s {
 			return fmt.Errorf("value %s is not where the disk tier has it", n.ID)
 		}
 		if s.index >= 0 {
@@ -160,7 +162,7 @@ func (m *Memory[W]) usedStored(s *stored[W], inMemory *resident[W]) {
 	}
 	s.used = m.uses
 	if s.index >= 0 {
-		heap.Fix(&m.onDisk.victims, int(s.index))
+		heap.Fix(&s.account.victims, int(s.index))
 	}
 	if s.hot && inMemory != nil && !s.traits.DiskOnly && m.writes.trouble == "" {
 		m.leaveDisk(s.n)
@@ -196,13 +198,22 @@ func (m *Memory[W]) awaitsDisk(v *move[W]) bool {
 }
 
 // evictFromDisk asks the primaries to evict the least recently used values, and then continues the writes.
-func (m *Memory[W]) evictFromDisk(want uint64) {
+func (m *Memory[W]) evictFromDisk(want uint64) { m.evictVictims(want, m.nextToEvict) }
+
+// evictVictims takes each value from the account that next returns.
+func (m *Memory[W]) evictVictims(want uint64, next func() *account[W]) {
 	t := &m.onDisk
 	var victims []*stored[W]
 	var names []*store.Name[W]
-	bytes := uint64(0)
-	for bytes < want && len(t.victims) > 0 && len(victims) < lookAt {
-		s := t.victims[0]
+	bytes, byAccount := uint64(0), map[*account[W]]uint64{}
+	for bytes < want && len(victims) < lookAt {
+		a := next()
+		if a == nil || len(a.victims) == 0 {
+			break
+		}
+		s := a.victims[0]
+		a.evicting += s.n.Size()
+		byAccount[a] += s.n.Size()
 		t.withdraw(s)
 		victims, bytes = append(victims, s), bytes+s.n.Size()
 		if hasReader := s.n.References() > 1; !hasReader {
@@ -215,6 +226,9 @@ func (m *Memory[W]) evictFromDisk(want uint64) {
 	t.evicting += bytes
 	m.host.EvictValues(names, func() {
 		t.evicting -= bytes
+		for a, size := range byAccount {
+			a.evicting -= size
+		}
 		for _, s := range victims {
 			if t.values[s.n] == s {
 				t.declined = append(t.declined, declined[W]{s, m.host.Now().Add(declinedFor)})

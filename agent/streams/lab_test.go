@@ -13,6 +13,7 @@ import (
 	"yr/agent/streams"
 	"yr/pkg/wire"
 	"yr/pkg/yr"
+	"yr/store"
 	"yr/stream"
 )
 
@@ -183,7 +184,7 @@ func (n *node) Go(f func(context.Context) func()) {
 
 func (n *node) Post(f func()) { n.l.queued = append(n.l.queued, event{n, f}) }
 
-func (n *node) Page(size uint64) (stream.Page, error) {
+func (n *node) Page(_ store.Payer, size uint64) (stream.Page, error) {
 	if size > n.room {
 		return stream.Page{}, yr.E("page", yr.StoreFull, "it is full")
 	}

@@ -9,6 +9,7 @@ import (
 
 	"yr/pkg/wire"
 	"yr/pkg/yr"
+	"yr/store"
 )
 
 // memoryRetry is how often room for elements that have come is looked for.
@@ -236,7 +237,7 @@ func (e *remoteEnd) copyIn(first uint64, blocks []byte) bool {
 	if count == 0 {
 		return true
 	}
-	page, err := e.c.n.host.Page(uint64(len(blocks)))
+	page, err := e.c.n.host.Page(store.Payer{Tenant: e.key.Tenant, Need: store.ToRead}, uint64(len(blocks)))
 	if err != nil {
 		return false
 	}

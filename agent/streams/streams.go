@@ -17,6 +17,7 @@ import (
 	"yr/pkg/durable"
 	"yr/pkg/wire"
 	"yr/pkg/yr"
+	"yr/store"
 	"yr/stream"
 )
 
@@ -42,7 +43,7 @@ type Memory interface {
 	Capacity() uint64
 	// Page makes room that stays writable here while sessions read it. The error has code
 	// StoreFull if there is none now.
-	Page(size uint64) (stream.Page, error)
+	Page(payer store.Payer, size uint64) (stream.Page, error)
 	Free(p yr.Place)
 	// Publish takes over what a session has written.
 	Publish(session yr.ID, p yr.Place) error

@@ -145,6 +145,7 @@ func (n *Node[W]) fetchValue(r *Read[W], i int) {
 	case v.Object == nil || !v.fetchable() || n.isOutOfReach(v.id):
 		return
 	default:
+		n.Objects().names.Assign(v.Object, keys.TenantOf(FullName(nil, r.Tenant, nil)))
 		v.tried = v.Object.State == store.Ready
 		if !n.fetch(v.Object, arrived) {
 			return

@@ -5,6 +5,7 @@ import (
 
 	"yr/agent/keys"
 	"yr/pkg/yr"
+	"yr/store"
 )
 
 // Moving large values off a draining node. Each key's primary fetches the bytes like any reader, keeps its own copy, and rebinds the key to
@@ -140,7 +141,7 @@ func (n *Node[W]) move(s *keys.Stray) {
 		}
 	}
 	n.drain.moving++
-	n.Objects().host.Copy(s.Object, func(place yr.Place, err error) {
+	n.Objects().host.Copy(store.Payer{Tenant: keys.TenantOf(s.Key), Need: store.ToKeep}, s.Object, func(place yr.Place, err error) {
 		if err == nil {
 			err = n.moveTo(s, place, func() {})
 		}

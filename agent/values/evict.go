@@ -37,13 +37,35 @@ func (n *Node[W]) Evict(want uint64) {
 	if !n.Objects().host.Spills() { // otherwise they leave by way of the disk
 		list, want = n.objects.oldest(want)
 	}
-	n.evictCold(list, want, func(r *keys.Record) bool { return r.Object.IsZero() || keys.IsPageable(r) })
+	n.evictCold("", list, want, func(r *keys.Record) bool { return r.Object.IsZero() || keys.IsPageable(r) })
+}
+
+// EvictOf is Evict for the keys of one tenant, after the disk has taken what it can. Without inTable, the tenant has too
+// few small values to look for them.
+func (n *Node[W]) EvictOf(tenant yr.Tenant, want uint64, inTable bool) {
+	o := n.Objects()
+	var victims []*store.Name[W]
+	for name := range o.host.EvictableOf(tenant) {
+		if want == 0 {
+			break
+		}
+		if hasReader := name.References() > 1; !hasReader {
+			victims, want = append(victims, name), want-min(want, name.Size())
+		}
+	}
+	for _, name := range victims {
+		o.host.Spare(name, evictCooldown)
+	}
+	if !inTable {
+		want = 0
+	}
+	n.evictCold(tenant, o.Keys(victims), want, func(r *keys.Record) bool { return r.Size < spill.MinSize || keys.IsPageable(r) })
 }
 
 // ShrinkTable is Evict for a table of keys that is too large. The keys of small objects are candidates too.
 func (n *Node[W]) ShrinkTable(want uint64) {
 	n.bound.Step(evictCompactBytes)
-	n.evictCold(nil, want, func(r *keys.Record) bool { return r.Size < spill.MinSize || keys.IsPageable(r) })
+	n.evictCold("", nil, want, func(r *keys.Record) bool { return r.Size < spill.MinSize || keys.IsPageable(r) })
 }
 
 // oldest returns the keys of the least recently used large values, and how many bytes are still wanted after them.
@@ -75,9 +97,9 @@ func (o *Objects[W]) oldest(want uint64) (list [][]byte, _ uint64) {
 }
 
 // evictCold evicts the keys of a list, and want bytes of unused records. A value goes to the disk instead if it can.
-func (n *Node[W]) evictCold(list [][]byte, want uint64, isCandidate func(*keys.Record) bool) {
+func (n *Node[W]) evictCold(tenant yr.Tenant, list [][]byte, want uint64, isCandidate func(*keys.Record) bool) {
 	spills := n.Objects().host.Spills()
-	for _, full := range n.cold(want, isCandidate) {
+	for _, full := range n.cold(tenant, want, isCandidate) {
 		if !spills || !n.demote(full) {
 			list = append(list, full)
 		}
@@ -85,13 +107,14 @@ func (n *Node[W]) evictCold(list [][]byte, want uint64, isCandidate func(*keys.R
 	n.requestEviction(list, time.Time{}, &n.stats.Evicted, func() {})
 }
 
-// cold returns unused keys whose records take want bytes of the table.
-func (n *Node[W]) cold(want uint64, isCandidate func(*keys.Record) bool) (list [][]byte) {
+// cold returns unused keys whose records take want bytes of the table. The empty tenant selects all tenants.
+func (n *Node[W]) cold(tenant yr.Tenant, want uint64, isCandidate func(*keys.Record) bool) (list [][]byte) {
 	if want == 0 {
 		return nil
 	}
 	n.bound.Cold(evictScanLimit, func(_ yr.Slot, full []byte, r keys.Record) {
-		if want > 0 && !yr.WriteMode(r.Mode).IsPinned() && len(full) >= 2 && isCandidate(&r) {
+		if want > 0 && !yr.WriteMode(r.Mode).IsPinned() && len(full) >= 2 && isCandidate(&r) &&
+			(tenant == "" || keys.TenantOf(full) == tenant) {
 			want -= min(want, uint64(len(full)+len(r.Value)))
 			list = append(list, bytes.Clone(full))
 		}

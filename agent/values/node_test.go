@@ -123,16 +123,16 @@ func (n *node) start() {
 	maps.DeleteFunc(n.disk, func(id yr.ID, _ int) bool { return n.names.Get(id) == nil })
 }
 
-func (n *node) Now() time.Time                           { return n.now }
-func (n *node) Placed(*store.Name[waiter], values.Hints) {}
-func (n *node) Capacity() uint64                         { return 1024 * size }
-func (n *node) Exhausted() bool                          { return false }
-func (n *node) Room() (uint64, uint64)                   { return 0, 0 }
-func (n *node) Spills() bool                             { return false }
-func (n *node) Offload(uint64) bool                      { return false }
-func (n *node) Write(value []byte) (yr.Place, error)     { return n.write(len(value)), nil }
-func (n *node) Lock()                                    {}
-func (n *node) Value(*store.Name[waiter]) wire.Value     { return wire.Value{} }
+func (n *node) Now() time.Time                                    { return n.now }
+func (n *node) Placed(*store.Name[waiter], values.Hints)          {}
+func (n *node) Capacity() uint64                                  { return 1024 * size }
+func (n *node) Exhausted() bool                                   { return false }
+func (n *node) Room() (uint64, uint64)                            { return 0, 0 }
+func (n *node) Spills() bool                                      { return false }
+func (n *node) Offload(uint64) bool                               { return false }
+func (n *node) Write(_ yr.Tenant, value []byte) (yr.Place, error) { return n.write(len(value)), nil }
+func (n *node) Lock()                                             {}
+func (n *node) Value(*store.Name[waiter]) wire.Value              { return wire.Value{} }
 
 func (n *node) Find(id yr.ID, noted yr.Place) (store.Value, bool) {
 	if _, ok := n.memory[noted]; ok && noted.Length > 0 {
@@ -222,6 +222,8 @@ func (n *node) GiveBack(id yr.ID) { delete(n.borrowed, id) }
 
 func (n *node) Coldest(limit int) iter.Seq[*store.Name[waiter]] { return n.Oldest(limit) }
 
+func (n *node) EvictableOf(yr.Tenant) iter.Seq[*store.Name[waiter]] { return n.Oldest(1 << 20) }
+
 func (n *node) Oldest(int) iter.Seq[*store.Name[waiter]] {
 	return func(yield func(*store.Name[waiter]) bool) {
 		for _, id := range n.oldest {
@@ -233,9 +235,11 @@ func (n *node) Oldest(int) iter.Seq[*store.Name[waiter]] {
 }
 func (n *node) Spare(name *store.Name[waiter], _ time.Duration) { n.spared[name.ID] = true }
 
-func (n *node) Download(c *keys.SecondCopy, done func(yr.Place, error)) { n.Copy(c.Object, done) }
+func (n *node) Download(c *keys.SecondCopy, done func(yr.Place, error)) {
+	n.Copy(store.Payer{}, c.Object, done)
+}
 
-func (n *node) Copy(id yr.ID, done func(yr.Place, error)) {
+func (n *node) Copy(_ store.Payer, id yr.ID, done func(yr.Place, error)) {
 	n.later = append(n.later, func() {
 		value, ok := n.copied[id]
 		if !ok {

@@ -61,7 +61,7 @@ type Memory[W any] interface {
 	// Room is how many bytes the node takes from other nodes: now, and after evicting all that it may.
 	Room() (free, afterEviction uint64)
 	// Write copies bytes into shared memory, if there is room.
-	Write(value []byte) (yr.Place, error)
+	Write(tenant yr.Tenant, value []byte) (yr.Place, error)
 	// Exhausted reports whether reads wait for memory while nothing is leaving it.
 	Exhausted() bool
 	// Spills reports whether the disk takes further values.
@@ -78,6 +78,8 @@ type Memory[W any] interface {
 	FreeMemory(size uint64)
 	// Oldest examines up to limit objects, least recently used first, and yields those that exist only in this memory.
 	Oldest(limit int) iter.Seq[*store.Name[W]]
+	// EvictableOf is like Oldest, for the evictable values of one tenant.
+	EvictableOf(tenant yr.Tenant) iter.Seq[*store.Name[W]]
 	// Coldest is like Oldest, but ignores Spare.
 	Coldest(limit int) iter.Seq[*store.Name[W]]
 	// Spare excludes an object from Oldest for some time.
@@ -99,7 +101,7 @@ type RemoteObjects[W any] interface {
 	// Fill makes the bytes at a place this node's copy of a remote object. It reports false if the object is being fetched.
 	Fill(n *store.Name[W], place yr.Place) bool
 	// Copy copies a remote object to a new location in this node's memory. done is called as for Fetch.
-	Copy(object yr.ID, done func(place yr.Place, err error))
+	Copy(payer store.Payer, object yr.ID, done func(place yr.Place, err error))
 	// Download is Copy without a reference and without a cached copy. It waits only briefly for free memory.
 	Download(c *keys.SecondCopy, done func(place yr.Place, err error))
 }
@@ -180,8 +182,9 @@ func (o *Objects[W]) CreateWith(hints Hints, tenant yr.Tenant, key []byte, place
 		o.host.Free(place)
 		return yr.ID{}, err
 	}
-	o.host.Placed(name, hints)
 	o.record.Extra, o.record.Flags = FullName(o.record.Extra[:0], tenant, key), uint8(hints)
+	o.names.Assign(name, keys.TenantOf(o.record.Extra))
+	o.host.Placed(name, hints)
 	if err := o.recordLocation(id, place); err != nil {
 		o.drop(id)
 		return yr.ID{}, err

@@ -7,6 +7,7 @@ import (
 
 	"yr/agent/keys"
 	"yr/pkg/yr"
+	"yr/store"
 )
 
 // Coldest lists up to limit values in memory that nobody reads, least recently used first, without their versions.
@@ -38,7 +39,7 @@ func (n *Node[W]) Confirm(v *yr.LargeValue, evictable bool, done func(worthMovin
 
 // Take copies another node's value, and rebinds its key to the copy unless the key has changed.
 func (n *Node[W]) Take(v *yr.LargeValue, done func(error)) {
-	n.Objects().host.Copy(v.Object, func(place yr.Place, err error) {
+	n.Objects().host.Copy(store.Payer{Tenant: keys.TenantOf(v.Key)}, v.Object, func(place yr.Place, err error) {
 		if err == nil {
 			s := &keys.Stray{Key: v.Key, Object: v.Object, Size: place.Length, Version: v.Version, Pinned: v.Pinned}
 			err = n.moveTo(s, place, func() { done(nil) })

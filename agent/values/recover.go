@@ -74,6 +74,7 @@ func (o *Objects[W]) restore(object yr.ID, place yr.Place) (found bool) {
 		return false
 	}
 	r, _ := o.locationOf(name)
+	o.names.Assign(name, keys.TenantOf(r.Extra))
 	o.indexBytes += locationSize + uint64(len(r.Extra))
 	*o.bytesOf(Hints(r.Flags)) += name.Size()
 	o.host.Placed(name, Hints(r.Flags))

@@ -229,7 +229,7 @@ func (n *Node[W]) adopt(r *rescue[W]) {
 		n.rebindTo(r, place)
 		return
 	}
-	o.host.Copy(r.name.ID, func(place yr.Place, err error) {
+	o.host.Copy(store.Payer{Tenant: keys.TenantOf(r.value.Key), Need: store.ToKeep}, r.name.ID, func(place yr.Place, err error) {
 		if err != nil {
 			n.log.Warn().Err(err).Msg("the last copy of a value could not be taken over; it is tried again")
 			r.state = rescueIdle

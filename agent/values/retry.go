@@ -54,7 +54,10 @@ func (w *writeRetry[W]) wait() {
 	for i := range w.set.Writes {
 		size += uint64(len(w.set.Writes[i].Value))
 	}
-	w.n.Objects().host.FreeMemory(max(size, 1<<20)) // a table grows by segments
+	// Only the key's home knows whether the node or the tenant's share is full, and it frees memory itself.
+	if !w.n.memory.Limits(keys.TenantOf(FullName(nil, w.set.Tenant, nil))) {
+		w.n.Objects().host.FreeMemory(max(size, 1<<20)) // a table grows by segments
+	}
 	w.n.host.Later(writeRetryDelay, w.attempt)
 }
 

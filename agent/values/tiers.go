@@ -97,14 +97,14 @@ func (n *Node[W]) EvictFromDisk(list [][]byte, done func()) {
 // Demote turns want bytes of unused evictable values in the table into objects, as far as one scan finds them.
 func (n *Node[W]) Demote(want uint64) {
 	n.bound.Step(evictCompactBytes)
-	for _, full := range n.cold(want, keys.IsDemotable) {
+	for _, full := range n.cold("", want, keys.IsDemotable) {
 		n.demote(full)
 	}
 }
 
 func (n *Node[W]) demote(full []byte) bool {
 	return n.Node.Demote(full, func(value []byte) (yr.ID, error) {
-		place, err := n.Objects().host.Write(value)
+		place, err := n.Objects().host.Write(keys.TenantOf(full), value)
 		if err != nil {
 			return yr.ID{}, err
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"yr/agent/keys"
+	"yr/pkg/share"
 	"yr/pkg/yr"
 )
 
@@ -51,6 +52,7 @@ type Options[W any] struct {
 	Objects *Objects[W]
 	Bound   Table        // the bindings of keys, including those of the previous daemon
 	Keys    keys.Options // New sets Host, Values and Table
+	Memory  *share.Meter // of shared memory; may be nil
 	Log     zerolog.Logger
 }
 
@@ -61,6 +63,7 @@ type Node[W any] struct {
 	objects *Objects[W] // access through Objects
 	log     zerolog.Logger
 	tag     yr.Tag
+	memory  *share.Meter
 
 	orphans   orphanCheck
 	bound     Table
@@ -79,6 +82,7 @@ type Node[W any] struct {
 // New returns a Node with the values that an earlier daemon had.
 func New[W any](o Options[W]) *Node[W] {
 	n := &Node[W]{host: o.Host, objects: o.Objects, log: o.Log, tag: o.Keys.Tag, bound: o.Bound, reloads: make(map[reloadKey][]func(error))}
+	n.memory = o.Memory
 	revived := n.recover()
 	o.Keys.Host, o.Keys.Values, o.Keys.Table = n, n, o.Bound
 	n.Node = keys.New(o.Keys)

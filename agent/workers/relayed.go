@@ -329,6 +329,7 @@ func (h relayHost) Send(encode func(dst []byte) []byte) { h.w.send(0, encode) }
 func (h relayHost) Fetch(source wire.Source, frame *remote.Frame[*objects.Object]) (*objects.Object, int) {
 	table := h.w.table.opt.Objects
 	o := table.Cached(h.w.relayed().peer, source)
+	table.Assign(o, h.w.Job.Tenant)
 	table.Hold(o)
 	if table.Use(o) {
 		return o, 0

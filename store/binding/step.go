@@ -66,6 +66,7 @@ func (t *Table) relocate(old uint64, b record) {
 	x := &t.slots[b.slot()]
 	x.entries[t.find(x, tag, b.key())] = tag | e
 	t.live += n
+	t.observe(b.key(), n, 1)
 	t.bury(old)
 }
 

@@ -58,6 +58,8 @@ type Table struct {
 	tight bool   // a Put found no room since the last cleaning
 
 	hand hand // of Cold
+
+	observer func(key []byte, bytes int64) // see Observe; may be nil
 }
 
 // Open returns the table that an earlier daemon left in s for a purpose (a short
@@ -119,6 +121,7 @@ func (t *Table) Put(slot yr.Slot, key []byte, r *Record) error {
 		t.keys++
 	}
 	t.live += n
+	t.observe(key, n, 1)
 	return nil
 }
 
@@ -158,6 +161,7 @@ func (t *Table) bury(e uint64) {
 	b.setDead()
 	g.live -= n
 	t.live -= n
+	t.observe(b.key(), n, -1)
 }
 
 // record is where an entry of the index points to.

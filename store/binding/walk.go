@@ -70,3 +70,18 @@ func (t *Table) Cold(look int, f func(slot yr.Slot, key []byte, r Record)) {
 		}
 	}
 }
+
+// Observe calls f with the size of every record, and from then on whenever a record is added or, with a negative
+// size, removed. f must not use the table.
+func (t *Table) Observe(f func(key []byte, bytes int64)) {
+	t.observer = f
+	for slot := range yr.Slot(yr.Slots) {
+		t.each(slot, 0, t.keys, func(b record) { t.observe(b.key(), b.length(), 1) })
+	}
+}
+
+func (t *Table) observe(key []byte, bytes uint64, sign int64) {
+	if t.observer != nil {
+		t.observer(key, sign*int64(bytes)) //nolint:gosec // a record fits into a segment
+	}
+}

@@ -120,6 +120,7 @@ func (launcher) Knows(string) error                     { return nil }
 type noKeys struct{}
 
 func (noKeys) Evict(uint64)                   {}
+func (noKeys) EvictOf(yr.Tenant, uint64)      {}
 func (noKeys) EvictFromDisk([][]byte, func()) {}
 func (noKeys) Trim()                          {}
 func (noKeys) ReportUsers(map[string]uint64)  {}

@@ -1,0 +1,106 @@
+package objects
+
+// Freeing memory of one tenant, whose share is full. The objects and keys of other tenants stay.
+
+import (
+	"cmp"
+	"iter"
+	"time"
+
+	"yr/pkg/share"
+	"yr/pkg/wire"
+	"yr/pkg/yr"
+	"yr/store"
+)
+
+const (
+	// shareStep is the fraction of a share that is freed beyond the need, so that a writer seldom waits.
+	shareStep = 16
+	// excessPatience is how long a full node waits for keys of a tenant that is over its share, before it takes others.
+	excessPatience = 200 * time.Millisecond
+)
+
+// excess is the tenant that is furthest over its share, as FreeExcess has seen it last.
+type excess struct {
+	tenant yr.Tenant
+	used   int64
+	since  time.Time // when its use last changed
+}
+
+// Assign says whose share pays for the bytes of an object, unless that is known.
+func (t *Table) Assign(o *Object, tenant yr.Tenant) { t.names.Assign(o, tenant) }
+
+// FreeAfter starts to free memory after the store has refused size bytes with err.
+func (t *Table) FreeAfter(err error, payer store.Payer, size uint64) {
+	if share.IsRefusal(err) {
+		t.FreeShare(payer, size)
+	} else {
+		t.FreeMemory(size)
+	}
+}
+
+// FreeShare starts to spill or evict a tenant's own objects and keys, so that size more bytes will fit into its share.
+func (t *Table) FreeShare(payer store.Payer, size uint64) {
+	used, limit := t.opt.Store.Meter().Use(payer.Tenant)
+	lacking := t.opt.Store.Lacks(payer, size)
+	if canFit := lacking <= uint64(max(0, used)); canFit && lacking > 0 {
+		t.freeOf(cmp.Or(payer.Tenant, yr.DefaultTenant), lacking+uint64(limit/shareStep)) //nolint:gosec // not negative
+	}
+}
+
+// freeOf runs at most once in reclaimInterval for each tenant, however often its writers try.
+func (t *Table) freeOf(tenant yr.Tenant, want uint64) {
+	if t.loop.Since(t.freedAt[tenant]) < reclaimInterval {
+		return
+	}
+	t.freedAt[tenant] = t.loop.Now()
+	frame := wire.AppendReclaim(nil, t.opt.Store.FragmentedFor(tenant))
+	for _, c := range t.clients {
+		if c.Tenant == tenant && !c.Full() {
+			c.SendEncoded(frame)
+		}
+	}
+	t.keys.EvictOf(tenant, t.spill.MakeRoomFor(tenant, want))
+}
+
+func (h spillHost) FreeForRead(tenant yr.Tenant, size uint64) (lacks bool) {
+	payer := store.Payer{Tenant: tenant, Need: store.ToRead}
+	lacks = h.t.opt.Store.Lacks(payer, size) > 0
+	h.t.FreeShare(payer, size)
+	return lacks
+}
+
+func (h spillHost) FreeExcess(want uint64) uint64 { return h.t.FreeExcess(want) }
+
+// FreeExcess implements spill.Shares. The tenant's memory counts as leaving until its use stops changing.
+func (t *Table) FreeExcess(want uint64) uint64 {
+	if want == 0 {
+		return 0
+	}
+	tenant, over := t.opt.Store.Meter().FurthestOver()
+	if over <= 0 {
+		t.excess = excess{}
+		return 0
+	}
+	if used, _ := t.opt.Store.Meter().Use(tenant); tenant != t.excess.tenant || used != t.excess.used {
+		t.excess = excess{tenant, used, t.loop.Now()}
+	}
+	want = min(want, uint64(over))
+	t.freeOf(tenant, want)
+	if t.loop.Since(t.excess.since) > excessPatience {
+		return 0
+	}
+	return want
+}
+
+func (h valuesHost) EvictableOf(tenant yr.Tenant) iter.Seq[*Object] {
+	return h.t.spill.EvictableOf(tenant)
+}
+
+// readerOf returns who pays for a copy of an object.
+func (t *Table) readerOf(id yr.ID) store.Payer {
+	if o := t.Get(id); o != nil && o.Tenant != "" {
+		return store.Payer{Tenant: o.Tenant, Need: store.ToRead}
+	}
+	return store.Payer{Need: store.ToKeep} // no process has asked for it, so it comes from a node that leaves
+}

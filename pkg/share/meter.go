@@ -1,0 +1,170 @@
+package share
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"sync"
+	"time"
+
+	"yr/pkg/quota"
+	"yr/pkg/yr"
+)
+
+const (
+	// Unlimited is the limit of a tenant with neither a quota nor a share. Sums with it do not overflow.
+	Unlimited = math.MaxInt64 / 4
+	// maxQuota keeps a quota in MB below Unlimited.
+	maxQuota = 1 << 32
+	// refusalShownFor is how long a limit counts as reached after a refusal.
+	refusalShownFor = time.Minute
+)
+
+// Meter counts what each tenant uses of one limit. The empty tenant is the default tenant. It is safe for concurrent use.
+type Meter struct {
+	shares   *Shares
+	amount   int   // as in package quota
+	unit     int64 // what 1 in a quota stands for
+	capacity func() int64
+
+	mu      sync.Mutex
+	used    map[yr.Tenant]int64 // has no zeros
+	total   int64
+	refused map[yr.Tenant]time.Time // the last refusal of each tenant
+}
+
+func newMeter(s *Shares, amount int, capacity func() int64) *Meter {
+	m := &Meter{shares: s, amount: amount, unit: 1, capacity: capacity}
+	m.used, m.refused = map[yr.Tenant]int64{}, map[yr.Tenant]time.Time{}
+	if isBytes(quota.NameOf(amount)) {
+		m.unit = 1 << 20
+	}
+	return m
+}
+
+func payer(tenant yr.Tenant) yr.Tenant { return cmp.Or(tenant, yr.DefaultTenant) }
+
+// Add changes a tenant's use, whatever its limit is.
+func (m *Meter) Add(tenant yr.Tenant, delta int64) {
+	if m == nil {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.add(payer(tenant), delta)
+}
+
+func (m *Meter) add(tenant yr.Tenant, delta int64) {
+	m.total += delta
+	m.used[tenant] += delta
+	if m.used[tenant] == 0 {
+		delete(m.used, tenant)
+	}
+}
+
+// Use returns what a tenant uses, and what it may use now.
+func (m *Meter) Use(tenant yr.Tenant) (used, limit int64) {
+	if m == nil {
+		return 0, Unlimited
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.used[payer(tenant)], m.limit(payer(tenant))
+}
+
+// Room returns how much more a tenant may use. It is negative for a tenant that is over its limit.
+func (m *Meter) Room(tenant yr.Tenant) int64 {
+	used, limit := m.Use(tenant)
+	return limit - used
+}
+
+// Limits reports whether a tenant has a quota or a share.
+func (m *Meter) Limits(tenant yr.Tenant) bool {
+	_, limit := m.Use(tenant)
+	return limit != Unlimited
+}
+
+func (m *Meter) limit(tenant yr.Tenant) int64 {
+	if set := m.shares.Quotas.Limits(tenant)[m.amount]; set >= 0 {
+		return int64(min(set, maxQuota)) * m.unit
+	}
+	if !m.shares.HasDefault(tenant) {
+		return Unlimited
+	}
+	// The default tenant may fill a cache, which gives room up on demand. So it counts for at most half.
+	capacity := m.capacity()
+	return Default(capacity, m.total-m.used[tenant]-max(0, m.used[yr.DefaultTenant]-capacity/2))
+}
+
+// Admit returns a *RefusalError unless a tenant has room for more.
+func (m *Meter) Admit(tenant yr.Tenant, more int64) error {
+	if m == nil {
+		return nil
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.admit(payer(tenant), more)
+}
+
+// Take is Admit and Add of 1 in one step.
+func (m *Meter) Take(tenant yr.Tenant) error {
+	if m == nil {
+		return nil
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	err := m.admit(payer(tenant), 1)
+	if err == nil {
+		m.add(payer(tenant), 1)
+	}
+	return err
+}
+
+func (m *Meter) admit(tenant yr.Tenant, more int64) error {
+	if m.used[tenant]+more <= m.limit(tenant) {
+		return nil
+	}
+	m.refused[tenant] = time.Now()
+	return &RefusalError{m.view(tenant), more}
+}
+
+// FurthestOver returns the tenant that exceeds its limit by the most. excess is 0 if none does.
+func (m *Meter) FurthestOver() (furthest yr.Tenant, excess int64) {
+	if m == nil {
+		return "", 0
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for tenant, used := range m.used {
+		if over := used - m.limit(tenant); over > excess {
+			furthest, excess = tenant, over
+		}
+	}
+	return furthest, excess
+}
+
+func (m *Meter) view(tenant yr.Tenant) yr.TenantShare {
+	v := yr.TenantShare{Tenant: tenant, Quota: quota.NameOf(m.amount), Used: m.used[tenant], Limit: m.limit(tenant)}
+	v.ClusterWide = m.amount == quota.ActorMessages
+	_, wasRefused := m.refused[tenant]
+	v.Reached = wasRefused || v.Used >= v.Limit
+	if v.Limit == Unlimited {
+		v.Limit, v.Reached = -1, false
+	}
+	return v
+}
+
+func (m *Meter) views() (views []yr.TenantShare) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	maps.DeleteFunc(m.refused, func(_ yr.Tenant, at time.Time) bool { return time.Since(at) > refusalShownFor })
+	for tenant := range m.used {
+		views = append(views, m.view(tenant))
+	}
+	for tenant := range m.refused {
+		if m.used[tenant] == 0 {
+			views = append(views, m.view(tenant))
+		}
+	}
+	return views
+}

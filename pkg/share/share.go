@@ -1,0 +1,66 @@
+// Package share divides a limit of a node, such as its shared memory or the length of a queue, among tenants.
+//
+// A tenant may use its quota, or else a default share. The owner of a limit counts the use in a Meter, and asks the
+// Meter before the use grows. A nil *Shares and a nil *Meter limit nothing.
+package share
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+
+	"yr/pkg/quota"
+	"yr/pkg/yr"
+)
+
+// Default returns the share of a tenant without a quota: half of the capacity, but no more than three quarters of what
+// the other tenants leave, so that a later tenant finds room. It is at least a sixteenth.
+func Default(capacity, others int64) int64 {
+	return max(capacity/16, min(capacity/2, (capacity-others)/4*3))
+}
+
+// Shares has the meters of one node. It is safe for concurrent use.
+type Shares struct {
+	Quotas    *quota.Ledger // may be nil
+	ByDefault func() bool   // reports whether a tenant without a quota has a default share
+
+	mu     sync.Mutex
+	meters []*Meter
+}
+
+// HasDefault reports whether default shares apply to a tenant. They never do to the operator's own tenant.
+func (s *Shares) HasDefault(tenant yr.Tenant) bool {
+	return s != nil && payer(tenant) != yr.DefaultTenant && s.ByDefault()
+}
+
+// Meter adds a meter for an amount of package quota. capacity returns the limit of all tenants together, in bytes or
+// as a count. It must not call the meter.
+func (s *Shares) Meter(amount int, capacity func() int64) *Meter {
+	if s == nil {
+		return nil
+	}
+	m := newMeter(s, amount, capacity)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.meters = append(s.meters, m)
+	return m
+}
+
+// Fixed is a capacity that never changes.
+func Fixed(capacity int64) func() int64 { return func() int64 { return capacity } }
+
+// Views lists what each tenant uses of each limit.
+func (s *Shares) Views() (views []yr.TenantShare) {
+	if s == nil {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, m := range s.meters {
+		views = append(views, m.views()...)
+	}
+	slices.SortFunc(views, func(a, b yr.TenantShare) int {
+		return cmp.Or(cmp.Compare(a.Tenant, b.Tenant), cmp.Compare(a.Quota, b.Quota))
+	})
+	return views
+}
