@@ -50,8 +50,8 @@ type Router interface {
 	Bytes(ctx context.Context, object yr.ID) (f *os.File, offset, length int64, release func(), err error)
 	// Reserve waits for free space in shared memory.
 	Reserve(ctx context.Context, payer store.Payer, size uint64) (*store.Reservation, error)
-	// InOrder runs f in the background, after all earlier requests to the registry.
-	InOrder(f func(ctx context.Context))
+	// InOrder runs f in the background, after the tenant's earlier requests to the registry.
+	InOrder(tenant yr.Tenant, f func(ctx context.Context))
 }
 
 // Flusher is a connection with frames queued.

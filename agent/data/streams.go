@@ -104,8 +104,8 @@ func (h streamHost[W]) Page(payer store.Payer, size uint64) (stream.Page, error)
 }
 
 // Background uses the registry's queue, because stream names depend on the order of requests.
-func (h streamHost[W]) Background(f func(ctx context.Context) func()) {
-	h.d.opt.Router.InOrder(func(ctx context.Context) {
+func (h streamHost[W]) Background(tenant yr.Tenant, f func(ctx context.Context) func()) {
+	h.d.opt.Router.InOrder(tenant, func(ctx context.Context) {
 		if then := f(ctx); then != nil {
 			h.d.withLock(then)
 		}

@@ -95,7 +95,7 @@ type Names interface {
 	// Find looks for the group of a name; node is "" if there is none, or none any more.
 	Find(k Key, then func(at Registration, err error))
 	// Settled runs f after all earlier requests have completed.
-	Settled(f func())
+	Settled(tenant yr.Tenant, f func())
 }
 
 // Registration is a group's entry in the registry.

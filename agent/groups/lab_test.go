@@ -108,7 +108,7 @@ func (*node) Recovered(f func())              { f() }
 func (*node) Changed()                        {}
 func (*node) Confirm(yr.ID)                   {}
 func (n *node) Occupied(b groups.Bundle) bool { return n.inside[b] }
-func (n *node) Settled(f func())              { n.later(f) }
+func (n *node) Settled(_ yr.Tenant, f func()) { n.later(f) }
 func (n *node) EndGroup(k groups.Key, _ string) {
 	n.ended[k.Name] = true
 }

@@ -59,7 +59,7 @@ func (t *Table) removeNamed(from reply, k Key, further bool) {
 	delete(t.sights, k)
 	if g := t.groups[k]; g != nil {
 		t.remove(g, "it was removed")
-		t.host.Settled(func() { from.respond(nil) }) // the caller can reuse the name at once
+		t.host.Settled(k.Tenant, func() { from.respond(nil) }) // the caller can reuse the name at once
 		return
 	}
 	t.forwardToOwner(from, k, further, &wirepb.GroupAsk{Tenant: string(k.Tenant), Ask: &wirepb.GroupAsk_Remove{Remove: k.Name}})

@@ -139,11 +139,16 @@ func (t *Table) TakeOver(record *wirepb.KeptInstance, done func()) error {
 
 // whenSettled waits until an instance runs or has ended, its record is written, and its state's references are borrowed.
 func (t *Table) whenSettled(id yr.ID, done func()) {
-	if in := t.instances[id]; in != nil && in.state != yr.StateRunning && !in.state.Ended() {
+	in := t.instances[id]
+	if in == nil {
+		t.opt.Objects.AfterBorrows(done)
+		return
+	}
+	if in.state != yr.StateRunning && !in.state.Ended() {
 		t.loop.After(loop.TickBusy, func() { t.whenSettled(id, done) })
 		return
 	}
-	t.loop.Serial(func(context.Context) { t.loop.Do(func() { t.opt.Objects.AfterBorrows(done) }) })
+	t.loop.Serial(in.job.Tenant, func(context.Context) { t.loop.Do(func() { t.opt.Objects.AfterBorrows(done) }) })
 }
 
 // leaveHome replaces an instance that has a new home by a proxy.

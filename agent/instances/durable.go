@@ -60,7 +60,7 @@ func (in *Instance) writeRecord(previous yr.Node) {
 		in.record = nil
 		return
 	}
-	t.loop.Serial(func(ctx context.Context) {
+	t.loop.Serial(in.job.Tenant, func(ctx context.Context) {
 		if err := t.opt.Records.Keep(ctx, in.id, b, previous); err != nil {
 			t.loop.Log.Warn().Err(err).Stringer("instance", in.id).Msg("a detached instance could not be kept; it is lost if its node is")
 			return
@@ -74,7 +74,7 @@ func (in *Instance) deleteRecord() {
 		return
 	}
 	in.record = nil
-	in.table.loop.Serial(func(ctx context.Context) {
+	in.table.loop.Serial(in.job.Tenant, func(ctx context.Context) {
 		if err := in.table.opt.Records.Drop(ctx, in.id); err != nil {
 			in.table.loop.Log.Warn().Err(err).Stringer("instance", in.id).Msg("the record of an ended instance could not be dropped")
 		}

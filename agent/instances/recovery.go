@@ -58,7 +58,7 @@ func (t *Table) Recover(w *workers.Worker, m *wirepb.Create, stage workers.Stage
 // restarting too. m is what its worker has kept.
 func (in *Instance) recoverRecord(m *wirepb.Create) {
 	t := in.table
-	t.loop.Serial(func(ctx context.Context) {
+	t.loop.Serial(in.job.Tenant, func(ctx context.Context) {
 		record, err := t.readRecord(ctx, in.id)
 		t.loop.Do(func() {
 			switch {

@@ -33,7 +33,7 @@ func (t *Table) ReclaimDurable() {
 	for _, in := range t.instances {
 		if in.revivable() && !in.reclaiming {
 			in.reclaiming = true
-			t.loop.Serial(in.reclaim)
+			t.loop.Serial(in.job.Tenant, in.reclaim)
 		}
 	}
 }
@@ -57,7 +57,7 @@ func (in *Instance) reclaim(ctx context.Context) {
 		case taken && in.worker == nil:
 			in.leaveHome()
 		default:
-			t.loop.After(recordInterval, func() { t.loop.Serial(in.reclaim) })
+			t.loop.After(recordInterval, func() { t.loop.Serial(in.job.Tenant, in.reclaim) })
 		}
 	})
 }

@@ -5,6 +5,7 @@
 package loop
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -53,8 +54,9 @@ type Loop struct {
 	wg     sync.WaitGroup
 	wake   chan struct{}
 
-	serialMu sync.Mutex
-	serial   []func(context.Context) // the first one is running
+	serialMu   sync.Mutex
+	serial     map[yr.Tenant][]func(context.Context) // the first one of each tenant is running
+	serialIdle chan struct{}                         // closed when serial becomes empty
 }
 
 // New returns a loop that has no goroutines yet.
@@ -144,45 +146,46 @@ func (l *Loop) After(delay time.Duration, f func()) {
 	})
 }
 
-// Serial is like Go, but runs its functions one at a time and in order. Requests to the registry use it, so that a
-// name that is released and claimed again changes there in that order.
-func (l *Loop) Serial(f func(ctx context.Context)) {
+// Serial is like Go, but runs the functions of one tenant one at a time and in order. Requests to the registry use it,
+// so that a name that is released and claimed again changes there in that order. Tenants do not wait for each other.
+func (l *Loop) Serial(tenant yr.Tenant, f func(ctx context.Context)) {
+	tenant = cmp.Or(tenant, yr.DefaultTenant)
 	l.serialMu.Lock()
 	defer l.serialMu.Unlock()
-	l.serial = append(l.serial, f)
-	if len(l.serial) == 1 {
-		l.Go(l.runSerial)
+	if len(l.serial) == 0 {
+		l.serial, l.serialIdle = map[yr.Tenant][]func(context.Context){}, make(chan struct{})
+	}
+	l.serial[tenant] = append(l.serial[tenant], f)
+	if len(l.serial[tenant]) == 1 {
+		l.Go(func(ctx context.Context) { l.runSerial(ctx, tenant) })
 	}
 }
 
-func (l *Loop) runSerial(ctx context.Context) {
+func (l *Loop) runSerial(ctx context.Context, tenant yr.Tenant) {
 	l.serialMu.Lock()
 	defer l.serialMu.Unlock()
-	for len(l.serial) > 0 {
-		f := l.serial[0]
+	for len(l.serial[tenant]) > 0 {
+		f := l.serial[tenant][0]
 		l.serialMu.Unlock()
 		f(ctx)
 		l.serialMu.Lock()
-		l.serial[0] = nil
-		l.serial = l.serial[1:]
+		l.serial[tenant][0] = nil
+		l.serial[tenant] = l.serial[tenant][1:]
+	}
+	delete(l.serial, tenant)
+	if len(l.serial) == 0 {
+		close(l.serialIdle)
 	}
 }
 
 // FlushSerial waits, without the lock, until Serial has no work left or ctx ends.
 func (l *Loop) FlushSerial(ctx context.Context) {
-	done := make(chan struct{})
-	var check func(context.Context)
-	check = func(context.Context) {
-		l.serialMu.Lock()
-		defer l.serialMu.Unlock()
-		if len(l.serial) > 1 {
-			l.serial = append(l.serial, check)
-		} else {
-			close(done)
-		}
+	l.serialMu.Lock()
+	idle := l.serialIdle
+	l.serialMu.Unlock()
+	if idle != nil {
+		_ = l.Wait(ctx, idle) // Close cancels the rest
 	}
-	l.Serial(check)
-	_ = l.Wait(ctx, done) // Close cancels the rest
 }
 
 // Wait receives from ready, without the lock. It fails if ctx ends or the loop closes first.

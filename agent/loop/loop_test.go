@@ -19,14 +19,27 @@ func TestSerialWorkRunsInOrderAndIsFlushed(t *testing.T) {
 		defer l.Close()
 		var order []int
 		for i := range 3 {
-			l.Serial(func(context.Context) {
+			l.Serial("shop", func(context.Context) {
 				time.Sleep(time.Duration(3-i) * time.Second)
 				order = append(order, i)
-				l.Serial(func(context.Context) { order = append(order, 10+i) })
+				l.Serial("shop", func(context.Context) { order = append(order, 10+i) })
 			})
 		}
 		l.FlushSerial(t.Context())
 		require.Equal(t, []int{0, 1, 2, 10, 11, 12}, order)
+	})
+}
+
+func TestSerialWorkOfOneTenantDoesNotDelayAnother(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := loop.New(loop.Options{})
+		defer l.Close()
+		began, waited := time.Now(), time.Duration(-1)
+		l.Serial("lab", func(context.Context) { time.Sleep(time.Hour) })
+		l.Serial("shop", func(context.Context) { waited = time.Since(began) })
+		l.FlushSerial(t.Context())
+		require.Zero(t, waited)
+		require.Equal(t, time.Hour, time.Since(began), "a flush waits for all tenants")
 	})
 }
 

@@ -2,7 +2,7 @@
 //
 // While a node is declared dead, others may claim and release its names. So its next incarnation keeps a name only if
 // the record is unchanged, and replaces that record: a late attempt to remove the old record then has no effect.
-// Requests reach the registry in order. Methods need the loop's lock, and their callbacks run under it.
+// A tenant's requests reach the registry in order. Methods need the loop's lock, and their callbacks run under it.
 package names
 
 import (
@@ -84,10 +84,10 @@ func (c *Client) newRecord(id yr.ID, bundles int) []byte {
 // isOutage reports whether no leader has answered, or the leader has not yet heard from this node again.
 func isOutage(err error) bool { return yr.CodeOf(err) == yr.Communication }
 
-// awaitLeader queues a request, and repeats it during an outage of up to maxOutage. Later requests wait behind it.
-func (c *Client) awaitLeader(request func(context.Context) (Record, error), done func(Record, error)) {
+// awaitLeader queues a request, and repeats it during an outage of up to maxOutage. Its tenant's later requests wait.
+func (c *Client) awaitLeader(key Key, request func(context.Context) (Record, error), done func(Record, error)) {
 	began := time.Now()
-	c.loop.Serial(func(ctx context.Context) {
+	c.loop.Serial(key.Tenant, func(ctx context.Context) {
 		holder, err := request(ctx)
 		for isOutage(err) && time.Since(began) < maxOutage && retry.Sleep(ctx, retryInterval) {
 			holder, err = request(ctx)
@@ -99,7 +99,7 @@ func (c *Client) awaitLeader(request func(context.Context) (Record, error), done
 // Claim takes a name for id. If another node has the name, holder.Node is set.
 func (c *Client) Claim(key Key, id yr.ID, bundles int, done func(record []byte, holder Record, err error)) {
 	record := c.newRecord(id, bundles)
-	c.awaitLeader(
+	c.awaitLeader(key,
 		func(ctx context.Context) (Record, error) { return c.claim(ctx, key, id, record) },
 		func(holder Record, err error) { done(record, holder, err) })
 }
@@ -128,7 +128,7 @@ func (c *Client) claim(ctx context.Context, key Key, id yr.ID, record []byte) (R
 
 // Release frees a name if it still has this record.
 func (c *Client) Release(key Key, record []byte) {
-	c.loop.Serial(func(ctx context.Context) {
+	c.loop.Serial(key.Tenant, func(ctx context.Context) {
 		switch err := c.registry.Drop(ctx, key.Tenant, key.Namespace, key.Name, record); {
 		case isOutage(err): // The record is unique, so later requests and a shutdown need not wait for its removal.
 			c.loop.Do(func() { c.loop.After(retryInterval, func() { c.Release(key, record) }) })
@@ -140,7 +140,7 @@ func (c *Client) Release(key Key, record []byte) {
 
 // Renew replaces the record of a name in a new incarnation of this node. record is nil if id has lost the name.
 func (c *Client) Renew(key Key, id yr.ID, done func(record []byte)) {
-	c.loop.Serial(func(ctx context.Context) {
+	c.loop.Serial(key.Tenant, func(ctx context.Context) {
 		holder, old, err := c.read(ctx, key)
 		record, replaced := c.newRecord(id, holder.Bundles), false
 		if holder.Instance == id && holder.Node == c.loop.Node {
@@ -170,7 +170,7 @@ func (c *Client) read(ctx context.Context, key Key) (holder Record, raw []byte, 
 
 // Find returns the holder of a name, which is zero if the name is free or its node is dead.
 func (c *Client) Find(key Key, done func(Record, error)) {
-	c.awaitLeader(func(ctx context.Context) (Record, error) {
+	c.awaitLeader(key, func(ctx context.Context) (Record, error) {
 		holder, _, err := c.read(ctx, key)
 		if holder.Node != "" && c.holderDead(ctx, holder) {
 			holder = Record{}
@@ -181,7 +181,7 @@ func (c *Client) Find(key Key, done func(Record, error)) {
 
 // FindPeer returns the holder of a name. Its Node is empty unless that is another node, and not dead.
 func (c *Client) FindPeer(key Key, done func(Record, error)) {
-	c.loop.Serial(func(ctx context.Context) {
+	c.loop.Serial(key.Tenant, func(ctx context.Context) {
 		holder, _, err := c.read(ctx, key)
 		// A node that died before this one joined would never respond, and its death is not announced again.
 		if holder.Node == c.loop.Node || holder.Node != "" && c.cluster.Gone(ctx, holder.Node) {

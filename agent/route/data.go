@@ -57,9 +57,9 @@ type dataHost struct {
 	peers *peers.Table
 }
 
-func (h dataHost) OpenLink(node yr.Node)           { h.peers.Connect(node) }
-func (h dataHost) Freed(lessee yr.ID, p yr.Place)  { h.SendFreed(lessee, p) }
-func (h dataHost) InOrder(f func(context.Context)) { h.Serial(f) }
+func (h dataHost) OpenLink(node yr.Node)                             { h.peers.Connect(node) }
+func (h dataHost) Freed(lessee yr.ID, p yr.Place)                    { h.SendFreed(lessee, p) }
+func (h dataHost) InOrder(tenant yr.Tenant, f func(context.Context)) { h.Serial(tenant, f) }
 
 func (h dataHost) Reach(tag yr.Tag, done func(yr.Node, error)) {
 	h.peers.Resolve(tag, func(p *peers.Peer, err error) {

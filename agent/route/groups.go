@@ -53,10 +53,14 @@ func (c groupClient) Answer(corr uint64, m *wirepb.GroupAnswer) {
 // groupHost implements groups.Host.
 type groupHost struct{ *owners }
 
-func (h groupHost) Now() time.Time                     { return h.loop.Now() }
-func (h groupHost) Recovering() bool                   { return h.loop.Recovering() }
-func (h groupHost) Recovered(f func())                 { h.loop.AfterRecovery(f) }
-func (h groupHost) Settled(f func())                   { h.loop.Serial(func(context.Context) { h.loop.Do(f) }) }
+func (h groupHost) Now() time.Time     { return h.loop.Now() }
+func (h groupHost) Recovering() bool   { return h.loop.Recovering() }
+func (h groupHost) Recovered(f func()) { h.loop.AfterRecovery(f) }
+
+func (h groupHost) Settled(tenant yr.Tenant, f func()) {
+	h.loop.Serial(tenant, func(context.Context) { h.loop.Do(f) })
+}
+
 func (h groupHost) Changed()                           { h.capacity.Changed() }
 func (h groupHost) Occupied(b groups.Bundle) bool      { return len(h.workers.InBundle(b)) > 0 }
 func (h groupHost) Drop(key groups.Key, record []byte) { h.names.Release(groupName(key), record) }

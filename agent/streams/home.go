@@ -99,7 +99,7 @@ func (n *Node) home(k stream.Key, claim, durable bool, then func(p *Peer, err er
 	}
 	delete(n.homes, k)
 	first := n.firstHome(durable)
-	n.host.Background(func(ctx context.Context) func() {
+	n.host.Background(k.Tenant, func(ctx context.Context) func() {
 		at, record, err := n.findOrName(ctx, k, claim, first)
 		return func() {
 			switch {
@@ -204,7 +204,7 @@ func (n *Node) stay(k stream.Key) {
 	at.Durable = true
 	record := at.encode()
 	n.records[k] = record
-	n.host.Background(func(ctx context.Context) func() {
+	n.host.Background(k.Tenant, func(ctx context.Context) func() {
 		if ok, err := registry.Replace(ctx, k.Tenant, namespace, registryName(k), old, record); err != nil || !ok {
 			n.opt.Log.Warn().Err(err).Str("stream", k.Name).Msg("the registry does not know that a stream is durable")
 		}
@@ -234,7 +234,7 @@ func (n *Node) renew(k stream.Key) {
 	at.Claim = n.opt.Tag.NewID()
 	record := at.encode()
 	n.records[k] = record // who drops it, or makes it durable, comes behind this
-	n.host.Background(func(ctx context.Context) func() {
+	n.host.Background(k.Tenant, func(ctx context.Context) func() {
 		ok, err := registry.Replace(ctx, k.Tenant, namespace, registryName(k), old, record)
 		if ok {
 			return nil
@@ -272,7 +272,7 @@ func (n *Node) leave(k stream.Key) {
 	if registry == nil {
 		return
 	}
-	n.host.Background(func(ctx context.Context) func() {
+	n.host.Background(k.Tenant, func(ctx context.Context) func() {
 		name := registryName(k)
 		if record == nil { // the stream is older than this daemon
 			var ok bool

@@ -170,7 +170,7 @@ func (n *node) Now() time.Time   { return n.l.now }
 func (n *node) By(time.Time)     {}
 func (n *node) Capacity() uint64 { return 1 << 30 }
 
-func (n *node) Background(f func(context.Context) func()) {
+func (n *node) Background(_ yr.Tenant, f func(context.Context) func()) {
 	n.l.queued = append(n.l.queued, event{n, func() {
 		if then := f(n.l.t.Context()); then != nil {
 			then()

@@ -142,7 +142,7 @@ func (n *Node) planMigration(k stream.Key, a *drain.Attempts) (d *migration, rea
 func (d *migration) begin() {
 	n, k := d.n, d.key
 	n.moves.active[k] = nil
-	n.host.Background(func(ctx context.Context) func() {
+	n.host.Background(k.Tenant, func(ctx context.Context) func() {
 		at, record, err := n.find(ctx, k, true, false)
 		return func() {
 			if err == nil && at.Tag != n.opt.Tag {
@@ -254,7 +254,7 @@ func (n *Node) claimFrom(k stream.Key, old []byte, then func(here bool)) {
 	_ = json.Unmarshal(old, &at) // already validated by find
 	at.Node, at.Tag, at.Claim = n.opt.Node, n.opt.Tag, n.opt.Tag.NewID()
 	record, registry, name := at.encode(), n.opt.Registry, registryName(k)
-	n.host.Background(func(ctx context.Context) func() {
+	n.host.Background(k.Tenant, func(ctx context.Context) func() {
 		here, err := registry.Replace(ctx, k.Tenant, namespace, name, old, record)
 		if err == nil && !here { // an earlier attempt may have succeeded and lost its response
 			record, here, err = registry.Find(ctx, k.Tenant, namespace, name)

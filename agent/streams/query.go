@@ -62,7 +62,7 @@ func (n *Node) query(q query, tries int, then func(number uint64, err error)) {
 		}
 		switch {
 		case q.what == wire.AskDelete && yr.CodeOf(err) == yr.StreamWorkerLost:
-			n.host.Background(func(ctx context.Context) func() {
+			n.host.Background(q.key.Tenant, func(ctx context.Context) func() {
 				err := n.deleteAbandoned(ctx, q.key)
 				return func() { then(0, err) }
 			})

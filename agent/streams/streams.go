@@ -28,7 +28,7 @@ type Host interface {
 	By(t time.Time)
 	// Background runs f outside the turn, after all that were given to it before, and
 	// then what f returns in a turn of its own.
-	Background(f func(ctx context.Context) (then func()))
+	Background(tenant yr.Tenant, f func(ctx context.Context) (then func()))
 	// Go is Background without an order: f runs beside other work.
 	Go(f func(ctx context.Context) (then func()))
 	// Post runs f at the end of this turn, after what was posted before.

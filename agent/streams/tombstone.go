@@ -106,7 +106,7 @@ type verdict struct {
 // check discards one stream if it was deleted, and then calls then.
 func (n *Node) check(k stream.Key, then func(error)) {
 	round := n.checkRound
-	n.host.Background(func(ctx context.Context) func() {
+	n.host.Background(k.Tenant, func(ctx context.Context) func() {
 		v, err := n.lookUpDeletion(ctx, k)
 		return func() {
 			if v.renewed != nil && n.Has(k) {
@@ -157,7 +157,7 @@ func (n *Node) applyVerdict(k stream.Key, v verdict) {
 		n.journal.Remove(k)
 	}
 	n.After(keepTombstone, func() {
-		n.host.Background(func(ctx context.Context) func() {
+		n.host.Background(k.Tenant, func(ctx context.Context) func() {
 			// A tombstone that remains does no harm to a stream that has its name.
 			_ = n.opt.Registry.Drop(ctx, k.Tenant, tombstones(n.opt.Tag), registryName(k), v.tombstone)
 			return nil
