@@ -63,14 +63,7 @@ func (js *Jobs) createDriver(ctx context.Context, j job, item workItem) (*yr.Ins
 	}
 	o.Account, o.EnvVars = "job "+j.ID, map[string]string{attemptVariable: strconv.Itoa(j.Retried + 1)}
 	spec := pool.Spec{Tenant: j.Tenant, Language: yr.Python, Module: driverModule, Class: driverClass, Args: []any{j.ID, j.Command, runtimeEnv}, Options: o}
-	err := pool.AwaitRoom(ctx, startTimeout, func(ctx context.Context) error {
-		_, err := js.opt.Workers.Launch(ctx, spec)
-		if core.GrowthOf(err).Required && core.Reason(err) != j.Reason { // no instance exists that `yr why` could explain
-			j.Reason = core.Reason(err)
-			_, _ = js.update(ctx, item, func(v *core.SubmissionView) { v.Reason = j.Reason }) // the reason is only shown
-		}
-		return err
-	})
+	err := js.launch(ctx, j, item, spec)
 	switch {
 	case err == nil, errors.Is(err, core.InstanceDuplicated): // a duplicate means that an earlier response was lost
 		return js.findDriver(ctx, j.workItem())
@@ -83,6 +76,37 @@ func (js *Jobs) createDriver(ctx context.Context, j job, item workItem) (*yr.Ins
 	}
 	why = strings.TrimPrefix(why, "create "+driverModule+"."+driverClass+": ") // older nodes name the internal class in the reason
 	return nil, core.E("start the job", core.CodeOf(err), "%s", why)
+}
+
+// launch waits for room behind the tenant's earlier jobs with the same needs, and keeps the job's reason up to date.
+func (js *Jobs) launch(ctx context.Context, j job, item workItem, spec pool.Spec) error {
+	explain := func(ctx context.Context, reason string) {
+		if reason != j.Reason {
+			j.Reason = reason
+			_, _ = js.update(ctx, item, func(v *core.SubmissionView) { v.Reason = reason }) // the reason is only shown
+		}
+	}
+	needs := []any{j.Tenant, j.CPU, spec.Options.NoCPU, j.Memory, j.Resources, j.Labels, j.LabelsPreferred, j.Function, j.Image, j.Extensions}
+	return js.lines.AwaitRoom(ctx, pool.Start{
+		Needs: string(encode(needs)), Timeout: startTimeout, Placed: 2 * scheduleTimeout,
+		Sleeps: func(ctx context.Context) { explain(ctx, reasonInLine) },
+		Try: func(ctx context.Context) error {
+			if j.Reason == reasonInLine {
+				explain(ctx, item.reasonStarting())
+			}
+			_, err := js.opt.Workers.Launch(ctx, spec)
+			if core.GrowthOf(err).Required { // no instance exists that `yr why` could explain
+				explain(ctx, core.Reason(err))
+			}
+			return err
+		},
+	})
+}
+
+const reasonInLine = "it waits for room behind earlier jobs that need the same resources"
+
+func (item workItem) reasonStarting() string {
+	return "it waits for room or for its environment; `yr why " + item.driverName() + "` says which"
 }
 
 // RuntimeEnv returns a job's environment in the format of the runtime_env option.

@@ -51,6 +51,7 @@ type Jobs struct {
 	items   *ownership.WorkItems
 	stop    context.CancelFunc
 	opening sync.WaitGroup
+	lines   pool.Lines   // of the jobs that wait for room
 	owned   atomic.Int32 // jobs that this node owns
 }
 
@@ -94,7 +95,7 @@ func (js *Jobs) Submit(ctx context.Context, s core.Submission) (core.SubmissionV
 	item.key = fmt.Sprint(workItemsOf(js.opt.Node), lease)
 	v := core.SubmissionView{
 		Submission: s, State: core.SubmissionPending, Home: js.opt.Node, Submitted: time.Now().UTC(),
-		Reason: "it waits for room or for its environment; `yr why " + item.driverName() + "` says which",
+		Reason: item.reasonStarting(),
 	}
 	err = js.create(ctx, v, item)
 	if err == nil || errors.Is(err, durable.ErrUnknown) {
