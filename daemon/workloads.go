@@ -37,6 +37,7 @@ func (d *Daemon) newOwner() *ownership.Member {
 	}
 	return ownership.New(ownership.Options{
 		Node: s.NodeID, Address: address(s.HostIP, s.Ports.Bus), Master: d.plan.Master, Records: d.records, Nodes: commands{d}.Nodes,
+		Shares:  d.shares,
 		Require: func(feature, release string) error { return d.client.Require(feature, release) },
 	})
 }

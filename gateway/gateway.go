@@ -45,6 +45,8 @@ import (
 	"yr/pkg/functions"
 	"yr/pkg/images"
 	"yr/pkg/packages"
+	"yr/pkg/quota"
+	"yr/pkg/share"
 	"yr/pkg/telemetry"
 	"yr/pkg/tenants"
 	"yr/pkg/tokens"
@@ -150,6 +152,7 @@ type Options struct {
 	Dashboard Dashboard
 	Tracer    *telemetry.Tracer // nil: nothing is traced
 
+	Shares         *share.Shares                                  // may be nil
 	TrustedProxies []netip.Prefix                                 // see frontend.Options
 	CodeStore      config.Bucket                                  // see meta.Handler
 	HasPython      func(ctx context.Context, version string) bool // likewise
@@ -183,6 +186,7 @@ type Gateway struct {
 	servers  []*http.Server
 	stop     context.CancelFunc // ends followed logs
 	serving  sync.WaitGroup
+	requests *share.Meter // those of tenants that are in progress
 
 	multinode http.Handler // nil: not offered
 }
@@ -208,6 +212,7 @@ func (g *Gateway) Open(context.Context) error {
 	g.fan = fanout.New(fanout.Options{
 		Self: o.Source.Node().ID, Nodes: g.nodes(), Dial: o.Dial, Token: g.tokenForNodes(),
 	})
+	g.requests = g.options.Shares.Meter(quota.Requests, share.OfConnections(maxConnections))
 	g.frontend = frontend.New(life, frontend.Options{
 		Node: o.Source.Node().ID, Services: o.Services, Registry: o.Registry, Records: o.Records, Client: g.clients.ForTenant, Dial: o.Dial, Access: o.Access, Tracer: o.Tracer, Log: o.Log,
 		TrustedProxies: o.TrustedProxies,

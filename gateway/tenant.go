@@ -48,6 +48,11 @@ func (g *Gateway) serveGrant(w http.ResponseWriter, r *http.Request, grant *toke
 		g.serveAnonymous(w, r, err, next)
 		return
 	}
+	if err := g.requests.Take(grant.Tenant); err != nil {
+		httpapi.Fail(w, yr.Wrap("request", yr.RateLimited, err))
+		return
+	}
+	defer g.requests.Add(grant.Tenant, -1)
 	ctx, cancel := context.WithCancel(httpapi.WithCaller(r.Context(), &grant.Token))
 	defer cancel()
 	defer context.AfterFunc(grant.Life, cancel)()

@@ -92,6 +92,9 @@ func (r *Router) openSession(p Peer, h *wirepb.Hello, page *os.File) (s *Session
 	if j := r.jobs.Get(yr.Job(h.GetJob())); j != nil && s.tenant != "" && j.Tenant != s.tenant {
 		return nil, errConfined("job %s belongs to another tenant", j.ID)
 	}
+	if err := s.admitToShare(h); err != nil {
+		return nil, err
+	}
 	switch s.role {
 	case yr.RoleDriver, yr.RoleData:
 		err = s.joinDriver(id, h)
@@ -111,6 +114,7 @@ func (r *Router) openSession(p Peer, h *wirepb.Hello, page *os.File) (s *Session
 	s.caller.Client, s.caller.Internal = client, p.Conn.IsWithin()
 	s.data = r.data.NewSession(p.Conn, id, j.Tenant, client)
 	r.sessions[prefix] = s
+	s.countInShare(1)
 	for _, l := range h.GetLeases() {
 		if err := r.opt.Store.Relet(id, l.GetSegment(), l.GetGeneration()); err != nil {
 			r.opt.Log.Warn().Err(err).Stringer("session", id).Msg("a slab of a resuming session is lost")
@@ -197,6 +201,7 @@ func (s *Session) leave() {
 		return
 	}
 	delete(r.sessions, s.ID().Prefix())
+	s.countInShare(-1)
 	children := s.childrenToEnd()
 	s.caller.Close()
 	r.calls.CallerGone(&s.caller)

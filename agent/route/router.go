@@ -27,6 +27,7 @@ import (
 	"yr/pkg/durable"
 	"yr/pkg/edition"
 	"yr/pkg/quota"
+	"yr/pkg/share"
 	"yr/pkg/space"
 	"yr/pkg/telemetry"
 	"yr/pkg/wire/wirepb"
@@ -84,6 +85,7 @@ type Options struct {
 	Measures  workers.Measures    // nil: what user code measures is forgotten
 	Tracer    *telemetry.Tracer   // nil: nothing is traced
 	Quotas    *quota.Ledger       // nil: tenants have none
+	Sessions  *share.Meter        // may be nil
 	Log       zerolog.Logger
 	StreamDir string // where durable streams are kept; "": nowhere
 

@@ -39,6 +39,10 @@ func (h *Handler) invokeAsync(w http.ResponseWriter, r *http.Request, c *call) e
 	if to, err := url.Parse(webhook); webhook != "" && (err != nil || to.Host == "" || to.Scheme != "http" && to.Scheme != "https") {
 		return services.BadRequest.Errorf("X-Webhook-Url is %.200q; an http:// or https:// address is possible", webhook)
 	}
+	if err := h.asyncCalls.Meter.Take(c.URN.Tenant); err != nil {
+		return services.QueueFull.Errorf("%v", err)
+	}
+	defer h.asyncCalls.Meter.Add(c.URN.Tenant, -1) // by then its work item counts
 	defer h.accepting.Add(-1)
 	if int(h.accepting.Add(1))+h.asyncCalls.Len() > maxAsync {
 		return services.QueueFull.Errorf("node %s has %d asynchronous calls that have not ended, which is the limit; try again later", h.Node, maxAsync)
@@ -54,7 +58,7 @@ func (h *Handler) invokeAsync(w http.ResponseWriter, r *http.Request, c *call) e
 	} else if err != nil {
 		return fmt.Errorf("the call cannot be noted, and did not run: %w", err)
 	}
-	h.asyncCalls.Claim(callsPrefix + c.ID)
+	h.asyncCalls.Claim(callsPrefix+c.ID, c.URN.Tenant)
 	c.setIDHeaders(w.Header())
 	httpapi.Write(w, http.StatusAccepted, fields{"requestId": c.ID})
 	return nil
@@ -71,6 +75,12 @@ type storedCall struct {
 	Webhook string
 	Head    int  // the length of the properties at the start of the request's record
 	Handed  bool // a handler that is not idempotent has received the call
+}
+
+func tenantOfCall(item durable.Record) yr.Tenant {
+	var k storedCall
+	_ = json.Unmarshal(item.Value, &k) // an unreadable call is not run
+	return k.URN.Tenant
 }
 
 func (k *storedCall) write() durable.Write {

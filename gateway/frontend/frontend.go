@@ -16,7 +16,9 @@ import (
 	"yr/pkg/durable"
 	"yr/pkg/functions"
 	"yr/pkg/httpclient"
+	"yr/pkg/quota"
 	"yr/pkg/retry"
+	"yr/pkg/share"
 	"yr/pkg/telemetry"
 	"yr/pkg/yr"
 	sdk "yr/sdk/go/yr"
@@ -80,6 +82,8 @@ func New(ctx context.Context, o Options) *Handler {
 	if o.Services != nil {
 		h.results = results.Store{Records: o.Records, Member: o.Services.Member()}
 		h.asyncCalls = ownership.NewWorkItems(o.Services.Member(), callsPrefix, h.runAsync)
+		h.asyncCalls.Meter = o.Services.Member().Shares.Meter(quota.AsyncCalls, share.Fixed(maxAsync))
+		h.asyncCalls.TenantOf = tenantOfCall
 		h.asyncCalls.Open(h.mayHaveCalls, h.ownsCall)
 	}
 	return h

@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"slices"
 	"sync"
+	"syscall"
 
 	"yr/pkg/quota"
 	"yr/pkg/yr"
@@ -48,6 +49,15 @@ func (s *Shares) Meter(amount int, capacity func() int64) *Meter {
 
 // Fixed is a capacity that never changes.
 func Fixed(capacity int64) func() int64 { return func() int64 { return capacity } }
+
+// OfConnections is the capacity for things that take a descriptor each: most, or half of what this process may open.
+func OfConnections(most int) func() int64 {
+	var files syscall.Rlimit
+	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) != nil {
+		return Fixed(int64(most))
+	}
+	return Fixed(min(int64(most), int64(files.Cur/2))) //nolint:gosec // halved
+}
 
 // Views lists what each tenant uses of each limit.
 func (s *Shares) Views() (views []yr.TenantShare) {

@@ -111,7 +111,7 @@ func (a *Actors) messageWrites(messages ...Message) ([]durable.Write, error) {
 			return nil, err
 		}
 	}
-	if err := a.outbox.admit(len(messages)); err != nil {
+	if err := a.outbox.admit(a.outbox.payerOf(&messages[0]), len(messages)); err != nil {
 		return nil, err
 	}
 	return a.store.sealMessages(messages), nil
@@ -240,5 +240,5 @@ func (a *Actors) copies(m Message, subscriptions []durable.Record) (all []Messag
 			all = append(all, one)
 		}
 	}
-	return all, a.outbox.admit(len(all))
+	return all, a.outbox.admit(a.outbox.payerOf(&m), len(all))
 }

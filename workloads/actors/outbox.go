@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"yr/pkg/durable"
+	"yr/pkg/quota"
 	"yr/pkg/retry"
+	"yr/pkg/share"
 	"yr/pkg/yr"
 )
 
@@ -29,6 +31,7 @@ type outbox struct {
 	queues  map[queueKey]*deliveryQueue
 	ready   []*deliveryQueue
 	senders int
+	shares  outboxShares
 	epoch   int // counts changes of the catalog
 }
 
@@ -72,17 +75,25 @@ type deliveryQueue struct {
 }
 
 func newOutbox(a *Actors) *outbox {
-	return &outbox{a: a, limit: MaxStoredMessages, entries: map[string]*outboxEntry{}, dead: map[string]bool{}, queues: map[queueKey]*deliveryQueue{}}
+	o := &outbox{a: a, limit: MaxStoredMessages, entries: map[string]*outboxEntry{}, dead: map[string]bool{}, queues: map[queueKey]*deliveryQueue{}}
+	o.shares = outboxShares{
+		meter:   a.opt.Shares.Meter(quota.ActorMessages, share.Fixed(MaxStoredMessages)),
+		systems: map[string]systemCount{}, sending: map[yr.Tenant]int{}, parked: map[yr.Tenant][]*deliveryQueue{},
+	}
+	return o
 }
 
-func (o *outbox) admit(more int) error {
+func (o *outbox) admit(tenant yr.Tenant, more int) error {
+	if more == 0 {
+		return nil
+	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if more > 0 && len(o.entries)+len(o.dead)+more > o.limit {
+	if len(o.entries)+len(o.dead)+more > o.limit {
 		return yr.E("actors", yr.StoreFull, "%d timers and messages and %d dead letters are stored, and at most %d are possible; "+
 			"start the hosts that they wait for, discard dead letters, or delete actors", len(o.entries), len(o.dead), o.limit)
 	}
-	return nil
+	return yr.Wrap("actors", yr.StoreFull, o.shares.meter.Admit(tenant, int64(more)))
 }
 
 func (o *outbox) watch() {
@@ -119,6 +130,9 @@ func (o *outbox) load() (revision durable.Revision, _ error) {
 	defer o.mu.Unlock()
 	clear(o.entries)
 	clear(o.dead)
+	for system, counted := range o.shares.systems {
+		o.count(system, -counted.messages)
+	}
 	for _, q := range o.queues {
 		q.entries = nil
 	}
@@ -144,7 +158,10 @@ func (o *outbox) apply(events []durable.Event) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for i, e := range events {
-		delete(o.dead, e.Key)
+		if o.dead[e.Key] {
+			delete(o.dead, e.Key)
+			o.countKey(e.Key, -1)
+		}
 		if old := o.entries[e.Key]; old != nil {
 			o.remove(old)
 			o.schedule(old.queue)
@@ -161,6 +178,7 @@ func (o *outbox) apply(events []durable.Event) error {
 
 // add inserts an entry into its queue. Dead letters are only counted.
 func (o *outbox) add(entry *outboxEntry) {
+	o.countKey(entry.key, 1)
 	if strings.HasPrefix(entry.key, deadPrefix) {
 		o.dead[entry.key] = true
 		return
@@ -178,6 +196,7 @@ func (o *outbox) add(entry *outboxEntry) {
 func (o *outbox) remove(entry *outboxEntry) {
 	if o.entries[entry.key] == entry {
 		delete(o.entries, entry.key)
+		o.countKey(entry.key, -1)
 		heap.Remove(entry.queue, entry.index)
 	}
 }
@@ -187,6 +206,9 @@ func (o *outbox) rescheduleAll() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.epoch++
+	for system := range o.shares.systems {
+		o.count(system, 0)
+	}
 	for _, q := range o.queues {
 		q.backoff.Reset()
 		q.retryAt = time.Time{}
@@ -230,9 +252,14 @@ func (o *outbox) sendLoop() {
 	for len(o.ready) > 0 && !o.a.Stopping() {
 		q := o.ready[0]
 		o.ready = o.ready[1:]
+		tenant := o.tenantOf(q.to.System)
+		if !o.beginDelivery(tenant, q) {
+			continue
+		}
 		if len(q.entries) > 0 && time.Until(q.entries[0].due) <= 0 {
 			o.deliver(q, q.entries[0])
 		}
+		o.endDelivery(tenant)
 		q.active = false
 		o.schedule(q)
 	}

@@ -129,7 +129,7 @@ func (a *Actors) subscribe(id yr.Actor, t *Type) error {
 			writes = append(writes, a.store.sealMessage(at, storedMessage{Message: tick, Every: every}))
 		}
 	}
-	if err := a.outbox.admit(len(writes)); err != nil {
+	if err := a.outbox.admit(t.Tenant(), len(writes)); err != nil {
 		return err
 	}
 	for topic := range t.Topics {

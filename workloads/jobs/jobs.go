@@ -20,7 +20,9 @@ import (
 	"yr/pkg/edition"
 	"yr/pkg/images"
 	"yr/pkg/packages"
+	"yr/pkg/quota"
 	"yr/pkg/retry"
+	"yr/pkg/share"
 	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
 	"yr/workloads/ownership"
@@ -59,6 +61,7 @@ type Jobs struct {
 func New(o Options) *Jobs {
 	js := &Jobs{opt: o}
 	js.items = ownership.NewWorkItems(o.Member, workItemsPrefix, js.own)
+	js.items.Meter, js.items.TenantOf = o.Shares.Meter(quota.Jobs, share.Fixed(MaxActive)), tenantOfItem
 	return js
 }
 
@@ -87,6 +90,10 @@ func (js *Jobs) Submit(ctx context.Context, s core.Submission) (core.SubmissionV
 	if err := js.admit(ctx, &s); err != nil {
 		return core.SubmissionView{}, err
 	}
+	if err := js.items.Meter.Take(s.Tenant); err != nil {
+		return core.SubmissionView{}, core.Wrap(opSubmit, core.RateLimited, err)
+	}
+	defer js.items.Meter.Add(s.Tenant, -1) // by then its work item counts
 	lease, err := js.opt.Records.Grant(ctx, retention)
 	if err != nil {
 		return core.SubmissionView{}, core.Wrap(opSubmit, core.Communication, err)
@@ -99,7 +106,7 @@ func (js *Jobs) Submit(ctx context.Context, s core.Submission) (core.SubmissionV
 	}
 	err = js.create(ctx, v, item)
 	if err == nil || errors.Is(err, durable.ErrUnknown) {
-		js.items.Claim(item.key)
+		js.items.Claim(item.key, s.Tenant)
 	} else {
 		_ = js.opt.Records.Revoke(ctx, lease) // on failure, the lease expires
 	}

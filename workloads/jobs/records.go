@@ -50,6 +50,12 @@ type workItem struct {
 
 func (j job) workItem() workItem { return workItem{Tenant: j.Tenant, ID: j.ID, Lease: j.lease} }
 
+func tenantOfItem(r durable.Record) core.Tenant {
+	var item workItem
+	_ = json.Unmarshal(r.Value, &item) // an unreadable item is not run
+	return item.Tenant
+}
+
 func stateKey(tenant core.Tenant, id string) string {
 	return statesPrefix + string(cmp.Or(tenant, core.DefaultTenant)) + "/" + id
 }

@@ -19,6 +19,7 @@ import (
 	"yr/pkg/durable"
 	"yr/pkg/edition"
 	"yr/pkg/retry"
+	"yr/pkg/share"
 	"yr/pkg/yr"
 	"yr/workloads/internal/rpc"
 )
@@ -44,6 +45,8 @@ type Options struct {
 	Records  durable.Store
 	Nodes    func(context.Context) ([]yr.NodeView, error)
 	LeaseTTL time.Duration // defaults to LeaseTTL
+
+	Shares *share.Shares // of the workloads' queues; may be nil
 
 	// Require fails if a member is older than the release that a feature came with. It may be nil.
 	Require func(feature, release string) error

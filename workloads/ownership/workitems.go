@@ -6,6 +6,8 @@ import (
 
 	"yr/pkg/durable"
 	"yr/pkg/retry"
+	"yr/pkg/share"
+	"yr/pkg/yr"
 )
 
 // itemOwnersPrefix, followed by a work item's key, is the key of the item's owner record.
@@ -14,6 +16,10 @@ const itemOwnersPrefix = "owners/"
 // WorkItems runs each record under a prefix on one node at a time. The node that writes an item claims it first. Other nodes take over
 // items whose owner has died or is draining.
 type WorkItems struct {
+	// Meter counts the claimed items by tenant, and TenantOf reads the tenant of an item. Set both before Open, or neither.
+	Meter    *share.Meter
+	TenantOf func(item durable.Record) yr.Tenant
+
 	m      *Member
 	prefix string
 	run    func(term context.Context, item durable.Record, fence durable.Condition)
@@ -30,6 +36,7 @@ type WorkItems struct {
 // is done, and return promptly when the term ends.
 func NewWorkItems(m *Member, prefix string, run func(term context.Context, item durable.Record, fence durable.Condition)) *WorkItems {
 	w := &WorkItems{m: m, prefix: prefix, run: run, claimed: map[string]bool{}}
+	w.TenantOf = func(durable.Record) yr.Tenant { return "" }
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	return w
 }
@@ -75,10 +82,16 @@ func (w *WorkItems) claimOrphans(accept func(context.Context, durable.Record) bo
 		}
 	}
 	for key, r := range free {
-		if accept(ctx, r) {
-			w.Claim(key)
+		if !w.has(key) && accept(ctx, r) {
+			w.Claim(key, w.TenantOf(r))
 		}
 	}
+}
+
+func (w *WorkItems) has(key string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.claimed[key]
 }
 
 // Len returns the number of items that this node has claimed.
@@ -89,14 +102,16 @@ func (w *WorkItems) Len() int {
 }
 
 // Claim runs an item on this node, unless the item already has an owner.
-func (w *WorkItems) Claim(key string) {
+func (w *WorkItems) Claim(key string, tenant yr.Tenant) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.claimed[key] || w.ctx.Err() != nil {
 		return
 	}
 	w.claimed[key] = true
+	w.Meter.Add(tenant, 1)
 	w.wg.Go(func() {
+		defer w.Meter.Add(tenant, -1)
 		_ = w.m.Hold(w.ctx, Key{Name: itemOwnersPrefix + key}, func(term context.Context, own Owner) { // on failure, claimOrphans finds the item
 			if item, found, _ := w.m.Records.Get(term, key); found {
 				w.run(term, item, durable.Condition{Key: itemOwnersPrefix + key, Revision: own.Term})
