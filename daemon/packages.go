@@ -10,12 +10,14 @@ import (
 	"yr/pkg/functions"
 	"yr/pkg/packages"
 	"yr/pkg/telemetry"
+	"yr/pkg/yr"
 )
 
 // openPackages opens the store of code packages. A package is kept while a function, program or worker uses it.
 func (d *Daemon) openPackages(ctx context.Context, logs *telemetry.Logs, registered *functions.Registry, launcher Launcher) error {
 	d.packages = packages.New(packages.Options{
 		Records: d.records, Dir: filepath.Join(d.plan.Settings.DataDir, datadir.CodeDir), Boot: bootID(), Space: d.space,
+		Charges:     func(tenant yr.Tenant) bool { return d.shares.HasDefault(tenant) },
 		Needed:      func() []string { return slices.Concat(registered.Packages(), d.actorPackages(), d.releasePackages()) },
 		RenewNeeded: d.plan.Master, InUse: launcher.Unpacked, OfPrograms: d.programPackages, Log: logs.For("function_agent"),
 	})

@@ -60,6 +60,7 @@ func (d *Daemon) runBudget(quotas *quota.Ledger) {
 	sources := storage.Sources{
 		Voters: d.otherVoters,
 		Quotas: quotas.StoredLimits,
+		Shares: d.shares,
 		DiskOf: func(ctx context.Context, address string) (*yr.Disk, error) {
 			status, err := d.caller.askStatus(ctx, address)
 			return status.Disk, err

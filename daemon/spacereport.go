@@ -88,7 +88,7 @@ func (d *Daemon) spaceFindings() (findings []yr.Finding) {
 			findings = append(findings, yr.Finding{
 				Check:  "space",
 				Found:  fmt.Sprintf("tenant %s stores %s of its quota of %s", q.Tenant, yr.FormatBytes(q.Used), yr.FormatBytes(q.Limit)),
-				Advice: "delete data of the tenant, or raise max_stored_mb in the quota file",
+				Advice: "delete data of the tenant, or run `yr tenants quota " + string(q.Tenant) + " max_stored_mb=VALUE`",
 			})
 		}
 	}

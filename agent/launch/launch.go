@@ -134,6 +134,8 @@ type Launcher struct {
 	containerWatch sync.Once // starts watchContainerDisks with the first container
 
 	warnedOfShortage time.Time // owned by watchMemory
+
+	logTenants sync.Map // a worker's ID as a string: its yr.Tenant, until its logs are removed
 }
 
 // New returns a launcher that has done nothing yet.

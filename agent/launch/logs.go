@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -15,6 +16,8 @@ import (
 	"yr/pkg/config"
 	"yr/pkg/logfile"
 	"yr/pkg/session"
+	"yr/pkg/share"
+	"yr/pkg/yr"
 )
 
 const (
@@ -32,6 +35,8 @@ type logCleaner struct {
 	limits      config.WorkerLogs
 	log         zerolog.Logger
 
+	tenants *sync.Map // Launcher.logTenants
+
 	running map[string]bool      // the workers at the last rotation
 	ended   map[string]time.Time // when each worker was first seen to have ended; a silent worker's files are older
 }
@@ -41,11 +46,12 @@ type endedLogs struct {
 	worker string
 	names  []string
 	bytes  int64
+	tenant yr.Tenant // empty for a worker of an earlier daemon
 }
 
 // tendLogs runs until the launcher closes.
 func (l *Launcher) tendLogs() {
-	c := &logCleaner{dir: l.opt.LogDir, runDir: l.opt.RunDir, limits: l.opt.Logs, log: l.opt.Log}
+	c := &logCleaner{dir: l.opt.LogDir, runDir: l.opt.RunDir, limits: l.opt.Logs, log: l.opt.Log, tenants: &l.logTenants}
 	tick := time.NewTicker(rotateEvery)
 	defer tick.Stop()
 	for cleaned := time.Now(); ; {
@@ -105,7 +111,7 @@ func (c *logCleaner) rotateWorker(worker string) {
 	}
 }
 
-// expire removes the logs of ended workers that are beyond the limits, the oldest first.
+// expire removes the logs of ended workers that are beyond the limits: the oldest of the tenants that have the most.
 func (c *logCleaner) expire(now time.Time) {
 	entries, err := os.ReadDir(c.dir)
 	live, liveErr := c.live() // afterwards, so that a worker that starts meanwhile counts as live
@@ -113,17 +119,24 @@ func (c *logCleaner) expire(now time.Time) {
 		c.log.Warn().Err(err).Msg("old logs of workers could not be removed")
 		return
 	}
-	var files int
-	var bytes int64
-	for _, logs := range c.newestFirst(entries, live, now) {
-		files, bytes = files+len(logs.names), bytes+logs.bytes
+	list := c.newestFirst(entries, live, now)
+	files, bytes := map[yr.Tenant]int64{}, map[yr.Tenant]int64{}
+	for _, logs := range list {
+		files[logs.tenant] += int64(len(logs.names))
+		bytes[logs.tenant] += logs.bytes
+	}
+	maxFiles, maxBytes := share.Level(files, int64(c.limits.MaxFiles)), share.Level(bytes, c.limits.MaxBytes)
+	for _, logs := range slices.Backward(list) {
 		age, l := now.Sub(c.ended[logs.worker]), c.limits
-		tooMany := l.MaxFiles > 0 && files > l.MaxFiles || l.MaxBytes > 0 && bytes > l.MaxBytes
+		tooMany := l.MaxFiles > 0 && files[logs.tenant] > maxFiles || l.MaxBytes > 0 && bytes[logs.tenant] > maxBytes
+		files[logs.tenant] -= int64(len(logs.names))
+		bytes[logs.tenant] -= logs.bytes
 		if age > l.MaxAge || tooMany && age >= readGrace {
 			for _, name := range logs.names {
 				_ = os.Remove(filepath.Join(c.dir, name))
 			}
 			delete(c.ended, logs.worker)
+			c.tenants.Delete(logs.worker)
 		}
 	}
 	for _, e := range entries {
@@ -141,7 +154,9 @@ func (c *logCleaner) newestFirst(entries []os.DirEntry, live map[string]bool, no
 			continue
 		}
 		if len(list) == 0 || list[len(list)-1].worker != worker {
-			list = append(list, &endedLogs{worker: worker})
+			known, _ := c.tenants.Load(worker)
+			tenant, _ := known.(yr.Tenant)
+			list = append(list, &endedLogs{worker: worker, tenant: tenant})
 			ended[worker] = cmp.Or(c.ended[worker], now)
 		}
 		logs := list[len(list)-1]

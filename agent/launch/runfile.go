@@ -38,6 +38,9 @@ type runFile struct {
 func (l *Launcher) runPath(id yr.ID) string { return filepath.Join(l.opt.RunDir, id.String()+".json") }
 
 func (l *Launcher) writeRunFile(w *worker) error {
+	if l.opt.Logs.CleanEvery > 0 {
+		l.logTenants.Store(w.spec.Worker.String(), w.spec.Tenant)
+	}
 	st, err := readStat(w.pid)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && st.zombie {
 		return nil // it has ended already

@@ -15,6 +15,7 @@ import (
 	"yr/pkg/durable"
 	"yr/pkg/functions"
 	"yr/pkg/retry"
+	"yr/pkg/share"
 	"yr/pkg/telemetry/tracectx"
 	"yr/pkg/yr"
 	"yr/workloads/services"
@@ -51,8 +52,13 @@ func (h *Handler) invokeAsync(w http.ResponseWriter, r *http.Request, c *call) e
 	defer cancel()
 	c.Async = true
 	stored := storedCall{Request: c.Request, Asked: c.requested, Span: c.span, Caller: c.caller, Begun: c.begun, Webhook: webhook, Head: len(c.Properties)}
+	writes := []durable.Write{{Key: requestsPrefix + c.ID, Value: slices.Concat(c.Properties, c.Event)}}
+	if h.Services.Member().Shares.HasDefault(c.URN.Tenant) {
+		stored.Charge = share.ChargeKey(share.AsyncCall, c.URN.Tenant, c.ID, int64(len(writes[0].Value)))
+		writes = append(writes, durable.Write{Key: stored.Charge})
+	}
 	err := h.results.Begin(ctx, stored.result(), services.AsyncQueueTimeout+time.Duration(c.Function.Service.Timeout)*time.Second,
-		stored.write(), durable.Write{Key: requestsPrefix + c.ID, Value: slices.Concat(c.Properties, c.Event)})
+		append(writes, stored.write())...)
 	if errors.Is(err, durable.ErrUnknown) {
 		return fmt.Errorf("the masters did not confirm the call, which may yet run: %w", err)
 	} else if err != nil {
@@ -75,6 +81,8 @@ type storedCall struct {
 	Webhook string
 	Head    int  // the length of the properties at the start of the request's record
 	Handed  bool // a handler that is not idempotent has received the call
+
+	Charge string `json:",omitempty"` // the key that makes the request count for its tenant
 }
 
 func tenantOfCall(item durable.Record) yr.Tenant {
@@ -129,7 +137,11 @@ func (h *Handler) runAsync(term context.Context, item durable.Record, fence dura
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(h.ctx), recordsTimeout)
 	defer cancel()
-	_, _ = h.Records.Apply(ctx, durable.Txn{Do: []durable.Write{{Key: item.Key, Delete: true}, {Key: requestsPrefix + k.ID, Delete: true}}})
+	deletions := []durable.Write{{Key: item.Key, Delete: true}, {Key: requestsPrefix + k.ID, Delete: true}}
+	if k.Charge != "" {
+		deletions = append(deletions, durable.Write{Key: k.Charge, Delete: true})
+	}
+	_, _ = h.Records.Apply(ctx, durable.Txn{Do: deletions})
 }
 
 // complete runs a call and fills in its result. It returns false if the call did not run and is left for another node.

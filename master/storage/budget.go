@@ -15,6 +15,7 @@ import (
 
 	"yr/pkg/durable"
 	"yr/pkg/retry"
+	"yr/pkg/share"
 	"yr/pkg/space"
 	"yr/pkg/yr"
 )
@@ -30,6 +31,8 @@ type Sources struct {
 	DiskOf func(ctx context.Context, address string) (*yr.Disk, error)
 	// Quotas returns the bytes that tenants may store. It must not block, and its result is not modified.
 	Quotas func() map[yr.Tenant]int64
+	// Shares says which tenants have a default share. It may be nil.
+	Shares *share.Shares
 	// Resolvers has a Resolver for Tasks and for Actors.
 	Resolvers map[string]Resolver
 }
@@ -89,8 +92,8 @@ func (b *Budget) Admit(t durable.Txn, stored func(key string) int64) error {
 // AdmitTenant returns an error with the code DiskFull if a tenant may not store size more bytes.
 func (b *Budget) AdmitTenant(tenant yr.Tenant, size int64) error {
 	tenant = cmp.Or(tenant, yr.DefaultTenant)
-	if limit, limited := b.quotas()[tenant]; limited && b.usedBy(tenant)+size > limit {
-		return b.overQuota(tenant, limit)
+	if q := b.quotaOf(tenant); q.Used+size > q.Limit {
+		return b.overQuota(q, size)
 	}
 	return b.checkDisks(size)
 }
@@ -107,25 +110,48 @@ func (b *Budget) checkDisks(size int64) error {
 
 // checkQuotas refuses a transaction of size bytes that takes a tenant over its quota, or further over it.
 func (b *Budget) checkQuotas(t *durable.Txn, size int64, stored func(key string) int64) error {
-	quotas := b.quotas()
-	if len(quotas) == 0 {
-		return nil
+	for i := range t.Do {
+		size += share.Charged(t.Do[i].Key)
 	}
 	growth := map[yr.Tenant]int64{}
 	for i := range t.Do {
 		w := &t.Do[i]
 		tenant := b.tenantOf(w.Key)
 		// Reading the replaced record is worthwhile only close to the limit.
-		if limit, limited := quotas[tenant]; limited && b.usedBy(tenant)+size > limit {
+		if q := b.quotaOf(tenant); q.Used+size > q.Limit && !isOutput(w.Key) {
 			growth[tenant] += w.StoredBytes() - stored(w.Key)
+			if !w.Delete {
+				growth[tenant] += share.Charged(w.Key)
+			}
 		}
 	}
 	for tenant, more := range growth {
-		if more > 0 && b.usedBy(tenant)+more > quotas[tenant] {
-			return b.overQuota(tenant, quotas[tenant])
+		if q := b.quotaOf(tenant); more > 0 && q.Used+more > q.Limit {
+			return b.overQuota(q, more)
 		}
 	}
 	return nil
+}
+
+// quotaOf returns what a tenant stores, and its quota or else its share of the space that this master has for records.
+func (b *Budget) quotaOf(tenant yr.Tenant) yr.StoredQuota {
+	limit, hasQuota := b.quotas()[tenant]
+	s := b.sources.Load()
+	hasShare := s != nil && s.Shares.HasDefault(tenant)
+	if !hasQuota && !hasShare {
+		return yr.StoredQuota{Tenant: tenant, Limit: share.Unlimited}
+	}
+	used, logs, total := b.bytesOf(tenant)
+	if !hasShare {
+		used -= logs
+	}
+	if !hasQuota {
+		limit = share.Unlimited
+		if disk := b.disk.Status(); disk.Free > disk.Reserve { // otherwise the disk refuses, or its size is unknown
+			limit = share.Default(total+disk.Free-disk.Reserve, total-used)
+		}
+	}
+	return yr.StoredQuota{Tenant: tenant, Used: used, Limit: limit}
 }
 
 func (b *Budget) diskFull(d yr.Disk) error {
@@ -135,12 +161,17 @@ func (b *Budget) diskFull(d yr.Disk) error {
 		space.Describe(d), yr.FormatBytes(d.Reserve), largest(rows))
 }
 
-func (b *Budget) overQuota(tenant yr.Tenant, limit int64) error {
+func (b *Budget) overQuota(q yr.StoredQuota, more int64) error {
+	kind := "quota"
+	if _, hasQuota := b.quotas()[q.Tenant]; !hasQuota {
+		kind = "default share"
+	}
 	rows, _ := b.Usage()
-	rows = slices.DeleteFunc(rows, func(r yr.RecordUsage) bool { return r.Tenant != tenant })
+	rows = slices.DeleteFunc(rows, func(r yr.RecordUsage) bool { return r.Tenant != q.Tenant })
 	return yr.E("quota reached", yr.DiskFull,
-		"tenant %s has the quota max_stored_mb=%d and stores %s. Its largest records: %s. Delete data, or ask for a higher quota",
-		tenant, limit>>20, yr.FormatBytes(b.usedBy(tenant)), largest(rows))
+		"tenant %s has the %s max_stored_mb=%d and stores %s. Its largest records: %s. It needs %s more. "+
+			"Delete data, or have the limit raised with `yr tenants quota %[1]s max_stored_mb=VALUE`",
+		q.Tenant, kind, q.Limit>>20, yr.FormatBytes(q.Used), largest(rows), yr.FormatBytes(more))
 }
 
 // largest lists the three largest kinds. It names no tenant, because any tenant may get the error.
@@ -162,11 +193,18 @@ func largest(rows []yr.RecordUsage) string {
 // FullVoter returns the disk of another voter that is full, or nil.
 func (b *Budget) FullVoter() *yr.Disk { return b.voters.lacking(0) }
 
-// Quotas returns the quotas of stored bytes and their use, by tenant.
+// Quotas returns the quotas of stored bytes and their use, by tenant. It includes the shares that are half used.
 func (b *Budget) Quotas() []yr.StoredQuota {
 	limits, quotas := b.quotas(), []yr.StoredQuota{}
-	for _, tenant := range slices.Sorted(maps.Keys(limits)) {
-		quotas = append(quotas, yr.StoredQuota{Tenant: tenant, Used: b.usedBy(tenant), Limit: limits[tenant]})
+	b.mu.Lock()
+	tenants := slices.AppendSeq(slices.Collect(maps.Keys(limits)), maps.Keys(b.tenants))
+	b.mu.Unlock()
+	slices.Sort(tenants)
+	for _, tenant := range slices.Compact(tenants) {
+		_, hasQuota := limits[tenant]
+		if q := b.quotaOf(tenant); hasQuota || q.Used > q.Limit/2 {
+			quotas = append(quotas, q)
+		}
 	}
 	return quotas
 }

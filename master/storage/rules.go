@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"yr/pkg/durable"
+	"yr/pkg/share"
 	"yr/pkg/yr"
 	"yr/store/secondlevel"
 )
@@ -23,6 +24,7 @@ const (
 	Packages = "packages"
 	Programs = "programs" // the records API, and snapshots of sandboxes
 	Streams  = "streams"
+	Logs     = "logs" // of services
 	Audit    = "audit"
 	Cluster  = "cluster"
 )
@@ -75,6 +77,7 @@ var rules = []rule{
 	{"services/turns/", Services, always, urnTenant},
 	{"services/leases/", Cluster, never, nobody},
 	{"services/", Services, never, nobody},
+	{"logs/services/", Logs, always, escapedSegment},
 	{"logs/", Services, always, nobody},
 	{"functions/", Services, onCreation, firstSegment},
 	{"applications/data/heads/", Services, onCreation, firstSegment},
@@ -97,6 +100,10 @@ var rules = []rule{
 	{"sandbox-files/", Programs, always, firstSegment},
 	{"sandbox-sets/", Programs, never, firstSegment},
 	{"audit/", Audit, never, nobody},
+
+	{share.ChargesPrefix + share.Upload, Packages, always, escapedSegment},
+	{share.ChargesPrefix + share.AsyncCall, Services, always, escapedSegment},
+	{share.ChargesPrefix + share.JobOutput, Jobs, never, escapedSegment},
 }
 
 var defaultRule = rule{"", Cluster, never, nobody}
@@ -123,6 +130,12 @@ func addsData(t *durable.Txn, w *durable.Write) bool {
 	}
 	refused := ruleOf(w.Key).refused
 	return refused == always || refused == onCreation && slices.Contains(t.If, durable.Condition{Key: w.Key})
+}
+
+// isOutput reports whether a key has the output of running work. That counts for its tenant, but is bounded, and so
+// is not refused for a quota.
+func isOutput(key string) bool {
+	return ruleOf(key).kind == Logs || strings.HasPrefix(key, share.ChargesPrefix+share.JobOutput)
 }
 
 func nobody(string) string { return "" }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 
+	"yr/pkg/share"
 	"yr/pkg/yr"
 )
 
@@ -35,6 +36,7 @@ type usage struct {
 	mu       sync.Mutex
 	accounts map[accountKey]*account
 	tenants  map[yr.Tenant]int64 // the sum of the bytes of each tenant's accounts
+	total    int64               // the bytes of all records
 	complete bool                // the records that existed at the start have been counted
 }
 
@@ -43,6 +45,7 @@ func (u *usage) Recount() (done func()) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.accounts, u.tenants, u.complete = map[accountKey]*account{}, map[yr.Tenant]int64{}, false
+	u.total = 0
 	return func() {
 		u.mu.Lock()
 		defer u.mu.Unlock()
@@ -57,6 +60,15 @@ func (u *usage) Count(key string, bytes, records int64) {
 	k := accountOf(key)
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	u.total += bytes
+	charged := records * share.Charged(key)
+	u.add(k, bytes+charged, records)
+	if charged != 0 {
+		u.add(accountKey{kind: k.kind}, -charged, 0)
+	}
+}
+
+func (u *usage) add(k accountKey, bytes, records int64) {
 	a := u.accounts[k]
 	if a == nil {
 		k.owner = strings.Clone(k.owner)
@@ -91,10 +103,14 @@ func (u *usage) tenantOf(key string) yr.Tenant {
 	return ""
 }
 
-func (u *usage) usedBy(tenant yr.Tenant) int64 {
+// bytesOf returns the bytes of a tenant, the part of them that is logs, and the bytes of all records.
+func (u *usage) bytesOf(tenant yr.Tenant) (own, logs, total int64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return u.tenants[tenant]
+	if a := u.accounts[accountKey{Logs, string(tenant)}]; a != nil {
+		logs = a.bytes
+	}
+	return u.tenants[tenant], logs, u.total
 }
 
 func (u *usage) unresolved(kind string) (owners []string) {
@@ -141,6 +157,9 @@ func (u *usage) Usage() (rows []yr.RecordUsage, complete bool) {
 	complete = u.complete
 	u.mu.Unlock()
 	rows = slices.AppendSeq([]yr.RecordUsage{}, maps.Values(sums))
+	for i := range rows {
+		rows[i].Bytes = max(0, rows[i].Bytes) // an upload is charged before it is stored
+	}
 	slices.SortFunc(rows, func(a, b yr.RecordUsage) int {
 		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Tenant, b.Tenant))
 	})

@@ -17,6 +17,7 @@ import (
 
 	"yr/pkg/durable"
 	"yr/pkg/retry"
+	"yr/pkg/share"
 	"yr/pkg/tokens"
 	"yr/pkg/yr"
 )
@@ -192,23 +193,34 @@ func (l *Log) store(ctx context.Context, batch []pending) {
 	}
 }
 
-// trim removes the entries beyond Keep.
+// trim removes the entries beyond Keep: the oldest ones of the tenants that have the most. Administrators count as one tenant.
 func (l *Log) trim(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	var old []durable.Write
-	n := 0
+	keys, counts := map[yr.Tenant][]string{}, map[yr.Tenant]int64{}
 	for r, err := range durable.All(ctx, l.opt.Records, prefix) {
 		if err != nil {
 			return err
 		}
-		n++
-		if n > l.opt.Keep {
-			old = append(old, durable.Write{Key: r.Key, Delete: true})
+		var e struct {
+			Role   tokens.Role `json:"role"`
+			Tenant yr.Tenant   `json:"tenant"`
+		}
+		if json.Unmarshal(r.Value, &e) != nil || e.Role == tokens.Admin {
+			e.Tenant = ""
+		}
+		keys[e.Tenant] = append(keys[e.Tenant], r.Key)
+		counts[e.Tenant]++
+	}
+	var old []durable.Write
+	level := share.Level(counts, int64(l.opt.Keep))
+	for tenant, newestFirst := range keys {
+		for _, key := range newestFirst[min(level, counts[tenant]):] {
+			old = append(old, durable.Write{Key: key, Delete: true})
 		}
 	}
 	for len(old) > 0 {
-		n = min(len(old), durable.MaxTxn)
+		n := min(len(old), durable.MaxTxn)
 		if _, err := l.opt.Records.Apply(ctx, durable.Txn{Do: old[:n]}); err != nil {
 			return err
 		}

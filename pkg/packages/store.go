@@ -18,6 +18,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"yr/pkg/durable"
+	"yr/pkg/share"
 	"yr/pkg/space"
 	"yr/pkg/yr"
 )
@@ -56,6 +57,9 @@ type Options struct {
 	OfPrograms func() []string
 	// RenewNeeded makes this node renew the Needed packages. At least one node of the cluster must set it.
 	RenewNeeded bool
+
+	// Charges reports whether a tenant's uploads count as its stored bytes. It may be nil.
+	Charges func(yr.Tenant) bool
 
 	Log zerolog.Logger
 }
@@ -149,6 +153,12 @@ func (s *Store) write(ctx context.Context, tenant yr.Tenant, p Package, zip io.R
 	if p.lease, err = s.opt.Records.Grant(granting, storedTTL); err != nil {
 		return p, err
 	}
+	if s.opt.Charges != nil && s.opt.Charges(tenant) {
+		if err = s.apply(ctx, durable.Write{Key: p.chargeKey(tenant), Lease: p.lease}); err != nil {
+			_ = s.revoke(context.WithoutCancel(ctx), p) // on failure, the lease expires
+			return p, err
+		}
+	}
 	for at := int64(0); at < p.Size; at += chunkBytes {
 		chunk := make([]byte, min(chunkBytes, p.Size-at))
 		if _, err = zip.ReadAt(chunk, at); err == nil {
@@ -168,6 +178,10 @@ func (s *Store) write(ctx context.Context, tenant yr.Tenant, p Package, zip io.R
 		writes = append(writes, p.claim(tenant, firstSuffix))
 	}
 	return p, s.apply(ctx, writes...)
+}
+
+func (p Package) chargeKey(tenant yr.Tenant) string {
+	return share.ChargeKey(share.Upload, tenant, p.lease, p.Size)
 }
 
 func (p Package) chunkKey(at int64) string { return fmt.Sprintf("%s%d/%d", chunksPrefix, p.lease, at) }

@@ -139,5 +139,7 @@ func (s *Store) DeleteFor(ctx context.Context, tenant yr.Tenant, uri string) err
 	if err := s.checkUnneeded(p.URI); err != nil && !p.claims.public() { // the function may be this tenant's
 		return err
 	}
-	return yr.Wrap("delete package "+uri, yr.Communication, durable.Delete(ctx, s.opt.Records, uploadKey(p.URI, tenant)))
+	claim, charge := uploadKey(p.URI, tenant), p.chargeKey(tenant)
+	err = s.apply(ctx, durable.Write{Key: claim, Delete: true}, durable.Write{Key: charge, Delete: true})
+	return yr.Wrap("delete package "+uri, yr.Communication, err)
 }

@@ -6,6 +6,7 @@ package share
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"sync"
 	"syscall"
@@ -18,6 +19,18 @@ import (
 // the other tenants leave, so that a later tenant finds room. It is at least a sixteenth.
 func Default(capacity, others int64) int64 {
 	return max(capacity/16, min(capacity/2, (capacity-others)/4*3))
+}
+
+// Level returns how much each tenant may keep of a history, such as a log, so that all fit into the capacity and only
+// the largest lose anything.
+func Level(sizes map[yr.Tenant]int64, capacity int64) int64 {
+	for i, size := range slices.Sorted(maps.Values(sizes)) {
+		if equal := capacity / int64(len(sizes)-i); size > equal {
+			return equal
+		}
+		capacity -= size
+	}
+	return Unlimited
 }
 
 // Shares has the meters of one node. It is safe for concurrent use.

@@ -11,6 +11,7 @@ import (
 
 	"yr/pkg/durable"
 	"yr/pkg/retry"
+	"yr/pkg/share"
 	core "yr/pkg/yr"
 	"yr/workloads/ownership"
 )
@@ -31,6 +32,11 @@ func pageKey(lease durable.Lease, at int64) string {
 	return fmt.Sprintf("%s%012d", logPrefix(lease), at/pageBytes)
 }
 
+// chargeKey makes the log count for the job's tenant.
+func (item workItem) chargeKey() string {
+	return share.ChargeKey(share.JobOutput, item.Tenant, item.Lease, min(item.Logged, MaxLog))
+}
+
 // appendLog appends text to the log, and stores the read offset in the same transaction. After an error it is safe to repeat the call,
 // whether or not the write took effect.
 func (js *Jobs) appendLog(ctx context.Context, item *workItem, text []byte, read int64) error {
@@ -48,6 +54,9 @@ func (js *Jobs) appendLog(ctx context.Context, item *workItem, text []byte, read
 		text = slices.Concat(last.Value[:begun], text)
 	}
 	writes := []durable.Write{{Key: item.key, Value: encode(next)}}
+	if old, charge := item.chargeKey(), next.chargeKey(); old != charge && js.opt.Shares.HasDefault(item.Tenant) {
+		writes = append(writes, durable.Write{Key: old, Delete: true}, durable.Write{Key: charge, Lease: item.Lease})
+	}
 	at := item.Logged - begun
 	for page := range slices.Chunk(text, pageBytes) {
 		writes = append(writes, durable.Write{Key: pageKey(item.Lease, at), Value: page, Lease: item.Lease})
