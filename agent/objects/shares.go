@@ -24,11 +24,27 @@ const (
 type excess struct {
 	tenant yr.Tenant
 	used   int64
-	since  time.Time // when its use last changed
+	since  time.Time // when its use last fell below used
 }
 
 // Assign says whose share pays for the bytes of an object, unless that is known.
 func (t *Table) Assign(o *Object, tenant yr.Tenant) { t.names.Assign(o, tenant) }
+
+// HasShare reports whether a quota or a share bounds a tenant's memory.
+func (t *Table) HasShare(tenant yr.Tenant) bool { return t.opt.Store.Meter().Limits(tenant) }
+
+// CapacityFor is how much shared memory a tenant may use.
+func (t *Table) CapacityFor(tenant yr.Tenant) uint64 {
+	_, limit := t.opt.Store.Meter().Use(tenant)
+	return min(t.Capacity(), uint64(max(0, limit)))
+}
+
+func (h spillHost) CapacityFor(tenant yr.Tenant) uint64 { return h.t.CapacityFor(tenant) }
+
+// ShortOfShare reports whether a tenant has had to free memory within the last second.
+func (t *Table) ShortOfShare(tenant yr.Tenant) bool {
+	return t.loop.Since(t.freedAt[tenant]) < time.Second
+}
 
 // FreeAfter starts to free memory after the store has refused size bytes with err.
 func (t *Table) FreeAfter(err error, payer store.Payer, size uint64) {
@@ -72,7 +88,7 @@ func (h spillHost) FreeForRead(tenant yr.Tenant, size uint64) (lacks bool) {
 
 func (h spillHost) FreeExcess(want uint64) uint64 { return h.t.FreeExcess(want) }
 
-// FreeExcess implements spill.Shares. The tenant's memory counts as leaving until its use stops changing.
+// FreeExcess implements spill.Shares. The tenant's memory counts as leaving until its use stops falling.
 func (t *Table) FreeExcess(want uint64) uint64 {
 	if want == 0 {
 		return 0
@@ -82,7 +98,7 @@ func (t *Table) FreeExcess(want uint64) uint64 {
 		t.excess = excess{}
 		return 0
 	}
-	if used, _ := t.opt.Store.Meter().Use(tenant); tenant != t.excess.tenant || used != t.excess.used {
+	if used, _ := t.opt.Store.Meter().Use(tenant); tenant != t.excess.tenant || used < t.excess.used {
 		t.excess = excess{tenant, used, t.loop.Now()}
 	}
 	want = min(want, uint64(over))

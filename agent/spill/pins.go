@@ -33,13 +33,14 @@ type pins struct {
 }
 
 type pinnedCall struct {
+	tenant    yr.Tenant
 	bytes     uint64
 	until     time.Time
 	arguments []yr.ID
 }
 
 // pin keeps a call's arguments in memory until delivery, or adds the call to refused if they do not fit. One call always fits.
-func (m *Memory[W]) pin(c Call, refused map[Call]uint64) bool {
+func (m *Memory[W]) pin(tenant yr.Tenant, c Call, refused map[Call]uint64) bool {
 	f := &m.pins
 	if _, ok := f.calls[c]; ok {
 		return true
@@ -51,11 +52,11 @@ func (m *Memory[W]) pin(c Call, refused map[Call]uint64) bool {
 	if !known {
 		m.eachArgument(c, func(n *store.Name[W]) { size += n.Size() })
 	}
-	if len(f.calls) > 0 && (m.host.Now().Before(f.yields) || f.bytes+size > m.host.Capacity()/pinShare) {
+	if !m.mayPin(m.accountOf(tenant), size) {
 		refused[c] = size
 		return false
 	}
-	v := pinnedCall{bytes: size, until: m.host.Now().Add(pinFor)}
+	v := pinnedCall{tenant: tenant, bytes: size, until: m.host.Now().Add(pinFor)}
 	m.eachArgument(c, func(n *store.Name[W]) {
 		v.arguments = append(v.arguments, n.ID)
 		f.objects[n.ID]++
@@ -63,6 +64,7 @@ func (m *Memory[W]) pin(c Call, refused map[Call]uint64) bool {
 	})
 	f.calls[c] = v
 	f.bytes += size
+	m.accountOf(tenant).pinned += size
 	return true
 }
 
@@ -71,11 +73,14 @@ func (m *Memory[W]) pin(c Call, refused map[Call]uint64) bool {
 func (m *Memory[W]) unpin() {
 	f, now := &m.pins, m.host.Now()
 	for c, v := range f.calls {
-		if undelivered, lacks := c.Waits(); undelivered && (lacks || now.Before(v.until) && !now.Before(f.yields)) {
+		a := m.accountOf(v.tenant)
+		yields := now.Before(f.yields) || now.Before(a.yields)
+		if undelivered, lacks := c.Waits(); undelivered && (lacks || now.Before(v.until) && !yields) {
 			continue
 		}
 		delete(f.calls, c)
 		f.bytes -= v.bytes
+		a.pinned -= v.bytes
 		for _, id := range v.arguments {
 			if f.objects[id]--; f.objects[id] == 0 {
 				delete(f.objects, id)
@@ -102,11 +107,11 @@ func (m *Memory[W]) admit() {
 	}
 	m.unpin()
 	refused := make(map[Call]uint64, len(m.pins.refused))
-	may := func(w W) bool {
-		c := m.host.Call(w)
-		return c == nil || m.pin(c, refused)
-	}
 	q.wanted = slices.DeleteFunc(q.wanted, func(t *restore[W]) bool {
+		may := func(w W) bool {
+			c := m.host.Call(w)
+			return c == nil || m.pin(t.n.Tenant, c, refused)
+		}
 		if len(t.n.Waiters) > 0 && !slices.ContainsFunc(t.n.Waiters, may) {
 			return false
 		}

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"iter"
 	"slices"
+	"time"
 
 	"yr/pkg/yr"
 	"yr/store"
@@ -14,6 +15,8 @@ import (
 
 // Shares is what spilling needs to know of the shares of memory. Those of the disk are in store.Names.Spilled.
 type Shares interface {
+	// CapacityFor is how much memory a tenant may use.
+	CapacityFor(tenant yr.Tenant) uint64
 	// FreeForRead reports whether a tenant's share lacks room for a copy of size bytes, and then starts to free it.
 	FreeForRead(tenant yr.Tenant, size uint64) (lacks bool)
 	// FreeExcess starts to free memory of a tenant that is over its share, and returns how much of want is leaving.
@@ -25,7 +28,9 @@ type account[W any] struct {
 	tenant    yr.Tenant
 	ring      resident[W] // the sentinel of its residents: ring.newer is the least recently used
 	residents int
-	writing   uint64 // bytes of its queued and running writes
+	writing   uint64    // bytes of its queued and running writes
+	pinned    uint64    // bytes of the pinned arguments of its calls
+	yields    time.Time // as pins.yields, for its own writers
 
 	victims   victimHeap[W] // its evictable values on disk
 	evictable uint64        // their bytes
@@ -85,6 +90,9 @@ func (m *Memory[W]) MakeRoomFor(tenant yr.Tenant, want uint64) (short uint64) {
 	if now := m.host.Now(); s.want > 0 && now.Sub(m.evictions.lookedDeep) >= deepEvery {
 		m.evictions.lookedDeep, s.undelivered = now, m.host.Undelivered()
 		m.chooseOf(a, &s)
+		if s.want == want && !m.restores.pumping {
+			a.yields = now.Add(yieldFor)
+		}
 	}
 	m.ask(s.moves)
 	if s.want > 0 && a.residents > lookAt { // the next scan gets past what cannot leave
@@ -173,6 +181,21 @@ func (m *Memory[W]) nextToEvict() (next *account[W]) {
 // fillsIndex reports whether the index of values is full, and a tenant with a share has most of the values on disk.
 func (m *Memory[W]) fillsIndex(a *account[W]) bool {
 	return m.host.IndexFull() && len(a.victims) > len(m.onDisk.values)/2 && m.names.Spilled.Limits(a.tenant)
+}
+
+// mayPin reports whether the arguments of a further call fit. One call always does, and so does one of each tenant
+// that has a share.
+func (m *Memory[W]) mayPin(a *account[W], size uint64) bool {
+	f, now, capacity := &m.pins, m.host.Now(), m.host.Capacity()
+	fitsNode := len(f.calls) == 0 || !now.Before(f.yields) && f.bytes+size <= capacity/pinShare
+	if m.Shares == nil {
+		return fitsNode
+	}
+	own := m.Shares.CapacityFor(a.tenant)
+	if own >= capacity {
+		return fitsNode
+	}
+	return a.pinned == 0 || fitsNode && !now.Before(a.yields) && a.pinned+size <= own/pinShare
 }
 
 // awaitsShare reports whether a read that has found no memory waits for its tenant's share, and not for the node.

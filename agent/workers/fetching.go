@@ -8,6 +8,7 @@ import (
 	"yr/agent/calls"
 	"yr/agent/dispatch"
 	"yr/agent/loop"
+	"yr/pkg/yr"
 )
 
 // Bounds the arguments that a node fetches from other nodes at a time. Without a bound, the arguments of many calls
@@ -67,10 +68,23 @@ func (p *pool) mayFetchMore() bool {
 		}
 	}
 	small := bytes < fetchAheadBytes && count < fetchAheadCalls
-	return bytes < p.table.fetchLimit() && (count < slots || small)
+	return bytes < p.table.fetchLimit(p.key.job.Tenant) && (count < slots || small)
 }
 
-func (t *Table) fetchLimit() uint64 { return t.opt.Objects.Capacity() / fetchShare }
+func (t *Table) fetchLimit(tenant yr.Tenant) uint64 {
+	return max(1, t.opt.Objects.CapacityFor(tenant)/fetchShare)
+}
+
+// fetchesOf returns a tenant's own queue, so that a tenant whose share is full delays no other.
+func (t *Table) fetchesOf(tenant yr.Tenant) *relayFetches {
+	if !t.opt.Objects.HasShare(tenant) {
+		tenant = yr.DefaultTenant
+	}
+	if t.fetches[tenant] == nil {
+		t.fetches[tenant] = &relayFetches{loop: t.loop, limit: func() uint64 { return t.fetchLimit(tenant) }}
+	}
+	return t.fetches[tenant]
+}
 
 // relayFetches starts the transfers for tasks that other nodes have sent here, task by task.
 type relayFetches struct {

@@ -335,7 +335,7 @@ func (h relayHost) Fetch(source wire.Source, frame *remote.Frame[*objects.Object
 		return o, 0
 	}
 	table.Hold(o) // the frame may be dropped before its turn
-	h.w.table.fetches.add(frame, source.Size, func(done func()) {
+	h.w.table.fetchesOf(h.w.Job.Tenant).add(frame, source.Size, func(done func()) {
 		h.w.relayed().await(o)
 		var arrived objects.Callback
 		arrived = func(err error) {

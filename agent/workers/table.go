@@ -95,7 +95,7 @@ type Table struct {
 	ticks     ticks
 	shared    peers.State[shared]
 	requests  requests
-	fetches   relayFetches
+	fetches   map[yr.Tenant]*relayFetches
 	function  uint32 // the last number that a function got
 
 	survivors  map[yr.ID]*survivor // during recovery: the processes that have not reconnected
@@ -115,7 +115,7 @@ type shared struct {
 func New(l *loop.Loop, opt Options) *Table {
 	t := &Table{loop: l, opt: opt, workers: make(map[yr.ID]*Worker), pools: make(map[poolKey]*pool), woken: make(map[*pool]bool), throttled: make(map[*pool]bool)}
 	t.requests.table, t.delayed = t, make(map[*pool]bool)
-	t.fetches = relayFetches{loop: l, limit: t.fetchLimit}
+	t.fetches = map[yr.Tenant]*relayFetches{}
 	t.shared = peers.NewState(opt.Peers, func(*peers.Peer) *shared { return &shared{relayed: make(map[uint32]*relayedProcess)} })
 	t.spread, t.families = make(map[yr.Node]int), make(map[poolKey][]*pool)
 	return t

@@ -60,7 +60,9 @@ func (w *Worker) Changed() {
 
 // Tick does the periodic work, and returns the time until the next tick.
 func (t *Table) Tick() time.Duration {
-	t.fetches.tick(t.opt.Objects.ShortOfMemory())
+	for tenant, fetches := range t.fetches {
+		fetches.tick(t.opt.Objects.ShortOfMemory() || t.opt.Objects.ShortOfShare(tenant))
+	}
 	next := loop.TickIdle
 	if len(t.throttled)+len(t.delayed)+t.requests.queue.Len() > 0 {
 		next = loop.TickBusy
