@@ -2,6 +2,8 @@
 
     make bench-sharing [ARGS=ROUNDS]
 
+It begins with tenants.py, and ARGS=tenants runs only that.
+
 The floor of each figure is the same work alone, in the same round.
 """
 
@@ -229,6 +231,9 @@ def node(*options: str) -> Iterator[tuple[str, int]]:
 
 def main() -> None:
     os.environ["YR_PYTHON"] = sys.executable
+    subprocess.run([sys.executable, Path(__file__).with_name("tenants.py")], check=True)
+    if sys.argv[1:] == ["tenants"]:
+        return
     one_license = """-sfunction_agent.args.custom_resources='{"license": 1}'"""
     with contextlib.ExitStack() as stack:
         master, daemon = stack.enter_context(node("--master", "--port-policy=FIX", one_license))

@@ -52,6 +52,8 @@ type soak struct {
 	volumes    []*fault.Volume       // of the masters' data directories
 	killed     map[*harness.Node]int // the daemons that the present fault has killed, by process ID
 	setsClocks bool
+	// runawayToken is that of the tenant lab. It is empty without hasRunaway.
+	runawayToken string
 	// faultCount counts a fault of several nodes once.
 	faultCount int
 	// usedDir has a file for each step, to which its workers append the names of their nodes.
@@ -164,6 +166,9 @@ func startSoak(t *testing.T, seed uint64, shape shape) *soak {
 			of.token = s.Nodes[0].Issue(yr.Tenant(of.name), tokens.Developer, 0).Text
 		}
 	}
+	if s.hasRunaway() {
+		s.runawayToken = s.Nodes[0].Issue("lab", tokens.Developer, 0).Text
+	}
 	return s
 }
 
@@ -203,13 +208,16 @@ func (s *soak) useLastRelease(t *testing.T) {
 
 func (s *soak) settings(n *harness.Node) []string {
 	all := []string{
-		"-s", fmt.Sprint("values.shared_memory_num=", storeMB),
+		"-s", fmt.Sprint("values.shared_memory_num=", s.memoryMB()),
 		"-s", "values.ds_worker.spill=true",
 		"-s", fmt.Sprintf("ds_worker.args.spill_directory=%q", filepath.Join(n.Prefix, "spill")),
 		"-s", fmt.Sprint("ds_worker.args.second_holder=", s.has("second_holder")),
 		"-s", "values.containers.disk_mb=0",
 		"-s", fmt.Sprintf("values.containers.host_dirs=[%q]", s.imageDir),
 		"-s", fmt.Sprintf("values.packages.dir=%q", filepath.Join(n.Prefix, "packages")),
+	}
+	if s.hasRunaway() {
+		all = append(all, "-s", fmt.Sprint("ds_worker.args.spill_size_limit=", sharedDiskMB<<20))
 	}
 	if s.has("token_auth") {
 		all = append(all, "-s", "values.frontend.enable_function_token_auth=true")
@@ -254,6 +262,9 @@ func (s *soak) underLoad(do func()) {
 				s.run(of, "work")
 			}
 		})
+	}
+	if s.hasRunaway() {
+		load.Go(func() { s.runAway(&done) })
 	}
 	do()
 }

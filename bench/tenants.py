@@ -1,0 +1,135 @@
+"""What the checks of tenants cost, and what a tenant notices of another that fills memory, disk and queues.
+
+make bench NAME=sharing ARGS=tenants
+"""
+
+from __future__ import annotations
+
+import contextlib
+import http.client
+import json
+import os
+import statistics
+import tempfile
+import time
+from collections.abc import Iterator
+from concurrent.futures import ProcessPoolExecutor
+from multiprocessing.synchronize import Event
+from pathlib import Path
+
+import yr
+from sharing import SPAWN, command, connect_to, node
+from write_through import timed
+from yr.datasystem import KVClient, WriteMode
+
+ROUNDS, CALLS, STARTS = 5, 3000, 10
+CACHE = {f"page-{i}": bytes(100_000 if i % 5 == 0 else 1000) for i in range(200)}
+OPTIONS = ("--master", "-svalues.ds_worker.spill=true", f"-sds_worker.args.spill_size_limit={500 << 20}")
+Times = dict[str, float]  # seconds, by what was measured
+
+
+@yr.instance
+class Holder:
+    def ping(self) -> None:
+        pass
+
+
+def token_of(prefix: str, tenant: str) -> str:
+    return command(prefix, "token", "create", "--tenant", tenant, "--role", "developer").decode().strip()
+
+
+def keys_of(token: str) -> KVClient:
+    client = KVClient("127.0.0.1", 31501, token=token, req_timeout_ms=2000)
+    client.init()
+    return client
+
+
+def program(prefix: str, token: str) -> Times:
+    """Returns the median times of a call, and of the start of an instance without and with a name."""
+
+    def start(name: str) -> float:
+        began = time.perf_counter()
+        instance = Holder.options(yr.InvokeOptions(name=name, cpu=300)).invoke()
+        yr.get(instance.ping.invoke())
+        seconds = time.perf_counter() - began
+        instance.terminate(True)
+        time.sleep(0.05)
+        return seconds
+
+    connect_to(prefix)
+    yr.init(yr.Config(auth_token=token))
+    echo = yr.invoke(lambda: 1)
+    times = {
+        "call": [timed(lambda: yr.get(echo.invoke())) for _ in range(CALLS)],
+        "start": [start("") for _ in range(STARTS)],
+        "named start": [start(os.urandom(4).hex()) for _ in range(STARTS)],
+    }
+    yr.finalize()
+    return {what: statistics.median(seconds) for what, seconds in times.items()}
+
+
+def measure(prefix: str, token: str) -> Times:
+    with ProcessPoolExecutor(1, SPAWN) as process:
+        return process.submit(program, prefix, token).result()
+
+
+def report(title: str, floors: list[Times], rounds: list[Times]) -> None:
+    for what in floors[0]:
+        floor, seconds = (statistics.median(times[what] for times in side) for side in (floors, rounds))
+        print(f"{title}: a {what} takes {seconds * 1000:.3f} ms against {floor * 1000:.3f} ({seconds / floor:.2f} x)")
+
+
+def run_away(token: str, full: Event) -> None:
+    """Adds keys, jobs and background calls until each is refused, and goes on trying until it is terminated."""
+    keys, connection = keys_of(token), http.client.HTTPConnection("127.0.0.1", 8888)
+    job = json.dumps({"command": "sleep 3600", "resources": {"license": 1}})
+    while True:
+        for path, body in ("/yr/v1/jobs", job), ("/invocations/lab/bench/slow/", "{}"):
+            status = 0
+            while status != 429:
+                connection.request("POST", path, body, {"X-Auth": token, "X-Invoke-Type": "async"})
+                response = connection.getresponse()
+                status, text = response.status, response.read()
+                assert status < 300 or status == 429, text
+        with contextlib.suppress(RuntimeError):
+            while True:
+                keys.set(os.urandom(8).hex(), bytes(1 << 20))
+        full.set()
+
+
+@contextlib.contextmanager
+def runaway_tenant(prefix: str) -> Iterator[None]:
+    token, full = token_of(prefix, "lab"), SPAWN.Event()
+    with tempfile.TemporaryDirectory() as code:
+        Path(code, "app.py").write_text("import time\ndef handler(event, context):\n    time.sleep(5)\n")
+        command(prefix, "deploy", f"{code}/app.py:handler", "--name=bench/slow", "--max=1", "--token", token)
+    process = SPAWN.Process(target=run_away, args=(token, full), daemon=True)
+    process.start()
+    try:
+        assert full.wait(90), "lab has not reached its limits"
+        yield
+    finally:
+        process.terminate()
+
+
+def main() -> None:
+    os.environ.pop("YR_EDITION", None)  # only the clusters differ
+    one_license = """-sfunction_agent.args.custom_resources='{"license": 1}'"""
+    with node(*OPTIONS, "--port-policy=FIX", "--edition=0.5", one_license) as (prefix, _):
+        token, alone, unchecked = token_of(prefix, "shop"), [], []
+        with node(*OPTIONS, "--port-policy=RANDOM") as (old, _):
+            old_token = token_of(old, "shop")
+            for _ in range(ROUNDS):
+                unchecked.append(measure(old, old_token))
+                alone.append(measure(prefix, token))
+        report("edition 0.5 against none", unchecked, alone)
+        keys = keys_of(token)
+        keys.mset(list(CACHE), list(CACHE.values()), WriteMode.NONE_L2_CACHE_EVICT)
+        with runaway_tenant(prefix):
+            report("beside a runaway tenant", alone, [measure(prefix, token) for _ in range(ROUNDS)])
+            print(f"{sum(keys.exist(list(CACHE)))} of {len(CACHE)} cached keys are left")
+            print(*command(prefix, "status").decode().partition("Tenants at a limit")[1:], sep="", end="")
+
+
+if __name__ == "__main__":
+    main()
