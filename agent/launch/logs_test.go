@@ -1,8 +1,10 @@
 package launch
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 	"time"
 
@@ -11,6 +13,7 @@ import (
 	"yr/pkg/config"
 	"yr/pkg/session"
 	"yr/pkg/space"
+	"yr/pkg/yr"
 )
 
 func TestTheLogsOfEndedWorkersExpire(t *testing.T) {
@@ -28,7 +31,7 @@ func TestTheLogsOfEndedWorkersExpire(t *testing.T) {
 		{"a driver may still read", config.WorkerLogs{MaxAge: day, MaxBytes: 1}, time.Second, []string{"live", "new"}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
-			c := &logCleaner{dir: t.TempDir(), runDir: t.TempDir(), limits: row.limits}
+			c := &logCleaner{tenants: &sync.Map{}, dir: t.TempDir(), runDir: t.TempDir(), limits: row.limits}
 			write := func(dir, name string) {
 				require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte("text"), 0o600))
 			}
@@ -59,7 +62,7 @@ func TestTheLogsOfEndedWorkersExpire(t *testing.T) {
 }
 
 func TestALogIsRotatedOnceMoreAfterItsWorkerHasEnded(t *testing.T) {
-	c := &logCleaner{dir: t.TempDir(), runDir: t.TempDir(), limits: config.WorkerLogs{FileBytes: 64 << 10, Files: 2}}
+	c := &logCleaner{tenants: &sync.Map{}, dir: t.TempDir(), runDir: t.TempDir(), limits: config.WorkerLogs{FileBytes: 64 << 10, Files: 2}}
 	runFile, log := filepath.Join(c.runDir, "w.json"), filepath.Join(c.dir, "runtime-w.err")
 	require.NoError(t, os.WriteFile(runFile, nil, 0o600))
 	c.rotate()
@@ -78,7 +81,20 @@ func TestLogsAreCutOnALowDisk(t *testing.T) {
 	disk.Measure()
 	l := &Launcher{opt: Options{LogDir: dir, Space: disk}}
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "runtime-a.out"), make([]byte, 3*lowLogBytes+1), 0o600))
-	c := &logCleaner{dir: dir, limits: l.logLimits()}
+	c := &logCleaner{tenants: &sync.Map{}, dir: dir, limits: l.logLimits()}
 	c.rotateWorker("a")
 	require.Less(t, space.SizeOf(t.Context(), dir), int64(lowLogBytes))
+}
+
+func TestTheTenantWithTheMostLogsLosesThemFirst(t *testing.T) {
+	limits := config.WorkerLogs{MaxAge: 24 * time.Hour, MaxFiles: 3}
+	c, now := &logCleaner{tenants: &sync.Map{}, dir: t.TempDir(), runDir: t.TempDir(), limits: limits}, time.Now()
+	for _, worker := range []string{"shop1", "lab1", "lab2", "lab3", "lab4"} {
+		c.tenants.Store(worker, yr.Tenant(worker[:len(worker)-1]))
+		require.NoError(t, os.WriteFile(filepath.Join(c.dir, "runtime-"+worker+".out"), nil, 0o600))
+		now = now.Add(time.Hour)
+		c.expire(now)
+	}
+	left, _ := fs.Glob(os.DirFS(c.dir), "*")
+	require.Equal(t, []string{"runtime-lab3.out", "runtime-lab4.out", "runtime-shop1.out"}, left)
 }

@@ -15,6 +15,7 @@ import (
 
 	"yr/pkg/durable"
 	"yr/pkg/durable/engine"
+	"yr/pkg/share"
 	"yr/pkg/space"
 	"yr/pkg/yr"
 )
@@ -178,7 +179,8 @@ func TestOtherVotersAndIndirectOwners(t *testing.T) {
 		free.Store(-1)
 		time.Sleep(2 * pollInterval)
 		require.NoError(t, b.AdmitTenant("", 100_000))
-		require.EqualValues(t, 50, b.usedBy("shop"))
+		used, _, _ := b.bytesOf("shop")
+		require.EqualValues(t, 50, used)
 	})
 }
 
@@ -190,4 +192,26 @@ func BenchmarkAdmitAndCount(b *testing.B) {
 		_ = budget.Admit(txn, nothingStored)
 		budget.Count(txn.Do[0].Key, 128, 1)
 	}
+}
+
+func TestATenantWithoutAQuotaHasHalfOfTheRecords(t *testing.T) {
+	b, byDefault := newBudget(t, 140*mib), true // 40 MiB are left beside the 60 below
+	b.sources.Store(&Sources{
+		Quotas: func() map[yr.Tenant]int64 { return nil }, Shares: &share.Shares{ByDefault: func() bool { return byDefault }},
+	})
+	upload := share.ChargeKey(share.Upload, "lab", 7, 20*mib)
+	b.Count("programs/lab/a", 20*mib, 1)
+	b.Count("logs/services/lab/f/1", 20*mib, 1)
+	b.Count("packages/chunks/7/0", 20*mib, 1)
+	b.Count(upload, 0, 1)
+	require.Equal(t, []yr.StoredQuota{{Tenant: "lab", Used: 60 * mib, Limit: 50 * mib}}, b.Quotas())
+	require.ErrorContains(t, b.Admit(put("programs/lab/b", 1), nothingStored), "tenant lab has the default share max_stored_mb=50")
+	require.NoError(t, b.Admit(put("logs/services/lab/f/2", 1), nothingStored), "running work keeps its output")
+	require.NoError(t, b.AdmitTenant("shop", 29*mib))
+	require.NoError(t, b.AdmitTenant(yr.DefaultTenant, 35*mib))
+	byDefault = false
+	require.NoError(t, b.AdmitTenant("lab", mib))
+	byDefault = true
+	b.Count(upload, 0, -1)
+	require.NoError(t, b.AdmitTenant("lab", mib))
 }

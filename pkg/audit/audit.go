@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -213,12 +214,16 @@ func (l *Log) trim(ctx context.Context) error {
 		counts[e.Tenant]++
 	}
 	var old []durable.Write
-	level := share.Level(counts, int64(l.opt.Keep))
+	level, spare := share.Level(counts, int64(l.opt.Keep)), int64(l.opt.Keep)
 	for tenant, newestFirst := range keys {
-		for _, key := range newestFirst[min(level, counts[tenant]):] {
+		kept := min(level, counts[tenant])
+		spare -= kept
+		for _, key := range newestFirst[kept:] {
 			old = append(old, durable.Write{Key: key, Delete: true})
 		}
 	}
+	slices.SortFunc(old, func(a, b durable.Write) int { return cmp.Compare(a.Key, b.Key) })
+	old = old[min(spare, int64(len(old))):] // the level is rounded down
 	for len(old) > 0 {
 		n := min(len(old), durable.MaxTxn)
 		if _, err := l.opt.Records.Apply(ctx, durable.Txn{Do: old[:n]}); err != nil {

@@ -14,6 +14,7 @@ import (
 
 	"yr/pkg/durable"
 	"yr/pkg/durable/engine"
+	"yr/pkg/tokens"
 	"yr/pkg/yr"
 )
 
@@ -57,6 +58,16 @@ func TestTheNewestEntriesAreKeptAndReadFirst(t *testing.T) {
 	}
 	awaitPaths(t, l, "", "76543")
 	awaitPaths(t, l, "odd", "753")
+}
+
+func TestATenantPushesOutOnlyItsOwnEntries(t *testing.T) {
+	l, _ := open(t, 5)
+	l.Add(Entry{Path: "s", Tenant: "shop"})
+	l.Add(Entry{Path: "a", Tenant: "lab", Role: tokens.Admin})
+	for n := range 8 {
+		l.Add(Entry{Path: strconv.Itoa(n), Tenant: "lab"})
+	}
+	awaitPaths(t, l, "", "765as")
 }
 
 func TestAnEntryWaitsForTheRecords(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"syscall"
 
+	"yr/pkg/descriptors"
 	"yr/pkg/quota"
 	"yr/pkg/yr"
 )
@@ -65,11 +65,7 @@ func Fixed(capacity int64) func() int64 { return func() int64 { return capacity 
 
 // OfConnections is the capacity for things that take a descriptor each: most, or half of what this process may open.
 func OfConnections(most int) func() int64 {
-	var files syscall.Rlimit
-	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) != nil {
-		return Fixed(int64(most))
-	}
-	return Fixed(min(int64(most), int64(files.Cur/2))) //nolint:gosec // halved
+	return Fixed(min(int64(most), int64(descriptors.Limit()/2))) //nolint:gosec // halved
 }
 
 // Views lists what each tenant uses of each limit.
