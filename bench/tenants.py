@@ -22,7 +22,7 @@ from sharing import SPAWN, command, connect_to, node
 from write_through import timed
 from yr.datasystem import KVClient, WriteMode
 
-ROUNDS, CALLS, STARTS = 5, 3000, 10
+ROUNDS, CALLS, STARTS = 5, 2000, 6
 CACHE = {f"page-{i}": bytes(100_000 if i % 5 == 0 else 1000) for i in range(200)}
 OPTIONS = ("--master", "-svalues.ds_worker.spill=true", f"-sds_worker.args.spill_size_limit={500 << 20}")
 Times = dict[str, float]  # seconds, by what was measured
@@ -57,6 +57,7 @@ def program(prefix: str, token: str) -> Times:
         return seconds
 
     connect_to(prefix)
+    os.environ["YR_EDITION"] = "0.4"  # only the clusters differ
     yr.init(yr.Config(auth_token=token))
     echo = yr.invoke(lambda: 1)
     times = {
@@ -102,7 +103,8 @@ def runaway_tenant(prefix: str) -> Iterator[None]:
     token, full = token_of(prefix, "lab"), SPAWN.Event()
     with tempfile.TemporaryDirectory() as code:
         Path(code, "app.py").write_text("import time\ndef handler(event, context):\n    time.sleep(5)\n")
-        command(prefix, "deploy", f"{code}/app.py:handler", "--name=bench/slow", "--max=1", "--token", token)
+        one_at_a_time = ("--max=1", "--concurrency=1")
+        command(prefix, "deploy", f"{code}/app.py:handler", "--name=bench/slow", *one_at_a_time, "--token", token)
     process = SPAWN.Process(target=run_away, args=(token, full), daemon=True)
     process.start()
     try:
@@ -113,7 +115,7 @@ def runaway_tenant(prefix: str) -> Iterator[None]:
 
 
 def main() -> None:
-    os.environ.pop("YR_EDITION", None)  # only the clusters differ
+    os.environ.pop("YR_EDITION", None)
     one_license = """-sfunction_agent.args.custom_resources='{"license": 1}'"""
     with node(*OPTIONS, "--port-policy=FIX", "--edition=0.5", one_license) as (prefix, _):
         token, alone, unchecked = token_of(prefix, "shop"), [], []

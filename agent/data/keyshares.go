@@ -18,6 +18,9 @@ import (
 // billingStep is how many bytes of a tenant's records may change before the meter learns of it.
 const billingStep = 32 << 10
 
+// worthAScan is the fraction of a tenant's memory from which eviction looks through the table for its records.
+const worthAScan = 256
+
 // tableAccount has the records of one tenant.
 type tableAccount struct {
 	name    string // as in keys.TenantName
@@ -97,7 +100,8 @@ func (d *System[W]) EvictOf(tenant yr.Tenant, want uint64) {
 	d.Post(func() {
 		d.streams.TrimOf(tenant)
 		records := d.keyState.shares.accountOf(values.FullName(nil, tenant, nil))
-		d.keyState.EvictOf(tenant, want, records.bytes >= billingStep)
+		used, _ := d.opt.Store.Meter().Use(tenant)
+		d.keyState.EvictOf(tenant, want, records.bytes > used/worthAScan)
 	})
 }
 

@@ -67,7 +67,8 @@ type selection[W any] struct {
 	keepKeys    bool          // no key is evicted, and no copy of a key's value is dropped
 	moves       []*move[W]
 
-	toWrite map[*account[W]]uint64 // bytes of the moves that need the disk, for tenants with a share of it
+	toWrite  map[*account[W]]uint64 // bytes of the moves that need the disk, for tenants with a share of it
+	diskFull *account[W]            // has used up that share, so its further objects are skipped
 }
 
 // MakeRoom has unused memory returned and objects leave, so that size more bytes will

@@ -138,11 +138,17 @@ func (m *Memory[W]) EvictableOf(tenant yr.Tenant) iter.Seq[*store.Name[W]] {
 // keepDiskShare evicts them afterwards.
 func (m *Memory[W]) claimDisk(e *resident[W], s *selection[W]) bool {
 	a, meter := e.account, m.names.Spilled
+	if s.diskFull == a {
+		return false
+	}
 	if !meter.Limits(a.tenant) {
 		return true
 	}
 	more := int64(a.writing+s.toWrite[a]+e.size) - int64(a.evictable+a.evicting) //nolint:gosec // below 2^63
 	if meter.Admit(a.tenant, more) != nil {
+		if isAtShare := meter.Room(a.tenant) < more-int64(e.size)+store.MinSlab; isAtShare { //nolint:gosec // likewise
+			s.diskFull = a
+		}
 		return false
 	}
 	if s.toWrite == nil {
