@@ -12,7 +12,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-
 import yr
 from node import Node, until
 from yr.datasystem import KVClient, WriteMode
