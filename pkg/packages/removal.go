@@ -24,7 +24,7 @@ func (s *Store) DeleteAllOf(ctx context.Context, tenant yr.Tenant) error {
 			err = s.revoke(ctx, p)
 		}
 		if err == nil || errors.Is(err, yr.ObjectNotFound) {
-			err = s.apply(ctx, durable.Write{Key: claim.Key, Delete: true})
+			err = s.apply(ctx, durable.Write{Key: claim.Key, Delete: true}, durable.Write{Key: p.chargeKey(tenant), Delete: true})
 		}
 		if err != nil {
 			return err
