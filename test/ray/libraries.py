@@ -200,6 +200,31 @@ def serve_outlives_its_program(folder):
     serve.shutdown()
 
 
+def serve_keeps_its_port_from_other_tenants(folder):
+    import requests
+    from ray import serve
+
+    other = """if True:
+        import yr.ray; yr.ray.install()
+        import sys, ray, requests
+        from ray import serve
+        ray.init(sys.argv[1])
+        application = serve.deployment(name="lab")(lambda: "lab").bind()
+        try:
+            serve.run(application)
+        except OSError as e:
+            assert "port 8000 of this machine belongs to the Ray Serve of another tenant" in str(e)
+        serve.start(http_options={"port": 8001})
+        serve.run(application)
+        assert requests.get("http://127.0.0.1:8001").text == "lab"
+    """
+    serve.run(serve.deployment(name="first")(lambda: "first").bind())
+    address = ray.get_runtime_context().gcs_address
+    subprocess.run([sys.executable, "-c", other, address], env={**os.environ, "YR_TENANT_ID": "lab"}, check=True)
+    assert {requests.get("http://127.0.0.1:8000").text for _ in range(30)} == {"first"}
+    serve.shutdown()
+
+
 def serve_demands_a_token(folder):
     import grpc
     import psutil

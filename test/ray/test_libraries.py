@@ -12,6 +12,7 @@ IN_THE_NEWEST = (
     "tune_crash", "tune_early_stopping", "verl_single_controller",
 )  # fmt: skip
 CASES = [
+    *(("serve_keeps_its_port_from_other_tenants", "yr", release) for release in sides.RELEASES),
     ("serve_demands_a_token", "yr", sides.RELEASES[-1]),
     *((program, "yr", release) for program in IN_ALL_RELEASES for release in sides.RELEASES[:-1]),
     *((program, side, sides.RELEASES[-1]) for program in IN_ALL_RELEASES + IN_THE_NEWEST for side in ("ray", "yr")),

@@ -10,7 +10,7 @@ from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from types import ModuleType
 from typing import Any
 
-from yr.ray import _wheel
+from yr.ray import _serve_ports, _wheel
 
 _YR_FOLDER = os.path.dirname(os.path.dirname(__file__))
 SHIM_FOLDER = os.path.join(os.path.dirname(__file__), "_path")  # holds a ray.py that installs the hook
@@ -47,6 +47,8 @@ class _Finder:
             raise ModuleNotFoundError(_wheel.why_missing(ray_name), name=ray_name)
         if name in _LAZY_PACKAGES:
             source.loader = _LazyPackageLoader(name, str(source.origin))
+        if name in _serve_ports.WRAPPED:
+            source.loader = _serve_ports.Loader(name, str(source.origin))
         if source.name == name:
             return source
         return ModuleSpec(name, self, loader_state=source.name)  # type: ignore[arg-type]
