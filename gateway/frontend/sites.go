@@ -31,10 +31,11 @@ func (h *Handler) WithSites(next http.Handler) http.Handler {
 		return next
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		site := h.Registry.Site(strings.TrimSuffix(strings.ToLower((&url.URL{Host: r.Host}).Hostname()), "."))
+		host := strings.TrimSuffix(strings.ToLower((&url.URL{Host: r.Host}).Hostname()), ".")
+		site := h.Registry.Site(host)
 		if site == nil {
-			site = h.Registry.Site(yr.AnyHost)
-			if site == nil || h.namesFunction(r) {
+			site = h.Registry.WildcardFor(host)
+			if site == nil || h.namesFunction(r, site) {
 				next.ServeHTTP(w, r)
 				return
 			}
@@ -69,9 +70,9 @@ func isPublic(r *http.Request, f *yr.Function) bool {
 	return len(f.Hosts) == 0 || r.Context().Value(siteKey{}) == atHost || yr.IsOn(f.Environment[publicBelowAppsVariable])
 }
 
-// namesFunction reports whether the path names a function that the caller may call. Private functions are not revealed to
-// anonymous callers.
-func (h *Handler) namesFunction(r *http.Request) bool {
+// namesFunction reports whether the path names a function that the caller may call, or one of another tenant than the
+// wildcard site's. The private functions of the site's tenant are not revealed to anonymous callers.
+func (h *Handler) namesFunction(r *http.Request, site *yr.Function) bool {
 	var u yr.URN
 	if name, ok := invokedName(r); ok {
 		u, _ = parseName(name)
@@ -79,6 +80,14 @@ func (h *Handler) namesFunction(r *http.Request) bool {
 		u, _ = h.findApp(r)
 	}
 	f := h.Registry.Get(u.Draft())
+	// These paths can mean only a call, also of a function that has just been undeployed. Others may be the site's pages.
+	isSurelyCall := strings.HasPrefix(r.URL.Path, shortPath) || strings.HasPrefix(r.URL.Path, functionsPath) ||
+		strings.HasPrefix(r.URL.Path, appsPath+string(u.Tenant)+"@")
+	if u.Tenant != "" && (f != nil || isSurelyCall) {
+		if own, _ := yr.ParseURN(site.URN); u.Tenant != own.Tenant {
+			return true
+		}
+	}
 	if r.Context().Value(anonymousKey{}) != nil {
 		return isPublic(r, f)
 	}

@@ -60,11 +60,21 @@ func (r *Registry) Replacement(ctx context.Context, old, next []*yr.Function) (t
 			return t, err
 		}
 		t.If = append(t.If, durable.Condition{Key: key(f.URN), Revision: at})
+		var kept []string
+		if i < len(next) {
+			kept = f.Hosts
+		}
+		if err := r.giveUpHosts(ctx, stored, kept); err != nil {
+			return t, err
+		}
 		if i >= len(next) {
 			t.Do = append(t.Do, deletionWrites(u, stored)...)
 			continue
 		}
 		if err := r.checkHostsFree(f, next[:i], old); err != nil {
+			return t, err
+		}
+		if err := r.checkHostOwners(ctx, f); err != nil {
 			return t, err
 		}
 		draft := *f

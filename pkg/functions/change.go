@@ -67,6 +67,7 @@ func (r *Registry) change(ctx context.Context, u yr.URN, edit func(ctx context.C
 		if err != nil {
 			return err
 		}
+		before := *draft
 		writes, err := edit(ctx, draft)
 		if err != nil {
 			return err
@@ -77,6 +78,13 @@ func (r *Registry) change(ctx context.Context, u yr.URN, edit func(ctx context.C
 		}
 		if !slices.ContainsFunc(writes, func(w durable.Write) bool { return w.Key == own.Key }) {
 			writes = append(writes, own)
+		}
+		kept := draft.Hosts
+		if slices.ContainsFunc(writes, func(w durable.Write) bool { return w.Key == own.Key && w.Delete }) {
+			kept = nil
+		}
+		if err := r.giveUpHosts(ctx, &before, kept); err != nil {
+			return err
 		}
 		if ok, err := r.apply(ctx, u, at, writes...); ok || err != nil {
 			return err
@@ -106,7 +114,7 @@ func checkRevision(draft *yr.Function, revision string) error {
 
 // Register stores a new function as a draft, and sets f.History.
 func (r *Registry) Register(ctx context.Context, f *yr.Function) error {
-	if err := r.validate(f); err != nil {
+	if err := r.validate(ctx, f); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
@@ -129,7 +137,7 @@ func (r *Registry) Register(ctx context.Context, f *yr.Function) error {
 
 // Update replaces the draft if it has the given revision, and sets f.History.
 func (r *Registry) Update(ctx context.Context, f *yr.Function, revision string) error {
-	if err := r.validate(f); err != nil {
+	if err := r.validate(ctx, f); err != nil {
 		return err
 	}
 	u, _ := yr.ParseURN(f.URN)

@@ -40,14 +40,20 @@ type Options struct {
 	HasFile bool             // there is one: functions of an earlier one go
 	Now     func() time.Time // nil: the clock
 	Log     zerolog.Logger
+
+	// KeepsHosts reports whether the cluster has the rule tenant-hosts, and Restricted whether that rule applies to the
+	// request of a context. nil means no.
+	KeepsHosts func() bool
+	Restricted func(context.Context) bool
 }
 
 // Registry is the functions of the cluster, as far as this node has heard. New, Open, Close.
 type Registry struct {
-	opt    Options
-	loaded chan struct{} // closed when the records were read once
-	cancel context.CancelFunc
-	done   chan struct{}
+	opt       Options
+	loaded    chan struct{} // closed when the records were read once
+	cancel    context.CancelFunc
+	done      chan struct{}
+	hostWatch sync.WaitGroup
 
 	mu       sync.Mutex
 	known    map[yr.URN]*yr.Function
@@ -56,6 +62,8 @@ type Registry struct {
 	credits  map[yr.URN]map[string][]int // by draft and alias: how far each weighted version is behind its share
 	at, last durable.Revision            // up to which the records are known; of the last change
 	changed  chan struct{}               // closed and replaced when at moves
+
+	formerHosts map[string]yr.Tenant // see hostowners.go
 }
 
 // New returns a registry that knows this node's own functions.
@@ -85,6 +93,9 @@ func (r *Registry) Open(ctx context.Context) error {
 		return nil
 	}
 	go r.follow(life)
+	if r.opt.KeepsHosts != nil {
+		r.hostWatch.Go(func() { durable.Follow(life, r.opt.Records, formerHostsPrefix, r.noteFormerHosts) })
+	}
 	ctx, stop := context.WithTimeout(ctx, firstWait)
 	defer stop()
 	r.Await(ctx)
@@ -96,6 +107,7 @@ func (r *Registry) Close(context.Context) error {
 	if r.cancel != nil {
 		r.cancel()
 		<-r.done
+		r.hostWatch.Wait()
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package functions
 
 import (
+	"context"
 	"fmt"
 	"regexp"
 	"slices"
@@ -39,11 +40,14 @@ func (r *Registry) Site(host string) (site *yr.Function) {
 }
 
 // validate runs Check, and fails if another function has one of the host names.
-func (r *Registry) validate(f *yr.Function) error {
+func (r *Registry) validate(ctx context.Context, f *yr.Function) error {
 	for _, host := range f.Hosts {
 		if other := r.Site(host); other != nil && other.URN != f.URN {
 			return InUse.Errorf("host %s leads to %s; deploy that without it first, or undeploy it", host, other.URN)
 		}
 	}
-	return Check(f)
+	if err := Check(f); err != nil {
+		return err
+	}
+	return r.checkHostOwners(ctx, f)
 }

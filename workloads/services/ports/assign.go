@@ -30,6 +30,12 @@ type claim struct {
 	revision durable.Revision
 }
 
+// isForeign reports whether a function of another tenant than u's has had the port.
+func (c claim) isForeign(u yr.URN) bool {
+	former, err := yr.ParseURN(c.Function)
+	return err == nil && former.Tenant != u.Tenant
+}
+
 // Assign returns the port of an application that is about to be registered, and opens it on this node. An application
 // keeps its port, with a warning if another program holds it.
 func (p *Ports) Assign(ctx context.Context, u yr.URN) (number int, warning string, _ error) {
@@ -42,13 +48,19 @@ func (p *Ports) Assign(ctx context.Context, u yr.URN) (number int, warning strin
 	}
 	value, _ := json.Marshal(claim{Function: u.String(), At: time.Now()})
 	for _, number := range p.candidates(u, claims) {
+		key := claimKey(number)
+		if claims[key].isForeign(u) {
+			if p.opt.Registry.IsRestricted(ctx) {
+				break
+			}
+			warning = fmt.Sprintf("port %d was another tenant's, whose visitors may still come; widen values.frontend.app_ports", number)
+		}
 		if !p.reserve(number, u) {
 			continue
 		}
-		key := claimKey(number)
 		_, won, err := durable.CompareAndSet(ctx, p.opt.Records, key, claims[key].revision, value)
 		if won {
-			return number, "", nil
+			return number, warning, nil
 		}
 		p.unreserve(number)
 		if err != nil {
@@ -78,7 +90,7 @@ func (p *Ports) readClaims(ctx context.Context) (map[string]claim, error) {
 
 // candidates lists the ports that a function may take, the best first.
 func (p *Ports) candidates(u yr.URN, claims map[string]claim) []int {
-	var own, unclaimed, abandoned []int
+	var own, unclaimed, abandoned, foreign []int
 	registered := p.registered()
 	for number := p.opt.First; number <= p.opt.Last; number++ {
 		if _, inUse := registered[number]; inUse {
@@ -89,11 +101,14 @@ func (p *Ports) candidates(u yr.URN, claims map[string]claim) []int {
 			unclaimed = append(unclaimed, number)
 		case c.Function == u.String():
 			own = append(own, number)
-		case time.Since(c.At) > reservation:
+		case time.Since(c.At) <= reservation:
+		case c.isForeign(u):
+			foreign = append(foreign, number)
+		default:
 			abandoned = append(abandoned, number)
 		}
 	}
-	return slices.Concat(own, unclaimed, abandoned)
+	return slices.Concat(own, unclaimed, abandoned, foreign)
 }
 
 // reserve opens a port before it is claimed, so that no other program can take it in between.

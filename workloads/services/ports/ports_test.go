@@ -25,6 +25,8 @@ type cluster struct {
 	records  *engine.Memory
 	registry *functions.Registry
 	bound    sync.Map // by address
+
+	restricted bool // requests have a tenant's token
 }
 
 type socket struct {
@@ -48,7 +50,7 @@ func inCluster(t *testing.T, test func(*testing.T, *cluster)) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &cluster{t: t, records: engine.NewMemory()}
 		require.NoError(t, c.records.Open(t.Context()))
-		c.registry = functions.New(functions.Options{Records: c.records})
+		c.registry = functions.New(functions.Options{Records: c.records, Restricted: func(context.Context) bool { return c.restricted }})
 		require.NoError(t, c.registry.Open(t.Context()))
 		t.Cleanup(func() {
 			require.NoError(t, c.registry.Close(context.Background()))
@@ -166,5 +168,23 @@ func TestAPortOfAnotherProgramIsSkippedOrAwaited(t *testing.T) {
 		c.bound.Delete("b:2")
 		time.Sleep(time.Minute)
 		require.True(t, c.isBound("b:2"))
+	})
+}
+
+func TestOnlyAnAdministratorGivesAPortToAnotherTenant(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *cluster) {
+		a, other := c.node("a"), urn("shop")
+		other.Tenant, c.restricted = "lab", true
+		for _, name := range []string{"shop", "blog", "wiki", "chat"} {
+			c.deploy(a, name)
+		}
+		time.Sleep(2 * time.Hour)
+		c.undeploy("shop")
+		_, _, err := a.Assign(t.Context(), other)
+		require.ErrorContains(t, err, "values.frontend.app_ports")
+		c.restricted = false
+		_, warning, err := a.Assign(t.Context(), other)
+		require.NoError(t, err)
+		require.Contains(t, warning, "port 1 was another tenant's")
 	})
 }
