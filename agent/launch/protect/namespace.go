@@ -1,0 +1,126 @@
+package protect
+
+// The mount namespace of the method Users. A tenant's user could not reach its own folders below a private data
+// directory, or an interpreter below /root. So each private folder on the way is covered with an empty one, in which the
+// grants appear at their usual paths. No permission on the machine changes.
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// tenantUmask keeps what a tenant writes to shared places, such as /tmp, from other tenants.
+const tenantUmask = 0o027
+
+// unshareMounts gives the calling thread mounts of its own. The machine's later mounts still arrive.
+func unshareMounts() error {
+	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
+		return err
+	}
+	return unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, "")
+}
+
+func (v *View) makeNamespace() (err error) {
+	if err := unshareMounts(); err != nil {
+		return fmt.Errorf("create a mount namespace: %w", err)
+	}
+	unix.Umask(0)
+	if passwd := v.rules.User.Passwd; passwd != "" {
+		_ = unix.Mount(passwd, passwdFile, "", unix.MS_BIND, "") // without it, the user has no name
+	}
+	sources := map[string]int{}
+	for _, g := range v.grants {
+		fd, err := openExact(g.path)
+		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, errReplaced) {
+			continue
+		}
+		if err != nil {
+			return fmt.Errorf("open %s: %w", g.path, err)
+		}
+		defer unix.Close(fd)
+		sources[g.path] = fd
+	}
+	covered := covers{}
+	for _, g := range v.grants {
+		if fd, exists := sources[g.path]; exists {
+			if err := v.reveal(g, fd, covered); err != nil {
+				return fmt.Errorf("mount %s: %w", g.path, err)
+			}
+		}
+	}
+	for _, path := range v.hidden {
+		if err := covered.hide(path); err != nil {
+			return fmt.Errorf("hide %s: %w", path, err)
+		}
+	}
+	v.handle, err = os.Open("/proc/thread-self/ns/mnt")
+	return err
+}
+
+// covers is the set of folders that exist only in the namespace.
+type covers map[string]bool
+
+// hide covers a folder or a file with an empty one.
+func (c covers) hide(path string) error {
+	info, err := os.Lstat(path)
+	switch {
+	case c[path] || errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
+		return err
+	case !info.IsDir():
+		return unix.Mount(os.DevNull, path, "", unix.MS_BIND, "")
+	}
+	c[path] = true
+	return unix.Mount("yr", path, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=0755")
+}
+
+// reveal makes a grant reachable. source is its descriptor from before anything was covered.
+func (v *View) reveal(g grant, source int, covered covers) (err error) {
+	dir := "/"
+	for name := range strings.SplitSeq(filepath.Dir(g.path), "/") {
+		parent := dir
+		dir = filepath.Join(parent, name)
+		if covered[parent] && unix.Mkdir(dir, 0o755) == nil {
+			covered[dir] = true
+		} else if isClosed(dir) || slices.Contains(v.hidden, dir) {
+			if err := covered.hide(dir); err != nil {
+				return err
+			}
+		}
+	}
+	if _, err := os.Lstat(g.path); err == nil || !covered[dir] {
+		return nil
+	}
+	switch {
+	case g.link != "":
+		return os.Symlink(g.link, g.path)
+	case g.kind.IsDir():
+		err = os.Mkdir(g.path, 0o700)
+	default:
+		err = os.WriteFile(g.path, nil, 0o600)
+	}
+	if err == nil {
+		err = unix.Mount(descriptorPath(source), g.path, "", unix.MS_BIND|unix.MS_REC, "")
+	}
+	if errors.Is(err, fs.ErrNotExist) { // the source has just been deleted
+		return os.Remove(g.path)
+	}
+	return err
+}
+
+// enterNamespace gives the calling thread the tenant's mounts, and its user for access to files.
+func (v *View) enterNamespace() error {
+	if err := unix.Unshare(unix.CLONE_FS); err != nil {
+		return err
+	}
+	unix.Umask(tenantUmask)
+	return errors.Join(unix.Setns(int(v.handle.Fd()), unix.CLONE_NEWNS), forbidNewPrivileges(), v.rules.User.enter())
+}
