@@ -73,7 +73,7 @@ type Launcher interface {
 	workers.Launcher
 	Survivors() []launch.Survivor
 	Adopt(worker yr.ID, pid int) error
-	Match(ctx context.Context, language, interpreter, version string) string
+	Match(ctx context.Context, tenant yr.Tenant, language, interpreter, version string) string
 }
 
 // Options configure an Agent.
@@ -121,6 +121,9 @@ type Options struct {
 	Tenants      *tenants.Registry // nil: no tenant is suspended
 	BindsTenants func() bool       // whether the cluster has the rule tenant-identity; nil: it has not
 	Temporary    bool              // a program has started this cluster for itself
+
+	// Lend is told of a driver that a user of the node's own socket runs, whose workers need its files. It may be nil.
+	Lend func(*wirepb.Hello)
 
 	OnOldRule func(edition.Encounter) // must not block; may be nil
 
@@ -465,6 +468,10 @@ func (a *Agent) serve(c *session.Conn, from origin, full bool, opened func()) {
 		a.refuse(c, err)
 		return
 	}
+	atOwnSocket := c.Local() && from.container == nil && from.tenant == ""
+	if atOwnSocket && hello.GetRole() == uint32(yr.RoleDriver) && a.opt.Lend != nil {
+		a.opt.Lend(hello)
+	}
 	a.awaitFunction(hello.GetFunction())
 	opened()
 	p := route.Peer{Conn: c, Version: version, PID: pid, Page: fd, ChecksKeys: len(a.opt.Access.Keys) > 0, TLS: a.opt.TLS, Limits: a.opt.Limiter != nil}
@@ -545,7 +552,8 @@ func (a *Agent) receive(h *wirepb.Hello) error {
 	}
 	h.Apart = true
 	if h.GetRole() == uint32(yr.RoleDriver) {
-		h.Interpreter = a.opt.Launcher.Match(context.Background(), h.GetLanguage(), h.GetInterpreter(), h.GetLanguageVersion())
+		h.Interpreter = a.opt.Launcher.Match(context.Background(), yr.Tenant(h.GetTenant()),
+			h.GetLanguage(), h.GetInterpreter(), h.GetLanguageVersion())
 	}
 	return nil
 }

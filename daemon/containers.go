@@ -56,9 +56,11 @@ func (d *Daemon) openContainment(o *launch.Options) error {
 }
 
 // containerCheck returns the check for `yr doctor`, or nil on a node that starts no workers.
-func (d *Daemon) containerCheck(launcher Launcher) func(context.Context) []yr.Finding {
-	if l, ok := launcher.(*launch.Launcher); ok && d.plan.Settings.Data == nil {
-		return l.CheckContainers
+func (d *Daemon) containerCheck() func(context.Context) []yr.Finding {
+	if d.launcher != nil && d.plan.Settings.Data == nil {
+		return func(ctx context.Context) []yr.Finding {
+			return append(d.launcher.CheckContainers(ctx), d.protectionFinding())
+		}
 	}
 	return nil
 }

@@ -21,6 +21,7 @@ import (
 	"yr/agent"
 	"yr/agent/calls"
 	deviceobjects "yr/agent/devices"
+	"yr/agent/launch"
 	agentobjects "yr/agent/objects"
 	"yr/gateway"
 	"yr/gateway/api"
@@ -71,6 +72,7 @@ type Daemon struct {
 	child Parent // of host
 	born  time.Time
 
+	launcher    *launch.Launcher // nil in a simulation
 	hasCgroups  bool
 	images      *images.Cache // nil: this node runs no containers
 	gateway     *gateway.Gateway
@@ -240,6 +242,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	}
 	registered := functions.New(functions.Options{
 		Node: s.NodeID, Records: d.records, Own: s.Services.Functions, HasFile: s.Services.Given, Log: logs.For("function_master"),
+		KeepsHosts: func() bool { return d.edition.Current().Has(edition.TenantHosts) }, Restricted: d.restrictsHosts,
 	})
 	storedLogs, err := d.openStoredLogs(ctx) // closed after the workers, whose last lines it stores
 	if err != nil {
@@ -317,7 +320,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		Tenants: tenants.registry, BindsTenants: d.edition.applies(edition.TenantIdentity), Temporary: p.Temporary,
 		Resources: s.Resources, Labels: s.Labels, Devices: cards, Measures: measures, Tracer: d.tracer,
 		Grace: s.Grace, MaxPriority: s.MaxPriority, Preemption: s.Preemption, Restarted: d.child.Restarts() > 0,
-		Access: access(s), Guests: s.HasGuests(), TLS: s.TLS.Enabled, HandOverKeys: d.handOverKeys,
+		Access: access(s), Guests: s.HasGuests(), TLS: s.TLS.Enabled, HandOverKeys: d.handOverKeys, Lend: d.lendToTenant,
 		Log: logs.For("function_proxy"),
 	})
 	d.closers = append(d.closers, closer{"keys", d.saveKeys}) // runs after the agent has closed
@@ -371,9 +374,9 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		Tokens: tenants.tokens, Audit: tenants.audit, Owners: d.agent, Edition: &d.edition,
 		Sessions: d.agent.Accept, SessionsAs: d.agent.AcceptAs, Guests: s.HasGuests() && s.Data == nil,
 		HasPython: func(ctx context.Context, version string) bool {
-			return launcher.Match(ctx, "python", "", version) != "python"+version
+			return launcher.Match(ctx, yr.DefaultTenant, "python", "", version) != "python"+version
 		},
-		CheckContainers: d.containerCheck(launcher),
+		CheckContainers: d.containerCheck(),
 		Actors:          virtual, SpawnPorts: d.binder.listenSpawn(d.records != nil), MemoryUsed: launcher.MemoryUsed, Devices: located.Views,
 		Endpoint:  httpapi.Endpoint{Socket: p.Dir.Socket(), Node: s.NodeID, Version: p.Version, BootID: bootID()},
 		Jobs:      func(id yr.Job) (api.Job, bool) { return d.agent.WatchJob(id) },

@@ -126,6 +126,9 @@ func (c *clusterEdition) AdmitLocalUser() bool {
 	if c.d.plan.Settings.AsksLocalUsersForToken(c.Current()) {
 		return false
 	}
+	if !c.d.plan.Settings.Overrides(edition.LocalToken) && c.d.tenantsAreLocalUser() {
+		return false
+	}
 	c.meet(edition.LocalToken)
 	return true
 }

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"yr/agent/launch"
+	"yr/pkg/packages"
 	"yr/pkg/telemetry"
 	"yr/pkg/yr"
 	pythonsdk "yr/sdk/python"
@@ -22,8 +23,8 @@ func (d *Daemon) openLauncher(ctx context.Context, logs *telemetry.Logs) (Launch
 		Socket: p.Dir.Socket(), SocketOf: d.tenantSockets.socketOf, LogDir: p.Dir.Logs(), RunDir: p.Dir.Workers(),
 		Env: workerEnv(os.Environ(), s), Log: logs.For("function_agent"), Logs: s.WorkerLogs,
 		SharedDirs: filepath.Join(s.DataDir, "shared"), Space: d.space,
-		Unpack: func(ctx context.Context, t yr.Tenant, uri, job string) (string, error) {
-			return d.packages.DirFor(ctx, t, uri, job)
+		Unpack: func(ctx context.Context, t yr.Tenant, uri string, owner packages.Owner) (string, error) {
+			return d.packages.DirFor(ctx, t, uri, owner)
 		},
 		Memory:    memoryLeft(s),
 		OnStarted: func(worker yr.ID, pid int, err error) { d.agent.WorkerStarted(worker, pid, err) },
@@ -37,7 +38,7 @@ func (d *Daemon) openLauncher(ctx context.Context, logs *telemetry.Logs) (Launch
 		return nil, err
 	}
 	if program := os.Getenv("YR_PYTHON"); program != "" && s.Data == nil { // the interpreter is known, so it can be started early
-		launcher.Warm("python", program, nil)
+		launcher.Warm(yr.DefaultTenant, "python", program, nil)
 	}
 	return launcher, nil
 }
@@ -51,10 +52,14 @@ func (d *Daemon) newLauncher(o launch.Options) (_ Launcher, err error) {
 		if sdk, err = pythonsdk.Extract(filepath.Join(s.DataDir, "sdk")); err != nil {
 			return nil, yr.Wrap("unpack the Python SDK", yr.DiskFailed, err)
 		}
+		if o.Tenants, err = d.tenantOptions(o.Env, sdk); err != nil {
+			return nil, err
+		}
 		if err := d.openContainment(&o); err != nil {
 			return nil, err
 		}
 	}
 	o.Languages = languages(s, sdk, d.plan.Version, d.space)
-	return launch.New(o), nil
+	d.launcher = launch.New(o)
+	return d.launcher, nil
 }

@@ -1,9 +1,12 @@
 package daemon
 
 import (
+	"context"
 	"net"
 
 	"yr/agent/launch"
+	"yr/gateway/httpapi"
+	"yr/pkg/edition"
 	"yr/pkg/functions"
 	"yr/pkg/telemetry"
 	"yr/scheduler"
@@ -51,4 +54,9 @@ func (d *Daemon) newAppPorts(logs *telemetry.Logs, registered *functions.Registr
 			return frontend.secure(l), nil
 		},
 	})
+}
+
+// restrictsHosts implements functions.Options.Restricted.
+func (d *Daemon) restrictsHosts(ctx context.Context) bool {
+	return httpapi.CallerTenant(ctx) != "" && d.edition.applies(edition.TenantHosts)()
 }

@@ -30,6 +30,7 @@ func (d *Daemon) openSpace(ctx context.Context) error {
 			"registry":        in(datadir.RegistryDir),
 			"streams":         in(datadir.StreamsDir),
 			"code":            in(datadir.CodeDir),
+			"tenants' homes":  in(tenantsDir),
 			"images":          in("images"),
 			"containers":      in("containers"),
 			"sandboxes":       in("sandboxes"),

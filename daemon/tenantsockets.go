@@ -57,7 +57,9 @@ func (t *tenantSockets) namesDir() string { return filepath.Join(t.d.plan.Dir.Ru
 
 // socketOf implements launch.Options.SocketOf.
 func (t *tenantSockets) socketOf(tenant yr.Tenant) (string, error) {
-	if tenant == "" || tenant == yr.DefaultTenant || !t.d.edition.applies(edition.TenantIdentity)() {
+	setting := t.d.plan.Settings.Protection.Method
+	isProtected := setting != "" && setting != "none" // such a worker cannot reach the node's socket, in any edition
+	if tenant == "" || tenant == yr.DefaultTenant || !isProtected && !t.d.edition.applies(edition.TenantIdentity)() {
 		return "", nil
 	}
 	err := yr.Wrap("open the sockets of tenant "+string(tenant), yr.Internal, t.ensure(tenant))
@@ -83,6 +85,7 @@ func (t *tenantSockets) ensure(tenant yr.Tenant) error {
 		l, err := d.binder.keptUnix(keptSocketName(dir, name), filepath.Join(dir, name))
 		if err == nil {
 			t.serving.Go(func() { serveWhenOpen(ctx, l, open, serve) })
+			err = os.Chmod(filepath.Join(dir, name), 0o666) //nolint:gosec // see MakeTenantSocketDir
 		}
 		return err
 	}

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"errors"
 
 	tenantsapi "yr/gateway/tenants"
 	"yr/pkg/audit"
@@ -41,7 +42,7 @@ func (d *Daemon) openTenancy(ctx context.Context, logs *telemetry.Logs) (t tenan
 
 func (d *Daemon) tenantsNode() tenantsapi.Node {
 	removeFiles := func(ctx context.Context, tenant yr.Tenant) error {
-		return d.tenantSockets.remove(tenant)
+		return errors.Join(d.removeTenantFiles(ctx, tenant), d.tenantSockets.remove(tenant))
 	}
 	return tenantsapi.Node{Quotas: d.quotas, RequireRelease: d.client.Require, RemoveFiles: removeFiles}
 }

@@ -31,9 +31,12 @@ func (l *Launcher) followCode(ctx context.Context, w *worker, want *RuntimeEnv) 
 		return nil
 	}
 	copies, err := l.unpackCode(ctx, w, parts)
-	used := l.comparer.Needed(copies, exact)
+	var used []codecopy.Copy
 	if err == nil {
-		err = yr.Wrap(loadCode, yr.UserCodeLoad, cmp.Or(codecopy.Check(used, false), codecopy.CheckSearchOrder(used, copies)))
+		err = yr.Wrap(loadCode, yr.UserCodeLoad, w.account.do(func() error {
+			used = l.comparer.Needed(copies, exact)
+			return cmp.Or(codecopy.Check(used, false), codecopy.CheckSearchOrder(used, copies))
+		}))
 	}
 	if err != nil && !exact && slices.ContainsFunc(parts, existsHere) {
 		l.tellWaiting(w, fmt.Sprintf("%v. This node's own files are loaded instead. %s", err, edition.CodeFollows.Advice()))

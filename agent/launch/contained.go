@@ -138,7 +138,7 @@ func (o *Containers) hostPath(path string) (string, error) {
 }
 
 func (l *Launcher) prepareContainer(ctx context.Context, w *worker, want *RuntimeEnv) (*container.Spec, error) {
-	lang, err := l.language(w.spec.Language)
+	lang, err := l.own.language(w.spec.Language)
 	if err != nil {
 		return nil, err
 	}
@@ -176,7 +176,7 @@ func (l *Launcher) prepareContainer(ctx context.Context, w *worker, want *Runtim
 	if err != nil {
 		return nil, err
 	}
-	w.order = l.order(&w.spec)
+	w.order = l.order(w)
 	o := &w.order
 	o.Socket, o.QuoteOutput = socketDir+"/yr.sock", true
 	o.Env["YR_CONTAINER_RUNTIME"] = s.Runtime
@@ -302,7 +302,7 @@ func (l *Launcher) runContainer(ctx context.Context, w *worker, s *container.Spe
 	return pid, nil
 }
 
-// registerServiceLog lets `yr logs SERVICE` find a contained instance. A plain instance writes that entry itself.
+// registerServiceLog lets `yr logs SERVICE` find a contained or protected instance. Any other writes that entry itself.
 func (l *Launcher) registerServiceLog(w *worker) {
 	name, version := w.spec.Env["RUNTIME_SERVICE_FUNC_VERSION"], w.spec.Env["RUNTIME_FUNC_VERSION"]
 	if name == "" {

@@ -1,10 +1,12 @@
 package launch
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -61,23 +63,31 @@ func newDirs(root string, log zerolog.Logger) *dirs {
 }
 
 // provide makes the directories that a worker is to have, and returns the variables that name them.
-func (d *dirs) provide(id yr.ID, want *RuntimeEnv) (map[string]string, error) {
+func (d *dirs) provide(a *account, id yr.ID, want *RuntimeEnv) (map[string]string, error) {
 	vars := map[string]string{}
 	if s := want.SharedDir; s != nil {
 		if !sharedName.MatchString(s.Name) {
 			return nil, yr.E("runtime_env", yr.ParamInvalid, "shared_dir name %q: 1 to 64 letters, digits, - and _ are possible", s.Name)
 		}
-		path := filepath.Join(d.root, s.Name)
-		d.use(id, s.Name, time.Duration(s.TTL)*time.Second)
-		if err := os.MkdirAll(path, 0o755); err != nil { //nolint:gosec // shared
+		name := s.Name
+		if a.tenant != "" {
+			name = filepath.Join(filepath.Base(a.folders.shared), name)
+		}
+		path := filepath.Join(d.root, name)
+		d.use(id, name, time.Duration(s.TTL)*time.Second)
+		if err := a.do(func() error { return os.MkdirAll(path, 0o755) }); err != nil { //nolint:gosec // shared
 			return nil, yr.Wrap("runtime_env", yr.DiskFailed, err)
 		}
-		_ = os.WriteFile(path+ttlSuffix, []byte(strconv.FormatInt(s.TTL, 10)), 0o600) // for the next daemon
+		_ = os.WriteFile(d.ttlFile(name), []byte(strconv.FormatInt(s.TTL, 10)), 0o600) // for the next daemon
 		vars[sharedDirVariable] = path
 	}
 	if want.OwnDir != nil {
 		own := *want.OwnDir
-		path, err := makeOwn(own.Parent, id)
+		var path string
+		err := a.do(func() (err error) {
+			path, err = makeOwn(own.Parent, cmp.Or(a.tmp, os.TempDir()), id)
+			return err
+		})
 		if err != nil {
 			return nil, yr.Wrap("runtime_env", yr.DiskFailed, err)
 		}
@@ -90,16 +100,36 @@ func (d *dirs) provide(id yr.ID, want *RuntimeEnv) (map[string]string, error) {
 	return vars, nil
 }
 
-func makeOwn(parent string, id yr.ID) (string, error) {
+func makeOwn(parent, fallback string, id yr.ID) (string, error) {
 	path := filepath.Join(parent, id.String())
 	if filepath.IsAbs(parent) && os.Mkdir(path, 0o700) == nil {
 		return path, nil
 	}
-	path = filepath.Join(os.TempDir(), id.String())
+	path = filepath.Join(fallback, id.String())
 	return path, os.MkdirAll(path, 0o700)
 }
 
 const ttlSuffix = ".ttl"
+
+// tenantMark begins the name of a folder with a tenant's shared directories, whose names are then "@TENANT/NAME".
+const tenantMark = "@"
+
+// ttlFile is never in a tenant's folder, where it could be replaced by a link.
+func (d *dirs) ttlFile(name string) string {
+	return filepath.Join(d.root, strings.ReplaceAll(name, "/", tenantMark)+ttlSuffix)
+}
+
+// forgetTenant is told that the shared directories of a tenant are being removed.
+func (d *dirs) forgetTenant(tenant yr.Tenant) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for name := range d.shared {
+		if filepath.Dir(name) == tenantMark+folderName(tenant) {
+			delete(d.shared, name)
+			_ = os.Remove(d.ttlFile(name))
+		}
+	}
+}
 
 func (d *dirs) use(id yr.ID, name string, ttl time.Duration) {
 	d.mu.Lock()
@@ -137,19 +167,27 @@ func (d *dirs) adopt(id yr.ID, own *OwnDir, name string) {
 }
 
 func (d *dirs) ttlOf(name string) time.Duration {
-	text, _ := os.ReadFile(filepath.Join(d.root, name+ttlSuffix))
+	text, _ := os.ReadFile(d.ttlFile(name))
 	seconds, _ := strconv.ParseInt(string(text), 10, 64)
 	return time.Duration(seconds) * time.Second
 }
 
 // inherit takes over the shared directories of an earlier daemon; nobody uses them until a worker is adopted.
 func (d *dirs) inherit() {
-	entries, _ := os.ReadDir(d.root)
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.inheritFrom("")
+}
+
+func (d *dirs) inheritFrom(folder string) {
+	entries, _ := os.ReadDir(filepath.Join(d.root, folder))
 	for _, e := range entries {
-		if e.IsDir() && d.shared[e.Name()] == nil {
-			d.shared[e.Name()] = &shared{ttl: d.ttlOf(e.Name()), left: time.Now()}
+		switch name := filepath.Join(folder, e.Name()); {
+		case !e.IsDir():
+		case folder == "" && strings.HasPrefix(name, tenantMark):
+			d.inheritFrom(name)
+		case d.shared[name] == nil:
+			d.shared[name] = &shared{ttl: d.ttlOf(name), left: time.Now()}
 		}
 	}
 }
@@ -182,7 +220,7 @@ func (d *dirs) expire() {
 			delete(d.shared, name)
 			// Under the lock: whoever asks for this name now must find it whole or gone.
 			_ = os.RemoveAll(filepath.Join(d.root, name))
-			_ = os.Remove(filepath.Join(d.root, name+ttlSuffix))
+			_ = os.Remove(d.ttlFile(name))
 		}
 	}
 }
@@ -209,7 +247,7 @@ func (d *dirs) full() map[yr.ID]string {
 
 // patrol looks after directories and environments until the launcher closes.
 func (l *Launcher) patrol() {
-	l.tidyPackages()
+	l.own.tidyPackages()
 	look := time.NewTicker(lookAround)
 	defer look.Stop()
 	tidy := time.NewTicker(time.Hour)
@@ -219,15 +257,16 @@ func (l *Launcher) patrol() {
 		case <-l.ctx.Done():
 			return
 		case <-tidy.C:
-			l.tidyPackages()
+			l.own.tidyPackages()
+			l.tidyAccounts()
 		case <-look.C:
 			l.lookAfterDirs()
 		}
 	}
 }
 
-func (l *Launcher) tidyPackages() {
-	for _, speaks := range l.opt.Languages {
+func (a *account) tidyPackages() {
+	for _, speaks := range a.languages {
 		if installer, ok := speaks.(language.Installer); ok {
 			installer.Tidy()
 		}

@@ -26,7 +26,7 @@ const oomScore = "1000"
 
 // execute starts the program that is the worker w. It takes the packages that w keeps in use.
 func (l *Launcher) execute(w *worker, packages *os.File) {
-	cmd := l.command(&w.order)
+	cmd := w.account.command(&w.order)
 	if packages != nil {
 		defer packages.Close()
 		cmd.ExtraFiles = []*os.File{packages}
@@ -42,8 +42,9 @@ func (l *Launcher) execute(w *worker, packages *os.File) {
 	l.mu.Lock()
 	l.unnamed++ // until enter, the sweep leaves every dead child alone
 	l.mu.Unlock()
-	if err := cmd.Start(); err != nil {
-		l.enter([]*worker{w}, nil, yr.E("start worker", yr.UserCodeLoad, "%s: %s", w.order.Command[0], reason(err)))
+	if err := w.account.view.Load().Start(cmd, cmd.Start); err != nil {
+		err = yr.E("start worker", yr.UserCodeLoad, "%s: %s", w.order.Command[0], reason(err))
+		l.enter([]*worker{w}, nil, w.account.explain(err))
 		return
 	}
 	pid := cmd.Process.Pid
@@ -53,10 +54,10 @@ func (l *Launcher) execute(w *worker, packages *os.File) {
 }
 
 // command is how a program is started that is told o.
-func (l *Launcher) command(o *language.Order) *exec.Cmd {
+func (a *account) command(o *language.Order) *exec.Cmd {
 	cmd := exec.Command(o.Command[0], o.Command[1:]...)
-	cmd.Env = language.FormatEnv(language.Overlay(l.env, variables(o)))
-	cmd.Dir = workingDir(o)
+	cmd.Env = language.FormatEnv(language.Overlay(a.env, variables(o)))
+	cmd.Dir = a.workingDir(o)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a group of its own: it is killed with all its children
 	return cmd
 }
@@ -66,8 +67,8 @@ func variables(o *language.Order) map[string]string {
 	return language.Overlay(o.Env, map[string]string{socketVariable: o.Socket, workerVariable: o.Worker, tokenVariable: o.Token})
 }
 
-func workingDir(o *language.Order) string {
-	if info, err := os.Stat(o.Dir); err == nil && info.IsDir() {
+func (a *account) workingDir(o *language.Order) string {
+	if a.hasFolder(o.Dir) {
 		return o.Dir
 	}
 	return o.FallbackDir

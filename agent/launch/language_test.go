@@ -83,7 +83,7 @@ func (m machine) Explain(f language.Failure) error {
 func TestALanguageThatCannotFork(t *testing.T) {
 	python := python3(t)
 	f := newFixture(t, func(o *Options) { o.Languages = append(o.Languages, machine{python}) })
-	f.l.Warm("machine", "", nil)
+	f.l.Warm("", "machine", "", nil)
 	for k := range 5 {
 		id := f.start("", func(s *Spec) { s.Language, s.Runtime, s.Env = "machine", fmt.Sprintf("v%d", k%2), nil })
 		require.Equal(t, 7, f.exit(id).Code)

@@ -27,6 +27,7 @@ import (
 	"yr/agent/launch/memory"
 	"yr/pkg/config"
 	"yr/pkg/descriptors"
+	"yr/pkg/packages"
 	"yr/pkg/space"
 	"yr/pkg/yr"
 )
@@ -43,7 +44,7 @@ const (
 	lastBackoff  = 10 * time.Second
 
 	idleTemplate = 2 * time.Minute // a template for a special environment ends after this
-	maxTemplates = 16              // further ones end as soon as their queue is empty
+	maxTemplates = 16              // of an account; further ones end as soon as their queue is empty
 	maxBatch     = 16              // workers forked for one message: the first waits for the last
 )
 
@@ -66,8 +67,7 @@ type Options struct {
 	// SharedDirs is where workers find directories that they share by name.
 	SharedDirs string
 	// Unpack returns the directory with the files of a package, which may take its time; nil: there are no packages.
-	// Workers with the same copyFor share one.
-	Unpack func(ctx context.Context, tenant yr.Tenant, uri, copyFor string) (string, error)
+	Unpack func(ctx context.Context, tenant yr.Tenant, uri string, owner packages.Owner) (string, error)
 	// Space is the disk whose reserve containers and logs must leave alone. It may be nil.
 	Space *space.Disk
 
@@ -77,6 +77,7 @@ type Options struct {
 	Cgroups    *cgroup.Tree // opened; nil: workers have no limits, and there are no containers
 	Limits     config.Limits
 	Containers Containers
+	Tenants    Tenants
 
 	// OnStarted is called once for each Start (before Close): with the pid, or with an *yr.Error.
 	// OnExit is called once for each worker that OnStarted gave a pid, or that was
@@ -108,7 +109,7 @@ type Survivor struct {
 // concurrent use, and all but Open, Close and Survivors return at once.
 type Launcher struct {
 	opt     Options
-	env     map[string]string // Options.Env
+	own     *account // has Options.Env and Options.Languages
 	oom     *oomCounter
 	dirs    *dirs
 	ctx     context.Context // ends when Close begins
@@ -118,14 +119,15 @@ type Launcher struct {
 
 	mu        sync.Mutex
 	closed    bool
-	templates map[string]*template // by language and key
-	pids      map[int]bool         // of templates and spares: these are reaped by their owner
-	workers   map[yr.ID]*worker    // from Start or Adopt to the exit
-	byPID     map[int]*worker      // those that run
-	unnamed   int                  // children being made whose pid is not known here yet
-	spares    []*spare             // the oldest first
+	templates map[templateKey]*template
+	pids      map[int]bool      // of templates and spares: these are reaped by their owner
+	workers   map[yr.ID]*worker // from Start or Adopt to the exit
+	byPID     map[int]*worker   // those that run
+	unnamed   int               // children being made whose pid is not known here yet
+	spares    []*spare          // the oldest first
 
 	comparer codecopy.Comparer
+	accounts sync.Map // *account by yr.Tenant
 
 	refilling sync.Mutex // held from counting spares until a new one is among them; before mu
 
@@ -151,17 +153,15 @@ func New(opt Options) *Launcher {
 	}
 	l := &Launcher{
 		opt:       opt,
-		env:       language.ParseEnv(opt.Env),
+		own:       &account{env: language.ParseEnv(opt.Env)},
 		dirs:      newDirs(opt.SharedDirs, opt.Log),
 		entered:   make(chan struct{}, 1),
-		templates: map[string]*template{},
+		templates: map[templateKey]*template{},
 		pids:      map[int]bool{},
 		workers:   map[yr.ID]*worker{},
 		byPID:     map[int]*worker{},
 	}
-	for _, speaks := range opt.Languages {
-		speaks.Open(language.Host{Env: l.env, Run: l.run, Go: l.running.Go})
-	}
+	l.openLanguages(l.own, opt.Languages)
 	return l
 }
 
@@ -217,16 +217,18 @@ func (l *Launcher) Close(ctx context.Context) error {
 		return yr.Wrap("close launcher", yr.Internal, context.Cause(ctx))
 	}
 	l.dirs.expire()
+	defer l.closeAccounts()
 	return awaitOrphans(ctx, groups)
 }
 
 // Start asks for a worker. It never blocks; OnStarted tells how it went.
 func (l *Launcher) Start(spec Spec) {
 	want, _ := ParseRuntimeEnv(spec.RuntimeEnv) // prepare reports the error
-	w := &worker{spec: spec, limits: l.limitsOf(&spec, &want), grouped: make(chan struct{})}
+	w := &worker{spec: spec, account: l.own, limits: l.limitsOf(&spec, &want), grouped: make(chan struct{})}
 	contained := want.Contained() || l.opt.Containers.IsolateTenants
-	if !contained { // A container must not see the node's variables.
-		w.spec.Env = expandVariables(l.env, spec.Env)
+	needsPreparing := spec.RuntimeEnv != "" || spec.DriverElsewhere || contained || l.mayHaveAccount(spec.Tenant)
+	if !needsPreparing {
+		w.spec.Env = expandVariables(l.own.env, spec.Env)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -234,13 +236,14 @@ func (l *Launcher) Start(spec Spec) {
 		l.refuse(w, yr.E("start worker", yr.ParamInvalid, "worker %s is already there", spec.Worker))
 		return
 	}
-	if (spec.RuntimeEnv != "" || spec.DriverElsewhere || contained) && !l.closed && l.ctx != nil {
+	if needsPreparing && !l.closed && l.ctx != nil {
 		ctx, cancel := context.WithCancel(l.ctx)
 		w.cancel = cancel
 		l.workers[spec.Worker] = w
 		l.running.Go(func() {
 			defer cancel()
 			if contained {
+				l.linkLogs(w)
 				l.startContained(ctx, w, &want)
 			} else {
 				l.prepare(ctx, w)
@@ -265,12 +268,12 @@ func (l *Launcher) make(w *worker, packages *os.File) error {
 	if err := descriptors.Check("start worker", descriptors.ForWorker+each*uint64(max(0, w.spec.Connecting))); err != nil {
 		return err
 	}
-	speaks, err := l.language(w.spec.Language)
+	speaks, err := w.account.language(w.spec.Language)
 	if err != nil {
 		return err
 	}
-	l.expandPaths(&w.spec)
-	o := l.order(&w.spec)
+	w.account.expandPaths(&w.spec)
+	o := l.order(w)
 	if err := l.useTenantSocket(w.spec.Tenant, &o); err != nil {
 		return err
 	}
@@ -287,7 +290,7 @@ func (l *Launcher) make(w *worker, packages *os.File) error {
 		l.running.Go(func() { l.execute(w, packages) })
 		return nil
 	}
-	t := l.templateFor(forked, &w.spec, packages)
+	t := l.templateFor(w.account, forked, &w.spec, packages)
 	w.template = t
 	t.queue = append(t.queue, w)
 	t.poke()
@@ -295,17 +298,34 @@ func (l *Launcher) make(w *worker, packages *os.File) error {
 }
 
 // Warm starts a template ahead of need, if the language has one.
-func (l *Launcher) Warm(name, interpreter string, env map[string]string) {
+func (l *Launcher) Warm(tenant yr.Tenant, name, interpreter string, env map[string]string) {
+	spec := Spec{Language: name, Interpreter: interpreter, Env: maps.Clone(env)}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	speaks, err := l.language(name)
+	switch {
+	case l.closed || l.ctx == nil || l.opt.Containers.IsolateTenants:
+	case !l.mayHaveAccount(tenant):
+		l.warm(l.own, &spec)
+	default:
+		l.running.Go(func() {
+			if a, err := l.account(tenant); err == nil { // the first worker reports an error
+				l.mu.Lock()
+				defer l.mu.Unlock()
+				l.warm(a, &spec)
+			}
+		})
+	}
+}
+
+// warm is called with l.mu held.
+func (l *Launcher) warm(a *account, spec *Spec) {
+	speaks, err := a.language(spec.Language)
 	forked, ok := speaks.(language.Forked)
-	if err != nil || !ok || l.closed || l.ctx == nil || l.opt.Containers.IsolateTenants {
+	if err != nil || !ok || l.closed {
 		return
 	}
-	spec := Spec{Language: name, Interpreter: interpreter, Env: maps.Clone(env)}
-	l.expandPaths(&spec)
-	l.templateFor(forked, &spec, nil).poke()
+	a.expandPaths(spec)
+	l.templateFor(a, forked, spec, nil).poke()
 }
 
 // Kill ends a worker's whole process group with SIGKILL. One that is not there
@@ -332,7 +352,7 @@ func (l *Launcher) Kill(id yr.ID) {
 // Adopt watches a worker that an earlier daemon started.
 func (l *Launcher) Adopt(id yr.ID, pid int) error {
 	const op = "adopt worker"
-	w := &worker{spec: Spec{Worker: id}, pid: pid}
+	w := &worker{spec: Spec{Worker: id}, account: l.own, pid: pid}
 	if err := w.open(); err != nil {
 		return yr.Wrap(op, yr.InstanceNotFound, err)
 	}
@@ -369,9 +389,9 @@ func (l *Launcher) Adopt(id yr.ID, pid int) error {
 var errClosed = errors.New("the launcher is closed")
 
 // language finds one by its name.
-func (l *Launcher) language(name string) (language.Language, error) {
-	known := make([]string, len(l.opt.Languages))
-	for i, speaks := range l.opt.Languages {
+func (a *account) language(name string) (language.Language, error) {
+	known := make([]string, len(a.languages))
+	for i, speaks := range a.languages {
 		if speaks.Name() == name || name == "" {
 			return speaks, nil
 		}
@@ -382,15 +402,22 @@ func (l *Launcher) language(name string) (language.Language, error) {
 
 // Knows says why there can be no workers in a language; nil: there can.
 func (l *Launcher) Knows(name string) error {
-	_, err := l.language(name)
+	_, err := l.own.language(name)
 	return err
 }
 
 // Match finds the interpreter for the workers of a program on another machine, if their
 // language has code that only travels between equal versions. It may take seconds.
-func (l *Launcher) Match(ctx context.Context, name, interpreter, version string) string {
-	if speaks, err := l.language(name); err == nil {
-		if m, ok := speaks.(language.Matcher); ok && !l.opt.Containers.IsolateTenants { // matching runs the program that a tenant names
+func (l *Launcher) Match(ctx context.Context, tenant yr.Tenant, name, interpreter, version string) string {
+	if l.opt.Containers.IsolateTenants { // matching runs the program that a tenant names
+		return interpreter
+	}
+	a, err := l.account(tenant)
+	if err != nil { // the first worker reports it
+		return interpreter
+	}
+	if speaks, err := a.language(name); err == nil {
+		if m, ok := speaks.(language.Matcher); ok {
 			return m.Match(ctx, interpreter, version)
 		}
 	}
@@ -399,9 +426,10 @@ func (l *Launcher) Match(ctx context.Context, name, interpreter, version string)
 
 // templateFor returns the template that forks the worker of spec, new if need be. It takes the
 // packages that the template stands in, if any. l.mu is held.
-func (l *Launcher) templateFor(speaks language.Forked, spec *Spec, packages *os.File) *template {
+func (l *Launcher) templateFor(a *account, speaks language.Forked, spec *Spec, packages *os.File) *template {
 	from := speaks.Template(spec)
-	key := speaks.Name() + "\x00" + from.Key
+	from.Ordinary = from.Ordinary && a == l.own // a node may have many tenants
+	key := templateKey{a, a.view.Load(), speaks.Name(), from.Key}
 	if t := l.templates[key]; t != nil {
 		if packages != nil {
 			_ = packages.Close() // the template holds them already
@@ -410,7 +438,13 @@ func (l *Launcher) templateFor(speaks language.Forked, spec *Spec, packages *os.
 	}
 	t := newTemplate(l, speaks, key, from)
 	t.packages = packages
-	t.transient = len(l.templates) >= maxTemplates
+	siblings := 0
+	for other := range l.templates {
+		if other.account == a {
+			siblings++
+		}
+	}
+	t.transient = siblings >= maxTemplates
 	l.templates[key] = t
 	l.running.Go(t.run)
 	return t

@@ -60,7 +60,7 @@ func (l *Launcher) startWithLayer(ctx context.Context, w *worker, s *container.S
 	defer w.layer.Started()
 	s.Layer = w.layer.Source
 	s.AwaitsStart = w.confinement.Sandbox && w.isLimited() // AwaitLimits holds its requests back
-	return container.Start(ctx, s, func(cmd *exec.Cmd) error { return l.run(ctx, cmd) })
+	return container.Start(ctx, s, func(cmd *exec.Cmd) error { return l.run(ctx, nil, cmd) })
 }
 
 // adoptLayer opens the layer of a container that an earlier daemon has started.

@@ -65,6 +65,7 @@ func (l *Launcher) tendLogs() {
 			if every := c.limits.CleanEvery; every > 0 && now.Sub(cleaned) >= every {
 				c.expire(now)
 				cleaned = now
+				unlinkExpiredLogs(c.dir)
 			}
 		}
 	}

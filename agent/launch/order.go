@@ -16,20 +16,24 @@ import (
 
 // What every worker is told, whatever its language.
 
-// order is what the worker of spec is told, before its language has its say.
-func (l *Launcher) order(spec *Spec) language.Order {
+// order is what a worker is told, before its language has its say.
+func (l *Launcher) order(w *worker) language.Order {
+	spec, a := &w.spec, w.account
 	id := spec.Worker.String()
 	env := map[string]string{"INSTANCE_ID": id, "YR_RUNTIME_ID": id, "YR_JOB_ID": string(spec.Job)}
 	maps.Copy(env, spec.Env)
-	if threads := spec.Threads(l.env); threads > 0 {
+	if threads := spec.Threads(a.env); threads > 0 {
 		env[language.ThreadsVariable] = strconv.Itoa(threads)
 	}
-	log := l.logPath(spec.Worker)
+	log, otherLogs := l.logPath(spec.Worker), ""
+	if a.view.Load() != nil {
+		log, otherLogs = filepath.Join(a.folders.logs, filepath.Base(log)), a.folders.home
+	}
 	return language.Order{
 		Worker: id, Token: spec.Token, Socket: l.opt.Socket,
-		Out: log + ".out", Err: log + ".err",
+		Out: log + ".out", Err: log + ".err", OtherLogs: otherLogs,
 		Title: strings.TrimSpace(fmt.Sprintf("yr-worker %s %s %s", id, spec.Job, spec.Note)),
-		Env:   env, Dir: spec.Dir, FallbackDir: l.fallbackDir(spec.Tenant),
+		Env:   env, Dir: spec.Dir, FallbackDir: l.fallbackDir(w),
 		Paths: spec.Replacements.Apply(searchPath(slices.Concat(spec.CodePaths, spec.JobPaths), env)...),
 	}
 }
@@ -70,7 +74,7 @@ func searchPath(codePaths []string, env map[string]string) []string {
 
 // expandPaths replaces ${VAR} in what the loader reads by what the worker will see as VAR; a
 // variable that is not set becomes empty.
-func (l *Launcher) expandPaths(spec *Spec) {
+func (a *account) expandPaths(spec *Spec) {
 	for _, name := range []string{"LD_LIBRARY_PATH", "LD_PRELOAD"} {
 		value := spec.Env[name]
 		if !strings.Contains(value, "$") {
@@ -82,7 +86,7 @@ func (l *Launcher) expandPaths(spec *Spec) {
 			if v, ok := env[variable]; ok && variable != name {
 				return v
 			}
-			return l.env[variable]
+			return a.env[variable]
 		})
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"yr/agent/launch/language"
+	"yr/agent/launch/protect"
 )
 
 // A process is one live template interpreter. Only its template's goroutine
@@ -67,7 +68,7 @@ func (t *template) spawn(ctx context.Context, program string, preload bool) (*pr
 	cmd.Stdout, cmd.Stderr = p.words, p.words
 	cmd.WaitDelay = time.Second // a child that still holds the pipe keeps no one waiting
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	if err := l.begin(cmd); err != nil {
+	if err := t.key.view.Start(cmd, func() error { return l.begin(cmd) }); err != nil {
 		_ = p.control.Close()
 		return nil, &language.Failure{Program: program, Why: reason(err)}
 	}
@@ -108,11 +109,15 @@ func (t *template) spawn(ctx context.Context, program string, preload bool) (*pr
 // run runs a command to its end, in a session of its own, and kills all of it when ctx
 // ends. The kernel kills it when the daemon dies, which to the kernel is the thread that
 // started it: this goroutine keeps its thread until then.
-func (l *Launcher) run(ctx context.Context, cmd *exec.Cmd) error {
-	goruntime.LockOSThread()
-	defer goruntime.UnlockOSThread()
+func (l *Launcher) run(ctx context.Context, view *protect.View, cmd *exec.Cmd) error {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
 	cmd.WaitDelay = time.Second
+	return view.Start(cmd, func() error { return l.runOnThread(ctx, cmd) })
+}
+
+func (l *Launcher) runOnThread(ctx context.Context, cmd *exec.Cmd) error {
+	goruntime.LockOSThread()
+	defer goruntime.UnlockOSThread()
 	if err := l.begin(cmd); err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"maps"
 	"os"
+	"sync"
 
 	"yr/agent/launch/language"
 	"yr/pkg/code"
@@ -125,6 +126,9 @@ func (l *Launcher) environment(ctx context.Context, w *worker) (packages *os.Fil
 	if err != nil {
 		return nil, err
 	}
+	if err := l.enterAccount(w); err != nil {
+		return nil, err
+	}
 	if w.isLimited() && l.opt.Cgroups == nil {
 		l.tellWaiting(w, "cpu_limit and mem_limit have no effect on this node, which cannot manage cgroups; see `yr doctor`")
 	}
@@ -144,14 +148,14 @@ func (l *Launcher) environment(ctx context.Context, w *worker) (packages *os.Fil
 	if w.unpacked != "" || s.Dir == "" {
 		s.Dir = cmp.Or(w.source, dir) // where pip finds "-r requirements.txt"
 	}
-	given, err := l.dirs.provide(s.Worker, &want)
+	given, err := l.dirs.provide(w.account, s.Worker, &want)
 	if err != nil {
 		return nil, err
 	}
 	maps.Copy(s.Env, given)
 	needsPython := s.Env[pyversion.Variable] != "" && cmp.Or(s.Language, "python") == "python"
 	if !want.None() || needsPython {
-		speaks, err := l.language(s.Language)
+		speaks, err := w.account.language(s.Language)
 		if err != nil {
 			return nil, err
 		}
@@ -159,7 +163,7 @@ func (l *Launcher) environment(ctx context.Context, w *worker) (packages *os.Fil
 		if !ok {
 			return nil, yr.E("runtime_env", yr.ParamInvalid, "pip and conda are for Python, and this function runs %s", speaks.Name())
 		}
-		if packages, err = installer.Install(ctx, s, want.Packages, func(line string) { l.tellWaiting(w, line) }); err != nil {
+		if packages, err = l.install(ctx, w, installer, want.Packages); err != nil {
 			return nil, err
 		}
 	}
@@ -176,20 +180,34 @@ func (l *Launcher) environment(ctx context.Context, w *worker) (packages *os.Fil
 	return packages, nil
 }
 
+// install runs an installer with the rights of the worker's account.
+func (l *Launcher) install(ctx context.Context, w *worker, with language.Installer, want language.Packages) (use *os.File, err error) {
+	tell := func(line string) {
+		var told sync.WaitGroup // another goroutine has the daemon's rights, which the log needs
+		told.Go(func() { l.tellWaiting(w, line) })
+		told.Wait()
+	}
+	err = w.account.do(func() (err error) {
+		use, err = with.Install(ctx, &w.spec, want, tell)
+		return err
+	})
+	return use, w.account.explain(err)
+}
+
 // workingDir is the directory of this node that a working_dir means.
 func (l *Launcher) workingDir(ctx context.Context, w *worker, want *RuntimeEnv) (_ string, err error) {
 	named := want.WorkingDir
 	if packages.IsURI(named) && l.opt.Unpack != nil {
-		w.unpacked, err = l.opt.Unpack(ctx, w.spec.Tenant, named, want.CopyFor)
+		w.unpacked, err = l.unpackFor(ctx, w, named, want.CopyFor)
 		if err == nil && want.CopyFor != "" && !want.None() { // an environment serves every job with this package
-			w.source, err = l.opt.Unpack(ctx, w.spec.Tenant, named, "")
+			w.source, err = l.unpackFor(ctx, w, named, "")
 		}
 		return w.unpacked, err
 	}
 	if info, err := os.Stat(named); named != "" && (err != nil || !info.IsDir()) {
 		return "", yr.E("runtime_env", yr.UserCodeLoad, "working_dir %s is no directory on this node; copy it there, or mount it", named)
 	}
-	return named, nil
+	return named, w.account.checkReadable(named)
 }
 
 // tellWaiting says what a worker waits for: in its log, and to whoever asked for it.

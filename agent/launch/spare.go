@@ -1,6 +1,7 @@
 package launch
 
 import (
+	"cmp"
 	"crypto/rand"
 	"fmt"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"yr/agent/launch/language"
+	"yr/agent/launch/protect"
 	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
@@ -29,24 +31,32 @@ const (
 // spareKind is what interchangeable spares have in common.
 type spareKind struct {
 	language.Program
-	dir string
+	dir     string
+	account *account
+	view    *protect.View
 }
 
-func (k *spareKind) key() string { return fmt.Sprintf("%q %q %q", k.Command, k.Env, k.dir) }
+func (k *spareKind) key() string {
+	return fmt.Sprintf("%q %q %q %q %p", k.Command, k.Env, k.dir, k.account.tenant, k.view)
+}
 
 // A spare waits for its order. The goroutine that removes it from Launcher.spares owns it.
 type spare struct {
-	key    string
-	cmd    *exec.Cmd
-	orders *os.File      // its standard input
-	log    string        // path of its logs without .out and .err, until it becomes a worker
-	taken  chan struct{} // closed when it leaves the list
+	key     string
+	account *account
+	cmd     *exec.Cmd
+	orders  *os.File      // its standard input
+	log     string        // path of its logs without .out and .err, until it becomes a worker
+	taken   chan struct{} // closed when it leaves the list
 }
 
 // startAhead starts w from a spare, or from a new process, and then refills the spares.
 func (l *Launcher) startAhead(lang language.Ahead, w *worker) {
-	program, err := lang.Program(l.ctx, &w.spec, &w.order)
-	kind := &spareKind{program, workingDir(&w.order)}
+	kind := &spareKind{dir: w.account.workingDir(&w.order), account: w.account, view: w.account.view.Load()}
+	err := w.account.explain(kind.view.Do(func() (err error) {
+		kind.Program, err = lang.Program(l.ctx, &w.spec, &w.order)
+		return err
+	}))
 	var s *spare
 	refill := sparesOfAKind
 	if err == nil {
@@ -56,6 +66,9 @@ func (l *Launcher) startAhead(lang language.Ahead, w *worker) {
 				_ = s.assign(&w.order, l.opt.StartTimeout) // if it has died, its exit says why
 			}
 		}
+	}
+	if s != nil {
+		l.relinkLogs(w)
 	}
 	var pids []int
 	l.mu.Lock()
@@ -148,9 +161,10 @@ func (l *Launcher) newSpare(kind *spareKind) (*spare, error) {
 	}
 	defer theirs.Close()
 	cmd := exec.Command(kind.Command[0], slices.Concat(kind.Hints, kind.Command[1:])...)
-	cmd.Env, cmd.Dir, cmd.Stdin = language.FormatEnv(language.Overlay(l.env, kind.Env)), kind.dir, theirs
+	cmd.Env, cmd.Dir, cmd.Stdin = language.FormatEnv(language.Overlay(kind.account.env, kind.Env)), kind.dir, theirs
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	s := &spare{key: kind.key(), cmd: cmd, orders: ours, log: filepath.Join(l.opt.LogDir, ".spare-"+rand.Text()), taken: make(chan struct{})}
+	s := &spare{key: kind.key(), account: kind.account, cmd: cmd, orders: ours, taken: make(chan struct{})}
+	s.log = filepath.Join(cmp.Or(kind.account.folders.logs, l.opt.LogDir), ".spare-"+rand.Text())
 	if out := openLog(s.log + ".out"); out != nil {
 		defer out.Close()
 		cmd.Stdout = out
@@ -159,7 +173,7 @@ func (l *Launcher) newSpare(kind *spareKind) (*spare, error) {
 		defer errs.Close()
 		cmd.Stderr = errs
 	}
-	if err := l.begin(cmd); err != nil {
+	if err := kind.view.Start(cmd, func() error { return l.begin(cmd) }); err != nil {
 		s.discard()
 		return nil, yr.E("start worker", yr.UserCodeLoad, "%s: %s", kind.Command[0], reason(err))
 	}

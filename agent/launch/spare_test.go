@@ -57,7 +57,7 @@ func (f *fixture) awaitSpares(runtimes ...string) (oldest *spare) {
 
 func TestASpareBecomesTheNextWorkerOfItsKind(t *testing.T) {
 	f := newFixture(t, withWaiter)
-	f.l.Warm("waiter", "", nil)
+	f.l.Warm("", "waiter", "", nil)
 	require.Empty(t, children(t))
 	f.runWaiter("a", "")
 	pid := f.awaitSpares("a").cmd.Process.Pid

@@ -1,25 +1,38 @@
 package launch
 
 import (
+	"context"
 	"errors"
 	"os"
 	"time"
 
 	"yr/agent/launch/language"
+	"yr/agent/launch/protect"
 	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
+
+// templateKey is what interchangeable templates have in common.
+type templateKey struct {
+	account           *account
+	view              *protect.View
+	language, variant string
+}
 
 // A template starts an interpreter when it is first needed, has it fork workers
 // in batches, and replaces it when it dies or hangs. One goroutine, run, owns it.
 type template struct {
 	l         *Launcher
 	language  language.Forked
-	key       string // in Launcher.templates
+	key       templateKey // in Launcher.templates
 	from      language.Template
 	transient bool          // end as soon as nothing is asked for
 	wake      chan struct{} // capacity 1: queue has grown, or somebody wants it warm
 	packages  *os.File      // in use as long as the template; nil: none
+
+	ctx    context.Context // ends with the launcher or the account
+	cancel context.CancelFunc
+	ended  chan struct{}
 
 	queue []*worker // guarded by l.mu
 
@@ -33,8 +46,11 @@ type template struct {
 	reported bool
 }
 
-func newTemplate(l *Launcher, speaks language.Forked, key string, from language.Template) *template {
-	return &template{l: l, language: speaks, key: key, from: from, wake: make(chan struct{}, 1), preload: true, backoff: retry.Backoff{Min: firstBackoff, Max: lastBackoff}}
+func newTemplate(l *Launcher, speaks language.Forked, key templateKey, from language.Template) *template {
+	t := &template{l: l, language: speaks, key: key, from: from, wake: make(chan struct{}, 1), preload: true, backoff: retry.Backoff{Min: firstBackoff, Max: lastBackoff}}
+	t.ctx, t.cancel = context.WithCancel(l.ctx)
+	t.ended = make(chan struct{})
+	return t
 }
 
 // poke makes run look at the queue.
@@ -65,7 +81,7 @@ func (t *template) run() {
 		}
 		idle := time.NewTimer(idleTemplate)
 		select {
-		case <-t.l.ctx.Done():
+		case <-t.ctx.Done():
 			return
 		case <-t.wake:
 			t.serve()
@@ -82,7 +98,7 @@ func (t *template) run() {
 
 // serve forks until nothing is queued.
 func (t *template) serve() {
-	for t.l.ctx.Err() == nil {
+	for t.ctx.Err() == nil {
 		if err := t.up(); err != nil {
 			t.refuseAll(err)
 			return
@@ -112,10 +128,10 @@ func (t *template) up() error {
 			t.report()
 			return nil
 		}
-		err = t.language.Explain(*f)
+		err = t.key.account.explain(t.language.Explain(*f))
 		t.l.opt.Log.Debug().Err(err).Msg("template did not start")
 	}
-	if t.l.ctx.Err() != nil {
+	if t.ctx.Err() != nil {
 		return yr.Wrap("start worker", yr.Finalized, errClosed)
 	}
 	t.failed, t.retryAt = err, time.Now().Add(t.backoff.Next())
@@ -125,7 +141,7 @@ func (t *template) up() error {
 // start starts program, again if somebody kills it.
 func (t *template) start(program string) (p *process, f *language.Failure) {
 	for try := range startTries {
-		if p, f = t.spawn(t.l.ctx, program, t.preload); f == nil || f.Killed == 0 {
+		if p, f = t.spawn(t.ctx, program, t.preload); f == nil || f.Killed == 0 {
 			break
 		}
 		f.Killed = try + 1
@@ -161,7 +177,7 @@ func (t *template) fork(batch []*worker) {
 	for i, w := range batch {
 		orders[i] = &w.order
 	}
-	a, far, err := t.process.fork(t.l.ctx, t.l.opt.ForkTimeout, orders)
+	a, far, err := t.process.fork(t.ctx, t.l.opt.ForkTimeout, orders)
 	program := t.process.program
 	hung := errors.Is(err, os.ErrDeadlineExceeded)
 	if err != nil {
@@ -180,7 +196,7 @@ func (t *template) fork(batch []*worker) {
 // lost drops an interpreter that did not answer and says what happened to it.
 func (t *template) lost(err error) error {
 	p := t.process
-	if t.l.ctx.Err() != nil {
+	if t.ctx.Err() != nil {
 		return yr.Wrap("fork worker", yr.Finalized, errClosed)
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
@@ -215,7 +231,7 @@ func (t *template) replace() {
 	select {
 	case <-time.After(t.backoff.Next()):
 	case <-t.wake:
-	case <-t.l.ctx.Done():
+	case <-t.ctx.Done():
 		return
 	}
 	t.serve()
@@ -226,7 +242,7 @@ func (t *template) replace() {
 func (t *template) putBack(batch []*worker) bool {
 	t.l.mu.Lock()
 	defer t.l.mu.Unlock()
-	if batch[0].again || t.l.ctx.Err() != nil {
+	if batch[0].again || t.ctx.Err() != nil {
 		return false
 	}
 	t.l.unnamed -= len(batch)
@@ -256,6 +272,8 @@ func (t *template) retire() bool {
 }
 
 func (t *template) end() {
+	defer close(t.ended)
+	t.cancel()
 	t.refuseAll(yr.Wrap("start worker", yr.Finalized, errClosed))
 	if t.process != nil {
 		t.process.end()

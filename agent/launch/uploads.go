@@ -38,10 +38,10 @@ type Program struct {
 func (l *Launcher) followProgram(ctx context.Context, w *worker, want *RuntimeEnv) error {
 	s := &w.spec
 	if s.DriverElsewhere && s.Interpreter != "" && strings.HasPrefix(s.Version, "3.") { // a Go driver reports its own version
-		s.Interpreter = l.Match(ctx, s.Language, s.Interpreter, s.Version)
+		s.Interpreter = l.Match(ctx, s.Tenant, s.Language, s.Interpreter, s.Version)
 	}
 	if p := want.Program; p != nil && p.Node != s.Node {
-		if p.UV != "" && want.None() && s.Interpreter != p.Interpreter && pyenv.FindUV(language.FormatEnv(l.env), s.Interpreter) != "" {
+		if p.UV != "" && want.None() && s.Interpreter != p.Interpreter && pyenv.FindUV(language.FormatEnv(w.account.env), s.Interpreter) != "" {
 			want.UV = p.UV
 		}
 		s.Env[importsVariable] = string(p.Imports)
@@ -50,7 +50,7 @@ func (l *Launcher) followProgram(ctx context.Context, w *worker, want *RuntimeEn
 		}
 	}
 	if uri := want.Uploads[want.WorkingDir]; uri != "" {
-		if info, err := os.Stat(want.WorkingDir); err != nil || !info.IsDir() {
+		if !w.account.hasFolder(want.WorkingDir) {
 			want.WorkingDir = uri
 		}
 	}
@@ -88,14 +88,14 @@ func (l *Launcher) folderOf(ctx context.Context, w *worker, want *RuntimeEnv, pa
 	if _, err := os.Stat(path); err != nil {
 		return "", yr.E("runtime_env", yr.UserCodeLoad, "%s was not uploaded and is not on this node; copy it there, or name a package", path)
 	}
-	return filepath.Dir(path), nil
+	return filepath.Dir(path), w.account.checkReadable(path)
 }
 
 func (l *Launcher) unpack(ctx context.Context, w *worker, uri string) (string, error) {
 	if l.opt.Unpack == nil {
 		return "", yr.E("runtime_env", yr.UserCodeLoad, "this node has no packages, and %s is one", uri)
 	}
-	dir, err := l.opt.Unpack(ctx, w.spec.Tenant, uri, "")
+	dir, err := l.unpackFor(ctx, w, uri, "")
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	w.uploads = append(w.uploads, dir)

@@ -28,7 +28,7 @@ const (
 
 // lastingDir returns a path beside the data folders of a tenant's services, or "" if the node has none.
 func (l *Launcher) lastingDir(tenant yr.Tenant, names ...string) string {
-	path := l.env[appsDirVariable]
+	path := l.own.env[appsDirVariable]
 	if path == "" {
 		return ""
 	}
@@ -42,11 +42,15 @@ func (l *Launcher) lastingDir(tenant yr.Tenant, names ...string) string {
 }
 
 // fallbackDir returns the working directory of a worker whose program has none on this node, such as a task's.
-func (l *Launcher) fallbackDir(tenant yr.Tenant) string {
-	if dir := l.lastingDir(tenant, "_work"); dir != "" && os.MkdirAll(dir, 0o700) == nil {
+func (l *Launcher) fallbackDir(w *worker) string {
+	dir := l.lastingDir(w.spec.Tenant, "_work")
+	if _, err := os.Lstat(dir); err == nil {
 		return dir
 	}
-	return l.opt.LogDir
+	if w.confinement == nil && w.account.do(func() error { return os.MkdirAll(dir, 0o700) }) == nil {
+		return dir
+	}
+	return cmp.Or(w.account.folders.home, l.opt.LogDir)
 }
 
 // isolateTrial gives a worker that checks a release another copy of the package. The files that it writes would
@@ -81,9 +85,10 @@ func (l *Launcher) enterApplication(ctx context.Context, w *worker, uri, code st
 	if s.Env[packageVariable] != uri { // a function that a release calls may have its own working_dir
 		return nil
 	}
+	lasting := filepath.SplitList(s.Env[yr.LastingVariable])
 	sequence, _ := strconv.ParseInt(s.Env[sequenceVariable], 10, 64)
 	if dir := l.lastingDir(s.Tenant, "_applications", s.Env[applicationVariable]); dir != "" && sequence > 0 {
-		kept, err := l.checkOut(ctx, s, dir, code, sequence)
+		kept, err := l.checkOut(ctx, w, dir, code, sequence)
 		if err != nil {
 			return yr.Wrap("update the working directory", yr.DiskFailed, err)
 		}
@@ -91,7 +96,7 @@ func (l *Launcher) enterApplication(ctx context.Context, w *worker, uri, code st
 			l.tellWaiting(w, "the application has changed "+filepath.Join(dir, path)+", so the release does not replace it")
 		}
 		s.Dir = dir
-	} else if err := checkout.MakeFolders(code, filepath.SplitList(s.Env[yr.LastingVariable])); err != nil {
+	} else if err := w.account.do(func() error { return checkout.MakeFolders(code, lasting) }); err != nil {
 		return yr.Wrap("create the lasting folders", yr.DiskFailed, err)
 	}
 	s.Env[yr.AppDataVariable] = cmp.Or(s.Env[yr.AppDataVariable], s.Dir)
@@ -99,17 +104,19 @@ func (l *Launcher) enterApplication(ctx context.Context, w *worker, uri, code st
 }
 
 // checkOut updates an application's working directory, and links the lasting paths of its code to that directory.
-func (l *Launcher) checkOut(ctx context.Context, s *Spec, dir, code string, sequence int64) (kept []string, _ error) {
-	lasting := filepath.SplitList(s.Env[yr.LastingVariable])
-	if len(lasting) == 0 || !packages.IsStored(s.Env[packageVariable]) {
-		return checkout.Update(dir, code, sequence)
-	}
-	withoutLinks, err := l.opt.Unpack(ctx, s.Tenant, s.Env[packageVariable], "")
-	if err != nil {
+func (l *Launcher) checkOut(ctx context.Context, w *worker, dir, code string, sequence int64) (kept []string, err error) {
+	uri, lasting := w.spec.Env[packageVariable], filepath.SplitList(w.spec.Env[yr.LastingVariable])
+	withoutLinks := code
+	if len(lasting) == 0 || !packages.IsStored(uri) {
+		lasting = nil
+	} else if withoutLinks, err = l.unpackFor(ctx, w, uri, ""); err != nil {
 		return nil, err
 	}
-	if kept, err = checkout.Update(dir, withoutLinks, sequence, lasting...); err != nil {
-		return nil, err
-	}
-	return kept, checkout.Link(dir, code, lasting)
+	err = w.account.do(func() (err error) {
+		if kept, err = checkout.Update(dir, withoutLinks, sequence, lasting...); err != nil || lasting == nil {
+			return err
+		}
+		return checkout.Link(dir, code, lasting)
+	})
+	return kept, err
 }

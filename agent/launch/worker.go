@@ -37,6 +37,7 @@ type Exit struct {
 type worker struct {
 	uploads  []string // the unpacked uploads that it uses
 	spec     Spec
+	account  *account // the node's own if it is contained or adopted
 	order    language.Order
 	template *template          // nil if it is a program of its own, adopted, or while what it needs is being made
 	cancel   context.CancelFunc // of making that; nil: nothing is being made

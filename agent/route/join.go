@@ -142,7 +142,7 @@ func (s *Session) joinDriver(id yr.ID, h *wirepb.Hello) error {
 	j.AddDriver()
 	s.caller.Job = j
 	if s.role == yr.RoleDriver && s.confinement == nil {
-		r.opt.Launcher.Warm(j.Language, j.Interpreter, j.Env) // its first call need not wait for an interpreter
+		r.opt.Launcher.Warm(j.Tenant, j.Language, j.Interpreter, j.Env) // its first call need not wait for an interpreter
 	}
 	return nil
 }

@@ -266,7 +266,7 @@ func (n *node) Start(s launch.Spec) {
 }
 
 // Warm has nothing to warm.
-func (n *node) Warm(string, string, map[string]string) {}
+func (n *node) Warm(yr.Tenant, string, string, map[string]string) {}
 
 func (n *node) Knows(language string) error {
 	if language == "cpp" {

@@ -29,7 +29,7 @@ type Launcher interface {
 	Kill(worker yr.ID)
 	ApplyWeight(worker yr.ID)
 	// Warm prepares for a first worker.
-	Warm(language, interpreter string, env map[string]string)
+	Warm(tenant yr.Tenant, language, interpreter string, env map[string]string)
 	// Knows returns an error if the node cannot run workers in a language.
 	Knows(language string) error
 }

@@ -103,6 +103,6 @@ func (d *daemon) Kill(id yr.ID) {
 	}()
 }
 
-func (d *daemon) ApplyWeight(yr.ID)                      {}
-func (d *daemon) Warm(string, string, map[string]string) {}
-func (d *daemon) Knows(string) error                     { return nil }
+func (d *daemon) ApplyWeight(yr.ID)                                 {}
+func (d *daemon) Warm(yr.Tenant, string, string, map[string]string) {}
+func (d *daemon) Knows(string) error                                { return nil }

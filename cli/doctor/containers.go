@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"yr/agent/launch"
+	"yr/agent/launch/protect"
 	"yr/gateway/client"
 	"yr/pkg/config"
 	"yr/pkg/userns"
@@ -16,8 +17,9 @@ import (
 const containersTimeout = 2 * time.Minute
 
 // containers has a container started with each runtime. A running node does that itself, because its user and its
-// cgroup may differ from this command's. Containers are optional, so a failure is a warning.
-func containers(ctx context.Context, c check, n node) {
+// cgroup may differ from this command's. Containers are optional, so a failure is a warning. The answer also says
+// what keeps tenants apart without containers.
+func containers(ctx context.Context, c, tenants check, n node) {
 	ctx, cancel := context.WithTimeout(ctx, containersTimeout)
 	defer cancel()
 	var findings []yr.Finding
@@ -34,6 +36,10 @@ func containers(ctx context.Context, c check, n node) {
 		c.add(warning, "not checked: "+err.Error(), "the node's log says what it found; nodes before 0.3.0 lack this check")
 	}
 	for _, f := range findings {
+		c := c
+		if f.Check == protect.Check {
+			c = tenants
+		}
 		if f.Advice == "" {
 			c.ok("%s", f.Found)
 		} else {
@@ -53,5 +59,7 @@ func checkContainersHere(ctx context.Context, s *config.Settings) ([]yr.Finding,
 	if o.Cgroups != nil {
 		defer func() { _ = o.Cgroups.Close() }()
 	}
-	return launch.New(o).CheckContainers(ctx), nil
+	protection := protect.Describe(s.Protection.Method)
+	protection.Found = "in a cluster of edition 0.5, " + protection.Found
+	return append(launch.New(o).CheckContainers(ctx), protection), nil
 }

@@ -70,7 +70,7 @@ func Run(ctx context.Context, o Options, out *cli.Output) (healthy bool, err err
 	openFiles(r.on("limits"), n.pid)
 	if s := n.settings; s != nil {
 		resources(r.on("limits"), s, n.pid)
-		containers(ctx, r.on("containers"), n)
+		containers(ctx, r.on("containers"), r.on("tenants"), n)
 		data(r.on("data"), s.DataDir, n.pid != 0)
 		secondLevel(r.on("second level"), n.second)
 		access(r.on("access"), s, cluster)

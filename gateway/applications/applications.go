@@ -107,7 +107,7 @@ func (h Handler) rollback(r *http.Request, id applications.ID) (any, error) {
 		rollback = h.Applications.RollbackWithSecrets
 	}
 	out, err := rollback(r.Context(), id, body.To, author(r))
-	return h.withWrittenFiles(r.Context(), out), err
+	return h.withWrittenFiles(r.Context(), id.Tenant, out), err
 }
 
 func (h Handler) secrets(r *http.Request, id applications.ID) (any, error) {

@@ -62,7 +62,7 @@ func (h Handler) deploy(s *eventStream, r *http.Request, id applications.ID) err
 	}
 	req.UsesAppData = h.Packages.UsesAppData(r.Context(), id.Tenant, req.Package)
 	outcome, err := h.Applications.Deploy(r.Context(), id, req)
-	outcome = h.withWrittenFiles(r.Context(), outcome)
+	outcome = h.withWrittenFiles(r.Context(), id.Tenant, outcome)
 	switch {
 	case err != nil:
 		return err

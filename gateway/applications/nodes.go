@@ -27,7 +27,7 @@ func (h Handler) problems(ctx context.Context) map[string]string {
 }
 
 // withWrittenFiles names the files that the previous release has written into the nodes' copies of its code.
-func (h Handler) withWrittenFiles(ctx context.Context, out appspec.Outcome) appspec.Outcome {
+func (h Handler) withWrittenFiles(ctx context.Context, tenant yr.Tenant, out appspec.Outcome) appspec.Outcome {
 	if out.PreviousPackage == "" {
 		return out
 	}
@@ -41,8 +41,8 @@ func (h Handler) withWrittenFiles(ctx context.Context, out appspec.Outcome) apps
 				"copy them now, and list their paths in lasting in [tool.yr]", n.ID, strings.Join(paths, ", ")))
 		}
 	}
-	note(yr.NodeView{ID: h.Node}, h.Packages.Written(out.PreviousPackage))
+	note(yr.NodeView{ID: h.Node}, h.Packages.Written(tenant, out.PreviousPackage))
 	others, _ := h.Fan.Others(ctx) // a node that is unreachable does not block a release
-	fanout.Get(ctx, h.Fan, others, "/yr/v1/written", url.Values{"package": {out.PreviousPackage}}, note)
+	fanout.Get(ctx, h.Fan, others, "/yr/v1/written", url.Values{"package": {out.PreviousPackage}, "owner": {string(tenant)}}, note)
 	return out
 }

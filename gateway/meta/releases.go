@@ -63,7 +63,8 @@ func (h Handler) warnings(ctx context.Context, f *yr.Function, oldPackage, ofChe
 	if ofCheck != "" {
 		warnings = append(warnings, ofCheck)
 	}
-	query := url.Values{"package": slices.Compact([]string{oldPackage, f.Package})}
+	u, _ := yr.ParseURN(f.URN)
+	query := url.Values{"package": slices.Compact([]string{oldPackage, f.Package}), "owner": {string(u.Tenant)}}
 	note := func(node yr.Node, paths []string) {
 		if len(paths) > 0 {
 			warnings = append(warnings, fmt.Sprintf("it wrote beside its code on node %s: %s. Other releases do not have these changes, "+
@@ -79,7 +80,7 @@ func (h Handler) warnings(ctx context.Context, f *yr.Function, oldPackage, ofChe
 func (h Handler) written(query url.Values) (paths []string) {
 	for _, uri := range query["package"] {
 		if uri != "" {
-			paths = append(paths, h.Packages.Written(uri)...)
+			paths = append(paths, h.Packages.Written(yr.Tenant(query.Get("owner")), uri)...)
 		}
 	}
 	return paths

@@ -20,6 +20,7 @@ var overridingKeys = map[string]edition.Rule{
 	"values.frontend.enable_function_token_auth": edition.LocalToken,
 	"ds_worker.args.obs_https_enabled":           edition.BucketHTTPS,
 	"values.containers.own_new_dirs":             edition.OwnNewDirs,
+	"values.tenants.protection":                  edition.TenantFiles,
 }
 
 func (r *reader) edition() (named edition.Edition, overridden []edition.Rule) {

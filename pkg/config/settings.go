@@ -30,6 +30,7 @@ type Settings struct {
 	WorkerLogs    WorkerLogs
 	Limits        Limits
 	Containers    Containers
+	Protection    Protection
 	Resources     yr.Resources        // CPU, Memory and custom resources
 	Labels        map[string][]string // INIT_LABELS, NODE_ID and HOST_IP
 	StoreCapacity uint64              // bytes of shared memory for objects; 0: the store's choice
@@ -209,6 +210,7 @@ func (c *Config) Settings() (Settings, error) {
 	s.WorkerEnv = r.workerEnv()
 	s.Services = r.services()
 	s.Limits, s.Containers = r.limits(), r.containers()
+	s.Protection = r.protection()
 	s.Packages = r.packages()
 	s.Registry = r.registry()
 	s.AllowedUsers, s.AllowedGroups = r.texts("values", "allowed_users"), r.texts("values", "allowed_groups")

@@ -89,8 +89,11 @@ func (s *Store) collectCopies() (uris []string) {
 	inUse := s.opt.InUse()
 	entries, _ := os.ReadDir(s.opt.Dir)
 	for _, e := range entries {
+		if e.Name() == TenantsFolder {
+			continue
+		}
 		folder := filepath.Join(s.opt.Dir, e.Name())
-		if slices.Contains(inUse, filepath.Join(folder, codeFolder)) {
+		if slices.Contains(inUse, filepath.Join(filesParent(folder), codeFolder)) {
 			_ = touch(folder)
 		}
 		s.removeIfUnused(folder)
@@ -102,16 +105,29 @@ func (s *Store) collectCopies() (uris []string) {
 }
 
 func (s *Store) removeIfUnused(folder string) {
-	trash := filepath.Join(s.opt.Dir, tempPrefix+filepath.Base(folder))
 	keep := copyTTL
 	if strings.HasPrefix(filepath.Base(folder), jobPrefix) {
 		keep = jobCopyTTL
 	}
+	_ = s.removeIf(folder, func() bool {
+		info, err := os.Stat(folder)
+		return err == nil && time.Since(info.ModTime()) > keep
+	})
+}
+
+// removeIf removes a copy if a condition holds, which is checked while no worker can find the copy.
+func (s *Store) removeIf(folder string, condition func() bool) error {
+	trash := filepath.Join(s.opt.Dir, tempPrefix+filepath.Base(folder))
 	s.mu.Lock()
-	info, err := os.Stat(folder)
-	gone := err == nil && time.Since(info.ModTime()) > keep && os.Rename(folder, trash) == nil
-	s.mu.Unlock()
-	if gone {
-		_ = os.RemoveAll(trash)
+	if !condition() {
+		s.mu.Unlock()
+		return nil
 	}
+	files := filesParent(folder)
+	err := os.Rename(folder, trash)
+	if err == nil && files != folder && !strings.HasPrefix(filepath.Base(folder), tempPrefix) {
+		_ = os.Rename(files, filepath.Join(trash, codeFolder)) // their tenant may have deleted them
+	}
+	s.mu.Unlock()
+	return errors.Join(err, os.RemoveAll(trash))
 }

@@ -32,6 +32,10 @@ const ForApplication = "application "
 // hot: every worker with a package waits for Dir. Finding the copy of a content-addressed package costs one system
 // call. Any other URI may point to a new zip, so it also costs one read of the records.
 func (s *Store) Dir(ctx context.Context, uri, job string) (string, error) {
+	return s.dirOf(ctx, uri, Owner{Job: job})
+}
+
+func (s *Store) dirOf(ctx context.Context, uri string, owner Owner) (string, error) {
 	if err := CheckURI(uri); err != nil {
 		return "", err
 	}
@@ -53,16 +57,19 @@ func (s *Store) Dir(ctx context.Context, uri, job string) (string, error) {
 		}
 		version = p.SHA256
 	}
-	folder := s.copyFolder(uri, version, job)
-	if err := s.ensureCopy(ctx, folder, func() error { return s.unpack(ctx, uri, p, folder) }); err != nil {
+	folder := s.copyFolder(uri, version, owner)
+	if err := s.ensureCopy(ctx, folder, func() error { return s.unpack(ctx, uri, p, folder, owner) }); err != nil {
 		return "", asLoadError(err)
 	}
-	return filepath.Join(folder, codeFolder), nil
+	return owner.codeDir(folder), nil
 }
 
 // copyFolder returns the folder of a copy. version is empty for a content-addressed package.
-func (s *Store) copyFolder(uri, version, job string) string {
-	prefix := ""
+func (s *Store) copyFolder(uri, version string, owner Owner) string {
+	prefix, job := "", owner.Job
+	if owner.Tenant != "" {
+		uri = fmt.Sprintf("%q %q %s", owner.Tenant, owner.Dir, uri)
+	}
 	if job != "" {
 		prefix, version = jobPrefix, version+"\x00"+job
 	}
@@ -114,24 +121,24 @@ func (s *Store) ensureCopy(ctx context.Context, folder string, unpack func() err
 func touch(folder string) error { return os.Chtimes(folder, time.Time{}, time.Now()) }
 
 // unpack creates a copy. p is zero if the caller has not read the records.
-func (s *Store) unpack(ctx context.Context, uri string, p Package, folder string) (err error) {
+func (s *Store) unpack(ctx context.Context, uri string, p Package, folder string, owner Owner) (err error) {
 	if IsStored(uri) && p.URI == "" {
 		if p, err = s.Find(ctx, uri); err != nil {
 			return err
 		}
 	}
 	op := fmt.Sprintf("package %q", uri)
-	zip, err := s.fetch(ctx, uri, p)
+	zip, err := s.fetch(ctx, uri, p, owner)
 	if err != nil {
 		return wrapError(op, yr.UserCodeLoad, err)
 	}
 	defer zip.Close()
-	return wrapError(op, yr.UserCodeLoad, s.fill(ctx, folder, uri, zip))
+	return wrapError(op, yr.UserCodeLoad, s.fill(ctx, folder, uri, zip, owner))
 }
 
-func (s *Store) fetch(ctx context.Context, uri string, p Package) (*os.File, error) {
+func (s *Store) fetch(ctx context.Context, uri string, p Package, owner Owner) (*os.File, error) {
 	if path, ok := strings.CutPrefix(uri, fileScheme); ok {
-		return os.Open(path)
+		return owner.open(path)
 	}
 	zip, err := s.tempFile()
 	if err != nil {
@@ -144,7 +151,7 @@ func (s *Store) fetch(ctx context.Context, uri string, p Package) (*os.File, err
 	return zip, nil
 }
 
-func (s *Store) fill(ctx context.Context, folder, uri string, zip *os.File) error {
+func (s *Store) fill(ctx context.Context, folder, uri string, zip *os.File, owner Owner) error {
 	if err := os.MkdirAll(s.opt.Dir, 0o750); err != nil {
 		return err
 	}
@@ -158,6 +165,9 @@ func (s *Store) fill(ctx context.Context, folder, uri string, zip *os.File) erro
 		return err
 	}
 	if err := os.WriteFile(filepath.Join(fresh, uriFile), []byte(uri), 0o600); err != nil {
+		return err
+	}
+	if err := owner.take(fresh, folder); err != nil {
 		return err
 	}
 	return os.Rename(fresh, folder)

@@ -92,11 +92,11 @@ func TestAWorkerCannotNameThePackageOfAnotherTenant(t *testing.T) {
 		p, err := s.PutFor(t.Context(), tenant, private, bytes.NewReader(zipOf(t, folderOf(t, string(tenant)))))
 		require.NoError(t, err)
 		for uri, file := range map[string]string{private: string(tenant), p.URI: string(tenant), shared: "admin"} {
-			folder, err := s.DirFor(t.Context(), tenant, uri, "")
+			folder, err := s.DirFor(t.Context(), tenant, uri, Owner{})
 			require.NoError(t, err)
 			require.FileExists(t, filepath.Join(folder, file))
 		}
-		_, err = s.DirFor(t.Context(), "third", p.URI, "")
+		_, err = s.DirFor(t.Context(), "third", p.URI, Owner{})
 		require.ErrorContains(t, err, "tenant third has not uploaded it")
 		require.Equal(t, yr.UserCodeLoad, yr.CodeOf(err))
 	}

@@ -41,13 +41,13 @@ func (s *Store) Resolve(ctx context.Context, tenant yr.Tenant, uri string) (stri
 //
 // The copy of a content-addressed package has a file for each tenant that has passed this check, so that the tenant's
 // further workers start without the records.
-func (s *Store) DirFor(ctx context.Context, tenant yr.Tenant, uri, job string) (string, error) {
+func (s *Store) DirFor(ctx context.Context, tenant yr.Tenant, uri string, owner Owner) (string, error) {
 	if !IsStored(uri) || tenant == "" {
-		return s.Dir(ctx, uri, job)
+		return s.dirOf(ctx, uri, owner)
 	}
-	permit := filepath.Join(s.copyFolder(uri, "", job), fmt.Sprintf("tenant-%x", sha256.Sum256([]byte(tenant))))
+	permit := permitFile(s.copyFolder(uri, "", owner), tenant)
 	if _, err := os.Stat(permit); err == nil {
-		return s.Dir(ctx, uri, job)
+		return s.dirOf(ctx, uri, owner)
 	}
 	stored, err := s.Resolve(ctx, tenant, uri)
 	if err != nil {
@@ -63,11 +63,17 @@ func (s *Store) DirFor(ctx context.Context, tenant yr.Tenant, uri, job string) (
 	if err != nil {
 		return "", asLoadError(err)
 	}
-	dir, err := s.Dir(ctx, stored, job)
+	dir, err := s.dirOf(ctx, stored, owner)
 	if err == nil && contentAddressed(stored) {
 		_ = os.WriteFile(permit, nil, 0o600) // without it, the next worker is checked again
 	}
 	return dir, err
+}
+
+const permitPrefix = "tenant-"
+
+func permitFile(folder string, tenant yr.Tenant) string {
+	return filepath.Join(folder, fmt.Sprintf("%s%x", permitPrefix, sha256.Sum256([]byte(tenant))))
 }
 
 func notUploaded(tenant yr.Tenant, uri string) error {

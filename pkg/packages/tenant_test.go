@@ -25,7 +25,7 @@ func upload(t *testing.T, s *Store, tenant yr.Tenant, uri string, zip []byte) {
 func usersOf(t *testing.T, s *Store, uri string) (users string) {
 	node := New(Options{Records: s.opt.Records, Dir: t.TempDir()})
 	for _, tenant := range []yr.Tenant{"a", "b", "c"} {
-		if _, err := node.DirFor(t.Context(), tenant, uri, ""); err == nil {
+		if _, err := node.DirFor(t.Context(), tenant, uri, Owner{}); err == nil {
 			users += string(tenant)
 		} else {
 			require.Equal(t, yr.UserCodeLoad, yr.CodeOf(err), "%v", err)
@@ -65,9 +65,9 @@ func TestOnlyATenantThatWasCheckedStartsWorkersWithoutTheRecords(t *testing.T) {
 	s, zip := newStore(t), zipOf(t, folderOf(t, "app.py"))
 	upload(t, s, "a", URIOf(zip), zip)
 	for _, node := range []*Store{s, New(Options{Dir: s.opt.Dir})} {
-		_, err := node.DirFor(t.Context(), "a", URIOf(zip), "")
+		_, err := node.DirFor(t.Context(), "a", URIOf(zip), Owner{})
 		require.NoError(t, err)
-		_, err = node.DirFor(t.Context(), "b", URIOf(zip), "")
+		_, err = node.DirFor(t.Context(), "b", URIOf(zip), Owner{})
 		require.Error(t, err)
 	}
 }

@@ -16,17 +16,22 @@ import (
 
 // Files that code writes into its own folder are lost with the copy of its package. This file detects them for a warning.
 
-// Written returns the paths of the first files that were made or changed in this node's copies of a package.
-func (s *Store) Written(uri string) (paths []string) {
+// Written returns the paths of the first files that were made or changed in this node's copies of a package. It leaves
+// out the copies of other tenants.
+func (s *Store) Written(tenant yr.Tenant, uri string) (paths []string) {
 	copies, _ := os.ReadDir(s.opt.Dir)
+	isOwn := func(c fs.DirEntry) bool { return ownerOf(filepath.Join(s.opt.Dir, c.Name())) == tenant }
+	if !slices.ContainsFunc(copies, isOwn) {
+		tenant = "" // its workers use the copies without an owner
+	}
 	for _, c := range copies {
 		folder := filepath.Join(s.opt.Dir, c.Name())
 		of, _ := os.ReadFile(filepath.Join(folder, uriFile))
 		unpacked, err := os.Stat(filepath.Join(folder, uriFile)) // unpacking writes this file last
-		if err != nil || string(of) != uri || strings.HasPrefix(c.Name(), jobPrefix) {
+		if err != nil || string(of) != uri || strings.HasPrefix(c.Name(), jobPrefix) || !isOwn(c) {
 			continue
 		}
-		_ = filepath.WalkDir(filepath.Join(folder, codeFolder), func(path string, e fs.DirEntry, err error) error {
+		_ = filepath.WalkDir(filepath.Join(filesParent(folder), codeFolder), func(path string, e fs.DirEntry, err error) error {
 			switch {
 			case len(paths) == MostNamed:
 				return fs.SkipAll
@@ -67,7 +72,7 @@ func (s *Store) UsesAppData(ctx context.Context, tenant yr.Tenant, uri string) (
 	if !IsStored(uri) {
 		return false
 	}
-	dir, err := s.DirFor(ctx, tenant, uri, "")
+	dir, err := s.DirFor(ctx, tenant, uri, Owner{})
 	if err != nil {
 		return false
 	}

@@ -99,11 +99,17 @@ func mayBecomeSession(path string) error {
 	if err := OwnedByUs(path, "values.deploy_path"); err != nil {
 		return err
 	}
-	if _, err := os.Lstat(filepath.Join(path, marker)); err != nil && len(entries) > 0 {
+	if !IsSession(path) && len(entries) > 0 {
 		return yr.E("make session directory", yr.ParamInvalid,
 			"values.deploy_path=%q holds other files; name a new or an empty directory", path)
 	}
 	return nil
+}
+
+// IsSession reports whether a path is the directory of a session.
+func IsSession(path string) bool {
+	_, err := os.Lstat(filepath.Join(path, marker))
+	return err == nil
 }
 
 // OwnedByUs refuses a directory of somebody else, who could change under our feet

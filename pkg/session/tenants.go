@@ -5,6 +5,7 @@ package session
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -31,7 +32,7 @@ func (d Dir) tenantSockets() string {
 	return fmt.Sprintf("/tmp/yr-%d-%x-t", os.Getuid(), sum[:4])
 }
 
-// MakeTenantSocketDir creates TenantSocketDir.
+// MakeTenantSocketDir creates TenantSocketDir. Its parent is private, so a tenant's user reaches it only through a mount.
 func (d Dir) MakeTenantSocketDir(tenant yr.Tenant) error {
 	parent := d.tenantSockets()
 	if err := os.MkdirAll(parent, 0o700); err != nil {
@@ -40,5 +41,6 @@ func (d Dir) MakeTenantSocketDir(tenant yr.Tenant) error {
 	if err := OwnDir(parent); err != nil {
 		return err
 	}
-	return os.MkdirAll(d.TenantSocketDir(tenant), 0o700)
+	dir := d.TenantSocketDir(tenant)
+	return errors.Join(os.MkdirAll(dir, publicDir), os.Chmod(dir, publicDir))
 }

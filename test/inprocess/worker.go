@@ -49,9 +49,9 @@ type launcher struct {
 	workers map[yr.ID]*Worker
 }
 
-func (l *launcher) Warm(string, string, map[string]string) {}
-func (l *launcher) ApplyWeight(yr.ID)                      {}
-func (l *launcher) Knows(string) error                     { return nil }
+func (l *launcher) Warm(yr.Tenant, string, string, map[string]string) {}
+func (l *launcher) ApplyWeight(yr.ID)                                 {}
+func (l *launcher) Knows(string) error                                { return nil }
 
 func (l *launcher) Start(spec launch.Spec) {
 	w := &Worker{Node: l.name, Env: spec.Env, node: l.node}

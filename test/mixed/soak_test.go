@@ -222,6 +222,9 @@ func (s *soak) settings(n *harness.Node) []string {
 	if s.has("token_auth") {
 		all = append(all, "-s", "values.frontend.enable_function_token_auth=true")
 	}
+	if s.has(editionOption) { // The workers of all tenants report to the same files.
+		all = append(all, "-s", `values.tenants.protection="none"`)
+	}
 	return all
 }
 

@@ -80,11 +80,11 @@ func (l *launcher) Adopt(id yr.ID, _ int) error {
 	return nil
 }
 
-func (*launcher) Open(context.Context) error                           { return nil }
-func (*launcher) Close(context.Context) error                          { return nil }
-func (*launcher) Warm(string, string, map[string]string)               {}
-func (*launcher) ApplyWeight(yr.ID)                                    {}
-func (*launcher) Knows(string) error                                   { return nil }
-func (*launcher) Match(context.Context, string, string, string) string { return "" }
-func (*launcher) MemoryUsed() map[string]float64                       { return nil }
-func (*launcher) Unpacked() []string                                   { return nil }
+func (*launcher) Open(context.Context) error                                      { return nil }
+func (*launcher) Close(context.Context) error                                     { return nil }
+func (*launcher) Warm(yr.Tenant, string, string, map[string]string)               {}
+func (*launcher) ApplyWeight(yr.ID)                                               {}
+func (*launcher) Knows(string) error                                              { return nil }
+func (*launcher) Match(context.Context, yr.Tenant, string, string, string) string { return "" }
+func (*launcher) MemoryUsed() map[string]float64                                  { return nil }
+func (*launcher) Unpacked() []string                                              { return nil }

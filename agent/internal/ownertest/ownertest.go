@@ -110,11 +110,11 @@ type Node struct {
 
 type launcher struct{ n *Node }
 
-func (l launcher) Start(spec launch.Spec)               { l.n.Started = append(l.n.Started, spec) }
-func (l launcher) Kill(id yr.ID)                        { l.n.Killed = append(l.n.Killed, id) }
-func (launcher) Warm(string, string, map[string]string) {}
-func (l launcher) ApplyWeight(id yr.ID)                 { l.n.Weighted = append(l.n.Weighted, id) }
-func (launcher) Knows(string) error                     { return nil }
+func (l launcher) Start(spec launch.Spec)                          { l.n.Started = append(l.n.Started, spec) }
+func (l launcher) Kill(id yr.ID)                                   { l.n.Killed = append(l.n.Killed, id) }
+func (launcher) Warm(yr.Tenant, string, string, map[string]string) {}
+func (l launcher) ApplyWeight(id yr.ID)                            { l.n.Weighted = append(l.n.Weighted, id) }
+func (launcher) Knows(string) error                                { return nil }
 
 // noKeys is a data system without keys.
 type noKeys struct{}

@@ -55,7 +55,7 @@ func (c *Cpp) Order(spec *language.Spec, o *language.Order) error {
 	o.Title = "cppruntime " + o.Title // scripts find C++ workers by this word
 	setCodePaths(spec, o)
 	o.Env["FUNCTION_LIB_PATH"] = o.Env["YR_FUNCTION_LIB_PATH"]
-	o.Env["GLOG_log_dir"] = cmp.Or(o.Env["GLOG_log_dir"], filepath.Dir(o.Out))
+	o.Env["GLOG_log_dir"] = cmp.Or(o.Env["GLOG_log_dir"], o.OtherLogs, filepath.Dir(o.Out))
 	o.Env["YR_SERVER_ADDRESS"], o.Env["YR_DS_ADDRESS"] = c.env["POSIX_LISTEN_ADDR"], c.env["DATASYSTEM_ADDR"]
 	o.Env["LD_LIBRARY_PATH"] = c.libraryPath(spec, c.runtime(spec))
 	asked := spec.Env["INSTANCE_WORK_DIR"] != "" || spec.Env["ENV_DELEGATE_DOWNLOAD"] != "" // for a working directory

@@ -3,6 +3,7 @@
 package java
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -102,7 +103,7 @@ func (j *Java) Program(ctx context.Context, spec *language.Spec, o *language.Ord
 	}
 	o.Env[classPathVariable] = strings.Join(user, ":")
 
-	crashes := filepath.Join(filepath.Dir(o.Out), "exception")
+	crashes := filepath.Join(cmp.Or(o.OtherLogs, filepath.Dir(o.Out)), "exception")
 	_ = os.MkdirAll(crashes, 0o700)
 	options := append(heapOptions(spec.Need, env), "-XX:ErrorFile="+filepath.Join(crashes, "BackTrace_%p.log"))
 	p.Command = c.command(append(options, strings.Fields(env[optionsVariable])...)...)

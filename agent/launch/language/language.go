@@ -67,6 +67,9 @@ type Host struct {
 	// Run runs a command to its end, in a session of its own, and kills all of it when ctx ends.
 	Run func(ctx context.Context, cmd *exec.Cmd) error
 
+	// Do runs f with the workers' rights to files, which Install, Tidy, Program and the function of Go already have.
+	Do func(f func() error) error
+
 	// Go runs f in a goroutine that the launcher waits for when it closes.
 	Go func(f func())
 }
@@ -131,6 +134,9 @@ type Order struct {
 
 	// Command is the program that is the worker, with its arguments. With one, no template is asked.
 	Command []string `json:"-"`
+
+	// OtherLogs is the folder for crash reports and libraries' logs, if the worker cannot create files beside Out.
+	OtherLogs string `json:"-"`
 
 	// QuoteOutput adds the worker's last output to what callers are told of its death: native
 	// code has no other way to say why it crashed.

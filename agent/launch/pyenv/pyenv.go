@@ -57,6 +57,8 @@ type Options struct {
 	// Run starts a command in a session of its own, waits for its end, and kills
 	// its process group when ctx ends.
 	Run func(ctx context.Context, cmd *exec.Cmd) error
+	// Do runs f with the rights to files that those commands have; nil: they have the daemon's.
+	Do func(f func() error) error
 }
 
 // Want describes an environment. It has one of Pip, Conda and UV.
@@ -127,6 +129,9 @@ func New(opt Options) *Store {
 	if opt.MaxIdle == 0 {
 		opt.MaxIdle = DefaultMaxIdle
 	}
+	if opt.Do == nil {
+		opt.Do = func(f func() error) error { return f() }
+	}
 	return &Store{opt: opt, making: map[string]*making{}, failed: map[string]failure{}}
 }
 
@@ -179,7 +184,9 @@ func (s *Store) join(key string, want Want, tell *func(string)) (m *making, last
 		m = &making{key: key, waiting: map[*func(string)]struct{}{}, cancel: cancel, done: make(chan struct{})}
 		s.making[key] = m
 		go func() {
-			m.err = s.make(ctx, key, want, func(line string) { s.tell(m, line) })
+			m.err = s.opt.Space.Guard(ctx, func(ctx context.Context) error {
+				return s.opt.Do(func() error { return s.make(ctx, key, want, func(line string) { s.tell(m, line) }) })
+			})
 			s.mu.Lock()
 			s.forget(m)
 			if m.err != nil && ctx.Err() == nil {
@@ -243,7 +250,7 @@ func (s *Store) make(ctx context.Context, key string, want Want, tell func(strin
 		e.Close()
 		return nil
 	}
-	return s.opt.Space.Guard(ctx, func(ctx context.Context) error { return s.create(ctx, key, want, tell) })
+	return s.create(ctx, key, want, tell)
 }
 
 // link is what makes an environment exist: it points to the directory where it was made.

@@ -52,10 +52,12 @@ func (p *Python) versionOf(ctx context.Context, path string) string {
 	}
 	ctx, cancel := context.WithTimeout(ctx, matchTimeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, path, "-c", whoAmI)
+	cmd := exec.Command(path, "-c", whoAmI)
 	cmd.Env = language.FormatEnv(p.env) // a program may have named the interpreter
-	out, err := cmd.Output()
-	version := strings.TrimSpace(string(out))
+	var out strings.Builder
+	cmd.Dir, cmd.Stdout = "/", &out
+	err := p.opt.Packages.Run(ctx, cmd)
+	version := strings.TrimSpace(out.String())
 	if err == nil && version != "" {
 		p.versions.Store(key, version)
 	}

@@ -1,7 +1,9 @@
 package python
 
 import (
+	"context"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"testing"
 
@@ -30,7 +32,7 @@ func TestProgramsFromElsewhereGetAnInterpreterOfTheirVersion(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p := New(Options{Interpreter: c.fallback})
-			p.Open(language.Host{})
+			p.Open(language.Host{Run: func(_ context.Context, cmd *exec.Cmd) error { return cmd.Run() }})
 			require.Equal(t, c.want, p.Match(t.Context(), c.asked, "3.93.7"))
 		})
 	}

@@ -79,6 +79,7 @@ func (p *Python) Open(h language.Host) {
 	p.env = h.Env
 	p.fallback = p.interpreters()
 	p.opt.Packages.Env, p.opt.Packages.Run = language.FormatEnv(h.Env), h.Run
+	p.opt.Packages.Do = h.Do
 	p.packages = pyenv.New(p.opt.Packages)
 }
 

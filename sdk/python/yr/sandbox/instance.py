@@ -43,7 +43,7 @@ class SandboxInstance(Files):
         self._open(working_dir)
 
     def _open(self, working_dir: str | None) -> None:
-        own = "" if working_dir else tempfile.mkdtemp(prefix="yr_sandbox_", dir="/tmp")
+        own = "" if working_dir else _new_folder()
         self.working_dir = working_dir or own
         os.makedirs(self.working_dir, exist_ok=True)
         self._lock = threading.Lock()  # protects what follows
@@ -261,3 +261,10 @@ def _describe(path: Path) -> dict[str, Any]:
         "modified_time": status.st_mtime,
         "type": "directory" if directory else path.suffix,
     }
+
+
+def _new_folder() -> str:
+    try:
+        return tempfile.mkdtemp(prefix="yr_sandbox_", dir="/tmp")
+    except PermissionError:  # Landlock gives a tenant only its own $TMPDIR
+        return tempfile.mkdtemp(prefix="yr_sandbox_")

@@ -1,0 +1,110 @@
+package daemon
+
+// Says what tenants' plain workers are kept from. agent/launch/account.go applies it.
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"yr/agent/launch"
+	"yr/agent/launch/language"
+	"yr/agent/launch/protect"
+	"yr/pkg/datadir"
+	"yr/pkg/edition"
+	"yr/pkg/packages"
+	"yr/pkg/session"
+	"yr/pkg/wire/wirepb"
+	"yr/pkg/yr"
+)
+
+// tenantsDir in the data directory has the tenants' homes and environments.
+const tenantsDir = "tenants"
+
+// tenantOptions fails if the configuration names a protection that does not work here.
+func (d *Daemon) tenantOptions(env []string, sdk string) (launch.Tenants, error) {
+	s := &d.plan.Settings
+	choose := sync.OnceValues(func() (protect.Method, error) { return protect.Choose(s.Protection.Method) })
+	separated := d.edition.applies(edition.TenantFiles)
+	if s.Overrides(edition.TenantFiles) {
+		separated = func() bool { return true }
+		if method, err := choose(); err != nil && string(method) == s.Protection.Method {
+			return launch.Tenants{}, yr.E("values.tenants.protection", yr.ParamInvalid,
+				`%q does not work here, because %v; set it to "auto"`, method, err)
+		}
+	}
+	return launch.Tenants{
+		Separated: separated,
+		Method: sync.OnceValue(func() protect.Method {
+			logf("%s", protect.Describe(s.Protection.Method).Found)
+			method, _ := choose()
+			return method
+		}),
+		Dir: filepath.Join(s.DataDir, tenantsDir), CodeDir: filepath.Join(s.DataDir, datadir.CodeDir, packages.TenantsFolder),
+		Env: slices.DeleteFunc(slices.Clone(env), func(pair string) bool {
+			name, value, _ := strings.Cut(pair, "=")
+			return s.IsKeptFromTenants(name, value)
+		}),
+		Hidden: d.privatePaths, Readable: s.Protection.ReadableDirs, Writable: s.Protection.WritableDirs,
+		SDK: sdk, Boot: bootID(),
+		Languages: func(cacheDir, sdk string) []language.Language {
+			own := *s
+			own.DataDir, own.Packages.Dir = cacheDir, filepath.Join(cacheDir, "environments")
+			return languages(&own, sdk, d.plan.Version, d.space)
+		},
+	}, nil
+}
+
+// privatePaths lists the places that have the node's credentials, or data of any tenant.
+func (d *Daemon) privatePaths() []string {
+	dir, s := d.plan.Dir, &d.plan.Settings
+	paths := []string{
+		s.DataDir, dir.Logs(), dir.Run(), dir.SocketDir(), filepath.Dir(dir.TenantSocketDir("")), filepath.Dir(dir.Config()),
+		s.Packages.Dir, s.WorkerEnv["YR_APPS_DIR"], s.Backups.Dir, s.SecondLevel.Dir,
+		filepath.Join(s.Spill.Dir, spillDir), filepath.Join(s.Spill.SharedDir, spillDir),
+		s.TLS.KeyFile, s.EtcdTLS.KeyFile, s.FrontendTLS.KeyFile, s.MetaTLS.KeyFile,
+		"/etc/yuanrong", "/run/secrets", "/var/run/secrets",
+		os.Getenv("CREDENTIALS_DIRECTORY"), os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE"),
+	}
+	return slices.Concat(paths, s.Protection.HiddenPaths, d.earlierSessions())
+}
+
+// earlierSessions lists the directories of the other sessions in this node's prefix.
+func (d *Daemon) earlierSessions() (dirs []string) {
+	entries, _ := os.ReadDir(d.plan.Dir.Prefix)
+	for _, e := range entries {
+		dir := filepath.Join(d.plan.Dir.Prefix, e.Name())
+		if e.IsDir() && dir != d.plan.Dir.Path && session.IsSession(dir) {
+			dirs = append(dirs, dir)
+		}
+	}
+	return dirs
+}
+
+// tenantsAreLocalUser reports whether a TCP connection of the node's user may come from a tenant's protected worker.
+func (d *Daemon) tenantsAreLocalUser() bool {
+	return d.launcher != nil && d.launcher.SharesUserWithTenants()
+}
+
+// lendToTenant implements agent.Options.Lend.
+func (d *Daemon) lendToTenant(h *wirepb.Hello) {
+	if d.launcher != nil {
+		paths := append([]string{h.GetWorkingDir()}, h.GetCodePaths()...)
+		d.launcher.Lend(yr.Tenant(h.GetTenant()), h.GetInterpreter(), paths, h.GetEnvVars())
+	}
+}
+
+// protectionFinding tells `yr doctor` what keeps tenants apart on this node.
+func (d *Daemon) protectionFinding() yr.Finding {
+	s := &d.plan.Settings
+	switch {
+	case s.Containers.IsolateTenants:
+		return yr.Finding{Check: protect.Check, Found: "every worker runs in a container"}
+	case !s.Overrides(edition.TenantFiles) && !d.edition.Current().Has(edition.TenantFiles):
+		return yr.Finding{Check: protect.Check, Found: "every plain worker can read the cluster's token and all tenants' files, " +
+			`until the cluster has edition 0.5 or values.tenants.protection is "auto"`}
+	}
+	return protect.Describe(s.Protection.Method)
+}
