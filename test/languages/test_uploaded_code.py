@@ -54,6 +54,14 @@ def test_a_tenant_uploads_with_its_own_token(machines, language):
         assert program("where", "stale") == "build-new on stale"
 
 
+@each_language
+def test_a_tenants_local_program_runs_on_every_node(machines, language):
+    token = machines.nodes["home"].yr("token", "create", "--tenant", "lab", "--role", "developer").strip()
+    with machines.run(command(language, machines.install(language)), YR_JWT_TOKEN=token) as program:
+        assert program("relay", "home", "stale") == "build-new on stale"
+    assert list(machines.nodes["stale"].data.glob("code/tenants/lab/*/code/*"))
+
+
 def test_go_uploads_the_code_of_other_languages(machines):
     folders = map(machines.install, ["python", "java", "cpp"])
     with machines.run([*command("go", machines.install("go")), *folders]) as program:
