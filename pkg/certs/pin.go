@@ -47,10 +47,7 @@ func ForNode(token, name string, hosts []string) (*Identity, error) {
 	if err := CheckToken(token); err != nil {
 		return nil, err
 	}
-	pin := PinOf(token)
-	template := authorityTemplate("yr cluster "+string(pin[:8]), tokenBegins, tokenEnds)
-	template.SerialNumber, template.SubjectKeyId = big.NewInt(1), []byte(pin[:20])
-	key := authorityKey(token)
+	template, key := pinnedTemplate(token), authorityKey(token)
 	der, err := x509.CreateCertificate(nil, template, template, key.Public(), key) // nil: the same bytes on every node
 	if err != nil {
 		return nil, err
@@ -66,6 +63,13 @@ func ForNode(token, name string, hosts []string) (*Identity, error) {
 	pair, err := ca.issue(Request{Name: name, Hosts: hosts}, own, tokenBegins, tokenEnds)
 	pair.Cert = append(pair.Cert, ca.PEM()...)
 	return &Identity{CA: ca.PEM(), Pair: pair}, err
+}
+
+func pinnedTemplate(token string) *x509.Certificate {
+	pin := PinOf(token)
+	template := authorityTemplate("yr cluster "+string(pin[:8]), tokenBegins, tokenEnds)
+	template.SerialNumber, template.SubjectKeyId = big.NewInt(1), []byte(pin[:20])
+	return template
 }
 
 func authorityKey(token string) *ecdsa.PrivateKey {

@@ -64,9 +64,14 @@ func (id *Identity) Write(dir string) (Files, error) {
 	if err := disk.MakeDir(dir); err != nil {
 		return Files{}, yr.Wrap("certs: write", yr.DiskFailed, err)
 	}
-	f := Files{CA: filepath.Join(dir, AuthorityCert), Cert: filepath.Join(dir, "node.crt"), Key: filepath.Join(dir, "node.key")}
+	f := FilesIn(dir)
 	if err := replace(f.CA, id.CA, 0o644); err != nil {
 		return Files{}, err
 	}
 	return f, id.Pair.Write(f.Cert, f.Key)
+}
+
+// FilesIn names the files that Identity.Write makes.
+func FilesIn(dir string) Files {
+	return Files{CA: filepath.Join(dir, AuthorityCert), Cert: filepath.Join(dir, "node.crt"), Key: filepath.Join(dir, "node.key")}
 }

@@ -24,17 +24,18 @@ func (s *Store) follow(ctx context.Context) {
 	for ok := true; ok; ok = retry.Sleep(ctx, 200*time.Millisecond) {
 		if all, at, err := s.read(ctx); err == nil {
 			confirm()
+			signers := len(s.opt.Ring().All())
 			s.replace(all, at)
-			s.watch(ctx, at, confirm)
+			s.watch(ctx, at, signers, confirm)
 		}
 	}
 }
 
 // read returns all tokens as of a revision. The watch repeats the changes made while later pages were read.
-func (s *Store) read(ctx context.Context) (all map[string]Token, at durable.Revision, _ error) {
+func (s *Store) read(ctx context.Context) (all map[string]stored, at durable.Revision, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
 	defer cancel()
-	all = map[string]Token{}
+	all = map[string]stored{}
 	for from := recordsPrefix; ; {
 		page, err := s.opt.Records.Range(ctx, from, durable.PrefixEnd(recordsPrefix), 0)
 		if err != nil {
@@ -44,7 +45,7 @@ func (s *Store) read(ctx context.Context) (all map[string]Token, at durable.Revi
 			at = page.Revision
 		}
 		for _, r := range page.Records {
-			var t Token
+			var t stored
 			from = r.Key + "\x00"
 			if json.Unmarshal(r.Value, &t) == nil {
 				all[t.ID] = t
@@ -57,7 +58,7 @@ func (s *Store) read(ctx context.Context) (all map[string]Token, at durable.Revi
 }
 
 // watch applies changes, and returns when the cache must be reloaded.
-func (s *Store) watch(ctx context.Context, at durable.Revision, confirm func()) {
+func (s *Store) watch(ctx context.Context, at durable.Revision, signers int, confirm func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	changes, err := s.opt.Records.Watch(ctx, recordsPrefix, at)
@@ -74,7 +75,7 @@ func (s *Store) watch(ctx context.Context, at durable.Revision, confirm func()) 
 			}
 			at = step.Revision
 		case <-probe.C:
-			if !s.isCurrent(ctx, at) {
+			if hasNewSigner := len(s.opt.Ring().All()) != signers; hasNewSigner || !s.isCurrent(ctx, at) {
 				return
 			}
 			confirm()
@@ -95,7 +96,7 @@ func (s *Store) isCurrent(ctx context.Context, at durable.Revision) bool {
 	return err == nil && changed.Revision <= at
 }
 
-func (s *Store) replace(all map[string]Token, at durable.Revision) {
+func (s *Store) replace(all map[string]stored, at durable.Revision) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id := range s.byID {
@@ -114,7 +115,7 @@ func (s *Store) apply(step durable.Changes) (current bool) {
 	defer s.mu.Unlock()
 	s.at = step.Revision
 	for _, e := range step.Events {
-		var t Token
+		var t stored
 		if id := strings.TrimPrefix(e.Key, recordsPrefix); e.Deleted {
 			s.invalidate(id, revoked(id))
 		} else if s.current && json.Unmarshal(e.Value, &t) == nil {
@@ -125,13 +126,14 @@ func (s *Store) apply(step durable.Changes) (current bool) {
 }
 
 // cache adds a token to the cache. s.mu is held.
-func (s *Store) cache(t Token) {
-	if s.byID[t.ID] != nil {
+func (s *Store) cache(t stored) {
+	text, ok := s.textOf(t)
+	if known := s.byID[t.ID]; !ok || known != nil && known.Text == text {
 		return
 	}
-	text := t.sign(s.key, s.pin)
+	s.invalidate(t.ID, errForeign) // it was cached before this node knew the cluster's former tokens
 	ctx, end := context.WithCancelCause(context.Background())
-	g := &Grant{Issued: Issued{t, text}, ProofKey: ProofKey(text), Life: ctx, end: end}
+	g := &Grant{Issued: Issued{t.Token, text}, ProofKey: ProofKey(text), Life: ctx, end: end}
 	if !t.Expires.IsZero() {
 		var cancel context.CancelFunc
 		g.Life, cancel = context.WithDeadlineCause(ctx, t.Expires, expired(t.ID, t.Expires))

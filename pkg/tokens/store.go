@@ -15,14 +15,13 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"yr/pkg/certs"
 	"yr/pkg/durable"
 	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
 const (
-	recordsPrefix = "tokens/valid/"  // ID: a Token as JSON
+	recordsPrefix = "tokens/valid/"  // ID: a stored token as JSON
 	changedKey    = "tokens/changed" // written with every change, so that one read shows whether a cache is current
 
 	// DefaultTrust is how long a node relies on its cache when it cannot reach the records.
@@ -35,14 +34,14 @@ const (
 type Options struct {
 	Records durable.Store
 	Secret  string        // the cluster's token
+	Ring    RingSource    // nil: Secret is never replaced
 	Trust   time.Duration // 0: DefaultTrust
 }
 
 // Store keeps a node's cache of the valid tokens. It is safe for concurrent use.
 type Store struct {
 	opt     Options
-	key     []byte
-	pin     certs.Pin // see claimedAuthority
+	signers sync.Map // a signer for each of the cluster's tokens
 	stop    context.CancelFunc
 	running sync.WaitGroup
 
@@ -55,10 +54,9 @@ type Store struct {
 
 // New makes a closed Store.
 func New(o Options) *Store {
-	o.Trust = cmp.Or(o.Trust, DefaultTrust)
+	o.Trust, o.Ring = cmp.Or(o.Trust, DefaultTrust), o.Ring.Or(o.Secret)
 	return &Store{
-		opt: o, pin: claimedAuthority(o.Secret), key: derive(o.Secret, "yr tenant token 1"),
-		byID: map[string]*Grant{}, byText: map[[sha256.Size]byte]*Grant{},
+		opt: o, byID: map[string]*Grant{}, byText: map[[sha256.Size]byte]*Grant{},
 	}
 }
 
@@ -93,7 +91,9 @@ func (s *Store) Create(ctx context.Context, r Request) (Issued, error) {
 		return Issued{}, yr.E(op, yr.RateLimited, "the cluster has %d valid tokens, which is the limit; revoke some with `yr token revoke`", MaxTokens)
 	}
 	write := durable.Write{Key: recordsPrefix + t.ID}
-	write.Value, _ = json.Marshal(t)
+	record := stored{t, Fingerprint(s.opt.Ring().Current)}
+	text, _ := s.textOf(record)
+	write.Value, _ = json.Marshal(record)
 	if !t.Expires.IsZero() {
 		write.TTL = time.Until(t.Expires) + time.Minute // clocks differ, and an expired token must not look revoked
 	}
@@ -102,7 +102,7 @@ func (s *Store) Create(ctx context.Context, r Request) (Issued, error) {
 	if _, err := s.opt.Records.Apply(ctx, durable.Txn{Do: []durable.Write{write, {Key: changedKey}}}); err != nil {
 		return Issued{}, unreachable(op, err)
 	}
-	return Issued{t, t.sign(s.key, s.pin)}, nil
+	return Issued{t, text}, nil
 }
 
 // Revoke invalidates a token on this node before it returns. Other nodes follow when their watch delivers the change.
@@ -137,7 +137,13 @@ func (s *Store) List(ctx context.Context) ([]Token, error) {
 		return nil, unreachable("list tokens", err)
 	}
 	now := time.Now()
-	list := slices.SortedFunc(maps.Values(all), func(a, b Token) int { return cmp.Or(b.Created.Compare(a.Created), cmp.Compare(a.ID, b.ID)) })
+	var list []Token
+	for _, t := range all {
+		if _, ok := s.textOf(t); ok {
+			list = append(list, t.Token)
+		}
+	}
+	slices.SortFunc(list, func(a, b Token) int { return cmp.Or(b.Created.Compare(a.Created), cmp.Compare(a.ID, b.ID)) })
 	return slices.DeleteFunc(list, func(t Token) bool { return !t.Expires.IsZero() && !now.Before(t.Expires) }), nil
 }
 
@@ -160,7 +166,7 @@ func (s *Store) Verify(ctx context.Context, text string) (*Grant, error) {
 		return g, nil
 	}
 	var c claims
-	_, err := jwt.ParseWithClaims(text, &c, func(*jwt.Token) (any, error) { return s.key, nil }, jwt.WithValidMethods([]string{"HS256"}), jwt.WithStrictDecoding())
+	_, err := jwt.ParseWithClaims(text, &c, s.verificationKeys, jwt.WithValidMethods([]string{"HS256"}), jwt.WithStrictDecoding())
 	switch {
 	case errors.Is(err, jwt.ErrTokenExpired):
 		return nil, expired(c.ID, c.ExpiresAt.Time)
