@@ -23,7 +23,7 @@ func (s *Store) Open(ctx context.Context) error {
 	first, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
 	if _, err := s.load(first); errors.Is(err, errToken) { // any other error recurs when the key is needed
-		if err := s.replaceKey(ctx); err != nil {
+		if err := s.discardKey(ctx); err != nil {
 			return err
 		}
 	}
@@ -46,13 +46,13 @@ func (s *Store) Close(context.Context) error {
 	return nil
 }
 
-// replaceKey replaces a key that cannot be decrypted, if no record uses the key or Options.Discard is set.
-func (s *Store) replaceKey(ctx context.Context) error {
+// discardKey replaces a key that cannot be decrypted, if no record uses the key or Options.Discard is set.
+func (s *Store) discardKey(ctx context.Context) error {
 	old, _, err := s.Store.Get(ctx, keyRecord)
 	if err != nil {
 		return err
 	}
-	if _, err := s.unwrap(ctx, old); !errors.Is(err, errToken) { // another node has replaced the key
+	if _, _, err := s.unwrap(old); !errors.Is(err, errToken) { // another node has replaced the key
 		return err
 	}
 	discard := func(r durable.Record, _ time.Duration) error {
@@ -71,7 +71,7 @@ func (s *Store) replaceKey(ctx context.Context) error {
 	if err := s.eachSandbox(ctx, discard); err != nil {
 		return err
 	}
-	return s.publish(ctx, newKey(), old.Revision)
+	return s.publishForChangedToken(ctx, newKey(), old.Revision)
 }
 
 // upgrade does this node's part of encrypting the records, and reports whether that part is complete.
@@ -97,13 +97,7 @@ func (s *Store) Settle(ctx context.Context) error {
 		if isEncrypted(&r) {
 			return nil
 		}
-		_, err := s.Apply(ctx, durable.Txn{ // a concurrent writer has already encrypted the record
-			If: []durable.Condition{{Key: r.Key, Revision: r.Revision}},
-			Do: []durable.Write{{Key: r.Key, Value: r.Value, Lease: r.Lease, TTL: ttl}},
-
-			UseReserve: true, // a tenant at its quota must not make backups fail
-		})
-		return err
+		return s.rewrite(ctx, r, ttl)
 	}
 	if err := s.eachOnce(ctx, rewrite); err != nil {
 		return err
@@ -116,6 +110,17 @@ func (s *Store) Settle(ctx context.Context) error {
 		return err
 	}
 	return s.eachSandbox(ctx, rewrite) // doneRecord does not cover them
+}
+
+// rewrite stores a plaintext record under the present key.
+func (s *Store) rewrite(ctx context.Context, r durable.Record, ttl time.Duration) error {
+	_, err := s.Apply(ctx, durable.Txn{ // a concurrent writer has already encrypted the record
+		If: []durable.Condition{{Key: r.Key, Revision: r.Revision}},
+		Do: []durable.Write{{Key: r.Key, Value: r.Value, Lease: r.Lease, TTL: ttl}},
+
+		UseReserve: true, // a tenant at its quota must not make backups fail
+	})
+	return err
 }
 
 // visitor gets a record as it is stored, and the TTL with which to write it again.

@@ -16,6 +16,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"yr/pkg/durable"
+	"yr/pkg/tokens"
 	"yr/pkg/yr"
 )
 
@@ -32,6 +33,7 @@ const checkpoints = "~00~24checkpoint~2f"
 var kinds = []kind{
 	{prefix: "acme/hosts/"}, // private keys
 	{prefix: "acme/files/"},
+	{prefix: TokensRecord},
 	{prefix: "functions/"},
 	{prefix: "applications/data/"},
 	{prefix: "jobs/states/"},
@@ -65,9 +67,10 @@ func isEncrypted(r *durable.Record) bool {
 type Options struct {
 	Records durable.Store
 	Token   string
-	KeyFile string // where this node remembers the cluster's key, so that the token can be changed
-	Master  bool   // this node encrypts the records of earlier versions; at least one node must
-	Discard bool   // Open deletes what cannot be decrypted, instead of failing
+	Ring    tokens.RingSource // nil: Token is never replaced
+	KeyFile string            // where this node remembers the cluster's key, so that the token can be changed
+	Master  bool              // this node encrypts the records of earlier versions; at least one node must
+	Discard bool              // Open deletes what cannot be decrypted, instead of failing
 	Log     zerolog.Logger
 }
 
@@ -75,45 +78,75 @@ type Options struct {
 type Store struct {
 	durable.Store
 	opt Options
-	key atomic.Pointer[cipher.AEAD] // nil until the cluster's key is loaded
+
+	keys        atomic.Pointer[keys] // nil until the cluster's key is loaded
+	remembering sync.Mutex           // held while keys and the key file change
 
 	stop    context.CancelFunc
 	running sync.WaitGroup
 }
 
 // New makes a closed Store.
-func New(o Options) *Store { return &Store{Store: o.Records, opt: o, stop: func() {}} }
+func New(o Options) *Store {
+	o.Ring = o.Ring.Or(o.Token)
+	return &Store{Store: o.Records, opt: o, stop: func() {}}
+}
 
 // Apply implements durable.Store.
 func (s *Store) Apply(ctx context.Context, t durable.Txn) (durable.Result, error) {
-	sealed, err := s.encrypt(ctx, t)
-	if err != nil {
-		return durable.Result{}, err
+	apply := s.Store.Apply
+	if slices.ContainsFunc(t.Do, writesSecret) {
+		apply = s.applyEncrypted
 	}
-	result, err := s.Store.Apply(ctx, sealed)
+	result, err := apply(ctx, t)
 	if err != nil {
 		return result, err
 	}
 	return result, s.decryptAll(ctx, result.Current)
 }
 
-// encrypt encrypts the secret values of t.
-func (s *Store) encrypt(ctx context.Context, t durable.Txn) (durable.Txn, error) {
-	secret := func(w durable.Write) bool { return !w.Delete && isSecret(w.Key) }
-	if !slices.ContainsFunc(t.Do, secret) {
-		return t, nil
+func writesSecret(w durable.Write) bool { return !w.Delete && isSecret(w.Key) }
+
+// applyEncrypted adds the condition that the key is still the cluster's, so that nothing is stored under a former key.
+func (s *Store) applyEncrypted(ctx context.Context, t durable.Txn) (durable.Result, error) {
+	k, err := s.loadOrCreate(ctx)
+	if err == nil && len(t.If)+len(t.Do) >= durable.MaxTxn { // there is no room for the condition
+		if err := s.Refresh(ctx); err != nil {
+			return durable.Result{}, err
+		}
+		return s.Store.Apply(ctx, s.keys.Load().encrypt(t))
 	}
-	key, err := s.loadOrCreate(ctx)
-	if err != nil {
-		return t, err
-	}
-	t.Do = slices.Clone(t.Do)
-	for i, w := range t.Do {
-		if secret(w) {
-			t.Do[i].Value = key.Seal([]byte(magic), nil, w.Value, []byte(w.Key)) //nolint:gosec // this cipher draws its own nonce
+	for ; k != nil; k, err = s.reload(ctx) {
+		sealed := k.encrypt(t)
+		sealed.If = append(slices.Clip(t.If), durable.Condition{Key: keyRecord, Revision: k.revision})
+		result, err := s.Store.Apply(ctx, sealed)
+		if err != nil || result.OK {
+			return result, err
+		}
+		present := result.Current[len(t.If)].Revision
+		if present == k.revision {
+			result.Current = result.Current[:len(t.If)]
+			return result, nil
+		}
+		if present < k.revision {
+			break
 		}
 	}
-	return t, nil
+	if err == nil {
+		err = yr.E("encrypt a record", yr.Deserialization, "the records lack this node's key; after a restore, restart the node")
+	}
+	return durable.Result{}, err
+}
+
+// encrypt encrypts the secret values of t.
+func (k *keys) encrypt(t durable.Txn) durable.Txn {
+	t.Do = slices.Clone(t.Do)
+	for i, w := range t.Do {
+		if writesSecret(w) {
+			t.Do[i].Value = k.ciphers[0].Seal([]byte(magic), nil, w.Value, []byte(w.Key)) //nolint:gosec // this cipher draws its own nonce
+		}
+	}
+	return t
 }
 
 // Get implements durable.Store.
@@ -195,16 +228,27 @@ func (s *Store) decrypt(ctx context.Context, r *durable.Record) error {
 	if !isEncrypted(r) {
 		return nil
 	}
-	key, err := s.load(ctx)
-	if err != nil {
-		return err
+	for _, load := range []func(context.Context) (*keys, error){s.load, s.reload} { // the key may have been replaced
+		k, err := load(ctx)
+		if err != nil {
+			return err
+		}
+		if k == nil {
+			break
+		}
+		if value, ok := openWith(k.ciphers, r); ok {
+			r.Value, r.Size = value, int64(len(value))
+			return nil
+		}
 	}
-	if key != nil {
-		r.Value, err = key.Open(nil, nil, r.Value[len(magic):], []byte(r.Key))
-		r.Size = int64(len(r.Value))
+	return yr.E("read record "+r.Key, yr.Deserialization, "it is damaged, or not encrypted with the key that this node knows; after a restore, restart the node")
+}
+
+func openWith(ciphers []cipher.AEAD, r *durable.Record) ([]byte, bool) {
+	for _, c := range ciphers {
+		if value, err := c.Open(nil, nil, r.Value[len(magic):], []byte(r.Key)); err == nil {
+			return value, true
+		}
 	}
-	if key == nil || err != nil {
-		return yr.E("read record "+r.Key, yr.Deserialization, "it is damaged, or not encrypted with the key that this node knows; after a restore, restart the node")
-	}
-	return nil
+	return nil, false
 }
