@@ -221,6 +221,7 @@ func (p *Peers) host(st *stranger, sock *socket) {
 		}
 		return
 	}
+	sock.proved = t.proved
 	g := &accepted{sock: sock, who: identityOf(hello), own: hello.protocol == protocolLink || hello.protocol == protocolBulk}
 	err = p.check(hello)
 	if err == nil {
@@ -228,6 +229,7 @@ func (p *Peers) host(st *stranger, sock *socket) {
 	}
 	if err != nil {
 		_ = p.answer(sock, t, p.own(0), 0, err) // a peer that does not listen is not told
+		_ = sock.Close()
 	} else {
 		err = p.serve(g, t, hello.protocol)
 	}
@@ -287,6 +289,9 @@ func (p *Peers) admit(g *accepted) error {
 	}
 	if err := p.checkCluster(g.who); err != nil { // the ID may have been set since check
 		return err
+	}
+	if !p.admits(g.sock.proved) {
+		return Removed(g.who.node)
 	}
 	of := p.accepted[g.who.node]
 	if len(of) >= MaxConnections {

@@ -18,6 +18,20 @@ const alpn = "yrp1"
 
 // dial makes an authenticated connection. The error of a refusal is typed.
 func (p *Peers) dial(ctx context.Context, address, protocol string, expect yr.Node, own identity) (*socket, *message, error) {
+	sock, welcome, err := p.dialOnce(ctx, address, protocol, expect, own)
+	if err == nil || p.key == "" || !mayBeOutdated(err) {
+		return sock, welcome, err
+	}
+	switch renewal := p.RenewFrom(ctx, address); {
+	case renewal == nil:
+		return p.dialOnce(ctx, address, protocol, expect, own)
+	case errors.Is(renewal, ErrBehind), ctx.Err() != nil:
+		err = yr.Wrap("peer: connect to "+address, yr.Communication, renewal)
+	}
+	return nil, nil, err
+}
+
+func (p *Peers) dialOnce(ctx context.Context, address, protocol string, expect yr.Node, own identity) (*socket, *message, error) {
 	if p.opt.Token == "" {
 		return nil, nil, yr.E("peer: connect", yr.ParamInvalid, "a node needs its cluster's token to talk to others")
 	}
@@ -79,7 +93,7 @@ func (p *Peers) introduce(ctx context.Context, tcp transport, address, protocol 
 		release()
 		return nil, nil, err
 	}
-	welcome, err := p.greet(sock.Conn, own, protocol, expect)
+	welcome, err := p.greet(sock, own, protocol, expect)
 	if !release() && err == nil {
 		err = ctx.Err()
 	}

@@ -11,6 +11,8 @@ import (
 var (
 	// ErrToken says that the two ends have different cluster tokens.
 	ErrToken = errors.New("the cluster tokens differ")
+	// ErrRemoved says that a node's key was revoked.
+	ErrRemoved = errors.New("the node's credential is revoked")
 	// ErrVersion says that the two builds share no protocol version.
 	ErrVersion = errors.New("no common protocol version")
 	// ErrFenced says that an incarnation was declared dead, or replaced by a later one.
@@ -50,6 +52,7 @@ const (
 	refusedEarly   reason = 8
 	refusedPlain   reason = 9
 	refusedCluster reason = 10
+	refusedRemoved reason = 11
 )
 
 var refusals = map[reason]struct {
@@ -57,6 +60,7 @@ var refusals = map[reason]struct {
 	code yr.Code
 }{
 	refusedToken:   {ErrToken, yr.Unauthorized},
+	refusedRemoved: {ErrRemoved, yr.Unauthorized},
 	refusedVersion: {ErrVersion, yr.VersionMismatch},
 	refusedFenced:  {ErrFenced, yr.Communication},
 	refusedSame:    {ErrSameNode, yr.AlreadyRunning},

@@ -101,7 +101,7 @@ func isOutage(err error) bool {
 
 // refused says that trying again at once cannot help.
 func refused(err error) bool {
-	for _, e := range []error{ErrToken, ErrVersion, ErrFenced, ErrSameNode, ErrOtherNode, ErrProtocol, ErrTLS} {
+	for _, e := range []error{ErrToken, ErrRemoved, ErrVersion, ErrFenced, ErrSameNode, ErrOtherNode, ErrProtocol, ErrTLS} {
 		if errors.Is(err, e) {
 			return true
 		}

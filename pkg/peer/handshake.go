@@ -35,18 +35,33 @@ import (
 // secret is the key of the proofs.
 type secret []byte
 
-func deriveSecret(token string) (secret, error) {
-	return hkdf.Key(sha256.New, []byte(token), nil, "yr peer handshake 1", sha256.Size)
+func deriveSecret(token string) secret {
+	key, _ := hkdf.Key(sha256.New, []byte(token), nil, "yr peer handshake 1", sha256.Size) // fails only for absurd lengths
+	return key
 }
 
 // transcript is what both ends have said.
 type transcript struct {
 	key       secret
+	proved    proved
 	said      []byte
 	checksums bool // the accepting side agrees to checksums
 }
 
 func (t *transcript) add(b []byte) { t.said = append(t.said, b...) }
+
+func (t *transcript) use(token string) { t.key, t.proved.token = deriveSecret(token), token }
+
+// useProvedToken finds the token with which the dialing side has made its proof.
+func (t *transcript) useProvedToken(accepted []string, mac [macLen]byte) bool {
+	for _, token := range accepted {
+		t.use(token)
+		if t.check(sideDialer, mac) {
+			return true
+		}
+	}
+	return false
+}
 
 // The two sides of a proof.
 const (
@@ -119,7 +134,8 @@ func (s speaks) common(o speaks) uint64 {
 
 // greet is the dialing side. It returns the authenticated answer: a welcome, or
 // the typed error of a refusal.
-func (p *Peers) greet(conn net.Conn, own identity, protocol string, expect yr.Node) (*message, error) {
+func (p *Peers) greet(sock *socket, own identity, protocol string, expect yr.Node) (*message, error) {
+	conn := sock.Conn
 	bound, err := binding(conn)
 	if err != nil {
 		return nil, err
@@ -128,9 +144,11 @@ func (p *Peers) greet(conn net.Conn, own identity, protocol string, expect yr.No
 	ours := p.speaks
 	hello := message{kind: kindHello, oldest: ours.oldest, newest: ours.newest, protocol: protocol, expect: expect, isolates: p.opt.IsolateTenants}
 	hello.checksums = p.checksums && !own.noChecksums
+	hello.key = p.key
 	own.fill(&hello)
 	_, _ = rand.Read(hello.nonce[:]) // never fails on Linux
-	t := transcript{key: p.secret, said: bound}
+	t := transcript{said: bound}
+	t.use(p.opt.Credentials.Accepted()[0])
 	opening := append([]byte(Preamble), hello.encode()...)
 	t.add(opening)
 	if _, err := conn.Write(opening); err != nil {
@@ -144,6 +162,9 @@ func (p *Peers) greet(conn net.Conn, own identity, protocol string, expect yr.No
 		return nil, refusal(challenge)
 	}
 	t.add(raw)
+	if err := p.bindKeys(&t, challenge.key); err != nil {
+		return nil, err
+	}
 	proof := sealed((&message{kind: kindProof}).encode(), t.proof(sideDialer))
 	t.add(proof)
 	if _, err := conn.Write(proof); err != nil {
@@ -162,6 +183,10 @@ func (p *Peers) greet(conn net.Conn, own identity, protocol string, expect yr.No
 	}
 	if answer.reason != welcomed {
 		return nil, refusal(answer)
+	}
+	sock.proved = t.proved
+	if !p.admits(t.proved) { // not Unauthorized, at which a starting node would stop looking for the other masters
+		return nil, refuse(refusedOther, "node %q answers there, which was removed from the cluster", answer.node)
 	}
 	return answer, p.checkAnswer(answer, expect)
 }
@@ -205,7 +230,7 @@ func (p *Peers) examine(conn net.Conn) (*message, *transcript, error) {
 		p.turnAway(conn, err)
 		return nil, nil, err
 	}
-	t := &transcript{key: p.secret, said: bound}
+	t := &transcript{said: bound}
 	var preamble [len(Preamble)]byte
 	if _, err := io.ReadFull(conn, preamble[:]); err != nil {
 		return nil, nil, err
@@ -222,6 +247,10 @@ func (p *Peers) examine(conn net.Conn) (*message, *transcript, error) {
 		return nil, nil, err
 	}
 	t.add(raw)
+	if hello.protocol == protocolRenew {
+		_, _ = conn.Write(p.opt.Credentials.Renewal(hello.key, hello.nonce[:])) // a node that gets nothing asks again
+		return nil, nil, io.EOF
+	}
 	if _, secured := conn.(*tls.Conn); p.opt.TLS != nil && !secured {
 		err := refuse(refusedPlain, "node %q speaks TLS only; use --tls, or certificates, on every node or on none", p.opt.Node)
 		p.turnAway(conn, err)
@@ -235,7 +264,7 @@ func (p *Peers) examine(conn net.Conn) (*message, *transcript, error) {
 		p.turnAway(conn, err)
 		return nil, nil, err
 	}
-	challenge := message{kind: kindChallenge, newest: version}
+	challenge := message{kind: kindChallenge, newest: version, key: p.key}
 	_, _ = rand.Read(challenge.nonce[:]) // never fails on Linux
 	b := challenge.encode()
 	t.add(b)
@@ -246,7 +275,10 @@ func (p *Peers) examine(conn net.Conn) (*message, *transcript, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if proof.kind != kindProof || !t.check(sideDialer, proof.mac) {
+	if err := p.bindKeys(t, hello.key); err != nil {
+		return nil, nil, err
+	}
+	if proof.kind != kindProof || !t.useProvedToken(p.opt.Credentials.Accepted(), proof.mac) {
 		err := refuse(refusedToken, "node %q does not accept the token of node %q; give it the token of this cluster", p.opt.Node, hello.node)
 		p.turnAway(conn, err)
 		return nil, nil, err

@@ -129,7 +129,7 @@ func TestAnImpostorIsNotBelieved(t *testing.T) {
 		defer c.Close()
 		_, _ = io.ReadFull(c, make([]byte, len(Preamble)))
 		_, raw, _ := read(c, kindHello)
-		tr := &transcript{key: impostor.secret, said: append([]byte(Preamble), raw...)}
+		tr := &transcript{key: deriveSecret(impostor.opt.Token), said: append([]byte(Preamble), raw...)}
 		challenge := (&message{kind: kindChallenge, newest: Version, nonce: [nonceLen]byte{1}}).encode()
 		tr.add(challenge)
 		_, _ = c.Write(challenge)

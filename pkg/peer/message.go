@@ -58,6 +58,7 @@ const (
 	tagCluster     tag = 16
 	tagIsolates    tag = 17
 	tagChecksums   tag = 18
+	tagKey         tag = 19
 )
 
 // message is any of the four; each kind uses some of the fields.
@@ -68,6 +69,7 @@ type message struct {
 	software       string // version of the build, for people
 	node           yr.Node
 	cluster        yr.ClusterID
+	key            Key // in a hello and a challenge
 	isolates       bool
 	checksums      bool   // in a hello, asks for checksums after the handshake; in a welcome, agrees to them
 	address        string // where others reach the node
@@ -110,6 +112,7 @@ func (m *message) encode() []byte {
 	text(tagSoftware, m.software)
 	text(tagNode, string(m.node))
 	text(tagCluster, string(m.cluster))
+	text(tagKey, string(m.key))
 	if m.isolates {
 		octets(tagIsolates, nil)
 	}
@@ -211,6 +214,8 @@ func (m *message) set(t tag, v []byte) error {
 		return name((*string)(&m.node), t, v, maxName)
 	case tagCluster:
 		return name((*string)(&m.cluster), t, v, maxSoftware)
+	case tagKey:
+		return name((*string)(&m.key), t, v, maxName)
 	case tagAddress:
 		return name(&m.address, t, v, maxName)
 	case tagProtocol:

@@ -40,6 +40,8 @@ type Options struct {
 	Token string // the cluster's; never sent
 	TLS   TLS    // nil: plain TCP
 
+	Credentials Credentials // nil: Token is never replaced, and this node has no key
+
 	// Dial opens a connection, which is a *net.TCPConn or a MemoryConn. nil: the kernel's network.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
@@ -93,7 +95,8 @@ type Source interface {
 type Peers struct {
 	opt    Options
 	noisy  zerolog.Logger // for what strangers can cause at will: a few lines a second
-	secret secret
+	key    Key
+	dialed sync.Map      // its keys are the sockets of the open streams that this node has dialed
 	boot   [bootLen]byte // tells this process from any other with the same node id
 	speaks speaks
 
@@ -131,6 +134,9 @@ func New(opt Options) *Peers {
 	if opt.Dial == nil {
 		opt.Dial = new(net.Dialer).DialContext
 	}
+	if opt.Credentials == nil {
+		opt.Credentials = fixedToken(opt.Token)
+	}
 	p := &Peers{
 		opt: opt, speaks: speaks{OldestVersion, Version},
 		checksums: opt.TLS == nil,
@@ -148,8 +154,8 @@ func New(opt Options) *Peers {
 	p.strangers.most = min(MaxStrangers, descriptors.Limit()/4)
 	p.strangers.index = make(map[*stranger]*list.Element)
 	p.ctx, p.cancel = context.WithCancel(context.Background())
-	_, _ = rand.Read(p.boot[:])           // never fails on Linux
-	p.secret, _ = deriveSecret(opt.Token) // fails only for absurd lengths
+	_, _ = rand.Read(p.boot[:]) // never fails on Linux
+	p.key = KeyOf(opt.Credentials.Key())
 	return p
 }
 

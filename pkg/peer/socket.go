@@ -39,6 +39,7 @@ type socket struct {
 	low      int64                     // bytes that must have come before a read is woken; of the reading goroutine
 	send     func([]byte) (int, error) // of the goroutine that may call try; TLS sends through the spill
 	spill    *spill                    // nil unless Conn writes TLS records, or the checksummed blocks of a link
+	proved   proved                    // set by the handshake
 	chunked  bool                      // bulk answers carry checksums (chunks.go)
 }
 

@@ -36,7 +36,11 @@ func (p *Peers) dialStream(ctx context.Context, address, protocol string, own id
 	}
 	c := &streamConn{Conn: sock.Conn, who: addrOf(identityOf(welcome))}
 	stop := context.AfterFunc(p.ctx, func() { _ = sock.tcp.Close() })
-	c.release = func() { stop() }
+	p.dialed.Store(sock, nil)
+	c.release = func() {
+		stop()
+		p.dialed.Delete(sock)
+	}
 	return c, nil
 }
 
