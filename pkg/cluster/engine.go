@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net/url"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -67,7 +68,8 @@ type engine struct {
 	closing atomic.Bool             // what etcd complains about from now on is that it was closed
 	work    sync.WaitGroup          // our goroutines
 
-	shrunkAt int64 // the revision at which lift last rewrote the database
+	authority []byte // the file of the peers' authority when etcd started
+	shrunkAt  int64  // the revision at which lift last rewrote the database
 }
 
 func newEngine(m *Member, p plan) *engine {
@@ -211,6 +213,7 @@ func (e *engine) config() (*embed.Config, error) {
 	}
 	c.ListenPeerUrls = []url.URL{listen}
 	c.AdvertisePeerUrls = []url.URL{{Scheme: "https", Host: o.Peers.Address}}
+	e.authority, _ = os.ReadFile(o.Peers.TLS.CAFile) // etcd reports a file that it cannot read
 	c.PeerTLSInfo = o.Peers.TLS.info()
 	return c, nil
 }

@@ -212,20 +212,7 @@ func (m *Member) grow(ctx context.Context) error {
 	if err := m.markGrown(); err != nil {
 		return err
 	}
-	plan, err := m.plan(ctx)
-	if err != nil {
-		return err
-	}
-	next := newEngine(m, plan)
-	m.engine.Store(next)
-	if err := e.close(context.WithoutCancel(ctx)); err != nil {
-		return err
-	}
-	if err := next.start(ctx); err != nil {
-		m.fail(err) // the old one is gone; only a restart helps
-		return err
-	}
-	return nil
+	return m.restart(ctx, e, 0)
 }
 
 // insist repeats a change of the members while the cluster calls itself unhealthy:

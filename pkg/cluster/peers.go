@@ -35,7 +35,7 @@ type Voter struct {
 
 // PeerTLS are the files with which masters prove themselves to each other. Both
 // sides always do. Certificate and key are read again at every handshake, the
-// authority's at the start only.
+// authority's at the start and by ReloadAuthority.
 type PeerTLS struct {
 	CertFile, KeyFile, CAFile string
 
@@ -182,7 +182,7 @@ func peerURL(address string) string { return "https://" + address }
 // prober asks the other masters whether they live and to what cluster they
 // belong, at the port at which etcd serves its peers.
 type prober struct {
-	http *http.Client
+	tls PeerTLS
 
 	mu    sync.Mutex // protects what follows
 	asked time.Time
@@ -190,12 +190,19 @@ type prober struct {
 }
 
 func newProber(t PeerTLS) (*prober, error) {
-	rt, err := transport.NewTransport(t.info(), probeTimeout)
+	p := &prober{tls: t}
+	_, err := p.client()
+	return p, err
+}
+
+// client reads the files again, because the authority may have been replaced.
+func (p *prober) client() (*http.Client, error) {
+	rt, err := transport.NewTransport(p.tls.info(), probeTimeout)
 	if err != nil {
 		return nil, yr.Wrap("masters' certificates", yr.ParamInvalid, err)
 	}
 	rt.DisableKeepAlives = true
-	return &prober{http: &http.Client{Transport: rt, Timeout: probeTimeout}}, nil
+	return &http.Client{Transport: rt, Timeout: probeTimeout}, nil
 }
 
 // answer is what a live master says of its cluster.
@@ -212,7 +219,11 @@ func (p *prober) ask(ctx context.Context, address string) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	response, err := p.http.Do(request)
+	client, err := p.client()
+	if err != nil {
+		return answer{}, err
+	}
+	response, err := client.Do(request)
 	if err != nil {
 		return answer{}, err
 	}
