@@ -41,7 +41,7 @@ const (
 type Entry struct {
 	Time    time.Time   `json:"time"`
 	Node    yr.Node     `json:"node"`           // the node that received the request
-	Who     string      `json:"who"`            // a token's ID, "cluster token", "uid N", "local user" or "anonymous"
+	Who     string      `json:"who"`            // a token's ID, "cluster token", "uid N", "local user", "node NAME" or "anonymous"
 	Name    string      `json:"name,omitempty"` // of the token
 	Role    tokens.Role `json:"role"`
 	Tenant  yr.Tenant   `json:"tenant,omitempty"` // the token's tenant; for an administrator, the tenant that the request names
@@ -117,17 +117,23 @@ func (l *Log) Close(context.Context) error {
 	return nil
 }
 
-// Add stores an entry. It waits up to a second for the entry to be durable; after that, the write continues in the background.
-func (l *Log) Add(e Entry) {
-	e.Time, e.Node, e.Lost = time.Now().UTC(), l.opt.Node, l.lost.Swap(0)
+// Write returns the record of an entry with the present time, for the transaction that makes the change itself.
+func (e Entry) Write() durable.Write {
+	e.Time = time.Now().UTC()
 	for _, text := range []*string{&e.Path, &e.Subject, &e.Method, (*string)(&e.Tenant)} {
 		if len(*text) > MaxText {
 			*text = strings.ToValidUTF8((*text)[:MaxText-3], "") + "..."
 		}
 	}
 	key := fmt.Sprintf("%s%016x%08x", prefix, math.MaxInt64-e.Time.UnixNano(), rand.Uint32()) //nolint:gosec // no secret
-	p := pending{durable.Write{Key: key, TTL: Retention}, make(chan struct{})}
-	p.write.Value, _ = json.Marshal(e)
+	value, _ := json.Marshal(e)
+	return durable.Write{Key: key, Value: value, TTL: Retention}
+}
+
+// Add stores an entry. It waits up to a second for the entry to be durable; after that, the write continues in the background.
+func (l *Log) Add(e Entry) {
+	e.Node, e.Lost = l.opt.Node, l.lost.Swap(0)
+	p := pending{e.Write(), make(chan struct{})}
 	select {
 	case l.waiting <- p:
 	default:

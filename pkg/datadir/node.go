@@ -25,6 +25,9 @@ const (
 	IdentityFile   = "identity"
 	MembershipFile = "membership"
 	SecretsKeyFile = "secrets.key"
+	TokenFile      = "token"
+	KeyringFile    = "keyring"
+	TLSDir         = "tls"
 	RegistryDir    = "etcd"
 	RecordsDir     = "records"
 	StreamsDir     = "streams"
@@ -159,6 +162,6 @@ func DropCaches(dir string) error {
 // ResetNode resets a locked data directory for a new node in no cluster. It keeps the token and the files of services.
 // It returns where the former node's state is now.
 func ResetNode(dir string) (aside string, err error) {
-	aside, err = SetAside(dir, RegistryDir, RecordsDir, StreamsDir, filepath.Base(session.RestoreFile(dir)), SecretsKeyFile, MembershipFile, NameFile, IdentityFile)
+	aside, err = SetAside(dir, RegistryDir, RecordsDir, StreamsDir, filepath.Base(session.RestoreFile(dir)), SecretsKeyFile, KeyringFile, MembershipFile, NameFile, IdentityFile)
 	return aside, yr.Wrap("reset the node", yr.DiskFailed, errors.Join(err, DropCaches(dir)))
 }
