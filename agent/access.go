@@ -5,6 +5,7 @@ import (
 	"crypto/subtle"
 
 	"yr/agent/session"
+	"yr/pkg/tokens"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
 )
@@ -14,8 +15,8 @@ type Access struct {
 	Keys []yr.AccessKey
 	// Drivers requires a key from drivers too. It only helps on a node that runs no functions, because functions can read the keys.
 	Drivers bool
-	// Token is the cluster token, which is accepted instead of a key. It is empty if the token is not secret.
-	Token string
+	// Ring has the cluster token, which is accepted instead of a key. It is nil if the token is not secret.
+	Ring tokens.RingSource
 }
 
 // check refuses a session that lacks the keys. Its errors repeat nothing that the client sent.
@@ -26,7 +27,7 @@ func (a Access) check(c *session.Conn, h *wirepb.Hello) error {
 	}
 	if h.GetAccessKey() == "" && len(h.GetSecretKey()) == 0 {
 		// A session from another machine has proved the token, or shown a certificate, to the gateway.
-		if a.Token != "" && (!c.Local() || equalSecrets(h.GetToken(), a.Token)) {
+		if a.Ring != nil && (!c.Local() || a.Ring().Accepts(h.GetToken())) {
 			return nil
 		}
 		return yr.E("hello", yr.Unauthorized, "this node asks for access keys and the client sent none; give it access_key and secret_key, "+

@@ -6,10 +6,10 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
-	"crypto/subtle"
 	"encoding/hex"
 	"errors"
 	"io"
@@ -87,7 +87,7 @@ type Options struct {
 	NodeIP      string
 	Address     string // host:port where others reach this node
 	Version     string
-	Token       string      // of the cluster; signs session tokens
+	Token       string      // of the cluster
 	LogDir      string      // logs of workers
 	RunDir      string      // files about live sessions, for a restart
 	StreamDir   string      // durable streams; "": none are kept here
@@ -140,6 +140,9 @@ type Options struct {
 	HandOverKeys func(context.Context) // see route.Options
 	HelloTimeout time.Duration         // 0: DefaultHelloTimeout
 	MaxSessions  int                   // 0: DefaultMaxSessions
+
+	Ring          tokens.RingSource // nil: Token is never replaced
+	SigningSecret string            // signs session tokens; empty: Token does
 }
 
 // Agent serves sessions. New, Open, Close.
@@ -295,7 +298,7 @@ func (a *Agent) Packages() []string { return a.router.Packages() }
 
 // sign proves that a text comes from this node; the proof outlives the daemon.
 func (a *Agent) sign(text string) string {
-	m := hmac.New(sha256.New, []byte(a.opt.Token))
+	m := hmac.New(sha256.New, []byte(cmp.Or(a.opt.SigningSecret, a.opt.Token)))
 	m.Write([]byte(text))
 	return hex.EncodeToString(m.Sum(nil)[:16])
 }
@@ -539,7 +542,7 @@ func (a *Agent) authorize(h *wirepb.Hello) error {
 	if h.GetRole() == uint32(yr.RoleWorker) || h.GetToken() == "" {
 		return nil
 	}
-	if subtle.ConstantTimeCompare([]byte(h.GetToken()), []byte(a.opt.Token)) != 1 {
+	if !a.opt.Ring.Or(a.opt.Token)().Knows(h.GetToken()) { // a program that began before a rotation has a former one
 		return yr.E("hello", yr.Unauthorized, "the token is not this cluster's; `yr start --master` printed it, and the file `token` in the data directory holds it")
 	}
 	return nil

@@ -91,6 +91,6 @@ func TestHowManyLossesTheMastersSurvive(t *testing.T) {
 }
 
 func TestLeavingIsNotForMasters(t *testing.T) {
-	err := Leave(t.Context(), &session.File{Mode: "master", Node: "n1"}, time.Second, &Output{Out: io.Discard})
+	err := Leave(t.Context(), &session.File{Mode: "master", Node: "n1"}, time.Second, false, &Output{Out: io.Discard})
 	require.ErrorContains(t, err, "yr masters remove n1")
 }

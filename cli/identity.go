@@ -17,6 +17,7 @@ import (
 	"yr/pkg/certs"
 	"yr/pkg/config"
 	"yr/pkg/datadir"
+	"yr/pkg/keyring"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )
@@ -73,11 +74,15 @@ func resolveIdentity(ctx context.Context, s *config.Settings) error {
 
 // keepIdentity lets the next start find the name and the token with which this one has succeeded.
 func keepIdentity(s *config.Settings) error {
-	return errors.Join(store(namePath(s), string(s.NodeID), 0o644), store(tokenPath(s), s.Token, 0o600))
+	token, err := keyring.PresentToken(s.DataDir, s.Token)
+	if err != nil {
+		return err
+	}
+	return errors.Join(store(namePath(s), string(s.NodeID), 0o644), store(tokenPath(s), token, 0o600))
 }
 
 func namePath(s *config.Settings) string  { return filepath.Join(s.DataDir, datadir.NameFile) }
-func tokenPath(s *config.Settings) string { return filepath.Join(s.DataDir, "token") }
+func tokenPath(s *config.Settings) string { return filepath.Join(s.DataDir, datadir.TokenFile) }
 
 // readStored returns "" for a file that does not exist. An empty file is an error, unless the configuration has the value.
 func readStored(path string, configured bool, advice string) (string, error) {

@@ -8,13 +8,15 @@ import (
 	"time"
 
 	"yr/gateway/client"
+	"yr/pkg/credential"
+	"yr/pkg/keyring"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )
 
 // Leave takes this node out of its cluster in order: what runs here may end
 // first, the cluster is told, the daemon is stopped.
-func Leave(ctx context.Context, f *session.File, timeout time.Duration, out *Output) error {
+func Leave(ctx context.Context, f *session.File, timeout time.Duration, mayReturn bool, out *Output) error {
 	if f.Mode != "agent" {
 		return yr.E("leave", yr.ParamInvalid,
 			"this node is a master, and the cluster needs it; `yr masters remove %s` takes its vote, and `yr stop` ends it then", f.Node)
@@ -30,5 +32,22 @@ func Leave(ctx context.Context, f *session.File, timeout time.Duration, out *Out
 			return err
 		}
 	}
-	return Stop(f, false, out)
+	plan, err := session.ReadPlan(f.Dir.Plan())
+	if err != nil {
+		return err
+	}
+	departed, err := c.Depart(ctx, credential.Departure{KeyIsErased: mayReturn})
+	if err != nil && plan.Settings.Data == nil {
+		out.Warnf("the node's credential may still be valid (%v); run `yr credentials revoke %s` on another node", err, f.Node)
+	}
+	if mayReturn { // before the stop, because a container ends with its daemon, and this command with it
+		if err := keyring.DiscardKey(plan.Settings.DataDir); err != nil {
+			return err
+		}
+	}
+	if err := Stop(f, false, out); err != nil || !departed.Revoked {
+		return err
+	}
+	out.Printf("The node's credential is revoked.\n%s\n", rotateAdvice)
+	return keyring.Erase(plan.Settings.DataDir)
 }

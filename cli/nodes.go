@@ -194,7 +194,7 @@ func AddMaster(ctx context.Context, c *client.Client, token string, out *Output)
 	command := "yr start --master --join " + strings.Join(masters, ",") + " " + option
 	return out.Value(map[string]string{"command": command}, func() {
 		out.Printf("A machine becomes a master by starting as one:\n\n  %s\n\n"+
-			"Where a node runs already, `yr leave` there first. `yr masters list` shows when it votes.\n", command)
+			"Where a node runs already, `yr leave --may-return` there first. `yr masters list` shows when it votes.\n", command)
 	})
 }
 
@@ -204,6 +204,7 @@ func RemoveMaster(ctx context.Context, c *client.Client, node yr.Node, out *Outp
 		return err
 	}
 	out.Printf("node %s is no master any more; if it lives, stop it with `yr stop` there\n", node)
+	out.Printf("%s\n", rotateAdvice)
 	if page, err := c.Masters(ctx); err == nil { // the rest is advice
 		out.Printf("%s\n", survives(page))
 	}

@@ -12,12 +12,13 @@ import (
 
 	"yr/pkg/certs"
 	"yr/pkg/config"
+	"yr/pkg/datadir"
 	"yr/pkg/tokens"
 	"yr/pkg/yr"
 )
 
 // tlsDir is the folder of the data directory with the node's certificate. Each start writes it again.
-const tlsDir = "tls"
+const tlsDir = datadir.TLSDir
 
 // issueCertificate turns TLS on if --tls, the token or the edition asks for it.
 // Configured certificates take precedence.

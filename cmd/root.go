@@ -111,7 +111,7 @@ It needs no database or broker. Programs are in Python, C++, Java or Go.`,
 	addGroup(root, "Manage nodes", a.nodes(), a.pools(), a.cordon(), a.uncordon(), a.drain(), a.evict(), a.giveUp(),
 		a.move(), a.leave(), a.masters(), a.edition(), a.images(), a.configCommand())
 	addGroup(root, "Backup and recovery", a.backup(), a.restore(), a.recover(), a.resetNode())
-	addGroup(root, "Security", a.login(), a.logout(), a.token(), a.tenants(), a.cert(), a.audit())
+	addGroup(root, "Security", a.login(), a.logout(), a.token(), a.tenants(), a.credentials(), a.cert(), a.audit())
 	root.AddCommand(a.versionCommand(), superviseCommand(), daemonCommand(), packCommand())
 	for _, c := range root.Commands() {
 		c.DisableFlagsInUseLine = true

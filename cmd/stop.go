@@ -48,20 +48,23 @@ Without --force it waits up to 40 s plus values.stop_handover_seconds (30).`,
 func (a *app) leave() *cobra.Command {
 	where := cli.Where{Own: true}
 	var timeout time.Duration
+	var mayReturn bool
 	c := &cobra.Command{
-		Use:   "leave [--timeout TIME]",
+		Use:   "leave [--timeout TIME] [--may-return]",
 		Short: "Take this node out of its cluster in order, and stop it",
-		Long: `Drain this node, tell its cluster goodbye, and stop it. ` + "`yr stop`" + ` does the
-same without waiting for what runs here.`,
+		Long: `Drain this node, remove it from the cluster, and stop it. From edition 0.5 on,
+that revokes the node's credential, and erases the cluster's token from its data
+directory. ` + "`yr stop`" + ` does not wait for what runs here, and keeps the credential.`,
 		Args: noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			f, err := where.FindAlive()
 			if err != nil {
 				return err
 			}
-			return cli.Leave(c.Context(), f, timeout, a.out)
+			return cli.Leave(c.Context(), f, timeout, mayReturn, a.out)
 		},
 	}
 	durationVar(c.Flags(), &timeout, "timeout", httpapi.DefaultDrain, "how long to wait for what runs here; 0s does not wait")
+	c.Flags().BoolVar(&mayReturn, "may-return", false, "let this data directory join again, if it is given the token")
 	return whereFlags(c, &where)
 }

@@ -3,13 +3,14 @@ package daemon
 import (
 	"yr/agent"
 	"yr/pkg/config"
+	"yr/pkg/tokens"
 )
 
 // access returns the credentials that the agent requires from data system clients.
-func access(s *config.Settings) agent.Access {
+func access(s *config.Settings, ring tokens.RingSource) agent.Access {
 	a := agent.Access{Keys: s.AccessKeys, Drivers: s.Data != nil}
 	if !s.Insecure {
-		a.Token = s.Token
+		a.Ring = ring
 	}
 	return a
 }

@@ -19,6 +19,11 @@ func (d *Daemon) writeBackup(ctx context.Context, w io.Writer, local bool) error
 		if _, leading := (leadership{m}).Leading(); !leading {
 			return yr.E("back up", yr.Communication, "node %s no longer leads; try again", s.NodeID)
 		}
+		if d.credentials != nil {
+			if err := d.credentials.PrepareBackup(ctx); err != nil {
+				return err
+			}
+		}
 		if err := d.records.(*secrets.Store).Settle(ctx); err != nil {
 			return err
 		}

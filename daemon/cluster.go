@@ -13,7 +13,6 @@ import (
 	"yr/master"
 	"yr/master/client"
 	"yr/pkg/certs"
-	"yr/pkg/config"
 	"yr/pkg/datadir"
 	"yr/pkg/durable/engine"
 	"yr/pkg/peer"
@@ -30,10 +29,13 @@ import (
 // has an incarnation, when there is an agent to hear what they bring.
 func (d *Daemon) openPeers(ctx context.Context, logs *telemetry.Logs) error {
 	s := &d.plan.Settings
+	if err := d.loadKeyring(); err != nil {
+		return err
+	}
 	o := peer.Options{
 		Node: s.NodeID, Address: address(s.HostIP, s.Ports.Bus), Version: d.plan.Version, Token: s.Token,
 		Dial: d.host.Dial, Handler: hearer{d}, Source: source{d}, Log: logs.For("function_proxy"), IsolateTenants: s.Containers.IsolateTenants,
-		Watched: func(node yr.Node) bool { return d.agent.Watches(node) },
+		Watched: func(node yr.Node) bool { return d.agent.Watches(node) }, Credentials: d.keyring,
 	}
 	if s.TLS.Enabled {
 		live, err := certs.Open(certs.Files{CA: s.TLS.CAFile, Cert: s.TLS.CertFile, Key: s.TLS.KeyFile}, certs.LiveOptions{OptionalClient: true})
@@ -128,11 +130,11 @@ func (d *Daemon) join(ctx context.Context, logs *telemetry.Logs) error {
 		return err
 	}
 	encrypting := secrets.New(secrets.Options{
-		Records: records, Token: s.Token, KeyFile: filepath.Join(s.DataDir, datadir.SecretsKeyFile),
+		Records: records, Ring: d.keyring.Ring, KeyFile: filepath.Join(s.DataDir, datadir.SecretsKeyFile),
 		Master: p.Master, Discard: yr.VariableIsOn(secrets.DiscardVariable), Log: logs.For("function_master"),
 	})
 	d.records = encrypting
-	return d.open(ctx, "secrets", encrypting)
+	return d.openSecrets(ctx, logs, encrypting)
 }
 
 // voters are where the records are asked for: at the masters, as last heard of.
@@ -259,16 +261,3 @@ func (d *Daemon) masterAddresses() []string {
 
 // leaveTimeout bounds saying goodbye to the leader.
 const leaveTimeout = 2 * time.Second
-
-// certificatesOf are the files with which masters' etcds prove themselves to each
-// other: configured ones, or made from the cluster's token.
-func certificatesOf(s *config.Settings, dir string) (certs.Files, error) {
-	if s.EtcdTLS.Enabled {
-		return certs.Files{CA: s.EtcdTLS.CAFile, Cert: s.EtcdTLS.CertFile, Key: s.EtcdTLS.KeyFile}, nil
-	}
-	id, err := certs.FromToken(s.Token, []string{"yr-master", s.HostIP})
-	if err != nil {
-		return certs.Files{}, err
-	}
-	return id.Write(dir)
-}

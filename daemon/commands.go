@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"yr/master/slots"
 	"yr/master/voters"
 	"yr/pkg/cluster"
+	"yr/pkg/credential"
 	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
@@ -89,6 +91,12 @@ func (c commands) RemoveMaster(ctx context.Context, node yr.Node) error {
 		return err
 	}
 	_ = c.d.client.GiveUp(ctx, node) // refused for a master that still runs; otherwise its timeout gives it up
+	if c.d.credentials == nil {
+		return nil
+	}
+	if _, err := c.d.credentials.Depart(ctx, node, credential.Departure{}); err != nil {
+		return fmt.Errorf("node %s is no master any more, but keeps its credential; run `yr credentials revoke %[1]s`: %w", node, err)
+	}
 	return nil
 }
 

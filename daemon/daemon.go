@@ -36,6 +36,7 @@ import (
 	"yr/pkg/edition"
 	"yr/pkg/functions"
 	"yr/pkg/images"
+	"yr/pkg/keyring"
 	"yr/pkg/packages"
 	"yr/pkg/peer"
 	"yr/pkg/quota"
@@ -85,6 +86,9 @@ type Daemon struct {
 	binder     binder
 
 	tenantSockets tenantSockets
+
+	keyring     *keyring.Keyring
+	credentials *keyring.Service // nil: this node has no key of its own
 
 	warnings     []string
 	stopWarnings []string // see warnAtStop
@@ -312,6 +316,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	d.agent = agent.New(agent.Options{
 		Limiter: limiter, FinishedCalls: finished, Places: places, IsolateTenants: s.Containers.IsolateTenants,
 		Node: s.NodeID, NodeIP: s.LocalIP, Address: address(s.HostIP, s.Ports.Bus), Version: p.Version, Token: s.Token, Master: p.Master,
+		Ring: d.keyring.Ring, SigningSecret: d.keyring.SigningSecret(),
 		LogDir: p.Dir.Logs(), RunDir: p.Dir.Run(), Listener: sockets.sessions,
 		StreamDir: filepath.Join(s.DataDir, datadir.StreamsDir), StreamSpace: d.space.For(filepath.Join(s.DataDir, datadir.StreamsDir)),
 		Store: objects, Disk: disk, KeysInMemory: !s.Spill.On, Second: beyond, Registry: d.client.Names(), Launcher: launcher, Functions: registered,
@@ -320,7 +325,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		Tenants: tenants.registry, BindsTenants: d.edition.applies(edition.TenantIdentity), Temporary: p.Temporary,
 		Resources: s.Resources, Labels: s.Labels, Devices: cards, Measures: measures, Tracer: d.tracer,
 		Grace: s.Grace, MaxPriority: s.MaxPriority, Preemption: s.Preemption, Restarted: d.child.Restarts() > 0,
-		Access: access(s), Guests: s.HasGuests(), TLS: s.TLS.Enabled, HandOverKeys: d.handOverKeys, Lend: d.lendToTenant,
+		Access: access(s, d.keyring.Ring), Guests: s.HasGuests(), TLS: s.TLS.Enabled, HandOverKeys: d.handOverKeys, Lend: d.lendToTenant,
 		Log: logs.For("function_proxy"),
 	})
 	d.closers = append(d.closers, closer{"keys", d.saveKeys}) // runs after the agent has closed
@@ -370,6 +375,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	memory := d.agent.NewMemoryBalancer()
 	front := gateway.New(gateway.Options{
 		Source: gatewaySource{d.agent, d}, Node: d.agent, Functions: registered.List, Cluster: commands{d}, Unix: sockets.api, TCP: sockets.tcp(),
+		Ring: d.keyring.Ring, Credentials: d.gatewayCredentials(),
 		Token: s.Token, TokenFile: filepath.Join(s.DataDir, "token"), Insecure: s.Insecure, TokenAlways: s.TokenAlways,
 		Tokens: tenants.tokens, Audit: tenants.audit, Owners: d.agent, Edition: &d.edition,
 		Sessions: d.agent.Accept, SessionsAs: d.agent.AcceptAs, Guests: s.HasGuests() && s.Data == nil,

@@ -115,6 +115,8 @@ func (d *Daemon) openMaster(ctx context.Context, logs *telemetry.Logs) error {
 	d.running.Go(func() { d.reconcileMasters(life) })
 	d.running.Go(func() { d.watchMaster(life) })
 	d.running.Go(func() { d.followStalls(life) })
+	d.running.Go(func() { d.followRenewals(life) })
+	serveMasters(life, d, masterNamesProtocol, d.masterNames)
 	serveMasters(life, d, admitProtocol, d.admit)
 	serveMasters(life, d, forgetProtocol, d.forgetVoter)
 	d.step("records")
@@ -175,10 +177,7 @@ func (d *Daemon) etcdPeers() (*cluster.Peers, error) {
 	if d.plan.Temporary || d.host.Registry != nil {
 		return nil, nil //nolint:nilnil // nil: alone for ever, or there is no etcd
 	}
-	files, err := certificatesOf(s, filepath.Join(s.DataDir, "etcd-tls"))
-	if err != nil {
-		return nil, err
-	}
+	files := etcdCertificates(s)
 	p := &cluster.Peers{
 		Address: net.JoinHostPort(s.HostIP, strconv.Itoa(s.Ports.EtcdPeer.Number)),
 		TLS:     cluster.PeerTLS{CertFile: files.Cert, KeyFile: files.Key, CAFile: files.CA},

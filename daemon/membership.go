@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -55,8 +56,11 @@ func (d *Daemon) loadMembership(ctx context.Context) (err error) {
 // rememberSelf stores the identity with which this node joined, so that a later start detects a change or damage.
 func (d *Daemon) rememberSelf() {
 	s := &d.plan.Settings
-	token := fmt.Sprintf("%x", sha256.Sum256([]byte(d.identity+s.Token)))
-	if former := d.membership.get(); d.plan.Master && former.Identity == d.identity && former.Token != token {
+	digest := func(token string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(d.identity+token))) }
+	ring, former := d.keyring.Ring(), d.membership.get()
+	token := digest(ring.Current)
+	isKnown := slices.ContainsFunc(ring.All(), func(token string) bool { return digest(token) == former.Token })
+	if d.plan.Master && former.Identity == d.identity && !isKnown {
 		d.warn("the token is not that of the last start. It replaces the cluster's token, so other nodes and later backups need it too")
 	}
 	if err := d.membership.update(func(m *datadir.Membership) { m.Node, m.Identity, m.Token = s.NodeID, d.identity, token }); err != nil {

@@ -33,7 +33,8 @@ func (d *Daemon) newPools(log zerolog.Logger) *pools.Controller {
 		case <-d.agentOpen:
 		}
 		return pools.Cluster{
-			ID: d.membership.get().Cluster, Token: s.Token, TLS: s.TLS.Enabled, Authority: s.TokenAuthority(), Records: d.records,
+			ID: d.membership.get().Cluster, TLS: s.TLS.Enabled, TLSFromToken: s.TLSFromToken, Records: d.records,
+			Token:   func() string { return d.keyring.Ring().Current },
 			Masters: func() []string { return *d.masters.list.Load() }, Quotas: d.quotas.Remaining,
 		}, nil
 	}

@@ -13,6 +13,7 @@ import (
 	"yr/pkg/datadir"
 	"yr/pkg/disk"
 	"yr/pkg/durable/engine"
+	"yr/pkg/keyring"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 	"yr/workloads/ownership"
@@ -77,6 +78,9 @@ func (d *Daemon) beginNewCluster(ctx context.Context, voter engine.Options) erro
 // finishNewCluster frees what the old cluster's nodes owned, before any workload could look for them.
 func (d *Daemon) finishNewCluster(ctx context.Context) error {
 	if err := ownership.RevokeAll(ctx, d.masters.records); err != nil {
+		return err
+	}
+	if err := keyring.ForgetNodes(ctx, d.masters.records, d.membership.get().Backup != ""); err != nil {
 		return err
 	}
 	return d.membership.update(func(m *datadir.Membership) { m.NewCluster = false })

@@ -18,7 +18,7 @@ func (d *Daemon) newSandboxes(logs *telemetry.Logs, launcher Launcher) *sandboxe
 	return sandboxes.New(sandboxes.Options{
 		Options: d.owner.Options, Agent: d.agent, Disks: processes.Layers(), Network: d.network("sandboxes"),
 		Client: clients.ForTenant, Draining: d.draining.Load, Cluster: d.membership.get().Cluster,
-		Retention: s.Containers.SandboxRetention, Secret: s.Token, Log: logs.For("frontend"),
+		Retention: s.Containers.SandboxRetention, Secret: d.keyring.Ring().All()[0], Log: logs.For("frontend"),
 		Images: d.images, StoreIdle: s.Containers.StoreIdleSandboxes, MaxImageBytes: s.Containers.MaxStoredImageBytes,
 	})
 }

@@ -27,7 +27,7 @@ func (d *Daemon) openTenancy(ctx context.Context, logs *telemetry.Logs) (t tenan
 	if d.records == nil {
 		return t, nil
 	}
-	t.tokens = tokens.New(tokens.Options{Records: d.records, Secret: s.Token})
+	t.tokens = tokens.New(tokens.Options{Records: d.records, Secret: s.Token, Ring: d.keyring.Ring})
 	t.audit = audit.New(audit.Options{Records: d.records, Node: s.NodeID, Log: logs.For("frontend")})
 	t.quotas = quota.New(quota.Options{Self: s.NodeID, Limits: s.Tenants.Quotas, Records: d.records, Node: quotaNode{d}})
 	if err := d.open(ctx, "tokens", t.tokens); err != nil {

@@ -2,8 +2,6 @@ package gateway
 
 import (
 	"context"
-	"crypto/sha256"
-	"crypto/subtle"
 	"net"
 	"net/http"
 	"net/netip"
@@ -16,6 +14,7 @@ import (
 	"yr/gateway/httpapi"
 	"yr/gateway/scheduler"
 	"yr/pkg/peer"
+	"yr/pkg/tokens"
 	"yr/pkg/yr"
 )
 
@@ -32,7 +31,7 @@ const (
 // withToken guards a TCP port. With trustLocal, the daemon's own user needs no token for services, jobs and actors.
 func (g *Gateway) withToken(trustLocal bool, next http.Handler) http.Handler {
 	o := g.options
-	takeToken := tokenTaker(o.Token)
+	takeToken := tokenTaker(o.ring())
 	denial := yr.E("authorize", yr.Unauthorized,
 		"send the cluster's token as `Authorization: Bearer <token>`, or one from `yr token create`; `yr start` shows the cluster's, and on the master it is in %s", o.TokenFile)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -93,15 +92,8 @@ func (g *Gateway) withProof(next http.Handler) http.Handler {
 
 // tokenTaker returns a function that reports whether a request carries the token. That function also removes the token, because
 // user code reads the headers.
-func tokenTaker(token string) func(*http.Request) bool {
-	want := sha256.Sum256([]byte(token))
-	isToken := func(given string) bool {
-		if given == "" {
-			return false
-		}
-		got := sha256.Sum256([]byte(given)) // digests have equal lengths, so the comparison takes constant time
-		return subtle.ConstantTimeCompare(got[:], want[:]) == 1
-	}
+func tokenTaker(ring tokens.RingSource) func(*http.Request) bool {
+	isToken := func(given string) bool { return ring().Accepts(given) }
 	return func(r *http.Request) (known bool) {
 		if isToken(bearer(r.Header.Get("Authorization"))) {
 			r.Header.Del("Authorization")

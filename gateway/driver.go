@@ -54,7 +54,7 @@ const (
 
 // door is what sessions need of the gateway.
 type door struct {
-	key       []byte // of proofs
+	ring      tokens.RingSource
 	insecure  bool
 	certified bool          // a client's certificate does for the token
 	file      string        // where a person finds the token
@@ -73,7 +73,7 @@ type provedConn struct {
 
 func newDoor(o Options) *door {
 	return &door{
-		key: tokens.ProofKey(o.Token), insecure: o.Insecure, certified: o.ClusterTLS, file: o.TokenFile,
+		ring: o.ring(), insecure: o.Insecure, certified: o.ClusterTLS, file: o.TokenFile,
 		tokens: o.Tokens, accept: o.Sessions, acceptAs: o.SessionsAs, asking: newHandedListener(),
 	}
 }
@@ -155,9 +155,9 @@ func (d *door) admit(conn *countedConn, h http.Header) ([]byte, *tokens.Grant, e
 	conn.nonce = make([]byte, nonceLen)
 	_, _ = rand.Read(conn.nonce) // never fails
 	certificate, known := conn.certificates()
-	node := proof(d.key, proofOfNode, theirs, ours, certificate)
+	ring := d.ring()
 	if d.insecure || known && d.certified {
-		return node, nil, nil
+		return proof(tokens.ProofKey(ring.Current), proofOfNode, theirs, ours, certificate), nil, nil
 	}
 	scheme, text, _ := strings.Cut(h.Get("Authorization"), " ")
 	if ours == nil || !strings.EqualFold(scheme, proofScheme) {
@@ -168,8 +168,10 @@ func (d *door) admit(conn *countedConn, h http.Header) ([]byte, *tokens.Grant, e
 	proves := func(key []byte) bool {
 		return err == nil && hmac.Equal(got, proof(key, proofOfDriver, theirs, ours, certificate))
 	}
-	if proves(d.key) {
-		return node, nil, nil
+	for _, token := range ring.Accepted() {
+		if key := tokens.ProofKey(token); proves(key) {
+			return proof(key, proofOfNode, theirs, ours, certificate), nil, nil
+		}
 	}
 	if d.tokens != nil {
 		for _, grant := range d.tokens.Grants() {

@@ -114,6 +114,9 @@ type Options struct {
 	ClusterTLS  bool // clients' certificates are from the cluster's authority, so a driver with one needs no token
 	Guests      bool // the permissions of the Unix socket say who may use it
 
+	Ring        tokens.RingSource // nil: Token is never replaced
+	Credentials Credentials       // nil: the node has none of its own
+
 	Edition Edition // nil: the node has the oldest defaults, and no routes about editions
 
 	Jobs      func(yr.Job) (api.Job, bool) // that have workers or a driver here
@@ -282,6 +285,8 @@ func (i informed) Nodes(ctx context.Context) ([]yr.NodeView, error) {
 	return nodes, err
 }
 
+func (o *Options) ring() tokens.RingSource { return o.Ring.Or(o.Token) }
+
 // tokenForNodes is what other nodes are sent. A Dial that proves who asks makes
 // it needless, and it is not sent in the clear.
 func (g *Gateway) tokenForNodes() string {
@@ -355,7 +360,7 @@ func (g *Gateway) routes() *http.ServeMux {
 		}.Register(mux)
 	}
 	if o.Services != nil { // else the node runs nobody's code
-		sandboxes.Handler{Client: g.clients.ForTenant, Instances: own.AllInstances, Sandboxes: o.Sandboxes, Secret: o.Token}.Register(mux)
+		sandboxes.Handler{Client: g.clients.ForTenant, Instances: own.AllInstances, Sandboxes: o.Sandboxes, Ring: o.ring()}.Register(mux)
 	}
 	views := scheduler.Options{Source: o.Source, MasterAddress: o.MasterAddress, MetaStore: o.MetaStore, Frontend: o.Frontend, MetaService: o.MetaService, Nodes: g.nodes()}
 	if o.Cluster != nil {
@@ -374,6 +379,7 @@ func (g *Gateway) routes() *http.ServeMux {
 	scheduler.New(views).Register(mux)
 	g.registerPools(mux)
 	g.registerEdition(mux)
+	g.registerCredentials(mux)
 	g.frontend.Register(mux)
 	ofServices := prometheus.NewRegistry()
 	g.registerTasks(mux, ofServices)

@@ -40,7 +40,7 @@ func (g *Gateway) registerPools(mux *http.ServeMux) {
 		if err != nil || request.Node == "" {
 			return nil, yr.E("join a pool", yr.ParamInvalid, "the body is not a request of `yr start --pool-credential`")
 		}
-		return credential.Serve(r.Context(), o.Records, o.Token, request)
+		return credential.Serve(r.Context(), o.Records, o.ring()().Current, request)
 	}))
 }
 

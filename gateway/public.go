@@ -22,7 +22,7 @@ func (g *Gateway) publicRoutes() http.Handler {
 	notFound := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		httpapi.Write(w, http.StatusNotFound, httpapi.Error{Code: yr.ParamInvalid, Message: "this port serves only calls of functions and web applications"})
 	})
-	calls, takeToken := g.frontend.Wrap(notFound), tokenTaker(g.options.Token)
+	calls, takeToken := g.frontend.Wrap(notFound), tokenTaker(g.options.ring())
 	denial := yr.E("authorize", yr.Unauthorized, "send the cluster's token as `Authorization: Bearer <token>`")
 	return withWriteTimeout(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		noteTLS(r)

@@ -41,7 +41,7 @@ type object = map[string]any
 var clusterWide scope
 
 func table() []rule {
-	return slices.Concat(accessRows(), tenantRows(), clusterRows(), poolRows(), editionRows(), workRows(), serviceRows(), applicationRows(), jobRows(), taskRows(), actorRows(), sandboxRows(), schedulerRows(), dashboardRows(), restRows())
+	return slices.Concat(accessRows(), tenantRows(), clusterRows(), poolRows(), editionRows(), credentialRows(), workRows(), serviceRows(), applicationRows(), jobRows(), taskRows(), actorRows(), sandboxRows(), schedulerRows(), dashboardRows(), restRows())
 }
 
 func accessRows() []rule {

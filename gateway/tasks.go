@@ -21,7 +21,7 @@ func (g *Gateway) registerTasks(mux *http.ServeMux, metrics *prometheus.Registry
 	forwarder := tasksapi.NewForwarder(o.Tasks, o.Dial)
 	tasksapi.Register(mux, forwarder)
 	metrics.MustRegister(o.Tasks)
-	g.multinode = withWriteTimeout(multinode.New(multinode.Options{Forwarder: forwarder, Token: o.Token, Insecure: o.Insecure}))
+	g.multinode = withWriteTimeout(multinode.New(multinode.Options{Forwarder: forwarder, Ring: o.ring(), Insecure: o.Insecure}))
 }
 
 // withMultinode serves multinode's routes before authentication, because that handler checks its own keys and accepts no tenants'

@@ -32,7 +32,7 @@ const imageVariable = "YR_IMAGE"
 var permitPattern = regexp.MustCompile(`^yr-([0-9]+)-[0-9a-f]{32}/src`)
 
 func (h *Handler) sign(text string) []byte {
-	mac := hmac.New(sha256.New, []byte(h.Token))
+	mac := hmac.New(sha256.New, []byte(h.ring().Current))
 	_, _ = io.WriteString(mac, "multinode "+text)
 	return mac.Sum(nil)
 }

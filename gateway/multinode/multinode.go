@@ -5,7 +5,6 @@ package multinode
 import (
 	"cmp"
 	"context"
-	"crypto/hmac"
 	"maps"
 	"net/http"
 	"net/url"
@@ -15,6 +14,7 @@ import (
 
 	"yr/gateway/httpapi"
 	tasksapi "yr/gateway/tasks"
+	"yr/pkg/tokens"
 	"yr/workloads/tasks/controller"
 )
 
@@ -26,8 +26,9 @@ const (
 // Options of a Handler.
 type Options struct {
 	Forwarder *tasksapi.Forwarder
-	Token     string // of the cluster: the API key
-	Insecure  bool   // any key will do
+	Token     string            // of the cluster: the API key
+	Ring      tokens.RingSource // nil: Token is never replaced
+	Insecure  bool              // any key will do
 }
 
 // Handler serves everything under Path.
@@ -130,6 +131,8 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request, methods map[stri
 	return h.Forwarder.Serve(w, r, maxBody, route)
 }
 
+func (h *Handler) ring() tokens.Ring { return h.Ring.Or(h.Token)() }
+
 // admit checks the API key. If the key may be a worker's, it is returned for the project's owner to verify.
 func (h *Handler) admit(r *http.Request, to route) (worker string, err error) {
 	scheme, key, _ := strings.Cut(r.Header.Get("Authorization"), " ")
@@ -138,7 +141,7 @@ func (h *Handler) admit(r *http.Request, to route) (worker string, err error) {
 		return "", errNoHeader
 	case !strings.EqualFold(scheme, "Bearer") || key == "":
 		return "", errScheme
-	case h.Insecure || hmac.Equal(h.sign(key), h.sign(h.Token)): // signatures have equal lengths, so the comparison takes constant time
+	case h.Insecure || h.ring().Accepts(key):
 		return "", nil
 	case !to.workers || !strings.HasPrefix(key, controller.KeyPrefix):
 		return "", errKey

@@ -8,6 +8,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 
 	"yr/pkg/tokens"
@@ -48,7 +49,7 @@ func setAsidePortRequest(r *http.Request) *http.Request {
 }
 
 // restore makes the outgoing request that of the client. Authorization has removed the tokens of tenants.
-func (q *portRequest) restore(p *httputil.ProxyRequest, clusterToken string) {
+func (q *portRequest) restore(p *httputil.ProxyRequest, clusterTokens []string) {
 	u, header := p.Out.URL, p.Out.Header
 	u.Path, _ = url.PathUnescape(q.path) // it has come from EscapedPath
 	u.RawPath, u.RawQuery = q.path, q.query
@@ -60,7 +61,9 @@ func (q *portRequest) restore(p *httputil.ProxyRequest, clusterToken string) {
 	user, password, _ := p.In.BasicAuth()
 	for _, name := range []string{"Authorization", "Cookie"} {
 		value := p.In.Header.Get(name)
-		revealsToken := clusterToken != "" && strings.Contains(value+user+password, clusterToken)
+		revealsToken := slices.ContainsFunc(clusterTokens, func(token string) bool {
+			return token != "" && strings.Contains(value+user+password, token)
+		})
 		if q.fromProgram && value != "" && !revealsToken {
 			header.Set(name, value)
 		}

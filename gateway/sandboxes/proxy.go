@@ -113,7 +113,7 @@ func (h Handler) proxy(w http.ResponseWriter, r *http.Request, id, path string) 
 				p.Out.Header.Del(name)
 			}
 			if published != nil {
-				published.restore(p, h.Secret)
+				published.restore(p, h.Ring().All())
 			}
 		},
 		ModifyResponse: func(response *http.Response) error { // a sandbox's pages must not act for the node's origin

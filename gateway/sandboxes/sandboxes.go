@@ -13,6 +13,7 @@ import (
 
 	"yr/gateway/httpapi"
 	"yr/pkg/retry"
+	"yr/pkg/tokens"
 	core "yr/pkg/yr"
 	"yr/sdk/go/yr"
 	"yr/workloads/sandboxes"
@@ -31,7 +32,7 @@ const (
 type Handler struct {
 	Client    func(context.Context, core.Tenant) (*yr.Client, error)               // the tenant's shared client; not to be closed
 	Instances func(ctx context.Context, limit int) httpapi.Page[core.InstanceView] // of the whole cluster
-	Secret    string                                                               // the cluster's token
+	Ring      tokens.RingSource                                                    // the cluster's tokens, which no sandbox may see
 	Sandboxes *sandboxes.Sandboxes
 }
 

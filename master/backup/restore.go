@@ -35,7 +35,8 @@ func Restore(ctx context.Context, r io.Reader, dir string) error {
 		return err
 	}
 	registry, records := filepath.Join(dir, datadir.RegistryDir), filepath.Join(dir, datadir.RecordsDir)
-	if err := errors.Join(os.RemoveAll(registry), os.RemoveAll(records)); err != nil {
+	keyring := filepath.Join(dir, datadir.KeyringFile) // it would replace the backup's token with a later one
+	if err := errors.Join(os.RemoveAll(registry), os.RemoveAll(records), os.RemoveAll(keyring)); err != nil {
 		return yr.Wrap(op, yr.DiskFailed, err)
 	}
 	c, err := read(ctx, r,

@@ -15,7 +15,6 @@ import (
 
 	"yr/master"
 	"yr/master/pools/provider"
-	"yr/pkg/certs"
 	"yr/pkg/config"
 	"yr/pkg/durable"
 	"yr/pkg/quota"
@@ -47,13 +46,13 @@ type Options struct {
 // Cluster is what a Controller needs from its daemon.
 type Cluster struct {
 	ID      yr.ClusterID
-	Token   string
+	Token   func() string // the present one
 	TLS     bool
 	Records durable.Store
 	Masters func() []string                   // their addresses
 	Quotas  func() map[yr.Tenant]quota.Limits // what is left of them
 
-	Authority certs.Pin // see credential.Credential
+	TLSFromToken bool // the nodes' certificates are made from the token
 }
 
 // Controller manages the pools while its master leads. It is safe for concurrent use.

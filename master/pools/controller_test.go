@@ -51,7 +51,8 @@ func inWorld(t *testing.T, workers int, test func(*testing.T, *world)) {
 		require.NoError(t, records.Open(t.Context()))
 		defer records.Close(t.Context())
 		w.cluster = Cluster{
-			ID: "first", Records: records, Masters: func() []string { return nil },
+			Token: func() string { return "" },
+			ID:    "first", Records: records, Masters: func() []string { return nil },
 			Quotas: func() map[yr.Tenant]quota.Limits { return nil },
 		}
 		w.mu.Lock()

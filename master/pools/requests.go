@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"yr/master/pools/provider"
+	"yr/pkg/certs"
 	"yr/pkg/config"
 	"yr/pkg/credential"
 	"yr/pkg/retry"
@@ -75,10 +76,15 @@ func (t *term) request(ctx context.Context, p *pool, call func(context.Context, 
 }
 
 func (t *term) start(ctx context.Context, p *pool, m *machine) {
+	token := t.cluster.Token()
+	var authority certs.Pin
+	if t.cluster.TLSFromToken {
+		authority = certs.PinOf(token)
+	}
 	signed := credential.Credential{
 		Node: m.name, Masters: t.cluster.Masters(), TLS: t.cluster.TLS, Resources: p.Resources, Labels: p.Labels,
-		DrainTimeout: p.DrainTimeout, PreemptionCommand: p.PreemptionCommand, Authority: t.cluster.Authority,
-	}.Sign(t.cluster.Token)
+		DrainTimeout: p.DrainTimeout, PreemptionCommand: p.PreemptionCommand, Authority: authority,
+	}.Sign(token)
 	m.unsent, m.busy = false, true
 	call := func(ctx context.Context, source provider.Provider) error { return source.Start(ctx, m.name, signed) }
 	t.request(ctx, p, call, func(err error) {

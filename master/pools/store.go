@@ -102,5 +102,8 @@ func (t *term) writesOf(m *machine) []durable.Write {
 	if p := t.pools[m.Pool]; m.State == starting {
 		return []durable.Write{write, credential.Allow(m.name, p.QueueTimeout+p.StartTimeout)}
 	}
+	if m.State == gone {
+		return []durable.Write{write, credential.Revoke(m.name), credential.Departure{KeyIsErased: true}.Write(m.name)}
+	}
 	return []durable.Write{write, credential.Revoke(m.name)}
 }

@@ -95,11 +95,3 @@ func (c *Config) UseTokenFiles(s *Settings, files certs.Files) (*Config, error) 
 	s.Warnings = append(s.Warnings, after.Warnings...)
 	return c, err
 }
-
-// TokenAuthority is empty unless the node's certificate is made from the token.
-func (s *Settings) TokenAuthority() certs.Pin {
-	if !s.TLSFromToken {
-		return ""
-	}
-	return certs.PinOf(s.Token)
-}

@@ -155,7 +155,7 @@ lifecycle:
         - -c
         - |
           sleep {{ int $chart.Values.shutdownDelaySeconds }}
-          yr leave --timeout={{ int $role.drainSeconds }}s &
+          yr leave --may-return --timeout={{ int $role.drainSeconds }}s &
           while sleep 1 && kill -0 $! 2>/dev/null; do
             getent hosts {{ $chart.Release.Name }}.{{ $chart.Release.Namespace }}.svc.{{ $chart.Values.clusterDomain }}. >/dev/null || yr nodes >/dev/null 2>&1 || kill $!
           done

@@ -39,7 +39,7 @@ spec:
           lifecycle:
             preStop:
               exec:
-                command: [sh, -c, "sleep {{ int $.Values.shutdownDelaySeconds }}; timeout 30 yr leave --timeout=25s"]
+                command: [sh, -c, "sleep {{ int $.Values.shutdownDelaySeconds }}; timeout 30 yr leave --may-return --timeout=25s"]
       containers:
         - name: host
           image: {{ required (printf "set spawnHosts.%s.image" $name) $host.image | quote }}
