@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 
 	"yr/agent/launch"
@@ -43,10 +42,7 @@ func (d *Daemon) tenantOptions(env []string, sdk string) (launch.Tenants, error)
 			return method
 		}),
 		Dir: filepath.Join(s.DataDir, tenantsDir), CodeDir: filepath.Join(s.DataDir, datadir.CodeDir, packages.TenantsFolder),
-		Env: slices.DeleteFunc(slices.Clone(env), func(pair string) bool {
-			name, value, _ := strings.Cut(pair, "=")
-			return s.IsKeptFromTenants(name, value)
-		}),
+		Env:    tenantEnv(env, s),
 		Hidden: d.privatePaths, Readable: s.Protection.ReadableDirs, Writable: s.Protection.WritableDirs,
 		SDK: sdk, Boot: bootID(),
 		Languages: func(cacheDir, sdk string) []language.Language {
