@@ -176,13 +176,3 @@ This command ends that for all of one tenant's losses until now. Lost counters t
 	}
 	return a.keyFlags(c, &t)
 }
-
-// usageArgs makes the complaint of a check of cobra's a usage error.
-func usageArgs(check cobra.PositionalArgs) cobra.PositionalArgs {
-	return func(c *cobra.Command, args []string) error {
-		if err := check(c, args); err != nil {
-			return usagef("%s: %v; `%s --help` shows how", c.CommandPath(), err, c.CommandPath())
-		}
-		return nil
-	}
-}
