@@ -2,6 +2,7 @@
 
 import json
 import re
+from collections import Counter
 
 import pytest
 from node import Node, until
@@ -78,14 +79,13 @@ def test_a_tenant_is_suspended_resumed_and_removed(shared_nodes, settled_shop, t
         assert files_with(shared_nodes, secret)
         assert second.yr("tenants", "remove", "sho", "--yes") == "tenant sho is removed\n"
     assert "revoked" in team.yr("job", "list", fails=True)
-    after = unowned_records(first)
+    assert files_with(shared_nodes, secret) == []
+    until(lambda: not unowned_records(first) - before)
     assert not re.search(r"\bsho\b", first.yr("tenants")), first.yr("tenants", "show", "sho")
     settled_shop.check_intact()
 
     with Team("sho", first).python("console.py") as successor:
         assert successor("keys.list_keys(''), listing('instances'), double.start(2).result(60)") == [[[], [], 4]]
-    print(before, after)
-    assert files_with(shared_nodes, secret) == []
 
 
 def files_with(nodes, secret):
@@ -98,10 +98,6 @@ def files_with(nodes, secret):
 
 
 def unowned_records(node):
-    """Counts the records of each kind that count for no tenant, as those do whose project or class is gone."""
-    usage = json.loads(node.http("/yr/v1/storage"))["records"]
-    return {
-        row["kind"]: row["records"]
-        for row in usage
-        if not row.get("tenant") and row["kind"] not in ("audit", "cluster")
-    }
+    """Counts records without a tenant, such as those of a deleted project. Other kinds include nodes' own."""
+    usage, kinds = json.loads(node.http("/yr/v1/storage"))["records"], ("tasks", "packages", "jobs", "keys", "streams")
+    return Counter({row["kind"]: row["records"] for row in usage if not row.get("tenant") and row["kind"] in kinds})
