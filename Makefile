@@ -255,7 +255,7 @@ bench-room: build ## the wait for room that an idle worker of another kind holds
 	PYTHONPATH=sdk/python $(PYTHON) bench/room.py $(ARGS)
 
 .PHONY: bench-sharing
-bench-sharing: build ## two programs on 1, 3 and 8 nodes, a service beside a batch, and the cost of waiting work (ARGS=3 rounds)
+bench-sharing: build ## two programs on 1, 3 and 8 nodes, a service beside a batch, and the cost of waiting work (ARGS=3 rounds); ARGS=tenants: a tenant beside a runaway one
 	PYTHONPATH=sdk/python $(PYTHON) bench/sharing.py $(ARGS)
 
 .PHONY: bench-pools
