@@ -77,7 +77,7 @@ func (t *tenantSockets) ensure(tenant yr.Tenant) error {
 	if err := errors.Join(d.plan.Dir.MakeTenantSocketDir(tenant), os.MkdirAll(t.namesDir(), 0o700)); err != nil {
 		return err
 	}
-	if err := os.WriteFile(filepath.Join(t.namesDir(), filepath.Base(dir)), []byte(tenant), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(t.namesDir(), filepath.Base(dir)), []byte(tenant), 0o600); err != nil { //nolint:gosec // a hash
 		return err
 	}
 	ctx, stop := context.WithCancel(context.Background())

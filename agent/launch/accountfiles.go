@@ -197,7 +197,7 @@ func copyWithTimes(from, to string) error {
 	} else if err != nil {
 		return err
 	}
-	return errors.Join(os.WriteFile(to, content, 0o600), os.Chtimes(to, info.ModTime(), info.ModTime()))
+	return errors.Join(os.WriteFile(to, content, 0o600), os.Chtimes(to, info.ModTime(), info.ModTime())) //nolint:gosec // the daemon's folder
 }
 
 // unpackFor returns the folder with a worker's copy of a package. Workers of a tenant with the same copyFor share one.

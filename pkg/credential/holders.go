@@ -12,7 +12,7 @@ import (
 const (
 	// HoldersPath begins the routes about the nodes' own credentials.
 	HoldersPath = "/yr/v1/credentials"
-	// LeavingPrefix, followed by a node's name, has the leader revoke that node's credential once the node has ended.
+	// LeavingPrefix and a node's name have the leader revoke that node's credential once the node has ended.
 	LeavingPrefix = "credentials/leaving/"
 	// RotateTimeout is how long a request waits for the end of a rotation, which goes on regardless.
 	RotateTimeout = 5 * time.Minute

@@ -23,7 +23,7 @@ const (
 	keyBytes  = 32
 
 	// TokenChangedRecord is created, empty, by the first node that starts with another token than the cluster had.
-	TokenChangedRecord = "credentials/token-changed" //nolint:gosec // a record's name
+	TokenChangedRecord = "credentials/token-changed"
 	// TokensRecord is encrypted, and has the cluster's former tokens.
 	TokensRecord = "secrets/tokens"
 )

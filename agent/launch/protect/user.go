@@ -28,7 +28,7 @@ const (
 	firstNodeID, nodeIDs     = 0x7a00_0000, 0x0400_0000
 )
 
-const passwdFile = "/etc/passwd" //nolint:gosec // a path
+const passwdFile = "/etc/passwd"
 
 // acceleratorFiles are the devices whose groups tenants join.
 var acceleratorFiles = []string{
@@ -112,8 +112,8 @@ func acceleratorGroups() (groups []int) {
 func (u User) WritePasswd(name, home string) error {
 	others, _ := os.ReadFile(passwdFile) // an image may have none
 	text := fmt.Appendf(nil, "%s:x:%d:%[2]d::%s:/bin/sh\n%s", name, u.ID, home, others)
-	_ = os.Remove(u.Passwd) // running workers keep the old file
-	return errors.Join(os.WriteFile(u.Passwd, text, 0o600), unix.Chmod(u.Passwd, 0o644))
+	_ = os.Remove(u.Passwd)                                                              // running workers keep the old file
+	return errors.Join(os.WriteFile(u.Passwd, text, 0o600), unix.Chmod(u.Passwd, 0o644)) //nolint:gosec // the daemon's folder
 }
 
 // Give makes u the owner of a file or a folder, whose parent must not be the tenant's.
