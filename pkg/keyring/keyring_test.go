@@ -41,7 +41,7 @@ func TestOnlyAMemberGetsTheNewTokenAndOnlyFromAMaster(t *testing.T) {
 	require.Error(t, former.Renew(renewal, nonce), "it is for another node")
 	require.Error(t, member.Renew(renewal, []byte("another")), "it answers another request")
 	set(former, before, "its own", "old")
-	require.ErrorIs(t, member.Renew(former.Renewal(memberKey, nonce), nonce), errStranger)
+	require.ErrorIs(t, member.Renew(former.Renewal(memberKey, nonce), nonce), errUnknownMaster)
 	require.True(t, master.Admits(memberKey, "old"))
 	require.False(t, master.Admits(formerKey, "old"))
 

@@ -20,7 +20,7 @@ type envelope struct {
 	Sealed []byte   `json:"sealed"`
 }
 
-var errStranger = errors.New("the answer is not from a master that this node knows, or has unrelated tokens")
+var errUnknownMaster = errors.New("the answer is not from a master that this node knows, or has unrelated tokens")
 
 func (k *Keyring) cipherWith(other peer.Key) (cipher.AEAD, error) {
 	shared, err := other.Agree(k.key)
@@ -77,7 +77,7 @@ func (k *Keyring) Renew(renewal, nonce []byte) error {
 		return err
 	}
 	if _, ok := k.known.Load().Roster.masters().Members[e.From]; !ok {
-		return errStranger
+		return errUnknownMaster
 	}
 	text, err := k.unseal(e, "renewal "+string(nonce))
 	if err != nil {
@@ -91,7 +91,7 @@ func (k *Keyring) Renew(renewal, nonce []byte) error {
 	case slices.Contains(own.Former, theirs.Ring.Current), own.Current == theirs.Ring.Next:
 		return peer.ErrBehind
 	case !theirs.Ring.Knows(own.Current):
-		return errStranger
+		return errUnknownMaster
 	}
 	hasMissedSteps := false
 	err = k.change(func(own *knowledge) {

@@ -68,7 +68,7 @@ def test_ids_keep_their_tenant_through_crashes_and_the_departure_of_their_node(t
     with two_nodes(tmp_path) as nodes:
         first, second = nodes.values()
         shop, lab = Team("shop", first), Team("lab", first)
-        with shop.python("console.py") as colleague, lab.python("console.py") as stranger:
+        with shop.python("console.py") as colleague, lab.python("console.py") as other_team:
             with shop.python("console.py", node=second) as maker:
                 lasting = "on(name='box', recover_retry_times=3, custom_extensions={'lifecycle': 'detached'})"
                 [[handle, id]] = maker(f"pack(box := Box.options({lasting}).invoke()), (kept := yr.put('order')).id")
@@ -76,14 +76,14 @@ def test_ids_keep_their_tenant_through_crashes_and_the_departure_of_their_node(t
                 for node in nodes.values():
                     node.crash()
                 assert maker("yr.get([box.add.invoke(2), box.tenants.invoke()])") == [[2, ["shop"]]]
-                until(lambda: FOREIGN in stranger(f"read({id!r})"), 60)
+                until(lambda: FOREIGN in other_team(f"read({id!r})"), 60)
                 # A reference hands the object to the first node, and does not tell that node whose it is.
                 assert colleague(f"(held := ObjectRef({id!r})).id, yr.kv_write('flush', b'1')") == [[id, None]]
                 maker("yr.finalize()")
             first.yr("drain", "second", "--timeout", "60s")
             second.stop()
-            assert FOREIGN in stranger(f"read({id!r})")
-            assert FOREIGN in stranger(f"yr.get(unpack({handle!r}).add.invoke(3))")
+            assert FOREIGN in other_team(f"read({id!r})")
+            assert FOREIGN in other_team(f"yr.get(unpack({handle!r}).add.invoke(3))")
             assert colleague(f"yr.get(unpack({handle!r}).tenants.invoke()), yr.get(held)") == [[["shop"], "order"]]
         assert [row["tenant"] for row in json.loads(first.yr("list", "instances", "-o", "json"))] == ["shop"]
 

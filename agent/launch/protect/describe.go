@@ -23,9 +23,9 @@ func Describe(setting string) yr.Finding {
 		f.Advice = `set values.tenants.protection to "auto"`
 	case method == Users:
 		f.Found = "each tenant but default has its own user ID, and cannot reach the files and processes of the node or of " +
-			"other tenants; only containers also separate loopback ports, command lines and GPUs"
+			"other tenants; only containers also separate shared memory, loopback ports, command lines and GPUs"
 	case method == Landlock:
-		open := []string{"change permissions", "share /dev/shm, loopback ports and GPUs", "use Spawn's ports"}
+		open := []string{"change permissions", "reach each other's shared memory, loopback ports and GPUs", "use Spawn's ports"}
 		if landlockABI() < abiTruncate {
 			open = append(open, "truncate any of its files")
 		}
