@@ -220,7 +220,7 @@ func New(opt Options) *Agent {
 		Resources: opt.Resources, Labels: opt.Labels, Devices: opt.Devices,
 		Store: opt.Store, Disk: opt.Disk, KeysInMemory: opt.KeysInMemory, Second: opt.Second, Launcher: a.launched, Registry: opt.Registry, Sign: a.sign,
 		SecondHolder: opt.SecondHolder, Persistence: opt.Persistence,
-		Sessions:  opt.Store.Shares().Meter(quota.Sessions, share.OfConnections(opt.MaxSessions)),
+		Sessions:  opt.Store.Shares().Meter(quota.Sessions, share.Fixed(descriptors.AtMostHalf(opt.MaxSessions))),
 		WorkerLog: workerLog{&a.sessions, opt.Log},
 		Remember:  func(node yr.Node) { a.sessions.remember(node) },
 		Log:       opt.Log, Grace: opt.Grace, StreamDir: opt.StreamDir, StreamSpace: opt.StreamSpace,

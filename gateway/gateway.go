@@ -41,6 +41,7 @@ import (
 	tenantsapi "yr/gateway/tenants"
 	"yr/pkg/audit"
 	"yr/pkg/config"
+	"yr/pkg/descriptors"
 	"yr/pkg/durable"
 	"yr/pkg/functions"
 	"yr/pkg/images"
@@ -215,7 +216,7 @@ func (g *Gateway) Open(context.Context) error {
 	g.fan = fanout.New(fanout.Options{
 		Self: o.Source.Node().ID, Nodes: g.nodes(), Dial: o.Dial, Token: g.tokenForNodes(),
 	})
-	g.requests = g.options.Shares.Meter(quota.Requests, share.OfConnections(maxConnections))
+	g.requests = g.options.Shares.Meter(quota.Requests, share.Fixed(descriptors.AtMostHalf(maxConnections)))
 	g.frontend = frontend.New(life, frontend.Options{
 		Node: o.Source.Node().ID, Services: o.Services, Registry: o.Registry, Records: o.Records, Client: g.clients.ForTenant, Dial: o.Dial, Access: o.Access, Tracer: o.Tracer, Log: o.Log,
 		TrustedProxies: o.TrustedProxies,

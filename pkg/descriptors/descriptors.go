@@ -57,3 +57,6 @@ func hasFree(reserve uint64) bool {
 	_ = unix.Close(fd)
 	return uint64(fd)+reserve < Limit() //nolint:gosec // a descriptor
 }
+
+// AtMostHalf bounds a number of things that take a descriptor each to half of what this process may open.
+func AtMostHalf(count int) int64 { return min(int64(count), int64(Limit()/2)) } //nolint:gosec // halved

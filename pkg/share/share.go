@@ -10,7 +10,6 @@ import (
 	"slices"
 	"sync"
 
-	"yr/pkg/descriptors"
 	"yr/pkg/quota"
 	"yr/pkg/yr"
 )
@@ -62,11 +61,6 @@ func (s *Shares) Meter(amount int, capacity func() int64) *Meter {
 
 // Fixed is a capacity that never changes.
 func Fixed(capacity int64) func() int64 { return func() int64 { return capacity } }
-
-// OfConnections is the capacity for things that take a descriptor each: most, or half of what this process may open.
-func OfConnections(most int) func() int64 {
-	return Fixed(min(int64(most), int64(descriptors.Limit()/2))) //nolint:gosec // halved
-}
 
 // Views lists what each tenant uses of each limit.
 func (s *Shares) Views() (views []yr.TenantShare) {
