@@ -407,7 +407,8 @@ func TestQuotas(t *testing.T) {
 	require.NotZero(t, r.Code)
 	require.Contains(t, r.Err, `bad.json (--quota_config_file): line 2: "max_gpu" is not a quota`)
 
-	c := harness.Start(t, "--quota_config_file", dir+"/good.json")
+	// The handlers and this test write to one folder.
+	c := harness.Start(t, "--quota_config_file", dir+"/good.json", "-s", `values.tenants.protection="none"`)
 	c.Run(`
 yr.init(yr.Config(tenant_id="shop"))
 

@@ -136,7 +136,8 @@ func (l *Launcher) enterAccount(w *worker) error {
 	if a.view.Load() != nil {
 		l.registerServiceLog(w)
 	}
-	return a.checkReadable(w.spec.CodePaths...)
+	serviceCode := w.spec.Env["RUNTIME_CODE_ROOT"] // its codePath; the job's other paths are only searched
+	return a.checkReadable(append([]string{serviceCode}, w.spec.CodePaths...)...)
 }
 
 // refresh opens an account if necessary, and brings its folders and its view up to date. a.mu is held.

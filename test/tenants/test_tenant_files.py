@@ -97,6 +97,14 @@ def test_a_worker_reads_no_credentials_and_no_other_tenants_files(node: Node, tm
     assert visit(node, "shop") == dict.fromkeys(of_shop, 2)
 
 
+def test_a_service_whose_code_is_in_a_private_folder_is_told_so(node: Node, tmp_path: Path) -> None:
+    (tmp_path / "visits.py").write_text(HANDLER)
+    function = {"name": "0@demo@private", "kind": "faas", "runtime": "python3", "handler": "visits.visit"}
+    headers = {"X-Auth": node.token, "X-Tenant-Id": "lab"}
+    node.http("/serverless/v1/functions", json.dumps({**function, "codePath": str(tmp_path)}), headers=headers)
+    assert f"tenant lab may not read {tmp_path}" in node.ask("POST", "/invocations/lab/demo/private/", "{}")[1]
+
+
 def test_a_worker_is_not_the_nodes_user(node: Node, protection: str) -> None:
     status = "curl -s --noproxy '*' -o /dev/null -w '> %{http_code}\\n'"
     script = f"""echo "> $AWS_ACCESS_KEY_ID$OTEL_EXPORTER_OTLP_HEADERS$DB$HF_TOKEN"
