@@ -57,7 +57,8 @@ def started_counts(node: PeerNode) -> list[str]:
 @pytest.mark.usefixtures("node")  # it builds the programs
 def test_each_request_takes_effect_once(tmp_path: Path) -> None:
     """The four programs run together, so that one crash serves all."""
-    with PeerNode(tmp_path) as own, contextlib.ExitStack() as stack:
+    unprotected = '-svalues.tenants.protection="none"'  # the tasks write into the programs' folders
+    with PeerNode(tmp_path, unprotected) as own, contextlib.ExitStack() as stack:
         pickled = deploy(own)
         token = own.yr("token", "create", "--tenant", "hotel", "--role", "developer").strip()
         programs = {}

@@ -80,7 +80,8 @@ def test_a_tenant_is_suspended_resumed_and_removed(shared_nodes, settled_shop, t
         assert second.yr("tenants", "remove", "sho", "--yes") == "tenant sho is removed\n"
     assert "revoked" in team.yr("job", "list", fails=True)
     assert files_with(shared_nodes, secret) == []
-    until(lambda: not unowned_records(first) - before)
+    request_ids = Counter(tasks=2)  # of its two starts; they expire after ten minutes
+    until(lambda: not unowned_records(first) - before - request_ids, 60)
     assert not re.search(r"\bsho\b", first.yr("tenants")), first.yr("tenants", "show", "sho")
     settled_shop.check_intact()
 

@@ -73,6 +73,7 @@ def test_ids_keep_their_tenant_through_crashes_and_the_departure_of_their_node(t
                 lasting = "on(name='box', recover_retry_times=3, custom_extensions={'lifecycle': 'detached'})"
                 [[handle, id]] = maker(f"pack(box := Box.options({lasting}).invoke()), (kept := yr.put('order')).id")
                 assert maker("yr.get(box.add.invoke(1))") == [1]
+                assert colleague("1") == other_team("1") == [1]  # they have connected
                 for node in nodes.values():
                     node.crash()
                 assert maker("yr.get([box.add.invoke(2), box.tenants.invoke()])") == [[2, ["shop"]]]
@@ -93,6 +94,7 @@ def test_an_id_of_a_silent_node_is_an_error_that_the_session_survives(tmp_path):
         shop = Team("shop", nodes["first"])
         with shop.python("console.py", node=nodes["second"]) as maker, shop.python("console.py") as reader:
             [id] = maker("(kept := yr.put('order')).id")
+            assert reader("1") == [1]  # it has connected
             daemon = nodes["second"].daemon()
             os.kill(daemon, signal.SIGSTOP)
             try:
