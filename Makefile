@@ -380,6 +380,10 @@ soak-nodes: build $(RELEASED) ## the tests of several nodes at full length, faul
 bench-durable: ## records: writes and reads a second on one and three voters, a lone write against fdatasync
 	CGO_ENABLED=0 go test ./pkg/durable/engine -run '^$$' -bench . -skip BenchmarkDisk -benchtime 5s
 
+.PHONY: bench-growth
+bench-growth: build ## a node with a long history beside one with a tenth of it (ARGS="--scale 0.1 jobs")
+	bench/growth.sh $(ARGS)
+
 .PHONY: bench-disks
 bench-disks: build ## records: disk use under overwriting and after deleting, restarts with a million, bulk deletions
 	CGO_ENABLED=0 go test ./pkg/durable/engine -run '^$$' -bench BenchmarkDisk -benchtime 1x -timeout 30m

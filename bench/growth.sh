@@ -1,0 +1,6 @@
+#!/usr/bin/env bash
+# Measures what a long history costs. bench/growth/__main__.py has the options.
+set -euo pipefail
+
+root=$(cd "$(dirname "$0")/.." && pwd)
+exec env PYTHONPATH="$root/sdk/python:$root/bench" "$root/bench/offline.sh" "$root/.venv/bin/python" -m growth "$@"

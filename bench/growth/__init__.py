@@ -1,0 +1,1 @@
+"""The cost of a cluster's history. See __main__.py."""
