@@ -3,11 +3,11 @@ package jobs
 import (
 	"cmp"
 	"net/http"
-	"slices"
 	"strings"
 
 	"yr/gateway/httpapi"
 	"yr/pkg/yr"
+	"yr/workloads/jobs"
 )
 
 // The native routes, under /yr/v1/jobs.
@@ -37,13 +37,13 @@ func (h handler) registerNative(mux *http.ServeMux) {
 }
 
 func (h handler) page(r *http.Request) (any, error) {
-	all, err := h.jobs.List(r.Context(), tenantOf(r))
+	query := r.URL.Query()
+	offset, limit, err := httpapi.Window(query)
 	if err != nil {
 		return nil, err
 	}
-	query := r.URL.Query()
-	state, node := query.Get("state"), yr.Node(query.Get("node"))
-	return httpapi.Cut(query, slices.DeleteFunc(all, func(v yr.SubmissionView) bool {
-		return state != "" && !strings.EqualFold(state, string(v.State)) || node != "" && node != v.Node
-	}))
+	state := yr.SubmissionState(strings.ToUpper(query.Get("state")))
+	filter := jobs.Filter{Tenant: tenantOf(r), State: state, Node: yr.Node(query.Get("node"))}
+	views, total, err := h.jobs.Page(r.Context(), filter, offset, limit)
+	return httpapi.Page[yr.SubmissionView]{Items: views, Total: total, Offset: offset, Limit: limit}, err
 }

@@ -22,12 +22,21 @@ func (d redacted) Get(ctx context.Context, tenant yr.Tenant, id string) (yr.Subm
 
 func (d redacted) List(ctx context.Context, tenant yr.Tenant) ([]yr.SubmissionView, error) {
 	all, err := d.Jobs.List(ctx, tenant)
+	return redact(ctx, all), err
+}
+
+func (d redacted) Page(ctx context.Context, f jobs.Filter, offset, limit int) ([]yr.SubmissionView, int, error) {
+	views, total, err := d.Jobs.Page(ctx, f, offset, limit)
+	return redact(ctx, views), total, err
+}
+
+func redact(ctx context.Context, all []yr.SubmissionView) []yr.SubmissionView {
 	if !httpapi.SeesSecrets(ctx) {
 		for i := range all {
 			all[i].Env = nil
 		}
 	}
-	return all, err
+	return all
 }
 
 func (d redacted) Submit(ctx context.Context, s yr.Submission) (yr.SubmissionView, error) {

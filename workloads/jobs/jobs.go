@@ -55,11 +55,14 @@ type Jobs struct {
 	opening sync.WaitGroup
 	lines   pool.Lines   // of the jobs that wait for room
 	owned   atomic.Int32 // jobs that this node owns
+
+	index       atomic.Pointer[index] // nil until it is loaded
+	indexWanted chan struct{}         // gets a value at the first list
 }
 
 // New returns a Jobs that must be opened before use.
 func New(o Options) *Jobs {
-	js := &Jobs{opt: o}
+	js := &Jobs{opt: o, indexWanted: make(chan struct{}, 1)}
 	js.items = ownership.NewWorkItems(o.Member, workItemsPrefix, js.own)
 	js.items.Meter, js.items.TenantOf = o.Shares.Meter(quota.Jobs, share.Fixed(MaxActive)), tenantOfItem
 	return js
@@ -71,6 +74,7 @@ func (js *Jobs) Open(context.Context) error {
 	ctx, stop := context.WithCancel(context.Background())
 	js.stop = stop
 	js.opening.Go(func() { _ = js.retryStep(ctx, js.upgradeWorkItems) })
+	js.opening.Go(func() { js.keepIndex(ctx) })
 	return nil
 }
 
@@ -159,14 +163,11 @@ func (js *Jobs) current(ctx context.Context, tenant core.Tenant, id string) (job
 	return js.read(ctx, tenant, id)
 }
 
-// List returns a tenant's jobs, newest first. An empty tenant selects all tenants.
+// List returns all jobs of a tenant, newest first, for the APIs that have no pages.
 func (js *Jobs) List(ctx context.Context, tenant core.Tenant) (all []core.SubmissionView, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	prefix := statesPrefix
-	if tenant != "" {
-		prefix = stateKey(tenant, "")
-	}
+	prefix := stateKey(tenant, "")
 	err = js.scan(ctx, prefix, prefix, func(r durable.Record) error {
 		j, err := decode(r)
 		if err == nil {
@@ -175,7 +176,7 @@ func (js *Jobs) List(ctx context.Context, tenant core.Tenant) (all []core.Submis
 		return err
 	})
 	slices.SortStableFunc(all, func(a, b core.SubmissionView) int { return b.Submitted.Compare(a.Submitted) })
-	return all, core.Wrap("list jobs", core.Communication, err)
+	return all, core.Wrap(opList, core.Communication, err)
 }
 
 // Stop requests a job to stop, and waits up to requestTimeout for its end. stopped is false if the job had already ended.

@@ -14,7 +14,7 @@ JOBS = "/yr/v1/jobs"
 def fill(node: Node, count: int) -> None:
     """Submit and stop jobs."""
     waits = {"command": "true", "resources": {"license": 1}}
-    node.post_all([(JOBS, {"id": f"job-{i}", **waits}), (f"{JOBS}/job-{i}/stop", {})] for i in range(count))
+    node.post_all(([(JOBS, {"id": f"job-{i}", **waits}), (f"{JOBS}/job-{i}/stop", {})] for i in range(count)), 64)
 
 
 def operations(node: Node, count: int) -> dict[str, Callable[[], None]]:

@@ -34,6 +34,7 @@ type watcher struct {
 	// Protected by hub.mu.
 	queue   []durable.Event
 	upTo    durable.Revision // what the queue, or history if lagging, goes up to
+	quiet   durable.Revision // the prefix has had no event after this revision
 	lagging bool
 	err     error
 }
@@ -54,7 +55,7 @@ func (h *hub) publish(events []durable.Event, upTo durable.Revision, generation 
 			if !hasPrefix(events[i].Key, w.prefix) {
 				continue
 			}
-			told = true
+			told, w.quiet = true, upTo
 			if w.lagging {
 				break
 			}
@@ -99,13 +100,24 @@ func (h *hub) watch(ctx context.Context, prefix string, after durable.Revision) 
 	if h.watchers == nil {
 		return nil, durable.ErrClosed
 	}
-	w.upTo, w.lagging = h.upTo, after < h.upTo
+	w.upTo, w.quiet, w.lagging = h.upTo, h.upTo, after < h.upTo && !h.isQuiet(prefix, after)
 	h.watchers[w] = struct{}{}
 	h.wg.Add(1)
 	w.signal()
 	out := make(chan durable.Changes, 1)
 	go h.run(ctx, w, after, out)
 	return out, nil
+}
+
+// isQuiet reports whether a watcher knows that a prefix has had no event after a revision. A new watcher then need not
+// read the history of all other keys.
+func (h *hub) isQuiet(prefix string, after durable.Revision) bool {
+	for w := range h.watchers {
+		if w.prefix == prefix && w.quiet <= after && w.err == nil {
+			return true
+		}
+	}
+	return false
 }
 
 // run owns the watcher's channel.
