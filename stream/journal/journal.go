@@ -62,6 +62,8 @@ type Journal struct {
 	// Of the journal's goroutine.
 	unmarked map[*log][]byte  // logs whose marks are behind, with their states
 	markDue  <-chan time.Time // nil while there are none
+	active   map[*log]bool    // logs that are not idle; true if written since the last releaseIdle
+	idleDue  <-chan time.Time // nil while there are none
 }
 
 // log is the log of one stream. Journal.mu guards what is above files, the journal's
@@ -81,6 +83,8 @@ type log struct {
 	removed bool
 
 	files  []file // oldest first; the last one is written to
+	usable bool   // the last file takes more records, also while it is closed
+	begun  int64  // its size before the first of them
 	open   *os.File
 	size   int64 // of what is synced in it
 	unsure []byte
@@ -99,7 +103,7 @@ func New(opt Options) *Journal {
 	}
 	return &Journal{
 		opt: opt, logs: make(map[stream.Key]*log), more: make(chan struct{}, 1), stopped: make(chan struct{}),
-		unmarked: make(map[*log][]byte),
+		unmarked: make(map[*log][]byte), active: make(map[*log]bool),
 	}
 }
 
@@ -194,6 +198,8 @@ func (j *Journal) run() {
 			}
 			select {
 			case <-j.more:
+			case <-j.idleDue:
+				j.releaseIdle()
 			case <-j.markDue:
 				j.writeMarks()
 			}
@@ -203,6 +209,8 @@ func (j *Journal) run() {
 			j.commit(l, closed)
 		}
 		select {
+		case <-j.idleDue:
+			j.releaseIdle()
 		case <-j.markDue:
 			j.writeMarks()
 		default:
@@ -221,6 +229,7 @@ func (j *Journal) commit(l *log, closing bool) {
 	if removed {
 		l.release()
 		delete(j.unmarked, l)
+		delete(j.active, l)
 		gone := filepath.Join(filepath.Dir(l.dir), removedPrefix+filepath.Base(l.dir))
 		_ = os.RemoveAll(gone)
 		_ = os.Rename(l.dir, gone) // at once, so that a crash leaves all of it or nothing
@@ -231,7 +240,7 @@ func (j *Journal) commit(l *log, closing bool) {
 		batch = append(l.unsure, batch...)
 		l.unsure = nil
 	}
-	if l.open != nil && l.size > j.opt.FileSize {
+	if l.size > j.opt.FileSize {
 		l.release()
 	}
 	err := l.write(batch, last, state)
@@ -239,11 +248,12 @@ func (j *Journal) commit(l *log, closing bool) {
 		l.unsure = batch
 		j.opt.Synced(l.key, 0, diskError(l.key, err))
 		if !closing {
-			time.AfterFunc(retryAfter, func() { j.change(l.key, func(*log) {}) })
+			time.AfterFunc(retryAfter, func() { j.requeue(l) })
 		}
 		return
 	}
 	l.trim(given)
+	j.noteWrite(l)
 	j.mu.Lock()
 	if cap(batch) <= keepBuffer && l.spare == nil {
 		l.spare = batch[:0]
@@ -287,6 +297,9 @@ func (j *Journal) requeue(l *log) {
 // write appends records and returns when they are on disk. After an error nothing of them
 // counts: another file is begun, since nobody can tell what a failed sync left of this one.
 func (l *log) write(batch []byte, last uint64, state []byte) error {
+	if l.open == nil && l.usable {
+		l.open, _ = os.OpenFile(l.files[len(l.files)-1].name, os.O_RDWR, 0) // on failure, another file is begun
+	}
 	if l.open == nil {
 		if err := l.begin(state); err != nil {
 			return err
@@ -311,7 +324,7 @@ func (l *log) begin(state []byte) error {
 	if err := disk.MakeDir(l.dir); err != nil {
 		return err
 	}
-	name := filepath.Join(l.dir, fileName(time.Now()))
+	name := filepath.Join(l.dir, l.nextFileName(time.Now()))
 	f, err := os.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
 	if err != nil {
 		return err
@@ -329,7 +342,7 @@ func (l *log) begin(state []byte) error {
 		_ = os.Remove(name)
 		return err
 	}
-	l.open, l.size = f, int64(len(first))
+	l.open, l.usable, l.size, l.begun = f, true, int64(len(first)), int64(len(first))
 	l.files = append(l.files, file{name: name})
 	return nil
 }
@@ -344,15 +357,29 @@ func (l *log) trim(given uint64) {
 	l.files = slices.Delete(l.files, 0, n)
 }
 
+// release ends the last file, so that the next write begins another.
 func (l *log) release() {
+	l.closeFile()
+	l.usable = false
+}
+
+func (l *log) closeFile() {
 	if l.open != nil {
 		_ = l.open.Close() // everything in it that counts is synced
 		l.open = nil
 	}
 }
 
-// fileName sorts in the order in which files were begun.
-func fileName(now time.Time) string { return now.UTC().Format("20060102T150405.000000000") + ".log" }
+// nextFileName sorts behind the log's files, also if the clock has gone back.
+func (l *log) nextFileName(now time.Time) string {
+	const layout = "20060102T150405.000000000.log"
+	if n := len(l.files); n > 0 {
+		if last, err := time.Parse(layout, filepath.Base(l.files[n-1].name)); err == nil && !now.After(last) {
+			now = last.Add(time.Nanosecond)
+		}
+	}
+	return now.UTC().Format(layout)
+}
 
 func diskError(k stream.Key, err error) error {
 	op := "write stream " + k.Name + " to disk"
