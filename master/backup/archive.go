@@ -63,12 +63,11 @@ func newChecksum() hash.Hash32 { return crc32.New(crc32.MakeTable(crc32.Castagno
 
 // Write writes a backup. The records stream from their files, so memory does not grow with their size.
 func Write(ctx context.Context, w io.Writer, s Source) error {
-	registry, err := os.CreateTemp(s.TempDir, ".backup-")
+	registry, err := s.tempFile()
 	if err != nil {
-		return yr.Wrap("back up", yr.DiskFailed, err)
+		return err
 	}
 	defer registry.Close()
-	_ = os.Remove(registry.Name()) // so that a crash leaves nothing
 	s.ExternalRegistry = s.Registry == nil
 	manifest, err := json.Marshal(s.Manifest)
 	if err != nil {
@@ -100,14 +99,32 @@ func Write(ctx context.Context, w io.Writer, s Source) error {
 	return errors.Join(a.addText(endEntry, fmt.Sprintf("%08x", a.sum.Sum32())), a.tar.Close(), buffered.Flush())
 }
 
-func (s *Source) copyRegistry(ctx context.Context, to io.Writer) error {
-	switch {
-	case s.Registry == nil:
-		return nil
-	case s.Local:
-		return s.Registry.Salvage(ctx, to)
+func (s *Source) tempFile() (*os.File, error) {
+	f, err := os.CreateTemp(s.TempDir, ".backup-")
+	if err != nil {
+		return nil, yr.Wrap("back up", yr.DiskFailed, err)
 	}
-	return s.Registry.Backup(ctx, to)
+	_ = os.Remove(f.Name()) // so that a crash leaves nothing
+	return f, nil
+}
+
+func (s *Source) copyRegistry(ctx context.Context, to *os.File) error {
+	if s.Registry == nil {
+		return nil
+	}
+	snapshot, err := s.tempFile()
+	if err != nil {
+		return err
+	}
+	defer snapshot.Close()
+	take := s.Registry.Backup
+	if s.Local {
+		take = s.Registry.Salvage
+	}
+	if err := take(ctx, snapshot); err != nil {
+		return err
+	}
+	return yr.Wrap("back up the registry", yr.DiskFailed, cluster.CopyWithoutHistory(snapshot, to))
 }
 
 type archiveWriter struct {
