@@ -5,6 +5,7 @@ import (
 
 	"yr/agent/route"
 	"yr/pkg/yr"
+	"yr/stream"
 )
 
 // What lists, `yr why` and the HTTP interface ask of a node.
@@ -44,7 +45,9 @@ func (a *Agent) Objects() []yr.ObjectView { return a.router.Objects() }
 func (a *Agent) Groups() []yr.GroupView { return a.router.Groups() }
 
 // Streams lists the streams that live here.
-func (a *Agent) Streams() []yr.StreamView { return a.router.Data().Streams() }
+func (a *Agent) Streams(f stream.Filter, limit int) (page []yr.StreamView, total int) {
+	return a.router.Data().Streams(f, limit)
+}
 
 // Remainders lists what keeps this node from being empty.
 func (a *Agent) Remainders() []yr.Remainder { return a.router.DrainBlockers() }

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -23,6 +22,8 @@ import (
 	"yr/gateway/httpapi"
 	"yr/pkg/telemetry"
 	"yr/pkg/yr"
+	"yr/stream"
+	"yr/stream/journal"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -32,7 +33,7 @@ type node struct {
 	view      yr.NodeView
 	instances []yr.InstanceView
 	calls     []yr.CallView
-	streams   []yr.StreamView
+	streams   *stream.Broker // may be nil
 	objects   []yr.ObjectView
 	known     map[string]yr.Explanation
 	mu        sync.Mutex // instances, while they change
@@ -54,7 +55,14 @@ func (n *node) Calls() []yr.CallView       { return n.calls }
 func (n *node) Objects() []yr.ObjectView   { return n.objects }
 func (n *node) Groups() []yr.GroupView     { return nil }
 func (n *node) Remainders() []yr.Remainder { return nil }
-func (n *node) Streams() []yr.StreamView   { return slices.Clone(n.streams) }
+
+func (n *node) Streams(f stream.Filter, limit int) ([]yr.StreamView, int) {
+	if n.streams == nil {
+		return nil, 0
+	}
+	return n.streams.Views("n1", f, limit)
+}
+
 func (n *node) DeleteSubscription(_ context.Context, tenant yr.Tenant, stream, name string) error {
 	return yr.E("delete subscription", yr.StreamInUse, "%s/%s/%s has a consumer", tenant, stream, name)
 }
@@ -293,15 +301,25 @@ func TestLists(t *testing.T) {
 	}
 }
 
+// idleHost is the node of streams that are only listed.
+type idleHost struct{ stream.Host }
+
+func (idleHost) Capacity() uint64 { return 1 << 20 }
+
 func TestStreams(t *testing.T) {
 	f := open(t, nil)
 	ctx := t.Context()
+	f.source.streams = stream.New(idleHost{})
 	for _, tenant := range []yr.Tenant{"default", "acme"} {
 		for _, name := range []string{"taps", "clicks"} {
-			f.source.streams = append(f.source.streams, yr.StreamView{Name: name, Tenant: tenant, Node: "n1", State: "ready"})
+			state := fmt.Appendf(nil, `{"tenant": %q, "name": %q}`, tenant, name)
+			require.NoError(t, f.source.streams.Restore(state, journal.New(journal.Options{})))
 		}
 	}
-	f.source.streams[0].State = "stuck"
+	f.source.streams.Synced(stream.Key{Tenant: "default", Name: "taps"}, 0, yr.DiskFull)
+	first, listErr := f.tcp.Streams(ctx, client.Filter{State: "ready", Limit: 1})
+	require.NoError(t, listErr)
+	require.Equal(t, 3, first.Total)
 	for _, c := range []struct {
 		filter client.Filter
 		want   []string

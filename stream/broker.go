@@ -12,6 +12,7 @@ import (
 	"container/heap"
 	"time"
 
+	"yr/pkg/listing"
 	"yr/pkg/wire"
 	"yr/pkg/yr"
 	"yr/store"
@@ -96,6 +97,7 @@ type Run struct {
 type Broker struct {
 	host    Host
 	streams map[Key]*Stream
+	index   *listing.Index[Filter, *Stream]
 	timers  timers
 	short   map[*Stream]struct{} // have elements that memory had no room for
 	runs    []Run                // scratch of deliveries
@@ -108,7 +110,7 @@ type Broker struct {
 
 // New returns a broker without streams.
 func New(host Host) *Broker {
-	return &Broker{host: host, streams: make(map[Key]*Stream), short: make(map[*Stream]struct{})}
+	return &Broker{host: host, streams: make(map[Key]*Stream), index: newIndex(), short: make(map[*Stream]struct{})}
 }
 
 // Close ends every stream and touches no memory any more; what comes later is refused.
@@ -123,7 +125,7 @@ func (b *Broker) Close() {
 	}
 	clear(b.streams)
 	clear(b.short)
-	b.spares = nil
+	b.spares, b.index = nil, newIndex()
 	for len(b.timers) > 0 { // Producers and consumers may still stop their timers.
 		heap.Pop(&b.timers)
 	}
@@ -147,6 +149,7 @@ func (b *Broker) stream(k Key) *Stream {
 	if s == nil {
 		s = &Stream{b: b, key: k, producers: make(map[*Producer]struct{}), consumers: make(map[string]*Consumer)}
 		b.streams[k] = s
+		s.updateIndex()
 	}
 	return s
 }

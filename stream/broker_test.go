@@ -236,7 +236,7 @@ func TestAStreamIsShownAsItIs(t *testing.T) {
 	quick.Ack(3)
 	h.receive(slow, 2, 0)
 	slow.Ack(1)
-	views := h.b.Views("here")
+	views, _ := h.b.Views("here", Filter{}, 10)
 	require.Len(t, views, 1)
 	v := views[0]
 	require.Equal(t, []yr.SubscriptionView{

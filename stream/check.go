@@ -5,7 +5,13 @@ import "fmt"
 // Check says which of its own rules the broker has broken; nil if none. Tests and
 // `yr debug` call it.
 func (b *Broker) Check() error {
+	if listed := len(b.index.Select(Filter{})); listed != len(b.streams) {
+		return fmt.Errorf("the index has %d of %d streams", listed, len(b.streams))
+	}
 	for k, s := range b.streams {
+		if state, _ := s.status(); state != s.listedAs {
+			return fmt.Errorf("stream %v is %s, but is listed as %s", k, state, s.listedAs)
+		}
 		if err := s.check(); err != nil {
 			return fmt.Errorf("stream %s: %w", k.Name, err)
 		}

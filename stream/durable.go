@@ -128,7 +128,9 @@ func (b *Broker) Synced(k Key, last uint64, err error) {
 	if s == nil || s.journal == nil {
 		return
 	}
-	if s.stuck = err; err != nil {
+	s.stuck = err
+	s.updateIndex()
+	if err != nil {
 		defer s.refuse(err)
 		if last == 0 {
 			return
@@ -223,6 +225,7 @@ func (b *Broker) Replay(k Key, r Record) {
 	if len(s.unplaced) > 0 || !s.keep(r) {
 		r.Body = bytes.Clone(r.Body)
 		s.unplaced = append(s.unplaced, r)
+		s.updateIndex()
 	}
 }
 
@@ -236,6 +239,7 @@ func (s *Stream) finishReplay(op string) error {
 		}
 	}
 	s.unplaced = nil
+	s.updateIndex()
 	return nil
 }
 

@@ -198,6 +198,7 @@ func (s *Stream) committed(batch Batch, given uint64) {
 		return
 	}
 	r.written, s.stuck = batch.Offset, nil
+	s.updateIndex()
 	s.setUsed(s.used - batch.Size - 4*(batch.Last-batch.First+1))
 	for _, c := range s.consumers {
 		c.offer(batch)
@@ -213,6 +214,7 @@ func (s *Stream) committed(batch Batch, given uint64) {
 // backOff stops the producers while a disk is full. Acknowledgments are still committed, because they free space.
 func (s *Stream) backOff(err error) {
 	s.stuck, s.replication.backingOff = err, true
+	s.updateIndex()
 	s.refuse(err)
 	s.b.after(retryFullDisk, func() {
 		s.replication.backingOff = false

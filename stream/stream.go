@@ -63,7 +63,8 @@ type Stream struct {
 	noting   bool       // the state will be written soon
 	holes    []hole     // elements that the disk lost
 
-	noPage error // why the last page was refused; nil if it was not
+	noPage   error  // why the last page was refused; nil if it was not
+	listedAs string // its state in Broker.index
 }
 
 // page is a piece of shared memory with blocks in it, one behind the other, or the
@@ -419,6 +420,7 @@ func (s *Stream) end() {
 	s.gone = true
 	delete(s.b.short, s)
 	delete(s.b.streams, s.key)
+	s.b.index.Remove(s)
 	s.b.host.Removed(s.key)
 }
 

@@ -7,17 +7,6 @@ import (
 	"yr/pkg/yr"
 )
 
-// Views shows the streams that live here, node's.
-func (b *Broker) Views(node yr.Node) []yr.StreamView {
-	list := make([]yr.StreamView, 0, len(b.streams))
-	for _, s := range b.streams {
-		v := s.view()
-		v.Node = node
-		list = append(list, v)
-	}
-	return list
-}
-
 // Usage returns the bytes that all streams hold, and the stream that holds the most.
 func (b *Broker) Usage() (total uint64, largest Key, size uint64) {
 	for k, s := range b.streams {
@@ -30,7 +19,7 @@ func (b *Broker) Usage() (total uint64, largest Key, size uint64) {
 
 func (s *Stream) view() yr.StreamView {
 	v := yr.StreamView{
-		Name: s.key.Name, Tenant: s.key.Tenant, State: "ready", Producers: len(s.producers), Consumers: s.b.Consumers(s.key),
+		Name: s.key.Name, Tenant: s.key.Tenant, Producers: len(s.producers), Consumers: s.b.Consumers(s.key),
 		Held: yr.Elements{N: s.last - s.given, Bytes: s.used - min(s.used, 4*(s.last-s.given))}, Flow: s.flow,
 		Subscriptions: make([]yr.SubscriptionView, 0, len(s.consumers)),
 	}
@@ -43,12 +32,7 @@ func (s *Stream) view() yr.StreamView {
 			v.Held.Bytes = r.written - r.freed
 		}
 	}
-	switch {
-	case len(s.unplaced) > 0:
-		v.State, v.Reason = "broken", noRoomToReplay
-	case s.stuck != nil:
-		v.State, v.Reason = "stuck", s.stuck.Error()
-	}
+	v.State, v.Reason = s.status()
 	for _, name := range slices.Sorted(maps.Keys(s.consumers)) {
 		c := s.consumers[name]
 		u := yr.SubscriptionView{Name: name, Acked: c.acked, Lag: s.shown - c.acked, Unread: s.shown - c.sent, Persistent: c.isPersistent()}

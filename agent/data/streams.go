@@ -41,10 +41,10 @@ func (d *System[W]) openStreams() error {
 }
 
 // Streams lists the streams that this node owns.
-func (d *System[W]) Streams() []yr.StreamView {
+func (d *System[W]) Streams(f stream.Filter, limit int) (page []yr.StreamView, total int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.streams.Views(d.opt.Node)
+	return d.streams.Views(d.opt.Node, f, limit)
 }
 
 // DeleteStream deletes a stream on any node. The stream must not be open.

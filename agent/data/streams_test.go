@@ -10,6 +10,7 @@ import (
 
 	"yr/pkg/yr"
 	"yr/sdk/go/datasystem"
+	"yr/stream"
 	"yr/test/inprocess"
 )
 
@@ -62,11 +63,13 @@ func TestAStreamCanBeDeletedOnceTheSessionOfItsProducerHasEnded(t *testing.T) {
 		program := n.Client("")
 		produce(t, program.Data(), datasystem.StreamOptions{Retain: 1}, "kept")
 		require.Error(t, n.Data().DeleteStream(t.Context(), yr.DefaultTenant, "s"))
-		require.Len(t, n.Data().Streams(), 1)
+		views, _ := n.Data().Streams(stream.Filter{}, 10)
+		require.Len(t, views, 1)
 		require.NoError(t, program.Close())
 		synctest.Wait()
 		require.NoError(t, n.Data().DeleteStream(t.Context(), yr.DefaultTenant, "s"))
-		require.Empty(t, n.Data().Streams())
+		views, _ = n.Data().Streams(stream.Filter{}, 10)
+		require.Empty(t, views)
 		advance(5 * time.Second)
 		require.Zero(t, n.Store.Stats().Live)
 	})

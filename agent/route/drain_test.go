@@ -13,6 +13,7 @@ import (
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
 	"yr/sdk/go/datasystem"
+	"yr/stream"
 )
 
 // untilEmpty waits for the end of a node's drain, while programs let go of what they are asked to.
@@ -96,7 +97,9 @@ func TestAStreamMovesWhileItsEndpointsWait(t *testing.T) {
 		require.NoError(t, late.Send(t.Context(), []byte("late")))
 		require.Equal(t, []string{"late"}, <-woken)
 		require.True(t, string(element) == receive(t, big, 1)[0])
-		require.Len(t, append(nodes[1].current().Data().Streams(), nodes[2].current().Data().Streams()...), 3)
+		_, onSecond := nodes[1].current().Data().Streams(stream.Filter{}, 0)
+		_, onThird := nodes[2].current().Data().Streams(stream.Filter{}, 0)
+		require.Equal(t, 3, onSecond+onThird)
 	})
 }
 

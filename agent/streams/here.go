@@ -32,7 +32,7 @@ func (c *Client) openHere(corr uint64, key stream.Key, e *wire.Endpoint) {
 		c.openReplicated(corr, key, e)
 	case yr.CodeOf(err) == yr.Internal && n.logs[key] != nil && n.Has(key):
 		// The subscription seems taken, but this node may have lost the stream during an outage.
-		n.logs[key].verifyHome(func(isHome bool) {
+		n.logs[key].verifyHome(func(isHome bool, _ error) {
 			switch {
 			case c.closed:
 			case isHome:
@@ -48,6 +48,9 @@ func (c *Client) openHere(corr uint64, key stream.Key, e *wire.Endpoint) {
 	default:
 		if e.Durable && !e.Consumer {
 			n.stay(key)
+		}
+		if l := n.logs[key]; l != nil {
+			l.pollHead()
 		}
 		n.AfterCommit(key, func(err error) { c.Done(corr, position, err) })
 	}

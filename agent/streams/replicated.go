@@ -15,12 +15,8 @@ import (
 	"yr/stream/recordlog"
 )
 
-const (
-	// recordsTimeout bounds one step of work on the records. It is well above the time of an election.
-	recordsTimeout = 20 * time.Second
-	// checkHomeEvery is how often a home verifies that it still has a stream. An idle home would not notice otherwise.
-	checkHomeEvery = 2 * time.Second
-)
+// recordsTimeout bounds one step of work on the records. It is well above the time of an election.
+const recordsTimeout = 20 * time.Second
 
 // withRecords runs work outside the turn, and then passes its error to then, in a turn.
 func (n *Node) withRecords(work func(ctx context.Context) error, then func(error)) {
@@ -104,8 +100,7 @@ func (n *Node) locate(k stream.Key, id yr.ID, name []byte, then func(error)) {
 			return n.opt.Registry.Drop(ctx, k.Tenant, namespace, registryName(k), name)
 		}
 		if log.Home == n.opt.Tag || unreachable[log.Home] != "" || n.opt.Registry.Gone(ctx, "", log.Home) {
-			log.Home = n.opt.Tag
-			log, err = log.Commit(ctx, stream.Batch{})
+			log, err = log.TakeOver(ctx, n.opt.Tag)
 		}
 		return err
 	}, func(err error) {
@@ -142,7 +137,8 @@ func (n *Node) serve(log recordlog.Log) error {
 	n.logs[k] = l
 	delete(n.records, k)
 	delete(n.homes, k)
-	n.After(checkHomeEvery, l.checkHome)
+	l.pollHead()
+	n.pollTakeovers()
 	for _, e := range n.Ends(k) { // consumers that came before the first producer
 		if c, ok := e.Peer.(*Client); ok && c.peer == nil {
 			c.reopenReplicated(k, e.Consumer.HandOver())
@@ -220,6 +216,7 @@ func (n *Node) adopt(log recordlog.Log, then func(error)) {
 type servedLog struct {
 	n           *Node
 	log         recordlog.Log
+	polling     bool // pollHead has a check under way
 	committing  bool
 	afterCommit func() // a removal that waits for the running commit
 }
@@ -287,25 +284,5 @@ func (n *Node) lookUpUntilKnown(k stream.Key) {
 		if homeChanged(err) {
 			n.After(renewAgain, func() { n.lookUpUntilKnown(k) })
 		}
-	})
-}
-
-func (l *servedLog) checkHome() {
-	l.verifyHome(func(isHome bool) {
-		if isHome {
-			l.n.After(checkHomeEvery, l.checkHome)
-		}
-	})
-}
-
-// verifyHome unloads the stream if the records name another home.
-func (l *servedLog) verifyHome(then func(isHome bool)) {
-	n, k := l.n, l.log.Key()
-	n.withRecords(l.log.CheckHome, func(err error) {
-		serves, fenced := n.logs[k] == l && n.Has(k), errors.Is(err, recordlog.ErrFenced)
-		if serves && fenced {
-			n.Unload(k, err)
-		}
-		then(serves && !fenced)
 	})
 }

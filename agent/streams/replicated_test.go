@@ -20,6 +20,12 @@ import (
 type faultyRecords struct {
 	durable.Store
 	loseRequest, loseResponse bool // of the next transaction
+	reads                     int
+}
+
+func (r *faultyRecords) Get(ctx context.Context, key string) (durable.Record, bool, error) {
+	r.reads++
+	return r.Store.Get(ctx, key)
 }
 
 func (r *faultyRecords) Apply(ctx context.Context, txn durable.Txn) (durable.Result, error) {
@@ -146,9 +152,9 @@ func TestAReplicatedStreamHasOneOrderUnderFaults(t *testing.T) {
 				require.NoError(t, m.close(2))
 				require.Empty(t, m.n.memory)
 			}
-			require.Equal(t, 1, l.stored("streams/"), "acknowledged batches are deleted")
+			require.Equal(t, 1, l.stored("streams/")-l.stored("streams/takeovers"), "acknowledged batches are deleted")
 			require.NoError(t, members[0].deleteStream())
-			require.Zero(t, l.stored("streams/"))
+			require.Zero(t, l.stored("streams/")-l.stored("streams/takeovers"))
 			require.Empty(t, l.names)
 		})
 	}
@@ -227,7 +233,7 @@ func TestAStreamThatNobodyHasOpenGetsANewHome(t *testing.T) {
 	s.n.still = true
 	l.announce(s.n)
 	l.settle()
-	views := nodes[0].Views("a")
+	views, _ := nodes[0].Views("a", stream.Filter{}, 10)
 	require.Len(t, views, 1)
 	require.Equal(t, yr.Elements{N: 2, Bytes: 3}, views[0].Held)
 }

@@ -87,6 +87,7 @@ type Node struct {
 	logs       map[stream.Key]*servedLog    // of the replicated streams that live here
 	changing   map[stream.Key][]func(error) // the requests that wait for the end of beginChange
 	adoptRound int                          // counts the calls of adoptOrphans
+	takeovers  takeovers
 
 	// From the latest slot map. The maps are replaced and never changed, so background work may read them.
 	reachable   map[yr.Tag]bool

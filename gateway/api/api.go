@@ -14,6 +14,7 @@ import (
 	"yr/pkg/images"
 	"yr/pkg/telemetry"
 	"yr/pkg/yr"
+	"yr/stream"
 )
 
 // Source is where the answers come from: the agent of this node. The views are
@@ -25,7 +26,8 @@ type Source interface {
 	Calls() []yr.CallView
 	Objects() []yr.ObjectView
 	Groups() []yr.GroupView
-	Streams() []yr.StreamView   // those that live here
+	// Streams lists those that live here.
+	Streams(f stream.Filter, limit int) (page []yr.StreamView, total int)
 	Remainders() []yr.Remainder // what keeps this node from being empty
 	Why(id string) (yr.Explanation, bool)
 	Holders() []yr.Holding

@@ -3,23 +3,36 @@ package api
 import (
 	"cmp"
 	"net/http"
-	"slices"
 
+	"yr/gateway/httpapi"
 	"yr/pkg/yr"
+	"yr/stream"
 )
 
 // streams lists streams, ordered by name. It filters by ?name=, ?tenant=, ?state= and ?node=.
 func (a *API) streams(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
-	name, tenant, state, node := query.Get("name"), query.Get("tenant"), query.Get("state"), query.Get("node")
-	views := slices.DeleteFunc(a.options.Source.Streams(), func(v yr.StreamView) bool {
-		return differs(name, v.Name) || differs(tenant, string(v.Tenant)) || differs(state, v.State) || differs(node, string(v.Node))
-	})
+	offset, limit, err := httpapi.Window(query)
+	if err != nil {
+		httpapi.Fail(w, err)
+		return
+	}
+	var first []yr.StreamView
+	var total int
+	if !differs(query.Get("node"), string(a.self())) {
+		filter := stream.Filter{Name: query.Get("name"), Tenant: yr.Tenant(query.Get("tenant")), State: query.Get("state")}
+		first, total = a.options.Source.Streams(filter, offset+limit)
+	}
 	byName := func(a, b yr.StreamView) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Tenant, b.Tenant))
 	}
-	slices.SortFunc(views, byName)
-	serve(a, w, r, list[yr.StreamView]{"/yr/v1/streams", views, byName})
+	p, err := joined(a, r, list[yr.StreamView]{"/yr/v1/streams", first, byName})
+	if err != nil {
+		httpapi.Fail(w, err)
+		return
+	}
+	p.Total += total - len(first)
+	httpapi.JSON(w, p)
 }
 
 // deleteStream deletes the stream ?name= of a ?tenant= if nobody has it open.

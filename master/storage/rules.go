@@ -92,6 +92,7 @@ var rules = []rule{
 	{"streams/heads/", Streams, onCreation, escapedSegment},
 	{"streams/batches/", Streams, always, escapedSegment},
 	{"streams/index/", Streams, always, escapedSegment},
+	{"streams/takeovers", Streams, never, nobody},
 
 	{"packages/chunks/", Packages, always, nobody},
 	{"packages/", Packages, never, nobody},

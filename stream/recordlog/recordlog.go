@@ -7,7 +7,8 @@
 //	streams/index/TENANT/ID/LAST     that batch's offset; it lets Trim find batches without reading them
 //
 // Every commit rewrites the head under the condition that its revision is unchanged. A node takes a stream over by
-// such a commit, so all later commits of the previous home fail.
+// such a commit, so all later commits of the previous home fail. It also rewrites the empty record streams/takeovers,
+// so that a home needs one read to know that it has lost none of its streams.
 package recordlog
 
 import (
@@ -26,9 +27,10 @@ import (
 )
 
 const (
-	heads   = "streams/heads/"
-	batches = "streams/batches/"
-	index   = "streams/index/"
+	heads     = "streams/heads/"
+	batches   = "streams/batches/"
+	index     = "streams/index/"
+	takeovers = "streams/takeovers"
 
 	// version is the format of a head and of its stream's other records.
 	version = 1
@@ -107,13 +109,32 @@ func (l Log) key(kind string, last uint64) string { return fmt.Sprintf("%s/%016x
 
 // Commit stores the head, and the batch if it has elements, in one transaction.
 func (l Log) Commit(ctx context.Context, batch stream.Batch) (Log, error) {
+	return l.commit(ctx, batch)
+}
+
+// TakeOver makes a node the stream's home. That may be the present home, after a restart.
+func (l Log) TakeOver(ctx context.Context, home yr.Tag) (Log, error) {
+	if l.Home == home {
+		return l.commit(ctx, stream.Batch{})
+	}
+	l.Home = home
+	return l.commit(ctx, stream.Batch{}, durable.Write{Key: takeovers})
+}
+
+// LastTakeover returns the revision at which any stream last got another home, or 0.
+func LastTakeover(ctx context.Context, store durable.Store) (durable.Revision, error) {
+	record, _, err := store.Get(ctx, takeovers)
+	return record.Revision, err
+}
+
+func (l Log) commit(ctx context.Context, batch stream.Batch, more ...durable.Write) (Log, error) {
 	head, err := json.Marshal(l)
 	if err != nil {
 		return l, err
 	}
 	txn := durable.Txn{
 		If: []durable.Condition{{Key: l.path(heads), Revision: l.revision}},
-		Do: []durable.Write{{Key: l.path(heads), Value: head}},
+		Do: append([]durable.Write{{Key: l.path(heads), Value: head}}, more...),
 	}
 	if batch.Blocks != nil {
 		header := le.AppendUint64(le.AppendUint64(le.AppendUint64(nil, batch.First), batch.Last), batch.Size)
