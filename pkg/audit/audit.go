@@ -17,6 +17,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"yr/pkg/durable"
+	"yr/pkg/listing"
 	"yr/pkg/retry"
 	"yr/pkg/share"
 	"yr/pkg/tokens"
@@ -25,7 +26,7 @@ import (
 
 // Limits.
 const (
-	DefaultKeep = 100_000 // entries; each node removes the older ones after writing a hundredth of that
+	DefaultKeep = 100_000 // entries; each node removes the older ones after writing a tenth of that
 	Retention   = 90 * 24 * time.Hour
 	MaxText     = 512    // bytes of each text in an entry
 	MaxWaiting  = 10_000 // entries that a node holds while it cannot reach the records
@@ -72,6 +73,7 @@ type Log struct {
 	opt       Options
 	waiting   chan pending
 	needsTrim chan struct{} // signals that the log may be longer than Keep
+	byTenant  *listing.Records[yr.Tenant]
 	lost      atomic.Int64
 	stop      context.CancelFunc
 	running   sync.WaitGroup
@@ -85,7 +87,10 @@ type pending struct {
 // New makes a closed Log.
 func New(o Options) *Log {
 	o.Keep = cmp.Or(o.Keep, DefaultKeep)
-	return &Log{opt: o, waiting: make(chan pending, MaxWaiting), needsTrim: make(chan struct{}, 1)}
+	return &Log{
+		opt: o, waiting: make(chan pending, MaxWaiting), needsTrim: make(chan struct{}, 1),
+		byTenant: newListByTenant(o.Records),
+	}
 }
 
 // Open starts the writer.
@@ -93,6 +98,7 @@ func (l *Log) Open(context.Context) error {
 	ctx, stop := context.WithCancel(context.Background())
 	l.stop = stop
 	l.running.Go(func() { l.write(ctx) })
+	l.running.Go(func() { l.byTenant.Run(ctx) })
 	l.running.Go(func() {
 		for ctx.Err() == nil {
 			select {
@@ -152,7 +158,9 @@ func (l *Log) logDropped(w durable.Write) {
 }
 
 func (l *Log) write(ctx context.Context) {
-	for untilTrim := 0; ; {
+	// A trim reads the whole log. With a random beginning, its frequency depends on neither nodes nor their restarts.
+	trimEvery := l.opt.Keep / 10
+	for untilTrim := rand.IntN(trimEvery + 1); ; { //nolint:gosec // no secret
 		var batch []pending
 		select {
 		case <-ctx.Done():
@@ -166,7 +174,7 @@ func (l *Log) write(ctx context.Context) {
 		l.store(ctx, batch)
 		untilTrim -= len(batch)
 		if untilTrim < 0 {
-			untilTrim = l.opt.Keep / 100
+			untilTrim = trimEvery
 			select {
 			case l.needsTrim <- struct{}{}:
 			default:
@@ -238,33 +246,4 @@ func (l *Log) trim(ctx context.Context) error {
 		old = old[n:]
 	}
 	return nil
-}
-
-// Read returns up to limit entries of a tenant, the newest first. The empty tenant selects all entries.
-func (l *Log) Read(ctx context.Context, tenant yr.Tenant, from string, limit int) (Page, error) {
-	found := Page{Items: []Entry{}}
-	for from = prefix + from[:min(len(from), MaxText)]; ; {
-		page, err := l.opt.Records.Range(ctx, from, durable.PrefixEnd(prefix), 0)
-		if err != nil {
-			return found, yr.Wrap("read the audit log", yr.Communication, err)
-		}
-		for _, r := range page.Records {
-			var e Entry
-			if err := json.Unmarshal(r.Value, &e); err != nil {
-				return found, yr.E("read the audit log", yr.Internal, "record %q is damaged: %v", r.Key, err)
-			}
-			from = r.Key + "\x00"
-			if tenant != "" && e.Tenant != tenant {
-				continue
-			}
-			if len(found.Items) == limit {
-				found.Next = r.Key[len(prefix):]
-				return found, nil
-			}
-			found.Items = append(found.Items, e)
-		}
-		if !page.More {
-			return found, nil
-		}
-	}
 }

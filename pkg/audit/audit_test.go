@@ -20,7 +20,14 @@ import (
 
 type flaky struct {
 	durable.Store
-	down atomic.Bool
+	down    atomic.Bool
+	scanned atomic.Int64
+}
+
+func (f *flaky) Range(ctx context.Context, from, to string, limit int) (durable.Page, error) {
+	page, err := f.Store.Range(ctx, from, to, limit)
+	f.scanned.Add(int64(len(page.Records)))
+	return page, err
 }
 
 func (f *flaky) Apply(ctx context.Context, t durable.Txn) (durable.Result, error) {
@@ -68,6 +75,23 @@ func TestATenantPushesOutOnlyItsOwnEntries(t *testing.T) {
 		l.Add(Entry{Path: strconv.Itoa(n), Tenant: "lab"})
 	}
 	awaitPaths(t, l, "", "765as")
+}
+
+func TestAPageDoesNotScanTheLog(t *testing.T) {
+	l, records := open(t, 0)
+	writes := []durable.Write{Entry{Path: "oldest", Tenant: "shop"}.Write()}
+	for range 500 {
+		writes = append(writes, Entry{Tenant: "lab"}.Write())
+	}
+	_, err := records.Apply(t.Context(), durable.Txn{Do: writes})
+	require.NoError(t, err)
+	awaitPaths(t, l, "shop", "oldest") // loads the index
+	records.scanned.Store(0)
+	awaitPaths(t, l, "shop", "oldest")
+	page, err := l.Read(t.Context(), "", "", 2)
+	require.NoError(t, err)
+	require.Len(t, page.Items, 2)
+	require.EqualValues(t, 3, records.scanned.Load())
 }
 
 func TestAnEntryWaitsForTheRecords(t *testing.T) {

@@ -1,10 +1,11 @@
 // Package listing keeps values in the order of their list, once for each filter that selects them. A page and the total
-// of a filtered list then cost nothing for the values outside the page. The package does no I/O and has no lock.
+// of a filtered list then cost nothing for the values outside the page.
 package listing
 
 import "slices"
 
 // Index has a sorted slice of values for each filter. V should be a pointer, because a change moves the later values.
+// It has no lock.
 type Index[F comparable, V any] struct {
 	compare func(a, b V) int
 	filters func(V) []F

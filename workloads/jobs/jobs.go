@@ -19,6 +19,7 @@ import (
 	"yr/pkg/durable"
 	"yr/pkg/edition"
 	"yr/pkg/images"
+	"yr/pkg/listing"
 	"yr/pkg/packages"
 	"yr/pkg/quota"
 	"yr/pkg/retry"
@@ -55,14 +56,12 @@ type Jobs struct {
 	opening sync.WaitGroup
 	lines   pool.Lines   // of the jobs that wait for room
 	owned   atomic.Int32 // jobs that this node owns
-
-	index       atomic.Pointer[index] // nil until it is loaded
-	indexWanted chan struct{}         // gets a value at the first list
+	list    *listing.Records[Filter]
 }
 
 // New returns a Jobs that must be opened before use.
 func New(o Options) *Jobs {
-	js := &Jobs{opt: o, indexWanted: make(chan struct{}, 1)}
+	js := &Jobs{opt: o, list: newList(o.Records)}
 	js.items = ownership.NewWorkItems(o.Member, workItemsPrefix, js.own)
 	js.items.Meter, js.items.TenantOf = o.Shares.Meter(quota.Jobs, share.Fixed(MaxActive)), tenantOfItem
 	return js
@@ -74,7 +73,10 @@ func (js *Jobs) Open(context.Context) error {
 	ctx, stop := context.WithCancel(context.Background())
 	js.stop = stop
 	js.opening.Go(func() { _ = js.retryStep(ctx, js.upgradeWorkItems) })
-	js.opening.Go(func() { js.keepIndex(ctx) })
+	js.opening.Go(func() { js.list.Run(ctx) })
+	if js.opt.Master {
+		js.list.Preload()
+	}
 	return nil
 }
 

@@ -50,7 +50,7 @@ func withIndex(t *testing.T) (*Jobs, *countedRecords) {
 	require.NoError(t, memory.Open(t.Context()))
 	records := &countedRecords{Store: memory}
 	js := New(Options{Member: ownership.New(ownership.Options{Records: records})})
-	js.opening.Go(func() { js.keepIndex(t.Context()) })
+	js.opening.Go(func() { js.list.Run(t.Context()) })
 	t.Cleanup(func() {
 		js.opening.Wait()
 		require.NoError(t, memory.Close(context.Background()))
@@ -121,7 +121,6 @@ func TestAnIndexThatHasFallenOutOfHistoryIsLoadedAgain(t *testing.T) {
 	_, total, err := js.Page(t.Context(), Filter{}, 0, 10)
 	require.NoError(t, err)
 	require.Zero(t, total)
-	first := js.index.Load()
 
 	put(t, records, core.SubmissionView{Submission: core.Submission{ID: "missed"}, State: core.SubmissionFailed})
 	_, _, err = js.Page(t.Context(), Filter{}, 0, 10)
@@ -134,5 +133,5 @@ func TestAnIndexThatHasFallenOutOfHistoryIsLoadedAgain(t *testing.T) {
 	page, _, err := js.Page(t.Context(), Filter{}, 0, 10)
 	require.NoError(t, err)
 	require.Equal(t, "missed", page[0].ID)
-	require.NotSame(t, first, js.index.Load())
+	require.EqualValues(t, 2, records.read.Load(), "for the index and for the page")
 }
