@@ -20,12 +20,9 @@ import (
 	"yr/pkg/yr"
 )
 
-// A single voter needs no patience: it is ready one election after its start.
+// A single voter elects itself at once (see campaign), so faster ticks would only cost idle CPU.
 // Several must bear a pause of one of them without electing another leader.
-const (
-	loneTickMs, loneElectionMs = 10, 50
-	tickMs, electionMs         = 100, 1000
-)
+const tickMs, electionMs, loneElectionMs = 100, 1000, 500
 
 // What keeps the member small. The registry holds some thousand keys, so etcd's
 // defaults (64 MB log segments, 10 000 entries kept in memory) are far too large.
@@ -201,7 +198,7 @@ func (e *engine) config() (*embed.Config, error) {
 	// Nobody listens for clients here: the URL is a name that etcd wants to have.
 	c.ListenClientUrls, c.AdvertiseClientUrls = nil, []url.URL{{Scheme: "unix", Host: "yr-" + e.plan.name}}
 	if !e.plan.several {
-		c.TickMs, c.ElectionMs = loneTickMs, loneElectionMs
+		c.TickMs, c.ElectionMs = tickMs, loneElectionMs
 		c.UnsafeNoFsync = !o.Fsync
 		c.ListenPeerUrls, c.AdvertisePeerUrls = nil, []url.URL{lonePeer}
 		return c, nil
