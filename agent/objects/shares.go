@@ -1,6 +1,6 @@
 package objects
 
-// Freeing memory of one tenant, whose share is full. The objects and keys of other tenants stay.
+// Freeing memory of one tenant, whose share is full. Other tenants lose nothing, but may have objects spilled.
 
 import (
 	"cmp"
@@ -59,6 +59,12 @@ func (t *Table) FreeAfter(err error, payer store.Payer, size uint64) {
 func (t *Table) FreeShare(payer store.Payer, size uint64) {
 	used, limit := t.opt.Store.Meter().Use(payer.Tenant)
 	lacking := t.opt.Store.Lacks(payer, size)
+	if lacking > 0 && t.loop.Since(t.crowdedAt) >= reclaimInterval {
+		for _, larger := range t.opt.Store.Meter().Crowding(payer.Tenant, int64(size)) { //nolint:gosec // below 2^47
+			t.crowdedAt = t.loop.Now()
+			t.spillOf(larger, lacking*4/3) // a share gets three quarters of what the others free
+		}
+	}
 	if canFit := lacking <= uint64(max(0, used)); canFit && lacking > 0 {
 		t.freeOf(cmp.Or(payer.Tenant, yr.DefaultTenant), lacking+uint64(limit/shareStep)) //nolint:gosec // not negative
 	}
@@ -70,13 +76,18 @@ func (t *Table) freeOf(tenant yr.Tenant, want uint64) {
 		return
 	}
 	t.freedAt[tenant] = t.loop.Now()
+	t.keys.EvictOf(tenant, t.spillOf(tenant, want))
+}
+
+// spillOf reclaims a tenant's slabs and spills its objects. It returns the bytes that only its keys could free.
+func (t *Table) spillOf(tenant yr.Tenant, want uint64) (short uint64) {
 	frame := wire.AppendReclaim(nil, t.opt.Store.FragmentedFor(tenant))
 	for _, c := range t.clients {
 		if c.Tenant == tenant && !c.Full() {
 			c.SendEncoded(frame)
 		}
 	}
-	t.keys.EvictOf(tenant, t.spill.MakeRoomFor(tenant, want))
+	return t.spill.MakeRoomFor(tenant, want)
 }
 
 func (h spillHost) FreeForRead(tenant yr.Tenant, size uint64) (lacks bool) {

@@ -122,8 +122,9 @@ type Table struct {
 	triedAt     time.Time // the critical section that triedBytes belongs to
 	triedBytes  uint64    // see spillDisk.tryRead
 
-	freedAt map[yr.Tenant]time.Time // see freeOf
-	excess  excess
+	crowdedAt time.Time               // when larger tenants were last spilled for a smaller one
+	freedAt   map[yr.Tenant]time.Time // see freeOf
+	excess    excess
 
 	puts, fetchedBytes uint64
 }

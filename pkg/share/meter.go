@@ -143,6 +143,26 @@ func (m *Meter) FurthestOver() (furthest yr.Tenant, excess int64) {
 	return furthest, excess
 }
 
+// Crowding returns the tenants that should give room to one whose default share they have shrunk: those with a default
+// share that would still use more than it, after it has grown by an amount.
+func (m *Meter) Crowding(tenant yr.Tenant, more int64) (larger []yr.Tenant) {
+	if m == nil {
+		return nil
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	byDefault := func(t yr.Tenant) bool { return m.shares.HasDefault(t) && m.shares.Quotas.Limits(t)[m.amount] < 0 }
+	if !byDefault(tenant) || m.used[tenant]+more > Default(m.capacity(), 0) {
+		return nil
+	}
+	for other, used := range m.used {
+		if byDefault(other) && used > m.used[tenant]+more {
+			larger = append(larger, other)
+		}
+	}
+	return larger
+}
+
 func (m *Meter) view(tenant yr.Tenant) yr.TenantShare {
 	v := yr.TenantShare{Tenant: tenant, Quota: quota.NameOf(m.amount), Used: m.used[tenant], Limit: m.limit(tenant)}
 	v.ClusterWide = m.amount == quota.ActorMessages

@@ -100,6 +100,17 @@ def test_a_loop_of_keys_stops_only_its_tenant(tmp_path: Path, size: int) -> None
             assert "tenant lab has a share of" in node.yr(command)
 
 
+def test_a_small_tenant_gets_room_from_larger_ones(tmp_path: Path) -> None:
+    with SharedNode(tmp_path).open(spill=True) as node:
+        write(node.keys("lab"), 40 * MB)
+        with node.program("shop"):
+            kept = [yr.put(bytes([i]) * MB) for i in range(28)]
+            bank, value = node.keys("bank"), os.urandom(12 * MB)  # more than the other two have left
+            bank.set("ledger", value)
+            assert bank.get(["ledger"]) == [value]
+            assert all(yr.get(ref) == bytes([i]) * MB for i, ref in enumerate(kept))
+
+
 @pytest.mark.parametrize(
     ("size", "spill"), [(MB, False), (3000, False), (MB, True), pytest.param(3000, True, marks=pytest.mark.long)]
 )
