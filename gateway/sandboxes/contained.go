@@ -227,20 +227,21 @@ func (h Handler) deleteSnapshot(r *http.Request, client *yr.Client) (any, error)
 
 func (h Handler) listSnapshots(r *http.Request, client *yr.Client) (any, error) {
 	query := r.URL.Query()
-	size, badSize := httpapi.Number(query, "pageSize", httpapi.DefaultLimit, 1, httpapi.MaxLimit)
-	all, err := h.service(r, client).Snapshots(r.Context())
-	if err := cmp.Or(badSize, err); err != nil {
+	size, err := httpapi.Number(query, "pageSize", httpapi.DefaultLimit, 1, httpapi.MaxLimit)
+	if err != nil {
+		return nil, err
+	}
+	hasTheName := func(n *sandboxes.Snapshot) bool { return !query.Has("name") || n.Name == query.Get("name") }
+	found, err := h.service(r, client).Snapshots(r.Context(), query.Get("pageToken"), size+1, hasTheName)
+	if err != nil {
 		return nil, err
 	}
 	items, next := []object{}, ""
-	for _, n := range all {
-		switch {
-		case n.ID < query.Get("pageToken"), query.Has("name") && n.Name != query.Get("name"):
-		case len(items) < size:
-			items = append(items, snapshotView(n))
-		case next == "":
-			next = n.ID
-		}
+	if len(found) > size {
+		found, next = found[:size], found[size].ID
+	}
+	for _, n := range found {
+		items = append(items, snapshotView(n))
 	}
 	return enveloped(object{"items": items, "nextPageToken": next})
 }

@@ -144,6 +144,10 @@ def test_snapshot_pause_and_resume(box: Any, runtime: str) -> None:
     probe = "md5sum /tmp/link; ls /bin/vi; stat -c %u /tmp/big; echo $A"
     before, snapshot = sh(box, probe), box.create_snapshot(name=box.id)
     assert Sandbox.list_snapshots(name=box.id) == ([snapshot], "")
+    first, second = sorted([snapshot, further := box.create_snapshot(name=box.id)], key=lambda s: s.snapshot_id)
+    assert Sandbox.list_snapshots(name=box.id, page_size=1) == ([first], second.snapshot_id)
+    assert Sandbox.list_snapshots(name=box.id, page_size=1, page_token=second.snapshot_id) == ([second], "")
+    Sandbox.delete_snapshot(further.snapshot_id)
     with Sandbox.create(snapshot, runtime=runtime) as clone:
         assert sh(clone, probe) == before
     Sandbox.delete_snapshot(snapshot.snapshot_id)

@@ -105,14 +105,25 @@ func (s Service) Snapshot(ctx context.Context, id string) (*Snapshot, error) {
 	return s.load(ctx, snapshotPrefix+id)
 }
 
-// Snapshots lists the snapshots, ordered by ID.
-func (s Service) Snapshots(ctx context.Context) (list []*Snapshot, _ error) {
-	for record, err := range s.client.Records().List(ctx, snapshotPrefix) {
-		n := &Snapshot{}
-		if err := cmp.Or(err, json.Unmarshal(record.Value, n)); err != nil {
+// Snapshots lists up to limit wanted snapshots, ordered by ID and beginning at an ID.
+func (s Service) Snapshots(ctx context.Context, from string, limit int, wanted func(*Snapshot) bool) ([]*Snapshot, error) {
+	var list []*Snapshot
+	from = snapshotPrefix + from
+	for count, more := limit, true; more && len(list) < limit; count = durable.MaxPage {
+		page, err := s.client.Records().Range(ctx, from, durable.PrefixEnd(snapshotPrefix), min(count, durable.MaxPage))
+		if err != nil {
 			return nil, err
 		}
-		list = append(list, n)
+		more = page.More
+		for _, record := range page.Records {
+			n := &Snapshot{}
+			if err := json.Unmarshal(record.Value, n); err != nil {
+				return nil, err
+			}
+			if from = record.Key + "\x00"; wanted(n) && len(list) < limit {
+				list = append(list, n)
+			}
+		}
 	}
 	return list, nil
 }
