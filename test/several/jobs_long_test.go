@@ -3,10 +3,12 @@
 package several
 
 import (
+	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"yr/gateway/client"
 	"yr/pkg/yr"
 	"yr/test/harness"
 )
@@ -38,4 +40,43 @@ func TestLongJobsOfNodesThatFail(t *testing.T) {
 	}
 	a.RunsNothing("86399")
 	b.RunsNothing("86399")
+}
+
+func TestLongJobsAreListedAlikeBesideTheLastRelease(t *testing.T) {
+	t.Parallel()
+	released := os.Getenv("YR_TEST_RELEASED")
+	if released == "" {
+		t.Skip("the steps upgrade and faults build the last release and run it")
+	}
+	for old, name := range []string{"the master is older", "the agent is older"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := harness.NewComputer(t, 2)
+			c.SetEdition("")
+			c.Nodes[old].Binary = released
+			c.Nodes[0].StartMaster()
+			c.Nodes[1].Join()
+			c.Whole()
+			failedAre := func(want ...string) {
+				for _, n := range c.Nodes {
+					page, err := n.API().Jobs(t.Context(), client.Filter{State: "failed"})
+					require.NoError(t, err)
+					var ids []string
+					for _, v := range page.Items {
+						ids = append(ids, v.ID)
+					}
+					require.Equal(t, want, ids, n.Name)
+					require.Len(t, want, page.Total)
+				}
+			}
+			failedAre()
+			for _, n := range c.Nodes {
+				n.JobIs(n.Submit("--id", n.Name, "false"), yr.SubmissionFailed)
+				n.JobIs(n.Submit("true"), yr.SubmissionSucceeded)
+			}
+			failedAre("b", "a")
+			c.Nodes[old].MustYr("job", "delete", "a")
+			failedAre("b")
+		})
+	}
 }
