@@ -167,7 +167,8 @@ type Agent struct {
 
 	drainsUntil atomic.Pointer[time.Time] // the deadline of the present drain
 	draining    atomic.Bool
-	drainBegun  chan struct{} // wakes storeWhileDraining
+	known       map[yr.Node]knownNode // see forgetDeparted
+	drainBegun  chan struct{}         // wakes storeWhileDraining
 }
 
 // New returns an agent that does nothing until Open.

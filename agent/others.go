@@ -157,6 +157,7 @@ func (a *Agent) Reborn(incarnation uint64) {
 func (a *Agent) Slots(m *yr.SlotMap) {
 	a.opt.Peers.SetAddresses(m.Nodes)
 	a.router.Slots(m, a.opt.Client.Incarnation())
+	a.forgetDeparted(m)
 	if a.opt.DeviceObjects != nil {
 		a.opt.DeviceObjects.Slots(m)
 	}

@@ -84,7 +84,13 @@ func (f *sessionFiles) alive() []yr.ID {
 
 // remember marks that this node has to do with another one, and nodes lists those.
 func (f *sessionFiles) remember(node yr.Node) {
-	_ = os.WriteFile(filepath.Join(f.dir, nodePrefix+url.PathEscape(string(node))), nil, 0o600) // best effort, as add
+	_ = os.WriteFile(f.nodePath(node), nil, 0o600) // best effort, as add
+}
+
+func (f *sessionFiles) forget(node yr.Node) { _ = os.Remove(f.nodePath(node)) }
+
+func (f *sessionFiles) nodePath(node yr.Node) string {
+	return filepath.Join(f.dir, nodePrefix+url.PathEscape(string(node)))
 }
 
 func (f *sessionFiles) nodes() []yr.Node {

@@ -153,6 +153,9 @@ func (d *System[W]) Lost(node yr.Node, cause error) {
 // Dead posts, after Lost, that the leader has declared the node dead.
 func (d *System[W]) Dead(node yr.Node) { d.Post(func() { d.keyState.NodeLost(node, true) }) }
 
+// Forget posts that a node has ended long ago.
+func (d *System[W]) Forget(node yr.Node) { d.Post(func() { delete(d.everLinked, node) }) }
+
 func (d *System[W]) dropPeer(node yr.Node, forEndpoints string, cause error) {
 	if p := d.peers[node]; p != nil {
 		delete(d.peers, node) // first, because the callbacks below may contact the node's next daemon

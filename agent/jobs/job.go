@@ -276,6 +276,9 @@ func (j *Job) FinishWithoutUnreachable() {
 // Nodes returns the peers that have ever worked for the job.
 func (j *Job) Nodes() []yr.Node { return slices.Sorted(maps.Keys(j.nodes)) }
 
+// ForgetNode takes a node that has ended long ago out of Nodes.
+func (j *Job) ForgetNode(node yr.Node) { delete(j.nodes, node) }
+
 // NodeCount is the number of nodes that work for the job, as far as this one knows.
 func (j *Job) NodeCount() int { return 1 + len(j.active) }
 

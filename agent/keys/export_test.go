@@ -18,3 +18,8 @@ func (n *Node) Describe() string {
 
 // ForgetSaves makes the pending saves look like those of a writer that is gone.
 func (n *Node) ForgetSaves() { clear(n.asking.saves) }
+
+// Remembered returns the number of nodes that this one knows, including itself.
+func (n *Node) Remembered() int {
+	return max(len(n.seats.known), len(n.seats.peers), len(n.replicas.once))
+}

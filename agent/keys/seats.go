@@ -107,6 +107,7 @@ type peer struct {
 	epoch  uint64 // counts how often it was lost: what was asked before is not answered
 	dead   bool   // the life in the map is over: it is asked nothing
 
+	absentSince       int64  // the cluster time, in ms, of the first map without it; 0 while the map has it
 	validFrom         uint64 // its frames with an older map are ignored (outage.go)
 	isRestoreResponse bool   // it only collects the response to a RESTORE frame
 
@@ -265,6 +266,7 @@ func (n *Node) Map(m *yr.SlotMap, incarnation uint64) {
 	n.asking.wake, n.home.wake = true, true
 	n.settle()
 	n.openParcels()
+	n.forgetDeparted()
 }
 
 func seated(members []*peer, i uint16) *peer {

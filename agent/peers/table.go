@@ -108,8 +108,16 @@ func (t *Table) Connect(node yr.Node) *Peer {
 // ConnectTagged is Connect for a node whose tag is known.
 func (t *Table) ConnectTagged(node yr.Node, tag yr.Tag) *Peer {
 	p := t.Connect(node)
+	t.untag(p) // a new data directory may have taken the name
 	p.tag, t.byTag[tag] = tag, p
 	return p
+}
+
+// untag leaves a tag alone that another peer has by now.
+func (t *Table) untag(p *Peer) {
+	if t.byTag[p.tag] == p {
+		delete(t.byTag, p.tag)
+	}
 }
 
 // Resolve finds the peer with a tag, through the leader if necessary. done runs under the lock, now or later.
@@ -234,7 +242,7 @@ func (t *Table) Remove(node yr.Node, incarnation uint64) bool {
 		return false
 	}
 	delete(t.byNode, node) // first, because the cleanup may connect to the node again
-	delete(t.byTag, p.tag)
+	t.untag(p)
 	t.lose(p, "node %s was lost", node)
 	return true
 }
@@ -273,4 +281,9 @@ func (t *Table) Staying() (nodes []yr.Node) {
 		}
 	}
 	return nodes
+}
+
+// IsMember reports whether a node of the slot map has a tag.
+func (t *Table) IsMember(tag yr.Tag) bool {
+	return t.slots != nil && slices.ContainsFunc(t.slots.Nodes, func(n yr.SlotNode) bool { return n.Tag == tag })
 }

@@ -25,6 +25,28 @@ func (t *Table[P]) AddSuccessor(home, successor yr.Tag) {
 	}
 }
 
+// RemoveSuccessors forgets the successors for which outdated is true.
+func (t *Table[P]) RemoveSuccessors(outdated func(home, successor yr.Tag) bool) {
+	for home, successors := range t.heirs {
+		t.heirs[home] = slices.DeleteFunc(successors, func(successor yr.Tag) bool { return outdated(home, successor) })
+		if len(t.heirs[home]) == 0 {
+			delete(t.heirs, home)
+		}
+	}
+}
+
+// Homes returns the tags of the objects that this node has inherited or borrowed.
+func (t *Table[P]) Homes() map[yr.Tag]bool {
+	homes := map[yr.Tag]bool{}
+	for object := range t.inherited {
+		homes[object.Tag()] = true
+	}
+	for object := range t.borrowed {
+		homes[object.Tag()] = true
+	}
+	return homes
+}
+
 // HasSuccessors reports whether any node has taken over objects of an owner.
 func (t *Table[P]) HasSuccessors(home yr.Tag) bool { return len(t.heirs[home]) > 0 }
 

@@ -75,6 +75,26 @@ func (r *Router) NodeDead(node yr.Node, incarnation uint64) {
 	})
 }
 
+// Forget removes what is left of nodes that ended long ago. It calls forgotten for each, under the lock, so that no
+// new work turns to the node meanwhile.
+func (r *Router) Forget(departed map[yr.Node]yr.Tag, forgotten func(yr.Node)) {
+	r.data.Whole(func() {
+		ended := map[yr.Tag]bool{}
+		for node, tag := range departed {
+			if hasReturned := r.peers.Get(node) != nil && !r.peers.Remove(node, 0); hasReturned {
+				continue
+			}
+			r.data.Forget(node)
+			for j := range r.jobs.All() {
+				j.ForgetNode(node)
+			}
+			ended[tag] = !r.peers.IsMember(tag) // its data directory may run under another name
+			forgotten(node)
+		}
+		r.objects.TrimSuccessors(ended)
+	})
+}
+
 func (r *Router) peerLost(loss *peers.Loss) {
 	p, reason, s := loss.Peer, yr.Reason(loss.Cause), r.peerSessions.Before(loss)
 	r.data.Lost(p.Node, loss.Cause)

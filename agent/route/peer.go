@@ -5,6 +5,7 @@ import (
 
 	"yr/agent/calls"
 	"yr/agent/data"
+	"yr/agent/objects"
 	"yr/agent/peers"
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
@@ -154,6 +155,10 @@ func (s *Session) handlePeerMessage(f *frame) error {
 	case *wirepb.HandOver:
 		return s.takeOver(f.Corr, m)
 	case *wirepb.Heirs:
+		if f.Corr == objects.Withdrawal {
+			r.objects.HandleWithdrawal(m.GetHeirs())
+			return nil
+		}
 		return r.objects.HandleSuccessors(m.GetHeirs())
 	default:
 		return s.errForbidden(f.Type)
