@@ -86,8 +86,9 @@ func (d *Daemon) join(ctx context.Context, logs *telemetry.Logs) error {
 		Machine: master.Machine{
 			ID: s.NodeID, Identity: d.identity, Address: address(s.HostIP, s.Ports.Bus), Version: p.Version, Master: p.Master,
 			Capacity: s.Resources, Labels: s.Labels, Started: d.born, Blank: d.child.Restarts() == 0, Timeouts: s.Timeouts,
+			Tag: d.inheritedTag(),
 		},
-		Load: d.load, Clock: d.clock,
+		OnRefused: d.fail, Load: d.load, Clock: d.clock,
 		OnLost: func(cause error) {
 			logf("the leader does not hear of this node: %v", cause)
 			d.whenReady(func(a *agent.Agent) { a.Isolated() })

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"yr/master"
 	"yr/pkg/cluster"
 	"yr/pkg/session"
 	"yr/pkg/supervise"
@@ -60,7 +61,7 @@ func Main(planPath string) int {
 			logf("%v", err)
 			return 1
 		}
-		if child.Restarts() > 0 && ended.Err() == nil && !starter.waiting() && !errors.Is(err, cluster.ErrRemoved) {
+		if child.Restarts() > 0 && ended.Err() == nil && !starter.waiting() && !isFinal(err) {
 			logf("cannot start again: %v", err)
 			return 1 // it ran before, so it may run again: what it left stays for the next try
 		}
@@ -85,7 +86,7 @@ func Main(planPath string) int {
 		}
 	case <-d.Failed():
 		logf("a part of the daemon failed: %v", d.Err())
-		if !errors.Is(d.Err(), cluster.ErrRemoved) {
+		if !isFinal(d.Err()) {
 			return 1 // as after a crash: the parent tries again, and processes and memory are there when it succeeds
 		}
 		status = supervise.ExitGiveUp
@@ -95,6 +96,9 @@ func Main(planPath string) int {
 	}
 	return status
 }
+
+// isFinal reports whether a restarted daemon would fail in the same way.
+func isFinal(err error) bool { return errors.Is(err, cluster.ErrRemoved) || master.IsTagReused(err) }
 
 // starter is the pipe to the start command, nil once it has been told, and in a
 // restarted daemon.

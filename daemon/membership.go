@@ -63,9 +63,20 @@ func (d *Daemon) rememberSelf() {
 	if d.plan.Master && former.Identity == d.identity && !isKnown {
 		d.warn("the token is not that of the last start. It replaces the cluster's token, so other nodes and later backups need it too")
 	}
-	if err := d.membership.update(func(m *datadir.Membership) { m.Node, m.Identity, m.Token = s.NodeID, d.identity, token }); err != nil {
+	err := d.membership.update(func(m *datadir.Membership) {
+		m.Node, m.Identity, m.Token, m.Tag = s.NodeID, d.identity, token, d.client.Tag().String()
+	})
+	if err != nil {
 		d.warn("%v", err)
 	}
+}
+
+// inheritedTag returns the tag of the processes and objects that a restarted daemon takes over, or the zero tag.
+func (d *Daemon) inheritedTag() (tag yr.Tag) {
+	if former := d.membership.get(); d.child.Restarts() > 0 && former.Identity == d.identity {
+		tag, _ = yr.ParseTag(former.Tag) // version 0.4 has stored none
+	}
+	return tag
 }
 
 // membershipFile is the node's membership as the data directory stores it.

@@ -62,11 +62,18 @@ func (d *Daemon) reconcileAsLeader(ctx context.Context, known []cluster.Master) 
 	if len(addresses) > 0 {
 		m.list.Store(&addresses)
 	}
+	left := map[yr.Node]uint64{}
 	for _, n := range nodes {
-		if n.Life() == yr.NodeLeft && m.revived[n.ID] < n.Incarnation {
-			m.revived[n.ID] = n.Incarnation
+		if n.Life() != yr.NodeLeft {
+			continue
+		}
+		left[n.ID] = n.Incarnation
+		if m.revived[n.ID] < n.Incarnation {
 			d.recover(ctx, n) // takes over the work that outlives the node
 		}
+	}
+	if len(nodes) > 0 { // otherwise the registry was not read
+		m.revived = left
 	}
 	return err
 }

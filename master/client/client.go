@@ -46,6 +46,8 @@ type Options struct {
 	OnRejoined func(wasUnreachable bool)
 	// OnJoined: this node was declared dead and has registered anew. Not called for Open.
 	OnJoined func(incarnation uint64)
+	// OnRefused: this node cannot register again while its processes run. The client tries no more.
+	OnRefused func(cause error)
 	// OnDeath: an incarnation of another node is gone for good, told once.
 	OnDeath func(node yr.Node, incarnation uint64)
 	// OnDrain: what is asked of this node has changed.

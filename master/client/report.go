@@ -99,6 +99,9 @@ func (c *Client) register(ctx context.Context) (asked time.Time, err error) {
 	if err != nil {
 		return asked, yr.Wrap("join", yr.FrameMalformed, err)
 	}
+	if own := c.Tag(); own != (yr.Tag{}) && own != tag { // a leader of version 0.4 does not refuse
+		return asked, master.ErrTagReused
+	}
 	c.Clock().Follow(answer.GetFirst().GetTimeUs(), asked, time.Now())
 	c.mu.Lock()
 	c.tag, c.incarnation, c.joined = tag, answer.GetIncarnation(), true
@@ -284,6 +287,9 @@ func (c *Client) regain(ctx context.Context, fenced bool, outages uint64) (acked
 		case errors.Is(err, errFenced) && !fenced:
 			fenced = true
 			continue
+		case master.IsTagReused(err) && c.options.OnRefused != nil:
+			c.events.Add(func() { c.options.OnRefused(err) })
+			<-ctx.Done()
 		}
 		c.options.Log.Debug().Err(err).Msg("this node is not back yet")
 		if !retry.Sleep(ctx, time.Until(next)) || ctx.Err() != nil {

@@ -44,11 +44,18 @@ func (v *view) meet(n master.Neighbour) bool {
 		return false
 	}
 	if ok && old.Tag != n.Tag {
-		delete(v.tags, old.Tag)
+		v.untag(old)
 	}
 	v.nodes[n.ID] = n
 	v.tags[n.Tag] = n.ID
 	return true
+}
+
+// untag leaves a tag alone that another node has by now.
+func (v *view) untag(n master.Neighbour) {
+	if v.tags[n.Tag] == n.ID {
+		delete(v.tags, n.Tag)
+	}
 }
 
 // bury removes an incarnation and those before it; false if that is known.
@@ -58,7 +65,7 @@ func (v *view) bury(node yr.Node, incarnation uint64) bool {
 	}
 	if n, ok := v.nodes[node]; ok && n.Incarnation <= incarnation {
 		delete(v.nodes, node)
-		delete(v.tags, n.Tag)
+		v.untag(n)
 	}
 	v.sample = slices.DeleteFunc(slices.Clone(v.sample), func(n master.Neighbour) bool {
 		return n.ID == node && n.Incarnation <= incarnation

@@ -82,6 +82,9 @@ func newMachine(name yr.Node, r record) *machine {
 // clusterTag is in the names of machines, so that clusters can share an account of a provider.
 func (t *term) clusterTag() string { return fmt.Sprintf("%.4x", sha256.Sum256([]byte(t.cluster.ID))) }
 
+// IsMachineName reports whether a node has one of the random names that pools give their machines.
+func IsMachineName(node yr.Node) bool { return machineName.MatchString(string(node)) }
+
 // add creates a machine for each entry of pools.
 func (t *term) add(pools []string) {
 	last := 0

@@ -99,6 +99,7 @@ func (s *Server) lead(life context.Context, term uint64) error {
 	wg.Go(func() { r.mourners.Run(ctx) })
 	wg.Go(func() { s.keepSlots(r, last) })
 	wg.Go(func() { s.keepTime(r) })
+	wg.Go(func() { s.sweepRegistry(r) })
 	if pools := s.options.Pools; pools != nil {
 		wg.Go(func() { pools.Run(ctx, ledNodes{s, r}) })
 	}
@@ -109,7 +110,7 @@ func (s *Server) lead(life context.Context, term uint64) error {
 		case <-ticker.C:
 			now := time.Now()
 			s.mu.Lock()
-			overdue, old := s.table.Expire(now), s.table.Forgettable(now)
+			overdue, old := s.table.Expire(now), s.table.Forgettable(s.options.Clock.At(now))
 			s.mu.Unlock()
 			s.startProbes(r, &wg)
 			if r.settling.CompareAndSwap(false, true) {
@@ -288,7 +289,7 @@ func (s *Server) write(ctx context.Context, r *reign, f func(context.Context) (c
 	defer s.mu.Unlock()
 	if s.reign == r {
 		s.table.Apply(time.Now(), record)
-		r.replanSlots(!record.Life().IsMember() || record.Incarnation > 1 || record.Outages > 0)
+		r.replanSlots(!record.Life().IsMember() || record.HasPredecessor() || record.Outages > 0)
 	}
 	return record, nil
 }

@@ -98,6 +98,7 @@ type Nodes interface {
 	Leave(ctx context.Context, id yr.Node, incarnation uint64) (cluster.NodeRecord, error)
 	Restrain(ctx context.Context, id yr.Node, incarnation uint64, to cluster.Restraint) (cluster.NodeRecord, error)
 	Forget(ctx context.Context, id yr.Node, incarnation uint64) error
+	Sweep(ctx context.Context, now time.Time, mayForget func(yr.Node) bool) (tagsInUse int, err error)
 }
 
 // Names are the cluster's named instances; cluster.Names implements it.
@@ -110,6 +111,8 @@ type Names interface {
 
 // Server answers nodes while this master leads, and redirects them otherwise.
 type Server struct {
+	tagsInUse atomic.Int64 // see TagsInUse
+
 	masterpb.UnimplementedMasterServer
 	options Options
 

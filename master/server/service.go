@@ -153,6 +153,9 @@ func (s *Server) refuseClone(ctx context.Context, m master.Machine) error {
 func (s *Server) register(ctx context.Context, m master.Machine, had uint64) (record cluster.NodeRecord, err error) {
 	for range maxClaims {
 		record, err = s.options.Nodes.Register(ctx, recordOf(m))
+		if errors.Is(err, cluster.ErrTagTaken) {
+			return record, master.ErrTagReused
+		}
 		if err != nil || record.Incarnation > had {
 			break
 		}

@@ -46,12 +46,16 @@ func (t *Table) Report(now time.Time, id yr.Node, incarnation uint64, load maste
 	return Accepted
 }
 
-// Forgettable are the nodes that died or left so long ago that nobody asks.
-func (t *Table) Forgettable(now time.Time) []Overdue {
+// Forgettable are the nodes that died or left so long ago that nobody asks. It is called regularly.
+func (t *Table) Forgettable(clusterTime time.Time) []Overdue {
 	var old []Overdue
 	for _, n := range t.nodes {
-		if !n.Life().IsMember() && now.Sub(n.heard) >= ForgetAfter {
-			old = append(old, Overdue{ID: n.ID, Incarnation: n.Incarnation, Silent: now.Sub(n.heard)})
+		switch {
+		case n.Life().IsMember():
+		case n.ended.IsZero():
+			n.ended = clusterTime
+		case clusterTime.Sub(n.ended) >= ForgetAfter:
+			old = append(old, Overdue{ID: n.ID, Incarnation: n.Incarnation, Silent: clusterTime.Sub(n.ended)})
 		}
 	}
 	return old

@@ -80,6 +80,7 @@ type node struct {
 	reported bool      // under this leader
 	heard    time.Time // or since when it is known to be dead
 	spoke    time.Time // its last report to this leader
+	ended    time.Time // the cluster time at which Forgettable first saw that it is no member
 	sampled  time.Time
 	index    int // in live, if alive
 	room     int // in roomy; -1: not there
@@ -158,14 +159,16 @@ func (t *Table) Apply(now time.Time, r cluster.NodeRecord) {
 	if t.tags[yr.Tag(n.Tag)] == n {
 		delete(t.tags, yr.Tag(n.Tag))
 	}
-	n.NodeRecord, t.oldest = r, nil
+	n.NodeRecord, n.ended, t.oldest = r, time.Time{}, nil
 	t.tags[yr.Tag(r.Tag)] = n
 
 	if fresh {
 		t.retire(n)
 		n.reported, n.load, n.held, n.heard = false, master.Load{}, nil, now
 		n.reach, n.timeouts = reach{due: now}, r.Timeouts.Or(t.Timeouts)
-		t.mourn(r, r.Incarnation-1)
+		if r.HasPredecessor() {
+			t.mourn(r, r.Incarnation-1)
+		}
 	}
 	if fresh || restrained {
 		n.drain = drain{until: now.Add(r.Restraint.Drain)}
@@ -288,9 +291,6 @@ func hasRoom(s *scheduler.Node) bool {
 
 // mourn remembers a death to be told: r says that it has happened, not when.
 func (t *Table) mourn(r cluster.NodeRecord, incarnation uint64) {
-	if incarnation == 0 {
-		return
-	}
 	t.deaths = append(t.deaths, death{Incarnation{r.ID, incarnation}, r.Revision})
 	if extra := len(t.deaths) - MaxDeaths; extra > 0 {
 		t.forgotten = t.deaths[extra-1].revision

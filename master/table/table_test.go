@@ -441,6 +441,7 @@ func TestLocate(t *testing.T) {
 	_, reason = w.Locate("x", yr.Tag{})
 	require.Contains(t, reason, "not of this cluster")
 
+	require.Empty(t, w.Forgettable(w.now))
 	old := w.Forgettable(w.now.Add(table.ForgetAfter))
 	require.Len(t, old, 1)
 	w.Forget(old[0].ID, old[0].Incarnation)

@@ -44,6 +44,14 @@ func (k keyspace) clusterID() string     { return k.part("id") }
 func (k keyspace) time() string          { return k.part("time") }
 func (k keyspace) edition() string       { return k.part("edition") }
 
+// forgottenIncarnations has the highest incarnation of all names that Sweep has deleted.
+func (k keyspace) forgottenIncarnations() string { return k.part("forgotten-incarnations") }
+
+// allNames is the range of all tenants' names. They sort after the cluster's own keys.
+func (k keyspace) allNames() (prefix, after string) {
+	return k.prefix + "/yr/", k.prefix + "/yr/" + clusterScope + "~"
+}
+
 func (k keyspace) name(t yr.Tenant, namespace, name string) string {
 	return k.names(t) + url.PathEscape(namespace) + "/" + url.PathEscape(name)
 }

@@ -33,6 +33,8 @@ type NodeRecord struct {
 	Identity    string  `json:"identity"`
 	Tag         NodeTag `json:"tag"`
 	Incarnation uint64  `json:"incarnation"`
+	// Skipped is the number of incarnations that a new name has left out, because a forgotten name may have had them.
+	Skipped uint64 `json:"skipped,omitempty"`
 
 	Address  string              `json:"address"` // host:port that other nodes dial
 	Version  string              `json:"version"`
@@ -70,6 +72,9 @@ func (r *NodeRecord) Life() yr.NodeState {
 	return yr.NodeState{}
 }
 
+// HasPredecessor reports whether the registry knows of an earlier incarnation under this name.
+func (r *NodeRecord) HasPredecessor() bool { return r.Incarnation > r.Skipped+1 }
+
 // Restraint keeps work away from a node. It outlives masters, and restarts and
 // deaths of the node, but not its leaving.
 type Restraint struct {
@@ -98,29 +103,29 @@ type Nodes struct {
 
 // incarnationRecord outlives the node's record, so that a number is never used twice.
 type incarnationRecord struct {
-	V int    `json:"v"`
-	N uint64 `json:"n"`
+	V      int       `json:"v"`
+	N      uint64    `json:"n"`
+	Absent time.Time `json:"absent,omitzero"` // the cluster time at which Sweep found no node with this name
 }
 
 // Register makes a node a member and returns its record, with tag and incarnation
 // set by the registry. A live node of another identity keeps its id: the error is
 // AlreadyRunning. The same identity has restarted: it keeps its tag and its
-// restraint, and its incarnation is one higher. A new identity gets the tag that r
-// wishes if it is free, or a random one.
+// restraint, and its incarnation is one higher. If r has a tag, the node gets
+// that tag or ErrTagTaken.
 func (n *Nodes) Register(ctx context.Context, r NodeRecord) (NodeRecord, error) {
 	if r.ID == "" || r.Identity == "" || len(r.ID) > MaxName || len(r.Identity) > MaxName {
 		return NodeRecord{}, yr.E("register", yr.ParamInvalid, "a node needs an id and an identity of 1 to %d bytes", MaxName)
 	}
-	wish := yr.Tag(r.Tag)
 	for range tagTries {
-		r.Tag = NodeTag(wish)
 		registered, done, err := n.register(ctx, r)
 		if err != nil || done {
 			return registered, err
 		}
-		wish = yr.Tag{}
 	}
-	return NodeRecord{}, yr.E("register", yr.ResourceNotEnough, "no tag was found for node %q in %d tries; nearly all of the %d have been given out", r.ID, tagTries, tags)
+	return NodeRecord{}, yr.E("register", yr.ResourceNotEnough,
+		"no tag was found for node %q, because nearly all %d are in use; replace machines less often, "+
+			"and try again when the tags of ended nodes are free, %v after their end", r.ID, Tags, ReleaseAfter)
 }
 
 // repeats reports whether a daemon sends its first registration again, because it missed the response. Another
@@ -149,6 +154,12 @@ func (n *Nodes) register(ctx context.Context, r NodeRecord) (registered NodeReco
 	counted, err := n.load(ctx, n.keys.incarnation(r.ID), &count)
 	if err != nil {
 		return r, false, err
+	}
+	if counted == 0 {
+		if _, err := n.load(ctx, n.keys.forgottenIncarnations(), &count); err != nil {
+			return r, false, err
+		}
+		r.Skipped = count.N
 	}
 	tag, grant, err := n.tagOf(ctx, r.Identity, yr.Tag(r.Tag))
 	if err != nil {
@@ -241,7 +252,7 @@ func (n *Nodes) Demote(ctx context.Context, id yr.Node) error {
 }
 
 // Forget removes the record of an incarnation that is dead or has left. Its tag
-// and its number are never given out again. A record that is not there is no error.
+// and its number stay until Sweep releases them. A record that is not there is no error.
 func (n *Nodes) Forget(ctx context.Context, id yr.Node, incarnation uint64) error {
 	r, err := n.read(ctx, id)
 	if err != nil || r.Revision == 0 {
@@ -266,22 +277,33 @@ func (n *Nodes) Get(ctx context.Context, id yr.Node) (r NodeRecord, ok bool, err
 // List reads all records, of nodes alive, dead and gone, by id.
 func (n *Nodes) List(ctx context.Context) ([]NodeRecord, error) {
 	var nodes []NodeRecord
-	after := ""
+	err := n.scan(ctx, n.keys.nodes(), "", func(e Entry) error {
+		r := NodeRecord{Revision: e.Revision}
+		err := decode(e.Key, e.Value, &r)
+		nodes = append(nodes, r)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return nodes, nil
+}
+
+// scan visits the entries with a prefix that follow the key after, page by page.
+func (n *Nodes) scan(ctx context.Context, prefix, after string, visit func(Entry) error) error {
 	for {
-		entries, more, err := n.kv.List(ctx, n.keys.nodes(), after, MaxPage)
+		entries, more, err := n.kv.List(ctx, prefix, after, MaxPage)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		for _, e := range entries {
-			r := NodeRecord{Revision: e.Revision}
-			if err := decode(e.Key, e.Value, &r); err != nil {
-				return nil, err
+			if err := visit(e); err != nil {
+				return err
 			}
-			nodes = append(nodes, r)
 			after = e.Key
 		}
 		if !more {
-			return nodes, nil
+			return nil
 		}
 	}
 }

@@ -139,7 +139,7 @@ func TestNodesAreForgotten(t *testing.T) {
 
 		owner, err := nodes.TagOwner(ctx, yr.Tag(a.Tag))
 		require.NoError(t, err)
-		require.Equal(t, "ia", owner, "a tag is never given out again")
+		require.Equal(t, "ia", owner, "its tag is not given out yet")
 		back, err := nodes.Register(ctx, node("a", "ia"))
 		require.NoError(t, err)
 		require.Equal(t, a.Tag, back.Tag)
@@ -169,9 +169,8 @@ func TestTagsAreUnique(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, wished.Tag, r.Tag, "the tag of an old data directory is given back to it")
 	wished.ID, wished.Identity = "v", "iv"
-	r, err = c.Nodes().Register(t.Context(), wished)
-	require.NoError(t, err)
-	require.NotEqual(t, wished.Tag, r.Tag, "unless it is another's by now")
+	_, err = c.Nodes().Register(t.Context(), wished)
+	require.ErrorIs(t, err, cluster.ErrTagTaken, "unless it is another's by now")
 
 	c = cluster.New(cluster.Options{Node: "m", KV: kv, Random: same{}})
 	require.NoError(t, c.Open(t.Context()))

@@ -3,14 +3,17 @@ package cluster
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
+	"time"
 
 	"yr/pkg/yr"
 )
 
 const (
 	tagAlphabet = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
-	tags        = len(tagAlphabet) * len(tagAlphabet) * len(tagAlphabet)
+	// Tags is how many data directories can have a tag at the same time.
+	Tags = len(tagAlphabet) * len(tagAlphabet) * len(tagAlphabet)
 
 	// With nine tenths of all tags given out, one of 256 random ones is free but
 	// for one registration in 10^11.
@@ -41,12 +44,15 @@ func (t *NodeTag) UnmarshalText(b []byte) error {
 	return err
 }
 
-// An identity has one tag for ever and a tag one identity, because IDs outlive
-// nodes. Both directions are kept, each under a key of its own.
+// ErrTagTaken refuses a running node whose tag is no longer its own.
+var ErrTagTaken = errors.New("the node's tag was released, and cannot be given back")
+
+// An identity has one tag and a tag one identity, until Sweep releases both. Each direction has a key of its own.
 type (
 	identityRecord struct {
-		V   int     `json:"v"`
-		Tag NodeTag `json:"tag"`
+		V      int       `json:"v"`
+		Tag    NodeTag   `json:"tag"`
+		Absent time.Time `json:"absent,omitzero"` // the cluster time at which Sweep found no node with this identity
 	}
 	tagRecord struct {
 		V        int    `json:"v"`
@@ -60,33 +66,48 @@ type grant struct {
 	writes     []Write
 }
 
-// tagOf returns the tag of an identity. One that has none is given the wished one,
-// or, without a wish, a random one: the grant fails if that is taken.
+// tagOf returns the tag of an identity. A running node passes the tag that it uses as wish, and gets no other.
+// Any other new identity gets a random tag, whose grant fails if it is taken.
 func (n *Nodes) tagOf(ctx context.Context, identity string, wish yr.Tag) (yr.Tag, grant, error) {
 	var known identityRecord
 	key := n.keys.identity(identity)
 	revision, err := n.load(ctx, key, &known)
-	if err != nil || revision != 0 {
-		return yr.Tag(known.Tag), grant{}, err
+	if err != nil {
+		return wish, grant{}, err
 	}
-	tag := wish
-	if tag == (yr.Tag{}) {
-		if tag, err = randomTag(n.random); err != nil {
-			return tag, grant{}, yr.Wrap("register", yr.Internal, err)
+	if revision != 0 {
+		if wish != (yr.Tag{}) && wish != yr.Tag(known.Tag) {
+			return wish, grant{}, ErrTagTaken
 		}
+		known.Absent = time.Time{} // the write also makes a concurrent Sweep fail
+		return yr.Tag(known.Tag), grant{[]Condition{{Key: key, Revision: revision}}, []Write{putJSON(key, known)}}, nil
 	}
-	owner, err := json.Marshal(tagRecord{V: formatVersion, Identity: identity})
-	if err != nil {
-		return tag, grant{}, err
-	}
-	mine, err := json.Marshal(identityRecord{V: formatVersion, Tag: NodeTag(tag)})
-	if err != nil {
-		return tag, grant{}, err
-	}
+	tag, err := n.newTag(ctx, identity, wish)
 	return tag, grant{
 		conditions: []Condition{{Key: key}, {Key: n.keys.tag(tag)}},
-		writes:     []Write{{Key: key, Value: mine}, {Key: n.keys.tag(tag), Value: owner}},
-	}, nil
+		writes: []Write{
+			putJSON(key, identityRecord{V: formatVersion, Tag: NodeTag(tag)}),
+			putJSON(n.keys.tag(tag), tagRecord{V: formatVersion, Identity: identity}),
+		},
+	}, err
+}
+
+func (n *Nodes) newTag(ctx context.Context, identity string, wish yr.Tag) (yr.Tag, error) {
+	if wish == (yr.Tag{}) {
+		tag, err := randomTag(n.random)
+		return tag, yr.Wrap("register", yr.Internal, err)
+	}
+	owner, err := n.TagOwner(ctx, wish)
+	if owner != "" && owner != identity {
+		return wish, ErrTagTaken
+	}
+	return wish, err
+}
+
+// putJSON is for records of texts, numbers and present times, which always encode.
+func putJSON(key string, record any) Write {
+	value, _ := json.Marshal(record)
+	return Write{Key: key, Value: value}
 }
 
 func randomTag(random io.Reader) (tag yr.Tag, err error) {
@@ -104,7 +125,7 @@ func randomTag(random io.Reader) (tag yr.Tag, err error) {
 	return tag, nil
 }
 
-// TagOwner returns the identity that a tag was given to, "" if it never was.
+// TagOwner returns the identity that has a tag, or "" if the tag is free.
 func (n *Nodes) TagOwner(ctx context.Context, tag yr.Tag) (identity string, err error) {
 	var r tagRecord
 	_, err = n.load(ctx, n.keys.tag(tag), &r)

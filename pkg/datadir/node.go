@@ -78,9 +78,10 @@ func NewIdentity(dir, prefix string) (string, error) {
 type Membership struct {
 	Cluster yr.ClusterID `json:"cluster,omitempty"`
 
-	// Node, Identity and the SHA-256 of the token are those with which the node last joined.
+	// Node, Identity, Tag and the SHA-256 of the token are those with which the node last joined.
 	Node     yr.Node `json:"node,omitempty"`
 	Identity string  `json:"identity,omitempty"`
+	Tag      string  `json:"tag,omitempty"`
 	Token    string  `json:"token_sha256,omitempty"`
 
 	// Address is this master's last address, and Masters holds the last addresses of the other masters.
