@@ -198,6 +198,9 @@ func (a *Agent) QueueSize() int { return a.router.QueueSize() }
 // KeysHeld counts the keys whose home is this node, and the large values in its memory.
 func (a *Agent) KeysHeld() (keys, values int) { return a.router.KeysHeld() }
 
+// SessionCounters is the router's.
+func (a *Agent) SessionCounters() []route.SessionCounters { return a.router.SessionCounters() }
+
 // KeyLosses returns the losses of keys and values that this daemon has learned of.
 func (a *Agent) KeyLosses() yr.KeyLosses { return a.router.KeyLosses() }
 

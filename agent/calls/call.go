@@ -84,6 +84,8 @@ type Caller struct {
 	Worker   Worker    // nil unless the session is a worker's
 	Internal bool      // the session belongs to the daemon itself
 
+	InstanceEnded func() // called when the session is told of the end or move of an instance; may be nil
+
 	unfinished int
 	gone       bool
 	sent       Replay // of a peer

@@ -192,4 +192,5 @@ func (in *Instance) Redirects(s *calls.Caller) bool {
 // redirect informs a peer of the move, after the results of the calls that have run.
 func (in *Instance) redirect(s *calls.Caller) {
 	in.table.opt.Objects.AfterBorrows(func() { s.Send(wire.Instance, 0, &wirepb.InstanceEvent{InstanceId: in.id[:], Moved: true}) })
+	reportEnd(s)
 }

@@ -2,6 +2,7 @@ package instances
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -96,6 +97,10 @@ func (in *Instance) watch(s *calls.Caller) {
 	if in.watchers == nil {
 		in.watchers = make(map[*calls.Caller]bool)
 	}
+	if len(in.watchers) >= in.sweepWatchersAt { // Unbind misses a session that has given the number to another instance
+		maps.DeleteFunc(in.watchers, func(s *calls.Caller, _ bool) bool { return s.Closed() })
+		in.sweepWatchersAt = 2*len(in.watchers) + 1
+	}
 	in.watchers[s] = true
 }
 
@@ -131,6 +136,9 @@ func (in *Instance) sendState(s *calls.Caller) {
 		e.Status.Detail = uint32(in.failure.Detail)
 	}
 	s.Send(wire.Instance, 0, e)
+	if in.state.Ended() {
+		reportEnd(s)
+	}
 }
 
 // HandleKill terminates an instance, wherever its home is.

@@ -36,6 +36,8 @@ type Instance struct {
 	watchers map[*calls.Caller]bool
 	onEnded  []func()
 
+	sweepWatchersAt int // the number of watchers at which the closed ones are deleted
+
 	constructor   *calls.Call // nil once it cannot run again
 	blueprint     *blueprint  // nil unless it could need a substitute
 	worker        *workers.Worker

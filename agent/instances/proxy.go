@@ -41,6 +41,25 @@ type proxy struct {
 type bindings struct {
 	proxies map[yr.ID]*Instance
 	last    uint32
+	taken   map[uint32]bool // the numbers that were in use when last began again at 1
+}
+
+// linkNumbers is the highest number that a home of version 0.4 accepts.
+const linkNumbers = 1 << 20
+
+// nextNumber returns a number that no proxy has.
+func (b *bindings) nextNumber() uint32 {
+	for {
+		if b.last >= linkNumbers && len(b.proxies) < linkNumbers/2 {
+			b.last, b.taken = 0, map[uint32]bool{}
+			for _, in := range b.proxies {
+				b.taken[in.proxy.number] = true
+			}
+		}
+		if b.last++; !b.taken[b.last] {
+			return b.last
+		}
+	}
 }
 
 func (p *proxy) forward(c *calls.Call) {
@@ -98,8 +117,8 @@ func errNotFound(id yr.ID) error {
 
 func (in *Instance) bindAt(home *peers.Peer) {
 	b := in.table.bound.Of(home)
-	b.last++
-	b.proxies[in.id], in.proxy.home, in.proxy.number = in, home, b.last
+	in.proxy.number = b.nextNumber()
+	b.proxies[in.id], in.proxy.home = in, home
 	in.sendBind()
 	for c := range in.queue.all.InOrder {
 		in.proxy.forward(c)

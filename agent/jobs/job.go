@@ -137,6 +137,9 @@ func (t *Table) Ensure(m Description) *Job {
 			ID: cmp.Or(yr.Job(m.GetJob()), yr.NewJob()), Tenant: cmp.Or(yr.Tenant(m.GetTenant()), yr.DefaultTenant), Config: ConfigOf(m),
 			table: t, active: make(map[*peers.Peer]bool), nodes: make(map[yr.Node]bool), codes: make(map[string]*Code),
 		}
+		for t.jobs[j.ID] != nil { // a random name has only 32 bits
+			j.ID = yr.NewJob()
+		}
 		t.jobs[j.ID] = j
 	}
 	return j

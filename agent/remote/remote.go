@@ -42,7 +42,10 @@ func (s *Workers[W]) Len() int { return len(s.list) }
 
 // Add notes that a worker is being asked for, and returns its number.
 func (s *Workers[W]) Add(w W, need yr.Resources, now time.Time) (number uint32) {
-	s.Resume(s.last+1, w, need, now)
+	for taken := true; taken || s.last == 0; _, taken = s.list[s.last] { // the numbers wrap around
+		s.last++
+	}
+	s.Resume(s.last, w, need, now)
 	return s.last
 }
 

@@ -122,3 +122,11 @@ func TestRequestsWaitInOrderForAMoment(t *testing.T) {
 	require.Equal(t, []string{"a"}, refused)
 	require.Zero(t, q.Len())
 }
+
+func TestNumbersWrapAroundThoseInUse(t *testing.T) {
+	var workers remote.Workers[string]
+	workers.Resume(1, "oldest", nil, time.Time{})
+	workers.Resume(1<<32-1, "newest", nil, time.Time{})
+	require.EqualValues(t, 2, workers.Add("next", nil, time.Time{}))
+	require.Equal(t, "oldest", workers.Get(1))
+}

@@ -102,9 +102,9 @@ func (s *Session) handleRefused(f *frame) error {
 		m.Deps, m.Nvals = nil, 0
 		return s.create(m, why)
 	case *wirepb.Bind:
-		slot, err := s.slot(m.GetNumber())
+		err := s.numbers.check(m.GetNumber())
 		if err == nil {
-			slot.set(target{instance: r.instances.Refuse(&s.caller, yr.ID(m.GetInstanceId()), why)})
+			s.numbers.setInstance(m.GetNumber(), r.instances.Refuse(&s.caller, yr.ID(m.GetInstanceId()), why))
 		}
 		return err
 	case *wirepb.Kill:

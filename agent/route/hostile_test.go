@@ -98,10 +98,13 @@ func TestASessionThatBreaksTheRulesEndsAlone(t *testing.T) {
 			return append(create(1, id, half), create(2, id, half)...)
 		}, yr.ParamInvalid},
 		"an instance with a number out of bounds and an argument": {func(d *driver) []byte {
-			return create(1<<30, d.id(), half, d.pending())
+			return create(1<<31, d.id(), half, d.pending())
 		}, yr.ParamInvalid},
+		"a call with one of the last IDs": {func(d *driver) []byte {
+			return wire.AppendCall(nil, 0, &wire.Call{ID: d.prefix.ID(1<<43 - 1), Target: d.define(half), Returns: 1})
+		}, yr.ResourceNotEnough},
 		"a handle with a number out of bounds": {func(*driver) []byte {
-			return wire.AppendMessage(nil, wire.Bind, 0, &wirepb.Bind{Number: 1 << 30, InstanceId: stranger[:]})
+			return wire.AppendMessage(nil, wire.Bind, 0, &wirepb.Bind{Number: 1 << 31, InstanceId: stranger[:]})
 		}, yr.ParamInvalid},
 		"a frame that only the node sends": {func(*driver) []byte {
 			return wire.AppendEmpty(nil, wire.Recall, 0)

@@ -111,7 +111,7 @@ func (r *Router) openSession(p Peer, h *wirepb.Hello, page *os.File) (s *Session
 		r.opt.Prefixes.Record(prefix, j.Tenant)
 	}
 	client := r.objects.NewClient(r.loop.SocketOutput(p.Conn), objects.ClientOptions{ID: id, Job: j.ID, Tenant: j.Tenant, Evicts: h.GetEvicts(), Remote: h.GetApart(), Resuming: resumed})
-	s.caller.Client, s.caller.Internal = client, p.Conn.IsWithin()
+	s.caller.Client, s.caller.Internal, s.caller.InstanceEnded = client, p.Conn.IsWithin(), s.instanceEnded
 	s.data = r.data.NewSession(p.Conn, id, j.Tenant, client)
 	r.sessions[prefix] = s
 	s.countInShare(1)

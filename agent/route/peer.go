@@ -15,7 +15,9 @@ import (
 // The frames of other nodes.
 
 func (r *Router) newPeerSession(p *peers.Peer) *Session {
-	return &Session{r: r, role: yr.RoleNode, caller: calls.Caller{Client: r.objects.PeerClient(p)}}
+	s := &Session{r: r, role: yr.RoleNode, caller: calls.Caller{Client: r.objects.PeerClient(p)}}
+	s.caller.InstanceEnded = s.instanceEnded
+	return s
 }
 
 // FromNode handles a chunk of whole frames of another node.

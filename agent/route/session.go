@@ -5,8 +5,6 @@ import (
 
 	"yr/agent/calls"
 	"yr/agent/data"
-	"yr/agent/instances"
-	"yr/agent/jobs"
 	"yr/agent/launch"
 	"yr/agent/objects"
 	"yr/agent/session"
@@ -17,15 +15,13 @@ import (
 	"yr/pkg/yr"
 )
 
-// maxTargets bounds the numbers that one session may give to functions and instances.
-const maxTargets = 1 << 20
-
 // Session is the connection of a process or of a peer. It passes each frame to its owner.
 type Session struct {
 	r       *Router
 	caller  calls.Caller
 	role    yr.Role
-	targets []target // by number
+	numbers numbers
+	ids     idUse
 
 	// Only of a process:
 	sock    *session.Conn
@@ -40,13 +36,6 @@ type Session struct {
 	tenant      yr.Tenant // as in Peer
 	checksIDs   bool
 	confinement *launch.Confinement
-}
-
-// target is what the number in a CALL stands for.
-type target struct {
-	function calls.Target
-	code     *jobs.Code // of the function
-	instance *instances.Instance
 }
 
 // ID names the session.
@@ -132,6 +121,9 @@ func (s *Session) handle(f *frame) error {
 	case wire.PutType:
 		if f.Flags&wire.Announce != 0 {
 			return client.HandleAnnounce(f.id, &f.values[0])
+		}
+		if err := s.noteID(f.id); err != nil {
+			return err
 		}
 		return client.HandlePut(f.id, &f.values[0])
 	case wire.Retain, wire.Release:
@@ -224,19 +216,20 @@ func fromWorkerProcess(w *workers.Worker, f *frame, maker *objects.Client) error
 
 // hot: once per call.
 func (s *Session) call(c *calls.Call) error {
-	var t target
-	if int(c.Number) < len(s.targets) {
-		t = s.targets[c.Number]
+	if err := s.noteID(c.ID); err != nil {
+		return err
 	}
-	switch {
-	case t.function != nil:
-		c.Job, c.Target = s.caller.Job, t.function
-	case t.instance == nil:
+	if f, ok := s.numbers.functions[c.Number]; ok {
+		c.Job, c.Target = s.caller.Job, f.target
+		return s.r.calls.Accept(&s.caller, c)
+	}
+	switch in := s.instance(c.Number); {
+	case in == nil:
 		return yr.E("call "+c.ID.String(), yr.InvokeUsage, "number %d was not defined in this session", c.Number)
-	case t.instance.Redirects(&s.caller):
+	case in.Redirects(&s.caller):
 		return nil
 	default: // a peer's call belongs to the instance's job
-		c.Job, c.Target = cmp.Or(s.caller.Job, t.instance.Job()), t.instance.Target()
+		c.Job, c.Target = cmp.Or(s.caller.Job, in.Job()), in.Target()
 	}
 	return s.r.calls.Accept(&s.caller, c)
 }

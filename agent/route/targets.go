@@ -13,8 +13,7 @@ import (
 // again releases the function that had it.
 
 func (s *Session) define(m *wirepb.Function) error {
-	slot, err := s.slot(m.GetNumber())
-	if err != nil {
+	if err := s.numbers.check(m.GetNumber()); err != nil {
 		return err
 	}
 	code, err := s.caller.Job.RetainCode(m)
@@ -22,14 +21,13 @@ func (s *Session) define(m *wirepb.Function) error {
 		return err
 	}
 	m.Options = cmp.Or(m.GetOptions(), &wirepb.Options{})
-	slot.set(target{function: s.r.workers.Define(s.caller.Job, code, m, s.resolveOptions(m, code)), code: code})
+	s.numbers.setFunction(m.GetNumber(), function{s.r.workers.Define(s.caller.Job, code, m, s.resolveOptions(m, code)), code})
 	return nil
 }
 
 // create makes an instance, which fails at once if refused is set.
 func (s *Session) create(m *wirepb.Create, refused error) error {
-	slot, err := s.slot(m.GetNumber())
-	if err != nil {
+	if err := s.numbers.check(m.GetNumber()); err != nil {
 		return err
 	}
 	id, err := yr.ParseID(string(m.GetInstanceId()))
@@ -50,23 +48,25 @@ func (s *Session) create(m *wirepb.Create, refused error) error {
 	defer code.Release()
 	m.Options = cmp.Or(m.GetOptions(), &wirepb.Options{})
 	in, err = s.r.instances.Create(&s.caller, id, code, m, cmp.Or(refused, s.resolveOptions(m, code)))
-	slot.set(target{instance: in})
+	if err == nil {
+		s.numbers.setInstance(m.GetNumber(), in)
+	}
 	return err
 }
 
 func (s *Session) bind(m *wirepb.Bind) error {
-	slot, err := s.slot(m.GetNumber())
-	if err != nil {
+	if err := s.numbers.check(m.GetNumber()); err != nil {
 		return err
 	}
 	id, err := yr.ParseID(string(m.GetInstanceId()))
 	if err == nil {
-		slot.set(target{instance: s.r.instances.Bind(&s.caller, id)})
+		in := s.r.instances.Bind(&s.caller, id)
+		s.numbers.setInstance(m.GetNumber(), in)
 		if m.GetFailIfUnreachable() {
-			slot.instance.FailIfUnreachable()
+			in.FailIfUnreachable()
 		}
 		if !m.GetCounted() {
-			slot.instance.AddUncountedHandle()
+			in.AddUncountedHandle()
 		}
 	}
 	return yr.Wrap("bind", yr.ParamInvalid, err)
@@ -83,30 +83,27 @@ func (s *Session) resolveOptions(m jobs.CodeMessage, code *jobs.Code) error {
 	return cmp.Or(s.r.opt.Launcher.Knows(o.GetLanguage()), jobs.NormalizeContainer(o), s.confineOptions(o), s.r.jobs.ResolveOptions(j, o, code))
 }
 
-func (s *Session) slot(number uint32) (*target, error) {
-	if number == 0 || number > maxTargets {
-		return nil, yr.E("define", yr.ParamInvalid, "number %d is outside 1 to %d", number, maxTargets)
+func (s *Session) instanceEnded() { s.numbers.instanceEnded(&s.caller) }
+
+// instance returns nil for a number that the session has never given to an instance.
+//
+// hot: once per call of a method.
+func (s *Session) instance(number uint32) *instances.Instance {
+	n := &s.numbers
+	if in := n.instances[number]; in != nil {
+		return in
 	}
-	for int(number) >= len(s.targets) {
-		s.targets = append(s.targets, target{})
+	j := cmp.Or(s.caller.Job, s.r.jobs.Placeholder())
+	if end := cmp.Or(n.ordinary.get(number), n.otherEnds.get(number)); end != nil {
+		return s.r.instances.Ended(j, end)
 	}
-	return &s.targets[number], nil
+	if 0 < number && number <= max(n.ordinary.forgotten, n.otherEnds.forgotten) {
+		return s.r.instances.Failing(j, yr.ID{}, errForgotten)
+	}
+	return nil
 }
 
-func (t *target) set(next target) {
-	t.code.Release()
-	*t = next
-}
-
-func (s *Session) releaseTargets() {
-	for _, t := range s.targets {
-		t.code.Release()
-		if t.instance != nil {
-			t.instance.Unbind(&s.caller)
-		}
-	}
-	s.targets = nil
-}
+func (s *Session) releaseTargets() { s.numbers.release(&s.caller) }
 
 // Packages returns the URIs of the code of running programs.
 func (r *Router) Packages() []string {

@@ -164,9 +164,9 @@ func (e *remoteEnd) follow(k stream.Key, to *Peer, err error) {
 		e.lose(yr.Wrap("stream "+k.Name, yr.StreamWorkerLost, err))
 		return
 	}
-	to.ends++
-	to.sendMove(k, &wirepb.StreamMove{Step: wirepb.StreamMove_ATTACH, Endpoints: []uint32{e.far, to.ends}}, nil)
-	e.p, e.far = to, to.ends
+	far := to.nextEnd()
+	to.sendMove(k, &wirepb.StreamMove{Step: wirepb.StreamMove_ATTACH, Endpoints: []uint32{e.far, far}}, nil)
+	e.p, e.far = to, far
 	to.remote[e.far] = e
 	e.resume(e)
 }

@@ -53,9 +53,17 @@ func (c *Client) newRemoteEnd(key stream.Key, open *wire.Endpoint) *remoteEnd {
 
 // bind gives the endpoint a number on the link to p.
 func (e *remoteEnd) bind(p *Peer) {
-	p.ends++
-	e.p, e.far = p, p.ends
+	e.p, e.far = p, p.nextEnd()
 	p.remote[e.far] = e
+}
+
+// nextEnd returns a number that no endpoint has on the link. The numbers wrap around.
+func (p *Peer) nextEnd() uint32 {
+	for {
+		if p.ends++; p.ends != 0 && p.remote[p.ends] == nil {
+			return p.ends
+		}
+	}
 }
 
 func (e *remoteEnd) sendOpen(corr uint64) {

@@ -114,9 +114,9 @@ func (w *Worker) Deliver(c *calls.Call, estimate time.Duration) {
 	c.MarkRunning(w, delivery)
 	var number uint32
 	if f, ok := c.Target.(*function); ok {
-		number = f.number
-		if !w.defined[number] {
-			w.defined[number] = true
+		if number = w.defined[f.serial]; number == 0 {
+			w.lastDefined++
+			number, w.defined[f.serial] = w.lastDefined, w.lastDefined
 			w.define(number, f.code, f)
 		}
 	}
@@ -126,11 +126,13 @@ func (w *Worker) Deliver(c *calls.Call, estimate time.Duration) {
 // Construct sends the constructor of the worker's instance.
 func (w *Worker) Construct(c *calls.Call) {
 	t := w.table
-	t.function++
+	w.lastDefined++
 	w.constructor = w.load.Send(nil, 0, t.loop.Now())
 	w.Changed()
-	w.define(t.function, c.Code(), nil)
-	w.send(0, func(dst []byte) []byte { return c.AppendTask(dst, wire.Construct, w.constructor, t.function, w.Host()) })
+	w.define(w.lastDefined, c.Code(), nil)
+	w.send(0, func(dst []byte) []byte {
+		return c.AppendTask(dst, wire.Construct, w.constructor, w.lastDefined, w.Host())
+	})
 }
 
 // Constructing reports whether the constructor is running.

@@ -26,7 +26,7 @@ const costlyStart, warmFactor = 500 * time.Millisecond, 100
 
 // function is code with options. It is the calls.Target of stateless calls.
 type function struct {
-	number      uint32 // in TASK frames; unique on this node
+	serial      uint64 // unique on this node
 	code        *jobs.Code
 	name        string
 	initializer []byte
@@ -42,7 +42,7 @@ type function struct {
 func (t *Table) Define(j *jobs.Job, code *jobs.Code, m *wirepb.Function, invalid error) calls.Target {
 	t.function++
 	f := &function{
-		number: t.function, code: code, name: cmp.Or(m.GetName(), code.Name), initializer: m.GetInitializer(),
+		serial: t.function, code: code, name: cmp.Or(m.GetName(), code.Name), initializer: m.GetInitializer(),
 		retries: m.GetOptions().GetRetryTimes(), invalid: invalid, pool: t.newPool(j, m.GetOptions()),
 	}
 	o := m.GetOptions()

@@ -90,7 +90,7 @@ func (t *Table) BeginRecovery(survivors []launch.Survivor) {
 	for _, s := range survivors {
 		t.survivors[s.Worker] = &survivor{pid: s.PID}
 	}
-	t.function = uint32(t.loop.Now().Unix()&0x7ff) << 20 // workers remember the previous daemon's numbers
+	t.firstDefined = uint32(t.loop.Now().Unix()&0x7ff) << 20 // workers remember the previous daemon's numbers
 	if t.opt.Log != nil {
 		t.unreported = t.opt.Log.Workers()
 	}

@@ -83,20 +83,21 @@ type Table struct {
 	loop *loop.Loop
 	opt  Options
 
-	workers   map[yr.ID]*Worker
-	pools     map[poolKey]*pool // those that have workers or queued calls
-	woken     map[*pool]bool
-	throttled map[*pool]bool
-	spread    map[yr.Node]int     // the number of workers by spreadTo
-	delayed   map[*pool]bool      // those with calls that wait for particular nodes
-	families  map[poolKey][]*pool // the active pools by their family
-	launching []*Worker           // the local workers that had not connected at the last launch
-	remotes   int                 // the number of workers that run on other nodes
-	ticks     ticks
-	shared    peers.State[shared]
-	requests  requests
-	fetches   map[yr.Tenant]*relayFetches
-	function  uint32 // the last number that a function got
+	workers      map[yr.ID]*Worker
+	pools        map[poolKey]*pool // those that have workers or queued calls
+	woken        map[*pool]bool
+	throttled    map[*pool]bool
+	spread       map[yr.Node]int     // the number of workers by spreadTo
+	delayed      map[*pool]bool      // those with calls that wait for particular nodes
+	families     map[poolKey][]*pool // the active pools by their family
+	launching    []*Worker           // the local workers that had not connected at the last launch
+	remotes      int                 // the number of workers that run on other nodes
+	ticks        ticks
+	shared       peers.State[shared]
+	requests     requests
+	fetches      map[yr.Tenant]*relayFetches
+	function     uint64 // the last serial that a function got
+	firstDefined uint32 // where each worker's numbers of functions begin
 
 	survivors  map[yr.ID]*survivor // during recovery: the processes that have not reconnected
 	unreported map[yr.ID]yr.Job    // during recovery: the logged workers that have not reported their calls

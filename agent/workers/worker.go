@@ -121,12 +121,13 @@ type Worker struct {
 	ticks       tickState
 	member      *dispatch.Member[*calls.Call, *Worker] // nil unless it is among the workers of a pool
 	load        dispatch.Load[*calls.Call]
-	adopted     []*calls.Call   // delivered by an earlier daemon
-	groupTasks  map[string]int  // the calls in load by concurrency group; nil if the instance has no groups
-	defined     map[uint32]bool // the functions that it was sent
-	constructor uint64          // the delivery of its running constructor
-	lastTarget  calls.Target    // of its last result
-	lastLarge   bool            // that result was in shared memory
+	adopted     []*calls.Call     // delivered by an earlier daemon
+	groupTasks  map[string]int    // the calls in load by concurrency group; nil if the instance has no groups
+	defined     map[uint64]uint32 // the numbers of the functions that it was sent, by their serials
+	lastDefined uint32            // the last number that it was sent
+	constructor uint64            // the delivery of its running constructor
+	lastTarget  calls.Target      // of its last result
+	lastLarge   bool              // that result was in shared memory
 	idleSince   time.Time
 	idleTimeout time.Duration // of a pool worker; 0 before its first result
 	computed    time.Duration // of a pool worker: the time spent in long calls, until it is weighted
@@ -161,7 +162,8 @@ func (t *Table) add(w *Worker) {
 	t.workers[w.ID] = w
 	t.countSpread(w, 1)
 	w.startTicks()
-	w.Born, w.idleSince, w.defined = t.loop.Now(), t.loop.Now(), make(map[uint32]bool)
+	w.Born, w.idleSince, w.defined = t.loop.Now(), t.loop.Now(), make(map[uint64]uint32)
+	w.lastDefined = t.firstDefined
 	if w.countsForJob() {
 		w.Job.Add(jobs.Worker, 1)
 	}
