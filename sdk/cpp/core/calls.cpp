@@ -15,10 +15,6 @@ constexpr yr_bytes kEmptyArray{"\x90", 1};
 constexpr yr_value kNoArguments{YR_KIND_MSGPACK, &kEmptyArray, 1, nullptr, 0, nullptr, 0};
 constexpr Bytes kCancelled = "invalid get obj, the obj has been cancelled.";
 
-void WriteDefine(Writer &out, yr_target number, Bytes function) {
-    out.Begin(kDefine).Append(ProtoWriter().Int(pb::Function::kNumber, number).bytes()).Append(function).End();
-}
-
 uint64_t DeadlineUs(int64_t timeout_ms) {
     if (timeout_ms <= 0 || After(timeout_ms) == kNever) return 0;
     return std::chrono::system_clock::now().time_since_epoch() / 1us + timeout_ms * 1000;
@@ -36,11 +32,10 @@ yr_target Calls::Define(const Options &options) {
     ProtoWriter function;
     function.Text(F::kLanguage, options.language.empty() ? session_.config().language : options.language);
     function.Text(F::kName, options.title).Item(F::kOptions, options.wire.bytes()).Item(F::kSymbol, options.symbol);
-    if (auto known = functions_.find(function.bytes()); known != functions_.end()) return known->second;
-    const yr_target number = targets_.size();
-    WriteDefine(session_.out(), number, function.bytes());
-    targets_.push_back(nullptr);
-    return functions_[function.bytes()] = number;
+    const auto [known, is_new] = functions_.try_emplace(function.bytes(), targets_.size());
+    if (is_new) targets_.push_back({nullptr, &known->first});
+    NumberOf(known->second);
+    return known->second;
 }
 
 // hot: once per call.
@@ -48,7 +43,7 @@ Id Calls::Call(Lock &lock, const yr_invocation &call, std::optional<uint32_t> wi
     if (call.target == 0 || call.target >= targets_.size()) {
         throw Error(YR_INVALID, "this session has no function or instance number " + std::to_string(call.target));
     }
-    if (call.method.size > kMaxMethod || (call.method.size > 0) != (targets_[call.target] != nullptr)) {
+    if (call.method.size > kMaxMethod || (call.method.size > 0) != (targets_[call.target].instance != nullptr)) {
         throw Error(YR_INVALID, "a call of an instance names a method of 1 to 1024 bytes, that of a function none");
     }
     if (unfinished_ + deferred_.size() >= session_.credit()) AwaitCredit(lock);
@@ -142,7 +137,7 @@ void Calls::Submit(const Id &id, yr_target target, Blob::Ptr frame, std::vector<
     call.count++;
     call.bytes = std::move(frame);
     if (!deps.empty()) call.More().pins = std::move(deps);
-    Instance *instance = targets_[target];
+    Instance *instance = targets_[target].instance;
     if (!MustWait(call, instance) && !(instance && instance->deferred)) return Start(id, call, instance);
     deferred_.emplace_back(id, instance);
     if (instance) instance->deferred++;
@@ -158,6 +153,7 @@ void Calls::Start(const Id &id, Objects::Entry &call, const Instance *instance) 
     if (instance && instance->refuses)
         return Finish(id, call,
                       Value::Failure(instance->failure->code, instance->failure->what(), instance->failure->detail));
+    SetNumber(*call.bytes);
     session_.out().Append(call.bytes->bytes());
     call.state = Objects::kCalled;
     unfinished_++;
@@ -277,6 +273,8 @@ void Calls::Cancel(const Id *ids, size_t count, uint32_t flags) {
 
 void Calls::Clear() {
     targets_ = decltype(targets_)();
+    numbered_ = decltype(numbered_)();
+    free_numbers_ = decltype(free_numbers_)();
     functions_.clear();
     instances_.clear();
     deferred_.clear();
@@ -287,8 +285,7 @@ void Calls::Clear() {
 }
 
 void Calls::Resume(Writer &out) {
-    for (const auto &[function, number] : functions_) WriteDefine(out, number, function);
-    ResumeInstances(out);
+    for (yr_target target : numbered_) WriteTarget(out, targets_[target]);
     const auto id_of = [](Bytes call) { return ParseId(call.substr(kHeaderSize, sizeof(Id))); };
     std::vector<Bytes> unfinished = objects_.Unfinished();
     std::sort(unfinished.begin(), unfinished.end(),

@@ -71,6 +71,13 @@ public:
     void Kill(Lock &lock, const Id &id, bool wait, Time deadline);
 
 private:
+    // What a yr_target stands for, for as long as the session lasts. The node knows it by a number, which is reused.
+    struct Target {
+        Instance *instance = nullptr;
+        const std::string *function = nullptr;  // its key in functions_
+        uint32_t number = 0;                    // 0 while the node does not know it
+    };
+
     struct Retry {
         yr_invocation policy;  // its pointers into the caller's memory are stale
         Blob::Ptr frame;
@@ -92,12 +99,22 @@ private:
     Instance &AddInstance(const Id &id, Instance::State state);
     void Change(Instance &instance, const std::optional<Error> &end);
     void OnInstance(const Frame &frame);
-    void ResumeInstances(Writer &out);
+
+    // In targets.cpp. Returns the number of a target, and gives it one with DEFINE or BIND if it has none.
+    uint32_t NumberOf(yr_target target);
+    // Replaces the yr_target in a CALL frame by its number.
+    void SetNumber(Blob &call);
+    uint32_t TakeNumber(yr_target target);
+    void FreeNumbers();
+    static void WriteTarget(Writer &out, const Target &target);
 
     Session &session_;
     Objects &objects_;
     Items items_;
-    std::vector<Instance *> targets_{nullptr};              // by number; null for a function
+    std::vector<Target> targets_{Target{}};
+    std::vector<yr_target> numbered_;  // the targets that have a number, in the order in which they got it
+    std::vector<uint32_t> free_numbers_;
+    size_t free_at_ = 0;                                    // the size of numbered_ at which numbers are freed
     std::unordered_map<std::string, yr_target> functions_;  // by their Function message without the number
     std::unordered_map<Id, Instance, IdHash> instances_;
     size_t unfinished_ = 0;

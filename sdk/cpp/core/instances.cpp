@@ -13,12 +13,6 @@ constexpr Bytes kDefaultNamespace = "yr_defalut_namespace";
 // Failed, fatal, schedule failed, exited, evicted.
 bool HasEnded(int64_t state) { return state == 4 || state == 6 || state == 7 || state == 8 || state == 10; }
 
-void WriteBind(Writer &out, const Instance &instance) {
-    ProtoWriter bind;
-    bind.Int(pb::Bind::kNumber, instance.target).Text(pb::Bind::kInstanceId, Of(instance.real));
-    out.Begin(kBind).Append(bind.bytes()).End();
-}
-
 Error WhyEnded(const ProtoReader &event) {
     ProtoReader status(event.Text(pb::InstanceEvent::kStatus));
     const yr_code code = status.Int(pb::Status::kCode);
@@ -62,7 +56,7 @@ Instance &Calls::AddInstance(const Id &id, Instance::State state) {
     instance.id = instance.real = id;
     instance.target = targets_.size();
     instance.state = state;
-    targets_.push_back(&instance);
+    targets_.push_back({&instance});
     return instance;
 }
 
@@ -74,7 +68,7 @@ void Calls::Create(Instance &instance, const InstanceSpec &spec, Bytes more_opti
         return Refuse(instance, {YR_INVALID, "Cannot set need order and concurrency > 1 at same time!"});
     }
     ProtoWriter create = spec.create;
-    create.Int(pb::Create::kNumber, instance.target).Text(pb::Create::kInstanceId, Of(instance.id));
+    create.Int(pb::Create::kNumber, TakeNumber(instance.target)).Text(pb::Create::kInstanceId, Of(instance.id));
     create.Item(pb::Create::kOptions, spec.options.wire.bytes() + std::string(more_options));
     if (const Worker *worker = session_.worker()) create.Text(pb::Create::kSpan, worker->Span());
     session_.out().Begin(kCreate).Append(instance.create = create.bytes()).End();
@@ -95,7 +89,7 @@ Instance &Calls::Bind(const Id &id) {
     if (auto known = instances_.find(id); known != instances_.end()) return known->second;
     CheckIds(&id, 1);
     Instance &instance = AddInstance(id, Instance::kCreating);
-    WriteBind(session_.out(), instance);
+    NumberOf(instance.target);
     return instance;
 }
 
@@ -154,17 +148,6 @@ void Calls::Change(Instance &instance, const std::optional<Error> &end) {
     std::string().swap(instance.create);
     Unpin(instance.pins);
     if (end && instance.on_end) std::exchange(instance.on_end, nullptr)();
-}
-
-void Calls::ResumeInstances(Writer &out) {
-    for (const Instance *instance : targets_) {
-        if (!instance || instance->state == Instance::kHeld) continue;
-        if (instance->create.empty()) {
-            WriteBind(out, *instance);
-        } else {
-            out.Begin(kCreate).Append(instance->create).End();
-        }
-    }
 }
 
 }  // namespace yr::core

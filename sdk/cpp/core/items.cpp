@@ -32,7 +32,10 @@ Id Items::Open(uint32_t window) {
                                           " is too old for a generator with a window; upgrade it, or give no window");
     }
     if (unused_.empty()) {
-        if (ranges_ == kRanges) throw Error(YR_MISUSE, "this session has too many open generators; close some");
+        if (ranges_ == kRanges)
+            throw Error(YR_MISUSE,
+                        "this session has too many open generators, or no IDs left for them; close some, or start the "
+                        "program again");
         unused_.push_back(kFirstRange + ranges_++ * kRangeSize);
     }
     const Id call = MakeId(session_.welcome().prefix, unused_.back());

@@ -168,7 +168,9 @@ uint64_t Endpoint::Open(const yr_stream_options *options, Bytes subscription, Pe
     Lock lock = session_->Enter();
     streams_ = &Streams::Of(*session_, lock);
     streams_->SettleOthers(lock);
-    number_ = ++streams_->last_number_;
+    do {  // the numbers wrap around
+        number_ = ++streams_->last_number_;
+    } while (number_ == 0 || streams_->endpoints_.count(number_));
     streams_->endpoints_[number_] = this;
     OpenRequest request(*this);
     WriteStreamOpen(request.Begin(kStreamOpen), number_, options, stream_, subscription, persistence);

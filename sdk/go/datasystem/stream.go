@@ -78,6 +78,9 @@ func (ss *streams) find(number uint32) endpoint {
 func (ss *streams) begin(ctx context.Context, e endpoint, o *wire.Endpoint) (position uint64, err error) {
 	ss.mu.Lock()
 	ss.last++
+	for ss.last == 0 || ss.open[ss.last] != nil { // the numbers wrap around
+		ss.last++
+	}
 	o.Number = ss.last
 	ss.open[o.Number] = e
 	ss.mu.Unlock()

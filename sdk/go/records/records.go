@@ -15,6 +15,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -61,8 +62,9 @@ type Record struct {
 
 // Client uses the records of one tenant. Its methods may be called by many goroutines.
 type Client struct {
-	session *session.Session
-	watches atomic.Uint32 // the number of the last watch
+	session     *session.Session
+	watches     atomic.Uint32 // the number of the last watch
+	openWatches sync.Map      // their numbers
 }
 
 // Over returns a client that uses an existing session and does not own it. See [yr/sdk/go/yr.Client.Records].

@@ -20,7 +20,8 @@ type Change struct {
 // changes until ctx ends. It yields an error last, which is [ErrCompacted] if the revision is too old.
 func (c *Client) Watch(ctx context.Context, prefix string, after Revision) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
-		number := c.watches.Add(1)
+		number := c.newWatch()
+		defer c.openWatches.Delete(number)
 		defer c.session.Send(0, func(dst []byte) []byte {
 			return wire.AppendMessage(dst, wire.RecordAsk, 0, &wirepb.RecordAsk{Ask: &wirepb.RecordAsk_Unwatch{Unwatch: number}})
 		})
@@ -37,6 +38,16 @@ func (c *Client) Watch(ctx context.Context, prefix string, after Revision) iter.
 				}
 			}
 			after = Revision(a.GetRevision())
+		}
+	}
+}
+
+// newWatch returns a number that no open watch has. The numbers wrap around.
+func (c *Client) newWatch() uint32 {
+	for {
+		number := c.watches.Add(1)
+		if _, taken := c.openWatches.LoadOrStore(number, nil); !taken && number != 0 {
+			return number
 		}
 	}
 }

@@ -192,7 +192,7 @@ func newClient(o session.Options) *Client {
 	c := &Client{session: s, data: datasystem.Over(s), records: records.Over(s)}
 	c.reader = portable.Reader{Refer: func(id core.ID) any { return c.objects.adopt(id) }, Owner: c}
 	c.objects = newObjects(c)
-	c.functions = functions{c: c, numbers: make(map[string]uint32)}
+	c.functions = functions{c: c, defined: make(map[string]weakDefinition)}
 	c.instances = instances{c: c, known: make(map[core.ID][]*made), waiting: make(map[core.ID][]*made)}
 	c.groups = groups{c: c, all: make(map[string]*wirepb.ResourceGroup)}
 	s.Handle(wire.Instance, c.instances.event)

@@ -372,6 +372,27 @@ func TestHandlesThatNobodyHasCostNothing(t *testing.T) {
 	require.NoError(t, waits.Wait(ctx), "a call whose handle is gone goes on")
 }
 
+func TestFunctionsThatNobodyHasGiveTheirNumbersBack(t *testing.T) {
+	c, client := begin(t)
+	ctx := soon(t)
+	kept := client.Function("shop", "kind")
+	require.NoError(t, kept.Call(ctx, 1).Wait(ctx))
+	for i := range 800 {
+		require.NoError(t, yr.Define(client.Function("shop", fmt.Sprint("unused", i))))
+		if i%50 == 0 {
+			runtime.GC()
+		}
+	}
+	require.Less(t, yr.Numbers(client), uint32(400))
+	require.NoError(t, client.Function("shop", "echo").Call(ctx, 1).Wait(ctx), "it has a reused number")
+	child := c.Child()
+	require.NoError(t, syscall.Kill(child, syscall.SIGKILL))
+	c.Restarted(child)
+	kind, err := yr.Get[string](ctx, kept.Call(ctx, 1))
+	require.NoError(t, err)
+	require.Equal(t, "int", kind)
+}
+
 func TestAClientOutlivesTheDaemon(t *testing.T) {
 	c, client := begin(t)
 	ctx := soon(t)

@@ -6,3 +6,9 @@ func Numbers(c *Client) uint32 {
 	defer c.numbers.mu.Unlock()
 	return c.numbers.last
 }
+
+// Define gives a function its number, as its first call would.
+func Define(f *Function) error {
+	_, err := f.target()
+	return err
+}

@@ -36,7 +36,8 @@ type Function struct {
 	symbol   string // in the module
 	name     string // of both, for errors
 	options  InvokeOptions
-	number   atomic.Uint32 // of the client; 0: the first call asks for one
+
+	definition atomic.Pointer[definition] // nil: the first call asks for one
 }
 
 // Function names a function: its module, as Python imports it, and its name there. Workers look for
@@ -70,11 +71,14 @@ func (f *Function) Call(ctx context.Context, args ...any) *Ref {
 }
 
 func (f *Function) target() (t target, err error) {
-	t = target{number: f.number.Load(), name: f.name}
+	t = target{function: f.definition.Load(), name: f.name}
 	isGo := f.language == Go
 	t.cancel = cancelMode{force: true, interrupt: isGo, recursive: isGo && f.options.Concurrency <= 1}
-	if t.number == 0 {
-		t.number, err = f.c.functions.number(f)
+	if t.function == nil {
+		t.function, err = f.c.functions.define(f)
+	}
+	if err == nil {
+		t.number = t.function.number
 	}
 	return t, err
 }
@@ -91,7 +95,8 @@ func WithTrace(ctx context.Context, trace string) context.Context {
 type target struct {
 	number   uint32
 	name     string
-	instance *made // nil: it is a function, whose worker can be ended without harm to others
+	function *definition // nil: it is an instance
+	instance *made       // nil: it is a function, whose worker can be ended without harm to others
 	cancel   cancelMode
 }
 
@@ -163,7 +168,7 @@ func (c *Client) send(ctx context.Context, o *object, t target, method string, a
 		if len(dst)-at > wire.MaxBody {
 			return dst[:at], core.E(o.name, core.ParamInvalid, "a call with %d references is too large; put them into an object first", a.deps.Len())
 		}
-		o.call, o.deps = slices.Clone(dst[at:]), a.held
+		o.call, o.deps, o.function = slices.Clone(dst[at:]), a.held, t.function
 		if o.instance = t.instance; o.instance != nil {
 			o.instance.users.Add(1)
 		}

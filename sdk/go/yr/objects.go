@@ -41,7 +41,8 @@ type object struct {
 
 	location
 
-	instance *made // that is called; nil: a function
+	instance *made       // that is called; nil: a function
+	function *definition // keeps its number for a resent call
 
 	inline uint64 // bytes that it counts for in objects.inline
 }
@@ -160,7 +161,7 @@ func (os *objects) over(o *object) {
 	if o.call != nil && o.instance != nil {
 		os.c.instances.unuse(o.instance)
 	}
-	o.call, o.instance = nil, nil
+	o.call, o.instance, o.function = nil, nil, nil
 }
 
 // object takes the answer to a GET.

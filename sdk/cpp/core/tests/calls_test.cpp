@@ -139,6 +139,26 @@ TEST(Calls, BadInputIsRefusedAndTheSessionLives) {
     EXPECT_EQ(driver.Take(driver.Call(echo, "", "alive")), "alive");
 }
 
+TEST(Calls, KeepTheirTargetsWhenNumbersAreReused) {
+    Cluster cluster;
+    Driver driver({}, cluster);
+    const yr_target echo = driver.Define("echo");
+    const Settings named = {{"name", "tally"}, {"get_if_exists", "true"}};
+    const auto ended = driver.Create(), live = driver.Create(named), alias = driver.Create(named);
+    EXPECT_EQ(driver.Take(driver.Call(ended.target, "count")), "1");
+    EXPECT_OK(yr_kill(driver, &ended.id, true, kTimeoutMs));
+    EXPECT_EQ(driver.Take(driver.Call(alias.target, "count")), "1");
+    int count = 1;
+    for (const bool crashes : {false, true}) {
+        for (int i = 0; i < 2500; i++) driver.Define(("unused" + std::to_string(i)).c_str());
+        if (crashes) cluster.Signal(SIGKILL);
+        EXPECT_EQ(driver.Take(driver.Call(echo, "", "same")), "same");
+        EXPECT_EQ(driver.Take(driver.Call(live.target, "count")), std::to_string(++count));
+        EXPECT_EQ(driver.Take(driver.Call(alias.target, "count")), std::to_string(++count));
+        EXPECT_HAS(driver.Take(driver.Call(ended.target, "count")), "1007");
+    }
+}
+
 TEST(Instances, AreSharedByName) {
     Driver maker, other;
     const Settings named = {{"name", "tally"}, {"get_if_exists", "true"}, {"descriptor", "notes"}};

@@ -6,27 +6,15 @@ program that defines new functions for months keeps only a bounded number of the
 
 from __future__ import annotations
 
-import struct
-import weakref
 from typing import Any, Callable
 
 from . import control, wire
 from .code import Code, Codes, Symbol
 from .session import Session
 from .switching import RLock
-
-SWEEP_AT = 256  # definitions; the limit grows if most of them are in use
-_TARGET = struct.Struct("<36xI")  # of a CALL frame
+from .target_numbers import SWEEP_AT, Holders, called
 
 _Key = tuple[bytes, bytes, bytes]  # the code's ID, the options and the initializer
-
-
-class _Use:
-    """Lives as long as any ``_Number`` of a function. An int cannot be weakly referenced itself."""
-
-
-class _Number(int):
-    use: _Use
 
 
 class Definitions:
@@ -36,8 +24,7 @@ class Definitions:
         self.frames: dict[_Key, tuple[int, bytes]] = {}
         self._session, self._codes, self._next_number = session, codes, next_number
         self._lock = RLock()
-        # Not a WeakValueDictionary: its callbacks would swallow the exception of a signal handler.
-        self._uses: dict[_Key, weakref.ref[_Use]] = {}
+        self._holders = Holders()
         self._free: list[int] = []
         self._sweep_at = SWEEP_AT
 
@@ -47,8 +34,6 @@ class Definitions:
         initializer = options.pop("initializer", b"")
         key = (code.code_id, control.encode(control.OPTIONS, options), initializer)
         with self._lock:
-            use = (self._uses[key]() if key in self._uses else None) or _Use()
-            self._uses[key] = weakref.ref(use)
             if key not in self.frames:
                 if len(self.frames) >= self._sweep_at:
                     self._sweep()
@@ -57,17 +42,15 @@ class Definitions:
                 frame = wire.frame(wire.DEFINE, control.encode(control.FUNCTION, message))
                 self.frames[key] = (new, frame)
                 self._session.out.append(frame)
-            number = _Number(self.frames[key][0])
-            number.use = use
-            return number
+            return self._holders.hold(key, self.frames[key][0])
 
     def _sweep(self) -> None:
         """Free the numbers that the program does not hold, and that no unfinished call would be resent with."""
-        self._uses = {key: use for key, use in self._uses.items() if use()}
-        unused = [key for key in self.frames if key not in self._uses]
-        called = {_TARGET.unpack_from(frame)[0] for frame in list(self._session.calls.values())}
+        held = self._holders.held()
+        unused = [key for key in self.frames if key not in held]
+        busy = called(self._session)
         for key in unused:
-            if self.frames[key][0] not in called:
+            if self.frames[key][0] not in busy:
                 self._free.append(self.frames.pop(key)[0])
         self._codes.forget({key[0] for key in unused} - {key[0] for key in self.frames})
         self._sweep_at = max(SWEEP_AT, 2 * len(self.frames))

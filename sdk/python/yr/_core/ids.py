@@ -37,6 +37,7 @@ class Sequence:
     ROOM = 1 << 27  # 32768 of them: no session may have more unfinished calls
     ROOM_LEAST = (1 << 26) + 1  # a call and all the items that it may give
     ROOM_GAP = 1 << 16  # numbers left out behind a generator that was dropped: items may have been on their way
+    COMPLETE_GAP = 1 << 8  # the same behind a generator whose items have all come
 
     def __init__(self, prefix: bytes) -> None:
         self.prefix = prefix
@@ -44,7 +45,7 @@ class Sequence:
         self._lock = RLock()
         self._run = self.SINGLE_END
         self._rooms = self.ROOMS
-        self.left: deque = deque()  # (call, items that came) of generators that nobody has any more
+        self.left: deque = deque()  # (call, numbers that it has used) of generators that nobody has any more
 
     def one(self) -> bytes:
         """Return a fresh identifier."""
@@ -68,11 +69,11 @@ class Sequence:
                 if call in running:
                     self.left.append((call, used))
                     continue
-                first = int(call[PREFIX_LEN:], 16) + used + self.ROOM_GAP
+                first = int(call[PREFIX_LEN:], 16) + used
                 if self.ROOM - first % self.ROOM < self.ROOM_LEAST:
                     continue
                 return b"%b%011x" % (self.prefix, first)
             first, self._rooms = self._rooms, self._rooms + self.ROOM
         if first >= self.END:
-            raise OverflowError("this process has more generators than it can have unfinished calls; drop some")
+            raise OverflowError("this process has no IDs left for generators; drop some, or start the program again")
         return b"%b%011x" % (self.prefix, first)

@@ -11,6 +11,7 @@ from typing import Callable
 from . import control, wire
 from .session import Session
 from .switching import RLock
+from .target_numbers import SWEEP_AT, Holders, called
 from .wire import Failure
 
 NEW, RUNNING = 0, 3
@@ -31,6 +32,10 @@ class Instances:
         self._aliases: dict[bytes, bytes] = {}  # id -> the older instance that had its name
         self.duplicates: set[bytes] = set()  # ids whose name an instance of another class had
         self.children: dict[str, object] = {}  # instance id -> its handle object, held as long as this process lives
+        self._ended: set[bytes] = set()  # ids in ``_numbers`` whose instance has ended
+        self._holders = Holders()
+        self._free: list[int] = []  # numbers of instances that were forgotten
+        self._sweep_at = SWEEP_AT
 
     @staticmethod
     def key(id: bytes) -> bytes:
@@ -59,8 +64,35 @@ class Instances:
         """Return whether the node may not have read the CREATE of an instance yet."""
         return id in self._creating
 
-    def made(self, number: int, id: bytes, frame: bytes, named: bool = False) -> None:
-        """Record and send a CREATE."""
+    def take_number(self, next_number: Callable[[], int]) -> int:
+        """Return a number that no instance has."""
+        with self._lock:
+            if len(self._numbers) >= self._sweep_at:
+                self._sweep()
+            return self._free.pop() if self._free else next_number()
+
+    def _sweep(self) -> None:
+        """Forget the ended instances and the aliases that have neither a handle nor an unfinished call."""
+        held = self._holders.held()
+        busy = called(self._session)
+        values = self._session.objects.values
+        for id, number in list(self._numbers.items()):
+            is_obsolete = id in self._ended or (id in self._aliases and id not in self._creating)
+            if not is_obsolete or id in held or number in busy:
+                continue
+            del self._numbers[id]
+            self._ended.discard(id)
+            self.duplicates.discard(id)
+            self._counted.pop(id, None)
+            self._aliases.pop(id, None)
+            self.children.pop(id.decode(), None)
+            values.pop(self.key(id), None)
+            values.pop(self.name_key(id), None)
+            self._free.append(number)
+        self._sweep_at = max(SWEEP_AT, 2 * len(self._numbers))
+
+    def made(self, number: int, id: bytes, frame: bytes, named: bool = False) -> int:
+        """Record and send a CREATE. Return the number, which stays valid while the caller keeps that object."""
         with self._lock:
             if named:
                 self._session.objects.values[self.name_key(id)] = None
@@ -68,17 +100,17 @@ class Instances:
             self._creating[id] = frame
             self._session.objects.values[self.key(id)] = None
             self._session.out.append(frame)
+            return self._holders.hold(id, number)
 
     def bind(self, id: bytes, next_number: Callable[[], int]) -> int:
-        """Return the number of an instance, giving it one with BIND if it has none."""
+        """Return the number of an instance, as :meth:`made` does, giving it one with BIND if it has none."""
         with self._lock:
             number = self._numbers.get(id)
-            if number is not None:
-                return number
-            number = self._numbers[id] = next_number()
-            self._session.objects.values[self.key(id)] = None
-            self._session.out.append(self._bind_frame(number, id))
-            return number
+            if number is None:
+                number = self._numbers[id] = self.take_number(next_number)
+                self._session.objects.values[self.key(id)] = None
+                self._session.out.append(self._bind_frame(number, id))
+            return self._holders.hold(id, number)
 
     def on_event(self, buf: bytes, pos: int, end: int, flags: int, corr: int) -> None:
         """Handler of INSTANCE."""
@@ -114,6 +146,10 @@ class Instances:
                 objects.set(key, Failure(status["code"] or 2002, True, event["error"]))
             else:
                 objects.set(key, Failure(status["code"] or 1007, False, status["message"].encode()))
+        if state == RUNNING:
+            self._ended.discard(id)
+        elif id in self._numbers:
+            self._ended.add(id)
 
     def say_again(self, out: list) -> None:
         """Resuming: give every instance its number again."""

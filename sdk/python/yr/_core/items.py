@@ -131,7 +131,10 @@ class Items:
     def abandon(self) -> None:
         """Nobody wants the items any more. Takes no lock: called by the garbage collector."""
         if self._session.generators.pop(self.id, None) is not None:
-            self._runtime._sequence.left.append((self.id, self.received))
+            sequence, outcome = self._runtime._sequence, self._values.get(self.id)
+            is_complete = outcome is not None and not isinstance(outcome, Failure)
+            gap = sequence.COMPLETE_GAP if is_complete else sequence.ROOM_GAP
+            sequence.left.append((self.id, self.received + gap))
 
     def _take(self) -> ObjectRef:
         ref = self._refs.popleft()

@@ -33,7 +33,7 @@ class Requests(Values):
     def instance_ready(self, instance_id: str, timeout: float) -> str:
         """Wait until an instance runs; return its real id, or raise why it could not be made."""
         id = instance_id.encode()
-        self.bind(instance_id)
+        _held = self.bind(instance_id)  # keeps its entry
         real_id: bytes = self._await_instance(self._instances.key(id), instance_id, timeout)
         return real_id.decode()
 

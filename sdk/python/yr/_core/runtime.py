@@ -531,12 +531,12 @@ class Runtime(Requests):
 
         def start(options: dict) -> int:
             nonlocal held
-            message.update(number=self._numbers(), options=self.with_uploads(code, options))
+            message.update(options=self.with_uploads(code, options), number=self._instances.take_number(self._numbers))
             frame = wire.frame(wire.CREATE, control.encode(control.CREATE, message))
-            self._instances.made(message["number"], id, frame, bool(options.get("name")))
+            number = self._instances.made(message["number"], id, frame, bool(options.get("name")))
             self.session.flush()
             held = None
-            return message["number"]
+            return number
 
         return id.decode(), start
 

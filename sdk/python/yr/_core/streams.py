@@ -124,7 +124,9 @@ class Streams:
     def _open(self, end: Any, side: int, flags: int, kind: int, stream: bytes, name: bytes = b"", **sizes: int) -> int:
         _of_process.add(self)
         with self._lock:
-            self._numbers += 1
+            self._numbers = self._numbers % 0xFFFFFFFF + 1
+            while self._numbers in self._endpoints:  # the numbers have wrapped around
+                self._numbers = self._numbers % 0xFFFFFFFF + 1
             end.number = self._numbers
         self._endpoints[end.number] = end
         body = frames.open_frame(end.number, side, flags, kind, stream, name, **sizes)[wire.HEADER_LEN :]
