@@ -27,6 +27,7 @@ import (
 	"yr/gateway/api"
 	"yr/gateway/httpapi"
 	"yr/master/client"
+	"yr/master/server"
 	"yr/master/storage"
 	"yr/pkg/acme"
 	"yr/pkg/clustertime"
@@ -132,6 +133,11 @@ type Daemon struct {
 	running sync.WaitGroup
 	done    chan struct{} // closed by shut
 	once    sync.Once
+
+	// What finiteCounters reads.
+	leaderService *server.Server // nil on a node that never leads
+	functions     *functions.Registry
+	taskNumbers   atomic.Uint64
 }
 
 type closer struct {
@@ -252,6 +258,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	d.functions = registered
 	if err := d.open(ctx, "functions", registered); err != nil {
 		return err
 	}

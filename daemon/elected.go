@@ -85,6 +85,7 @@ func (d *Daemon) openElected(ctx context.Context, logs *telemetry.Logs) error {
 	})
 	e.rpc = grpc.NewServer()
 	service.Attach(e.rpc)
+	d.leaderService = service
 	if err := d.open(ctx, "leader", service); err != nil {
 		return err
 	}

@@ -79,6 +79,7 @@ func (d *Daemon) health() yr.Health {
 	h.Findings = append(h.Findings, d.spaceFindings()...)
 	h.Findings = append(h.Findings, d.shareFindings()...)
 	h.Findings = append(h.Findings, d.poolFindings()...)
+	h.Findings = append(h.Findings, d.counterFindings()...)
 	h.Findings = append(h.Findings, d.backups.findings()...)
 	h.Findings = append(h.Findings, certs.Check(d.plan.Settings.Certificates(), time.Now())...)
 	h.Findings = append(h.Findings, d.acme.Findings()...)
@@ -140,6 +141,7 @@ func (d *Daemon) healthMetrics() prometheus.Gatherer {
 		r.MustRegister(d.stall.syncs)
 		flag("yr_master_votes", "1 if this master counts toward the majority.", func() bool { return d.masters.votes(d.plan.Settings.NodeID) })
 	}
+	d.registerCounters(r)
 	seen := map[string]bool{} // a self-signed certificate may be its own authority
 	for _, u := range d.plan.Settings.Certificates() {
 		if seen[u.File] {

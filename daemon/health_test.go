@@ -32,7 +32,7 @@ func TestHealthAndMetricsTellOfACertificateThatExpires(t *testing.T) {
 	}
 	require.InDeltaMapValues(t, map[string]float64{
 		"yr_node_joined": 1, "yr_node_reachable": 1, "yr_master_has_leader": 1, "yr_master_votes": 1,
-		"yr_cluster_unreachable_nodes": 0, "yr_key_slots_offline": 0,
+		"yr_cluster_unreachable_nodes": 0, "yr_key_slots_offline": 0, "yr_counter_used_ratio": 0,
 		"yr_disk_stalled": 0, "yr_records_sync_duration_seconds": 0,
 		"yr_network_checksum_mismatches_total":    0,
 		"yr_certificate_expiry_timestamp_seconds": float64(issued.Add(100 * 24 * time.Hour).Unix()),

@@ -86,6 +86,7 @@ func (d *Daemon) openMaster(ctx context.Context, logs *telemetry.Logs) error {
 	})
 	m.rpc, m.store = grpc.NewServer(grpc.StaticStreamWindowSize(master.Window), grpc.StaticConnWindowSize(master.Window)), grpc.NewServer(grpc.MaxRecvMsgSize(durable.MaxMessage))
 	m.service.Attach(m.rpc)
+	d.leaderService = m.service
 	d.closers = append(d.closers, closer{"masters", m.close})
 	voter := engine.Options{
 		Dir: filepath.Join(s.DataDir, datadir.RecordsDir), Node: s.NodeID, Address: d.address(),
@@ -116,6 +117,7 @@ func (d *Daemon) openMaster(ctx context.Context, logs *telemetry.Logs) error {
 	d.running.Go(func() { d.watchMaster(life) })
 	d.running.Go(func() { d.followStalls(life) })
 	d.running.Go(func() { d.followRenewals(life) })
+	d.running.Go(func() { d.followTaskNumbers(life) })
 	serveMasters(life, d, masterNamesProtocol, d.masterNames)
 	serveMasters(life, d, admitProtocol, d.admit)
 	serveMasters(life, d, forgetProtocol, d.forgetVoter)

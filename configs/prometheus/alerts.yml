@@ -68,6 +68,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The records take over half of the disk of {{ $labels.instance }}. See `yr status`."
+      - alert: YrCounterNearLimit
+        expr: yr_counter_used_ratio >= 0.8
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The counter {{ $labels.counter }} is 80% used. Run `yr doctor` on {{ $labels.instance }}."
       - alert: YrStorageQuota
         expr: max by (tenant) (sum by (instance, tenant) (yr_records_bytes)) > 0.9 * min by (tenant) (yr_records_quota_bytes)
         for: 5m

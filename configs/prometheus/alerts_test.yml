@@ -276,6 +276,16 @@ tests:
             exp_annotations: {summary: "The records take over half of the disk of a. See `yr status`."}
   - interval: 1m
     input_series:
+      - {series: 'yr_counter_used_ratio{instance="a",counter="node_tags"}', values: 0.7x10 0.9x30}
+    alert_rule_test:
+      - {alertname: YrCounterNearLimit, eval_time: 10m}
+      - alertname: YrCounterNearLimit
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, counter: node_tags}
+            exp_annotations: {summary: "The counter node_tags is 80% used. Run `yr doctor` on a."}
+  - interval: 1m
+    input_series:
       - {series: 'yr_records_bytes{instance="a",tenant="a",kind="keys"}', values: 10x10 45x30}
       - {series: 'yr_records_bytes{instance="a",tenant="a",kind="tasks"}', values: 50x40}
       - {series: 'yr_records_quota_bytes{instance="a",tenant="a"}', values: 100x40}

@@ -89,6 +89,9 @@ func (s *Server) Register(ctx context.Context, q *masterpb.RegisterRequest) (*ma
 		if err := s.awaitFinalTime(ctx, r, q.GetTimeUs()); err != nil {
 			return nil, err
 		}
+		if !r.hasSlotVersionLeft() {
+			return nil, errNoSlotVersion
+		}
 		if err := s.refuseClone(ctx, machine); err != nil {
 			return nil, err
 		}

@@ -21,6 +21,8 @@ const (
 	// slotEpoch is where the epoch stands in a map's version: a registry that was
 	// restored makes no version twice.
 	slotEpoch = 12
+	// MaxSlotVersion is the highest version of a map that fits into the versions of keys.
+	MaxSlotVersion = 1<<32 - 1
 	// slotsPatience is how long a node waits for a new map before it asks again.
 	slotsPatience = 10 * time.Second
 	// Between two maps there are betweenMaps for each node, so that a thousand nodes
@@ -104,6 +106,10 @@ func (s *Server) keepSlots(r *reign, inherited storedSlots) {
 		s.mu.Unlock()
 		storedFallbacks := planner.Fallbacks
 		next, changed := closed.Plan(&planner, last, r.epoch<<slotEpoch)
+		if next.Version > MaxSlotVersion {
+			s.options.Log.Error().Err(errNoSlotVersion).Msg("key slots no longer move or fail over")
+			return
+		}
 		isNew := changed || r.board.Load().slots == nil
 		if !isNew {
 			next = last
@@ -129,6 +135,13 @@ func (s *Server) keepSlots(r *reign, inherited storedSlots) {
 		wait(r.life, nil, pace/10)
 		wait(r.life, r.urgent, pace-pace/10)
 	}
+}
+
+var errNoSlotVersion = yr.E("assign key slots", yr.ResourceNotEnough,
+	"the cluster has used up the versions of its slot map; move the work to a new cluster")
+
+func (r *reign) hasSlotVersionLeft() bool {
+	return max(r.epoch<<slotEpoch, r.board.Load().version()) < MaxSlotVersion
 }
 
 // warnOfLostSlots says nothing if no slot survives, as after every restart of the whole cluster.

@@ -44,3 +44,11 @@ func (e *engine) clearQuotaAlarm() {
 		e.member.options.Log.Warn().Err(err).Msg("the registry has reached its quota, and its old revisions could not be given up")
 	}
 }
+
+// Size returns the bytes that the database uses, and its quota.
+func (m *Member) Size() (used, quota uint64) {
+	if e := m.engine.Load(); e != nil {
+		used = uint64(max(e.etcd.Server.Backend().SizeInUse(), 0))
+	}
+	return used, uint64(max(m.options.QuotaBytes, 0))
+}

@@ -234,6 +234,9 @@ func (s *store) allocateNumbers(count int) uint32 {
 		if !s.check(err) || found && !s.check(decode(r, &last)) {
 			return 0
 		}
+		if !s.check(checkNumbersLeft(last, count)) {
+			return 0
+		}
 		_, taken, err := durable.CompareAndSet(s.ctx, s.records, counterKey, r.Revision, encode(last+uint32(count))) //nolint:gosec // a version is small
 		if !s.check(err) || taken {
 			return last + 1
