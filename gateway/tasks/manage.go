@@ -3,7 +3,6 @@ package tasks
 import (
 	"cmp"
 	"encoding/json"
-	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -139,9 +138,9 @@ func readLog(r Request) (any, error) {
 func projects(r Request) (any, error) {
 	all := []tasks.Project{}
 	for _, p := range r.Controller.Catalog.Projects() {
-		if shown := *p; checkProject(r, p.Name) == nil {
+		if checkProject(r, p.Name) == nil {
+			shown := *r.Controller.Catalog.WithSchedules(p)
 			shown.Home = r.Controller.Node()
-			shown.Schedules = maps.Clone(p.Schedules)
 			for name, s := range shown.Schedules {
 				s.Input = nil // views have only the readable form
 				shown.Schedules[name] = s

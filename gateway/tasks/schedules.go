@@ -15,8 +15,8 @@ import (
 
 func schedules(r Request) (any, error) {
 	project, tenant := r.URL.Query().Get("project"), tenantOf(r)
-	return sortSchedules(r.Controller.Catalog.Schedules(func(f *tasks.Function) bool {
-		return owns(tenant, f) && (project == "" || project == f.Project)
+	return sortSchedules(r.Controller.Catalog.Schedules(project, func(f *tasks.Function) bool {
+		return owns(tenant, f)
 	})), nil
 }
 

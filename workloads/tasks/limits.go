@@ -30,7 +30,9 @@ const (
 	MaxUndoFailures = 10  // then the task ends with steps that were not undone
 	MaxMoves        = 100 // invocations of one request
 
-	MaxScheduleInput = 16 << 10 // a project's schedules are written together at each run
+	MaxScheduleInput = 16 << 10
+	MaxSchedules     = 20_000   // of a project
+	MaxScheduleBytes = 32 << 20 // of all schedules of a project, which a release writes in one transaction
 
 	DefaultRetention Seconds = 7 * 86400
 )
@@ -49,6 +51,15 @@ func CheckRange[N int | float64](name string, n N, minimum, limit int) error {
 		return nil
 	}
 	return Invalid("%s is %v; give %d to %d", name, n, minimum, limit)
+}
+
+// CheckSchedules rejects a project's schedules if they are too many, or if the sum of their sizes is too large.
+func CheckSchedules(count, size int) error {
+	if count <= MaxSchedules && size <= MaxScheduleBytes {
+		return nil
+	}
+	return Invalid("the project would have %d schedules of %d bytes, and at most %d of %d bytes together are possible; "+
+		"let one schedule start several tasks, or divide the project", count, size, MaxSchedules, MaxScheduleBytes)
 }
 
 func checkRate(rate float64) error {

@@ -44,6 +44,15 @@ func (s Schedule) View(name string, f *Function) ScheduleView {
 	return ScheduleView{f.Project, name, f.Name, s.Cron, Preview(s.Arguments), s.Paused, s.Next, s.Last}
 }
 
+// Size returns an upper bound on the stored bytes of a schedule, or 0 for the zero schedule.
+func (s Schedule) Size(name string) int {
+	const otherFields = 128
+	if s.Cron == "" {
+		return 0
+	}
+	return len(name) + len(s.Cron) + len(s.Input) + len(s.Arguments) + otherFields
+}
+
 // Replacing returns a newly deployed schedule with the state of its predecessor, which may be zero.
 func (s Schedule) Replacing(old Schedule) Schedule {
 	s.Last, s.Paused = old.Last, old.Paused

@@ -18,10 +18,15 @@ type Catalog struct {
 	projects map[string]*tasks.Project
 	versions map[string]*tasks.Version
 	queues   map[tasks.Queue]*queue
+
+	schedules map[string]*scheduleSet // of every project
 }
 
 func newCatalog(s *store) *Catalog {
-	return &Catalog{store: s, projects: map[string]*tasks.Project{}, versions: map[string]*tasks.Version{}, queues: map[tasks.Queue]*queue{}}
+	return &Catalog{
+		store: s, projects: map[string]*tasks.Project{}, versions: map[string]*tasks.Version{}, queues: map[tasks.Queue]*queue{},
+		schedules: map[string]*scheduleSet{},
+	}
 }
 
 func (cat *Catalog) locked(f func()) {
@@ -135,7 +140,7 @@ func (cat *Catalog) startMakesLatest(d *Declaration) bool {
 	if d.ByTask || v.Release != 0 {
 		return false
 	}
-	_, scheduled := cat.projects[f.Project].Schedules[f.Name] // releases up to 0.2.0 did not set Deployed
+	_, scheduled := cat.schedules[f.Project].byName[f.Name] // releases up to 0.2.0 did not set Deployed
 	return d.ReplacesDeployed || !v.Deployed && !scheduled
 }
 
@@ -174,15 +179,16 @@ func (cat *Catalog) superseded(v *tasks.Version, now tasks.Time) bool {
 	}
 	f := v.Functions[0]
 	latest, _ := cat.Latest(v.Project, f.Name)
-	return latest != f && cat.projects[v.Project].Schedules[f.Name].Queue != f.Queue
+	return latest != f && cat.schedules[v.Project].byName[f.Name].Queue != f.Queue
 }
 
 func (cat *Catalog) newProject(name string, now tasks.Time) *tasks.Project {
+	cat.locked(func() { cat.schedules[name] = newScheduleSet(nil) })
 	return cat.saveProject(tasks.Project{Name: name, Created: now, Retention: tasks.DefaultRetention})
 }
 
 func (cat *Catalog) saveProject(p tasks.Project) *tasks.Project {
-	cat.putProject(p, func(name string) bool { return cat.queues[p.Schedules[name].Queue].function.Name == name })
+	cat.putProject(p, nil)
 	cat.store.commit()
 	cat.locked(func() { cat.projects[p.Name] = &p })
 	return &p

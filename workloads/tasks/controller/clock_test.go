@@ -18,14 +18,9 @@ func TestAScheduleGoesOnAfterAClockThatWasAheadIsCorrected(t *testing.T) {
 	s.Advance(month)
 	s.restart()
 	s.ended(succeed(s.Next(), controller.Update{})...)
-	p, err := s.elector.Controller(controller.Unsharded).Catalog.Project("p")
-	require.NoError(t, err)
-	ahead := p.Schedules["f"].Next
+	ahead := s.schedules()[0].Next
 	s.Advance(-month)
-	require.Eventually(t, func() bool {
-		p, err := s.elector.Controller(controller.Unsharded).Catalog.Project("p")
-		return err == nil && p.Schedules["f"].Next < ahead
-	}, time.Minute, time.Millisecond)
+	s.Until(func() bool { return s.schedules()[0].Next < ahead })
 	s.Advance(time.Hour)
 	s.ended(succeed(s.Next(), controller.Update{})...)
 }

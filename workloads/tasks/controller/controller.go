@@ -4,6 +4,7 @@ package controller
 
 import (
 	"context"
+	"math"
 	"sync"
 	"time"
 
@@ -56,12 +57,15 @@ type Controller struct {
 	// resent holds the arrival times of resent requests whose original has not arrived, and may still be in flight.
 	resent map[string]tasks.Time
 
-	corrected tasks.Time // when correctSchedules last ran
+	// latestNow is the highest time from which a schedule may have been computed. An earlier owner's is unknown.
+	latestNow     tasks.Time
+	schedulesBusy bool // fireSchedules may have more to do
+	leaving       bool // the term is about to end
 }
 
 func (el *Elector) newController(ctx context.Context, shard Shard, term durable.Revision) *Controller {
 	c := &Controller{
-		Reader: Reader{el.Records}, opt: el.Options, shard: shard, term: term, nextDue: dueAt(0),
+		Reader: Reader{el.Records}, opt: el.Options, shard: shard, term: term, nextDue: dueAt(0), latestNow: math.MaxInt64,
 		inbox: make(chan func(), 1024), gcWake: make(chan struct{}, 1), metrics: newMetrics(), waiters: waiters{byID: map[tasks.ID][]*waiter{}},
 		workers: map[string]*worker{}, active: map[*queue]bool{}, running: map[tasks.ID]*tasks.Invocation{}, busy: slots{},
 		admittable: map[string]string{}, resent: map[string]tasks.Time{},
@@ -123,10 +127,11 @@ func (c *Controller) run() {
 
 func (c *Controller) readClocks() {
 	c.now, c.clusterNow = tasks.TimeOf(c.opt.Now()), tasks.TimeOf(c.opt.ClusterTime())
+	c.latestNow = max(c.latestNow, c.now)
 }
 
 func (c *Controller) nextTick() time.Duration {
-	if len(c.admittable) > 0 {
+	if len(c.admittable) > 0 || c.schedulesBusy {
 		return 0
 	}
 	interval := idleTick

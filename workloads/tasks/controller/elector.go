@@ -158,6 +158,7 @@ func (el *Elector) campaign(ctx context.Context) {
 		}
 	})
 	el.wg.Go(func() { el.shards.Campaign(ctx) })
+	el.wg.Go(func() { el.combineForOlderMembers(ctx) })
 	for ctx.Err() == nil && !el.IsSharded() {
 		held := false
 		err := el.Hold(ctx, el.key(Unsharded), func(term context.Context, own ownership.Owner) {
@@ -223,7 +224,7 @@ func (el *Elector) serve(term context.Context, shard Shard, own ownership.Owner)
 			time.Sleep(shutdownGrace)
 			last, cancel := context.WithTimeout(c.ctx, time.Second)
 			defer cancel()
-			_ = c.do(last, func() error { return nil })
+			_ = c.do(last, c.prepareHandover)
 		}
 		if errors.Is(cause, errSharded) {
 			_ = c.do(c.ctx, c.enableSharding) // on failure, the next controller tries again

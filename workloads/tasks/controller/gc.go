@@ -171,9 +171,13 @@ func (c *Controller) dropVersion(v *tasks.Version) {
 
 func (c *Controller) dropProject(name string) {
 	if p := c.Catalog.projects[name]; p != nil && p.Deleted != 0 && len(c.Catalog.Versions(name)) == 0 {
+		c.store.removeAll(dataOf(name))
 		c.store.remove(projectPrefix + name)
 		c.store.commit()
-		c.Catalog.locked(func() { delete(c.Catalog.projects, name) })
+		c.Catalog.locked(func() {
+			delete(c.Catalog.projects, name)
+			delete(c.Catalog.schedules, name)
+		})
 		c.metrics.forget(name)
 	}
 }

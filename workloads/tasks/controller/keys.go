@@ -47,6 +47,8 @@ const (
 	groupQueuePrefix = "tasks/lines/"  // DIGEST POSITION: the ID of an invocation that the group holds back
 	admittablePrefix = "tasks/roomy/"  // DIGEST: the project of a group that can admit an invocation
 
+	projectDataPrefix = "tasks/p/" // DIGEST/schedule/DIGEST
+
 	idLen = 36
 )
 
@@ -70,6 +72,9 @@ func pendingKey(id tasks.ID, e tasks.Event) string {
 	return pendingOf(id) + digest(e.Name) + "/" + sortable(int64(e.Number))
 }
 func firstKey(id tasks.ID, name string) string { return extrasOf(id) + "first/" + digest(name) }
+
+func dataOf(project string) string      { return projectDataPrefix + digest(project) + "/" }
+func schedulesOf(project string) string { return dataOf(project) + "schedule/" }
 
 // movedKey is empty for an invocation that was never moved.
 func movedKey(v *tasks.Invocation) string {

@@ -21,7 +21,10 @@ func (c *Controller) CreateProject(ctx context.Context, name string) (*tasks.Pro
 
 // DeleteProject cancels a project's invocations. The project's records are deleted once all invocations have ended.
 func (c *Controller) DeleteProject(ctx context.Context, name string) (*tasks.Project, error) {
-	return c.changeProject(ctx, name, func(p *tasks.Project) { p.Deleted, p.Schedules = c.now, nil })
+	return c.changeProject(ctx, name, func(p *tasks.Project) {
+		p.Deleted = c.now
+		c.Catalog.replaceSchedules(name, nil)
+	})
 }
 
 // SetRetention sets how long a project's invocations are kept after they end. It also applies to those that have already ended.
@@ -41,6 +44,6 @@ func (c *Controller) changeProject(ctx context.Context, name string, change func
 		p := *old
 		change(&p)
 		defer c.triggerGC()
-		return c.Catalog.saveProject(p), nil
+		return c.Catalog.WithSchedules(c.Catalog.saveProject(p)), nil
 	})
 }

@@ -46,8 +46,15 @@ func (r *Release) Check(now time.Time) error {
 	if slices.Contains(r.Functions, nil) {
 		return tasks.Invalid("a function of the release is null")
 	}
+	size := 0
+	for name, s := range r.Schedules {
+		size += s.Schedule.Size(name)
+	}
+	if err := tasks.CheckSchedules(len(r.Schedules), size); err != nil {
+		return err
+	}
 	v := r.version()
-	errs := []error{tasks.CheckName("project", r.Project, tasks.MaxProjectName), checkVersion(v, tasks.MaxValue)}
+	errs := []error{tasks.CheckName("project", r.Project, tasks.MaxProjectName), checkVersion(v, tasks.MaxValue-size)}
 	for name, s := range r.Schedules {
 		_, err := s.Schedule.After(tasks.TimeOf(now))
 		if v.Function(s.Function) == nil {
@@ -67,6 +74,10 @@ func (c *Controller) Activate(ctx context.Context, r Release) error {
 	if err := r.Check(c.opt.Now()); err != nil {
 		return err
 	}
+	schedules, now := map[string]tasks.Schedule{}, tasks.TimeOf(c.opt.Now())
+	for name, declared := range r.Schedules {
+		schedules[name], _ = declared.Schedule.After(now) // Check has parsed it
+	}
 	return c.do(ctx, func() error {
 		if c.Catalog.projects[r.Project] == nil {
 			c.Catalog.newProject(r.Project, c.now)
@@ -77,18 +88,15 @@ func (c *Controller) Activate(ctx context.Context, r Release) error {
 		if current := c.Catalog.CurrentRelease(r.Project); current != nil && current.Release >= r.Sequence {
 			return nil
 		}
-		v, p := r.version(), *c.Catalog.projects[r.Project]
+		v := r.version()
 		c.numberVersion(v, true)
-		schedules := map[string]tasks.Schedule{}
-		for name, declared := range r.Schedules {
-			s, _ := declared.Schedule.After(c.now) // Check has parsed it
-			s.Queue = v.Function(declared.Function).Queue
-			schedules[name] = s.Replacing(p.Schedules[name])
+		for name, s := range schedules {
+			s.Queue = v.Function(r.Schedules[name].Function).Queue
+			schedules[name] = s.Replacing(c.Catalog.schedules[r.Project].byName[name])
 		}
-		p.Schedules = schedules
-		c.Catalog.putProject(p, func(name string) bool { return r.Schedules[name].Function == name })
+		c.Catalog.replaceSchedules(r.Project, schedules)
+		c.Catalog.putProject(*c.Catalog.projects[r.Project], v)
 		c.saveVersion(v)
-		c.Catalog.locked(func() { c.Catalog.projects[p.Name] = &p })
 		return nil
 	})
 }

@@ -59,9 +59,9 @@ func TestAScheduleWithoutOverlapSkipsWhileItsLastRunContinues(t *testing.T) {
 	})
 	require.NoError(t, err)
 	minute := func() {
-		next := h.Catalog.Projects()[0].Schedules["g"].Next
+		next := s.schedules()[0].Next
 		s.Advance(time.Minute)
-		s.Until(func() bool { return h.Catalog.Projects()[0].Schedules["g"].Next != next })
+		s.Until(func() bool { return s.schedules()[0].Next != next })
 	}
 	minute()
 	first := s.Next()

@@ -1,74 +1,54 @@
 package controller
 
-// The storage of schedules, and the operations on them. timers.go fires them.
+// The operations on schedules. schedulestore.go stores them, and timers.go fires them.
 
 import (
 	"context"
 	"maps"
-	"strings"
 
 	"yr/workloads/tasks"
 )
 
-// putProject adds a project to the next transaction. A master of 0.2.0 would run a schedule wrongly if it is paused,
-// has arguments or is not named after its function. Such schedules are in a record which that release does not read.
-func (cat *Catalog) putProject(p tasks.Project, hasFunctionName func(schedule string) bool) {
-	plain, extended := map[string]tasks.Schedule{}, map[string]tasks.Schedule{}
-	for name, s := range p.Schedules {
-		if s.Paused || len(s.Input) > 0 || !hasFunctionName(name) {
-			extended[name] = s
-		} else {
-			plain[name] = s
-		}
-	}
-	p.Schedules = plain
-	cat.store.put(projectPrefix+p.Name, encode(p))
-	if len(extended) > 0 {
-		cat.store.put(schedulePrefix+p.Name, encode(extended))
-	} else {
-		cat.store.remove(schedulePrefix + p.Name)
-	}
-}
-
-// restoreSchedules adds the schedules that putProject has stored apart. A master of 0.2.0 may have replaced them since,
-// or deleted their version.
-func (cat *Catalog) restoreSchedules() {
-	for r := range cat.store.all(schedulePrefix) {
-		var all map[string]tasks.Schedule
-		p := cat.projects[strings.TrimPrefix(r.Key, schedulePrefix)]
-		if p == nil || p.Deleted != 0 || !cat.store.check(decode(r, &all)) {
+// Schedules lists the schedules whose functions match, in no order. An empty project means all of the shard.
+func (cat *Catalog) Schedules(project string, matches func(*tasks.Function) bool) []tasks.ScheduleView {
+	cat.mu.RLock()
+	defer cat.mu.RUnlock()
+	views := []tasks.ScheduleView{}
+	for owner, set := range cat.schedules {
+		if project != "" && project != owner {
 			continue
 		}
-		maps.DeleteFunc(all, func(_ string, s tasks.Schedule) bool { return cat.queues[s.Queue] == nil })
-		maps.Copy(all, p.Schedules)
-		p.Schedules = all
-	}
-}
-
-// setSchedule replaces a schedule. An empty Cron removes the schedule.
-func (cat *Catalog) setSchedule(project, name string, s tasks.Schedule) {
-	p := *cat.projects[project]
-	all := map[string]tasks.Schedule{}
-	maps.Copy(all, p.Schedules)
-	all[name] = s
-	if s.Cron == "" {
-		delete(all, name)
-	}
-	p.Schedules = all
-	cat.saveProject(p)
-}
-
-// Schedules lists the shard's schedules whose functions match, in no order.
-func (cat *Catalog) Schedules(matches func(*tasks.Function) bool) []tasks.ScheduleView {
-	views := []tasks.ScheduleView{}
-	for _, p := range cat.Projects() {
-		for name, s := range p.Schedules {
-			if q := cat.queue(s.Queue); q != nil && matches(q.function) {
+		for name, s := range set.committed {
+			if q := cat.queues[s.Queue]; q != nil && matches(q.function) {
 				views = append(views, s.View(name, q.function))
 			}
 		}
 	}
 	return views
+}
+
+// WithSchedules returns a copy of a project that has its schedules. The catalog's own projects have none.
+func (cat *Catalog) WithSchedules(p *tasks.Project) *tasks.Project {
+	cat.mu.RLock()
+	defer cat.mu.RUnlock()
+	whole := *p
+	if set := cat.schedules[p.Name]; set != nil && len(set.committed) > 0 {
+		whole.Schedules = maps.Clone(set.committed)
+	}
+	return &whole
+}
+
+// checkRoom fails if a schedule would take its project beyond the limits.
+func (set *scheduleSet) checkRoom(name string, s tasks.Schedule) error {
+	old, exists := set.byName[name]
+	count, growth := len(set.byName), s.Size(name)-old.Size(name)
+	if growth <= 0 {
+		return nil
+	}
+	if !exists {
+		count++
+	}
+	return tasks.CheckSchedules(count, set.bytes+growth)
 }
 
 // PauseSchedule stops a schedule from starting tasks. Later deployments keep the pause.
@@ -116,12 +96,12 @@ func (c *Controller) changeSchedule(
 	ctx context.Context, project, name string, change func(tasks.Schedule) (tasks.Schedule, error),
 ) (tasks.ScheduleView, error) {
 	return call(ctx, c, func() (none tasks.ScheduleView, _ error) {
-		p := c.Catalog.projects[project]
-		if p == nil || p.Schedules[name].Cron == "" {
+		set := c.Catalog.schedules[project]
+		if set == nil || set.byName[name].Cron == "" {
 			return none, tasks.About(project+"/"+name, tasks.ErrNoSchedule)
 		}
 		c.store.reserve()
-		s, err := change(p.Schedules[name])
+		s, err := change(set.byName[name])
 		if err != nil {
 			return none, err
 		}
@@ -132,8 +112,7 @@ func (c *Controller) changeSchedule(
 
 // wouldOverlap reports whether a schedule's function forbids a run because the last run is open.
 func (c *Controller) wouldOverlap(s tasks.Schedule) bool {
-	last := c.load(s.Last)
-	return c.Catalog.queues[s.Queue].function.Policy.NoOverlap && last != nil && last.Ended == 0
+	return c.Catalog.queues[s.Queue].function.Policy.NoOverlap && isOpen(c.load(s.Last))
 }
 
 func (c *Controller) beginScheduled(s tasks.Schedule) tasks.ID {

@@ -66,11 +66,16 @@ func (s *store) afterCommit(f func())         { s.batch.after = append(s.batch.a
 func (s *store) reserve() { s.reserveFor(1) }
 
 func (s *store) reserveFor(invocations int) {
-	const writesEach, spare = 4, 16
-	b := &s.batch
-	if len(b.writes)+len(b.dirtyStats)+writesEach*invocations+spare > durable.MaxTxn || b.bytes > durable.MaxTxnBytes/4 {
+	if !s.hasRoom(invocations) {
 		s.commit()
 	}
+}
+
+// hasRoom reports whether changes of so many invocations are sure to fit into the batch.
+func (s *store) hasRoom(invocations int) bool {
+	const writesEach, spare = 4, 16
+	b := &s.batch
+	return len(b.writes)+len(b.dirtyStats)+writesEach*invocations+spare <= durable.MaxTxn && b.bytes <= durable.MaxTxnBytes/4
 }
 
 // commit returns when all writes so far are on disk.
@@ -212,6 +217,16 @@ func (s *store) removeAll(prefix string) {
 		s.reserve()
 		s.remove(r.Key)
 	}
+}
+
+// removePage removes the first records under a prefix, and reports whether there are more.
+func (s *store) removePage(prefix string) bool {
+	page := s.page(prefix, "", 0)
+	for _, r := range page.Records {
+		s.reserve()
+		s.remove(r.Key)
+	}
+	return page.More
 }
 
 // replace swaps one index key for another. An empty key means no entry.

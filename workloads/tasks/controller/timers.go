@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"maps"
 	"math"
 
 	"yr/workloads/tasks"
@@ -50,45 +51,73 @@ func (c *Controller) cancelChildren(parent *tasks.Invocation) {
 	c.change(parent, func(v *tasks.Invocation) { v.Children = page.More })
 }
 
-// fireSchedules starts an invocation for each due schedule, and advances the schedule in the same transaction.
+// fireSchedules does about one transaction of the work that schedules need, and notes whether there may be more.
+// The order of the map gives each project its turn.
 func (c *Controller) fireSchedules() {
 	c.correctSchedules()
-	for _, p := range c.Catalog.projects {
-		for name, s := range p.Schedules {
-			if s.Paused || s.Next > c.now {
-				continue
-			}
-			q := c.Catalog.queues[s.Queue]
-			next, err := s.After(c.now)
-			if err != nil { // this master may lack the time zone
-				c.opt.Log.Warn().Err(err).Str("function", q.function.Name).Msg("the next time of a schedule is not known; it is tried in a day")
-				next.Next = c.now.Add(86400)
-			}
-			if !c.wouldOverlap(s) {
-				next.Last = c.beginScheduled(s)
-			}
-			c.Catalog.setSchedule(p.Name, name, next)
+	maySeparate := !c.leaving && !c.opt.hasOlderMember()
+	c.schedulesBusy = false
+	work := 0
+	for project := range c.Catalog.schedules {
+		if c.Catalog.convertSchedules(project, maySeparate) {
+			work += pageSize
+		}
+		work += c.fireProject(project)
+		c.schedulesBusy = work > 0
+		if work >= pageSize {
+			return
 		}
 	}
 }
 
-// clockCheckInterval is how often schedules are checked against the clock. A jump in either direction triggers a check at once.
-const clockCheckInterval tasks.Seconds = 10
+// fireProject starts invocations for a project's due schedules, and advances the schedules in the same transaction.
+// It returns the number of schedules that it has advanced.
+func (c *Controller) fireProject(project string) (fired int) {
+	set := c.Catalog.schedules[project]
+	name := set.firstDue(c.now)
+	if name == "" {
+		return 0
+	}
+	c.store.reserveFor(pageSize)
+	for ; name != "" && fired < pageSize && c.store.hasRoom(2); name = set.firstDue(c.now) {
+		s := set.byName[name]
+		next, err := s.After(c.now)
+		if err != nil { // this master may lack the time zone
+			c.opt.Log.Warn().Err(err).Str("schedule", name).Msg("the next time of a schedule is not known; it is tried in a day")
+			next.Next = c.now.Add(86400)
+		}
+		if !c.wouldOverlap(s) {
+			next.Last = c.beginScheduled(s)
+		}
+		c.Catalog.stageSchedule(project, name, next)
+		fired++
+	}
+	c.Catalog.putProject(*c.Catalog.projects[project], nil)
+	c.store.reserve()
+	return fired
+}
+
+// clockSetback is how far the clock must go back before the schedules are checked against it.
+const clockSetback tasks.Seconds = 10
 
 // correctSchedules resets schedules that a wrong clock, on this master or a previous owner, pushed into the future.
 func (c *Controller) correctSchedules() {
-	if c.now >= c.corrected && c.now < c.corrected.Add(clockCheckInterval) {
+	if c.now.Add(clockSetback) > c.latestNow {
 		return
 	}
-	c.corrected = c.now
-	for _, p := range c.Catalog.projects {
-		for name, s := range p.Schedules {
+	c.latestNow = c.now
+	for project, set := range c.Catalog.schedules {
+		all, count := maps.Clone(set.byName), 0
+		for name, s := range all {
 			if next, changed := s.Corrected(c.now); changed {
-				f := c.Catalog.queues[s.Queue].function
-				c.opt.Log.Warn().Str("function", f.Name).Time("was", s.Next.Time()).Msg("a clock was ahead; the schedule goes on from now")
-				c.store.reserve()
-				c.Catalog.setSchedule(p.Name, name, next)
+				all[name] = next
+				count++
 			}
+		}
+		if count > 0 {
+			c.opt.Log.Warn().Str("project", project).Int("schedules", count).Msg("a clock was ahead; the schedule goes on from now")
+			c.Catalog.replaceSchedules(project, all)
+			c.Catalog.saveProject(*c.Catalog.projects[project])
 		}
 	}
 }

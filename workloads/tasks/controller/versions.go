@@ -88,6 +88,11 @@ func (c *Controller) Declare(ctx context.Context, d Declaration) (*tasks.Functio
 		if d.Deploy && c.Catalog.CurrentRelease(v.Project) != nil {
 			return nil, tasks.About(v.Project, tasks.ErrApplication)
 		}
+		if d.Deploy {
+			if err := c.Catalog.schedules[v.Project].checkRoom(c.Catalog.uniqueName(&d.Function), s); err != nil {
+				return nil, err
+			}
+		}
 		if known := c.Catalog.versions[v.ID]; known == nil {
 			d.Function.Name = c.Catalog.uniqueName(&d.Function)
 			v.Deployed = d.Deploy
@@ -102,7 +107,7 @@ func (c *Controller) Declare(ctx context.Context, d Declaration) (*tasks.Functio
 		f := v.Functions[0]
 		s.Queue = f.Queue
 		if d.Deploy {
-			c.Catalog.setSchedule(f.Project, f.Name, s.Replacing(c.Catalog.projects[f.Project].Schedules[f.Name]))
+			c.Catalog.setSchedule(f.Project, f.Name, s.Replacing(c.Catalog.schedules[f.Project].byName[f.Name]))
 		}
 		return f, nil
 	})
