@@ -37,12 +37,13 @@ func (g *Gateway) registerDashboard(mux *http.ServeMux, own *api.API) {
 		return
 	}
 	// Separate registries, so that gathering one does not collect the other.
-	requests, tasks := prometheus.NewRegistry(), prometheus.NewRegistry()
+	requests := prometheus.NewRegistry()
+	var tasks func() (waiting, running int)
 	if o.Services != nil {
 		requests.MustRegister(g.frontend)
 	}
 	if o.Tasks != nil {
-		tasks.MustRegister(o.Tasks)
+		tasks = o.Tasks.Totals
 	}
 	d.recorder = usage.New(usage.Options{Node: o.Source.Node, Memory: d.Memory, Requests: requests})
 	aggregates := api.Aggregates{API: own, Summary: d.Summary, Recorder: d.recorder, Tasks: tasks}

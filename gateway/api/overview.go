@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"yr/gateway/fanout"
 	"yr/gateway/httpapi"
 	"yr/gateway/usage"
@@ -50,7 +48,7 @@ type Aggregates struct {
 	*API
 	Summary  func() yr.Summary
 	Recorder *usage.Recorder
-	Tasks    prometheus.Gatherer // metrics of the projects that this master owns
+	Tasks    func() (waiting, running int) // of the projects that this master owns; may be nil
 }
 
 // Register adds these routes and those of log files to mux.
@@ -109,13 +107,8 @@ func (a Aggregates) ownOverview() Overview {
 			own.AddWaiting(yr.Issue{Kind: "stream", ID: s.Name, State: s.State, Reason: s.Reason})
 		}
 	}
-	families, _ := a.Tasks.Gather() // partial results are returned even with an error
-	for _, family := range families {
-		if sum := map[string]*int{"yr_tasks_waiting": &own.TasksWaiting, "yr_tasks_running": &own.TasksRunning}[family.GetName()]; sum != nil {
-			for _, m := range family.GetMetric() {
-				*sum += int(m.GetGauge().GetValue())
-			}
-		}
+	if a.Tasks != nil {
+		own.TasksWaiting, own.TasksRunning = a.Tasks()
 	}
 	o.add(own)
 	return o

@@ -29,10 +29,12 @@ func list(r Request) (any, error) {
 		return nil, tasks.Invalid("state %.40q: give one of %v", state, tasks.States)
 	}
 	is := func(name, value string) bool { return cmp.Or(q.Get(name), value) == value }
-	text, tenant := q.Get("search"), tenantOf(r)
+	text, tenant, project, name := q.Get("search"), tenantOf(r), q.Get("project"), q.Get("name")
 	found, next, err := r.Controller.List(r.Context(), controller.Search{
 		From: tasks.ID(q.Get("from")), Limit: limit, State: state,
-		Of: func(f *tasks.Function) bool { return owns(tenant, f) && is("project", f.Project) && is("name", f.Name) },
+		Of: func(f *tasks.Function) bool {
+			return owns(tenant, f) && (project == "" || project == f.Project) && (name == "" || name == f.Name)
+		},
 		Match: func(v *tasks.Invocation) bool {
 			return is("parent", string(v.Parent)) && (strings.Contains(v.Key, text) || strings.Contains(v.LastRun().Error, text)) &&
 				(q.Get("version") == "" || q.Get("version") == r.Controller.View(v).Version)

@@ -19,13 +19,14 @@ type Catalog struct {
 	versions map[string]*tasks.Version
 	queues   map[tasks.Queue]*queue
 
-	schedules map[string]*scheduleSet // of every project
+	schedules map[string]*scheduleSet   // of every project
+	current   map[string]*tasks.Version // the newest release of each application
 }
 
 func newCatalog(s *store) *Catalog {
 	return &Catalog{
 		store: s, projects: map[string]*tasks.Project{}, versions: map[string]*tasks.Version{}, queues: map[tasks.Queue]*queue{},
-		schedules: map[string]*scheduleSet{},
+		schedules: map[string]*scheduleSet{}, current: map[string]*tasks.Version{},
 	}
 }
 

@@ -85,11 +85,13 @@ func (c *Controller) save(old, v *tasks.Invocation) {
 	}
 	if more := openCount(v) - openCount(old); more != 0 {
 		q.stats.Open += more
+		c.openTotal.Add(int64(more))
 		c.store.batch.dirtyStats[q] = true
 	}
 	if deleting && q.stats.Open == 0 {
 		c.triggerGC()
 	}
+	c.noteRetention(old, v)
 	c.metrics.observe(q, old, v)
 	if v.Caller.Sampled {
 		c.recordSpans(q.function, old, v)

@@ -41,7 +41,7 @@ func (s *fixture) collect(expired string) []string {
 }
 
 func TestRetentionIgnoresStepsOfTheWallClock(t *testing.T) {
-	const day, year = 24 * time.Hour, 365 * 24 * time.Hour
+	const year = 365 * day
 	s := openCount(t)
 	s.StepWallClock(year)
 	endedAhead := s.runOne()

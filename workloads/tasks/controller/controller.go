@@ -6,6 +6,7 @@ import (
 	"context"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"yr/pkg/durable"
@@ -40,6 +41,10 @@ type Controller struct {
 	waiters  waiters
 	metrics  metrics
 
+	auditWanted  atomic.Bool  // the next collection begins with an audit
+	openTotal    atomic.Int64 // invocations that have not ended
+	runningTotal atomic.Int64
+
 	// The event loop holds mu to write workers, and reads the map without it.
 	mu      sync.RWMutex
 	workers map[string]*worker // by worker key
@@ -53,6 +58,10 @@ type Controller struct {
 	busy       slots
 	admittable map[string]string // the project of each group that can admit an invocation
 	nextDue    string            // a lower bound on the dueKey of this shard's invocations
+
+	index          listIndex
+	changedHolders map[tasks.ID]bool   // invocations that have restarted, ended or been deleted since releaseHolds
+	nestedValues   map[string][]string // a cache of the values to which a stored value refers
 
 	// resent holds the arrival times of resent requests whose original has not arrived, and may still be in flight.
 	resent map[string]tasks.Time
@@ -69,9 +78,11 @@ func (el *Elector) newController(ctx context.Context, shard Shard, term durable.
 		inbox: make(chan func(), 1024), gcWake: make(chan struct{}, 1), metrics: newMetrics(), waiters: waiters{byID: map[tasks.ID][]*waiter{}},
 		workers: map[string]*worker{}, active: map[*queue]bool{}, running: map[tasks.ID]*tasks.Invocation{}, busy: slots{},
 		admittable: map[string]string{}, resent: map[string]tasks.Time{},
+		index: newListIndex(), changedHolders: map[tasks.ID]bool{}, nestedValues: map[string][]string{},
 	}
 	c.ctx, c.stop = context.WithCancelCause(ctx)
 	c.store = newStore(c.ctx, c.stop, el.Records, durable.Condition{Key: el.key(shard).Name, Revision: term})
+	c.store.written = c.noteWrite
 	c.Catalog = newCatalog(c.store)
 	c.locator = locator{shard: shard, catalog: c.Catalog, directory: el.directory, store: c.store}
 	c.workload = pool.Workload{Ctx: c.ctx, WG: &c.wg, Do: c.submit, Arbiter: el.Arbiter, YieldsLast: true, KeepWorkers: true}
@@ -117,6 +128,7 @@ func (c *Controller) run() {
 		for q := range c.active {
 			c.dispatch(q)
 		}
+		c.runningTotal.Store(int64(len(c.running)))
 		c.store.beginCommit()
 		if delay := c.nextTick(); wake.IsZero() || delay < time.Until(wake) {
 			wake = time.Now().Add(delay)

@@ -75,6 +75,9 @@ func (c *Controller) SendOrStart(ctx context.Context, s Start) ([]tasks.ID, erro
 			return []tasks.ID{c.store.originOfEvent(v.ID, m.Name, m.Key)}, nil
 		case isOpen(v):
 			ids, err = []tasks.ID{v.ID}, q.useValues(s.Values, c.clusterNow) // a successor may need the values
+			if err == nil {
+				c.store.holdEventValues(v.ID, &s)
+			}
 		default:
 			ids, err = c.start(s, s.caller(ctx))
 		}

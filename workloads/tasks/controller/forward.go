@@ -108,6 +108,9 @@ func (c *Controller) moveEvents(ended *tasks.Invocation, f *tasks.Function, even
 		}
 	}
 	for _, e := range events {
+		if s := new(Start); c.store.get(eventStartKey(ended.ID, e.Event), s) {
+			c.store.holdEventValues(to.ID, s)
+		}
 		c.store.reserve()
 		if !to.Awaited || slices.Contains(to.Events, e.Name) {
 			to = c.announceEvent(to, e.Name, true)
@@ -144,6 +147,8 @@ func (c *Controller) successor(ended *tasks.Invocation, f *tasks.Function, e tas
 	}
 	template := s.template(c.now, s.caller(c.ctx))
 	template.Input, template.Call = s.Inputs[0], tasks.Preview(cmp.Or(s.Preview...))
+	template.ID = q.nextID(c.clusterNow)
+	q.holdUnnamedValues(&s, []tasks.ID{template.ID})
 	v := c.begin(q, template)
 	c.store.put(successorKey(ended.ID), encode(v.ID))
 	return v, nil

@@ -1,11 +1,11 @@
 package controller
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"time"
 
+	"yr/pkg/durable"
 	"yr/pkg/packages"
 	"yr/workloads/tasks"
 )
@@ -23,36 +23,39 @@ func (c *Controller) triggerGC() {
 	}
 }
 
-func (c *Controller) renewPackages(e *tasks.Environment) {
-	for _, uri := range append(packages.NamedIn(e.RuntimeEnv), e.WorkingDir) {
-		if packages.IsStored(uri) {
-			_, _ = c.opt.Packages.FindFor(c.ctx, e.Tenant, uri) // a lookup extends the package's retention by days
+// renewPackages extends the retention of the packages of all versions by days.
+func (c *Controller) renewPackages() {
+	renewed := map[[2]string]bool{}
+	for _, p := range c.Catalog.Projects() {
+		for _, v := range c.Catalog.Versions(p.Name) {
+			for _, f := range v.Functions {
+				e := &f.Environment
+				for _, uri := range append(packages.NamedIn(e.RuntimeEnv), e.WorkingDir) {
+					if key := [2]string{string(e.Tenant), uri}; packages.IsStored(uri) && !renewed[key] {
+						_, err := c.opt.Packages.FindFor(c.ctx, e.Tenant, uri)
+						renewed[key] = err == nil
+					}
+				}
+			}
 		}
 	}
 }
 
 func (c *Controller) gcLoop() {
-	var renewed time.Time
+	c.surveyAll()
+	c.expireMoved()
+	var renewed, audited tasks.Time
 	for c.ctx.Err() == nil {
-		renew := time.Since(renewed) > time.Hour
-		if renew {
-			renewed = time.Now()
+		now := tasks.TimeOf(c.opt.ClusterTime())
+		if now.Since(renewed) > time.Hour.Seconds() {
+			renewed = now
+			c.renewPackages()
 		}
-		for _, p := range c.Catalog.Projects() {
-			for _, v := range c.Catalog.Versions(p.Name) {
-				for _, f := range v.Functions {
-					c.walk(f.Queue, (*queue).indexPage)
-					c.walk(f.Queue, func(q *queue, from string) string { return c.sweepPage(q, from, renew) })
-					if renew {
-						c.renewPackages(&f.Environment)
-					}
-				}
-			}
-			for _, v := range c.Catalog.Versions(p.Name) { // after all sweeps: a task of one version may have moved to another
-				_ = c.do(c.ctx, func() error { c.dropVersion(v); return nil }) // on failure, the next pass tries again
-			}
-			_ = c.do(c.ctx, func() error { c.dropProject(p.Name); return nil })
+		if c.auditWanted.Swap(false) || now.Since(audited) >= auditInterval {
+			audited = now
+			c.audit()
 		}
+		c.collectGarbage()
 		select {
 		case <-c.ctx.Done():
 		case <-c.gcWake:
@@ -61,95 +64,144 @@ func (c *Controller) gcLoop() {
 	}
 }
 
-func (c *Controller) walk(number tasks.Queue, page func(q *queue, from string) (next string)) {
-	for next := taskPrefix; next != ""; {
-		from := next
-		next, _ = call(c.ctx, c, func() (string, error) {
-			if q := c.Catalog.queues[number]; q != nil {
-				return page(q, from), nil
-			}
-			return "", nil
+// collectGarbage makes one pass. Only gcLoop drops queues and projects, so they exist from one step to the next.
+func (c *Controller) collectGarbage() {
+	isDeleted := func(r *keyRange) bool { return c.Catalog.projects[r.queue.function.Project].Deleted != 0 }
+	c.releaseHolds()
+	for _, q := range c.queuesWhere(isDeleted) {
+		c.walkAndRelease(func(from string) string { return c.purgePage(q, from) })
+	}
+	for _, q := range c.queuesWhere(c.needsSweep) {
+		c.walkAndRelease(func(from string) string { return c.sweepPage(q, from) })
+	}
+	projects := c.Catalog.Projects()
+	for _, p := range projects {
+		c.walkAndRelease(func(from string) string {
+			expire := func(id string) { c.expire(c.load(tasks.ID(id))) }
+			return c.store.takeExpiries(taskExpiriesOf(p.Name), from, c.cutoff(p.Name), expire)
 		})
+		c.walk(func(from string) string {
+			return c.store.takeExpiries(valueExpiriesOf(p.Name), from, c.valueCutoff(p.Name), c.expireValue)
+		})
+	}
+	for _, q := range c.queuesWhere(func(r *keyRange) bool { return r.queue.shrunk }) {
+		c.once(func() {
+			q.shrunk = false
+			c.survey(q)
+		})
+	}
+	for _, p := range projects {
+		for _, v := range c.Catalog.Versions(p.Name) {
+			c.once(func() { c.dropVersion(v) })
+		}
+		c.once(func() { c.dropProject(p.Name) })
 	}
 }
 
-// sweepPage collects one page of a queue's invocations. It returns the start of the next page, or "".
-//
-// It skips the IDs that are too young. A release before 0.5 under a wrong clock may have left a queue's IDs in the
-// future, where they say nothing about age. The hourly pass reads all invocations of such a queue.
-func (c *Controller) sweepPage(q *queue, from string, hourly bool) string {
-	p := c.Catalog.projects[q.function.Project]
-	old, purge := c.clusterNow.Add(-p.Retention), c.Catalog.readyToPurge(p)
-	readsAll := hourly && q.stats.Sequence > c.clusterNow.Add(unusedTTL)
-	if p.Deleted == 0 && !readsAll {
-		from = max(from, taskKey(tasks.NewID(q.function.Queue, old, 0)))
+// queuesWhere selects among the queues that have invocations.
+func (c *Controller) queuesWhere(selected func(*keyRange) bool) []*queue {
+	queues, _ := call(c.ctx, c, func() (queues []*queue, _ error) { // on failure, the next pass tries again
+		for _, r := range c.index.ranges[anyState] {
+			if selected(r) {
+				queues = append(queues, r.queue)
+			}
+		}
+		return queues, nil
+	})
+	return queues
+}
+
+// pageFunc does a bounded piece of work in the event loop. It returns where to go on, or "" at the end.
+type pageFunc func(from string) (next string)
+
+// step runs page, and waits for its commit for as long as the controller runs.
+func (c *Controller) step(page pageFunc, from string) string {
+	done := make(chan string, 1)
+	c.submit(func() {
+		if c.ctx.Err() != nil { // an earlier step may have been skipped
+			return
+		}
+		next := page(from)
+		c.store.afterCommit(func() { done <- next })
+	})
+	select {
+	case next := <-done:
+		return next
+	case <-c.ctx.Done():
+		return ""
 	}
-	page := c.store.page(taskPrefix+q.function.Queue.Prefix(), from, pageSize)
+}
+
+func (c *Controller) once(f func()) { c.step(func(string) string { f(); return "" }, "") }
+
+func (c *Controller) walk(page pageFunc) {
+	for from := c.step(page, ""); from != ""; {
+		from = c.step(page, from)
+	}
+}
+
+// walkAndRelease is like walk for work that deletes invocations, whose IDs would otherwise pile up in changedHolders.
+func (c *Controller) walkAndRelease(page pageFunc) {
+	for from, more := "", true; more; more = from != "" {
+		from = c.step(page, from)
+		c.releaseHolds()
+	}
+}
+
+// purgePage cancels one page of a deleted project's invocations, or deletes them once all have ended.
+func (c *Controller) purgePage(q *queue, from string) string {
+	purge := c.Catalog.readyToPurge(c.Catalog.projects[q.function.Project])
+	page := c.store.page(prefixOf(q.function.Queue, anyState), from, pageSize)
 	for _, r := range page.Records {
-		from = r.Key + "\x00"
 		var v *tasks.Invocation
 		switch {
 		case !c.store.check(decode(r, &v)):
 		case v.Ended != 0 && v.Awaited:
 			c.wakeWaiters(v)
 			c.triggerGC()
-		case v.Ended != 0 && (purge || cmp.Or(v.RetainedFrom, v.Ended) < old && !c.parentNeedsResult(v)):
+		case v.Ended != 0 && purge:
 			c.deleteInvocation(q, v)
-		case v.Ended == 0 && (v.Cancelled == 0 || v.Asleep() || v.CanUndo) && p.Deleted != 0:
+		case v.Ended == 0 && (v.Cancelled == 0 || v.Asleep() || v.CanUndo):
 			c.change(v, c.cancel)
 		}
 	}
-	if page.More {
-		return from
-	}
-	q.dropValues(purge, c.clusterNow)
-	return ""
+	return nextPage(page)
 }
 
-// parentNeedsResult reports whether v has an open parent that has slept. Such a parent rereads its children's results each time it wakes.
-func (c *Controller) parentNeedsResult(v *tasks.Invocation) bool {
-	parent := c.loadAny(v.Parent)
-	return parent != nil && parent.Ended == 0 && (parent.Asleep() || slices.ContainsFunc(parent.Attempts, func(a tasks.Attempt) bool { return a.Wakes > 0 }))
-}
-
-func (c *Controller) deleteInvocation(q *queue, v *tasks.Invocation) {
-	if v.Extras {
-		c.store.removeAll(extrasOf(v.ID))
+// isUnused reports whether nothing needs a version. It deletes the version's values if only they are in the way of
+// their project's deletion.
+func (c *Controller) isUnused(v *tasks.Version) bool {
+	hasInvocations := func(f *tasks.Function) bool {
+		return c.Catalog.queues[f.Queue].stats.Open > 0 || c.index.ranges[anyState][prefixOf(f.Queue, anyState)] != nil
 	}
-	c.store.reserve()
-	c.store.remove(stateKey(v))
-	c.store.replace(movedKey(v), "")
-	c.store.remove(taskKey(v.ID))
-	if v.Key != "" && c.store.holderOfKey(q.function, v.Key) == v.ID { // SendOrStart passes a key on
-		c.store.remove(idempotencyKey(q.function, v.Key))
+	if slices.ContainsFunc(v.Functions, hasInvocations) {
+		return false
 	}
-}
-
-// dropValues deletes the stored values whose last use precedes the oldest remaining invocation.
-func (q *queue) dropValues(all bool, now tasks.Time) {
-	number, needed := q.function.Queue, now.Add(-unusedTTL) // values used since then are kept
-	for r := range q.store.all(usePrefix + number.Prefix()) {
-		var used tasks.Time
-		switch {
-		case !q.store.check(decode(r, &used)), !all && used >= needed:
-		case q.store.has(taskPrefix+number.Prefix(), taskKey(tasks.NewID(number, used, 0))):
-			needed = used
-		default:
-			q.store.remove(r.Key)
-			q.store.remove(valuePrefix + strings.TrimPrefix(r.Key, usePrefix))
+	purge := c.Catalog.readyToPurge(c.Catalog.projects[v.Project])
+	if !purge && !c.Catalog.superseded(v, c.now) {
+		return false
+	}
+	if len(v.Functions) == 0 {
+		return true
+	}
+	first, end := v.Functions[0].Queue, v.Functions[len(v.Functions)-1].Queue+1 // see numberVersion
+	stored := func(prefix string, limit int) []durable.Record {
+		return c.store.between(prefix+first.Prefix(), prefix+end.Prefix(), limit).Records
+	}
+	if purge {
+		for _, r := range stored(usePrefix, pageSize) {
+			c.store.removeValue(strings.TrimPrefix(r.Key, usePrefix))
+			c.triggerGC()
 		}
 	}
+	return len(stored(taskPrefix, 1))+len(stored(usePrefix, 1))+len(stored(movedPrefix, 1)) == 0
 }
 
 func (c *Controller) dropVersion(v *tasks.Version) {
-	if c.Catalog.versions[v.ID] != v || !c.Catalog.readyToPurge(c.Catalog.projects[v.Project]) && !c.Catalog.superseded(v, c.now) {
+	if c.Catalog.versions[v.ID] != v || !c.isUnused(v) {
 		return
 	}
-	for _, f := range v.Functions {
-		if c.store.has(taskPrefix+f.Queue.Prefix(), "") || c.store.has(usePrefix+f.Queue.Prefix(), "") || c.store.has(movedPrefix+f.Queue.Prefix(), "") {
-			return
-		}
-	}
+	c.index.forget(v)
 	for _, f := range v.Functions {
 		q := c.Catalog.queues[f.Queue]
 		for _, w := range q.pool.All() {
@@ -162,7 +214,11 @@ func (c *Controller) dropVersion(v *tasks.Version) {
 	}
 	c.store.remove(codePrefix + v.ID)
 	c.store.remove(versionPrefix + v.ID)
-	c.Catalog.locked(func() { delete(c.Catalog.versions, v.ID) })
+	c.Catalog.locked(func() {
+		delete(c.Catalog.versions, v.ID)
+		c.Catalog.findCurrentRelease(v.Project)
+	})
+	c.forgetFunctions(v)
 	for _, f := range v.Functions {
 		c.store.reserve()
 		c.store.remove(queueKey(f.Queue))
@@ -178,6 +234,5 @@ func (c *Controller) dropProject(name string) {
 			delete(c.Catalog.projects, name)
 			delete(c.Catalog.schedules, name)
 		})
-		c.metrics.forget(name)
 	}
 }

@@ -47,9 +47,14 @@ const (
 	groupQueuePrefix = "tasks/lines/"  // DIGEST POSITION: the ID of an invocation that the group holds back
 	admittablePrefix = "tasks/roomy/"  // DIGEST: the project of a group that can admit an invocation
 
-	projectDataPrefix = "tasks/p/" // DIGEST/schedule/DIGEST
+	projectDataPrefix = "tasks/p/"       // DIGEST/schedule/DIGEST, DIGEST/ended/TIME ID, DIGEST/used/TIME QUEUE DIGEST
+	holdPrefix        = "tasks/holds/"   // ID, and the ID or the value that it holds: the holder's round
+	holderPrefix      = "tasks/holders/" // QUEUE DIGEST ID: the invocation holds the value
 
-	idLen = 36
+	idLen             = 36
+	queueLen          = 12 // of Queue.Prefix
+	valueNameLen      = queueLen + 32
+	priorityPrefixLen = len(readyPrefix) + queueLen + 2 // of a ready key up to its priority
 )
 
 func taskKey(id tasks.ID) string                   { return taskPrefix + string(id) }
@@ -73,8 +78,13 @@ func pendingKey(id tasks.ID, e tasks.Event) string {
 }
 func firstKey(id tasks.ID, name string) string { return extrasOf(id) + "first/" + digest(name) }
 
-func dataOf(project string) string      { return projectDataPrefix + digest(project) + "/" }
-func schedulesOf(project string) string { return dataOf(project) + "schedule/" }
+func dataOf(project string) string          { return projectDataPrefix + digest(project) + "/" }
+func schedulesOf(project string) string     { return dataOf(project) + "schedule/" }
+func taskExpiriesOf(project string) string  { return dataOf(project) + "ended/" }
+func valueExpiriesOf(project string) string { return dataOf(project) + "used/" }
+func holdsOf(id tasks.ID) string            { return holdPrefix + string(id) }
+func holdersOf(value string) string         { return holderPrefix + value }
+func readersOf(id tasks.ID) string          { return extrasOf(id) + "reader/" }
 
 // movedKey is empty for an invocation that was never moved.
 func movedKey(v *tasks.Invocation) string {

@@ -1,8 +1,11 @@
 package controller
 
 import (
+	"container/heap"
 	"context"
 	"slices"
+	"strings"
+	"sync"
 
 	"yr/pkg/durable"
 	"yr/workloads/tasks"
@@ -53,25 +56,25 @@ type Search struct {
 // maxScanned limits the invocations that one call of List examines.
 const maxScanned = 100_000
 
-// cursor iterates over keys that end in invocation IDs, newest first. A record without a value is an index entry.
-type cursor struct {
-	from, to string
-	page     durable.Page
-}
-
-func (cur *cursor) rank() string { return idIn(cur.page.Records[0].Key).SortKey() }
-
 // List returns a page of matching invocations, newest first. The page may be short if matches are rare. next is the first invocation of the
 // next page, or nil on the last page.
 func (c *Controller) List(ctx context.Context, s Search) (found []tasks.View, next *tasks.Invocation, err error) {
-	cursors, err := call(ctx, c, func() ([]*cursor, error) { return c.cursors(s), nil })
+	m, err := call(ctx, c, func() (*merge, error) {
+		m := merges.Get().(*merge)
+		m.cursors, m.opened = c.appendCursors(m.cursors[:0], s), nil
+		return m, nil
+	})
 	if err != nil {
 		return nil, nil, err
 	}
+	heap.Init(&m.cursors)
+	defer func() {
+		c.learnGaps(m.opened)
+		merges.Put(m)
+	}()
 	var last tasks.ID
 	for scanned := 0; ; scanned++ {
-		cursors = slices.DeleteFunc(cursors, func(cur *cursor) bool { return len(cur.page.Records) == 0 && !cur.page.More })
-		r, err := c.Reader.newest(ctx, cursors, s.Limit+scanned)
+		r, err := m.next(ctx, c.opt.Records, s.Limit+2+scanned)
 		if err != nil || r.Key == "" {
 			return found, nil, err
 		}
@@ -96,56 +99,106 @@ func (c *Controller) List(ctx context.Context, s Search) (found []tasks.View, ne
 	}
 }
 
-// newest pops the newest record among the cursors. It returns an empty record when all are exhausted.
-func (rd Reader) newest(ctx context.Context, cursors []*cursor, ahead int) (r durable.Record, err error) {
-	var newest *cursor
-	for _, cur := range cursors {
-		if len(cur.page.Records) == 0 {
-			if cur.page, err = rd.records.Range(ctx, cur.from, cur.to, ahead/len(cursors)+1); err != nil {
-				return r, err
-			}
-		}
-		if len(cur.page.Records) > 0 && (newest == nil || cur.rank() < newest.rank()) {
-			newest = cur
-		}
-	}
-	if newest != nil {
-		r = newest.page.Records[0]
-		newest.from, newest.page.Records = r.Key+"\x00", newest.page.Records[1:]
-	}
-	return r, nil
+// merge reads several ranges in the order of a list.
+type merge struct {
+	cursors minHeap[cursor]
+	opened  []cursor // copies of the cursors that have read, which share their readings
 }
 
-func (c *Controller) cursors(s Search) (all []*cursor) {
+// merges saves a page the allocation of a cursor for every range.
+var merges = sync.Pool{New: func() any { return new(merge) }}
+
+// next pops the newest record, and reads only the ranges that may have it. At the end, the record is empty.
+func (m *merge) next(ctx context.Context, records durable.Store, ahead int) (durable.Record, error) {
+	for len(m.cursors) > 0 && m.cursors[0].rank != endOfKeys {
+		cur := &m.cursors[0]
+		isNew := cur.reading == nil
+		if !isNew && len(cur.records) > 0 {
+			r := cur.pop()
+			heap.Fix(&m.cursors, 0)
+			return r, nil
+		}
+		if err := cur.read(ctx, records, ahead/len(m.cursors)+2, ahead); err != nil {
+			return durable.Record{}, err
+		}
+		if isNew {
+			m.opened = append(m.opened, *cur)
+		}
+		heap.Fix(&m.cursors, 0)
+	}
+	return durable.Record{}, nil
+}
+
+// learnGaps tells the index where a page has begun and ended in the ranges that have not been written meanwhile.
+func (c *Controller) learnGaps(opened []cursor) {
+	learn := func() {
+		for _, cur := range opened {
+			if cur.source.writes == cur.writes {
+				c.index.learn(cur.source, cur.first)
+				c.index.learn(cur.source, cur.last)
+			}
+		}
+	}
+	select {
+	case c.inbox <- learn:
+	default: // the event loop is busy, and a later list can learn the same
+	}
+}
+
+func (c *Controller) appendCursors(all []cursor, s Search) []cursor {
 	from := ""
 	if s.From.Valid() {
 		from = s.From.SortKey()
 	}
 	if s.State == tasks.Running {
-		for id := range c.running {
-			if id.SortKey() >= from && s.Of(c.Catalog.queues[id.Queue()].function) {
-				all = append(all, &cursor{page: durable.Page{Records: []durable.Record{{Key: string(id)}}}})
+		return append(all, c.runningCursor(s, from))
+	}
+	if s.State == tasks.Waiting {
+		c.store.commit() // the queues' heads and the index must agree
+	}
+	add := func(r *keyRange) {
+		cur := cursor{rank: r.next(from), source: r, writes: r.writes}
+		if q := r.queue; strings.HasPrefix(r.prefix, readyPrefix) {
+			if !q.fill() {
+				delete(c.index.ranges[r.state], r.prefix)
+				return
 			}
+			cur.firstReady, cur.rank = q.head[0].key, max(cur.rank, sortKeyAt(q.stats.Sequence))
 		}
-		return all
-	}
-	add := func(prefix, to string) {
-		if prefix+from < to {
-			all = append(all, &cursor{from: prefix + from, to: to, page: durable.Page{More: true}})
+		if cur.rank != endOfKeys {
+			all = append(all, cur)
 		}
 	}
-	for number, q := range c.Catalog.queues {
-		invocations, ofState := taskPrefix+number.Prefix(), statesOf(s.State)+number.Prefix()
+	for _, r := range c.index.ranges[s.State] {
+		if s.Of(r.queue.function) {
+			add(r)
+		}
+	}
+	for number, q := range c.index.unsurveyed {
 		switch {
 		case !s.Of(q.function):
-		case s.State == "" || !q.stats.Indexed:
-			add(invocations, durable.PrefixEnd(invocations))
-		case s.State == tasks.Waiting && q.fill(): // ready keys sort by priority, so scan the invocations back to the oldest ready one
-			add(invocations, invocations+q.oldest().SortKey()+"\x00")
+		case !q.stats.Indexed:
+			add(&keyRange{prefix: prefixOf(number, anyState)})
+		case s.State == tasks.Waiting && q.fill():
+			for _, key := range q.firstOfEachPriority() {
+				add(&keyRange{queue: q, prefix: key[:priorityPrefixLen]})
+			}
 			fallthrough
 		default:
-			add(ofState, durable.PrefixEnd(ofState))
+			add(&keyRange{prefix: prefixOf(number, s.State)})
 		}
 	}
 	return all
+}
+
+func (c *Controller) runningCursor(s Search, from string) cursor {
+	cur := cursor{reading: new(reading)}
+	for id := range c.running {
+		if id.SortKey() >= from && s.Of(c.Catalog.queues[id.Queue()].function) {
+			cur.records = append(cur.records, durable.Record{Key: string(id)})
+		}
+	}
+	slices.SortFunc(cur.records, func(a, b durable.Record) int { return strings.Compare(sortKeyIn(a), sortKeyIn(b)) })
+	cur.advance(from)
+	return cur
 }

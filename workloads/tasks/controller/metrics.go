@@ -52,9 +52,15 @@ func (m metrics) all() []*prometheus.MetricVec {
 	return []*prometheus.MetricVec{m.queued.MetricVec, m.started.MetricVec, m.ended.MetricVec, m.failed.MetricVec, m.warned.MetricVec}
 }
 
-func (m metrics) forget(project string) {
-	for _, vec := range m.all() {
-		vec.DeletePartialMatch(prometheus.Labels{"project": project})
+// forgetFunctions deletes the metrics of a deleted version's functions, unless another version has them.
+func (c *Controller) forgetFunctions(deleted *tasks.Version) {
+	others := c.Catalog.Versions(deleted.Project)
+	for _, f := range deleted.Functions {
+		if !slices.ContainsFunc(others, func(v *tasks.Version) bool { return v.Function(f.Name) != nil }) {
+			for _, vec := range c.metrics.all() {
+				vec.DeletePartialMatch(prometheus.Labels{"project": f.Project, "function": f.Name})
+			}
+		}
 	}
 }
 
@@ -115,6 +121,18 @@ func (c *Controller) loads() (map[[2]string]*load, error) {
 		of(c.Catalog.queues[id.Queue()]).running++
 	}
 	return all, nil
+}
+
+// Totals counts the open invocations of the projects that this master owns.
+func (el *Elector) Totals() (waiting, running int) {
+	for shard := range Unsharded + 1 {
+		if c := el.Controller(shard); c != nil {
+			busy := c.runningTotal.Load()
+			waiting += int(max(0, c.openTotal.Load()-busy))
+			running += int(busy)
+		}
+	}
+	return waiting, running
 }
 
 // Describe implements prometheus.Collector.

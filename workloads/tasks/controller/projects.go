@@ -32,7 +32,12 @@ func (c *Controller) SetRetention(ctx context.Context, name string, retention ta
 	if err := tasks.CheckRange("retention, in seconds,", retention, 1, tasks.MaxSeconds); err != nil {
 		return nil, err
 	}
-	return c.changeProject(ctx, name, func(p *tasks.Project) { p.Retention = retention })
+	return c.changeProject(ctx, name, func(p *tasks.Project) {
+		if retention < p.Retention {
+			c.auditWanted.Store(true)
+		}
+		p.Retention = retention
+	})
 }
 
 func (c *Controller) changeProject(ctx context.Context, name string, change func(*tasks.Project)) (*tasks.Project, error) {

@@ -33,6 +33,9 @@ type queue struct {
 	head         []entry
 	unloadedFrom string // where the entries after head start in the records; empty if head has them all
 
+	sweeping tasks.Time // what stats.Swept becomes when the present sweep ends
+	shrunk   bool       // invocations were deleted since the last survey
+
 	pool      *pool.Pool[*worker]
 	batchSize int // invocations to assign to a worker at once
 }
@@ -42,6 +45,9 @@ type queueStats struct {
 	Sequence tasks.Time `json:"place"` // of the newest invocation
 	// Indexed is set once the state index covers the queue. Early 0.1.0 does not maintain the index, and drops this field.
 	Indexed bool `json:"indexed"`
+	// Swept is the sequence up to which the invocations have been swept. A release before 0.5 drops this field when it
+	// starts or ends an invocation, and the queue is then swept again.
+	Swept tasks.Time `json:"swept,omitempty"`
 }
 
 // concurrencyKey identifies the workers that share a concurrency limit. A program declares a new version whenever its code changes, so all
@@ -118,15 +124,31 @@ func (q *queue) fill() bool {
 
 // oldest returns the oldest ready invocation by comparing the first entry of each priority. head must not be empty.
 func (q *queue) oldest() (id tasks.ID) {
-	for key := q.head[0].key; ; {
+	for _, key := range q.firstOfEachPriority() {
 		if id == "" || idIn(key).SortKey() > id.SortKey() { // a moved invocation keeps the ID prefix of its original queue
 			id = idIn(key)
 		}
-		page := q.store.page(q.prefix, durable.PrefixEnd(key[:len(q.prefix)+2]), 1)
-		if len(page.Records) == 0 {
-			return id
+	}
+	return id
+}
+
+// firstOfEachPriority returns keys of ready entries. head must not be empty.
+func (q *queue) firstOfEachPriority() []string {
+	keys := []string{q.head[0].key}
+	for {
+		from := durable.PrefixEnd(keys[len(keys)-1][:priorityPrefixLen])
+		if at, _ := q.find(from); at < len(q.head) {
+			keys = append(keys, q.head[at].key)
+			continue
 		}
-		key = page.Records[0].Key
+		if q.unloadedFrom == "" {
+			return keys
+		}
+		page := q.store.page(q.prefix, from, 1)
+		if len(page.Records) == 0 {
+			return keys
+		}
+		keys = append(keys, page.Records[0].Key)
 	}
 }
 

@@ -102,15 +102,25 @@ func (c *Controller) Activate(ctx context.Context, r Release) error {
 }
 
 // CurrentRelease returns the version of a project's newest release, or nil if the project is not an application's.
-func (cat *Catalog) CurrentRelease(project string) (current *tasks.Version) {
+func (cat *Catalog) CurrentRelease(project string) *tasks.Version {
 	cat.mu.RLock()
 	defer cat.mu.RUnlock()
+	return cat.current[project]
+}
+
+// findCurrentRelease updates cat.current after the deletion of a version. The caller holds mu.
+func (cat *Catalog) findCurrentRelease(project string) {
+	delete(cat.current, project)
 	for _, v := range cat.versions {
-		if v.Project == project && v.Release != 0 && (current == nil || v.Release > current.Release) {
-			current = v
-		}
+		cat.noteRelease(v)
 	}
-	return current
+}
+
+// noteRelease makes a version current if it is its project's newest release. The caller holds mu.
+func (cat *Catalog) noteRelease(v *tasks.Version) {
+	if current := cat.current[v.Project]; v.Release != 0 && (current == nil || v.Release > current.Release) {
+		cat.current[v.Project] = v
+	}
 }
 
 // InRelease returns a function of a release. It returns nil if that release is not active yet, or has been deleted.

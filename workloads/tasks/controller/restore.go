@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"maps"
 	"strings"
 
 	"yr/workloads/tasks"
@@ -18,11 +19,16 @@ func (c *Controller) restore() {
 			c.install(v)
 		}
 	}
+	for project := range c.Catalog.current {
+		c.Catalog.followCurrentRelease(project)
+	}
+	maps.Copy(c.index.unsurveyed, c.Catalog.queues)
 	c.Catalog.restoreSchedules()
 	for r := range c.store.all(statsPrefix) {
 		var t queueStats
 		if q := c.Catalog.queues[queueIn(r.Key)]; q != nil && c.store.check(decode(r, &t)) {
 			q.stats = t
+			c.openTotal.Add(int64(t.Open))
 			if t.Open > 0 {
 				q.unloadedFrom, c.active[q] = q.prefix, true
 			}

@@ -22,9 +22,9 @@ const (
 )
 
 // ShardOf returns a project's shard once tasks are sharded.
-func ShardOf(project string) Shard {
-	return Shard(crc32.ChecksumIEEE([]byte(digest(project))) % NumShards)
-}
+func ShardOf(project string) Shard { return shardOfDigest(digest(project)) }
+
+func shardOfDigest(sum string) Shard { return Shard(crc32.ChecksumIEEE([]byte(sum)) % NumShards) }
 
 // maxCachedQueues bounds the cache of the directory. Every change to the code of a task creates a queue.
 const maxCachedQueues = 4096

@@ -14,7 +14,7 @@ func (c *Controller) sleep(v *tasks.Invocation, s *tasks.Sleep) {
 	arrived := slices.ContainsFunc(s.Events, func(e tasks.Event) bool { return c.store.eventCount(v.ID, e.Name) > e.Number })
 	missing := 0
 	for _, ids := range s.Tasks {
-		n := c.addWaiter(v.ID, ids)
+		n := c.addWaiter(v, ids)
 		arrived, missing = arrived || n == 0, min(cmp.Or(missing, n), n)
 	}
 	c.change(c.load(v.ID), func(v *tasks.Invocation) {
@@ -26,13 +26,17 @@ func (c *Controller) sleep(v *tasks.Invocation, s *tasks.Sleep) {
 }
 
 // addWaiter subscribes waiter to the end of each invocation, and returns how many are still open.
-func (c *Controller) addWaiter(waiter tasks.ID, ids []tasks.ID) (missing int) {
+func (c *Controller) addWaiter(waiter *tasks.Invocation, ids []tasks.ID) (missing int) {
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
-		if v := c.loadAny(id); v != nil && v.Ended == 0 {
+		v := c.loadAny(id)
+		if v != nil && v.Parent != waiter.ID {
+			c.addReader(v, waiter)
+		}
+		if isOpen(v) {
 			missing++
 			c.store.reserve()
 			c.signal(id, hasWaiters)
-			c.store.put(waitersOf(id)+string(waiter), nil)
+			c.store.put(waitersOf(id)+string(waiter.ID), nil)
 		}
 	}
 	return missing

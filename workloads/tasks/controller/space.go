@@ -53,7 +53,7 @@ func (s *Start) storedBytes() (size int) {
 	for _, input := range s.Inputs {
 		size += len(input) + recordOverhead
 	}
-	return size
+	return size + len(s.unnamedValues())*len(s.Inputs)*recordOverhead
 }
 
 // Tenants returns the tenant of each version by its ID, and of each queue by its prefix.

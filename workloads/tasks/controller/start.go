@@ -115,6 +115,9 @@ func (c *Controller) start(s Start, caller tracectx.Span) (ids []tasks.ID, err e
 			if !c.locator.sendRemote(parent.ID, hasChildren) {
 				c.withExtras(parent)
 			}
+			if v := c.load(ids[0]); v != nil && s.Key != "" {
+				c.addReader(v, parent)
+			}
 			c.putStartStep(&s, ids)
 		}
 		return ids, nil
@@ -128,19 +131,31 @@ func (c *Controller) start(s Start, caller tracectx.Span) (ids []tasks.ID, err e
 		return nil, err
 	}
 	template := s.template(c.now, caller)
-	if err := cmp.Or(q.useValues(s.Values, c.clusterNow), c.linkParent(&template)); err != nil {
+	if err := q.useValues(s.Values, c.clusterNow); err != nil {
 		return nil, err
 	}
+	link, err := c.linkParent(&template)
+	if err != nil {
+		return nil, err
+	}
+	ids = make([]tasks.ID, len(s.Inputs))
+	for i := range ids {
+		ids[i] = q.nextID(c.clusterNow)
+	}
+	q.holdUnnamedValues(&s, ids)
 	c.store.reserveFor(len(s.Inputs))
 	if s.Parent != "" {
 		c.locator.sendRemote(s.Parent, hasChildren) // in the children's transaction, or the parent's controller might find none to cancel
 	}
 	for i, input := range s.Inputs {
-		template.Input, template.Call = input, ""
+		template.ID, template.Input, template.Call = ids[i], input, ""
 		if i < len(s.Preview) {
 			template.Call = tasks.Preview(s.Preview[i])
 		}
-		ids = append(ids, c.begin(q, template).ID)
+		c.begin(q, template)
+		if s.Parent != "" {
+			c.store.put(childrenOf(s.Parent)+string(ids[i]), link)
+		}
 		if s.Delay > 0 && s.Group != "" {
 			template.NotBefore++ // keeps the group's order: among equal due times, the newest would come first
 		}
@@ -177,13 +192,14 @@ func (c *Controller) putStartStep(s *Start, ids []tasks.ID) {
 }
 
 // linkParent checks that a new invocation's parent exists, inherits its cancellation, and marks a local parent as having children.
-func (c *Controller) linkParent(child *tasks.Invocation) error {
+// It returns the value of the key under childrenOf, which is the parent's round.
+func (c *Controller) linkParent(child *tasks.Invocation) ([]byte, error) {
 	if child.Parent == "" {
-		return nil
+		return nil, nil
 	}
 	parent := c.loadAny(child.Parent)
 	if parent == nil {
-		return tasks.About(child.Parent, tasks.ErrNoParent)
+		return nil, tasks.About(child.Parent, tasks.ErrNoParent)
 	}
 	if parent.Cancelled != 0 {
 		child.Cancel(c.now)
@@ -191,17 +207,21 @@ func (c *Controller) linkParent(child *tasks.Invocation) error {
 	if !c.locator.isRemote(parent.ID) {
 		c.signal(parent.ID, hasChildren)
 	}
-	return nil
+	return encode(parent.Round), nil
+}
+
+func (q *queue) nextID(now tasks.Time) tasks.ID {
+	q.stats.Sequence = max(q.stats.Sequence+1, now)
+	return tasks.NewID(q.function.Queue, q.stats.Sequence, rand.Uint32()) //nolint:gosec // no secret
 }
 
 func (c *Controller) begin(q *queue, v tasks.Invocation) *tasks.Invocation {
-	q.stats.Sequence = max(q.stats.Sequence+1, c.clusterNow)
-	v.ID, v.Created = tasks.NewID(q.function.Queue, q.stats.Sequence, rand.Uint32()), c.now //nolint:gosec // no secret
+	if v.ID == "" {
+		v.ID = q.nextID(c.clusterNow)
+	}
+	v.Created = c.now
 	v.Caller = c.callerOf(&v)
 	v.Begin(&q.function.Policy, c.now)
-	if v.Parent != "" {
-		c.store.put(childrenOf(v.Parent)+string(v.ID), nil)
-	}
 	c.save(nonexistent, &v)
 	return &v
 }

@@ -22,6 +22,7 @@ type store struct {
 	records durable.Store
 	fence   durable.Condition
 	batch   batch
+	written func(key string) // is told of each committed key that was not deleted
 
 	// While writeLoop applies one transaction, the event loop fills the next batch.
 	inFlight batch                // has no writes if writeLoop is idle
@@ -41,7 +42,7 @@ type batch struct {
 func newStore(ctx context.Context, stop context.CancelCauseFunc, records durable.Store, fence durable.Condition) *store {
 	return &store{
 		ctx: ctx, stop: stop, records: records, fence: fence, batch: newBatch(), inFlight: newBatch(),
-		toApply: make(chan []durable.Write, 1), applied: make(chan struct{}, 1),
+		toApply: make(chan []durable.Write, 1), applied: make(chan struct{}, 1), written: func(string) {},
 	}
 }
 
@@ -142,6 +143,11 @@ func (s *store) apply(writes []durable.Write) {
 // finish ends the transaction in flight, and runs its callbacks if it was committed.
 func (s *store) finish() {
 	b := &s.inFlight
+	for i := range b.writes {
+		if !b.writes[i].Delete {
+			s.written(b.writes[i].Key)
+		}
+	}
 	after := b.after
 	b.writes, b.bytes, b.after = nil, 0, nil
 	clear(b.at)
@@ -191,10 +197,37 @@ func (s *store) exists(key string) bool {
 
 // page commits the batch, and then reads one page of the records under a prefix.
 func (s *store) page(prefix, from string, limit int) durable.Page {
+	return s.between(max(prefix, from), durable.PrefixEnd(prefix), limit)
+}
+
+// between is like page for the keys with from <= key < to.
+func (s *store) between(from, to string, limit int) durable.Page {
 	s.commit()
-	page, err := s.records.Range(s.ctx, max(prefix, from), durable.PrefixEnd(prefix), limit)
+	if from >= to {
+		return durable.Page{}
+	}
+	page, err := s.records.Range(s.ctx, from, to, limit)
 	s.check(err)
 	return page
+}
+
+// nextPage returns the key at which the page after a given one starts, or "" if there is none.
+func nextPage(page durable.Page) string {
+	if !page.More {
+		return ""
+	}
+	return page.Records[len(page.Records)-1].Key + "\x00"
+}
+
+// committed is like all, but saves the commit, and so misses the writes in the batch.
+func (s *store) committed(prefix string) iter.Seq[durable.Record] {
+	return func(yield func(durable.Record) bool) {
+		for r, err := range durable.All(s.ctx, s.records, prefix) {
+			if !s.check(err) || !yield(r) {
+				return
+			}
+		}
+	}
 }
 
 func (s *store) all(prefix string) iter.Seq[durable.Record] {
@@ -239,7 +272,11 @@ func (s *store) replace(old, key string) {
 	}
 }
 
-func (s *store) has(prefix, from string) bool { return len(s.page(prefix, from, 1).Records) > 0 }
+// hasCommitted reports whether committed would yield anything.
+func (s *store) hasCommitted(prefix string) bool {
+	page, err := s.records.Range(s.ctx, prefix, durable.PrefixEnd(prefix), 1)
+	return s.check(err) && len(page.Records) > 0
+}
 
 // allocateNumbers takes count numbers from the counter that all shards share, and returns the first.
 func (s *store) allocateNumbers(count int) uint32 {

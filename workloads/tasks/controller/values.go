@@ -29,6 +29,7 @@ func (c *Controller) PutValue(ctx context.Context, number tasks.Queue, value []b
 		}
 		c.store.put(valuePrefix+name, value)
 		q.markUsed(name, c.clusterNow)
+		q.putValueExpiry(name, c.clusterNow)
 		return nil
 	})
 }

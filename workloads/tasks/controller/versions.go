@@ -158,20 +158,21 @@ func (c *Controller) saveVersion(v *tasks.Version) {
 	c.store.put(versionPrefix+v.ID, encode(v))
 	c.store.commit()
 	c.install(v)
+	if v.Release != 0 {
+		c.Catalog.followCurrentRelease(v.Project)
+	}
 }
 
 func (c *Controller) install(v *tasks.Version) {
 	c.Catalog.locked(func() {
 		c.Catalog.versions[v.ID] = v
+		c.Catalog.noteRelease(v)
 		for _, f := range v.Functions {
 			if c.Catalog.queues[f.Queue] == nil {
 				c.Catalog.queues[f.Queue] = c.newQueue(v, f)
 			}
 		}
 	})
-	if v.Release != 0 {
-		c.Catalog.followCurrentRelease(v.Project)
-	}
 }
 
 // Prepare validates an environment in a worker, and stores it for a day under its Source.

@@ -23,12 +23,14 @@ const timeout = time.Minute
 
 // Fixture holds the records, the clock and the fake workers. It implements controller.Hosts.
 type Fixture struct {
-	Records *engine.Memory
-	NoRoom  atomic.Bool // the next start of a worker fails for lack of resources
-	t       *testing.T
-	now     atomic.Int64
-	step    atomic.Int64 // of the wall clock against the cluster time
-	batches chan Batch
+	Records     *engine.Memory
+	Meter       Meter       // how controllers reach Records
+	OlderMember atomic.Bool // a release before 0.5 is in the cluster
+	NoRoom      atomic.Bool // the next start of a worker fails for lack of resources
+	t           *testing.T
+	now         atomic.Int64
+	step        atomic.Int64 // of the wall clock against the cluster time
+	batches     chan Batch
 }
 
 // Batch is the work assigned to a fake worker. The test completes it by sending to Done.
@@ -41,6 +43,7 @@ type Batch struct {
 // New returns a Fixture whose clock is stopped at 0.9 s into a second.
 func New(t *testing.T) *Fixture {
 	f := &Fixture{Records: engine.NewMemory(), t: t, batches: make(chan Batch)}
+	f.Meter.Store = f.Records
 	f.Advance(1_800_000_000*time.Second + 900*time.Millisecond)
 	require.NoError(t, f.Records.Open(t.Context()))
 	t.Cleanup(func() { require.NoError(t, f.Records.Close(context.Background())) })
@@ -56,7 +59,9 @@ func (f *Fixture) StepWallClock(d time.Duration) { f.step.Add(int64(d)) }
 // Elector opens the elector of one master in a cluster with the given number of masters.
 func (f *Fixture) Elector(node yr.Node, masters int) *controller.Elector {
 	elector := controller.NewElector(controller.Options{
-		Member:  ownership.New(ownership.Options{Node: node, Address: string(node), Master: true, Records: f.Records, LeaseTTL: time.Hour}),
+		Member: ownership.New(ownership.Options{
+			Node: node, Address: string(node), Master: true, Records: &f.Meter, LeaseTTL: time.Hour, Require: f.require,
+		}),
 		Masters: func() int { return masters }, Arbiter: new(pool.Arbiter), Hosts: f,
 		Now:         func() time.Time { return time.Unix(0, f.now.Load()+f.step.Load()) },
 		ClusterTime: func() time.Time { return time.Unix(0, f.now.Load()) },
@@ -65,6 +70,13 @@ func (f *Fixture) Elector(node yr.Node, masters int) *controller.Elector {
 	f.t.Cleanup(func() { require.NoError(f.t, elector.Close(context.Background())) })
 	require.NoError(f.t, elector.Enable(f.t.Context()))
 	return elector
+}
+
+func (f *Fixture) require(feature, _ string) error {
+	if f.OlderMember.Load() {
+		return errors.New("a member is too old for " + feature)
+	}
+	return nil
 }
 
 // Master opens an elector and waits until it owns all projects. The cluster's other masters never campaign, so tasks stay unsharded.

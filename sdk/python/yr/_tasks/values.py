@@ -112,6 +112,7 @@ class Stored:
 
 
 def _stored(digest: str) -> Any:
+    # The owner finds the values that a task needs by this function's name and the digests in its input.
     return classes.loads(_fetch(digest))
 
 

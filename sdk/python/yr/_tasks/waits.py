@@ -288,6 +288,7 @@ class _TaskSource:
 
     def __init__(self, runs: list[Handle]) -> None:
         self._missing, self._ended = [run.id for run in runs], 0.0
+        self._all = self._missing.copy()
 
     def poll(self, index: int) -> _Arrival | None:
         while self._missing:  # from the last, which is likely to end last
@@ -300,7 +301,8 @@ class _TaskSource:
         return _Arrival(self._ended, index)
 
     def describe(self, sleep: dict[str, Any]) -> None:
-        sleep["tasks"].append(self._missing[-MAX_PER_REQUEST:])
+        # The owner keeps the tasks that a sleep names beyond their retention, also those that have already ended.
+        sleep["tasks"].append(self._all if len(self._all) <= MAX_PER_REQUEST else self._missing[-MAX_PER_REQUEST:])
 
 
 class _SourceWait(Wait):
