@@ -81,7 +81,7 @@ func (c *Controller) collectGarbage() {
 			return c.store.takeExpiries(taskExpiriesOf(p.Name), from, c.cutoff(p.Name), expire)
 		})
 		c.walk(func(from string) string {
-			return c.store.takeExpiries(valueExpiriesOf(p.Name), from, c.valueCutoff(p.Name), c.expireValue)
+			return c.store.takeExpiries(valueExpiriesOf(p.Name), from, c.cutoff(p.Name), c.expireValue)
 		})
 	}
 	for _, q := range c.queuesWhere(func(r *keyRange) bool { return r.queue.shrunk }) {

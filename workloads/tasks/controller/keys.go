@@ -48,6 +48,7 @@ const (
 	admittablePrefix = "tasks/roomy/"  // DIGEST: the project of a group that can admit an invocation
 
 	projectDataPrefix = "tasks/p/"       // DIGEST/schedule/DIGEST, DIGEST/ended/TIME ID, DIGEST/used/TIME QUEUE DIGEST
+	uploadPrefix      = "tasks/uploads/" // QUEUE DIGEST: no start has used the value since its upload
 	holdPrefix        = "tasks/holds/"   // ID, and the ID or the value that it holds: the holder's round
 	holderPrefix      = "tasks/holders/" // QUEUE DIGEST ID: the invocation holds the value
 

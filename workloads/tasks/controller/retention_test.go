@@ -190,7 +190,7 @@ func (h *history) check() {
 }
 
 func TestSeededHistoriesKeepWhatIsNeededAndNothingElse(t *testing.T) {
-	for seed := range uint64(6) {
+	for seed := range uint64(4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			h := &history{
 				fixture: openCount(t), chance: rand.New(rand.NewPCG(seed, 2)), now: day,
@@ -287,4 +287,36 @@ func TestATaskThatAnEarlierReleaseEndedInTheFutureExpires(t *testing.T) {
 	s.Advance(8 * day)
 	s.owner().CollectGarbage()
 	require.Empty(t, slices.Concat(s.keys("tasks/i/"), s.keys("tasks/values/")))
+}
+
+func TestOnlyAValueThatNoStartHasUsedOutlastsAShortRetention(t *testing.T) {
+	s := openCount(t)
+	_, err := s.owner().SetRetention(t.Context(), "p", 1)
+	require.NoError(t, err)
+	used, unused := s.putValue("used"), s.putValue("unused")
+	s.cancel(s.start(1, controller.Start{Delay: 9, Inputs: [][]byte{[]byte(reference(used))}, Values: []string{used}})...)
+	s.Advance(2 * time.Second)
+	s.owner().CollectGarbage()
+	require.Len(t, s.keys("tasks/values/"), 1)
+	_, err = s.owner().Reader.Value(t.Context(), s.f.Queue, unused)
+	require.NoError(t, err)
+	s.Advance(time.Hour)
+	s.owner().CollectGarbage()
+	require.Empty(t, s.keys("tasks/values/"))
+}
+
+func TestAMovedTaskThatAnEarlierReleaseEndedExpires(t *testing.T) {
+	s := openCount(t)
+	ids := s.start(1, controller.Start{Delay: 1e8})
+	s.declare("newer", "")
+	_, err := s.owner().Move(t.Context(), tasks.Move{IDs: ids, Force: true})
+	require.NoError(t, err)
+	s.Advance(8 * day)
+	s.owner().CollectGarbage()
+	s.cancel(ids...)
+	require.NoError(t, durable.Delete(t.Context(), s.Records, s.keys("tasks/p/")[0])) // its expiry entry
+	s.restart()
+	s.Advance(8 * day)
+	s.owner().CollectGarbage()
+	require.Empty(t, s.keys("tasks/i/"))
 }

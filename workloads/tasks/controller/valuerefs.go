@@ -117,11 +117,6 @@ func (q *queue) putValueExpiry(name string, used tasks.Time) {
 	q.store.put(valueExpiriesOf(q.function.Project)+sortable(used)+name, nil)
 }
 
-// valueCutoff returns the time before which a value must have been used last to be deleted.
-func (c *Controller) valueCutoff(project string) tasks.Time {
-	return min(c.cutoff(project), c.clusterNow.Add(-unusedTTL))
-}
-
 // expireValue deletes a value that nothing needs. Any other value keeps an expiry entry or a hold.
 func (c *Controller) expireValue(name string) {
 	var used tasks.Time
@@ -129,10 +124,11 @@ func (c *Controller) expireValue(name string) {
 	if q == nil || !c.store.get(usePrefix+name, &used) {
 		return
 	}
-	isRecent := used >= c.valueCutoff(q.function.Project) && !c.isInFuture(used)
+	isRecent := used >= c.cutoff(q.function.Project) && !c.isInFuture(used)
 	invocations := c.index.ranges[anyState][prefixOf(q.function.Queue, anyState)]
 	awaitsSweep := invocations != nil && invocations.next(sortKeyAt(used)) < sortKeyAt(q.stats.Swept)
-	if isRecent || awaitsSweep {
+	awaitsStart := c.clusterNow.Since(used) < unusedTTL && c.store.exists(uploadPrefix+name)
+	if isRecent || awaitsSweep || awaitsStart {
 		c.store.reserve()
 		q.putValueExpiry(name, min(used, c.clusterNow))
 	} else if !c.store.hasCommitted(holdersOf(name)) {
@@ -143,6 +139,7 @@ func (c *Controller) expireValue(name string) {
 
 func (s *store) removeValue(name string) {
 	s.reserve()
+	s.remove(uploadPrefix + name)
 	s.remove(usePrefix + name)
 	s.remove(valuePrefix + name)
 }

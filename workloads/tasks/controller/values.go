@@ -4,7 +4,9 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"time"
 
+	"yr/pkg/durable"
 	"yr/workloads/tasks"
 )
 
@@ -29,6 +31,7 @@ func (c *Controller) PutValue(ctx context.Context, number tasks.Queue, value []b
 		}
 		c.store.put(valuePrefix+name, value)
 		q.markUsed(name, c.clusterNow)
+		c.store.write(durable.Write{Key: uploadPrefix + name, TTL: time.Duration(unusedTTL) * time.Second})
 		q.putValueExpiry(name, c.clusterNow)
 		return nil
 	})
@@ -51,6 +54,7 @@ func (q *queue) useValues(sums []string, now tasks.Time) error {
 		}
 		q.store.reserve()
 		q.markUsed(name, now)
+		q.store.remove(uploadPrefix + name)
 	}
 	return nil
 }
