@@ -3,4 +3,5 @@
 set -euo pipefail
 
 root=$(cd "$(dirname "$0")/.." && pwd)
+"$root/bench/tasks/install.sh"
 exec env PYTHONPATH="$root/sdk/python:$root/bench" "$root/bench/offline.sh" "$root/.venv/bin/python" -m growth "$@"

@@ -11,9 +11,6 @@ set -euo pipefail
 
 root=$(cd "$(dirname "$0")/.." && pwd)
 venv=$root/build/venv-tasks
-if ! "$venv/bin/python" -c 'import celery, dbos, temporalio' 2>/dev/null; then
-    python3 -m venv "$venv"
-    "$venv/bin/pip" install -q --disable-pip-version-check 'celery[redis]==5.7.0' hiredis dbos==3.9.0 temporalio==1.38.0 cloudpickle msgpack
-fi
+"$root/bench/tasks/install.sh"
 "$root/scripts/setup.sh" multinode
 exec env PYTHONPATH="$root/sdk/python:$root/test/harness:$root/bench/tasks" "$root/bench/offline.sh" "$venv/bin/python" "$root/bench/tasks/compare.py" "$@"
