@@ -320,3 +320,23 @@ func TestAMovedTaskThatAnEarlierReleaseEndedExpires(t *testing.T) {
 	s.owner().CollectGarbage()
 	require.Empty(t, s.keys("tasks/i/"))
 }
+
+func TestAParentHoldsItsChildInAnotherShard(t *testing.T) {
+	c := openCluster(t)
+	ofParent, ofChild := c.controller(c.p.Project), c.controller(c.q.Project)
+	parent := c.start(c.p, 1, controller.Start{})[0]
+	running := c.Next()
+	child := c.start(c.q, 1, controller.Start{Parent: parent})
+	succeed(c.Next(), controller.Update{})
+	c.ended(c.q, tasks.Succeeded, child...)
+	c.Until(func() bool { return len(c.keys("tasks/notices/")) == 0 })
+	c.Advance(8 * day)
+	ofChild.CollectGarbage()
+	ofParent.CollectGarbage()
+	require.Len(t, c.keys("tasks/i/"), 2)
+
+	c.ended(c.p, tasks.Succeeded, succeed(running, controller.Update{})...)
+	ofParent.CollectGarbage()
+	ofChild.CollectGarbage()
+	require.Equal(t, []string{"tasks/i/" + string(parent)}, slices.Concat(c.keys("tasks/i/"), c.keys("tasks/x/"), c.keys("tasks/hold")))
+}
