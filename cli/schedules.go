@@ -3,15 +3,17 @@ package cli
 import (
 	"context"
 	"fmt"
+	"net/url"
 	"slices"
+	"strings"
 
 	"yr/gateway/client"
 	"yr/workloads/tasks"
 )
 
 // ListSchedules shows the schedules of a project, or of all projects.
-func ListSchedules(ctx context.Context, c *client.Client, project string, out *Output) error {
-	all, err := c.Schedules(ctx, project)
+func ListSchedules(ctx context.Context, c *client.Client, query url.Values, out *Output) error {
+	all, err := c.Schedules(ctx, query)
 	if err != nil {
 		return err
 	}
@@ -33,11 +35,16 @@ func ListSchedules(ctx context.Context, c *client.Client, project string, out *O
 
 // ChangeSchedule applies an action to the one schedule that is called name, or PROJECT/NAME. project may be empty.
 func ChangeSchedule(ctx context.Context, c *client.Client, action client.ScheduleAction, project, name string, out *Output) error {
-	all, err := c.Schedules(ctx, project)
-	if err != nil {
-		return err
+	var all []tasks.ScheduleView
+	for own, more := name, true; more; _, own, more = strings.Cut(own, "/") { // both names may have slashes
+		some, err := c.Schedules(ctx, url.Values{"project": {project}, "name": {own}})
+		if err != nil {
+			return err
+		}
+		all = append(all, slices.DeleteFunc(some, func(s tasks.ScheduleView) bool {
+			return s.Name != own || own != name && s.Project+"/"+own != name
+		})...)
 	}
-	all = slices.DeleteFunc(all, func(s tasks.ScheduleView) bool { return s.Name != name && s.Project+"/"+s.Name != name })
 	if len(all) == 0 {
 		return tasks.About(name, tasks.ErrNoSchedule)
 	}

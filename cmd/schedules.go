@@ -2,6 +2,8 @@ package cmd
 
 import (
 	"context"
+	"net/url"
+	"strconv"
 
 	"github.com/spf13/cobra"
 
@@ -24,12 +26,16 @@ func (a *app) schedules() *cobra.Command {
 }
 
 func (a *app) schedulesList() *cobra.Command {
-	var project string
+	var project, from string
+	var limit int
 	list := func(ctx context.Context, at *client.Client, _ []string) error {
-		return cli.ListSchedules(ctx, at, project, a.out)
+		query := url.Values{"project": {project}, "from": {from}, "limit": {strconv.Itoa(limit)}}
+		return cli.ListSchedules(ctx, at, query, a.out)
 	}
 	c := a.tasksCommand("list", "List schedules with their next times and last tasks", noArgs, list)
 	c.Flags().StringVar(&project, "project", "", "only those of this `project` or application")
+	c.Flags().StringVar(&from, "from", "", "begin at this `PROJECT/NAME`")
+	c.Flags().IntVar(&limit, "limit", 0, "show at most this `number`; by default all")
 	return a.formatFlag(c)
 }
 

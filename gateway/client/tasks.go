@@ -154,8 +154,8 @@ func (c *Client) WaitForTask(ctx context.Context, id tasks.ID) (httpapi.TaskResu
 }
 
 // Schedules lists the schedules of a project, or of all projects.
-func (c *Client) Schedules(ctx context.Context, project string) ([]tasks.ScheduleView, error) {
-	return taskRequest[[]tasks.ScheduleView](ctx, c, http.MethodGet, "/schedules", url.Values{"project": {project}}, nil)
+func (c *Client) Schedules(ctx context.Context, query url.Values) ([]tasks.ScheduleView, error) {
+	return taskRequest[[]tasks.ScheduleView](ctx, c, http.MethodGet, "/schedules", query, nil)
 }
 
 // ScheduleAction is an operation on a schedule.

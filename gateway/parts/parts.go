@@ -83,7 +83,7 @@ func (d *Deployer) Count(ctx context.Context, tenant yr.Tenant, application stri
 		query.Set("from", string(page.Next))
 	}
 	var projects []tasks.Project
-	if err := d.request(ctx, tenant, http.MethodGet, "/projects?tenant="+url.QueryEscape(string(tenant)), nil, &projects); err != nil {
+	if err := d.request(ctx, tenant, http.MethodGet, "/projects?schedules=0&tenant="+url.QueryEscape(string(tenant)), nil, &projects); err != nil {
 		return stored, err
 	}
 	stored.HasProject = slices.ContainsFunc(projects, func(p tasks.Project) bool {

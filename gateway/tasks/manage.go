@@ -138,10 +138,13 @@ func readLog(r Request) (any, error) {
 }
 
 func projects(r Request) (any, error) {
-	all := []tasks.Project{}
+	all, withSchedules := []tasks.Project{}, r.URL.Query().Get("schedules") != "0"
 	for _, p := range r.Controller.Catalog.Projects() {
 		if checkProject(r, p.Name) == nil {
-			shown := *r.Controller.Catalog.WithSchedules(p)
+			shown := *p
+			if withSchedules {
+				shown = *r.Controller.Catalog.WithSchedules(p)
+			}
 			shown.Home = r.Controller.Node()
 			for name, s := range shown.Schedules {
 				s.Input = nil // views have only the readable form

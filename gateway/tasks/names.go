@@ -121,7 +121,7 @@ func (n projectNames) useOf(ctx context.Context, tenant yr.Tenant, project strin
 	var all, own []tasks.Project
 	var page httpapi.TaskPage
 	isNamed := func(p tasks.Project) bool { return p.Name == project }
-	query := url.Values{"project": {project}, "limit": {"1"}}
+	query := url.Values{"project": {project}, "limit": {"1"}, "schedules": {"0"}}
 	if err := n.get(ctx, "/projects", query, &all); err != nil || !slices.ContainsFunc(all, isNamed) {
 		return tenancy.Unused, err
 	}

@@ -6,21 +6,41 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"math"
+	"net/url"
 	"slices"
+	"strings"
 
 	"yr/gateway/httpapi"
 	"yr/workloads/tasks"
 	"yr/workloads/tasks/controller"
 )
 
-func schedules(r Request) (any, error) {
-	project, tenant := r.URL.Query().Get("project"), tenantOf(r)
-	return sortSchedules(r.Controller.Catalog.Schedules(project, func(f *tasks.Function) bool {
-		return owns(tenant, f)
-	})), nil
+func scheduleSearch(r Request) (s controller.ScheduleSearch, err error) {
+	q := r.URL.Query()
+	s.Project, s.Name = q.Get("project"), q.Get("name")
+	s.FromProject, s.FromName, _ = strings.Cut(q.Get("from"), "/")
+	if s.FromProject, err = url.PathUnescape(s.FromProject); err != nil {
+		return s, tasks.Invalid("from %.80q: give PROJECT/NAME, with the project escaped as in a URL", q.Get("from"))
+	}
+	s.Limit, err = httpapi.Number(q, "limit", 0, 0, math.MaxInt32)
+	return s, err
 }
 
-func mergeSchedules(_ Request, parts [][]byte) (any, error) {
+func schedules(r Request) (any, error) {
+	search, err := scheduleSearch(r)
+	if err != nil {
+		return nil, err
+	}
+	tenant := tenantOf(r)
+	return r.Controller.Catalog.Schedules(search, func(f *tasks.Function) bool { return owns(tenant, f) }), nil
+}
+
+func mergeSchedules(r Request, parts [][]byte) (any, error) {
+	search, err := scheduleSearch(r)
+	if err != nil {
+		return nil, err
+	}
 	all := []tasks.ScheduleView{}
 	for _, part := range parts {
 		var some []tasks.ScheduleView
@@ -29,14 +49,16 @@ func mergeSchedules(_ Request, parts [][]byte) (any, error) {
 		}
 		all = append(all, some...)
 	}
-	return sortSchedules(all), nil
+	from := tasks.ScheduleView{Project: search.FromProject, Name: search.FromName}
+	all = slices.DeleteFunc(all, func(s tasks.ScheduleView) bool { // a master of 0.4.0 sends all its schedules
+		return compareSchedules(s, from) < 0 || search.Name != "" && search.Name != s.Name
+	})
+	slices.SortFunc(all, compareSchedules)
+	return all[:min(len(all), cmp.Or(search.Limit, len(all)))], nil
 }
 
-func sortSchedules(all []tasks.ScheduleView) []tasks.ScheduleView {
-	slices.SortFunc(all, func(a, b tasks.ScheduleView) int {
-		return cmp.Or(cmp.Compare(a.Project, b.Project), cmp.Compare(a.Name, b.Name))
-	})
-	return all
+func compareSchedules(a, b tasks.ScheduleView) int {
+	return cmp.Or(cmp.Compare(a.Project, b.Project), cmp.Compare(a.Name, b.Name))
 }
 
 type scheduleChange func(c *controller.Controller, ctx context.Context, project, name string) (tasks.ScheduleView, error)

@@ -123,3 +123,32 @@ func TestAProjectWithoutAClaimStaysItsTenants(t *testing.T) {
 	}
 	require.Equal(t, "p@lab", request[tasks.Project](t, nodeOf("lab"), 200, "DELETE", "/projects?name=p", nil).Name)
 }
+
+func TestSchedulesOfAllHomesHavePages(t *testing.T) {
+	handler := http.NewServeMux()
+	Register(handler, NewForwarder(controllertest.New(t).Sharded(), nil))
+	for _, project := range []string{"r", "p", "q/1"} {
+		for _, name := range []string{"c", "a", "b"} {
+			f := tasks.Function{Project: project, Name: name, Policy: tasks.Policy{Concurrency: 1}}
+			d := controller.Declaration{Function: f, Code: []byte("code"), Deploy: true, Cron: "@daily"}
+			request[any](t, handler, 200, "POST", "/functions", d)
+		}
+	}
+	request[any](t, handler, 200, "DELETE", "/schedules?project=r&name=b", nil)
+	for query, want := range map[string][]string{
+		"limit=2":                    {"p/a", "p/b"},
+		"limit=2&from=p/c":           {"p/c", "q/1/a"},
+		"from=q%252F1/c":             {"q/1/c", "r/a", "r/c"},
+		"name=b":                     {"p/b", "q/1/b"},
+		"project=p&from=p/b&limit=1": {"p/b"},
+	} {
+		var got []string
+		for _, s := range request[[]tasks.ScheduleView](t, handler, 200, "GET", "/schedules?"+query, nil) {
+			got = append(got, s.Project+"/"+s.Name)
+		}
+		require.Equal(t, want, got, query)
+	}
+	request[any](t, handler, 400, "GET", "/schedules?limit=-1", nil)
+	require.NotEmpty(t, request[[]tasks.Project](t, handler, 200, "GET", "/projects", nil)[0].Schedules)
+	require.Empty(t, request[[]tasks.Project](t, handler, 200, "GET", "/projects?schedules=0", nil)[0].Schedules)
+}

@@ -18,17 +18,19 @@ def run(node: Node, number: int) -> str:
 
 
 def fill(node: Node, count: int) -> None:
-    """Release the schedules, and run enough of them for a page of tasks."""
+    """Release the schedules."""
     node.deploy("history", MODULE, "".join(map(SCHEDULE.format, range(count))))
     node.connect()
     assert len(node.ask(f"{TASKS}/schedules")) == count
-    node.ask(f"{TASKS}/wait", {"ids": [run(node, 0) for _ in range(50)], "seconds": 10})
 
 
 def operations(node: Node, count: int) -> dict[str, Callable[[], None]]:
-    """A start runs a schedule. A call and a page are those of the project's tasks."""
+    """A start runs a schedule, a call runs a task of the project, and a page has 50 schedules."""
 
     def start() -> None:
         assert run(node, random.randrange(count)).startswith("inv-")
 
-    return {**task_operations(node, "succeeded"), "start": start}
+    def page() -> None:
+        assert len(node.ask(f"{TASKS}/schedules?limit=50")) == min(50, count)
+
+    return {**task_operations(node, "succeeded"), "start": start, "page": page}

@@ -15,7 +15,7 @@ import (
 func (s *fixture) owner() *controller.Controller { return s.elector.Controller(controller.Unsharded) }
 
 func (s *fixture) schedules() []tasks.ScheduleView {
-	return s.owner().Catalog.Schedules("", func(*tasks.Function) bool { return true })
+	return s.owner().Catalog.Schedules(controller.ScheduleSearch{}, func(*tasks.Function) bool { return true })
 }
 
 // release returns a release of project p with one function, which the named schedules start every hour.

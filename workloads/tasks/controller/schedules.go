@@ -5,22 +5,62 @@ package controller
 import (
 	"context"
 	"maps"
+	"slices"
 
 	"yr/workloads/tasks"
 )
 
-// Schedules lists the schedules whose functions match, in no order. An empty project means all of the shard.
-func (cat *Catalog) Schedules(project string, matches func(*tasks.Function) bool) []tasks.ScheduleView {
+// scheduleList has a project's schedules in the order of lists.
+type scheduleList struct {
+	byName map[string]tasks.Schedule
+	names  []string // sorted
+}
+
+func (l *scheduleList) update(name string, s tasks.Schedule) {
+	assignSchedule(l.byName, name, s)
+	switch at, found := slices.BinarySearch(l.names, name); {
+	case found && s.Cron == "":
+		l.names = slices.Delete(l.names, at, at+1)
+	case !found && s.Cron != "":
+		l.names = slices.Insert(l.names, at, name)
+	}
+}
+
+// ScheduleSearch selects schedules. A zero field does not restrict them.
+type ScheduleSearch struct {
+	Project, Name         string
+	FromProject, FromName string // the first schedule to consider
+	Limit                 int
+}
+
+// Schedules lists the schedules whose functions match, by project and name.
+func (cat *Catalog) Schedules(search ScheduleSearch, matches func(*tasks.Function) bool) []tasks.ScheduleView {
 	cat.mu.RLock()
 	defer cat.mu.RUnlock()
-	views := []tasks.ScheduleView{}
-	for owner, set := range cat.schedules {
-		if project != "" && project != owner {
+	views, projects := []tasks.ScheduleView{}, []string{search.Project}
+	if search.Project == "" {
+		projects = slices.Sorted(maps.Keys(cat.schedules))
+	}
+	for _, project := range projects {
+		set := cat.schedules[project]
+		if set == nil || project < search.FromProject {
 			continue
 		}
-		for name, s := range set.committed {
+		names := set.committed.names
+		if search.Name != "" {
+			names = []string{search.Name}
+		}
+		if project == search.FromProject {
+			at, _ := slices.BinarySearch(names, search.FromName)
+			names = names[at:]
+		}
+		for _, name := range names {
+			s := set.committed.byName[name]
 			if q := cat.queues[s.Queue]; q != nil && matches(q.function) {
 				views = append(views, s.View(name, q.function))
+				if len(views) == search.Limit {
+					return views
+				}
 			}
 		}
 	}
@@ -32,8 +72,8 @@ func (cat *Catalog) WithSchedules(p *tasks.Project) *tasks.Project {
 	cat.mu.RLock()
 	defer cat.mu.RUnlock()
 	whole := *p
-	if set := cat.schedules[p.Name]; set != nil && len(set.committed) > 0 {
-		whole.Schedules = maps.Clone(set.committed)
+	if set := cat.schedules[p.Name]; set != nil && len(set.committed.byName) > 0 {
+		whole.Schedules = maps.Clone(set.committed.byName)
 	}
 	return &whole
 }

@@ -93,7 +93,7 @@ func TestACrashSplitsNoReleaseAndRepeatsNoRun(t *testing.T) {
 			})
 			current := s.owner().Catalog.CurrentRelease("p")
 			want := map[int64]int{1: before, 2: after}[current.Release]
-			require.Len(t, s.owner().Catalog.Schedules("p", func(f *tasks.Function) bool { return f.Version == current.ID }), want)
+			require.Len(t, s.owner().Catalog.Schedules(controller.ScheduleSearch{}, func(f *tasks.Function) bool { return f.Version == current.ID }), want)
 			s.owner().FireSchedules()
 			s.crashDuring(0, func(*controller.Controller) {})
 			s.owner().FireSchedules()

@@ -32,9 +32,9 @@ var separateMark = []byte{format + 1}
 // scheduleSet holds the schedules of one project. Only the event loop uses it, except for committed.
 type scheduleSet struct {
 	byName    map[string]tasks.Schedule
-	committed map[string]tasks.Schedule // what lists show; protected by Catalog.mu
-	bytes     int                       // the sum of Schedule.Size
-	times     runTimes                  // may have outdated entries
+	committed *scheduleList // what lists show; protected by Catalog.mu
+	bytes     int           // the sum of Schedule.Size
+	times     runTimes      // may have outdated entries
 
 	separate  bool
 	leftovers bool     // records of an earlier separate form may exist
@@ -62,7 +62,7 @@ func newScheduleSet(all map[string]tasks.Schedule) *scheduleSet {
 	for name, s := range all {
 		set.update(name, s)
 	}
-	set.committed = maps.Clone(set.byName)
+	set.committed = &scheduleList{maps.Clone(set.byName), slices.Sorted(maps.Keys(set.byName))}
 	return set
 }
 
@@ -113,7 +113,7 @@ func (cat *Catalog) stageSchedule(project, name string, s tasks.Schedule) {
 	if set.separate || len(set.unwritten) > 0 {
 		cat.putScheduleRecord(project, name)
 	}
-	cat.store.afterCommit(func() { cat.locked(func() { assignSchedule(set.committed, name, s) }) })
+	cat.store.afterCommit(func() { cat.locked(func() { set.committed.update(name, s) }) })
 }
 
 func (cat *Catalog) putScheduleRecord(project, name string) {

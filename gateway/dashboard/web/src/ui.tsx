@@ -8,7 +8,7 @@ import { count, duration, millis } from "./format";
 import { here, type Params, param, path, withQuery } from "./route";
 import type { Explanation, List, Unreachable } from "./types";
 
-const PAGE = 50;
+export const PAGE = 50;
 
 /** The URL of one page of a list, with the filters that the view's URL has. */
 export function listURL(route: string, filters: string[], more: Params = {}): string {

@@ -158,7 +158,7 @@ class Origin:
                 client.check_code(declaration)
         if declaration.get("cron_input"):
             try:
-                client.get("/schedules", project=self._project())
+                client.get("/schedules", project=self._project(), limit=1)
             except errors.NotFound:  # that master would ignore the arguments
                 text = f"the master of task {self.name} is too old for a schedule with arguments; upgrade it"
                 raise YRValueError(errors.INVALID, message=text) from None

@@ -2,7 +2,7 @@ import { now, useQuery } from "../api";
 import { duration, millis } from "../format";
 import { withQuery } from "../route";
 import type { Schedule } from "../types";
-import { Action, Card, type Column, Empty, Loaded, Page, State, Table } from "../ui";
+import { Action, Card, type Column, Empty, Loaded, listURL, More, PAGE, Page, State, Table } from "../ui";
 import { TaskLink } from "./tasks";
 
 const ROUTE = "/yr/v1/tasks/schedules";
@@ -58,19 +58,28 @@ const COLUMNS: Column<Schedule>[] = [
   ["", (s) => <Actions schedule={s} />, "number"],
 ];
 
+/** Where the next page begins. An owner of 0.4.0 ignores the limit, and then all its rows are shown. */
+function nextOf(rows: Schedule[]): string | undefined {
+  const first = rows.length === PAGE + 1 ? rows[PAGE] : undefined;
+  return first && `${encodeURIComponent(first.project)}/${first.name}`;
+}
+
 /** The schedules of one project, or of all. */
 export function Schedules(of: { tenant?: string; project?: string }) {
-  const query = useQuery<Schedule[]>(withQuery(ROUTE, of));
+  const query = useQuery<Schedule[]>(listURL(ROUTE, ["from"], { ...of, limit: PAGE + 1 }));
   return (
     <Card title={of.project && "Schedules"}>
       <Loaded query={query}>
         {(rows) => (
-          <Table
-            rows={rows}
-            id={(s) => `${s.project} ${s.name}`}
-            columns={COLUMNS.slice(of.project ? 1 : 0)}
-            empty={<Empty title="No schedules" code={EXAMPLE} />}
-          />
+          <>
+            <Table
+              rows={nextOf(rows) ? rows.slice(0, PAGE) : rows}
+              id={(s) => `${s.project} ${s.name}`}
+              columns={COLUMNS.slice(of.project ? 1 : 0)}
+              empty={<Empty title="No schedules" code={EXAMPLE} />}
+            />
+            <More next={nextOf(rows)} />
+          </>
         )}
       </Loaded>
     </Card>
