@@ -6,8 +6,9 @@ import random
 import uuid
 from typing import Callable
 
-from growth.node import Node
 from yr.datasystem.stream_client import StreamClient, SubconfigType
+
+from growth.node import Node
 
 SIZE = 10_000
 
