@@ -18,6 +18,9 @@ import (
 // recordsTimeout bounds one step of work on the records. It is well above the time of an election.
 const recordsTimeout = 20 * time.Second
 
+// parallelAdoptions is how many streams without a home are taken over at a time.
+const parallelAdoptions = 16
+
 // withRecords runs work outside the turn, and then passes its error to then, in a turn.
 func (n *Node) withRecords(work func(ctx context.Context) error, then func(error)) {
 	n.host.Go(func(ctx context.Context) func() {
@@ -182,25 +185,37 @@ func (n *Node) adoptOrphans() {
 		return err
 	}, func(err error) {
 		retry(err)
-		for _, log := range logs {
-			if log.Home == n.opt.Tag || n.adopts && !n.reachable[log.Home] {
-				n.adopt(log, retry)
+		// Only a few are adopted at a time, so that programs' requests do not wait behind thousands of them.
+		var next func()
+		next = func() {
+			for len(logs) > 0 && round == n.adoptRound && !n.Closed() {
+				log := logs[0]
+				logs = logs[1:]
+				switch isOrphan := log.Home == n.opt.Tag || n.adopts && !n.reachable[log.Home]; {
+				case isOrphan && log.Deleted:
+					n.purge(log)
+				case isOrphan && !n.Has(log.Key()):
+					n.adopt(log, func(err error) {
+						retry(err)
+						next()
+					})
+					return
+				}
 			}
+		}
+		for range parallelAdoptions {
+			next()
 		}
 	})
 }
 
 func (n *Node) adopt(log recordlog.Log, then func(error)) {
 	k := log.Key()
-	if log.Deleted {
-		n.purge(log)
-		return
-	}
-	if n.Has(k) {
-		return
-	}
 	n.withRecords(func(ctx context.Context) error { // a registry from a backup may lack the name
-		_, _, err := n.opt.Registry.Claim(ctx, k.Tenant, namespace, registryName(k), n.nameRecord(log.ID))
+		_, found, err := n.opt.Registry.Find(ctx, k.Tenant, namespace, registryName(k))
+		if err == nil && !found {
+			_, _, err = n.opt.Registry.Claim(ctx, k.Tenant, namespace, registryName(k), n.nameRecord(log.ID))
+		}
 		return err
 	}, func(err error) {
 		if err != nil {
