@@ -21,6 +21,17 @@ BINARY = os.environ.get("YR_BIN") or str(Path(__file__).resolve().parents[2] / "
 Post = tuple[str, Any]  # a path, and a body to send as JSON
 
 
+async def post_once(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, path: str, text: str) -> bool:
+    """Send a request. Return False if the node asks to send it again later."""
+    writer.write(f"POST {path} HTTP/1.1\r\nHost: node\r\nContent-Length: {len(text)}\r\n\r\n{text}".encode())
+    head = await reader.readuntil(b"\r\n\r\n")
+    length = re.search(rb"Content-Length: (\d+)", head)
+    answer = await (reader.readexactly(int(length[1])) if length else reader.readuntil(b"\r\n0\r\n\r\n"))
+    if not head.startswith((b"HTTP/1.1 2", b"HTTP/1.1 429")):
+        raise RuntimeError(f"{path}: {head[:12]!r} {answer[:300]!r}")
+    return head.startswith(b"HTTP/1.1 2")
+
+
 class Node:
     """A cluster of one node, whose files are in ``folder``."""
 
@@ -75,15 +86,8 @@ class Node:
         async def send() -> None:
             reader, writer = await asyncio.open_unix_connection(self.socket_path)
             for path, body in (post for posts in remaining for post in posts):
-                text = json.dumps(body)
-                writer.write(
-                    f"POST {path} HTTP/1.1\r\nHost: node\r\nContent-Length: {len(text)}\r\n\r\n{text}".encode()
-                )
-                head = await reader.readuntil(b"\r\n\r\n")
-                length = re.search(rb"Content-Length: (\d+)", head)
-                answer = await (reader.readexactly(int(length[1])) if length else reader.readuntil(b"\r\n0\r\n\r\n"))
-                if not head.startswith(b"HTTP/1.1 2"):
-                    raise RuntimeError(f"{path}: {head[:12]!r} {answer[:300]!r}")
+                while not await post_once(reader, writer, path, json.dumps(body)):
+                    await asyncio.sleep(0.1)
             writer.close()
 
         async def send_all() -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 import uuid
+from concurrent.futures import ThreadPoolExecutor
 from typing import Callable
 
 from yr.datasystem.stream_client import StreamClient, SubconfigType
@@ -31,8 +32,8 @@ def send(client: StreamClient, name: str, replicated: bool) -> None:
 def fill(node: Node, count: int) -> None:
     """Create streams."""
     client = connect(node)
-    for i in range(count):
-        send(client, f"chat-{i}", i % 2 == 1)
+    with ThreadPoolExecutor(16) as pool:
+        list(pool.map(lambda i: send(client, f"chat-{i}", i % 2 == 1), range(count)))
 
 
 def operations(node: Node, count: int) -> dict[str, Callable[[], None]]:
