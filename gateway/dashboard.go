@@ -40,12 +40,12 @@ func (g *Gateway) registerDashboard(mux *http.ServeMux, own *api.API) {
 	requests := prometheus.NewRegistry()
 	var tasks func() (waiting, running int)
 	if o.Services != nil {
-		requests.MustRegister(g.frontend)
+		requests.MustRegister(g.frontend.RecentMetrics())
 	}
 	if o.Tasks != nil {
 		tasks = o.Tasks.Totals
 	}
-	d.recorder = usage.New(usage.Options{Node: o.Source.Node, Memory: d.Memory, Requests: requests})
+	d.recorder = usage.New(usage.Options{Node: o.Source.Node, Memory: d.Memory, Requests: requests, Exists: g.frontend.IsRegistered})
 	aggregates := api.Aggregates{API: own, Summary: d.Summary, Recorder: d.recorder, Tasks: tasks}
 	aggregates.Register(mux)
 

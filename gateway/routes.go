@@ -158,7 +158,7 @@ func serviceRows() []rule {
 	managing := []rule{
 		row("GET "+frontend.CapabilitiesPath, everybody, shared, "What the cluster offers to drivers.").returns(object{}),
 		lists[yr.Function](row("GET /yr/v1/functions", view, filtered, "Registered functions.")),
-		lists[yr.ServiceView](row("GET /yr/v1/services", view, filtered, "Versions of services, with their instances and queues.").query("node local")),
+		lists[yr.ServiceView](row("GET /yr/v1/services", view, filtered, "Versions of services, with their instances and queues.").query("node active local")),
 		lists[httpapi.LogInstance](row("GET /yr/v1/services/logs", view, filtered, "The Python instances of 0@SERVICE@[FUNCTION][:VERSION] that have a log.").query("name flush")),
 		row("GET /yr/v1/services/logs/history", view, filtered, "The stored output of 0@SERVICE@FUNCTION[:VERSION].").
 			query("name since").returns([]httpapi.LogEntry{}),

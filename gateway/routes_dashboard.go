@@ -20,7 +20,7 @@ func dashboardRows() []rule {
 			takes(httpapi.DashboardLogin{}).returns(httpapi.DashboardLink{}),
 		row("GET /yr/v1/overview", admin, clusterWide, "Counts of the cluster's work, and some that waits or has failed.").query("local").returns(api.Overview{}),
 		lists[usage.Machine](row("GET /yr/v1/usage", view, shared, "The CPU and memory that each machine has really used.").query("node samples local")),
-		lists[usage.Traffic](row("GET /yr/v1/services/traffic", view, filtered, "Rate, errors and latency of services; with a name, their history too.").query("name local")),
+		lists[usage.Traffic](row("GET /yr/v1/services/traffic", view, filtered, "Rate, errors and latency of services; with a name, their history too.").query("name active local")),
 		lists[api.Owner](row("GET /yr/v1/owners", admin, clusterWide, "The memory of objects, by owner.").query("local")),
 		lists[logs.File](row("GET /yr/v1/logfiles", admin, clusterWide, "The log files of the nodes.").query("node name local")),
 		row("GET /yr/v1/logfiles/{name}", admin, clusterWide, "A log file.").query("node tail bytes follow").returns(plainText),

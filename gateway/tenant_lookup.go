@@ -169,12 +169,11 @@ func (n tenantSource) functions(withSecrets bool) (own []yr.Function) {
 	if n.g.options.Functions == nil {
 		return nil
 	}
-	for _, f := range n.g.options.Functions() {
-		if u, _ := yr.ParseURN(f.URN); u.Tenant == n.tenant {
-			if !withSecrets {
-				f.Environment = nil
-			}
-			own = append(own, f)
+	own = functions.OfTenant(n.g.options.Functions(), n.tenant)
+	if !withSecrets {
+		own = slices.Clone(own)
+		for i := range own {
+			own[i].Environment = nil
 		}
 	}
 	return own

@@ -30,7 +30,8 @@ SECONDS_PER_OPERATION = 3
 MAX_ROUNDS = 300
 # What the first page of the dashboard asks for.
 OVERVIEW = (
-    *("nodes", "overview", "services", "services/traffic", "actors/dead-letters?limit=50"),
+    *("nodes", "overview", "actors/dead-letters?limit=50"),
+    *("services?active=1", "services?limit=5", "services/traffic?active=1"),
     *("tasks?state=waiting&limit=4", "tasks?state=failed&limit=50", "tasks?state=timed_out&limit=50"),
     *("jobs?state=pending&limit=4", "jobs?state=failed&limit=50"),
 )

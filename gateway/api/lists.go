@@ -216,7 +216,7 @@ func gather[V any](ctx context.Context, fan *fanout.Fan, l list[V], others []yr.
 // first fetches the first entries of a node's own list, page by page.
 func first[V any](ctx context.Context, at *nodeclient.Client, path string, query url.Values, need int) (whole httpapi.Page[V], err error) {
 	q := url.Values{"local": {"1"}}
-	for _, name := range []string{"id", "job", "tenant", "state", "node", "name", "all", "samples", "flush"} {
+	for _, name := range []string{"id", "job", "tenant", "state", "node", "name", "all", "samples", "flush", "active"} {
 		if query.Has(name) {
 			q.Set(name, query.Get(name))
 		}

@@ -130,6 +130,11 @@ func (a Aggregates) usage(w http.ResponseWriter, r *http.Request) {
 
 // traffic lists the load of services, of all or of ?tenant=. With ?name=0@SERVICE@FUNCTION[:VERSION] it has their history too.
 func (a Aggregates) traffic(w http.ResponseWriter, r *http.Request) {
+	active, err := httpapi.Flag(r.URL.Query(), "active")
+	if err != nil {
+		httpapi.Fail(w, err)
+		return
+	}
 	tenant, name := r.URL.Query().Get("tenant"), r.URL.Query().Get("name")
 	wanted := func(u yr.URN) bool { return !differs(tenant, string(u.Tenant)) }
 	if name != "" {
@@ -138,7 +143,7 @@ func (a Aggregates) traffic(w http.ResponseWriter, r *http.Request) {
 		wanted = httpapi.MatchURN(u)
 	}
 	byURN := func(a, b usage.Traffic) int { return cmp.Or(cmp.Compare(a.URN, b.URN), cmp.Compare(a.Node, b.Node)) }
-	serve(a.API, w, r, list[usage.Traffic]{trafficPath, a.Recorder.Traffic(wanted, name != ""), byURN})
+	serve(a.API, w, r, list[usage.Traffic]{trafficPath, a.Recorder.Traffic(wanted, name != "", active), byURN})
 }
 
 // owners lists the owners of objects, the largest in memory first.

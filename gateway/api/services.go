@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"math"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
 
 	"yr/gateway/httpapi"
 	"yr/gateway/logs"
+	"yr/pkg/functions"
 	"yr/pkg/yr"
 )
 
@@ -19,7 +21,8 @@ type Services interface {
 	Why(id string) (yr.Explanation, bool)
 }
 
-// services lists the versions of functions that take requests; ?tenant= and ?node= filter. With
+// services lists the versions of functions that take requests; ?tenant= and ?node= filter, and ?active=1 leaves
+// out those that have neither a queue nor a recent failure. With
 // ?local=1 it lists only those that this node runs.
 func (a *API) services(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
@@ -38,25 +41,46 @@ func (a *API) services(w http.ResponseWriter, r *http.Request) {
 	for _, v := range active.Items {
 		running[v.URN] = append(running[v.URN], v)
 	}
-	views = nil
-	for _, f := range a.options.Functions() {
-		if f.Kind == yr.KindService && running[f.URN] == nil {
-			running[f.URN] = []yr.ServiceView{f.AtRest()}
-		}
-		for _, v := range running[f.URN] {
-			v.URL = f.URL(a.options.FrontendURL, a.options.PublicURL)
-			views = append(views, v)
-		}
-	}
-	part, err := httpapi.Cut(query, slices.DeleteFunc(views, func(v yr.ServiceView) bool {
-		return differs(query.Get("tenant"), string(v.Tenant)) || differs(query.Get("node"), string(v.Node))
-	}))
+	part, err := a.servicePage(query, running)
 	if err != nil {
 		httpapi.Fail(w, err)
 		return
 	}
 	part.Unreachable = active.Unreachable
 	httpapi.JSON(w, part)
+}
+
+// servicePage describes only the services on the requested page. running has the views of the active ones, by URN.
+func (a *API) servicePage(query url.Values, running map[string][]yr.ServiceView) (httpapi.Page[yr.ServiceView], error) {
+	offset, limit, badWindow := httpapi.Window(query)
+	onlyActive, badFlag := httpapi.Flag(query, "active")
+	part := httpapi.Page[yr.ServiceView]{Items: []yr.ServiceView{}, Offset: offset, Limit: limit}
+	add := func(f *yr.Function, view func() yr.ServiceView) {
+		if part.Total >= offset && len(part.Items) < limit {
+			v := view()
+			v.URL = f.URL(a.options.FrontendURL, a.options.PublicURL)
+			part.Items = append(part.Items, v)
+		}
+		part.Total++
+	}
+	all, node := a.options.Functions(), query.Get("node")
+	if tenant := query.Get("tenant"); tenant != "" {
+		all = functions.OfTenant(all, yr.Tenant(tenant))
+	}
+	wantsIdle := !onlyActive && node == ""
+	for i := range all {
+		f := &all[i]
+		views := running[f.URN]
+		if wantsIdle && views == nil && f.Kind == yr.KindService {
+			add(f, f.AtRest)
+		}
+		for _, v := range views {
+			if !differs(node, string(v.Node)) {
+				add(f, func() yr.ServiceView { return v })
+			}
+		}
+	}
+	return part, cmp.Or(badWindow, badFlag)
 }
 
 // serviceLogs lists the instances that have a log, the most recently written first. It filters by ?tenant= and

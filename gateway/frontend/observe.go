@@ -89,7 +89,8 @@ type metrics struct {
 }
 
 type series struct {
-	good      prometheus.Counter
+	byStatus  map[int]prometheus.Counter
+	changed   bool // see RecentMetrics
 	durations prometheus.Observer
 }
 
@@ -110,18 +111,21 @@ func newMetrics(registry *functions.Registry) *metrics {
 
 func (m *metrics) count(u yr.URN, status int, took time.Duration) {
 	m.mu.Lock()
+	defer m.mu.Unlock()
 	s := m.series[u]
 	if s == nil {
-		s = &series{m.requests.WithLabelValues(u.String(), "200"), m.durations.WithLabelValues(u.String())}
+		s = &series{
+			byStatus:  map[int]prometheus.Counter{http.StatusOK: m.requests.WithLabelValues(u.String(), "200")},
+			durations: m.durations.WithLabelValues(u.String()),
+		}
 		m.series[u] = s
 	}
-	m.mu.Unlock()
-	s.durations.Observe(took.Seconds())
-	if status == http.StatusOK {
-		s.good.Inc()
-	} else {
-		m.requests.WithLabelValues(u.String(), strconv.Itoa(status)).Inc()
+	if s.byStatus[status] == nil {
+		s.byStatus[status] = m.requests.WithLabelValues(u.String(), strconv.Itoa(status))
 	}
+	s.byStatus[status].Inc()
+	s.durations.Observe(took.Seconds())
+	s.changed = true
 }
 
 // Describe implements prometheus.Collector.
@@ -129,8 +133,14 @@ func (h *Handler) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
 func (h *Handler) Collect(to chan<- prometheus.Metric) {
-	m := h.metrics
+	h.metrics.forgetRemoved()
+	h.metrics.requests.Collect(to)
+	h.metrics.durations.Collect(to)
+}
+
+func (m *metrics) forgetRemoved() {
 	m.mu.Lock()
+	defer m.mu.Unlock()
 	for u := range m.series {
 		if m.registry.Get(u) == nil {
 			delete(m.series, u)
@@ -138,7 +148,4 @@ func (h *Handler) Collect(to chan<- prometheus.Metric) {
 			m.durations.DeleteLabelValues(u.String())
 		}
 	}
-	m.mu.Unlock()
-	m.requests.Collect(to)
-	m.durations.Collect(to)
 }

@@ -66,12 +66,16 @@ func (t *tally) add(other tally, sign float64) {
 }
 
 // Traffic lists the wanted versions that had requests in the last TrafficRetention, ordered by URN.
-func (r *Recorder) Traffic(wanted func(yr.URN) bool, withHistory bool) (list []Traffic) {
+// With onlyActive, it lists those that had requests in the last minute.
+func (r *Recorder) Traffic(wanted func(yr.URN) bool, withHistory, onlyActive bool) (list []Traffic) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	from := time.Now().Truncate(Interval).Add(-recent)
 	for urn, s := range r.services {
-		if u, err := yr.ParseURN(urn); err != nil || !wanted(u) || len(s.history) == 0 {
+		if len(s.history) == 0 || onlyActive && !s.history[len(s.history)-1].at.After(from) {
+			continue
+		}
+		if u, err := yr.ParseURN(urn); err != nil || !wanted(u) {
 			continue
 		}
 		traffic, minute := Traffic{URN: urn, Node: r.machine.Node}, tally{}
@@ -104,13 +108,19 @@ func (r *Recorder) sampleServices(now time.Time) {
 		// A total that has fallen belongs to a service that was removed and deployed again.
 		if old := r.services[urn]; old != nil && old.total.requests <= s.total.requests {
 			fresh.add(old.total, -1)
-			s.history = slices.DeleteFunc(old.history, func(t tally) bool { return now.Sub(t.at) >= TrafficRetention })
+			s.history = old.history
 		}
 		if fresh.requests > 0 || fresh.errors > 0 {
 			s.history = append(s.history, fresh)
 		}
+		r.services[urn] = s
 	}
-	r.services = current
+	for urn, s := range r.services {
+		s.history = slices.DeleteFunc(s.history, func(t tally) bool { return now.Sub(t.at) >= TrafficRetention })
+		if current[urn] == nil && !r.options.Exists(urn) {
+			delete(r.services, urn)
+		}
+	}
 }
 
 func totals(families []*dto.MetricFamily) map[string]*service {

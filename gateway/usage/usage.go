@@ -44,7 +44,8 @@ type Machine struct {
 type Options struct {
 	Node     func() yr.NodeView
 	Memory   func() (free, total uint64)
-	Requests prometheus.Gatherer // the frontend's metrics
+	Requests prometheus.Gatherer   // the frontend's metrics, at least of the services that have had new requests
+	Exists   func(urn string) bool // whether a service without new requests is still registered
 }
 
 // Recorder takes the samples. It is safe for concurrent use.
@@ -59,7 +60,8 @@ type Recorder struct {
 
 // New returns a Recorder that has no samples.
 func New(o Options) *Recorder {
-	return &Recorder{options: o, machine: Machine{Node: o.Node().ID}, services: map[string]*service{}}
+	machine := Machine{Node: o.Node().ID, Samples: make([]Sample, 0, MaxSamples)}
+	return &Recorder{options: o, machine: machine, services: map[string]*service{}}
 }
 
 // Run takes samples until ctx ends. They are taken at multiples of Interval, so those of different nodes line up.

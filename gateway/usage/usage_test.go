@@ -13,7 +13,8 @@ import (
 
 func newRecorder(requests prometheus.Gatherer) *Recorder {
 	return New(Options{
-		Node: func() yr.NodeView { return yr.NodeView{ID: "n"} }, Memory: func() (free, total uint64) { return 3, 10 }, Requests: requests,
+		Exists: func(string) bool { return true },
+		Node:   func() yr.NodeView { return yr.NodeView{ID: "n"} }, Memory: func() (free, total uint64) { return 3, 10 }, Requests: requests,
 	})
 }
 
@@ -46,7 +47,7 @@ func TestTrafficIsWhatWasAddedSinceThePreviousSample(t *testing.T) {
 		after := func(d time.Duration) []Traffic {
 			time.Sleep(d)
 			r.sampleServices(time.Now())
-			return r.Traffic(func(yr.URN) bool { return true }, true)
+			return r.Traffic(func(yr.URN) bool { return true }, true, false)
 		}
 
 		answer(45, "200", 0.1)
@@ -61,6 +62,10 @@ func TestTrafficIsWhatWasAddedSinceThePreviousSample(t *testing.T) {
 		got = after(time.Minute)[0]
 		require.Len(t, got.History, 2, "idle intervals take no room")
 		require.Zero(t, got.Minute)
+		require.Empty(t, r.Traffic(func(yr.URN) bool { return true }, false, true), "it is not active")
+		r.options.Requests = prometheus.NewRegistry()
+		require.Len(t, after(Interval)[0].History, 2, "the frontend leaves out a service without new requests")
+		r.options.Requests = registry
 		require.Empty(t, after(TrafficRetention))
 
 		counts.Reset()

@@ -133,6 +133,7 @@ func (r *Registry) load(ctx context.Context) (durable.Revision, error) {
 	}
 	r.mu.Lock()
 	clear(r.known)
+	r.sorted, r.listed = nil, nil
 	clear(r.warm)
 	clear(r.sites)
 	for _, f := range all {
@@ -176,6 +177,7 @@ func (r *Registry) applyEvent(e *durable.Event) {
 	if parts := strings.Split(strings.TrimPrefix(e.Key, prefix), "/"); len(parts) == 3 {
 		u := yr.URN{Tenant: yr.Tenant(parts[0]), Name: parts[1], Version: parts[2]}
 		delete(r.known, u)
+		r.sorted, r.listed = nil, nil
 		delete(r.warm, u)
 		delete(r.sites, u)
 		delete(r.credits, u)
@@ -186,6 +188,7 @@ func (r *Registry) applyEvent(e *durable.Event) {
 func (r *Registry) cache(f *yr.Function) {
 	u, _ := yr.ParseURN(f.URN)
 	r.known[u] = f
+	r.sorted, r.listed = nil, nil
 	delete(r.credits, u)
 	delete(r.warm, u)
 	delete(r.sites, u)

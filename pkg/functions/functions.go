@@ -57,6 +57,8 @@ type Registry struct {
 
 	mu       sync.Mutex
 	known    map[yr.URN]*yr.Function
+	sorted   []*yr.Function              // see inOrder; nil after a change
+	listed   []yr.Function               // see List; likewise
 	warm     map[yr.URN]*yr.Function     // those of them with a minimum of instances, or with reservations
 	sites    map[yr.URN]*yr.Function     // the drafts that have hosts
 	credits  map[yr.URN]map[string][]int // by draft and alias: how far each weighted version is behind its share
@@ -163,19 +165,39 @@ func (r *Registry) Get(u yr.URN) *yr.Function {
 // All returns all functions but the built-in ones, by URN.
 func (r *Registry) All() []*yr.Function {
 	r.mu.Lock()
-	all := slices.Collect(maps.Values(r.known))
-	r.mu.Unlock()
-	slices.SortFunc(all, func(a, b *yr.Function) int { return strings.Compare(a.URN, b.URN) })
-	return all
+	defer r.mu.Unlock()
+	return slices.Clone(r.inOrder())
 }
 
-// List returns copies of All, without their previous releases.
-func (r *Registry) List() (list []yr.Function) {
-	for _, f := range r.All() {
-		list = append(list, *f)
-		list[len(list)-1].Previous = nil
+// inOrder sorts the functions once after each change. r.mu is held.
+func (r *Registry) inOrder() []*yr.Function {
+	if r.sorted == nil {
+		r.sorted = slices.SortedFunc(maps.Values(r.known), func(a, b *yr.Function) int { return strings.Compare(a.URN, b.URN) })
 	}
-	return list
+	return r.sorted
+}
+
+// List returns All, without their previous releases. Callers share the list, and must not change it.
+func (r *Registry) List() []yr.Function {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.listed == nil {
+		r.listed = make([]yr.Function, len(r.known))
+		for i, f := range r.inOrder() {
+			r.listed[i] = *f
+			r.listed[i].Previous = nil
+		}
+	}
+	return r.listed
+}
+
+// OfTenant returns the part of a List that belongs to a tenant.
+func OfTenant(list []yr.Function, tenant yr.Tenant) []yr.Function {
+	prefix := strings.TrimSuffix(yr.URN{Tenant: tenant}.String(), ":")
+	byURN := func(f yr.Function, urn string) int { return strings.Compare(f.URN, urn) }
+	from, _ := slices.BinarySearchFunc(list, prefix, byURN)
+	to, _ := slices.BinarySearchFunc(list, durable.PrefixEnd(prefix), byURN)
+	return list[from:to]
 }
 
 // Warm returns the services that may want instances while nobody calls them.

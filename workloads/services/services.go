@@ -4,6 +4,7 @@ package services
 
 import (
 	"context"
+	"maps"
 	"net"
 	"sync"
 	"time"
@@ -156,7 +157,12 @@ func (s *Services) reconcileLoop() {
 // claimLoop keeps this node's ownership of its active functions from going idle. On masters, it also claims functions that need warm
 // instances but receive no requests.
 func (s *Services) claimLoop() {
+	var cleaned time.Time
 	for s.ctx.Err() == nil {
+		if time.Since(cleaned) >= time.Minute {
+			s.forgetUnused()
+			cleaned = time.Now()
+		}
 		changed := s.opt.Registry.Changed()
 		wanted := s.opt.Registry.Warm()
 		s.mu.Lock()
@@ -181,6 +187,18 @@ func (s *Services) claimLoop() {
 		case <-time.After(claimInterval):
 		}
 	}
+}
+
+// forgetUnused drops the statistics of removed versions, and the outcomes that no longer count.
+func (s *Services) forgetUnused() {
+	for u, recent := range s.outcomes.Range {
+		if f := s.opt.Registry.Get(u.(core.URN)); f == nil || recent.(*recentOutcomes).sum(f.Revision, time.Now()) == (outcomes{}) {
+			s.outcomes.Delete(u)
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.started, func(u core.URN, _ *startStats) bool { return s.opt.Registry.Get(u) == nil })
 }
 
 func (s *Services) setOwned(u core.URN, f *core.Function, owned bool) {

@@ -113,8 +113,9 @@ export function OverviewPage() {
   const ownInstances = useQuery<List<Instance>>(tenant && `/yr/v1/instances?state=scheduling&limit=${FEW}`, 10_000);
   const ownCalls = useQuery<List<Call>>(tenant && `/yr/v1/calls?state=queued&limit=${FEW}`, 10_000);
   const usage = useQuery<List<Machine>>(nodes && nodes.length <= MAX_CHARTED ? "/yr/v1/usage?samples=180" : undefined);
-  const services = useQuery<List<Service>>("/yr/v1/services");
-  const traffic = useQuery<List<Traffic>>("/yr/v1/services/traffic");
+  const services = useQuery<List<Service>>("/yr/v1/services?active=1");
+  const firstServices = useQuery<List<Service>>("/yr/v1/services?limit=5");
+  const traffic = useQuery<List<Traffic>>("/yr/v1/services/traffic?active=1");
   const waitingTasks = useQuery<Cursor<Task>>(`/yr/v1/tasks?state=waiting&limit=${FEW}`, 10_000);
   const failedTasks = useQuery<Cursor<Task>>(`/yr/v1/tasks?state=failed&limit=${GROUPED}`, 10_000);
   const lateTasks = useQuery<Cursor<Task>>(`/yr/v1/tasks?state=timed_out&limit=${GROUPED}`, 30_000);
@@ -164,6 +165,7 @@ export function OverviewPage() {
     ...(overview.data?.failed ?? []).map(rowOf),
   ];
   const busiest = items(services).toSorted((a, b) => load(b).rate - load(a).rate);
+  const idle = items(firstServices).filter((s) => !busiest.some((other) => other.urn === s.urn));
 
   if (error?.status === 403) {
     return (
@@ -203,7 +205,7 @@ export function OverviewPage() {
       {services.data && (
         <Card title="Services" tools={<a href="#/services">All</a>}>
           <Table
-            rows={busiest.slice(0, 5)}
+            rows={[...busiest, ...idle].slice(0, 5)}
             id={(s) => s.urn + s.node}
             columns={serviceColumns(items(traffic))}
             empty={
