@@ -55,12 +55,18 @@ func (h Handler) Register(mux *http.ServeMux) {
 }
 
 func (h Handler) list(r *http.Request) (any, error) {
-	all, err := h.Applications.List(r.Context(), tenantOf(r))
+	offset, limit, err := httpapi.Window(r.URL.Query())
+	if err != nil {
+		return nil, err
+	}
+	all, total, err := h.Applications.List(r.Context(), tenantOf(r), offset, limit)
 	problems := h.problems(r.Context())
 	for i := range all {
 		all[i].AddProblems(problems)
 	}
-	return page(r, all, err)
+	part := httpapi.Slice(all, total, 0, limit)
+	part.Offset = offset
+	return part, err
 }
 
 func (h Handler) get(r *http.Request, id applications.ID) (any, error) {

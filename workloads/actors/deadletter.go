@@ -119,7 +119,7 @@ func (sel Selection) records(s *store, after string) iter.Seq2[durable.Record, e
 	}
 	return func(yield func(durable.Record, error) bool) {
 		var begun durable.Revision // skips messages that are retried and fail again during the scan
-		for page, err := range s.pages(prefix, deadPrefix+after+"\x00") {
+		for page, err := range s.growingPages(prefix, deadPrefix+after+"\x00", firstPageSize) {
 			begun = cmp.Or(begun, page.Revision)
 			if err != nil {
 				yield(durable.Record{}, err)

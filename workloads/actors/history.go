@@ -53,7 +53,7 @@ func (a *Actors) History(id yr.Actor, before uint64) iter.Seq2[Snapshot, error] 
 			yield(Snapshot{}, err)
 			return
 		}
-		for page, err := range a.store.pages(key(statesPrefix, id), stateKey(id, min(v.Revision, before-1))) {
+		for page, err := range a.store.growingPages(key(statesPrefix, id), stateKey(id, min(v.Revision, before-1)), firstPageSize) {
 			if err != nil {
 				yield(Snapshot{}, err)
 			}

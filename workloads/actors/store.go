@@ -38,7 +38,9 @@ const (
 
 	sep = "\x1f" // terminates each name in a key; names cannot contain it
 
-	storeTimeout = 10 * time.Second
+	pageSize      = 500
+	firstPageSize = 4 // of a list
+	storeTimeout  = 10 * time.Second
 )
 
 func key(prefix string, id yr.Actor) string { return prefix + id.System + sep + id.Name + sep }
@@ -90,9 +92,14 @@ func (s *store) page(prefix, from string, limit int) (durable.Page, error) {
 
 // pages yields the records under a prefix, starting at a key. An error ends the sequence.
 func (s *store) pages(prefix, from string) iter.Seq2[durable.Page, error] {
+	return s.growingPages(prefix, from, pageSize)
+}
+
+// growingPages is pages for a reader that may stop early. Each page is twice as long as the one before.
+func (s *store) growingPages(prefix, from string, firstSize int) iter.Seq2[durable.Page, error] {
 	return func(yield func(durable.Page, error) bool) {
-		for {
-			page, err := s.page(prefix, from, 500)
+		for size := firstSize; ; size = min(2*size, pageSize) {
+			page, err := s.page(prefix, from, size)
 			if !yield(page, err) || err != nil || !page.More {
 				return
 			}

@@ -10,22 +10,23 @@ import (
 	"yr/workloads/appspec"
 )
 
-// List returns the applications of a tenant, or of all tenants if tenant is empty.
-func (a *Applications) List(ctx context.Context, tenant yr.Tenant) (views []appspec.View, _ error) {
+// List returns a page of the applications of a tenant, or of all tenants if tenant is empty.
+func (a *Applications) List(ctx context.Context, tenant yr.Tenant, offset, limit int) (views []appspec.View, total int, _ error) {
 	prefix := headsPrefix
 	if tenant != "" {
 		prefix = ID{Tenant: tenant}.key(headsPrefix)
 	}
 	heads, err := list[head](ctx, a.store, prefix)
-	for _, h := range heads {
+	heads = slices.DeleteFunc(heads, func(h *head) bool { return h.Current == 0 })
+	for _, h := range heads[min(offset, len(heads)):min(offset+limit, len(heads))] {
 		v, err := a.read(ctx, h.ID)
 		if err == nil {
 			views = append(views, v)
 		} else if !errors.Is(err, yr.InstanceNotFound) {
-			return nil, err
+			return nil, 0, err
 		}
 	}
-	return views, err
+	return views, len(heads), err
 }
 
 // Get returns an application, or fails with InstanceNotFound.
