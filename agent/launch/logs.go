@@ -171,12 +171,22 @@ func (c *logCleaner) newestFirst(entries []os.DirEntry, live map[string]bool, no
 	return list
 }
 
-// expireWorkerList removes a job's list of workers once none of them runs or has a log.
+// hasFiles reports whether a worker has a run file or a log. It may have started since the directories were read.
+func (c *logCleaner) hasFiles(worker string) bool {
+	_, runErr := os.Lstat(filepath.Join(c.runDir, worker+".json"))
+	_, logErr := os.Lstat(filepath.Join(c.dir, "runtime-"+worker+".out"))
+	return !os.IsNotExist(runErr) || !os.IsNotExist(logErr)
+}
+
+// expireWorkerList removes the workers that neither run nor have a log from a job's list, and then an empty list.
 func (c *logCleaner) expireWorkerList(e os.DirEntry, live map[string]bool, now time.Time) {
 	job, isList := strings.CutPrefix(strings.TrimSuffix(e.Name(), ".jsonl"), "workers-")
 	if !isList {
 		return
 	}
+	_ = session.TrimRoll(c.dir, job, func(w session.RollEntry) bool { // on failure, the list only stays longer
+		return live[w.Worker] || !c.ended[w.Worker].IsZero() || c.hasFiles(w.Worker)
+	})
 	if info, err := e.Info(); err != nil || now.Sub(info.ModTime()) < readGrace {
 		return
 	}

@@ -39,6 +39,7 @@ func TestTheLogsOfEndedWorkersExpire(t *testing.T) {
 				write(c.dir, "runtime-"+worker+".out")
 				write(c.dir, "runtime-"+worker+".out.1")
 				require.NoError(t, session.AddToRoll(c.dir, "job-"+worker, session.RollEntry{Worker: worker}))
+				require.NoError(t, session.AddToRoll(c.dir, "all", session.RollEntry{Worker: worker}))
 			}
 			write(c.dir, "node-function_proxy.log")
 			write(c.runDir, "live.json")
@@ -50,7 +51,10 @@ func TestTheLogsOfEndedWorkersExpire(t *testing.T) {
 			c.expire(now.Add(time.Hour))
 			c.expire(now.Add(time.Hour + row.after))
 
-			want := []string{filepath.Join(c.dir, "node-function_proxy.log")}
+			listed, _, err := session.ReadRoll(c.dir, "all", 0)
+			require.NoError(t, err)
+			require.Len(t, listed, len(row.left))
+			want := []string{filepath.Join(c.dir, "node-function_proxy.log"), session.Roll(c.dir, "all")}
 			for _, worker := range row.left {
 				log := filepath.Join(c.dir, "runtime-"+worker+".out")
 				want = append(want, log, log+".1", session.Roll(c.dir, "job-"+worker))

@@ -1,12 +1,10 @@
 package session
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -66,21 +64,13 @@ func ReadRoll(dir, job string, offset int64) ([]RollEntry, int64, error) {
 		return nil, offset, err
 	}
 	defer func() { _ = file.Close() }()
-	info, err := file.Stat()
-	if err != nil || offset < 0 || info.Size() <= offset {
-		return nil, offset, err
-	}
-	text, err := io.ReadAll(io.NewSectionReader(file, offset, info.Size()-offset))
+	lines, next, err := readLines(file, offset)
 	if err != nil {
 		return nil, offset, err
 	}
-	text = text[:bytes.LastIndexByte(text, '\n')+1]
 	var entries []RollEntry
-	for line := range bytes.Lines(text) {
-		var e RollEntry
-		if json.Unmarshal(line, &e) == nil { // a torn line is a disk that was full
-			entries = append(entries, e)
-		}
+	for _, line := range lines {
+		entries = append(entries, line.RollEntry)
 	}
-	return entries, offset + int64(len(text)), nil
+	return entries, next, nil
 }
