@@ -32,9 +32,10 @@ type prefixes struct {
 
 	tenants sync.Map // yr.Prefix -> yr.Tenant; also what other nodes have confirmed
 
-	mu    sync.Mutex  // guards changes of tenants and the file, and the fields below
-	order []yr.Prefix // the keys of tenants, the oldest first
-	added int         // since the last Trim
+	mu    sync.Mutex         // guards changes of tenants and the file, and the fields below
+	order []yr.Prefix        // the keys of tenants, the oldest first
+	ended map[yr.Prefix]bool // true: nothing had it at the last forgetEnded
+	added int                // since the last Trim
 
 	verdicts map[question]verdict // recent answers that have confirmed nothing
 }
@@ -112,9 +113,14 @@ func (p *prefixes) Trim() {
 func (p *prefixes) forgetOld(used map[yr.Prefix]bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.keepOnly(func(i int, prefix yr.Prefix) bool { return used[prefix] || i >= len(p.order)-recentPrefixes })
+}
+
+// keepOnly forgets the other prefixes, also in the file. p.mu is held.
+func (p *prefixes) keepOnly(keep func(position int, prefix yr.Prefix) bool) {
 	var kept []yr.Prefix
 	for i, prefix := range p.order {
-		if used[prefix] || i >= len(p.order)-recentPrefixes {
+		if keep(i, prefix) {
 			kept = append(kept, prefix)
 		} else {
 			p.tenants.Delete(prefix)

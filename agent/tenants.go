@@ -34,16 +34,23 @@ type tenantLauncher struct {
 	workers.Launcher
 
 	mu            sync.Mutex
-	recent, older map[string]yr.Tenant
+	recent, older map[string]launchedWorker // by the IDs of the worker and of its instance
+}
+
+type launchedWorker struct {
+	id     yr.ID
+	tenant yr.Tenant
+	ended  bool // at the last forgetEnded
 }
 
 // Start implements workers.Launcher.
 func (l *tenantLauncher) Start(spec launch.Spec) {
 	l.mu.Lock()
 	if l.recent == nil || len(l.recent) >= maxRemembered {
-		l.older, l.recent = l.recent, map[string]yr.Tenant{}
+		l.older, l.recent = l.recent, map[string]launchedWorker{}
 	}
-	l.recent[spec.Worker.String()], l.recent[spec.Env["INSTANCE_ID"]] = spec.Tenant, spec.Tenant
+	w := launchedWorker{id: spec.Worker, tenant: spec.Tenant}
+	l.recent[spec.Worker.String()], l.recent[spec.Env["INSTANCE_ID"]] = w, w
 	l.mu.Unlock()
 	l.Launcher.Start(spec)
 }
@@ -51,7 +58,7 @@ func (l *tenantLauncher) Start(spec launch.Spec) {
 func (l *tenantLauncher) tenantOf(id string) yr.Tenant {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return cmp.Or(l.recent[id], l.older[id])
+	return cmp.Or(l.recent[id].tenant, l.older[id].tenant)
 }
 
 // SetMemory implements workers.Resizer.

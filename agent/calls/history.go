@@ -22,6 +22,7 @@ type History struct {
 type exit struct {
 	yr.Explanation
 	hidden bool
+	old    bool // it was there at the last ForgetOld
 	at     time.Time
 	cause  string // set by the first summary
 }
@@ -40,6 +41,18 @@ func (h *History) Add(e yr.Explanation, hidden bool) {
 		delete(h.byID, h.order[0])
 		h.order = h.order[1:]
 	}
+}
+
+// ForgetOld forgets the ends that the previous call has seen.
+func (h *History) ForgetOld() {
+	kept := History{byID: make(map[string]exit)}
+	for _, id := range h.order {
+		if e := h.byID[id]; !e.old {
+			e.old = true
+			kept.byID[id], kept.order = e, append(kept.order, id)
+		}
+	}
+	*h = kept
 }
 
 func (h *History) addCall(c *Call, failure *wire.Value) {

@@ -5,6 +5,7 @@ package objects
 import (
 	"cmp"
 	"iter"
+	"maps"
 	"time"
 
 	"yr/pkg/share"
@@ -130,4 +131,10 @@ func (t *Table) readerOf(id yr.ID) store.Payer {
 		return store.Payer{Tenant: o.Tenant, Need: store.ToRead}
 	}
 	return store.Payer{Need: store.ToKeep} // no process has asked for it, so it comes from a node that leaves
+}
+
+// ForgetIdleTenants drops what the table keeps for tenants that have no objects.
+func (t *Table) ForgetIdleTenants() {
+	maps.DeleteFunc(t.freedAt, func(_ yr.Tenant, at time.Time) bool { return t.loop.Since(at) > time.Minute })
+	t.spill.ForgetEmptyAccounts()
 }

@@ -207,3 +207,12 @@ func (r *Router) Check() error {
 	return cmp.Or(r.data.Check(), read(r, r.objects.Check), read(r, r.capacity.Check), read(r, r.calls.Check),
 		read(r, r.workers.Check))
 }
+
+// ForgetEnded forgets the calls and instances that had already ended at the previous call, and idle tenants.
+func (r *Router) ForgetEnded() {
+	r.loop.Do(func() {
+		r.calls.History().ForgetOld()
+		r.objects.ForgetIdleTenants()
+		r.workers.ForgetIdleTenants()
+	})
+}

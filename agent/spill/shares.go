@@ -6,6 +6,7 @@ package spill
 import (
 	"cmp"
 	"iter"
+	"maps"
 	"slices"
 	"time"
 
@@ -220,4 +221,24 @@ func (m *Memory[W]) promoteRestore(waiting []yr.Tenant) bool {
 		queue[0] = first
 	}
 	return i >= 0
+}
+
+// ForgetEmptyAccounts drops the accounts of tenants that have nothing here. It may visit every object.
+func (m *Memory[W]) ForgetEmptyAccounts() {
+	empty := maps.Clone(m.accounts)
+	maps.DeleteFunc(empty, func(_ yr.Tenant, a *account[W]) bool {
+		return a.residents > 0 || a.writing+a.pinned+a.evictable+a.evicting > 0
+	})
+	if len(empty) == 0 {
+		return
+	}
+	for _, e := range m.in {
+		delete(empty, e.account.tenant)
+	}
+	for _, s := range m.onDisk.values {
+		delete(empty, s.account.tenant)
+	}
+	for tenant := range empty {
+		delete(m.accounts, tenant)
+	}
 }

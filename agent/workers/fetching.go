@@ -2,6 +2,7 @@ package workers
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -73,6 +74,11 @@ func (p *pool) mayFetchMore() bool {
 
 func (t *Table) fetchLimit(tenant yr.Tenant) uint64 {
 	return max(1, t.opt.Objects.CapacityFor(tenant)/fetchShare)
+}
+
+// ForgetIdleTenants drops the empty queues of fetches.
+func (t *Table) ForgetIdleTenants() {
+	maps.DeleteFunc(t.fetches, func(_ yr.Tenant, f *relayFetches) bool { return len(f.active)+len(f.waiting) == 0 })
 }
 
 // fetchesOf returns a tenant's own queue, so that a tenant whose share is full delays no other.
