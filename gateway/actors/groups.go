@@ -112,9 +112,9 @@ func DeleteTenant(ctx context.Context, all *actors.Actors, records durable.Store
 		return err
 	}
 	// Delete finds classes by their claims, which early releases did not store.
-	for former, err := range durable.All(ctx, records, formerOwners) {
+	for former, err := range durable.All(ctx, records, FormerOwners) {
 		if err == nil && yr.Tenant(former.Value) == tenant {
-			err = o.claim(ctx, tenant, &actors.Type{System: former.Key[len(formerOwners):]})
+			err = o.claim(ctx, tenant, &actors.Type{System: former.Key[len(FormerOwners):]})
 		}
 		if err != nil {
 			return err

@@ -15,7 +15,8 @@ import (
 // The names here are stored names. A system belongs to the tenant that registered its class; those of
 // Spawn's SDKs belong to the default tenant. States outlive a registration, so the owner is noted when it ends.
 
-const formerOwners = "access/actors/" // SYSTEM: its tenant when it was unregistered
+// FormerOwners is followed by a system. The value is its tenant when it was unregistered.
+const FormerOwners = "access/actors/"
 
 type owners struct {
 	actors  *actors.Actors
@@ -35,7 +36,7 @@ func (o *owners) ofSystem(ctx context.Context, system string) (yr.Tenant, error)
 	if err != nil || len(stored) == 0 {
 		return "", err
 	}
-	former, _, err := o.records.Get(ctx, formerOwners+system)
+	former, _, err := o.records.Get(ctx, FormerOwners+system)
 	return cmp.Or(yr.Tenant(former.Value), yr.DefaultTenant), yr.Wrap("actors", yr.Communication, err)
 }
 
@@ -118,6 +119,6 @@ func (o *owners) recordFormerOwner(ctx context.Context, system string) error {
 	if err != nil || owner == "" {
 		return err
 	}
-	_, err = durable.Put(ctx, o.records, formerOwners+system, []byte(owner))
+	_, err = durable.Put(ctx, o.records, FormerOwners+system, []byte(owner))
 	return yr.Wrap("actors", yr.Communication, err)
 }

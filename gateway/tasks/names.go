@@ -19,6 +19,9 @@ import (
 // Translates a tenant's project names to stored names. The node that receives a request from a client does this, because the
 // stored name selects the shard. Forwarded requests have no tenant header.
 
+// ProjectNames is the kind under which the names of projects are claimed.
+const ProjectNames = "project"
+
 type projectNames struct {
 	*tenancy.Names
 	api http.Handler

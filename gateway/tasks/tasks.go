@@ -33,7 +33,7 @@ func Register(mux *http.ServeMux, to *Forwarder) {
 		}
 	})
 	mux.HandleFunc("GET "+prefix+"/{id}/stream", to.serveStream)
-	translations := projectNames{tenancy.New(to.Records, "project"), mux}.translations()
+	translations := projectNames{tenancy.New(to.Records, ProjectNames), mux}.translations()
 	for pattern, one := range map[string]valueRoute{
 		"GET " + prefix:                        {list, byParameter("project"), mergePages},
 		"POST " + prefix:                       {withBody(start), byQueueInBody, nil},
