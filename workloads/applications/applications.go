@@ -12,6 +12,7 @@ import (
 
 	"yr/pkg/edition"
 	"yr/pkg/functions"
+	"yr/pkg/orphans"
 	"yr/pkg/packages"
 	"yr/pkg/retry"
 	"yr/pkg/yr"
@@ -84,18 +85,20 @@ type Options struct {
 
 // Applications changes and shows the applications of a cluster. It is safe for concurrent use.
 type Applications struct {
-	opt     Options
-	store   store
-	ctx     context.Context // ends with Close
-	cancel  context.CancelFunc
-	wg      sync.WaitGroup
-	closing sync.Mutex // keeps additions to wg from overlapping with cancel
-	locked  sync.Map   // the IDs whose lock a goroutine of this node holds or requests
+	opt       Options
+	snapshots orphans.Collector
+	store     store
+	ctx       context.Context // ends with Close
+	cancel    context.CancelFunc
+	wg        sync.WaitGroup
+	closing   sync.Mutex // keeps additions to wg from overlapping with cancel
+	locked    sync.Map   // the IDs whose lock a goroutine of this node holds or requests
 }
 
 // New returns an Applications that accepts requests.
 func New(opt Options) *Applications {
 	a := &Applications{opt: opt, store: store{opt.Member.Records}}
+	a.snapshots = orphans.Collector{Records: a.store.records, Prefix: snapshotsPrefix}
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.keepNode()
 	return a
