@@ -25,10 +25,10 @@ func (d *Daemon) newActors(logs *telemetry.Logs, tasks *controller.Elector) (*ac
 	if err != nil {
 		return nil, err
 	}
-	hosts, clients, peers := workers.New(d.workers), gateway.NewClients(d.agent), d.network("actors")
+	hosts, clients, peers := workers.New(d.workers), d.newClients(), d.network("actors")
 	d.closers = append(d.closers, closer{"hosts of actors", hosts.Close}, closer{"sessions of actors", clients.Close})
 	a := actors.New(actors.Options{
-		Member: d.owner, Cipher: cipher,
+		Member: d.owner, Cipher: cipher, Now: d.host.WallClock,
 		Revisions: s.Actors.Revisions, HistoryBytes: s.Actors.HistoryBytes, HistoryAge: s.Actors.HistoryAge,
 		Attempts: s.Actors.Attempts, Timeout: s.Actors.Timeout,
 		Rebalance: s.Rebalance.Interval, Spare: yr.IsTemporary(s.Labels),

@@ -131,7 +131,7 @@ func (d *Daemon) join(ctx context.Context, logs *telemetry.Logs) error {
 		return err
 	}
 	encrypting := secrets.New(secrets.Options{
-		Records: records, Ring: d.keyring.Ring, KeyFile: filepath.Join(s.DataDir, datadir.SecretsKeyFile),
+		Records: d.host.Records(records), Ring: d.keyring.Ring, KeyFile: filepath.Join(s.DataDir, datadir.SecretsKeyFile),
 		Master: p.Master, Discard: yr.VariableIsOn(secrets.DiscardVariable), Log: logs.For("function_master"),
 	})
 	d.records = encrypting

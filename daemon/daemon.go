@@ -114,7 +114,9 @@ type Daemon struct {
 	owner     *ownership.Member    // nil: this node has no workloads
 	sandboxes *sandboxes.Sandboxes // nil: this node has none
 	workers   *pool.Workers
-	jobs      *jobs.Jobs // nil: this node takes none
+	secrets   *applications.Snapshots
+	clients   []*gateway.Clients // of the workloads
+	jobs      *jobs.Jobs         // nil: this node takes none
 	backups   scheduledBackups
 	agent     *agent.Agent
 	agentOpen chan struct{} // closed when agent is there
@@ -152,6 +154,9 @@ func New(o Options) *Daemon {
 	}
 	if o.Host.Uptime == nil {
 		o.Host.Uptime = machineUptime
+	}
+	if o.Host.Records == nil {
+		o.Host.Records = func(s durable.Store) durable.Store { return s }
 	}
 	if o.Notify == nil {
 		o.Notify = func(string) {}
@@ -444,6 +449,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	d.runCleanups(released, logs.For("function_master"))
 	if d.masters != nil {
 		if err := d.unlessFailed(ctx, d.awaitVote); err != nil {
 			return err

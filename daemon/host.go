@@ -15,6 +15,7 @@ import (
 	"yr/pkg/cluster"
 	"yr/pkg/clustertime"
 	"yr/pkg/config"
+	"yr/pkg/durable"
 	"yr/pkg/durable/engine"
 )
 
@@ -25,11 +26,12 @@ type Host struct {
 
 	Dial      func(ctx context.Context, network, address string) (net.Conn, error) // connects to other nodes
 	Registry  cluster.KV                                                           // replaces the embedded or outside etcd
+	Records   func(durable.Store) durable.Store                                    // wraps the client of the records
 	LogFiles  types.VFS                                                            // holds the segments of the Raft log
 	DiskFault engine.Fault                                                         // may delay or fail the other writes of the records
 	DiskSpace func() (free, total int64)                                           // measures the disk of the data directory
 	Launcher  func(launch.Options) Launcher                                        // makes the launcher of workers
-	WallClock func() time.Time                                                     // dates tasks, and begins the cluster time
+	WallClock func() time.Time                                                     // dates stored things, and begins the cluster time
 	Uptime    func() clustertime.Uptime                                            // measures how long a cluster was stopped
 	Provider  func(*config.Pool) provider.Provider                                 // makes the provider of a pool's machines
 }

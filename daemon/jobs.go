@@ -3,7 +3,6 @@ package daemon
 import (
 	"context"
 
-	"yr/gateway"
 	"yr/pkg/telemetry"
 	"yr/workloads/jobs"
 )
@@ -13,7 +12,7 @@ func (d *Daemon) openJobs(ctx context.Context, logs *telemetry.Logs) error {
 	if d.owner == nil {
 		return nil
 	}
-	clients := gateway.NewClients(d.agent)
+	clients := d.newClients()
 	d.closers = append(d.closers, closer{"sessions of jobs", clients.Close})
 	d.jobs = jobs.New(jobs.Options{
 		Member: d.owner, Workers: d.workers, Packages: d.packages,

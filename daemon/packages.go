@@ -17,6 +17,7 @@ import (
 func (d *Daemon) openPackages(ctx context.Context, logs *telemetry.Logs, registered *functions.Registry, launcher Launcher) error {
 	d.packages = packages.New(packages.Options{
 		Records: d.records, Dir: filepath.Join(d.plan.Settings.DataDir, datadir.CodeDir), Boot: bootID(), Space: d.space,
+		Now:         d.host.WallClock,
 		Charges:     func(tenant yr.Tenant) bool { return d.shares.HasDefault(tenant) },
 		Needed:      func() []string { return slices.Concat(registered.Packages(), d.actorPackages(), d.releasePackages()) },
 		RenewNeeded: d.plan.Master, InUse: launcher.Unpacked, OfPrograms: d.programPackages, Log: logs.For("function_agent"),

@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"yr/agent/launch"
-	"yr/gateway"
 	"yr/pkg/telemetry"
 	"yr/workloads/sandboxes"
 )
@@ -13,7 +12,7 @@ func (d *Daemon) newSandboxes(logs *telemetry.Logs, launcher Launcher) *sandboxe
 	if d.owner == nil || !isReal {
 		return nil
 	}
-	s, clients := &d.plan.Settings, gateway.NewClients(d.agent)
+	s, clients := &d.plan.Settings, d.newClients()
 	d.closers = append(d.closers, closer{"sessions of sandboxes", clients.Close})
 	return sandboxes.New(sandboxes.Options{
 		Options: d.owner.Options, Agent: d.agent, Disks: processes.Layers(), Network: d.network("sandboxes"),

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"yr/gateway"
 	tenantsapi "yr/gateway/tenants"
 	"yr/pkg/audit"
 	"yr/pkg/quota"
@@ -42,9 +43,19 @@ func (d *Daemon) openTenancy(ctx context.Context, logs *telemetry.Logs) (t tenan
 
 func (d *Daemon) tenantsNode() tenantsapi.Node {
 	removeFiles := func(ctx context.Context, tenant yr.Tenant) error {
+		for _, clients := range d.clients {
+			clients.CloseTenant(tenant)
+		}
 		return errors.Join(d.removeTenantFiles(ctx, tenant), d.tenantSockets.remove(tenant))
 	}
 	return tenantsapi.Node{Quotas: d.quotas, RequireRelease: d.client.Require, RemoveFiles: removeFiles}
+}
+
+// newClients returns the sessions of a workload. A tenant's session ends when the tenant is removed.
+func (d *Daemon) newClients() *gateway.Clients {
+	clients := gateway.NewClients(d.agent)
+	d.clients = append(d.clients, clients)
+	return clients
 }
 
 // quotaNode adapts the agent to quota.Node. The agent is created after the quotas, so it is looked up on each call.

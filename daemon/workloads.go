@@ -18,8 +18,9 @@ func (d *Daemon) openWorkloads(ctx context.Context) error {
 	if err := d.open(ctx, "ownership", d.owner); err != nil {
 		return err
 	}
+	d.secrets = &applications.Snapshots{Records: d.records}
 	d.workers = pool.New(pool.Options{
-		Member: d.owner, Agent: d.agent, Network: d.network("workers"), Secrets: (&applications.Snapshots{Records: d.records}).Values,
+		Member: d.owner, Agent: d.agent, Network: d.network("workers"), Secrets: d.secrets.Values,
 		Restrict: applications.Placement{Member: d.owner, SharedDir: d.plan.Settings.WorkerEnv["YR_APPS_DIR"] != ""}.Restrict,
 		Locate: func(ctx context.Context, node yr.Node) (string, error) {
 			n, err := d.client.LocateNode(ctx, node)

@@ -34,6 +34,10 @@ func (g *Gateway) registerTenants(mux *http.ServeMux) {
 		Node: o.TenantsNode, Registry: o.Tenants, Tokens: o.Tokens, Records: o.Records, Packages: o.Packages, Actors: o.Actors,
 		Fan: g.fan, Self: o.Source.Node().ID, API: g.apiAs, SDK: g.clients.ForTenant,
 	}
+	handler.RemoveFiles = func(ctx context.Context, tenant yr.Tenant) error {
+		g.clients.CloseTenant(tenant)
+		return o.TenantsNode.RemoveFiles(ctx, tenant)
+	}
 	handler.Register(mux)
 }
 

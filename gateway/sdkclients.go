@@ -52,7 +52,7 @@ func (c *Clients) ForTenant(ctx context.Context, tenant core.Tenant) (*yr.Client
 		c.mu.Unlock()
 		o.client, o.err = yr.Open(ctx, yr.Options{Node: c.node, Tenant: string(tenant)})
 		c.mu.Lock()
-		if o.err != nil {
+		if o.err != nil && c.open[tenant] == o {
 			delete(c.open, tenant) // the next call tries again
 		}
 		close(o.ready)
@@ -63,6 +63,21 @@ func (c *Clients) ForTenant(ctx context.Context, tenant core.Tenant) (*yr.Client
 		return o.client, o.err
 	case <-ctx.Done():
 		return nil, session.Ended(ctx)
+	}
+}
+
+// CloseTenant closes the client of a tenant that is being removed.
+func (c *Clients) CloseTenant(tenant core.Tenant) {
+	c.mu.Lock()
+	o := c.open[tenant]
+	delete(c.open, tenant)
+	c.mu.Unlock()
+	if o == nil {
+		return
+	}
+	<-o.ready
+	if o.client != nil {
+		_ = o.client.Close() // the session ends also after an error
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"yr/pkg/retry"
 	"yr/pkg/yr"
 )
 
@@ -19,9 +20,8 @@ const (
 	copyTTL    = day              // on a node after the last worker has used the copy
 	jobCopyTTL = 10 * time.Minute // the same for a copy that is private to a job
 
-	firstCollectDelay = time.Minute // after Open
-	collectInterval   = time.Hour
-	sweepInterval     = jobCopyTTL / 4 // copies only
+	collectInterval = time.Hour
+	sweepInterval   = time.Minute // copies only
 )
 
 // Open starts garbage collection.
@@ -29,16 +29,13 @@ func (s *Store) Open(context.Context) error {
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop = stop
 	s.running.Go(func() {
-		collect, sweep := time.After(firstCollectDelay), time.Tick(sweepInterval)
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-sweep:
-				s.collectCopies()
-			case <-collect:
+		var collected time.Time
+		for retry.Sleep(ctx, sweepInterval) {
+			if now := s.opt.Now(); now.Sub(collected).Abs() >= collectInterval {
+				collected = now
 				s.collect(ctx)
-				collect = time.After(collectInterval)
+			} else {
+				s.collectCopies()
 			}
 		}
 	})
@@ -94,7 +91,7 @@ func (s *Store) collectCopies() (uris []string) {
 		}
 		folder := filepath.Join(s.opt.Dir, e.Name())
 		if slices.Contains(inUse, filepath.Join(filesParent(folder), codeFolder)) {
-			_ = touch(folder)
+			_ = s.touch(folder)
 		}
 		s.removeIfUnused(folder)
 		if uri, err := os.ReadFile(filepath.Join(folder, uriFile)); err == nil {
@@ -111,7 +108,7 @@ func (s *Store) removeIfUnused(folder string) {
 	}
 	_ = s.removeIf(folder, func() bool {
 		info, err := os.Stat(folder)
-		return err == nil && time.Since(info.ModTime()) > keep
+		return err == nil && s.opt.Now().Sub(info.ModTime()) > keep
 	})
 }
 

@@ -92,7 +92,7 @@ func asLoadError(err error) error {
 func (s *Store) ensureCopy(ctx context.Context, folder string, unpack func() error) error {
 	for {
 		s.mu.Lock()
-		if touch(folder) == nil {
+		if s.touch(folder) == nil {
 			s.mu.Unlock()
 			return nil
 		}
@@ -118,7 +118,7 @@ func (s *Store) ensureCopy(ctx context.Context, folder string, unpack func() err
 	return err
 }
 
-func touch(folder string) error { return os.Chtimes(folder, time.Time{}, time.Now()) }
+func (s *Store) touch(folder string) error { return os.Chtimes(folder, time.Time{}, s.opt.Now()) }
 
 // unpack creates a copy. p is zero if the caller has not read the records.
 func (s *Store) unpack(ctx context.Context, uri string, p Package, folder string, owner Owner) (err error) {

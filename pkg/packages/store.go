@@ -61,6 +61,7 @@ type Options struct {
 	// Charges reports whether a tenant's uploads count as its stored bytes. It may be nil.
 	Charges func(yr.Tenant) bool
 
+	Now func() time.Time // the wall clock; nil: time.Now
 	Log zerolog.Logger
 }
 
@@ -82,6 +83,9 @@ func New(o Options) *Store {
 	}
 	if o.InUse == nil {
 		o.InUse = none
+	}
+	if o.Now == nil {
+		o.Now = time.Now
 	}
 	return &Store{opt: o, unpacking: map[string]chan struct{}{}}
 }

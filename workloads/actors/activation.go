@@ -98,7 +98,7 @@ func (act *activation) saveWith(setHead func(yr.Actor, head, ...durable.Write) (
 	h.Lease = durable.Lease(a.joined.Load())
 	if act.dirty() {
 		h.Revision++
-		more = append(more, a.store.sealSnapshot(act.Actor, Snapshot{Revision: h.Revision, Time: time.Now(), From: act.restoredFrom, State: act.state}))
+		more = append(more, a.store.sealSnapshot(act.Actor, Snapshot{Revision: h.Revision, Time: a.opt.Now(), From: act.restoredFrom, State: act.state}))
 		// Drop at most two revisions per save, so that one accidentally large state does not wipe out the good history.
 		for n := 0; n < 2 && h.Revision-h.Dropped > a.revisionLimit(act.state.size()); n++ {
 			h.Dropped++

@@ -30,11 +30,12 @@ type Options struct {
 	*ownership.Member             // a node's actors move when its lease expires
 	Cipher            cipher.AEAD // encrypts snapshots and stored messages; may be nil
 
-	Revisions    int           // the number of revisions kept for each actor
-	HistoryBytes int           // the total size of those revisions
-	HistoryAge   time.Duration // how long a revision is kept after the next one is saved
-	Attempts     int           // before a stored message becomes a dead letter
-	Timeout      time.Duration // of an action
+	Revisions    int              // the number of revisions kept for each actor
+	HistoryBytes int              // the total size of those revisions
+	HistoryAge   time.Duration    // how long a revision is kept after the next one is saved
+	Now          func() time.Time // dates revisions; nil: time.Now
+	Attempts     int              // before a stored message becomes a dead letter
+	Timeout      time.Duration    // of an action
 
 	Rebalance time.Duration // between two rounds of rebalancing; 0 disables it
 	Spare     bool          // the node should be free to leave, so actors of classes prefer other nodes
@@ -88,6 +89,9 @@ type Actors struct {
 
 // New returns an Actors that must be opened before use.
 func New(opt Options) *Actors {
+	if opt.Now == nil {
+		opt.Now = time.Now
+	}
 	a := &Actors{
 		opt: opt, store: store{records: opt.Records, cipher: opt.Cipher}, enabled: make(chan struct{}),
 		active: map[activationKey]*activation{}, changing: map[yr.Actor]chan struct{}{}, ownerCache: map[yr.Actor]durable.Lease{},

@@ -24,11 +24,18 @@ func (a *Actors) revisionLimit(size int) uint64 {
 
 // sweep periodically prunes all histories, if this node is the member chosen for that.
 func (a *Actors) sweep() {
-	for wait := firstSweep; retry.Sleep(a.accepting, min(wait, max(a.opt.HistoryAge/4, time.Second))); wait = sweepInterval {
+	interval := min(sweepInterval, max(a.opt.HistoryAge/4, time.Second))
+	due := a.opt.Now().Add(min(firstSweep, interval))
+	for retry.Sleep(a.accepting, min(time.Minute, interval)) {
+		now := a.opt.Now()
+		if left := due.Sub(now); left > 0 && left <= interval { // more is left after a clock was set back
+			continue
+		}
+		due = now.Add(interval)
 		if m := a.catalog.Load().pickMember(statesPrefix); m == nil || m.Node != a.opt.Node {
 			continue
 		}
-		if err := a.prune(time.Now()); err != nil && !a.Stopping() {
+		if err := a.prune(now); err != nil && !a.Stopping() {
 			a.opt.Log.Warn().Err(err).Msg("old revisions of actors stay until the next sweep")
 		}
 	}
