@@ -112,6 +112,9 @@ func (h actorHost) call(_ string, args arguments) any {
 	if action == "get_state" {
 		return map[string]any{"state": value(list), "result": value(list)}
 	}
+	if action == "set" {
+		list = nil
+	}
 	h.work()
 	outcome := map[string]any{"state": value(append(list, payload)), "result": value(len(list))}
 	if action == "relay" {

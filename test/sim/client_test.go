@@ -35,8 +35,8 @@ func (c *client) request(ctx context.Context, to *node, method, path string, bod
 	if to == nil {
 		return errNoNode
 	}
-	var text []byte
-	if body != nil {
+	text, isRaw := body.([]byte)
+	if body != nil && !isRaw {
 		text, _ = json.Marshal(body)
 	}
 	r, err := http.NewRequestWithContext(ctx, method, "http://"+to.address()+path, bytes.NewReader(text))

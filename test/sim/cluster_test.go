@@ -20,6 +20,7 @@ import (
 	"yr/gateway/httpapi"
 	"yr/master"
 	"yr/pkg/cluster/inprocess"
+	"yr/pkg/durable"
 	"yr/pkg/yr"
 )
 
@@ -38,6 +39,8 @@ type simulation struct {
 	cloud     *cloud   // nil: there is no node pool
 	settings  []string // of every node; they replace the defaults
 	chosen    choices  // zero outside of TestFaults
+	calendar  calendar
+	requests  tally // to the records and the registry
 	ledger    ledger
 	deaths    deaths
 	trace     *os.File
@@ -58,6 +61,7 @@ func startCluster(t *testing.T, seed uint64, masters, agents int, options ...fun
 	s := &simulation{
 		t: t, dir: os.Getenv(dirVariable), began: time.Now(), random: r, net: newNetwork(r),
 		ledger:   ledger{runs: map[string]*worker{}, holders: map[string]*worker{}},
+		calendar: calendar{records: map[durable.Condition]time.Time{}, leases: map[durable.Lease]longLease{}},
 		registry: inprocess.New(), idle: make(chan struct{}, 1),
 	}
 	check(os.Mkdir(s.logDir(), 0o700))

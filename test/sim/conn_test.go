@@ -162,6 +162,7 @@ func (c *conn) Write(b []byte) (int, error) {
 	if err := c.usable("write", c.writeDeadline); err != nil {
 		return 0, err
 	}
+	c.net.sent += len(b)
 	switch {
 	case len(b) == 0 && c.peer.closed && c.peer.owner.machine == c.owner.machine: // as on a Unix socket
 		return 0, &net.OpError{Op: "write", Net: "unix", Err: syscall.EPIPE}

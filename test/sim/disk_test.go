@@ -20,6 +20,7 @@ import (
 
 type disk struct {
 	slow, stalled, nearlyFull, full atomic.Int32 // how many faults make it so
+	instant                         atomic.Bool  // syncs take no time
 }
 
 // space is what the daemon measures.
@@ -50,7 +51,7 @@ func (d *disk) access(p *process, op, path string) error {
 	switch {
 	case d.full.Load() > 0 && (op == "write" || op == "create"):
 		return &fs.PathError{Op: op, Path: path, Err: syscall.ENOSPC}
-	case op != "sync":
+	case op != "sync", d.instant.Load():
 	case d.slow.Load() > 0:
 		sleep(p.ctx, p.net.random.between(50*time.Millisecond, 2*time.Second))
 	default:

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"yr/agent/launch"
+	"yr/pkg/packages"
 	"yr/pkg/yr"
 )
 
@@ -29,11 +30,37 @@ func (l *launcher) Start(spec launch.Spec) {
 	l.parent.mu.Unlock()
 	go func() {
 		sleep(l.daemon.ctx, time.Millisecond)
+		l.unpack(w)
 		_ = l.daemon.awaitRunning() // a dead daemon is told too, so that it closes quickly
 		l.options.OnStarted(spec.Worker, w.pid, nil)
 		go w.run()
 		l.watch(w)
 	}()
+}
+
+// unpack makes the node's copy of a worker's package.
+func (l *launcher) unpack(w *worker) {
+	env, err := launch.ParseRuntimeEnv(w.spec.RuntimeEnv)
+	check(err)
+	if !packages.IsStored(env.WorkingDir) {
+		return
+	}
+	dir, err := l.options.Unpack(l.daemon.ctx, w.spec.Tenant, env.WorkingDir, packages.Owner{Job: env.CopyFor})
+	if err != nil && !l.daemon.ended() {
+		l.node.cluster.violationf("a worker of %s has no code: %v", w.spec.Class, err)
+	}
+	l.parent.mu.Lock()
+	defer l.parent.mu.Unlock()
+	w.unpacked = dir
+}
+
+func (l *launcher) Unpacked() (dirs []string) {
+	l.parent.mu.Lock()
+	defer l.parent.mu.Unlock()
+	for _, w := range l.parent.workers {
+		dirs = append(dirs, w.unpacked)
+	}
+	return dirs
 }
 
 // watch reports the end of a worker. To a dead daemon all workers have ended.
@@ -87,4 +114,3 @@ func (*launcher) ApplyWeight(yr.ID)                                             
 func (*launcher) Knows(string) error                                              { return nil }
 func (*launcher) Match(context.Context, yr.Tenant, string, string, string) string { return "" }
 func (*launcher) MemoryUsed() map[string]float64                                  { return nil }
-func (*launcher) Unpacked() []string                                              { return nil }

@@ -32,6 +32,9 @@ const (
 	maxVirtualSeconds = 900
 )
 
+// extraVirtualSeconds raises maxVirtualSeconds for a long simulation.
+var extraVirtualSeconds atomic.Int64
+
 // simulate runs f on virtual time. again is the command that repeats the test.
 func simulate(t *testing.T, again string, f func(t *testing.T), variables ...string) {
 	if dir := os.Getenv(dirVariable); dir != "" {
@@ -88,7 +91,7 @@ func runBubble(t *testing.T, dir string, f func(t *testing.T)) {
 		time.Sleep(time.Until(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC))) // certificates are not yet valid in 2000
 		go func() {
 			for range time.Tick(time.Second) {
-				if seconds.Add(1) > maxVirtualSeconds {
+				if seconds.Add(1) > maxVirtualSeconds+extraVirtualSeconds.Load() {
 					fmt.Println("VIOLATION: the simulation does not end")
 					exitWithStacks(filepath.Join(dir, "logs"))
 				}

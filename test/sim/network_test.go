@@ -23,6 +23,7 @@ type network struct {
 	machines map[netip.Addr]*machine
 	cut      map[[2]*machine]int // how many faults drop the packets from one machine to another
 	conns    map[*conn]struct{}  // the open ones
+	sent     int                 // bytes, on all connections
 	changed  chan struct{}       // closed and replaced by change
 }
 
@@ -51,7 +52,10 @@ func newNetwork(r *random) *network {
 func (n *network) addMachine() *machine {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	ip := netip.AddrFrom4([4]byte{192, 0, 2, byte(len(n.machines) + 1)}) //nolint:gosec // a few machines
+	ip := netip.AddrFrom4([4]byte{192, 0, 2, 1})
+	for n.machines[ip] != nil {
+		ip = ip.Next()
+	}
 	n.machines[ip] = &machine{net: n, ip: ip, sockets: map[string]*socket{}}
 	return n.machines[ip]
 }

@@ -21,6 +21,7 @@ import (
 	"yr/pkg/certs"
 	"yr/pkg/clustertime"
 	"yr/pkg/config"
+	"yr/pkg/durable"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )
@@ -55,6 +56,7 @@ type node struct {
 type daemonRun struct {
 	*process
 	*daemon.Daemon
+	records durable.Store // for the test, whose requests are not counted
 	open    atomic.Bool
 	stop    chan struct{} // asks for an orderly end
 	killed  sync.Once
@@ -140,10 +142,17 @@ func (n *node) newDaemon(p *parent, restarts int) *daemonRun {
 	n.log.access = func(op, path string) error { return n.disk.access(run.process, op, path) }
 	run.Daemon = daemon.New(daemon.Options{Plan: plan, Host: daemon.Host{
 		Parent: c, Dial: run.dial, LogFiles: n.log, DiskFault: n.log.access, DiskSpace: n.disk.space,
-		Registry:  registry{KV: n.cluster.registry, daemon: run.process, hasMajority: func() bool { return n.cluster.hasMajority(n) }},
+		Registry: registry{
+			KV: n.cluster.registry, requests: &n.cluster.requests,
+			daemon: run.process, hasMajority: func() bool { return n.cluster.hasMajority(n) },
+		},
+		Records: func(s durable.Store) durable.Store {
+			run.records = s
+			return observedRecords{s, n.cluster}
+		},
 		Launcher:  func(o launch.Options) daemon.Launcher { return &launcher{child: c, node: n, options: o} },
 		Provider:  func(*config.Pool) provider.Provider { return n.cluster.cloud },
-		WallClock: func() time.Time { return time.Now().Add(time.Duration(n.skew.Load())) },
+		WallClock: func() time.Time { return n.cluster.calendar.now().Add(time.Duration(n.skew.Load())) },
 		Uptime: func() clustertime.Uptime {
 			return clustertime.Uptime{Boot: fmt.Sprint(n.name, "/", n.boots.Load()), Elapsed: time.Since(n.cluster.began)}
 		},

@@ -105,8 +105,13 @@ func isSlab(name string) bool { return strings.Count(name, "-") == 3 }
 
 func (p *parent) noteSlab(name string, f *os.File) {
 	if isSlab(name) {
-		p.slabs = append(p.slabs, f)
+		p.slabs = append(slices.DeleteFunc(p.slabs, isClosed), f)
 	}
+}
+
+func isClosed(f *os.File) bool {
+	_, err := f.Stat()
+	return errors.Is(err, os.ErrClosed)
 }
 
 // detachSlabs points a killed daemon's descriptors of slabs to an empty file, so that it frees no pages while it closes.

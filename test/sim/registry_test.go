@@ -16,6 +16,7 @@ const registryTimeout = 8 * time.Second // as that of the embedded etcd
 // registry is one daemon's access to the store.
 type registry struct {
 	cluster.KV
+	requests    *tally
 	daemon      *process
 	hasMajority func() bool // called under the network's lock
 }
@@ -45,6 +46,7 @@ func (r registry) request(ctx context.Context, do func(context.Context) error) e
 func (r registry) Get(ctx context.Context, key string) (e cluster.Entry, ok bool, err error) {
 	err = r.request(ctx, func(ctx context.Context) (err error) {
 		e, ok, err = r.KV.Get(ctx, key)
+		r.requests.add("registry", key, 1)
 		return err
 	})
 	return e, ok, err
@@ -53,6 +55,7 @@ func (r registry) Get(ctx context.Context, key string) (e cluster.Entry, ok bool
 func (r registry) List(ctx context.Context, prefix, after string, limit int) (entries []cluster.Entry, more bool, err error) {
 	err = r.request(ctx, func(ctx context.Context) (err error) {
 		entries, more, err = r.KV.List(ctx, prefix, after, limit)
+		r.requests.add("registry", prefix, 1+len(entries))
 		return err
 	})
 	return entries, more, err
@@ -62,6 +65,9 @@ func (r registry) Commit(ctx context.Context, conditions []cluster.Condition, wr
 	var outcome cluster.Outcome
 	err := r.request(ctx, func(ctx context.Context) (err error) {
 		outcome, err = r.KV.Commit(ctx, conditions, writes)
+		for _, w := range writes {
+			r.requests.add("registry", w.Key, 1)
+		}
 		return err
 	})
 	if err != nil {

@@ -19,6 +19,7 @@ import (
 	"yr/pkg/wire"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
+	"yr/workloads/tasks"
 )
 
 const (
@@ -37,11 +38,12 @@ type object interface {
 
 type worker struct {
 	*process
-	node   *node
-	spec   launch.Spec
-	pid    int
-	socket string
-	leased chan *wirepb.Lease // responses to LEASE
+	node     *node
+	spec     launch.Spec
+	pid      int
+	socket   string
+	unpacked string             // the copy of its package; guarded by the parent's lock
+	leased   chan *wirepb.Lease // responses to LEASE
 
 	mu          sync.Mutex
 	conn        net.Conn // nil while there is no session
@@ -260,7 +262,14 @@ func (w *worker) invoke(d *delivery, target object, args arguments) (wire.Value,
 func (w *worker) construct(module string, args arguments) object {
 	switch module {
 	case "yr._tasks.host":
+		if f := argument[tasks.Function](args, 0); f.Environment.Entry != "" {
+			return &releasedTaskHost{w, newClient(w.process), f.Queue}
+		}
 		return newTaskHost(w, args)
+	case "yr._release.loader":
+		return releaseLoader{}
+	case "yr._job_driver":
+		return jobDriver{w}
 	case "yr.actors._host":
 		return actorHost{w}
 	case "recoverable":
