@@ -17,6 +17,7 @@ def url(number: int) -> str:
 
 def fill(node: Node, count: int) -> None:
     """Register services, and call each once."""
+    node.connect()
     (node.folder / "code").mkdir()
     (node.folder / "code" / "app.py").write_text("def handler(event, context):\n    return event\n")
     function = {"kind": "faas", "runtime": "python3", "handler": "app.handler", "codePath": str(node.folder / "code")}
