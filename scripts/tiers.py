@@ -244,12 +244,14 @@ def long_steps() -> list[Step]:
     old_kernel = old_kernel.under("python3", "test/kernels/old_kernel.py", "4.18")
     return [
         faults.with_last_release(),
+        go_test("aging", ["test/sim"], "run=^Test(AYear|ACensus)", "timeout=30m", variant="long"),
         python.with_last_release(),
         mixed.needing(*setup("containers")).with_last_release(),
         containers("containers-long", "-m", "long").needing(*setup("postgres", "nvidia-hook")).with_last_release(),
         old_kernel.needing(*SDKS, "make -C test languages"),
         # cmd is left out, because its only goroutine calls os.Exit.
-        race("race-long", [*below("test/sim/", "sdk/go/"), *outside(*GO_END_TO_END)]),
+        # The test of aging compares allocations, which the detector changes.
+        race("race-long", [*below("test/sim/", "sdk/go/"), *outside(*GO_END_TO_END)], "skip=^TestDays"),
         pytest("released", "-m", "long", "test/released").needing(*setup("multinode")).alone(),
         pytest("installs", "-m", "long", "test/installs").needing(*SDKS, *setup("pythons 3.9 3.14")).alone(),
         googletest("sanitizers", "sanitize").alone(),
