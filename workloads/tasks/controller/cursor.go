@@ -30,7 +30,7 @@ type reading struct {
 	first, last gap // before the first entry, and before the next one
 }
 
-func (cur cursor) before(other cursor) bool { return cur.rank < other.rank }
+func (cur cursor) Before(other cursor) bool { return cur.rank < other.rank }
 
 // read fetches the next entries. It asks for least at first, and then for more each time, up to most.
 func (cur *cursor) read(ctx context.Context, records durable.Store, least, most int) (err error) {

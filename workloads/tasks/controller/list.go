@@ -1,11 +1,14 @@
 package controller
 
 import (
+	"cmp"
 	"container/heap"
 	"context"
 	"slices"
 	"strings"
 	"sync"
+
+	"golang.org/x/sync/errgroup"
 
 	"yr/pkg/durable"
 	"yr/workloads/tasks"
@@ -56,6 +59,9 @@ type Search struct {
 // maxScanned limits the invocations that one call of List examines.
 const maxScanned = 100_000
 
+// parallelReads is how many invocations of a page are read at once. Such reads share their round trips.
+const parallelReads = 32
+
 // List returns a page of matching invocations, newest first. The page may be short if matches are rare. next is the first invocation of the
 // next page, or nil on the last page.
 func (c *Controller) List(ctx context.Context, s Search) (found []tasks.View, next *tasks.Invocation, err error) {
@@ -73,20 +79,16 @@ func (c *Controller) List(ctx context.Context, s Search) (found []tasks.View, ne
 		merges.Put(m)
 	}()
 	var last tasks.ID
+	var loaded []*tasks.Invocation
 	for scanned := 0; ; scanned++ {
-		r, err := m.next(ctx, c.opt.Records, s.Limit+2+scanned)
-		if err != nil || r.Key == "" {
+		if len(loaded) == 0 {
+			loaded, err = m.load(ctx, c.opt.Records, min(s.Limit+1-len(found), parallelReads), s.Limit+2+scanned)
+		}
+		if err != nil || len(loaded) == 0 {
 			return found, nil, err
 		}
-		var v *tasks.Invocation
-		if len(r.Value) > 0 {
-			err = decode(r, &v)
-		} else {
-			_, err = read(ctx, c.opt.Records, taskKey(idIn(r.Key)), &v)
-		}
-		if err != nil {
-			return nil, nil, err
-		}
+		v := loaded[0]
+		loaded = loaded[1:]
 		if v == nil || v.ID == last {
 			continue
 		}
@@ -107,6 +109,28 @@ type merge struct {
 
 // merges saves a page the allocation of a cursor for every range.
 var merges = sync.Pool{New: func() any { return new(merge) }}
+
+// load returns the next invocations, up to count. One that has just been deleted is nil.
+func (m *merge) load(ctx context.Context, records durable.Store, count, ahead int) ([]*tasks.Invocation, error) {
+	loaded := make([]*tasks.Invocation, count)
+	var reads errgroup.Group
+	for i := range loaded {
+		r, err := m.next(ctx, records, ahead)
+		if len(r.Value) > 0 {
+			err = decode(r, &loaded[i])
+		}
+		if err != nil || r.Key == "" {
+			return loaded[:i], cmp.Or(err, reads.Wait())
+		}
+		if isIndexEntry := len(r.Value) == 0; isIndexEntry {
+			reads.Go(func() error {
+				_, err := read(ctx, records, taskKey(idIn(r.Key)), &loaded[i])
+				return err
+			})
+		}
+	}
+	return loaded, reads.Wait()
+}
 
 // next pops the newest record, and reads only the ranges that may have it. At the end, the record is empty.
 func (m *merge) next(ctx context.Context, records durable.Store, ahead int) (durable.Record, error) {

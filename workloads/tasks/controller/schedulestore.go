@@ -55,7 +55,7 @@ type runTime struct {
 // runTimes is a heap with the earliest time first.
 type runTimes = minHeap[runTime]
 
-func (t runTime) before(other runTime) bool { return t.at < other.at }
+func (t runTime) Before(other runTime) bool { return t.at < other.at }
 
 func newScheduleSet(all map[string]tasks.Schedule) *scheduleSet {
 	set := &scheduleSet{byName: map[string]tasks.Schedule{}, leftovers: true}
