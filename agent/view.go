@@ -45,8 +45,8 @@ func (a *Agent) Objects() []yr.ObjectView { return a.router.Objects() }
 func (a *Agent) Groups() []yr.GroupView { return a.router.Groups() }
 
 // Streams lists the streams that live here.
-func (a *Agent) Streams(f stream.Filter, limit int) (page []yr.StreamView, total int) {
-	return a.router.Data().Streams(f, limit)
+func (a *Agent) Streams(tenant yr.Tenant, name, state string, limit int) (page []yr.StreamView, total int) {
+	return a.router.Data().Streams(stream.Filter{Tenant: tenant, Name: name, State: state}, limit)
 }
 
 // Remainders lists what keeps this node from being empty.

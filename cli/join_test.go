@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"os"
@@ -22,9 +23,19 @@ type alone struct {
 	streams []yr.StreamView
 }
 
-func (a *alone) Node() yr.NodeView               { return a.view }
-func (a *alone) Remainders() []yr.Remainder      { return nil }
-func (a *alone) Streams() []yr.StreamView        { return slices.Clone(a.streams) }
+func (a *alone) Node() yr.NodeView          { return a.view }
+func (a *alone) Remainders() []yr.Remainder { return nil }
+
+func (a *alone) Streams(tenant yr.Tenant, name, state string, limit int) ([]yr.StreamView, int) {
+	all := slices.DeleteFunc(slices.Clone(a.streams), func(v yr.StreamView) bool {
+		return cmp.Or(name, v.Name) != v.Name || cmp.Or(tenant, v.Tenant) != v.Tenant || cmp.Or(state, v.State) != v.State
+	})
+	slices.SortFunc(all, func(a, b yr.StreamView) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Tenant, b.Tenant))
+	})
+	return all[:min(limit, len(all))], len(all)
+}
+
 func (*alone) Instances() []yr.InstanceView      { return nil }
 func (*alone) Calls() []yr.CallView              { return nil }
 func (*alone) Objects() []yr.ObjectView          { return nil }

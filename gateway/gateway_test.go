@@ -56,11 +56,11 @@ func (n *node) Objects() []yr.ObjectView   { return n.objects }
 func (n *node) Groups() []yr.GroupView     { return nil }
 func (n *node) Remainders() []yr.Remainder { return nil }
 
-func (n *node) Streams(f stream.Filter, limit int) ([]yr.StreamView, int) {
+func (n *node) Streams(tenant yr.Tenant, name, state string, limit int) ([]yr.StreamView, int) {
 	if n.streams == nil {
 		return nil, 0
 	}
-	return n.streams.Views("n1", f, limit)
+	return n.streams.Views("n1", stream.Filter{Tenant: tenant, Name: name, State: state}, limit)
 }
 
 func (n *node) DeleteSubscription(_ context.Context, tenant yr.Tenant, stream, name string) error {

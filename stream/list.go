@@ -12,9 +12,9 @@ import (
 
 // The states of a stream in its list.
 const (
-	StateReady  = "ready"
-	StateStuck  = "stuck"  // its disk takes nothing now
-	StateBroken = "broken" // its stored elements do not fit into shared memory
+	stateReady  = "ready"
+	stateStuck  = "stuck"  // its disk takes nothing now
+	stateBroken = "broken" // its stored elements do not fit into shared memory
 )
 
 // Filter selects streams. An empty field selects all.
@@ -51,11 +51,11 @@ func (b *Broker) Views(node yr.Node, f Filter, limit int) (page []yr.StreamView,
 func (s *Stream) status() (state, reason string) {
 	switch {
 	case len(s.unplaced) > 0:
-		return StateBroken, noRoomToReplay
+		return stateBroken, noRoomToReplay
 	case s.stuck != nil:
-		return StateStuck, s.stuck.Error()
+		return stateStuck, s.stuck.Error()
 	}
-	return StateReady, ""
+	return stateReady, ""
 }
 
 // updateIndex must follow each change of what status reads.

@@ -14,7 +14,6 @@ import (
 	"yr/pkg/images"
 	"yr/pkg/telemetry"
 	"yr/pkg/yr"
-	"yr/stream"
 )
 
 // Source is where the answers come from: the agent of this node. The views are
@@ -26,8 +25,8 @@ type Source interface {
 	Calls() []yr.CallView
 	Objects() []yr.ObjectView
 	Groups() []yr.GroupView
-	// Streams lists those that live here.
-	Streams(f stream.Filter, limit int) (page []yr.StreamView, total int)
+	// Streams lists the first of those that live here. An empty filter selects all.
+	Streams(tenant yr.Tenant, name, state string, limit int) (page []yr.StreamView, total int)
 	Remainders() []yr.Remainder // what keeps this node from being empty
 	Why(id string) (yr.Explanation, bool)
 	Holders() []yr.Holding

@@ -13,7 +13,6 @@ import (
 	"yr/gateway/httpapi"
 	"yr/gateway/usage"
 	"yr/pkg/yr"
-	"yr/stream"
 )
 
 const (
@@ -101,8 +100,8 @@ func (a Aggregates) ownOverview() Overview {
 			own.AddWaiting(yr.Issue{Kind: "group", ID: g.ID.String(), Name: g.Name, State: g.State, Reason: g.Reason, Since: g.Since})
 		}
 	}
-	for _, state := range []string{stream.StateBroken, stream.StateStuck} {
-		views, _ := a.options.Source.Streams(stream.Filter{State: state}, httpapi.DefaultLimit)
+	for _, state := range []string{"broken", "stuck"} {
+		views, _ := a.options.Source.Streams("", "", state, httpapi.DefaultLimit)
 		for _, s := range views {
 			own.AddWaiting(yr.Issue{Kind: "stream", ID: s.Name, State: s.State, Reason: s.Reason})
 		}

@@ -6,7 +6,6 @@ import (
 
 	"yr/gateway/httpapi"
 	"yr/pkg/yr"
-	"yr/stream"
 )
 
 // streams lists streams, ordered by name. It filters by ?name=, ?tenant=, ?state= and ?node=.
@@ -20,8 +19,8 @@ func (a *API) streams(w http.ResponseWriter, r *http.Request) {
 	var first []yr.StreamView
 	var total int
 	if !differs(query.Get("node"), string(a.self())) {
-		filter := stream.Filter{Name: query.Get("name"), Tenant: yr.Tenant(query.Get("tenant")), State: query.Get("state")}
-		first, total = a.options.Source.Streams(filter, offset+limit)
+		tenant := yr.Tenant(query.Get("tenant"))
+		first, total = a.options.Source.Streams(tenant, query.Get("name"), query.Get("state"), offset+limit)
 	}
 	byName := func(a, b yr.StreamView) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Tenant, b.Tenant))
