@@ -1,6 +1,7 @@
 package session
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -9,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"golang.org/x/sys/unix"
 )
 
 // A roll names the workers that a node has started for a job, the oldest first:
@@ -73,4 +76,42 @@ func ReadRoll(dir, job string, offset int64) ([]RollEntry, int64, error) {
 		entries = append(entries, line.RollEntry)
 	}
 	return entries, next, nil
+}
+
+type rollLine struct {
+	RollEntry
+	end int64 // the offset after its newline
+}
+
+// readLines returns the entries from an offset on, and the end of the last whole line. It does not read holes.
+func readLines(file *os.File, offset int64) (lines []rollLine, next int64, _ error) {
+	info, err := file.Stat() // a line that is appended meanwhile must not be split between two reads
+	if err != nil {
+		return nil, 0, err
+	}
+	for next = offset; offset >= 0 && offset < info.Size(); {
+		at, err := file.Seek(offset, unix.SEEK_DATA)
+		if errors.Is(err, unix.ENXIO) {
+			break
+		}
+		if err == nil {
+			offset, err = file.Seek(at, unix.SEEK_HOLE)
+		}
+		if err != nil {
+			return nil, 0, err
+		}
+		text := make([]byte, offset-at)
+		if _, err := file.ReadAt(text, at); err != nil {
+			return nil, 0, err
+		}
+		for line := range bytes.Lines(text[:bytes.LastIndexByte(text, '\n')+1]) {
+			at += int64(len(line))
+			next = at
+			var e RollEntry
+			if json.Unmarshal(line, &e) == nil { // a torn line is a disk that was full, or the edge of a hole
+				lines = append(lines, rollLine{e, at})
+			}
+		}
+	}
+	return lines, next, nil
 }
