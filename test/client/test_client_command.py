@@ -14,7 +14,7 @@ CLIENT_PACKAGES = """
     workloads/appspec workloads/tasks workloads/tasks/taskspb scheduler/fair
     pkg/audit pkg/certs pkg/config pkg/discovery pkg/disk pkg/durable pkg/functions pkg/httpclient pkg/packages
     pkg/pyversion pkg/quota pkg/retry pkg/session pkg/space pkg/suggest pkg/telemetry/tracectx pkg/textfile pkg/tokens
-    pkg/code pkg/credential pkg/edition pkg/share pkg/skew pkg/tenants pkg/yr
+    pkg/code pkg/credential pkg/edition pkg/listing pkg/share pkg/skew pkg/tenants pkg/yr
 """
 NODE_COMMANDS = {"start", "stop", "leave", "health", "doctor", "bench", "ds", "restore", "recover", "reset-node"}
 
