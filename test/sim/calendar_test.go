@@ -34,6 +34,10 @@ type longLease struct {
 	renewed time.Time
 }
 
+func newCalendar() calendar {
+	return calendar{records: map[durable.Condition]time.Time{}, leases: map[durable.Lease]longLease{}}
+}
+
 func (c *calendar) now() time.Time { return time.Now().Add(time.Duration(c.skipped.Load())) }
 
 // skip moves all wall clocks, the cluster time and the TTLs of the records.

@@ -20,7 +20,6 @@ import (
 	"yr/gateway/httpapi"
 	"yr/master"
 	"yr/pkg/cluster/inprocess"
-	"yr/pkg/durable"
 	"yr/pkg/yr"
 )
 
@@ -61,7 +60,7 @@ func startCluster(t *testing.T, seed uint64, masters, agents int, options ...fun
 	s := &simulation{
 		t: t, dir: os.Getenv(dirVariable), began: time.Now(), random: r, net: newNetwork(r),
 		ledger:   ledger{runs: map[string]*worker{}, holders: map[string]*worker{}},
-		calendar: calendar{records: map[durable.Condition]time.Time{}, leases: map[durable.Lease]longLease{}},
+		calendar: newCalendar(),
 		registry: inprocess.New(), idle: make(chan struct{}, 1),
 	}
 	check(os.Mkdir(s.logDir(), 0o700))

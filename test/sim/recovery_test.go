@@ -123,7 +123,7 @@ func restoreBeside(l *load) {
 
 	copied := &simulation{
 		t: l.t, dir: l.dir, began: l.began, random: l.random, net: l.net, registry: inprocess.New(), outside: l.outside, trace: l.trace, idle: l.idle,
-		ledger: ledger{runs: map[string]*worker{}, holders: map[string]*worker{}},
+		ledger: ledger{runs: map[string]*worker{}, holders: map[string]*worker{}}, calendar: newCalendar(),
 	}
 	entries, more, err := l.registry.List(context.Background(), "/", "", cluster.MaxPage)
 	if check(err); more {
