@@ -13,6 +13,7 @@ import (
 	"yr/agent"
 	actorsapi "yr/gateway/actors"
 	tasksapi "yr/gateway/tasks"
+	"yr/pkg/edition"
 	"yr/pkg/orphans"
 	"yr/pkg/retry"
 	claims "yr/pkg/tenancy"
@@ -70,9 +71,9 @@ func (d *Daemon) nameCleanup() func(context.Context) error {
 		return controller.ProjectExists(ctx, d.records, name)
 	}
 	return func(ctx context.Context) error {
-		// A daemon of 0.4 caches claims for as long as it runs.
-		if err := d.client.Require("the release of unused names", "0.5"); err != nil {
-			return err
+		// In the oldest edition a tenant keeps its names, and a daemon of 0.4 caches claims for as long as it runs.
+		if !edition.Oldest.Before(d.client.Edition()) {
+			return nil
 		}
 		return errors.Join(
 			projects.ReleaseUnused(ctx, projectExists),
