@@ -32,7 +32,7 @@ func TestRaisingAClusterChangesOnlyItsOwnRules(t *testing.T) {
 	}
 	require.Equal(t, []Rule{
 		"tls", "local-token", "bucket-https", "own-new-dirs",
-		"tenant-identity", "tenant-files", "tenant-hosts", "tenant-shares", "node-credentials",
+		"tenant-identity", "tenant-files", "tenant-hosts", "tenant-shares", "node-credentials", "unused-names",
 	}, rules)
 	require.Empty(t, Changes("0.5", "0.5", Program))
 }

@@ -40,6 +40,12 @@ const (
 	TenantHosts             Rule = "tenant-hosts"
 	TenantShares            Rule = "tenant-shares"
 	NodeCredentials         Rule = "node-credentials"
+	UnusedNames             Rule = "unused-names"
+	ReleaseFiles            Rule = "release-files"
+	DryRunSecrets           Rule = "dry-run-secrets"
+	RedirectedChecks        Rule = "redirected-checks"
+	BufferedBodies          Rule = "buffered-bodies"
+	StartOnCommit           Rule = "start-on-commit"
 )
 
 var table = []Change{
@@ -182,5 +188,35 @@ var table = []Change{
 		Rule: NodeCredentials, Scope: Cluster, Since: "0.5", Option: "",
 		Old: "every node keeps the cluster's token, and a removed node can join again",
 		New: "each node has its own credential, which its removal revokes",
+	},
+	{
+		Rule: UnusedNames, Scope: Cluster, Since: "0.5", Option: "",
+		Old: "a tenant keeps the name of a project, actor system or topic forever",
+		New: "a name without data is free after a day",
+	},
+	{
+		Rule: ReleaseFiles, Scope: Program, Since: "0.5", Option: "`lasting`",
+		Old: "a file that the application has changed stays in place of the release's file",
+		New: "a release replaces such a file",
+	},
+	{
+		Rule: DryRunSecrets, Scope: Program, Since: "0.5", Option: "",
+		Old: "a dry run builds and imports the code with the real secrets",
+		New: "a dry run gets no secrets",
+	},
+	{
+		Rule: RedirectedChecks, Scope: Program, Since: "0.5", Option: "",
+		Old: "a redirect passes a health check",
+		New: "a health check needs the page that a redirect leads to",
+	},
+	{
+		Rule: BufferedBodies, Scope: Program, Since: "0.5", Option: "`buffer`",
+		Old: "a large upload holds a thread of the application while it arrives",
+		New: "the node receives an upload before the application gets the request",
+	},
+	{
+		Rule: StartOnCommit, Scope: Program, Since: "0.5", Option: "`on_commit`",
+		Old: "a task that is started in a transaction of Django starts at once",
+		New: "it starts at the commit, and not after a rollback",
 	},
 }

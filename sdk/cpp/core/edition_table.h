@@ -70,6 +70,21 @@ constexpr Rule kStreamNodeLost{"stream-node-lost", "0.5",
 constexpr Rule kTaskArguments{"task-arguments", "0.5",
     "a task that Java, Go or an HTTP client starts gets dicts and text, whatever its annotations say",
     "its arguments are converted to their annotated types"};
+constexpr Rule kReleaseFiles{"release-files", "0.5",
+    "a file that the application has changed stays in place of the release's file",
+    "a release replaces such a file"};
+constexpr Rule kDryRunSecrets{"dry-run-secrets", "0.5",
+    "a dry run builds and imports the code with the real secrets",
+    "a dry run gets no secrets"};
+constexpr Rule kRedirectedChecks{"redirected-checks", "0.5",
+    "a redirect passes a health check",
+    "a health check needs the page that a redirect leads to"};
+constexpr Rule kBufferedBodies{"buffered-bodies", "0.5",
+    "a large upload holds a thread of the application while it arrives",
+    "the node receives an upload before the application gets the request"};
+constexpr Rule kStartOnCommit{"start-on-commit", "0.5",
+    "a task that is started in a transaction of Django starts at once",
+    "it starts at the commit, and not after a rollback"};
 
 constexpr Rule kRules[] = {
     kStrictTasks,
@@ -91,6 +106,11 @@ constexpr Rule kRules[] = {
     kCppLogFile,
     kStreamNodeLost,
     kTaskArguments,
+    kReleaseFiles,
+    kDryRunSecrets,
+    kRedirectedChecks,
+    kBufferedBodies,
+    kStartOnCommit,
 };
 // clang-format on
 

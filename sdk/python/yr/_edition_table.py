@@ -28,6 +28,11 @@ class Rule:
     CPP_LOG_FILE = "cpp-log-file"
     STREAM_NODE_LOST = "stream-node-lost"
     TASK_ARGUMENTS = "task-arguments"
+    RELEASE_FILES = "release-files"
+    DRY_RUN_SECRETS = "dry-run-secrets"
+    REDIRECTED_CHECKS = "redirected-checks"
+    BUFFERED_BODIES = "buffered-bodies"
+    START_ON_COMMIT = "start-on-commit"
 
 
 # For each rule: the first edition with the new default, the old default, and the new default.
@@ -126,5 +131,30 @@ CHANGES = {
         "0.5",
         "a task that Java, Go or an HTTP client starts gets dicts and text, whatever its annotations say",
         "its arguments are converted to their annotated types",
+    ),
+    Rule.RELEASE_FILES: (
+        "0.5",
+        "a file that the application has changed stays in place of the release's file",
+        "a release replaces such a file",
+    ),
+    Rule.DRY_RUN_SECRETS: (
+        "0.5",
+        "a dry run builds and imports the code with the real secrets",
+        "a dry run gets no secrets",
+    ),
+    Rule.REDIRECTED_CHECKS: (
+        "0.5",
+        "a redirect passes a health check",
+        "a health check needs the page that a redirect leads to",
+    ),
+    Rule.BUFFERED_BODIES: (
+        "0.5",
+        "a large upload holds a thread of the application while it arrives",
+        "the node receives an upload before the application gets the request",
+    ),
+    Rule.START_ON_COMMIT: (
+        "0.5",
+        "a task that is started in a transaction of Django starts at once",
+        "it starts at the commit, and not after a rollback",
     ),
 }

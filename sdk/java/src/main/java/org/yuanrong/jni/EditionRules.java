@@ -22,6 +22,11 @@ public final class EditionRules {
   public static final String CPP_LOG_FILE = "cpp-log-file";
   public static final String STREAM_NODE_LOST = "stream-node-lost";
   public static final String TASK_ARGUMENTS = "task-arguments";
+  public static final String RELEASE_FILES = "release-files";
+  public static final String DRY_RUN_SECRETS = "dry-run-secrets";
+  public static final String REDIRECTED_CHECKS = "redirected-checks";
+  public static final String BUFFERED_BODIES = "buffered-bodies";
+  public static final String START_ON_COMMIT = "start-on-commit";
 
   private EditionRules() {}
 }
