@@ -20,10 +20,18 @@ import (
 	"yr/pkg/yr"
 )
 
+// newDisk has a capacity, as a node has by default. Without one, a large file system must have many gigabytes free.
+func newDisk(opt DiskOptions) *Disk {
+	if opt.Capacity == 0 {
+		opt.Capacity, opt.KeepFree = 1000*gib, true
+	}
+	return NewDisk(opt)
+}
+
 func openDisk(t *testing.T, opt DiskOptions) *Disk {
 	t.Helper()
 	fds := countFds(t)
-	d := NewDisk(opt)
+	d := newDisk(opt)
 	require.NoError(t, d.Open(context.Background()))
 	t.Cleanup(func() {
 		require.NoError(t, d.Check())
@@ -166,7 +174,7 @@ func TestCorruptBytesAreNeverServed(t *testing.T) {
 
 func TestAFileThatIsGoneIsATypedError(t *testing.T) {
 	dir := t.TempDir()
-	d := NewDisk(DiskOptions{Dir: dir})
+	d := newDisk(DiskOptions{Dir: dir})
 	require.NoError(t, d.Open(context.Background()))
 	spot := spill(t, d, object(1), noise(5000, 1))
 	require.NoError(t, os.RemoveAll(dir))
@@ -291,7 +299,7 @@ func TestACancelledSpillLeavesNothing(t *testing.T) {
 
 func TestSpilledBlobsSurviveARestart(t *testing.T) {
 	dir := t.TempDir()
-	first := NewDisk(DiskOptions{Dir: dir, FileSize: mib})
+	first := newDisk(DiskOptions{Dir: dir, FileSize: mib})
 	require.NoError(t, first.Open(context.Background()))
 	many := make([]yr.ID, 300) // whose head is longer than a block
 	for k := range many {
@@ -305,7 +313,7 @@ func TestSpilledBlobsSurviveARestart(t *testing.T) {
 	spill(t, first, object(12), noise(3*mib, 12))
 	first.Delete(gone)
 	first.swept(t)
-	code(t, yr.AlreadyRunning, NewDisk(DiskOptions{Dir: dir}).Open(context.Background()))
+	code(t, yr.AlreadyRunning, newDisk(DiskOptions{Dir: dir}).Open(context.Background()))
 	require.NoError(t, first.Close(context.Background()))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "spill-notours"), []byte("x"), 0o600))
 	// What a daemon that was killed was writing:
@@ -382,7 +390,7 @@ func FuzzDecodeRecord(f *testing.F) {
 func TestWalkOfADamagedFile(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		dir := t.TempDir()
-		first := NewDisk(DiskOptions{Dir: dir})
+		first := newDisk(DiskOptions{Dir: dir})
 		require.NoError(t, first.Open(context.Background()))
 		sizes := rapid.SliceOfN(rapid.IntRange(1, 10000), 1, 5).Draw(rt, "sizes")
 		var last Spot
@@ -399,7 +407,7 @@ func TestWalkOfADamagedFile(t *testing.T) {
 		if cut := rapid.Int64Range(0, 2*info.Size()).Draw(rt, "cut"); cut < info.Size() {
 			require.NoError(rt, os.Truncate(path, cut))
 		}
-		d := NewDisk(DiskOptions{Dir: dir})
+		d := newDisk(DiskOptions{Dir: dir})
 		require.NoError(rt, d.Open(context.Background()))
 		defer func() { require.NoError(rt, d.Close(context.Background())) }()
 		require.NoError(rt, d.Check())
@@ -420,7 +428,7 @@ func TestWalkOfADamagedFile(t *testing.T) {
 
 func BenchmarkSpill(b *testing.B) {
 	for _, n := range []int{64 * kib, 4 * mib} {
-		d := NewDisk(DiskOptions{Dir: b.TempDir()})
+		d := newDisk(DiskOptions{Dir: b.TempDir()})
 		require.NoError(b, d.Open(context.Background()))
 		defer func() { _ = d.Close(context.Background()) }()
 		value, back := noise(n, 1), make([]byte, n)
