@@ -72,7 +72,7 @@ func (d *Daemon) nameCleanup() func(context.Context) error {
 	}
 	return func(ctx context.Context) error {
 		// In the oldest edition a tenant keeps its names, and a daemon of 0.4 caches claims for as long as it runs.
-		if !edition.Oldest.Before(d.client.Edition()) {
+		if !d.client.Edition().Has(edition.UnusedNames) {
 			return nil
 		}
 		return errors.Join(
