@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"yr/pkg/certs"
+	"yr/pkg/textfile"
 	"yr/pkg/yr"
 )
 
@@ -58,7 +59,7 @@ func (c Certificates) Issue(name string, hosts []string, life time.Duration, out
 	if err != nil {
 		return err
 	}
-	believed, err := os.ReadFile(filepath.Join(c.Dir, certs.AuthorityCert))
+	believed, err := textfile.ReadRaw(filepath.Join(c.Dir, certs.AuthorityCert), textfile.MaxBytes)
 	if err != nil {
 		return err
 	}
@@ -66,7 +67,7 @@ func (c Certificates) Issue(name string, hosts []string, life time.Duration, out
 		return err
 	}
 	bundle := [][]byte{believed}
-	if next, err := os.ReadFile(filepath.Join(c.Dir, nextDir, certs.AuthorityCert)); err == nil {
+	if next, err := textfile.ReadRaw(filepath.Join(c.Dir, nextDir, certs.AuthorityCert), textfile.MaxBytes); err == nil {
 		bundle = append(bundle, next)
 	}
 	if err := certs.WriteBundle(filepath.Join(dir, certs.AuthorityCert), bundle...); err != nil {

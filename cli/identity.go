@@ -19,6 +19,7 @@ import (
 	"yr/pkg/datadir"
 	"yr/pkg/keyring"
 	"yr/pkg/session"
+	"yr/pkg/textfile"
 	"yr/pkg/yr"
 )
 
@@ -86,7 +87,7 @@ func tokenPath(s *config.Settings) string { return filepath.Join(s.DataDir, data
 
 // readStored returns "" for a file that does not exist. An empty file is an error, unless the configuration has the value.
 func readStored(path string, configured bool, advice string) (string, error) {
-	text, err := os.ReadFile(path)
+	text, err := textfile.ReadRaw(path, textfile.MaxBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil
 	}
@@ -99,7 +100,7 @@ func readStored(path string, configured bool, advice string) (string, error) {
 
 // store writes a file unless it has that value.
 func store(path, value string, mode os.FileMode) error {
-	if text, err := os.ReadFile(path); err == nil && strings.TrimSpace(string(text)) == value {
+	if text, err := textfile.ReadRaw(path, textfile.MaxBytes); err == nil && strings.TrimSpace(string(text)) == value {
 		return os.Chmod(path, mode)
 	}
 	return session.WriteAtomic(path, []byte(value), mode)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"yr/pkg/edition"
+	"yr/pkg/textfile"
 	"yr/pkg/tokens"
 	"yr/pkg/yr"
 	"yr/sdk/go/datasystem"
@@ -153,6 +154,9 @@ func GetKey(ctx context.Context, c *datasystem.Client, key string, wait time.Dur
 	return err
 }
 
+// maxValueFile limits a value that the command holds in its memory.
+const maxValueFile = 4 << 30
+
 // SetKey binds a key to what source has: a value's text, or a file ("-": what comes
 // in) if there is none.
 func SetKey(ctx context.Context, c *datasystem.Client, key string, text *string, file string, out *Output, options ...datasystem.SetOption) error {
@@ -162,9 +166,9 @@ func SetKey(ctx context.Context, c *datasystem.Client, key string, text *string,
 	case text != nil:
 		value = []byte(*text)
 	case file == "-":
-		value, err = io.ReadAll(os.Stdin)
+		value, err = textfile.ReadOpen(os.Stdin, maxValueFile)
 	default:
-		value, err = os.ReadFile(file)
+		value, err = textfile.ReadRaw(file, maxValueFile)
 	}
 	if err != nil {
 		return yr.Wrap("set "+key, yr.ParamInvalid, err)

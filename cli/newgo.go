@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"yr/pkg/textfile"
 )
 
 // GoSources has the Go SDK, the packages that it imports and goExample, at their paths in the repository. Package main
@@ -60,7 +62,7 @@ func newGoSDK(dir, version string, out *Output) error {
 		return fmt.Errorf("%w; name the folder of a Go module", err)
 	}
 	folder := filepath.Join(dir, goSDKFolder)
-	module, _ := os.ReadFile(filepath.Join(folder, "go.mod"))
+	module, _ := textfile.ReadRaw(filepath.Join(folder, "go.mod"), textfile.MaxBytes)
 	if _, err := os.Lstat(folder); err == nil && !bytes.HasPrefix(module, []byte(goSDKMark)) {
 		return fmt.Errorf("%s was not written by yr; move it away", folder)
 	}

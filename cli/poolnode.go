@@ -10,7 +10,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"os"
@@ -28,6 +27,7 @@ import (
 	"yr/pkg/config"
 	"yr/pkg/credential"
 	"yr/pkg/retry"
+	"yr/pkg/textfile"
 	"yr/pkg/yr"
 )
 
@@ -82,7 +82,7 @@ func RunPoolNode(ctx context.Context, opt StartOptions, file string, out *Output
 func readCredential(file string) (credential.Credential, error) {
 	read := readSmall
 	if file == "-" {
-		read = func(string) ([]byte, error) { return io.ReadAll(io.LimitReader(os.Stdin, 64<<10)) }
+		read = func(string) ([]byte, error) { return textfile.ReadOpen(os.Stdin, textfile.MaxShortBytes) }
 	}
 	text, err := read(file)
 	if err != nil {

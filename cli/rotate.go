@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"yr/pkg/certs"
+	"yr/pkg/textfile"
 	"yr/pkg/yr"
 )
 
@@ -96,7 +97,7 @@ func (c Certificates) RotateFinish(out *Output) error {
 func (c Certificates) believe(names []string, dirs ...string) error {
 	var bundle [][]byte
 	for _, dir := range dirs {
-		text, err := os.ReadFile(filepath.Join(dir, certs.AuthorityCert))
+		text, err := textfile.ReadRaw(filepath.Join(dir, certs.AuthorityCert), textfile.MaxBytes)
 		if err != nil {
 			return yr.Wrap("read the authority", yr.ParamInvalid, err)
 		}

@@ -4,7 +4,6 @@ package cli
 
 import (
 	"cmp"
-	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -148,14 +147,7 @@ func ReadToken(path string) (string, error) {
 }
 
 // readSmall reads a file that a person wrote.
-func readSmall(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = f.Close() }()
-	return io.ReadAll(io.LimitReader(f, 64<<10))
-}
+func readSmall(path string) ([]byte, error) { return textfile.ReadRaw(path, textfile.MaxShortBytes) }
 
 // readToken returns the cluster token, or how to get it if this user may not read it.
 func readToken(f *session.File) string {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/url"
-	"os"
 	"strings"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 
 	"yr/cli"
 	"yr/gateway/client"
+	"yr/pkg/textfile"
 	"yr/pkg/yr"
 )
 
@@ -204,7 +204,7 @@ func pastTime(text string) (time.Time, error) {
 
 func (a *app) actorsSchema() *cobra.Command {
 	return a.actorsCommand("schema FILE", "Make protobuf types known for JSON, from `protoc --include_imports -o FILE`", 1, 1, func(ctx context.Context, at *client.Client, args []string) error {
-		set, err := os.ReadFile(args[0])
+		set, err := textfile.ReadRaw(args[0], textfile.MaxBytes)
 		if err != nil {
 			return yr.Wrap("read the schema", yr.ParamInvalid, err)
 		}

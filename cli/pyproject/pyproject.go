@@ -126,7 +126,11 @@ func readApplication(folder string) (*document, error) {
 }
 
 func readTOML(file string, into any) error {
-	text, err := textfile.Read(file)
+	var limit int64 = textfile.MaxLockBytes
+	if filepath.Base(file) == fileName {
+		limit = textfile.MaxBytes
+	}
+	text, err := textfile.ReadUpTo(file, limit)
 	if err != nil {
 		return err
 	}

@@ -51,7 +51,7 @@ func (p *Project) addPython(doc *document) error {
 
 func (p *Project) readPythonVersion(file string) error {
 	p.Inputs = append(p.Inputs, file)
-	text, err := textfile.Read(file)
+	text, err := textfile.ReadUpTo(file, textfile.MaxShortBytes)
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"yr/pkg/textfile"
 	"yr/pkg/yr"
 )
 
@@ -34,7 +35,7 @@ func LoginPath() string {
 
 // SavedLogin returns the zero Login if there is none.
 func SavedLogin() (saved Login, _ error) {
-	text, err := os.ReadFile(LoginPath())
+	text, err := textfile.ReadRaw(LoginPath(), textfile.MaxBytes)
 	if errors.Is(err, fs.ErrNotExist) || err != nil && owner(LoginPath()) < 0 { // HOME may be another user's
 		return saved, nil
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 
 	"yr/pkg/config"
+	"yr/pkg/textfile"
 	"yr/pkg/yr"
 )
 
@@ -122,7 +123,7 @@ func trusting(dir string) (*tls.Config, error) {
 		if filepath.Ext(path) != ".crt" {
 			continue
 		}
-		text, err := os.ReadFile(path)
+		text, err := textfile.ReadRaw(path, textfile.MaxBytes)
 		if err != nil {
 			return nil, err
 		}

@@ -41,16 +41,17 @@ func Requirements(text string) (pip []string) {
 	if decoded, err := textfile.Decode("", []byte(text)); err == nil { // otherwise pip reports the invalid line
 		text = string(decoded)
 	}
-	begun := ""
+	var begun strings.Builder
 	for _, line := range lineEnd.Split(text+"\n", -1) {
 		if strings.HasPrefix(strings.TrimSpace(line), "#") {
 			line = ""
 		}
 		if start, continued := strings.CutSuffix(line, `\`); continued {
-			begun += start
+			begun.WriteString(start)
 			continue
 		}
-		line, begun = strings.TrimSpace(comment.ReplaceAllString(begun+line, "")), ""
+		line = strings.TrimSpace(comment.ReplaceAllString(begun.String()+line, ""))
+		begun.Reset()
 		if line != "" {
 			pip = append(pip, line)
 		}
@@ -71,8 +72,9 @@ func ReadRequirements(top string, files ...string) ([]string, error) {
 }
 
 type requirements struct {
-	top string
-	pip []string
+	top   string
+	pip   []string
+	bytes int64 // of all files so far; a few small files can include each other many times
 }
 
 // read adds the lines of a file. within is the chain of files that include it.
@@ -83,6 +85,9 @@ func (r *requirements) read(file string, constraints bool, within []os.FileInfo)
 	}
 	if slices.ContainsFunc(within, func(other os.FileInfo) bool { return os.SameFile(info, other) }) {
 		return fmt.Errorf("%s includes itself; remove one of these lines", file)
+	}
+	if r.bytes += max(info.Size(), 1<<10); r.bytes > textfile.MaxBytes && len(within) > 0 {
+		return textfile.TooLarge(file+", with the files before it,", textfile.MaxBytes)
 	}
 	lines, err := linesOf(file)
 	if err != nil {

@@ -20,6 +20,7 @@ import (
 	"gopkg.in/ini.v1"
 
 	"yr/pkg/config"
+	"yr/pkg/textfile"
 )
 
 // profile holds the settings of one profile. It is nil if the profile does not exist.
@@ -112,7 +113,7 @@ func (e *environmentProvider) roleOf(cc *credentials.CredContext, p profile, pat
 		return &credentials.STSWebIdentity{
 			Client: e.sts, STSEndpoint: endpoint, RoleARN: p["role_arn"],
 			GetWebIDTokenExpiry: func() (*credentials.WebIdentityToken, error) {
-				token, err := os.ReadFile(p["web_identity_token_file"])
+				token, err := textfile.ReadRaw(p["web_identity_token_file"], textfile.MaxBytes)
 				return &credentials.WebIdentityToken{Token: strings.TrimSpace(string(token)), Expiry: seconds}, err
 			},
 		}, nil

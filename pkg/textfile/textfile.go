@@ -7,7 +7,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"os"
 
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/encoding/unicode/utf32"
@@ -17,14 +16,8 @@ import (
 // ErrEncoding is the error of a file with NUL bytes, such as UTF-16 without a byte order mark.
 var ErrEncoding = errors.New("is neither UTF-8 nor UTF-16 with a byte order mark; save the file as UTF-8")
 
-// Read is os.ReadFile and Decode.
-func Read(path string) ([]byte, error) {
-	raw, err := os.ReadFile(path) //nolint:gosec,nolintlint // callers name the user's own files
-	if err != nil {
-		return nil, err
-	}
-	return Decode(path, raw)
-}
+// Read is os.ReadFile and Decode, for a file of up to MaxBytes.
+func Read(path string) ([]byte, error) { return ReadUpTo(path, MaxBytes) }
 
 // Decode obeys and removes a byte order mark of UTF-8, UTF-16 or UTF-32. Without a mark the bytes stay,
 // so that comments may be in any encoding. Line ends stay too. name is for the error.

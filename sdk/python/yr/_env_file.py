@@ -7,6 +7,8 @@ import re
 
 from yr._core.warn import warn
 
+from . import _small_file
+
 _BLANK = re.compile(r"(?:[^\S\n]*(?:#.*)?(?:\n|\Z))*")
 _NAME = re.compile(r"[^\S\n]*(?:export[^\S\n]+)?([^=\n]*?)[^\S\n]*=")
 _QUOTED = re.compile(r"""[^\S\n]*(?:"((?:[^"\\]|\\[\s\S])*)"|'([^']*)')""")
@@ -48,8 +50,7 @@ def read(path: str) -> dict[str, str]:
 
 def _text(path: str) -> str:
     try:
-        with open(path, "rb") as file:
-            raw = file.read()
+        raw = _small_file.read(path)
         text = raw.decode(next((name for name, marks in _MARKS.items() if raw.startswith(marks)), "utf-8-sig"))
     except OSError as e:
         raise ValueError(f"invalid env_file {path!r}: {e.strerror}") from None

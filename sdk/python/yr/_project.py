@@ -8,6 +8,8 @@ import os
 import re
 import sys
 
+from . import _small_file
+
 _STRING_OR_COMMENT = r'''(?s)"""(?:\\.|[^\\])*?"{3,5}|\'\'\'.*?'{3,5}|"(?:\\.|[^"\\\n])*"|'[^'\n]*'|#[^\n]*'''
 
 
@@ -36,8 +38,7 @@ def nearest(folder: str | os.PathLike[str]) -> str:
 def read_edition(path: str) -> object:
     """Return the value of ``tool.yr.edition``, or None. A file without the word need not be valid TOML."""
     try:
-        with open(path, "rb") as file:
-            data = file.read()
+        data = _small_file.read(path)
     except PermissionError:  # another user's project
         return None
     is_utf16 = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))

@@ -11,6 +11,8 @@ import os
 import re
 from typing import Any
 
+from . import _small_file
+
 _KEYS = ("pip", "conda", "uv", "py_modules", "working_dir", "excludes", "env_vars", "shared_dir", "image", "container")
 _CONTAINER_KEYS = ("runtime", "readonly", "workdir", "user", "mounts", "block_network", "disk_mb")
 _SHARED_NAME = re.compile(r"[A-Za-z0-9_-]{1,64}")
@@ -141,8 +143,7 @@ def _conda(conda: Any) -> dict[str, str]:
 
 def _environment_file(path: str) -> str:
     try:
-        with open(path, encoding="utf-8") as file:
-            text = file.read()
+        text = re.sub(r"\r\n?", "\n", _small_file.read(path).decode())
     except OSError as e:
         raise ValueError(f"runtime_env['conda']: {path} cannot be read: {e.strerror}") from None
     for line in text.splitlines():  # conda reads the rest; a text that is no mapping is refused at once

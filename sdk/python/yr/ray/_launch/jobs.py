@@ -6,9 +6,9 @@ import argparse
 import asyncio
 import importlib
 import subprocess
-from pathlib import Path
 from typing import Any
 
+from yr import _small_file
 from yr.ray._launch.nodes import json_object
 from yr.ray.job_submission import JobStatus, JobSubmissionClient
 
@@ -47,8 +47,9 @@ def _read_yaml(path: str) -> dict[str, Any]:
         yaml = importlib.import_module("yaml")
     except ImportError:
         raise RuntimeError("--runtime-env needs PyYAML; install it, or use --runtime-env-json") from None
+    text = _small_file.read(path)
     try:
-        return dict(yaml.safe_load(Path(path).read_bytes()) or {})
+        return dict(yaml.safe_load(text) or {})
     except (yaml.YAMLError, TypeError, ValueError) as e:
         raise ValueError(f"--runtime-env: {path} is not a YAML mapping: {e}") from None
 
