@@ -41,7 +41,7 @@ installs, metadata = json.loads((home / "pip.json").read_bytes())
 venv.create(home, symlinks=True)
 with open(glob.glob(f"{home}/lib/*/site-packages")[0] + "/` + parentFile + `", "w") as file:
     subprocess.run([sys.executable, "-c", sys.argv[2]], stdout=file, check=True)
-command = [home / "bin/python", "-I", "-m", "pip", "install", "--disable-pip-version-check", "--no-input", "--no-cache-dir", "--progress-bar=off"]
+command = [home / "bin/python"]
 placeholder = pathlib.Path(file.name).with_name("` + placeholderDir + `")
 if metadata:
     placeholder.mkdir()
@@ -63,7 +63,8 @@ func (s *Store) makeContained(ctx context.Context, parent string, want Want, rep
 		return a, yr.Wrap("make an environment", yr.DiskFailed, err)
 	}
 	version := s.placeholderVersion(want)
-	installs, err := want.installs(dir, language.PackagesDir, version)
+	install := strings.Fields("-I -m pip install --disable-pip-version-check --no-input --no-cache-dir --progress-bar=off")
+	installs, err := want.steps(dir, language.PackagesDir, version, install)
 	if err != nil {
 		return a, err
 	}

@@ -31,6 +31,7 @@ func (w *Want) key() (string, error) {
 		}
 	}
 	say(layout)
+	say(w.pins...)
 	switch {
 	case w.Builder != nil:
 		say("image", w.Builder.Key)
@@ -88,6 +89,9 @@ func (w *Want) fileOf(arg string) string {
 	if _, url, ok := strings.Cut(arg, "file://"); ok {
 		arg = url
 	}
+	if before, _, ok := strings.Cut(arg, "["); ok && strings.HasPrefix(arg, ".") && strings.HasSuffix(arg, "]") {
+		arg = before // a folder with extras
+	}
 	if arg == "" {
 		return ""
 	}
@@ -115,9 +119,17 @@ func digest(h hash.Hash, path string) {
 		if err != nil {
 			return nil //nolint:nilerr // as above
 		}
+		if d.IsDir() && name != path && isBuildOutput(path, name) {
+			return fs.SkipDir
+		}
 		if info, err := d.Info(); err == nil && !d.IsDir() {
 			fmt.Fprintf(h, "%q %d %d\n", name, info.Size(), info.ModTime().UnixNano())
 		}
 		return nil
 	})
+}
+
+// isBuildOutput reports whether installing or importing a source tree writes this folder, which must not change the key.
+func isBuildOutput(tree, folder string) bool {
+	return folder == filepath.Join(tree, "build") || filepath.Base(folder) == "__pycache__" || filepath.Ext(folder) == ".egg-info"
 }

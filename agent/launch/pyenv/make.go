@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -28,11 +27,17 @@ const siteDirs = `import site
 for d in site.getsitepackages() + ([site.getusersitepackages()] if site.ENABLE_USER_SITE else []):
     print("import site; site.addsitedir(%r)" % d)`
 
+// createVenv runs venv through the interpreter's real path. An environment looks for the standard library beside the
+// path that has made it, and a relocated Python, such as one of uv, has no other way to find it.
+const createVenv = `import os, sys
+real = os.path.realpath(sys.executable)
+os.execv(real, [real, "-I", "-m", "venv", "--without-pip", sys.argv[1]])`
+
 // makeVenv makes a virtual environment in dir and has pip install what is wanted.
 func (s *Store) makeVenv(ctx context.Context, dir string, want Want, tell func(string)) (a about, err error) {
 	c := command{s: s, want: want, what: "pip install " + hashes.ReplaceAllString(strings.Join(want.Pip, " "), ""), tell: tell}
 	tell(c.what)
-	if err := c.run(ctx, want.Interpreter, "-m", "venv", "--without-pip", dir); err != nil {
+	if err := c.run(ctx, want.Interpreter, "-c", createVenv, dir); err != nil {
 		return a, err
 	}
 	python := filepath.Join(dir, "bin", "python")
@@ -45,22 +50,19 @@ func (s *Store) makeVenv(ctx context.Context, dir string, want Want, tell func(s
 		}
 	}
 	version := s.placeholderVersion(want)
-	installs, err := want.installs(dir, dir, version)
+	install := []string{"-m", "pip", "install", "--disable-pip-version-check", "--no-input", "--no-warn-script-location", "--progress-bar", "off"}
+	install = append(install, "--no-user", "--target=") // a pip.conf may set either
+	steps, err := want.steps(dir, dir, version, install)
 	if err != nil {
 		return a, err
-	}
-	if want.LacksSDKDependencies {
-		installs = append(installs, sdkDependencies)
 	}
 	placeholder, err := writePlaceholder(dir, version)
 	if err != nil {
 		return a, err
 	}
 	defer os.RemoveAll(placeholder)
-	install := []string{"-m", "pip", "install", "--disable-pip-version-check", "--no-input", "--no-warn-script-location", "--progress-bar", "off"}
-	install = append(install, "--no-user", "--target=") // a pip.conf may set either
-	for _, args := range installs {
-		if err := c.run(ctx, python, slices.Concat(install, args)...); err != nil {
+	for _, args := range steps {
+		if err := c.run(ctx, python, args...); err != nil {
 			return a, err
 		}
 	}

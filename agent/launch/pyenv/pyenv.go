@@ -25,6 +25,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"yr/agent/launch/language"
+	"yr/pkg/pins"
 	"yr/pkg/retry"
 	"yr/pkg/space"
 	"yr/pkg/userns"
@@ -74,6 +75,8 @@ type Want struct {
 
 	// Builder installs Pip in an image. Interpreter, Dir and Options.Env are unused then.
 	Builder *language.Builder
+
+	pins []string // of a release; Get takes them out of Pip
 }
 
 // Conda names an environment of a conda installation, or says what a new one has.
@@ -88,6 +91,8 @@ type Environment struct {
 	Interpreter string            // its Python
 	Vars        map[string]string // for its processes; a PATH here goes before theirs
 	Use         *os.File          // held open, it keeps the environment; nil: it is not ours to remove
+
+	pins []string
 }
 
 // Close lets the environment go.
@@ -140,6 +145,10 @@ func New(opt Options) *Store {
 func (s *Store) Get(ctx context.Context, want Want, tell func(line string)) (*Environment, error) {
 	if want.Conda != nil && want.Conda.Name != "" {
 		return namedConda(want.Conda)
+	}
+	want.separatePins()
+	if e := s.findUnpinned(want); e != nil {
+		return e, nil
 	}
 	key, err := want.key()
 	if err != nil {
@@ -269,6 +278,7 @@ type about struct {
 	Interpreter string            `json:"interpreter"`
 	Vars        map[string]string `json:"vars"`
 	Bytes       int64             `json:"bytes"`
+	pins.Record
 }
 
 // find returns the environment of this key if it is there, in use from now on.
@@ -279,7 +289,7 @@ func (s *Store) find(key string) *Environment {
 	}
 	dir := filepath.Join(s.opt.Dir, name)
 	a, err := readAbout(dir)
-	if err != nil {
+	if err != nil || a.isOutdated() {
 		return nil
 	}
 	use, err := os.OpenFile(filepath.Join(dir, useFile), os.O_RDWR, 0)
@@ -296,7 +306,7 @@ func (s *Store) find(key string) *Environment {
 	}
 	now := time.Now()
 	_ = os.Chtimes(use.Name(), now, now) // last used
-	return &Environment{Interpreter: a.Interpreter, Vars: a.Vars, Use: use}
+	return &Environment{Interpreter: a.Interpreter, Vars: a.Vars, Use: use, pins: a.Pins}
 }
 
 func readAbout(dir string) (a about, err error) {
@@ -372,8 +382,14 @@ func (s *Store) fill(ctx context.Context, dir string, want Want, tell func(strin
 	default:
 		a, err = s.makeVenv(ctx, env, want, tell)
 	}
+	if err == nil && want.isRelease() {
+		a.Record, err = want.readRecord(env)
+	}
 	if err != nil {
 		return err
+	}
+	if a.isOutdated() { // Get would otherwise make it again without end
+		return yr.E("make an environment", yr.UserCodeLoad, "the packages of the node's Python have changed meanwhile; try again")
 	}
 	a.Bytes = SizeOf(env)
 	text, err := json.Marshal(a)

@@ -98,6 +98,12 @@ func (s *Store) removeHalf(name string) {
 	if now, err := os.Readlink(s.link(keyOf(name))); err == nil && now == name {
 		return // finished since the list was read
 	}
+	if use, err := os.Open(filepath.Join(s.opt.Dir, name, useFile)); err == nil {
+		defer use.Close()
+		if unix.Flock(int(use.Fd()), unix.LOCK_EX|unix.LOCK_NB) != nil {
+			return // a newer environment has taken its link, and workers still run in this one
+		}
+	}
 	_ = userns.RemoveAll(filepath.Join(s.opt.Dir, name))
 	_ = os.Remove(filepath.Join(s.opt.Dir, name+".link"))
 }

@@ -7,6 +7,7 @@ import (
 
 	"yr/agent/launch/language"
 	"yr/agent/launch/pyenv"
+	"yr/pkg/pins"
 	"yr/pkg/pyversion"
 )
 
@@ -69,7 +70,7 @@ func installerEnv(pip []string, env map[string]string) map[string]string {
 	selected := map[string]string{}
 	lines := strings.Join(pip, "\n")
 	for name, value := range env { // a private index, say
-		if strings.Contains(lines, "${"+name+"}") ||
+		if strings.Contains(lines, "${"+name+"}") || name == pins.InstallerVariable ||
 			strings.HasPrefix(name, "PIP_") || strings.HasPrefix(name, "UV_") || strings.HasPrefix(name, "CONDA_") || strings.HasSuffix(strings.ToLower(name), "_proxy") {
 			selected[name] = value
 		}
