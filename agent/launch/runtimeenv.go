@@ -139,7 +139,7 @@ func (l *Launcher) environment(ctx context.Context, w *worker) (packages *os.Fil
 	if err := l.followCode(ctx, w, &want); err != nil {
 		return nil, err
 	}
-	l.isolateLasting(s, &want)
+	l.isolateRelease(s, &want)
 	isolateTrial(s, &want)
 	dir, err := l.workingDir(ctx, w, &want)
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"yr/agent/launch/checkout"
+	"yr/pkg/edition"
 	"yr/pkg/packages"
 	"yr/pkg/yr"
 )
@@ -23,6 +24,7 @@ const (
 	sequenceVariable     = "YR_RELEASE_SEQUENCE" // "0" while the release is only being checked
 	releasePathsVariable = "YR_RELEASE_PATHS"
 	packageVariable      = "YR_RELEASE_PACKAGE"
+	numberVariable       = "YR_RELEASE"
 	appsDirVariable      = "YR_APPS_DIR"
 )
 
@@ -61,12 +63,29 @@ func isolateTrial(s *Spec, want *RuntimeEnv) {
 	}
 }
 
-// isolateLasting gives an application with lasting paths its own copy of the package, which will have links to them.
-// Another application, such as its staging copy, may have the same package.
-func (l *Launcher) isolateLasting(s *Spec, want *RuntimeEnv) {
-	if lasting := s.Env[yr.LastingVariable]; lasting != "" && s.Env[packageVariable] == want.WorkingDir {
-		want.CopyFor = packages.ForApplication + l.lastingDir(s.Tenant, s.Env[applicationVariable]) + ":" + lasting
+// isolateRelease gives an application with lasting paths its own copy of the package, which will have links to them.
+// Another application, such as its staging copy, may have the same package. If a release's files must win, each release
+// has its own copy, because a rollback would otherwise find what was written beside the code.
+func (l *Launcher) isolateRelease(s *Spec, want *RuntimeEnv) {
+	name := s.Env[yr.LastingVariable]
+	if r := releaseOf(s); r.Replaces && r.Number > 0 {
+		name += ":" + strconv.Itoa(r.Number)
 	}
+	if name != "" && s.Env[packageVariable] == want.WorkingDir {
+		want.CopyFor = packages.ForApplication + l.lastingDir(s.Tenant, s.Env[applicationVariable]) + ":" + name
+	}
+}
+
+func releaseOf(s *Spec) (r checkout.Release) {
+	r.Number, _ = strconv.Atoi(s.Env[numberVariable])
+	r.Sequence, _ = strconv.ParseInt(s.Env[sequenceVariable], 10, 64)
+	r.Replaces = edition.Edition(s.Env[edition.Variable]).Has(edition.ReleaseFiles)
+	return r
+}
+
+// ChangedFiles returns the files of a release that its application has changed in the working directory.
+func (l *Launcher) ChangedFiles(tenant yr.Tenant, application string, release int) []string {
+	return checkout.Changed(l.lastingDir(tenant), filepath.Join("_applications", application), release)
 }
 
 // importPaths returns the folders of a package from which a worker imports.
@@ -86,14 +105,18 @@ func (l *Launcher) enterApplication(ctx context.Context, w *worker, uri, code st
 		return nil
 	}
 	lasting := filepath.SplitList(s.Env[yr.LastingVariable])
-	sequence, _ := strconv.ParseInt(s.Env[sequenceVariable], 10, 64)
-	if dir := l.lastingDir(s.Tenant, "_applications", s.Env[applicationVariable]); dir != "" && sequence > 0 {
-		kept, err := l.checkOut(ctx, w, dir, code, sequence)
+	release := releaseOf(s)
+	if dir := l.lastingDir(s.Tenant, "_applications", s.Env[applicationVariable]); dir != "" && release.Sequence > 0 {
+		changed, err := l.checkOut(ctx, w, dir, code, release)
 		if err != nil {
 			return yr.Wrap("update the working directory", yr.DiskFailed, err)
 		}
-		for _, path := range kept {
-			l.tellWaiting(w, "the application has changed "+filepath.Join(dir, path)+", so the release does not replace it")
+		outcome := ", so the release does not replace it"
+		if release.Replaces {
+			outcome = ", which the release has moved to " + dir + checkout.ReplacedSuffix
+		}
+		for _, path := range changed {
+			l.tellWaiting(w, "the application has changed "+filepath.Join(dir, path)+outcome)
 		}
 		s.Dir = dir
 	} else if err := w.account.do(func() error { return checkout.MakeFolders(code, lasting) }); err != nil {
@@ -104,7 +127,7 @@ func (l *Launcher) enterApplication(ctx context.Context, w *worker, uri, code st
 }
 
 // checkOut updates an application's working directory, and links the lasting paths of its code to that directory.
-func (l *Launcher) checkOut(ctx context.Context, w *worker, dir, code string, sequence int64) (kept []string, err error) {
+func (l *Launcher) checkOut(ctx context.Context, w *worker, dir, code string, r checkout.Release) (changed []string, err error) {
 	uri, lasting := w.spec.Env[packageVariable], filepath.SplitList(w.spec.Env[yr.LastingVariable])
 	withoutLinks := code
 	if len(lasting) == 0 || !packages.IsStored(uri) {
@@ -112,11 +135,12 @@ func (l *Launcher) checkOut(ctx context.Context, w *worker, dir, code string, se
 	} else if withoutLinks, err = l.unpackFor(ctx, w, uri, ""); err != nil {
 		return nil, err
 	}
+	r.Lasting = lasting
 	err = w.account.do(func() (err error) {
-		if kept, err = checkout.Update(dir, withoutLinks, sequence, lasting...); err != nil || lasting == nil {
+		if changed, err = checkout.Update(dir, withoutLinks, r); err != nil || lasting == nil {
 			return err
 		}
 		return checkout.Link(dir, code, lasting)
 	})
-	return kept, err
+	return changed, err
 }

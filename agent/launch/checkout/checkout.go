@@ -1,5 +1,5 @@
-// Package checkout keeps the files of an application's newest release in its working directory. It never replaces or
-// deletes a file that the application has written or changed.
+// Package checkout keeps the files of an application's newest release in its working directory. A file that the
+// application has written or changed stays, or is moved aside.
 package checkout
 
 import (
@@ -21,13 +21,25 @@ type manifest struct {
 	Sequence int64 `json:"sequence"` // of the last release that was copied completely
 	// Files has the digests that releases have given each path. There are several while an update is unfinished.
 	Files map[string][]string `json:"files"`
+
+	Release int      `json:"release,omitempty"` // the number that belongs to Sequence
+	Changed []string `json:"changed,omitempty"` // the result of that update
+	Undone  bool     `json:"undone,omitempty"`  // that update has restored an earlier release
+}
+
+// Release says how a working directory is updated.
+type Release struct {
+	Number   int
+	Sequence int64
+	Lasting  []string // at these paths, only missing files are added
+	Replaces bool     // files that the application has changed are moved aside; otherwise they stay
 }
 
 // Update copies a release's files from source to dir, and deletes those that only earlier releases had. It does nothing
-// if dir has that release or a later one. It returns the paths at which the application's own files were kept instead.
+// if dir has that release or a later one. It returns the paths at which the application's own files were found.
 // Nodes that share dir may call it concurrently, and the next call completes an update that was interrupted.
-// At the lasting paths, it only adds missing files.
-func Update(dir, source string, sequence int64, lasting ...string) (kept []string, err error) {
+func Update(dir, source string, r Release) (changed []string, err error) {
+	sequence, lasting := r.Sequence, r.Lasting
 	lock, err := lockDir(dir)
 	if err != nil {
 		return nil, err
@@ -67,10 +79,25 @@ func Update(dir, source string, sequence int64, lasting ...string) (kept []strin
 				return nil, err
 			}
 		default:
-			kept = append(kept, path)
+			changed = append(changed, path)
+			if !r.Replaces {
+				continue
+			}
+			if err := setAside(dir, path, sequence); err != nil {
+				return nil, err
+			}
+			if err := copyFile(dir, source, path); err != nil {
+				return nil, err
+			}
 		}
 	}
-	return kept, manifest{sequence, files}.write(dir)
+	deleteExpired(dir)
+	// A refused release and its undoing may have replaced files, which only the next accepted release can name.
+	named := changed
+	if r.Replaces && (old.Release >= r.Number || old.Undone) {
+		named = slices.Compact(slices.Sorted(slices.Values(append(old.Changed, changed...))))
+	}
+	return changed, manifest{sequence, files, r.Number, named, old.Release > r.Number}.write(dir)
 }
 
 // lockDir excludes other changes of a working directory until the result is closed.

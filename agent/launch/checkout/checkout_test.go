@@ -37,7 +37,7 @@ func read(t *testing.T, dir string) files {
 
 func update(t *testing.T, dir string, sequence int64, release files) []string {
 	t.Helper()
-	kept, err := Update(dir, write(t, t.TempDir(), release), sequence)
+	kept, err := Update(dir, write(t, t.TempDir(), release), Release{Sequence: sequence})
 	require.NoError(t, err)
 	return kept
 }
@@ -74,7 +74,7 @@ func TestFilesOfAnInterruptedUpdateAreReplaced(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "shop")
 	update(t, dir, 1, files{"a": "1"})
 	require.NoError(t, os.Symlink("missing", filepath.Join(dir, "z"))) // no folder can be made here
-	_, err := Update(dir, write(t, t.TempDir(), files{"a": "2", "b": "2", "z/c": "2"}), 2)
+	_, err := Update(dir, write(t, t.TempDir(), files{"a": "2", "b": "2", "z/c": "2"}), Release{Sequence: 2})
 	require.Error(t, err)
 	require.NoError(t, os.Remove(filepath.Join(dir, "z")))
 	require.Equal(t, files{"a": "2", "b": "2"}, read(t, dir))

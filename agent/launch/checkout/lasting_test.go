@@ -12,7 +12,7 @@ func TestReleasesShareLastingPathsAndOnlyAddMissingFiles(t *testing.T) {
 	dir, lasting := filepath.Join(t.TempDir(), "app"), []string{"media", "site.db", "var/new.db", "v1.0/", ".cache"}
 	release := func(sequence int64, upload files) string {
 		code := write(t, t.TempDir(), upload)
-		kept, err := Update(dir, code, sequence, lasting...)
+		kept, err := Update(dir, code, Release{Sequence: sequence, Lasting: lasting})
 		require.NoError(t, err)
 		require.Empty(t, kept)
 		require.NoError(t, Link(dir, code, lasting))
