@@ -39,6 +39,7 @@ type ReleaseOptions struct {
 	Overrides   appspec.Options // the resources and the image that replace those of [tool.yr], unless they are zero
 	Hosts       []string        // [SERVICE=]HOST; if there are any, they replace the hosts of all services
 	DryRun      bool
+	Upgrade     bool // see appspec.Request
 
 	Edition       string // empty: see chooseEdition
 	StrictClasses *bool  // see applications.Request
@@ -54,7 +55,7 @@ func Release(ctx context.Context, w Where, opt ReleaseOptions, out *Output) erro
 	if err != nil {
 		return err
 	}
-	req := appspec.Request{Manifest: p.Manifest, Description: opt.Description, DryRun: opt.DryRun}
+	req := appspec.Request{Manifest: p.Manifest, Description: opt.Description, DryRun: opt.DryRun, Upgrade: opt.Upgrade}
 	req.StrictClasses, req.AllowServerErrors = opt.StrictClasses, opt.AllowServerErrors
 	if req.Edition, err = chooseEdition(opt.Edition, opt.Folder); err != nil {
 		return err
@@ -96,13 +97,14 @@ func Release(ctx context.Context, w Where, opt ReleaseOptions, out *Output) erro
 		return err
 	}
 	notice := time.AfterFunc(slowRelease, func() { fmt.Fprintln(out.Err, "the cluster is installing packages and loading the code") })
-	hasOutput := false
 	req.Progress = func(text string) {
-		if hasOutput { // the first text names the command, which may still wait for its packages
+		if text != "" {
 			notice.Stop()
 		}
-		hasOutput = true
 		fmt.Fprint(out.Err, Plain(terminalCodes.ReplaceAllString(text, "")))
+	}
+	if !req.HasCommands() && requireEdition(ctx, c, edition.Newest) != nil {
+		req.Progress = nil // a node of 0.4.0 has none to show, and an older one cannot stream
 	}
 	outcome, err := apps.Of(c).Release(ctx, id, req)
 	notice.Stop()

@@ -62,6 +62,9 @@ left out has its default again. Published versions do not change.`,
 			if checks.strictClasses {
 				return usagef("--strict-classes compares releases of an application; give the folder of its pyproject.toml")
 			}
+			if checks.upgrade {
+				return usagef("--upgrade is for the packages of an application; give the folder of its pyproject.toml")
+			}
 			if checks.dryRun {
 				return usagef("--dry-run compares releases of an application; give the folder of its pyproject.toml")
 			}
@@ -100,6 +103,7 @@ left out has its default again. Published versions do not change.`,
 	flags.Var((*wholeSeconds)(&opt.MinUptime), "min-uptime", "how long a command with --no-port must stay up to count as started (default: 5s)")
 	flags.BoolVar(&opt.AllowServerErrors, "allow-server-errors", false, "release a web application although it answers / with a server error")
 	flags.BoolVar(&opt.NoPort, "no-port", false, "the command takes no requests; --min copies of it are kept running")
+	flags.BoolVar(&checks.upgrade, "upgrade", false, "install the newest packages that a folder's requirements allow")
 	flags.BoolVar(&checks.strictClasses, "strict-classes", false,
 		"refuse a folder's release if stored values may not fit its classes (default: true from edition 0.5)")
 	flags.BoolVar(&checks.dryRun, "dry-run", false, "load a folder's release and print the differences, but change nothing")

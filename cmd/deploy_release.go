@@ -34,7 +34,7 @@ func isProjectFolder(arg, workingDir string) bool {
 }
 
 // releaseChecks are the options of yr deploy that only a folder has.
-type releaseChecks struct{ dryRun, strictClasses bool }
+type releaseChecks struct{ dryRun, strictClasses, upgrade bool }
 
 func (a *app) release(c *cobra.Command, where cli.Where, given cli.DeployOptions, watch bool, checks releaseChecks) error {
 	if at := slices.IndexFunc(functionFlags, c.Flags().Changed); at >= 0 {
@@ -43,7 +43,7 @@ func (a *app) release(c *cobra.Command, where cli.Where, given cli.DeployOptions
 	opt := cli.ReleaseOptions{
 		Folder: given.Entry, Name: given.Name, Tenant: given.Tenant, Description: given.Description,
 		DryRun: checks.dryRun, Edition: given.Edition, AllowServerErrors: given.AllowServerErrors,
-		Variables: given.Variables, Exclude: given.Code.Exclude, Hosts: given.Hosts,
+		Variables: given.Variables, Exclude: given.Code.Exclude, Hosts: given.Hosts, Upgrade: checks.upgrade,
 		Overrides: appspec.Options{CPU: given.CPU, Memory: given.Memory, Resources: given.Resources, Image: given.Image},
 	}
 	if c.Flags().Changed("strict-classes") {

@@ -17,6 +17,9 @@ func (d *Daemon) newApplications(opt applications.Options, tasks *controller.Ele
 	dial := func(ctx context.Context, address string) (net.Conn, error) { return d.peers.Dial(ctx, address, "http") }
 	opt.Member, opt.Workers, opt.Packages = d.owner, d.workers, d.packages
 	opt.Parts = parts.New(parts.Options{Workers: d.workers, Tasks: tasks, Actors: d.actors.Load(), Dial: dial})
+	if d.launcher != nil {
+		opt.ChangedFiles = d.launcher.ChangedFiles
+	}
 	return applications.New(opt)
 }
 

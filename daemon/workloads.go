@@ -20,7 +20,8 @@ func (d *Daemon) openWorkloads(ctx context.Context) error {
 	}
 	d.secrets = &applications.Snapshots{Records: d.records}
 	d.workers = pool.New(pool.Options{
-		Member: d.owner, Agent: d.agent, Network: d.network("workers"), Secrets: d.secrets.Values,
+		Instances: d.agent.Instances,
+		Member:    d.owner, Agent: d.agent, Network: d.network("workers"), Secrets: d.secrets.Values,
 		Restrict: applications.Placement{Member: d.owner, SharedDir: d.plan.Settings.WorkerEnv["YR_APPS_DIR"] != ""}.Restrict,
 		Locate: func(ctx context.Context, node yr.Node) (string, error) {
 			n, err := d.client.LocateNode(ctx, node)

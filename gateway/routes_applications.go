@@ -18,6 +18,9 @@ func applicationRows() []rule {
 	return []rule{
 		row("GET "+applicationsapi.ProblemsPath, admin, clusterWide, "Why services on this node are degraded, by URN.").
 			returns(map[string]string{}),
+		row("GET "+applicationsapi.ChangedPath, admin, clusterWide, "The first files of a release that were changed on this node.").
+			query("owner application release").returns([]string{}),
+		lists[appspec.Attempt](row("GET "+one+"/attempts", view, filtered, "Recent releases that were refused or have output.")),
 		lists[appspec.View](row("GET "+httpapi.ApplicationsPath, view, filtered, "Applications, with their current releases.")),
 		row("GET "+one, view, filtered, "Show an application.").returns(appspec.View{}),
 		row("DELETE "+one, develop, filtered, "Remove an application. Without delete_data, the status is 409 if it has stored tasks or actors.").

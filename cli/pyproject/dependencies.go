@@ -75,7 +75,27 @@ func (p *Project) addNamedFile(file string, doc *document, extras []string) (err
 	}
 	p.Manifest.Pip, err = packages.ReadRequirements(p.Tree.Folder, file)
 	p.lockHashedRequirements()
-	return err
+	return errors.Join(err, p.attachOutsideFolders(file))
+}
+
+// outsidePath matches a requirement whose path leaves the project, and the extras or markers after the path.
+var outsidePath = regexp.MustCompile(`^(?:(?:-e|--editable)[\s=]*)?(\.\.(?:/[^\[;]*?)?)(\s*[\[;].*)?$`)
+
+// attachOutsideFolders uploads the folders of requirements such as "-e ../lib", so that nodes can install them.
+func (p *Project) attachOutsideFolders(file string) error {
+	for i, line := range p.Manifest.Pip {
+		match := outsidePath.FindStringSubmatch(line)
+		if match == nil {
+			continue
+		}
+		folder := filepath.Join(p.Tree.Folder, match[1])
+		if !isDir(folder) {
+			return fmt.Errorf("%s has %q, and %s is no folder; correct the path, or copy that file into the project", file, line, folder)
+		}
+		name := fmt.Sprintf("%s/local/%d-%s", addedDir, i, nameOf(filepath.Base(folder)))
+		p.Tree.Attached[name], p.Manifest.Pip[i] = folder, "./"+name+match[2]
+	}
+	return nil
 }
 
 // lockHashedRequirements moves requirements that all have hashes to a locked file. Otherwise pip would refuse the web

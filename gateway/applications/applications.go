@@ -36,11 +36,12 @@ type Handler struct {
 // Register adds the routes to mux.
 func (h Handler) Register(mux *http.ServeMux) {
 	mux.HandleFunc("GET "+ProblemsPath, func(w http.ResponseWriter, _ *http.Request) { httpapi.JSON(w, h.Problems()) })
+	mux.HandleFunc("GET "+ChangedPath, h.serveChanged)
 	mux.Handle("GET "+httpapi.ApplicationsPath, httpapi.JSONHandler(h.list))
 	mux.Handle("POST "+httpapi.ApplicationsPath+"/{name}/releases", streaming(h.deploy))
 	mux.Handle("POST "+httpapi.ApplicationsPath+"/{name}/commands", streaming(h.run))
 	for route, handle := range map[string]func(*http.Request, applications.ID) (any, error){
-		"GET ": h.get, "DELETE ": h.remove,
+		"GET ": h.get, "DELETE ": h.remove, "GET /attempts": h.attempts,
 		"GET /releases": h.history, "POST /commands/{id}/input": h.input, "POST /rollback": h.rollback,
 		"GET /secrets": h.secrets, "PATCH /secrets": h.changeSecrets,
 	} {
@@ -71,6 +72,9 @@ func (h Handler) list(r *http.Request) (any, error) {
 
 func (h Handler) get(r *http.Request, id applications.ID) (any, error) {
 	view, err := h.Applications.Get(r.Context(), id)
+	if err == nil {
+		view.Packages, _ = h.Applications.Installed(r.Context(), id) // a removal may have deleted them
+	}
 	view.AddProblems(h.problems(r.Context()))
 	return view, err
 }
@@ -85,6 +89,11 @@ func (h Handler) remove(r *http.Request, id applications.ID) (any, error) {
 
 func (h Handler) history(r *http.Request, id applications.ID) (any, error) {
 	all, err := h.Applications.History(r.Context(), id)
+	return page(r, all, err)
+}
+
+func (h Handler) attempts(r *http.Request, id applications.ID) (any, error) {
+	all, err := h.Applications.Attempts(r.Context(), id)
 	return page(r, all, err)
 }
 

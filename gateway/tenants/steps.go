@@ -155,7 +155,7 @@ func (r *removal) records(ctx context.Context) (found []string, _ error) {
 	plain, escaped, urn := string(r.tenant)+"/", url.PathEscape(string(r.tenant))+"/", "sn:cn:yrk:"+string(r.tenant)+":"
 	for _, prefix := range []string{
 		"programs/" + escaped, "leases/" + escaped, "logs/services/" + escaped,
-		"applications/data/secrets/" + plain, "applications/data/snapshots/" + plain,
+		"applications/data/secrets/" + plain, "applications/data/snapshots/" + plain, "applications/data/attempts/" + plain,
 		"sandbox-sets/" + plain, "sandbox-files/" + plain,
 		"services/histories/" + urn, "services/contexts/" + urn, "services/turns/" + urn,
 	} {

@@ -82,6 +82,7 @@ var rules = []rule{
 	{"functions/", Services, onCreation, firstSegment},
 	{"applications/data/heads/", Services, onCreation, firstSegment},
 	{"applications/data/releases/", Services, never, firstSegment}, // their number is bounded, and a rollback must work
+	{"applications/data/attempts/", Services, always, firstSegment},
 	{"applications/data/secrets/", Services, onCreation, firstSegment},
 	{"applications/data/snapshots/", Services, always, firstSegment},
 

@@ -51,7 +51,8 @@ func (s *Store) Written(tenant yr.Tenant, uri string) (paths []string) {
 
 // isToolFolder reports whether Python or pip create folders with this name.
 func isToolFolder(name string) bool {
-	return slices.Contains(neverPacked, name) || name == "build" || strings.HasSuffix(name, ".egg-info")
+	isCache := strings.HasPrefix(name, ".") && strings.HasSuffix(name, "cache")
+	return slices.Contains(neverPacked, name) || name == "build" || isCache || strings.HasSuffix(name, ".egg-info")
 }
 
 // Mentions reports whether any Python file in a zip contains a word.

@@ -56,7 +56,7 @@ ROUTES = [
     Row("/direct/*/(download|invoke|ports/*/*|upload|upload/commit|upload/status)", "$sandbox"),
     Row("/terminal/ws", query="instance=$sandbox"),
     Row("(/frontend/v1|/serverless/v1/posix)/instance/kill", body='{"instanceID": "$instance"}'),
-    Row("POST /yr/v1/applications/*/releases|/yr/v1/applications/*/secrets", "app-shop", "tenant=shop"),
+    Row("POST /yr/v1/applications/*/releases|/yr/v1/applications/*/(secrets|attempts)", "app-shop", "tenant=shop"),
     Row("/yr/v1/applications/*/commands(/*/input)?", "app-shop $instance", body='{"argv": ["true"]}'),
     Row("/yr/v1/applications/*(/releases|/rollback)?", "app-shop", "delete_data"),
     Row("/yr/v1/(logs|why|worker)/*", "$instance"),

@@ -78,6 +78,9 @@ type Options struct {
 	Packages *packages.Store // stores the results of builds
 	Log      zerolog.Logger
 
+	// ChangedFiles returns the files of a release that the application has changed on this node. It may be nil.
+	ChangedFiles func(tenant yr.Tenant, application string, release int) []string
+
 	ReportOldRule func(edition.Encounter) // is told of the old defaults that releases meet; may be nil
 
 	FrontendURL, PublicURL string // of this node, for the URLs of services

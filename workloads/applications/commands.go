@@ -99,7 +99,7 @@ func (r *rollout) runReleaseCommand(ctx context.Context, sequence int64) error {
 
 // runStep runs a line of the manifest through a script. The script's error output goes to the client.
 func (r *rollout) runStep(ctx context.Context, name, script, line string, sequence int64, stdout io.Writer) error {
-	log := &commandLog{to: r.progress, secrets: r.newValues}
+	log := &commandLog{to: r.show, followed: r.progress != nil, secrets: r.newValues}
 	log.add(fmt.Appendf(nil, "%s: %s\n", name, line))
 	command := jobs.Command{Argv: shell(script, line)}
 	status, err := r.runIn(ctx, r.next, sequence, command, func(_ string, out jobs.Output) (err error) {
@@ -127,10 +127,11 @@ const (
 
 // commandLog removes secrets from a command's output. It passes on whole lines, because a secret may arrive in pieces.
 type commandLog struct {
-	to      func(text string) // nil if the client does not follow the output
-	secrets map[string]string
-	pending []byte // an unfinished line
-	tail    string // the end of the output, if to is nil
+	to       func(text string)
+	followed bool // the client gets the output
+	secrets  map[string]string
+	pending  []byte // an unfinished line
+	tail     string // the end of the output, unless it is followed
 }
 
 func (l *commandLog) add(text []byte) {
@@ -141,8 +142,8 @@ func (l *commandLog) add(text []byte) {
 	}
 	lines := redact(string(l.pending[:end]), l.secrets)
 	l.pending = l.pending[end:]
-	if l.to != nil {
-		l.to(lines) // also if it is empty, which keeps proxies from closing the connection
+	l.to(lines) // also if it is empty, which keeps proxies from closing the connection
+	if l.followed {
 		return
 	}
 	l.tail += lines

@@ -33,6 +33,11 @@ type rollout struct {
 
 	notes      []string   // see notef
 	frontPages frontPages // of the old release, in the order of the next one's services
+
+	oldPins, newPins pinned
+	keepsPins        bool   // the next release asks for the same packages, and gets the same versions
+	output           string // the end of what installations and commands have printed
+	unrecorded       bool   // a dry run is no attempt
 }
 
 // Deploy makes a new release. After an error the previous release runs, unless the error says that this is unknown.
@@ -45,6 +50,7 @@ func (a *Applications) Deploy(ctx context.Context, id ID, req appspec.Request) (
 	}
 	return a.roll(ctx, id, func(ctx context.Context, r *rollout) error {
 		r.next = &release{ID: id, By: req.By, Description: req.Description, Manifest: req.Manifest, UsesAppData: req.UsesAppData}
+		r.unrecorded = req.DryRun
 		r.next.Given = slices.Sorted(maps.Keys(req.Variables))
 		if err := r.prepare(ctx, req.Variables); err != nil {
 			return err
@@ -53,10 +59,16 @@ func (a *Applications) Deploy(ctx context.Context, id ID, req appspec.Request) (
 			return err
 		}
 		r.progress = req.Progress
+		if err := r.install(ctx, req.Upgrade); err != nil {
+			return err
+		}
 		if err := r.build(ctx); err != nil {
 			return err
 		}
 		if err := r.load(ctx, req.DryRun); err != nil {
+			return err
+		}
+		if err := r.pin(ctx); err != nil {
 			return err
 		}
 		if err := r.checkClasses(ctx, req.StrictClasses); err != nil || req.DryRun {
@@ -129,7 +141,9 @@ func (a *Applications) roll(ctx context.Context, id ID, run func(context.Context
 		if r.oldValues, err = a.store.snapshot(ctx, id.Tenant, r.old.Snapshot); err != nil {
 			return err
 		}
-		return run(ctx, r)
+		err = run(ctx, r)
+		r.recordAttempt(err)
+		return err
 	})
 	if err != nil {
 		return appspec.Outcome{}, id.errorf(codeOf(err), "%s", functions.WithProjectNames(redact(id.reason(err), r.newValues)))

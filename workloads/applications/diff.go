@@ -24,7 +24,7 @@ type (
 
 func (r *rollout) differences() []appspec.Difference {
 	before, after := r.old.inventory(r.oldValues), r.next.inventory(r.newValues)
-	all := []appspec.Difference{}
+	all := append([]appspec.Difference{}, r.changedVersions()...)
 	for it, now := range after {
 		if was, existed := before[it]; !existed {
 			all = append(all, appspec.Difference{Action: "add", Kind: it.kind, Name: it.name})

@@ -20,9 +20,6 @@ import (
 // load imports the parts of the next release in workers, and completes the release with what the workers find.
 func (r *rollout) load(ctx context.Context, dryRun bool) error {
 	next, m := r.next, &r.next.Manifest
-	if r.next.RollbackOf == 0 && r.old.Manifest.HasSamePackages(m) {
-		next.ServerPackages = r.old.ServerPackages // saves the worker that would find them missing
-	}
 	drafts, source := next.functions(checkSequence), next.source(checkSequence)
 	for _, f := range drafts {
 		if err := functions.Check(f); err != nil {
@@ -60,7 +57,8 @@ func (r *rollout) load(ctx context.Context, dryRun bool) error {
 func (r *rollout) changesOnlyModules() bool {
 	old, next := &r.old.Manifest, &r.next.Manifest
 	sameServices := slices.EqualFunc(old.Services, next.Services, func(a, b appspec.Service) bool { return a.Name == b.Name && a.Handler == b.Handler })
-	return sameServices && old.HasSamePackages(next) && r.old.readsSameFiles(r.next)
+	samePackages := old.HasSamePackages(next) && r.old.Installer == r.next.Installer && r.old.Pins == r.next.Pins
+	return sameServices && samePackages && r.old.readsSameFiles(r.next)
 }
 
 func (c *change) inspect(ctx context.Context, f *yr.Function) error {

@@ -71,7 +71,7 @@ func TestThreadsAboveAHundredGetAWarning(t *testing.T) {
 }
 
 func TestASecretThatArrivesInPiecesIsRedacted(t *testing.T) {
-	log := &commandLog{secrets: map[string]string{"KEY": "swordfish"}}
+	log := &commandLog{to: func(string) {}, secrets: map[string]string{"KEY": "swordfish"}}
 	for _, piece := range []string{"a\nb swor", "", "dfish"} {
 		log.add([]byte(piece))
 	}

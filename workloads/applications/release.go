@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"yr/pkg/edition"
+	"yr/pkg/pins"
 	"yr/pkg/pyversion"
 	"yr/pkg/yr"
 	"yr/workloads/appspec"
@@ -32,6 +33,9 @@ type release struct {
 	// ServerPackages are the requirements that web applications need in addition to Manifest.Pip, by service.
 	ServerPackages map[string][]string `json:"server_packages,omitempty"`
 
+	Installer string `json:"installer,omitempty"` // the value of pins.InstallerVariable
+	Pins      string `json:"pins,omitempty"`      // identifies the snapshot with the versions and hashes of its packages
+
 	Snapshot string   `json:"snapshot,omitempty"` // identifies the values of Manifest.Secrets and of Given
 	Given    []string `json:"given,omitempty"`    // the variables that came with the request
 }
@@ -45,6 +49,9 @@ func (r *release) source(sequence int64) parts.Source {
 	r.addFileVariables(env)
 	if r.Snapshot != "" {
 		env[pool.SecretsVariable] = r.Snapshot
+	}
+	if r.Installer != "" {
+		env[pins.InstallerVariable], env[pins.Variable] = r.Installer, r.Pins
 	}
 	if m.Edition != "" {
 		env[edition.Variable] = string(m.Edition)

@@ -59,7 +59,8 @@ func (c *change) completeRemoval() error {
 	if err := c.deleteData(); err != nil {
 		return err
 	}
-	return c.write(c.term, deletion(c.id.key(headsPrefix)), deletion(c.id.key(secretsPrefix)), deletion(c.id.key(intentsPrefix)))
+	return c.write(c.term, deletion(c.id.key(headsPrefix)), deletion(c.id.key(secretsPrefix)),
+		deletion(c.id.key(attemptsPrefix)), deletion(c.id.key(intentsPrefix)))
 }
 
 // deleteData deletes the application's tasks, actors, snapshots and releases.

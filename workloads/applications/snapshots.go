@@ -1,6 +1,6 @@
 package applications
 
-// Deletes the snapshots of secrets that no worker can get any more.
+// Deletes the snapshots of secrets and pins that no worker can get any more.
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"yr/pkg/pins"
 	"yr/workloads/pool"
 	"yr/workloads/tasks/controller"
 )
@@ -24,10 +25,10 @@ func (a *Applications) CollectSnapshots(ctx context.Context) error {
 		return err
 	}
 	for _, r := range releases {
-		used[r.Snapshot] = true
+		used[r.Snapshot], used[r.Pins] = true, true
 	}
 	for _, f := range a.opt.Registry.All() {
-		used[f.Environment[pool.SecretsVariable]] = true
+		used[f.Environment[pool.SecretsVariable]], used[f.Environment[pins.Variable]] = true, true
 	}
 	return a.snapshots.Pass(ctx, func(_ context.Context, name string) (bool, error) {
 		_, id, _ := strings.Cut(name, "/") // after the tenant

@@ -14,7 +14,8 @@ const (
 	headsPrefix     = "applications/data/heads/"     // head
 	releasesPrefix  = "applications/data/releases/"  // and /NUMBER: release
 	secretsPrefix   = "applications/data/secrets/"   // secrets by name
-	snapshotsPrefix = "applications/data/snapshots/" // and /RANDOM: values by name
+	snapshotsPrefix = "applications/data/snapshots/" // and /RANDOM: secrets by name, or pins
+	attemptsPrefix  = "applications/data/attempts/"  // a list of appspec.Attempt
 	intentsPrefix   = "applications/intents/"        // intent
 	locksPrefix     = "applications/locks/"          // an ownership record
 )

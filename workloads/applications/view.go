@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"yr/pkg/packages"
 	"yr/pkg/yr"
 	"yr/workloads/appspec"
 )
@@ -68,6 +69,15 @@ func (a *Applications) History(ctx context.Context, id ID) (views []appspec.Rele
 		views = append(views, a.view(r, "").Release)
 	}
 	return views, err
+}
+
+// ChangedFiles returns the first results of Options.ChangedFiles.
+func (a *Applications) ChangedFiles(tenant yr.Tenant, application string, release int) []string {
+	paths := []string{}
+	if a.opt.ChangedFiles != nil {
+		paths = append(paths, a.opt.ChangedFiles(tenant, application, release)...)
+	}
+	return paths[:min(len(paths), packages.MostNamed)]
 }
 
 func (id ID) notFound() error {

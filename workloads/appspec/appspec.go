@@ -53,6 +53,8 @@ type Request struct {
 	StrictClasses *bool `json:"strict_classes,omitempty"`
 	// AllowServerErrors releases a web application that fails at /, although the running release does not.
 	AllowServerErrors bool `json:"allow_server_errors,omitempty"`
+	// Upgrade installs the newest versions that the requirements allow, although the requirements are unchanged.
+	Upgrade bool `json:"upgrade,omitempty"`
 	// UsesAppData says that a Python file of the package names $YR_APP_DATA.
 	UsesAppData bool `json:"-"`
 

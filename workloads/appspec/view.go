@@ -31,6 +31,7 @@ type View struct {
 	Problems []string `json:"problems,omitempty"` // why it is degraded
 
 	Remaining *tasks.Remaining `json:"remaining,omitempty"` // not in lists and dry runs
+	Packages  []string         `json:"packages,omitempty"`  // NAME==VERSION with a comment; only when it is shown alone
 }
 
 // AddProblems completes a view with what is wrong with services, by their URNs.
@@ -66,6 +67,16 @@ type ReleaseView struct {
 	Tasks     []string       `json:"tasks"`
 	Schedules []ScheduleView `json:"schedules"`
 	Actors    []string       `json:"actors"`
+}
+
+// Attempt is a deployment or rollback, with the end of its output.
+type Attempt struct {
+	Number     int       `json:"number"` // that the release has got, or would have got
+	Created    time.Time `json:"created"`
+	By         string    `json:"by"`
+	RollbackOf int       `json:"rollback_of,omitempty"`
+	Output     string    `json:"output,omitempty"`
+	Refusal    string    `json:"refusal,omitempty"` // the error; empty if it was released
 }
 
 // ServiceView shows a service. Interface and URL are those of the service that is registered now.

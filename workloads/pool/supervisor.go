@@ -39,6 +39,7 @@ type request struct {
 	Release     *releaseRequest
 	Stop        string
 	AskDraining bool
+	AskProgress string // a Spec.Job
 }
 
 type (
@@ -66,6 +67,7 @@ type response struct {
 	Lease    durable.Lease
 	Notices  map[string]Status
 	Draining bool
+	Progress string
 }
 
 type supervisor struct {
@@ -123,6 +125,8 @@ func (sv *supervisor) handle(ctx context.Context, req *request) (resp response, 
 		resp.Notices = sv.sync(ctx, req.Holder, req.Sync)
 	case req.Release != nil:
 		sv.release(req.Holder, req.Release)
+	case req.AskProgress != "":
+		resp.Progress = sv.progress(req.AskProgress)
 	case req.AskDraining:
 		resp.Draining = sv.opt.Member.Draining()
 	default:

@@ -53,7 +53,9 @@ type Options struct {
 	Agent   Agent
 	Locate  func(context.Context, core.Node) (address string, _ error)
 	Network ownership.Network
-	// Secrets returns the variables that a value of SecretsVariable stands for. It may be nil.
+	// Instances lists this node's instances, for the progress of installations. It may be nil.
+	Instances func() []core.InstanceView
+	// Secrets returns the snapshot that a value of SecretsVariable or pins.Variable stands for. It may be nil.
 	Secrets func(ctx context.Context, tenant core.Tenant, id string) (map[string]string, error)
 }
 
@@ -153,6 +155,9 @@ func (ws *Workers) Launch(ctx context.Context, s Spec) (r Record, err error) {
 	if err := ws.addSecrets(ctx, &s); err != nil {
 		return r, err
 	}
+	if err := ws.addPins(ctx, &s); err != nil {
+		return r, err
+	}
 	if ws.opt.Restrict != nil {
 		ws.opt.Restrict(ctx, &s)
 	}
@@ -182,6 +187,7 @@ func (ws *Workers) Launch(ctx context.Context, s Spec) (r Record, err error) {
 	if r.Address, err = ws.locate(ctx, r.Node); err != nil {
 		return r, core.E("no room", core.ResourceNotEnough, "node %s has room, and is not found: %v", r.Node, err)
 	}
+	defer ws.followProgress(ctx, r.Address, &s)()
 	resp, err := ws.call(ctx, r.Address, request{Start: &s})
 	r.ID = resp.ID
 	startsOrStops := errors.Is(err, peer.ErrProtocol) || errors.Is(err, core.Finalized)

@@ -59,7 +59,7 @@ func (c *Client) Releases(ctx context.Context, id appspec.ID) (page httpapi.Page
 
 // Release makes a release of an uploaded package, and waits until it is current.
 func (c *Client) Release(ctx context.Context, id appspec.ID, req appspec.Request) (out appspec.Outcome, err error) {
-	if req.Progress != nil && req.HasCommands() {
+	if req.Progress != nil && (req.HasCommands() || len(req.Pip) > 0) {
 		return c.followRelease(ctx, id, req)
 	}
 	err = c.application(ctx, http.MethodPost, id, "/releases", flagQuery("dry_run", req.DryRun), req, &out)

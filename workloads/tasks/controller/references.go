@@ -6,6 +6,7 @@ import (
 	"context"
 
 	"yr/pkg/durable"
+	"yr/pkg/pins"
 	"yr/workloads/pool"
 	"yr/workloads/tasks"
 )
@@ -16,7 +17,7 @@ func ProjectExists(ctx context.Context, records durable.Store, name string) (boo
 	return found, err
 }
 
-// SecretsInUse returns the IDs of the secrets with which a kept version could start a worker.
+// SecretsInUse returns the IDs of the secrets and pins with which a kept version could start a worker.
 func SecretsInUse(ctx context.Context, records durable.Store) (map[string]bool, error) {
 	ids := map[string]bool{}
 	for r, err := range durable.All(ctx, records, versionPrefix) {
@@ -30,6 +31,7 @@ func SecretsInUse(ctx context.Context, records durable.Store) (map[string]bool, 
 		ids[v.Secrets] = true
 		for _, f := range v.Functions {
 			ids[f.Environment.Variables[pool.SecretsVariable]] = true
+			ids[f.Environment.Variables[pins.Variable]] = true
 		}
 	}
 	return ids, nil
