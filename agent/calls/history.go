@@ -21,6 +21,7 @@ type History struct {
 
 type exit struct {
 	yr.Explanation
+	name   string // for summaries; may be empty
 	hidden bool
 	old    bool // it was there at the last ForgetOld
 	at     time.Time
@@ -28,7 +29,10 @@ type exit struct {
 }
 
 // Add records an end. A hidden one is left out of summaries.
-func (h *History) Add(e yr.Explanation, hidden bool) {
+func (h *History) Add(e yr.Explanation, hidden bool) { h.AddNamed(e, "", hidden) }
+
+// AddNamed is like Add, with a name that summaries show instead of the ID.
+func (h *History) AddNamed(e yr.Explanation, name string, hidden bool) {
 	e.Reason = e.Reason[:min(len(e.Reason), maxReason)]
 	if h.byID == nil {
 		h.byID = make(map[string]exit)
@@ -36,7 +40,7 @@ func (h *History) Add(e yr.Explanation, hidden bool) {
 	if _, known := h.byID[e.ID]; !known {
 		h.order = append(h.order, e.ID)
 	}
-	h.byID[e.ID] = exit{Explanation: e, hidden: hidden, at: time.Now()}
+	h.byID[e.ID] = exit{Explanation: e, name: name, hidden: hidden, at: time.Now()}
 	if len(h.order) > maxHistory {
 		delete(h.byID, h.order[0])
 		h.order = h.order[1:]
@@ -81,9 +85,9 @@ func (h *History) Summarize(s *yr.Summary) {
 			continue
 		}
 		if e.cause == "" {
-			e.cause = yr.CauseOf(e.Reason)
+			e.cause = yr.CauseOf(e.Reason) + e.name
 			h.byID[id] = e
 		}
-		s.AddFailed(yr.Issue{Kind: e.Kind, ID: e.ID, State: e.State, Reason: e.Reason, Since: e.at, Cause: e.cause})
+		s.AddFailed(yr.Issue{Kind: e.Kind, ID: e.ID, Name: e.name, State: e.State, Reason: e.Reason, Since: e.at, Cause: e.cause})
 	}
 }

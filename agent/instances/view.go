@@ -68,7 +68,7 @@ func (t *Table) Summarize(s *yr.Summary, before time.Time) {
 	for _, in := range t.instances {
 		s.Instances[in.state.String()]++
 		if slices.Contains(waiting, in.state) && in.since.Before(before) && s.Admits(in.since) {
-			s.AddWaiting(yr.Issue{Kind: "instance", ID: in.id.String(), Name: in.class, State: in.state.String(), Reason: in.waitReason(), Since: in.since})
+			s.AddWaiting(yr.Issue{Kind: "instance", ID: in.id.String(), Name: cmp.Or(in.ownerName(), in.class), State: in.state.String(), Reason: in.waitReason(), Since: in.since})
 		}
 	}
 }
@@ -91,7 +91,15 @@ func (in *Instance) recordEnd() {
 	if !in.lastWorker.IsZero() {
 		e.Worker = in.lastWorker.String()
 	}
-	in.table.opt.Calls.History().Add(e, in.state == yr.StateScheduleFailed && in.options.GetPlacement() != "")
+	in.table.opt.Calls.History().AddNamed(e, in.ownerName(), in.state == yr.StateScheduleFailed && in.options.GetPlacement() != "")
+}
+
+// ownerName completes the word "instance" for a worker of an application. It is empty for other instances.
+func (in *Instance) ownerName() string {
+	if name := in.job.Env["YR_APPLICATION"]; name != "" {
+		return "of application " + name
+	}
+	return ""
 }
 
 // MarkPrefixes adds the prefix of each instance and proxy to a set.

@@ -127,3 +127,23 @@ def test_an_application_whose_requests_fail_is_degraded(tab: Page, news: Cluster
     news.log_in(tab)
     visit(tab, "applications/default/news")
     shows(tab, "degraded", "requests have failed in the last 5 minutes")
+
+
+def test_an_application_shows_traffic_logs_and_refused_releases(tab: Page, news: Cluster, tmp_path) -> None:
+    project = '[tool.yr]\nname = "kiosk"\nbuild = "echo made $((6 * 7)) with $KEY"\nservices.web.entry = "web:handle"'
+    (tmp_path / "pyproject.toml").write_text(project)
+    (tmp_path / "web.py").write_text("def handle(event, context): print('a paper was sold', flush=True)")
+    news.yr("deploy", str(tmp_path), "-e", f"KEY={SECRET}")
+    news.yr("invoke", "kiosk/web")
+    (tmp_path / "requirements.txt").write_text("--no-index\nno-such-package")
+    with pytest.raises(Exception, match=r"no-such-package|exit status 1"):
+        news.yr("deploy", str(tmp_path))
+    news.log_in(tab)
+    visit(tab, "applications/default/kiosk")
+    shows(tab, "Requests per second", "a paper was sold", "install the packages")
+    tab.locator("summary", has_text="build: echo").click()
+    shows(tab, "made 42 with ${KEY}")
+    assert SECRET not in tab.content()
+    screenshot(tab, "activity")
+    visit(tab, "")
+    shows(tab, "instance of application kiosk")

@@ -220,7 +220,8 @@ export type Release = {
   actors: string[];
 };
 
-export type Application = { name: string; tenant: string; state: string; release: Release; problems?: string[] };
+export type Deployment = { number: number; created: string; by: string; output?: string; refusal?: string };
+export type Application = { packages?: string[]; name: string; tenant: string; state: string; release: Release; problems?: string[] };
 
 export type Schedule = {
   project: string;

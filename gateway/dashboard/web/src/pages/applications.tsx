@@ -1,7 +1,8 @@
 import { useQuery } from "../api";
 import { path, withQuery } from "../route";
 import type { Application, List, Release } from "../types";
-import { Action, Ago, Begin, Card, Facts, Filter, Listing, Loaded, listURL, Notice, Page, State, Table } from "../ui";
+import { Action, Ago, Begin, Card, Facts, Filter, Folded, Listing, Loaded, listURL, Notice, Page, State, Table } from "../ui";
+import { Activity, Deployments } from "./activity";
 import { Schedules } from "./schedules";
 
 /** A rollback starts the old release before it answers, and may have to install its packages. */
@@ -100,7 +101,7 @@ function Releases({ application: { name, tenant, release: current } }: { applica
 }
 
 function Details({ application }: { application: Application }) {
-  const { name, tenant, release } = application;
+  const { name, tenant, release, packages } = application;
   return (
     <>
       {application.problems?.map((problem) => (
@@ -118,6 +119,7 @@ function Details({ application }: { application: Application }) {
             Tasks: links(release.tasks, (task) => withQuery("#/tasks", { project: name, name: task })),
             Actors: links(release.actors, (actor) => path`#/actors/${name}.${actor}`),
             "Lasting folders": release.lasting && `${release.lasting.join(", ")} on node ${release.lasting_node}`,
+            Packages: packages && <Folded text={[`${packages.length} with fixed versions`, ...packages].join("\n")} />,
             Variables: release.variables.join(", "),
             Secrets: release.secrets.join(", "),
           }}
@@ -136,6 +138,7 @@ function Details({ application }: { application: Application }) {
           />
         </Card>
       )}
+      <Activity application={application} />
       {release.schedules.length > 0 && <Schedules tenant={tenant} project={name} />}
       <Releases application={application} />
     </>
@@ -147,6 +150,7 @@ export function ApplicationPage({ tenant, name }: { tenant: string; name: string
   return (
     <Page title={name} parent={["Applications", "#/applications"]} state={query.data?.state}>
       <Loaded query={query}>{(application) => <Details application={application} />}</Loaded>
+      <Deployments tenant={tenant} name={name} />
     </Page>
   );
 }

@@ -85,7 +85,7 @@ export function Services() {
   );
 }
 
-function TrafficCharts({ traffic }: { traffic: Traffic[] }) {
+export function TrafficCharts({ traffic }: { traffic: Traffic[] }) {
   const points = traffic.flatMap((t) => t.points ?? []);
   const last = Math.floor(now() / INTERVAL - 1) * INTERVAL;
   const first = Math.min(last - 60_000, ...points.map((p) => Date.parse(p.at) - INTERVAL));
