@@ -50,6 +50,7 @@ type document struct {
 		Name, Version  string
 		RequiresPython string `toml:"requires-python"`
 		Dependencies   []string
+		Scripts        any
 		Extras         map[string][]string `toml:"optional-dependencies"`
 	}
 	Tool struct {
@@ -109,6 +110,7 @@ func read(folder string) (*Project, error) {
 	if doc.Project != nil {
 		p.addMetadata(doc.Project.Name, doc.Project.Version)
 	}
+	p.addScripts(doc)
 	if err := p.addPython(doc); err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"yr/pkg/yr"
 )
@@ -56,7 +57,11 @@ func (t Tree) scan() (*packer, error) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(t.Generated)) {
-		if err := p.add(entry{name: name, mode: 0o644, content: t.Generated[name]}); err != nil {
+		file := entry{name: name, mode: 0o644, content: t.Generated[name]}
+		if strings.HasPrefix(file.content, "#!") {
+			file.mode = 0o755
+		}
+		if err := p.add(file); err != nil {
 			return p, err
 		}
 	}

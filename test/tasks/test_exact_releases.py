@@ -167,6 +167,30 @@ class TestWithABarePython:
         assert "~ package prices: 1.0 -> 2.0" in site.yr("deploy", ".")
 
 
+@pytest.mark.long
+class TestWithALinkedPython:
+    @pytest.fixture
+    def python(self, tmp_path):
+        (tmp_path / "python3").symlink_to(Path(sys.executable).resolve())
+        subprocess.run([tmp_path / "python3", "-m", "venv", "--without-pip", tmp_path / "own"], check=True)
+        (next(tmp_path.glob("own/lib/*/site-*")) / "tests.pth").write_text(sysconfig.get_path("purelib"))
+        return str(tmp_path / "own/bin/python")
+
+    def test_an_environment_looks_for_its_library_beside_the_real_interpreter(self, site):
+        site.publish("prices", "1.0")
+        write(site.folder, {"requirements.txt": "prices"})
+        site.yr("deploy", ".")
+        assert site.ask("use('sys')._home") == str(Path(sys.executable).resolve().parent)
+
+
+def test_commands_find_the_projects_console_scripts(site):
+    commands = 'release = "till 0"\nservices.till = { command = "till 600", no-port = true, min = 1, min-uptime = 1 }'
+    project = f'{PROJECT}{commands}\n[project]\nname = "shop"\nscripts.till = "cash:Till.run"'
+    code = "import sys, time\nclass Till:\n    def run(): print('is open'); time.sleep(int(sys.argv[1]))"
+    write(site.folder, {"pyproject.toml": project, "src/cash.py": code})
+    assert "is open" in site.yr("deploy", ".")
+
+
 MODELS = "open('model.txt').read() + beside('model.txt').read_text()"
 
 

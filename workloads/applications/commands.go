@@ -17,10 +17,10 @@ import (
 
 // The scripts are for /bin/sh, so that they work alike with and without an image.
 const (
-	// importPathsScript lets Python import from the release in the folder $root.
+	// importPathsScript lets Python import from the release in the folder $root, and finds its console scripts.
 	importPathsScript = `paths=; IFS=:; set -f
 for path in $YR_RELEASE_PATHS; do paths=$paths$root/$path:; done
-export PYTHONPATH="$paths$root${PYTHONPATH:+:$PYTHONPATH}"
+export PYTHONPATH="$paths$root${PYTHONPATH:+:$PYTHONPATH}" PATH="$PATH:$root/.yr/bin"
 `
 	// runScript runs its arguments.
 	runScript = "root=$ENV_DELEGATE_DOWNLOAD\n" + importPathsScript + `exec "$@"`

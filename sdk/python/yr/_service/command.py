@@ -52,6 +52,8 @@ class Host:
         port, self._port_reservation = reserve()
         env = self._env = {**os.environ, "PORT": str(port), "HOST": LOOPBACK}
         env["PATH"] = os.pathsep.join(filter(None, (env.get("PATH"), os.path.dirname(sys.executable))))
+        if code := env.get("ENV_DELEGATE_DOWNLOAD"):
+            env["PATH"] += f":{code}/.yr/bin"  # see cli/pyproject/scripts.go
         # It stays in the worker's process group, which the node kills when the worker ends.
         with self._pipe_to(1) as out, self._pipe_to(2) as err:
             line = ["/bin/sh", "-c", self._command]
