@@ -152,7 +152,7 @@ func (r *rollout) pinsOf(ctx context.Context, e environment) (string, error) {
 }
 
 // hiddenProgress matches the installer's lines that show no progress. Its command may also have credentials.
-var hiddenProgress = regexp.MustCompile(`^($|pip install|Looking in|Requirement already|Successfully|ERROR)`)
+var hiddenProgress = regexp.MustCompile(`^($|pip install|Looking in|Requirement already|Successfully|ERROR|Can't uninstall)`)
 
 // readRecord starts a worker of a release, and returns the pins.Record of its environment as JSON, if there is one.
 func (r *rollout) readRecord(ctx context.Context, of *release) (text []byte, _ error) {
