@@ -42,7 +42,7 @@ func (h Handler) withWrittenFiles(ctx context.Context, tenant yr.Tenant, out app
 		if len(paths) > 0 {
 			out.Warnings = append(out.Warnings, fmt.Sprintf("the previous release wrote beside its code on node %s:%s\n"+
 				"The next release may lack these files, and the node deletes them a day after their last use; "+
-				"copy them now, and list their paths in lasting in [tool.yr]", n.ID, listOf(paths)))
+				"copy them now, and list their paths in lasting in [tool.yr], or let build make them", n.ID, listOf(paths)))
 		}
 	}
 	noteChanged := func(n yr.NodeView, paths []string) {
