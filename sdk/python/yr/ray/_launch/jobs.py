@@ -8,7 +8,6 @@ import importlib
 import subprocess
 from typing import Any
 
-from yr import _small_file
 from yr.ray._launch.nodes import json_object
 from yr.ray.job_submission import JobStatus, JobSubmissionClient
 
@@ -47,7 +46,10 @@ def _read_yaml(path: str) -> dict[str, Any]:
         yaml = importlib.import_module("yaml")
     except ImportError:
         raise RuntimeError("--runtime-env needs PyYAML; install it, or use --runtime-env-json") from None
-    text = _small_file.read(path)
+    with open(path, "rb") as file:
+        text = file.read(4 << 20)
+        if file.read(1):
+            raise ValueError(f"--runtime-env: {path} is too large: the limit is 4 MiB; check that it is the right file")
     try:
         return dict(yaml.safe_load(text) or {})
     except (yaml.YAMLError, TypeError, ValueError) as e:
