@@ -1,22 +1,19 @@
 package chunks
 
-// A stream is cut where a rolling hash of its content says so, and therefore an insertion changes only the chunks
-// around it. The list of the chunks' checksums is stored in the same way, until a single checksum remains.
+// A stream is cut by pkg/chunking. The list of the chunks' checksums is stored in the same way, until a single checksum
+// remains.
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"crypto/sha256"
-	"encoding/binary"
 	"io"
 	"slices"
 	"strconv"
-	"sync"
 
-	"github.com/klauspost/compress/zstd"
 	"golang.org/x/sync/errgroup"
 
+	"yr/pkg/chunking"
 	"yr/pkg/durable"
 	"yr/pkg/yr"
 )
@@ -38,41 +35,6 @@ type Stream struct {
 	Size  int64  `json:"size"`  // in bytes, compressed
 }
 
-var (
-	// gear has a random number for each byte. Other numbers would make the next copy of each sandbox a full one.
-	gear = sync.OnceValue(func() *[256]uint64 {
-		var table [256]uint64
-		for i := range 256 {
-			sum := sha256.Sum256([]byte{byte(i)})
-			table[i] = binary.LittleEndian.Uint64(sum[:])
-		}
-		return &table
-	})
-	encoder = sync.OnceValue(func() *zstd.Encoder {
-		e, _ := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(2)) // valid options
-		return e
-	})
-	decoder = sync.OnceValue(func() *zstd.Decoder {
-		d, _ := zstd.NewReader(nil) // there are no options
-		return d
-	})
-)
-
-// split is a bufio.SplitFunc for chunks.
-func split(data []byte, atEOF bool) (advance int, chunk []byte, _ error) {
-	if len(data) == 0 || len(data) < maxChunk && !atEOF {
-		return 0, nil, nil
-	}
-	table, hash, end := gear(), uint64(0), min(len(data), maxChunk)
-	for i := minChunk; i < end; i++ {
-		hash = hash<<1 + table[data[i]]
-		if hash>>(64-cutBits) == 0 {
-			return i, data[:i], nil
-		}
-	}
-	return end, data[:end], nil
-}
-
 // Store adds the chunks of a stream that the set lacks. It fails if the stream's Size would exceed maxBytes.
 func (w *Writer) Store(ctx context.Context, content io.Reader, maxBytes int64) (_ *Stream, err error) {
 	if w.sizes, err = w.set.index(ctx); err != nil {
@@ -80,9 +42,7 @@ func (w *Writer) Store(ctx context.Context, content io.Reader, maxBytes int64) (
 	}
 	for stream := (&Stream{}); ; stream.Depth++ {
 		var list []byte
-		scanner := bufio.NewScanner(content)
-		scanner.Buffer(make([]byte, 4*maxChunk), 4*maxChunk)
-		scanner.Split(split)
+		scanner := chunking.Sizes{Min: minChunk, Max: maxChunk, CutBits: cutBits}.Scan(content)
 		for scanner.Scan() {
 			sum := sha256.Sum256(scanner.Bytes())
 			if err := w.add(ctx, sum, scanner.Bytes()); err != nil {
@@ -108,7 +68,7 @@ func (w *Writer) add(ctx context.Context, sum checksum, chunk []byte) error {
 	if _, stored := w.sizes[sum]; stored {
 		return ctx.Err()
 	}
-	frame := encoder().EncodeAll(chunk, nil)
+	frame := chunking.Compress(chunk)
 	w.sizes[sum] = int64(len(frame))
 	w.Added += int64(len(frame))
 	w.pendingBytes += len(frame)
@@ -179,7 +139,7 @@ func (s Set) readChunk(ctx context.Context, sum checksum) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	chunk, err := decoder().DecodeAll(stored.Value, nil)
+	chunk, err := chunking.Decompress(stored.Value)
 	if err != nil || sha256.Sum256(chunk) != sum {
 		return nil, yr.E("read stored files", yr.DiskFailed,
 			"the record %s is missing or damaged; try again, and if that fails restore a backup", s.key(chunkPart, sum))
