@@ -18,7 +18,7 @@ const (
 // Status is the state of a worker that its node reports to the holder.
 type Status uint8
 
-// If several statuses apply, the greatest is reported, except that OverShare comes last.
+// If several statuses apply, the greatest is reported, except that OverShare comes last and Evicted follows Adopted.
 const (
 	Healthy    Status = iota
 	Reclaiming        // the worker is idle, and other work needs its resources
@@ -26,6 +26,7 @@ const (
 	Adopted           // a later owner holds the worker
 	Exited            // the process has exited
 	OverShare         // other work is entitled to the resources of the busy worker
+	Evicted           // the node stops the worker soon; see Workers.Evict
 )
 
 // holderState is a node's view of who holds one of its workers.
@@ -36,6 +37,7 @@ type holderState struct {
 	idle          bool          // the holder can spare the worker
 	reclaiming    bool          // the worker is idle, and other work needs its resources
 	overShareAt   time.Time     // when the node last asked for the busy worker
+	evicted       bool          // see Evicted
 	fence         durable.Lease // the node's lease, which the worker must not outlive; 0 if unfenced
 }
 
@@ -64,6 +66,8 @@ func (s *holderState) status(holder string, draining bool) Status {
 	switch {
 	case s.holder != holder:
 		return Adopted
+	case s.evicted:
+		return Evicted
 	case draining:
 		return Draining
 	case s.reclaiming:

@@ -70,6 +70,8 @@ func plan(now time.Time, target Target, ready []*workerState, starting int, repl
 			}
 		}
 		switch {
+		case s.status == Evicted:
+			actions[i] = retire
 		case s.Pins > 0:
 		case target.Stop > 0:
 			actions[i] = retire

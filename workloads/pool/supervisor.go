@@ -75,6 +75,8 @@ type supervisor struct {
 	ctx context.Context
 	wg  sync.WaitGroup
 
+	starting sync.Map // the context.CancelFunc of each start in progress, by its *Spec
+
 	mu      sync.Mutex
 	workers map[string]*localWorker
 	jobs    map[string]*job
@@ -84,6 +86,8 @@ type supervisor struct {
 type localWorker struct {
 	holderState
 	id        core.ID
+	tenant    core.Tenant
+	env       map[string]string // of its Spec
 	lastSync  uint64
 	offered   bool
 	recordKey string // empty until published
@@ -168,6 +172,10 @@ func (sv *supervisor) start(ctx context.Context, holder string, s *Spec) (string
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(sv.ctx, cancel)()
+	defer sv.starting.Delete(s)
+	if err := sv.admit(ctx, s, cancel); err != nil {
+		return "", err
+	}
 	j, releaseJob := sv.acquireJob(s)
 	client, err := j.client()
 	var in *yr.Instance
@@ -190,6 +198,7 @@ func (sv *supervisor) start(ctx context.Context, holder string, s *Spec) (string
 	running, stop := context.WithCancel(sv.ctx)
 	w := &localWorker{holderState: holderState{holder: holder, term: s.Term, lastHeartbeat: time.Now()}, cancel: stop, exited: make(chan struct{})}
 	w.id, _ = core.ParseID(in.ID())
+	w.tenant, w.env = s.Tenant, s.Env
 	sv.workers[in.ID()] = w
 	sv.opt.Agent.SetYielder(w.id, func() {
 		go func() { // the agent calls this with its lock held

@@ -48,6 +48,8 @@ type Agent interface {
 type Options struct {
 	// Restrict keeps a worker on the nodes that have its files. It may be nil.
 	Restrict func(context.Context, *Spec)
+	// Admit may refuse a worker on the node that would start it. It may be nil.
+	Admit func(context.Context, *Spec) error
 
 	Member  *ownership.Member
 	Agent   Agent
