@@ -4,29 +4,43 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
+	"strings"
 
 	"yr/gateway/client"
+	"yr/pkg/backupset"
 	"yr/pkg/disk"
 	"yr/pkg/yr"
 )
 
 // Backup writes the durable state of the cluster to a file, which appears when it
 // is whole and on disk; "-" is standard output. local takes it from the master that is asked.
+// A folder gets an incremental backup.
 func Backup(ctx context.Context, c *client.Client, path string, local bool, out *Output) error {
 	if path == "-" {
-		_, err := c.Backup(ctx, out.Out, local)
+		_, index, err := download(ctx, c, out.Out, local)
+		if err == nil {
+			warnOfLasting(index, out)
+		}
 		return err
+	}
+	if info, err := os.Stat(path); strings.HasSuffix(path, "/") || err == nil && info.IsDir() {
+		if local {
+			return yr.E("backup", yr.ParamInvalid, "%s is a folder, and --local needs the name of a file", path)
+		}
+		return backupToFolder(ctx, c, path, out)
 	}
 	path, err := filepath.Abs(path)
 	if err != nil {
 		return err
 	}
 	var n int64
+	var index *backupset.Index
 	began := false
 	err = disk.WriteFile(path, func(w io.Writer) (err error) {
 		began = true
-		n, err = c.Backup(ctx, w, local)
+		n, index, err = download(ctx, c, w, local)
 		switch {
 		case n == 0 && !local && yr.CodeOf(err) == yr.Communication:
 			return fmt.Errorf("%w\nWithout a majority, `yr backup --local FILE` on a master saves what that master has", err)
@@ -41,8 +55,6 @@ func Backup(ctx context.Context, c *client.Client, path string, local bool, out 
 	if err != nil {
 		return yr.Wrap("backup", yr.DiskFailed, err)
 	}
-	out.Printf("%s written, %s; it holds the cluster's state, so keep it as carefully as the token.\n"+
-		"It does not hold the files of applications (lasting folders and $YR_APP_DATA) or your own databases.\n"+
-		"A restore needs the cluster's present token; keep that in another place.\n", path, size(uint64(n))) //nolint:gosec // a length
+	printBackup(path, n, index, out)
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"yr/gateway"
 	"yr/gateway/client"
 	"yr/gateway/httpapi"
+	"yr/pkg/backupset"
 	"yr/pkg/session"
 	"yr/pkg/yr"
 )
@@ -29,7 +30,9 @@ type leader struct {
 func (*leader) Nodes(context.Context) ([]yr.NodeView, error) {
 	return []yr.NodeView{{ID: "n1", Leader: true, Master: true}}, nil
 }
-func (l *leader) Backup(_ context.Context, w io.Writer, _ bool) error { return l.backup(w) }
+func (l *leader) Backup(_ context.Context, w io.Writer, _ bool, _ backupset.Base) error {
+	return l.backup(w)
+}
 
 func TestBackupsAreWholeOrAbsent(t *testing.T) {
 	l := &leader{}
@@ -65,7 +68,7 @@ func TestBackupsAreWholeOrAbsent(t *testing.T) {
 	require.Equal(t, os.FileMode(0o600), st.Mode().Perm())
 
 	stdout := &bytes.Buffer{}
-	require.NoError(t, Backup(t.Context(), c, "-", false, &Output{Out: stdout}))
+	require.NoError(t, Backup(t.Context(), c, "-", false, &Output{Out: stdout, Err: io.Discard}))
 	require.True(t, bytes.Equal(whole, stdout.Bytes()))
 	require.Equal(t, yr.ParamInvalid, yr.CodeOf(Backup(t.Context(), c, "/absent/backup", false, out)))
 }

@@ -29,11 +29,20 @@ func VerifyBackup(ctx context.Context, path string, out *Output) error {
 		}
 		defer from.Close()
 	}
-	c, err := backup.Verify(ctx, from)
+	c, err := backup.Verify(ctx, from, backup.Lasting{Beside: folderOf(path)})
 	if err != nil {
 		return err
 	}
+	warnOfLasting(c.Lasting, out)
 	return out.Value(c, func() { out.Printf("%s is intact. %s", path, describeBackup(c)) })
+}
+
+// folderOf returns the folder of a backup, also if a link such as "latest" names it.
+func folderOf(path string) string {
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		path = target
+	}
+	return filepath.Dir(path)
 }
 
 func openBackup(path string) (*os.File, error) {
@@ -52,21 +61,22 @@ func describeBackup(c backup.Contents) string {
 	if c.Local {
 		text += ", without a majority, so it may lack the last acknowledged writes"
 	}
-	return text + ".\n"
+	return text + ".\n" + describeLasting(c.Lasting)
 }
 
 // Restore verifies a backup and unpacks it into an unused data directory, where the next `yr start --master` begins a
 // new cluster from it.
-func Restore(ctx context.Context, path string, place DataDirOptions, out *Output) error {
+func Restore(ctx context.Context, path string, place DataDirOptions, skipLasting bool, out *Output) error {
 	from, err := openBackup(path)
 	if err != nil {
 		return err
 	}
 	defer from.Close()
 	if st, err := from.Stat(); err != nil || !st.Mode().IsRegular() {
-		return yr.E("restore", yr.ParamInvalid, "%s is not a backup: it is no file", path)
+		return yr.E("restore", yr.ParamInvalid, "%s is not a backup: it is no file. In a folder of backups, name one of the files yr-*.tar", path)
 	}
-	c, err := backup.Verify(ctx, from)
+	lasting := backup.Lasting{Beside: folderOf(path), Skip: skipLasting}
+	c, err := backup.Verify(ctx, from, lasting)
 	if err != nil {
 		return err
 	}
@@ -78,12 +88,31 @@ func Restore(ctx context.Context, path string, place DataDirOptions, out *Output
 	if err := checkUnused(dir); err != nil {
 		return err
 	}
-	if err := backup.Restore(ctx, io.NewSectionReader(from, 0, math.MaxInt64), dir); err != nil {
+	if err := backup.Restore(ctx, io.NewSectionReader(from, 0, math.MaxInt64), dir, lasting); err != nil {
 		return err
+	}
+	if skipLasting {
+		c.Lasting = nil
+	} else {
+		warnOfLasting(c.Lasting, out)
+		warnOfSurvivors(c, out)
 	}
 	out.Printf("%s is restored in %s. %s`yr start --master` on this data directory begins a new cluster from it.\n"+
 		"Give it the old token (--token-file): environments and code in the backup are encrypted with it.\n", path, dir, describeBackup(c))
 	return nil
+}
+
+// warnOfSurvivors names the nodes that may have outlived the master, with newer files than the backup's.
+func warnOfSurvivors(c backup.Contents, out *Output) {
+	if c.Lasting == nil {
+		return
+	}
+	for _, a := range c.Lasting.Applications {
+		if a.Node != c.Node && !a.Taken.IsZero() {
+			out.Warnf("%v will run on this node, with the backup's files. If node %s will join with newer ones, "+
+				"run `yr reset-node` here, and restore with --skip-lasting", a, a.Node)
+		}
+	}
 }
 
 // checkUnused refuses a data directory in which a node has run, or a backup has been restored.

@@ -8,6 +8,7 @@ import (
 	"yr/cli"
 	"yr/gateway/client"
 	"yr/pkg/yr"
+	"yr/workloads/appspec"
 )
 
 // The commands about applications and their secrets.
@@ -50,6 +51,15 @@ func (a *app) apps() *cobra.Command {
 		return target.Move(ctx, dryRun)
 	})
 	move.Flags().BoolVar(&dryRun, "dry-run", false, "only say which tasks can move")
+	var relocation appspec.Relocation
+	relocate := command("relocate", "Move an application and its lasting folders to another node", func(target cli.Application, ctx context.Context) error {
+		if relocation.To == "" {
+			return usagef("name the node with --to; `yr nodes` lists them")
+		}
+		return target.Relocate(ctx, relocation)
+	})
+	relocate.Flags().StringVar((*string)(&relocation.To), "to", "", "the `node` that gets the folders")
+	relocate.Flags().BoolVar(&relocation.NoCopy, "no-copy", false, "use the files that this node has already")
 	var yes bool
 	remove := command("remove", "Remove an application with its releases, secrets, tasks and actors", func(target cli.Application, ctx context.Context) error {
 		return target.Remove(ctx, yes)
@@ -59,7 +69,7 @@ func (a *app) apps() *cobra.Command {
   yr apps history             in the folder of the application
   yr apps rollback shop --to 3`)
 	group.AddCommand(a.appsList(), command("show", "Show the current release, with its URLs", cli.Application.Show),
-		command("history", "List the releases", cli.Application.History), a.appsRun(), rollback, move, remove)
+		command("history", "List the releases", cli.Application.History), a.appsRun(), rollback, move, relocate, remove)
 	return group
 }
 

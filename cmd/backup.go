@@ -11,12 +11,15 @@ func (a *app) backup() *cobra.Command {
 	var t target
 	var local bool
 	c := targetFlags(&cobra.Command{
-		Use:   "backup FILE",
+		Use:   "backup FILE|FOLDER/",
 		Short: "Write the durable state of the cluster to a file",
-		Long: `Write the durable state of the cluster to a file: names, records, configuration;
-not what is in memory. The cluster goes on meanwhile. "-" is standard output.
+		Long: `Write the durable state of the cluster to a file: names, records, configuration
+and lasting folders; not what is in memory. The cluster goes on meanwhile. "-" is
+standard output. A file is complete by itself. The backups in a folder share the
+lasting files that have not changed, so copy such a folder as a whole.
 A restore needs the cluster's present token, which is not in the file.`,
 		Example: `  yr backup /backup/yr-$(date +%F)
+  yr backup /backup/
   yr backup verify /backup/yr-2026-11-21`,
 		Args: oneArg("the file to write"),
 		RunE: func(c *cobra.Command, args []string) error {

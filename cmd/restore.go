@@ -24,19 +24,23 @@ It needs no cluster and no token, and writes nothing. "-" is standard input.`,
 }
 
 func (a *app) restore() *cobra.Command {
-	return a.onDataDir(&cobra.Command{
+	var skipLasting bool
+	restore := a.onDataDir(&cobra.Command{
 		Use:   "restore FILE",
 		Short: "Put a backup into an empty data directory, for the next start",
 		Long: `Verify a backup and unpack it into an empty data directory. The next
 ` + "`yr start --master`" + ` on it begins a new cluster with the state of the backup, which
 never contacts the original. Other nodes and masters join it then. That start needs
-the token that the cluster had when the backup was made.`,
+the token that the cluster had when the backup was made. It unpacks the lasting
+folders, and their applications run on this node from then on.`,
 		Example: `  yr restore /backup/yr-2026-11-21
   yr start --master --token-file token`,
 		Args: oneArg("the file that yr backup wrote"),
 	}, func(c *cobra.Command, place cli.DataDirOptions) error {
-		return cli.Restore(c.Context(), c.Flags().Arg(0), place, a.out)
+		return cli.Restore(c.Context(), c.Flags().Arg(0), place, skipLasting, a.out)
 	})
+	restore.Flags().BoolVar(&skipLasting, "skip-lasting", false, "restore no lasting folders, and leave their applications on their former nodes")
+	return restore
 }
 
 func (a *app) recover() *cobra.Command {

@@ -15,7 +15,7 @@ func (d *Daemon) newApplications(opt applications.Options, tasks *controller.Ele
 		return nil
 	}
 	dial := func(ctx context.Context, address string) (net.Conn, error) { return d.peers.Dial(ctx, address, "http") }
-	opt.Member, opt.Workers, opt.Packages = d.owner, d.workers, d.packages
+	opt.Member, opt.Workers, opt.Packages, opt.Folders = d.owner, d.workers, d.packages, d.folders
 	opt.Parts = parts.New(parts.Options{Workers: d.workers, Tasks: tasks, Actors: d.actors.Load(), Dial: dial})
 	if d.launcher != nil {
 		opt.ChangedFiles = d.launcher.ChangedFiles

@@ -3,17 +3,19 @@ package daemon
 import (
 	"context"
 	"io"
+	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 
 	"yr/master/backup"
+	"yr/pkg/backupset"
 	"yr/pkg/secrets"
 	"yr/pkg/yr"
 )
 
 // writeBackup writes a backup: on the leader one with every acknowledged write, or with local what this master has.
-func (d *Daemon) writeBackup(ctx context.Context, w io.Writer, local bool) error {
+func (d *Daemon) writeBackup(ctx context.Context, w io.Writer, local bool, base backupset.Base) error {
 	m, s := d.masters, &d.plan.Settings
 	if !local {
 		if _, leading := (leadership{m}).Leading(); !leading {
@@ -23,6 +25,9 @@ func (d *Daemon) writeBackup(ctx context.Context, w io.Writer, local bool) error
 			if err := d.credentials.PrepareBackup(ctx); err != nil {
 				return err
 			}
+		}
+		if err := d.records.(*secrets.Store).Refresh(ctx); err != nil { // a former key must not encrypt new chunks
+			return err
 		}
 		if err := d.records.(*secrets.Store).Settle(ctx); err != nil {
 			return err
@@ -34,6 +39,16 @@ func (d *Daemon) writeBackup(ctx context.Context, w io.Writer, local bool) error
 			Edition: d.edition.Current(), TLS: d.edition.keepsTLS(),
 		},
 		Identity: d.identity, Records: m.records, Registry: m.cluster.Member(), TempDir: s.DataDir,
+		Lasting: func(ctx context.Context, put backupset.PutChunk) (backupset.Index, error) {
+			if d.folders == nil {
+				return backupset.Index{}, nil
+			}
+			index, err := d.folders.Backup(ctx, base, local, put)
+			for _, warning := range index.Warnings() {
+				logf("warning: %s", warning)
+			}
+			return index, err
+		},
 	})
 }
 
@@ -43,7 +58,7 @@ func (d *Daemon) scheduleBackups() error {
 	if d.masters == nil || d.plan.Temporary || s.Dir == "" && s.Bucket.Name == "" {
 		return nil
 	}
-	var storage backup.Storage = backup.Directory(s.Dir)
+	var storage backupset.Storage = backupset.Directory(s.Dir)
 	if s.Dir == "" {
 		bucket, err := backup.NewBucket(s.Bucket)
 		if err != nil {
@@ -57,7 +72,9 @@ func (d *Daemon) scheduleBackups() error {
 			_, leads := leadership{d.masters}.Leading()
 			return leads
 		},
-		Write:  func(ctx context.Context, w io.Writer) error { return d.writeBackup(ctx, w, false) },
+		Write: func(ctx context.Context, w io.Writer, base backupset.Base) error {
+			return d.writeBackup(ctx, w, false, base)
+		},
 		Failed: func(err error) { logf("the scheduled backup failed: %v", err) },
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -94,6 +111,12 @@ func (b *scheduledBackups) status() (status backup.Status, ok bool) {
 
 func (b *scheduledBackups) findings() []yr.Finding {
 	status, ok := b.status()
+	if ok && status.Failure == nil && len(status.Warnings) > 0 {
+		return []yr.Finding{{
+			Check: "backups", Problem: status.Incomplete > 0, Found: strings.Join(status.Warnings, "; "),
+			Advice: "the rest of the last scheduled backup is complete",
+		}}
+	}
 	if !ok || status.Failure == nil {
 		return nil
 	}
@@ -115,5 +138,7 @@ func (b *scheduledBackups) metrics() ([]*dto.MetricFamily, error) {
 	}
 	gauge("yr_backup_age_seconds", "Age of the newest scheduled backup; +Inf if there is none.", status.AgeSeconds)
 	gauge("yr_backup_interval_seconds", "Configured time between two scheduled backups.", b.schedule.Interval.Seconds())
+	gauge("yr_backup_incomplete_applications", "Applications whose present lasting folders the last scheduled backup lacks.",
+		float64(status.Incomplete))
 	return r.Gather()
 }

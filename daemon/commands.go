@@ -11,6 +11,7 @@ import (
 	"yr/gateway/httpapi"
 	"yr/master/slots"
 	"yr/master/voters"
+	"yr/pkg/backupset"
 	"yr/pkg/cluster"
 	"yr/pkg/credential"
 	"yr/pkg/retry"
@@ -100,11 +101,11 @@ func (c commands) RemoveMaster(ctx context.Context, node yr.Node) error {
 	return nil
 }
 
-func (c commands) Backup(ctx context.Context, w io.Writer, local bool) error {
+func (c commands) Backup(ctx context.Context, w io.Writer, local bool, base backupset.Base) error {
 	if _, err := c.master("back up"); err != nil {
 		return err
 	}
-	return c.d.writeBackup(ctx, w, local)
+	return c.d.writeBackup(ctx, w, local, base)
 }
 
 // recover is told of every node that was declared unreachable or dead, on the leader: what

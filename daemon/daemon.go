@@ -118,6 +118,8 @@ type Daemon struct {
 	clients   []*gateway.Clients // of the workloads
 	jobs      *jobs.Jobs         // nil: this node takes none
 	backups   scheduledBackups
+	folders   *applications.Folders // nil if workers have no files
+	restored  folderRestore
 	agent     *agent.Agent
 	agentOpen chan struct{} // closed when agent is there
 	file      *session.File
@@ -354,7 +356,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 	close(d.agentOpen)
 	d.peers.Renew(d.client.Incarnation()) // from here on links may bring work
 	d.client.Kick()
-	if err := d.openWorkloads(ctx); err != nil {
+	if err := d.openWorkloads(ctx, registered); err != nil {
 		return err
 	}
 	if err := d.openJobs(ctx, logs); err != nil {
@@ -365,10 +367,6 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		return err
 	}
 	d.step("agent")
-
-	if err := d.scheduleBackups(); err != nil {
-		return err
-	}
 
 	// The front doors.
 	if err := d.openACME(ctx, logs, registered, &sockets); err != nil {
@@ -448,6 +446,10 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		if err := d.open(ctx, "applications", released); err != nil {
 			return err
 		}
+	}
+	d.restoreFolders(ctx, released)
+	if err := d.scheduleBackups(); err != nil {
+		return err
 	}
 	d.runCleanups(released, logs.For("function_master"))
 	if d.masters != nil {

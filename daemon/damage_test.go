@@ -133,16 +133,16 @@ func TestAnOnlyMasterAndDamage(t *testing.T) {
 		require.ErrorContains(t, err, "no space")
 	})
 	t.Run("in a backup", func(t *testing.T) {
-		want, err := backup.Verify(t.Context(), bytes.NewReader(file))
+		want, err := backup.Verify(t.Context(), bytes.NewReader(file), backup.Lasting{})
 		require.NoError(t, err)
 		for range 300 {
 			for name, damage := range damages { // tar ignores its padding
-				if got, err := backup.Verify(t.Context(), bytes.NewReader(damage(bytes.Clone(file)))); err == nil {
+				if got, err := backup.Verify(t.Context(), bytes.NewReader(damage(bytes.Clone(file))), backup.Lasting{}); err == nil {
 					require.Equal(t, want, got, name)
 				}
 			}
 		}
-		_, err = backup.Verify(t.Context(), bytes.NewReader(file[:len(file)-2048]))
+		_, err = backup.Verify(t.Context(), bytes.NewReader(file[:len(file)-2048]), backup.Lasting{})
 		require.ErrorIs(t, err, yr.ParamInvalid)
 	})
 }

@@ -81,6 +81,7 @@ func (d *Daemon) health() yr.Health {
 	h.Findings = append(h.Findings, d.poolFindings()...)
 	h.Findings = append(h.Findings, d.counterFindings()...)
 	h.Findings = append(h.Findings, d.backups.findings()...)
+	h.Findings = append(h.Findings, d.restored.findings()...)
 	h.Findings = append(h.Findings, certs.Check(d.plan.Settings.Certificates(), time.Now())...)
 	h.Findings = append(h.Findings, d.acme.Findings()...)
 	return h

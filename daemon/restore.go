@@ -29,7 +29,7 @@ func unpackLeftBackup(ctx context.Context, dir string) error {
 		return yr.Wrap("restore", yr.DiskFailed, err)
 	}
 	defer f.Close()
-	if err := backup.Restore(ctx, f, dir); err != nil {
+	if err := backup.Restore(ctx, f, dir, backup.Lasting{}); err != nil {
 		return err
 	}
 	return errors.Join(os.Remove(f.Name()), disk.SyncDir(dir))
@@ -54,7 +54,7 @@ func (d *Daemon) deferToEarlierRestore(ctx context.Context) error {
 		if status.Backup != own {
 			continue
 		}
-		if _, err := datadir.SetAside(s.DataDir, datadir.RegistryDir, datadir.RecordsDir); err != nil {
+		if _, err := datadir.SetAside(s.DataDir, datadir.RegistryDir, datadir.RecordsDir, datadir.RestoredDir); err != nil {
 			return yr.Wrap("restore", yr.DiskFailed, err)
 		}
 		return d.membership.update(func(m *datadir.Membership) { m.NewCluster = false })

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 
+	"yr/pkg/functions"
 	"yr/pkg/yr"
 	"yr/workloads/applications"
 	"yr/workloads/ownership"
@@ -11,7 +12,7 @@ import (
 )
 
 // openWorkloads opens what services, tasks, actors and jobs share, on a node that runs code and has records.
-func (d *Daemon) openWorkloads(ctx context.Context) error {
+func (d *Daemon) openWorkloads(ctx context.Context, registered *functions.Registry) error {
 	if d.owner == nil {
 		return nil
 	}
@@ -19,7 +20,7 @@ func (d *Daemon) openWorkloads(ctx context.Context) error {
 		return err
 	}
 	d.secrets = &applications.Snapshots{Records: d.records}
-	d.workers = pool.New(pool.Options{
+	options := pool.Options{
 		Instances: d.agent.Instances,
 		Member:    d.owner, Agent: d.agent, Network: d.network("workers"), Secrets: d.secrets.Values,
 		Restrict: applications.Placement{Member: d.owner, SharedDir: d.plan.Settings.WorkerEnv["YR_APPS_DIR"] != ""}.Restrict,
@@ -27,7 +28,18 @@ func (d *Daemon) openWorkloads(ctx context.Context) error {
 			n, err := d.client.LocateNode(ctx, node)
 			return n.Address, err
 		},
-	})
+	}
+	d.folders = d.newFolders(registered)
+	if d.folders != nil {
+		options.Admit = d.folders.Admit
+	}
+	d.workers = pool.New(options)
+	if d.folders != nil {
+		d.folders.Workers = d.workers
+		if err := d.open(ctx, "lasting folders", d.folders); err != nil {
+			return err
+		}
+	}
 	return d.open(ctx, "workers", d.workers)
 }
 

@@ -21,6 +21,7 @@ import (
 	"yr/gateway"
 	"yr/gateway/client"
 	"yr/gateway/httpapi"
+	"yr/pkg/backupset"
 	"yr/pkg/yr"
 )
 
@@ -77,7 +78,9 @@ func (m *members) Leave(context.Context) error                 { return m.note("
 func (m *members) RemoveMaster(_ context.Context, node yr.Node) error {
 	return m.note("remove", string(node))
 }
-func (m *members) Backup(_ context.Context, w io.Writer, _ bool) error { return m.backup(w) }
+func (m *members) Backup(_ context.Context, w io.Writer, _ bool, _ backupset.Base) error {
+	return m.backup(w)
+}
 func (m *members) Masters(context.Context) ([]httpapi.MasterView, error) {
 	return []httpapi.MasterView{{Node: "n1", Leader: true, State: yr.NodeReady}}, nil
 }

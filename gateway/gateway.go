@@ -40,6 +40,7 @@ import (
 	"yr/gateway/spawn"
 	tenantsapi "yr/gateway/tenants"
 	"yr/pkg/audit"
+	"yr/pkg/backupset"
 	"yr/pkg/config"
 	"yr/pkg/descriptors"
 	"yr/pkg/durable"
@@ -439,6 +440,10 @@ func withBodyLimit(next http.Handler) http.Handler {
 		r = sandboxes.Normalize(r)
 		if frontend.IsCall(r) || forTasks(r) || forActors(r) || strings.HasPrefix(r.URL.Path, sandboxes.DirectPrefix) || strings.HasPrefix(r.URL.Path, "/api/packages/") {
 			next.ServeHTTP(w, r)
+			return
+		}
+		if r.URL.Path == httpapi.IncrementalBackupPath {
+			http.MaxBytesHandler(next, backupset.MaxIndexBytes).ServeHTTP(w, r)
 			return
 		}
 		limited.ServeHTTP(w, r)

@@ -34,6 +34,8 @@ func applicationRows() []rule {
 			unaudited().takes(httpapi.CommandInput{}).returns(0),
 		row("POST "+one+"/rollback", develop, filtered, "Release a copy of an earlier release.").
 			takes(appspec.Rollback{}).returns(appspec.Outcome{}),
+		row("POST "+one+"/relocate", develop, filtered, "Move an application and its lasting folders to another node.").
+			takes(appspec.Relocation{}).returns(appspec.Relocated{}),
 		lists[appspec.SecretView](row("GET "+one+"/secrets", view, filtered, "The names of an application's secrets.")),
 		row("PATCH "+one+"/secrets", develop, filtered, "Set and delete secrets for later releases.").
 			takes(appspec.SecretChanges{}).returns(httpapi.Page[appspec.SecretView]{}),

@@ -98,6 +98,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Master {{ $labels.instance }} has missed a scheduled backup. See `yr doctor` there."
+      - alert: YrBackupIncomplete
+        expr: yr_backup_incomplete_applications > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The last backup of master {{ $labels.instance }} lacks lasting folders. See `yr doctor` there."
       - alert: YrCertificateExpiring
         expr: yr_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 10m

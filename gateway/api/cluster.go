@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"encoding/json"
 	"io"
 	"net/http"
 	"net/url"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"yr/gateway/httpapi"
+	"yr/pkg/backupset"
 	"yr/pkg/yr"
 )
 
@@ -41,7 +43,7 @@ type Cluster interface {
 	// RemoveMaster takes a master's vote away, whether it lives or not.
 	RemoveMaster(ctx context.Context, node yr.Node) error
 	// Backup writes the durable state of the cluster. With local any master writes what it has, and needs no majority.
-	Backup(ctx context.Context, w io.Writer, local bool) error
+	Backup(ctx context.Context, w io.Writer, local bool, base backupset.Base) error
 }
 
 func (a *API) registerCluster(mux *http.ServeMux) {
@@ -57,6 +59,7 @@ func (a *API) registerCluster(mux *http.ServeMux) {
 	mux.HandleFunc("GET /yr/v1/masters", a.atLeader(a.masters))
 	mux.HandleFunc("DELETE /yr/v1/masters/{node}", a.atLeader(a.removeMaster))
 	mux.HandleFunc("GET /yr/v1/backup", a.atLeader(a.backup(false)))
+	mux.HandleFunc("POST "+httpapi.IncrementalBackupPath, a.atLeader(a.backup(false)))
 	mux.HandleFunc("GET /yr/v1/backup/local", a.several(a.backup(true)))
 }
 
@@ -105,7 +108,12 @@ func (a *API) atLeader(next http.HandlerFunc) http.HandlerFunc {
 func (a *API) pass(w http.ResponseWriter, r *http.Request, n yr.NodeView) {
 	query := r.URL.Query()
 	query.Set("local", "1")
-	resp, err := a.options.Fan.At(n).Stream(r.Context(), r.Method, r.URL.EscapedPath(), query)
+	body, err := io.ReadAll(r.Body)
+	if err != nil {
+		httpapi.Fail(w, yr.Wrap("read the request", yr.ParamInvalid, err))
+		return
+	}
+	resp, err := a.options.Fan.At(n).Send(r.Context(), r.Method, r.URL.EscapedPath(), query, body)
 	if err != nil {
 		httpapi.Fail(w, err)
 		return
@@ -177,8 +185,15 @@ func (a *API) done(w http.ResponseWriter, err error) {
 // backup streams the backup. One that could not be written to its end breaks off.
 func (a *API) backup(local bool) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
+		var base backupset.Base
+		if r.Method == http.MethodPost {
+			if err := readBase(r, &base); err != nil {
+				httpapi.Fail(w, err)
+				return
+			}
+		}
 		out := &lateHeader{w: w}
-		err := a.options.Cluster.Backup(r.Context(), out, local)
+		err := a.options.Cluster.Backup(r.Context(), out, local, base)
 		switch {
 		case err == nil:
 			out.begin()
@@ -189,6 +204,14 @@ func (a *API) backup(local bool) http.HandlerFunc {
 			panic(http.ErrAbortHandler)
 		}
 	}
+}
+
+func readBase(r *http.Request, base *backupset.Base) error {
+	body, err := io.ReadAll(r.Body) // only after the end of the body does the server notice a client that leaves
+	if err == nil {
+		err = json.Unmarshal(body, base)
+	}
+	return yr.Wrap("read the list of stored chunks", yr.ParamInvalid, err)
 }
 
 // lateHeader says that a backup follows only when one does, so that an error can

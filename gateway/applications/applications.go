@@ -43,7 +43,7 @@ func (h Handler) Register(mux *http.ServeMux) {
 	for route, handle := range map[string]func(*http.Request, applications.ID) (any, error){
 		"GET ": h.get, "DELETE ": h.remove, "GET /attempts": h.attempts,
 		"GET /releases": h.history, "POST /commands/{id}/input": h.input, "POST /rollback": h.rollback,
-		"GET /secrets": h.secrets, "PATCH /secrets": h.changeSecrets,
+		"GET /secrets": h.secrets, "PATCH /secrets": h.changeSecrets, "POST /relocate": h.relocate,
 	} {
 		mux.Handle(strings.Replace(route, " ", " "+httpapi.ApplicationsPath+"/{name}", 1), httpapi.JSONHandler(func(r *http.Request) (any, error) {
 			id, err := idOf(r)
@@ -123,6 +123,14 @@ func (h Handler) rollback(r *http.Request, id applications.ID) (any, error) {
 	}
 	out, err := rollback(r.Context(), id, body.To, author(r))
 	return h.withWrittenFiles(r.Context(), id.Tenant, out), err
+}
+
+func (h Handler) relocate(r *http.Request, id applications.ID) (any, error) {
+	var body appspec.Relocation
+	if err := read(r, &body); err != nil {
+		return nil, err
+	}
+	return h.Applications.Relocate(r.Context(), id, body)
 }
 
 func (h Handler) secrets(r *http.Request, id applications.ID) (any, error) {

@@ -7,9 +7,11 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"yr/gateway/httpapi"
+	"yr/pkg/backupset"
 	"yr/pkg/yr"
 )
 
@@ -101,7 +103,23 @@ func (c *Client) Backup(ctx context.Context, w io.Writer, local bool) (int64, er
 	if local {
 		path += "/local"
 	}
-	resp, err := c.at.Stream(ctx, http.MethodGet, path, nil)
+	return c.downloadBackup(ctx, w, http.MethodGet, path, nil)
+}
+
+// BackupSince is like Backup, without the chunks that base lists.
+func (c *Client) BackupSince(ctx context.Context, w io.Writer, base backupset.Base) error {
+	body, err := json.Marshal(base)
+	if err == nil {
+		_, err = c.downloadBackup(ctx, w, http.MethodPost, httpapi.IncrementalBackupPath, body)
+	}
+	if err != nil && strings.Contains(err.Error(), "there is no route") {
+		return yr.E("back up into a folder", yr.VersionMismatch, "this node or the leader is older than 0.5.0; name a file")
+	}
+	return err
+}
+
+func (c *Client) downloadBackup(ctx context.Context, w io.Writer, method, path string, body []byte) (int64, error) {
+	resp, err := c.at.Send(ctx, method, path, nil, body)
 	if err != nil {
 		return 0, err
 	}

@@ -16,20 +16,22 @@ import (
 	"strings"
 	"time"
 
+	"yr/pkg/backupset"
 	"yr/pkg/cluster"
 	"yr/pkg/durable/engine"
 	"yr/pkg/edition"
 	"yr/pkg/yr"
 )
 
-// A backup is a tar archive with these entries. Released versions wrote no manifest, and an empty last entry.
+// A backup is a tar archive with these entries, and those of pkg/backupset.
+// Released versions wrote no manifest, and an empty last entry.
 const (
-	formatEntry   = "yr-backup-1" // first and empty
+	formatEntry   = backupset.FormatEntry
 	manifestEntry = "manifest"
 	recordsEntry  = "records"
 	registryEntry = "registry"
-	identityEntry = "identity" // of the master that took the backup
-	endEntry      = "end"      // last: the CRC-32C of the contents of all other entries, in hexadecimal
+	identityEntry = "identity"         // of the master that took the backup
+	endEntry      = backupset.EndEntry // last: the CRC-32C of the contents of all other entries but chunks, in hexadecimal
 
 	bufferBytes   = 1 << 20
 	maxSmallEntry = 64 << 10
@@ -57,6 +59,8 @@ type Source struct {
 	Records  *engine.Group
 	Registry *cluster.Member // nil: it is external
 	TempDir  string          // holds a copy of the registry meanwhile
+	// Lasting copies the lasting folders. It is called after the records are fixed, so that the files are not older.
+	Lasting func(context.Context, backupset.PutChunk) (backupset.Index, error)
 }
 
 func newChecksum() hash.Hash32 { return crc32.New(crc32.MakeTable(crc32.Castagnoli)) }
@@ -94,6 +98,9 @@ func Write(ctx context.Context, w io.Writer, s Source) error {
 		}
 	}
 	if err := a.addText(identityEntry, s.Identity+"\n"); err != nil {
+		return err
+	}
+	if err := a.addLasting(ctx, &s); err != nil {
 		return err
 	}
 	return errors.Join(a.addText(endEntry, fmt.Sprintf("%08x", a.sum.Sum32())), a.tar.Close(), buffered.Flush())
@@ -163,20 +170,30 @@ type Contents struct {
 	Checksum     string `json:"checksum"`
 	RecordsBytes int64  `json:"records_bytes"`
 
+	Lasting  *backupset.Index `json:"-"`                  // nil in a backup from before 0.5.0
+	Warnings []string         `json:"warnings,omitempty"` // the files that the backup lacks
+
 	identity string
 }
 
 // Verify reads a backup and checks that it is complete and that all its checksums fit. It writes nothing.
-func Verify(ctx context.Context, r io.Reader) (Contents, error) {
-	c, err := read(ctx, r, func(records io.Reader) error { return engine.Verify(records, 0) }, cluster.Verify)
+func Verify(ctx context.Context, r io.Reader, lasting Lasting) (Contents, error) {
+	chunks := lasting.reader("")
+	c, err := read(ctx, r, chunks, func(records io.Reader) error { return engine.Verify(records, 0) }, cluster.Verify)
 	if err != nil && ctx.Err() == nil {
 		err = yr.E("verify the backup", yr.ParamInvalid, "it is damaged, cut short, or no backup of this version of yr: %v", err)
 	}
-	return c, err
+	if err != nil {
+		return c, err
+	}
+	c.Warnings = c.Lasting.Warnings()
+	return c, chunks.complete(ctx, c.Lasting)
 }
 
-// read passes the two large entries to their readers, and checks the archive around them.
-func read(ctx context.Context, r io.Reader, records func(io.Reader) error, registry func(r io.Reader, size int64) error) (c Contents, err error) {
+// read passes the large entries to their readers, and checks the archive around them.
+func read(ctx context.Context, r io.Reader, chunks *chunkReader, records func(io.Reader) error,
+	registry func(r io.Reader, size int64) error,
+) (c Contents, err error) {
 	archive, sum := tar.NewReader(bufio.NewReaderSize(cancelable{ctx, r}, bufferBytes)), newChecksum()
 	first, err := archive.Next()
 	if err != nil || first.Name != formatEntry {
@@ -192,6 +209,12 @@ func read(ctx context.Context, r io.Reader, records func(io.Reader) error, regis
 		if h.Name == endEntry {
 			break
 		}
+		if name, isChunk := strings.CutPrefix(h.Name, backupset.ChunkPrefix); isChunk {
+			if err := chunks.readEntry(name, archive); err != nil {
+				return c, err
+			}
+			continue
+		}
 		seen[h.Name] = true
 		content := io.TeeReader(archive, sum)
 		switch h.Name {
@@ -201,6 +224,8 @@ func read(ctx context.Context, r io.Reader, records func(io.Reader) error, regis
 			err = registry(content, h.Size)
 		case manifestEntry:
 			err = json.NewDecoder(io.LimitReader(content, maxSmallEntry)).Decode(&c.Manifest)
+		case backupset.IndexEntry:
+			c.Lasting, err = backupset.DecodeIndex(content)
 		case identityEntry:
 			c.identity, err = readText(content)
 		}

@@ -26,7 +26,7 @@ const (
 
 // Restore replaces the registry and the records of a data directory with those of a backup, which the caller has
 // verified. The directory gets a new identity. After an interruption no node starts there until Restore is repeated.
-func Restore(ctx context.Context, r io.Reader, dir string) error {
+func Restore(ctx context.Context, r io.Reader, dir string, lasting Lasting) error {
 	const op = "restore"
 	if err := datadir.MarkVersion(dir); err != nil {
 		return err
@@ -39,9 +39,16 @@ func Restore(ctx context.Context, r io.Reader, dir string) error {
 	if err := errors.Join(os.RemoveAll(registry), os.RemoveAll(records), os.RemoveAll(keyring)); err != nil {
 		return yr.Wrap(op, yr.DiskFailed, err)
 	}
-	c, err := read(ctx, r,
+	chunks, err := prepareChunks(dir, lasting)
+	if err != nil {
+		return yr.Wrap(op, yr.DiskFailed, err)
+	}
+	c, err := read(ctx, r, chunks,
 		func(r io.Reader) error { return engine.Unpack(r, 0, records) },
 		func(r io.Reader, _ int64) error { return cluster.Restore(ctx, r, registry) })
+	if err == nil {
+		err = chunks.finish(ctx, c.Lasting)
+	}
 	if err != nil {
 		return yr.Wrap(op, yr.DiskFailed, err)
 	}

@@ -3,13 +3,13 @@ package backup
 import (
 	"context"
 	"errors"
-	"io"
 	"math"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"yr/pkg/backupset"
 	"yr/pkg/yr"
 )
 
@@ -18,44 +18,34 @@ const (
 	retryAfter = time.Minute // the delay after a failed backup, unless the interval is shorter
 	// attemptTimeout ends a backup to a storage that hangs, unless the interval is longer.
 	attemptTimeout = time.Hour
-
-	timeLayout = "20060102T150405Z"
-	nameSuffix = ".tar"
 )
-
-// Storage is a directory or a bucket.
-type Storage interface {
-	// Put stores the output of write. The name appears only when the contents are complete.
-	Put(ctx context.Context, name string, write func(io.Writer) error) error
-	List(ctx context.Context, prefix string) (names []string, err error)
-	Remove(ctx context.Context, name string) error
-	// Sweep removes what interrupted calls of Put have left.
-	Sweep(ctx context.Context, prefix string) error
-}
 
 // Schedule takes backups while its master leads. It keeps no state of its own: the names in the storage tell a new
 // leader when the next backup is due. The names have the cluster's ID, so clusters may share a storage.
 type Schedule struct {
-	Storage  Storage
+	Storage  backupset.Storage
 	Interval time.Duration
 	Keep     int // how many backups to retain
 	Leads    func() bool
-	Write    func(context.Context, io.Writer) error
+	Write    backupset.Write
 	Now      func() time.Time
 	Failed   func(error) // is called for each failure
 
-	prefix string // of the names; set by Run
+	set backupset.Set // set by Run
 
 	mu      sync.Mutex
-	active  bool      // this master leads, and has listed the storage
-	newest  time.Time // zero: there is no backup
-	failure error     // of the last attempt
+	active  bool            // this master leads, and has listed the storage
+	newest  time.Time       // zero: there is no backup
+	failure error           // of the last attempt
+	lasting backupset.Index // of the last backup that this master took
 }
 
 // Status describes the scheduled backups, as the leader knows them.
 type Status struct {
-	AgeSeconds float64 // of the newest backup; +Inf if there is none
-	Failure    error   // of the last attempt
+	AgeSeconds float64  // of the newest backup; +Inf if there is none
+	Failure    error    // of the last attempt
+	Incomplete int      // how many applications' present files the last backup lacks
+	Warnings   []string // name those applications, and single files
 }
 
 // Status returns the state of the backups. ok is false on a master that does not lead.
@@ -63,6 +53,7 @@ func (s *Schedule) Status() (status Status, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	status = Status{AgeSeconds: math.Inf(1), Failure: s.failure}
+	status.Incomplete, status.Warnings = len(s.lasting.Failures()), s.lasting.Warnings()
 	if !s.newest.IsZero() {
 		status.AgeSeconds = max(0, s.Now().Sub(s.newest).Seconds())
 	}
@@ -71,14 +62,14 @@ func (s *Schedule) Status() (status Status, ok bool) {
 
 // Run returns when ctx ends.
 func (s *Schedule) Run(ctx context.Context, cluster yr.ClusterID) {
-	s.prefix = "yr-" + string(cluster) + "-"
+	s.set = backupset.Set{Storage: s.Storage, Name: string(cluster), IsWriter: s.Leads}
 	tick := time.NewTicker(checkEvery)
 	defer tick.Stop()
 	for next := time.Now(); ctx.Err() == nil; {
 		switch {
 		case !s.Leads():
 			next = time.Now()
-			s.update(func() { s.active = false })
+			s.update(func() { s.active, s.lasting = false, backupset.Index{} })
 		case !time.Now().Before(next):
 			wait, err := s.attempt(ctx)
 			if err != nil && ctx.Err() == nil {
@@ -118,27 +109,27 @@ func (s *Schedule) attempt(ctx context.Context) (wait time.Duration, err error) 
 	if age := now.Sub(newest); age < s.Interval {
 		return s.Interval - age, nil
 	}
-	_ = s.Storage.Sweep(ctx, s.prefix) // a bucket may forbid it, which must not stop backups
-	if err := s.Storage.Put(ctx, s.name(now), func(w io.Writer) error { return s.Write(ctx, w) }); err != nil {
+	added, err := s.set.Add(ctx, now, s.Write)
+	if err != nil {
 		return 0, err
 	}
 	s.update(func() { s.newest = now })
-	for _, old := range taken[:max(0, len(taken)+1-s.Keep)] {
-		err = errors.Join(err, s.Storage.Remove(ctx, s.name(old)))
+	if added.Index != nil {
+		s.update(func() { s.lasting = *added.Index })
 	}
+	for _, old := range taken[:max(0, len(taken)+1-s.Keep)] {
+		err = errors.Join(err, s.Storage.Remove(ctx, s.set.Archive(old)))
+	}
+	err = errors.Join(err, s.set.Prune(ctx))
 	return s.Interval - s.Now().Sub(now), err
-}
-
-func (s *Schedule) name(taken time.Time) string {
-	return s.prefix + taken.Format(timeLayout) + nameSuffix
 }
 
 // list returns the times of the stored backups, oldest first. It skips times in the future, which would otherwise delay new backups and
 // displace them.
 func (s *Schedule) list(ctx context.Context, now time.Time) (taken []time.Time, err error) {
-	names, err := s.Storage.List(ctx, s.prefix)
+	names, err := s.Storage.List(ctx, s.set.Prefix())
 	for _, name := range names {
-		if at, err := time.Parse(timeLayout+nameSuffix, strings.TrimPrefix(name, s.prefix)); err == nil && !at.After(now) {
+		if at, err := time.Parse(backupset.NameLayout, strings.TrimPrefix(name, s.set.Prefix())); err == nil && !at.After(now) {
 			taken = append(taken, at)
 		}
 	}

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"archive/tar"
 	"context"
 	"errors"
 	"io"
@@ -13,6 +14,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"yr/pkg/backupset"
 )
 
 func TestScheduleTakesBackupsAndKeepsTheNewest(t *testing.T) {
@@ -25,9 +28,9 @@ func TestScheduleTakesBackupsAndKeepsTheNewest(t *testing.T) {
 		var leads, broken atomic.Bool
 		var failures atomic.Int32
 		s := &Schedule{
-			Storage: Directory(dir), Interval: time.Hour, Keep: 2, Leads: leads.Load, Now: time.Now, Failed: func(error) { failures.Add(1) },
-			Write: func(_ context.Context, w io.Writer) error {
-				if _, err := io.WriteString(w, "contents"); err != nil || !broken.Load() {
+			Storage: backupset.Directory(dir), Interval: time.Hour, Keep: 2, Leads: leads.Load, Now: time.Now, Failed: func(error) { failures.Add(1) },
+			Write: func(_ context.Context, w io.Writer, _ backupset.Base) error {
+				if err := tar.NewWriter(w).Close(); err != nil || !broken.Load() {
 					return err
 				}
 				return errors.New("no majority")
@@ -44,7 +47,7 @@ func TestScheduleTakesBackupsAndKeepsTheNewest(t *testing.T) {
 			for _, at := range times {
 				want = append(want, "yr-c-20000101T"+at+"Z.tar")
 			}
-			names, err := Directory(dir).List(t.Context(), "")
+			names, err := backupset.Directory(dir).List(t.Context(), "")
 			require.NoError(t, err)
 			require.ElementsMatch(t, want, names)
 			status, ok := s.Status()

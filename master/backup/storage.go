@@ -1,61 +1,19 @@
 package backup
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
 
 	"yr/pkg/config"
-	"yr/pkg/disk"
 	"yr/pkg/s3client"
 )
-
-// Directory is a Storage. It is made at the first backup.
-type Directory string
-
-// Put implements Storage.
-func (d Directory) Put(_ context.Context, name string, write func(io.Writer) error) error {
-	if err := disk.MakeDir(string(d)); err != nil {
-		return err
-	}
-	return disk.WriteFile(filepath.Join(string(d), name), write)
-}
-
-// List implements Storage.
-func (d Directory) List(_ context.Context, prefix string) (names []string, err error) {
-	entries, err := os.ReadDir(string(d))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), prefix) {
-			names = append(names, e.Name())
-		}
-	}
-	return names, err
-}
-
-// Remove implements Storage.
-func (d Directory) Remove(_ context.Context, name string) error {
-	return os.Remove(filepath.Join(string(d), name))
-}
-
-// Sweep implements Storage.
-func (d Directory) Sweep(ctx context.Context, prefix string) error {
-	names, err := d.List(ctx, "."+prefix)
-	for _, name := range names {
-		err = errors.Join(err, d.Remove(ctx, name))
-	}
-	return err
-}
 
 const (
 	bucketFolder = "backups/"
@@ -63,7 +21,7 @@ const (
 	partBytes = 16 << 20
 )
 
-// Bucket is a Storage in an S3-compatible store.
+// Bucket is a backupset.Storage in an S3-compatible store.
 type Bucket struct {
 	core      minio.Core
 	transport *http.Transport
@@ -104,13 +62,27 @@ func (b *Bucket) Put(ctx context.Context, name string, write func(io.Writer) err
 	return b.failed(err)
 }
 
+// PutBytes implements Storage.
+func (b *Bucket) PutBytes(ctx context.Context, name string, contents []byte) error {
+	_, err := b.core.Client.PutObject(ctx, b.name, bucketFolder+name, bytes.NewReader(contents), int64(len(contents)), minio.PutObjectOptions{})
+	return b.failed(err)
+}
+
+// Open implements Storage.
+func (b *Bucket) Open(ctx context.Context, name string) (io.ReadSeekCloser, error) {
+	object, err := b.core.Client.GetObject(ctx, b.name, bucketFolder+name, minio.GetObjectOptions{})
+	return object, b.failed(err)
+}
+
 // List implements Storage.
 func (b *Bucket) List(ctx context.Context, prefix string) (names []string, err error) {
-	for o := range b.core.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: bucketFolder + prefix, Recursive: true}) {
+	for o := range b.core.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: bucketFolder + prefix}) {
 		if o.Err != nil {
 			return nil, b.failed(o.Err)
 		}
-		names = append(names, strings.TrimPrefix(o.Key, bucketFolder))
+		if !strings.HasSuffix(o.Key, "/") {
+			names = append(names, strings.TrimPrefix(o.Key, bucketFolder))
+		}
 	}
 	return names, ctx.Err()
 }

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bytes"
 	"encoding/xml"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/stretchr/testify/require"
@@ -36,10 +38,15 @@ func (s *multipartStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			}
 		}
 		_ = xml.NewEncoder(w).Encode(result)
+	case key != "" && (r.Method == http.MethodGet || r.Method == http.MethodHead):
+		w.Header().Set("ETag", `"1"`)
+		http.ServeContent(w, r, key, time.Unix(1, 0), bytes.NewReader(s.objects[key]))
+	case r.Method == http.MethodPut && !query.Has("uploadId"):
+		s.objects[key], _ = io.ReadAll(httputil.NewChunkedReader(r.Body))
 	case r.Method == http.MethodGet:
 		fmt.Fprint(w, "<ListBucketResult>")
 		for key := range s.objects {
-			if strings.HasPrefix(key, query.Get("prefix")) {
+			if rest, ok := strings.CutPrefix(key, query.Get("prefix")); ok && !strings.Contains(rest, "/") {
 				fmt.Fprintf(w, "<Contents><Key>%s</Key></Contents>", key)
 			}
 		}

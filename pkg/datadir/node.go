@@ -30,6 +30,7 @@ const (
 	TLSDir         = "tls"
 	RegistryDir    = "etcd"
 	RecordsDir     = "records"
+	RestoredDir    = "restored" // the encrypted lasting folders of a backup, until a start has unpacked them
 	StreamsDir     = "streams"
 	CodeDir        = "code"
 )
@@ -163,6 +164,7 @@ func DropCaches(dir string) error {
 // ResetNode resets a locked data directory for a new node in no cluster. It keeps the token and the files of services.
 // It returns where the former node's state is now.
 func ResetNode(dir string) (aside string, err error) {
-	aside, err = SetAside(dir, RegistryDir, RecordsDir, StreamsDir, filepath.Base(session.RestoreFile(dir)), SecretsKeyFile, KeyringFile, MembershipFile, NameFile, IdentityFile)
+	aside, err = SetAside(dir, RegistryDir, RecordsDir, RestoredDir, StreamsDir, filepath.Base(session.RestoreFile(dir)),
+		SecretsKeyFile, KeyringFile, MembershipFile, NameFile, IdentityFile)
 	return aside, yr.Wrap("reset the node", yr.DiskFailed, errors.Join(err, DropCaches(dir)))
 }

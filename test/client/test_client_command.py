@@ -15,6 +15,7 @@ CLIENT_PACKAGES = """
     pkg/audit pkg/certs pkg/config pkg/discovery pkg/disk pkg/durable pkg/functions pkg/httpclient pkg/packages
     pkg/pyversion pkg/quota pkg/retry pkg/session pkg/space pkg/suggest pkg/telemetry/tracectx pkg/textfile pkg/tokens
     pkg/code pkg/credential pkg/edition pkg/listing pkg/share pkg/skew pkg/tenants pkg/yr
+    pkg/backupset pkg/chunking pkg/filetree
 """
 NODE_COMMANDS = {"start", "stop", "leave", "health", "doctor", "bench", "ds", "restore", "recover", "reset-node"}
 

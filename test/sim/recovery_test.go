@@ -135,7 +135,7 @@ func restoreBeside(l *load) {
 	}
 	n := copied.newMachine("restored", l.founder.name, true)
 	copied.nodes, copied.founder = []*node{n}, n
-	check(backup.Restore(context.Background(), bytes.NewReader(file), n.dataDir()))
+	check(backup.Restore(context.Background(), bytes.NewReader(file), n.dataDir(), backup.Lasting{}))
 	n.start(nil)
 	n.awaitOpen()
 

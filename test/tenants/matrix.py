@@ -58,7 +58,7 @@ ROUTES = [
     Row("(/frontend/v1|/serverless/v1/posix)/instance/kill", body='{"instanceID": "$instance"}'),
     Row("POST /yr/v1/applications/*/releases|/yr/v1/applications/*/(secrets|attempts)", "app-shop", "tenant=shop"),
     Row("/yr/v1/applications/*/commands(/*/input)?", "app-shop $instance", body='{"argv": ["true"]}'),
-    Row("/yr/v1/applications/*(/releases|/rollback)?", "app-shop", "delete_data"),
+    Row("/yr/v1/applications/*(/releases|/rollback|/relocate)?", "app-shop", "delete_data"),
     Row("/yr/v1/(logs|why|worker)/*", "$instance"),
     Row("/yr/v1/output/*", "$job"),
     Row("/yr/v1/streams(/subscriptions)?", query="name=durable-shop&subscription=reader"),

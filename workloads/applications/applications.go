@@ -76,6 +76,7 @@ type Options struct {
 	Parts    Parts
 	Workers  *pool.Workers   // run commands
 	Packages *packages.Store // stores the results of builds
+	Folders  *Folders        // nil if workers have no files
 	Log      zerolog.Logger
 
 	// ChangedFiles returns the files of a release that the application has changed on this node. It may be nil.

@@ -187,6 +187,7 @@ func (r *rollout) prepare(ctx context.Context, given map[string]string) (err err
 // switchOver makes the next release current, or restores the old one.
 func (r *rollout) switchOver(ctx context.Context) error {
 	r.switched = true
+	r.createFolders(ctx)
 	sequence := nextSequence(r.head.Sequence)
 	services := r.next.functions(sequence)
 	err := r.trySwitch(ctx, sequence, services)

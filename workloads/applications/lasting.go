@@ -65,14 +65,18 @@ func (r *rollout) placeFiles(ctx context.Context) error {
 	for _, s := range m.Services {
 		r.next.UsesAppData = r.next.UsesAppData || strings.Contains(s.Settings.Command, yr.AppDataVariable)
 	}
-	r.next.Node = cmp.Or(m.LastingNode, r.old.Node)
+	r.next.Node, r.next.Relocated = cmp.Or(m.LastingNode, r.old.Node), r.old.Relocated
+	if r.old.Relocated && r.next.Node != r.old.Node {
+		return r.id.errorf(yr.ParamInvalid, "lasting-node is %q, but a restore or a relocation has put the lasting folders on "+
+			"node %s; remove lasting-node from [tool.yr], or first run `%s`", m.LastingNode, r.old.Node, r.id.relocateCommand(m.LastingNode))
+	}
 	nodes, err := listNodes(ctx, r.opt.Member)
 	if err != nil {
 		return err
 	}
 	r.noteFullCluster(nodes)
 	if len(m.Lasting) > 0 {
-		return r.chooseNode(nodes)
+		return r.chooseNode(ctx, nodes)
 	}
 	if r.next.UsesAppData && len(nodes) > 1 {
 		r.notef("each of the %d nodes has its own $YR_APP_DATA, unless their YR_APPS_DIR is a shared file system, and a "+
@@ -81,25 +85,30 @@ func (r *rollout) placeFiles(ctx context.Context) error {
 	return nil
 }
 
-func (r *rollout) chooseNode(nodes []yr.NodeView) error {
+func (r *rollout) chooseNode(ctx context.Context, nodes []yr.NodeView) error {
 	permanent := permanentNodes(nodes)
 	if r.next.Node == "" {
 		ready := slices.DeleteFunc(slices.Clone(permanent), func(n yr.NodeView) bool { return !n.State.AcceptsWork() })
 		if len(ready) == 0 {
 			return r.id.errorf(yr.ResourceConfigError, "lasting folders need a ready node that is in no pool; see `yr nodes`")
 		}
-		r.next.Node = slices.MaxFunc(ready, func(a, b yr.NodeView) int {
+		r.next.Node = slices.MaxFunc(r.preferFormerNodes(ctx, ready), func(a, b yr.NodeView) int {
 			return cmp.Compare(a.Capacity[yr.CPU], b.Capacity[yr.CPU])
 		}).ID
 	}
+	isUsable := slices.ContainsFunc(permanent, func(n yr.NodeView) bool { return n.ID == r.next.Node })
 	switch {
-	case !slices.ContainsFunc(permanent, func(n yr.NodeView) bool { return n.ID == r.next.Node }):
+	case !isUsable && r.next.Node != r.old.Node:
+		return r.id.errorf(yr.ResourceConfigError, "lasting-node is %q, which is absent or a machine of a pool; see `yr nodes`", r.next.Node)
+	case !isUsable:
 		return r.id.errorf(yr.ResourceConfigError, "its lasting folders are in %s, which is absent or a machine of a pool; "+
-			"start that node, or copy the files to a permanent node and set lasting-node in [tool.yr]", r.next.filesPlace())
+			"start that node, or copy the files to a permanent node and run `%s --no-copy`",
+			r.next.filesPlace(), r.id.relocateCommand("NODE"))
 	case r.old.Node == "":
-		r.notef("the lasting folders are in %s, where all parts run. `yr backup` does not hold them", r.next.filesPlace())
+		r.notef("the lasting folders are in %s, where all parts run", r.next.filesPlace())
 	case r.old.Node != r.next.Node:
-		r.notef("the application moves to node %s, and yr does not copy its files from %s", r.next.Node, r.old.filesPlace())
+		r.notef("the application moves to node %s, and yr does not copy its files from %s; `yr apps relocate` would",
+			r.next.Node, r.old.filesPlace())
 	}
 	return nil
 }
@@ -121,7 +130,7 @@ func (r *release) addFileVariables(env map[string]string) {
 func (a *Applications) keepNode() {
 	blocker := yr.Remainder{
 		What:   "an application with lasting folders",
-		Reason: "copy its files to another node and deploy it with lasting-node, or remove it",
+		Reason: "move it with `yr apps relocate APP --to NODE`, or remove it",
 	}
 	a.opt.Member.AddDrainBlocker(blocker, func() bool {
 		return slices.ContainsFunc(a.opt.Registry.All(), func(f *yr.Function) bool {

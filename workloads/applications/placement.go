@@ -67,11 +67,11 @@ func (p Placement) avoidOlderNodes(ctx context.Context, s *pool.Spec) {
 	requireNode(s, yr.LabelTest{Key: "NODE_ID", Values: able}, p.Member.Node)
 }
 
-// lastingNode returns the node of a worker's release, unless a later release has moved the application.
+// lastingNode returns the node of a worker's release, unless the application has moved since.
 func (p Placement) lastingNode(ctx context.Context, s *pool.Spec) core.Node {
 	own, _ := strconv.Atoi(s.Env[tasks.ReleaseVariable])
 	_, current, err := store{p.Member.Records}.current(ctx, ID{Tenant: s.Tenant, Name: s.Env["YR_APPLICATION"]})
-	if err == nil && current.Number > own && current.Node != "" {
+	if err == nil && current.Number >= own && current.Node != "" {
 		return current.Node
 	}
 	return core.Node(s.Env[core.LastingNodeVariable])

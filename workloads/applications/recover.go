@@ -58,6 +58,9 @@ func (c *change) recover() error {
 	if at, err := c.store.get(c.term, c.id.key(intentsPrefix), &in); at == 0 || err != nil {
 		return err
 	}
+	if in.Relocating {
+		return c.write(c.term, deletion(c.id.key(intentsPrefix)))
+	}
 	if in.Removing {
 		return c.completeRemoval()
 	}

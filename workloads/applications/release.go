@@ -16,7 +16,7 @@ import (
 	"yr/workloads/tasks"
 )
 
-// release is a manifest with what loading it has found. Its record never changes, and has no value of a secret.
+// release is a manifest with what loading it has found. Its record has no value of a secret, and only bind changes it.
 type release struct {
 	ID
 	Number      int       `json:"number"` // 0 for the empty release that precedes the first
@@ -26,6 +26,7 @@ type release struct {
 	RollbackOf  int       `json:"rollback_of,omitempty"`
 
 	Node        yr.Node `json:"node,omitempty"`          // has the lasting folders of this release or an earlier one
+	Relocated   bool    `json:"relocated,omitempty"`     // a relocation or a restore has chosen Node
 	UsesAppData bool    `json:"uses_app_data,omitempty"` // the code names $YR_APP_DATA
 
 	Manifest appspec.Manifest  `json:"manifest"`

@@ -35,6 +35,8 @@ type intent struct {
 	Parts    bool  `json:"parts,omitempty"`    // tasks, schedules and actors may be those of another release
 	Fresh    bool  `json:"fresh,omitempty"`    // there was no release, stored task or actor before this change
 	Removing bool  `json:"removing,omitempty"` // the application is being removed
+
+	Relocating bool `json:"relocating,omitempty"` // the node of the lasting folders may be keeping its workers stopped
 }
 
 func (id ID) key(prefix string) string { return prefix + string(id.Tenant) + "/" + id.Name }
