@@ -242,6 +242,10 @@ bench-llm: build ## vLLM's first token with a prefix on another node, and torch'
 	test/llm/run.sh bench/cache_first_token.py
 	test/llm/run.sh bench/cache_checkpoint.py
 
+.PHONY: bench-lasting
+bench-lasting: build ## backups of 1 GB of uploads, beside tar and restic
+	PYTHONPATH=sdk/python:test/harness $(PYTHON) bench/lasting.py $(ARGS)
+
 .PHONY: bench-backup
 bench-backup: build ## backup and restore, beside a plain copy with fsync (ARGS="100 1000", in MB)
 	PYTHONPATH=sdk/python $(PYTHON) bench/backup.py $(ARGS)
