@@ -73,7 +73,8 @@ func Restore(ctx context.Context, path string, place DataDirOptions, skipLasting
 	}
 	defer from.Close()
 	if st, err := from.Stat(); err != nil || !st.Mode().IsRegular() {
-		return yr.E("restore", yr.ParamInvalid, "%s is not a backup: it is no file. In a folder of backups, name one of the files yr-*.tar", path)
+		return yr.E("restore", yr.ParamInvalid,
+			"%s is not a backup: it is no file. In a folder of backups, name one of the files yr-*.tar", path)
 	}
 	lasting := backup.Lasting{Beside: folderOf(path), Skip: skipLasting}
 	c, err := backup.Verify(ctx, from, lasting)

@@ -52,7 +52,8 @@ func (a *app) apps() *cobra.Command {
 	})
 	move.Flags().BoolVar(&dryRun, "dry-run", false, "only say which tasks can move")
 	var relocation appspec.Relocation
-	relocate := command("relocate", "Move an application and its lasting folders to another node", func(target cli.Application, ctx context.Context) error {
+	const relocates = "Move an application and its lasting folders to another node"
+	relocate := command("relocate", relocates, func(target cli.Application, ctx context.Context) error {
 		if relocation.To == "" {
 			return usagef("name the node with --to; `yr nodes` lists them")
 		}

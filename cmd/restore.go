@@ -39,7 +39,8 @@ folders, and their applications run on this node from then on.`,
 	}, func(c *cobra.Command, place cli.DataDirOptions) error {
 		return cli.Restore(c.Context(), c.Flags().Arg(0), place, skipLasting, a.out)
 	})
-	restore.Flags().BoolVar(&skipLasting, "skip-lasting", false, "restore no lasting folders, and leave their applications on their former nodes")
+	restore.Flags().BoolVar(&skipLasting, "skip-lasting", false,
+		"restore no lasting folders, and leave their applications on their former nodes")
 	return restore
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"yr/master/backup"
+	"yr/pkg/backupset"
 	"yr/pkg/datadir"
 	"yr/pkg/durable"
 	"yr/pkg/space"
@@ -29,7 +30,7 @@ func stoppedMaster(t *testing.T) (dir, identity string, file []byte) {
 	_, err := d.records.Apply(t.Context(), durable.Txn{Do: []durable.Write{{Key: sealedKey, Value: []byte("{}")}}})
 	require.NoError(t, err)
 	var written bytes.Buffer
-	require.NoError(t, d.writeBackup(t.Context(), &written, false))
+	require.NoError(t, d.writeBackup(t.Context(), &written, false, backupset.Base{}))
 	require.NoError(t, d.shut())
 	require.NoError(t, os.WriteFile(filepath.Join(p.Settings.DataDir, datadir.NameFile), []byte(p.Settings.NodeID), 0o600))
 	return p.Settings.DataDir, d.identity, written.Bytes()

@@ -90,7 +90,8 @@ func clusterRows() []rule {
 		lists[httpapi.MasterView](row("GET /yr/v1/masters", admin, clusterWide, "The masters.")),
 		row("DELETE /yr/v1/masters/{node}", admin, clusterWide, "Remove a master's vote.").returns(done{}),
 		row("GET /yr/v1/backup", admin, clusterWide, "The durable state of the cluster. A backup that fails breaks the connection.").audited().returns(rawBytes),
-		row("POST "+httpapi.IncrementalBackupPath, admin, clusterWide, "A backup without the chunks of lasting folders that the client has.").
+		row("POST "+httpapi.IncrementalBackupPath, admin, clusterWide,
+			"A backup without the chunks of lasting folders that the client has.").
 			takes(backupset.Base{}).returns(rawBytes),
 		row("GET /yr/v1/backup/local", admin, clusterWide, "A backup of what this master has. It needs no majority, and may lack the last writes.").audited().returns(rawBytes),
 		lists[yr.ImageView](row("GET "+httpapi.ImagesPath, admin, clusterWide, "The nodes' cached images.").query("node local")),

@@ -37,7 +37,14 @@ tests:
     input_series:
       - {series: 'yr_backup_age_seconds{instance="a"}', values: 0+60x60}
       - {series: 'yr_backup_interval_seconds{instance="a"}', values: 600x60}
+      - {series: 'yr_backup_incomplete_applications{instance="a"}', values: 0x20 1x40}
     alert_rule_test:
+      - {alertname: YrBackupIncomplete, eval_time: 30m}
+      - alertname: YrBackupIncomplete
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: "The last backup of master a lacks lasting folders. See `yr doctor` there."}
       - {alertname: YrBackupOverdue, eval_time: 30m}
       - alertname: YrBackupOverdue
         eval_time: 40m

@@ -101,7 +101,8 @@ func (c *chunkReader) complete(ctx context.Context, index *backupset.Index) erro
 			}
 		}
 		if len(damages) > 0 {
-			failures = append(failures, fmt.Errorf("the lasting folders of %v lack %d of their chunks: %w", a, len(damages), damages[0]))
+			failures = append(failures, fmt.Errorf("the lasting folders of %v lack %d of their chunks: %w",
+				a, len(damages), damages[0]))
 		}
 	}
 	if len(failures) == 0 {

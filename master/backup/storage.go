@@ -64,7 +64,8 @@ func (b *Bucket) Put(ctx context.Context, name string, write func(io.Writer) err
 
 // PutBytes implements Storage.
 func (b *Bucket) PutBytes(ctx context.Context, name string, contents []byte) error {
-	_, err := b.core.Client.PutObject(ctx, b.name, bucketFolder+name, bytes.NewReader(contents), int64(len(contents)), minio.PutObjectOptions{})
+	_, err := b.core.Client.PutObject(ctx, b.name, bucketFolder+name, bytes.NewReader(contents), int64(len(contents)),
+		minio.PutObjectOptions{})
 	return b.failed(err)
 }
 

@@ -41,6 +41,13 @@ def order():
 def later():
     return order()
 
+@yr.task
+def endless_on_b():
+    (BASE / "media/begun").touch()
+    while os.environ["NODE_ID"] == "b":
+        __import__("time").sleep(1)
+    return order()
+
 class Till(actors.Actor[dict]):
     def order(self):
         return order()
@@ -63,10 +70,10 @@ class Machine(Node):
         command = *self.command, *args, "--log-dir-prefix", self.prefix
         return self.run("sh", "-c", '"$@" 2>&1', "sh", *command, status=status)
 
-    def deploy(self, *flags: str, on: str = "", status: int = 0) -> str:
+    def deploy(self, *flags: str, on: str = "", more: str = "", status: int = 0) -> str:
         (project := self.prefix / "project").mkdir(exist_ok=True)
         (project / "shop.py").write_text(SHOP)
-        (project / "pyproject.toml").write_text(PROJECT + (f'lasting-node = "{on}"' if on else ""))
+        (project / "pyproject.toml").write_text(PROJECT + more + (f'lasting-node = "{on}"' if on else ""))
         return self.said("deploy", project, *flags, status=status)
 
     def call(self, expression: str = "order()", tenant: str = "default") -> Any:
@@ -213,6 +220,21 @@ def test_a_failed_relocation_leaves_the_application_where_it_was(machine: Machin
     a.yr(*relocate, "c")
     a.yr("drain", "b")
     assert a.call(tenant="team") == ["c", 5]
+
+
+@pytest.mark.long
+def test_a_relocation_stops_commands_and_repeats_an_interrupted_task(machine: Machines) -> None:
+    a = machine("a").boot()
+    b = machine("b").boot(join=a)
+    writer = "sh -c 'while sleep .01; do echo $NODE_ID; done >>media/log'"
+    a.deploy(on="b", more=f'services.writer = {{ command = "{writer}", no-port = true, min = 1, min-uptime = 1 }}\n')
+    a.call("bool(endless_on_b.start())")
+    until((b.files() / "media/begun").exists)
+    a.yr("apps", "relocate", "shop", "--to", "a")
+    until((a.files() / "media/order1").exists)
+    until(lambda: "a" in (a.files() / "media/log").read_text())
+    [old] = b.files().parent.glob("shop.relocated-*/media/log")
+    assert (a.files() / "media/log").read_text().startswith(old.read_text() + "a")
 
 
 @pytest.mark.long

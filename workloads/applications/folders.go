@@ -118,7 +118,8 @@ func (f *Folders) locate(ctx context.Context, node yr.Node) (string, error) {
 	case at < 0 || nodes[at].Down():
 		return "", yr.E("lasting folders", yr.InstanceNotFound, "node %s is down or absent; start it", node)
 	case skew.Compare(nodes[at].Version, foldersRelease) < 0:
-		return "", yr.E("lasting folders", yr.VersionMismatch, "node %s runs yr %s, which cannot copy lasting folders; upgrade it", node, nodes[at].Version)
+		return "", yr.E("lasting folders", yr.VersionMismatch,
+			"node %s runs yr %s, which cannot copy lasting folders; upgrade it", node, nodes[at].Version)
 	}
 	return nodes[at].Address, nil
 }

@@ -68,7 +68,8 @@ func (r *rollout) placeFiles(ctx context.Context) error {
 	r.next.Node, r.next.Relocated = cmp.Or(m.LastingNode, r.old.Node), r.old.Relocated
 	if r.old.Relocated && r.next.Node != r.old.Node {
 		return r.id.errorf(yr.ParamInvalid, "lasting-node is %q, but a restore or a relocation has put the lasting folders on "+
-			"node %s; remove lasting-node from [tool.yr], or first run `%s`", m.LastingNode, r.old.Node, r.id.relocateCommand(m.LastingNode))
+			"node %s; remove lasting-node from [tool.yr], or first run `%s`",
+			m.LastingNode, r.old.Node, r.id.relocateCommand(m.LastingNode))
 	}
 	nodes, err := listNodes(ctx, r.opt.Member)
 	if err != nil {
@@ -99,7 +100,8 @@ func (r *rollout) chooseNode(ctx context.Context, nodes []yr.NodeView) error {
 	isUsable := slices.ContainsFunc(permanent, func(n yr.NodeView) bool { return n.ID == r.next.Node })
 	switch {
 	case !isUsable && r.next.Node != r.old.Node:
-		return r.id.errorf(yr.ResourceConfigError, "lasting-node is %q, which is absent or a machine of a pool; see `yr nodes`", r.next.Node)
+		return r.id.errorf(yr.ResourceConfigError,
+			"lasting-node is %q, which is absent or a machine of a pool; see `yr nodes`", r.next.Node)
 	case !isUsable:
 		return r.id.errorf(yr.ResourceConfigError, "its lasting folders are in %s, which is absent or a machine of a pool; "+
 			"start that node, or copy the files to a permanent node and run `%s --no-copy`",

@@ -59,7 +59,8 @@ func (c *change) relocate(ctx context.Context, req appspec.Relocation) (appspec.
 		return out, fmt.Errorf("%w; `yr apps show %s` says which node has the folders", err, c.id.Name)
 	}
 	if replaced != "" {
-		out.Notes = append(out.Notes, fmt.Sprintf("node %s had other files of the application, which are now in %s", req.To, replaced))
+		out.Notes = append(out.Notes,
+			fmt.Sprintf("node %s had other files of the application, which are now in %s", req.To, replaced))
 	}
 	if !req.NoCopy {
 		place := current.filesPlace()
@@ -80,7 +81,8 @@ func (c *change) moveFiles(ctx context.Context, current *release, req appspec.Re
 	_, err := folders.locate(ctx, current.Node)
 	sourceIsDown := errors.Is(err, core.InstanceNotFound)
 	if sourceIsDown && !req.NoCopy {
-		return "", c.id.errorf(core.ResourceConfigError, "that node is down or absent; start it, or copy the files yourself and add --no-copy")
+		return "", c.id.errorf(core.ResourceConfigError,
+			"that node is down or absent; start it, or copy the files yourself and add --no-copy")
 	}
 	if err := c.checkTarget(ctx, *current, req.To); err != nil {
 		return "", err

@@ -126,7 +126,7 @@ func (f *Folders) install(id ID, staged *os.Root, name string) error {
 
 // replace makes a staged copy the working directory. It returns where the former one is now, if there was one.
 func (f *Folders) replace(id ID, staged *os.Root) (aside string, err error) {
-	if aside, err = f.setAside(id, "replaced"); err != nil {
+	if aside, err = f.setAside(id, "former"); err != nil {
 		return "", err
 	}
 	return aside, f.install(id, staged, id.Name)
