@@ -19,9 +19,11 @@ import (
 )
 
 const (
-	// A segment ends after one in segmentFiles paths, chosen by their hashes, so that a new file changes few segments.
-	segmentFiles = 256
-	segmentBytes = 16 << 20
+	// The hash of a path decides whether a segment ends there, so that a new file moves no other boundary. A segment
+	// has segmentBytes on average, if each path counts as pathBytes more than its size.
+	segmentBytes    = 16 << 20
+	pathBytes       = 64 << 10
+	maxSegmentBytes = 4 * segmentBytes
 
 	bufferBytes  = 256 << 10
 	readAttempts = 3 // for a file that changes while it is read
@@ -123,8 +125,9 @@ func (s *sender) visit(path string, mayHaveJournal bool) error {
 	}
 	s.addStamp(path, info)
 	s.entries = append(s.entries, entry{path, info})
-	s.bytes += info.Size()
-	if s.bytes >= segmentBytes || crc32.ChecksumIEEE([]byte(path))%segmentFiles == 0 {
+	weight := info.Size() + pathBytes
+	s.bytes += weight
+	if s.bytes >= maxSegmentBytes || int64(crc32.ChecksumIEEE([]byte(path))%segmentBytes) < weight {
 		err = s.endSegment()
 	}
 	if err != nil || !info.IsDir() {
