@@ -208,17 +208,17 @@ def test_written_files_are_named_unless_they_are_lasting(shop: Shop) -> None:
     (shop.folder / "db.sqlite3").touch()
     assert 'add lasting = ["db.sqlite3"]' in shop.deploy(ENTRY)
     assert shop.run("order()") == 1
-    assert "/code/db.sqlite3" in shop.deploy(ENTRY, "--dry-run")
+    assert "/code\n    db.sqlite3" in shop.deploy(ENTRY, "--dry-run")
 
     lasting = 'lasting = ["db.sqlite3", "var/media"]'
     said = shop.deploy(ENTRY, top=lasting)
-    assert "/code/db.sqlite3" in said and "`yr backup` does not hold them" in said
+    assert "/code\n    db.sqlite3" in said and "the lasting folders are in" in said
     assert shop.run("[order(),(BASE/'var/media/a').write_text('photo')]") == [1, 5]
     shop.node.yr("deploy", shop.folder, "--name", "staging")
     assert shop.run("[order(),os.listdir(BASE/'var/media')]", "staging") == [1, []]
     assert "warning" not in shop.deploy(ENTRY + "concurrency = 8\nmax = 4\n", top=lasting)
     assert shop.run("[order(),open('var/media/a').read(),(BASE/'stray').touch()]") == [2, "photo", None]
-    assert "/code/stray" in shop.deploy(COMMAND, top=lasting)
+    assert "/code\n    stray" in shop.deploy(COMMAND, top=lasting)
     assert shop.run("order()") == 3
 
     shop.node.http("/yr/v1/applications/shop/rollback", '{"to": 1}')
