@@ -43,6 +43,7 @@ const (
 	UnusedNames             Rule = "unused-names"
 	ReleaseFiles            Rule = "release-files"
 	DryRunSecrets           Rule = "dry-run-secrets"
+	NewWorkersWait          Rule = "new-workers-wait"
 	RedirectedChecks        Rule = "redirected-checks"
 	BufferedBodies          Rule = "buffered-bodies"
 	StartOnCommit           Rule = "start-on-commit"
@@ -203,6 +204,11 @@ var table = []Change{
 		Rule: DryRunSecrets, Scope: Program, Since: "0.5", Option: "",
 		Old: "a dry run builds and imports the code with the real secrets",
 		New: "a dry run gets no secrets",
+	},
+	{
+		Rule: NewWorkersWait, Scope: Program, Since: "0.5", Option: "`start-early`",
+		Old: "a worker of which no copy runs yet starts beside the web checks of its release",
+		New: "it starts after they have passed, as other workers do",
 	},
 	{
 		Rule: RedirectedChecks, Scope: Program, Since: "0.5", Option: "",

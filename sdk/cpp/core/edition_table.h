@@ -76,6 +76,9 @@ constexpr Rule kReleaseFiles{"release-files", "0.5",
 constexpr Rule kDryRunSecrets{"dry-run-secrets", "0.5",
     "a dry run builds and imports the code with the real secrets",
     "a dry run gets no secrets"};
+constexpr Rule kNewWorkersWait{"new-workers-wait", "0.5",
+    "a worker of which no copy runs yet starts beside the web checks of its release",
+    "it starts after they have passed, as other workers do"};
 constexpr Rule kRedirectedChecks{"redirected-checks", "0.5",
     "a redirect passes a health check",
     "a health check needs the page that a redirect leads to"};
@@ -108,6 +111,7 @@ constexpr Rule kRules[] = {
     kTaskArguments,
     kReleaseFiles,
     kDryRunSecrets,
+    kNewWorkersWait,
     kRedirectedChecks,
     kBufferedBodies,
     kStartOnCommit,

@@ -30,6 +30,7 @@ class Rule:
     TASK_ARGUMENTS = "task-arguments"
     RELEASE_FILES = "release-files"
     DRY_RUN_SECRETS = "dry-run-secrets"
+    NEW_WORKERS_WAIT = "new-workers-wait"
     REDIRECTED_CHECKS = "redirected-checks"
     BUFFERED_BODIES = "buffered-bodies"
     START_ON_COMMIT = "start-on-commit"
@@ -141,6 +142,11 @@ CHANGES = {
         "0.5",
         "a dry run builds and imports the code with the real secrets",
         "a dry run gets no secrets",
+    ),
+    Rule.NEW_WORKERS_WAIT: (
+        "0.5",
+        "a worker of which no copy runs yet starts beside the web checks of its release",
+        "it starts after they have passed, as other workers do",
     ),
     Rule.REDIRECTED_CHECKS: (
         "0.5",

@@ -24,6 +24,7 @@ public final class EditionRules {
   public static final String TASK_ARGUMENTS = "task-arguments";
   public static final String RELEASE_FILES = "release-files";
   public static final String DRY_RUN_SECRETS = "dry-run-secrets";
+  public static final String NEW_WORKERS_WAIT = "new-workers-wait";
   public static final String REDIRECTED_CHECKS = "redirected-checks";
   public static final String BUFFERED_BODIES = "buffered-bodies";
   public static final String START_ON_COMMIT = "start-on-commit";
