@@ -36,6 +36,7 @@ type service struct {
 	command, readyPath string
 	listens            bool
 	errorOutput        tail
+	deadline           deadline
 	startOnce          func() map[string]any
 	running            atomic.Pointer[process] // nil before the start, and from the shutdown on
 }
@@ -55,6 +56,10 @@ func (s *service) call(method string, args arguments) (any, error) {
 	case "inspect":
 	case "start":
 		maps.Copy(found, s.startOnce())
+	case "clock":
+		return clock(), nil
+	case "run_until":
+		return nil, s.deadline.move(args)
 	case "check":
 		var command string
 		var seconds float64

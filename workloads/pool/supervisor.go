@@ -35,6 +35,8 @@ type request struct {
 	Start       *Spec
 	Take        *adoptRequest
 	Publish     *publishRequest
+	Lock        *lockRequest
+	Displace    string
 	Sync        *syncRequest
 	Release     *releaseRequest
 	Stop        string
@@ -90,7 +92,8 @@ type localWorker struct {
 	env       map[string]string // of its Spec
 	lastSync  uint64
 	offered   bool
-	recordKey string // empty until published
+	recordKey string           // empty until published
+	locks     chan *workerLock // see runUntilStopped
 	cancel    context.CancelFunc
 	stopping  bool
 	exited    chan struct{}
@@ -125,6 +128,10 @@ func (sv *supervisor) handle(ctx context.Context, req *request) (resp response, 
 		err = sv.adopt(ctx, req.Holder, req.Take)
 	case req.Publish != nil:
 		resp.Lease, err = sv.publish(ctx, req.Publish)
+	case req.Lock != nil:
+		err = sv.lock(ctx, req.Lock)
+	case req.Displace != "":
+		err = sv.displace(ctx, req.Displace)
 	case req.Sync != nil:
 		resp.Notices = sv.sync(ctx, req.Holder, req.Sync)
 	case req.Release != nil:
@@ -200,6 +207,7 @@ func (sv *supervisor) start(ctx context.Context, holder string, s *Spec) (string
 	w.id, _ = core.ParseID(in.ID())
 	w.tenant, w.env = s.Tenant, s.Env
 	sv.workers[in.ID()] = w
+	w.locks = make(chan *workerLock)
 	sv.opt.Agent.SetYielder(w.id, func() {
 		go func() { // the agent calls this with its lock held
 			sv.mu.Lock()
@@ -209,13 +217,7 @@ func (sv *supervisor) start(ctx context.Context, holder string, s *Spec) (string
 		}()
 	})
 	sv.wg.Go(func() {
-		select {
-		case <-running.Done():
-		case <-in.Done():
-		}
-		last, cancel := context.WithTimeout(context.Background(), s.Options.Grace+time.Second)
-		defer cancel()
-		_ = in.Terminate(last) // on failure, the instance ends with its job
+		w.runUntilStopped(running, in, s.Options.Grace)
 		releaseJob()
 		sv.reap(w)
 	})

@@ -13,7 +13,7 @@ import time
 from contextlib import closing, suppress
 from typing import Any, BinaryIO
 
-from . import files
+from . import files, watchdog
 from .failure import Failure, check_reachable
 from .ports import LOOPBACK, reserve
 from .stop import stop_main_first
@@ -38,6 +38,9 @@ class Host:
         self._env: dict[str, str] = {}  # of the command
         self._checking = 0  # the process group of the running health check
         self._copiers: list[threading.Thread] = []
+        self._deadline: float | None = None  # of a service that runs once
+        self._watchdog: watchdog.Watchdog | None = None  # enforces that deadline
+        self._starting = threading.Lock()  # orders the command's start with new deadlines and the shutdown
         files.register_log()
         files.make_data_folder()
 
@@ -55,9 +58,8 @@ class Host:
         if code := env.get("ENV_DELEGATE_DOWNLOAD"):
             env["PATH"] += f":{code}/.yr/bin"  # see cli/pyproject/scripts.go
         # It stays in the worker's process group, which the node kills when the worker ends.
-        with self._pipe_to(1) as out, self._pipe_to(2) as err:
-            line = ["/bin/sh", "-c", self._command]
-            process = self._process = subprocess.Popen(line, stdin=subprocess.DEVNULL, stdout=out, stderr=err, env=env)
+        with self._starting, self._pipe_to(1) as out, self._pipe_to(2) as err:
+            process = self._process = self._spawn(stdout=out, stderr=err, env=env)
         try:
             self._await_ready(process, port)
         except Failure as failure:
@@ -66,6 +68,23 @@ class Host:
         if self._listens:
             found.update(socket=f"port{port:05}{os.urandom(12).hex()}"[:32], secret=os.urandom(16).hex())
         return found
+
+    def _spawn(self, **options: Any) -> subprocess.Popen[bytes]:
+        if self._deadline is None:
+            return subprocess.Popen(["/bin/sh", "-c", self._command], stdin=subprocess.DEVNULL, **options)
+        self._watchdog = watchdog.Watchdog(self._command, self._deadline, **options)
+        return self._watchdog.process
+
+    def clock(self) -> float:
+        """Return the time from which the node computes a deadline."""
+        return watchdog.clock()
+
+    def run_until(self, deadline: float) -> None:
+        """Have the command killed at this time, unless another call moves the deadline."""
+        with self._starting:
+            self._deadline = deadline
+            if self._watchdog:
+                self._watchdog.run_until(deadline)
 
     def check(self, command: str, seconds: float) -> str:
         """Run a health check. Return the reason why it has failed, or an empty string."""
@@ -159,9 +178,14 @@ class Host:
         self._stopping = True
         self._kill_check()
         grace = int(os.environ["PRE_STOP_TIMEOUT"])
+        with self._starting:
+            if self._watchdog:
+                self._watchdog.expect_stop()
         if not stop_main_first(grace):
             advice = "raise pre-stop-timeout if its jobs need longer"
             print(f"the command is killed {grace} s after SIGTERM; {advice}", file=sys.stderr, flush=True)
+        if self._watchdog:
+            self._watchdog.kill()
         self._drain()
 
 
