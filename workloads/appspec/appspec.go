@@ -15,6 +15,9 @@ type ID struct {
 	Name   string    `json:"name"`
 }
 
+// IntentsPrefix, followed by TENANT/NAME, is a record that exists while a release is being started or undone.
+const IntentsPrefix = "applications/intents/"
+
 // MaxName limits the length of an application's name.
 const MaxName = 40
 
@@ -59,7 +62,7 @@ type Request struct {
 	UsesAppData bool `json:"-"`
 
 	By     string `json:"-"` // who asks
-	DryRun bool   `json:"-"` // load the release and compare it, and change nothing
+	DryRun bool   `json:"-"` // load the release and compare it, and release nothing
 	// Progress receives the output of the build and the release command. It may be nil.
 	Progress func(text string) `json:"-"`
 }
@@ -69,8 +72,18 @@ type Outcome struct {
 	Application View         `json:"application"`
 	Changes     []Difference `json:"changes"`
 	Warnings    []string     `json:"warnings"`
+	DryRun      *DryRun      `json:"dry_run,omitempty"`
 
 	PreviousPackage string `json:"-"` // empty for a first release
+}
+
+// DryRun says what a dry run has found out.
+type DryRun struct {
+	Checked   []string `json:"checked,omitempty"`   // the steps that have passed
+	Unchecked []string `json:"unchecked,omitempty"` // the steps that only a real release has
+	// Failed has the steps that have failed with placeholders, and their errors. They may pass with the real secrets.
+	Failed       []string `json:"failed,omitempty"`
+	Placeholders []string `json:"placeholders,omitempty"` // the names of the secrets that the code did not get
 }
 
 // Difference is something that a release adds, changes or removes.

@@ -48,6 +48,8 @@ type Service struct {
 	Hosts    []string   `json:"hosts,omitempty"`
 	Settings yr.Service `json:"settings,omitzero"`
 	Options  Options    `json:"options,omitzero"`
+
+	StartEarly bool `json:"start_early,omitempty"` // a worker does not wait for the checks of the other services
 }
 
 // HasCurrentSecrets returns CurrentSecrets, or the edition's default.

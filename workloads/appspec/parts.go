@@ -2,7 +2,12 @@ package appspec
 
 // The tasks, actor classes and schedules that a manifest names.
 
-import "encoding/json"
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+)
 
 // Entry names tasks and actor classes. Its options, unless they are zero, replace those in the code.
 type Entry struct {
@@ -28,7 +33,27 @@ type Schedule struct {
 	Args   json.RawMessage `json:"args,omitempty"`   // a list
 	Kwargs json.RawMessage `json:"kwargs,omitempty"` // an object
 
+	Overlap *bool `json:"overlap,omitempty"` // see tasks.Schedule
+	// Command is a line for the shell, in place of Task. A Description has a task for it, with the schedule's name.
+	Command string `json:"command,omitempty"`
+	Timeout int    `json:"timeout,omitempty"` // of Command, in seconds; 0 means none
+
 	// A Description has these instead of Args and Kwargs.
 	Input     []byte `json:"input,omitempty"`
 	Arguments string `json:"arguments,omitempty"` // Input in readable form
+}
+
+const maxScheduleCommand = 4096 // bytes
+
+// Check refuses keys that do not go together.
+func (s *Schedule) Check() error {
+	switch {
+	case s.Command == "" && s.Timeout != 0:
+		return errors.New("timeout describes a command; give a task its timeout in @yr.task")
+	case s.Command != "" && len(s.Task)+len(s.Args)+len(s.Kwargs) > 0:
+		return errors.New("command excludes task, args and kwargs; remove those or the command")
+	case len(s.Command) > maxScheduleCommand || strings.ContainsRune(s.Command, 0):
+		return fmt.Errorf("command has at most %d bytes, and no NUL; move it to a script", maxScheduleCommand)
+	}
+	return nil
 }

@@ -74,7 +74,8 @@ func (s *Source) TaskRelease(d Description) *controller.Release {
 	}
 	for _, one := range d.Schedules {
 		r.Schedules[one.Name] = controller.ReleaseSchedule{
-			Function: one.Task, Schedule: tasks.Schedule{Cron: one.Cron, Input: one.Input, Arguments: one.Arguments},
+			Function: one.Task,
+			Schedule: tasks.Schedule{Cron: one.Cron, Input: one.Input, Arguments: one.Arguments, Overlap: one.Overlap},
 		}
 	}
 	return r

@@ -15,7 +15,7 @@ var (
 	ErrNoSchedule    = newError(yr.ObjectNotFound, "no such schedule; `yr schedules list` shows them")
 	ErrNotReleased   = newError(yr.ObjectNotFound, "the application's release has no such task; define it at the top level of a module in [tool.yr] modules")
 	ErrApplication   = newError(yr.KeyExists, "the project belongs to an application; change it with `yr deploy` or `yr apps remove`")
-	ErrOverlap       = newError(yr.KeyExists, "the schedule's last run has not ended, and its task has overlap=False; wait for that run, or cancel it")
+	ErrOverlap       = newError(yr.KeyExists, "the schedule's last run has not ended, and the schedule or its task has overlap=False; wait for that run, or cancel it")
 	ErrNoAttempt     = newError(yr.ObjectNotFound, "no such attempt")
 	ErrNoStep        = newError(yr.ObjectNotFound, "no such step; `yr tasks show` lists them")
 	ErrNoValue       = newError(yr.ObjectNotFound, "no such value is stored; send it again")

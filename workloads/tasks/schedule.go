@@ -22,6 +22,8 @@ type Schedule struct {
 	Paused    bool   `json:"paused,omitempty"`
 	Input     []byte `json:"input,omitempty"`
 	Arguments string `json:"arguments,omitempty"` // Input in readable form
+	// Overlap says whether a run starts while the last one is open. If it is nil, Policy.NoOverlap decides.
+	Overlap *bool `json:"overlap,omitempty"`
 }
 
 // ScheduleView describes a schedule for display.

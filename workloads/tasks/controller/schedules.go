@@ -150,11 +150,33 @@ func (c *Controller) changeSchedule(
 	})
 }
 
-// wouldOverlap reports whether a schedule's function forbids a run because the last run is open.
+// wouldOverlap reports whether a schedule or its function forbids a run because the last run is open.
 func (c *Controller) wouldOverlap(s tasks.Schedule) bool {
-	return c.Catalog.queues[s.Queue].function.Policy.NoOverlap && isOpen(c.load(s.Last))
+	forbidden := c.Catalog.queues[s.Queue].function.Policy.NoOverlap
+	if s.Overlap != nil {
+		forbidden = !*s.Overlap
+	}
+	return forbidden && isOpen(c.load(s.Last))
 }
 
+// fewSchedules is how many schedules a project may have for pileUpWarning to be worth a read of the records at each run.
+const fewSchedules = 100
+
+const pileUpWarning = "RunsPileUp: this run began before the schedule's last run had ended. " +
+	"Set overlap=False for the task to skip such times, or overlap = true in [tool.yr.schedules.NAME] to allow them."
+
 func (c *Controller) beginScheduled(s tasks.Schedule) tasks.ID {
-	return c.begin(c.Catalog.queues[s.Queue], tasks.Invocation{Input: s.Input, Call: tasks.Preview(s.Arguments)}).ID
+	q, v := c.Catalog.queues[s.Queue], tasks.Invocation{Input: s.Input, Call: tasks.Preview(s.Arguments)}
+	last := c.running[s.Last]
+	if len(c.Catalog.schedules[q.function.Project].byName) <= fewSchedules {
+		last = c.load(s.Last)
+	}
+	if s.Overlap == nil && isOpen(last) {
+		v.Warn(pileUpWarning)
+		if !slices.Contains(last.Warnings, pileUpWarning) {
+			c.opt.Log.Warn().Str("project", q.function.Project).Str("task", q.function.Name).
+				Msg("the runs of a schedule pile up; overlap=False skips a time while the last run is open")
+		}
+	}
+	return c.begin(q, v).ID
 }

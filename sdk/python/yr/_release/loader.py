@@ -15,6 +15,7 @@ from types import ModuleType
 from typing import Any
 
 from yr import _edition, _python_version, _records, _release
+from yr._release import scheduled
 from yr._tasks import modules, schedules, steps, undo
 from yr._tasks.task import Task
 from yr.actors import _classes
@@ -65,6 +66,8 @@ def describe(entries: list[dict[str, Any]], configured: list[dict[str, Any]]) ->
     for _, (where, cls) in sorted(found.classes.items()):
         options = _merged(_classes.options_of(cls), found.listed.get(id(cls), {}))
         described["actors"].append({**_classes.describe(cls, []), "entry": where, **options})
+    described["tasks"] += [found.command_task(one) for one in configured if "command" in one]
+    described["tasks"].sort(key=lambda task: task["name"])
     described["schedules"] = [found.schedule(**one) for one in sorted(configured, key=lambda one: one["name"])]
     return {**described, "classes": {_records.name_of(kind): _records.describe(kind) for kind in _project_records()}}
 
@@ -115,13 +118,23 @@ class _Parts:
             return str(self.add(named, task).name)
         return named
 
-    def schedule(self, name: str, task: str, cron: str, args: Any = None, kwargs: Any = None) -> dict[str, Any]:
-        """Describe a schedule."""
+    def command_task(self, schedule: dict[str, Any]) -> dict[str, Any]:
+        """Add and describe the task that runs a schedule's command, and make the schedule start that task."""
+        name, origin = schedule["name"], scheduled.run._origin
+        if name in self.tasks:
+            raise ValueError(f"schedule {name} has a command, and the name of a task; give the schedule another name")
+        self.tasks[name] = scheduled.ENTRY, origin
+        schedule.update(task=name, args=[schedule.pop("command")])
+        policy = {**origin.policy_in_edition(os.environ), "timeout": schedule.pop("timeout", 0)}
+        return {"name": name, "entry": scheduled.ENTRY, "policy": policy}
+
+    def schedule(self, name: str, task: str, args: Any = None, kwargs: Any = None, **times: Any) -> dict[str, Any]:
+        """Describe a schedule. ``times`` has its ``cron``, and may have ``overlap``."""
         if task not in self.tasks:
             known = ", ".join(sorted(self.tasks)) or "none"
             raise ValueError(f"schedule {name} starts {task}, which is not among the release's tasks: {known}")
         data, shown = schedules.encode(name, self.tasks[task][1].function, args or (), kwargs or {})
-        return {"name": name, "task": task, "cron": cron, "input": base64.b64encode(data).decode(), "arguments": shown}
+        return {"name": name, "task": task, "input": base64.b64encode(data).decode(), "arguments": shown, **times}
 
 
 def _import(entry: str) -> Any:
