@@ -390,7 +390,7 @@ func (g *Gateway) routes() *http.ServeMux {
 		meta.Handler{
 			Node: o.Source.Node().ID, Fan: g.fan, Registry: o.Registry, Packages: o.Packages, CodeStore: o.CodeStore, HasPython: o.HasPython,
 			Check: o.Services.Check, CheckAndCompare: o.Services.CheckAndCompare, Serve: o.Services.Serve,
-			CheckEdition: o.Services.CheckEdition,
+			CheckEdition: o.Services.CheckEdition, CheckOnce: o.Services.CheckOnce,
 		}.Register(mux)
 		ofServices.MustRegister(o.Services, g.frontend)
 	}

@@ -34,7 +34,7 @@ type description struct {
 	ReadyCommand, ReadyEvent     *string
 	MinUptime                    *number
 	AllowServerErrors            bool // with ?check=1: do not compare the answers at /
-	NoPort                       *bool
+	NoPort, Once                 *bool
 	CPU, Memory                  *number
 	CustomResources              *map[string]float64
 	Environment                  *map[string]string
@@ -142,6 +142,7 @@ func (b *description) applyTo(f *yr.Function) error {
 	set(&s.ReadyEvent, b.ReadyEvent)
 	setNumber(&s.MinUptime, b.MinUptime)
 	set(&s.NoPort, b.NoPort)
+	set(&s.Once, b.Once)
 	if s.Command != "" {
 		f.Runtime, f.Handler = cmp.Or(f.Runtime, "python3"), cmp.Or(f.Handler, "command")
 	}
@@ -230,7 +231,7 @@ func show(f *yr.Function) fields {
 		"kind": f.Kind, "interface": s.Interface, "runtimeUsed": s.Runtime, "storageType": storage, "codePath": cmp.Or(f.Package, f.CodePath), "image": f.Image, "pip": append([]string{}, yr.WithoutImageGuard(f.Pip)...),
 		"hosts": append([]string{}, f.Hosts...), "idleTime": s.IdleTime, "public": s.Public, "idempotent": s.Idempotent, "enableAgentSession": s.Sessions, "enableSessionCtx": s.Contexts,
 		"queueTimeout": s.QueueTimeout, "queueLength": s.QueueLength, "affinity": s.Affinity, "command": s.Command, "readyPath": s.ReadyPath, "noPort": s.NoPort,
-		"readyCommand": s.ReadyCommand, "readyEvent": s.ReadyEvent, "minUptime": s.MinUptime,
+		"readyCommand": s.ReadyCommand, "readyEvent": s.ReadyEvent, "minUptime": s.MinUptime, "once": s.Once,
 		"port":            s.Port,
 		"extendedHandler": fields{"initializer": s.Initializer, "pre_stop": s.PreStop},
 		"extendedTimeout": fields{"initializer": s.InitTimeout, "pre_stop": s.PreStopTimeout},

@@ -63,7 +63,7 @@ func (h Handler) describe(r *http.Request, b *description, f *yr.Function) error
 	if err = errors.Join(err, b.applyTo(f)); err != nil {
 		return functions.Invalid.Errorf("%v", err)
 	}
-	if err := h.CheckEdition(f.Environment[edition.Variable]); err != nil {
+	if err := errors.Join(h.CheckEdition(f.Environment[edition.Variable]), h.CheckOnce(f)); err != nil {
 		return functions.Invalid.Errorf("%v", err)
 	}
 	if err := h.locate(r, b, f); err != nil {

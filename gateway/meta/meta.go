@@ -32,7 +32,8 @@ type Handler struct {
 	Check     func(context.Context, *yr.Function) (warning string, _ error) // loads the code
 	Serve     func(*yr.Function)                                            // takes over the instances of Check, once the function is stored
 
-	CheckEdition func(name string) error // refuses an edition that the cluster cannot run
+	CheckEdition func(name string) error  // refuses an edition that the cluster cannot run
+	CheckOnce    func(*yr.Function) error // likewise for a service that runs once
 
 	// CheckAndCompare is like Check, and also refuses a web application that newly fails at /.
 	CheckAndCompare func(context.Context, *yr.Function) (warning string, _ error)

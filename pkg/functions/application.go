@@ -21,7 +21,13 @@ var nameInApplication = regexp.MustCompile(`^0@[a-z0-9-]+@(.*)$`)
 // its secrets, and now fails with this text instead.
 const runtimeGuard = "(upgrade this node to run applications) "
 
+// onceGuard does the same for a service that runs once, which a node of 0.4.0 would start without its lock.
+const onceGuard = "(upgrade this node to run a service once) "
+
 func marshal(f yr.Function) ([]byte, error) {
+	if f.Service.Once {
+		f.Runtime = onceGuard + f.Runtime
+	}
 	if f.Application != "" {
 		f.Runtime = runtimeGuard + f.Runtime
 	}
@@ -30,7 +36,7 @@ func marshal(f yr.Function) ([]byte, error) {
 
 func unmarshal(value []byte, f *yr.Function) error {
 	err := json.Unmarshal(value, f)
-	f.Runtime = strings.TrimPrefix(f.Runtime, runtimeGuard)
+	f.Runtime = strings.TrimPrefix(strings.TrimPrefix(f.Runtime, runtimeGuard), onceGuard)
 	return err
 }
 

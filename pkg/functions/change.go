@@ -173,6 +173,8 @@ func (r *Registry) Publish(ctx context.Context, u yr.URN, revision, note string)
 		}
 		_, isAlias := draft.Aliases[u.Version]
 		switch n := len(draft.Versions); {
+		case draft.Service.Once:
+			return nil, Invalid.Errorf("function %s runs once, and a version would be a second copy; use the draft", u.Name)
 		case n > 0 && draft.Published == draft.Revision:
 			return nil, Unchanged.Errorf("function %s has not changed since version %s; update it first", u.Name, draft.Versions[n-1])
 		case isAlias || slices.Contains(draft.Versions, u.Version):
@@ -265,8 +267,12 @@ func (r *Registry) changeReserved(ctx context.Context, u yr.URN, edit func(map[s
 		if f.Reserved == nil {
 			f.Reserved = map[string]yr.Bounds{}
 		}
+		before := len(f.Reserved)
 		if err := edit(f.Reserved); err != nil {
 			return nil, err
+		}
+		if f.Service.Once && len(f.Reserved) > before {
+			return nil, Invalid.Errorf("function %s runs once, so no further instances can be reserved", u.Name)
 		}
 		write, err := writeOf(f)
 		return []durable.Write{write}, err

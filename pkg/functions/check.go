@@ -120,6 +120,11 @@ func checkService(s yr.Service) error {
 		return errors.New("command has a NUL; remove it")
 	case s.Command != "" && (s.Initializer != "" || s.PreStop != ""):
 		return errors.New("a command has no initializer and no pre_stop; put them into the command, which gets SIGTERM before it ends")
+	case s.Once && s.Command == "":
+		return errors.New("once needs a command, because a release imports an entry beside the running copy; " +
+			"write one such as `uvicorn shop:app --port $PORT`")
+	case s.Once && s.Instances.Max > 1:
+		return errors.New("a service with once has one copy; leave minInstance and maxInstance out")
 	case s.NoPort && s.Instances.Min == 0:
 		return errors.New("no request starts a command without a port; set minInstance to the number of copies")
 	}

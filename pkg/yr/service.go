@@ -37,6 +37,7 @@ type Service struct {
 	Command   string `json:"command,omitempty"`    // a shell command that runs in place of the handler
 	NoPort    bool   `json:"no_port,omitempty"`    // the command takes no requests, and is only kept running
 	MinUptime int    `json:"min_uptime,omitempty"` // after which a command without a port has started; 0 means 5
+	Once      bool   `json:"once,omitempty"`       // the cluster never runs two copies of the command at a time
 
 	// The health check is one of these. Without any, loaded code or an open port means ready.
 	ReadyPath    string `json:"ready_path,omitempty"`    // of a web application: answers with a status below 400
@@ -94,6 +95,9 @@ func (s Service) WithDefaults() Service {
 	s.InitTimeout = cmp.Or(s.InitTimeout, 300)
 	s.PreStopTimeout = cmp.Or(s.PreStopTimeout, 10)
 	s.IdleTime = cmp.Or(s.IdleTime, 60)
+	if s.Once {
+		s.Instances = Bounds{Min: cmp.Or(s.Instances.Min, 1), Max: cmp.Or(s.Instances.Max, 1)}
+	}
 	s.Instances.Max = cmp.Or(s.Instances.Max, max(100, s.Instances.Min))
 	s.Concurrency = cmp.Or(s.Concurrency, 100)
 	s.QueueLength = cmp.Or(s.QueueLength, DefaultQueueLength)

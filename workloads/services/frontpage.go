@@ -8,11 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
-	"slices"
 	"strings"
 	"time"
 
+	"yr/pkg/edition"
 	"yr/pkg/httpclient"
 	"yr/pkg/retry"
 	core "yr/pkg/yr"
@@ -22,23 +21,30 @@ const (
 	frontPageTimeout  = 10 * time.Second // for all attempts
 	frontPageAttempts = 3
 	frontPagePause    = 300 * time.Millisecond
-	maxRedirects      = 5
 )
 
 // FrontPage is how a release has answered a request for /. The zero value means that it was not asked.
 type FrontPage struct {
-	asked   bool
-	failure error
+	asked     bool
+	failure   error
+	newOrigin bool // see visit
 }
+
+func (p FrontPage) onlyRedirects() bool { return errors.Is(p.failure, errRedirected) }
 
 // CheckAndCompare runs Check and CheckFrontPage, and leaves no instance of a refused release.
 func (s *Services) CheckAndCompare(ctx context.Context, f *core.Function) (warning string, err error) {
+	var before FrontPage
+	if f.Service.Once { // Check stops the running copy
+		before = s.RunningFrontPage(ctx, f)
+	}
 	if warning, err = s.Check(ctx, f); err != nil {
 		return warning, err
 	}
-	ofFrontPage, err := s.CheckFrontPage(ctx, f, FrontPage{})
+	ofFrontPage, err := s.CheckFrontPage(ctx, f, before)
 	if err != nil {
 		s.Discard(s.ctx, f)
+		s.unmarkDisplaced(f)
 	}
 	return strings.Trim(warning+"; "+ofFrontPage, "; "), err
 }
@@ -52,9 +58,9 @@ func (s *Services) RunningFrontPage(ctx context.Context, next *core.Function) Fr
 	}
 	rev := s.newRevision(running)
 	for _, h := range rev.publishedHosts(ctx, func(m metadata) bool { return m.Revision == running.Revision }) {
-		err := rev.askFrontPage(ctx, h)
-		if _, hasEnded := errors.AsType[*httpclient.DialError](err); !hasEnded {
-			return FrontPage{true, err}
+		page := rev.askFrontPage(ctx, h)
+		if _, hasEnded := errors.AsType[*httpclient.DialError](page.failure); !hasEnded {
+			return page
 		}
 	}
 	return FrontPage{}
@@ -70,8 +76,9 @@ func (s *Services) comparableRelease(next *core.Function) *core.Function {
 	return running
 }
 
-// CheckFrontPage asks an instance that Check has left. It fails if that instance answers with a server error and the
-// running release does not. before is the result of RunningFrontPage, or zero to have the running release asked now.
+// CheckFrontPage asks an instance that Check has left. It fails if that instance answers with a server error or only
+// with a redirect, and the running release does not.
+// before is the result of RunningFrontPage, or zero to have the running release asked now.
 func (s *Services) CheckFrontPage(ctx context.Context, f *core.Function, before FrontPage) (warning string, _ error) {
 	running := s.comparableRelease(f)
 	if running == nil || !core.IsWebApp(f.Service.Interface) {
@@ -85,20 +92,26 @@ func (s *Services) CheckFrontPage(ctx context.Context, f *core.Function, before 
 	if len(hosts) == 0 { // Check has warned that there is no room
 		return "", nil
 	}
-	failure := rev.askFrontPage(ctx, hosts[0])
+	page := rev.askFrontPage(ctx, hosts[0])
+	failure := page.failure
 	switch {
 	case failure == nil || ctx.Err() != nil:
 		return "", ctx.Err()
 	case errors.Is(failure, context.DeadlineExceeded):
 		return fmt.Sprintf("the release is unchecked, because / gave no answer within %v; set readyPath", frontPageTimeout), nil
+	case !rev.needsPage() && (page.onlyRedirects() || page.newOrigin):
+		return fmt.Sprintf("the release has passed with a redirect, but %v. %s", failure, edition.RedirectedChecks.Advice()), nil
 	}
 	if !before.asked {
 		before = s.RunningFrontPage(ctx, f)
 	}
-	if !before.asked {
+	if !before.asked && !f.Service.Once && !running.Service.Once {
 		before = s.idleFrontPage(ctx, running)
 	}
-	if before.failure != nil && !errors.Is(before.failure, context.DeadlineExceeded) {
+	if hadPage := before.asked && before.failure == nil; page.onlyRedirects() && !hadPage {
+		return fmt.Sprintf("the release is unchecked, because %v; set readyPath", failure), nil
+	}
+	if before.failure != nil && !before.onlyRedirects() && !errors.Is(before.failure, context.DeadlineExceeded) {
 		return fmt.Sprintf("%v, and the previous release failed too", failure), nil
 	}
 	return "", InitFailed.Errorf("the release is refused, and the running one stays: %v. `yr logs %s` shows why. "+
@@ -116,7 +129,7 @@ func (s *Services) idleFrontPage(ctx context.Context, f *core.Function) FrontPag
 		return FrontPage{}
 	}
 	defer h.Stop(ctx)
-	return FrontPage{true, rev.askFrontPage(ctx, h)}
+	return rev.askFrontPage(ctx, h)
 }
 
 // publishedHosts returns instances of the function, whoever holds them. They can only be dialed, and have no Worker.
@@ -133,34 +146,26 @@ func (rev *revision) publishedHosts(ctx context.Context, wanted func(metadata) b
 	return hosts
 }
 
-// askFrontPage returns an error if every attempt fails.
-func (rev *revision) askFrontPage(ctx context.Context, h *host) error {
+// askFrontPage has a failure if every attempt fails.
+func (rev *revision) askFrontPage(ctx context.Context, h *host) FrontPage {
 	ctx, cancel := context.WithTimeout(ctx, frontPageTimeout)
 	defer cancel()
-	first := rev.visit(ctx, h)
-	for attempt := 1; first != nil && attempt < frontPageAttempts && retry.Sleep(ctx, frontPagePause); attempt++ {
-		if rev.visit(ctx, h) == nil {
-			return nil
+	first := rev.visitFrontPage(ctx, h)
+	for attempt := 1; first.failure != nil && attempt < frontPageAttempts; attempt++ {
+		if first.onlyRedirects() || !retry.Sleep(ctx, frontPagePause) {
+			break
+		}
+		if again := rev.visitFrontPage(ctx, h); again.failure == nil {
+			return again
 		}
 	}
 	return first
 }
 
-// visit requests /, and follows redirects within the application, such as that to a login page.
-func (rev *revision) visit(ctx context.Context, h *host) error {
-	page := &url.URL{Scheme: "http", Host: rev.probeHost(h), Path: "/"}
-	for range maxRedirects + 1 {
-		status, location, err := rev.get(ctx, h, page.RequestURI())
-		if status >= http.StatusInternalServerError {
-			return &statusError{page.Path, status}
-		}
-		if location == "" {
-			return err
-		}
-		page, _ = page.Parse(location)
-		if page == nil || page.Host != rev.probeHost(h) && !slices.Contains(rev.f.Hosts, page.Hostname()) {
-			break
-		}
+func (rev *revision) visitFrontPage(ctx context.Context, h *host) FrontPage {
+	v, err := rev.follow(ctx, h, "/")
+	if v.status >= http.StatusInternalServerError {
+		err = &statusError{v.path, v.status}
 	}
-	return nil
+	return FrontPage{asked: true, failure: err, newOrigin: v.newOrigin}
 }

@@ -106,7 +106,7 @@ func TestAReleaseIsComparedWithItsIdlePredecessor(t *testing.T) {
 		"a dropped connection": {old: status(200), next: drops, refused: true},
 		"an old server error":  {old: status(503), next: status(500), warned: true},
 		"no front page":        {old: status(200), next: status(404)},
-		"endless redirects":    {old: status(200), next: http.RedirectHandler("/", http.StatusFound)},
+		"endless redirects":    {old: status(200), next: http.RedirectHandler("/", http.StatusFound), warned: true},
 	} {
 		t.Run(what, func(t *testing.T) {
 			t.Parallel()

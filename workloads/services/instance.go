@@ -51,9 +51,12 @@ func (in *instance) Start(ctx context.Context) (pool.Process, error) {
 		return nil, err
 	}
 	spec.Term = in.term
-	h := in.revision.adopt(ctx, spec)
+	h, err := in.adoptOrAwaitTurn(ctx, spec)
+	if err != nil {
+		return nil, err
+	}
 	for attempt := 1; h == nil; attempt++ {
-		if h, err = in.revision.load(ctx, spec, "start"); err != nil && (!errors.Is(err, Lost) || attempt == startAttempts) {
+		if h, err = in.startHost(ctx, spec); err != nil && (!errors.Is(err, Lost) || attempt == startAttempts) {
 			return nil, err
 		}
 	}

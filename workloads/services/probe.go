@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
@@ -42,10 +43,17 @@ func (rev *revision) probe(ctx context.Context, h *host) error {
 		return rev.probeWithEvent(ctx, h)
 	case service.ReadyCommand != "":
 		return rev.probeWithCommand(ctx, h)
+	case rev.needsPage():
+		_, err := rev.checkReadyPage(ctx, h)
+		return err
+	}
+	page, err := rev.pageAt(h, service.ReadyPath)
+	if err != nil {
+		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	status, _, err := rev.get(ctx, h, service.ReadyPath)
+	status, _, err := rev.get(ctx, h, page)
 	if err == nil && status >= http.StatusBadRequest {
 		return &statusError{service.ReadyPath, status}
 	}
@@ -84,17 +92,25 @@ func (rev *revision) probeWithCommand(ctx context.Context, h *host) error {
 	return nil
 }
 
+// pageAt returns the URL of a path as the application sees it. A site with a host name is asked as if over HTTPS.
+func (rev *revision) pageAt(h *host, path string) (*url.URL, error) {
+	if siteName(rev.f) != "" {
+		return url.Parse("https://" + rev.probeHost(h) + path)
+	}
+	return url.Parse("http://" + rev.probeHost(h) + path)
+}
+
 // get sends a request to a web application, and returns the response's status and Location.
-func (rev *revision) get(ctx context.Context, h *host, path string) (status int, location string, _ error) {
+func (rev *revision) get(ctx context.Context, h *host, page *url.URL) (status int, location string, _ error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+rev.probeHost(h)+path, nil)
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+page.Host+page.RequestURI(), nil)
 	if err != nil {
 		return 0, "", err
 	}
 	r.Close = true
 	r.Header.Set("User-Agent", "yr-health-check")
-	if siteName(rev.f) != "" { // a redirect to HTTPS would pass the check without running the application's code
+	if page.Scheme == "https" {
 		r.Header.Set("X-Forwarded-Proto", "https")
 	}
 	if h.Interface != core.InterfaceHTTP {

@@ -43,8 +43,8 @@ func (rev *revision) awaitReady(ctx context.Context, h *host) error {
 		return LoadFailed.Errorf("%s is a web application, which takes no events; replace readyEvent with readyPath", rev.f.URN)
 	case !service.HasHealthCheck():
 		return nil
-	case service.ReadyPath != "" && service.Command != "": // its host has waited, and can quote the command's output
-		return nil
+	case service.ReadyPath != "" && service.Command != "" && !rev.needsPage():
+		return nil // its host has waited for a status below 400, and can quote the command's output
 	}
 	pause, begun := retry.Backoff{Min: firstProbePause, Max: probeInterval}, time.Now()
 	var reason error
@@ -69,7 +69,7 @@ func isErrorResponse(err error) bool {
 		return response.status != http.StatusServiceUnavailable
 	}
 	_, fromHandler := errors.AsType[*Failure](err)
-	return fromHandler
+	return fromHandler || errors.Is(err, errRedirected)
 }
 
 // watchReadiness probes an instance until it ends.

@@ -81,10 +81,10 @@ func (s *Services) Check(ctx context.Context, f *core.Function) (warning string,
 		return "", err
 	}
 	f.Image = pinned
-	found, warning, err := s.startTrial(ctx, *f)
+	found, warning, err := s.startTrialAlone(ctx, *f)
 	if missing, ok := errors.AsType[*missingPackages](err); ok {
 		f.Pip = slices.Concat(f.Pip, missing.names)
-		found, warning, err = s.startTrial(ctx, *f)
+		found, warning, err = s.startTrialAlone(ctx, *f)
 	}
 	f.Service.Interface, f.Service.Runtime, f.Service.Sticky = found.Interface, found.Runtime, found.Sticky
 	if err != nil {
@@ -94,6 +94,11 @@ func (s *Services) Check(ctx context.Context, f *core.Function) (warning string,
 	ofPort, err := s.assignPort(ctx, f)
 	return strings.Trim(warning+"; "+ofPort, "; "), err
 }
+
+const noRoomWarning = "the new release found no room to start beside the old one"
+
+// LacksRoom reports whether a warning of Check says that instances of a registered function have not started.
+func LacksRoom(warning string) bool { return strings.Contains(warning, noRoomWarning) }
 
 // warnOfTemporaryFiles returns a warning if code that uses $YR_APP_DATA was tried on a machine of a pool.
 func (s *Services) warnOfTemporaryFiles(ctx context.Context, f *core.Function, tried core.Node) string {
@@ -178,12 +183,16 @@ func (s *Services) startTrial(ctx context.Context, f core.Function) (found loadR
 			failure = core.E("try the new release", yr.ResourceNotEnough,
 				"%v. The old release keeps serving; to replace it without a trial, pause the pool first", err)
 		case errors.Is(err, yr.ResourceNotEnough): // the previous release may hold the accelerators until it stops
-			warning = "the new release found no room to start beside the old one, so requests wait while it starts, and `yr rollback` helps if it does not: " + core.Reason(err)
+			warning = noRoomWarning + ", so requests wait while it starts, and `yr rollback` helps if it does not: " + core.Reason(err)
 		case err != nil:
 			failure = err
 		}
 	}
-	for _, h := range slices.DeleteFunc(hosts, func(h *host) bool { return h == nil }) {
+	hosts = slices.DeleteFunc(hosts, func(h *host) bool { return h == nil })
+	if failure == nil && len(hosts) > 0 {
+		warning = strings.Trim(warning+"; "+rev.warnOfRedirect(ctx, hosts[0]), "; ")
+	}
+	for _, h := range hosts {
 		found = h.loadResult
 		if failure == nil && rev.publish(ctx, h, spec, trialRevision) == nil {
 			h.Release(false)
