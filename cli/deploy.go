@@ -59,6 +59,11 @@ func Deploy(ctx context.Context, w Where, opt DeployOptions, out *Output) error 
 	if err := addEdition(ctx, c, opt.Edition, e.folder, env); err != nil {
 		return err
 	}
+	if opt.Once {
+		if err := requireRelease(ctx, c, "--once", "0.5"); err != nil {
+			return err
+		}
+	}
 	opt.Code.packed = func(zip []byte) {
 		if names := packages.Databases(zip); len(names) > 0 {
 			out.Warnf("a database lies beside the code: %s. What is written to it is lost with the next release; keep it in the folder $YR_APP_DATA", strings.Join(names, ", "))
@@ -252,7 +257,7 @@ func (opt *DeployOptions) describe(e entry, uri string, pip []string, env map[st
 		"minInstance": opt.Instances.Min, "maxInstance": opt.Instances.Max, "concurrentNum": opt.Concurrency,
 		"timeout": opt.Timeout, "idleTime": opt.IdleTime,
 		"queueTimeout": opt.QueueTimeout, "queueLength": opt.QueueLength, "affinity": opt.Affinity,
-		"command": opt.Command, "readyPath": opt.ReadyPath, "noPort": opt.NoPort,
+		"command": opt.Command, "readyPath": opt.ReadyPath, "noPort": opt.NoPort, "once": opt.Once,
 		"readyCommand": opt.ReadyCommand, "readyEvent": opt.ReadyEvent, "minUptime": opt.MinUptime,
 		"allowServerErrors": opt.AllowServerErrors,
 		"extendedHandler":   map[string]string{"initializer": named(opt.Initializer), "pre_stop": named(opt.PreStop)},

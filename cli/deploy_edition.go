@@ -43,10 +43,15 @@ func requireEdition(ctx context.Context, c *client.Client, e edition.Edition) er
 	if !edition.Oldest.Before(e) {
 		return nil
 	}
+	return requireRelease(ctx, c, "edition "+e.String(), e.String())
+}
+
+// requireRelease fails if a node is older than the release that a feature came with.
+func requireRelease(ctx context.Context, c *client.Client, feature, release string) error {
 	nodes, err := c.Nodes(ctx)
 	for _, n := range nodes {
 		if err == nil && !n.State.HasEnded() {
-			err = skew.Require(skew.Member{Node: n.ID, Version: n.Version}, "edition "+e.String(), e.String())
+			err = skew.Require(skew.Member{Node: n.ID, Version: n.Version}, feature, release)
 		}
 	}
 	return err

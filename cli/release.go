@@ -171,18 +171,15 @@ func printOutcome(ctx context.Context, w Where, c *client.Client, o appspec.Outc
 		out.Warnf("%s", Plain(warning))
 	}
 	name, r := o.Application.Name, o.Application.Release
-	if !dryRun {
-		localizeURLs(ctx, w, c, r.Services, out)
+	if dryRun {
+		return printDryRun(o, out)
 	}
+	localizeURLs(ctx, w, c, r.Services, out)
 	return out.Value(o, func() {
-		printDifferences(o.Changes, dryRun || out.Verbose, out)
-		switch {
-		case dryRun:
-			out.Printf("%s: release %d loads; this was a dry run, and nothing was changed\n", name, r.Number)
-			return
-		case r.RollbackOf != 0:
+		printDifferences(o.Changes, out.Verbose, out)
+		if r.RollbackOf != 0 {
 			out.Printf("%s: release %d is running, a copy of release %d\n", name, r.Number, r.RollbackOf)
-		default:
+		} else {
 			out.Printf("%s: release %d is running\n", name, r.Number)
 		}
 		for _, s := range r.Services {

@@ -68,6 +68,9 @@ left out has its default again. Published versions do not change.`,
 			if checks.dryRun {
 				return usagef("--dry-run compares releases of an application; give the folder of its pyproject.toml")
 			}
+			if opt.Once && !c.Flags().Changed("max") {
+				opt.Instances.Max = 1
+			}
 			if warning := yr.CPUWarning(opt.CPU); warning != "" {
 				a.out.Warnf("%s", warning)
 			}
@@ -104,9 +107,10 @@ left out has its default again. Published versions do not change.`,
 	flags.BoolVar(&opt.AllowServerErrors, "allow-server-errors", false, "release a web application although it answers / with a server error")
 	flags.BoolVar(&opt.NoPort, "no-port", false, "the command takes no requests; --min copies of it are kept running")
 	flags.BoolVar(&checks.upgrade, "upgrade", false, "install the newest packages that a folder's requirements allow")
+	flags.BoolVar(&opt.Once, "once", false, "keep one copy of the command running, and never two: the old one stops before the new one starts")
 	flags.BoolVar(&checks.strictClasses, "strict-classes", false,
 		"refuse a folder's release if stored values may not fit its classes (default: true from edition 0.5)")
-	flags.BoolVar(&checks.dryRun, "dry-run", false, "load a folder's release and print the differences, but change nothing")
+	flags.BoolVar(&checks.dryRun, "dry-run", false, "load a folder's release and print the differences, but release nothing")
 	flags.BoolVar(&watch, "watch", false, "deploy again whenever a file is saved, and show the logs")
 	flags.StringVar(&opt.Initializer, "initializer", "", "a `function` that each instance calls before its first request")
 	flags.Var((*wholeSeconds)(&opt.InitTimeout), "initializer-timeout", "how long the code may take to load and initialize, or a command to become ready")

@@ -118,6 +118,7 @@ func readService(name string, t *table) appspec.Service {
 		PreStop: function("pre-stop"), PreStopTimeout: t.seconds("pre-stop-timeout"),
 		Idempotent: t.flag("idempotent"), Sessions: t.flag("sessions"), Contexts: t.flag("session-contexts"),
 	}
+	s.Settings.Once, s.StartEarly = t.flag("once"), t.flag("start-early")
 	switch isCommand := s.Settings.Command != ""; {
 	case isCommand && entry != "":
 		t.fail("entry", "and command exclude each other; remove one")
@@ -132,11 +133,15 @@ func readService(name string, t *table) appspec.Service {
 
 func readSchedule(name string, t *table) appspec.Schedule {
 	s := appspec.Schedule{
-		Name: name, Task: t.text("task"), Cron: t.text("cron"),
+		Name: name, Task: t.text("task"), Cron: t.text("cron"), Command: t.script("command"), Timeout: t.seconds("timeout"),
 		Args: asJSON[[]any](t, "args", "a list"), Kwargs: asJSON[map[string]any](t, "kwargs", "a table"),
 	}
-	if s.Task == "" || s.Cron == "" {
-		t.fail("task", `and cron are both needed, such as task = "shop.orders:report" and cron = "0 6 * * *"`)
+	if overlap := t.flag("overlap"); t.values["overlap"] != nil {
+		s.Overlap = &overlap
+	}
+	if s.Task+s.Command == "" || s.Cron == "" {
+		t.fail("task", `and cron are both needed, such as task = "shop.orders:report" and cron = "0 6 * * *"; `+
+			"command can take the place of task")
 	}
 	t.rejectUnknown()
 	return s

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import signal
 import subprocess
 import sys
 from pathlib import Path
@@ -188,3 +189,26 @@ child.communicate(b"the job is finished\\n")""")
     node.yr(*deploy, "--command", "sleep 600")
     until(lambda: "the job is finished" in node.yr("logs", "demo/calm"))
     node.yr("undeploy", "demo/calm")
+
+
+@pytest.mark.long
+def test_a_command_that_runs_once_ends_while_its_daemon_hangs(node, registry, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("main.sh").write_text("sleep 600")
+    image = registry.push("once", busybox_layer())
+    deploy = "deploy", "--name", "demo/once", "--image", image, "--once", "--no-port", "--min-uptime=1"
+    mark = f"once-{os.getpid()}"
+
+    def copies():
+        return subprocess.run(["pgrep", "-f", f"^sh main.sh {mark}"], capture_output=True).stdout.split()
+
+    for _ in range(2):
+        node.yr(*deploy, "--command", f"exec sh main.sh {mark}")
+        assert len(copies()) == 1
+    os.kill(daemon := node.daemon(), signal.SIGSTOP)
+    try:
+        until(lambda: not copies())
+    finally:
+        os.kill(daemon, signal.SIGCONT)
+    until(copies)
+    node.yr("undeploy", "demo/once")

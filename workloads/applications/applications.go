@@ -64,6 +64,8 @@ type Services interface {
 	FrontPages
 	Inspect(context.Context, *yr.Function) error
 	Check(context.Context, *yr.Function) (warning string, _ error)
+	Hold(context.Context, *yr.Function) (release func())
+	IsRunning(context.Context, *yr.Function) bool
 	Serve(*yr.Function)
 	Discard(context.Context, *yr.Function)
 }

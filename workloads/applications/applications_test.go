@@ -68,6 +68,8 @@ func (*cluster) Inspect(_ context.Context, f *yr.Function) error {
 }
 
 func (*cluster) Check(context.Context, *yr.Function) (string, error) { return "", nil }
+func (*cluster) Hold(context.Context, *yr.Function) func()           { return func() {} }
+func (*cluster) IsRunning(context.Context, *yr.Function) bool        { return false }
 func (*cluster) Serve(*yr.Function)                                  {}
 func (*cluster) Discard(context.Context, *yr.Function)               {}
 

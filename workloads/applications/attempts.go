@@ -48,7 +48,7 @@ func endOf(text string) string {
 // recordAttempt only logs its own failure, because the client gets the same output and reason.
 func (r *rollout) recordAttempt(refusal error) {
 	hasBegun := r.next != nil && !r.next.Created.IsZero()
-	if !hasBegun || r.unrecorded || refusal == nil && r.output == "" {
+	if !hasBegun || r.dryRun != nil || refusal == nil && r.output == "" {
 		return
 	}
 	attempt := appspec.Attempt{

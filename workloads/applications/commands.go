@@ -78,8 +78,8 @@ func (r *rollout) build(ctx context.Context) error {
 	err := r.runStep(ctx, "build", buildScript, m.Build, checkSequence, toArchive)
 	_ = toArchive.CloseWithError(err)
 	packing.Wait()
-	if err != nil {
-		return err
+	if fatal := r.noteStep("the build", err); err != nil {
+		return fatal
 	}
 	if packErr != nil {
 		return packErr
@@ -92,7 +92,10 @@ func (r *rollout) build(ctx context.Context) error {
 // runReleaseCommand does nothing in a rollback, because old code cannot be expected to know a newer database.
 func (r *rollout) runReleaseCommand(ctx context.Context, sequence int64) error {
 	if line := r.next.Manifest.Release; line != "" && r.next.RollbackOf == 0 {
-		return r.runStep(ctx, "release", releaseScript, line, sequence, io.Discard)
+		if err := r.runStep(ctx, "release", releaseScript, line, sequence, io.Discard); err != nil {
+			return err
+		}
+		r.effects = append(r.effects, "the release command")
 	}
 	return nil
 }

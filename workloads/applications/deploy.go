@@ -32,12 +32,15 @@ type rollout struct {
 	switched             bool // false in a dry run
 
 	notes      []string   // see notef
-	frontPages frontPages // of the old release, in the order of the next one's services
+	frontPages frontPages // of the old release
 
 	oldPins, newPins pinned
 	keepsPins        bool   // the next release asks for the same packages, and gets the same versions
 	output           string // the end of what installations and commands have printed
-	unrecorded       bool   // a dry run is no attempt
+
+	dryRun        *dryRun  // nil in a real release
+	effects       []string // the started parts of the next release that do real work
+	effectsAdvice string   // names the edition in which fewer parts would have started
 }
 
 // Deploy makes a new release. After an error the previous release runs, unless the error says that this is unknown.
@@ -50,8 +53,10 @@ func (a *Applications) Deploy(ctx context.Context, id ID, req appspec.Request) (
 	}
 	return a.roll(ctx, id, func(ctx context.Context, r *rollout) error {
 		r.next = &release{ID: id, By: req.By, Description: req.Description, Manifest: req.Manifest, UsesAppData: req.UsesAppData}
-		r.unrecorded = req.DryRun
 		r.next.Given = slices.Sorted(maps.Keys(req.Variables))
+		if req.DryRun {
+			r.dryRun = new(dryRun)
+		}
 		if err := r.prepare(ctx, req.Variables); err != nil {
 			return err
 		}
@@ -150,11 +155,12 @@ func (a *Applications) roll(ctx context.Context, id ID, run func(context.Context
 	}
 	out := appspec.Outcome{Application: a.view(r.next, appspec.StateReady), Changes: r.differences(), Warnings: []string{}}
 	out.PreviousPackage = r.old.Manifest.Package
+	out.DryRun = r.dryRun.report(&r.next.Manifest)
 	if r.switched {
 		out.Application.Remaining = a.remaining(ctx, id)
 		out.Warnings = append(out.Warnings, r.outdatedSecrets(out.Application.Remaining)...)
 	}
-	for _, warning := range slices.Concat(r.next.warnings(), r.classWarnings, r.warnings, r.notes) {
+	for _, warning := range slices.Concat(r.next.warnings(), r.classWarnings, r.warnings, r.notes, r.zoneWarnings()) {
 		out.Warnings = append(out.Warnings, functions.WithProjectNames(redact(warning, r.newValues)))
 	}
 	return out, nil
@@ -163,6 +169,9 @@ func (a *Applications) roll(ctx context.Context, id ID, run func(context.Context
 // prepare numbers the next release, and makes its secrets available to workers. given has the values of next.Given.
 func (r *rollout) prepare(ctx context.Context, given map[string]string) (err error) {
 	if err := r.opt.Member.CheckEdition(string(r.next.Manifest.Edition)); err != nil {
+		return err
+	}
+	if err := r.checkOlderNodes(); err != nil {
 		return err
 	}
 	if err := r.placeFiles(ctx); err != nil {
@@ -174,12 +183,13 @@ func (r *rollout) prepare(ctx context.Context, given map[string]string) (err err
 	} else if r.newValues, err = r.store.resolveSecrets(ctx, r.next, given); err != nil {
 		return err
 	}
-	if maps.Equal(r.oldValues, r.newValues) {
+	values := r.valuesForWorkers()
+	if maps.Equal(r.oldValues, values) {
 		r.next.Snapshot = r.old.Snapshot
 		return nil
 	}
 	r.next.Snapshot = r.id.newSnapshot()
-	temporary := put(snapshotKey(r.id.Tenant, r.next.Snapshot), r.newValues)
+	temporary := put(snapshotKey(r.id.Tenant, r.next.Snapshot), values)
 	temporary.TTL = 2 * appspec.ChangeTimeout
 	return r.write(ctx, temporary)
 }
@@ -194,6 +204,7 @@ func (r *rollout) switchOver(ctx context.Context) error {
 	if err == nil {
 		return nil
 	}
+	err = r.withEffects(err)
 	r.discard(services)
 	if r.recover() != nil {
 		return r.id.errorf(codeOf(err), "%s\nThe cluster is still restoring the previous release; see `yr apps show %s`", r.id.reason(err), r.id.Name)
@@ -204,9 +215,12 @@ func (r *rollout) switchOver(ctx context.Context) error {
 	return err
 }
 
-func (r *rollout) trySwitch(ctx context.Context, sequence int64, services []*yr.Function) (err error) {
+func (r *rollout) trySwitch(ctx context.Context, sequence int64, services []*yr.Function) error {
 	intentKey := r.id.key(intentsPrefix)
 	undo := intent{ID: r.id, Sequence: sequence, Files: r.old.Number > 0 && !r.old.readsSameFiles(r.next)}
+	if r.old.Number > 0 && slices.ContainsFunc(slices.Concat(r.old.Manifest.Services, r.next.Manifest.Services), runsOnce) {
+		undo.Files = true // restoring the files also brings the stopped copy back
+	}
 	if err := r.write(ctx, put(intentKey, undo)); err != nil {
 		return err
 	}
@@ -218,10 +232,9 @@ func (r *rollout) trySwitch(ctx context.Context, sequence int64, services []*yr.
 	if err := r.runReleaseCommand(ctx, sequence); err != nil {
 		return err
 	}
-	if r.warnings, err = r.start(ctx, services); err != nil {
-		return err
-	}
-	if err := r.checkFrontPages(ctx, services); err != nil {
+	trial := &trial{services: r.opt.Services}
+	defer trial.release()
+	if err := r.startInStages(ctx, trial, services); err != nil {
 		return err
 	}
 	r.notes = append(r.notes, threadWarnings(&r.next.Manifest, services)...)
@@ -233,9 +246,13 @@ func (r *rollout) trySwitch(ctx context.Context, sequence int64, services []*yr.
 	if err := r.write(ctx, writes...); err != nil {
 		return err
 	}
+	if !r.next.Parts.IsEmpty() {
+		r.effects = append(r.effects, "its tasks, schedules and actors")
+	}
 	if err := r.activate(r.next, sequence); err != nil {
 		return err
 	}
+	trial.release()
 	return r.commit(r.term, r.old.functions(checkSequence), services,
 		put(r.id.key(headsPrefix), head{ID: r.id, Current: r.next.Number, Sequence: sequence}),
 		put(r.id.releaseKey(r.next.Number), r.next),

@@ -76,7 +76,7 @@ func (r *release) inventory(secrets map[string]string) map[item]fields {
 		all[item{"lasting", path}] = fields{"node": string(r.Node)}
 	}
 	for _, s := range m.Services {
-		entry := map[string]any{"entry": s.Handler, "hosts": s.Hosts}
+		entry := map[string]any{"entry": s.Handler, "hosts": s.Hosts, "start_early": s.StartEarly}
 		all[item{"service", s.Name}] = fieldsOf(entry, s.Settings.WithDefaults(), m.WithDefaults(s.Options))
 	}
 	for _, task := range r.Parts.Tasks {

@@ -21,7 +21,7 @@ type FrontPages interface {
 	CheckFrontPage(context.Context, *yr.Function, services.FrontPage) (warning string, _ error)
 }
 
-type frontPages []services.FrontPage
+type frontPages map[string]services.FrontPage // by URN
 
 // notef adds a warning that does not come from loading the code.
 func (r *rollout) notef(format string, args ...any) {
@@ -32,19 +32,27 @@ func (r *rollout) notef(format string, args ...any) {
 // release fail too, so that is asked before they arrive.
 func (r *rollout) askRunningRelease(ctx context.Context) {
 	drafts := r.next.functions(checkSequence)
-	r.frontPages = make(frontPages, len(drafts))
+	pages := make([]services.FrontPage, len(drafts))
 	var asking sync.WaitGroup
 	for i, f := range drafts {
-		asking.Go(func() { r.frontPages[i] = r.opt.Services.RunningFrontPage(ctx, f) })
+		asking.Go(func() { pages[i] = r.opt.Services.RunningFrontPage(ctx, f) })
 	}
 	asking.Wait()
+	r.frontPages = frontPages{}
+	for i, f := range drafts {
+		r.frontPages[f.URN] = pages[i]
+	}
 }
 
 // checkFrontPages compares the started drafts with the running release. It does nothing without askRunningRelease.
 func (r *rollout) checkFrontPages(ctx context.Context, drafts []*yr.Function) error {
 	warnings := make([]string, len(drafts))
 	group, ctx := errgroup.WithContext(ctx)
-	for i, before := range r.frontPages {
+	for i, f := range drafts {
+		before, isCompared := r.frontPages[f.URN]
+		if !isCompared {
+			continue
+		}
 		group.Go(func() (err error) {
 			warnings[i], err = r.opt.Services.CheckFrontPage(ctx, drafts[i], before)
 			return aboutService(drafts[i], err)

@@ -32,12 +32,18 @@ func (r *rollout) load(ctx context.Context, dryRun bool) error {
 	group, ctx := errgroup.WithContext(ctx)
 	if dryRun || m.Release != "" || !r.changesOnlyModules() { // no database is migrated for code that does not load
 		for _, f := range drafts {
-			group.Go(func() error { return aboutService(f, r.inspect(ctx, f)) })
+			group.Go(func() error { return aboutService(f, r.noteStep(inspection(f), r.inspect(ctx, f))) })
 		}
 	}
 	group.Go(func() (err error) {
 		next.Parts, err = r.opt.Parts.Load(ctx, source)
-		return err
+		if len(m.Entries)+len(m.Schedules) == 0 {
+			return err
+		}
+		if err != nil && dryRun { // the parts are unknown, and must not be listed as removed
+			next.Parts = r.old.Parts
+		}
+		return r.noteStep("the import of tasks, schedules and actors", err)
 	})
 	if err := group.Wait(); err != nil {
 		return err
@@ -74,33 +80,6 @@ func checkHosts(f *yr.Function) error {
 		return functions.Invalid.Errorf("only a web application can have hosts; remove them")
 	}
 	return nil
-}
-
-// start starts the instances that will serve the drafts after the commit.
-func (c *change) start(ctx context.Context, drafts []*yr.Function) ([]string, error) {
-	warnings := make([]string, len(drafts))
-	group, ctx := errgroup.WithContext(ctx)
-	for i, f := range drafts {
-		group.Go(func() error {
-			warning, err := c.opt.Services.Check(ctx, f)
-			if err == nil {
-				err = checkHosts(f)
-			}
-			if warning != "" {
-				warnings[i] = "service " + serviceName(f) + ": " + strings.ReplaceAll(warning, "`yr rollback`", "`yr apps rollback`")
-			}
-			return aboutService(f, err)
-		})
-	}
-	err := group.Wait()
-	return slices.DeleteFunc(warnings, func(warning string) bool { return warning == "" }), err
-}
-
-// discard stops the instances that start has left.
-func (c *change) discard(drafts []*yr.Function) {
-	for _, f := range drafts {
-		c.opt.Services.Discard(c.term, f)
-	}
 }
 
 func serviceName(f *yr.Function) string {

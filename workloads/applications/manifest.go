@@ -32,6 +32,14 @@ func checkManifest(m *appspec.Manifest) error {
 		if slices.ContainsFunc(m.Services[:i], func(other appspec.Service) bool { return other.Name == s.Name }) {
 			return fmt.Errorf("two services are called %.60q; rename one", s.Name)
 		}
+		if s.StartEarly && !s.Settings.NoPort {
+			return fmt.Errorf("service %.60s has start-early, which describes a command with no-port; leave it out", s.Name)
+		}
+	}
+	for _, s := range m.Schedules {
+		if err := s.Check(); err != nil {
+			return fmt.Errorf("schedule %.60s: %w", s.Name, err)
+		}
 	}
 	if _, err := pyversion.Parse(m.Python); err != nil {
 		return err

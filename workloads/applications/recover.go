@@ -8,6 +8,7 @@ import (
 	"yr/pkg/durable"
 	"yr/pkg/retry"
 	"yr/pkg/yr"
+	"yr/workloads/services"
 )
 
 // Recovers from a change that failed or was interrupted: a release is undone, and a removal is completed.
@@ -101,7 +102,10 @@ func (c *change) restoreFiles(drafts []*yr.Function, restart bool) []*yr.Functio
 		}
 		return nil
 	}
-	if warnings, err := c.start(c.term, drafts); err != nil || len(warnings) > 0 {
+	trial := &trial{services: c.opt.Services}
+	warnings, err := trial.start(c.term, drafts)
+	trial.release()
+	if err != nil || slices.ContainsFunc(warnings, services.LacksRoom) {
 		c.discard(drafts) // the running instances are better than none
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 
 	"yr/pkg/durable"
 	"yr/pkg/yr"
+	"yr/workloads/appspec"
 )
 
 // The records of applications. Each prefix is followed by TENANT/NAME. pkg/secrets encrypts applications/data/.
@@ -16,7 +17,7 @@ const (
 	secretsPrefix   = "applications/data/secrets/"   // secrets by name
 	snapshotsPrefix = "applications/data/snapshots/" // and /RANDOM: secrets by name, or pins
 	attemptsPrefix  = "applications/data/attempts/"  // a list of appspec.Attempt
-	intentsPrefix   = "applications/intents/"        // intent
+	intentsPrefix   = appspec.IntentsPrefix          // intent
 	locksPrefix     = "applications/locks/"          // an ownership record
 )
 

@@ -1,0 +1,36 @@
+package cli
+
+// Says what the dry run of a release has found out.
+
+import (
+	"cmp"
+	"strings"
+
+	"yr/pkg/yr"
+	"yr/workloads/appspec"
+)
+
+func printDryRun(o appspec.Outcome, out *Output) error {
+	d := cmp.Or(o.DryRun, new(appspec.DryRun)) // a node of 0.4.0 sends no report
+	list := func(title string, items []string) {
+		if len(items) > 0 {
+			out.Printf("%s: %s\n", title, Plain(strings.Join(items, ", ")))
+		}
+	}
+	err := out.Value(o, func() {
+		printDifferences(o.Changes, true, out)
+		list("checked", d.Checked)
+		list("not checked", d.Unchecked)
+		list("secrets replaced by placeholders", d.Placeholders)
+		if len(d.Failed) == 0 {
+			out.Printf("%s: release %d loads; this was a dry run, and nothing was released\n",
+				o.Application.Name, o.Application.Release.Number)
+		}
+	})
+	if err != nil || len(d.Failed) == 0 {
+		return err
+	}
+	return yr.E("dry run", yr.UserCodeLoad, "these steps have failed, so the differences may be incomplete:\n%s\n"+
+		"They had placeholders for secrets. If they need the real values, only a release can check them, "+
+		"such as a staging copy with --name", Plain(strings.Join(d.Failed, "\n")))
+}
