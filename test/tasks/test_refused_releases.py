@@ -126,6 +126,7 @@ def test_the_checked_instance_serves_after_a_long_wait_for_a_worker(project: Pro
     assert project.node.http(f"/apps/{project.name}/web/") == imports[1]
 
 
+@pytest.mark.long
 def test_a_redirect_does_not_pass_a_check(project: Project) -> None:
     assert "warning" not in project.deploy(CHECKED_WEB, code=DJANGO)
     assert "/ answers with status 500" in project.deploy(WEB, code=DJANGO, answer=500, status=1)

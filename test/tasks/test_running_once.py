@@ -155,7 +155,7 @@ def test_faults_of_nodes_never_leave_two_copies(tmp_path_factory: pytest.TempPat
             until(lambda: "two" in versions(project))
             project.node.power_off()
         until(lambda: "release 1, ready" in master.yr("apps", "show", project.name))
-        until(lambda: versions(project).endswith("one two one"))
+        until(lambda: versions(project) == "one one one one two one")
 
 
 @pytest.mark.long

@@ -65,7 +65,7 @@ func (a *Applications) Deploy(ctx context.Context, id ID, req appspec.Request) (
 		}
 		r.progress = req.Progress
 		if err := r.install(ctx, req.Upgrade); err != nil {
-			return err
+			return r.dryRun.explainInstallation(err)
 		}
 		if err := r.build(ctx); err != nil {
 			return err

@@ -3,6 +3,7 @@ package applications
 // What a dry run gives to the code in place of secrets, and what it says about its checks.
 
 import (
+	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -89,6 +90,15 @@ func (r *rollout) noteStep(step string, err error) error {
 		return err
 	}
 	return nil
+}
+
+// explainInstallation adds to a failure that a private index may have lacked its token.
+func (d *dryRun) explainInstallation(err error) error {
+	if d == nil || len(d.Placeholders) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w\nNo code was checked. The dry run had placeholders for %s; if an index needs one of them, "+
+		"put its credentials into ~/.netrc on the nodes", err, strings.Join(d.Placeholders, ", "))
 }
 
 // inspection names what Services.Inspect checks.

@@ -66,17 +66,17 @@ func (rev *revision) load(ctx context.Context, spec pool.Spec, methods ...string
 	if err != nil {
 		return nil, err
 	}
-	return rev.prepare(ctx, h, methods...)
-}
-
-// prepare is the part of load after the host's creation. It stops a host that fails.
-func (rev *revision) prepare(ctx context.Context, h *host, methods ...string) (_ *host, err error) {
 	if slices.Contains(methods, "start") {
 		if err := rev.lock(ctx, h); err != nil {
 			h.Stop(ctx)
 			return nil, err
 		}
 	}
+	return rev.prepare(ctx, h, methods...)
+}
+
+// prepare is the part of load that calls the methods. It stops a host that fails.
+func (rev *revision) prepare(ctx context.Context, h *host, methods ...string) (_ *host, err error) {
 	limit := seconds(rev.f.Service.InitTimeout)
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

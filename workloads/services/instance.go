@@ -51,12 +51,9 @@ func (in *instance) Start(ctx context.Context) (pool.Process, error) {
 		return nil, err
 	}
 	spec.Term = in.term
-	h, err := in.adoptOrAwaitTurn(ctx, spec)
-	if err != nil {
-		return nil, err
-	}
+	var h *host
 	for attempt := 1; h == nil; attempt++ {
-		if h, err = in.startHost(ctx, spec); err != nil && (!errors.Is(err, Lost) || attempt == startAttempts) {
+		if h, err = in.adoptOrStart(ctx, spec); err != nil && (!errors.Is(err, Lost) || attempt == startAttempts) {
 			return nil, err
 		}
 	}

@@ -138,19 +138,30 @@ func (rev *revision) lock(ctx context.Context, h *host) error {
 	return nil
 }
 
-// adoptOrAwaitTurn returns an adopted instance, or nil when a new one may start.
-func (in *instance) adoptOrAwaitTurn(ctx context.Context, spec pool.Spec) (*host, error) {
-	for {
-		if h, hasTurn := in.tryTurn(ctx, spec); hasTurn {
-			return h, nil
-		}
+// adoptOrStart waits until the instance may run, and returns its ready host.
+func (in *instance) adoptOrStart(ctx context.Context, spec pool.Spec) (*host, error) {
+	h, hasTurn := in.tryTurn(ctx, spec)
+	for ; !hasTurn; h, hasTurn = in.tryTurn(ctx, spec) {
 		if !retry.Sleep(ctx, turnInterval) {
 			return nil, ctx.Err()
 		}
 	}
+	if h != nil {
+		return h, nil
+	}
+	h, err := in.revision.create(ctx, spec)
+	if err != nil {
+		return nil, err
+	}
+	if err := in.lock(ctx, h); err != nil {
+		h.Stop(ctx)
+		return nil, err
+	}
+	return in.revision.prepare(ctx, h, "start")
 }
 
-// tryTurn also holds back a release without once, while the trial of a release with once replaces it.
+// tryTurn adopts an instance, or reports whether a new one may start.
+// It also holds back a release without once, while the trial of a release with once replaces it.
 func (in *instance) tryTurn(ctx context.Context, spec pool.Spec) (adopted *host, hasTurn bool) {
 	rev, timeout := in.revision, findTimeout
 	if rev.f.Service.Once {
@@ -195,19 +206,23 @@ func (in *instance) drainingCopies() []*instance {
 	return slices.DeleteFunc(slices.Clone(in.queue.Ready), func(old *instance) bool { return !old.Draining() })
 }
 
-// startHost starts a new host. A copy on a draining node runs until that host has a place and its packages.
-func (in *instance) startHost(ctx context.Context, spec pool.Spec) (*host, error) {
+// lock stops a copy on a draining node, now that its successor h has a place and its packages, and locks h.
+func (in *instance) lock(ctx context.Context, h *host) error {
 	rev := in.revision
-	h, err := rev.create(ctx, spec)
-	if err != nil {
-		return nil, err
-	}
 	for _, old := range in.drainingCopies() {
 		rev.s.workload.Do(old.Retire)
 		if err := rev.displaceCopies(ctx); err != nil {
-			h.Stop(ctx)
-			return nil, err
+			return err
 		}
 	}
-	return rev.prepare(ctx, h, "start")
+	if err := rev.lock(ctx, h); err != nil || !rev.f.Service.Once {
+		return err
+	}
+	// A trial writes its mark and then reads the lock, so at least one side sees the other.
+	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
+	defer cancel()
+	if rev.isBlockedBy(ctx, displacedPrefix+rev.f.URN, rev.f.Revision) || rev.awaitsRelease(ctx) {
+		return Lost.Errorf("an instance of %s was stopped for a release", rev.f.URN)
+	}
+	return nil
 }
