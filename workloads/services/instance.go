@@ -58,7 +58,9 @@ func (in *instance) Start(ctx context.Context) (pool.Process, error) {
 		}
 	}
 	in.host = h
-	if !in.revision.f.Service.OneShot {
+	if in.revision.f.Service.Once { // without the record, the next owner has to wait for this copy to expire
+		_ = in.revision.publish(ctx, h, spec, in.revision.f.Revision)
+	} else if !in.revision.f.Service.OneShot {
 		in.revision.s.wg.Go(func() { _ = in.revision.publish(ctx, h, spec, in.revision.f.Revision) }) // on failure, the next owner starts a new instance
 	}
 	return h.Worker, nil

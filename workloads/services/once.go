@@ -145,6 +145,11 @@ func (in *instance) adoptOrStart(ctx context.Context, spec pool.Spec) (*host, er
 		if !retry.Sleep(ctx, turnInterval) {
 			return nil, ctx.Err()
 		}
+		if s := in.revision.s; spec.Term == 0 { // the records were unavailable, and adoption needs a term
+			if owner := s.owners.Cached(in.queue.v.urn.Draft()); owner.Node == s.opt.Member.Node {
+				spec.Term = owner.Term
+			}
+		}
 	}
 	if h != nil {
 		return h, nil
