@@ -24,6 +24,7 @@ NODE_ONLY = tuple(
     for path in (
         *("_worker/interrupts.py", "_tasks/runners/", "sandbox/_guard.py", "sandbox/_kernel.py", "adapters/lmcache.py"),
         *("_core/copying.py", "_core/memfd.py", "_core/shm.py"),  # a remote driver maps no shared memory
+        "_service/watchdog.py",
     )
 )
 
