@@ -166,3 +166,13 @@ def test_the_copy_returns_after_a_restart(tmp_path_factory: pytest.TempPathFacto
         with replaced(project):
             node.stop()
             node.start()
+
+
+@pytest.mark.long
+def test_the_copy_moves_with_its_lasting_folders(tmp_path_factory: pytest.TempPathFactory, tmp_path: Path) -> None:
+    with start(tmp_path_factory.mktemp("a"), "a") as node:
+        project = Project(node, tmp_path)
+        project.deploy('lasting = ["media"]\n' + SERVER + ONCE, code=CLOCK, answer="one")
+        with start(tmp_path_factory.mktemp("b"), "b", join=node), replaced(project):
+            node.yr("apps", "relocate", project.name, "--to", "b")
+        assert [event[1] for event in events(project)] == ["a", "b"]
