@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import os
 import shutil
 import socket
@@ -11,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from node import ROOT, YR, Node
+from node import ROOT, YR, Node, until
 from test_manual import OWN_TEST, follow
 from test_new_projects import run_commands
 
@@ -53,6 +54,32 @@ def redis(home):
             process.kill()
 
 
+UPLOAD_VIEW = """
+from django.core.files.storage import default_storage
+from django.views.decorators.csrf import csrf_exempt
+urlpatterns.append(path("upload", csrf_exempt(lambda r: HttpResponse(default_storage.save("a.jpg", r.FILES["a"])))))
+"""
+
+
+def between_steps(home, command, run):
+    """Does what the guide leaves to the site's visitors and to chance."""
+    if command.startswith("yr backup"):
+        with open(home / "project/mysite/urls.py", "a") as urls:
+            urls.write(UPLOAD_VIEW)
+        run("yr deploy . && head -c 5000000 /dev/urandom >~/photo && yr apps run python -m pip freeze >~/packages")
+        assert run("curl -F a=@$HOME/photo http://127.0.0.1:18000/upload") == "a.jpg"
+    elif command.startswith("yr restore"):  # the machine is lost, with the sources
+        for folder in "node", ".cache", "project/mysite":
+            shutil.rmtree(home / folder)
+    elif command.startswith("mkdir api"):
+        run("curl http://127.0.0.1:18000/media/a.jpg | cmp - ~/photo")
+        run("yr apps run python -m pip freeze | cmp - ~/packages")
+        until(lambda: run("yr logs mysite/beat --since 10m || true").count("beat: Starting") == 1)
+        run("yr schedules run sessions")
+        until(lambda: "succeeded" in run("yr tasks list"))
+        assert len(list(home.glob(".cache/yr/environments/*-*"))) == 1
+
+
 @pytest.mark.timeout(1200)
 @pytest.mark.usefixtures("db")
 def test_the_guide(home, server, redis):
@@ -67,6 +94,6 @@ def test_the_guide(home, server, redis):
         node.run(home / name / "bin" / "python", pip, "install", *packages)
     assert node.run("id", "-u") != "0\n"
     try:
-        follow(node, home / "project", ROOT / "docs" / OWN_TEST)
+        follow(node, home / "project", ROOT / "docs" / OWN_TEST, functools.partial(between_steps, home))
     finally:
         run_commands(node, home, "yr stop || true")

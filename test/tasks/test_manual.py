@@ -67,8 +67,11 @@ def programs(page: Path) -> list[str]:
     return found
 
 
-def follow(node: Node, folder: Path, page: Path) -> None:
-    """Write a page's files and run its commands in the order of the page, and check their output."""
+def follow(node: Node, folder: Path, page: Path, before=lambda command, run: None) -> None:
+    """Write a page's files and run its commands in the order of the page, and check their output.
+
+    ``before`` gets each command first, and a function that runs others.
+    """
     assert blocks(page, "console")
     ports: dict[str, str] = {}  # the page's ports, and those that this node uses instead
     for language, block in re.findall(r"^```(\w*)\n(.*?)^```", page.read_text(), re.S | re.M):
@@ -77,6 +80,7 @@ def follow(node: Node, folder: Path, page: Path) -> None:
             (folder / file[1]).write_text(block)
         elif language == "console":
             for command, expected in re.findall(r"^\$ (.*)\n((?:[^$].*\n)*)", block, re.M):
+                before(command, lambda other: run_command(node, folder, other, ports))
                 output = run_command(node, folder, command, ports)
                 pattern = ".*".join(re.escape(part.strip()) for part in expected.split("..."))
                 found = re.search(APP_PORT.sub(r":(\\d+)", pattern), output, re.S)
