@@ -83,6 +83,9 @@ func Deploy(ctx context.Context, w Where, opt DeployOptions, out *Output) error 
 	if err != nil {
 		return flagError{err}
 	}
+	if _, known := d["buffer"]; !known && opt.Buffer != nil {
+		out.Warnf("the node runs an earlier version of yr, which ignores --buffer")
+	}
 	if _, known := d["minUptime"]; !known && (opt.ReadyCommand+opt.ReadyEvent != "" || opt.MinUptime != 0) {
 		out.Warnf("the node runs an earlier version of yr, which ignores --ready-command, --ready-event and --min-uptime")
 	}
@@ -258,7 +261,7 @@ func (opt *DeployOptions) describe(e entry, uri string, pip []string, env map[st
 		"timeout": opt.Timeout, "idleTime": opt.IdleTime,
 		"queueTimeout": opt.QueueTimeout, "queueLength": opt.QueueLength, "affinity": opt.Affinity,
 		"command": opt.Command, "readyPath": opt.ReadyPath, "noPort": opt.NoPort, "once": opt.Once,
-		"readyCommand": opt.ReadyCommand, "readyEvent": opt.ReadyEvent, "minUptime": opt.MinUptime,
+		"readyCommand": opt.ReadyCommand, "readyEvent": opt.ReadyEvent, "minUptime": opt.MinUptime, "buffer": opt.Buffer,
 		"allowServerErrors": opt.AllowServerErrors,
 		"extendedHandler":   map[string]string{"initializer": named(opt.Initializer), "pre_stop": named(opt.PreStop)},
 		"extendedTimeout":   map[string]int{"initializer": opt.InitTimeout, "pre_stop": opt.PreStopTimeout},

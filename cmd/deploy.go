@@ -2,6 +2,7 @@ package cmd
 
 import (
 	"path/filepath"
+	"strconv"
 
 	"github.com/spf13/cobra"
 
@@ -99,6 +100,12 @@ left out has its default again. Published versions do not change.`,
 	flags.Var((*wholeSeconds)(&opt.QueueTimeout), "queue-timeout", "how long a request may wait for a slot (default: while the queue moves, up to --timeout)")
 	flags.IntVar(&opt.QueueLength, "queue-length", opt.QueueLength, "at most `N` requests wait")
 	flags.StringVar(&opt.Affinity, "affinity", "", "keep visitors at one instance by `cookie`, header:NAME or none (default: cookie for commands and Gradio)")
+	const buffer = "the node holds the bodies of slow visitors (default: true for WSGI and commands from edition 0.5)"
+	flags.BoolFunc("buffer", buffer, func(text string) error {
+		on, err := strconv.ParseBool(text)
+		opt.Buffer = &on
+		return err
+	})
 	flags.StringVar(&opt.Command, "command", "", "a shell `command` that listens on 127.0.0.1:$PORT, in place of a file")
 	flags.StringVar(&opt.ReadyPath, "ready-path", "", "a web application is ready when this `path` answers with a success (default: when it listens)")
 	flags.StringVar(&opt.ReadyCommand, "ready-command", "", "the command is ready when this shell `command` exits with 0")

@@ -17,7 +17,7 @@ import (
 // functionFlags are the options of yr deploy that an application declares in pyproject.toml instead.
 var functionFlags = strings.Fields(`runtime working-dir pip requirements min max concurrency timeout idle-time queue-timeout
 	queue-length affinity ready-path no-port initializer initializer-timeout pre-stop pre-stop-timeout public idempotent
-	sessions session-contexts ready-command ready-event min-uptime`)
+	sessions session-contexts ready-command ready-event min-uptime buffer`)
 
 // isProjectFolder tells a folder from the name of a Python package, whose handler `yr deploy NAME` deploys.
 func isProjectFolder(arg, workingDir string) bool {

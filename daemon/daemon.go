@@ -420,7 +420,8 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 			prometheus.GathererFunc(d.poolMetrics), prometheus.GathererFunc(d.acmeMetrics), telemetry.NewMetrics(d.agent, measures),
 		},
 		Redirect: sockets.redirect, Health: d.health, NotReady: d.notReady, Pools: d.client.Pools, ChangePool: d.client.ChangePool,
-		Shares: d.shares, Storage: d.clusterStorage, Applications: released, Log: logs.For("frontend"),
+		Folders: d.frontendFolders(),
+		Shares:  d.shares, Storage: d.clusterStorage, Applications: released, Log: logs.For("frontend"),
 	})
 	if err := d.open(ctx, "gateway", front); err != nil {
 		return err

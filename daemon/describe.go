@@ -4,7 +4,6 @@ import (
 	"maps"
 	"net"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -87,7 +86,7 @@ func workerEnv(own []string, s *config.Settings) []string {
 		"POSIX_LISTEN_ADDR": address(s.LocalIP, s.Ports.Bus), "DATASYSTEM_ADDR": address(s.LocalIP, s.Ports.DSWorker),
 	}
 	if s.DataDir != "" {
-		env["YR_APPS_DIR"] = filepath.Join(s.DataDir, "apps") // has a folder for each function that takes requests
+		env["YR_APPS_DIR"] = appsDir(s)
 	}
 	maps.Copy(env, s.WorkerEnv)
 	out := make([]string, 0, len(own)+len(env))

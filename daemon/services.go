@@ -1,11 +1,15 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"net"
+	"path/filepath"
 
 	"yr/agent/launch"
+	"yr/gateway/frontend"
 	"yr/gateway/httpapi"
+	"yr/pkg/config"
 	"yr/pkg/edition"
 	"yr/pkg/functions"
 	"yr/pkg/telemetry"
@@ -29,6 +33,16 @@ func (d *Daemon) newServices(logs *telemetry.Logs, registered *functions.Registr
 		o.DialContainer = l.DialContainer
 	}
 	return services.New(o)
+}
+
+func (d *Daemon) frontendFolders() frontend.Folders {
+	s := &d.plan.Settings
+	return frontend.Folders{AppsDir: appsDir(s), BufferDir: s.DataDir, Space: d.space}
+}
+
+// appsDir has a folder for each application, and for each function that takes requests.
+func appsDir(s *config.Settings) string {
+	return cmp.Or(s.WorkerEnv["YR_APPS_DIR"], filepath.Join(s.DataDir, "apps"))
 }
 
 // newAppPorts creates the ports of web applications, with the addresses and TLS of the frontend's port. It returns nil

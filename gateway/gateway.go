@@ -159,6 +159,7 @@ type Options struct {
 
 	Shares         *share.Shares                                  // may be nil
 	TrustedProxies []netip.Prefix                                 // see frontend.Options
+	Folders        frontend.Folders                               // likewise
 	CodeStore      config.Bucket                                  // see meta.Handler
 	HasPython      func(ctx context.Context, version string) bool // likewise
 
@@ -220,7 +221,7 @@ func (g *Gateway) Open(context.Context) error {
 	g.requests = g.options.Shares.Meter(quota.Requests, share.Fixed(descriptors.AtMostHalf(maxConnections)))
 	g.frontend = frontend.New(life, frontend.Options{
 		Node: o.Source.Node().ID, Services: o.Services, Registry: o.Registry, Records: o.Records, Client: g.clients.ForTenant, Dial: o.Dial, Access: o.Access, Tracer: o.Tracer, Log: o.Log,
-		TrustedProxies: o.TrustedProxies,
+		TrustedProxies: o.TrustedProxies, Folders: o.Folders,
 	})
 	g.mux = g.routes()
 	g.openActors(life, g.mux)

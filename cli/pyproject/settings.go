@@ -119,6 +119,12 @@ func readService(name string, t *table) appspec.Service {
 		Idempotent: t.flag("idempotent"), Sessions: t.flag("sessions"), Contexts: t.flag("session-contexts"),
 	}
 	s.Settings.Once, s.StartEarly = t.flag("once"), t.flag("start-early")
+	if buffer := t.flag("buffer"); t.values["buffer"] != nil {
+		s.Settings.Buffer = &buffer
+	}
+	if files := t.variables("files"); len(files) > 0 {
+		s.Settings.Files = files
+	}
 	switch isCommand := s.Settings.Command != ""; {
 	case isCommand && entry != "":
 		t.fail("entry", "and command exclude each other; remove one")

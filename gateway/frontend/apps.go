@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"yr/gateway/frontend/spool"
 	"yr/gateway/httpapi"
 	"yr/pkg/yr"
 	"yr/workloads/services"
@@ -18,9 +19,6 @@ const appHeader = "X-Yr-App"
 
 // requestHeader carries the request's ID, by which the node later checks that the application has finished the request.
 const requestHeader = "X-Yr-Request"
-
-// livenessTimeout is the minimum time that an application gets to respond to a liveness check.
-const livenessTimeout = 10 * time.Second
 
 // serveApp proxies a request to a web application.
 func (h *Handler) serveApp(w http.ResponseWriter, r *http.Request) {
@@ -53,6 +51,19 @@ func (h *Handler) serveApp(w http.ResponseWriter, r *http.Request) {
 	defer func() { h.observe(c, instance, err) }() // deferred, because an aborted response panics
 	declineUpgrade(r, &c.Function.Service)
 	body, small := readSmall(w, r)
+	if !small && buffersUpload(r, c.Function) {
+		buffer := h.spool.NewBuffer(c.URN, spool.MaxBody)
+		defer buffer.Close()
+		r = r.WithContext(r.Context()) // the server needs the original body to decide about the connection
+		if err = h.bufferUpload(w, r, c, buffer); err != nil {
+			w.Header().Set("Connection", "close")
+			c.fail(w, err)
+			return
+		}
+	}
+	c.download = download{ResponseWriter: w, handler: h, call: c}
+	w = &c.download
+	defer c.download.finish()
 	err = h.Services.WithApp(r.Context(), &c.Request, func(app *services.App) (bool, error) {
 		instance = app.Instance
 		return h.proxyToApp(r, c, app, prefix, func(ctx context.Context, to upstream) error {
@@ -150,10 +161,10 @@ func (h *Handler) proxyToApp(r *http.Request, c *call, app *services.App, prefix
 	timedOut := func() error {
 		return services.Timeout.Errorf("%s did not begin to answer within its timeout of %v; its instance is replaced", c.URN, limit)
 	}
-	complete := false
+	complete, isEventStream := false, false
 	defer func() { // deferred, because an aborted response panics
-		if responding && !complete && app.Tracks && !app.Finish(c.ID, limit) && !app.Finish("", livenessTimeout) {
-			app.Discard()
+		if responding && !complete && app.Tracks {
+			app.FinishResponse(c.ID, isEventStream, limit)
 		}
 	}()
 	err = proxy(ctx, upstream{
@@ -164,7 +175,8 @@ func (h *Handler) proxyToApp(r *http.Request, c *call, app *services.App, prefix
 			if app.Command {
 				context.AfterFunc(r.Context(), func() { cancel(nil) })
 			}
-			c.status, responding = resp.StatusCode, true
+			app.Responding()
+			c.status, responding, isEventStream = resp.StatusCode, true, hasType(resp.Header, eventStream)
 			c.addIDHeaders(resp.Header)
 			c.addAffinity(resp, r, app, root)
 			restorePrefix(resp.Header, r, prefix)

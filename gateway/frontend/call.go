@@ -34,6 +34,9 @@ type call struct {
 	method, path string
 	client       string // its address
 	mount        string // the beginning of path that the gateway has added for a host name or a port
+
+	hasFiles bool     // the web application declares folders, or the forwarding node may know of some
+	download download // of a web application
 }
 
 // headerValue is a faster Header.Get for a name in canonical form.
@@ -143,6 +146,7 @@ func (h *Handler) admit(r *http.Request, c *call) (err error) {
 	if draft.Kind != yr.KindService {
 		return services.BadRequest.Errorf("%s is of the kind %s, and only the kind faas takes requests", draft.URN, draft.Kind)
 	}
+	c.hasFiles = c.app && (len(draft.Service.Files) > 0 || r.Header[forwardedHeader] != nil)
 	if c.app && r.Header[siteHeader] == nil && mustHidePrefix(r, draft) {
 		r.Header.Set(siteHeader, prefixHidden)
 	}

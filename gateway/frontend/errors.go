@@ -15,6 +15,7 @@ import (
 // The error kinds that only this package uses.
 const (
 	largeBody   services.Kind = "body too large"
+	slowBody    services.Kind = "body too slow"
 	unreachable services.Kind = "owner unreachable"
 	noStream    services.Kind = "no stream"
 	badCookie   services.Kind = "bad affinity cookie"
@@ -30,6 +31,7 @@ var codes = []struct {
 	{httpapi.ErrForbidden, 200403, http.StatusForbidden},
 	{yr.Unauthorized, 200401, http.StatusUnauthorized},
 	{services.NoSession, 200404, http.StatusNotFound},
+	{slowBody, 200408, http.StatusRequestTimeout},
 	{services.QueueFull, 200429, http.StatusTooManyRequests},
 	{services.LoadFailed, 4001, http.StatusBadGateway},
 	{services.BadEvent, 4001, http.StatusBadRequest},

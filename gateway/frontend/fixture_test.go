@@ -61,6 +61,7 @@ func newNode(t *testing.T, cluster *servicetest.Cluster, name yr.Node) *node {
 	ctx, end := context.WithCancelCause(context.Background())
 	n.handler = frontend.New(ctx, frontend.Options{
 		Node: name, Services: n.Services, Registry: n.Registry, Records: cluster.Records, Client: clients.ForTenant, Dial: network.Dial,
+		Folders: frontend.Folders{AppsDir: t.TempDir(), BufferDir: t.TempDir()},
 	})
 	mux := http.NewServeMux()
 	n.handler.Register(mux)

@@ -26,7 +26,7 @@ const (
 )
 
 // forward admits a request, and proxies it to the node that owns the function's queue. If this node is the owner, it does not
-// respond.
+// respond, except with a file of a declared folder.
 func (h *Handler) forward(w http.ResponseWriter, r *http.Request, c *call) (responded bool, err error) {
 	h.noteClient(r, c)
 	c.visitor = isVisitor(r, c.app)
@@ -42,6 +42,9 @@ func (h *Handler) forward(w http.ResponseWriter, r *http.Request, c *call) (resp
 		h.Registry.CatchUp(r.Context(), durable.Revision(revision))
 		table.Invalidate(c.requested.Draft())
 		delete(r.Header, forwardedHeader)
+	}
+	if responded, err := h.serveDeclaredFile(w, r, c, hops); responded || err != nil {
+		return responded, err
 	}
 	for now := c.begun; ; now = time.Now() {
 		owner := table.Lookup(c.requested.Draft(), now)
@@ -73,7 +76,12 @@ func (h *Handler) proxyToOwner(w http.ResponseWriter, r *http.Request, c *call, 
 			}
 		}
 	}).Stop()
-	return h.proxy(ctx, w, r, upstream{transport: h.nodes.Transport, host: owner.Address, rewrite: func(out *http.Request) {
+	return h.proxy(ctx, w, r, h.toNode(r, c, owner.Address, hops))
+}
+
+// toNode returns the gateway of another node as the upstream of a request.
+func (h *Handler) toNode(r *http.Request, c *call, address string, hops int) upstream {
+	return upstream{transport: h.nodes.Transport, host: address, rewrite: func(out *http.Request) {
 		out.Header.Set(clientHeader, c.client)
 		out.Header.Set(forwardedHeader, fmt.Sprint(hops, h.Registry.LastChange()))
 		if c.visitor {
@@ -82,7 +90,7 @@ func (h *Handler) proxyToOwner(w http.ResponseWriter, r *http.Request, c *call, 
 		if site := r.Header[siteHeader]; site != nil { // also if the client's Connection header names it
 			out.Header[siteHeader] = site
 		}
-	}})
+	}}
 }
 
 // withStopGrace returns a context that ends with the request's context, unless that ends because this node stops.

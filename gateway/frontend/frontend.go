@@ -8,10 +8,12 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"github.com/rs/zerolog"
 
+	"yr/gateway/frontend/spool"
 	"yr/gateway/httpapi"
 	"yr/pkg/durable"
 	"yr/pkg/functions"
@@ -19,6 +21,7 @@ import (
 	"yr/pkg/quota"
 	"yr/pkg/retry"
 	"yr/pkg/share"
+	"yr/pkg/space"
 	"yr/pkg/telemetry"
 	"yr/pkg/yr"
 	sdk "yr/sdk/go/yr"
@@ -43,7 +46,16 @@ type Options struct {
 	// TrustedProxies may set the X-Forwarded headers. If the list is not empty, those headers are dropped from all other peers.
 	TrustedProxies []netip.Prefix
 
+	Folders
+
 	Access, Log zerolog.Logger
+}
+
+// Folders are the places on the node's disk that a Handler uses.
+type Folders struct {
+	AppsDir   string      // has the working directories of applications
+	BufferDir string      // takes the buffered bodies
+	Space     *space.Disk // of BufferDir; may be nil
 }
 
 // Handler serves the routes. It must be closed.
@@ -56,6 +68,10 @@ type Handler struct {
 	commands, commandsOnce *http.Client // see transportTo
 	idle                   idleConns    // to applications of this node
 	errorLog               *log.Logger  // for the reverse proxies
+
+	spool          *spool.Spool
+	fullBuffersLog zerolog.Logger // takes one line in each fullBuffersLogInterval
+	fileNodes      sync.Map       // the addresses of nodes with lasting folders, by yr.Node, until a request fails
 
 	// stopGrace ends services.CloseGrace after ctx, or at Close. Forwarded requests outlive ctx until then.
 	stopGrace    context.Context
@@ -73,6 +89,8 @@ func New(ctx context.Context, o Options) *Handler {
 		nodes: newProxyClient(o.Dial), apps: newProxyClient(dialApp), webhooks: httpclient.New(httpclient.Options{}),
 		commands: newCommandClient(), commandsOnce: httpclient.New(httpclient.Options{Dial: dialApp, DialTimeout: dialTimeout}),
 		idle: idleConns{to: map[string][]*appConn{}}, errorLog: log.New(o.Log, "", 0),
+		spool:          spool.New(o.BufferDir, o.Space),
+		fullBuffersLog: o.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: fullBuffersLogInterval}),
 	}
 	h.stopGrace, h.endStopGrace = context.WithCancel(context.WithoutCancel(ctx))
 	context.AfterFunc(ctx, func() {
@@ -85,6 +103,8 @@ func New(ctx context.Context, o Options) *Handler {
 		h.asyncCalls.Meter = o.Services.Member().Shares.Meter(quota.AsyncCalls, share.Fixed(maxAsync))
 		h.asyncCalls.TenantOf = tenantOfCall
 		h.asyncCalls.Open(h.mayHaveCalls, h.ownsCall)
+		transfers := yr.Remainder{What: "a visitor's upload or download", Reason: "the node has buffered a part of it"}
+		o.Services.Member().AddDrainBlocker(transfers, h.spool.InUse)
 	}
 	return h
 }

@@ -79,7 +79,9 @@ func (h *Handler) proxy(ctx context.Context, w http.ResponseWriter, r *http.Requ
 		},
 	}
 	out := r.WithContext(ctx)
-	out.Body = &upload{r.Body, controller}
+	if _, buffered := r.Body.(bufferedBody); !buffered {
+		out.Body = &upload{r.Body, controller}
+	}
 	proxy.ServeHTTP(w, out)
 	if err != nil && r.ContentLength != 0 { // net/http panics when it reuses a full-duplex connection whose body was left unread
 		w.Header().Set("Connection", "close")

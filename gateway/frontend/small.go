@@ -150,7 +150,7 @@ func relay(w http.ResponseWriter, resp *http.Response) error {
 	}
 	keepUntyped(w, resp)
 	w.WriteHeader(resp.StatusCode)
-	streams := resp.Header["Content-Length"] == nil || strings.HasPrefix(headerValue(resp.Header, "Content-Type"), "text/event-stream")
+	streams := resp.Header["Content-Length"] == nil || hasType(resp.Header, eventStream)
 	buf := copyPool.Get().(*copyBuffer)
 	defer copyPool.Put(buf)
 	for {

@@ -23,7 +23,7 @@ const visitorMessage = "the service could not complete the request; try again la
 // shownToVisitors are the mistakes in a request, and the exception with which a handler responds to one.
 var shownToVisitors = []error{
 	yr.Unauthorized, httpapi.ErrForbidden, services.BadRequest, services.BadEvent, services.BadSession,
-	services.NoSession, badCookie, largeBody, services.Raised,
+	services.NoSession, badCookie, largeBody, slowBody, services.Raised,
 }
 
 // isVisitor reports whether the caller has no token for the function, or only a user's token for a web application.

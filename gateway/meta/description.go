@@ -32,6 +32,7 @@ type description struct {
 	Command, ReadyPath, Affinity *string
 	QueueTimeout, QueueLength    *number
 	ReadyCommand, ReadyEvent     *string
+	Buffer                       *bool
 	MinUptime                    *number
 	AllowServerErrors            bool // with ?check=1: do not compare the answers at /
 	NoPort, Once                 *bool
@@ -132,6 +133,7 @@ func (b *description) applyTo(f *yr.Function) error {
 	setNumber(&s.QueueTimeout, b.QueueTimeout)
 	setNumber(&s.QueueLength, b.QueueLength)
 	set(&s.Affinity, b.Affinity)
+	s.Buffer = b.Buffer
 	if b.Handler != nil && b.Command == nil && s.Command != "" { // a client of an earlier version replaces a command with a handler
 		s.Command, s.ReadyPath, s.NoPort = "", "", false
 		s.ReadyCommand, s.MinUptime = "", 0
@@ -231,7 +233,7 @@ func show(f *yr.Function) fields {
 		"kind": f.Kind, "interface": s.Interface, "runtimeUsed": s.Runtime, "storageType": storage, "codePath": cmp.Or(f.Package, f.CodePath), "image": f.Image, "pip": append([]string{}, yr.WithoutImageGuard(f.Pip)...),
 		"hosts": append([]string{}, f.Hosts...), "idleTime": s.IdleTime, "public": s.Public, "idempotent": s.Idempotent, "enableAgentSession": s.Sessions, "enableSessionCtx": s.Contexts,
 		"queueTimeout": s.QueueTimeout, "queueLength": s.QueueLength, "affinity": s.Affinity, "command": s.Command, "readyPath": s.ReadyPath, "noPort": s.NoPort,
-		"readyCommand": s.ReadyCommand, "readyEvent": s.ReadyEvent, "minUptime": s.MinUptime, "once": s.Once,
+		"readyCommand": s.ReadyCommand, "readyEvent": s.ReadyEvent, "minUptime": s.MinUptime, "once": s.Once, "buffer": s.Buffer,
 		"port":            s.Port,
 		"extendedHandler": fields{"initializer": s.Initializer, "pre_stop": s.PreStop},
 		"extendedTimeout": fields{"initializer": s.InitTimeout, "pre_stop": s.PreStopTimeout},

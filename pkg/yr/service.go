@@ -34,6 +34,11 @@ type Service struct {
 	// Affinity is AffinityCookie, AffinityNone, or AffinityHeader and a header's name. Empty leaves it to the application.
 	Affinity string `json:"affinity,omitempty"`
 
+	// Buffer says whether the node holds the bodies of slow visitors. If it is nil, the interface and the edition decide.
+	Buffer *bool `json:"buffer,omitempty"`
+	// Files are the lasting folders that nodes serve, by URL path. The draft's value applies to all versions.
+	Files map[string]string `json:"files,omitempty"`
+
 	Command   string `json:"command,omitempty"`    // a shell command that runs in place of the handler
 	NoPort    bool   `json:"no_port,omitempty"`    // the command takes no requests, and is only kept running
 	MinUptime int    `json:"min_uptime,omitempty"` // after which a command without a port has started; 0 means 5

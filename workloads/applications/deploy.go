@@ -177,6 +177,9 @@ func (r *rollout) prepare(ctx context.Context, given map[string]string) (err err
 	if err := r.placeFiles(ctx); err != nil {
 		return err
 	}
+	if err := r.checkServing(); err != nil {
+		return err
+	}
 	r.next.Number, r.next.Created = r.old.Number+1, time.Now().UTC()
 	if r.restoresSecrets {
 		r.newValues = given

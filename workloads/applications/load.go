@@ -79,6 +79,9 @@ func checkHosts(f *yr.Function) error {
 	if len(f.Hosts) > 0 && !yr.IsWebApp(f.Service.Interface) {
 		return functions.Invalid.Errorf("only a web application can have hosts; remove them")
 	}
+	if len(f.Service.Files) > 0 && !yr.IsWebApp(f.Service.Interface) {
+		return functions.Invalid.Errorf("only a web application can have files; remove them")
+	}
 	return nil
 }
 

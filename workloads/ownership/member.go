@@ -61,6 +61,15 @@ func (o *Options) CheckEdition(name string) error {
 	return o.Require("edition "+name, name)
 }
 
+// CheckServing refuses the settings for a service's bodies and files if some node would ignore them.
+func (o *Options) CheckServing(s *yr.Service) error {
+	needsBuffers := s.Buffer != nil && *s.Buffer
+	if o.Require == nil || !needsBuffers && len(s.Files) == 0 {
+		return nil
+	}
+	return o.Require("a service with buffer or files", "0.5")
+}
+
 // Member holds a daemon's lease and drain state, and acquires keys for it.
 type Member struct {
 	Options

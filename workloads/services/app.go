@@ -47,6 +47,7 @@ type App struct {
 // WithApp holds a slot of a web application while use runs. If use reports that it did not reach the application, it is called again with
 // another instance.
 func (s *Services) WithApp(ctx context.Context, r *Request, use func(*App) (reached bool, err error)) error {
+	r.caller = ctx
 	for attempt := 0; ; attempt++ {
 		if err := s.acquire(ctx, r); err != nil {
 			return err
@@ -93,9 +94,6 @@ func (a *App) Finish(request string, limit time.Duration) bool {
 	_ = ref.Wait(ctx) // an exited instance counts as finished
 	return !errors.Is(ctx.Err(), context.DeadlineExceeded)
 }
-
-// Discard replaces an unresponsive instance.
-func (a *App) Discard() { a.s.discard(a.in, nil) }
 
 // IsLocal reports whether the application runs on this node.
 func (a *App) IsLocal() bool { return a.in.Node == a.s.opt.Member.Node }

@@ -49,6 +49,7 @@ type loadResult struct {
 	Sticky    bool      `json:"sticky"`  // the web application keeps state for each client
 	Tracks    bool      `json:"tracks"`  // the host has the method finish
 	Batches   bool      `json:"batches"` // the code batches requests, so the host must learn when a caller leaves
+	Warning   string    `json:"warning"` // for the developer who releases the code
 	Failure   *Failure  `json:"failure"`
 }
 

@@ -3,6 +3,7 @@ package services
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"yr/pkg/durable"
@@ -31,6 +32,9 @@ type instance struct {
 	started   bool        // it has become ready
 	broken    bool        // dead or stuck
 	readiness readiness
+
+	responses        atomic.Uint64 // that a web application has begun
+	abandonedStreams atomic.Int32  // event streams that still hold a thread stuckAfter their visitors have left
 
 	token        string    // of a web application, see Affinity
 	affinityUsed time.Time // the last request with an affinity; zero if no affinity pins the instance

@@ -101,7 +101,7 @@ func (q *requestQueue) problem() string {
 	case q.firstUnready() != nil:
 		return "an instance fails its health check"
 	}
-	return ""
+	return q.describeStuck(time.Now())
 }
 
 // Problems says what is wrong with each degraded service that this node runs or has run lately, by URN.

@@ -42,6 +42,9 @@ type Request struct {
 	in       *instance
 	pin      *pin
 	key      *list.Element // in the queue's keyTable, while a request with an affinity key runs
+
+	caller          context.Context // of a request to a web application; ends when its visitor leaves
+	responsesBefore uint64          // instance.responses when the request got its slot
 }
 
 // acquire waits for a slot on an instance. On success, the caller must call release.
@@ -122,6 +125,7 @@ func (q *requestQueue) assign(r *Request, now time.Time) bool {
 		r.in.addUsed(1)
 	}
 	r.since, q.lastProgress = now, now
+	r.responsesBefore = r.in.responses.Load()
 	if !r.LongLived {
 		r.in.queue.finiteRequests++
 	}

@@ -29,6 +29,7 @@ type readiness struct {
 	failures int
 	since    time.Time // of the first failure
 	reason   error     // of the last failure
+	timeouts int       // probes in a row that got no answer while requests ran; they are no failures
 }
 
 func (in *instance) isUnready() bool { return in.readiness.failures >= failedProbes }
@@ -124,8 +125,10 @@ func (in *instance) recordProbe(err error, now time.Time) {
 		return
 	}
 	if errors.Is(err, context.DeadlineExceeded) && in.Running() > 0 {
+		state.timeouts++
 		return // a server with one thread cannot answer while it works, and its request has a timeout
 	}
+	state.timeouts = 0
 	if state.failures == 0 {
 		state.since = now
 	}

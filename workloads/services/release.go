@@ -76,6 +76,9 @@ func (s *Services) Check(ctx context.Context, f *core.Function) (warning string,
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
+	if err := s.opt.Member.CheckServing(&f.Service); err != nil {
+		return "", err
+	}
 	pinned, err := images.Pin(ctx, f.Image)
 	if err != nil {
 		return "", err
@@ -91,6 +94,7 @@ func (s *Services) Check(ctx context.Context, f *core.Function) (warning string,
 		return warning, err
 	}
 	warning = strings.Trim(warning+"; "+s.warnOfTemporaryFiles(ctx, f, found.Node), "; ")
+	warning = strings.Trim(warning+"; "+found.Warning, "; ")
 	ofPort, err := s.assignPort(ctx, f)
 	return strings.Trim(warning+"; "+ofPort, "; "), err
 }

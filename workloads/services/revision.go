@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -75,6 +76,9 @@ func environment(u core.URN, f *core.Function) map[string]string {
 	})
 	if name := siteName(f); name != "" && f.Service.ReadyPath != "" {
 		env["YR_READY_HOST"] = name
+	}
+	if len(f.Service.Files) > 0 {
+		env["YR_SERVED_PATHS"] = strings.Join(slices.Sorted(maps.Keys(f.Service.Files)), "\n")
 	}
 	if f.Service.UsesAppData {
 		env[core.UsesAppDataVariable] = "1"

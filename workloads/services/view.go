@@ -27,7 +27,9 @@ func (s *Services) Views() (views []core.ServiceView) {
 			if len(q.Ready) > 0 {
 				view.Interface = q.Ready[0].Interface
 			}
-			if q.Failure != nil {
+			if stuck := q.describeStuck(time.Now()); stuck != "" {
+				view.Reason = stuck
+			} else if q.Failure != nil {
 				view.Reason = q.Failure.Error()
 			} else if unready := q.describeUnready(); unready != "" {
 				view.Reason = unready
