@@ -15,7 +15,7 @@ LAYERS = {
     "data": """
         __init__ client door errors journal nesting outbox output protocol references schedules step_keys
         classes exceptions fingerprint histories json_arguments modules values
-        move_check rematch shapes stored_fields
+        move_check rematch rows shapes stored_fields
         databases transactions
         database_nesting database_results database_slots
     """,
@@ -23,10 +23,10 @@ LAYERS = {
     "steps": """
         attempt branches calls futures jobs loops nondeterminism sequencer stops variables
         legacy_steps operations outputs plain_steps replies steps streams undo waits
-        database_steps
+        database_steps repeated_writes
     """,
     "worker": "execution host runners worker",
-    "handles": "messages origin run task",
+    "handles": "commits messages origin run task",
 }
 # Outside of the layer "interpreter", no code uses a private attribute of something with one of these names.
 OPAQUE = {"attempt", "asyncio", "futures", "handle", "loop", "thread", "threading", "timer"}

@@ -12,6 +12,8 @@ import os
 import sys
 from typing import Any
 
+from yr import _django
+
 
 def application() -> str:
     """Return the application's name, or ``""``."""
@@ -62,3 +64,4 @@ def uses_django() -> bool:
 def _prepare_imports() -> None:
     if uses_django():
         importlib.import_module("django").setup()
+        _django.close_lost_connections()

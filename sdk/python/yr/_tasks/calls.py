@@ -21,6 +21,7 @@ from . import (
     fingerprint,
     interpreter,
     nondeterminism,
+    rows,
     stops,
     values,
 )
@@ -222,6 +223,7 @@ class Call(branches.StepCall):
             function, digests, branch.path_in(self.outer), keyed, kind=kind, round=steps.round, call=shown
         )
         steps.rematcher.adjust(self.record, given)
+        self._has_newer_rows = not self.outer and steps.rematcher.adjust_rows(self.record, given)
         if not self.record.is_race():
             steps.enqueue_early_races()
         self.replayed = self.runs = self.is_new = False
@@ -337,6 +339,8 @@ class Call(branches.StepCall):
                 outer.nested, outer.record.encloses = NestedCalls(steps.journal.nested[record.parent]), True
                 if outer.runs:  # a replay must reach that step
                     steps.enqueue(dataclasses.replace(outer.record, outcome=RUNNING))
+            unclaimed = outer.nested.unclaimed(record.function)
+            self._has_newer_rows = rows.adjust(record, self._given, steps.shapes, unclaimed)
             found = outer.nested.claim(record)
             conflict = None if found else outer.nested.find_conflict(record)
         if conflict:
@@ -383,12 +387,17 @@ class Call(branches.StepCall):
 
     def name(self) -> None:
         """Enter the call into the journal as a new one."""
+        self.record.rows = self.row_digests()
         if self.record.kind == STEP and self.record.fingerprint.has_coarse_times:
             with self.steps.host.defer_stop(), interpreter.defer_timeout():
                 self._must_save_key = self.steps.keys.assign(self.record, self._given)
         with self.steps.host.defer_stop(), self.steps.lock:
             self.steps.journal.begin(self.record)
             self.is_new, self.steps.last_activity, self.record.began = True, time.monotonic(), self.steps.host.now()
+
+    def row_digests(self) -> list[Any] | None:
+        """hot: return ``rows.digests`` of the arguments as they are now."""
+        return rows.digests(self.record, self._given, self.steps.shapes)
 
     def go_live(self) -> None:
         """Raise unless the call may be made, or a recorded wait be continued."""
@@ -422,7 +431,8 @@ class Call(branches.StepCall):
     def replay(self) -> Any:
         """Return or raise what the call did before."""
         record, steps = self.record, self.steps
-        if record.hazard:
+        has_loaded_change = record.changes_only_rows and self._has_newer_rows
+        if record.hazard and not (has_loaded_change and record.hazard.startswith("ChangedArgument")):
             self.attempt.report(record.hazard)
         if record.transaction in (OPEN, ROLLED_BACK):
             self.attempt.report(

@@ -21,6 +21,7 @@ from . import (
     json_arguments,
     move_check,
     nondeterminism,
+    repeated_writes,
     sequencer,
     undo,
     values,
@@ -61,6 +62,7 @@ def enter(attempt: RunningAttempt, nested_steps: bool | None, accepts_warnings: 
     attempt.nested_steps, attempt.accepts_warnings = nested_steps, accepts_warnings
     branches.enter(branches.of(attempt).root)
     variables.report_missing(attempt)
+    repeated_writes.watch()
 
 
 def call(attempt: RunningAttempt, function: Callable[..., Any]) -> Any:

@@ -68,6 +68,8 @@ class Record:
     tries: int = 0  # how many tries have failed; a step that sleeps in a nested wait continues the count
     reopened: bool = False  # a nested step must run again, and the steps around it have been prepared for that
     uvloop: bool = False  # its journal has the branches and timers of uvloop too, unlike those up to 0.3.0
+    rows: list[Any] | None = None  # see rows.py
+    changes_only_rows: bool = False  # its ChangedArgument is about nothing but instances of Django's models
 
     name: str = ""
     order: int = 0

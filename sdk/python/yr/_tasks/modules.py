@@ -135,11 +135,11 @@ def _is_foreign(folder: str) -> bool:
     return os.path.basename(folder) == "node_modules" or os.path.exists(os.path.join(folder, "pyvenv.cfg"))
 
 
-def install(code: bytes) -> bool:
-    """Make the bundle after a function's pickle importable. Return whether it is a Django project."""
+def install(code: bytes) -> None:
+    """Make the bundle after a function's pickle importable, and set Django up if the program had."""
     global installed
     if not code.endswith(_END):
-        return False
+        return
     end = len(code) - len(_END) - 8
     begin = end - int.from_bytes(code[end : end + 8], "big")
     installed, bundle = (
@@ -150,7 +150,6 @@ def install(code: bytes) -> bool:
     if bundle["django"]:
         os.environ["DJANGO_SETTINGS_MODULE"] = bundle["django"]
         importlib.import_module("django").setup()
-    return bool(bundle["django"])
 
 
 class Finder:

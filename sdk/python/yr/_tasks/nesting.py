@@ -19,6 +19,10 @@ class NestedCalls:
             if not (record.again or record.transaction == ROLLED_BACK):
                 self._unclaimed[record.function].append(record)
 
+    def unclaimed(self, function: str) -> list[Record]:
+        """Return the records of a function that this try has not claimed."""
+        return list(self._unclaimed[function])
+
     def claim(self, call: Record) -> Record | None:
         """Take the first record of an equal call. Only a step may take that of another branch."""
         found, unclaimed = None, self._unclaimed[call.function]

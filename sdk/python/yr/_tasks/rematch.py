@@ -14,7 +14,7 @@ import itertools
 from collections.abc import Iterator, Sequence
 from typing import Any, TypeVar
 
-from . import fingerprint, stored_fields
+from . import fingerprint, rows, stored_fields
 from .fingerprint import CoarseTime, Fingerprint
 from .journal import STEP, SUCCEEDED, Journal, Record
 from .shapes import Shapes
@@ -33,6 +33,15 @@ class Rematcher:
         for record in journal.stored:
             if record.kind == STEP:
                 self._open[record.function].append(record)
+        self._with_rows = [one for one in journal.stored if one.rows and not (one.again or one.parent)]
+
+    def adjust_rows(self, call: Record, given: Any) -> bool:
+        """hot: apply ``rows.adjust`` to a call outside of steps."""
+        if not self._with_rows:
+            return False
+        with self._lock:
+            self._with_rows = list(filter(self._is_open, self._with_rows))
+        return rows.adjust(call, given, self._shapes, self._with_rows)
 
     def adjust(self, call: Record, given: Any) -> None:
         """hot: give a call the fingerprint under which it was recorded, if there is one."""

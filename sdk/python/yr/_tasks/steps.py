@@ -24,6 +24,7 @@ from . import (
     fingerprint,
     interpreter,
     plain_steps,
+    rows,
     sequencer,
     streams,
     undo as undoing,
@@ -276,6 +277,7 @@ class _Execution:
         record, before = self._call.record, self._before
         after, closable = self._call.steps.histories.examine(self._given)
         if (before.exact, before.data) != (after.exact, after.data):
+            record.changes_only_rows = rows.are_equal(self._call.row_digests(), record.rows)
             record.hazard = (
                 f"ChangedArgument: step {record.name} has changed its argument, and a replay does not:"
                 f" {record.call[:300]}. Return the new value from the step."

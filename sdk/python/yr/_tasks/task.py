@@ -17,7 +17,7 @@ from yr import _code, _idempotency, _needs, _release, _units
 from yr._core import tracing
 from yr.exception import YRTypeError, YRValueError
 
-from . import attempt, branches, client, errors, fingerprint, messages, values, variables
+from . import attempt, branches, client, commits, errors, fingerprint, messages, values, variables
 from .calls import Call
 from .journal import SUCCEEDED
 from .origin import Origin, module_of
@@ -77,6 +77,7 @@ class Task(Generic[P, R]):
         priority: int | None = None,
         delay: float | timedelta | None = None,
         group: str | None = None,
+        on_commit: bool | None = None,
     ) -> Task[P, R]:
         """Return the same task with options for its starts.
 
@@ -85,15 +86,19 @@ class Task(Generic[P, R]):
             priority: -100 to 100; among the waiting tasks of this function the higher one runs first.
             delay: seconds before it may run.
             group: those with the same one, such as a customer's, keep to ``group_concurrency`` and ``group_rate``.
+            on_commit: inside of Django's ``transaction.atomic()``, start at the commit. On from edition 0.5.
         """
         for name, text in ("key", key), ("group", group):
             if text is not None and not isinstance(text, (str, bytes)):
                 raise YRTypeError(errors.INVALID, message=f"{name} is {text!r:.60}; give a text, such as str({name})")
+        if not isinstance(on_commit, (bool, type(None))):
+            raise YRTypeError(errors.INVALID, message=f"on_commit is {on_commit!r:.60}; give True or False")
         given = {"key": key, "priority": priority, "delay": _units.seconds(delay), "group": group}
+        given["on_commit"] = on_commit
         return Task(self._origin, {**self._options, **{k: v for k, v in given.items() if v is not None}})
 
     def start(self, *args: P.args, **kwargs: P.kwargs) -> Run[R]:
-        """Start the task, and return once the start is on disk."""
+        """Start the task, and return once the start is on disk. See ``options`` for a transaction of Django."""
         _idempotency.note_change()
         if "key" not in self._options and (key := _idempotency.next_key("start", self._origin.name, args, kwargs)):
             return self.options(key=key).start(*args, **kwargs)
@@ -102,6 +107,9 @@ class Task(Generic[P, R]):
 
     async def start_async(self, *args: P.args, **kwargs: P.kwargs) -> Run[R]:
         """``start`` for a coroutine."""
+        if in_transaction := await commits.in_callers_transaction():
+            run: Run[R] = await in_transaction(self.start)(*args, **kwargs)
+            return run
         return await asyncio.to_thread(self.start, *args, **kwargs)
 
     def send_or_start(
@@ -129,12 +137,23 @@ class Task(Generic[P, R]):
             raise YRValueError(errors.INVALID, message=text)
         target = self._origin.name, self._options["key"]
         message = messages.encode(target, event, value, key)
+        is_step = branches.outside_steps() is not None
+
+        @functools.cache
+        def encoded() -> tuple[list[bytes], values.Inputs]:
+            inputs = self._inputs()
+            return [inputs.of(tuple(args), dict(kwargs or {}))], inputs
 
         def request(step_key: str | None) -> tuple[str, bool]:
-            inputs, body = self._inputs(), {"event": messages.with_key(message, step_key)}
-            return self._send([inputs.of(tuple(args), dict(kwargs or {}))], inputs, body)[0].id, True
+            return self._send(*encoded(), {"event": messages.with_key(message, step_key)})[0].id, True
 
-        return Run(once("send_or_start", (target, event, value), request))
+        def send() -> list[Run[R]]:
+            return [Run(once("send_or_start", (target, event, value), request) if is_step else request(None)[0])]
+
+        if connections := commits.awaited(self._options.get("on_commit")):
+            encoded()  # the arguments may change before the commit
+            return commits.defer(self._origin.name, connections, 1, send)[0]
+        return send()[0]
 
     def map(self, *iterables: Iterable[Any]) -> list[Run[R]]:
         """Start a task for each call that the built-in ``map`` would make. Up to 250 share one disk write."""
@@ -174,8 +193,17 @@ class Task(Generic[P, R]):
         return values.Inputs(plain=self._origin.find()["runner"] != "native")
 
     def _start(self, batch: list[bytes], inputs: values.Inputs, args: Any, kwargs: Any) -> list[Run[R]]:
-        """Start a batch. In a task this is a step, which the owner stores together with the children."""
-        if not (branch := branches.outside_steps()):
+        """Start a batch, now or at the commit."""
+        start = functools.partial(self._start_now, branches.outside_steps(), batch, inputs, args, kwargs)
+        if connections := commits.awaited(self._options.get("on_commit")):
+            return commits.defer(self._origin.name, connections, len(batch), start)
+        return start()
+
+    def _start_now(
+        self, branch: branches.Branch | None, batch: list[bytes], inputs: values.Inputs, args: Any, kwargs: Any
+    ) -> list[Run[R]]:
+        """In a task's branch this is a step, which the owner stores together with the children."""
+        if not branch:
             return self._send(batch, inputs, {})
         origin, key = self._origin, self._options.get("key")
         name, given = f"{origin.name}.start", (origin.project, origin.module, key or (args, kwargs))
@@ -198,6 +226,7 @@ class Task(Generic[P, R]):
 
     def _send(self, batch: list[bytes], inputs: values.Inputs, body: dict[str, Any]) -> list[Run[R]]:
         body.update(self._options, inputs=batch, values=list(inputs.values), request=os.urandom(16).hex())
+        body.pop("on_commit", None)
         body["shown"], body["strict"] = inputs.shown, variables.is_strict()
         if traceparent := tracing.traceparent():
             body["traceparent"] = traceparent
@@ -281,6 +310,7 @@ def task(
     no_retry: Exceptions = ...,
     overlap: bool = ...,
     upgrade_on_restart: bool = ...,
+    on_commit: bool | None = ...,
 ) -> _Decorator: ...
 def task(
     function: Any = None,
@@ -315,6 +345,7 @@ def task(
     no_retry: Exceptions = (),
     overlap: bool = True,
     upgrade_on_restart: bool = False,
+    on_commit: bool | None = None,
 ) -> Any:
     """Make a function, a coroutine function or a generator a durable task. Times are seconds or a ``timedelta``.
 
@@ -350,6 +381,7 @@ def task(
         no_retry: exceptions that end it without a retry, as ``yr.tasks.Fatal`` does.
         overlap: ``False`` skips a time of ``cron`` while the last scheduled run has not ended.
         upgrade_on_restart: after ``yr.tasks.restart`` it continues with the current release, or the latest version.
+        on_commit: see ``Task.options``.
     """
     check_exceptions(no_retry)
     if not isinstance(nested_steps, (bool, type(None))):
@@ -397,6 +429,6 @@ def task(
         origin = Origin(name or function.__name__, project, function, policy, needs, cron, module, names, no_retry)
         origin.env_values, origin.cron_arguments = env_values, (tuple(cron_args), dict(cron_kwargs or {}))
         origin.nested_steps, origin.accepts_warnings = nested_steps, strict is not None and not strict
-        return Task(origin, {"priority": priority})
+        return Task(origin, {"priority": priority}).options(on_commit=on_commit)
 
     return declare if function is None else declare(function)

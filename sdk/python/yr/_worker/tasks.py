@@ -397,6 +397,10 @@ class Tasks:
         if self.exit_is_crash and isinstance(e, SystemExit):
             self.runtime.catch_up()  # sends the results of earlier calls
             exit_now(e.code if isinstance(e.code, int) else 1)
+        if "django.db" in sys.modules:
+            from yr import _django
+
+            _django.close_lost_connections()
         if not self.reuse_after_error:
             self.failed = True
         if isinstance(e, Cancelled):

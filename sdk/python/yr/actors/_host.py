@@ -9,7 +9,7 @@ import traceback
 from collections.abc import Sequence
 from typing import Any
 
-from yr import _idempotency, _python_version, _records, _release
+from yr import _django, _idempotency, _python_version, _records, _release
 from yr._core import deferred
 
 from . import _calls, _encoding, _hints
@@ -110,6 +110,7 @@ class Host:
         of, running_call = self._classes[system], _calls.RunningCall((system, name), [*callers, f"{system}/{name}"])
         token, slotted = _calls.running_call.set(running_call), _records.slotted.set({})
         try:
+            _django.renew_connections()
             actor, loaded = of.cls(), of.load(Encoded(state, state_notes))
             actor._address, actor.state = running_call.address, loaded.value
             with _idempotency.Scope(message and f"{system}/{name} {message}", RequestKeys().digest) as scope:
@@ -123,4 +124,5 @@ class Host:
         finally:
             _calls.running_call.reset(token)
             _records.slotted.reset(slotted)
+            _django.renew_connections()
         return {"code": code, "error": text[:_MAX_TEXT].encode(errors="replace").decode()}

@@ -33,6 +33,7 @@ def request(task: Task[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any])
         client.post("/values", {"queue": queue, "value": value})
     key = f"actor-{os.urandom(16).hex()}"
     body = {"key": key, **task._options, "queue": queue, "inputs": batch, "values": list(inputs.values)}
+    body.pop("on_commit", None)  # the start follows the end of the method
     body["shown"] = inputs.shown
     if traceparent := tracing.traceparent():
         body["traceparent"] = traceparent

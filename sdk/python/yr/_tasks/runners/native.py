@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import glob
-import importlib
 import os
 import pathlib
 import pickle
@@ -12,7 +11,7 @@ import signal
 import threading
 from typing import Any
 
-from yr import _python_version, _release
+from yr import _django, _python_version, _release
 from yr._tasks import branches, classes, execution, legacy_steps, modules, variables
 from yr._tasks.attempt import RunningAttempt
 from yr._tasks.protocol import Update
@@ -30,8 +29,8 @@ class Runner:
         variables.watch(function["environment"].get("program_variables", ()))
         execution.install_hooks()
         entry = function["environment"].get("entry")
-        uses_django = _release.uses_django() if entry else modules.install(code)
-        self._django = importlib.import_module("django.db") if uses_django else None
+        if not entry:
+            modules.install(code)
         legacy_steps.install()
         if entry:
             origin = _release.load(entry)._origin
@@ -44,6 +43,7 @@ class Runner:
         if isinstance(self.function, execution.WithOptions):
             self.nested_steps, self.accepts_warnings = self.function.nested_steps, self.function.accepts_warnings
             self.function, self.no_retry = self.function.function, self.function.no_retry
+        _django.close_lost_connections()  # also in the threads of attempts that share a loop
         self._interruptible: RunningAttempt | None = None  # the attempt in which the stop signal may raise now
         self._thread = threading.main_thread().ident or 0
         signal.signal(_STOP, self._raise)
@@ -51,6 +51,7 @@ class Runner:
     def run(self, attempt: RunningAttempt) -> Update:
         """hot: run an attempt, and return its final update."""
         value = error = None
+        _django.renew_connections()
         execution.enter(attempt, self.nested_steps, self.accepts_warnings)
         try:
             try:
@@ -64,8 +65,7 @@ class Runner:
         update = execution.conclude(attempt, value, error, self.no_retry)
         if update.get("outcome") in ("failed", "stopped"):
             update["remains"] = attempt.has_leftovers = _end_leftovers(attempt)
-        if self._django:  # as at the end of a request
-            self._django.close_old_connections()
+        _django.renew_connections()
         return update
 
     def stop(self) -> None:
