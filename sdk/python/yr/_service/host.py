@@ -15,7 +15,7 @@ from contextvars import ContextVar
 from types import CoroutineType, ModuleType
 from typing import Any, Callable
 
-from yr import _options, log
+from yr import _django, _options, log
 from yr._core import serialization
 from yr._core.current import current
 from yr.functionsdk import _service
@@ -23,7 +23,7 @@ from yr.functionsdk.context import Context
 from yr.functionsdk.function import MAX_BODY, Function, InvokeOptions
 from yr.functionsdk.stream import Stream
 
-from . import entries, files, relay, web
+from . import djangomedia, entries, files, greenlets, relay, web
 from .codec import decode_event, encode_result
 from .events import Events
 from .failure import Failure, describe_with_location, message_of
@@ -67,8 +67,10 @@ class Host:
         return dict(self._found)
 
     def _load(self) -> dict[str, Any]:
+        entry = os.environ["RUNTIME_HANDLER"]
         try:
-            self._handler, interface = entries.load(os.environ["RUNTIME_HANDLER"])
+            with greenlets.refuse_patches(entry):
+                self._handler, interface = entries.load(entry)
             self._initializer = _optional("RUNTIME_INITIALIZER_HANDLER")
             self._pre_stop = _optional("PRE_STOP_HANDLER")
         except Failure as failure:
@@ -90,6 +92,7 @@ class Host:
             if found["interface"] == entries.EVENT:
                 found["batches"] = self._caller_left is not None
             else:
+                found["warning"] = _warnings(found["interface"])
                 self._server = web.Server(self._handler, found["interface"], self._concurrency, self._main)
                 self._server.caller_left = self._caller_left
                 found.update(socket=self._server.name, secret=self._server.secret, tracks=True)
@@ -157,11 +160,14 @@ class Host:
     def _run(self, context: Context, body: bytes) -> bytes:
         event = decode_event(body)
         try:
+            _django.renew_connections()
             result = self._handler(event, context)
             if type(result) is CoroutineType:
                 result = self._finish(result)
         except BaseException as e:
             raise Failure("exception", f"Fail to run user call handler. err: {message_of(e)}.") from e
+        finally:
+            _django.renew_connections()
         return encode_result(result)
 
     def stream(self, trace: str, properties: bytes, body: bytes, options: dict[str, Any]) -> Iterator[bytes]:
@@ -205,6 +211,12 @@ class Host:
         """Interrupt a session and unpin it."""
         self.interrupt(number)
         self._sessions.pop(number, None)
+
+
+def _warnings(interface: str) -> str:
+    """Return what the developer of a web application should hear at its release."""
+    of_greenlets = greenlets.warning(os.environ["RUNTIME_HANDLER"]) if interface == entries.WSGI else ""
+    return "; ".join(filter(None, (djangomedia.warning(), of_greenlets)))
 
 
 def _optional(variable: str) -> Callable[..., Any] | None:

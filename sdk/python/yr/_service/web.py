@@ -15,7 +15,7 @@ from typing import Any, Callable
 
 from yr._core import tracing
 
-from . import disconnects, djangostatic, frames, wsgi
+from . import disconnects, djangostatic, frames, greenlets, wsgi
 from .entries import WSGI
 from .failure import Failure, check_reachable, describe_with_location
 from .mainthread import MainThread
@@ -64,7 +64,8 @@ class Server:
             check_uvicorn(uvicorn.__version__)
             if interface == WSGI:
                 adapt = partial(importlib.import_module("a2wsgi").WSGIMiddleware, workers=concurrency)
-                app = wsgi.wrap(app, adapt)
+                with greenlets.unpatched_queues():
+                    app = wsgi.wrap(app, adapt)
             else:
                 app = disconnects.wrap_asgi(app)
         except ModuleNotFoundError as e:
