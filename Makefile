@@ -320,6 +320,11 @@ bench-serving: build ## FastAPI on yr beside uvicorn with and without nginx, and
 	@scripts/setup.sh uvicorn
 	bench/http.sh 'FastAPI|Watch'
 
+.PHONY: bench-uploads
+bench-uploads: build ## a WSGI site during 500 slow uploads, beside gunicorn behind nginx (YR_ROUNDS=5)
+	@scripts/setup.sh uvicorn
+	bench/http.sh SlowUploads
+
 .PHONY: bench-https
 bench-https: build ## FastAPI on yr over HTTPS, beside uvicorn behind Caddy (YR_ROUNDS=5)
 	@scripts/setup.sh uvicorn && scripts/setup.sh pebble && scripts/setup.sh caddy

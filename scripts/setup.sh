@@ -429,7 +429,7 @@ case ${1:-} in
         die "could not download nginx; as root, type: apt-get update"
     fi
     [ -x "$tools/http/bin/python" ] || python3 -m venv "$tools/http"
-    "$tools/http/bin/python" -m pip install -q --disable-pip-version-check fastapi "uvicorn[standard]" cloudpickle msgpack
+    "$tools/http/bin/python" -m pip install -q --disable-pip-version-check fastapi "uvicorn[standard]" gunicorn a2wsgi cloudpickle msgpack
     ;;
   http)
     for part in uvicorn pebble caddy; do scripts/setup.sh $part; done
