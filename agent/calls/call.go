@@ -104,6 +104,7 @@ type Call struct {
 	Target    Target
 	Method    []byte
 	Group     string // the concurrency group of a method's call; empty for the default group
+	Grouped   bool   // the instance has concurrency groups
 	InMailbox bool   // maintained by the target
 
 	MaxAttempts uint32 // of a method's call; 0: as its instance says
@@ -260,6 +261,9 @@ func (c *Call) AppendTask(dst []byte, flags uint8, delivery uint64, function uin
 	tail := c.tail()
 	if c.items != nil {
 		tail.Window = c.items.window
+	}
+	if c.Grouped {
+		tail.Group = "/" + c.Group // the prefix tells the default group from a node that names no groups
 	}
 	return wire.EndTask(dst, at, &task, &tail)
 }

@@ -8,7 +8,7 @@ import (
 	"yr/pkg/yr"
 )
 
-// Concurrency groups. The worker has one slot for each call that any group may run, and knows nothing else of groups.
+// Concurrency groups. The worker has one slot for each call that any group may run, and each TASK names its group.
 // The mailbox gives each group its own lanes, and never sends the worker more calls of a group than its limit.
 // The default group has the empty name.
 
@@ -16,7 +16,8 @@ func (in *Instance) hasGroups() bool { return len(in.options.GetConcurrencyGroup
 
 // assignGroup gives a call the group of its method, unless the caller has chosen a group.
 func (in *Instance) assignGroup(c *calls.Call) {
-	if c.Group == "" && in.hasGroups() {
+	c.Grouped = in.hasGroups()
+	if c.Group == "" && c.Grouped {
 		c.Group = in.options.GetMethodGroups()[string(c.Method)]
 	}
 }

@@ -47,6 +47,8 @@ const (
 	RedirectedChecks        Rule = "redirected-checks"
 	BufferedBodies          Rule = "buffered-bodies"
 	StartOnCommit           Rule = "start-on-commit"
+	WorkingDirSnapshot      Rule = "working-dir-snapshot"
+	GroupThreads            Rule = "group-threads"
 )
 
 var table = []Change{
@@ -224,5 +226,15 @@ var table = []Change{
 		Rule: StartOnCommit, Scope: Program, Since: "0.5", Option: "`on_commit`",
 		Old: "a task that is started in a transaction of Django starts at once",
 		New: "it starts at the commit, and not after a rollback",
+	},
+	{
+		Rule: WorkingDirSnapshot, Scope: Program, Since: "0.5", Option: "`snapshot`",
+		Old: "workers use a working_dir in place if their node has its path",
+		New: "all workers use a copy from the program's start",
+	},
+	{
+		Rule: GroupThreads, Scope: Program, Since: "0.5", Option: "`YR_WORKER_THREADS_PER_GROUP`",
+		Old: "the concurrency groups of an instance share their threads",
+		New: "each group has its own threads",
 	},
 }

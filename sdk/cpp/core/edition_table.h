@@ -88,6 +88,12 @@ constexpr Rule kBufferedBodies{"buffered-bodies", "0.5",
 constexpr Rule kStartOnCommit{"start-on-commit", "0.5",
     "a task that is started in a transaction of Django starts at once",
     "it starts at the commit, and not after a rollback"};
+constexpr Rule kWorkingDirSnapshot{"working-dir-snapshot", "0.5",
+    "workers use a working_dir in place if their node has its path",
+    "all workers use a copy from the program's start"};
+constexpr Rule kGroupThreads{"group-threads", "0.5",
+    "the concurrency groups of an instance share their threads",
+    "each group has its own threads"};
 
 constexpr Rule kRules[] = {
     kStrictTasks,
@@ -115,6 +121,8 @@ constexpr Rule kRules[] = {
     kRedirectedChecks,
     kBufferedBodies,
     kStartOnCommit,
+    kWorkingDirSnapshot,
+    kGroupThreads,
 };
 // clang-format on
 

@@ -34,6 +34,8 @@ class Rule:
     REDIRECTED_CHECKS = "redirected-checks"
     BUFFERED_BODIES = "buffered-bodies"
     START_ON_COMMIT = "start-on-commit"
+    WORKING_DIR_SNAPSHOT = "working-dir-snapshot"
+    GROUP_THREADS = "group-threads"
 
 
 # For each rule: the first edition with the new default, the old default, and the new default.
@@ -162,5 +164,15 @@ CHANGES = {
         "0.5",
         "a task that is started in a transaction of Django starts at once",
         "it starts at the commit, and not after a rollback",
+    ),
+    Rule.WORKING_DIR_SNAPSHOT: (
+        "0.5",
+        "workers use a working_dir in place if their node has its path",
+        "all workers use a copy from the program's start",
+    ),
+    Rule.GROUP_THREADS: (
+        "0.5",
+        "the concurrency groups of an instance share their threads",
+        "each group has its own threads",
     ),
 }

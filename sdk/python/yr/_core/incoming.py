@@ -223,7 +223,11 @@ class Incoming:
             if wire.TAG_WINDOW in decoded.tail:
                 returns = wire.WindowedReturns(returns)
                 returns.window = decoded.tail[wire.TAG_WINDOW]
-            task: tuple[Any, ...] = (delivery, id, target, decoded.method, decoded.args, decoded.values, returns, flags)
+            method = decoded.method
+            if group := decoded.tail.get(wire.TAG_GROUP):
+                method = wire.GroupedMethod(method)
+                method.group = group[1:].decode()
+            task: tuple[Any, ...] = (delivery, id, target, method, decoded.args, decoded.values, returns, flags)
         elif nmethod + nargs > stop - at or nmethod > wire.MAX_METHOD or returns > wire.MAX_RETURNS:
             raise FrameError("method and arguments do not fit into the task")
         else:

@@ -150,6 +150,12 @@ class WindowedReturns(int):
     window: int
 
 
+class GroupedMethod(bytes):
+    """The method of a TASK whose tail names its concurrency group."""
+
+    group: str
+
+
 class Call(NamedTuple):
     """A decoded CALL body."""
 
@@ -370,7 +376,7 @@ def decode_tail(buf: bytes, pos: int, end: int) -> dict:
             if size != (8 if tag in _TAIL_U64 else 4):
                 raise FrameError(f"tail field {tag} has {size} bytes")
             tail[tag] = int.from_bytes(value, "little")
-        elif tag <= TAG_SPAN:
+        elif tag <= TAG_SPAN or tag == TAG_GROUP:
             tail[tag] = value
         elif tag >= 128:
             raise FrameError(f"tail field {tag} is not known to this version")

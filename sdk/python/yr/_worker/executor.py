@@ -179,23 +179,36 @@ class Beside:
         self._session.wait(lambda: not self.running(), time.monotonic() + seconds)
 
 
+class _Threads:
+    """Some threads of a pool, and the tasks that wait for them. The pool's lock guards all fields."""
+
+    def __init__(self, prefix: str, n: int) -> None:
+        self.queue: deque[tuple[Any, ...]] = deque()
+        self.names = (f"{prefix}-{k}" for k in range(n))  # of the threads that may still be made
+        self.resting: list[Any] = []  # the lock that each idle thread waits for; the last one was busy last
+        self.roused = False  # a thread is on its way
+        self.started = False  # there is at least one thread
+
+
 class Pool(Beside):
     """Up to ``n`` tasks at a time, each in a thread of its own.
 
     While tasks wait, one thread is on its way to them. It gets its turn only when those that run let go of the
     interpreter, so that short tasks are all run by one thread. All threads are there from the start, as programs may
     count them; with ``lazy`` there are only as many as ever blocked at once.
+    Each of ``groups`` has that many threads of its own, and the constructor runs in the group "".
     """
 
-    def __init__(self, runtime: Runtime, tasks: Tasks, page: memoryview, n: int, lazy: bool) -> None:
+    def __init__(
+        self, runtime: Runtime, tasks: Tasks, page: memoryview, n: int, lazy: bool, groups: dict[str, int] | None = None
+    ) -> None:
         self._session = runtime.session
         self._tasks = tasks
         self._page = page
         self._lock = RLock()
-        self._queue: deque = deque()
-        self._names = (f"yr-task-{k}" for k in range(n))  # of the threads that may still be made
-        self._resting: list = []  # the lock that each idle thread waits for; the last one was busy last
-        self._roused = False  # a thread is on its way
+        self._shared = _Threads("yr-task", n)  # with groups, only for a node of 0.4.0, which names no task's group
+        self._groups = {name: _Threads(f"yr-task-{name}".rstrip("-"), size) for name, size in (groups or {}).items()}
+        self._all = [self._shared, *self._groups.values()]
         self._running: dict = {}  # delivery -> identifier
         self._waiting = 0
         self._told = False  # the agent knows that every running task waits
@@ -203,8 +216,9 @@ class Pool(Beside):
         tasks.current_call = lambda: getattr(self._mine, "call", None)
         tasks.current_target = lambda: getattr(self._mine, "target", None)
         runtime.blocking = self._blocked
-        while not lazy and self._add_thread():
-            pass
+        for threads in self._groups.values() or self._all:
+            while not lazy and self._add_thread(threads):
+                pass
 
     def start_pending(self) -> None:
         """Hand what was delivered to the threads."""
@@ -212,63 +226,72 @@ class Pool(Beside):
         with self._lock:
             try:
                 while pending:
-                    self._queue.append(pending.popleft())
+                    task = pending.popleft()
+                    (self._threads_for(task) if self._groups else self._shared).queue.append(task)
             except IndexError:  # given back by a RECALL that another thread read
                 pass
-            if not self._roused:
-                self._rouse()
+            for threads in self._all:
+                if threads.queue and not threads.roused:
+                    self._rouse(threads)
+
+    def _threads_for(self, task: tuple[Any, ...]) -> _Threads:
+        if isinstance(task[3], wire.GroupedMethod):
+            return self._groups[task[3].group]
+        return self._groups[""] if task[-1] & wire.FLAG_CONSTRUCT else self._shared
 
     def cancel(self, id: bytes) -> None:
         """Cancel a task unless it has started."""
         with self._lock:
             if not self._tasks.cancel_queued(self._session.tasks, id):
-                self._tasks.cancel_queued(self._queue, id)
+                for threads in self._all:
+                    self._tasks.cancel_queued(threads.queue, id)
 
-    def _rouse(self) -> None:
+    def _rouse(self, threads: _Threads) -> None:
         """Send a thread to the queue, if there can be one. Holds the lock."""
-        if self._resting or self._add_thread():
-            self._roused = True
-            self._resting.pop().release()
+        if threads.resting or self._add_thread(threads):
+            threads.roused = True
+            threads.resting.pop().release()
 
-    def _add_thread(self) -> bool:
-        name = next(self._names, None)
+    def _add_thread(self, threads: _Threads) -> bool:
+        name = next(threads.names, None)
         if name is None:
             return False
         bell = threading.Lock()
         bell.acquire()
         try:
-            threading.Thread(target=self._serve, args=(bell,), name=name, daemon=True).start()
+            threading.Thread(target=self._serve, args=(bell, threads), name=name, daemon=True).start()
         except RuntimeError:  # the process ends, or may have no more threads: those that it has do the work
-            if not self._running:
+            if not (self._running and threads.started):
                 raise
             return False
-        self._resting.append(bell)
+        threads.started = True
+        threads.resting.append(bell)
         return True
 
-    def _serve(self, bell: Any) -> None:
+    def _serve(self, bell: Any, threads: _Threads) -> None:
         self._mine.task = True
         while bell.acquire():
-            self._work(bell)
+            self._work(bell, threads)
             self._session.flush()
 
-    def _work(self, bell: Any) -> None:
+    def _work(self, bell: Any, threads: _Threads) -> None:
         """hot: run tasks until none waits."""
-        session, tasks, queue, running = self._session, self._tasks, self._queue, self._running
+        session, tasks, queue, running = self._session, self._tasks, threads.queue, self._running
         done = None  # the delivery that this thread has run
         while True:
             with self._lock:
                 if done is None:
-                    self._roused = False
+                    threads.roused = False
                 else:
                     del running[done]
                 task = queue.popleft() if queue else None
                 if task is None:
-                    self._resting.append(bell)
+                    threads.resting.append(bell)
                 else:
                     running[task[0]] = task[1]
                     self._page[0] = max(self._page[0], task[0])
-                    if queue and not self._roused:
-                        self._rouse()
+                    if queue and not threads.roused:
+                        self._rouse(threads)
                 if self._waiting or self._told:
                     self._tell()
             if task is None:
@@ -287,7 +310,7 @@ class Pool(Beside):
         ended = {delivery for delivery, _ in self._tasks.dropped.copy()}
         with self._lock:
             started = [id for delivery, id in self._running.items() if delivery not in ended]
-            return [*started, *(task[1] for task in self._queue)]
+            return [*started, *(task[1] for threads in self._all for task in threads.queue)]
 
     def say_again(self, out: list) -> None:
         """Resuming: tasks that wait still do."""

@@ -27,7 +27,8 @@ class GroupLoops(Loop):
         if asyncio.get_running_loop() is not self._loop:  # a traced task comes here a second time
             await super()._run(task)
             return
-        loop = self._loops[self._groups.get(task[3].decode(), "")]
+        group = getattr(task[3], "group", self._groups.get(task[3].decode(), ""))
+        loop = self._loops.get(group) or self._loops.setdefault(group, _start_loop(group))
         runner = self._run_for(asyncio.current_task(), task)
         await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(runner, loop))
 

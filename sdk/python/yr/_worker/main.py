@@ -120,7 +120,9 @@ class Worker:
 
             return Loop(self.runtime, self.tasks, self._page, concurrency or ASYNC_CONCURRENCY)
         if concurrency > 1:
-            return Pool(self.runtime, self.tasks, self._page, concurrency, lazy=variable_is_on("YR_LAZY_THREADS"))
+            separate = variable_is_on("YR_WORKER_THREADS_PER_GROUP", default=_edition.has(_edition.Rule.GROUP_THREADS))
+            groups = options["concurrency_groups"] if separate else None
+            return Pool(self.runtime, self.tasks, self._page, concurrency, variable_is_on("YR_LAZY_THREADS"), groups)
         return Serial(self.runtime, self.tasks, self._page)
 
     def serve(self) -> int:

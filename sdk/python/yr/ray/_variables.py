@@ -28,6 +28,7 @@ def for_worker(session: Session) -> dict[str, str]:
         strict = _strict.is_strict()
     if strict:
         variables[_strict.VARIABLE] = variables["YR_WORKER_LOOP_PER_GROUP"] = "1"
+        variables["YR_WORKER_THREADS_PER_GROUP"] = "1"
     elif _strict.VARIABLE not in given and os.environ.get(_strict.VARIABLE):  # the choice wins in workers too
         variables[_strict.VARIABLE] = "0"
     if (session.is_actor or strict) and not variable_is_on("YR_KEEP_CHILDREN", variables=given):

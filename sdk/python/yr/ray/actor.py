@@ -182,7 +182,7 @@ class ActorClass:
         fields = _instance_fields(options)
         groups = tuple(fields.get("concurrency_groups", ()))
         if groups and "YR_WORKER_LOOP_PER_GROUP" not in fields["env"]:
-            _strict.follows_ray("the concurrency groups of an async actor share one event loop")
+            _strict.follows_ray("the concurrency groups of an actor share their threads or their event loop")
             groups = ()
         yr_class = self._yr_class(max(0, options.get("max_pending_calls") or 0), groups)
         instance = yr_class.with_options(**fields).invoke(*args, **kwargs)

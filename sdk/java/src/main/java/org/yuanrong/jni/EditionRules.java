@@ -28,6 +28,8 @@ public final class EditionRules {
   public static final String REDIRECTED_CHECKS = "redirected-checks";
   public static final String BUFFERED_BODIES = "buffered-bodies";
   public static final String START_ON_COMMIT = "start-on-commit";
+  public static final String WORKING_DIR_SNAPSHOT = "working-dir-snapshot";
+  public static final String GROUP_THREADS = "group-threads";
 
   private EditionRules() {}
 }
