@@ -28,6 +28,7 @@ type RuntimeEnv struct {
 
 	PyModules []string          `json:"py_modules,omitempty"` // paths of modules on the program's machine, or URIs of packages
 	Uploads   map[string]string `json:"uploads,omitempty"`    // the packages for paths in the other fields
+	Snapshot  bool              `json:"snapshot,omitempty"`   // the upload of WorkingDir is used even where its path exists
 	Program   *Program          `json:"program,omitempty"`
 	Code      []code.Part       `json:"code,omitempty"` // the uploads of the code that a program names by its paths
 
@@ -73,7 +74,7 @@ func (e RuntimeEnv) Over(base RuntimeEnv) RuntimeEnv {
 		e.Packages = base.Packages
 	}
 	if e.WorkingDir == "" {
-		e.WorkingDir = base.WorkingDir
+		e.WorkingDir, e.Snapshot = base.WorkingDir, base.Snapshot || e.Snapshot
 	}
 	if e.PyModules == nil {
 		e.PyModules = base.PyModules

@@ -50,7 +50,9 @@ func (l *Launcher) followProgram(ctx context.Context, w *worker, want *RuntimeEn
 		}
 	}
 	if uri := want.Uploads[want.WorkingDir]; uri != "" {
-		if !w.account.hasFolder(want.WorkingDir) {
+		if want.Snapshot { // the next program must not find what this one writes
+			want.WorkingDir, want.CopyFor = uri, "program "+string(s.Job)
+		} else if !w.account.hasFolder(want.WorkingDir) {
 			want.WorkingDir = uri
 		}
 	}

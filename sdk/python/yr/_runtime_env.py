@@ -11,9 +11,10 @@ import os
 import re
 from typing import Any
 
-from . import _small_file
+from . import _edition, _small_file
 
 _KEYS = ("pip", "conda", "uv", "py_modules", "working_dir", "excludes", "env_vars", "shared_dir", "image", "container")
+_SNAPSHOT_KEYS = ("snapshot", "working_dir_excludes")
 _CONTAINER_KEYS = ("runtime", "readonly", "workdir", "user", "mounts", "block_network", "disk_mb")
 _SHARED_NAME = re.compile(r"[A-Za-z0-9_-]{1,64}")
 _TOP_LEVEL = re.compile(r"[A-Za-z_][\w-]*\s*:(\s|$)")  # a key of a YAML mapping
@@ -48,8 +49,10 @@ def on_wire(runtime_env: Any, extensions: dict[str, str] | None = None, working_
         raise TypeError(f"invalid type for runtime_env['working_dir'], actual: {type(directory)}, expect: {str}")
     if directory:
         wire["working_dir"] = directory if is_package(directory) else os.path.abspath(directory)
-    if given.get("excludes"):
-        wire["excludes"] = _strings("excludes", given["excludes"])
+    names_folder = bool(given.get("working_dir")) and not is_package(directory)
+    if names_folder and given.get("snapshot", _edition.has(_edition.Rule.WORKING_DIR_SNAPSHOT)):
+        wire["snapshot"] = True
+    wire.update({key: _strings(key, given[key]) for key in ("excludes", "working_dir_excludes") if given.get(key)})
     if given.get("env_vars"):
         wire["env_vars"] = _variables(given["env_vars"])
     if "shared_dir" in given:
@@ -83,7 +86,7 @@ def checked(runtime_env: Any) -> dict[str, Any]:
     if not isinstance(runtime_env, dict):
         raise TypeError(f"invalid type for 'runtime_env', actual: {type(runtime_env)}, expect: {dict}")
     for key in runtime_env:
-        if key not in _KEYS:
+        if key not in _KEYS + _SNAPSHOT_KEYS:
             raise ValueError(f"runtime_env.get('{key}') is not supported.")
     for key in runtime_env.get("container") or ():
         if key not in _CONTAINER_KEYS:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import secrets
 import sys
@@ -44,6 +45,8 @@ def open_driver(conf: Config) -> tuple[Runtime, TemporaryCluster | None]:
         no_effect(f"`{' '.join(conf.start_args)}`", "the program has joined a cluster that was already running")
     try:
         runtime = _connect(conf, endpoint)
+        runtime.uploads_code = temporary is None
+        _take_snapshot(runtime)
     except BaseException:
         if temporary is not None:
             temporary.stop()
@@ -51,11 +54,21 @@ def open_driver(conf: Config) -> tuple[Runtime, TemporaryCluster | None]:
     if conf.job_id and runtime.session.welcome["tenant"]:
         no_effect("Config.job_id", f"the node has named this program of a tenant {runtime.job}")
     conf.private_key_paaswd = ""
-    runtime.uploads_code = temporary is None
     runtime.load_paths = [os.path.abspath(path) for path in (*conf.load_paths, conf.code_dir) if path]
     if temporary is None and isinstance(endpoint, Endpoint) and endpoint.node:
         runtime.session.find_again = lambda: _discovery.again(endpoint).socket
     return runtime, temporary
+
+
+def _take_snapshot(runtime: Runtime) -> None:
+    """Upload the program's ``working_dir`` now, so that later edits reach no worker."""
+    env = json.loads(runtime.session.hello["runtime_env"] or "{}")
+    if env.get("snapshot"):
+        try:
+            runtime.description.upload_working_dir(env)
+        except BaseException:
+            runtime.close()
+            raise
 
 
 def _find(conf: Config) -> tuple[Endpoint | Remote, TemporaryCluster | None]:

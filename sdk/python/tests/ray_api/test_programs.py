@@ -148,6 +148,20 @@ def test_files_and_a_setup_hook(cluster, tmp_path, monkeypatch):
             ray.get(broken.remote(int))
 
 
+def test_a_working_dir_is_a_copy_without_what_git_ignores(cluster, tmp_path):
+    for name, text in {"rate": "first", "cache": "", ".gitignore": "cache\n"}.items():
+        (tmp_path / name).write_text(text)
+
+    def read():
+        return Path("rate").read_text(), Path("cache").exists()
+
+    with ray.init(cluster.server_address, runtime_env={"working_dir": str(tmp_path)}):
+        (tmp_path / "rate").write_text("edited")
+        assert ray.get(call.remote(lambda: [read(), ray.get(call.remote(read))])) == [("first", False)] * 2
+        ray.get(call.remote(lambda: Path("rate").write_text("of a worker")))
+    assert (tmp_path / "rate").read_text() == "edited"
+
+
 def test_auto_needs_a_running_cluster(monkeypatch, tmp_path):
     monkeypatch.setenv("YR_MASTER_INFO_PATH", str(tmp_path / "none"))
     with pytest.raises(ConnectionError, match="yr start"):

@@ -80,22 +80,31 @@ class Description:
 
     def for_tasks(self) -> str:
         """Return what a durable task keeps of the job's ``runtime_env``. Its version holds the program's modules."""
-        env = {key: self._inherited[key] for key in ("uv", "py_modules") if key in self._inherited}
+        env = {key: self._inherited[key] for key in ("uv", "py_modules", "snapshot") if key in self._inherited}
         if self._automatic and (project := uv.project_of_run()):
             env["program"] = {"interpreter": sys.executable, "uv": project}
         return self._with_uploads(env)
 
     def _with_uploads(self, env: dict[str, Any]) -> str:
         named = {"uv": env.get("program", {}).get("uv"), **self._inherited, **env}
-        paths = [(key, named.get(key)) for key in ("working_dir", "uv")]
+        paths = [("uv", named.get("uv"))]
         paths += [("py_modules", path) for path in named.get("py_modules", ())]
         stored = env.get("uploads", {})  # the options of a checkpoint name the paths of an earlier program
         excludes = named.get("excludes", [])
-        if uploads := {
-            path: uri for key, path in paths if path and (uri := stored.get(path) or self._upload(key, path, excludes))
-        }:
+        uploads = {path: stored.get(path) or self._upload(key, path, excludes) for key, path in paths if path}
+        if self._inherited.get("snapshot"):  # the calls that a worker makes may fall back to the program's folder
+            uploads = {**self._inherited.get("uploads", {}), **self.upload_working_dir(self._inherited), **uploads}
+        named["snapshot"] = (env if "working_dir" in env else self._inherited).get("snapshot")
+        folder = named.get("working_dir")
+        uploads.update({folder: stored[folder]} if folder in stored else self.upload_working_dir(named))
+        if uploads := {path: uri for path, uri in uploads.items() if uri}:
             env["uploads"] = uploads
         return json.dumps(env, sort_keys=True) if env else ""
+
+    def upload_working_dir(self, env: dict[str, Any]) -> dict[str, str]:
+        """Return the URI of an environment's folder by its path, if there is a folder. Only the first call reads it."""
+        path, excludes = env.get("working_dir"), [*env.get("working_dir_excludes", ()), *env.get("excludes", ())]
+        return {path: self._upload("working_dir", path, excludes, bool(env.get("snapshot")))} if path else {}
 
     def _has_changed(self) -> bool:
         """Return whether the program has imported or reloaded a module of its own since it was described."""
@@ -131,11 +140,11 @@ class Description:
             get_logger().warning("the program's modules were not uploaded, so other nodes need its folders: %s", e)
             return ""
 
-    def _upload(self, key: str, path: str, excludes: list[str]) -> str:
+    def _upload(self, key: str, path: str, excludes: list[str], snapshot: bool = False) -> str:
         """Return the URI for a path in a ``runtime_env``, or "" if nodes must have the path."""
         if inherited := self._inherited.get("uploads", {}).get(path):
             return str(inherited)
-        optional = key == "working_dir"
+        optional = key == "working_dir" and not (snapshot and os.path.isdir(path))
         source = (path,) if key == "uv" else (path, *excludes)
         if source in self._uploads or is_package(path) or (optional and not (self._automatic and os.path.isdir(path))):
             return self._uploads.get(source, "")

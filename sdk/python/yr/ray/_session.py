@@ -25,7 +25,7 @@ from yr.ray._tuning import without_tuning
 from yr.ray._unsupported import refuse_arguments
 from yr.ray._variables import for_worker, gpu_args, select_devices
 from yr.ray.job_config import JobConfig
-from yr.ray.runtime_env import inherit, of_job
+from yr.ray.runtime_env import ignored_in, inherit, of_job, snapshot_of
 from yr.worker import variable_is_on
 
 RAY_VERSION = "2.61.0"  # the release whose behavior this package follows
@@ -199,6 +199,7 @@ def init(
             if not ignore_reinit_error:
                 raise RuntimeError("ray.init was called twice; call ray.shutdown, or pass ignore_reinit_error=True")
             return RayContext()
+        ignored_in.cache_clear()
         session = Session(inherit(of_job(), runtime_env))
         if job_config:
             session.default_lifetime = job_config.default_actor_lifetime
@@ -210,6 +211,7 @@ def init(
             ns=namespace or str(uuid.uuid4()),
             log_to_driver=log_to_driver is not False,
             dedup_logs=variable_is_on("RAY_DEDUP_LOGS", default=True),
+            runtime_env=snapshot_of(session.runtime_env),
             recycle_time=_IDLE_WORKER_SECONDS,
         )
         if config.temporary is False and (num_cpus is not None or num_gpus is not None or resources):
@@ -217,7 +219,7 @@ def init(
         try:
             _connect(config)
         except yr.YRError as e:
-            raise ConnectionError(str(e)) from None
+            raise (ValueError if "cannot be uploaded" in str(e) else ConnectionError)(str(e)) from None
         current = session
         for hook in after_init:
             hook()

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import functools
 import json
 import os
 import warnings
+from pathlib import Path
 from typing import Any
 
+from yr.ray._strict import follows_ray
 from yr.ray._tuning import warn
 from yr.ray._unsupported import message
+from yr.worker import variable_is_on
 
 JOB_VARIABLE = "YR_WORKER_RAY_JOB"  # the runtime_env of a submitted job, as JSON
 MODULES_VARIABLE = "YR_RAY_JOB_MODULES"  # the folder with its py_modules
@@ -95,7 +99,25 @@ def inherit(parent: dict[str, Any], given: dict[str, Any] | None) -> dict[str, A
 def for_yr(env: dict[str, Any]) -> dict[str, Any]:
     """Convert a result of :func:`inherit` to yr's ``runtime_env``."""
     renamed = {"uv": "pip", "image_uri": "image"}
-    return {renamed.get(key, key): env[key] for key in _KEYS if env.get(key) and key != "worker_process_setup_hook"}
+    own = {renamed.get(key, key): env[key] for key in _KEYS if env.get(key) and key != "worker_process_setup_hook"}
+    return {**own, **snapshot_of(env)}
+
+
+def snapshot_of(env: dict[str, Any]) -> dict[str, Any]:
+    """Return the part of yr's ``runtime_env`` that copies a ``working_dir`` as Ray does."""
+    folder = env.get("working_dir", "")
+    if not folder or "://" in folder or not follows_ray("workers use the working_dir in place"):
+        return {}
+    excludes = env.get("excludes", [])
+    return {"working_dir": folder, "snapshot": True, "excludes": excludes, "working_dir_excludes": ignored_in(folder)}
+
+
+@functools.cache  # other patterns would make another snapshot, so only init reads them again
+def ignored_in(folder: str) -> list[str]:
+    """Return the patterns in a folder's .gitignore and .rayignore."""
+    names = [".rayignore"] if variable_is_on("RAY_RUNTIME_ENV_IGNORE_GITIGNORE") else [".gitignore", ".rayignore"]
+    texts = (file.read_text("utf-8-sig", "replace") for name in names if (file := Path(folder, name)).is_file())
+    return [line for text in texts for line in text.splitlines() if line.strip() and not line.startswith("#")]
 
 
 def _path_of(module: Any) -> Any:
