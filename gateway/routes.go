@@ -141,7 +141,7 @@ func workRows() []rule {
 		row("GET /yr/v1/why/{id}", view, byID, "What a call, instance, worker, object, service or node waits for, or why it ended.").query("local").returns(yr.Explanation{}),
 		row("GET /yr/v1/logs/{id}", view, byID, "What a worker, or the worker of an instance or call, printed.").query("tail bytes stream follow").returns(plainText),
 		row("GET /yr/v1/worker/{id}", view, byID, "Which worker's log belongs to an ID, and on which node it is.").returns(place{}),
-		row("POST /yr/v1/output/{job}", develop, byJob, "Follow what all workers of a job print; see docs/http.md.").unaudited().takes(map[string]logs.Cursor{}).returns(rawBytes),
+		row("POST /yr/v1/output/{job}", develop, byJob, "Follow what all workers of a job print; see docs/http.md.").unaudited().query("partial").takes(map[string]logs.Cursor{}).returns(rawBytes),
 	}
 }
 

@@ -35,7 +35,7 @@ const (
 // over and everything was sent: for each logs.Sweep a line of JSON, then the text
 // of its pieces. The body may hold the cursors of an earlier answer, by node: it
 // goes on there. ?local=1 is this node's part, for as long as the asker listens;
-// with ?follow=0 it is what there is now.
+// with ?follow=0 it is what there is now. ?partial=1 sets Cursor.Partial.
 func (a *API) output(w http.ResponseWriter, r *http.Request) {
 	var cursors map[yr.Node]*logs.Cursor
 	if err := json.NewDecoder(r.Body).Decode(&cursors); err != nil && !errors.Is(err, io.EOF) {
@@ -68,7 +68,7 @@ func (a *API) output(w http.ResponseWriter, r *http.Request) {
 			return errors.Join(err, send(header, text))
 		})
 	} else {
-		err = a.sweepAll(r.Context(), id, cursors, send)
+		err = a.sweepAll(r.Context(), id, cursors, r.URL.Query().Get("partial") == "1", send)
 	}
 	if err != nil && r.Context().Err() == nil {
 		a.options.Log.Warn().Err(err).Str("job", string(id)).Msg("the output of a job could not be sent to its end")
@@ -118,7 +118,9 @@ func (a *API) sweepHere(ctx context.Context, id yr.Job, at *logs.Cursor, follow 
 }
 
 // sweepAll joins the parts of all nodes that have something to do with the job.
-func (a *API) sweepAll(ctx context.Context, id yr.Job, cursors map[yr.Node]*logs.Cursor, send func(header, text []byte) error) error {
+func (a *API) sweepAll(
+	ctx context.Context, id yr.Job, cursors map[yr.Node]*logs.Cursor, partial bool, send func(header, text []byte) error,
+) error {
 	job, known := a.job(id)
 	following, over := context.WithCancel(ctx)
 	defer over()
@@ -140,6 +142,7 @@ func (a *API) sweepAll(ctx context.Context, id yr.Job, cursors map[yr.Node]*logs
 			}
 			return send(header, text)
 		}}
+		p.at.Partial = partial
 		parts.Go(func() {
 			if err := p.follow(ctx, following); err != nil {
 				mu.Lock()

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"yr/gateway/httpapi"
 	"yr/pkg/logfile"
@@ -26,7 +28,12 @@ const sweepBytes = 256 << 10
 type Cursor struct {
 	Roll int64      `json:"roll"`           // bytes of the job's roll
 	Open []*Reading `json:"open,omitempty"` // workers that may print more, or whose output was not read to its end
+
+	// Partial asks for an unfinished line too, once its worker has printed nothing for partialAfter.
+	Partial bool `json:"partial,omitempty"`
 }
+
+const partialAfter = 500 * time.Millisecond
 
 // Reading is how far the files of one worker were read.
 type Reading struct {
@@ -85,7 +92,7 @@ func (r Reader) Sweep(job yr.Job, at *Cursor) (pieces []Piece, text []byte, err 
 				break
 			}
 			path := filepath.Join(r.Dir, "runtime-"+w.Worker+"."+string(f.stream))
-			size, more, e := appendNew(&text, path, f.offset, alive)
+			size, more, e := appendNew(&text, path, f.offset, alive && (!at.Partial || wasJustWritten(path)))
 			if e != nil {
 				err = errors.Join(err, e) // the others are read nevertheless
 				continue
@@ -107,6 +114,11 @@ func (r Reader) Sweep(job yr.Job, at *Cursor) (pieces []Piece, text []byte, err 
 		return 1
 	})
 	return pieces, text, err
+}
+
+func wasJustWritten(path string) bool {
+	info, err := os.Stat(path)
+	return err != nil || time.Since(info.ModTime()) < partialAfter
 }
 
 // appendNew adds what a file has behind offset, up to its last whole line if it

@@ -21,6 +21,7 @@ from yr._core.http import Connection
 from yr._core.runtime import Runtime
 from yr._core.switching import Lock
 from yr.log import get_logger
+from yr.worker import variable_is_on
 
 WINDOW = 5.0  # seconds in which what others print too is merged
 REMEMBERED = 10_000  # different lines at a time; more than these are printed without looking for repeats
@@ -110,6 +111,8 @@ class Output:
     def __init__(self, runtime: Runtime, dedup: bool, write: Write) -> None:
         self._where = runtime.session.path
         self._path = f"/yr/v1/output/{quote(runtime.job, safe='')}"
+        if variable_is_on("YR_LOG_PARTIAL_LINES"):
+            self._path += "?partial=1"
         self._node = runtime.node
         self._write = write
         self._repeats = Repeats(write) if dedup else None

@@ -393,7 +393,9 @@ def _checked_refs(obj_refs: Any) -> list[ObjectRef]:
 # --- named instances and nodes -------------------------------------------------------------
 
 
-def get_instance(name: str, namespace: str = "", timeout: float = 60, *, ready: bool = True) -> InstanceProxy:
+def get_instance(
+    name: str, namespace: str = "", timeout: float = 60, *, ready: bool = True, weak: bool = False
+) -> InstanceProxy:
     """A handle of the running instance of this name, from any program of the tenant.
 
     The class need not be defined here; its methods are known from the instance.
@@ -403,6 +405,7 @@ def get_instance(name: str, namespace: str = "", timeout: float = 60, *, ready: 
         namespace: empty is the job's own.
         timeout: seconds to look for it; 0 looks once.
         ready: False also finds an instance that waits for resources or is being constructed, and the caller itself.
+        weak: this handle and its copies do not keep an instance alive that ends with its handles.
 
     Raises:
         TypeError: a name is no str, or the timeout is negative.
@@ -412,7 +415,7 @@ def get_instance(name: str, namespace: str = "", timeout: float = 60, *, ready: 
     Example:
         counter = yr.get_instance("counter")
     """
-    return _named.find(name, namespace, timeout, handle_of, ready)
+    return _named.find(name, namespace, timeout, lambda found: handle_of(found, weak), ready)
 
 
 def list_named_instances(all_namespaces: bool = False) -> list[Any]:

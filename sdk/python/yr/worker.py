@@ -18,8 +18,19 @@ if TYPE_CHECKING:
     from yr._worker.tasks import Tasks
 
 __all__ = [
-    "call_id", "call_target", "configure", "is_async", "is_cancelled", "is_worker", "reply_to_yields",
-    "requested_memory", "resume", "retire", "variable_is_on",
+    "call_id",
+    "call_target",
+    "configure",
+    "convert_base_exceptions",
+    "exit_after_call",
+    "is_async",
+    "is_cancelled",
+    "is_worker",
+    "reply_to_yields",
+    "requested_memory",
+    "resume",
+    "retire",
+    "variable_is_on",
 ]  # fmt: skip
 
 
@@ -63,6 +74,24 @@ def reply_to_yields(reply: Callable[[float], Any]) -> None:
         YRRuntimeError: this process is not a worker.
     """
     _tasks("reply_to_yields").yield_value = reply
+
+
+def convert_base_exceptions(convert: Callable[[BaseException], Exception]) -> None:
+    """Report ``convert(error)`` for a call that raises a ``BaseException`` which is no exit and no cancellation.
+
+    Raises:
+        YRRuntimeError: this process is not a worker.
+    """
+    _tasks("convert_base_exceptions").convert_error = convert
+
+
+def exit_after_call() -> None:
+    """End the process when the running call ends, with its exit handlers and without sending that call's result.
+
+    Raises:
+        YRRuntimeError: this process is not a worker.
+    """
+    _tasks("exit_after_call").exit_after_call()
 
 
 def retire() -> None:

@@ -162,6 +162,12 @@ def test_a_working_dir_is_a_copy_without_what_git_ignores(cluster, tmp_path):
     assert (tmp_path / "rate").read_text() == "edited"
 
 
+def test_flushed_output_without_a_newline_reaches_the_driver(cluster, capsys):
+    with ray.init(cluster.server_address):
+        ray.get(call.remote(print, "no newline", end="", flush=True))
+        until(lambda: "no newline" in capsys.readouterr().out, 5)  # before the idle worker ends
+
+
 def test_auto_needs_a_running_cluster(monkeypatch, tmp_path):
     monkeypatch.setenv("YR_MASTER_INFO_PATH", str(tmp_path / "none"))
     with pytest.raises(ConnectionError, match="yr start"):

@@ -266,7 +266,7 @@ def decode(buf: bytes | memoryview, wants_view: bool = False) -> Any:
         return memoryview(buf[HEAD_LEN:])
     if kind == PICKLE:
         # Bytes may be read again, and torch writes to what it is given.
-        view = memoryview(bytearray(buf)).toreadonly() if type(buf) is bytes else memoryview(buf)
+        view = _aligned_copy(buf) if type(buf) is bytes else memoryview(buf)
         body, buffers = _split(view, nbuffers, nbody)
         return _loads(body, buffers=buffers)
     if BYTES <= kind <= BYTEARRAY:
@@ -294,6 +294,20 @@ def decode_exact(buf: bytes | memoryview) -> Any:
             return buf[HEAD_LEN:]
         return bytes(decode(buf, wants_view=True))
     return bytearray(decode(buf, wants_view=True)) if head == PLAIN_BYTEARRAY else decode(buf)
+
+
+def _aligned_copy(buf: bytes) -> memoryview:
+    """Return a read-only copy that begins at a multiple of ``ALIGN``, as values in shared memory do."""
+    room = bytearray(len(buf) + ALIGN)
+    try:
+        import ctypes
+
+        start = -ctypes.addressof(ctypes.c_char.from_buffer(room)) % ALIGN
+    except ImportError:  # this Python was built without libffi
+        start = 0
+    view = memoryview(room)[start : start + len(buf)]
+    view[:] = buf
+    return view.toreadonly()
 
 
 def _split(view: memoryview, nbuffers: int, nbody: int) -> tuple:

@@ -13,7 +13,7 @@ import io
 import os
 import sys
 import threading
-from typing import Callable, NoReturn
+from typing import Any, Callable, NoReturn
 
 THREAD_SECONDS = 5.0  # how long to wait for non-daemon threads
 _LIBRARIES = (os.path.dirname(os.__file__), "site-packages", "dist-packages")
@@ -52,6 +52,23 @@ def exit_now(code: int) -> NoReturn:
         flush_files()
     finally:
         os._exit(code)
+
+
+class ExitInsteadOfResult:
+    """Takes the place of a worker's queue of frames, so that other calls need no check."""
+
+    def __init__(self, frames: Any, call: bytes, send_queued: Callable[[], object]) -> None:
+        self._frames, self._call, self._send_queued = frames, call, send_queued
+
+    def __iter__(self) -> Any:
+        return iter(self._frames)
+
+    def append(self, frame: bytes) -> None:
+        """Queue a frame, or exit if it is a result of the call. The call's ID follows the header of 16 bytes."""
+        if frame.startswith(self._call, 16):
+            self._send_queued()
+            exit_now(0)
+        self._frames.append(frame)
 
 
 def _try(step: Callable[[], None]) -> None:

@@ -22,7 +22,7 @@ from yr.generator import _End as End
 
 from .answers import encoder, is_portable, user_exception
 from .code import Definition, LoadError, definition, show_program
-from .ending import exit_now
+from .ending import ExitInsteadOfResult, exit_now
 from .giver import Giver, Unsendable
 from .interrupts import Cancelled
 from .program import note_differences
@@ -63,6 +63,7 @@ class Tasks:
         self.noticed_cancels: set[bytes] = set()  # of the running calls that know it; their results are dropped
         runtime.tasks = self
         self.keep_results = self.methods_of_class = False  # see yr.worker.configure
+        self.convert_error: Callable[[BaseException], Exception] | None = None  # see yr.worker
         self.fatal = False  # an instance's code asked the process to end (SystemExit and the like)
         self.interrupted = False  # the worker is ending, and has raised SystemExit in the running task
         self._definitions: dict = {}
@@ -407,6 +408,9 @@ class Tasks:
             self.cancelled(task, "running")
             return
         cancelled = getattr(sys.modules.get("asyncio"), "CancelledError", ())
+        if self.convert_error and not isinstance(e, (Exception, SystemExit, KeyboardInterrupt, cancelled)):
+            original, e = _without_our_frames(e), self.convert_error(e)
+            e.__cause__ = original
         if not isinstance(e, Exception) and not self.stateless and not isinstance(e, cancelled):
             self.fatal = True
         note_differences(self.runtime.assignment, e)
@@ -416,6 +420,11 @@ class Tasks:
             with serialization.noted() as held:
                 serialized, payload = user_exception(task, self.runtime, _without_our_frames(e))
             self._fail(task, USER_EXCEPTION, serialized, payload, list(dict.fromkeys(held)), self._retryable(task, e))
+
+    def exit_after_call(self) -> None:
+        """See ``yr.worker.exit_after_call``."""
+        if call := self.current_call():
+            self.out = ExitInsteadOfResult(self.out, call, self.runtime.catch_up)  # type: ignore[assignment]
 
     def _retryable(self, task: tuple, e: BaseException) -> bool:
         """Return whether ``retry_on`` covers an error. An argument that was lost with its node counts as a crash."""

@@ -62,6 +62,7 @@ class InstanceProxy(Snapshots):
     """
 
     _handle_object: ObjectRef | None = None  # its references count the handles
+    _weak = False  # this handle neither counts nor stops the counting
     # The copy of a counted or watched handle that its methods refer to. A cycle would keep it until a collection.
     _callee: InstanceProxy | None = None
 
@@ -101,9 +102,9 @@ class InstanceProxy(Snapshots):
         self._callee = callee
         self._shadow_members()
 
-    def _count(self, handle_object: ObjectRef) -> None:
-        """Make a new handle a counted one."""
-        self._handle_object = handle_object
+    def _count(self, handle_object: ObjectRef | None) -> None:
+        """Make a new handle a counted one, or with None a weak one."""
+        self._handle_object, self._weak = handle_object, handle_object is None
         self._separate_callee()
         runtime = core.current()
         if isinstance(runtime, Runtime):
@@ -212,7 +213,7 @@ class InstanceProxy(Snapshots):
         return self
 
     def __reduce__(self) -> tuple[Any, ...]:
-        counted = self._handle_object is not None and nested.ids is not None and not nested.stored
+        counted = self._weak or (self._handle_object is not None and nested.ids is not None and not nested.stored)
         id = self._resolved_id() if counted else self._exported_id()
         state = (self._descriptor.to_bytes(), self._descriptor.target_language, id, self._need_order)
         arguments = state if self._key == id else (*state, self._key)
@@ -582,12 +583,12 @@ def _become(creator: InstanceCreator, user_class: type, options: InvokeOptions) 
         return  # it refuses to be derived from, or has another layout: __getattr__ reaches its attributes
 
 
-def handle_of(found: dict[str, Any]) -> InstanceProxy:
+def handle_of(found: dict[str, Any], weak: bool = False) -> InstanceProxy:
     """A handle of an instance that ``Runtime.lookup`` found."""
     descriptor = ClassDescriptor.from_bytes(found["descriptor"], found["language"] or "python")
     handle = InstanceProxy(descriptor, found["instance_id"], bool(found["ordered"]), key=found.get("key"))
     if found.get("handle_object"):
-        handle._count(ObjectRef(found["handle_object"].decode()))
+        handle._count(None if weak else ObjectRef(found["handle_object"].decode()))
     return handle
 
 

@@ -8,6 +8,7 @@ from collections import deque
 from yr.err_type import ErrorCode
 from yr.exception import YRError, YRInvokeError
 from yr.ray import _session, exceptions
+from yr.ray._exit_hook import constructed
 from yr.ray._ids import ActorID
 
 _WRAPPER_FRAME = r'  File ".*/yr/ray/_wrappers.py".*\n(    .*\n)*'
@@ -52,6 +53,16 @@ class ConstructorError(Exception):
         self.actor_id = actor.hex() if (actor := _session.actor_id()) else None
 
 
+class BaseExceptionError(Exception):
+    """Has a user's exception that is no ``Exception``, which yr would not send."""
+
+
+def wrap_base_exception(error: BaseException) -> Exception:
+    """Return what a worker reports instead of such an exception."""
+    in_constructor = _session.ensure().is_actor and not constructed.is_set()
+    return ConstructorError(error) if in_constructor else BaseExceptionError(error)
+
+
 def translate(error: YRError) -> exceptions.RayError:
     """Return the exception that Ray raises in the same situation."""
     if isinstance(error, YRInvokeError):
@@ -82,6 +93,8 @@ def of_user_code(cause: BaseException, traceback: str) -> exceptions.RayError:
         died.cause, died.actor_init_failed = exceptions.RayTaskError("__init__", traceback, cause.args[0]), True
         died.actor_id = cause.actor_id
         return died
+    if isinstance(cause, BaseExceptionError):
+        cause, traceback = cause.args[0], traceback.rpartition("\nThe above exception")[0] or traceback
     if isinstance(cause, exceptions.RayTaskError):  # a nested call failed
         cause = cause.cause
     return exceptions.RayTaskError("", traceback, cause).as_instanceof_cause()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import atexit
 import base64
 import importlib
 import json
@@ -18,9 +19,10 @@ import cloudpickle
 import yr
 from yr import apis, worker
 from yr.ray import _importer, _streaming
+from yr.ray._exit_hook import end_unconstructed_actor
 from yr.ray._ids import ActorID, NodeID
 from yr.ray._private import preload
-from yr.ray._strict import reject
+from yr.ray._strict import is_strict, reject
 from yr.ray._tuning import without_tuning
 from yr.ray._unsupported import refuse_arguments
 from yr.ray._variables import for_worker, gpu_args, select_devices
@@ -92,6 +94,11 @@ def set_up_worker() -> None:
     worker.configure(
         exact_results=True, reuse_after_error=True, exit_is_crash=True, keep_results=True, methods_of_class=True
     )
+    if is_strict():
+        from yr.ray._errors import wrap_base_exception  # that module imports this one
+
+        worker.convert_base_exceptions(wrap_base_exception)
+        atexit.register(end_unconstructed_actor)
     worker.reply_to_yields(_streaming.YieldStats)
     if os.environ.get(_HOOK_VARIABLE):
         _importer.install()
@@ -216,6 +223,8 @@ def init(
         )
         if config.temporary is False and (num_cpus is not None or num_gpus is not None or resources):
             raise ValueError(f"num_cpus, num_gpus and resources describe a new cluster, but the address is {address!r}")
+        if is_strict():
+            os.environ.setdefault("YR_LOG_PARTIAL_LINES", "1")
         try:
             _connect(config)
         except yr.YRError as e:

@@ -13,7 +13,8 @@ from yr import apis, worker
 from yr.ray import _names, _options, _pending, _session, _streaming, cloudpickle
 from yr.ray._collected import collected
 from yr.ray._errors import ConstructorError
-from yr.ray._exit_hook import register_actor, run_exit_hook
+from yr.ray._exit_hook import constructed, exits_in_constructor, register_actor, run_exit_hook
+from yr.ray._strict import is_strict
 
 METHOD_OPTIONS = "__ray_method_options__"  # the attribute in which @ray.method keeps its keywords
 # A handle from get_actor knows only the names of methods, so a method's defaults are kept in companion methods.
@@ -99,7 +100,12 @@ def exit_actor() -> NoReturn:
     if not _session.ensure().is_actor:
         raise TypeError("exit_actor was called outside of an actor; a task ends by returning")
     atexit.register(run_exit_hook)
-    apis.exit()
+    if is_strict():
+        worker.exit_after_call()
+    if is_strict() and not constructed.is_set():
+        exits_in_constructor.set()
+    else:
+        apis.exit()
     sys.exit(0)
 
 

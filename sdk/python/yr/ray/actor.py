@@ -281,7 +281,7 @@ def get_actor(name: str, namespace: str | None = None) -> ActorHandle:
         raise ValueError("the name and the namespace of an actor cannot be empty")
     _session.ensure()
     try:
-        return ActorHandle(apis.get_instance(name, namespace or "", timeout=0, ready=False))
+        return ActorHandle(apis.get_instance(name, namespace or "", timeout=0, ready=False, weak=_strict.is_strict()))
     except yr.YRTimeoutError:
         where = namespace or apis.get_namespace()
         raise ValueError(
