@@ -104,7 +104,7 @@ def test_a_handle_from_get_actor_keeps_no_actor_alive():
         ray.get(found.run.remote(int))
 
 
-@pytest.mark.parametrize("size", [3000, 100_000, 3_000_000])
+@pytest.mark.parametrize("size", [3000, 10_000, 100_000, 3_000_000])
 def test_arrays_are_aligned_to_64_bytes(size):
     arrays = [numpy.ones(size + extra, "uint8") for extra in range(3)]
 

@@ -51,6 +51,12 @@ def copy(to: memoryview, source: memoryview) -> None:
         sum(mine)
 
 
+def aligned_room(size: int) -> tuple[bytearray, int]:
+    """Return new memory, and the offset in it of ``size`` bytes whose address is a multiple of 64."""
+    room = bytearray(size + 64)
+    return room, -ctypes.addressof(ctypes.c_char.from_buffer(room)) % 64
+
+
 def address_of(view: memoryview) -> int:
     """Return where the bytes of a view begin."""
     address, size = ctypes.c_size_t(), ctypes.c_ssize_t()

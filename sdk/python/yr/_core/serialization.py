@@ -24,6 +24,7 @@ from yr._recipe import reducer_override as reducer_override
 from yr.object_ref import ObjectRef, _restore
 
 from . import arrays, definitions, portable
+from .copying import aligned_room
 from .definitions import _cached_property as _cached_property  # values that were stored name it here
 from .references import nested
 from .unpicklable import add_location
@@ -298,13 +299,7 @@ def decode_exact(buf: bytes | memoryview) -> Any:
 
 def _aligned_copy(buf: bytes) -> memoryview:
     """Return a read-only copy that begins at a multiple of ``ALIGN``, as values in shared memory do."""
-    room = bytearray(len(buf) + ALIGN)
-    try:
-        import ctypes
-
-        start = -ctypes.addressof(ctypes.c_char.from_buffer(room)) % ALIGN
-    except ImportError:  # this Python was built without libffi
-        start = 0
+    room, start = aligned_room(len(buf))
     view = memoryview(room)[start : start + len(buf)]
     view[:] = buf
     return view.toreadonly()

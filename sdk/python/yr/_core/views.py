@@ -10,6 +10,7 @@ There are no locks: the thread that removes an entry from a table owns that entr
 from __future__ import annotations
 
 import contextlib
+import ctypes
 import functools
 import mmap
 import os
@@ -20,6 +21,7 @@ import weakref
 from collections import OrderedDict
 from typing import Any, Callable, NamedTuple
 
+from .copying import aligned_room
 from .forks import Forks
 from .memory import KEPT_DESCRIPTORS, SPARE_SECONDS, Descriptor, Mapping, forget_pages, map_privately, size_class, unmap
 from .origin import ours
@@ -196,6 +198,7 @@ def _keep(table: OrderedDict[Any, Any], key: Any, entry: Any, most: int) -> None
 def copied(mapping: Mapping, place: Place, held: tuple[Any, ...]) -> Any:
     """hot: return a ctypes array with the bytes of a blob, which keeps what is ``held``."""
     source = mapping.array(place.offset, place.length)
-    array = type(source).from_buffer_copy(source)
+    array = type(source).from_buffer(*aligned_room(place.length))
+    ctypes.memmove(array, source, place.length)
     array.held = held
     return array
