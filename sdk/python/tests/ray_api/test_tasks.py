@@ -9,7 +9,7 @@ import numpy
 import pytest
 from node import until
 
-from . import call, errors, gate, module, only_yr, ray
+from . import call, errors, gate, module, only_yr, ray, strategies
 
 pytestmark = pytest.mark.usefixtures("node")
 VALUES = [None, b"", b"x", b"y" * 200_000, {"a": (1, 2.0)}, "text", False]
@@ -87,6 +87,13 @@ MISTAKES = {
     "call.options(resources={'CPU': 1})": ValueError,
     "call.options(num_returns='streaming').remote(int)": ValueError,
     "call.options(runtime_env={'env_vars': {'A': 1}})": TypeError,
+    "call.options(runtime_env={'pip': [1]})": TypeError,
+    "call.options(runtime_env={'excludes': 'data'})": TypeError,
+    "call.options(runtime_env={'working_dir': 1})": TypeError,
+    "call.options(scheduling_strategy=strategies.PlacementGroupSchedulingStrategy(None, 0)).remote(int)": ValueError,
+    "strategies.NodeAffinitySchedulingStrategy('a' * 56, soft=False, _spill_on_unavailable=True)": ValueError,
+    "ray.util.placement_group([{'GPU': 1.5}])": ValueError,
+    "ray.util.placement_group([{'CPU': 1}], lifetime='long')": ValueError,
     "ray.remote()": AssertionError,
     "ray.put(ref)": TypeError,
     "ray.get(1)": ValueError,
@@ -109,7 +116,7 @@ MISTAKES = {
 @pytest.mark.parametrize("mistake", MISTAKES)
 def test_mistakes(mistake):
     with pytest.raises(Exception) as raised:
-        eval(mistake, {"ray": ray, "call": call, "ref": ray.put(1), "threading": threading})
+        eval(mistake, {"ray": ray, "call": call, "ref": ray.put(1), "threading": threading, "strategies": strategies})
     assert raised.type is MISTAKES[mistake]
 
 

@@ -58,6 +58,8 @@ def alternatives(options: dict[str, Any], default_cpus: int, **actor: Any) -> li
         captures = strategy.placement_group_capture_child_tasks
         child.captures_children = parent.captures_children if captures is None else captures
         fields["resource_group_options"] = group._options_for(strategy.placement_group_bundle_index, resources)
+    elif getattr(strategy, "placement_group_bundle_index", -1) not in (-1, None):
+        reject(ValueError("placement_group_bundle_index needs a placement group"))
     elif isinstance(strategy, strategies.NodeAffinitySchedulingStrategy):
         node_name = _node_name(strategy.node_id)
         if not strategy.soft:

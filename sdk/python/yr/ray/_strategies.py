@@ -6,6 +6,7 @@ import re
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Union
 
+from yr.ray._strict import reject
 from yr.ray._unsupported import refuse_arguments
 
 if TYPE_CHECKING:
@@ -32,6 +33,8 @@ class NodeAffinitySchedulingStrategy:
 
     def __post_init__(self) -> None:
         refuse_arguments(type(self).__name__, {"_fail_on_unavailable": self._fail_on_unavailable})
+        if self._spill_on_unavailable and not self.soft:
+            reject(ValueError("_spill_on_unavailable needs soft=True"))
         if not isinstance(self.node_id, str):
             self.node_id = self.node_id.hex()
         if not re.fullmatch("[0-9a-f]{56}", self.node_id):

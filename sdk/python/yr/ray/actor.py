@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import inspect
 import math
 from types import FunctionType, GenericAlias
 from typing import Any, Callable, NoReturn
@@ -179,6 +180,10 @@ class ActorClass:
                 raise ValueError("get_if_exists needs a name")
             with contextlib.suppress(ValueError):
                 return get_actor(name, namespace)
+        if options.get("allow_out_of_order_execution") is False and inspect.getmembers(
+            self.__ray_actor_class__, inspect.iscoroutinefunction
+        ):
+            _strict.reject(ValueError("an async actor cannot have allow_out_of_order_execution=False; leave it out"))
         fields = _instance_fields(options)
         groups = tuple(fields.get("concurrency_groups", ()))
         if groups and "YR_WORKER_LOOP_PER_GROUP" not in fields["env"]:

@@ -9,7 +9,7 @@ import warnings
 from pathlib import Path
 from typing import Any
 
-from yr.ray._strict import follows_ray
+from yr.ray._strict import follows_ray, reject
 from yr.ray._tuning import warn
 from yr.ray._unsupported import message
 from yr.worker import variable_is_on
@@ -23,6 +23,18 @@ _TUNING_KEYS = ("config", "preload_modules")
 _INSTALLER_TUNING_KEYS = ("pip_check", "pip_version", "uv_check", "uv_version")
 # Ray's other keys. It keeps any further key without acting on it, and Prefect's tests pass one.
 _UNSUPPORTED_KEYS = ("container", "java_jars", "nsight", "py_executable", "rocprof_sys")
+_TYPES: dict[str, tuple[type, ...]] = {
+    **dict.fromkeys(("pip", "uv"), (list, dict, str, os.PathLike)),
+    **dict.fromkeys(("py_modules", "excludes"), (list,)),
+    "conda": (dict, str),
+    "working_dir": (str, os.PathLike),
+}
+
+
+def _has_right_type(key: str, value: Any) -> bool:
+    if key in ("pip", "uv", "excludes") and isinstance(value, list):
+        return all(isinstance(item, str) for item in value)
+    return isinstance(value, _TYPES.get(key, object))
 
 
 class RuntimeEnvConfig(dict[str, Any]):
@@ -37,6 +49,8 @@ class RuntimeEnv(dict[str, Any]):
         for key, value in self.items():
             if value and key.lstrip("_") in _UNSUPPORTED_KEYS:
                 raise NotImplementedError(message(f"runtime_env[{key!r}]"))
+            if not _has_right_type(key, value):
+                reject(TypeError(f"runtime_env[{key!r}] cannot be {value!r:.80}; see the types in Ray's manual"))
             if value and key in _TUNING_KEYS:
                 warn(f"runtime_env[{key!r}]")
             elif value and key not in _KEYS:

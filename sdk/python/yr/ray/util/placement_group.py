@@ -95,6 +95,8 @@ def validate_placement_group(
     bundles: list[dict[str, float]], strategy: str = "PACK", lifetime: str | None = None, **others: Any
 ) -> None:
     """Raise what :func:`placement_group` would raise for these arguments, without a cluster."""
+    if lifetime and lifetime not in ("detached", "non_detached"):
+        raise ValueError(f'the lifetime of a placement group must be None or "detached", but is {lifetime!r}')
     refuse_arguments("placement_group", {**others, "lifetime": lifetime})
     if strategy not in VALID_PLACEMENT_GROUP_STRATEGIES:
         raise ValueError(f"the strategy {strategy!r} is none of {VALID_PLACEMENT_GROUP_STRATEGIES}")
@@ -115,6 +117,8 @@ def _checked_bundle(bundle: Any) -> dict[str, float]:
         raise ValueError(f"a bundle must map resources to amounts, at least one above 0, but is {bundle!r}")
     if any(name.startswith(_cluster.NODE_RESOURCE) for name in bundle):
         raise NotImplementedError(message("a `node:` resource in a bundle"))
+    if bundle.get("GPU", 0) > 1 and bundle["GPU"] % 1:
+        reject(ValueError(f"a bundle's GPU above 1 must be a whole number, but is {bundle['GPU']}"))
     if "bundle" in bundle:
         reject(RaySystemError('the resource name "bundle" is reserved; choose another'))
     if "object_store_memory" in bundle:
