@@ -67,7 +67,7 @@ func openUpload(root, folder, name string) (*os.File, fs.FileInfo, error) {
 		err = fs.ErrNotExist
 	}
 	if err != nil {
-		file.Close()
+		_ = file.Close()
 		return nil, nil, err
 	}
 	return file, info, nil

@@ -31,7 +31,7 @@ type visitor struct {
 func (n *node) visit(path string, headers ...string) visitor {
 	conn, err := n.client.Transport.(*http.Transport).DialContext(n.t.Context(), "", string(n.Name)+":80")
 	require.NoError(n.t, err)
-	n.t.Cleanup(func() { conn.Close() })
+	n.t.Cleanup(func() { _ = conn.Close() })
 	v := visitor{conn, bufio.NewReader(conn), n.t}
 	v.send(fmt.Sprintf("POST /apps/demo/shop%s HTTP/1.1\r\nHost: a\r\n%s\r\n\r\n", path, strings.Join(headers, "\r\n")))
 	return v
@@ -45,7 +45,7 @@ func (v visitor) send(text string) {
 func (v visitor) status() int {
 	resp, err := http.ReadResponse(v.in, nil)
 	require.NoError(v.t, err)
-	resp.Body.Close()
+	_ = resp.Body.Close()
 	return resp.StatusCode
 }
 

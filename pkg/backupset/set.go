@@ -121,7 +121,7 @@ func (a *Added) separate(r io.Reader, w io.Writer, put func(name string, stored 
 			a.Index, err = DecodeIndex(io.TeeReader(from, to))
 		}
 		if err == nil {
-			_, err = io.Copy(to, from)
+			_, err = io.Copy(to, from) //nolint:gosec // the archive is not compressed
 		}
 		if err != nil {
 			return err

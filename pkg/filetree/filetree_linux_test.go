@@ -28,7 +28,7 @@ func newMirror(t *testing.T, script string) *mirror {
 	open := func() *os.Root {
 		root, err := os.OpenRoot(t.TempDir())
 		require.NoError(t, err)
-		t.Cleanup(func() { root.Close() })
+		t.Cleanup(func() { _ = root.Close() })
 		return root
 	}
 	m := &mirror{T: t, from: open(), target: Target{Root: open(), Admit: func(int64) error { return nil }}}

@@ -52,10 +52,10 @@ func (r *release) environments() (all []environment) {
 		add(s.Options.Image, slices.Concat(m.Pip, r.ServerPackages[s.Name]))
 	}
 	for _, task := range r.Parts.Tasks {
-		add(task.Options.Image, m.Pip)
+		add(task.Image, m.Pip)
 	}
 	for _, actor := range r.Parts.Actors {
-		add(actor.Options.Image, m.Pip)
+		add(actor.Image, m.Pip)
 	}
 	return all
 }
@@ -146,7 +146,7 @@ func (r *rollout) pinsOf(ctx context.Context, e environment) (string, error) {
 	if json.Unmarshal(text, &record) != nil {
 		r.notef("the versions of its packages are not recorded, so other nodes and a restore may get newer ones; " +
 			"upgrade all nodes to yr 0.5.0, and deploy again")
-		return "", nil
+		return "", nil //nolint:nilerr // a node of 0.4.0 writes no record
 	}
 	return strings.Join(record.Pins, "\n") + "\n", nil
 }

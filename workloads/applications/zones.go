@@ -40,7 +40,7 @@ func (r *rollout) zoneWarnings() (warnings []string) {
 func hasSameTimes(times, zone, other string) bool {
 	const samples, step = 48, (8*24 + 1) * time.Hour
 	for i := range time.Duration(samples) {
-		now := tasks.TimeOf(time.Now().Add(i * step))
+		now := tasks.TimeOf(time.Now().Add(i * step))                              //nolint:durationcheck // i counts steps
 		own, _ := tasks.Schedule{Cron: "CRON_TZ=" + zone + " " + times}.After(now) // loading has checked it
 		others, err := tasks.Schedule{Cron: "CRON_TZ=" + other + " " + times}.After(now)
 		if err != nil || own.Next != others.Next {

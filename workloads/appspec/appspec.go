@@ -15,7 +15,7 @@ type ID struct {
 	Name   string    `json:"name"`
 }
 
-// IntentsPrefix, followed by TENANT/NAME, is a record that exists while a release is being started or undone.
+// IntentsPrefix and TENANT/NAME are the key of a record that exists while a release is being started or undone.
 const IntentsPrefix = "applications/intents/"
 
 // MaxName limits the length of an application's name.

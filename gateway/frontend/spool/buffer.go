@@ -114,7 +114,7 @@ func (b *Buffer) Read(p []byte) (n int, err error) {
 
 func (b *Buffer) empty() {
 	if b.file != nil {
-		b.file.Close()
+		_ = b.file.Close()
 		b.spool.files.release(b.service, 1)
 		b.spool.disk.release(b.service, b.size-int64(len(b.head)))
 	}
