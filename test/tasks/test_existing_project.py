@@ -74,7 +74,8 @@ def between_steps(home, command, run):
     elif command.startswith("mkdir api"):
         run("curl http://127.0.0.1:18000/media/a.jpg | cmp - ~/photo")
         run("yr apps run python -m pip freeze | cmp - ~/packages")
-        until(lambda: run("yr logs mysite/beat --since 10m || true").count("beat: Starting") == 1)
+        starts = "yr logs mysite/beat --since 1h | grep -c 'release=4 .* beat: Starting'"
+        until(lambda: run(starts) == "2\n")  # the backup has the log of the first start
         run("yr schedules run sessions")
         until(lambda: "succeeded" in run("yr tasks list"))
         assert len(list(home.glob(".cache/yr/environments/*-*"))) == 1
