@@ -8,7 +8,7 @@ from collections import deque
 from yr.err_type import ErrorCode
 from yr.exception import YRError, YRInvokeError
 from yr.ray import _session, exceptions
-from yr.ray._exit_hook import constructed
+from yr.ray._base_exceptions import BaseExceptionError
 from yr.ray._ids import ActorID
 
 _WRAPPER_FRAME = r'  File ".*/yr/ray/_wrappers.py".*\n(    .*\n)*'
@@ -51,16 +51,6 @@ class ConstructorError(Exception):
     def __init__(self, *args: object) -> None:
         super().__init__(*args)
         self.actor_id = actor.hex() if (actor := _session.actor_id()) else None
-
-
-class BaseExceptionError(Exception):
-    """Has a user's exception that is no ``Exception``, which yr would not send."""
-
-
-def wrap_base_exception(error: BaseException) -> Exception:
-    """Return what a worker reports instead of such an exception."""
-    in_constructor = _session.ensure().is_actor and not constructed.is_set()
-    return ConstructorError(error) if in_constructor else BaseExceptionError(error)
 
 
 def translate(error: YRError) -> exceptions.RayError:

@@ -19,6 +19,7 @@ import cloudpickle
 import yr
 from yr import apis, worker
 from yr.ray import _importer, _streaming
+from yr.ray._base_exceptions import BaseExceptionError
 from yr.ray._exit_hook import end_unconstructed_actor
 from yr.ray._ids import ActorID, NodeID
 from yr.ray._private import preload
@@ -95,9 +96,7 @@ def set_up_worker() -> None:
         exact_results=True, reuse_after_error=True, exit_is_crash=True, keep_results=True, methods_of_class=True
     )
     if is_strict():
-        from yr.ray._errors import wrap_base_exception  # that module imports this one
-
-        worker.convert_base_exceptions(wrap_base_exception)
+        worker.convert_base_exceptions(BaseExceptionError)
         atexit.register(end_unconstructed_actor)
     worker.reply_to_yields(_streaming.YieldStats)
     if os.environ.get(_HOOK_VARIABLE):

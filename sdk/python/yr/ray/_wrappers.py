@@ -11,6 +11,7 @@ from typing import Any, Callable, NoReturn
 
 from yr import apis, worker
 from yr.ray import _names, _options, _pending, _session, _streaming, cloudpickle
+from yr.ray._base_exceptions import is_user_error
 from yr.ray._collected import collected
 from yr.ray._errors import ConstructorError
 from yr.ray._exit_hook import constructed, exits_in_constructor, register_actor, run_exit_hook
@@ -191,7 +192,9 @@ def actor_class(user_class: Any, max_pending_calls: int, groups: tuple[str, ...]
                 return
             if started is not None:
                 _run_on_new_loop(started)
-        except Exception as e:
+        except BaseException as e:
+            if not is_user_error(e):
+                raise
             raise ConstructorError(e) from e
         register_actor(self)
 
@@ -248,7 +251,9 @@ async def _await_constructor(actor: Any) -> None:
     if _constructors:
         try:
             await _constructors.pop()
-        except Exception as e:
+        except BaseException as e:
+            if not is_user_error(e):
+                raise
             raise ConstructorError(e) from e
         register_actor(actor)
 
