@@ -15,8 +15,8 @@ import (
 const (
 	// directBytes of each response are written without a buffer, because the socket takes them at once.
 	directBytes = 64 << 10
-	// downloadPatience is how long a response waits for its visitor in all, so that a fast visitor needs no file.
-	downloadPatience = 20 * time.Millisecond
+	// maxDirectWait is how long a response waits for its visitor in all, so that a fast visitor needs no file.
+	maxDirectWait = 20 * time.Millisecond
 )
 
 // download is the ResponseWriter of a request to a web application. finish must be called after the slot is free.
@@ -56,7 +56,7 @@ func (d *download) Write(p []byte) (int, error) {
 func (d *download) startBuffering() {
 	if limit := downloadLimit(d.Header(), d.call.Function); limit > 0 {
 		buffer := d.handler.spool.NewBuffer(d.call.URN, limit)
-		d.sender = &sender{to: d.ResponseWriter, buffer: buffer, patience: downloadPatience}
+		d.sender = &sender{to: d.ResponseWriter, buffer: buffer, waitLeft: maxDirectWait}
 	}
 }
 
@@ -88,7 +88,7 @@ func (d *download) finish() {
 type sender struct {
 	to       http.ResponseWriter
 	buffer   *spool.Buffer
-	patience time.Duration // what is left of downloadPatience
+	waitLeft time.Duration // what is left of maxDirectWait
 
 	mu   sync.Mutex
 	done chan struct{} // closed when the goroutine ends; nil while none runs
@@ -96,7 +96,7 @@ type sender struct {
 	err  error         // ends the response
 }
 
-// start has the appended bytes sent, and waits for that while patience is left.
+// start has the appended bytes sent, and waits for that while waitLeft is positive.
 func (s *sender) start() error {
 	s.mu.Lock()
 	s.more = true
@@ -106,13 +106,13 @@ func (s *sender) start() error {
 	}
 	done, err := s.done, s.err
 	s.mu.Unlock()
-	if s.patience > 0 {
+	if s.waitLeft > 0 {
 		began := time.Now()
 		select {
 		case <-done:
-		case <-time.After(s.patience):
+		case <-time.After(s.waitLeft):
 		}
-		s.patience -= time.Since(began)
+		s.waitLeft -= time.Since(began)
 	}
 	return err
 }
