@@ -104,13 +104,12 @@ def test_a_handle_from_get_actor_keeps_no_actor_alive():
         ray.get(found.run.remote(int))
 
 
-@pytest.mark.parametrize("size", [3000, 10_000, 100_000, 3_000_000])
+@pytest.mark.parametrize("size", [3000, 10_000, 100_000, 1_000_000])
 def test_arrays_are_aligned_to_64_bytes(size):
-    arrays = [numpy.ones(size + extra, "uint8") for extra in range(3)]
-
     def offsets(arrays):
         return {array.ctypes.data % 64 for array in arrays}
 
-    for _ in range(5):
+    for step in range(12):  # with equal sizes, an allocator would return the same address each time
+        arrays = [numpy.ones(size + 70 * step + extra, "uint8") for extra in range(3)]
         assert offsets(ray.get(ray.put(arrays))) == {0}
         assert ON_RAY or offsets(ray.get(call.remote(list, arrays))) == ray.get(call.remote(offsets, arrays)) == {0}

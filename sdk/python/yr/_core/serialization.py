@@ -407,7 +407,8 @@ def decode_args(buf: bytes | memoryview, blob: bool, fill: Callable[[list], list
     kind, nbuffers, nbody = HEAD.unpack_from(buf)
     if kind not in (PORTABLE, PICKLE):
         raise ValueError(f"arguments of unknown kind {kind}")
-    body, buffers = _split(memoryview(buf), nbuffers, nbody)
+    view = _aligned_copy(buf) if nbuffers and type(buf) is bytes else memoryview(buf)
+    body, buffers = _split(view, nbuffers, nbody)
     if kind == PORTABLE:
         return _portable_args(body, fill), {}
     decoded = _loads(body, buffers=buffers[:-1] if blob else buffers)
