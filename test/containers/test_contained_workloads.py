@@ -131,7 +131,7 @@ def test_pip_installs_once(tools: str, tmp_path: Path, runtime: str) -> None:
 def test_application_with_a_secret(node: Node, tools: str, tmp_path: Path) -> None:
     (tmp_path / "pyproject.toml").write_text(f"""[project]
 name = "packed"
-dependencies = ["h11; python_version < '3'", "openyuanrong"]
+dependencies = ["h11; python_version < '3'", "openyuanrong", "click"]
 [tool.yr]
 image = "{tools}"
 modules = ["packed"]
@@ -144,6 +144,7 @@ def where(): return os.environ["IMAGE"] + os.environ["MARK"]
 def handler(event, context): return [where(), where.start().result()]""")
     node.yr("deploy", tmp_path, "-e", "MARK=!")
     assert json.loads(node.yr("invoke", "packed/api")) == ["tools!", "tools!"]
+    assert "click==" in node.yr("apps", "show", "packed", "-o", "json")
     node.yr("apps", "remove", "packed", "--yes")
 
 

@@ -176,6 +176,18 @@ print("found:", yr.get(yr.invoke(lambda: __import__("built").FOUND).options(opti
         assert f"found: {found}" in node.run(sys.executable, "-c", program, tenant, cwd=tmp_path)
 
 
+@pytest.mark.long
+def test_a_tenants_release_records_its_packages_and_replaces_its_files(node: Node, tmp_path: Path) -> None:
+    (tmp_path / "visits.py").write_text(HANDLER)
+    (tmp_path / "requirements.txt").write_text("--no-index\nmsgpack")
+    (tmp_path / "pyproject.toml").write_text('[tool.yr]\nname = "bar"\nservices.visit.entry = "visits:visit"')
+    node.yr("deploy", tmp_path, "--tenant", "lab")
+    assert "msgpack==" in node.yr("apps", "show", "bar", "--tenant", "lab", "-o", "json")
+    node.yr("apps", "run", "--tenant", "lab", "--", "echo changed >visits.py", cwd=tmp_path)
+    assert "The release replaces them" in node.yr("deploy", tmp_path, "--tenant", "lab", "-o", "json")
+    assert node.yr("apps", "run", "--tenant", "lab", "--", "cat", "visits.py", cwd=tmp_path) == HANDLER
+
+
 def test_a_release_writes_through_no_link_of_its_tenant(node: Node, tmp_path: Path) -> None:
     project, outside = tmp_path / "inn", tmp_path / "outside"
     outside.mkdir()
