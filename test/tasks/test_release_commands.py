@@ -127,7 +127,7 @@ def assert_only_developers_of_the_tenant_reach_a_command(shop: Shop) -> None:
     with shop.node.request("POST", path, '{"argv": ["cat"]}') as response:
         to_input = f"{path}/{json.loads(response.readline())['command']}/input"
         for tenant, role, allowed in ("bank", "developer", 0), ("default", "viewer", 0), ("default", "developer", 1):
-            issued = json.loads(shop.yr("token", "create", "--tenant", tenant, "--role", role, "-o", "json"))
+            issued = json.loads(shop.node.yr("token", "create", "--tenant", tenant, "--role", role, "-o", "json"))
             for target, body in (path, '{"argv": ["true"]}'), (to_input, '{"data": "eA=="}'):
                 status, text = shop.node.ask("POST", target, body, {"X-Auth": issued["token"]})
                 assert status in ([200] if allowed else [401, 403, 404]), text
