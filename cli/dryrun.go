@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"strings"
 
+	"yr/pkg/edition"
 	"yr/pkg/yr"
 	"yr/workloads/appspec"
 )
@@ -13,7 +14,8 @@ import (
 func printDryRun(o appspec.Outcome, out *Output) error {
 	d := cmp.Or(o.DryRun, new(appspec.DryRun)) // a node of 0.4.0 sends no report
 	list := func(title string, items []string) {
-		if len(items) > 0 {
+		// Scripts for 0.4.0 take every line but the last for a difference.
+		if len(items) > 0 && o.Application.Edition.Has(edition.DryRunSecrets) {
 			out.Printf("%s: %s\n", title, Plain(strings.Join(items, ", ")))
 		}
 	}
@@ -23,8 +25,8 @@ func printDryRun(o appspec.Outcome, out *Output) error {
 		list("not checked", d.Unchecked)
 		list("secrets replaced by placeholders", d.Placeholders)
 		if len(d.Failed) == 0 {
-			out.Printf("%s: release %d loads; this was a dry run, and nothing was released\n",
-				o.Application.Name, o.Application.Release.Number)
+			result := strings.TrimSuffix("nothing was released; "+Plain(d.Caution), "; ")
+			out.Printf("%s: release %d loads; this was a dry run, and %s\n", o.Application.Name, o.Application.Release.Number, result)
 		}
 	})
 	if err != nil || len(d.Failed) == 0 {

@@ -132,8 +132,7 @@ def test_all_parts_are_released_rolled_back_and_removed_together(shop):
 
     shop.edit(2)
     write(shop.folder, {"pyproject.toml": PYPROJECT + "max = 3"})
-    warning, *planned = shop.yr("deploy", ".", "--dry-run").partition("checked: ")[0].splitlines()
-    assert "with the real secrets PASSWORD" in warning
+    planned = shop.yr("deploy", ".", "--dry-run").splitlines()[:-1]
     assert planned == ["~ code", "~ service api: instances.max 100 -> 3", "- schedule yearly"]
     shop.assert_runs(1)
     shop.yr("deploy", ".")

@@ -60,7 +60,7 @@ func (r *rollout) valuesForWorkers() map[string]string {
 	}
 	names := slices.Sorted(maps.Keys(r.newValues))
 	if !r.next.Manifest.Edition.Has(edition.DryRunSecrets) {
-		r.notef("the dry run has run the code with the real secrets %s, so it may have changed what they give access to%s",
+		r.dryRun.Caution = fmt.Sprintf("it has run the code with the real secrets %s, so it may have changed what they give access to%s",
 			strings.Join(names, ", "), r.meetOldRule(edition.DryRunSecrets))
 		return r.newValues
 	}

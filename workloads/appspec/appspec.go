@@ -84,6 +84,7 @@ type DryRun struct {
 	// Failed has the steps that have failed with placeholders, and their errors. They may pass with the real secrets.
 	Failed       []string `json:"failed,omitempty"`
 	Placeholders []string `json:"placeholders,omitempty"` // the names of the secrets that the code did not get
+	Caution      string   `json:"caution,omitempty"`      // says that the code has had the real secrets
 }
 
 // Difference is something that a release adds, changes or removes.
