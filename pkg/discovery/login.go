@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"yr/pkg/textfile"
 	"yr/pkg/yr"
 )
 
@@ -35,7 +34,12 @@ func LoginPath() string {
 
 // SavedLogin returns the zero Login if there is none.
 func SavedLogin() (saved Login, _ error) {
-	text, err := textfile.ReadRaw(LoginPath(), textfile.MaxBytes)
+	const maxBytes = 4 << 20 // as in pkg/textfile, whose dependencies the Go SDK must not get
+	if info, err := os.Stat(LoginPath()); err == nil && info.Size() > maxBytes {
+		return saved, yr.E("read the login", yr.ParamInvalid,
+			"%s is too large: the limit is %d MiB; run `yr logout`, and log in again", LoginPath(), maxBytes>>20)
+	}
+	text, err := os.ReadFile(LoginPath())
 	if errors.Is(err, fs.ErrNotExist) || err != nil && owner(LoginPath()) < 0 { // HOME may be another user's
 		return saved, nil
 	}
