@@ -21,6 +21,9 @@ import (
 // hot: once for every worker that does not fit where it was asked for.
 func (t *Table) Place(now time.Time, local yr.Node, r scheduler.Request) (plan scheduler.Plan, encoded []byte) {
 	plan = t.cluster.Place(local, r)
+	if plan.Verdict == scheduler.Placed && r.RequiredInOrder && r.Group == "" {
+		plan = t.preferEarlierRule(plan, r)
+	}
 	if plan.Verdict == scheduler.Wait && r.Group == "" {
 		if instead := scheduler.Place(t.withoutIdle(local), r); instead.Verdict == scheduler.Placed {
 			plan = instead
@@ -35,6 +38,18 @@ func (t *Table) Place(now time.Time, local yr.Node, r scheduler.Request) (plan s
 		return scheduler.Place(s, r).Verdict
 	})
 	return plan, nil
+}
+
+// preferEarlierRule replaces a plan if only idle workers keep the request from a node that its rules rank higher.
+func (t *Table) preferEarlierRule(plan scheduler.Plan, r scheduler.Request) scheduler.Plan {
+	state := t.withoutIdle(plan.Node) // the planned node wins among equals
+	if planned := t.nodes[plan.Node]; len(planned.load.IdleAvailable) == 0 {
+		state.Nodes = append(state.Nodes, *t.cluster.Node(planned.index))
+	}
+	if better := scheduler.Place(state, r); better.Verdict == scheduler.Placed && better.Node != plan.Node {
+		return better
+	}
+	return plan
 }
 
 // withoutIdle is the nodes that have idle workers, as they would be without those.

@@ -183,7 +183,6 @@ def test_auto_needs_a_running_cluster(monkeypatch, tmp_path):
         "ray.util.collective",
         "ray.init(local_mode=True)",
         "call.bind(1)",
-        "call.options(fallback_strategy=[{}])",
         "call.options(runtime_env={'nsight': 'default'})",
         "ray.util.placement_group([{'CPU': 1}], lifetime='detached')",
         "module('ray.util.multiprocessing').Pool(context='spawn')",

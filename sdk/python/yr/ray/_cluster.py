@@ -7,8 +7,10 @@ from pathlib import Path
 from typing import Any
 
 import yr
+from yr.ray import _accelerators
 from yr.ray._ids import NodeID
 from yr.ray._session import MB, ensure
+from yr.ray._strict import is_strict
 from yr.ray._tuning import warn
 
 NODE_ID_LABEL = "ray.io/node-id"
@@ -25,7 +27,16 @@ def to_yr(resources: dict[str, float]) -> dict[str, float]:
         if name == "GPU" and any("GPU" in node.capacity for node in live_nodes()):
             yr_name = name  # a node offers GPUs as a plain resource
         converted[yr_name] = amount * factor
+    if "GPU/.+/count" in converted and (name := undeclared_accelerator(converted)):
+        del converted[name]
+        converted[_accelerators.gpus_of(name)] = converted.pop("GPU/.+/count")
     return converted
+
+
+def undeclared_accelerator(resources: Iterable[str]) -> str | None:
+    """Return a requested accelerator type that no node declares as a resource, so that it means a model of GPU."""
+    types = (name for name in resources if name.startswith(_accelerators.RESOURCE) and is_strict())
+    return next((name for name in types if not any(name in node.capacity for node in live_nodes())), None)
 
 
 def from_yr(resources: dict[str, float]) -> dict[str, float]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import functools
 from typing import Any
 
+from yr.ray import _options, _wrappers
 from yr.ray.actor import ActorClass
 from yr.ray.remote_function import RemoteFunction
 
@@ -23,4 +24,6 @@ def _decorate(options: dict[str, Any], target: Any) -> Any:
         return ActorClass(target, options)
     if isinstance(target, (RemoteFunction, ActorClass)) or not (callable(target) and hasattr(target, "__qualname__")):
         raise TypeError(f"@ray.remote takes a function or a class, but got {target!r}")
-    return RemoteFunction(target, options)
+    function = RemoteFunction(target, options)
+    _options.check_num_returns(options, _wrappers.is_generator(target))
+    return function

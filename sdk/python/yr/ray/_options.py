@@ -23,6 +23,7 @@ _PLACEMENT: dict[str, Any] = {
     "resources": dict,
     "accelerator_type": str,
     "label_selector": dict,
+    "fallback_strategy": list,
     "runtime_env": dict,
     "placement_group": object,
     "placement_group_bundle_index": int,
@@ -71,7 +72,7 @@ _SMALLEST_AMOUNT = 0.0001  # of a resource
 _LABEL = r"[A-Za-z0-9]([\w.-]{0,61}[A-Za-z0-9])?"
 _LABEL_KEY = rf"([A-Za-z0-9.-]{{1,253}}/)?{_LABEL}"
 _SELECTOR = rf"(!?({_LABEL}|in\({_LABEL}(, ?{_LABEL})*\)))?"
-_UNSUPPORTED = ("object_store_memory", "fallback_strategy", "enable_tensor_transport", "tensor_transport")
+_UNSUPPORTED = ("object_store_memory", "enable_tensor_transport", "tensor_transport")
 
 
 def checked(kind: str, options: dict[str, Any]) -> dict[str, Any]:
@@ -109,6 +110,8 @@ def _check_value(name: str, value: Any) -> None:
         _check_amount(name, value)
     elif name == "label_selector":
         _check_selector(value)
+    elif name == "fallback_strategy":
+        _check_fallbacks(value)
     elif name == "placement_group" and not hasattr(value, "bundle_specs"):
         reject(TypeError(f"the option placement_group must be a PlacementGroup, but is {value!r}"))
     elif name == "_generator_backpressure_num_objects" and value == 0:
@@ -147,6 +150,20 @@ def _check_selector(selector: dict[str, str]) -> None:
             reject(ValueError(f"the label_selector {key!r}: {text!r} is malformed; {advice}"))
 
 
+def _check_fallbacks(entries: list[Any]) -> None:
+    for entry in entries:
+        has_one_key = isinstance(entry, dict) and list(entry) == ["label_selector"]
+        if not has_one_key or not isinstance(entry["label_selector"] or {}, dict):
+            raise ValueError(f'an entry of fallback_strategy must be {{"label_selector": {{...}}}}, but is {entry!r}')
+        _check_selector(entry["label_selector"] or {})
+
+
+def check_num_returns(options: dict[str, Any], yields: bool) -> None:
+    """Refuse a decorator's ``num_returns`` that is only for generators."""
+    if isinstance(options.get("num_returns"), str) and not yields:
+        reject(ValueError(f'num_returns="{options["num_returns"]}" needs a function that yields'))
+
+
 def _is_exception_class(value: Any) -> bool:
     return isinstance(value, type) and issubclass(value, Exception)
 
@@ -167,4 +184,10 @@ def cache_key(options: dict[str, Any]) -> Any:
 
 def snapshot(options: dict[str, Any]) -> dict[str, Any]:
     """Copy options that will be cached, because the caller may change their dicts, lists and strategies later."""
-    return {name: snapshot(value) if isinstance(value, dict) else copy.copy(value) for name, value in options.items()}
+    return {name: _copied(value) for name, value in options.items()}
+
+
+def _copied(value: Any) -> Any:
+    if isinstance(value, list):
+        return [snapshot(item) if isinstance(item, dict) else item for item in value]
+    return snapshot(value) if isinstance(value, dict) else copy.copy(value)

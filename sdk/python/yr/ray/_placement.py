@@ -7,9 +7,9 @@ import re
 from typing import Any
 
 import yr
-from yr.ray import _cluster, _session, _strategies as strategies
+from yr.ray import _accelerators, _cluster, _session, _strategies as strategies
 from yr.ray._ids import NodeID
-from yr.ray._strict import deprecated, is_strict, reject
+from yr.ray._strict import deprecated, follows_ray, is_strict, reject
 from yr.ray.runtime_env import for_yr, inherit
 
 _NO_TIME_LIMIT = -1
@@ -35,7 +35,10 @@ def alternatives(options: dict[str, Any], default_cpus: int, **actor: Any) -> li
     child.default_lifetime = parent.default_lifetime
     amounts = _cluster.to_yr(resources)
     fields: dict[str, Any] = {"schedule_timeout_ms": _NO_TIME_LIMIT, "wait_for_node": True}
-    required = _conditions({key: _parse_selector(text) for key, text in (options.get("label_selector") or {}).items()})
+    selectors = _selectors(options)
+    if len(selectors) > 1:
+        fields["required_priority"] = True
+    required: list[yr.LabelOperator] = []
     preferences: list[list[yr.LabelOperator]] = [[]]
 
     # Ray places a plain actor only where there is a CPU, although the actor does not reserve it.
@@ -46,10 +49,7 @@ def alternatives(options: dict[str, Any], default_cpus: int, **actor: Any) -> li
             del amounts[name]
             names = [node.id for node in _cluster.live_nodes() if name in _cluster.implicit_resources(node)]
             required.append(_on_nodes(names or [name]))
-    if (model := options.get("accelerator_type")) and "GPU/.+/count" in amounts:
-        amounts[f"GPU/.*{re.escape(model)}.*/count"] = amounts.pop("GPU/.+/count")
-    elif model:
-        raise ValueError("accelerator_type selects a model of GPU, so it needs num_gpus and real GPUs")
+    required += _select_accelerator(options.get("accelerator_type"), amounts)
 
     if isinstance(strategy, strategies.PlacementGroupSchedulingStrategy) and strategy.placement_group:
         group = child.placement_group = strategy.placement_group
@@ -88,13 +88,38 @@ def alternatives(options: dict[str, Any], default_cpus: int, **actor: Any) -> li
     cpu = amounts.pop("CPU") if amounts.get("CPU", 0) >= _SMALL_CPU else 0
     fields.update(cpu=cpu, memory=amounts.pop("Memory", 0), custom_resources=amounts)
     fields.update(runtime_env=for_yr(child.runtime_env), env=child.worker_variables())
-    return [{**fields, "schedule_affinities": _rules(required, preferred)} for preferred in preferences]
+    choices = [selector + required for selector in selectors]
+    return [{**fields, "schedule_affinities": _rules(choices, preferred)} for preferred in preferences]
+
+
+def _select_accelerator(model: str | None, amounts: dict[str, float]) -> list[yr.LabelOperator]:
+    """Return the conditions for an accelerator type that ``to_yr`` has not converted, and adjust the amounts."""
+    if model and not follows_ray("accelerator_type matches any part of a model's name, so A10 selects an A100"):
+        if "GPU/.+/count" not in amounts:
+            raise ValueError("accelerator_type selects a model of GPU, so it needs num_gpus and real GPUs")
+        amounts[f"GPU/.*{re.escape(model)}.*/count"] = amounts.pop("GPU/.+/count")
+    resource = _cluster.undeclared_accelerator(amounts)
+    if resource and (nodes := _accelerators.nodes_with_gpus(resource, _cluster.live_nodes())):
+        del amounts[resource]
+        return [_on_nodes(nodes)]
+    return []
+
+
+def _selectors(options: dict[str, Any]) -> list[list[yr.LabelOperator]]:
+    """Return the conditions of ``label_selector``, and then those of each entry of ``fallback_strategy``."""
+    given = [entry.get("label_selector") or {} for entry in (options, *(options.get("fallback_strategy") or ()))]
+    if not given[0]:
+        return [[]]
+    any_node = [yr.LabelOperator(yr.OperatorType.LABEL_EXISTS, "NODE_ID", [])]
+    return [_conditions({key: _parse_selector(text) for key, text in one.items()}) or any_node for one in given]
 
 
 def _requested(options: dict[str, Any], default_cpus: int) -> dict[str, float]:
     cpus = default_cpus if options.get("num_cpus") is None else options["num_cpus"]
     amounts = {"CPU": cpus, "GPU": options.get("num_gpus"), "memory": options.get("memory")}
     amounts.update(options.get("resources") or {})
+    if options.get("accelerator_type") and is_strict():
+        amounts[_accelerators.RESOURCE + options["accelerator_type"]] = _accelerators.AMOUNT
     return {name: float(amount) for name, amount in amounts.items() if amount}
 
 
@@ -143,6 +168,7 @@ def _on_nodes(names: list[str]) -> yr.LabelOperator:
     return yr.LabelOperator(yr.OperatorType.LABEL_IN, "NODE_ID", names)
 
 
-def _rules(required: list[yr.LabelOperator], preferred: list[yr.LabelOperator]) -> list[yr.Affinity]:
-    by_type = {yr.AffinityType.REQUIRED: required, yr.AffinityType.PREFERRED: preferred}
-    return [yr.Affinity(yr.AffinityKind.RESOURCE, kind, tests) for kind, tests in by_type.items() if tests]
+def _rules(choices: list[list[yr.LabelOperator]], preferred: list[yr.LabelOperator]) -> list[yr.Affinity]:
+    """Return rules under which a node must meet all conditions of one of the choices."""
+    rules = [*((yr.AffinityType.REQUIRED, tests) for tests in choices), (yr.AffinityType.PREFERRED, preferred)]
+    return [yr.Affinity(yr.AffinityKind.RESOURCE, kind, tests) for kind, tests in rules if tests]

@@ -200,7 +200,11 @@ class ActorClass:
 
     def options(self, **options: Any) -> ActorClass:
         """Return the class with some options changed. This class keeps its own."""
+        if "concurrency_groups" in options:
+            _strict.reject(ValueError("concurrency_groups can only be set in @ray.remote"))
         variant = ActorClass(self.__ray_actor_class__, {**self._default_options, **options})
+        if options.get("get_if_exists") and not variant._default_options.get("name"):
+            _strict.reject(ValueError("get_if_exists needs a name"))
         variant._yr_class = self._yr_class
         return variant
 
@@ -250,7 +254,7 @@ def _instance_fields(options: dict[str, Any]) -> dict[str, Any]:
     fields.update({name: options[name] for name in ("name", "namespace", "concurrency_groups") if options.get(name)})
     fields.update(
         recover_retry_times=math.inf if restarts == -1 else restarts,
-        method_retry_times=None if retries == -1 else retries,
+        method_retry_times=math.inf if retries == -1 else retries,
         custom_extensions={"RECOVER_RETRY_TIMEOUT": "0"},
     )
     if (options.get("lifetime") or _session.ensure().default_lifetime) == "detached":
@@ -273,7 +277,9 @@ def method(function: Any = None, /, **options: Any) -> Any:
     options = _method_options(options)
 
     def decorate(target: Any) -> Any:
-        setattr(getattr(target, "__func__", target), _wrappers.METHOD_OPTIONS, options)
+        plain = getattr(target, "__func__", target)
+        _options.check_num_returns(options, _wrappers.is_generator(plain))
+        setattr(plain, _wrappers.METHOD_OPTIONS, options)
         return apis.method(**_wrappers.method_fields(options))(target)
 
     return decorate if function is None else decorate(function)

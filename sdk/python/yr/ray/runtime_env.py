@@ -51,6 +51,8 @@ class RuntimeEnv(dict[str, Any]):
                 raise NotImplementedError(message(f"runtime_env[{key!r}]"))
             if not _has_right_type(key, value):
                 reject(TypeError(f"runtime_env[{key!r}] cannot be {value!r:.80}; see the types in Ray's manual"))
+            if key in ("pip", "uv") and isinstance(value, dict) and "packages" not in value:
+                reject(ValueError(f"runtime_env[{key!r}] is a dict, so it needs the key 'packages'"))
             if value and key in _TUNING_KEYS:
                 warn(f"runtime_env[{key!r}]")
             elif value and key not in _KEYS:
