@@ -112,6 +112,9 @@ func (t *Table) CanReconstruct(id yr.ID) bool {
 		if kept == nil {
 			return false
 		}
+		if target, ok := kept.Call.Target.(Stateful); ok && target.Reruns(&kept.Call) == 0 { // its instance has ended
+			return false
+		}
 		for _, argument := range kept.Call.deps.List() {
 			if !seen[argument] && t.objects.Get(argument) == nil {
 				seen[argument], missing = true, append(missing, argument)

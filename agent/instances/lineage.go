@@ -28,12 +28,14 @@ type blueprint struct {
 	substitute *Instance // the latest one, or nil
 }
 
-// Reruns implements calls.Stateful.
+// Reruns implements calls.Stateful. An instance that is never restarted repeats a call only if its options say so.
 func (m mailbox) Reruns(c *calls.Call) uint32 {
-	if m.in.proxy != nil || !m.in.restartable() {
+	attempts := cmp.Or(c.MaxAttempts, m.in.options.GetMethodAttempts())
+	mayRepeat := m.in.restartable() || attempts > 0 && !m.in.resolve().stopping()
+	if m.in.proxy != nil || !mayRepeat {
 		return 0
 	}
-	return cmp.Or(c.MaxAttempts, m.in.options.GetMethodAttempts(), math.MaxInt32) - 1
+	return cmp.Or(attempts, math.MaxInt32) - 1
 }
 
 // PrepareReruns implements calls.Stateful.
