@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import _thread
+import mmap
 import os
 from typing import Any
 
 import pytest
-from yr._core import copying
+from yr._core import copying, memory
 
 SOURCE = memoryview(os.urandom((8 << 20) + 3))
 
@@ -23,6 +24,20 @@ def test_every_byte_arrives_and_no_other_changes(size: int) -> None:
     to = bytearray(size + 2)
     copying.copy(memoryview(to)[1:-1], SOURCE[:size])
     assert to == b"\0" + SOURCE[:size] + b"\0"
+
+
+@pytest.mark.parametrize("offset", [0, 64, copying.HUGE_PAGE - 1])
+@pytest.mark.parametrize("huge", [False, True])
+def test_cold_pages_get_every_byte_and_go_back_to_the_kernel(offset, huge):
+    size, file = 16 << 20, memory.Descriptor(os.memfd_create("slab"))
+    os.ftruncate(file.fd, size)
+    mapping = memory.AlignedMapping(file.fd, size)
+    assert mapping.address % copying.HUGE_PAGE == 0
+    copying.copy(memory.held_view(mapping, offset, len(SOURCE)), SOURCE, cold=True, huge=huge)
+    assert os.pread(file.fd, size, 0) == (bytes(offset) + SOURCE).ljust(size, b"\0")
+    with mmap.mmap(file.fd, size) as other:
+        other.madvise(mmap.MADV_REMOVE)
+    assert os.fstat(file.fd).st_blocks == 0
 
 
 def test_a_source_may_have_gaps() -> None:

@@ -8,15 +8,22 @@ from __future__ import annotations
 
 import _thread
 import ctypes
+import functools
+import mmap
 import os
+from collections.abc import Iterator
 from itertools import chain, starmap
 
 from .origin import ours
 
 SHARE = 8 << 20  # minimum bytes per thread
 THREADS = 4  # more threads gain no bandwidth
+HUGE_PAGE = 2 << 20
+MADV_POPULATE_WRITE = 23  # Linux 5.14; failure means only that pages are mapped on first use
+_MADV_COLLAPSE = 25  # Linux 6.1; failure means only that the pages stay small
 
 _libc = ctypes.CDLL(None)
+_libc.madvise.argtypes = [ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int]
 _RWLock = ctypes.c_uint64 * 16  # space for a pthread_rwlock_t; all zeros is unlocked
 _locate = ctypes.PYFUNCTYPE(ctypes.c_int, ctypes.py_object, ctypes.c_void_p, ctypes.c_void_p)(
     ("PyObject_AsReadBuffer", ctypes.pythonapi)
@@ -28,15 +35,25 @@ def threads(size: int) -> int:
     return 1 if size < 2 * SHARE else min(size // SHARE, THREADS, len(os.sched_getaffinity(0)))
 
 
-def copy(to: memoryview, source: memoryview) -> None:
-    """Do what ``to[:] = source`` does, for views of bytes that do not overlap."""
+def copy(to: memoryview, source: memoryview, cold: bool = False, huge: bool = False) -> None:
+    """Do what ``to[:] = source`` does, for views of bytes that do not overlap.
+
+    With ``cold``, the pages of ``to`` are not mapped yet. With ``huge`` too, they are allocated as huge pages.
+    """
     size = len(source)
     count = threads(size)
     if count < 2 or not source.c_contiguous or not size == source.nbytes == len(to):
         to[:] = source
         return
     target, start, step = address_of(to), address_of(source), -(-size // count)
-    chunks = starmap(ctypes.memmove, [(target + at, start + at, min(step, size - at)) for at in range(0, size, step)])
+    chunks: Iterator[int]
+    if cold:
+        starts = [0, *range(-target % HUGE_PAGE or HUGE_PAGE, size, HUGE_PAGE)]
+        ranges = zip(starts, [*starts[1:], size])
+        chunks = map(sum, [_map_and_copy(target + at, start + at, end - at, huge) for at, end in ranges])
+    else:
+        moves = [(target + at, start + at, min(step, size - at)) for at in range(0, size, step)]
+        chunks = starmap(ctypes.memmove, moves)
     # Helpers hold the read lock while they copy. A helper that starts late finds no chunk left.
     lock, unlock = [(_RWLock(),)], _libc.pthread_rwlock_unlock
     mine = chain(chunks, starmap(_libc.pthread_rwlock_wrlock, lock), starmap(unlock, lock))
@@ -49,6 +66,27 @@ def copy(to: memoryview, source: memoryview) -> None:
             raise  # else there are no more threads, and we copy alone
     finally:
         sum(mine)
+
+
+def _map_and_copy(target: int, source: int, size: int, huge: bool) -> Iterator[int]:
+    """Return the calls that fill at most one huge page. One system call is cheaper than a fault for each small page."""
+    lead = target % mmap.PAGESIZE
+    advice = [(target - lead, lead + size, MADV_POPULATE_WRITE)]
+    if huge and size == HUGE_PAGE:  # The kernel collapses only a range that has a page.
+        advice[:0] = (target, 1, MADV_POPULATE_WRITE), (target, size, _MADV_COLLAPSE)
+    return chain(starmap(_libc.madvise, advice), starmap(ctypes.memmove, [(target, source, size)]))
+
+
+@functools.cache
+def allows_huge_pages() -> bool:
+    """Return whether the machine has transparent huge pages turned on. MADV_COLLAPSE would ignore that setting."""
+    try:
+        with open("/sys/kernel/mm/transparent_hugepage/enabled", "rb") as setting:
+            return b"[never]" not in setting.read()
+    except OSError as e:
+        if not ours(e):
+            raise
+        return False
 
 
 def aligned_room(size: int) -> tuple[bytearray, int]:

@@ -44,7 +44,6 @@ _MAP_FIXED = 0x10
 _MAP_NORESERVE = 0x4000
 _MADV_REMOVE = 9
 _MADV_HUGEPAGE = 14
-_MADV_POPULATE_WRITE = 23  # Linux 5.14; failure means only that pages are mapped on first use
 
 _libc = ctypes.CDLL(None, use_errno=True)
 _libc.mmap.restype = ctypes.c_void_p
@@ -102,7 +101,25 @@ class Mapping:
     def populate(self, offset: int, length: int) -> bool:
         """Map the pages of a range for writing, and return whether the kernel did; releases the GIL."""
         start = offset & -mmap.PAGESIZE
-        return not _libc.madvise(self.address + start, offset + length - start, _MADV_POPULATE_WRITE)
+        return not _libc.madvise(self.address + start, offset + length - start, copying.MADV_POPULATE_WRITE)
+
+
+class AlignedMapping(Mapping):
+    """A shared, writable mapping at an address at which the kernel can give it huge pages."""
+
+    __slots__ = ()
+
+    def __init__(self, fd: int, size: int) -> None:
+        reserved = size + copying.HUGE_PAGE
+        address = _libc.mmap(None, reserved, 0, mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS, -1, 0)
+        if address != _MAP_FAILED:
+            self.__del__ = functools.partial(_libc.munmap, address, reserved)
+            aligned = address + -address % copying.HUGE_PAGE
+            address = _libc.mmap(aligned, size, mmap.PROT_READ | mmap.PROT_WRITE, mmap.MAP_SHARED | _MAP_FIXED, fd, 0)
+        if address == _MAP_FAILED:
+            raise OSError(ctypes.get_errno(), f"cannot map {size} bytes of shared memory")
+        self.address = address
+        self.size = size
 
 
 class Copy(Mapping):
@@ -191,19 +208,28 @@ class Slab:
         self.idle_since = time.monotonic()
 
     def _open(self, descriptor: Descriptor) -> None:
-        self.mapping: Any = Mapping(descriptor.fd, self.size, True)
+        fd, is_large = descriptor.fd, self.own and copying.threads(self.size) > 1
+        self.mapping: Any = AlignedMapping(fd, self.size) if is_large else Mapping(fd, self.size, True)
         self.view = memoryview(self.mapping.array(0, self.size)).cast("B")
 
     def write(self, offset: int, value: Serialized, cold: bool) -> None:
         """Fill space with a value. ``cold``: its pages were never touched."""
         view, descriptor, large = self.view, self.descriptor, value.size >= PWRITE_FROM
+        huge = large and cold and self._takes_huge_pages()
         for at, part in value.parts:
             if large and copying.threads(len(part)) > 1:
-                copying.copy(view[offset + at : offset + at + len(part)], memoryview(part))
+                copying.copy(view[offset + at : offset + at + len(part)], memoryview(part), cold, huge)
             elif large and cold and descriptor is not None:
                 _pwrite(descriptor.fd, part, offset + at)
             else:
                 view[offset + at : offset + at + len(part)] = part
+
+    def _takes_huge_pages(self) -> bool:
+        """Existing pages stay: the kernel would copy them, and charge a container for what its node has allocated."""
+        descriptor = self.descriptor
+        if descriptor is None or not isinstance(self.mapping, AlignedMapping):
+            return False
+        return copying.allows_huge_pages() and not os.fstat(descriptor.fd).st_blocks
 
     def populate(self, offset: int, length: int) -> None:
         """Map the pages of a range, so that writing there again is a plain copy."""
