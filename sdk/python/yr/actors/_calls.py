@@ -12,11 +12,11 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Callable, NamedTuple
 
 from yr import _idempotency, _release, _units
-from yr._core import deferred
 
 from . import _encoding, _hints, _node
 from ._dump import Note, gather
 from ._load import Tolerant
+from ._parameters import parameters_of
 
 if TYPE_CHECKING:
     from typing_extensions import ParamSpec
@@ -89,16 +89,18 @@ class Method:
     def _payload(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> _encoding.Payload:
         """Encode the arguments as a list or a dictionary, as the HTTP API takes them."""
         given: Any = args or kwargs
-        signature = deferred.signature(self.function) if self.function and given else None
+        if not given:
+            return _encoding.Payload(b"{}")
+        parameters = parameters_of(self.function)
         if args and kwargs:
-            if signature is None:
+            if self.function is None:
                 raise TypeError("without the actor's class, give arguments either all by position or all by name")
-            signature.bind(None, *args, **kwargs)
-            given = {**dict(zip(list(signature.parameters)[1:], args)), **kwargs}
+            parameters.signature.bind(None, *args, **kwargs)
+            given = {**dict(zip(list(parameters.signature.parameters)[1:], args)), **kwargs}
         hints = self._annotations()
         parts = {
             str(at): _encoding.dump(hints.get(name, Any), given[at], name, sent=True)
-            for at, name in parameters(signature, given).items()
+            for at, name in parameters.names(given).items()
         }
         plain, note = gather(parts)
         return _encoding.payload(given, plain if isinstance(given, dict) else list(plain.values()), note)
@@ -111,16 +113,6 @@ class Method:
             return Tolerant().load(hint, reply.plain, reply.note, f"the result of {self.action}")
         except ValueError as e:
             raise _node.ActorError(_node.DESERIALIZATION, message=f"{e}; the method has run") from None
-
-
-def parameters(signature: inspect.Signature | None, given: Any) -> dict[Any, str]:
-    """The name of the parameter that takes each argument of a list or dictionary, by its index or key."""
-    declared = list(signature.parameters.values())[1:] if signature else []
-    if isinstance(given, dict):
-        named = {p.name for p in declared if p.kind in (p.POSITIONAL_OR_KEYWORD, p.KEYWORD_ONLY)}
-        return {name: name if name in named else f"argument {name}" for name in given}
-    names = [p.name for p in declared if p.kind in (p.POSITIONAL_ONLY, p.POSITIONAL_OR_KEYWORD)]
-    return {at: names[at] if at < len(names) else f"argument {at + 1}" for at in range(len(given))}
 
 
 class Reply(NamedTuple):

@@ -71,6 +71,9 @@ def dump(hint: Any, value: Any, where: str, *, exact: bool = False, sent: bool =
     Without ``exact``, a value that does not match its annotation is left for the reader to convert or reject.
     With ``sent``, the note lets a reader of another release keep the fields that it does not know.
     """
+    kind = type(value)
+    if kind in _hints.NATIVE and (hint is kind or hint is Any) and (kind is not str or value.isascii()):
+        return value, {}  # JSON would join two surrogates, and changes no other value of these classes
     walk = Dump()
     try:
         plain, note = walk.value(hint, value)

@@ -10,13 +10,13 @@ from collections.abc import Sequence
 from typing import Any
 
 from yr import _django, _idempotency, _python_version, _records, _release
-from yr._core import deferred
 
 from . import _calls, _encoding, _hints
 from ._classes import methods, state_of
 from ._encoding import Encoded
 from ._load import Tolerant, load
 from ._node import DESERIALIZATION, PARAM_INVALID, USER_EXCEPTION
+from ._parameters import parameters_of
 from ._request_keys import RequestKeys
 from ._state import State
 
@@ -35,7 +35,7 @@ def _load_argument(hint: Any, plain: Any, note: dict[str, Any], name: str) -> An
 class _Class:
     def __init__(self, cls: Any) -> None:
         self.cls, self.state = cls, state_of(cls)
-        self.methods = {name: (f, deferred.signature(f), _hints.hints(f)) for name, f in methods(cls).items()}
+        self.methods = {name: (f, parameters_of(f), _hints.hints(f)) for name, f in methods(cls).items()}
 
     def load(self, stored: Encoded) -> State:
         try:
@@ -45,22 +45,19 @@ class _Class:
             raise _Failure(DESERIALIZATION, f"its state does not fit its class: {e}. {advice}") from None
 
     def call(self, actor: Any, action: str, payload: Encoded, single_argument: bool) -> Any:
-        function, signature, hints = self.methods[action]
+        function, parameters, hints = self.methods[action]
         try:
             given, note = json.loads(payload.data) if payload.data else None if single_argument else [], payload.note()
             if single_argument or not isinstance(given, (list, dict)):
                 given, note = [given], {"in": {"0": note}}
-            if isinstance(given, dict):
-                signature.bind(actor, **given)
-            else:
-                signature.bind(actor, *given)
+            parameters.check(given)
             notes = note.get("in", {})
             values = {
                 at: _load_argument(hints.get(name, Any), given[at], notes.get(str(at), {}), name)
-                for at, name in _calls.parameters(signature, given).items()
+                for at, name in parameters.names(given).items()
             }
         except (TypeError, ValueError, AttributeError, RecursionError) as e:
-            raise _Failure(PARAM_INVALID, f"the arguments do not fit {action}{signature}: {e}") from None
+            raise _Failure(PARAM_INVALID, f"the arguments do not fit {action}{parameters.signature}: {e}") from None
         result = function(actor, **values) if isinstance(given, dict) else function(actor, *values.values())
         if inspect.iscoroutine(result):
             import asyncio

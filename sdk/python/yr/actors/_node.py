@@ -88,7 +88,12 @@ def actor_request(method: str, names: tuple[str, ...], body: bytes | None = None
             )
     if local:
         return local.actor_request(method, names, body, query)
-    return request(method, "/".join(["/actors", *(quote(name, safe="") for name in names)]), body, **query)
+    return request(method, _path_of(names), body, **query)
+
+
+@functools.lru_cache(1024)
+def _path_of(names: tuple[str, ...]) -> str:
+    return "/".join(["/actors", *(quote(name, safe="") for name in names)])
 
 
 def request(method: str, target: str, body: bytes | None, **query: Any) -> Any:
@@ -102,9 +107,10 @@ def request(method: str, target: str, body: bytes | None, **query: Any) -> Any:
         connection = _Connection(where)
     headers = f"Traceparent: {traceparent}\r\n" if (traceparent := tracing.traceparent()) else ""
     headers += http.tenant_header(own.tenant)
+    encoded = "noted=1" if query == {"noted": 1} else urlencode(query)  # hot: most calls have no other parameter
     try:
         with own.blocked():
-            status, text = connection.exchange(method, f"{target}?{urlencode(query)}", headers, body or b"", _TIMEOUT)
+            status, text = connection.exchange(method, f"{target}?{encoded}", headers, body or b"", _TIMEOUT)
         response = json.loads(text)
     except (OSError, ValueError) as e:
         why = f"the node did not answer {target} ({e!r}), which may have been done or not; see `yr status`"

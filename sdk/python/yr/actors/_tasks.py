@@ -9,7 +9,7 @@ from typing import Any, Callable
 import msgpack
 
 from yr._core import tracing
-from yr._tasks import calls, client, steps
+from yr._tasks import branches, calls, client, steps
 from yr._tasks.task import Task
 
 from ._encoding import Payload
@@ -60,5 +60,7 @@ def as_step(name: str, shown: tuple[str, Payload | None], key: str | None, send:
                     raise
             time.sleep(_RETRY_DELAY)
 
+    if not branches.outside_steps():  # hot: only a step needs the decoded arguments
+        return request(None)[0]
     actor, payload = shown
     return steps.once(name, (actor, payload.plain()) if payload else (actor,), request)
