@@ -104,13 +104,17 @@ func (r *reader) read() {
 	if r.spin() {
 		return
 	}
-	if r.fill(r.sock.TryRead) == 0 && r.err == nil {
+	waited := false
+	n := r.fill(func(b []byte) (n int, err error) {
+		n, waited, err = r.sock.ReadOrWait(b)
+		return n, err
+	})
+	if waited {
 		r.relieved = false
-		if r.fill(r.sock.Read) <= longRead {
-			return
-		}
 	}
-	r.relieve()
+	if !waited || n > longRead {
+		r.relieve()
+	}
 }
 
 func (r *reader) fill(read func([]byte) (int, error)) (n int) {

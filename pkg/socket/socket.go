@@ -22,6 +22,8 @@ type Socket struct {
 	file, epoll   *os.File
 	raw, rawEpoll syscall.RawConn
 	closed        sync.Once
+	pending       pendingRead
+	attemptRead   func(uintptr) bool // tryPendingRead, bound once
 }
 
 // New duplicates the descriptor of a connection. The caller closes the original.
@@ -38,6 +40,7 @@ func New(conn syscall.RawConn) (*Socket, error) {
 	// os.NewFile registers a descriptor with the poller only if it is non-blocking at that moment.
 	err = errors.Join(unix.EpollCtl(epoll, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: unix.EPOLLIN}), unix.SetNonblock(epoll, true), unix.SetNonblock(fd, false))
 	s := &Socket{file: os.NewFile(uintptr(fd), "session"), epoll: os.NewFile(uintptr(epoll), "gate")}
+	s.attemptRead = s.tryPendingRead
 	s.raw, _ = s.file.SyscallConn() // fails for nil only
 	s.rawEpoll, _ = s.epoll.SyscallConn()
 	if err = errors.Join(err, unix.SetNonblock(fd, true), s.epoll.SetDeadline(time.Time{})); err != nil { // SetDeadline fails if the registration failed
@@ -52,15 +55,37 @@ func duplicate(conn syscall.RawConn) (fd int, err error) {
 }
 
 // Read blocks until data arrives.
-func (s *Socket) Read(b []byte) (n int, err error) {
-	closed := s.rawEpoll.Read(func(uintptr) bool {
-		n, err = s.TryRead(b)
-		return n > 0 || err != nil
-	})
-	if closed != nil {
-		return 0, closed
-	}
+func (s *Socket) Read(b []byte) (int, error) {
+	n, _, err := s.ReadOrWait(b)
 	return n, err
+}
+
+// ReadOrWait is like Read, and also reports whether it had to wait.
+//
+// hot: once per read.
+func (s *Socket) ReadOrWait(b []byte) (n int, waited bool, err error) {
+	s.pending = pendingRead{b: b}
+	closed := s.rawEpoll.Read(s.attemptRead)
+	read := s.pending
+	s.pending.b = nil
+	if closed != nil {
+		return 0, true, closed
+	}
+	return read.n, read.attempts > 1, read.err
+}
+
+// pendingRead has the argument and the results of ReadOrWait. A closure would allocate them for each read.
+type pendingRead struct {
+	b           []byte
+	n, attempts int
+	err         error
+}
+
+func (s *Socket) tryPendingRead(uintptr) (done bool) {
+	read := &s.pending
+	read.attempts++
+	read.n, read.err = s.TryRead(read.b)
+	return read.n > 0 || read.err != nil
 }
 
 // TryRead is like Read, but returns 0 and no error if no data is available.
