@@ -2,7 +2,7 @@ package capacity
 
 import "yr/pkg/yr"
 
-// Resize turns a running worker's claim into one that differs only in memory. It does so if the node and the tenant's
+// Resize turns a running worker's claim into one that needs the same apart from memory. It does so if the node and the tenant's
 // quota have the memory, and confirm agrees.
 func (l *Ledger) Resize(c, to *Claim, confirm func() bool) bool {
 	growth := to.Need[yr.Memory] - c.Need[yr.Memory]

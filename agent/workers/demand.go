@@ -38,12 +38,13 @@ type Requester interface {
 
 // Demand gets the workers for a requester: it waits for resources, asks the leader, and avoids nodes that fail.
 type Demand struct {
-	table     *Table
-	requester Requester
-	ticket    capacity.Ticket
-	nestedIn  *calls.Caller // the worker whose call waits, as of the ticket
-	inFlight  bool          // a request to the leader
-	queryAt   time.Time     // the earliest next one
+	table       *Table
+	requester   Requester
+	ticket      capacity.Ticket
+	nestedIn    *calls.Caller // the worker whose call waits, as of the ticket
+	inFlight    bool          // a request to the leader
+	queryAt     time.Time     // the earliest next one
+	foundNoRoom bool          // the leader's last response for the present ticket was that all nodes are full
 
 	failures   int // in a row
 	failure    error
@@ -71,7 +72,10 @@ func (d *Demand) Raise() {
 }
 
 // Cancel removes the demand from the queue.
-func (d *Demand) Cancel() { d.table.opt.Capacity.Cancel(&d.ticket) }
+func (d *Demand) Cancel() {
+	d.foundNoRoom = false
+	d.table.opt.Capacity.Cancel(&d.ticket)
+}
 
 func (d *Demand) requeue() {
 	d.Cancel()
@@ -115,7 +119,7 @@ func (d *Demand) TryStart() {
 		d.requeue()
 		return
 	}
-	if p, ok := d.requester.(*pool); ok && p.hasSiblings && p.takeFromSibling() {
+	if d.takeFromSibling() {
 		return
 	}
 	_, caller := d.requester.WantsWorkers()
@@ -150,6 +154,7 @@ func (d *Demand) queryLeader() bool {
 	t, w := d.table, d.newWorker()
 	return t.opt.Capacity.RequestNode(&d.inFlight, &w.Claim, func(plan scheduler.Plan, err error) {
 		d.queryAt = t.loop.Now().Add(leaderInterval)
+		d.foundNoRoom = err == nil && plan.Verdict == scheduler.Wait && d.ticket.Queued()
 		d.ticket.ObserveGrowth(plan.Growth)
 		if plan.Growth.Starting {
 			d.queryAt = t.loop.Now().Add(joiningInterval)

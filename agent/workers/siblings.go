@@ -8,13 +8,17 @@ import (
 	"yr/agent/jobs"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
+	"yr/scheduler"
 )
 
-// Pools whose options differ only in memory are siblings, and pass idle workers to each other. Otherwise a program that
-// computes each call's memory from its input would start a process for each call.
+// Pools whose options differ only in memory and in their preferred nodes are siblings, and pass idle workers to each
+// other. Otherwise a program that chooses those for each call would start a process for each call.
 
-// maxSurplus is how many times a pool's memory a worker on another node may reserve, because that reservation stays.
-const maxSurplus = 2
+// A worker on another node keeps its first reservation. That may be maxSurplus times a pool's memory, or smallMemory.
+const (
+	maxSurplus  = 2
+	smallMemory = 256 // MB
+)
 
 // Resizer is a Launcher that can change the memory that a running worker is known to reserve.
 type Resizer interface {
@@ -30,7 +34,36 @@ func familyOf(j *jobs.Job, o *wirepb.Options) poolKey {
 	}
 	o = proto.CloneOf(o)
 	o.Memory = 0
+	if preferredNodes(o) != nil { // the other fields say how to apply the rule
+		o.Affinities, o.PreferredInOrder, o.RequiredInOrder = nil, false, false
+	}
 	return keyOf(j, o)
+}
+
+// preferredNodes returns nil unless the only rule of the options is a preference for nodes by their names.
+func preferredNodes(o *wirepb.Options) []string {
+	rules := o.GetAffinities()
+	if len(rules) != 1 || len(rules[0].GetTests()) != 1 || o.GetPreferredOrFail() {
+		return nil
+	}
+	rule, test := rules[0], rules[0].GetTests()[0]
+	isPreference := scheduler.AffinityType(rule.GetType()) == scheduler.Preferred
+	isAboutNames := scheduler.Kind(rule.GetKind()) == scheduler.OfNode && test.GetKey() == "NODE_ID"
+	if !isPreference || !isAboutNames || scheduler.Operator(test.GetOp()) != scheduler.In {
+		return nil
+	}
+	return test.GetValues()
+}
+
+// acceptsNodeOf reports whether a sibling's worker is on a node on which the demand could have started its own.
+func (p *pool) acceptsNodeOf(d *Demand, w *Worker, from *pool) bool {
+	if isForThatNode := d != p.demand; isForThatNode || d.foundNoRoom {
+		return true
+	}
+	if preferred := preferredNodes(p.claim.Options); preferred != nil {
+		return slices.Contains(preferred, string(w.node()))
+	}
+	return w.Host() == nil || preferredNodes(from.claim.Options) == nil
 }
 
 // meetSiblings is called when the pool becomes active.
@@ -53,14 +86,28 @@ func (p *pool) leaveFamily() {
 	}
 }
 
-// takeFromSibling reports whether the pool has got an idle worker.
-func (p *pool) takeFromSibling() bool {
+// takeFromSibling reports whether the demand has got an idle worker.
+func (d *Demand) takeFromSibling() bool {
+	switch requester := d.requester.(type) {
+	case *pool:
+		return requester.takeFromSibling(d, "")
+	case *nodeQueue:
+		return requester.pool.takeFromSibling(d, requester.node)
+	}
+	return false
+}
+
+// takeFromSibling serves one of the pool's demands with a worker on a node, or on any node if that is "".
+func (p *pool) takeFromSibling(d *Demand, node yr.Node) bool {
+	if !p.hasSiblings {
+		return false
+	}
 	for _, other := range p.table.families[p.family] {
 		if other == p || other.queued() > 0 || other.picker.Pick(nil, 0, p.table.loop.Now()) == nil {
 			continue
 		}
 		for _, w := range other.workers {
-			if p.takeOver(w, other) {
+			if (node == "" || w.node() == node) && p.takeOver(d, w, other) {
 				return true
 			}
 		}
@@ -82,22 +129,26 @@ func (p *pool) maySkipFairShares(w *Worker) bool {
 // giveToSibling reports whether a waiting pool has got the worker.
 func (p *pool) giveToSibling(w *Worker) bool {
 	for _, other := range p.table.families[p.family] {
-		if other != p && other.demand.ticket.Queued() && other.takeOver(w, p) {
+		d := other.demand
+		if q := other.locality.queues[w.node()]; q != nil && q.demand.ticket.Queued() {
+			d = q.demand
+		}
+		if other != p && d.ticket.Queued() && other.takeOver(d, w, p) {
 			return true
 		}
 	}
 	return false
 }
 
-func (p *pool) takeOver(w *Worker, from *pool) bool {
+func (p *pool) takeOver(d *Demand, w *Worker, from *pool) bool {
 	isSpare := w.idle() && w.Open() && from.queued()+len(from.fetching) == 0
-	if !isSpare || p.demand.Wanted() == 0 || !p.resize(w) {
+	if !isSpare || d.Wanted() == 0 || !p.acceptsNodeOf(d, w, from) || !p.resize(w) {
 		return false
 	}
 	from.remove(w)
 	p.add(w)
 	p.dispatch()
-	p.demand.requeue()
+	d.requeue()
 	return true
 }
 
@@ -105,7 +156,7 @@ func (p *pool) takeOver(w *Worker, from *pool) bool {
 func (p *pool) resize(w *Worker) bool {
 	has, needs := w.Need[yr.Memory], p.claim.Need[yr.Memory]
 	if w.Host() != nil {
-		return needs <= has && has <= maxSurplus*needs
+		return needs <= has && has <= max(maxSurplus*needs, yr.Amount(smallMemory))
 	}
 	launcher, ok := p.table.opt.Launcher.(Resizer)
 	return ok && p.table.opt.Capacity.Resize(&w.Claim, &p.claim, func() bool { return launcher.SetMemory(w.ID, needs) })

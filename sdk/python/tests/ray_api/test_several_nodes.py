@@ -1,3 +1,5 @@
+import os
+
 import pytest
 from node import until
 
@@ -26,6 +28,23 @@ def where():
 def test_spread_uses_every_node(node_ids):
     seen = set()
     until(lambda: seen.add(ray.get(where.options(scheduling_strategy="SPREAD").remote())) or seen == set(node_ids))
+
+
+def test_tasks_that_prefer_a_node_use_its_idle_worker_and_no_other(node_ids):
+    task = call.options(runtime_env={"env_vars": {"OWN": "workers"}})
+    here, there = (strategies.NodeAffinitySchedulingStrategy(node, soft=True) for node in node_ids)
+    far = ray.get(task.options(scheduling_strategy=there).remote(os.getpid))
+    plain = ray.get(task.remote(os.getpid))
+    assert ray.get(task.options(scheduling_strategy=here).remote(os.getpid)) == plain
+    assert ray.get(task.options(scheduling_strategy=there).remote(os.getpid)) == far != plain
+    assert ray.get(task.remote(os.getpid)) == plain
+
+
+def test_a_task_takes_the_idle_worker_beside_its_large_argument(node_ids):
+    task = call.options(num_cpus=4, runtime_env={"env_vars": {"OWN": "workers"}})  # a node has room for one
+    spread = task.options(scheduling_strategy="SPREAD", num_returns=2)
+    pid, data = spread.remote(lambda: (os.getpid(), bytes(50 << 20)))
+    assert ray.get(pid) == ray.get(task.remote(lambda _: os.getpid(), data))
 
 
 def test_affinity_and_gpus(node_ids):
