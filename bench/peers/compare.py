@@ -65,10 +65,7 @@ def main() -> int:
     sides: dict[str, Side] = {}
     if arguments.only != "ray":
         sides["yr"] = Side([sys.executable, "-m", "yr._bench", *quick], {})
-    if arguments.against:
-        theirs = {"PYTHONPATH": f"{arguments.against}/sdk/python", "YR_BINARY": f"{arguments.against}/build/yr"}
-        sides["release"] = Side([sys.executable, "-m", "yr._bench", *quick], theirs)
-    elif arguments.only != "yr":
+    if arguments.only != "yr":
         sides["ray"] = Side(
             [arguments.peer_python, os.path.join(os.path.dirname(os.path.abspath(__file__)), "ray_bench.py"), *quick],
             {"RAY_USAGE_STATS_ENABLED": "0", "RAY_ACCEL_ENV_VAR_OVERRIDE_ON_ZERO": "0"},
@@ -83,9 +80,7 @@ def main() -> int:
     finally:
         for side in sides.values():
             side.end()
-    if arguments.against:
-        records = [dict(record, peer_bar=1) for record in records]
-    print(report.peer_table(records, "yr", "release" if arguments.against else "ray"))
+    print(report.peer_table(records, "yr", "ray"))
     if arguments.json:
         with open(arguments.json, "w", encoding="utf-8") as file:
             json.dump({"machine": report.machine(), "figures": records, "failed": failed}, file, indent=1)
@@ -112,7 +107,7 @@ def _compare(sides: dict[str, Side], workload: Any, rounds: int, failed: dict[st
                     values = ", ".join(f"{key} {report.number(value)}" for key, value in answer.items())
                     print(f"  {name}: {values}", file=sys.stderr)
     summaries = {name: report.summarize(workload, values) if values else [] for name, values in taken.items()}
-    peers = {record["figure"]: record for record in summaries.get("ray", summaries.get("release", []))}
+    peers = {record["figure"]: record for record in summaries.get("ray", [])}
     if summaries.get("yr"):
         return [report.against_peer(record, peers.get(record["figure"])) for record in summaries["yr"]]
     return [dict(record, peer=record["median"], median=None, times_better=None) for record in peers.values()]
@@ -121,9 +116,7 @@ def _compare(sides: dict[str, Side], workload: Any, rounds: int, failed: dict[st
 def _parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
     parser.add_argument("names", nargs="*", metavar="WORKLOAD")
-    peer = parser.add_mutually_exclusive_group(required=True)
-    peer.add_argument("--peer-python", help="the interpreter of the environment that has Ray")
-    peer.add_argument("--against", metavar="DIR", help="another version of yr, built in this directory")
+    parser.add_argument("--peer-python", required=True, help="the interpreter of the environment that has Ray")
     parser.add_argument("--only", choices=["yr", "ray"], help="run one side alone")
     parser.add_argument("--quick", action="store_true")
     parser.add_argument("--rounds", type=int, default=5)

@@ -11,7 +11,7 @@ import time
 from collections.abc import Iterator, Sequence
 from typing import Any, Callable
 
-from . import bodies, floors, keys, processes
+from . import actors, bodies, floors, keys, processes
 from .target import WIDE, Target
 from .workload import Bar, Figure, Round, Size, Workload, at_least, at_most, share_of_floor
 
@@ -440,6 +440,7 @@ WORKLOADS = (
         "many references",
     ),
     *keys.WORKLOADS,
+    actors.WORKLOAD,
     Workload(
         "create-one",
         WIDE,
