@@ -510,7 +510,9 @@ class Session(Incoming):
     def watch_callbacks(self, n: int) -> None:
         """Somebody waits without a thread of their own: the background thread must read."""
         self._callbacks += n
-        if n > 0:
+        # A worker's main thread reads while its tasks await. The woken thread would only compete for the interpreter.
+        is_read = self.is_worker and READ in self._turns and not self._parked
+        if n > 0 and not is_read:
             self._kick()
 
     def unpark(self) -> None:
