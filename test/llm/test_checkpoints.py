@@ -107,6 +107,16 @@ def test_an_asynchronous_save_has_the_state_of_its_call(node):
         dcp.async_save(state, storage_writer=writer)
 
 
+def test_a_large_tensor_is_loaded_through_a_small_buffer(node):
+    saved = torch.arange(17_000_000, dtype=torch.int32).view(-1, 1000)
+    save(node, "large", {"x": saved})
+    state = {"x": torch.zeros_like(saved)}
+    with mock.patch("torch.empty", wraps=torch.empty) as allocate:
+        dcp.load(state, storage_reader=CheckpointReader("large", **address(node)))
+    assert [call.args[0] for call in allocate.call_args_list] == [((64 << 20) // 4000, 1000)]
+    assert torch.equal(state["x"], saved)
+
+
 def test_a_program_that_ends_finishes_its_save(node):
     program = "from test_checkpoints import *; dcp.async_save(state_of(1), storage_writer=CheckpointWriter('exit'))"
     node.run(sys.executable, "-c", program, env=variables_of(node), cwd=os.path.dirname(__file__))

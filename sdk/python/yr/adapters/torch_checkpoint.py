@@ -27,6 +27,8 @@ from torch.distributed.checkpoint.storage import WriteResult
 from ._files import CHECKPOINT, MAIN_STREAM, Entry, Files, StreamWriter, normalize
 from ._tensors import bytes_of
 
+_LOAD_BYTES = 64 << 20  # of the host's memory for loading a tensor, unless one of its rows is larger
+
 _connect = functools.lru_cache(maxsize=8)(Files)
 # The buffers of the last asynchronous save. Reusing them avoids page faults, which take longer than the copy.
 _idle_stagers: deque[Any] = deque()
@@ -222,23 +224,35 @@ class CheckpointReader(_Storage, StorageReader):
     def read_data(self, plan: Any, planner: Any) -> Any:
         """Load this rank's items in their stored order, so that each part is fetched once."""
         for item in sorted(plan.items, key=lambda item: self._locations[item.storage_index][:2]):
-            stream, start, size, dtype, shape = self._locations[item.storage_index]
             if item.type == LoadItemType.BYTE_IO:
+                stream, start, size, _, _ = self._locations[item.storage_index]
                 planner.load_bytes(item, io.BytesIO(self._files.read_bytes(self._entry, stream, start, start + size)))
                 continue
             target = planner.resolve_tensor(item).detach()
             if target.shape != item.lengths:
                 raise ValueError(f"{item.dest_index.fqn} has the shape {target.shape}, but needs {item.lengths}")
-            if shape and size:  # only the rows that this rank needs are read
-                start += item.storage_offsets[0] * (size // shape[0])
-                shape = (item.lengths[0], *shape[1:])
-            rows = torch.empty(shape, dtype=dtype, device="cpu")
-            self._files.read_into(self._entry, stream, start, bytes_of(rows))
-            for dimension in range(1, len(shape)):
-                rows = rows.narrow(dimension, item.storage_offsets[dimension], item.lengths[dimension])
-            target.copy_(rows.reshape(target.shape))
+            if target.numel():
+                self._read_tensor(item, target)
             planner.commit_tensor(item, target)
         return _completed(None)
+
+    def _read_tensor(self, item: Any, target: torch.Tensor) -> None:
+        """Read the stored rows that overlap the target, a few at a time."""
+        stream, start, size, dtype, shape = self._locations[item.storage_index]
+        offsets = item.storage_offsets
+        if not shape:
+            target, shape, offsets = target.view(1), (1,), (0,)
+        row_bytes = size // shape[0]
+        start += offsets[0] * row_bytes
+        count = min(max(_LOAD_BYTES // row_bytes, 1), len(target))
+        buffer = torch.empty((count, *shape[1:]), dtype=dtype, device="cpu", pin_memory=target.is_cuda)
+        for part in target.split(count):
+            rows = buffer[: len(part)]
+            self._files.read_into(self._entry, stream, start, bytes_of(rows))
+            start += len(rows) * row_bytes
+            for dimension in range(1, len(shape)):
+                rows = rows.narrow(dimension, offsets[dimension], item.lengths[dimension])
+            part.copy_(rows.reshape(part.shape))
 
 
 @functools.cache
