@@ -17,6 +17,8 @@ from sglang.srt.runtime_context import get_context
 from yr.adapters import _sglang_model
 from yr.adapters._sglang_fields import FIELDS
 
+from conftest import blocks_of
+
 PAGE = 16  # tokens
 KEYS = ["a", "b", "c", "d"]
 
@@ -170,7 +172,24 @@ def test_an_update_without_a_version_is_noticed(node, monkeypatch):
     assert not backend_of(node, pool_of()).exists("a")
 
 
-def test_the_second_pool_of_a_hybrid_model(node):
+def test_ranks_with_mla_share_the_pages_of_the_main_pool_only(node):
+    pool, before = pool_of(), blocks_of(node)
+    for rank in (0, 1):
+        backend = backend_of(node, pool, is_mla_model=True, tp_rank=rank)
+        assert backend.batch_set(KEYS[: 3 + rank], pages_of(pool)[: 3 + rank])
+        backend.register_mem_host_pool_v2(pool_of(), PoolName.DRAFT)
+        backend.batch_set_v2([PoolTransfer(PoolName.DRAFT, torch.arange(PAGE), keys=["a"])])
+    assert len(blocks_of(node) - before) == len(KEYS) + 2
+    loaded = backend.batch_get(KEYS, [pool.get_dummy_flat_data_page() for _ in KEYS])
+    torch.testing.assert_close(loaded, pages_of(pool), rtol=0, atol=0)
+    for fields in [{"rank_replicated": False}, {"kv_sharded_store": True}]:
+        with_a_page(node, is_mla_model=True, **fields)
+        assert not backend_of(node, pool, is_mla_model=True, tp_rank=1, **fields).exists("a")
+
+
+@pytest.mark.parametrize("batch", [1, 8])
+def test_the_second_pool_of_a_hybrid_model(node, monkeypatch, batch):
+    monkeypatch.setattr("yr.adapters.sglang._BATCH_PAGES", batch)
     main, source, target = pool_of(), pool_of(), pool_of()
     writer, reader = backend_of(node, main), backend_of(node, main)
     writer.register_mem_host_pool_v2(source, PoolName.SWA)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import functools
 import os
 import re
@@ -74,7 +75,9 @@ def _settings_of(config: Any, named_weights: str | None) -> Settings:
     settings = Settings(FIELDS, float(launch[1]) if launch else time.time())
     settings.add("version", sglang.__version__)
     settings.add("environment", variables(VARIABLES, HARMLESS_VARIABLES))
-    settings.add("storage", config)
+    storage = copy.copy(config)
+    storage.tp_rank = None  # the name of a page has it, unless all ranks have the same page
+    settings.add("storage", storage)
     settings.add_fields("server_args", "ServerArgs", get_context().resolved_server_args_dict())
     # SGLang's keys have only the name and path of an adapter of --lora-paths. One that is loaded later has a random ID.
     for adapter in get_lora().lora_paths or ():

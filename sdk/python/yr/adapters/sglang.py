@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Any
 
 import torch
@@ -18,11 +19,13 @@ from ._identity import digest
 from ._sglang_model import ModelIdentity
 from ._tensors import bytes_of
 
+_BATCH_PAGES = 8  # of a hybrid model's pools, for which SGLang may ask for a whole prefix at once
+
 
 class YrStorage(HiCacheStorage):
-    """Stores each page of each rank as a block. Its options are under ``"yr"`` in the back end's extra config."""
+    """Stores each distinct page as a block. Its options are under ``"yr"`` in the back end's extra config."""
 
-    requires_rank_local_backup = True  # ranks share no entry, so each one saves, also for models with MLA
+    requires_rank_local_backup = True  # also with MLA, because a rank that cannot be identified shares no pages
 
     def __init__(self, config: Any, factory_arguments: Any = None) -> None:
         if config.extra_config.get("interface_v1"):
@@ -30,6 +33,9 @@ class YrStorage(HiCacheStorage):
         options = dict(config.extra_config.get("yr", {}))
         self._identity = ModelIdentity(config, options.pop("weights_id", None))
         self._cache = BlockCache(**options)
+        self._rank = config.tp_rank
+        # Whether all tensor ranks have the same pages in the main pool, as with MLA.
+        self._replicated = config.is_rank_replicated and config.dcp_size == 1 and not config.kv_sharded_store
 
     def exists(self, key: str) -> bool:
         """Return whether a page is cached."""
@@ -56,7 +62,9 @@ class YrStorage(HiCacheStorage):
         self, keys: list[str], values: Any = None, target_locations: Any = None, target_sizes: Any = None
     ) -> bool:
         """Store pages, and return whether all are cached now."""
-        return all(self._cache.store(self._names(keys), list(map(bytes_of, values))))
+        names = self._names(keys)
+        stored = leading_hits(self._cache.exist(names)) if self._replicated else 0  # by another rank
+        return all(self._cache.store(names[stored:], list(map(bytes_of, values[stored:]))))
 
     def batch_exists_v2(self, keys: list[str], pool_transfers: Any = None, extra_info: Any = None) -> Any:
         """Return the lengths of the prefixes for which every pool of a hybrid model has the pages that it needs."""
@@ -75,36 +83,40 @@ class YrStorage(HiCacheStorage):
 
     def batch_get_v2(self, transfers: list[Any], extra_info: Any = None) -> dict[str, list[bool]]:
         """Load pages into the pools of a hybrid model."""
-        results = {}
-        for transfer in transfers:
-            pool, names, slots = self._locate(transfer)
+        results: dict[str, list[bool]] = {transfer.name: [] for transfer in transfers}
+        for pool_name, pool, names, slots in self._batches(transfers):
             pages = [pool.get_dummy_flat_data_page() for _ in slots]
-            results[transfer.name] = hits = self._cache.load(names, list(map(bytes_of, pages)))
+            hits = self._cache.load(names, list(map(bytes_of, pages)))
             for slot, page, hit in zip(slots, pages, hits):
                 if hit:
                     pool.set_from_flat_data_page(slot, page)
+            results[pool_name] += hits
         return results
 
     def batch_set_v2(self, transfers: list[Any], extra_info: Any = None) -> dict[str, list[bool]]:
         """Store pages from the pools of a hybrid model."""
-        results = {}
-        for transfer in transfers:
-            pool, names, slots = self._locate(transfer)
-            results[transfer.name] = self._cache.store(names, [bytes_of(pool.get_data_page(slot)) for slot in slots])
+        results: dict[str, list[bool]] = {transfer.name: [] for transfer in transfers}
+        for pool_name, pool, names, slots in self._batches(transfers):
+            results[pool_name] += self._cache.store(names, [bytes_of(pool.get_data_page(slot)) for slot in slots])
         return results
 
     def clear(self) -> None:
         """Stop sharing pages with other engines and earlier requests. Other engines keep their pages."""
         self._identity.reset("its storage was cleared (restart it to share again)")
 
-    def _locate(self, transfer: Any) -> tuple[Any, list[str], list[int]]:
-        """Return a transfer's pool, and the name and the first slot of each page."""
-        pool = self.registered_pools[transfer.name]
-        slots = transfer.host_indices[:: l3_page_span(pool)].tolist() if transfer.keys else []
-        return pool, self._names(transfer.keys or [], transfer.name), slots
+    def _batches(self, transfers: list[Any]) -> Iterator[tuple[str, Any, list[str], list[int]]]:
+        """Yield a pool's name, the pool, and the names and first slots of as many pages as are copied at once."""
+        for transfer in transfers:
+            if not transfer.keys:
+                continue
+            pool, names = self.registered_pools[transfer.name], self._names(transfer.keys, transfer.name)
+            slots = transfer.host_indices[:: l3_page_span(pool)].tolist()
+            for start in range(0, len(names), _BATCH_PAGES):
+                yield transfer.name, pool, names[start : start + _BATCH_PAGES], slots[start : start + _BATCH_PAGES]
 
     def _names(self, keys: list[str], pool_name: str = PoolName.KV) -> list[str]:
         pool = self.mem_pool_host if pool_name == PoolName.KV else self.registered_pools[pool_name]
         layout = [getattr(pool, name, None) for name in ("layout", "page_size", "dtype", "start_layer", "end_layer")]
-        prefix = digest(self._identity.current(), pool_name, layout)
+        rank = None if self._replicated and pool_name == PoolName.KV else self._rank
+        prefix = digest(self._identity.current(), rank, pool_name, layout)
         return [prefix + key for key in keys]
