@@ -1,5 +1,7 @@
 """A real vLLM in a child process, for the tests and the benchmark. It is configured as the guide says."""
 
+from __future__ import annotations
+
 import json
 import multiprocessing
 import os
@@ -21,6 +23,7 @@ class Answer(NamedTuple):
     logprob: float  # of the text; it shows wrong blocks that leave the likeliest tokens the same
     cached: int  # tokens of the prompt that were not computed
     seconds: float
+    transfer: dict | None  # vLLM's kv_transfer_params
 
 
 def address(node):
@@ -50,14 +53,15 @@ def prompt(seed, tokens=2 * BLOCK + 9):
     return "".join(" " + word for word in random.Random(seed).choices(WORDS, k=tokens))
 
 
-def small_model(folder, seed):
+def small_model(folder, seed, kind="llama", **settings):
     """Writes a random model and returns its arguments. Unlike the real model's 9 heads, its 4 can be split in two."""
     import torch
-    from transformers import LlamaConfig, LlamaForCausalLM
+    from transformers import AutoConfig, AutoModelForCausalLM
 
     torch.manual_seed(seed)
     sizes = {"hidden_size": 256, "intermediate_size": 256, "num_hidden_layers": 2, "num_attention_heads": 4}
-    LlamaForCausalLM(LlamaConfig(vocab_size=49152, initializer_range=0.1, **sizes)).save_pretrained(folder)
+    config = AutoConfig.for_model(kind, vocab_size=49152, initializer_range=0.1, **sizes | settings)
+    AutoModelForCausalLM.from_config(config).save_pretrained(folder)
     return {"model": str(folder), "tokenizer": MODEL}
 
 
@@ -89,18 +93,22 @@ class Engine:
         return self.call(generate, [text], **options)[0]
 
 
-def generate(llm, texts, tokens=6, salt=None, lora=None):
+def generate(llm, texts, tokens=6, salt=None, lora=None, transfer=None):
     from vllm import SamplingParams
     from vllm.lora.request import LoRARequest
 
     sampling = SamplingParams(temperature=0, max_tokens=tokens, ignore_eos=True, logprobs=0)
+    sampling.extra_args = transfer and {"kv_transfer_params": transfer}
     prompts = [{"prompt" if isinstance(text, str) else "prompt_embeds": text} for text in texts]
     prompts = [each | {"cache_salt": salt} if salt else each for each in prompts]
     began = time.perf_counter()
     results = llm.generate(prompts, sampling, lora_request=lora and LoRARequest(*lora), use_tqdm=False)
     seconds = time.perf_counter() - began
     assert [each.outputs[0].finish_reason for each in results] == ["length"] * len(texts)
-    return [Answer(r.outputs[0].text, r.outputs[0].cumulative_logprob, r.num_cached_tokens, seconds) for r in results]
+    return [
+        Answer(r.outputs[0].text, r.outputs[0].cumulative_logprob, r.num_cached_tokens, seconds, r.kv_transfer_params)
+        for r in results
+    ]
 
 
 def update_during(llm, text, model):

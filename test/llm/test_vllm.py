@@ -6,6 +6,7 @@ import os
 import pkgutil
 import shutil
 import signal
+import threading
 import time
 from pathlib import Path
 from types import SimpleNamespace
@@ -13,7 +14,7 @@ from unittest import TestCase, mock
 
 import pytest
 import torch
-from engine import BLOCK, MODEL, Engine, assert_same, connector, generate, prompt, small_model, update_during
+from engine import BLOCK, MODEL, TIMEOUT, Engine, assert_same, connector, generate, prompt, small_model, update_during
 from lora import check_replaced_adapters, write_adapter
 from node import Node, until
 from yr.adapters._identity import changed_since, weights_id
@@ -175,6 +176,85 @@ def test_each_parallel_rank_has_its_own_blocks(node, tmp_path):
         assert_right(engine.ask(text), computed)
 
 
+def test_ranks_with_mla_store_each_block_once(node, tmp_path):
+    latent = {"kv_lora_rank": 512, "q_lora_rank": None, "num_key_value_heads": 4, "first_k_dense_replace": 2}
+    model, text = small_model(tmp_path, 0, "deepseek_v3", **latent), prompt(12, 2 * BLOCK + 1)
+    options = {"attention_backend": "CPU_MLA", "block_size": 16, "max_num_batched_tokens": 1024}
+    # With MLA, vLLM's rotary kernel for CPUs gives other tokens than transformers does, also without a cache.
+    options["compilation_config"] = {"custom_ops": ["all", "-rotary_embedding"]}
+    before = blocks_of(node)
+    with Engine(connector(node), **model, **options, tensor_parallel_size=2) as engine:
+        computed, keys = fill(engine, node, text, count=2 * BLOCK // 16)
+        engine.ask(prompt(13, 15), tokens=2 * BLOCK)  # overwrites the freed blocks, and saves none
+        assert_same(engine.ask(text), computed, 2 * BLOCK)
+    assert blocks_of(node) - before == set(keys)
+
+
+def test_layers_with_a_sliding_window_load_only_that_window(node, tmp_path):
+    layers = ["sliding_attention", "full_attention"] * 2 + ["sliding_attention"]  # groups of 2, 2 and 1 layers
+    hybrid = {"layer_types": layers, "num_hidden_layers": 5, "sliding_window": 100, "head_dim": 64}
+    model = small_model(tmp_path, 0, "gemma3_text", tie_word_embeddings=False, **hybrid)
+    short, long = prompt(14, BLOCK + 9), prompt(14, 4 * BLOCK + 9)
+    with Engine(connector(node), **model, enable_prefix_caching=True) as engine:
+        expected, _ = fill(engine, node, long, count=12, salt="computed at once")
+        _, first = fill(engine, node, short, count=3)
+        _, later = fill(engine, node, long, count=9, cached=BLOCK)
+        engine.call(reset, False)
+        assert engine.ask(short).cached == BLOCK
+        assert_same(engine.ask(long), expected, 4 * BLOCK)  # after a block of its own
+
+        needed = 0
+        for key in first:
+            [value] = client_of(node).get([key])
+            evict(node, [key])
+            engine.call(reset, False)
+            answer = engine.ask(long)
+            assert_right(answer, expected)
+            needed += answer.cached < 4 * BLOCK
+            client_of(node).set(key, value, WriteMode.NONE_L2_CACHE_EVICT)
+        assert needed == 1  # the block of the layers with full attention
+
+        engine.call(reset, False)
+        assert_right(engine.call(generate_with_fault, long, evict, node, later), expected)
+
+
+def generate_with_late_copies(llm, texts, tokens):
+    """No block is copied until the model's thread waits for it. Returns the answers, and the number of preemptions."""
+    from vllm.v1.core.sched.scheduler import Scheduler
+    from yr.adapters import _vllm_worker
+    from yr.adapters._vllm_pages import Pages
+
+    awaited, read, wait = threading.Event(), Pages.read, _vllm_worker.wait
+
+    def wait_for(copies):
+        while not all(copy.done() for copy in copies):
+            awaited.set()
+            wait(copies, timeout=0.01)
+            awaited.clear()
+
+    with (
+        mock.patch.object(Pages, "read", lambda *args: awaited.wait(TIMEOUT) and read(*args)),
+        mock.patch.object(_vllm_worker, "wait", wait_for),
+        mock.patch.object(
+            Scheduler, "_preempt_request", autospec=True, side_effect=Scheduler._preempt_request
+        ) as calls,
+    ):
+        answers = generate(llm, texts, tokens)
+        llm.sleep(level=0)  # the pause before the deeper levels free the KV cache
+        llm.wake_up(["scheduling"])
+    return answers, calls.call_count
+
+
+def test_blocks_of_finished_and_preempted_requests_are_copied_before_their_reuse(node, tmp_path):
+    texts, before = [prompt(seed, 2 * BLOCK - 5) for seed in range(20, 25)], blocks_of(node)
+    with Engine(connector(node), **small_model(tmp_path, 0), num_gpu_blocks_override=5, max_model_len=384) as engine:
+        computed, preemptions = engine.call(generate_with_late_copies, texts, 12)
+        assert preemptions
+        until(lambda: len(blocks_of(node) - before) == len(texts))
+        for text, answer in zip(texts, computed):
+            assert_same(engine.ask(text, tokens=12), answer, BLOCK)
+
+
 def config_of(transfer, **arguments):
     from vllm import EngineArgs
     from vllm.config import KVTransferConfig
@@ -300,23 +380,29 @@ def test_files_that_were_replaced_with_older_ones_have_changed(tmp_path, change)
     assert changed_since(tmp_path / "current/adapter", started) == (change != "none")
 
 
-def refusal(_, transfer, groups=1, non_causal=False, **parallel):
+def refusal(_, transfer, other=None, non_causal=False, **parallel):
     from vllm.distributed.kv_transfer.kv_connector.v1 import KVConnectorRole
-    from vllm.v1.kv_cache_interface import FullAttentionSpec, KVCacheConfig, KVCacheGroupSpec
+    from vllm.v1.kv_cache_interface import FullAttentionSpec, KVCacheConfig, KVCacheGroupSpec, MambaSpec
     from yr.adapters.vllm import YrConnector
 
     config = config_of(transfer)
     vars(config.parallel_config).update(parallel)
     spec = FullAttentionSpec(block_size=BLOCK, num_kv_heads=3, head_size=64, dtype=torch.float, non_causal=non_causal)
+    others = {
+        "mamba": MambaSpec(block_size=BLOCK, shapes=((1,),), dtypes=(torch.float,)),
+        "half": dataclasses.replace(spec, dtype=torch.half),
+    }
+    groups = [KVCacheGroupSpec([], each) for each in (spec, others.get(other)) if each]
     with pytest.raises((ValueError, TypeError)) as raised:
-        YrConnector(config, KVConnectorRole.SCHEDULER, KVCacheConfig(1, [], [KVCacheGroupSpec([], spec)] * groups))
+        YrConnector(config, KVConnectorRole.SCHEDULER, KVCacheConfig(1, [], groups))
     return str(raised.value)
 
 
 def test_refusals(node, plain):
     assert "recompute" in plain.call(refusal, connector(node) | {"kv_load_failure_policy": "fail"})
     assert "prot" in plain.call(refusal, connector(node, prot=1))
-    assert "of the kinds" in plain.call(refusal, connector(node), groups=2)
+    assert "of the kinds" in plain.call(refusal, connector(node), other="mamba")
+    assert "several data types" in plain.call(refusal, connector(node), other="half")
     assert "cannot reuse" in plain.call(refusal, connector(node), non_causal=True)
     assert "context parallelism" in plain.call(refusal, connector(node), decode_context_parallel_size=2)
     assert "launcher" in plain.call(refusal, connector(node), distributed_executor_backend="external_launcher")

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import ctypes
 import hashlib
 import logging
 import time
 from collections.abc import Sequence
 from typing import Any, Callable
 
+from yr._core.copying import address_of
 from yr.datasystem.kv_client import ExistenceOpt
 from yr.datasystem.object_client import WriteMode
 
@@ -35,7 +37,7 @@ class BlockCache:
     def __init__(self, namespace: str = "", ttl_second: int = 0, **connection: Any) -> None:
         if type(ttl_second) is not int or not 0 <= ttl_second < 1 << 32:
             raise ValueError(f"ttl_second must be an integer from 0 to 4294967295, not {ttl_second!r}")
-        self._namespace = namespace
+        self.namespace = namespace
         self._ttl_second = ttl_second
         self._client = connect(**connection)
         self._retry_at: dict[str, float] = {}  # monotonic times, by operation: a full node still serves loads
@@ -60,7 +62,7 @@ class BlockCache:
         loaded = [False] * len(keys)
         for index, (block, target) in enumerate(zip(read(self._client, keys), targets)):
             if block is not None and block.nbytes == target.nbytes:
-                target.cast("B")[:] = block
+                ctypes.memmove(address_of(target), address_of(block), block.nbytes)  # leaves the GIL to the engine
                 loaded[index] = True
         return loaded
 
@@ -77,7 +79,7 @@ class BlockCache:
     ) -> list[bool]:
         if time.monotonic() < self._retry_at.get(operation, 0):
             return [False] * len(names)
-        keys = [KEY_PREFIX + hashlib.sha256(f"{self._namespace!r}{name}".encode()).hexdigest() for name in names]
+        keys = [KEY_PREFIX + hashlib.sha256(f"{self.namespace!r}{name}".encode()).hexdigest() for name in names]
         largest = max([1, *(buffer.nbytes for buffer in buffers)])
         step = min(BATCH_BYTES // largest, MAX_KEYS) or 1
         results: list[bool] = []

@@ -7,7 +7,7 @@ import logging
 import time
 import uuid
 import weakref
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -37,12 +37,14 @@ class Rank(KVConnectorHandshakeMetadata):
     """What a worker tells the scheduler at the start."""
 
     id: str  # a digest of its position and memory layout
+    groups: list[int] = field(default_factory=list)  # the groups of the KV cache in which it has layers
 
     @classmethod
-    def of_this_worker(cls, config: Any, layers: list[str], layout: object = None) -> Rank:
-        """Describe the worker that has these layers."""
+    def of_this_worker(cls, config: Any, layers: list[str], layout: object = None, replicas: int = 1) -> Rank:
+        """Describe the worker that has these layers. So many consecutive tensor ranks have the same bytes."""
         attention = config.compilation_config.static_forward_context
-        position = [(group.rank_in_group, group.world_size) for group in (get_pp_group(), get_tp_group())]
+        stage, tensor = get_pp_group(), get_tp_group()
+        position = [(stage.rank_in_group, stage.world_size), (tensor.rank_in_group // replicas, tensor.world_size)]
         # Kernels arrange the bytes of a page to suit the hardware.
         hardware = _cpu_features() if current_platform.is_cpu() else current_platform.get_device_name()
         kernels = {name: attention[name].get_attn_backend().get_name() for name in layers if name in attention}
