@@ -24,15 +24,17 @@ def main(near: Node, far: Node, rounds: int) -> None:
         for prefix in prefixes:
             writer.ask(prefix, tokens=1)
         until(lambda: len(client.list_keys("yr.block:")) == len(prefixes) * (PREFIX // BLOCK))
-    with Engine(**ONE_STEP) as plain, Engine(connector(near), **ONE_STEP) as reader:
+    with Engine(enable_prefix_caching=True, **ONE_STEP) as plain, Engine(connector(near), **ONE_STEP) as reader:
         texts = [prefix + prompt("question", QUESTION) for prefix in prefixes]
-        pairs = [(plain.ask(text, tokens=1), reader.ask(text, tokens=1)) for text in texts][1:]
-    for computed, loaded in pairs:
-        assert (loaded.text, loaded.cached, computed.cached) == (computed.text, PREFIX // BLOCK * BLOCK, 0)
-    without, cached = (statistics.median(answer.seconds for answer in answers) for answers in zip(*pairs))
+        samples = [[engine.ask(text, tokens=1) for engine in (plain, plain, reader)] for text in texts][1:]
+    for computed, *hits in samples:
+        for hit in hits:
+            assert (hit.text, hit.cached, computed.cached) == (computed.text, PREFIX // BLOCK * BLOCK, 0)
+    without, floor, cached = (statistics.median(answer.seconds for answer in answers) for answers in zip(*samples))
     print(f"The first token after {PREFIX} + {QUESTION} tokens, on one CPU thread; medians of {rounds} rounds")
     print(f"without the connector   {without:6.3f} s")
     print(f"prefix on another node  {cached:6.3f} s  {cached / without:.2f} times that (goal: 0.25)")
+    print(f"prefix in vLLM's cache  {floor:6.3f} s  {floor / without:.2f} times, the floor")
 
 
 if __name__ == "__main__":
