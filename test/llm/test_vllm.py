@@ -218,6 +218,38 @@ def test_layers_with_a_sliding_window_load_only_that_window(node, tmp_path):
         assert_right(engine.call(generate_with_fault, long, evict, node, later), expected)
 
 
+def test_pipeline_stages_with_layers_of_different_groups(node, tmp_path):
+    hybrid = {"layer_types": ["sliding_attention", "full_attention"], "sliding_window": 100, "head_dim": 64}
+    model = small_model(tmp_path, 0, "gemma3_text", tie_word_embeddings=False, **hybrid)
+    with Engine(connector(node), **model, pipeline_parallel_size=2) as engine:
+        computed, _ = fill(engine, node, prompt(15), count=4)
+        fill(engine, node, prompt(16), count=4)  # overwrites the freed blocks
+        assert_same(engine.ask(prompt(15)), computed, 2 * BLOCK)
+
+
+def check_groups_with_different_block_sizes(_):
+    from vllm.v1 import kv_cache_interface as specs
+    from vllm.v1.core.kv_cache_manager import KVCacheManager
+    from yr.adapters._vllm_prompt import PromptBlocks
+
+    page = {"num_kv_heads": 1, "head_size": 64, "dtype": torch.float}
+    full = specs.FullAttentionSpec(block_size=32, **page)
+    window = specs.SlidingWindowSpec(block_size=16, sliding_window=17, **page)
+    config = specs.KVCacheConfig(20, [], [specs.KVCacheGroupSpec(["layer"], spec) for spec in (full, window)])
+    manager = KVCacheManager(config, max_model_len=128, scheduler_block_size=32, hash_block_size=16)
+    request = SimpleNamespace(num_prompt_tokens=90, block_hashes=[bytes([number]) for number in range(5)])
+    blocks, ids = PromptBlocks(request, "m", manager), ([1, 2, 3], [0, 5, 6, 7, 8, 9])
+    assert [block.id for block in blocks.take_unsaved(50, ids)] == [1, 5, 6]
+    assert blocks.cached_prefix(0, 89) == 32
+    assert [block.id for block in blocks.take_unsaved(90, ids)] == [2, 7]
+    assert blocks.cached_prefix(0, 89) == 64
+    assert blocks.to_load(0, 64, ids) == [("m010", 0, 1), ("m030", 0, 2), ("m031", 1, 7)]
+
+
+def test_groups_with_different_block_sizes(plain):
+    plain.call(check_groups_with_different_block_sizes)
+
+
 def generate_with_late_copies(llm, texts, tokens):
     """No block is copied until the model's thread waits for it. Returns the answers, and the number of preemptions."""
     from vllm.v1.core.sched.scheduler import Scheduler
