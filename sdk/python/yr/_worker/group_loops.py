@@ -9,7 +9,7 @@ from typing import Any
 from yr._core.runtime import Runtime
 
 from .executor import new_event_loop
-from .loop import Loop, _job
+from .loop import Loop, current_job
 from .tasks import Tasks
 
 
@@ -21,7 +21,7 @@ class GroupLoops(Loop):
         self._groups = groups  # by method; the constructor and all other methods are in the group ""
         self._loops = {group: _start_loop(group) for group in {"", *groups.values()}}
         self._jobs: dict[Any, Any] = {}  # by runner
-        tasks.current_call = lambda: self._running.get(self._jobs.get(_job.get()))
+        tasks.current_call = lambda: self._running.get(self._jobs.get(current_job()))
 
     async def _run(self, task: tuple[Any, ...]) -> None:
         if asyncio.get_running_loop() is not self._loop:  # a traced task comes here a second time
@@ -49,7 +49,7 @@ class GroupLoops(Loop):
             self._cancelled.discard(id)
 
     def _awaiting(self, job: asyncio.Future[Any] | None, change: int) -> asyncio.Future[Any] | None:
-        job = job or self._jobs.get(_job.get())
+        job = job or self._jobs.get(current_job())
         if job is not None:
             self._loop.call_soon_threadsafe(super()._awaiting, job, change)
         return job

@@ -6,6 +6,7 @@ import asyncio
 import contextvars
 import inspect
 import threading
+import weakref
 from typing import Any
 
 from yr._core import tracing, wire
@@ -15,8 +16,14 @@ from .executor import Beside, new_event_loop
 from .tasks import Tasks
 
 # The task of an event loop that this code runs for; inherited by the asyncio tasks that it starts.
-_job: contextvars.ContextVar[Any] = contextvars.ContextVar("yr_job", default=None)
+# A weak reference to the asyncio task of the running call. The task holds its context, so a strong one makes a cycle.
+_job: contextvars.ContextVar[Any] = contextvars.ContextVar("yr_job", default=lambda: None)
 _target: contextvars.ContextVar[Any] = contextvars.ContextVar("yr_target", default=None)  # see Tasks.current_target
+
+
+def current_job() -> Any:
+    """Return the asyncio task of the running call, or None."""
+    return _job.get()()
 
 
 class Loop(Beside):
@@ -33,7 +40,7 @@ class Loop(Beside):
         self._waiting: dict[Any, Any] = {}  # future -> how many references it awaits, if any
         self._cancelled: set[bytes] = set()  # IDs of the running tasks that their callers have cancelled
         self._reported_blocked = False  # the agent knows that every running task waits
-        tasks.current_call = lambda: self._running.get(_job.get())
+        tasks.current_call = lambda: self._running.get(current_job())
         tasks.current_target = _target.get
         runtime.awaiting = self._awaiting
         threading.Thread(target=self._serve, name="yr-loop", daemon=True).start()
@@ -74,7 +81,7 @@ class Loop(Beside):
 
     def _awaiting(self, job: asyncio.Future[Any] | None, change: int) -> asyncio.Future[Any] | None:
         """Count the references that a task awaits, and return the task. Called on the loop."""
-        job = job or _job.get()
+        job = job or current_job()
         if job is not None:
             n = self._waiting.get(job, 0) + change
             if n > 0:
@@ -116,7 +123,7 @@ class Loop(Beside):
             with tracing.Scope(task[7].span):
                 await self._run((*task[:7], task[7] & ~wire.FLAG_TRACED))
             return
-        _job.set(asyncio.current_task())
+        _job.set(weakref.ref(asyncio.current_task()))
         _target.set(task[2:4])
         tasks = self._tasks
         if task[1] in self._cancelled:
