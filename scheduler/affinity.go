@@ -5,6 +5,7 @@ package scheduler
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -70,6 +71,7 @@ const (
 	NotIn     Operator = 2
 	Exists    Operator = 3
 	NotExists Operator = 4
+	FewerThan Operator = 5 // fewer instances than the number in Values have the label, without a value
 )
 
 // Condition is one test of labels, such as {"zone", In, {"a", "b"}}. An unknown
@@ -91,8 +93,21 @@ func (c Condition) Holds(node *Node, kind Kind) bool {
 		return c.exists(node, kind)
 	case NotExists:
 		return !c.exists(node, kind)
+	case FewerThan:
+		return node.Running[Label{Key: c.Label}] < c.limit()
 	}
 	return true
+}
+
+// limit is the number of FewerThan, or 0 if it has none.
+func (c Condition) limit() int {
+	n, _ := strconv.Atoi(strings.Join(c.Values, " "))
+	return n
+}
+
+// Counts reports whether the rule limits the number of some instances on a node.
+func (a *Affinity) Counts() bool {
+	return slices.ContainsFunc(a.Conditions, func(c Condition) bool { return c.Op == FewerThan })
 }
 
 func (c Condition) found(node *Node, kind Kind) bool {
@@ -126,6 +141,11 @@ func checkAffinities(rules []Affinity) error {
 		case a.Type < Preferred || a.Type > RequiredAnti:
 			return invalid("an affinity of type %d; there are %d to %d", a.Type, Preferred, RequiredAnti)
 		}
+		for _, c := range a.Conditions {
+			if c.Op == FewerThan && (a.Kind != OfInstances || c.limit() < 1 || strings.Contains(c.Label, ":")) {
+				return invalid("a test for %s; it needs a label of instances without a value, and one number above 0", c)
+			}
+		}
 	}
 	return nil
 }
@@ -143,7 +163,7 @@ func (s *State) meeting(a *Affinity) set {
 }
 
 func (s *State) holding(c Condition, kind Kind) set {
-	if s.index != nil {
+	if s.index != nil && c.Op != FewerThan {
 		if kind == OfNode {
 			return s.index.labels.holding(c, s.scratch(), len(s.Nodes))
 		}

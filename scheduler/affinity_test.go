@@ -44,6 +44,7 @@ func TestAffinity(t *testing.T) {
 	in := func(label string, values ...string) Condition { return Condition{label, In, values} }
 	notIn := func(label string, values ...string) Condition { return Condition{label, NotIn, values} }
 	has := func(label string) Condition { return Condition{Label: label, Op: Exists} }
+	fewer := func(label string, values ...string) Condition { return Condition{label, FewerThan, values} }
 	hasNot := func(label string) Condition { return Condition{Label: label, Op: NotExists} }
 	for _, c := range []struct {
 		name  string
@@ -72,6 +73,8 @@ func TestAffinity(t *testing.T) {
 		{"near an instance", []string{"a", "b cache"}, Request{Affinities: nearby(Required, has("cache"))}, "b"},
 		{"near one with a value", []string{"a cache:1", "b cache:2"}, Request{Affinities: nearby(Required, in("cache", "2"))}, "b"},
 		{"away from an instance", []string{"a cache", "b"}, Request{Affinities: nearby(RequiredAnti, has("cache"))}, "b"},
+		{"fewer than two", []string{"a cache cache", "b cache"}, Request{Affinities: nearby(Required, fewer("cache", "2"))}, "b"},
+		{"nowhere fewer than one", []string{"a cache"}, Request{Affinities: nearby(Required, fewer("cache", "1"))}, ""},
 		{"away from all", []string{"a cache", "b cache"}, Request{Affinities: nearby(RequiredAnti, has("cache"))}, ""},
 		{"labels of nodes are not those of instances", []string{"a cache=", "b cache"}, Request{Affinities: nearby(Required, has("cache"))}, "b"},
 
@@ -174,4 +177,15 @@ func TestInstancesCountOnceTheyArePlaced(t *testing.T) {
 	require.Equal(t, Wait, Place(s, r).Verdict, "one of them may end")
 	s.Nodes[0].Give(first)
 	require.Equal(t, yr.Node("a"), Place(s, r).Node)
+}
+
+func TestACountNeedsALabelOfInstancesAndANumber(t *testing.T) {
+	for _, invalid := range [][]Affinity{
+		nearby(Required, Condition{"cache", FewerThan, nil}),
+		nearby(Required, Condition{"cache", FewerThan, []string{"0"}}),
+		nearby(Required, Condition{"cache:a", FewerThan, []string{"1"}}),
+		onNodes(Required, Condition{"cache", FewerThan, []string{"1"}}),
+	} {
+		require.Equal(t, yr.ParamInvalid, Place(town("a"), Request{Affinities: invalid}).Code, invalid)
+	}
 }

@@ -24,9 +24,10 @@ func drawLabels(t *rapid.T) []Label {
 }
 
 func drawRules(t *rapid.T) []Affinity {
+	operators := []Operator{In, NotIn, Exists, NotExists, 99} // the last is unknown
 	condition := rapid.Custom(func(t *rapid.T) Condition {
 		return Condition{
-			Label: rapid.SampledFrom(keys).Draw(t, "key"), Op: Operator(rapid.IntRange(1, 5).Draw(t, "op")),
+			Label: rapid.SampledFrom(keys).Draw(t, "key"), Op: rapid.SampledFrom(operators).Draw(t, "op"),
 			Values: rapid.SliceOfN(rapid.SampledFrom(values), 0, 2).Draw(t, "values"),
 		}
 	})

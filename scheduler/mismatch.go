@@ -69,6 +69,8 @@ func (c Condition) String() string {
 		return c.Label
 	case NotExists:
 		return "no " + c.Label
+	case FewerThan:
+		return c.Label + " fewer than " + strings.Join(c.Values, "|") + " times"
 	}
 	return "anything"
 }

@@ -167,12 +167,21 @@ func restricted(rules []scheduler.Affinity, op scheduler.Operator, nodes ...yr.N
 	return rules
 }
 
-// localRequest is the request to this node.
+// localRequest is the request to this node. An assigned node checks only the rules that count its own instances, because
+// the leader's count can be behind.
 func (c *Claim) localRequest() scheduler.Request {
-	if c.Assigned {
-		return withoutAffinity(c.Request())
+	q := c.Request()
+	if !c.Assigned {
+		return q
 	}
-	return c.Request()
+	alternatives := slices.DeleteFunc(q.Affinities, func(a scheduler.Affinity) bool {
+		return a.Kind != scheduler.OfInstances || a.Type != scheduler.Required
+	})
+	q = withoutAffinity(q)
+	if slices.ContainsFunc(alternatives, func(a scheduler.Affinity) bool { return a.Counts() }) {
+		q.Affinities = alternatives
+	}
+	return q
 }
 
 func withoutAffinity(q scheduler.Request) scheduler.Request {
