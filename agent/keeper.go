@@ -76,6 +76,12 @@ func (a *Agent) Revive(ctx context.Context, lost cluster.NodeRecord) error {
 			if !writtenBefore(m, lost) || a.router.HasInstance(m.GetCreate().GetInstanceId()) {
 				continue
 			}
+			if m.GetGroup() != nil {
+				if err := a.reviveGroup(ctx, r, m); err != nil {
+					return err
+				}
+				continue
+			}
 			if m.GetRestarts() >= m.GetCreate().GetOptions().GetRecoverRetryTimes() {
 				if mayReturn(lost) {
 					continue
@@ -135,9 +141,13 @@ func (o *Options) stampRecord(record []byte) []byte {
 // reviveOwn recreates the instances whose records name this node although it does not have them. That happens after a
 // quick power cycle, after a crash of the daemon, and when a leader fails right after it has declared this node dead.
 func (a *Agent) reviveOwn(ctx context.Context) {
+	self := cluster.NodeRecord{ID: a.opt.Node, Incarnation: math.MaxUint64}
+	if a.opt.Restarted {
+		a.restoreGroups(ctx, self)
+	}
 	for ctx.Err() == nil {
 		try, cancel := context.WithTimeout(ctx, revivePatience)
-		err := a.Revive(try, cluster.NodeRecord{ID: a.opt.Node, Incarnation: math.MaxUint64})
+		err := a.Revive(try, self)
 		cancel()
 		if err != nil {
 			a.opt.Log.Debug().Err(err).Msg("the records do not say yet whether instances of this node are to be made anew")

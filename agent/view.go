@@ -32,6 +32,9 @@ func (a *Agent) Node() yr.NodeView {
 // Instances lists instances and the workers of stateless pools.
 func (a *Agent) Instances() []yr.InstanceView { return a.router.Instances() }
 
+// EndedInstances lists the instances that have ended recently.
+func (a *Agent) EndedInstances() []yr.InstanceView { return a.router.EndedInstances() }
+
 // Holders lists who holds the node's resources.
 func (a *Agent) Holders() []yr.Holding { return a.router.Holders() }
 

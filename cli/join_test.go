@@ -36,6 +36,7 @@ func (a *alone) Streams(tenant yr.Tenant, name, state string, limit int) ([]yr.S
 	return all[:min(limit, len(all))], len(all)
 }
 
+func (*alone) EndedInstances() []yr.InstanceView { return nil }
 func (*alone) Instances() []yr.InstanceView      { return nil }
 func (*alone) Calls() []yr.CallView              { return nil }
 func (*alone) Objects() []yr.ObjectView          { return nil }

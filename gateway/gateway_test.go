@@ -45,7 +45,9 @@ func (n *node) set(instances []yr.InstanceView) {
 	n.instances = instances
 }
 
-func (n *node) Node() yr.NodeView { return n.view }
+func (n *node) Node() yr.NodeView                 { return n.view }
+func (n *node) EndedInstances() []yr.InstanceView { return nil }
+
 func (n *node) Instances() []yr.InstanceView {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -128,7 +128,7 @@ func workRows() []rule {
 	}
 	const filters = "state node local"
 	return []rule{
-		lists[yr.InstanceView](row("GET /yr/v1/instances", view, filtered, "Instances of users' classes.").query("id job all " + filters)),
+		lists[yr.InstanceView](row("GET /yr/v1/instances", view, filtered, "Instances of users' classes.").query("id job all ended " + filters)),
 		lists[yr.InstanceView](row("GET /yr/v1/workers", view, filtered, "Everything that has a process: instances and stateless workers.").query("job " + filters)),
 		lists[yr.InstanceView](row("GET /yr/v1/sandboxes", view, filtered, "The sandboxes, including stopped ones.").query("job " + filters)),
 		lists[yr.CallView](row("GET /yr/v1/calls", view, filtered, "Calls that have not ended, the oldest first.").query("job " + filters)),

@@ -19,6 +19,13 @@ func (t *Table) List() []yr.CallView {
 		v := yr.CallView{ID: c.ID, Function: c.Name(), Job: c.Job.ID, State: c.state.String(), Attempt: int(c.attempt), Since: c.since, Reason: c.reason()}
 		v.Worker, v.Node = t.locate(c.worker)
 		v.Reconstructs = c.origin != nil
+		if method, ok := c.Target.(interface{ InstanceID() yr.ID }); ok {
+			v.Instance = method.InstanceID()
+		}
+		if c.state == Running && c.worker != nil {
+			current, serial := c.worker.Current()
+			v.Behind = serial && current != nil && current != c
+		}
 		list = append(list, v)
 	}
 	return list

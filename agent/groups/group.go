@@ -28,6 +28,8 @@ type group struct {
 	placing     bool      // a placement request is in flight
 	retryAt     time.Time // the earliest time of the next placement request
 	wasComplete bool      // all bundles were reserved once, so losing one does not release the others
+	waitForNode bool      // see wirepb.ResourceGroup
+	stored      bool      // it is detached, and its record has been written
 }
 
 // bundleState is the owner's state of a bundle.
@@ -58,7 +60,13 @@ func (t *Table) create(from reply, j Job, m *wirepb.ResourceGroup, timeout time.
 	if j == nil {
 		return yr.E("create resource group", yr.ParamInvalid, "a node makes no groups for another one")
 	}
+	if m.GetDetached() {
+		j, timeout = DetachedJob{j.Account()}, 0
+	}
 	g, err := parseGroup(j, m)
+	if err == nil && m.GetDetached() {
+		err = t.checkDetached(g)
+	}
 	if err != nil {
 		return err
 	}
@@ -74,7 +82,7 @@ func (t *Table) create(from reply, j Job, m *wirepb.ResourceGroup, timeout time.
 		t.notifyWaiters(old)
 		return nil
 	}
-	made := slices.ContainsFunc(m.GetBundles(), func(b *wirepb.Bundle) bool { return b.GetNode() != "" })
+	made := hasNodes(m) && !m.GetDetached()
 	if made && !t.host.Recovering() {
 		return yr.E(op, yr.ScheduleCancelled, "it has ended while the connection was broken")
 	}
@@ -93,6 +101,10 @@ func (t *Table) create(from reply, j Job, m *wirepb.ResourceGroup, timeout time.
 	return nil
 }
 
+func hasNodes(m *wirepb.ResourceGroup) bool {
+	return slices.ContainsFunc(m.GetBundles(), func(b *wirepb.Bundle) bool { return b.GetNode() != "" })
+}
+
 // parseGroup validates a creation request and returns the new group.
 func parseGroup(j Job, m *wirepb.ResourceGroup) (*group, error) {
 	name := m.GetName()
@@ -103,6 +115,7 @@ func parseGroup(j Job, m *wirepb.ResourceGroup) (*group, error) {
 		return nil, yr.E("create resource group "+name, yr.ParamInvalid, "it has %d bundles; there can be 1 to %d", n, maxBundles)
 	}
 	g := &group{key: Key{j.Tenant(), name}, job: j, strategy: scheduler.Strategy(m.GetStrategy())}
+	g.waitForNode = m.GetWaitForNode()
 	for _, b := range m.GetBundles() {
 		need := make(yr.Resources, len(b.GetResources()))
 		for k, v := range b.GetResources() {
@@ -145,17 +158,24 @@ func (t *Table) restore(g *group, m *wirepb.ResourceGroup) {
 
 // claim registers the group's name, which is unique in the cluster.
 func (t *Table) claim(g *group) {
-	g.reason = "its name is being claimed"
+	if g.state == pending {
+		g.reason = "its name is being claimed"
+	}
 	t.host.Claim(g.key, g.id, len(g.bundles), func(record []byte, holder yr.Node, err error) {
 		op := "create resource group " + g.label()
 		switch {
+		case err != nil && g.stored: // no creator would try again
+			t.host.After(retryInterval, func() { t.store(g, func() { t.claim(g) }) })
 		case err == nil && holder != "":
 			t.fail(g, yr.E(op, yr.InstanceDuplicated, "there is one of that name already, made on node %s; remove it, or choose another name", holder))
-			delete(t.groups, g.key) // another group has the name
+			t.disown(g) // another group has the name
 		case err != nil:
 			t.fail(g, yr.Wrap(op, yr.Internal, err))
 		case t.groups[g.key] != g: // it was removed meanwhile
 			t.host.Drop(g.key, record)
+		case isDetached(g.job) && !g.stored:
+			g.record = record
+			t.storeNew(g)
 		default:
 			g.record = record
 			t.place(g)
@@ -223,7 +243,8 @@ func (t *Table) Retry(k Key) {
 }
 
 func (t *Table) mayPlace(g *group) bool {
-	return g.record != nil && !g.placing && !t.host.Recovering() && !t.host.Now().Before(g.retryAt) && t.Unplaced(g.key, g.id)
+	isRegistered := g.record != nil && (g.stored || !isDetached(g.job))
+	return isRegistered && !g.placing && !t.host.Recovering() && !t.host.Now().Before(g.retryAt) && t.Unplaced(g.key, g.id)
 }
 
 // place requests a placement for the bundles that have no node.
@@ -282,6 +303,9 @@ func (t *Table) placementRequest(g *group, missing []int) scheduler.Group {
 
 // applyPlan asks every node of a plan to reserve its part.
 func (t *Table) applyPlan(g *group, missing []int, query scheduler.Group, plan scheduler.GroupPlan) {
+	if mayWait := g.stored || g.waitForNode && plan.Code == yr.ResourceConfigError; mayWait && plan.Verdict == scheduler.Never {
+		plan.Verdict = scheduler.Wait
+	}
 	switch plan.Verdict {
 	case scheduler.Never:
 		t.fail(g, yr.E("create resource group "+g.label(), plan.Code, "%s", plan.Reason))
@@ -296,12 +320,15 @@ func (t *Table) applyPlan(g *group, missing []int, query scheduler.Group, plan s
 	for k, i := range missing {
 		g.bundles[i].node = plan.Bundles[k].Node
 	}
-	for k, i := range missing {
-		if t.groups[g.key] != g || g.bundles[i].node == "" {
-			return // a node refused at once, and all bundles were released
+	g.placing = true
+	t.store(g, func() {
+		g.placing = false
+		for k, i := range missing {
+			if t.groups[g.key] == g && g.bundles[i].node != "" { // a refusal releases all bundles
+				t.reserveAt(g, i, query.Bundles[k].ID)
+			}
 		}
-		t.reserveAt(g, i, query.Bundles[k].ID)
-	}
+	})
 }
 
 // reserveAt asks a node to reserve one bundle.
@@ -354,6 +381,7 @@ func (t *Table) rollBack(g *group, why string) {
 	for i := range g.bundles {
 		t.unreserve(g, i, "not all bundles of its group found room")
 	}
+	t.store(g, func() {})
 }
 
 // unreserve releases a bundle, or cancels its pending reservation.
@@ -380,6 +408,7 @@ func (t *Table) lost(g *group, i int, why string) {
 		g.state, g.since = pending, t.host.Now()
 	}
 	g.reason = "bundle " + strconv.Itoa(i) + " is to be reserved anew: " + why
+	t.store(g, func() {})
 	t.host.Changed()
 }
 
@@ -387,6 +416,10 @@ func (t *Table) lost(g *group, i int, why string) {
 func (t *Table) fail(g *group, cause error) {
 	if g.state == failed {
 		return
+	}
+	if isDetached(g.job) { // no end of a job would remove it
+		t.disown(g)
+		t.discard(g)
 	}
 	t.clear(g, yr.Reason(cause))
 	g.state, g.failure, g.reason = failed, cause, yr.Reason(cause)

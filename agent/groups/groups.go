@@ -1,8 +1,8 @@
 // Package groups manages resource groups: bundles of resources that are reserved in advance, on one node or several.
 //
 // The node that receives the creation request owns the group. The owner claims the name, gets a placement from the leader, and
-// reserves all bundles or none. Bundles are released when the group is removed, its job ends, or its owner dies. The package is
-// called under the agent's lock. It does no I/O and never blocks.
+// reserves all bundles or none. Bundles are released when the group is removed, its job ends, or its owner dies, except as
+// detached.go describes. The package is called under the agent's lock. It does no I/O and never blocks.
 package groups
 
 import (
@@ -27,6 +27,8 @@ const (
 	retryInterval = 250 * time.Millisecond
 	// maxRetries bounds the retries in one retryInterval, however many groups wait.
 	maxRetries = 16
+	// takeoverTimeout is how long a request waits for the next owner of a detached group.
+	takeoverTimeout = 20 * time.Second
 )
 
 // Key is the name of a group, unique in a cluster.
@@ -82,6 +84,7 @@ type Host interface {
 	EndGroup(k Key, why string)
 	Names
 	Peers
+	Records
 	LocalWorkers
 }
 
@@ -92,7 +95,8 @@ type Names interface {
 	// Renew claims a name again in a new incarnation of this node. record is nil if another group has used the name meanwhile.
 	Renew(k Key, group yr.ID, then func(record []byte))
 	Drop(k Key, record []byte)
-	// Find looks for the group of a name; node is "" if there is none, or none any more.
+	// Find looks for the group of a name; node is "" if there is none, or none any more. The error has the
+	// code Unavailable while a detached group has no owner.
 	Find(k Key, then func(at Registration, err error))
 	// Settled runs f after all earlier requests have completed.
 	Settled(tenant yr.Tenant, f func())

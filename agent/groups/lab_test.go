@@ -24,6 +24,8 @@ type lab struct {
 
 type node struct {
 	*lab
+	groups.Records // nil, because test/sim has the detached groups
+
 	name   yr.Node
 	room   scheduler.Node
 	groups *groups.Table

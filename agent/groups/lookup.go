@@ -90,11 +90,15 @@ func (t *Table) cached(k Key) (*cachedGroup, error) {
 func (t *Table) lookUp(k Key, s *cachedGroup) {
 	s.querying = true
 	t.host.Find(k, func(at Registration, err error) {
-		s.querying = false
-		t.host.Changed()
-		if err != nil {
-			return // the lookup is retried
+		finish := func() {
+			s.querying = false
+			t.host.Changed()
 		}
+		if err != nil {
+			t.host.After(retryInterval, finish) // the lookup is then retried
+			return
+		}
+		finish()
 		s.received = t.host.Now()
 		s.missing = at.Node == "" || at.Node == t.opt.Node // this node would know it
 		s.id, s.bundles = at.Group, at.Bundles

@@ -35,7 +35,7 @@ func (t *Table) HandleReserved(from yr.Node, m *wirepb.Reserved) error {
 // Rejoin resynchronizes reservations in both directions with a restarted daemon.
 func (t *Table) Rejoin(node yr.Node) {
 	for _, v := range t.reserved {
-		if v.from == node && v.ending == "" {
+		if v.from == node && v.ending == "" && !isDetached(v.job) {
 			t.report(v)
 		}
 	}
@@ -51,8 +51,9 @@ func (t *Table) Rejoin(node yr.Node) {
 
 // Reincarnated handles a new incarnation of this node after it was declared dead. A group survives unless its name was reused.
 func (t *Table) Reincarnated() {
+	t.Reclaim()
 	for _, g := range t.groups {
-		if g.state == failed {
+		if g.state == failed || isDetached(g.job) {
 			continue
 		}
 		t.host.Renew(g.key, g.id, func(record []byte) {
@@ -76,7 +77,9 @@ func (t *Table) Lost(node yr.Node, why string) {
 	for _, v := range t.reserved {
 		if v.from == node {
 			v.from = ""
-			t.end(v, why)
+			if !isDetached(v.job) {
+				t.end(v, why)
+			}
 		}
 	}
 	for _, g := range t.groups {

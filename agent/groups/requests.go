@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"errors"
 	"math"
 	"strconv"
 	"time"
@@ -19,8 +20,9 @@ type Requester interface {
 
 // reply identifies a request that waits for its response.
 type reply struct {
-	to   Requester
-	corr uint64
+	to    Requester
+	corr  uint64
+	since time.Time
 }
 
 func (r reply) respond(err error, groups ...*group) {
@@ -33,7 +35,7 @@ func (r reply) respond(err error, groups ...*group) {
 
 // Ask handles a GROUP_ASK frame. j is the session's job, or nil for a forwarded request.
 func (t *Table) Ask(from Requester, j Job, corr uint64, m *wirepb.GroupAsk) {
-	r, tenant := reply{from, corr}, yr.Tenant(m.GetTenant())
+	r, tenant := reply{from, corr, t.host.Now()}, yr.Tenant(m.GetTenant())
 	if j != nil {
 		tenant = j.Tenant()
 	}
@@ -57,12 +59,30 @@ func (t *Table) removeNamed(from reply, k Key, further bool) {
 		return
 	}
 	delete(t.sights, k)
-	if g := t.groups[k]; g != nil {
-		t.remove(g, "it was removed")
-		t.host.Settled(k.Tenant, func() { from.respond(nil) }) // the caller can reuse the name at once
-		return
+	g := t.groups[k]
+	again := func() { t.removeNamed(from, k, further) }
+	deleted := func(err error) {
+		switch {
+		case errors.Is(err, ErrDisowned):
+			t.disown(g)
+			again()
+		case err != nil:
+			from.respond(yr.Wrap("remove resource group "+g.label(), yr.CodeOf(err), err))
+		default:
+			t.remove(g, "it was removed")
+			t.host.Settled(k.Tenant, func() { from.respond(nil) }) // the caller can reuse the name at once
+		}
 	}
-	t.forwardToOwner(from, k, further, &wirepb.GroupAsk{Tenant: string(k.Tenant), Ask: &wirepb.GroupAsk_Remove{Remove: k.Name}})
+	switch {
+	case g == nil:
+		t.forwardToOwner(from, k, further, &wirepb.GroupAsk{Ask: &wirepb.GroupAsk_Remove{Remove: k.Name}}, again)
+	case g.stored:
+		t.host.Delete(g.job, g.id, deleted)
+	case isDetached(g.job): // its first record is being written
+		t.host.After(retryInterval, again)
+	default:
+		deleted(nil)
+	}
 }
 
 // show responds with one group, or with all groups of the tenant that this node owns.
@@ -81,17 +101,24 @@ func (t *Table) show(from reply, k Key, further bool) {
 		from.respond(nil, g)
 		return
 	}
-	t.forwardToOwner(from, k, further, &wirepb.GroupAsk{Tenant: string(k.Tenant), Ask: &wirepb.GroupAsk_List{List: k.Name}})
+	again := func() { t.show(from, k, further) }
+	t.forwardToOwner(from, k, further, &wirepb.GroupAsk{Ask: &wirepb.GroupAsk_List{List: k.Name}}, again)
 }
 
-// forwardToOwner forwards a request to the group's owner, if the group exists.
-func (t *Table) forwardToOwner(from reply, k Key, further bool, m *wirepb.GroupAsk) {
-	if !further || t.opt.Alone {
+// forwardToOwner forwards a request to the group's owner, if the group exists and the request may go further.
+// again repeats the request while a detached group has no owner.
+func (t *Table) forwardToOwner(from reply, k Key, further bool, m *wirepb.GroupAsk, again func()) {
+	m.Tenant = string(k.Tenant)
+	if t.opt.Alone {
 		from.respond(nil)
 		return
 	}
 	t.host.Find(k, func(at Registration, err error) {
-		if err != nil || at.Node == "" || at.Node == t.opt.Node {
+		if yr.CodeOf(err) == yr.Unavailable && t.host.Now().Sub(from.since) < takeoverTimeout {
+			t.host.After(retryInterval, again)
+			return
+		}
+		if err != nil || !further || at.Node == "" || at.Node == t.opt.Node {
 			from.respond(yr.Wrap("ask for resource group "+k.Name, yr.Internal, err))
 			return
 		}
@@ -107,7 +134,7 @@ func (t *Table) forwardToOwner(from reply, k Key, further bool, m *wirepb.GroupA
 
 // notifyWaiters responds to the requests that wait for the group's creation.
 func (t *Table) notifyWaiters(g *group) {
-	if g.state == pending {
+	if g.state == pending && !g.stored {
 		return
 	}
 	askers := g.waiters
@@ -121,7 +148,7 @@ func (t *Table) notifyWaiters(g *group) {
 func (g *group) message() *wirepb.ResourceGroup {
 	m := &wirepb.ResourceGroup{
 		Name: g.key.Name, Strategy: string(g.strategy), State: uint32(g.state), Job: string(g.job.ID()), Id: g.id[:],
-		Status: &wirepb.Status{Message: g.reason},
+		Status: &wirepb.Status{Message: g.reason}, Detached: isDetached(g.job), WaitForNode: g.waitForNode,
 	}
 	if g.failure != nil {
 		m.Status = wire.StatusOf(g.failure)
@@ -139,7 +166,7 @@ func (t *Table) View() []yr.GroupView {
 	for _, g := range t.groups {
 		v := yr.GroupView{
 			ID: g.id, Name: g.key.Name, Job: g.job.ID(), Tenant: g.key.Tenant, Node: t.opt.Node, Strategy: string(g.strategy),
-			State: g.state.String(), Since: g.since, Reason: g.reason,
+			State: g.state.String(), Since: g.since, Reason: g.reason, Detached: isDetached(g.job),
 		}
 		for i := range g.bundles {
 			v.Bundles = append(v.Bundles, yr.BundleView{Resources: g.bundles[i].need.Floats(), Node: g.bundles[i].node})

@@ -30,12 +30,18 @@ func (t *Table) reserve(v *reservation, need yr.Resources) error {
 			return yr.E("reserve", yr.ResourceNotEnough, "node %s still ends what ran in the bundle before", t.opt.Node)
 		}
 		old.from, old.job = v.from, v.job // the owner has restarted and repeats its request
+		if old.pinned && old.from != "" && isDetached(old.job) {
+			t.report(old)
+		}
 		return nil
 	}
 	if err := t.opt.Capacity.ReserveBundle(v.key, v.job.Account(), need); err != nil {
 		return err
 	}
 	v.need, t.reserved[v.key] = need, v
+	if isDetached(v.job) {
+		t.auditRepeatedly(v)
+	}
 	return nil
 }
 
@@ -46,7 +52,7 @@ func (t *Table) Reserve(from yr.Node, j Job, m *wirepb.Reserve, refused error) (
 		return nil, yr.Wrap("reserve", yr.ParamInvalid, err)
 	}
 	err = refused
-	if t.host.Recovering() { // the bundle may predate the restart
+	if t.host.Recovering() || m.GetDetached() && t.Reserved(key) { // the bundle may predate the restart, or its owner
 		err = nil
 	}
 	if err == nil {

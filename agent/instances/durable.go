@@ -33,7 +33,7 @@ type Records interface {
 }
 
 func (in *Instance) durable() bool {
-	return in.table.opt.Records != nil && in.options.GetDetached() && in.restartable()
+	return in.table.opt.Records != nil && in.outlivesCreator() && in.restartable()
 }
 
 // outlivesNode reports whether the instance ends only because this node shuts down, and continues on another.

@@ -119,6 +119,9 @@ func (in *Instance) notifyWatchers() {
 func (in *Instance) wireState() uint32 { return uint32(in.state) } //nolint:gosec // 0 to 13
 
 func (in *Instance) sendState(s *calls.Caller) {
+	if in.continuesFor(s) {
+		return
+	}
 	e := &wirepb.InstanceEvent{InstanceId: in.id[:], State: in.wireState(), Kept: in.record != nil, Cause: strings.ToValidUTF8(in.cause, "?")}
 	e.HandleObject = in.handles.objectID
 	if s.Peer != nil {

@@ -41,8 +41,9 @@ type Instance struct {
 	constructor   *calls.Call // nil once it cannot run again
 	blueprint     *blueprint  // nil unless it could need a substitute
 	worker        *workers.Worker
-	lastWorker    yr.ID // names its log files after its end
-	unconstructed bool  // its recovered worker has not started the constructor
+	lastWorker    yr.ID   // names its log files after its end
+	lastProcess   process // for the list of ended instances
+	unconstructed bool    // its recovered worker has not started the constructor
 	demand        *workers.Demand
 	enqueued      bool      // its constructor has had its arguments
 	scheduleBy    time.Time // zero: no limit
@@ -60,6 +61,7 @@ type Instance struct {
 	stored     bool                 // its record was written
 	reclaiming bool                 // after an outage, it is not known yet whether another node has recreated it
 	yielded    bool                 // another node has recovered it, and owns its saved state
+	leaving    bool                 // this node shuts down, and the leader will recreate it
 
 	proxy   *proxy    // set if its home is another node
 	aliasOf *Instance // set if its calls go to another Instance
@@ -250,7 +252,7 @@ func (in *Instance) terminate(code yr.Code, reason string) {
 	if in.stopping() {
 		return
 	}
-	in.exitCode = code
+	in.exitCode, in.leaving = code, in.outlivesNode() && in.stored && in.revivable()
 	in.setState(yr.StateExiting, in.errorf(code, "%s", reason).Error())
 	in.releaseName()
 	in.failCalls()

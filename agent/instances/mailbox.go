@@ -54,7 +54,11 @@ func (m mailbox) Attach(c *calls.Call) {
 	m.in.queue.all.Add(c)
 }
 
-func (m mailbox) Detached() bool                { return m.in.options.GetDetached() }
+func (m mailbox) Detached() bool { return m.in.options.GetDetached() }
+
+// InstanceID is for lists of calls.
+func (m mailbox) InstanceID() yr.ID { return m.in.id }
+
 func (m mailbox) CallName(c *calls.Call) string { return m.in.class + "." + string(c.Method) }
 
 func (m mailbox) Submit(c *calls.Call) (remote bool) {
@@ -227,6 +231,11 @@ func (in *Instance) failCalls() {
 }
 
 func (in *Instance) failCall(c *calls.Call) {
+	mayResend := c.State() != calls.Running || cmp.Or(c.MaxAttempts, in.options.GetMethodAttempts()) == 0
+	if in.continuesFor(c.Caller()) && mayResend {
+		c.ReturnToSender()
+		return
+	}
 	if len(in.failure.Data) > 0 {
 		c.FailWith(in.failure)
 	} else {

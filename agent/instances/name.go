@@ -44,7 +44,8 @@ func (in *Instance) claimName() {
 	t.named[key] = in
 	in.setState(yr.StateNew, "its name is being claimed")
 	unpin := in.constructor.Pin()
-	t.opt.Names.Claim(key, in.id, 0, func(record []byte, holder names.Record, err error) {
+	claimant := names.Record{Instance: in.id, Expendable: workers.Expendable(in.options)}
+	t.opt.Names.Claim(key, claimant, func(record []byte, holder names.Record, err error) {
 		defer unpin()
 		switch {
 		case holder.Node != "":
@@ -92,7 +93,7 @@ func (in *Instance) checkClass(holder yr.ID, class string, node yr.Node) (same b
 func (in *Instance) followHolder(holder names.Record) {
 	t, unpin := in.table, in.constructor.Pin()
 	in.setState(yr.StateNew, "the instance that has its name is asked for, on node "+string(holder.Node))
-	t.lookUpOn(holder.Node, in.nameKey(), func(found *wirepb.Found, err error) {
+	t.lookUpOn(holder, in.nameKey(), func(found *wirepb.Found, err error) {
 		defer unpin()
 		switch id, unknown := yr.ParseID(string(found.GetInstanceId())); {
 		case in.state != yr.StateNew:
@@ -227,12 +228,17 @@ func (t *Table) lookUpOnPeers(key names.Key, done func(*wirepb.Found, error)) {
 		if holder.Node == "" {
 			answered(&wirepb.Found{}, err)
 		} else {
-			t.lookUpOn(holder.Node, key, answered)
+			t.lookUpOn(holder, key, answered)
 		}
 	})
 }
 
-func (t *Table) lookUpOn(node yr.Node, key names.Key, done func(*wirepb.Found, error)) {
+func (t *Table) lookUpOn(holder names.Record, key names.Key, done func(*wirepb.Found, error)) {
 	request, found := &wirepb.Lookup{Name: key.Name, Namespace: key.Namespace, Tenant: string(key.Tenant)}, &wirepb.Found{}
-	t.opt.Peers.Connect(node).Request(wire.Lookup, request, found, func(err error) { done(found, err) })
+	t.opt.Peers.Connect(holder.Node).Request(wire.Lookup, request, found, func(err error) {
+		if holder.Expendable && yr.CodeOf(err) == yr.Unavailable { // the instance has ended
+			err = nil
+		}
+		done(found, err)
+	})
 }

@@ -152,7 +152,7 @@ func (t *Table) HandleEvent(home *peers.Peer, m *wirepb.InstanceEvent) error {
 			}
 		})
 	default:
-		in.proxy.durable, in.proxy.class, in.proxy.known = m.GetKept(), m.GetClass(), true
+		in.proxy.durable, in.proxy.class, in.proxy.known = in.proxy.durable || m.GetKept(), m.GetClass(), true
 		in.proxy.relocateBy = time.Time{}
 		if status := m.GetStatus(); len(m.GetError()) > 0 {
 			in.failure = wire.Value{Kind: wire.Failed, Code: yr.Code(status.GetCode()), Serialized: true, Data: m.GetError()}

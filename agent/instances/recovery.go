@@ -72,6 +72,11 @@ func (in *Instance) recoverRecord(m *wirepb.Create) {
 			default: // this node was declared dead before its daemon was back
 				in.yieldToSuccessor()
 			}
+			for s := range in.watchers {
+				if s.Peer != nil && in.record != nil { // its proxy was told that the instance has no record
+					in.sendState(s)
+				}
+			}
 		})
 	})
 }

@@ -56,6 +56,7 @@ type Table struct {
 	timers    loop.Timers[*Instance]
 	draining  bool
 	restarts  uint64
+	past      past
 }
 
 // New returns an empty table.
@@ -199,9 +200,12 @@ func (t *Table) EndJob(j *jobs.Job, reason string) {
 
 // EndGroup terminates the instances in a resource group.
 func (t *Table) EndGroup(group groups.Key, reason string) {
-	t.terminate(fmt.Sprintf("resource group %q: %s", group.Name, reason), func(in *Instance) bool {
+	reason = fmt.Sprintf("resource group %q: %s", group.Name, reason)
+	isMember := func(in *Instance) bool {
 		return in.options.GetResourceGroup() == group.Name && in.job.Tenant == group.Tenant
-	})
+	}
+	t.terminate(reason, func(in *Instance) bool { return isMember(in) && !in.lastWorker.IsZero() })
+	t.terminate(reason+", before the instance had started", isMember)
 }
 
 // EndAll terminates every instance.

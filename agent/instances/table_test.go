@@ -120,3 +120,26 @@ func TestCallsOfAProxyAreForwardedAtOnceAndFailWithItsHome(t *testing.T) {
 	n.Peers.Remove("far", 1)
 	require.Contains(t, string(n.Objects.Get(c.ID).Value.Bytes), "it may have run or not")
 }
+
+func TestTheLastEndedInstancesAreListedUntilTheyAreOld(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t)
+		driver := n.Process()
+		var ids []yr.ID
+		for range 1001 {
+			id, refusal := driver.NewID(), yr.E("create", yr.ParamInvalid, "planned")
+			n.Do(func() {
+				_, err := n.table.Create(driver.Caller, id, &jobs.Code{}, &wirepb.Create{Options: &wirepb.Options{}}, refusal)
+				require.NoError(t, err)
+			})
+			ids = append(ids, id)
+		}
+		n.Do(func() {
+			n.table.ForgetOld()
+			require.Len(t, n.table.ListEnded(), 1000)
+			require.Equal(t, ids[1], n.table.ListEnded()[0].ID)
+			n.table.ForgetOld()
+			require.Empty(t, n.table.ListEnded())
+		})
+	})
+}

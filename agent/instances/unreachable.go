@@ -7,6 +7,8 @@ import (
 	"context"
 	"time"
 
+	"yr/agent/calls"
+	"yr/agent/workers"
 	"yr/pkg/yr"
 )
 
@@ -25,6 +27,17 @@ func (t *Table) Fence() {
 			in.worker.Stop("its node has lost touch with the cluster, which makes it anew elsewhere")
 		}
 	}
+}
+
+// EndExpendable runs after an outage of this node, in which the other nodes have given these instances up.
+func (t *Table) EndExpendable() {
+	t.terminate("the node that created it was unreachable", func(in *Instance) bool { return workers.Expendable(in.options) })
+}
+
+// continuesFor reports whether a session is a peer that will find the instance at its next home, once this node has
+// shut down. That peer is not told of the end.
+func (in *Instance) continuesFor(s *calls.Caller) bool {
+	return in.leaving && s != nil && s.Peer != nil
 }
 
 // ReclaimDurable runs when this node is no longer unreachable. A durable instance starts again only if its record is

@@ -23,9 +23,10 @@ func (t *Table) List() []yr.InstanceView {
 func (in *Instance) view() yr.InstanceView {
 	v := yr.InstanceView{
 		ID: in.id, Name: in.options.GetName(), Namespace: in.options.GetNamespace(), Class: in.class,
-		Job: in.job.ID, Tenant: in.job.Tenant, Node: in.table.loop.Node, State: in.state.String(), Detached: in.options.GetDetached(),
+		Job: in.job.ID, Tenant: in.job.Tenant, Node: in.table.loop.Node, State: in.state.String(), Detached: in.outlivesCreator(),
 		Resources: capacity.NeedOf(in.options).Floats(), Pending: in.queue.pending, Restarts: int(in.restarts), Since: in.since, Reason: in.waitReason(),
 	}
+	v.ResourceGroup = in.options.GetResourceGroup()
 	v.Movable = in.immovableBecause() == "" && len(in.options.GetAffinities()) == 0
 	if env, err := launch.ParseRuntimeEnv(in.options.GetRuntimeEnv()); err == nil {
 		v.Image = env.Image
@@ -81,11 +82,12 @@ func (t *Table) Restarts() uint64 { return t.restarts }
 const mayContinue = "if it is detached and has restarts left, it may continue on another node"
 
 func (in *Instance) recordEnd() {
+	in.table.past.add(in)
 	e := yr.Explanation{
 		ID: in.id.String(), Kind: "instance", State: in.state.String(), Reason: in.reason,
 		Trail: []string{"class " + in.class, "since " + in.since.Format(time.RFC3339)},
 	}
-	if in.yielded || in.proxy != nil && in.state == yr.StateFatal {
+	if in.yielded || in.leaving || in.proxy != nil && in.state == yr.StateFatal {
 		e.Trail = append(e.Trail, mayContinue)
 	}
 	if !in.lastWorker.IsZero() {

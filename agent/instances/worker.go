@@ -126,7 +126,7 @@ func (o owner) WorkerRefused(w *workers.Worker, cause error) {
 
 func (o owner) WorkerExited(w *workers.Worker, e workers.Exit) {
 	in := o.in
-	in.worker = nil
+	in.worker, in.lastProcess = nil, processOf(w)
 	switch {
 	case in.stopping():
 		in.finish()

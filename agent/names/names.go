@@ -57,6 +57,8 @@ type Record struct {
 	Node     yr.Node `json:"node"`
 	Bundles  int     `json:"bundles,omitempty"`
 	Claim    yr.ID   `json:"claim,omitzero"` // makes each record unique
+
+	Expendable bool `json:"expendable,omitempty"` // the name is free while its node is unreachable
 }
 
 // Encode returns the stored form.
@@ -77,8 +79,9 @@ func New(l *loop.Loop, registry Registry, cluster Cluster) *Client {
 	return &Client{l, registry, cluster}
 }
 
-func (c *Client) newRecord(id yr.ID, bundles int) []byte {
-	return Record{V: 1, Instance: id, Node: c.loop.Node, Bundles: bundles, Claim: c.loop.Tag.NewID()}.Encode()
+func (c *Client) newRecord(r Record) []byte {
+	r.V, r.Node, r.Claim = 1, c.loop.Node, c.loop.Tag.NewID()
+	return r.Encode()
 }
 
 // isOutage reports whether no leader has answered, or the leader has not yet heard from this node again.
@@ -96,9 +99,9 @@ func (c *Client) awaitLeader(key Key, request func(context.Context) (Record, err
 	})
 }
 
-// Claim takes a name for id. If another node has the name, holder.Node is set.
-func (c *Client) Claim(key Key, id yr.ID, bundles int, done func(record []byte, holder Record, err error)) {
-	record := c.newRecord(id, bundles)
+// Claim takes a name for claimant.Instance. If another node has the name, holder.Node is set.
+func (c *Client) Claim(key Key, claimant Record, done func(record []byte, holder Record, err error)) {
+	id, record := claimant.Instance, c.newRecord(claimant)
 	c.awaitLeader(key,
 		func(ctx context.Context) (Record, error) { return c.claim(ctx, key, id, record) },
 		func(holder Record, err error) { done(record, holder, err) })
@@ -142,7 +145,7 @@ func (c *Client) Release(key Key, record []byte) {
 func (c *Client) Renew(key Key, id yr.ID, done func(record []byte)) {
 	c.loop.Serial(key.Tenant, func(ctx context.Context) {
 		holder, old, err := c.read(ctx, key)
-		record, replaced := c.newRecord(id, holder.Bundles), false
+		record, replaced := c.newRecord(holder), false
 		if holder.Instance == id && holder.Node == c.loop.Node {
 			replaced, err = c.registry.Replace(ctx, key.Tenant, key.Namespace, key.Name, old, record)
 		}
@@ -168,12 +171,12 @@ func (c *Client) read(ctx context.Context, key Key) (holder Record, raw []byte, 
 	return holder, raw, nil
 }
 
-// Find returns the holder of a name, which is zero if the name is free or its node is dead.
+// Find returns the holder of a name. Its Node is empty if the name is free or its node is dead.
 func (c *Client) Find(key Key, done func(Record, error)) {
 	c.awaitLeader(key, func(ctx context.Context) (Record, error) {
 		holder, _, err := c.read(ctx, key)
 		if holder.Node != "" && c.holderDead(ctx, holder) {
-			holder = Record{}
+			holder.Node = ""
 		}
 		return holder, err
 	}, done)

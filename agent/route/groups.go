@@ -24,12 +24,25 @@ func (s *Session) groupRequest(corr uint64, m *wirepb.GroupAsk) {
 	if s.caller.Job != nil {
 		j = groupJob{s.caller.Job}
 	}
+	// The ID names a record, which must not replace that of another instance or group.
+	if g := m.GetCreate(); g.GetDetached() && !s.hasMade(g.GetId()) {
+		g.Id = nil
+	}
 	s.r.capacity.Groups().Ask(groupClient{s.caller.Output}, j, corr, m)
 }
 
+func (s *Session) hasMade(id []byte) bool {
+	return len(id) == yr.IDLen && yr.ID(id).Prefix() == s.ID().Prefix()
+}
+
 func (r *Router) reserveBundle(p *peers.Peer, corr uint64, m *wirepb.Reserve) error {
-	j := r.jobs.Mirror(p, m.GetJob())
-	response, err := r.capacity.Groups().Reserve(p.Node, groupJob{j}, m, yr.Wrap("reserve", yr.ScheduleCancelled, r.workers.MayHost(j)))
+	j, creator := r.jobs.Placeholder(), groups.Job(detachedJob(m.GetJob()))
+	if !m.GetDetached() {
+		j = r.jobs.Mirror(p, m.GetJob())
+		creator = groupJob{j}
+	}
+	refusal := yr.Wrap("reserve", yr.ScheduleCancelled, r.workers.MayHost(j, m.GetDetached()))
+	response, err := r.capacity.Groups().Reserve(p.Node, creator, m, refusal)
 	if err == nil {
 		p.Send(wire.Reserved, corr, response)
 	}
@@ -51,7 +64,10 @@ func (c groupClient) Answer(corr uint64, m *wirepb.GroupAnswer) {
 }
 
 // groupHost implements groups.Host.
-type groupHost struct{ *owners }
+type groupHost struct {
+	*owners
+	opt *Options
+}
 
 func (h groupHost) Now() time.Time     { return h.loop.Now() }
 func (h groupHost) Recovering() bool   { return h.loop.Recovering() }
@@ -83,9 +99,13 @@ func (h groupHost) Tell(node yr.Node, t wire.Type, m proto.Message) {
 }
 
 func (h groupHost) Reserve(node yr.Node, job groups.Job, m *wirepb.Reserve, done func(*wirepb.Reserved, error)) {
-	p, j, response := h.peers.Connect(node), job.(groupJob), &wirepb.Reserved{}
-	j.Involve(p)
-	m.Job = j.Info()
+	p, response := h.peers.Connect(node), &wirepb.Reserved{}
+	if j, endsWithJob := job.(groupJob); endsWithJob {
+		j.Involve(p)
+		m.Job = j.Info()
+	} else {
+		m.Job, m.Detached = detachedJobInfo(job), true
+	}
 	p.Request(wire.Reserve, m, response, func(err error) { done(response, err) })
 }
 
@@ -99,7 +119,8 @@ func groupName(key groups.Key) names.Key {
 }
 
 func (h groupHost) Claim(key groups.Key, group yr.ID, bundles int, done func(record []byte, holder yr.Node, err error)) {
-	h.names.Claim(groupName(key), group, bundles, func(record []byte, holder names.Record, err error) { done(record, holder.Node, err) })
+	claimant := names.Record{Instance: group, Bundles: bundles}
+	h.names.Claim(groupName(key), claimant, func(record []byte, holder names.Record, err error) { done(record, holder.Node, err) })
 }
 
 func (h groupHost) Renew(key groups.Key, group yr.ID, done func(record []byte)) {
@@ -108,6 +129,10 @@ func (h groupHost) Renew(key groups.Key, group yr.ID, done func(record []byte)) 
 
 func (h groupHost) Find(key groups.Key, done func(groups.Registration, error)) {
 	h.names.Find(groupName(key), func(holder names.Record, err error) {
+		if err == nil && (holder.Node == "" || holder.Node == h.loop.Node) {
+			h.findOwnerless(holder, done)
+			return
+		}
 		done(groups.Registration{Node: holder.Node, Group: holder.Instance, Bundles: holder.Bundles}, err)
 	})
 }

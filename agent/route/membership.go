@@ -142,6 +142,8 @@ func (r *Router) Regained(wasUnreachable bool) {
 		if wasUnreachable {
 			r.peers.SetAway()
 			r.instances.ReclaimDurable()
+			r.instances.EndExpendable()
+			r.capacity.Groups().Reclaim()
 		}
 	})
 }
@@ -175,6 +177,7 @@ func (r *Router) Reborn(incarnation uint64) {
 	r.data.Whole(func() {
 		r.peers.SetIsolated(false)
 		r.instances.YieldDurable()
+		r.instances.EndExpendable()
 		r.peers.LoseAll()
 		r.data.Reborn(incarnation)
 		r.instances.RenewNames()

@@ -17,6 +17,8 @@ const RecoveryTimeout = 5 * time.Second
 type recovery struct {
 	deadline time.Time
 	drivers  map[yr.ID]bool // that have not resumed their session
+
+	awaitsGroups bool // the records of detached resource groups have not been read
 }
 
 // Recover tells a router, before Open, that it takes over from one that crashed:
@@ -24,7 +26,7 @@ type recovery struct {
 // it had to do.
 func (r *Router) Recover(survivors []launch.Survivor, sessions []yr.ID, nodes []yr.Node) {
 	defer r.loop.View().Unlock()
-	r.recovery = recovery{r.loop.Now().Add(RecoveryTimeout), make(map[yr.ID]bool)}
+	r.recovery = recovery{r.loop.Now().Add(RecoveryTimeout), make(map[yr.ID]bool), r.opt.Keeper != nil}
 	for _, id := range sessions {
 		r.recovery.drivers[id] = true
 	}
@@ -51,7 +53,8 @@ func (r *Router) tickRecovery() {
 	}
 	r.peers.SendOwedResyncs()
 	resynced := len(r.peers.Awaited()) == 0 && !r.objects.Admitting() // a repeated result must not count as lost
-	if late || resynced {
+	lacksGroups := r.recovery.awaitsGroups && r.workers.LacksBundles()
+	if late || resynced && !lacksGroups {
 		r.calls.FailLostResults()
 		r.loop.EndRecovery(r.reconcile)
 	}

@@ -159,7 +159,7 @@ func New(opt Options) *Router {
 	r.data = r.newData()
 	r.capacity = capacity.New(r.loop, r.peers, capacity.Options{
 		NodeIP: opt.NodeIP, Resources: opt.Resources, Labels: opt.Labels, Devices: opt.Devices, Cluster: opt.Cluster,
-		Quotas: opt.Quotas, Groups: groupHost{&r.owners}, MaxPriority: opt.MaxPriority, Preemption: opt.Preemption,
+		Quotas: opt.Quotas, Groups: groupHost{&r.owners, &r.opt}, MaxPriority: opt.MaxPriority, Preemption: opt.Preemption,
 	})
 	r.jobs = jobs.New(r.loop, r.peers, r.objects, opt.Functions)
 	r.calls = calls.New(r.loop, r.peers, r.objects, opt.Tracer, opt.FinishedCalls)
@@ -204,6 +204,7 @@ func (r *Router) Close(ctx context.Context) error {
 		r.workers.StopRelayed(reason)
 		for j := range r.jobs.All() {
 			r.endJob(j, reason)
+			r.workers.EndJob(j, reason) // it may have ended earlier, and left detached workers
 		}
 		r.instances.EndAll(reason)
 	})
@@ -319,11 +320,15 @@ func (r *Router) SetYielder(id yr.ID, yield func()) {
 // EvictWorker implements quota.Node.
 func (r *Router) EvictWorker(id yr.ID, why string) { r.loop.Do(func() { r.capacity.Evict(id, why) }) }
 
-// Revive is instances.Table.Revive for an encoded record.
+// Revive takes over the instance or the resource group of an encoded record.
 func (r *Router) Revive(encoded []byte) error {
 	record := &wirepb.KeptInstance{}
 	err := proto.Unmarshal(encoded, record)
-	if err == nil {
+	switch {
+	case err != nil:
+	case record.GetGroup() != nil:
+		r.loop.Do(func() { err = r.capacity.Groups().Revive(detachedJob(record.GetJob()), record.GetGroup()) })
+	default:
 		r.loop.Do(func() { err = r.instances.Revive(record) })
 	}
 	return yr.Wrap("revive instance", yr.Internal, err)

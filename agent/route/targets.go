@@ -7,6 +7,7 @@ import (
 	"yr/agent/jobs"
 	"yr/pkg/wire/wirepb"
 	"yr/pkg/yr"
+	"yr/scheduler"
 )
 
 // A session calls functions and instances by numbers, which it assigns with DEFINE, CREATE and BIND. Assigning a number
@@ -21,6 +22,8 @@ func (s *Session) define(m *wirepb.Function) error {
 		return err
 	}
 	m.Options = cmp.Or(m.GetOptions(), &wirepb.Options{})
+	m.Options.Detached = false // a program cannot ask for that
+	s.detachChild(m.GetOptions())
 	s.numbers.setFunction(m.GetNumber(), function{s.r.workers.Define(s.caller.Job, code, m, s.resolveOptions(m, code)), code})
 	return nil
 }
@@ -47,6 +50,10 @@ func (s *Session) create(m *wirepb.Create, refused error) error {
 	}
 	defer code.Release()
 	m.Options = cmp.Or(m.GetOptions(), &wirepb.Options{})
+	endsWithCreator := s.worker != nil && !s.worker.Instance.IsZero() // a function's worker leaves its children behind
+	if endsWithCreator && m.GetOptions().GetEndWithHandles() {
+		s.detachChild(m.GetOptions())
+	}
 	in, err = s.r.instances.Create(&s.caller, id, code, m, cmp.Or(refused, s.resolveOptions(m, code)))
 	if err == nil {
 		s.numbers.setInstance(m.GetNumber(), in)
@@ -80,7 +87,22 @@ func (s *Session) resolveOptions(m jobs.CodeMessage, code *jobs.Code) error {
 		j.InheritFunction(o, s.worker.Options)
 		jobs.InheritCode(o, s.worker.Options)
 	}
+	if err := s.r.checkAffinities(o); err != nil {
+		return err
+	}
 	return cmp.Or(s.r.opt.Launcher.Knows(o.GetLanguage()), jobs.NormalizeContainer(o), s.confineOptions(o), s.r.jobs.ResolveOptions(j, o, code))
+}
+
+// checkAffinities refuses a test of labels that an older node would take for true.
+func (r *Router) checkAffinities(o *wirepb.Options) error {
+	for _, rule := range o.GetAffinities() {
+		for _, test := range rule.GetTests() {
+			if scheduler.Operator(test.GetOp()) == scheduler.FewerThan && r.opt.RequireRelease != nil {
+				return r.opt.RequireRelease("a limit of instances on each node", "0.5")
+			}
+		}
+	}
+	return nil
 }
 
 func (s *Session) instanceEnded() { s.numbers.instanceEnded(&s.caller) }

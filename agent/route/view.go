@@ -71,6 +71,9 @@ func (r *Router) Instances() []yr.InstanceView {
 	return sortedByID(id, read(r, r.instances.List), read(r, r.workers.List))
 }
 
+// EndedInstances lists the instances that have ended recently.
+func (r *Router) EndedInstances() []yr.InstanceView { return read(r, r.instances.ListEnded) }
+
 // Calls lists the calls that have not ended.
 func (r *Router) Calls() []yr.CallView {
 	return sortedByID(func(v *yr.CallView) *yr.ID { return &v.ID }, read(r, r.calls.List))
@@ -212,6 +215,7 @@ func (r *Router) Check() error {
 func (r *Router) ForgetEnded() {
 	r.loop.Do(func() {
 		r.calls.History().ForgetOld()
+		r.instances.ForgetOld()
 		r.objects.ForgetIdleTenants()
 		r.workers.ForgetIdleTenants()
 	})

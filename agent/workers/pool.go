@@ -52,7 +52,7 @@ func (t *Table) Define(j *jobs.Job, code *jobs.Code, m *wirepb.Function, invalid
 
 func (f *function) Attach(c *calls.Call)        { c.BindFunction(f.code, f.retries) }
 func (f *function) Submit(*calls.Call) bool     { return false }
-func (f *function) Detached() bool              { return false }
+func (f *function) Detached() bool              { return f.pool.claim.Options.GetDetached() }
 func (f *function) CallName(*calls.Call) string { return f.name }
 
 // hot: once per call.

@@ -99,6 +99,20 @@ func (t *Table) BeginRecovery(survivors []launch.Survivor) {
 // Awaited is the number of survivors that have not reconnected.
 func (t *Table) Awaited() int { return len(t.survivors) }
 
+// LacksBundles reports whether a recovered worker runs in a bundle that has not been reserved again.
+func (t *Table) LacksBundles() bool {
+	for _, w := range t.workers {
+		if t.lacksBundle(w) {
+			return true
+		}
+	}
+	return false
+}
+
+func (t *Table) lacksBundle(w *Worker) bool {
+	return w.Host() == nil && w.InGroup() && !t.opt.Capacity.Groups().Known(w.Bundle)
+}
+
 // EndRecovery stops the workers that have not reconnected or that nobody owns. It returns, for each job, a worker that
 // may have had calls and did not report them.
 func (t *Table) EndRecovery() (lost map[yr.Job]yr.ID) {
@@ -109,7 +123,7 @@ func (t *Table) EndRecovery() (lost map[yr.Job]yr.ID) {
 	for _, w := range t.workers {
 		if p := w.relayed(); p != nil && !p.claimed {
 			w.Stop("nobody wanted it any more after a restart of the node's daemon")
-		} else if w.Host() == nil && w.InGroup() && !t.opt.Capacity.Groups().Known(w.Bundle) {
+		} else if t.lacksBundle(w) {
 			w.Stop("nobody knew its resource group any more after a restart of the node's daemon")
 		}
 	}

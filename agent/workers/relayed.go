@@ -92,7 +92,7 @@ func (t *Table) startFor(peer *peers.Peer, m *wirepb.Hire) (waits string, err er
 		return "", err
 	}
 	p := w.relayFor(peer, m)
-	refusal := yr.Wrap("start worker", yr.ScheduleCancelled, t.MayHost(w.Job))
+	refusal := yr.Wrap("start worker", yr.ScheduleCancelled, t.MayHost(w.Job, w.Options.GetDetached()))
 	switch {
 	case refusal != nil:
 	case w.InGroup() && !t.opt.Capacity.Groups().Reserved(w.Bundle):
@@ -114,9 +114,9 @@ func (t *Table) startFor(peer *peers.Peer, m *wirepb.Hire) (waits string, err er
 }
 
 // MayHost returns why this node takes no work of a job from peers now, or nil.
-func (t *Table) MayHost(j *jobs.Job) error {
+func (t *Table) MayHost(j *jobs.Job, detached bool) error {
 	switch {
-	case j.Ended():
+	case j.Ended() && !detached:
 		return yr.E("job "+string(j.ID), yr.ScheduleCancelled, "it has ended")
 	case t.loop.Recovering():
 		return yr.E("node", yr.ResourceNotEnough, "node %s recovers from a restart of its daemon", t.loop.Node)

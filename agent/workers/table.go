@@ -152,7 +152,7 @@ func (t *Table) Grace(o *wirepb.Options) time.Duration {
 // EndJob stops the pool workers of a job. The owner of an instance stops its worker, after the shutdown hook.
 func (t *Table) EndJob(j *jobs.Job, reason string) {
 	for _, w := range t.workers {
-		if w.Job == j && w.Instance.IsZero() && w.countsForJob() {
+		if w.Job == j && w.Instance.IsZero() && (!w.Options.GetDetached() || t.loop.ShuttingDown()) {
 			w.stop(reason, true)
 		}
 	}

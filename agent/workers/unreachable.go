@@ -9,10 +9,17 @@ import (
 	"yr/agent/calls"
 	"yr/agent/groups"
 	"yr/agent/objects"
+	"yr/pkg/wire/wirepb"
+	"yr/pkg/yr"
 )
 
 // stallTimeout is how long a pool worker waits for an argument whose node does not respond.
 const stallTimeout = time.Second
+
+// Expendable reports whether an instance ends as soon as its node or its home is unreachable. Its creator replaces it.
+func Expendable(o *wirepb.Options) bool {
+	return yr.IsOn(o.GetEnvVars()["YR_WORKER_EXPENDABLE"]) && o.GetRecoverRetryTimes() == 0
+}
 
 // restartable reports whether the worker's instance restarts if the worker ends. Its owner and its host agree on that.
 func (w *Worker) restartable() bool {
@@ -37,8 +44,11 @@ func (t *Table) FailOver() {
 				p.failOver()
 			}
 		case *relayedProcess:
-			if p.peer.Unreachable() && w.restartable() && w.Options.GetDetached() {
+			outlivesHome := w.restartable() && w.Options.GetDetached() && !w.Options.GetEndWithHandles()
+			if p.peer.Unreachable() && outlivesHome {
 				w.Stop("the node that created it is unreachable, so the leader restarts it")
+			} else if p.peer.Unreachable() && Expendable(w.Options) {
+				w.Stop("the node that created it is unreachable")
 			}
 		}
 	}
@@ -46,7 +56,7 @@ func (t *Table) FailOver() {
 
 func (p *remoteProcess) failOver() {
 	w := p.w
-	replaceable := w.ending != "" || w.restartable()
+	replaceable := w.ending != "" || w.restartable() || Expendable(w.Options)
 	if w.Instance.IsZero() && !replaceable {
 		w.retiring = true
 		replaceable = w.retryCalls()

@@ -164,9 +164,7 @@ func (t *Table) add(w *Worker) {
 	w.startTicks()
 	w.Born, w.idleSince, w.defined = t.loop.Now(), t.loop.Now(), make(map[uint64]uint32)
 	w.lastDefined = t.firstDefined
-	if w.countsForJob() {
-		w.Job.Add(jobs.Worker, 1)
-	}
+	w.countInJob(1)
 }
 
 func (t *Table) remove(w *Worker) {
@@ -176,17 +174,18 @@ func (t *Table) remove(w *Worker) {
 	if w.isRemote() {
 		t.remotes--
 	}
-	if w.countsForJob() {
-		w.Job.Add(jobs.Worker, -1)
-	}
+	w.countInJob(-1)
 }
 
-// countsForJob is false for an instance that its job counts itself, or that outlives its job.
-func (w *Worker) countsForJob() bool {
-	if w.relayed() != nil {
-		return !w.Options.GetDetached()
+// countInJob counts the worker as a part of its job. A detached worker keeps the job's code after the job's end.
+func (w *Worker) countInJob(delta int) {
+	switch {
+	case w.relayed() == nil && !w.Instance.IsZero(): // the instance itself is counted
+	case w.Options.GetDetached():
+		w.Job.Add(jobs.DetachedInstance, delta)
+	default:
+		w.Job.Add(jobs.Worker, delta)
 	}
-	return w.Instance.IsZero()
 }
 
 func (w *Worker) relayed() *relayedProcess {

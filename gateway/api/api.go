@@ -22,6 +22,7 @@ import (
 type Source interface {
 	Node() yr.NodeView
 	Instances() []yr.InstanceView
+	EndedInstances() []yr.InstanceView
 	Calls() []yr.CallView
 	Objects() []yr.ObjectView
 	Groups() []yr.GroupView

@@ -23,15 +23,22 @@ type list[V any] struct {
 }
 
 // instances lists instances of users' classes, with ?all=1 stateless workers
-// too; ?id=, ?job=, ?tenant=, ?state= and ?node=, where they run, filter.
+// too, and with ?ended=1 those that have ended recently; ?id=, ?job=, ?tenant=, ?state= and ?node=, where they run, filter.
 func (a *API) instances(w http.ResponseWriter, r *http.Request) {
 	all, err := httpapi.Flag(r.URL.Query(), "all")
-	if err != nil {
+	ended, endedErr := httpapi.Flag(r.URL.Query(), "ended")
+	if err := cmp.Or(err, endedErr); err != nil {
 		httpapi.Fail(w, err)
 		return
 	}
+	views := a.placedInstances()
+	if ended { // an instance that ends just now is in both lists
+		views = append(a.options.Source.EndedInstances(), views...)
+		slices.SortStableFunc(views, func(a, b yr.InstanceView) int { return compareIDs(a.ID, b.ID) })
+		views = slices.CompactFunc(views, func(a, b yr.InstanceView) bool { return a.ID == b.ID })
+	}
 	a.serveMeasured(w, r, list[yr.InstanceView]{
-		"/yr/v1/instances", a.selected(r.URL.Query(), func(v yr.InstanceView) bool { return all || v.Class != "" }), byInstance,
+		"/yr/v1/instances", selectFrom(views, r.URL.Query(), func(v yr.InstanceView) bool { return all || v.Class != "" }), byInstance,
 	})
 }
 
@@ -216,7 +223,7 @@ func gather[V any](ctx context.Context, fan *fanout.Fan, l list[V], others []yr.
 // first fetches the first entries of a node's own list, page by page.
 func first[V any](ctx context.Context, at *nodeclient.Client, path string, query url.Values, need int) (whole httpapi.Page[V], err error) {
 	q := url.Values{"local": {"1"}}
-	for _, name := range []string{"id", "job", "tenant", "state", "node", "name", "all", "samples", "flush", "active"} {
+	for _, name := range []string{"id", "job", "tenant", "state", "node", "name", "all", "ended", "samples", "flush", "active"} {
 		if query.Has(name) {
 			q.Set(name, query.Get(name))
 		}

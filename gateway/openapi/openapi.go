@@ -36,6 +36,7 @@ var parameters = map[string]struct{ kind, text string }{
 	"limit":  {"integer", "The most entries of a page."},
 	"offset": {"integer", "The number of entries to skip."},
 	"local":  {"boolean", "Ask only this node. It has no effect with a tenant's token."},
+	"ended":  {"boolean", "Include the instances that have ended recently."},
 	"all":    {"boolean", "Include stateless workers; of dead letters, take all that match."},
 	"follow": {"boolean", "Go on until the log ends."},
 	"tail":   {"integer", "Only the last lines of each file."},

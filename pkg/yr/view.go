@@ -131,6 +131,8 @@ type InstanceView struct {
 	Reason    string             `json:"reason,omitempty"`
 	Image     string             `json:"image,omitempty"` // as it was asked for
 
+	ResourceGroup string `json:"resource_group,omitempty"` // the name of the group that it runs in
+
 	// Movable is true if the instance may be moved by load.
 	Movable bool `json:"movable,omitempty"`
 
@@ -151,6 +153,8 @@ type CallView struct {
 	Reason   string    `json:"reason"`
 
 	Reconstructs bool `json:"reconstructs,omitempty"` // it has ended before, and runs again because a result was lost
+	Instance     ID   `json:"instance,omitzero"`      // of a method
+	Behind       bool `json:"behind,omitempty"`       // it counts as running, but its worker runs another call first
 }
 
 // ObjectView shows an object that somebody refers to.
@@ -235,6 +239,7 @@ type GroupView struct {
 	Since    time.Time    `json:"since"`
 	Reason   string       `json:"reason,omitempty"`
 	Bundles  []BundleView `json:"bundles"`
+	Detached bool         `json:"detached,omitempty"` // it outlives its job and its home
 }
 
 // BundleView shows a part of a resource group.

@@ -10,12 +10,11 @@
 package wirepb
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -1403,7 +1402,7 @@ func (x *Affinity) GetTests() []*LabelTest {
 
 type LabelTest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Op            uint32                 `protobuf:"varint,1,opt,name=op,proto3" json:"op,omitempty"` // 1 in, 2 not in, 3 exists, 4 does not exist
+	Op            uint32                 `protobuf:"varint,1,opt,name=op,proto3" json:"op,omitempty"` // 1 in, 2 not in, 3 exists, 4 does not exist, 5 fewer instances than values[0] have it
 	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	Values        []string               `protobuf:"bytes,3,rep,name=values,proto3" json:"values,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1686,10 +1685,12 @@ type ResourceGroup struct {
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Strategy      string                 `protobuf:"bytes,2,opt,name=strategy,proto3" json:"strategy,omitempty"` // "", "PACK", "SPREAD", "STRICT_PACK", "STRICT_SPREAD"
 	Bundles       []*Bundle              `protobuf:"bytes,3,rep,name=bundles,proto3" json:"bundles,omitempty"`
-	State         uint32                 `protobuf:"varint,4,opt,name=state,proto3" json:"state,omitempty"`  // answers only: 0 pending, 1 created, 2 failed
-	Status        *Status                `protobuf:"bytes,5,opt,name=status,proto3" json:"status,omitempty"` // why it failed, or what it waits for
-	Job           string                 `protobuf:"bytes,6,opt,name=job,proto3" json:"job,omitempty"`       // ends with this job
-	Id            []byte                 `protobuf:"bytes,7,opt,name=id,proto3" json:"id,omitempty"`         // tells it from others that had its name; a resuming session gives it back
+	State         uint32                 `protobuf:"varint,4,opt,name=state,proto3" json:"state,omitempty"`                                  // answers only: 0 pending, 1 created, 2 failed
+	Status        *Status                `protobuf:"bytes,5,opt,name=status,proto3" json:"status,omitempty"`                                 // why it failed, or what it waits for
+	Job           string                 `protobuf:"bytes,6,opt,name=job,proto3" json:"job,omitempty"`                                       // ends with this job
+	Id            []byte                 `protobuf:"bytes,7,opt,name=id,proto3" json:"id,omitempty"`                                         // tells it from others that had its name; a resuming session gives it back
+	Detached      bool                   `protobuf:"varint,8,opt,name=detached,proto3" json:"detached,omitempty"`                            // it outlives its job and its node. CREATE is answered when it is stored
+	WaitForNode   bool                   `protobuf:"varint,9,opt,name=wait_for_node,json=waitForNode,proto3" json:"wait_for_node,omitempty"` // if it fits on no nodes it waits for more, and does not fail
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1771,6 +1772,20 @@ func (x *ResourceGroup) GetId() []byte {
 		return x.Id
 	}
 	return nil
+}
+
+func (x *ResourceGroup) GetDetached() bool {
+	if x != nil {
+		return x.Detached
+	}
+	return false
+}
+
+func (x *ResourceGroup) GetWaitForNode() bool {
+	if x != nil {
+		return x.WaitForNode
+	}
+	return false
 }
 
 type Bundle struct {
@@ -5941,6 +5956,7 @@ type Reserve struct {
 	Need          map[string]int64       `protobuf:"bytes,4,rep,name=need,proto3" json:"need,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // thousandths
 	Job           *JobInfo               `protobuf:"bytes,5,opt,name=job,proto3" json:"job,omitempty"`                                                                              // the room is given back when it ends, at the latest
 	Request       []byte                 `protobuf:"bytes,6,opt,name=request,proto3" json:"request,omitempty"`                                                                      // what the leader knows the placement by
+	Detached      bool                   `protobuf:"varint,7,opt,name=detached,proto3" json:"detached,omitempty"`                                                                   // the bundle outlives the job and the sender
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6015,6 +6031,13 @@ func (x *Reserve) GetRequest() []byte {
 		return x.Request
 	}
 	return nil
+}
+
+func (x *Reserve) GetDetached() bool {
+	if x != nil {
+		return x.Detached
+	}
+	return false
 }
 
 type Reserved struct {
@@ -6424,6 +6447,7 @@ type KeptInstance struct {
 	// The incarnation in which a node last wrote the record. It is by node, because releases up to 0.2.0 pass it on.
 	Incarnations  map[string]uint64 `protobuf:"bytes,5,rep,name=incarnations,proto3" json:"incarnations,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	Outages       map[string]uint64 `protobuf:"bytes,6,rep,name=outages,proto3" json:"outages,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // how often that incarnation had been unreachable by then
+	Group         *ResourceGroup    `protobuf:"bytes,7,opt,name=group,proto3" json:"group,omitempty"`                                                                                // instead of create: the record is that of a detached resource group
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6496,6 +6520,13 @@ func (x *KeptInstance) GetIncarnations() map[string]uint64 {
 func (x *KeptInstance) GetOutages() map[string]uint64 {
 	if x != nil {
 		return x.Outages
+	}
+	return nil
+}
+
+func (x *KeptInstance) GetGroup() *ResourceGroup {
+	if x != nil {
+		return x.Group
 	}
 	return nil
 }
@@ -6711,7 +6742,7 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x03ask\"f\n" +
 	"\vGroupAnswer\x12'\n" +
 	"\x06status\x18\x01 \x01(\v2\x0f.yr.wire.StatusR\x06status\x12.\n" +
-	"\x06groups\x18\x02 \x03(\v2\x16.yr.wire.ResourceGroupR\x06groups\"\xcb\x01\n" +
+	"\x06groups\x18\x02 \x03(\v2\x16.yr.wire.ResourceGroupR\x06groups\"\x8b\x02\n" +
 	"\rResourceGroup\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bstrategy\x18\x02 \x01(\tR\bstrategy\x12)\n" +
@@ -6719,7 +6750,9 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x05state\x18\x04 \x01(\rR\x05state\x12'\n" +
 	"\x06status\x18\x05 \x01(\v2\x0f.yr.wire.StatusR\x06status\x12\x10\n" +
 	"\x03job\x18\x06 \x01(\tR\x03job\x12\x0e\n" +
-	"\x02id\x18\a \x01(\fR\x02id\"\xb1\x01\n" +
+	"\x02id\x18\a \x01(\fR\x02id\x12\x1a\n" +
+	"\bdetached\x18\b \x01(\bR\bdetached\x12\"\n" +
+	"\rwait_for_node\x18\t \x01(\bR\vwaitForNode\"\xb1\x01\n" +
 	"\x06Bundle\x12<\n" +
 	"\tresources\x18\x01 \x03(\v2\x1e.yr.wire.Bundle.ResourcesEntryR\tresources\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x17\n" +
@@ -7129,14 +7162,15 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\x06joined\x18\x05 \x01(\bR\x06joined\x12\x12\n" +
 	"\x04code\x18\x06 \x01(\x05R\x04code\x12\x14\n" +
 	"\x05moves\x18\a \x01(\bR\x05moves\x12\x16\n" +
-	"\x06detail\x18\b \x01(\rR\x06detail\"\xf2\x01\n" +
+	"\x06detail\x18\b \x01(\rR\x06detail\"\x8e\x02\n" +
 	"\aReserve\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\fR\x05group\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
 	"\x06bundle\x18\x03 \x01(\rR\x06bundle\x12.\n" +
 	"\x04need\x18\x04 \x03(\v2\x1a.yr.wire.Reserve.NeedEntryR\x04need\x12\"\n" +
 	"\x03job\x18\x05 \x01(\v2\x10.yr.wire.JobInfoR\x03job\x12\x18\n" +
-	"\arequest\x18\x06 \x01(\fR\arequest\x1a7\n" +
+	"\arequest\x18\x06 \x01(\fR\arequest\x12\x1a\n" +
+	"\bdetached\x18\a \x01(\bR\bdetached\x1a7\n" +
 	"\tNeedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\x92\x01\n" +
@@ -7168,14 +7202,15 @@ const file_pkg_wire_control_proto_rawDesc = "" +
 	"\rResumedWorker\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x18\n" +
 	"\arunning\x18\x02 \x03(\fR\arunning\x12\x18\n" +
-	"\astarted\x18\x03 \x01(\x04R\astarted\"\x93\x03\n" +
+	"\astarted\x18\x03 \x01(\x04R\astarted\"\xc1\x03\n" +
 	"\fKeptInstance\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12'\n" +
 	"\x06create\x18\x02 \x01(\v2\x0f.yr.wire.CreateR\x06create\x12\"\n" +
 	"\x03job\x18\x03 \x01(\v2\x10.yr.wire.JobInfoR\x03job\x12\x1a\n" +
 	"\brestarts\x18\x04 \x01(\rR\brestarts\x12K\n" +
 	"\fincarnations\x18\x05 \x03(\v2'.yr.wire.KeptInstance.IncarnationsEntryR\fincarnations\x12<\n" +
-	"\aoutages\x18\x06 \x03(\v2\".yr.wire.KeptInstance.OutagesEntryR\aoutages\x1a?\n" +
+	"\aoutages\x18\x06 \x03(\v2\".yr.wire.KeptInstance.OutagesEntryR\aoutages\x12,\n" +
+	"\x05group\x18\a \x01(\v2\x16.yr.wire.ResourceGroupR\x05group\x1a?\n" +
 	"\x11IncarnationsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a:\n" +
@@ -7354,12 +7389,13 @@ var file_pkg_wire_control_proto_depIdxs = []int32{
 	57, // 64: yr.wire.KeptInstance.job:type_name -> yr.wire.JobInfo
 	85, // 65: yr.wire.KeptInstance.incarnations:type_name -> yr.wire.KeptInstance.IncarnationsEntry
 	86, // 66: yr.wire.KeptInstance.outages:type_name -> yr.wire.KeptInstance.OutagesEntry
-	52, // 67: yr.wire.GroupDemand.BundlesEntry.value:type_name -> yr.wire.ResourceSet
-	68, // [68:68] is the sub-list for method output_type
-	68, // [68:68] is the sub-list for method input_type
-	68, // [68:68] is the sub-list for extension type_name
-	68, // [68:68] is the sub-list for extension extendee
-	0,  // [0:68] is the sub-list for field type_name
+	11, // 67: yr.wire.KeptInstance.group:type_name -> yr.wire.ResourceGroup
+	52, // 68: yr.wire.GroupDemand.BundlesEntry.value:type_name -> yr.wire.ResourceSet
+	69, // [69:69] is the sub-list for method output_type
+	69, // [69:69] is the sub-list for method input_type
+	69, // [69:69] is the sub-list for extension type_name
+	69, // [69:69] is the sub-list for extension extendee
+	0,  // [0:69] is the sub-list for field type_name
 }
 
 func init() { file_pkg_wire_control_proto_init() }

@@ -62,7 +62,8 @@ namespace KeyStat { enum { kKey = 1, kSize = 2, kVersion = 3, kMode = 4, kConsis
     kExpiresMs = 7, kReferences = 8, kHome = 9, kKeeper = 10, kSecondHolder = 11 }; }
 namespace KeyAnswer { enum { kStatus = 1, kKeys = 2, kCursor = 3, kApplied = 4, kNumber = 5, kVersion = 6 }; }
 namespace Bundle { enum { kResources = 1, kNode = 2, kNodeIp = 3 }; }
-namespace ResourceGroup { enum { kName = 1, kStrategy = 2, kBundles = 3, kState = 4, kStatus = 5, kJob = 6, kId = 7 }; }
+namespace ResourceGroup { enum { kName = 1, kStrategy = 2, kBundles = 3, kState = 4, kStatus = 5, kJob = 6, kId = 7,
+    kDetached = 8, kWaitForNode = 9 }; }
 namespace GroupAsk { enum { kCreate = 1, kRemove = 2, kList = 3, kTimeoutMs = 4, kTenant = 5 }; }
 namespace GroupAnswer { enum { kStatus = 1, kGroups = 2 }; }
 namespace Measure { enum { kName = 1, kKind = 2, kHelp = 3, kUnit = 4, kLabels = 5, kValue = 6, kBounds = 7,

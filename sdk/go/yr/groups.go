@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"sync"
 
 	"google.golang.org/protobuf/proto"
@@ -19,6 +20,10 @@ type ResourceGroup struct {
 	Name     string // unique within the tenant
 	Strategy Strategy
 	Bundles  []Bundle
+
+	// Detached makes the group outlive its client and its node. CreateResourceGroup then returns as soon as the group is
+	// stored, and work in the group waits for the bundles.
+	Detached bool
 }
 
 // Bundle is a part of a group that is reserved on one node.
@@ -52,7 +57,7 @@ func (c *Client) CreateResourceGroup(ctx context.Context, g ResourceGroup) error
 	c.objects.mu.Lock()
 	id := c.objects.fresh().id
 	c.objects.mu.Unlock()
-	m := &wirepb.ResourceGroup{Name: g.Name, Strategy: string(g.Strategy), Id: id[:]}
+	m := &wirepb.ResourceGroup{Name: g.Name, Strategy: string(g.Strategy), Id: id[:], Detached: g.Detached}
 	for _, b := range g.Bundles {
 		need := map[string]float64{"CPU": leastCPU, "Memory": leastMemory}
 		maps.Copy(need, b.CustomResources)
@@ -72,7 +77,11 @@ func (c *Client) CreateResourceGroup(ctx context.Context, g ResourceGroup) error
 		}
 		return err
 	}
-	if len(made.GetGroups()) == 1 {
+	if g.Detached && !slices.ContainsFunc(made.GetGroups(), (*wirepb.ResourceGroup).GetDetached) {
+		c.groups.abandon(m)
+		return core.E(op, core.VersionMismatch, "a detached group needs a node of yr 0.5; upgrade the node")
+	}
+	if len(made.GetGroups()) == 1 && !g.Detached {
 		c.groups.mu.Lock()
 		c.groups.all[g.Name] = made.GetGroups()[0]
 		c.groups.mu.Unlock()

@@ -8,6 +8,7 @@ from __future__ import annotations
 import enum
 from typing import Any, TypeVar
 
+from yr._core.current import current
 from yr.affinity import Affinity, AffinityKind, AffinityScope, AffinityType, LabelOperator, OperatorType
 from yr.config import InvokeOptions
 from yr.err_type import ErrorCode
@@ -36,12 +37,21 @@ def rules(options: InvokeOptions, prefix: str) -> Wire:
     affinities += [_legacy_rule(label, kind, prefix) for label, kind in (options.affinity or {}).items()]
     if not affinities:
         return {}
+    if any(test["op"] == OperatorType.LABEL_FEWER_THAN.value for rule in affinities for test in rule["tests"]):
+        require_release_0_5("LABEL_FEWER_THAN", prefix)
     return {
         "affinities": affinities,
         "preferred_in_order": bool(options.preferred_priority),
         "required_in_order": bool(options.required_priority),
         "preferred_or_fail": bool(options.preferred_anti_other_labels),
     }
+
+
+def require_release_0_5(feature: str, prefix: str) -> None:
+    """Refuse a feature that an older node would ignore."""
+    runtime = current()
+    if runtime and not runtime.session.welcome.get("edition"):
+        raise refusal(prefix, f"{feature} needs a node of yr 0.5, please upgrade it.")
 
 
 def _rule(rule: Any) -> Wire:

@@ -33,12 +33,17 @@ class AffinityType(Enum):
 
 
 class OperatorType(Enum):
-    """How a label is tested."""
+    """How a label is tested. ``LABEL_FEWER_THAN`` counts the node's instances that have a label without a value."""
 
     LABEL_IN = 1  # has one of the values
     LABEL_NOT_IN = 2  # has none of the values, or does not exist
     LABEL_EXISTS = 3
     LABEL_NOT_EXISTS = 4
+    LABEL_FEWER_THAN = 5
+
+
+# Released programs iterate over exactly four operators. Like an alias, the fifth is found only by name and by value.
+del OperatorType._member_names_[4:]
 
 
 class AffinityScope(Enum):
@@ -55,7 +60,8 @@ class LabelOperator:
     Attributes:
         operator_type: an ``OperatorType``.
         key: the label's name.
-        values: for ``LABEL_IN`` and ``LABEL_NOT_IN``; None becomes an empty list.
+        values: for ``LABEL_IN`` and ``LABEL_NOT_IN``, or the one number of ``LABEL_FEWER_THAN``;
+            None becomes an empty list.
     """
 
     operator_type: OperatorType

@@ -10,9 +10,10 @@ from typing import Any, Callable
 from yr._core.current import require
 from yr._core.peek import peek
 from yr._core.references import AWAY
+from yr._options import DEFAULT_NAMESPACE
 from yr.object_ref import ObjectRef
 
-__all__ = ["check_arguments", "inline_bytes", "is_away", "listing", "on_ready", "peek", "reconstructions"]
+__all__ = ["check_arguments", "inline_bytes", "instances", "is_away", "listing", "on_ready", "peek", "reconstructions"]
 _TIMEOUT_SECONDS = 30
 
 
@@ -31,6 +32,17 @@ def listing(kind: str, *, local: bool = False) -> list[dict[str, Any]]:
     runtime = require()
     runtime.catch_up()
     return http.items(runtime.session.path, f"/yr/v1/{kind}", _TIMEOUT_SECONDS, **({"local": "1"} if local else {}))
+
+
+def instances(*, ended: bool = False) -> list[dict[str, Any]]:
+    """Return the rows of the tenant's instances. With ``ended``, those that have ended recently are included."""
+    from yr._core import http
+
+    runtime = require()
+    runtime.catch_up()
+    query = {"tenant": runtime.tenant, "ended": str(int(ended))}
+    rows = http.items(runtime.session.path, "/yr/v1/instances", _TIMEOUT_SECONDS, **query)
+    return [{**row, "namespace": row.get("namespace", DEFAULT_NAMESPACE) if "name" in row else ""} for row in rows]
 
 
 def reconstructions() -> list[dict[str, Any]]:

@@ -19,6 +19,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from yr._core.groups import CREATE, PENDING, REMOVE, WAIT
+from yr._placement import require_release_0_5
 from yr.common import types
 from yr.common.types import ResourceGroupUnit
 from yr.err_type import ErrorCode, ErrorInfo, ModuleCode
@@ -102,7 +103,12 @@ class ResourceGroup:
 
 
 def create_resource_group(
-    bundles: list[dict[str, float]], name: str | None = None, strategy: str | None = "PACK"
+    bundles: list[dict[str, float]],
+    name: str | None = None,
+    strategy: str | None = "PACK",
+    *,
+    detached: bool = False,
+    wait_for_node: bool = False,
 ) -> ResourceGroup:
     """Ask for room in several bundles; return at once. ``ResourceGroup.wait`` tells when it is there.
 
@@ -112,6 +118,9 @@ def create_resource_group(
         name: unique among the tenant's groups; made up if it is None.
         strategy: ``PACK`` uses few nodes, ``SPREAD`` many, as far as there is room; ``STRICT_PACK`` one,
             ``STRICT_SPREAD`` another one for each bundle; None does not care.
+        detached: the group stays until it is removed, also when its program or its node ends. The call returns when
+            the group is stored, and the group waits for nodes.
+        wait_for_node: a group that does not fit on the present nodes waits for more, and does not fail.
 
     Raises:
         TypeError, ValueError, AttributeError: ``bundles`` or ``name`` has the wrong form.
@@ -131,7 +140,10 @@ def create_resource_group(
             ErrorCode.ERR_PARAM_INVALID, f"invalid strategy: {strategy!r}, please set it to one of {expected}.", CREATE
         )
     needs = [_amounts(index, bundle) for index, bundle in enumerate(bundles)]
-    return ResourceGroup(name, runtime.groups.create(name, strategy or "", needs), bundles)
+    flags = {flag: True for flag, is_set in (("detached", detached), ("wait_for_node", wait_for_node)) if is_set}
+    for flag in flags:
+        require_release_0_5(f"a resource group with {flag}", CREATE)
+    return ResourceGroup(name, runtime.groups.create(name, strategy or "", needs, **flags), bundles)
 
 
 def remove_resource_group(resource_group: str | ResourceGroup) -> None:

@@ -91,7 +91,7 @@ KEY_ANSWER: dict[int, Any] = {1: ("status", STATUS), 2: ("keys", [KEY_STAT]), 3:
     5: ("number", "i"), 6: ("version", "u")}
 BUNDLE: dict[int, Any] = {1: ("resources", ("map", "d")), 2: ("node", "s"), 3: ("node_ip", "s")}
 RESOURCE_GROUP: dict[int, Any] = {1: ("name", "s"), 2: ("strategy", "s"), 3: ("bundles", [BUNDLE]), 4: ("state", "u"),
-    5: ("status", STATUS), 6: ("job", "s"), 7: ("id", "y")}
+    5: ("status", STATUS), 6: ("job", "s"), 7: ("id", "y"), 8: ("detached", "b"), 9: ("wait_for_node", "b")}
 GROUP_ASK: dict[int, Any] = {1: ("create", RESOURCE_GROUP), 2: ("remove", "s"), 3: ("list", "s"),
     4: ("timeout_ms", "i"), 5: ("tenant", "s")}
 GROUP_ANSWER: dict[int, Any] = {1: ("status", STATUS), 2: ("groups", [RESOURCE_GROUP])}

@@ -45,10 +45,17 @@ class Groups:
         self._numbers: set[int] = set()  # in the names of groups that stand for one call
         session.handlers[wire.GROUP_ANSWER] = session.file_reply
 
-    def create(self, name: str, strategy: str, bundles: list, timeout_ms: int = 0) -> str:
-        """Ask for a group; return its id at once. ``timeout_ms`` 0: it may find room at any time."""
+    def create(self, name: str, strategy: str, bundles: list, timeout_ms: int = 0, **flags: bool) -> str:
+        """Ask for a group; return its id at once. ``timeout_ms`` 0: it may find room at any time.
+
+        ``flags`` are further fields of the group. For a detached group, this waits until the cluster has stored it.
+        """
         id = self._sequence.one()
-        group = {"name": name, "strategy": strategy, "bundles": [{"resources": b} for b in bundles], "id": id}
+        group: dict = {"name": name, "strategy": strategy, "bundles": [{"resources": b} for b in bundles], "id": id}
+        group.update(flags)
+        if flags.get("detached"):
+            _one(self._ask({"create": group}, CREATE), CREATE)
+            return id.decode()
         ask = control.encode(control.GROUP_ASK, {"create": group, "timeout_ms": timeout_ms})
         corr = self._session.request(wire.GROUP_ASK, ask)
         with self._lock:
