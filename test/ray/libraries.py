@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import gc
 import os
 import signal
 import subprocess
@@ -311,6 +312,55 @@ def serve_loses_a_node(folder):
     await_answers_from(kept, cluster.add_node(num_cpus=1))
     serve.shutdown()
     ray.shutdown()
+
+
+def serve_gangs(folder):
+    from ray import serve
+    from ray.serve.config import GangSchedulingConfig
+
+    @serve.deployment(num_replicas=2, gang_scheduling_config=GangSchedulingConfig(gang_size=2), health_check_period_s=1)
+    def member():
+        return serve.get_replica_context().gang_context.rank, os.getpid()
+
+    def pids(without=()):
+        found = {}
+
+        def ask():
+            with contextlib.suppress(ray.exceptions.RayActorError):
+                rank, found[rank] = handle.remote().result()
+            return found.keys() == {0, 1} and set(found.values()).isdisjoint(without)
+
+        until(ask)
+        return [found[0], found[1]]
+
+    serve.start(proxy_location="Disabled")
+    handle = serve.run(member.bind())
+    first = pids()
+    ray.kill(ray.get_actor("SERVE_CONTROLLER_ACTOR", "serve"), no_restart=False)
+    until(lambda: serve.status().applications["default"].status == "RUNNING")
+    assert pids() == first
+    os.kill(first[0], signal.SIGKILL)
+    pids(without=first)  # the whole gang is replaced
+    serve.shutdown()
+    until(lambda: ray.available_resources().get("CPU") == 3)
+
+
+def serve_leaves_no_garbage(folder):
+    import requests
+    from ray import serve
+
+    @serve.deployment
+    def new_cycles(*_):
+        gc.set_debug(gc.DEBUG_SAVEALL)
+        known = len(gc.garbage)
+        gc.collect()
+        return [repr(one)[:150] for one in gc.garbage[known:]]
+
+    handle = serve.run(new_cycles.bind())
+    for ask in (lambda: requests.get("http://127.0.0.1:8000", timeout=60).json(), lambda: handle.remote().result()):
+        found = [ask() for _ in range(10)][3:]
+        assert not any(found), found
+    serve.shutdown()
 
 
 def util_joblib_and_dask(folder):

@@ -142,6 +142,23 @@ def test_serve_run(shell):
     script = """
         serve run --non-blocking web:app
         python -c 'import urllib.request as r; print(r.urlopen("http://127.0.0.1:8000").read())' | grep served
-        fails serve deploy config.yaml | grep 'not supported'
     """
     shell(script, sides.WHEEL)
+
+
+@pytest.mark.parametrize("release", sides.RELEASES)
+def test_serve_deploy_status_and_shutdown(shell, release):
+    script = """
+        cd ..  # the application is imported from the folder of `ray start`
+        echo 'applications: [{name: shop, import_path: "web:app"}]' >config.yaml
+        serve deploy config.yaml
+        until serve status --address http://192.0.2.1:8265 | tee status | grep 'status: RUNNING'; do
+            fails grep FAILED status
+        done
+        python -c 'import urllib.request as r; print(r.urlopen("http://127.0.0.1:8000").read())' | grep served
+        serve config | grep 'import_path: web:app'
+        serve shutdown --yes
+        serve status | grep 'applications: {}'
+        fails serve status --address http://127.0.0.1:1 | grep '^serve: '
+    """
+    shell(script, sides.LIBRARIES / f"ray-{release}")

@@ -184,7 +184,7 @@ def test_auto_needs_a_running_cluster(monkeypatch, tmp_path):
         "ray.init(local_mode=True)",
         "call.bind(1)",
         "call.options(runtime_env={'nsight': 'default'})",
-        "ray.util.placement_group([{'CPU': 1}], lifetime='detached')",
+        "ray.util.placement_group([{'CPU': 1}], bundle_label_selector=[{'zone': 'a'}])",
         "module('ray.util.multiprocessing').Pool(context='spawn')",
     ],
 )

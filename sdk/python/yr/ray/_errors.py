@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import re
-from collections import deque
+from collections import OrderedDict, deque
 
 from yr.err_type import ErrorCode
 from yr.exception import YRError, YRInvokeError
 from yr.ray import _session, exceptions
 from yr.ray._base_exceptions import BaseExceptionError
 from yr.ray._ids import ActorID
+from yr.ray._strict import is_strict
 
 _WRAPPER_FRAME = r'  File ".*/yr/ray/_wrappers.py".*\n(    .*\n)*'
 _INSTANCE_ID = r"instance (\w{20})\b"  # Messages have a quoted name there if the instance has one.
@@ -42,7 +43,23 @@ _BY_TEXT: dict[str, type[exceptions.RayError]] = {
     "its worker ended": exceptions.WorkerCrashedError,
     r"object \w+ is lost": exceptions.ObjectLostError,
 }
+# Under Ray's rules these come first.
+_IN_REMOVED_GROUP: dict[str, type[exceptions.RayError]] = {
+    "its worker ended while it ran .*resource group": exceptions.WorkerCrashedError,
+    r"create \S+: .*resource group": exceptions.ActorUnschedulableError,
+    "resource group .*before the instance had started": exceptions.ActorUnschedulableError,
+}
 forced_cancels: deque[str] = deque(maxlen=1000)  # the IDs of the latest calls that this process cancelled with force
+_MAX_NAMES = 10_000
+_actor_ids: OrderedDict[str, str | None] = OrderedDict()  # by name; None if several actors have had the name
+
+
+def note_actor(name: str, actor_id: ActorID) -> None:
+    """Remember the ID for errors, which have only the name. Serve needs it to tell which replica has died."""
+    if _actor_ids.setdefault(name, actor_id.hex()) != actor_id.hex():
+        _actor_ids[name] = None
+    if len(_actor_ids) > _MAX_NAMES:
+        _actor_ids.popitem(last=False)
 
 
 class ConstructorError(Exception):
@@ -62,10 +79,13 @@ def translate(error: YRError) -> exceptions.RayError:
         return of_user_code(TypeError(text), text)
     if "cannot be loaded in the worker" in text:
         return of_user_code(RuntimeError(text), text)
-    matches = (cls for pattern, cls in _BY_TEXT.items() if re.search(pattern, text))
+    patterns = {**_IN_REMOVED_GROUP, **_BY_TEXT} if is_strict() else _BY_TEXT
+    matches = (cls for pattern, cls in patterns.items() if re.search(pattern, text))
     translated = next(matches, _BY_CODE.get(error.code, exceptions.RaySystemError))(text)
     if isinstance(translated, exceptions.RayActorError) and (instance := re.search(_INSTANCE_ID, text)):
         translated.actor_id = ActorID.of(instance[1]).hex()
+    elif isinstance(translated, exceptions.RayActorError) and (name := re.search(r'instance "(.*?)"', text)):
+        translated.actor_id = _actor_ids.get(name[1])
     if error.code == ErrorCode.ERR_DEPENDENCY_FAILED or _was_interrupted(text):
         return of_user_code(translated, text)
     return translated

@@ -97,6 +97,10 @@ def checked(kind: str, options: dict[str, Any]) -> dict[str, Any]:
             if not isinstance(value, types[name]):
                 raise TypeError(f"the option {name} must be of the type {types[name]}, but is {value!r}")
             _check_value(name, value)
+    if kind == "tasks" and any(
+        str(name).startswith(IMPLICIT_RESOURCE_PREFIX) for name in options.get("resources") or ()
+    ):
+        raise NotImplementedError(message("for a task, an implicit resource such as that of max_replicas_per_node"))
     return options
 
 
@@ -117,8 +121,6 @@ def _check_value(name: str, value: Any) -> None:
     elif name == "_generator_backpressure_num_objects" and value == 0:
         reject(ValueError(f"the option {name} must be at least 1, or -1 for no limit"))
     elif name == "resources":
-        if any(str(resource).startswith(IMPLICIT_RESOURCE_PREFIX) for resource in value):
-            raise NotImplementedError(message("an implicit node resource, such as Serve's max_replicas_per_node,"))
         if "CPU" in value or "GPU" in value:
             raise ValueError("the option resources cannot hold CPU or GPU; use num_cpus and num_gpus")
         for resource, amount in value.items():

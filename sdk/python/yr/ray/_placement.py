@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import itertools
+import os
 import re
 from typing import Any
+from urllib.parse import quote
 
 import yr
 from yr.ray import _accelerators, _cluster, _session, _strategies as strategies
 from yr.ray._ids import NodeID
+from yr.ray._options import IMPLICIT_RESOURCE_PREFIX
 from yr.ray._strict import deprecated, follows_ray, is_strict, reject
 from yr.ray.runtime_env import for_yr, inherit
 
@@ -44,7 +47,11 @@ def alternatives(options: dict[str, Any], default_cpus: int, **actor: Any) -> li
     # Ray places a plain actor only where there is a CPU, although the actor does not reserve it.
     is_plain_actor = child.is_actor and options.get("num_cpus") is None and not resources
 
-    for name in resources:
+    limits = [_limit(name, amounts.pop(name)) for name in resources if name.startswith(IMPLICIT_RESOURCE_PREFIX)]
+    if limits:
+        fields["labels"] = [limit.key for limit in limits]
+
+    for name in list(amounts):
         if name.startswith(_cluster.NODE_RESOURCE):
             del amounts[name]
             names = [node.id for node in _cluster.live_nodes() if name in _cluster.implicit_resources(node)]
@@ -88,8 +95,9 @@ def alternatives(options: dict[str, Any], default_cpus: int, **actor: Any) -> li
     cpu = amounts.pop("CPU") if amounts.get("CPU", 0) >= _SMALL_CPU else 0
     fields.update(cpu=cpu, memory=amounts.pop("Memory", 0), custom_resources=amounts)
     fields.update(runtime_env=for_yr(child.runtime_env), env=child.worker_variables())
+    counted = [yr.Affinity(yr.AffinityKind.INSTANCE, yr.AffinityType.REQUIRED, limits)] if limits else []
     choices = [selector + required for selector in selectors]
-    return [{**fields, "schedule_affinities": _rules(choices, preferred)} for preferred in preferences]
+    return [{**fields, "schedule_affinities": _rules(choices, preferred) + counted} for preferred in preferences]
 
 
 def _select_accelerator(model: str | None, amounts: dict[str, float]) -> list[yr.LabelOperator]:
@@ -166,6 +174,13 @@ def _node_name(node_id: str) -> str:
 
 def _on_nodes(names: list[str]) -> yr.LabelOperator:
     return yr.LabelOperator(yr.OperatorType.LABEL_IN, "NODE_ID", names)
+
+
+def _limit(resource: str, amount: float) -> yr.LabelOperator:
+    """Convert an amount of a resource of which each node has 1, such as Serve's for ``max_replicas_per_node``."""
+    tenant = os.environ.get("YR_TENANT_ID") or "default"  # tenants share labels
+    label = quote(f"ray/{tenant}/{resource.removeprefix(IMPLICIT_RESOURCE_PREFIX)}")  # a colon would begin a value
+    return yr.LabelOperator(yr.OperatorType.LABEL_FEWER_THAN, label, [str(int(round(1 / amount, 4)))])
 
 
 def _rules(choices: list[list[yr.LabelOperator]], preferred: list[yr.LabelOperator]) -> list[yr.Affinity]:

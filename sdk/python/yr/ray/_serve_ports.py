@@ -3,6 +3,8 @@
 Proxies set SO_REUSEPORT, so the kernel would divide the requests among them. The option has to stay: with it a proxy
 restarts at once, and the nodes of one machine can each have one. So a proxy announces its port and its tenant in the
 name of an abstract socket, which ends with its process, and then looks for the names of other tenants.
+
+The same hook lets Serve's controller run on any master.
 """
 
 from __future__ import annotations
@@ -64,11 +66,24 @@ def _giving_up(start_serve: Callable[..., Any]) -> Callable[..., Any]:
     return start
 
 
+def _own_master_first(head_node_id: Callable[[], str]) -> Callable[[], str]:
+    """The controller insists on running on the one head, but it can run on any master."""
+
+    @functools.wraps(head_node_id)
+    def find() -> str:
+        context = importlib.import_module("ray").get_runtime_context()
+        is_controller = context.get_actor_name() == "SERVE_CONTROLLER_ACTOR"
+        return str(context.get_node_id()) if is_controller else head_node_id()
+
+    return find
+
+
 # By module: a function of Ray Serve, and its decorator.
-WRAPPED = {
+WRAPPED: dict[str, tuple[str, Callable[..., Any]]] = {
     "ray.serve._private.http_util": ("start_asgi_http_server", _claiming),
     "ray.serve._private.grpc_util": ("start_grpc_server", _claiming),
     "ray.serve._private.api": ("serve_start", _giving_up),
+    "ray.serve._private.utils": ("get_head_node_id", _own_master_first),
 }
 
 

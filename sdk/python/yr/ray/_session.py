@@ -26,7 +26,7 @@ from yr.ray._private import preload
 from yr.ray._strict import is_strict, reject
 from yr.ray._tuning import without_tuning
 from yr.ray._unsupported import refuse_arguments
-from yr.ray._variables import for_worker, gpu_args, select_devices
+from yr.ray._variables import for_worker, gpu_args, select_devices, select_threads
 from yr.ray.job_config import JobConfig
 from yr.ray.runtime_env import ignored_in, inherit, of_job, snapshot_of
 from yr.worker import variable_is_on
@@ -102,6 +102,7 @@ def set_up_worker() -> None:
     if os.environ.get(_HOOK_VARIABLE):
         _importer.install()
     current = Session(**json.loads(os.environ[_SESSION_VARIABLE], object_hook=_unpickled))
+    select_threads(current)
     hook = current.runtime_env.get("worker_process_setup_hook")
     if isinstance(hook, str):
         module, _, name = hook.rpartition(".")

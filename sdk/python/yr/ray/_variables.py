@@ -13,6 +13,7 @@ if TYPE_CHECKING:
     from yr.ray._session import Session
 
 EXPAND = {"YR_WORKER_EXPAND_VARIABLES": "1"}
+_CHOSEN_THREADS = "RAY_YR_CHOSEN_THREADS"  # OMP_NUM_THREADS of the node or the runtime_env; empty if neither has it
 _VISIBLE_DEVICES = {"GPU": "CUDA_VISIBLE_DEVICES", "NPU": "ASCEND_RT_VISIBLE_DEVICES"}
 
 
@@ -29,10 +30,14 @@ def for_worker(session: Session) -> dict[str, str]:
     if strict:
         variables[_strict.VARIABLE] = variables["YR_WORKER_LOOP_PER_GROUP"] = "1"
         variables["YR_WORKER_THREADS_PER_GROUP"] = "1"
+        if session.resources.get("CPU", 0) > 1:
+            variables[_CHOSEN_THREADS] = "${OMP_NUM_THREADS}"
     elif _strict.VARIABLE not in given and os.environ.get(_strict.VARIABLE):  # the choice wins in workers too
         variables[_strict.VARIABLE] = "0"
     if (session.is_actor or strict) and not variable_is_on("YR_KEEP_CHILDREN", variables=given):
         variables["YR_WORKER_END_CHILDREN"] = "1" if strict else "unused"
+    if strict:
+        variables["YR_WORKER_OWN_CHILDREN"] = "1"
     # Only the worker sees Ray's switches from all sources: the node, the job and the runtime_env.
     variables.update({f"YR_NOSET_{name}": "1" for kind, name in _VISIBLE_DEVICES.items() if kind in session.resources})
     return variables
@@ -45,6 +50,12 @@ def select_devices() -> None:
         hides_others = reserved or variable_is_on("RAY_ACCEL_ENV_VAR_OVERRIDE_ON_ZERO")
         if hides_others and not variable_is_on(f"RAY_EXPERIMENTAL_NOSET_{name}"):
             os.environ[name] = reserved
+
+
+def select_threads(session: Session) -> None:
+    """Set OMP_NUM_THREADS to the reserved CPUs. Unlike yr, Ray does not limit it to the machine's cores."""
+    if os.environ.pop(_CHOSEN_THREADS, None) == "":
+        os.environ["OMP_NUM_THREADS"] = str(int(session.resources["CPU"]))
 
 
 def gpu_args(count: int | None) -> list[str]:

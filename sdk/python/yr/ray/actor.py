@@ -12,7 +12,7 @@ from typing import Any, Callable, NoReturn
 import yr
 from yr import apis, object_ref
 from yr.ray import _invocation, _options, _pending, _placement, _session, _streaming, _strict, _wrappers
-from yr.ray._errors import translate
+from yr.ray._errors import note_actor, translate
 from yr.ray._ids import ActorID
 from yr.ray._objects import ObjectRef, converted
 from yr.ray._private import reconstructions
@@ -20,8 +20,11 @@ from yr.ray._private.mixins import HandleMethods
 from yr.ray._unsupported import message
 from yr.ray._wrappers import exit_actor as exit_actor
 from yr.ray.exceptions import ActorAlreadyExistsError, ActorDiedError
+from yr.worker import variable_is_on
 
 _MAX_CONCURRENCY = 1000  # of yr's instances
+_REPLACED_BY_SERVE = ("SERVE_REPLICA::", "SERVE_PROXY_ACTOR")  # the names of actors that should not wait for a node
+_EXPENDABLE = "YR_WORKER_EXPENDABLE"
 _COMMON_METHODS = ("__init__", "__ray_call__", "__ray_ready__", "__ray_terminate__")
 _YrObjectRef = object_ref.ObjectRef
 
@@ -192,6 +195,8 @@ class ActorClass:
         yr_class = self._yr_class(max(0, options.get("max_pending_calls") or 0), groups)
         instance = yr_class.with_options(**fields).invoke(*args, **kwargs)
         if name is None or not yr.InstanceProxy.existed(instance):
+            if name:
+                note_actor(name, ActorID.of(instance.instance_id))
             return ActorHandle(instance, options.get("_labels"), _invocation.of_methods(self.__ray_actor_class__))
         del instance  # a traceback must not keep the other actor alive
         if options.get("get_if_exists"):
@@ -259,8 +264,12 @@ def _instance_fields(options: dict[str, Any]) -> dict[str, Any]:
     )
     if (options.get("lifetime") or _session.ensure().default_lifetime) == "detached":
         fields["lifetime"] = "detached"
+        is_expendable = (options.get("name") or "").startswith(_REPLACED_BY_SERVE)
     else:
         fields["end_with_handles"] = True
+        is_expendable = variable_is_on(_EXPENDABLE)  # like its creator
+    if is_expendable and _strict.is_strict():
+        fields["env"][_EXPENDABLE] = "1"
     if options.get("max_concurrency"):
         fields["concurrency"] = min(options["max_concurrency"], _MAX_CONCURRENCY)
     if options.get("allow_out_of_order_execution") is not None:
@@ -292,12 +301,14 @@ def get_actor(name: str, namespace: str | None = None) -> ActorHandle:
         raise ValueError("the name and the namespace of an actor cannot be empty")
     _session.ensure()
     try:
-        return ActorHandle(apis.get_instance(name, namespace or "", timeout=0, ready=False, weak=_strict.is_strict()))
+        handle = ActorHandle(apis.get_instance(name, namespace or "", timeout=0, ready=False, weak=_strict.is_strict()))
     except yr.YRTimeoutError:
         where = namespace or apis.get_namespace()
         raise ValueError(
             f"Failed to look up actor {name!r}: no live actor in namespace {where!r} has that name"
         ) from None
+    note_actor(name, handle._actor_id)
+    return handle
 
 
 def kill(actor: ActorHandle, *, no_restart: bool = True) -> None:

@@ -14,11 +14,10 @@ from pathlib import Path
 import yr.ray
 from yr.ray import _strict
 from yr.ray._importer import SHIM_FOLDER
-from yr.ray._launch import jobs, nodes
+from yr.ray._launch import applications, jobs, nodes
 from yr.ray._unsupported import message
 
 _EXIT_INTERRUPTED = 130
-_NEED_DASHBOARD = ("config", "controller-health", "deploy", "shutdown", "status")  # subcommands of serve
 
 
 def shell_lines() -> str:
@@ -61,10 +60,12 @@ def ray() -> int | str:
 def serve() -> int | str:
     """Run the installed Ray's ``serve`` command, and return its exit code or its error message."""
     yr.ray.install()
-    if sys.argv[1:] and sys.argv[1] in _NEED_DASHBOARD:
-        return message(f"`serve {sys.argv[1]}`")
     try:
         scripts = importlib.import_module("ray.serve.scripts")
     except ModuleNotFoundError as e:
         return f"serve: {e}"
-    return scripts.cli(prog_name="serve") or 0
+    vars(scripts)["ServeSubmissionClient"] = applications.Client
+    try:
+        return scripts.cli(prog_name="serve") or 0
+    except ConnectionError as e:
+        return f"serve: {e}"

@@ -8,6 +8,7 @@ import time
 import yr
 from yr.introspection import listing
 
+_ENDED = ("exited", "evicted", "fatal", "schedule_failed")  # states of instances
 _MAX_AGE_SECONDS = 0.25  # Ray Data asks for each actor's state in each round of its scheduler
 
 
@@ -22,6 +23,8 @@ class ActorState(enum.IntEnum):
     @classmethod
     def of(cls, state: str, restarts: int) -> ActorState:
         """Convert the state of a listed instance."""
+        if state in _ENDED:
+            return cls.DEAD
         if state not in ("scheduling", "creating"):
             return cls.ALIVE
         return cls.RESTARTING if restarts else cls.PENDING_CREATION

@@ -31,8 +31,8 @@ class GcsClient:
     def internal_kv_put(
         self, key: bytes, value: bytes, overwrite: bool = False, namespace: bytes | None = None, timeout: Any = None
     ) -> int:
-        """Store a value, and return the number of new keys."""
-        return int(not internal_kv._internal_kv_put(key, value, overwrite, namespace=namespace))
+        """Store a value on disk, and return the number of new keys. Serve restores its applications from these."""
+        return int(not internal_kv._put(key, value, overwrite, namespace, internal_kv._ON_DISK))
 
     def internal_kv_del(
         self, key: bytes, del_by_prefix: bool, namespace: bytes | None = None, timeout: Any = None

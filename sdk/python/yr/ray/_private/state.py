@@ -5,36 +5,36 @@ from __future__ import annotations
 import sys
 from typing import Any
 
-import yr
 from yr.ray import _cluster, _session, util
 from yr.ray._cluster import (
     available_resources_per_node as available_resources_per_node,
     cluster_resources as cluster_resources,
 )
-from yr.ray._ids import ActorID, JobID, NodeID, PlacementGroupID
-from yr.ray._private.actor_states import ActorState
+from yr.ray._ids import NodeID, PlacementGroupID
+from yr.ray._strict import is_strict
+from yr.ray.util.state import api, common
 
 state = sys.modules[__name__]  # In Ray, the functions are also methods of an object with this name.
 
 
 def actors(actor_id: str | None = None) -> dict[str, Any]:
-    """Describe one actor, or all by their IDs. The description of an actor that has ended is empty."""
+    """Describe one actor, or all by their IDs. The description of an actor that is no longer listed is empty."""
     _session.ensure()
-    table = {row["ActorID"]: row for row in map(_describe, yr.list_instances())}
+    table = {actor.actor_id: _describe(actor) for actor in api._actors(ended=is_strict())}
     return table if actor_id is None else table.get(actor_id, {})
 
 
-def _describe(instance: yr.InstanceInfo) -> dict[str, Any]:
+def _describe(actor: common.ActorState) -> dict[str, Any]:
     return {
-        "ActorID": ActorID.of(instance.id).hex(),
-        "ActorClassName": instance.class_name.rpartition(".")[2],
-        "Address": {"NodeID": NodeID.of(instance.node).hex()},
-        "IsDetached": instance.detached,
-        "JobID": JobID.of(instance.job).hex(),
-        "Name": instance.name,
-        "NumRestarts": instance.restarts,
-        "Pid": instance.pid,
-        "State": ActorState.of(instance.state, instance.restarts).name,
+        "ActorID": actor.actor_id,
+        "ActorClassName": actor.class_name,
+        "Address": {"NodeID": actor.node_id},
+        "IsDetached": actor.is_detached,
+        "JobID": actor.job_id,
+        "Name": actor.name,
+        "NumRestarts": actor.num_restarts,
+        "Pid": actor.pid,
+        "State": actor.state,
     }
 
 

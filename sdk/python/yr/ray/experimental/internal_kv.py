@@ -11,6 +11,7 @@ from yr.ray._unsupported import placeholder
 
 _MARK = b"="  # precedes each value, because a value of yr cannot be empty
 _KEY_EXISTS = 4206
+_IN_MEMORY, _ON_DISK = kv.WriteMode.NONE_L2_CACHE, kv.WriteMode.WRITE_THROUGH_L2_CACHE
 
 _internal_kv_initialized = apis.is_initialized
 __getattr__ = functools.partial(placeholder, __name__)
@@ -39,15 +40,26 @@ def _internal_kv_put(
     key: str | bytes, value: str | bytes, overwrite: bool = True, *, namespace: str | bytes | None = None
 ) -> bool:
     """Store a value, and return whether the key already existed."""
+    return _put(key, value, overwrite, namespace, _IN_MEMORY)
+
+
+def _put(
+    key: str | bytes, value: str | bytes, overwrite: bool, namespace: str | bytes | None, mode: kv.WriteMode
+) -> bool:
     name, stored = _yr_key(key, namespace), _MARK + _as_bytes(value)
     try:
-        kv.kv_write(name, stored, kv.ExistenceOpt.NX)
+        kv.kv_write(name, stored, kv.ExistenceOpt.NX, mode)
         return False
     except yr.YRError as error:
         if error.code != _KEY_EXISTS:
             raise
     if overwrite:
-        kv.kv_write(name, stored)
+        try:
+            kv.kv_write(name, stored, write_mode=mode)
+        except yr.YRError as error:
+            if "keeps its write mode" not in str(error):
+                raise
+            kv.kv_write(name, stored, write_mode=_IN_MEMORY if mode is _ON_DISK else _ON_DISK)
     return True
 
 

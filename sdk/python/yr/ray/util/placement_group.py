@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 from typing import Any
 
 import yr
@@ -10,7 +11,7 @@ from yr.ray import _cluster, _session
 from yr.ray._ids import NodeID, PlacementGroupID
 from yr.ray._objects import ObjectRef
 from yr.ray._strategies import PlacementGroupSchedulingStrategy
-from yr.ray._strict import reject
+from yr.ray._strict import is_strict, reject
 from yr.ray._tuning import warn
 from yr.ray._unsupported import message, refuse_arguments
 from yr.ray.exceptions import RaySystemError
@@ -79,7 +80,7 @@ def placement_group(
 
     Raises:
         ValueError: a bundle is empty, the strategy is unknown, or the name is taken.
-        NotImplementedError: the group is detached, or a bundle selects a node.
+        NotImplementedError: a bundle selects a node.
     """
     validate_placement_group(bundles, strategy, lifetime, **others)
     bundles = list(map(_checked_bundle, bundles))
@@ -88,16 +89,21 @@ def placement_group(
         raise ValueError(f"a placement group named {name!r} already exists in this namespace")
     yr_name = _PREFIX + PlacementGroupID.from_random().hex() + (_suffix(name) if name else "")
     amounts = [{"CPU": _NEGLIGIBLE, "Memory": _NEGLIGIBLE, **_cluster.to_yr(bundle)} for bundle in bundles]
-    return PlacementGroup(yr.create_resource_group(amounts, yr_name, strategy), bundles, strategy)
+    create = functools.partial(yr.create_resource_group, amounts, yr_name, strategy, detached=lifetime == "detached")
+    try:
+        group = create(wait_for_node=is_strict())
+    except yr.YRValueError:  # a node of 0.4 cannot wait
+        group = create()
+    return PlacementGroup(group, bundles, strategy)
 
 
 def validate_placement_group(
     bundles: list[dict[str, float]], strategy: str = "PACK", lifetime: str | None = None, **others: Any
 ) -> None:
     """Raise what :func:`placement_group` would raise for these arguments, without a cluster."""
-    if lifetime and lifetime not in ("detached", "non_detached"):
+    if lifetime and lifetime != "detached":
         raise ValueError(f'the lifetime of a placement group must be None or "detached", but is {lifetime!r}')
-    refuse_arguments("placement_group", {**others, "lifetime": lifetime})
+    refuse_arguments("placement_group", others, ("_soft_target_node_id",))  # a hint, which Serve gives
     if strategy not in VALID_PLACEMENT_GROUP_STRATEGIES:
         raise ValueError(f"the strategy {strategy!r} is none of {VALID_PLACEMENT_GROUP_STRATEGIES}")
     if not isinstance(bundles, list) or not bundles:
@@ -164,6 +170,11 @@ def _describe(group: PlacementGroup, info: Any) -> dict[str, Any]:
         "strategy": group._strategy,
         "state": _STATES[info.state] if info else "REMOVED",
     }
+
+
+def _id_of(yr_name: str) -> str | None:
+    """Return the hexadecimal ID in the name of a resource group, if that is a placement group."""
+    return yr_name.split(":")[1] if yr_name.startswith(_PREFIX) else None
 
 
 def _suffix(name: str) -> str:

@@ -8,12 +8,14 @@ from collections.abc import Iterator
 from typing import Any, Callable
 
 import yr
-from yr.introspection import listing
+from yr.introspection import instances, listing
 from yr.ray import _cluster, _session
 from yr.ray._ids import ActorID, JobID, NodeID, TaskID, WorkerID
 from yr.ray._private import actor_states
+from yr.ray._strict import is_strict
 from yr.ray._unsupported import message
-from yr.ray.util.placement_group import placement_group_table
+from yr.ray._wrappers import ADAPTED, ADAPTER
+from yr.ray.util.placement_group import _id_of, placement_group_table
 from yr.ray.util.state import common
 
 __all__ = [
@@ -67,26 +69,34 @@ class _Table:
         names = [one.name for one in dataclasses.fields(self.schema)]
         if field not in names or operator not in ("=", "!="):
             raise ValueError(f"cannot filter by {field} {operator}; use = or != with one of {', '.join(names)}")
-        if (field, operator) == ("state", "=") and text in self.ended_states:
+        hides_dead = self.schema is common.ActorState and not is_strict()
+        if (field, operator) == ("state", "=") and text in (("DEAD",) if hides_dead else self.ended_states):
             raise NotImplementedError(message(f"listing what has the state {text}"))
         return lambda row: (str(row[field]).upper() == text) == (operator == "=")
 
 
-def _actors() -> Iterator[common.ActorState]:
-    for instance in yr.list_instances():
-        yield common.ActorState(
-            actor_id=ActorID.of(instance.id).hex(),
-            class_name=instance.class_name.rpartition(".")[2],
-            state=actor_states.ActorState.of(instance.state, instance.restarts).name,
-            job_id=JobID.of(instance.job).hex(),
-            name=instance.name,
-            node_id=NodeID.of(instance.node).hex(),
-            pid=instance.pid,
-            ray_namespace=instance.namespace,
-            required_resources=_cluster.from_yr(instance.resources),
-            is_detached=instance.detached,
-            num_restarts=instance.restarts,
-        )
+def _actors(ended: bool) -> Iterator[common.ActorState]:
+    """Put the dead actors last, so that a limit leaves those out first."""
+    return iter(sorted(map(_actor, instances(ended=ended)), key=lambda actor: actor.state == "DEAD"))
+
+
+def _actor(row: dict[str, Any]) -> common.ActorState:
+    state = actor_states.ActorState.of(row["state"], row["restarts"]).name
+    return common.ActorState(
+        actor_id=ActorID.of(row["id"]).hex(),
+        class_name=row["class"].rpartition(".")[2],
+        state=state,
+        job_id=JobID.of(row["job"]).hex(),
+        name=row.get("name", ""),
+        node_id=NodeID.of(row["node"]).hex(),
+        pid=row.get("pid", 0),
+        ray_namespace=row["namespace"],
+        required_resources=_cluster.from_yr(row["resources"] or {}),
+        is_detached=row.get("detached", False),
+        num_restarts=row["restarts"],
+        placement_group_id=_id_of(row.get("resource_group", "")),
+        death_cause={"actor_died_error_context": {"error_message": row.get("reason", "")}} if state == "DEAD" else None,
+    )
 
 
 def _nodes() -> Iterator[common.NodeState]:
@@ -111,19 +121,29 @@ def _placement_groups() -> Iterator[common.PlacementGroupState]:
 
 
 def _tasks() -> Iterator[common.TaskState]:
-    calls = listing("calls")
+    # A call of another node's actor is listed by both nodes. The caller's row has it as running without a worker.
+    rows = sorted(listing("calls"), key=lambda call: call["state"] != "running" or "worker" in call)
     workers = {worker["worker"]: worker for worker in _processes()}
-    for call in calls:
-        name, worker = call["function"].rpartition(".")[2], workers.get(call.get("worker"))
+    started = {worker["id"] for worker in workers.values() if worker["state"] == "running"}
+    for call in {row["id"]: row for row in rows}.values():
+        owner, _, name = call["function"].rpartition(".")
+        actor, worker = call.get("instance"), workers.get(call.get("worker"))
+        state = _TASK_STATES.get(call["state"], "PENDING_NODE_ASSIGNMENT")
+        if actor and is_strict():
+            name = f"{owner.rpartition('.')[2]}.{name.removeprefix(ADAPTED).removeprefix(ADAPTER) or name}"
+        if is_strict() and (call.get("behind") or (call["state"] == "queued" and actor in started)):
+            state, worker = "SUBMITTED_TO_WORKER", None
         yield common.TaskState(
             task_id=TaskID.of(call["id"]).hex(),
             attempt_number=call["attempt"],
             name=name,
             func_or_class_name=name,
-            state=_TASK_STATES.get(call["state"], "PENDING_NODE_ASSIGNMENT"),
+            state=state,
             job_id=JobID.of(call["job"]).hex(),
             node_id=NodeID.of(worker["node"]).hex() if worker else None,
             worker_pid=worker["pid"] if worker else None,
+            type="ACTOR_TASK" if actor else "NORMAL_TASK",
+            actor_id=ActorID.of(actor).hex() if actor else None,
         )
 
 
@@ -143,7 +163,7 @@ def _processes() -> list[dict[str, Any]]:
     return list({row["worker"]: row for row in rows if row.get("pid")}.values())
 
 
-_ACTORS = _Table(common.ActorState, _actors, ("DEAD",))
+_ACTORS = _Table(common.ActorState, lambda: _actors(ended=is_strict()))
 _NODES = _Table(common.NodeState, _nodes)
 _GROUPS = _Table(common.PlacementGroupState, _placement_groups, ("REMOVED",))
 _TASKS = _Table(common.TaskState, _tasks, ("FINISHED", "FAILED"))

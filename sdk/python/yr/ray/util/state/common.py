@@ -54,7 +54,7 @@ def _short_form(actor_id: str, class_name: str, name: str, state: str, node_id: 
 @_with_short_form
 @dataclass
 class ActorState(StateSchema):
-    """An actor that has not ended.
+    """An actor that is alive, or has ended recently.
 
     As in yr 0.3, ``ActorState(actor_id, class_name, name, state, node_id, pid)`` works too. Its other fields are empty.
     """
@@ -70,6 +70,8 @@ class ActorState(StateSchema):
     required_resources: dict[str, float]
     is_detached: bool
     num_restarts: int
+    placement_group_id: str | None = None
+    death_cause: dict[str, Any] | None = None
 
     def __hash__(self) -> int:
         return hash(self.actor_id)
@@ -110,6 +112,8 @@ class TaskState(StateSchema):
     job_id: str
     node_id: str | None  # None until the call has a worker
     worker_pid: int | None
+    type: str = "NORMAL_TASK"  # or "ACTOR_TASK"
+    actor_id: str | None = None
 
 
 @dataclass
