@@ -27,9 +27,9 @@ def to_yr(resources: dict[str, float]) -> dict[str, float]:
         if name == "GPU" and any("GPU" in node.capacity for node in live_nodes()):
             yr_name = name  # a node offers GPUs as a plain resource
         converted[yr_name] = amount * factor
-    if "GPU/.+/count" in converted and (name := undeclared_accelerator(converted)):
-        del converted[name]
-        converted[_accelerators.gpus_of(name)] = converted.pop("GPU/.+/count")
+    if "GPU/.+/count" in converted and (kind := undeclared_accelerator(converted)):
+        del converted[kind]
+        converted[_accelerators.gpus_of(kind)] = converted.pop("GPU/.+/count")
     return converted
 
 
