@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -47,10 +48,7 @@ var listings = []listing{
 		page, err := c.Streams(ctx, f)
 		return show(out, page, err, streamRow, "NAME", "TENANT", "NODE", "STATE", "PRODUCERS", "CONSUMERS", "ELEMENTS", "SIZE", "LAG", "DROPPED", "REASON")
 	}},
-	{"devices", func(ctx context.Context, c *client.Client, f client.Filter, out *Output) error {
-		page, err := c.Devices(ctx, f)
-		return show(out, page, err, deviceRow, "KEY", "TENANT", "NODE", "PID", "DEVICE", "STATE", "BLOBS", "SIZE", "AGE", "REASON")
-	}},
+	{"devices", listDevices},
 	{"workers", func(ctx context.Context, c *client.Client, f client.Filter, out *Output) error {
 		page, err := c.Workers(ctx, f)
 		return show(out, page, err, workerRow, "ID", "CLASS", "JOB", "NODE", "STATE", "PID", "RESOURCES", "USED", "PENDING", "AGE", "REASON")
@@ -177,6 +175,18 @@ func callRow(v yr.CallView) []any {
 
 func objectRow(v yr.ObjectView) []any {
 	return []any{v.ID, v.Job, v.Node, v.State, v.Where, size(v.Size), v.Refs, v.Owner}
+}
+
+// listDevices has the column PATH only where NIXL or HIXL is turned on, because scripts read the columns of 0.4.
+func listDevices(ctx context.Context, c *client.Client, f client.Filter, out *Output) error {
+	page, err := c.Devices(ctx, f)
+	header := []any{"KEY", "TENANT", "NODE", "PID", "DEVICE", "STATE", "BLOBS", "SIZE", "AGE", "REASON"}
+	if !slices.ContainsFunc(page.Items, func(v yr.DeviceView) bool { return v.Path.OptedIn() }) {
+		return show(out, page, err, deviceRow, header...)
+	}
+	column := len(header) - 1
+	row := func(v yr.DeviceView) []any { return slices.Insert(deviceRow(v), column, any(string(v.Path))) }
+	return show(out, page, err, row, slices.Insert(header, column, "PATH")...)
 }
 
 func deviceRow(v yr.DeviceView) []any {

@@ -418,6 +418,7 @@ func (d *Daemon) Open(ctx context.Context) (err error) {
 		Metrics: prometheus.Gatherers{
 			d.healthMetrics(), prometheus.GathererFunc(d.backups.metrics), prometheus.GathererFunc(d.spaceMetrics),
 			prometheus.GathererFunc(d.poolMetrics), prometheus.GathererFunc(d.acmeMetrics), telemetry.NewMetrics(d.agent, measures),
+			located.Metrics(),
 		},
 		Redirect: sockets.redirect, Health: d.health, NotReady: d.notReady, Pools: d.client.Pools, ChangePool: d.client.ChangePool,
 		Folders: d.frontendFolders(),

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"yr/agent/devices/table"
 	"yr/pkg/peer"
 	"yr/pkg/wire/wirepb"
@@ -35,6 +37,8 @@ type Service struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
+	receivedBytes *prometheus.CounterVec
+
 	mu         sync.Mutex
 	nodes      map[yr.Node]yr.SlotNode // live nodes
 	tableOwner yr.SlotNode             // zero before the first slot map
@@ -51,7 +55,7 @@ type client struct {
 
 // New returns a Service. It has no table until the first call of Slots.
 func New(opt Options) *Service {
-	s := &Service{opt: opt, local: map[string]*client{}, members: map[string]*client{}}
+	s := &Service{opt: opt, local: map[string]*client{}, members: map[string]*client{}, receivedBytes: newReceivedBytes()}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
 }
@@ -161,6 +165,7 @@ func (s *Service) Serve(conn *net.UnixConn, member table.Member, welcome func() 
 		if m.GetKind() == wirepb.DeviceMessage_DIAL {
 			dials.Go(func() { s.dial(c, m) })
 		} else {
+			s.count(m)
 			toTable(m)
 		}
 	})

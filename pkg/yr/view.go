@@ -262,20 +262,39 @@ type Explanation struct {
 
 // DeviceView is a process that holds a device object, or wants it.
 type DeviceView struct {
-	Key      string    `json:"key"`
-	Tenant   Tenant    `json:"tenant"`
-	Node     Node      `json:"node"`
-	PID      int       `json:"pid"`
-	Command  string    `json:"command"`
-	Device   int       `json:"device"`
-	State    string    `json:"state"`
-	Reason   string    `json:"reason,omitempty"` // what it waits for
-	Blobs    int       `json:"blobs"`
-	Size     uint64    `json:"size"`
-	FromNode Node      `json:"from_node,omitempty"` // whom it reads, or has read
-	FromPID  int       `json:"from_pid,omitempty"`
-	Since    time.Time `json:"since"`
+	Key      string     `json:"key"`
+	Tenant   Tenant     `json:"tenant"`
+	Node     Node       `json:"node"`
+	PID      int        `json:"pid"`
+	Command  string     `json:"command"`
+	Device   int        `json:"device"`
+	State    string     `json:"state"`
+	Reason   string     `json:"reason,omitempty"` // what it waits for
+	Blobs    int        `json:"blobs"`
+	Size     uint64     `json:"size"`
+	FromNode Node       `json:"from_node,omitempty"` // whom it reads, or has read
+	FromPID  int        `json:"from_pid,omitempty"`
+	Path     DevicePath `json:"path,omitempty"` // of a copy; clients of 0.4 do not report it
+	Since    time.Time  `json:"since"`
 }
+
+// DevicePath says how the bytes of a device object have reached a process.
+type DevicePath string
+
+// The values of DevicePath.
+const (
+	PathDirect   DevicePath = "direct" // from the memory of a process on the same node
+	PathSocket   DevicePath = "socket"
+	PathNIXL     DevicePath = "nixl"
+	PathHIXL     DevicePath = "hixl"
+	PathFallback DevicePath = "fallback" // a socket, although the reader has asked for NIXL or HIXL
+)
+
+// OptedIn reports whether the reader has asked for NIXL or HIXL.
+func (p DevicePath) OptedIn() bool { return p == PathNIXL || p == PathHIXL || p == PathFallback }
+
+// Known reports whether p is one of the constants.
+func (p DevicePath) Known() bool { return p == PathDirect || p == PathSocket || p.OptedIn() }
 
 // The states of a DeviceView.
 const (

@@ -90,6 +90,7 @@ func (t *Table) grant(w *waiter) (*item, error) {
 		return nil, nil
 	}
 	source.readers++
+	source.holder.readers++
 	p := &replica{
 		object: o, holder: w.member, ticket: w.GetTicket(), device: w.GetDevice(), source: source, from: source.holder.Member,
 		serves: !o.once && slices.Equal(w.GetSizes(), o.sizes),
@@ -122,7 +123,8 @@ func (o *object) checkMatch(w *waiter) error {
 //
 // Replicas on the receiver's node come first, complete ones before those still receiving, so that bytes enter a node only once. Among
 // remote replicas, it prefers the node with the fewest outgoing transfers, which makes a broadcast a tree, and then the process with the
-// fewest readers. Ties go to the oldest replica.
+// fewest readers. The readers of other objects count last, which spreads the keys of one call over their holders.
+// Ties go to the oldest replica.
 func (o *object) choose(w *waiter) *replica {
 	sending := map[yr.Node]int{}
 	for _, p := range o.replicas {
@@ -131,7 +133,7 @@ func (o *object) choose(w *waiter) *replica {
 		}
 	}
 	var best *replica
-	var least [4]int
+	var least [5]int
 	for _, p := range o.replicas {
 		if !p.usable() || slices.Contains(w.GetAvoid(), p.holder.ID) || o.once && p.readers > 0 || p.holder == w.member && p.source != nil {
 			continue
@@ -140,9 +142,9 @@ func (o *object) choose(w *waiter) *replica {
 		if p.source != nil {
 			receiving = 1
 		}
-		cost := [4]int{0, receiving}
+		cost := [5]int{0, receiving}
 		if p.holder.Node != w.member.Node {
-			cost = [4]int{1, sending[p.holder.Node], p.readers, receiving}
+			cost = [5]int{1, sending[p.holder.Node], p.readers, receiving, p.holder.readers}
 		}
 		if best == nil || slices.Compare(cost[:], least[:]) < 0 {
 			best, least = p, cost

@@ -38,6 +38,7 @@ type member struct {
 	Member
 	replicas map[uint64]*replica // by ticket
 	waiters  map[uint64]*waiter
+	readers  int // of all its replicas
 }
 
 type name struct {
@@ -68,6 +69,8 @@ type replica struct {
 	source  *replica // nil once the bytes have arrived
 	from    Member   // the holder of the current or former source
 	readers int      // replicas that read from this one
+
+	path yr.DevicePath // how the bytes have arrived
 }
 
 // deletion is a delete request that waits for all holders to stop serving its objects.
@@ -271,6 +274,7 @@ func (t *Table) remove(p *replica) {
 func (p *replica) detachSource() {
 	if p.source != nil {
 		p.source.readers--
+		p.source.holder.readers--
 		p.source = nil
 	}
 }
@@ -295,6 +299,9 @@ func (t *Table) received(m *member, in *message) {
 		case p == nil:
 			unknown = append(unknown, &item{Ticket: it.GetTicket()})
 		case p.serves:
+			if path := yr.DevicePath(it.GetPath()); path.Known() {
+				p.path = path
+			}
 			p.detachSource()
 			t.woken = append(t.woken, p.object.name)
 		default:

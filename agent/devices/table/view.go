@@ -41,7 +41,7 @@ func (m *member) view(n name, device int32, sizes []uint64, since time.Time) yr.
 
 func (p *replica) view() yr.DeviceView {
 	v := p.holder.view(p.object.name, p.device, p.object.sizes, p.since)
-	v.FromNode, v.FromPID = p.from.Node, p.from.PID
+	v.FromNode, v.FromPID, v.Path = p.from.Node, p.from.PID, p.path
 	switch {
 	case p.source != nil:
 		v.State, v.Reason = yr.DeviceReceiving, "it reads from "+p.from.String()

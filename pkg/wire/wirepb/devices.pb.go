@@ -129,11 +129,14 @@ type DeviceMessage struct {
 	Pid     int64                  `protobuf:"varint,10,opt,name=pid,proto3" json:"pid,omitempty"`
 	Command string                 `protobuf:"bytes,11,opt,name=command,proto3" json:"command,omitempty"`
 	// Only between processes.
-	Size          uint64   `protobuf:"varint,12,opt,name=size,proto3" json:"size,omitempty"`
-	Places        []uint64 `protobuf:"fixed64,13,rep,packed,name=places,proto3" json:"places,omitempty"`
-	Handles       [][]byte `protobuf:"bytes,14,rep,name=handles,proto3" json:"handles,omitempty"`
-	Flag          bool     `protobuf:"varint,15,opt,name=flag,proto3" json:"flag,omitempty"`
-	Checksums     bool     `protobuf:"varint,16,opt,name=checksums,proto3" json:"checksums,omitempty"`
+	Size      uint64   `protobuf:"varint,12,opt,name=size,proto3" json:"size,omitempty"`
+	Places    []uint64 `protobuf:"fixed64,13,rep,packed,name=places,proto3" json:"places,omitempty"`
+	Handles   [][]byte `protobuf:"bytes,14,rep,name=handles,proto3" json:"handles,omitempty"`
+	Flag      bool     `protobuf:"varint,15,opt,name=flag,proto3" json:"flag,omitempty"`
+	Checksums bool     `protobuf:"varint,16,opt,name=checksums,proto3" json:"checksums,omitempty"`
+	Transport string   `protobuf:"bytes,17,opt,name=transport,proto3" json:"transport,omitempty"`
+	// RECEIVED, for the metrics of the member's own daemon.
+	Totals        []*DeviceTotal `protobuf:"bytes,18,rep,name=totals,proto3" json:"totals,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -280,6 +283,73 @@ func (x *DeviceMessage) GetChecksums() bool {
 	return false
 }
 
+func (x *DeviceMessage) GetTransport() string {
+	if x != nil {
+		return x.Transport
+	}
+	return ""
+}
+
+func (x *DeviceMessage) GetTotals() []*DeviceTotal {
+	if x != nil {
+		return x.Totals
+	}
+	return nil
+}
+
+// The bytes that a member has read on one path since its last report.
+type DeviceTotal struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	Bytes         uint64                 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeviceTotal) Reset() {
+	*x = DeviceTotal{}
+	mi := &file_pkg_wire_devices_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeviceTotal) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeviceTotal) ProtoMessage() {}
+
+func (x *DeviceTotal) ProtoReflect() protoreflect.Message {
+	mi := &file_pkg_wire_devices_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeviceTotal.ProtoReflect.Descriptor instead.
+func (*DeviceTotal) Descriptor() ([]byte, []int) {
+	return file_pkg_wire_devices_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *DeviceTotal) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *DeviceTotal) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
 type DeviceItem struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -297,13 +367,14 @@ type DeviceItem struct {
 	Member        string                 `protobuf:"bytes,13,opt,name=member,proto3" json:"member,omitempty"`
 	Source        uint64                 `protobuf:"varint,14,opt,name=source,proto3" json:"source,omitempty"`   // the ticket there
 	Address       uint64                 `protobuf:"varint,15,opt,name=address,proto3" json:"address,omitempty"` // only between processes
+	Path          string                 `protobuf:"bytes,16,opt,name=path,proto3" json:"path,omitempty"`        // RECEIVED: how the bytes came, as a yr.DevicePath
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeviceItem) Reset() {
 	*x = DeviceItem{}
-	mi := &file_pkg_wire_devices_proto_msgTypes[1]
+	mi := &file_pkg_wire_devices_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -315,7 +386,7 @@ func (x *DeviceItem) String() string {
 func (*DeviceItem) ProtoMessage() {}
 
 func (x *DeviceItem) ProtoReflect() protoreflect.Message {
-	mi := &file_pkg_wire_devices_proto_msgTypes[1]
+	mi := &file_pkg_wire_devices_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -328,7 +399,7 @@ func (x *DeviceItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeviceItem.ProtoReflect.Descriptor instead.
 func (*DeviceItem) Descriptor() ([]byte, []int) {
-	return file_pkg_wire_devices_proto_rawDescGZIP(), []int{1}
+	return file_pkg_wire_devices_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *DeviceItem) GetKey() string {
@@ -436,11 +507,18 @@ func (x *DeviceItem) GetAddress() uint64 {
 	return 0
 }
 
+func (x *DeviceItem) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
 var File_pkg_wire_devices_proto protoreflect.FileDescriptor
 
 const file_pkg_wire_devices_proto_rawDesc = "" +
 	"\n" +
-	"\x16pkg/wire/devices.proto\x12\ayr.wire\"\xf1\x04\n" +
+	"\x16pkg/wire/devices.proto\x12\ayr.wire\"\xbd\x05\n" +
 	"\rDeviceMessage\x12/\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1b.yr.wire.DeviceMessage.KindR\x04kind\x12\x18\n" +
 	"\arequest\x18\x02 \x01(\x04R\arequest\x12)\n" +
@@ -458,7 +536,9 @@ const file_pkg_wire_devices_proto_rawDesc = "" +
 	"\x06places\x18\r \x03(\x06R\x06places\x12\x18\n" +
 	"\ahandles\x18\x0e \x03(\fR\ahandles\x12\x12\n" +
 	"\x04flag\x18\x0f \x01(\bR\x04flag\x12\x1c\n" +
-	"\tchecksums\x18\x10 \x01(\bR\tchecksums\"\xc3\x01\n" +
+	"\tchecksums\x18\x10 \x01(\bR\tchecksums\x12\x1c\n" +
+	"\ttransport\x18\x11 \x01(\tR\ttransport\x12,\n" +
+	"\x06totals\x18\x12 \x03(\v2\x14.yr.wire.DeviceTotalR\x06totals\"\xc3\x01\n" +
 	"\x04Kind\x12\b\n" +
 	"\x04NONE\x10\x00\x12\b\n" +
 	"\x04JOIN\x10\x01\x12\t\n" +
@@ -479,7 +559,10 @@ const file_pkg_wire_devices_proto_rawDesc = "" +
 	"\x04DIAL\x10\r\x12\n" +
 	"\n" +
 	"\x06DIALED\x10\x0e\x12\f\n" +
-	"\bACCEPTED\x10\x0f\"\xd8\x02\n" +
+	"\bACCEPTED\x10\x0f\"7\n" +
+	"\vDeviceTotal\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x14\n" +
+	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"\xec\x02\n" +
 	"\n" +
 	"DeviceItem\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x16\n" +
@@ -497,7 +580,8 @@ const file_pkg_wire_devices_proto_rawDesc = "" +
 	"\x04node\x18\f \x01(\tR\x04node\x12\x16\n" +
 	"\x06member\x18\r \x01(\tR\x06member\x12\x16\n" +
 	"\x06source\x18\x0e \x01(\x04R\x06source\x12\x18\n" +
-	"\aaddress\x18\x0f \x01(\x04R\aaddressB\x14Z\x12yr/pkg/wire/wirepbb\x06proto3"
+	"\aaddress\x18\x0f \x01(\x04R\aaddress\x12\x12\n" +
+	"\x04path\x18\x10 \x01(\tR\x04pathB\x14Z\x12yr/pkg/wire/wirepbb\x06proto3"
 
 var (
 	file_pkg_wire_devices_proto_rawDescOnce sync.Once
@@ -512,20 +596,22 @@ func file_pkg_wire_devices_proto_rawDescGZIP() []byte {
 }
 
 var file_pkg_wire_devices_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pkg_wire_devices_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_pkg_wire_devices_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
 var file_pkg_wire_devices_proto_goTypes = []any{
 	(DeviceMessage_Kind)(0), // 0: yr.wire.DeviceMessage.Kind
 	(*DeviceMessage)(nil),   // 1: yr.wire.DeviceMessage
-	(*DeviceItem)(nil),      // 2: yr.wire.DeviceItem
+	(*DeviceTotal)(nil),     // 2: yr.wire.DeviceTotal
+	(*DeviceItem)(nil),      // 3: yr.wire.DeviceItem
 }
 var file_pkg_wire_devices_proto_depIdxs = []int32{
 	0, // 0: yr.wire.DeviceMessage.kind:type_name -> yr.wire.DeviceMessage.Kind
-	2, // 1: yr.wire.DeviceMessage.items:type_name -> yr.wire.DeviceItem
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	3, // 1: yr.wire.DeviceMessage.items:type_name -> yr.wire.DeviceItem
+	2, // 2: yr.wire.DeviceMessage.totals:type_name -> yr.wire.DeviceTotal
+	3, // [3:3] is the sub-list for method output_type
+	3, // [3:3] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_pkg_wire_devices_proto_init() }
@@ -539,7 +625,7 @@ func file_pkg_wire_devices_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pkg_wire_devices_proto_rawDesc), len(file_pkg_wire_devices_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   2,
+			NumMessages:   3,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -73,10 +73,12 @@ namespace Locate { enum { kIds = 1, kTimeoutMs = 2 }; }
 namespace Location { enum { kSize = 1, kNodes = 2 }; }
 namespace Located { enum { kObjects = 1 }; }
 namespace DeviceItem { enum { kKey = 1, kTicket = 2, kSizes = 3, kOffset = 4, kDevice = 5, kObject = 6, kOnce = 7,
-    kCopy = 8, kAvoid = 9, kCode = 10, kText = 11, kNode = 12, kMember = 13, kSource = 14, kAddress = 15 }; }
+    kCopy = 8, kAvoid = 9, kCode = 10, kText = 11, kNode = 12, kMember = 13, kSource = 14, kAddress = 15,
+    kPath = 16 }; }
+namespace DeviceTotal { enum { kPath = 1, kBytes = 2 }; }
 namespace DeviceMessage { enum { kKind = 1, kRequest = 2, kItems = 3, kAgain = 4, kMember = 5, kNode = 6, kCode = 7,
     kText = 8, kTenant = 9, kPid = 10, kCommand = 11, kSize = 12, kPlaces = 13, kHandles = 14, kFlag = 15,
-    kChecksums = 16 }; }
+    kChecksums = 16, kTransport = 17, kTotals = 18 }; }
 // clang-format on
 
 }  // namespace yr::core::pb
