@@ -43,6 +43,7 @@ __attribute__((target("pclmul"))) uint32_t CrcByFolding(Bytes bytes, uint32_t cr
     std::memcpy(lanes, bytes.data(), kFoldSize);
     lanes[0] ^= _mm_cvtsi32_si128(crc);
     for (bytes.remove_prefix(kFoldSize); bytes.size() >= kFoldSize; bytes.remove_prefix(kFoldSize)) {
+#pragma GCC unroll 4  // keeps the lanes in registers
         for (int i = 0; i < 4; i++) {
             const __m128i next = _mm_loadu_si128(reinterpret_cast<const __m128i *>(bytes.data()) + i);
             lanes[i] = _mm_clmulepi64_si128(lanes[i], shifts, 0) ^ _mm_clmulepi64_si128(lanes[i], shifts, 0x11) ^ next;
