@@ -47,6 +47,7 @@ namespace yr::devices::acl {
 YR_ACL_CALLS(ACL)
 static_assert(kNoContext == ACL_ERROR_RT_CONTEXT_NULL && kOutOfMemory == ACL_ERROR_RT_MEMORY_ALLOCATION);
 static_assert(kHostToDevice == ACL_MEMCPY_HOST_TO_DEVICE && kDeviceToHost == ACL_MEMCPY_DEVICE_TO_HOST);
+static_assert(kDeviceToDevice == ACL_MEMCPY_DEVICE_TO_DEVICE && kHugePagesOnly == ACL_MEM_MALLOC_HUGE_ONLY);
 static_assert(kOnHost == ACL_MEM_LOCATION_TYPE_HOST && kOnDevice == ACL_MEM_LOCATION_TYPE_DEVICE);
 static_assert(kRelaxedCapture == ACL_MODEL_RI_CAPTURE_MODE_RELAXED);
 static_assert(offsetof(Location, type) == offsetof(aclrtMemLocation, type));

@@ -42,15 +42,31 @@ public:
 
     void Move(int device, Direction direction, const Copies &copies) override {
         Entered entered(*this, device);
-        const int kind = direction == kToHost ? kDeviceToHost : kHostToDevice;
+        const int kind = direction == kToHost     ? kDeviceToHost
+                         : direction == kToDevice ? kHostToDevice
+                                                  : kDeviceToDevice;
         for (size_t first = 0; first < copies.size(); first += kBatch) {
             const Copies some(copies.begin() + first, copies.begin() + std::min(first + kBatch, copies.size()));
-            if (Batch(device, direction, some)) continue;
+            if (direction != kWithinDevice && Batch(device, direction, some)) continue;
             for (const Copy &copy : some) {
                 Must(aclrtMemcpy(PointerTo(copy.to), copy.size, PointerTo(copy.from), copy.size, kind), "aclrtMemcpy");
             }
         }
     }
+
+    std::shared_ptr<void> Allocate(int device, uint64_t size) override {
+        Entered entered(*this, device);
+        void *address;
+        Must(aclrtMalloc(&address, size, kHugePagesOnly), "aclrtMalloc");
+        return std::shared_ptr<void>(address, [this, device](void *start) {
+            Guard([&] {
+                Entered entered(*this, device);
+                aclrtFree(start);
+            });
+        });
+    }
+
+    std::shared_ptr<void> Enter(int device) override { return std::make_shared<Entered>(*this, device); }
 
 private:
     // Sets the thread's current device for a scope.

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "core/boolean.h"
-
 namespace yr::devices {
 namespace {
 
@@ -38,6 +36,7 @@ private:
 
 Client::Client(Session &session, int64_t timeout_ms) : session_(session.shared_from_this()), timeout_ms_(timeout_ms) {
     if (timeout_ms <= 0) throw Error(YR_INVALID, "the timeout of device objects must be above 0");
+    TransportSettings::Get();  // reports a wrong setting
 }
 
 Client::~Client() {
@@ -171,7 +170,6 @@ void Client::Overwrite(const std::vector<Range> &blobs) {
 }
 
 void Client::Read(const Item &from, int device, std::vector<Pull> &pulls, bool direct) {
-    static const bool allowed = core::VariableIsOn("YR_DEVICE_DIRECT", true);
     std::unique_ptr<Source> source;
     Lock lock(mutex_);
     auto kept = std::find_if(idle_.begin(), idle_.end(), [&](const auto &one) { return one.first == from.member; });
@@ -181,6 +179,7 @@ void Client::Read(const Item &from, int device, std::vector<Pull> &pulls, bool d
     }
     lock.unlock();
     if (!source || !source->channel().Quiet()) {
+        if (from.node.empty()) throw Error(YR_LOST, "the connection to the usual holder has ended");
         Message dial(Message::kDial);
         dial.node = from.node;
         dial.member = from.member;
@@ -190,11 +189,22 @@ void Client::Read(const Item &from, int device, std::vector<Pull> &pulls, bool d
     }
     {
         InUse in_use(*this, source->channel());
-        source->Read(device, pulls, holdings_, direct && allowed);
+        member().Count(source->Read(device, pulls, holdings_, direct));
     }
     lock.lock();
     idle_.emplace_back(from.member, std::move(source));
     if (idle_.size() > kIdleSources) idle_.pop_front();
+}
+
+void Client::RememberHolder(const std::string &member) {
+    Lock lock(mutex_);
+    holder_before_ = std::exchange(last_holder_, member);
+}
+
+std::string Client::UsualHolder() {
+    Lock lock(mutex_);
+    auto usable = [this](const auto &one) { return one.first == last_holder_ && one.second->finds_keys(); };
+    return last_holder_ == holder_before_ && std::any_of(idle_.begin(), idle_.end(), usable) ? last_holder_ : "";
 }
 
 void Client::Name(const std::string &name) {

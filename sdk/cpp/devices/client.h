@@ -44,6 +44,10 @@ private:
     Held NewHolding(const std::string &key, int device, std::vector<Range> blobs);
     // Reads from the member that a grant names, over a connection that is kept for the next time.
     void Read(const Item &from, int device, std::vector<Pull> &pulls, bool direct);
+    // Records the member that has set and served all keys of a get, or an empty name if there is no such member.
+    void RememberHolder(const std::string &member);
+    // The member that has served the last two gets, if it is connected and finds keys; otherwise empty.
+    std::string UsualHolder();
     void Accept(Fd socket);
     void Drop(const Message &drop);
     // Readers get half of a deletion's usual timeout to finish.
@@ -64,6 +68,7 @@ private:
     std::unique_ptr<Member> member_;                                    // set once
     std::deque<std::pair<std::string, std::unique_ptr<Source>>> idle_;  // by member, in LRU order
     std::map<std::string, Item> peers_;                                 // the last known location of each name
+    std::string last_holder_, holder_before_;                           // of the last two gets
     std::set<Channel *> in_use_;
     size_t threads_ = 0;
     bool closing_ = false;

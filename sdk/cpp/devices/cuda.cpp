@@ -67,6 +67,7 @@ public:
     void Move(int device, Direction direction, const Copies &copies) override {
         Entered entered(*this, device);
         Batch(device, copies, [&](const Copy &copy, Stream stream) {
+            if (direction == kWithinDevice) return cuMemcpyDtoDAsync_v2(copy.to, copy.from, copy.size, stream);
             return direction == kToHost ? cuMemcpyDtoHAsync_v2(PointerTo(copy.to), copy.from, copy.size, stream)
                                         : cuMemcpyHtoDAsync_v2(copy.to, PointerTo(copy.from), copy.size, stream);
         });
@@ -92,6 +93,20 @@ public:
         });
     }
 
+    std::shared_ptr<void> Allocate(int device, uint64_t size) override {
+        Entered entered(*this, device);
+        Pointer address;
+        Must(cuMemAlloc_v2(&address, size), "cuMemAlloc");
+        return std::shared_ptr<void>(PointerTo(address), [this, device](void *start) {
+            Guard([&] {
+                Entered entered(*this, device);
+                cuMemFree_v2(AddressOf(start));
+            });
+        });
+    }
+
+    std::shared_ptr<void> Enter(int device) override { return std::make_shared<Entered>(*this, device); }
+
     // Fails for memory of pools and of cuMemMap.
     bool Export(int device, Range range, std::string &handle) override {
         Entered entered(*this, device);
@@ -106,14 +121,13 @@ public:
     }
 
     std::unique_ptr<Window> Open(int device, const Process &process) override {
-        const Process own = Process::Own();
         {
             Lock lock(mappings_mutex_);
             for (auto at = refused_.begin(); at != refused_.end();)
                 at = at->second < Clock::now() ? refused_.erase(at) : std::next(at);
             if (refused_.count({device, process.mark})) return nullptr;
         }
-        return std::make_unique<Ipc>(*this, device, process.mark, process.pid == own.pid && process.mark == own.mark);
+        return std::make_unique<Ipc>(*this, device, process.mark, process.IsOwn());
     }
 
 private:

@@ -31,6 +31,8 @@ constexpr int kRelaxedCapture = 2;                 // a capture mode
     X(cuCtxPopCurrent_v2, (Context * context))                              \
     X(cuPointerGetAttribute, (void *value, int attribute, Pointer pointer)) \
     X(cuMemGetAddressRange_v2, (Pointer * base, size_t * size, Pointer in)) \
+    X(cuMemAlloc_v2, (Pointer * address, size_t size))                      \
+    X(cuMemFree_v2, (Pointer address))                                      \
     X(cuMemHostRegister_v2, (void *host, size_t size, unsigned flags))      \
     X(cuMemHostUnregister, (void *host))                                    \
     X(cuMemcpyHtoDAsync_v2, (Pointer to, const void *from, size_t, Stream)) \

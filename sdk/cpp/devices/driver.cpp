@@ -42,6 +42,21 @@ Driver &TheDriver() {
     return *chosen;
 }
 
+Copies Gather(uint64_t buffer, const std::vector<Range> &ranges) {
+    Copies copies;
+    for (Range range : ranges) {
+        copies.push_back({buffer, range.address, range.size});
+        buffer += range.size;
+    }
+    return copies;
+}
+
+Copies Scatter(uint64_t buffer, const std::vector<Range> &ranges) {
+    Copies copies = Gather(buffer, ranges);
+    for (Copy &copy : copies) std::swap(copy.to, copy.from);
+    return copies;
+}
+
 Process Process::Own() {
     static const auto *const mark = new std::string(Hex(RandomBytes(16)));
     return {getpid(), AddressOf(mark->data()), *mark};

@@ -21,6 +21,10 @@ struct Copy {
 
 using Copies = std::vector<Copy>;
 
+// The copies that put ranges into a buffer, one after the other, and those that take them out.
+Copies Gather(uint64_t buffer, const std::vector<Range> &ranges);
+Copies Scatter(uint64_t buffer, const std::vector<Range> &ranges);
+
 inline uint64_t AddressOf(const void *pointer) { return reinterpret_cast<uintptr_t>(pointer); }
 inline char *PointerTo(uint64_t address) { return reinterpret_cast<char *>(address); }
 
@@ -32,6 +36,7 @@ struct Process {
     std::string mark;
 
     static Process Own();
+    bool IsOwn() const { return pid == getpid() && mark == Own().mark; }
 };
 
 // Reads the memory of another process without its help. Throws if that fails.
@@ -45,7 +50,7 @@ public:
 // Every method may be called from every thread, and throws Error.
 class Driver {
 public:
-    enum Direction { kToHost, kToDevice };
+    enum Direction { kToHost, kToDevice, kWithinDevice };
     using Pin = std::shared_ptr<void>;
 
     virtual ~Driver() = default;
@@ -61,6 +66,10 @@ public:
     virtual void Move(int device, Direction direction, const Copies &copies) = 0;
     // Makes copies to and from host memory faster while the result lives, if it can.
     virtual Pin PinHost(int /*device*/, Range /*host*/, bool /*read_only*/) { return nullptr; }
+    // Returns memory of the device, which lives as long as the result.
+    virtual std::shared_ptr<void> Allocate(int device, uint64_t size) = 0;
+    // Makes the device the calling thread's while the result lives, for calls of other libraries.
+    virtual std::shared_ptr<void> Enter(int /*device*/) { return nullptr; }
 
     // What a Window needs to read this range; false if none can.
     virtual bool Export(int /*device*/, Range /*range*/, std::string & /*handle*/) { return false; }

@@ -192,9 +192,17 @@ bool Holdings::Complete(Holding &holding, const std::string &object) {
     return all_.count(holding.ticket);
 }
 
+Held Holdings::Original(const std::string &key) {
+    for (auto [at, last] = by_key_.equal_range(key); at != last; ++at) {
+        const Held &holding = all_[at->second];
+        if (holding->known && !holding->copy && !holding->publisher) return holding;
+    }
+    return nullptr;
+}
+
 Held Holdings::Enter(const Item &item) {
     Lock lock(mutex_);
-    Held holding;
+    Held holding = Original(item.key);
     if (auto found = all_.find(item.ticket); found != all_.end()) holding = found->second;
     for (auto at = registered_.upper_bound(item.address); !item.ticket && !holding && at != registered_.begin();) {
         const Range has = (--at)->second->blobs[0];

@@ -96,6 +96,8 @@ public:
 
 private:
     Held Remove(uint64_t ticket);
+    // The object that this client has set under a key, and that the table has accepted; null if there is none.
+    Held Original(const std::string &key);
     static bool Idle(const std::vector<Held> &holdings);
 
     std::mutex mutex_;

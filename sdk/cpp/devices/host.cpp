@@ -1,4 +1,5 @@
 // The driver for the process's own memory: every address, under any device index.
+#include <sys/mman.h>
 #include <sys/uio.h>
 
 #include <algorithm>
@@ -76,10 +77,22 @@ public:
     int Current() override { return -1; }
     void Check(int, const std::vector<Range> &) override {}
 
-    void Move(int, Direction, const Copies &copies) override {
+    void Move(int, Direction direction, const Copies &copies) override {
+        if (direction == kWithinDevice) {  // the kernel reports freed memory, where memcpy would end the holder
+            const int error = ReadProcess(getpid(), copies);
+            if (error == EFAULT) throw Error(YR_INVALID, "a blob is not memory of its process");
+            if (!error) return;
+        }
         OnCores(copies, [](const Copies &share) {
             for (const Copy &copy : share) std::memcpy(PointerTo(copy.to), PointerTo(copy.from), copy.size);
         });
+    }
+
+    std::shared_ptr<void> Allocate(int, uint64_t size) override {
+        void *memory = mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+        if (memory == MAP_FAILED) throw SystemError(YR_NO_MEMORY, "cannot allocate buffers");
+        madvise(memory, size, MADV_HUGEPAGE);
+        return {memory, [size](void *start) { munmap(start, size); }};
     }
 
     bool Export(int, Range, std::string &) override { return true; }

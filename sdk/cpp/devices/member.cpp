@@ -12,6 +12,7 @@ namespace {
 
 constexpr uint8_t kDevicesFrame = 76;
 constexpr auto kReconnectPause = 50ms;
+constexpr auto kReportEvery = 1s;
 constexpr size_t kResumeWeight = 16 << 20;  // approximate size of each message of a resync
 
 Error Closed() { return Error(YR_CLOSED, "the client was shut down"); }
@@ -33,6 +34,7 @@ Member::~Member() { Close(); }
 void Member::Close() {
     Lock lock(mutex_);
     closed_ = true;
+    Report();
     if (channel_) channel_->Shut();
     changed_.notify_all();
     lock.unlock();
@@ -48,7 +50,7 @@ void Member::Run() {
             channel_ = channel;
             Resume();
             lock.unlock();
-            for (;;) File(channel->Receive(YR_FOREVER), *channel);
+            Listen(*channel);
         } catch (const std::exception &e) {
             Lock lock(mutex_);
             channel_ = nullptr;
@@ -95,6 +97,27 @@ void Member::Resume() {
     std::map<Inbox *, std::vector<Item>> calls;
     for (const auto &[ticket, wanted] : wanted_) calls[wanted.inbox].push_back(wanted.item);
     for (auto &[inbox, wants] : calls) tell(Message::kWant, false, std::move(wants));
+}
+
+void Member::Listen(Channel &channel) {
+    for (;;) {
+        const Time report = Clock::now() + kReportEvery;
+        while (Clock::now() < report && !channel.Quiet(report)) File(channel.Receive(YR_FOREVER), channel);
+        Lock lock(mutex_);
+        Report();
+    }
+}
+
+void Member::Count(const Totals &totals) {
+    Lock lock(mutex_);
+    for (const auto &[path, bytes] : totals) unreported_[path] += bytes;
+}
+
+void Member::Report() {
+    if (unreported_.empty()) return;
+    Message report(Message::kReceived);
+    report.totals.swap(unreported_);
+    Send(report);
 }
 
 void Member::File(Message message, Channel &channel) {

@@ -31,6 +31,8 @@ public:
 
     // Sends a message that need not be resent after a reconnect.
     void Notify(const Message &message);
+    // Adds bytes to the metrics of the node, which gets them once a second.
+    void Count(const Totals &totals);
     // Throws if the response is an error or does not come.
     Message RoundTrip(Message query, Fd *descriptor = nullptr);
 
@@ -54,6 +56,8 @@ private:
     void Run();
     std::shared_ptr<Channel> Connect();
     void Resume();
+    void Listen(Channel &channel);
+    void Report();
     void File(Message message, Channel &channel);
     void Send(const Message &message);
 
@@ -69,6 +73,7 @@ private:
     std::string last_error_;            // and why
     std::map<uint64_t, PendingRequest *> questions_;
     std::map<uint64_t, WantedItem> wanted_;  // by ticket
+    Totals unreported_;
     uint64_t requests_ = 0;
     bool closed_ = false;
     std::thread thread_;

@@ -1,6 +1,7 @@
 #include "devices/message.h"
 
 #include <fcntl.h>
+#include <netdb.h>
 #include <poll.h>
 #include <pthread.h>
 #include <sys/socket.h>
@@ -17,6 +18,7 @@ namespace {
 
 namespace Field = core::pb::DeviceMessage;
 namespace ItemField = core::pb::DeviceItem;
+namespace TotalField = core::pb::DeviceTotal;
 
 constexpr uint32_t kMaxMessage = 64 << 20;
 
@@ -41,11 +43,14 @@ std::string Encode(const Message &m) {
         item.Text(ItemField::kObject, i.object).Int(ItemField::kOnce, i.once).Int(ItemField::kCopy, i.copy);
         for (const std::string &member : i.avoid) item.Item(ItemField::kAvoid, member);
         item.Int(ItemField::kCode, i.code).Text(ItemField::kText, i.text).Int(ItemField::kAddress, i.address);
-        out.Item(Field::kItems, item.bytes());
+        out.Item(Field::kItems, item.Text(ItemField::kPath, i.path).bytes());
+    }
+    for (const auto &[path, bytes] : m.totals) {
+        out.Item(Field::kTotals, ProtoWriter().Text(TotalField::kPath, path).Int(TotalField::kBytes, bytes).bytes());
     }
     out.Int(Field::kAgain, m.again).Text(Field::kMember, m.member).Text(Field::kNode, m.node);
     out.Int(Field::kCode, m.code).Text(Field::kText, m.text).Int(Field::kPid, m.pid);
-    out.Int(Field::kSize, m.size).Text(Field::kPlaces, Packed(m.places));
+    out.Int(Field::kSize, m.size).Text(Field::kPlaces, Packed(m.places)).Text(Field::kTransport, m.transport);
     for (const std::string &handle : m.handles) out.Item(Field::kHandles, handle);
     return out.Int(Field::kFlag, m.flag).Int(Field::kChecksums, m.checksums).bytes();
 }
@@ -56,6 +61,7 @@ Message Decode(Bytes bytes) {
     for (Bytes one : in.Items(Field::kItems)) {
         const ProtoReader item(one);
         Item &i = m.items.emplace_back();
+        i.key = item.Text(ItemField::kKey);
         i.ticket = item.Int(ItemField::kTicket);
         i.sizes = Unpacked(item.Text(ItemField::kSizes));
         i.offset = item.Int(ItemField::kOffset);
@@ -78,6 +84,7 @@ Message Decode(Bytes bytes) {
     for (Bytes handle : in.Items(Field::kHandles)) m.handles.emplace_back(handle);
     m.flag = in.Int(Field::kFlag);
     m.checksums = in.Int(Field::kChecksums);
+    m.transport = in.Text(Field::kTransport);
     return m;
 }
 
@@ -131,12 +138,17 @@ void Channel::Send(const Message &message, int64_t timeout_ms) {
 }
 
 Message Channel::Receive(int64_t timeout_ms) {
-    uint32_t size;
+    uint32_t size = 0;
     ReceiveBytes({{AddressOf(&size), sizeof size}}, timeout_ms);
     if (size == 0 || size > kMaxMessage) Malformed("a message about device objects has no possible size");
     std::string body(size, '\0');
     ReceiveBytes({{AddressOf(body.data()), size}}, timeout_ms);
     return Decode(body);
+}
+
+Message Channel::ReceiveSoon(int64_t timeout_ms) {
+    if (Quiet()) spinner_.Spin([this] { return !Quiet(); });
+    return Receive(timeout_ms);
 }
 
 // hot: all bytes between nodes.
@@ -173,7 +185,20 @@ void Channel::Move(bool out, const std::vector<Range> &ranges, int64_t timeout_m
     }
 }
 
-bool Channel::Quiet() const { return !AwaitReady(socket_.get(), POLLIN, Clock::now()); }
+bool Channel::Quiet(Time deadline) const { return !AwaitReady(socket_.get(), POLLIN, deadline); }
+
+bool Channel::Ended() const { return AwaitReady(socket_.get(), POLLRDHUP, Time()); }
+
+std::string Channel::LocalIp() const {
+    sockaddr_storage storage{};
+    auto *address = reinterpret_cast<sockaddr *>(&storage);
+    socklen_t size = sizeof storage;
+    char text[NI_MAXHOST];
+    if (getsockname(socket_.get(), address, &size) || storage.ss_family == AF_UNIX) return {};
+    if (getnameinfo(address, size, text, sizeof text, nullptr, 0, NI_NUMERICHOST)) return {};
+    constexpr Bytes kMappedIpv4 = "::ffff:";
+    return text + (Of(text).rfind(kMappedIpv4, 0) == 0 ? kMappedIpv4.size() : 0);
+}
 
 void Channel::Shut() { shutdown(socket_.get(), SHUT_RDWR); }
 

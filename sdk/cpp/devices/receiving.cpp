@@ -1,6 +1,7 @@
 // One get or subscription: asking the table for sources, reading from them, and asking again when one fails.
 #include <algorithm>
 #include <cstdlib>
+#include <future>
 
 #include "devices/client.h"
 
@@ -8,6 +9,13 @@ namespace yr::devices {
 namespace {
 
 constexpr size_t kAttempts = 8;
+constexpr size_t kSourcesAtOnce = 4;
+constexpr uint64_t kSmallCall = 8 << 20;  // up to this size, round trips and new threads take much of a call's time
+
+// Whether a grant names the process that has set the object. Client::Offer makes the IDs of objects.
+bool NamesOriginal(const Item &grant) {
+    return grant.object == grant.member.substr(grant.member.rfind('/') + 1) + "-" + std::to_string(grant.source);
+}
 
 }  // namespace
 
@@ -32,6 +40,7 @@ public:
     // Grants are read in order, because the readers of this client's copies got later grants.
     void Run() {
         try {
+            if (!once_ && IsSmall()) ReadAhead();
             while (!open_.empty()) {
                 std::vector<Item> grants = table_.AwaitGrants(inbox_, deadline_);
                 if (grants.empty()) {  // any pending grants arrive before the table's response
@@ -47,6 +56,7 @@ public:
         } catch (const Error &e) {
             GiveUp(e.code, e.what());
         }
+        if (!once_) client_.RememberHolder(holders_.size() == 1 ? *holders_.begin() : "");
     }
 
 private:
@@ -79,9 +89,53 @@ private:
         table_.Want(inbox_, std::move(wants), again);
     }
 
+    bool IsSmall() const {
+        uint64_t size = 0;
+        for (const std::vector<Range> &blobs : batch_.blobs) {
+            for (Range blob : blobs) size += blob.size;
+        }
+        return size <= kSmallCall;
+    }
+
+    Pull PullFor(const Key &key) const {
+        Pull pull;
+        pull.offset = batch_.offsets[key.index];
+        pull.blobs = batch_.blobs[key.index];
+        return pull;
+    }
+
+    // Reads from the usual holder while the table answers. Nobody gets these bytes unless a grant confirms them,
+    // because a holder that has lost the table does not know what has been deleted.
+    void ReadAhead() {
+        Item holder;
+        holder.member = usual_holder_ = client_.UsualHolder();
+        if (usual_holder_.empty()) return;
+        std::vector<Pull> pulls;
+        for (const auto &[ticket, key] : open_) pulls.emplace_back(PullFor(key)).key = batch_.keys[key.index];
+        if (Guard([&] { client_.Read(holder, batch_.device, pulls, true); })) return;
+        auto pull = pulls.begin();
+        for (const auto &[ticket, key] : open_) ahead_[ticket] = std::move(*pull++);
+    }
+
+    // Whether ReadAhead has read exactly what the grant names. A member never uses a ticket twice.
+    bool Confirms(const Item &grant) const {
+        const auto read = ahead_.find(grant.ticket);
+        if (read == ahead_.end() || read->second.code) return false;
+        return grant.member == usual_holder_ && grant.source == read->second.ticket;
+    }
+
     void Take(std::vector<Item> grants) {
         std::map<std::string, std::vector<Item>> by_source;
+        std::vector<Item> confirmed;
+        std::vector<Pull> pulls;  // of the confirmed grants
         for (Item &grant : grants) {
+            holders_.insert(NamesOriginal(grant) ? grant.member : "");
+            if (Confirms(grant)) {
+                client_.holdings_.Advance(*open_.at(grant.ticket).holding, UINT64_MAX);
+                pulls.push_back(std::move(ahead_[grant.ticket]));
+                confirmed.push_back(std::move(grant));
+                continue;
+            }
             if (!grant.code) {
                 by_source[grant.member].push_back(std::move(grant));
                 continue;
@@ -93,22 +147,37 @@ private:
                 outcomes_.Set(key.index, grant.code, grant.text);
             }
         }
-        for (const auto &[member, some] : by_source) Read(some);
+        Conclude(confirmed, pulls);
+        ReadAll(by_source);
     }
 
-    void Read(const std::vector<Item> &grants) {
+    // A large call reads from several sources at once. Its threads take turns in everything but the transfers.
+    void ReadAll(const std::map<std::string, std::vector<Item>> &by_source) {
+        std::mutex mutex;
+        auto next = by_source.begin();
+        auto read = [&] {
+            Lock lock(mutex);
+            while (next != by_source.end()) Read((next++)->second, lock);
+        };
+        const size_t threads = std::min(by_source.size(), kSourcesAtOnce);
+        std::vector<std::future<void>> others;  // deferred to this thread if the process may have no more
+        while (others.size() + 1 < threads && !IsSmall()) others.push_back(std::async(read));
+        read();
+        for (auto &other : others) other.get();
+    }
+
+    void Read(const std::vector<Item> &grants, Lock &lock) {
         std::vector<Pull> pulls;
         bool direct = true;
         for (const Item &grant : grants) {
             const Key &key = open_.at(grant.ticket);
-            Pull &pull = pulls.emplace_back();
+            Pull &pull = pulls.emplace_back(PullFor(key));
             pull.ticket = grant.source;
-            pull.offset = batch_.offsets[key.index];
-            pull.blobs = batch_.blobs[key.index];
             pull.copy = grant.copy ? key.holding.get() : nullptr;
             direct = direct && !Failed(key, grant.member);
         }
         try {
+            Unlocked unlocked(lock);
             client_.Read(grants[0], batch_.device, pulls, direct);
         } catch (const Error &e) {
             if (e.code == YR_CLOSED) throw;
@@ -121,7 +190,8 @@ private:
     }
 
     void Conclude(const std::vector<Item> &grants, const std::vector<Pull> &pulls) {
-        std::vector<uint64_t> received, retracted;
+        Message received(Message::kReceived);
+        std::vector<uint64_t> retracted;
         std::vector<size_t> done;
         std::vector<Key> again;
         for (size_t i = 0; i < grants.size(); i++) {
@@ -130,7 +200,11 @@ private:
                 Key &key = open_.at(grant.ticket);
                 done.push_back(key.index);
                 const bool serves = grant.copy && client_.holdings_.Complete(*key.holding, grant.object);
-                (serves || once_ ? received : retracted).push_back(grant.ticket);
+                if (serves || once_) {
+                    received.Add({grant.ticket}).items.back().path = pulls[i].path;
+                } else {
+                    retracted.push_back(grant.ticket);
+                }
                 if (!grant.copy) Close(grant.ticket);
                 open_.erase(grant.ticket);
                 continue;
@@ -150,7 +224,7 @@ private:
             }
         }
         table_.Retract(retracted);
-        if (!received.empty()) table_.Notify(Message(Message::kReceived).Add(received));
+        if (!received.items.empty()) table_.Notify(received);
         for (size_t index : done) outcomes_.Set(index, YR_OK);
         if (!again.empty()) Want(std::move(again), true);
     }
@@ -185,6 +259,9 @@ private:
     Outcomes &outcomes_;
     Member::Inbox inbox_;
     std::map<uint64_t, Key> open_;  // by ticket
+    std::string usual_holder_;
+    std::map<uint64_t, Pull> ahead_;  // by ticket: what was read from usual_holder_ before the grants
+    std::set<std::string> holders_;   // the members that grants have named; an empty name stands for any copy
 };
 
 void Client::Get(Batch batch, int64_t wait_ms, Outcomes &outcomes) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "core/boolean.h"
 #include "core/checksum.h"
 #include "core/wire.h"
 
@@ -13,7 +14,9 @@ namespace {
 // stays in the cache, the two devices and the network work at the same time.
 constexpr uint64_t kStreamStep = 1 << 20, kDirectStep = 32 << 20;
 constexpr size_t kStepPieces = 4096;
-constexpr auto kKeepAlive = 100ms;  // interval of keep-alives while a holder itself waits for bytes
+constexpr auto kKeepAlive = 100ms;        // interval of keep-alives while a holder itself waits for bytes
+constexpr size_t kBuffersAhead = 2;       // the holder fills one buffer while the reader reads another
+constexpr int64_t kGuessTimeoutMs = 250;  // for the first answer of a holder that the table has not named
 
 struct Piece {
     Range range;
@@ -42,20 +45,16 @@ private:
     std::deque<Piece> rest_;
 };
 
+}  // namespace
+
 // Host memory between a socket and a device.
 class Stage {
 public:
     // Copies the ranges in and out, and returns where they lie together.
     Range Move(int device, Driver::Direction direction, const std::vector<Range> &ranges) {
-        Copies copies;
         Range staged = Writable(device, 0);
-        for (Range range : ranges) {
-            Copy copy{staged.address + staged.size, range.address, range.size};
-            if (direction == Driver::kToDevice) std::swap(copy.to, copy.from);
-            copies.push_back(copy);
-            staged.size += range.size;
-        }
-        TheDriver().Move(device, direction, copies);
+        for (Range range : ranges) staged.size += range.size;
+        TheDriver().Move(device, direction, (direction == Driver::kToHost ? Gather : Scatter)(staged.address, ranges));
         return staged;
     }
 
@@ -90,7 +89,7 @@ public:
     void Send(Channel &channel) { channel.SendBytes({{AddressOf(&sum_), sizeof sum_}}, YR_FOREVER); }
 
     void Verify(Channel &channel, int64_t timeout_ms) const {
-        uint32_t expected;
+        uint32_t expected = 0;
         channel.ReceiveBytes({{AddressOf(&expected), sizeof expected}}, timeout_ms);
         if (sum_ == expected) return;
         throw Error(YR_LOST,
@@ -101,6 +100,8 @@ public:
 private:
     uint32_t sum_;
 };
+
+namespace {
 
 // One kRead, at the holder.
 class Sending {
@@ -114,13 +115,14 @@ public:
         Message step(Message::kStep);
         for (const Item &item : read.items) Admit(item, step.items.emplace_back());
         do {
-            Step(step, read.flag);
+            Step(step, read);
             step = Message(Message::kStep);
         } while (!pieces_.empty());
+        while (!lent_.empty()) AwaitTaken();
     }
 
     void Conclude(Member &member) {
-        if (channel_.Receive(YR_FOREVER).kind != Message::kDone) Malformed("a reader did not say that it is done");
+        if (channel_.ReceiveSoon(YR_FOREVER).kind != Message::kDone) Malformed("a reader did not say that it is done");
         for (const Held &holding : held_) {
             while (holding && !holdings_.AwaitEnd(*holding, Clock::now() + kKeepAlive)) {
                 channel_.Send(Message(Message::kStep), YR_FOREVER);
@@ -157,7 +159,8 @@ private:
             result.text = item.ticket ? "its holder has given it up" : "the peer has not registered this memory";
             return;
         }
-        const uint64_t offset = item.ticket ? item.offset : item.address - holding->blobs[0].address;
+        result.ticket = holding->ticket;
+        const uint64_t offset = holding->key.empty() ? item.address - holding->blobs[0].address : item.offset;
         if (item.sizes.size() != holding->blobs.size()) Malformed("a reader asked for blobs that there are not");
         uint64_t position = 0;
         for (size_t i = 0; i < item.sizes.size(); position += holding->blobs[i++].size) {
@@ -170,12 +173,68 @@ private:
     }
 
     // Sends the available bytes of one device, up to the step size.
-    void Step(Message &step, bool direct) {
+    void Step(Message &step, const Message &read) {
+        const int device = pieces_.empty() ? 0 : held_[pieces_.front().item]->device;
+        if (!read.transport.empty() && !pieces_.empty() && StepByTransport(step, device, read.size)) return;
+        auto [ranges, sources] = Collect(step, device, read.flag ? kDirectStep : kStreamStep, read.flag);
+        if (ranges.empty() || !step.places.empty()) return channel_.Send(step, YR_FOREVER);
+        if (!TheDriver().IsHost()) ranges = {stage_.Move(device, Driver::kToHost, ranges)};
+        channel_.Send(step, YR_FOREVER);
+        try {
+            channel_.SendBytes(ranges, YR_FOREVER);
+            if (sum_) {  // after the send, which reports unreadable memory as an error
+                holdings_.WhileValid(sources, [this, &sent = ranges] { sum_->Add(sent); });
+                sum_->Send(channel_);
+            }
+        } catch (const Error &) {
+            channel_.Shut();  // the reader would mistake a message for data
+            throw;
+        }
+    }
+
+    // Puts up to `most` bytes into a buffer that the reader reads. False if there is no buffer.
+    bool StepByTransport(Message &step, int device, uint64_t most) {
+        Endpoint *endpoint = Endpoint::Of(device, channel_);
+        if (!endpoint) return false;
+        if (!endpoint->AwaitStart(Clock::now() + kKeepAlive)) {
+            channel_.Send(step, YR_FOREVER);
+            return true;
+        }
+        if (lent_.size() == kBuffersAhead) AwaitTaken();
+        Endpoint::Buffer buffer = endpoint->Take();
+        if (!buffer && !lent_.empty()) {
+            AwaitTaken();
+            buffer = endpoint->Take();
+        }
+        if (!buffer) return false;
+        const std::vector<Range> ranges = Collect(step, device, std::min(most, buffer->size), false).ranges;
+        if (!ranges.empty()) {
+            endpoint->Fill(buffer, ranges);
+            step.transport = TransportSettings::Get().name;
+            step.places = {buffer->address};
+            step.handles = {endpoint->description()};
+            lent_.push_back(buffer);
+        }
+        channel_.Send(step, YR_FOREVER);
+        return true;
+    }
+
+    void AwaitTaken() {
+        if (channel_.Receive(YR_FOREVER).kind != Message::kTaken) Malformed("a reader did not return a buffer");
+        lent_.pop_front();
+    }
+
+    struct Collected {
         std::vector<Range> ranges;
         std::vector<const Holding *> sources;  // of the ranges
-        const int device = pieces_.empty() ? 0 : held_[pieces_.front().item]->device;
-        for (uint64_t most = direct ? kDirectStep : kStreamStep;
-             !pieces_.empty() && step.size < most && ranges.size() < kStepPieces;) {
+    };
+
+    // Takes the next available bytes of a device, and describes them in `step`. With `direct` it exports them if it
+    // can.
+    Collected Collect(Message &step, int device, uint64_t most, bool direct) {
+        std::vector<Range> ranges;
+        std::vector<const Holding *> sources;
+        while (!pieces_.empty() && step.size < most && ranges.size() < kStepPieces) {
             const Piece &next = pieces_.front();
             const Holding &holding = *held_[next.item];
             if (holding.device != device) break;
@@ -201,19 +260,7 @@ private:
             if (ranges.back().size < whole) break;  // the reader cuts a piece only at the end of a step
         }
         step.flag = pieces_.empty();
-        if (!direct && !ranges.empty() && !TheDriver().IsHost())
-            ranges = {stage_.Move(device, Driver::kToHost, ranges)};
-        channel_.Send(step, YR_FOREVER);
-        try {
-            if (!direct) channel_.SendBytes(ranges, YR_FOREVER);
-            if (!direct && sum_ && step.size > 0) {  // after the send, which reports unreadable memory as an error
-                holdings_.WhileValid(sources, [&] { sum_->Add(ranges); });
-                sum_->Send(channel_);
-            }
-        } catch (const Error &) {
-            channel_.Shut();  // the reader would mistake a message for data
-            throw;
-        }
+        return {std::move(ranges), std::move(sources)};
     }
 
     Channel &channel_;
@@ -221,7 +268,8 @@ private:
     Stage &stage_;
     std::vector<Held> held_;  // for each item; null if it was refused
     Pieces pieces_;
-    std::optional<TransferSum> sum_;  // if the reader has asked for checksums
+    std::optional<TransferSum> sum_;     // if the reader has asked for checksums
+    std::deque<Endpoint::Buffer> lent_;  // what the reader has not taken yet, oldest first
 };
 
 void TakeCodes(const Message &message, std::vector<Pull> &pulls) {
@@ -243,11 +291,15 @@ void Serve(Channel &channel, Holdings &holdings, Member &member) {
         greeting.pid = own.pid;
         greeting.size = own.mark_address;
         greeting.member = own.mark;
-        greeting.checksums = true;
+        greeting.checksums = greeting.flag = true;
+        if (!channel.LocalIp().empty()) greeting.transport = TransportSettings::Get().name;
         channel.Send(greeting, YR_FOREVER);
         for (Stage stage;;) {
-            const Message read = channel.Receive(YR_FOREVER);
+            const Message read = channel.ReceiveSoon(YR_FOREVER);
             if (read.kind != Message::kRead) Malformed("a reader asked for nothing");
+            if (!read.transport.empty() && (read.transport != greeting.transport || read.size == 0)) {
+                Malformed("a reader asked for a transport that was not offered");
+            }
             Sending sending(channel, holdings, stage);
             sending.Send(read);
             sending.Conclude(member);
@@ -263,80 +315,160 @@ void Serve(Channel &channel, Holdings &holdings, Member &member) {
 Source::Source(Fd socket, bool same_node, int64_t timeout_ms)
     : channel_(std::move(socket)), same_node_(same_node), timeout_ms_(timeout_ms) {}
 
-void Source::Read(int device, std::vector<Pull> &pulls, Holdings &holdings, bool direct) {
-    auto receive = [this] {
-        Message message = channel_.Receive(timeout_ms_);
-        if (message.code) throw Error(message.code, message.text);
-        return message;
-    };
-    Driver &driver = TheDriver();
-    if (driver_.empty()) {
-        const Message greeting = receive();
-        driver_ = greeting.text;
-        checksums_ = greeting.checksums && !same_node_;
-        process_ = {greeting.pid, greeting.size, greeting.member};
-    }
-    auto window = direct && same_node_ && driver_ == driver.name() ? driver.Open(device, process_) : nullptr;
+Message Source::Receive(int64_t timeout_ms) {
+    Message message = channel_.ReceiveSoon(timeout_ms);
+    if (message.code) throw Error(message.code, message.text);
+    return message;
+}
 
+void Source::ReceiveGreeting() {
+    const Message greeting = Receive(timeout_ms_);
+    driver_ = greeting.text;
+    checksums_ = greeting.checksums && !same_node_;
+    finds_keys_ = greeting.flag;
+    process_ = {greeting.pid, greeting.size, greeting.member};
+    const std::string &transport = TransportSettings::Get().name;
+    if (transport.empty() || same_node_ || process_.IsOwn()) return;
+    if (channel_.LocalIp().empty()) {
+        WarnOfFallback("it would bypass the cluster's TLS; on a trusted network, start the nodes with --tls=false");
+    } else if (greeting.transport != transport) {
+        WarnOfFallback("a holder has not turned it on; give every process the same YR_DEVICE_TRANSPORT");
+    } else {
+        shares_transport_ = true;
+    }
+}
+
+// One kRead, at the reader: the paths by which its steps may come.
+class Source::Reading {
+public:
+    // Adds the paths that this reader has to `read`.
+    Reading(Source &source, int device, bool direct, Message &read) : source_(source), device_(device), sum_(read) {
+        Driver &driver = TheDriver();
+        static const bool allowed = core::VariableIsOn("YR_DEVICE_DIRECT", true);
+        const bool reachable = allowed && source.same_node_ && source.driver_ == driver.name();
+        if (direct && reachable) window_ = driver.Open(device, source.process_);
+        if (direct && source.shares_transport_) endpoint_ = Endpoint::Of(device, source.channel_);
+        if (endpoint_ && !endpoint_->RecentlyFailed(source.process_)) {
+            endpoint_->AwaitStart(kNever);
+            buffer_ = endpoint_->Take();
+        }
+        read.flag = window_ != nullptr;
+        read.checksums = source.checksums_;
+        if (buffer_) {
+            read.transport = TransportSettings::Get().name;
+            read.size = buffer_->size;
+        }
+    }
+
+    // Fills the ranges with the bytes of a step, and returns their path.
+    std::string Step(const Message &step, const std::vector<Range> &ranges) {
+        const std::string &transport = TransportSettings::Get().name;
+        if (!step.transport.empty()) {
+            FromTransport(step, ranges);
+            return transport;
+        }
+        if (!step.places.empty()) {
+            FromWindow(step, ranges);
+            return "direct";
+        }
+        if (TheDriver().IsHost()) {
+            FromSocket(ranges);
+        } else {
+            if (step.size > kStreamStep) Malformed("a holder sent too large a step");
+            FromSocket({stage_.Writable(device_, step.size)});
+            stage_.Move(device_, Driver::kToDevice, ranges);
+        }
+        return transport.empty() || source_.same_node_ ? "socket" : "fallback";
+    }
+
+private:
+    void FromTransport(const Message &step, const std::vector<Range> &ranges) {
+        if (!buffer_ || step.size > buffer_->size || step.places.size() != 1 || step.handles.size() != 1) {
+            Malformed("a holder sent another buffer than was asked for");
+        }
+        endpoint_->Read(buffer_, step, source_.process_, source_.channel_, source_.timeout_ms_);
+        source_.channel_.Send(Message(Message::kTaken), source_.timeout_ms_);
+        endpoint_->Drain(buffer_, ranges);
+    }
+
+    void FromWindow(const Message &step, const std::vector<Range> &ranges) {
+        if (!window_ || step.places.size() != ranges.size() || step.handles.size() != ranges.size()) {
+            Malformed("a holder sent other places than were asked for");
+        }
+        Copies copies;
+        for (size_t i = 0; i < ranges.size(); i++)
+            copies.push_back({ranges[i].address, step.places[i], ranges[i].size});
+        window_->Read(copies, step.handles);
+    }
+
+    void FromSocket(const std::vector<Range> &ranges) {
+        source_.channel_.ReceiveBytes(ranges, source_.timeout_ms_);
+        if (!source_.checksums_) return;
+        sum_.Add(ranges);
+        sum_.Verify(source_.channel_, source_.timeout_ms_);
+    }
+
+    Source &source_;
+    const int device_;
+    TransferSum sum_;
+    std::unique_ptr<Window> window_;
+    Stage stage_;
+    Endpoint *endpoint_ = nullptr;
+    Endpoint::Buffer buffer_;
+};
+
+Totals Source::Read(int device, std::vector<Pull> &pulls, Holdings &holdings, bool direct) {
+    if (driver_.empty()) ReceiveGreeting();
     Message read(Message::kRead);
-    read.flag = window != nullptr;
     for (Pull &pull : pulls) {
         pull.code = YR_OK;
         Item &item = read.items.emplace_back();
+        item.key = pull.key;
         item.ticket = pull.ticket;
         item.offset = pull.offset;
         item.address = pull.address;
         for (Range blob : pull.blobs) item.sizes.push_back(blob.size);
     }
-    read.checksums = checksums_;
+    auto reading = std::make_unique<Reading>(*this, device, direct, read);
     channel_.Send(read, timeout_ms_);
-    auto receive_bytes = [this, sum = TransferSum(read)](const std::vector<Range> &ranges) mutable {
-        channel_.ReceiveBytes(ranges, timeout_ms_);
-        if (!checksums_ || ranges.empty()) return;
-        sum.Add(ranges);
-        sum.Verify(channel_, timeout_ms_);
-    };
 
-    Message step = receive();
+    const bool by_key = !pulls[0].key.empty();
+    // A socket has its own copy of the bytes, so the verdict may follow them at once. That would lose a published
+    // object whose reader dies, but a read by key finds none.
+    const bool done_early = by_key && !read.flag && read.transport.empty();
+    if (done_early) channel_.Send(Message(Message::kDone), timeout_ms_);
+    Message step = Receive(by_key ? std::min(timeout_ms_, kGuessTimeoutMs) : timeout_ms_);
     TakeCodes(step, pulls);
     Pieces pieces;
     for (size_t i = 0; i < pulls.size(); i++) {
+        if (by_key) pulls[i].ticket = step.items[i].ticket;
         uint64_t position = 0;
         for (size_t b = 0; !pulls[i].code && b < pulls[i].blobs.size(); position += pulls[i].blobs[b++].size) {
             pieces.Add({pulls[i].blobs[b], i, position});
         }
     }
-    for (Stage stage;; step = receive()) {
+    Totals totals;
+    for (;; step = Receive(timeout_ms_)) {
         std::vector<Piece> taken;
         std::vector<Range> ranges;
         for (uint64_t left = step.size; left > 0; left -= ranges.back().size) {
             ranges.push_back(taken.emplace_back(pieces.Take(left)).range);
         }
-        if (!step.places.empty()) {
-            if (!window || step.places.size() != ranges.size() || step.handles.size() != ranges.size()) {
-                Malformed("a holder sent other places than were asked for");
-            }
-            Copies copies;
-            for (size_t i = 0; i < ranges.size(); i++)
-                copies.push_back({ranges[i].address, step.places[i], ranges[i].size});
-            window->Read(copies, step.handles);
-        } else if (driver.IsHost()) {
-            receive_bytes(ranges);
-        } else if (step.size > 0) {
-            if (step.size > kStreamStep) Malformed("a holder sent too large a step");
-            receive_bytes({stage.Writable(device, step.size)});
-            stage.Move(device, Driver::kToDevice, ranges);
-        }
+        const std::string path = ranges.empty() ? "" : reading->Step(step, ranges);
         for (const Piece &piece : taken) {
-            if (Holding *copy = pulls[piece.item].copy) holdings.Advance(*copy, piece.position + piece.range.size);
+            Pull &pull = pulls[piece.item];
+            pull.path = path;
+            totals[path] += piece.range.size;
+            if (pull.copy) holdings.Advance(*pull.copy, piece.position + piece.range.size);
         }
         if (step.flag) break;
     }
     if (!pieces.empty()) Malformed("a holder sent less than it was asked for");
-    window.reset();  // closes the mappings that are not cached, before the holder may free its memory
-    channel_.Send(Message(Message::kDone), timeout_ms_);
-    while (step.kind != Message::kVerdict) step = receive();
+    reading.reset();  // closes the mappings that are not cached, before the holder may free its memory
+    if (!done_early) channel_.Send(Message(Message::kDone), timeout_ms_);
+    while (step.kind != Message::kVerdict) step = Receive(timeout_ms_);
     TakeCodes(step, pulls);
+    return totals;
 }
 
 }  // namespace yr::devices

@@ -307,6 +307,9 @@ def _native_param(set_param: SetParam | None) -> Any:
 
 
 def _check_lists(keys: list[str], data_blob_list: list[DeviceBlobList], sub_timeout_ms: int = 0) -> None:
+    usual = type(keys) is list and type(data_blob_list) is list and type(sub_timeout_ms) is int
+    if usual and set(map(type, data_blob_list)) == {DeviceBlobList}:  # hot: the validator is for the error
+        return
     Validator.check_args_types([["keys", keys, list], ["data_blob_list", data_blob_list, list]])
     Validator.check_args_types([["sub_timeout_ms", sub_timeout_ms, int]])
     Validator.check_args_types([["an element of data_blob_list", blobs, DeviceBlobList] for blobs in data_blob_list])

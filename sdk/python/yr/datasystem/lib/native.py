@@ -13,7 +13,7 @@ import shutil
 import sys
 from array import array
 from collections.abc import Iterator, Sequence
-from ctypes import POINTER, byref, c_char_p, c_int, c_int32, c_int64, c_size_t, c_uint8, c_uint32, c_void_p
+from ctypes import byref, c_char_p, c_int, c_int32, c_int64, c_size_t, c_uint8, c_uint32, c_void_p
 from pathlib import Path
 from typing import Any
 
@@ -31,8 +31,7 @@ KEY_EXISTS = 4206
 class _Batch(ctypes.Structure):
     _fields_ = (
         ("count", c_size_t),
-        ("keys", POINTER(c_char_p)),
-        *((name, c_void_p) for name in ("nblobs", "addresses", "sizes", "offsets")),
+        *((name, c_void_p) for name in ("keys", "nblobs", "addresses", "sizes", "offsets")),
         ("device", c_int32),
     )
 
@@ -88,12 +87,25 @@ def _folders() -> Iterator[Path]:
         yield Path(binary).resolve().parents[1] / "lib/yr/cpp/lib"  # the tar or the deb
 
 
+def _find_nixl() -> None:
+    """Tell the library where NIXL's wheel is, if NIXL is turned on. The wheel for PyTorch's CUDA comes first."""
+    if os.environ.get("YR_DEVICE_TRANSPORT") != "nixl" or os.environ.get("YR_NIXL_LIBRARY"):
+        return
+    cuda = getattr(sys.modules.get("torch.version"), "cuda", None) or ""
+    for variant in (f"_cu{cuda.partition('.')[0]}", "*"):
+        for entry in sys.path:
+            if found := sorted(Path(entry).glob(f".nixl{variant}.mesonpy.libs/libnixl_capi.so")):
+                os.environ["YR_NIXL_LIBRARY"] = str(found[0].resolve())
+                return
+
+
 @functools.cache
 def library() -> Any:
     """Return the library; raises :class:`Failed` where there is none."""
     if not RUNS_NODES:
         text = "device objects need a node on this machine, and nodes run only on Linux; use them in a remote function"
         raise Failed(status.RUNTIME_ERROR, text)
+    _find_nixl()
     path = next((str(folder / NAME) for folder in _folders() if os.path.exists(folder / NAME)), NAME)
     try:
         loaded = ctypes.CDLL(path)
@@ -126,12 +138,16 @@ def current_device() -> int:
     return device.value
 
 
-def numbers(values: Sequence[int]) -> Any:
-    """Return addresses, sizes or offsets as the library takes them."""
+def _packed(values: Sequence[int]) -> array[int]:
     try:
-        packed = array("Q", values)
+        return array("Q", values)
     except OverflowError:
         raise Failed(status.INVALID, "an address, a size or an offset is below 0, or has more than 64 bits") from None
+
+
+def numbers(values: Sequence[int]) -> Any:
+    """Return addresses, sizes or offsets as the library takes them."""
+    packed = _packed(values)
     return (ctypes.c_uint64 * len(packed)).from_buffer(packed)
 
 
@@ -180,8 +196,13 @@ class Batch(Names):
         super().__init__(keys)
         if len(keys) != len(counts):
             raise Failed(status.INVALID, f"{len(keys)} keys with {len(counts)} lists of blobs; give as many")
-        self._arrays = [numbers(values) for values in (counts, addresses, sizes, offsets)]
-        self._batch = _Batch(len(keys), self.names, *map(ctypes.addressof, self._arrays), device_index(device))
+        self._numbers = _packed([*counts, *addresses, *sizes, *offsets])  # hot: ctypes' arrays are slow to make
+        at_counts = self._numbers.buffer_info()[0]
+        at_addresses = at_counts + 8 * len(counts)
+        at_sizes = at_addresses + 8 * len(addresses)
+        at_offsets = at_sizes + 8 * len(sizes)
+        at_keys = ctypes.addressof(self.names)
+        self._batch = _Batch(len(keys), at_keys, at_counts, at_addresses, at_sizes, at_offsets, device_index(device))
         self.pointer = byref(self._batch)
 
     def fix_device(self) -> None:
