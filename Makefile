@@ -160,8 +160,8 @@ test-llm: build ## the adapters for vLLM, LMCache, SGLang, torch's checkpoints a
 	test/llm/run.sh -m pytest -q test/llm $(ARGS)
 
 .PHONY: test-devices
-test-devices: build cpp ## device objects; with DEVICE=cuda or DEVICE=ascend on two real cards
-	YR_LONG=1 YR_TEST_DEVICE=$(DEVICE) $(PYTHON) -m pytest -q test/devices
+test-devices: build cpp ## device objects over sockets and NIXL; DEVICE=cuda or ascend: on real cards, with a report (PEER=HOST adds a machine)
+	test/devices/run.sh '$(DEVICE)' '$(PEER)'
 
 .PHONY: test-downstream
 test-downstream: build cpp ## the back ends of transferqueue, ray-ascend, vllm-ascend and vllm-omni

@@ -16,6 +16,7 @@
 #   - with `scripts/setup.sh containers`: as root, Debian's runc, runsc, slirp4netns, passt, uidmap and busybox; the sandbox
 #     client, IPython, Matplotlib and the files of Debian's nginx, sudo and ping, into build
 #   - with `scripts/setup.sh nvidia-hook`: NVIDIA's nvidia-cdi-hook, into build/tools
+#   - with `scripts/setup.sh nixl` and `mooncake`: those libraries without their dependencies, into build/tools
 #   - with `scripts/setup.sh qemu`: Debian's qemu and mmdebstrap; a disk with Debian, into build
 #   - with `scripts/setup.sh arm64`: Debian's mmdebstrap; the files of Debian 11's cross compiler, into build/tools; with
 #     `test-arm64`: also Debian's qemu and the tools that compile a kernel
@@ -75,6 +76,8 @@ java=(javac:default-jdk-headless mvn:maven)
 # The oldest compiler for the SDK's C++17. Its libstdc++ decides on which systems the wheel installs.
 gcc=8.5
 golangci_lint=v2.15.0
+mooncake=0.3.13.post1
+nixl=1.5.2
 nfpm=v2.48.0
 nvidia_toolkit=v1.20.2
 pebble=v2.10.3
@@ -263,6 +266,19 @@ case ${1:-} in
   nvidia-hook) # it loads the driver's library only when it needs a card
     CGO_ENABLED=1 CGO_CFLAGS=-w go_tool nvidia-cdi-hook github.com/NVIDIA/nvidia-container-toolkit/cmd/nvidia-cdi-hook "$nvidia_toolkit"
     ;;
+  nixl | mooncake)
+    wheel=nixl-cu12==$nixl
+    if [ "$1" = mooncake ]; then
+      wheel=mooncake-transfer-engine-non-cuda==$mooncake
+      need "/usr/lib/$(uname -m)-linux-gnu/libibverbs.so.1:libibverbs1"
+    fi
+    if [ ! -e "$tools/$1/$wheel" ]; then
+      say "installing $wheel into build/tools"
+      rm -rf "${tools:?}/$1"
+      .venv/bin/python -m pip install -q --disable-pip-version-check --no-deps --only-binary :all: --target "$tools/$1" "$wheel"
+      touch "$tools/$1/$wheel"
+    fi
+    ;;
   qemu)
     need qemu-system-x86_64:qemu-system-x86 mmdebstrap:mmdebstrap
     if [ ! build/debian/disk -nt test/cgroup2/disk.sh ]; then
@@ -441,5 +457,5 @@ case ${1:-} in
     go_tool protoc-gen-go google.golang.org/protobuf/cmd/protoc-gen-go "$protoc_gen_go"
     go_tool protoc-gen-go-grpc google.golang.org/grpc/cmd/protoc-gen-go-grpc "$protoc_gen_go_grpc"
     ;;
-  *) die "usage: scripts/setup.sh [demo|cpp|java|pythons VERSION...|containers|nvidia-hook|qemu|arm64|test-arm64|postgres|redis|lint|docs|multinode|task-libraries|poetry|guide|dashboard|browser|packages|image|test-packages|kubernetes|slurm|ray|ml|apps|llm|uvicorn|pebble|caddy|http|generate]" ;;
+  *) die "usage: scripts/setup.sh [demo|cpp|java|pythons VERSION...|containers|nvidia-hook|nixl|mooncake|qemu|arm64|test-arm64|postgres|redis|lint|docs|multinode|task-libraries|poetry|guide|dashboard|browser|packages|image|test-packages|kubernetes|slurm|ray|ml|apps|llm|uvicorn|pebble|caddy|http|generate]" ;;
 esac

@@ -218,7 +218,8 @@ def more_steps() -> list[Step]:
         pytest("client", "test/client").needing("scripts/client.sh"),
         go_test("commands", below("cmd/")),
         go_test("go-sdk", below("sdk/go/")),
-        *map(compiled_suite, ["cpp", "java", "devices"]),
+        *map(compiled_suite, ["cpp", "java"]),
+        compiled_suite("devices").needing(*setup("nixl"), "make -C test nixl"),
         compiled_suite("languages").needing("make -C test behaviors"),
         googletest("native", "test").needing("scripts/cpp.sh build all tests"),
         pytest("tenants", "test/tenants"),
@@ -237,7 +238,7 @@ def long_steps() -> list[Step]:
         *SDKS,
         "make -C test",
         *setup("browser", "frameworks", "postgres", "multinode", "task-libraries"),
-        *setup("poetry", "guide", "pythons 3.9 3.14"),
+        *setup("poetry", "guide", "nixl", "pythons 3.9 3.14"),
     )
     mixed = go_test("mixed", ["test/mixed"], "run=^TestMixed", "timeout=0", variant="long")
     mixed.commands[0].seconds = 4 * 3600  # each seed that has failed adds about ten minutes
@@ -246,10 +247,12 @@ def long_steps() -> list[Step]:
     faults = faults.needing(*setup("pebble"))
     old_kernel = pytest("linux-4.18", "examples/python", "test/languages")
     old_kernel = old_kernel.under("python3", "test/kernels/old_kernel.py", "4.18")
+    nixl = pytest("devices-nixl", "test/devices").under("env", "YR_LONG=1", "YR_TEST_TRANSPORT=nixl")
     return [
         faults.with_last_release(),
         go_test("aging", ["test/sim"], "run=^Test(AYear|ACensus)", "timeout=30m", variant="long"),
         python.with_last_release(),
+        nixl.needing(*SDKS, *setup("nixl"), "make -C test devices nixl"),
         mixed.needing(*setup("containers")).with_last_release(),
         containers("containers-long", "-m", "long").needing(*setup("postgres", "nvidia-hook")).with_last_release(),
         old_kernel.needing(*SDKS, "make -C test languages"),

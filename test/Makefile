@@ -7,7 +7,7 @@ ccache := $(shell command -v ccache)
 export CCACHE_BASEDIR := $(root)
 MAKEFLAGS += --silent --no-print-directory
 
-.PHONY: all cpp devices java languages behaviors cpp-sdk java-sdk sanitized-sdk
+.PHONY: all cpp devices nixl java languages behaviors cpp-sdk java-sdk sanitized-sdk
 all: cpp devices java languages behaviors
 
 cpp-sdk:
@@ -35,12 +35,23 @@ cpp: $(if $(YR_CPP_SANITIZE),sanitized-sdk,cpp-sdk)
 	$(call cmake,test/cpp,cpp-tests,-DSDK=$(out)/cpp/sdk,all)
 	$(call cmake,examples/cpp,cpp-examples,-DYR_SDK=$(out)/cpp/sdk,all)
 
-devices: cpp-sdk $(strict)/libcuda.so.1 $(strict)/damage.so
+devices: cpp-sdk $(strict)/libcuda.so.1 $(strict)/libcann_hixl.so $(strict)/damage.so
 
 $(strict)/libcuda.so.1: devices/strict_driver.cpp $(wildcard $(root)/sdk/cpp/devices/*_calls.h)
 	mkdir -p $(@D)
 	$(CXX) -std=c++17 -shared -fPIC -I$(root)/sdk/cpp $< -o $(@D)/libascendcl.so
 	cp $(@D)/libascendcl.so $@
+
+$(strict)/libcann_hixl.so: devices/strict_hixl.cpp $(strict)/libcuda.so.1
+	$(CXX) -std=c++17 -shared -fPIC -pthread -I$(root)/sdk/cpp $< -L$(@D) -lascendcl -o $@
+
+# It needs `scripts/setup.sh nixl`.
+nixl: $(strict)/nixl_hooks.so
+
+nixl_libraries = $(wildcard $(build)/tools/nixl/.nixl_*.libs)
+$(strict)/nixl_hooks.so: devices/nixl_hooks.cpp $(root)/sdk/cpp/devices/nixl_calls.h
+	mkdir -p $(@D)
+	$(CXX) -shared -fPIC -I$(root)/sdk/cpp $< -L$(nixl_libraries) -Wl,--no-as-needed,-rpath,$(nixl_libraries) -lnixl_capi -ldl -o $@
 
 $(strict)/damage.so: devices/damage.cpp
 	mkdir -p $(@D)

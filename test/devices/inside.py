@@ -26,6 +26,13 @@ def must(result: int) -> None:
     assert result == 0, f"the driver gave {result}"
 
 
+def hooks() -> ctypes.CDLL:
+    """The functions of nixl_hooks.cpp."""
+    library = ctypes.CDLL(os.environ["YR_NIXL_LIBRARY"])
+    library.hooks_last_destination.restype = Pointer
+    return library
+
+
 class Host:
     def __init__(self):
         self.maps = []
@@ -133,6 +140,11 @@ class Program:
 
     def get(self, *keys):
         return self.call("dev_mget", list(keys), 0)
+
+    def read_for_ever(self, key, rounds):
+        while True:
+            self.client.dev_local_delete([key])
+            rounds.append(self.get(key))
 
     def fault(self, function, result, after=0):
         self.memory.library.strict_fault(function.encode(), ctypes.c_long(after), result)

@@ -168,6 +168,20 @@ void strict_reallocate(Pointer address) {
     old = fresh;
 }
 
+// Lets the host use an allocation at its device address, as a network adapter does.
+void strict_expose(Pointer address, int device) {
+    std::lock_guard lock(state.mutex);
+    const Allocation &found = state.allocations.at(address);
+    Require(OnDevice(address, 1) && found.device == device, "memory is registered for another device");
+    mmap(reinterpret_cast<void *>(address), found.size, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_FIXED, found.file, 0);
+}
+
+// Counts a call of another strict library, and returns its fault.
+int strict_count(const char *name) {
+    std::lock_guard lock(state.mutex);
+    return Count(name);
+}
+
 long strict_calls(const char *name) {
     std::lock_guard lock(state.mutex);
     return state.calls[name];
@@ -247,6 +261,12 @@ int cuStreamCreate(cuda::Stream *created, unsigned flags) {
 int cuMemAlloc_v2(Pointer *address, size_t size) {
     ENTER;
     *address = Allocate(size);
+    return 0;
+}
+
+int cuMemFree_v2(Pointer address) {
+    ENTER;
+    Require(OnDevice(address, 1) && state.allocations.erase(address), "freeing what is no allocation");
     return 0;
 }
 
@@ -375,6 +395,8 @@ int aclrtMalloc(void **address, size_t size, int) {
     return 0;
 }
 
+int aclrtFree(void *address) { return cuMemFree_v2(reinterpret_cast<Pointer>(address)); }
+
 int aclrtPointerGetAttributes(const void *pointer, acl::Attributes *attributes) {
     ENTER;
     const auto at = Find(reinterpret_cast<Pointer>(pointer));
@@ -385,6 +407,10 @@ int aclrtPointerGetAttributes(const void *pointer, acl::Attributes *attributes) 
 
 int aclrtMemcpy(void *to, size_t room, const void *from, size_t size, int kind) {
     ENTER;
+    if (kind == acl::kDeviceToDevice && size <= room) {
+        const char *source = OnDevice(reinterpret_cast<Pointer>(from), size);
+        return source ? CopyNow(to, source, size, true) : kInvalid;
+    }
     Require(size <= room && (kind == acl::kHostToDevice || kind == acl::kDeviceToHost), "a copy of no known kind");
     return CopyNow(to, from, size, kind == acl::kHostToDevice);
 }

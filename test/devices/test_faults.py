@@ -3,15 +3,11 @@
 import signal
 
 import pytest
-from device_lab import HARDWARE, MB, STRICT, listed
+from device_lab import HARDWARE, MB, STRICT, TRANSPORT, listed, offer
 from node import tls_values, until
 
 strict = pytest.mark.skipif(bool(HARDWARE), reason="the fault is one of the strict driver")
 SOON = {"YR_DEVICE_WAIT_MS": "200"}
-
-
-def offer(process, key, size=8 * MB, seed=1):
-    assert process("make(k, [size], seed); call('dev_mset', [k])", k=key, size=size, seed=seed) == []
 
 
 def begin_get(process, key, size=8 * MB):
@@ -34,14 +30,15 @@ def test_a_sender_dies_in_a_transfer(nodes, start, key, other_source):
     else:
         with pytest.raises(RuntimeError, match=r"RPC unavailable.*no other process holds it"):
             receiver.result()
-        assert receiver("content(k)[: 3 << 20] == pattern(1, 3 << 20), has(k, 1)") == (True, False)
+        arrived = 2 * MB if TRANSPORT else 3 * MB  # NIXL's third step ends with its holder
+        assert receiver("content(k)[:n] == pattern(1, n), has(k, 1)", n=arrived) == (True, False)
         until(lambda: listed(nodes[0], key) == [])
 
 
 @pytest.mark.parametrize("driver", ["host", HARDWARE or "cuda"])
 def test_damaged_bytes_are_read_again_or_are_an_error(nodes, start, key, driver):
     library = str(STRICT / "damage.so")
-    offer(start(nodes[0], driver), key)
+    offer(start(nodes[0], driver, env={"YR_DEVICE_TRANSPORT": "socket"}), key)  # only sockets have checksums
     always, once = (start(nodes[1], driver, env={"LD_PRELOAD": library, "DAMAGED_READS": n}) for n in ("9999", "1"))
     begin_get(always, key)
     with pytest.raises(RuntimeError, match="do not match their checksum"):
@@ -158,7 +155,7 @@ def test_where_a_process_may_not_read_another(nodes, start, key):
 
 def test_inside_tls(start_own, start, key, tmp_path):
     tls = tls_values(tmp_path / "certs")
-    receiver, sender = start(start_own(**tls)), start(start_own(**tls))
+    receiver, sender = (start(start_own(apart=False, **tls)) for _ in range(2))
     offer(sender, key)
     begin_get(receiver, key)
     assert receiver.result() == ([], True)

@@ -3,7 +3,7 @@
 import signal
 
 import pytest
-from device_lab import HARDWARE, MB, listed
+from device_lab import HARDWARE, MB, TRANSPORT, listed
 from node import until
 
 SIZES = [MB + 1] * 3
@@ -28,13 +28,16 @@ def test_each_byte_enters_a_node_once(nodes, start, key):
 @pytest.mark.skipif(bool(HARDWARE), reason="the strict driver stops the sender")
 @pytest.mark.parametrize("first_dies", [False, True])
 def test_a_receiver_serves_the_part_that_it_has(nodes, start, key, first_dies):
+    if first_dies and TRANSPORT:
+        pytest.skip("over TCP, UCX aborts the holder of a reader that dies; test_nixl.py shows it")
     sender, first, second = start(nodes[0], "cuda"), start(nodes[1], "cuda"), start(nodes[1], "cuda", 1)
     sender("make(k, [8 << 20], 1); call('dev_mset', [k])", k=key)
     sender("fault('cuStreamSynchronize', -signal, after=3)", signal=int(signal.SIGSTOP))
     first.begin("make(k, [8 << 20]); get(k), has(k, 1)", k=key)
     sender.await_pause()
     second("make(k, [8 << 20]); got = threads.submit(get, k); None", k=key)
-    until(lambda: second("content(k)[: 3 << 20] == pattern(1, 3 << 20)"))
+    arrived = 2 * MB if TRANSPORT else 3 * MB  # over TCP, NIXL's third step needs its holder
+    until(lambda: second("content(k)[:n] == pattern(1, n)", n=arrived))
     assert not second("got.done()")
     if first_dies:
         first.kill()

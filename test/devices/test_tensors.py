@@ -4,7 +4,10 @@ from types import SimpleNamespace
 
 import numpy as np
 import pytest
+from device_lab import TRANSPORT
 from yr.datasystem import CopyRange, DsTensorClient
+
+pytestmark = pytest.mark.skipif(bool(TRANSPORT), reason="one process cannot be in two network namespaces")
 
 
 class Tensor:

@@ -3,7 +3,7 @@
 import random
 
 import pytest
-from device_lab import HARDWARE, MB, Process, listed
+from device_lab import HARDWARE, MB, TRANSPORT, Process, listed, path_of
 from inside import pattern
 from node import until
 from yr.datasystem import FutureTimeoutException
@@ -61,6 +61,7 @@ def test_from_device_to_device(pair, key):
     assert receiver.result() == []
     assert receiver("has(k, 5), client.get_meta_info([k], True)[1][0].blob_size_list") == (True, SIZES)
     assert receiver("call('dev_mset', [k])") == [key]
+    assert sender.node is receiver.node or path_of(receiver, key) == (TRANSPORT or "socket")
 
     # The copy outlives the original, and serves its first owner.
     assert sender("client.dev_local_delete([k]); fill(k, 0); get(k), has(k, 5)") == ([], True)
