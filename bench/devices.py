@@ -28,9 +28,10 @@ from yr.datasystem import Blob, DeviceBlobList, HeteroClient, TransferEngine
 
 YR = os.environ.get("YR_BINARY") or str(Path(__file__).resolve().parents[1] / "build" / "yr")
 MB = 1 << 20
-SHAPES = {"1 MB": [MB], "61 x 72 KB": [72 << 10] * 61, "16 MB": [16 * MB], "256 MB": [256 * MB]}
+SHAPES = {"1 MB": [MB], "61 x 72 KB": [72 << 10] * 61, "16 MB": [16 * MB], "64 MB": [64 * MB], "256 MB": [256 * MB]}
 GAP = 4096  # between blobs
 ROUND_SECONDS = 0.25
+THROUGH_NIXL = {"YR_DEVICE_TRANSPORT": "nixl", "UCX_TLS": "tcp", "UCX_PROTO_EMULATION_ENABLE": "y"}
 
 
 class Way:
@@ -97,6 +98,23 @@ class Memcpy(Way):
 
     def read(self) -> None:
         ctypes.memmove(*self.arguments)
+
+
+class ProcessRead(Way):
+    """The one system call by which yr reads another process of the node."""
+
+    def offer(self) -> Any:
+        return os.getpid(), self.base
+
+    def prepare(self, offered: Any, mark: int) -> None:
+        self.vectors = [np.array([*zip(self.addresses(at), self.sizes)], np.uint64) for at in (self.base, offered[1])]
+        own, theirs = (ctypes.c_void_p(vector.ctypes.data) for vector in self.vectors)
+        count = ctypes.c_ulong(len(self.sizes))
+        self.call = ctypes.CDLL(None).process_vm_readv
+        self.arguments = offered[0], own, count, theirs, count, ctypes.c_ulong(0)
+
+    def read(self) -> None:
+        self.call(*self.arguments)
 
 
 class Tcp(Way):
@@ -224,6 +242,7 @@ class Nixl(Way):
 # name: the way, the reader's node, the floor, more environment
 WAYS: dict[str, tuple[type[Way], int, str, dict[str, str]]] = {
     "memcpy": (Memcpy, 0, "memcpy", {}),
+    "process_vm_readv": (ProcessRead, 0, "memcpy", {}),
     "mset_d2h": (Store, 0, "memcpy", {}),
     "mget_h2d": (Load, 0, "memcpy", {}),
     "dev_mget, one node": (Get, 0, "memcpy", {}),
@@ -232,9 +251,17 @@ WAYS: dict[str, tuple[type[Way], int, str, dict[str, str]]] = {
     "TCP stream": (Tcp, 1, "TCP stream", {}),
     "dev_mget, two nodes": (Get, 1, "TCP stream", {}),
     "TransferEngine, two nodes": (Engine, 1, "TCP stream", {}),
+    "dev_mget through NIXL": (Get, 1, "TCP stream", THROUGH_NIXL),
     "NIXL over TCP": (Nixl, 1, "TCP stream", {"UCX_TLS": "tcp"}),
     "Mooncake over TCP": (Mooncake, 1, "TCP stream", {}),
 }
+# a way of yr, the peer to compare it with, and the shape
+COMPARISONS = [
+    ("dev_mget through NIXL", "NIXL over TCP", "64 MB"),
+    ("dev_mget, one node", "NIXL", "1 MB"),
+    ("process_vm_readv", "NIXL", "1 MB"),
+    ("dev_mget, two nodes", "Mooncake over TCP", "1 MB"),
+]
 
 
 def end(connection: Any, name: str, node: str) -> None:
@@ -289,13 +316,30 @@ def measure(name: str, nodes: list[str], rounds: int) -> tuple[list[tuple[float,
         return figures, max(call("peak_mb") for call in pairs[0])
 
 
+def compare(nodes: list[str], rounds: int) -> None:
+    """Prints yr's rate as a part of each peer's. Every turn has new processes, because idle peers spin."""
+
+    def rate(name: str, sizes: list[int]) -> float:
+        with started(name, nodes[0]) as source, started(name, nodes[WAYS[name][1]]) as reader:
+            return sum(sizes) / reader("as_reader", sizes, 2, source("as_source", sizes, 2)) / 1e9
+
+    for ours, peer, shape in COMPARISONS:
+        turns = [(rate(ours, SHAPES[shape]), rate(peer, SHAPES[shape])) for _ in range(rounds)]
+        own, theirs = map(statistics.median, zip(*turns))
+        print(f"{ours}, {shape}: {own:.2f} GB/s, {own / theirs:.2f} of {peer} ({theirs:.2f} GB/s)", flush=True)
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--without", nargs="*", default=[], help="words in the names of ways to leave out")
+    parser.add_argument("--peers", action="store_true", help="only the comparisons with peers, in turns")
     options = parser.parse_args()
     failed = []
     with node("--master") as first, node("--join", first) as second:
+        if options.peers:
+            compare([first, second], options.rounds)
+            return
         print(f"{'GB/s (x floor)':26}", *(f"{shape:>14}" for shape in SHAPES), "  MB beside the tensors")
         for name in WAYS:
             if any(word.lower() in name.lower() for word in options.without):
