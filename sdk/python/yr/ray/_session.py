@@ -22,13 +22,14 @@ from yr.ray import _importer, _streaming
 from yr.ray._base_exceptions import BaseExceptionError
 from yr.ray._exit_hook import end_unconstructed_actor
 from yr.ray._ids import ActorID, NodeID
+from yr.ray._ignored import ignored_in
 from yr.ray._private import preload
 from yr.ray._strict import is_strict, reject
 from yr.ray._tuning import without_tuning
 from yr.ray._unsupported import refuse_arguments
 from yr.ray._variables import for_worker, gpu_args, select_devices, select_threads
 from yr.ray.job_config import JobConfig
-from yr.ray.runtime_env import ignored_in, inherit, of_job, snapshot_of
+from yr.ray.runtime_env import inherit, of_job, snapshot_of
 from yr.worker import variable_is_on
 
 RAY_VERSION = "2.61.0"  # the release whose behavior this package follows

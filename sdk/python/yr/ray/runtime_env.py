@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
-import functools
 import json
 import os
 import warnings
-from pathlib import Path
 from typing import Any
 
+from yr.ray._ignored import ignored_in
 from yr.ray._strict import follows_ray, reject
 from yr.ray._tuning import warn
 from yr.ray._unsupported import message
-from yr.worker import variable_is_on
 
 JOB_VARIABLE = "YR_WORKER_RAY_JOB"  # the runtime_env of a submitted job, as JSON
 MODULES_VARIABLE = "YR_RAY_JOB_MODULES"  # the folder with its py_modules
@@ -126,14 +124,6 @@ def snapshot_of(env: dict[str, Any]) -> dict[str, Any]:
         return {}
     excludes = env.get("excludes", [])
     return {"working_dir": folder, "snapshot": True, "excludes": excludes, "working_dir_excludes": ignored_in(folder)}
-
-
-@functools.cache  # other patterns would make another snapshot, so only init reads them again
-def ignored_in(folder: str) -> list[str]:
-    """Return the patterns in a folder's .gitignore and .rayignore."""
-    names = [".rayignore"] if variable_is_on("RAY_RUNTIME_ENV_IGNORE_GITIGNORE") else [".gitignore", ".rayignore"]
-    texts = (file.read_text("utf-8-sig", "replace") for name in names if (file := Path(folder, name)).is_file())
-    return [line for text in texts for line in text.splitlines() if line.strip() and not line.startswith("#")]
 
 
 def _path_of(module: Any) -> Any:
