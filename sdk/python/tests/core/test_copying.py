@@ -8,7 +8,7 @@ import os
 from typing import Any
 
 import pytest
-from yr._core import copying, memory
+from yr._core import copying
 
 SOURCE = memoryview(os.urandom((8 << 20) + 3))
 
@@ -26,18 +26,11 @@ def test_every_byte_arrives_and_no_other_changes(size: int) -> None:
     assert to == b"\0" + SOURCE[:size] + b"\0"
 
 
-@pytest.mark.parametrize("offset", [0, 64, copying.HUGE_PAGE - 1])
-@pytest.mark.parametrize("huge", [False, True])
-def test_cold_pages_get_every_byte_and_go_back_to_the_kernel(offset, huge):
-    size, file = 16 << 20, memory.Descriptor(os.memfd_create("slab"))
-    os.ftruncate(file.fd, size)
-    mapping = memory.AlignedMapping(file.fd, size)
-    assert mapping.address % copying.HUGE_PAGE == 0
-    copying.copy(memory.held_view(mapping, offset, len(SOURCE)), SOURCE, cold=True, huge=huge)
-    assert os.pread(file.fd, size, 0) == (bytes(offset) + SOURCE).ljust(size, b"\0")
-    with mmap.mmap(file.fd, size) as other:
-        other.madvise(mmap.MADV_REMOVE)
-    assert os.fstat(file.fd).st_blocks == 0
+@pytest.mark.parametrize("offset", [0, 64, copying.COLD_STEP - 1])
+def test_cold_pages_get_every_byte_and_no_other_changes(offset):
+    to = memoryview(mmap.mmap(-1, 16 << 20))
+    copying.copy(to[offset : offset + len(SOURCE)], SOURCE, cold=True)
+    assert to.tobytes() == (bytes(offset) + SOURCE).ljust(len(to), b"\0")
 
 
 def test_a_source_may_have_gaps() -> None:

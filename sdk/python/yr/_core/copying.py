@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import _thread
 import ctypes
-import functools
 import mmap
 import os
 from collections.abc import Iterator
@@ -18,9 +17,8 @@ from .origin import ours
 
 SHARE = 8 << 20  # minimum bytes per thread
 THREADS = 4  # more threads gain no bandwidth
-HUGE_PAGE = 2 << 20
+COLD_STEP = 2 << 20  # what one page table maps, so that threads do not share its lock
 MADV_POPULATE_WRITE = 23  # Linux 5.14; failure means only that pages are mapped on first use
-_MADV_COLLAPSE = 25  # Linux 6.1; failure means only that the pages stay small
 
 _libc = ctypes.CDLL(None)
 _libc.madvise.argtypes = [ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int]
@@ -35,11 +33,8 @@ def threads(size: int) -> int:
     return 1 if size < 2 * SHARE else min(size // SHARE, THREADS, len(os.sched_getaffinity(0)))
 
 
-def copy(to: memoryview, source: memoryview, cold: bool = False, huge: bool = False) -> None:
-    """Do what ``to[:] = source`` does, for views of bytes that do not overlap.
-
-    With ``cold``, the pages of ``to`` are not mapped yet. With ``huge`` too, they are allocated as huge pages.
-    """
+def copy(to: memoryview, source: memoryview, cold: bool = False) -> None:
+    """Do what ``to[:] = source`` does, for views of bytes that do not overlap. ``cold``: ``to`` is not mapped yet."""
     size = len(source)
     count = threads(size)
     if count < 2 or not source.c_contiguous or not size == source.nbytes == len(to):
@@ -48,9 +43,9 @@ def copy(to: memoryview, source: memoryview, cold: bool = False, huge: bool = Fa
     target, start, step = address_of(to), address_of(source), -(-size // count)
     chunks: Iterator[int]
     if cold:
-        starts = [0, *range(-target % HUGE_PAGE or HUGE_PAGE, size, HUGE_PAGE)]
+        starts = [0, *range(-target % COLD_STEP or COLD_STEP, size, COLD_STEP)]
         ranges = zip(starts, [*starts[1:], size])
-        chunks = map(sum, [_map_and_copy(target + at, start + at, end - at, huge) for at, end in ranges])
+        chunks = map(sum, [_map_and_copy(target + at, start + at, end - at) for at, end in ranges])
     else:
         moves = [(target + at, start + at, min(step, size - at)) for at in range(0, size, step)]
         chunks = starmap(ctypes.memmove, moves)
@@ -68,25 +63,11 @@ def copy(to: memoryview, source: memoryview, cold: bool = False, huge: bool = Fa
         sum(mine)
 
 
-def _map_and_copy(target: int, source: int, size: int, huge: bool) -> Iterator[int]:
-    """Return the calls that fill at most one huge page. One system call is cheaper than a fault for each small page."""
+def _map_and_copy(target: int, source: int, size: int) -> Iterator[int]:
+    """Return the calls that fill a range of cold pages. One system call is cheaper than a fault for each page."""
     lead = target % mmap.PAGESIZE
-    advice = [(target - lead, lead + size, MADV_POPULATE_WRITE)]
-    if huge and size == HUGE_PAGE:  # The kernel collapses only a range that has a page.
-        advice[:0] = (target, 1, MADV_POPULATE_WRITE), (target, size, _MADV_COLLAPSE)
-    return chain(starmap(_libc.madvise, advice), starmap(ctypes.memmove, [(target, source, size)]))
-
-
-@functools.cache
-def allows_huge_pages() -> bool:
-    """Return whether the machine has transparent huge pages turned on. MADV_COLLAPSE would ignore that setting."""
-    try:
-        with open("/sys/kernel/mm/transparent_hugepage/enabled", "rb") as setting:
-            return b"[never]" not in setting.read()
-    except OSError as e:
-        if not ours(e):
-            raise
-        return False
+    populate = starmap(_libc.madvise, [(target - lead, lead + size, MADV_POPULATE_WRITE)])
+    return chain(populate, starmap(ctypes.memmove, [(target, source, size)]))
 
 
 def aligned_room(size: int) -> tuple[bytearray, int]:

@@ -104,24 +104,6 @@ class Mapping:
         return not _libc.madvise(self.address + start, offset + length - start, copying.MADV_POPULATE_WRITE)
 
 
-class AlignedMapping(Mapping):
-    """A shared, writable mapping at an address at which the kernel can give it huge pages."""
-
-    __slots__ = ()
-
-    def __init__(self, fd: int, size: int) -> None:
-        reserved = size + copying.HUGE_PAGE
-        address = _libc.mmap(None, reserved, 0, mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS, -1, 0)
-        if address != _MAP_FAILED:
-            self.__del__ = functools.partial(_libc.munmap, address, reserved)
-            aligned = address + -address % copying.HUGE_PAGE
-            address = _libc.mmap(aligned, size, mmap.PROT_READ | mmap.PROT_WRITE, mmap.MAP_SHARED | _MAP_FIXED, fd, 0)
-        if address == _MAP_FAILED:
-            raise OSError(ctypes.get_errno(), f"cannot map {size} bytes of shared memory")
-        self.address = address
-        self.size = size
-
-
 class Copy(Mapping):
     """Private memory that stands for a range of a segment, at the same offsets: of what cannot be mapped."""
 
@@ -208,28 +190,19 @@ class Slab:
         self.idle_since = time.monotonic()
 
     def _open(self, descriptor: Descriptor) -> None:
-        fd, is_large = descriptor.fd, self.own and copying.threads(self.size) > 1
-        self.mapping: Any = AlignedMapping(fd, self.size) if is_large else Mapping(fd, self.size, True)
+        self.mapping: Any = Mapping(descriptor.fd, self.size, True)
         self.view = memoryview(self.mapping.array(0, self.size)).cast("B")
 
     def write(self, offset: int, value: Serialized, cold: bool) -> None:
         """Fill space with a value. ``cold``: its pages were never touched."""
         view, descriptor, large = self.view, self.descriptor, value.size >= PWRITE_FROM
-        huge = large and cold and self._takes_huge_pages()
         for at, part in value.parts:
             if large and copying.threads(len(part)) > 1:
-                copying.copy(view[offset + at : offset + at + len(part)], memoryview(part), cold, huge)
+                copying.copy(view[offset + at : offset + at + len(part)], memoryview(part), cold)
             elif large and cold and descriptor is not None:
                 _pwrite(descriptor.fd, part, offset + at)
             else:
                 view[offset + at : offset + at + len(part)] = part
-
-    def _takes_huge_pages(self) -> bool:
-        """Existing pages stay: the kernel would copy them, and charge a container for what its node has allocated."""
-        descriptor = self.descriptor
-        if descriptor is None or not isinstance(self.mapping, AlignedMapping):
-            return False
-        return copying.allows_huge_pages() and not os.fstat(descriptor.fd).st_blocks
 
     def populate(self, offset: int, length: int) -> None:
         """Map the pages of a range, so that writing there again is a plain copy."""
