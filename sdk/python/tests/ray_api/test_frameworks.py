@@ -36,7 +36,7 @@ def test_an_object_has_a_size_and_a_node(nodes):
     assert 2_000_000 <= location["object_size"] < 2_001_000
 
 
-def test_an_actor_is_listed_until_it_ends(nodes):
+def test_an_actor_is_listed_and_after_its_end_only_under_rays_rules(nodes, strict, monkeypatch):
     actor = ray.remote(type("Model", (), {})).options(resources={"far": 1}, name="model").remote()
     pid = ray.get(actor.__ray_call__.remote(lambda self: os.getpid()), timeout=60)
     found = ray.util.state.get_actor(actor._actor_id.hex())
@@ -44,6 +44,8 @@ def test_an_actor_is_listed_until_it_ends(nodes):
     for more in [(5,), (2.5,), (None, 5), ("auto", 5)]:  # the timeout came second in 0.3.0
         assert ray.util.state.get_actor(found.actor_id, *more) == found
     ray.kill(actor)
+    until(lambda: ray.util.state.get_actor(found.actor_id).state == "DEAD")
+    monkeypatch.setenv("YR_RAY_STRICT", "0")
     until(lambda: ray.util.state.get_actor(found.actor_id) is None)
 
 
