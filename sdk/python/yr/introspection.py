@@ -7,13 +7,25 @@ from __future__ import annotations
 
 from typing import Any, Callable
 
+from yr._core import wire
 from yr._core.current import require
 from yr._core.peek import peek
 from yr._core.references import AWAY
 from yr._options import DEFAULT_NAMESPACE
+from yr.generator import ObjectRefGenerator
 from yr.object_ref import ObjectRef
 
-__all__ = ["check_arguments", "inline_bytes", "instances", "is_away", "listing", "on_ready", "peek", "reconstructions"]
+__all__ = [
+    "awaits_method",
+    "check_arguments",
+    "inline_bytes",
+    "instances",
+    "is_away",
+    "listing",
+    "on_ready",
+    "peek",
+    "reconstructions",
+]
 _TIMEOUT_SECONDS = 30
 
 
@@ -59,6 +71,12 @@ def reconstructions() -> list[dict[str, Any]]:
 def check_arguments(method: Any, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
     """Raise the ``TypeError`` that ``invoke`` of a handle's method would raise for these arguments."""
     method._arguments.check(args, kwargs)
+
+
+def awaits_method(ref: ObjectRef | ObjectRefGenerator) -> bool:
+    """Return whether this process has called a method for this first result, and the call has not ended."""
+    frame = require().session.calls.get(ref._id)
+    return frame is not None and wire.CALL_METHOD.unpack_from(frame)[0] > 0
 
 
 def on_ready(ref: ObjectRef, callback: Callable[[ObjectRef], None]) -> None:

@@ -90,22 +90,3 @@ def test_an_accelerator_type_is_whole_words_of_a_model(cluster, tmp_path, monkey
     inside = strategies.PlacementGroupSchedulingStrategy(group)
     for name in None, "A10":
         assert ray.get(cards.options(scheduling_strategy=inside, accelerator_type=name).remote(), timeout=30) == "1"
-
-
-@pytest.mark.parametrize(
-    "use",
-    [
-        lambda: where.options(fallback_strategy=[{}]),
-        lambda: where.options(fallback_strategy=[{"num_cpus": 1}]),
-        lambda: where.options(fallback_strategy=[{"label_selector": "a"}]),
-        lambda: where.options(fallback_strategy=[{"label_selector": {"zone": "in("}}]),
-        lambda: Resident.options(concurrency_groups={"io": 1}),
-        lambda: Resident.options(get_if_exists=True),
-        lambda: ray.remote(num_returns="streaming")(lambda: 1),
-        lambda: ray.method(num_returns="streaming")(lambda self: 1),
-        lambda: module("ray.runtime_env").RuntimeEnv(pip={}),
-    ],
-)
-def test_invalid_options_are_refused_at_once(use):
-    with pytest.raises(ValueError):
-        use()

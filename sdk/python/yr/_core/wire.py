@@ -97,6 +97,7 @@ RETURN_FIELDS = Struct("<II")
 HELLO_FIELDS = Struct("<IHH")
 
 HEADER_LEN = HEADER.size
+CALL_METHOD = Struct("<48xH")  # the length of the method's name in a CALL frame; 0 for a function
 CALL_RETURNS = Struct("<50xH")  # the number of results in a CALL frame
 _TAIL_U64 = {TAG_DEADLINE}
 _TAIL_U32 = {TAG_ATTEMPT, TAG_PRIORITY, TAG_WINDOW}

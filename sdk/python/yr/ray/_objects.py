@@ -10,13 +10,14 @@ from collections.abc import Iterable, Iterator
 from types import GenericAlias
 from typing import TYPE_CHECKING, Any, Callable
 
-from yr import apis, generator, object_ref
+from yr import apis, generator, introspection, object_ref
 from yr.config import MAX_INT32
 from yr.exception import YRError, YRTypeError, YRValueError
 from yr.ray import _session, cloudpickle
 from yr.ray._errors import forced_cancels, translate
 from yr.ray._ids import TaskID
 from yr.ray._private.mixins import GeneratorMethods, ReferenceMethods
+from yr.ray._strict import is_strict
 from yr.ray.exceptions import GetTimeoutError
 
 if TYPE_CHECKING:
@@ -196,6 +197,8 @@ def cancel(ray_waitable: ObjectRef | ObjectRefGenerator, *, force: bool = False,
     _session.ensure()
     if not isinstance(ray_waitable, (ObjectRef, ObjectRefGenerator)):
         raise TypeError(f"ray.cancel takes one reference or generator, but got {type(ray_waitable)}")
+    if force and is_strict() and introspection.awaits_method(ray_waitable):
+        raise ValueError("force cannot stop an actor's method; leave it out, or end the actor with ray.kill")
     if force and isinstance(ray_waitable, ObjectRef):
         forced_cancels.append(ray_waitable.id)
     apis.cancel(ray_waitable, True, bool(recursive), interrupt=not force)

@@ -69,8 +69,11 @@ _WORDS = {
     "scheduling_strategy": ("DEFAULT", "SPREAD"),
 }
 _SMALLEST_AMOUNT = 0.0001  # of a resource
+_RESERVED_RESOURCES = ("memory", "object_store_memory", "bundle")
+_CARDS = ("num_gpus", "NPU", "TPU", "neuron_cores")  # a worker gets a part of one card, or whole cards
 _LABEL = r"[A-Za-z0-9]([\w.-]{0,61}[A-Za-z0-9])?"
-_LABEL_KEY = rf"([A-Za-z0-9.-]{{1,253}}/)?{_LABEL}"
+_DOMAIN_PART = r"[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?"
+_LABEL_KEY = rf"({_DOMAIN_PART}(\.{_DOMAIN_PART})*/)?{_LABEL}"
 _SELECTOR = rf"(!?({_LABEL}|in\({_LABEL}(, ?{_LABEL})*\)))?"
 _UNSUPPORTED = ("object_store_memory", "enable_tensor_transport", "tensor_transport")
 
@@ -87,6 +90,8 @@ def checked(kind: str, options: dict[str, Any]) -> dict[str, Any]:
         if name == "object_store_memory" and value is not None and kind != "actors":
             reject(ValueError(f"{kind} cannot reserve object_store_memory; leave the option out"))
         if name == "object_store_memory" and value and kind == "actors":
+            if not isinstance(value, Real) or value < 0:
+                reject(ValueError(f"the option {name} must be a number of bytes, but is {value!r}"))
             warn("the option object_store_memory", "objects go to disk when shared memory is full")
         elif name in _UNSUPPORTED:
             if value:
@@ -105,7 +110,10 @@ def checked(kind: str, options: dict[str, Any]) -> dict[str, Any]:
 
 
 def _check_value(name: str, value: Any) -> None:
-    if isinstance(value, str):
+    if name == "placement_group":
+        if value != "default" and not hasattr(value, "bundle_specs"):
+            reject(TypeError(f"the option placement_group must be a PlacementGroup, but is {value!r}"))
+    elif isinstance(value, str):
         if name in _WORDS and value not in _WORDS[name]:
             raise ValueError(f"the option {name} cannot be {value!r}; the words that it takes are {_WORDS[name]}")
     elif name in _MINIMUMS and value < _MINIMUMS[name]:
@@ -116,8 +124,8 @@ def _check_value(name: str, value: Any) -> None:
         _check_selector(value)
     elif name == "fallback_strategy":
         _check_fallbacks(value)
-    elif name == "placement_group" and not hasattr(value, "bundle_specs"):
-        reject(TypeError(f"the option placement_group must be a PlacementGroup, but is {value!r}"))
+    elif name == "_labels" and not all(isinstance(text, str) for text in (*value, *value.values())):
+        reject(ValueError(f"the option _labels must map strings to strings, but is {value!r}"))
     elif name == "_generator_backpressure_num_objects" and value == 0:
         reject(ValueError(f"the option {name} must be at least 1, or -1 for no limit"))
     elif name == "resources":
@@ -125,6 +133,8 @@ def _check_value(name: str, value: Any) -> None:
             raise ValueError("the option resources cannot hold CPU or GPU; use num_cpus and num_gpus")
         for resource, amount in value.items():
             _check_amount(resource, amount)
+            if resource in _RESERVED_RESOURCES:
+                reject(ValueError(f"the option resources cannot hold {resource}, because Ray reserves that name"))
     elif name == "_actor_generator_backpressure_num_objects" and value != -1:  # Ray Data asks for no limit
         raise NotImplementedError(message(f"the option {name}"))
     elif name == "runtime_env":
@@ -141,13 +151,13 @@ def _check_amount(name: str, amount: Any) -> None:
         raise ValueError(f"the amount of {name} must be at least 0, but is {amount}")
     if 0 < number < _SMALLEST_AMOUNT:
         reject(ValueError(f"the amount of {name} must be 0 or at least {_SMALLEST_AMOUNT}, but is {amount}"))
-    if name == "num_gpus" and number > 1 and not number.is_integer():
-        reject(ValueError(f"a num_gpus above 1 must be a whole number, but is {amount}"))
+    if name in _CARDS and number > 1 and not number.is_integer():
+        reject(ValueError(f"an amount of {name} above 1 must be a whole number, but is {amount}"))
 
 
 def _check_selector(selector: dict[str, str]) -> None:
     for key, text in selector.items():
-        if not re.fullmatch(_LABEL_KEY, key) or not re.fullmatch(_SELECTOR, text):
+        if not re.fullmatch(_LABEL_KEY, key, re.ASCII) or not re.fullmatch(_SELECTOR, text, re.ASCII):
             advice = "write a, !a, in(a,b) or !in(a,b), with labels of up to 63 letters, digits and the characters _.-"
             reject(ValueError(f"the label_selector {key!r}: {text!r} is malformed; {advice}"))
 

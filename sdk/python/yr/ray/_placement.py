@@ -13,6 +13,7 @@ from yr.ray import _accelerators, _cluster, _session, _strategies as strategies
 from yr.ray._ids import NodeID
 from yr.ray._options import IMPLICIT_RESOURCE_PREFIX
 from yr.ray._strict import deprecated, follows_ray, is_strict, reject
+from yr.ray._tuning import warn
 from yr.ray.runtime_env import for_yr, inherit
 
 _NO_TIME_LIMIT = -1
@@ -60,6 +61,10 @@ def alternatives(options: dict[str, Any], default_cpus: int, **actor: Any) -> li
 
     if isinstance(strategy, strategies.PlacementGroupSchedulingStrategy) and strategy.placement_group:
         group = child.placement_group = strategy.placement_group
+        if not hasattr(group, "bundle_specs"):
+            raise TypeError(f"the strategy needs a PlacementGroup, but has {group!r}")
+        if options.get("label_selector") and is_strict():
+            warn("label_selector in a placement group", "the work runs wherever its bundle is")
         if is_plain_actor and all(bundle.get("CPU", 0) < 1 for bundle in group.bundle_specs):
             reject(ValueError("an actor without num_cpus needs a bundle with a CPU; set num_cpus=0"))
         captures = strategy.placement_group_capture_child_tasks

@@ -6,11 +6,14 @@ import re
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Union
 
+from yr.ray._ids import NodeID
 from yr.ray._strict import reject
 from yr.ray._unsupported import refuse_arguments
 
 if TYPE_CHECKING:
     from yr.ray.util.placement_group import PlacementGroup
+
+NODE_ID_PATTERN = "[0-9a-f]{56}"
 
 
 @dataclass(eq=False)
@@ -37,8 +40,10 @@ class NodeAffinitySchedulingStrategy:
             reject(ValueError("_spill_on_unavailable needs soft=True"))
         if not isinstance(self.node_id, str):
             self.node_id = self.node_id.hex()
-        if not re.fullmatch("[0-9a-f]{56}", self.node_id):
+        if not re.fullmatch(NODE_ID_PATTERN, self.node_id):
             raise ValueError(f"{self.node_id!r} is not a node ID; use a NodeID from ray.nodes()")
+        if self.node_id == NodeID.nil().hex():
+            reject(ValueError("the nil ID names no node; use a NodeID from ray.nodes()"))
 
 
 @dataclass(init=False)
@@ -80,9 +85,14 @@ class NodeLabelSchedulingStrategy:
     soft: LabelMatchExpressionsT | None = None
 
     def __post_init__(self) -> None:
-        conditions = [*(self.hard or {}).values(), *(self.soft or {}).values()]
-        if not conditions or not all(isinstance(one, (In, NotIn, Exists, DoesNotExist)) for one in conditions):
+        tables = [table for table in (self.hard, self.soft) if table]
+        if not tables or not all(map(_has_conditions, tables)):
             raise ValueError("hard or soft must map one or more labels to In, NotIn, Exists or DoesNotExist")
+
+
+def _has_conditions(table: object) -> bool:
+    kinds = In, NotIn, Exists, DoesNotExist
+    return isinstance(table, dict) and all(isinstance(k, str) and isinstance(v, kinds) for k, v in table.items())
 
 
 SchedulingStrategyT = Union[

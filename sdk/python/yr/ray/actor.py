@@ -284,6 +284,8 @@ def _method_options(options: dict[str, Any]) -> dict[str, Any]:
 def method(function: Any = None, /, **options: Any) -> Any:
     """Set the default options of an actor's method, as in ``@ray.method(num_returns=2)``."""
     options = _method_options(options)
+    for name in options.keys() & {"name", "_labels"}:
+        _strict.reject(ValueError(f"@ray.method does not take {name}; give it to the method's options()"))
 
     def decorate(target: Any) -> Any:
         plain = getattr(target, "__func__", target)

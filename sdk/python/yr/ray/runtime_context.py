@@ -11,7 +11,7 @@ from yr import apis, worker
 from yr.ray import _names, _session
 from yr.ray._cluster import nodes
 from yr.ray._ids import ActorID, JobID, NodeID, PlacementGroupID, TaskID, WorkerID
-from yr.ray._strict import deprecated
+from yr.ray._strict import deprecated, is_strict
 from yr.ray._unsupported import message
 from yr.ray.actor import ActorHandle
 from yr.ray.runtime_env import RuntimeEnv
@@ -157,6 +157,8 @@ class RuntimeContext:
 
     def get_assigned_resources(self) -> dict[str, float]:
         """Return the resources that are reserved for this task or actor."""
+        if not worker.is_worker() and is_strict():
+            raise AssertionError("a driver reserves no resources; call get_assigned_resources in a task or an actor")
         memory = worker.requested_memory()
         return {**_session.ensure().resources, **({"memory": memory * _session.MB} if memory else {})}
 

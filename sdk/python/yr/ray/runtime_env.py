@@ -25,8 +25,29 @@ _TYPES: dict[str, tuple[type, ...]] = {
     **dict.fromkeys(("pip", "uv"), (list, dict, str, os.PathLike)),
     **dict.fromkeys(("py_modules", "excludes"), (list,)),
     "conda": (dict, str),
+    "config": (dict,),
     "working_dir": (str, os.PathLike),
 }
+# By key: the types of the fields, where its value is a dict.
+_FIELDS: dict[str, dict[str, type | tuple[type, ...]]] = {
+    "pip": {"packages": (list, str), "pip_check": bool, "pip_version": str, "pip_install_options": list},
+    "uv": {"packages": (list, str), "uv_check": bool, "uv_version": str, "uv_pip_install_options": list},
+    "config": {"setup_timeout_seconds": int, "eager_install": bool, "log_files": list},
+}
+
+
+def _check_fields(key: str, given: dict[str, Any]) -> None:
+    types = _FIELDS[key]
+    if key != "config" and ("packages" not in given or given.keys() - types.keys()):
+        reject(
+            ValueError(f"runtime_env[{key!r}] needs 'packages', and takes only {tuple(types)}, but is {given!r:.80}")
+        )
+    for name, value in given.items():
+        if value is not None and not isinstance(value, types.get(name, object)):
+            error = ValueError if name == "packages" else TypeError
+            reject(error(f"runtime_env[{key!r}][{name!r}] cannot be {value!r:.80}; see the types in Ray's manual"))
+        elif name == "setup_timeout_seconds" and value is not None and value <= 0 and value != -1:
+            reject(ValueError(f"runtime_env[{key!r}][{name!r}] must be above 0, or -1 for no limit, but is {value}"))
 
 
 def _has_right_type(key: str, value: Any) -> bool:
@@ -49,8 +70,8 @@ class RuntimeEnv(dict[str, Any]):
                 raise NotImplementedError(message(f"runtime_env[{key!r}]"))
             if not _has_right_type(key, value):
                 reject(TypeError(f"runtime_env[{key!r}] cannot be {value!r:.80}; see the types in Ray's manual"))
-            if key in ("pip", "uv") and isinstance(value, dict) and "packages" not in value:
-                reject(ValueError(f"runtime_env[{key!r}] is a dict, so it needs the key 'packages'"))
+            if key in _FIELDS and isinstance(value, dict):
+                _check_fields(key, value)
             if value and key in _TUNING_KEYS:
                 warn(f"runtime_env[{key!r}]")
             elif value and key not in _KEYS:

@@ -4,11 +4,18 @@ from __future__ import annotations
 
 import warnings
 from collections.abc import Sequence
+from numbers import Real
 from typing import Any
 
 from yr import metrics, worker
+from yr.ray._strict import reject
 
 _LIBRARY_PREFIXES = ("data_", "rllib_", "serve_", "train_")  # A user cannot act on a warning about these metrics.
+
+
+def _check_tag_values(tags: dict[str, str]) -> None:
+    if not all(isinstance(value, str) for value in tags.values()):
+        reject(TypeError(f"the values of tags must be strings, but got {tags!r}"))
 
 
 class Metric:
@@ -17,6 +24,8 @@ class Metric:
     def __init__(self, name: str, description: str = "", tag_keys: Sequence[str] | None = None) -> None:
         if not name:
             raise ValueError("the name of a metric cannot be empty")
+        if tag_keys and not (isinstance(tag_keys, tuple) and all(isinstance(key, str) for key in tag_keys)):
+            reject(TypeError(f"tag_keys must be a tuple of strings, but is {tag_keys!r}"))
         self._name, self._description, self._tag_keys = name, description, tuple(tag_keys or ())
         self._default_tags: dict[str, str] = {}
         self._series: dict[tuple[tuple[str, str], ...], Any] = {}  # yr's metrics, by their tags
@@ -28,6 +37,9 @@ class Metric:
 
     def set_default_tags(self, default_tags: dict[str, str]) -> Metric:
         """Set the tags of values that are recorded without them."""
+        if unknown := default_tags.keys() - set(self._tag_keys):
+            reject(ValueError(f"the metric {self._name} has the tags {self._tag_keys}, but got {tuple(unknown)}"))
+        _check_tag_values(default_tags)
         self._default_tags = dict(default_tags)
         return self
 
@@ -37,9 +49,13 @@ class Metric:
         key = tuple(labels.items())
         if series := self._series.get(key):
             getattr(series, method)(value)
-        elif labels.keys() != set(self._tag_keys):
+            return
+        if labels.keys() != set(self._tag_keys):
             raise ValueError(f"the metric {self._name} has the tags {self._tag_keys}, but got {tuple(labels)}")
-        elif worker.is_worker():
+        if not isinstance(value, Real):
+            reject(TypeError(f"the metric {self._name} records numbers, but got {value!r}"))
+        _check_tag_values(labels)
+        if worker.is_worker():
             series = self._series[key] = kind(f"ray_{self._name}", self._description, labels=labels, **options)
             getattr(series, method)(value)
         elif not self._name.startswith(_LIBRARY_PREFIXES):
@@ -76,6 +92,8 @@ class Histogram(Metric):
     ) -> None:
         if not boundaries:
             raise ValueError("a histogram needs the boundaries of its buckets")
+        if min(boundaries) <= 0:
+            reject(ValueError(f"the boundaries of a histogram must be above 0, but are {boundaries!r}"))
         super().__init__(name, description, tag_keys)
         self.boundaries = boundaries
 

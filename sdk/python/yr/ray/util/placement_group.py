@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import re
 from typing import Any
 
 import yr
@@ -10,7 +11,7 @@ from yr import apis
 from yr.ray import _cluster, _session
 from yr.ray._ids import NodeID, PlacementGroupID
 from yr.ray._objects import ObjectRef
-from yr.ray._strategies import PlacementGroupSchedulingStrategy
+from yr.ray._strategies import NODE_ID_PATTERN, PlacementGroupSchedulingStrategy
 from yr.ray._strict import is_strict, reject
 from yr.ray._tuning import warn
 from yr.ray._unsupported import message, refuse_arguments
@@ -83,6 +84,8 @@ def placement_group(
         NotImplementedError: a bundle selects a node.
     """
     validate_placement_group(bundles, strategy, lifetime, **others)
+    if not isinstance(name, str):
+        reject(TypeError(f"the name of a placement group must be a string, but is {name!r}"))
     bundles = list(map(_checked_bundle, bundles))
     _session.ensure()
     if name and _find(name):
@@ -104,6 +107,8 @@ def validate_placement_group(
     if lifetime and lifetime != "detached":
         raise ValueError(f'the lifetime of a placement group must be None or "detached", but is {lifetime!r}')
     refuse_arguments("placement_group", others, ("_soft_target_node_id",))  # a hint, which Serve gives
+    if (hint := others.get("_soft_target_node_id")) and (strategy != "STRICT_PACK" or not _is_node_id(hint)):
+        raise ValueError(f"_soft_target_node_id needs STRICT_PACK and a node's ID, but has {strategy} and {hint!r}")
     if strategy not in VALID_PLACEMENT_GROUP_STRATEGIES:
         raise ValueError(f"the strategy {strategy!r} is none of {VALID_PLACEMENT_GROUP_STRATEGIES}")
     if not isinstance(bundles, list) or not bundles:
@@ -112,13 +117,19 @@ def validate_placement_group(
         _checked_bundle(bundle)
 
 
+def _is_node_id(text: object) -> bool:
+    return isinstance(text, str) and re.fullmatch(NODE_ID_PATTERN, text) is not None
+
+
 def _valid_resource_shape(resources: dict[str, float], bundles: list[dict[str, float]]) -> bool:
     """Return whether one of the bundles can hold the resources. Ray Train imports this name."""
     return any(all(bundle.get(name, 0) >= amount for name, amount in resources.items()) for bundle in bundles)
 
 
 def _checked_bundle(bundle: Any) -> dict[str, float]:
-    valid = isinstance(bundle, dict) and all(isinstance(n, (int, float)) and n >= 0 for n in bundle.values())
+    valid = isinstance(bundle, dict) and all(
+        isinstance(name, str) and isinstance(amount, (int, float)) and amount >= 0 for name, amount in bundle.items()
+    )
     if not valid or not any(bundle.values()):
         raise ValueError(f"a bundle must map resources to amounts, at least one above 0, but is {bundle!r}")
     if any(name.startswith(_cluster.NODE_RESOURCE) for name in bundle):
