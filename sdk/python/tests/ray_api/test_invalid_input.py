@@ -15,6 +15,13 @@ class Runner:
         return function(*args)
 
 
+@ray.remote(num_cpus=0)
+class WithoutGroups:
+    @ray.method(concurrency_group="io")
+    def read(self):
+        pass
+
+
 def start(**options):
     return call.options(**options).remote(int)
 
@@ -75,6 +82,7 @@ INVALID = {
     # Ray finds these with assertions.
     (AssertionError, TypeError, ValueError): [
         lambda: ray.method(name="other")(lambda self: 1),
+        lambda: WithoutGroups.remote(),
         lambda: start(placement_group="mine"),
         lambda: start(scheduling_strategy=strategies.PlacementGroupSchedulingStrategy("mine")),
     ],

@@ -189,6 +189,8 @@ class ActorClass:
             _strict.reject(ValueError("an async actor cannot have allow_out_of_order_execution=False; leave it out"))
         fields = _instance_fields(options)
         groups = tuple(fields.get("concurrency_groups", ()))
+        if not groups and (named := _groups_of_methods(self.__ray_actor_class__)):
+            _strict.reject(ValueError(f"methods name the concurrency groups {named}; declare them in @ray.remote"))
         if groups and "YR_WORKER_LOOP_PER_GROUP" not in fields["env"]:
             _strict.follows_ray("the concurrency groups of an actor share their threads or their event loop")
             groups = ()
@@ -246,6 +248,14 @@ class ActorClass:
         self._yr_class: Callable[[int, tuple[str, ...]], Any] = functools.cache(
             lambda max_pending_calls, groups: apis.instance(_wrappers.actor_class(state[0], max_pending_calls, groups))
         )
+
+
+def _groups_of_methods(user_class: type) -> list[str]:
+    members = {name: member for base in reversed(user_class.__mro__) for name, member in vars(base).items()}
+    declared = (
+        vars(member).get(_wrappers.METHOD_OPTIONS, {}) for member in members.values() if inspect.isfunction(member)
+    )
+    return sorted({options["concurrency_group"] for options in declared if "concurrency_group" in options})
 
 
 def _instance_fields(options: dict[str, Any]) -> dict[str, Any]:
