@@ -24,6 +24,7 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
+from peers.intervals import interval_of
 from yr.datasystem import Blob, DeviceBlobList, HeteroClient, TransferEngine
 
 YR = os.environ.get("YR_BINARY") or str(Path(__file__).resolve().parents[1] / "build" / "yr")
@@ -259,8 +260,9 @@ WAYS: dict[str, tuple[type[Way], int, str, dict[str, str]]] = {
 COMPARISONS = [
     ("dev_mget through NIXL", "NIXL over TCP", "64 MB"),
     ("dev_mget, one node", "NIXL", "1 MB"),
-    ("process_vm_readv", "NIXL", "1 MB"),
+    ("TransferEngine, one node", "NIXL", "1 MB"),
     ("dev_mget, two nodes", "Mooncake over TCP", "1 MB"),
+    ("TransferEngine, two nodes", "Mooncake over TCP", "1 MB"),
 ]
 
 
@@ -317,7 +319,7 @@ def measure(name: str, nodes: list[str], rounds: int) -> tuple[list[tuple[float,
 
 
 def compare(nodes: list[str], rounds: int) -> None:
-    """Prints yr's rate as a part of each peer's. Every turn has new processes, because idle peers spin."""
+    """Prints yr's rate as a part of each peer's, with a 95 % interval. Idle peers spin, so each turn has new ones."""
 
     def rate(name: str, sizes: list[int]) -> float:
         with started(name, nodes[0]) as source, started(name, nodes[WAYS[name][1]]) as reader:
@@ -326,7 +328,8 @@ def compare(nodes: list[str], rounds: int) -> None:
     for ours, peer, shape in COMPARISONS:
         turns = [(rate(ours, SHAPES[shape]), rate(peer, SHAPES[shape])) for _ in range(rounds)]
         own, theirs = map(statistics.median, zip(*turns))
-        print(f"{ours}, {shape}: {own:.2f} GB/s, {own / theirs:.2f} of {peer} ({theirs:.2f} GB/s)", flush=True)
+        part = "{:.2f} ({:.2f} to {:.2f})".format(*interval_of([a / b for a, b in turns]))
+        print(f"{ours}, {shape}: {own:.2f} GB/s, {part} of {peer} ({theirs:.2f} GB/s)", flush=True)
 
 
 def main() -> None:
@@ -335,6 +338,8 @@ def main() -> None:
     parser.add_argument("--without", nargs="*", default=[], help="words in the names of ways to leave out")
     parser.add_argument("--peers", action="store_true", help="only the comparisons with peers, in turns")
     options = parser.parse_args()
+    if options.peers and options.rounds < 2:
+        parser.error("an interval needs at least two rounds")
     failed = []
     with node("--master") as first, node("--join", first) as second:
         if options.peers:
