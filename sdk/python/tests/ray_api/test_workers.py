@@ -291,3 +291,17 @@ def test_a_call_runs_on_the_loop_of_the_group_in_its_options():
     assert len({health, disk, ray.get(server.thread.remote())}) == 3
     assert ray.get(server.pair.remote()[0]) == disk
     assert ray.get(server.pair.options(concurrency_group="health").remote()[0]) == health
+
+
+def test_the_options_of_a_method_apply_to_one_call_and_keep_no_actor_alive():
+    def identify():
+        return os.getpid(), ray.get_runtime_context().get_task_name()
+
+    actor = Runner.remote()
+    for name in "a", "a", "b":
+        pid, called = ray.get(actor.run.options(num_returns=2, name=name).remote(identify))
+        assert called == name
+    assert ray.get(actor.run.options(name="b").remote(identify)) == (pid, "b")
+    assert ray.get(actor.run.remote(identify)) == (pid, "Runner.run")
+    del actor
+    until(lambda: not is_running(pid))

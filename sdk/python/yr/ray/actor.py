@@ -36,6 +36,8 @@ class ActorClassInheritanceException(TypeError):
 class ActorMethod:
     """A method of an actor. It keeps the actor alive, as a handle does."""
 
+    _last_variant: tuple[Any, ActorMethod | None] = None, None  # the last result of options(), after its key
+
     def __init__(
         self, instance: yr.InstanceProxy, name: str, options: dict[str, Any], labels: dict[str, str] | None = None
     ) -> None:
@@ -57,9 +59,14 @@ class ActorMethod:
         return converted(result)
 
     def options(self, **options: Any) -> ActorMethod:
-        """Return the method with some options changed."""
-        changed = {**self._options, **_method_options(options)}
-        return ActorMethod(self._instance, self._method_name, changed, self._actor_labels)
+        """hot: return the method with some options changed. Serve asks for the same ones at each request."""
+        key = _options.cache_key(options), options.get("name")
+        last_key, variant = self._last_variant
+        if variant is None or key != last_key:
+            changed = {**self._options, **_options.snapshot(_method_options(options))}
+            variant = ActorMethod(self._instance, self._method_name, changed, self._actor_labels)
+            self._last_variant = key, variant
+        return variant
 
     def _remote(self, args: Any = None, kwargs: Any = None, **options: Any) -> Any:
         return self.options(**options).remote(*(args or ()), **(kwargs or {}))
