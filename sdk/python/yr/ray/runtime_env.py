@@ -46,7 +46,7 @@ def _check_fields(key: str, given: dict[str, Any]) -> None:
         if value is not None and not isinstance(value, types.get(name, object)):
             error = ValueError if name == "packages" else TypeError
             reject(error(f"runtime_env[{key!r}][{name!r}] cannot be {value!r:.80}; see the types in Ray's manual"))
-        elif name == "setup_timeout_seconds" and value is not None and value <= 0 and value != -1:
+        elif name == "setup_timeout_seconds" and isinstance(value, int) and value <= 0 and value != -1:
             reject(ValueError(f"runtime_env[{key!r}][{name!r}] must be above 0, or -1 for no limit, but is {value}"))
 
 
