@@ -26,7 +26,6 @@ PLUGIN = "yr._pytest_plugin"  # an installed yr registers it with pytest
 # Guides start and stop a cluster of their own. Walkthroughs share one node.
 GUIDES = ["getting-started.md", "process-a-dataset.md", "serve-a-model.md", "run-an-order-workflow.md", "use-gpus.md"]
 OWN_TEST = "deploy-an-existing-project.md"  # see test_existing_project.py
-ELSEWHERE = [OWN_TEST, "files.md", "torch-checkpoints.md"]  # test/llm installs the packages of the last two
 WALKTHROUGHS = ["../README.md", "jobs.md", "schedules.md", "services.md"]
 FILE = re.compile(r"# ([\w/]+\.\w+)\n")
 APP_PORT = re.compile(r":(1800\d)")
@@ -35,6 +34,9 @@ PRINTS = re.compile(r"# prints: (.*)")
 OTHER_SYSTEMS = re.compile(r"^(import|from) (ray|celery|modal|temporalio|multinode|yr_sandbox)\b", re.M)
 # These programs would pull from a public registry. test/containers runs them with a registry on loopback.
 NAMES_AN_IMAGE = re.compile(r"\bimage=")
+# On these pages, test/llm runs the programs with these imports, because only it installs the packages.
+LLM_PAGES = ["datasystem.md", "llm-cache.md", "files.md", "torch-checkpoints.md"]
+LLM_PACKAGES = re.compile(r"^(import|from) (torch|fsspec|pandas|pyarrow)\b", re.M)
 
 
 def blocks(page: Path, language: str) -> list[str]:
@@ -54,11 +56,15 @@ def is_complete(program: str) -> bool:
     return used <= defined and not OTHER_SYSTEMS.search(program) and not NAMES_AN_IMAGE.search(program)
 
 
+def runs_in_test_llm(page: Path, block: str) -> bool:
+    return page.name in LLM_PAGES and bool(LLM_PACKAGES.search(block))
+
+
 def programs(page: Path) -> list[str]:
     """Return a page's complete blocks. A block that needs the previous program is appended to that program."""
     found: list[str] = []
     for block in blocks(page, "python"):
-        if page.name in WALKTHROUGHS and FILE.match(block):
+        if page.name in WALKTHROUGHS and FILE.match(block) or runs_in_test_llm(page, block):
             continue
         if is_complete(block):
             found.append(block)
@@ -122,7 +128,7 @@ def test_a_walkthrough(node: Node, tmp_path: Path, name: str) -> None:
     follow(node, tmp_path, ROOT / "docs" / name)
 
 
-PAGES = [page for page in [ROOT / "README.md", *sorted(ROOT.glob("docs/*.md"))] if page.name not in GUIDES + ELSEWHERE]
+PAGES = [page for page in [ROOT / "README.md", *sorted(ROOT.glob("docs/*.md"))] if page.name not in [*GUIDES, OWN_TEST]]
 
 
 @pytest.mark.parametrize("page", [page for page in PAGES if programs(page)], ids=lambda page: page.name)
@@ -140,4 +146,6 @@ def test_the_programs_of_a_page(node: Node, tmp_path: Path, page: Path) -> None:
 def test_every_block_with_a_printed_value_is_run() -> None:
     for page in PAGES:
         for block in filter(PRINTS.search, blocks(page, "python")):
+            if runs_in_test_llm(page, block):
+                continue
             assert block in "".join(programs(page)), f"this block of {page.name} uses an undefined name:\n{block}"
