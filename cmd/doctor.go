@@ -19,6 +19,10 @@ level of keys, who may call without a token, and settings without effect. If no
 node runs, check what ` + "`yr start`" + ` would make. A container is started with each
 runtime, and removed again. Nothing else is changed.
 
+With --production, also check a running cluster against the list in
+docs/production.md: masters, TLS, tokens, limits, backups, a trial restore into a
+temporary directory, alerts and versions. Run it on each node.
+
 The exit status is 1 if there is a problem; warnings leave it at 0.`,
 		Args: noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -30,5 +34,6 @@ The exit status is 1 if there is a problem; warnings leave it at 0.`,
 			return err
 		},
 	}
+	c.Flags().BoolVar(&o.Production, "production", false, "also check that the cluster is ready for production")
 	return a.formatFlag(whereFlags(c, &o.Where))
 }

@@ -22,7 +22,6 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/rs/zerolog"
 
 	"yr/gateway/api"
@@ -72,7 +71,6 @@ const (
 	readTimeout       = 30 * time.Second
 	writeTimeout      = 60 * time.Second // of each write to TCP
 	idleTimeout       = 2 * time.Minute
-	maxScrapes        = 4 // of /metrics at a time
 )
 
 // Options of a Gateway.
@@ -398,9 +396,7 @@ func (g *Gateway) routes() *http.ServeMux {
 	g.registerTraces(mux, ofServices)
 	g.registerDashboard(mux, own)
 	if o.Metrics != nil {
-		mux.Handle("GET /metrics", promhttp.HandlerFor(prometheus.Gatherers{o.Metrics, ofServices}, promhttp.HandlerOpts{
-			MaxRequestsInFlight: maxScrapes, ErrorLog: complaints(o.Log), ErrorHandling: promhttp.ContinueOnError,
-		}))
+		mux.Handle("GET /metrics", metricsHandler(o, ofServices))
 	}
 	return mux
 }

@@ -19,6 +19,9 @@ import (
 
 const probeMemoryMB = 256
 
+// EnforcesLimits begins the finding of a node whose workers have cgroups.
+const EnforcesLimits = "cgroups enforce limits"
+
 // CheckContainers says what works. A finding without advice is good. The launcher need not be open.
 func (l *Launcher) CheckContainers(ctx context.Context) (findings []yr.Finding) {
 	add := func(found string, err error) {
@@ -36,11 +39,11 @@ func (l *Launcher) CheckContainers(ctx context.Context) (findings []yr.Finding) 
 	case l.opt.Cgroups == nil:
 		add("no limits and no images", o.Unavailable)
 	case o.Unavailable != nil:
-		add("cgroups enforce limits, but images cannot run", o.Unavailable)
+		add(EnforcesLimits+", but images cannot run", o.Unavailable)
 	case userns.Rootless():
-		add("cgroups enforce limits; without root, a container's disk is measured and not reserved", nil)
+		add(EnforcesLimits+"; without root, a container's disk is measured and not reserved", nil)
 	default:
-		add("cgroups enforce limits", nil)
+		add(EnforcesLimits, nil)
 	}
 	for _, runtime := range o.Runtimes {
 		if online := l.probe(ctx, yr.Container{Runtime: runtime}); online == nil {

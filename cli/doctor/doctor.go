@@ -20,6 +20,7 @@ type Options struct {
 	PrefixChosen bool                           // by --log-dir-prefix
 	Config       func() (*config.Config, error) // loads the configuration of `yr start`; used if no node runs
 	Version      string
+	Production   bool // also check the list of docs/production.md
 }
 
 type status string
@@ -79,6 +80,9 @@ func Run(ctx context.Context, o Options, out *cli.Output) (healthy bool, err err
 		for _, w := range s.Warnings {
 			r.on("settings").add(warning, w, "change the setting, and start the node again")
 		}
+	}
+	if o.Production {
+		production(ctx, r, n, cluster)
 	}
 	healthy = !slices.ContainsFunc(r.Findings, func(f finding) bool { return f.Status == problem })
 	return healthy, out.Value(r, func() {

@@ -184,15 +184,21 @@ func secondLevel(c check, v yr.SecondLevelView) {
 	}
 }
 
-func encryption(c check, n node, cluster edition.Edition) {
+// usesTLS reports whether the node's ports are encrypted, or would be after a start.
+func (n node) usesTLS() bool {
 	s := n.settings
 	token := s.Token
 	if token == "" { // the node does not run
 		token, _ = cli.ReadToken(filepath.Join(s.DataDir, "token"))
 	}
+	return s.TLS.Enabled || s.TLSFromToken || certs.RequiresTLS(token) || n.pid == 0 && editionBringsTLS(s)
+}
+
+func encryption(c check, n node, cluster edition.Edition) {
+	s := n.settings
 	switch {
 	case s.Data != nil: // workers of dscli have no TLS to turn on
-	case s.TLS.Enabled || s.TLSFromToken || certs.RequiresTLS(token), n.pid == 0 && editionBringsTLS(s):
+	case n.usesTLS():
 		c.ok("the node's ports use TLS")
 	case net.ParseIP(s.HostIP).IsLoopback():
 		c.ok("none is needed, because the node listens only at %s", s.HostIP)

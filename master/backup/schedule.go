@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"math"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -97,7 +95,7 @@ func (s *Schedule) attempt(ctx context.Context) (wait time.Duration, err error) 
 	ctx, cancel := context.WithTimeout(ctx, max(attemptTimeout, s.Interval))
 	defer cancel()
 	now := s.Now().UTC().Truncate(time.Second)
-	taken, err := s.list(ctx, now)
+	taken, err := s.set.Times(ctx, now)
 	if err != nil {
 		return 0, err
 	}
@@ -122,17 +120,4 @@ func (s *Schedule) attempt(ctx context.Context) (wait time.Duration, err error) 
 	}
 	err = errors.Join(err, s.set.Prune(ctx))
 	return s.Interval - s.Now().Sub(now), err
-}
-
-// list returns the times of the stored backups, oldest first. It skips times in the future, which would otherwise delay new backups and
-// displace them.
-func (s *Schedule) list(ctx context.Context, now time.Time) (taken []time.Time, err error) {
-	names, err := s.Storage.List(ctx, s.set.Prefix())
-	for _, name := range names {
-		if at, err := time.Parse(backupset.NameLayout, strings.TrimPrefix(name, s.set.Prefix())); err == nil && !at.After(now) {
-			taken = append(taken, at)
-		}
-	}
-	slices.SortFunc(taken, time.Time.Compare)
-	return taken, err
 }

@@ -46,6 +46,19 @@ func (s Set) Prefix() string { return "yr-" + s.Name + "-" }
 // Archive returns the name of the archive of a time.
 func (s Set) Archive(taken time.Time) string { return s.Prefix() + taken.UTC().Format(NameLayout) }
 
+// Times returns the times of the stored backups, oldest first. It skips times in the future, which would otherwise
+// delay new backups and displace them.
+func (s Set) Times(ctx context.Context, now time.Time) (taken []time.Time, err error) {
+	names, err := s.Storage.List(ctx, s.Prefix())
+	for _, name := range names {
+		if at, err := time.Parse(NameLayout, strings.TrimPrefix(name, s.Prefix())); err == nil && !at.After(now) {
+			taken = append(taken, at)
+		}
+	}
+	slices.SortFunc(taken, time.Time.Compare)
+	return taken, err
+}
+
 // Folder returns the name of the folder of chunks.
 func (s Set) Folder() string { return "lasting-" + s.Name }
 
