@@ -1,0 +1,51 @@
+# The soak tests. The Makefile at the root includes this file, so paths and recipes start there.
+# `make soak NAME=keys` at the root, `make soak-keys` and `make keys` in this folder are the same.
+ifndef INCLUDED_BY_ROOT
+
+.DEFAULT_GOAL := list
+Makefile: ;
+%: FORCE
+	@$(MAKE) --no-print-directory -C ../.. soak-$@
+FORCE: ;
+
+else
+
+# These targets try new seeds, unless SEED=n names one. A seed that fails is added to test/failed-seeds.txt.
+# The argument is the number of new seeds, which SEEDS=n changes.
+seeded = YR_SEED=$(or $(SEED),new) YR_SEEDS=$(or $(SEEDS),$(if $(SEED),1,$(1))) CGO_ENABLED=0 go test -trimpath -count=1 -timeout 0
+
+.PHONY: soak-faults
+soak-faults: ## the default: keys, durable, sim and mixed, each also after a failure of the one before
+	$(MAKE) -k -j1 soak-keys soak-durable soak-sim soak-mixed
+
+.PHONY: soak-calls
+soak-calls: build ## a million calls, 100 000 put and delete rounds: memory and descriptors must stay flat
+	$(PYTHON) bench/soak.py
+
+.PHONY: soak-ds
+soak-ds: build ## keys and streams under a mixed load for YR_SOAK_SECONDS (600): the daemon must stay as it was
+	YR_SOAK_SECONDS=$(or $(YR_SOAK_SECONDS),600) YR_BIN=$(CURDIR)/build/yr go test ./test -run TestMixedLoadOfTheDataSystem -count=1 -timeout 60m -v
+
+.PHONY: soak-nodes
+soak-nodes: build $(RELEASED) ## the tests of several nodes at full length, faults of all kinds for YR_SOAK_SECONDS (600), FAULTS (1000) under workloads, and an upgrade
+	@scripts/setup.sh pebble
+	YR_LONG=1 YR_FAULTS=$(FAULTS) YR_TEST_RELEASED=$(CURDIR)/$(RELEASED) YR_BIN=$(CURDIR)/build/yr go test -tags long -count=1 -timeout 8h -v ./test/several
+
+.PHONY: soak-keys
+soak-keys: setup ## the simulations of keys, of the homes of streams and of links, each with 200 seeds (SEEDS=n SEED=n)
+	$(call seeded,200) ./agent/keys ./agent/streams ./pkg/peer
+
+.PHONY: soak-durable
+soak-durable: setup ## records: a history under 1000 faults (FAULTS=n SEED=n) must be linearizable
+	YR_FAULTS=$(or $(FAULTS),1000) $(call seeded,1) -v ./pkg/durable/engine -run TestLinearizableUnderFaults
+
+.PHONY: soak-sim
+soak-sim: setup ## whole clusters, simulated under 2000 faults, 25 for each seed (FAULTS=n SEED=n)
+	$(call seeded,$$((($(or $(FAULTS),2000) + 24) / 25))) -v ./test/sim -run TestFaults
+
+.PHONY: soak-mixed
+soak-mixed: build sdks $(RELEASED) ## programs that mix all features on real nodes under faults, with 4 seeds (SEEDS=n SEED=n YR_SOAK_SECONDS=120)
+	@scripts/setup.sh containers
+	YR_TEST_RELEASED=$(CURDIR)/$(RELEASED) $(call seeded,4) -tags long -v ./test/mixed -run TestMixed
+
+endif
