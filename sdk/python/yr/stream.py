@@ -87,7 +87,11 @@ class ProducerConfig:
 
 @dataclass
 class SubscriptionConfig:
-    """Which subscription to read for; a subscription has one consumer at a time."""
+    """Which subscription to read for; a subscription has one consumer at a time.
+
+    A persistent subscription stays persistent if a later consumer omits the option, and it postpones
+    ``auto_clean_up``. Any subscription of a durable stream stays if a crash has closed its consumer.
+    """
 
     subscription_name: str
     subscriptionType: SubscriptionType = SubscriptionType.STREAM

@@ -32,6 +32,17 @@ class YrFileSystem(AbstractFileSystem):
     """Files that appear whole when they are closed. The storage options are the arguments of ``KVClient``.
 
     As in an object store, a directory exists if it was made or has files.
+
+    A write has failed if its file is closed for an exception that goes on: by ``with``, in ``finally``, or in an
+    ``except`` that always raises. An exception from before the file was opened does not count. When the cluster
+    cannot answer, calls raise an ``OSError`` with ``EIO``.
+
+    Files are stored in parts of 8 MiB. A writer renews a lease in the background, so it may take any time. After an
+    hour without a renewal, later writes of the tenant delete its parts, and a writer that was only suspended then
+    fails with ``EIO``.
+
+    Writing ``a/b`` does not check whether ``a`` is a file. ``ls`` fetches the names of all files below a directory,
+    at any depth.
     """
 
     protocol = "yr"
@@ -156,7 +167,12 @@ class YrFileSystem(AbstractFileSystem):
             super().copy([source], [target], recursive=recursive, on_error=on_error, **kwargs)
 
     def mv(self, path1: Any, path2: Any, recursive: bool = False, maxdepth: int | None = None, **kwargs: Any) -> None:
-        """Copy paths, and then remove the versions that were copied. A move that would lose a file is refused."""
+        """Copy paths, and then remove the versions that were copied. A move that would lose a file is refused.
+
+        A file that is written meanwhile stays, as do those below ``maxdepth``. In a transaction, the sources stay
+        until the commit. An ``OSError`` is raised before any change if a directory would move into itself, two files
+        have the same target, or one file's target is another source.
+        """
         if self._strip_protocol(path1) == self._strip_protocol(path2):
             return
         pairs = plan_move(self, path1, path2, recursive, maxdepth)
@@ -172,6 +188,9 @@ class YrFileSystem(AbstractFileSystem):
 
     def remove_abandoned(self, older_than: float = ABANDONED_SECONDS) -> int:
         """Free the space of writes that never finished, and return their number.
+
+        Later writes do this by themselves, except for a process that was killed in the instant of a commit or a
+        removal, or that has the SDK of 0.4.0.
 
         Args:
             older_than: seconds since the start of a write. No write that is still running may be older.

@@ -75,6 +75,13 @@ class _Storage:
 class CheckpointWriter(_Storage, StorageWriter, AsyncStager):
     """The ``storage_writer`` of one ``save`` or ``async_save``. The checkpoint appears whole or not at all.
 
+    A planner may cache its plans, with ``enable_plan_caching=True``, if all its saves use this class.
+    ``use_collectives=False``, sparse tensors and tensors of torch's quantized types are refused. A later save or
+    write deletes the parts of a failed save, from an hour after the coordinator has ended or dropped its writer.
+
+    ``async_save`` keeps the memory of its copy for the next save, until :func:`release_staging_memory`. ``save``
+    copies at most one tensor at a time, and a load 64 MiB of a tensor's rows, or one larger row.
+
     Args:
         path: the checkpoint's name, with or without ``yr://``.
         overwrite: replace what the path has. With ``False`` such a save fails with ``FileExistsError``.

@@ -26,6 +26,9 @@ class AsyncKVClient:
 
     ``async with`` calls :meth:`init` and :meth:`close`. A call that is canceled after it has begun still runs to its
     end, so a canceled write may take effect.
+
+    Up to 32 calls run at a time, and besides them up to 256 reads that wait for a key. Further calls queue, and one
+    that is canceled in the queue is dropped. The wait for a lock occupies no thread. There are no calls for buffers.
     """
 
     def __init__(self, host: str = "", port: int = 0, **options: Any) -> None:

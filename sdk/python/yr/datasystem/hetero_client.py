@@ -107,6 +107,9 @@ class HeteroClient:
     """A client of the node at ``host:port``. Connected by :meth:`init`, with or without an accelerator.
 
     The arguments are those of ``KVClient``; ``enable_remote_h2d`` has no effect. What the client offers ends with it.
+
+    A call takes up to 10 000 keys and a million blobs, all on one device. It returns the keys that failed, and raises
+    with the reason if that is all of them. If the sizes do not fit, nothing is written.
     """
 
     def __init__(
@@ -223,7 +226,11 @@ class HeteroClient:
         return [Future(future) for future in _given(self._client.dev_publish(keys, _native(data_blob_list)))]
 
     def dev_subscribe(self, keys: list[str], data_blob_list: list[DeviceBlobList]) -> list[Future]:
-        """Receive what another process publishes."""
+        """Receive what another process publishes.
+
+        One subscriber takes each key whole, and the key is then gone. If it dies in the transfer, the next one gets
+        the object. A subscriber waits 60 s, or ``YR_DEVICE_WAIT_MS``.
+        """
         _check_lists(keys, data_blob_list)
         return [Future(future) for future in _given(self._client.dev_subscribe(keys, _native(data_blob_list)))]
 
@@ -240,17 +247,27 @@ class HeteroClient:
 
         It waits at least 60 s for missing keys. Memory that got a whole object serves later readers, so it must stay
         as it is until :meth:`dev_local_delete` or :meth:`dev_delete`.
+
+        ``YR_DEVICE_WAIT_MS`` changes those 60 s. Receiving something else into the memory with the same client is
+        safe.
         """
         _check_lists(keys, data_blob_list, sub_timeout_ms)
         return _given(self._client.dev_mget(keys, _native(data_blob_list), sub_timeout_ms))
 
     def dev_delete(self, keys: list[str]) -> list[str]:
-        """End all offers of these keys; return those for which it failed."""
+        """End all offers of these keys; return those for which it failed.
+
+        Running transfers get half of the holder's request timeout to finish, and then fail. Afterwards the memory may
+        be freed.
+        """
         Validator.check_args_types([["keys", keys, list]])
         return _given(self._client.dev_delete(keys))
 
     def dev_local_delete(self, keys: list[str]) -> list[str]:
-        """End this client's offers of these keys; return those for which it failed."""
+        """End this client's offers of these keys; return those for which it failed.
+
+        It fails with "Try again" if others still read the memory after the request timeout.
+        """
         Validator.check_args_types([["keys", keys, list]])
         return _given(self._client.dev_local_delete(keys))
 

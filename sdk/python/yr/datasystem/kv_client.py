@@ -100,6 +100,10 @@ class ReadOnlyBuffer:
 class KVClient:
     """A client of the node at ``host:port``. Connected by :meth:`init`; may be used by many threads.
 
+    A forked child gets its own session with its first call. With ``enable_cross_node_connection``, the client
+    continues on one of up to 8 nodes that were ready when it connected, and stays there. A node on another machine
+    needs the ``token``, which access keys do not replace.
+
     Args:
         host: an address of the node on this machine; with ``port`` 0 both come from ``DATASYSTEM_HOST`` and
             ``DATASYSTEM_PORT``, or else it is the node that runs on this machine.
@@ -255,7 +259,10 @@ class KVClient:
         return buffers
 
     def mset_buffer(self, buffers: list) -> None:
-        """Bind the keys of ``mcreate`` to what was written into their buffers. Nothing is copied."""
+        """Bind the keys of ``mcreate`` to what was written into their buffers. Nothing is copied from 1 MB on.
+
+        Later writes to a buffer do not change the published value.
+        """
         Validator.check_args_types([["buffers", buffers, list]])
         check(self._client.MSetBuffer(buffers))
 
@@ -296,6 +303,10 @@ class KVClient:
         """Add to a counter atomically, and return the sum. A missing key counts as 0.
 
         In edition 0.5, an increment without a response is repeated until the client's timeout, and counts once.
+
+        A counter remembers the last increment of 128 callers for 10 minutes, and a process has one caller for each
+        concurrent increment. The outcome stays unknown beyond that, while any node is older than 0.5, and if the
+        counter was deleted or is missing after a restart.
 
         Args:
             key: its value is a signed integer of 64 bits in decimal digits.
@@ -342,6 +353,10 @@ class KVClient:
         self, key: str, ttl_second: int = 30, timeout: float = 60, on_lost: Callable[[], object] | None = None
     ) -> Lock:
         """Wait for a durable lock and return it. It renews itself until it is released, and is not reentrant.
+
+        The lock is renewed after each third of its time to live. It is lost when no renewal has succeeded for 90 % of
+        that time, by the holder's monotonic clock, or when a renewal finds its key deleted or overwritten. Waiters
+        try again about every 0.1 s, in no order.
 
         Args:
             key: as for :meth:`set`.
@@ -403,6 +418,8 @@ class KVClient:
         """Return values where they lie, ``None`` for keys that do not exist.
 
         ``memoryview(x)`` of each gives its bytes, ``x.GetSize()`` their number. Otherwise like ``get``.
+
+        Values below 128 KiB are copied, and before Python 3.12 those below 1 MiB.
         """
         Validator.check_args_types([["keys", keys, list]])
         _check_timeout("timeout_ms", timeout_ms)

@@ -66,6 +66,9 @@ class Buffer:
 
         Latches hold among programs that take them; reading and publishing do not ask for them.
 
+        For an object of 500 KiB or more they apply to all clients, and for a smaller one to the threads that share a
+        buffer. They are released when their client ends.
+
         Args:
             timeout_sec: 1 to 2147483647 seconds.
         """
@@ -121,6 +124,8 @@ class Buffer:
 
 class ObjectClient:
     """A client of the node at ``host:port``. Connected by :meth:`init`.
+
+    Its writes get a second holder only by the node's setting ``second_holder``. Its references end with it.
 
     Args:
         host: an address of the node on this machine; with ``port`` 0 both come from ``DATASYSTEM_HOST`` and

@@ -121,7 +121,10 @@ class ServiceDiscovery:
 
 
 class CoordinatorServiceDiscovery(ServiceDiscovery):
-    """The workers that a node of the cluster knows."""
+    """The workers that a node of the cluster knows.
+
+    ``YR_TOKEN`` must be the cluster's token. Only workers that are ready are chosen.
+    """
 
     @staticmethod
     def _native(options: Any) -> Any:

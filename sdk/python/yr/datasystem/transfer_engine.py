@@ -58,7 +58,11 @@ class Result:
 
 
 class TransferEngine:
-    """Registers memory for the engines of other processes, and reads theirs. Threads may share it."""
+    """Registers memory for the engines of other processes, and reads theirs. Threads may share it.
+
+    Only engines of the same cluster and tenant reach each other. An address outside the peer's registered ranges
+    gives ``kNotAuthorized``.
+    """
 
     def __init__(self) -> None:
         self._holder: native.Holder | None = None
