@@ -22,8 +22,10 @@ def blocks_of(node):
     return set(client_of(node).list_keys("yr.block:"))
 
 
-def programs_of(page):
-    return re.findall(r"```python\n(.*?)```", (ROOT / "docs" / page).read_text(), re.DOTALL)
+def programs_of(page, heading):
+    """Returns the Python blocks between a heading of a page and the next heading."""
+    _, section = (ROOT / "docs" / page).read_text().split(f"# {heading}\n")
+    return re.findall(r"```python\n(.*?)```", section.partition("\n##")[0], re.DOTALL)
 
 
 def variables_of(node):

@@ -51,7 +51,7 @@ def uploads(node, path):
 
 
 def test_the_guide(node):
-    [program] = programs_of("torch-checkpoints.md")
+    [program] = programs_of("llm-cache.md", "Checkpoints of torch")
     assert [node.run(sys.executable, "-c", program, env=variables_of(node)) for _ in range(2)] == ["3\n", "6\n"]
 
 

@@ -63,7 +63,7 @@ def code_of(call, *args):
 
 
 def test_the_guide(node, fs):
-    [program] = programs_of("files.md")
+    [program] = programs_of("datasystem.md", "Files for pandas, pyarrow and torch")
     printed = node.run(sys.executable, "-c", program, env=variables_of(node))
     assert printed.splitlines() == re.findall(r"print\(.*# (.*)", program)
 

@@ -54,7 +54,7 @@ def listens(process, port):
 def test_the_guide_with_killed_servers(start):
     near = start()
     far = start(join=near)
-    [program], guide = programs_of("llm-cache.md"), {}
+    [program], guide = programs_of("llm-cache.md", "Separate prefill and decode"), {}
     exec(program, guide)
 
     def complete(**options):
