@@ -131,7 +131,8 @@ print("job", job, "ran in", node, "on", len(yr.nodes()), "nodes")
 def test_two_jobs_on_one_host_are_separate_clusters(tmp_path, nodes):
     script = "#!/bin/bash\nset -e\nyr start --master --host 127.0.0.1\npython train.py\nyr stop\n"
     if nodes == 2:
-        script = re.findall(r"```bash\n(#!.*?)```", (ROOT / "docs/slurm-allocation.md").read_text(), re.S)[0]
+        _, section = (ROOT / "docs/pools.md").read_text().split("### Run a cluster inside one Slurm allocation\n")
+        script = re.findall(r"```bash\n(#!.*?)```", section, re.S)[0]
     (tmp_path / "job.sh").write_text(script)
     (tmp_path / "train.py").write_text(PROGRAM)
     path = f"{Path(YR).parent}:{Path(sys.executable).parent}:{os.environ['PATH']}"
