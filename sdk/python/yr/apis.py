@@ -163,6 +163,10 @@ def exit() -> None:  # noqa: A001  the interface's name
 def put(obj: T, create_param: CreateParam = _DEFAULT_CREATE_PARAM, *, exact: bool | None = None) -> ObjectRef[T]:
     """Store a value in the cluster's shared memory.
 
+    A slice of a tensor or of an Arrow table costs only its own size. Tensors that overlap only in part arrive as
+    separate tensors, and polars frames arrive in chunks. Of numpy's arrays, only those of times are writable for a
+    reader.
+
     Args:
         obj: anything picklable. References inside a container live as long as it does.
         create_param: hints, see ``yr.CreateParam``.
@@ -345,6 +349,11 @@ def cancel(obj_refs: Any, allow_force: bool = True, allow_recursive: bool = Fals
     worker, if ``allow_force`` and if the worker runs nothing else. A running coroutine
     method gets ``asyncio.CancelledError``, and a generator stops at its next ``yield``.
     Other running methods, and calls that have ended, are left alone.
+
+    A call that catches ``KeyboardInterrupt`` or ``CancelledError`` and returns succeeds. An interrupt waits until
+    native code returns to Python. With a ``concurrency`` above 1, a running function is neither killed nor interrupted,
+    and its result is dropped. A method in another language runs once it was sent to its worker. ``allow_recursive``
+    misses the calls that were made while their worker ran several calls at once.
 
     Args:
         obj_refs: one reference or generator, or a list of them.

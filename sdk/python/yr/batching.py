@@ -27,6 +27,11 @@ def batch(
     Callers pass one item and get one result. The function gets a list for each parameter, and returns a list of as
     many results. A result that is an exception is raised for its caller alone. One batch runs at a time.
 
+    It works in handlers, web applications and instances with ``concurrency``. An ``async`` function runs on the
+    callers' event loop, so pass slow work to ``asyncio.to_thread``. Too few or too many results give all callers a
+    ``ValueError``. The item of a caller that leaves before its batch begins is dropped, and code that waits for it gets
+    ``BrokenPipeError`` or is cancelled.
+
     Args:
         function: A plain or an ``async`` function.
         max_size: The most calls in a batch.

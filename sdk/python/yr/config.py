@@ -317,7 +317,7 @@ class FunctionGroupContext:
     Attributes:
         rank_id: this member's place, from 0.
         world_size: members of the group; 0 outside of one.
-        server_list: machines with accelerator cards.
+        server_list: empty, because members do not know each other's GPUs.
         device_name: of the cards.
     """
 
@@ -353,6 +353,35 @@ class InvokeOptions:
     CPU is in millicores (1000 is one core), memory in MB or as a size such as ``"2GiB"``; both decide placement
     and bound nothing. ``idle_timeout`` and ``schedule_timeout_ms`` also take a ``timedelta``.
 
+    Each field is also a keyword of ``@yr.invoke``, ``@yr.instance`` and ``with_options``. An unknown keyword is a
+    ``TypeError`` in ``with_options``, and a warning in a decorator. A keyword that does not apply gets a warning, and
+    so does a ``cpu`` of up to 32, which probably counts cores.
+
+    Calls with the same resources, environment, labels, rules and ports share workers, so with ``max_instances`` a long
+    call of one function can make others wait. Functions that differ only in ``memory`` or in preferred nodes pass idle
+    workers to each other, unless they have ``min_instances``, ``max_instances``, a resource group, limits or an image.
+    A worker on another node keeps its reservation, and serves functions that need at least half of it. Instances with
+    ``cpu=0, memory=0`` and no other needs are spread over the nodes with CPUs, except those of pools.
+
+    The keys of ``runtime_env``:
+
+    * ``pip``: what ``pip install`` takes. Environments are cached in ``values.packages.dir``.
+    * ``conda``: a name, a ``.yaml`` or ``.yml`` file, or a dict. ``YR_CONDA_HOME`` or ``CONDA_PREFIX`` says where conda
+      is.
+    * ``uv``: a project's folder, or True. Nodes install its dependencies and default groups from ``uv.lock``, or from
+      its workspace's lock, or else from ``pyproject.toml``. Extras and the lock's local packages are left out.
+    * ``working_dir``: a directory or a package's URI. With ``snapshot: False``, a node that has the path uses it in
+      place, and a directory that is too large for a package gives only a warning.
+    * ``py_modules``: modules, paths of ``.py`` files, package folders and wheels, or packages' URIs.
+    * ``excludes``: patterns that both uploads leave out. ``working_dir_excludes`` applies only to ``working_dir``.
+    * ``env_vars``: the worker's variables.
+    * ``shared_dir``: ``{"name": "x", "TTL": 60}``. It is deleted ``TTL`` seconds after its last worker has ended.
+
+    ``custom_extensions={"DELEGATE_DIRECTORY_INFO": "/big"}`` runs each worker in its own directory in ``/big``, or in
+    ``/tmp`` if that cannot be written to. ``INSTANCE_WORK_DIR`` names it, and it is deleted with the worker. A worker
+    with more than ``DELEGATE_DIRECTORY_QUOTA`` MB in it (512; -1 is no limit) is ended. ``RECOVER_RETRY_TIMEOUT`` is
+    the number of milliseconds within which a crashed instance must run again (600000).
+
     Attributes:
         cpu: 0 reserves none; what no node has is refused when the result is read.
         cpu_limit: 0, or at least ``cpu``: the most millicores that the worker gets.
@@ -372,6 +401,8 @@ class InvokeOptions:
         min_instances: stateless workers to keep.
         max_instances: most stateless workers of these options; 0 or -1 is no cap.
         recover_retry_times: how often a crashed instance is started again; ``math.inf`` has no limit.
+            The Python instances that its old process created end once they have no handles and no calls, unless they
+            have a name, ports or a group, are detached, had their ``real_id`` read, or survived a crash of the daemon.
         need_order: None: calls of one caller run in order unless concurrency is above 1 or the
             class has coroutine methods.
         name: names an instance; it and its namespace have at most 512 bytes each.
@@ -384,6 +415,7 @@ class InvokeOptions:
             no arguments of the constructor: assign them.
         is_data_affinity: not needed: calls always prefer the node that has their large arguments.
         resource_group_options: run on resources that ``yr.create_resource_group`` has reserved.
+            The worker finds the group's name in ``RG_NAME``.
         function_group_options: sizes of a function group.
         env_vars: the worker's environment; wins over ``runtime_env["env_vars"]``.
         retry_times: extra attempts of a stateless call that failed; ``math.inf`` is no limit.
@@ -413,13 +445,20 @@ class InvokeOptions:
         env: the worker's variables, as every kind of work calls them; wins over ``env_vars``.
         end_with_handles: the instance ends when its last handle is dropped and its calls have finished.
             From edition 0.5 on, that is the default unless it is named, detached, in a group or has ports.
+            It is refused for detached instances, members of a ``yr.Group`` and classes of other languages, and has no
+            effect in local mode or on an instance from a checkpoint. An instance that ``invoke`` finds under its name
+            without the option stays until its job ends. A handle in a function's closure or globals counts as long as
+            the calling process lives.
         method_retry_times: how often a call that a crash has interrupted is repeated after the instance's restart;
             None has no limit. Calls that had not started always run.
         wait_for_node: work that fits on no node waits until such a node joins, and does not fail at once.
         retry_items: ``retry_times`` also applies to a generator that has yielded, and to its items that are lost with
-            a node. The caller gets each item once. Every run must yield the same items.
+            a node. The caller gets each item once. Every run must yield the same items; a run with fewer fails.
+            A method is repeated up to ``method_retry_times`` times. Its lost items are computed again only for callers
+            on the node of the instance's creator, by a temporary instance if the first one has ended with its handles.
         max_items_ahead: a generator pauses when so many of its items are not taken, whatever their size; ``math.inf``
-            never pauses it. None is 64 items or 16 MiB.
+            never pauses it. None is 64 items or 16 MiB, and no pause while other calls wait for the same instance.
+            A generator runs past any window if a lost item needs its instance, or has waited 15 to 30 s for a worker.
     """
 
     cpu: int = 500

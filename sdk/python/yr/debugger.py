@@ -136,6 +136,9 @@ class DebugServer:
     Each terminal (``nc HOST PORT``) gets the next one that waits, or waits for one itself. Whoever can connect can run
     code in the cluster: give ``host="127.0.0.1"`` where others reach this machine.
 
+    ``continue`` without breakpoints, ``quit``, or closing the terminal ends the session, and the function continues.
+    Attaching to a waiting function needs a secret that only programs of the same tenant can read.
+
     Args:
         host, port: where to listen; port 0 chooses one, see ``port``.
     """

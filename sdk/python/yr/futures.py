@@ -53,6 +53,9 @@ class Executor(concurrent.futures.Executor):
     A call can be cancelled until it is sent. What it raises, and why it could not be pickled or run, is the exception
     of its future. The program does not end before its calls have.
 
+    Values arrive as from a process pool: bytes are bytes, and arrays can be written to. An array or bytes of 1 MiB or
+    more that many calls carry is in shared memory at most twice.
+
     Args:
         max_workers: how many calls are under way at most. None is twice the ``capacity``.
         options: of every call. None reserves one core, and waits for it as long as it takes.

@@ -23,6 +23,8 @@ __all__ = ["Backend"]
 class Backend(AutoBatchingMixin, ParallelBackendBase):
     """Runs joblib's batches through a ``yr.futures.Executor``. Unless ``n_jobs`` is given it uses the whole cluster.
 
+    With ``n_jobs=1`` joblib runs everything in the program. When one call fails, the others are ended.
+
     Args:
         options: of every call, as for the executor.
     """

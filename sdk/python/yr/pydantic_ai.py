@@ -50,6 +50,10 @@ _REJECTIONS = ("model_retry", "validation_error")  # kinds of a tool's recorded 
 class Durability(BaseDurabilityCapability[Any]):
     """The capability that makes an agent durable. Outside of a task the agent runs as it does without it.
 
+    A tool's ``metadata={"yr": {...}}`` overrides ``tool_step``. If a run fails because the model's last answer was
+    unusable, a retry asks the model again, unless a tool of that answer has returned. Such a failure of a delegate is
+    in the default ``no_retry`` of the tool's step, so only ``Run.retry`` repeats it.
+
     Args:
         stream: emit the model's text to the task's stream, as items ``{"type": "text", "text": ...}``.
         approvals: ask for the approval of tool calls through the task's stream and events. With ``False`` they are left

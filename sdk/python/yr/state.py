@@ -31,6 +31,8 @@ def save_state(timeout_sec: int = DEFAULT_TIMEOUT) -> None:
     Everything that its attributes hold must be picklable, and have 64 GiB at most. A reference among them keeps
     its object only as long as the instance's process lives.
 
+    The worker needs memory for the pickle. The timeout grows by a second for each 10 MB.
+
     Args:
         timeout_sec: above 0, or -1 for no limit.
 

@@ -2,6 +2,23 @@
 
 A worker whose environment has ``YR_WORKER_SETUP=module:function`` calls that function before it loads any code.
 Only functions with equal environments share workers, so such a function is the place to call :func:`configure`.
+
+If that function raises, calls fail with code 2001. The worker of an async instance awaits the method
+``__yr_async_init__``, if there is one, between the constructor and the first call.
+
+Each of these variables applies if it is on in a worker's ``env``:
+
+* ``YR_WORKER_END_CHILDREN``: the worker's function calls, and its instances that are not detached, end with its
+  process. With the value ``unused``, only those end that nothing else refers to at that time. A function's worker that
+  ends between calls keeps its children.
+* ``YR_WORKER_OWN_CHILDREN``: with the previous one, a detached instance's function calls outlive the job, and so do its
+  instances that end with their handles.
+* ``YR_WORKER_EXPENDABLE``: an instance without restarts ends, and frees its name, as soon as its node or its creator's
+  node is unreachable.
+* ``YR_WORKER_EXPAND_VARIABLES``: ``$NAME`` and ``${NAME}`` are expanded in its variables, except those that start with
+  ``YR_``.
+* ``YR_WORKER_THREADS_PER_GROUP``: with ``0``, the concurrency groups of an instance share their threads.
+* ``YR_WORKER_LOOP_PER_GROUP``: each concurrency group of an async instance has its own event loop.
 """
 
 from __future__ import annotations

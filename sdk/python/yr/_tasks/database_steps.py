@@ -307,6 +307,19 @@ def transaction(
     commits when the function returns, and is rolled back when it raises. Outside of a task it is a plain transaction.
     Inside of another database step it joins that transaction. After a serialization failure it runs again.
 
+    A conflict is raised at once if it matches ``no_retry``, or if the call is outside of a task and has no
+    ``isolation``. So it is if the call is part of a step or undo call that started a task, sent an event, called an
+    actor or committed separately during the try. A server or an engine without a free connection counts as a conflict.
+
+    For a URL, a worker opens at most 10 connections for plain functions and 10 for each event loop, and further steps
+    wait. An inner step with another source can open one more. On an ``AUTOCOMMIT`` engine, yr begins a transaction with
+    psycopg 3 and SQLite, and refuses other drivers that could not roll back. A session with ``binds`` uses its
+    ``bind``, or else its only engine. ``session.connection(execution_options=...)`` rolls back and calls the function
+    again with those options. ``SET TRANSACTION ISOLATION LEVEL`` with another level fails the step.
+
+    A worker deletes up to 200 old rows before its first database step, and again after every 100 steps or an hour.
+    ``retention`` is from 1 s to ten years.
+
     Args:
         database: a PostgreSQL URL or a pool for psycopg, an engine or a session factory of SQLAlchemy, or a function
             that returns one of them. A coroutine function needs their asynchronous kinds.

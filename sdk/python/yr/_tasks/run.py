@@ -193,6 +193,8 @@ class Run(Handle, Generic[R]):
 
         A further call with the same ``key`` sends nothing, and returns the same reply.
 
+        In a task this is a step, and keeps the worker.
+
         Raises:
             NoReply: the task has ended without a reply.
             yr.GetTimeoutError: there is no reply within ``timeout`` seconds. The event stays sent.

@@ -51,7 +51,13 @@ def _bare(cls: type[Exception], text: str) -> Exception:
 
 
 def step_key() -> str:
-    """A name for the step that runs, the same in all its tries: the idempotency key for a service that it calls."""
+    """A name for the step that runs, the same in all its tries: the idempotency key for a service that it calls.
+
+    It is the same whether a time among the arguments is fixed or is read from the clock again. Calls that differ only
+    in a precise time or in the present time get their keys by their order, so pass an ID too if threads make such
+    calls. An argument that may be a recent or future time costs one more disk write before the step. Examples are
+    dates, whole Unix times, and floats above 1 with over four decimals.
+    """
     if not (call := running_call()):
         raise YRValueError(errors.INVALID, message="step_key() is known only inside of a step that a task has called")
     plain_steps.check_key(call)

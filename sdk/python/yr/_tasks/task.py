@@ -125,6 +125,11 @@ class Task(Generic[P, R]):
 
         If the run ends without taking the event, a new run gets the event.
 
+        The new run gets all such events in their order, and the ``args`` and options that came with the oldest. Events
+        of ``Run.send`` are not forwarded. ``Run.ask`` with the event's key follows the event, but ``result`` and
+        ``stream`` do not. Each end copies all waiting events and blocks the project meanwhile, so take many events in a
+        loop. A run that this method starts is never a child of the caller.
+
         Args:
             event: the name of the event.
             value: its value.

@@ -68,7 +68,10 @@ class Method:
     key: str | None = None
 
     def options(self, *, key: str) -> Method:
-        """The same method with a key: ``ada.deposit.options(key="order-7")(5)`` changes the actor at most once."""
+        """The same method with a key: ``ada.deposit.options(key="order-7")(5)`` changes the actor at most once.
+
+        Keys belong to one actor. With another method, a key that is in use fails with 1001.
+        """
         if not isinstance(key, str) or not key:
             raise ValueError(f"the key of a call is text, and not empty: {key!r:.60}")
         return replace(self, key=key)
@@ -263,7 +266,11 @@ def _start(task: Any, args: tuple[Any, ...], kwargs: dict[str, Any], delay: floa
 
 
 def publish(topic: str, value: Any) -> None:
-    """Send a value to every actor that subscribes to a topic. It is stored until each subscriber has handled it."""
+    """Send a value to every actor that subscribes to a topic. It is stored until each subscriber has handled it.
+
+    While the stream ``actors:TOPIC`` has a consumer, it gets the bytes of the topic's messages too, at most once. Over
+    HTTP, a second message with the same key is dropped for 7 days.
+    """
     topic = _node.qualified(topic)
     payload, running = _single(value, "the value"), running_call.get()
     if running is None:

@@ -35,6 +35,11 @@ class Actor(Generic[State]):
     Every public method can be called. Only ``state`` lasts from one call to the next, and a method
     that raises leaves it as it was.
 
+    A state may not hold classes other than those that the manual lists, or attributes that are not fields. Also refused
+    are a value that its annotation would convert (a tuple in a ``list[int]``), keys that are equal in JSON (``1`` and
+    ``"1"``), and records that their constructor or validators would change again. In plain JSON, keys are text and NaN
+    is ``"NaN"``. An unknown field in an argument of plain JSON is an error.
+
     Attributes:
         snapshot_after: seconds that a change may stay unsaved; 0 saves it before the caller is answered.
         deactivate_after: seconds without a call after which the actor leaves its node's memory.
@@ -57,7 +62,11 @@ class Actor(Generic[State]):
 
     @classmethod
     def migrate(cls, stored: Any) -> Any:
-        """Override this to convert a state that an earlier class stored, and that no longer fits the annotations."""
+        """Override this to convert a state that an earlier class stored, and that no longer fits the annotations.
+
+        It also gets a state with unknown fields, unless a class with the same ``migrate`` stored it. Return such a
+        state unchanged to keep those fields. A migrated state is stored even if the method only reads.
+        """
         return stored
 
     @property

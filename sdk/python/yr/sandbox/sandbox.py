@@ -54,6 +54,11 @@ class CpDirection(Enum):
 class Sandbox:
     """A directory and the commands that run there, on some node of the cluster.
 
+    Without an image, commands are plain processes and are not isolated. With an image, ``ports`` and the checkpoint
+    functions are refused, and a checkpoint holds up to 128 MiB. ``checkpoint``, ``exec_async`` and ``cleanup`` then
+    start a proxy instance, which reserves 300 millicores and 128 MB until the sandbox is paused or deleted. An object
+    that was passed to another process keeps the sandbox from its first use there.
+
     Args:
         checkpoint_id: begin with the files of this checkpoint.
         name: another program that gives the same name gets the same sandbox. A paused one resumes with the ``cpu``,
@@ -259,6 +264,13 @@ class Sandbox:
     ) -> dict[str, Any]:
         """Run Python code in a session that keeps its variables between calls. The sandbox needs ``python3``.
 
+        ``display(value)`` adds an output, and so does a last expression with ``_repr_png_``, ``_repr_html_`` or the
+        like, unless the cell ends with ``;``. ``plt.show()`` adds each open figure as a PNG and closes it; a following
+        ``plt.savefig`` saves the last one. A changed figure that is still open is added at the end of the cell.
+        ``!command`` and ``%pip`` always work, and other magics need IPython. Top-level ``await`` needs Python 3.8, and
+        its event loop runs only during such cells. Code that ignores the interrupt of a timeout for 3 s loses its
+        session.
+
         Args:
             code: statements, as in the cell of a notebook, with top-level ``await`` and ``!`` lines.
             timeout: seconds after which the code is interrupted, and the processes that it has started are killed.
@@ -457,6 +469,9 @@ class FileSystem:
 
     def copy_to_local(self, src: str, dst: str, *, verbatim: bool = False) -> None:
         """Copy a file or a directory of the sandbox to this machine, with executable bits and the links within it.
+
+        With ``verbatim``, links can lead to any file of this machine. Hard links become separate files. Pipes, sockets
+        and devices are left out with a warning.
 
         Args:
             src: what to copy.

@@ -44,6 +44,10 @@ class Simulator:
 
     Tasks run while the test waits for a result, asks for a status, calls an actor or skips time.
 
+    ``Run.result`` raises ``Stuck`` if there will be no result, or after 1000 jumps of the clock. Its timeout counts
+    simulated time. The simulated clock drives the waits of ``yr.tasks``, the timers of a task's event loop, retries,
+    and actors' timers and delayed messages. The ``timeout`` of a step that is no coroutine counts real seconds.
+
     Args:
         strict: tasks fail where they would otherwise warn. ``False`` leaves only tasks with ``strict=True`` strict.
             By default they are as strict as on a cluster, or in edition 0.4 all are.
