@@ -174,6 +174,7 @@ def test_a_published_port_gets_the_request_unchanged(client, python):
 @pytest.mark.long
 def test_the_manuals_interpreter(python, capsys):
     yr.finalize()
-    page = (Path(__file__).parents[2] / "docs" / "code-interpreter.md").read_text()
-    exec("".join(re.findall(r"```python\n(.*?)```", page, re.S)).replace("python:3.12-slim", python), {})
+    page = (Path(__file__).parents[2] / "docs" / "sandboxes.md").read_text()
+    section = page.partition("\n## Build a code interpreter\n")[2].partition("\n## ")[0]
+    exec("".join(re.findall(r"```python\n(.*?)```", section, re.S)).replace("python:3.12-slim", python), {})
     assert capsys.readouterr().out.split() == ["42", "1", "2", "3", "paused", "42"]

@@ -95,6 +95,6 @@ def test_the_guide(home, server, redis):
         node.run(home / name / "bin" / "python", pip, "install", *packages)
     assert node.run("id", "-u") != "0\n"
     try:
-        follow(node, home / "project", ROOT / "docs" / OWN_TEST, functools.partial(between_steps, home))
+        follow(node, home / "project", OWN_TEST, functools.partial(between_steps, home))
     finally:
         run_commands(node, home, "yr stop || true")

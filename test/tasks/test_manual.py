@@ -3,8 +3,9 @@
 Every Python block runs that uses no undefined name, alone or appended to the previous program of its page. Each comment
 `# prints: TEXT` must be a whole line of that program's output, in order.
 
-The pages in GUIDES and WALKTHROUGHS are also followed from top to bottom. A block that begins with `# PATH` is written
-to that file. In a `console` block, a line with `$` is a command, and the lines below it must be in its output, where
+The pages and sections in GUIDES and WALKTHROUGHS are also followed from top to bottom. A block that begins with
+`# PATH` is written to that file.
+In a `console` block, a line with `$` is a command, and the lines below it must be in its output, where
 `...` stands for any text. A command must succeed, unless it ends with `# fails`.
 """
 
@@ -24,9 +25,16 @@ pytestmark = pytest.mark.long
 
 PLUGIN = "yr._pytest_plugin"  # an installed yr registers it with pytest
 # Guides start and stop a cluster of their own. Walkthroughs share one node.
-GUIDES = ["getting-started.md", "process-a-dataset.md", "serve-a-model.md", "run-an-order-workflow.md", "use-gpus.md"]
+# "PAGE#HEADING" is the section with that heading of the second level.
+GUIDES = [
+    "getting-started.md",
+    "functions.md#Example: process a dataset",
+    "placement.md#How do I use a GPU?",
+    "services.md#Example: serve a model",
+    "tasks.md#Undo steps: an order workflow",
+]
 OWN_TEST = "deploy-an-existing-project.md"  # see test_existing_project.py
-WALKTHROUGHS = ["../README.md", "jobs.md", "schedules.md", "services.md"]
+WALKTHROUGHS = ["../README.md", "jobs.md", "tasks.md#Schedules", "services.md"]
 FILE = re.compile(r"# ([\w/]+\.\w+)\n")
 APP_PORT = re.compile(r":(1800\d)")
 PRINTS = re.compile(r"# prints: (.*)")
@@ -35,12 +43,26 @@ OTHER_SYSTEMS = re.compile(r"^(import|from) (ray|celery|modal|temporalio|multino
 # These programs would pull from a public registry. test/containers runs them with a registry on loopback.
 NAMES_AN_IMAGE = re.compile(r"\bimage=")
 # On these pages, test/llm runs the programs with these imports, because only it installs the packages.
-LLM_PAGES = ["datasystem.md", "llm-cache.md", "files.md", "torch-checkpoints.md"]
+LLM_PAGES = ["datasystem.md", "llm-cache.md"]
 LLM_PACKAGES = re.compile(r"^(import|from) (torch|fsspec|pandas|pyarrow)\b", re.M)
 
 
-def blocks(page: Path, language: str) -> list[str]:
-    return re.findall(rf"^```{language}\n(.*?)^```", page.read_text(), re.S | re.M)
+def read(name: str) -> str:
+    """Return the text of a page or a section. A page's text leaves out the sections that are followed separately."""
+    page, _, heading = name.partition("#")
+    text = (ROOT / "docs" / page).read_text()
+    if heading:
+        section = re.search(rf"^## {re.escape(heading)}\n.*?(?=^## |\Z)", text, re.S | re.M)
+        assert section, f"{page} has no heading {heading!r}"
+        return section[0]
+    for other in GUIDES + WALKTHROUGHS:
+        if other.startswith(f"{page}#"):
+            text = text.replace(read(other), "")
+    return text
+
+
+def blocks(name: str, language: str) -> list[str]:
+    return re.findall(rf"^```{language}\n(.*?)^```", read(name), re.S | re.M)
 
 
 def is_complete(program: str) -> bool:
@@ -56,15 +78,15 @@ def is_complete(program: str) -> bool:
     return used <= defined and not OTHER_SYSTEMS.search(program) and not NAMES_AN_IMAGE.search(program)
 
 
-def runs_in_test_llm(page: Path, block: str) -> bool:
-    return page.name in LLM_PAGES and bool(LLM_PACKAGES.search(block))
+def runs_in_test_llm(page: str, block: str) -> bool:
+    return page in LLM_PAGES and bool(LLM_PACKAGES.search(block))
 
 
-def programs(page: Path) -> list[str]:
+def programs(page: str) -> list[str]:
     """Return a page's complete blocks. A block that needs the previous program is appended to that program."""
     found: list[str] = []
     for block in blocks(page, "python"):
-        if page.name in WALKTHROUGHS and FILE.match(block) or runs_in_test_llm(page, block):
+        if (page in WALKTHROUGHS and FILE.match(block)) or runs_in_test_llm(page, block):
             continue
         if is_complete(block):
             found.append(block)
@@ -73,14 +95,14 @@ def programs(page: Path) -> list[str]:
     return found
 
 
-def follow(node: Node, folder: Path, page: Path, before=lambda command, run: None) -> None:
+def follow(node: Node, folder: Path, page: str, before=lambda command, run: None) -> None:
     """Write a page's files and run its commands in the order of the page, and check their output.
 
     ``before`` gets each command first, and a function that runs others.
     """
     assert blocks(page, "console")
     ports: dict[str, str] = {}  # the page's ports, and those that this node uses instead
-    for language, block in re.findall(r"^```(\w*)\n(.*?)^```", page.read_text(), re.S | re.M):
+    for language, block in re.findall(r"^```(\w*)\n(.*?)^```", read(page), re.S | re.M):
         if file := FILE.match(block):
             (folder / file[1]).parent.mkdir(parents=True, exist_ok=True)
             (folder / file[1]).write_text(block)
@@ -108,9 +130,9 @@ def run_command(node: Node, folder: Path, command: str, ports: dict[str, str]) -
     return run_commands(node, folder, f"exec 2>&1\n{command}")
 
 
-@pytest.mark.parametrize("name", GUIDES)
-def test_a_guide(name: str, tmp_path: Path, tmp_path_factory: pytest.TempPathFactory) -> None:
-    node, page = new_node(tmp_path_factory.mktemp("yr")), ROOT / "docs" / name
+@pytest.mark.parametrize("page", GUIDES)
+def test_a_guide(page: str, tmp_path: Path, tmp_path_factory: pytest.TempPathFactory) -> None:
+    node = new_node(tmp_path_factory.mktemp("yr"))
     for block in blocks(page, "python"):
         assert FILE.match(block), f"this block names no file:\n{block}"
     tool = tmp_path_factory.mktemp("bin") / "nvidia-smi"
@@ -123,16 +145,16 @@ def test_a_guide(name: str, tmp_path: Path, tmp_path_factory: pytest.TempPathFac
         run_commands(node, tmp_path, "yr stop || true")
 
 
-@pytest.mark.parametrize("name", WALKTHROUGHS)
-def test_a_walkthrough(node: Node, tmp_path: Path, name: str) -> None:
-    follow(node, tmp_path, ROOT / "docs" / name)
+@pytest.mark.parametrize("page", WALKTHROUGHS)
+def test_a_walkthrough(node: Node, tmp_path: Path, page: str) -> None:
+    follow(node, tmp_path, page)
 
 
-PAGES = [page for page in [ROOT / "README.md", *sorted(ROOT.glob("docs/*.md"))] if page.name not in [*GUIDES, OWN_TEST]]
+PAGES = ["../README.md", *sorted({page.name for page in ROOT.glob("docs/*.md")} - {*GUIDES, OWN_TEST})]
 
 
-@pytest.mark.parametrize("page", [page for page in PAGES if programs(page)], ids=lambda page: page.name)
-def test_the_programs_of_a_page(node: Node, tmp_path: Path, page: Path) -> None:
+@pytest.mark.parametrize("page", [page for page in PAGES if programs(page)])
+def test_the_programs_of_a_page(node: Node, tmp_path: Path, page: str) -> None:
     node.env.update(PYTEST_PLUGINS=PLUGIN)
     for program in programs(page):
         (tmp_path / "program.py").write_text(program.replace("31501", node.bus.rpartition(":")[2]))
@@ -148,4 +170,4 @@ def test_every_block_with_a_printed_value_is_run() -> None:
         for block in filter(PRINTS.search, blocks(page, "python")):
             if runs_in_test_llm(page, block):
                 continue
-            assert block in "".join(programs(page)), f"this block of {page.name} uses an undefined name:\n{block}"
+            assert block in "".join(programs(page)), f"this block of {page} uses an undefined name:\n{block}"
