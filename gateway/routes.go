@@ -41,22 +41,48 @@ type object = map[string]any
 // clusterWide is the scope of routes for administrators, which concern the whole cluster.
 var clusterWide scope
 
+// section is a part of the table, with its heading in docs/http.md.
+type section struct {
+	title string
+	rules []rule
+}
+
+func sections() []section {
+	return []section{
+		{"Tokens and tenants", slices.Concat(accessRows(), tenantRows(), credentialRows())},
+		{"Nodes and the cluster", slices.Concat(clusterRows(), poolRows(), editionRows())},
+		{"Running work", workRows()},
+		{"Services", serviceRows()},
+		{"Applications", applicationRows()},
+		{"Jobs and packages", jobRows()},
+		{"Tasks", taskRows()},
+		{"Actors", actorRows()},
+		{"Sandboxes", sandboxRows()},
+		{"Health and the function master", schedulerRows()},
+		{"Dashboard", slices.Concat(dashboardRows(), restRows())},
+	}
+}
+
 func table() []rule {
-	return slices.Concat(accessRows(), tenantRows(), clusterRows(), poolRows(), editionRows(), credentialRows(), workRows(), serviceRows(), applicationRows(), jobRows(), taskRows(), actorRows(), sandboxRows(), schedulerRows(), dashboardRows(), restRows())
+	var all []rule
+	for _, s := range sections() {
+		all = append(all, s.rules...)
+	}
+	return all
 }
 
 func accessRows() []rule {
 	abandon := row("GET /iam-server/v1/token/abandon, POST /iam-server/v1/token/abandon", anyRole, filtered, "Revoke the token in X-Auth.").audited().returns(tokens.Token{})
 	abandon.revokesToken = true
 	return []rule{
-		row("GET /yr/v1/openapi.json", everybody, shared, "This document.").returns(object{}),
+		row("GET /yr/v1/openapi.json", everybody, shared, "The OpenAPI document of all routes.").returns(object{}),
 		row("GET /yr/v1/whoami", anyRole, filtered, "The tenant, role and expiry of the request's token.").returns(httpapi.Identity{}),
 		row("POST /yr/v1/tokens", admin, clusterWide, "Create a token. The answer is the only place where its text appears.").takes(tokens.Request{}).returns(tokens.Issued{}),
 		lists[tokens.Token](row("GET /yr/v1/tokens", admin, clusterWide, "Valid tokens, the newest first.").query("tenant")),
 		row("DELETE /yr/v1/tokens/{id}", admin, clusterWide, "Revoke a token on all nodes.").returns(tokens.Token{}),
 		row("GET /yr/v1/audit", develop, filtered, "The audit log, the newest entry first.").query("limit from").returns(audit.Page{}),
 		row("GET /iam-server/v1/token/require, POST /iam-server/v1/token/require", admin, clusterWide,
-			"Create a token from the headers X-Tenant-Id, X-Role and X-TTL. Its text is in the header X-Auth of the answer.").audited().returns(tokens.Token{}),
+			"Create a token from the headers X-Tenant-Id, X-Role (by default developer) and X-TTL. Its text is in the header X-Auth of the answer.").audited().returns(tokens.Token{}),
 		row("GET /iam-server/v1/token/auth, POST /iam-server/v1/token/auth", anyRole, filtered, "Check the token in X-Auth.").returns(httpapi.Identity{}),
 		abandon,
 		row("GET "+tenantLookupPath, admin, clusterWide, "What this node knows about the tenant of an ID or job. Nodes ask each other.").query("kind id").returns(tenantLookup{}),
@@ -78,13 +104,15 @@ func clusterRows() []rule {
 	return []rule{
 		row("GET /yr/v1/endpoint", everybody, shared, "Where this node's Unix socket is. An SDK uses it if boot_id is its own machine's.").returns(httpapi.Endpoint{}),
 		lists[yr.NodeView](row("GET /yr/v1/nodes", view, shared, "The machines of the cluster.")),
-		row("GET /yr/v1/slots", view, shared, "Which node holds which range of keys, as far as this node knows.").returns(yr.DataView{}),
+		row("GET /yr/v1/slots", view, shared,
+			"Which node holds which range of keys, as far as this node knows. It needs no leader. Clients choose among the workers whose `lifecycle` is `ready`.").returns(yr.DataView{}),
 		row("POST /yr/v1/nodes/{node}/cordon", admin, clusterWide, "Give a node no new work.").returns(cordon{}),
 		row("DELETE /yr/v1/nodes/{node}/cordon", admin, clusterWide, "Give a node work again.").returns(cordon{}),
 		row("POST /yr/v1/nodes/{node}/give-up", admin, clusterWide, "Declare an unreachable node dead.").returns(map[string]string{}),
 		row("POST /yr/v1/nodes/{node}/drain", admin, clusterWide, "Cordon a node and wait until it is empty.").query("timeout").returns(jsonLines),
 		row("POST /yr/v1/nodes/{node}/evict", admin, clusterWide, "Drain a node, and end what still runs after the grace period.").query("grace").returns(jsonLines),
-		lists[yr.Remainder](row("GET /yr/v1/remainders", admin, clusterWide, "The drain blockers of this node.")),
+		lists[yr.Remainder](row("GET /yr/v1/remainders", admin, clusterWide,
+			"The drain blockers of this node. During a drain, an entry without a reason is already being moved.")),
 		row("GET /yr/v1/nodes/{node}/blockers", admin, clusterWide, "The first ten drain blockers of a node.").returns(httpapi.Page[yr.Remainder]{}),
 		row("POST /yr/v1/leave", admin, clusterWide, "Take this node out of its cluster.").returns(done{}),
 		lists[httpapi.MasterView](row("GET /yr/v1/masters", admin, clusterWide, "The masters.")),
@@ -134,11 +162,14 @@ func workRows() []rule {
 		lists[yr.CallView](row("GET /yr/v1/calls", view, filtered, "Calls that have not ended, the oldest first.").query("job " + filters)),
 		lists[yr.ObjectView](row("GET /yr/v1/objects", view, filtered, "Objects that are referred to.").query("job " + filters)),
 		lists[yr.GroupView](row("GET /yr/v1/groups", view, filtered, "Resource groups.").query("job " + filters)),
-		lists[yr.DeviceView](row("GET /yr/v1/devices", view, filtered, "The processes that hold or wait for device objects.").query("name " + filters)),
-		lists[yr.StreamView](row("GET /yr/v1/streams", view, filtered, "Streams, with their subscriptions and lag.").query("name " + filters)),
+		lists[yr.DeviceView](row("GET /yr/v1/devices", view, filtered,
+			"The processes that hold or wait for device objects. `state` is `offered`, `published`, `waiting`, `receiving` or `copied`.").query("name " + filters)),
+		lists[yr.StreamView](row("GET /yr/v1/streams", view, filtered,
+			"Streams, with their subscriptions and lag. `lag` is what the slowest subscription has not acknowledged.").query("name " + filters)),
 		row("DELETE /yr/v1/streams", develop, filtered, "Delete a stream that nobody has open.").query("name").returns(object{}),
 		row("DELETE /yr/v1/streams/subscriptions", develop, filtered, "Delete a subscription that has no consumer.").query("name subscription").returns(object{}),
-		row("GET /yr/v1/why/{id}", view, byID, "What a call, instance, worker, object, service or node waits for, or why it ended.").query("local").returns(yr.Explanation{}),
+		row("GET /yr/v1/why/{id}", view, byID,
+			"What a call, instance, worker, object, service or node waits for, or why it ended. `queued` repeats the line of `trail` about the first queued call.").query("local").returns(yr.Explanation{}),
 		row("GET /yr/v1/logs/{id}", view, byID, "What a worker, or the worker of an instance or call, printed.").query("tail bytes stream follow").returns(plainText),
 		row("GET /yr/v1/worker/{id}", view, byID, "Which worker's log belongs to an ID, and on which node it is.").returns(place{}),
 		row("POST /yr/v1/output/{job}", develop, byJob, "Follow what all workers of a job print; see docs/http.md.").unaudited().query("partial").takes(map[string]logs.Cursor{}).returns(rawBytes),
@@ -162,17 +193,22 @@ func serviceRows() []rule {
 	managing := []rule{
 		row("GET "+frontend.CapabilitiesPath, everybody, shared, "What the cluster offers to drivers.").returns(object{}),
 		lists[yr.Function](row("GET /yr/v1/functions", view, filtered, "Registered functions.")),
-		lists[yr.ServiceView](row("GET /yr/v1/services", view, filtered, "Versions of services, with their instances and queues.").query("node active local")),
-		lists[httpapi.LogInstance](row("GET /yr/v1/services/logs", view, filtered, "The Python instances of 0@SERVICE@[FUNCTION][:VERSION] that have a log.").query("name flush")),
+		lists[yr.ServiceView](row("GET /yr/v1/services", view, filtered,
+			"Versions of services, with their instances and queues. `?active=1` leaves out those that are scaled to zero and have not failed lately.").query("node active local")),
+		lists[httpapi.LogInstance](row("GET /yr/v1/services/logs", view, filtered,
+			"The Python instances of 0@SERVICE@[FUNCTION][:VERSION] that have a log. It lists the latest of each node.").query("name flush")),
 		row("GET /yr/v1/services/logs/history", view, filtered, "The stored output of 0@SERVICE@FUNCTION[:VERSION].").
 			query("name since").returns([]httpapi.LogEntry{}),
 
-		meta("POST", "", develop, filtered, "Register a function; see docs/http-workloads.md for the fields.").query("check").takes(object{}),
+		meta("POST", "", develop, filtered,
+			"Register a function; see docs/http-workloads.md for the fields. With `?check=1` an instance is started first, and the answer has `warnings` and `runtimeUsed`.").query("check").takes(object{}),
 		meta("GET", "", view, filtered, "List functions, and say whether the node has a Python runtime.").query("name versionNumber pageIndex pageSize hasRuntime"),
-		meta("GET", "/{name}", view, byURN, "Show a version of a function.").query("versionNumber"),
-		meta("PUT", "/{name}", develop, byURN, "Change a function.").query("check").takes(object{}),
-		meta("DELETE", "/{name}", develop, byURN, "Delete a function or one version.").query("versionNumber"),
-		meta("POST", "/{name}/rollback", develop, byURN, "Go back to the previous release."),
+		meta("GET", "/{name}", view, byURN, "Show a version of a function, by default `latest`.").query("versionNumber"),
+		meta("PUT", "/{name}", develop, byURN,
+			"Change a function. Only the given fields change, and `revisionId` must be the current one. Running requests finish with the old code.").query("check").takes(object{}),
+		meta("DELETE", "/{name}", develop, byURN,
+			"Delete a function or one version. Without a version, all versions are deleted.").query("versionNumber"),
+		meta("POST", "/{name}/rollback", develop, byURN, "Go back to the previous release, if its code loads."),
 		meta("POST", "/{name}/versions", develop, byURN, "Publish a version.").takes(object{}),
 		meta("GET", "/{name}/versions", view, byURN, "List the versions.").query("pageIndex pageSize"),
 		meta("POST", "/{name}/aliases", develop, byURN, "Create an alias.").takes(object{}),
@@ -278,14 +314,16 @@ func taskRows() []rule {
 		row("POST "+all+"/functions", develop, filtered, "Declare or deploy a function.").takes(controller.Declaration{}).returns(httpapi.TaskQueue{}),
 		row("GET "+all+"/values", develop, filtered, "Read a large input.").query("queue sha256").returns([]byte{}),
 		row("POST "+all+"/values", develop, filtered, "Store a large input.").unaudited().takes(httpapi.TaskValue{}).returns(openapi.Any),
-		row("GET "+all+"/projects", view, filtered, "Projects, with their schedules.").query("schedules").returns([]tasks.Project{}),
+		row("GET "+all+"/projects", view, filtered,
+			"Projects, with their schedules. `?schedules=0` leaves the schedules out.").query("schedules").returns([]tasks.Project{}),
 		row("PATCH "+all+"/projects", develop, filtered, "Change a project's retention.").takes(tasks.Project{}).returns(tasks.Project{}),
 		row("DELETE "+all+"/projects", develop, filtered, "Delete a project and its tasks.").query("name").returns(tasks.Project{}),
 		row("POST "+all+"/functions/check", develop, filtered, "Load a function's code in a worker, and store nothing.").takes(controller.Declaration{}).returns(openapi.Any),
 		row("GET "+all+"/schedules", view, filtered, "Schedules, by project and name.").query("project name from limit").returns([]tasks.ScheduleView{}),
 		row("POST "+all+"/schedules/pause", develop, filtered, "Pause a schedule.").query("project name").returns(tasks.ScheduleView{}),
 		row("POST "+all+"/schedules/resume", develop, filtered, "Resume a schedule at its next time.").query("project name").returns(tasks.ScheduleView{}),
-		row("POST "+all+"/schedules/run", develop, filtered, "Start a schedule's task now.").query("project name").returns(tasks.ScheduleView{}),
+		row("POST "+all+"/schedules/run", develop, filtered,
+			"Start a schedule's task now. `last` in the answer is the new task.").query("project name").returns(tasks.ScheduleView{}),
 		row("DELETE "+all+"/schedules", develop, filtered, "Delete a schedule.").query("project name").returns(tasks.ScheduleView{}),
 		row("GET "+all+"/releases", admin, clusterWide, "A node counts the open tasks of earlier releases.").query("project").returns(tasks.Remaining{}),
 		row("PUT "+all+"/releases", admin, clusterWide, "A node switches the tasks of an application.").takes(object{}).returns(openapi.Any),
@@ -300,11 +338,14 @@ func actorRows() []rule {
 	return []rule{
 		row("GET /actors", view, filtered, "Registered types of actors.").returns(yr.ActorPage[yr.ActorTypeView]{}),
 		row("PUT /actors", develop, filtered, "Register classes, as yr.actors does. With ?check=1, a worker loads them first.").query("check").takes(workers.Classes{}).returns(openapi.Any),
-		row("POST /actors", call, filtered, "Publish a message to a topic.").unaudited().query("topic action " + message).takes(openapi.Any).returns(openapi.Any),
+		row("POST /actors", call, filtered,
+			"Publish a message to a topic. It is sent once for each `key`, and `action` overrides the subscribers' own. A channel of Spawn is the topic `SYSTEM:CHANNEL`.").unaudited().query("topic action " + message).takes(openapi.Any).returns(openapi.Any),
 		row("GET /actors/{system}", view, filtered, "The actors of a system.").query("limit after").returns(yr.ActorPage[yr.ActorView]{}),
-		row("DELETE /actors/{system}", develop, filtered, "Unregister a system. Its states stay.").returns(openapi.Any),
+		row("DELETE /actors/{system}", develop, filtered,
+			"Unregister a system. Its states stay, its timers end, and its stored messages become dead letters as they come due.").returns(openapi.Any),
 		row("GET "+one, view, filtered, "Show an actor.").returns(yr.ActorView{}),
-		row("DELETE "+one, develop, filtered, "Delete an actor and its history.").returns(openapi.Any),
+		row("DELETE "+one, develop, filtered,
+			"Delete an actor with its history, timers, subscriptions, keys, stored messages and dead letters.").returns(openapi.Any),
 		row("POST "+one+"/{action}", call, filtered, "Call an actor.").unaudited().query("async stored noted parent callers " + message).takes(openapi.Any).returns(openapi.Any),
 		row("GET "+one+"/history", view, filtered, "The revisions of its state, the newest first.").query("limit before").returns(yr.ActorPage[yr.ActorRevision]{}),
 		row("PUT "+one+"/state", develop, filtered, "Restore an earlier state.").query("revision at").returns(yr.ActorRestored{}),
@@ -338,7 +379,8 @@ func sandboxRows() []rule {
 		row("POST "+one+"/invoke", develop, filtered, "Run an action in a sandbox.").unaudited().takes(object{}).returns(envelope),
 		row("POST "+one+"/pause", develop, filtered, "Store a sandbox's files, and end its processes.").takes(object{}).returns(envelope),
 		row("POST "+one+"/resume", develop, filtered, "Start a paused sandbox.").query("fromLastPause").returns(envelope),
-		row("PUT "+one+"/handles/{handle}", develop, filtered, "Add a handle, which keeps a temporary sandbox.").returns(httpapi.SandboxHolding{}),
+		row("PUT "+one+"/handles/{handle}", develop, filtered,
+			"Add a handle, which keeps a temporary sandbox. Its name has up to 64 bytes.").returns(httpapi.SandboxHolding{}),
 		row("DELETE "+one+"/handles/{handle}", develop, filtered, "Release a handle. The last one deletes a temporary sandbox.").returns(envelope),
 		row("POST "+one+"/snapshots", develop, filtered, "Take a snapshot of a sandbox's files.").takes(object{}).returns(envelope),
 		row("POST "+one+"/reload", develop, filtered, "Not offered.").returns(envelope),
@@ -350,7 +392,7 @@ func sandboxRows() []rule {
 		row("GET "+httpapi.SandboxesPath, view, filtered, "List sandboxes.").query("namespace").returns(httpapi.Page[yr.InstanceView]{}),
 		row("GET "+one, view, filtered, "Show a sandbox.").returns(yr.InstanceView{}),
 		row("DELETE "+one, develop, filtered, "End a sandbox.").returns(httpapi.SandboxEnvelope{}),
-		row("POST "+one+"/commands", develop, filtered, "Start a command, for yrcli exec.").takes(httpapi.SandboxCommand{}).returns(httpapi.CommandRef{}),
+		row("POST "+one+"/commands", develop, filtered, "Start a command, for yrcli exec. This route may change.").takes(httpapi.SandboxCommand{}).returns(httpapi.CommandRef{}),
 		row("POST "+command+"/input", develop, bySandbox, "Send input to a command.").unaudited().takes(httpapi.CommandInput{}).returns(0),
 		row("POST "+command+"/output", develop, bySandbox, "Fetch a command's output.").unaudited().returns(httpapi.CommandOutput{}),
 	)

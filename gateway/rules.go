@@ -15,7 +15,8 @@ import (
 	"yr/pkg/yr"
 )
 
-// A rule is a row of the table in routes.go. Authorization, the audit log and the OpenAPI document all read it.
+// A rule is a row of the table in routes.go. Authorization, the audit log, the OpenAPI document and
+// docs/http.md all read it.
 type rule struct {
 	openapi.Route
 	pattern  string // as it is registered on the mux
@@ -93,6 +94,41 @@ var rules = sync.OnceValue(func() map[string]*rule {
 	return all
 })
 
+// RouteGroup is a section of the table of routes, as the manual shows it.
+type RouteGroup struct {
+	Title  string
+	Routes []RouteRow
+}
+
+// RouteRow describes one or more routes that do the same. Its Method and Path are empty.
+type RouteRow struct {
+	openapi.Route
+	Patterns []string // such as "GET /yr/v1/nodes"
+}
+
+// RouteGroups returns the table of routes in its order.
+func RouteGroups() []RouteGroup {
+	var groups []RouteGroup
+	for _, s := range sections() {
+		group := RouteGroup{Title: s.title}
+		for _, r := range s.rules {
+			group.Routes = append(group.Routes, RouteRow{r.described(), strings.Split(r.pattern, ", ")})
+		}
+		groups = append(groups, group)
+	}
+	return groups
+}
+
+// described returns the rule's route, with who may use it and whether it is audited.
+func (r rule) described() openapi.Route {
+	route := r.Route
+	route.Open, route.Audited, route.Scope = r.audience == everybody, r.changes, r.scope.name
+	for _, role := range append(r.audience.roles(), tokens.Admin) {
+		route.Roles = append(route.Roles, string(role))
+	}
+	return route
+}
+
 // noRoute is the rule of a request that the mux responds with 404 or 405.
 var noRoute = &rule{audience: anyRole}
 
@@ -115,13 +151,8 @@ func (g *Gateway) ruleOf(r *http.Request) *rule {
 func document(version string) any {
 	var routes []openapi.Route
 	for _, pattern := range slices.Sorted(maps.Keys(rules())) {
-		r := rules()[pattern]
-		route := r.Route
+		route := rules()[pattern].described()
 		route.Method, route.Path, _ = strings.Cut(strings.TrimSuffix(pattern, "{$}"), " ")
-		route.Open, route.Audited, route.Scope = r.audience == everybody, r.changes, r.scope.name
-		for _, role := range append(r.audience.roles(), tokens.Admin) {
-			route.Roles = append(route.Roles, string(role))
-		}
 		routes = append(routes, route)
 	}
 	return openapi.Document(version, routes)

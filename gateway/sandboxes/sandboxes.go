@@ -76,7 +76,7 @@ func invalid(format string, args ...any) error {
 
 func readBody(r *http.Request, into any) error {
 	if err := json.NewDecoder(r.Body).Decode(into); err != nil {
-		return invalid("the body cannot be read (%v); docs/http.md has its fields", err)
+		return invalid("the body cannot be read (%v); docs/http-workloads.md has its fields", err)
 	}
 	return nil
 }

@@ -1,6 +1,6 @@
 // Package scheduler is the HTTP interface of openYuanrong's function master:
 // /global-scheduler/..., /instance-manager/... and the health probes. Scripts and
-// `yr status` poll it. docs/http.md lists the routes and their shapes.
+// `yr status` poll it. docs/http.md lists the routes, and README.md has their shapes.
 package scheduler
 
 import (

@@ -1,5 +1,6 @@
-// Command generate writes the files that are derived from the .proto files, the tables of settings and editions, and the
-// commands. `make generate` runs it at the root of the repository, after protoc.
+// Command generate writes the files that are derived from the .proto files, the tables of settings, editions and
+// routes, the commands, the error codes and the constants of limits.
+// `make generate` runs it at the root of the repository, after protoc.
 package main
 
 import (
@@ -13,6 +14,10 @@ var files = map[string]func() string{
 	"pkg/config/settings.md":        settingsPage,
 	"sdk/cpp/core/fields.h":         cppFields,
 	"sdk/python/yr/_core/fields.py": pythonFields,
+
+	"docs/errors.md": fromPage("errors.tmpl"),
+	"docs/http.md":   fromPage("http.tmpl"),
+	"docs/limits.md": fromPage("limits.tmpl"),
 
 	"docs/editions.md":                                          fromEditions("manual.tmpl"),
 	"pkg/edition/table.go":                                      fromEditions("go.tmpl"),
