@@ -1,7 +1,7 @@
 """How the tests of earlier releases are expected to differ today.
 
 A test may fail for two reasons: it expects a wrong result that has been corrected, or it uses a private name.
-Where two releases contradict each other, the older test gets the setting that docs/upgrading.md names, and must pass.
+Where two releases contradict each other, the older test gets the setting that CHANGELOG.md names, and must pass.
 Any other failure is a break, which must be fixed in the product.
 """
 
